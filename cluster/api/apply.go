@@ -108,6 +108,9 @@ func (h *Handler) stream(ctx context.Context, s *stream, a *planner.Approval, ap
 		FormatVersion: wire.EventFormat, Type: wire.EventApproved,
 		Revision: approved.Revision, Operations: h.recorded(approved.Operations),
 	})
+	// The work may take hours, and following it needs neither the spec nor the plan.
+	a.Spec, approved.Plan = nil, nil
+	callOf(ctx).reserved.shrink(0)
 	h.follow(ctx, s, approved.Operations, progress)
 }
 
@@ -143,6 +146,7 @@ func (h *Handler) approvalOf(ctx context.Context, in *applyInput) (planner.Appro
 		a.Message, a.Commit = cmp.Or(a.Message, p.Manifest.Message), p.Manifest.Commit
 	}
 	a.Spec, err = h.wanted(req.Spec, req.From)
+	req.Spec = nil                   // or it would stay in memory for as long as the work is followed
 	if err == nil && !opts.Destroy { // what goes needs no secrets
 		err = h.opened(a.Spec)
 	}

@@ -27,7 +27,7 @@ type misfits []string
 func (m misfits) Error() string { return strings.Join(m, "\n") }
 
 // unmarshal is json.Unmarshal for the body of a request, v points to its type.
-func (b *bodies) unmarshal(data []byte, v any) error {
+func (b *bodies) unmarshal(data []byte, v any) misfits {
 	t := reflect.TypeOf(v).Elem()
 	if found := misfitsOf(data, t); len(found) > 0 {
 		return found
@@ -53,10 +53,7 @@ func (b *bodies) unmarshal(data []byte, v any) error {
 			found = append(found, detail.Location+": "+detail.Message)
 		}
 	}
-	if len(found) > 0 {
-		return found
-	}
-	return nil
+	return found
 }
 
 // mostMisfits is how many mistakes of one body are told.

@@ -27,6 +27,8 @@ const (
 	CodeForbidden    = "forbidden"
 	CodeTooMany      = "too-many-requests"
 	CodeTooLarge     = "too-large"
+	CodeTooSlow      = "too-slow"    // the body of the request stalled
+	CodeOverloaded   = "overloaded"  // other requests take the memory or the processors: try again
 	CodeNoLeader     = "no-leader"   // no majority, or an election is under way: try again
 	CodeUnavailable  = "unavailable" // leadership changes just now: try again
 	CodeCompacted    = "compacted"   // what was asked for is older than what is kept
@@ -105,7 +107,9 @@ func statusOf(code string) int {
 		return http.StatusTooManyRequests
 	case CodeTooLarge:
 		return http.StatusRequestEntityTooLarge
-	case CodeNoLeader, CodeUnavailable:
+	case CodeTooSlow:
+		return http.StatusRequestTimeout
+	case CodeNoLeader, CodeUnavailable, CodeOverloaded:
 		return http.StatusServiceUnavailable
 	case CodeCompacted:
 		return http.StatusGone
@@ -118,8 +122,9 @@ func fail(w http.ResponseWriter, err error, request string) {
 	p := problemOf(err, request)
 	w.Header().Set("Content-Type", p.ContentType(""))
 	if p.Status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", `Bearer realm="novaplan"`)
+		w.Header().Set("WWW-Authenticate", challenge)
 	}
+	SetRetryAfter(w.Header(), err)
 	w.WriteHeader(p.Status)
 	_ = json.NewEncoder(w).Encode(p) // the client went away: nobody is left to tell
 }

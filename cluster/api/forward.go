@@ -26,6 +26,7 @@ func (h *Handler) forward(w http.ResponseWriter, r *http.Request, leader string,
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(&url.URL{Scheme: "https", Host: leader})
 			p.Out.Header.Del("Authorization")
+			p.Out.Header.Del("Expect") // the body follows at once
 			p.Out.Header.Set(RequestHeader, c.request)
 			auth.Vouch(p.Out.Header, c.caller)
 		},
@@ -35,9 +36,14 @@ func (h *Handler) forward(w http.ResponseWriter, r *http.Request, leader string,
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed <- err },
 	}
+	r = r.WithContext(r.Context())
+	r.Body = c.upload // it passes through piece by piece, so only the leader reserves memory for it
 	proxy.ServeHTTP(w, r)
 	select {
 	case err := <-failed:
+		if own := c.upload.failure(); own != nil {
+			return own
+		}
 		var elsewhere leaderless
 		if errors.As(err, &elsewhere) && elsewhere.LeaderKnown() {
 			return unheard(err)

@@ -17,6 +17,7 @@ import (
 const (
 	maxSmallBody = 1 << 20
 	maxSpecBody  = 256 << 20 // a spec of a million instances fits
+	streamedBody = -1        // the route reads the upload itself, as it comes
 )
 
 // Handler answers the API. It is safe for concurrent use.
@@ -28,6 +29,7 @@ type Handler struct {
 	inputs   map[string]input  // by pattern
 	bodies   *bodies
 	limits   *auth.Buckets
+	budget   *budget
 	follows  *follows
 	applying applying
 	notes    notes
@@ -42,6 +44,7 @@ func New(ports Ports) *Handler {
 		notes:  notes{closing: make(chan struct{})},
 		limits: &auth.Buckets{Burst: requestBurst, Every: requestEvery},
 	}
+	h.budget = newBudget(h.RequestMemory)
 	h.Auth.OnFailed(h.loginFailed)
 	h.huma = humago.New(h.mux, document(h.Identity.Version, h.bodies))
 	h.routes()

@@ -2,7 +2,6 @@ package api
 
 import (
 	"bytes"
-	"io"
 	"net/http"
 	"reflect"
 	"slices"
@@ -16,6 +15,7 @@ import (
 type input struct {
 	query bodyFields
 	body  bool
+	limit int64 // of the body, in bytes
 }
 
 func inputOf(op *huma.Operation) input {
@@ -25,14 +25,35 @@ func inputOf(op *huma.Operation) input {
 			names = append(names, p.Name)
 		}
 	}
-	return input{query: namedFields(names), body: op.RequestBody != nil}
+	return input{query: namedFields(names), body: op.RequestBody != nil, limit: op.MaxBodyBytes}
+}
+
+// receive reads the body of a request, and refuses a request that doesn't fit its route.
+func (in input) receive(r *http.Request, c *call) error {
+	length := r.ContentLength
+	if in.limit != streamedBody {
+		if err := c.readBody(r.Context(), length, in.limit); err != nil {
+			return err
+		}
+		length = int64(len(c.body)) // an empty body may come without a length, in chunks or over HTTP/2
+	}
+	found := in.misfits(r)
+	if !in.body {
+		found = append(found, misfitsOfNone(c.body)...)
+	} else if length == 0 {
+		found = append(found, "body: is missing")
+	}
+	if len(found) > 0 {
+		return unfit(found)
+	}
+	return nil
 }
 
 // staleQuery is sent with every GET of who asks whichever member there is.
 const staleQuery = "stale"
 
-// misfits lists what a request says that its route doesn't know: parameters, and a body where there is none to be. A misspelt id
-// would hand leadership to whoever is best. What is in a body that belongs there is looked at when it is read.
+// misfits lists the parameters of a request that its route doesn't know. A misspelt id would hand leadership to
+// whoever is best.
 func (in input) misfits(r *http.Request) misfits {
 	var found misfits
 	query := r.URL.Query()
@@ -46,20 +67,12 @@ func (in input) misfits(r *http.Request) misfits {
 		}
 	}
 	slices.Sort(found)
-	switch {
-	case r.Header.Get("Upgrade") != "" || r.ContentLength == 0 && !in.body:
-	case in.body && r.ContentLength == 0:
-		found = append(found, "body: is missing")
-	case !in.body:
-		found = append(found, misfitsOfNone(r.Body)...)
-	}
 	return found
 }
 
-// misfitsOfNone reads a body that nobody asked for. Some programs always send an empty one.
-func misfitsOfNone(body io.Reader) misfits {
-	data, err := io.ReadAll(io.LimitReader(body, maxSmallBody))
-	if data = bytes.TrimSpace(data); err != nil || len(data) == 0 || string(data) == "null" {
+// misfitsOfNone looks at a body that nobody asked for. Some programs always send an empty one.
+func misfitsOfNone(data []byte) misfits {
+	if data = bytes.TrimSpace(data); len(data) == 0 || string(data) == "null" {
 		return nil
 	}
 	return misfitsOf(data, reflect.TypeFor[struct{}]())

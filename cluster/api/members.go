@@ -44,7 +44,7 @@ func (h *Handler) memberRoutes() {
 	register(h, admins(), huma.Operation{
 		OperationID: "restore-snapshot", Method: http.MethodPut, Path: "/v1/snapshot", Tags: []string{"members"},
 		Summary:     "Replace the record by an archive's",
-		RequestBody: &huma.RequestBody{Required: true, Content: archive},
+		RequestBody: &huma.RequestBody{Required: true, Content: archive}, MaxBodyBytes: streamedBody,
 	}, h.restoreSnapshot)
 }
 
@@ -102,7 +102,17 @@ func (h *Handler) restoreSnapshot(ctx context.Context, _ *struct{}) (*huma.Strea
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		r, w := humago.Unwrap(hc)
-		if err := h.Members.Restore(ctx, r.Body); err != nil {
+		length, archive := r.ContentLength, callOf(ctx).upload
+		if length < 0 || length > maxSpecBody {
+			length = maxSpecBody
+		}
+		err := reserveWork(ctx, length*costOfArchiveByte)
+		if err == nil {
+			err = h.Members.Restore(ctx, archive)
+		}
+		if err != nil {
+			err = cmp.Or(archive.failure(), err)
+			archive.drain()
 			fail(w, h.whoIsOld(ctx, err), requestOf(ctx))
 			return
 		}

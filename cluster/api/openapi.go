@@ -15,7 +15,7 @@ import (
 func document(version string, read *bodies) huma.Config {
 	registry := huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
 	read.registry = registry
-	format := huma.Format{Marshal: huma.DefaultJSONFormat.Marshal, Unmarshal: read.unmarshal}
+	format := huma.Format{Marshal: marshalAnswer, Unmarshal: func([]byte, any) error { return nil }} // see decodeBody
 	return huma.Config{
 		OpenAPI: &huma.OpenAPI{
 			OpenAPI: "3.1.0",

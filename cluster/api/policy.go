@@ -78,15 +78,18 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 	if !p.anyone {
 		op.Security = []map[string][]string{{"token": {}}, {"certificate": {}}}
 	}
-	op.BodyReadTimeout = -1 // a deadline would end the request's context later
+	op.BodyReadTimeout = -1 // the upload has its own deadlines
 	if op.MaxBodyBytes == 0 {
 		op.MaxBodyBytes = maxSmallBody
 	}
 	checkValues := !op.SkipValidateBody
 	op.SkipValidateBody = true // huma takes fields in any spelling: bodies reads them instead
-	huma.Register(h.huma, op, func(ctx context.Context, in *I) (*O, error) {
-		out, err := do(ctx, in)
+	huma.Register(h.huma, op, func(ctx context.Context, in *I) (out *O, err error) {
+		if err = h.decodeBody(ctx, in); err == nil {
+			out, err = do(ctx, in)
+		}
 		if err != nil {
+			SetRetryAfter(callOf(ctx).header, err)
 			return nil, problemOf(err, requestOf(ctx))
 		}
 		return out, nil

@@ -41,6 +41,8 @@ type Ports struct {
 	// Shared says that many use this controller: what one cancels is that one's alone. Else it lives in a command, which
 	// carries out one apply at a time.
 	Shared bool
+	// RequestMemory is how many bytes the requests in flight may take together; 0: DefaultRequestMemory.
+	RequestMemory int64
 
 	// Folder says how the folder stands that is watched here, nil for none; it may be nil.
 	Folder func() *wire.Folder
@@ -71,6 +73,9 @@ func (p Ports) withDefaults() Ports {
 	}
 	if p.Auth == nil {
 		p.Auth = &auth.Authenticator{Tokens: p.Planner.State}
+	}
+	if p.RequestMemory == 0 {
+		p.RequestMemory = DefaultRequestMemory
 	}
 	if p.Log == nil {
 		p.Log = slog.New(slog.DiscardHandler)

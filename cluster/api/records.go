@@ -63,6 +63,9 @@ func (h *Handler) getRoutes() {
 		if _, err := h.await(ctx, r); err != nil {
 			return nil, err
 		}
+		if err := h.reservePlan(ctx, nil); err != nil {
+			return nil, err
+		}
 		return h.status(ctx, nil)
 	}
 	register(h, viewers().orStale(), huma.Operation{
@@ -123,6 +126,9 @@ type operationsInput struct {
 func (h *Handler) operations(ctx context.Context, req *operationsInput) (*out[wire.Operations], error) {
 	st, err := h.await(ctx, &req.Reading)
 	if err != nil {
+		return nil, err
+	}
+	if err := reserveWork(ctx, int64(st.Operations.Len())*costOfOperation); err != nil {
 		return nil, err
 	}
 	found := wire.Operations{Operations: []wire.OperationDetail{}}
@@ -200,7 +206,10 @@ type diffInput struct {
 	Stale bool   `query:"stale" doc:"whichever member answers, from what it knows"`
 }
 
-func (h *Handler) diff(_ context.Context, req *diffInput) (*out[wire.Difference], error) {
+func (h *Handler) diff(ctx context.Context, req *diffInput) (*out[wire.Difference], error) {
+	if err := h.reservePlan(ctx, nil); err != nil {
+		return nil, err
+	}
 	from, err := h.wanted(nil, wire.From{Revision: req.From})
 	if err != nil {
 		return nil, err

@@ -6,9 +6,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"runtime/debug"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
@@ -40,6 +42,10 @@ type call struct {
 	request string
 	stale   bool
 	header  http.Header // of the answer
+
+	upload   *upload
+	reserved *reservation
+	body     []byte // between readBody and decodeBody
 }
 
 type callKey struct{}
@@ -57,7 +63,8 @@ func requestOf(ctx context.Context) string { return callOf(ctx).request }
 // an error of that request alone.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	begun := time.Now()
-	c := &call{request: requestID(r), header: w.Header()}
+	c := &call{request: requestID(r), header: w.Header(), upload: newUpload(w, r)}
+	defer c.upload.drain()
 	w.Header().Set(RequestHeader, c.request)
 	seen := &watched{ResponseWriter: w, status: http.StatusOK}
 	defer func() {
@@ -74,6 +81,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			"caller", c.caller.String(), "from", c.caller.From, "request", c.request)
 	}()
 	if err := h.serve(seen, r, c); err != nil {
+		c.upload.drain()
 		fail(seen, err, c.request)
 	}
 }
@@ -93,7 +101,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, c *call) error {
 	if !ok {
 		return &wire.Error{Code: CodeNotFound, Message: "there is no " + r.Method + " " + r.URL.Path + "; see /openapi.json"}
 	}
-	if err := h.admit(w, r, p, c); err != nil {
+	if err := h.admit(r, p, c); err != nil {
 		return err
 	}
 	c.stale = p.stale && r.URL.Query().Get("stale") == "true"
@@ -112,23 +120,28 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, c *call) error {
 	if c.stale && c.caller.Revocable() && h.Behind() {
 		return behind()
 	}
-	if found := h.inputs[pattern].misfits(r); len(found) > 0 && !p.anyone {
-		return unfit(found)
+	c.reserved = h.budget.reserveFor(c.caller)
+	defer c.reserved.shrink(0)
+	r = r.WithContext(context.WithValue(r.Context(), callKey{}, c))
+	if p.anyone {
+		c.upload.drain() // strangers get none of the budget
+	} else if err := h.inputs[pattern].receive(r, c); err != nil {
+		return err
 	}
 	h.mark(c, leader != "" || leads)
-	ctx := context.WithValue(r.Context(), callKey{}, c)
-	h.mux.ServeHTTP(w, r.WithContext(ctx))
+	r.Body = io.NopCloser(strings.NewReader("{}")) // huma insists on a body; decodeBody has the real one
+	h.mux.ServeHTTP(pacedAnswer{w, c.reserved}, r)
 	return nil
 }
 
 // admit finds out who asks, whether they may, and whether they ask too often.
-func (h *Handler) admit(w http.ResponseWriter, r *http.Request, p policy, c *call) error {
+func (h *Handler) admit(r *http.Request, p policy, c *call) error {
 	caller, err := h.Auth.Authenticate(r)
 	switch {
-	case errors.Is(err, auth.ErrTooMany):
-		return &wire.Error{Code: CodeTooMany, Message: err.Error()}
 	case err != nil && !p.anyone && h.Behind(): // the token may be newer than what this member knows
 		return behind()
+	case errors.Is(err, auth.ErrTooMany) && !p.anyone:
+		return errors.Join(&wire.Error{Code: CodeTooMany, Message: err.Error()}, err)
 	case err != nil && !p.anyone:
 		return &wire.Error{Code: CodeUnauthorized, Message: err.Error()}
 	case err != nil:
@@ -142,8 +155,7 @@ func (h *Handler) admit(w http.ResponseWriter, r *http.Request, p policy, c *cal
 		return nil
 	}
 	if wait, ok := h.limits.Take(caller.Key()); !ok {
-		w.Header().Set("Retry-After", strconv.Itoa(int(wait/time.Second)+1))
-		return &wire.Error{Code: CodeTooMany, Message: "too many requests of " + caller.String()}
+		return tryLater(CodeTooMany, wait, "too many requests of "+caller.String())
 	}
 	return nil
 }

@@ -50,6 +50,7 @@ func (c *cli) server() *client.Remote {
 	return &client.Remote{
 		Addresses: list, Token: c.token(), CACert: c.env(envCACert),
 		ClientCert: c.env(envClientCert), ClientKey: c.env(envClientKey),
+		Waiting: func(why error) { c.note("Waiting for the server: %v.", why) },
 	}
 }
 

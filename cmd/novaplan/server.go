@@ -37,6 +37,7 @@ func newServer(c *cli) *cobra.Command {
 				_, err := fmt.Fprintf(c.Out, "The configuration is valid: %s.\n", conf.summary())
 				return err
 			}
+			tuneServerMemory()
 			return c.serve(cmd.Context(), conf, file, restore)
 		},
 	}

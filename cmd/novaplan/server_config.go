@@ -56,6 +56,8 @@ type serverConfig struct {
 	LogLevel   slog.Level
 	LogJSON    bool
 	Grace      time.Duration
+	// RequestMemory is in bytes; 0: as fits the machine.
+	RequestMemory int64
 	// LookInterval is the time between two full looks at a host, give or take a tenth.
 	LookInterval time.Duration
 	Settings     *state.Settings // of a record in which nobody has set any; nil: the defaults

@@ -146,6 +146,7 @@ func serverSettings() []configSetting {
 			}
 			return nil
 		}},
+		{"request_memory", cty.String, setRequestMemory},
 		{"grace", cty.String, configDuration(0, func(c *serverConfig) *time.Duration { return &c.Grace })},
 		{"look_interval", cty.String, configDuration(leastLookInterval, func(c *serverConfig) *time.Duration { return &c.LookInterval })},
 	}

@@ -170,6 +170,11 @@ func (s *server) mayLook(w *web, next http.Handler) http.Handler {
 			http.Error(rw, "this member was away, and doesn't know yet who is let in now", http.StatusServiceUnavailable)
 			return
 		}
+		if errors.Is(err, auth.ErrTooMany) {
+			api.SetRetryAfter(rw.Header(), err)
+			http.Error(rw, err.Error(), http.StatusTooManyRequests)
+			return
+		}
 		if err != nil || !caller.Role.Includes(state.Viewer) {
 			http.Error(rw, `metrics are for viewers: send a token or a certificate, or set metrics = "open"`, http.StatusUnauthorized)
 			return
@@ -189,7 +194,7 @@ func (s *server) serveAPI() {
 			return address, id == s.conf.Name
 		},
 		Verify: s.node.Verify, LastContact: s.node.LastContact, Behind: s.node.Behind, Forward: s.web.forward, Shared: true, Log: s.log, Folder: s.folderState, Standing: s.works.Standing,
-		Unheeded: s.unheeded,
+		Unheeded: s.unheeded, RequestMemory: s.conf.requestMemory(),
 		Identity: wire.Identity{
 			Version: version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode), Cluster: st.ClusterID, Fleet: st.Fleet,
 		},

@@ -186,3 +186,6 @@ func usualUnit(s string) string {
 	}
 	return s
 }
+
+// ParseSize reads a size as specs write it, such as "2GiB". A bare number counts MiB.
+func ParseSize(s string) (spec.MiB, error) { return parseSize(s, 1) }

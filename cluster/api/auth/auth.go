@@ -28,6 +28,17 @@ var ErrLogin = errors.New("this token doesn't let anybody in")
 // ErrTooMany says that somebody tried too often.
 var ErrTooMany = errors.New("too many failed logins from here")
 
+// TooManyError is ErrLogin for an address from which many logins have failed. It is an ErrTooMany.
+type TooManyError struct {
+	Wait time.Duration // until a failure from there is an ordinary one again
+}
+
+// Error says both: the token is wrong, and it was tried too often.
+func (e TooManyError) Error() string { return fmt.Sprintf("%v; %v", ErrLogin, ErrTooMany) }
+
+// Unwrap makes it an ErrTooMany.
+func (e TooManyError) Unwrap() error { return ErrTooMany }
+
 // RoleServer is the role in the certificates of members.
 const RoleServer = "server"
 
@@ -85,7 +96,7 @@ func (a *Authenticator) begin() {
 }
 
 // Authenticate finds out who sent r: by token, else by certificate, else by the connection. Without any of these
-// the caller is Nobody. Errors: ErrLogin, ErrTooMany.
+// the caller is Nobody. Errors: ErrLogin, TooManyError.
 func (a *Authenticator) Authenticate(r *http.Request) (Caller, error) {
 	a.begin()
 	p, _ := r.Context().Value(peerKey{}).(peer)
@@ -102,15 +113,16 @@ func (a *Authenticator) Authenticate(r *http.Request) (Caller, error) {
 	return a.vouched(r, caller)
 }
 
+// byToken checks the token before it looks at the address, which many may share: a valid token always works. Nobody
+// guesses a secret of 256 bits, however fast they may try.
 func (a *Authenticator) byToken(ctx context.Context, header, from string) (Caller, error) {
-	source := hostOf(from)
-	if wait, empty := a.attempts.Empty(source); empty {
-		return Caller{}, fmt.Errorf("%w: try again in %s", ErrTooMany, wait.Round(time.Second))
-	}
 	token, why := a.token(ctx, header)
 	if why != "" {
-		_, _ = a.attempts.Take(source)
+		source := hostOf(from)
 		a.report(source, why)
+		if wait, ok := a.attempts.Take(source); !ok {
+			return Caller{}, TooManyError{Wait: wait}
+		}
 		return Caller{}, ErrLogin
 	}
 	return Caller{Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from}, nil

@@ -24,6 +24,8 @@ type Client struct {
 	token  string
 	remote bool
 	stale  bool // GETs are answered by whichever member is asked
+
+	waiting func(why error) // see Remote.Waiting
 }
 
 // New returns a client of the controller that dial connects to.
@@ -124,8 +126,8 @@ func (c *Client) do(ctx context.Context, method, path string, in any, header htt
 	return nil, plainer(failed)
 }
 
-// once asks one address.
-func (c *Client) once(ctx context.Context, base, method, path string, data []byte, header http.Header) (*http.Response, error) {
+// send sends a request to one address and returns whatever it answers.
+func (c *Client) send(ctx context.Context, base, method, path string, data []byte, header http.Header) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(data))
 	if err != nil {
 		return nil, err
@@ -147,10 +149,6 @@ func (c *Client) once(ctx context.Context, base, method, path string, data []byt
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, &unheard{plain(err)}
-	}
-	if resp.StatusCode >= http.StatusBadRequest {
-		defer resp.Body.Close()
-		return nil, errorOf(resp)
 	}
 	return resp, nil
 }

@@ -26,6 +26,8 @@ type Remote struct {
 
 	// Dial connects to host:port from elsewhere than this process is; nil: from here.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Waiting is told when a request begins to wait for a server that is busy; it may be nil.
+	Waiting func(why error)
 }
 
 // socketHost ends the made-up names of sockets.
@@ -70,7 +72,7 @@ func (r Remote) Open() (*Client, error) {
 		dial = dialer.DialContext
 	}
 	return &Client{
-		bases: newBases(bases...), token: r.Token, remote: true,
+		bases: newBases(bases...), token: r.Token, remote: true, waiting: r.Waiting,
 		http: &http.Client{Transport: &http.Transport{
 			TLSClientConfig: conf, TLSHandshakeTimeout: dialTimeout,
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -1,0 +1,106 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// maxExpanded is several times what any chunk of EncodeSpec holds.
+const maxExpanded = 1 << 20
+
+// ErrChunkTooLarge says that a chunk holds more than novaplan ever puts into one.
+var ErrChunkTooLarge = errors.New("it expands to more than 1 MiB")
+
+// ExpandedSizes yields how many bytes each chunk has when it is decompressed, in constant memory. It is for chunks
+// from outside, before they are decoded. Errors: ErrChunkTooLarge, ErrCorrupt.
+func ExpandedSizes(chunks []Chunk) iter.Seq2[int64, error] {
+	return func(yield func(int64, error) bool) {
+		zr, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxExpanded))
+		if err != nil {
+			panic(err) // the options are constant
+		}
+		defer zr.Close()
+		var raw []byte
+		for i := range chunks {
+			raw, err = zr.DecodeAll(chunks[i].Data, raw[:0])
+			if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
+				err = fmt.Errorf("chunks[%d]: %w", i, ErrChunkTooLarge)
+			} else if err != nil {
+				err = fmt.Errorf("chunks[%d]: %w: %v", i, ErrCorrupt, err)
+			}
+			if !yield(int64(len(raw)), err) {
+				return
+			}
+		}
+	}
+}
+
+// SpecCount says how much there is in a spec.
+type SpecCount struct {
+	Blocks  int64 // each element of a count or for_each is one
+	Objects int64 // structs and maps, the blocks among them
+	Values  int64 // of any kind, names of fields included
+}
+
+// CountSpec counts what DecodeSpec would build, without building it. It stops at damage, as DecodeSpec does.
+func CountSpec(chunks []Chunk) SpecCount {
+	var total SpecCount
+	d, err := unchunk(chunks)
+	if err != nil {
+		return total
+	}
+	var base SpecCount // a block that is written as a difference has all of its base too
+	for {
+		var r record
+		if d.Decode(&r) != nil {
+			return total
+		}
+		if r.Whole != nil {
+			base = countItems(r.Whole)
+		}
+		if r.Kind != kindSecret {
+			total.Blocks++
+		}
+		delta := countItems(r.Delta)
+		total.Objects += max(base.Objects, delta.Objects)
+		total.Values += max(base.Values, delta.Values)
+	}
+}
+
+// Major types of CBOR, and the arguments that announce one to eight more bytes (RFC 8949, section 3).
+const (
+	cborBytes, cborText, cborMap = 2, 3, 5
+	cborOneByte, cborEightBytes  = 24, 27
+	cborIndefinite               = 31
+	cborNull, cborUndefined      = 0xf6, 0xf7
+)
+
+// countItems counts the items of well-formed CBOR. A null counts as an object: in a list of structs it becomes one.
+func countItems(data []byte) (count SpecCount) {
+	for len(data) > 0 {
+		head := data[0]
+		major, length := head>>5, uint64(head&0x1f)
+		data = data[1:]
+		if length == cborIndefinite {
+			length = 0 // its parts follow as items
+		} else if length >= cborOneByte && length <= cborEightBytes {
+			width := min(1<<(length-cborOneByte), len(data))
+			length = 0
+			for _, b := range data[:width] {
+				length = length<<8 | uint64(b)
+			}
+			data = data[width:]
+		}
+		count.Values++
+		switch {
+		case major == cborMap, head == cborNull, head == cborUndefined:
+			count.Objects++
+		case major == cborBytes, major == cborText:
+			data = data[min(length, uint64(len(data))):]
+		}
+	}
+	return count
+}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"runtime/debug"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+// leastRequestMemory leaves room for a small fleet's plan, in bytes.
+const leastRequestMemory = 64 << 20
+
+// allowedMemory is how many bytes this process may use: the machine's, or less in a container or a systemd unit.
+func allowedMemory() int64 {
+	allowed := uint64(math.MaxInt64)
+	for _, find := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
+		if limit, err := find(); err == nil && limit > 0 {
+			allowed = min(allowed, limit)
+		}
+	}
+	return int64(allowed)
+}
+
+// tuneServerMemory replaces what tuneMemory chose for short commands: a server keeps little garbage, and collects it
+// before the kernel would end the process. GOGC and GOMEMLIMIT in the environment win.
+func tuneServerMemory() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(100)
+	}
+	if os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(allowedMemory() / 4 * 3)
+	}
+}
+
+// requestMemory is the budget of the requests in flight, in bytes.
+func (c *serverConfig) requestMemory() int64 {
+	if c.RequestMemory != 0 {
+		return c.RequestMemory
+	}
+	return max(leastRequestMemory, min(allowedMemory()/2, api.DefaultRequestMemory))
+}
+
+func setRequestMemory(r *configReader, v cty.Value) error {
+	size, err := lang.ParseSize(v.AsString())
+	if err != nil {
+		return err
+	}
+	if r.c.RequestMemory = int64(size) << 20; r.c.RequestMemory < leastRequestMemory {
+		return fmt.Errorf("%q: want %dMiB or more", v.AsString(), leastRequestMemory>>20)
+	}
+	return nil
+}
