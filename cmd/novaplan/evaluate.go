@@ -39,6 +39,11 @@ type evaluationRequest struct {
 	Color    bool              `json:"color,omitempty"`
 	Width    int               `json:"width,omitempty"`
 	Limits   evaluationLimits  `json:"limits"`
+
+	// Trial says that the parent only asks whether it is safe to evaluate the folder itself. The child reads what the
+	// parent would, also outside of the folder and in Home, and sends no spec back.
+	Trial bool   `json:"trial,omitempty"`
+	Home  string `json:"-"`
 }
 
 // evaluation is what became of a folder.
@@ -93,7 +98,7 @@ func (c *cli) evaluate(ctx context.Context, dir string) error {
 
 func (r *evaluationRequest) evaluate(ctx context.Context) (*evaluation, error) {
 	folder, diags := lang.Load(ctx, r.Dir, lang.Options{
-		Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: true,
+		Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Trial,
 	})
 	doc := &evaluation{
 		Format: evaluationFormat, Diagnostics: lang.ToJSON(diags, folder.Files),
@@ -118,7 +123,7 @@ func (r *evaluationRequest) evaluate(ctx context.Context) (*evaluation, error) {
 			doc.Reads[abs] = watch.SumAt(abs)
 		}
 	}
-	if diags.HasErrors() {
+	if diags.HasErrors() || r.Trial {
 		return doc, nil
 	}
 	eachSecret(folder.Spec, bare)

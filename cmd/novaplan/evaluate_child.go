@@ -123,6 +123,9 @@ func (r *evaluationRequest) command(ctx context.Context) *exec.Cmd {
 	child := exec.CommandContext(ctx, "/proc/self/exe", "evaluate", "-dir", r.Dir)
 	child.Args[0] = "novaplan"
 	child.Env = []string{"GOTRACEBACK=none", "PATH=/nonexistent"}
+	if r.Home != "" {
+		child.Env = append(child.Env, "HOME="+r.Home)
+	}
 	child.Dir = "/"
 	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return child
@@ -162,8 +165,17 @@ func saysNoMemory(said string) bool {
 
 // exceeded is the evaluation of a folder that goes beyond a limit.
 func (r *evaluationRequest) exceeded(format string, args ...any) *evaluation {
-	d := lang.DiagnosticJSON{Severity: "error", Summary: "Limit exceeded",
-		Detail: fmt.Sprintf("To keep a spec from taking the controller down, "+format+", and this one goes beyond.", args...)}
+	limit := fmt.Sprintf(format, args...)
+	if r.Trial {
+		return limitExceeded("This folder is too large: " + limit + ", and to what ulimit -v allows.\n" +
+			"Look for lists, texts or for expressions that are made of each other, or raise the limit\n" +
+			"(ulimit -v, -max-memory, -max-cpu).")
+	}
+	return limitExceeded("To keep a spec from taking the controller down, " + limit + ", and this one goes beyond.")
+}
+
+func limitExceeded(detail string) *evaluation {
+	d := lang.DiagnosticJSON{Severity: "error", Summary: "Limit exceeded", Detail: detail}
 	return &evaluation{
 		Format: evaluationFormat, Text: fmt.Sprintf("Error: %s\n\n%s\n\n", d.Summary, d.Detail),
 		Diagnostics: lang.DiagnosticsJSON{FormatVersion: "1.0", ErrorCount: 1, Diagnostics: []lang.DiagnosticJSON{d}},

@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"os"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
@@ -14,18 +17,27 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// loadFolder evaluates a folder in this process, within the limits that a watched one has. What goes beyond them can't be stopped from
-// outside, so the process ends, with a message: nothing was begun yet.
-func (c *cli) loadFolder(ctx context.Context, dir string, opts lang.Options, limits evaluationLimits) (*lang.Folder, hcl.Diagnostics) {
+// loadFolder evaluates a folder in this process, within the limits that a watched one has. What goes beyond them can't
+// be stopped from outside, so the process ends after a call of report: nothing was begun yet.
+func (c *cli) loadFolder(
+	ctx context.Context, dir string, opts lang.Options, limits evaluationLimits, report func(*evaluation),
+) (*lang.Folder, hcl.Diagnostics) {
+	end := func(doc *evaluation) {
+		report(doc)
+		os.Exit(exitError)
+	}
 	if scarce() {
-		c.tryApart(ctx, dir, opts, limits)
+		if failed := c.tryApart(ctx, dir, opts, limits); failed != nil {
+			end(failed)
+		}
+		debug.SetGCPercent(frugalGC) // What fitted into the child fits here only with as little garbage.
 	}
 	before := debug.SetMemoryLimit(-1)
 	debug.SetMemoryLimit(min(before, int64(limits.MemoryMiB)<<20/10*9)) // before it is hit, try harder to stay below it
 	defer debug.SetMemoryLimit(before)
 	done := make(chan struct{})
 	defer close(done)
-	go c.endBeyond(limits, done)
+	go endBeyond(limits, done, end)
 	return lang.Load(ctx, dir, opts)
 }
 
@@ -36,21 +48,38 @@ func scarce() bool {
 	return unix.Getrlimit(unix.RLIMIT_AS, &limit) == nil && limit.Cur != unix.RLIM_INFINITY
 }
 
-// tryApart evaluates the folder in a child process first, and ends this one with a message where that had too little memory or time. What
-// else is wrong with the folder is told by who evaluates it here.
-func (c *cli) tryApart(ctx context.Context, dir string, opts lang.Options, limits evaluationLimits) {
+// tryApart evaluates the folder in a child process and returns the result if that failed, otherwise nil. A folder with
+// mistakes must not be evaluated again: the child may have found them with the last of its memory.
+func (c *cli) tryApart(ctx context.Context, dir string, opts lang.Options, limits evaluationLimits) *evaluation {
 	req, err := c.evaluationOf(dir, opts, limits)
-	if err != nil {
-		return
+	if err != nil || slices.ContainsFunc(req.VarFiles, namesDescriptor) {
+		return nil
 	}
-	if doc, err := req.runChild(ctx); err == nil && doc.Files == nil { // it didn't come to an end
-		fmt.Fprint(c.Err, doc.Text)
-		os.Exit(exitError)
+	req.Trial = true
+	req.Home, _ = os.UserHomeDir() // Without one, ~ stays as it is in both processes.
+	if doc, err := req.runChild(ctx); err == nil && doc.Diagnostics.ErrorCount > 0 {
+		return doc
 	}
+	return nil
 }
 
-// endBeyond ends the process when it uses more than the limits allow before done is closed.
-func (c *cli) endBeyond(limits evaluationLimits, done <-chan struct{}) {
+// namesDescriptor reports whether a path stands for an open file of this process, which a child doesn't have.
+func namesDescriptor(path string) bool {
+	return path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/")
+}
+
+// reportText writes the diagnostics of an evaluation for people.
+func (c *cli) reportText(doc *evaluation) { fmt.Fprint(c.Err, doc.Text) }
+
+// reportJSON writes them as validate -json does.
+func (c *cli) reportJSON(doc *evaluation) {
+	out := json.NewEncoder(c.Out)
+	out.SetIndent("", "  ")
+	_ = out.Encode(doc.Diagnostics) // The process is about to fail anyway.
+}
+
+// endBeyond calls end when the process uses more than the limits allow before done is closed.
+func endBeyond(limits evaluationLimits, done <-chan struct{}, end func(*evaluation)) {
 	memory := newMemoryMeter()
 	began, look := cpuTime(), time.NewTicker(lookAtMemory)
 	defer look.Stop()
@@ -68,8 +97,9 @@ func (c *cli) endBeyond(limits evaluationLimits, done <-chan struct{}) {
 			why = fmt.Sprintf("%d s of processor time", limits.CPUSeconds)
 		}
 		if why != "" {
-			fmt.Fprintf(c.Err, "Error: Limit exceeded\n\nEvaluating a folder is limited to %s, and this one goes beyond. Look for lists, texts or\nfor expressions that are made of each other. A folder that is as large as that takes -max-memory or -max-cpu.\n\n", why)
-			os.Exit(exitError)
+			end(limitExceeded("Evaluating a folder is limited to " + why + ", and this one goes beyond. " +
+				"Look for lists, texts or\nfor expressions that are made of each other. " +
+				"A folder that is as large as that takes -max-memory or -max-cpu."))
 		}
 	}
 }

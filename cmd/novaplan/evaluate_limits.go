@@ -40,6 +40,9 @@ const (
 	exitCPU    = 98
 )
 
+// frugalGC is the GOGC of an evaluation that is short of memory.
+const frugalGC = 100
+
 // impose limits this process, for good. It ends itself when it has used up its memory or its time; the kernel's
 // limits are a little wider and are there because nothing that runs a stranger's expressions is its own judge. The
 // kernel's limit of memory is RLIMIT_DATA and not RLIMIT_AS: Go reserves much more address space than it uses.
@@ -47,7 +50,7 @@ func (l evaluationLimits) impose() error {
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)     // secrets are in memory; without it there is no core either
 	_ = unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) // as far as the kernel can
 	memory := uint64(l.MemoryMiB) << 20
-	debug.SetGCPercent(100)
+	debug.SetGCPercent(frugalGC)
 	debug.SetMemoryLimit(int64(memory / 10 * 9)) // before it is hit, try harder to stay below it
 	used, err := dataBytes()
 	if err != nil {

@@ -72,7 +72,7 @@ func (f *specFlags) load(ctx context.Context, c *cli, dir string) (*lang.Folder,
 	if err := noFolder(dir); err != nil {
 		return nil, err
 	}
-	folder, diags := c.loadFolder(ctx, dir, opts, f.evaluation())
+	folder, diags := c.loadFolder(ctx, dir, opts, f.evaluation(), c.reportText)
 	if err := c.diagnose(folder, diags); err != nil {
 		return nil, err
 	}

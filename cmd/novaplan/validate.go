@@ -27,7 +27,11 @@ func newValidate(c *cli) *cobra.Command {
 			if err := noFolder(folderOf(args)); err != nil && !asJSON {
 				return err
 			}
-			folder, diags := c.loadFolder(cmd.Context(), folderOf(args), opts, flags.evaluation())
+			report := c.reportText
+			if asJSON {
+				report = c.reportJSON
+			}
+			folder, diags := c.loadFolder(cmd.Context(), folderOf(args), opts, flags.evaluation(), report)
 			if !diags.HasErrors() {
 				diags = diags.Extend(inspectImages(folder))
 			}
