@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // An archive is a tar file of three: info.json (SnapshotInfo), state.bin (state.Snapshot) and SHA256SUMS, which
@@ -111,13 +112,7 @@ func save(ctx context.Context, st state.State, info SnapshotInfo, dir string, w 
 }
 
 // spool makes a file that is gone when it is closed.
-func spool(dir string) (*os.File, error) {
-	file, err := os.CreateTemp(dir, "archive-*.tmp")
-	if err != nil {
-		return nil, err
-	}
-	return file, os.Remove(file.Name())
-}
+func spool(dir string) (*os.File, error) { return platform.CreateSpool(dir, "archive-*.tmp") }
 
 func addFile(archive *tar.Writer, name string, at time.Time, size int64, r io.Reader) error {
 	if err := archive.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size, ModTime: at, Format: tar.FormatPAX}); err != nil {

@@ -12,9 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // layoutVersion is of the folder, not of the log.
@@ -65,7 +64,7 @@ func (f folder) checkVersion() error {
 // create makes the folder and its version file; what is there already stays. The folder is kept out of git:
 // it belongs to this machine.
 func (f folder) create() error {
-	if err := os.MkdirAll(f.wal(), 0o700); err != nil {
+	if err := platform.MkdirPrivate(f.wal()); err != nil {
 		return f.writeError(err)
 	}
 	for name, content := range map[string]string{".gitignore": "*\n", "version": strconv.Itoa(layoutVersion) + "\n"} {
@@ -90,22 +89,18 @@ func writeFile(path, content string) error {
 	if err := errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(tmp.Name(), path); err != nil {
+	if err := platform.Rename(tmp.Name(), path); err != nil {
 		return err
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return platform.SyncDir(filepath.Dir(path))
 }
 
 // writeError tells read-only and full folders from other failures.
 func (f folder) writeError(err error) error {
 	switch {
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, fs.ErrPermission), platform.IsErrno(err, syscall.EROFS):
 		return fmt.Errorf("%s: %w: planning works, changing anything does not: %v", f, ErrReadOnly, err)
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case platform.IsErrno(err, syscall.ENOSPC), platform.IsErrno(err, syscall.EDQUOT):
 		return fmt.Errorf("%s: %w: %v", f, ErrDiskFull, err)
 	}
 	return fmt.Errorf("record: %w", err)
@@ -126,19 +121,13 @@ func (f folder) checkSpace() error {
 }
 
 // free returns how many bytes may still be written there.
-func (f folder) free() (int64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(string(f), &st); err != nil {
-		return 0, err
-	}
-	return int64(st.Bavail) * st.Bsize, nil
-}
+func (f folder) free() (int64, error) { return platform.FreeSpace(string(f)) }
 
 // diskError explains a failed log write. A log that could not begin its next segment only says that the
 // last one is sealed, so the space is looked at too.
 func (f folder) diskError(err error) error {
 	free, freeErr := f.free()
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || freeErr == nil && free < segmentSize {
+	if platform.IsErrno(err, syscall.ENOSPC) || platform.IsErrno(err, syscall.EDQUOT) || freeErr == nil && free < segmentSize {
 		return fmt.Errorf("%s: %w: %w: %w; nothing acknowledged is lost: free some space and run the command again", f, ErrDisk, ErrDiskFull, err)
 	}
 	return fmt.Errorf("%s: %w: %w; nothing acknowledged is lost", f, ErrDisk, err)
@@ -150,7 +139,7 @@ func (f folder) lock(ctx context.Context) (*os.File, error) {
 	if err != nil {
 		return nil, f.writeError(err)
 	}
-	if err := f.flock(ctx, file, unix.LOCK_EX); err != nil {
+	if err := f.flock(ctx, file, platform.TryLock); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	err = file.Truncate(0)
@@ -172,21 +161,21 @@ func (f folder) lockShared(ctx context.Context) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("record: %w", err)
 	}
-	if err := f.flock(ctx, file, unix.LOCK_SH); err != nil {
+	if err := f.flock(ctx, file, platform.TryLockShared); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return file, nil
 }
 
-func (f folder) flock(ctx context.Context, file *os.File, how int) error {
+func (f folder) flock(ctx context.Context, file *os.File, try func(*os.File) error) error {
 	deadline := time.NewTimer(lockWait)
 	defer deadline.Stop()
 	for {
-		err := unix.Flock(int(file.Fd()), how|unix.LOCK_NB)
+		err := try(file)
 		if err == nil {
 			return nil
 		}
-		if !errors.Is(err, unix.EWOULDBLOCK) && !errors.Is(err, unix.EINTR) {
+		if !errors.Is(err, platform.ErrLocked) {
 			return fmt.Errorf("lock %s: %w", file.Name(), err)
 		}
 		select {

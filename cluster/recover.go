@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // recoverPeers gives the cluster another configuration when a majority of its members is lost for good: the one
@@ -43,7 +44,7 @@ func (n *Node) recoverPeers(snapshots raft.SnapshotStore, logger hclog.Logger) e
 		return fmt.Errorf("recover by %s: %w", path, err)
 	}
 	m.log.Warn("recovered", "entries", before, "index", replayed.State().Index, "cluster", replayed.State().ClusterID)
-	if err := os.Rename(path, n.dir.path("raft", "peers.recovered.json")); err != nil {
+	if err := platform.Rename(path, n.dir.path("raft", "peers.recovered.json")); err != nil {
 		return n.dir.writeError(err)
 	}
 	return nil

@@ -63,7 +63,7 @@ func openSegments(dir string, logger hclog.Logger) (log *wal.WAL, err error) {
 			log, err = nil, fmt.Errorf("%w: the log can't be read: %v", state.ErrCorrupt, v)
 		}
 	}()
-	log, err = wal.Open(dir, wal.WithSegmentSize(segmentSize), wal.WithLogger(logger))
+	log, err = openLogFiles(dir, logger)
 	var system syscall.Errno
 	if err != nil && !errors.As(err, &system) { // not the disk said it, so what is on it did
 		err = fmt.Errorf("%w: %v", state.ErrCorrupt, err)

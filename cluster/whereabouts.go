@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // Whereabouts says where the files of an open record are. A process that has them open goes on writing to them, wherever
@@ -40,12 +41,12 @@ func (n *Node) Whereabouts() Whereabouts {
 		return Whereabouts{} // a mount that hangs or fails says nothing of its files
 	}
 	w := Whereabouts{Replaced: Exists(string(n.dir))}
-	if st, ok := ours.Sys().(*syscall.Stat_t); ok && st.Nlink == 0 {
+	if platform.Removed(n.lock) {
 		w.Removed = true
 		return w
 	}
 	w.Elsewhere = "another folder"
-	if path, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", n.lock.Fd())); err == nil {
+	if path, err := platform.PathOf(n.lock); err == nil {
 		w.Elsewhere = filepath.Dir(path)
 	}
 	return w
@@ -102,7 +103,7 @@ func Rewrite(dir string, st state.State) (err error) {
 		return f.writeError(err)
 	}
 	// What a removal has left goes only now that there is something better.
-	if err := errors.Join(os.RemoveAll(f.path("raft")), os.Rename(next, f.path("raft"))); err != nil {
+	if err := errors.Join(os.RemoveAll(f.path("raft")), platform.Rename(next, f.path("raft"))); err != nil {
 		return f.writeError(err)
 	}
 	return f.create() // last: from now on there is a record

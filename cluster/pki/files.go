@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
@@ -50,7 +51,7 @@ func (p Pair) Write(certFile, keyFile string, replace bool) error {
 }
 
 func writeFile(path string, data []byte, mode fs.FileMode, replace bool) error {
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".new-*") // mode 0600
+	tmp, err := platform.CreatePrivate(filepath.Dir(path), ".new-*") // mode 0600
 	if err != nil {
 		return err
 	}
@@ -60,7 +61,7 @@ func writeFile(path string, data []byte, mode fs.FileMode, replace bool) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	if replace {
-		return os.Rename(tmp.Name(), path)
+		return platform.Rename(tmp.Name(), path)
 	}
 	err = os.Link(tmp.Name(), path) // never in place of another
 	if errors.Is(err, fs.ErrExist) {
@@ -139,8 +140,8 @@ func readKey(path string) (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}
-	if info.Mode().Perm()&0o007 != 0 {
-		return nil, fmt.Errorf("key %s can be read by everybody: chmod o= it", path)
+	if advice, exposed := platform.Exposed(path, info, 0o007); exposed {
+		return nil, fmt.Errorf("key %s can be read by everybody: %s", path, advice)
 	}
 	data, err := ReadPEM(path)
 	if err != nil {

@@ -6,11 +6,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
@@ -55,8 +55,8 @@ func load(path, advice string) (*Key, error) {
 	if err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}
-	if info.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("key %s can be read by others: chmod 600 it", path)
+	if advice, exposed := platform.Exposed(path, info, 0o077); exposed {
+		return nil, fmt.Errorf("key %s can be read by others: %s", path, advice)
 	}
 	text, err := textfile.Read(path) // somebody may have copied it by way of an editor
 	if err != nil {
@@ -76,15 +76,11 @@ func ReplaceFile(path string, k *Key) error {
 	if err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
-	old, err := os.Stat(path)
-	if err != nil {
-		return fmt.Errorf("key: %w", err)
-	}
 	tmp, err := writeBeside(path, k)
 	if err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
-	if err = ownAs(tmp, old); err == nil {
+	if err = platform.CopyAccess(tmp, path); err == nil {
 		err = durable.Settle(tmp, path)
 	}
 	if err != nil {
@@ -92,22 +88,6 @@ func ReplaceFile(path string, k *Key) error {
 		return fmt.Errorf("key: %w", err)
 	}
 	return nil
-}
-
-// ownAs gives a file the owner, group and mode of another one.
-func ownAs(f *os.File, as fs.FileInfo) error {
-	own, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	have, known := own.Sys().(*syscall.Stat_t)
-	want, alike := as.Sys().(*syscall.Stat_t)
-	if known && alike && (have.Uid != want.Uid || have.Gid != want.Gid) {
-		if err := f.Chown(int(want.Uid), int(want.Gid)); err != nil {
-			return fmt.Errorf("give the new file to the owner of the old one (run this as that user, or as root): %w", err)
-		}
-	}
-	return f.Chmod(as.Mode().Perm())
 }
 
 // WriteFile writes a key to a file that isn't there yet, for its owner only: fs.ErrExist when it is.
@@ -135,7 +115,7 @@ func loadOrCreate(path, advice string) (*Key, error) {
 	if !errors.Is(err, ErrNoKey) {
 		return k, err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := platform.MkdirPrivate(filepath.Dir(path)); err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}
 	if err := writeNew(path, NewKey()); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -156,7 +136,7 @@ func writeNew(path string, k *Key) error {
 
 // writeBeside writes a key to a file of another name in the same folder, with mode 0600.
 func writeBeside(path string, k *Key) (*os.File, error) {
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".new-*")
+	tmp, err := platform.CreatePrivate(filepath.Dir(path), ".new-*")
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/pki"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // Dial connects to another member. It returns when both sides have accepted each other; errors name the
@@ -97,7 +98,9 @@ func awaitWelcome(conn net.Conn) error {
 	return nil
 }
 
-func hungUp(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) }
+func hungUp(err error) bool {
+	return errors.Is(err, io.EOF) || platform.IsErrno(err, syscall.ECONNRESET)
+}
 
 // memberConn is a connection whose other end has shown a member's certificate.
 type memberConn struct {

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -59,7 +59,7 @@ func (a *applying) carryOut(ctx context.Context) (outcome, error) {
 			}
 			return out, err
 		case s := <-signals:
-			if s == syscall.SIGHUP && a.p.session.local == nil { // a closed laptop withdraws nothing from a server
+			if s == platform.Hangup && a.p.session.local == nil { // a closed laptop withdraws nothing from a server
 				pressed.count(s)
 				leave()
 			} else if pressed.count(s) {

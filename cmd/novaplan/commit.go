@@ -27,7 +27,7 @@ func commitOf(dir string, reads ...string) string {
 	if err != nil || end < 0 {
 		return "" // no repository, no commit in it, or a bare one: no file is anybody's
 	}
-	root, head := where[:end], where[end+1:]
+	root, head := filepath.FromSlash(where[:end]), where[end+1:]
 	if dir, err = filepath.Abs(dir); err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
@@ -71,7 +71,8 @@ func counted(path, dir string, reads []string) bool {
 
 // within reports whether path is dir, or below it.
 func within(path, dir string) bool {
-	return path == dir || strings.HasPrefix(path, strings.TrimSuffix(dir, "/")+"/")
+	rel, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(rel)
 }
 
 // shortCommit is how people are shown a commit.

@@ -12,6 +12,8 @@ import (
 
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 func newConsole(c *cli) *cobra.Command {
@@ -117,6 +119,7 @@ func (c *cli) listen(ctx context.Context, address string, port io.ReadWriteClose
 
 // attach connects the terminal until somebody leaves.
 func (c *cli) attach(address string, port io.ReadWriteCloser) error {
+	keys := c.In
 	if in, ok := c.In.(*os.File); ok && term.IsTerminal(in.Fd()) {
 		c.note("Connected to %s. Leave with Ctrl-] or ~.", address)
 		old, err := term.MakeRaw(in.Fd())
@@ -124,10 +127,11 @@ func (c *cli) attach(address string, port io.ReadWriteCloser) error {
 			return fmt.Errorf("console: %w", err)
 		}
 		defer func() { _ = term.Restore(in.Fd(), old); c.note("") }()
+		keys = platform.Keys(in)
 	}
 	done := make(chan error, 2)
 	go func() { _, err := io.Copy(c.Out, port); done <- err }()
-	go func() { done <- typed(port, c.In) }()
+	go func() { done <- typed(port, keys) }()
 	err := <-done
 	port.Close()
 	if err == nil || errors.Is(err, errLeft) || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) {

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"golang.org/x/sys/unix"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api"
@@ -22,6 +21,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 )
@@ -79,7 +79,7 @@ func (p place) beginning() state.State {
 func whyReadOnly(p place) string {
 	for dir := p.record(); ; dir = filepath.Dir(dir) {
 		if _, err := os.Stat(dir); err == nil {
-			if unix.Access(dir, unix.W_OK) != nil {
+			if !platform.Writable(dir) {
 				return dir + " can't be written to"
 			}
 			return ""

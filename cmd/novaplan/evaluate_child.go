@@ -12,11 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/charmbracelet/x/term"
 
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -120,14 +120,13 @@ func (r *evaluationRequest) runChild(ctx context.Context) (*evaluation, error) {
 
 // command is the child: this program, with nothing of ours around it, and gone when we are.
 func (r *evaluationRequest) command(ctx context.Context) *exec.Cmd {
-	child := exec.CommandContext(ctx, "/proc/self/exe", "evaluate", "-dir", r.Dir)
+	child := platform.Self(ctx, "evaluate", "-dir", r.Dir)
 	child.Args[0] = "novaplan"
 	child.Env = []string{"GOTRACEBACK=none", "PATH=/nonexistent"}
 	if r.Home != "" {
 		child.Env = append(child.Env, "HOME="+r.Home)
 	}
 	child.Dir = "/"
-	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return child
 }
 
@@ -137,16 +136,15 @@ func (r *evaluationRequest) limitHit(ctx context.Context, err error, said string
 	if !errors.As(err, &exit) {
 		return ""
 	}
-	status, _ := exit.Sys().(syscall.WaitStatus)
+	killed := platform.Killed(exit.ProcessState)
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return fmt.Sprintf("evaluating the folder is limited to %v in all", r.Limits.wall())
 	case ctx.Err() != nil:
 		return ""
-	case exit.ExitCode() == exitCPU, status.Signaled() && status.Signal() == syscall.SIGXCPU:
+	case exit.ExitCode() == exitCPU, killed && exit.UserTime()+exit.SystemTime() > r.Limits.cpu():
 		return fmt.Sprintf("evaluating the folder is limited to %d s of CPU time", r.Limits.CPUSeconds)
-	case exit.ExitCode() == exitMemory, saysNoMemory(said),
-		status.Signaled() && status.Signal() == syscall.SIGKILL: // by the kernel, when the machine has no more
+	case exit.ExitCode() == exitMemory, saysNoMemory(said), killed: // by the kernel, when the machine has no more
 		return fmt.Sprintf("evaluating the folder is limited to %d MiB of memory", r.Limits.MemoryMiB)
 	}
 	return ""

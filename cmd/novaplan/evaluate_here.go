@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/hcl/v2"
-	"golang.org/x/sys/unix"
 
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
@@ -26,7 +26,7 @@ func (c *cli) loadFolder(
 		report(doc)
 		os.Exit(exitError)
 	}
-	if scarce() {
+	if platform.AddressSpaceLimited() { // When none is left, Go's runtime ends the process without asking.
 		if failed := c.tryApart(ctx, dir, opts, limits); failed != nil {
 			end(failed)
 		}
@@ -39,13 +39,6 @@ func (c *cli) loadFolder(
 	defer close(done)
 	go endBeyond(limits, done, end)
 	return lang.Load(ctx, dir, opts)
-}
-
-// scarce reports whether somebody limits the memory of this process (ulimit -v). When there is none left, Go's runtime ends the process
-// without asking anybody.
-func scarce() bool {
-	var limit unix.Rlimit
-	return unix.Getrlimit(unix.RLIMIT_AS, &limit) == nil && limit.Cur != unix.RLIM_INFINITY
 }
 
 // tryApart evaluates the folder in a child process and returns the result if that failed, otherwise nil. A folder with
@@ -81,7 +74,7 @@ func (c *cli) reportJSON(doc *evaluation) {
 // endBeyond calls end when the process uses more than the limits allow before done is closed.
 func endBeyond(limits evaluationLimits, done <-chan struct{}, end func(*evaluation)) {
 	memory := newMemoryMeter()
-	began, look := cpuTime(), time.NewTicker(lookAtMemory)
+	began, look := platform.CPUTime(), time.NewTicker(lookAtMemory)
 	defer look.Stop()
 	for {
 		select {
@@ -93,7 +86,7 @@ func endBeyond(limits evaluationLimits, done <-chan struct{}, end func(*evaluati
 		switch {
 		case memory.used() > uint64(limits.MemoryMiB)<<20:
 			why = fmt.Sprintf("%d MiB of memory", limits.MemoryMiB)
-		case cpuTime()-began > time.Duration(limits.CPUSeconds)*time.Second:
+		case platform.CPUTime()-began > limits.cpu():
 			why = fmt.Sprintf("%d s of processor time", limits.CPUSeconds)
 		}
 		if why != "" {
@@ -114,13 +107,4 @@ func newMemoryMeter() memoryMeter {
 func (m memoryMeter) used() uint64 {
 	metrics.Read(m)
 	return m[0].Value.Uint64() - m[1].Value.Uint64()
-}
-
-// cpuTime is what this process has used so far.
-func cpuTime() time.Duration {
-	var used unix.Rusage
-	if err := unix.Getrusage(unix.RUSAGE_SELF, &used); err != nil {
-		return 0
-	}
-	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -83,7 +84,7 @@ func (c *cli) events(ctx context.Context, s *session, about spec.Address, flags 
 	switch {
 	case ctx.Err() != nil:
 		return nil // that is how it ends
-	case !s.remote && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)):
+	case !s.remote && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || platform.IsErrno(err, syscall.ECONNRESET)):
 		c.note("The novaplan that worked here has ended.")
 		return nil
 	}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"sync"
 	"syscall"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // heir connects a session that only reads to the process that has the record open and, once that has ended, to whoever
@@ -38,7 +40,7 @@ func (h *heir) connect(ctx context.Context) (net.Conn, error) {
 
 // nobodyThere reports whether no process serves the socket that was dialled.
 func nobodyThere(err error) bool {
-	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED)
+	return errors.Is(err, os.ErrNotExist) || platform.IsErrno(err, syscall.ECONNREFUSED)
 }
 
 // close ends the session with whoever answered last.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -86,7 +87,7 @@ func inspectImages(folder *lang.Folder) hcl.Diagnostics {
 	return diags
 }
 
-func isLocal(image *spec.Image) bool { return strings.HasPrefix(image.Location, "/") }
+func isLocal(image *spec.Image) bool { return platform.Rooted(image.Location) }
 
 // verifyImage inspects an image and compares its checksum. The digest is remembered beside downloads, so that the
 // file is read once. Where the spec says the digest, a host that has the image needs no file any more.

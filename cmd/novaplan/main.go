@@ -10,7 +10,7 @@ import (
 	"os"
 	"runtime/debug"
 
-	"golang.org/x/sys/unix"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // Set by the linker; see the Makefile.
@@ -23,6 +23,8 @@ func main() { os.Exit(realMain()) }
 
 func realMain() int {
 	tuneMemory()
+	defer platform.EnableEscapes(os.Stdout)()
+	defer platform.EnableEscapes(os.Stderr)()
 	if version == "dev" {
 		version = builtAs(version, debug.ReadBuildInfo)
 	}
@@ -35,8 +37,7 @@ func tuneMemory() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
 	}
-	var machine unix.Sysinfo_t
-	if os.Getenv("GOMEMLIMIT") == "" && unix.Sysinfo(&machine) == nil {
-		debug.SetMemoryLimit(max(int64(machine.Totalram)*int64(machine.Unit)/4, 256<<20))
+	if total, err := platform.TotalMemory(); err == nil && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(max(int64(total)/4, 256<<20))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // explainOpen says what to do about a record that can't be opened. writing: it was to be changed.
@@ -30,19 +31,19 @@ func explainOpen(err error, p place, writing bool) error {
 	case !writing && errors.Is(err, os.ErrPermission):
 		e.Message = fmt.Sprintf("%s can't be read by %s", record, me)
 		e.Detail = []string{"It belongs to who applied first. Run novaplan as that user, or give the folder away with chown -R."}
-	case errors.Is(err, cluster.ErrReadOnly), errors.Is(err, os.ErrPermission), errors.Is(err, syscall.EROFS):
+	case errors.Is(err, cluster.ErrReadOnly), errors.Is(err, os.ErrPermission), platform.IsErrno(err, syscall.EROFS):
 		e.Message = record + " can't be written to"
 		e.Detail = []string{"novaplan plan and status work all the same. To apply, make the folder writable for " + me + "."}
 	case errors.Is(err, syscall.ENOTDIR):
 		e.Message = filepath.Join(p.dir, ".novaplan") + " isn't a folder"
 		e.Detail = []string{"The record of this fleet is kept there. Move away what is there now."}
-	case !writing && errors.Is(err, syscall.ENOSPC):
+	case !writing && platform.IsErrno(err, syscall.ENOSPC):
 		e.Message = fmt.Sprintf("no room in %s to read the record", os.TempDir())
 		e.Detail = []string{"Make room there, or set TMPDIR to a folder with some 20 MiB."}
 	case !writing && errors.Is(err, os.ErrNotExist) && strings.Contains(err.Error(), os.TempDir()):
 		e.Message = fmt.Sprintf("%s, where temporary files go, isn't there", os.TempDir())
 		e.Detail = []string{"Make it, or set TMPDIR to another folder."}
-	case errors.Is(err, cluster.ErrDiskFull), errors.Is(err, syscall.ENOSPC):
+	case errors.Is(err, cluster.ErrDiskFull), platform.IsErrno(err, syscall.ENOSPC):
 		e.Detail = []string{"Make room on the disk that holds " + record + ". Nothing was changed."}
 	case errors.Is(err, state.ErrNewer):
 		e.Detail = []string{"This is novaplan " + version + ". Nothing was changed."}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // archiveFile is an archive of a record that is being written. It is for its owner only, and gets its name when it is
@@ -23,7 +24,7 @@ func newArchiveFile(path string, force bool) (*archiveFile, error) {
 	if _, err := os.Lstat(path); err == nil && !force {
 		return nil, fmt.Errorf("%s exists already: name another file, or use -force", path)
 	}
-	tmp, err := os.CreateTemp(filepath.Dir(path), ".snapshot-*") // mode 0600
+	tmp, err := platform.CreatePrivate(filepath.Dir(path), ".snapshot-*") // mode 0600
 	if err != nil {
 		return nil, err
 	}

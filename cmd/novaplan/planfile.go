@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -70,7 +71,7 @@ func replaceFile(path string, content []byte) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is no file", path)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*") // with mode 0600
+	f, err := platform.CreatePrivate(filepath.Dir(path), "."+filepath.Base(path)+".*") // with mode 0600
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, errorOf(err))
 	}

@@ -9,7 +9,8 @@ import (
 	"strings"
 
 	"github.com/charmbracelet/x/term"
-	"golang.org/x/sys/unix"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // confirm asks before what may not be undone. Only a line that says yes and nothing else agrees; the end of ctx, as by Ctrl-C, ends the wait.
@@ -70,14 +71,9 @@ func terminalOf(in io.Reader) *os.File {
 // forgetTyped throws away what was typed at a terminal and not read yet, a line that was only begun included. In the
 // background it does nothing: the kernel would stop the process for it, as it does for reading.
 func forgetTyped(terminal *os.File, read *bufio.Reader) {
-	if !inForeground(terminal) {
+	if !platform.InForeground(terminal) {
 		return
 	}
-	_ = unix.IoctlSetInt(int(terminal.Fd()), unix.TCFLSH, unix.TCIFLUSH) // a terminal that is gone has nothing
+	_ = platform.FlushInput(terminal) // a terminal that is gone has nothing
 	_, _ = read.Discard(read.Buffered())
-}
-
-func inForeground(terminal *os.File) bool {
-	group, err := unix.IoctlGetInt(int(terminal.Fd()), unix.TIOCGPGRP)
-	return err == nil && group == unix.Getpgrp()
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -95,7 +96,7 @@ func explainServer(err error, server *client.Remote) error {
 	if address := withoutPort(server.Addresses); address != "" {
 		e.Detail = append(e.Detail, fmt.Sprintf("%s names no port, so that 443 was tried. Servers listen on 8440, unless their configuration says otherwise: %s:8440.", address, strings.TrimSuffix(address, "/")))
 	}
-	if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) {
+	if platform.IsErrno(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) {
 		e.Detail = append(e.Detail, "One without tls in its configuration is called by its socket, or with http:// before the address.")
 	}
 	return e
@@ -105,7 +106,7 @@ func explainServer(err error, server *client.Remote) error {
 func withoutPort(addresses []string) string {
 	for _, a := range addresses {
 		host := strings.TrimSuffix(strings.TrimPrefix(a, "https://"), "/")
-		if _, _, err := net.SplitHostPort(host); err != nil && !strings.Contains(host, "/") && !strings.HasPrefix(host, "unix:") {
+		if _, _, err := net.SplitHostPort(host); err != nil && !strings.ContainsAny(host, `/\`) && !strings.HasPrefix(host, "unix:") {
 			return a
 		}
 	}

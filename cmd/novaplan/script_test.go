@@ -19,6 +19,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -107,7 +108,7 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 
 // datagrams listens as systemd does and keeps a line of each datagram: datagrams SOCKET FILE
 func datagrams(ts *testscript.TestScript, _ bool, args []string) {
-	short, done := shortPath(ts.MkAbs(args[0]))
+	short, done := platform.ShortSocketPath(ts.MkAbs(args[0]))
 	defer done()
 	conn, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: short, Net: "unixgram"})
 	ts.Check(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cluster/transport"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile"
 )
 
@@ -65,7 +66,7 @@ func (c *cli) serve(ctx context.Context, conf *serverConfig, path, restore strin
 
 // open opens the data, the port and the sockets. What was opened is closed by close.
 func (s *server) open(ctx context.Context) error {
-	if err := os.MkdirAll(s.conf.DataDir, 0o700); err != nil {
+	if err := platform.MkdirPrivate(s.conf.DataDir); err != nil {
 		return fmt.Errorf("data_dir: %w", err)
 	}
 	if err := s.openPort(); err != nil {

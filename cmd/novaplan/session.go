@@ -19,6 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -143,12 +144,8 @@ const dialWait = 2 * time.Second
 func dial(ctx context.Context, p place) *session {
 	ctx, cancel := context.WithTimeout(ctx, dialWait)
 	defer cancel()
-	socket, done := shortPath(cluster.Socket(p.record()))
-	defer done()
-	connect := func(ctx context.Context) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "unix", socket)
-	}
+	socket := cluster.Socket(p.record())
+	connect := func(ctx context.Context) (net.Conn, error) { return platform.DialLocal(ctx, socket) }
 	c := client.New(connect)
 	id, err := c.Identity(ctx)
 	if err != nil {
@@ -165,36 +162,15 @@ func (s *session) outlive(p place) *session {
 	return &session{Client: client.New(h.connect), identity: s.identity, connect: h.connect, heir: h}
 }
 
-// maxSocketPath is what the address of a unix socket can hold.
-const maxSocketPath = 100
-
-// shortPath returns a path of the same file that fits into a socket's address.
-func shortPath(path string) (string, func()) {
-	if len(path) <= maxSocketPath {
-		return path, func() {}
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return path, func() {}
-	}
-	// The descriptor stays open as long as the process: the path is dialled again and again.
-	return fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), func() {}
-}
-
 // listenLocal opens the socket for who runs the server, and root. One that was left there is nobody's: its
 // folder is locked.
 func listenLocal(path string) (net.Listener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("socket: %w", err)
 	}
-	short, done := shortPath(path)
-	defer done()
-	l, err := net.Listen("unix", short)
+	l, err := platform.ListenLocal(path)
 	if err != nil {
 		return nil, fmt.Errorf("socket: %w", err)
-	}
-	if err := os.Chmod(path, 0o600); err != nil {
-		return nil, errors.Join(fmt.Errorf("socket: %w", err), l.Close())
 	}
 	return l, nil
 }

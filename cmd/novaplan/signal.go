@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // endings delivers what asks a command to end that has work under way: Ctrl-C, SIGTERM, and the end of its terminal
@@ -27,10 +29,10 @@ func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 
 // hangups is SIGHUP, or nothing where that is ignored.
 func hangups() []os.Signal {
-	if signal.Ignored(syscall.SIGHUP) {
+	if signal.Ignored(platform.Hangup) {
 		return nil
 	}
-	return []os.Signal{syscall.SIGHUP}
+	return []os.Signal{platform.Hangup}
 }
 
 // presses counts how urgently a command is asked to end: the first time it finishes what runs, the second time it aborts
@@ -40,7 +42,7 @@ type presses int
 // count takes in a signal and reports whether it says anything new. A closed terminal asks once, however often: the kernel
 // and the shell each send a SIGHUP, and none of them is somebody's second thought.
 func (p *presses) count(s os.Signal) bool {
-	if s == syscall.SIGHUP && *p > 0 {
+	if s == platform.Hangup && *p > 0 {
 		return false
 	}
 	*p++

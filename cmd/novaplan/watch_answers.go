@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sys/unix"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // answers are the lines that somebody types, read only when they are wanted: a process in the background that reads
@@ -62,11 +62,7 @@ func (a *answers) forgetWritten() {
 		return
 	}
 	buffer := make([]byte, 4096)
-	for total := 0; total < mostWritten; {
-		ready := []unix.PollFd{{Fd: int32(a.file.Fd()), Events: unix.POLLIN}}
-		if n, err := unix.Poll(ready, 0); err != nil || n == 0 || ready[0].Revents&unix.POLLIN == 0 {
-			return
-		}
+	for total := 0; total < mostWritten && platform.Readable(a.file); {
 		n, err := a.file.Read(buffer)
 		if err != nil || n == 0 {
 			return
@@ -79,7 +75,7 @@ func (a *answers) forgetWritten() {
 func (a *answers) wanted() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.busy || a.file != nil && terminalOf(a.file) != nil && !inForeground(a.file) {
+	if a.busy || a.file != nil && terminalOf(a.file) != nil && !platform.InForeground(a.file) {
 		return
 	}
 	a.busy = true

@@ -10,10 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
@@ -213,18 +212,9 @@ func (f *specFolder) saved() time.Time {
 	f.names = names
 	newest := f.renamed
 	for name := range f.last.Files {
-		if at := changedAt(filepath.Join(f.dir, name)); at.After(newest) {
+		if at := platform.ChangedAt(filepath.Join(f.dir, name)); at.After(newest) {
 			newest = at
 		}
 	}
 	return newest
-}
-
-// changedAt is when anything of a file was changed last, its name in some file systems included; zero when it isn't there.
-func changedAt(path string) time.Time {
-	var st unix.Stat_t
-	if unix.Stat(path, &st) != nil {
-		return time.Time{}
-	}
-	return time.Unix(st.Ctim.Unix())
 }

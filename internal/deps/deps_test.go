@@ -65,6 +65,7 @@ var outside = []struct {
 	{"github.com/hashicorp/raft", []string{"cluster"}, "only the cluster knows raft"},
 	{"github.com/danielgtaylor/huma", []string{"cluster/api"}, "only the API knows what it is built with"},
 	{"github.com/spf13/cobra", []string{"cmd/novaplan"}, "only the command line knows cobra"},
+	{"golang.org/x/sys", []string{"spec/watch"}, "what differs between systems is in internal/platform"},
 	{"net/http", []string{"cluster/api", "reconcile/disk", "cmd/novaplan"}, "only the API and image downloads speak HTTP"},
 }
 
@@ -129,6 +130,9 @@ func checkFile(t *testing.T, file string) {
 }
 
 func checkImport(t *testing.T, file, room, path string) {
+	if path == module+"internal/platform" && !slices.Contains(pure, room) {
+		return // It stands in for package syscall, and is open to the same rooms.
+	}
 	if inside, ok := strings.CutPrefix(path, module); ok {
 		target, ok := roomOf(inside)
 		if !ok || target != room && !slices.Contains(rooms[room], target) {

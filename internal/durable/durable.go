@@ -6,6 +6,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // Settle gives a file that was written the name path, in place of whatever had it. Its content is on disk before it
@@ -14,7 +16,7 @@ func Settle(f *os.File, path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
+	if err := platform.Rename(f.Name(), path); err != nil {
 		return err
 	}
 	return SyncFolder(path)
@@ -32,10 +34,4 @@ func SettleNew(f *os.File, path string) error {
 }
 
 // SyncFolder makes names in the folder of path last.
-func SyncFolder(path string) error {
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
-}
+func SyncFolder(path string) error { return platform.SyncDir(filepath.Dir(path)) }

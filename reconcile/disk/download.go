@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // download returns the path of the file with that checksum, fetched from url unless it is there. A
@@ -45,7 +47,7 @@ func (s *Store) download(ctx context.Context, url string, want checksum, progres
 	if errors.Is(err, ErrChecksum) || errors.Is(err, ErrTooLarge) {
 		_ = os.Remove(partial.Name()) // it will never be right
 	}
-	if errors.Is(err, syscall.ENOSPC) {
+	if platform.IsErrno(err, syscall.ENOSPC) {
 		err = fmt.Errorf("no space left in %s for the image: %w", s.dir, err)
 	}
 	return path, err
@@ -55,16 +57,16 @@ func (s *Store) download(ctx context.Context, url string, want checksum, progres
 // and finds it renamed opens a new one.
 func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) {
 	for {
-		f, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600)
+		f, err := platform.OpenMovable(name)
 		if err != nil {
 			return nil, err
 		}
-		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		err = platform.TryLock(f)
 		if err == nil && sameFile(f, name) {
 			return f, nil
 		}
 		f.Close()
-		if err != nil && !errors.Is(err, syscall.EWOULDBLOCK) {
+		if err != nil && !errors.Is(err, platform.ErrLocked) {
 			return nil, err
 		}
 		if err := pause(ctx, s.opts.Backoff); err != nil {
@@ -267,23 +269,14 @@ func (s *Store) settle(ctx context.Context, partial *os.File, path string, want 
 	if err := partial.Sync(); err != nil {
 		return err
 	}
-	if err := os.Rename(partial.Name(), path); err != nil {
+	if err := platform.Rename(partial.Name(), path); err != nil {
 		return err
 	}
-	if err := syncDir(s.dir); err != nil {
+	if err := platform.SyncDir(s.dir); err != nil {
 		return err
 	}
 	if id, err := identify(partial); err == nil {
 		s.remember(id, want, digest)
 	}
 	return nil
-}
-
-// syncDir makes a rename last.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -11,9 +11,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -103,7 +103,7 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 
 // local verifies a file in place.
 func (s *Store) local(ctx context.Context, image spec.Image, want checksum, progress Progress) (File, error) {
-	if !filepath.IsAbs(image.Location) {
+	if !platform.Rooted(image.Location) {
 		return File{}, fmt.Errorf("%w: neither an http(s) URL nor an absolute path", ErrImage)
 	}
 	return s.file(ctx, image.Location, image.Format, want, progress)
@@ -197,11 +197,8 @@ func identify(f *os.File) (identity, error) {
 	if !info.Mode().IsRegular() {
 		return identity{}, fmt.Errorf("%w: not a regular file", ErrImage)
 	}
-	id := identity{Size: info.Size(), Mtime: info.ModTime().UnixNano()}
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		id.Inode, id.Dev = stat.Ino, uint64(stat.Dev)
-	}
-	return id, nil
+	id := platform.IdentifyOpen(f)
+	return identity{Size: info.Size(), Mtime: info.ModTime().UnixNano(), Inode: id.Inode, Dev: id.Device}, nil
 }
 
 // check fails when the file at path is not the one that was identified.
@@ -271,7 +268,7 @@ func writeWhole(path string, content []byte) error {
 	}
 	_, err = f.Write(content)
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = platform.Rename(f.Name(), path)
 	}
 	if err != nil {
 		_ = os.Remove(f.Name()) // the first error counts

@@ -34,7 +34,7 @@ func (ld *loader) lookBelow(f *Folder) {
 			case i > 0 && e.Name() == ".novaplan":
 				own = true
 			case ignoredFile(e.Name()):
-			case e.IsDir() && strings.Count(name, "/") < deepestBelow && !slices.Contains(asideWords, strings.ToLower(e.Name())):
+			case e.IsDir() && strings.Count(filepath.ToSlash(name), "/") < deepestBelow && !slices.Contains(asideWords, strings.ToLower(e.Name())):
 				folders = append(folders, name)
 			case i > 0 && !e.IsDir() && files < mostFilesBelow && (strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, SpecJSONSuffix)):
 				files++

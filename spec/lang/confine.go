@@ -1,11 +1,14 @@
 package lang
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // errOutside says that a path leads out of the folder that a spec is confined to.
@@ -14,9 +17,13 @@ var errOutside = errors.New("outside of the folder, and files there can't be rea
 // inside returns where path lies in dir, relative to it and with all links followed, also when nothing is there: whether
 // something is at the end of a link that leads out is nothing to learn either.
 func inside(dir, path string) (string, error) {
-	root, err := filepath.EvalSymlinks(dir)
-	if err != nil {
+	if _, err := os.Stat(dir); err != nil {
 		return "", pathError(err)
+	}
+	// Both are followed in one way: on Windows EvalSymlinks would spell out short names and leave junctions alone.
+	root, err := follow(dir)
+	if err != nil {
+		return "", err
 	}
 	real, err := follow(path)
 	if err != nil {
@@ -39,8 +46,7 @@ func follow(path string) (string, error) {
 	if err != nil {
 		return "", pathError(err)
 	}
-	const slash = string(filepath.Separator)
-	real, rest := slash, strings.Split(path, slash)
+	real, rest := walkFrom("", path)
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(real, rest[0]) // "" and "." stay, ".." goes up
 		rest = rest[1:]
@@ -52,12 +58,20 @@ func follow(path string) (string, error) {
 		if links++; links > maxLinks {
 			return "", syscall.ELOOP
 		}
-		if filepath.IsAbs(target) {
-			real = slash
-		}
-		rest = append(strings.Split(target, slash), rest...)
+		from, elements := walkFrom(real, target)
+		real, rest = from, append(elements, rest...)
 	}
 	return real, nil
+}
+
+// walkFrom returns where the way along a path begins for somebody in dir, and its elements. On Windows a root is that
+// of a drive or a share: the one that the path names, else dir's.
+func walkFrom(dir, path string) (from string, elements []string) {
+	volume := filepath.VolumeName(path)
+	if volume != "" || platform.Rooted(path) {
+		dir = cmp.Or(volume, filepath.VolumeName(dir)) + string(filepath.Separator)
+	}
+	return dir, strings.Split(filepath.ToSlash(path[len(volume):]), "/")
 }
 
 // readConfined is readLimited for a file in dir. It goes through an os.Root, so that a link which is put there

@@ -20,6 +20,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"github.com/zclconf/go-cty/cty/function"
 
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
@@ -70,7 +71,7 @@ type reader struct {
 
 func (r *reader) resolve(name string) (string, error) {
 	full := expandHome(name)
-	if !filepath.IsAbs(full) {
+	if !platform.Rooted(full) {
 		full = filepath.Join(r.ev.dir, full)
 	}
 	return r.reach(name, filepath.Clean(full))
@@ -104,7 +105,7 @@ func (r *reader) read(name string) ([]byte, error) {
 		return src, nil
 	}
 	src, err := r.open(full)
-	if errors.Is(err, fs.ErrNotExist) && !filepath.IsAbs(expandHome(name)) {
+	if errors.Is(err, fs.ErrNotExist) && !platform.Rooted(expandHome(name)) {
 		return nil, fmt.Errorf("file %q: %w in %s; paths are relative to the folder of the spec", name, err, r.ev.dir)
 	}
 	if err != nil {
@@ -225,7 +226,7 @@ func (r *reader) exists(args []cty.Value, _ cty.Type) (cty.Value, error) {
 
 // expandHome replaces ~/ by the home folder.
 func expandHome(name string) string {
-	rest, ok := strings.CutPrefix(name, "~/")
+	rest, ok := strings.CutPrefix(filepath.ToSlash(name), "~/")
 	if home, err := os.UserHomeDir(); ok && err == nil {
 		return filepath.Join(home, rest)
 	}
@@ -237,7 +238,7 @@ func pathFunc(f func(string) string) function.Function {
 		Params: []function.Parameter{{Name: "path", Type: cty.String}},
 		Type:   function.StaticReturnType(cty.String),
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-			return cty.StringVal(f(args[0].AsString())), nil
+			return cty.StringVal(filepath.ToSlash(f(args[0].AsString()))), nil // The same on every system.
 		},
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -29,16 +30,21 @@ func (a *arg) readImageSource(i *spec.Image) {
 		return
 	case err == nil && u.Scheme == "file":
 		s = u.Path
+		if rest := strings.TrimPrefix(s, "/"); filepath.VolumeName(rest) != "" { // file:///C:/images
+			s = rest
+		}
 	case strings.Contains(s, "://"):
 		a.invalid("The source of an image is an http or https URL or the path of a file, this is %q.", s)
 	}
 	i.Location, i.Written = filepath.Clean(s), filepath.Clean(s)
-	if !filepath.IsAbs(s) {
+	if !platform.Rooted(s) {
 		i.Location = filepath.Join(a.ev.dir, s)
 	}
 	if inside, err := filepath.Rel(a.ev.dir, i.Location); err == nil && filepath.IsLocal(inside) {
 		i.Written, i.Location = inside, textfile.Spelled(i.Location)
 	}
+	// The record is shared with people on other systems, to whom a backslash would be a changed source.
+	i.Location, i.Written = filepath.ToSlash(i.Location), filepath.ToSlash(i.Written)
 	if i.Written == i.Location {
 		i.Written = ""
 	}

@@ -1,16 +1,13 @@
 package lang
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
-	"syscall"
 
-	"golang.org/x/sys/unix"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // errProtected says that a file isn't to be written, though its folder would let us replace it.
@@ -27,55 +24,38 @@ func rewrite(path string, old, data []byte) error {
 	if err != nil {
 		return err
 	}
-	if info.Mode().Perm()&0o222 == 0 || unix.Access(path, unix.W_OK) != nil {
+	if info.Mode().Perm()&0o222 == 0 || !platform.Writable(path) {
 		return errProtected // for root, too, who could
 	}
-	if has, ok := info.Sys().(*syscall.Stat_t); ok && has.Nlink == 1 && !hasAttributes(path) {
-		if err := replaceFile(path, info, data); !errors.Is(err, fs.ErrPermission) {
+	if platform.Replaceable(path) {
+		if err := replaceFile(path, data); !errors.Is(err, fs.ErrPermission) {
 			return err // a full disk would take the old content too
 		}
 	}
 	return writeInPlace(path, old, data)
 }
 
-// hasAttributes reports whether a file has extended attributes, such as access lists, which a new one wouldn't have.
-// Security labels come from the folder.
-func hasAttributes(path string) bool {
-	names := make([]byte, 4096)
-	n, err := unix.Listxattr(path, names)
-	if err != nil {
-		return !errors.Is(err, unix.ENOTSUP)
-	}
-	return slices.ContainsFunc(bytes.Split(names[:n], []byte{0}), func(name []byte) bool {
-		return len(name) > 0 && !bytes.HasPrefix(name, []byte("security."))
-	})
-}
-
 // replaceFile puts a new file with the owner and mode of the old one in its place.
-func replaceFile(path string, old fs.FileInfo, data []byte) error {
+func replaceFile(path string, data []byte) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), ".fmt-*")
 	if err != nil {
 		return err
 	}
 	defer os.Remove(tmp.Name())
 	_, err = tmp.Write(data)
-	if was, ok := old.Sys().(*syscall.Stat_t); ok && err == nil {
-		err = tmp.Chown(int(was.Uid), int(was.Gid))
-	}
-	// After the owner: a change of that takes the special bits away.
-	if err = errors.Join(err, tmp.Chmod(old.Mode()), tmp.Sync(), tmp.Close()); err != nil {
+	if err = errors.Join(err, platform.CopyAccess(tmp, path), tmp.Sync(), tmp.Close()); err != nil {
 		return err
 	}
-	return os.Rename(tmp.Name(), path)
+	return platform.Rename(tmp.Name(), path)
 }
 
 // writeInPlace overwrites a file, and puts the old content back when that fails.
 func writeInPlace(path string, old, data []byte) error {
-	err := os.WriteFile(path, data, 0)
+	err := os.WriteFile(path, data, 0o600)
 	if err == nil {
 		return nil
 	}
-	if back := os.WriteFile(path, old, 0); back != nil {
+	if back := os.WriteFile(path, old, 0o600); back != nil {
 		return fmt.Errorf("%w, and its old content couldn't be put back: %w", pathError(err), pathError(back))
 	}
 	return err

@@ -25,7 +25,8 @@ func Committed(ctx context.Context, dir, name string, content []byte) bool {
 	if repository == "" {
 		return false
 	}
-	path, err := filepath.Rel(root, filepath.Join(dir, name))
+	file := filepath.Join(dir, name)
+	path, err := filepath.Rel(root, file)
 	if err != nil {
 		return false
 	}
@@ -33,7 +34,7 @@ func Committed(ctx context.Context, dir, name string, content []byte) bool {
 	if err == nil {
 		if entry, err := findInIndex(index, filepath.ToSlash(path)); err == nil && entry != nil && entry.holds(content) {
 			return true
-		} else if info, failed := os.Stat(filepath.Join(dir, name)); err == nil && entry != nil && failed == nil && entry.untouched(info) {
+		} else if info, failed := os.Stat(file); err == nil && entry != nil && failed == nil && entry.untouched(file, info) {
 			return true // its blob may be written otherwise: other line ends, a filter
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
-	"syscall"
+	"runtime"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // indexEntry is what git's index says of one file: how it was when git wrote or read it last, and its blob.
@@ -93,12 +95,13 @@ func stripped(b []byte) (strip, n int) {
 }
 
 // untouched reports whether a file is as git left it: nobody has written to it since.
-func (e *indexEntry) untouched(info os.FileInfo) bool {
-	st, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || info.Size() == 0 {
+func (e *indexEntry) untouched(path string, info os.FileInfo) bool {
+	if info.Size() == 0 {
 		return false
 	}
 	word := func(at int) uint32 { return binary.BigEndian.Uint32(e.stat[at:]) }
+	// Git for Windows records no inode.
+	sameFile := runtime.GOOS == "windows" || word(20) == uint32(platform.Identify(path, info).Inode)
 	return word(8) == uint32(info.ModTime().Unix()) && word(12) == uint32(info.ModTime().Nanosecond()) &&
-		word(20) == uint32(st.Ino) && word(36) == uint32(info.Size())
+		sameFile && word(36) == uint32(info.Size())
 }

@@ -13,7 +13,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // Sum is a digest of what was found somewhere: of a file's content, of a folder's list of files, or of the
@@ -114,8 +115,7 @@ func (l *looker) entries() ([]fs.DirEntry, error) {
 // read returns the content of a regular file; for anything else its Sum. A file that grows or shrinks while it is
 // read is torn.
 func read(path string) (content []byte, s Sum, torn bool) {
-	// Not blocking: a pipe must not hold us up.
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	f, err := platform.OpenToLook(path)
 	if err != nil {
 		return nil, sum("error", []byte(reason(err))), false
 	}
@@ -178,8 +178,8 @@ func (l *looker) glance(included []string) string {
 			fmt.Fprintf(&b, "%s %s\n", path, reason(err))
 			return
 		}
-		dev, ino := identity(info)
-		fmt.Fprintf(&b, "%s %d %d %d %d %s\n", path, dev, ino, info.Size(), info.ModTime().UnixNano(), info.Mode())
+		id := platform.Identify(path, info)
+		fmt.Fprintf(&b, "%s %v %d %d %s\n", path, id, info.Size(), info.ModTime().UnixNano(), info.Mode())
 	}
 	for _, e := range entries {
 		note(filepath.Join(l.dir, e.Name()))
@@ -188,8 +188,7 @@ func (l *looker) glance(included []string) string {
 		note(path)
 	}
 	if info, err := os.Stat(l.dir); err == nil {
-		dev, ino := identity(info)
-		fmt.Fprintf(&b, "%d %d\n", dev, ino)
+		fmt.Fprintln(&b, platform.Identify(l.dir, info))
 	}
 	return b.String()
 }
@@ -201,12 +200,4 @@ func reason(err error) string {
 		return path.Err.Error()
 	}
 	return err.Error()
-}
-
-// identity tells files apart that come to have the same path.
-func identity(info fs.FileInfo) (dev, ino uint64) {
-	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		return uint64(st.Dev), st.Ino
-	}
-	return 0, 0
 }

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/fsnotify/fsnotify"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // interest is where something has to happen to be worth a look.
@@ -29,6 +32,11 @@ func (in interest) dirs() []string {
 	}
 	for _, dir := range in.deep {
 		dirs[dir] = true
+	}
+	if above := filepath.Dir(in.root); runtime.GOOS == "darwin" && above != in.root {
+		// To watch a folder there is to open all that is in it, and in a home folder macOS would ask the user about
+		// Desktop, Documents and Downloads. Polling finds what happens above.
+		delete(dirs, above)
 	}
 	var list []string
 	for dir := range dirs {
@@ -110,16 +118,13 @@ type notifier struct {
 
 	mu       sync.Mutex
 	in       interest
-	watched  map[string]file // what the kernel watches, by path
-	deaf     bool            // it was said that something can't be watched
+	watched  map[string]platform.FileID // what the kernel watches, by path
+	deaf     bool                       // it was said that something can't be watched
 	finished sync.WaitGroup
 }
 
-// file is the identity of what was at a path when it began to be watched.
-type file struct{ dev, ino uint64 }
-
 func newNotifier(notice func(string)) *notifier {
-	n := &notifier{notice: notice, hints: make(chan struct{}, 1), done: make(chan struct{}), watched: map[string]file{}}
+	n := &notifier{notice: notice, hints: make(chan struct{}, 1), done: make(chan struct{}), watched: map[string]platform.FileID{}}
 	kernel, err := fsnotify.NewWatcher()
 	if err != nil {
 		n.complain(err)
@@ -183,11 +188,10 @@ func (n *notifier) follow(in interest) {
 	if n.kernel == nil {
 		return
 	}
-	want := map[string]file{}
+	want := map[string]platform.FileID{}
 	for _, dir := range in.dirs() {
 		if info, err := os.Stat(dir); err == nil && info.IsDir() {
-			dev, ino := identity(info)
-			want[dir] = file{dev, ino}
+			want[dir] = platform.Identify(dir, info)
 		}
 	}
 	alive := n.kernel.WatchList()
@@ -215,6 +219,10 @@ func (n *notifier) follow(in interest) {
 func (n *notifier) complain(err error) {
 	if !n.deaf {
 		n.deaf = true
-		n.notice(fmt.Sprintf("no notifications of changes (%v): the folder is looked at every now and then. See fs.inotify in sysctl.", err))
+		text := fmt.Sprintf("no notifications of changes (%v): the folder is looked at every now and then.", err)
+		if runtime.GOOS == "linux" {
+			text += " See fs.inotify in sysctl."
+		}
+		n.notice(text)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 var noon = time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
@@ -252,13 +253,8 @@ func TestTheKernelSaysWhoIsAtASocket(t *testing.T) {
 	if err != nil || c.Kind != Unix || c.Role != state.Admin || !strings.HasSuffix(c.From, fmt.Sprint(os.Getpid())) {
 		t.Errorf("%+v, %v", c, err)
 	}
-	for _, tc := range []struct {
-		uid  int
-		role state.Role
-	}{{0, state.Admin}, {1000, state.Admin}, {1001, ""}} {
-		if got := unixCaller(tc.uid, 1000, 1); got.Role != tc.role {
-			t.Errorf("uid %d at the socket of uid 1000: %q", tc.uid, got.Role)
-		}
+	if got := unixCaller(platform.Peer{User: "1001", PID: 1}); got.Role != "" {
+		t.Errorf("another user has the role %q", got.Role)
 	}
 }
 

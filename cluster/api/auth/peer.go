@@ -3,14 +3,13 @@ package auth
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
-	"os"
 	osuser "os/user"
 	"strconv"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // peer is who is at the other end of a connection, as far as the connection itself says.
@@ -24,11 +23,12 @@ type peerKey struct{}
 // ConnContext notes who is at the other end of a connection; it is for http.Server.ConnContext.
 func ConnContext(ctx context.Context, conn net.Conn) context.Context {
 	p := peer{caller: Caller{Kind: Nobody, From: conn.RemoteAddr().String()}}
-	switch c := conn.(type) {
-	case *net.UnixConn:
-		p.caller = unixPeer(c)
-	case interface{ ConnectionState() tls.ConnectionState }:
+	if c, ok := conn.(interface{ ConnectionState() tls.ConnectionState }); ok {
 		p.tls = c.ConnectionState
+	} else if process, err := platform.PeerOf(conn); err == nil {
+		p.caller = unixCaller(process)
+	} else if !errors.Is(err, platform.ErrNotLocal) {
+		p.caller.From = "unix socket"
 	}
 	return context.WithValue(ctx, peerKey{}, p)
 }
@@ -48,34 +48,18 @@ func FromMember(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, peerKey{}, peer{caller: c})
 }
 
-// unixPeer asks the kernel who connected. Who runs this process, and root, may do everything: they could read its
-// memory anyway.
-func unixPeer(conn *net.UnixConn) Caller {
-	nobody := Caller{Kind: Nobody, From: "unix socket"}
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return nobody
-	}
-	var cred *unix.Ucred
-	var credErr error
-	err = raw.Control(func(fd uintptr) { cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-	if err != nil || credErr != nil {
-		return nobody
-	}
-	return unixCaller(int(cred.Uid), os.Getuid(), int(cred.Pid))
-}
-
-func unixCaller(uid, owner, pid int) Caller {
-	c := Caller{Kind: Unix, Name: userName(uid), From: "unix socket, pid " + strconv.Itoa(pid)}
-	if uid == 0 || uid == owner {
+// unixCaller is a process of this machine. Who runs this process, and root, may do everything.
+func unixCaller(process platform.Peer) Caller {
+	c := Caller{Kind: Unix, Name: userName(process.User), From: "unix socket, pid " + strconv.Itoa(process.PID)}
+	if process.Trusted {
 		c.Role = state.Admin
 	}
 	return c
 }
 
-func userName(uid int) string {
-	if u, err := osuser.LookupId(strconv.Itoa(uid)); err == nil {
+func userName(id string) string {
+	if u, err := osuser.LookupId(id); err == nil {
 		return u.Username
 	}
-	return "uid " + strconv.Itoa(uid)
+	return "uid " + id
 }

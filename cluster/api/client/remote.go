@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/pki"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // Remote says how to reach a server.
@@ -42,7 +43,7 @@ func (r Remote) Open() (*Client, error) {
 	sockets := map[string]string{}
 	for i, address := range r.Addresses {
 		switch {
-		case strings.HasPrefix(address, "unix:") || strings.Contains(address, "/") && !strings.Contains(address, "://"):
+		case strings.HasPrefix(address, "unix:") || strings.ContainsAny(address, `/\`) && !strings.Contains(address, "://"):
 			host := fmt.Sprintf("socket-%d%s", i, socketHost)
 			sockets[host+":80"] = strings.TrimPrefix(strings.TrimPrefix(address, "unix:"), "//")
 			bases = append(bases, "http://"+host)
@@ -77,7 +78,7 @@ func (r Remote) Open() (*Client, error) {
 			TLSClientConfig: conf, TLSHandshakeTimeout: dialTimeout,
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 				if path, ok := sockets[address]; ok {
-					return dialer.DialContext(ctx, "unix", path)
+					return platform.DialLocal(ctx, path)
 				}
 				return dial(ctx, network, address)
 			},

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"net"
 	"syscall"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // The sockets of a local libvirtd and of its modular successor, in the order they are tried.
@@ -57,7 +59,7 @@ func explainUnix(err error, path string) error {
 		return fmt.Errorf("no libvirtd listens on %s: is it installed and started? (%w)", path, err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("not allowed to use %s: add yourself to the group libvirt and log in again (%w)", path, err)
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case platform.IsErrno(err, syscall.ECONNREFUSED):
 		return fmt.Errorf("%s is left over from a libvirtd that ended: start it (%w)", path, err)
 	}
 	return err
@@ -70,9 +72,9 @@ func explainTCP(err error, e Endpoint) error {
 	switch {
 	case errors.As(err, &name):
 		return &dialError{fmt.Sprintf("the name %s can't be resolved", name.Name), err}
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case platform.IsErrno(err, syscall.ECONNREFUSED):
 		return &dialError{fmt.Sprintf("nothing listens on %s: start libvirtd-tcp.socket or libvirtd-tls.socket on the host, or use qemu+ssh", e.address()), err}
-	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+	case platform.IsErrno(err, syscall.EHOSTUNREACH), platform.IsErrno(err, syscall.ENETUNREACH):
 		return &dialError{fmt.Sprintf("no way to %s: is the host up, and on this network?", e.address()), err}
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return &dialError{fmt.Sprintf("%s is silent: is the host up, and does a firewall let us in?", e.address()), err}

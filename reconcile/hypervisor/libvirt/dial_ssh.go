@@ -8,10 +8,13 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // sshArguments are what the user's own ssh is called with. Its configuration, agents and jump hosts
@@ -43,12 +46,22 @@ func dialSSH(_ context.Context, e Endpoint) (net.Conn, error) {
 		return explainSSH(e, stderr, err)
 	})
 	if errors.Is(err, exec.ErrNotFound) {
-		return nil, errors.New("ssh is not installed on this machine: apt install openssh-client")
+		return nil, errors.New("ssh is not installed on this machine: " + howToGetSSH())
 	}
 	if err != nil {
 		return nil, err
 	}
 	return conn, nil
+}
+
+func howToGetSSH() string {
+	switch runtime.GOOS {
+	case "windows":
+		return "add the optional feature OpenSSH Client in Settings"
+	case "darwin":
+		return "macOS has it in /usr/bin, which must be in PATH"
+	}
+	return "apt install openssh-client"
 }
 
 // processConn is a process whose standard input and output are the two directions of a connection.
@@ -107,7 +120,7 @@ func (c *processConn) Read(p []byte) (int, error) {
 // Write fails with the process's explanation when the process ended before it read anything.
 func (c *processConn) Write(p []byte) (int, error) {
 	n, err := c.in.Write(p)
-	if errors.Is(err, syscall.EPIPE) {
+	if platform.IsErrno(err, syscall.EPIPE) {
 		select {
 		case <-c.exited:
 			err = c.explain(c.stderr.String(), c.exitErr)
@@ -123,7 +136,7 @@ func (c *processConn) Close() error {
 	c.once.Do(func() {
 		c.in.Close()
 		c.out.Close()
-		_ = c.process.Process.Signal(syscall.SIGTERM) // it may be gone
+		_ = platform.Terminate(c.process.Process) // it may be gone
 		go func() {
 			select {
 			case <-c.exited:

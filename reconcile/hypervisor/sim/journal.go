@@ -11,7 +11,8 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"syscall"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // journal is an append-only file of turns: one line each, a JSON array of changes. Only the last
@@ -53,7 +54,7 @@ func openJournal(dir string, sync bool) (*journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := platform.TryLock(lock); err != nil {
 		lock.Close()
 		return nil, fmt.Errorf("in use by another process: %w", err)
 	}
@@ -151,19 +152,19 @@ func (j *journal) compact(snapshot func(func(change) error) error) error {
 	if err == nil && j.sync {
 		err = next.Sync()
 	}
+	var file *os.File
 	if err == nil {
-		err = os.Rename(next.Name(), filepath.Join(j.dir, journalName))
+		file, err = platform.Swap(j.file, next, filepath.Join(j.dir, journalName))
 	}
 	if err != nil {
 		next.Close()
 		return err
 	}
-	j.file.Close()
-	j.file, j.size, j.dense, j.synced = next, size, size, j.ticket.Load()
+	j.file, j.size, j.dense, j.synced = file, size, size, j.ticket.Load()
 	return nil
 }
 
 // close lets go of the lock by itself: a process that is being started beside this one has the file open for a moment.
 func (j *journal) close() error {
-	return errors.Join(j.file.Close(), syscall.Flock(int(j.lock.Fd()), syscall.LOCK_UN), j.lock.Close())
+	return errors.Join(j.file.Close(), platform.Unlock(j.lock), j.lock.Close())
 }

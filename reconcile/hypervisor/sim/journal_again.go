@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
+
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // recoverAfter is how long a journal that couldn't be written is left alone before the next try.
@@ -57,7 +58,7 @@ func (j *journal) renew() error {
 	if err != nil {
 		return err
 	}
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := platform.TryLock(lock); err != nil {
 		lock.Close()
 		return fmt.Errorf("in use by another process: %w", err)
 	}

@@ -1,0 +1,87 @@
+//go:build unix
+
+package platform
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// OpenToLook opens a file or folder for reading without waiting for a pipe's writer or standing in an editor's way.
+func OpenToLook(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+}
+
+// OpenMovable opens or creates a file for reading and writing. It can be renamed and removed while it is open.
+func OpenMovable(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+}
+
+// Rename gives a file another name, in place of whatever had it.
+func Rename(from, to string) error { return os.Rename(from, to) }
+
+// Swap puts the open file next in the place of the open file old, which is at path, and returns the file to append to
+// from then on. The caller uses neither of the two afterwards.
+func Swap(old, next *os.File, path string) (*os.File, error) {
+	if err := os.Rename(next.Name(), path); err != nil {
+		return nil, err
+	}
+	_ = old.Close() // Its content doesn't count any more.
+	return next, nil
+}
+
+// SyncDir makes the names in a folder survive a power loss.
+func SyncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// FreeSpace returns how many bytes this user may still write to a folder.
+func FreeSpace(dir string) (int64, error) {
+	var st unix.Statfs_t
+	err := unix.Statfs(dir, &st)
+	return int64(st.Bavail) * int64(st.Bsize), err
+}
+
+// Writable reports whether this user may write to a file, or create files in a folder.
+func Writable(path string) bool { return unix.Access(path, unix.W_OK) == nil }
+
+// Identify returns the identity of the file at a path, of which info was just read.
+func Identify(_ string, info fs.FileInfo) FileID {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return FileID{uint64(st.Dev), st.Ino}
+	}
+	return FileID{}
+}
+
+// IdentifyOpen returns the identity of an open file, whatever its name is by now.
+func IdentifyOpen(f *os.File) FileID {
+	info, err := f.Stat()
+	if err != nil {
+		return FileID{}
+	}
+	return Identify(f.Name(), info)
+}
+
+// Removed reports whether an open file has no name any more.
+func Removed(f *os.File) bool {
+	var st unix.Stat_t
+	return unix.Fstat(int(f.Fd()), &st) == nil && st.Nlink == 0
+}
+
+// ChangedAt is when the content or the attributes of a file were changed last; zero when it isn't there.
+func ChangedAt(path string) time.Time {
+	var st unix.Stat_t
+	if unix.Stat(path, &st) != nil {
+		return time.Time{}
+	}
+	return time.Unix(st.Ctim.Unix())
+}

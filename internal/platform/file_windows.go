@@ -1,0 +1,157 @@
+package platform
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/Microsoft/go-winio"
+	"golang.org/x/sys/windows"
+)
+
+const (
+	readWrite = windows.GENERIC_READ | windows.GENERIC_WRITE
+	shareAll  = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
+)
+
+func handle(f *os.File) windows.Handle { return windows.Handle(f.Fd()) }
+
+// createFile opens a file so that it can be renamed and removed meanwhile, which os.OpenFile forbids.
+func createFile(path string, access, disposition, flags uint32, sa *windows.SecurityAttributes) (*os.File, error) {
+	name, err := windows.UTF16PtrFromString(path)
+	var h windows.Handle
+	if err == nil {
+		h, err = windows.CreateFile(name, access, shareAll, sa, disposition, flags, 0)
+	}
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+	return os.NewFile(uintptr(h), path), nil
+}
+
+// openExisting opens a file or a folder.
+func openExisting(path string, access uint32) (*os.File, error) {
+	return createFile(path, access, windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS, nil)
+}
+
+// OpenToLook opens a file or folder for reading without standing in an editor's way.
+func OpenToLook(path string) (*os.File, error) { return openExisting(path, windows.GENERIC_READ) }
+
+// OpenMovable opens or creates a file for reading and writing. It can be renamed and removed while it is open.
+func OpenMovable(path string) (*os.File, error) {
+	return createFile(path, readWrite, windows.OPEN_ALWAYS, windows.FILE_ATTRIBUTE_NORMAL, nil)
+}
+
+// Rename gives a file another name, in place of whatever had it. Virus scanners and indexers hold new files open for a
+// moment, which forbids that, so it is tried for two seconds.
+func Rename(from, to string) error {
+	for pause := time.Millisecond; ; pause *= 2 {
+		err := os.Rename(from, to)
+		held := errors.Is(err, windows.ERROR_SHARING_VIOLATION) || errors.Is(err, windows.ERROR_ACCESS_DENIED)
+		if !held || pause > 2*time.Second {
+			return err
+		}
+		time.Sleep(pause)
+	}
+}
+
+// Swap puts the open file next in the place of the open file old, which is at path, and returns the file to append to
+// from then on. The caller uses neither of the two afterwards: Windows replaces no file that is open.
+func Swap(old, next *os.File, path string) (*os.File, error) {
+	if err := next.Close(); err != nil {
+		return nil, err
+	}
+	_ = old.Close() // An earlier try may have closed it.
+	if err := Rename(next.Name(), path); err != nil {
+		return nil, err
+	}
+	return os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0o600)
+}
+
+// SyncDir makes the names in a folder survive a power loss. Windows flushes only what is open for writing. Network
+// shares can't flush a folder at all, and keep its names as well as their server does.
+func SyncDir(path string) error {
+	dir, err := openExisting(path, windows.FILE_WRITE_DATA)
+	if err != nil {
+		return err
+	}
+	err = dir.Sync()
+	if errors.Is(err, windows.ERROR_INVALID_FUNCTION) || errors.Is(err, errors.ErrUnsupported) {
+		err = nil
+	}
+	return errors.Join(err, dir.Close())
+}
+
+// FreeSpace returns how many bytes this user may still write to a folder.
+func FreeSpace(dir string) (int64, error) {
+	name, err := windows.UTF16PtrFromString(dir + `\`) // The name of a share must end so.
+	if err != nil {
+		return 0, err
+	}
+	var free uint64
+	err = windows.GetDiskFreeSpaceEx(name, &free, nil, nil)
+	return int64(free), err
+}
+
+// Writable reports whether this user may write to a file, or create files in a folder.
+func Writable(path string) bool {
+	f, err := openExisting(path, windows.FILE_WRITE_DATA)
+	if err != nil {
+		return errors.Is(err, windows.ERROR_SHARING_VIOLATION)
+	}
+	return f.Close() == nil
+}
+
+// Identify returns the identity of the file at a path, of which info was just read.
+func Identify(path string, _ fs.FileInfo) FileID {
+	f, err := openExisting(path, windows.FILE_READ_ATTRIBUTES)
+	if err != nil {
+		return FileID{}
+	}
+	defer f.Close()
+	return IdentifyOpen(f)
+}
+
+// IdentifyOpen returns the identity of an open file, whatever its name is by now.
+func IdentifyOpen(f *os.File) FileID {
+	var info windows.ByHandleFileInformation
+	if windows.GetFileInformationByHandle(handle(f), &info) != nil {
+		return FileID{}
+	}
+	return FileID{uint64(info.VolumeSerialNumber), uint64(info.FileIndexHigh)<<32 | uint64(info.FileIndexLow)}
+}
+
+// Removed reports whether an open file has no name any more.
+func Removed(f *os.File) bool {
+	info, err := winio.GetFileStandardInfo(f)
+	return err == nil && (info.DeletePending || info.NumberOfLinks == 0)
+}
+
+// ChangedAt is when the content or the attributes of a file were changed last; zero when it isn't there.
+func ChangedAt(path string) time.Time {
+	f, err := openExisting(path, windows.FILE_READ_ATTRIBUTES)
+	if err != nil {
+		return time.Time{}
+	}
+	defer f.Close()
+	info, err := winio.GetFileBasicInfo(f)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.Unix(0, info.ChangeTime.Nanoseconds())
+}
+
+// PathOf returns where an open file is by now.
+func PathOf(f *os.File) (string, error) {
+	name := make([]uint16, windows.MAX_LONG_PATH)
+	if _, err := windows.GetFinalPathNameByHandle(handle(f), &name[0], uint32(len(name)), 0); err != nil {
+		return "", err
+	}
+	return strings.NewReplacer(`\\?\UNC\`, `\\`, `\\?\`, "").Replace(windows.UTF16ToString(name)), nil
+}
+
+// Replaceable reports whether a new file could take the place of this one without a loss. That is never sure here: a
+// file may have further streams, and an owner that we can't give to another.
+func Replaceable(string) bool { return false }

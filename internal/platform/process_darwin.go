@@ -1,0 +1,24 @@
+package platform
+
+import (
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// TotalMemory returns the bytes of memory that the machine has.
+func TotalMemory() (uint64, error) { return unix.SysctlUint64("hw.memsize") }
+
+// Confine is called by a child of Self. It writes no file, leaves no core dump, and ends with its parent. macOS has no
+// limit of memory that fits Go, and only sends a signal when the time is over, so the caller must watch both.
+func Confine(_ uint64, cpu time.Duration) error {
+	go func() {
+		for range time.Tick(100 * time.Millisecond) {
+			if os.Getppid() == 1 { // launchd adopts every orphan.
+				os.Exit(1)
+			}
+		}
+	}()
+	return limitTimeAndFiles(cpu)
+}

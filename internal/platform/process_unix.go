@@ -1,0 +1,59 @@
+//go:build unix
+
+package platform
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// CPUTime is the processor time that this process has used so far.
+func CPUTime() time.Duration {
+	var used unix.Rusage
+	if err := unix.Getrusage(unix.RUSAGE_SELF, &used); err != nil {
+		return 0
+	}
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
+}
+
+// AddressSpaceLimited reports whether somebody has set ulimit -v.
+func AddressSpaceLimited() bool {
+	var limit unix.Rlimit
+	return unix.Getrlimit(unix.RLIMIT_AS, &limit) == nil && limit.Cur != unix.RLIM_INFINITY
+}
+
+// Terminate asks a process to end.
+func Terminate(p *os.Process) error { return p.Signal(unix.SIGTERM) }
+
+// Killed reports whether the kernel ended a process for what it used: past the time of Confine, or out of memory.
+func Killed(state *os.ProcessState) bool {
+	status, ok := state.Sys().(syscall.WaitStatus)
+	return ok && status.Signaled() && status.Signal() == unix.SIGKILL
+}
+
+// limitTimeAndFiles bounds the processor time of this process, and lets it write to pipes only.
+func limitTimeAndFiles(cpu time.Duration) error {
+	return errors.Join(
+		lowerLimit(unix.RLIMIT_CORE, 0),
+		lowerLimit(unix.RLIMIT_FSIZE, 0),
+		lowerLimit(unix.RLIMIT_CPU, uint64(cpu/time.Second)))
+}
+
+// lowerLimit sets a limit for good. One that is lower already stays: only root may raise it.
+func lowerLimit(resource int, to uint64) error {
+	var limit unix.Rlimit
+	err := unix.Getrlimit(resource, &limit)
+	if err == nil {
+		to = min(to, limit.Max)
+		err = unix.Setrlimit(resource, &unix.Rlimit{Cur: to, Max: to})
+	}
+	if err != nil {
+		return fmt.Errorf("setrlimit %d: %w", resource, err)
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package platform
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/windows"
+)
+
+// kernel32 has the few functions that package windows lacks.
+var kernel32 = windows.NewLazySystemDLL("kernel32.dll")
+
+// tick is the unit in which Windows counts time.
+const tick = 100 * time.Nanosecond
+
+// TotalMemory returns the bytes of memory that the machine has.
+func TotalMemory() (uint64, error) {
+	var status struct { // MEMORYSTATUSEX
+		length, _ uint32
+		total     uint64
+		_         [6]uint64
+	}
+	status.length = uint32(unsafe.Sizeof(status))
+	if ok, _, err := kernel32.NewProc("GlobalMemoryStatusEx").Call(uintptr(unsafe.Pointer(&status))); ok == 0 {
+		return 0, err
+	}
+	return status.total, nil
+}
+
+// CPUTime is the processor time that this process has used so far.
+func CPUTime() time.Duration {
+	var created, ended, kernel, user windows.Filetime
+	if windows.GetProcessTimes(windows.CurrentProcess(), &created, &ended, &kernel, &user) != nil {
+		return 0
+	}
+	ticks := func(t windows.Filetime) int64 { return int64(t.HighDateTime)<<32 | int64(t.LowDateTime) }
+	return time.Duration(ticks(kernel)+ticks(user)) * tick
+}
+
+// AddressSpaceLimited reports whether somebody has set ulimit -v, which Windows doesn't have.
+func AddressSpaceLimited() bool { return false }
+
+// Terminate ends a process. Windows has no way to ask a single one.
+func Terminate(p *os.Process) error { return p.Kill() }
+
+// Killed reports whether the kernel ended a process because it went past the time of Confine.
+func Killed(state *os.ProcessState) bool {
+	code := uint32(state.ExitCode())
+	return code == uint32(windows.ERROR_NOT_ENOUGH_QUOTA) || code == uint32(windows.STATUS_QUOTA_EXCEEDED)
+}
+
+// Confine is called by a child of Self. It gets no more than memory bytes and cpu of processor time, leaves no crash
+// report, and ends with its parent.
+func Confine(memory uint64, cpu time.Duration) error {
+	job, err := windows.CreateJobObject(nil, nil)
+	if err != nil {
+		return fmt.Errorf("create job: %w", err)
+	}
+	defer windows.CloseHandle(job) // A job lasts as long as a process is in it.
+	limits := windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION{ProcessMemoryLimit: uintptr(memory)}
+	limits.BasicLimitInformation.PerProcessUserTimeLimit = int64(cpu / tick)
+	limits.BasicLimitInformation.LimitFlags = windows.JOB_OBJECT_LIMIT_PROCESS_MEMORY |
+		windows.JOB_OBJECT_LIMIT_PROCESS_TIME | windows.JOB_OBJECT_LIMIT_DIE_ON_UNHANDLED_EXCEPTION
+	var pin runtime.Pinner // The limits are passed as a number, so they must not move.
+	pin.Pin(&limits)
+	defer pin.Unpin()
+	_, err = windows.SetInformationJobObject(job, windows.JobObjectExtendedLimitInformation,
+		uintptr(unsafe.Pointer(&limits)), uint32(unsafe.Sizeof(limits)))
+	if err == nil {
+		err = windows.AssignProcessToJobObject(job, windows.CurrentProcess())
+	}
+	if err != nil {
+		return fmt.Errorf("limit job: %w", err)
+	}
+	return endWithParent()
+}
+
+func endWithParent() error {
+	parent, err := windows.OpenProcess(windows.SYNCHRONIZE, false, uint32(os.Getppid()))
+	if err != nil {
+		return fmt.Errorf("parent process: %w", err)
+	}
+	go func() {
+		_, _ = windows.WaitForSingleObject(parent, windows.INFINITE)
+		os.Exit(1)
+	}()
+	return nil
+}

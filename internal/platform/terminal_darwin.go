@@ -1,0 +1,12 @@
+package platform
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// FlushInput throws away what was typed at a terminal and not read yet.
+func FlushInput(terminal *os.File) error {
+	return unix.IoctlSetPointerInt(int(terminal.Fd()), unix.TIOCFLUSH, unix.TCIFLUSH)
+}
