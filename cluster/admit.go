@@ -20,6 +20,8 @@ func (m *member) answer(q question, _ net.Conn) answer {
 		a.Refused = m.promise(q.Group)
 	case askJoin:
 		a.Refused, a.Later = m.admit(q.From)
+	case tellTokens:
+		a.Later = m.acceptTokenUse(q.Tokens)
 	case tellRemove:
 		m.removed(q.Group)
 	default:

@@ -30,6 +30,7 @@ func outdated(st state.State, now *state.State) (state.State, error) {
 			outdate.Unread = append(outdate.Unread, spec.Address(address))
 		}
 		commands = append(commands, revokedSince(st, *now)...)
+		st = withTokenUse(st, *now)
 		if now.ClusterID == st.ClusterID && level >= state.LevelEpochs {
 			commands = append(commands, state.Command{TakeUp: &state.TakeUp{Epoch: now.WorkedIn()}}) // that is no news to who restores
 		}

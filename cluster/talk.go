@@ -28,14 +28,16 @@ const (
 	askPromise kind = "promise" // belong to this group, so that the cluster can begin
 	askJoin    kind = "join"    // let me in; to the leader
 	tellRemove kind = "removed" // an operator took you out
+	tellTokens kind = "tokens"  // these tokens were used here; to the leader
 )
 
 // question is sent by one member to another.
 type question struct {
-	Version int    `json:"version"`
-	Kind    kind   `json:"kind"`
-	From    status `json:"from"`
-	Group   string `json:"group,omitempty"` // askPromise
+	Version int      `json:"version"`
+	Kind    kind     `json:"kind"`
+	From    status   `json:"from"`
+	Group   string   `json:"group,omitempty"`  // askPromise
+	Tokens  []string `json:"tokens,omitempty"` // tellTokens: their ids
 }
 
 // answer comes back.

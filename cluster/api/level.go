@@ -17,17 +17,20 @@ type tooOld interface {
 }
 
 // served refuses what the record's level doesn't have yet: to propose it would halt members of older versions.
-func (h *Handler) served(ctx context.Context) error {
+func (h *Handler) served(ctx context.Context) error { return h.atLevel(ctx, state.LevelServed) }
+
+// atLevel is served for any level.
+func (h *Handler) atLevel(ctx context.Context, need uint32) error {
 	if h.Record == nil {
 		return h.readOnly()
 	}
 	level := h.Record.State().Level
-	if level >= state.LevelServed {
+	if level >= need {
 		return nil
 	}
 	return h.whoIsOld(ctx, &wire.Error{
 		Code:    CodeOldMember,
-		Message: fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d", level, state.LevelServed),
+		Message: fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d", level, need),
 	})
 }
 

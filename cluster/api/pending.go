@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -125,6 +126,9 @@ func (h *Handler) dropPlan(ctx context.Context, req *dropInput) (*out[struct{}],
 func fromSettings(s state.Settings) wire.Settings {
 	out := wire.Settings{AutoApply: string(s.Auto())}
 	out.CapCount, out.CapPercent = s.Cap()
+	if s.TokenLifetime > 0 {
+		out.TokenSeconds = new(int64(s.TokenLifetime / time.Second))
+	}
 	for kind, policy := range s.Drift {
 		if out.Drift == nil {
 			out.Drift = map[string]string{}
@@ -136,6 +140,9 @@ func fromSettings(s state.Settings) wire.Settings {
 
 func toSettings(s wire.Settings) state.Settings {
 	out := state.Settings{AutoApply: state.AutoApply(s.AutoApply), CapCount: s.CapCount, CapPercent: s.CapPercent}
+	if s.TokenSeconds != nil {
+		out.TokenLifetime = time.Duration(*s.TokenSeconds) * time.Second
+	}
 	for kind, policy := range s.Drift {
 		if out.Drift == nil {
 			out.Drift = map[string]state.DriftPolicy{}
@@ -152,8 +159,11 @@ func (h *Handler) setSettings(ctx context.Context, req *in[wire.SetSettings]) (*
 	for {
 		now := fromSettings(h.Record.State().Settings)
 		next, was := req.Body.Settings, req.Body.Was
-		if was == nil && keepUnnamed(&next, now) {
+		if was == nil && (keepUnnamed(&next, now) || next.TokenSeconds == nil) {
 			was = &now
+		}
+		if next.TokenSeconds == nil { // a client that doesn't know this setting must not take it away
+			next.TokenSeconds, was.TokenSeconds = now.TokenSeconds, now.TokenSeconds
 		}
 		err := h.replaceSettings(ctx, next, was, now)
 		if req.Body.Was == nil && isStale(err) && ctx.Err() == nil {
@@ -179,10 +189,14 @@ func (h *Handler) replaceSettings(ctx context.Context, next wire.Settings, was *
 			Detail: []string{"Start it again with -auto-apply, -max-changes or -max-percent. Of the settings, drift counts for it."}}
 	}
 	c := callOf(ctx)
+	level := settings.Level()
 	set := &state.SetSettings{Settings: settings, By: c.caller.String(), Request: c.request, From: c.caller.From}
 	if was != nil {
 		before := toSettings(*was)
-		set.Was = &before
+		set.Was, level = &before, max(level, before.Level())
+	}
+	if err := h.atLevel(ctx, level); err != nil {
+		return err
 	}
 	err := h.propose(ctx, state.Command{SetSettings: set})
 	var refused *state.Refusal

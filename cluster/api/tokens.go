@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -17,7 +18,9 @@ func (h *Handler) tokenRoutes() {
 		OperationID: "bootstrap", Method: http.MethodPost, Path: "/v1/tokens/bootstrap", Tags: []string{"tokens"},
 		Summary: "Make the first token, an admin's; once, by who has an admin's certificate or is root where a member runs",
 	}, func(ctx context.Context, _ *struct{}) (*out[wire.NewToken], error) {
-		return h.makeToken(ctx, &state.CreateToken{Name: "bootstrap", Role: state.Admin, Bootstrap: true})
+		return h.makeToken(ctx, &state.CreateToken{
+			Name: "bootstrap", Role: state.Admin, Bootstrap: true, Expires: h.tokenEnd(wire.TokenRequest{}),
+		})
 	})
 	register(h, admins(), huma.Operation{
 		OperationID: "create-token", Method: http.MethodPost, Path: "/v1/tokens", Tags: []string{"tokens"},
@@ -44,10 +47,10 @@ type tokenInput struct {
 
 // createToken makes a token, or finds the one that the same caller made with the same key.
 func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key string) (*out[wire.NewToken], error) {
-	command := &state.CreateToken{Name: req.Name, Role: state.Role(req.Role)}
-	if req.Seconds > 0 {
-		command.Expires = time.Now().UTC().Add(time.Duration(req.Seconds) * time.Second)
+	if req.Never && req.Seconds > 0 {
+		return nil, &wire.Error{Code: CodeInvalid, Message: "a token ends after some seconds or never: send one of both"}
 	}
+	command := &state.CreateToken{Name: req.Name, Role: state.Role(req.Role), Expires: h.tokenEnd(req)}
 	if key == "" {
 		return h.makeToken(ctx, command)
 	}
@@ -66,6 +69,15 @@ func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key st
 		return nil, &wire.Error{Code: CodeRefused, Message: "with this key another token was made, " + before.ID + " for " + string(before.Role) + " " + before.Name}
 	}
 	return answer(wire.NewToken{Token: h.fromToken(before), Repeated: true})
+}
+
+// tokenEnd returns when a new token ends: as asked, else as the settings say. Zero is never.
+func (h *Handler) tokenEnd(req wire.TokenRequest) time.Time {
+	lifetime := cmp.Or(time.Duration(req.Seconds)*time.Second, h.Planner.State().Settings.TokenLifetime)
+	if req.Never || lifetime == 0 {
+		return time.Time{}
+	}
+	return time.Now().UTC().Add(lifetime)
 }
 
 // makeToken makes a token, with a random id when it has none.
@@ -91,10 +103,14 @@ func (h *Handler) makeToken(ctx context.Context, command *state.CreateToken) (*o
 	return answer(wire.NewToken{Token: h.fromToken(token), Secret: text})
 }
 
-func (h *Handler) tokens(context.Context, *struct{}) (*out[wire.Tokens], error) {
+func (h *Handler) tokens(ctx context.Context, _ *struct{}) (*out[wire.Tokens], error) {
 	found := wire.Tokens{Tokens: []wire.Token{}}
 	for _, t := range h.Planner.State().Tokens.All() {
-		found.Tokens = append(found.Tokens, h.fromToken(t))
+		token := *t
+		if caller := callOf(ctx).caller; caller.Kind == auth.ByToken && caller.ID == t.ID {
+			token.Used = time.Now().UTC() // this very use may not be on record yet
+		}
+		found.Tokens = append(found.Tokens, h.fromToken(&token))
 	}
 	return answer(found)
 }
@@ -103,6 +119,7 @@ func (h *Handler) fromToken(t *state.Token) wire.Token {
 	return wire.Token{
 		ID: t.ID, Name: t.Name, Role: string(t.Role), Created: t.Created, Expires: t.Expires, Revoked: t.Revoked,
 		By: t.By, RevokedBy: t.RevokedBy, Live: t.Live(h.Planner.State().Time, time.Now()),
+		LastUsed: t.Used, IdleSince: h.Planner.State().IdleSince(t),
 	}
 }
 

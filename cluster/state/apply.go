@@ -85,6 +85,8 @@ func (t *transition) run(c Command) *Refusal {
 		return t.createToken(c.CreateToken)
 	case c.RevokeToken != nil:
 		return t.revokeToken(c.RevokeToken)
+	case c.UseTokens != nil:
+		return t.useTokens(c.UseTokens)
 	case c.RevokeCertificate != nil:
 		return t.revokeCertificate(c.RevokeCertificate)
 	case c.SubmitPlan != nil:
@@ -125,6 +127,7 @@ func (t *transition) raiseLevel(c *RaiseLevel) *Refusal {
 		return refuse(Invalid, "level %d is in force, %d is not above it", t.Level, c.Level)
 	}
 	t.beginEpochs(c.Level)
+	t.beginTokenUse(c.Level)
 	t.Level = c.Level
 	t.event(Event{Kind: "record", Message: fmt.Sprintf("level %d", c.Level)})
 	return nil

@@ -52,6 +52,7 @@ type Command struct {
 	TakeUp *TakeUp `json:"take_up,omitempty"`
 	// Of LevelContent:
 	EmptyTrash *EmptyTrash `json:"empty_trash,omitempty"`
+	UseTokens  *UseTokens  `json:"use_tokens,omitempty"`
 }
 
 // Bootstrap begins a record. It is the first command and refused afterwards.

@@ -26,6 +26,7 @@ const (
 	LevelLifecycle uint32 = 4
 	// LevelContent adds what keeps disks through ordinary edits: images known by their content, disks that come back from the
 	// trash, and purges that somebody asked for.
+	// It also records when tokens are used, and how long new ones last.
 	LevelContent uint32 = 5
 )
 

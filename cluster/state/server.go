@@ -3,6 +3,7 @@ package state
 import (
 	"fmt"
 	"maps"
+	"time"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -35,6 +36,8 @@ type Settings struct {
 	CapCount   int                    `json:"cap_count,omitempty"`
 	CapPercent int                    `json:"cap_percent,omitempty"`
 	Drift      map[string]DriftPolicy `json:"drift,omitempty"` // by kind of difference; what is absent has its kind's default
+	// TokenLifetime is how long a new token lasts unless its maker says otherwise; 0: for ever. From LevelContent on.
+	TokenLifetime time.Duration `json:"token_lifetime,omitempty"`
 }
 
 // Defaults of the settings.
@@ -63,7 +66,28 @@ func (s Settings) Cap() (count, percent int) {
 func (s Settings) Same(o Settings) bool {
 	count, percent := s.Cap()
 	otherCount, otherPercent := o.Cap()
-	return s.Auto() == o.Auto() && count == otherCount && percent == otherPercent && maps.Equal(s.Drift, o.Drift)
+	return s.Auto() == o.Auto() && count == otherCount && percent == otherPercent && maps.Equal(s.Drift, o.Drift) &&
+		s.TokenLifetime == o.TokenLifetime
+}
+
+// Level is the level that a record must have to take these settings in.
+func (s Settings) Level() uint32 {
+	if s.TokenLifetime != 0 {
+		return LevelContent
+	}
+	return LevelServed
+}
+
+// LifetimeText writes a token's lifetime as people type it: "90d", "36h0m0s" or "never".
+func LifetimeText(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d == 0:
+		return "never"
+	case d%day == 0:
+		return fmt.Sprintf("%dd", d/day)
+	}
+	return d.String()
 }
 
 // SetSettings replaces the settings.
@@ -88,7 +112,7 @@ type Note struct {
 }
 
 func (t *transition) setSettings(c *SetSettings) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.needs(c.Settings.Level()); refused != nil {
 		return refused
 	}
 	if c.Was != nil && !t.Settings.Same(*c.Was) && !t.Settings.Same(c.Settings) { // an answer that was lost is asked for again
@@ -103,6 +127,9 @@ func (t *transition) setSettings(c *SetSettings) *Refusal {
 	if s.CapCount < 0 || s.CapPercent < 0 || s.CapPercent > 100 {
 		return refuse(Invalid, "a cap of %d and %d percent", s.CapCount, s.CapPercent)
 	}
+	if s.TokenLifetime < 0 {
+		return refuse(Invalid, "a token lifetime of %s", s.TokenLifetime)
+	}
 	for kind, policy := range s.Drift {
 		switch policy {
 		case DriftMend, DriftReport, DriftIgnore:
@@ -110,9 +137,12 @@ func (t *transition) setSettings(c *SetSettings) *Refusal {
 			return refuse(Invalid, "drift of %s: %q: want mend, report or ignore", kind, policy)
 		}
 	}
+	message := fmt.Sprintf("auto_apply %s, cap %d or %d%%", s.Auto(), s.CapCount, s.CapPercent)
+	if s.TokenLifetime != t.Settings.TokenLifetime {
+		message += ", token_lifetime " + LifetimeText(s.TokenLifetime)
+	}
 	t.Settings = s
-	t.event(Event{Kind: "settings", By: c.By, Request: c.Request, From: c.From,
-		Message: fmt.Sprintf("auto_apply %s, cap %d or %d%%", s.Auto(), s.CapCount, s.CapPercent)})
+	t.event(Event{Kind: "settings", By: c.By, Request: c.Request, From: c.From, Message: message})
 	return nil
 }
 

@@ -51,6 +51,9 @@ type Token struct {
 	Revoked   time.Time `json:"revoked,omitzero"`
 	By        string    `json:"by,omitempty"`         // who made it
 	RevokedBy string    `json:"revoked_by,omitempty"` // who revoked it
+	// From LevelContent on: the last use on record, and for a token from before that level, since when uses are recorded.
+	Used    time.Time `json:"used,omitzero"`
+	Tracked time.Time `json:"tracked,omitzero"`
 }
 
 // Live reports whether the token lets anybody in, at replicated time or at now, a clock of one's own, whichever

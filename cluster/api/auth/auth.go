@@ -58,6 +58,8 @@ type Authenticator struct {
 	// Await waits a moment for what known asks about: another member made the token, and this one is about to hear of it.
 	// nil: what isn't known now is unknown.
 	Await func(ctx context.Context, known func() bool)
+	// Used is told of each request that a token lets in, and must return at once. It may be nil.
+	Used func(request context.Context, id string)
 
 	once     sync.Once
 	attempts *Buckets
@@ -124,6 +126,9 @@ func (a *Authenticator) byToken(ctx context.Context, header, from string) (Calle
 			return Caller{}, TooManyError{Wait: wait}
 		}
 		return Caller{}, ErrLogin
+	}
+	if a.Used != nil {
+		a.Used(ctx, token.ID)
 	}
 	return Caller{Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from}, nil
 }

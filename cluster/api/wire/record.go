@@ -119,6 +119,8 @@ type Token struct {
 	By        string    `json:"by,omitempty"`
 	RevokedBy string    `json:"revoked_by,omitempty"`
 	Live      bool      `json:"live"`
+	LastUsed  time.Time `json:"last_used,omitzero" doc:"at any member, to within an hour; absent: no use is known"`
+	IdleSince time.Time `json:"idle_since,omitzero" doc:"since when no use is known; absent: uses aren't recorded yet"`
 }
 
 // Tokens are all that are kept.
@@ -130,7 +132,8 @@ type Tokens struct {
 type TokenRequest struct {
 	Name    string `json:"name" maxLength:"128" doc:"for the history"`
 	Role    string `json:"role" enum:"viewer,operator,admin"`
-	Seconds int64  `json:"seconds,omitempty" minimum:"0" doc:"until it expires; 0: never"`
+	Seconds int64  `json:"seconds,omitempty" minimum:"0" doc:"until it expires; 0: as the settings say, by default never"`
+	Never   bool   `json:"never,omitempty" doc:"it never expires, whatever the settings say"`
 }
 
 // NewToken is a token with its secret, which is shown this once.
@@ -147,6 +150,8 @@ type Settings struct {
 	CapCount   int               `json:"cap_count,omitempty" minimum:"0" doc:"instances that one unasked apply may change"`
 	CapPercent int               `json:"cap_percent,omitempty" minimum:"0" maximum:"100" doc:"the same as a share; the larger one counts"`
 	Drift      map[string]string `json:"drift,omitempty" doc:"mend, report or ignore, by kind of difference"`
+	// TokenSeconds is how long new tokens last; 0: for ever. A request without it leaves it as it is.
+	TokenSeconds *int64 `json:"token_seconds,omitempty" minimum:"0" maximum:"315360000" doc:"how long new tokens last"`
 }
 
 // SealRequest asks to seal texts, so that a spec can be sent by somebody who has no key.

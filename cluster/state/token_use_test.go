@@ -1,0 +1,30 @@
+package state
+
+import (
+	"testing"
+	"time"
+)
+
+func TestTokensAreIdleOnlySinceUsesAreRecorded(t *testing.T) {
+	m := served(t, 1, 0)
+	m.must(Command{CreateToken: creating("aa", Viewer)})
+	idleSince := func(want time.Time) {
+		t.Helper()
+		if token, _ := m.st.Tokens.Get("aa"); !m.st.IdleSince(token).Equal(want) {
+			t.Errorf("idle since %s, want %s", m.st.IdleSince(token), want)
+		}
+		m.now = m.now.Add(time.Hour)
+	}
+	use := Command{UseTokens: &UseTokens{IDs: []string{"forgotten", "aa"}}}
+	m.refused(NotReady, use)
+	m.refused(NotReady, Command{SetSettings: &SetSettings{Settings: Settings{TokenLifetime: time.Hour}}})
+	idleSince(time.Time{})
+	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})
+	idleSince(m.st.Time)
+	events := m.st.LastEvent
+	m.must(use)
+	idleSince(m.st.Time)
+	if m.st.LastEvent != events {
+		t.Error("a use is in the history")
+	}
+}
