@@ -53,6 +53,10 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	return c
 }
 
+// LastLook returns what was last seen of the hosts, without asking them; nil before the first look. It is shared, and
+// must not be changed.
+func (c *Controller) LastLook() *planner.Observed { return c.lastSeen() }
+
 // State returns the record.
 func (c *Controller) State() state.State { return c.rec.State() }
 

@@ -137,9 +137,12 @@ type placed struct {
 
 func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *fleetView {
 	v := &fleetView{
-		st: st, desired: state.NewDesired(desired), seen: seen,
+		st: st, desired: st.Desired, seen: seen,
 		zones: zoneNames(desired), domains: map[string]placed{}, modes: map[spec.Address]spec.Mode{}, shared: map[string]bool{},
 		twice: map[string][]spec.Address{},
+	}
+	if v.desired == nil || v.desired.Spec != desired { // the spec in force has its index already
+		v.desired = state.NewDesired(desired)
 	}
 	for i := range desired.Pools {
 		v.shared[desired.Pools[i].Path] = desired.Pools[i].Shared

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -69,6 +70,11 @@ func settingsTable(now *wire.Settings) string {
 		}
 		t.Row("drift "+string(kind), value)
 	}
+	var lifetime time.Duration
+	if now.TokenSeconds != nil {
+		lifetime = time.Duration(*now.TokenSeconds) * time.Second
+	}
+	t.Row("token-lifetime", state.LifetimeText(lifetime))
 	return t.String()
 }
 
@@ -80,6 +86,7 @@ type settingsFlags struct {
 	auto           string
 	count, percent int
 	drift          map[string]string
+	lifetime       time.Duration
 }
 
 func newSettingsSet(c *cli) *cobra.Command {
@@ -89,7 +96,8 @@ func newSettingsSet(c *cli) *cobra.Command {
 		Short: "Change settings; what isn't named stays",
 		Example: `  novaplan operator settings set -auto-apply none
   novaplan operator settings set -max-changes 5 -max-percent 10
-  novaplan operator settings set -drift stopped=report,redefined=mend -drift paused=default`,
+  novaplan operator settings set -drift stopped=report,redefined=mend -drift paused=default
+  novaplan operator settings set -token-lifetime 90d`,
 		Args: atMost(0, "no arguments: settings are flags"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := f.check(cmd); err != nil {
@@ -117,6 +125,7 @@ func newSettingsSet(c *cli) *cobra.Command {
 	cmd.Flags().StringVar(&f.auto, "auto-apply", "", "what of a watched folder goes without a question: all, safe or none")
 	cmd.Flags().IntVar(&f.count, "max-changes", 0, "instances that may be changed without a question")
 	cmd.Flags().IntVar(&f.percent, "max-percent", 0, "the same, as a share of all instances; the larger one counts")
+	cmd.Flags().Var((*period)(&f.lifetime), "token-lifetime", "when new tokens end by default, such as 90d, or never")
 	cmd.Flags().StringToStringVar(&f.drift, "drift", nil, "what becomes of a kind of drift, as `KIND=POLICY`: mend, report, ignore or default; several after commas")
 	return cmd
 }
@@ -127,8 +136,8 @@ const noCap = "-max-changes 0 -max-percent 0: to have nothing changed without a 
 func (f *settingsFlags) check(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
 	switch {
-	case !given("auto-apply") && !given("max-changes") && !given("max-percent") && !given("drift"):
-		return usage(cmd, "say what to set: -auto-apply, -max-changes, -max-percent or -drift")
+	case !slices.ContainsFunc([]string{"auto-apply", "max-changes", "max-percent", "drift", "token-lifetime"}, given):
+		return usage(cmd, "say what to set: -auto-apply, -max-changes, -max-percent, -drift or -token-lifetime")
 	case given("auto-apply") && !slices.Contains([]string{"all", "safe", "none"}, f.auto):
 		return usage(cmd, fmt.Sprintf("-auto-apply %s: want all, safe or none", f.auto))
 	case f.count < 0:
@@ -138,6 +147,9 @@ func (f *settingsFlags) check(cmd *cobra.Command) error {
 	case given("max-changes") && given("max-percent") && f.count == 0 && f.percent == 0:
 		return usage(cmd, noCap)
 	}
+	if err := checkLifetime(f.lifetime); err != nil {
+		return usage(cmd, "-token-lifetime "+err.Error())
+	}
 	for _, kind := range slices.Sorted(maps.Keys(f.drift)) {
 		policy := f.drift[kind]
 		if policy == byDefault {
@@ -146,6 +158,14 @@ func (f *settingsFlags) check(cmd *cobra.Command) error {
 		if err := drift.Check(map[string]state.DriftPolicy{kind: state.DriftPolicy(policy)}); err != nil {
 			return usage(cmd, "-"+strings.TrimSpace(err.Error()))
 		}
+	}
+	return nil
+}
+
+// checkLifetime refuses a default lifetime of tokens that the API can't express.
+func checkLifetime(d time.Duration) error {
+	if d < 0 || d%time.Second != 0 || d > 3650*day {
+		return fmt.Errorf("%s: want whole seconds up to ten years, such as 90d, or never", d)
 	}
 	return nil
 }
@@ -161,6 +181,9 @@ func (f *settingsFlags) change(cmd *cobra.Command, s *wire.Settings) {
 	}
 	if given("max-percent") {
 		s.CapPercent = f.percent
+	}
+	if given("token-lifetime") {
+		s.TokenSeconds = new(int64(f.lifetime / time.Second))
 	}
 	for kind, policy := range f.drift {
 		if policy == byDefault {

@@ -30,6 +30,9 @@ func newServer(c *cli) *cobra.Command {
 			if severity := map[bool]hcl.DiagnosticSeverity{true: hcl.DiagError, false: hcl.DiagWarning}[check]; conf != nil {
 				diags = append(diags, conf.checkKey(severity)...)
 			}
+			if check && conf != nil {
+				diags = append(diags, conf.checkArchiveDir()...)
+			}
 			if err := c.diagnose(&lang.Folder{Files: files}, diags); err != nil {
 				return err
 			}

@@ -65,6 +65,9 @@ func (c *serverCollector) Collect(out chan<- prometheus.Metric) {
 	c.instances(st, set)
 	c.operations(st, set)
 	c.drift(set)
+	c.fleet(st, set)
+	c.archives(out, set)
+	collectTokens(st, set)
 	stats := c.s.port.Stats()
 	for result, n := range map[string]uint64{"accepted": stats.Accepted, "failed": stats.Failed, "refused": stats.Refused} {
 		out <- prometheus.MustNewConstMetric(descConns, prometheus.CounterValue, float64(n), result)

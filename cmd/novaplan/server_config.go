@@ -61,6 +61,9 @@ type serverConfig struct {
 	// LookInterval is the time between two full looks at a host, give or take a tenth.
 	LookInterval time.Duration
 	Settings     *state.Settings // of a record in which nobody has set any; nil: the defaults
+	Archive      *archiveConfig  // nil: none are scheduled
+	// InstanceMetrics says which instances have series of their own; "" is instancesDiffering.
+	InstanceMetrics string
 
 	at map[string]hcl.Range // where fields are set
 }

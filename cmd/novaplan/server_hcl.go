@@ -129,6 +129,8 @@ func serverSettings() []configSetting {
 		{"advertise", cty.String, configText(func(c *serverConfig) *string { return &c.Advertise })},
 		{"timeouts", cty.String, configWord(func(c *serverConfig) *string { return (*string)(&c.Profile) }, string(cluster.LAN), string(cluster.WAN))},
 		{"metrics", cty.String, configWord(func(c *serverConfig) *string { return &c.Metrics }, metricsForSome, metricsForAll, metricsOff)},
+		{"instance_metrics", cty.String,
+			configWord(func(c *serverConfig) *string { return &c.InstanceMetrics }, instancesDiffering, instancesAll)},
 		{"bootstrap_expect", cty.Number, func(r *configReader, v cty.Value) error {
 			n, exact := v.AsBigFloat().Int64()
 			if exact != 0 {
@@ -180,7 +182,7 @@ func logSettings() []configSetting {
 
 func (r *configReader) read(body hcl.Body) {
 	schema := schemaOf(serverSettings())
-	schema.Blocks = []hcl.BlockHeaderSchema{{Type: "tls"}, {Type: "log"}, {Type: "settings"}}
+	schema.Blocks = []hcl.BlockHeaderSchema{{Type: "tls"}, {Type: "log"}, {Type: "settings"}, {Type: "archive"}}
 	content := r.content(body, schema, serverSettings())
 	seen := map[string]bool{}
 	for _, block := range content.Blocks {
@@ -191,6 +193,9 @@ func (r *configReader) read(body hcl.Body) {
 		seen[block.Type] = true
 		r.c.at[block.Type] = block.DefRange
 		switch block.Type {
+		case "archive":
+			r.archive(block)
+			continue
 		case "log":
 			r.content(block.Body, schemaOf(logSettings()), logSettings())
 			continue

@@ -32,6 +32,8 @@ func (s *server) work(ctx context.Context) error {
 	defer stop()
 	beside.Go(func() { s.count(aside) })
 	beside.Go(func() { s.watchSpec(aside) })
+	beside.Go(func() { s.uses.run(aside) })
+	beside.Go(func() { s.archive(aside) })
 	for {
 		_, lost, err := s.node.Leadership(ctx)
 		if err != nil {

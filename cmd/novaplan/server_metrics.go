@@ -23,6 +23,7 @@ type serverMetrics struct {
 	registry *prometheus.Registry
 	routes   routes
 	elected  prometheus.Counter
+	failed   prometheus.Counter // apart from ended, whose series begin at 1: an alert would miss the first failure
 	plans    *prometheus.HistogramVec
 	calls    *prometheus.HistogramVec
 	ended    *prometheus.CounterVec
@@ -41,6 +42,9 @@ func newServerMetrics(s *server) (*serverMetrics, error) {
 	m := &serverMetrics{
 		registry: prometheus.NewRegistry(), routes: known,
 		elected: prometheus.NewCounter(prometheus.CounterOpts{Name: metricsPrefix + "leaderships_total", Help: "Times that this member became the leader."}),
+		failed: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: metricsPrefix + "operation_failures_total", Help: "Operations that failed while this member led.",
+		}),
 		plans: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: metricsPrefix + "plan_seconds", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 			Help: "Time to compute a plan, by what for: request, offers (spec_dir), both with a look at the hosts, or drift (what could be mended).",
@@ -62,7 +66,7 @@ func newServerMetrics(s *server) (*serverMetrics, error) {
 			Name: metricsPrefix + "drift_mended_total", Help: "Differences that were approved to be mended, by kind.",
 		}, []string{"kind"}),
 	}
-	m.registry.MustRegister(m.elected, m.plans, m.calls, m.ended, m.took, m.looks, m.mended, &serverCollector{s},
+	m.registry.MustRegister(m.elected, m.failed, m.plans, m.calls, m.ended, m.took, m.looks, m.mended, &serverCollector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m, nil
 }
@@ -86,6 +90,9 @@ func (m *serverMetrics) Planned(origin reconcile.Origin, took time.Duration, err
 // operated notes the end of an operation.
 func (m *serverMetrics) operated(op *state.Operation) {
 	m.ended.WithLabelValues(string(op.Action), string(op.Phase)).Inc()
+	if op.Phase == state.Failed {
+		m.failed.Inc()
+	}
 	if !op.Started.IsZero() && op.Ended.After(op.Started) {
 		m.took.WithLabelValues(string(op.Action)).Observe(op.Ended.Sub(op.Started).Seconds())
 	}

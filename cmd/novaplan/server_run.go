@@ -43,6 +43,9 @@ type server struct {
 	// keyNames are those of the keys of secrets, as lookAtKeys saw them last.
 	keyNames atomic.Pointer[[]string]
 
+	uses     *tokenUses
+	archiver *archiver // nil: no archives are scheduled
+
 	stopping atomic.Bool
 }
 
@@ -83,6 +86,10 @@ func (s *server) open(ctx context.Context) error {
 		return explainData(err)
 	}
 	s.node = node
+	s.uses = newTokenUses(node, s.log)
+	if a := s.conf.Archive; a != nil {
+		s.archiver = &archiver{archiveConfig: *a, record: node, member: s.conf.Name, log: s.log}
+	}
 	s.refuseRevoked()
 	if s.metrics, err = newServerMetrics(s); err != nil {
 		return err

@@ -33,6 +33,12 @@ func initialSettings() []configSetting {
 			string(state.ApplyAll), string(state.ApplySafe), string(state.ApplyNone))},
 		{"max_changes", cty.Number, number(1<<30, func(s *state.Settings) *int { return &s.CapCount })},
 		{"max_percent", cty.Number, number(100, func(s *state.Settings) *int { return &s.CapPercent })},
+		{"token_lifetime", cty.String, func(r *configReader, v cty.Value) error {
+			if err := (*period)(&r.c.Settings.TokenLifetime).Set(v.AsString()); err != nil {
+				return err
+			}
+			return checkLifetime(r.c.Settings.TokenLifetime)
+		}},
 		{"drift", cty.Map(cty.String), func(r *configReader, v cty.Value) error {
 			r.c.Settings.Drift = map[string]state.DriftPolicy{}
 			for kind, policy := range v.AsValueMap() {
@@ -102,7 +108,7 @@ func (b *beginning) bring(ctx context.Context) error {
 		case !nobodySet(st.Settings):
 			b.log.Warn("the record has other settings than the configuration, and goes by its own", "in_force", settingsText(st.Settings), "configured", settingsText(*b.want))
 			return nil
-		case st.Level < state.LevelServed:
+		case st.Level < b.want.Level():
 			say("the settings of the configuration wait for all members to know settings")
 		default:
 			err := b.propose(ctx, st.Settings)
@@ -161,6 +167,7 @@ func unheededBy(now, want state.Settings) (all []wire.Unheeded) {
 	differ("auto_apply", string(now.Auto()), string(want.Auto()))
 	differ("max_changes", strconv.Itoa(count), strconv.Itoa(wantCount))
 	differ("max_percent", strconv.Itoa(percent), strconv.Itoa(wantPercent))
+	differ("token_lifetime", state.LifetimeText(now.TokenLifetime), state.LifetimeText(want.TokenLifetime))
 	for _, kind := range drift.Kinds() {
 		differ("drift "+string(kind), string(drift.PolicyOf(now, kind)), string(drift.PolicyOf(want, kind)))
 	}
@@ -174,6 +181,9 @@ func settingsText(s state.Settings) string {
 		if policy := s.Drift[string(kind)]; policy != "" {
 			text += fmt.Sprintf(", %s %s", kind, policy)
 		}
+	}
+	if s.TokenLifetime > 0 {
+		text += ", token_lifetime " + state.LifetimeText(s.TokenLifetime)
 	}
 	return text
 }

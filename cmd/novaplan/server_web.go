@@ -42,6 +42,7 @@ type web struct {
 // openWeb serves on the port, on what members pass on, and on the local socket.
 func (s *server) openWeb() (*web, error) {
 	w := &web{auth: &auth.Authenticator{Tokens: s.node.State, Certificate: s.certificateOf, Await: s.awaitToken}}
+	w.auth.Used = s.uses.note
 	w.forward = newForward(s.port.Dial, func() string {
 		_, address := s.node.Leader()
 		return address

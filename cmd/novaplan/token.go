@@ -9,7 +9,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
 func newToken(c *cli) *cobra.Command {
@@ -88,6 +87,13 @@ func newTokenCreate(c *cli) *cobra.Command {
 			}
 			req.Seconds = int64(expires / time.Second)
 			return c.atServer(cmd, func(s *session) error {
+				if cmd.Flags().Changed("expires") && expires == 0 {
+					settings, err := s.Settings(cmd.Context())
+					if err != nil {
+						return err
+					}
+					req.Never = settings.TokenSeconds != nil // an older server has no default, and would refuse the field
+				}
 				t, err := s.CreateToken(cmd.Context(), req)
 				if err != nil {
 					return err
@@ -98,7 +104,8 @@ func newTokenCreate(c *cli) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&req.Role, "role", "", "viewer, operator or admin")
 	cmd.Flags().StringVar(&req.Name, "name", "", "whose it is, for the history")
-	cmd.Flags().DurationVar(&expires, "expires", 0, "how long it lets anybody in, such as 720h; 0: until it is revoked")
+	cmd.Flags().Var((*period)(&expires), "expires",
+		"how long it lets anybody in, such as 30d; never or 0: until it is revoked (default: the setting token-lifetime)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
 }
@@ -115,56 +122,6 @@ func (c *cli) showSecret(t *wire.NewToken, asJSON bool) error {
 	c.note("Token %s for %s, %s, %s. It can't be shown again:", t.ID, t.Name, t.Role, until)
 	_, err := fmt.Fprintln(c.Out, t.Secret)
 	return err
-}
-
-func newTokenList(c *cli) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List the tokens, without their secrets",
-		Args:  atMost(0, "no argument"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.atServer(cmd, func(s *session) error {
-				list, err := s.Tokens(cmd.Context())
-				if err != nil {
-					return err
-				}
-				if asJSON {
-					return writeJSON(c.Out, list)
-				}
-				if len(list.Tokens) == 0 {
-					c.note("There are no tokens. novaplan token bootstrap makes the first one.")
-					return nil
-				}
-				var table render.Table
-				table.Row("ID", "NAME", "ROLE", "CREATED", "EXPIRES", "STATE")
-				for _, t := range list.Tokens {
-					table.Row(t.ID, printable(t.Name), t.Role, t.Created.Local().Format(timeFormat), tokenEnd(&t), tokenState(&t))
-				}
-				_, err = fmt.Fprint(c.Out, table.String())
-				return err
-			})
-		},
-	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
-	return cmd
-}
-
-func tokenEnd(t *wire.Token) string {
-	if t.Expires.IsZero() {
-		return "never"
-	}
-	return t.Expires.Local().Format(timeFormat)
-}
-
-func tokenState(t *wire.Token) string {
-	switch {
-	case t.Live:
-		return "live"
-	case !t.Revoked.IsZero():
-		return "revoked"
-	}
-	return "expired"
 }
 
 // tokenID takes the id out of what people have at hand: the name that the history gives a token, or the token itself, whose

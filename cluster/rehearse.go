@@ -1,0 +1,69 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// Rehearse begins a cluster with an archive, as Membership.Restore does, and returns its record once it leads and has
+// taken a write. The cluster has no network and lives in a temporary folder, which is gone afterwards.
+func Rehearse(ctx context.Context, archive string) (_ state.State, err error) {
+	dir, err := os.MkdirTemp("", "novaplan-drill-")
+	if err != nil {
+		return state.State{}, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	alone := &Membership{ID: "drill", Network: noNetwork{}, BootstrapExpect: 1, Restore: archive}
+	n, err := Open(ctx, dir, Options{Membership: alone, Fatal: cancel})
+	if err != nil {
+		return state.State{}, err
+	}
+	defer func() { err = errors.Join(err, n.Close()) }()
+	if _, _, err := n.Leadership(ctx); err != nil {
+		return state.State{}, errors.Join(err, context.Cause(ctx))
+	}
+	result, err := n.Propose(ctx, state.Command{Note: &state.Note{Kind: "record", Message: "a restore drill"}})
+	if err == nil && result.Refused != nil {
+		err = result.Refused
+	}
+	return n.State(), err
+}
+
+// noNetwork reaches nobody, and nobody reaches it.
+type noNetwork struct{}
+
+// Address is a name that no resolver knows.
+func (noNetwork) Address() string { return "drill.invalid:1" }
+
+// Listen returns a listener to which nobody connects.
+func (noNetwork) Listen(string) net.Listener { return &idleListener{closed: make(chan struct{})} }
+
+// Dial fails.
+func (noNetwork) Dial(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
+
+type idleListener struct {
+	closing sync.Once
+	closed  chan struct{}
+}
+
+// Accept waits for Close.
+func (l *idleListener) Accept() (net.Conn, error) {
+	<-l.closed
+	return nil, net.ErrClosed
+}
+
+// Close ends Accept.
+func (l *idleListener) Close() error {
+	l.closing.Do(func() { close(l.closed) })
+	return nil
+}
+
+// Addr is empty.
+func (l *idleListener) Addr() net.Addr { return &net.TCPAddr{} }
