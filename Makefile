@@ -66,11 +66,12 @@ install-lab:
 	@examples/lab/lab install
 
 # The race detector needs a C compiler, the benchmarks GNU time, a script that asks a server without our client curl, the test of
-# config drives cloud-init.
+# config drives cloud-init, those of alert rules and the dashboard Prometheus.
 install-tools:
 	@missing=""; [ -x /usr/bin/python3 ] || missing="python3"; command -v gcc >/dev/null || missing="$$missing gcc libc6-dev"; [ -x /usr/bin/time ] || missing="$$missing time"; command -v curl >/dev/null || missing="$$missing curl"; \
 	if [ -n "$$missing" ]; then apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $$missing; fi
 	@reconcile/disk/testdata/cloud-init fetch || echo "cloud-init can't be had: a test of config drives is skipped" >&2
+	@packaging/testdata/prometheus fetch
 
 bench: build install-tools ## benchmarks of the parts, and the whole process at three sizes
 	go test -run '^$$' -bench . -benchmem ./spec/... ./planner/... ./cluster/state/...

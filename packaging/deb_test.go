@@ -61,6 +61,8 @@ func TestDebianPackage(t *testing.T) {
 		"etc/novaplan/credentials/":                      "drwx------ root/root",
 		"usr/share/doc/novaplan/copyright":               "-rw-r--r-- root/root",
 		"usr/share/doc/novaplan/server.md":               "-rw-r--r-- root/root",
+		"usr/share/novaplan/prometheus/alerts.yml":       "-rw-r--r-- root/root",
+		"usr/share/novaplan/grafana/novaplan.json":       "-rw-r--r-- root/root",
 		"usr/share/man/man1/novaplan.1.gz":               "-rw-r--r-- root/root",
 		"usr/share/bash-completion/completions/novaplan": "-rw-r--r-- root/root",
 	} {

@@ -1,0 +1,160 @@
+# Alert rules for novaplan's servers; see monitoring.md. Give each cluster a scrape job of its own whose name begins
+# with "novaplan". Rules about the fleet drop the label instance, so that an alert stays the same under a new leader.
+groups:
+  - name: novaplan-servers
+    rules:
+      - alert: NovaplanServerDown
+        expr: up{job=~"novaplan.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.instance }} can't be scraped"
+          description: See systemctl status novaplan there, and whether the token of the scrape job has ended.
+
+      - alert: NovaplanNoLeader
+        expr: |
+          max by (job) (up{job=~"novaplan.*"})
+          unless on (job) novaplan_leader == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No server of {{ $labels.job }} is known to lead"
+          description: Nothing is applied or mended. novaplan operator raft list-peers says who is missing.
+
+      - alert: NovaplanMemberUnhealthy
+        expr: max by (job, member) (novaplan_member_healthy and on (job, instance) novaplan_leader == 1) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Member {{ $labels.member }} is unhealthy"
+          description: novaplan operator raft list-peers says why.
+
+      - alert: NovaplanLeaderFlapping
+        expr: sum by (job) (increase(novaplan_leaderships_total[15m])) > 4
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader of {{ $labels.job }} keeps changing"
+          description: Look at the disks of the servers and at the network between them.
+
+      - alert: NovaplanCertificateEnding
+        expr: novaplan_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} ends within 14 days"
+          description: Renew it with novaplan tls cert create -server NAME -force.
+
+      - alert: NovaplanTokenEnding
+        expr: max by (job) (novaplan_tokens{note="ending"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A token that is in use ends within a week"
+          description: novaplan token list shows which. Make another and hand it out.
+
+      - alert: NovaplanArchiveOverdue
+        expr: time() - novaplan_archive_timestamp_seconds > novaplan_archive_interval_seconds + 900
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.instance }} has no recent archive"
+          description: See its log, and whether it hears a leader.
+
+      - alert: NovaplanArchiveFailed
+        expr: increase(novaplan_archive_failures_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Server {{ $labels.instance }} couldn't save an archive or delete an old one"
+          description: Its log has the error.
+
+  - name: novaplan-hosts
+    rules:
+      - alert: NovaplanHostUnreachable
+        expr: |
+          max by (job, host) (novaplan_host_reachable) == 0
+          unless on (job, host) novaplan_host_info{mode="fenced"}
+          unless on (job, host) (
+            novaplan_host_info{mode="drain"} and on (job, host) novaplan_host_used{resource="instances"} == 0
+          )
+          unless on (job) novaplan_cut_off == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Host {{ $labels.host }} doesn't answer"
+          description: Its guests may still run. novaplan doctor says what fails.
+
+      - alert: NovaplanCutOff
+        expr: max by (job) (novaplan_cut_off) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The leader of {{ $labels.job }} is cut off from its hosts"
+          description: Check its network, or try novaplan operator raft transfer-leader.
+
+      - alert: NovaplanFleetNearlyFull
+        expr: |
+          sum by (job, resource) (novaplan_host_promised and on (job, host) novaplan_host_info{mode="active"})
+          / sum by (job, resource) (novaplan_host_limit and on (job, host) novaplan_host_info{mode="active"})
+          > 0.9
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Over 90% of the active hosts' {{ $labels.resource }} is promised"
+          description: New instances and drains may not fit. Add hosts.
+
+      - alert: NovaplanPoolNearlyFull
+        expr: |
+          min by (job, host, pool) (
+            novaplan_pool_free_bytes / (novaplan_pool_free_bytes + novaplan_pool_used_bytes)
+          ) < 0.1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "Pool {{ $labels.pool }} on {{ or $labels.host `shared storage` }} is over 90% full"
+          description: Guests are paused when it is full. See novaplan trash, or move instances.
+
+  - name: novaplan-instances
+    rules:
+      - alert: NovaplanInstanceDiffers
+        expr: max by (job, address, wanted) (novaplan_instance_differs{state!~"unknown|absent"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.address }} isn't {{ $labels.wanted }}"
+          description: novaplan status and novaplan explain say why.
+
+      - alert: NovaplanDriftLasts
+        expr: max by (job, kind) (novaplan_drift{kind!="host", policy!="ignore"}) > 0
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: "Drift of kind {{ $labels.kind }} has lasted for an hour"
+          description: novaplan status lists it.
+
+      - alert: NovaplanOperationStuck
+        expr: max by (job) (novaplan_operation_oldest_seconds and on (job, instance) novaplan_leader == 1) > 3600
+        labels: {severity: warning}
+        annotations:
+          summary: "An operation has been open for over an hour"
+          description: novaplan status says what it waits for.
+
+      - alert: NovaplanOperationFailed
+        expr: sum by (job) (increase(novaplan_operation_failures_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "An operation has failed"
+          description: novaplan history -all has the error.
+
+      - alert: NovaplanSpecRefused
+        expr: novaplan_spec_dir_refused == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The spec_dir of {{ $labels.instance }} is refused"
+          description: An earlier spec stays in force. novaplan status says what is wrong.
+
+      - alert: NovaplanPlanWaiting
+        expr: max by (job) (novaplan_plans_waiting) > 0
+        for: 60m
+        labels: {severity: info}
+        annotations:
+          summary: "A plan has waited for approval for an hour"
+          description: novaplan approve shows it.
