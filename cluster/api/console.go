@@ -3,6 +3,7 @@ package api
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -104,6 +105,9 @@ func (h *Handler) scrollBack(ctx context.Context, w io.Writer, address spec.Addr
 // nothing else came.
 func (h *Handler) connect(ctx context.Context, w http.ResponseWriter, serve func(context.Context, *consoleStream) error, text bool, header string) {
 	conn, buffered, err := http.NewResponseController(w).Hijack()
+	if errors.Is(err, http.ErrNotSupported) {
+		err = &wire.Error{Code: CodeInvalid, Message: "a console takes over its connection: ask for it over HTTP/1.1"}
+	}
 	if err != nil {
 		fail(w, fmt.Errorf("console: %w", err), requestOf(ctx))
 		return

@@ -27,6 +27,9 @@ func (c *serverConfig) checkKey(severity hcl.DiagnosticSeverity) hcl.Diagnostics
 	case errors.Is(err, seal.ErrNoKey):
 		if _, named := c.at["secrets_key"]; named && c.Expect != 1 {
 			check.warn("secrets_key", "No key yet", "%s isn't there, and without it specs with secrets are refused. Copy it from another member; the first one is made with novaplan server key.", c.SecretsKey)
+		} else if c.Expect != 1 {
+			check.warn("retry_join", "No key of secrets", "Without a key that all members share, specs with user_data or other secrets are refused. "+
+				"Make one with novaplan server key -out secrets.key, copy it to every member, and name it here: secrets_key = \"secrets.key\".")
 		}
 	case err != nil && !errors.Is(err, fs.ErrPermission):
 		check.say(severity, "secrets_key", "The key of secrets can't be used", "%s.", err)
