@@ -165,7 +165,8 @@ func changedKeys(a, b map[string]string) []string {
 // lacks says what it takes to know the content of an image.
 func lacks(image *spec.Image) string {
 	if spec.IsURL(image.Location) {
-		return fmt.Sprintf("%s couldn't be fetched to compare it. Write its checksum, or make it reachable.", image.Location)
+		return fmt.Sprintf("%s couldn't be fetched to compare it. Write its checksum, or make it reachable.",
+			spec.WithoutLogins(image.Location))
 	}
 	return fmt.Sprintf("%s isn't there to be compared. Put the file there, or write its checksum.", image.Location)
 }

@@ -345,6 +345,10 @@ func unsealed(s *spec.Spec) *spec.Spec {
 	for i := range bare.Instances {
 		bare.Instances[i].UserData.Sealed = nil
 	}
+	bare.Images = slices.Clone(s.Images)
+	for i := range bare.Images {
+		bare.Images[i].SecretURL.Sealed = nil
+	}
 	for i := range bare.Hosts {
 		if f := bare.Hosts[i].Fence; f != nil {
 			fence := spec.Fence{Agent: f.Agent, Options: map[string]spec.Secret{}}

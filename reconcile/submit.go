@@ -20,6 +20,9 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	if err := planner.SomethingLeft(c.rec.State(), s.Spec); err != nil {
 		return "", err
 	}
+	if level := c.rec.State().Level; level < state.LevelContent && s.Spec.HasLogins() {
+		return "", oldRecord{level, state.LevelContent}
+	}
 	manifest, chunks, err := state.EncodeSpec(forRecord(c.rec.State(), s.Spec))
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)

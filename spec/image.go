@@ -35,11 +35,11 @@ func (i *Image) Wording() string {
 	if i.Location == SnapshotLocation {
 		return string(i.Address)
 	}
-	source := cmp.Or(i.Written, i.Location)
+	source := WithoutLogins(cmp.Or(i.Written, i.Location))
 	if _, checksum := cutWording(source); checksum != "" || i.Checksum == "" {
 		return source
 	}
-	return source + "#" + i.Checksum
+	return source + "#" + WithoutLogins(i.Checksum)
 }
 
 // SameWording reports whether two wordings ask for the same content. A checksum that only one of them has, or of another algorithm, says

@@ -158,11 +158,12 @@ type Image struct {
 	Address    Address           `json:"address"`
 	Name       string            `json:"name"`
 	Source     Source            `json:"source_at,omitzero"`
-	Location   string            `json:"source"`             // http(s) URL or absolute path of a local file
-	Written    string            `json:"written,omitempty"`  // what somebody wrote, where that isn't Location and Checksum; see Wording
-	Digest     string            `json:"digest,omitempty"`   // "sha256:<hex>" of the content as it was found; "": not known
-	Checksum   string            `json:"checksum,omitempty"` // "sha256:<hex>" or "sha512:<hex>"; "" for a local file: by its content
-	Format     string            `json:"format"`             // "qcow2" or "raw"; never guessed from content
+	Location   string            `json:"source"`              // http(s) URL or absolute path of a local file
+	SecretURL  Secret            `json:"secret_url,omitzero"` // Location with its login, if it has one; see SetURL
+	Written    string            `json:"written,omitempty"`   // what somebody wrote, where that isn't Location and Checksum; see Wording
+	Digest     string            `json:"digest,omitempty"`    // "sha256:<hex>" of the content as it was found; "": not known
+	Checksum   string            `json:"checksum,omitempty"`  // "sha256:<hex>" or "sha512:<hex>"; "" for a local file: by its content
+	Format     string            `json:"format"`              // "qcow2" or "raw"; never guessed from content
 	MinDisk    MiB               `json:"min_disk,omitempty"`
 	MinRAM     MiB               `json:"min_ram,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"` // Nova's image properties (hw_architecture, ...)

@@ -108,7 +108,7 @@ func cleaned(v reflect.Value, word func(spec.Secret) string) any {
 	}
 	switch v.Kind() {
 	case reflect.String:
-		return v.String()
+		return spec.WithoutLogins(v.String()) // revisions of older versions have them
 	case reflect.Bool, reflect.Int, reflect.Int64, reflect.Float64, reflect.Uint32, reflect.Uint64:
 		if text, ok := v.Interface().(interface{ String() string }); ok {
 			return text.String()

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
 )
 
 func (h *Handler) eventRoutes() {
@@ -202,7 +203,8 @@ func (h *Handler) history(ctx context.Context, req *historyInput) (*out[wire.His
 
 func fromEvent(e *state.Event) wire.HistoryEvent {
 	return wire.HistoryEvent{
-		Seq: e.Seq, At: e.At, Index: e.Index, Kind: e.Kind, Address: string(e.Address), Message: e.Message,
-		By: e.By, Request: e.Request, From: e.From,
+		Seq: e.Seq, At: e.At, Index: e.Index, Kind: e.Kind, Address: string(e.Address),
+		Message: spec.WithoutLogins(e.Message), // older versions recorded them
+		By:      e.By, Request: e.Request, From: e.From,
 	}
 }

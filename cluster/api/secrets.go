@@ -112,6 +112,9 @@ func sealedIn(s *spec.Spec) []spec.Secret {
 	for i := range s.Instances {
 		note(s.Instances[i].UserData)
 	}
+	for i := range s.Images {
+		note(s.Images[i].SecretURL)
+	}
 	for i := range s.Hosts {
 		if f := s.Hosts[i].Fence; f != nil {
 			for _, one := range f.Options {

@@ -158,6 +158,9 @@ func Texts(s *spec.Spec) []string {
 			}
 		}
 	}
+	for i := range s.Images {
+		note(s.Images[i].SecretURL)
+	}
 	return texts
 }
 
@@ -172,6 +175,12 @@ func With(s *spec.Spec, sealText func(plain string) spec.Secret) {
 	}
 	for i := range s.Instances {
 		s.Instances[i].UserData = seal(s.Instances[i].UserData)
+	}
+	s.Images = slices.Clone(s.Images) // copies of s share them
+	for i := range s.Images {
+		image := &s.Images[i]
+		image.SecretURL = seal(image.SecretURL)
+		image.Checksum = spec.WithoutLogins(image.Checksum) // only who reads the folder fetches a list of checksums
 	}
 	fences := map[*spec.Fence]*spec.Fence{}
 	for i := range s.Hosts {

@@ -230,7 +230,7 @@ func contentKeys(source, wording, checksum string) []string {
 	case checksum != "":
 		return []string{checksum}
 	case spec.IsURL(source):
-		return []string{source}
+		return []string{spec.WithoutLogins(source)}
 	case wording != "" && source != spec.SnapshotLocation:
 		return []string{wording, source}
 	}
@@ -240,7 +240,8 @@ func contentKeys(source, wording, checksum string) []string {
 // FetchedFrom returns the digest of what an instance was built from that has its image from a URL without a checksum, "" when there is none.
 func (st State) FetchedFrom(url string) string {
 	for _, in := range st.Instances.All() {
-		if in.ImageSource == url && in.ImageChecksum == "" && in.ImageDigest != "" && !spec.IsStandIn(in.ImageDigest) {
+		same := spec.WithoutLogins(in.ImageSource) == spec.WithoutLogins(url)
+		if same && in.ImageChecksum == "" && in.ImageDigest != "" && !spec.IsStandIn(in.ImageDigest) {
 			return in.ImageDigest
 		}
 	}

@@ -38,7 +38,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 			return LevelContent
 		}
 	}
-	if shifts(s) {
+	if shifts(s) || s.HasLogins() {
 		return LevelContent
 	}
 	if len(s.Snapshots) > 0 || len(s.Volumes) > 0 || len(s.SecurityGroups) > 0 || s.Migration.Hard() { // without them nothing can be attached

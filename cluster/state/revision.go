@@ -64,7 +64,7 @@ func (e *specEncoder) encode(s *spec.Spec) error {
 		}
 	}
 	e.w.flush()
-	if err := sealedFences(s.Hosts); err != nil {
+	if err := errors.Join(sealedFences(s.Hosts), sealedLogins(s.Images)); err != nil {
 		return err
 	}
 	return errors.Join(
@@ -106,6 +106,16 @@ func sealedFences(hosts []spec.Host) error {
 			if _, plain := s.Plain(); plain && len(s.HMAC) == 0 {
 				return fmt.Errorf("%s: fence option %s was not sealed", hosts[i].Address, name)
 			}
+		}
+	}
+	return nil
+}
+
+// sealedLogins does the same for the URLs of images.
+func sealedLogins(images []spec.Image) error {
+	for i := range images {
+		if url := images[i].SecretURL; !url.IsZero() && len(url.HMAC) == 0 {
+			return fmt.Errorf("%s: the login of its source was not sealed", images[i].Address)
 		}
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 )
 
 // SecretsOf returns the sealed secrets of a revision whose chunks are kept, each as often as it was written: user
-// data once, fence options once for each host.
+// data once, fence options once for each host, URLs with a login once for each image.
 func (st State) SecretsOf(rev *Revision) ([]spec.Secret, error) {
 	t := transition{State: st}
 	chunks, refused := t.chunks(rev.Chunks)
@@ -33,8 +33,10 @@ func secretsIn(chunks []Chunk) ([]spec.Secret, error) {
 	}
 	var secrets []spec.Secret
 	var hosts []spec.Host
+	var images []spec.Image
 	readers := map[string]func(record) error{}
 	blockReader(readers, &hosts)
+	blockReader(readers, &images)
 	readers[kindSecret] = func(r record) error {
 		var one spec.Secret
 		err := decode(r.Whole, &one)
@@ -54,6 +56,11 @@ func secretsIn(chunks []Chunk) ([]spec.Secret, error) {
 			if err := read(r); err != nil {
 				return nil, err
 			}
+		}
+	}
+	for i := range images {
+		if url := images[i].SecretURL; !url.IsZero() {
+			secrets = append(secrets, url)
 		}
 	}
 	for i := range hosts {

@@ -13,6 +13,7 @@ import (
 	"github.com/vbauerster/mpb/v8/decor"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/escape"
 )
 
 // bars adds to the lines a bar for each transfer: downloads, uploads, migrations.
@@ -34,7 +35,7 @@ func newBars(l *lines, f *os.File) *bars {
 	screen := cupwriter.New(t, false)
 	screen.SetTermFd(int(f.Fd()))
 	b.progress = mpb.New(mpb.WithConsoleWriter(screen), mpb.WithWidth(30), mpb.WithRefreshRate(150*time.Millisecond))
-	l.w = b
+	l.w = escape.NewWriter(b)
 	return b
 }
 
@@ -67,7 +68,7 @@ func (b *bars) bar(e *wire.Event) {
 	}
 	if one == nil {
 		figures := new(atomic.Value)
-		label := b.words.subject(e.Operation) + ": " + e.Step + " "
+		label := escape.Line(b.words.subject(e.Operation) + ": " + e.Step + " ")
 		made, err := b.progress.Add(0, mpb.BarStyle().Lbound("[").Rbound("]").Filler("=").Tip(">").Padding("-").Build(),
 			mpb.PrependDecorators(decor.Name(label, decor.WCSyncSpaceR), decor.Percentage(decor.WCSyncSpace)),
 			mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { text, _ := figures.Load().(string); return text })))

@@ -13,6 +13,7 @@ import (
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -107,7 +108,7 @@ func (c *cli) listen(ctx context.Context, address string, port io.ReadWriteClose
 	defer stop.Stop()
 	end := context.AfterFunc(ctx, func() { port.Close() })
 	defer end()
-	said, err := io.Copy(c.Out, port)
+	said, err := io.Copy(escape.Raw(c.Out), port)
 	if err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) && !errors.Is(err, os.ErrClosed) {
 		return fmt.Errorf("console: %w", err)
 	}
@@ -130,7 +131,7 @@ func (c *cli) attach(address string, port io.ReadWriteCloser) error {
 		keys = platform.Keys(in)
 	}
 	done := make(chan error, 2)
-	go func() { _, err := io.Copy(c.Out, port); done <- err }()
+	go func() { _, err := io.Copy(escape.Raw(c.Out), port); done <- err }()
 	go func() { done <- typed(port, keys) }()
 	err := <-done
 	port.Close()

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
@@ -101,7 +102,7 @@ const readingShown = time.Second
 // reading tells on a terminal how far a file was read.
 func (c *cli) reading(what string) (disk.Progress, func()) {
 	begun, told, width := time.Now(), time.Time{}, 0
-	f, ok := c.Err.(interface{ Fd() uintptr })
+	f, ok := escape.Raw(c.Err).(interface{ Fd() uintptr })
 	tty := ok && term.IsTerminal(f.Fd())
 	return func(done, total int64) {
 			now := time.Now()
@@ -112,13 +113,13 @@ func (c *cli) reading(what string) (disk.Progress, func()) {
 				c.note("%s.", what)
 			case tty && total > 0:
 				told = now
-				line := fmt.Sprintf("%s: %d %%", what, done*100/total)
+				line := fmt.Sprintf("%s: %d %%", escape.Line(what), done*100/total)
 				width = max(width, len(line))
-				fmt.Fprintf(c.Err, "\r%s", line)
+				fmt.Fprintf(escape.Raw(c.Err), "\r%s", line)
 			}
 		}, func() {
 			if width > 0 {
-				fmt.Fprintf(c.Err, "\r%s\r", strings.Repeat(" ", width))
+				fmt.Fprintf(escape.Raw(c.Err), "\r%s\r", strings.Repeat(" ", width))
 			}
 		}
 }
@@ -138,15 +139,16 @@ func (c *cli) identify(ctx context.Context, folder *lang.Folder, s *spec.Spec, s
 
 // fetchUnknown fetches the images of which a plan couldn't tell whether they are what instances were built from, and reports whether it found out
 // anything. What is fetched stays for the apply.
-func (f *contents) fetchUnknown(ctx context.Context, s *spec.Spec, plan *wire.Plan) bool {
+// unsealed are the images of s as they were read, with their logins.
+func (f *contents) fetchUnknown(ctx context.Context, s *spec.Spec, unsealed []spec.Image, plan *wire.Plan) bool {
 	found := false
 	for i := range s.Images {
 		image := &s.Images[i]
 		if f.store == nil || !spec.IsURL(image.Location) || image.Content() != "" || !saysUnknown(plan, image.Address) {
 			continue
 		}
-		progress, done := f.progress("Fetching " + image.Location + " to compare it")
-		file, err := f.store.Fetch(ctx, *image, progress)
+		progress, done := f.progress("Fetching " + spec.WithoutLogins(image.Location) + " to compare it")
+		file, err := f.store.Fetch(ctx, unsealed[i], progress)
 		done()
 		switch {
 		case err == nil:

@@ -74,7 +74,7 @@ func TestIdentifyImages(t *testing.T) {
 	copy(raw, make([]byte, 8))
 	sum = fmt.Sprintf("%x", sha256.Sum256(raw))
 	plan := &wire.Plan{Errors: []wire.Message{{Code: planner.CodeImageUnknown, Address: "image.b"}}}
-	if !f.fetchUnknown(t.Context(), s, plan) || s.Images[0].Digest != "" || s.Images[1].Digest != "sha256:"+sum || fetched != 1 {
+	if !f.fetchUnknown(t.Context(), s, s.Images, plan) || s.Images[0].Digest != "" || s.Images[1].Digest != "sha256:"+sum || fetched != 1 {
 		t.Errorf("after %d downloads: %+v", fetched, s.Images)
 	}
 }

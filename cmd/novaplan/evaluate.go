@@ -155,6 +155,9 @@ func eachSecret(s *spec.Spec, f func(spec.Secret) spec.Secret) {
 	for i := range s.Instances {
 		s.Instances[i].UserData = f(s.Instances[i].UserData)
 	}
+	for i := range s.Images {
+		s.Images[i].SecretURL = f(s.Images[i].SecretURL)
+	}
 	for i := range s.Hosts {
 		if old := s.Hosts[i].Fence; old != nil {
 			fresh := &spec.Fence{Agent: old.Agent, Options: maps.Clone(old.Options)}

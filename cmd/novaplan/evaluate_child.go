@@ -16,6 +16,7 @@ import (
 	"github.com/charmbracelet/x/term"
 
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -71,7 +72,7 @@ func (c *cli) evaluationOf(dir string, opts lang.Options, limits evaluationLimit
 
 // width of the terminal that messages go to; 0 when it is none.
 func (c *cli) width() int {
-	if f, ok := c.Err.(*os.File); ok {
+	if f, ok := escape.Raw(c.Err).(*os.File); ok {
 		if w, _, err := term.GetSize(f.Fd()); err == nil {
 			return min(w, 120)
 		}

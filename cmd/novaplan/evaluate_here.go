@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -62,7 +63,7 @@ func namesDescriptor(path string) bool {
 }
 
 // reportText writes the diagnostics of an evaluation for people.
-func (c *cli) reportText(doc *evaluation) { fmt.Fprint(c.Err, doc.Text) }
+func (c *cli) reportText(doc *evaluation) { fmt.Fprint(c.Err, escape.Trust(doc.Text)) }
 
 // reportJSON writes them as validate -json does.
 func (c *cli) reportJSON(doc *evaluation) {

@@ -54,7 +54,7 @@ func (c *cli) formatFiles(f formatFlags, paths []string) error {
 			fmt.Fprintln(c.Out, filepath.Clean(file.Path))
 		}
 		if f.diff {
-			fmt.Fprint(c.Out, file.Diff())
+			fmt.Fprint(c.verbatim(), file.Diff())
 		}
 	}
 	if err := c.diagnose(&lang.Folder{Files: files}, diags); err != nil {
@@ -83,9 +83,9 @@ func (c *cli) formatStream(f formatFlags) error {
 	same := bytes.Equal(src, out)
 	switch {
 	case f.diff && !same:
-		fmt.Fprint(c.Out, lang.Formatted{Path: name, Before: src, After: out}.Diff())
+		fmt.Fprint(c.verbatim(), lang.Formatted{Path: name, Before: src, After: out}.Diff())
 	case !f.check && !f.diff:
-		if _, err := c.Out.Write(out); err != nil {
+		if _, err := c.verbatim().Write(out); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -115,12 +116,14 @@ func (c *cli) diagnose(folder *lang.Folder, diags hcl.Diagnostics) error {
 		files = folder.Files
 	}
 	opts := lang.TextOptions{Color: c.palette(c.Err).Enabled()}
-	if f, ok := c.Err.(*os.File); ok {
+	if f, ok := escape.Raw(c.Err).(*os.File); ok {
 		if w, _, err := term.GetSize(f.Fd()); err == nil {
 			opts.Width = min(w, 120)
 		}
 	}
-	if err := lang.WriteText(c.Err, diags, files, opts); err != nil {
+	var text strings.Builder
+	_ = lang.WriteText(&text, diags, files, opts) // a Builder takes everything
+	if _, err := fmt.Fprint(c.Err, escape.Trust(text.String())); err != nil {
 		return err
 	}
 	if diags.HasErrors() {

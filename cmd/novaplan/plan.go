@@ -187,10 +187,11 @@ func (c *cli) prepare(ctx context.Context, dir string, flags *specFlags, command
 
 // asked gets the plan and checks what it needs from here. A failure closes the session.
 func (c *cli) asked(ctx context.Context, p *planned, opts wire.Options, use keyUse) error {
+	unsealed := p.spec.Images
 	if err := p.ask(ctx, opts, use); err != nil {
 		return err
 	}
-	if !p.place.simulate && c.contents().fetchUnknown(ctx, p.spec, p.plan) {
+	if !p.place.simulate && c.contents().fetchUnknown(ctx, p.spec, unsealed, p.plan) {
 		if err := p.ask(ctx, opts, use); err != nil {
 			return err
 		}
@@ -225,6 +226,9 @@ func (p *planned) ask(ctx context.Context, opts wire.Options, use keyUse) error 
 func (p *planned) send(ctx context.Context, use keyUse) error {
 	if err := p.session.sameFleet(p.spec.Fleet); err != nil {
 		return err
+	}
+	if p.session.local == nil && p.session.identity.Level < state.LevelContent {
+		p.spec.InlineLogins()
 	}
 	var err error
 	if p.session.remote {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/internal/escape"
 )
 
 // reporter shows what happens during an apply.
@@ -24,7 +25,7 @@ func (a *applying) reporter() reporter {
 		return jsonEvents{json.NewEncoder(a.c.Out)}
 	}
 	l := &lines{w: a.c.Err, words: wordsOf(a.p.plan), begun: map[string]bool{}, started: map[string]time.Time{}, paint: a.c.palette(a.c.Err)}
-	if f, ok := a.c.Err.(*os.File); ok && term.IsTerminal(f.Fd()) && a.c.env("TERM") != "dumb" {
+	if f, ok := escape.Raw(a.c.Err).(*os.File); ok && term.IsTerminal(f.Fd()) && a.c.env("TERM") != "dumb" {
 		return newBars(l, f)
 	}
 	return l

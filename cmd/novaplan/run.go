@@ -14,10 +14,12 @@ import (
 	"syscall"
 
 	"github.com/charmbracelet/colorprofile"
+	"github.com/charmbracelet/x/term"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/internal/escape"
 )
 
 // The exit codes.
@@ -30,7 +32,8 @@ const (
 	exitInterrupted = 130 // Ctrl-C
 )
 
-// cli is what a command talks to: data goes to Out, everything else to Err.
+// cli is what a command talks to: data goes to Out, everything else to Err. Both escape what would control a
+// terminal; escape.Raw gives the file behind them.
 type cli struct {
 	In      io.Reader
 	Out     io.Writer
@@ -48,6 +51,7 @@ func (e exit) Error() string { return fmt.Sprintf("exit %d", int(e)) }
 
 // run carries out one command line and returns the exit code. No panic leaves it.
 func run(ctx context.Context, args []string, c *cli) (code int) {
+	c.Out, c.Err = escape.NewWriter(c.Out), escape.NewWriter(c.Err)
 	defer func() {
 		if v := recover(); v != nil {
 			code = c.bug(v, debug.Stack())
@@ -112,10 +116,18 @@ func (c *cli) bug(value any, stack []byte) int {
 
 // palette has colours when w is a terminal that wants them.
 func (c *cli) palette(w io.Writer) render.Palette {
-	if c.NoColor || colorprofile.Detect(w, c.Env) < colorprofile.ANSI {
+	if c.NoColor || colorprofile.Detect(escape.Raw(w), c.Env) < colorprofile.ANSI {
 		return render.Palette{}
 	}
-	return render.Colours()
+	return render.TrustedColours()
+}
+
+// verbatim is Out for the content of files: a pipe or a file gets every byte as it is, a terminal doesn't.
+func (c *cli) verbatim() io.Writer {
+	if f, ok := escape.Raw(c.Out).(*os.File); ok && term.IsTerminal(f.Fd()) {
+		return c.Out
+	}
+	return escape.Raw(c.Out)
 }
 
 // note writes a message beside the data.

@@ -81,7 +81,7 @@ func hasSecrets(s *spec.Spec) bool {
 			return true
 		}
 	}
-	return false
+	return s.HasLogins()
 }
 
 // keyring tells which key sealed secrets; it reads the keys each time, as they may have been changed since.

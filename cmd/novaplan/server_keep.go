@@ -108,9 +108,9 @@ func passing(err error) bool {
 func problemOf(o reconcile.Offered, err error) string {
 	switch {
 	case err != nil:
-		return "it can't be planned: " + err.Error()
+		return "it can't be planned: " + problemOfError(err)
 	case len(o.Refused) > 0:
-		return problemAt(o.Refused[0].Summary, o.Refused[0].Source)
+		return problemOfMessages(o.Refused)
 	case o.Dropped != "":
 		return o.Dropped
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -67,6 +68,12 @@ func (s *sealer) Seal(plain string) (spec.Secret, error) {
 
 // spec returns a spec with its secrets sealed, and leaves the one that it is given as it is.
 func (s *sealer) spec(plain *spec.Spec) (*spec.Spec, error) {
+	if plain.HasLogins() {
+		if level := s.node.State().Level; level > 0 && level < state.LevelContent { // some member is of an older version
+			plain = seal.Apart(plain)
+			plain.InlineLogins()
+		}
+	}
 	if !hasSecrets(plain) {
 		return plain, nil
 	}

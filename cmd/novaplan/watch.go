@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
@@ -133,7 +134,7 @@ func newWatching(c *cli, dir string, flags *watchFlags) *watching {
 			return flags.evaluateApart(ctx, &own, dir, flags.evaluation())
 		},
 		say:    own.note,
-		report: func(doc *evaluation) { fmt.Fprint(own.Err, doc.Text) },
+		report: func(doc *evaluation) { fmt.Fprint(own.Err, escape.Trust(doc.Text)) },
 	}
 	w.connect = func(ctx context.Context, p place) (*session, error) {
 		return take(ctx, p, cluster.Options{Fleet: p.fleet}, reconcile.Options{Parallelism: flags.parallel}, w.keeps)

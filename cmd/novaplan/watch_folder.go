@@ -137,7 +137,7 @@ func (w *watching) trouble(err error) {
 	if errors.Is(err, context.Canceled) {
 		return // Ctrl-C
 	}
-	w.folder.good.refuse(err.Error())
+	w.folder.good.refuse(problemOfError(err))
 	w.c.fail(err)
 	if hopeless(err) {
 		w.c.note("%s", w.folder.good.kept())
@@ -183,7 +183,7 @@ func (w *watching) compute(ctx context.Context) (*planned, error) {
 	if err == nil {
 		p.plan, err = w.session.Plan(ctx, p.request)
 	}
-	if err == nil && !p.place.simulate && w.c.contents().fetchUnknown(ctx, p.spec, p.plan) {
+	if err == nil && !p.place.simulate && w.c.contents().fetchUnknown(ctx, p.spec, w.folder.good.spec.Images, p.plan) {
 		if err = p.send(ctx, keyToKeep); err == nil {
 			p.plan, err = w.session.Plan(ctx, p.request)
 		}
@@ -231,7 +231,7 @@ func (w *watching) consider(p *planned, again bool) {
 // refusalOf is why nothing of a plan can be done.
 func refusalOf(p *wire.Plan) string {
 	for _, m := range slices.Concat(p.Refused(), p.Errors) {
-		return problemAt(m.Summary, spec.Source(m.Source))
+		return explained(problemAt(m.Summary, spec.Source(m.Source)), m.Detail...)
 	}
 	return "nothing of it can be done"
 }

@@ -57,7 +57,8 @@ type folderState struct {
 
 // wire is what status shows of the folder at path.
 func (f folderState) wire(path string) *wire.Folder {
-	return &wire.Folder{Path: path, Problem: f.Problem, Since: f.Since, Good: f.Good, Refused: f.Refused}
+	lines := strings.Split(f.Problem, "\n")
+	return &wire.Folder{Path: path, Problem: lines[0], Detail: lines[1:], Since: f.Since, Good: f.Good, Refused: f.Refused}
 }
 
 // standing returns how the folder stands. It may be called from anywhere.
@@ -166,7 +167,8 @@ func (r *folderReader) halfSaved(ctx context.Context, folder *watch.Folder) bool
 	}
 	r.held = true
 	r.watcher.Again()
-	r.good.refuse(strings.Join(names, ", ") + " looks half-saved")
+	r.good.refuse(explained(strings.Join(names, ", ")+" looks half-saved",
+		"It holds only the beginning of what it held before. If it is meant so, save it once more."))
 	r.say("%s holds only the beginning of what it held before: it looks half-saved. %s\nIf it is meant so, save it once more.",
 		strings.Join(names, ", "), r.good.kept())
 	return true
@@ -192,7 +194,7 @@ func (r *folderReader) read(ctx context.Context) (*spec.Spec, error) {
 		r.report(doc)
 	}
 	if s == nil {
-		r.good.refuse(summaryOf(doc))
+		r.good.refuse(problemOfEvaluation(doc))
 		r.say("The spec has mistakes. %s", r.good.kept())
 		return nil, nil
 	}
@@ -214,17 +216,4 @@ func (r *folderReader) same(doc *evaluation) bool {
 		}
 	}
 	return true
-}
-
-func summaryOf(doc *evaluation) string {
-	for _, d := range doc.Diagnostics.Diagnostics {
-		if d.Severity != "error" {
-			continue
-		}
-		if d.Range != nil {
-			return problemAt(d.Summary, spec.Source{File: d.Range.Filename, Line: d.Range.Start.Line})
-		}
-		return d.Summary
-	}
-	return "it can't be evaluated"
 }

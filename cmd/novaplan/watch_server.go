@@ -116,10 +116,10 @@ func (f *specFolder) run(ctx context.Context) {
 		switch {
 		case err == nil, ctx.Err() != nil:
 		case hopeless(err):
-			f.good.refuse(err.Error())
+			f.good.refuse(problemOfError(err))
 			f.log.Error("the spec isn't for this server", "error", err)
 		default:
-			f.good.refuse(err.Error())
+			f.good.refuse(problemOfError(err))
 			f.log.Error("the spec can't be offered", "error", err, "again_in", retry.later())
 		}
 	}

@@ -41,14 +41,15 @@ func openWorld(p place, cluster string, writes bool) (*world, error) {
 	if dir == "" {
 		dir, err = imageFolder()
 	}
-	w := &world{driver: libvirt.New(libvirt.Options{}), sizes: &disk.Sizer{Dir: dir}, close: func() error { return nil }}
+	sizes := &disk.Sizer{Dir: dir, Open: p.opener(cluster)}
+	w := &world{driver: libvirt.New(libvirt.Options{}), sizes: sizes, close: func() error { return nil }}
 	if !writes {
 		return w, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	store, err := disk.NewStore(dir, disk.StoreOptions{})
+	store, err := disk.NewStore(dir, disk.StoreOptions{Open: p.opener(cluster)})
 	if err != nil {
 		return nil, err
 	}

@@ -19,10 +19,11 @@ const module = "github.com/novaplan/novaplan/"
 // below it that has no entry of its own. What is not listed may import nothing of the house.
 var rooms = map[string][]string{
 	"spec":       {},
-	"spec/lang":  {"spec", "internal/textfile"},
+	"spec/lang":  {"spec", "internal/escape", "internal/textfile"},
 	"spec/watch": {},
 
 	"internal/durable":  {},
+	"internal/escape":   {},
 	"internal/mutant":   {},
 	"internal/textfile": {},
 
@@ -48,7 +49,7 @@ var rooms = map[string][]string{
 	"reconcile": {"spec", "cluster/state", "cluster/seal", "planner", "planner/placement", "reconcile/hypervisor",
 		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/mutant"},
 
-	"cmd/novaplan": {"spec", "spec/lang", "spec/watch", "cluster", "cluster/state", "cluster/seal", "cluster/api",
+	"cmd/novaplan": {"internal/escape", "spec", "spec/lang", "spec/watch", "cluster", "cluster/state", "cluster/seal", "cluster/api",
 		"cluster/pki", "cluster/transport", "planner", "planner/placement", "reconcile", "reconcile/hypervisor", "reconcile/hypervisor/libvirt", "reconcile/hypervisor/sim",
 		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/durable", "internal/textfile"},
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // download returns the path of the file with that checksum, fetched from url unless it is there. A
@@ -181,10 +183,14 @@ func (s *Store) attempt(ctx context.Context, url string, partial *os.File, have 
 	return nil
 }
 
-// stalled returns why ctx was cancelled, if that is the cause of err.
+// stalled returns why ctx was cancelled, if that is the cause of err. Else it returns err without the login of
+// its URL, of which net/http only hides the password.
 func stalled(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
+	}
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		failed.URL = spec.WithoutLogins(failed.URL)
 	}
 	return err
 }

@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // maxList bounds a list of checksums in bytes.
@@ -25,18 +27,19 @@ const listWait = 15 * time.Second
 // Published returns the checksum of an image, as "sha256:<hex>" or "sha512:<hex>", from the list at an address. When its server doesn't answer, what it
 // said last counts.
 func (s *Store) Published(ctx context.Context, list, location string) (string, error) {
-	memory := filepath.Join(s.dir, "published-"+nameFor(list+"\n"+location)+".json")
+	shown := spec.WithoutLogins(list)
+	memory := filepath.Join(s.dir, "published-"+nameFor(shown+"\n"+location)+".json")
 	text, err := s.list(ctx, list)
 	if err != nil {
 		var last string
 		if raw, readErr := os.ReadFile(memory); readErr == nil && json.Unmarshal(raw, &last) == nil && isTransient(err) {
 			return last, nil
 		}
-		return "", fmt.Errorf("%s: %w", list, err)
+		return "", fmt.Errorf("%s: %w", shown, err)
 	}
 	sum, err := findChecksum(text, fileNameOf(location))
 	if err != nil {
-		return "", fmt.Errorf("%s: %w", list, err)
+		return "", fmt.Errorf("%s: %w", shown, err)
 	}
 	if raw, err := json.Marshal(sum); err == nil {
 		_ = writeWhole(memory, raw) // which only helps when the server is away

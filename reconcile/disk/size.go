@@ -20,6 +20,8 @@ type Sizer struct {
 	Dir    string
 	Client *http.Client  // nil: http.DefaultClient
 	Wait   time.Duration // for a server's answer; 0 is 3 s
+	// Open returns the text of a sealed URL; nil where none is sealed.
+	Open func(spec.Secret) (string, error)
 
 	mu    sync.Mutex
 	known map[fetchKey]int64 // what servers said: content with a checksum doesn't change
@@ -45,9 +47,12 @@ func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 	if ok {
 		return size, nil
 	}
-	size, err := s.ask(ctx, image.Location)
+	url, err := image.URL(s.Open)
+	if err == nil {
+		size, err = s.ask(ctx, url)
+	}
 	if err != nil {
-		return 0, fmt.Errorf("size of %s: %w", image.Location, err)
+		return 0, fmt.Errorf("size of %s: %w", spec.WithoutLogins(image.Location), err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

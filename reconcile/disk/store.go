@@ -33,6 +33,8 @@ type StoreOptions struct {
 	Attempts int           // to go on with a broken download; 0 is 5
 	Backoff  time.Duration // before the second attempt, doubled each time; 0 is 1 s
 	Stall    time.Duration // without a byte ends an attempt; 0 is 1 min
+	// Open returns the text of a sealed URL; nil where none is sealed.
+	Open func(spec.Secret) (string, error)
 }
 
 // DefaultMaxBytes is the largest image a Store takes unless told otherwise.
@@ -75,7 +77,7 @@ func (s *Store) Fetch(ctx context.Context, image spec.Image, progress Progress) 
 		err = fmt.Errorf("%w: %w", ErrImage, err)
 	}
 	if err != nil {
-		return File{}, fmt.Errorf("%s: %w", image.Location, err)
+		return File{}, fmt.Errorf("%s: %w", spec.WithoutLogins(image.Location), err)
 	}
 	return file, nil
 }
@@ -91,6 +93,11 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 	if !spec.IsURL(image.Location) {
 		return s.local(ctx, image, want, progress)
 	}
+	url, err := image.URL(s.opts.Open)
+	if err != nil {
+		return File{}, err
+	}
+	image.Location = url
 	if want == (checksum{}) {
 		return s.fetchUnnamed(ctx, image, progress)
 	}

@@ -80,7 +80,7 @@ func (s *Store) keepFirst(ctx context.Context, url string, partial *os.File) (st
 	if err := s.settle(ctx, partial, downloaded(s.dir, want), want); err != nil {
 		return "", err
 	}
-	raw, err := json.Marshal(first{url, digest})
+	raw, err := json.Marshal(first{spec.WithoutLogins(url), digest})
 	if err != nil {
 		return "", err
 	}
@@ -95,6 +95,7 @@ type first struct {
 
 // firstFrom returns the digest of what was fetched first from a URL, "" when nothing was.
 func (s *Store) firstFrom(url string) string {
+	url = spec.WithoutLogins(url)
 	var f first
 	if raw, err := os.ReadFile(s.firstPath(url, ".json")); err != nil || json.Unmarshal(raw, &f) != nil || f.URL != url {
 		return ""
@@ -103,7 +104,7 @@ func (s *Store) firstFrom(url string) string {
 }
 
 func (s *Store) firstPath(url, ending string) string {
-	return filepath.Join(s.dir, "first-"+nameFor(url)+ending)
+	return filepath.Join(s.dir, "first-"+nameFor(spec.WithoutLogins(url))+ending)
 }
 
 // Known returns the SHA-256 of an image's content as far as nothing has to be read or fetched for it; "" when it isn't known.

@@ -142,7 +142,7 @@ func (a *arg) plain() (cty.Value, bool) {
 	}
 	if v.ContainsMarked() {
 		_, marks := v.UnmarkDeep()
-		a.fail("Sensitive value", "%s is sensitive and would become readable in %s. Sensitive values may be used in user_data, fence options and sensitive outputs only.", markNames(marks), a.name)
+		a.fail("Sensitive value", "%s is sensitive and would become readable in %s. Sensitive values may be used in user_data, fence options, the login of an image's URL and sensitive outputs only.", markNames(marks), a.name)
 		return v, false
 	}
 	a.null = v.IsNull()

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
+
+	"github.com/novaplan/novaplan/internal/escape"
 )
 
 // TextOptions say how diagnostics are written for people.
@@ -43,21 +45,21 @@ func writeOne(b *strings.Builder, d *hcl.Diagnostic, files map[string]*hcl.File,
 	if d.Severity == hcl.DiagWarning {
 		word = paint("1;33", "Warning")
 	}
-	fmt.Fprintf(b, "%s: %s\n", word, paint("1", d.Summary))
+	fmt.Fprintf(b, "%s: %s\n", word, paint("1", escape.Text(masked(d.Summary))))
 	if s := snippetOf(d, files); d.Subject != nil {
-		fmt.Fprintf(b, "\n  on %s line %d:\n", d.Subject.Filename, d.Subject.Start.Line)
+		fmt.Fprintf(b, "\n  on %s line %d:\n", escape.Line(d.Subject.Filename), d.Subject.Start.Line)
 		if s != nil {
 			line := strings.ReplaceAll(s.Code, "\t", " ")
 			fmt.Fprintf(b, "%5d: %s\n", s.StartLine, line)
 			from, to := s.columns()
 			fmt.Fprintf(b, "       %s%s\n", strings.Repeat(" ", from), paint("1", strings.Repeat("^", max(1, to-from))))
 			for _, v := range s.Values {
-				fmt.Fprintf(b, "       %s %s\n", v.Traversal, v.Statement)
+				fmt.Fprintf(b, "       %s %s\n", escape.Line(v.Traversal), escape.Line(v.Statement))
 			}
 		}
 	}
 	if d.Detail != "" {
-		b.WriteString("\n" + wrap(d.Detail, opts.Width) + "\n")
+		b.WriteString("\n" + wrap(escape.Text(masked(d.Detail)), opts.Width) + "\n")
 	}
 	b.WriteString("\n")
 }
@@ -141,7 +143,7 @@ func (s *SnippetJSON) columns() (from, to int) {
 func ToJSON(diags hcl.Diagnostics, files map[string]*hcl.File) DiagnosticsJSON {
 	out := DiagnosticsJSON{FormatVersion: "1.0", Valid: !diags.HasErrors(), Diagnostics: []DiagnosticJSON{}}
 	for _, d := range diags {
-		j := DiagnosticJSON{Severity: "error", Summary: d.Summary, Detail: d.Detail, Snippet: snippetOf(d, files)}
+		j := DiagnosticJSON{Severity: "error", Summary: masked(d.Summary), Detail: masked(d.Detail), Snippet: snippetOf(d, files)}
 		if d.Severity == hcl.DiagWarning {
 			j.Severity = "warning"
 			out.WarningCount++
@@ -182,7 +184,7 @@ func snippetOf(d *hcl.Diagnostic, files map[string]*hcl.File) *SnippetJSON {
 		start = d.Subject.Start.Byte - longestLine/4
 	}
 	end = min(end, start+longestLine)
-	code := f.Bytes[start:end]
+	code := maskedPart(f.Bytes, start, end)
 	from := min(d.Subject.Start.Byte-start, len(code))
 	to := min(max(d.Subject.End.Byte-start, from), len(code))
 	s := &SnippetJSON{StartLine: d.Subject.Start.Line, Values: valuesOf(d)}
@@ -227,7 +229,7 @@ func valuesOf(d *hcl.Diagnostic) []ValueJSON {
 		if strings.HasSuffix(is, " "+name) {
 			continue // a reference is what it says
 		}
-		out = append(out, ValueJSON{Traversal: name, Statement: "is " + is})
+		out = append(out, ValueJSON{Traversal: name, Statement: "is " + masked(is)})
 	}
 	slices.SortFunc(out, func(a, b ValueJSON) int { return strings.Compare(a.Traversal, b.Traversal) })
 	return out

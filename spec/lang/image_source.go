@@ -15,6 +15,7 @@ import (
 // there, so that a folder that was renamed or checked out elsewhere says the same.
 func (a *arg) readImageSource(i *spec.Image) {
 	s := strings.TrimSpace(i.Location)
+	i.SecretURL = spec.Secret{}
 	u, err := url.Parse(s)
 	switch {
 	case s == "":
@@ -26,7 +27,7 @@ func (a *arg) readImageSource(i *spec.Image) {
 			a.invalid("%q has no host name.", s)
 		}
 		u.Host = strings.ToLower(u.Host)
-		i.Location = u.String()
+		i.SetURL(u.String())
 		return
 	case err == nil && u.Scheme == "file":
 		s = u.Path

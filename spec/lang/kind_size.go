@@ -46,9 +46,9 @@ var imageTable = (&table[spec.Image]{
 	doc:      "A disk image that root disks are overlays of.",
 	fields: []field[spec.Image]{
 		nameField(func(i *spec.Image) *string { return &i.Name }),
-		textField("source", func(i *spec.Image) *string { return &i.Location }).must().is("an http(s) URL, or a file's path, relative to the folder").
+		urlField("source", func(i *spec.Image) *string { return &i.Location }).must().is("an http(s) URL, or a file's path, relative to the folder").
 			checked((*arg).readImageSource),
-		textField("checksum", func(i *spec.Image) *string { return &i.Checksum }).or("the content that is found first").is("\"sha256:<hex>\", \"sha512:<hex>\", or the address of a published list such as SHA256SUMS").
+		urlField("checksum", func(i *spec.Image) *string { return &i.Checksum }).or("the content that is found first").is("\"sha256:<hex>\", \"sha512:<hex>\", or the address of a published list such as SHA256SUMS").
 			checked((*arg).readChecksum),
 		enumField("format", []string{"qcow2", "raw"}, nil, func(i *spec.Image) *string { return &i.Format }).or(`"qcow2"`).is("never guessed from the content"),
 		sizeField("min_disk", 1024, 0, func(i *spec.Image) *spec.MiB { return &i.MinDisk }).or("0").is("smallest root disk that it fits on"),

@@ -145,7 +145,7 @@ func flavorValue(_ *evaluator, f *spec.Flavor) cty.Value {
 
 func imageValue(_ *evaluator, i *spec.Image) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(i.Address), "name": str(i.Name), "source": str(i.Location), "checksum": optional(i.Checksum),
+		"address": str(i.Address), "name": str(i.Name), "source": str(i.Location), "checksum": optional(spec.WithoutLogins(i.Checksum)),
 		"format": str(i.Format), "min_disk": gib(i.MinDisk), "min_ram": number(i.MinRAM), "properties": stringMap(i.Properties),
 	})
 }

@@ -107,7 +107,7 @@ func (f *Folder) saveRoots(o *output, roots map[string]map[string]cty.Value) boo
 			if step, isAttr := stepOf(t); isAttr && step != attr {
 				continue
 			}
-			if v.ContainsMarked() || !v.IsWhollyKnown() {
+			if v.ContainsMarked() || !v.IsWhollyKnown() || hasLogin(v) {
 				return false
 			}
 			found[name][attr] = v

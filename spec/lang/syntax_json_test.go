@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 const sameHCL = `
@@ -85,7 +87,7 @@ func TestJSONSyntaxSaysTheSame(t *testing.T) {
 		return p.Last().String() == ".Source"
 	}, cmp.Ignore())
 	secrets := cmp.FilterPath(func(p cmp.Path) bool { return p.Last().String() == ".UserData" }, cmp.Ignore())
-	if diff := cmp.Diff(native.Spec, json.Spec, ignoreLines, secrets); diff != "" {
+	if diff := cmp.Diff(native.Spec, json.Spec, ignoreLines, secrets, cmp.AllowUnexported(spec.Secret{})); diff != "" {
 		t.Errorf("(-native +json):\n%s", diff)
 	}
 }

@@ -39,6 +39,7 @@ type Status struct {
 type Folder struct {
 	Path    string    `json:"path"`
 	Problem string    `json:"problem,omitempty"` // that keeps what it says from coming into force: the last good spec stays
+	Detail  []string  `json:"detail,omitempty"`  // of the problem, and further ones: a line each
 	Since   time.Time `json:"since,omitzero"`    // when the problem began
 	Good    time.Time `json:"good,omitzero"`     // when the folder was without mistakes last
 	Refused int       `json:"refused"`           // how often it was refused

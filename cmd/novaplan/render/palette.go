@@ -2,23 +2,39 @@ package render
 
 import (
 	"image/color"
+	"strings"
 
 	"charm.land/lipgloss/v2"
+
+	"github.com/novaplan/novaplan/internal/escape"
 )
 
 // Palette decorates text. The zero value leaves it as it is.
 type Palette struct {
 	enabled bool
+	trusted bool // by an escape.Writer
 }
 
 // Colours returns a palette with ANSI colours. The writer behind it strips them where they don't belong.
 func Colours() Palette { return Palette{enabled: true} }
 
+// TrustedColours is Colours for text that goes through an escape.Writer.
+func TrustedColours() Palette { return Palette{enabled: true, trusted: true} }
+
+// styled puts a style around s. Only the style's own sequences are trusted, not those in s.
+func (p Palette) styled(style lipgloss.Style, s string) string {
+	around := style.Render("|")
+	if p.trusted {
+		around = escape.Trust(around)
+	}
+	return strings.Replace(around, "|", s, 1)
+}
+
 func (p Palette) paint(c color.Color, s string) string {
 	if !p.enabled || s == "" {
 		return s
 	}
-	return lipgloss.NewStyle().Foreground(c).Render(s)
+	return p.styled(lipgloss.NewStyle().Foreground(c), s)
 }
 
 // Good, Bad, Warn and Move colour a word by what it means.
@@ -38,7 +54,7 @@ func (p Palette) Faint(s string) string {
 	if !p.enabled || s == "" {
 		return s
 	}
-	return lipgloss.NewStyle().Faint(true).Render(s)
+	return p.styled(lipgloss.NewStyle().Faint(true), s)
 }
 
 // Bold is for headings.
@@ -46,7 +62,7 @@ func (p Palette) Bold(s string) string {
 	if !p.enabled || s == "" {
 		return s
 	}
-	return lipgloss.NewStyle().Bold(true).Render(s)
+	return p.styled(lipgloss.NewStyle().Bold(true), s)
 }
 
 // Enabled reports whether there are colours.

@@ -48,6 +48,9 @@ func folder(s *wire.Status) string {
 	if s.Revision > 0 {
 		kept = " The last good spec stays in force."
 	}
+	for _, line := range s.Folder.Detail {
+		kept += "\n  " + line
+	}
 	return fmt.Sprintf("What %s says is refused since %s: %s.%s\n", s.Folder.Path, s.Folder.Since.Local().Format("2006-01-02 15:04"), s.Folder.Problem, kept)
 }
 

@@ -3,6 +3,8 @@ package render
 import (
 	"strings"
 	"unicode/utf8"
+
+	"github.com/novaplan/novaplan/internal/escape"
 )
 
 // Table is rows of cells in aligned columns, two spaces apart.
@@ -22,11 +24,16 @@ func (t *Table) Row(texts ...string) {
 	for i, s := range texts {
 		cells[i].Text = s
 	}
-	t.rows = append(t.rows, cells)
+	t.Cells(cells...)
 }
 
-// Cells adds a row.
-func (t *Table) Cells(cells ...Cell) { t.rows = append(t.rows, cells) }
+// Cells adds a row. Its texts are escaped here, so that they are measured as they are shown.
+func (t *Table) Cells(cells ...Cell) {
+	for i := range cells {
+		cells[i].Text = escape.Line(cells[i].Text)
+	}
+	t.rows = append(t.rows, cells)
+}
 
 // String lays the table out. Columns without any text but the heading are left out.
 func (t *Table) String() string {

@@ -2,7 +2,7 @@ variable "password" {
   default   = "hunter2"
   sensitive = true
 }
-locals { url = "http://u:${var.password}@x/" }
+locals { url = "http://u:p@x/?key=${var.password}" }
 zone "a" { name = var.password }
 image "i" { source = local.url }
 zone "b" { name = parseint(var.password, 10) }

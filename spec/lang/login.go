@@ -1,0 +1,84 @@
+package lang
+
+import (
+	"bytes"
+	neturl "net/url"
+	"regexp"
+	"strings"
+
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// urlField reads a text that may be a URL with a login. Such a URL may be sensitive, since its login is kept secret.
+// One with a query may not: what is sensitive could be in there, and would be shown.
+func urlField[T any](name string, at func(*T) *string) field[T] {
+	f := textField(name, at)
+	readText := f.set
+	f.set = func(a *arg, dst *T) {
+		v, ok := a.evaluate()
+		if !ok {
+			return
+		}
+		v, marks := v.Unmark()
+		if v.Type() != cty.String || !hasLogin(v) {
+			readText(a, dst)
+			return
+		}
+		url := strings.TrimSpace(v.AsString())
+		a.refs = nil // a diagnostic would show their values
+		_, err := neturl.Parse(url)
+		switch {
+		case err != nil, spec.WithoutLogins(url) == url && spec.IsURL(url):
+			a.invalid("This is no valid URL. Special characters in a password are written with %%: %%2F for /, %%20 for a space.")
+		case len(marks) > 0 && (!spec.IsURL(url) || strings.ContainsAny(url, "?#")):
+			readText(a, dst) // which refuses it
+		default:
+			*at(dst) = url
+		}
+	}
+	return f
+}
+
+// hasLogin reports whether there is a URL with a login anywhere in a value without marks.
+func hasLogin(v cty.Value) bool {
+	for _, part := range cty.DeepValues(v) {
+		if part.Type() == cty.String && part.IsKnown() && !part.IsNull() {
+			if text := part.AsString(); string(maskLogins([]byte(text))) != text {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+var (
+	// writtenLogin also finds passwords with characters that make their URL invalid, which is when it is quoted.
+	writtenLogin = regexp.MustCompile(`(?i)://([^/:\s"\[]*:[^"\n]*)@|https?://([^/?#\s"]+)@`)
+	// noLogin is a host with its port and a path, or a login that is filled in from elsewhere.
+	noLogin = regexp.MustCompile(`^[^:]*:\d+[/?]|^([^:]*:)?\$\{[^}]*\}$`)
+)
+
+// maskLogins returns a text with an asterisk for each byte of a login, so that positions in it stay right.
+func maskLogins(text []byte) []byte {
+	if bytes.IndexByte(text, '@') < 0 {
+		return text
+	}
+	masked := bytes.Clone(text)
+	for _, match := range writtenLogin.FindAllSubmatchIndex(text, -1) {
+		if login := masked[max(match[2], match[4]):max(match[3], match[5])]; !noLogin.Match(login) {
+			copy(login, bytes.Repeat([]byte("*"), len(login)))
+		}
+	}
+	return masked
+}
+
+// maskedPart is maskLogins for a part of a file, which may begin or end inside of a login.
+func maskedPart(file []byte, start, end int) []byte {
+	const longestLogin = 8 << 10
+	from := max(0, start-longestLogin)
+	return maskLogins(file[from:min(len(file), end+longestLogin)])[start-from : end-from]
+}
+
+func masked(text string) string { return string(maskLogins([]byte(text))) }
