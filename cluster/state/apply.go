@@ -151,8 +151,14 @@ func eventKey(seq uint64) string { return fmt.Sprintf("%020d", seq) }
 
 // setInstance puts an instance into the record, in place of the one with its address.
 func (t *transition) setInstance(next *Instance) {
-	t.dropInstance(next.Address)
+	old, known := t.Instances.Get(string(next.Address))
 	t.Instances = t.Instances.With(string(next.Address), next)
+	if known {
+		if indexedAlike(old, next) {
+			return
+		}
+		t.indexInstance(old, -1)
+	}
 	t.indexInstance(next, 1)
 }
 

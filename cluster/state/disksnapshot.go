@@ -129,3 +129,15 @@ func (t *transition) moveSnapshots(m spec.Moved) {
 		return string(s.Address)
 	})
 }
+
+// WantedImage returns the image that Wanted has at an address, or nil, without going through all backups of the fleet.
+func (st State) WantedImage(address spec.Address) *spec.Image {
+	if s, ok := st.Snapshots.Get(string(address)); ok {
+		return s.Image()
+	}
+	if st.Desired == nil {
+		return nil
+	}
+	st.Snapshots = Map[*DiskSnapshot]{}
+	return st.Wanted().Index.Images[address]
+}

@@ -80,17 +80,7 @@ func (st State) IdleImages() []*CachedImage {
 func (st State) Evictable(image *CachedImage) bool { return st.evicts() && !st.Precached(image) }
 
 // evicts reports whether images may be deleted now.
-func (st State) evicts() bool {
-	if st.purgesWait() {
-		return false
-	}
-	for _, op := range st.Operations.All() {
-		if !op.Phase.Final() {
-			return false
-		}
-	}
-	return true
-}
+func (st State) evicts() bool { return !st.purgesWait() && st.OpenOperations() == 0 }
 
 // keepsImages is how long a pool keeps an image on which nothing stands.
 func (st State) keepsImages(pool Pool) time.Duration {

@@ -35,6 +35,7 @@ func TestIdleImages(t *testing.T) {
 	}
 	busy := later
 	busy.Operations = busy.Operations.With("9-1", &Operation{ID: "9-1", Phase: Pending})
+	busy = busy.Reindex()
 	jumped := later
 	jumped.ClockJump = later.Time
 	for what, st := range map[string]State{"an operation isn't finished": busy, "a clock jumped": jumped} {

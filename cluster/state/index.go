@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -13,6 +15,8 @@ type derived struct {
 	addresses Map[int]      // network, ip, instance: held so many times (record, pending create)
 	space     Map[int64]    // pool: MiB taken, see PoolKey
 	requests  Map[string]   // id of a request: its key in Requests
+	attached  Map[struct{}] // instance, volume that it has
+	open      int           // operations that have not ended
 }
 
 const keySep = "\x00"
@@ -30,6 +34,9 @@ func (st State) Reindex() State {
 	}
 	for _, s := range st.Shelved.All() {
 		t.holdAddresses(s.Instance.Address, s.Instance.NICs, 1)
+	}
+	for _, v := range st.Volumes.All() {
+		t.indexVolume(v, 1)
 	}
 	for key, r := range st.Requests.All() {
 		t.index.requests = t.index.requests.With(r.ID, key)
@@ -116,15 +123,7 @@ func (st State) Running() []*Operation {
 }
 
 // OpenOperations counts the operations that have not ended.
-func (st State) OpenOperations() int {
-	open := 0
-	for _, op := range st.Operations.All() {
-		if !op.Phase.Final() {
-			open++
-		}
-	}
-	return open
-}
+func (st State) OpenOperations() int { return st.index.open }
 
 func (t *transition) indexInstance(in *Instance, sign int) {
 	t.use(in.Host, in.Size.Usage(), sign)
@@ -134,6 +133,10 @@ func (t *transition) indexInstance(in *Instance, sign int) {
 }
 
 func (t *transition) indexOperation(op *Operation, sign int) {
+	if op.Phase.Final() {
+		return
+	}
+	t.index.open += sign
 	for host, u := range inFlight(op) {
 		t.use(host, u, sign)
 	}
@@ -155,6 +158,18 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 		}
 		t.take(op.From, op.Pool, op.growth(), sign)
 	}
+}
+
+func (t *transition) indexVolume(v *Volume, sign int) {
+	t.takeMiB(v.Host, v.Pool, int64(sign)*v.MiB())
+	if v.Instance != "" {
+		t.index.attached = t.index.attached.put(string(v.Instance)+keySep+string(v.Address), struct{}{}, sign > 0)
+	}
+}
+
+// indexedAlike reports whether indexInstance does the same for two versions of an instance.
+func indexedAlike(a, b *Instance) bool {
+	return a.Host == b.Host && a.Pool == b.Pool && a.Size == b.Size && slices.Equal(a.NICs, b.NICs)
 }
 
 func (t *transition) mark(host, instance spec.Address, sign int) {

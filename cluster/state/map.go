@@ -2,46 +2,52 @@ package state
 
 import (
 	"iter"
-
-	iradix "github.com/hashicorp/go-immutable-radix/v2"
+	"slices"
+	"strings"
 )
 
 // Map is a persistent map with keys in byte order. The zero value is empty; changing one makes a new
 // one that shares structure with it.
 type Map[V any] struct {
-	tree *iradix.Tree[V]
+	root *node[V]
+	len  int
 }
 
 // Get returns the value of key and whether there is one.
 func (m Map[V]) Get(key string) (V, bool) {
-	if m.tree == nil {
-		var zero V
-		return zero, false
+	if n := m.root; n != nil {
+		for !n.leaf() {
+			n = n.children[n.childFor(key)]
+		}
+		if i, found := slices.BinarySearch(n.keys, key); found {
+			return n.values[i], true
+		}
 	}
-	return m.tree.Get([]byte(key))
+	var zero V
+	return zero, false
 }
 
 // Len returns the number of keys.
-func (m Map[V]) Len() int {
-	if m.tree == nil {
-		return 0
-	}
-	return m.tree.Len()
-}
+func (m Map[V]) Len() int { return m.len }
 
 // With returns m with key set to v.
 func (m Map[V]) With(key string, v V) Map[V] {
-	t, _, _ := m.treeOrNew().Insert([]byte(key), v)
-	return Map[V]{t}
+	if m.root == nil {
+		m.root = &node[V]{}
+	}
+	root, added := m.root.with(key, v)
+	if added {
+		m.len++
+	}
+	return Map[V]{root.asRoot(), m.len}
 }
 
 // Without returns m without key.
 func (m Map[V]) Without(key string) Map[V] {
-	if m.tree == nil {
+	if _, ok := m.Get(key); !ok {
 		return m
 	}
-	t, _, _ := m.tree.Delete([]byte(key))
-	return Map[V]{t}
+	return Map[V]{m.root.without(key).asRoot(), m.len - 1}
 }
 
 // put sets key to v, or removes it.
@@ -54,56 +60,63 @@ func (m Map[V]) put(key string, v V, present bool) Map[V] {
 
 // first returns the smallest key and its value; the map must not be empty.
 func (m Map[V]) first() (string, V) {
-	key, v, _ := m.tree.Root().Minimum()
-	return string(key), v
+	key := m.root.keys[0]
+	v, _ := m.Get(key)
+	return key, v
 }
 
 // from yields keys and values in key order, beginning with the first key that isn't smaller than start.
 func (m Map[V]) from(start string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		if m.tree == nil {
-			return
+		if m.root != nil {
+			m.root.ascend(start, yield)
 		}
-		it := m.tree.Root().Iterator()
-		it.SeekLowerBound([]byte(start))
-		for key, v, ok := it.Next(); ok; key, v, ok = it.Next() {
-			if !yield(string(key), v) {
+	}
+}
+
+// All yields keys and values in key order.
+func (m Map[V]) All() iter.Seq2[string, V] { return m.from("") }
+
+// Prefix yields keys and values in key order, of the keys that begin with prefix.
+func (m Map[V]) Prefix(prefix string) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		for key, v := range m.from(prefix) {
+			if !strings.HasPrefix(key, prefix) || !yield(key, v) {
 				return
 			}
 		}
 	}
 }
 
-// All yields keys and values in key order.
-func (m Map[V]) All() iter.Seq2[string, V] {
+// Changed yields, in key order, what now has and before has not, or with another value. Where one map was made from
+// the other, this costs as much as has changed, whatever their size.
+func Changed[V comparable](before, now Map[V]) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		if m.tree == nil {
+		if now.root == nil {
 			return
 		}
-		m.tree.Root().Walk(func(k []byte, v V) bool { return !yield(string(k), v) })
-	}
-}
-
-// Prefix yields keys and values in key order, of the keys that begin with prefix.
-func (m Map[V]) Prefix(prefix string) iter.Seq2[string, V] {
-	return func(yield func(string, V) bool) {
-		if m.tree == nil {
-			return
-		}
-		m.tree.Root().WalkPrefix([]byte(prefix), func(k []byte, v V) bool { return !yield(string(k), v) })
+		now.root.ascendUnshared(before.root, func(key string, v V) bool {
+			old, ok := before.Get(key)
+			return ok && old == v || yield(key, v)
+		})
 	}
 }
 
 // Edit applies many changes at the price of few: put and remove are only valid inside the call.
 func (m Map[V]) Edit(change func(put func(key string, v V), remove func(key string))) Map[V] {
-	txn := m.treeOrNew().Txn()
-	change(func(k string, v V) { txn.Insert([]byte(k), v) }, func(k string) { txn.Delete([]byte(k)) })
-	return Map[V]{txn.Commit()}
-}
-
-func (m Map[V]) treeOrNew() *iradix.Tree[V] {
-	if m.tree == nil {
-		return iradix.New[V]()
+	var edits []edit[V]
+	change(
+		func(key string, v V) { edits = append(edits, edit[V]{key, v, len(edits) + 1, true}) },
+		func(key string) { edits = append(edits, edit[V]{key: key, number: len(edits) + 1}) },
+	)
+	if len(edits) <= m.len/4 { // too few to be worth a new tree
+		for _, e := range edits {
+			m = m.put(e.key, e.value, e.present)
+		}
+		return m
 	}
-	return m.tree
+	for key, v := range m.All() {
+		edits = append(edits, edit[V]{key: key, value: v, present: true})
+	}
+	return mapOf(edits)
 }

@@ -186,7 +186,10 @@ func checkPromises(r *rapid.T, st, before State, refused *Refusal) {
 
 // indexOf lists the lookup tables.
 func indexOf(st State) []string {
-	var all []string
+	all := []string{fmt.Sprint("open ", st.OpenOperations())}
+	for k := range st.index.attached.All() {
+		all = append(all, "attached "+k)
+	}
 	for k := range st.index.residents.All() {
 		all = append(all, "resident "+k)
 	}

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -24,13 +23,6 @@ const (
 	snapshotVersion = 1
 	maxRow          = 64 << 20
 )
-
-// row is one element of a snapshot: the head, one value of a table, or the end.
-type row struct {
-	Table string          `json:"t"`
-	Key   string          `json:"k,omitempty"`
-	Value cbor.RawMessage `json:"v"`
-}
 
 type head struct {
 	Level     uint32    `json:"level"`
@@ -77,7 +69,7 @@ func Snapshot(st State, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if err := writeRow(buffered, tableEnd, "", cbor.RawMessage(end)); err != nil {
+	if err := (&rowWriter{w: buffered}).write(tableEnd, "", cbor.RawMessage(end)); err != nil {
 		return err
 	}
 	return errors.Join(buffered.Flush(), zw.Close())
@@ -92,13 +84,14 @@ func Digest(st State) string {
 	return hex.EncodeToString(sum.Sum(nil))
 }
 
-func writeRows(st State, w io.Writer) error {
+func writeRows(st State, out io.Writer) error {
+	w := &rowWriter{w: out}
 	h := head{
 		Level: st.Level, Mode: st.Mode, ClusterID: st.ClusterID, Fleet: st.Fleet, Index: st.Index, Term: st.Term,
 		Time: st.Time, ClockJump: st.ClockJump, Approvals: st.Approvals, LastEvent: st.LastEvent, Revision: st.Revision,
 		TokensBegun: st.TokensBegun, Incomplete: st.Incomplete, Settings: st.Settings, Epoch: st.Epoch, TurnedFrom: st.TurnedFrom,
 	}
-	if err := writeRow(w, tableHead, "", h); err != nil {
+	if err := w.write(tableHead, "", h); err != nil {
 		return err
 	}
 	for _, t := range tables() {
@@ -109,28 +102,10 @@ func writeRows(st State, w io.Writer) error {
 	return nil
 }
 
-func writeRow(w io.Writer, table, key string, v any) error {
-	value, err := encoder.Marshal(v)
-	if err != nil {
-		return err
-	}
-	data, err := encoder.Marshal(row{Table: table, Key: key, Value: value})
-	if err != nil {
-		return err
-	}
-	var length [4]byte
-	binary.BigEndian.PutUint32(length[:], uint32(len(data)))
-	if _, err := w.Write(length[:]); err != nil {
-		return err
-	}
-	_, err = w.Write(data)
-	return err
-}
-
 // table says how one map of the State is written and read: rows are gathered and put in at once.
 type table struct {
 	name  string
-	write func(State, io.Writer) error
+	write func(State, *rowWriter) error
 	read  func(key string, data []byte) error
 	done  func(*State)
 }
@@ -158,12 +133,12 @@ func tables() []table {
 }
 
 func tableOf[V any](name string, in func(*State) *Map[V]) table {
-	keys, values := []string{}, []V{}
+	var rows []edit[V]
 	return table{
 		name: name,
-		write: func(st State, w io.Writer) error {
+		write: func(st State, w *rowWriter) error {
 			for key, v := range in(&st).All() {
-				if err := writeRow(w, name, key, v); err != nil {
+				if err := w.write(name, key, v); err != nil {
 					return fmt.Errorf("%s: %w", key, err)
 				}
 			}
@@ -174,16 +149,11 @@ func tableOf[V any](name string, in func(*State) *Map[V]) table {
 			if err := decode(data, &v); err != nil {
 				return fmt.Errorf("%s %s: %w", name, key, err)
 			}
-			keys, values = append(keys, key), append(values, v)
+			rows = append(rows, edit[V]{key: key, value: v, number: len(rows), present: true})
 			return nil
 		},
 		done: func(st *State) {
-			m := in(st)
-			*m = m.Edit(func(put func(string, V), _ func(string)) {
-				for i := range keys {
-					put(keys[i], values[i])
-				}
-			})
+			*in(st) = mapOf(rows)
 		},
 	}
 }
@@ -223,8 +193,8 @@ func readRows(r io.Reader) (State, error) {
 		readers[t.name] = t.read
 	}
 	sum := sha256.New()
-	for {
-		next, err := readRow(r, sum)
+	for rows := (rowReader{r: r, sum: sum}); ; {
+		next, err := rows.read()
 		if err != nil {
 			return State{}, err
 		}
@@ -245,31 +215,6 @@ func readRows(r io.Reader) (State, error) {
 			return State{}, err
 		}
 	}
-}
-
-// readRow reads one row and adds it to sum, unless it is the end.
-func readRow(r io.Reader, sum hash.Hash) (row, error) {
-	var length [4]byte
-	if _, err := io.ReadFull(r, length[:]); err != nil {
-		return row{}, fmt.Errorf("cut off: %w: %v", ErrCorrupt, err)
-	}
-	n := binary.BigEndian.Uint32(length[:])
-	if n > maxRow {
-		return row{}, fmt.Errorf("a row of %d bytes: %w", n, ErrCorrupt)
-	}
-	data := make([]byte, n)
-	if _, err := io.ReadFull(r, data); err != nil {
-		return row{}, fmt.Errorf("cut off: %w: %v", ErrCorrupt, err)
-	}
-	var next row
-	if err := decode(data, &next); err != nil {
-		return row{}, err
-	}
-	if next.Table != tableEnd {
-		_, _ = sum.Write(length[:])
-		_, _ = sum.Write(data)
-	}
-	return next, nil
 }
 
 func readHead(st *State, data []byte) error {

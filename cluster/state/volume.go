@@ -125,13 +125,13 @@ func (in *Instance) AttachedVolumes() []Disk {
 func (t *transition) setVolume(next *Volume) {
 	t.dropVolume(next.Address)
 	t.Volumes = t.Volumes.With(string(next.Address), next)
-	t.takeMiB(next.Host, next.Pool, next.MiB())
+	t.indexVolume(next, 1)
 }
 
 func (t *transition) dropVolume(address spec.Address) {
 	if old, ok := t.Volumes.Get(string(address)); ok {
 		t.Volumes = t.Volumes.Without(string(address))
-		t.takeMiB(old.Host, old.Pool, -old.MiB())
+		t.indexVolume(old, -1)
 	}
 }
 
@@ -171,8 +171,9 @@ func (t *transition) release(instance spec.Address) {
 
 func (t *transition) volumesOf(instance spec.Address) []*Volume {
 	var list []*Volume
-	for _, v := range t.Volumes.All() {
-		if v.Instance == instance && instance != "" {
+	prefix := string(instance) + keySep
+	for key := range t.index.attached.Prefix(prefix) {
+		if v, ok := t.Volumes.Get(key[len(prefix):]); ok {
 			list = append(list, v)
 		}
 	}

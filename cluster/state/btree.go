@@ -1,0 +1,182 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// fanout is the most keys that a node has. A change copies one node of each level, so more would make it dearer.
+const fanout = 24
+
+// node is a node of an immutable B+ tree. It is never empty, and all leaves have the same depth. Nodes share their
+// slices, so nothing is ever written or appended to one of them.
+type node[V any] struct {
+	keys     []string   // in order; an inner node has the smallest key below each child
+	values   []V        // of a leaf
+	children []*node[V] // of an inner node
+}
+
+func (n *node[V]) leaf() bool { return n.children == nil }
+
+// childFor returns the position of the child below which key is, or would be.
+func (n *node[V]) childFor(key string) int {
+	i, found := slices.BinarySearch(n.keys, key)
+	if found || i == 0 {
+		return i
+	}
+	return i - 1
+}
+
+// with returns n with key set to v, and whether the key is new. The caller splits a result that is too large.
+func (n *node[V]) with(key string, v V) (*node[V], bool) {
+	if !n.leaf() {
+		i := n.childFor(key)
+		child, added := n.children[i].with(key, v)
+		return n.replace(i, i+1, child), added
+	}
+	i, found := slices.BinarySearch(n.keys, key)
+	if found {
+		return &node[V]{keys: n.keys, values: spliced(n.values, i, i+1, v)}, false
+	}
+	return &node[V]{keys: spliced(n.keys, i, i, key), values: spliced(n.values, i, i, v)}, true
+}
+
+// without returns n without a key that it has. The caller merges a result that is too small with its neighbour.
+func (n *node[V]) without(key string) *node[V] {
+	i := n.childFor(key)
+	if n.leaf() {
+		return &node[V]{keys: spliced(n.keys, i, i+1), values: spliced(n.values, i, i+1)}
+	}
+	switch child := n.children[i].without(key); {
+	case len(child.keys) >= fanout/4:
+		return n.replace(i, i+1, child)
+	case i > 0:
+		return n.replace(i-1, i+1, n.children[i-1].join(child))
+	default:
+		return n.replace(0, 2, child.join(n.children[1]))
+	}
+}
+
+// replace returns n with child in place of children[i:j], in two halves if it is too large.
+func (n *node[V]) replace(i, j int, child *node[V]) *node[V] {
+	if len(child.keys) > fanout {
+		halves := child.split(2)
+		return &node[V]{keys: spliced(n.keys, i, j, halves.keys...), children: spliced(n.children, i, j, halves.children...)}
+	}
+	keys := n.keys
+	if j > i+1 || keys[i] != child.keys[0] {
+		keys = spliced(keys, i, j, child.keys[0])
+	}
+	return &node[V]{keys: keys, children: spliced(n.children, i, j, child)}
+}
+
+func (n *node[V]) join(right *node[V]) *node[V] {
+	both := &node[V]{keys: slices.Concat(n.keys, right.keys)}
+	if n.leaf() {
+		both.values = slices.Concat(n.values, right.values)
+	} else {
+		both.children = slices.Concat(n.children, right.children)
+	}
+	return both
+}
+
+// split deals the content of n out evenly and returns the parent of the parts. The parts are copies, because one
+// that shared the memory of n would keep the old values of all others alive.
+func (n *node[V]) split(parts int) *node[V] {
+	parent := &node[V]{keys: make([]string, parts), children: make([]*node[V], parts)}
+	for p := range parts {
+		i, j := p*len(n.keys)/parts, (p+1)*len(n.keys)/parts
+		part := &node[V]{keys: slices.Clone(n.keys[i:j])}
+		if n.leaf() {
+			part.values = slices.Clone(n.values[i:j])
+		} else {
+			part.children = slices.Clone(n.children[i:j])
+		}
+		parent.keys[p], parent.children[p] = part.keys[0], part
+	}
+	return parent
+}
+
+// asRoot makes a tree of a node of any size. An empty tree is nil.
+func (n *node[V]) asRoot() *node[V] {
+	for len(n.keys) > fanout {
+		n = n.split((len(n.keys) + fanout - 1) / fanout)
+	}
+	switch {
+	case len(n.keys) == 0:
+		return nil
+	case len(n.children) == 1:
+		return n.children[0]
+	}
+	return n
+}
+
+// ascend yields what is below n, from the first key that isn't smaller than start. It reports whether to go on.
+func (n *node[V]) ascend(start string, yield func(string, V) bool) bool {
+	if n.leaf() {
+		for i, _ := slices.BinarySearch(n.keys, start); i < len(n.keys); i++ {
+			if !yield(n.keys[i], n.values[i]) {
+				return false
+			}
+		}
+		return true
+	}
+	for _, child := range n.children[n.childFor(start):] {
+		if !child.ascend(start, yield) {
+			return false
+		}
+		start = ""
+	}
+	return true
+}
+
+// ascendUnshared yields what is in those leaves below n that the tree other doesn't have.
+func (n *node[V]) ascendUnshared(other *node[V], yield func(string, V) bool) bool {
+	if other.contains(n) {
+		return true
+	}
+	if n.leaf() {
+		return n.ascend("", yield)
+	}
+	for _, child := range n.children {
+		if !child.ascendUnshared(other, yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// contains reports whether that very node is part of the tree n.
+func (n *node[V]) contains(part *node[V]) bool {
+	for n != nil && n != part && !n.leaf() {
+		n = n.children[n.childFor(part.keys[0])]
+	}
+	return n == part
+}
+
+// spliced returns a copy of s with v in place of s[i:j].
+func spliced[T any](s []T, i, j int, v ...T) []T {
+	out := make([]T, 0, len(s)-(j-i)+len(v))
+	return append(append(append(out, s[:i]...), v...), s[j:]...)
+}
+
+// edit sets a key or removes it. Of several edits of one key, the one with the highest number counts.
+type edit[V any] struct {
+	key     string
+	value   V
+	number  int
+	present bool
+}
+
+// mapOf builds a map from edits in any order.
+func mapOf[V any](edits []edit[V]) Map[V] {
+	slices.SortFunc(edits, func(a, b edit[V]) int { return cmp.Or(strings.Compare(a.key, b.key), a.number-b.number) })
+	all := &node[V]{keys: make([]string, 0, len(edits)), values: make([]V, 0, len(edits))}
+	for i, e := range edits {
+		if e.present && (i+1 == len(edits) || edits[i+1].key != e.key) {
+			all.keys, all.values = append(all.keys, e.key), append(all.values, e.value)
+		}
+	}
+	return Map[V]{all.asRoot(), len(all.keys)}
+}

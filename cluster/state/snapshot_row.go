@@ -1,0 +1,98 @@
+package state
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash"
+	"io"
+	"slices"
+
+	"github.com/fxamacker/cbor/v2"
+)
+
+// rowOf is one element of a snapshot: the head, one value of a table, or the end.
+type rowOf[V any] struct {
+	Table string `json:"t"`
+	Key   string `json:"k,omitempty"`
+	Value V      `json:"v"`
+}
+
+// row is a row whose value is not decoded yet.
+type row = rowOf[cbor.RawMessage]
+
+type rowWriter struct {
+	w      io.Writer
+	length [4]byte
+}
+
+func (w *rowWriter) write(table, key string, v any) error {
+	data, err := encoder.Marshal(rowOf[any]{Table: table, Key: key, Value: v})
+	if err != nil {
+		return err
+	}
+	binary.BigEndian.PutUint32(w.length[:], uint32(len(data)))
+	if _, err := w.w.Write(w.length[:]); err != nil {
+		return err
+	}
+	_, err = w.w.Write(data)
+	return err
+}
+
+type rowReader struct {
+	r      io.Reader
+	sum    hash.Hash // of all rows but the end
+	length [4]byte
+	data   []byte
+}
+
+// read returns the next row, whose value is valid until the next call.
+func (r *rowReader) read() (row, error) {
+	if _, err := io.ReadFull(r.r, r.length[:]); err != nil {
+		return row{}, fmt.Errorf("cut off: %w: %v", ErrCorrupt, err)
+	}
+	n := binary.BigEndian.Uint32(r.length[:])
+	if n > maxRow {
+		return row{}, fmt.Errorf("a row of %d bytes: %w", n, ErrCorrupt)
+	}
+	r.data = slices.Grow(r.data[:0], int(n))[:n]
+	if _, err := io.ReadFull(r.r, r.data); err != nil {
+		return row{}, fmt.Errorf("cut off: %w: %v", ErrCorrupt, err)
+	}
+	next, err := decodeRow(r.data)
+	if next.Table != tableEnd {
+		_, _ = r.sum.Write(r.length[:])
+		_, _ = r.sum.Write(r.data)
+	}
+	return next, err
+}
+
+// decodeRow takes a row apart. Nearly all rows are a map of a short key, a table and a value, in this order. Those are
+// cut by hand, because the decoder would go through the value twice and copy it before anybody decodes it.
+func decodeRow(data []byte) (row, error) {
+	key, rest := cutText(data, "\xa3\x61k")
+	table, rest := cutText(rest, "\x61t")
+	if value, ok := bytes.CutPrefix(rest, []byte("\x61v")); ok {
+		return row{Table: table, Key: key, Value: value}, nil
+	}
+	var next row
+	err := decode(data, &next)
+	return next, err
+}
+
+// cutText cuts a prefix and a CBOR text of up to 255 bytes off data. If data begins otherwise, no rest is left.
+func cutText(data []byte, prefix string) (text string, rest []byte) {
+	const emptyText, lengthFollows = 0x60, 0x78
+	data, ok := bytes.CutPrefix(data, []byte(prefix))
+	if !ok || len(data) < 2 || data[0] < emptyText || data[0] > lengthFollows {
+		return "", nil
+	}
+	n, rest := int(data[0]-emptyText), data[1:]
+	if data[0] == lengthFollows {
+		n, rest = int(data[1]), data[2:]
+	}
+	if n > len(rest) {
+		return "", nil
+	}
+	return string(rest[:n]), rest[n:]
+}
