@@ -29,8 +29,7 @@ const (
 	endLost                      // we are not the ones to decide any more
 )
 
-// carryOut starts an operation in the record, runs it, and commits its end. It runs in a goroutine of
-// its own.
+// carryOut starts an operation in the record, runs it, and commits its end. It runs in a worker.
 func (c *Controller) carryOut(ctx context.Context, it *item, epoch uint64) ending {
 	op, end := c.claimOperation(ctx, it, epoch)
 	if op == nil {

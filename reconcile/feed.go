@@ -50,13 +50,15 @@ func (f *feed) follow(ctx context.Context) <-chan planner.Progress {
 	go func() {
 		defer close(out)
 		defer f.leave(x)
+		var taken []planner.Progress
 		for {
 			select {
 			case <-x.wake:
 			case <-ctx.Done():
 				return
 			}
-			for _, p := range f.take(x) {
+			taken = f.take(x, taken)
+			for _, p := range taken {
 				select {
 				case out <- p:
 				case <-ctx.Done():
@@ -68,11 +70,14 @@ func (f *feed) follow(ctx context.Context) <-chan planner.Progress {
 	return out
 }
 
-func (f *feed) take(x *follower) []planner.Progress {
+// take returns what waits for a follower. What comes next is gathered in the memory of what it took before.
+func (f *feed) take(x *follower, before []planner.Progress) []planner.Progress {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	waiting := x.waiting
-	x.waiting = nil
+	if x.waiting = nil; cap(before) <= 2*backlog {
+		x.waiting = before[:0]
+	}
 	return waiting
 }
 

@@ -19,6 +19,8 @@ type loop struct {
 	epoch    uint64
 	queue    *queue
 	ended    chan ending
+	idle     chan *item // workers that have nothing to do wait here
+	workers  int
 	scanned  uint64
 	lastScan time.Time
 	stalled  bool // everything held back was tried with nothing under way
@@ -33,7 +35,8 @@ func (c *Controller) Run(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l := &loop{c: c, epoch: c.rec.Term(), queue: newQueue(), ended: make(chan ending)}
+	l := &loop{c: c, epoch: c.rec.Term(), queue: newQueue(), ended: make(chan ending), idle: make(chan *item)}
+	defer close(l.idle)
 	retry := time.NewTicker(c.opts.Retry)
 	defer retry.Stop()
 	defer func() { c.pulse.set(standing{}) }()
@@ -105,20 +108,25 @@ func (l *loop) startWhatCan(ctx context.Context) {
 		return
 	}
 	for l.queue.running < l.c.opts.Parallelism {
-		it := l.queue.next()
+		it := l.queue.next(l.c.rec.State().Desired)
 		if it == nil {
 			if !l.stall(ctx) {
 				return
 			}
 			continue
 		}
-		it.wanted = l.c.rec.State().Desired
-		if block := it.op.Block; block != "" && !it.resumed && l.queue.interrupts[block] > it.wanted.Interruptions(block) {
-			it.why, it.unasked = "others of "+string(block)+" are interrupted", true
-			l.queue.hold(it) // the record would refuse it, but of many that ask at once it may take any: they go in order
-			continue
+		if l.workers < l.queue.running {
+			l.workers++
+			go l.work(ctx)
 		}
-		go func() { l.ended <- l.c.carryOut(ctx, it, l.epoch) }()
+		l.idle <- it
+	}
+}
+
+// work carries out one operation after another. A new goroutine for each would have to grow its stack each time.
+func (l *loop) work(ctx context.Context) {
+	for it := range l.idle {
+		l.ended <- l.c.carryOut(ctx, it, l.epoch)
 	}
 }
 
@@ -135,7 +143,7 @@ func (l *loop) stall(ctx context.Context) bool {
 		q.releaseAll()
 		return true
 	}
-	if q.parked > 0 {
+	if len(q.parked) > 0 {
 		return false
 	}
 	for id := range q.held {
@@ -184,7 +192,6 @@ func (l *loop) conclude(ctx context.Context, e ending) error {
 	case endHeld:
 		e.item.why = e.err.Error()
 		l.queue.hold(e.item)
-		l.queue.askNext(e.item.op.Block)
 		// What held it back may have ended between the refusal and now, so a refusal proves nothing by
 		// itself: only the round that stall begins, with nothing under way, does.
 		l.stalled = stalled

@@ -13,13 +13,13 @@ type quiet struct{ Record }
 func (quiet) State() state.State { return state.State{} }
 
 // A refusal that is heard of only after what caused it has ended is no reason to give up: six instances
-// that are stopped one at a time would lose some on the way.
+// that are built one at a time would lose some on the way.
 func TestLateRefusalIsTriedAgain(t *testing.T) {
 	l := &loop{c: &Controller{rec: quiet{}}, queue: newQueue()}
 	for _, id := range []string{"first", "second"} {
-		l.queue.add(state.State{}, &state.Operation{ID: id, Block: "instance.web"})
+		l.queue.add(state.State{}, &state.Operation{ID: id, To: "host.kvm1"})
 	}
-	first, second := l.queue.next(), l.queue.next()
+	first, second := l.queue.next(nil), l.queue.next(nil)
 	conclude := func(e ending) {
 		t.Helper()
 		if err := l.conclude(t.Context(), e); err != nil {
@@ -27,8 +27,8 @@ func TestLateRefusalIsTriedAgain(t *testing.T) {
 		}
 	}
 	conclude(ending{first, endFinal, nil})
-	conclude(ending{second, endHeld, errors.New("1 of instance.web is interrupted, the most is 1")})
-	if !l.stall(t.Context()) || l.queue.next() != second {
+	conclude(ending{second, endHeld, errors.New("host.kvm1 has 1 build under way")})
+	if !l.stall(t.Context()) || l.queue.next(nil) != second {
 		t.Fatal("the second is not tried again")
 	}
 	// Now it was tried with nothing under way: that is an answer.

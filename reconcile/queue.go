@@ -8,8 +8,7 @@ import (
 )
 
 // queue holds the operations that are not finished, and knows which can be tried. Only the loop uses
-// it. Each change costs about as much as it touches: nothing in it looks at all operations but
-// scan.
+// it. Each change costs about as much as it touches: nothing in it looks at all operations.
 type queue struct {
 	items      map[string]*item
 	dependents map[string][]string // what comes after an operation
@@ -18,7 +17,13 @@ type queue struct {
 	held       map[string]bool                  // all that the record refused to start for now
 	running    int
 	interrupts map[spec.Address]int // of running, by the block whose update limit they count against
-	parked     int
+	parked     map[string]*item
+	// lines hold, by block, what waits for its turn under the update limit. The first of a line is made ready whenever
+	// another one of its block begins, ends or is dropped, so a block with a line always has something ready or running.
+	lines map[spec.Address]*readyHeap
+
+	scanned state.Map[*state.Operation] // as the last scan saw them
+	recheck []string                    // operations that the next scan looks at even if they haven't changed
 }
 
 // item is one operation in the queue.
@@ -29,7 +34,6 @@ type item struct {
 	resumed bool           // it was begun before: by an earlier epoch, or parked
 	wanted  *state.Desired // when it was last tried
 	why     string         // of the last refusal
-	unasked bool           // held back for others of its block, without asking the record
 }
 
 type status int
@@ -38,6 +42,7 @@ const (
 	waiting status = iota // for others
 	ready                 // to be tried
 	held                  // refused for now
+	inLine                // behind others of its block
 	running
 	parked // a host says nothing
 )
@@ -46,25 +51,41 @@ func newQueue() *queue {
 	return &queue{
 		items: map[string]*item{}, dependents: map[string][]string{},
 		refused: map[spec.Address]map[string]bool{}, held: map[string]bool{}, interrupts: map[spec.Address]int{},
+		parked: map[string]*item{}, lines: map[spec.Address]*readyHeap{},
 	}
 }
 
 // scan takes in what is new in the record, and drops what was withdrawn, which it returns. It reports whether there was any.
 func (q *queue) scan(st state.State) (withdrawn []*state.Operation, changed bool) {
-	for id, op := range st.Operations.All() {
-		it := q.items[id]
-		switch {
-		case op.Phase.Final():
-			if it != nil && it.status != running {
-				q.drop(id)
-				withdrawn, changed = append(withdrawn, op), true
-			}
-		case it == nil:
+	for _, op := range q.news(st) {
+		switch it := q.items[op.ID]; {
+		case it == nil && !op.Phase.Final():
 			q.add(st, op)
 			changed = true
+		case it == nil || !op.Phase.Final():
+		case it.status == running: // its worker may yet come back with a refusal
+			q.recheck = append(q.recheck, op.ID)
+		default:
+			q.drop(op.ID)
+			withdrawn, changed = append(withdrawn, op), true
 		}
 	}
 	return withdrawn, changed
+}
+
+// news returns the operations that a scan has to look at.
+func (q *queue) news(st state.State) []*state.Operation {
+	var ops []*state.Operation
+	for _, id := range q.recheck {
+		if op, ok := st.Operations.Get(id); ok {
+			ops = append(ops, op)
+		}
+	}
+	for _, op := range state.Changed(q.scanned, st.Operations) {
+		ops = append(ops, op)
+	}
+	q.scanned, q.recheck = st.Operations, nil
+	return ops
 }
 
 func (q *queue) add(st state.State, op *state.Operation) {
@@ -82,22 +103,48 @@ func (q *queue) add(st state.State, op *state.Operation) {
 }
 
 func (q *queue) makeReady(it *item) {
-	it.status, it.unasked = ready, false
+	it.status = ready
 	heap.Push(&q.ready, it)
 }
 
-// next takes the first operation that can be tried; nil when there is none.
-func (q *queue) next() *item {
+// next takes the first operation that can be tried under a revision; nil when there is none.
+func (q *queue) next(wanted *state.Desired) *item {
 	for q.ready.Len() > 0 {
 		it := heap.Pop(&q.ready).(*item)
-		if q.items[it.op.ID] == it && it.status == ready {
-			it.status = running
-			q.running++
-			q.interrupts[it.op.Block]++
-			return it
+		if q.items[it.op.ID] != it || it.status != ready {
+			continue
 		}
+		block := it.op.Block
+		if block != "" && !it.resumed && q.interrupts[block] >= max(1, wanted.Interruptions(block)) {
+			q.lineUp(it) // the record would refuse it, but of many that ask at once it may take any: they go in order
+			continue
+		}
+		it.status, it.wanted = running, wanted
+		q.running++
+		q.interrupts[block]++
+		q.callNext(block)
+		return it
 	}
 	return nil
+}
+
+func (q *queue) lineUp(it *item) {
+	if q.lines[it.op.Block] == nil {
+		q.lines[it.op.Block] = &readyHeap{}
+	}
+	it.status = inLine
+	heap.Push(q.lines[it.op.Block], it)
+}
+
+// callNext makes the first one in the line of a block ready.
+func (q *queue) callNext(block spec.Address) {
+	for line := q.lines[block]; line != nil && line.Len() > 0; {
+		if it := heap.Pop(line).(*item); q.items[it.op.ID] == it {
+			q.makeReady(it)
+			return
+		}
+	}
+	delete(q.lines, block)
 }
 
 // ended counts one less that next has given.
@@ -106,6 +153,7 @@ func (q *queue) ended(it *item) {
 	if q.interrupts[it.op.Block]--; q.interrupts[it.op.Block] == 0 {
 		delete(q.interrupts, it.op.Block)
 	}
+	q.callNext(it.op.Block)
 }
 
 // done takes a finished operation out and lets go on what waited for it. It returns the operations
@@ -119,6 +167,9 @@ func (q *queue) done(st state.State, it *item) []*state.Operation {
 func (q *queue) finish(st state.State, id string) []*state.Operation {
 	delete(q.items, id)
 	op, _ := st.Operations.Get(id)
+	if op != nil && !op.Phase.Final() { // its end was not committed
+		q.recheck = append(q.recheck, id)
+	}
 	var ended []*state.Operation
 	for _, after := range q.dependents[id] {
 		it := q.items[after]
@@ -156,46 +207,31 @@ func (q *queue) hold(it *item) {
 	}
 }
 
-// askNext tries the next one of a block that wasn't asked about, when one before it was refused.
-func (q *queue) askNext(block spec.Address) {
-	first := ""
-	for id := range q.refused[block] {
-		if q.items[id].unasked && (first == "" || state.CompareIDs(id, first) < 0) {
-			first = id
-		}
-	}
-	if first != "" {
-		q.unhold(first)
-	}
-}
-
 // park puts aside what waits for a host that says nothing.
 func (q *queue) park(it *item) {
 	q.ended(it)
-	q.parked++
+	q.parked[it.op.ID] = it
 	it.status, it.resumed = parked, true
 }
 
 // retryParked makes parked operations ready again.
 func (q *queue) retryParked() {
-	for _, it := range q.items {
-		if it.status == parked {
-			q.retry(it)
-		}
+	for _, it := range q.parked {
+		q.retry(it)
 	}
 }
 
 // retryUnder makes parked operations ready again that were last tried under another revision: this one may say that their host is off.
 func (q *queue) retryUnder(revision *state.Desired) {
-	for _, it := range q.items {
-		if it.status == parked && it.wanted != revision {
+	for _, it := range q.parked {
+		if it.wanted != revision {
 			q.retry(it)
 		}
 	}
 }
 
 func (q *queue) retry(it *item) {
-	q.parked--
+	delete(q.parked, it.op.ID)
 	q.makeReady(it)
 }
 
@@ -244,14 +280,13 @@ func (q *queue) unhold(id string) {
 // drop forgets an operation that ended without us.
 func (q *queue) drop(id string) {
 	it := q.items[id]
-	if it.status == parked {
-		q.parked--
-	}
+	delete(q.parked, id)
 	delete(q.held, id)
 	for _, key := range keysOf(it.op) {
 		delete(q.refused[key], id)
 	}
 	delete(q.items, id)
+	q.callNext(it.op.Block)
 }
 
 // keysOf lists what an operation shares with others that may hold it back.
@@ -283,6 +318,7 @@ func (h *readyHeap) Push(x any)   { *h = append(*h, x.(*item)) }
 func (h *readyHeap) Pop() any {
 	old := *h
 	last := old[len(old)-1]
+	old[len(old)-1] = nil
 	*h = old[:len(old)-1]
 	return last
 }
