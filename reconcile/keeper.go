@@ -142,6 +142,7 @@ type keeper struct {
 	acted  chan action
 
 	hosts    map[spec.Address]*kept
+	schedule schedule
 	index    uint64 // of the record when it was last gone through
 	revision uint64
 	settled  uint64 // state.Approvals when no operation was open last
@@ -153,6 +154,7 @@ type keeper struct {
 	flushAt  time.Time              // when they are; zero: there are none
 	files    map[string]time.Time   // when somebody was last told to list a shared pool
 	shared   map[string]state.State // the record with which its files were compared
+	template lookTemplate
 	disks    recordedDisks
 	names    recordedNames
 	ended    recordedEnds
@@ -169,11 +171,12 @@ type keeper struct {
 
 // Pauses of the keeper.
 const (
-	readAgain  = 500 * time.Millisecond // between two passes through a record that changes
-	mergeAfter = 50 * time.Millisecond  // results of looks are taken in together
-	idleWait   = time.Minute            // when there is nothing to wait for
-	restShare  = 10                     // computing takes at most this part of the time
-	restLeast  = time.Second
+	readAgain    = 500 * time.Millisecond // between two passes through a record that changes
+	mergeAfter   = 50 * time.Millisecond  // results of looks are taken in together
+	idleWait     = time.Minute            // when there is nothing to wait for
+	restShare    = 10                     // computing takes at most this part of the time
+	mergePerHost = 50 * time.Microsecond  // a merge copies the table of all hosts, so a large fleet waits longer
+	restLeast    = time.Second
 )
 
 func (k *keeper) run(ctx context.Context) error {
@@ -255,11 +258,7 @@ func (k *keeper) nextWake() time.Duration {
 	}
 	sooner(k.flushAt)
 	if k.looks < k.how.Parallel {
-		for _, h := range k.hosts {
-			if !h.looking {
-				sooner(h.due)
-			}
-		}
+		sooner(k.schedule.next())
 	}
 	if !k.acting {
 		sooner(k.actAt(now))

@@ -85,7 +85,7 @@ func (k *keeper) find(fresh []looked) {
 				continue // seen at another host since
 			}
 			if again := e.since.Add(k.how.Confirm); !k.confirmed(e, now) && h.due.After(again) {
-				h.due = again
+				k.schedule.set(h, again)
 			}
 		}
 		if len(first) > 0 {

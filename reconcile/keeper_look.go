@@ -17,11 +17,12 @@ import (
 
 // kept is one host that is looked at.
 type kept struct {
-	spec    *spec.Host
-	due     time.Time // of the next look
-	full    time.Time // of the next full look
-	looking bool
-	again   bool // something happened there while it was looked at
+	spec     *spec.Host
+	due      time.Time // of the next look
+	full     time.Time // of the next full look
+	position int       // in the schedule
+	looking  bool
+	again    bool // something happened there while it was looked at
 
 	seen     bool // it was looked at in this term, whether it answered or not
 	reached  bool
@@ -58,15 +59,18 @@ func (k *keeper) followHosts(ctx context.Context, st state.State) {
 				continue
 			}
 			old.deafen() // it is opened in another way now
+			k.schedule.remove(old)
 			k.unsee(h.Address)
 		}
 		ctx, stop := context.WithCancel(ctx)
-		k.hosts[h.Address] = &kept{spec: h, due: now, full: now, stop: stop}
+		k.hosts[h.Address] = &kept{spec: h, full: now, stop: stop}
+		k.schedule.set(k.hosts[h.Address], now)
 		k.workers.Go(func() { k.hear(ctx, h.Address, h) })
 	}
 	for address, h := range k.hosts {
 		if !there[address] {
 			h.deafen()
+			k.schedule.remove(h)
 			delete(k.hosts, address)
 			k.unsee(address)
 			k.ledger.forget(address)
@@ -99,21 +103,19 @@ func (k *keeper) touch(address spec.Address) {
 		return
 	}
 	if soon := time.Now().Add(k.how.Debounce); h.due.After(soon) {
-		h.due = soon
+		k.schedule.set(h, soon)
 	}
 }
 
-// startLooks begins the looks that are due, as many at once as there may be, the most overdue ones first as far as
-// that is cheap to know.
+// startLooks begins the looks that are due, as many at once as there may be, the most overdue ones first.
 func (k *keeper) startLooks(ctx context.Context) {
 	now := time.Now()
-	for address, h := range k.hosts {
-		if k.looks >= k.how.Parallel {
+	for k.looks < k.how.Parallel {
+		h := k.schedule.take(now)
+		if h == nil {
 			return
 		}
-		if h.looking || h.due.After(now) {
-			continue
-		}
+		address := h.spec.Address
 		h.looking = true
 		k.looks++
 		brief := h.full.After(now)
@@ -134,7 +136,7 @@ func (k *keeper) startLooks(ctx context.Context) {
 // look returns a look at one host, and the shared pools that it is to list: each is listed once in an interval.
 func (k *keeper) look(h *spec.Host, brief bool) (l observe.Look, asked []string) {
 	st := k.c.rec.State()
-	l = k.c.lookAt(st, nil)
+	l = k.template.of(k.c, st)
 	l.Hosts, l.Brief = []*spec.Host{h}, brief
 	l.Disks, _ = k.disks.of(st)
 	if !brief {
@@ -148,6 +150,26 @@ func (k *keeper) look(h *spec.Host, brief bool) (l observe.Look, asked []string)
 	}
 	l.Share = func(path string) bool { return slices.Contains(asked, path) }
 	return l, asked
+}
+
+// lookTemplate is what the looks that begin at about the same time have in common. Making it goes through all hosts
+// of the record, which would make a look at one host as dear as the fleet is large.
+type lookTemplate struct {
+	look    observe.Look
+	desired *state.Desired
+	expires time.Time
+}
+
+// templatePerHost is how long a template lasts for each host: half a second for 10,000, which is no more than a look
+// may take to reach its host.
+const templatePerHost = 50 * time.Microsecond
+
+func (t *lookTemplate) of(c *Controller, st state.State) observe.Look {
+	if now := time.Now(); t.desired != st.Desired || !now.Before(t.expires) {
+		*t = lookTemplate{c.lookAt(st, nil), st.Desired, now.Add(time.Duration(st.Hosts.Len()) * templatePerHost)}
+	}
+	t.look.Last = c.lastSeen()
+	return t.look
 }
 
 // took takes in what a look saw.
@@ -183,9 +205,10 @@ func (k *keeper) took(l looked) {
 	reached := l.part.Seen.Hosts[l.address].Reachable
 	k.how.Meter.Looked(l.took, reached)
 	k.reach(h, reached, first)
+	k.schedule.set(h, h.due)
 	k.fresh = append(k.fresh, l)
 	if k.flushAt.IsZero() {
-		k.flushAt = now.Add(mergeAfter)
+		k.flushAt = now.Add(max(mergeAfter, time.Duration(len(k.hosts))*mergePerHost))
 	}
 	k.unlisted(slices.DeleteFunc(l.asked, func(path string) bool { return slices.Contains(l.part.Seen.Listed, path) }))
 }

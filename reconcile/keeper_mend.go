@@ -80,7 +80,9 @@ func (m *mending) run(ctx context.Context) (mended, error) {
 	if st.Desired == nil || st.Revision == 0 {
 		return out, nil
 	}
+	begun := time.Now()
 	out.tries = drift.TriesOf(st)
+	out.computing = time.Since(begun)
 	if m.cutOff != "" {
 		out.waits = []string{m.cutOff}
 		return out, nil
@@ -149,8 +151,9 @@ func (m *mending) compute(st state.State, opts planner.Options) *planner.Plan {
 func (m *mending) plan(st state.State, opts *planner.Options, out *mended) (plan *planner.Plan, settled bool) {
 	begun := time.Now()
 	defer func() {
-		out.computing = time.Since(begun)
-		m.meter.Planned(ForDrift, out.computing, nil)
+		took := time.Since(begun)
+		out.computing += took
+		m.meter.Planned(ForDrift, took, nil)
 	}()
 	open := st.OpenOperations() > 0
 	held := map[spec.Address]bool{}
@@ -351,9 +354,11 @@ func describeChanges(plan *planner.Plan) (all []news) {
 // hostsOf lists the hosts on which a plan does something.
 func hostsOf(plan *planner.Plan) []spec.Address {
 	var hosts []spec.Address
+	listed := map[spec.Address]bool{}
 	for i := range plan.Operations {
 		for _, a := range []spec.Address{plan.Operations[i].From, plan.Operations[i].To} {
-			if a != "" && !slices.Contains(hosts, a) {
+			if a != "" && !listed[a] {
+				listed[a] = true
 				hosts = append(hosts, a)
 			}
 		}
