@@ -16,7 +16,7 @@ import (
 )
 
 // journal is an append-only file of turns: one line each, a JSON array of changes. Only the last
-// line can be torn. It is rewritten when most of it is out of date.
+// line can be torn. It is rewritten as a checkpoint when most of it is out of date.
 type journal struct {
 	dir  string
 	lock *os.File
@@ -27,22 +27,26 @@ type journal struct {
 	dense  int64        // what it was when last compacted
 	good   int64        // where replay found its last whole line
 	ticket atomic.Int64 // bytes ever appended
+	line   bytes.Buffer // of the running turn
 
 	syncing sync.Mutex
 	synced  int64 // ticket up to which the disk has it
 }
 
-// change is one object's new state. Without a value it is gone; violations and deletions add up.
-type change struct {
-	Kind  string          `json:"k"`
-	Place string          `json:"h,omitempty"` // host, or "" for what is shared
-	ID    string          `json:"i,omitempty"`
-	Value json.RawMessage `json:"v,omitempty"`
+// changeOf is one object's new state. Without a value it is gone; violations and deletions add up.
+type changeOf[V any] struct {
+	Kind  string `json:"k"`
+	Place string `json:"h,omitempty"` // host, or "" for what is shared
+	ID    string `json:"i,omitempty"`
+	Value V      `json:"v,omitempty"`
 }
+
+// change is a change as it is read.
+type change = changeOf[json.RawMessage]
 
 const (
 	journalName = "hosts.journal"
-	// slack is how much a journal may grow beyond twice its dense size before it is compacted.
+	// slack is how much a journal may grow beyond four times its dense size before it is compacted.
 	slack = 4 << 20
 )
 
@@ -66,9 +70,12 @@ func openJournal(dir string, sync bool) (*journal, error) {
 	return &journal{dir: dir, lock: lock, sync: sync, file: file}, nil
 }
 
-// replay hands every change to apply. A torn last line was never answered to anybody and is dropped.
-func (j *journal) replay(apply func(change) error) error {
+// replay brings an empty world to where the journal ends. A torn last line was never answered to anybody and is dropped.
+func (j *journal) replay(w *World) error {
 	r := bufio.NewReaderSize(j.file, 1<<20)
+	if err := j.replayCheckpoint(w, r); err != nil {
+		return err
+	}
 	for {
 		line, err := r.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
@@ -82,7 +89,7 @@ func (j *journal) replay(apply func(change) error) error {
 			return fmt.Errorf("%s is damaged at byte %d; remove the folder to begin with new hosts", journalName, j.good)
 		}
 		for _, c := range changes {
-			if err := apply(c); err != nil {
+			if err := w.restore(c); err != nil {
 				return fmt.Errorf("%s at byte %d: %s %s: %w", journalName, j.good, c.Kind, c.ID, err)
 			}
 		}
@@ -90,14 +97,38 @@ func (j *journal) replay(apply func(change) error) error {
 	}
 }
 
-// append writes one turn and returns the ticket to wait for.
-func (j *journal) append(changes []change) (int64, error) {
-	line, err := json.Marshal(changes)
-	if err != nil {
-		return j.ticket.Load(), err
+// replayCheckpoint reads the checkpoint, if the file begins with one.
+func (j *journal) replayCheckpoint(w *World, r *bufio.Reader) error {
+	if start, _ := r.Peek(len(checkpointLine)); string(start) != checkpointLine {
+		return nil
 	}
-	line = append(line, '\n')
-	n, err := j.file.Write(line)
+	_, _ = r.Discard(len(checkpointLine)) // it is in the buffer
+	if err := w.readCheckpoint(r); err != nil {
+		return fmt.Errorf("%s is damaged (%w); remove the folder to begin with new hosts", journalName, err)
+	}
+	read, err := j.file.Seek(0, io.SeekCurrent)
+	j.good = read - int64(r.Buffered())
+	return err
+}
+
+// add puts a change into the line of the running turn.
+func (j *journal) add(c changeOf[any]) error {
+	if j.line.Len() == 0 {
+		j.line.WriteByte('[')
+	} else {
+		j.line.WriteByte(',')
+	}
+	if err := json.NewEncoder(&j.line).Encode(c); err != nil {
+		return err
+	}
+	j.line.Truncate(j.line.Len() - len("\n"))
+	return nil
+}
+
+// append writes the line of one turn and returns the ticket to wait for.
+func (j *journal) append() (int64, error) {
+	j.line.WriteString("]\n")
+	n, err := j.file.Write(j.line.Bytes())
 	j.size += int64(n)
 	j.ticket.Add(int64(n))
 	return j.ticket.Load(), err
@@ -124,10 +155,13 @@ func (j *journal) wait(ticket int64) error {
 }
 
 // bloated reports whether compacting pays.
-func (j *journal) bloated() bool { return j.size > 2*j.dense+slack }
+func (j *journal) bloated() bool { return j.size > 4*j.dense+slack }
 
-// compact replaces the file by one that holds only what snapshot yields.
-func (j *journal) compact(snapshot func(func(change) error) error) error {
+// slowToRead reports whether the lines would take the next reader noticeably longer than a checkpoint.
+func (j *journal) slowToRead() bool { return j.size-j.dense > max(j.dense/32, slack/16) }
+
+// compact replaces the file by one that holds only what snapshot writes.
+func (j *journal) compact(snapshot func(io.Writer) error) error {
 	j.syncing.Lock()
 	defer j.syncing.Unlock()
 	next, err := os.CreateTemp(j.dir, journalName+".*")
@@ -137,17 +171,12 @@ func (j *journal) compact(snapshot func(func(change) error) error) error {
 	defer os.Remove(next.Name()) // no longer there after the rename
 	var size int64
 	out := bufio.NewWriterSize(next, 1<<20)
-	err = snapshot(func(c change) error {
-		line, err := json.Marshal([]change{c})
-		if err != nil {
-			return err
-		}
-		size += int64(len(line)) + 1
-		_, err = out.Write(append(bytes.TrimSpace(line), '\n'))
-		return err
-	})
+	err = snapshot(out)
 	if err == nil {
 		err = out.Flush()
+	}
+	if err == nil {
+		size, err = next.Seek(0, io.SeekCurrent)
 	}
 	if err == nil && j.sync {
 		err = next.Sync()

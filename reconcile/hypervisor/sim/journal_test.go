@@ -253,6 +253,10 @@ func TestAnyHistoryIsReplayed(t *testing.T) {
 		if diff := sameTruth(w.Truth(), again.Truth()); diff != "" {
 			rt.Fatalf("after a restart:\n%s", diff)
 		}
+		again = reopen(t, again, Options{GuestWrites: 1 << 20})
+		if diff := sameTruth(w.Truth(), again.Truth()); diff != "" {
+			rt.Fatalf("from a checkpoint:\n%s", diff)
+		}
 		for _, world := range []*World{w, again} {
 			for _, p := range world.shared {
 				used := p.used

@@ -15,21 +15,10 @@ func (t *turn) changed(kind, place, id string, value any) {
 	if t.w.journal == nil {
 		return
 	}
-	c, err := record(kind, place, id, value)
+	err := t.w.journal.add(changeOf[any]{Kind: kind, Place: place, ID: id, Value: value})
 	if err != nil && t.w.broken == nil {
 		t.w.broken = err
 	}
-	t.changes = append(t.changes, c)
-}
-
-func record(kind, place, id string, value any) (change, error) {
-	c := change{Kind: kind, Place: place, ID: id}
-	if value == nil {
-		return c, nil
-	}
-	var err error
-	c.Value, err = json.Marshal(value)
-	return c, err
 }
 
 func (t *turn) changedHost(h *host) { t.changed("host", h.name, "", h.hostRecord) }
@@ -166,68 +155,4 @@ func (w *World) resume(t *turn, h *host, uuid string, d *domain) {
 		m := &migration{movingRecord: *moving, source: h, dest: w.host(moving.Dest), uuid: uuid, done: make(chan struct{})}
 		m.attach(w, d)
 	}
-}
-
-// snapshot yields the whole world as changes.
-func (w *World) snapshot(yield func(change) error) error {
-	each := func(kind, place, id string, value any) error {
-		c, err := record(kind, place, id, value)
-		if err != nil {
-			return err
-		}
-		return yield(c)
-	}
-	for _, name := range w.hostNames() {
-		h := w.hosts[name]
-		if err := each("host", name, "", h.hostRecord); err != nil {
-			return err
-		}
-		for uuid, d := range h.domains {
-			if err := each("domain", name, uuid, d); err != nil {
-				return err
-			}
-		}
-		for uuid, f := range h.filters {
-			if err := each("filters", name, uuid, f); err != nil {
-				return err
-			}
-		}
-		for _, p := range h.pools {
-			if err := p.snapshot(each); err != nil {
-				return err
-			}
-		}
-	}
-	for _, p := range w.shared {
-		if err := p.snapshot(each); err != nil {
-			return err
-		}
-	}
-	return w.snapshotHistory(each)
-}
-
-func (w *World) snapshotHistory(each func(kind, place, id string, value any) error) error {
-	for _, d := range w.deletions {
-		if err := each("deletion", "", "", d); err != nil {
-			return err
-		}
-	}
-	for _, v := range w.violations {
-		if err := each("violation", "", "", v); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (p *pool) snapshot(each func(kind, place, id string, value any) error) error {
-	if err := each("pool", p.host, p.path, p.poolRecord); err != nil {
-		return err
-	}
-	for name, v := range p.volumes {
-		if err := each("volume", p.host, path.Join(p.path, name), v); err != nil {
-			return err
-		}
-	}
-	return nil
 }

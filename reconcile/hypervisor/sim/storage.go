@@ -36,7 +36,7 @@ type volume struct {
 	Allocated     int64   `json:"allocated"`
 	BackingPath   string  `json:"backing_path,omitempty"`
 	BackingFormat string  `json:"backing_format,omitempty"`
-	Content       []byte  `json:"content,omitempty"`    // deflated
+	Content       []byte  `json:"content,omitempty"`    // deflated; zeros follow it up to Size
 	Size          int64   `json:"size,omitempty"`       // of the uploaded content
 	Incomplete    bool    `json:"incomplete,omitempty"` // an upload did not finish, or not yet
 	Booted        bool    `json:"booted,omitempty"`     // a guest has written to it

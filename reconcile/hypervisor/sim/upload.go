@@ -2,7 +2,6 @@ package sim
 
 import (
 	"bytes"
-	"compress/flate"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -10,6 +9,8 @@ import (
 	"path"
 	"sync"
 	"time"
+
+	"github.com/klauspost/compress/flate"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
@@ -205,7 +206,8 @@ type volumeReader struct {
 func (v *volume) reader(name string) (*volumeReader, error) {
 	switch {
 	case v.Content != nil:
-		return &volumeReader{flate.NewReader(bytes.NewReader(v.Content)), v.Size}, nil
+		padded := io.MultiReader(flate.NewReader(bytes.NewReader(v.Content)), zeros{})
+		return &volumeReader{io.LimitReader(padded, v.Size), v.Size}, nil
 	case v.Size > 0:
 		return nil, fmt.Errorf("volume %s: %w: the simulation kept none of its %d bytes", name, hypervisor.ErrUnsupported, v.Size)
 	case v.Format == "raw":
@@ -278,20 +280,27 @@ type intake struct {
 	head  []byte
 
 	buffer bytes.Buffer
-	press  *flate.Writer
-	over   bool // too much to keep
+	press  *press
+	zeros  int64 // that came last; they are deflated only if something else follows
+	over   bool  // too much to keep
 }
 
-// presses are deflaters to be used again: a new one clears more memory than most uploads have.
+// press is a deflater, and room for what it is to read next.
+type press struct {
+	*flate.Writer
+	block [intakeBlock]byte
+}
+
+// presses are to be used again: a new one clears more memory than most uploads have.
 var presses = sync.Pool{New: func() any {
-	press, _ := flate.NewWriter(nil, flate.BestSpeed) // a valid level never fails
-	return press
+	w, _ := flate.NewWriter(nil, flate.BestSpeed) // a valid level never fails
+	return &press{Writer: w}
 }}
 
 // take reads n more bytes.
 func (in *intake) take(n int64) error {
 	if in.press == nil {
-		in.press = presses.Get().(*flate.Writer)
+		in.press = presses.Get().(*press)
 		in.press.Reset(&in.buffer)
 	}
 	if missing := qcow2HeadSize - int64(len(in.head)); missing > 0 {
@@ -309,8 +318,33 @@ func (in *intake) take(n int64) error {
 		in.over = true
 		return skip(s, n)
 	}
-	_, err := io.CopyN(in, in.r, n)
-	return whole(err)
+	for ; n > 0; n -= intakeBlock {
+		block := in.press.block[:min(n, intakeBlock)]
+		if _, err := io.ReadFull(in.r, block); err != nil {
+			return whole(err)
+		}
+		if err := in.add(block); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// intakeBlock is how many bytes of an upload are looked at at once.
+const intakeBlock = 4 << 10
+
+// add keeps a block. The zeros at the end of a file, which are most of a config drive, cost nothing.
+func (in *intake) add(block []byte) error {
+	if bytes.Count(block, []byte{0}) == len(block) {
+		in.zeros += int64(len(block))
+		return nil
+	}
+	if _, err := io.CopyN(in, zeros{}, in.zeros); err != nil {
+		return err
+	}
+	in.zeros = 0
+	_, err := in.Write(block)
+	return err
 }
 
 // whole makes an early end an error: the caller promised more.
@@ -345,7 +379,7 @@ func (in *intake) content() []byte {
 	if in.over || err != nil || in.buffer.Len() > in.keep {
 		return nil
 	}
-	return in.buffer.Bytes()
+	return bytes.Clone(in.buffer.Bytes())
 }
 
 // skip moves s by n bytes that must exist.

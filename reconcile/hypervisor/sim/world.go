@@ -127,7 +127,7 @@ func Open(dir string, opts Options) (*World, error) {
 	if err != nil {
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
-	if err := j.replay(w.restore); err != nil {
+	if err := j.replay(w); err != nil {
 		j.close()
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
@@ -152,7 +152,7 @@ func Look(dir string, opts Options) (*World, error) {
 	}
 	defer file.Close()
 	w := New(opts)
-	if err := (&journal{file: file}).replay(w.restore); err != nil {
+	if err := (&journal{file: file}).replay(w); err != nil {
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
 	w.mu.Lock()
@@ -181,6 +181,9 @@ func (w *World) Close() error {
 	}
 	if w.journal == nil {
 		return nil
+	}
+	if w.broken == nil && w.journal.slowToRead() {
+		_ = w.journal.compact(w.snapshot) // if this fails the journal is whole all the same
 	}
 	return w.journal.close()
 }
@@ -232,11 +235,10 @@ func (w *World) host(name string) *host {
 // turn is one atomic step of the world: what it changed is journalled before its answers and events
 // leave.
 type turn struct {
-	w       *World
-	now     time.Time
-	changes []change
-	after   []func()
-	answer  time.Duration // how long the running call's answer takes, set by the call
+	w      *World
+	now    time.Time
+	after  []func()
+	answer time.Duration // how long the running call's answer takes, set by the call
 }
 
 // then runs f when the turn's changes are safe.
@@ -252,7 +254,7 @@ func (w *World) turn(f func(*turn)) {
 		f(t)
 	}
 	w.settle(t) // what f made due at once
-	ticket := w.commit(t)
+	ticket := w.commit()
 	w.rearm()
 	w.mu.Unlock()
 	if w.journal != nil {
@@ -266,11 +268,15 @@ func (w *World) turn(f func(*turn)) {
 }
 
 // commit writes the turn's changes and returns what to wait for. Nothing is written behind a line that was cut off: see mend.
-func (w *World) commit(t *turn) int64 {
-	if w.journal == nil || len(t.changes) == 0 || w.closed || w.broken != nil {
+func (w *World) commit() int64 {
+	if w.journal == nil {
 		return 0
 	}
-	ticket, err := w.journal.append(t.changes)
+	defer w.journal.line.Reset()
+	if w.journal.line.Len() == 0 || w.closed || w.broken != nil {
+		return 0
+	}
+	ticket, err := w.journal.append()
 	if err == nil && w.journal.bloated() {
 		err = w.journal.compact(w.snapshot)
 	}

@@ -1,0 +1,83 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// closedWorld returns the folder of a world with ten guests on each host.
+func closedWorld(t testing.TB, hosts int) string {
+	dir := t.TempDir()
+	w := openDir(t, dir, Options{})
+	for i := range 10 * hosts {
+		h := w.Behind(fmt.Sprint("kvm", i/10))
+		def := place(t, h, localPool, fmt.Sprint("vm", i))
+		must(t, h.SetStamp(t.Context(), def.UUID, hypervisor.Stamp{Cluster: "c", Record: strings.Repeat("x", 1000)}))
+	}
+	must(t, w.Close())
+	return dir
+}
+
+func TestALargeWorldIsLeftAsACheckpoint(t *testing.T) {
+	dir := closedWorld(t, 20)
+	file := filepath.Join(dir, journalName)
+	whole, err := os.ReadFile(file)
+	must(t, err)
+	if lines := bytes.Count(whole, []byte(`[{"k":`)); lines != 1 {
+		t.Errorf("the next reader has %d lines of JSON to decode", lines)
+	}
+	w, err := Look(dir, Options{})
+	must(t, err)
+	if n := len(w.Truth().Domains); n != 200 {
+		t.Errorf("%d domains", n)
+	}
+	for message, content := range map[string][]byte{
+		"is damaged": whole[:len(whole)/2],
+		fmt.Sprint("damaged at byte ", len(whole)): append(whole, "rubbish\n"...),
+	} {
+		must(t, os.WriteFile(file, content, 0o600))
+		if _, err := Look(dir, Options{}); err == nil || !strings.Contains(err.Error(), message) {
+			t.Errorf("got %v, want %q", err, message)
+		}
+	}
+}
+
+// Gob leaves zero values out, but a filter that says nothing is not the same as none.
+func TestACheckpointKeepsAnEmptyFilter(t *testing.T) {
+	w := openDir(t, t.TempDir(), Options{})
+	def := place(t, w.Behind("a1"), localPool, "web")
+	def.NICs = []hypervisor.NIC{{MAC: "52:54:00:00:00:01", Filter: &hypervisor.Filter{}}}
+	must(t, w.Behind("a1").DefineDomain(t.Context(), def))
+	h := reopen(t, reopen(t, w, Options{}), Options{}).hosts["a1"]
+	if h.domains[def.UUID].Def.NICs[0].Filter == nil || len(h.filters[def.UUID]) != 1 {
+		t.Error("the filter is gone")
+	}
+}
+
+func TestZerosOfAnUploadComeBack(t *testing.T) {
+	h := openDir(t, t.TempDir(), Options{}).Behind("a1")
+	content := make([]byte, 100_001)
+	content[0], content[50_000] = 1, 2
+	_, err := h.CreateVolume(t.Context(), sharedPool, hypervisor.VolumeSpec{Name: "drive", Format: "raw"})
+	must(t, err)
+	must(t, h.UploadVolume(t.Context(), sharedPool, "drive", bytes.NewReader(content), int64(len(content)), nil))
+	var back bytes.Buffer
+	must(t, h.DownloadVolume(t.Context(), sharedPool, "drive", &back, nil))
+	if !bytes.Equal(back.Bytes(), content) {
+		t.Errorf("%d other bytes came back", back.Len())
+	}
+}
+
+func BenchmarkLook(b *testing.B) {
+	dir := closedWorld(b, 1000)
+	for b.Loop() {
+		_, err := Look(dir, Options{})
+		must(b, err)
+	}
+}
