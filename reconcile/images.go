@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/netip"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -24,7 +25,7 @@ var _ operation.Images = Images{}
 
 // ConfigDrive returns the content of the instance's config drive: its identity, addresses, keys and
 // user data, as the spec in force has them.
-func (i Images) ConfigDrive(_ context.Context, desired *state.Desired, inst *state.Instance) ([]byte, error) {
+func (i Images) ConfigDrive(_ context.Context, desired *state.Desired, inst *state.Instance) (*io.SectionReader, error) {
 	want := desired.Index.Instances[inst.Address]
 	if want == nil {
 		return nil, fmt.Errorf("%s is not in the spec any more", inst.Address)
@@ -46,7 +47,7 @@ func (i Images) ConfigDrive(_ context.Context, desired *state.Desired, inst *sta
 		}
 		drive.NICs = append(drive.NICs, nic)
 	}
-	return drive.Bytes()
+	return i.OpenDrive(drive)
 }
 
 func (i Images) open(s spec.Secret) (string, error) {
@@ -115,6 +116,6 @@ func (noImages) EnsureFile(context.Context, hypervisor.Host, hypervisor.Pool, di
 }
 
 // ConfigDrive refuses.
-func (noImages) ConfigDrive(context.Context, *state.Desired, *state.Instance) ([]byte, error) {
+func (noImages) ConfigDrive(context.Context, *state.Desired, *state.Instance) (*io.SectionReader, error) {
 	return nil, errNoImages
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"regexp"
@@ -40,9 +41,9 @@ const (
 	configDrive2Label = "config-2"
 )
 
-// Bytes returns the drive: a file system without a partition table. The same drive gives the same bytes. User data over
+// OpenDrive returns the drive: a file system without a partition table. The same drive gives the same bytes. User data over
 // spec.MaxUserData is ErrTooLarge.
-func (c ConfigDrive) Bytes() ([]byte, error) {
+func (i *Images) OpenDrive(c ConfigDrive) (*io.SectionReader, error) {
 	if len(c.UserData) > spec.MaxUserData {
 		return nil, fmt.Errorf("%w: user data has %d bytes, the limit is %d (64 KiB)", ErrTooLarge, len(c.UserData), spec.MaxUserData)
 	}
@@ -54,10 +55,23 @@ func (c ConfigDrive) Bytes() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.CDROM() {
-		return isoDrive(files, label)
+	if !c.CDROM() {
+		return i.blanks.fatDrive(files, label)
 	}
-	return fatDrive(files, label)
+	iso, err := isoDrive(files, label)
+	if err != nil {
+		return nil, err
+	}
+	return io.NewSectionReader(bytes.NewReader(iso), 0, int64(len(iso))), nil
+}
+
+// Bytes returns the whole drive; see OpenDrive.
+func (c ConfigDrive) Bytes() ([]byte, error) {
+	drive, err := new(Images).OpenDrive(c)
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(drive)
 }
 
 // noCloud returns the files that cloud-init's NoCloud data source reads.

@@ -15,11 +15,14 @@ import (
 const (
 	driveUnit = 512 << 10 // drives grow by this
 	driveMeta = 64 << 10  // more than FATs and directories take
+	driveUsed = 16 << 10  // what is written of a drive with little user data
 	dirEntry  = 32        // bytes of an entry in a directory
+
+	labelEntry, folderEntry = 0x08, 0x10 // attributes of an entry
 )
 
-// fatDrive returns a FAT file system with the files.
-func fatDrive(files []driveFile, label string) ([]byte, error) {
+// formatFAT returns a FAT file system with the files.
+func formatFAT(files []driveFile, label string) (*memDisk, error) {
 	size := int64(driveMeta)
 	for _, f := range files {
 		size += int64(len(f.content))
@@ -28,7 +31,7 @@ func fatDrive(files []driveFile, label string) ([]byte, error) {
 	if size > fat12.Fat12MaxSize {
 		return nil, fmt.Errorf("%w: the config drive would have %d bytes", ErrTooLarge, size)
 	}
-	disk := &memDisk{bytes: make([]byte, size)}
+	disk := &memDisk{bytes: make([]byte, 0, driveUsed), zeros: size}
 	fat, err := fat12.Create(disk, size, 0, 0, label, true)
 	if err != nil {
 		return nil, fmt.Errorf("config drive: %w", err)
@@ -51,32 +54,39 @@ func fatDrive(files []driveFile, label string) ([]byte, error) {
 		}
 	}
 	stopClock(disk.bytes)
-	return disk.bytes, nil
+	return disk, nil
 }
 
 // stopClock sets the times of all directory entries to the FAT epoch. They say when the drive was made, which would make
 // every drive different.
 func stopClock(fat []byte) {
+	eachEntry(fat, func(e []byte, _ int) {
+		clear(e[13:16]) // time of creation
+		clear(e[22:24]) // time of change
+		for _, date := range []int{16, 18, 24} {
+			binary.LittleEndian.PutUint16(e[date:], 1<<5|1) // 1 January 1980
+		}
+	})
+}
+
+// eachEntry visits the entries of all directories, each with the offset at which its content starts.
+func eachEntry(fat []byte, visit func(entry []byte, start int)) {
 	u16 := func(at int) int { return int(binary.LittleEndian.Uint16(fat[at:])) }
 	sectorSize, cluster, reserved, fats, entries, fatSectors := u16(11), int(fat[13])*u16(11), u16(14), int(fat[16]), u16(17), u16(22)
 	root := (reserved + fats*fatSectors) * sectorSize
 	data := root + entries*dirEntry
-	var stop func(dir []byte)
-	stop = func(dir []byte) {
+	var walk func(dir []byte)
+	walk = func(dir []byte) {
 		for e := range slices.Chunk(dir, dirEntry) {
 			if e[0] == 0 || e[11] == 0x0f { // unused, or part of a long name
 				continue
 			}
-			clear(e[13:16]) // time of creation
-			clear(e[22:24]) // time of change
-			for _, date := range []int{16, 18, 24} {
-				binary.LittleEndian.PutUint16(e[date:], 1<<5|1) // 1 January 1980
-			}
-			if e[11]&0x10 != 0 && e[0] != '.' { // a folder; those of a drive take one cluster
-				at := data + (int(binary.LittleEndian.Uint16(e[26:]))-2)*cluster
-				stop(fat[at:][:cluster])
+			at := data + (int(binary.LittleEndian.Uint16(e[26:]))-2)*cluster
+			visit(e, at)
+			if e[11]&folderEntry != 0 && e[0] != '.' { // the folders of a drive take one cluster
+				walk(fat[at:min(at+cluster, len(fat))])
 			}
 		}
 	}
-	stop(fat[root:data])
+	walk(fat[root:data])
 }

@@ -108,6 +108,8 @@ type Image struct {
 type Images struct {
 	Source Source
 	Cache  *Cache
+
+	blanks blanks
 }
 
 // EnsureImage makes the image usable as a backing file in the pool, fetching and uploading it only

@@ -12,7 +12,8 @@ import (
 
 // memDisk is a disk image in memory, so that secrets in a config drive touch no file of ours.
 type memDisk struct {
-	bytes []byte
+	bytes []byte // as far as something was written
+	zeros int64  // how many follow; most of a drive is empty
 	at    int64
 }
 
@@ -20,12 +21,25 @@ var _ backend.Storage = (*memDisk)(nil)
 
 var errOutside = errors.New("beyond the end of the disk")
 
+func (d *memDisk) size() int64 { return int64(len(d.bytes)) + d.zeros }
+
+func (d *memDisk) reader() *io.SectionReader { return io.NewSectionReader(d, 0, d.size()) }
+
+// reach puts everything before end into bytes.
+func (d *memDisk) reach(end int64) {
+	if more := end - int64(len(d.bytes)); more > 0 {
+		d.bytes, d.zeros = append(d.bytes, make([]byte, more)...), d.zeros-more
+	}
+}
+
 // ReadAt implements io.ReaderAt.
 func (d *memDisk) ReadAt(p []byte, at int64) (int, error) {
-	if at < 0 || at >= int64(len(d.bytes)) {
+	if at < 0 || at >= d.size() {
 		return 0, io.EOF
 	}
-	n := copy(p, d.bytes[at:])
+	n := int(min(int64(len(p)), d.size()-at))
+	written := copy(p, d.bytes[min(at, int64(len(d.bytes))):])
+	clear(p[written:n])
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -34,9 +48,10 @@ func (d *memDisk) ReadAt(p []byte, at int64) (int, error) {
 
 // WriteAt implements io.WriterAt; the disk doesn't grow.
 func (d *memDisk) WriteAt(p []byte, at int64) (int, error) {
-	if at < 0 || at+int64(len(p)) > int64(len(d.bytes)) {
+	if at < 0 || at+int64(len(p)) > d.size() {
 		return 0, errOutside
 	}
+	d.reach(at + int64(len(p)))
 	return copy(d.bytes[at:], p), nil
 }
 
@@ -53,7 +68,7 @@ func (d *memDisk) Seek(offset int64, whence int) (int64, error) {
 	case io.SeekCurrent:
 		offset += d.at
 	case io.SeekEnd:
-		offset += int64(len(d.bytes))
+		offset += d.size()
 	}
 	if offset < 0 {
 		return 0, errOutside
@@ -66,7 +81,7 @@ func (d *memDisk) Seek(offset int64, whence int) (int64, error) {
 func (d *memDisk) Close() error { return nil }
 
 // Stat describes the disk as a file.
-func (d *memDisk) Stat() (fs.FileInfo, error) { return memInfo{int64(len(d.bytes))}, nil }
+func (d *memDisk) Stat() (fs.FileInfo, error) { return memInfo{d.size()}, nil }
 
 // Sys reports that no file is behind the disk.
 func (d *memDisk) Sys() (*os.File, error) { return nil, backend.ErrNotSuitable }

@@ -1,7 +1,6 @@
 package operation
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"path"
@@ -30,9 +29,9 @@ func anewSteps() []Step {
 // imageNow is the image that the instance is made from now.
 func (j *Job) imageNow() *spec.Image {
 	if want := j.desired.Index.Instances[j.inst.Address]; want != nil && !want.Ignores("image") {
-		return j.desired.Index.Images[want.Image]
+		return j.wantedImage(want.Image)
 	}
-	return j.desired.Index.Images[j.inst.Image]
+	return j.wantedImage(j.inst.Image)
 }
 
 func imageThere(ctx context.Context, j *Job) error {
@@ -84,14 +83,14 @@ func (j *Job) configThere(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
-	if err := j.newVolume(ctx, name, hypervisor.Volume{Format: "raw", Bytes: int64(len(content))}); err != nil {
+	if err := j.newVolume(ctx, name, hypervisor.Volume{Format: "raw", Bytes: content.Size()}); err != nil {
 		return err
 	}
 	h, err := j.storage(ctx, j.op.To)
 	if err != nil {
 		return err
 	}
-	return h.UploadVolume(ctx, j.pool(), name, bytes.NewReader(content), int64(len(content)), nil)
+	return h.UploadVolume(ctx, j.pool(), name, content, content.Size(), nil)
 }
 
 // dropAnew removes what was made, once no domain has it.

@@ -15,7 +15,7 @@ func cacheSteps() []Step {
 }
 
 func cacheImage(ctx context.Context, j *Job) error {
-	image := j.desired.Index.Images[j.op.Image]
+	image := j.wantedImage(j.op.Image)
 	if image == nil {
 		return fmt.Errorf("%w: %s is not in the spec any more", ErrInvalid, j.op.Image)
 	}

@@ -54,7 +54,7 @@ func (j *Job) sameImage(ctx context.Context, base hypervisor.Volume) (Image, err
 			return got, err
 		}
 	}
-	if image := j.desired.Index.Images[j.inst.Image]; image != nil && j.mayBe(image) {
+	if image := j.wantedImage(j.inst.Image); image != nil && j.mayBe(image) {
 		got, err := j.world.Images.EnsureImage(ctx, dest, j.pool(), *image, j.transfer("image "+image.Name))
 		if err == nil && got.Digest == j.inst.ImageDigest && got.Format == base.Format {
 			return got, nil

@@ -1,10 +1,10 @@
 package operation
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"time"
 
@@ -62,7 +62,7 @@ func fitCreate(ctx context.Context, j *Job) error {
 
 // bringImage brings an image of the spec into the instance's pool on a host. Snapshots come from where the record has them.
 func (j *Job) bringImage(ctx context.Context, to, address spec.Address) (Image, error) {
-	image := j.desired.Index.Images[address]
+	image := j.wantedImage(address)
 	if image == nil {
 		return Image{}, fmt.Errorf("%w: %s, the image of %s, is not in the spec any more", ErrInvalid, address, j.inst.Address)
 	}
@@ -144,7 +144,7 @@ func makeConfigDrive(ctx context.Context, j *Job) error {
 	if content == nil {
 		return nil
 	}
-	drive := j.newDisk(hypervisor.DiskConfig, "raw", int64(len(content)))
+	drive := j.newDisk(hypervisor.DiskConfig, "raw", content.Size())
 	if err := j.writeVolume(ctx, drive, content); err != nil {
 		return fmt.Errorf("config drive: %w", err)
 	}
@@ -154,7 +154,7 @@ func makeConfigDrive(ctx context.Context, j *Job) error {
 
 // writeVolume makes a volume of the instance with this content. What an earlier run wrote there, all or
 // in part, is written over.
-func (j *Job) writeVolume(ctx context.Context, d state.Disk, content []byte) error {
+func (j *Job) writeVolume(ctx context.Context, d state.Disk, content *io.SectionReader) error {
 	name := path.Base(d.Path)
 	v := hypervisor.VolumeSpec{Name: name, Format: d.Format, Bytes: d.Bytes}
 	if err := j.ensureVolume(ctx, j.inst.Host, v); err != nil {
@@ -164,7 +164,7 @@ func (j *Job) writeVolume(ctx context.Context, d state.Disk, content []byte) err
 	if err != nil {
 		return err
 	}
-	return h.UploadVolume(ctx, j.pool(), name, bytes.NewReader(content), int64(len(content)), nil)
+	return h.UploadVolume(ctx, j.pool(), name, content, content.Size(), nil)
 }
 
 func dropConfigDrive(ctx context.Context, j *Job) error {

@@ -93,7 +93,7 @@ func disksOf(inst *state.Instance) []hypervisor.Disk {
 }
 
 func (j *Job) properties(inst *state.Instance) map[string]string {
-	if image := j.desired.Index.Images[inst.Image]; image != nil {
+	if image := j.wantedImage(inst.Image); image != nil {
 		return image.Properties
 	}
 	return inst.ImageProperties

@@ -29,6 +29,9 @@ type Job struct {
 	resumed bool // another epoch began it: anything may have happened already
 	pressed bool // it told the guest to shut down
 
+	// wantedImage is asked instead of desired, which knows nothing of the snapshots in the record.
+	wantedImage func(spec.Address) *spec.Image
+
 	claims map[spec.Address]bool
 	begun  map[string]bool // steps whose work may have reached a host
 	hosts  map[spec.Address]hypervisor.Host
@@ -47,8 +50,9 @@ func NewJob(world *World, op state.Operation, resumed bool, aborted <-chan struc
 	st := world.Record.State()
 	j := &Job{
 		world: world, times: world.Times.orDefault(), aborted: aborted,
-		op: op, desired: st.Wanted(), cluster: st.ClusterID, fleet: st.Fleet, resumed: resumed,
-		claims: map[spec.Address]bool{}, begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{},
+		op: op, desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: resumed,
+		wantedImage: st.WantedImage,
+		claims:      map[spec.Address]bool{}, begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{},
 	}
 	j.log = world.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action), "instance", string(op.Instance))
 	if op.Instance == "" {

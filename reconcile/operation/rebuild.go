@@ -79,7 +79,7 @@ func makeReplacements(ctx context.Context, j *Job) error {
 	}
 	fresh := []state.Disk{root}
 	if content != nil {
-		drive := j.replacement(hypervisor.DiskConfig, "raw", int64(len(content)))
+		drive := j.replacement(hypervisor.DiskConfig, "raw", content.Size())
 		if err := j.writeVolume(ctx, drive, content); err != nil {
 			return fmt.Errorf("config drive: %w", err)
 		}

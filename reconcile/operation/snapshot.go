@@ -193,7 +193,7 @@ func verifyImage(ctx context.Context, j *Job) error {
 		Host: j.inst.Host, Pool: j.inst.Pool, Disk: image, Digest: read.Digest, FileBytes: read.FileBytes,
 		Still: j.did(stillStep), Running: j.did(stillStep) || j.did(runningStep),
 	}
-	if built := j.desired.Index.Images[j.inst.Image]; built != nil {
+	if built := j.wantedImage(j.inst.Image); built != nil {
 		j.made.MinRAM, j.made.Properties = built.MinRAM, built.Properties
 	}
 	return nil

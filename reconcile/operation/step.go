@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"fmt"
+	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
 )
@@ -76,9 +77,11 @@ func Steps() []Sequence {
 	}
 }
 
+var sequences = sync.OnceValue(Steps)
+
 // sequence returns the steps of op.
 func sequence(op state.Operation) (Sequence, error) {
-	for _, s := range Steps() {
+	for _, s := range sequences() {
 		if s.Action == op.Action && s.Kind == op.Kind {
 			return s, nil
 		}

@@ -36,7 +36,7 @@ func within[T any](ctx context.Context, t timed, name string, d time.Duration, f
 
 // tell logs a call that has ended.
 func (t timed) tell(name string, began time.Time, err error) {
-	if t.log != nil {
+	if t.log != nil && t.log.Enabled(context.Background(), slog.LevelDebug) {
 		t.log.Debug("call", "call", name, "took", time.Since(began), "error", err)
 	}
 }

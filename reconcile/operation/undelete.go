@@ -54,7 +54,7 @@ func makeConfigAgain(ctx context.Context, j *Job) error {
 		}
 	}
 	tokens := j.tries()
-	drive := j.configNamed(tokens[len(tokens)-1], int64(len(content)))
+	drive := j.configNamed(tokens[len(tokens)-1], content.Size())
 	if err := j.writeVolume(ctx, drive, content); err != nil {
 		return fmt.Errorf("config drive: %w", err)
 	}

@@ -3,6 +3,7 @@ package operation
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -50,7 +51,7 @@ type Images interface {
 	// EnsureFile is EnsureImage for content that needn't be fetched.
 	EnsureFile(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file disk.File, progress Progress) (Image, error)
 	// ConfigDrive returns the content of the instance's config drive; nil when it has none.
-	ConfigDrive(ctx context.Context, desired *state.Desired, instance *state.Instance) ([]byte, error)
+	ConfigDrive(ctx context.Context, desired *state.Desired, instance *state.Instance) (*io.SectionReader, error)
 }
 
 // World is what operations act on and through.
