@@ -66,10 +66,16 @@ func (s *stream) alive() {
 }
 
 func (s *stream) send(e wire.Event) {
+	s.buffer(e)
+	s.flush()
+}
+
+// buffer is send for an event that can wait for the next flush.
+func (s *stream) buffer(e wire.Event) {
 	if e.At.IsZero() {
 		e.At = time.Now().UTC()
 	}
-	s.write(string(e.Type), 0, e)
+	s.put(string(e.Type), 0, e)
 }
 
 // fail ends a stream with why.
@@ -84,7 +90,7 @@ func (s *stream) progress(p *planner.Progress) {
 		return
 	}
 	if !s.told[e.Operation.ID] {
-		s.send(e)
+		s.buffer(e)
 	}
 }
 
@@ -99,7 +105,7 @@ func fromProgress(p *planner.Progress) wire.Event {
 func (s *stream) finished(e *wire.Event) {
 	if !s.told[e.Operation.ID] {
 		s.told[e.Operation.ID], e.Type = true, wire.EventFinished
-		s.send(*e)
+		s.buffer(*e)
 	}
 }
 
@@ -147,6 +153,7 @@ func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.St
 				s.finished(&wire.Event{Operation: &o})
 			}
 		}
+		s.flush()
 		h.follow(ctx, s, ids, progress)
 	}}, nil
 }
@@ -162,6 +169,7 @@ func (h *Handler) follow(ctx context.Context, s *stream, ids []string, progress 
 	go func() { settled <- h.Executor.Settle(ctx, ids) }()
 	beat := time.NewTicker(keepAlive)
 	defer beat.Stop()
+	var waiting batch
 	for {
 		changes := h.changes() // before State: no change is missed
 		if err := stillIn(callOf(ctx).caller, h.Planner.State()); err != nil {
@@ -176,11 +184,17 @@ func (h *Handler) follow(ctx context.Context, s *stream, ids []string, progress 
 				continue
 			}
 			if ours[p.Operation.ID] {
-				s.progress(&p)
+				waiting.add(&p)
 			}
+			if len(ids) < manyOperations {
+				waiting.sendTo(s)
+			}
+		case <-waiting.due:
+			waiting.sendTo(s)
 		case <-beat.C:
 			s.alive()
 		case err := <-settled:
+			waiting.sendTo(s)
 			s.drain(progress)
 			if err != nil && h.Shared {
 				return // another member goes on with it: the client asks that one, and isn't told of an end that is none
