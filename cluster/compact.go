@@ -43,10 +43,27 @@ func (m *member) compactLog() {
 
 // snapshotDue decides by the number of entries since the last snapshot, their size and its age.
 func (n *Node) snapshotDue(age time.Duration) bool {
-	entries := n.raft.AppliedIndex() - min(n.snapshotIndex(), n.raft.AppliedIndex())
+	return due(n.entriesSinceSnapshot(), n.store.written.Load(), n.rows(), age)
+}
+
+// slowToReplay reports whether the log behind the newest snapshot would cost each later command noticeably more than
+// a new snapshot does. An entry takes several times as long as a row, and a revision is decoded as a whole.
+func (n *Node) slowToReplay() bool {
+	const few, rowsPerEntry = 256, 32
+	revised := n.State().Revision != n.restoredRevision
+	entries, rows := n.entriesSinceSnapshot(), n.rows()
+	return entries > max(few, rows/rowsPerEntry) || entries > 0 && revised && rows > few
+}
+
+func (n *Node) entriesSinceSnapshot() uint64 {
+	applied := n.raft.AppliedIndex()
+	return applied - min(n.snapshotIndex(), applied)
+}
+
+// rows is about how many rows a snapshot of the record has.
+func (n *Node) rows() uint64 {
 	st := n.State()
-	rows := st.Instances.Len() + st.Operations.Len() + st.Hosts.Len() + st.Chunks.Len() + st.Trash.Len()
-	return due(entries, n.store.written.Load(), uint64(rows), age)
+	return uint64(st.Instances.Len() + st.Operations.Len() + st.Hosts.Len() + st.Chunks.Len() + st.Trash.Len())
 }
 
 func due(entries, bytes, rows uint64, age time.Duration) bool {

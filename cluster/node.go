@@ -55,6 +55,8 @@ type Node struct {
 	notify chan bool
 	ended  chan struct{} // closed when raft has ended: what it didn't answer by then it never will
 
+	restoredRevision uint64 // of the snapshot that the node began with
+
 	mu         sync.Mutex
 	leadership *leadership
 	led        chan struct{} // closed and replaced when leadership changes
@@ -234,7 +236,7 @@ func (n *Node) shutdown() {
 func (n *Node) Close() (err error) {
 	n.closing.Do(func() {
 		n.handOver()
-		if n.member == nil && n.raft != nil && n.Err() == nil && n.raft.AppliedIndex() > n.snapshotIndex()+snapshotThreshold {
+		if n.member == nil && n.raft != nil && n.Err() == nil && n.slowToReplay() {
 			err = n.await(n.raft.Snapshot())
 		}
 		err = errors.Join(err, n.close())

@@ -150,6 +150,7 @@ func (n *Node) audit(log raft.LogStore, snapshots raft.SnapshotStore, committed 
 	if err != nil {
 		return false, err
 	}
+	n.restoredRevision = st.Revision
 	restored = len(metas) > 0 && metas[0].Index == from
 	whole := restored || len(metas) == 0
 	err = eachEntry(log, from, func(e state.Entry) {
