@@ -59,6 +59,8 @@ type computation struct {
 	policy *placement.Scheduler
 	pick   *placement.Index
 
+	rejected rejectedRequests
+
 	work      map[spec.Address][]*job // of operations that are not final
 	copying   map[spec.Address]bool   // instances with a backup under way that the keeper of the fleet looks after
 	sightings map[string][]sighting   // our domains by UUID

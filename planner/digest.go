@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"hash"
-	"slices"
 	"strconv"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -15,10 +14,15 @@ import (
 // another. Backups and precached images don't count.
 func digest(p *Plan) string {
 	w := writer{sum: sha256.New()}
-	decided := slices.DeleteFunc(slices.Clone(p.Operations), func(op state.Operation) bool { return op.Background() })
+	decided := make([]*state.Operation, 0, len(p.Operations))
+	for i := range p.Operations {
+		if op := &p.Operations[i]; !op.Background() {
+			decided = append(decided, op)
+		}
+	}
 	w.count(len(decided))
-	for i := range decided {
-		w.operation(&decided[i])
+	for _, op := range decided {
+		w.operation(op)
 	}
 	w.strings(p.Cancel)
 	for _, a := range p.Discard {

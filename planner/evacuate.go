@@ -137,10 +137,9 @@ func (c *computation) lostStay() {
 		if r.want.Host == r.have.Host {
 			_, u.Reason = c.pinnedHere(r)
 		} else {
-			q, o := c.moveRequest(r), c.occupant(r.have)
-			c.fleet.Remove(r.host.ordinal, o)
-			u.Placement = c.policy.Rank(c.fleet, q, c.explains(r.address()))
-			c.fleet.Put(r.host.ordinal, o)
+			q := c.moveRequest(r)
+			c.beginMove(r)
+			u.Placement = c.failMove(r, q)
 			u.Reason = state.Reason{Code: CodeNoValidHost, Message: sentence(u.Placement)}
 		}
 		u.Reason.Message += " (" + isFenced(r.host).Message + ")"

@@ -57,19 +57,17 @@ func (c *computation) tryMove(r *record) (*moving, *Unplaced) {
 	}
 	q := c.moveRequest(r)
 	q.Tried = append(q.Tried, c.avoided(r)...)
-	o := c.occupant(r.have)
-	c.fleet.Remove(r.host.ordinal, o)
+	c.beginMove(r)
 	m := &moving{r: r, kind: kind, to: c.choose(q)}
 	if m.to < 0 || m.to == r.host.ordinal {
-		p := c.policy.Rank(c.fleet, q, c.explains(r.address()))
-		c.fleet.Put(r.host.ordinal, o)
+		p := c.failMove(r, q)
 		return nil, &Unplaced{Address: r.address(), Source: r.source(), Placement: p,
 			Reason: state.Reason{Code: CodeNoValidHost, Message: sentence(p)}}
 	}
 	if c.explains(r.address()) {
 		m.placement = c.policy.Rank(c.fleet, q, true)
 	}
-	c.fleet.Put(m.to, o)
+	c.fleet.Put(m.to, c.occupant(r.have))
 	return m, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 // place finds a host for everything that is to be made.
 func (c *computation) place() {
+	c.rejected = rejectedRequests{} // what moved or went has made room
 	for _, r := range c.returns {
 		c.unshelve(r)
 	}
@@ -150,7 +151,7 @@ func (c *computation) choose(q *placement.Request) int {
 
 // unplaced records that an instance fits nowhere, and why.
 func (c *computation) unplaced(a spec.Address, source spec.Source, code string, q *placement.Request) *placement.Placement {
-	p := c.policy.Rank(c.fleet, q, c.explains(a))
+	p := c.whyNowhere(&c.rejected.creates, q)
 	reason := state.Reason{Code: code, Message: sentence(p)}
 	c.plan.Unplaced = append(c.plan.Unplaced, Unplaced{Address: a, Reason: reason, Placement: p, Source: source})
 	return p

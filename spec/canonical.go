@@ -33,9 +33,13 @@ func (s *Spec) Canonical() *Spec {
 
 // rewritten returns all with edit made to each: in a new slice when that changes any, which edit reports.
 func rewritten[T any](all []T, edit func(*T) bool) []T {
+	if len(all) == 0 {
+		return all
+	}
 	fresh, cloned := all, false
+	var one T // it escapes to edit, so there is one for the whole list
 	for i := range all {
-		one := all[i]
+		one = all[i]
 		if !edit(&one) {
 			continue
 		}
@@ -78,6 +82,9 @@ func canonicalIPs(all *[]string) bool {
 
 // CanonicalIP writes an address or a subnet in the usual way. What is neither stays as it is.
 func CanonicalIP(s string) string {
+	if s == "" {
+		return s
+	}
 	if a, err := netip.ParseAddr(s); err == nil {
 		return a.String()
 	}
