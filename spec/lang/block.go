@@ -35,6 +35,7 @@ type block struct {
 	def      hcl.Range // type and labels
 	labelRng hcl.Range
 	content  *content
+	original *block // the earlier block whose content it shares, if any
 
 	state  progress
 	failed bool

@@ -14,6 +14,9 @@ type content struct {
 	attrs  []attrItem // in schema order
 	blocks []blockItem
 	end    hcl.Range // where a missing attribute is reported
+
+	shared    bool // by several blocks; see equalBodies
+	evaluated any  // of a shared one: *evaluated[T], once it is known
 }
 
 // attrItem is one written attribute.

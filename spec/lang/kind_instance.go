@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -153,6 +154,10 @@ var instanceTable = (&table[spec.Instance]{
 	start: func(b *block) spec.Instance {
 		return spec.Instance{Source: b.source(), State: spec.Running,
 			ShutdownTimeout: spec.DefaultShutdownTimeout, TrashRetention: spec.DefaultTrashRetention}
+	},
+	copyFor: func(i spec.Instance, b *block) spec.Instance {
+		i.Source, i.NICs, i.Metadata = b.source(), slices.Clone(i.NICs), maps.Clone(i.Metadata)
+		return i
 	},
 	identify: func(i *spec.Instance, a spec.Address, name string) {
 		i.Address = a

@@ -113,7 +113,11 @@ func setFilters(a *arg, s *spec.Scheduler) {
 		a.invalid("%s The filters are %s.", strings.Join(wrong, " "), allOf(schedulerFilters))
 		return
 	}
-	s.Filters = append([]string{}, list...)
+	if len(list) == 0 {
+		a.warn("An empty list of filters", "It counts as not written, so the preset's filters are in force. Name those that you want, or remove the line.")
+		return
+	}
+	s.Filters = list
 }
 
 // filterHint names the filter that was probably meant: Nova calls the one that is ram here RamFilter.

@@ -8,11 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
@@ -71,12 +68,24 @@ type loader struct {
 	tried    int                // how many of these the spec was evaluated with
 	bytes    int
 	blocks   collected
+	bodies   equalBodies
+	shared   bool // some block has the content of another one
 }
 
 // Load reads and evaluates the folder dir. It reports all mistakes at once; with an error among
 // them the returned Folder serves for showing diagnostics and the graph only. It never fails
 // otherwise. Cancelling ctx ends it soon, with an error.
 func Load(ctx context.Context, dir string, opts Options) (*Folder, hcl.Diagnostics) {
+	ld := newLoader(ctx, dir, opts)
+	ld.bodies = equalBodies{}
+	f, diags := ld.folder(dir)
+	if !ld.needsOwnPositions(diags) {
+		return f, diags
+	}
+	return newLoader(ctx, dir, opts).folder(dir)
+}
+
+func newLoader(ctx context.Context, dir string, opts Options) *loader {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
 		abs = dir
@@ -84,7 +93,13 @@ func Load(ctx context.Context, dir string, opts Options) (*Folder, hcl.Diagnosti
 	ld := &loader{opts: opts, dir: abs, files: map[string]*hcl.File{}, saved: map[string][]byte{}, mended: map[string]*mender{}}
 	ld.ev = newEvaluator(ctx, abs, opts)
 	ld.ev.files = ld.files
-	f := &Folder{Dir: abs, Spec: &spec.Spec{}, Files: ld.files, ev: ld.ev, saved: ld.saved}
+	return ld
+}
+
+// folder reads and evaluates the folder, which messages call dir.
+func (ld *loader) folder(dir string) (*Folder, hcl.Diagnostics) {
+	ctx := ld.ev.ctx
+	f := &Folder{Dir: ld.dir, Spec: &spec.Spec{}, Files: ld.files, ev: ld.ev, saved: ld.saved}
 	if ld.find(dir) {
 		in := ld.findInputs()
 		for _, name := range ld.names {
@@ -92,7 +107,7 @@ func Load(ctx context.Context, dir string, opts Options) (*Folder, hcl.Diagnosti
 				ld.load(name)
 			}
 		}
-		ld.ev.run(&ld.blocks, in, opts.Version, f.Spec)
+		ld.ev.run(&ld.blocks, in, ld.opts.Version, f.Spec)
 		ld.lookBeside(f)
 		ld.ev.warnMarks()
 		ld.ev.warnUnseen()
@@ -343,64 +358,6 @@ func (ld *loader) load(name string) {
 	if f := ld.parse(name, src); f != nil {
 		ld.blocks.collect(ld.ev, f.Body)
 	}
-}
-
-// loadInPieces parses a large file a few blocks at a time, which takes half as long, and less on several processors. It reports
-// false, with nothing done, when the file can't be cut without doubt or has mistakes: then it is
-// parsed whole, so that messages don't depend on where it was cut.
-func (ld *loader) loadInPieces(name string, src []byte) bool {
-	cuts, hit, sure := scanSource(src, ld.ev.lim)
-	if hit != nil || !sure || len(cuts) == 0 {
-		return false
-	}
-	bodies, pieces := ld.parsePieces(name, src, cuts)
-	if bodies == nil {
-		return false
-	}
-	for i, b := range bodies {
-		ld.ev.meter(b, pieces[i])
-		ld.ev.checkLiterals(b, pieces[i])
-		ld.blocks.collect(ld.ev, b)
-	}
-	return true
-}
-
-// parsePieces parses what is between cuts, on all processors. It returns nil when a piece has mistakes.
-func (ld *loader) parsePieces(name string, src []byte, cuts []cut) (bodies []*hclsyntax.Body, pieces [][]byte) {
-	starts := append([]cut{{line: 1}}, cuts...)
-	bodies, pieces = make([]*hclsyntax.Body, len(starts)), make([][]byte, len(starts))
-	for i, start := range starts {
-		end := len(src)
-		if i+1 < len(starts) {
-			end = starts[i+1].offset
-		}
-		pieces[i] = src[start.offset:end]
-	}
-	var next atomic.Int64
-	var failed atomic.Bool
-	var workers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), len(starts)) {
-		workers.Go(func() {
-			defer func() {
-				if recover() != nil {
-					failed.Store(true) // the file is parsed whole, where somebody tells of it
-				}
-			}()
-			for i := int(next.Add(1)) - 1; i < len(starts) && !failed.Load(); i = int(next.Add(1)) - 1 {
-				f, diags := hclsyntax.ParseConfig(pieces[i], name, hcl.Pos{Line: starts[i].line, Column: 1, Byte: starts[i].offset})
-				if diags.HasErrors() || ld.ev.cancelled() {
-					failed.Store(true)
-					return
-				}
-				bodies[i] = f.Body.(*hclsyntax.Body)
-			}
-		})
-	}
-	workers.Wait()
-	if failed.Load() {
-		return nil, nil
-	}
-	return bodies, pieces
 }
 
 // sortDiagnostics orders by position: first what has none, then by file and place.

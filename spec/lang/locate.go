@@ -18,7 +18,7 @@ func (f *Folder) Locate(address spec.Address, attribute string) *hcl.Range {
 		return nil
 	}
 	if item := b.content.attr(kind.kind.schema(), attribute); item != nil {
-		rng := item.expr.Range()
+		rng := b.own(item.expr.Range())
 		return &rng
 	}
 	return &b.def

@@ -7,10 +7,6 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// chunkBytes is how much source is parsed at a time. The HCL lexer keeps all tokens of a source in
-// one growing slice, so that small sources are lexed in half the time of large ones.
-const chunkBytes = 1024
-
 // cut is a place between two top-level items of a file.
 type cut struct {
 	offset, line int
@@ -95,7 +91,7 @@ func (s *scanner) inCode() {
 		}
 		s.pop()
 	case ')', ']':
-		if s.top().kind != map[byte]byte{')': '(', ']': '['}[c] {
+		if k := s.top().kind; c == ')' && k != '(' || c == ']' && k != '[' {
 			s.sure = false
 			return
 		}
@@ -129,14 +125,8 @@ func (s *scanner) newline() {
 	if f.kind == 0 || f.kind == '{' {
 		f.ops = 0
 	}
-	if f.kind != 0 {
-		return
-	}
-	last := 0
-	if len(s.cuts) > 0 {
-		last = s.cuts[len(s.cuts)-1].offset
-	}
-	if s.pos+1-last >= chunkBytes {
+	// A run of empty lines is one item.
+	if next := s.pos + 1; f.kind == 0 && !(s.pos > 0 && s.src[s.pos-1] == '\n' && next < len(s.src) && s.src[next] == '\n') {
 		s.cuts = append(s.cuts, cut{offset: s.pos + 1, line: s.line})
 	}
 }

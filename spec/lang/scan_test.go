@@ -61,7 +61,7 @@ func TestPiecesMakeTheWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	padded := strings.ReplaceAll(string(src), "\n}\n", "\n}\n# "+strings.Repeat("x", chunkBytes)+"\n")
+	padded := strings.ReplaceAll(string(src), "\n}\n", "\n}\n# "+strings.Repeat("x", pieceBytes)+"\n")
 	if cuts, _, sure := scanSource([]byte(padded), Limits{}.withDefaults()); len(cuts) < 10 || !sure {
 		t.Fatalf("%d cuts, sure = %t", len(cuts), sure)
 	}

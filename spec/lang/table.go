@@ -42,6 +42,7 @@ type table[T any] struct {
 	single   bool // can't be repeated
 
 	start    func(b *block) T
+	copyFor  func(src T, b *block) T // only kinds whose blocks share equal bodies have it
 	identify func(dst *T, address spec.Address, name string)
 	finish   func(c *checker, dst *T) // relations between attributes
 	typ      cty.Type
@@ -107,10 +108,8 @@ func (t *table[T]) decode(ev *evaluator, b *block) {
 		return
 	}
 	before := ev.errors
-	proto := t.start(b)
+	proto := t.common(ev, b)
 	sc := scope{block: b}
-	t.fill(ev, c, sc, &proto, func(perKey bool) bool { return !perKey })
-	t.required(ev, c, b.title())
 
 	out := make([]T, b.size())
 	differs := c.perKey()
@@ -119,16 +118,16 @@ func (t *table[T]) decode(ev *evaluator, b *block) {
 		if i%1024 == 1023 && ev.cancelled() {
 			break
 		}
-		v := proto
-		t.identify(&v, b.elementAddress(i), b.elementName(i))
+		out[i] = proto
+		v := &out[i]
+		t.identify(v, b.elementAddress(i), b.elementName(i))
 		if differs {
-			t.fill(ev, c, sc.forKey(i), &v, func(perKey bool) bool { return perKey })
+			t.fill(ev, c, sc.forKey(i), v, func(perKey bool) bool { return perKey })
 		}
 		if t.finish != nil && ev.errors == before && !c.broken() { // else what is missing may only be wrong
 			ck.element = i
-			t.finish(ck, &v)
+			t.finish(ck, v)
 		}
-		out[i] = v
 	}
 	b.out = out
 	b.failed = ev.errors > before
