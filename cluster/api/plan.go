@@ -37,7 +37,17 @@ func (h *Handler) plan(ctx context.Context, req *in[wire.PlanRequest]) (*out[*wi
 	if err != nil {
 		return nil, err
 	}
-	opts, err := Options(req.Body.Options)
+	plan, err := h.PlanSpec(ctx, desired, req.Body.Options)
+	if err != nil {
+		return nil, err
+	}
+	return answer(plan)
+}
+
+// PlanSpec is POST /v1/plan for a caller in the same process, who is spared encoding the spec and the plan.
+// The secrets of desired are sealed; nil is the spec in force.
+func (h *Handler) PlanSpec(ctx context.Context, desired *spec.Spec, options wire.Options) (*wire.Plan, error) {
+	opts, err := Options(options)
 	if err == nil && len(opts.Asks) == 0 { // what is asked for may be in the trash only: the plan says what there isn't
 		err = checkChosen(opts, desired, inForce(h.Planner.State()))
 	}
@@ -51,7 +61,7 @@ func (h *Handler) plan(ctx context.Context, req *in[wire.PlanRequest]) (*out[*wi
 	if err != nil {
 		return nil, err
 	}
-	return answer(h.wirePlan(plan, seen, desired, opts))
+	return h.wirePlan(plan, seen, desired, opts), nil
 }
 
 // wanted returns the spec that a request is about: the one it brings, a kept revision, one that waits for approval, or

@@ -27,12 +27,14 @@ import (
 )
 
 // controller is a controller in this process with the API in front of it. The command speaks to it
-// through a pipe, other commands through the socket beside the record, both in the same way.
+// through a pipe, other commands through the socket beside the record, both in the same way. Only plans, which
+// may be large, it gets from the handler directly.
 type controller struct {
 	*reconcile.Controller
 	record   reconcile.Record
 	world    *world
 	identity wire.Identity
+	handler  *api.Handler
 	pipe     *client.Pipe
 	servers  []*http.Server
 	closers  []func() error // in the order in which they must be called
@@ -140,6 +142,7 @@ func (c *controller) serve(ports api.Ports) http.Handler {
 	ports.Identity = c.identity
 	ports.Keys = keyring(func() (*seal.Key, error) { return seal.Load(c.identity.Cluster) })
 	handler := api.New(ports)
+	c.handler = handler
 	server := &http.Server{Handler: handler, ConnContext: auth.InProcess}
 	c.servers = append(c.servers, server)
 	go func() { _ = server.Serve(c.pipe) }() // ends with close

@@ -205,13 +205,17 @@ func (c *cli) asked(ctx context.Context, p *planned, opts wire.Options, use keyU
 
 // ask seals the spec and gets the plan. A failure closes the session.
 func (p *planned) ask(ctx context.Context, opts wire.Options, use keyUse) error {
+	travels := p.session.local == nil || use != keyToLook // to another process, into a file or into the record
 	if opts.Destroy {
 		use = keyToLook // what goes needs no secrets
 	}
-	err := p.send(ctx, use)
+	err := p.seal(ctx, use)
+	if err == nil && travels {
+		err = p.encode()
+	}
 	if err == nil {
 		p.request.Options = opts
-		p.plan, err = p.session.Plan(ctx, p.request)
+		p.plan, err = p.compute(ctx)
 	}
 	if err == nil && !opts.Destroy {
 		refuseMisnamed(p.plan, p.folder.Beside())
@@ -222,8 +226,28 @@ func (p *planned) ask(ctx context.Context, opts wire.Options, use keyUse) error 
 	return err
 }
 
+// compute gets the plan of the sealed spec. A controller in this process is handed the spec as it is.
+func (p *planned) compute(ctx context.Context) (*wire.Plan, error) {
+	if p.session.local == nil {
+		return p.session.Plan(ctx, p.request)
+	}
+	plan, err := p.session.local.handler.PlanSpec(ctx, p.spec, p.request.Options)
+	if err != nil && ctx.Err() == nil {
+		return nil, api.AsError(err)
+	}
+	return plan, err
+}
+
 // send puts the sealed spec into the request.
 func (p *planned) send(ctx context.Context, use keyUse) error {
+	if err := p.seal(ctx, use); err != nil {
+		return err
+	}
+	return p.encode()
+}
+
+// seal seals the secrets of the spec with the key of the session's cluster.
+func (p *planned) seal(ctx context.Context, use keyUse) error {
 	if err := p.session.sameFleet(p.spec.Fleet); err != nil {
 		return err
 	}
@@ -236,9 +260,11 @@ func (p *planned) send(ctx context.Context, use keyUse) error {
 	} else {
 		p.keyLost, err = sealSecrets(p.spec, p.session.identity, use)
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+// encode puts the spec into the request.
+func (p *planned) encode() error {
 	s := p.spec
 	if p.session.local == nil && p.session.identity.Level < state.LevelContent { // an older program would refuse what it doesn't know
 		s = s.WithoutContent()

@@ -181,11 +181,11 @@ func (w *watching) compute(ctx context.Context) (*planned, error) {
 	p := &planned{session: w.session, spec: seal.Apart(w.folder.good.spec), place: w.place} // the key may be another one next time
 	err := p.send(ctx, keyToKeep)
 	if err == nil {
-		p.plan, err = w.session.Plan(ctx, p.request)
+		p.plan, err = p.compute(ctx)
 	}
 	if err == nil && !p.place.simulate && w.c.contents().fetchUnknown(ctx, p.spec, w.folder.good.spec.Images, p.plan) {
 		if err = p.send(ctx, keyToKeep); err == nil {
-			p.plan, err = w.session.Plan(ctx, p.request)
+			p.plan, err = p.compute(ctx)
 		}
 	}
 	if err == nil {
