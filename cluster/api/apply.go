@@ -57,7 +57,11 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	if h.Executor == nil {
 		return nil, h.readOnly()
 	}
+	arrived := time.Now()
 	approval, err := h.approvalOf(ctx, req)
+	if err == nil {
+		err = h.refuseOverlap(&approval, req.Body.Unattended, arrived)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -87,6 +91,9 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	handed = true
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		defer h.applying.end()
+		if !approved.Stale && approved.Revision > approval.Base {
+			defer h.spans.begin(h.Planner.State(), approved.Revision)()
+		}
 		_, w := humago.Unwrap(hc)
 		if !streams {
 			writeJSON(w, wire.Applied{

@@ -22,6 +22,7 @@ const (
 	CodeBusy         = "busy"       // another apply is running
 	CodeRefused      = "refused"    // the record refused
 	CodeStale        = "stale"      // the fleet or its record changed since the plan was seen
+	CodeConflict     = "conflict"   // an unattended apply would take back what another one just made
 	CodeOldMember    = "old-member" // a member is of a version that doesn't know this: upgrade it first
 	CodeUnauthorized = "unauthorized"
 	CodeForbidden    = "forbidden"
@@ -97,7 +98,7 @@ func statusOf(code string) int {
 		return http.StatusBadRequest
 	case CodeNotFound:
 		return http.StatusNotFound
-	case CodeReadOnly, CodeBusy, CodeRefused, CodeStale, CodeOldMember:
+	case CodeReadOnly, CodeBusy, CodeRefused, CodeStale, CodeConflict, CodeOldMember:
 		return http.StatusConflict
 	case CodeUnauthorized:
 		return http.StatusUnauthorized

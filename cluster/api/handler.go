@@ -32,6 +32,7 @@ type Handler struct {
 	budget   *budget
 	follows  *follows
 	applying applying
+	spans    applySpans
 	notes    notes
 	watching watching
 }

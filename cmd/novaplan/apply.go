@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -24,6 +25,7 @@ type applyFlags struct {
 	message  string
 	applied  bool   // of a one-off event: the spec that was applied last counts, not the files
 	purges   bool   // of a destroy: nothing is kept in the trash
+	agreed   bool   // it is the rest of something that a person has confirmed as a whole
 	named    string // the name that confirms it
 }
 
@@ -40,7 +42,8 @@ func newApply(c *cli) *cobra.Command {
 		Use:   "apply [DIR|PLANFILE]",
 		Short: "Do what plan shows, after asking",
 		Long: `Apply plans, shows the plan, asks, and carries it out. With a saved plan it does exactly that, or nothing when the
-fleet is not any more as the plan saw it.
+fleet is not any more as the plan saw it. When somebody else applies to the same server meanwhile, it plans again; with
+-auto-approve it stops rather than take back what the other one just made.
 
 The first Ctrl-C lets running operations finish and starts none; the second one aborts them. Where a server or novaplan watch
 does the work, the first one withdraws what hasn't begun, and the second one only leaves: what runs goes on. Whatever was cut off, also by
@@ -123,12 +126,16 @@ type applying struct {
 	command string
 	id      string   // of the request that is under way
 	reads   []string // what the spec was made of besides its own files; nil: the folder knows
+
+	firstBase uint64 // the revision that the first plan was made against
+	unasked   bool   // no person was asked about the plan
 }
 
 // attempts is how often a plan that became stale is shown and asked about again.
-const attempts = 5
+const attempts = 20
 
 func (a *applying) run(ctx context.Context) error {
+	a.firstBase = a.p.plan.Base
 	for range attempts {
 		again, err := a.once(ctx)
 		if !again {
@@ -157,7 +164,9 @@ func (a *applying) once(ctx context.Context) (again bool, err error) {
 			a.c.note("! %s", line)
 		}
 	}
-	if a.flags.purges || !plan.Empty() && !a.flags.approve && !a.saved && !a.flags.meant(plan) {
+	asks := a.flags.purges || !plan.Empty() && !a.flags.approve && !a.saved && !a.flags.meant(plan)
+	a.unasked = !asks && !a.saved && !a.flags.agreed
+	if asks {
 		if err := a.ask(ctx); err != nil {
 			return false, err
 		}
@@ -217,7 +226,16 @@ func (a *applying) request() wire.ApplyRequest {
 	return wire.ApplyRequest{
 		Spec: a.p.request.Spec, From: a.p.request.From, Options: a.p.request.Options, Base: a.p.plan.Base, Digest: a.p.plan.Digest,
 		By: operator(), Message: a.flags.message, Commit: a.commit(), Request: hex.EncodeToString(id),
+		Unattended: a.unattended(),
 	}
+}
+
+// unattended tells a controller that others use too since when this command runs, unless a person has agreed.
+func (a *applying) unattended() *wire.Unattended {
+	if !a.unasked || a.p.session.local != nil {
+		return nil
+	}
+	return &wire.Unattended{FirstBase: a.firstBase, RunningMS: time.Since(a.c.began).Milliseconds()}
 }
 
 // operator names who approves, as the history shows it.

@@ -100,7 +100,7 @@ func (a *applying) purgeAll(ctx context.Context) error {
 // next plans and carries out what is left of something that was agreed to as a whole.
 func (a *applying) next(ctx context.Context, request wire.PlanRequest) error {
 	p, flags := *a.p, *a.flags
-	flags.purges, flags.approve = false, true
+	flags.purges, flags.approve, flags.agreed = false, true, true
 	var err error
 	if p.plan, err = p.session.Plan(ctx, request); err != nil || p.plan.Empty() && !p.plan.Blocked() {
 		return err

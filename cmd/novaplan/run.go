@@ -12,6 +12,7 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/charmbracelet/colorprofile"
 	"github.com/charmbracelet/x/term"
@@ -41,6 +42,7 @@ type cli struct {
 	Env     []string
 	NoColor bool
 	Addr    string        // of the server, see remote.go
+	began   time.Time     // of the command
 	typed   *bufio.Reader // In for who answers questions, see question.go
 }
 
@@ -57,6 +59,7 @@ func run(ctx context.Context, args []string, c *cli) (code int) {
 			code = c.bug(v, debug.Stack())
 		}
 	}()
+	c.began = time.Now()
 	ctx, stop := onSignals(ctx)
 	defer stop()
 	root := newRoot(c)

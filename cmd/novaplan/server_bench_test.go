@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -157,9 +158,10 @@ func threeServers(b *testing.B) (sockets []string) {
 	return sockets
 }
 
-func serve(b *testing.B, conf string) {
+func serve(b testing.TB, conf string) {
 	server := exec.Command("/proc/self/exe", "server", "-config", conf)
 	server.Args[0] = "novaplan"
+	server.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	server.Env = append(os.Environ(), "HOME="+filepath.Dir(conf))
 	if err := server.Start(); err != nil {
 		b.Fatal(err)
@@ -171,7 +173,7 @@ func serve(b *testing.B, conf string) {
 }
 
 // awaitLeader returns when a leader answers.
-func awaitLeader(b *testing.B, c *client.Client) {
+func awaitLeader(b testing.TB, c *client.Client) {
 	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
 	defer cancel()
 	for {

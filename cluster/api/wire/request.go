@@ -58,6 +58,15 @@ type ApplyRequest struct {
 	Commit  string `json:"commit,omitempty"`
 	// Request is the id that follows everything this causes; also as the Idempotency-Key. "" makes one.
 	Request string `json:"request,omitempty"`
+	// Unattended says that no person has seen the plan. Then the request is refused with the code "conflict"
+	// when it would take back what another apply made at the same time.
+	Unattended *Unattended `json:"unattended,omitempty"`
+}
+
+// Unattended says since when a client that asks nobody has been at work.
+type Unattended struct {
+	FirstBase uint64 `json:"first_base" doc:"base of the first plan that the client got"`
+	RunningMS int64  `json:"running_ms,omitempty" doc:"how long ago the client began to read its files"`
 }
 
 // SubmitRequest leaves a plan that was seen for somebody to approve.
