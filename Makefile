@@ -26,6 +26,27 @@ bin/novaplan: $(SOURCES)
 deb: build ## the Debian package of novaplan and its server, in bin/
 	packaging/build-deb bin/novaplan $(VERSION) bin
 
+.PHONY: release test-platforms install-emulators FORCE
+PLATFORMS ?= linux_amd64 linux_arm64 darwin_arm64 darwin_amd64 windows_amd64
+TARGET     = GOOS=$(word 1,$(subst _, ,$*)) GOARCH=$(word 2,$(subst _, ,$*))
+
+release: $(PLATFORMS:%=bin/cross/%) ## archives for Linux, macOS and Windows with SHA256SUMS, in bin/release/
+	rm -rf bin/release
+	packaging/build-release $(VERSION) bin/release $^
+
+bin/cross/%: FORCE
+	$(TARGET) go build -ldflags '$(LDFLAGS)' -o $@/ ./cmd/novaplan
+
+test-platforms: install-emulators build bin/cross/linux_arm64 bin/cross/windows_amd64 ## the arm64 build under qemu-user, the Windows build under Wine
+	GOARCH=arm64 go test -vet=off -exec qemu-aarch64 ./internal/platform
+	packaging/try-binary bin/novaplan qemu-aarch64 "$(CURDIR)/bin/cross/linux_arm64/novaplan"
+	GOOS=windows GOARCH=amd64 packaging/with-wine go test -vet=off -exec wine ./internal/platform
+	packaging/with-wine packaging/try-binary bin/novaplan wine "$(CURDIR)/bin/cross/windows_amd64/novaplan.exe"
+
+install-emulators:
+	@hash wine qemu-aarch64 x86_64-w64-mingw32-ld zip 2>/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
+	  apt-get install -qy --no-install-recommends wine wine64 qemu-user binutils-mingw-w64-x86-64 zip; }
+
 demo: build ## the main job on three libvirt hosts of this machine (simulated without root)
 	@examples/demo
 
