@@ -2,7 +2,8 @@
 
 hspace places one instance after the other in one process, with the code that hail runs for a single one. It takes one
 size, so all instances have the medium flavor. The ten zones are node groups, but an instance can't ask for one.
-Disks are local and N+1 checks are off, as in the example. What a run takes that places nothing is subtracted.
+Disks are local and N+1 checks are off, as in the example. What a run takes that places nothing is subtracted, and
+so is the share of one more search, which hspace makes after its last instance.
 """
 
 import resource
@@ -41,10 +42,14 @@ def hspace(hosts, instances, limit, size="40g,8g,2"):
 
 def measure(hosts, instances, budget):
     """Tries growing numbers of instances, and returns the largest run that the budget allows, if any."""
+    if hosts > 1000 and not hspace(hosts // 10, 1, max(1, budget // 10)):
+        return None  # a search grows with the square of the hosts, so the whole fleet needn't be tried
     idle = hspace(hosts, 1, budget, size=REFUSED)
     best, count = None, 1
-    while idle and (run := hspace(hosts, count, budget)):
-        placed, seconds = best = run[0], max(run[1] - idle[1], 0.001)
+    while idle and (run := hspace(hosts, count, 3 * budget)):
+        placed = run[0]
+        seconds = max((run[1] - idle[1]) * placed / (placed + 1), 0.001)
+        best = placed, seconds
         affordable = int(0.8 * (budget - spent() - idle[1]) * placed / seconds)
         following = min(instances, affordable, count * 10 if seconds < budget / 50 else affordable)
         if placed < count or following <= count:
