@@ -151,7 +151,7 @@ func newComputation(st state.State, obs *Observed, now time.Time, o Options) *co
 		hostAt:    map[spec.Address]*host{},
 		work:      map[spec.Address][]*job{},
 		copying:   map[spec.Address]bool{},
-		sightings: map[string][]sighting{},
+		sightings: make(map[string][]sighting, st.Instances.Len()),
 		stamped:   map[spec.Address]sighting{},
 		networks:  map[spec.Address]*addresses{},
 		requests:  map[requestKey]*placement.Request{},

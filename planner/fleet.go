@@ -34,7 +34,7 @@ func (c *computation) newFleet() *placement.Fleet {
 	f.Heed(c.spec.Instances)
 	for _, in := range c.st.Instances.All() {
 		if h := c.hostAt[in.Host]; h != nil {
-			f.Join(h.ordinal, c.occupant(in))
+			f.Join(h.ordinal, c.resident(in))
 		}
 	}
 	for _, op := range c.st.Operations.All() {
@@ -50,7 +50,14 @@ func (c *computation) newFleet() *placement.Fleet {
 
 // occupant is what a recorded instance takes of a host. Its group is the one wanted now.
 func (c *computation) occupant(in *state.Instance) placement.Occupant {
-	o := placement.Occupant{Instance: in.Address, Size: in.Size, Pool: in.Pool, TrashMiB: c.written(in)}
+	o := c.resident(in)
+	o.TrashMiB = c.written(in)
+	return o
+}
+
+// resident is occupant without what the disks would take in the trash, which is dear to add up for a whole fleet.
+func (c *computation) resident(in *state.Instance) placement.Occupant {
+	o := placement.Occupant{Instance: in.Address, Size: in.Size, Pool: in.Pool}
 	if want := c.index.Instances[in.Address]; want != nil {
 		o.Group = want.Group
 	}

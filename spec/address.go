@@ -41,6 +41,9 @@ func (a Address) Kind() string {
 
 // Block returns the address without its count or for_each key.
 func (a Address) Block() Address {
+	if !strings.HasSuffix(string(a), "]") {
+		return a
+	}
 	p, err := a.parse()
 	if err != nil {
 		return a
@@ -60,6 +63,9 @@ func (a Address) Label() string {
 // Short returns what people say: the for_each key alone for hosts ("a1" for host.kvm["a1"]) is the
 // host's name and comes from Host.Name; Short is the fallback for anything else: label plus key.
 func (a Address) Short() string {
+	if a == "" { // most optional references are, and an error is dear to make
+		return ""
+	}
 	p, err := a.parse()
 	if err != nil {
 		return string(a)

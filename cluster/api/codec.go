@@ -48,7 +48,7 @@ func DecodeSpec(w *wire.Spec) (*spec.Spec, error) {
 
 // addressed returns an error when a block has no address of its own.
 func addressed(s *spec.Spec) error {
-	known := map[spec.Address]bool{}
+	known := make(map[spec.Address]bool, len(s.Instances)+len(s.Hosts))
 	for b := range s.Heads() {
 		if _, err := spec.ParseAddress(string(b.Address)); err != nil {
 			return fmt.Errorf("a block named %q: %w", b.Name, err)

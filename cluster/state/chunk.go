@@ -96,7 +96,7 @@ func (w *chunkWriter) begins() bool { return len(w.buf) == 0 }
 func (w *chunkWriter) flush() {
 	if !w.begins() {
 		w.emit(w.buf)
-		w.buf = nil
+		w.buf = w.buf[:0]
 	}
 }
 

@@ -26,10 +26,11 @@ const (
 // Compare says whether an image is the one that an instance was built from: by its content, wherever it is and whatever its block is called.
 // Only where that isn't known, what is written counts. On simulated hosts most images don't exist, so there it decides.
 func (st State) Compare(in *Instance, image *spec.Image) Likeness {
-	written := spec.SameWording(in.Wording(), image.Wording())
-	switch same, known := in.builtFrom(image, st.Mode); {
-	case same:
+	same, known := in.builtFrom(image, st.Mode)
+	if same {
 		return SameImage
+	}
+	switch written := spec.SameWording(in.Wording(), image.Wording()); {
 	case known && written && !st.exchanged(in, image):
 		return NewerImage
 	case known:

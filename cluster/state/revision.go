@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/fxamacker/cbor/v2"
@@ -134,14 +135,15 @@ func (e *specEncoder) whole(kind, key string, v any) error {
 // differences from it.
 func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, blocks []T) error {
 	shape := shapeOf[T]()
-	var base *T
-	var block spec.Address // of base
+	var base, own, written T // they escape, so there is one of each for all blocks
+	var block spec.Address   // of base
 	var last spec.Source
 	for i := range blocks {
-		own := stripped(blocks[i])
+		own = blocks[i]
+		strip(&own)
 		address := B(&own).Head().Address
-		if !e.w.begins() && base != nil && address.Block() == block {
-			added, err := e.difference(shape, string(address), base, &own)
+		if !e.w.begins() && i > 0 && address.Block() == block {
+			added, err := e.difference(shape, string(address), &base, &own)
 			if err != nil {
 				return err
 			}
@@ -149,12 +151,12 @@ func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, blocks []T) error {
 				continue
 			}
 		}
-		written := own
+		written = own
 		last = shape.relative(&written, last)
 		if err := e.whole(shape.kind, string(address), &written); err != nil {
 			return err
 		}
-		base, block = &own, address.Block()
+		base, block = own, address.Block()
 	}
 	e.w.flush()
 	return nil
@@ -170,12 +172,11 @@ func (e *specEncoder) difference(shape *shape, key string, base, block any) (add
 	return e.w.addInside(key, record{Kind: shape.kind, Delta: data, Zero: zero})
 }
 
-// stripped leaves the sealed text of an instance to the secret's own record.
-func stripped[T any](block T) T {
-	if in, ok := any(&block).(*spec.Instance); ok {
+// strip leaves the sealed text of an instance to the secret's own record.
+func strip(block any) {
+	if in, ok := block.(*spec.Instance); ok {
 		in.UserData = spec.Secret{HMAC: in.UserData.HMAC}
 	}
-	return block
 }
 
 // shape knows the fields of a block type.
@@ -358,11 +359,15 @@ func blockReader[T any](readers map[string]func(record) error, blocks *[]T) {
 	base := -1
 	var last spec.Source
 	readers[s.kind] = func(r record) error {
-		var block T
+		n := len(*blocks)
+		if n == cap(*blocks) { // append would grow a long list by quarters, and copy it five times over
+			*blocks = slices.Grow(*blocks, max(1, n))
+		}
+		*blocks = (*blocks)[:n+1]
+		block := &(*blocks)[n]
 		if r.Whole != nil {
-			err := decode(r.Whole, &block)
-			last = s.absolute(&block, last)
-			*blocks = append(*blocks, block)
+			err := decode(r.Whole, block)
+			last = s.absolute(block, last)
 			base = len(*blocks) - 1
 			return err
 		}
@@ -373,9 +378,8 @@ func blockReader[T any](readers map[string]func(record) error, blocks *[]T) {
 		if err := decode(r.Delta, delta.Interface()); err != nil {
 			return err
 		}
-		block = (*blocks)[base]
-		s.patch(reflect.ValueOf(&block).Elem(), delta.Elem(), r.Zero)
-		*blocks = append(*blocks, block)
+		*block = (*blocks)[base]
+		s.patch(reflect.ValueOf(block).Elem(), delta.Elem(), r.Zero)
 		return nil
 	}
 }

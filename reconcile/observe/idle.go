@@ -22,7 +22,7 @@ type RootSizer interface {
 func (l Look) settle(ctx context.Context, address spec.Address, open hypervisor.Host, s *seenPool) error {
 	e := evidence{
 		idle: s.info.Idle, size: s.info.Capacity >> 20,
-		ours: l.Disks(address, *s.pool), before: recordedPool(l.Recorded(address), s.pool.Path),
+		ours: s.ours, before: recordedPool(l.Recorded(address), s.pool.Path),
 	}
 	if !e.settled() {
 		files, err := peekVolumes(ctx, open, hypervisor.Pool{Path: s.pool.Path, Shared: s.pool.Shared})

@@ -112,7 +112,7 @@ func (l Look) withDefaults() Look {
 	if l.Disks == nil {
 		l.Disks = func(spec.Address, spec.Pool) map[string]bool { return nil }
 	}
-	l.shares = &shares{want: l.Share, taken: map[string]bool{}, files: map[string][]hypervisor.Volume{}}
+	l.shares = &shares{want: l.Share, taken: map[string]bool{}, files: map[string]poolFiles{}}
 	if l.LastSeen == nil {
 		l.LastSeen = func(spec.Address) time.Time { return time.Time{} }
 	}

@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -22,12 +23,31 @@ type VolumePeeker interface {
 
 // seenPool is one pool as a host has it, before what is in it was added up.
 type seenPool struct {
-	pool    *spec.Pool
-	info    hypervisor.PoolInfo
-	volumes []hypervisor.Volume
-	listed  bool
-	idle    *planner.IdlePool // nil: it is active, or to be made
-	doubt   string            // why its storage may not be there, "": it is
+	pool   *spec.Pool
+	info   hypervisor.PoolInfo
+	ours   map[string]bool // names of the files that the record has there
+	files  poolFiles
+	listed bool
+	idle   *planner.IdlePool // nil: it is active, or to be made
+	doubt  string            // why its storage may not be there, "": it is
+}
+
+// poolFiles sums up the files of a pool. Those of a shared pool are gone through once, not for each host.
+type poolFiles struct {
+	written map[string]int64 // by the files that are ours, in MiB by path
+	bytes   int64            // the same in all
+	images  []string         // see cachedImages
+}
+
+func sumUp(volumes []hypervisor.Volume, ours map[string]bool) poolFiles {
+	f := poolFiles{written: make(map[string]int64, len(ours)), images: cachedImages(volumes)}
+	for i := range volumes {
+		if v := &volumes[i]; ours[v.Name] {
+			f.bytes += v.Allocated
+			f.written[v.Path] = v.Allocated >> 20
+		}
+	}
+	return f
 }
 
 // shares sees to it that the files of a shared pool are listed once in a look, by whichever host is free to.
@@ -35,7 +55,7 @@ type shares struct {
 	want  func(path string) bool // nil: all
 	mu    sync.Mutex
 	taken map[string]bool
-	files map[string][]hypervisor.Volume // by path, of those that were listed
+	files map[string]poolFiles // by path, of those that were listed
 }
 
 // take reports whether the caller is to list a pool.
@@ -50,7 +70,7 @@ func (s *shares) take(path string) bool {
 }
 
 // give hands in the files of a pool; without any, because of an error, another host may try.
-func (s *shares) give(path string, files []hypervisor.Volume, err error) {
+func (s *shares) give(path string, files poolFiles, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err != nil {
@@ -79,11 +99,11 @@ func (l Look) pools(ctx context.Context, h *spec.Host, open hypervisor.Host, cla
 			}
 			info = hypervisor.PoolInfo{Capacity: before.CapacityMiB << 20, Available: before.AvailableMiB << 20}
 		}
-		seen := seenPool{pool: p, info: info}
+		seen := seenPool{pool: p, info: info, ours: l.Disks(h.Address, *p)}
 		if err := l.settle(ctx, h.Address, open, &seen); err != nil {
 			return nil, err
 		}
-		if seen.doubt == "" && (claimed || len(l.Disks(h.Address, *p)) > 0) {
+		if seen.doubt == "" && (claimed || len(seen.ours) > 0) {
 			if err := l.list(ctx, open, &seen); err != nil {
 				return nil, err
 			}
@@ -102,14 +122,15 @@ func (l Look) list(ctx context.Context, open hypervisor.Host, seen *seenPool) er
 	}
 	pool := hypervisor.Pool{Path: at, Shared: seen.pool.Shared}
 	volumes, err := peekVolumes(ctx, open, pool)
+	files := sumUp(volumes, seen.ours)
 	if seen.pool.Shared {
-		l.shares.give(at, volumes, err)
+		l.shares.give(at, files, err)
 	}
 	switch {
 	case silent(err):
 		return err
 	case err == nil, errors.Is(err, hypervisor.ErrNotFound): // a pool that isn't there yet has no files
-		seen.volumes, seen.listed = volumes, true
+		seen.files, seen.listed = files, true
 	}
 	return nil
 }
@@ -143,17 +164,14 @@ func (l Look) account(address spec.Address, pools []seenPool, o *planner.HostObs
 			continue
 		}
 		if files, ok := l.shares.files[s.pool.Path]; ok && s.pool.Shared {
-			s.volumes, s.listed = files, true
+			s.files, s.listed = files, true
 		}
-		ours := l.Disks(address, *s.pool)
-		if !s.pool.Shared {
-			written(s.volumes, ours, o.Written)
-			if s.listed {
-				o.Listed = append(o.Listed, s.pool.Path)
-			}
+		if !s.pool.Shared && s.listed {
+			maps.Copy(s.files.written, o.Written) // most hosts have one pool, so nothing is copied
+			o.Written, o.Listed = s.files.written, append(o.Listed, s.pool.Path)
 		}
-		o.Inventory.Pools = append(o.Inventory.Pools, steady(before, s.inventory(ours, before)))
-		for _, digest := range cachedImages(s.volumes) {
+		o.Inventory.Pools = append(o.Inventory.Pools, steady(before, s.inventory(before)))
+		for _, digest := range s.files.images {
 			o.Images = append(o.Images, planner.CachedImage{Pool: s.pool.Path, Digest: digest})
 		}
 	}
@@ -162,32 +180,17 @@ func (l Look) account(address spec.Address, pools []seenPool, o *planner.HostObs
 // writtenShared returns what the disks of recorded instances take of the shared pools that were listed.
 func (l Look) writtenShared() map[string]int64 {
 	all := map[string]int64{}
-	for i := range l.Pools {
-		if p := &l.Pools[i]; p.Shared {
-			written(l.shares.files[p.Path], l.Disks("", *p), all)
-		}
+	for _, files := range l.shares.files {
+		maps.Copy(all, files.written)
 	}
 	return all
 }
 
-// written adds what the files that are ours take, in MiB by path, and returns the sum in bytes.
-func written(volumes []hypervisor.Volume, ours map[string]bool, by map[string]int64) (bytes int64) {
-	for i := range volumes {
-		if v := &volumes[i]; ours[v.Name] {
-			bytes += v.Allocated
-			if by != nil {
-				by[v.Path] = v.Allocated >> 20
-			}
-		}
-	}
-	return bytes
-}
-
 // inventory says of a pool what is taken by the disks of our instances and what by anything else. When nobody
 // listed its files, as much is taken to be ours as was before.
-func (s *seenPool) inventory(ours map[string]bool, before *state.PoolInventory) state.PoolInventory {
-	mine := written(s.volumes, ours, nil)
-	if !s.listed && len(ours) > 0 && before != nil {
+func (s *seenPool) inventory(before *state.PoolInventory) state.PoolInventory {
+	mine := s.files.bytes
+	if !s.listed && len(s.ours) > 0 && before != nil {
 		mine = before.WrittenMiB << 20
 	}
 	taken := max(0, s.info.Capacity-s.info.Available)

@@ -51,7 +51,9 @@ func (s scope) bind(ctx *hcl.EvalContext) *hcl.EvalContext {
 // when that failed.
 func (ev *evaluator) expand(b *block) bool {
 	if !b.expanded && !b.failed {
-		ev.prepare(b.content, b.kind.schema(), b)
+		if b.original == nil || !b.original.expanded {
+			ev.prepare(b.content, b.kind.schema(), b)
+		}
 		b.expanded = ev.repeatBlock(b)
 		b.failed = !b.expanded
 	}
