@@ -13,7 +13,7 @@ export GOFLAGS     := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
 PACKAGES   = $(patsubst github.com/novaplan/novaplan%,.%,$(shell go list ./...))
 CONCURRENT = $(filter $(PACKAGES),$(shell grep -rlE --include='*.go' '^\s+go |\.Go\b' . | xargs -n1 dirname | sort -u))
 
-.PHONY: build deb demo demo-down test test-fast test-lab check vet lint install install-lab install-tools bench bench-hosts fuzz sim mutants clean help
+.PHONY: build deb demo demo-down test test-fast test-lab check vet lint install install-lab install-tools bench bench-parts bench-hosts fuzz sim mutants clean help
 
 help: ## this list
 	@grep -hE '^[a-z-]+:.*## ' Makefile | sed -E 's/:.*## /\t/' | expand -t 14
@@ -94,9 +94,11 @@ install-tools:
 	@reconcile/disk/testdata/cloud-init fetch || echo "cloud-init can't be had: a test of config drives is skipped" >&2
 	@packaging/testdata/prometheus fetch
 
-bench: build install-tools ## benchmarks of the parts, and the whole process at three sizes
+bench: build install-tools ## whole commands at three sizes, and other schedulers; writes the table of docs/performance.md
+	examples/bench docs/performance.md
+
+bench-parts: ## Go benchmarks of the language, the planner and the record
 	go test -run '^$$' -bench . -benchmem ./spec/... ./planner/... ./cluster/state/...
-	examples/bench
 
 ROUNDS ?= 20
 bench-hosts: install-lab ## operations, live migrations and copies on real libvirt hosts against virsh, ROUNDS times; needs root
