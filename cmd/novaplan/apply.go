@@ -157,6 +157,9 @@ func (a *applying) once(ctx context.Context) (again bool, err error) {
 	// A spec of which nothing can be done doesn't come into force either: the last good one stays.
 	if len(plan.Refused()) > 0 || plan.Blocked() && plan.Empty() {
 		a.c.note("\nNothing was done.")
+		if plan.Base > a.firstBase {
+			a.c.note("Somebody else applied at the same time (novaplan history). Get that change into your files first.")
+		}
 		return false, exit(exitError)
 	}
 	if a.p.request.From != (wire.From{}) {

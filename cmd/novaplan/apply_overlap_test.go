@@ -36,7 +36,8 @@ func TestOverlappingApplies(t *testing.T) {
 		args                string
 		refusal             string // "": the second one is carried out
 	}{
-		{"after its plan", base + with("a"), base + with("b"), "apply -auto-approve", "instance.a was just added and would be removed"},
+		{"like a rename", base + with("a"), base + with("b"), "apply -auto-approve", "Somebody else applied at the same time"},
+		{"after its plan", base + with("a"), stopped, "apply -auto-approve", "instance.a was just added and would be removed"},
 		{"before its plan", base + with("a"), base + warning, "apply -auto-approve", "instance.a was just added and would be removed"},
 		{"an attribute", stopped, base + with("b"), "apply -auto-approve", "instance.vm[0]: state was just changed"},
 		{"a destroy", base + with("a"), base, "destroy -auto-approve", "instance.a was just added"},
