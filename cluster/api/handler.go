@@ -30,6 +30,7 @@ type Handler struct {
 	bodies   *bodies
 	limits   *auth.Buckets
 	budget   *budget
+	throttle throttle
 	follows  *follows
 	applying applying
 	spans    applySpans

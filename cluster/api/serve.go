@@ -63,7 +63,7 @@ func requestOf(ctx context.Context) string { return callOf(ctx).request }
 // an error of that request alone.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	begun := time.Now()
-	c := &call{request: requestID(r), header: w.Header(), upload: newUpload(w, r)}
+	c := &call{request: requestID(r), header: w.Header(), upload: newUpload(w, r, &h.throttle)}
 	defer c.upload.drain()
 	w.Header().Set(RequestHeader, c.request)
 	seen := &watched{ResponseWriter: w, status: http.StatusOK}

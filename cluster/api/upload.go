@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
 	"sync"
 	"time"
@@ -18,29 +19,32 @@ const (
 	pieceSize  = 64 << 10
 	pieceWait  = 20 * time.Second
 	uploadWait = 10 * time.Minute // for a whole body
-	drainPause = time.Second      // in the rest of a refused body
-	drainWait  = 10 * time.Second // for all of that
+	drainPause = 2 * time.Second  // in the rest of a refused body
+	drainWait  = 30 * time.Second // for all of that
+	maxDrained = 2 * maxSpecBody
 )
 
 // upload is the body of a request, which fails when it comes too slowly. Only time that is spent waiting for the
 // client counts. The goroutine that forwards a request may read it while the handler closes it.
 type upload struct {
-	body    io.Reader
-	control *http.ResponseController
+	body     io.Reader
+	control  *http.ResponseController
+	throttle *throttle
 
 	mu       sync.Mutex
 	err      error         // that ended it, io.EOF included
 	unasked  bool          // the client sends nothing before the first Read
+	total    int64         // of the pieces before the present one
 	received int           // of the present piece
 	waited   time.Duration // for the present piece
 	patience time.Duration // for each piece
 	left     time.Duration // for all of the rest
 }
 
-func newUpload(w http.ResponseWriter, r *http.Request) *upload {
+func newUpload(w http.ResponseWriter, r *http.Request, t *throttle) *upload {
 	u := &upload{
 		body: r.Body, control: http.NewResponseController(w), patience: pieceWait, left: uploadWait,
-		unasked: strings.EqualFold(r.Header.Get("Expect"), "100-continue"),
+		throttle: t, unasked: strings.EqualFold(r.Header.Get("Expect"), "100-continue"),
 	}
 	if r.ContentLength == 0 {
 		u.err = io.EOF
@@ -60,9 +64,6 @@ func (u *upload) Read(p []byte) (int, error) {
 	n, err := u.body.Read(p)
 	took := time.Since(begun)
 	u.unasked, u.received, u.waited, u.left = false, u.received+n, u.waited+took, u.left-took
-	if u.received >= pieceSize {
-		u.received, u.waited = 0, 0
-	}
 	switch {
 	case err == nil, err == io.EOF:
 		u.err = err
@@ -74,7 +75,18 @@ func (u *upload) Read(p []byte) (int, error) {
 	default:
 		u.err = &wire.Error{Code: CodeInvalid, Message: "the body of the request broke off: " + err.Error()}
 	}
+	if u.received >= pieceSize {
+		u.nextPiece()
+	}
 	return n, u.err
+}
+
+func (u *upload) nextPiece() {
+	if u.total += int64(u.received); u.total > unthrottled {
+		time.Sleep(u.throttle.pause(time.Now(), u.received))
+		runtime.Gosched() // a machine that can't keep up with the rate never has to rest
+	}
+	u.received, u.waited = 0, 0
 }
 
 // Close does nothing, so that the rest can still be drained.
@@ -94,11 +106,21 @@ func (u *upload) failure() error {
 // in place of a refusal they would see a broken pipe over HTTP/1.1, and a reset stream over HTTP/2.
 func (u *upload) drain() {
 	u.mu.Lock()
-	if u.unasked && u.err == nil {
-		u.err = io.EOF
-		_ = u.control.SetReadDeadline(time.Now().Add(drainPause)) // net/http looks for the rest too
-	}
+	coming := u.err == nil && !u.unasked
 	u.waited, u.patience, u.left = 0, drainPause, drainWait
 	u.mu.Unlock()
-	_, _ = io.Copy(io.Discard, u) // the answer is the same however this ends
+	if coming {
+		_, _ = io.CopyN(io.Discard, u, maxDrained) // the answer is the same however this ends
+	}
+	u.abandon()
+}
+
+// abandon ends all reading of a body that hasn't ended by itself.
+func (u *upload) abandon() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.err == nil {
+		u.err = http.ErrBodyReadAfterClose
+		_ = u.control.SetReadDeadline(time.Now().Add(drainPause)) // net/http looks for the rest too
+	}
 }
