@@ -48,7 +48,7 @@
 //
 //	profile    heartbeat  election  lease   commit  call   look  silent
 //	embedded   10 ms      10 ms     10 ms   10 ms
-//	LAN        250 ms     250 ms    125 ms  50 ms   2 s    1 s   3 s
+//	LAN        250 ms     250 ms    250 ms  50 ms   2 s    1 s   3 s
 //	WAN        2 s        2 s       1 s     200 ms  10 s   3 s   10 s
 //
 // A write of the log that takes longer than five seconds (embedded: ten) ends the process: a leader whose disk hangs

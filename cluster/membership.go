@@ -68,7 +68,7 @@ type timing struct {
 // false alarms on a busy machine; WAN leaves room for several round trips of 150 ms.
 func (p Profile) timing() timing {
 	t := timing{
-		heartbeat: 250 * time.Millisecond, election: 250 * time.Millisecond, lease: 125 * time.Millisecond,
+		heartbeat: 250 * time.Millisecond, election: 250 * time.Millisecond, lease: 250 * time.Millisecond,
 		commit: 50 * time.Millisecond, rpc: 2 * time.Second, look: time.Second, silent: 3 * time.Second,
 		stable: 10 * time.Second, dead: 10 * time.Minute, hung: 5 * time.Second, compact: snapshotInterval,
 	}

@@ -43,7 +43,7 @@ type share struct {
 
 // newBudget lets viewers have half, so that they can't keep operators from working.
 func newBudget(total int64) *budget {
-	turns := max(2, runtime.GOMAXPROCS(0)/2)
+	turns := max(2, runtime.GOMAXPROCS(0)/3) // both shares together leave a third free
 	return &budget{
 		total:   total,
 		viewers: share{name: "viewers", limit: total / 2, turns: make(chan struct{}, turns)},

@@ -41,6 +41,9 @@ func newServer(c *cli) *cobra.Command {
 				return err
 			}
 			tuneServerMemory()
+			if conf.Expect != 1 || len(conf.RetryJoin) > 0 || conf.TLS != nil { // it may have followers
+				keepSpareThreads()
+			}
 			return c.serve(cmd.Context(), conf, file, restore)
 		},
 	}

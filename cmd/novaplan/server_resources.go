@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"runtime"
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -35,6 +36,18 @@ func tuneServerMemory() {
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(allowedMemory() / 4 * 3)
+	}
+}
+
+// leastThreads is more than the large requests that the API computes at once.
+const leastThreads = 6
+
+// keepSpareThreads lets a small machine run more threads than it has processors. The kernel prefers a thread that has
+// slept, as that of a heartbeat has; Go would queue it behind plans and the garbage collector until the leader's lease
+// is over. GOMAXPROCS in the environment wins.
+func keepSpareThreads() {
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < leastThreads {
+		runtime.GOMAXPROCS(leastThreads)
 	}
 }
 
