@@ -16,6 +16,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 const (
@@ -114,7 +115,7 @@ func (a *archiver) list(suffix string, now time.Time) (times []time.Time, err er
 
 // save writes an archive, and gives it its name when it was read back.
 func (a *archiver) save(ctx context.Context, now time.Time, suffix string) error {
-	if err := os.MkdirAll(a.Dir, 0o700); err != nil {
+	if err := platform.MkdirPrivate(a.Dir); err != nil {
 		return err
 	}
 	partial := filepath.Join(a.Dir, ".next"+suffix+".partial")

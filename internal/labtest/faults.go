@@ -1,3 +1,5 @@
+//go:build linux
+
 package labtest
 
 // StopLibvirtd ends the host's libvirtd as a restart of the service would; its guests go on.
