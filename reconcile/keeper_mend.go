@@ -70,8 +70,7 @@ func (m *mending) run(ctx context.Context) (mended, error) {
 		return out, nil // there are no hosts
 	}
 	if m.inventory {
-		st := m.c.rec.State()
-		if err := m.c.recordInventory(ctx, seen, st); err != nil {
+		if err := m.recordInventory(ctx, seen); err != nil {
 			return out, err
 		}
 	}
@@ -92,6 +91,14 @@ func (m *mending) run(ctx context.Context) (mended, error) {
 	}
 	err = m.mend(ctx, &out)
 	return out, err
+}
+
+// recordInventory records what is new about the hosts, but not in the middle of an approval. That records the pools of
+// its spec before its revision, and a look under the older revision would take them away again.
+func (m *mending) recordInventory(ctx context.Context, seen *planner.Observed) error {
+	m.c.approving.Lock()
+	defer m.c.approving.Unlock()
+	return m.c.recordInventory(ctx, seen, m.c.rec.State())
 }
 
 // seenSince leaves out the hosts whose pools were looked at under an older revision. Such a look doesn't know the pools of the
