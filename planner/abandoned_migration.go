@@ -45,8 +45,8 @@ func BroughtLate(st state.State, in *state.Instance, at spec.Address, generation
 // that succeeded was abandoned at the hosts that it was tried on before.
 func givenUp(st state.State, in *state.Instance) iter.Seq2[*state.Operation, spec.Address] {
 	return func(yield func(*state.Operation, spec.Address) bool) {
-		for _, op := range st.Operations.All() {
-			if op.Action != state.Migrate || !op.Phase.Final() || op.Started.IsZero() || op.Instance != in.Address || op.From != in.Host {
+		for _, op := range st.EndedMigrations(in.Address) {
+			if op.Started.IsZero() || op.From != in.Host {
 				continue
 			}
 			to := slices.Clone(op.Tried)

@@ -22,6 +22,7 @@ func story(generation uint64, ops ...state.Operation) (state.State, *state.Insta
 		}
 		op.Ended = testTime.Add(time.Duration(i)*time.Minute + time.Second)
 		st.Operations = st.Operations.With(op.ID, op)
+		st = st.Reindex()
 	}
 	return st, in
 }

@@ -262,6 +262,7 @@ func TestDefinitionLeftByMove(t *testing.T) {
 	}
 	w.st.Operations = w.st.Operations.With("9-1", &state.Operation{ID: "9-1", Action: state.Migrate, Kind: state.Cold,
 		Instance: in.Address, From: in.Host, To: "host.h2", Phase: state.Failed, Started: testTime})
+	w.st = w.st.Reindex()
 	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{CodeStaleCopy}) {
 		t.Errorf("a move there failed: errors %+v, warnings %+v", p.Errors, p.Warnings)
 	}

@@ -105,6 +105,7 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 			op := &state.Operation{ID: "0-1", Action: state.Migrate, Kind: state.Live, Instance: "instance.a", From: "host.h1", To: "host.h2",
 				Phase: state.Failed, Started: testTime}
 			w.st.Operations = w.st.Operations.With(op.ID, op)
+			w.st = w.st.Reindex()
 			w.obs.Hosts["host.h2"].Reachable = false
 		}, CodeMissing, "it may be on h2"},
 	} {

@@ -291,6 +291,8 @@ func (t *transition) forgetFinished() {
 	}
 	t.Operations = t.Operations.Edit(func(_ func(string, *Operation), remove func(string)) {
 		for _, id := range old {
+			op, _ := t.Operations.Get(id)
+			t.indexOperation(op, -1)
 			remove(id)
 		}
 	})

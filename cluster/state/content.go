@@ -240,11 +240,16 @@ func contentKeys(source, wording, checksum string) []string {
 
 // FetchedFrom returns the digest of what an instance was built from that has its image from a URL without a checksum, "" when there is none.
 func (st State) FetchedFrom(url string) string {
-	for _, in := range st.Instances.All() {
-		same := spec.WithoutLogins(in.ImageSource) == spec.WithoutLogins(url)
-		if same && in.ImageChecksum == "" && in.ImageDigest != "" && !spec.IsStandIn(in.ImageDigest) {
-			return in.ImageDigest
-		}
+	for _, digest := range st.index.fetched.Prefix(url + keySep) {
+		return digest
 	}
 	return ""
+}
+
+// fetched returns the URL of an instance's image and what came from there, if no checksum said what that had to be.
+func (in *Instance) fetched() (url, digest string) {
+	if in.ImageChecksum != "" || in.ImageDigest == "" || spec.IsStandIn(in.ImageDigest) || !spec.IsURL(in.ImageSource) {
+		return "", ""
+	}
+	return in.ImageSource, in.ImageDigest
 }

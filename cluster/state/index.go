@@ -16,6 +16,8 @@ type derived struct {
 	space     Map[int64]    // pool: MiB taken, see PoolKey
 	requests  Map[string]   // id of a request: its key in Requests
 	attached  Map[struct{}] // instance, volume that it has
+	migrated  Map[struct{}] // instance, id of a migration of it that has ended
+	fetched   Map[string]   // URL without a checksum, instance that was built from it: the digest
 	open      int           // operations that have not ended
 }
 
@@ -122,6 +124,18 @@ func (st State) Running() []*Operation {
 	return ops
 }
 
+// EndedMigrations returns the migrations of an instance that have ended, well or not, in the order of their keys.
+func (st State) EndedMigrations(instance spec.Address) []*Operation {
+	prefix := string(instance) + keySep
+	var ops []*Operation
+	for key := range st.index.migrated.Prefix(prefix) {
+		if op, ok := st.Operations.Get(key[len(prefix):]); ok {
+			ops = append(ops, op)
+		}
+	}
+	return ops
+}
+
 // OpenOperations counts the operations that have not ended.
 func (st State) OpenOperations() int { return st.index.open }
 
@@ -130,10 +144,16 @@ func (t *transition) indexInstance(in *Instance, sign int) {
 	t.take(in.Host, in.Pool, in.Size, sign)
 	t.mark(in.Host, in.Address, sign)
 	t.holdAddresses(in.Address, in.NICs, sign)
+	if url, digest := in.fetched(); url != "" {
+		t.index.fetched = t.index.fetched.put(url+keySep+string(in.Address), digest, sign > 0)
+	}
 }
 
 func (t *transition) indexOperation(op *Operation, sign int) {
 	if op.Phase.Final() {
+		if op.Action == Migrate {
+			t.index.migrated = t.index.migrated.put(string(op.Instance)+keySep+op.ID, struct{}{}, sign > 0)
+		}
 		return
 	}
 	t.index.open += sign
@@ -169,7 +189,10 @@ func (t *transition) indexVolume(v *Volume, sign int) {
 
 // indexedAlike reports whether indexInstance does the same for two versions of an instance.
 func indexedAlike(a, b *Instance) bool {
-	return a.Host == b.Host && a.Pool == b.Pool && a.Size == b.Size && slices.Equal(a.NICs, b.NICs)
+	aURL, aDigest := a.fetched()
+	bURL, bDigest := b.fetched()
+	return aURL == bURL && aDigest == bDigest &&
+		a.Host == b.Host && a.Pool == b.Pool && a.Size == b.Size && slices.Equal(a.NICs, b.NICs)
 }
 
 func (t *transition) mark(host, instance spec.Address, sign int) {

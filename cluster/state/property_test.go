@@ -187,6 +187,12 @@ func checkPromises(r *rapid.T, st, before State, refused *Refusal) {
 // indexOf lists the lookup tables.
 func indexOf(st State) []string {
 	all := []string{fmt.Sprint("open ", st.OpenOperations())}
+	for k := range st.index.migrated.All() {
+		all = append(all, "migrated "+k)
+	}
+	for k, v := range st.index.fetched.All() {
+		all = append(all, "fetched "+k+" "+v)
+	}
 	for k := range st.index.attached.All() {
 		all = append(all, "attached "+k)
 	}
