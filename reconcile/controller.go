@@ -33,10 +33,17 @@ type Controller struct {
 	aborting sync.Once
 	aborted  chan struct{}
 
-	approving sync.Mutex                     // one Approve at a time
+	approving longLock                       // one Approve at a time
 	frozen    sync.RWMutex                   // held to read by whoever works on a frozen instance, and to write by a takeover
 	standing  atomic.Pointer[drift.Standing] // nil: nobody keeps the fleet
 }
+
+// longLock is a mutex that is held while hosts and the record answer. It is a channel because virtual time stands still
+// while anybody waits for a sync.Mutex.
+type longLock chan struct{}
+
+func (l longLock) Lock()   { l <- struct{}{} }
+func (l longLock) Unlock() { <-l }
 
 // New returns a controller of the record that reaches hosts through drv. Nothing happens before a
 // method is called; Close ends its connections.
@@ -44,7 +51,7 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	opts = opts.withDefaults()
 	c := &Controller{
 		rec: rec, opts: opts, log: opts.Log, hosts: newHosts(rec, drv), feed: newFeed(), pulse: newPulse(),
-		aborted: make(chan struct{}),
+		aborted: make(chan struct{}), approving: make(longLock, 1),
 	}
 	c.world = &operation.World{
 		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,
