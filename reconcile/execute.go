@@ -58,12 +58,18 @@ func (c *Controller) carryOut(ctx context.Context, it *item, epoch uint64) endin
 
 // claimOperation makes the operation this epoch's.
 func (c *Controller) claimOperation(ctx context.Context, it *item, epoch uint64) (*state.Operation, ending) {
-	op, ok := c.rec.State().Operations.Get(it.op.ID)
+	st := c.rec.State()
+	op, ok := st.Operations.Get(it.op.ID)
 	if !ok || op.Phase.Final() {
 		return nil, ending{it, endFinal, nil}
 	}
 	if op.Phase != state.Pending && op.Epoch == epoch {
 		return op, ending{}
+	}
+	if op.Phase == state.Pending && it.why != "" { // each end wakes many that were refused: don't fill the log with them
+		if r := st.OverLimit(op); r != nil {
+			return nil, ending{it, endHeld, r}
+		}
 	}
 	result, err := c.rec.Propose(ctx, state.Command{Start: &state.Start{Operation: op.ID, Epoch: epoch}})
 	if mutant.ActBeforeCommit && (err != nil || result.Refused != nil) {

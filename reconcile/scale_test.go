@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // TestManyHosts carries out a fleet's worth of creates: each must be done once.
@@ -28,6 +30,25 @@ func TestManyHosts(t *testing.T) {
 			if op.Phase != state.Done {
 				t.Fatalf("%s %s is %s: %s", op.Action, op.Instance, op.Phase, op.Error)
 			}
+		}
+	})
+}
+
+// Migrations that wait for their turn are not written to the log each time that another one ends.
+func TestLogEntriesOfADrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const guests = 24
+		l := newLab(t, 2, true)
+		l.world = sim.New(sim.Options{MigrationSpeed: 1 << 30})
+		l.begin()
+		defer l.kill()
+		l.want(2 * guests)
+		l.apply()
+		l.mode(1, spec.ModeDrain)
+		before := l.rec.State().Index
+		l.apply()
+		if entries, moved := l.rec.State().Index-before, l.on()["kvm2"]-guests; moved != guests || entries > 12*guests {
+			t.Errorf("%d entries for %d migrations", entries, moved)
 		}
 	})
 }

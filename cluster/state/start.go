@@ -76,6 +76,15 @@ func (t *transition) begin(op *Operation) {
 	t.followVolumes(&in)
 }
 
+// OverLimit returns the refusal that a start of a pending operation would get because too much else is under way, or nil.
+func (st State) OverLimit(op *Operation) *Refusal {
+	t := transition{State: st}
+	if refused := t.mayStart(op); refused != nil && refused.Code == LimitReached {
+		return refused
+	}
+	return nil
+}
+
 // mayStart refuses an operation that can't begin now. Whether it waits or fails depends on the code of the first refusal: mind the order.
 func (t *transition) mayStart(op *Operation) *Refusal {
 	for _, check := range []func(*Operation) *Refusal{
