@@ -41,6 +41,21 @@ func (m *member) compactLog() {
 	}
 }
 
+// scaleThreshold lets the log of an embedded node grow to as many entries as the record has rows before raft writes a
+// snapshot. An entry then pays for writing one row, however large the record is.
+func (n *Node) scaleThreshold() {
+	for {
+		select {
+		case <-n.down:
+			return
+		case <-time.After(snapshotInterval / 2):
+		}
+		conf := n.raft.ReloadableConfig()
+		conf.SnapshotThreshold = max(snapshotThreshold, n.rows())
+		_ = n.raft.ReloadConfig(conf) // any threshold is valid
+	}
+}
+
 // snapshotDue decides by the number of entries since the last snapshot, their size and its age.
 func (n *Node) snapshotDue(age time.Duration) bool {
 	return due(n.entriesSinceSnapshot(), n.store.written.Load(), n.rows(), age)

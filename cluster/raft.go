@@ -81,6 +81,9 @@ func (n *Node) startRaft(snapshots raft.SnapshotStore, restored bool, logger hcl
 	failed := n.err
 	n.mu.Unlock()
 	n.watching.Go(n.watchLeadership)
+	if n.member == nil {
+		n.watching.Go(n.scaleThreshold)
+	}
 	return failed
 }
 

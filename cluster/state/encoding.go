@@ -97,10 +97,10 @@ func decode(data []byte, v any) error {
 	return nil
 }
 
-func mustEncoder() cbor.EncMode {
+func mustEncoder() cbor.UserBufferEncMode {
 	opts := cbor.CoreDetEncOptions()
 	opts.Time = cbor.TimeRFC3339NanoUTC
-	mode, err := opts.EncMode()
+	mode, err := opts.UserBufferEncMode()
 	if err != nil {
 		panic(err)
 	}

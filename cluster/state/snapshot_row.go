@@ -23,19 +23,20 @@ type row = rowOf[cbor.RawMessage]
 
 type rowWriter struct {
 	w      io.Writer
+	data   bytes.Buffer
 	length [4]byte
 }
 
 func (w *rowWriter) write(table, key string, v any) error {
-	data, err := encoder.Marshal(rowOf[any]{Table: table, Key: key, Value: v})
-	if err != nil {
+	w.data.Reset()
+	if err := encoder.MarshalToBuffer(rowOf[any]{Table: table, Key: key, Value: v}, &w.data); err != nil {
 		return err
 	}
-	binary.BigEndian.PutUint32(w.length[:], uint32(len(data)))
+	binary.BigEndian.PutUint32(w.length[:], uint32(w.data.Len()))
 	if _, err := w.w.Write(w.length[:]); err != nil {
 		return err
 	}
-	_, err = w.w.Write(data)
+	_, err := w.w.Write(w.data.Bytes())
 	return err
 }
 
