@@ -129,6 +129,17 @@ func TestMovedBlocks(t *testing.T) {
 	}
 }
 
+func TestVolumesOfAMovedHostTakeItsSpace(t *testing.T) {
+	m := ready(t, fleet(1, 1))
+	m.st.Volumes = m.st.Volumes.With("volume.data", &Volume{Address: "volume.data", Host: h0, Bytes: 1 << 30})
+	m.st.Level = LevelContent
+	tr := transition{State: m.st.Reindex()}
+	tr.renameHosts(map[spec.Address]spec.Address{h0: "host.new"})
+	if mib, _ := tr.index.space.Get(PoolKey("host.new", Pool{})); mib != 1024 {
+		t.Errorf("%d MiB are counted under the new address, want 1024", mib)
+	}
+}
+
 func TestMovedHost(t *testing.T) {
 	m := ready(t, fleet(1, 1))
 	m.approve(nil, creates("1", web0, h0))

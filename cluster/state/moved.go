@@ -200,6 +200,7 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 			rename(&s.Instance.Host)
 			return string(s.Instance.Address)
 		})
+		t.State = t.Reindex() // the space of volumes is counted by host
 	}
 }
 
