@@ -30,8 +30,9 @@ type budget struct {
 
 	mu               sync.Mutex
 	viewers, writers share
-	callers          map[string]int64 // bytes held, by auth.Caller.Key
-	writerRefused    time.Time        // when viewers last held memory that an operator lacked
+	callers          map[string]int64         // bytes held, by auth.Caller.Key
+	computing        map[string]chan struct{} // callers who have or await a turn; closed when it ends
+	writerRefused    time.Time                // when viewers last held memory that an operator lacked
 }
 
 // share is the part of a budget that callers of some roles may use.
@@ -48,7 +49,7 @@ func newBudget(total int64) *budget {
 		total:   total,
 		viewers: share{name: "viewers", limit: total / 2, turns: make(chan struct{}, turns)},
 		writers: share{name: "operators and admins", limit: total, turns: make(chan struct{}, turns)},
-		callers: map[string]int64{},
+		callers: map[string]int64{}, computing: map[string]chan struct{}{},
 	}
 }
 
@@ -169,21 +170,50 @@ func (r *reservation) awaitTurn(ctx context.Context) error {
 	if r == nil || r.hasTurn || r.held < largeRequest {
 		return nil
 	}
+	wait, cancel := context.WithTimeoutCause(ctx, turnWait,
+		tryLater(CodeOverloaded, busyPause, "the server is busy with other large requests of "+r.share.name))
+	defer cancel()
+	for earlier := r.enqueue(); earlier != nil; earlier = r.enqueue() {
+		select {
+		case <-earlier:
+		case <-wait.Done():
+			return context.Cause(wait)
+		}
+	}
 	select {
 	case r.share.turns <- struct{}{}:
 		r.hasTurn = true
 		return nil
-	case <-time.After(turnWait):
-		return tryLater(CodeOverloaded, busyPause, "the server is busy with other large requests of "+r.share.name)
-	case <-ctx.Done():
-		return ctx.Err()
+	case <-wait.Done():
+		r.dequeue()
+		return context.Cause(wait)
 	}
+}
+
+// enqueue makes this the one request of its caller that has or awaits a turn, so that no caller takes them all.
+// When there is another, it returns a channel that is closed at its end instead.
+func (r *reservation) enqueue() <-chan struct{} {
+	r.budget.mu.Lock()
+	defer r.budget.mu.Unlock()
+	earlier := r.budget.computing[r.caller.Key()]
+	if earlier == nil {
+		r.budget.computing[r.caller.Key()] = make(chan struct{})
+	}
+	return earlier
+}
+
+func (r *reservation) dequeue() {
+	r.budget.mu.Lock()
+	defer r.budget.mu.Unlock()
+	close(r.budget.computing[r.caller.Key()])
+	delete(r.budget.computing, r.caller.Key())
 }
 
 func (r *reservation) endTurn() {
 	if r != nil && r.hasTurn {
 		r.hasTurn = false
 		<-r.share.turns
+		r.dequeue()
 	}
 }
 

@@ -65,7 +65,11 @@ func TestViewersMakeWayForAnOperator(t *testing.T) {
 func TestLargeRequestsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBudget(1 << 40)
-		turn := func(role state.Role, mib int64) error { return reserve(t, b, role, "", mib, "").awaitTurn(t.Context()) }
+		callers := 0
+		turn := func(role state.Role, mib int64) error {
+			callers++
+			return reserve(t, b, role, fmt.Sprint(callers), mib, "").awaitTurn(t.Context())
+		}
 		for range cap(b.viewers.turns) {
 			if err := turn(state.Viewer, 20); err != nil {
 				t.Fatal(err)
@@ -74,6 +78,21 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 		large, small, operator := turn(state.Viewer, 20), turn(state.Viewer, 1), turn(state.Operator, 20)
 		if large == nil || small != nil || operator != nil {
 			t.Errorf("a large one: %v; a small one: %v; an operator's: %v", large, small, operator)
+		}
+	})
+}
+
+func TestNoCallerTakesAllTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBudget(1 << 40)
+		large := func(name string) *reservation { return reserve(t, b, state.Operator, name, 20, "") }
+		first, ctx := large("careless"), t.Context()
+		if first.awaitTurn(ctx) != nil || large("careless").awaitTurn(ctx) == nil || large("other").awaitTurn(ctx) != nil {
+			t.Fatal("want one turn for each caller")
+		}
+		time.AfterFunc(time.Second, first.endTurn)
+		if err := large("careless").awaitTurn(ctx); err != nil {
+			t.Errorf("after its first request has ended: %v", err)
 		}
 	})
 }
