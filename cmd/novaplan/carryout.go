@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/internal/platform"
@@ -36,10 +37,14 @@ func (a *applying) carryOut(ctx context.Context) (outcome, error) {
 	a.id = request.Request
 	show := a.reporter()
 	defer show.close()
-	done := make(chan error, 1)
+	done, approved := make(chan error, 1), make(chan struct{}, 1)
+	wanted, giveUp := context.WithCancel(work)
+	defer giveUp()
 	go func() {
-		done <- a.p.session.Apply(work, request, func(e wire.Event) error {
+		done <- a.p.session.Apply(client.RetryUntil(work, wanted.Done()), request, func(e wire.Event) error {
 			switch e.Type {
+			case wire.EventApproved:
+				approved <- struct{}{}
 			case wire.EventStale:
 				out.stale = e.Plan
 			case wire.EventSettled:
@@ -58,7 +63,12 @@ func (a *applying) carryOut(ctx context.Context) (outcome, error) {
 				err = fmt.Errorf("the controller went away before the work was done; the next apply goes on with it")
 			}
 			return out, err
+		case <-approved:
+			if pressed > 0 && a.p.session.local == nil { // there was nothing to withdraw yet when the signal came
+				a.interruptThere(work, 1, leave)
+			}
 		case s := <-signals:
+			giveUp()
 			if s == platform.Hangup && a.p.session.local == nil { // a closed laptop withdraws nothing from a server
 				pressed.count(s)
 				leave()

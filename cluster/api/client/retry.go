@@ -33,10 +33,23 @@ func (c *Client) once(
 		}
 		// Those who were refused together shouldn't come back together.
 		spread := rand.N(time.Duration(min(try+1, 10)) * time.Second / 2)
-		if err := pause(ctx, wait+spread); err != nil {
-			return nil, err
+		giveUp, _ := ctx.Value(giveUpKey{}).(<-chan struct{})
+		select {
+		case <-giveUp:
+			return nil, refusal
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(wait + spread):
 		}
 	}
+}
+
+type giveUpKey struct{}
+
+// RetryUntil returns a context whose requests aren't sent to a busy server again once giveUp is closed. Unlike
+// cancelling, that doesn't lose the answer to a request that the server has taken.
+func RetryUntil(ctx context.Context, giveUp <-chan struct{}) context.Context {
+	return context.WithValue(ctx, giveUpKey{}, giveUp)
 }
 
 // retryAfter returns the pause that an answer asks for, and false when asking again is of no use.

@@ -21,6 +21,7 @@ func TestRetryAfter(t *testing.T) {
 		"overloaded":    {503, http.Header{"Retry-After": {"30"}}, 2},
 		"a date":        {503, http.Header{"Retry-After": {"Sat, 01 Jan 2000 00:00:30 GMT"}}, 2},
 		"too long":      {503, http.Header{"Retry-After": {"3600"}}, 1},
+		"given up":      {503, http.Header{"Retry-After": {"120"}}, 1},
 		"no time":       {503, nil, 1},
 		"a wrong token": {429, http.Header{"Retry-After": {"30"}, "Www-Authenticate": {"Bearer"}}, 1},
 	} {
@@ -36,7 +37,9 @@ func TestRetryAfter(t *testing.T) {
 			})}
 			go func() { _ = server.Serve(pipe) }()
 			defer server.Close()
-			err := New(pipe.Dial).Cancel(t.Context(), wire.CancelRequest{})
+			giveUp := make(chan struct{})
+			defer time.AfterFunc(time.Minute, func() { close(giveUp) }).Stop()
+			err := New(pipe.Dial).Cancel(RetryUntil(t.Context(), giveUp), wire.CancelRequest{})
 			if asked != tc.asked || (err == nil) != (tc.asked == 2) {
 				t.Errorf("%s: asked %d times, want %d: %v", name, asked, tc.asked, err)
 			}
