@@ -23,6 +23,7 @@ const (
 	CodeRefused      = "refused"    // the record refused
 	CodeStale        = "stale"      // the fleet or its record changed since the plan was seen
 	CodeConflict     = "conflict"   // an unattended apply would take back what another one just made
+	CodeNoKey        = "no-key"     // the servers have no key to seal secrets with
 	CodeOldMember    = "old-member" // a member is of a version that doesn't know this: upgrade it first
 	CodeUnauthorized = "unauthorized"
 	CodeForbidden    = "forbidden"

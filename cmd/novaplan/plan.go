@@ -135,14 +135,15 @@ func planCode(p *wire.Plan, detailed bool) error {
 
 // planned is a plan with all that is needed to apply it.
 type planned struct {
-	session *session
-	folder  *lang.Folder // of a saved plan: its outputs only
-	spec    *spec.Spec   // sealed; nil with a saved plan
-	request wire.PlanRequest
-	plan    *wire.Plan
-	place   place
-	keyLost bool   // secrets were sealed with a key that isn't here
-	commit  string // of a saved plan: of the spec as it was then
+	session  *session
+	folder   *lang.Folder // of a saved plan: its outputs only
+	spec     *spec.Spec   // sealed; nil with a saved plan
+	request  wire.PlanRequest
+	plan     *wire.Plan
+	place    place
+	unsealed bool   // logins of images go to the server as they are
+	keyLost  bool   // secrets were sealed with a key that isn't here
+	commit   string // of a saved plan: of the spec as it was then
 }
 
 // makePlan loads, reaches the controller and asks for the plan. The caller closes the session.
@@ -195,6 +196,9 @@ func (c *cli) asked(ctx context.Context, p *planned, opts wire.Options, use keyU
 		if err := p.ask(ctx, opts, use); err != nil {
 			return err
 		}
+	}
+	if p.unsealed {
+		c.note("%s %s", c.palette(c.Err).Warn("Warning:"), loginsUnsealed)
 	}
 	err := c.checkImages(ctx, p)
 	if err != nil {
@@ -252,15 +256,27 @@ func (p *planned) seal(ctx context.Context, use keyUse) error {
 		return err
 	}
 	if p.session.local == nil && p.session.identity.Level < state.LevelContent {
-		p.spec.InlineLogins()
+		p.inlineLogins()
 	}
 	var err error
 	if p.session.remote {
 		err = p.session.sealThere(ctx, p.spec)
+		if err != nil && api.AsError(err).Code == api.CodeNoKey && p.spec.HasLogins() {
+			p.inlineLogins()
+			err = p.session.sealThere(ctx, p.spec)
+		}
 	} else {
 		p.keyLost, err = sealSecrets(p.spec, p.session.identity, use)
 	}
 	return err
+}
+
+const loginsUnsealed = "logins in the URLs of images are recorded unsealed until all servers are upgraded and have a secrets_key"
+
+// inlineLogins leaves logins in their URLs for servers that can't seal them: such specs worked before there was a way to.
+func (p *planned) inlineLogins() {
+	p.unsealed = p.unsealed || p.spec.HasLogins()
+	p.spec.InlineLogins()
 }
 
 // encode puts the spec into the request.

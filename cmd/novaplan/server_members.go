@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -60,6 +61,9 @@ type sealer server
 // Seal seals a text.
 func (s *sealer) Seal(plain string) (spec.Secret, error) {
 	key, err := s.key()
+	if errors.Is(err, seal.ErrNoKey) {
+		err = &wire.Error{Code: api.CodeNoKey, Message: err.Error()}
+	}
 	if err != nil {
 		return spec.Secret{}, err
 	}
@@ -69,7 +73,9 @@ func (s *sealer) Seal(plain string) (spec.Secret, error) {
 // spec returns a spec with its secrets sealed, and leaves the one that it is given as it is.
 func (s *sealer) spec(plain *spec.Spec) (*spec.Spec, error) {
 	if plain.HasLogins() {
-		if level := s.node.State().Level; level > 0 && level < state.LevelContent { // some member is of an older version
+		level := s.node.State().Level
+		if _, err := s.key(); errors.Is(err, seal.ErrNoKey) || level > 0 && level < state.LevelContent {
+			s.log.Warn(loginsUnsealed)
 			plain = seal.Apart(plain)
 			plain.InlineLogins()
 		}

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	neturl "net/url"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/spec"
@@ -27,18 +29,38 @@ func urlField[T any](name string, at func(*T) *string) field[T] {
 			return
 		}
 		url := strings.TrimSpace(v.AsString())
+		exposed := len(marks) > 0 && a.sensitiveAfterLogin()
 		a.refs = nil // a diagnostic would show their values
 		_, err := neturl.Parse(url)
 		switch {
 		case err != nil, spec.WithoutLogins(url) == url && spec.IsURL(url):
 			a.invalid("This is no valid URL. Special characters in a password are written with %%: %%2F for /, %%20 for a space.")
-		case len(marks) > 0 && (!spec.IsURL(url) || strings.ContainsAny(url, "?#")):
+		case exposed, len(marks) > 0 && (!spec.IsURL(url) || strings.ContainsAny(url, "?#")):
 			readText(a, dst) // which refuses it
 		default:
 			*at(dst) = url
 		}
 	}
 	return f
+}
+
+// sensitiveAfterLogin reports whether a template puts something sensitive behind the @ of its URL, where it is shown.
+func (a *arg) sensitiveAfterLogin() bool {
+	template, ok := a.expr.(*hclsyntax.TemplateExpr)
+	if !ok {
+		return false
+	}
+	for _, part := range slices.Backward(template.Parts) {
+		v, _ := a.ev.evaluate(part, a.context())
+		v, marks := v.Unmark()
+		if v.Type() == cty.String && v.IsKnown() && strings.Contains(v.AsString(), "@") {
+			return false
+		}
+		if len(marks) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // hasLogin reports whether there is a URL with a login anywhere in a value without marks.
