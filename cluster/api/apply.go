@@ -57,10 +57,9 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	if h.Executor == nil {
 		return nil, h.readOnly()
 	}
-	arrived := time.Now()
 	approval, err := h.approvalOf(ctx, req)
 	if err == nil {
-		err = h.refuseOverlap(&approval, req.Body.Unattended, arrived)
+		err = h.refuseOverlap(&approval, req.Body.Unattended)
 	}
 	if err != nil {
 		return nil, err
@@ -91,9 +90,6 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 	handed = true
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		defer h.applying.end()
-		if !approved.Stale && approved.Revision > approval.Base {
-			defer h.spans.begin(h.Planner.State(), approved.Revision)()
-		}
 		_, w := humago.Unwrap(hc)
 		if !streams {
 			writeJSON(w, wire.Applied{
@@ -107,6 +103,10 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 
 // stream tells what became of an approval until it is settled.
 func (h *Handler) stream(ctx context.Context, s *stream, a *planner.Approval, approved *planner.Approved, progress <-chan planner.Progress) {
+	if !approved.Stale && approved.Revision > a.Base {
+		s.ending = h.spans.begin(h.Planner.State(), approved.Revision)
+		defer s.ending()
+	}
 	if approved.Stale {
 		s.send(wire.Event{FormatVersion: wire.EventFormat, Type: wire.EventStale, Plan: h.wirePlan(approved.Plan, nil, a.Spec, a.Options)})
 		return

@@ -29,6 +29,8 @@ type stream struct {
 	w    http.ResponseWriter
 	rc   *http.ResponseController
 	told map[string]bool // operations whose end was told
+
+	ending func() // if set, is called before the client hears the result and may begin its next command
 }
 
 func newStream(w http.ResponseWriter) *stream {
@@ -223,6 +225,9 @@ func (h *Handler) settle(s *stream, ids []string) {
 		if state.Phase(o.Phase).Final() {
 			s.finished(&wire.Event{Operation: &o})
 		}
+	}
+	if s.ending != nil {
+		s.ending()
 	}
 	s.send(wire.Event{Type: wire.EventSettled, Result: &result})
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -35,77 +36,72 @@ func (s *applySpans) begin(st state.State, revision uint64) (end func()) {
 		return !kept
 	})
 	s.ended[revision] = time.Time{}
-	return func() {
+	return sync.OnceFunc(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.ended[revision] = time.Now()
-	}
+	})
 }
 
-// ranSince reports whether a revision was approved, or its apply still ran, at some time between began and now.
-func (s *applySpans) ranSince(rev *state.Revision, began time.Time) bool {
+// endedAgo returns the milliseconds since the apply of a revision ended, rounded up, and 0 while it runs. Where
+// no client followed it here, its approval counts. The result is nil when a clock was set back since.
+func (s *applySpans) endedAgo(rev *state.Revision) *int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if ended, known := s.ended[rev.Number]; known {
-		return ended.IsZero() || ended.After(began)
+	ended, known := s.ended[rev.Number]
+	switch {
+	case known && ended.IsZero():
+		return new(int64)
+	case !known:
+		ended = rev.At
 	}
-	// After a clock was set back the record's time lies in the future, and says nothing about the order.
-	return rev.At.After(began) && rev.At.Before(time.Now())
-}
-
-// overlapping returns the revisions that a command can't have known of, and those after them, oldest first.
-func (s *applySpans) overlapping(st state.State, firstBase uint64, began time.Time) []*state.Revision {
-	var found []*state.Revision
-	for _, rev := range st.Revisions.All() {
-		if len(found) > 0 || rev.Number > firstBase || s.ranSince(rev, began) {
-			found = append(found, rev)
-		}
+	if ago := time.Since(ended); ago >= 0 {
+		return new(ago.Milliseconds() + 1)
 	}
-	return found
+	return nil
 }
 
 // refuseOverlap returns an error when an approval that nobody has looked at would take back what was applied
 // while its command ran. The approval holds for its base only, so no revision can come in after this check.
-func (h *Handler) refuseOverlap(a *planner.Approval, u *wire.Unattended, arrived time.Time) error {
+func (h *Handler) refuseOverlap(a *planner.Approval, u *wire.Unattended) error {
 	st := h.Planner.State()
 	if u == nil || a.Base != st.Revision || a.Spec == nil && !a.Options.Destroy {
 		return nil
 	}
-	others := h.spans.overlapping(st, u.FirstBase, arrived.Add(-time.Duration(u.RunningMS)*time.Millisecond))
-	if len(others) == 0 {
-		return nil
-	}
-	before := &spec.Spec{} // where the revision before them isn't kept, everything counts as theirs
-	if rev, ok := st.RevisionByNumber(others[0].Base); ok {
-		var err error
-		if before, err = st.SpecOf(rev); err != nil {
+	now := inForce(st)
+	next := planner.Propose(st, cmp.Or(a.Spec, now), a.Options).Desired.Spec
+	ours := differences(byContent(now), byContent(next))
+	for _, rev := range st.Revisions.All() {
+		if len(ours) == 0 || !slices.Contains(u.Simultaneous, rev.Number) {
+			continue
+		}
+		before := &spec.Spec{} // where its base isn't kept, everything counts as made by it
+		after, err := st.SpecOf(rev)
+		if base, kept := st.RevisionByNumber(rev.Base); kept && err == nil {
+			before, err = st.SpecOf(base)
+		}
+		if err != nil {
 			return err
 		}
+		if lost := takenBack(before, after, ours); len(lost) > 0 {
+			return overlapError(rev, lost)
+		}
 	}
-	now, wanted := inForce(st), a.Spec
-	if wanted == nil {
-		wanted = now
-	}
-	lost := takenBack(before, now, planner.Propose(st, wanted, a.Options).Desired.Spec)
-	if len(lost) == 0 {
-		return nil
-	}
-	return overlapError(others, lost)
+	return nil
 }
 
-// takenBack describes the changes from before to now that next changes again, a line for each block.
-func takenBack(before, now, next *spec.Spec) []string {
-	before, now, next = byContent(before), byContent(now), byContent(next)
+// takenBack describes the changes from before to after that are changed again, a line for each block.
+func takenBack(before, after *spec.Spec, again []wire.BlockDiff) []string {
 	theirs := map[string]wire.BlockDiff{}
-	for _, d := range differences(before, now) {
+	for _, d := range differences(byContent(before), byContent(after)) {
 		theirs[d.Address] = d
 	}
 	var lines []string
-	for _, ours := range differences(now, next) {
+	for _, ours := range again {
 		other, both := theirs[ours.Address]
 		switch {
 		case !both:
-		case other.Change != ours.Change:
+		case other.Change != "changed" || ours.Change != "changed":
 			lines = append(lines, fmt.Sprintf("%s was just %s and would be %s", ours.Address, other.Change, ours.Change))
 		default:
 			if names := commonAttributes(other, ours); names != "" {
@@ -142,14 +138,12 @@ func byContent(s *spec.Spec) *spec.Spec {
 	return &c
 }
 
-// mostOverlaps is how many blocks, and how many revisions, a refusal names.
+// mostOverlaps is how many blocks a refusal names.
 const mostOverlaps = 10
 
-func overlapError(others []*state.Revision, lost []string) error {
+func overlapError(rev *state.Revision, lost []string) error {
 	e := &wire.Error{Code: CodeConflict, Message: "this would take back what was applied at the same time"}
-	for _, rev := range others[:min(len(others), mostOverlaps)] {
-		e.Detail = append(e.Detail, fmt.Sprintf("Revision %d is by %s.", rev.Number, rev.By))
-	}
+	e.Detail = []string{fmt.Sprintf("Revision %d is by %s.", rev.Number, rev.By)}
 	e.Detail = append(e.Detail, lost[:min(len(lost), mostOverlaps)]...)
 	if more := len(lost) - mostOverlaps; more > 0 {
 		e.Detail = append(e.Detail, fmt.Sprintf("... and %d more", more))

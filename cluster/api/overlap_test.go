@@ -15,23 +15,19 @@ func TestAnApplyOverlapsUntilItEnds(t *testing.T) {
 		rev := &state.Revision{Number: 2, At: time.Now()}
 		end := spans.begin(state.State{}, rev.Number)
 		time.Sleep(time.Minute)
-		during := time.Now()
-		if !spans.ranSince(rev, during) {
-			t.Error("an apply that still runs doesn't count")
+		want := func(what string, rev *state.Revision, ms int64) {
+			if got := spans.endedAgo(rev); got == nil || *got != ms {
+				t.Errorf("%s: didn't end %d ms ago", what, ms)
+			}
 		}
+		want("an apply that runs", rev, 0)
+		end()
 		time.Sleep(time.Second)
 		end()
-		if !spans.ranSince(rev, during) {
-			t.Error("an apply that ended after the command began doesn't count")
-		}
-		if spans.ranSince(rev, time.Now()) {
-			t.Error("an apply that had ended before counts")
-		}
-		if !spans.ranSince(&state.Revision{Number: 3, At: during.Add(time.Millisecond)}, during) {
-			t.Error("a revision of a watched folder or of another leader doesn't count")
-		}
-		if spans.ranSince(&state.Revision{Number: 4, At: during.Add(time.Hour)}, during) {
-			t.Error("a revision from before the clock was set back counts")
+		want("one that has ended", rev, 1001)
+		want("a revision of another leader", &state.Revision{Number: 1, At: rev.At}, 61001)
+		if spans.endedAgo(&state.Revision{Number: 4, At: time.Now().Add(time.Hour)}) != nil {
+			t.Error("a revision from before the clock was set back has an age")
 		}
 	})
 }
@@ -41,10 +37,13 @@ func TestCheckoutsOfTheSameFilesDontConflict(t *testing.T) {
 		image := spec.Image{Address: "image.a", Location: folder + "/a.qcow2", Written: "a.qcow2", Digest: digest}
 		return &spec.Spec{Images: []spec.Image{image}}
 	}
-	if lost := takenBack(in("/a", "1"), in("/b", "1"), in("/c", "1")); len(lost) > 0 {
+	conflicts := func(before, now, next *spec.Spec) []string {
+		return takenBack(before, now, differences(byContent(now), byContent(next)))
+	}
+	if lost := conflicts(in("/a", "1"), in("/b", "1"), in("/c", "1")); len(lost) > 0 {
 		t.Errorf("the same content: %q", lost)
 	}
-	if lost := takenBack(in("/a", "1"), in("/b", "2"), in("/c", "1")); len(lost) != 1 {
+	if lost := conflicts(in("/a", "1"), in("/b", "2"), in("/c", "1")); len(lost) != 1 {
 		t.Errorf("the old content again: %q, want one line", lost)
 	}
 }

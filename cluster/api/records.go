@@ -174,7 +174,7 @@ func (h *Handler) revisions(ctx context.Context, req *Reading) (*out[wire.Revisi
 	for _, r := range st.Revisions.All() {
 		found.Revisions = append(found.Revisions, wire.Revision{
 			Number: r.Number, Base: r.Base, Stack: r.Stack, At: r.At, By: r.By, Message: r.Message, Commit: r.Commit,
-			InForce: r.Number == st.Revision,
+			InForce: r.Number == st.Revision, EndedAgo: h.spans.endedAgo(r),
 		})
 	}
 	return answer(found)

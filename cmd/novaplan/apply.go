@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -128,8 +127,8 @@ type applying struct {
 	id      string   // of the request that is under way
 	reads   []string // what the spec was made of besides its own files; nil: the folder knows
 
-	firstBase uint64 // the revision that the first plan was made against
-	unasked   bool   // no person was asked about the plan
+	firstBase  uint64           // the revision that the first plan was made against
+	unattended *wire.Unattended // nil: a person has agreed, or nobody else has applied meanwhile
 }
 
 // attempts is how often a plan that became stale is shown and asked about again.
@@ -168,16 +167,15 @@ func (a *applying) once(ctx context.Context) (again bool, err error) {
 			a.c.note("! %s", line)
 		}
 	}
-	asks := a.flags.purges || !plan.Empty() && !a.flags.approve && !a.saved && !a.flags.meant(plan)
-	a.unasked = !asks && !a.saved && !a.flags.agreed
-	if asks {
-		if err := a.ask(ctx); err != nil {
-			return false, err
-		}
+	if err := a.agree(ctx); err != nil {
+		return false, err
 	}
 	r, err := a.carryOut(ctx)
 	if err != nil {
 		return false, err
+	}
+	if r.stale != nil && r.interrupted {
+		return false, context.Canceled
 	}
 	if r.stale != nil {
 		return a.stale(r.stale)
@@ -230,16 +228,8 @@ func (a *applying) request() wire.ApplyRequest {
 	return wire.ApplyRequest{
 		Spec: a.p.request.Spec, From: a.p.request.From, Options: a.p.request.Options, Base: a.p.plan.Base, Digest: a.p.plan.Digest,
 		By: operator(), Message: a.flags.message, Commit: a.commit(), Request: hex.EncodeToString(id),
-		Unattended: a.unattended(),
+		Unattended: a.unattended,
 	}
-}
-
-// unattended tells a controller that others use too since when this command runs, unless a person has agreed.
-func (a *applying) unattended() *wire.Unattended {
-	if !a.unasked || a.p.session.local != nil {
-		return nil
-	}
-	return &wire.Unattended{FirstBase: a.firstBase, RunningMS: time.Since(a.c.began).Milliseconds()}
 }
 
 // operator names who approves, as the history shows it.

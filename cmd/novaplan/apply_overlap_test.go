@@ -44,6 +44,7 @@ func TestOverlappingApplies(t *testing.T) {
 		{"the same files", base + with("a"), base + with("a"), "apply -auto-approve", ""},
 		{"a later commit", base + with("a"), base + with("a") + with("b"), "apply -auto-approve", ""},
 		{"only its own", base + with("a"), base + with("b"), "apply -auto-approve -target instance.b", ""},
+		{"a person agrees to no changes", base + "zone \"z\" {}\n", base, "apply", ""},
 		{"a person agrees", base + with("a"), base, "apply", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -41,6 +41,8 @@ type Revision struct {
 	Message string    `json:"message,omitempty"`
 	Commit  string    `json:"commit,omitempty"`
 	InForce bool      `json:"in_force,omitempty"`
+
+	EndedAgo *int64 `json:"ended_ago_ms,omitempty" doc:"since the apply that made it ended; 0 while it runs"`
 }
 
 // Revisions are those that are kept, oldest first.

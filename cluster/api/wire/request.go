@@ -63,10 +63,9 @@ type ApplyRequest struct {
 	Unattended *Unattended `json:"unattended,omitempty"`
 }
 
-// Unattended says since when a client that asks nobody has been at work.
+// Unattended says what a client that asks nobody can't have known of.
 type Unattended struct {
-	FirstBase uint64 `json:"first_base" doc:"base of the first plan that the client got"`
-	RunningMS int64  `json:"running_ms,omitempty" doc:"how long ago the client began to read its files"`
+	Simultaneous []uint64 `json:"simultaneous" doc:"revisions whose applies hadn't ended when the client read its files"`
 }
 
 // SubmitRequest leaves a plan that was seen for somebody to approve.
