@@ -41,6 +41,9 @@ func (a *applying) simultaneous(ctx context.Context) ([]uint64, error) {
 	}
 	var found []uint64
 	for _, rev := range kept.Revisions {
+		if rev.Number > a.p.plan.Base {
+			break // the plan is stale, and the next one is looked at
+		}
 		if rev.Number > a.firstBase || rev.EndedAgo != nil && *rev.EndedAgo <= running {
 			found = append(found, rev.Number)
 		}
