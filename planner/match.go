@@ -21,6 +21,7 @@ type match struct {
 type doubt struct {
 	old, fresh []int
 	beside     []int // old ones that kept their names, and may have handed them on all the same
+	shortened  bool  // they are one list, see blind
 }
 
 // matched compares the things of one kind. Without old and new ones nothing was edited that could be another thing than before.
@@ -166,6 +167,10 @@ func (l *suspect) pair() {
 		if l.was[j] == none {
 			fresh, j0 = append(fresh, l.match.fresh[j].described()), append(j0, j)
 		}
+	}
+	if len(l.fresh) < len(l.old) && blind(old, fresh) {
+		l.pairBlind(i0, j0)
+		return
 	}
 	for j, i := range pair(old, fresh, l.loses(), l.handed) {
 		if i != none {

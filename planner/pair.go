@@ -166,6 +166,9 @@ func (p *pairing) telling(loses bool) []mark {
 		marks = p.add(marks, name)
 	} else {
 		marks, p.named = append(marks, name), true
+		if !slices.ContainsFunc(p.fresh, namedIn(p.old)) { // all may have got another domain
+			marks = p.add(marks, func(e *element) string { host, _, _ := strings.Cut(e.name, "."); return host })
+		}
 	}
 	if p.handed {
 		marks = append(marks, func(e *element) string { return e.owner })
@@ -221,11 +224,17 @@ func (p *pairing) numbered() (offset int, ok bool) {
 
 // within reports whether all names of a are among those of b.
 func within(a, b []element) bool {
-	names := make(map[string]bool, len(b))
-	for i := range b {
-		names[b[i].name] = true
+	named := namedIn(b)
+	return !slices.ContainsFunc(a, func(e element) bool { return !named(e) })
+}
+
+// namedIn returns a test of whether an element has the name of one in a list.
+func namedIn(list []element) func(element) bool {
+	names := make(map[string]bool, len(list))
+	for i := range list {
+		names[list[i].name] = true
 	}
-	return !slices.ContainsFunc(a, func(e element) bool { return !names[e.name] })
+	return func(e element) bool { return names[e.name] }
 }
 
 // offsets are the numbers by which the names of all elements count from their places in the list.

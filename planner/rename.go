@@ -90,7 +90,7 @@ func (m *match) doubtBeside(i, j, x int) {
 			return
 		}
 	}
-	m.doubts = append(m.doubts, doubt{[]int{i}, []int{j}, []int{x}})
+	m.doubts = append(m.doubts, doubt{old: []int{i}, fresh: []int{j}, beside: []int{x}})
 }
 
 // loose are the things of which nobody knows yet what became of them, and those that nothing is known to have been.

@@ -171,6 +171,7 @@ func (c *computation) wantsBlock(trash *state.Trash) {
 	if a.Block() != a {
 		m.Detail[0] = fmt.Sprintf("Its disks are kept until %s. Let %s have it again (count or for_each), then undelete it.",
 			moment(trash.Expires), a.Block())
+		m.Detail = append(m.Detail, backInAList(a)...)
 		c.fail(m)
 		return
 	}
@@ -202,4 +203,12 @@ func (c *computation) undeleted(a spec.Address) bool {
 		c.wantsBlock(last)
 	}
 	return true
+}
+
+// backInAList says how what lies in the trash under a name gets into a list with count again.
+func backInAList(a spec.Address) []string {
+	if _, numbered := numberOf(a); numbered {
+		return nil
+	}
+	return []string{fmt.Sprintf("With count, put its name at the end of the list and undelete it by its new address, %s[N].", a.Block())}
 }

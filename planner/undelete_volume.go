@@ -119,6 +119,7 @@ func (c *computation) wantsVolumeBlock(a spec.Address, last *state.Trash) {
 	if of := last.Instance; of.Block() != of {
 		m.Detail[0] = fmt.Sprintf("The trash has %s until %s. Let %s have it again (count or for_each), then undelete it before you apply.",
 			of, moment(last.Expires), of.Block())
+		m.Detail = append(m.Detail, backInAList(of)...)
 		c.fail(m)
 		return
 	}

@@ -99,7 +99,11 @@ func (c *computation) shuffled(found []*shuffle) {
 		m.Detail = append(m.Detail, s.told()...)
 		blocks = append(blocks, s.blocks()...)
 	}
-	m.Detail = append(m.Detail, "", "To keep each as it is, add:", "")
+	advice := "To keep each as it is, add:"
+	if slices.ContainsFunc(found, func(s *shuffle) bool { return len(s.gone) > 0 && len(s.fresh) > 0 }) {
+		advice = "If some only have new names, change the names in one apply and the list in another. If they are to go, add:"
+	}
+	m.Detail = append(m.Detail, "", advice, "")
 	m.Detail = append(m.Detail, blocks...)
 	if first.list == "" {
 		m.Summary = fmt.Sprintf("%s seems to be %s now: what was made for one block would become another's", first.few[0].from, first.few[0].to)
@@ -211,6 +215,10 @@ func (c *computation) likelyRename(s step) {
 // unclear refuses what may have been renamed when nothing tells which is which: a guess would give somebody another one's disk.
 func (c *computation) unclear(m *match, d doubt) {
 	old, fresh := c.doubtful(m.old, d.old), c.doubtful(m.fresh, d.fresh)
+	if d.shortened {
+		c.whichLeft(m, d)
+		return
+	}
 	now := &m.fresh[d.fresh[0]]
 	msg := Message{Code: CodeLikelyRename, Address: now.address, Source: now.source, Blocks: true,
 		Summary: fmt.Sprintf("%s is gone and %s is new, and nothing tells which one is which now", joinNames(old, 12), joinNames(fresh, 12)),

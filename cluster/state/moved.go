@@ -21,6 +21,9 @@ func (st State) Propose(sp *spec.Spec) State {
 	if t.Level >= LevelContent && shifts(sp) {
 		t.shift(sp)
 	}
+	if t.Level >= LevelContent {
+		t.unpark(sp)
+	}
 	if t.replaced != nil {
 		t.netNames = NetworkNames(t.replaced.Spec, sp)
 	}
