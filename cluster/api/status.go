@@ -31,6 +31,15 @@ func (h *Handler) lookRoutes() {
 	h.consoleRoutes()
 }
 
+// FleetStatus is GET /v1/status for a caller in the same process, who is spared encoding all instances.
+func (h *Handler) FleetStatus(ctx context.Context) (*wire.Status, error) {
+	s, err := h.status(ctx, nil)
+	if err != nil {
+		return nil, AsError(err)
+	}
+	return s, nil
+}
+
 // status looks at the hosts; for a stale answer only the record counts.
 func (h *Handler) status(ctx context.Context, desired *spec.Spec) (*wire.Status, error) {
 	seen := &planner.Observed{}

@@ -187,7 +187,7 @@ func (a *applying) outputs(ctx context.Context) error {
 	if plan := a.p.plan; plan.Empty() && len(plan.Errors) > 0 && !a.flags.json {
 		return nil // nothing came of it: what the outputs say would only hide the errors
 	}
-	status, err := a.p.session.Status(ctx, wire.StatusRequest{})
+	status, err := a.status(ctx)
 	if err != nil {
 		return err
 	}
@@ -218,6 +218,14 @@ func (a *applying) outputs(ctx context.Context) error {
 		fmt.Fprintf(a.c.Out, "  %s = %s\n", v.Name, shown(v))
 	}
 	return nil
+}
+
+// status asks a controller in this process directly: the end of a large apply is when it needs the most memory.
+func (a *applying) status(ctx context.Context) (*wire.Status, error) {
+	if local := a.p.session.local; local != nil {
+		return local.handler.FleetStatus(ctx)
+	}
+	return a.p.session.Status(ctx, wire.StatusRequest{})
 }
 
 // evaluate computes the outputs with what is known now. What the record has, and no folder, has none.
