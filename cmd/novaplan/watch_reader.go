@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -166,7 +167,9 @@ func (r *folderReader) halfSaved(ctx context.Context, folder *watch.Folder) bool
 		return false
 	}
 	r.held = true
-	r.watcher.Again()
+	// A commit touches no file of the folder, so no save tells of it.
+	uncommitted := func(name string) bool { return !watch.Committed(ctx, folder.Dir, name, folder.Files[name]) }
+	r.watcher.AgainOr(func() bool { return !slices.ContainsFunc(names, uncommitted) })
 	r.good.refuse(explained(strings.Join(names, ", ")+" looks half-saved",
 		"It holds only the beginning of what it held before. If it is meant so, save it once more."))
 	r.say("%s holds only the beginning of what it held before: it looks half-saved. %s\nIf it is meant so, save it once more.",

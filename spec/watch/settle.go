@@ -46,8 +46,8 @@ type settler struct {
 	shown  map[string]Sum // delivered last; nil: nothing was
 	stamp  string         // the glance that belongs to shown
 	looked string         // the last glance
-	again  bool
-	next   *Folder // to be delivered
+	again  func() bool    // see Watcher.AgainOr; nil: nobody asked
+	next   *Folder        // to be delivered
 	found  snapshot
 }
 
@@ -72,6 +72,9 @@ func (s *settler) run(ctx context.Context) error {
 				timer.Reset(wait)
 			}
 		case <-poll.C:
+			if s.again != nil && s.next == nil && s.again() {
+				s.stamp, s.looked = "", "" // the next look counts as a save
+			}
 			if s.first.IsZero() && s.eyes.glance(s.included) != s.looked {
 				timer.Reset(s.hint())
 			}
@@ -148,7 +151,7 @@ func (s *settler) hinted() bool {
 
 // decide makes a Folder of what was found when it is news.
 func (s *settler) decide(found snapshot) {
-	saved := s.again && found.stamp != s.stamp
+	saved := s.again != nil && found.stamp != s.stamp
 	if s.shown != nil && maps.Equal(found.sums, s.shown) && !saved {
 		s.next = nil // whatever changed was taken back
 		return
@@ -163,15 +166,17 @@ func (s *settler) decide(found snapshot) {
 // delivered notes what the consumer has got.
 func (s *settler) delivered() {
 	s.shown, s.stamp = s.found.sums, s.found.stamp
-	s.next, s.git, s.again = nil, false, false
+	s.next, s.git, s.again = nil, false, nil
 }
 
 // take takes up what the consumer asked for, and reports whether that is worth a look.
 func (s *settler) take() bool {
 	included, again := s.w.asked()
-	s.again = s.again || again
+	if again != nil {
+		s.again = again
+	}
 	if included == nil {
-		return again
+		return again != nil
 	}
 	shown := maps.Clone(s.shown)
 	for _, path := range s.included {

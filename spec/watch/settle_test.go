@@ -338,3 +338,13 @@ func TestDigestFollowsContentOnly(t *testing.T) {
 		t.Error("different names have one digest")
 	}
 }
+
+func TestAgainOrDeliversWithoutASave(t *testing.T) {
+	play(t, Options{}, is{"a": "1"}, func(s *script) {
+		s.expect(0, is{"a": "1"})
+		s.AgainOr(func() bool { return time.Since(s.began) > 61*time.Second })
+		s.nothing(time.Minute)
+		s.expect(62200*ms, is{"a": "1"})
+		s.nothing(time.Minute)
+	})
+}

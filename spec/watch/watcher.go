@@ -69,7 +69,7 @@ type Watcher struct {
 
 	mu       sync.Mutex
 	included map[string]Sum // what the consumer saw, taken up by the loop; nil: nothing new
-	again    bool
+	again    func() bool    // see AgainOr; nil: nothing new
 	poke     chan struct{}
 }
 
@@ -98,9 +98,12 @@ func (w *Watcher) Include(seen map[string]Sum) {
 }
 
 // Again asks for a Folder at the next save of any file that counts, even if its content stays the same.
-func (w *Watcher) Again() {
+func (w *Watcher) Again() { w.AgainOr(func() bool { return false }) }
+
+// AgainOr is like Again, but doesn't wait for a save once ready reports true. Run calls ready at each poll.
+func (w *Watcher) AgainOr(ready func() bool) {
 	w.mu.Lock()
-	w.again = true
+	w.again = ready
 	w.mu.Unlock()
 	w.wake()
 }
@@ -113,11 +116,11 @@ func (w *Watcher) wake() {
 }
 
 // asked takes what Include and Again left.
-func (w *Watcher) asked() (included map[string]Sum, again bool) {
+func (w *Watcher) asked() (included map[string]Sum, again func() bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	included, again = w.included, w.again
-	w.included, w.again = nil, false
+	w.included, w.again = nil, nil
 	return included, again
 }
 
