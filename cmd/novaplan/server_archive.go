@@ -35,12 +35,14 @@ type archivedRecord interface {
 }
 
 // archiver saves the record on a schedule. Every member does so by itself, so that whichever machine is left has a
-// recent archive. The folder is its only memory: a restart neither skips an archive nor adds one.
+// recent archive. The folder keeps the schedule: a restart neither skips an archive nor adds one.
 type archiver struct {
 	archiveConfig
 	record archivedRecord
 	member string
 	log    *slog.Logger
+
+	wasEmpty bool // nothing was applied when the newest archive was saved
 
 	newest   atomic.Int64 // Unix time of the newest archive; 0: there is none
 	failures atomic.Uint64
@@ -72,20 +74,30 @@ func (a *archiver) step(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	leader, _ := a.record.Leader()
+	current := leader != "" && !a.record.Behind()
+	empty := a.record.State().Desired == nil
+	a.wasEmpty = a.wasEmpty || current && empty
 	if len(have) == 0 {
 		a.newest.Store(0)
 	} else {
 		a.newest.Store(have[0].Unix())
-		if wait := have[0].Add(a.Interval).Sub(now); wait > 0 {
+		// An archive of an empty record brings no fleet back, so the first apply doesn't wait for the schedule.
+		switch wait := have[0].Add(a.Interval).Sub(now); {
+		case wait <= 0:
+		case empty, a.wasEmpty && have[0].Unix() == now.Unix(): // two archives of one second would have one name
+			return min(wait, archiveUnready), nil
+		case !a.wasEmpty:
 			return wait, nil
 		}
 	}
-	if leader, _ := a.record.Leader(); leader == "" || a.record.Behind() {
+	if !current {
 		return archiveUnready, nil // an old record must not pass for a new archive
 	}
 	if err := a.save(ctx, now, suffix); err != nil {
 		return 0, err
 	}
+	a.wasEmpty = empty
 	a.newest.Store(now.Unix())
 	for _, at := range a.expired(slices.Insert(have, 0, now)) {
 		err = errors.Join(err, os.Remove(a.path(at, suffix)))

@@ -25,7 +25,9 @@ type savedRecord struct {
 	behind  bool
 }
 
-func (*savedRecord) State() state.State         { return state.State{ClusterID: "c1"} }
+func (*savedRecord) State() state.State {
+	return state.State{ClusterID: "c1", Desired: &state.Desired{}}
+}
 func (r *savedRecord) Leader() (string, string) { return r.leader, "" }
 func (r *savedRecord) Behind() bool             { return r.behind }
 func (r *savedRecord) Save(_ context.Context, w io.Writer) (cluster.SnapshotInfo, error) {
