@@ -35,7 +35,7 @@ func badGuestName(s string) string {
 	edge := slices.IndexFunc(labels, func(l string) bool { return l != strings.Trim(l, "-") })
 	switch {
 	case slices.Contains(labels, ""):
-		return fmt.Sprintf("There is something between the dots of a guest's host name, this is %q.", s)
+		return fmt.Sprintf("A guest's host name can't have two dots in a row, this is %q.", s)
 	case edge >= 0:
 		return fmt.Sprintf("No part of a guest's host name begins or ends with -, this is %q.", s)
 	case len(s) > maxGuestName:

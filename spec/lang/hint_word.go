@@ -64,6 +64,8 @@ func (ev *evaluator) meantAsValue(word string) string {
 		return ""
 	case strings.Contains(typ, "bool") && boolWords[strings.ToLower(word)] != "":
 		return " Write " + boolWords[strings.ToLower(word)] + "."
+	case strings.HasPrefix(typ, `"`) && !strings.Contains(typ, `"`+word+`"`): // a choice of words that lacks this one
+		return fmt.Sprintf(" %s is %s.", ev.wanted.name, typ)
 	case typ == "bool":
 		return " Write true or false."
 	case typ == "number":

@@ -25,7 +25,8 @@ func (m *mender) explain(tokens hclsyntax.Tokens) bool {
 			continue
 		}
 		if d.Summary == "Unterminated template string" && openHeredoc(tokens) != nil {
-			return m.heredocEnd(openHeredoc(tokens)) || changed
+			// What was corrected may have hidden the end: in a shell's ${#list}, # makes a comment of the closing brace.
+			return changed || m.heredocEnd(openHeredoc(tokens))
 		}
 		if d.Summary == "Invalid escape sequence" {
 			d.Detail += " A backslash itself is written \\\\; in a path use /."
@@ -66,6 +67,9 @@ func (m *mender) heredocEnd(start *hclsyntax.Token) bool {
 	marker, first := markerOf(start), start.Range.Start.Line-1
 	for line := first + 1; line < len(m.meant); line++ {
 		word := strings.TrimSpace(string(m.meant[line]))
+		if word == marker { // the end is right, so something above it was left open
+			return m.shellText(hclsyntax.Tokens{*start}, &hcl.Diagnostic{Subject: &start.Range})
+		}
 		tail, ok := strings.CutPrefix(word, marker)
 		if !ok || partOfWord.MatchString(tail) {
 			if !likeMarker(word, marker) || bytes.Contains(bytes.Join(m.meant[first+1:line], []byte("\n")), []byte(word)) {

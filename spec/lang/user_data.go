@@ -83,6 +83,7 @@ var windowsHeaders = regexp.MustCompile(`(?i)^(rem\s+cmd\s|#ps1(_sysnative|_x86)
 func ignoredUserData(text string) string {
 	start := strings.TrimSpace(text)
 	lower := strings.ToLower(start[:min(len(start), 4096)])
+	firstLine, _, _ := strings.Cut(text, "\n")
 	known := slices.ContainsFunc(cloudInitHeaders, func(h string) bool { return strings.HasPrefix(lower, h) })
 	switch {
 	case strings.HasPrefix(text, "\x1f\x8b"): // gzip
@@ -91,6 +92,8 @@ func ignoredUserData(text string) string {
 		return "It begins with a byte-order mark, which hides its first line from cloud-init. Save the file as UTF-8 without one."
 	case strings.HasPrefix(lower, "#!") && !strings.HasPrefix(text, "#!"):
 		return "There is an empty line or a space before the #! of the script, so that Linux can't run it. Begin with #!."
+	case strings.HasPrefix(text, "#!") && strings.HasSuffix(firstLine, "\r"):
+		return `The #! line of the script ends with \r\n, so that Linux may not find its interpreter. End lines with \n.`
 	case strings.HasPrefix(lower, "## template: jinja"):
 		return ignoredTemplate(start)
 	case strings.HasPrefix(lower, "#cloud-config-archive"), strings.HasPrefix(lower, "#cloud-config-jsonp"):

@@ -90,7 +90,7 @@ func TestNICModels(t *testing.T) {
 func TestGuestNames(t *testing.T) {
 	check(t, inInstance, []written{
 		{`name = "web.example.org"`, ""},
-		{`name = "web..example"`, "error between the dots"},
+		{`name = "web..example"`, "error two dots in a row"},
 		{`name = "web-.example"`, "error begins or ends with -"},
 		{`name = "` + strings.Repeat("a", 63) + `"`, ""},
 		{`name = "` + strings.Repeat("a", 64) + `"`, "error at most 63"},
@@ -285,4 +285,20 @@ func TestReferencesInJSON(t *testing.T) {
 			t.Errorf("%s: %s, want %s", in, said, want)
 		}
 	}
+}
+
+func TestAdviceCanBeFollowed(t *testing.T) {
+	script := func(line string) string { return "user_data = <<EOF\n#!/bin/bash\n" + line + "\nEOF" }
+	check(t, inInstance, []written{
+		{script("echo ${#a[@]}"), "error write $${#a[@]}"},
+		{script("echo ${#x}\nls"), "error write $${#x}"},
+		{script("echo ${x#*/}"), "error write $${x#*/}"},
+		{script("echo ${x//a/b}"), "error write $${x//a/b}"},
+		{script("echo $${#a[@]}"), ""},
+		{`state = off`, `error state is "running", "stopped"`},
+		{`state = Stopped`, `error state is "running", "stopped"`},
+		{`state = stopped`, `error in quotes: "stopped"`},
+		{`user_data = "#!/bin/sh\r\nls\r\n"`, `warning End lines with \n`},
+		{`user_data = "#!/bin/sh\nprintf 'a\r\n'\n"`, ""},
+	})
 }
