@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/novaplan/novaplan/spec"
 )
@@ -17,7 +18,8 @@ type AddressPool struct {
 	prefix      netip.Prefix
 	first, last netip.Addr
 	used        map[netip.Addr]bool
-	next        netip.Addr // nothing below it is free
+	dns         []netip.Addr // a guest becomes a name server only by Take
+	next        netip.Addr   // nothing below it is free
 }
 
 // NewAddressPool returns the pool of n, with the addresses in taken used up; texts that are no
@@ -38,6 +40,11 @@ func NewAddressPool(n *spec.Network, taken ...string) (*AddressPool, error) {
 	if gateway, err := netip.ParseAddr(n.Gateway); err == nil {
 		p.used[gateway] = true
 	}
+	for _, server := range n.DNS {
+		if a, err := netip.ParseAddr(server); err == nil {
+			p.dns = append(p.dns, a)
+		}
+	}
 	for _, t := range taken {
 		if a, err := netip.ParseAddr(t); err == nil {
 			p.used[a] = true
@@ -48,10 +55,10 @@ func NewAddressPool(n *spec.Network, taken ...string) (*AddressPool, error) {
 }
 
 // Next assigns the lowest free address of the allocation pool, or returns ErrNoAddress. A run of
-// calls costs one pass over the pool.
+// calls costs one pass over the pool. It passes over the network's name servers.
 func (p *AddressPool) Next() (string, error) {
 	for a := p.next; a.IsValid() && a.Compare(p.last) <= 0; a = a.Next() {
-		if !p.used[a] {
+		if !p.used[a] && !slices.Contains(p.dns, a) {
 			p.used[a] = true
 			p.next = a.Next()
 			return a.String(), nil
