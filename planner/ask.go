@@ -98,6 +98,7 @@ func requested(ask *Ask) state.Reason {
 func (c *computation) unanswered() {
 	c.discardAsked()
 	c.oneNameForSeveral()
+	c.tellUnapplied()
 	for _, a := range slices.Sorted(maps.Keys(c.desired.Unclear)) {
 		c.fail(Message{Code: CodeNoInstance, Address: a, Blocks: true, Summary: fmt.Sprintf("%s can't be rebuilt now: %s", a, c.desired.Unclear[a]),
 			Detail: []string{"`novaplan apply` first, or -as-applied to go by the spec that was applied last."}})

@@ -124,6 +124,7 @@ func (c *computation) tellProperties() {
 		if was == nil || len(of) == 0 {
 			continue
 		}
+		c.tellFormat(was, image)
 		by := map[spec.Reach][]string{}
 		for _, name := range changedKeys(was.Properties, image.Properties) {
 			by[spec.PropertyReach(name)] = append(by[spec.PropertyReach(name)], name)
@@ -136,6 +137,17 @@ func (c *computation) tellProperties() {
 			}
 		}
 	}
+}
+
+// tellFormat warns when the same file is said to have another format than instances were built with.
+func (c *computation) tellFormat(was, image *spec.Image) {
+	if was.Format == image.Format || was.Content() != image.Content() || !spec.SameWording(was.Wording(), image.Wording()) {
+		return
+	}
+	c.warn(Message{Code: CodeProperties, Address: image.Address, Source: image.Source,
+		Summary: fmt.Sprintf("%s: format changed from %s to %s, but its file didn't", image.Address, was.Format, image.Format),
+		Detail: []string{"format says what the file is, and converts nothing. Existing guests keep their disks; " +
+			"real hosts get no image whose format is wrong."}})
 }
 
 // reachTold says when a changed property counts.

@@ -124,6 +124,7 @@ func (c *computation) judge(h *host, twins map[string]*host) {
 	}
 	if Replaced(c.st, h.address(), h.seen.Inventory) {
 		c.answersAsAnother(h)
+		c.explainSimulated(h)
 		return
 	}
 	if uuid := h.seen.Inventory.UUID; uuid != "" {
@@ -245,4 +246,13 @@ func (c *computation) modeChange(h *host) {
 		Reason:     state.Reason{Code: ReasonStateChanged, Message: "mode " + string(h.mode()) + at(h.spec.ModeAt)},
 		Attributes: []AttributeChange{{Name: "mode", Old: string(was.Mode), New: string(h.spec.Mode)}},
 	})
+}
+
+// explainSimulated says why a simulated host that was only renamed is another machine.
+func (c *computation) explainSimulated(h *host) {
+	if c.st.Mode == state.Sim {
+		c.warn(Message{Code: CodeHostReplaced, Address: h.address(), Source: h.spec.Source,
+			Summary: "a simulated host is known by its name, not by its uri",
+			Detail:  []string{fmt.Sprintf("If %s was renamed, give it its former name again.", h.name())}})
+	}
 }

@@ -91,10 +91,16 @@ func (c *computation) wasTakenBack(r *record) bool {
 	if then.have = r.have.From(*r.have.TakenBack); len(c.imageChange(&then)) > 0 {
 		return false
 	}
+	kept, undone := r.have.Image.Short(), r.have.TakenBack.Image.Short()
+	advice := fmt.Sprintf("Write image = %s into its block", r.have.Image)
+	if r.have.Image == r.want.Image { // it is the image's block that was edited
+		kept, undone = r.have.Wording(), then.have.Wording()
+		advice = fmt.Sprintf("Put the source and checksum of %s back as they were", r.have.Image)
+	}
 	c.warn(Message{Code: CodeReverted, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("%s keeps its root disk from %s: its rebuild from %s was taken back", r.address(), r.have.Image.Short(), r.have.TakenBack.Image.Short()),
-		Detail: []string{fmt.Sprintf("Write image = %s into its block, or say `novaplan rebuild '%s'` to have it built from %s again.",
-			r.have.Image, r.address(), r.want.Image.Short())}})
+		Summary: fmt.Sprintf("%s keeps its root disk from %s: its rebuild from %s was taken back", r.address(), kept, undone),
+		Detail: []string{fmt.Sprintf("%s, or say `novaplan rebuild '%s'` to have it built from %s again.",
+			advice, r.address(), r.want.Image.Short())}})
 	return true
 }
 

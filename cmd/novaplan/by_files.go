@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/planner"
 )
 
 // A one-off event is about the fleet as it was applied. A rebuild is the exception: its new disk is told what the files say, as the plan
@@ -74,6 +75,11 @@ func (c *cli) agree(ctx context.Context, p *planned, flags *applyFlags) error {
 		if why := against(plan, address); why != "" {
 			return &wire.Error{Code: api.CodeRefused, Message: "the files here are against it, though they were not applied yet: " + why,
 				Detail: []string{"novaplan apply first, or take the change back. -as-applied goes by the spec that was applied last."}}
+		}
+	}
+	for _, m := range plan.Warnings {
+		if m.Code == planner.CodeUnapplied {
+			c.note("This goes by the spec that was applied last: %s. See novaplan plan.", m.Summary)
 		}
 	}
 	return nil

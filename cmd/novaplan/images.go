@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/novaplan/novaplan/internal/platform"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
@@ -20,7 +21,7 @@ import (
 // half-way is said before anybody is asked, where it is written.
 func (c *cli) checkImages(ctx context.Context, p *planned) error {
 	if p.place.simulate {
-		return nil
+		return c.diagnose(p.folder, missingForRebuilds(p))
 	}
 	uploads := map[spec.Address]bool{}
 	for i := range p.plan.Changes {
@@ -38,6 +39,37 @@ func (c *cli) checkImages(ctx context.Context, p *planned) error {
 		diags = diags.Extend(smallFlavors(p))
 	}
 	return c.diagnose(p.folder, diags)
+}
+
+// missingForRebuilds warns of image files that aren't there and that instances are to be rebuilt from. A simulation needs
+// no file, so a mistyped source looks like another image to it.
+func missingForRebuilds(p *planned) hcl.Diagnostics {
+	rebuilt, used := map[string]bool{}, map[spec.Address]bool{}
+	for i := range p.plan.Changes {
+		if ch := &p.plan.Changes[i]; ch.Action == "rebuild" && ch.Reason.Code != planner.ReasonRequested {
+			rebuilt[ch.Address] = true
+		}
+	}
+	for i := range p.spec.Instances {
+		if in := &p.spec.Instances[i]; rebuilt[string(in.Address)] {
+			used[in.Image] = true
+		}
+	}
+	var diags hcl.Diagnostics
+	for i := range p.spec.Images {
+		image := &p.spec.Images[i]
+		if !used[image.Address] || !isLocal(image) {
+			continue
+		}
+		if _, err := os.Stat(image.Location); errors.Is(err, fs.ErrNotExist) {
+			diags = diags.Append(&hcl.Diagnostic{
+				Severity: hcl.DiagWarning, Summary: "Image file is missing",
+				Detail:  image.Location + " isn't there. Simulated instances are rebuilt all the same: check the spelling.",
+				Subject: p.folder.Locate(image.Address, "source"),
+			})
+		}
+	}
+	return diags
 }
 
 // smallFlavors finds instances that are to be built from a local image that their flavor's disk can't hold.

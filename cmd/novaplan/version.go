@@ -23,11 +23,14 @@ func newVersion(c *cli) *cobra.Command {
 		RunE: func(*cobra.Command, []string) error {
 			if !asJSON {
 				_, err := fmt.Fprintf(c.Out, "novaplan %s\n", version)
+				if strings.TrimPrefix(version, "v") != release() {
+					c.note("For required_version, this build counts as %s.", release())
+				}
 				return err
 			}
 			return json.NewEncoder(c.Out).Encode(map[string]any{
 				"version": version, "commit": commit, "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH,
-				"plan_format": wire.PlanFormat, "record_level": state.Level,
+				"plan_format": wire.PlanFormat, "record_level": state.Level, "release": release(),
 			})
 		},
 	}

@@ -80,7 +80,7 @@ var networkTable = (&table[spec.Network]{
 			checked(func(a *arg, n *spec.Network) { a.checkCIDR(n.CIDR) }),
 		textField("gateway", func(n *spec.Network) *string { return &n.Gateway }).is("the router's address in cidr"),
 		newField("allocation_pool", "list of two addresses", setAllocationPool).is("first and last address to assign"),
-		newField("dns", "list of addresses", setDNS).is("name servers for the guests"),
+		newField("dns", "list of addresses", setDNS).is("name servers for the guests; a guest gets such an address only by fixed_ip"),
 		intField("mtu", 68, 65535, func(n *spec.Network) *int { return &n.MTU }).or("the bridge's").is("largest packet"),
 	},
 	start:    func(b *block) spec.Network { return spec.Network{Source: b.source()} },
