@@ -85,7 +85,7 @@ func (c *cli) apply(cmd *cobra.Command, path string, flags *applyFlags, command 
 		return usage(cmd, "-json can't ask: it needs -auto-approve or a saved plan")
 	}
 	ctx := cmd.Context()
-	defer limitGarbage()()
+	defer limitGarbage(garbageOfApply)()
 	p, err := c.open(ctx, path, saved, flags, command)
 	if err != nil {
 		return err

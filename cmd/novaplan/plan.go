@@ -89,6 +89,7 @@ or goes to the trash: of terminated instances, of rebuilt ones, and volumes.`,
 			if err := flags.check(cmd); err != nil {
 				return err
 			}
+			defer limitGarbage(garbageOfPlan)()
 			use := keyToLook
 			if out != "" {
 				use = keyToKeep
