@@ -240,7 +240,7 @@ func contentKeys(source, wording, checksum string) []string {
 
 // FetchedFrom returns the digest of what an instance was built from that has its image from a URL without a checksum, "" when there is none.
 func (st State) FetchedFrom(url string) string {
-	for _, digest := range st.index.fetched.Prefix(url + keySep) {
+	for _, digest := range st.index.fetched.Prefix(spec.WithoutLogins(url) + keySep) {
 		return digest
 	}
 	return ""
@@ -251,5 +251,5 @@ func (in *Instance) fetched() (url, digest string) {
 	if in.ImageChecksum != "" || in.ImageDigest == "" || spec.IsStandIn(in.ImageDigest) || !spec.IsURL(in.ImageSource) {
 		return "", ""
 	}
-	return in.ImageSource, in.ImageDigest
+	return spec.WithoutLogins(in.ImageSource), in.ImageDigest
 }
