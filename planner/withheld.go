@@ -62,7 +62,7 @@ func (t ties) add(s *spec.Spec, changed map[spec.Address]bool) {
 		in := &s.Instances[i]
 		block := in.Address.Block()
 		for _, a := range named(in) {
-			if a != "" && (changed[a] || a.Kind() == "group" || a.Kind() == "volume") && a.Kind() != "host" && a.Kind() != "zone" {
+			if a != "" && (changed[a] || a.Kind() == "server_group" || a.Kind() == "volume") && a.Kind() != "host" && a.Kind() != "zone" {
 				t.tie(block, a)
 			}
 		}

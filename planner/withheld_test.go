@@ -17,7 +17,7 @@ func TestWithheld(t *testing.T) {
 		}
 		return in
 	}
-	group := func(in *spec.Instance) { in.Group = "group.g" }
+	group := func(in *spec.Instance) { in.Group = "server_group.g" }
 	ip := func(in *spec.Instance) { in.NICs = []spec.NIC{{Network: "network.lan", FixedIP: "10.0.0.5"}} }
 	volume := func(in *spec.Instance) { in.Attach = []spec.Attach{{Volume: "volume.data"}} }
 	terminate := Change{Address: "instance.old", Action: ActTerminate}
@@ -31,7 +31,7 @@ func TestWithheld(t *testing.T) {
 	}{
 		"alone":                  {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", nil)}, changes: []Change{terminate, create}, want: []spec.Address{"instance.old"}},
 		"nothing needs a word":   {proposed: []spec.Instance{vm("new", nil)}, changes: []Change{create}},
-		"a group":                {base: []spec.Instance{vm("old", group)}, proposed: []spec.Instance{vm("new", group)}, changes: []Change{terminate, create}, want: []spec.Address{"group.g", "instance.new", "instance.old"}},
+		"a group":                {base: []spec.Instance{vm("old", group)}, proposed: []spec.Instance{vm("new", group)}, changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old", "server_group.g"}},
 		"an address":             {base: []spec.Instance{vm("old", ip)}, proposed: []spec.Instance{vm("new", ip)}, changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
 		"a volume":               {base: []spec.Instance{vm("old", volume)}, proposed: []spec.Instance{vm("new", volume)}, changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old", "volume.data"}},
 		"a name":                 {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", func(in *spec.Instance) { in.Name = "old" })}, changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
@@ -53,7 +53,7 @@ func TestWithheld(t *testing.T) {
 func BenchmarkWithheld(b *testing.B) {
 	s := &spec.Spec{}
 	for i := range 10_000 {
-		s.Instances = append(s.Instances, spec.Instance{Address: spec.Address(fmt.Sprintf("instance.web[%d]", i)), Name: fmt.Sprint("web-", i), Group: "group.g"})
+		s.Instances = append(s.Instances, spec.Instance{Address: spec.Address(fmt.Sprintf("instance.web[%d]", i)), Name: fmt.Sprint("web-", i), Group: "server_group.g"})
 	}
 	p := &Plan{Changes: []Change{{Address: "instance.web[7]", Action: ActTerminate}}}
 	for b.Loop() {

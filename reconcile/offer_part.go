@@ -23,7 +23,7 @@ func (c *Controller) offerPart(ctx context.Context, a planner.Approval, whole *p
 	if len(held) == 0 {
 		return false, nil
 	}
-	a.Options.Exclude = held
+	a.Options.Exclude, a.Options.EditsOnly = held, true
 	part, _, _, err := c.compute(ctx, a.Spec, a.Options)
 	if err != nil {
 		return false, err

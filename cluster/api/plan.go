@@ -101,7 +101,7 @@ func (h *Handler) wirePlan(plan *planner.Plan, seen *planner.Observed, desired *
 
 // Options checks the addresses in o.
 func Options(o wire.Options) (planner.Options, error) {
-	opts := planner.Options{AllowPartial: o.AllowPartial, Destroy: o.Destroy}
+	opts := planner.Options{AllowPartial: o.AllowPartial, Destroy: o.Destroy, EditsOnly: o.EditsOnly}
 	var err error
 	if opts.Target, err = addresses(o.Target); err != nil {
 		return opts, err

@@ -17,7 +17,7 @@ func (w *watching) partly(p *planned) bool {
 		return false
 	}
 	part := *p
-	part.request.Options.Exclude = nil
+	part.request.Options.Exclude, part.request.Options.EditsOnly = nil, true
 	for _, a := range held {
 		part.request.Options.Exclude = append(part.request.Options.Exclude, string(a))
 	}
@@ -37,6 +37,7 @@ func (w *watching) partly(p *planned) bool {
 		w.noted = changes
 	}
 	w.c.note("The rest goes ahead; this waits until it is done, and then for an answer: %s.", strings.Join(waitingOf(p.plan, part.plan), ", "))
+	w.show(&part) // without the room that the rest would free, guests may go elsewhere
 	w.carryOut(&part)
 	return true
 }

@@ -18,6 +18,7 @@ type Options struct {
 	Target       []string `json:"target,omitempty"`
 	Exclude      []string `json:"exclude,omitempty"`
 	Destroy      bool     `json:"destroy,omitempty"`
+	EditsOnly    bool     `json:"edits_only,omitempty" doc:"exclude holds back only edits: those guests still leave a draining host"`
 	// Asks are one-off events that no spec says. With any, nothing else is planned.
 	Asks []Ask `json:"asks,omitempty"`
 }
