@@ -27,8 +27,6 @@ func namesAfter(moves []spec.Moved) names {
 	return n
 }
 
-func (n names) empty() bool { return len(n.exact) == 0 }
-
 // now follows an address to where its moves lead.
 func (n names) now(a spec.Address) spec.Address {
 	for range len(n.exact) {

@@ -12,7 +12,6 @@ type clue struct {
 	key  func(e *element, whole bool) string // whole: its block is gone, or new, with all that is in it
 	sure bool                                // several that are alike may be told apart by something else
 	only bool                                // they only look alike
-	fits func(old, now *element) bool        // nil: nothing speaks against it
 }
 
 // clues, the surest first. What only looks alike counts for whole blocks, and for what is the only one.

@@ -40,13 +40,8 @@ func newStream(w http.ResponseWriter) *stream {
 	return &stream{w: w, rc: http.NewResponseController(w), told: map[string]bool{}}
 }
 
-// write sends one event. It ignores a client that went away: the work goes on, and the request's context ends.
-func (s *stream) write(name string, id uint64, v any) {
-	s.put(name, id, v)
-	s.flush()
-}
-
-// put is write for one of several: they are on their way with the next flush.
+// put writes one event, which is on its way with the next flush. It ignores a client that went away: the work goes on,
+// and the request's context ends.
 func (s *stream) put(name string, id uint64, v any) {
 	data, err := json.Marshal(v)
 	if err != nil {
