@@ -357,7 +357,7 @@ func TestListenRefuses(t *testing.T) {
 func TestSilentConnections(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
-	p := open(t, Options{Keeper: f.keeper(pki.Server, "alpha"), HalfOpen: 4, Handshake: 100 * time.Millisecond, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	p := open(t, Options{Keeper: f.keeper(pki.Server, "alpha"), HalfOpen: 4, Handshake: time.Second, Log: slog.New(slog.NewTextHandler(&log, nil))})
 	echo(t, p.Listen(raftProtocol))
 	var conns []net.Conn
 	for range 10 {
