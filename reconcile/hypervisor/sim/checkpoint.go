@@ -37,10 +37,10 @@ func poolParts(pools map[string]*pool) []poolPart {
 	return parts
 }
 
-// snapshot writes the whole world as a checkpoint. An empty world needs none.
+// snapshot writes the whole world, a large one as a checkpoint.
 func (w *World) snapshot(out io.Writer) error {
-	if len(w.hosts)+len(w.shared)+len(w.deletions)+len(w.violations) == 0 {
-		return nil
+	if w.small() {
+		return w.writeLines(out)
 	}
 	if _, err := io.WriteString(out, checkpointLine); err != nil {
 		return err

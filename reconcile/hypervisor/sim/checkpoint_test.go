@@ -48,9 +48,19 @@ func TestALargeWorldIsLeftAsACheckpoint(t *testing.T) {
 	}
 }
 
+func TestASmallWorldStaysText(t *testing.T) {
+	dir := closedWorld(t, 1)
+	must(t, openDir(t, dir, Options{}).Close())
+	whole, err := os.ReadFile(filepath.Join(dir, journalName))
+	must(t, err)
+	if bytes.HasPrefix(whole, []byte(checkpointLine)) {
+		t.Error("it was written as a checkpoint")
+	}
+}
+
 // Gob leaves zero values out, but a filter that says nothing is not the same as none.
 func TestACheckpointKeepsAnEmptyFilter(t *testing.T) {
-	w := openDir(t, t.TempDir(), Options{})
+	w := openDir(t, closedWorld(t, 20), Options{})
 	def := place(t, w.Behind("a1"), localPool, "web")
 	def.NICs = []hypervisor.NIC{{MAC: "52:54:00:00:00:01", Filter: &hypervisor.Filter{}}}
 	must(t, w.Behind("a1").DefineDomain(t.Context(), def))
