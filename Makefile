@@ -62,7 +62,7 @@ test: ## all tests: race detector, simulation, real libvirt hosts
 	$(MAKE) sim HOURS=10
 	$(MAKE) test-lab
 
-test-fast: ## what needs no root, in about two minutes
+test-fast: ## what needs no root, in a few minutes
 	.ci/retest -vet=off -timeout 20m -- ./...
 
 # The tests of the hypervisor's driver mostly wait, those of the whole program keep both cores busy: two packages at a time.
