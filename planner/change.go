@@ -61,13 +61,22 @@ func elementsOf[T any, B spec.Block[T]](ch *change, base, next []T, same func(a,
 	if !edited && (stay == len(was) || stay == len(next)) { // nothing is gone, or nothing is new
 		return nil, nil
 	}
+	uncreated := map[spec.Address]*T{}
 	for i := range base {
-		if was[B(&base[i]).Head().Address] != nil {
+		switch a := B(&base[i]).Head().Address; {
+		case was[a] != nil:
 			old = append(old, elementOf(&base[i]))
+		case a.Block() != a && !all:
+			uncreated[a] = &base[i]
 		}
 	}
 	for i := range next {
-		if a := B(&next[i]).Head().Address; was[a] != nil || !ch.there(a) {
+		a := B(&next[i]).Head().Address
+		// An unedited element of a list that still waits to be created is not one of its neighbours in a new place.
+		if waiting := uncreated[a]; waiting != nil && same(waiting, &next[i]) {
+			continue
+		}
+		if was[a] != nil || !ch.there(a) {
 			fresh = append(fresh, elementOf(&next[i]))
 		}
 	}

@@ -168,7 +168,9 @@ func (l *suspect) pair() {
 			fresh, j0 = append(fresh, l.match.fresh[j].described()), append(j0, j)
 		}
 	}
-	if len(l.fresh) < len(l.old) && blind(old, fresh) {
+	// Counting alone misses a shortened list that has an element which was never created.
+	_, numbered := numberOf(l.match.old[l.old[0]].address)
+	if shortened := len(l.fresh) < len(l.old) || numbered && l.left(); shortened && blind(old, fresh) {
 		l.pairBlind(i0, j0)
 		return
 	}
