@@ -72,5 +72,7 @@ func TestWhoNeverAnsweredIsNamed(t *testing.T) {
 	silent := g.seat("b")
 	silent.port.stop()
 	g.start("a")
-	g.until("the log names b", func() bool { return log.has(`msg="a member doesn't answer" address=` + silent.address) })
+	g.until("the log names b", func() bool {
+		return log.has(`msg="a member doesn't answer" address=` + silent.address)
+	})
 }

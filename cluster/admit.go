@@ -71,9 +71,11 @@ func (m *member) admit(from status) (refused, later string) {
 	}
 	switch here, err := m.ask(ctx, from.Address, question{Kind: askStatus}); {
 	case err != nil:
-		return "", fmt.Sprintf("member %q says its address is %s, but %s doesn't reach it there: %v", from.ID, from.Address, m.ID, err)
+		return "", fmt.Sprintf("member %q says its address is %s, but %s doesn't reach it there: %v",
+			from.ID, from.Address, m.ID, err)
 	case here.Status.Boot != from.Boot:
-		return "", fmt.Sprintf("member %q says its address is %s, but %s reaches another one there, %q", from.ID, from.Address, m.ID, here.Status.ID)
+		return "", fmt.Sprintf("member %q says its address is %s, but %s reaches another one there, %q",
+			from.ID, from.Address, m.ID, here.Status.ID)
 	}
 	refused, err := m.place(ctx, from)
 	if err != nil {
@@ -91,7 +93,8 @@ func (m *member) judge(from status) (refused string) {
 	case from.Begun && from.Group != m.group():
 		return fmt.Sprintf("the record of member %q belongs to another cluster; join with an empty folder", from.ID)
 	case from.Level < st.Level:
-		return fmt.Sprintf("the record needs level %d, the novaplan of member %q supports %d: install a newer one there", st.Level, from.ID, from.Level)
+		return fmt.Sprintf("the record needs level %d, the novaplan of member %q supports %d: "+
+			"install a newer one there", st.Level, from.ID, from.Level)
 	case from.ID == m.ID:
 		return fmt.Sprintf("the member at %s calls itself %q too", m.Network.Address(), from.ID)
 	}
@@ -108,7 +111,8 @@ func (m *member) place(ctx context.Context, from status) (refused string, err er
 		case s.ID == from.ID && s.Address == from.Address && from.Group == m.group():
 			return "", nil
 		case s.ID == from.ID && s.Address != from.Address:
-			if at, err := m.ask(ctx, s.Address, question{Kind: askStatus}); err == nil && at.Status.ID == from.ID && at.Status.Boot != from.Boot {
+			if at, err := m.ask(ctx, s.Address, question{Kind: askStatus}); err == nil && at.Status.ID == from.ID &&
+				at.Status.Boot != from.Boot {
 				return fmt.Sprintf("the member at %s is called %q already", s.Address, from.ID), nil
 			}
 			if from.Begun && s.Voter {

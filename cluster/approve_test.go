@@ -19,7 +19,9 @@ const fewOperations = 64
 // Approve makes wanted (sealed; nil: unchanged) the desired spec and commits operations as pending:
 // chunks first, then the one command that names them. a holds the rest: Stack, Base, PlanDigest, Cancel, By,
 // Request, and in Manifest at most Message and Commit. A refusal is in the Result.
-func Approve(ctx context.Context, p Proposer, a state.Approve, wanted *spec.Spec, operations []state.Operation) (state.Result, error) {
+func Approve(
+	ctx context.Context, p Proposer, a state.Approve, wanted *spec.Spec, operations []state.Operation,
+) (state.Result, error) {
 	var chunks []state.Chunk
 	if wanted != nil {
 		rev, parts, err := state.EncodeSpec(wanted)

@@ -46,8 +46,8 @@ type SnapshotInfo struct {
 	Hosts      int        `json:"hosts"`
 	Instances  int        `json:"instances"`
 	Operations int        `json:"operations"`
-	// Moved: the record went on in this archive, and nowhere else (see Move). Servers that begin with it go on with what was
-	// under way; any other archive is older than the hosts.
+	// Moved: the record went on in this archive, and nowhere else (see Move). Servers that begin with it go on with
+	// what was under way; any other archive is older than the hosts.
 	Moved  bool   `json:"moved,omitempty"`
 	Bytes  int64  `json:"bytes"`  // of state.bin
 	SHA256 string `json:"sha256"` // of state.bin
@@ -88,9 +88,11 @@ func save(ctx context.Context, st state.State, info SnapshotInfo, dir string, w 
 		return SnapshotInfo{}, err
 	}
 	info = SnapshotInfo{
-		Format: archiveFormat, Created: info.Created.UTC().Truncate(time.Second), By: info.By, Moved: info.Moved, ClusterID: st.ClusterID, Fleet: st.Fleet, Mode: st.Mode,
+		Format: archiveFormat, Created: info.Created.UTC().Truncate(time.Second), By: info.By, Moved: info.Moved,
+		ClusterID: st.ClusterID, Fleet: st.Fleet, Mode: st.Mode,
 		Level: st.Level, Index: st.Index, Term: st.Term, Revision: st.Revision, Time: st.Time, Hosts: st.Hosts.Len(),
-		Instances: st.Instances.Len(), Operations: st.Operations.Len(), Bytes: out.n, SHA256: hex.EncodeToString(sum.Sum(nil)),
+		Instances: st.Instances.Len(), Operations: st.Operations.Len(), Bytes: out.n,
+		SHA256: hex.EncodeToString(sum.Sum(nil)),
 	}
 	head, err := json.MarshalIndent(info, "", "  ")
 	if err != nil {
@@ -115,7 +117,8 @@ func save(ctx context.Context, st state.State, info SnapshotInfo, dir string, w 
 func spool(dir string) (*os.File, error) { return platform.CreateSpool(dir, "archive-*.tmp") }
 
 func addFile(archive *tar.Writer, name string, at time.Time, size int64, r io.Reader) error {
-	if err := archive.WriteHeader(&tar.Header{Name: name, Mode: 0o600, Size: size, ModTime: at, Format: tar.FormatPAX}); err != nil {
+	if err := archive.WriteHeader(
+		&tar.Header{Name: name, Mode: 0o600, Size: size, ModTime: at, Format: tar.FormatPAX}); err != nil {
 		return err
 	}
 	_, err := io.Copy(archive, r)

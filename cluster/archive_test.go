@@ -40,7 +40,8 @@ func TestArchiveSaysWhatItHolds(t *testing.T) {
 		t.Error(diff)
 	}
 	st := n.State()
-	if read.Hosts != 50 || read.Index != st.Index || read.Term != st.Term || read.ClusterID != st.ClusterID || read.Mode != state.Sim {
+	if read.Hosts != 50 || read.Index != st.Index || read.Term != st.Term || read.ClusterID != st.ClusterID ||
+		read.Mode != state.Sim {
 		t.Errorf("%+v", read)
 	}
 }
@@ -172,7 +173,8 @@ func TestMoveThatFails(t *testing.T) {
 	dir := newDir(t)
 	n := open(t, dir, Options{Mode: state.Sim})
 	full := errors.New("no space")
-	if _, err := n.Move(t.Context(), "https://np1:7300", io.Discard, func() error { return full }); !errors.Is(err, full) {
+	if _, err := n.Move(t.Context(), "https://np1:7300", io.Discard, func() error { return full }); !errors.Is(err,
+		full) {
 		t.Fatalf("got %v", err)
 	}
 	if err := n.Close(); err != nil {
@@ -232,7 +234,8 @@ func TestFolderMovesToServers(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(t.Context(), dir, Options{Create: true}); !errors.As(err, &moved) || moved.Endpoint != "https://np1:7300" ||
+	if _, err := Open(t.Context(), dir, Options{Create: true}); !errors.As(err, &moved) ||
+		moved.Endpoint != "https://np1:7300" ||
 		!strings.Contains(err.Error(), "https://np1:7300") {
 		t.Errorf("open after the move: %v", err)
 	}
@@ -260,7 +263,8 @@ func TestFolderMovesToServers(t *testing.T) {
 	if got := leader.State(); got.ClusterID != want.ClusterID {
 		t.Errorf("cluster %s, was %s", got.ClusterID, want.ClusterID)
 	} else if !info.Moved || len(got.Unread()) != got.Hosts.Len() || got.Incomplete {
-		t.Errorf("%d of %d hosts are to be looked at, incomplete %t", len(got.Unread()), got.Hosts.Len(), got.Incomplete)
+		t.Errorf("%d of %d hosts are to be looked at, incomplete %t",
+			len(got.Unread()), got.Hosts.Len(), got.Incomplete)
 	}
 	g.until("all vote", func() bool { return voter(leader, "b") && voter(leader, "c") })
 	propose(t, leader, inventory(3))

@@ -21,7 +21,9 @@ func (m *member) pilot() {
 		if err != nil {
 			return
 		}
-		logger := hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Info, Output: slogWriter{m.log}, DisableTime: true})
+		logger := hclog.New(&hclog.LoggerOptions{
+			Name: "raft", Level: hclog.Info, Output: slogWriter{m.log}, DisableTime: true,
+		})
 		a := autopilot.New(m.node.raft, &delegate{member: m, since: time.Now()}, autopilot.WithLogger(logger),
 			autopilot.WithUpdateInterval(2*m.look), autopilot.WithReconcileInterval(m.stable))
 		a.Start(m.ctx)
@@ -74,7 +76,9 @@ func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 }
 
 // FetchServerStats asks everybody now. Who doesn't answer was last in contact long ago.
-func (d *delegate) FetchServerStats(ctx context.Context, servers map[raft.ServerID]*autopilot.Server) map[raft.ServerID]*autopilot.ServerStats {
+func (d *delegate) FetchServerStats(
+	ctx context.Context, servers map[raft.ServerID]*autopilot.Server,
+) map[raft.ServerID]*autopilot.ServerStats {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	stats := map[raft.ServerID]*autopilot.ServerStats{}

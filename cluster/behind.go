@@ -12,8 +12,8 @@ const unknownGoal = math.MaxUint64
 
 // Behind reports whether this member was away, has a leader again, and lacks what was committed meanwhile: raft waits
 // longer after each failure, and may send it seconds after the first word of the leader. Until then the record may not
-// know who was revoked. A member that hears no leader isn't behind anybody that it knows of; one that has just begun may
-// hear one in a moment.
+// know who was revoked. A member that hears no leader isn't behind anybody that it knows of; one that has just begun
+// may hear one in a moment.
 func (n *Node) Behind() bool {
 	m := n.member
 	if m == nil || n.raft.State() == raft.Leader || n.State().Index >= m.goal.Load() {
@@ -28,8 +28,9 @@ func (m *member) hearsLeader() bool {
 	return contact >= 0 && contact <= m.silent
 }
 
-// setGoal notes how far the record has to come after an absence: to where the leader's was when that was heard again. looked is when
-// this was done last: a process that was stopped itself, or its machine, may hear the leader before it notices.
+// setGoal notes how far the record has to come after an absence: to where the leader's was when that was heard again.
+// looked is when this was done last: a process that was stopped itself, or its machine, may hear the leader before it
+// notices.
 func (m *member) setGoal(looked time.Time) {
 	_, leader := m.node.Leader()
 	m.mu.Lock()

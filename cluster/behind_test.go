@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestWhoWasAwayIsBehind until it has what was committed meanwhile, whether its process ended or its network was cut. As long as it
-// hears no leader it knows of nobody whom it could be behind.
+// TestWhoWasAwayIsBehind until it has what was committed meanwhile, whether its process ended or its network was cut.
+// As long as it hears no leader it knows of nobody whom it could be behind.
 func TestWhoWasAwayIsBehind(t *testing.T) {
 	for name, away := range map[string]struct {
 		begin func(g *group, id string)
@@ -74,7 +74,8 @@ func TestWhoComesBackAloneIsBehindNobody(t *testing.T) {
 	})
 }
 
-// TestWhoWasStoppedIsBehind: a process that didn't run, or whose machine didn't, may hear the leader again before it knows that it was away.
+// TestWhoWasStoppedIsBehind: a process that didn't run, or whose machine didn't, may hear the leader again before it
+// knows that it was away.
 func TestWhoWasStoppedIsBehind(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {

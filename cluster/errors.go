@@ -9,20 +9,22 @@ import (
 
 // The errors that callers decide on. state.ErrNewer and state.ErrCorrupt come through as well.
 var (
-	ErrNoRecord  = errors.New("there is no record")                      // the folder is absent, or empty
-	ErrClosed    = errors.New("the record is closed")                    // Close was called
-	ErrNotLeader = error(elsewhere{"another member leads", true})        // the outcome of a proposal may be unknown
-	ErrDisk      = errors.New("the disk under the record failed")        // nothing acknowledged is lost
-	ErrDiskFull  = errors.New("the disk under the record is full")       // with ErrDisk: while logging; alone: nothing was begun
-	ErrReadOnly  = errors.New("the record's folder is read-only")        // ReadOnly still works
-	ErrMode      = errors.New("the record is of another mode")           // real or sim
-	ErrUnmarked  = errors.New("the folder could not be marked as moved") // it goes on: what was saved must not
-	ErrLevel     = error(tooOld{})                                       // upgrade all members first
-	ErrTooLarge  = errors.New("the command is too large for the log")    // use chunks
-	ErrNoLeader  = error(elsewhere{"the cluster has no leader", false})  // its error also is ErrNotLeader, and says what is missing
-	ErrMember    = errors.New("the folder is somebody else's")           // embedded, or of another member
-	ErrRemoved   = errors.New("this member was removed from its cluster by an operator")
-	ErrRefused   = errors.New("the cluster does not let this member in") // its error says why
+	ErrNoRecord  = errors.New("there is no record")               // the folder is absent, or empty
+	ErrClosed    = errors.New("the record is closed")             // Close was called
+	ErrNotLeader = error(elsewhere{"another member leads", true}) // the outcome of a proposal may be unknown
+	ErrDisk      = errors.New("the disk under the record failed") // nothing acknowledged is lost
+	// with ErrDisk: while logging; alone: nothing was begun
+	ErrDiskFull = errors.New("the disk under the record is full")
+	ErrReadOnly = errors.New("the record's folder is read-only")        // ReadOnly still works
+	ErrMode     = errors.New("the record is of another mode")           // real or sim
+	ErrUnmarked = errors.New("the folder could not be marked as moved") // it goes on: what was saved must not
+	ErrLevel    = error(tooOld{})                                       // upgrade all members first
+	ErrTooLarge = errors.New("the command is too large for the log")    // use chunks
+	// its error also is ErrNotLeader, and says what is missing
+	ErrNoLeader = error(elsewhere{"the cluster has no leader", false})
+	ErrMember   = errors.New("the folder is somebody else's") // embedded, or of another member
+	ErrRemoved  = errors.New("this member was removed from its cluster by an operator")
+	ErrRefused  = errors.New("the cluster does not let this member in") // its error says why
 )
 
 // elsewhere is an error that another member, or a later try, may not run into.
@@ -63,7 +65,8 @@ type MovedError struct {
 
 // Error names the servers.
 func (e *MovedError) Error() string {
-	return fmt.Sprintf("the record in %s moved to the servers at %s: set NOVAPLAN_ADDR=%s", e.Dir, e.Endpoint, e.Endpoint)
+	return fmt.Sprintf("the record in %s moved to the servers at %s: set NOVAPLAN_ADDR=%s",
+		e.Dir, e.Endpoint, e.Endpoint)
 }
 
 // LockedError says who has the record open.
@@ -82,7 +85,8 @@ func (e *LockedError) Error() string {
 
 // removed adds what a person can do.
 func removed(dir folder) error {
-	return fmt.Errorf("%s: %w: disable its service; or have it let in again as a new member: move raft, version and %s out of that folder, and start it",
+	return fmt.Errorf("%s: %w: disable its service; or have it let in again as a new member: move raft, "+
+		"version and %s out of that folder, and start it",
 		dir, ErrRemoved, filepath.Base(dir.identityPath()))
 }
 
@@ -90,8 +94,11 @@ func removed(dir folder) error {
 // new one put in its place would be a second one.
 func damaged(dir string, err error) error {
 	if _, absent := os.Stat(folder(dir).identityPath()); absent == nil {
-		return fmt.Errorf("%s: %w; move that folder away and start this member again: the others let it in as a newcomer and send it the record "+
-			"(put no old copy of the folder back). When most members are lost at once, see peers.json in docs/server.md", dir, err)
+		return fmt.Errorf("%s: %w; move that folder away and start this member again: "+
+			"the others let it in as a newcomer and send it the record "+
+			"(put no old copy of the folder back). When most members are lost at once, "+
+			"see peers.json in docs/server.md", dir, err)
 	}
-	return fmt.Errorf("%s: %w; put a backup of that folder back, or remove raft and version in it and run 'novaplan takeover', which rebuilds the record from the hosts", dir, err)
+	return fmt.Errorf("%s: %w; put a backup of that folder back, or remove raft and version in it and run 'novaplan "+
+		"takeover', which rebuilds the record from the hosts", dir, err)
 }

@@ -275,7 +275,8 @@ func TestAdviceForDamage(t *testing.T) {
 			}
 		}
 		err := damaged(dir, state.ErrCorrupt)
-		if !errors.Is(err, state.ErrCorrupt) || !strings.Contains(err.Error(), tc.advice) || strings.Contains(err.Error(), tc.harmful) {
+		if !errors.Is(err, state.ErrCorrupt) || !strings.Contains(err.Error(), tc.advice) ||
+			strings.Contains(err.Error(), tc.harmful) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -355,10 +356,12 @@ func TestDamagedIndexOfTheLog(t *testing.T) {
 			if err := os.WriteFile(path, damage(data), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := ReadOnly(t.Context(), dir); !errors.Is(err, state.ErrCorrupt) || !strings.Contains(err.Error(), "takeover") {
+			if _, err := ReadOnly(t.Context(), dir); !errors.Is(err, state.ErrCorrupt) ||
+				!strings.Contains(err.Error(), "takeover") {
 				t.Errorf("ReadOnly: %v", err)
 			}
-			if _, err := Open(t.Context(), dir, Options{Create: true}); !errors.Is(err, state.ErrCorrupt) || !strings.Contains(err.Error(), "takeover") {
+			if _, err := Open(t.Context(), dir, Options{Create: true}); !errors.Is(err, state.ErrCorrupt) ||
+				!strings.Contains(err.Error(), "takeover") {
 				t.Errorf("Open: %v", err)
 			}
 		})

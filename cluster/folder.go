@@ -78,7 +78,8 @@ func (f folder) create() error {
 	return nil
 }
 
-// writeFile makes a file whole or not at all. Whoever has heard of no error finds it there, also after the power went off.
+// writeFile makes a file whole or not at all. Whoever has heard of no error finds it there, also after the power went
+// off.
 func writeFile(path, content string) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
@@ -127,8 +128,10 @@ func (f folder) free() (int64, error) { return platform.FreeSpace(string(f)) }
 // last one is sealed, so the space is looked at too.
 func (f folder) diskError(err error) error {
 	free, freeErr := f.free()
-	if platform.IsErrno(err, syscall.ENOSPC) || platform.IsErrno(err, syscall.EDQUOT) || freeErr == nil && free < segmentSize {
-		return fmt.Errorf("%s: %w: %w: %w; nothing acknowledged is lost: free some space and run the command again", f, ErrDisk, ErrDiskFull, err)
+	if platform.IsErrno(err, syscall.ENOSPC) || platform.IsErrno(err, syscall.EDQUOT) ||
+		freeErr == nil && free < segmentSize {
+		return fmt.Errorf("%s: %w: %w: %w; nothing acknowledged is lost: free some space and run the command again",
+			f, ErrDisk, ErrDiskFull, err)
 	}
 	return fmt.Errorf("%s: %w: %w; nothing acknowledged is lost", f, ErrDisk, err)
 }

@@ -64,7 +64,8 @@ func (f folder) settle(m *Membership) (identity, error) {
 	case m == nil:
 		return identity{}, fmt.Errorf("%s: %w: it belongs to the server %q", f, ErrMember, id.ID)
 	case id == nil && f.begun():
-		return identity{}, fmt.Errorf("%s: %w: it holds the embedded record of a folder; save that to an archive and restore it here into an empty folder", f, ErrMember)
+		return identity{}, fmt.Errorf("%s: %w: it holds the embedded record of a folder; "+
+			"save that to an archive and restore it here into an empty folder", f, ErrMember)
 	case id == nil:
 		next := identity{ID: m.ID}
 		return next, f.setIdentity(next)

@@ -173,10 +173,12 @@ func (m *member) amongStrangers(group string, others []status) {
 	if len(strangers) == 0 || slices.ContainsFunc(strangers, func(o status) bool { return o.Group == group }) {
 		return
 	}
-	if slices.ContainsFunc(m.node.servers(), func(s server) bool { return s.ID == m.ID }) && len(m.node.servers()) == 1 {
+	if slices.ContainsFunc(m.node.servers(), func(s server) bool { return s.ID == m.ID }) &&
+		len(m.node.servers()) == 1 {
 		return // it leads itself, or is about to
 	}
-	m.refused("%s (%s) belongs to another cluster than this member's record; join with an empty folder", strangers[0].ID, strangers[0].Address)
+	m.refused("%s (%s) belongs to another cluster than this member's record; join with an empty folder",
+		strangers[0].ID, strangers[0].Address)
 }
 
 // refused takes this member down: asking again won't help.
@@ -233,7 +235,8 @@ func (m *member) tryBootstrap(others []status) {
 		expected, sees = nil, []string{m.ID}
 	}
 	if len(sees) < m.BootstrapExpect {
-		m.wait("%d members to begin with are expected, %d see each other: %s", m.BootstrapExpect, len(sees), strings.Join(sees, ", "))
+		m.wait("%d members to begin with are expected, %d see each other: %s",
+			m.BootstrapExpect, len(sees), strings.Join(sees, ", "))
 		return
 	}
 	if sees[0] != m.ID {

@@ -136,8 +136,11 @@ func (n *Node) Term() uint64 {
 // itself, as in a transfer, and as its log there is empty, it gets none: only the term stays.
 func (n *Node) raiseTerm(above uint64) error {
 	ask := &raft.RequestVoteRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.self.ID), Addr: n.trans.EncodePeer(n.self.ID, n.self.Address)},
-		Term:      max(above, n.raft.CurrentTerm()) + 1, LeadershipTransfer: true,
+		RPCHeader: raft.RPCHeader{
+			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.self.ID),
+			Addr: n.trans.EncodePeer(n.self.ID, n.self.Address),
+		},
+		Term: max(above, n.raft.CurrentTerm()) + 1, LeadershipTransfer: true,
 	}
 	var got raft.RequestVoteResponse
 	if err := n.trans.RequestVote(n.self.ID, n.self.Address, ask, &got); err != nil {

@@ -71,8 +71,9 @@ func newMember(n *Node, m Membership, id identity) (*member, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	made := &member{
-		Membership: m, timing: t, node: n, boot: uuid.NewString(), log: n.opts.Logger, level: n.opts.level, began: time.Now(),
-		ctx: ctx, cancel: cancel, id: id, peers: map[string]*peer{}, waiting: "this member has just begun",
+		Membership: m, timing: t, node: n, boot: uuid.NewString(), log: n.opts.Logger, level: n.opts.level,
+		began: time.Now(),
+		ctx:   ctx, cancel: cancel, id: id, peers: map[string]*peer{}, waiting: "this member has just begun",
 	}
 	made.goal.Store(unknownGoal)
 	return made, nil
@@ -89,8 +90,10 @@ func (n *Node) prepareMember(snapshots raft.SnapshotStore, logger hclog.Logger) 
 	}
 	if m := n.member; m.id.Begun && !begun {
 		if m.Restore != "" {
-			return fmt.Errorf("the log in %s is gone, and beginning with %s would begin a second cluster beside the one that member %q "+
-				"belonged to: start it without the archive, and the others let it in anew; when none of them is left, move the folder away first",
+			return fmt.Errorf("the log in %s is gone, and beginning with %s would begin a second cluster beside the "+
+				"one that member %q "+
+				"belonged to: start it without the archive, and the others let it in anew; "+
+				"when none of them is left, move the folder away first",
 				n.dir, m.Restore, m.ID)
 		}
 		m.log.Warn("the log is gone, though there was one: joining as a newcomer", "folder", n.dir)
@@ -145,7 +148,8 @@ func (m *member) belong(group string) error {
 	var promised error
 	err := m.note(func(id *identity) {
 		if id.Group != "" && id.Group != group {
-			promised = fmt.Errorf("member %q has promised to begin another cluster; if that never came to be, remove %s there", m.ID, m.node.dir)
+			promised = fmt.Errorf("member %q has promised to begin another cluster; if that never came to be, "+
+				"remove %s there", m.ID, m.node.dir)
 			return
 		}
 		id.Group = group
@@ -239,8 +243,8 @@ func (m *member) measure() {
 	}
 }
 
-// overdue is what every member should have of the log by now. After a long absence a member hears the leader at once, but
-// may get what it missed only seconds later.
+// overdue is what every member should have of the log by now. After a long absence a member hears the leader at once,
+// but may get what it missed only seconds later.
 func (m *member) overdue() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -261,13 +265,15 @@ func (m *member) missing() string {
 		p := m.peers[s.Address]
 		switch {
 		case s.ID != m.ID && m.fresh(p) && p.status.Group != m.id.Group:
-			silent = append(silent, fmt.Sprintf("%s (%s) lost its log and can only be let in anew by a leader", s.ID, s.Address))
+			silent = append(silent,
+				fmt.Sprintf("%s (%s) lost its log and can only be let in anew by a leader", s.ID, s.Address))
 		case s.ID == m.ID || m.fresh(p):
 			there++
 		case p == nil || p.at.IsZero():
 			silent = append(silent, fmt.Sprintf("%s (%s) was never heard from", s.ID, s.Address))
 		default:
-			silent = append(silent, fmt.Sprintf("%s (%s) was last heard from %s ago", s.ID, s.Address, time.Since(p.at).Round(time.Second)))
+			silent = append(silent,
+				fmt.Sprintf("%s (%s) was last heard from %s ago", s.ID, s.Address, time.Since(p.at).Round(time.Second)))
 		}
 	}
 	needed := voters/2 + 1
@@ -277,7 +283,8 @@ func (m *member) missing() string {
 	case there >= needed:
 		return fmt.Sprintf("%d of %d voters are there, an election is under way; try again in a second", there, voters)
 	}
-	return fmt.Sprintf("%d of %d voters are there, %d are needed: %s", there, voters, needed, strings.Join(silent, ", "))
+	return fmt.Sprintf("%d of %d voters are there, %d are needed: %s",
+		there, voters, needed, strings.Join(silent, ", "))
 }
 
 // wait notes why this member is in no cluster yet.

@@ -52,7 +52,8 @@ func BenchmarkTransfer(b *testing.B) {
 	measureChange(b, func(g *group, leader *Node) { g.leave(id(leader)) })
 }
 
-// measureChange measures from the beginning of end to the next command that is accepted, and reports median and maximum.
+// measureChange measures from the beginning of end to the next command that is accepted, and reports median and
+// maximum.
 func measureChange(b *testing.B, end func(*group, *Node)) {
 	g := asShipped(onTCP(b))
 	g.begin("a", "b", "c")
@@ -247,7 +248,8 @@ func snapshotBeside(b *testing.B, g *group, n *Node, changes *atomic.Int64) (slo
 	}
 }
 
-// cpuTime is what the process has used so far: on a machine that does other things as well, it says more than the clock.
+// cpuTime is what the process has used so far: on a machine that does other things as well, it says more than the
+// clock.
 func cpuTime(b *testing.B) time.Duration {
 	var use syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {

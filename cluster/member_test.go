@@ -30,7 +30,8 @@ func TestThreeMembersBeginAndReplicate(t *testing.T) {
 	}
 	for _, other := range g.others(id(leader)) {
 		who, _ := g.node(other).Leader()
-		if _, err := g.node(other).Propose(t.Context(), inventory(1)); !errors.Is(err, ErrNotLeader) || errors.Is(err, ErrNoLeader) ||
+		if _, err := g.node(other).Propose(t.Context(), inventory(1)); !errors.Is(err, ErrNotLeader) ||
+			errors.Is(err, ErrNoLeader) ||
 			!strings.Contains(err.Error(), id(leader)) {
 			t.Errorf("%s follows %s, propose: %v", other, who, err)
 		}
@@ -108,7 +109,8 @@ func TestLostMajorityRefusesAtOnceAndStillAnswers(t *testing.T) {
 		return errors.Is(err, ErrNoLeader) && strings.Contains(err.Error(), "1 of 3 voters")
 	})
 	_, err := left.Propose(t.Context(), inventory(2))
-	if !errors.Is(err, ErrNotLeader) || !strings.Contains(err.Error(), "2 are needed") || !strings.Contains(err.Error(), "last heard from") {
+	if !errors.Is(err, ErrNotLeader) || !strings.Contains(err.Error(), "2 are needed") ||
+		!strings.Contains(err.Error(), "last heard from") {
 		t.Errorf("propose: %v", err)
 	}
 	if _, ok := left.State().Hosts.Get("host.h1"); !ok {
@@ -193,7 +195,10 @@ func TestFourthMemberIsPromoted(t *testing.T) {
 	leader := g.begin("a", "b", "c")
 	propose(t, leader, inventory(1))
 	g.start("d")
-	g.until("the newcomer is in", func() bool { _, in := (&status{Servers: leader.servers()}).serverOf("d"); return in })
+	g.until("the newcomer is in", func() bool {
+		_, in := (&status{Servers: leader.servers()}).serverOf("d")
+		return in
+	})
 	g.until("the newcomer votes", func() bool { return voter(g.leader(), "d") })
 	g.same("a", "b", "c", "d")
 }
@@ -214,7 +219,8 @@ func TestTwoMembersOfOneName(t *testing.T) {
 	}
 	twin.node = n
 	<-n.Down()
-	if err := n.Err(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "is called") || !strings.Contains(err.Error(), first.address) {
+	if err := n.Err(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "is called") ||
+		!strings.Contains(err.Error(), first.address) {
 		t.Errorf("the second %s: %v", name, err)
 	}
 	propose(t, g.leader(), inventory(1))
@@ -425,7 +431,8 @@ func TestMajorityThatLostItsLogsIsNamed(t *testing.T) {
 	g.start("c")
 	g.until("the words are right", func() bool {
 		_, err := g.node("a").Propose(t.Context(), inventory(1))
-		return errors.Is(err, ErrNoLeader) && strings.Count(err.Error(), "lost its log") == 2 && strings.Contains(err.Error(), "1 of 3")
+		return errors.Is(err, ErrNoLeader) && strings.Count(err.Error(), "lost its log") == 2 &&
+			strings.Contains(err.Error(), "1 of 3")
 	})
 	for _, id := range []string{"b", "c"} { // two empty ones must never begin a cluster beside the old one
 		g.until("it waits", func() bool { return strings.Contains(g.node(id).member.missing(), "has a cluster") })

@@ -44,8 +44,8 @@ type Membership struct {
 	// record yet; the others join it. The leader's first term is above every epoch in the archive.
 	Restore string
 	Version string // of this novaplan, for MemberInfo
-	// Keys names the keys that this member opens secrets with, the one that it seals with first, for MemberInfo. It must
-	// return at once; nil: it has none.
+	// Keys names the keys that this member opens secrets with, the one that it seals with first, for MemberInfo. It
+	// must return at once; nil: it has none.
 	Keys func() []string
 
 	tune func(*timing) // for tests
@@ -64,8 +64,8 @@ type timing struct {
 	compact                    time.Duration // between looks at whether a snapshot is due
 }
 
-// timing returns a profile's figures. The raft figures of LAN were measured: a new leader after 0.5 s, 0.7 s at most, without
-// false alarms on a busy machine; WAN leaves room for several round trips of 150 ms.
+// timing returns a profile's figures. The raft figures of LAN were measured: a new leader after 0.5 s, 0.7 s at most,
+// without false alarms on a busy machine; WAN leaves room for several round trips of 150 ms.
 func (p Profile) timing() timing {
 	t := timing{
 		heartbeat: 250 * time.Millisecond, election: 250 * time.Millisecond, lease: 250 * time.Millisecond,

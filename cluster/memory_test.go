@@ -16,12 +16,17 @@ func TestNodeAndMemoryAgree(t *testing.T) {
 	m := MemoryOf(n.State(), n.opts.Now)
 	defer m.Close()
 	for _, p := range []Proposer{n, m} {
-		s := &spec.Spec{Fleet: "default", Hosts: []spec.Host{{Address: "host.a", Name: "a", URI: "sim://", Mode: spec.ModeActive}}}
+		s := &spec.Spec{
+			Fleet: "default", Hosts: []spec.Host{{Address: "host.a", Name: "a", URI: "sim://", Mode: spec.ModeActive}},
+		}
 		var ops []state.Operation
 		for i := range 200 {
 			a := spec.Address("instance.web").Index(i)
 			s.Instances = append(s.Instances, spec.Instance{Address: a, Name: fmt.Sprint(i), State: spec.Running})
-			ops = append(ops, state.Operation{ID: state.OperationID(p.State(), i+1), Action: state.Create, Instance: a, To: "host.a", Build: &state.Instance{Address: a}})
+			ops = append(ops, state.Operation{
+				ID: state.OperationID(p.State(), i+1), Action: state.Create, Instance: a, To: "host.a",
+				Build: &state.Instance{Address: a},
+			})
 		}
 		r, err := Approve(t.Context(), p, state.Approve{Stack: "default", Request: "r"}, s, ops)
 		if err != nil || r.Refused != nil {

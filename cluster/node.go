@@ -130,7 +130,9 @@ func (n *Node) begin(ctx context.Context) error {
 	if err := n.dir.checkSpace(); err != nil {
 		return err
 	}
-	logger := hclog.New(&hclog.LoggerOptions{Name: "raft", Level: hclog.Info, Output: slogWriter{n.opts.Logger}, DisableTime: true})
+	logger := hclog.New(&hclog.LoggerOptions{
+		Name: "raft", Level: hclog.Info, Output: slogWriter{n.opts.Logger}, DisableTime: true,
+	})
 	if n.opts.Membership != nil {
 		if n.member, err = newMember(n, *n.opts.Membership, who); err != nil {
 			return err
@@ -163,7 +165,10 @@ func (n *Node) openStorage(logger hclog.Logger) (snapshots raft.SnapshotStore, r
 	if n.opts.wrap != nil {
 		inner = n.opts.wrap(inner)
 	}
-	n.store = &guarded{storage: inner, dir: n.dir, mark: mark, limit: n.opts.DiskLimit, hung: n.opts.Fatal, fail: n.stop, halted: n.down}
+	n.store = &guarded{
+		storage: inner, dir: n.dir, mark: mark, limit: n.opts.DiskLimit, hung: n.opts.Fatal, fail: n.stop,
+		halted: n.down,
+	}
 	snapshots, err = raft.NewFileSnapshotStoreWithLogger(n.dir.path("raft"), keepSnapshots, logger)
 	if err != nil {
 		return nil, false, n.dir.writeError(err)

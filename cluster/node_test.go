@@ -51,7 +51,9 @@ func newDir(t testing.TB) string { return filepath.Join(t.TempDir(), ".novaplan"
 // inventory is a command that always takes effect: entry n of a test.
 func inventory(n int) state.Command {
 	host := spec.Address(fmt.Sprintf("host.h%d", n))
-	return state.Command{SetInventory: &state.SetInventory{Host: host, Name: host.Label(), Inventory: state.Inventory{VCPUs: n}}}
+	return state.Command{
+		SetInventory: &state.SetInventory{Host: host, Name: host.Label(), Inventory: state.Inventory{VCPUs: n}},
+	}
 }
 
 func propose(t testing.TB, n *Node, c state.Command) {

@@ -10,16 +10,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// outdated returns the record of an archive as it may be acted on, in place of the present one; nil: there is none. Nobody
-// knows how long ago it was saved: see state.Outdate. What the present record knows better is not taken back: hosts
-// that may hold guests of it, and who is not let in any more. Of another cluster's it can't be said which hosts the
-// archive's has got since.
+// outdated returns the record of an archive as it may be acted on, in place of the present one; nil: there is none.
+// Nobody knows how long ago it was saved: see state.Outdate. What the present record knows better is not taken back:
+// hosts that may hold guests of it, and who is not let in any more. Of another cluster's it can't be said which hosts
+// the archive's has got since.
 func outdated(st state.State, now *state.State) (state.State, error) {
 	if now != nil && st.Level < state.LevelServed && now.Level < state.LevelServed {
-		return st, fmt.Errorf("%w: the record is at level %d, and a restore is safe from level %d on", ErrLevel, now.Level, state.LevelServed)
+		return st, fmt.Errorf("%w: the record is at level %d, and a restore is safe from level %d on",
+			ErrLevel, now.Level, state.LevelServed)
 	}
 	outdate := &state.Outdate{By: "restore", Incomplete: now == nil, Unread: hostsWanted(st),
-		Why: "the record was restored from an archive that was saved while this was under way: see what became of it with `novaplan takeover`"}
+		Why: "the record was restored from an archive that was saved while this was under way: " +
+			"see what became of it with `novaplan takeover`"}
 	commands := []state.Command{{Outdate: outdate}}
 	level, term := max(st.Level, state.LevelServed), st.Term+1
 	if now != nil {
@@ -32,18 +34,20 @@ func outdated(st state.State, now *state.State) (state.State, error) {
 		commands = append(commands, revokedSince(st, *now)...)
 		st = withTokenUse(st, *now)
 		if now.ClusterID == st.ClusterID && level >= state.LevelEpochs {
-			commands = append(commands, state.Command{TakeUp: &state.TakeUp{Epoch: now.WorkedIn()}}) // that is no news to who restores
+			// that is no news to who restores
+			commands = append(commands, state.Command{TakeUp: &state.TakeUp{Epoch: now.WorkedIn()}})
 		}
 	}
 	return takeUp(st, level, term, commands)
 }
 
-// movedHere returns the record of an archive of a move as it may be acted on. The record was closed before it was saved, so no host
-// is missing from it, and what was under way goes on. An archive that servers have begun with before is an old copy: the hosts, which
-// are looked at first, know their epoch.
+// movedHere returns the record of an archive of a move as it may be acted on. The record was closed before it was
+// saved, so no host is missing from it, and what was under way goes on. An archive that servers have begun with before
+// is an old copy: the hosts, which are looked at first, know their epoch.
 func movedHere(st state.State) (state.State, error) {
-	return takeUp(st, state.LevelEpochs, st.Term+1, []state.Command{{Outdate: &state.Outdate{By: "move", Unread: hostsWanted(st), GoesOn: true,
-		Why: "the record was moved"}}})
+	return takeUp(st, state.LevelEpochs, st.Term+1,
+		[]state.Command{{Outdate: &state.Outdate{By: "move", Unread: hostsWanted(st), GoesOn: true,
+			Why: "the record was moved"}}})
 }
 
 // takeUp changes the record of an archive in a term, after it was raised to a level.
@@ -98,8 +102,8 @@ func revokedSince(st, now state.State) []state.Command {
 }
 
 // continues reports whether the present record went on from the one of an archive. It did not when it is another
-// cluster's, or was itself restored from an older archive: the last event of this one is missing in it then, or another.
-// Where its history doesn't go back so far, it has had the time to go on.
+// cluster's, or was itself restored from an older archive: the last event of this one is missing in it then, or
+// another. Where its history doesn't go back so far, it has had the time to go on.
 func continues(now, st state.State) bool {
 	if now.ClusterID != st.ClusterID || now.LastEvent < st.LastEvent {
 		return false

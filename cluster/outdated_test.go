@@ -22,15 +22,20 @@ func TestOutdated(t *testing.T) {
 	}
 	do(state.Command{SetInventory: &state.SetInventory{Host: "host.a", Name: "a", Claimed: true,
 		Inventory: state.Inventory{Version: 1, VCPUs: 8, MemoryMiB: 8192}}})
-	s := &spec.Spec{Fleet: "default", Hosts: []spec.Host{{Address: "host.a", Name: "a", URI: "sim://", Mode: spec.ModeActive}}}
+	s := &spec.Spec{
+		Fleet: "default", Hosts: []spec.Host{{Address: "host.a", Name: "a", URI: "sim://", Mode: spec.ModeActive}},
+	}
 	var ops []state.Operation
 	for i := range 2 {
 		a := spec.Address("instance.web").Index(i)
 		s.Instances = append(s.Instances, spec.Instance{Address: a, Name: "web", State: spec.Running})
-		ops = append(ops, state.Operation{ID: state.OperationID(m.State(), i+1), Action: state.Create, Instance: a, To: "host.a",
-			Build: &state.Instance{Address: a, UUID: fmt.Sprintf("00000000-0000-5000-8000-00000000000%d", i)}})
+		ops = append(ops, state.Operation{
+			ID: state.OperationID(m.State(), i+1), Action: state.Create, Instance: a, To: "host.a",
+			Build: &state.Instance{Address: a, UUID: fmt.Sprintf("00000000-0000-5000-8000-00000000000%d", i)},
+		})
 	}
-	if r, err := Approve(t.Context(), m, state.Approve{Stack: "default", Request: "r"}, s, ops); err != nil || r.Refused != nil {
+	if r, err := Approve(t.Context(), m, state.Approve{Stack: "default", Request: "r"}, s, ops); err != nil ||
+		r.Refused != nil {
 		t.Fatal(err, r.Refused)
 	}
 	do(state.Command{Start: &state.Start{Operation: ops[0].ID, Epoch: m.Term()}})
@@ -70,7 +75,11 @@ func TestOutdatedKeepsWhatIsKnownNow(t *testing.T) {
 		}
 	}
 	host := func(name string) state.Command {
-		return state.Command{SetInventory: &state.SetInventory{Host: spec.NewAddress("host", name), Name: name, Inventory: state.Inventory{Version: 1}}}
+		return state.Command{
+			SetInventory: &state.SetInventory{
+				Host: spec.NewAddress("host", name), Name: name, Inventory: state.Inventory{Version: 1},
+			},
+		}
 	}
 	do(host("a"))
 	for _, id := range []string{"stays", "revoked"} {
@@ -79,7 +88,9 @@ func TestOutdatedKeepsWhatIsKnownNow(t *testing.T) {
 	old := m.State()
 	do(host("b"))
 	do(state.Command{RevokeToken: &state.RevokeToken{ID: "revoked", By: "ops"}})
-	do(state.Command{RevokeCertificate: &state.RevokeCertificate{Serial: "3f9a", Name: "alice", Role: "admin", By: "ops"}})
+	do(state.Command{
+		RevokeCertificate: &state.RevokeCertificate{Serial: "3f9a", Name: "alice", Role: "admin", By: "ops"},
+	})
 	now := m.State()
 	st, err := outdated(old, &now)
 	if err != nil {
@@ -99,14 +110,15 @@ func TestOutdatedKeepsWhatIsKnownNow(t *testing.T) {
 	}
 }
 
-// TestOutdatedRevokesForgottenTokens: a token that the present record has forgotten was revoked long ago. One that it never
-// had says nothing.
+// TestOutdatedRevokesForgottenTokens: a token that the present record has forgotten was revoked long ago. One that it
+// never had says nothing.
 func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 	at := time.Date(2026, 1, 1, 9, 0, 0, 0, time.UTC)
 	apply := func(st state.State, later time.Duration, commands ...state.Command) state.State {
 		t.Helper()
 		for _, c := range commands {
-			next, r := state.Apply(st, state.Entry{Index: st.Index + 1, Term: st.Term + 1, At: at.Add(later), Command: c})
+			next, r := state.Apply(st,
+				state.Entry{Index: st.Index + 1, Term: st.Term + 1, At: at.Add(later), Command: c})
 			if r.Refused != nil {
 				t.Fatal(r.Refused)
 			}
@@ -115,10 +127,14 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 		return st
 	}
 	bootstrap := func(id string) state.Command {
-		return state.Command{Bootstrap: &state.Bootstrap{ClusterID: id, Fleet: "default", Mode: state.Sim, Level: state.Level}}
+		return state.Command{
+			Bootstrap: &state.Bootstrap{ClusterID: id, Fleet: "default", Mode: state.Sim, Level: state.Level},
+		}
 	}
 	token := func(id string) state.Command {
-		return state.Command{CreateToken: &state.CreateToken{ID: id, Name: id, Role: state.Admin, Hash: make([]byte, 32)}}
+		return state.Command{
+			CreateToken: &state.CreateToken{ID: id, Name: id, Role: state.Admin, Hash: make([]byte, 32)},
+		}
 	}
 	const day = 24 * time.Hour
 	older := apply(state.State{}, 0, bootstrap("00000000-0000-5000-8000-000000000001"), token("t1"))
@@ -136,7 +152,8 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 		"forgotten": {newer, apply(revoked, 40*day, token("t3")), map[string]bool{"t1": false, "t2": true}, true},
 		"made between two archives, the older of which was restored": {newer, apply(back, 40*day, token("t3")),
 			map[string]bool{"t1": true, "t2": true}, true},
-		"another cluster's": {newer, apply(state.State{}, 40*day, bootstrap("00000000-0000-5000-8000-000000000002"), token("a"), token("b"), token("c"), token("d")),
+		"another cluster's": {newer, apply(state.State{}, 40*day, bootstrap("00000000-0000-5000-8000-000000000002"),
+			token("a"), token("b"), token("c"), token("d")),
 			map[string]bool{"t1": true, "t2": true}, false},
 		"it has gone back behind": {newer, older, map[string]bool{"t1": true, "t2": true}, true},
 	} {
@@ -155,15 +172,16 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 	}
 }
 
-// TestOutdatedKnowsThePresentEpoch: who restores an archive over the record that went on from it knows that hosts are ahead of it.
-// Of another cluster's hosts that record says nothing, and neither does a fresh one.
+// TestOutdatedKnowsThePresentEpoch: who restores an archive over the record that went on from it knows that hosts are
+// ahead of it. Of another cluster's hosts that record says nothing, and neither does a fresh one.
 func TestOutdatedKnowsThePresentEpoch(t *testing.T) {
 	m := NewMemory(state.Sim)
 	defer m.Close()
 	work := func() state.State {
 		t.Helper()
 		m.Depose()
-		if r, err := m.Propose(t.Context(), state.Command{TakeUp: &state.TakeUp{Epoch: m.Term()}}); err != nil || r.Refused != nil {
+		if r, err := m.Propose(t.Context(), state.Command{TakeUp: &state.TakeUp{Epoch: m.Term()}}); err != nil ||
+			r.Refused != nil {
 			t.Fatal(err, r.Refused)
 		}
 		return m.State()
@@ -186,7 +204,8 @@ func TestOutdatedKnowsThePresentEpoch(t *testing.T) {
 	} {
 		st, err := outdated(tc.st, tc.now)
 		if err != nil || st.WorkedIn() != tc.want || st.Term < st.WorkedIn() {
-			t.Errorf("%s: the record knows of epoch %d in term %d, want %d: %v", name, st.WorkedIn(), st.Term, tc.want, err)
+			t.Errorf("%s: the record knows of epoch %d in term %d, want %d: %v",
+				name, st.WorkedIn(), st.Term, tc.want, err)
 		}
 	}
 	if st, err := movedHere(old); err != nil || st.WorkedIn() != old.Epoch || st.Incomplete {
@@ -197,8 +216,11 @@ func TestOutdatedKnowsThePresentEpoch(t *testing.T) {
 // TestOutdatedNeedsItsLevel: a record that can't say which hosts are unread is raised, or not taken up at all.
 func TestOutdatedNeedsItsLevel(t *testing.T) {
 	at := time.Date(2026, 11, 24, 9, 0, 0, 0, time.UTC)
-	old, r := state.Apply(state.State{}, state.Entry{Index: 1, Term: 1, At: at, Command: state.Command{Bootstrap: &state.Bootstrap{
-		ClusterID: "00000000-0000-5000-8000-000000000001", Fleet: "default", Mode: state.Sim, Level: state.LevelMain}}})
+	old, r := state.Apply(state.State{}, state.Entry{
+		Index: 1, Term: 1, At: at, Command: state.Command{Bootstrap: &state.Bootstrap{
+			ClusterID: "00000000-0000-5000-8000-000000000001", Fleet: "default", Mode: state.Sim,
+			Level: state.LevelMain}},
+	})
 	if r.Refused != nil {
 		t.Fatal(r.Refused)
 	}

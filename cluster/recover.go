@@ -27,7 +27,8 @@ func (n *Node) recoverPeers(snapshots raft.SnapshotStore, logger hclog.Logger) e
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	m := n.member
-	m.log.Warn("recovering the cluster: its members are now those of the file", "file", path, "members", fmt.Sprint(configuration.Servers))
+	m.log.Warn("recovering the cluster: its members are now those of the file", "file", path,
+		"members", fmt.Sprint(configuration.Servers))
 	before, err := n.store.LastIndex()
 	if err != nil {
 		return err

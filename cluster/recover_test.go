@@ -83,8 +83,8 @@ func TestNoRecoveryUnderARunningMember(t *testing.T) {
 	}
 }
 
-// TestLostLogIsNoReasonForASecondCluster: a unit that still names the archive it began with must not begin again when the
-// log is gone, because the others are still there.
+// TestLostLogIsNoReasonForASecondCluster: a unit that still names the archive it began with must not begin again when
+// the log is gone, because the others are still there.
 func TestLostLogIsNoReasonForASecondCluster(t *testing.T) {
 	t.Parallel()
 	dir, _ := written(t, 3)

@@ -103,9 +103,11 @@ func (n *Node) restoreFirst(snapshots raft.SnapshotStore) error {
 		return err
 	}
 	if !info.Moved {
-		m.log.Warn("revoke again the certificates and tokens that were revoked since the archive was saved", "file", m.Restore)
+		m.log.Warn("revoke again the certificates and tokens that were revoked since the archive was saved",
+			"file", m.Restore)
 	}
-	m.log.Warn("beginning with an archive", "file", m.Restore, "cluster", info.ClusterID, "index", info.Index, "created", info.Created)
+	m.log.Warn("beginning with an archive", "file", m.Restore, "cluster", info.ClusterID, "index", info.Index,
+		"created", info.Created)
 	if _, err := respool(spooled, st); err != nil {
 		return err
 	}
@@ -114,7 +116,9 @@ func (n *Node) restoreFirst(snapshots raft.SnapshotStore) error {
 
 // beginWith writes the first snapshot.
 func (m *member) beginWith(snapshots raft.SnapshotStore, st state.State, r io.Reader) error {
-	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Network.Address())}}}
+	alone := raft.Configuration{
+		Servers: []raft.Server{{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Network.Address())}},
+	}
 	_, trans := raft.NewInmemTransport("") // names the peers of old snapshot formats only
 	sink, err := snapshots.Create(1, st.Index, st.Term, alone, 1, trans)
 	if err != nil {

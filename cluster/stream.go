@@ -39,7 +39,9 @@ type stream struct {
 	conns    connections
 }
 
-func newStream(network Network, timeout time.Duration, self func() (string, string), nameOf func(string) string) *stream {
+func newStream(
+	network Network, timeout time.Duration, self func() (string, string), nameOf func(string) string,
+) *stream {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &stream{
 		listener: network.Listen(ProtocolRaft), network: network, timeout: timeout, self: self, nameOf: nameOf,

@@ -58,9 +58,12 @@ func TestGreetings(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			network := clustertest.New()
-			caller := newStream(network.Port("1"), LAN.timing().rpc, func() (string, string) { return tc.me, tc.mine }, func(string) string { return tc.really })
+			caller := newStream(network.Port("1"), LAN.timing().rpc, func() (string, string) {
+				return tc.me, tc.mine
+			}, func(string) string { return tc.really })
 			defer caller.Close()
-			called := newStream(certifying{network.Port("2"), tc.certificate}, LAN.timing().rpc, func() (string, string) { return tc.you, tc.yours }, nil)
+			called := newStream(certifying{network.Port("2"), tc.certificate}, LAN.timing().rpc,
+				func() (string, string) { return tc.you, tc.yours }, nil)
 			defer called.Close()
 			c, err := caller.Dial("2", 0)
 			if err == nil {
@@ -76,7 +79,9 @@ func TestGreetings(t *testing.T) {
 // TestNobodyAsksInAnothersName is the same for the questions of members.
 func TestNobodyAsksInAnothersName(t *testing.T) {
 	network := clustertest.New()
-	asked := newTalker(certifying{network.Port("2"), "mallory"}, LAN.timing().rpc, func(question, net.Conn) answer { return answer{Status: status{ID: "b"}} })
+	asked := newTalker(certifying{network.Port("2"), "mallory"}, LAN.timing().rpc, func(question, net.Conn) answer {
+		return answer{Status: status{ID: "b"}}
+	})
 	defer asked.Close()
 	asks := newTalker(network.Port("1"), LAN.timing().rpc, nil)
 	defer asks.Close()

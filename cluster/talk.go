@@ -49,14 +49,15 @@ type answer struct {
 
 // status is what a member says of itself.
 type status struct {
-	ID        string        `json:"id"`
-	Address   string        `json:"address"`
-	Boot      string        `json:"boot"`  // random, of this run of the process: two of one id are two members
-	Group     string        `json:"group"` // "": of no cluster yet
-	Begun     bool          `json:"begun"` // it has a log
-	Expect    int           `json:"expect,omitempty"`
-	Sees      []string      `json:"sees,omitempty"` // ids of members without a log that it has heard from, itself included, sorted
-	Level     uint32        `json:"level"`          // the highest that it supports
+	ID      string `json:"id"`
+	Address string `json:"address"`
+	Boot    string `json:"boot"`  // random, of this run of the process: two of one id are two members
+	Group   string `json:"group"` // "": of no cluster yet
+	Begun   bool   `json:"begun"` // it has a log
+	Expect  int    `json:"expect,omitempty"`
+	// ids of members without a log that it has heard from, itself included, sorted
+	Sees      []string      `json:"sees,omitempty"`
+	Level     uint32        `json:"level"` // the highest that it supports
 	Version   string        `json:"version,omitempty"`
 	Keys      []string      `json:"keys,omitempty"`       // names of its keys of secrets, never the keys
 	ClusterID string        `json:"cluster_id,omitempty"` // of the record
@@ -106,7 +107,10 @@ type line struct {
 }
 
 func newTalker(network Network, idle time.Duration, handle func(question, net.Conn) answer) *talker {
-	t := &talker{network: network, listener: network.Listen(ProtocolMember), idle: idle, handle: handle, lines: map[string]*line{}}
+	t := &talker{
+		network: network, listener: network.Listen(ProtocolMember), idle: idle, handle: handle,
+		lines: map[string]*line{},
+	}
 	t.running.Go(t.serve)
 	return t
 }

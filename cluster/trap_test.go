@@ -152,7 +152,8 @@ func TestUnknownCommandHaltsAMember(t *testing.T) {
 		}
 		return n
 	}
-	g.until("the leader and the next one halt", func() bool { return halted() >= 2 }) // then nobody can commit it any more
+	// then nobody can commit it any more
+	g.until("the leader and the next one halt", func() bool { return halted() >= 2 })
 	for _, id := range []string{"a", "b", "c"} {
 		if st := g.node(id).State(); st.Index > before.Index {
 			t.Errorf("%s went on to entry %d", id, st.Index)
@@ -252,7 +253,10 @@ func TestVoteThatCantBeWrittenIsNotGiven(t *testing.T) {
 	f := &faulty{}
 	full := error(syscall.ENOSPC)
 	f.err.Store(&full)
-	g := &guarded{storage: f, dir: folder(t.TempDir()), limit: time.Minute, hung: func(error) {}, fail: func(error) {}, halted: make(chan struct{})}
+	g := &guarded{
+		storage: f, dir: folder(t.TempDir()), limit: time.Minute, hung: func(error) {}, fail: func(error) {},
+		halted: make(chan struct{}),
+	}
 	if err := g.SetUint64([]byte("LastVoteTerm"), 3); !errors.Is(err, ErrDisk) {
 		t.Errorf("got %v", err)
 	}

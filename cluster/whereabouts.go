@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Whereabouts says where the files of an open record are. A process that has them open goes on writing to them, wherever
-// they are, and when they are nowhere too.
+// Whereabouts says where the files of an open record are. A process that has them open goes on writing to them,
+// wherever they are, and when they are nowhere too.
 type Whereabouts struct {
 	// Removed: they were deleted, or some of them. Only the open record has what was in them; see Rewrite.
 	Removed bool
@@ -52,8 +52,8 @@ func (n *Node) Whereabouts() Whereabouts {
 	return w
 }
 
-// Whole reports whether dir holds a record with its log. One that somebody removed a part of holds none any more. What can't be
-// looked at isn't taken for removed.
+// Whole reports whether dir holds a record with its log. One that somebody removed a part of holds none any more. What
+// can't be looked at isn't taken for removed.
 func Whole(dir string) bool {
 	f := folder(dir)
 	for _, path := range []string{f.path("version"), f.wal(), f.path("raft", "snapshots")} {
@@ -67,8 +67,8 @@ func Whole(dir string) bool {
 
 func gone(err error) bool { return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
 
-// Rewrite makes an embedded record anew in dir, from which it was removed while it was open: st is what it held. Whoever opens
-// it goes on in a later epoch. It refuses a folder with a whole record in it.
+// Rewrite makes an embedded record anew in dir, from which it was removed while it was open: st is what it held.
+// Whoever opens it goes on in a later epoch. It refuses a folder with a whole record in it.
 func Rewrite(dir string, st state.State) (err error) {
 	f := folder(dir)
 	if Whole(dir) {

@@ -72,7 +72,8 @@ func TestRewrite(t *testing.T) {
 	defer again.Close()
 	now := again.State()
 	if now.ClusterID != st.ClusterID || now.Index < st.Index || now.Term != 0 && now.Term < st.Term {
-		t.Errorf("cluster %s, index %d, term %d; before %s, %d, %d", now.ClusterID, now.Index, now.Term, st.ClusterID, st.Index, st.Term)
+		t.Errorf("cluster %s, index %d, term %d; before %s, %d, %d", now.ClusterID, now.Index, now.Term, st.ClusterID,
+			st.Index, st.Term)
 	}
 	r, err := again.Propose(t.Context(), state.Command{Note: &state.Note{Message: "and on"}})
 	must(t, err)

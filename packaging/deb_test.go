@@ -146,8 +146,10 @@ func TestServiceRunsWhatIsPackaged(t *testing.T) {
 	}
 	got := map[string]string{}
 	want := map[string]string{
-		"Type": "notify", "ExecStart": "/usr/bin/novaplan server -config /etc/novaplan/server.hcl", "User": "novaplan", "StateDirectory": "novaplan",
-		"LoadCredential": "novaplan:/etc/novaplan/credentials", "WatchdogSec": "30", "Restart": "on-failure", "StartLimitIntervalSec": "0", "ProtectSystem": "strict", "NoNewPrivileges": "true",
+		"Type": "notify", "ExecStart": "/usr/bin/novaplan server -config /etc/novaplan/server.hcl", "User": "novaplan",
+		"StateDirectory": "novaplan",
+		"LoadCredential": "novaplan:/etc/novaplan/credentials", "WatchdogSec": "30", "Restart": "on-failure",
+		"StartLimitIntervalSec": "0", "ProtectSystem": "strict", "NoNewPrivileges": "true",
 	}
 	for name := range want {
 		got[name] = set[name]
@@ -158,9 +160,11 @@ func TestServiceRunsWhatIsPackaged(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("systemd-analyze isn't here to check the rest")
 	}
-	out, _ := exec.Command("systemd-analyze", "verify", "./novaplan.service").CombinedOutput() // it fails where novaplan isn't installed
+	// it fails where novaplan isn't installed
+	out, _ := exec.Command("systemd-analyze", "verify", "./novaplan.service").CombinedOutput()
 	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "novaplan.service") && !strings.Contains(line, "not executable") && !strings.Contains(line, "man novaplan") {
+		if strings.Contains(line, "novaplan.service") && !strings.Contains(line, "not executable") &&
+			!strings.Contains(line, "man novaplan") {
 			t.Errorf("systemd: %s", line)
 		}
 	}

@@ -31,13 +31,15 @@ func migration(phase state.Phase, from, to spec.Address, tried ...spec.Address) 
 	return state.Operation{Action: state.Migrate, Phase: phase, From: from, To: to, Tried: tried}
 }
 
-// A migration that was never begun brings a guest nowhere, and one that went well has only hosts that it was tried on before.
+// A migration that was never begun brings a guest nowhere, and one that went well has only hosts that it was tried on
+// before.
 func TestGivenUpTo(t *testing.T) {
 	for name, c := range map[string]struct {
 		op   state.Operation
 		want []spec.Address
 	}{
-		"failed":          {migration(state.Failed, "host.h1", "host.h3", "host.h2"), []spec.Address{"host.h2", "host.h3"}},
+		"failed": {migration(state.Failed, "host.h1", "host.h3", "host.h2"),
+			[]spec.Address{"host.h2", "host.h3"}},
 		"revoked":         {migration(state.Revoked, "host.h1", "host.h3"), []spec.Address{"host.h3"}},
 		"never begun":     {migration(state.Cancelled, "host.h1", "host.h3"), nil},
 		"done":            {migration(state.Done, "host.h1", "host.h3"), nil},
@@ -54,8 +56,8 @@ func TestGivenUpTo(t *testing.T) {
 	}
 }
 
-// What a migration brings that was given up has the generation after the record's of then. Only what was done since explains
-// that the record's is higher.
+// What a migration brings that was given up has the generation after the record's of then. Only what was done since
+// explains that the record's is higher.
 func TestBroughtLate(t *testing.T) {
 	failed := migration(state.Failed, "host.h1", "host.h2")
 	redefined := state.Operation{Action: state.Redefine, Phase: state.Done}
@@ -64,14 +66,16 @@ func TestBroughtLate(t *testing.T) {
 		record uint64
 		late   []uint64
 	}{
-		"nothing since":        {[]state.Operation{failed}, 4, []uint64{5}},
-		"redefined since":      {[]state.Operation{failed, redefined}, 5, []uint64{5}},
-		"confirmed since":      {[]state.Operation{failed, {Action: state.Confirm, Phase: state.Done}}, 5, []uint64{5}},
-		"redefined twice":      {[]state.Operation{failed, redefined, redefined}, 6, []uint64{5}},
-		"redefined before":     {[]state.Operation{redefined, failed}, 5, []uint64{6}},
-		"in between two":       {[]state.Operation{failed, redefined, failed}, 5, []uint64{5, 6}},
-		"away and back":        {[]state.Operation{failed, migration(state.Done, "host.h1", "host.h3"), migration(state.Done, "host.h3", "host.h1")}, 6, []uint64{5}},
-		"then it went well":    {[]state.Operation{migration(state.Done, "host.h1", "host.h3", "host.h2"), migration(state.Done, "host.h3", "host.h1")}, 6, []uint64{5}},
+		"nothing since":    {[]state.Operation{failed}, 4, []uint64{5}},
+		"redefined since":  {[]state.Operation{failed, redefined}, 5, []uint64{5}},
+		"confirmed since":  {[]state.Operation{failed, {Action: state.Confirm, Phase: state.Done}}, 5, []uint64{5}},
+		"redefined twice":  {[]state.Operation{failed, redefined, redefined}, 6, []uint64{5}},
+		"redefined before": {[]state.Operation{redefined, failed}, 5, []uint64{6}},
+		"in between two":   {[]state.Operation{failed, redefined, failed}, 5, []uint64{5, 6}},
+		"away and back": {[]state.Operation{failed, migration(state.Done, "host.h1", "host.h3"),
+			migration(state.Done, "host.h3", "host.h1")}, 6, []uint64{5}},
+		"then it went well": {[]state.Operation{migration(state.Done, "host.h1", "host.h3", "host.h2"),
+			migration(state.Done, "host.h3", "host.h1")}, 6, []uint64{5}},
 		"nothing was given up": {[]state.Operation{redefined}, 5, nil},
 	} {
 		t.Run(name, func(t *testing.T) {

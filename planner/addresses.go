@@ -113,7 +113,8 @@ var (
 	errReserved = errors.New("no address for a guest")
 )
 
-// reserved says whose an address is that no guest can have. One that was assigned before this was known stays with its guest.
+// reserved says whose an address is that no guest can have. One that was assigned before this was known stays with its
+// guest.
 func (a *addresses) reserved(in *spec.Instance, ip string, network *spec.Network) string {
 	addr, err := netip.ParseAddr(ip)
 	if err != nil || a.had[addr.String()] == in.Address {
@@ -122,7 +123,8 @@ func (a *addresses) reserved(in *spec.Instance, ip string, network *spec.Network
 	return network.Reserved(addr)
 }
 
-// freeMAC derives the MAC of a new interface. Who had the address before may have another one now, and keeps the MAC that was derived from it.
+// freeMAC derives the MAC of a new interface. Who had the address before may have another one now, and keeps the MAC
+// that was derived from it.
 func (c *computation) freeMAC(a spec.Address, nic string) string {
 	if c.macs == nil {
 		c.macs = map[string]spec.Address{}
@@ -165,7 +167,8 @@ func (c *computation) address(in *spec.Instance, n spec.NIC, network *spec.Netwo
 			return n.FixedIP, leaving, nil
 		}
 		if holder == "" {
-			return "", nil, fmt.Errorf("%w: fixed_ip %s is the gateway's, or not in %s", errTaken, n.FixedIP, network.CIDR)
+			return "", nil, fmt.Errorf("%w: fixed_ip %s is the gateway's, or not in %s",
+				errTaken, n.FixedIP, network.CIDR)
 		}
 		return "", nil, fmt.Errorf("%w: fixed_ip %s belongs to %s", errTaken, n.FixedIP, holder)
 	case a.pool == nil:
@@ -183,8 +186,10 @@ func (c *computation) unassigned(in *spec.Instance, network *spec.Network, err e
 		Summary: fmt.Sprintf("%s gets no address on %s: %v", in.Address, network.Name, err)}
 	if errors.Is(err, state.ErrNoAddress) {
 		m.Code = CodeNoAddress
-		m.Detail = []string{fmt.Sprintf("%d addresses of %s are in use. Make its allocation_pool larger, or remove instances.",
-			len(c.networks[network.Address].holders), network.Address)}
+		m.Detail = []string{
+			fmt.Sprintf("%d addresses of %s are in use. Make its allocation_pool larger, or remove instances.",
+				len(c.networks[network.Address].holders), network.Address),
+		}
 	}
 	c.fail(m)
 }

@@ -13,7 +13,10 @@ func TestAddressThatBecameReservedIsKept(t *testing.T) {
 	w := newWorld(t, s)
 	w.converge(s)
 	narrow := edit(s, func(s *spec.Spec) {
-		s.Networks = []spec.Network{{Address: "network.n", Name: "n", Bridge: "br0", CIDR: "10.0.0.0/24", Gateway: "10.0.0.1", PoolFirst: "10.0.0.254", PoolLast: "10.0.0.255"}}
+		s.Networks = []spec.Network{
+			{Address: "network.n", Name: "n", Bridge: "br0", CIDR: "10.0.0.0/24", Gateway: "10.0.0.1",
+				PoolFirst: "10.0.0.254", PoolLast: "10.0.0.255"},
+		}
 		s.Instances = append(s.Instances, inst("b", "small"))
 	})
 	p := w.converge(narrow)

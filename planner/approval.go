@@ -62,12 +62,12 @@ type Verdict struct {
 // errors and the summary of p only.
 //
 // What needs a word under AutoSafe is what can't be taken back or what a guest notices: termination, rebuild,
-// restart, stop, pause, evacuation, forgetting, and the loss of a volume. What the cap counts is what happens to instances that exist;
-// creations, the continuation of what was approved, the mending of what was done behind our back and the moves
-// that a drain needs are not counted, or no host could be emptied by editing its mode.
+// restart, stop, pause, evacuation, forgetting, and the loss of a volume. What the cap counts is what happens to
+// instances that exist; creations, the continuation of what was approved, the mending of what was done behind our back
+// and the moves that a drain needs are not counted, or no host could be emptied by editing its mode.
 //
-// A backup that is due, and the end of a resize that nobody has confirmed in time, need nobody's word, whatever the policy: the
-// instance's block has that.
+// A backup that is due, and the end of a resize that nobody has confirmed in time, need nobody's word, whatever the
+// policy: the instance's block has that.
 //
 // A plan of which something can't be done may still be carried out as far as it goes; one with an error that
 // blocks may not (Plan.Blocked).
@@ -94,7 +94,8 @@ func Judge(p *Plan, policy Policy) Verdict {
 	case n > limit:
 		why = append(why, fmt.Sprintf("%d volumes would be deleted, and the cap is %d", n, limit))
 	case n > 0 && changed <= limit && n+changed > limit:
-		why = append(why, fmt.Sprintf("%s would change and %s be deleted, and the cap is %d", counted(changed, "instance", "instances"), counted(n, "volume", "volumes"), limit))
+		why = append(why, fmt.Sprintf("%s would change and %s be deleted, and the cap is %d",
+			counted(changed, "instance", "instances"), counted(n, "volume", "volumes"), limit))
 	}
 	if n := ended(p); len(why) == 0 && n > 0 && n >= of {
 		why = append(why, "no instance that there is would be left")
@@ -103,7 +104,9 @@ func Judge(p *Plan, policy Policy) Verdict {
 }
 
 func (p *Plan) onlyRoutine() bool {
-	return len(p.Cancel) == 0 && len(p.Changes) > 0 && !slices.ContainsFunc(p.Changes, func(ch Change) bool { return !ch.Routine() })
+	return len(p.Cancel) == 0 && len(p.Changes) > 0 && !slices.ContainsFunc(p.Changes, func(ch Change) bool {
+		return !ch.Routine()
+	})
 }
 
 // Routine reports whether a change is what the spec asks for again and again, and no sign that anything is amiss.
@@ -111,7 +114,8 @@ func (ch *Change) Routine() bool {
 	return ch.Action == ActBackup || ch.Action == ActPrecache || ch.Reason.Code == ReasonWindow
 }
 
-// ended counts the instances that a plan terminates or forgets. When it is all of them, that may be a slip, however few they are.
+// ended counts the instances that a plan terminates or forgets. When it is all of them, that may be a slip, however few
+// they are.
 func ended(p *Plan) (n int) {
 	for i := range p.Changes {
 		if what := deedOf(&p.Changes[i]); what == beTerminated || what == beForgotten {
@@ -142,7 +146,8 @@ func unsafe(p *Plan) []string {
 		why = append(why, counted(n, "volume", "volumes")+" would be detached")
 	}
 	if names := successors(p); len(names) > 0 {
-		why = append(why, joinNames(names, 4)+" would begin empty, though the trash has what was there (novaplan undelete)")
+		why = append(why,
+			joinNames(names, 4)+" would begin empty, though the trash has what was there (novaplan undelete)")
 	}
 	snapshots := 0
 	for _, a := range p.Discard {

@@ -32,29 +32,39 @@ func TestJudge(t *testing.T) {
 		policy Policy
 		why    []string // nil: it goes by itself
 	}{
-		"nothing":                {judged(40, 0, Change{}), Policy{}, nil},
-		"nothing, none":          {judged(40, 0, Change{}), Policy{Auto: AutoNone}, nil},
-		"creations":              {judged(0, 40, Change{Action: ActCreate, Reason: because(ReasonNew)}), Policy{}, nil},
-		"creations, none":        {judged(40, 40, Change{Action: ActCreate}), Policy{Auto: AutoNone}, []string{"nothing is applied by itself (auto_apply is none)"}},
-		"a drain":                {judged(40, 10, drain), Policy{}, nil},
-		"a drain of what is off": {judged(40, 10, Change{Action: ActMigrateCold, Reason: because(ReasonHostDrain)}), Policy{}, nil},
-		"a drain that interrupts": {judged(40, 1, Change{Action: ActMigrateCold, Reason: because(ReasonHostDrain), Interrupts: true}), Policy{},
+		"nothing":       {judged(40, 0, Change{}), Policy{}, nil},
+		"nothing, none": {judged(40, 0, Change{}), Policy{Auto: AutoNone}, nil},
+		"creations":     {judged(0, 40, Change{Action: ActCreate, Reason: because(ReasonNew)}), Policy{}, nil},
+		"creations, none": {judged(40, 40, Change{Action: ActCreate}), Policy{Auto: AutoNone},
+			[]string{"nothing is applied by itself (auto_apply is none)"}},
+		"a drain": {judged(40, 10, drain), Policy{}, nil},
+		"a drain of what is off": {judged(40, 10, Change{Action: ActMigrateCold, Reason: because(ReasonHostDrain)}),
+			Policy{}, nil},
+		"a drain that interrupts": {judged(40, 1,
+			Change{Action: ActMigrateCold, Reason: because(ReasonHostDrain), Interrupts: true}), Policy{},
 			[]string{"1 instance would be interrupted"}},
 		"moves by a zone": {judged(40, 3, Change{Action: ActMigrateLive, Reason: because(ReasonZoneChanged)}), Policy{},
 			[]string{"3 of 40 instances would change, and the cap is 2"}},
 		"settings within the cap": {judged(40, 2, settings), Policy{}, nil},
-		"settings above it":       {judged(40, 3, settings), Policy{}, []string{"3 of 40 instances would change, and the cap is 2"}},
-		"a wider cap":             {judged(40, 8, settings), Policy{Cap: Cap{Share: 0.2}}, nil},
-		"a cap by count":          {judged(40, 9, settings), Policy{Cap: Cap{Count: 9}}, nil},
-		"a count, and no share":   {judged(40, 2, settings), Policy{Cap: Cap{Count: 1}}, []string{"2 of 40 instances would change, and the cap is 1"}},
-		"a share, and no count":   {judged(10, 1, settings), Policy{Cap: Cap{Share: 0.05}}, []string{"1 of 10 instances would change, and the cap is 0"}},
+		"settings above it": {judged(40, 3, settings), Policy{},
+			[]string{"3 of 40 instances would change, and the cap is 2"}},
+		"a wider cap":    {judged(40, 8, settings), Policy{Cap: Cap{Share: 0.2}}, nil},
+		"a cap by count": {judged(40, 9, settings), Policy{Cap: Cap{Count: 9}}, nil},
+		"a count, and no share": {judged(40, 2, settings), Policy{Cap: Cap{Count: 1}},
+			[]string{"2 of 40 instances would change, and the cap is 1"}},
+		"a share, and no count": {judged(10, 1, settings), Policy{Cap: Cap{Share: 0.05}},
+			[]string{"1 of 10 instances would change, and the cap is 0"}},
 		"a share that isn't even": {judged(100, 29, settings), Policy{Cap: Cap{Share: 0.29}}, nil},
 		"no cap":                  {judged(40, 40, settings), Policy{Cap: Cap{Off: true}}, nil},
 		"one of a small fleet":    {judged(3, 1, settings), Policy{}, nil},
-		"two of a small fleet":    {judged(3, 2, settings), Policy{}, []string{"2 of 3 instances would change, and the cap is 1"}},
-		"mending":                 {judged(40, 20, Change{Action: ActUpdate, Reason: because(ReasonFoundChanged)}), Policy{}, nil},
-		"mending by starting":     {judged(40, 20, Change{Action: ActStart, Reason: because(ReasonFoundStopped)}), Policy{}, nil},
-		"restoring":               {judged(40, 20, Change{Action: ActRestore, Reason: because(ReasonFoundMissing)}), Policy{}, nil},
+		"two of a small fleet": {judged(3, 2, settings), Policy{},
+			[]string{"2 of 3 instances would change, and the cap is 1"}},
+		"mending": {judged(40, 20, Change{Action: ActUpdate, Reason: because(ReasonFoundChanged)}),
+			Policy{}, nil},
+		"mending by starting": {judged(40, 20, Change{Action: ActStart, Reason: because(ReasonFoundStopped)}),
+			Policy{}, nil},
+		"restoring": {judged(40, 20, Change{Action: ActRestore, Reason: because(ReasonFoundMissing)}),
+			Policy{}, nil},
 		"one termination": {judged(40, 1, Change{Action: ActTerminate, Interrupts: true}), Policy{},
 			[]string{"1 instance would be terminated"}},
 		"an empty fleet": {judged(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{},
@@ -63,18 +73,31 @@ func TestJudge(t *testing.T) {
 			[]string{"40 of 40 instances would change, and the cap is 2"}},
 		"the only instance, all": {judged(1, 1, Change{Action: ActTerminate, Interrupts: true}), Policy{Auto: AutoAll},
 			[]string{"no instance that there is would be left"}},
-		"every instance, without a cap": {judged(9, 9, Change{Action: ActForget}), Policy{Auto: AutoAll, Cap: Cap{Off: true}},
+		"every instance, without a cap": {judged(9, 9, Change{Action: ActForget}),
+			Policy{Auto: AutoAll, Cap: Cap{Off: true}},
 			[]string{"no instance that there is would be left"}},
-		"all but one, without a cap": {judged(9, 8, Change{Action: ActTerminate}), Policy{Auto: AutoAll, Cap: Cap{Off: true}}, nil},
-		"one termination, all":       {judged(40, 1, Change{Action: ActTerminate, Interrupts: true}), Policy{Auto: AutoAll}, nil},
-		"a restart":                  {judged(40, 1, Change{Action: ActRestart}), Policy{}, []string{"1 instance would be restarted"}},
-		"a stop":                     {judged(40, 1, Change{Action: ActStop, Interrupts: true}), Policy{}, []string{"1 instance would be interrupted"}},
-		"forgetting":                 {judged(40, 1, Change{Action: ActForget}), Policy{}, []string{"1 instance would be forgotten"}},
-		"an evacuation":              {judged(40, 1, Change{Action: ActEvacuate}), Policy{}, []string{"1 instance would be started elsewhere"}},
-		"a host and an image": {&Plan{Changes: []Change{{Address: "host.a", Action: ActClaim}, {Address: "host.b", Action: ActUnclaim}, {Address: "image.i", Action: ActUpload}}},
+		"all but one, without a cap": {judged(9, 8, Change{Action: ActTerminate}),
+			Policy{Auto: AutoAll, Cap: Cap{Off: true}}, nil},
+		"one termination, all": {judged(40, 1, Change{Action: ActTerminate, Interrupts: true}),
+			Policy{Auto: AutoAll}, nil},
+		"a restart": {judged(40, 1, Change{Action: ActRestart}), Policy{},
+			[]string{"1 instance would be restarted"}},
+		"a stop": {judged(40, 1, Change{Action: ActStop, Interrupts: true}), Policy{},
+			[]string{"1 instance would be interrupted"}},
+		"forgetting": {judged(40, 1, Change{Action: ActForget}), Policy{},
+			[]string{"1 instance would be forgotten"}},
+		"an evacuation": {judged(40, 1, Change{Action: ActEvacuate}), Policy{},
+			[]string{"1 instance would be started elsewhere"}},
+		"a host and an image": {&Plan{
+			Changes: []Change{
+				{Address: "host.a", Action: ActClaim}, {Address: "host.b", Action: ActUnclaim},
+				{Address: "image.i", Action: ActUpload},
+			},
+		},
 			Policy{}, nil},
 		"an error beside": {&Plan{Errors: []Message{{Summary: "kvm1 can't be emptied"}}}, Policy{}, nil},
-		"an error that blocks": {&Plan{Errors: []Message{{Summary: "web looks renamed", Blocks: true}}}, Policy{Auto: AutoAll},
+		"an error that blocks": {&Plan{Errors: []Message{{Summary: "web looks renamed", Blocks: true}}},
+			Policy{Auto: AutoAll},
 			[]string{"web looks renamed"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -89,15 +112,21 @@ func TestJudge(t *testing.T) {
 // Whatever the plan: what goes by itself under a stricter policy goes under a laxer one, a wider cap forbids
 // nothing that a narrower one allows, and no termination goes by itself unless all may.
 func TestJudgeIsMonotonous(t *testing.T) {
-	actions := []ChangeAction{ActCreate, ActTerminate, ActMigrateLive, ActMigrateCold, ActEvacuate, ActStart, ActStop, ActRestart,
-		ActUpdate, ActRestore, ActForget, ActMove, ActContinue, ActDetach, ActDeleteVolume}
-	reasons := []string{ReasonNew, ReasonRemoved, ReasonHostDrain, ReasonZoneChanged, ReasonFoundStopped, ReasonSettings}
+	actions := []ChangeAction{
+		ActCreate, ActTerminate, ActMigrateLive, ActMigrateCold, ActEvacuate, ActStart, ActStop, ActRestart,
+		ActUpdate, ActRestore, ActForget, ActMove, ActContinue, ActDetach, ActDeleteVolume,
+	}
+	reasons := []string{
+		ReasonNew, ReasonRemoved, ReasonHostDrain, ReasonZoneChanged, ReasonFoundStopped, ReasonSettings,
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		p := &Plan{Summary: Summary{Existing: rapid.IntRange(0, 60).Draw(t, "instances")}}
 		for i := range rapid.IntRange(0, 8).Draw(t, "changes") {
 			p.Changes = append(p.Changes, Change{
-				Address: spec.Address(fmt.Sprintf("instance.i[%d]", i)), Action: rapid.SampledFrom(actions).Draw(t, "action"),
-				Reason: because(rapid.SampledFrom(reasons).Draw(t, "reason")), Interrupts: rapid.Bool().Draw(t, "interrupts"),
+				Address:    spec.Address(fmt.Sprintf("instance.i[%d]", i)),
+				Action:     rapid.SampledFrom(actions).Draw(t, "action"),
+				Reason:     because(rapid.SampledFrom(reasons).Draw(t, "reason")),
+				Interrupts: rapid.Bool().Draw(t, "interrupts"),
 			})
 		}
 		narrow := Cap{Count: rapid.IntRange(1, 9).Draw(t, "count")}

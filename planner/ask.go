@@ -16,8 +16,10 @@ type Ask struct {
 	Instance spec.Address // or a whole block of instances; of a discard the snapshot, of an undelete also a volume
 	Hard     bool         // of a reboot: cut the power
 	Cold     bool         // of a migration: shut the guest down for it
-	Name     string       // of a snapshot: what it is called; "" is a name of its own. Of a revert: which root disk in the trash comes back; "" is the last
-	Host     spec.Address // of a migration: where to, as an address or by name; "" is the scheduler's choice
+	// of a snapshot: what it is called; "" is a name of its own. Of a revert: which root disk in the trash comes back;
+	// "" is the last
+	Name string
+	Host spec.Address // of a migration: where to, as an address or by name; "" is the scheduler's choice
 }
 
 // AskAction is what can be asked for.
@@ -38,7 +40,9 @@ const (
 )
 
 // AskActions are all of them.
-var AskActions = []AskAction{AskReboot, AskMigrate, AskRebuild, AskUndelete, AskConfirm, AskRevert, AskSnapshot, AskDiscard}
+var AskActions = []AskAction{
+	AskReboot, AskMigrate, AskRebuild, AskUndelete, AskConfirm, AskRevert, AskSnapshot, AskDiscard,
+}
 
 // askFor returns what is asked of an instance, nil for nothing.
 func (c *computation) askFor(a spec.Address) *Ask {
@@ -100,8 +104,11 @@ func (c *computation) unanswered() {
 	c.oneNameForSeveral()
 	c.tellUnapplied()
 	for _, a := range slices.Sorted(maps.Keys(c.desired.Unclear)) {
-		c.fail(Message{Code: CodeNoInstance, Address: a, Blocks: true, Summary: fmt.Sprintf("%s can't be rebuilt now: %s", a, c.desired.Unclear[a]),
-			Detail: []string{"`novaplan apply` first, or -as-applied to go by the spec that was applied last."}})
+		c.fail(Message{
+			Code: CodeNoInstance, Address: a, Blocks: true,
+			Summary: fmt.Sprintf("%s can't be rebuilt now: %s", a, c.desired.Unclear[a]),
+			Detail:  []string{"`novaplan apply` first, or -as-applied to go by the spec that was applied last."},
+		})
 	}
 	if len(c.desired.Unclear) > 0 {
 		return
@@ -124,7 +131,9 @@ func (c *computation) unanswered() {
 			recorded = recorded || named(s.Instance.Address)
 		}
 		wanted := slices.ContainsFunc(c.spec.Instances, func(in spec.Instance) bool { return named(in.Address) })
-		if ask.Action == AskUndelete && wanted && !slices.ContainsFunc(c.spec.Instances, func(in spec.Instance) bool { return in.Address == ask.Instance }) {
+		if ask.Action == AskUndelete && wanted && !slices.ContainsFunc(c.spec.Instances, func(in spec.Instance) bool {
+			return in.Address == ask.Instance
+		}) {
 			c.noneComesBack(ask.Instance)
 			continue
 		}
@@ -136,7 +145,8 @@ func (c *computation) unanswered() {
 			Detail:  []string{"`novaplan status` lists what there is."}}
 		switch {
 		case recorded: // after a takeover
-			m.Summary = fmt.Sprintf("%s can't %s: the spec that was applied last doesn't have it", ask.Instance, ask.Action)
+			m.Summary = fmt.Sprintf("%s can't %s: the spec that was applied last doesn't have it",
+				ask.Instance, ask.Action)
 			m.Detail = []string{"`novaplan apply` with its block first."}
 			if c.desired.Base != nil {
 				m.Summary = fmt.Sprintf("%s can't %s: the files don't have it any more", ask.Instance, ask.Action)
@@ -161,7 +171,10 @@ func (c *computation) reboot(r *record, ask *Ask) {
 	ch := c.act(r, state.Reboot, ActReboot, requested(ask))
 	j := c.jobs[len(c.jobs)-1]
 	j.op.Kind = state.Soft
-	ch.Details = []string{fmt.Sprintf("soft: its power is cut when it doesn't shut down within %s", shortDuration(r.have.ShutdownTimeout))}
+	ch.Details = []string{
+		fmt.Sprintf("soft: its power is cut when it doesn't shut down within %s",
+			shortDuration(r.have.ShutdownTimeout)),
+	}
 	if ask.Hard {
 		j.op.Kind, ch.Details = state.Hard, []string{"hard: its power is cut"}
 	}
@@ -176,7 +189,10 @@ func (c *computation) migrate(r *record, ask *Ask) {
 	}
 	to := c.hostCalled(ask.Host)
 	if to == r.host {
-		c.warn(Message{Code: CodeTransition, Address: r.address(), Summary: fmt.Sprintf("%s is on %s already", r.address(), r.host.name())})
+		c.warn(Message{
+			Code: CodeTransition, Address: r.address(),
+			Summary: fmt.Sprintf("%s is on %s already", r.address(), r.host.name()),
+		})
 		return
 	}
 	if ask.Host != "" && to == nil {

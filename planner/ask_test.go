@@ -21,7 +21,9 @@ func TestAsk(t *testing.T) {
 		"hard reboot":        {Ask{Action: AskReboot, Hard: true}, PowerRunning, nil, "reboot hard"},
 		"reboot what is off": {Ask{Action: AskReboot}, PowerOff, nil, CodeTransition},
 		"reboot what hangs":  {Ask{Action: AskReboot, Hard: true}, PowerPaused, nil, "reboot hard"},
-		"reboot a locked":    {Ask{Action: AskReboot}, PowerRunning, func(in *spec.Instance) { in.Locked = "audit" }, CodeLocked},
+		"reboot a locked": {Ask{Action: AskReboot}, PowerRunning, func(in *spec.Instance) {
+			in.Locked = "audit"
+		}, CodeLocked},
 		"migrate":            {Ask{Action: AskMigrate}, PowerRunning, nil, "migrate live"},
 		"migrate to":         {Ask{Action: AskMigrate, Host: "host.h3"}, PowerRunning, nil, "migrate live"},
 		"migrate cold":       {Ask{Action: AskMigrate, Cold: true}, PowerRunning, nil, "migrate cold"},
@@ -49,7 +51,8 @@ func TestAsk(t *testing.T) {
 			got := ""
 			for _, op := range p.Operations {
 				got += string(op.Action) + " " + string(op.Kind)
-				if op.Instance != "instance.a" || op.Reason.Code != ReasonRequested || c.ask.Host != "" && op.To != c.ask.Host {
+				if op.Instance != "instance.a" || op.Reason.Code != ReasonRequested ||
+					c.ask.Host != "" && op.To != c.ask.Host {
 					t.Errorf("operation %+v", op)
 				}
 			}
@@ -63,7 +66,8 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// A record that was rebuilt from its hosts knows an instance before anything is applied. Nothing is done to it then, and that is said.
+// A record that was rebuilt from its hosts knows an instance before anything is applied. Nothing is done to it then,
+// and that is said.
 func TestAskWithoutASpec(t *testing.T) {
 	w, _, _, _ := one(t)
 	w.st.Desired = nil
@@ -100,12 +104,15 @@ func TestMigrateToOneHost(t *testing.T) {
 	}
 	w := newWorld(t, s)
 	w.converge(s)
-	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.web", Host: "h1"}}})
+	p := Compute(w.st, w.obs, testTime, Options{
+		Asks: []Ask{{Action: AskMigrate, Instance: "instance.web", Host: "h1"}},
+	})
 	if len(p.Operations)+len(p.Errors) > 0 || len(p.Unplaced) != 2 {
 		t.Fatalf("operations %+v, errors %+v, %d unplaced", p.Operations, p.Errors, len(p.Unplaced))
 	}
 	for _, u := range p.Unplaced {
-		if n := u.Placement.Nearest; n == nil || n.Name != "h1" || !strings.Contains(n.Message, "has 1 of group g, at most 1") {
+		if n := u.Placement.Nearest; n == nil || n.Name != "h1" ||
+			!strings.Contains(n.Message, "has 1 of group g, at most 1") {
 			t.Errorf("%s: %+v", u.Address, n)
 		}
 	}
@@ -127,7 +134,8 @@ func TestLocalVolumeKeepsItsInstance(t *testing.T) {
 	}
 }
 
-// TestAskOfWhatIsMissing: a command on an instance whose domain is gone is refused, and restores nothing on that occasion.
+// TestAskOfWhatIsMissing: a command on an instance whose domain is gone is refused, and restores nothing on that
+// occasion.
 func TestAskOfWhatIsMissing(t *testing.T) {
 	s := fleetSpec(2, many("web", "small", 1)...)
 	w := newWorld(t, s)
@@ -142,10 +150,13 @@ func TestAskOfWhatIsMissing(t *testing.T) {
 	}
 }
 
-// TestRebootThatNobodyWantsAnyMore: reboots that an interrupted command has left are withdrawn when their instance is to be something else.
+// TestRebootThatNobodyWantsAnyMore: reboots that an interrupted command has left are withdrawn when their instance is
+// to be something else.
 func TestRebootThatNobodyWantsAnyMore(t *testing.T) {
 	s := fleetSpec(1, many("web", "small", 1)...)
-	for power, stays := range map[spec.Power]bool{spec.Running: true, spec.Stopped: false, spec.Paused: false, spec.Shelved: false} {
+	for power, stays := range map[spec.Power]bool{
+		spec.Running: true, spec.Stopped: false, spec.Paused: false, spec.Shelved: false,
+	} {
 		w := newWorld(t, s)
 		w.converge(s)
 		reboot := w.approve(s, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.web"}}}).Operations[0].ID

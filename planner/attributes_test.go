@@ -131,18 +131,21 @@ const (
 
 // attributeEdits has one edit for each attribute that docs/language.md lists of blocks that a fleet is made of.
 var attributeEdits = map[string]attributeEdit{
-	"novaplan.fleet":            swap(`fleet = "default"`, `fleet = "other"`).but("refused before anything is planned: a fleet can't be renamed"),
+	"novaplan.fleet": swap(`fleet = "default"`,
+		`fleet = "other"`).but("refused before anything is planned: a fleet can't be renamed"),
 	"novaplan.stack":            add("novaplan", `stack = "shop"`).but("the record has one stack"),
 	"novaplan.required_version": add("novaplan", `required_version = ">= 0.1"`).but("judged when the folder is read"),
 
-	"zone.name":                  add("zone", `name = "other"`).but(people),
-	"host.name":                  add("host", `name = "kvm1"`).but(people),
-	"host.uri":                   swap("sim://h1", "sim://h9").but("how the same host is reached; another machine is found out by its UUID"),
-	"host.peer_uri":              add("host", `peer_uri = "sim://h1"`).but(later),
-	"host.zone":                  add("host", `zone = zone.z`).but(later),
-	"host.mode":                  add("host", `mode = "drain"`),
-	"host.labels":                add("host", `labels = { rack = "a" }`).but("free text for people and expressions"),
-	"host.bridge_mappings":       add("host", `bridge_mappings = { lan = "br0" }`).but("it counts with a network that names it"),
+	"zone.name": add("zone", `name = "other"`).but(people),
+	"host.name": add("host", `name = "kvm1"`).but(people),
+	"host.uri": swap("sim://h1",
+		"sim://h9").but("how the same host is reached; another machine is found out by its UUID"),
+	"host.peer_uri": add("host", `peer_uri = "sim://h1"`).but(later),
+	"host.zone":     add("host", `zone = zone.z`).but(later),
+	"host.mode":     add("host", `mode = "drain"`),
+	"host.labels":   add("host", `labels = { rack = "a" }`).but("free text for people and expressions"),
+	"host.bridge_mappings": add("host", `bridge_mappings = { lan = "br0" }`).but(
+		"it counts with a network that names it"),
 	"host.virt_type":             add("host", `virt_type = "qemu"`).but(atCreate),
 	"host.reserved_host_memory":  add("host", `reserved_host_memory = "1GiB"`).but(later),
 	"host.reserved_host_cpus":    add("host", `reserved_host_cpus = 1`).but(later),
@@ -154,8 +157,10 @@ var attributeEdits = map[string]attributeEdit{
 	"host.capacity.vcpus":        add("host", "capacity {\n vcpus = 4\n}").but(later),
 	"host.capacity.ram":          add("host", "capacity {\n ram = \"8GiB\"\n}").but(later),
 	"host.capacity.disk":         add("host", "capacity {\n disk = \"800GiB\"\n}").but(later),
-	"host.fence.agent":           add("host", "fence {\n agent = \"fence_ipmilan\"\n}").but("used when the host is to be fenced"),
-	"host.fence.options":         add("host", "fence {\n agent = \"fence_ipmilan\"\n options = { ip = \"bmc\" }\n}").but("used when the host is to be fenced"),
+	"host.fence.agent": add("host", "fence {\n agent = \"fence_ipmilan\"\n}").but(
+		"used when the host is to be fenced"),
+	"host.fence.options": add("host", "fence {\n agent = \"fence_ipmilan\"\n options = { ip = \"bmc\" }\n}").but(
+		"used when the host is to be fenced"),
 
 	"aggregate.name":                   add("aggregate", `name = "other"`).but(people),
 	"aggregate.hosts":                  swap("hosts = [host.h1]", "hosts = [host.h2]").but(later),
@@ -183,9 +188,10 @@ var attributeEdits = map[string]attributeEdit{
 	"flavor.max_ram":     add("flavor", `max_ram = "4GiB"`).but("it counts from the next start on"),
 	"flavor.extra_specs": add("flavor", `extra_specs = { "capabilities:arch" = "x86_64" }`).but(later),
 
-	"image.name":           add("image", `name = "other"`).but(people),
-	"image.source":         swap(`"i.qcow2"`, `"new.qcow2"`),
-	"image.checksum":       add("image", `checksum = "sha256:`+strings.Repeat("ab", 32)+`"`).but("nobody knows another content of an image that doesn't exist; see TestImageIsItsContent"),
+	"image.name":   add("image", `name = "other"`).but(people),
+	"image.source": swap(`"i.qcow2"`, `"new.qcow2"`),
+	"image.checksum": add("image", `checksum = "sha256:`+strings.Repeat("ab", 32)+`"`).but(
+		"nobody knows another content of an image that doesn't exist; see TestImageIsItsContent"),
 	"image.format":         add("image", `format = "raw"`).but("a statement about the file: its content is the same"),
 	"image.min_disk":       add("image", `min_disk = "1GiB"`).but(atCreate),
 	"image.min_ram":        add("image", `min_ram = "512MiB"`).but(atCreate),
@@ -193,10 +199,11 @@ var attributeEdits = map[string]attributeEdit{
 	"image.precache.hosts": add("image", "precache {\n hosts = [host.h2]\n}"),
 	"image.precache.pools": add("image", "precache {\n pools = [pool.p]\n}"),
 
-	"server_group.name":                    add("server_group", `name = "other"`).but(people),
-	"server_group.policy":                  swap(`policy = "anti-affinity"`, `policy = "affinity"`),
-	"server_group.max_server_per_host":     add("server_group", `max_server_per_host = 2`).but(later),
-	"server_group.split_while_moving":      swap(`policy = "anti-affinity"`, "policy = \"affinity\"\n split_while_moving = true"),
+	"server_group.name":                add("server_group", `name = "other"`).but(people),
+	"server_group.policy":              swap(`policy = "anti-affinity"`, `policy = "affinity"`),
+	"server_group.max_server_per_host": add("server_group", `max_server_per_host = 2`).but(later),
+	"server_group.split_while_moving": swap(`policy = "anti-affinity"`,
+		"policy = \"affinity\"\n split_while_moving = true"),
 	"server_group.update.max_parallel":     add("server_group", "update {\n max_parallel = 2\n}").but(later),
 	"server_group.update.min_healthy_time": add("server_group", "update {\n min_healthy_time = \"1m\"\n}").but(later),
 
@@ -212,57 +219,65 @@ var attributeEdits = map[string]attributeEdit{
 	"security_group.egress.ports":        swap("[443]", "[444]"),
 	"security_group.egress.cidr_blocks":  add("egress", `cidr_blocks = ["10.0.0.0/8"]`),
 
-	"snapshot.name":     add("snapshot", `name = "other"`).but(people),
-	"snapshot.instance": swap("instance = instance.a", "instance = instance.b").but("a snapshot stays what it was made of; a new one is a new block"),
+	"snapshot.name": add("snapshot", `name = "other"`).but(people),
+	"snapshot.instance": swap("instance = instance.a",
+		"instance = instance.b").but("a snapshot stays what it was made of; a new one is a new block"),
 
-	"volume.name":                      add("volume", `name = "other"`).but("the guest knows it by a serial that was made when it was attached"),
-	"volume.size":                      swap("size = \"10GiB\"\n  # volume", "size = \"20GiB\""),
-	"volume.pool":                      add("volume", `pool = pool.p`).but("it is the only pool"),
-	"volume.trash_retention":           add("volume", `trash_retention = "48h"`).but("the record takes it over"),
-	"volume.lifecycle.prevent_destroy": add("volume", "lifecycle {\n prevent_destroy = true\n}").but("it counts when the volume would be deleted"),
+	"volume.name": add("volume",
+		`name = "other"`).but("the guest knows it by a serial that was made when it was attached"),
+	"volume.size":            swap("size = \"10GiB\"\n  # volume", "size = \"20GiB\""),
+	"volume.pool":            add("volume", `pool = pool.p`).but("it is the only pool"),
+	"volume.trash_retention": add("volume", `trash_retention = "48h"`).but("the record takes it over"),
+	"volume.lifecycle.prevent_destroy": add("volume", "lifecycle {\n prevent_destroy = true\n}").but(
+		"it counts when the volume would be deleted"),
 
-	"instance.name":                      add("instance", `name = "other"`),
-	"instance.flavor":                    swap("flavor          = flavor.s", "flavor = flavor.l"),
-	"instance.image":                     swap("image           = image.i", "image = image.j"),
-	"instance.pool":                      add("instance", `pool = pool.p`).but("it is the only pool"),
-	"instance.zone":                      add("instance", `zone = zone.z`),
-	"instance.host":                      swap("host   = host.h2", "host = host.h1"),
-	"instance.group":                     swap("group           = server_group.apart", "").but(later),
-	"instance.keypair":                   swap("keypair         = keypair.k", ""),
-	"instance.state":                     add("instance", `state = "stopped"`),
-	"instance.rescue_image":              add("instance", `rescue_image = image.j`),
-	"instance.security_groups":           swap("security_groups = [security_group.web]", "security_groups = []"),
-	"instance.user_data":                 add("instance", `user_data = "#cloud-config"`),
-	"instance.metadata":                  add("instance", `metadata = { role = "web" }`),
-	"instance.depends_on":                add("instance", `depends_on = [instance.b]`).but(atCreate),
-	"instance.locked":                    add("instance", `locked = "audit"`),
-	"instance.shutdown_timeout":          add("instance", `shutdown_timeout = "90s"`),
-	"instance.trash_retention":           add("instance", `trash_retention = "48h"`),
-	"instance.on_poweroff":               add("instance", `on_poweroff = "leave"`),
-	"instance.on_crash":                  add("instance", `on_crash = "leave"`),
-	"instance.on_io_error":               add("instance", `on_io_error = "resume"`),
-	"instance.on_host_loss":              add("instance", `on_host_loss = "rebuild"`),
-	"instance.nic.network":               swap("network = network.n\n    # nic", "network = network.m"),
-	"instance.nic.fixed_ip":              add("nic", `fixed_ip = "10.0.0.99"`),
-	"instance.nic.mac":                   add("nic", `mac = "52:54:00:12:34:56"`),
-	"instance.nic.port_security":         add("nic", `port_security = false`),
-	"instance.nic.allowed_addresses":     add("nic", `allowed_addresses = ["10.0.0.100"]`),
-	"instance.attach.volume":             swap("volume = volume.v", "volume = volume.w"),
-	"instance.config_drive.type":         add("instance", "config_drive {\n type = \"configdrive-2\"\n}"),
-	"instance.config_drive.format":       add("instance", "config_drive {\n format = \"iso9660\"\n}"),
-	"instance.backup.interval":           add("instance", "backup {\n interval = \"24h\"\n}"),
-	"instance.backup.keep":               add("instance", "backup {\n interval = \"24h\"\n keep = 2\n}"),
-	"instance.resize.confirm":            add("instance", "resize {\n confirm = \"manual\"\n}").but("it counts for its next resize"),
-	"instance.resize.window":             add("instance", "resize {\n confirm = \"manual\"\n window = \"1h\"\n}").but("it counts for its next resize"),
-	"instance.resize.on_expiry":          add("instance", "resize {\n confirm = \"manual\"\n on_expiry = \"revert\"\n}").but("it counts for its next resize"),
+	"instance.name":                  add("instance", `name = "other"`),
+	"instance.flavor":                swap("flavor          = flavor.s", "flavor = flavor.l"),
+	"instance.image":                 swap("image           = image.i", "image = image.j"),
+	"instance.pool":                  add("instance", `pool = pool.p`).but("it is the only pool"),
+	"instance.zone":                  add("instance", `zone = zone.z`),
+	"instance.host":                  swap("host   = host.h2", "host = host.h1"),
+	"instance.group":                 swap("group           = server_group.apart", "").but(later),
+	"instance.keypair":               swap("keypair         = keypair.k", ""),
+	"instance.state":                 add("instance", `state = "stopped"`),
+	"instance.rescue_image":          add("instance", `rescue_image = image.j`),
+	"instance.security_groups":       swap("security_groups = [security_group.web]", "security_groups = []"),
+	"instance.user_data":             add("instance", `user_data = "#cloud-config"`),
+	"instance.metadata":              add("instance", `metadata = { role = "web" }`),
+	"instance.depends_on":            add("instance", `depends_on = [instance.b]`).but(atCreate),
+	"instance.locked":                add("instance", `locked = "audit"`),
+	"instance.shutdown_timeout":      add("instance", `shutdown_timeout = "90s"`),
+	"instance.trash_retention":       add("instance", `trash_retention = "48h"`),
+	"instance.on_poweroff":           add("instance", `on_poweroff = "leave"`),
+	"instance.on_crash":              add("instance", `on_crash = "leave"`),
+	"instance.on_io_error":           add("instance", `on_io_error = "resume"`),
+	"instance.on_host_loss":          add("instance", `on_host_loss = "rebuild"`),
+	"instance.nic.network":           swap("network = network.n\n    # nic", "network = network.m"),
+	"instance.nic.fixed_ip":          add("nic", `fixed_ip = "10.0.0.99"`),
+	"instance.nic.mac":               add("nic", `mac = "52:54:00:12:34:56"`),
+	"instance.nic.port_security":     add("nic", `port_security = false`),
+	"instance.nic.allowed_addresses": add("nic", `allowed_addresses = ["10.0.0.100"]`),
+	"instance.attach.volume":         swap("volume = volume.v", "volume = volume.w"),
+	"instance.config_drive.type":     add("instance", "config_drive {\n type = \"configdrive-2\"\n}"),
+	"instance.config_drive.format":   add("instance", "config_drive {\n format = \"iso9660\"\n}"),
+	"instance.backup.interval":       add("instance", "backup {\n interval = \"24h\"\n}"),
+	"instance.backup.keep":           add("instance", "backup {\n interval = \"24h\"\n keep = 2\n}"),
+	"instance.resize.confirm": add("instance", "resize {\n confirm = \"manual\"\n}").but(
+		"it counts for its next resize"),
+	"instance.resize.window": add("instance", "resize {\n confirm = \"manual\"\n window = \"1h\"\n}").but(
+		"it counts for its next resize"),
+	"instance.resize.on_expiry": add("instance",
+		"resize {\n confirm = \"manual\"\n on_expiry = \"revert\"\n}").but("it counts for its next resize"),
 	"instance.update.max_parallel":       add("instance", "update {\n max_parallel = 2\n}"),
 	"instance.update.min_healthy_time":   add("instance", "update {\n min_healthy_time = \"1m\"\n}"),
 	"instance.lifecycle.prevent_destroy": add("instance", "lifecycle {\n prevent_destroy = true\n}"),
-	"instance.lifecycle.ignore_changes":  add("instance", "lifecycle {\n ignore_changes = [image]\n}").but("it counts for later changes"),
+	"instance.lifecycle.ignore_changes": add("instance", "lifecycle {\n ignore_changes = [image]\n}").but(
+		"it counts for later changes"),
 }
 
 // elsewhere are attributes whose changes have tests of their own, or that are no part of a fleet.
-var elsewhere = regexp.MustCompile(`^(variable|output|check|moved|removed|scheduler|migration)\.|\.(count|for_each)$|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
+var elsewhere = regexp.MustCompile(
+	`^(variable|output|check|moved|removed|scheduler|migration)\.|\.(count|for_each)$|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
 
 // documentedAttributes reads the tables of docs/language.md, which a test of the language holds against what it takes.
 func documentedAttributes(t *testing.T) []string {
@@ -271,7 +286,8 @@ func documentedAttributes(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	kind, nested := "", ""
-	begins, inner, row := regexp.MustCompile(`^<!-- attributes: (\w+)`), regexp.MustCompile("^`(\\w+)[^`]*\\{ \\.\\.\\. \\}`"), regexp.MustCompile("^\\| `(\\w+)` \\|")
+	begins, inner, row := regexp.MustCompile(`^<!-- attributes: (\w+)`),
+		regexp.MustCompile("^`(\\w+)[^`]*\\{ \\.\\.\\. \\}`"), regexp.MustCompile("^\\| `(\\w+)` \\|")
 	var all []string
 	for line := range strings.Lines(string(text)) {
 		if m := begins.FindStringSubmatch(line); m != nil {
@@ -287,8 +303,8 @@ func documentedAttributes(t *testing.T) []string {
 	return all
 }
 
-// TestNothingWrittenIsIgnored changes every attribute of the language on a fleet that there is. The plan shows the change, or something is said, or this
-// file says why not.
+// TestNothingWrittenIsIgnored changes every attribute of the language on a fleet that there is. The plan shows the
+// change, or something is said, or this file says why not.
 func TestNothingWrittenIsIgnored(t *testing.T) {
 	k := seal.NewKey()
 	load := func(t *testing.T, text string) (s *spec.Spec, told bool) {
@@ -330,7 +346,8 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 			}
 			s, told := load(t, text)
 			p := w.plan(s, Options{})
-			if shown := told || !p.Empty() || len(p.Errors)+len(p.Unplaced) > 0 || summaries(p) != summaries(before); !shown && e.quiet == "" {
+			if shown := told || !p.Empty() || len(p.Errors)+len(p.Unplaced) > 0 ||
+				summaries(p) != summaries(before); !shown && e.quiet == "" {
 				t.Error("it changes nothing, and nothing is said")
 			}
 		})

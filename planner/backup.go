@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// backupsAtOnce is how many backups a controller that keeps the fleet has under way. An instance that waits for its own in the
-// queue gets no other operation, so the rest isn't approved yet.
+// backupsAtOnce is how many backups a controller that keeps the fleet has under way. An instance that waits for its own
+// in the queue gets no other operation, so the rest isn't approved yet.
 const backupsAtOnce = 4
 
 // backup is one that is due.
@@ -24,8 +24,8 @@ type backup struct {
 	jobs  []*job    // what this plan does to the instance
 }
 
-// backups copies the root disks of instances whose last backup is older than their blocks say. Nothing waits for these copies:
-// each comes after what else is done to its instance, unless that gives it a new disk.
+// backups copies the root disks of instances whose last backup is older than their blocks say. Nothing waits for these
+// copies: each comes after what else is done to its instance, unless that gives it a new disk.
 func (c *computation) backups() {
 	c.besideBackups()
 	if len(c.options.Asks) > 0 || c.leaves(ReasonBackup) {
@@ -55,7 +55,10 @@ func (c *computation) besideBackups() {
 	for _, j := range c.jobs {
 		if a := j.op.Instance; c.copying[a] {
 			delete(c.copying, a) // once is enough
-			c.warn(Message{Code: CodeBackingUp, Address: a, Summary: fmt.Sprintf("%s is being backed up: what is done to it begins after that", a)})
+			c.warn(Message{
+				Code: CodeBackingUp, Address: a,
+				Summary: fmt.Sprintf("%s is being backed up: what is done to it begins after that", a),
+			})
 		}
 	}
 }
@@ -125,8 +128,12 @@ func (c *computation) backUp(b *backup, address spec.Address) {
 			Snapshot: &state.DiskSnapshot{Address: address, BackupOf: b.have.UUID}},
 		from: -1, to: -1, occupant: c.occupant(b.have),
 		first: slices.ContainsFunc(b.jobs, func(j *job) bool { return j.op.Action == state.Rebuild }),
-	}, &Change{Address: b.want.Address, Name: b.want.Address.Short(), Action: ActBackup, From: b.have.Host, Reason: reason,
-		Details: []string{fmt.Sprintf("a full copy of its root disk, at most %s", binarySize(b.have.Size.DiskMiB<<20))}})
+	}, &Change{
+		Address: b.want.Address, Name: b.want.Address.Short(), Action: ActBackup, From: b.have.Host, Reason: reason,
+		Details: []string{
+			fmt.Sprintf("a full copy of its root disk, at most %s", binarySize(b.have.Size.DiskMiB<<20)),
+		},
+	})
 }
 
 // backupName names a backup after its instance and the time.

@@ -41,18 +41,22 @@ func TestBackupIsDue(t *testing.T) {
 		o      Options
 		want   string
 	}{
-		"a new instance":               {nil, 23, Options{}, ""},
-		"for the first time":           {nil, 24, Options{}, first},
-		"made lately":                  {(*world).firstBackup, 23, Options{}, ""},
-		"made long ago":                {(*world).firstBackup, 24, Options{}, second},
-		"of a stopped guest":           {lasting(func(in *spec.Instance) { in.State = spec.Stopped }), 24, Options{}, first},
-		"of a shelved one":             {lasting(func(in *spec.Instance) { in.State = spec.Shelved }), 24, Options{}, ""},
-		"of a rescued one":             {lasting(func(in *spec.Instance) { in.State = spec.Rescued }), 24, Options{}, ""},
-		"without a block":              {lasting(func(in *spec.Instance) { in.Backup = nil }), 24, Options{}, ""},
-		"left to who keeps the fleet":  {nil, 24, Options{Leave: []string{ReasonBackup}}, ""},
-		"failed lately":                {nil, 24, Options{NoBackup: []spec.Address{"instance.a"}}, ""},
-		"on hold":                      {nil, 24, Options{Hold: []spec.Address{"instance.a"}}, ""},
-		"something else was asked for": {nil, 24, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}}, ""},
+		"a new instance":     {nil, 23, Options{}, ""},
+		"for the first time": {nil, 24, Options{}, first},
+		"made lately":        {(*world).firstBackup, 23, Options{}, ""},
+		"made long ago":      {(*world).firstBackup, 24, Options{}, second},
+		"of a stopped guest": {lasting(func(in *spec.Instance) { in.State = spec.Stopped }), 24,
+			Options{}, first},
+		"of a shelved one": {lasting(func(in *spec.Instance) { in.State = spec.Shelved }), 24,
+			Options{}, ""},
+		"of a rescued one": {lasting(func(in *spec.Instance) { in.State = spec.Rescued }), 24,
+			Options{}, ""},
+		"without a block":             {lasting(func(in *spec.Instance) { in.Backup = nil }), 24, Options{}, ""},
+		"left to who keeps the fleet": {nil, 24, Options{Leave: []string{ReasonBackup}}, ""},
+		"failed lately":               {nil, 24, Options{NoBackup: []spec.Address{"instance.a"}}, ""},
+		"on hold":                     {nil, 24, Options{Hold: []spec.Address{"instance.a"}}, ""},
+		"something else was asked for": {nil, 24, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}},
+			""},
 		"its host says nothing": {func(w *world, _ *spec.Spec) {
 			w.obs.Hosts[w.at("instance.a")].Reachable = false
 		}, 24, Options{}, ""},
@@ -89,8 +93,8 @@ func (w *world) firstBackup(s *spec.Spec) {
 	}
 }
 
-// TestBackupsAreKept: as many as the block says, under names that tell what they are, and when the block or the instance is gone
-// until somebody discards them. Other instances boot from them.
+// TestBackupsAreKept: as many as the block says, under names that tell what they are, and when the block or the
+// instance is gone until somebody discards them. Other instances boot from them.
 func TestBackupsAreKept(t *testing.T) {
 	w, s := backedUp(t)
 	for range 3 {
@@ -142,7 +146,8 @@ func TestBackupComesLast(t *testing.T) {
 			}
 		}, []state.Action{state.Migrate, state.TakeSnapshot}},
 		"another image": {func(_ *world, s *spec.Spec) {
-			s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", Location: "/j", Format: "qcow2"})
+			s.Images = append(slices.Clone(s.Images),
+				spec.Image{Address: "image.j", Name: "j", Location: "/j", Format: "qcow2"})
 			s.Instances[0].Image = "image.j"
 		}, []state.Action{state.TakeSnapshot, state.Rebuild}},
 	} {
@@ -159,8 +164,8 @@ func TestBackupComesLast(t *testing.T) {
 	}
 }
 
-// TestBackupsNeedNoWord: a plan stays the one that was seen when a backup becomes due, and nothing forbids to make it. A controller
-// that keeps the fleet begins a few.
+// TestBackupsNeedNoWord: a plan stays the one that was seen when a backup becomes due, and nothing forbids to make it.
+// A controller that keeps the fleet begins a few.
 func TestBackupsNeedNoWord(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 9)...)
 	for i := range s.Instances {

@@ -7,9 +7,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Behind returns the hosts, by address and in no order, on which an epoch has worked that is later than any of which the record
-// knows: the record is an old copy. A claim is only ever set after its epoch is in the record (state.TakeUp), so one that is
-// whole knows every epoch that its hosts have seen.
+// Behind returns the hosts, by address and in no order, on which an epoch has worked that is later than any of which
+// the record knows: the record is an old copy. A claim is only ever set after its epoch is in the record
+// (state.TakeUp), so one that is whole knows every epoch that its hosts have seen.
 func Behind(st state.State, obs *Observed) (hosts []spec.Address, epoch uint64) {
 	known := st.WorkedIn()
 	for address, h := range obs.Hosts {
@@ -38,7 +38,8 @@ func (c *computation) refuseOldCopy() {
 		}
 	}
 	c.fail(Message{Code: CodeBehind, Blocks: true,
-		Summary: fmt.Sprintf("this record stopped in epoch %d, but epoch %d has worked on %s: it is an old copy", c.st.WorkedIn(), epoch, joinNames(names, 4)),
+		Summary: fmt.Sprintf("this record stopped in epoch %d, but epoch %d has worked on %s: it is an old copy",
+			c.st.WorkedIn(), epoch, joinNames(names, 4)),
 		Detail: []string{"Use the copy that was used last; two that work on the same hosts would undo each other.",
 			"If it is lost, `novaplan takeover` rebuilds this one from what is on the hosts."}})
 }

@@ -8,12 +8,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Who wrote a change of a block that is refused may not mean the rest of it either: an element that left the middle of a list is a refused change
-// of one machine and the termination of another. So nothing of such a block is destroyed until that is put right.
+// Who wrote a change of a block that is refused may not mean the rest of it either: an element that left the middle of
+// a list is a refused change of one machine and the termination of another. So nothing of such a block is destroyed
+// until that is put right.
 
 // refusals are the codes of changes that stay refused until somebody edits the spec.
-var refusals = []string{CodeUnsupported, CodeLocked, CodePreventDestroy, CodeSmallerDisk, CodeFlavorTooSmall, CodeVolume, CodeLikelyRename, CodeListShifted,
-	CodeMovedTwice}
+var refusals = []string{
+	CodeUnsupported, CodeLocked, CodePreventDestroy, CodeSmallerDisk, CodeFlavorTooSmall, CodeVolume, CodeLikelyRename,
+	CodeListShifted,
+	CodeMovedTwice,
+}
 
 // refusedIn returns what of a block is refused, "" for nothing.
 func (c *computation) refusedIn(block spec.Address) spec.Address {
@@ -64,7 +68,8 @@ func (c *computation) rebuildsStay() {
 	dropped := map[*Change]bool{}
 	var kept []spec.Address
 	c.jobs = slices.DeleteFunc(c.jobs, func(j *job) bool {
-		if j.existing || j.op.Action != state.Rebuild || j.op.Reason.Code != ReasonImageChanged || c.refusedIn(j.op.Instance.Block()) == "" {
+		if j.existing || j.op.Action != state.Rebuild || j.op.Reason.Code != ReasonImageChanged ||
+			c.refusedIn(j.op.Instance.Block()) == "" {
 			return false
 		}
 		dropped[j.change], kept = true, append(kept, j.op.Instance)

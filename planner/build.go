@@ -24,7 +24,8 @@ func (c *computation) build(in *spec.Instance, q *placement.Request, h *host) (*
 	b := &state.Instance{
 		Address: in.Address, Stack: c.spec.Stack, Incarnation: life + 1, Generation: 1, Phase: state.Building,
 		Name: in.Name, Host: h.address(), Size: q.Size, Flavor: in.Flavor, Pool: q.Pool, NICs: nics, Disks: disks,
-		VirtType: virtType(h), Arch: h.inventory().Arch, Machine: cmp.Or(q.Image.Properties["hw_machine_type"], h.inventory().Machine),
+		VirtType: virtType(h), Arch: h.inventory().Arch,
+		Machine:  cmp.Or(q.Image.Properties["hw_machine_type"], h.inventory().Machine),
 		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,
 		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout,
 	}
@@ -68,7 +69,8 @@ func (c *computation) nameFree(address spec.Address, source spec.Source, domain 
 		return true
 	}
 	c.fail(Message{Code: CodeNameTaken, Address: address, Source: source,
-		Summary: fmt.Sprintf("%s can't be defined: %s has a domain named %s that isn't ours (UUID %s)", address, h.name(), domain, uuid),
-		Detail:  []string{"It is not touched. Rename or undefine it there, then plan again."}})
+		Summary: fmt.Sprintf("%s can't be defined: %s has a domain named %s that isn't ours (UUID %s)",
+			address, h.name(), domain, uuid),
+		Detail: []string{"It is not touched. Rename or undefine it there, then plan again."}})
 	return false
 }

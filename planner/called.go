@@ -45,9 +45,9 @@ func (n names) now(a spec.Address) spec.Address {
 	return a
 }
 
-// calledNow returns a spec with its instances and volumes, and what these name, called as they are after moves: what one revision said of
-// something is compared with what the next one says of it under another address. A name that only followed the address does so again,
-// where next has it. It is s itself when nothing in it moves.
+// calledNow returns a spec with its instances and volumes, and what these name, called as they are after moves: what
+// one revision said of something is compared with what the next one says of it under another address. A name that only
+// followed the address does so again, where next has it. It is s itself when nothing in it moves.
 func calledNow(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.Index) *spec.Spec {
 	moves := false
 	for b := range s.Heads() {
@@ -62,10 +62,12 @@ func calledNow(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.Ind
 		in := &c.Instances[i]
 		was := in.Address
 		in.Address = now(was)
-		if to := next.Instances[in.Address]; in.Name == defaultName(was) && (to == nil || to.Name == defaultName(in.Address)) {
+		if to := next.Instances[in.Address]; in.Name == defaultName(was) &&
+			(to == nil || to.Name == defaultName(in.Address)) {
 			in.Name = defaultName(in.Address)
 		}
-		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs), slices.Clone(in.Attach)
+		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs),
+			slices.Clone(in.Attach)
 		for _, a := range references(in) {
 			*a = now(*a)
 		}
@@ -74,7 +76,8 @@ func calledNow(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.Ind
 		v := &c.Volumes[i]
 		was := v.Address
 		v.Address, v.Pool = now(was), now(v.Pool)
-		if to := next.Volumes[v.Address]; v.Name == defaultName(was) && (to == nil || to.Name == defaultName(v.Address)) {
+		if to := next.Volumes[v.Address]; v.Name == defaultName(was) &&
+			(to == nil || to.Name == defaultName(v.Address)) {
 			v.Name = defaultName(v.Address)
 		}
 	}
@@ -84,7 +87,8 @@ func calledNow(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.Ind
 	return &c
 }
 
-// defaultName is what an instance or volume is called whose block doesn't say: its label, with its number or key behind it.
+// defaultName is what an instance or volume is called whose block doesn't say: its label, with its number or key behind
+// it.
 func defaultName(a spec.Address) string {
 	name := a.Label()
 	if key := keyPart(a); key != "" {

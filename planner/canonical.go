@@ -8,7 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// respelled returns a proposal with everything written in one way. The paths of pools stay as the record has them, which names files by them.
+// respelled returns a proposal with everything written in one way. The paths of pools stay as the record has them,
+// which names files by them.
 func respelled(st state.State, proposed *spec.Spec) *spec.Spec {
 	s := proposed.Canonical()
 	for i := range s.Pools {

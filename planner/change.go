@@ -20,7 +20,10 @@ type change struct {
 }
 
 func changeOf(base, next *spec.Spec, there, apart func(spec.Address) bool) *change {
-	ch := &change{base: base, next: next, there: there, apart: apart, said: map[spec.Address]bool{}, wanted: map[spec.Address]bool{}}
+	ch := &change{
+		base: base, next: next, there: there, apart: apart, said: map[spec.Address]bool{},
+		wanted: map[spec.Address]bool{},
+	}
 	if len(next.Removed) > 0 {
 		ch.wanted = addressesOf(&spec.Spec{Instances: base.Instances, Volumes: base.Volumes})
 	}
@@ -41,9 +44,11 @@ func changeOf(base, next *spec.Spec, there, apart func(spec.Address) bool) *chan
 	return ch
 }
 
-// elementsOf returns the things that there are and those that are wanted. It returns none, and costs next to nothing, when none of them could be
-// another thing than before.
-func elementsOf[T any, B spec.Block[T]](ch *change, base, next []T, same func(a, b *T) bool, all bool) (old, fresh []element) {
+// elementsOf returns the things that there are and those that are wanted. It returns none, and costs next to nothing,
+// when none of them could be another thing than before.
+func elementsOf[T any, B spec.Block[T]](
+	ch *change, base, next []T, same func(a, b *T) bool, all bool,
+) (old, fresh []element) {
 	was := make(map[spec.Address]*T, len(base))
 	for i := range base {
 		if a := B(&base[i]).Head().Address; ch.there(a) {
@@ -114,8 +119,8 @@ func holders(s *spec.Spec) map[spec.Address]spec.Address {
 // newcomer marks the owner of a volume that is a new machine.
 const newcomer = "new "
 
-// handed reports whether a volume that another machine had before went along with its own: that has another address now, or is gone from a list
-// that was cut. Otherwise somebody gives it to another machine, which loses nothing.
+// handed reports whether a volume that another machine had before went along with its own: that has another address
+// now, or is gone from a list that was cut. Otherwise somebody gives it to another machine, which loses nothing.
 func (ch *change) handed(before, now string, cut bool) bool {
 	if before == now || before == "" || now == "" {
 		return false
@@ -131,8 +136,8 @@ func (ch *change) handed(before, now string, cut bool) bool {
 	return !isNew && ch.machines.becomes(spec.Address(now)) != spec.Address(now)
 }
 
-// sent reports whether a removed block says that something is to go. One that stood there already while the thing was wanted is about what had
-// the address before.
+// sent reports whether a removed block says that something is to go. One that stood there already while the thing was
+// wanted is about what had the address before.
 func (ch *change) sent(a spec.Address) bool {
 	return slices.ContainsFunc(ch.next.Removed, func(r spec.Removed) bool {
 		if r.Parked != "" {
@@ -147,10 +152,13 @@ func (ch *change) sent(a spec.Address) bool {
 
 // had reports whether a removed block stood there before.
 func (ch *change) had(r spec.Removed) bool {
-	return slices.ContainsFunc(ch.base.Removed, func(b spec.Removed) bool { return b.From == r.From && b.Destroy == r.Destroy })
+	return slices.ContainsFunc(ch.base.Removed, func(b spec.Removed) bool {
+		return b.From == r.From && b.Destroy == r.Destroy
+	})
 }
 
-// recorded reports whether the record has anything of what an address names: a guest with its disks, images of one, or a volume.
+// recorded reports whether the record has anything of what an address names: a guest with its disks, images of one, or
+// a volume.
 func recorded(st state.State) func(spec.Address) bool {
 	return func(a spec.Address) bool {
 		if a.Kind() == "volume" {

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestAGuestMovesWhereItCanRun: a host that can't run an instance as it was made takes none that exist, and says what it lacks. New ones
-// are made as it can run them.
+// TestAGuestMovesWhereItCanRun: a host that can't run an instance as it was made takes none that exist, and says what
+// it lacks. New ones are made as it can run them.
 func TestAGuestMovesWhereItCanRun(t *testing.T) {
 	const rich = "rich"
 	for name, test := range map[string]struct {
@@ -17,7 +17,9 @@ func TestAGuestMovesWhereItCanRun(t *testing.T) {
 	}{
 		"an older QEMU": {
 			func(h *HostObservation) {
-				h.Inventory.Machine, h.Inventory.Capabilities = "pc-q35-7.2", map[string]string{"hypervisor_version": "7002000"}
+				h.Inventory.Machine, h.Inventory.Capabilities = "pc-q35-7.2", map[string]string{
+					"hypervisor_version": "7002000",
+				}
 			},
 			"compatibility: is a machine of type pc-q35-8.2, the host knows those up to 7.2",
 		},
@@ -34,7 +36,9 @@ func TestAGuestMovesWhereItCanRun(t *testing.T) {
 			s := fleetSpec(3, many("web", "small", 3)...)
 			w := newWorld(t, s)
 			for _, h := range w.obs.Hosts {
-				h.Inventory.Machine, h.Inventory.Capabilities = "pc-q35-8.2", map[string]string{"hypervisor_version": "8002000"}
+				h.Inventory.Machine, h.Inventory.Capabilities = "pc-q35-8.2", map[string]string{
+					"hypervisor_version": "8002000",
+				}
 			}
 			w.converge(s)
 			for a, in := range w.st.Instances.All() {

@@ -35,7 +35,9 @@ type failer interface {
 // newWorld bootstraps a record and shows the hosts of s to it, unclaimed, 8 cores and 16 GiB each.
 func newWorld(t failer, s *spec.Spec) *world {
 	w := &world{t: t, obs: &Observed{At: testTime, Hosts: map[spec.Address]*HostObservation{}}}
-	w.must(state.Command{Bootstrap: &state.Bootstrap{ClusterID: testCluster, Fleet: "default", Mode: state.Sim, Level: state.Level}})
+	w.must(state.Command{
+		Bootstrap: &state.Bootstrap{ClusterID: testCluster, Fleet: "default", Mode: state.Sim, Level: state.Level},
+	})
 	for i := range s.Hosts {
 		w.addHost(&s.Hosts[i])
 	}
@@ -45,7 +47,8 @@ func newWorld(t failer, s *spec.Spec) *world {
 func (w *world) addHost(h *spec.Host) {
 	inv := state.Inventory{
 		UUID: string(h.Address), VCPUs: 8, MemoryMiB: 16384, Arch: "x86_64", VirtTypes: []string{"kvm", "qemu"},
-		Pools: []state.PoolInventory{{Path: "/p", CapacityMiB: 1 << 30, AvailableMiB: 1 << 30}}, Bridges: []string{"br0"},
+		Pools:   []state.PoolInventory{{Path: "/p", CapacityMiB: 1 << 30, AvailableMiB: 1 << 30}},
+		Bridges: []string{"br0"},
 	}
 	w.obs.Hosts[h.Address] = &HostObservation{Reachable: true, LastSeen: testTime, Inventory: inv}
 	w.recordHost(h.Address)
@@ -61,7 +64,9 @@ func (w *world) resize(mib int64) {
 
 func (w *world) recordHost(a spec.Address) {
 	o := w.obs.Hosts[a]
-	w.must(state.Command{SetInventory: &state.SetInventory{Host: a, Name: a.Short(), Inventory: o.Inventory, Claimed: o.Claimed}})
+	w.must(state.Command{
+		SetInventory: &state.SetInventory{Host: a, Name: a.Short(), Inventory: o.Inventory, Claimed: o.Claimed},
+	})
 }
 
 func (w *world) apply(c state.Command) *state.Refusal {
@@ -129,7 +134,10 @@ func (w *world) finish(id string) {
 	finish := &state.Finish{Operation: id, Epoch: 1}
 	if op.Kind == state.Keeping {
 		build := *before
-		build.Kept = &state.Kept{Flavor: before.Flavor, Size: before.Size, Spare: before.Spare, Disks: []state.Disk{{Role: "root", Path: "/p/kept.qcow2"}}}
+		build.Kept = &state.Kept{
+			Flavor: before.Flavor, Size: before.Size, Spare: before.Spare,
+			Disks: []state.Disk{{Role: "root", Path: "/p/kept.qcow2"}},
+		}
 		finish.Build = &build
 	}
 	if op.Action == state.Rescue || op.Action == state.Unrescue || op.Action == state.Revert {
@@ -141,10 +149,15 @@ func (w *world) finish(id string) {
 		finish.Build = before.Secured(op.Build)
 	}
 	if op.Snapshot != nil {
-		finish.Snapshot = &state.DiskSnapshot{Host: before.Host, Pool: before.Pool, Disk: state.Disk{Role: "root", Path: "/p/" + string(op.Snapshot.Address), Bytes: 1 << 30}}
+		finish.Snapshot = &state.DiskSnapshot{
+			Host: before.Host, Pool: before.Pool,
+			Disk: state.Disk{Role: "root", Path: "/p/" + string(op.Snapshot.Address), Bytes: 1 << 30},
+		}
 	}
 	if op.Action == state.Shelve {
-		finish.Images = []state.DiskImage{{Disk: state.Disk{Role: "root", Path: op.Pool.Dir() + "/image.qcow2", Format: "qcow2", Bytes: 1 << 30}}}
+		finish.Images = []state.DiskImage{
+			{Disk: state.Disk{Role: "root", Path: op.Pool.Dir() + "/image.qcow2", Format: "qcow2", Bytes: 1 << 30}},
+		}
 	}
 	w.must(state.Command{Finish: finish})
 	w.happen(op, before)
@@ -203,8 +216,11 @@ func (w *world) happen(op *state.Operation, before *state.Instance) {
 }
 
 func (w *world) define(in *state.Instance, power Power) {
-	d := Domain{UUID: in.UUID, Name: in.Domain, Power: power, Persistent: true, VCPUs: in.Nominal().VCPUs, MemoryMiB: in.Nominal().MemoryMiB,
-		Cluster: testCluster, Stack: in.Stack, Address: in.Address, Generation: in.Generation}
+	d := Domain{
+		UUID: in.UUID, Name: in.Domain, Power: power, Persistent: true, VCPUs: in.Nominal().VCPUs,
+		MemoryMiB: in.Nominal().MemoryMiB,
+		Cluster:   testCluster, Stack: in.Stack, Address: in.Address, Generation: in.Generation,
+	}
 	for _, n := range in.NICs {
 		d.MACs = append(d.MACs, n.MAC)
 	}
@@ -292,15 +308,23 @@ func fleetSpec(hosts int, instances ...spec.Instance) *spec.Spec {
 		Fleet: "default", Stack: "default",
 		Zones: []spec.Zone{{Address: "zone.az1", Name: "az1"}, {Address: "zone.az2", Name: "az2"}},
 		Pools: []spec.Pool{{Address: "pool.p", Name: "p", Type: spec.PoolDir, Path: "/p", Shared: true}},
-		Flavors: []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 1024}, {Address: "flavor.big", Name: "big", VCPUs: 4, RAM: 12288, Disk: 1024},
-			{Address: "flavor.two", Name: "two", VCPUs: 1, RAM: 2048, Disk: 1024}, {Address: "flavor.three", Name: "three", VCPUs: 1, RAM: 3072, Disk: 1024}},
-		Images:    []spec.Image{{Address: "image.i", Name: "i", Location: "/i", Format: "qcow2"}},
-		Networks:  []spec.Network{{Address: "network.n", Name: "n", Bridge: "br0", CIDR: "10.0.0.0/16", Gateway: "10.0.0.1"}},
+		Flavors: []spec.Flavor{
+			{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 1024},
+			{Address: "flavor.big", Name: "big", VCPUs: 4, RAM: 12288, Disk: 1024},
+			{Address: "flavor.two", Name: "two", VCPUs: 1, RAM: 2048, Disk: 1024},
+			{Address: "flavor.three", Name: "three", VCPUs: 1, RAM: 3072, Disk: 1024},
+		},
+		Images: []spec.Image{{Address: "image.i", Name: "i", Location: "/i", Format: "qcow2"}},
+		Networks: []spec.Network{
+			{Address: "network.n", Name: "n", Bridge: "br0", CIDR: "10.0.0.0/16", Gateway: "10.0.0.1"},
+		},
 		Scheduler: spec.Scheduler{Ratios: spec.Ratios{RAM: 1, CPU: 16, Disk: 1}},
 	}
 	for i := range hosts {
 		name := fmt.Sprintf("h%d", i+1)
-		s.Hosts = append(s.Hosts, spec.Host{Address: spec.NewAddress("host", name), Name: name, Mode: spec.ModeActive, URI: "sim://" + name})
+		s.Hosts = append(s.Hosts, spec.Host{
+			Address: spec.NewAddress("host", name), Name: name, Mode: spec.ModeActive, URI: "sim://" + name,
+		})
 	}
 	s.Instances = instances
 	return s
@@ -308,8 +332,11 @@ func fleetSpec(hosts int, instances ...spec.Instance) *spec.Spec {
 
 // inst is an instance of the flavor.
 func inst(name, flavor string) spec.Instance {
-	return spec.Instance{Address: spec.NewAddress("instance", name), Name: name, Flavor: spec.NewAddress("flavor", flavor), Image: "image.i",
-		State: spec.Running, NICs: []spec.NIC{{Network: "network.n"}}}
+	return spec.Instance{
+		Address: spec.NewAddress("instance", name), Name: name, Flavor: spec.NewAddress("flavor", flavor),
+		Image: "image.i",
+		State: spec.Running, NICs: []spec.NIC{{Network: "network.n"}},
+	}
 }
 
 // many returns n instances of one block.

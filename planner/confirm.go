@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// windowOver ends a resize that waits for somebody's word when its time is over, as its block says. It reports whether that decides
-// everything about the instance for now.
+// windowOver ends a resize that waits for somebody's word when its time is over, as its block says. It reports whether
+// that decides everything about the instance for now.
 func (c *computation) windowOver(r *record) bool {
 	end, at := EndOfWindow(r.want, r.have)
 	if r.have.Kept == nil || at.After(c.now) || c.leaves(ReasonWindow) {
@@ -39,8 +39,8 @@ func (c *computation) toLeave(r *record) bool {
 	return misplaced || c.draining(r.have.Host)
 }
 
-// waitsOn says what keeps a resize from its end though its time is over, "" for nothing. Whatever else is wanted of the instance is done: that may be
-// what lets it end.
+// waitsOn says what keeps a resize from its end though its time is over, "" for nothing. Whatever else is wanted of the
+// instance is done: that may be what lets it end.
 func waitsOn(r *record, end spec.ResizeEnd) string {
 	switch {
 	case r.want.Locked != "":
@@ -65,12 +65,15 @@ func EndOfWindow(want *spec.Instance, have *state.Instance) (end spec.ResizeEnd,
 // confirm makes trash of what was kept from before a resize.
 func (c *computation) confirm(r *record, reason state.Reason) {
 	ch := c.act(r, state.Confirm, ActConfirm, reason)
-	ch.Details = []string{fmt.Sprintf("copies of its disks from before go to the trash for %s", shortDuration(r.have.TrashRetention))}
+	ch.Details = []string{
+		fmt.Sprintf("copies of its disks from before go to the trash for %s", shortDuration(r.have.TrashRetention)),
+	}
 }
 
 // revert has an instance go on from what was kept.
 func (c *computation) revert(r *record, reason state.Reason) {
-	if r.domain == nil || r.domain.Power != PowerRunning && r.domain.Power != PowerOff && r.domain.Power != PowerCrashed {
+	if r.domain == nil ||
+		r.domain.Power != PowerRunning && r.domain.Power != PowerOff && r.domain.Power != PowerCrashed {
 		c.impossibleNow(r, "go back to what it was before its resize", "running or stopped")
 		return
 	}
@@ -106,12 +109,16 @@ func (c *computation) unconfirmed(r *record, what string) bool {
 	}
 	if slices.ContainsFunc(c.work[r.address()], func(j *job) bool { return j.op.Action == state.Confirm }) {
 		c.warn(Message{Code: CodeUnconfirmed, Address: r.address(), Source: r.source(),
-			Summary: fmt.Sprintf("%s is to %s after its last resize was confirmed: apply once more", r.address(), what)})
+			Summary: fmt.Sprintf("%s is to %s after its last resize was confirmed: apply once more",
+				r.address(), what)})
 		return true
 	}
 	c.fail(Message{Code: CodeUnconfirmed, Address: r.address(), Source: r.source(),
 		Summary: fmt.Sprintf("%s can't %s: its last resize waits to be confirmed", r.address(), what),
-		Detail:  []string{"Say `novaplan confirm '" + string(r.address()) + "'` or `novaplan revert '" + string(r.address()) + "'` first."}})
+		Detail: []string{
+			"Say `novaplan confirm '" + string(r.address()) + "'` or `novaplan revert '" +
+				string(r.address()) + "'` first.",
+		}})
 	return true
 }
 
@@ -119,11 +126,15 @@ func (c *computation) unconfirmed(r *record, what string) bool {
 func (c *computation) staysForNow(r *record) state.Reason {
 	if r.have.Kept != nil && !r.have.Pool.Shared {
 		return state.Reason{Code: CodeUnconfirmed,
-			Message: fmt.Sprintf("stays on %s, which has its disks from before its last resize: confirm or revert that first", r.host.name())}
+			Message: fmt.Sprintf("stays on %s, which has its disks from before its last resize: "+
+				"confirm or revert that first", r.host.name())}
 	}
 	for _, v := range c.volumeNeeds(r.want) {
 		if v.Host == r.have.Host {
-			return state.Reason{Code: CodeVolume, Message: fmt.Sprintf("stays on %s, where %s is in a local pool: detach that first", r.host.name(), v.Address)}
+			return state.Reason{
+				Code: CodeVolume, Message: fmt.Sprintf("stays on %s, where %s is in a local pool: detach that first",
+					r.host.name(), v.Address),
+			}
 		}
 	}
 	return c.staysRescued(r)
@@ -139,8 +150,11 @@ func (c *computation) wasReverted(r *record) bool {
 		write = fmt.Sprintf("Take back what was changed of %s.", r.want.Flavor)
 	}
 	c.warn(Message{Code: CodeReverted, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("%s keeps the size of %s: its resize to %s was reverted", r.address(), r.have.Flavor.Short(), r.want.Flavor.Short()),
-		Detail:  []string{fmt.Sprintf("%s A resize to %s can be applied again after that.", write, r.want.Flavor.Short())}})
+		Summary: fmt.Sprintf("%s keeps the size of %s: its resize to %s was reverted",
+			r.address(), r.have.Flavor.Short(), r.want.Flavor.Short()),
+		Detail: []string{
+			fmt.Sprintf("%s A resize to %s can be applied again after that.", write, r.want.Flavor.Short()),
+		}})
 	return true
 }
 

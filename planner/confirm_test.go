@@ -65,7 +65,8 @@ func TestWindowOver(t *testing.T) {
 	}
 }
 
-// A resize that is confirmed because its time is over doesn't speak against emptying its host: the instance leaves after that.
+// A resize that is confirmed because its time is over doesn't speak against emptying its host: the instance leaves
+// after that.
 func TestLeavesAfterTheWindow(t *testing.T) {
 	for name, change := range map[string]func(*spec.Spec){
 		"drained": func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain },
@@ -88,7 +89,8 @@ func TestLeavesAfterTheWindow(t *testing.T) {
 	}
 }
 
-// An instance that is left to itself takes along what it runs on. The copies from before its last resize are trash: else nobody would know of them.
+// An instance that is left to itself takes along what it runs on. The copies from before its last resize are trash:
+// else nobody would know of them.
 func TestForgetsNoCopies(t *testing.T) {
 	w, s := waiting(t, spec.RevertResize)
 	in, _ := w.st.Instances.Get("instance.a")

@@ -17,8 +17,8 @@ const (
 	CodeProperties   = "image-properties" // they changed, and existing guests get them later
 )
 
-// imageChange says what sets the image that an instance is to have apart from the one that it was built from, none when it is the same.
-// Other bytes in a file that is written as before are no change: see noteImage.
+// imageChange says what sets the image that an instance is to have apart from the one that it was built from, none when
+// it is the same. Other bytes in a file that is written as before are no change: see noteImage.
 func (c *computation) imageChange(r *record) []AttributeChange {
 	have, image := r.have, c.index.Images[r.want.Image]
 	if r.want.Ignores("image") {
@@ -38,7 +38,9 @@ func (c *computation) imageChange(r *record) []AttributeChange {
 	case have.Image != image.Address:
 		return []AttributeChange{{"image", have.Image.Short(), image.Address.Short()}}
 	case spec.SameSource(was, now):
-		return []AttributeChange{{"image content", shortDigest(contentLike(have, image.Checksum)), shortDigest(image.Checksum)}}
+		return []AttributeChange{
+			{"image content", shortDigest(contentLike(have, image.Checksum)), shortDigest(image.Checksum)},
+		}
 	}
 	return []AttributeChange{{"image source", was, now}}
 }
@@ -66,7 +68,8 @@ func (c *computation) sameImages(was, now spec.Address) bool {
 	return spec.SameWording(before.Wording(), after.Wording())
 }
 
-// unlike are instances that keep their root disks though the image has, or may have, other content than they were built from.
+// unlike are instances that keep their root disks though the image has, or may have, other content than they were built
+// from.
 type unlike struct{ newer, unknown []spec.Address }
 
 // noteImage notes an instance whose image isn't surely what it was built from.
@@ -98,18 +101,24 @@ func (c *computation) tellImages() {
 		of := c.unlike[image.Address]
 		if n := len(of.newer); n > 0 {
 			c.warn(Message{Code: CodeImageNewer, Address: image.Address, Source: image.Source,
-				Summary: fmt.Sprintf("%s has other content than %s built from: %s", image.Address, counted(n, "instance was", "instances were"), some(of.newer)),
-				Detail:  []string{"They keep their disks. Once this is applied, `novaplan rebuild ADDRESS` gives one a new root disk from it."}})
+				Summary: fmt.Sprintf("%s has other content than %s built from: %s",
+					image.Address, counted(n, "instance was", "instances were"), some(of.newer)),
+				Detail: []string{
+					"They keep their disks. Once this is applied, `novaplan rebuild ADDRESS` gives one a new root " +
+						"disk from it.",
+				}})
 		}
 		if n := len(of.unknown); n > 0 {
 			c.fail(Message{Code: CodeImageUnknown, Address: image.Address, Source: image.Source,
-				Summary: fmt.Sprintf("%s: nobody can tell whether it is what %s built from: %s", image.Address, counted(n, "instance was", "instances were"), some(of.unknown)),
-				Detail:  []string{lacks(image), "Nothing happens to these instances until then."}})
+				Summary: fmt.Sprintf("%s: nobody can tell whether it is what %s built from: %s",
+					image.Address, counted(n, "instance was", "instances were"), some(of.unknown)),
+				Detail: []string{lacks(image), "Nothing happens to these instances until then."}})
 		}
 	}
 }
 
-// tellProperties says which properties of images changed that existing guests have otherwise, and what gives these to them.
+// tellProperties says which properties of images changed that existing guests have otherwise, and what gives these to
+// them.
 func (c *computation) tellProperties() {
 	if c.desired.Base == nil || len(c.options.Asks) > 0 {
 		return
@@ -132,8 +141,9 @@ func (c *computation) tellProperties() {
 		for _, reach := range []spec.Reach{spec.ReachStart, spec.ReachNew, spec.ReachPlacement} {
 			if names := strings.Join(by[reach], ", "); names != "" {
 				c.warn(Message{Code: CodeProperties, Address: image.Address, Source: image.Source,
-					Summary: fmt.Sprintf("%s: %s changed, and %s as it is: %s", image.Address, names, counted(len(of), "guest stays", "guests stay"), some(of)),
-					Detail:  []string{reachTold[reach]}})
+					Summary: fmt.Sprintf("%s: %s changed, and %s as it is: %s",
+						image.Address, names, counted(len(of), "guest stays", "guests stay"), some(of)),
+					Detail: []string{reachTold[reach]}})
 			}
 		}
 	}
@@ -141,19 +151,22 @@ func (c *computation) tellProperties() {
 
 // tellFormat warns when the same file is said to have another format than instances were built with.
 func (c *computation) tellFormat(was, image *spec.Image) {
-	if was.Format == image.Format || was.Content() != image.Content() || !spec.SameWording(was.Wording(), image.Wording()) {
+	if was.Format == image.Format || was.Content() != image.Content() ||
+		!spec.SameWording(was.Wording(), image.Wording()) {
 		return
 	}
 	c.warn(Message{Code: CodeProperties, Address: image.Address, Source: image.Source,
-		Summary: fmt.Sprintf("%s: format changed from %s to %s, but its file didn't", image.Address, was.Format, image.Format),
+		Summary: fmt.Sprintf("%s: format changed from %s to %s, but its file didn't",
+			image.Address, was.Format, image.Format),
 		Detail: []string{"format says what the file is, and converts nothing. Existing guests keep their disks; " +
 			"real hosts get no image whose format is wrong."}})
 }
 
 // reachTold says when a changed property counts.
 var reachTold = map[spec.Reach]string{
-	spec.ReachStart:     "A guest gets it at its next start. Once this is applied, `novaplan reboot ADDRESS` is one.",
-	spec.ReachNew:       "An instance keeps the machine type that it was created with, also when it is rebuilt. New ones get this one.",
+	spec.ReachStart: "A guest gets it at its next start. Once this is applied, `novaplan reboot ADDRESS` is one.",
+	spec.ReachNew: "An instance keeps the machine type that it was created with, also when it is rebuilt. " +
+		"New ones get this one.",
 	spec.ReachPlacement: "It counts when a host is chosen for them again.",
 }
 
@@ -197,8 +210,9 @@ func some(all []spec.Address) string {
 	return text
 }
 
-// informed returns a proposal with what the record knows of the content of its images, where whoever read the folder couldn't: a colleague's copy may
-// lack the file, and a URL without a checksum stands for what was fetched from it first.
+// informed returns a proposal with what the record knows of the content of its images, where whoever read the folder
+// couldn't: a colleague's copy may lack the file, and a URL without a checksum stands for what was fetched from it
+// first.
 func informed(st state.State, proposed *spec.Spec) *spec.Spec {
 	lacks := func(i spec.Image) bool { return i.Content() == "" || spec.IsURL(i.Location) && i.Checksum == "" }
 	if !slices.ContainsFunc(proposed.Images, lacks) {

@@ -19,50 +19,87 @@ func sum(digit string) string { return "sha256:" + strings.Repeat(digit, 64) }
 // TestImageIsItsContent compares what an instance was built from with what its image says now.
 func TestImageIsItsContent(t *testing.T) {
 	sha512 := func(digit string) string { return "sha512:" + strings.Repeat(digit, 128) }
-	built := state.Instance{Image: "image.i", ImageDigest: sum("1"), ImageSource: "/home/a/fleet/os.qcow2", ImageWritten: "os.qcow2"}
-	old := state.Instance{Image: "image.i", ImageDigest: sum("1"), ImageSource: "/home/a/fleet/os.qcow2"} // of an older record
-	checked := state.Instance{Image: "image.i", ImageDigest: sum("1"), ImageChecksum: sum("1"), ImageSource: "https://a/os.qcow2", ImageWritten: "https://a/os.qcow2#" + sum("1")}
-	strong := state.Instance{Image: "image.i", ImageDigest: sum("1"), ImageChecksum: sha512("1"), ImageSource: "https://a/os.qcow2"}
+	built := state.Instance{
+		Image: "image.i", ImageDigest: sum("1"), ImageSource: "/home/a/fleet/os.qcow2", ImageWritten: "os.qcow2",
+	}
+	// of an older record
+	old := state.Instance{Image: "image.i", ImageDigest: sum("1"), ImageSource: "/home/a/fleet/os.qcow2"}
+	checked := state.Instance{
+		Image: "image.i", ImageDigest: sum("1"), ImageChecksum: sum("1"), ImageSource: "https://a/os.qcow2",
+		ImageWritten: "https://a/os.qcow2#" + sum("1"),
+	}
+	strong := state.Instance{
+		Image: "image.i", ImageDigest: sum("1"), ImageChecksum: sha512("1"), ImageSource: "https://a/os.qcow2",
+	}
 	i, j := spec.Address("image.i"), spec.Address("image.j")
 	for name, c := range map[string]struct {
 		have state.Instance
 		want spec.Image
 		says string // what changes, or the code of what is told
 	}{
-		"same file":                      {built, spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},
-		"renamed folder":                 {built, spec.Image{Address: i, Location: "/home/a/prod/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},
-		"renamed folder, old record":     {old, spec.Image{Address: i, Location: "/home/a/prod/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},
-		"renamed block":                  {built, spec.Image{Address: j, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},
-		"renamed file and block":         {built, spec.Image{Address: j, Location: "/srv/debian.qcow2", Written: "/srv/debian.qcow2", Digest: sum("1")}, ""},
-		"same content by a URL":          {built, spec.Image{Address: i, Location: "https://a/os.qcow2", Checksum: sum("1")}, ""},
-		"colleague without the file":     {built, spec.Image{Address: i, Location: "/home/b/fleet/os.qcow2", Written: "os.qcow2"}, ""},
-		"the same, old record":           {old, spec.Image{Address: i, Location: "/home/b/fleet/os.qcow2", Written: "os.qcow2"}, ""},
-		"other file":                     {built, spec.Image{Address: i, Location: "/home/a/fleet/new.qcow2", Written: "new.qcow2", Digest: sum("2")}, "image source"},
-		"other file, old record":         {old, spec.Image{Address: i, Location: "/home/a/fleet/new.qcow2", Written: "new.qcow2", Digest: sum("2")}, "image source"},
-		"other file that isn't there":    {built, spec.Image{Address: i, Location: "/home/a/fleet/new.qcow2", Written: "new.qcow2"}, CodeImageUnknown},
-		"downloaded again":               {built, spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("2")}, CodeImageNewer},
-		"downloaded again, old record":   {old, spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("2")}, CodeImageNewer},
-		"colleague's newer copy":         {built, spec.Image{Address: i, Location: "/home/b/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("2")}, CodeImageNewer},
-		"the same under another name":    {built, spec.Image{Address: j, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("2")}, CodeImageNewer},
-		"its checksum added":             {built, spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Checksum: sum("1")}, ""},
-		"other checksum":                 {checked, spec.Image{Address: i, Location: "https://a/os.qcow2", Checksum: sum("2")}, "image content"},
-		"other checksum and URL":         {checked, spec.Image{Address: i, Location: "https://a/new.qcow2", Checksum: sum("2")}, "image source"},
-		"mirror":                         {checked, spec.Image{Address: i, Location: "https://b/os.qcow2", Checksum: sum("1")}, ""},
-		"other URL, not fetched":         {checked, spec.Image{Address: i, Location: "https://a/new.qcow2"}, CodeImageUnknown},
-		"other URL, fetched: the same":   {checked, spec.Image{Address: i, Location: "https://b/os.qcow2", Digest: sum("1")}, ""},
-		"other URL, fetched: another":    {checked, spec.Image{Address: i, Location: "https://b/os.qcow2", Digest: sum("2")}, "image source"},
-		"checksum taken away":            {checked, spec.Image{Address: i, Location: "https://a/os.qcow2"}, ""},
-		"same sha512 elsewhere":          {strong, spec.Image{Address: i, Location: "https://b/os.qcow2", Checksum: sha512("1")}, ""},
-		"other sha512":                   {strong, spec.Image{Address: i, Location: "https://a/os.qcow2", Checksum: sha512("2")}, "image content"},
-		"sha512 of what had a sha256":    {checked, spec.Image{Address: i, Location: "https://a/os.qcow2", Checksum: sha512("1")}, ""},
-		"sha512 whose sha256 is known":   {checked, spec.Image{Address: i, Location: "https://b/os.qcow2", Checksum: sha512("1"), Digest: sum("1")}, ""},
-		"published list says a new one":  {checked, spec.Image{Address: i, Location: "https://a/os.qcow2", Written: "https://a/os.qcow2#https://a/SHA256SUMS", Checksum: sum("2")}, CodeImageNewer},
-		"nothing known of what is there": {state.Instance{Image: "image.i"}, spec.Image{Address: i, Location: "/b"}, CodeImageUnknown},
+		"same file": {built,
+			spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},
+		"renamed folder": {built,
+			spec.Image{Address: i, Location: "/home/a/prod/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},
+		"renamed folder, old record": {old,
+			spec.Image{Address: i, Location: "/home/a/prod/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},
+		"renamed block": {built,
+			spec.Image{Address: j, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},
+		"renamed file and block": {built,
+			spec.Image{Address: j, Location: "/srv/debian.qcow2", Written: "/srv/debian.qcow2", Digest: sum("1")}, ""},
+		"same content by a URL": {built,
+			spec.Image{Address: i, Location: "https://a/os.qcow2", Checksum: sum("1")}, ""},
+		"colleague without the file": {built,
+			spec.Image{Address: i, Location: "/home/b/fleet/os.qcow2", Written: "os.qcow2"}, ""},
+		"the same, old record": {old,
+			spec.Image{Address: i, Location: "/home/b/fleet/os.qcow2", Written: "os.qcow2"}, ""},
+		"other file": {built, spec.Image{Address: i, Location: "/home/a/fleet/new.qcow2",
+			Written: "new.qcow2", Digest: sum("2")}, "image source"},
+		"other file, old record": {old, spec.Image{Address: i, Location: "/home/a/fleet/new.qcow2",
+			Written: "new.qcow2", Digest: sum("2")}, "image source"},
+		"other file that isn't there": {built,
+			spec.Image{Address: i, Location: "/home/a/fleet/new.qcow2", Written: "new.qcow2"}, CodeImageUnknown},
+		"downloaded again": {built, spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2",
+			Written: "os.qcow2", Digest: sum("2")}, CodeImageNewer},
+		"downloaded again, old record": {old, spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2",
+			Written: "os.qcow2", Digest: sum("2")}, CodeImageNewer},
+		"colleague's newer copy": {built, spec.Image{Address: i, Location: "/home/b/fleet/os.qcow2",
+			Written: "os.qcow2", Digest: sum("2")}, CodeImageNewer},
+		"the same under another name": {built, spec.Image{Address: j, Location: "/home/a/fleet/os.qcow2",
+			Written: "os.qcow2", Digest: sum("2")}, CodeImageNewer},
+		"its checksum added": {built,
+			spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Checksum: sum("1")}, ""},
+		"other checksum": {checked,
+			spec.Image{Address: i, Location: "https://a/os.qcow2", Checksum: sum("2")}, "image content"},
+		"other checksum and URL": {checked,
+			spec.Image{Address: i, Location: "https://a/new.qcow2", Checksum: sum("2")}, "image source"},
+		"mirror": {checked,
+			spec.Image{Address: i, Location: "https://b/os.qcow2", Checksum: sum("1")}, ""},
+		"other URL, not fetched": {checked, spec.Image{Address: i, Location: "https://a/new.qcow2"},
+			CodeImageUnknown},
+		"other URL, fetched: the same": {checked,
+			spec.Image{Address: i, Location: "https://b/os.qcow2", Digest: sum("1")}, ""},
+		"other URL, fetched: another": {checked,
+			spec.Image{Address: i, Location: "https://b/os.qcow2", Digest: sum("2")}, "image source"},
+		"checksum taken away": {checked, spec.Image{Address: i, Location: "https://a/os.qcow2"}, ""},
+		"same sha512 elsewhere": {strong,
+			spec.Image{Address: i, Location: "https://b/os.qcow2", Checksum: sha512("1")}, ""},
+		"other sha512": {strong,
+			spec.Image{Address: i, Location: "https://a/os.qcow2", Checksum: sha512("2")}, "image content"},
+		"sha512 of what had a sha256": {checked,
+			spec.Image{Address: i, Location: "https://a/os.qcow2", Checksum: sha512("1")}, ""},
+		"sha512 whose sha256 is known": {checked,
+			spec.Image{Address: i, Location: "https://b/os.qcow2", Checksum: sha512("1"), Digest: sum("1")}, ""},
+		"published list says a new one": {checked, spec.Image{Address: i, Location: "https://a/os.qcow2",
+			Written: "https://a/os.qcow2#https://a/SHA256SUMS", Checksum: sum("2")}, CodeImageNewer},
+		"nothing known of what is there": {state.Instance{Image: "image.i"}, spec.Image{Address: i, Location: "/b"},
+			CodeImageUnknown},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.have.Address = "instance.a"
 			s := &spec.Spec{Images: []spec.Image{c.want}}
-			comp := newComputation(state.State{Mode: state.Real, Desired: state.NewDesired(s)}, nil, testTime, Options{})
+			comp := newComputation(state.State{Mode: state.Real, Desired: state.NewDesired(s)}, nil,
+				testTime, Options{})
 			r := &record{have: &c.have, want: &spec.Instance{Address: "instance.a", Image: c.want.Address}}
 			var said string
 			for _, d := range comp.imageChange(r) {
@@ -80,14 +117,18 @@ func TestImageIsItsContent(t *testing.T) {
 	}
 }
 
-// TestRecordFollowsItsImage: the record names an image as the spec does now, so that the next comparison needs nothing but texts.
+// TestRecordFollowsItsImage: the record names an image as the spec does now, so that the next comparison needs nothing
+// but texts.
 func TestRecordFollowsItsImage(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	s.Images[0].Location, s.Images[0].Written, s.Images[0].Digest = "/old/os.qcow2", "os.qcow2", sum("1")
 	w := newWorld(t, s)
 	w.converge(s)
 	next := edit(s, func(s *spec.Spec) {
-		s.Images = []spec.Image{{Address: "image.new", Name: "new", Location: "/new/linux.qcow2", Written: "linux.qcow2", Digest: sum("1"), Format: "qcow2"}}
+		s.Images = []spec.Image{
+			{Address: "image.new", Name: "new", Location: "/new/linux.qcow2", Written: "linux.qcow2", Digest: sum("1"),
+				Format: "qcow2"},
+		}
 		s.Instances[0].Image = "image.new"
 	})
 	if p := w.plan(next, Options{}); !p.Empty() || len(p.Errors)+len(p.Warnings) > 0 {
@@ -95,16 +136,21 @@ func TestRecordFollowsItsImage(t *testing.T) {
 	}
 	w.converge(next)
 	in, _ := w.st.Instances.Get("instance.a")
-	if in.Image != "image.new" || in.ImageSource != "/new/linux.qcow2" || in.ImageWritten != "linux.qcow2" || in.ImageDigest != sum("1") {
+	if in.Image != "image.new" || in.ImageSource != "/new/linux.qcow2" || in.ImageWritten != "linux.qcow2" ||
+		in.ImageDigest != sum("1") {
 		t.Errorf("the record has %s from %s (%s), %s", in.Image, in.ImageSource, in.ImageWritten, in.ImageDigest)
 	}
 }
 
-// TestExchangedAndRenamed: whoever exchanged a file in place and gives it another name or folder later wrote no other image. A rebuild that is owed stays owed.
+// TestExchangedAndRenamed: whoever exchanged a file in place and gives it another name or folder later wrote no other
+// image. A rebuild that is owed stays owed.
 func TestExchangedAndRenamed(t *testing.T) {
 	at := func(s *spec.Spec, name, written, digest string) *spec.Spec {
 		return edit(s, func(s *spec.Spec) {
-			s.Images = []spec.Image{{Address: spec.NewAddress("image", name), Name: name, Location: "/f/" + written, Written: written, Digest: digest, Format: "qcow2"}}
+			s.Images = []spec.Image{
+				{Address: spec.NewAddress("image", name), Name: name, Location: "/f/" + written, Written: written,
+					Digest: digest, Format: "qcow2"},
+			}
 			for i := range s.Instances {
 				s.Instances[i].Image = s.Images[0].Address
 			}
@@ -166,7 +212,8 @@ func TestExchangedAndRenamed(t *testing.T) {
 	w.converge(first)
 	other := at(fleet, "i", "next.qcow2", sum("2"))
 	w.approve(other, Options{})
-	if p := w.plan(at(fleet, "i", "images/next.qcow2", sum("2")), Options{}); len(p.Cancel) > 0 || len(w.pending()) != 2 {
+	if p := w.plan(at(fleet, "i", "images/next.qcow2", sum("2")), Options{}); len(p.Cancel) > 0 ||
+		len(w.pending()) != 2 {
 		t.Errorf("%+v withdrawn", p.Cancel)
 	}
 }
@@ -177,14 +224,18 @@ func TestSpellingIsNoChange(t *testing.T) {
 	s.Networks[0].CIDR, s.Networks[0].Gateway = "fd00::/64", "fd00::1"
 	s.Keypairs = []spec.Keypair{{Address: "keypair.k", Name: "k", PublicKey: "ssh-ed25519 AAAAC3Nz ops@here"}}
 	s.Instances[0].Keypair, s.Instances[0].Pool = "keypair.k", "pool.p"
-	s.Instances[0].NICs = []spec.NIC{{Name: "nic0", Network: s.Networks[0].Address, FixedIP: "fd00::15", MAC: "52:54:00:ab:cd:ef"}}
+	s.Instances[0].NICs = []spec.NIC{
+		{Name: "nic0", Network: s.Networks[0].Address, FixedIP: "fd00::15", MAC: "52:54:00:ab:cd:ef"},
+	}
 	for _, odd := range []bool{false, true} { // which of them came first
 		other := edit(s, func(s *spec.Spec) {
 			s.Pools, s.Networks, s.Keypairs = slices.Clone(s.Pools), slices.Clone(s.Networks), slices.Clone(s.Keypairs)
 			s.Pools[0].Path += "/"
 			s.Networks[0].CIDR, s.Networks[0].Gateway = "fd00:0::/64", "FD00:0:0::1"
 			s.Keypairs[0].PublicKey = "ssh-ed25519  AAAAC3Nz somebody else"
-			s.Instances[0].NICs = []spec.NIC{{Name: "nic0", Network: s.Networks[0].Address, FixedIP: "fd00:0::15", MAC: "52:54:00:AB:CD:EF"}}
+			s.Instances[0].NICs = []spec.NIC{
+				{Name: "nic0", Network: s.Networks[0].Address, FixedIP: "fd00:0::15", MAC: "52:54:00:AB:CD:EF"},
+			}
 		})
 		first, second := s, other
 		if odd {
@@ -198,8 +249,8 @@ func TestSpellingIsNoChange(t *testing.T) {
 	}
 }
 
-// TestOldSimulatedRecords have a digest of the image's path, which says nothing of its content: their folder may be elsewhere, and what is really edited is
-// rebuilt all the same.
+// TestOldSimulatedRecords have a digest of the image's path, which says nothing of its content: their folder may be
+// elsewhere, and what is really edited is rebuilt all the same.
 func TestOldSimulatedRecords(t *testing.T) {
 	for name, c := range map[string]struct {
 		image   spec.Image
@@ -209,7 +260,9 @@ func TestOldSimulatedRecords(t *testing.T) {
 		"renamed folder": {spec.Image{Location: "/home/a/prod/os.qcow2", Written: "os.qcow2"}, false},
 		"now it exists":  {spec.Image{Location: "/home/a/prod/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, false},
 		"other source":   {spec.Image{Location: "/home/a/fleet/next.qcow2", Written: "next.qcow2"}, true},
-		"renamed block":  {spec.Image{Address: "image.j", Name: "j", Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2"}, false},
+		"renamed block": {spec.Image{
+			Address: "image.j", Name: "j", Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2",
+		}, false},
 	} {
 		s := fleetSpec(1, inst("a", "small"))
 		s.Images[0].Location = "/home/a/fleet/os.qcow2"
@@ -221,12 +274,15 @@ func TestOldSimulatedRecords(t *testing.T) {
 		old.ImageDigest, old.ImageWritten = "sha256:"+hex.EncodeToString(path[:]), ""
 		w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{old}}})
 		next := edit(s, func(s *spec.Spec) {
-			c.image.Address, c.image.Name, c.image.Format = cmp.Or(c.image.Address, "image.i"), cmp.Or(c.image.Name, "i"), "qcow2"
+			c.image.Address, c.image.Name, c.image.Format = cmp.Or(c.image.Address, "image.i"),
+				cmp.Or(c.image.Name, "i"), "qcow2"
 			s.Images, s.Instances[0].Image = []spec.Image{c.image}, c.image.Address
 		})
 		for round := range 3 { // what is recorded after an apply is compared, too
 			p := w.plan(next, Options{})
-			if rebuilt := slices.ContainsFunc(p.Changes, func(ch Change) bool { return ch.Action == ActRebuild }); rebuilt != c.rebuilt {
+			if rebuilt := slices.ContainsFunc(p.Changes, func(ch Change) bool {
+				return ch.Action == ActRebuild
+			}); rebuilt != c.rebuilt {
 				t.Errorf("%s, %d. plan: rebuilt %v", name, round+1, rebuilt)
 			}
 			if c.rebuilt {
@@ -240,7 +296,9 @@ func TestOldSimulatedRecords(t *testing.T) {
 // TestOtherSnapshotIsAnotherImage, also when the block of the first one goes with the same edit.
 func TestOtherSnapshotIsAnotherImage(t *testing.T) {
 	st := state.State{Mode: state.Real, Desired: state.NewDesired(&spec.Spec{})}
-	built := state.Instance{Image: "snapshot.a", ImageSource: spec.SnapshotLocation, ImageChecksum: sum("1"), ImageDigest: sum("1")}
+	built := state.Instance{
+		Image: "snapshot.a", ImageSource: spec.SnapshotLocation, ImageChecksum: sum("1"), ImageDigest: sum("1"),
+	}
 	for want, image := range map[state.Likeness]spec.Image{
 		state.SameImage:  {Address: "snapshot.renamed", Location: spec.SnapshotLocation, Checksum: sum("1")},
 		state.OtherImage: {Address: "snapshot.b", Location: spec.SnapshotLocation, Checksum: sum("2")},
@@ -249,7 +307,8 @@ func TestOtherSnapshotIsAnotherImage(t *testing.T) {
 			t.Errorf("%s: %v, want %v", image.Address, got, want)
 		}
 	}
-	if got := st.Compare(&built, &spec.Image{Address: "snapshot.new", Location: spec.SnapshotLocation}); got != state.OtherImage {
+	if got := st.Compare(&built,
+		&spec.Image{Address: "snapshot.new", Location: spec.SnapshotLocation}); got != state.OtherImage {
 		t.Errorf("one that has to be taken first: %v", got)
 	}
 }

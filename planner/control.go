@@ -12,9 +12,10 @@ type Options struct {
 	AllowPartial bool           // carry out what can be, though something can't
 	Target       []spec.Address // only these (and what they need) are taken from the proposed spec
 	Exclude      []spec.Address // these are left as they are
-	EditsOnly    bool           // Exclude holds back only the edits of its blocks: their guests still leave a draining host
-	Destroy      bool           // everything in the spec is to go
-	Explain      bool           // fill Placement.Ranked and Rejection.Reasons; expensive
+	// Exclude holds back only the edits of its blocks: their guests still leave a draining host
+	EditsOnly bool
+	Destroy   bool // everything in the spec is to go
+	Explain   bool // fill Placement.Ranked and Rejection.Reasons; expensive
 	// Leave are the reasons, such as ReasonFoundStopped, of what was found behind our back and stays as it is.
 	Leave []string
 	// Unasked: a controller keeps the fleet, and nobody applies.

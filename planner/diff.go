@@ -93,8 +93,9 @@ func (c *computation) match() (records map[spec.Address]*record, removed []*reco
 // notMoved: a moved block is about r, and the record could not follow it.
 func (c *computation) notMoved(r *record) {
 	c.fail(Message{Code: CodeMovedTwice, Address: r.have.Address, Blocks: true,
-		Summary: fmt.Sprintf("%s can't move to its new address: that is not in the spec, or another instance has it", r.have.Address),
-		Detail:  []string{"Nothing happens to it. Mend the `to` of its moved block, or remove the moved block."}})
+		Summary: fmt.Sprintf("%s can't move to its new address: that is not in the spec, or another instance has it",
+			r.have.Address),
+		Detail: []string{"Nothing happens to it. Mend the `to` of its moved block, or remove the moved block."}})
 }
 
 // creatable reports whether an instance of the spec that has no place yet can be made.
@@ -127,7 +128,8 @@ func (c *computation) largeEnough(in *spec.Instance) bool {
 		lacks = append(lacks, fmt.Sprintf("min_ram is %d MiB, flavor %s has %d", image.MinRAM, flavor.Name, flavor.RAM))
 	}
 	if flavor.Disk > 0 && flavor.Disk < image.MinDisk {
-		lacks = append(lacks, fmt.Sprintf("min_disk is %d MiB, flavor %s has %d", image.MinDisk, flavor.Name, flavor.Disk))
+		lacks = append(lacks,
+			fmt.Sprintf("min_disk is %d MiB, flavor %s has %d", image.MinDisk, flavor.Name, flavor.Disk))
 	}
 	if len(lacks) == 0 {
 		return true
@@ -225,7 +227,8 @@ func (c *computation) act(r *record, action state.Action, shown ChangeAction, re
 // interrupts reports whether a running guest always notices an action.
 func interrupts(action state.Action) bool {
 	switch action {
-	case state.Stop, state.Pause, state.Suspend, state.Reboot, state.Rebuild, state.Rescue, state.Unrescue, state.Shelve, state.Revert:
+	case state.Stop, state.Pause, state.Suspend, state.Reboot, state.Rebuild, state.Rescue, state.Unrescue,
+		state.Shelve, state.Revert:
 		return true
 	}
 	return false

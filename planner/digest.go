@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// digest identifies what a plan does, without its explanations. An approval names it and is stale when the recomputed plan has
-// another. Backups and precached images don't count.
+// digest identifies what a plan does, without its explanations. An approval names it and is stale when the recomputed
+// plan has another. Backups and precached images don't count.
 func digest(p *Plan) string {
 	w := writer{sum: sha256.New()}
 	decided := make([]*state.Operation, 0, len(p.Operations))
@@ -101,7 +101,8 @@ func (w *writer) size(s state.Size) {
 func (w *writer) instance(in *state.Instance) {
 	for _, s := range []string{
 		string(in.Address), in.Stack, in.UUID, in.Domain, in.Name, string(in.Host), string(in.Flavor), string(in.Image),
-		in.ImageDigest, in.ImageSource, in.ImageChecksum, in.Pool.Path, in.VirtType, in.Arch, in.Machine, in.CPU, string(in.UserData), string(in.Phase),
+		in.ImageDigest, in.ImageSource, in.ImageChecksum, in.Pool.Path, in.VirtType, in.Arch, in.Machine, in.CPU,
+		string(in.UserData), string(in.Phase),
 	} {
 		w.text(s)
 	}

@@ -2,7 +2,8 @@ package planner
 
 import "github.com/novaplan/novaplan/cluster/state"
 
-// lostDisks counts the disks that a change replaces or puts into the trash, where nobody who looks at the guest finds them any more.
+// lostDisks counts the disks that a change replaces or puts into the trash, where nobody who looks at the guest finds
+// them any more.
 func (c *computation) lostDisks(ch *Change) int {
 	switch ch.Action {
 	case ActDeleteVolume, ActRebuild, ActTakeBack:

@@ -62,14 +62,18 @@ func (c *computation) unknownDomain(s sighting) {
 	}
 	if d.Power == PowerOff && c.over(d.UUID) {
 		c.warn(Message{Code: CodeStaleCopy, Address: d.Address,
-			Summary: fmt.Sprintf("a definition of a former %s is left on %s (domain %s, off)", d.Address, s.host.name(), d.Name),
-			Detail:  []string{"It came there late and is removed after the next apply."}})
+			Summary: fmt.Sprintf("a definition of a former %s is left on %s (domain %s, off)",
+				d.Address, s.host.name(), d.Name),
+			Detail: []string{"It came there late and is removed after the next apply."}})
 		return
 	}
 	c.stamped[d.Address] = s
 	c.fail(Message{Code: CodeUnknownDomain, Address: d.Address,
-		Summary: fmt.Sprintf("domain %s on %s is stamped as %s of this cluster, but the record doesn't know it", d.Name, s.host.name(), d.Address),
-		Detail:  []string{"The record is older than the hosts, or was lost. `novaplan takeover` rebuilds it from the stamps."}})
+		Summary: fmt.Sprintf("domain %s on %s is stamped as %s of this cluster, but the record doesn't know it",
+			d.Name, s.host.name(), d.Address),
+		Detail: []string{
+			"The record is older than the hosts, or was lost. `novaplan takeover` rebuilds it from the stamps.",
+		}})
 }
 
 // inTheWay says why address can't be created: something else claims to be it. The caller leaves it.
@@ -80,9 +84,12 @@ func (c *computation) inTheWay(in *spec.Instance) bool {
 	}
 	if s.domain.Cluster != c.st.ClusterID {
 		c.fail(Message{Code: CodeOtherCluster, Address: in.Address, Source: in.Source,
-			Summary: fmt.Sprintf("%s exists: domain %s on %s belongs to cluster %s", in.Address, s.domain.Name, s.host.name(), s.domain.Cluster),
-			Detail: []string{"It is not created a second time. If this folder is a fresh copy, use the controller that owns it",
-				"(NOVAPLAN_ADDR), or take it over: `novaplan takeover`."}})
+			Summary: fmt.Sprintf("%s exists: domain %s on %s belongs to cluster %s",
+				in.Address, s.domain.Name, s.host.name(), s.domain.Cluster),
+			Detail: []string{
+				"It is not created a second time. If this folder is a fresh copy, use the controller that owns it",
+				"(NOVAPLAN_ADDR), or take it over: `novaplan takeover`.",
+			}})
 	}
 	return true
 }

@@ -24,7 +24,8 @@ func (c *computation) refuseDrain(h *host, guests int) {
 	}
 	defer c.takeBack(found)
 	m := Message{Code: CodeDrainRefused, Address: h.address(), Source: h.spec.ModeAt,
-		Summary: fmt.Sprintf("%s can't be emptied: %d of %s elsewhere, %d %s", h.name(), guests-len(stuck), fits(guests), len(stuck), dont(len(stuck)))}
+		Summary: fmt.Sprintf("%s can't be emptied: %d of %s elsewhere, %d %s",
+			h.name(), guests-len(stuck), fits(guests), len(stuck), dont(len(stuck)))}
 	for _, u := range stuck {
 		m.Detail = append(m.Detail, fmt.Sprintf("%s  %s", u.Address, u.Reason.Message))
 		if u.Placement == nil {
@@ -40,7 +41,8 @@ func (c *computation) refuseDrain(h *host, guests int) {
 		c.warn(m)
 		return
 	}
-	m.Detail = append(m.Detail, fmt.Sprintf("Nothing on %s will move. Make room, change what the guests ask for, or -allow-partial.", h.name()))
+	m.Detail = append(m.Detail,
+		fmt.Sprintf("Nothing on %s will move. Make room, change what the guests ask for, or -allow-partial.", h.name()))
 	c.fail(m)
 }
 
@@ -70,8 +72,8 @@ func dont(n int) string {
 // CodeForeignGuests is the code of a draining host with guests that aren't ours.
 const CodeForeignGuests = "foreign-guests"
 
-// Strangers returns the names of the domains of a host that aren't this fleet's, as far as they show. Only those that run or may be started
-// count: nothing moves them.
+// Strangers returns the names of the domains of a host that aren't this fleet's, as far as they show. Only those that
+// run or may be started count: nothing moves them.
 func Strangers(st state.State, seen *HostObservation) []string {
 	if seen == nil || !seen.Reachable {
 		return nil
@@ -98,6 +100,11 @@ func (c *computation) notEmptied(h *host) {
 		return
 	}
 	c.warn(Message{Code: CodeForeignGuests, Address: h.address(), Source: h.spec.ModeAt,
-		Summary: fmt.Sprintf("%s is draining, and keeps %s: %s", h.name(), counted(len(names), "guest that isn't novaplan's", "guests that aren't novaplan's"), joinNames(names, fewGuests)),
-		Detail:  []string{"Nothing moves them. Before the host is switched off, move or stop them yourself: virsh -c " + h.spec.URI + " list --all"}})
+		Summary: fmt.Sprintf("%s is draining, and keeps %s: %s",
+			h.name(), counted(len(names), "guest that isn't novaplan's", "guests that aren't novaplan's"),
+			joinNames(names, fewGuests)),
+		Detail: []string{
+			"Nothing moves them. Before the host is switched off, move or stop them yourself: virsh -c " + h.spec.URI +
+				" list --all",
+		}})
 }

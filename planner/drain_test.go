@@ -44,7 +44,8 @@ func TestDrainEmptiesTheHostAndNothingElseMoves(t *testing.T) {
 		t.Errorf("summary %+v for %d guests", p.Summary, len(there))
 	}
 	for _, ch := range p.Changes {
-		if ch.Address.Kind() == "instance" && (ch.Reason.Code != ReasonHostDrain || ch.Reason.Message != "host h2 is draining (prod.auto.npvars:1)") {
+		if ch.Address.Kind() == "instance" &&
+			(ch.Reason.Code != ReasonHostDrain || ch.Reason.Message != "host h2 is draining (prod.auto.npvars:1)") {
 			t.Errorf("%s: %+v", ch.Address, ch.Reason)
 		}
 	}
@@ -143,7 +144,9 @@ func TestHowGuestsLeave(t *testing.T) {
 	for _, op := range p.Operations {
 		got[op.Instance] = op.Kind
 	}
-	want := map[spec.Address]state.Kind{"instance.a": state.Live, "instance.b": state.Cold, "instance.c": state.Live, "instance.d": state.Live}
+	want := map[spec.Address]state.Kind{
+		"instance.a": state.Live, "instance.b": state.Cold, "instance.c": state.Live, "instance.d": state.Live,
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
@@ -151,7 +154,8 @@ func TestHowGuestsLeave(t *testing.T) {
 	w.domain(d).Power = PowerSaved
 	free.Instances[3].State = spec.Suspended
 	p = w.plan(free, Options{})
-	if len(p.Operations) != 0 || len(p.Unplaced) != 1 || p.Unplaced[0].Reason.Code != CodeSaved || !strings.Contains(p.Errors[0].Summary, "3 of 4 guests fit elsewhere, 1 doesn't") {
+	if len(p.Operations) != 0 || len(p.Unplaced) != 1 || p.Unplaced[0].Reason.Code != CodeSaved ||
+		!strings.Contains(p.Errors[0].Summary, "3 of 4 guests fit elsewhere, 1 doesn't") {
 		t.Errorf("operations %d, unplaced %+v, errors %+v", len(p.Operations), p.Unplaced, p.Errors)
 	}
 }
@@ -178,7 +182,8 @@ func TestDrainOfAStoppedButWantedGuestMovesThenStarts(t *testing.T) {
 	in, _ := w.st.Instances.Get("instance.a")
 	w.domain(in).Power = PowerOff
 	p := w.converge(drain(s, "h1", spec.ModeDrain))
-	if len(p.Operations) != 2 || p.Operations[0].Kind != state.Cold || p.Operations[1].Action != state.StartUp || !cmp.Equal(p.Operations[1].After, []string{p.Operations[0].ID}) {
+	if len(p.Operations) != 2 || p.Operations[0].Kind != state.Cold || p.Operations[1].Action != state.StartUp ||
+		!cmp.Equal(p.Operations[1].After, []string{p.Operations[0].ID}) {
 		t.Errorf("%+v", p.Operations)
 	}
 }
@@ -216,7 +221,8 @@ func TestSharedPoolIsCountedOnce(t *testing.T) {
 		t.Errorf("a move takes nothing of a full pool: %+v", p.Errors)
 	}
 	w.run()
-	p = w.approve(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances[1:4:4], inst("late", "small")) }), Options{})
+	p = w.approve(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances[1:4:4], inst("late", "small")) }),
+		Options{})
 	gone := p.Operations[0]
 	if gone.Action != state.Terminate || p.Summary.Create != 1 || !slices.Contains(p.Operations[1].After, gone.ID) {
 		t.Errorf("on whatever host room is made, what needs it comes after: %+v", p.Operations)
@@ -229,10 +235,13 @@ func TestEachPoolHasItsOwnSpace(t *testing.T) {
 	s.Pools = append(s.Pools, spec.Pool{Address: "pool.q", Name: "q", Type: spec.PoolDir, Path: "/q"})
 	s.Instances[0].Pool, s.Instances[1].Pool = "pool.p", "pool.q"
 	w := newWorld(t, s)
-	w.obs.Hosts["host.h1"].Inventory.Pools = []state.PoolInventory{{Path: "/p", CapacityMiB: 4096}, {Path: "/q", CapacityMiB: 1023}}
+	w.obs.Hosts["host.h1"].Inventory.Pools = []state.PoolInventory{
+		{Path: "/p", CapacityMiB: 4096}, {Path: "/q", CapacityMiB: 1023},
+	}
 	w.recordHost("host.h1")
 	p := w.plan(s, Options{})
-	if len(p.Unplaced) != 1 || p.Unplaced[0].Placement.Nearest.Message != "disk: wants 1024 MiB, pool /q has 1023 in all" {
+	if len(p.Unplaced) != 1 ||
+		p.Unplaced[0].Placement.Nearest.Message != "disk: wants 1024 MiB, pool /q has 1023 in all" {
 		t.Errorf("%+v", p.Unplaced)
 	}
 }

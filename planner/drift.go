@@ -21,13 +21,15 @@ func (c *computation) locate(r *record) bool {
 	}
 	if r.domain.Migrating || r.domain.Power == PowerIncoming {
 		c.warn(Message{Code: CodeMigrating, Address: r.address(), Source: r.source(),
-			Summary: fmt.Sprintf("%s is being migrated by somebody else; it is left alone until that ends", r.address())})
+			Summary: fmt.Sprintf("%s is being migrated by somebody else; it is left alone until that ends",
+				r.address())})
 		return false
 	}
 	return !c.held(r)
 }
 
-// askedInVain reports whether something is asked of an instance whose domain is missing. It isn't restored on that occasion.
+// askedInVain reports whether something is asked of an instance whose domain is missing. It isn't restored on that
+// occasion.
 func (c *computation) askedInVain(r *record) bool {
 	ask := c.askFor(r.address())
 	if ask != nil && (ask.Instance == r.address() || ask.Action != AskUndelete) { // of a block, the others come back
@@ -38,8 +40,8 @@ func (c *computation) askedInVain(r *record) bool {
 	return ask != nil
 }
 
-// find looks for the domain on its host, nil when it isn't seen there. What is seen elsewhere may make it uncertain where the
-// instance is.
+// find looks for the domain on its host, nil when it isn't seen there. What is seen elsewhere may make it uncertain
+// where the instance is.
 func (c *computation) find(r *record) (here *sighting, certain bool) {
 	var elsewhere []sighting
 	for i, s := range c.sightings[r.have.UUID] {
@@ -76,9 +78,14 @@ func (c *computation) held(r *record) bool {
 		say = c.warn
 	}
 	say(Message{Code: CodeHeld, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("libvirtd on %s doesn't let anything be done to %s: something has the lock of its domain %s", r.host.name(), r.address(), name),
-		Detail: []string{"It is left alone. If this lasts, look there for a QEMU process that hangs (`pgrep -af guest=" + name + "`). When there",
-			"is none, libvirtd was killed while it started it: `rm /run/libvirt/qemu/" + name + ".xml`, then restart libvirtd."}})
+		Summary: fmt.Sprintf("libvirtd on %s doesn't let anything be done to %s: "+
+			"something has the lock of its domain %s", r.host.name(), r.address(), name),
+		Detail: []string{
+			"It is left alone. If this lasts, look there for a QEMU process that hangs (`pgrep -af guest=" + name +
+				"`). When there",
+			"is none, libvirtd was killed while it started it: `rm /run/libvirt/qemu/" + name +
+				".xml`, then restart libvirtd.",
+		}})
 	return true
 }
 
@@ -116,7 +123,8 @@ func (c *computation) tolerate(r *record, s sighting, here *sighting) bool {
 	case s.active() && here != nil && (sighting{here.host, here.domain}).active():
 		if here.domain.Migrating || s.domain.Power == PowerIncoming {
 			c.warn(Message{Code: CodeMigrating, Address: r.address(), Source: r.source(),
-				Summary: fmt.Sprintf("%s is being migrated to %s by somebody else; it is left alone until that ends", r.address(), s.host.name())})
+				Summary: fmt.Sprintf("%s is being migrated to %s by somebody else; it is left alone until that ends",
+					r.address(), s.host.name())})
 			return false
 		}
 		c.freeze(r, CodeTwice, fmt.Sprintf("it runs on %s and on %s at once", r.host.name(), s.host.name()))
@@ -126,8 +134,9 @@ func (c *computation) tolerate(r *record, s sighting, here *sighting) bool {
 		return false
 	}
 	c.warn(Message{Code: CodeStaleCopy, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("an old definition of %s is left on %s (domain %s, off)", r.address(), s.host.name(), s.domain.Name),
-		Detail:  []string{"It is not started by anybody, and removed after the next apply."}})
+		Summary: fmt.Sprintf("an old definition of %s is left on %s (domain %s, off)",
+			r.address(), s.host.name(), s.domain.Name),
+		Detail: []string{"It is not started by anybody, and removed after the next apply."}})
 	return true
 }
 
@@ -135,37 +144,45 @@ func (c *computation) freeze(r *record, code, why string) {
 	c.plan.Freeze = append(c.plan.Freeze, state.Freeze{Instance: r.have.Address, Why: why})
 	c.fail(Message{Code: code, Address: r.address(), Source: r.source(),
 		Summary: fmt.Sprintf("%s is frozen: %s", r.address(), why),
-		Detail:  []string{"Nothing is done to it, so that it never runs twice. `novaplan takeover` records where it is."}})
+		Detail: []string{
+			"Nothing is done to it, so that it never runs twice. `novaplan takeover` records where it is.",
+		}})
 }
 
 // missing: the domain is gone from its host. It is defined again from its disks, unless it might run
-// on a host that nobody can look at: from the same disks, or, beside a record that is older than the hosts, from others.
-// A former life isn't brought back beside the one that came after it.
+// on a host that nobody can look at: from the same disks, or, beside a record that is older than the hosts, from
+// others. A former life isn't brought back beside the one that came after it.
 func (c *computation) missing(r *record) bool {
 	if r.have.Phase == state.Building {
 		return false
 	}
 	if s, ok := c.stamped[r.address()]; ok {
 		c.warn(Message{Code: CodeMissing, Address: r.address(), Source: r.source(),
-			Summary: fmt.Sprintf("%s is missing on %s, and %s on %s is stamped as it", r.address(), r.host.name(), s.domain.Name, s.host.name()),
-			Detail:  []string{"The record is older than the hosts: `novaplan takeover` records what is there."}})
+			Summary: fmt.Sprintf("%s is missing on %s, and %s on %s is stamped as it",
+				r.address(), r.host.name(), s.domain.Name, s.host.name()),
+			Detail: []string{"The record is older than the hosts: `novaplan takeover` records what is there."}})
 		return false
 	}
 	if unseen := c.unseenHosts(r); len(unseen) > 0 && (r.have.Pool.Shared || c.outdated) {
 		c.warn(Message{Code: CodeMissing, Address: r.address(), Source: r.source(),
-			Summary: fmt.Sprintf("%s is missing on %s, and may be on %s", r.address(), r.host.name(), joinNames(unseen, 4)),
-			Detail:  []string{"It is defined again when these hosts can be looked at: its disks are on shared storage, or the record is older than they are."}})
+			Summary: fmt.Sprintf("%s is missing on %s, and may be on %s",
+				r.address(), r.host.name(), joinNames(unseen, 4)),
+			Detail: []string{
+				"It is defined again when these hosts can be looked at: its disks are on shared storage, " +
+					"or the record is older than they are.",
+			}})
 		return false
 	}
 	if c.leaves(ReasonFoundMissing) || !c.nameFree(r.address(), r.source(), r.have.Domain, r.host) {
 		return false
 	}
-	c.act(r, state.RestoreDomain, ActRestore, state.Reason{Code: ReasonFoundMissing, Message: "the domain is missing on " + r.host.name()})
+	c.act(r, state.RestoreDomain, ActRestore,
+		state.Reason{Code: ReasonFoundMissing, Message: "the domain is missing on " + r.host.name()})
 	return true
 }
 
-// unseenHosts are hosts other than r's that can't be looked at and aren't gone. A fenced one is off now, and may come back
-// with the guest on it.
+// unseenHosts are hosts other than r's that can't be looked at and aren't gone. A fenced one is off now, and may come
+// back with the guest on it.
 func (c *computation) unseenHosts(r *record) []string {
 	var names []string
 	for _, h := range c.hosts {
@@ -188,11 +205,13 @@ func (c *computation) redefined(r *record) {
 	diffs := Difference(r.domain, r.have)
 	switch was := r.domain.Address; {
 	case was != "" && was != r.have.Address:
-		ch := c.act(r, state.Redefine, ActMove, state.Reason{Code: ReasonMoved, Message: fmt.Sprintf("%s is now %s", was, r.have.Address)})
+		ch := c.act(r, state.Redefine, ActMove,
+			state.Reason{Code: ReasonMoved, Message: fmt.Sprintf("%s is now %s", was, r.have.Address)})
 		ch.Details = []string{"the guest is not touched, only the stamp on its domain"}
 		ch.Attributes = []AttributeChange{{"address", string(was), string(r.have.Address)}}
 	case len(diffs) > 0 && !c.leaves(ReasonFoundChanged):
-		ch := c.act(r, state.Redefine, ActUpdate, state.Reason{Code: ReasonFoundChanged, Message: "found changed on the host: " + strings.Join(diffs, "; ")})
+		ch := c.act(r, state.Redefine, ActUpdate,
+			state.Reason{Code: ReasonFoundChanged, Message: "found changed on the host: " + strings.Join(diffs, "; ")})
 		ch.Details = []string{"no interruption; what differs takes effect at its next start"}
 	}
 }

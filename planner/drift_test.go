@@ -62,7 +62,8 @@ func TestDriftOfPower(t *testing.T) {
 			if len(p.Operations) != 1 || p.Operations[0].Action != c.action || p.Changes[0].Reason.Code != c.code {
 				t.Fatalf("operations %+v, changes %+v, errors %+v", p.Operations, p.Changes, p.Errors)
 			}
-			interrupts := c.action == state.Stop || c.action == state.Pause || c.action == state.Suspend || c.action == state.Shelve
+			interrupts := c.action == state.Stop || c.action == state.Pause || c.action == state.Suspend ||
+				c.action == state.Shelve
 			if p.Changes[0].Interrupts != interrupts || (p.Operations[0].Block != "") != interrupts {
 				t.Errorf("interrupts %v, block %q", p.Changes[0].Interrupts, p.Operations[0].Block)
 			}
@@ -80,7 +81,8 @@ func TestHeldDomainIsLeftAlone(t *testing.T) {
 		d.Held, d.Power = true, power
 		p := w.plan(s, Options{})
 		found := map[bool][]Message{true: p.Errors, false: p.Warnings}
-		if len(p.Operations) != 0 || !slices.Equal(codes(found[isError]), []string{CodeHeld}) || len(found[!isError]) != 0 {
+		if len(p.Operations) != 0 || !slices.Equal(codes(found[isError]), []string{CodeHeld}) ||
+			len(found[!isError]) != 0 {
 			t.Errorf("%s: operations %+v, errors %+v, warnings %+v", power, p.Operations, p.Errors, p.Warnings)
 		}
 	}
@@ -152,8 +154,10 @@ func TestTwoPlacesFreeze(t *testing.T) {
 				w.drop(in.Host, in.UUID)
 			}
 			p := w.replan()
-			if len(p.Operations) != 0 || (len(p.Freeze) == 1) != c.freeze || !slices.Contains(append(codes(p.Errors), codes(p.Warnings)...), c.code) {
-				t.Errorf("operations %+v, freeze %+v, errors %+v, warnings %+v", p.Operations, p.Freeze, p.Errors, p.Warnings)
+			if len(p.Operations) != 0 || (len(p.Freeze) == 1) != c.freeze ||
+				!slices.Contains(append(codes(p.Errors), codes(p.Warnings)...), c.code) {
+				t.Errorf("operations %+v, freeze %+v, errors %+v, warnings %+v",
+					p.Operations, p.Freeze, p.Errors, p.Warnings)
 			}
 			for _, f := range p.Freeze {
 				w.must(state.Command{Freeze: &f})
@@ -171,7 +175,8 @@ func TestRedefinedBehindOurBack(t *testing.T) {
 	w, _, _, d := one(t)
 	d.MemoryMiB, d.MACs = 512, []string{"52:00:00:00:00:01"}
 	p := w.replan()
-	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine || p.Changes[0].Interrupts || p.Changes[0].Reason.Code != ReasonFoundChanged {
+	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine || p.Changes[0].Interrupts ||
+		p.Changes[0].Reason.Code != ReasonFoundChanged {
 		t.Fatalf("%+v", p)
 	}
 	w.approve(w.st.Desired.Spec, Options{})
@@ -233,7 +238,10 @@ func TestUnreachableHostIsLeftAlone(t *testing.T) {
 // TestLateDefinitions: what calls that arrived late have defined stands in nobody's way, as long as it is off.
 func TestLateDefinitions(t *testing.T) {
 	w, s, in, _ := one(t)
-	past := Domain{UUID: in.UUID, Name: in.Domain, Power: PowerOff, Persistent: true, Cluster: testCluster, Address: in.Address, Generation: 1}
+	past := Domain{
+		UUID: in.UUID, Name: in.Domain, Power: PowerOff, Persistent: true, Cluster: testCluster, Address: in.Address,
+		Generation: 1,
+	}
 	w.converge(edit(s, func(s *spec.Spec) { s.Instances = nil }))
 	w.foreign("host.h2", past)
 	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{CodeStaleCopy}) {
@@ -282,8 +290,8 @@ func TestMissingUnderATakenName(t *testing.T) {
 	}
 }
 
-// TestLateDefinitionOfARenamedLife: it was sent when its block had another name already, and failed before that; no address
-// in it is the one that its UUID was derived from.
+// TestLateDefinitionOfARenamedLife: it was sent when its block had another name already, and failed before that; no
+// address in it is the one that its UUID was derived from.
 func TestLateDefinitionOfARenamedLife(t *testing.T) {
 	w, s, in, _ := one(t)
 	renamed := edit(s, func(s *spec.Spec) {
@@ -292,7 +300,10 @@ func TestLateDefinitionOfARenamedLife(t *testing.T) {
 	})
 	w.converge(renamed)
 	w.converge(edit(renamed, func(s *spec.Spec) { s.Instances = nil }))
-	w.foreign("host.h2", Domain{UUID: in.UUID, Name: in.Domain, Power: PowerOff, Persistent: true, Cluster: testCluster, Address: "instance.b", Generation: 1})
+	w.foreign("host.h2", Domain{
+		UUID: in.UUID, Name: in.Domain, Power: PowerOff, Persistent: true, Cluster: testCluster, Address: "instance.b",
+		Generation: 1,
+	})
 	if p := w.replan(); len(p.Errors) != 0 || !slices.Equal(codes(p.Warnings), []string{CodeStaleCopy}) {
 		t.Errorf("errors %+v, warnings %+v", p.Errors, p.Warnings)
 	}

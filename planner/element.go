@@ -10,7 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// element is a machine, a volume or a snapshot with what tells it from others. Where it stands, in a file or in a list, does not.
+// element is a machine, a volume or a snapshot with what tells it from others. Where it stands, in a file or in a list,
+// does not.
 type element struct {
 	address spec.Address
 	name    string
@@ -45,7 +46,9 @@ func (e element) described() element {
 		volumes = append(volumes, string(at.Volume))
 	}
 	e.rest = fmt.Sprint(in.Flavor, in.Image, in.Pool, in.Group)
-	e.marks = []string{strings.Join(fixedAddresses(in), " "), strings.Join(volumes, " "), hex.EncodeToString(in.UserData.HMAC)}
+	e.marks = []string{
+		strings.Join(fixedAddresses(in), " "), strings.Join(volumes, " "), hex.EncodeToString(in.UserData.HMAC),
+	}
 	e.hints = []string{strings.Join(pairsOf(in.Metadata), " "), string(in.Keypair), string(in.Host)}
 	return e
 }
@@ -90,8 +93,10 @@ func (e *element) sameButVolumes(other *element) bool {
 }
 
 func sameInstance(a, b *spec.Instance) bool {
-	return a.Name == b.Name && a.Flavor == b.Flavor && a.Image == b.Image && string(a.UserData.HMAC) == string(b.UserData.HMAC) &&
-		a.Zone == b.Zone && a.Host == b.Host && a.Keypair == b.Keypair && slices.EqualFunc(a.NICs, b.NICs, sameNIC) && slices.Equal(a.Attach, b.Attach) && maps.Equal(a.Metadata, b.Metadata)
+	return a.Name == b.Name && a.Flavor == b.Flavor && a.Image == b.Image &&
+		string(a.UserData.HMAC) == string(b.UserData.HMAC) &&
+		a.Zone == b.Zone && a.Host == b.Host && a.Keypair == b.Keypair && slices.EqualFunc(a.NICs, b.NICs, sameNIC) &&
+		slices.Equal(a.Attach, b.Attach) && maps.Equal(a.Metadata, b.Metadata)
 }
 
 func sameNIC(a, b spec.NIC) bool {
@@ -120,7 +125,8 @@ func bodyOf(e *element) string {
 	}
 	in := e.in
 	var b strings.Builder
-	fmt.Fprintf(&b, "%q %x", []spec.Address{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group, in.Keypair, spec.Address(in.State)}, in.UserData.HMAC)
+	fmt.Fprintf(&b, "%q %x", []spec.Address{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group, in.Keypair,
+		spec.Address(in.State)}, in.UserData.HMAC)
 	fmt.Fprintf(&b, " %q", pairsOf(in.Metadata))
 	for _, n := range in.NICs {
 		fmt.Fprintf(&b, " %q", []string{n.Name, string(n.Network), n.FixedIP, n.MAC, n.Model})

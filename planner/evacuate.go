@@ -8,15 +8,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// onFenced decides about an instance whose host is said to be off. As a rule nothing can be seen of it there, and nothing has
-// to be: that it doesn't run is somebody's recorded word. A host that answers all the same is believed before that word.
+// onFenced decides about an instance whose host is said to be off. As a rule nothing can be seen of it there, and
+// nothing has to be: that it doesn't run is somebody's recorded word. A host that answers all the same is believed
+// before that word.
 func (c *computation) onFenced(r *record) {
 	if ask := c.askFor(r.address()); ask != nil {
 		c.fail(Message{Code: CodeFenced, Address: r.address(), Source: r.host.spec.ModeAt, Blocks: true,
-			Summary: fmt.Sprintf("%s can't %s: its host %s is said to be off (mode = \"fenced\")", r.address(), ask.Action, r.host.name())})
+			Summary: fmt.Sprintf("%s can't %s: its host %s is said to be off (mode = \"fenced\")",
+				r.address(), ask.Action, r.host.name())})
 		return
 	}
-	if r.have.Phase != state.Active || len(c.options.Asks) > 0 || c.holds(r.address()) || c.holds(r.have.Host) || len(c.work[r.address()]) > 0 {
+	if r.have.Phase != state.Active || len(c.options.Asks) > 0 || c.holds(r.address()) || c.holds(r.have.Host) ||
+		len(c.work[r.address()]) > 0 {
 		return
 	}
 	here, certain := c.find(r)
@@ -31,8 +34,8 @@ func (c *computation) onFenced(r *record) {
 	}
 }
 
-// mayBeAstray reports whether a lost instance may run on another host that says nothing: a migration that was given up may
-// have brought it there, or the record is older than the hosts.
+// mayBeAstray reports whether a lost instance may run on another host that says nothing: a migration that was given up
+// may have brought it there, or the record is older than the hosts.
 func (c *computation) mayBeAstray(r *record) bool {
 	var doubtful []string
 	for _, a := range GivenUpTo(c.st, r.have) {
@@ -47,13 +50,14 @@ func (c *computation) mayBeAstray(r *record) bool {
 		return false
 	}
 	c.warn(Message{Code: CodeMissing, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("%s is not evacuated from %s: it may be on %s", r.address(), r.host.name(), joinNames(doubtful, 4)),
-		Detail:  []string{"It is when these hosts can be looked at, or are said to be off too."}})
+		Summary: fmt.Sprintf("%s is not evacuated from %s: it may be on %s",
+			r.address(), r.host.name(), joinNames(doubtful, 4)),
+		Detail: []string{"It is when these hosts can be looked at, or are said to be off too."}})
 	return true
 }
 
-// evacuate finds other hosts for lost instances, and reports whether it found any. All of them leave their hosts first, for none
-// of them runs there: so a group is placed as if it were new.
+// evacuate finds other hosts for lost instances, and reports whether it found any. All of them leave their hosts first,
+// for none of them runs there: so a group is placed as if it were new.
 func (c *computation) evacuate() bool {
 	for _, r := range c.lost {
 		c.fleet.Remove(r.host.ordinal, c.occupant(r.have))
@@ -66,8 +70,8 @@ func (c *computation) evacuate() bool {
 	return len(c.lost) < before
 }
 
-// startElsewhere places one lost instance and plans to start it there from its own disks, and what is then to be done so that
-// it is in its state again.
+// startElsewhere places one lost instance and plans to start it there from its own disks, and what is then to be done
+// so that it is in its state again.
 func (c *computation) startElsewhere(r *record) bool {
 	if r.want.Host == r.have.Host {
 		return false
@@ -106,11 +110,13 @@ func (c *computation) evacuationDetail(m *moving) string {
 }
 
 func isFenced(h *host) state.Reason {
-	return state.Reason{Code: ReasonHostFenced, Message: fmt.Sprintf("host %s is fenced%s", h.name(), at(h.spec.ModeAt))}
+	return state.Reason{
+		Code: ReasonHostFenced, Message: fmt.Sprintf("host %s is fenced%s", h.name(), at(h.spec.ModeAt)),
+	}
 }
 
-// again plans what brings an evacuated instance back into its wanted state. Its memory is lost, so one that was paused or
-// suspended boots first. A resize that was still to be done comes with it.
+// again plans what brings an evacuated instance back into its wanted state. Its memory is lost, so one that was paused
+// or suspended boots first. A resize that was still to be done comes with it.
 func (c *computation) again(r *record) {
 	c.wantSize(r)
 	switch r.want.State {
@@ -147,19 +153,25 @@ func (c *computation) lostStay() {
 	}
 }
 
-// tellFenced says what of a fenced host isn't evacuated: all of it when the host contradicts that it is off, and what has its disks there.
+// tellFenced says what of a fenced host isn't evacuated: all of it when the host contradicts that it is off, and what
+// has its disks there.
 func (c *computation) tellFenced(h *host) {
 	if alive := c.alive[h.ordinal]; len(alive) > 0 {
 		c.fail(Message{Code: CodeFencedRuns, Address: h.address(), Source: h.spec.ModeAt,
-			Summary: fmt.Sprintf("%s is said to be off (mode = \"fenced\"), but answers, and %s there", h.name(), counted(len(alive), "instance runs", "instances run")),
+			Summary: fmt.Sprintf("%s is said to be off (mode = \"fenced\"), but answers, and %s there",
+				h.name(), counted(len(alive), "instance runs", "instances run")),
 			Detail: []string{listed(alive),
-				"They are left alone: started elsewhere, they would run twice. Switch the host off, or write mode = \"drain\" to move them."}})
+				"They are left alone: started elsewhere, they would run twice. Switch the host off, " +
+					"or write mode = \"drain\" to move them."}})
 	}
 	if stranded := c.stranded[h.ordinal]; len(stranded) > 0 {
 		c.warn(Message{Code: CodeFenced, Address: h.address(), Source: h.spec.ModeAt,
-			Summary: fmt.Sprintf("%s is fenced, and %s for it: %s", h.name(), counted(len(stranded), "instance waits", "instances wait"), listed(stranded)),
-			Detail: []string{"Their disks are there, or they are to be terminated. Set mode = \"active\" when the host is back.",
-				"With on_host_loss = \"rebuild\" instances are made anew elsewhere, without their data."}})
+			Summary: fmt.Sprintf("%s is fenced, and %s for it: %s",
+				h.name(), counted(len(stranded), "instance waits", "instances wait"), listed(stranded)),
+			Detail: []string{
+				"Their disks are there, or they are to be terminated. Set mode = \"active\" when the host is back.",
+				"With on_host_loss = \"rebuild\" instances are made anew elsewhere, without their data.",
+			}})
 	}
 }
 

@@ -27,8 +27,8 @@ func (w *world) back(s *spec.Spec, host string) *spec.Spec {
 	return drain(s, host, spec.ModeActive)
 }
 
-// What a dead host had on shared disks comes up elsewhere, in its state; nothing else moves, and the host starts nothing when it
-// is back.
+// What a dead host had on shared disks comes up elsewhere, in its state; nothing else moves, and the host starts
+// nothing when it is back.
 func TestEvacuate(t *testing.T) {
 	s := fleetSpec(3, many("vm", "small", 6)...)
 	w := newWorld(t, s)
@@ -99,11 +99,18 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 		"no room": {func(w *world, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Inventory.Foreign = state.Usage{MemoryMiB: 16384}
 		}, CodeNoValidHost, "1 ram"},
-		"the others are dead too": {func(w *world, _ *spec.Spec) { w.obs.Hosts["host.h2"].Reachable = false }, CodeNoValidHost, "2 compute"},
-		"only silent":             {func(_ *world, s *spec.Spec) { s.Hosts[0].Mode = spec.ModeActive }, CodeHostUnreachable, "mode = \"fenced\""},
+		"the others are dead too": {func(w *world, _ *spec.Spec) {
+			w.obs.Hosts["host.h2"].Reachable = false
+		}, CodeNoValidHost, "2 compute"},
+		"only silent": {func(_ *world, s *spec.Spec) {
+			s.Hosts[0].Mode = spec.ModeActive
+		}, CodeHostUnreachable, "mode = \"fenced\""},
 		"it may have moved late": {func(w *world, _ *spec.Spec) {
-			op := &state.Operation{ID: "0-1", Action: state.Migrate, Kind: state.Live, Instance: "instance.a", From: "host.h1", To: "host.h2",
-				Phase: state.Failed, Started: testTime}
+			op := &state.Operation{
+				ID: "0-1", Action: state.Migrate, Kind: state.Live, Instance: "instance.a", From: "host.h1",
+				To:    "host.h2",
+				Phase: state.Failed, Started: testTime,
+			}
 			w.st.Operations = w.st.Operations.With(op.ID, op)
 			w.st = w.st.Reindex()
 			w.obs.Hosts["host.h2"].Reachable = false
@@ -121,7 +128,9 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 			for _, u := range p.Unplaced {
 				said = append(said, u.Reason.Code+": "+u.Reason.Message)
 			}
-			if !slices.ContainsFunc(said, func(s string) bool { return strings.HasPrefix(s, c.code+":") && strings.Contains(s, c.says) }) {
+			if !slices.ContainsFunc(said, func(s string) bool {
+				return strings.HasPrefix(s, c.code+":") && strings.Contains(s, c.says)
+			}) {
 				t.Errorf("said %q", said)
 			}
 			if len(p.Operations) > 0 {
@@ -131,7 +140,8 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 	}
 }
 
-// An evacuation that hasn't begun is withdrawn when the host is no longer said to be off, and the record lets it begin no more.
+// An evacuation that hasn't begun is withdrawn when the host is no longer said to be off, and the record lets it begin
+// no more.
 func TestTheWordIsTakenBack(t *testing.T) {
 	w, s, _, _ := one(t)
 	p := w.approve(w.die(s, "h1"), Options{})

@@ -6,8 +6,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// exchange finds out which written moves give things each other's names: web was web_new, and what was web is web_old. Such a move is made with the revision
-// that it comes with, and never again: from then on, its old address is that of another thing.
+// exchange finds out which written moves give things each other's names: web was web_new, and what was web is web_old.
+// Such a move is made with the revision that it comes with, and never again: from then on, its old address is that of
+// another thing.
 type exchange struct {
 	base, next  *spec.Spec
 	there       func(spec.Address) bool
@@ -96,7 +97,8 @@ func (w *exchange) possible() {
 	}
 }
 
-// left reports whether an element of a list is to leave an address for another place in it. Then the list says whether that is so.
+// left reports whether an element of a list is to leave an address for another place in it. Then the list says whether
+// that is so.
 func (w *exchange) left(a spec.Address) bool {
 	return slices.ContainsFunc(w.next.Moved, func(m spec.Moved) bool {
 		return m.From == a && m.Shift == spec.ShiftDone && m.From.Block() == m.To.Block()
@@ -107,6 +109,8 @@ func (w *exchange) left(a spec.Address) bool {
 func (w *exchange) removed(a spec.Address) int {
 	return slices.IndexFunc(w.next.Removed, func(r spec.Removed) bool {
 		return r.From == a && r.Parked == "" &&
-			!slices.ContainsFunc(w.base.Removed, func(b spec.Removed) bool { return b.From == r.From && b.Destroy == r.Destroy })
+			!slices.ContainsFunc(w.base.Removed, func(b spec.Removed) bool {
+				return b.From == r.From && b.Destroy == r.Destroy
+			})
 	})
 }

@@ -52,8 +52,10 @@ func Explain(st state.State, obs *Observed, now time.Time, o Options, address sp
 		}
 	}
 	if isShelved && !recorded {
-		e.Messages = append(e.Messages, Message{Address: address, Summary: fmt.Sprintf("It is shelved since %s: its disks are images in %s.",
-			moment(shelved.At), shelved.Pool.Dir())})
+		e.Messages = append(e.Messages, Message{
+			Address: address, Summary: fmt.Sprintf("It is shelved since %s: its disks are images in %s.",
+				moment(shelved.At), shelved.Pool.Dir()),
+		})
 	}
 	if recorded {
 		e.Host = have.Host
@@ -82,7 +84,8 @@ func NextHost(st state.State, obs *Observed, now time.Time, op *state.Operation)
 	c.lookAtVolumes()
 	want := c.index.Instances[op.Instance]
 	if want == nil || op.Unit != "" || op.Kind == state.Undelete && !op.Build.Pool.Shared {
-		return "", &placement.Placement{} // a group that moves as a whole goes nowhere else in parts, and what is undeleted not without its disks
+		// a group that moves as a whole goes nowhere else in parts, and what is undeleted not without its disks
+		return "", &placement.Placement{}
 	}
 	q := c.request(want)
 	q.Size = op.Size

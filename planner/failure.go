@@ -27,7 +27,8 @@ func (c *computation) failed(a spec.Address, action state.Action) failure {
 		c.failures = map[attempt]failure{}
 		var ended []*state.Operation
 		for _, op := range c.st.Operations.All() {
-			if (op.Action == state.Create || op.Action == state.Migrate || op.Action == state.Resize) && op.Phase.Final() {
+			if (op.Action == state.Create || op.Action == state.Migrate || op.Action == state.Resize) &&
+				op.Phase.Final() {
 				ended = append(ended, op)
 			}
 		}
@@ -39,7 +40,8 @@ func (c *computation) failed(a spec.Address, action state.Action) failure {
 	return c.failures[attempt{a, action}]
 }
 
-// avoided are the hosts that a move doesn't try again, because others failed there. Whoever asks for one may have mended what was wrong.
+// avoided are the hosts that a move doesn't try again, because others failed there. Whoever asks for one may have
+// mended what was wrong.
 func (c *computation) avoided(r *record) []spec.Address {
 	if r.ask != nil {
 		return nil

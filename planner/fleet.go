@@ -99,7 +99,8 @@ func (c *computation) hasSpace(f *placement.Fleet, at int, j *job) bool {
 func (c *computation) fits(f *placement.Fleet, at int, j *job) bool {
 	occ := j.occupant
 	h := f.Hosts[at]
-	if lack := h.Limits.Fits(occ.Size, h.Used()); lack != nil && (lack.Filter != "num_instances" || c.policy.Uses(lack.Filter)) {
+	if lack := h.Limits.Fits(occ.Size, h.Used()); lack != nil &&
+		(lack.Filter != "num_instances" || c.policy.Uses(lack.Filter)) {
 		return false
 	}
 	if !c.hasSpace(f, at, j) {
@@ -113,7 +114,8 @@ func (c *computation) fits(f *placement.Fleet, at int, j *job) bool {
 		return f.Members(g.Address, at) < max(1, g.MaxServerPerHost)
 	case g.Policy == spec.Affinity:
 		for _, other := range f.MemberHosts(g.Address) {
-			if other != at && (other != j.from || f.Members(g.Address, other) > 1 && j.op.Unit != g.Address && !j.op.Kind.FromDead()) {
+			if other != at && (other != j.from ||
+				f.Members(g.Address, other) > 1 && j.op.Unit != g.Address && !j.op.Kind.FromDead()) {
 				return false
 			}
 		}

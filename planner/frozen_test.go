@@ -26,7 +26,8 @@ func TestFrozenSaysWhatEndsIt(t *testing.T) {
 		if i < 0 {
 			t.Fatalf("busy %t: %+v", busy, p.Warnings)
 		}
-		if detail := strings.Join(p.Warnings[i].Detail, " "); strings.Contains(detail, "novaplan takeover") == busy || strings.Contains(detail, "stop goes on") != busy ||
+		if detail := strings.Join(p.Warnings[i].Detail, " "); strings.Contains(detail, "novaplan takeover") == busy ||
+			strings.Contains(detail, "stop goes on") != busy ||
 			strings.Contains(detail, `mode = "fenced"`) != busy {
 			t.Errorf("busy %t: %s", busy, detail)
 		}

@@ -8,13 +8,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// breaksHint reports whether r is with an instance that its different_host names, or without all those that its same_host does. While
-// these are nowhere, nobody can be with them: they go where r is.
+// breaksHint reports whether r is with an instance that its different_host names, or without all those that its
+// same_host does. While these are nowhere, nobody can be with them: they go where r is.
 func (c *computation) breaksHint(r *record) (state.Reason, bool) {
 	here := r.host.ordinal
 	for _, a := range r.want.DifferentHost {
 		if a != r.address() && c.fleet.On(a, here) {
-			return state.Reason{Code: ReasonHint, Message: fmt.Sprintf("wants not to be with %s, which is on %s too", a, r.host.name())}, true
+			return state.Reason{
+				Code: ReasonHint, Message: fmt.Sprintf("wants not to be with %s, which is on %s too", a, r.host.name()),
+			}, true
 		}
 	}
 	if len(r.want.SameHost) == 0 || c.fleet.Accompanied(r.want.SameHost, here) {
@@ -22,18 +24,21 @@ func (c *computation) breaksHint(r *record) (state.Reason, bool) {
 	}
 	for _, a := range r.want.SameHost {
 		if at := c.fleet.Places(a); len(at) > 0 {
-			return state.Reason{Code: ReasonHint, Message: fmt.Sprintf("wants to be with %s, which is on %s", a, c.hosts[at[0]].name())}, true
+			return state.Reason{
+				Code: ReasonHint, Message: fmt.Sprintf("wants to be with %s, which is on %s", a, c.hosts[at[0]].name()),
+			}, true
 		}
 	}
 	return state.Reason{}, false
 }
 
-// follow finds instances whose host was right until those moved that they want to be with, or without. It reports whether there are any
-// that weren't to move before.
+// follow finds instances whose host was right until those moved that they want to be with, or without. It reports
+// whether there are any that weren't to move before.
 func (c *computation) follow() bool {
 	any := false
 	for _, r := range c.kept {
-		if len(r.want.SameHost)+len(r.want.DifferentHost) == 0 || r.reason.Code != "" || r.unit != nil || !c.fleet.On(r.address(), r.host.ordinal) {
+		if len(r.want.SameHost)+len(r.want.DifferentHost) == 0 || r.reason.Code != "" || r.unit != nil ||
+			!c.fleet.On(r.address(), r.host.ordinal) {
 			continue
 		}
 		reason, wrong := c.breaksHint(r)

@@ -21,12 +21,22 @@ func TestHintsOfExistingInstances(t *testing.T) {
 		change func(s *spec.Spec)
 		want   string // hosts of a, b and c
 	}{
-		"nothing":           {func(*spec.Spec) {}, "h1 h2 h1"},
-		"away from another": {func(s *spec.Spec) { s.Instances[2].DifferentHost = []spec.Address{"instance.a"} }, "h1 h2 h3"},
-		"away from two":     {func(s *spec.Spec) { s.Instances[0].DifferentHost = []spec.Address{"instance.b", "instance.c"} }, "h3 h2 h1"},
-		"as it is already":  {func(s *spec.Spec) { s.Instances[2].DifferentHost = []spec.Address{"instance.b"} }, "h1 h2 h1"},
-		"to another":        {func(s *spec.Spec) { s.Instances[1].SameHost = []spec.Address{"instance.a"} }, "h1 h1 h1"},
-		"to one of several": {func(s *spec.Spec) { s.Instances[0].SameHost = []spec.Address{"instance.b", "instance.c"} }, "h1 h2 h1"},
+		"nothing": {func(*spec.Spec) {}, "h1 h2 h1"},
+		"away from another": {func(s *spec.Spec) {
+			s.Instances[2].DifferentHost = []spec.Address{"instance.a"}
+		}, "h1 h2 h3"},
+		"away from two": {func(s *spec.Spec) {
+			s.Instances[0].DifferentHost = []spec.Address{"instance.b", "instance.c"}
+		}, "h3 h2 h1"},
+		"as it is already": {func(s *spec.Spec) {
+			s.Instances[2].DifferentHost = []spec.Address{"instance.b"}
+		}, "h1 h2 h1"},
+		"to another": {func(s *spec.Spec) {
+			s.Instances[1].SameHost = []spec.Address{"instance.a"}
+		}, "h1 h1 h1"},
+		"to one of several": {func(s *spec.Spec) {
+			s.Instances[0].SameHost = []spec.Address{"instance.b", "instance.c"}
+		}, "h1 h2 h1"},
 		"with whom it was": {func(s *spec.Spec) {
 			s.Instances[2].SameHost = []spec.Address{"instance.a"}
 			s.Instances[0].Host = "host.h3"
@@ -62,7 +72,8 @@ func TestHintsThatCantBeKept(t *testing.T) {
 	w.converge(s)
 	apart := edit(s, func(s *spec.Spec) { s.Instances[1].DifferentHost = []spec.Address{"instance.a"} })
 	p := w.plan(apart, Options{})
-	if len(p.Unplaced) != 1 || !strings.Contains(p.Unplaced[0].Reason.Message, "wants not to be with instance.a, which is on h1 too") {
+	if len(p.Unplaced) != 1 ||
+		!strings.Contains(p.Unplaced[0].Reason.Message, "wants not to be with instance.a, which is on h1 too") {
 		t.Errorf("%+v", p.Unplaced)
 	}
 	locked := edit(apart, func(s *spec.Spec) { s.Instances[1].Locked = "audit" })

@@ -28,7 +28,8 @@ func (c *computation) leaveAlone(all ...spec.Address) {
 	if c.onHold == nil {
 		c.onHold = make(map[spec.Address]bool, len(c.options.Hold))
 		all = append(all, c.options.Hold...)
-		if len(c.options.Exclude) > 0 && !c.options.Destroy && !c.options.EditsOnly { // nor does anything reach them by way of their hosts, networks or groups
+		// nor does anything reach them by way of their hosts, networks or groups
+		if len(c.options.Exclude) > 0 && !c.options.Destroy && !c.options.EditsOnly {
 			not := selected(c.options.Exclude)
 			for _, in := range c.st.Instances.All() {
 				if not.names([]spec.Address{in.Address}) {

@@ -13,13 +13,26 @@ func TestLeaveWhatWasFound(t *testing.T) {
 		harm func(*world, *Domain, *state.Instance)
 		code string
 	}{
-		"stopped": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) { d.Power = PowerOff }, ReasonFoundStopped},
-		"crashed": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) { d.Power = PowerCrashed }, ReasonFoundCrashed},
-		"saved":   {spec.Running, func(_ *world, d *Domain, _ *state.Instance) { d.Power = PowerSaved }, ReasonFoundSaved},
-		"paused":  {spec.Running, func(_ *world, d *Domain, _ *state.Instance) { d.Power, d.PauseReason = PowerPaused, "user" }, ReasonFoundPaused},
-		"running": {spec.Stopped, func(_ *world, d *Domain, _ *state.Instance) { d.Power = PowerRunning }, ReasonFoundRunning},
-		"changed": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) { d.MemoryMiB *= 2 }, ReasonFoundChanged},
-		"missing": {spec.Running, func(w *world, _ *Domain, in *state.Instance) { w.drop(in.Host, in.UUID) }, ReasonFoundMissing},
+		"stopped": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) {
+			d.Power = PowerOff
+		}, ReasonFoundStopped},
+		"crashed": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) {
+			d.Power = PowerCrashed
+		}, ReasonFoundCrashed},
+		"saved": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) {
+			d.Power = PowerSaved
+		}, ReasonFoundSaved},
+		"paused": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) {
+			d.Power, d.PauseReason = PowerPaused, "user"
+		}, ReasonFoundPaused},
+		"running": {spec.Stopped, func(_ *world, d *Domain, _ *state.Instance) {
+			d.Power = PowerRunning
+		}, ReasonFoundRunning},
+		"changed": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) { d.MemoryMiB *= 2 },
+			ReasonFoundChanged},
+		"missing": {spec.Running, func(w *world, _ *Domain, in *state.Instance) {
+			w.drop(in.Host, in.UUID)
+		}, ReasonFoundMissing},
 		"unclaimed": {spec.Running, func(w *world, _ *Domain, in *state.Instance) {
 			w.obs.Hosts[in.Host].Claimed, w.obs.Hosts[in.Host].Inventory.Owner = false, ""
 		}, ReasonFoundUnclaimed},

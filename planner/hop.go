@@ -11,7 +11,8 @@ import (
 // others, and from there to where it belongs. It reports whether it found one.
 func (o *ordering) hop(blocked []*job) bool {
 	for _, j := range blocked {
-		if j.op.Action != state.Migrate || j.op.Kind.FromDead() || j.existing || j.op.Unit != "" || j.op.Reason.Code == ReasonHop || !o.ready(j) {
+		if j.op.Action != state.Migrate || j.op.Kind.FromDead() || j.existing || j.op.Unit != "" ||
+			j.op.Reason.Code == ReasonHop || !o.ready(j) {
 			continue
 		}
 		via := o.via(j)
@@ -58,8 +59,8 @@ func (o *ordering) ordinalOf(p *placement.Placement) int {
 	return o.ordinal(p.Host)
 }
 
-// tighten makes order matter on a host that a guest only passes through: placement didn't reckon with it there, so it may have to
-// wait for departures, and others for its own.
+// tighten makes order matter on a host that a guest only passes through: placement didn't reckon with it there, so it
+// may have to wait for departures, and others for its own.
 func (o *ordering) tighten(at int) {
 	if o.tight[at] != nil {
 		return
@@ -76,8 +77,14 @@ func (o *ordering) tighten(at int) {
 // split replaces a move by two: to the host via, and from there to where it belongs.
 func (o *ordering) split(j *job, via int) {
 	first := &job{
-		op: state.Operation{Action: state.Migrate, Instance: j.op.Instance, From: j.op.From, To: o.hosts[via].address(), Kind: j.op.Kind, Size: j.op.Size,
-			Phase: state.Pending, Reason: state.Reason{Code: ReasonHop, Message: fmt.Sprintf("makes room on %s, on the way to %s", o.hosts[j.from].name(), o.hosts[j.to].name())}},
+		op: state.Operation{
+			Action: state.Migrate, Instance: j.op.Instance, From: j.op.From, To: o.hosts[via].address(),
+			Kind: j.op.Kind, Size: j.op.Size,
+			Phase: state.Pending, Reason: state.Reason{
+				Code: ReasonHop, Message: fmt.Sprintf("makes room on %s, on the way to %s",
+					o.hosts[j.from].name(), o.hosts[j.to].name()),
+			},
+		},
 		from: j.from, to: via, occupant: j.occupant, after: j.after, change: j.change,
 	}
 	o.tighten(via)

@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestCirclesInAnyOrder pins guests of full hosts to other hosts at random, so that circles have to be broken over third
-// hosts, while new ones come. In whatever order the graph lets operations start, the record has room for them.
+// TestCirclesInAnyOrder pins guests of full hosts to other hosts at random, so that circles have to be broken over
+// third hosts, while new ones come. In whatever order the graph lets operations start, the record has room for them.
 func TestCirclesInAnyOrder(t *testing.T) {
 	hops := 0
 	rapid.Check(t, func(r *rapid.T) {
@@ -21,7 +21,9 @@ func TestCirclesInAnyOrder(t *testing.T) {
 		s.Migration = spec.Migration{ParallelPerHost: 9}
 		s.Groups = []spec.ServerGroup{{Address: "server_group.apart", Name: "apart", Policy: spec.AntiAffinity}}
 		s.Pools[0].Shared = rapid.Bool().Draw(r, "shared")
-		s.Groups = append(s.Groups, spec.ServerGroup{Address: "server_group.together", Name: "together", Policy: spec.Affinity, SplitWhileMoving: true})
+		s.Groups = append(s.Groups, spec.ServerGroup{
+			Address: "server_group.together", Name: "together", Policy: spec.Affinity, SplitWhileMoving: true,
+		})
 		for n := range rapid.IntRange(2, 9).Draw(r, "guests") {
 			s.Instances = append(s.Instances, randomGuest(r, s, fmt.Sprintf("a%d", n)))
 		}
@@ -39,7 +41,9 @@ func TestCirclesInAnyOrder(t *testing.T) {
 				for n := range rapid.IntRange(0, 3).Draw(r, "new") {
 					in := randomGuest(r, s, fmt.Sprintf("b%d-%d", round, n))
 					if len(s.Instances) > 0 && rapid.Bool().Draw(r, "depends") {
-						in.DependsOn = []spec.Address{s.Instances[rapid.IntRange(0, len(s.Instances)-1).Draw(r, "on")].Address}
+						in.DependsOn = []spec.Address{
+							s.Instances[rapid.IntRange(0, len(s.Instances)-1).Draw(r, "on")].Address,
+						}
 					}
 					s.Instances = append(s.Instances, in)
 				}
@@ -69,7 +73,8 @@ func randomHost(r *rapid.T, s *spec.Spec) spec.Address {
 	return s.Hosts[rapid.IntRange(0, len(s.Hosts)-1).Draw(r, "host")].Address
 }
 
-// TestTwoHopsOverOneHost: two circles, and one third host with room for one guest. The second waits till the first has left it.
+// TestTwoHopsOverOneHost: two circles, and one third host with room for one guest. The second waits till the first has
+// left it.
 func TestTwoHopsOverOneHost(t *testing.T) {
 	s := fleetSpec(5, inst("a", "big"), inst("b", "big"), inst("c", "big"), inst("d", "big"))
 	pin := func(s *spec.Spec, hosts ...spec.Address) {

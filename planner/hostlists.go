@@ -24,7 +24,8 @@ func (c *computation) hostsWait() {
 	before.Desired = c.desired.Base
 	if at := before.HostAtWork(c.spec); at != "" {
 		c.fail(Message{Code: CodeListShifted, Address: at.Block(), Blocks: true,
-			Summary: fmt.Sprintf("%s can't be another list yet: something is being done on %s", at.Block(), before.Desired.Index.Hosts[at].Name),
-			Detail:  []string{"Apply again when that has ended; `novaplan status` shows it."}})
+			Summary: fmt.Sprintf("%s can't be another list yet: something is being done on %s",
+				at.Block(), before.Desired.Index.Hosts[at].Name),
+			Detail: []string{"Apply again when that has ended; `novaplan status` shows it."}})
 	}
 }

@@ -13,7 +13,9 @@ func rack(w *world, names, guests []string) *spec.Spec {
 	s.Pools[0].Shared = false
 	seen := map[spec.Address]*HostObservation{}
 	for i, name := range names {
-		s.Hosts = append(s.Hosts, spec.Host{Address: spec.Address("host.kvm").Index(i), Name: name, Mode: spec.ModeActive, URI: "sim://" + name})
+		s.Hosts = append(s.Hosts, spec.Host{
+			Address: spec.Address("host.kvm").Index(i), Name: name, Mode: spec.ModeActive, URI: "sim://" + name,
+		})
 		if w != nil {
 			seen[s.Hosts[i].Address] = w.machine(name)
 		}
@@ -39,12 +41,15 @@ func (w *world) machine(name string) *HostObservation {
 			return o
 		}
 	}
-	inv := state.Inventory{UUID: name, VCPUs: 8, MemoryMiB: 16384, Arch: "x86_64", VirtTypes: []string{"kvm"}, Bridges: []string{"br0"},
-		Pools: []state.PoolInventory{{Path: "/p", CapacityMiB: 1 << 30, AvailableMiB: 1 << 30}}}
+	inv := state.Inventory{
+		UUID: name, VCPUs: 8, MemoryMiB: 16384, Arch: "x86_64", VirtTypes: []string{"kvm"}, Bridges: []string{"br0"},
+		Pools: []state.PoolInventory{{Path: "/p", CapacityMiB: 1 << 30, AvailableMiB: 1 << 30}},
+	}
 	return &HostObservation{Reachable: true, LastSeen: testTime, Inventory: inv}
 }
 
-// TestHostLeavesTheMiddle: a host is its machine, so guests stay where they are when the list of hosts is edited, and what left is given back.
+// TestHostLeavesTheMiddle: a host is its machine, so guests stay where they are when the list of hosts is edited, and
+// what left is given back.
 func TestHostLeavesTheMiddle(t *testing.T) {
 	first := rack(nil, []string{"kvm1", "kvm2", "kvm3"}, []string{"a", "b"})
 	first.Instances[0].Host, first.Instances[1].Host = "host.kvm[0]", "host.kvm[2]"

@@ -118,8 +118,12 @@ func (c *computation) judge(h *host, twins map[string]*host) {
 		h.refusal = "is claimed by another cluster"
 		c.fail(Message{Code: CodeHostForeign, Address: h.address(), Source: h.spec.Source,
 			Summary: fmt.Sprintf("%s is claimed by cluster %s, not by this one", h.name(), h.seen.Inventory.Owner),
-			Detail: []string{"Nothing is touched there. If this folder is a copy, use the one with the record, or the servers that keep it",
-				"(NOVAPLAN_ADDR). If that cluster is gone, `novaplan takeover` claims the host and rebuilds the record from what runs on it."}})
+			Detail: []string{
+				"Nothing is touched there. If this folder is a copy, use the one with the record, " +
+					"or the servers that keep it",
+				"(NOVAPLAN_ADDR). If that cluster is gone, `novaplan takeover` claims the host and rebuilds the " +
+					"record from what runs on it.",
+			}})
 		return
 	}
 	if Replaced(c.st, h.address(), h.seen.Inventory) {
@@ -132,7 +136,10 @@ func (c *computation) judge(h *host, twins map[string]*host) {
 			h.refusal = "is the same machine as " + other.name()
 			c.fail(Message{Code: CodeHostTwin, Address: h.address(), Source: h.spec.Source,
 				Summary: fmt.Sprintf("%s and %s have the same host UUID %s", other.name(), h.name(), uuid),
-				Detail:  []string{"Two addresses of one machine would run its guests twice. Remove one block, or give", "one of the hosts its own host_uuid in libvirtd.conf."}})
+				Detail: []string{
+					"Two addresses of one machine would run its guests twice. Remove one block, or give",
+					"one of the hosts its own host_uuid in libvirtd.conf.",
+				}})
 			return
 		}
 		twins[uuid] = h
@@ -146,7 +153,8 @@ func (h *host) outOfReach() bool { return !h.reachable || h.mode() == spec.ModeF
 
 // leavesInOrder: a host that left the spec is still ours, so that what is on it can be seen and taken away.
 func (c *computation) leavesInOrder(h *host) bool {
-	return h.seen != nil && h.seen.Reachable && h.seen.Claimed && !Replaced(c.st, h.address(), h.seen.Inventory) && c.sameMachine(h) == nil
+	return h.seen != nil && h.seen.Reachable && h.seen.Claimed && !Replaced(c.st, h.address(), h.seen.Inventory) &&
+		c.sameMachine(h) == nil
 }
 
 // unclaimed says why a host is to be claimed: nobody ever has, or our claim is gone from it.
@@ -160,7 +168,8 @@ func unclaimed(h *host) state.Reason {
 // claimHosts claims what is reachable and nobody's, unless that is under way.
 func (c *computation) claimHosts() {
 	for _, h := range c.hosts {
-		if h.spec != nil && h.reachable && !h.seen.Claimed && h.claim == nil && len(c.options.Asks) == 0 && !c.holds(h.address()) && !c.leaves(unclaimed(h).Code) {
+		if h.spec != nil && h.reachable && !h.seen.Claimed && h.claim == nil && len(c.options.Asks) == 0 &&
+			!c.holds(h.address()) && !c.leaves(unclaimed(h).Code) {
 			c.claim(h)
 		}
 	}
@@ -177,7 +186,8 @@ func (c *computation) usable(h *host) {
 	case spec.ModeFenced:
 		h.refusal = "is fenced"
 	}
-	if all := h.cores(); all > 0 && h.spec.ReservedCPUs >= all { // what is left would count as not known, which core lets pass
+	// what is left would count as not known, which core lets pass
+	if all := h.cores(); all > 0 && h.spec.ReservedCPUs >= all {
 		h.refusal = fmt.Sprintf("keeps all of its %d cores for itself", all)
 	}
 	c.idlePools(h)
@@ -207,7 +217,10 @@ func (c *computation) warnUnreachable(h *host) {
 	m := Message{Code: CodeHostUnreachable, Address: h.address(), Source: h.spec.Source,
 		Summary: fmt.Sprintf("%s doesn't answer (%s)", h.name(), why)}
 	if n := c.guests(h); n > 0 {
-		m.Detail = []string{fmt.Sprintf("Its %s left alone and may still run. Make sure first; if it is off, say so: mode = \"fenced\".", counted(n, "guest is", "guests are"))}
+		m.Detail = []string{
+			fmt.Sprintf("Its %s left alone and may still run. Make sure first; if it is off, say so: "+
+				"mode = \"fenced\".", counted(n, "guest is", "guests are")),
+		}
 	}
 	c.warn(m)
 }

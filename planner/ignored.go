@@ -7,8 +7,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What lifecycle.ignore_changes names stays as it was last applied, as in Terraform. Attributes of which the record of the instance itself has what was built
-// (its flavor, image, pool, NICs, ...) are compared with that instead, where they are used.
+// What lifecycle.ignore_changes names stays as it was last applied, as in Terraform. Attributes of which the record of
+// the instance itself has what was built (its flavor, image, pool, NICs, ...) are compared with that instead, where
+// they are used.
 
 // kept are the attributes that a proposal takes from the revision that it replaces.
 var kept = []struct {
@@ -21,11 +22,14 @@ var kept = []struct {
 	{"zone", func(to, from *spec.Instance, there map[spec.Address]bool) { takeRef(&to.Zone, from.Zone, there) }},
 	{"group", func(to, from *spec.Instance, there map[spec.Address]bool) { takeRef(&to.Group, from.Group, there) }},
 	{"same_host", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.SameHost = from.SameHost }},
-	{"different_host", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.DifferentHost = from.DifferentHost }},
+	{"different_host", func(to, from *spec.Instance, _ map[spec.Address]bool) {
+		to.DifferentHost = from.DifferentHost
+	}},
 	// These can't be named alone.
 	{"all", func(to, from *spec.Instance, there map[spec.Address]bool) {
 		takeRef(&to.RescueImage, from.RescueImage, there)
-		to.DependsOn, to.OnHostLoss, to.OnPoweroff, to.OnCrash, to.OnIOError = from.DependsOn, from.OnHostLoss, from.OnPoweroff, from.OnCrash, from.OnIOError
+		to.DependsOn, to.OnHostLoss, to.OnPoweroff, to.OnCrash, to.OnIOError = from.DependsOn, from.OnHostLoss,
+			from.OnPoweroff, from.OnCrash, from.OnIOError
 		to.Backup, to.Resize, to.Update = from.Backup, from.Resize, from.Update
 	}},
 }
@@ -39,7 +43,9 @@ func takeRef(to *spec.Address, from spec.Address, there map[spec.Address]bool) {
 
 // withIgnored returns a proposal in which instances that there are keep what they ignore changes of.
 func withIgnored(st state.State, proposed *spec.Spec) *spec.Spec {
-	if st.Desired == nil || !slices.ContainsFunc(proposed.Instances, func(in spec.Instance) bool { return len(in.Lifecycle.IgnoreChanges) > 0 }) {
+	if st.Desired == nil || !slices.ContainsFunc(proposed.Instances, func(in spec.Instance) bool {
+		return len(in.Lifecycle.IgnoreChanges) > 0
+	}) {
 		return proposed
 	}
 	there := addressesOf(proposed)
@@ -63,7 +69,8 @@ func withIgnored(st state.State, proposed *spec.Spec) *spec.Spec {
 	return &with
 }
 
-// formerly returns what the spec in force says of an instance that there is, perhaps under the address that it had; nil when it is new.
+// formerly returns what the spec in force says of an instance that there is, perhaps under the address that it had; nil
+// when it is new.
 func formerly(st state.State, a spec.Address, moved []spec.Moved) *spec.Instance {
 	if i := slices.IndexFunc(moved, func(m spec.Moved) bool { return m.Shift == spec.ShiftNow && m.To == a }); i >= 0 {
 		a = moved[i].From // all of these are made at once

@@ -7,7 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestIgnoredChangesStayAsTheyWere: what ignore_changes names is neither done nor recorded, also when a moved block gives the instance another address.
+// TestIgnoredChangesStayAsTheyWere: what ignore_changes names is neither done nor recorded, also when a moved block
+// gives the instance another address.
 func TestIgnoredChangesStayAsTheyWere(t *testing.T) {
 	change := map[string]func(*spec.Instance){
 		"state":          func(in *spec.Instance) { in.State = spec.Stopped },
@@ -38,10 +39,13 @@ func TestIgnoredChangesStayAsTheyWere(t *testing.T) {
 				}
 			})
 			p := w.plan(next, Options{})
-			if i := slices.IndexFunc(p.Changes, func(ch Change) bool { return ch.Action != ActMove && len(ch.Operations)+len(ch.Attributes) > 0 }); i >= 0 || len(p.Errors) > 0 {
+			if i := slices.IndexFunc(p.Changes, func(ch Change) bool {
+				return ch.Action != ActMove && len(ch.Operations)+len(ch.Attributes) > 0
+			}); i >= 0 || len(p.Errors) > 0 {
 				t.Errorf("%s, moved %v: %+v, %+v", name, moved, p.Changes, p.Errors)
 			}
-			if got := Propose(w.st, next, Options{}).Desired.Spec.Instances[0]; got.Locked != "" || got.State != spec.Running || got.Host != "host.h1" {
+			if got := Propose(w.st, next, Options{}).Desired.Spec.Instances[0]; got.Locked != "" ||
+				got.State != spec.Running || got.Host != "host.h1" {
 				t.Errorf("%s, moved %v: what would come into force is %+v", name, moved, got)
 			}
 		}
@@ -58,7 +62,10 @@ func TestIgnoredChangesStayAsTheyWere(t *testing.T) {
 // TestChangedKeyIsTold: its guest reads it at its first boot only, and a comment is no key.
 func TestChangedKeyIsTold(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
-	s.Keypairs = []spec.Keypair{{Address: "keypair.k", Name: "k", PublicKey: "ssh-ed25519 AAAA1 ops"}, {Address: "keypair.l", Name: "l", PublicKey: "ssh-ed25519 AAAA1"}}
+	s.Keypairs = []spec.Keypair{
+		{Address: "keypair.k", Name: "k", PublicKey: "ssh-ed25519 AAAA1 ops"},
+		{Address: "keypair.l", Name: "l", PublicKey: "ssh-ed25519 AAAA1"},
+	}
 	s.Instances[0].Keypair = "keypair.k"
 	w := newWorld(t, s)
 	w.converge(s)
@@ -66,16 +73,22 @@ func TestChangedKeyIsTold(t *testing.T) {
 		edit func(*spec.Spec)
 		told bool
 	}{
-		"another key":                {func(s *spec.Spec) { s.Keypairs[0].PublicKey = "ssh-ed25519 AAAA2 ops" }, true},
-		"another comment":            {func(s *spec.Spec) { s.Keypairs[0].PublicKey = "ssh-ed25519  AAAA1 admins" }, false},
+		"another key": {func(s *spec.Spec) { s.Keypairs[0].PublicKey = "ssh-ed25519 AAAA2 ops" }, true},
+		"another comment": {func(s *spec.Spec) {
+			s.Keypairs[0].PublicKey = "ssh-ed25519  AAAA1 admins"
+		}, false},
 		"the key under another name": {func(s *spec.Spec) { s.Instances[0].Keypair = "keypair.l" }, false},
-		"a renamed block":            {func(s *spec.Spec) { s.Keypairs[0].Address, s.Instances[0].Keypair = "keypair.m", "keypair.m" }, false},
+		"a renamed block": {func(s *spec.Spec) {
+			s.Keypairs[0].Address, s.Instances[0].Keypair = "keypair.m", "keypair.m"
+		}, false},
 		"renamed, and another key": {func(s *spec.Spec) {
-			s.Keypairs[0].Address, s.Keypairs[0].PublicKey, s.Instances[0].Keypair = "keypair.m", "ssh-ed25519 AAAA2 ops", "keypair.m"
+			s.Keypairs[0].Address, s.Keypairs[0].PublicKey, s.Instances[0].Keypair = "keypair.m",
+				"ssh-ed25519 AAAA2 ops", "keypair.m"
 		}, true},
 		"none": {func(s *spec.Spec) { s.Instances[0].Keypair = "" }, true},
 		"ignored": {func(s *spec.Spec) {
-			s.Keypairs[0].PublicKey, s.Instances[0].Lifecycle.IgnoreChanges = "ssh-ed25519 AAAA2 ops", []string{"keypair"}
+			s.Keypairs[0].PublicKey, s.Instances[0].Lifecycle.IgnoreChanges = "ssh-ed25519 AAAA2 ops",
+				[]string{"keypair"}
 		}, false},
 	} {
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Keypairs = slices.Clone(s.Keypairs); c.edit(s) }), Options{})

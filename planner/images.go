@@ -54,7 +54,8 @@ func (c *computation) uploads() {
 	}
 }
 
-// imagesToBring are the places that new operations want an image at. Of several images with one content the first is named.
+// imagesToBring are the places that new operations want an image at. Of several images with one content the first is
+// named.
 func (c *computation) imagesToBring() map[imagePlace]spec.Address {
 	wanted := map[imagePlace]spec.Address{}
 	want := func(image spec.Address, host int, pool state.Pool) {
@@ -128,20 +129,22 @@ func (c *computation) imagesSeen() []imagePlace {
 		}
 		for _, cached := range h.seen.Images {
 			if content := digests[cached.Digest[:min(len(cached.Digest), seenDigits)]]; content != "" {
-				there = append(there, placeOf(content, h.ordinal, state.Pool{Path: cached.Pool, Shared: c.shared[cached.Pool]}))
+				there = append(there,
+					placeOf(content, h.ordinal, state.Pool{Path: cached.Pool, Shared: c.shared[cached.Pool]}))
 			}
 		}
 	}
 	return there
 }
 
-// contentOf returns the SHA-256 of an image: as the spec has it, or as it was found when an instance was built from it. Its address stands for one
-// of which neither is known.
+// contentOf returns the SHA-256 of an image: as the spec has it, or as it was found when an instance was built from it.
+// Its address stands for one of which neither is known.
 func (c *computation) contentOf(address spec.Address) string {
 	if c.contents == nil {
 		c.contents = map[spec.Address]string{}
 		for _, in := range c.st.Instances.All() {
-			if image := c.index.Images[in.Image]; image != nil && in.ImageDigest != "" && c.st.Compare(in, image) == state.SameImage {
+			if image := c.index.Images[in.Image]; image != nil && in.ImageDigest != "" &&
+				c.st.Compare(in, image) == state.SameImage {
 				c.contents[in.Image] = in.ImageDigest
 			}
 		}

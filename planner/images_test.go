@@ -28,7 +28,8 @@ func uploadsOf(p *Plan) []Change {
 	return slices.DeleteFunc(slices.Clone(p.Changes), func(ch Change) bool { return ch.Action != ActUpload })
 }
 
-// TestImageChoosesTheMachine: what an image says of its machine counts for more than the host's default, and is recorded, so that it stays.
+// TestImageChoosesTheMachine: what an image says of its machine counts for more than the host's default, and is
+// recorded, so that it stays.
 func TestImageChoosesTheMachine(t *testing.T) {
 	for want, properties := range map[string]map[string]string{"pc-q35-7.2": nil, "pc": {"hw_machine_type": "pc"}} {
 		s := fleetSpec(1, inst("a", "small"))
@@ -63,13 +64,18 @@ func TestImageIsShownWhereItIsFirstUsed(t *testing.T) {
 		size          int64
 		want          []places
 	}{
-		"each host once":  {nil, local, imageSize, []places{{[]string{"422 MiB to 3 hosts on first use", "about 12 s"}, 3 * imageSize}}},
-		"one host":        {nil, imageFleet(1, false, inst("a", "small")), imageSize, []places{{[]string{"422 MiB to 1 host on first use", "about 4 s"}, imageSize}}},
-		"a shared pool":   {nil, shared, imageSize, []places{{[]string{"422 MiB to the shared pool on first use", "about 4 s"}, imageSize}}},
-		"not known":       {nil, local, 0, []places{{[]string{"to 3 hosts on first use"}, 0}}},
-		"small":           {nil, local, 65536, []places{{[]string{"64 KiB to 3 hosts on first use"}, 3 * 65536}}},
-		"all there":       {local, edit(local, func(s *spec.Spec) { s.Instances = many("web", "small", 9); poolAll(s) }), imageSize, nil},
-		"shared there":    {shared, edit(shared, func(s *spec.Spec) { s.Instances = many("web", "small", 9); poolAll(s) }), imageSize, nil},
+		"each host once": {nil, local, imageSize,
+			[]places{{[]string{"422 MiB to 3 hosts on first use", "about 12 s"}, 3 * imageSize}}},
+		"one host": {nil, imageFleet(1, false, inst("a", "small")), imageSize,
+			[]places{{[]string{"422 MiB to 1 host on first use", "about 4 s"}, imageSize}}},
+		"a shared pool": {nil, shared, imageSize,
+			[]places{{[]string{"422 MiB to the shared pool on first use", "about 4 s"}, imageSize}}},
+		"not known": {nil, local, 0, []places{{[]string{"to 3 hosts on first use"}, 0}}},
+		"small":     {nil, local, 65536, []places{{[]string{"64 KiB to 3 hosts on first use"}, 3 * 65536}}},
+		"all there": {local,
+			edit(local, func(s *spec.Spec) { s.Instances = many("web", "small", 9); poolAll(s) }), imageSize, nil},
+		"shared there": {shared,
+			edit(shared, func(s *spec.Spec) { s.Instances = many("web", "small", 9); poolAll(s) }), imageSize, nil},
 		"nothing created": {local, local, imageSize, nil},
 		"on a new host": {local, edit(local, func(s *spec.Spec) {
 			s.Hosts = append(s.Hosts, imageFleet(4, false).Hosts[3])
@@ -95,7 +101,8 @@ func TestImageIsShownWhereItIsFirstUsed(t *testing.T) {
 			p := w.plan(c.after, Options{})
 			var got []places
 			for _, ch := range uploadsOf(p) {
-				if ch.Address != "image.i" || ch.Name != "i" || ch.Reason.Code != ReasonFirstUse || len(ch.Operations) > 0 {
+				if ch.Address != "image.i" || ch.Name != "i" || ch.Reason.Code != ReasonFirstUse ||
+					len(ch.Operations) > 0 {
 					t.Errorf("%+v", ch)
 				}
 				got = append(got, places{ch.Details, ch.Bytes})
@@ -145,7 +152,9 @@ func TestMoveBringsTheImage(t *testing.T) {
 // Hosts and a shared pool at once; the total is in the summary, and no operation is about it.
 func TestImagePlacesAddUp(t *testing.T) {
 	s := imageFleet(2, false, pinned("a", "host.h1"), pinned("b", "host.h2"), pinned("c", "host.h1"))
-	s.Pools = append(s.Pools, spec.Pool{Address: "pool.nfs", Name: "nfs", Type: spec.PoolDir, Path: "/nfs", Shared: true})
+	s.Pools = append(s.Pools, spec.Pool{
+		Address: "pool.nfs", Name: "nfs", Type: spec.PoolDir, Path: "/nfs", Shared: true,
+	})
 	s.Instances[2].Pool = "pool.nfs"
 	w := newWorld(t, s)
 	for _, h := range w.obs.Hosts {
@@ -176,7 +185,9 @@ func TestImageOnItsWayIsNotShownAgain(t *testing.T) {
 	if got := uploadsOf(w.replan()); len(got) != 0 {
 		t.Errorf("approved already: %+v", got)
 	}
-	more := edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, pinned("b", "host.h1"), pinned("c", "host.h2")) })
+	more := edit(s, func(s *spec.Spec) {
+		s.Instances = append(s.Instances, pinned("b", "host.h1"), pinned("c", "host.h2"))
+	})
 	if got := uploadsOf(w.plan(more, Options{})); len(got) != 1 || got[0].Details[0] != "to 1 host on first use" {
 		t.Errorf("%+v", got)
 	}
@@ -211,7 +222,8 @@ func TestImageThatWasSeenIsNotShown(t *testing.T) {
 			w.must(state.Command{Restore: &state.Restore{Instances: []state.Instance{next}}})
 		}
 		w.obs.Hosts["host.h2"].Images = []CachedImage{{Pool: "/p", Digest: c.seen}, {Pool: "/other", Digest: ones}}
-		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, pinned("b", "host.h2")) }), Options{})
+		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, pinned("b", "host.h2")) }),
+			Options{})
 		if got := uploadsOf(p); len(got) != c.want {
 			t.Errorf("%s: %+v, want %d", name, got, c.want)
 		}
@@ -219,7 +231,9 @@ func TestImageThatWasSeenIsNotShown(t *testing.T) {
 }
 
 func TestBinarySizeAndTime(t *testing.T) {
-	for n, want := range map[int64]string{1: "1 KiB", 65536: "64 KiB", 13 << 20: "13 MiB", 1<<30 - 1: "1 GiB", 2577 << 20: "2.5 GiB", 40 << 40: "40 TiB"} {
+	for n, want := range map[int64]string{
+		1: "1 KiB", 65536: "64 KiB", 13 << 20: "13 MiB", 1<<30 - 1: "1 GiB", 2577 << 20: "2.5 GiB", 40 << 40: "40 TiB",
+	} {
 		if got := binarySize(n); got != want {
 			t.Errorf("binarySize(%d) = %q, want %q", n, got, want)
 		}

@@ -47,7 +47,8 @@ func TestAskOfASilentHost(t *testing.T) {
 	w, _, in, _ := one(t)
 	w.obs.Hosts[in.Host].Reachable = false
 	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}})
-	if !slices.Equal(codes(p.Errors), []string{CodeTransition}) || !strings.Contains(p.Errors[0].Summary, "doesn't answer") {
+	if !slices.Equal(codes(p.Errors), []string{CodeTransition}) ||
+		!strings.Contains(p.Errors[0].Summary, "doesn't answer") {
 		t.Errorf("%+v", p.Errors)
 	}
 }
@@ -55,7 +56,9 @@ func TestAskOfASilentHost(t *testing.T) {
 // A group goes together to the host that was asked for.
 func TestAskMovesAGroup(t *testing.T) {
 	w, _ := together(t, 3, 2, "small")
-	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.db", Host: "host.h3"}}})
+	p := Compute(w.st, w.obs, testTime, Options{
+		Asks: []Ask{{Action: AskMigrate, Instance: "instance.db", Host: "host.h3"}},
+	})
 	if len(p.Operations) != 2 || p.Operations[0].To != "host.h3" || p.Operations[1].To != "host.h3" {
 		t.Errorf("%+v %+v %+v", p.Operations, p.Errors, p.Unplaced)
 	}
@@ -70,11 +73,15 @@ func TestUndeleteTakesTheLastLife(t *testing.T) {
 		at  time.Duration
 		was *state.Instance
 	}{{"first", -time.Hour, was}, {"last", -time.Minute, nil}} {
-		w.st.Trash = w.st.Trash.With(life.id, &state.Trash{ID: life.id, UUID: life.id, Instance: "instance.a", Host: "host.h1",
-			Disks: []state.Disk{{Path: "/p/" + life.id}}, At: testTime.Add(life.at), Expires: testTime.Add(time.Hour), Was: life.was})
+		w.st.Trash = w.st.Trash.With(life.id,
+			&state.Trash{ID: life.id, UUID: life.id, Instance: "instance.a", Host: "host.h1",
+				Disks: []state.Disk{{Path: "/p/" + life.id}}, At: testTime.Add(life.at),
+				Expires: testTime.Add(time.Hour),
+				Was:     life.was})
 	}
 	p := w.plan(s, Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.a"}}})
-	if len(p.Operations) > 0 || len(p.Errors) != 1 || !strings.Contains(strings.Join(p.Errors[0].Detail, "\n"), "/p/last") {
+	if len(p.Operations) > 0 || len(p.Errors) != 1 ||
+		!strings.Contains(strings.Join(p.Errors[0].Detail, "\n"), "/p/last") {
 		t.Errorf("%+v %+v", p.Operations, p.Errors)
 	}
 }
@@ -84,7 +91,8 @@ func TestNoRebuildBesideARefusedSize(t *testing.T) {
 	w, s, _, _ := one(t)
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", Location: "/j"})
-		s.Flavors = append(slices.Clone(s.Flavors), spec.Flavor{Address: "flavor.tiny", Name: "tiny", VCPUs: 1, RAM: 512, Disk: 1})
+		s.Flavors = append(slices.Clone(s.Flavors),
+			spec.Flavor{Address: "flavor.tiny", Name: "tiny", VCPUs: 1, RAM: 512, Disk: 1})
 		s.Instances[0].Image, s.Instances[0].Flavor = "image.j", "flavor.tiny"
 	}), Options{})
 	if len(p.Operations) > 0 || !slices.Equal(codes(p.Errors), []string{CodeSmallerDisk}) {

@@ -153,7 +153,8 @@ func (m *match) fewest(steps []step) []step {
 	return few
 }
 
-// rightFor reports whether the move of a whole block takes each thing in it to where it is wanted. What is gone goes with the others.
+// rightFor reports whether the move of a whole block takes each thing in it to where it is wanted. What is gone goes
+// with the others.
 func (m *match) rightFor(whole spec.Moved, moves map[spec.Address]spec.Address) bool {
 	return !slices.ContainsFunc(m.old, func(e element) bool {
 		to := whole.Now(e.address)

@@ -13,7 +13,8 @@ import (
 // recorded of the new machine, until somebody says that the old one is gone (takeover).
 func Replaced(st state.State, address spec.Address, seen state.Inventory) bool {
 	h, ok := st.Hosts.Get(string(address))
-	return ok && h.Inventory.UUID != "" && seen.UUID != "" && h.Inventory.UUID != seen.UUID && len(st.Residents(address)) > 0
+	return ok && h.Inventory.UUID != "" && seen.UUID != "" && h.Inventory.UUID != seen.UUID &&
+		len(st.Residents(address)) > 0
 }
 
 // answersAsAnother: the host's URI leads to another machine than before, and instances are recorded on the
@@ -21,10 +22,13 @@ func Replaced(st state.State, address spec.Address, seen state.Inventory) bool {
 func (c *computation) answersAsAnother(h *host) {
 	h.refusal = "answers as another machine"
 	c.fail(Message{Code: CodeHostReplaced, Address: h.address(), Source: h.spec.Source,
-		Summary: fmt.Sprintf("%s answers as another machine: its UUID was %s and is %s", h.name(), h.record.Inventory.UUID, h.seen.Inventory.UUID),
-		Detail: []string{fmt.Sprintf("%s recorded on the machine before, and may still run there; nothing is done about them.",
-			counted(c.guests(h), "instance is", "instances are")),
-			"Mend the uri, or, when the machine before is off for good or got a new host_uuid: `novaplan takeover`."}})
+		Summary: fmt.Sprintf("%s answers as another machine: its UUID was %s and is %s",
+			h.name(), h.record.Inventory.UUID, h.seen.Inventory.UUID),
+		Detail: []string{
+			fmt.Sprintf("%s recorded on the machine before, and may still run there; nothing is done about them.",
+				counted(c.guests(h), "instance is", "instances are")),
+			"Mend the uri, or, when the machine before is off for good or got a new host_uuid: `novaplan takeover`.",
+		}})
 }
 
 // sameMachine returns the host of the spec that a host which left it is, under another address; nil when
@@ -63,8 +67,8 @@ func (c *computation) renamedTo(gone *host) *host {
 	return nil
 }
 
-// renamedHosts refuses to release hosts that seem to be in the spec under another address: that would take the claim from them. A
-// block that was renamed as a whole is reported once.
+// renamedHosts refuses to release hosts that seem to be in the spec under another address: that would take the claim
+// from them. A block that was renamed as a whole is reported once.
 func (c *computation) renamedHosts(renamed renames) {
 	said := map[spec.Address]bool{}
 	for _, gone := range c.hosts {
@@ -73,7 +77,8 @@ func (c *computation) renamedHosts(renamed renames) {
 			continue
 		}
 		from, to, is := gone.address(), now.address(), "is the same machine"
-		if key := strings.TrimPrefix(string(from), string(from.Block())); key != "" && from.Block() != to.Block() && to == to.Block()+spec.Address(key) {
+		if key := strings.TrimPrefix(string(from), string(from.Block())); key != "" && from.Block() != to.Block() &&
+			to == to.Block()+spec.Address(key) {
 			from, to, is = from.Block(), to.Block(), "has the same machines"
 		}
 		if said[to] {
@@ -82,7 +87,9 @@ func (c *computation) renamedHosts(renamed renames) {
 		said[to] = true
 		c.fail(Message{Code: CodeHostRenamed, Address: to, Source: now.spec.Source, Blocks: true,
 			Summary: fmt.Sprintf("%s is gone and %s %s: was it renamed?", from, to, is),
-			Detail: []string{"If so, add:", "", "moved {", fmt.Sprintf("  from = %s", from), fmt.Sprintf("  to   = %s", to), "}", "",
-				"If they are two machines, give one its own host_uuid in libvirtd.conf."}})
+			Detail: []string{
+				"If so, add:", "", "moved {", fmt.Sprintf("  from = %s", from), fmt.Sprintf("  to   = %s", to), "}", "",
+				"If they are two machines, give one its own host_uuid in libvirtd.conf.",
+			}})
 	}
 }

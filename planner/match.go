@@ -6,8 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// match says which of the things that there are each one of a spec is. A machine is itself by its name, its addresses, its user data and its
-// volumes, wherever its block stands now; an address only counts where nothing else tells.
+// match says which of the things that there are each one of a spec is. A machine is itself by its name, its addresses,
+// its user data and its volumes, wherever its block stands now; an address only counts where nothing else tells.
 type match struct {
 	change     *change
 	old, fresh []element
@@ -24,7 +24,8 @@ type doubt struct {
 	shortened  bool  // they are one list, see blind
 }
 
-// matched compares the things of one kind. Without old and new ones nothing was edited that could be another thing than before.
+// matched compares the things of one kind. Without old and new ones nothing was edited that could be another thing than
+// before.
 func (ch *change) matched(old, fresh []element) *match {
 	m := &match{change: ch, old: old, fresh: fresh, was: make([]int, len(fresh)), is: make([]int, len(old)),
 		at: make(map[spec.Address]int, len(old)), now: make(map[spec.Address]int, len(fresh))}

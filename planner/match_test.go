@@ -62,7 +62,8 @@ func unnamed(names ...string) *spec.Spec {
 func called(s *spec.Spec, from, to string) *spec.Spec {
 	return edit(s, func(s *spec.Spec) {
 		for i := range s.Instances {
-			s.Instances[i].Address = spec.Address(strings.Replace(string(s.Instances[i].Address), "instance."+from, "instance."+to, 1))
+			s.Instances[i].Address = spec.Address(
+				strings.Replace(string(s.Instances[i].Address), "instance."+from, "instance."+to, 1))
 		}
 	})
 }
@@ -92,8 +93,8 @@ func disks(volumes ...string) *spec.Spec {
 	return s
 }
 
-// However somebody edits what there is, the plan asks before a machine or a volume becomes another one or is lost, and the blocks that it prints keep
-// each, all of them at once.
+// However somebody edits what there is, the plan asks before a machine or a volume becomes another one or is lost, and
+// the blocks that it prints keep each, all of them at once.
 func TestEverythingStaysWhatItIs(t *testing.T) {
 	for name, c := range map[string]struct {
 		before  *spec.Spec
@@ -101,11 +102,14 @@ func TestEverythingStaysWhatItIs(t *testing.T) {
 		after   *spec.Spec
 		became  string
 	}{
-		"destroyed, then taken out of the list": {before: withoutVolumes("ann", "bob", "cid"), destroy: "instance.vm[1]", after: withoutVolumes("ann", "cid"),
+		"destroyed, then taken out of the list": {before: withoutVolumes("ann", "bob", "cid"),
+			destroy: "instance.vm[1]", after: withoutVolumes("ann", "cid"),
 			became: "vm[2]>vm[1]"},
-		"destroyed, then one less of equal ones": {before: fleetSpec(2, many("web", "small", 3)...), destroy: "instance.web[0]", after: fleetSpec(2, many("web", "small", 2)...),
+		"destroyed, then one less of equal ones": {before: fleetSpec(2, many("web", "small", 3)...),
+			destroy: "instance.web[0]", after: fleetSpec(2, many("web", "small", 2)...),
 			became: "web[2]>web[0]"},
-		"renamed, and one left the middle": {before: crew("ann", "bob", "cid"), after: called(crew("ann", "cid"), "vm", "pc"),
+		"renamed, and one left the middle": {before: crew("ann", "bob", "cid"),
+			after:  called(crew("ann", "cid"), "vm", "pc"),
 			became: "-home[1] -vm[1] home[2]>home[1] vm[0]>pc[0] vm[2]>pc[1]"},
 		"volumes called by their places": {before: unnamed("ann", "bob", "cid"), after: unnamed("ann", "cid"),
 			became: "-home[1] -vm[1] home[2]>home[1] vm[2]>vm[1]"},
@@ -117,20 +121,27 @@ func TestEverythingStaysWhatItIs(t *testing.T) {
 			became: "+home[1] +vm[1] -home[0] -home[1] -vm[0] -vm[1] home[2]>home[0] vm[2]>vm[0]"},
 		"one left and another has its place": {before: crew("ann", "bob", "cid"), after: crew("ann", "eve"),
 			became: "+home[1] +vm[1] -home[1] -home[2] -vm[1] -vm[2]"},
-		"out of a list, to a block of its own": {before: withoutVolumes("ann", "bob", "cid"), after: with(withoutVolumes("ann", "cid"), inst("bob", "small")),
+		"out of a list, to a block of its own": {before: withoutVolumes("ann", "bob", "cid"),
+			after:  with(withoutVolumes("ann", "cid"), inst("bob", "small")),
 			became: "vm[1]>bob vm[2]>vm[1]"},
-		"from a block of its own into a list": {before: with(withoutVolumes("ann", "cid"), inst("bob", "small")), after: withoutVolumes("ann", "bob", "cid"),
+		"from a block of its own into a list": {before: with(withoutVolumes("ann", "cid"), inst("bob", "small")),
+			after:  withoutVolumes("ann", "bob", "cid"),
 			became: "bob>vm[1] vm[1]>vm[2]"},
-		"a volume is gone and another one renamed": {before: disks("a 1024", "b 2048"), after: disks("c 2048"), became: "-a b>c"},
-		"a volume is renamed and grows":            {before: disks("a 1024", "b 2048"), after: disks("a 1024", "c 4096"), became: "b>c"},
-		"promoted": {before: fleetSpec(2, told("db", "a"), told("new", "b")), after: fleetSpec(2, told("old", "a"), told("db", "b")),
+		"a volume is gone and another one renamed": {before: disks("a 1024", "b 2048"), after: disks("c 2048"),
+			became: "-a b>c"},
+		"a volume is renamed and grows": {before: disks("a 1024", "b 2048"),
+			after: disks("a 1024", "c 4096"), became: "b>c"},
+		"promoted": {before: fleetSpec(2, told("db", "a"), told("new", "b")),
+			after:  fleetSpec(2, told("old", "a"), told("db", "b")),
 			became: "db>old new>db"},
-		"each has the next one's name": {before: fleetSpec(2, told("a", "a"), told("b", "b"), told("c", "c")), after: fleetSpec(2, told("b", "a"), told("c", "b"), told("d", "c")),
+		"each has the next one's name": {before: fleetSpec(2, told("a", "a"), told("b", "b"), told("c", "c")),
+			after:  fleetSpec(2, told("b", "a"), told("c", "b"), told("d", "c")),
 			became: "a>b b>c c>d"},
-		"kept under another name, with a new one from another image": {before: fleetSpec(2, told("db", "a")), after: edit(fleetSpec(2, told("old", "a"), told("db", "b")), func(s *spec.Spec) {
-			s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", Location: "/j"})
-			s.Instances[1].Image = "image.j"
-		}), became: "+db db>old"},
+		"kept under another name, with a new one from another image": {before: fleetSpec(2, told("db", "a")),
+			after: edit(fleetSpec(2, told("old", "a"), told("db", "b")), func(s *spec.Spec) {
+				s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", Location: "/j"})
+				s.Instances[1].Image = "image.j"
+			}), became: "+db db>old"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, c.before)
@@ -160,16 +171,22 @@ func TestDoubtsAreNoGuesses(t *testing.T) {
 		"one of two volumes is gone, the other renamed": {disks("a 1024", "b 1024"), disks("c 1024")},
 		"both volumes renamed":                          {disks("a 1024", "b 1024"), disks("c 1024", "d 1024")},
 		"one gone, the other renamed and grown":         {disks("a 1024", "b 1024"), disks("c 4096")},
-		"promoted, or only renamed":                     {fleetSpec(2, inst("db", "small"), inst("new", "small")), fleetSpec(2, inst("old", "small"), inst("db", "small"))},
-		"promoted, in another order":                    {fleetSpec(2, inst("db", "small"), inst("db_new", "small")), fleetSpec(2, inst("db", "small"), inst("db_old", "small"))},
-		"whole lists":                                   {fleetSpec(2, slices.Concat(many("web", "small", 2), many("new", "small", 2))...), fleetSpec(2, slices.Concat(many("old", "small", 2), many("web", "small", 2))...)},
-		"replaced by another one, or rewritten":         {fleetSpec(2, told("a", "a"), told("b", "b")), fleetSpec(2, told("b", "a"))},
+		"promoted, or only renamed": {fleetSpec(2, inst("db", "small"), inst("new", "small")),
+			fleetSpec(2, inst("old", "small"), inst("db", "small"))},
+		"promoted, in another order": {fleetSpec(2, inst("db", "small"), inst("db_new", "small")),
+			fleetSpec(2, inst("db", "small"), inst("db_old", "small"))},
+		"whole lists": {fleetSpec(2,
+			slices.Concat(many("web", "small", 2), many("new", "small", 2))...),
+			fleetSpec(2, slices.Concat(many("old", "small", 2), many("web", "small", 2))...)},
+		"replaced by another one, or rewritten": {fleetSpec(2, told("a", "a"), told("b", "b")),
+			fleetSpec(2, told("b", "a"))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, c.before)
 			w.converge(c.before)
 			p := w.plan(c.after, Options{})
-			if len(p.Errors) != 1 || !p.Errors[0].Blocks || !strings.Contains(p.Errors[0].Summary, "nothing tells which one is which") || len(p.Operations) > 0 {
+			if len(p.Errors) != 1 || !p.Errors[0].Blocks ||
+				!strings.Contains(p.Errors[0].Summary, "nothing tells which one is which") || len(p.Operations) > 0 {
 				t.Fatalf("%+v %+v", p.Errors, p.Changes)
 			}
 			if paste(c.after, p.Errors); len(c.after.Moved)+len(c.after.Removed) > 0 {
@@ -179,7 +196,8 @@ func TestDoubtsAreNoGuesses(t *testing.T) {
 	}
 }
 
-// What somebody writes counts, also where nothing would tell: machines and volumes are given each other's names in one go, once.
+// What somebody writes counts, also where nothing would tell: machines and volumes are given each other's names in one
+// go, once.
 func TestNamesAreHandedOn(t *testing.T) {
 	moves := func(pairs ...string) (all []spec.Moved) {
 		for _, p := range pairs {
@@ -211,18 +229,24 @@ func TestNamesAreHandedOn(t *testing.T) {
 		removed       spec.Address
 		became        string
 	}{
-		"promoted": {fleetSpec(2, inst("db", "small"), inst("new", "small")), fleetSpec(2, inst("old", "small"), inst("db", "small")),
+		"promoted": {fleetSpec(2, inst("db", "small"), inst("new", "small")),
+			fleetSpec(2, inst("old", "small"), inst("db", "small")),
 			moves("new>db", "db>old"), "", "db>old new>db"},
-		"told first": {fleetSpec(2, inst("db", "small"), inst("new", "small")), fleetSpec(2, inst("old", "small"), inst("db", "small")),
+		"told first": {fleetSpec(2, inst("db", "small"), inst("new", "small")),
+			fleetSpec(2, inst("old", "small"), inst("db", "small")),
 			moves("db>old", "new>db"), "", "db>old new>db"},
-		"kept beside a new one": {fleetSpec(2, inst("db", "small")), fleetSpec(2, inst("old", "small"), inst("db", "small")),
+		"kept beside a new one": {fleetSpec(2, inst("db", "small")),
+			fleetSpec(2, inst("old", "small"), inst("db", "small")),
 			moves("db>old"), "", "+db db>old"},
 		"replaced": {fleetSpec(2, inst("db", "small"), inst("new", "small")), fleetSpec(2, inst("db", "small")),
 			moves("new>db"), "instance.db", "-db new>db"},
-		"exchanged": {fleetSpec(2, inst("a", "small"), inst("b", "small")), fleetSpec(2, inst("a", "small"), inst("b", "small")),
+		"exchanged": {fleetSpec(2, inst("a", "small"), inst("b", "small")),
+			fleetSpec(2, inst("a", "small"), inst("b", "small")),
 			moves("a>b", "b>a"), "", "a>b b>a"},
-		"keys":        {keyed("db", "new"), keyed("old", "db"), moves(`web["new"]>web["db"]`, `web["db"]>web["old"]`), "", `web["db"]>web["old"] web["new"]>web["db"]`},
-		"whole lists": {lists("web", "new"), lists("old", "web"), moves("new>web", "web>old"), "", "new[0]>web[0] new[1]>web[1] web[0]>old[0] web[1]>old[1]"},
+		"keys": {keyed("db", "new"), keyed("old", "db"), moves(`web["new"]>web["db"]`, `web["db"]>web["old"]`),
+			"", `web["db"]>web["old"] web["new"]>web["db"]`},
+		"whole lists": {lists("web", "new"), lists("old", "web"), moves("new>web", "web>old"),
+			"", "new[0]>web[0] new[1]>web[1] web[0]>old[0] web[1]>old[1]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, c.before)

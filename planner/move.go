@@ -28,7 +28,10 @@ func (c *computation) kindOf(r *record) (how state.Kind, stuck state.Reason) {
 		}
 		return state.Live, stuck
 	case PowerSaved:
-		return "", state.Reason{Code: CodeSaved, Message: fmt.Sprintf("is suspended: its memory is saved on %s; resume it first", r.host.name())}
+		return "", state.Reason{
+			Code:    CodeSaved,
+			Message: fmt.Sprintf("is suspended: its memory is saved on %s; resume it first", r.host.name()),
+		}
 	}
 	return state.Cold, stuck
 }
@@ -101,8 +104,11 @@ func (c *computation) move(m *moving, reason state.Reason) {
 	if to.claim != nil {
 		j.after = append(j.after, to.claim)
 	}
-	c.add(j, &Change{Address: m.r.address(), Name: m.r.address().Short(), Action: action, From: from.address(), To: to.address(),
-		Kind: m.kind, Reason: reason, Interrupts: interrupts, Details: []string{c.moveDetail(m)}, Bytes: moveBytes(m.r, m.kind), Placement: m.placement})
+	c.add(j, &Change{
+		Address: m.r.address(), Name: m.r.address().Short(), Action: action, From: from.address(), To: to.address(),
+		Kind: m.kind, Reason: reason, Interrupts: interrupts, Details: []string{c.moveDetail(m)},
+		Bytes: moveBytes(m.r, m.kind), Placement: m.placement,
+	})
 	c.work[m.r.address()] = append(c.work[m.r.address()], j)
 }
 
@@ -151,7 +157,9 @@ func (c *computation) misplaced(r *record) (state.Reason, bool) {
 func (c *computation) wrongPlace(r *record) (state.Reason, bool) {
 	switch {
 	case r.want.Host != "" && r.want.Host != r.have.Host:
-		return state.Reason{Code: ReasonPinChanged, Message: fmt.Sprintf("pinned to %s%s", c.hostName(r.want.Host), at(r.want.Source))}, true
+		return state.Reason{
+			Code: ReasonPinChanged, Message: fmt.Sprintf("pinned to %s%s", c.hostName(r.want.Host), at(r.want.Source)),
+		}, true
 	case r.want.Zone != "" && c.index.Zones[r.want.Zone] != nil && c.index.Zones[r.want.Zone].Name != r.host.zone:
 		return state.Reason{Code: ReasonZoneChanged, Message: fmt.Sprintf("wants zone %s, %s is in %s",
 			c.index.Zones[r.want.Zone].Name, r.host.name(), r.host.zone)}, true
@@ -175,12 +183,17 @@ func (c *computation) breaksGroup(r *record) (state.Reason, bool) {
 	switch g.Policy {
 	case spec.AntiAffinity:
 		if n, most := c.fleet.Members(g.Address, r.host.ordinal), max(1, g.MaxServerPerHost); n > most {
-			return state.Reason{Code: ReasonGroupPolicy, Message: fmt.Sprintf("%s has %d of group %s, at most %d", r.host.name(), n, g.Name, most)}, true
+			return state.Reason{
+				Code:    ReasonGroupPolicy,
+				Message: fmt.Sprintf("%s has %d of group %s, at most %d", r.host.name(), n, g.Name, most),
+			}, true
 		}
 	case spec.Affinity:
 		hosts := c.fleet.MemberHosts(g.Address)
 		if len(hosts) == 2 && c.fleet.Members(g.Address, r.host.ordinal) == 1 {
-			return state.Reason{Code: ReasonGroupPolicy, Message: fmt.Sprintf("the others of group %s are on another host", g.Name)}, true
+			return state.Reason{
+				Code: ReasonGroupPolicy, Message: fmt.Sprintf("the others of group %s are on another host", g.Name),
+			}, true
 		}
 	}
 	return state.Reason{}, false

@@ -8,20 +8,26 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// impliedMoves returns the moved blocks that nobody has to write: adding count makes web web[0], removing it makes web[0] web, or whichever
-// element it is; and what holds no data and is the same under a new address was renamed.
+// impliedMoves returns the moved blocks that nobody has to write: adding count makes web web[0], removing it makes
+// web[0] web, or whichever element it is; and what holds no data and is the same under a new address was renamed.
 func impliedMoves(st state.State, base, proposed *spec.Spec) []spec.Moved {
 	moves := becameList(st, proposed, knownBefore(st, base), proposed.Instances)
 	moves = append(moves, becameList(st, proposed, base.Volumes, proposed.Volumes)...)
-	moves = append(moves, sameAgain(proposed, base.Pools, proposed.Pools, func(p *spec.Pool) string { return p.Path })...)
+	moves = append(moves, sameAgain(proposed, base.Pools, proposed.Pools, func(p *spec.Pool) string {
+		return p.Path
+	})...)
 	moves = append(moves, sameAgain(proposed, base.Flavors, proposed.Flavors, func(f *spec.Flavor) string {
 		return fmt.Sprint(f.VCPUs, f.RAM, f.Disk, f.Ephemeral, f.Swap, f.MaxVCPUs, f.MaxRAM, f.ExtraSpecs)
 	})...)
 	moves = append(moves, sameAgain(proposed, base.Networks, proposed.Networks, func(n *spec.Network) string {
 		return fmt.Sprintf("%q", []string{n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork, n.CIDR, n.Gateway})
 	})...)
-	moves = append(moves, sameAgain(proposed, base.Keypairs, proposed.Keypairs, func(k *spec.Keypair) string { return k.PublicKey })...)
-	moves = append(moves, sameAgain(proposed, base.Images, proposed.Images, func(i *spec.Image) string { return i.Wording() })...)
+	moves = append(moves, sameAgain(proposed, base.Keypairs, proposed.Keypairs, func(k *spec.Keypair) string {
+		return k.PublicKey
+	})...)
+	moves = append(moves, sameAgain(proposed, base.Images, proposed.Images, func(i *spec.Image) string {
+		return i.Wording()
+	})...)
 	return append(moves, sameAgain(proposed, base.Groups, proposed.Groups, func(g *spec.ServerGroup) string {
 		return fmt.Sprint(g.Policy, g.MaxServerPerHost, g.SplitWhileMoving)
 	})...)
@@ -110,13 +116,16 @@ func sameAgain[T any, B spec.Block[T]](proposed *spec.Spec, before, after []T, b
 	}
 	fresh := map[string][]spec.Address{}
 	for i := range after {
-		if a := B(&after[i]).Head().Address; !was[a] && !slices.ContainsFunc(proposed.Moved, func(m spec.Moved) bool { return m.To == a }) {
+		if a := B(&after[i]).Head().Address; !was[a] && !slices.ContainsFunc(proposed.Moved, func(m spec.Moved) bool {
+			return m.To == a
+		}) {
 			fresh[body(&after[i])] = append(fresh[body(&after[i])], a)
 		}
 	}
 	var moves []spec.Moved
 	for i := range before {
-		if old, now := left[body(&before[i])], fresh[body(&before[i])]; len(old) == 1 && len(now) == 1 && old[0] == B(&before[i]).Head().Address {
+		if old, now := left[body(&before[i])], fresh[body(&before[i])]; len(old) == 1 && len(now) == 1 &&
+			old[0] == B(&before[i]).Head().Address {
 			moves = append(moves, spec.Moved{From: old[0], To: now[0]})
 		}
 	}
@@ -125,5 +134,7 @@ func sameAgain[T any, B spec.Block[T]](proposed *spec.Spec, before, after []T, b
 
 // movedAway reports whether a moved block is about an address or its block.
 func movedAway(s *spec.Spec, a spec.Address) bool {
-	return slices.ContainsFunc(s.Moved, func(m spec.Moved) bool { return m.Shift != spec.ShiftDone && (m.From == a || m.From == a.Block()) })
+	return slices.ContainsFunc(s.Moved, func(m spec.Moved) bool {
+		return m.Shift != spec.ShiftDone && (m.From == a || m.From == a.Block())
+	})
 }

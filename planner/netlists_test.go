@@ -9,12 +9,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// wired returns a fleet with a list of networks, one for each bridge, and an instance on each of some of them, by their places in the list.
+// wired returns a fleet with a list of networks, one for each bridge, and an instance on each of some of them, by their
+// places in the list.
 func wired(bridges []int, on ...int) *spec.Spec {
 	s := fleetSpec(1)
 	s.Networks = nil
 	for i, n := range bridges {
-		s.Networks = append(s.Networks, spec.Network{Address: spec.Address("network.n").Index(i), Name: fmt.Sprint("n-", i), Bridge: fmt.Sprint("br", n), CIDR: fmt.Sprintf("10.%d.0.0/24", n)})
+		s.Networks = append(s.Networks, spec.Network{
+			Address: spec.Address("network.n").Index(i), Name: fmt.Sprint("n-", i), Bridge: fmt.Sprint("br", n),
+			CIDR: fmt.Sprintf("10.%d.0.0/24", n),
+		})
 	}
 	for i, n := range on {
 		in := inst(fmt.Sprint("i", i), "small")
@@ -54,7 +58,9 @@ func TestNetworksInAList(t *testing.T) {
 	w.approve(later, Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.i2"}}})
 	w.run()
 	w.settled()
-	for a, want := range map[string]spec.Address{"instance.i0": "network.n[1]", "instance.i1": "network.n[2]", "instance.i2": "network.n[1]"} {
+	for a, want := range map[string]spec.Address{
+		"instance.i0": "network.n[1]", "instance.i1": "network.n[2]", "instance.i2": "network.n[1]",
+	} {
 		if in, _ := w.st.Instances.Get(a); in == nil || in.NICs[0].Network != want {
 			t.Errorf("%s: %+v, want %s", a, in, want)
 		}
@@ -63,12 +69,14 @@ func TestNetworksInAList(t *testing.T) {
 	// Who names a network by its number gets what has that now, and the plan says so.
 	w.plugIn("br10")
 	p = w.plan(wired([]int{10, 20}, 1, 1, 0), Options{})
-	if len(p.Errors) > 0 || p.Changes[0].Address != "instance.i0" || p.Changes[0].Attributes[0] != (AttributeChange{"nic0 bridge", "br10", "br20"}) ||
+	if len(p.Errors) > 0 || p.Changes[0].Address != "instance.i0" ||
+		p.Changes[0].Attributes[0] != (AttributeChange{"nic0 bridge", "br10", "br20"}) ||
 		p.Changes[0].Reason.Code != ReasonNetwork {
 		t.Errorf("from br10 to br20: %+v %+v", p.Changes, p.Errors)
 	}
 	p = w.plan(wired([]int{5, 30, 20}, 1, 2, 1), Options{})
-	if len(p.Errors) > 0 || p.Changes[0].Address != "network.n[1]" || p.Changes[0].Attributes[0] != (AttributeChange{"bridge", "br10", "br30"}) {
+	if len(p.Errors) > 0 || p.Changes[0].Address != "network.n[1]" ||
+		p.Changes[0].Attributes[0] != (AttributeChange{"bridge", "br10", "br30"}) {
 		t.Errorf("another bridge in the same block: %+v %+v", p.Changes, p.Errors)
 	}
 }

@@ -13,10 +13,11 @@ import (
 
 // The codes of what is said of networks.
 const (
-	ReasonNetwork      = "network-changed" // a network block says something else
-	CodeNetworkMissing = "network-missing" // a host lacks the bridge or libvirt network that its guests are to be plugged into
-	CodeOutsideCIDR    = "outside-cidr"    // an instance has an address that isn't in its network any more
-	CodeNextStart      = "next-start"      // a guest gets what is defined for it when it starts the next time
+	ReasonNetwork = "network-changed" // a network block says something else
+	// a host lacks the bridge or libvirt network that its guests are to be plugged into
+	CodeNetworkMissing = "network-missing"
+	CodeOutsideCIDR    = "outside-cidr" // an instance has an address that isn't in its network any more
+	CodeNextStart      = "next-start"   // a guest gets what is defined for it when it starts the next time
 )
 
 // plugOf returns what a NIC of a network is plugged into on a host, false when nothing says so there.
@@ -57,8 +58,8 @@ func (c *computation) lacksNetwork(r *record) *spec.Network {
 	return nil
 }
 
-// unplugged reports whether an instance can't be started where it is, because a network of it isn't there. Then nothing is decided that
-// would stop or start its guest; it may leave the host.
+// unplugged reports whether an instance can't be started where it is, because a network of it isn't there. Then nothing
+// is decided that would stop or start its guest; it may leave the host.
 func (c *computation) unplugged(r *record) bool {
 	n := c.lacksNetwork(r)
 	if n == nil {
@@ -77,7 +78,8 @@ func (c *computation) unplugged(r *record) bool {
 	}
 	guests := c.off[at]
 	guests.names = append(guests.names, r.address().Short())
-	guests.wanted = guests.wanted || ask != nil || r.domain == nil || r.domain.Power != doing(r.want.State) || r.have.Flavor != r.want.Flavor || r.have.Image != r.want.Image ||
+	guests.wanted = guests.wanted || ask != nil || r.domain == nil || r.domain.Power != doing(r.want.State) ||
+		r.have.Flavor != r.want.Flavor || r.have.Image != r.want.Image ||
 		len(Misplugged(r.domain, r.have, c.index.Networks, r.host.spec)) > 0
 	return true
 }
@@ -93,8 +95,11 @@ func (c *computation) tellUnplugged() {
 			}
 			m := Message{Code: CodeNetworkMissing, Address: n.Address, Source: n.Source,
 				Summary: fmt.Sprintf("on %s %s", h.name(), c.fleet.Hosts[h.ordinal].Lacks(n)),
-				Detail: []string{fmt.Sprintf("%s stay as they are: once stopped, they couldn't be started again.", joinNames(guests.names, fewGuests)),
-					"Make it there, or correct the network block."}}
+				Detail: []string{
+					fmt.Sprintf("%s stay as they are: once stopped, they couldn't be started again.",
+						joinNames(guests.names, fewGuests)),
+					"Make it there, or correct the network block.",
+				}}
 			if len(guests.names) == 1 {
 				m.Detail[0] = guests.names[0] + " stays as it is: once stopped, it couldn't be started again."
 			}
@@ -142,10 +147,13 @@ func (c *computation) replug(r *record) {
 	}
 	ch := c.act(r, state.Redefine, ActUpdate, reason)
 	c.jobs[len(c.jobs)-1].op.Build = build
-	ch.Attributes, ch.Details = diffs, []string{"no interruption; what its host can't change while it runs comes with its next start"}
+	ch.Attributes, ch.Details = diffs, []string{
+		"no interruption; what its host can't change while it runs comes with its next start",
+	}
 }
 
-// replugged lists what the networks of an instance say otherwise than its domain has it. written: the proposal says all of it.
+// replugged lists what the networks of an instance say otherwise than its domain has it. written: the proposal says all
+// of it.
 func (c *computation) replugged(r *record) (diffs []AttributeChange, written bool) {
 	written = true
 	base := c.base().Index
@@ -159,9 +167,12 @@ func (c *computation) replugged(r *record) (diffs []AttributeChange, written boo
 		if !known || !seen || was == want {
 			continue
 		}
-		diffs = append(diffs, AttributeChange{nic.Name + " " + want.Kind, cmp.Or(was.Source, "something else"), want.Source})
+		diffs = append(diffs, AttributeChange{
+			nic.Name + " " + want.Kind, cmp.Or(was.Source, "something else"), want.Source,
+		})
 		before, _ := plugOf(old, base.Hosts[r.have.Host])
-		there, _ := plugOf(base.Networks[nic.Network], base.Hosts[r.have.Host]) // before another one of the list came there
+		// before another one of the list came there
+		there, _ := plugOf(base.Networks[nic.Network], base.Hosts[r.have.Host])
 		written = written && c.desired.Base != nil && (before != want || there != want)
 	}
 	return diffs, written
@@ -182,7 +193,8 @@ func modelled(secured, models *state.Instance) *state.Instance {
 
 // remodelled returns the record of an instance with the models of its NICs that are wanted now, nil when it has them.
 func (c *computation) remodelled(r *record) (diffs []AttributeChange, build *state.Instance) {
-	if len(r.want.NICs) != len(r.have.NICs) || r.want.Ignores("nic") || c.st.Level > 0 && c.st.Level < state.LevelContent {
+	if len(r.want.NICs) != len(r.have.NICs) || r.want.Ignores("nic") ||
+		c.st.Level > 0 && c.st.Level < state.LevelContent {
 		return nil, nil
 	}
 	usual := "virtio"
@@ -203,7 +215,8 @@ func (c *computation) remodelled(r *record) (diffs []AttributeChange, build *sta
 	return diffs, &next
 }
 
-// networkBefore returns what the spec that a proposal replaces says of a network, wherever that stood in its list; nil for a new one.
+// networkBefore returns what the spec that a proposal replaces says of a network, wherever that stood in its list; nil
+// for a new one.
 func (c *computation) networkBefore(a spec.Address) *spec.Network {
 	base := c.base()
 	if c.netWas == nil {
@@ -235,13 +248,15 @@ func Misplugged(d *Domain, in *state.Instance, networks map[spec.Address]*spec.N
 	for _, nic := range in.NICs {
 		want, known := plugOf(networks[nic.Network], h)
 		if was, seen := pluggedInto(d.MACs, d.Plugs, nic.MAC); known && seen && was != want {
-			all = append(all, fmt.Sprintf("%s is plugged into %s, not %s", nic.Name, cmp.Or(was.Source, "something else"), want.Source))
+			all = append(all, fmt.Sprintf("%s is plugged into %s, not %s",
+				nic.Name, cmp.Or(was.Source, "something else"), want.Source))
 		}
 	}
 	return all
 }
 
-// waitsForStart says that a guest is still plugged in where it was, though it is defined otherwise: its host refused to change that.
+// waitsForStart says that a guest is still plugged in where it was, though it is defined otherwise: its host refused to
+// change that.
 func (c *computation) waitsForStart(r *record) {
 	if len(r.domain.LivePlugs) == 0 || !r.domain.Power.active() || slices.Equal(r.domain.LivePlugs, r.domain.Plugs) {
 		return
@@ -249,12 +264,14 @@ func (c *computation) waitsForStart(r *record) {
 	var still []string
 	for i, was := range r.domain.LivePlugs {
 		if i < len(r.domain.Plugs) && was != r.domain.Plugs[i] {
-			still = append(still, fmt.Sprintf("%s, not %s", cmp.Or(was.Source, "something else"), r.domain.Plugs[i].Source))
+			still = append(still,
+				fmt.Sprintf("%s, not %s", cmp.Or(was.Source, "something else"), r.domain.Plugs[i].Source))
 		}
 	}
 	c.warn(Message{Code: CodeNextStart, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("%s is plugged into %s, until it starts the next time", r.address(), strings.Join(still, "; ")),
-		Detail:  []string{fmt.Sprintf("`novaplan reboot -hard '%s'` does that now.", r.address())}})
+		Summary: fmt.Sprintf("%s is plugged into %s, until it starts the next time",
+			r.address(), strings.Join(still, "; ")),
+		Detail: []string{fmt.Sprintf("`novaplan reboot -hard '%s'` does that now.", r.address())}})
 }
 
 // networkChanges shows what a proposal changes of networks, and which guests notice when.
@@ -341,7 +358,9 @@ func canonical(addresses ...string) string {
 	return strings.Join(all, " ")
 }
 
-func (c *computation) networkChange(n *spec.Network, diffs []AttributeChange, first []string, guests []*state.Instance) {
+func (c *computation) networkChange(
+	n *spec.Network, diffs []AttributeChange, first []string, guests []*state.Instance,
+) {
 	names := make([]string, len(guests))
 	for i, in := range guests {
 		names[i] = in.Address.Short()
@@ -355,15 +374,20 @@ func (c *computation) networkChange(n *spec.Network, diffs []AttributeChange, fi
 	ch.Details = []string{"on it: " + joinNames(names, fewGuests)}
 	if len(first) > 0 {
 		c.warn(Message{Code: CodeFirstBoot, Address: n.Address, Source: n.Source,
-			Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only", n.Address, strings.Join(first, ", ")),
-			Detail: []string{fmt.Sprintf("%s: as before, until somebody changes it in the guest.", joinNames(names, fewGuests)),
-				fmt.Sprintf("`novaplan rebuild '%s'` makes a config drive anew, and the root disk with it.", guests[0].Address)}})
+			Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only",
+				n.Address, strings.Join(first, ", ")),
+			Detail: []string{
+				fmt.Sprintf("%s: as before, until somebody changes it in the guest.", joinNames(names, fewGuests)),
+				fmt.Sprintf("`novaplan rebuild '%s'` makes a config drive anew, and the root disk with it.",
+					guests[0].Address),
+			}})
 	}
 	c.gatewayTaken(n, guests)
 	c.outside(n, guests)
 }
 
-// gatewayTaken refuses a gateway that is a guest's own address: that one would lose the network, and new ones would send everything to it.
+// gatewayTaken refuses a gateway that is a guest's own address: that one would lose the network, and new ones would
+// send everything to it.
 func (c *computation) gatewayTaken(n *spec.Network, guests []*state.Instance) {
 	for _, in := range guests {
 		for _, nic := range in.NICs {
@@ -392,7 +416,12 @@ func (c *computation) outside(n *spec.Network, guests []*state.Instance) {
 	}
 	if len(names) > 0 {
 		c.warn(Message{Code: CodeOutsideCIDR, Address: n.Address, Source: n.Source,
-			Summary: fmt.Sprintf("%s has addresses that aren't in %s any more: %s", n.Address, n.CIDR, joinNames(names, fewGuests)),
-			Detail:  []string{"An instance keeps the address that it was given when it was created, so its guest can't reach others there.", "Take the cidr back, or one that holds them too; new instances get addresses of the new one."}})
+			Summary: fmt.Sprintf("%s has addresses that aren't in %s any more: %s",
+				n.Address, n.CIDR, joinNames(names, fewGuests)),
+			Detail: []string{
+				"An instance keeps the address that it was given when it was created, " +
+					"so its guest can't reach others there.",
+				"Take the cidr back, or one that holds them too; new instances get addresses of the new one.",
+			}})
 	}
 }

@@ -46,15 +46,23 @@ func TestNetworkChanges(t *testing.T) {
 		operations int
 		code, says string // a warning
 	}{
-		"bridge": {func(n *spec.Network) { n.Bridge = "br1" }, "bridge: br0 -> br1; nic0 bridge: br0 -> br1; nic0 bridge: br0 -> br1", 2, "", ""},
+		"bridge": {func(n *spec.Network) { n.Bridge = "br1" },
+			"bridge: br0 -> br1; nic0 bridge: br0 -> br1; nic0 bridge: br0 -> br1", 2, "", ""},
 		"dns": {func(n *spec.Network) { n.DNS = []string{"10.0.0.53"} }, "dns:  -> 10.0.0.53", 0,
 			CodeFirstBoot, "a, b: as before"},
-		"gateway": {func(n *spec.Network) { n.Gateway = "10.0.0.254" }, "gateway: 10.0.0.1 -> 10.0.0.254", 0, CodeFirstBoot, "network.n: gateway changed"},
-		"mtu":     {func(n *spec.Network) { n.MTU = 9000 }, "mtu:  -> 9000; nic0 mtu, from its next start:  -> 9000; nic0 mtu, from its next start:  -> 9000", 2, "", ""},
-		"pool":    {func(n *spec.Network) { n.PoolFirst, n.PoolLast = "10.0.1.0", "10.0.1.9" }, "allocation_pool:  -> 10.0.1.0-10.0.1.9", 0, "", ""},
-		"cidr": {func(n *spec.Network) { n.CIDR, n.Gateway = "10.1.0.0/16", "" }, "cidr: 10.0.0.0/16 -> 10.1.0.0/16; gateway: 10.0.0.1 -> ", 0,
+		"gateway": {func(n *spec.Network) { n.Gateway = "10.0.0.254" }, "gateway: 10.0.0.1 -> 10.0.0.254", 0,
+			CodeFirstBoot, "network.n: gateway changed"},
+		"mtu": {func(n *spec.Network) {
+			n.MTU = 9000
+		}, "mtu:  -> 9000; nic0 mtu, from its next start:  -> 9000; nic0 mtu, from its next start:  -> 9000", 2,
+			"", ""},
+		"pool": {func(n *spec.Network) { n.PoolFirst, n.PoolLast = "10.0.1.0", "10.0.1.9" },
+			"allocation_pool:  -> 10.0.1.0-10.0.1.9", 0, "", ""},
+		"cidr": {func(n *spec.Network) { n.CIDR, n.Gateway = "10.1.0.0/16", "" },
+			"cidr: 10.0.0.0/16 -> 10.1.0.0/16; gateway: 10.0.0.1 -> ", 0,
 			CodeOutsideCIDR, "a (10.0.0.2), b (10.0.0.3)"},
-		"wider cidr": {func(n *spec.Network) { n.CIDR = "10.0.0.0/8" }, "cidr: 10.0.0.0/16 -> 10.0.0.0/8", 0, CodeOutsideCIDR, ""},
+		"wider cidr": {func(n *spec.Network) { n.CIDR = "10.0.0.0/8" }, "cidr: 10.0.0.0/16 -> 10.0.0.0/8", 0,
+			CodeOutsideCIDR, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, s)
@@ -63,7 +71,8 @@ func TestNetworkChanges(t *testing.T) {
 			w.converge(s)
 			w.plugIn("br0")
 			p := w.approve(onNetwork(s, c.change), Options{})
-			if got := shown(p); got != c.shown || len(p.Operations) != c.operations || p.Summary.Interrupt != 0 || len(p.Errors) > 0 {
+			if got := shown(p); got != c.shown || len(p.Operations) != c.operations || p.Summary.Interrupt != 0 ||
+				len(p.Errors) > 0 {
 				t.Errorf("%s, %d operations, errors %+v\nwant %s", got, len(p.Operations), p.Errors, c.shown)
 			}
 			if got := said(p.Warnings, c.code); !strings.Contains(got, c.says) || c.says == "" && got != "" {
@@ -88,7 +97,8 @@ func TestMissingBridge(t *testing.T) {
 	}
 	refused := func(t *testing.T, p *Plan) {
 		t.Helper()
-		if got := said(p.Errors, CodeNetworkMissing); !strings.Contains(got, "on h1 n needs the bridge br9") || !strings.Contains(got, "a stays as it is") || len(p.Operations) > 0 {
+		if got := said(p.Errors, CodeNetworkMissing); !strings.Contains(got, "on h1 n needs the bridge br9") ||
+			!strings.Contains(got, "a stays as it is") || len(p.Operations) > 0 {
 			t.Errorf("it says %q, and does %+v", got, p.Operations)
 		}
 	}
@@ -106,7 +116,8 @@ func TestMissingBridge(t *testing.T) {
 		w := begin(t)
 		w.obs.Hosts["host.h1"].Inventory.Bridges = nil
 		p := w.plan(s, Options{})
-		if got := said(p.Warnings, CodeNetworkMissing); !strings.Contains(got, "needs the bridge br0") || len(p.Errors) > 0 {
+		if got := said(p.Warnings, CodeNetworkMissing); !strings.Contains(got, "needs the bridge br0") ||
+			len(p.Errors) > 0 {
 			t.Errorf("a guest that runs: %q, %+v", got, p.Errors)
 		}
 		w.obs.Hosts["host.h1"].Domains[0].Power = PowerOff
@@ -116,15 +127,16 @@ func TestMissingBridge(t *testing.T) {
 	})
 }
 
-// TestPluggedInElsewhere: a NIC that somebody plugged in elsewhere goes back when that is wanted, and what the host can't change while the
-// guest runs is said until it starts.
+// TestPluggedInElsewhere: a NIC that somebody plugged in elsewhere goes back when that is wanted, and what the host
+// can't change while the guest runs is said until it starts.
 func TestPluggedInElsewhere(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newWorld(t, s)
 	w.converge(s)
 	w.plugIn("br7")
 	p := w.plan(s, Options{})
-	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine || p.Operations[0].Reason.Code != ReasonFoundChanged {
+	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine ||
+		p.Operations[0].Reason.Code != ReasonFoundChanged {
 		t.Errorf("plugged in elsewhere by hand: %+v", p.Operations)
 	}
 	if p := w.plan(s, Options{Leave: []string{ReasonFoundChanged}}); len(p.Operations) > 0 {
@@ -132,7 +144,8 @@ func TestPluggedInElsewhere(t *testing.T) {
 	}
 	w.plugIn("br0")
 	w.obs.Hosts["host.h1"].Domains[0].LivePlugs = []Plug{{"bridge", "br7"}}
-	if p := w.plan(s, Options{}); !strings.Contains(said(p.Warnings, CodeNextStart), "br7, not br0") || len(p.Operations) > 0 {
+	if p := w.plan(s, Options{}); !strings.Contains(said(p.Warnings, CodeNextStart), "br7, not br0") ||
+		len(p.Operations) > 0 {
 		t.Errorf("until its next start: %+v, %+v", p.Warnings, p.Operations)
 	}
 }
@@ -142,9 +155,11 @@ func TestStrangersOnADrainingHost(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
 	w := newWorld(t, s)
 	w.converge(s)
-	w.obs.Hosts["host.h1"].Domains = append(w.obs.Hosts["host.h1"].Domains, Domain{UUID: "1", Name: "old-db", Power: PowerRunning}, Domain{UUID: "2", Name: "x\x1b[2J", Power: PowerOff})
+	w.obs.Hosts["host.h1"].Domains = append(w.obs.Hosts["host.h1"].Domains,
+		Domain{UUID: "1", Name: "old-db", Power: PowerRunning}, Domain{UUID: "2", Name: "x\x1b[2J", Power: PowerOff})
 	drained := edit(s, func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain })
-	if got := said(w.plan(drained, Options{}).Warnings, CodeForeignGuests); !strings.Contains(got, `h1 is draining, and keeps 2 guests that aren't novaplan's: old-db, "x\x1b[2J"`) {
+	if got := said(w.plan(drained, Options{}).Warnings, CodeForeignGuests); !strings.Contains(got,
+		`h1 is draining, and keeps 2 guests that aren't novaplan's: old-db, "x\x1b[2J"`) {
 		t.Errorf("it says %q", got)
 	}
 	if got := said(w.plan(s, Options{}).Warnings, CodeForeignGuests); got != "" {
@@ -158,7 +173,8 @@ func TestNICModelChanges(t *testing.T) {
 	w := newWorld(t, s)
 	w.converge(s)
 	changed := edit(s, func(s *spec.Spec) { s.Instances[0].NICs = []spec.NIC{{Network: "network.n", Model: "e1000e"}} })
-	if p := w.converge(changed); shown(p) != "nic0 model, from its next start: virtio -> e1000e" || p.Summary.Interrupt != 0 {
+	if p := w.converge(changed); shown(p) != "nic0 model, from its next start: virtio -> e1000e" ||
+		p.Summary.Interrupt != 0 {
 		t.Errorf("%s, %+v", shown(p), p.Summary)
 	}
 	locked := edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "by me" })

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// nicsFor returns the wanted NICs of an instance in the order in which the record has them: the label names one, wherever its block stands. Those
-// with no label in common are taken as they come. There must be as many of them.
+// nicsFor returns the wanted NICs of an instance in the order in which the record has them: the label names one,
+// wherever its block stands. Those with no label in common are taken as they come. There must be as many of them.
 func nicsFor(in *spec.Instance, have []state.NIC) []spec.NIC {
 	inPlace := func(i int) bool { return nicName(in.NICs[i], i) == have[i].Name }
 	if len(in.NICs) != len(have) {

@@ -6,9 +6,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The label names a NIC: in which order the blocks stand says nothing, and what is written in one is never given to another.
+// The label names a NIC: in which order the blocks stand says nothing, and what is written in one is never given to
+// another.
 func TestNICsInAnotherOrder(t *testing.T) {
-	front, back := spec.NIC{Name: "front", Network: "network.n"}, spec.NIC{Name: "back", Network: "network.n", PortSecurity: spec.PortSecurityOff, Model: "e1000"}
+	front, back := spec.NIC{Name: "front", Network: "network.n"}, spec.NIC{
+		Name: "back", Network: "network.n", PortSecurity: spec.PortSecurityOff, Model: "e1000",
+	}
 	with := func(nics ...spec.NIC) *spec.Spec {
 		s := fleetSpec(1, inst("a", "small"))
 		s.Instances[0].NICs = nics
@@ -23,7 +26,8 @@ func TestNICsInAnotherOrder(t *testing.T) {
 	open.PortSecurity = spec.PortSecurityOff
 	w.converge(with(back, open))
 	in, _ := w.st.Instances.Get("instance.a")
-	if in.NICs[0].Name != "front" || !in.NICs[0].Open || !in.NICs[1].Open || in.NICs[0].Model != "" || in.NICs[1].Model != "e1000" {
+	if in.NICs[0].Name != "front" || !in.NICs[0].Open || !in.NICs[1].Open || in.NICs[0].Model != "" ||
+		in.NICs[1].Model != "e1000" {
 		t.Errorf("%+v", in.NICs)
 	}
 	renamed := front

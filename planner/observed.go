@@ -39,8 +39,8 @@ type HostObservation struct {
 	// Written and Listed are the same of the host's own pools.
 	Written map[string]int64
 	Listed  []string
-	// LacksCPU says of CPUs that instances were made with what the host lacks to give a guest such a one; "" when it can. What isn't in
-	// it isn't known.
+	// LacksCPU says of CPUs that instances were made with what the host lacks to give a guest such a one; "" when it
+	// can. What isn't in it isn't known.
 	LacksCPU map[string]string
 	// Idle are pools of the host that aren't started, or whose storage may not be there, in order of path.
 	Idle []IdlePool

@@ -86,8 +86,8 @@ type ordering struct {
 	// after them.
 	moved map[spec.Address][]*job
 	homes map[*job]*job // the first half of a hop -> the second
-	// departed are the departures carried out so far, in order, from all hosts: one that a guest passes through becomes tight
-	// later, and needs those that left it.
+	// departed are the departures carried out so far, in order, from all hosts: one that a guest passes through becomes
+	// tight later, and needs those that left it.
 	departed []*job
 }
 

@@ -63,8 +63,11 @@ func TestGivenUpSaysWhatHangsOnWhat(t *testing.T) {
 	for _, e := range p.Errors {
 		says[e.Address] = e.Summary
 	}
-	for a, room := range map[spec.Address]bool{"instance.a": true, "instance.b": true, "instance.db[0]": false, "instance.c": false} {
-		if got := strings.Contains(says[a], "every order of steps would overcommit a host"); got != room || says[a] == "" {
+	for a, room := range map[spec.Address]bool{
+		"instance.a": true, "instance.b": true, "instance.db[0]": false, "instance.c": false,
+	} {
+		if got := strings.Contains(says[a], "every order of steps would overcommit a host"); got != room ||
+			says[a] == "" {
 			t.Errorf("%s: %q", a, says[a])
 		}
 	}

@@ -24,11 +24,14 @@ type pairing struct {
 
 const none = -1
 
-// pair returns for each new element the old one that it is, or none. What changed in place stays where it is. loses says that
-// something would be destroyed if every element stayed at its address: then what is merely alike counts too. handed says of volumes that
-// their machines have other addresses now: each belongs to its machine.
+// pair returns for each new element the old one that it is, or none. What changed in place stays where it is. loses
+// says that something would be destroyed if every element stayed at its address: then what is merely alike counts too.
+// handed says of volumes that their machines have other addresses now: each belongs to its machine.
 func pair(old, fresh []element, loses, handed bool) []int {
-	p := &pairing{old: old, fresh: fresh, was: make([]int, len(fresh)), taken: make([]bool, len(old)), at: make(map[spec.Address]int, len(old)), handed: handed}
+	p := &pairing{
+		old: old, fresh: fresh, was: make([]int, len(fresh)), taken: make([]bool, len(old)),
+		at: make(map[spec.Address]int, len(old)), handed: handed,
+	}
 	for i := range p.was {
 		p.was[i] = none
 	}
@@ -57,7 +60,8 @@ func pair(old, fresh []element, loses, handed bool) []int {
 	return p.was
 }
 
-// edited pairs what is left where it is, unless it is somebody else: in a list of names that was also cut or shifted, another name is another machine.
+// edited pairs what is left where it is, unless it is somebody else: in a list of names that was also cut or shifted,
+// another name is another machine.
 func (p *pairing) edited() {
 	shifted := false
 	stays := make(map[spec.Address]bool, len(p.fresh))
@@ -74,7 +78,8 @@ func (p *pairing) edited() {
 			continue
 		}
 		_, numbered := numberOf(p.old[i].address)
-		if !(p.named && numbered && shifted && p.old[i].name != p.fresh[j].name) && !(p.handed && p.old[i].owner != p.fresh[j].owner) {
+		if !(p.named && numbered && shifted && p.old[i].name != p.fresh[j].name) &&
+			!(p.handed && p.old[i].owner != p.fresh[j].owner) {
 			p.take(j, i)
 		}
 	}
@@ -104,11 +109,13 @@ func (p *pairing) take(j, i int) {
 // ends pairs what is the same from the first element on, and from the last one back: the rest is what was edited.
 func (p *pairing) ends(whole mark) {
 	i := 0
-	for i < min(len(p.old), len(p.fresh)) && p.old[i].address == p.fresh[i].address && whole(&p.old[i]) == whole(&p.fresh[i]) {
+	for i < min(len(p.old), len(p.fresh)) && p.old[i].address == p.fresh[i].address &&
+		whole(&p.old[i]) == whole(&p.fresh[i]) {
 		p.take(i, i)
 		i++
 	}
-	for a, b := len(p.old)-1, len(p.fresh)-1; a >= i && b >= i && whole(&p.old[a]) == whole(&p.fresh[b]); a, b = a-1, b-1 {
+	for a, b := len(p.old)-1, len(p.fresh)-1; a >= i && b >= i && whole(&p.old[a]) == whole(&p.fresh[b]); a, b = a-1,
+		b-1 {
 		p.take(b, a)
 	}
 }
@@ -156,8 +163,8 @@ func (p *pairing) alike(whole mark) {
 	}
 }
 
-// telling returns the marks that tell the elements of this list apart, the best first. A name does, unless it is only the element's number;
-// anything else does when it was seen to wander from one address to another.
+// telling returns the marks that tell the elements of this list apart, the best first. A name does, unless it is only
+// the element's number; anything else does when it was seen to wander from one address to another.
 func (p *pairing) telling(loses bool) []mark {
 	var marks []mark
 	name := func(e *element) string { return e.name }
@@ -204,7 +211,8 @@ func (p *pairing) wandered(m mark) bool {
 	return false
 }
 
-// numbered reports whether names only count the elements, so that one says nothing of which machine it is: web-1, web-2, ...
+// numbered reports whether names only count the elements, so that one says nothing of which machine it is: web-1,
+// web-2, ...
 func (p *pairing) numbered() (offset int, ok bool) {
 	old, fresh := offsets(p.old), offsets(p.fresh)
 	if len(old) == 0 || len(fresh) == 0 {

@@ -19,8 +19,11 @@ func (c *computation) place() {
 		return
 	}
 	if len(c.spec.Hosts) == 0 {
-		c.fail(Message{Code: CodeEmptyFleet, Summary: fmt.Sprintf("there is no host for %s", counted(len(c.creates), "instance", "instances")),
-			Detail: []string{"Add a host block, for example: host \"kvm1\" { uri = \"qemu+ssh://root@kvm1/system\" }"}})
+		c.fail(Message{
+			Code:    CodeEmptyFleet,
+			Summary: fmt.Sprintf("there is no host for %s", counted(len(c.creates), "instance", "instances")),
+			Detail:  []string{"Add a host block, for example: host \"kvm1\" { uri = \"qemu+ssh://root@kvm1/system\" }"},
+		})
 	}
 	for _, in := range byHints(c.creates) {
 		c.placeOne(in)
@@ -86,7 +89,9 @@ func (c *computation) placeOne(in *spec.Instance) {
 }
 
 // create adds the operations of a new instance: the create, and a pause or suspend when it is wanted so.
-func (c *computation) create(in *spec.Instance, b *state.Instance, h *host, after []*job, explained *placement.Placement) {
+func (c *computation) create(
+	in *spec.Instance, b *state.Instance, h *host, after []*job, explained *placement.Placement,
+) {
 	reason := state.Reason{Code: ReasonNew, Message: "new in the spec" + at(in.Source)}
 	last := c.inTrash(in.Address)
 	if last != nil && last.UUID != b.UUID && last.Wanted && !last.Succeeded {
@@ -103,11 +108,14 @@ func (c *computation) create(in *spec.Instance, b *state.Instance, h *host, afte
 	}
 	if last != nil && last.UUID != b.UUID {
 		if _, shelved := c.st.Shelved.Get(string(in.Address)); !shelved {
-			change.Details = append(change.Details, "new disks: novaplan undelete would bring back those that are in the trash until "+moment(last.Expires))
+			change.Details = append(change.Details,
+				"new disks: novaplan undelete would bring back those that are in the trash until "+moment(last.Expires))
 		}
 	}
 	j := c.add(&job{
-		op:   state.Operation{Action: state.Create, Instance: in.Address, To: h.address(), Reason: reason, Build: b, Size: b.Size},
+		op: state.Operation{
+			Action: state.Create, Instance: in.Address, To: h.address(), Reason: reason, Build: b, Size: b.Size,
+		},
 		from: -1, to: h.ordinal, occupant: o, after: after,
 	}, change)
 	var then state.Action
@@ -120,7 +128,9 @@ func (c *computation) create(in *spec.Instance, b *state.Instance, h *host, afte
 		return
 	}
 	c.add(&job{
-		op:   state.Operation{Action: then, Instance: in.Address, Reason: wanted(in.State), Block: interruptionBlock(in, c.index)},
+		op: state.Operation{
+			Action: then, Instance: in.Address, Reason: wanted(in.State), Block: interruptionBlock(in, c.index),
+		},
 		from: -1, to: -1, occupant: o, after: []*job{j}, change: change,
 	}, nil)
 }
@@ -150,7 +160,9 @@ func (c *computation) choose(q *placement.Request) int {
 }
 
 // unplaced records that an instance fits nowhere, and why.
-func (c *computation) unplaced(a spec.Address, source spec.Source, code string, q *placement.Request) *placement.Placement {
+func (c *computation) unplaced(
+	a spec.Address, source spec.Source, code string, q *placement.Request,
+) *placement.Placement {
 	p := c.whyNowhere(&c.rejected.creates, q)
 	reason := state.Reason{Code: code, Message: sentence(p)}
 	c.plan.Unplaced = append(c.plan.Unplaced, Unplaced{Address: a, Reason: reason, Placement: p, Source: source})

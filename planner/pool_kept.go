@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// keepsPool reports whether an instance or volume stays in the default directory, where it was made when the spec had no pool block yet: its own block
-// names none, so the first pool is for what comes after it.
+// keepsPool reports whether an instance or volume stays in the default directory, where it was made when the spec had
+// no pool block yet: its own block names none, so the first pool is for what comes after it.
 func (c *computation) keepsPool(named spec.Address, have state.Pool) bool {
 	return named == "" && have.Dir() == state.DefaultPool &&
 		!slices.ContainsFunc(c.base().Spec.Pools, func(p spec.Pool) bool { return p.Path == state.DefaultPool })
@@ -29,16 +29,19 @@ func (c *computation) toStay(in state.Pool) []string {
 	for n := 2; c.index.Pools[spec.NewAddress("pool", label)] != nil; n++ {
 		label = fmt.Sprintf("%s-%d", name, n)
 	}
-	lines := []string{"It stays where it is with a block for that directory:", "", fmt.Sprintf("pool %q {", label), fmt.Sprintf("  path = %q", in.Dir()), "}", "",
-		"and in its own block:", "", fmt.Sprintf("pool = %s", spec.NewAddress("pool", label))}
+	lines := []string{
+		"It stays where it is with a block for that directory:", "", fmt.Sprintf("pool %q {", label),
+		fmt.Sprintf("  path = %q", in.Dir()), "}", "",
+		"and in its own block:", "", fmt.Sprintf("pool = %s", spec.NewAddress("pool", label)),
+	}
 	if in.Shared {
 		lines = slices.Insert(lines, 4, "  shared = true")
 	}
 	return lines
 }
 
-// sharedChanged says what it means to write that a pool with disks in it is shared, or isn't any more: they stay where they are, and the word is taken for
-// them too. What hosts show to be wrong is refused.
+// sharedChanged says what it means to write that a pool with disks in it is shared, or isn't any more: they stay where
+// they are, and the word is taken for them too. What hosts show to be wrong is refused.
 func (c *computation) sharedChanged() {
 	if c.desired.Base == nil || c.options.Destroy {
 		return
@@ -52,11 +55,18 @@ func (c *computation) sharedChanged() {
 			continue
 		}
 		m := Message{Code: CodePoolShared, Address: p.Address, Source: p.Source,
-			Summary: fmt.Sprintf("%s is called shared now: every host must have what is in it: %s", p.Address, some(of)),
-			Detail:  []string{"Their disks aren't copied. If these are on one host each, take the change back, and add a pool block for the shared storage."}}
+			Summary: fmt.Sprintf("%s is called shared now: every host must have what is in it: %s",
+				p.Address, some(of)),
+			Detail: []string{
+				"Their disks aren't copied. If these are on one host each, take the change back, " +
+					"and add a pool block for the shared storage.",
+			}}
 		if !p.Shared {
-			m.Summary = fmt.Sprintf("%s isn't called shared any more: what is in it counts as its own host's: %s", p.Address, some(of))
-			m.Detail = []string{"Their disks aren't copied. For the hosts' own disks, add a pool block with a path of its own."}
+			m.Summary = fmt.Sprintf("%s isn't called shared any more: what is in it counts as its own host's: %s",
+				p.Address, some(of))
+			m.Detail = []string{
+				"Their disks aren't copied. For the hosts' own disks, add a pool block with a path of its own.",
+			}
 			c.warn(m)
 			continue
 		}

@@ -21,8 +21,8 @@ func (p *IdlePool) Clause() string {
 	return fmt.Sprintf("is inactive (libvirt calls it %s), and %s", p.Name, p.Why)
 }
 
-// Fix returns the command that makes the pool usable, on the host or from here, if it has that URI. Only who knows the host can say whether
-// something has to be mounted first.
+// Fix returns the command that makes the pool usable, on the host or from here, if it has that URI. Only who knows the
+// host can say whether something has to be mounted first.
 func (p *IdlePool) Fix(uri string) string {
 	if p.Name == "" || p.Lost {
 		return "mount " + p.Path
@@ -34,18 +34,25 @@ func (p *IdlePool) Fix(uri string) string {
 	return start
 }
 
-// idlePools says which pools of a host can't be used as they are. Our own are never started by the host itself: that is no news.
+// idlePools says which pools of a host can't be used as they are. Our own are never started by the host itself: that is
+// no news.
 func (c *computation) idlePools(h *host) {
 	for i := range h.seen.Idle {
 		p := &h.seen.Idle[i]
 		if p.Why == "" && strings.HasPrefix(p.Name, ownPool) {
 			continue
 		}
-		m := Message{Code: CodePoolIdle, Address: h.address(), Source: h.spec.Source, Summary: fmt.Sprintf("pool %s of %s %s", p.Path, h.name(), p.Clause())}
+		m := Message{
+			Code: CodePoolIdle, Address: h.address(), Source: h.spec.Source,
+			Summary: fmt.Sprintf("pool %s of %s %s", p.Path, h.name(), p.Clause()),
+		}
 		if p.Why == "" {
 			m.Detail = []string{"Its storage is there: it is started when something needs it."}
 		} else {
-			m.Detail = []string{"Nothing is put there, so that no disk lands beside the storage that it belongs to.", "Once that is mounted, or when nothing has to be: " + p.Fix(h.spec.URI)}
+			m.Detail = []string{
+				"Nothing is put there, so that no disk lands beside the storage that it belongs to.",
+				"Once that is mounted, or when nothing has to be: " + p.Fix(h.spec.URI),
+			}
 			if p.Lost {
 				m.Detail[1] = "Mount it on the host; all else follows."
 			}

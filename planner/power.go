@@ -66,7 +66,8 @@ func (c *computation) bringUp(r *record) {
 	}
 }
 
-// staysOff reports whether a guest that went off by itself is left so: what its block says counts before the settings of the cluster.
+// staysOff reports whether a guest that went off by itself is left so: what its block says counts before the settings
+// of the cluster.
 func (c *computation) staysOff(r *record, code string) bool {
 	when := r.want.OnPoweroff
 	if code == ReasonFoundCrashed {
@@ -100,17 +101,21 @@ func (c *computation) unpause(r *record) {
 	c.act(r, state.Resume, ActResume, c.because(r, ReasonFoundPaused, "it was found paused"))
 }
 
-// stalled decides about a guest that stands still because it couldn't write to its disk: what its block says counts, whatever the settings of
-// the cluster say of paused ones.
+// stalled decides about a guest that stands still because it couldn't write to its disk: what its block says counts,
+// whatever the settings of the cluster say of paused ones.
 func (c *computation) stalled(r *record) {
 	if r.want.OnIOError == spec.StalledResume {
-		c.act(r, state.Resume, ActResume, state.Reason{Code: ReasonFoundIOError, Message: "an I/O error of its disk paused it"})
+		c.act(r, state.Resume, ActResume,
+			state.Reason{Code: ReasonFoundIOError, Message: "an I/O error of its disk paused it"})
 		return
 	}
 	c.fail(Message{Code: CodeIOError, Address: r.address(), Source: r.source(),
 		Summary: fmt.Sprintf("%s is paused on %s by an I/O error of its disk", r.address(), r.host.name()),
-		Detail: []string{"It stays paused so that nothing is lost: free space in its pool or mend the storage, then resume it",
-			"with `virsh resume " + r.domain.Name + "` on the host. With on_io_error = \"resume\" in its block novaplan does that."}})
+		Detail: []string{
+			"It stays paused so that nothing is lost: free space in its pool or mend the storage, then resume it",
+			"with `virsh resume " + r.domain.Name +
+				"` on the host. With on_io_error = \"resume\" in its block novaplan does that.",
+		}})
 }
 
 // halfMigrated: a migration that broke off paused the guest. It may run at the other end, which has to be
@@ -122,8 +127,9 @@ func (c *computation) halfMigrated(r *record) bool {
 		return false
 	}
 	m := Message{Code: CodeSplitBrain, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("%s is paused on %s by a migration that broke off (%s)", r.address(), r.host.name(), reason),
-		Detail:  []string{"It is not resumed: it may run at the other end."}}
+		Summary: fmt.Sprintf("%s is paused on %s by a migration that broke off (%s)",
+			r.address(), r.host.name(), reason),
+		Detail: []string{"It is not resumed: it may run at the other end."}}
 	if len(unseen) > 0 {
 		m.Detail = append(m.Detail, "Not looked at: "+joinNames(unseen, 4)+".")
 	}

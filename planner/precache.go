@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// cachesAtOnce is how many images a controller that keeps the fleet is bringing to hosts ahead of their use. While any is on its way no cached
-// image is deleted, so the rest isn't approved yet.
+// cachesAtOnce is how many images a controller that keeps the fleet is bringing to hosts ahead of their use. While any
+// is on its way no cached image is deleted, so the rest isn't approved yet.
 const cachesAtOnce = 4
 
 // precache brings images to where they are kept ready. Nothing waits for it.
@@ -65,7 +65,8 @@ func (c *computation) cache(image *spec.Image, jobs []*job, places *upload) {
 
 func cacheJob(image *spec.Image, h *host, pool state.Pool) *job {
 	j := &job{op: state.Operation{Action: state.CacheImage, Image: image.Address, To: h.address(), Pool: pool,
-		Reason: state.Reason{Code: ReasonPrecache, Message: "it is kept ready there" + at(image.Source)}}, from: -1, to: -1}
+		Reason: state.Reason{Code: ReasonPrecache, Message: "it is kept ready there" + at(image.Source)}},
+		from: -1, to: -1}
 	if h.claim != nil {
 		j.after = append(j.after, h.claim)
 	}

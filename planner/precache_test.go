@@ -27,7 +27,8 @@ func (w *world) addPool(path string) {
 	}
 }
 
-// TestPrecachePlaces: an image goes to the hosts and pools that its block names, once to a shared pool, and not where nothing is placed.
+// TestPrecachePlaces: an image goes to the hosts and pools that its block names, once to a shared pool, and not where
+// nothing is placed.
 func TestPrecachePlaces(t *testing.T) {
 	second := func(s *spec.Spec) {
 		s.Pools = append(s.Pools, spec.Pool{Address: "pool.q", Name: "q", Path: "/q"})
@@ -37,14 +38,19 @@ func TestPrecachePlaces(t *testing.T) {
 		options Options
 		want    string
 	}{
-		"everywhere":      {func(*spec.Spec) {}, Options{}, "h1/p h2/p h3/p"},
-		"not asked for":   {func(s *spec.Spec) { s.Images[0].Precache = nil }, Options{}, ""},
-		"a host":          {func(s *spec.Spec) { s.Images[0].Precache.Hosts = []spec.Address{"host.h2"} }, Options{}, "h2/p"},
-		"no host":         {func(s *spec.Spec) { s.Images[0].Precache.Hosts = []spec.Address{} }, Options{}, ""},
-		"a drained host":  {func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }, Options{}, "h2/p h3/p"},
-		"shared":          {func(s *spec.Spec) { s.Pools[0].Shared = true }, Options{}, "h1/p"},
-		"two pools":       {second, Options{}, "h1/p h1/q h2/p h2/q h3/p h3/q"},
-		"one of the two":  {func(s *spec.Spec) { second(s); s.Images[0].Precache.Pools = []spec.Address{"pool.q"} }, Options{}, "h1/q h2/q h3/q"},
+		"everywhere":    {func(*spec.Spec) {}, Options{}, "h1/p h2/p h3/p"},
+		"not asked for": {func(s *spec.Spec) { s.Images[0].Precache = nil }, Options{}, ""},
+		"a host": {func(s *spec.Spec) {
+			s.Images[0].Precache.Hosts = []spec.Address{"host.h2"}
+		}, Options{}, "h2/p"},
+		"no host":        {func(s *spec.Spec) { s.Images[0].Precache.Hosts = []spec.Address{} }, Options{}, ""},
+		"a drained host": {func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }, Options{}, "h2/p h3/p"},
+		"shared":         {func(s *spec.Spec) { s.Pools[0].Shared = true }, Options{}, "h1/p"},
+		"two pools":      {second, Options{}, "h1/p h1/q h2/p h2/q h3/p h3/q"},
+		"one of the two": {func(s *spec.Spec) {
+			second(s)
+			s.Images[0].Precache.Pools = []spec.Address{"pool.q"}
+		}, Options{}, "h1/q h2/q h3/q"},
 		"no pool":         {func(s *spec.Spec) { s.Pools = nil }, Options{}, "h1 h2 h3"},
 		"a few at a time": {second, Options{Unasked: true}, "h1/p h1/q h2/p h2/q"},
 	} {
@@ -59,14 +65,16 @@ func TestPrecachePlaces(t *testing.T) {
 			if got := cached(p.Operations); got != c.want {
 				t.Errorf("%q, want %q", got, c.want)
 			}
-			if without := w.plan(s, Options{Leave: []string{ReasonPrecache}}); p.Summary.Change != without.Summary.Change || p.Digest != without.Digest {
+			if without := w.plan(s, Options{Leave: []string{ReasonPrecache}}); p.Summary.Change !=
+				without.Summary.Change || p.Digest != without.Digest {
 				t.Error("it makes the plan another one")
 			}
 		})
 	}
 }
 
-// TestPrecacheNeedsThePool: an image isn't sent to a host that lacks the pool, be it a shared one that is mounted elsewhere.
+// TestPrecacheNeedsThePool: an image isn't sent to a host that lacks the pool, be it a shared one that is mounted
+// elsewhere.
 func TestPrecacheNeedsThePool(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		s := imageFleet(2, shared)
@@ -94,7 +102,8 @@ func TestPrecacheIsWithdrawn(t *testing.T) {
 		t.Errorf("approved twice: %+v", p)
 	}
 	p := w.plan(s, Options{})
-	if len(approved.Operations) != 2 || !slices.Equal(p.Cancel, []string{approved.Operations[0].ID, approved.Operations[1].ID}) {
+	if len(approved.Operations) != 2 ||
+		!slices.Equal(p.Cancel, []string{approved.Operations[0].ID, approved.Operations[1].ID}) {
 		t.Errorf("of %d operations %v are withdrawn", len(approved.Operations), p.Cancel)
 	}
 }

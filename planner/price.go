@@ -41,7 +41,8 @@ func seconds(j *job, bandwidthMiBps int) float64 {
 			bytes = j.change.Bytes
 		}
 		return secondsPerMove + float64(bytes)/rate
-	case state.Stop, state.Terminate, state.Reboot, state.Resize, state.Rebuild, state.Rescue, state.Unrescue, state.Revert, state.Shelve:
+	case state.Stop, state.Terminate, state.Reboot, state.Resize, state.Rebuild, state.Rescue, state.Unrescue,
+		state.Revert, state.Shelve:
 		return secondsPerStop
 	}
 	return secondsPerOther

@@ -5,10 +5,12 @@ import (
 	"strings"
 )
 
-// Names are handed on: db becomes db_old, and db_new db. By their addresses alone db would be what it was, and db_new gone.
+// Names are handed on: db becomes db_old, and db_new db. By their addresses alone db would be what it was, and db_new
+// gone.
 
-// promoted finds out which blocks were given each other's names, where something would be lost if each were what it is called: from what is gone it
-// goes on to the block that has its body now, to what that was, and so on, until there is one that is new.
+// promoted finds out which blocks were given each other's names, where something would be lost if each were what it is
+// called: from what is gone it goes on to the block that has its body now, to what that was, and so on, until there is
+// one that is new.
 func (m *match) promoted() {
 	body := func(e *element) string { return bodyOf(e) }
 	starts, _ := m.loose()
@@ -50,7 +52,8 @@ func (m *match) promoted() {
 	}
 }
 
-// inPlace reports whether a block that doesn't count its elements is taken for what had its address, and nobody said so.
+// inPlace reports whether a block that doesn't count its elements is taken for what had its address, and nobody said
+// so.
 func (m *match) inPlace(j int) bool {
 	i := m.was[j]
 	if i == none || m.old[i].address != m.fresh[j].address || m.change.said[m.fresh[j].address] {
@@ -81,8 +84,9 @@ func (e *element) tells(other *element) bool {
 	return !slices.Equal(a.marks, b.marks)
 }
 
-// beside returns something that kept its name and is like something that is gone and something that is new, when names may have been handed on over
-// it, or none: it was db, and is db_old or db_new, or stands now where the one that is gone stood.
+// beside returns something that kept its name and is like something that is gone and something that is new, when names
+// may have been handed on over it, or none: it was db, and is db_old or db_new, or stands now where the one that is
+// gone stood.
 func (m *match) beside(i, j int) int {
 	gone, now := &m.old[i], &m.fresh[j]
 	for k, x := range m.was {

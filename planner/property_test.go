@@ -31,12 +31,15 @@ func TestPlansAreSafeAndConverge(t *testing.T) {
 			kept := w.comfortable(s)
 			p := w.approve(s, o)
 			for _, op := range p.Operations {
-				if op.Action == state.Migrate && kept[op.Instance] && op.Reason.Code != ReasonHop && op.Reason.Code != ReasonResize {
+				if op.Action == state.Migrate && kept[op.Instance] && op.Reason.Code != ReasonHop &&
+					op.Reason.Code != ReasonResize {
 					r.Fatalf("%s moves without need: %+v", op.Instance, op)
 				}
 			}
 			w.settle(r, s, o)
-			if slices.ContainsFunc(p.Unplaced, func(u Unplaced) bool { return strings.HasPrefix(u.Reason.Message, "keeps its size") }) {
+			if slices.ContainsFunc(p.Unplaced, func(u Unplaced) bool {
+				return strings.HasPrefix(u.Reason.Message, "keeps its size")
+			}) {
 				w.approve(s, o) // where it went, another one took the room first: it may go on from there
 				w.settle(r, s, o)
 			}
@@ -47,8 +50,9 @@ func TestPlansAreSafeAndConverge(t *testing.T) {
 	})
 }
 
-// settle carries out what was approved for s. What else the block of an instance says is done by the next apply when it is paused or
-// shelved and wanted running, or when its last resize ends, and one that is evacuated is shelved after that.
+// settle carries out what was approved for s. What else the block of an instance says is done by the next apply when it
+// is paused or shelved and wanted running, or when its last resize ends, and one that is evacuated is shelved after
+// that.
 func (w *world) settle(r *rapid.T, s *spec.Spec, o Options) {
 	later := slices.ContainsFunc(s.Instances, func(in spec.Instance) bool {
 		have, placed := w.st.Instances.Get(string(in.Address))
@@ -58,7 +62,8 @@ func (w *world) settle(r *rapid.T, s *spec.Spec, o Options) {
 			d = w.domain(have)
 		}
 		wakes := shelved || d != nil && d.Power == PowerPaused
-		return placed && have.Kept != nil || in.State == spec.Running && wakes || in.State == spec.Shelved && placed && !w.obs.Hosts[have.Host].Reachable
+		return placed && have.Kept != nil || in.State == spec.Running && wakes ||
+			in.State == spec.Shelved && placed && !w.obs.Hosts[have.Host].Reachable
 	})
 	w.runAtRandom(r, forever)
 	if later {
@@ -128,8 +133,10 @@ func randomFleet(r *rapid.T) *spec.Spec {
 		s.Hosts[i].Zone = rapid.SampledFrom([]spec.Address{"zone.az1", "zone.az2"}).Draw(r, "zone")
 	}
 	s.Groups = []spec.ServerGroup{
-		{Address: "server_group.apart", Name: "apart", Policy: spec.AntiAffinity, MaxServerPerHost: rapid.IntRange(0, 2).Draw(r, "max")},
-		{Address: "server_group.together", Name: "together", Policy: spec.Affinity, SplitWhileMoving: rapid.Bool().Draw(r, "split")},
+		{Address: "server_group.apart", Name: "apart", Policy: spec.AntiAffinity,
+			MaxServerPerHost: rapid.IntRange(0, 2).Draw(r, "max")},
+		{Address: "server_group.together", Name: "together", Policy: spec.Affinity,
+			SplitWhileMoving: rapid.Bool().Draw(r, "split")},
 		{Address: "server_group.soft", Name: "soft", Policy: spec.SoftAntiAffinity},
 	}
 	s.Migration = spec.Migration{ParallelPerHost: rapid.IntRange(1, 3).Draw(r, "parallel")}
@@ -139,12 +146,17 @@ func randomFleet(r *rapid.T) *spec.Spec {
 // mutate returns the next version of a spec.
 func mutate(r *rapid.T, s *spec.Spec, round int) *spec.Spec {
 	return edit(s, func(s *spec.Spec) {
-		s.Instances = slices.DeleteFunc(s.Instances, func(spec.Instance) bool { return rapid.IntRange(0, 4).Draw(r, "remove") == 0 })
+		s.Instances = slices.DeleteFunc(s.Instances, func(spec.Instance) bool {
+			return rapid.IntRange(0, 4).Draw(r, "remove") == 0
+		})
 		for n := range rapid.IntRange(0, 5).Draw(r, "add") {
-			in := inst(fmt.Sprintf("i%d-%d", round, n), rapid.SampledFrom([]string{"small", "mid", "big"}).Draw(r, "flavor"))
-			in.Group = rapid.SampledFrom([]spec.Address{"", "", "server_group.apart", "server_group.together", "server_group.soft"}).Draw(r, "group")
+			in := inst(fmt.Sprintf("i%d-%d", round, n),
+				rapid.SampledFrom([]string{"small", "mid", "big"}).Draw(r, "flavor"))
+			in.Group = rapid.SampledFrom([]spec.Address{"", "", "server_group.apart", "server_group.together",
+				"server_group.soft"}).Draw(r, "group")
 			in.Zone = rapid.SampledFrom([]spec.Address{"", "", "zone.az1"}).Draw(r, "wants zone")
-			in.State = rapid.SampledFrom([]spec.Power{spec.Running, spec.Running, spec.Stopped, spec.Paused}).Draw(r, "state")
+			in.State = rapid.SampledFrom([]spec.Power{spec.Running, spec.Running, spec.Stopped, spec.Paused}).Draw(r,
+				"state")
 			if rapid.Bool().Draw(r, "backed up") {
 				in.Backup = &spec.Backup{Interval: 24 * time.Hour, Keep: 2}
 			}
@@ -160,17 +172,21 @@ func mutate(r *rapid.T, s *spec.Spec, round int) *spec.Spec {
 				in.Host, in.Zone = "", "zone.az2"
 			case 3, 4:
 				if in.Flavor == "flavor.small" {
-					in.Flavor = rapid.SampledFrom([]spec.Address{"flavor.three", "flavor.mid", "flavor.big"}).Draw(r, "resize")
-					in.Resize = rapid.SampledFrom([]*spec.Resize{nil, nil, carefully(spec.ConfirmResize), carefully(spec.RevertResize)}).Draw(r, "confirm")
+					in.Flavor = rapid.SampledFrom([]spec.Address{"flavor.three", "flavor.mid", "flavor.big"}).Draw(r,
+						"resize")
+					in.Resize = rapid.SampledFrom([]*spec.Resize{nil, nil, carefully(spec.ConfirmResize),
+						carefully(spec.RevertResize)}).Draw(r, "confirm")
 				}
 			case 5:
 				in.State = rapid.SampledFrom([]spec.Power{spec.Running, spec.Shelved}).Draw(r, "shelve")
 			case 2:
-				in.Group = rapid.SampledFrom([]spec.Address{"", "server_group.apart", "server_group.together"}).Draw(r, "regroup")
+				in.Group = rapid.SampledFrom([]spec.Address{"", "server_group.apart", "server_group.together"}).Draw(r,
+					"regroup")
 			}
 		}
 		for i := range s.Hosts {
-			s.Hosts[i].Mode = rapid.SampledFrom([]spec.Mode{spec.ModeActive, spec.ModeActive, spec.ModeActive, spec.ModeDrain, spec.ModeCordon}).Draw(r, "mode")
+			s.Hosts[i].Mode = rapid.SampledFrom([]spec.Mode{spec.ModeActive, spec.ModeActive, spec.ModeActive,
+				spec.ModeDrain, spec.ModeCordon}).Draw(r, "mode")
 		}
 	})
 }
@@ -196,7 +212,8 @@ func (w *world) comfortable(s *spec.Spec) map[spec.Address]bool {
 	kept := map[spec.Address]bool{}
 	for _, in := range w.st.Instances.All() {
 		want, h := d.Index.Instances[in.Address], d.Index.Hosts[in.Host]
-		if want == nil || h.Mode == spec.ModeDrain || want.Host != "" && want.Host != in.Host || want.Zone != "" && want.Zone != h.Zone {
+		if want == nil || h.Mode == spec.ModeDrain || want.Host != "" && want.Host != in.Host ||
+			want.Zone != "" && want.Zone != h.Zone {
 			continue
 		}
 		kept[in.Address] = want.Group == "" || want.Group == "server_group.soft"
@@ -219,7 +236,8 @@ func (w *world) runAtRandom(r *rapid.T, steps int) {
 			w.st = before
 			if refused == nil {
 				startable = append(startable, id)
-			} else if !w.failures && w.newest(id) && w.next(id) && (refused.Code == state.NoCapacity || refused.Code == state.GroupPolicy) {
+			} else if !w.failures && w.newest(id) && w.next(id) &&
+				(refused.Code == state.NoCapacity || refused.Code == state.GroupPolicy) {
 				r.Fatalf("the graph lets %s start and the record doesn't: %s", id, refused.Message)
 			}
 		}
@@ -242,8 +260,8 @@ func (w *world) runAtRandom(r *rapid.T, steps int) {
 	}
 }
 
-// newest reports whether an operation is of the last approval. Earlier ones can't wait for what was approved after them, and may be
-// held back.
+// newest reports whether an operation is of the last approval. Earlier ones can't wait for what was approved after
+// them, and may be held back.
 func (w *world) newest(id string) bool {
 	return strings.HasPrefix(id, fmt.Sprintf("%d-", w.st.Approvals))
 }
@@ -260,7 +278,8 @@ func (w *world) next(id string) bool {
 // end finishes a running operation, or, where failures happen, lets one fail that left no trace.
 func (w *world) end(r *rapid.T, id string) {
 	op, _ := w.st.Operations.Get(id)
-	if w.failures && (op.Action == state.Create || op.Action == state.Migrate) && rapid.IntRange(0, 2).Draw(r, "fails") == 0 {
+	if w.failures && (op.Action == state.Create || op.Action == state.Migrate) &&
+		rapid.IntRange(0, 2).Draw(r, "fails") == 0 {
 		w.must(state.Command{Finish: &state.Finish{Operation: id, Epoch: 1, Error: "no space left"}})
 		return
 	}
@@ -295,7 +314,8 @@ func (w *world) checkSafe(r *rapid.T) {
 
 // breaches counts how far hard group policies are from being met. A change of the spec may break one; no
 // operation may, but those of a group that moves as a whole: while one of them isn't done, its group may be on
-// the host that it leaves and the one that it goes to, and nowhere else. What is on a host that is said to be off runs nowhere.
+// the host that it leaves and the one that it goes to, and nowhere else. What is on a host that is said to be off runs
+// nowhere.
 func (w *world) breaches() int {
 	type seat struct{ group, host spec.Address }
 	members, hosts := map[seat]int{}, map[spec.Address]map[spec.Address]bool{}
@@ -332,8 +352,8 @@ func (w *world) breaches() int {
 	return n
 }
 
-// onItsWay reports whether a group is on the two hosts of a move of its own that isn't done, and may be. The move is done
-// when nobody of the group is to leave the first host any more, be it for the second or to be shelved.
+// onItsWay reports whether a group is on the two hosts of a move of its own that isn't done, and may be. The move is
+// done when nobody of the group is to leave the first host any more, be it for the second or to be shelved.
 func (w *world) onItsWay(g spec.Address, on map[spec.Address]bool) bool {
 	if len(on) != 2 {
 		return false
@@ -397,7 +417,8 @@ func TestSwapOfFullHosts(t *testing.T) {
 	// Without a third host there is no first step.
 	tight := edit(s, func(s *spec.Spec) { s.Hosts[2].Mode = spec.ModeCordon })
 	p = w.plan(tight, Options{})
-	if len(p.Operations) != 0 || len(p.Errors) != 2 || p.Errors[0].Code != CodeNoOrder || p.Summary.Unplaced != 2 || len(p.Changes) != 1 {
+	if len(p.Operations) != 0 || len(p.Errors) != 2 || p.Errors[0].Code != CodeNoOrder || p.Summary.Unplaced != 2 ||
+		len(p.Changes) != 1 {
 		t.Errorf("%+v %+v %+v", p.Operations, p.Errors, p.Changes)
 	}
 }
@@ -410,7 +431,8 @@ func TestRoomIsFreedBeforeItIsUsed(t *testing.T) {
 		s.Instances = []spec.Instance{inst("b", "big")}
 		s.Removed = []spec.Removed{{From: "instance.a", Destroy: true}}
 	}))
-	if len(p.Operations) != 2 || p.Operations[0].Action != state.Terminate || !slices.Equal(p.Operations[1].After, []string{p.Operations[0].ID}) {
+	if len(p.Operations) != 2 || p.Operations[0].Action != state.Terminate ||
+		!slices.Equal(p.Operations[1].After, []string{p.Operations[0].ID}) {
 		t.Errorf("%+v", p.Operations)
 	}
 }

@@ -3,8 +3,9 @@ package planner
 // The codes of reasons: why something happens to an instance or host, or why it doesn't. A code is
 // for programs and never changes its meaning; the message beside it is for people.
 const (
-	ReasonNew            = "new"              // in the spec, not in the record
-	ReasonSuccessor      = "successor"        // the same, and the trash has a volume of that name, or an instance that somebody wanted back
+	ReasonNew = "new" // in the spec, not in the record
+	// the same, and the trash has a volume of that name, or an instance that somebody wanted back
+	ReasonSuccessor      = "successor"
 	ReasonRemoved        = "removed"          // in the record, no longer in the spec
 	ReasonForgotten      = "forgotten"        // removed { destroy = false }
 	ReasonDestroy        = "destroy"          // destroy was asked for
@@ -45,14 +46,15 @@ const (
 
 // The codes of what stays as it is: in Unplaced.Reason, Errors and Warnings.
 const (
-	CodeNoValidHost     = "no-valid-host"     // every host was rejected by a filter
-	CodeDrainRefused    = "drain-refused"     // a host can't be emptied, so nothing of it moves
-	CodeDrainPartial    = "drain-partial"     // a host can't be emptied; what fits elsewhere moves
-	CodePinned          = "pinned"            // it is pinned to the host that it should leave
-	CodeCircular        = "circular"          // depends_on goes in a circle
-	CodeSplitBrain      = "split-brain"       // paused by a migration that may have ended elsewhere
-	CodeSaved           = "saved"             // its memory is saved on its host, so it can't leave
-	CodeRescued         = "rescued"           // it boots from a rescue disk, so it can't leave, nor boot from another one
+	CodeNoValidHost  = "no-valid-host" // every host was rejected by a filter
+	CodeDrainRefused = "drain-refused" // a host can't be emptied, so nothing of it moves
+	CodeDrainPartial = "drain-partial" // a host can't be emptied; what fits elsewhere moves
+	CodePinned       = "pinned"        // it is pinned to the host that it should leave
+	CodeCircular     = "circular"      // depends_on goes in a circle
+	CodeSplitBrain   = "split-brain"   // paused by a migration that may have ended elsewhere
+	CodeSaved        = "saved"         // its memory is saved on its host, so it can't leave
+	// it boots from a rescue disk, so it can't leave, nor boot from another one
+	CodeRescued         = "rescued"
 	CodeUnconfirmed     = "unconfirmed"       // its last resize waits for a word
 	CodeReverted        = "reverted"          // it was resized to that and back: it isn't again
 	CodeNoOrder         = "no-order"          // there is no order of steps without overcommitting a host
@@ -80,31 +82,32 @@ const (
 	CodeTwice           = "twice"             // the domain runs on two hosts
 	CodeBehind          = "behind"            // a host has seen a later record than ours
 	CodeUnknownDomain   = "unknown-domain"    // our stamp, but not in the record
-	CodeHostUnread      = "host-unread"       // nobody has read what a host holds since the record was restored or rebuilt
-	CodeUnread          = "unread"            // it may be on such a host, or its address in use there
-	CodeOtherCluster    = "other-cluster"     // a wanted address is stamped by another cluster
-	CodeNameTaken       = "name-taken"        // a domain that isn't ours has the name
-	CodeStaleCopy       = "stale-copy"        // an old definition is left on another host
-	CodeNoAddress       = "no-address"        // an allocation pool is exhausted
-	CodeAddressTaken    = "address-taken"     // a fixed_ip that something else has
-	CodeFlavorTooSmall  = "flavor-too-small"  // smaller than the image's min_disk or min_ram
-	CodeGroupImpossible = "group-impossible"  // a group that its hosts can't meet
-	CodeGroupTogether   = "group-together"    // its affinity group can't move as a whole, nor it alone
-	CodeIOError         = "io-error"          // paused by an I/O error
-	CodeMigrating       = "migrating"         // a migration that we did not start
-	CodeHeld            = "held"              // something on the host has the domain's lock
-	CodeBackingUp       = "backing-up"        // what is done to it begins when its backup is whole
-	CodeMissing         = "missing"           // gone, and it can't be known that it isn't elsewhere
-	CodeSmallerDisk     = "smaller-disk"      // a flavor with smaller disks than there are
-	CodeFirstBoot       = "first-boot"        // a change that a guest reads at its first boot only
-	CodePoolShared      = "pool-shared"       // a pool with disks in it is called shared now, or not any more
-	CodeOtherStack      = "other-stack"       // a folder of another stack would end what there is
-	CodeEmptyFleet      = "empty-fleet"       // instances, but no host
-	CodeNotInTrash      = "not-in-trash"      // nothing is left of an instance that should come back
-	CodeNotInSpec       = "not-in-spec"       // an instance that should come back has no block
-	CodeNoImage         = "no-image"          // the snapshot that it is to be built from isn't there
-	CodeInSpec          = "in-spec"           // a command can't take away what a block wants
-	CodeHoldsSnapshots  = "holds-snapshots"   // a host left the spec with snapshots on it that are wanted
-	CodeVolume          = "volume"            // a volume can't be as it is wanted, or not yet
-	CodeNoInstance      = "no-instance"       // a command is about an instance that there isn't
+	// nobody has read what a host holds since the record was restored or rebuilt
+	CodeHostUnread      = "host-unread"
+	CodeUnread          = "unread"           // it may be on such a host, or its address in use there
+	CodeOtherCluster    = "other-cluster"    // a wanted address is stamped by another cluster
+	CodeNameTaken       = "name-taken"       // a domain that isn't ours has the name
+	CodeStaleCopy       = "stale-copy"       // an old definition is left on another host
+	CodeNoAddress       = "no-address"       // an allocation pool is exhausted
+	CodeAddressTaken    = "address-taken"    // a fixed_ip that something else has
+	CodeFlavorTooSmall  = "flavor-too-small" // smaller than the image's min_disk or min_ram
+	CodeGroupImpossible = "group-impossible" // a group that its hosts can't meet
+	CodeGroupTogether   = "group-together"   // its affinity group can't move as a whole, nor it alone
+	CodeIOError         = "io-error"         // paused by an I/O error
+	CodeMigrating       = "migrating"        // a migration that we did not start
+	CodeHeld            = "held"             // something on the host has the domain's lock
+	CodeBackingUp       = "backing-up"       // what is done to it begins when its backup is whole
+	CodeMissing         = "missing"          // gone, and it can't be known that it isn't elsewhere
+	CodeSmallerDisk     = "smaller-disk"     // a flavor with smaller disks than there are
+	CodeFirstBoot       = "first-boot"       // a change that a guest reads at its first boot only
+	CodePoolShared      = "pool-shared"      // a pool with disks in it is called shared now, or not any more
+	CodeOtherStack      = "other-stack"      // a folder of another stack would end what there is
+	CodeEmptyFleet      = "empty-fleet"      // instances, but no host
+	CodeNotInTrash      = "not-in-trash"     // nothing is left of an instance that should come back
+	CodeNotInSpec       = "not-in-spec"      // an instance that should come back has no block
+	CodeNoImage         = "no-image"         // the snapshot that it is to be built from isn't there
+	CodeInSpec          = "in-spec"          // a command can't take away what a block wants
+	CodeHoldsSnapshots  = "holds-snapshots"  // a host left the spec with snapshots on it that are wanted
+	CodeVolume          = "volume"           // a volume can't be as it is wanted, or not yet
+	CodeNoInstance      = "no-instance"      // a command is about an instance that there isn't
 )

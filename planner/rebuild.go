@@ -28,12 +28,15 @@ func (c *computation) reimage(r *record) {
 	c.rebuild(r, state.Reason{Code: ReasonImageChanged, Message: "its image changed"}, diffs)
 }
 
-// rebuild gives an instance a new root disk from its image, and a new config drive, where it is. All else of it is kept.
+// rebuild gives an instance a new root disk from its image, and a new config drive, where it is. All else of it is
+// kept.
 func (c *computation) rebuild(r *record, reason state.Reason, diffs []AttributeChange) {
-	if c.refuseLocked(r, r.want.Locked, "rebuild") || c.inRescue(r, "be rebuilt") || c.unconfirmed(r, "be rebuilt") || c.keepsRoot(r) {
+	if c.refuseLocked(r, r.want.Locked, "rebuild") || c.inRescue(r, "be rebuilt") || c.unconfirmed(r, "be rebuilt") ||
+		c.keepsRoot(r) {
 		return
 	}
-	if r.domain == nil || r.domain.Power != PowerRunning && r.domain.Power != PowerOff && r.domain.Power != PowerCrashed {
+	if r.domain == nil ||
+		r.domain.Power != PowerRunning && r.domain.Power != PowerOff && r.domain.Power != PowerCrashed {
 		c.impossibleNow(r, "be rebuilt", "running or stopped")
 		return
 	}
@@ -49,7 +52,10 @@ func (c *computation) rebuild(r *record, reason state.Reason, diffs []AttributeC
 	if c.st.Level > 0 && c.st.Level < state.LevelContent { // what that needs isn't recorded yet
 		back = ""
 	}
-	ch.Details = []string{fmt.Sprintf("what is on its root disk goes to the trash for %s%s; name, addresses and other disks stay", shortDuration(r.have.TrashRetention), back)}
+	ch.Details = []string{
+		fmt.Sprintf("what is on its root disk goes to the trash for %s%s; name, addresses and other disks stay",
+			shortDuration(r.have.TrashRetention), back),
+	}
 	c.jobs[len(c.jobs)-1].op.Build = build
 }
 
@@ -60,7 +66,9 @@ func (c *computation) keepsRoot(r *record) bool {
 	}
 	c.fail(Message{Code: CodePreventDestroy, Address: r.address(), Source: r.source(),
 		Summary: fmt.Sprintf("%s has prevent_destroy: it is not rebuilt", r.address()),
-		Detail:  []string{"A rebuild replaces its root disk. Set lifecycle.prevent_destroy = false, or take the change back."}})
+		Detail: []string{
+			"A rebuild replaces its root disk. Set lifecycle.prevent_destroy = false, or take the change back.",
+		}})
 	return true
 }
 
@@ -97,9 +105,11 @@ func (c *computation) roomForOld(r *record) bool {
 	at, pool := r.host.ordinal, r.have.Pool
 	written := min(c.written(r.have), r.have.Size.DiskMiB)
 	p := c.fleet.Hosts[at].Pool(pool)
-	if lack := c.fleet.Hosts[at].Limits.FitsPool(state.Size{DiskMiB: written}, pool, p.Room, p.Used()); written > 0 && lack != nil {
+	if lack := c.fleet.Hosts[at].Limits.FitsPool(state.Size{DiskMiB: written}, pool, p.Room, p.Used()); written > 0 &&
+		lack != nil {
 		c.fail(Message{Code: CodeNoValidHost, Address: r.address(), Source: r.source(),
-			Summary: fmt.Sprintf("%s can't be rebuilt on %s: there is no room to keep its old root disk: %s", r.address(), r.host.name(), lack.Error())})
+			Summary: fmt.Sprintf("%s can't be rebuilt on %s: there is no room to keep its old root disk: %s",
+				r.address(), r.host.name(), lack.Error())})
 		return false
 	}
 	c.fleet.Discard(at, pool, written)

@@ -13,8 +13,8 @@ func rebuilds(asks []Ask) bool {
 	return len(asks) > 0 && !slices.ContainsFunc(asks, func(a Ask) bool { return a.Action != AskRebuild })
 }
 
-// unclear says of instances that somebody wants rebuilt by files that were not applied yet why nobody can tell which machine is meant: the files call it
-// something else, or give its address to another one.
+// unclear says of instances that somebody wants rebuilt by files that were not applied yet why nobody can tell which
+// machine is meant: the files call it something else, or give its address to another one.
 func unclear(st state.State, base, proposed *spec.Spec, asks []Ask) map[spec.Address]string {
 	proposed = marked(st, base, withImpliedMoves(st, base, proposed))
 	moves := movesOf(proposed)
@@ -48,9 +48,9 @@ func unclear(st state.State, base, proposed *spec.Spec, asks []Ask) map[spec.Add
 	return asked
 }
 
-// RebuildSpec returns base with what a new root disk is built from, and what its guest is told, as proposed has it for the instances that are asked
-// for. Nothing else of proposed comes into force: the next plan shows that. What proposed protects is protected here too. An instance that proposed
-// doesn't have is left out, which nobody can approve.
+// RebuildSpec returns base with what a new root disk is built from, and what its guest is told, as proposed has it for
+// the instances that are asked for. Nothing else of proposed comes into force: the next plan shows that. What proposed
+// protects is protected here too. An instance that proposed doesn't have is left out, which nobody can approve.
 func RebuildSpec(base, proposed *spec.Spec, asks []Ask) *spec.Spec {
 	s := *base
 	s.Instances = nil
@@ -90,7 +90,8 @@ func picked[T any](named map[spec.Address]bool, there map[spec.Address]*T) func(
 
 // toldAs returns an instance with what comes with a new root disk as another version of its block has it.
 func toldAs(in spec.Instance, want *spec.Instance) spec.Instance {
-	in.Name, in.Image, in.Keypair, in.UserData, in.Metadata, in.ConfigDrive = want.Name, want.Image, want.Keypair, want.UserData, want.Metadata, want.ConfigDrive
+	in.Name, in.Image, in.Keypair, in.UserData, in.Metadata, in.ConfigDrive = want.Name, want.Image, want.Keypair,
+		want.UserData, want.Metadata, want.ConfigDrive
 	in.Source = want.Source
 	if want.Locked != "" {
 		in.Locked = want.Locked

@@ -12,7 +12,9 @@ import (
 
 func TestRebuild(t *testing.T) {
 	newImage := func(s *spec.Spec) {
-		s.Images = append(s.Images, spec.Image{Address: "image.j", Name: "j", Location: "/j", Checksum: "sha256:" + strings.Repeat("7", 64)})
+		s.Images = append(s.Images, spec.Image{
+			Address: "image.j", Name: "j", Location: "/j", Checksum: "sha256:" + strings.Repeat("7", 64),
+		})
 		s.Instances[0].Image = "image.j"
 	}
 	asked := []Ask{{Action: AskRebuild, Instance: "instance.a"}}
@@ -28,16 +30,26 @@ func TestRebuild(t *testing.T) {
 			s.Images[0].Location = "/new"
 			s.Instances[1].Lifecycle.IgnoreChanges = []string{"image"}
 		}, nil, PowerRunning, "image-changed image.i true"},
-		"while off":       {newImage, nil, PowerOff, "image-changed image.j false"},
-		"while paused":    {newImage, nil, PowerPaused, CodeTransition},
-		"asked for":       {func(*spec.Spec) {}, asked, PowerRunning, "requested image.i true"},
-		"locked":          {func(s *spec.Spec) { newImage(s); s.Instances[0].Locked = "audit" }, nil, PowerRunning, CodeLocked},
-		"prevent_destroy": {func(s *spec.Spec) { newImage(s); s.Instances[0].Lifecycle.PreventDestroy = true }, nil, PowerRunning, CodePreventDestroy},
+		"while off":    {newImage, nil, PowerOff, "image-changed image.j false"},
+		"while paused": {newImage, nil, PowerPaused, CodeTransition},
+		"asked for":    {func(*spec.Spec) {}, asked, PowerRunning, "requested image.i true"},
+		"locked": {func(s *spec.Spec) { newImage(s); s.Instances[0].Locked = "audit" }, nil,
+			PowerRunning, CodeLocked},
+		"prevent_destroy": {func(s *spec.Spec) {
+			newImage(s)
+			s.Instances[0].Lifecycle.PreventDestroy = true
+		}, nil, PowerRunning, CodePreventDestroy},
 		"ignored": {func(s *spec.Spec) { newImage(s); s.Instances[0].Lifecycle.IgnoreChanges = []string{"image"} }, nil,
 			PowerRunning, ""},
-		"asked for, image ignored": {func(s *spec.Spec) { newImage(s); s.Instances[0].Lifecycle.IgnoreChanges = []string{"image"} }, asked,
+		"asked for, image ignored": {func(s *spec.Spec) {
+			newImage(s)
+			s.Instances[0].Lifecycle.IgnoreChanges = []string{"image"}
+		}, asked,
 			PowerRunning, "requested image.i true"},
-		"too large": {func(s *spec.Spec) { newImage(s); s.Images[len(s.Images)-1].MinDisk = 1 << 30 }, nil, PowerRunning, CodeFlavorTooSmall},
+		"too large": {func(s *spec.Spec) {
+			newImage(s)
+			s.Images[len(s.Images)-1].MinDisk = 1 << 30
+		}, nil, PowerRunning, CodeFlavorTooSmall},
 		"another architecture": {func(s *spec.Spec) {
 			newImage(s)
 			s.Images[len(s.Images)-1].Properties = map[string]string{"hw_architecture": "riscv64"}
@@ -66,10 +78,12 @@ func TestRebuild(t *testing.T) {
 				}
 				line := p.Changes[slices.IndexFunc(p.Changes, func(ch Change) bool { return ch.Action == ActRebuild })]
 				got += fmt.Sprint(op.Reason.Code, " ", op.Build.Image, " ", line.Interrupts)
-				if op.Build.UUID != a.UUID || op.Build.NICs[0] != a.NICs[0] || op.Instance != a.Address || op.Block != "instance.a" {
+				if op.Build.UUID != a.UUID || op.Build.NICs[0] != a.NICs[0] || op.Instance != a.Address ||
+					op.Block != "instance.a" {
 					t.Errorf("operation %+v", op)
 				}
-				if v := Judge(p, Policy{}); v.Auto || !strings.Contains(strings.Join(v.Why, " "), "1 instance would be rebuilt") {
+				if v := Judge(p, Policy{}); v.Auto ||
+					!strings.Contains(strings.Join(v.Why, " "), "1 instance would be rebuilt") {
 					t.Errorf("may be done by itself: %+v", v)
 				}
 			}
@@ -97,8 +111,8 @@ func TestOneGuestIsInterruptedOnce(t *testing.T) {
 	}
 }
 
-// Files that were edited and not applied yet may call another machine what somebody asks for by its address: then it is left alone, and the
-// answer says who is who.
+// Files that were edited and not applied yet may call another machine what somebody asks for by its address: then it is
+// left alone, and the answer says who is who.
 func TestRebuildOfWhoKnowsWhom(t *testing.T) {
 	asked := func(a spec.Address) Options { return Options{Asks: []Ask{{Action: AskRebuild, Instance: a}}} }
 	for name, tt := range map[string]struct {
@@ -106,11 +120,15 @@ func TestRebuildOfWhoKnowsWhom(t *testing.T) {
 		ask   spec.Address
 		wants string // "" is a rebuild
 	}{
-		"an element left the middle": {func() *spec.Spec { return crew("ann", "cid") }, "instance.vm[1]", "it is bob, and the files make it cid"},
-		"the last one moves up":      {func() *spec.Spec { return crew("ann", "cid") }, "instance.vm[2]", "the files make it instance.vm[1]"},
-		"the whole block":            {func() *spec.Spec { return crew("ann", "cid") }, "instance.vm", "it is bob, and the files make it cid"},
-		"a shorter list":             {func() *spec.Spec { return crew("ann", "bob") }, "instance.vm", "the files don't have it any more"},
-		"one before the edit":        {func() *spec.Spec { return crew("ann", "cid") }, "instance.vm[0]", ""},
+		"an element left the middle": {func() *spec.Spec { return crew("ann", "cid") },
+			"instance.vm[1]", "it is bob, and the files make it cid"},
+		"the last one moves up": {func() *spec.Spec { return crew("ann", "cid") },
+			"instance.vm[2]", "the files make it instance.vm[1]"},
+		"the whole block": {func() *spec.Spec { return crew("ann", "cid") },
+			"instance.vm", "it is bob, and the files make it cid"},
+		"a shorter list": {func() *spec.Spec { return crew("ann", "bob") },
+			"instance.vm", "the files don't have it any more"},
+		"one before the edit": {func() *spec.Spec { return crew("ann", "cid") }, "instance.vm[0]", ""},
 		"moved blocks are there": {func() *spec.Spec {
 			s := crew("ann", "cid")
 			s.Moved = []spec.Moved{{From: "instance.vm[2]", To: "instance.vm[1]"}}
@@ -119,7 +137,9 @@ func TestRebuildOfWhoKnowsWhom(t *testing.T) {
 		}, "instance.vm[1]", "it is bob, and the files make it cid"},
 		"a renamed block, by its old name": {renamedCrew, "instance.vm[1]", "the files call it instance.guest[1]"},
 		"a renamed block, by its new name": {renamedCrew, "instance.guest[1]", "it is still instance.vm[1]"},
-		"one more at the end":              {func() *spec.Spec { return crew("ann", "bob", "cid", "dan") }, "instance.vm[1]", ""},
+		"one more at the end": {func() *spec.Spec {
+			return crew("ann", "bob", "cid", "dan")
+		}, "instance.vm[1]", ""},
 	} {
 		w := newWorld(t, crew("ann", "bob", "cid"))
 		w.converge(crew("ann", "bob", "cid"))
@@ -145,11 +165,15 @@ func renamedCrew() *spec.Spec {
 // A changed image comes into force with the rebuild of one guest. The others keep their disks, whoever plans next.
 func TestRebuildIsForOne(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
-	s.Images = []spec.Image{{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("1")}}
+	s.Images = []spec.Image{
+		{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("1")},
+	}
 	w := newWorld(t, s)
 	w.converge(s)
 	next := edit(s, func(s *spec.Spec) {
-		s.Images = []spec.Image{{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("2")}}
+		s.Images = []spec.Image{
+			{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("2")},
+		}
 	})
 	w.approve(next, Options{Asks: []Ask{{Action: AskRebuild, Instance: "instance.a"}}})
 	for _, ch := range w.replan().Changes {
@@ -157,7 +181,9 @@ func TestRebuildIsForOne(t *testing.T) {
 			t.Errorf("%+v", ch)
 		}
 	}
-	if p := w.plan(next, Options{}); !slices.ContainsFunc(p.Changes, func(ch Change) bool { return ch.Address == "instance.b" && ch.Action == ActRebuild }) {
+	if p := w.plan(next, Options{}); !slices.ContainsFunc(p.Changes, func(ch Change) bool {
+		return ch.Address == "instance.b" && ch.Action == ActRebuild
+	}) {
 		t.Errorf("the folder as a whole: %+v", p.Changes)
 	}
 }

@@ -19,7 +19,8 @@ func TestWhatIsRefused(t *testing.T) {
 		says   string
 	}{
 		"smaller disk": {func(_ *world, s *spec.Spec) {
-			s.Flavors = append(slices.Clone(s.Flavors), spec.Flavor{Address: "flavor.tiny", VCPUs: 1, RAM: 1024, Disk: 512})
+			s.Flavors = append(slices.Clone(s.Flavors),
+				spec.Flavor{Address: "flavor.tiny", VCPUs: 1, RAM: 1024, Disk: 512})
 			s.Instances[0].Flavor = "flavor.tiny"
 		}, CodeSmallerDisk, "instance.a can't be resized to tiny: disk 1024 -> 512 MiB, and disks never shrink"},
 		"other pool": {func(_ *world, s *spec.Spec) {
@@ -32,13 +33,19 @@ func TestWhatIsRefused(t *testing.T) {
 		"fixed ip": {func(_ *world, s *spec.Spec) {
 			s.Instances[0].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.9.9"}}
 		}, CodeUnsupported, "nic0 fixed_ip 10.0.0.2 -> 10.0.9.9"},
-		"renamed block":            {func(_ *world, s *spec.Spec) { s.Instances[0].Address = "instance.b" }, CodeLikelyRename, "was it renamed?"},
-		"host with guests removed": {func(_ *world, s *spec.Spec) { s.Hosts = s.Hosts[1:] }, CodeHostHoldsGuests, "h1 left the spec and still holds 1 instance"},
+		"renamed block": {func(_ *world, s *spec.Spec) {
+			s.Instances[0].Address = "instance.b"
+		}, CodeLikelyRename, "was it renamed?"},
+		"host with guests removed": {func(_ *world, s *spec.Spec) { s.Hosts = s.Hosts[1:] }, CodeHostHoldsGuests,
+			"h1 left the spec and still holds 1 instance"},
 		"claimed by another": {func(w *world, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Inventory.Owner, w.obs.Hosts["host.h2"].Claimed = "other", false
 		}, CodeHostForeign, "h2 is claimed by cluster other"},
-		"one machine twice": {func(w *world, _ *spec.Spec) { w.obs.Hosts["host.h2"].Inventory.UUID = "host.h1" }, CodeHostTwin, "same host UUID"},
-		"fenced":            {func(_ *world, s *spec.Spec) { s.Hosts[0].Mode = spec.ModeFenced }, CodeFencedRuns, "but answers, and 1 instance runs there"},
+		"one machine twice": {func(w *world, _ *spec.Spec) {
+			w.obs.Hosts["host.h2"].Inventory.UUID = "host.h1"
+		}, CodeHostTwin, "same host UUID"},
+		"fenced": {func(_ *world, s *spec.Spec) { s.Hosts[0].Mode = spec.ModeFenced }, CodeFencedRuns,
+			"but answers, and 1 instance runs there"},
 		"unknown domain of ours": {func(w *world, _ *spec.Spec) {
 			w.foreign("host.h2", Domain{UUID: "x", Name: "np-x", Cluster: testCluster, Address: "instance.z"})
 		}, CodeUnknownDomain, "novaplan takeover"},
@@ -53,7 +60,10 @@ func TestWhatIsRefused(t *testing.T) {
 			s.Instances[1].Host = "host.h2"
 		}, CodeNameTaken, "isn't ours"},
 		"address pool exhausted": {func(_ *world, s *spec.Spec) {
-			s.Networks = []spec.Network{{Address: "network.n", Name: "n", Bridge: "br0", CIDR: "10.0.0.0/16", PoolFirst: "10.0.0.2", PoolLast: "10.0.0.2"}}
+			s.Networks = []spec.Network{
+				{Address: "network.n", Name: "n", Bridge: "br0", CIDR: "10.0.0.0/16", PoolFirst: "10.0.0.2",
+					PoolLast: "10.0.0.2"},
+			}
 			s.Instances = append(s.Instances, inst("z", "big"))
 		}, CodeNoAddress, "no free address left between 10.0.0.2 and 10.0.0.2"},
 		"fixed ip taken": {func(_ *world, s *spec.Spec) {
@@ -69,10 +79,12 @@ func TestWhatIsRefused(t *testing.T) {
 			s.Instances[1].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.0.1"}}
 		}, CodeAddressTaken, "10.0.0.1 is the gateway's address"},
 		"flavor too small for the image": {func(_ *world, s *spec.Spec) {
-			s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", MinRAM: 2048, MinDisk: 4096})
+			s.Images = append(slices.Clone(s.Images),
+				spec.Image{Address: "image.j", Name: "j", MinRAM: 2048, MinDisk: 4096})
 			s.Instances = append(s.Instances, inst("z", "small"))
 			s.Instances[1].Image = "image.j"
-		}, CodeFlavorTooSmall, "min_ram is 2048 MiB, flavor small has 1024 min_disk is 4096 MiB, flavor small has 1024"},
+		}, CodeFlavorTooSmall,
+			"min_ram is 2048 MiB, flavor small has 1024 min_disk is 4096 MiB, flavor small has 1024"},
 		"no host takes it": {func(_ *world, s *spec.Spec) {
 			s.Flavors = append(slices.Clone(s.Flavors), spec.Flavor{Address: "flavor.huge", VCPUs: 1, RAM: 99999})
 			s.Instances = append(s.Instances, inst("z", "huge"))
@@ -101,7 +113,9 @@ func TestWhatIsRefused(t *testing.T) {
 			for _, u := range p.Unplaced {
 				said = append(said, u.Reason.Code+": "+u.Reason.Message)
 			}
-			if !slices.ContainsFunc(said, func(s string) bool { return strings.HasPrefix(s, c.code+":") && strings.Contains(s, c.says) }) {
+			if !slices.ContainsFunc(said, func(s string) bool {
+				return strings.HasPrefix(s, c.code+":") && strings.Contains(s, c.says)
+			}) {
 				t.Errorf("said %q", said)
 			}
 			blocks := slices.Contains([]string{CodeLikelyRename, CodeHostHoldsGuests}, c.code)
@@ -129,7 +143,8 @@ func TestPreventDestroyHoldsWhenTheBlockIsGone(t *testing.T) {
 	w.converge(s)
 	for _, o := range []Options{{}, {Destroy: true}} {
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = nil }), o)
-		if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodePreventDestroy}) || p.Blocked() == nil {
+		if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodePreventDestroy}) ||
+			p.Blocked() == nil {
 			t.Errorf("%+v: %+v %+v", o, p.Operations, p.Errors)
 		}
 	}
@@ -166,7 +181,8 @@ func TestAddressOfALeavingInstanceIsPassedOn(t *testing.T) {
 		s.Instances = []spec.Instance{inst("z", "big")}
 		s.Instances[0].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.5.5"}}
 	}))
-	if len(p.Operations) != 2 || p.Operations[0].Action != state.Terminate || !slices.Contains(p.Operations[1].After, p.Operations[0].ID) {
+	if len(p.Operations) != 2 || p.Operations[0].Action != state.Terminate ||
+		!slices.Contains(p.Operations[1].After, p.Operations[0].ID) {
 		t.Errorf("%+v", p.Operations)
 	}
 }
@@ -219,7 +235,8 @@ func TestDestroyKeepsHostsWithTrash(t *testing.T) {
 	if p.Summary.Terminate != 2 || len(p.Operations) != 2 || p.Blocked() != nil {
 		t.Fatalf("%+v %+v", p.Summary, p.Errors)
 	}
-	if !slices.Equal(codes(p.Warnings), []string{CodeHostHoldsTrash}) || !strings.Contains(p.Warnings[0].Detail[0], "from 2026-11-24 09:00 UTC on") ||
+	if !slices.Equal(codes(p.Warnings), []string{CodeHostHoldsTrash}) ||
+		!strings.Contains(p.Warnings[0].Detail[0], "from 2026-11-24 09:00 UTC on") ||
 		!strings.Contains(p.Warnings[0].Summary, "with the disks of 2 instances in the trash") {
 		t.Errorf("%+v", p.Warnings)
 	}
@@ -254,7 +271,8 @@ func TestHostLeavesWithItsGuests(t *testing.T) {
 		s.Instances = nil
 		s.Hosts = slices.DeleteFunc(s.Hosts, func(h spec.Host) bool { return h.Address == w.at("instance.a") })
 	}), Options{})
-	if len(p.Operations) != 2 || p.Operations[0].Action != state.Terminate || p.Operations[1].Action != state.Unclaim || len(p.Errors) != 0 {
+	if len(p.Operations) != 2 || p.Operations[0].Action != state.Terminate || p.Operations[1].Action != state.Unclaim ||
+		len(p.Errors) != 0 {
 		t.Errorf("%+v %+v", p.Operations, p.Errors)
 	}
 	w.run()
@@ -295,7 +313,8 @@ func TestExplainNamesEveryHost(t *testing.T) {
 	s.Hosts[2].Mode = spec.ModeCordon
 	w := newWorld(t, s)
 	e := Explain(Propose(w.st, s, Options{}), w.obs, testTime, Options{}, "instance.a")
-	if e == nil || e.Change == nil || len(e.Placement.Ranked) != 2 || e.Placement.Rejections[0].Reasons[0].Message != "compute: is cordoned" {
+	if e == nil || e.Change == nil || len(e.Placement.Ranked) != 2 ||
+		e.Placement.Rejections[0].Reasons[0].Message != "compute: is cordoned" {
 		t.Fatalf("%+v", e)
 	}
 	w.converge(s)

@@ -23,7 +23,8 @@ func TestEqualRequestsAreExplainedOnce(t *testing.T) {
 	check := func(what string, p *Plan, unplaced, explained int) {
 		t.Helper()
 		if len(p.Unplaced) != unplaced || explanations(p) != explained {
-			t.Errorf("%s: %d unplaced with %d explanations, want %d with %d", what, len(p.Unplaced), explanations(p), unplaced, explained)
+			t.Errorf("%s: %d unplaced with %d explanations, want %d with %d",
+				what, len(p.Unplaced), explanations(p), unplaced, explained)
 		}
 	}
 	check("new ones", w.plan(edit(s, wrongFlavor), Options{}), 20, zones)

@@ -30,9 +30,9 @@ func (c *computation) unclaimRemovedHosts() {
 	}
 }
 
-// letGo releases a host, after what is terminated there. It returns what has disks in its trash: then the host is kept, because who
-// gives it back can't delete anything on it any more. A host
-// that seems to be in the spec under another address is noted in renamed instead.
+// letGo releases a host, after what is terminated there. It returns what has disks in its trash: then the host is kept,
+// because who gives it back can't delete anything on it any more. A host that seems to be in the spec under another
+// address is noted in renamed instead.
 func (c *computation) letGo(h *host, renamed renames) map[spec.Address]bool {
 	var held []string
 	var leaving []*job
@@ -92,10 +92,14 @@ func (c *computation) letGo(h *host, renamed renames) map[spec.Address]bool {
 // refuseRelease: a host left the spec with instances on it that stay. A destroy goes on elsewhere: what can't be
 // reached now is terminated when it can.
 func (c *computation) refuseRelease(h *host, held []string) {
-	c.fail(Message{Code: CodeHostHoldsGuests, Address: h.address(), Blocks: !c.options.Destroy && c.base().Index.Hosts[h.address()] != nil,
-		Summary: fmt.Sprintf("%s left the spec and still holds %s", h.name(), counted(len(held), "instance", "instances")),
+	c.fail(Message{
+		Code: CodeHostHoldsGuests, Address: h.address(),
+		Blocks: !c.options.Destroy && c.base().Index.Hosts[h.address()] != nil,
+		Summary: fmt.Sprintf("%s left the spec and still holds %s",
+			h.name(), counted(len(held), "instance", "instances")),
 		Detail: []string{joinNames(held, 8),
-			"Put the block back with mode = \"drain\" and apply; remove it when the host is empty."}})
+			"Put the block back with mode = \"drain\" and apply; remove it when the host is empty."},
+	})
 }
 
 // onlyHere: disks in this pool can be deleted through no host that stays in the spec.
@@ -132,9 +136,12 @@ func (c *computation) warnTrash(kept []*host, waste map[spec.Address]bool) {
 	}
 	m := Message{Code: CodeHostHoldsTrash,
 		Summary: fmt.Sprintf("%s left the spec with %s in the trash", joinNames(names, 8), countWaste(waste)),
-		Detail: []string{fmt.Sprintf("%s claimed till these are deleted, from %s on: an apply or destroy after that deletes them,",
-			stays(len(kept)), moment(last)), "and the one after it gives the " + hosts(len(kept)) + " back.",
-			"To have the " + hosts(len(kept)) + " back now: `novaplan trash purge -all` deletes them at once, then destroy again; `novaplan destroy -purge` does both."}}
+		Detail: []string{
+			fmt.Sprintf("%s claimed till these are deleted, from %s on: an apply or destroy after that deletes them,",
+				stays(len(kept)), moment(last)), "and the one after it gives the " + hosts(len(kept)) + " back.",
+			"To have the " + hosts(len(kept)) + " back now: `novaplan trash purge -all` deletes them at once, " +
+				"then destroy again; `novaplan destroy -purge` does both.",
+		}}
 	if len(kept) == 1 {
 		m.Address = kept[0].address()
 	}

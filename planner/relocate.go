@@ -18,7 +18,8 @@ func (c *computation) relocate() {
 	for at, leaving := range c.drains {
 		guests[at] = len(leaving)
 	}
-	for c.evacuate() || c.settle() || c.settleUnits() || c.empty() || c.exchange() || c.resizeSome(false) || c.follow() {
+	for c.evacuate() || c.settle() || c.settleUnits() || c.empty() || c.exchange() ||
+		c.resizeSome(false) || c.follow() {
 	}
 	c.resizeSome(true)
 	for _, r := range c.moves {
@@ -135,7 +136,9 @@ func (c *computation) empty() bool {
 			c.takeBack(found)
 			continue
 		}
-		reason := state.Reason{Code: ReasonHostDrain, Message: fmt.Sprintf("host %s is draining%s", h.name(), at(h.spec.ModeAt))}
+		reason := state.Reason{
+			Code: ReasonHostDrain, Message: fmt.Sprintf("host %s is draining%s", h.name(), at(h.spec.ModeAt)),
+		}
 		for _, m := range found {
 			c.move(m, reason)
 		}

@@ -34,8 +34,9 @@ func (c *computation) remove(r *record) {
 		reason = state.Reason{Code: ReasonDestroy, Message: "destroy was asked for"}
 	}
 	change := &Change{
-		Address: r.have.Address, Name: r.have.Address.Short(), Action: ActTerminate, From: r.have.Host, Reason: reason, Interrupts: true,
-		Details: []string{"disks kept in the trash for " + shortDuration(r.have.TrashRetention)},
+		Address: r.have.Address, Name: r.have.Address.Short(), Action: ActTerminate, From: r.have.Host, Reason: reason,
+		Interrupts: true,
+		Details:    []string{"disks kept in the trash for " + shortDuration(r.have.TrashRetention)},
 	}
 	j := c.add(&job{
 		op:   state.Operation{Action: state.Terminate, Instance: r.have.Address, From: r.have.Host, Reason: reason},
@@ -61,13 +62,16 @@ func (c *computation) forget(r *record, keep *spec.Removed) {
 	reason := state.Reason{Code: ReasonForgotten, Message: "removed without destroying" + at(keep.Source)}
 	details := []string{"the guest stays as it is, and is nobody's"}
 	if r.have.Kept != nil {
-		details = append(details, "copies of its disks from before its last resize go to the trash for "+shortDuration(r.have.TrashRetention))
+		details = append(details,
+			"copies of its disks from before its last resize go to the trash for "+shortDuration(r.have.TrashRetention))
 	}
 	c.add(&job{
 		op:   state.Operation{Action: state.Forget, Instance: r.have.Address, From: r.have.Host, Reason: reason},
 		from: -1, to: -1, occupant: c.occupant(r.have),
-	}, &Change{Address: r.have.Address, Name: r.have.Address.Short(), Action: ActForget, From: r.have.Host, Reason: reason,
-		Details: details})
+	}, &Change{
+		Address: r.have.Address, Name: r.have.Address.Short(), Action: ActForget, From: r.have.Host, Reason: reason,
+		Details: details,
+	})
 }
 
 // removedBlock returns the removed block about an instance or its whole block.

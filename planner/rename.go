@@ -21,7 +21,9 @@ var clues = []clue{
 	{key: func(e *element, _ bool) string { return e.owner }},
 	{key: func(e *element, _ bool) string { return fmt.Sprint(e.address.Block(), " ", bodyOf(e)) }},
 	{key: func(e *element, whole bool) string { return when(whole, bodyOf(e)) }, sure: true, only: true},
-	{key: func(e *element, whole bool) string { return when(whole, keyPart(e.address)+" "+bodyOf(e)) }, sure: true, only: true},
+	{key: func(e *element, whole bool) string {
+		return when(whole, keyPart(e.address)+" "+bodyOf(e))
+	}, sure: true, only: true},
 	{key: func(e *element, whole bool) string { return when(whole, bodyOf(e)) }, only: true},
 }
 
@@ -34,7 +36,8 @@ func when(ok bool, key string) string {
 
 func keyPart(a spec.Address) string { return strings.TrimPrefix(string(a), string(a.Block())) }
 
-// renamed pairs what is gone with what is new. Where nothing tells which is which, it says so: a guess would give somebody another one's disk.
+// renamed pairs what is gone with what is new. Where nothing tells which is which, it says so: a guess would give
+// somebody another one's disk.
 func (m *match) renamed() {
 	gone, fresh := m.wholeBlocks()
 	for _, c := range clues {
@@ -80,11 +83,13 @@ func (m *match) decide(c clue, old, now []int) {
 	m.take(now[0], old[0])
 }
 
-// doubtBeside notes that names may have been handed on over something that kept its own, once for the elements of a block.
+// doubtBeside notes that names may have been handed on over something that kept its own, once for the elements of a
+// block.
 func (m *match) doubtBeside(i, j, x int) {
 	for n := range m.doubts {
 		d := &m.doubts[n]
-		if len(d.beside) > 0 && m.old[d.old[0]].address.Block() == m.old[i].address.Block() && m.fresh[d.fresh[0]].address.Block() == m.fresh[j].address.Block() {
+		if len(d.beside) > 0 && m.old[d.old[0]].address.Block() == m.old[i].address.Block() &&
+			m.fresh[d.fresh[0]].address.Block() == m.fresh[j].address.Block() {
 			d.old, d.fresh, d.beside = append(d.old, i), append(d.fresh, j), append(d.beside, x)
 			return
 		}

@@ -91,8 +91,9 @@ func (c *computation) rescueAgain(r *record) {
 func (c *computation) keepsRescueDisk(r *record) {
 	if image := r.want.RescueImage; image != "" && !c.sameImages(r.have.Rescue, image) {
 		c.warn(Message{Code: CodeRescued, Address: r.address(), Source: r.source(),
-			Summary: fmt.Sprintf("%s is rescued with %s, and stays so: %s counts the next time", r.address(), r.have.Rescue, image),
-			Detail:  []string{`Apply state = "running", then state = "rescued" again.`}})
+			Summary: fmt.Sprintf("%s is rescued with %s, and stays so: %s counts the next time",
+				r.address(), r.have.Rescue, image),
+			Detail: []string{`Apply state = "running", then state = "rescued" again.`}})
 	}
 }
 
@@ -106,7 +107,8 @@ func (c *computation) endRescue(r *record) {
 		return
 	}
 	if r.domain.Power == PowerSaved { // its memory is one with its rescue disk
-		c.act(r, state.StartUp, ActResume, state.Reason{Code: ReasonFoundSaved, Message: "its memory was found saved on the host"})
+		c.act(r, state.StartUp, ActResume,
+			state.Reason{Code: ReasonFoundSaved, Message: "its memory was found saved on the host"})
 	}
 	interrupts := r.domain.Power.active()
 	c.planUnrescue(r).Interrupts = interrupts
@@ -114,7 +116,9 @@ func (c *computation) endRescue(r *record) {
 
 func (c *computation) planUnrescue(r *record) *Change {
 	ch := c.act(r, state.Unrescue, ActUnrescue, wanted(spec.Running))
-	ch.Details = []string{"boots its own root disk; the rescue disk goes to the trash for " + shortDuration(r.have.TrashRetention)}
+	ch.Details = []string{
+		"boots its own root disk; the rescue disk goes to the trash for " + shortDuration(r.have.TrashRetention),
+	}
 	c.jobs[len(c.jobs)-1].op.Build = r.have.OnItsOwn()
 	return ch
 }

@@ -13,7 +13,8 @@ import (
 // withRescue gives the fleet an image for rescues, and the first instance a state.
 func withRescue(s *spec.Spec, is spec.Power, edits ...func(*spec.Spec)) *spec.Spec {
 	return edit(s, func(s *spec.Spec) {
-		s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.rescue", Name: "rescue", Location: "/r", MinDisk: 2048})
+		s.Images = append(slices.Clone(s.Images),
+			spec.Image{Address: "image.rescue", Name: "rescue", Location: "/r", MinDisk: 2048})
 		s.Instances[0].State, s.Instances[0].RescueImage = is, "image.rescue"
 		for _, e := range edits {
 			e(s)
@@ -32,30 +33,48 @@ func TestRescue(t *testing.T) {
 		asks    []Ask
 		expect  string // actions and what the guest notices, codes of errors and of what stays
 	}{
-		"running":              {false, PowerRunning, spec.Rescued, nil, nil, "rescue !"},
-		"stopped":              {false, PowerOff, spec.Rescued, nil, nil, "rescue"},
-		"crashed":              {false, PowerCrashed, spec.Rescued, nil, nil, "rescue"},
-		"paused":               {false, PowerPaused, spec.Rescued, nil, nil, CodeTransition},
-		"suspended":            {false, PowerSaved, spec.Rescued, nil, nil, CodeTransition},
-		"locked":               {false, PowerRunning, spec.Rescued, func(s *spec.Spec) { s.Instances[0].Locked = "audit" }, nil, CodeLocked},
-		"image is gone":        {false, PowerRunning, spec.Rescued, func(s *spec.Spec) { s.Images = s.Images[:1] }, nil, CodeNoValidHost},
-		"end":                  {true, PowerRunning, spec.Running, nil, nil, "unrescue !"},
-		"end while off":        {true, PowerOff, spec.Running, nil, nil, "unrescue"},
-		"end while saved":      {true, PowerSaved, spec.Running, nil, nil, "start unrescue"},
-		"found off":            {true, PowerOff, spec.Rescued, nil, nil, "start"},
-		"found paused":         {true, PowerPaused, spec.Rescued, nil, nil, "resume"},
-		"to be stopped":        {true, PowerRunning, spec.Stopped, nil, nil, CodeTransition},
-		"to be paused":         {true, PowerRunning, spec.Paused, nil, nil, CodeTransition},
-		"another image":        {true, PowerRunning, spec.Rescued, image, nil, CodeTransition},
-		"another flavor":       {true, PowerRunning, spec.Rescued, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.big" }, nil, CodeTransition},
-		"another rescue image": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) { s.Instances[0].RescueImage = "image.i" }, nil, ""},
-		"removed":              {true, PowerRunning, "", func(s *spec.Spec) { s.Instances = s.Instances[1:] }, nil, "terminate !"},
-		"its host drains":      {true, PowerRunning, spec.Rescued, func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }, nil, CodeDrainRefused + " " + CodeRescued},
-		"to be pinned":         {true, PowerRunning, spec.Rescued, func(s *spec.Spec) { s.Instances[0].Host = "host.h2" }, nil, CodeRescued},
-		"reboot":               {true, PowerRunning, spec.Rescued, nil, []Ask{{Action: AskReboot, Instance: "instance.a"}}, CodeTransition},
-		"snapshot":             {true, PowerRunning, spec.Rescued, nil, []Ask{{Action: AskSnapshot, Instance: "instance.a"}}, CodeTransition},
-		"migrate":              {true, PowerRunning, spec.Rescued, nil, []Ask{{Action: AskMigrate, Instance: "instance.a"}}, CodeTransition},
-		"rebuild":              {true, PowerRunning, spec.Rescued, nil, []Ask{{Action: AskRebuild, Instance: "instance.a"}}, CodeTransition},
+		"running":   {false, PowerRunning, spec.Rescued, nil, nil, "rescue !"},
+		"stopped":   {false, PowerOff, spec.Rescued, nil, nil, "rescue"},
+		"crashed":   {false, PowerCrashed, spec.Rescued, nil, nil, "rescue"},
+		"paused":    {false, PowerPaused, spec.Rescued, nil, nil, CodeTransition},
+		"suspended": {false, PowerSaved, spec.Rescued, nil, nil, CodeTransition},
+		"locked": {false, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+			s.Instances[0].Locked = "audit"
+		}, nil, CodeLocked},
+		"image is gone": {false, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+			s.Images = s.Images[:1]
+		}, nil, CodeNoValidHost},
+		"end":             {true, PowerRunning, spec.Running, nil, nil, "unrescue !"},
+		"end while off":   {true, PowerOff, spec.Running, nil, nil, "unrescue"},
+		"end while saved": {true, PowerSaved, spec.Running, nil, nil, "start unrescue"},
+		"found off":       {true, PowerOff, spec.Rescued, nil, nil, "start"},
+		"found paused":    {true, PowerPaused, spec.Rescued, nil, nil, "resume"},
+		"to be stopped":   {true, PowerRunning, spec.Stopped, nil, nil, CodeTransition},
+		"to be paused":    {true, PowerRunning, spec.Paused, nil, nil, CodeTransition},
+		"another image":   {true, PowerRunning, spec.Rescued, image, nil, CodeTransition},
+		"another flavor": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+			s.Instances[0].Flavor = "flavor.big"
+		}, nil, CodeTransition},
+		"another rescue image": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+			s.Instances[0].RescueImage = "image.i"
+		}, nil, ""},
+		"removed": {true, PowerRunning, "", func(s *spec.Spec) {
+			s.Instances = s.Instances[1:]
+		}, nil, "terminate !"},
+		"its host drains": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+			s.Hosts[0].Mode = spec.ModeDrain
+		}, nil, CodeDrainRefused + " " + CodeRescued},
+		"to be pinned": {true, PowerRunning, spec.Rescued, func(s *spec.Spec) {
+			s.Instances[0].Host = "host.h2"
+		}, nil, CodeRescued},
+		"reboot": {true, PowerRunning, spec.Rescued, nil,
+			[]Ask{{Action: AskReboot, Instance: "instance.a"}}, CodeTransition},
+		"snapshot": {true, PowerRunning, spec.Rescued, nil,
+			[]Ask{{Action: AskSnapshot, Instance: "instance.a"}}, CodeTransition},
+		"migrate": {true, PowerRunning, spec.Rescued, nil,
+			[]Ask{{Action: AskMigrate, Instance: "instance.a"}}, CodeTransition},
+		"rebuild": {true, PowerRunning, spec.Rescued, nil,
+			[]Ask{{Action: AskRebuild, Instance: "instance.a"}}, CodeTransition},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
@@ -136,9 +155,12 @@ func TestRescueNeedsRoom(t *testing.T) {
 	}
 }
 
-// TestEvacuatedRescue: on shared disks it comes up rescued, unless that is over; the operations that follow are planned with it.
+// TestEvacuatedRescue: on shared disks it comes up rescued, unless that is over; the operations that follow are planned
+// with it.
 func TestEvacuatedRescue(t *testing.T) {
-	for want, actions := range map[spec.Power][]state.Action{spec.Rescued: {state.Migrate}, spec.Running: {state.Migrate, state.Unrescue}} {
+	for want, actions := range map[spec.Power][]state.Action{
+		spec.Rescued: {state.Migrate}, spec.Running: {state.Migrate, state.Unrescue},
+	} {
 		s := fleetSpec(2, inst("a", "small"))
 		w := newWorld(t, s)
 		w.converge(s)

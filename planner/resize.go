@@ -17,8 +17,8 @@ type resizing struct {
 	diffs       []AttributeChange
 }
 
-// occupant is what the instance takes while it is resized: the larger of both sizes. What it gives back is there for the next
-// plan.
+// occupant is what the instance takes while it is resized: the larger of both sizes. What it gives back is there for
+// the next plan.
 func (z *resizing) occupant(o placement.Occupant) placement.Occupant {
 	o.Size = o.Size.Union(z.size)
 	return o
@@ -28,15 +28,19 @@ func (z *resizing) occupant(o placement.Occupant) placement.Occupant {
 // else goes.
 func (c *computation) wantSize(r *record) {
 	diffs := c.sizeChange(r)
-	if len(diffs) == 0 || c.refuseLocked(r, r.want.Locked, "a resize") || c.inRescue(r, "be resized") || c.wasReverted(r) || c.unconfirmed(r, "be resized") {
+	if len(diffs) == 0 || c.refuseLocked(r, r.want.Locked, "a resize") || c.inRescue(r, "be resized") ||
+		c.wasReverted(r) || c.unconfirmed(r, "be resized") {
 		return
 	}
 	z := &resizing{diffs: diffs}
 	want, have := c.flavorSize(r), r.have.Nominal()
 	if smaller := shrinks(have, want); smaller != "" {
 		c.fail(Message{Code: CodeSmallerDisk, Address: r.address(), Source: r.source(),
-			Summary: fmt.Sprintf("%s can't be resized to %s: %s, and disks never shrink", r.address(), r.want.Flavor.Short(), smaller),
-			Detail:  []string{"Take a flavor whose disks are at least as large, or list flavor in lifecycle.ignore_changes."}})
+			Summary: fmt.Sprintf("%s can't be resized to %s: %s, and disks never shrink",
+				r.address(), r.want.Flavor.Short(), smaller),
+			Detail: []string{
+				"Take a flavor whose disks are at least as large, or list flavor in lifecycle.ignore_changes.",
+			}})
 		return
 	}
 	if !c.largeEnough(r.want) {
@@ -73,7 +77,8 @@ func shrinks(have, want state.Size) string {
 		name      string
 		have, now int64
 	}{
-		{"disk", have.DiskMiB, want.DiskMiB}, {"ephemeral", have.EphemeralMiB, want.EphemeralMiB}, {"swap", have.SwapMiB, want.SwapMiB},
+		{"disk", have.DiskMiB, want.DiskMiB}, {"ephemeral", have.EphemeralMiB, want.EphemeralMiB},
+		{"swap", have.SwapMiB, want.SwapMiB},
 	} {
 		if d.now < d.have {
 			parts = append(parts, attribute(d.name, d.have, d.now))
@@ -82,8 +87,8 @@ func shrinks(have, want state.Size) string {
 	return strings.Join(parts, ", ")
 }
 
-// resizeSome resizes instances where they will be, and reports whether it moved one whose host lacks the room. Those that may have
-// to leave their hosts anyway wait until that is decided, which last says.
+// resizeSome resizes instances where they will be, and reports whether it moved one whose host lacks the room. Those
+// that may have to leave their hosts anyway wait until that is decided, which last says.
 func (c *computation) resizeSome(last bool) bool {
 	var left []*record
 	moved := false
@@ -97,7 +102,8 @@ func (c *computation) resizeSome(last bool) bool {
 		if lack != "" && here == r.host.ordinal && !c.mustLeave(r) {
 			if m, _ := c.tryMove(r); m != nil {
 				c.move(m, state.Reason{Code: ReasonResize,
-					Message: fmt.Sprintf("flavor %s doesn't fit on %s: %s", r.want.Flavor.Short(), r.host.name(), lack)})
+					Message: fmt.Sprintf("flavor %s doesn't fit on %s: %s",
+						r.want.Flavor.Short(), r.host.name(), lack)})
 				here, moved = m.to, true
 				lack = c.lacks(r, here)
 			}
@@ -150,7 +156,8 @@ func lacksRoom(f *placement.Fleet, r *record, at int) *state.Shortfall {
 // staysSmall reports an instance that keeps its size because there is no room for the new one.
 func (c *computation) staysSmall(r *record, lack string) {
 	u := Unplaced{Address: r.address(), Source: r.source(), Reason: state.Reason{Code: CodeNoValidHost}}
-	u.Reason.Message = fmt.Sprintf("keeps its size: flavor %s doesn't fit on %s (%s)", r.want.Flavor.Short(), r.host.name(), lack)
+	u.Reason.Message = fmt.Sprintf("keeps its size: flavor %s doesn't fit on %s (%s)",
+		r.want.Flavor.Short(), r.host.name(), lack)
 	if c.endsUp(r) == r.host.ordinal && !c.mustLeave(r) {
 		if _, why := c.tryMove(r); why != nil {
 			u.Reason.Code, u.Placement = why.Reason.Code, why.Placement
@@ -165,7 +172,8 @@ func (c *computation) resizeAt(r *record, at int) {
 	o := c.occupant(r.have)
 	c.fleet.Remove(at, o)
 	c.fleet.Put(at, r.resize.occupant(o))
-	ch := c.act(r, state.Resize, ActUpdate, state.Reason{Code: ReasonResize, Message: "flavor " + r.want.Flavor.Short() + sourceOf(r)})
+	ch := c.act(r, state.Resize, ActUpdate,
+		state.Reason{Code: ReasonResize, Message: "flavor " + r.want.Flavor.Short() + sourceOf(r)})
 	ch.Attributes, ch.From = r.resize.diffs, c.hosts[at].address()
 	op := &c.jobs[len(c.jobs)-1].op
 	op.Flavor, op.Size, op.Spare = r.want.Flavor, r.resize.size, r.resize.spare
@@ -192,7 +200,8 @@ func (c *computation) resizeAt(r *record, at int) {
 // growsHot reports whether a guest can be given all that it is to have while it runs.
 func (c *computation) growsHot(r *record) bool {
 	have, want, d := r.have.Nominal(), c.flavorSize(r), r.domain
-	if d == nil || d.Power != PowerRunning || r.want.KeepsOld() || c.refusedHot(r) || slices.ContainsFunc(c.work[r.address()], (*job).startsAnew) {
+	if d == nil || d.Power != PowerRunning || r.want.KeepsOld() || c.refusedHot(r) ||
+		slices.ContainsFunc(c.work[r.address()], (*job).startsAnew) {
 		return false
 	}
 	grows := want.Union(have) == want
@@ -225,7 +234,8 @@ func (c *computation) goesOff(r *record) bool {
 	if r.domain == nil {
 		return r.have.Stopped
 	}
-	return !r.domain.Power.active() || slices.ContainsFunc(c.work[r.address()], func(j *job) bool { return j.op.Action == state.Stop })
+	return !r.domain.Power.active() ||
+		slices.ContainsFunc(c.work[r.address()], func(j *job) bool { return j.op.Action == state.Stop })
 }
 
 // sizeChange lists what another flavor, or the same one changed, gives differently.

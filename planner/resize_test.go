@@ -23,19 +23,35 @@ func TestResize(t *testing.T) {
 		edit   func(*spec.Instance)
 		want   string // actions and what the line says, or the code of an error
 	}{
-		"where it is":     {"", larger, PowerRunning, nil, "resize !restart flavor small -> l, vcpus 1 -> 2, ram 1 -> 2 GiB, disk 1 -> 2 GiB, swap 0 -> 1 GiB"},
-		"smaller":         {"", spec.Flavor{Address: "flavor.s", VCPUs: 1, RAM: 512, Disk: 1024}, PowerRunning, nil, "resize !restart flavor small -> s, ram 1024 -> 512 MiB"},
-		"off":             {"", larger, PowerOff, func(in *spec.Instance) { in.State = spec.Stopped }, "resize update flavor small -> l"},
-		"to be stopped":   {"", larger, PowerRunning, func(in *spec.Instance) { in.State = spec.Stopped }, "stop resize !stop  update flavor small -> l"},
-		"no room":         {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, PowerRunning, nil, "migrate resize !restart flavor small -> l, ram 1 -> 8 GiB live-migrate"},
-		"found off":       {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, PowerOff, nil, "migrate resize start "},
-		"no room at all":  {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 32768, Disk: 1024}, PowerRunning, nil, CodeNoValidHost},
-		"smaller disk":    {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 2048, Disk: 512}, PowerRunning, nil, CodeSmallerDisk},
-		"paused":          {"", larger, PowerPaused, func(in *spec.Instance) { in.State = spec.Paused }, CodeTransition},
-		"locked":          {"", larger, PowerRunning, func(in *spec.Instance) { in.Locked = "audit" }, CodeLocked},
-		"the same":        {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 1024, Disk: 1024}, PowerRunning, nil, ""},
-		"ignored":         {"", larger, PowerRunning, func(in *spec.Instance) { in.Lifecycle.IgnoreChanges = []string{"flavor"} }, ""},
-		"too small by it": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 256, Disk: 1024}, PowerRunning, nil, CodeFlavorTooSmall},
+		"where it is": {"", larger, PowerRunning, nil,
+			"resize !restart flavor small -> l, vcpus 1 -> 2, ram 1 -> 2 GiB, disk 1 -> 2 GiB, swap 0 -> 1 GiB"},
+		"smaller": {"", spec.Flavor{Address: "flavor.s", VCPUs: 1, RAM: 512, Disk: 1024}, PowerRunning, nil,
+			"resize !restart flavor small -> s, ram 1024 -> 512 MiB"},
+		"off": {"", larger, PowerOff, func(in *spec.Instance) {
+			in.State = spec.Stopped
+		}, "resize update flavor small -> l"},
+		"to be stopped": {"", larger, PowerRunning, func(in *spec.Instance) {
+			in.State = spec.Stopped
+		}, "stop resize !stop  update flavor small -> l"},
+		"no room": {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, PowerRunning, nil,
+			"migrate resize !restart flavor small -> l, ram 1 -> 8 GiB live-migrate"},
+		"found off": {"big", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 8192, Disk: 1024}, PowerOff, nil,
+			"migrate resize start "},
+		"no room at all": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 32768, Disk: 1024}, PowerRunning, nil,
+			CodeNoValidHost},
+		"smaller disk": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 2048, Disk: 512}, PowerRunning, nil,
+			CodeSmallerDisk},
+		"paused": {"", larger, PowerPaused, func(in *spec.Instance) {
+			in.State = spec.Paused
+		}, CodeTransition},
+		"locked": {"", larger, PowerRunning, func(in *spec.Instance) { in.Locked = "audit" }, CodeLocked},
+		"the same": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 1024, Disk: 1024},
+			PowerRunning, nil, ""},
+		"ignored": {"", larger, PowerRunning, func(in *spec.Instance) {
+			in.Lifecycle.IgnoreChanges = []string{"flavor"}
+		}, ""},
+		"too small by it": {"", spec.Flavor{Address: "flavor.l", VCPUs: 1, RAM: 256, Disk: 1024}, PowerRunning, nil,
+			CodeFlavorTooSmall},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := flavored(fleetSpec(2, inst("a", "small")), c.to)
@@ -103,14 +119,16 @@ func TestGrowsWhileItRuns(t *testing.T) {
 		edit func(*spec.Instance)
 		hot  bool
 	}{
-		"more of everything":   {spec.Flavor{VCPUs: 4, RAM: 2048, Disk: 2048}, nil, true},
-		"a larger disk":        {spec.Flavor{VCPUs: 1, RAM: 1024, Disk: 2048}, nil, true},
-		"too many vCPUs":       {spec.Flavor{VCPUs: 5, RAM: 1024, Disk: 1024}, nil, false},
-		"too much memory":      {spec.Flavor{VCPUs: 1, RAM: 4096, Disk: 1024}, nil, false},
-		"an odd piece":         {spec.Flavor{VCPUs: 1, RAM: 1100, Disk: 1024}, nil, false},
-		"less memory":          {spec.Flavor{VCPUs: 2, RAM: 512, Disk: 1024}, nil, false},
-		"a disk that is new":   {spec.Flavor{VCPUs: 2, RAM: 1024, Disk: 1024, Swap: 1024}, nil, false},
-		"with copies to go by": {spec.Flavor{VCPUs: 2, RAM: 1024, Disk: 1024}, func(in *spec.Instance) { in.Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour} }, false},
+		"more of everything": {spec.Flavor{VCPUs: 4, RAM: 2048, Disk: 2048}, nil, true},
+		"a larger disk":      {spec.Flavor{VCPUs: 1, RAM: 1024, Disk: 2048}, nil, true},
+		"too many vCPUs":     {spec.Flavor{VCPUs: 5, RAM: 1024, Disk: 1024}, nil, false},
+		"too much memory":    {spec.Flavor{VCPUs: 1, RAM: 4096, Disk: 1024}, nil, false},
+		"an odd piece":       {spec.Flavor{VCPUs: 1, RAM: 1100, Disk: 1024}, nil, false},
+		"less memory":        {spec.Flavor{VCPUs: 2, RAM: 512, Disk: 1024}, nil, false},
+		"a disk that is new": {spec.Flavor{VCPUs: 2, RAM: 1024, Disk: 1024, Swap: 1024}, nil, false},
+		"with copies to go by": {spec.Flavor{VCPUs: 2, RAM: 1024, Disk: 1024}, func(in *spec.Instance) {
+			in.Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour}
+		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.to.Address = "flavor.to"
@@ -126,7 +144,8 @@ func TestGrowsWhileItRuns(t *testing.T) {
 					c.edit(&s.Instances[0])
 				}
 			}), Options{})
-			if len(p.Operations) != 1 || (p.Operations[0].Kind == state.Hot) != c.hot || p.Changes[0].Interrupts == c.hot {
+			if len(p.Operations) != 1 || (p.Operations[0].Kind == state.Hot) != c.hot ||
+				p.Changes[0].Interrupts == c.hot {
 				t.Errorf("planned %+v %+v", p.Operations, p.Changes)
 			}
 			w.run()
@@ -137,17 +156,21 @@ func TestGrowsWhileItRuns(t *testing.T) {
 
 // Both sizes count while a resize is under way, so that neither what comes nor a way back finds the host full.
 func TestResizeCountsBothSizes(t *testing.T) {
-	s := flavored(fleetSpec(1, inst("a", "small"), inst("b", "three")), spec.Flavor{Address: "flavor.ten", VCPUs: 1, RAM: 10240, Disk: 4096})
+	s := flavored(fleetSpec(1, inst("a", "small"), inst("b", "three")),
+		spec.Flavor{Address: "flavor.ten", VCPUs: 1, RAM: 10240, Disk: 4096})
 	w := newWorld(t, s)
 	w.converge(s)
-	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor, s.Instances[1].Flavor = "flavor.ten", "flavor.small" }), Options{})
+	p := w.approve(edit(s, func(s *spec.Spec) {
+		s.Instances[0].Flavor, s.Instances[1].Flavor = "flavor.ten", "flavor.small"
+	}), Options{})
 	for _, op := range p.Operations {
 		if r := w.start(op.ID); r != nil {
 			t.Fatal(r)
 		}
 	}
 	h, _ := w.st.Hosts.Get("host.h1")
-	if h.Used.MemoryMiB != 10240+3072 || h.Used.Instances != 2 || w.st.PoolUsed("host.h1", state.Pool{Path: "/p", Shared: true}) != 4096+1024 {
+	if h.Used.MemoryMiB != 10240+3072 || h.Used.Instances != 2 ||
+		w.st.PoolUsed("host.h1", state.Pool{Path: "/p", Shared: true}) != 4096+1024 {
 		t.Errorf("used %+v", h.Used)
 	}
 	for _, op := range p.Operations {
@@ -173,7 +196,8 @@ func TestFailedResizeKeepsItsDisk(t *testing.T) {
 	if in.Size != (state.Size{VCPUs: 1, MemoryMiB: 1024, DiskMiB: 4096}) || in.Flavor != "flavor.small" {
 		t.Errorf("recorded %+v %s", in.Size, in.Flavor)
 	}
-	if got := resizeStory(w.replan()); got != "resize !restart flavor small -> l, vcpus 1 -> 2, ram 1 -> 2 GiB, disk 1 -> 4 GiB" {
+	if got := resizeStory(w.replan()); got != "resize !restart flavor small -> l, vcpus 1 -> 2, ram 1 -> 2 GiB, "+
+		"disk 1 -> 4 GiB" {
 		t.Errorf("the next try is %q", got)
 	}
 	w.converge(s)
@@ -214,7 +238,9 @@ func TestFailedResizeStopsTheRest(t *testing.T) {
 		}
 	}), Options{})
 	w.start(p.Operations[0].ID)
-	w.must(state.Command{Finish: &state.Finish{Operation: p.Operations[0].ID, Epoch: 1, Error: "it came up, and was crashed"}})
+	w.must(state.Command{
+		Finish: &state.Finish{Operation: p.Operations[0].ID, Epoch: 1, Error: "it came up, and was crashed"},
+	})
 	if left, gone := w.pending(), w.inPhase(state.Cancelled); len(left) != 0 || len(gone) != 2 {
 		t.Fatalf("%v are pending, %v cancelled", left, gone)
 	}
@@ -238,7 +264,8 @@ func roomy(t *testing.T, change func(*spec.Spec)) (*world, *spec.Spec) {
 	return w, s
 }
 
-// A guest that couldn't be given more while it runs isn't asked again and again: it is restarted for it, and the plan says so.
+// A guest that couldn't be given more while it runs isn't asked again and again: it is restarted for it, and the plan
+// says so.
 func TestRestartsWhatRefusedToGrow(t *testing.T) {
 	for name, step := range map[string]string{"refused": state.StepPlug, "not asked": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -253,7 +280,8 @@ func TestRestartsWhatRefusedToGrow(t *testing.T) {
 			in, _ := w.st.Instances.Get("instance.a")
 			w.domain(in).Generation = in.Generation
 			hot := step == ""
-			if p := w.replan(); len(p.Operations) != 1 || (p.Operations[0].Kind == state.Hot) != hot || p.Changes[0].Interrupts == hot {
+			if p := w.replan(); len(p.Operations) != 1 || (p.Operations[0].Kind == state.Hot) != hot ||
+				p.Changes[0].Interrupts == hot {
 				t.Errorf("planned %+v %+v", p.Operations, p.Changes)
 			}
 		})

@@ -11,7 +11,8 @@ import (
 // staleResize reports whether a pending resize gives another size than is wanted now.
 func (c *computation) staleResize(op *state.Operation, want *spec.Instance) bool {
 	have, ok := c.st.Instances.Get(string(op.Instance))
-	if !ok || want == nil || want.Flavor != op.Flavor || want.KeepsOld() != (op.Kind == state.Keeping) || c.index.Flavors[want.Flavor] == nil {
+	if !ok || want == nil || want.Flavor != op.Flavor || want.KeepsOld() != (op.Kind == state.Keeping) ||
+		c.index.Flavors[want.Flavor] == nil {
 		return true
 	}
 	return c.flavorSize(&record{have: have, want: want}) != op.Size.Minus(op.Spare)
@@ -32,8 +33,8 @@ func (c *computation) grown(f *placement.Fleet, op *state.Operation) bool {
 	return fits
 }
 
-// resizeLast has a resize come after the moves to and from its host when any guest leaves that host: their order may depend on the
-// room that the resize takes.
+// resizeLast has a resize come after the moves to and from its host when any guest leaves that host: their order may
+// depend on the room that the resize takes.
 func (c *computation) resizeLast() {
 	moves := map[int][]*job{}
 	leaves := map[int]bool{}
@@ -56,7 +57,9 @@ func (c *computation) resizeLast() {
 			waitForAll(j, moves[at])
 		}
 		if dir := j.occupant.Pool.Dir(); c.shared[dir] { // what frees space there may be on any host
-			waitForAll(j, slices.DeleteFunc(slices.Clone(c.jobs), func(m *job) bool { return !m.vacates() || m.occupant.Pool.Dir() != dir }))
+			waitForAll(j, slices.DeleteFunc(slices.Clone(c.jobs), func(m *job) bool {
+				return !m.vacates() || m.occupant.Pool.Dir() != dir
+			}))
 		}
 	}
 }

@@ -31,10 +31,16 @@ var (
 		`"ssh-ed25519  AAAAC3NzaC1lZDI1NTE5AAAAIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbA\n"`,
 		`" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbA somebody else"`}
 	localFile = words{`"images/os.qcow2"`, `"./images/os.qcow2"`, `"images//os.qcow2"`, `"images/../images/os.qcow2"`}
-	remote    = words{`"https://images.example.org/os.qcow2"`, `"https://Images.Example.org/os.qcow2"`, `"HTTPS://images.example.org/os.qcow2"`}
-	checksum  = words{`"sha256:` + strings.Repeat("ab", 32) + `"`, `"sha256:` + strings.Repeat("AB", 32) + `"`, `"` + strings.Repeat("ab", 32) + `"`}
-	oneDay    = words{`"24h"`, `"1440m"`, `"24h0m"`}
-	yes       = words{`true`, `1 == 1`, `!false`}
+	remote    = words{
+		`"https://images.example.org/os.qcow2"`, `"https://Images.Example.org/os.qcow2"`,
+		`"HTTPS://images.example.org/os.qcow2"`,
+	}
+	checksum = words{
+		`"sha256:` + strings.Repeat("ab", 32) + `"`, `"sha256:` + strings.Repeat("AB", 32) + `"`,
+		`"` + strings.Repeat("ab", 32) + `"`,
+	}
+	oneDay = words{`"24h"`, `"1440m"`, `"24h0m"`}
+	yes    = words{`true`, `1 == 1`, `!false`}
 )
 
 // folder is a random fleet that can be written down in several ways.
@@ -47,8 +53,13 @@ type folder struct {
 }
 
 func randomFolder(r *rapid.T) folder {
-	return folder{hosts: rapid.IntRange(1, 3).Draw(r, "hosts"), instances: rapid.IntRange(1, 4).Draw(r, "instances"), counted: rapid.Bool().Draw(r, "counted"),
-		url: rapid.Bool().Draw(r, "url"), data: rapid.Bool().Draw(r, "data"), locked: rapid.Bool().Draw(r, "locked"), rescue: rapid.Bool().Draw(r, "rescue")}
+	return folder{
+		hosts: rapid.IntRange(1, 3).Draw(r, "hosts"), instances: rapid.IntRange(1, 4).Draw(r, "instances"),
+		counted: rapid.Bool().Draw(r, "counted"),
+		url:     rapid.Bool().Draw(r, "url"), data: rapid.Bool().Draw(r, "data"),
+		locked: rapid.Bool().Draw(r, "locked"),
+		rescue: rapid.Bool().Draw(r, "rescue"),
+	}
 }
 
 // pen writes a folder down: plainly, or with words and an order that it picks.
@@ -73,7 +84,8 @@ func (p pen) blocks(f folder) []string {
 	blocks := []string{
 		fmt.Sprintf("flavor \"s\" {\n  vcpus = 1\n  ram = %s\n  disk = %s\n}", p.say(oneGiB), p.say(tenGiB)),
 		fmt.Sprintf("pool \"p\" {\n  path = %s\n}", p.say(poolPath)),
-		fmt.Sprintf("network \"n\" {\n  bridge = \"br0\"\n  cidr = %s\n  gateway = %s\n}", p.say(subnet), p.say(gateway)),
+		fmt.Sprintf("network \"n\" {\n  bridge = \"br0\"\n  cidr = %s\n  gateway = %s\n}",
+			p.say(subnet), p.say(gateway)),
 		fmt.Sprintf("keypair \"k\" {\n  public_key = %s\n}", p.say(key)),
 	}
 	name := "os"
@@ -84,16 +96,22 @@ func (p pen) blocks(f folder) []string {
 	for i := range f.hosts {
 		blocks = append(blocks, fmt.Sprintf("host \"h%d\" {\n  uri = \"sim://h%d\"\n}", i, i))
 	}
-	body := []string{"flavor = flavor.s", "image = image." + name, "keypair = keypair.k", "pool = pool.p", "trash_retention = " + p.say(oneDay),
-		"shutdown_timeout = " + p.say(words{`"60s"`, `"1m"`})}
+	body := []string{
+		"flavor = flavor.s", "image = image." + name, "keypair = keypair.k", "pool = pool.p",
+		"trash_retention = " + p.say(oneDay),
+		"shutdown_timeout = " + p.say(words{`"60s"`, `"1m"`}),
+	}
 	if f.rescue {
 		body = append(body, "rescue_image = image."+name)
 	}
 	if f.locked {
 		body = append(body, `locked = "audit"`, "lifecycle {\n    prevent_destroy = "+p.say(yes)+"\n  }")
 	}
-	ports, first, second := p.say(words{`[80, 443]`, `[443, 80]`, `["80", 443]`}), p.say(words{`"fd00::7"`, `"fd00:0::7"`}), p.say(words{`"fd00::8"`, `"FD00::8"`})
-	blocks = append(blocks, fmt.Sprintf("security_group \"g\" {\n  ingress {\n    protocol = \"tcp\"\n    ports = %s\n    cidr_blocks = [%s]\n  }\n}", ports, p.say(subnet)))
+	ports, first, second := p.say(words{`[80, 443]`, `[443, 80]`, `["80", 443]`}),
+		p.say(words{`"fd00::7"`, `"fd00:0::7"`}), p.say(words{`"fd00::8"`, `"FD00::8"`})
+	blocks = append(blocks,
+		fmt.Sprintf("security_group \"g\" {\n  ingress {\n    protocol = \"tcp\"\n    ports = %s\n"+
+			"    cidr_blocks = [%s]\n  }\n}", ports, p.say(subnet)))
 	body = append(body, "security_groups = [security_group.g]")
 	if f.data {
 		body = append(body, "user_data = <<-EOT\n    #cloud-config\n    packages: [nginx]\n  EOT")
@@ -106,15 +124,18 @@ func (p pen) blocks(f folder) []string {
 		return fmt.Sprintf("instance %q {\n  %s\n}", label, strings.Join(lines, "\n  "))
 	}
 	nic := func(i int) string {
-		return fmt.Sprintf("nic {\n    network = network.n\n    fixed_ip = %s\n    mac = %s\n    allowed_addresses = [%s]\n  }", fmt.Sprintf(p.say(fixed), i), fmt.Sprintf(p.say(mac), i),
+		return fmt.Sprintf("nic {\n    network = network.n\n    fixed_ip = %s\n    mac = %s\n"+
+			"    allowed_addresses = [%s]\n  }", fmt.Sprintf(p.say(fixed), i), fmt.Sprintf(p.say(mac), i),
 			p.say(words{first + ", " + second, second + ", " + first}))
 	}
 	switch {
 	case f.counted && !p.maybe("count written out"):
-		blocks = append(blocks, instance("web", fmt.Sprintf("count = %d", f.instances), "nic {\n    network = network.n\n  }"))
+		blocks = append(blocks,
+			instance("web", fmt.Sprintf("count = %d", f.instances), "nic {\n    network = network.n\n  }"))
 	case f.counted:
 		for i := range f.instances {
-			blocks = append(blocks, instance(fmt.Sprintf("w%d", i), fmt.Sprintf("name = \"web-%d\"", i), "nic {\n    network = network.n\n  }"),
+			blocks = append(blocks, instance(fmt.Sprintf("w%d", i), fmt.Sprintf("name = \"web-%d\"", i),
+				"nic {\n    network = network.n\n  }"),
 				fmt.Sprintf("moved {\n  from = instance.web[%d]\n  to = instance.w%d\n}", i, i))
 		}
 	default:
@@ -138,7 +159,8 @@ func (p pen) write(t *testing.T, r *rapid.T, f folder, k *seal.Key) *spec.Spec {
 		for j := i; j < len(blocks); j += files {
 			text.WriteString(blocks[j] + "\n\n")
 		}
-		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("f%d.np.hcl", i)), []byte(strings.ReplaceAll(text.String(), "\n", ends)), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("f%d.np.hcl", i)),
+			[]byte(strings.ReplaceAll(text.String(), "\n", ends)), 0o600); err != nil {
 			r.Fatal(err)
 		}
 	}
@@ -150,8 +172,8 @@ func (p pen) write(t *testing.T, r *rapid.T, f folder, k *seal.Key) *spec.Spec {
 	return loaded.Spec
 }
 
-// TestRewritingsPlanNoChange writes random fleets down in two ways that mean the same, in two folders: whoever applied the one has nothing to do for the
-// other, whichever came first.
+// TestRewritingsPlanNoChange writes random fleets down in two ways that mean the same, in two folders: whoever applied
+// the one has nothing to do for the other, whichever came first.
 func TestRewritingsPlanNoChange(t *testing.T) {
 	k := seal.NewKey()
 	rapid.Check(t, func(r *rapid.T) {
@@ -169,7 +191,8 @@ func TestRewritingsPlanNoChange(t *testing.T) {
 			}
 		}
 		for _, op := range p.Operations {
-			if op.Action != state.Redefine || op.Reason.Code != ReasonMoved { // which writes the new address to the host
+			// which writes the new address to the host
+			if op.Action != state.Redefine || op.Reason.Code != ReasonMoved {
 				r.Errorf("%s of %s: %s", op.Action, op.Subject(), op.Reason.Message)
 			}
 		}

@@ -51,8 +51,8 @@ func (c *computation) rulesOf(in *spec.Instance) []string {
 	return c.rules[key]
 }
 
-// securedAgain is secured for an instance that there was before. One from before there were security groups stays unguarded until its block
-// says something about it.
+// securedAgain is secured for an instance that there was before. One from before there were security groups stays
+// unguarded until its block says something about it.
 func (c *computation) securedAgain(in *spec.Instance, b *state.Instance) {
 	spoken := len(in.SecurityGroups) > 0 || slices.ContainsFunc(in.NICs, spec.NIC.Guarded)
 	if (spoken || b.Security != nil) && !in.Ignores("security_groups") {
@@ -109,7 +109,8 @@ func securityChange(have, want *state.Instance) []AttributeChange {
 		diffs = append(diffs, AttributeChange{"passes", allThatPasses(had), allThatPasses(want.Security)})
 	} else {
 		rules, recorded := want.Security.Rules, canonicalRules(had.Rules)
-		diffs = append(diffs, few(append(only(rules, recorded, closed, open), only(recorded, rules, open, closed)...))...)
+		diffs = append(diffs,
+			few(append(only(rules, recorded, closed, open), only(recorded, rules, open, closed)...))...)
 	}
 	if len(diffs) == 0 && had.Unsure {
 		diffs = []AttributeChange{{"security_groups", "not known", "as written"}}
@@ -143,10 +144,12 @@ func few(diffs []AttributeChange) []AttributeChange {
 	if len(diffs) <= fewRules+1 {
 		return diffs
 	}
-	return append(diffs[:fewRules:fewRules], AttributeChange{counted(len(diffs)-fewRules, "more rule", "more rules"), "as it was", "changed"})
+	return append(diffs[:fewRules:fewRules],
+		AttributeChange{counted(len(diffs)-fewRules, "more rule", "more rules"), "as it was", "changed"})
 }
 
-// sameGuards reports whether the same NICs are guarded: a guest whose memory is saved comes back with those that it had.
+// sameGuards reports whether the same NICs are guarded: a guest whose memory is saved comes back with those that it
+// had.
 func sameGuards(a, b *state.Instance) bool {
 	for i := range a.NICs {
 		if a.Guards(a.NICs[i]) != b.Guards(b.NICs[i]) {

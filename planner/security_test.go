@@ -13,7 +13,9 @@ import (
 // secure has instance.a in a group with rules; one rule is always there: what it sends.
 func secure(s *spec.Spec, rules ...string) *spec.Spec {
 	return edit(s, func(s *spec.Spec) {
-		g := spec.SecurityGroup{Address: "security_group.web", Name: "web", Rules: []spec.SecurityRule{{Direction: spec.Egress}}}
+		g := spec.SecurityGroup{
+			Address: "security_group.web", Name: "web", Rules: []spec.SecurityRule{{Direction: spec.Egress}},
+		}
 		for _, text := range rules {
 			r, err := spec.ParseSecurityRule(text)
 			if err != nil {
@@ -42,11 +44,17 @@ func TestSecurityGroupsChangeUnderTheGuest(t *testing.T) {
 		from, to *spec.Spec
 		want     string
 	}{
-		"first group":   {plain, secure(plain, "ingress tcp/80"), "passes: everything -> egress any, ingress tcp/80"},
-		"no group":      {secure(plain, "ingress tcp/80"), plain, "passes: egress any, ingress tcp/80 -> everything"},
-		"another rule":  {secure(plain, "ingress tcp/80"), secure(plain, "ingress tcp/443"), "ingress tcp/443: closed -> open; ingress tcp/80: open -> closed"},
-		"other order":   {secure(plain, "ingress tcp/80", "ingress icmp"), secure(plain, "ingress icmp", "ingress tcp/80", "ingress icmp"), ""},
-		"many rules":    {secure(plain), secure(plain, "ingress tcp/1", "ingress tcp/2", "ingress tcp/3", "ingress tcp/4", "ingress tcp/5", "ingress tcp/6", "ingress tcp/7"), "ingress tcp/1: closed -> open; ingress tcp/2: closed -> open; ingress tcp/3: closed -> open; ingress tcp/4: closed -> open; ingress tcp/5: closed -> open; 2 more rules: as it was -> changed"},
+		"first group": {plain, secure(plain, "ingress tcp/80"), "passes: everything -> egress any, ingress tcp/80"},
+		"no group":    {secure(plain, "ingress tcp/80"), plain, "passes: egress any, ingress tcp/80 -> everything"},
+		"another rule": {secure(plain, "ingress tcp/80"), secure(plain, "ingress tcp/443"),
+			"ingress tcp/443: closed -> open; ingress tcp/80: open -> closed"},
+		"other order": {secure(plain, "ingress tcp/80", "ingress icmp"),
+			secure(plain, "ingress icmp", "ingress tcp/80", "ingress icmp"), ""},
+		"many rules": {secure(plain),
+			secure(plain, "ingress tcp/1", "ingress tcp/2", "ingress tcp/3", "ingress tcp/4", "ingress tcp/5",
+				"ingress tcp/6", "ingress tcp/7"), "ingress tcp/1: closed -> open; ingress tcp/2: closed -> open; " +
+				"ingress tcp/3: closed -> open; ingress tcp/4: closed -> open; ingress tcp/5: closed -> open; " +
+				"2 more rules: as it was -> changed"},
 		"not guarded":   {plain, guarded(plain, spec.PortSecurityOff), "nic0 port_security: true -> false"},
 		"said again":    {plain, guarded(plain, spec.PortSecurityOn), ""},
 		"other address": {plain, guarded(plain, "", "10.0.0.9"), "nic0 allowed_addresses:  -> 10.0.0.9"},
@@ -61,7 +69,8 @@ func TestSecurityGroupsChangeUnderTheGuest(t *testing.T) {
 			if got := shown(p); got != c.want {
 				t.Errorf("%s\nwant %s", got, c.want)
 			}
-			if p.Summary.Interrupt > 0 || len(p.Operations) > 1 || len(p.Operations) == 1 && p.Operations[0].Action != state.Redefine {
+			if p.Summary.Interrupt > 0 || len(p.Operations) > 1 ||
+				len(p.Operations) == 1 && p.Operations[0].Action != state.Redefine {
 				t.Errorf("%+v", p.Operations)
 			}
 		})
@@ -108,7 +117,8 @@ func TestSecurityThatFailedIsTriedAgain(t *testing.T) {
 	w.converge(s)
 	p := w.approve(secure(s, "ingress tcp/80"), Options{})
 	w.must(state.Command{Start: &state.Start{Operation: p.Operations[0].ID, Epoch: 1}})
-	if in, _ := w.st.Instances.Get("instance.a"); !in.Security.Unsure || !slices.Contains(in.Security.Rules, "ingress tcp/80") {
+	if in, _ := w.st.Instances.Get("instance.a"); !in.Security.Unsure ||
+		!slices.Contains(in.Security.Rules, "ingress tcp/80") {
 		t.Errorf("while it is under way: %+v", in.Security)
 	}
 	w.must(state.Command{Finish: &state.Finish{Operation: p.Operations[0].ID, Epoch: 1, Error: "x"}})
@@ -127,7 +137,8 @@ func TestSavedGuestsKeepTheirGuards(t *testing.T) {
 	w := newWorld(t, s)
 	w.converge(s)
 	w.run()
-	if p := w.plan(guarded(s, spec.PortSecurityOff), Options{}); len(p.Operations) > 0 || !slices.Contains(codes(p.Errors), CodeTransition) {
+	if p := w.plan(guarded(s, spec.PortSecurityOff), Options{}); len(p.Operations) > 0 ||
+		!slices.Contains(codes(p.Errors), CodeTransition) {
 		t.Errorf("%+v", p)
 	}
 	if p := w.plan(secure(s), Options{}); len(p.Operations) != 1 {

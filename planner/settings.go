@@ -23,7 +23,8 @@ func (c *computation) settings(r *record) {
 		diffs = slices.DeleteFunc(diffs, func(d AttributeChange) bool { return d.Name == "rescue_image" })
 	}
 	first := c.firstBoot(was, r.want)
-	if c.index.Flavors[r.want.Flavor] != nil && was.Flavor != r.want.Flavor && len(c.sizeChange(r)) == 0 && !r.want.Ignores("flavor") {
+	if c.index.Flavors[r.want.Flavor] != nil && was.Flavor != r.want.Flavor && len(c.sizeChange(r)) == 0 &&
+		!r.want.Ignores("flavor") {
 		diffs = append(diffs, AttributeChange{"flavor", was.Flavor.Short(), r.want.Flavor.Short()})
 	}
 	if r.anew { // its new config drive tells it
@@ -43,8 +44,12 @@ func (c *computation) settings(r *record) {
 		return
 	}
 	c.warn(Message{Code: CodeFirstBoot, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only", r.address(), strings.Join(first, ", ")),
-		Detail:  []string{fmt.Sprintf("The running guest doesn't see it. `novaplan rebuild '%s'` makes its config drive anew, and its root disk with it.", r.address())}})
+		Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only",
+			r.address(), strings.Join(first, ", ")),
+		Detail: []string{
+			fmt.Sprintf("The running guest doesn't see it. `novaplan rebuild '%s'` makes its config drive anew, "+
+				"and its root disk with it.", r.address()),
+		}})
 }
 
 // replaced returns what the revision that a proposal replaces says of an instance; nil when there is no
@@ -111,7 +116,8 @@ func healthyTime(in *spec.Instance) time.Duration {
 	return in.Update.MinHealthyTime
 }
 
-// firstBoot is firstBootChanges by meaning: a keypair that is called otherwise and has the same key is no change, another key under its name is one.
+// firstBoot is firstBootChanges by meaning: a keypair that is called otherwise and has the same key is no change,
+// another key under its name is one.
 func (c *computation) firstBoot(was, want *spec.Instance) []string {
 	names := firstBootChanges(was, want)
 	at := slices.Index(names, "keypair")

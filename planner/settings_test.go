@@ -16,16 +16,22 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 		want   string
 		warns  bool
 	}{
-		"retention":    {func(in *spec.Instance) { in.TrashRetention = 90 * time.Minute }, "trash_retention 24h -> 1h30m", false},
-		"timeout":      {func(in *spec.Instance) { in.ShutdownTimeout = 5 * time.Second }, "shutdown_timeout 1m -> 5s", false},
-		"lock":         {func(in *spec.Instance) { in.Locked = "payday" }, "locked  -> payday", false},
-		"update":       {func(in *spec.Instance) { in.Update = &spec.Update{MaxParallel: 3} }, "update.max_parallel 1 -> 3", false},
-		"protection":   {func(in *spec.Instance) { in.Lifecycle.PreventDestroy = true }, "lifecycle.prevent_destroy false -> true", false},
-		"flavor":       {func(in *spec.Instance) { in.Flavor = "flavor.same" }, "flavor small -> same", false},
-		"metadata":     {func(in *spec.Instance) { in.Metadata = map[string]string{"a": "b"} }, "metadata as it was -> changed", true},
-		"keypair":      {func(in *spec.Instance) { in.Keypair = "keypair.k" }, "keypair as it was -> changed", true},
-		"config drive": {func(in *spec.Instance) { in.ConfigDrive.Type = spec.ConfigDrive2 }, "config_drive as it was -> changed", true},
-		"its default":  {func(in *spec.Instance) { in.ConfigDrive = in.ConfigDrive.Explicit() }, "", false},
+		"retention": {func(in *spec.Instance) { in.TrashRetention = 90 * time.Minute },
+			"trash_retention 24h -> 1h30m", false},
+		"timeout": {func(in *spec.Instance) { in.ShutdownTimeout = 5 * time.Second }, "shutdown_timeout 1m -> 5s",
+			false},
+		"lock": {func(in *spec.Instance) { in.Locked = "payday" }, "locked  -> payday", false},
+		"update": {func(in *spec.Instance) { in.Update = &spec.Update{MaxParallel: 3} },
+			"update.max_parallel 1 -> 3", false},
+		"protection": {func(in *spec.Instance) { in.Lifecycle.PreventDestroy = true },
+			"lifecycle.prevent_destroy false -> true", false},
+		"flavor": {func(in *spec.Instance) { in.Flavor = "flavor.same" }, "flavor small -> same", false},
+		"metadata": {func(in *spec.Instance) { in.Metadata = map[string]string{"a": "b"} },
+			"metadata as it was -> changed", true},
+		"keypair": {func(in *spec.Instance) { in.Keypair = "keypair.k" }, "keypair as it was -> changed", true},
+		"config drive": {func(in *spec.Instance) { in.ConfigDrive.Type = spec.ConfigDrive2 },
+			"config_drive as it was -> changed", true},
+		"its default": {func(in *spec.Instance) { in.ConfigDrive = in.ConfigDrive.Explicit() }, "", false},
 		"user data": {func(in *spec.Instance) { in.UserData.HMAC = []byte("new") },
 			"user_data as it was -> changed", true},
 		"ignored": {func(in *spec.Instance) {
@@ -34,7 +40,8 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(2, inst("web", "small"))
-			s.Flavors = append(s.Flavors, spec.Flavor{Address: "flavor.same", Name: "same", VCPUs: 1, RAM: 1024, Disk: 1024})
+			s.Flavors = append(s.Flavors,
+				spec.Flavor{Address: "flavor.same", Name: "same", VCPUs: 1, RAM: 1024, Disk: 1024})
 			s.Instances[0].TrashRetention, s.Instances[0].ShutdownTimeout = 24*time.Hour, time.Minute
 			s.Instances[0].UserData.HMAC = []byte("old")
 			w := newWorld(t, s)
@@ -59,7 +66,8 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 				t.Errorf("planned again: %+v %+v", again.Changes, again.Warnings)
 			}
 			in, _ := w.st.Instances.Get("instance.web")
-			if want := changed.Instances[0]; in.TrashRetention != want.TrashRetention || in.ShutdownTimeout != want.ShutdownTimeout || in.Flavor != want.Flavor {
+			if want := changed.Instances[0]; in.TrashRetention != want.TrashRetention ||
+				in.ShutdownTimeout != want.ShutdownTimeout || in.Flavor != want.Flavor {
 				t.Errorf("recorded: %+v", in)
 			}
 		})

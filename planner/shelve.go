@@ -31,8 +31,10 @@ func (c *computation) shelve(r *record) {
 	}
 	ch := c.act(r, state.Shelve, ActShelve, wanted(spec.Shelved))
 	ch.Interrupts = r.domain.Power == PowerRunning
-	ch.Details = []string{fmt.Sprintf("all its disks hold becomes images in %s, at most %s; the disks go to the trash for %s",
-		c.poolOn(pool, r.host), binarySize(total<<20), shortDuration(r.have.TrashRetention))}
+	ch.Details = []string{
+		fmt.Sprintf("all its disks hold becomes images in %s, at most %s; the disks go to the trash for %s",
+			c.poolOn(pool, r.host), binarySize(total<<20), shortDuration(r.have.TrashRetention)),
+	}
 	j := c.jobs[len(c.jobs)-1]
 	j.op.Pool, j.from = pool, r.host.ordinal
 	for _, d := range r.have.AttachedVolumes() {
@@ -48,8 +50,8 @@ func (c *computation) shelve(r *record) {
 	c.fleet.Discard(j.from, pool, copies)
 }
 
-// shelf finds the pool that the images of an instance go to, which take so many MiB: one that all hosts share when there is one
-// with room, so that its host holds nothing of it; else the instance's own.
+// shelf finds the pool that the images of an instance go to, which take so many MiB: one that all hosts share when
+// there is one with room, so that its host holds nothing of it; else the instance's own.
 func (c *computation) shelf(r *record, copies int64) (pool state.Pool, ok bool) {
 	at := c.fleet.Hosts[r.host.ordinal]
 	var pools []state.Pool
@@ -85,12 +87,14 @@ func (c *computation) poolOn(p state.Pool, h *host) string {
 func (c *computation) onShelf(in *spec.Instance, s *state.Shelved) {
 	if ask := c.askFor(in.Address); ask != nil {
 		c.fail(Message{Code: CodeTransition, Address: in.Address, Source: in.Source, Blocks: true,
-			Summary: fmt.Sprintf("%s can't %s: it is shelved", in.Address, ask.Action), Detail: []string{`Write state = "running" and apply that first.`}})
+			Summary: fmt.Sprintf("%s can't %s: it is shelved", in.Address, ask.Action),
+			Detail:  []string{`Write state = "running" and apply that first.`}})
 		return
 	}
 	if in.State == spec.Rescued {
 		c.fail(Message{Code: CodeTransition, Address: in.Address, Source: in.Source,
-			Summary: fmt.Sprintf("%s is shelved and can't become rescued from there", in.Address), Detail: []string{`Apply state = "running" first.`}})
+			Summary: fmt.Sprintf("%s is shelved and can't become rescued from there", in.Address),
+			Detail:  []string{`Apply state = "running" first.`}})
 		return
 	}
 	if in.State == spec.Shelved || c.holds(in.Address) || !c.creatable(in) || c.inTheWay(in) || c.mayBeElsewhere(in) {
@@ -102,7 +106,8 @@ func (c *computation) onShelf(in *spec.Instance, s *state.Shelved) {
 	}
 	if h := c.hostAt[s.Host]; !s.Pool.Shared && (h == nil || !h.reachable) {
 		c.fail(Message{Code: CodeHostUnreachable, Address: in.Address, Source: in.Source,
-			Summary: fmt.Sprintf("%s can't come back: its images are on %s, which can't be looked at", in.Address, c.hostName(s.Host))})
+			Summary: fmt.Sprintf("%s can't come back: its images are on %s, which can't be looked at",
+				in.Address, c.hostName(s.Host))})
 		return
 	}
 	c.returns = append(c.returns, r)
@@ -138,7 +143,8 @@ func (c *computation) unshelve(r *record) {
 	}
 	j.change.Details = append(how, j.change.Details...)
 	if len(c.imageChange(r)) > 0 || b.Flavor != in.Flavor {
-		j.change.Details = append(j.change.Details, "as it was: what changed in its block meanwhile is for the next apply")
+		j.change.Details = append(j.change.Details,
+			"as it was: what changed in its block meanwhile is for the next apply")
 	}
 }
 
@@ -162,7 +168,9 @@ func (c *computation) discardShelved(r *record) {
 		kept += ", and can't be undeleted from there"
 	}
 	c.plan.Discard = append(c.plan.Discard, a)
-	c.changes = append(c.changes, &Change{Address: a, Name: a.Short(), Action: ActTerminate, From: r.shelved.Host, Interrupts: true,
+	c.changes = append(c.changes, &Change{
+		Address: a, Name: a.Short(), Action: ActTerminate, From: r.shelved.Host, Interrupts: true,
 		Reason:  state.Reason{Code: ReasonRemoved, Message: "it is no longer in the spec"},
-		Details: []string{kept}})
+		Details: []string{kept},
+	})
 }

@@ -26,7 +26,8 @@ func (w *world) keepsImages() spec.Address {
 	return local.Host
 }
 
-// TestShelvedAndBack: nothing of it counts against a host, its address is nobody else's, and it comes back as the life that it was.
+// TestShelvedAndBack: nothing of it counts against a host, its address is nobody else's, and it comes back as the life
+// that it was.
 func TestShelvedAndBack(t *testing.T) {
 	w, s, was := shelved(t)
 	for _, h := range w.st.Hosts.All() {
@@ -46,7 +47,8 @@ func TestShelvedAndBack(t *testing.T) {
 	w.run()
 	w.settled()
 	now, _ := w.st.Instances.Get("instance.a")
-	if now.UUID != was.UUID || now.Generation <= was.Generation || !slices.Equal(now.NICs, was.NICs) || w.st.Shelved.Len() != 0 {
+	if now.UUID != was.UUID || now.Generation <= was.Generation || !slices.Equal(now.NICs, was.NICs) ||
+		w.st.Shelved.Len() != 0 {
 		t.Errorf("it was %+v and is %+v", was, now)
 	}
 }
@@ -63,7 +65,8 @@ func TestShelvedMakesRoom(t *testing.T) {
 		s.Instances[0].State = spec.Shelved
 		s.Instances = append(s.Instances, inst("b", "two"))
 	}), Options{})
-	if len(p.Operations) != 2 || p.Operations[0].Action != state.Shelve || !slices.Contains(p.Operations[1].After, p.Operations[0].ID) {
+	if len(p.Operations) != 2 || p.Operations[0].Action != state.Shelve ||
+		!slices.Contains(p.Operations[1].After, p.Operations[0].ID) {
 		t.Errorf("operations %+v, unplaced %+v, errors %+v", p.Operations, p.Unplaced, p.Errors)
 	}
 }
@@ -95,7 +98,8 @@ func TestWhatShelvingRefuses(t *testing.T) {
 			w.converge(protected)
 			s.Instances = nil
 		}, nil, CodePreventDestroy, "prevent_destroy"},
-		"reboot": {func(*world, *spec.Spec) {}, &Ask{Action: AskReboot, Instance: "instance.a"}, CodeTransition, "it is shelved"},
+		"reboot": {func(*world, *spec.Spec) {}, &Ask{Action: AskReboot, Instance: "instance.a"}, CodeTransition,
+			"it is shelved"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, _ := shelved(t)
@@ -105,7 +109,9 @@ func TestWhatShelvingRefuses(t *testing.T) {
 				o.Asks = []Ask{*c.ask}
 			}
 			p := w.plan(next, o)
-			said := slices.ContainsFunc(p.Errors, func(m Message) bool { return m.Code == c.code && strings.Contains(m.Summary, c.says) })
+			said := slices.ContainsFunc(p.Errors, func(m Message) bool {
+				return m.Code == c.code && strings.Contains(m.Summary, c.says)
+			})
 			if !said || len(p.Operations) > 0 || len(p.Discard) > 0 {
 				t.Errorf("operations %+v, discards %v, errors %+v", p.Operations, p.Discard, p.Errors)
 			}

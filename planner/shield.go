@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What is chosen brings along what it is made of: its image, its flavor, its volumes. Others may name the same image or flavor, and nobody chose
-// them: they ignore that change until a plan looks at all of the folder again.
+// What is chosen brings along what it is made of: its image, its flavor, its volumes. Others may name the same image or
+// flavor, and nobody chose them: they ignore that change until a plan looks at all of the folder again.
 
 // madeOf returns what the chosen instances of a proposal are made of, but for what is excluded.
 func madeOf(proposed *spec.Spec, pick func(spec.Address) bool, exclude selection) map[spec.Address]bool {
@@ -29,7 +29,8 @@ func madeOf(proposed *spec.Spec, pick func(spec.Address) bool, exclude selection
 	return of
 }
 
-// shielded returns the instances of s so that those that weren't chosen stay as they are, whatever became of their images and flavors.
+// shielded returns the instances of s so that those that weren't chosen stay as they are, whatever became of their
+// images and flavors.
 func shielded(base, s *spec.Spec, pick func(spec.Address) bool) []spec.Instance {
 	was, now := spec.NewIndex(base), spec.NewIndex(s)
 	out := slices.Clone(s.Instances)
@@ -38,10 +39,12 @@ func shielded(base, s *spec.Spec, pick func(spec.Address) bool) []spec.Instance 
 		if pick(in.Address) || was.Instances[in.Address] == nil {
 			continue
 		}
-		if a, b := was.Images[in.Image], now.Images[in.Image]; a != nil && b != nil && (a.Location != b.Location || a.Checksum != b.Checksum || a.Digest != b.Digest) {
+		if a, b := was.Images[in.Image], now.Images[in.Image]; a != nil && b != nil &&
+			(a.Location != b.Location || a.Checksum != b.Checksum || a.Digest != b.Digest) {
 			ignore(in, "image")
 		}
-		if a, b := was.Flavors[in.Flavor], now.Flavors[in.Flavor]; a != nil && b != nil && flavorSizes(a) != flavorSizes(b) {
+		if a, b := was.Flavors[in.Flavor], now.Flavors[in.Flavor]; a != nil && b != nil &&
+			flavorSizes(a) != flavorSizes(b) {
 			ignore(in, "flavor")
 		}
 	}

@@ -7,12 +7,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What is chosen brings its image and flavor along. Whoever else has the same ones keeps what it has until all of the folder is applied.
+// What is chosen brings its image and flavor along. Whoever else has the same ones keeps what it has until all of the
+// folder is applied.
 func TestOnlyWhatIsChosenIsRebuiltOrResized(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"), inst("b", "small"), inst("c", "small"))
-	s.Images = []spec.Image{{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("1")}}
+	s.Images = []spec.Image{
+		{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("1")},
+	}
 	image := edit(s, func(s *spec.Spec) {
-		s.Images = []spec.Image{{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("2")}}
+		s.Images = []spec.Image{
+			{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("2")},
+		}
 	})
 	flavor := edit(s, func(s *spec.Spec) {
 		s.Flavors = slices.Clone(s.Flavors)
@@ -28,14 +33,22 @@ func TestOnlyWhatIsChosenIsRebuiltOrResized(t *testing.T) {
 		options Options
 		changes []spec.Address
 	}{
-		"one by name":                      {image, Options{Target: []spec.Address{"instance.a"}}, []spec.Address{"instance.a"}},
-		"one with its image":               {image, Options{Target: []spec.Address{"instance.a", "image.i"}}, []spec.Address{"instance.a"}},
-		"one without its image":            {image, Options{Target: []spec.Address{"instance.a"}, Exclude: []spec.Address{"image.i"}}, nil},
-		"all but one":                      {image, Options{Exclude: []spec.Address{"instance.a"}}, []spec.Address{"instance.b", "instance.c"}},
-		"one by name, another size":        {flavor, Options{Target: []spec.Address{"instance.a"}}, []spec.Address{"instance.a"}},
-		"all but one, another size":        {flavor, Options{Exclude: []spec.Address{"instance.a"}}, []spec.Address{"instance.b", "instance.c"}},
-		"all but one, on another bridge":   {bridge, Options{Exclude: []spec.Address{"instance.a"}}, []spec.Address{"instance.b", "instance.c"}},
-		"all but one, on a host to vacate": {drain, Options{Exclude: []spec.Address{"instance.a"}}, []spec.Address{"instance.c"}},
+		"one by name": {image, Options{Target: []spec.Address{"instance.a"}},
+			[]spec.Address{"instance.a"}},
+		"one with its image": {image, Options{Target: []spec.Address{"instance.a", "image.i"}},
+			[]spec.Address{"instance.a"}},
+		"one without its image": {image,
+			Options{Target: []spec.Address{"instance.a"}, Exclude: []spec.Address{"image.i"}}, nil},
+		"all but one": {image, Options{Exclude: []spec.Address{"instance.a"}},
+			[]spec.Address{"instance.b", "instance.c"}},
+		"one by name, another size": {flavor, Options{Target: []spec.Address{"instance.a"}},
+			[]spec.Address{"instance.a"}},
+		"all but one, another size": {flavor, Options{Exclude: []spec.Address{"instance.a"}},
+			[]spec.Address{"instance.b", "instance.c"}},
+		"all but one, on another bridge": {bridge, Options{Exclude: []spec.Address{"instance.a"}},
+			[]spec.Address{"instance.b", "instance.c"}},
+		"all but one, on a host to vacate": {drain, Options{Exclude: []spec.Address{"instance.a"}},
+			[]spec.Address{"instance.c"}},
 	} {
 		w := newWorld(t, s)
 		for a := range w.obs.Hosts {

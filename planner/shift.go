@@ -8,8 +8,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Moves by which things take each other's places are made by what the things are. The blocks in the folder say that somebody agreed; which of them mean
-// anything now, the things themselves say. So blocks that did their work can stay there: they move nothing a second time.
+// Moves by which things take each other's places are made by what the things are. The blocks in the folder say that
+// somebody agreed; which of them mean anything now, the things themselves say. So blocks that did their work can stay
+// there: they move nothing a second time.
 
 // withShuffles returns proposed with such moves marked: those that are made with this revision, and those that aren't.
 func withShuffles(st state.State, base, proposed *spec.Spec) *spec.Spec {
@@ -25,7 +26,9 @@ func withShuffles(st state.State, base, proposed *spec.Spec) *spec.Spec {
 		found, _ := m.shuffles()
 		all = append(all, found...)
 	}
-	for _, s := range possible(slices.DeleteFunc(all, func(s *shuffle) bool { return !s.agreed(&next) || busy(st, s) != "" }), ch.there) {
+	for _, s := range possible(slices.DeleteFunc(all, func(s *shuffle) bool {
+		return !s.agreed(&next) || busy(st, s) != ""
+	}), ch.there) {
 		s.markIn(&next, ch.there)
 	}
 	return &next
@@ -48,14 +51,17 @@ func proposedChange(st state.State, base, proposed *spec.Spec) *change {
 	return changeOf(called, proposed, there, func(a spec.Address) bool { return making[a] })
 }
 
-// marked says of each move whether it gives something an address that is still in use: such moves are made all at once, those of this revision
-// that somebody wrote with it. Between elements of a list they only say that somebody agreed. What an earlier revision made of them is forgotten.
+// marked says of each move whether it gives something an address that is still in use: such moves are made all at once,
+// those of this revision that somebody wrote with it. Between elements of a list they only say that somebody agreed.
+// What an earlier revision made of them is forgotten.
 func marked(st state.State, base, proposed *spec.Spec) *spec.Spec {
 	s := *proposed
 	there := recorded(st)
 	s.Removed = nil
 	for _, r := range proposed.Removed {
-		if r.Parked != "" && r.Parked == r.From || slices.ContainsFunc(s.Removed, func(o spec.Removed) bool { return o.From == r.From && o.Destroy == r.Destroy }) {
+		if r.Parked != "" && r.Parked == r.From || slices.ContainsFunc(s.Removed, func(o spec.Removed) bool {
+			return o.From == r.From && o.Destroy == r.Destroy
+		}) {
 			continue
 		}
 		r.Parked = ""
@@ -63,7 +69,8 @@ func marked(st state.State, base, proposed *spec.Spec) *spec.Spec {
 	}
 	for _, r := range base.Removed { // of what is still there, the word that was given counts
 		if r.Parked != "" && there(r.Parked) {
-			s.Removed = append(s.Removed, spec.Removed{From: r.Parked, Destroy: r.Destroy, Source: r.Source, Parked: r.Parked})
+			s.Removed = append(s.Removed,
+				spec.Removed{From: r.Parked, Destroy: r.Destroy, Source: r.Source, Parked: r.Parked})
 		}
 	}
 	if len(proposed.Moved) == 0 {
@@ -76,7 +83,8 @@ func marked(st state.State, base, proposed *spec.Spec) *spec.Spec {
 		seen[pair] = true
 		return first
 	})
-	(&exchange{base: base, next: &s, there: there, had: addressesOf(base), wanted: addressesOf(&s)}).mark(recordedAddresses(st))
+	(&exchange{base: base, next: &s, there: there, had: addressesOf(base), wanted: addressesOf(&s)}).mark(
+		recordedAddresses(st))
 	return &s
 }
 
@@ -103,11 +111,14 @@ func recordedAddresses(st state.State) []spec.Address {
 	return all
 }
 
-// agreed reports whether blocks say all that becomes of a shuffle: a moved block for each thing that gets another address, and a removed one for
-// each that loses its own to another. Without a moved block, the removed ones are enough when the others of a list only close up.
+// agreed reports whether blocks say all that becomes of a shuffle: a moved block for each thing that gets another
+// address, and a removed one for each that loses its own to another. Without a moved block, the removed ones are enough
+// when the others of a list only close up.
 func (s *shuffle) agreed(next *spec.Spec) bool {
 	for _, e := range s.gone {
-		if !slices.ContainsFunc(next.Removed, func(r spec.Removed) bool { return r.From == e.address && r.Parked == "" }) {
+		if !slices.ContainsFunc(next.Removed, func(r spec.Removed) bool {
+			return r.From == e.address && r.Parked == ""
+		}) {
 			return false
 		}
 	}
@@ -134,7 +145,9 @@ func possible(all []*shuffle, there func(spec.Address) bool) []*shuffle {
 		}
 		taken := func(s step) bool { return there(s.to) && !leaves[s.to] }
 		before := len(all)
-		if all = slices.DeleteFunc(all, func(s *shuffle) bool { return slices.ContainsFunc(s.steps, taken) }); len(all) == before {
+		if all = slices.DeleteFunc(all, func(s *shuffle) bool {
+			return slices.ContainsFunc(s.steps, taken)
+		}); len(all) == before {
 			return all
 		}
 	}
@@ -175,19 +188,23 @@ func (s *shuffle) markIn(next *spec.Spec, there func(spec.Address) bool) {
 	for _, step := range s.steps {
 		i := slices.IndexFunc(next.Moved, func(m spec.Moved) bool { return m.From == step.from && m.To == step.to })
 		if i < 0 {
-			i, next.Moved = len(next.Moved), append(next.Moved, spec.Moved{From: step.from, To: step.to, Source: step.source})
+			i, next.Moved = len(next.Moved),
+				append(next.Moved, spec.Moved{From: step.from, To: step.to, Source: step.source})
 		}
 		next.Moved[i].Shift = spec.ShiftNow
 	}
 	next.Removed = slices.Clone(next.Removed)
 	for _, e := range s.gone {
-		if i := slices.IndexFunc(next.Removed, func(r spec.Removed) bool { return r.From == e.address && r.Parked == "" }); i >= 0 {
+		if i := slices.IndexFunc(next.Removed, func(r spec.Removed) bool {
+			return r.From == e.address && r.Parked == ""
+		}); i >= 0 {
 			next.Removed[i].Parked = parkedAt(e.address.Block(), e.name, next, there)
 		}
 	}
 }
 
-// parkedAt is the address of something whose own is another thing's now: its name as a key, which no list with count has.
+// parkedAt is the address of something whose own is another thing's now: its name as a key, which no list with count
+// has.
 func parkedAt(block spec.Address, name string, next *spec.Spec, there func(spec.Address) bool) spec.Address {
 	wanted := addressesOf(&spec.Spec{Instances: next.Instances, Volumes: next.Volumes})
 	a := block.Key(name)
@@ -253,7 +270,9 @@ func wholeShuffles(st state.State, base, proposed *spec.Spec) func([]spec.Addres
 		}
 	}
 	return func(chosen []spec.Address) []spec.Address {
-		if slices.ContainsFunc(chosen, func(a spec.Address) bool { return slices.Contains(all, a) || slices.Contains(all, a.Block()) }) {
+		if slices.ContainsFunc(chosen, func(a spec.Address) bool {
+			return slices.Contains(all, a) || slices.Contains(all, a.Block())
+		}) {
 			return append(slices.Clip(chosen), all...)
 		}
 		return chosen

@@ -44,10 +44,12 @@ func (l *suspect) pairBlind(old, fresh []int) {
 func (c *computation) whichLeft(m *match, d doubt) {
 	now := &m.fresh[d.fresh[0]]
 	msg := Message{Code: CodeListShifted, Address: now.address.Block(), Source: now.source, Blocks: true,
-		Summary: fmt.Sprintf("%s is shorter and the user data or metadata of those that stay changed: nothing tells which machine left",
+		Summary: fmt.Sprintf(
+			"%s is shorter and the user data or metadata of those that stay changed: nothing tells which machine left",
 			now.address.Block()),
 		Detail: []string{"Name each one that is to go by the address that it has now; those behind it close up:", ""}}
 	msg.Detail = append(msg.Detail, removedLines(now.address.Block()+spec.Address("[N]"))...)
-	msg.Detail = append(msg.Detail, "", "Such a block counts once: delete it after the apply. With a name for each machine, none is needed to tell them apart.")
+	msg.Detail = append(msg.Detail, "", "Such a block counts once: delete it after the apply. "+
+		"With a name for each machine, none is needed to tell them apart.")
 	c.fail(msg)
 }

@@ -19,7 +19,9 @@ func TestShortenedListWithAGap(t *testing.T) {
 		}
 		return s
 	}
-	for after, refused := range map[string]bool{"a": false, "a b": false, "a b c": false, "a c d": true, "b c d": true} {
+	for after, refused := range map[string]bool{
+		"a": false, "a b": false, "a b c": false, "a c d": true, "b c d": true,
+	} {
 		t.Run(after, func(t *testing.T) {
 			before := list("a b c d")
 			w := newWorld(t, before)

@@ -9,15 +9,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// snapshots makes the snapshots whose blocks are new, before anything else is done to their instances, and discards those
-// whose blocks are gone. What is built from one waits for it.
+// snapshots makes the snapshots whose blocks are new, before anything else is done to their instances, and discards
+// those whose blocks are gone. What is built from one waits for it.
 func (c *computation) snapshots() {
 	if len(c.options.Asks) > 0 {
 		return
 	}
 	for i := range c.spec.Snapshots {
 		s := &c.spec.Snapshots[i]
-		if _, taken := c.st.Snapshots.Get(string(s.Address)); !taken && c.snapshotJob(s.Address) == nil && !c.holds(s.Instance) {
+		if _, taken := c.st.Snapshots.Get(string(s.Address)); !taken && c.snapshotJob(s.Address) == nil &&
+			!c.holds(s.Instance) {
 			c.makeSnapshot(s)
 		}
 	}
@@ -42,12 +43,15 @@ func (c *computation) snapshotJob(a spec.Address) *job {
 // makeSnapshot makes the snapshot of a block, if it can be made now.
 func (c *computation) makeSnapshot(s *spec.Snapshot) {
 	in, recorded := c.st.Instances.Get(string(s.Instance))
-	created := slices.ContainsFunc(c.jobs, func(j *job) bool { return j.op.Action == state.Create && j.op.Instance == s.Instance })
+	created := slices.ContainsFunc(c.jobs, func(j *job) bool {
+		return j.op.Action == state.Create && j.op.Instance == s.Instance
+	})
 	_, shelved := c.st.Shelved.Get(string(s.Instance))
 	switch {
 	case shelved && !created:
 		c.fail(Message{Code: CodeTransition, Address: s.Address, Source: s.Source,
-			Summary: fmt.Sprintf("%s can't be made: %s is shelved", s.Address, s.Instance), Detail: []string{"It is made when the instance is back."}})
+			Summary: fmt.Sprintf("%s can't be made: %s is shelved", s.Address, s.Instance),
+			Detail:  []string{"It is made when the instance is back."}})
 		return
 	case recorded && !c.copyable(in), !recorded && !created && c.index.Instances[s.Instance] != nil:
 		return // what keeps the instance from it was said
@@ -56,7 +60,8 @@ func (c *computation) makeSnapshot(s *spec.Snapshot) {
 			Summary: fmt.Sprintf("%s can't be made: there is no %s", s.Address, s.Instance),
 			Detail:  []string{"`novaplan status` lists what there is. Once a snapshot is made, its instance may go."}}
 		if all := c.elements(s.Instance); len(all) > 0 {
-			m.Summary = fmt.Sprintf("%s can't be made: it is of one instance, and %s has %d", s.Address, s.Instance, len(all))
+			m.Summary = fmt.Sprintf("%s can't be made: it is of one instance, and %s has %d",
+				s.Address, s.Instance, len(all))
 			m.Detail = []string{"Say which: " + joinNames(all, 8) + "."}
 		}
 		c.fail(m)
@@ -67,7 +72,8 @@ func (c *computation) makeSnapshot(s *spec.Snapshot) {
 			Detail:  []string{`Apply state = "running" for it first.`}})
 		return
 	}
-	c.snapshot(s.Instance, in, &state.DiskSnapshot{Address: s.Address}, state.Reason{Code: ReasonSnapshot, Message: "its block is new"})
+	c.snapshot(s.Instance, in, &state.DiskSnapshot{Address: s.Address},
+		state.Reason{Code: ReasonSnapshot, Message: "its block is new"})
 }
 
 // elements are the instances that a block with count or for_each makes; none of another.
@@ -90,11 +96,18 @@ func (c *computation) copyable(in *state.Instance) bool {
 
 // snapshot adds the job that makes one. in is nil for an instance that is only being created.
 func (c *computation) snapshot(instance spec.Address, in *state.Instance, s *state.DiskSnapshot, reason state.Reason) {
-	change := &Change{Address: s.Address, Name: s.Address.Short(), Action: ActSnapshot, Reason: reason, Details: []string{"of " + string(instance)}}
-	j := &job{op: state.Operation{Action: state.TakeSnapshot, Instance: instance, Reason: reason, Snapshot: s}, from: -1, to: -1}
+	change := &Change{
+		Address: s.Address, Name: s.Address.Short(), Action: ActSnapshot, Reason: reason,
+		Details: []string{"of " + string(instance)},
+	}
+	j := &job{
+		op:   state.Operation{Action: state.TakeSnapshot, Instance: instance, Reason: reason, Snapshot: s},
+		from: -1, to: -1,
+	}
 	if in != nil {
 		change.From, j.op.From, j.occupant = in.Host, in.Host, c.occupant(in)
-		change.Details = append(change.Details, fmt.Sprintf("a full copy of its root disk, at most %s", binarySize(in.Size.DiskMiB<<20)))
+		change.Details = append(change.Details,
+			fmt.Sprintf("a full copy of its root disk, at most %s", binarySize(in.Size.DiskMiB<<20)))
 	}
 	for _, before := range c.work[instance] {
 		if before.existing { // it may end up elsewhere
@@ -107,11 +120,14 @@ func (c *computation) snapshot(instance spec.Address, in *state.Instance, s *sta
 // discard gives up a snapshot.
 func (c *computation) discard(s *state.DiskSnapshot, reason state.Reason) {
 	c.plan.Discard = append(c.plan.Discard, s.Address)
-	c.changes = append(c.changes, &Change{Address: s.Address, Name: s.Address.Short(), Action: ActDiscard, From: s.Host, Reason: reason,
-		Details: []string{"its file is kept in the trash for 24h"}})
+	c.changes = append(c.changes, &Change{
+		Address: s.Address, Name: s.Address.Short(), Action: ActDiscard, From: s.Host, Reason: reason,
+		Details: []string{"its file is kept in the trash for 24h"},
+	})
 }
 
-// buildFromSnapshots has what is built from a snapshot wait until it is there, and leaves out what would wait for nothing.
+// buildFromSnapshots has what is built from a snapshot wait until it is there, and leaves out what would wait for
+// nothing.
 func (c *computation) buildFromSnapshots() {
 	for _, j := range c.jobs {
 		if j.existing || j.op.Action != state.Create || j.op.Kind.Returns() || j.op.Build.Image.Kind() != "snapshot" {
@@ -153,8 +169,11 @@ func (c *computation) oneNameForSeveral() {
 		if all := c.toBeNamed(ask.Name); ask.Action == AskSnapshot && !told[ask.Name] && len(all) > 1 {
 			told[ask.Name] = true
 			c.fail(Message{Code: CodeNameTaken, Address: ask.Instance, Blocks: true,
-				Summary: fmt.Sprintf("%s can be of one instance only, not of %d", spec.NewAddress("snapshot", ask.Name), len(all)),
-				Detail:  []string{"Say which: " + joinNames(all, 8) + ". Or leave out -name: then each gets one of its own."}})
+				Summary: fmt.Sprintf("%s can be of one instance only, not of %d",
+					spec.NewAddress("snapshot", ask.Name), len(all)),
+				Detail: []string{
+					"Say which: " + joinNames(all, 8) + ". Or leave out -name: then each gets one of its own.",
+				}})
 		}
 	}
 }
@@ -167,14 +186,18 @@ func (c *computation) askedSnapshot(r *record, ask *Ask) {
 	}
 	for n := 1; name == ""; n++ {
 		free := spec.NewAddress("snapshot", r.want.Name+"-"+strconv.Itoa(n))
-		if _, taken := c.st.Snapshots.Get(string(free)); !taken && c.index.Images[free] == nil && c.snapshotJob(free) == nil {
+		if _, taken := c.st.Snapshots.Get(string(free)); !taken && c.index.Images[free] == nil &&
+			c.snapshotJob(free) == nil {
 			name = free.Label()
 		}
 	}
 	address := spec.NewAddress("snapshot", name)
-	if _, taken := c.st.Snapshots.Get(string(address)); taken || c.index.Images[address] != nil || c.snapshotJob(address) != nil {
-		c.fail(Message{Code: CodeNameTaken, Address: address, Blocks: true, Summary: fmt.Sprintf("there is a %s already", address),
-			Detail: []string{"Give this one another -name; without any it gets one of its own."}})
+	if _, taken := c.st.Snapshots.Get(string(address)); taken || c.index.Images[address] != nil ||
+		c.snapshotJob(address) != nil {
+		c.fail(Message{
+			Code: CodeNameTaken, Address: address, Blocks: true, Summary: fmt.Sprintf("there is a %s already", address),
+			Detail: []string{"Give this one another -name; without any it gets one of its own."},
+		})
 		return
 	}
 	if r.domain == nil {
@@ -194,23 +217,30 @@ func (c *computation) discardAsked() {
 		s, there := c.st.Snapshots.Get(string(ask.Instance))
 		switch kept := c.index.Images[ask.Instance]; {
 		case !there:
-			c.fail(Message{Code: CodeNoInstance, Address: ask.Instance, Blocks: true, Summary: fmt.Sprintf("there is no %s", ask.Instance),
-				Detail: []string{"`novaplan snapshot -list` shows what there is."}})
+			c.fail(Message{
+				Code: CodeNoInstance, Address: ask.Instance, Blocks: true,
+				Summary: fmt.Sprintf("there is no %s", ask.Instance),
+				Detail:  []string{"`novaplan snapshot -list` shows what there is."},
+			})
 		case slices.ContainsFunc(c.spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == ask.Instance }):
 			c.fail(Message{Code: CodeInSpec, Address: ask.Instance, Source: kept.Source, Blocks: true,
-				Summary: fmt.Sprintf("%s is kept by its block", ask.Instance), Detail: []string{"Remove the block, then apply."}})
+				Summary: fmt.Sprintf("%s is kept by its block", ask.Instance),
+				Detail:  []string{"Remove the block, then apply."}})
 		default:
 			c.discard(s, requested(ask))
 		}
 	}
 }
 
-// keptSnapshot reports whether somebody still wants a snapshot. A backup outlives its instance and the block that it was made for.
+// keptSnapshot reports whether somebody still wants a snapshot. A backup outlives its instance and the block that it
+// was made for.
 func (c *computation) keptSnapshot(s *state.DiskSnapshot) bool {
-	return s.Asked || s.BackupOf != "" || slices.ContainsFunc(c.spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address })
+	return s.Asked || s.BackupOf != "" ||
+		slices.ContainsFunc(c.spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address })
 }
 
-// holdsSnapshots refuses to let go of a host that has the only copy of snapshots, or of images of shelved instances, which are wanted.
+// holdsSnapshots refuses to let go of a host that has the only copy of snapshots, or of images of shelved instances,
+// which are wanted.
 func (c *computation) holdsSnapshots(h *host) bool {
 	var held []string
 	for _, s := range c.st.Snapshots.All() {
@@ -224,15 +254,20 @@ func (c *computation) holdsSnapshots(h *host) bool {
 		}
 	}
 	switch {
-	case len(held) > 0 && c.options.Destroy: // which ends instances: snapshots that somebody asked for, and backups, outlive them
+	case len(held) > 0 && c.options.Destroy:
+		// which ends instances: snapshots that somebody asked for, and backups, outlive them
 		c.warn(Message{Code: CodeHoldsSnapshots, Address: h.address(),
-			Summary: fmt.Sprintf("%s stays claimed: it has %s, which %s instances", h.name(), joinNames(held, 8), outlive(len(held))),
-			Detail:  []string{"`novaplan snapshot -discard NAME` gives one up; destroy again after that."}})
+			Summary: fmt.Sprintf("%s stays claimed: it has %s, which %s instances",
+				h.name(), joinNames(held, 8), outlive(len(held))),
+			Detail: []string{"`novaplan snapshot -discard NAME` gives one up; destroy again after that."}})
 	case len(held) > 0:
 		c.fail(Message{Code: CodeHoldsSnapshots, Address: h.address(), Blocks: c.base().Index.Hosts[h.address()] != nil,
 			Summary: fmt.Sprintf("%s left the spec and still holds images of %s", h.name(), joinNames(held, 8)),
-			Detail: []string{"Put the host's block back. Then discard snapshots (remove their blocks, or `novaplan snapshot -discard NAME`),",
-				`and have shelved instances come back elsewhere (state = "running").`}})
+			Detail: []string{
+				"Put the host's block back. Then discard snapshots (remove their blocks, " +
+					"or `novaplan snapshot -discard NAME`),",
+				`and have shelved instances come back elsewhere (state = "running").`,
+			}})
 	}
 	return len(held) > 0
 }
@@ -244,7 +279,8 @@ func outlive(n int) string {
 	return "outlive"
 }
 
-// discardedOn returns the snapshots and shelved instances that this plan discards of which only this host can delete the files.
+// discardedOn returns the snapshots and shelved instances that this plan discards of which only this host can delete
+// the files.
 func (c *computation) discardedOn(h *host) []spec.Address {
 	var all []spec.Address
 	for _, s := range c.st.Snapshots.All() {

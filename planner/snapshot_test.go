@@ -16,8 +16,8 @@ func (w *world) taken(s state.DiskSnapshot) {
 	w.st.Snapshots = w.st.Snapshots.With(string(s.Address), &s)
 }
 
-// TestSnapshotComesFirst: what else a plan does to the instance, also its end, waits for the snapshot, and so does what is
-// built from it.
+// TestSnapshotComesFirst: what else a plan does to the instance, also its end, waits for the snapshot, and so does what
+// is built from it.
 func TestSnapshotComesFirst(t *testing.T) {
 	w, s, _, _ := one(t)
 	p := w.plan(edit(s, func(s *spec.Spec) {
@@ -36,7 +36,8 @@ func TestSnapshotComesFirst(t *testing.T) {
 	}
 }
 
-// TestSnapshotIsKept: it outlives its instance, needs a flavor that is large enough, holds its host, and goes with its block.
+// TestSnapshotIsKept: it outlives its instance, needs a flavor that is large enough, holds its host, and goes with its
+// block.
 func TestSnapshotIsKept(t *testing.T) {
 	w, s, _, _ := one(t)
 	with := edit(s, func(s *spec.Spec) {
@@ -66,7 +67,8 @@ func TestSnapshotIsKept(t *testing.T) {
 	}
 }
 
-// TestCopyMakesNoRoom: what is copied stays on its host. Who needs room there waits for those who leave it, not for the copy.
+// TestCopyMakesNoRoom: what is copied stays on its host. Who needs room there waits for those who leave it, not for the
+// copy.
 func TestCopyMakesNoRoom(t *testing.T) {
 	s := fleetSpec(2, inst("a", "big"), inst("leaves", "three"))
 	s.Instances[0].Host, s.Instances[1].Host = "host.h1", "host.h1"
@@ -100,16 +102,19 @@ func TestSnapshotOfOneInstance(t *testing.T) {
 		made int
 		says string
 	}{
-		"named":         {[]Ask{{Instance: "instance.web", Name: "x"}}, 0, which},
-		"two named":     {[]Ask{{Instance: "instance.web[0]", Name: "x"}, {Instance: "instance.web[1]", Name: "x"}}, 0, which},
-		"named apart":   {[]Ask{{Instance: "instance.web[0]", Name: "x"}, {Instance: "instance.web[1]", Name: "y"}}, 2, ""},
+		"named": {[]Ask{{Instance: "instance.web", Name: "x"}}, 0, which},
+		"two named": {[]Ask{{Instance: "instance.web[0]", Name: "x"}, {Instance: "instance.web[1]", Name: "x"}}, 0,
+			which},
+		"named apart": {[]Ask{{Instance: "instance.web[0]", Name: "x"}, {Instance: "instance.web[1]", Name: "y"}}, 2,
+			""},
 		"without names": {[]Ask{{Instance: "instance.web"}}, 2, ""},
 	} {
 		for i := range c.asks {
 			c.asks[i].Action = AskSnapshot
 		}
 		p := Compute(w.st, w.obs, testTime, Options{Asks: c.asks})
-		if len(p.Operations) != c.made || len(p.Errors) > 1 || (len(p.Errors) == 1) != (c.says != "") || c.says != "" && !strings.Contains(p.Errors[0].Detail[0], c.says) {
+		if len(p.Operations) != c.made || len(p.Errors) > 1 || (len(p.Errors) == 1) != (c.says != "") ||
+			c.says != "" && !strings.Contains(p.Errors[0].Detail[0], c.says) {
 			t.Errorf("%s: %d operations, errors %+v", name, len(p.Operations), p.Errors)
 		}
 	}

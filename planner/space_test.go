@@ -41,13 +41,16 @@ func TestWhatOthersTakeIsNotPromised(t *testing.T) {
 		creates int
 		says    string
 	}{
-		{state.PoolInventory{CapacityMiB: 4096}, 1, 4, "disk: wants 1024 MiB, 0 of 4096 left at ratio 1 in shared pool /p"},
+		{state.PoolInventory{CapacityMiB: 4096}, 1, 4,
+			"disk: wants 1024 MiB, 0 of 4096 left at ratio 1 in shared pool /p"},
 		{state.PoolInventory{CapacityMiB: 4096, OtherMiB: 1500}, 1, 2,
-			"disk: wants 1024 MiB, 548 of 2596 left at ratio 1 in shared pool /p; trash, images and other files take 1500 MiB"},
+			"disk: wants 1024 MiB, 548 of 2596 left at ratio 1 in shared pool /p; trash, " +
+				"images and other files take 1500 MiB"},
 		{state.PoolInventory{CapacityMiB: 4096, OtherMiB: 4000}, 4, 0,
 			"disk: wants 1024 MiB, shared pool /p has 96 in all; trash, images and other files take 4000 MiB"},
 		{state.PoolInventory{CapacityMiB: 4096, OtherMiB: 1024}, 2, 6, ""},
-		{state.PoolInventory{CapacityMiB: 4096, WrittenMiB: 4000}, 4, 4, "disk: wants 1024 MiB, 288 of 4384 left at ratio 4 in shared pool /p"},
+		{state.PoolInventory{CapacityMiB: 4096, WrittenMiB: 4000}, 4, 4,
+			"disk: wants 1024 MiB, 288 of 4384 left at ratio 4 in shared pool /p"},
 	} {
 		s := fleetSpec(2, many("web", "small", 6)...)
 		s.Scheduler.Ratios.Disk = tc.ratio
@@ -59,7 +62,8 @@ func TestWhatOthersTakeIsNotPromised(t *testing.T) {
 			says = p.Unplaced[0].Placement.Nearest.Message
 		}
 		if p.Summary.Create != tc.creates || says != tc.says {
-			t.Errorf("%+v at %g: %d created, %q; want %d, %q", tc.pool, tc.ratio, p.Summary.Create, says, tc.creates, tc.says)
+			t.Errorf("%+v at %g: %d created, %q; want %d, %q",
+				tc.pool, tc.ratio, p.Summary.Create, says, tc.creates, tc.says)
 		}
 		w.run() // Start agrees
 		if n := w.st.Instances.Len(); n != tc.creates {
@@ -91,8 +95,8 @@ func TestTrashKeepsItsSpace(t *testing.T) {
 	}
 }
 
-// TestWhatIsWrittenDecidesNoPlace: guests write all the time. A plan that replaces one has to be the same a moment later,
-// as long as everything fits.
+// TestWhatIsWrittenDecidesNoPlace: guests write all the time. A plan that replaces one has to be the same a moment
+// later, as long as everything fits.
 func TestWhatIsWrittenDecidesNoPlace(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 3)...)
 	s.Pools[0].Shared = false
@@ -125,12 +129,14 @@ func TestWhatIsWrittenDecidesNoPlace(t *testing.T) {
 	}
 }
 
-// TestNoCoresLeft: a host that keeps all of its cores for itself takes nothing; one that reports none passes, as in Nova.
+// TestNoCoresLeft: a host that keeps all of its cores for itself takes nothing; one that reports none passes, as in
+// Nova.
 func TestNoCoresLeft(t *testing.T) {
 	for reserved, want := range map[int]int{7: 1, 8: 0, 9: 0} {
 		s := fleetSpec(1, inst("a", "small"))
 		s.Hosts[0].ReservedCPUs = reserved
-		if p := newWorld(t, s).plan(s, Options{}); p.Summary.Create != want || want == 0 && !strings.Contains(p.Unplaced[0].Reason.Message, "1 compute") {
+		if p := newWorld(t, s).plan(s, Options{}); p.Summary.Create != want ||
+			want == 0 && !strings.Contains(p.Unplaced[0].Reason.Message, "1 compute") {
 			t.Errorf("%d of 8 cores are reserved: %+v %+v", reserved, p.Summary, p.Unplaced)
 		}
 	}
@@ -176,7 +182,8 @@ func TestSourceKeepsItsSpace(t *testing.T) {
 	}
 }
 
-// TestKeptCopiesKeepTheirSpace: when an instance goes whose last resize nobody has confirmed, the copies from before go to the trash too.
+// TestKeptCopiesKeepTheirSpace: when an instance goes whose last resize nobody has confirmed, the copies from before go
+// to the trash too.
 func TestKeptCopiesKeepTheirSpace(t *testing.T) {
 	w, s := waiting(t, spec.RevertResize)
 	w.resize(2048)

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// keepsOthers refuses to end what another stack has: the folder of one doesn't say what becomes of the other's. To give a stack another name is fine
-// by itself.
+// keepsOthers refuses to end what another stack has: the folder of one doesn't say what becomes of the other's. To give
+// a stack another name is fine by itself.
 func (c *computation) keepsOthers() {
 	if c.desired.Base == nil || c.options.Destroy || c.st.Revision == 0 {
 		return
@@ -38,7 +38,10 @@ func (c *computation) keepsOthers() {
 	}
 	m := Message{Code: CodeOtherStack, Address: of[0], Blocks: true,
 		Summary: fmt.Sprintf("this folder is stack %s, and would end what belongs to stack %s: %s", now, was, some(of)),
-		Detail: []string{"A fleet has one stack at a time. Put these blocks into its folder, or give this one a `fleet` and hosts of its own.",
-			"To give the stack another name, apply that by itself first."}}
+		Detail: []string{
+			"A fleet has one stack at a time. Put these blocks into its folder, or give this one a `fleet` and hosts " +
+				"of its own.",
+			"To give the stack another name, apply that by itself first.",
+		}}
 	c.plan.Errors = slices.Insert(c.plan.Errors, 0, m) // whatever else is wrong comes of that
 }

@@ -14,7 +14,8 @@ func TestAnotherStackEndsNothing(t *testing.T) {
 	other := fleetSpec(2, inst("prometheus", "small"))
 	other.Stack = "monitoring"
 	m := w.plan(other, Options{}).Blocked()
-	if m == nil || m.Code != CodeOtherStack || !strings.HasSuffix(m.Summary, "belongs to stack base: instance.db, instance.web") {
+	if m == nil || m.Code != CodeOtherStack ||
+		!strings.HasSuffix(m.Summary, "belongs to stack base: instance.db, instance.web") {
 		t.Errorf("%+v", m)
 	}
 	renamed := *s

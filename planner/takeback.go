@@ -33,14 +33,16 @@ func newestFirst(a, b *state.Trash) int {
 	return 1
 }
 
-// backToRoot has an instance go on from the root disk that a rebuild took from it. What it has now takes its place in the trash, so that
-// asking once more undoes it.
+// backToRoot has an instance go on from the root disk that a rebuild took from it. What it has now takes its place in
+// the trash, so that asking once more undoes it.
 func (c *computation) backToRoot(r *record, ask *Ask) {
 	trash := c.askedRoot(r, ask.Name)
-	if trash == nil || c.refuseLocked(r, r.want.Locked, "to take its rebuild back") || c.unconfirmed(r, "go back to another root disk") {
+	if trash == nil || c.refuseLocked(r, r.want.Locked, "to take its rebuild back") ||
+		c.unconfirmed(r, "go back to another root disk") {
 		return
 	}
-	if r.domain == nil || r.domain.Power != PowerRunning && r.domain.Power != PowerOff && r.domain.Power != PowerCrashed {
+	if r.domain == nil ||
+		r.domain.Power != PowerRunning && r.domain.Power != PowerOff && r.domain.Power != PowerCrashed {
 		c.impossibleNow(r, "go back to the root disk from before", "running or stopped")
 		return
 	}
@@ -56,15 +58,20 @@ func (c *computation) backToRoot(r *record, ask *Ask) {
 	ch.Kind = j.op.Kind
 }
 
-// askedRoot finds the root disk that somebody wants back: the newest, or the one of that name. It says so when there is none that can come back.
+// askedRoot finds the root disk that somebody wants back: the newest, or the one of that name. It says so when there is
+// none that can come back.
 func (c *computation) askedRoot(r *record, name string) *state.Trash {
 	m := Message{Code: CodeNotInTrash, Address: r.address(), Source: r.source(), Blocks: true,
-		Summary: fmt.Sprintf("%s has nothing to revert: no resize of it waits for a word, and the trash has no root disk that a rebuild took from it", r.address()),
-		Detail:  []string{"`novaplan trash` lists what there is, and until when."}}
+		Summary: fmt.Sprintf("%s has nothing to revert: no resize of it waits for a word, "+
+			"and the trash has no root disk that a rebuild took from it", r.address()),
+		Detail: []string{"`novaplan trash` lists what there is, and until when."}}
 	roots := c.replacedRoots(r.have.UUID)
 	if len(roots) > 0 && name != "" {
-		m.Summary = fmt.Sprintf("%s can't go back to %s: the trash has no root disk of it that is called so", r.address(), name)
-		roots = slices.DeleteFunc(slices.Clone(roots), func(t *state.Trash) bool { return name != t.Name() && name != t.ID })
+		m.Summary = fmt.Sprintf("%s can't go back to %s: the trash has no root disk of it that is called so",
+			r.address(), name)
+		roots = slices.DeleteFunc(slices.Clone(roots), func(t *state.Trash) bool {
+			return name != t.Name() && name != t.ID
+		})
 	}
 	switch {
 	case len(roots) == 0:
@@ -74,15 +81,19 @@ func (c *computation) askedRoot(r *record, name string) *state.Trash {
 		return roots[0]
 	default:
 		there := c.hostName(roots[0].Host)
-		m.Summary = fmt.Sprintf("%s can't be reverted: its root disk from before is on %s, and it is on %s by now", r.address(), there, r.host.name())
-		m.Detail = []string{fmt.Sprintf("It is kept until %s. `novaplan migrate -to %s '%s'` first.", moment(roots[0].Expires), there, r.address())}
+		m.Summary = fmt.Sprintf("%s can't be reverted: its root disk from before is on %s, and it is on %s by now",
+			r.address(), there, r.host.name())
+		m.Detail = []string{
+			fmt.Sprintf("It is kept until %s. `novaplan migrate -to %s '%s'` first.",
+				moment(roots[0].Expires), there, r.address()),
+		}
 	}
 	c.fail(m)
 	return nil
 }
 
-// wasTakenBack reports whether the image that is wanted is one from which an instance was built, and that was taken back. It isn't built from that
-// again before somebody says so.
+// wasTakenBack reports whether the image that is wanted is one from which an instance was built, and that was taken
+// back. It isn't built from that again before somebody says so.
 func (c *computation) wasTakenBack(r *record) bool {
 	if r.have.TakenBack == nil || len(c.imageChange(r)) == 0 {
 		return false
@@ -98,14 +109,15 @@ func (c *computation) wasTakenBack(r *record) bool {
 		advice = fmt.Sprintf("Put the source and checksum of %s back as they were", r.have.Image)
 	}
 	c.warn(Message{Code: CodeReverted, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("%s keeps its root disk from %s: its rebuild from %s was taken back", r.address(), kept, undone),
+		Summary: fmt.Sprintf("%s keeps its root disk from %s: its rebuild from %s was taken back",
+			r.address(), kept, undone),
 		Detail: []string{fmt.Sprintf("%s, or say `novaplan rebuild '%s'` to have it built from %s again.",
 			advice, r.address(), r.want.Image.Short())}})
 	return true
 }
 
-// rebuildAsked rebuilds an instance because somebody says so. Who does sees before what the guest will be told, and what else of its block comes into
-// force with it.
+// rebuildAsked rebuilds an instance because somebody says so. Who does sees before what the guest will be told, and
+// what else of its block comes into force with it.
 func (c *computation) rebuildAsked(r *record, ask *Ask) {
 	diffs := c.imageChange(r)
 	if was := c.replaced(r); was != nil {
@@ -119,8 +131,8 @@ func (c *computation) rebuildAsked(r *record, ask *Ask) {
 	c.settings(r)
 }
 
-// toldChanges are the differences in what a guest is told since the spec that was applied last. Of one guest they are shown in full, but for its user
-// data, which may be secret.
+// toldChanges are the differences in what a guest is told since the spec that was applied last. Of one guest they are
+// shown in full, but for its user data, which may be secret.
 func (c *computation) toldChanges(was, want *spec.Instance, full bool) []AttributeChange {
 	var diffs []AttributeChange
 	for _, name := range c.firstBoot(was, want) {
@@ -133,9 +145,12 @@ func (c *computation) toldChanges(was, want *spec.Instance, full bool) []Attribu
 		}
 		diffs = append(diffs, d)
 	}
-	if old, now := c.base().Index.Images[c.calledBefore(want.Image)], c.index.Images[want.Image]; old != nil && now != nil {
+	if old, now := c.base().Index.Images[c.calledBefore(want.Image)],
+		c.index.Images[want.Image]; old != nil && now != nil {
 		for _, key := range changedKeys(old.Properties, now.Properties) { // its machine is defined anew with them
-			diffs = append(diffs, AttributeChange{Name: key, Old: cmp.Or(old.Properties[key], "none"), New: cmp.Or(now.Properties[key], "none")})
+			diffs = append(diffs, AttributeChange{
+				Name: key, Old: cmp.Or(old.Properties[key], "none"), New: cmp.Or(now.Properties[key], "none"),
+			})
 		}
 	}
 	return diffs

@@ -9,7 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestMigrateAgain: a host where a move failed is left out by the next one that the planner wants, not by one that somebody asks for.
+// TestMigrateAgain: a host where a move failed is left out by the next one that the planner wants, not by one that
+// somebody asks for.
 func TestMigrateAgain(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
 	w := newWorld(t, s)
@@ -43,19 +44,23 @@ func TestRebuildSpec(t *testing.T) {
 		s.Hosts[0].Mode = spec.ModeDrain
 		for i := range s.Instances {
 			in := &s.Instances[i]
-			in.Name, in.Metadata, in.UserData, in.Flavor = "other", map[string]string{"role": "db"}, spec.Secret{HMAC: []byte("new")}, "flavor.large"
+			in.Name, in.Metadata, in.UserData, in.Flavor = "other", map[string]string{"role": "db"},
+				spec.Secret{HMAC: []byte("new")}, "flavor.large"
 		}
 	})
 	got := RebuildSpec(base, files, []Ask{{Action: AskRebuild, Instance: "instance.a"}})
 	a, b := got.Instances[0], got.Instances[1]
-	if a.Name != "other" || a.Metadata["role"] != "db" || string(a.UserData.HMAC) != "new" || got.Keypairs[0].PublicKey != "new" {
+	if a.Name != "other" || a.Metadata["role"] != "db" || string(a.UserData.HMAC) != "new" ||
+		got.Keypairs[0].PublicKey != "new" {
 		t.Errorf("not as the files say: %+v", a)
 	}
-	if a.Flavor != base.Instances[0].Flavor || b.Name != base.Instances[1].Name || len(b.Metadata) > 0 || got.Hosts[0].Mode == spec.ModeDrain {
+	if a.Flavor != base.Instances[0].Flavor || b.Name != base.Instances[1].Name || len(b.Metadata) > 0 ||
+		got.Hosts[0].Mode == spec.ModeDrain {
 		t.Errorf("more than was asked for: %+v %+v %+v", a, b, got.Hosts[0])
 	}
 	files.Instances[0].Locked, files.Instances[0].Lifecycle.PreventDestroy = "audit", true
-	if a := RebuildSpec(base, files, []Ask{{Action: AskRebuild, Instance: "instance.a"}}).Instances[0]; a.Locked == "" || !a.Lifecycle.PreventDestroy {
+	if a := RebuildSpec(base, files, []Ask{{Action: AskRebuild, Instance: "instance.a"}}).Instances[0]; a.Locked ==
+		"" || !a.Lifecycle.PreventDestroy {
 		t.Errorf("unprotected: %+v", a)
 	}
 }
@@ -70,13 +75,17 @@ func TestWaysBack(t *testing.T) {
 		lives *state.Instance
 		says  string
 	}{
-		"terminated":           {state.Trash{ID: "u1", UUID: "u1", Was: in}, nil, "novaplan undelete 'instance.a'"},
-		"has a successor":      {state.Trash{ID: "u1", UUID: "u1", Was: in}, &state.Instance{Address: "instance.a", UUID: "u2"}, "another instance.a"},
-		"rebuilt":              {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in, Operation: "2-1"}, in, "novaplan revert 'instance.a'"},
-		"rebuilt and renamed":  {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in}, &state.Instance{Address: "instance.b", UUID: "u1"}, "novaplan revert 'instance.b'"},
-		"rebuilt, then ended":  {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in}, nil, "when its instance is there"},
-		"from an archive":      {state.Trash{ID: "u1", UUID: "u1", Was: in, Doubted: true}, nil, "takeover"},
-		"purged":               {state.Trash{ID: "u1", UUID: "u1", Was: in, Purged: &state.Word{}}, nil, "being deleted"},
+		"terminated": {state.Trash{ID: "u1", UUID: "u1", Was: in}, nil, "novaplan undelete 'instance.a'"},
+		"has a successor": {state.Trash{ID: "u1", UUID: "u1", Was: in},
+			&state.Instance{Address: "instance.a", UUID: "u2"}, "another instance.a"},
+		"rebuilt": {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in, Operation: "2-1"}, in,
+			"novaplan revert 'instance.a'"},
+		"rebuilt and renamed": {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in},
+			&state.Instance{Address: "instance.b", UUID: "u1"}, "novaplan revert 'instance.b'"},
+		"rebuilt, then ended": {state.Trash{ID: "u1-2-1", UUID: "u1", Was: in}, nil, "when its instance is there"},
+		"from an archive":     {state.Trash{ID: "u1", UUID: "u1", Was: in, Doubted: true}, nil, "takeover"},
+		"purged": {state.Trash{ID: "u1", UUID: "u1", Was: in, Purged: &state.Word{}}, nil,
+			"being deleted"},
 		"nothing known but it": {state.Trash{ID: "u1-2-1", UUID: "u1"}, in, "by hand"},
 	} {
 		trash := c.trash
@@ -87,7 +96,8 @@ func TestWaysBack(t *testing.T) {
 			st.Instances = st.Instances.With(string(c.lives.Address), c.lives)
 		}
 		all := InTrash(st, testTime)
-		if len(all) != 1 || !strings.Contains(all[0].Back+all[0].Why, c.says) || (all[0].Back == "") == (all[0].Why == "") {
+		if len(all) != 1 || !strings.Contains(all[0].Back+all[0].Why, c.says) ||
+			(all[0].Back == "") == (all[0].Why == "") {
 			t.Errorf("%s: %+v", name, all)
 		}
 	}

@@ -48,8 +48,8 @@ func withImpliedMoves(st state.State, base, proposed *spec.Spec) *spec.Spec {
 	return &with
 }
 
-// chosen reports whether a block was asked for: by one of its addresses, or by that of the whole block; all are when only
-// exclusions are given.
+// chosen reports whether a block was asked for: by one of its addresses, or by that of the whole block; all are when
+// only exclusions are given.
 func chosen(names []spec.Address, target, exclude selection) bool {
 	return (len(target) == 0 || target.names(names)) && !exclude.names(names)
 }
@@ -71,9 +71,9 @@ func (s selection) names(names []spec.Address) bool {
 
 // TargetSpec returns base with only the chosen addresses replaced by what proposed says of them, and
 // with whatever else of proposed these need: blocks that they name and that base doesn't have. What can't
-// be without an excluded block is excluded as well, and what is left of base keeps the blocks that it names. A block that
-// is renamed is one with two names, by either of which it is chosen. The order is proposed's, with what only base has at
-// the end.
+// be without an excluded block is excluded as well, and what is left of base keeps the blocks that it names. A block
+// that is renamed is one with two names, by either of which it is chosen. The order is proposed's, with what only base
+// has at the end.
 func TargetSpec(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spec {
 	s := *base
 	if s.Fleet == "" {
@@ -102,10 +102,14 @@ func TargetSpec(base, proposed *spec.Spec, target, exclude []spec.Address) *spec
 	}
 	of := madeOf(proposed, pick, not)
 	with := func(a spec.Address) bool {
-		return pick(a) || of[a] || slices.ContainsFunc(namesOf(a, proposed.Moved), func(a spec.Address) bool { return need[a] && !known[a] && !out[a] })
+		return pick(a) || of[a] || slices.ContainsFunc(namesOf(a, proposed.Moved), func(a spec.Address) bool {
+			return need[a] && !known[a] && !out[a]
+		})
 	}
 	s.Moved = chosenMoves(proposed, with)
-	s.Moved = append(s.Moved, done(base.Moved, proposed.Moved, s.Moved, func(a, b spec.Moved) bool { return a.From == b.From && a.To == b.To })...)
+	s.Moved = append(s.Moved, done(base.Moved, proposed.Moved, s.Moved, func(a, b spec.Moved) bool {
+		return a.From == b.From && a.To == b.To
+	})...)
 	s.Instances = renamed(s.Instances, s.Moved)
 	s.Hosts = take(base.Hosts, proposed.Hosts, with, need)
 	s.Volumes = take(base.Volumes, proposed.Volumes, with, need)
@@ -128,7 +132,9 @@ func TargetSpec(base, proposed *spec.Spec, target, exclude []spec.Address) *spec
 	s.Keypairs = take(base.Keypairs, proposed.Keypairs, with, need)
 	s.SecurityGroups = take(base.SecurityGroups, proposed.SecurityGroups, with, need)
 	s.Removed = keep(proposed.Removed, func(r *spec.Removed) bool { return pick(r.From) })
-	s.Removed = append(s.Removed, done(base.Removed, proposed.Removed, s.Removed, func(a, b spec.Removed) bool { return a.From == b.From && a.Destroy == b.Destroy })...)
+	s.Removed = append(s.Removed, done(base.Removed, proposed.Removed, s.Removed, func(a, b spec.Removed) bool {
+		return a.From == b.From && a.Destroy == b.Destroy
+	})...)
 	if len(target) == 0 || len(base.Hosts) == 0 {
 		s.Scheduler, s.Migration = proposed.Scheduler, proposed.Migration
 	}
@@ -136,7 +142,8 @@ func TargetSpec(base, proposed *spec.Spec, target, exclude []spec.Address) *spec
 	return &s
 }
 
-// done are the moved or removed blocks that did their work before, are still written, and weren't taken: forgotten, they would do it again.
+// done are the moved or removed blocks that did their work before, are still written, and weren't taken: forgotten,
+// they would do it again.
 func done[T any](base, proposed, taken []T, same func(a, b T) bool) []T {
 	return keep(base, func(b *T) bool {
 		one := func(o T) bool { return same(*b, o) }
@@ -206,7 +213,8 @@ func renamed(instances []spec.Instance, moves []spec.Moved) []spec.Instance {
 	out := slices.Clone(instances)
 	for i := range out {
 		in := &out[i]
-		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs), slices.Clone(in.Attach)
+		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs),
+			slices.Clone(in.Attach)
 		for _, a := range references(in) {
 			for _, m := range moves {
 				if m.Shift == "" {
@@ -310,7 +318,9 @@ func named(in *spec.Instance) []spec.Address {
 
 // references are the places where an instance names other blocks.
 func references(in *spec.Instance) []*spec.Address {
-	list := []*spec.Address{&in.Flavor, &in.Image, &in.Pool, &in.Zone, &in.Host, &in.Group, &in.Keypair, &in.RescueImage}
+	list := []*spec.Address{
+		&in.Flavor, &in.Image, &in.Pool, &in.Zone, &in.Host, &in.Group, &in.Keypair, &in.RescueImage,
+	}
 	for i := range in.SecurityGroups {
 		list = append(list, &in.SecurityGroups[i])
 	}
@@ -336,8 +346,12 @@ func addressesOf(s *spec.Spec) map[spec.Address]bool {
 func DestroySpec(base *spec.Spec, target, exclude []spec.Address) *spec.Spec {
 	s := *base
 	in, not := selected(target), selected(exclude)
-	s.Instances = keep(base.Instances, func(i *spec.Instance) bool { return !chosen([]spec.Address{i.Address}, in, not) })
-	s.Snapshots = keep(base.Snapshots, func(b *spec.Snapshot) bool { return !chosen([]spec.Address{b.Address}, in, not) })
+	s.Instances = keep(base.Instances, func(i *spec.Instance) bool {
+		return !chosen([]spec.Address{i.Address}, in, not)
+	})
+	s.Snapshots = keep(base.Snapshots, func(b *spec.Snapshot) bool {
+		return !chosen([]spec.Address{b.Address}, in, not)
+	})
 	s.Volumes = keep(base.Volumes, func(v *spec.Volume) bool { return !chosen([]spec.Address{v.Address}, in, not) })
 	s.Volumes = append(s.Volumes, stillNamed(s.Volumes, base.Volumes, needed(s.Instances))...)
 	if len(target) == 0 && len(exclude) == 0 {

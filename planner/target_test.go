@@ -37,19 +37,34 @@ func TestTargetSpec(t *testing.T) {
 		target, exclude []spec.Address
 		hosts, others   []spec.Address // others: zones and instances
 	}{
-		"a host at first":              {&spec.Spec{}, nil, []spec.Address{"host.n"}, []spec.Address{"host.h1", "host.h2"}, []spec.Address{"zone.z", "instance.b", "instance.c"}},
-		"a host later":                 {recorded, nil, []spec.Address{"host.n"}, []spec.Address{"host.h1", "host.h2"}, []spec.Address{"zone.z", "instance.b", "instance.c"}},
-		"a zone":                       {recorded, nil, []spec.Address{"zone.z"}, []spec.Address{"host.h1", "host.h2"}, []spec.Address{"instance.c"}},
-		"a zone that a host is to get": {moved, nil, []spec.Address{"zone.z"}, []spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"instance.a", "instance.c"}},
-		"a flavor":                     {recorded, nil, []spec.Address{"flavor.small"}, []spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z", "instance.a", "instance.b", "instance.c"}},
-		"a flavor at first":            {&spec.Spec{}, nil, []spec.Address{"flavor.small"}, []spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z"}},
-		"only a host":                  {recorded, []spec.Address{"host.n"}, nil, []spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z"}},
-		"only who needs it":            {recorded, []spec.Address{"instance.a"}, nil, []spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z", "instance.a"}},
-		"who needs it, without it":     {recorded, []spec.Address{"instance.a"}, []spec.Address{"host.n"}, []spec.Address{"host.h1", "host.h2"}, nil},
-		"only who can go anywhere":     {&spec.Spec{}, []spec.Address{"instance.c"}, []spec.Address{"host.n"}, []spec.Address{"host.h1", "host.h2"}, []spec.Address{"instance.c"}},
-		"what is there is kept":        {proposed, nil, []spec.Address{"host.n", "flavor.small", "zone.z"}, []spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z", "instance.a", "instance.b", "instance.c"}},
-		"an aggregate":                 {recorded, []spec.Address{"aggregate.g"}, nil, []spec.Address{"host.h1", "host.h2"}, nil},
-		"an aggregate and its host":    {recorded, []spec.Address{"aggregate.g", "host.n"}, nil, []spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z"}},
+		"a host at first": {&spec.Spec{}, nil, []spec.Address{"host.n"},
+			[]spec.Address{"host.h1", "host.h2"}, []spec.Address{"zone.z", "instance.b", "instance.c"}},
+		"a host later": {recorded, nil, []spec.Address{"host.n"}, []spec.Address{"host.h1", "host.h2"},
+			[]spec.Address{"zone.z", "instance.b", "instance.c"}},
+		"a zone": {recorded, nil, []spec.Address{"zone.z"}, []spec.Address{"host.h1", "host.h2"},
+			[]spec.Address{"instance.c"}},
+		"a zone that a host is to get": {moved, nil, []spec.Address{"zone.z"},
+			[]spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"instance.a", "instance.c"}},
+		"a flavor": {recorded, nil, []spec.Address{"flavor.small"},
+			[]spec.Address{"host.h1", "host.h2", "host.n"},
+			[]spec.Address{"zone.z", "instance.a", "instance.b", "instance.c"}},
+		"a flavor at first": {&spec.Spec{}, nil, []spec.Address{"flavor.small"},
+			[]spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z"}},
+		"only a host": {recorded, []spec.Address{"host.n"}, nil,
+			[]spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z"}},
+		"only who needs it": {recorded, []spec.Address{"instance.a"}, nil,
+			[]spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z", "instance.a"}},
+		"who needs it, without it": {recorded, []spec.Address{"instance.a"}, []spec.Address{"host.n"},
+			[]spec.Address{"host.h1", "host.h2"}, nil},
+		"only who can go anywhere": {&spec.Spec{}, []spec.Address{"instance.c"}, []spec.Address{"host.n"},
+			[]spec.Address{"host.h1", "host.h2"}, []spec.Address{"instance.c"}},
+		"what is there is kept": {proposed, nil, []spec.Address{"host.n", "flavor.small", "zone.z"},
+			[]spec.Address{"host.h1", "host.h2", "host.n"},
+			[]spec.Address{"zone.z", "instance.a", "instance.b", "instance.c"}},
+		"an aggregate": {recorded, []spec.Address{"aggregate.g"}, nil,
+			[]spec.Address{"host.h1", "host.h2"}, nil},
+		"an aggregate and its host": {recorded, []spec.Address{"aggregate.g", "host.n"}, nil,
+			[]spec.Address{"host.h1", "host.h2", "host.n"}, []spec.Address{"zone.z"}},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -85,7 +100,8 @@ func TestTargetSpec(t *testing.T) {
 	}
 }
 
-// TestTargetKeepsSecurityGroups: an instance has the rules of its groups, whatever else was chosen. Without them its guest would be cut off.
+// TestTargetKeepsSecurityGroups: an instance has the rules of its groups, whatever else was chosen. Without them its
+// guest would be cut off.
 func TestTargetKeepsSecurityGroups(t *testing.T) {
 	plain := fleetSpec(1, inst("a", "small"), inst("b", "small"))
 	guarded := edit(plain, func(s *spec.Spec) {
@@ -99,11 +115,13 @@ func TestTargetKeepsSecurityGroups(t *testing.T) {
 		o              Options
 		rules          int // of a after that
 	}{
-		"a new group comes along":        {plain, guarded, Options{Target: []spec.Address{"instance.a"}}, 1},
-		"not excluded":                   {plain, guarded, Options{Exclude: []spec.Address{"instance.b"}}, 1},
-		"excluded with who needs it":     {plain, guarded, Options{Exclude: []spec.Address{"security_group.web"}}, 0},
-		"another instance":               {guarded, edit(guarded, onlyB), Options{Target: []spec.Address{"instance.b"}}, 1},
-		"removed, but not from a":        {guarded, edit(plain, onlyB), Options{Exclude: []spec.Address{"instance.a"}}, 1},
+		"a new group comes along":    {plain, guarded, Options{Target: []spec.Address{"instance.a"}}, 1},
+		"not excluded":               {plain, guarded, Options{Exclude: []spec.Address{"instance.b"}}, 1},
+		"excluded with who needs it": {plain, guarded, Options{Exclude: []spec.Address{"security_group.web"}}, 0},
+		"another instance": {guarded, edit(guarded, onlyB), Options{Target: []spec.Address{"instance.b"}},
+			1},
+		"removed, but not from a": {guarded, edit(plain, onlyB), Options{Exclude: []spec.Address{"instance.a"}},
+			1},
 		"removed without who it is with": {guarded, plain, Options{Target: []spec.Address{"security_group.web"}}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -122,7 +140,8 @@ func TestTargetKeepsSecurityGroups(t *testing.T) {
 	}
 }
 
-// TestTargetWithRenames: a renamed instance is chosen or left out under either of its names, and is neither ended nor made a second time.
+// TestTargetWithRenames: a renamed instance is chosen or left out under either of its names, and is neither ended nor
+// made a second time.
 func TestTargetWithRenames(t *testing.T) {
 	was := fleetSpec(2, append(many("web", "small", 2), inst("other", "small"))...)
 	was.Networks = []spec.Network{{Address: "network.lan", Name: "lan", Bridge: "br0"}}
@@ -153,7 +172,10 @@ func TestTargetWithRenames(t *testing.T) {
 		s.Instances = append(s.Instances[:2:2], more...)
 	})
 	for name, next := range map[string]*spec.Spec{"block": blocks, "network": network, "count": counted} {
-		for _, a := range []spec.Address{"instance.web", "instance.api", "instance.web[0]", "instance.api[1]", "instance.other", "instance.other[0]", "network.lan", "network.home"} {
+		for _, a := range []spec.Address{
+			"instance.web", "instance.api", "instance.web[0]", "instance.api[1]", "instance.other", "instance.other[0]",
+			"network.lan", "network.home",
+		} {
 			for _, o := range []Options{{Target: []spec.Address{a}}, {Exclude: []spec.Address{a}}} {
 				w := newWorld(t, was)
 				w.converge(was)
@@ -175,8 +197,10 @@ func TestTargetWithRenames(t *testing.T) {
 // TestExcludedKeepsWhatItNeeds: blocks that left the files stay as long as something names them that was left out.
 func TestExcludedKeepsWhatItNeeds(t *testing.T) {
 	db := inst("db", "tiny")
-	db.Image, db.Pool, db.Zone, db.Group, db.Keypair, db.RescueImage = "image.old", "pool.old", "zone.old", "server_group.old", "keypair.old", "image.rescue"
-	db.NICs, db.SecurityGroups, db.Attach = []spec.NIC{{Network: "network.old"}}, []spec.Address{"security_group.old"}, []spec.Attach{{Volume: "volume.old"}}
+	db.Image, db.Pool, db.Zone, db.Group, db.Keypair, db.RescueImage = "image.old", "pool.old", "zone.old",
+		"server_group.old", "keypair.old", "image.rescue"
+	db.NICs, db.SecurityGroups, db.Attach = []spec.NIC{{Network: "network.old"}}, []spec.Address{"security_group.old"},
+		[]spec.Attach{{Volume: "volume.old"}}
 	with := fleetSpec(1, db)
 	with.Flavors = append(with.Flavors, spec.Flavor{Address: "flavor.tiny"})
 	with.Images = append(with.Images, spec.Image{Address: "image.old"}, spec.Image{Address: "image.rescue"})

@@ -37,7 +37,10 @@ type Waste struct {
 
 // InTrash lists what is in the trash, by address and then the newest first, with the way back of each.
 func InTrash(st state.State, now time.Time) []Waste {
-	w := waysBack{st: st, now: now, alive: map[string]spec.Address{}, last: map[spec.Address]*state.Trash{}, root: map[string]*state.Trash{}}
+	w := waysBack{
+		st: st, now: now, alive: map[string]spec.Address{}, last: map[spec.Address]*state.Trash{},
+		root: map[string]*state.Trash{},
+	}
 	for _, in := range st.Instances.All() {
 		w.alive[in.UUID] = in.Address
 	}

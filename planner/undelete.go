@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// inTrash returns the last life of an instance whose disks the trash still has, nil when that can't come back. One before it never
-// takes its place: its data would be taken for the newest.
+// inTrash returns the last life of an instance whose disks the trash still has, nil when that can't come back. One
+// before it never takes its place: its data would be taken for the newest.
 func (c *computation) inTrash(a spec.Address) *state.Trash {
 	if last := c.lastLife(a); last != nil && last.Was != nil {
 		return last
@@ -30,7 +30,8 @@ func (c *computation) lastLife(a spec.Address) *state.Trash {
 	return c.lives[a]
 }
 
-// newer reports whether something came into the trash after something else. A clock that was turned back leaves things with one time.
+// newer reports whether something came into the trash after something else. A clock that was turned back leaves things
+// with one time.
 func newer(a, b *state.Trash) bool {
 	if !a.At.Equal(b.At) {
 		return a.At.After(b.At)
@@ -38,8 +39,8 @@ func newer(a, b *state.Trash) bool {
 	return state.CompareIDs(a.Operation, b.Operation) > 0
 }
 
-// undelete brings a terminated instance back on the disks that it had. It is in the spec again. When it can't come back now, nothing else is
-// done either: with its block in force, the next apply would make a new one in its place.
+// undelete brings a terminated instance back on the disks that it had. It is in the spec again. When it can't come back
+// now, nothing else is done either: with its block in force, the next apply would make a new one in its place.
 func (c *computation) undelete(in *spec.Instance) {
 	first, said := len(c.jobs), len(c.plan.Errors)
 	trash := c.inTrash(in.Address)
@@ -66,7 +67,9 @@ func (c *computation) undelete(in *spec.Instance) {
 // noneComesBack refuses to undelete a block of which nothing is in the trash.
 func (c *computation) noneComesBack(block spec.Address) {
 	blocked := slices.ContainsFunc(c.plan.Errors, func(m Message) bool { return m.Address.Block() == block })
-	if !blocked && !slices.ContainsFunc(c.jobs, func(j *job) bool { return j.op.Kind == state.Undelete && j.op.Instance.Block() == block }) {
+	if !blocked && !slices.ContainsFunc(c.jobs, func(j *job) bool {
+		return j.op.Kind == state.Undelete && j.op.Instance.Block() == block
+	}) {
 		c.notInTrash(block)
 	}
 }
@@ -106,8 +109,9 @@ func (c *computation) bringBack(in *spec.Instance, trash *state.Trash) {
 func (c *computation) doubted(trash *state.Trash, at spec.Source) bool {
 	if trash.Doubted {
 		c.fail(Message{Code: CodeNotInTrash, Address: trash.Instance, Source: at, Blocks: true,
-			Summary: fmt.Sprintf("%s can't be undeleted yet: the record is from an archive, and it may have come back since", trash.Instance),
-			Detail:  []string{"`novaplan takeover` finds out."}})
+			Summary: fmt.Sprintf("%s can't be undeleted yet: the record is from an archive, "+
+				"and it may have come back since", trash.Instance),
+			Detail: []string{"`novaplan takeover` finds out."}})
 	}
 	return trash.Doubted
 }
@@ -120,7 +124,8 @@ func (c *computation) sameAddresses(in *spec.Instance, b *state.Instance) bool {
 		network := c.index.Networks[n.Network]
 		if network == nil {
 			c.fail(Message{Code: CodeUnsupported, Address: in.Address, Source: in.Source,
-				Summary: fmt.Sprintf("%s had an interface in %s, which isn't in the spec any more", in.Address, n.Network)})
+				Summary: fmt.Sprintf("%s had an interface in %s, which isn't in the spec any more",
+					in.Address, n.Network)})
 			return false
 		}
 		a := c.network(network)
@@ -143,17 +148,28 @@ func (c *computation) sameAddresses(in *spec.Instance, b *state.Instance) bool {
 }
 
 func (c *computation) notInTrash(a spec.Address) {
-	m := Message{Code: CodeNotInTrash, Address: a, Blocks: true, Summary: fmt.Sprintf("%s can't be undeleted: the trash has no disks of it", a),
-		Detail: []string{"`novaplan trash` lists what there is, and until when; the history says when disks were deleted.",
-			fmt.Sprintf("`novaplan apply` makes %s anew, without what was on it.", a)}}
+	m := Message{
+		Code: CodeNotInTrash, Address: a, Blocks: true,
+		Summary: fmt.Sprintf("%s can't be undeleted: the trash has no disks of it", a),
+		Detail: []string{
+			"`novaplan trash` lists what there is, and until when; the history says when disks were deleted.",
+			fmt.Sprintf("`novaplan apply` makes %s anew, without what was on it.", a),
+		},
+	}
 	if in, there := c.st.Instances.Get(string(a)); there {
 		m.Summary, m.Detail = fmt.Sprintf("%s can't be undeleted: it is there", a), nil
 		if len(c.replacedRoots(in.UUID)) > 0 {
-			m.Detail = []string{fmt.Sprintf("`novaplan revert '%s'` brings the root disk back that it had before it was rebuilt.", a)}
+			m.Detail = []string{
+				fmt.Sprintf("`novaplan revert '%s'` brings the root disk back that it had before it was rebuilt.", a),
+			}
 		}
 	} else if last := c.lastLife(a); last != nil { // and can't come back
-		m.Summary = fmt.Sprintf("%s can't be undeleted: it was shelved when it was terminated, and its images are in another pool than its disks were", a)
-		m.Detail = []string{fmt.Sprintf("They are kept until %s. To build a new instance from one, copy it and write an image block for the copy:", moment(last.Expires))}
+		m.Summary = fmt.Sprintf("%s can't be undeleted: it was shelved when it was terminated, "+
+			"and its images are in another pool than its disks were", a)
+		m.Detail = []string{
+			fmt.Sprintf("They are kept until %s. To build a new instance from one, "+
+				"copy it and write an image block for the copy:", moment(last.Expires)),
+		}
 		for _, d := range last.Disks {
 			m.Detail = append(m.Detail, "  "+c.hostName(last.Host)+" "+d.Path)
 		}
@@ -167,15 +183,19 @@ func (c *computation) wantsBlock(trash *state.Trash) {
 	a, was := trash.Instance, trash.Was
 	m := Message{Code: CodeNotInSpec, Address: a, Blocks: true,
 		Summary: fmt.Sprintf("%s is not in the spec: the next apply would terminate it again", a),
-		Detail:  []string{fmt.Sprintf("Its disks are kept until %s. Put its block back, then undelete it:", moment(trash.Expires))}}
+		Detail: []string{
+			fmt.Sprintf("Its disks are kept until %s. Put its block back, then undelete it:", moment(trash.Expires)),
+		}}
 	if a.Block() != a {
-		m.Detail[0] = fmt.Sprintf("Its disks are kept until %s. Let %s have it again (count or for_each), then undelete it.",
+		m.Detail[0] = fmt.Sprintf(
+			"Its disks are kept until %s. Let %s have it again (count or for_each), then undelete it.",
 			moment(trash.Expires), a.Block())
 		m.Detail = append(m.Detail, backInAList(a)...)
 		c.fail(m)
 		return
 	}
-	m.Detail = append(m.Detail, fmt.Sprintf("  instance %q {", a.Short()), "    flavor = "+string(was.Flavor), "    image  = "+string(was.Image))
+	m.Detail = append(m.Detail, fmt.Sprintf("  instance %q {", a.Short()), "    flavor = "+string(was.Flavor),
+		"    image  = "+string(was.Image))
 	if p := c.poolAt(trash.Pool); p != "" {
 		m.Detail = append(m.Detail, "    pool   = "+string(p))
 	}
@@ -186,7 +206,8 @@ func (c *computation) wantsBlock(trash *state.Trash) {
 	c.fail(m)
 }
 
-// undeleted reports whether something was said about an instance that is to come back: it is in the spec, or at least its disks are kept.
+// undeleted reports whether something was said about an instance that is to come back: it is in the spec, or at least
+// its disks are kept.
 func (c *computation) undeleted(a spec.Address) bool {
 	for i := range c.spec.Instances {
 		if in := c.spec.Instances[i].Address; in == a || in.Block() == a {
@@ -210,5 +231,8 @@ func backInAList(a spec.Address) []string {
 	if _, numbered := numberOf(a); numbered {
 		return nil
 	}
-	return []string{fmt.Sprintf("With count, put its name at the end of the list and undelete it by its new address, %s[N].", a.Block())}
+	return []string{
+		fmt.Sprintf("With count, put its name at the end of the list and undelete it by its new address, %s[N].",
+			a.Block()),
+	}
 }

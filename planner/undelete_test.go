@@ -10,7 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A terminated instance comes back as the life that it was: disks, hardware address, and the IP address if nobody took it.
+// A terminated instance comes back as the life that it was: disks, hardware address, and the IP address if nobody took
+// it.
 func TestUndelete(t *testing.T) {
 	for name, taken := range map[string]bool{"its address is free": false, "its address is taken": true} {
 		t.Run(name, func(t *testing.T) {
@@ -34,7 +35,8 @@ func TestUndelete(t *testing.T) {
 			w.run()
 			w.settled()
 			now, _ := w.st.Instances.Get("instance.a")
-			if now.UUID != was.UUID || now.Generation <= was.Generation || !slices.Equal(now.Disks, disks) || w.st.Trash.Len() != 0 {
+			if now.UUID != was.UUID || now.Generation <= was.Generation || !slices.Equal(now.Disks, disks) ||
+				w.st.Trash.Len() != 0 {
 				t.Errorf("it was %+v and is %+v, %d in the trash", was, now, w.st.Trash.Len())
 			}
 			if now.NICs[0].MAC != was.NICs[0].MAC || (now.NICs[0].IP == was.NICs[0].IP) == taken {

@@ -8,7 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// undeleteVolumes brings a deleted volume back, or all of a block that the trash has. Instances get theirs with the next apply.
+// undeleteVolumes brings a deleted volume back, or all of a block that the trash has. Instances get theirs with the
+// next apply.
 func (c *computation) undeleteVolumes(asked spec.Address) {
 	back, there := 0, 0
 	for i := range c.spec.Volumes {
@@ -61,7 +62,8 @@ func (c *computation) deleted(v *volume) *state.Trash {
 // lastVolume is the newest volume in the trash that had an address, or was of that block.
 func (c *computation) lastVolume(asked spec.Address) (last *state.Trash) {
 	for _, t := range c.st.Trash.All() {
-		if t.Volume != nil && (t.Instance == asked || t.Instance.Block() == asked) && !t.Over(c.now) && (last == nil || newer(t, last)) {
+		if t.Volume != nil && (t.Instance == asked || t.Instance.Block() == asked) && !t.Over(c.now) &&
+			(last == nil || newer(t, last)) {
 			last = t
 		}
 	}
@@ -70,10 +72,16 @@ func (c *computation) lastVolume(asked spec.Address) (last *state.Trash) {
 
 // volumeThere says how to have the data of a volume back that was deleted and has a successor.
 func (c *computation) volumeThere(a spec.Address) {
-	m := Message{Code: CodeNotInTrash, Address: a, Blocks: true, Summary: fmt.Sprintf("%s can't be undeleted: it is there", a)}
+	m := Message{
+		Code: CodeNotInTrash, Address: a, Blocks: true, Summary: fmt.Sprintf("%s can't be undeleted: it is there", a),
+	}
 	if last := c.lastVolume(a); last != nil {
-		m.Detail = []string{fmt.Sprintf("The trash has one that was deleted %s, until %s. To have that back, give this one another name with a", moment(last.At), moment(last.Expires)),
-			"moved block and apply. Then take the moved block out, write the block of the old one again, and undelete it before you apply."}
+		m.Detail = []string{
+			fmt.Sprintf("The trash has one that was deleted %s, until %s. To have that back, "+
+				"give this one another name with a", moment(last.At), moment(last.Expires)),
+			"moved block and apply. Then take the moved block out, write the block of the old one again, " +
+				"and undelete it before you apply.",
+		}
 	}
 	c.fail(m)
 }
@@ -98,8 +106,11 @@ func (c *computation) undeleteVolume(v *volume) {
 	}
 	if h == nil || h.outOfReach() || !c.hasRoom(h, last.Pool, mib, true) {
 		c.fail(Message{Code: CodeVolume, Address: a, Source: v.want.Source, Blocks: true,
-			Summary: fmt.Sprintf("%s can't be undeleted now: no host can be reached that has %d MiB left for it in pool %s", a, mib, last.Pool.Dir()),
-			Detail:  []string{fmt.Sprintf("Its file is on %s, and is kept until %s.", c.hostName(last.Host), moment(last.Expires))}})
+			Summary: fmt.Sprintf("%s can't be undeleted now: no host can be reached that has %d MiB left for it "+
+				"in pool %s", a, mib, last.Pool.Dir()),
+			Detail: []string{
+				fmt.Sprintf("Its file is on %s, and is kept until %s.", c.hostName(last.Host), moment(last.Expires)),
+			}})
 		return
 	}
 	back := *last.Volume
@@ -111,19 +122,25 @@ func (c *computation) undeleteVolume(v *volume) {
 	c.fleet.Hold(h.ordinal, last.Pool, mib)
 }
 
-// wantsVolumeBlock says what to write for a volume that is to be undeleted and isn't in the spec: there, the next apply would delete it again.
+// wantsVolumeBlock says what to write for a volume that is to be undeleted and isn't in the spec: there, the next apply
+// would delete it again.
 func (c *computation) wantsVolumeBlock(a spec.Address, last *state.Trash) {
 	m := Message{Code: CodeNotInSpec, Address: a, Blocks: true,
 		Summary: fmt.Sprintf("%s is not in the spec: the next apply would delete it again", a),
-		Detail:  []string{fmt.Sprintf("Its file is kept until %s. Put its block back, then undelete it before you apply:", moment(last.Expires))}}
+		Detail: []string{
+			fmt.Sprintf("Its file is kept until %s. Put its block back, then undelete it before you apply:",
+				moment(last.Expires)),
+		}}
 	if of := last.Instance; of.Block() != of {
-		m.Detail[0] = fmt.Sprintf("The trash has %s until %s. Let %s have it again (count or for_each), then undelete it before you apply.",
+		m.Detail[0] = fmt.Sprintf(
+			"The trash has %s until %s. Let %s have it again (count or for_each), then undelete it before you apply.",
 			of, moment(last.Expires), of.Block())
 		m.Detail = append(m.Detail, backInAList(of)...)
 		c.fail(m)
 		return
 	}
-	m.Detail = append(m.Detail, fmt.Sprintf("  volume %q {", strings.TrimPrefix(string(a), "volume.")), fmt.Sprintf("    size = \"%dMiB\"", last.Volume.MiB()))
+	m.Detail = append(m.Detail, fmt.Sprintf("  volume %q {", strings.TrimPrefix(string(a), "volume.")),
+		fmt.Sprintf("    size = \"%dMiB\"", last.Volume.MiB()))
 	if p := c.poolAt(last.Pool); p != "" {
 		m.Detail = append(m.Detail, "    pool = "+string(p))
 	}

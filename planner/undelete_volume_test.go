@@ -10,14 +10,18 @@ import (
 // A deleted volume comes back as the life that it was, also when it had a successor since; the newest goes first.
 func TestUndeleteVolume(t *testing.T) {
 	with := edit(fleetSpec(2), func(s *spec.Spec) {
-		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p", TrashRetention: spec.DefaultTrashRetention}}
+		s.Volumes = []spec.Volume{
+			{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p",
+				TrashRetention: spec.DefaultTrashRetention},
+		}
 	})
 	w := newWorld(t, with)
 	gone := edit(with, func(s *spec.Spec) { s.Volumes = nil })
 	undelete := func() *state.Volume {
 		t.Helper()
 		o := Options{Asks: []Ask{{Action: AskUndelete, Instance: "volume.data"}}}
-		if p := w.approve(with, o); len(p.Errors) > 0 || len(p.Operations) != 1 || p.Operations[0].Kind != state.Undelete {
+		if p := w.approve(with, o); len(p.Errors) > 0 || len(p.Operations) != 1 ||
+			p.Operations[0].Kind != state.Undelete {
 			t.Fatalf("%+v %+v", p.Operations, p.Errors)
 		}
 		w.run()
@@ -44,9 +48,12 @@ func TestUndeleteVolume(t *testing.T) {
 	}
 }
 
-// A controller asks before it replaces a deleted volume by an empty one. Who did it is told how to have the old one's data back.
+// A controller asks before it replaces a deleted volume by an empty one. Who did it is told how to have the old one's
+// data back.
 func TestDeletedVolumeWithASuccessor(t *testing.T) {
-	data := spec.Volume{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p", TrashRetention: spec.DefaultTrashRetention}
+	data := spec.Volume{
+		Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p", TrashRetention: spec.DefaultTrashRetention,
+	}
 	none := fleetSpec(2)
 	with := edit(none, func(s *spec.Spec) { s.Volumes = []spec.Volume{data} })
 	w := newWorld(t, with)
@@ -86,7 +93,10 @@ func TestDeletedVolumeWithASuccessor(t *testing.T) {
 // The file that is in the trash takes its space already: a pool that is full of it has room for it.
 func TestUndeleteVolumeInAFullPool(t *testing.T) {
 	with := edit(fleetSpec(1), func(s *spec.Spec) {
-		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 6000, Pool: "pool.p", TrashRetention: spec.DefaultTrashRetention}}
+		s.Volumes = []spec.Volume{
+			{Address: "volume.data", Name: "data", Size: 6000, Pool: "pool.p",
+				TrashRetention: spec.DefaultTrashRetention},
+		}
 	})
 	w := newWorld(t, with)
 	w.resize(10000)
@@ -104,10 +114,14 @@ func TestUndeleteVolumeInAFullPool(t *testing.T) {
 	w.settled()
 }
 
-// An instance that can't come back brings nothing back: with its block in force a controller would make a new one, with the old volume.
+// An instance that can't come back brings nothing back: with its block in force a controller would make a new one, with
+// the old volume.
 func TestUndeleteAllOrNothing(t *testing.T) {
 	with := edit(fleetSpec(1, inst("a", "small")), func(s *spec.Spec) {
-		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p", TrashRetention: spec.DefaultTrashRetention}}
+		s.Volumes = []spec.Volume{
+			{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p",
+				TrashRetention: spec.DefaultTrashRetention},
+		}
 		s.Instances[0].Attach = []spec.Attach{{Volume: "volume.data"}}
 		s.Instances[0].TrashRetention = spec.DefaultTrashRetention
 	})

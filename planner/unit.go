@@ -102,10 +102,13 @@ func (c *computation) bound(r *record) bool {
 // bindingRule says what a bound instance can't do, and what would let it.
 func (c *computation) bindingRule(r *record) state.Reason {
 	g := r.unit.group
-	m := fmt.Sprintf("%s of group %s are on %s, and affinity lets none leave before the others: set split_while_moving = true in %s%s, or stop them all",
-		counted(c.fleet.Members(g.Address, r.host.ordinal), "member", "members"), g.Name, r.host.name(), g.Address, at(g.Source))
+	m := fmt.Sprintf("%s of group %s are on %s, and affinity lets none leave before the others: "+
+		"set split_while_moving = true in %s%s, or stop them all",
+		counted(c.fleet.Members(g.Address, r.host.ordinal), "member", "members"), g.Name, r.host.name(),
+		g.Address, at(g.Source))
 	if g.SplitWhileMoving {
-		m = fmt.Sprintf("group %s moves as a whole, which needs level %d of the record; it has %d", g.Name, state.LevelServed, c.st.Level)
+		m = fmt.Sprintf("group %s moves as a whole, which needs level %d of the record; it has %d",
+			g.Name, state.LevelServed, c.st.Level)
 	}
 	return state.Reason{Code: CodeGroupTogether, Message: m}
 }
@@ -146,7 +149,10 @@ func (c *computation) unitReason(m *moving, split []int) state.Reason {
 		return reason
 	}
 	if len(split) > 1 {
-		return state.Reason{Code: ReasonGroupPolicy, Message: fmt.Sprintf("group %s is split between %s: brought together on %s", g.Name, c.hostNames(split), c.hosts[m.to].name())}
+		return state.Reason{
+			Code: ReasonGroupPolicy, Message: fmt.Sprintf("group %s is split between %s: brought together on %s",
+				g.Name, c.hostNames(split), c.hosts[m.to].name()),
+		}
 	}
 	return state.Reason{Code: ReasonGroupMove, Message: fmt.Sprintf("goes with group %s", g.Name)}
 }

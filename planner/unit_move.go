@@ -75,7 +75,8 @@ func (c *computation) notFree(r *record) string {
 	}
 	host := c.hostName(r.have.Host)
 	switch {
-	case r.have.Phase == state.Frozen, slices.ContainsFunc(c.plan.Freeze, func(f state.Freeze) bool { return f.Instance == r.have.Address }):
+	case r.have.Phase == state.Frozen,
+		slices.ContainsFunc(c.plan.Freeze, func(f state.Freeze) bool { return f.Instance == r.have.Address }):
 		return "is frozen"
 	case r.host == nil || r.host.spec == nil:
 		return fmt.Sprintf("is on %s, which isn't in the spec", host)
@@ -201,12 +202,14 @@ func (c *computation) unitStays(r *record, drain bool) *Unplaced {
 	if rest := c.fleet.MemberHosts(g.Address); len(rest) > 0 || len(where) > 1 {
 		where = append(where, rest...)
 		slices.Sort(where)
-		x.Reason.Message = fmt.Sprintf("group %s is on %s, and none of these can take all of it", g.Name, c.hostNames(slices.Compact(where)))
+		x.Reason.Message = fmt.Sprintf("group %s is on %s, and none of these can take all of it",
+			g.Name, c.hostNames(slices.Compact(where)))
 		return x
 	}
 	x.Placement = c.policy.RankTogether(c.fleet, c.unitRequests(loose, false))
 	x.Reason = state.Reason{Code: CodeNoValidHost,
-		Message: fmt.Sprintf("goes only with the whole of group %s, %s: %s", g.Name, counted(len(loose), "instance", "instances"), sentence(x.Placement))}
+		Message: fmt.Sprintf("goes only with the whole of group %s, %s: %s",
+			g.Name, counted(len(loose), "instance", "instances"), sentence(x.Placement))}
 	return x
 }
 

@@ -17,7 +17,10 @@ const db = spec.Address("server_group.db")
 // together is a settled fleet whose group db is on h1: n instances, of the flavor, and whatever else.
 func together(t failer, hosts, n int, flavor string, others ...spec.Instance) (*world, *spec.Spec) {
 	s := fleetSpec(hosts, append(many("db", flavor, n), others...)...)
-	s.Groups = []spec.ServerGroup{{Address: db, Name: "db", Policy: spec.Affinity, SplitWhileMoving: true, Source: spec.Source{File: "db.np.hcl", Line: 3}}}
+	s.Groups = []spec.ServerGroup{
+		{Address: db, Name: "db", Policy: spec.Affinity, SplitWhileMoving: true,
+			Source: spec.Source{File: "db.np.hcl", Line: 3}},
+	}
 	for i := range n {
 		s.Instances[i].Group = db
 	}
@@ -89,7 +92,8 @@ func TestDrainMovesAGroupAsAWhole(t *testing.T) {
 		if i == 2 {
 			want.Kind = state.Cold
 		}
-		if diff := cmp.Diff(want, state.Operation{To: op.To, Unit: op.Unit, Kind: op.Kind, After: op.After}); diff != "" {
+		if diff := cmp.Diff(want,
+			state.Operation{To: op.To, Unit: op.Unit, Kind: op.Kind, After: op.After}); diff != "" {
 			t.Errorf("%s: %s", op.Instance, diff)
 		}
 	}
@@ -106,8 +110,10 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 		"the spec doesn't allow a split": {
 			change: func(_ *world, s *spec.Spec) *spec.Spec { return without(s) },
 			want: []string{
-				"instance.db[0]  2 members of group db are on h1, and affinity lets none leave before the others: set split_while_moving = true in server_group.db (db.np.hcl:3), or stop them all",
-				"instance.db[1]  2 members of group db are on h1, and affinity lets none leave before the others: set split_while_moving = true in server_group.db (db.np.hcl:3), or stop them all",
+				"instance.db[0]  2 members of group db are on h1, and affinity lets none leave before the others: " +
+					"set split_while_moving = true in server_group.db (db.np.hcl:3), or stop them all",
+				"instance.db[1]  2 members of group db are on h1, and affinity lets none leave before the others: " +
+					"set split_while_moving = true in server_group.db (db.np.hcl:3), or stop them all",
 			},
 		},
 		"not all fit": {
@@ -139,7 +145,8 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 				return edit(s, func(s *spec.Spec) { s.Instances[1].State = spec.Suspended })
 			},
 			want: []string{
-				"instance.db[0]  goes only with the whole of group db, and instance.db[1] is suspended: its memory is saved on h1; resume it first",
+				"instance.db[0]  goes only with the whole of group db, and instance.db[1] is suspended: " +
+					"its memory is saved on h1; resume it first",
 				"instance.db[1]  is suspended: its memory is saved on h1; resume it first",
 			},
 		},
@@ -153,7 +160,9 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 		"one is to be left alone": {
 			change: func(_ *world, s *spec.Spec) *spec.Spec { return s },
 			hold:   []spec.Address{"instance.db[1]"},
-			want:   []string{"instance.db[0]  goes only with the whole of group db, and instance.db[1] is left alone for now"},
+			want: []string{
+				"instance.db[0]  goes only with the whole of group db, and instance.db[1] is left alone for now",
+			},
 		},
 		"one is in another's hands": {
 			change: func(w *world, s *spec.Spec) *spec.Spec {
@@ -161,7 +170,10 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 				w.domain(in).Migrating = true
 				return s
 			},
-			want: []string{"instance.db[0]  goes only with the whole of group db, and instance.db[1] is being migrated by somebody else"},
+			want: []string{
+				"instance.db[0]  goes only with the whole of group db, and instance.db[1] is being migrated by " +
+					"somebody else",
+			},
 		},
 		"one is locked by a dead QEMU": {
 			change: func(w *world, s *spec.Spec) *spec.Spec {
@@ -169,7 +181,10 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 				w.domain(in).Held = true
 				return s
 			},
-			want: []string{"instance.db[0]  goes only with the whole of group db, and instance.db[1] has a domain whose lock something holds on h1"},
+			want: []string{
+				"instance.db[0]  goes only with the whole of group db, and instance.db[1] has a domain whose lock " +
+					"something holds on h1",
+			},
 		},
 	} {
 		w, s := together(t, 3, 2, "small")
@@ -185,7 +200,9 @@ func TestAGroupStaysAsAWhole(t *testing.T) {
 
 func TestAStoppedGroupMovesWithoutTheWord(t *testing.T) {
 	w, s := together(t, 2, 2, "small")
-	off := edit(without(s), func(s *spec.Spec) { s.Instances[0].State, s.Instances[1].State = spec.Stopped, spec.Stopped })
+	off := edit(without(s), func(s *spec.Spec) {
+		s.Instances[0].State, s.Instances[1].State = spec.Stopped, spec.Stopped
+	})
 	w.converge(off)
 	// They are to run again: only when all of them have arrived.
 	p := w.converge(drain(without(s), "h1", spec.ModeDrain))
@@ -193,7 +210,8 @@ func TestAStoppedGroupMovesWithoutTheWord(t *testing.T) {
 		t.Fatalf("%s: %+v", w.places(s), p.Operations)
 	}
 	for _, op := range p.Operations[2:] {
-		if op.Action != state.StartUp || !slices.Contains(op.After, p.Operations[0].ID) || !slices.Contains(op.After, p.Operations[1].ID) {
+		if op.Action != state.StartUp || !slices.Contains(op.After, p.Operations[0].ID) ||
+			!slices.Contains(op.After, p.Operations[1].ID) {
 			t.Errorf("%+v", op)
 		}
 	}
@@ -221,7 +239,8 @@ func TestAPinTakesTheGroupAlong(t *testing.T) {
 		t.Errorf("without the word: %+v %+v", p.Operations, p.Unplaced)
 	}
 	locked := edit(pin(s, "host.h1", "host.h1"), func(s *spec.Spec) { s.Instances[2].Locked = "audit" })
-	if p = w.plan(locked, Options{}); len(p.Operations) != 0 || !strings.Contains(p.Unplaced[0].Reason.Message, "instance.db[2] is locked (audit)") {
+	if p = w.plan(locked, Options{}); len(p.Operations) != 0 ||
+		!strings.Contains(p.Unplaced[0].Reason.Message, "instance.db[2] is locked (audit)") {
 		t.Errorf("with a locked one: %+v %+v", p.Operations, p.Unplaced)
 	}
 }
@@ -260,9 +279,13 @@ func TestASplitGroupIsBroughtTogether(t *testing.T) {
 		want  string
 		error string
 	}{
-		"onwards":          {next: func(_ *world, s *spec.Spec) *spec.Spec { return drain(s, "h1", spec.ModeDrain) }, want: "h2 h2 h2"},
+		"onwards": {next: func(_ *world, s *spec.Spec) *spec.Spec {
+			return drain(s, "h1", spec.ModeDrain)
+		}, want: "h2 h2 h2"},
 		"drain taken back": {next: func(_ *world, s *spec.Spec) *spec.Spec { return s }, want: "h1 h1 h1"},
-		"pinned":           {next: func(_ *world, s *spec.Spec) *spec.Spec { return pin(s, "", "host.h2") }, want: "h2 h2 h2"},
+		"pinned": {next: func(_ *world, s *spec.Spec) *spec.Spec {
+			return pin(s, "", "host.h2")
+		}, want: "h2 h2 h2"},
 		"back is full": {next: func(w *world, s *spec.Spec) *spec.Spec {
 			w.obs.Hosts["host.h1"].Inventory.Foreign = state.Usage{MemoryMiB: 14 << 10}
 			w.recordHost("host.h1")
@@ -281,9 +304,13 @@ func TestASplitGroupIsBroughtTogether(t *testing.T) {
 			w.obs.Hosts["host.h2"].Reachable = false
 			return drain(drain(s, "h1", spec.ModeDrain), "h2", spec.ModeFenced)
 		}, want: "h2 h1 h1", error: "instance.db[0] is on h2, which is fenced"},
-		"the word is gone": {next: func(_ *world, s *spec.Spec) *spec.Spec { return drain(without(s), "h1", spec.ModeDrain) },
+		"the word is gone": {next: func(_ *world, s *spec.Spec) *spec.Spec {
+			return drain(without(s), "h1", spec.ModeDrain)
+		},
 			want: "h2 h1 h1", error: "set split_while_moving"},
-		"one behind needs no word": {next: func(_ *world, s *spec.Spec) *spec.Spec { return without(s) }, want: "h1 h1 h1"},
+		"one behind needs no word": {next: func(_ *world, s *spec.Spec) *spec.Spec {
+			return without(s)
+		}, want: "h1 h1 h1"},
 	} {
 		w, s := together(t, 3, 3, "small")
 		p := w.approve(drain(s, "h1", spec.ModeDrain), Options{})
@@ -293,7 +320,8 @@ func TestASplitGroupIsBroughtTogether(t *testing.T) {
 		}
 		s = test.next(w, s)
 		p = w.approve(s, Options{})
-		if test.error == "" && len(p.Errors) > 0 || test.error != "" && !strings.Contains(strings.Join(p.Errors[0].Detail, "\n"), test.error) {
+		if test.error == "" && len(p.Errors) > 0 ||
+			test.error != "" && !strings.Contains(strings.Join(p.Errors[0].Detail, "\n"), test.error) {
 			t.Errorf("%s: %+v", name, p.Errors)
 		}
 		w.run()
@@ -312,10 +340,15 @@ func TestAPendingMoveOfAGroupFollowsTheSpec(t *testing.T) {
 		cancel int
 		want   string
 	}{
-		"unchanged":              {next: func(s *spec.Spec) *spec.Spec { return s }, want: "h2 h2"},
-		"one more joins":         {next: func(s *spec.Spec) *spec.Spec { return edit(s, func(s *spec.Spec) { s.Instances[2].Group = db }) }, cancel: 2, want: "h2 h2 h2"},
-		"one is pinned":          {next: func(s *spec.Spec) *spec.Spec { return pin(s, "host.h3") }, cancel: 2, want: "h3 h3"},
-		"one leaves the group":   {next: func(s *spec.Spec) *spec.Spec { return edit(s, func(s *spec.Spec) { s.Instances[0].Group = "" }) }, cancel: 2, want: "h3"},
+		"unchanged": {next: func(s *spec.Spec) *spec.Spec { return s }, want: "h2 h2"},
+		"one more joins": {next: func(s *spec.Spec) *spec.Spec {
+			return edit(s, func(s *spec.Spec) { s.Instances[2].Group = db })
+		}, cancel: 2, want: "h2 h2 h2"},
+		"one is pinned": {next: func(s *spec.Spec) *spec.Spec { return pin(s, "host.h3") }, cancel: 2,
+			want: "h3 h3"},
+		"one leaves the group": {next: func(s *spec.Spec) *spec.Spec {
+			return edit(s, func(s *spec.Spec) { s.Instances[0].Group = "" })
+		}, cancel: 2, want: "h3"},
 		"the split is forbidden": {next: without, cancel: 2, want: "h1 h1"},
 	} {
 		w, s := together(t, 3, 2, "small", pinned("web", "host.h1"))
@@ -371,7 +404,8 @@ func TestNoSwapOfHalfAGroup(t *testing.T) {
 // the group is together in the end.
 func TestGroupsMoveSafely(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		w, s := together(r, rapid.IntRange(2, 4).Draw(r, "hosts"), rapid.IntRange(2, 5).Draw(r, "members"), "small", many("web", "small", rapid.IntRange(0, 6).Draw(r, "others"))...)
+		w, s := together(r, rapid.IntRange(2, 4).Draw(r, "hosts"), rapid.IntRange(2, 5).Draw(r, "members"),
+			"small", many("web", "small", rapid.IntRange(0, 6).Draw(r, "others"))...)
 		s.Migration = spec.Migration{ParallelPerHost: rapid.IntRange(1, 3).Draw(r, "parallel")}
 		states := []spec.Power{spec.Running, spec.Running, spec.Running, spec.Stopped, spec.Paused}
 		for range rapid.IntRange(1, 4).Draw(r, "rounds") {
@@ -384,7 +418,8 @@ func TestGroupsMoveSafely(t *testing.T) {
 					s.Instances[0].Host = s.Hosts[rapid.IntRange(0, len(s.Hosts)-1).Draw(r, "pin")].Address
 				}
 				for i := range s.Hosts {
-					s.Hosts[i].Mode = rapid.SampledFrom([]spec.Mode{spec.ModeActive, spec.ModeActive, spec.ModeDrain}).Draw(r, "mode")
+					s.Hosts[i].Mode = rapid.SampledFrom(
+						[]spec.Mode{spec.ModeActive, spec.ModeActive, spec.ModeDrain}).Draw(r, "mode")
 				}
 			})
 			w.approve(s, Options{AllowPartial: rapid.Bool().Draw(r, "partial")})
@@ -420,7 +455,9 @@ func TestGroupsMoveSafely(t *testing.T) {
 func TestScatteredGroup(t *testing.T) {
 	for hosts, says := range map[int]string{2: "Set split_while_moving = true", 3: "`novaplan migrate -to HOST`"} {
 		s := fleetSpec(hosts, many("web", "small", 2*hosts)...)
-		s.Groups = []spec.ServerGroup{{Address: "server_group.g", Name: "g", Policy: spec.AntiAffinity, MaxServerPerHost: 2}}
+		s.Groups = []spec.ServerGroup{
+			{Address: "server_group.g", Name: "g", Policy: spec.AntiAffinity, MaxServerPerHost: 2},
+		}
 		for i := range s.Instances {
 			s.Instances[i].Group = "server_group.g"
 		}
@@ -429,7 +466,8 @@ func TestScatteredGroup(t *testing.T) {
 		p := w.plan(edit(s, func(s *spec.Spec) {
 			s.Groups = []spec.ServerGroup{{Address: "server_group.g", Name: "g", Policy: spec.Affinity}}
 		}), Options{})
-		if !slices.Equal(codes(p.Warnings), []string{CodeGroupImpossible}) || !strings.Contains(p.Warnings[0].Detail[1], says) {
+		if !slices.Equal(codes(p.Warnings), []string{CodeGroupImpossible}) ||
+			!strings.Contains(p.Warnings[0].Detail[1], says) {
 			t.Errorf("%d hosts: %+v", hosts, p.Warnings)
 		}
 	}

@@ -5,9 +5,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// unitBroken reports whether a pending operation belongs to a group's move that the record will never let start: the group may no
-// longer be moved as a whole, or that hasn't begun and some member takes no part in it. wrong are the operations that are
-// withdrawn.
+// unitBroken reports whether a pending operation belongs to a group's move that the record will never let start: the
+// group may no longer be moved as a whole, or that hasn't begun and some member takes no part in it. wrong are the
+// operations that are withdrawn.
 func (c *computation) unitBroken(op *state.Operation, open []*state.Operation, wrong map[string]bool) bool {
 	if op.Unit == "" {
 		return false

@@ -8,9 +8,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Unread reports whether it isn't known what a host holds: nobody has read it since the record was restored or rebuilt, and it
-// doesn't answer now, or has guests that the record doesn't know. A restored record may lack hosts: there, any host that it
-// doesn't know counts as unread.
+// Unread reports whether it isn't known what a host holds: nobody has read it since the record was restored or rebuilt,
+// and it doesn't answer now, or has guests that the record doesn't know. A restored record may lack hosts: there, any
+// host that it doesn't know counts as unread.
 func Unread(st state.State, address spec.Address, seen *HostObservation) bool {
 	if h, known := st.Hosts.Get(string(address)); known && !h.Unread || !known && !st.Incomplete {
 		return false
@@ -34,9 +34,13 @@ func (c *computation) lookForUnread() {
 		c.unread = append(c.unread, h.name())
 		c.outdated = c.outdated || h.record == nil || h.record.Outdated
 		m := Message{Code: CodeHostUnread, Address: h.address(),
-			Summary: fmt.Sprintf("nobody has read what is on %s since the record was restored or rebuilt: nothing new is created", h.name()),
-			Detail: []string{"Make it answer, and run `novaplan takeover`. If it is off for good, or never held guests of this fleet,",
-				fmt.Sprintf("say so: `novaplan takeover -host-gone %s`.", h.argument())}}
+			Summary: fmt.Sprintf("nobody has read what is on %s since the record was restored or rebuilt: "+
+				"nothing new is created", h.name()),
+			Detail: []string{
+				"Make it answer, and run `novaplan takeover`. If it is off for good, " +
+					"or never held guests of this fleet,",
+				fmt.Sprintf("say so: `novaplan takeover -host-gone %s`.", h.argument()),
+			}}
 		if h.seen != nil && h.seen.Reachable {
 			m.Detail = []string{"It answers again: run `novaplan takeover`."}
 		}
@@ -68,7 +72,8 @@ func (c *computation) mayBeElsewhere(in *spec.Instance) bool {
 		if !c.assigns(in) {
 			return false
 		}
-		summary = fmt.Sprintf("%s is not created: the address that it would get may be in use on %s, which nobody has read yet", in.Address, where)
+		summary = fmt.Sprintf("%s is not created: the address that it would get may be in use on %s, "+
+			"which nobody has read yet", in.Address, where)
 	}
 	c.fail(Message{Code: CodeUnread, Address: in.Address, Source: in.Source, Summary: summary})
 	return true

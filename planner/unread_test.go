@@ -71,7 +71,8 @@ func TestWhatTheRecordSawEndMayComeAgain(t *testing.T) {
 		w.converge(fleetSpec(2))
 		w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{"host.h2"}}})
 		w.obs.Hosts["host.h2"].Reachable = false
-		if p := w.plan(s, Options{}); p.Summary.Create != tc.creates || countCodes(p.Errors)[CodeUnread] != 1-tc.creates {
+		if p := w.plan(s, Options{}); p.Summary.Create != tc.creates ||
+			countCodes(p.Errors)[CodeUnread] != 1-tc.creates {
 			t.Errorf("fixed_ip %q: %+v, %+v", tc.ip, p.Summary, p.Errors)
 		}
 	}
@@ -88,7 +89,9 @@ func TestNothingIsRestoredBesideAnUnreadHost(t *testing.T) {
 		other = "host.h2"
 	}
 	w.drop(in.Host, in.UUID)
-	w.must(state.Command{SetInventory: &state.SetInventory{Host: other, Name: "other", Inventory: w.obs.Hosts[other].Inventory}})
+	w.must(state.Command{
+		SetInventory: &state.SetInventory{Host: other, Name: "other", Inventory: w.obs.Hosts[other].Inventory},
+	})
 	w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{other}}})
 	w.obs.Hosts[other].Reachable = false
 	if p := w.plan(s, Options{}); len(p.Operations) != 0 || countCodes(p.Warnings)[CodeMissing] != 1 {
@@ -117,8 +120,8 @@ func (w *world) beginCreates() {
 	}
 }
 
-// TestNothingIsMadeAgainAfterARestore: what was being created when the archive was saved may run where it was to be, and
-// an address whose life is over in the archive may have been made again since.
+// TestNothingIsMadeAgainAfterARestore: what was being created when the archive was saved may run where it was to be,
+// and an address whose life is over in the archive may have been made again since.
 func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -207,14 +210,16 @@ func TestHostThatTheArchiveDoesNotKnow(t *testing.T) {
 	create(1)
 }
 
-// TestHostThatAnsweredOnce: it was looked at, or was to be taken over, before it fell silent. What it holds is as unknown
-// as before, also of an address whose life the archive has seen end.
+// TestHostThatAnsweredOnce: it was looked at, or was to be taken over, before it fell silent. What it holds is as
+// unknown as before, also of an address whose life the archive has seen end.
 func TestHostThatAnsweredOnce(t *testing.T) {
 	web, db := inst("web", "small"), inst("db", "small")
 	db.NICs[0].FixedIP = "10.0.0.9" // it needs no address of a pool
 	for name, look := range map[string]func(*world){
-		"looked at":  func(w *world) { w.recordHost("host.h3") },
-		"taken over": func(w *world) { w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{"host.h3"}}}) },
+		"looked at": func(w *world) { w.recordHost("host.h3") },
+		"taken over": func(w *world) {
+			w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{"host.h3"}}})
+		},
 	} {
 		w := newWorld(t, fleetSpec(2))
 		w.converge(fleetSpec(2, web, db))
@@ -227,7 +232,8 @@ func TestHostThatAnsweredOnce(t *testing.T) {
 			Domains: []Domain{{UUID: "u", Power: PowerRunning, Cluster: testCluster, Address: "instance.db"}}}
 		look(w)
 		w.obs.Hosts["host.h3"] = &HostObservation{Error: "no answer"}
-		if p := w.plan(fleetSpec(3, web, db), Options{}); p.Summary.Create > 0 || countCodes(p.Errors)[CodeUnread] != 1 {
+		if p := w.plan(fleetSpec(3, web, db), Options{}); p.Summary.Create > 0 ||
+			countCodes(p.Errors)[CodeUnread] != 1 {
 			t.Errorf("%s: %+v: %+v", name, p.Summary, p.Errors)
 		}
 	}

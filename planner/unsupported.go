@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// unsupported names every difference that can't be made to an instance that exists: the guest stays as it is and the plan says
-// so each time.
+// unsupported names every difference that can't be made to an instance that exists: the guest stays as it is and the
+// plan says so each time.
 func (c *computation) unsupported(r *record) {
 	var diffs []AttributeChange
 	diffs = append(diffs, c.poolChange(r)...)
@@ -23,10 +23,13 @@ func (c *computation) unsupported(r *record) {
 		if !c.refuseLocked(r, r.want.Locked, what) {
 			m := Message{Code: CodeUnsupported, Address: r.address(), Source: r.source(),
 				Summary: fmt.Sprintf("%s: %s: changing this is not supported yet", r.address(), what),
-				Detail: []string{"The guest stays as it was built. Take the change back, list it in lifecycle.ignore_changes,",
-					"or remove the instance and add it under another name."}}
+				Detail: []string{
+					"The guest stays as it was built. Take the change back, list it in lifecycle.ignore_changes,",
+					"or remove the instance and add it under another name.",
+				}}
 			if pool {
-				m.Detail = append([]string{m.Detail[0], "or add an instance there and copy what is on this one."}, c.toStay(r.have.Pool)...)
+				m.Detail = append([]string{m.Detail[0], "or add an instance there and copy what is on this one."},
+					c.toStay(r.have.Pool)...)
 			}
 			c.fail(m)
 		}
@@ -35,7 +38,9 @@ func (c *computation) unsupported(r *record) {
 
 func (c *computation) poolChange(r *record) []AttributeChange {
 	want := c.pool(r.want)
-	if r.want.Ignores("pool") || want.Path == "" || spec.CanonicalPath(want.Path) == spec.CanonicalPath(r.have.Pool.Dir()) || c.keepsPool(r.want.Pool, r.have.Pool) {
+	if r.want.Ignores("pool") || want.Path == "" ||
+		spec.CanonicalPath(want.Path) == spec.CanonicalPath(r.have.Pool.Dir()) ||
+		c.keepsPool(r.want.Pool, r.have.Pool) {
 		return nil
 	}
 	return []AttributeChange{{"pool", r.have.Pool.Dir(), want.Path}}

@@ -59,13 +59,20 @@ func (c *computation) misfit(v *volume) bool {
 	pool := c.poolOf(v)
 	switch {
 	case size < is:
-		c.fail(Message{Code: CodeVolume, Address: v.want.Address, Source: v.want.Source, Blocks: len(c.options.Asks) > 0,
-			Summary: fmt.Sprintf("%s has %d MiB and can't be made smaller, to %d MiB", v.want.Address, is>>20, v.want.Size),
-			Detail:  []string{"Take the change back, or add a smaller volume and copy what is on this one."}})
+		c.fail(Message{
+			Code: CodeVolume, Address: v.want.Address, Source: v.want.Source, Blocks: len(c.options.Asks) > 0,
+			Summary: fmt.Sprintf("%s has %d MiB and can't be made smaller, to %d MiB",
+				v.want.Address, is>>20, v.want.Size),
+			Detail: []string{"Take the change back, or add a smaller volume and copy what is on this one."},
+		})
 	case pool.Dir() != v.have.Pool.Dir():
-		c.fail(Message{Code: CodeVolume, Address: v.want.Address, Source: v.want.Source, Blocks: len(c.options.Asks) > 0,
-			Summary: fmt.Sprintf("%s is in pool %s and can't move to %s", v.want.Address, v.have.Pool.Dir(), pool.Dir()),
-			Detail:  append([]string{"Take the change back, or add a volume there and copy what is on this one."}, c.toStay(v.have.Pool)...)})
+		c.fail(Message{
+			Code: CodeVolume, Address: v.want.Address, Source: v.want.Source, Blocks: len(c.options.Asks) > 0,
+			Summary: fmt.Sprintf("%s is in pool %s and can't move to %s",
+				v.want.Address, v.have.Pool.Dir(), pool.Dir()),
+			Detail: append([]string{"Take the change back, or add a volume there and copy what is on this one."},
+				c.toStay(v.have.Pool)...),
+		})
 	default:
 		return false
 	}
@@ -93,7 +100,9 @@ func (c *computation) volumeNeeds(in *spec.Instance) []placement.Volume {
 		switch {
 		case v == nil || v.want == nil:
 		case v.have == nil:
-			needs = append(needs, placement.Volume{Address: at.Volume, Pool: c.volumePool(v.want), MiB: int64(v.want.Size)})
+			needs = append(needs, placement.Volume{
+				Address: at.Volume, Pool: c.volumePool(v.want), MiB: int64(v.want.Size),
+			})
 		case !v.have.Pool.Shared:
 			needs = append(needs, placement.Volume{Address: at.Volume, Pool: v.have.Pool, Host: v.have.Host})
 		}
@@ -103,7 +112,10 @@ func (c *computation) volumeNeeds(in *spec.Instance) []placement.Volume {
 
 // volumeJob adds an operation on a volume after what was decided about it, and its line.
 func (c *computation) volumeJob(v *volume, op state.Operation, shown ChangeAction, detail string) *job {
-	ch := &Change{Address: op.Volume.Address, Name: op.Volume.Address.Short(), Action: shown, From: op.From, To: op.To, Reason: op.Reason}
+	ch := &Change{
+		Address: op.Volume.Address, Name: op.Volume.Address.Short(), Action: shown, From: op.From, To: op.To,
+		Reason: op.Reason,
+	}
 	if op.Instance != "" {
 		ch.Address, ch.Name = op.Instance, op.Instance.Short()
 	}
@@ -138,8 +150,9 @@ func (c *computation) makeVolume(v *volume, h *host) {
 	id := state.InstanceUUID(c.cluster(), address, lives+1)
 	pool := c.volumePool(v.want)
 	v.have = &state.Volume{
-		Address: address, Stack: c.spec.Stack, UUID: id, Incarnation: lives + 1, Serial: state.VolumeSerial(v.want.Name, id),
-		Host: h.address(), Pool: pool, Path: path.Join(pool.Dir(), "np-"+id+"-volume.qcow2"), Format: "qcow2",
+		Address: address, Stack: c.spec.Stack, UUID: id, Incarnation: lives + 1,
+		Serial: state.VolumeSerial(v.want.Name, id),
+		Host:   h.address(), Pool: pool, Path: path.Join(pool.Dir(), "np-"+id+"-volume.qcow2"), Format: "qcow2",
 		Bytes: int64(v.want.Size) << 20, TrashRetention: v.want.TrashRetention,
 	}
 	if h.claim != nil {
@@ -149,9 +162,11 @@ func (c *computation) makeVolume(v *volume, h *host) {
 	detail := fmt.Sprintf("%d MiB in %s", v.want.Size, pool.Dir())
 	if last := c.deleted(v); last != nil && !last.Succeeded {
 		reason.Code = ReasonSuccessor
-		detail += ", empty: novaplan undelete would bring back the one that is in the trash until " + moment(last.Expires)
+		detail += ", empty: novaplan undelete would bring back the one that is in the trash until " +
+			moment(last.Expires)
 	}
-	c.volumeJob(v, state.Operation{Action: state.CreateVolume, To: h.address(), Reason: reason, Volume: v.have}, ActCreateVolume, detail)
+	c.volumeJob(v, state.Operation{Action: state.CreateVolume, To: h.address(), Reason: reason, Volume: v.have},
+		ActCreateVolume, detail)
 	c.fleet.Hold(h.ordinal, pool, int64(v.want.Size))
 }
 
@@ -160,8 +175,8 @@ func (c *computation) grows(v *volume) bool {
 	return v.want != nil && v.have != nil && !v.stuck && int64(v.want.Size)<<20 > v.have.Bytes
 }
 
-// reaching returns the host through which something is done to the file of a volume that no instance has, nil when none answers that sees it.
-// One that leaves the spec is only taken when there is no other.
+// reaching returns the host through which something is done to the file of a volume that no instance has, nil when none
+// answers that sees it. One that leaves the spec is only taken when there is no other.
 func (c *computation) reaching(have *state.Volume) *host {
 	if !have.Pool.Shared {
 		if h := c.hostAt[have.Host]; h != nil && h.reachable {
@@ -177,7 +192,8 @@ func (c *computation) reaching(have *state.Volume) *host {
 		h = c.seesPool(have.Pool)
 		c.through[have.Pool.Dir()] = h
 	}
-	if last := c.hostAt[have.Host]; h == nil && last != nil && last.reachable { // the pool's block went with the volume's
+	// the pool's block went with the volume's
+	if last := c.hostAt[have.Host]; h == nil && last != nil && last.reachable {
 		return last
 	}
 	return h
@@ -212,8 +228,8 @@ func (c *computation) grow(v *volume, instance spec.Address, h *host) {
 	v.have = &next
 }
 
-// beginWith returns the volumes that a new instance on h has from its first boot, and what must be done before. It reports
-// false, and says why, when one can't be had.
+// beginWith returns the volumes that a new instance on h has from its first boot, and what must be done before. It
+// reports false, and says why, when one can't be had.
 func (c *computation) beginWith(in *spec.Instance, h *host) (disks []state.Disk, after []*job, ok bool) {
 	for _, at := range in.Attach {
 		if !c.available(in, c.volumes[at.Volume], h) {
@@ -259,7 +275,8 @@ func (c *computation) available(in *spec.Instance, v *volume, h *host) bool {
 func (c *computation) detach(r *record) {
 	for _, d := range r.have.AttachedVolumes() {
 		v := c.volumes[d.Volume.Address]
-		if r.want.Attaches(d.Volume.Address) || r.want.Ignores("attach") || v == nil || v.have == nil || v.stuck || c.holds(d.Volume.Address) {
+		if r.want.Attaches(d.Volume.Address) || r.want.Ignores("attach") || v == nil || v.have == nil || v.stuck ||
+			c.holds(d.Volume.Address) {
 			continue
 		}
 		if c.refuseLocked(r, r.want.Locked, "detach") || !c.pluggable(r, "lose", v.have.Address) {
@@ -267,7 +284,8 @@ func (c *computation) detach(r *record) {
 			continue
 		}
 		c.volumeJob(v, state.Operation{Action: state.Detach, Instance: r.address(), From: r.have.Host, Volume: v.have,
-			Reason: state.Reason{Code: ReasonVolume, Message: "no longer attached in the spec"}}, ActDetach, string(v.have.Address))
+			Reason: state.Reason{Code: ReasonVolume, Message: "no longer attached in the spec"}}, ActDetach,
+			string(v.have.Address))
 		v.free()
 	}
 }
@@ -287,7 +305,8 @@ func (c *computation) pluggable(r *record, what string, address spec.Address) bo
 	if c.inRescue(r, what+" "+string(address)) {
 		return false
 	}
-	if p := r.domain.Power; p != PowerSaved && (p != PowerPaused || what != "lose") && !r.domain.Migrating && p != PowerIncoming {
+	if p := r.domain.Power; p != PowerSaved && (p != PowerPaused || what != "lose") && !r.domain.Migrating &&
+		p != PowerIncoming {
 		return true
 	}
 	c.fail(Message{Code: CodeTransition, Address: r.address(), Source: r.source(),
@@ -321,12 +340,14 @@ func (c *computation) attachOne(r *record, v *volume) {
 		return
 	}
 	if v.have != nil && v.have.Instance == r.have.Address {
-		if !c.misfit(v) && c.grows(v) && !c.holds(r.address()) && !c.refuseLocked(r, r.want.Locked, "to grow "+string(v.want.Address)) {
+		if !c.misfit(v) && c.grows(v) && !c.holds(r.address()) &&
+			!c.refuseLocked(r, r.want.Locked, "to grow "+string(v.want.Address)) {
 			c.grow(v, r.address(), r.host)
 		}
 		return
 	}
-	if c.refuseLocked(r, r.want.Locked, "attach") || !c.pluggable(r, "get", v.want.Address) || !c.available(r.want, v, r.host) {
+	if c.refuseLocked(r, r.want.Locked, "attach") || !c.pluggable(r, "get", v.want.Address) ||
+		!c.available(r.want, v, r.host) {
 		return
 	}
 	if !c.poolOf(v).Shared && c.leavesHost(r) {
@@ -336,7 +357,8 @@ func (c *computation) attachOne(r *record, v *volume) {
 	}
 	c.ensureVolume(v, r.host)
 	c.volumeJob(v, state.Operation{Action: state.Attach, Instance: r.address(), From: r.have.Host, Volume: v.have,
-		Reason: state.Reason{Code: ReasonVolume, Message: "attached" + at(r.source())}}, ActAttach, string(v.have.Address))
+		Reason: state.Reason{Code: ReasonVolume, Message: "attached" + at(r.source())}}, ActAttach,
+		string(v.have.Address))
 	v.stuck = true
 }
 
@@ -349,7 +371,8 @@ func (c *computation) leavesHost(r *record) bool {
 	return false
 }
 
-// idle makes a volume that no instance has: in a shared pool at once, in a local one when it is known on which host it is wanted.
+// idle makes a volume that no instance has: in a shared pool at once, in a local one when it is known on which host it
+// is wanted.
 func (c *computation) idle(v *volume) {
 	if v.stuck || v.have != nil && v.have.Instance != "" || c.misfit(v) || c.holds(v.want.Address) {
 		return
@@ -371,7 +394,8 @@ func (c *computation) idle(v *volume) {
 		Summary: fmt.Sprintf("%s isn't made: %s", v.want.Address, why)})
 }
 
-// hostFor returns the first host through which a pool takes so much more, nil when there is none. What returns is there already.
+// hostFor returns the first host through which a pool takes so much more, nil when there is none. What returns is there
+// already.
 func (c *computation) hostFor(pool state.Pool, mib int64, returns bool) *host {
 	for _, h := range c.hosts {
 		if h.spec != nil && h.refusal == "" && c.hasRoom(h, pool, mib, returns) {
@@ -405,8 +429,9 @@ func (c *computation) deleteVolume(v *volume) {
 	}
 	if r := c.removedBlock(v.have.Address); r != nil && !r.Destroy {
 		c.fail(Message{Code: CodeVolume, Address: v.have.Address, Source: r.Source, Blocks: true,
-			Summary: fmt.Sprintf("%s can't be forgotten: without its block nobody would know whose its file is", v.have.Address),
-			Detail:  []string{"Put its block back, or write destroy = true: its data goes to the trash then."}})
+			Summary: fmt.Sprintf("%s can't be forgotten: without its block nobody would know whose its file is",
+				v.have.Address),
+			Detail: []string{"Put its block back, or write destroy = true: its data goes to the trash then."}})
 		return
 	}
 	if !c.options.Destroy && c.spared(v.have.Address, "deleted") {

@@ -8,8 +8,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// whoIsWho refuses a change by which machines or volumes would become others, or be lost though only their names changed. It says which is which,
-// and prints the blocks that keep them as they are; a removed block says what is to go. Only a proposal is looked at: once approved, it was meant.
+// whoIsWho refuses a change by which machines or volumes would become others, or be lost though only their names
+// changed. It says which is which, and prints the blocks that keep them as they are; a removed block says what is to
+// go. Only a proposal is looked at: once approved, it was meant.
 func (c *computation) whoIsWho() {
 	if c.desired.Base == nil || c.options.Destroy {
 		return
@@ -42,7 +43,8 @@ func (c *computation) whoIsWho() {
 	}
 }
 
-// leaveBlock leaves alone what there is of a block of which something is refused: the rest of the edit may not be meant either.
+// leaveBlock leaves alone what there is of a block of which something is refused: the rest of the edit may not be meant
+// either.
 func (c *computation) leaveBlock(m *match, block spec.Address) {
 	for i := range m.old {
 		if a := m.old[i].address; a.Block() == block {
@@ -62,7 +64,9 @@ func (c *computation) snapshotsOf(ch *change) *match {
 	}
 	for _, s := range c.spec.Snapshots {
 		if _, there := c.st.Snapshots.Get(string(s.Address)); !there && c.snapshotJob(s.Address) == nil {
-			fresh = append(fresh, element{address: s.Address, name: s.Name, source: s.Source, owner: string(ch.machines.formerly(s.Instance))})
+			fresh = append(fresh, element{
+				address: s.Address, name: s.Name, source: s.Source, owner: string(ch.machines.formerly(s.Instance)),
+			})
 		}
 	}
 	return ch.matched(old, fresh)
@@ -101,16 +105,21 @@ func (c *computation) shuffled(found []*shuffle) {
 	}
 	advice := "To keep each as it is, add:"
 	if slices.ContainsFunc(found, func(s *shuffle) bool { return len(s.gone) > 0 && len(s.fresh) > 0 }) {
-		advice = "If some only have new names, change the names in one apply and the list in another. If they are to go, add:"
+		advice = "If some only have new names, change the names in one apply and the list in another. " +
+			"If they are to go, add:"
 	}
 	m.Detail = append(m.Detail, "", advice, "")
 	m.Detail = append(m.Detail, blocks...)
 	if first.list == "" {
-		m.Summary = fmt.Sprintf("%s seems to be %s now: what was made for one block would become another's", first.few[0].from, first.few[0].to)
-		m.Detail = append(m.Detail, "", "If one of them is to go instead, write a removed block for it, with destroy = true.")
+		m.Summary = fmt.Sprintf("%s seems to be %s now: what was made for one block would become another's",
+			first.few[0].from, first.few[0].to)
+		m.Detail = append(m.Detail,
+			"", "If one of them is to go instead, write a removed block for it, with destroy = true.")
 	} else {
-		m.Summary = fmt.Sprintf("%s is a list that was edited before its end: what was made for one element would become another's", first.list)
-		m.Detail = append(m.Detail, "", "With for_each in place of count, an element's address doesn't depend on its place.")
+		m.Summary = fmt.Sprintf("%s is a list that was edited before its end: what was made for one element would "+
+			"become another's", first.list)
+		m.Detail = append(m.Detail,
+			"", "With for_each in place of count, an element's address doesn't depend on its place.")
 	}
 	c.fail(m)
 }
@@ -126,12 +135,14 @@ func (c *computation) waitsToShift(found []*shuffle) bool {
 	m := Message{Code: CodeListShifted, Address: first.at(), Source: first.source, Blocks: true}
 	for _, s := range found {
 		if at := busy(c.st, s); at != "" {
-			m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: something is being done to %s", s.at(), at)
+			m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: something is being done to %s",
+				s.at(), at)
 			m.Detail = []string{"Apply again when that has ended; `novaplan status` shows it."}
 		}
 	}
 	if c.st.Level < state.LevelContent {
-		m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: not every member of the cluster knows such moves", first.at())
+		m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: "+
+			"not every member of the cluster knows such moves", first.at())
 		m.Detail = []string{"Update all members first."}
 	}
 	if m.Summary == "" {
@@ -152,7 +163,8 @@ func (s *shuffle) told() []string {
 		where = "in the spec"
 	}
 	for _, e := range slices.Concat(s.gone, s.ended) {
-		lines = append(lines, fmt.Sprintf("%s was %s and isn't %s any more: %s.", e.name, e.address, where, ends(e.address)))
+		lines = append(lines,
+			fmt.Sprintf("%s was %s and isn't %s any more: %s.", e.name, e.address, where, ends(e.address)))
 	}
 	for _, e := range s.fresh {
 		lines = append(lines, fmt.Sprintf("%s is new, as %s.", e.name, e.address))
@@ -191,7 +203,8 @@ func removedLines(from spec.Address) []string {
 func (c *computation) inPlace(ch *change, found []*shuffle) {
 	for _, r := range c.spec.Removed {
 		wanted := c.index.Instances[r.From] != nil || c.index.Volumes[r.From] != nil
-		if !wanted || r.Parked != "" || ch.had(r) || slices.ContainsFunc(found, func(s *shuffle) bool { return slices.Contains(s.leaving(), r.From) }) {
+		if !wanted || r.Parked != "" || ch.had(r) ||
+			slices.ContainsFunc(found, func(s *shuffle) bool { return slices.Contains(s.leaving(), r.From) }) {
 			continue
 		}
 		c.fail(Message{Code: CodeInSpec, Address: r.From, Source: r.Source, Blocks: true,
@@ -209,10 +222,12 @@ func (c *computation) likelyRename(s step) {
 	c.fail(Message{Code: CodeLikelyRename, Address: s.to, Source: s.source, Blocks: true,
 		Summary: fmt.Sprintf("%s is gone and %s is new, %s: was it renamed?", s.from, s.to, alike),
 		Detail: append(append([]string{"If so, add:", ""}, movedLines(s.from, s.to)...), "",
-			"If the old one is to be destroyed and a new one made, write a removed block in its place, with destroy = true.")})
+			"If the old one is to be destroyed and a new one made, write a removed block in its place, "+
+				"with destroy = true.")})
 }
 
-// unclear refuses what may have been renamed when nothing tells which is which: a guess would give somebody another one's disk.
+// unclear refuses what may have been renamed when nothing tells which is which: a guess would give somebody another
+// one's disk.
 func (c *computation) unclear(m *match, d doubt) {
 	old, fresh := c.doubtful(m.old, d.old), c.doubtful(m.fresh, d.fresh)
 	if d.shortened {
@@ -221,15 +236,20 @@ func (c *computation) unclear(m *match, d doubt) {
 	}
 	now := &m.fresh[d.fresh[0]]
 	msg := Message{Code: CodeLikelyRename, Address: now.address, Source: now.source, Blocks: true,
-		Summary: fmt.Sprintf("%s is gone and %s is new, and nothing tells which one is which now", joinNames(old, 12), joinNames(fresh, 12)),
+		Summary: fmt.Sprintf("%s is gone and %s is new, and nothing tells which one is which now",
+			joinNames(old, 12), joinNames(fresh, 12)),
 		Detail: []string{"Write a moved block for each that is to be kept, from its old address to its new one,",
 			"and a removed block with destroy = true for each that is to go."}}
 	if len(d.beside) > 0 {
 		kept := c.doubtful(m.old, d.beside)
-		msg.Summary = fmt.Sprintf("%s is gone, %s is new and %s is like both, and nothing tells which one is which now", old[0], fresh[0], kept[0])
-		msg.Detail = []string{fmt.Sprintf("If only %s has another name, write a moved block from it to %s.", old[0], fresh[0]),
-			fmt.Sprintf("If it is %s now, write one from it to that, and one from %s to %s.", kept[0], kept[0], fresh[0]),
-			fmt.Sprintf("If %s is to go, write a removed block with destroy = true.", old[0])}
+		msg.Summary = fmt.Sprintf("%s is gone, %s is new and %s is like both, and nothing tells which one is which now",
+			old[0], fresh[0], kept[0])
+		msg.Detail = []string{
+			fmt.Sprintf("If only %s has another name, write a moved block from it to %s.", old[0], fresh[0]),
+			fmt.Sprintf("If it is %s now, write one from it to that, and one from %s to %s.",
+				kept[0], kept[0], fresh[0]),
+			fmt.Sprintf("If %s is to go, write a removed block with destroy = true.", old[0]),
+		}
 	}
 	c.fail(msg)
 }
@@ -244,7 +264,8 @@ func (c *computation) doubtful(all []element, which []int) []string {
 		one = one && all[i].address.Block() == all[which[0]].address.Block()
 	}
 	whole := func(e element) bool { return e.address.Block() == all[which[0]].address.Block() }
-	if one && len(which) > 1 && len(slices.DeleteFunc(slices.Clone(all), func(e element) bool { return !whole(e) })) == len(which) {
+	if one && len(which) > 1 &&
+		len(slices.DeleteFunc(slices.Clone(all), func(e element) bool { return !whole(e) })) == len(which) {
 		return []string{string(all[which[0]].address.Block())}
 	}
 	return names

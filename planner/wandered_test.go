@@ -17,7 +17,9 @@ func crew(names ...string) *spec.Spec {
 	for i, name := range names {
 		in := inst("vm", "small")
 		in.Address, in.Name = in.Address.Index(i), name
-		v := spec.Volume{Address: spec.Address("volume.home").Index(i), Name: "home-" + name, Size: 1024, Pool: "pool.p"}
+		v := spec.Volume{
+			Address: spec.Address("volume.home").Index(i), Name: "home-" + name, Size: 1024, Pool: "pool.p",
+		}
 		in.Attach = []spec.Attach{{Volume: v.Address}}
 		s.Instances, s.Volumes = append(s.Instances, in), append(s.Volumes, v)
 	}
@@ -95,8 +97,11 @@ func TestElementLeavesTheMiddle(t *testing.T) {
 	if m == nil || m.Code != CodeListShifted || len(p.Operations) > 0 {
 		t.Fatalf("%+v", p)
 	}
-	for _, want := range []string{"carol was instance.vm[2] and is instance.vm[1] now.", "bob was instance.vm[1] and isn't in the list any more: it is terminated.",
-		"home-dave was volume.home[3] and is volume.home[2] now."} {
+	for _, want := range []string{
+		"carol was instance.vm[2] and is instance.vm[1] now.",
+		"bob was instance.vm[1] and isn't in the list any more: it is terminated.",
+		"home-dave was volume.home[3] and is volume.home[2] now.",
+	} {
 		if !slices.Contains(m.Detail, want) {
 			t.Errorf("%q isn't in %q", want, m.Detail)
 		}
@@ -143,8 +148,8 @@ func (w *world) settledAs(t failer, s *spec.Spec, was map[string]string) {
 	}
 }
 
-// However a list is edited, nobody in it loses a machine or volume, and what is printed keeps everything once it is pasted: again and again, with
-// the blocks of earlier edits still there.
+// However a list is edited, nobody in it loses a machine or volume, and what is printed keeps everything once it is
+// pasted: again and again, with the blocks of earlier edits still there.
 func TestEditedListsKeepWhatTheyName(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		all := []string{"ann", "bea", "cid", "dan", "eve", "fay"}
@@ -178,7 +183,9 @@ func TestWhichIsWhich(t *testing.T) {
 		return all
 	}
 	ip := func(list ...string) []spec.Instance {
-		return build(len(list), func(i int, in *spec.Instance) { in.NICs = []spec.NIC{{Network: "network.n", FixedIP: list[i]}} })
+		return build(len(list), func(i int, in *spec.Instance) {
+			in.NICs = []spec.NIC{{Network: "network.n", FixedIP: list[i]}}
+		})
 	}
 	data := func(list ...string) []spec.Instance {
 		return build(len(list), func(i int, in *spec.Instance) { in.UserData = spec.Secret{HMAC: []byte(list[i])} })
@@ -219,7 +226,8 @@ func TestWhichIsWhich(t *testing.T) {
 			paste(next, w.plan(next, Options{}).Errors)
 			var moved []string
 			for _, m := range next.Moved {
-				moved = append(moved, strings.NewReplacer("instance.web[", "", "]", "").Replace(string(m.From+">"+m.To)))
+				moved = append(moved,
+					strings.NewReplacer("instance.web[", "", "]", "").Replace(string(m.From+">"+m.To)))
 			}
 			if got := strings.Join(moved, " "); got != c.moved {
 				t.Errorf("moved %q, want %q", got, c.moved)

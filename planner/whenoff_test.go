@@ -28,7 +28,9 @@ func TestWhenAGuestWentOff(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w, s, _, d := one(t)
-			w.converge(edit(s, func(s *spec.Spec) { s.Instances[0].OnPoweroff, s.Instances[0].OnCrash = c.off, c.crash }))
+			w.converge(edit(s, func(s *spec.Spec) {
+				s.Instances[0].OnPoweroff, s.Instances[0].OnCrash = c.off, c.crash
+			}))
 			d.Power = c.found
 			if p := Compute(w.st, w.obs, testTime, c.options); len(p.Operations) > 0 != c.starts || len(p.Errors) > 0 {
 				t.Errorf("%+v %+v", p.Operations, p.Errors)

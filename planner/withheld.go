@@ -8,10 +8,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Withheld returns the blocks that have to wait for somebody's word, so that the rest of a plan can go ahead without them
-// (Options.Exclude): those that would lose or interrupt something, and whatever belongs together with them. base is the spec in
-// force, proposed the one that p is for. It returns nil when all of p waits: above the cap, when nothing goes by itself, and when
-// it can't be carried out as it is.
+// Withheld returns the blocks that have to wait for somebody's word, so that the rest of a plan can go ahead without
+// them (Options.Exclude): those that would lose or interrupt something, and whatever belongs together with them. base
+// is the spec in force, proposed the one that p is for. It returns nil when all of p waits: above the cap, when nothing
+// goes by itself, and when it can't be carried out as it is.
 func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address {
 	if policy.Auto != AutoSafe && policy.Auto != "" || base == nil || proposed == nil {
 		return nil
@@ -43,9 +43,9 @@ func needsWord(ch *Change) bool {
 		ch.Reason.Code == ReasonSuccessor && ch.Action != ActContinue
 }
 
-// ties say which blocks can't be decided about apart. Instances are tied as whole blocks, to each other by what both have or
-// want: a group, a volume, an address, a name, a flavor or an image that changes. What isn't the address of a block begins
-// with a space.
+// ties say which blocks can't be decided about apart. Instances are tied as whole blocks, to each other by what both
+// have or want: a group, a volume, an address, a name, a flavor or an image that changes. What isn't the address of a
+// block begins with a space.
 type ties map[spec.Address]map[spec.Address]bool
 
 func (t ties) tie(a, b spec.Address) {
@@ -62,7 +62,8 @@ func (t ties) add(s *spec.Spec, changed map[spec.Address]bool) {
 		in := &s.Instances[i]
 		block := in.Address.Block()
 		for _, a := range named(in) {
-			if a != "" && (changed[a] || a.Kind() == "server_group" || a.Kind() == "volume") && a.Kind() != "host" && a.Kind() != "zone" {
+			if a != "" && (changed[a] || a.Kind() == "server_group" || a.Kind() == "volume") && a.Kind() != "host" &&
+				a.Kind() != "zone" {
 				t.tie(block, a)
 			}
 		}

@@ -11,7 +11,10 @@ import (
 // TestWithheld: what waits takes with it whatever can't be decided about without it, and nothing else.
 func TestWithheld(t *testing.T) {
 	vm := func(label string, change func(*spec.Instance)) spec.Instance {
-		in := spec.Instance{Address: spec.NewAddress("instance", label), Name: label, Flavor: "flavor.small", Image: "image.debian", Host: "host.a"}
+		in := spec.Instance{
+			Address: spec.NewAddress("instance", label), Name: label, Flavor: "flavor.small", Image: "image.debian",
+			Host: "host.a",
+		}
 		if change != nil {
 			change(&in)
 		}
@@ -29,20 +32,38 @@ func TestWithheld(t *testing.T) {
 		policy         Policy
 		want           []spec.Address
 	}{
-		"alone":                  {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", nil)}, changes: []Change{terminate, create}, want: []spec.Address{"instance.old"}},
-		"nothing needs a word":   {proposed: []spec.Instance{vm("new", nil)}, changes: []Change{create}},
-		"a group":                {base: []spec.Instance{vm("old", group)}, proposed: []spec.Instance{vm("new", group)}, changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old", "server_group.g"}},
-		"an address":             {base: []spec.Instance{vm("old", ip)}, proposed: []spec.Instance{vm("new", ip)}, changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
-		"a volume":               {base: []spec.Instance{vm("old", volume)}, proposed: []spec.Instance{vm("new", volume)}, changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old", "volume.data"}},
-		"a name":                 {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", func(in *spec.Instance) { in.Name = "old" })}, changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
-		"a flavor that changes":  {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", nil)}, flavor: 2, changes: []Change{terminate, create}, want: []spec.Address{"flavor.small", "instance.new", "instance.old"}},
+		"alone": {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", nil)},
+			changes: []Change{terminate, create}, want: []spec.Address{"instance.old"}},
+		"nothing needs a word": {proposed: []spec.Instance{vm("new", nil)}, changes: []Change{create}},
+		"a group": {base: []spec.Instance{vm("old", group)}, proposed: []spec.Instance{vm("new", group)},
+			changes: []Change{terminate, create},
+			want:    []spec.Address{"instance.new", "instance.old", "server_group.g"}},
+		"an address": {base: []spec.Instance{vm("old", ip)}, proposed: []spec.Instance{vm("new", ip)},
+			changes: []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
+		"a volume": {base: []spec.Instance{vm("old", volume)},
+			proposed: []spec.Instance{vm("new", volume)}, changes: []Change{terminate, create},
+			want: []spec.Address{"instance.new", "instance.old", "volume.data"}},
+		"a name": {base: []spec.Instance{vm("old", nil)},
+			proposed: []spec.Instance{vm("new", func(in *spec.Instance) { in.Name = "old" })},
+			changes:  []Change{terminate, create}, want: []spec.Address{"instance.new", "instance.old"}},
+		"a flavor that changes": {base: []spec.Instance{vm("old", nil)}, proposed: []spec.Instance{vm("new", nil)},
+			flavor: 2, changes: []Change{terminate, create},
+			want: []spec.Address{"flavor.small", "instance.new", "instance.old"}},
 		"above the cap":          {changes: []Change{terminate, {Address: "instance.two", Action: ActTerminate}}},
 		"nothing goes by itself": {changes: []Change{terminate}, policy: Policy{Auto: AutoNone}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			base := &spec.Spec{Instances: c.base, Flavors: []spec.Flavor{{Address: "flavor.small", VCPUs: 1, Source: spec.Source{Line: 3}}}}
-			proposed := &spec.Spec{Instances: c.proposed, Flavors: []spec.Flavor{{Address: "flavor.small", VCPUs: max(c.flavor, 1), Source: spec.Source{Line: 9}}}}
-			if got := Withheld(&Plan{Changes: c.changes, Summary: Summary{Existing: 10}}, c.policy, base, proposed); !slices.Equal(got, c.want) {
+			base := &spec.Spec{
+				Instances: c.base,
+				Flavors:   []spec.Flavor{{Address: "flavor.small", VCPUs: 1, Source: spec.Source{Line: 3}}},
+			}
+			proposed := &spec.Spec{
+				Instances: c.proposed, Flavors: []spec.Flavor{
+					{Address: "flavor.small", VCPUs: max(c.flavor, 1), Source: spec.Source{Line: 9}},
+				},
+			}
+			if got := Withheld(&Plan{Changes: c.changes, Summary: Summary{Existing: 10}}, c.policy, base,
+				proposed); !slices.Equal(got, c.want) {
 				t.Errorf("%v, want %v", got, c.want)
 			}
 		})
@@ -53,7 +74,10 @@ func TestWithheld(t *testing.T) {
 func BenchmarkWithheld(b *testing.B) {
 	s := &spec.Spec{}
 	for i := range 10_000 {
-		s.Instances = append(s.Instances, spec.Instance{Address: spec.Address(fmt.Sprintf("instance.web[%d]", i)), Name: fmt.Sprint("web-", i), Group: "server_group.g"})
+		s.Instances = append(s.Instances, spec.Instance{
+			Address: spec.Address(fmt.Sprintf("instance.web[%d]", i)), Name: fmt.Sprint("web-", i),
+			Group: "server_group.g",
+		})
 	}
 	p := &Plan{Changes: []Change{{Address: "instance.web[7]", Action: ActTerminate}}}
 	for b.Loop() {

@@ -14,8 +14,8 @@ import (
 // instances get no second operation. Pending ones that became wrong are withdrawn, and what they were
 // about is decided again.
 //
-// Backups that are left to who keeps the fleet aren't looked at: what else is wanted of their instances is decided, and the record lets
-// it begin after them.
+// Backups that are left to who keeps the fleet aren't looked at: what else is wanted of their instances is decided, and
+// the record lets it begin after them.
 func (c *computation) lookAtWork() {
 	var open []*state.Operation
 	for _, op := range c.st.Operations.All() {
@@ -56,7 +56,8 @@ func (c *computation) withdraw(open []*state.Operation) map[string]bool {
 		changed = false
 		for _, op := range open {
 			waits := func(id string) bool { return wrong[id] || c.neverDone(id) }
-			if op.Phase == state.Pending && !wrong[op.ID] && (slices.ContainsFunc(op.After, waits) || c.unitBroken(op, open, wrong)) {
+			if op.Phase == state.Pending && !wrong[op.ID] &&
+				(slices.ContainsFunc(op.After, waits) || c.unitBroken(op, open, wrong)) {
 				wrong[op.ID], changed = true, true
 			}
 		}
@@ -152,7 +153,8 @@ func (c *computation) wrong(op *state.Operation) bool {
 	case state.Rebuild:
 		return want == nil || op.Build == nil || len(c.imageChange(&record{have: op.Build, want: want})) > 0
 	case state.Rescue:
-		return want == nil || want.State != spec.Rescued || want.RescueImage != "" && want.RescueImage != op.Build.Rescue
+		return want == nil || want.State != spec.Rescued ||
+			want.RescueImage != "" && want.RescueImage != op.Build.Rescue
 	case state.Unrescue:
 		return want == nil || want.State != spec.Running && want.State != ""
 	case state.StartUp, state.Resume:
@@ -217,7 +219,9 @@ func (c *computation) resume(op *state.Operation) *job {
 	}
 	change := &Change{
 		Address: address, Name: address.Short(), Action: ActContinue, From: op.From, To: op.To, Kind: op.Kind,
-		Reason:     state.Reason{Code: ReasonApproved, Message: fmt.Sprintf("%s, %s: %s", op.Action, op.Phase, op.Reason.Message)},
+		Reason: state.Reason{
+			Code: ReasonApproved, Message: fmt.Sprintf("%s, %s: %s", op.Action, op.Phase, op.Reason.Message),
+		},
 		Operations: []string{op.ID},
 	}
 	if h := c.hostAt[address]; h != nil {
@@ -235,7 +239,8 @@ func (c *computation) resume(op *state.Operation) *job {
 	return j
 }
 
-// interrupting says which of the operations that are taken up will interrupt a guest: who lets them go on should know it.
+// interrupting says which of the operations that are taken up will interrupt a guest: who lets them go on should know
+// it.
 func (c *computation) interrupting() {
 	for _, j := range c.jobs {
 		in, ok := c.st.Instances.Get(string(j.op.Instance))
@@ -250,12 +255,14 @@ func (c *computation) interrupting() {
 
 // disturbs reports whether a running guest notices an operation.
 func disturbs(op *state.Operation) bool {
-	return interrupts(op.Action) || op.Action == state.Resize && op.Kind != state.Hot || op.Action == state.Migrate && op.Kind == state.Cold
+	return interrupts(op.Action) || op.Action == state.Resize && op.Kind != state.Hot ||
+		op.Action == state.Migrate && op.Kind == state.Cold
 }
 
 // recovers reports whether an operation is one that a lock doesn't keep back.
 func recovers(op *state.Operation) bool {
-	return op.Reason.Code == ReasonHostDrain || op.Reason.Code == ReasonHop || op.Reason.Code == ReasonWindow || strings.HasPrefix(op.Reason.Code, foundPrefix)
+	return op.Reason.Code == ReasonHostDrain || op.Reason.Code == ReasonHop || op.Reason.Code == ReasonWindow ||
+		strings.HasPrefix(op.Reason.Code, foundPrefix)
 }
 
 // foresee changes the fleet to what it will be when the operation is done.

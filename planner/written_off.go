@@ -5,8 +5,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// WrittenOff reports whether work may go on without a host that doesn't answer: it is fenced, `takeover -host-gone` named it, or
-// the record released it.
+// WrittenOff reports whether work may go on without a host that doesn't answer: it is fenced, `takeover -host-gone`
+// named it, or the record released it.
 func WrittenOff(st state.State, address spec.Address) bool {
 	recorded, known := st.Hosts.Get(string(address))
 	if known && recorded.Gone {
@@ -17,5 +17,6 @@ func WrittenOff(st state.State, address spec.Address) bool {
 			return h.Mode == spec.ModeFenced
 		}
 	}
-	return !known || !recorded.Claimed && !recorded.Unread // an unread host may be ours, though the record has no claim of it
+	// an unread host may be ours, though the record has no claim of it
+	return !known || !recorded.Claimed && !recorded.Unread
 }

@@ -48,7 +48,8 @@ func TestRecordAndStampAgree(t *testing.T) {
 			in, _ := l.rec.State().Instances.Get(`instance.vm["a"]`)
 			for _, d := range l.world.Truth().Domains {
 				if d.Stamp.Generation != 2 || in.Generation != 2 || d.Stamp.Address != `instance.vm["a"]` {
-					t.Errorf("stamped %d as %s, recorded %d; want 2 of both", d.Stamp.Generation, d.Stamp.Address, in.Generation)
+					t.Errorf("stamped %d as %s, recorded %d; want 2 of both",
+						d.Stamp.Generation, d.Stamp.Address, in.Generation)
 				}
 			}
 		})
@@ -101,7 +102,10 @@ func (l *lab) destroy() {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	approved, err := l.c.Approve(l.t.Context(), planner.Approval{Options: all, Base: plan.Base, Digest: plan.Digest, By: "test", Request: fmt.Sprintf("destroy-%d", l.rec.State().Index)})
+	approved, err := l.c.Approve(l.t.Context(), planner.Approval{
+		Options: all, Base: plan.Base, Digest: plan.Digest, By: "test",
+		Request: fmt.Sprintf("destroy-%d", l.rec.State().Index),
+	})
 	if err != nil || approved.Stale {
 		l.t.Fatalf("approve: stale %v, %v", approved.Stale, err)
 	}

@@ -23,7 +23,8 @@ type oldRecord struct{ has, needs uint32 }
 
 // Error says what is missing.
 func (e oldRecord) Error() string {
-	return fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d", e.has, e.needs)
+	return fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d",
+		e.has, e.needs)
 }
 
 // MemberTooOld is how others tell it from their own ones.
@@ -40,7 +41,9 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	before := c.rec.State()
 	if first, ok := before.RequestByID(a.Request); ok && first.Digest == a.Digest {
 		c.pulse.beat()
-		return planner.Approved{Repeated: true, Revision: first.Revision, Operations: before.OperationsOf(a.Request)}, nil
+		return planner.Approved{
+			Repeated: true, Revision: first.Revision, Operations: before.OperationsOf(a.Request),
+		}, nil
 	}
 	return c.approve(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
 		return c.compute(ctx, a.Spec, a.Options)
@@ -96,7 +99,9 @@ func (c *Controller) approve(ctx context.Context, a planner.Approval, before sta
 
 // approval builds the approving command, with its chunks put before it. It is nil when there is
 // nothing to commit.
-func (c *Controller) approval(ctx context.Context, a planner.Approval, plan *planner.Plan, proposed state.State) (*state.Approve, error) {
+func (c *Controller) approval(
+	ctx context.Context, a planner.Approval, plan *planner.Plan, proposed state.State,
+) (*state.Approve, error) {
 	command := &state.Approve{
 		Base: a.Base, PlanDigest: plan.Digest, Cancel: plan.Cancel, Discard: plan.Discard, By: a.By, Request: a.Request,
 		Stack: proposed.Desired.Spec.Stack,
@@ -109,7 +114,8 @@ func (c *Controller) approval(ctx context.Context, a planner.Approval, plan *pla
 		return nil, err
 	}
 	command.Manifest = manifest
-	if manifest == nil && len(plan.Operations) == 0 && len(plan.Cancel) == 0 && len(plan.Discard) == 0 && command.Plan == "" {
+	if manifest == nil && len(plan.Operations) == 0 && len(plan.Cancel) == 0 && len(plan.Discard) == 0 &&
+		command.Plan == "" {
 		return nil, nil
 	}
 	if len(plan.Operations) <= inlineOperations {
@@ -149,7 +155,8 @@ func (c *Controller) put(ctx context.Context, chunks []state.Chunk) error {
 	var commands []state.Command
 	for _, chunk := range chunks {
 		if _, ok := st.Chunks.Get(chunk.Digest); !ok {
-			commands = append(commands, state.Command{PutChunk: &state.PutChunk{Digest: chunk.Digest, Data: chunk.Data}})
+			commands = append(commands,
+				state.Command{PutChunk: &state.PutChunk{Digest: chunk.Digest, Data: chunk.Data}})
 		}
 	}
 	if err := c.commitAll(ctx, commands); err != nil {
@@ -159,7 +166,8 @@ func (c *Controller) put(ctx context.Context, chunks []state.Chunk) error {
 }
 
 // recordInventory commits what is new about the hosts that were seen, so that operations may start, and then which of
-// them were read. A host that the approval gives a new address is left alone: a record under that address would be in its way.
+// them were read. A host that the approval gives a new address is left alone: a record under that address would be in
+// its way.
 func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed, proposed state.State) error {
 	st := c.rec.State()
 	seen = seenSince(seen, st)
@@ -188,7 +196,8 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 	return c.recordRead(ctx, seen, ours)
 }
 
-// recordRead commits which of the hosts that were seen count as unread no longer, those that were recorded just now too.
+// recordRead commits which of the hosts that were seen count as unread no longer, those that were recorded just now
+// too.
 func (c *Controller) recordRead(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error {
 	st := c.rec.State()
 	read := slices.DeleteFunc(hosts, func(a spec.Address) bool {
@@ -228,8 +237,8 @@ func untouched(before, now state.State, address spec.Address) bool {
 	return then == inst && before.Busy(address) == nil && now.Busy(address) == nil
 }
 
-// toFollow lists the operations to wait for: the plan's and those that were under way. While somebody keeps the fleet nobody waits
-// for backups and precached images, which take long.
+// toFollow lists the operations to wait for: the plan's and those that were under way. While somebody keeps the fleet
+// nobody waits for backups and precached images, which take long.
 func (c *Controller) toFollow(plan *planner.Plan) []string {
 	var ids []string
 	_, keeping := c.Standing()

@@ -24,8 +24,8 @@ func (l *lab) exists(path string) bool {
 	return slices.ContainsFunc(l.world.Truth().Disks, func(d sim.DiskTruth) bool { return d.Path == path })
 }
 
-// TestArchiveOlderThanAReturn: an archive has in its trash, or shelved, what came back since and is off. Housekeeping, which may
-// have days for it before anybody takes over, leaves its definition and its disks alone.
+// TestArchiveOlderThanAReturn: an archive has in its trash, or shelved, what came back since and is off. Housekeeping,
+// which may have days for it before anybody takes over, leaves its definition and its disks alone.
 func TestArchiveOlderThanAReturn(t *testing.T) {
 	for name, c := range map[string]struct {
 		leave, comeBack func(*lab)
@@ -69,7 +69,8 @@ func TestArchiveOlderThanAReturn(t *testing.T) {
 	}
 }
 
-// TestArchiveOlderThanAVolumesReturn: nobody has the volume, so only its label says that it isn't trash any more. A takeover finds that.
+// TestArchiveOlderThanAVolumesReturn: nobody has the volume, so only its label says that it isn't trash any more. A
+// takeover finds that.
 func TestArchiveOlderThanAVolumesReturn(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -136,15 +137,17 @@ func TestTakeoverAfterADiscard(t *testing.T) {
 	})
 }
 
-// TestArchiveOfVolumesAtWork: an archive was saved while something was done to a volume, which came to its end since. The volume is as the
-// spec says after the next apply, with its data.
+// TestArchiveOfVolumesAtWork: an archive was saved while something was done to a volume, which came to its end since.
+// The volume is as the spec says after the next apply, with its data.
 func TestArchiveOfVolumesAtWork(t *testing.T) {
 	for _, s := range []struct {
 		name          string
 		before, after func(*lab)
 	}{
 		{"create", func(*lab) {}, func(l *lab) { l.volumes(1024, 0) }},
-		{"attach", func(l *lab) { l.volumes(1024, 0); l.spec.Instances[0].Attach = nil }, func(l *lab) { l.volumes(1024, 0) }},
+		{"attach", func(l *lab) { l.volumes(1024, 0); l.spec.Instances[0].Attach = nil }, func(l *lab) {
+			l.volumes(1024, 0)
+		}},
 		{"detach", func(l *lab) { l.volumes(1024, 0) }, func(l *lab) { l.spec.Instances[0].Attach = nil }},
 		{"grow", func(l *lab) { l.volumes(1024, 0) }, func(l *lab) { l.volumes(2048, 0) }},
 	} {
@@ -194,7 +197,8 @@ func TestArchiveOfVolumesAtWork(t *testing.T) {
 	}
 }
 
-// TestArchiveWithTrashOfAHostThatLeft: a takeover reads that host too, so that its trash is deleted in time, and it is given back.
+// TestArchiveWithTrashOfAHostThatLeft: a takeover reads that host too, so that its trash is deleted in time, and it is
+// given back.
 func TestArchiveWithTrashOfAHostThatLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

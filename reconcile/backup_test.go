@@ -35,7 +35,8 @@ func (l *lab) backedUp(keep int) time.Time {
 	return in.CreatedAt
 }
 
-// Who keeps the fleet makes backups on time, with nobody's word, and the oldest goes once there is a newer one. A plan has nothing of it.
+// Who keeps the fleet makes backups on time, with nobody's word, and the oldest goes once there is a newer one. A plan
+// has nothing of it.
 func TestKeeperMakesBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -107,7 +108,8 @@ func TestBackupThatFails(t *testing.T) {
 	})
 }
 
-// Without anybody who keeps the fleet the next apply makes what is due, and the plan says so; after it there is nothing left to do.
+// Without anybody who keeps the fleet the next apply makes what is due, and the plan says so; after it there is nothing
+// left to do.
 func TestApplyMakesBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -135,7 +137,8 @@ func TestApplyMakesBackups(t *testing.T) {
 	})
 }
 
-// Whoever applies something while a backup is made doesn't see it, nor wait for it. What is wanted of the very instance comes after it.
+// Whoever applies something while a backup is made doesn't see it, nor wait for it. What is wanted of the very instance
+// comes after it.
 func TestApplyBesideBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -173,7 +176,8 @@ func TestApplyBesideBackups(t *testing.T) {
 	})
 }
 
-// A backup that waits for its turn at a host holds nothing up: its instance may leave, and is backed up where it is then.
+// A backup that waits for its turn at a host holds nothing up: its instance may leave, and is backed up where it is
+// then.
 func TestWaitingBackupsAreInNobodysWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

@@ -69,9 +69,9 @@ func noteUsed(used []state.CachedImage) []state.Command {
 	return commands
 }
 
-// evictImages deletes cached images that nothing has used for as long as their pools keep them, or that are beyond a pool's limit.
-// Only what the record knows to be ours is deleted, and nothing while a host is unread or an operation is open: either may use it.
-// Whatever stands on an image, ours or not, keeps it.
+// evictImages deletes cached images that nothing has used for as long as their pools keep them, or that are beyond a
+// pool's limit. Only what the record knows to be ours is deleted, and nothing while a host is unread or an operation is
+// open: either may use it. Whatever stands on an image, ours or not, keeps it.
 func (c *Controller) evictImages(ctx context.Context) error {
 	st := c.rec.State()
 	if st.Images.Len() == 0 || !surveyed(st) || len(st.IdleImages()) == 0 && !limited(st) {
@@ -119,7 +119,8 @@ func (c *Controller) evictThrough(ctx context.Context, address spec.Address, ima
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	st := c.rec.State()
-	if now, there := st.Images.Get(image.Key()); !surveyed(st) || !there || now.UsedAt.After(image.UsedAt) || !st.Evictable(now) {
+	if now, there := st.Images.Get(image.Key()); !surveyed(st) || !there || now.UsedAt.After(image.UsedAt) ||
+		!st.Evictable(now) {
 		return nil
 	}
 	h, err := c.ours(ctx, st, address)
@@ -140,8 +141,11 @@ func (c *Controller) evictThrough(ctx context.Context, address spec.Address, ima
 // lookAtImages lists the pools of the hosts that are ours. What could be listed is in the result, also beside an error;
 // images in other pools are neither noted nor deleted.
 func (c *Controller) lookAtImages(ctx context.Context, st state.State) (*cachedImages, error) {
-	look := &cachedImages{c: c, st: st, disks: map[string]bool{}, stood: map[string]bool{}, bytes: map[string]int64{}, read: map[string]bool{},
-		ours: map[string]state.CachedImage{}}
+	look := &cachedImages{
+		c: c, st: st, disks: map[string]bool{}, stood: map[string]bool{}, bytes: map[string]int64{},
+		read: map[string]bool{},
+		ours: map[string]state.CachedImage{},
+	}
 	pools := map[string]state.CachedImage{} // host and pool, by PoolKey
 	note := func(host spec.Address, pool state.Pool, disks []state.Disk) {
 		key := state.PoolKey(host, pool)
@@ -183,7 +187,8 @@ func (l *cachedImages) list(ctx context.Context, key string, at state.CachedImag
 			last = err
 			continue
 		}
-		volumes, err := operation.Timed(h, l.c.opts.Times).ListVolumes(ctx, hypervisor.Pool{Path: at.Pool.Dir(), Shared: at.Pool.Shared})
+		volumes, err := operation.Timed(h, l.c.opts.Times).ListVolumes(ctx,
+			hypervisor.Pool{Path: at.Pool.Dir(), Shared: at.Pool.Shared})
 		if last = err; err != nil {
 			continue
 		}
@@ -195,7 +200,8 @@ func (l *cachedImages) list(ctx context.Context, key string, at state.CachedImag
 				continue
 			}
 			l.stood[key+v.BackingPath] = true
-			if dir, name := path.Split(v.BackingPath); !disk.IsSnapshot(name) && l.disks[key+v.Path] && path.Clean(dir) == path.Clean(at.Pool.Dir()) {
+			if dir, name := path.Split(v.BackingPath); !disk.IsSnapshot(name) && l.disks[key+v.Path] &&
+				path.Clean(dir) == path.Clean(at.Pool.Dir()) {
 				image := state.CachedImage{Host: at.Host, Pool: at.Pool, Volume: name}
 				l.ours[image.Key()] = image
 			}
@@ -205,7 +211,8 @@ func (l *cachedImages) list(ctx context.Context, key string, at state.CachedImag
 	return last
 }
 
-// missing returns the keys of images that are kept ready and that somebody has deleted: once that is known, they are brought again.
+// missing returns the keys of images that are kept ready and that somebody has deleted: once that is known, they are
+// brought again.
 func (l *cachedImages) missing() (gone []string) {
 	for key, image := range l.st.Images.All() {
 		if _, there := l.bytes[key]; !there && l.read[state.PoolKey(image.Host, image.Pool)] && l.st.Precached(image) {
@@ -215,7 +222,8 @@ func (l *cachedImages) missing() (gone []string) {
 	return gone
 }
 
-// evictable returns the images on which nothing stands and that aren't kept any longer: for their age, or for what they take.
+// evictable returns the images on which nothing stands and that aren't kept any longer: for their age, or for what they
+// take.
 func (l *cachedImages) evictable(st state.State) []*state.CachedImage {
 	idle := slices.DeleteFunc(slices.Clone(st.IdleImages()), l.inUse)
 	for _, image := range st.CrowdingImages(l.bytes, l.inUse) {
@@ -228,7 +236,9 @@ func (l *cachedImages) evictable(st state.State) []*state.CachedImage {
 
 // limited reports whether a pool has a limit for cached images.
 func limited(st state.State) bool {
-	return st.Desired != nil && slices.ContainsFunc(st.Desired.Spec.Pools, func(p spec.Pool) bool { return p.ImageCacheLimit > 0 })
+	return st.Desired != nil && slices.ContainsFunc(st.Desired.Spec.Pools, func(p spec.Pool) bool {
+		return p.ImageCacheLimit > 0
+	})
 }
 
 // inUse reports whether something was seen to stand on an image.

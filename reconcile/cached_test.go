@@ -68,8 +68,8 @@ func TestUnusedImages(t *testing.T) {
 	}
 }
 
-// TestImagesThatAreKept: what somebody else's disk stands on or has, and what was never seen to be ours. On shared storage
-// any host may be the one that uses it, also one that doesn't answer.
+// TestImagesThatAreKept: what somebody else's disk stands on or has, and what was never seen to be ours. On shared
+// storage any host may be the one that uses it, also one that doesn't answer.
 func TestImagesThatAreKept(t *testing.T) {
 	for _, use := range []string{"backing", "disk", "never used", "disk elsewhere", "backing elsewhere", "silent"} {
 		t.Run(use, func(t *testing.T) {
@@ -78,7 +78,8 @@ func TestImagesThatAreKept(t *testing.T) {
 				if elsewhere := strings.HasSuffix(use, "elsewhere") || use == "silent"; elsewhere {
 					l = newLab(t, 2, true)
 					l.mode(2, spec.ModeDrain)
-					l.spec.Pools = append(l.spec.Pools, spec.Pool{Address: "pool.own", Name: "own", Type: spec.PoolDir, Path: "/srv/own"})
+					l.spec.Pools = append(l.spec.Pools,
+						spec.Pool{Address: "pool.own", Name: "own", Type: spec.PoolDir, Path: "/srv/own"})
 				}
 				l.begin()
 				defer l.kill()
@@ -110,20 +111,26 @@ func TestImagesThatAreKept(t *testing.T) {
 					if _, err = l.byHand(2).EnsurePool(t.Context(), own); err != nil {
 						t.Fatal(err)
 					}
-					_, err = l.byHand(2).CreateVolume(t.Context(), own, hypervisor.VolumeSpec{Name: "mine.qcow2", Format: "qcow2", Bytes: 1 << 30,
-						BackingPath: image, BackingFormat: "qcow2"})
+					_, err = l.byHand(2).CreateVolume(t.Context(), own,
+						hypervisor.VolumeSpec{Name: "mine.qcow2", Format: "qcow2", Bytes: 1 << 30,
+							BackingPath: image, BackingFormat: "qcow2"})
 				case "backing":
-					_, err = behind.CreateVolume(t.Context(), pool, hypervisor.VolumeSpec{Name: "mine.qcow2", Format: "qcow2", Bytes: 1 << 30,
-						BackingPath: image, BackingFormat: "qcow2"})
+					_, err = behind.CreateVolume(t.Context(), pool,
+						hypervisor.VolumeSpec{Name: "mine.qcow2", Format: "qcow2", Bytes: 1 << 30,
+							BackingPath: image, BackingFormat: "qcow2"})
 				case "disk", "disk elsewhere":
 					if use == "disk elsewhere" {
 						behind = l.byHand(2)
 					}
-					err = behind.DefineDomain(t.Context(), hypervisor.Definition{UUID: "33333333-3333-4333-8333-333333333333", Name: "mine", VirtType: "kvm",
-						VCPUs: 1, MemoryMiB: 64, Disks: []hypervisor.Disk{{Path: image, Format: "qcow2", Role: hypervisor.DiskRoot}}})
+					err = behind.DefineDomain(t.Context(), hypervisor.Definition{
+						UUID: "33333333-3333-4333-8333-333333333333", Name: "mine", VirtType: "kvm",
+						VCPUs: 1, MemoryMiB: 64,
+						Disks: []hypervisor.Disk{{Path: image, Format: "qcow2", Role: hypervisor.DiskRoot}},
+					})
 				case "never used":
 					for _, name := range []string{"np-image-0123456789ab.qcow2", "np-image-0123456789ab.ok"} {
-						if _, err = behind.CreateVolume(t.Context(), pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 512}); err != nil {
+						if _, err = behind.CreateVolume(t.Context(), pool,
+							hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: 512}); err != nil {
 							t.Fatal(err)
 						}
 					}

@@ -15,8 +15,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// imageUsers is what the hosts said, in one round, of what uses the files of their pools: each is asked once, however many
-// images it is about.
+// imageUsers is what the hosts said, in one round, of what uses the files of their pools: each is asked once, however
+// many images it is about.
 type imageUsers struct {
 	hosts  map[string][]spec.Address          // those that may use an image, by its key
 	users  map[spec.Address]map[string]string // by path of what is used
@@ -36,10 +36,13 @@ func (u *imageUsers) of(image *state.CachedImage) string {
 	return ""
 }
 
-// askForUsers asks every host that may reach one of the images what it uses; of shared ones that is each of the fleet, and
-// those that left the spec too. Hosts that are written off and say nothing are passed over.
+// askForUsers asks every host that may reach one of the images what it uses; of shared ones that is each of the fleet,
+// and those that left the spec too. Hosts that are written off and say nothing are passed over.
 func (c *Controller) askForUsers(ctx context.Context, st state.State, images []*state.CachedImage) *imageUsers {
-	u := &imageUsers{hosts: map[string][]spec.Address{}, users: map[spec.Address]map[string]string{}, silent: map[spec.Address]error{}}
+	u := &imageUsers{
+		hosts: map[string][]spec.Address{}, users: map[spec.Address]map[string]string{},
+		silent: map[spec.Address]error{},
+	}
 	seen := c.lastSeen()
 	ask := map[spec.Address]bool{}
 	for _, image := range images {
@@ -133,8 +136,12 @@ func (c *Controller) tellUnasked(ctx context.Context, st state.State, u *imageUs
 			continue
 		}
 		unasked[a] = u.silent[a]
-		c.log.Warn("unused images are kept: a host can't be asked whether it uses them", "host", c.hostName(st, a), "why", u.silent[a])
-		told = append(told, news{a, "images: unused ones are kept, for it can't be asked whether it uses them: make it answer, or if it is off, say so (mode = \"fenced\")"})
+		c.log.Warn("unused images are kept: a host can't be asked whether it uses them", "host", c.hostName(st, a),
+			"why", u.silent[a])
+		told = append(told, news{
+			a, "images: unused ones are kept, for it can't be asked whether it uses them: make it answer, " +
+				"or if it is off, say so (mode = \"fenced\")",
+		})
 	}
 	if _, err := c.note(ctx, told); err != nil {
 		return err // it is told in the next round

@@ -79,8 +79,10 @@ func chaos(t *testing.T, seed uint64) {
 // disturb puts a few faults in force.
 func (l *lab) disturb(random *rand.Rand) {
 	methods := []string{
-		"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "CreateVolume", "UploadVolume",
-		"DownloadVolume", "DeleteVolume", "GetVolume", "Migrate", "SetClaim", "GetClaim", "SaveDomain", "ResumeDomain", "*",
+		"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "CreateVolume",
+		"UploadVolume",
+		"DownloadVolume", "DeleteVolume", "GetVolume", "Migrate", "SetClaim", "GetClaim", "SaveDomain",
+		"ResumeDomain", "*",
 	}
 	kinds := []sim.FaultKind{sim.Fail, sim.Drop, sim.Lose, sim.Late, sim.Delay}
 	for range random.IntN(4) {
@@ -135,7 +137,8 @@ func (l *lab) tryToApply(d time.Duration) {
 			return
 		}
 		approved, err := l.c.Approve(ctx, planner.Approval{
-			Spec: &wanted, Options: planner.Options{AllowPartial: true}, Base: plan.Base, Digest: plan.Digest, Request: fmt.Sprintf("chaos-%d", l.rec.State().Index),
+			Spec: &wanted, Options: planner.Options{AllowPartial: true}, Base: plan.Base, Digest: plan.Digest,
+			Request: fmt.Sprintf("chaos-%d", l.rec.State().Index),
 		})
 		if err != nil {
 			return

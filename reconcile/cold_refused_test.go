@@ -20,14 +20,16 @@ func (l *lab) movesTo2() {
 	l.apply()
 }
 
-// TestDestinationRefusesToStart: a guest that was moved cold and that its new host doesn't start is recorded there, off, and the failure is
-// told. The next plans can start it, or move it on.
+// TestDestinationRefusesToStart: a guest that was moved cold and that its new host doesn't start is recorded there,
+// off, and the failure is told. The next plans can start it, or move it on.
 func TestDestinationRefusesToStart(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for name, next := range map[string]func(*lab){
 			"it starts there later": func(l *lab) { l.world.ClearFaults("*") },
 			"it goes back": func(l *lab) {
-				l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm1", Cold: true}}
+				l.asks = []planner.Ask{
+					{Action: planner.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm1", Cold: true},
+				}
 				l.apply()
 			},
 		} {
@@ -45,7 +47,8 @@ func TestDestinationRefusesToStart(t *testing.T) {
 							move = op
 						}
 					}
-					if in.Host != "host.kvm2" || in.Phase != state.Active || move.Phase != state.Failed || !strings.Contains(move.Error, "start: ") || l.total() != 0 {
+					if in.Host != "host.kvm2" || in.Phase != state.Active || move.Phase != state.Failed ||
+						!strings.Contains(move.Error, "start: ") || l.total() != 0 {
 						t.Fatalf("%+v\n%s", move, l.dump())
 					}
 					next(l)

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestAGuestKeepsItsCPU: a host with a poorer CPU that comes later takes none of the guests that were made for more; a plan says so
-// instead of a migration that fails.
+// TestAGuestKeepsItsCPU: a host with a poorer CPU that comes later takes none of the guests that were made for more; a
+// plan says so instead of a migration that fails.
 func TestAGuestKeepsItsCPU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -28,7 +28,8 @@ func TestAGuestKeepsItsCPU(t *testing.T) {
 		if len(plan.Operations) > 0 || len(plan.Unplaced) != 2 {
 			t.Fatalf("%+v", plan.Changes)
 		}
-		if near := plan.Unplaced[0].Placement.Nearest; near == nil || near.Host != "host.kvm3" || !strings.Contains(near.Message, "lacks x86-64-v3") {
+		if near := plan.Unplaced[0].Placement.Nearest; near == nil || near.Host != "host.kvm3" ||
+			!strings.Contains(near.Message, "lacks x86-64-v3") {
 			t.Errorf("%+v", near)
 		}
 		l.mode(2, spec.ModeActive)

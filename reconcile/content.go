@@ -17,16 +17,18 @@ func forRecord(st state.State, s *spec.Spec) *spec.Spec {
 	return s
 }
 
-// learn finds out the content of the images of which a plan couldn't tell whether they are what instances were built from. It returns the spec with
-// that, nil when there is nothing new. Only a folder that is kept here has that done: whoever asks for a plan looks himself, or else anybody who may look
-// could have this machine fetch what he likes.
+// learn finds out the content of the images of which a plan couldn't tell whether they are what instances were built
+// from. It returns the spec with that, nil when there is nothing new. Only a folder that is kept here has that done:
+// whoever asks for a plan looks himself, or else anybody who may look could have this machine fetch what he likes.
 func (c *Controller) learn(ctx context.Context, desired *spec.Spec, plan *planner.Plan) *spec.Spec {
 	if c.opts.Contents == nil || desired == nil {
 		return nil
 	}
 	var learned *spec.Spec
 	for _, m := range plan.Errors {
-		i := slices.IndexFunc(desired.Images, func(image spec.Image) bool { return m.Code == planner.CodeImageUnknown && image.Address == m.Address })
+		i := slices.IndexFunc(desired.Images, func(image spec.Image) bool {
+			return m.Code == planner.CodeImageUnknown && image.Address == m.Address
+		})
 		if i < 0 {
 			continue
 		}
@@ -45,7 +47,8 @@ func (c *Controller) learn(ctx context.Context, desired *spec.Spec, plan *planne
 	return learned
 }
 
-// asLearned returns an offered spec with what is known of the content of its images by now, so that whoever approves it later sees the same plan.
+// asLearned returns an offered spec with what is known of the content of its images by now, so that whoever approves it
+// later sees the same plan.
 func asLearned(offered *spec.Spec, now *spec.Index) *spec.Spec {
 	with := *offered
 	with.Images = slices.Clone(offered.Images)

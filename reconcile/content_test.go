@@ -13,7 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestUnknownImageIsFetchedFirst: an image at another address is the same one when its content is. Until that is known nothing happens to a guest.
+// TestUnknownImageIsFetchedFirst: an image at another address is the same one when its content is. Until that is known
+// nothing happens to a guest.
 func TestUnknownImageIsFetchedFirst(t *testing.T) {
 	same, other := "sha256:"+strings.Repeat("12", 32), "sha256:"+strings.Repeat("34", 32)
 	l := newLab(t, 1, false)
@@ -42,7 +43,8 @@ func TestUnknownImageIsFetchedFirst(t *testing.T) {
 		t.Errorf("fetched %d times for what is known", asked)
 	}
 	l.spec.Images[0].Location, l.spec.Images[0].Checksum = "https://b.example.org/debian.qcow2", ""
-	for _, c := range [][2]string{{"", planner.CodeImageUnknown}, {other, string(planner.ActRebuild)}, {same, ""}} { // the last one comes into force
+	// the last one comes into force
+	for _, c := range [][2]string{{"", planner.CodeImageUnknown}, {other, string(planner.ActRebuild)}, {same, ""}} {
 		found, want := c[0], c[1]
 		digest = found
 		p, got := offered(), ""

@@ -33,9 +33,10 @@ type Controller struct {
 	aborting sync.Once
 	aborted  chan struct{}
 
-	approving longLock                       // one Approve at a time
-	frozen    sync.RWMutex                   // held to read by whoever works on a frozen instance, and to write by a takeover
-	standing  atomic.Pointer[drift.Standing] // nil: nobody keeps the fleet
+	approving longLock // one Approve at a time
+	// held to read by whoever works on a frozen instance, and to write by a takeover
+	frozen   sync.RWMutex
+	standing atomic.Pointer[drift.Standing] // nil: nobody keeps the fleet
 }
 
 // longLock is a mutex that is held while hosts and the record answer. It is a channel because virtual time stands still

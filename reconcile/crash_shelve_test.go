@@ -18,7 +18,12 @@ var shelving = []scene{
 	{"shelve", false, func(l *lab) { l.want(2); l.grow() }, func(l *lab) { l.power(spec.Shelved) }, 0},
 	{"shelve what is off", true, stoppedGuests, func(l *lab) { l.power(spec.Shelved) }, 0},
 	{"unshelve", false, shelvedGuests, func(l *lab) { l.power(spec.Running) }, 2},
-	{"unshelve with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1); l.apply(); l.power(spec.Shelved) },
+	{"unshelve with a volume", true, func(l *lab) {
+		l.want(2)
+		l.volumes(1024, 0, 1)
+		l.apply()
+		l.power(spec.Shelved)
+	},
 		func(l *lab) { l.power(spec.Running) }, 2},
 	{"unshelve elsewhere", false, shelvedGuests, func(l *lab) { l.mode(1, spec.ModeCordon); l.power(spec.Running) }, 2},
 }
@@ -31,8 +36,8 @@ func shelvedGuests(l *lab) {
 	l.power(spec.Shelved)
 }
 
-// TestKillWhileShelving kills the controller before and after each step, as TestKillAtEachStep does: no data is lost, and nothing is
-// left behind.
+// TestKillWhileShelving kills the controller before and after each step, as TestKillAtEachStep does: no data is lost,
+// and nothing is left behind.
 func TestKillWhileShelving(t *testing.T) {
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {
@@ -42,8 +47,9 @@ func TestKillWhileShelving(t *testing.T) {
 	}
 }
 
-// TestHostLostWhileUnshelving: the host falls silent when the guest may run there already, on copies of its images or on these. What
-// it has written since is never given up for an older image: when the host is back it goes on there, and when it is dead, on its disk.
+// TestHostLostWhileUnshelving: the host falls silent when the guest may run there already, on copies of its images or
+// on these. What it has written since is never given up for an older image: when the host is back it goes on there, and
+// when it is dead, on its disk.
 func TestHostLostWhileUnshelving(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for _, lost := range []sim.Condition{sim.Cut, sim.Down} {
@@ -101,7 +107,8 @@ func loseWhileUnshelving(t *testing.T, shared bool, lost sim.Condition, at strin
 	}
 }
 
-// TestRemovedWhileItComesBack: the block of a shelved instance goes while its unshelving waits for a host. It is terminated once that is back.
+// TestRemovedWhileItComesBack: the block of a shelved instance goes while its unshelving waits for a host. It is
+// terminated once that is back.
 func TestRemovedWhileItComesBack(t *testing.T) {
 	for _, at := range []string{"start", "verify"} {
 		synctest.Test(t, func(t *testing.T) {

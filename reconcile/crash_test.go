@@ -39,19 +39,27 @@ var scenes = []scene{
 	{"pause", true, func(l *lab) { l.want(2) }, func(l *lab) { l.power(spec.Paused) }, 0},
 	{"resume", true, func(l *lab) { l.want(2); l.power(spec.Paused) }, func(l *lab) { l.power(spec.Running) }, 2},
 	{"suspend", true, func(l *lab) { l.want(2) }, func(l *lab) { l.power(spec.Suspended) }, 0},
-	{"reboot", true, func(l *lab) { l.want(2) }, ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}), 2},
-	{"hard reboot", true, func(l *lab) { l.want(2) }, ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Hard: true}), 2},
-	{"cold on request", false, func(l *lab) { l.want(2) }, ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
-	{"cold with its source kept", false, func(l *lab) { l.want(2); l.careful() }, ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+	{"reboot", true, func(l *lab) { l.want(2) }, ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}),
+		2},
+	{"hard reboot", true, func(l *lab) { l.want(2) },
+		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Hard: true}), 2},
+	{"cold on request", false, func(l *lab) { l.want(2) },
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+	{"cold with its source kept", false, func(l *lab) { l.want(2); l.careful() },
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
 	{"live with UEFI", false, func(l *lab) { l.uefi(); l.want(3) }, func(l *lab) { l.mode(1, spec.ModeDrain) }, 3},
-	{"cold with UEFI", false, func(l *lab) { l.uefi(); l.want(2); l.careful() }, ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+	{"cold with UEFI", false, func(l *lab) { l.uefi(); l.want(2); l.careful() },
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
 	{"terminate with UEFI", true, func(l *lab) { l.uefi(); l.want(2) }, func(l *lab) { l.want(0) }, 0},
 	{"evacuate with UEFI", true, func(l *lab) { l.uefi(); l.want(4) }, func(l *lab) { l.die(1) }, 4},
 	{"evacuate", true, func(l *lab) { l.want(4) }, func(l *lab) { l.die(1) }, 4},
 	{"resize", true, func(l *lab) { l.want(2) }, (*lab).grow, 2},
 	{"resize elsewhere", false, crowded, (*lab).outgrow, 2},
 	{"resize what is off", false, stoppedGuests, (*lab).grow, 0},
-	{"resize while it runs", true, func(l *lab) { l.roomy(); l.want(2) }, func(l *lab) { l.grow(); l.spec.Flavors[1].Swap = 0 }, 2},
+	{"resize while it runs", true, func(l *lab) { l.roomy(); l.want(2) }, func(l *lab) {
+		l.grow()
+		l.spec.Flavors[1].Swap = 0
+	}, 2},
 	{"resize with a way back", false, func(l *lab) { l.want(2) }, (*lab).growCarefully, 2},
 	{"resize what is off with a way back", true, stoppedGuests, (*lab).growCarefully, 0},
 	{"confirm", true, unconfirmed, ask(planner.Ask{Action: planner.AskConfirm, Instance: "instance.vm"}), 2},
@@ -65,11 +73,15 @@ var scenes = []scene{
 			l.want(2)
 			l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm"}}
 		}, 2},
-	{"snapshot", true, func(l *lab) { l.want(2) }, ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 2},
-	{"snapshot of what is off", false, stoppedGuests, ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 0},
+	{"snapshot", true, func(l *lab) { l.want(2) },
+		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 2},
+	{"snapshot of what is off", false, stoppedGuests,
+		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 0},
 	{"rebuild", false, func(l *lab) { l.want(2) }, (*lab).newImage, 2},
-	{"rebuild what is off", true, stoppedGuests, ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}), 0},
-	{"take a rebuild back", false, rebuiltGuests, ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}), 2},
+	{"rebuild what is off", true, stoppedGuests, ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}),
+		0},
+	{"take a rebuild back", false, rebuiltGuests, ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}),
+		2},
 	{"take a rebuild back of what is off", true, func(l *lab) {
 		stoppedGuests(l)
 		l.apply()
@@ -77,7 +89,10 @@ var scenes = []scene{
 	},
 		ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}), 0},
 	{"rescue", false, func(l *lab) { l.want(2) }, (*lab).rescue, 2},
-	{"rescue what is off, with a volume", true, func(l *lab) { stoppedGuests(l); l.volumes(1024, 0) }, (*lab).rescue, 3},
+	{"rescue what is off, with a volume", true, func(l *lab) {
+		stoppedGuests(l)
+		l.volumes(1024, 0)
+	}, (*lab).rescue, 3},
 	{"end a rescue", false, rescued, func(l *lab) { l.power(spec.Running) }, 2},
 	{"terminate what is rescued", true, rescued, func(l *lab) { l.want(0) }, 0},
 	{"undelete what was rescued", true, func(l *lab) { rescued(l); l.apply(); l.want(0) },
@@ -91,25 +106,42 @@ var scenes = []scene{
 	{"create with a volume", false, func(*lab) {}, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, 2},
 	{"attach", false, func(l *lab) { l.want(2) }, func(l *lab) { l.volumes(1024, 0, 1) }, 2},
 	{"detach", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) { l.volumes(1024) }, 2},
-	{"exchange volumes", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) { l.volumes(1024, 1, 0) }, 2},
-	{"grow volumes", false, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) { l.volumes(2048, 0, 1) }, 2},
+	{"exchange volumes", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) {
+		l.volumes(1024, 1, 0)
+	}, 2},
+	{"grow volumes", false, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) {
+		l.volumes(2048, 0, 1)
+	}, 2},
 	{"undelete volumes", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1); l.apply(); l.volumes(0) },
 		func(l *lab) {
 			l.volumes(1024, 0, 1)
 			l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "volume.data"}}
 		}, 2},
-	{"evacuate with a volume", true, func(l *lab) { l.want(4); l.volumes(1024, 0, 1, 2, 3) }, func(l *lab) { l.die(1) }, 4},
+	{"evacuate with a volume", true, func(l *lab) { l.want(4); l.volumes(1024, 0, 1, 2, 3) }, func(l *lab) {
+		l.die(1)
+	}, 4},
 	{"rebuild with a volume", false, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, (*lab).newImage, 2},
 	{"resize with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, (*lab).grow, 2},
-	{"cold with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
-	{"live with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) { l.mode(1, spec.ModeDrain) }, 2},
+	{"cold with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) },
+		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
+	{"live with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) {
+		l.mode(1, spec.ModeDrain)
+	}, 2},
 	{"restore", true, func(l *lab) { l.want(2) }, (*lab).loseDomains, 2},
 	{"cache", false, func(*lab) {}, func(l *lab) { l.spec.Images[0].Precache = &spec.Precache{} }, 0},
-	{"claim", true, func(l *lab) { l.want(2); l.spec.Hosts = l.spec.Hosts[:2] }, func(l *lab) { l.spec.Hosts = l.spec.Hosts[:3] }, 2},
+	{"claim", true, func(l *lab) { l.want(2); l.spec.Hosts = l.spec.Hosts[:2] }, func(l *lab) {
+		l.spec.Hosts = l.spec.Hosts[:3]
+	}, 2},
 	{"unclaim", true, func(l *lab) { l.want(2) }, func(l *lab) { l.spec.Hosts = l.spec.Hosts[:2] }, 2},
-	{"forget", false, func(l *lab) { l.want(2) }, func(l *lab) { l.want(0); l.spec.Removed = []spec.Removed{{From: "instance.vm"}} }, 2},
+	{"forget", false, func(l *lab) { l.want(2) }, func(l *lab) {
+		l.want(0)
+		l.spec.Removed = []spec.Removed{{From: "instance.vm"}}
+	}, 2},
 	{"other rules", true, func(l *lab) { l.want(3); l.secure(80) }, func(l *lab) { l.secure(443) }, 3},
-	{"other rules and a drain", false, func(l *lab) { l.want(3); l.secure(80) }, func(l *lab) { l.secure(443); l.mode(1, spec.ModeDrain) }, 3},
+	{"other rules and a drain", false, func(l *lab) { l.want(3); l.secure(80) }, func(l *lab) {
+		l.secure(443)
+		l.mode(1, spec.ModeDrain)
+	}, 3},
 }
 
 // ask has the next approval ask for something.
@@ -117,7 +149,8 @@ func ask(a planner.Ask) func(*lab) { return func(l *lab) { l.asks = []planner.As
 
 // grow gives all instances a flavor with more of everything, and a disk that they had not.
 func (l *lab) grow() {
-	l.spec.Flavors = append(l.spec.Flavors, spec.Flavor{Address: "flavor.large", Name: "large", VCPUs: 2, RAM: 4096, Disk: 20480, Swap: 1024})
+	l.spec.Flavors = append(l.spec.Flavors,
+		spec.Flavor{Address: "flavor.large", Name: "large", VCPUs: 2, RAM: 4096, Disk: 20480, Swap: 1024})
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].Flavor = "flavor.large"
 	}
@@ -128,7 +161,8 @@ func (l *lab) roomy() { l.spec.Flavors[0].MaxVCPUs, l.spec.Flavors[0].MaxRAM = 4
 
 // crowded puts two guests on one host, which has no room for either to grow much.
 func crowded(l *lab) {
-	l.spec.Flavors = append(l.spec.Flavors, spec.Flavor{Address: "flavor.half", Name: "half", VCPUs: 1, RAM: 40960, Disk: 10240})
+	l.spec.Flavors = append(l.spec.Flavors,
+		spec.Flavor{Address: "flavor.half", Name: "half", VCPUs: 1, RAM: 40960, Disk: 10240})
 	l.want(2)
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].Host, l.spec.Instances[i].Flavor = "host.kvm1", "flavor.half"
@@ -137,7 +171,8 @@ func crowded(l *lab) {
 
 // outgrow gives one of the crowded guests a size for which it has to leave.
 func (l *lab) outgrow() {
-	l.spec.Flavors = append(l.spec.Flavors, spec.Flavor{Address: "flavor.whole", Name: "whole", VCPUs: 2, RAM: 65536, Disk: 20480})
+	l.spec.Flavors = append(l.spec.Flavors,
+		spec.Flavor{Address: "flavor.whole", Name: "whole", VCPUs: 2, RAM: 65536, Disk: 20480})
 	l.spec.Instances[0].Host, l.spec.Instances[0].Flavor = "", "flavor.whole"
 }
 
@@ -149,12 +184,16 @@ func (l *lab) volumes(size spec.MiB, to ...int) {
 	}
 	for i, n := range to {
 		a := spec.NewAddress("volume", "data").Index(i)
-		l.spec.Volumes = append(l.spec.Volumes, spec.Volume{Address: a, Name: fmt.Sprintf("data-%d", i), Size: size, Pool: "pool.vms", TrashRetention: spec.DefaultTrashRetention})
+		l.spec.Volumes = append(l.spec.Volumes, spec.Volume{
+			Address: a, Name: fmt.Sprintf("data-%d", i), Size: size, Pool: "pool.vms",
+			TrashRetention: spec.DefaultTrashRetention,
+		})
 		l.spec.Instances[n].Attach = append(l.spec.Instances[n].Attach, spec.Attach{Volume: a})
 	}
 }
 
-// hasVolumes checks that the guests have the volumes of the spec, now and from their next start, and no other one has them.
+// hasVolumes checks that the guests have the volumes of the spec, now and from their next start, and no other one has
+// them.
 func (l *lab) hasVolumes() {
 	l.t.Helper()
 	st := l.rec.State()
@@ -164,10 +203,14 @@ func (l *lab) hasVolumes() {
 	for _, v := range st.Volumes.All() {
 		for _, d := range l.world.Truth().Domains {
 			has := slices.Contains(d.Disks, v.Path)
-			defined := slices.ContainsFunc(d.Definition.Disks, func(disk hypervisor.Disk) bool { return disk.Path == v.Path && disk.Serial == v.Serial })
+			defined := slices.ContainsFunc(d.Definition.Disks, func(disk hypervisor.Disk) bool {
+				return disk.Path == v.Path && disk.Serial == v.Serial
+			})
 			in := l.instance(d.Stamp.Address)
-			if want := in != nil && in.Attaches(v.Address); has != want || defined != want || want && string(v.Instance) != d.Stamp.Address {
-				l.t.Errorf("%s on %s has %s: %t, defined: %t, want %t; recorded of %s", d.Stamp.Address, d.Host, v.Address, has, defined, want, v.Instance)
+			if want := in != nil && in.Attaches(v.Address); has != want || defined != want ||
+				want && string(v.Instance) != d.Stamp.Address {
+				l.t.Errorf("%s on %s has %s: %t, defined: %t, want %t; recorded of %s",
+					d.Stamp.Address, d.Host, v.Address, has, defined, want, v.Instance)
 			}
 		}
 	}
@@ -197,7 +240,8 @@ func (l *lab) power(p spec.Power) {
 // newImage has all instances built from another image.
 func (l *lab) newImage() {
 	image := l.spec.Images[0]
-	image.Address, image.Name, image.Location, image.Checksum = "image.next", "next", "/next.qcow2", "sha256:"+strings.Repeat("1", 64)
+	image.Address, image.Name, image.Location, image.Checksum = "image.next", "next", "/next.qcow2", "sha256:"+
+		strings.Repeat("1", 64)
 	l.spec.Images = append(l.spec.Images[:1:1], image)
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].Image = image.Address
@@ -207,7 +251,8 @@ func (l *lab) newImage() {
 // rescue has all instances boot from another image, with their own root beside it.
 func (l *lab) rescue() {
 	image := l.spec.Images[0]
-	image.Address, image.Name, image.Location, image.Checksum = "image.rescue", "rescue", "/rescue.qcow2", "sha256:"+strings.Repeat("2", 64)
+	image.Address, image.Name, image.Location, image.Checksum = "image.rescue", "rescue", "/rescue.qcow2", "sha256:"+
+		strings.Repeat("2", 64)
 	l.spec.Images = append(l.spec.Images[:1:1], image)
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].State, l.spec.Instances[i].RescueImage = spec.Rescued, image.Address
@@ -268,8 +313,8 @@ func TestEachActionIsKilled(t *testing.T) {
 	}
 }
 
-// killAtEach plays a scene once for each end of a step, and kills the controller there; with -short at one in eight. In the end
-// all is as check says.
+// killAtEach plays a scene once for each end of a step, and kills the controller there; with -short at one in eight. In
+// the end all is as check says.
 func killAtEach(t *testing.T, s scene, check func(*lab)) {
 	apart := 1
 	if testing.Short() {

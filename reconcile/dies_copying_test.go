@@ -13,7 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestHostDiesWhileCopying: a host dies for good with copies of disks half-way or whole on shared storage, which nobody will ever use. They don't stay there.
+// TestHostDiesWhileCopying: a host dies for good with copies of disks half-way or whole on shared storage, which nobody
+// will ever use. They don't stay there.
 func TestHostDiesWhileCopying(t *testing.T) {
 	for _, c := range []struct {
 		name   string
@@ -26,7 +27,8 @@ func TestHostDiesWhileCopying(t *testing.T) {
 		{"resize, before it is seen to run", state.Resize, "verify", (*lab).growCarefully},
 		{"resize without copies", state.Resize, "define", (*lab).grow},
 		{"shelve", state.Shelve, "verify", func(l *lab) { l.power(spec.Shelved) }},
-		{"snapshot", state.TakeSnapshot, "verify", ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]"})},
+		{"snapshot", state.TakeSnapshot,
+			"verify", ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]"})},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -58,7 +60,8 @@ func TestHostDiesWhileCopying(t *testing.T) {
 				l.days(3)
 				l.matches()
 				if l.total() != 1 || l.rec.State().Trash.Len() > 0 || t.Failed() {
-					t.Errorf("guests run on %v, %d things in the trash\n%s", l.on(), l.rec.State().Trash.Len(), l.dump())
+					t.Errorf("guests run on %v, %d things in the trash\n%s",
+						l.on(), l.rec.State().Trash.Len(), l.dump())
 				}
 			})
 		})

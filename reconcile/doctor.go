@@ -90,14 +90,17 @@ func (d *doctor) host(ctx context.Context, s *spec.Host) []planner.Check {
 	h = operation.Timed(h, operation.Times{Call: d.c.opts.Connect})
 	info, err := h.HostInfo(ctx)
 	if err != nil {
-		return []planner.Check{check(s, "reachable", planner.CheckFailed, hypervisor.Why(err), "virsh -c "+s.URI+" version")}
+		return []planner.Check{
+			check(s, "reachable", planner.CheckFailed, hypervisor.Why(err), "virsh -c "+s.URI+" version"),
+		}
 	}
 	d.mu.Lock()
 	d.infos[s.Address] = info
 	d.mu.Unlock()
 	checks := []planner.Check{
 		check(s, "reachable", planner.CheckOK, s.URI, ""),
-		check(s, "libvirt", planner.CheckOK, fmt.Sprintf("libvirt %s, %s %s", version(info.LibvirtVersion), info.HypervisorType, version(info.HypervisorVersion)), ""),
+		check(s, "libvirt", planner.CheckOK, fmt.Sprintf("libvirt %s, %s %s",
+			version(info.LibvirtVersion), info.HypervisorType, version(info.HypervisorVersion)), ""),
 		virtualisation(s, info), locks(s, info, d.spec.Pools), d.claim(ctx, s, h),
 	}
 	for i := range d.spec.Pools {
@@ -121,7 +124,8 @@ func virtualisation(s *spec.Host, info hypervisor.HostInfo) planner.Check {
 	case len(info.VirtTypes) == 0:
 		return check(s, name, planner.CheckFailed, "neither kvm nor qemu is usable", "apt-get install qemu-system-x86")
 	case s.VirtType != "" && !slices.Contains(info.VirtTypes, s.VirtType):
-		return check(s, name, planner.CheckFailed, fmt.Sprintf("virt_type = %q, usable: %s", s.VirtType, usable), "virt-host-validate qemu")
+		return check(s, name, planner.CheckFailed, fmt.Sprintf("virt_type = %q, usable: %s", s.VirtType, usable),
+			"virt-host-validate qemu")
 	case !slices.Contains(info.VirtTypes, "kvm"):
 		return check(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly", "virt-host-validate qemu")
 	}
@@ -137,7 +141,8 @@ func locks(s *spec.Host, info hypervisor.HostInfo, pools []spec.Pool) planner.Ch
 	case !shared:
 		return check(s, "lock manager", planner.CheckOK, "none; no pool is shared", "")
 	}
-	return check(s, "lock manager", planner.CheckWarning, "none: on shared pools only QEMU's image locks stand between two guests and one disk",
+	return check(s, "lock manager", planner.CheckWarning,
+		"none: on shared pools only QEMU's image locks stand between two guests and one disk",
 		`set lock_manager = "lockd" in /etc/libvirt/qemu.conf and start virtlockd`)
 }
 
@@ -164,7 +169,8 @@ func (d *doctor) pool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *s
 	case err != nil:
 		return check(s, name, planner.CheckFailed, err.Error(), "ls -ld "+p.Path)
 	case info.Available < info.Capacity/20:
-		return check(s, name, planner.CheckWarning, fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "df -h "+p.Path)
+		return check(s, name, planner.CheckWarning,
+			fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "df -h "+p.Path)
 	}
 	return check(s, name, planner.CheckOK, fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "")
 }
@@ -186,9 +192,11 @@ func (d *doctor) networks(ctx context.Context, s *spec.Host, h hypervisor.Host) 
 		case plugged(have, kind, source):
 			checks = append(checks, check(s, name, planner.CheckOK, string(kind)+" "+source, ""))
 		case kind == hypervisor.NetworkLibvirt:
-			checks = append(checks, check(s, name, planner.CheckFailed, "libvirt network "+source+" is missing or not started", "virsh -c "+s.URI+" net-start "+source))
+			checks = append(checks, check(s, name, planner.CheckFailed,
+				"libvirt network "+source+" is missing or not started", "virsh -c "+s.URI+" net-start "+source))
 		default:
-			checks = append(checks, check(s, name, planner.CheckFailed, "bridge "+source+" is missing", "ip link add "+source+" type bridge"))
+			checks = append(checks, check(s, name, planner.CheckFailed, "bridge "+source+" is missing",
+				"ip link add "+source+" type bridge"))
 		}
 	}
 	return checks

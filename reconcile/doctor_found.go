@@ -25,7 +25,8 @@ func (d *doctor) found(s *spec.Host) []planner.Check {
 		checks = append(checks, check(s, "pool "+p.Path, status, p.Clause(), fix))
 	}
 	if names := planner.Strangers(d.st, seen); len(names) > 0 && s.Mode == spec.ModeDrain {
-		checks = append(checks, check(s, "drain", planner.CheckWarning, "guests that aren't novaplan's stay: "+strings.Join(names, ", "), "virsh -c "+s.URI+" list --all"))
+		checks = append(checks, check(s, "drain", planner.CheckWarning,
+			"guests that aren't novaplan's stay: "+strings.Join(names, ", "), "virsh -c "+s.URI+" list --all"))
 	}
 	return append(checks, d.moved(s, seen)...)
 }
@@ -36,10 +37,13 @@ func (d *doctor) moved(s *spec.Host, seen *planner.HostObservation) []planner.Ch
 	for i := range seen.Domains {
 		dom := &seen.Domains[i]
 		in, ok := d.st.Instances.Get(string(dom.Address))
-		if !ok || in.UUID != dom.UUID || in.Host == s.Address || dom.Power != planner.PowerRunning && dom.Power != planner.PowerPaused || d.st.Busy(in.Address) != nil {
+		if !ok || in.UUID != dom.UUID || in.Host == s.Address ||
+			dom.Power != planner.PowerRunning && dom.Power != planner.PowerPaused || d.st.Busy(in.Address) != nil {
 			continue
 		}
-		checks = append(checks, check(s, "guests", planner.CheckFailed, fmt.Sprintf("%s is %s here and recorded on %s", in.Address, dom.Power, d.c.hostName(d.st, in.Host)), "novaplan takeover"))
+		checks = append(checks,
+			check(s, "guests", planner.CheckFailed, fmt.Sprintf("%s is %s here and recorded on %s",
+				in.Address, dom.Power, d.c.hostName(d.st, in.Host)), "novaplan takeover"))
 	}
 	return checks
 }

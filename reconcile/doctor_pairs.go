@@ -57,7 +57,8 @@ func (d *doctor) twins() []planner.Check {
 		s := &d.spec.Hosts[i]
 		uuid := d.infos[s.Address].UUID
 		if other := first[uuid]; uuid != "" && other != nil {
-			p := check(s, "host uuid", planner.CheckFailed, fmt.Sprintf("the same as %s: %s", other.Name, uuid), "set host_uuid in /etc/libvirt/libvirtd.conf")
+			p := check(s, "host uuid", planner.CheckFailed, fmt.Sprintf("the same as %s: %s", other.Name, uuid),
+				"set host_uuid in /etc/libvirt/libvirtd.conf")
 			p.Peer = other.Address
 			checks = append(checks, p)
 		} else if uuid != "" {
@@ -92,9 +93,11 @@ func (d *doctor) cpus(ctx context.Context) []planner.Check {
 		if err == nil {
 			_, err = operation.Timed(h, operation.Times{}).BaselineCPU(ctx, cpus[arch])
 		}
-		status, detail, fix := planner.CheckOK, fmt.Sprintf("%d %s hosts have a CPU in common", len(cpus[arch]), arch), ""
+		status, detail, fix := planner.CheckOK, fmt.Sprintf("%d %s hosts have a CPU in common", len(cpus[arch]), arch),
+			""
 		if err != nil {
-			status, detail, fix = planner.CheckWarning, err.Error(), "guests of some hosts can't move to others: group them in zones"
+			status, detail, fix = planner.CheckWarning, err.Error(),
+				"guests of some hosts can't move to others: group them in zones"
 		}
 		checks = append(checks, check(s, "cpu baseline", status, detail, fix))
 	}

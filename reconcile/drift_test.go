@@ -115,7 +115,9 @@ func TestDriftByHand(t *testing.T) {
 			t.Run(name+" "+string(policy), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					l := newLab(t, 2, false)
-					l.settings(state.Settings{AutoApply: c.auto, Drift: map[string]state.DriftPolicy{string(c.kind): policy}})
+					l.settings(state.Settings{
+						AutoApply: c.auto, Drift: map[string]state.DriftPolicy{string(c.kind): policy},
+					})
 					l.begin()
 					defer l.kill()
 					l.want(1)
@@ -177,7 +179,8 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 			if err := h.DestroyDomain(ctx, in.UUID); err != nil {
 				return err
 			}
-			return h.DeleteVolume(ctx, hypervisor.Pool{Path: "/srv/vms", Shared: true}, in.Disks[0].Path[len("/srv/vms/"):])
+			return h.DeleteVolume(ctx, hypervisor.Pool{Path: "/srv/vms", Shared: true},
+				in.Disks[0].Path[len("/srv/vms/"):])
 		}, nil},
 		"pool": {drift.Pool, true,
 			func(l *lab, _ *state.Instance, host int) error {
@@ -213,7 +216,9 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(5 * time.Minute)
-				if !slices.ContainsFunc(l.reports(), func(r string) bool { return strings.HasPrefix(r, string(c.kind)+" ") }) || !l.noted(string(c.kind)+":") {
+				if !slices.ContainsFunc(l.reports(), func(r string) bool {
+					return strings.HasPrefix(r, string(c.kind)+" ")
+				}) || !l.noted(string(c.kind)+":") {
 					t.Errorf("reports %q, history %q", l.reports(), l.notes())
 				}
 				if l.rec.State().Approvals != approvals {

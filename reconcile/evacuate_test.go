@@ -84,8 +84,8 @@ func TestAFencedHostComesBack(t *testing.T) {
 	})
 }
 
-// TestTheWordIsWrong: the host is only cut off, and its guests run. The lock on their disks stops what would be a second guest on
-// each, nothing is forced, and when the host is back all is as it was.
+// TestTheWordIsWrong: the host is only cut off, and its guests run. The lock on their disks stops what would be a
+// second guest on each, nothing is forced, and when the host is back all is as it was.
 func TestTheWordIsWrong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -98,7 +98,8 @@ func TestTheWordIsWrong(t *testing.T) {
 		_ = l.c.Settle(t.Context(), l.approve())
 		said := 0
 		for _, op := range l.rec.State().Operations.All() {
-			if op.Kind == state.Evacuate && op.Phase == state.Failed && strings.Contains(op.Error, "kvm1 may not be off") && len(op.Tried) == 0 {
+			if op.Kind == state.Evacuate && op.Phase == state.Failed &&
+				strings.Contains(op.Error, "kvm1 may not be off") && len(op.Tried) == 0 {
 				said++
 			}
 		}
@@ -124,8 +125,8 @@ func (l *lab) expendable() {
 	}
 }
 
-// TestWorkOnADeadHostIsGivenUp: something is being done to a guest when its host dies. Once the host is said to be off that is given
-// up, and the guest is evacuated.
+// TestWorkOnADeadHostIsGivenUp: something is being done to a guest when its host dies. Once the host is said to be off
+// that is given up, and the guest is evacuated.
 func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -148,8 +149,8 @@ func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 	})
 }
 
-// TestDisksLostWithTheirHost: they go into the trash when their instance is made anew, and are deleted when the host is back, while
-// the instance, which has the same UUID, is there.
+// TestDisksLostWithTheirHost: they go into the trash when their instance is made anew, and are deleted when the host is
+// back, while the instance, which has the same UUID, is there.
 func TestDisksLostWithTheirHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -175,8 +176,8 @@ func TestDisksLostWithTheirHost(t *testing.T) {
 	})
 }
 
-// TestSourceDiesWhileMigrating: a host dies while it is being emptied. Said to be off, it holds nothing up: what was on its way is
-// evacuated like the rest, or has arrived.
+// TestSourceDiesWhileMigrating: a host dies while it is being emptied. Said to be off, it holds nothing up: what was on
+// its way is evacuated like the rest, or has arrived.
 func TestSourceDiesWhileMigrating(t *testing.T) {
 	for _, after := range []time.Duration{time.Second, 10 * time.Second, time.Minute} {
 		for _, stuck := range []bool{true, false} {
@@ -207,8 +208,8 @@ func dieWhileMigrating(t *testing.T, after time.Duration, stuck bool) {
 	}
 }
 
-// TestHostDiesWhileCreating: once it is said to be off, what was being made there is made elsewhere, and what it has of it is deleted
-// when it is back.
+// TestHostDiesWhileCreating: once it is said to be off, what was being made there is made elsewhere, and what it has of
+// it is deleted when it is back.
 func TestHostDiesWhileCreating(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for _, at := range []string{"config-drive", "define", "start", "verify"} {
@@ -241,8 +242,9 @@ func dieWhileCreating(t *testing.T, at string, shared bool) {
 	}
 }
 
-// TestDestinationDies: the host dies to which a guest is on its way, by a move or because its own host died before. Said to be off, it
-// holds nothing up: the guest runs on where it was, or is evacuated from the second dead host. Back again, that starts nothing.
+// TestDestinationDies: the host dies to which a guest is on its way, by a move or because its own host died before.
+// Said to be off, it holds nothing up: the guest runs on where it was, or is evacuated from the second dead host. Back
+// again, that starts nothing.
 func TestDestinationDies(t *testing.T) {
 	for name, c := range map[string]struct {
 		shared bool
@@ -314,8 +316,8 @@ func destinationDies(t *testing.T, shared bool, move func(*lab), at string) {
 	}
 }
 
-// TestTheWordIsHeardSoon: work on a host that says nothing is tried again now and then. Once somebody says that the host is off that is given up within
-// seconds, whatever it was doing, so that the next plan can evacuate the guest.
+// TestTheWordIsHeardSoon: work on a host that says nothing is tried again now and then. Once somebody says that the
+// host is off that is given up within seconds, whatever it was doing, so that the next plan can evacuate the guest.
 func TestTheWordIsHeardSoon(t *testing.T) {
 	for after := time.Duration(0); after < 100*time.Second; after += 9 * time.Second {
 		t.Run(after.String(), func(t *testing.T) {

@@ -66,7 +66,8 @@ func (c *Controller) claimOperation(ctx context.Context, it *item, epoch uint64)
 	if op.Phase != state.Pending && op.Epoch == epoch {
 		return op, ending{}
 	}
-	if op.Phase == state.Pending && it.why != "" { // each end wakes many that were refused: don't fill the log with them
+	// each end wakes many that were refused: don't fill the log with them
+	if op.Phase == state.Pending && it.why != "" {
 		if r := st.OverLimit(op); r != nil {
 			return nil, ending{it, endHeld, r}
 		}
@@ -117,8 +118,11 @@ func (c *Controller) runOnce(ctx context.Context, op *state.Operation, resumed b
 }
 
 // conclude commits what became of a run. again is true when it is to run once more, elsewhere.
-func (c *Controller) conclude(ctx context.Context, op *state.Operation, o operation.Outcome) (kind endKind, again bool, err error) {
-	log := c.log.With("request", op.Request, "operation", op.ID, "action", string(op.Action), "instance", string(op.Instance),
+func (c *Controller) conclude(
+	ctx context.Context, op *state.Operation, o operation.Outcome,
+) (kind endKind, again bool, err error) {
+	log := c.log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
+		"instance", string(op.Instance),
 		"from", string(op.From), "to", string(op.To))
 	var command state.Command
 	switch o.End {
@@ -127,7 +131,9 @@ func (c *Controller) conclude(ctx context.Context, op *state.Operation, o operat
 		if op.Phase == state.Revoking { // a migration that arrived while it was to be undone
 			return c.revokedButMoved(ctx, op, o)
 		}
-		command.Finish = &state.Finish{Operation: op.ID, Epoch: op.Epoch, Build: o.Build, Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached}
+		command.Finish = &state.Finish{
+			Operation: op.ID, Epoch: op.Epoch, Build: o.Build, Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached,
+		}
 	case operation.Grounded:
 		log.Warn("it has moved, and is off there", "error", o.Err)
 		if op.Phase == state.Revoking {
@@ -137,7 +143,9 @@ func (c *Controller) conclude(ctx context.Context, op *state.Operation, o operat
 	case operation.Undone:
 		log.Warn("operation failed", "error", o.Err)
 		if op.Phase == state.Revoking {
-			command.Revoke = &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Done: true, Reason: o.Err.Error(), Left: o.Left}
+			command.Revoke = &state.Revoke{
+				Operation: op.ID, Epoch: op.Epoch, Done: true, Reason: o.Err.Error(), Left: o.Left,
+			}
 			break
 		}
 		if o.Elsewhere && c.retarget(ctx, op, o.Err) {
@@ -161,14 +169,18 @@ func (c *Controller) conclude(ctx context.Context, op *state.Operation, o operat
 
 // revokedButMoved ends a migration that was to be undone and could not be, because the guest has
 // arrived: the operation is revoked, and the instance is recorded where it is.
-func (c *Controller) revokedButMoved(ctx context.Context, op *state.Operation, o operation.Outcome) (endKind, bool, error) {
+func (c *Controller) revokedButMoved(
+	ctx context.Context, op *state.Operation, o operation.Outcome,
+) (endKind, bool, error) {
 	moved := *o.Moved
 	moved.Phase, moved.Why = state.Active, "" // where it is was read back
 	why := op.Error + "; it is on " + string(moved.Host) + " already"
 	if o.Err != nil {
 		why += ", off: " + o.Err.Error()
 	}
-	revoked := state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Done: true, Moved: op.Keep > 0, Reason: why}}
+	revoked := state.Command{
+		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Done: true, Moved: op.Keep > 0, Reason: why},
+	}
 	if err := c.relocate(ctx, moved, revoked); err != nil {
 		return endLost, false, err
 	}
@@ -190,7 +202,9 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 		if to == "" {
 			return false
 		}
-		err := c.commit(ctx, state.Command{Retarget: &state.Retarget{Operation: op.ID, Epoch: op.Epoch, To: to, Error: cause.Error()}})
+		err := c.commit(ctx, state.Command{
+			Retarget: &state.Retarget{Operation: op.ID, Epoch: op.Epoch, To: to, Error: cause.Error()},
+		})
 		if err == nil {
 			c.log.Info("trying another host", "request", op.Request, "operation", op.ID, "host", string(to))
 			return true
@@ -215,7 +229,8 @@ func (c *Controller) lastLook(ctx context.Context) (*planner.Observed, error) {
 // it is, and what could not be undone stays revoking.
 func (c *Controller) setAside(ctx context.Context, op *state.Operation, o operation.Outcome) error {
 	if inst := c.instanceOf(op); inst != nil && o.Frozen && (inst.Phase != state.Frozen || inst.Why != o.Err.Error()) {
-		if err := c.commit(ctx, state.Command{Freeze: &state.Freeze{Instance: inst.Address, Why: o.Err.Error()}}); err != nil {
+		if err := c.commit(ctx,
+			state.Command{Freeze: &state.Freeze{Instance: inst.Address, Why: o.Err.Error()}}); err != nil {
 			return err
 		}
 	}
@@ -234,7 +249,8 @@ func (c *Controller) thaw(ctx context.Context, op *state.Operation) error {
 	return c.commit(ctx, state.Command{Freeze: &state.Freeze{Instance: inst.Address, Thaw: true}})
 }
 
-// instanceOf returns the instance that an operation is about, nil when there is none: it may have another name than when it began.
+// instanceOf returns the instance that an operation is about, nil when there is none: it may have another name than
+// when it began.
 func (c *Controller) instanceOf(op *state.Operation) *state.Instance {
 	st := c.rec.State()
 	address := op.Instance

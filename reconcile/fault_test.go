@@ -277,7 +277,8 @@ func TestForeignDomain(t *testing.T) {
 		l.apply()
 		inst, _ := l.rec.State().Instances.Get("instance.vm[0]")
 		behind := l.world.Behind("kvm1")
-		if err := behind.SetStamp(t.Context(), inst.UUID, hypervisor.Stamp{Cluster: "someone-else", Instance: inst.UUID}); err != nil {
+		if err := behind.SetStamp(t.Context(), inst.UUID,
+			hypervisor.Stamp{Cluster: "someone-else", Instance: inst.UUID}); err != nil {
 			t.Fatal(err)
 		}
 		l.approveThen(func() {})
@@ -365,9 +366,11 @@ func TestDoctor(t *testing.T) {
 			found[c.Host.Label()+" "+c.Name] = c.Status
 		}
 		for name, want := range map[string]planner.CheckStatus{
-			"kvm1 reachable": planner.CheckOK, "kvm2 reachable": planner.CheckFailed, "kvm1 pool /srv/vms": planner.CheckOK,
-			"kvm3 pool /srv/vms": planner.CheckFailed, "kvm1 claim": planner.CheckOK, "kvm1 network lan": planner.CheckOK,
-			"kvm1 migration": planner.CheckOK,
+			"kvm1 reachable": planner.CheckOK, "kvm2 reachable": planner.CheckFailed,
+			"kvm1 pool /srv/vms": planner.CheckOK,
+			"kvm3 pool /srv/vms": planner.CheckFailed, "kvm1 claim": planner.CheckOK,
+			"kvm1 network lan": planner.CheckOK,
+			"kvm1 migration":   planner.CheckOK,
 		} {
 			if found[name] != want {
 				t.Errorf("%s is %q, want %q", name, found[name], want)

@@ -16,7 +16,8 @@ import (
 // uefi has guests built from an image that boots with UEFI.
 func (l *lab) uefi() { l.spec.Images[0].Properties = map[string]string{"hw_firmware_type": "uefi"} }
 
-// firmware returns what the UEFIs of guests keep, by UUID, on hosts that have power. A file whose guest isn't defined there was left behind.
+// firmware returns what the UEFIs of guests keep, by UUID, on hosts that have power. A file whose guest isn't defined
+// there was left behind.
 func (l *lab) firmware() map[string]string {
 	l.t.Helper()
 	kept, truth := map[string]string{}, l.world.Truth()
@@ -29,7 +30,8 @@ func (l *lab) firmware() map[string]string {
 			continue
 		}
 		var content bytes.Buffer
-		if err := l.world.Behind(d.Host).DownloadVolume(l.t.Context(), hypervisor.Pool{Path: path.Dir(d.Path)}, d.Name, &content, nil); err != nil {
+		if err := l.world.Behind(d.Host).DownloadVolume(l.t.Context(), hypervisor.Pool{Path: path.Dir(d.Path)}, d.Name,
+			&content, nil); err != nil {
 			l.t.Fatal(err)
 		}
 		uuid := of[d.Host+":"+d.Path]
@@ -106,7 +108,8 @@ func firmwareStays(t *testing.T, shared bool) {
 	}
 }
 
-// TestFirmwareOutlivesTheImageBlock: an instance keeps the machine that its image asked for when the image's block is gone.
+// TestFirmwareOutlivesTheImageBlock: an instance keeps the machine that its image asked for when the image's block is
+// gone.
 func TestFirmwareOutlivesTheImageBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -128,7 +131,8 @@ func TestFirmwareOutlivesTheImageBlock(t *testing.T) {
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})(l)
 		l.mode(1, spec.ModeActive)
 		l.apply()
-		if now := l.world.Truth().Domains[0].Definition; !maps.Equal(now.Properties, before.Properties) || len(before.Properties) == 0 {
+		if now := l.world.Truth().Domains[0].Definition; !maps.Equal(now.Properties, before.Properties) ||
+			len(before.Properties) == 0 {
 			t.Errorf("it had %v, and has %v", before.Properties, now.Properties)
 		}
 		l.matches()

@@ -13,8 +13,9 @@ import (
 // guestPatience is how long guests have to say which addresses they have, all of them together.
 const guestPatience = 2 * time.Second
 
-// GuestAddresses returns the addresses that instances really have, by UUID: what their agents, libvirt's DHCP leases and the hosts' ARP
-// tables tell. All hosts and guests are asked at once. Who doesn't answer soon is left out, so it never takes longer than a moment.
+// GuestAddresses returns the addresses that instances really have, by UUID: what their agents, libvirt's DHCP leases
+// and the hosts' ARP tables tell. All hosts and guests are asked at once. Who doesn't answer soon is left out, so it
+// never takes longer than a moment.
 func (c *Controller) GuestAddresses(ctx context.Context) map[string][]planner.GuestAddress {
 	defer c.hosts.looking()()
 	ctx, cancel := context.WithTimeout(ctx, guestPatience)

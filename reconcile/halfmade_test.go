@@ -19,9 +19,12 @@ func TestHalfMadeDisk(t *testing.T) {
 				l.begin()
 				defer l.kill()
 				l.want(1)
-				format := map[hypervisor.DiskRole]string{hypervisor.DiskRoot: "qcow2", hypervisor.DiskConfig: "raw"}[role]
+				format := map[hypervisor.DiskRole]string{
+					hypervisor.DiskRoot: "qcow2", hypervisor.DiskConfig: "raw",
+				}[role]
 				uuid := state.InstanceUUID(l.rec.State().ClusterID, "instance.vm[0]", 1)
-				host, err := l.world.Open(t.Context(), hypervisor.Target{Name: "kvm1", URI: "sim://kvm1", VCPUs: 16, MemoryMiB: 65536, DiskMiB: 1 << 20})
+				host, err := l.world.Open(t.Context(),
+					hypervisor.Target{Name: "kvm1", URI: "sim://kvm1", VCPUs: 16, MemoryMiB: 65536, DiskMiB: 1 << 20})
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -46,19 +46,27 @@ func (m mounted) GetVolume(ctx context.Context, p hypervisor.Pool, name string) 
 	return m.Host.GetVolume(ctx, share(p), name)
 }
 
-func (m mounted) CreateVolume(ctx context.Context, p hypervisor.Pool, v hypervisor.VolumeSpec) (hypervisor.Volume, error) {
+func (m mounted) CreateVolume(
+	ctx context.Context, p hypervisor.Pool, v hypervisor.VolumeSpec,
+) (hypervisor.Volume, error) {
 	return m.Host.CreateVolume(ctx, share(p), v)
 }
 
-func (m mounted) UploadCompared(ctx context.Context, p hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) error {
+func (m mounted) UploadCompared(
+	ctx context.Context, p hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
 	return m.Host.UploadCompared(ctx, share(p), name, r, size, progress)
 }
 
-func (m mounted) UploadVolume(ctx context.Context, p hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) error {
+func (m mounted) UploadVolume(
+	ctx context.Context, p hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
 	return m.Host.UploadVolume(ctx, share(p), name, r, size, progress)
 }
 
-func (m mounted) DownloadVolume(ctx context.Context, p hypervisor.Pool, name string, w io.Writer, progress func(int64)) error {
+func (m mounted) DownloadVolume(
+	ctx context.Context, p hypervisor.Pool, name string, w io.Writer, progress func(int64),
+) error {
 	return m.Host.DownloadVolume(ctx, share(p), name, w, progress)
 }
 
@@ -150,7 +158,8 @@ func TestOldCopy(t *testing.T) {
 			l.begin()
 			plan := l.plan()
 			wanted := l.snapshot()
-			_, err := l.c.Approve(t.Context(), planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, Request: "req"})
+			_, err := l.c.Approve(t.Context(),
+				planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, Request: "req"})
 			if !errors.Is(err, reconcile.ErrBlocked) {
 				t.Errorf("an old copy approves: %v", err)
 			}
@@ -163,7 +172,8 @@ func TestOldCopy(t *testing.T) {
 			l.kill()
 		}
 		if l.rec.State().Term != old.Term {
-			t.Errorf("an old copy of epoch %d came to epoch %d by what was written into it", old.Term, l.rec.State().Term)
+			t.Errorf("an old copy of epoch %d came to epoch %d by what was written into it",
+				old.Term, l.rec.State().Term)
 		}
 		if l.total() != 4 {
 			t.Errorf("%d guests run", l.total())
@@ -219,7 +229,8 @@ func TestTakeoverWithSilentHost(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.matches()
-		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Active || l.hostName(in.Host) != guest.Host || l.total() != 1 {
+		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Active ||
+			l.hostName(in.Host) != guest.Host || l.total() != 1 {
 			t.Errorf("%+v, running %v", in, l.on())
 		}
 	})
@@ -246,8 +257,10 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 					t.Error("a takeover without one of the hosts says nothing of it")
 				}
 				l.apply()
-				if unread := l.rec.State().Unread(); len(unread) != 1 || l.rec.State().Instances.Len() != 4 || l.total() != 6 {
-					t.Fatalf("%d hosts unread, %d instances, %d run\n%s", len(unread), l.rec.State().Instances.Len(), l.total(), l.dump())
+				if unread := l.rec.State().Unread(); len(unread) != 1 || l.rec.State().Instances.Len() != 4 ||
+					l.total() != 6 {
+					t.Fatalf("%d hosts unread, %d instances, %d run\n%s",
+						len(unread), l.rec.State().Instances.Len(), l.total(), l.dump())
 				}
 				var gone []spec.Address
 				most := 9
@@ -258,8 +271,10 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 					for _, d := range l.world.Truth().Domains {
 						if d.Host == "kvm2" {
 							behind := l.world.Behind("kvm2")
-							if err := errors.Join(behind.DestroyDomain(t.Context(), d.UUID), behind.UndefineDomain(t.Context(), d.UUID),
-								behind.ReleaseClaim(t.Context(), d.Definition.Stamp.Cluster)); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+							if err := errors.Join(behind.DestroyDomain(t.Context(), d.UUID),
+								behind.UndefineDomain(t.Context(), d.UUID),
+								behind.ReleaseClaim(t.Context(), d.Definition.Stamp.Cluster)); err != nil &&
+								!errors.Is(err, hypervisor.ErrNotFound) {
 								t.Fatal(err)
 							}
 						}
@@ -274,8 +289,10 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 					}
 				}
 				l.apply()
-				if unread := l.rec.State().Unread(); len(unread) != 0 || l.rec.State().Instances.Len() != 9 || l.total() != most {
-					t.Errorf("%d hosts unread, %d instances, %d run, want %d\n%s", len(unread), l.rec.State().Instances.Len(), l.total(), most, l.dump())
+				if unread := l.rec.State().Unread(); len(unread) != 0 || l.rec.State().Instances.Len() != 9 ||
+					l.total() != most {
+					t.Errorf("%d hosts unread, %d instances, %d run, want %d\n%s",
+						len(unread), l.rec.State().Instances.Len(), l.total(), most, l.dump())
 				}
 			})
 		})
@@ -358,8 +375,8 @@ func TestTakeoverThaws(t *testing.T) {
 	}
 }
 
-// TestTakeoverEndsAStuckMove: somebody takes a guest to a third host while it is being moved, or loses it. The migration can't find
-// out where it is, and would ask for ever; an operator's word ends it.
+// TestTakeoverEndsAStuckMove: somebody takes a guest to a third host while it is being moved, or loses it. The
+// migration can't find out where it is, and would ask for ever; an operator's word ends it.
 func TestTakeoverEndsAStuckMove(t *testing.T) {
 	for _, c := range []struct{ survives, shared bool }{{true, true}, {false, true}, {false, false}} {
 		t.Run(fmt.Sprintf("survives=%t,shared=%t", c.survives, c.shared), func(t *testing.T) {
@@ -377,9 +394,11 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 					}
 					once.Do(func() {
 						there, third := l.world.Behind(guest.Host), l.world.Behind("kvm3")
-						err := errors.Join(there.DestroyDomain(t.Context(), guest.UUID), there.UndefineDomain(t.Context(), guest.UUID))
+						err := errors.Join(there.DestroyDomain(t.Context(), guest.UUID),
+							there.UndefineDomain(t.Context(), guest.UUID))
 						if c.survives {
-							err = errors.Join(err, third.DefineDomain(t.Context(), guest.Definition), third.StartDomain(t.Context(), guest.UUID))
+							err = errors.Join(err, third.DefineDomain(t.Context(), guest.Definition),
+								third.StartDomain(t.Context(), guest.UUID))
 						}
 						if err != nil {
 							t.Error(err)
@@ -392,7 +411,8 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 				l.mode(3, spec.ModeDrain) // it is to go to kvm2
 				l.apply()
 				l.mode(3, spec.ModeActive)
-				if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Phase != state.Frozen || l.rec.State().Busy(in.Address) == nil {
+				if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Phase != state.Frozen ||
+					l.rec.State().Busy(in.Address) == nil {
 					t.Fatalf("the migration is not stuck\n%s", l.dump())
 				}
 				err := l.c.Takeover(t.Context(), &l.spec, nil, "test")
@@ -452,7 +472,8 @@ func TestClaimLostMeanwhile(t *testing.T) {
 					if err := h.ReleaseClaim(t.Context(), l.rec.State().ClusterID); err != nil {
 						t.Error(err)
 					}
-					if err := h.SetClaim(t.Context(), hypervisor.Claim{Cluster: "0b8d4dc4-2c3b-4c0e-9b55-30b7f3f9a8a1", Fleet: "theirs", Epoch: 1}); err != nil {
+					if err := h.SetClaim(t.Context(), hypervisor.Claim{Cluster: "0b8d4dc4-2c3b-4c0e-9b55-30b7f3f9a8a1",
+						Fleet: "theirs", Epoch: 1}); err != nil {
 						t.Error(err)
 					}
 					then = l.world.Truth()

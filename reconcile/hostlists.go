@@ -5,8 +5,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// asRecorded returns what a takeover is about with the hosts that the record has, under their addresses there. Files that weren't applied yet may have a
-// list of hosts in another order; a host that is new in them has nothing to be taken over.
+// asRecorded returns what a takeover is about with the hosts that the record has, under their addresses there. Files
+// that weren't applied yet may have a list of hosts in another order; a host that is new in them has nothing to be
+// taken over.
 func asRecorded(st state.State, s *spec.Spec, gone []spec.Address) (*spec.Spec, []spec.Address) {
 	names := st.HostNames(s)
 	if len(names) == 0 {

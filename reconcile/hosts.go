@@ -114,7 +114,9 @@ func working(st state.State, host spec.Address) bool {
 
 // targetOf says how a host is opened.
 func targetOf(s *spec.Host) hypervisor.Target {
-	t := hypervisor.Target{Name: s.Name, URI: s.URI, PeerURI: s.PeerURI, VirtType: s.VirtType, Capabilities: maps.Clone(s.Capabilities)}
+	t := hypervisor.Target{
+		Name: s.Name, URI: s.URI, PeerURI: s.PeerURI, VirtType: s.VirtType, Capabilities: maps.Clone(s.Capabilities),
+	}
 	if s.Capacity != nil {
 		t.VCPUs, t.MemoryMiB, t.DiskMiB = s.Capacity.VCPUs, int64(s.Capacity.RAM), int64(s.Capacity.Disk)
 	}

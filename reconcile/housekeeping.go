@@ -18,8 +18,8 @@ import (
 )
 
 // Housekeeping removes stale definitions, deletes what the trash kept long enough and cached images that nothing
-// has used for a while, and drops them from the record. What can't be done now stays for the next time; those errors are returned together,
-// nothing depends on them.
+// has used for a while, and drops them from the record. What can't be done now stays for the next time; those errors
+// are returned together, nothing depends on them.
 func (c *Controller) Housekeeping(ctx context.Context) error {
 	if err := c.leading(); err != nil {
 		return err
@@ -61,7 +61,8 @@ func (c *Controller) emptyTrash(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// deleteTrash deletes things in the trash and returns why some are still there, by id. Snapshots come last: what else goes may stand on them.
+// deleteTrash deletes things in the trash and returns why some are still there, by id. Snapshots come last: what else
+// goes may stand on them.
 func (c *Controller) deleteTrash(ctx context.Context, st state.State, due []*state.Trash) map[string]error {
 	if len(due) == 0 {
 		return nil
@@ -96,8 +97,10 @@ var errKept = errors.New("kept")
 // purge deletes the files of one piece of trash and then the record of it.
 func (c *Controller) purge(ctx context.Context, st state.State, seen users, trash *state.Trash) error {
 	if trash.Doubted || trash.Pool.Shared && !surveyed(st) {
-		c.log.Warn("trash is kept: it may have come back since the record was archived", "of", string(trash.Instance), "hint", "novaplan takeover")
-		return fmt.Errorf("%w: it may have come back since the record was archived; `novaplan takeover` finds out", errKept)
+		c.log.Warn("trash is kept: it may have come back since the record was archived", "of", string(trash.Instance),
+			"hint", "novaplan takeover")
+		return fmt.Errorf("%w: it may have come back since the record was archived; `novaplan takeover` finds out",
+			errKept)
 	}
 	var last error
 	for _, address := range c.reaching(st, trash.Host, trash.Pool) {
@@ -119,7 +122,8 @@ func (c *Controller) purge(ctx context.Context, st state.State, seen users, tras
 	return last
 }
 
-// errStillUsed: a guest has what is in the trash. So it may be with a record from an archive, which doesn't know what came back since.
+// errStillUsed: a guest has what is in the trash. So it may be with a record from an archive, which doesn't know what
+// came back since.
 var errStillUsed = errors.New("a domain still has it")
 
 // users are the domains that were seen, by the paths of their disks.
@@ -146,8 +150,8 @@ func usersOf(seen *planner.Observed) users {
 	return all
 }
 
-// elsewhere returns one that was seen with a file of the trash since that is there, through a shared pool and on another host than the
-// one that is asked now, nil when there is none.
+// elsewhere returns one that was seen with a file of the trash since that is there, through a shared pool and on
+// another host than the one that is asked now, nil when there is none.
 func (u users) elsewhere(asked spec.Address, trash *state.Trash) *user {
 	for _, d := range trash.Disks {
 		for i, user := range u[d.Path] {
@@ -222,7 +226,8 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 			}
 			return err
 		}
-		c.log.Info("deleted from the trash", "instance", string(trash.Instance), "path", d.Path, "kept", time.Since(trash.At).Round(time.Second))
+		c.log.Info("deleted from the trash", "instance", string(trash.Instance), "path", d.Path,
+			"kept", time.Since(trash.At).Round(time.Second))
 	}
 	return nil
 }

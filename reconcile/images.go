@@ -25,7 +25,9 @@ var _ operation.Images = Images{}
 
 // ConfigDrive returns the content of the instance's config drive: its identity, addresses, keys and
 // user data, as the spec in force has them.
-func (i Images) ConfigDrive(_ context.Context, desired *state.Desired, inst *state.Instance) (*io.SectionReader, error) {
+func (i Images) ConfigDrive(
+	_ context.Context, desired *state.Desired, inst *state.Instance,
+) (*io.SectionReader, error) {
 	want := desired.Index.Instances[inst.Address]
 	if want == nil {
 		return nil, fmt.Errorf("%s is not in the spec any more", inst.Address)
@@ -35,7 +37,8 @@ func (i Images) ConfigDrive(_ context.Context, desired *state.Desired, inst *sta
 		return nil, fmt.Errorf("user data of %s: %w", inst.Address, err)
 	}
 	drive := disk.ConfigDrive{
-		ConfigDrive: want.ConfigDrive, InstanceID: inst.UUID, Hostname: inst.Name, UserData: []byte(userData), Metadata: want.Metadata,
+		ConfigDrive: want.ConfigDrive, InstanceID: inst.UUID, Hostname: inst.Name, UserData: []byte(userData),
+		Metadata: want.Metadata,
 	}
 	if key := desired.Index.Keypairs[want.Keypair]; key != nil {
 		drive.PublicKeys, drive.KeyName = []string{key.PublicKey}, key.Name
@@ -101,7 +104,9 @@ type noImages struct{}
 var errNoImages = fmt.Errorf("%w: no image source is wired", operation.ErrImage)
 
 // EnsureImage refuses.
-func (noImages) EnsureImage(context.Context, hypervisor.Host, hypervisor.Pool, spec.Image, operation.Progress) (operation.Image, error) {
+func (noImages) EnsureImage(
+	context.Context, hypervisor.Host, hypervisor.Pool, spec.Image, operation.Progress,
+) (operation.Image, error) {
 	return operation.Image{}, errNoImages
 }
 
@@ -111,7 +116,9 @@ func (noImages) Find(context.Context, hypervisor.Host, hypervisor.Pool, string, 
 }
 
 // EnsureFile refuses.
-func (noImages) EnsureFile(context.Context, hypervisor.Host, hypervisor.Pool, disk.File, operation.Progress) (operation.Image, error) {
+func (noImages) EnsureFile(
+	context.Context, hypervisor.Host, hypervisor.Pool, disk.File, operation.Progress,
+) (operation.Image, error) {
 	return operation.Image{}, errNoImages
 }
 

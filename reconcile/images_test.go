@@ -12,7 +12,10 @@ import (
 func TestUsedImagesInParts(t *testing.T) {
 	used := make([]state.CachedImage, 2*notedAtOnce+1)
 	for i := range used {
-		used[i] = state.CachedImage{Host: "host.kvm1", Pool: state.Pool{Path: "/srv/vms"}, Volume: fmt.Sprintf("np-image-%04d.qcow2", len(used)-i)}
+		used[i] = state.CachedImage{
+			Host: "host.kvm1", Pool: state.Pool{Path: "/srv/vms"},
+			Volume: fmt.Sprintf("np-image-%04d.qcow2", len(used)-i),
+		}
 	}
 	var keys []string
 	for _, command := range noteUsed(used) {

@@ -11,7 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Guests whose pool is full stand still. Once it has room again, those go on whose block says so, and nothing is done about the others.
+// Guests whose pool is full stand still. Once it has room again, those go on whose block says so, and nothing is done
+// about the others.
 func TestAFullPoolIsEmptied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)

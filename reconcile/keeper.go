@@ -16,10 +16,12 @@ import (
 
 // Keeping says how a fleet is kept as it should be. Zero fields have defaults.
 type Keeping struct {
-	Interval     time.Duration // between two full looks at a host, give or take a tenth; 0: DefaultInterval
-	Debounce     time.Duration // from an event to the look that it causes; 0: DefaultDebounce
-	Confirm      time.Duration // how long a difference must have lasted before anything is done about it; 0: DefaultConfirm
-	Steady       time.Duration // how long a host that came back must have answered before its guests are touched; 0: DefaultSteady
+	Interval time.Duration // between two full looks at a host, give or take a tenth; 0: DefaultInterval
+	Debounce time.Duration // from an event to the look that it causes; 0: DefaultDebounce
+	// how long a difference must have lasted before anything is done about it; 0: DefaultConfirm
+	Confirm time.Duration
+	// how long a host that came back must have answered before its guests are touched; 0: DefaultSteady
+	Steady       time.Duration
 	Housekeeping time.Duration // between two rounds of it; 0: DefaultHousekeeping
 	Parallel     int           // hosts looked at at once; 0: Options.Observe
 	// Policy is what may be done unasked; nil: what the record's settings say.
@@ -111,7 +113,8 @@ func (c *Controller) Keep(ctx context.Context, how Keeping) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	k := &keeper{
-		c: c, how: how.withDefaults(c), epoch: c.rec.Term(), hosts: map[spec.Address]*kept{}, files: map[string]time.Time{}, shared: map[string]state.State{},
+		c: c, how: how.withDefaults(c), epoch: c.rec.Term(), hosts: map[spec.Address]*kept{},
+		files: map[string]time.Time{}, shared: map[string]state.State{},
 		events: make(chan spec.Address), looked: make(chan looked, 64), acted: make(chan action),
 		ledger: newLedger(), round: round{stale: true},
 	}

@@ -74,8 +74,8 @@ func (k *keeper) takeUp(ctx context.Context, offer Offer) {
 // beside is what offers are judged beside now.
 func (k *keeper) beside() circumstances { return circumstances{k.revision, k.settled} }
 
-// tidy begins a round of housekeeping when one is due. It is a round of its own: it takes long, and what is to be mended
-// is gathered after it.
+// tidy begins a round of housekeeping when one is due. It is a round of its own: it takes long, and what is to be
+// mended is gathered after it.
 func (k *keeper) tidy(ctx context.Context, now time.Time) bool {
 	if now.Before(k.tidied) {
 		return false
@@ -158,7 +158,8 @@ func (k *keeper) judgeReach() {
 	}
 	why := ""
 	if total > 1 && 2*silent > total {
-		why = fmt.Sprintf("%d of %d hosts don't answer: this controller is taken to be the one that is cut off, and does nothing", silent, total)
+		why = fmt.Sprintf("%d of %d hosts don't answer: this controller is taken to be the one that is cut off, "+
+			"and does nothing", silent, total)
 	}
 	switch {
 	case why != "" && k.cutOff == "":
@@ -178,8 +179,9 @@ func (k *keeper) judgeReach() {
 func (k *keeper) mending(now time.Time) *mending {
 	st := k.c.rec.State()
 	m := &mending{
-		c: k.c, meter: k.how.Meter, policy: k.how.Policy(), settings: st.Settings, now: now, cutOff: k.cutOff, inventory: k.round.inventory,
-		news: k.ledger.news, seen: k.seen,
+		c: k.c, meter: k.how.Meter, policy: k.how.Policy(), settings: st.Settings, now: now, cutOff: k.cutOff,
+		inventory: k.round.inventory,
+		news:      k.ledger.news, seen: k.seen,
 	}
 	k.ledger.news = nil
 	k.round.inventory = false

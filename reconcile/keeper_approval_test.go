@@ -20,7 +20,8 @@ func (s slowApproval) Propose(ctx context.Context, c state.Command) (state.Resul
 	return s.Record.Propose(ctx, c)
 }
 
-// An approval records its hosts before its revision. A keeper that looks at them in between doesn't know their pools yet.
+// An approval records its hosts before its revision. A keeper that looks at them in between doesn't know their pools
+// yet.
 func TestKeeperLeavesThePoolsOfAnApprovalUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, false)

@@ -77,7 +77,8 @@ func (k *keeper) find(fresh []looked) {
 	for _, l := range fresh {
 		h := k.hosts[l.address]
 		o := k.seen.Hosts[l.address]
-		found := drift.Look{State: st, Before: l.before, Files: k.listedAt(h), Shared: k.seen, Instance: k.names.of(st), Ended: k.ended.of(st)}.At(l.address, o)
+		found := drift.Look{State: st, Before: l.before, Files: k.listedAt(h), Shared: k.seen, Instance: k.names.of(st),
+			Ended: k.ended.of(st)}.At(l.address, o)
 		first, gone := k.ledger.replace(l.address, found, now)
 		for _, key := range k.ledger.byHost[l.address] { // look once more before anything is believed
 			e := k.ledger.open[key]
@@ -121,7 +122,8 @@ func (k *keeper) listedAt(h *kept) func(state.Pool) state.State {
 func (k *keeper) recovered(gone []*entry) {
 	for _, e := range gone {
 		if e.told {
-			k.c.log.Info("as it should be again", "kind", string(e.finding.Kind), "address", string(e.finding.Address), "host", string(e.finding.Host))
+			k.c.log.Info("as it should be again", "kind", string(e.finding.Kind), "address", string(e.finding.Address),
+				"host", string(e.finding.Host))
 			k.ledger.tell(e.finding.Address, fmt.Sprintf("%s: no longer so: %s", e.finding.Kind, e.finding.Message))
 		}
 	}
@@ -162,7 +164,8 @@ func (k *keeper) news(st state.State, fresh []looked) bool {
 		if !o.Reachable || recorded == nil || recorded.Claimed != o.Claimed {
 			continue
 		}
-		if observe.Changed(recorded, k.c.hostName(st, l.address), o) || recorded.Unread && !planner.Unread(st, l.address, o) {
+		if observe.Changed(recorded, k.c.hostName(st, l.address), o) ||
+			recorded.Unread && !planner.Unread(st, l.address, o) {
 			k.round.inventory = true
 			return true
 		}
@@ -184,7 +187,9 @@ func (k *keeper) publish() {
 		if policy == state.DriftIgnore || !k.confirmed(e, now) {
 			continue
 		}
-		s.Reports = append(s.Reports, drift.Report{Finding: e.finding, Since: e.since, Policy: policy, Tries: k.round.tries.About(e.finding)})
+		s.Reports = append(s.Reports, drift.Report{
+			Finding: e.finding, Since: e.since, Policy: policy, Tries: k.round.tries.About(e.finding),
+		})
 	}
 	s.Reports = append(s.Reports, k.round.unfinished...)
 	slices.SortFunc(s.Reports, drift.Compare)
@@ -192,8 +197,8 @@ func (k *keeper) publish() {
 	k.how.Meter.Stands(s)
 }
 
-// recordedDisks keeps which files are disks of recorded instances. It is made anew when the record has new events, but not more
-// often than every tooOld.
+// recordedDisks keeps which files are disks of recorded instances. It is made anew when the record has new events, but
+// not more often than every tooOld.
 type recordedDisks struct {
 	st    state.State // that they are of
 	at    time.Time

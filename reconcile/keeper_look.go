@@ -126,7 +126,9 @@ func (k *keeper) startLooks(ctx context.Context) {
 			begun := time.Now()
 			seen, err := one.At(ctx, begun.UTC())
 			select {
-			case k.looked <- looked{address, h, asked, before, files, observe.Partial{Seen: seen, Brief: brief}, time.Since(begun), err}:
+			case k.looked <- looked{
+				address, h, asked, before, files, observe.Partial{Seen: seen, Brief: brief}, time.Since(begun), err,
+			}:
 			case <-ctx.Done():
 			}
 		})

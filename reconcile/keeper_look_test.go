@@ -13,7 +13,8 @@ import (
 // A look that was begun when its host was opened in another way says nothing about the host as it is now.
 func TestLookAtWhatAHostWas(t *testing.T) {
 	const address = spec.Address("host.kvm1")
-	was, is := &kept{spec: &spec.Host{Address: address}, looking: true}, &kept{spec: &spec.Host{Address: address}, looking: true}
+	was, is := &kept{spec: &spec.Host{Address: address}, looking: true},
+		&kept{spec: &spec.Host{Address: address}, looking: true}
 	k := &keeper{
 		hosts: map[spec.Address]*kept{address: is}, looks: 2, how: Keeping{Interval: time.Minute, Meter: noMeter{}},
 		files: map[string]time.Time{"/srv/vms": time.Now(), "/srv/more": time.Now()}, shared: map[string]state.State{},

@@ -58,7 +58,9 @@ func (m *mending) run(ctx context.Context) (mended, error) {
 	seen := m.c.lastSeen()
 	if seen != nil { // before anything is written: an old copy has nothing to say about the hosts
 		if hosts, epoch := planner.Behind(m.c.rec.State(), seen); len(hosts) > 0 {
-			out.waits = []string{fmt.Sprintf("epoch %d has worked on %d hosts: this record is an old copy", epoch, len(hosts))}
+			out.waits = []string{
+				fmt.Sprintf("epoch %d has worked on %d hosts: this record is an old copy", epoch, len(hosts)),
+			}
 			return out, nil
 		}
 	}
@@ -101,13 +103,15 @@ func (m *mending) recordInventory(ctx context.Context, seen *planner.Observed) e
 	return m.c.recordInventory(ctx, seen, m.c.rec.State())
 }
 
-// seenSince leaves out the hosts whose pools were looked at under an older revision. Such a look doesn't know the pools of the
-// spec in force, and the record would lose them just when something is to be created there. Times don't tell: an approval has that
-// of its proposal, and a brief look has the pools of the one before.
+// seenSince leaves out the hosts whose pools were looked at under an older revision. Such a look doesn't know the pools
+// of the spec in force, and the record would lose them just when something is to be created there. Times don't tell: an
+// approval has that of its proposal, and a brief look has the pools of the one before.
 func seenSince(seen *planner.Observed, st state.State) *planner.Observed {
 	since := *seen
 	since.Hosts = maps.Clone(seen.Hosts)
-	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *planner.HostObservation) bool { return h.Revision < st.Revision })
+	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *planner.HostObservation) bool {
+		return h.Revision < st.Revision
+	})
 	return &since
 }
 
@@ -133,19 +137,21 @@ func (m *mending) rename(ctx context.Context, st state.State) error {
 	if len(renamed) == 0 {
 		return nil
 	}
-	err := m.c.commit(ctx, state.Command{Restore: &state.Restore{Instances: renamed, By: keeperName, Known: st.Level >= state.LevelLifecycle}})
+	err := m.c.commit(ctx, state.Command{
+		Restore: &state.Restore{Instances: renamed, By: keeperName, Known: st.Level >= state.LevelLifecycle},
+	})
 	if refusalOf(err) != nil {
 		return nil // something is done to one of them: the next round
 	}
 	return err
 }
 
-// passes bounds how often a round computes a plan: each time it holds back what may not be done unasked, which seldom makes room
-// for something new.
+// passes bounds how often a round computes a plan: each time it holds back what may not be done unasked, which seldom
+// makes room for something new.
 const passes = 16
 
-// compute computes a plan as of now, or of the last look when that is later. Something may have become due without news from any
-// host.
+// compute computes a plan as of now, or of the last look when that is later. Something may have become due without news
+// from any host.
 func (m *mending) compute(st state.State, opts planner.Options) *planner.Plan {
 	now := m.now.UTC()
 	if m.seen.At.After(now) {
@@ -183,11 +189,14 @@ func (m *mending) plan(st state.State, opts *planner.Options, out *mended) (plan
 	return plan, false
 }
 
-// mend computes, judges and approves on one state of the record. On a newer one the plan might withdraw what somebody has approved
-// meanwhile, for hosts that this round hasn't looked at.
+// mend computes, judges and approves on one state of the record. On a newer one the plan might withdraw what somebody
+// has approved meanwhile, for hosts that this round hasn't looked at.
 func (m *mending) mend(ctx context.Context, out *mended) error {
 	st := m.c.rec.State()
-	opts := planner.Options{Leave: drift.Unmended(m.settings), Unasked: true, Hold: slices.Compact(m.hold), NoBackup: m.failedBackups(st, out)}
+	opts := planner.Options{
+		Leave: drift.Unmended(m.settings), Unasked: true, Hold: slices.Compact(m.hold),
+		NoBackup: m.failedBackups(st, out),
+	}
 	out.wake(planner.NextBackup(st, m.now))
 	out.wake(planner.NextWindow(st, m.now))
 	plan, settled := m.plan(st, &opts, out)
@@ -209,8 +218,8 @@ func (m *mending) mend(ctx context.Context, out *mended) error {
 	return m.approve(ctx, plan, opts, out)
 }
 
-// freeze freezes instances that were seen where they should not be, if another look at all hosts that have them shows the same.
-// Nothing else is done in this round.
+// freeze freezes instances that were seen where they should not be, if another look at all hosts that have them shows
+// the same. Nothing else is done in this round.
 func (m *mending) freeze(ctx context.Context, plan *planner.Plan, opts planner.Options, out *mended) error {
 	out.next = m.now.Add(restLeast)
 	before := m.c.rec.State()
@@ -248,8 +257,8 @@ func (m *mending) tooEarly(op *state.Operation, out *mended) bool {
 	return true
 }
 
-// failedBackups returns the instances whose last backup failed so lately that the next try waits. Only that waits: the rest of what
-// an instance needs is done.
+// failedBackups returns the instances whose last backup failed so lately that the next try waits. Only that waits: the
+// rest of what an instance needs is done.
 func (m *mending) failedBackups(st state.State, out *mended) []spec.Address {
 	failed := slices.DeleteFunc(out.tries.Waiting(planner.ReasonBackup, m.now), func(a spec.Address) bool {
 		in := st.Desired.Index.Instances[a]
@@ -263,8 +272,9 @@ func (m *mending) failedBackups(st state.State, out *mended) []spec.Address {
 		if n := len(failed) - 1; n > 0 {
 			others = fmt.Sprintf(", and %d more", n)
 		}
-		out.waits = append(out.waits, fmt.Sprintf("the last backup of %s failed%s; it is tried again later, and `novaplan history '%s'` says why",
-			failed[0], others, failed[0]))
+		out.waits = append(out.waits,
+			fmt.Sprintf("the last backup of %s failed%s; it is tried again later, and `novaplan history '%s'` says why",
+				failed[0], others, failed[0]))
 	}
 	return failed
 }
@@ -299,7 +309,8 @@ func (m *mending) unfit(plan *planner.Plan, open bool, out *mended) []spec.Addre
 		}
 		if kind == drift.Unfinished && !open && policy != state.DriftIgnore {
 			out.unfinished = append(out.unfinished, drift.Report{Policy: policy, Since: m.now, Finding: drift.Finding{
-				Kind: kind, Address: ch.Address, What: string(ch.Action), Host: ch.From, Message: string(ch.Action) + ": " + ch.Reason.Message,
+				Kind: kind, Address: ch.Address, What: string(ch.Action), Host: ch.From,
+				Message: string(ch.Action) + ": " + ch.Reason.Message,
 			}})
 		}
 	}
@@ -319,7 +330,8 @@ func (m *mending) approve(ctx context.Context, plan *planner.Plan, opts planner.
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	a := planner.Approval{
-		Options: opts, Base: plan.Base, Digest: plan.Digest, By: keeperName, Origin: "drift", Request: "drift-" + uuid.NewString(),
+		Options: opts, Base: plan.Base, Digest: plan.Digest, By: keeperName, Origin: "drift",
+		Request: "drift-" + uuid.NewString(),
 	}
 	approved, err := c.approve(ctx, a, c.rec.State(), func() (*planner.Plan, *planner.Observed, state.State, error) {
 		if err := m.lookOnce(ctx, hostsOf(plan)); err != nil {

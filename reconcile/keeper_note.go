@@ -22,8 +22,8 @@ const (
 	noteBytes = 960 // of the sentence and what it is about; the record takes 1024 with who says it
 )
 
-// note writes the news into the history. It returns what could not be written. What the record refuses is dropped: it would
-// be refused for ever, and nothing must wait for that.
+// note writes the news into the history. It returns what could not be written. What the record refuses is dropped: it
+// would be refused for ever, and nothing must wait for that.
 func (c *Controller) note(ctx context.Context, all []news) (untold []news, err error) {
 	if c.rec.State().Level < state.LevelServed || len(all) == 0 {
 		return nil, nil
@@ -34,7 +34,9 @@ func (c *Controller) note(ctx context.Context, all []news) (untold []news, err e
 	}
 	commands := make([]state.Command, len(told))
 	for i, n := range told {
-		commands[i].Note = &state.Note{Kind: "drift", Address: n.about, Message: cut(n.text, noteBytes-len(n.about)), By: keeperName}
+		commands[i].Note = &state.Note{
+			Kind: "drift", Address: n.about, Message: cut(n.text, noteBytes-len(n.about)), By: keeperName,
+		}
 	}
 	results, err := c.rec.ProposeAll(ctx, commands...)
 	if err != nil {
@@ -42,7 +44,8 @@ func (c *Controller) note(ctx context.Context, all []news) (untold []news, err e
 	}
 	for i, r := range results {
 		if r.Refused != nil {
-			c.log.Warn("the history doesn't take it", "about", string(told[i].about), "text", told[i].text, "why", r.Refused)
+			c.log.Warn("the history doesn't take it", "about", string(told[i].about), "text", told[i].text,
+				"why", r.Refused)
 		}
 	}
 	return nil, nil

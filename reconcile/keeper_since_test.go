@@ -13,7 +13,9 @@ import (
 // TestPoolsOfAnOlderSpecAreNotRecorded: a brief look has the pools of the one before, however late it is.
 func TestPoolsOfAnOlderSpecAreNotRecorded(t *testing.T) {
 	at := func(revision uint64, when int64, pools ...state.PoolInventory) *planner.Observed {
-		h := &planner.HostObservation{Reachable: true, LastSeen: time.Unix(when, 0), Revision: revision, Inventory: state.Inventory{Pools: pools}}
+		h := &planner.HostObservation{
+			Reachable: true, LastSeen: time.Unix(when, 0), Revision: revision, Inventory: state.Inventory{Pools: pools},
+		}
 		return &planner.Observed{At: h.LastSeen, Hosts: map[spec.Address]*planner.HostObservation{"host.a": h}}
 	}
 	st := state.State{Revision: 1}
@@ -28,7 +30,8 @@ func TestPoolsOfAnOlderSpecAreNotRecorded(t *testing.T) {
 	if since := seenSince(seen, st); len(since.Hosts) > 0 {
 		t.Errorf("pools of no spec would be recorded: %+v", since.Hosts["host.a"])
 	}
-	seen = observe.Merge(seen, observe.Partial{Seen: at(1, 300, state.PoolInventory{Path: "/srv/vms"})}, observe.Partial{Seen: at(1, 400), Brief: true})
+	seen = observe.Merge(seen, observe.Partial{Seen: at(1, 300, state.PoolInventory{Path: "/srv/vms"})},
+		observe.Partial{Seen: at(1, 400), Brief: true})
 	if since := seenSince(seen, st); len(since.Hosts) != 1 || len(since.Hosts["host.a"].Inventory.Pools) != 1 {
 		t.Errorf("what was looked at since is left out: %+v", since.Hosts)
 	}

@@ -31,7 +31,8 @@ func (l *lab) keep(how reconcile.Keeping) (stop func()) {
 func (l *lab) byHand(host int) hypervisor.Host {
 	l.t.Helper()
 	name := fmt.Sprintf("kvm%d", host)
-	h, err := l.world.Open(l.t.Context(), hypervisor.Target{Name: name, URI: "sim://" + name, VCPUs: 16, MemoryMiB: 65536, DiskMiB: 1 << 20})
+	h, err := l.world.Open(l.t.Context(),
+		hypervisor.Target{Name: name, URI: "sim://" + name, VCPUs: 16, MemoryMiB: 65536, DiskMiB: 1 << 20})
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -105,7 +106,10 @@ func TestStartedElsewhereFreezes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
 		l := newLab(t, 2, true)
-		l.settings(state.Settings{AutoApply: state.ApplyNone, Drift: map[string]state.DriftPolicy{"elsewhere": state.DriftIgnore, "missing": state.DriftMend}})
+		l.settings(state.Settings{
+			AutoApply: state.ApplyNone,
+			Drift:     map[string]state.DriftPolicy{"elsewhere": state.DriftIgnore, "missing": state.DriftMend},
+		})
 		l.begin()
 		defer l.kill()
 		l.want(1)
@@ -118,7 +122,10 @@ func TestStartedElsewhereFreezes(t *testing.T) {
 			def = d.Definition
 		}
 		from, to := l.byHand(host), l.byHand(3-host)
-		for _, err := range []error{from.DestroyDomain(ctx, in.UUID), from.UndefineDomain(ctx, in.UUID), to.DefineDomain(ctx, def), to.StartDomain(ctx, in.UUID)} {
+		for _, err := range []error{
+			from.DestroyDomain(ctx, in.UUID), from.UndefineDomain(ctx, in.UUID), to.DefineDomain(ctx, def),
+			to.StartDomain(ctx, in.UUID),
+		} {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -165,7 +172,8 @@ func TestCrashLoop(t *testing.T) {
 			return starts() - before
 		}
 		if n := crash(time.Hour); n < 5 || n > 8 {
-			t.Errorf("started %d times in the first hour (%d before), want about 6: at once, after 1, 2, 4, 8, 16 and 32 minutes", n, first)
+			t.Errorf("started %d times in the first hour (%d before), want about 6: at once, after 1, 2, 4, 8, "+
+				"16 and 32 minutes", n, first)
 		}
 		stop()
 		l.kill()
@@ -310,7 +318,8 @@ func TestCancelledStaysCancelled(t *testing.T) {
 		l.c.Halt()
 		l.want(2)
 		l.approve()
-		if _, err := l.rec.Propose(t.Context(), state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
+		if _, err := l.rec.Propose(t.Context(),
+			state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Minute)
@@ -337,7 +346,8 @@ func TestMendingIsJudged(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Minute)
-		if s, _ := l.c.Standing(); len(s.Waits) == 0 || len(s.Reports) != 1 || l.does(in.UUID) == hypervisor.PowerRunning {
+		if s, _ := l.c.Standing(); len(s.Waits) == 0 || len(s.Reports) != 1 ||
+			l.does(in.UUID) == hypervisor.PowerRunning {
 			t.Errorf("standing %+v", s)
 		}
 		l.settings(state.Settings{})

@@ -34,7 +34,9 @@ func TestUnconfirmedIsLeft(t *testing.T) {
 				defer l.kill()
 				l.want(1)
 				l.apply()
-				defer l.keep(reconcile.Keeping{Interval: 4 * time.Hour, Confirm: time.Hour, Housekeeping: 8 * time.Minute})()
+				defer l.keep(reconcile.Keeping{
+					Interval: 4 * time.Hour, Confirm: time.Hour, Housekeeping: 8 * time.Minute,
+				})()
 				time.Sleep(2 * time.Minute)
 				if err := l.world.Do("drop * event"); err != nil {
 					t.Fatal(err)
@@ -63,7 +65,8 @@ func TestOfferThatFails(t *testing.T) {
 		l := newLab(t, 1, false)
 		l.rec = cluster.MemoryOf(state.State{}, time.Now)
 		r, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
-			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim, Level: state.LevelServed - 1,
+			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim,
+			Level: state.LevelServed - 1,
 		}})
 		if err != nil || r.Refused != nil {
 			t.Fatal(err, r.Refused)
@@ -80,15 +83,17 @@ func TestOfferThatFails(t *testing.T) {
 		l.want(1)
 		wanted := l.snapshot()
 		var tries atomic.Int32
-		offers.Put(reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(_ reconcile.Offered, err error) {
-			n := tries.Add(1)
-			if err == nil {
-				t.Error("a record that knows no pending plans has taken one")
-			}
-			if n > 1000 {
-				panic(fmt.Sprintf("tried %d times: %v", n, err))
-			}
-		}})
+		offers.Put(reconcile.Offer{
+			Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(_ reconcile.Offered, err error) {
+				n := tries.Add(1)
+				if err == nil {
+					t.Error("a record that knows no pending plans has taken one")
+				}
+				if n > 1000 {
+					panic(fmt.Sprintf("tried %d times: %v", n, err))
+				}
+			},
+		})
 		time.Sleep(time.Minute)
 		if err := l.byHand(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
@@ -101,12 +106,14 @@ func TestOfferThatFails(t *testing.T) {
 			t.Errorf("nothing is mended beside it\n%s", l.dump())
 		}
 		done := make(chan reconcile.Offered, 1)
-		offers.Put(reconcile.Offer{Spec: &before, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
-			if err != nil {
-				t.Error(err)
-			}
-			done <- o
-		}})
+		offers.Put(reconcile.Offer{
+			Spec: &before, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
+				if err != nil {
+					t.Error(err)
+				}
+				done <- o
+			},
+		})
 		begun := time.Now()
 		if o := <-done; !o.Same || time.Since(begun) > time.Second {
 			t.Errorf("a newer save waited %v for the one that failed: %+v", time.Since(begun), o)
@@ -125,7 +132,8 @@ func TestWhatIsLeftOutMakesRoom(t *testing.T) {
 			room := func(ram spec.MiB) {
 				l.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 64, RAM: ram, Disk: 1 << 20}
 				l.approve()
-				if _, err := l.rec.Propose(t.Context(), state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
+				if _, err := l.rec.Propose(t.Context(),
+					state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -141,7 +149,8 @@ func TestWhatIsLeftOutMakesRoom(t *testing.T) {
 					created = append(created, op.Instance)
 				}
 			}
-			if s, _ := l.c.Standing(); found != slices.Equal(created, []spec.Address{l.spec.Instances[n].Address}) || found != (len(s.Waits) == 0) {
+			if s, _ := l.c.Standing(); found != slices.Equal(created, []spec.Address{l.spec.Instances[n].Address}) ||
+				found != (len(s.Waits) == 0) {
 				t.Errorf("%d were cancelled: approved %v, waits %q", n, created, s.Waits)
 			}
 		})
@@ -156,7 +165,8 @@ func (l *lab) withdrawn() {
 	if len(ids) == 0 {
 		l.t.Fatal("nothing was to be done: the test tests nothing")
 	}
-	if _, err := l.rec.Propose(l.t.Context(), state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
+	if _, err := l.rec.Propose(l.t.Context(),
+		state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
 		l.t.Fatal(err)
 	}
 	l.kill()

@@ -23,8 +23,9 @@ type labelled struct {
 	over map[string]bool   // files in the trash, by name: nothing is to be said of them any more
 }
 
-// tendLabels has the labels in pools say what the record says: of what were made before there were labels, or renamed, or that
-// an instance was to come back from and didn't. What is in the trash has none, so no takeover takes it for something that is kept.
+// tendLabels has the labels in pools say what the record says: of what were made before there were labels, or renamed,
+// or that an instance was to come back from and didn't. What is in the trash has none, so no takeover takes it for
+// something that is kept.
 func (c *Controller) tendLabels(ctx context.Context) error {
 	st := c.rec.State()
 	var errs []error
@@ -95,7 +96,9 @@ func (c *Controller) tendPool(ctx context.Context, st state.State, p *labelled) 
 }
 
 // writeLabels compares names only: they have a checksum of what the labels say.
-func (c *Controller) writeLabels(ctx context.Context, h hypervisor.Host, p *labelled, volumes []hypervisor.Volume) error {
+func (c *Controller) writeLabels(
+	ctx context.Context, h hypervisor.Host, p *labelled, volumes []hypervisor.Volume,
+) error {
 	labels, files := map[string][]string{}, map[string]bool{}
 	for i := range volumes {
 		name := volumes[i].Name
@@ -121,7 +124,8 @@ func (c *Controller) writeLabels(ctx context.Context, h hypervisor.Host, p *labe
 	return errors.Join(errs...)
 }
 
-// quietly writes a label unless something is done with what it is of, or will be: an instance that comes back takes its label away.
+// quietly writes a label unless something is done with what it is of, or will be: an instance that comes back takes its
+// label away.
 func (c *Controller) quietly(l operation.Label, write func() error) error {
 	if l.Shelved == nil {
 		return write()

@@ -21,7 +21,9 @@ import (
 // The hosts keep nothing of that out: with the names that moves used to have (disk.VolumeName, the same wherever the
 // guest was) late deletions destroy the disks of "live" and of "cold".
 func TestLateCallsOfAMove(t *testing.T) {
-	for _, method := range []string{"DeleteVolume", "CreateVolume", "UploadVolume", "Migrate", "DefineDomain", "UndefineDomain"} {
+	for _, method := range []string{
+		"DeleteVolume", "CreateVolume", "UploadVolume", "Migrate", "DefineDomain", "UndefineDomain",
+	} {
 		for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 			for _, times := range []int{1, 3, 9} { // how many calls in a row
 				if testing.Short() && times == 3 {
@@ -135,8 +137,8 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 	}
 }
 
-// TestUndoneCreateStaysUndone kills the controller while it undoes a create, with a deletion under way that takes effect
-// ten minutes later. Whoever goes on makes no disk of the same name.
+// TestUndoneCreateStaysUndone kills the controller while it undoes a create, with a deletion under way that takes
+// effect ten minutes later. Whoever goes on makes no disk of the same name.
 func TestUndoneCreateStaysUndone(t *testing.T) {
 	for _, at := range []string{"undo config-drive", "undo disks"} {
 		t.Run(at, func(t *testing.T) {
@@ -184,8 +186,9 @@ func killWhileUndoing(t *testing.T, at string) {
 	}
 }
 
-// TestRenamedWhileCreated gives a block another name while it is created. What is defined minutes later, when the create was
-// given up, has a UUID of the former name and a stamp of the present one: it is known as nobody's, and removed.
+// TestRenamedWhileCreated gives a block another name while it is created. What is defined minutes later, when the
+// create was given up, has a UUID of the former name and a stamp of the present one: it is known as nobody's, and
+// removed.
 func TestRenamedWhileCreated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
@@ -227,8 +230,9 @@ func TestRenamedWhileCreated(t *testing.T) {
 	})
 }
 
-// TestOffAtBothEnds: a guest arrives while nobody can look, a late call defines it at the source again, and both hosts lose their
-// power. Which disk is the newest can't be known, so nothing starts it; started by hand where it is, as the message says, it goes on there.
+// TestOffAtBothEnds: a guest arrives while nobody can look, a late call defines it at the source again, and both hosts
+// lose their power. Which disk is the newest can't be known, so nothing starts it; started by hand where it is, as the
+// message says, it goes on there.
 func TestOffAtBothEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -256,7 +260,8 @@ func TestOffAtBothEnds(t *testing.T) {
 		if in.Phase != state.Frozen || !strings.Contains(in.Why, "by hand") || l.total() != 0 {
 			t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.on(), l.dump())
 		}
-		if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err == nil || !strings.Contains(err.Error(), "by hand") || l.total() != 0 {
+		if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err == nil ||
+			!strings.Contains(err.Error(), "by hand") || l.total() != 0 {
 			t.Errorf("a takeover chose one of the disks: %v", err)
 		}
 		if err := l.world.Behind("kvm2").StartDomain(t.Context(), in.UUID); err != nil {
@@ -271,8 +276,9 @@ func TestOffAtBothEnds(t *testing.T) {
 	})
 }
 
-// TestLandedGuestGoesOnThere: a guest was seen to run at the destination of its migration. Then its host loses its power,
-// a late call defines it at the source again, and another leader finds it off at both ends: it goes on where it wrote last.
+// TestLandedGuestGoesOnThere: a guest was seen to run at the destination of its migration. Then its host loses its
+// power, a late call defines it at the source again, and another leader finds it off at both ends: it goes on where it
+// wrote last.
 func TestLandedGuestGoesOnThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -316,8 +322,8 @@ func TestLandedGuestGoesOnThere(t *testing.T) {
 	})
 }
 
-// TestBothDefinitionsAreRemovedLate: the source's definition of a cold move was to be removed, and nobody knows what came of
-// that. What is at the destination stays then, for the source's may go at any time.
+// TestBothDefinitionsAreRemovedLate: the source's definition of a cold move was to be removed, and nobody knows what
+// came of that. What is at the destination stays then, for the source's may go at any time.
 func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -326,8 +332,12 @@ func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 		l.want(1)
 		l.power(spec.Stopped)
 		l.apply()
-		l.world.Inject(sim.Fault{Kind: sim.Late, Host: "kvm1", Method: "UndefineDomain", After: 75 * time.Second, Times: 200})
-		l.world.Inject(sim.Fault{Kind: sim.Late, Host: "kvm2", Method: "UndefineDomain", After: 14 * time.Second, Times: 200})
+		l.world.Inject(sim.Fault{
+			Kind: sim.Late, Host: "kvm1", Method: "UndefineDomain", After: 75 * time.Second, Times: 200,
+		})
+		l.world.Inject(sim.Fault{
+			Kind: sim.Late, Host: "kvm2", Method: "UndefineDomain", After: 14 * time.Second, Times: 200,
+		})
 		l.mode(1, spec.ModeDrain)
 		l.apply()
 		l.world.ClearFaults("*")
@@ -367,7 +377,8 @@ func TestSourceKeepsItsDefinition(t *testing.T) {
 // again, while they are undone, and after that. The record follows the guests, and their disks.
 func TestMigrationComesLate(t *testing.T) {
 	for _, after := range []time.Duration{
-		time.Millisecond, 5 * time.Millisecond, 15 * time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond, 700 * time.Millisecond,
+		time.Millisecond, 5 * time.Millisecond, 15 * time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond,
+		700 * time.Millisecond,
 		2 * time.Second, 20 * time.Second, time.Minute,
 	} {
 		for times := range 6 {

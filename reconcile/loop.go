@@ -202,7 +202,9 @@ func (l *loop) conclude(ctx context.Context, e ending) error {
 		l.queue.park(e.item)
 		if op, ok := st.Operations.Get(e.item.op.ID); ok {
 			e.item.op = op
-			l.c.feed.send(planner.Progress{At: time.Now(), Operation: *op, Step: "waiting for its host", Message: e.err.Error()})
+			l.c.feed.send(planner.Progress{
+				At: time.Now(), Operation: *op, Step: "waiting for its host", Message: e.err.Error(),
+			})
 		}
 		l.queue.retryUnder(st.Desired)
 	case endLost:

@@ -24,7 +24,8 @@ func (l *lab) configDrive(host string) (name string, content []byte) {
 		}
 	}
 	var b bytes.Buffer
-	if err := l.world.Behind(host).DownloadVolume(context.Background(), hypervisor.Pool{Path: "/srv/vms"}, name, &b, nil); err != nil {
+	if err := l.world.Behind(host).DownloadVolume(context.Background(), hypervisor.Pool{Path: "/srv/vms"}, name, &b,
+		nil); err != nil {
 		l.t.Error(err)
 	}
 	return name, b.Bytes()
@@ -43,7 +44,8 @@ func TestConfigDriveIsWhole(t *testing.T) {
 						once.Do(func() {
 							name, whole := l.configDrive("kvm2")
 							half := bytes.NewReader(make([]byte, len(whole)))
-							if err := l.world.Behind("kvm2").UploadVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"}, name, half, half.Size(), nil); err != nil {
+							if err := l.world.Behind("kvm2").UploadVolume(t.Context(),
+								hypervisor.Pool{Path: "/srv/vms"}, name, half, half.Size(), nil); err != nil {
 								t.Error(err)
 							}
 						})
@@ -60,7 +62,8 @@ func TestConfigDriveIsWhole(t *testing.T) {
 				l.mode(1, spec.ModeDrain)
 				l.apply()
 				if _, got := l.configDrive("kvm2"); !bytes.Equal(got, want) || len(want) == 0 {
-					t.Errorf("its config drive has %d bytes that differ from the %d of the source's", len(got), len(want))
+					t.Errorf("its config drive has %d bytes that differ from the %d of the source's",
+						len(got), len(want))
 				}
 				l.converged()
 			})
@@ -74,13 +77,15 @@ type fetches struct {
 	n int
 }
 
-func (f *fetches) EnsureImage(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress operation.Progress) (operation.Image, error) {
+func (f *fetches) EnsureImage(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress operation.Progress,
+) (operation.Image, error) {
 	f.n++
 	return f.Images.EnsureImage(ctx, host, pool, image, progress)
 }
 
-// TestAnotherImageIsNotFetched: for a guest whose image the spec doesn't have any more, the disk that it stands on comes
-// from its host, and no image is fetched in vain.
+// TestAnotherImageIsNotFetched: for a guest whose image the spec doesn't have any more, the disk that it stands on
+// comes from its host, and no image is fetched in vain.
 func TestAnotherImageIsNotFetched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -109,7 +114,8 @@ func TestAnotherImageIsNotFetched(t *testing.T) {
 				moves = append(moves, op)
 			}
 		}
-		if len(moves) != 1 || moves[0].Started.IsZero() || moves[0].Phase != state.Failed || !strings.Contains(moves[0].Error, "DownloadVolume: volume np-image-000000000000.qcow2") {
+		if len(moves) != 1 || moves[0].Started.IsZero() || moves[0].Phase != state.Failed ||
+			!strings.Contains(moves[0].Error, "DownloadVolume: volume np-image-000000000000.qcow2") {
 			t.Errorf("it wasn't tried to copy what its disk stands on\n%s", l.dump())
 		}
 	})

@@ -21,8 +21,8 @@ import (
 // Offer is a spec that nobody has agreed to yet: a folder was saved.
 type Offer struct {
 	Spec *spec.Spec // sealed, unless Seal is there
-	// Seal returns the spec with its secrets sealed by the key of now, and leaves the one that it is given as it is: an offer
-	// may wait until this member leads, and the key be changed meanwhile. nil: they are sealed.
+	// Seal returns the spec with its secrets sealed by the key of now, and leaves the one that it is given as it is: an
+	// offer may wait until this member leads, and the key be changed meanwhile. nil: they are sealed.
 	Seal    func(*spec.Spec) (*spec.Spec, error)
 	By      string // who watches the folder
 	Message string
@@ -138,8 +138,8 @@ func (o *Offers) giveBack(offer Offer, now time.Time) {
 	o.failed++
 }
 
-// refused keeps an offer that can't be carried out now, unless there is a newer one. It is judged again when another revision is
-// in force, or operations have ended.
+// refused keeps an offer that can't be carried out now, unless there is a newer one. It is judged again when another
+// revision is in force, or operations have ended.
 func (o *Offers) refused(offer Offer, beside circumstances) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -157,9 +157,9 @@ func (o *Offers) waits(offer Offer, as submission) {
 	}
 }
 
-// follow sees what became of an offer's pending plan. If it was dropped, so is the offer, and whoever made it is told. If another
-// revision is in force, that may be somebody else's, which took the plan's place: the offer is judged again beside it. So it is
-// when more may be done unasked than before, or less.
+// follow sees what became of an offer's pending plan. If it was dropped, so is the offer, and whoever made it is told.
+// If another revision is in force, that may be somebody else's, which took the plan's place: the offer is judged again
+// beside it. So it is when more may be done unasked than before, or less.
 func (o *Offers) follow(st state.State, policy planner.Policy) {
 	if offer, plan := o.unsubmit(st, policy); plan != "" && offer.Done != nil {
 		offer.Done(Offered{Revision: st.Revision, Dropped: WhyDropped(st, plan)}, nil)
@@ -222,7 +222,9 @@ func (c *Controller) Offer(ctx context.Context, o Offer, policy planner.Policy) 
 // offerTries is how often a plan may become stale before it is left for the next time.
 const offerTries = 5
 
-func (c *Controller) offer(ctx context.Context, o Offer, policy planner.Policy, cutOff string, meter Meter) (out Offered, err error) {
+func (c *Controller) offer(
+	ctx context.Context, o Offer, policy planner.Policy, cutOff string, meter Meter,
+) (out Offered, err error) {
 	if o.Done != nil {
 		defer func() { o.Done(out, err) }()
 	}
@@ -244,8 +246,11 @@ func (c *Controller) offer(ctx context.Context, o Offer, policy planner.Policy, 
 	return Offered{}, fmt.Errorf("the plan for %s was stale %d times in a row", o.Folder, offerTries)
 }
 
-// offerOnce computes and decides, about the whole plan or first about a part of it. again: the plan became stale meanwhile.
-func (c *Controller) offerOnce(ctx context.Context, o Offer, policy planner.Policy, cutOff string, whole bool, meter Meter) (out Offered, again bool, err error) {
+// offerOnce computes and decides, about the whole plan or first about a part of it. again: the plan became stale
+// meanwhile.
+func (c *Controller) offerOnce(
+	ctx context.Context, o Offer, policy planner.Policy, cutOff string, whole bool, meter Meter,
+) (out Offered, again bool, err error) {
 	st := c.rec.State()
 	opts := planner.Options{Leave: drift.Unmended(st.Settings), Unasked: true}
 	begun := time.Now()
@@ -259,7 +264,10 @@ func (c *Controller) offerOnce(ctx context.Context, o Offer, policy planner.Poli
 	meter.Planned(ForOffers, time.Since(begun), err)
 	var nothing planner.NothingLeftError
 	if errors.As(err, &nothing) { // shown where the folder stands, instead of being tried again and again
-		return Offered{Revision: st.Revision, Refused: []planner.Message{{Code: planner.CodeEmptyFleet, Summary: nothing.Error(), Blocks: true}}}, false, nil
+		return Offered{Revision: st.Revision,
+				Refused: []planner.Message{{Code: planner.CodeEmptyFleet, Summary: nothing.Error(), Blocks: true}}},
+			false,
+			nil
 	}
 	if err != nil {
 		return Offered{}, false, err
@@ -280,7 +288,8 @@ func (c *Controller) offerOnce(ctx context.Context, o Offer, policy planner.Poli
 		return out, false, nil
 	}
 	a := planner.Approval{
-		Spec: asLearned(o.Spec, proposed.Desired.Index), Options: opts, Base: plan.Base, Digest: plan.Digest, By: o.By, Message: o.Message, Commit: o.Commit,
+		Spec: asLearned(o.Spec, proposed.Desired.Index), Options: opts, Base: plan.Base, Digest: plan.Digest, By: o.By,
+		Message: o.Message, Commit: o.Commit,
 		Request: uuid.NewString(), Origin: o.Folder,
 	}
 	verdict := planner.Judge(plan, policy)
@@ -306,14 +315,16 @@ func (c *Controller) offerOnce(ctx context.Context, o Offer, policy planner.Poli
 			out.Dropped = why // a restart is no reason to ask again: only another save is
 			return out, false, nil
 		}
-		out.Waiting, err = c.Submit(ctx, planner.Submitted{Approval: a, Summary: summarize(plan), Why: out.Why, Folder: o.Folder})
+		out.Waiting, err = c.Submit(ctx,
+			planner.Submitted{Approval: a, Summary: summarize(plan), Why: out.Why, Folder: o.Folder})
 		return out, false, err
 	}
 	approved, err := c.Approve(ctx, a)
 	if err != nil || approved.Stale {
 		return Offered{}, err == nil, err
 	}
-	out.Plan, out.Revision, out.Request, out.Operations = approved.Plan, approved.Revision, a.Request, approved.Operations
+	out.Plan, out.Revision, out.Request, out.Operations = approved.Plan, approved.Revision, a.Request,
+		approved.Operations
 	return out, false, nil
 }
 
@@ -327,8 +338,8 @@ func sameAsInForce(st state.State, s *spec.Spec) (bool, error) {
 	return ok && current.Digest == manifest.Digest, nil
 }
 
-// sealedAnew reports whether a spec is the one in force, only sealed with another key. Nothing is taken back by it, however
-// old its folder is.
+// sealedAnew reports whether a spec is the one in force, only sealed with another key. Nothing is taken back by it,
+// however old its folder is.
 func sealedAnew(st state.State, s *spec.Spec) bool {
 	if st.Desired == nil || st.Desired.Spec == nil {
 		return false
@@ -371,7 +382,8 @@ func older(st state.State, o Offer) string {
 	if current.By == o.By && current.Message == o.Message+partly {
 		return "" // that was a part of what the same folder says
 	}
-	return fmt.Sprintf("the folder was saved %s, before revision %d was applied by %s", o.Saved.UTC().Format(time.RFC3339), current.Number, current.By)
+	return fmt.Sprintf("the folder was saved %s, before revision %d was applied by %s",
+		o.Saved.UTC().Format(time.RFC3339), current.Number, current.By)
 }
 
 // dropSuperseded drops the pending plan of a folder that says what is in force again.
@@ -395,7 +407,8 @@ func summarize(p *planner.Plan) string {
 		n    int
 		what string
 	}{
-		{s.Create, "to create"}, {s.Terminate, "to terminate"}, {s.Live + s.Cold, "to migrate"}, {s.Evacuate, "to evacuate"},
+		{s.Create, "to create"}, {s.Terminate, "to terminate"}, {s.Live + s.Cold, "to migrate"},
+		{s.Evacuate, "to evacuate"},
 		{s.Change, "to change"}, {s.Restart, "to restart"}, {s.Interrupt, "interrupted"},
 	} {
 		if part.n > 0 {

@@ -13,9 +13,12 @@ import (
 // partly ends the message of a revision that has only a part of what a folder says.
 const partly = ", without what waits for approval"
 
-// offerPart approves what of an offer needs nobody's word, when that is whole without the rest: somebody's termination that waits
-// doesn't hold back another's drain. It reports whether anything was begun; the rest is decided about after that.
-func (c *Controller) offerPart(ctx context.Context, a planner.Approval, whole *planner.Plan, proposed state.State, policy planner.Policy) (bool, error) {
+// offerPart approves what of an offer needs nobody's word, when that is whole without the rest: somebody's termination
+// that waits doesn't hold back another's drain. It reports whether anything was begun; the rest is decided about after
+// that.
+func (c *Controller) offerPart(
+	ctx context.Context, a planner.Approval, whole *planner.Plan, proposed state.State, policy planner.Policy,
+) (bool, error) {
 	if proposed.Desired == nil || proposed.Desired.Base == nil {
 		return false, nil
 	}
@@ -35,7 +38,8 @@ func (c *Controller) offerPart(ctx context.Context, a planner.Approval, whole *p
 	a.Message += partly
 	approved, err := c.Approve(ctx, a)
 	if err == nil && !approved.Stale {
-		c.log.Info("a part of what was offered goes ahead", "folder", a.Origin, "revision", approved.Revision, "without", held)
+		c.log.Info("a part of what was offered goes ahead", "folder", a.Origin, "revision", approved.Revision,
+			"without", held)
 	}
 	return err == nil, err
 }

@@ -32,8 +32,10 @@ func TestOfferGoesAheadInPart(t *testing.T) {
 					t.Errorf("the termination doesn't wait: %+v", out)
 				}
 				st := l.rec.State()
-				if drains := st.Desired.Spec.Hosts[0].Mode == spec.ModeDrain; drains != c.drains || len(st.Desired.Spec.Instances) != 9 {
-					t.Errorf("drains: %v, want %v; %d instances are wanted, want 9", drains, c.drains, len(st.Desired.Spec.Instances))
+				if drains := st.Desired.Spec.Hosts[0].Mode == spec.ModeDrain; drains != c.drains ||
+					len(st.Desired.Spec.Instances) != 9 {
+					t.Errorf("drains: %v, want %v; %d instances are wanted, want 9",
+						drains, c.drains, len(st.Desired.Spec.Instances))
 				}
 			})
 		})
@@ -54,11 +56,13 @@ func TestWhatWaitsIsFollowed(t *testing.T) {
 		offer := func(n int) {
 			l.want(n)
 			wanted := l.snapshot()
-			offers.Put(reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, _ error) {
-				if o.Dropped != "" {
-					dropped <- o.Dropped
-				}
-			}})
+			offers.Put(reconcile.Offer{
+				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, _ error) {
+					if o.Dropped != "" {
+						dropped <- o.Dropped
+					}
+				},
+			})
 			time.Sleep(time.Minute)
 		}
 		offer(3)
@@ -83,7 +87,8 @@ func TestWhatWaitsIsFollowed(t *testing.T) {
 		l.settings(state.Settings{AutoApply: state.ApplyAll})
 		time.Sleep(time.Minute)
 		if st := l.rec.State(); st.Plans.Len() != 0 || len(st.Desired.Spec.Instances) != 3 {
-			t.Errorf("%d plans wait and %d instances are wanted, though all may be done unasked", st.Plans.Len(), len(st.Desired.Spec.Instances))
+			t.Errorf("%d plans wait and %d instances are wanted, though all may be done unasked",
+				st.Plans.Len(), len(st.Desired.Spec.Instances))
 		}
 	})
 }

@@ -34,16 +34,22 @@ func TestOffer(t *testing.T) {
 		want   string // approved, waiting, same or refused
 		why    string
 	}{
-		"nothing new":         {func(*lab) {}, planner.Policy{}, "same", ""},
-		"more":                {func(l *lab) { l.want(12) }, planner.Policy{}, "approved", ""},
-		"one less, safe":      {func(l *lab) { l.want(9) }, planner.Policy{}, "waiting", "1 instance would be terminated"},
-		"one less, all":       {func(l *lab) { l.want(9) }, planner.Policy{Auto: planner.AutoAll}, "approved", ""},
-		"many less, all":      {func(l *lab) { l.want(3) }, planner.Policy{Auto: planner.AutoAll}, "waiting", "the cap is 1"},
-		"many less, no cap":   {func(l *lab) { l.want(3) }, planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}, "approved", ""},
-		"many less, wide cap": {func(l *lab) { l.want(3) }, planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Share: 0.7}}, "approved", ""},
-		"drain":               {func(l *lab) { l.mode(1, spec.ModeDrain) }, planner.Policy{}, "approved", ""},
-		"more, none":          {func(l *lab) { l.want(12) }, planner.Policy{Auto: planner.AutoNone}, "waiting", "auto_apply is none"},
-		"host with guests":    {func(l *lab) { l.spec.Hosts = l.spec.Hosts[1:] }, planner.Policy{Auto: planner.AutoAll}, "refused", ""},
+		"nothing new": {func(*lab) {}, planner.Policy{}, "same", ""},
+		"more":        {func(l *lab) { l.want(12) }, planner.Policy{}, "approved", ""},
+		"one less, safe": {func(l *lab) { l.want(9) }, planner.Policy{},
+			"waiting", "1 instance would be terminated"},
+		"one less, all": {func(l *lab) { l.want(9) }, planner.Policy{Auto: planner.AutoAll}, "approved", ""},
+		"many less, all": {func(l *lab) { l.want(3) }, planner.Policy{Auto: planner.AutoAll},
+			"waiting", "the cap is 1"},
+		"many less, no cap": {func(l *lab) { l.want(3) },
+			planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}, "approved", ""},
+		"many less, wide cap": {func(l *lab) { l.want(3) },
+			planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Share: 0.7}}, "approved", ""},
+		"drain": {func(l *lab) { l.mode(1, spec.ModeDrain) }, planner.Policy{}, "approved", ""},
+		"more, none": {func(l *lab) { l.want(12) }, planner.Policy{Auto: planner.AutoNone},
+			"waiting", "auto_apply is none"},
+		"host with guests": {func(l *lab) { l.spec.Hosts = l.spec.Hosts[1:] }, planner.Policy{Auto: planner.AutoAll},
+			"refused", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -137,7 +143,9 @@ func TestApproveWhatWaited(t *testing.T) {
 		if err := l.byHand(host).DestroyDomain(t.Context(), other.UUID); err != nil { // now there is more to do
 			t.Fatal(err)
 		}
-		a := planner.Approval{Spec: wanted, Base: pending.Base, Digest: pending.Digest, By: "test", Request: "r1", Pending: pending.ID}
+		a := planner.Approval{
+			Spec: wanted, Base: pending.Base, Digest: pending.Digest, By: "test", Request: "r1", Pending: pending.ID,
+		}
 		approved, err := l.c.Approve(t.Context(), a)
 		if err != nil || !approved.Stale {
 			t.Fatalf("%+v, %v; want a new plan", approved, err)
@@ -172,7 +180,8 @@ func TestOfferOfAnOldCopyWaits(t *testing.T) {
 			saved time.Time
 			waits bool
 		}{{saved, true}, {time.Now().Add(time.Second), false}} {
-			out, err := l.c.Offer(t.Context(), reconcile.Offer{Spec: &old, By: "test", Folder: "/srv/fleet", Saved: c.saved}, planner.Policy{Auto: planner.AutoAll})
+			out, err := l.c.Offer(t.Context(), reconcile.Offer{Spec: &old, By: "test", Folder: "/srv/fleet",
+				Saved: c.saved}, planner.Policy{Auto: planner.AutoAll})
 			if err != nil || (out.Waiting != "") != c.waits {
 				t.Errorf("saved %v: %+v, %v", c.saved, out, err)
 			}
@@ -180,7 +189,8 @@ func TestOfferOfAnOldCopyWaits(t *testing.T) {
 	})
 }
 
-// The same spec sealed with another key takes nothing back: it comes into force though its folder is older than what is.
+// The same spec sealed with another key takes nothing back: it comes into force though its folder is older than what
+// is.
 func TestOfferSealedAnew(t *testing.T) {
 	for name, c := range map[string]struct {
 		hmac  string
@@ -198,21 +208,28 @@ func TestOfferSealedAnew(t *testing.T) {
 				sealed := func(hmac, key string) spec.Secret {
 					return spec.Secret{HMAC: []byte(hmac), Sealed: []byte("sealed with " + key)}
 				}
-				l.spec.Hosts[0].Fence = &spec.Fence{Agent: "f", Options: map[string]spec.Secret{"password": sealed("a", "first")}}
+				l.spec.Hosts[0].Fence = &spec.Fence{
+					Agent: "f", Options: map[string]spec.Secret{"password": sealed("a", "first")},
+				}
 				saved := time.Now()
 				time.Sleep(time.Minute)
 				l.apply()
 				key, tries := "", 0
 				wanted := l.snapshot()
-				o := reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet", Saved: saved, Seal: func(s *spec.Spec) (*spec.Spec, error) {
-					if tries++; key == "" {
-						return nil, errors.New("no key")
-					}
-					apart := *s
-					apart.Hosts = slices.Clone(s.Hosts)
-					apart.Hosts[0].Fence = &spec.Fence{Agent: "f", Options: map[string]spec.Secret{"password": sealed(c.hmac, key)}}
-					return &apart, nil
-				}}
+				o := reconcile.Offer{
+					Spec: &wanted, By: "test", Folder: "/srv/fleet", Saved: saved,
+					Seal: func(s *spec.Spec) (*spec.Spec, error) {
+						if tries++; key == "" {
+							return nil, errors.New("no key")
+						}
+						apart := *s
+						apart.Hosts = slices.Clone(s.Hosts)
+						apart.Hosts[0].Fence = &spec.Fence{
+							Agent: "f", Options: map[string]spec.Secret{"password": sealed(c.hmac, key)},
+						}
+						return &apart, nil
+					},
+				}
 				if _, err := l.c.Offer(t.Context(), o, planner.Policy{}); err == nil {
 					t.Error("offered without a key")
 				}
@@ -221,7 +238,9 @@ func TestOfferSealedAnew(t *testing.T) {
 				if err != nil || (out.Waiting != "") != c.waits || tries != 2 {
 					t.Fatalf("%+v, %v after %d tries", out, err, tries)
 				}
-				if now := string(l.rec.State().Desired.Spec.Hosts[0].Fence.Options["password"].Sealed); (now == "sealed with second") == c.waits {
+				if now := string(
+					l.rec.State().Desired.Spec.Hosts[0].Fence.Options["password"].Sealed); (now ==
+					"sealed with second") == c.waits {
 					t.Errorf("in force: %s", now)
 				}
 			})
@@ -236,18 +255,24 @@ func TestOffersAreOneQueue(t *testing.T) {
 		l.begin()
 		defer l.kill()
 		offers := reconcile.NewOffers()
-		defer l.keep(reconcile.Keeping{Offers: offers, Policy: func() planner.Policy { return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}} }})()
+		defer l.keep(reconcile.Keeping{
+			Offers: offers, Policy: func() planner.Policy {
+				return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}
+			},
+		})()
 		var outcomes []reconcile.Offered
 		done := make(chan reconcile.Offered, 10)
 		for n := 1; n <= 5; n++ {
 			l.want(n)
 			wanted := l.snapshot()
-			offers.Put(reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
-				if err != nil {
-					t.Error(err)
-				}
-				done <- o
-			}})
+			offers.Put(reconcile.Offer{
+				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
+					if err != nil {
+						t.Error(err)
+					}
+					done <- o
+				},
+			})
 		}
 		time.Sleep(time.Minute)
 		close(done)
@@ -270,19 +295,25 @@ func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 		l.want(2)
 		l.apply()
 		offers := reconcile.NewOffers()
-		defer l.keep(reconcile.Keeping{Offers: offers, Policy: func() planner.Policy { return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}} }})()
+		defer l.keep(reconcile.Keeping{
+			Offers: offers, Policy: func() planner.Policy {
+				return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}
+			},
+		})()
 		both := l.spec.Hosts
 		l.spec.Hosts = both[:1]
 		wanted := l.snapshot() // kvm2 still has a guest
 		l.spec.Hosts = both
 		var refused, done atomic.Int32
-		offers.Put(reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
-			if len(o.Refused) > 0 {
-				refused.Add(1)
-			} else if err == nil {
-				done.Add(1)
-			}
-		}})
+		offers.Put(reconcile.Offer{
+			Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
+				if len(o.Refused) > 0 {
+					refused.Add(1)
+				} else if err == nil {
+					done.Add(1)
+				}
+			},
+		})
 		time.Sleep(10 * time.Minute)
 		if refused.Load() != 1 || done.Load() != 0 {
 			t.Fatalf("refused %d times, done %d times", refused.Load(), done.Load())
@@ -291,7 +322,8 @@ func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 		l.apply()
 		time.Sleep(time.Minute)
 		if st := l.rec.State(); done.Load() != 1 || len(st.Desired.Spec.Hosts) != 1 {
-			t.Errorf("refused %d times, done %d times; %d hosts in force", refused.Load(), done.Load(), len(st.Desired.Spec.Hosts))
+			t.Errorf("refused %d times, done %d times; %d hosts in force",
+				refused.Load(), done.Load(), len(st.Desired.Spec.Hosts))
 		}
 	})
 }
@@ -350,7 +382,8 @@ func TestDroppedOfferIsNotAskedAgain(t *testing.T) {
 		saved := time.Now()
 		offered := func(saved time.Time) reconcile.Offered {
 			time.Sleep(time.Second)
-			out, err := l.c.Offer(t.Context(), reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet", Saved: saved}, planner.Policy{Auto: planner.AutoSafe})
+			out, err := l.c.Offer(t.Context(), reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet",
+				Saved: saved}, planner.Policy{Auto: planner.AutoSafe})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -27,7 +27,8 @@ func (l *lab) older(old state.State) {
 func (l *lab) blocked(when string) {
 	l.t.Helper()
 	plan, wanted := l.plan(), l.snapshot()
-	_, err := l.c.Approve(l.t.Context(), planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, Request: "req"})
+	_, err := l.c.Approve(l.t.Context(),
+		planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, Request: "req"})
 	if why := plan.Blocked(); !errors.Is(err, reconcile.ErrBlocked) || why == nil || why.Code != planner.CodeBehind {
 		l.t.Errorf("%s: blocked by %+v, approved with %v", when, why, err)
 	}
@@ -76,8 +77,8 @@ func TestOldCopyIsToldWhateverIsWritten(t *testing.T) {
 	}
 }
 
-// TestIdleLeadersMakeNoOldCopy: leaders that are elected and do nothing, or whose work comes to nothing in the record, don't make the
-// true record look old.
+// TestIdleLeadersMakeNoOldCopy: leaders that are elected and do nothing, or whose work comes to nothing in the record,
+// don't make the true record look old.
 func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -91,7 +92,8 @@ func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 			l.matches()
 		}
 		if st := l.rec.State(); st.WorkedIn() != worked || l.rec.Term() < worked+10 {
-			t.Errorf("ten idle leaders came from epoch %d to %d, in term %d: the test tests nothing", worked, st.WorkedIn(), l.rec.Term())
+			t.Errorf("ten idle leaders came from epoch %d to %d, in term %d: the test tests nothing",
+				worked, st.WorkedIn(), l.rec.Term())
 		}
 		l.want(2)
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
@@ -110,8 +112,8 @@ func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 	})
 }
 
-// TestOldCopyWithWorkUnderWay: the guest that was being created when the record was copied has come to life since, and was moved. The
-// copy doesn't make it a second time.
+// TestOldCopyWithWorkUnderWay: the guest that was being created when the record was copied has come to life since, and
+// was moved. The copy doesn't make it a second time.
 func TestOldCopyWithWorkUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -166,14 +168,15 @@ func TestOldCopyWithWorkUnderWay(t *testing.T) {
 	})
 }
 
-// TestEpochsBesideMembersOfBefore: a record that not all members know to raise is worked with as before. Raised, it knows what worked
-// before; a copy of it that is raised later is still told.
+// TestEpochsBesideMembersOfBefore: a record that not all members know to raise is worked with as before. Raised, it
+// knows what worked before; a copy of it that is raised later is still told.
 func TestEpochsBesideMembersOfBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.rec = cluster.MemoryOf(state.State{}, time.Now)
 		l.must(state.Command{Bootstrap: &state.Bootstrap{
-			ClusterID: "6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f", Fleet: "default", Mode: state.Sim, Level: state.LevelServed,
+			ClusterID: "6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f", Fleet: "default", Mode: state.Sim,
+			Level: state.LevelServed,
 		}})
 		raise := state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelEpochs}}
 		l.begin()
@@ -205,8 +208,8 @@ func TestEpochsBesideMembersOfBefore(t *testing.T) {
 	})
 }
 
-// TestOldCopyForgetsNoWord: a resize that was confirmed after the record was copied is confirmed when the copy has taken its hosts over. The copies
-// from before are trash: its guest must never go back to them.
+// TestOldCopyForgetsNoWord: a resize that was confirmed after the record was copied is confirmed when the copy has
+// taken its hosts over. The copies from before are trash: its guest must never go back to them.
 func TestOldCopyForgetsNoWord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)

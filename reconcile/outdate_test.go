@@ -75,8 +75,8 @@ func (l *lab) restore(old state.State) {
 	l.begin()
 }
 
-// TestHostThatAnsweredOnceAfterARestore: a host joined after the archive was saved, and has a guest. It isn't made elsewhere when
-// the host falls silent, neither after an approval nor after a takeover without it.
+// TestHostThatAnsweredOnceAfterARestore: a host joined after the archive was saved, and has a guest. It isn't made
+// elsewhere when the host falls silent, neither after an approval nor after a takeover without it.
 func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 	for name, look := range map[string]func(*lab){
 		"approved": func(l *lab) {
@@ -125,8 +125,8 @@ func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 	}
 }
 
-// TestTakeoverOfALaterLife: the archive has a life of an address that ended since, and the next one runs. A takeover records
-// that one, unless the former may be somewhere.
+// TestTakeoverOfALaterLife: the archive has a life of an address that ended since, and the next one runs. A takeover
+// records that one, unless the former may be somewhere.
 func TestTakeoverOfALaterLife(t *testing.T) {
 	for _, former := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -157,7 +157,8 @@ func TestTakeoverOfALaterLife(t *testing.T) {
 			err := l.c.Takeover(t.Context(), &wanted, nil, "test")
 			if former {
 				if st := l.rec.State(); err == nil || !st.Incomplete || len(st.Unread()) != 1 {
-					t.Errorf("a domain was left alone: %v; %d hosts unread, incomplete %t", err, len(st.Unread()), st.Incomplete)
+					t.Errorf("a domain was left alone: %v; %d hosts unread, incomplete %t",
+						err, len(st.Unread()), st.Incomplete)
 				}
 				if err := l.byHand(2).UndefineDomain(t.Context(), first.UUID); err != nil {
 					t.Fatal(err)
@@ -173,13 +174,15 @@ func TestTakeoverOfALaterLife(t *testing.T) {
 			l.apply()
 			l.matches()
 			if st := l.rec.State(); st.Incomplete || len(st.Unread()) > 0 || l.total() != 1 {
-				t.Errorf("former %t: incomplete %t, %d hosts unread, %v run", former, st.Incomplete, len(st.Unread()), l.on())
+				t.Errorf("former %t: incomplete %t, %d hosts unread, %v run",
+					former, st.Incomplete, len(st.Unread()), l.on())
 			}
 		})
 	}
 }
 
-// TestKeeperReadsHosts: a host of a restored record that answers and has nothing unknown is read by the first look at it.
+// TestKeeperReadsHosts: a host of a restored record that answers and has nothing unknown is read by the first look at
+// it.
 func TestKeeperReadsHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

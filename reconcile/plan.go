@@ -56,8 +56,8 @@ func (c *Controller) lookAt(st state.State, desired *spec.Spec) observe.Look {
 	}
 }
 
-// disksOf tells which files in a host's pool are volumes and the disks of instances on record, those that a migration brings
-// there included. It goes through the whole record once for all shared pools, and host by host for the others.
+// disksOf tells which files in a host's pool are volumes and the disks of instances on record, those that a migration
+// brings there included. It goes through the whole record once for all shared pools, and host by host for the others.
 func disksOf(st state.State) func(spec.Address, spec.Pool) map[string]bool {
 	shared := sync.OnceValue(func() fileNames {
 		names := volumeFiles(st)
@@ -197,11 +197,13 @@ func (c *Controller) pools(st state.State, desired *spec.Spec) []spec.Pool {
 	return pools
 }
 
-// hasDefaultPool reports whether a host was seen to have a default directory: guests that were built before the spec had a pool block are
-// still there.
+// hasDefaultPool reports whether a host was seen to have a default directory: guests that were built before the spec
+// had a pool block are still there.
 func hasDefaultPool(st state.State) bool {
 	for _, h := range st.Hosts.All() {
-		if slices.ContainsFunc(h.Inventory.Pools, func(p state.PoolInventory) bool { return p.Path == state.DefaultPool }) {
+		if slices.ContainsFunc(h.Inventory.Pools, func(p state.PoolInventory) bool {
+			return p.Path == state.DefaultPool
+		}) {
 			return true
 		}
 	}
@@ -210,14 +212,18 @@ func hasDefaultPool(st state.State) bool {
 
 // Plan looks at the hosts and computes what would be done to make them what desired says (nil: the
 // spec in force). Nothing is written.
-func (c *Controller) Plan(ctx context.Context, desired *spec.Spec, opts planner.Options) (*planner.Plan, *planner.Observed, error) {
+func (c *Controller) Plan(
+	ctx context.Context, desired *spec.Spec, opts planner.Options,
+) (*planner.Plan, *planner.Observed, error) {
 	plan, seen, _, err := c.compute(ctx, desired, opts)
 	return plan, seen, err
 }
 
-// compute also returns the state that the plan was computed from: the record with desired in place. It refuses what would leave
-// nothing of the fleet, whoever wants it and however: destroy alone may.
-func (c *Controller) compute(ctx context.Context, desired *spec.Spec, opts planner.Options) (*planner.Plan, *planner.Observed, state.State, error) {
+// compute also returns the state that the plan was computed from: the record with desired in place. It refuses what
+// would leave nothing of the fleet, whoever wants it and however: destroy alone may.
+func (c *Controller) compute(
+	ctx context.Context, desired *spec.Spec, opts planner.Options,
+) (*planner.Plan, *planner.Observed, state.State, error) {
 	sizes := c.askSizes(ctx, desired, opts)
 	seen, err := c.Observe(ctx, desired)
 	images := sizes()
@@ -240,8 +246,8 @@ func (c *Controller) compute(ctx context.Context, desired *spec.Spec, opts plann
 	return plan, seen, proposed, nil
 }
 
-// ignoring leaves out the differences that the settings ignore and, while somebody keeps the fleet, backups: whoever applies
-// something else shouldn't wait for them.
+// ignoring leaves out the differences that the settings ignore and, while somebody keeps the fleet, backups: whoever
+// applies something else shouldn't wait for them.
 func (c *Controller) ignoring(opts planner.Options) planner.Options {
 	settings := c.rec.State().Settings
 	opts.Leave = append(slices.Clip(opts.Leave), drift.Ignored(settings)...)
@@ -253,7 +259,9 @@ func (c *Controller) ignoring(opts planner.Options) planner.Options {
 
 // Explain tells everything about one instance of desired (nil: of the spec in force). It returns nil
 // when neither the spec nor the record knows the address.
-func (c *Controller) Explain(ctx context.Context, desired *spec.Spec, address spec.Address) (*planner.Explanation, error) {
+func (c *Controller) Explain(
+	ctx context.Context, desired *spec.Spec, address spec.Address,
+) (*planner.Explanation, error) {
 	seen, err := c.Observe(ctx, desired)
 	if err != nil {
 		return nil, err

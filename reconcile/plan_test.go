@@ -7,12 +7,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestDisksOf: the copies that a resize keeps are counted with their instance. As files that aren't ours they would take their space twice.
+// TestDisksOf: the copies that a resize keeps are counted with their instance. As files that aren't ours they would
+// take their space twice.
 func TestDisksOf(t *testing.T) {
 	in := &state.Instance{Address: "instance.a", Host: "host.a", Pool: state.Pool{Path: "/p", Shared: true},
-		Disks: []state.Disk{{Role: "root", Path: "/p/now"}}, Kept: &state.Kept{Disks: []state.Disk{{Role: "root", Path: "/p/before"}}}}
+		Disks: []state.Disk{{Role: "root", Path: "/p/now"}},
+		Kept:  &state.Kept{Disks: []state.Disk{{Role: "root", Path: "/p/before"}}}}
 	st := state.State{Instances: state.Map[*state.Instance]{}.With("instance.a", in)}
-	if ours := disksOf(st)("host.a", spec.Pool{Path: "/p", Shared: true}); !ours["now"] || !ours["before"] || len(ours) != 2 {
+	if ours := disksOf(st)("host.a", spec.Pool{Path: "/p", Shared: true}); !ours["now"] || !ours["before"] ||
+		len(ours) != 2 {
 		t.Errorf("ours are %v", ours)
 	}
 }
@@ -20,7 +23,9 @@ func TestDisksOf(t *testing.T) {
 // TestDisksOfVolumes: a local pool has the volumes that are on its host, a shared one those of all hosts.
 func TestDisksOfVolumes(t *testing.T) {
 	var st state.State
-	for file, pool := range map[string]state.Pool{"/p/here": {Path: "/p"}, "/q/elsewhere": {Path: "/q"}, "/s/shared": {Path: "/s", Shared: true}} {
+	for file, pool := range map[string]state.Pool{
+		"/p/here": {Path: "/p"}, "/q/elsewhere": {Path: "/q"}, "/s/shared": {Path: "/s", Shared: true},
+	} {
 		st.Volumes = st.Volumes.With(file, &state.Volume{Host: "host.a", Pool: pool, Path: file})
 	}
 	for _, c := range []struct {

@@ -32,7 +32,8 @@ type Sizes interface {
 type Options struct {
 	Images operation.Images // nil: the controller can look and plan
 	Sizes  Sizes            // nil: plans don't tell the sizes of images
-	// Contents returns the SHA-256 of an image's content, fetched if need be, for specs that are offered; nil: who offers them finds that out.
+	// Contents returns the SHA-256 of an image's content, fetched if need be, for specs that are offered; nil: who
+	// offers them finds that out.
 	Contents    func(context.Context, spec.Image) (string, error)
 	Endpoint    string        // written into claims
 	Parallelism int           // operations at once, beyond the record's own limits; 0: 10

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestPrecache: an image that is kept ready comes to every host before anything is built from it, stays as long as it is wanted, and
-// goes like any other when it isn't.
+// TestPrecache: an image that is kept ready comes to every host before anything is built from it, stays as long as it
+// is wanted, and goes like any other when it isn't.
 func TestPrecache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 6, false)
@@ -122,19 +122,22 @@ func TestImageCacheLimit(t *testing.T) {
 		l.spec.Pools[0].ImageCacheLimit = spec.MiB(2*size>>20 + 1)
 		l.apply()
 		l.days(1)
-		if got := strings.Join(l.images(), " "); strings.Count(got, "np-image") != 2 || !strings.Contains(got, "333333") || !strings.Contains(got, "444444") {
+		if got := strings.Join(l.images(), " "); strings.Count(got, "np-image") != 2 ||
+			!strings.Contains(got, "333333") || !strings.Contains(got, "444444") {
 			t.Errorf("with room for two: %s", got)
 		}
 		l.spec.Pools[0].ImageCacheLimit = 1
 		l.apply()
 		l.days(1)
-		if got := strings.Join(l.images(), " "); strings.Count(got, "np-image") != 1 || !strings.Contains(got, "444444") {
+		if got := strings.Join(l.images(), " "); strings.Count(got, "np-image") != 1 ||
+			!strings.Contains(got, "444444") {
 			t.Errorf("what a guest stands on stays, whatever the limit: %s", got)
 		}
 	})
 }
 
-// TestPrecacheTwins: two image blocks of one file, which differ in their properties, are both kept ready by one copy of it.
+// TestPrecacheTwins: two image blocks of one file, which differ in their properties, are both kept ready by one copy of
+// it.
 func TestPrecacheTwins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)

@@ -155,7 +155,8 @@ func TestTrashInUse(t *testing.T) {
 		back.Address = "instance.back"
 		l.want(0)
 		l.apply()
-		result, err := l.rec.Propose(t.Context(), state.Command{Restore: &state.Restore{Instances: []state.Instance{back}}})
+		result, err := l.rec.Propose(t.Context(),
+			state.Command{Restore: &state.Restore{Instances: []state.Instance{back}}})
 		if err != nil || result.Refused != nil {
 			t.Fatal(err, result.Refused)
 		}

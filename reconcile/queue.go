@@ -19,7 +19,8 @@ type queue struct {
 	interrupts map[spec.Address]int // of running, by the block whose update limit they count against
 	parked     map[string]*item
 	// lines hold, by block, what waits for its turn under the update limit. The first of a line is made ready whenever
-	// another one of its block begins, ends or is dropped, so a block with a line always has something ready or running.
+	// another one of its block begins, ends or is dropped, so a block with a line always has something ready or
+	// running.
 	lines map[spec.Address]*readyHeap
 
 	scanned state.Map[*state.Operation] // as the last scan saw them
@@ -55,7 +56,8 @@ func newQueue() *queue {
 	}
 }
 
-// scan takes in what is new in the record, and drops what was withdrawn, which it returns. It reports whether there was any.
+// scan takes in what is new in the record, and drops what was withdrawn, which it returns. It reports whether there was
+// any.
 func (q *queue) scan(st state.State) (withdrawn []*state.Operation, changed bool) {
 	for _, op := range q.news(st) {
 		switch it := q.items[op.ID]; {
@@ -221,7 +223,8 @@ func (q *queue) retryParked() {
 	}
 }
 
-// retryUnder makes parked operations ready again that were last tried under another revision: this one may say that their host is off.
+// retryUnder makes parked operations ready again that were last tried under another revision: this one may say that
+// their host is off.
 func (q *queue) retryUnder(revision *state.Desired) {
 	for _, it := range q.parked {
 		if it.wanted != revision {

@@ -47,7 +47,8 @@ func TestStale(t *testing.T) {
 		l.want(2)
 		wanted := l.snapshot()
 		plan := l.plan()
-		approved, err := l.c.Approve(t.Context(), planner.Approval{Spec: &wanted, Base: plan.Base, Digest: "sha256:other"})
+		approved, err := l.c.Approve(t.Context(),
+			planner.Approval{Spec: &wanted, Base: plan.Base, Digest: "sha256:other"})
 		if err != nil || !approved.Stale || approved.Plan.Digest != plan.Digest {
 			t.Errorf("approved %+v, %v", approved, err)
 		}
@@ -134,7 +135,8 @@ func TestApproveWithoutASpec(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := l.c.Approve(t.Context(), planner.Approval{Base: p.Base, Digest: p.Digest, Request: "req"}); !errors.Is(err, reconcile.ErrBlocked) {
+		if _, err := l.c.Approve(t.Context(),
+			planner.Approval{Base: p.Base, Digest: p.Digest, Request: "req"}); !errors.Is(err, reconcile.ErrBlocked) {
 			t.Errorf("approved with %v", err)
 		}
 	})

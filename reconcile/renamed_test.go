@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestRenamedWhileItIsFound: a move is to be undone, and can be, or has arrived all the same. While that is found out, a revision gives
-// the instance another name: it stays one instance, and isn't frozen any more.
+// TestRenamedWhileItIsFound: a move is to be undone, and can be, or has arrived all the same. While that is found out,
+// a revision gives the instance another name: it stays one instance, and isn't frozen any more.
 func TestRenamedWhileItIsFound(t *testing.T) {
 	t.Run("undone", func(t *testing.T) { renameWhileFound(t, "migrate", "undo migrate") })
 	t.Run("arrived", func(t *testing.T) { renameWhileFound(t, "moved", "moved") })
@@ -51,8 +51,10 @@ func renameWhileFound(t *testing.T, killed, found string) {
 				once.Do(func() { close(arrived); <-renamed })
 			}
 		}
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetClaim", Host: "kvm1", Times: 1})  // the look, so that it is undone
-		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetDomain", Host: "kvm2", Times: 1}) // and that, so that it stays revoking
+		// the look, so that it is undone
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetClaim", Host: "kvm1", Times: 1})
+		// and that, so that it stays revoking
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetDomain", Host: "kvm2", Times: 1})
 		l.begin()
 		defer l.kill()
 		<-arrived
@@ -81,7 +83,8 @@ func renameWhileFound(t *testing.T, killed, found string) {
 	})
 }
 
-// TestRenamedWhileAtWork: networks, images and volumes get other names while operations on an instance run that have them by their old ones.
+// TestRenamedWhileAtWork: networks, images and volumes get other names while operations on an instance run that have
+// them by their old ones.
 func TestRenamedWhileAtWork(t *testing.T) {
 	for name, c := range map[string]struct {
 		step string
@@ -94,7 +97,8 @@ func TestRenamedWhileAtWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, false)
-				l.spec.Pools = append(l.spec.Pools, spec.Pool{Address: "pool.store", Name: "store", Path: "/srv/store", Shared: true})
+				l.spec.Pools = append(l.spec.Pools,
+					spec.Pool{Address: "pool.store", Name: "store", Path: "/srv/store", Shared: true})
 				at, renamed := make(chan struct{}), make(chan struct{})
 				var once sync.Once
 				armed := name == "create"
@@ -138,11 +142,15 @@ func (l *lab) oneWithAVolume() {
 func (l *lab) rename() {
 	l.spec.Networks, l.spec.Images = slices.Clone(l.spec.Networks), slices.Clone(l.spec.Images)
 	image := &l.spec.Images[len(l.spec.Images)-1]
-	l.spec.Moved = []spec.Moved{{From: "volume.data", To: "volume.store"}, {From: "network.lan", To: "network.home"}, {From: image.Address, To: "image.renamed"}}
+	l.spec.Moved = []spec.Moved{
+		{From: "volume.data", To: "volume.store"}, {From: "network.lan", To: "network.home"},
+		{From: image.Address, To: "image.renamed"},
+	}
 	l.spec.Networks[0].Address, image.Address = "network.home", "image.renamed"
 	l.spec.Volumes[0].Address = "volume.store[0]"
 	in := &l.spec.Instances[0]
-	in.Image, in.NICs, in.Attach = "image.renamed", []spec.NIC{{Network: "network.home"}}, []spec.Attach{{Volume: "volume.store[0]"}}
+	in.Image, in.NICs, in.Attach = "image.renamed", []spec.NIC{{Network: "network.home"}},
+		[]spec.Attach{{Volume: "volume.store[0]"}}
 }
 
 // TestRenamedWhatIsKept: cached images and what is in the trash follow renames, too.

@@ -9,7 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestADomainHasTheLastRequest: whatever was done to an instance, its domain's stamp has the id of the request that it was done for.
+// TestADomainHasTheLastRequest: whatever was done to an instance, its domain's stamp has the id of the request that it
+// was done for.
 func TestADomainHasTheLastRequest(t *testing.T) {
 	asked := func(a planner.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
 	synctest.Test(t, func(t *testing.T) {
@@ -49,7 +50,8 @@ func TestADomainHasTheLastRequest(t *testing.T) {
 			}
 			for _, d := range l.world.Truth().Domains {
 				if d.Stamp.Request != op.Request || op.Request == "" {
-					t.Errorf("after %s %s the domain is stamped for %q, want %q", change.action, op.Kind, d.Stamp.Request, op.Request)
+					t.Errorf("after %s %s the domain is stamped for %q, want %q",
+						change.action, op.Kind, d.Stamp.Request, op.Request)
 				}
 			}
 		}

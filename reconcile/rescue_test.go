@@ -14,8 +14,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestRescueUnderFaults rescues guests and ends that again and again while calls fail, are lost or come late and the controller is
-// killed. When all is well again, every guest runs from the root disk that it had, and nothing is left of the rescues but trash.
+// TestRescueUnderFaults rescues guests and ends that again and again while calls fail, are lost or come late and the
+// controller is killed. When all is well again, every guest runs from the root disk that it had, and nothing is left of
+// the rescues but trash.
 func TestRescueUnderFaults(t *testing.T) {
 	for seed := range uint64(24) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -62,7 +63,8 @@ func rescueUnderFaults(t *testing.T, seed uint64) {
 	}
 }
 
-// bootsAsWanted checks that the guests that are wanted rescued have a rescue disk before their own, and that no other one has any.
+// bootsAsWanted checks that the guests that are wanted rescued have a rescue disk before their own, and that no other
+// one has any.
 func (l *lab) bootsAsWanted() {
 	l.t.Helper()
 	for _, d := range ours(l.world.Truth()) {
@@ -84,8 +86,8 @@ func (l *lab) bootsAsWanted() {
 	}
 }
 
-// TestHostDiesWhileRescuing: once it is said to be off, the rescue is given up there. What is on shared storage is rescued
-// elsewhere, what isn't when the host is back, and no disk of the first try is left then.
+// TestHostDiesWhileRescuing: once it is said to be off, the rescue is given up there. What is on shared storage is
+// rescued elsewhere, what isn't when the host is back, and no disk of the first try is left then.
 func TestHostDiesWhileRescuing(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for _, at := range []string{"cut", "define", "start", "booted"} {

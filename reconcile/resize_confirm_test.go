@@ -26,7 +26,9 @@ func (l *lab) growCarefully() {
 // careful has nothing that there was given up without a word.
 func (l *lab) careful() {
 	for i := range l.spec.Instances {
-		l.spec.Instances[i].Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: 1000 * time.Hour, OnExpiry: spec.ConfirmResize}
+		l.spec.Instances[i].Resize = &spec.Resize{
+			Confirm: spec.ConfirmManual, Window: 1000 * time.Hour, OnExpiry: spec.ConfirmResize,
+		}
 	}
 }
 
@@ -60,7 +62,8 @@ func unconfirmed(l *lab) {
 	l.growCarefully()
 }
 
-// TestRevertBringsBackWhatThereWas looks at what the guests run on before a resize, during its window and when it was reverted.
+// TestRevertBringsBackWhatThereWas looks at what the guests run on before a resize, during its window and when it was
+// reverted.
 func TestRevertBringsBackWhatThereWas(t *testing.T) {
 	for _, how := range []string{"command", "window"} {
 		t.Run(how, func(t *testing.T) {
@@ -81,7 +84,9 @@ func revertBack(t *testing.T, asked bool) {
 	}
 	kept := in.Kept.Disks
 	for i := range l.spec.Instances {
-		l.spec.Instances[i].Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: 24 * time.Hour, OnExpiry: spec.RevertResize}
+		l.spec.Instances[i].Resize = &spec.Resize{
+			Confirm: spec.ConfirmManual, Window: 24 * time.Hour, OnExpiry: spec.RevertResize,
+		}
 	}
 	l.apply()
 	l.matches()
@@ -97,7 +102,8 @@ func revertBack(t *testing.T, asked bool) {
 		t.Errorf("after it was reverted: %+v, want the size and disks of %+v", back, in.Kept)
 	}
 	for _, d := range l.world.Truth().Domains {
-		if d.Definition.MemoryMiB != in.Kept.Size.MemoryMiB || !slices.ContainsFunc(d.Disks, func(p string) bool { return strings.HasSuffix(p, ".qcow2") }) {
+		if d.Definition.MemoryMiB != in.Kept.Size.MemoryMiB ||
+			!slices.ContainsFunc(d.Disks, func(p string) bool { return strings.HasSuffix(p, ".qcow2") }) {
 			t.Errorf("%s has %d MiB and %v", d.Name, d.Definition.MemoryMiB, d.Disks)
 		}
 	}
@@ -127,7 +133,8 @@ func TestUnconfirmedStays(t *testing.T) {
 		unconfirmed(l)
 		l.apply()
 		asked := planner.Options{Asks: []planner.Ask{{Action: planner.AskRebuild, Instance: "instance.vm"}}}
-		if p, _, err := l.c.Plan(t.Context(), nil, asked); err != nil || !p.Empty() || len(p.Errors) != 2 || p.Errors[0].Code != planner.CodeUnconfirmed {
+		if p, _, err := l.c.Plan(t.Context(), nil, asked); err != nil || !p.Empty() || len(p.Errors) != 2 ||
+			p.Errors[0].Code != planner.CodeUnconfirmed {
 			t.Errorf("a rebuild: %+v %+v %v", p.Changes, p.Errors, err)
 		}
 		l.mode(1, spec.ModeDrain)
@@ -138,14 +145,17 @@ func TestUnconfirmedStays(t *testing.T) {
 	})
 }
 
-// TestColdMoveKeepsItsSource: where nothing is given up without a word, the files that a cold migration has copied stay for the window.
+// TestColdMoveKeepsItsSource: where nothing is given up without a word, the files that a cold migration has copied stay
+// for the window.
 func TestColdMoveKeepsItsSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.begin()
 		defer l.kill()
 		l.want(1)
-		l.spec.Instances[0].Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: 48 * time.Hour, OnExpiry: spec.ConfirmResize}
+		l.spec.Instances[0].Resize = &spec.Resize{
+			Confirm: spec.ConfirmManual, Window: 48 * time.Hour, OnExpiry: spec.ConfirmResize,
+		}
 		l.apply()
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
 		l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
@@ -171,7 +181,8 @@ func TestColdMoveKeepsItsSource(t *testing.T) {
 	})
 }
 
-// TestCopiesAfterAFailedResize: a resize that failed has left a larger disk than the record says. It is copied like any other.
+// TestCopiesAfterAFailedResize: a resize that failed has left a larger disk than the record says. It is copied like any
+// other.
 func TestCopiesAfterAFailedResize(t *testing.T) {
 	for name, then := range map[string]func(*lab){
 		"resize again": func(*lab) {},
@@ -215,7 +226,8 @@ func TestCopiesAfterAFailedResize(t *testing.T) {
 	}
 }
 
-// TestTakeoverKeepsTheWayBack: what a resize keeps isn't among the files that nothing has, which people are told to delete.
+// TestTakeoverKeepsTheWayBack: what a resize keeps isn't among the files that nothing has, which people are told to
+// delete.
 func TestTakeoverKeepsTheWayBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -233,7 +245,8 @@ func TestTakeoverKeepsTheWayBack(t *testing.T) {
 	})
 }
 
-// TestRevertOutlivesTheRecord: a lost record doesn't redo a resize that somebody has taken back, and once another size was wanted it does.
+// TestRevertOutlivesTheRecord: a lost record doesn't redo a resize that somebody has taken back, and once another size
+// was wanted it does.
 func TestRevertOutlivesTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -248,11 +261,13 @@ func TestRevertOutlivesTheRecord(t *testing.T) {
 		l.takeover()
 		l.apply()
 		l.matches()
-		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Nominal().MemoryMiB != 1024 || in.Reverted == nil {
+		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Nominal().MemoryMiB != 1024 ||
+			in.Reverted == nil {
 			t.Errorf("after the takeover: %+v", in)
 		}
 
-		l.spec.Flavors = append(l.spec.Flavors, spec.Flavor{Address: "flavor.medium", Name: "medium", VCPUs: 1, RAM: 2048, Disk: 10240})
+		l.spec.Flavors = append(l.spec.Flavors,
+			spec.Flavor{Address: "flavor.medium", Name: "medium", VCPUs: 1, RAM: 2048, Disk: 10240})
 		for i := range l.spec.Instances {
 			l.spec.Instances[i].Flavor, l.spec.Instances[i].Resize = "flavor.medium", nil
 		}
@@ -271,8 +286,8 @@ func TestRevertOutlivesTheRecord(t *testing.T) {
 	})
 }
 
-// TestColdMoveThatWasToBeUndone: a cold migration is given up after the removal of its source's definition, to which there was no answer. It has arrived, and
-// the source's files are kept like those of any other.
+// TestColdMoveThatWasToBeUndone: a cold migration is given up after the removal of its source's definition, to which
+// there was no answer. It has arrived, and the source's files are kept like those of any other.
 func TestColdMoveThatWasToBeUndone(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		t.Run(fmt.Sprintf("keep=%t", keep), func(t *testing.T) {
@@ -292,7 +307,9 @@ func undoLate(t *testing.T, keep bool) {
 	l.kill()
 	l.record = &leaving{Record: l.rec, then: func() {
 		l.world.Inject(sim.Fault{Kind: sim.Lose, Host: "kvm1", Method: "UndefineDomain", Times: 1})
-		silent := l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "GetDomain", Err: hypervisor.ErrUnreachable})
+		silent := l.world.Inject(sim.Fault{
+			Kind: sim.Fail, Host: "kvm1", Method: "GetDomain", Err: hypervisor.ErrUnreachable,
+		})
 		go func() { time.Sleep(10 * time.Minute); silent() }()
 	}}
 	l.begin()

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestFailedPlugCounts: a guest that was refused more memory counts as before. One that got it, though its resize failed after that, counts with it until
-// its guest starts anew.
+// TestFailedPlugCounts: a guest that was refused more memory counts as before. One that got it, though its resize
+// failed after that, counts with it until its guest starts anew.
 func TestFailedPlugCounts(t *testing.T) {
 	for _, c := range []struct {
 		fails string
@@ -29,7 +29,8 @@ func TestFailedPlugCounts(t *testing.T) {
 					in, _ := l.rec.State().Instances.Get("instance.vm[0]")
 					h, _ := l.rec.State().Hosts.Get("host.kvm1")
 					if in.Size.MemoryMiB != want || h.Used.MemoryMiB != want || in.Nominal().MemoryMiB != 1024 {
-						t.Errorf("%s it counts with %+v, %+v of it spare, and its host with %+v; want %d MiB", when, in.Size, in.Spare, h.Used, want)
+						t.Errorf("%s it counts with %+v, %+v of it spare, and its host with %+v; want %d MiB",
+							when, in.Size, in.Spare, h.Used, want)
 					}
 				}
 				l.grow()

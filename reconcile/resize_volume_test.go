@@ -11,7 +11,8 @@ import (
 func TestResizeWithAVolumeElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.spec.Pools = append(l.spec.Pools, spec.Pool{Address: "pool.common", Name: "common", Type: spec.PoolDir, Path: "/srv/common", Shared: true})
+		l.spec.Pools = append(l.spec.Pools,
+			spec.Pool{Address: "pool.common", Name: "common", Type: spec.PoolDir, Path: "/srv/common", Shared: true})
 		l.begin()
 		defer l.kill()
 		l.want(1)

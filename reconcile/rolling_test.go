@@ -39,7 +39,8 @@ func TestRollingRestartWaitsForHealth(t *testing.T) {
 			t.Errorf("three restarts took %s", took)
 		}
 		var order []spec.Address
-		ops := slices.SortedFunc(maps.Values(maps.Collect(l.rec.State().Operations.All())), func(a, b *state.Operation) int { return a.Started.Compare(b.Started) })
+		ops := slices.SortedFunc(maps.Values(maps.Collect(l.rec.State().Operations.All())),
+			func(a, b *state.Operation) int { return a.Started.Compare(b.Started) })
 		for _, op := range ops {
 			if op.Action == state.Resize {
 				order = append(order, op.Instance)
@@ -50,7 +51,8 @@ func TestRollingRestartWaitsForHealth(t *testing.T) {
 		}
 		for id, op := range l.rec.State().Operations.All() {
 			for other, o := range l.rec.State().Operations.All() {
-				if id != other && op.Action == state.Resize && o.Action == state.Resize && o.Started.Before(op.Started) && o.Ended.After(op.Started) {
+				if id != other && op.Action == state.Resize && o.Action == state.Resize &&
+					o.Started.Before(op.Started) && o.Ended.After(op.Started) {
 					t.Errorf("%s began while %s was watched", id, other)
 				}
 			}
@@ -61,22 +63,30 @@ func TestRollingRestartWaitsForHealth(t *testing.T) {
 // A guest that isn't well soon after its restart gets its old size back and runs; the others aren't touched.
 func TestRollingRestartStopsAtTheFirstFailure(t *testing.T) {
 	for name, happens := range map[string]func(context.Context, hypervisor.Host, string) error{
-		"it goes off": func(ctx context.Context, h hypervisor.Host, id string) error { return h.DestroyDomain(ctx, id) },
-		"it reboots":  func(ctx context.Context, h hypervisor.Host, id string) error { return h.RebootDomain(ctx, id) },
+		"it goes off": func(ctx context.Context, h hypervisor.Host, id string) error {
+			return h.DestroyDomain(ctx, id)
+		},
+		"it reboots": func(ctx context.Context, h hypervisor.Host, id string) error { return h.RebootDomain(ctx, id) },
 		"it stands still for a moment": func(ctx context.Context, h hypervisor.Host, id string) error {
 			time.AfterFunc(time.Minute, func() { _ = h.ResumeDomain(ctx, id) })
 			return h.PauseDomain(ctx, id)
 		},
 	} {
-		t.Run(name+" after a resize", func(t *testing.T) { stopsAtTheFirstFailure(t, state.Resize, (*lab).grow, happens) })
+		t.Run(name+" after a resize", func(t *testing.T) {
+			stopsAtTheFirstFailure(t, state.Resize, (*lab).grow, happens)
+		})
 		if name == "it reboots" { // a rebuilt guest may do that once
 			continue
 		}
-		t.Run(name+" after a rebuild", func(t *testing.T) { stopsAtTheFirstFailure(t, state.Rebuild, (*lab).newImage, happens) })
+		t.Run(name+" after a rebuild", func(t *testing.T) {
+			stopsAtTheFirstFailure(t, state.Rebuild, (*lab).newImage, happens)
+		})
 	}
 }
 
-func stopsAtTheFirstFailure(t *testing.T, action state.Action, change func(*lab), happens func(context.Context, hypervisor.Host, string) error) {
+func stopsAtTheFirstFailure(
+	t *testing.T, action state.Action, change func(*lab), happens func(context.Context, hypervisor.Host, string) error,
+) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
 		var once sync.Once
@@ -152,7 +162,8 @@ func (l *lab) behind(a spec.Address, do func(context.Context, hypervisor.Host, s
 	}
 }
 
-// TestOneOfABlockThatCannotStart: its host has lost the room that it had when that was planned. The others are restarted all the same.
+// TestOneOfABlockThatCannotStart: its host has lost the room that it had when that was planned. The others are
+// restarted all the same.
 func TestOneOfABlockThatCannotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -171,7 +182,9 @@ func TestOneOfABlockThatCannotStart(t *testing.T) {
 		small := host.Inventory
 		small.MemoryMiB = 1024
 		l.kill()
-		l.must(state.Command{SetInventory: &state.SetInventory{Host: host.Address, Name: host.Name, Claimed: true, Inventory: small}})
+		l.must(state.Command{
+			SetInventory: &state.SetInventory{Host: host.Address, Name: host.Name, Claimed: true, Inventory: small},
+		})
 		l.begin()
 		time.Sleep(time.Hour)
 		count := map[state.Phase]int{}

@@ -22,7 +22,8 @@ func (l *lab) secure(port int) {
 	}
 }
 
-// guarded checks that just what the spec says passes the NICs of all guests, and that no host keeps what it doesn't need.
+// guarded checks that just what the spec says passes the NICs of all guests, and that no host keeps what it doesn't
+// need.
 func (l *lab) guarded() {
 	l.t.Helper()
 	truth := l.world.Truth()

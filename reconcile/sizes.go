@@ -11,7 +11,9 @@ import (
 
 // askSizes begins to ask for the sizes of the images that are going to be brought to hosts, and returns
 // what waits for the answers. An image whose size can't be had is left out.
-func (c *Controller) askSizes(ctx context.Context, desired *spec.Spec, opts planner.Options) func() map[spec.Address]planner.ImageSeen {
+func (c *Controller) askSizes(
+	ctx context.Context, desired *spec.Spec, opts planner.Options,
+) func() map[spec.Address]planner.ImageSeen {
 	var asking sync.WaitGroup
 	var mu sync.Mutex
 	seen := map[spec.Address]planner.ImageSeen{}
@@ -35,8 +37,9 @@ func (c *Controller) askSizes(ctx context.Context, desired *spec.Spec, opts plan
 	}
 }
 
-// toBring returns the images, in spec order, of the instances that have no record yet, of those that a drain takes to another
-// host's own pool, what others are to be rescued with, and what is to be kept ready and was brought nowhere yet.
+// toBring returns the images, in spec order, of the instances that have no record yet, of those that a drain takes to
+// another host's own pool, what others are to be rescued with, and what is to be kept ready and was brought nowhere
+// yet.
 func toBring(st state.State, desired *spec.Spec) []*spec.Image {
 	draining := map[spec.Address]bool{}
 	for i := range desired.Hosts {
@@ -57,7 +60,8 @@ func toBring(st state.State, desired *spec.Spec) []*spec.Image {
 	}
 	var images []*spec.Image
 	for i := range desired.Images {
-		if wanted[desired.Images[i].Address] || desired.Images[i].Precache != nil && !precached(st, &desired.Images[i]) {
+		if wanted[desired.Images[i].Address] ||
+			desired.Images[i].Precache != nil && !precached(st, &desired.Images[i]) {
 			images = append(images, &desired.Images[i])
 		}
 	}

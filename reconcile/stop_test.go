@@ -11,10 +11,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestStopEndsWithTheGuest: a host's word that a guest is off is heard at once, and one that says nothing is found by looking.
+// TestStopEndsWithTheGuest: a host's word that a guest is off is heard at once, and one that says nothing is found by
+// looking.
 func TestStopEndsWithTheGuest(t *testing.T) {
 	const shutdown = 10 * time.Second
-	for name, late := range map[string]time.Duration{"told": 20 * time.Millisecond, "not told": 600 * time.Millisecond} {
+	for name, late := range map[string]time.Duration{
+		"told": 20 * time.Millisecond, "not told": 600 * time.Millisecond,
+	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 1, false)
@@ -46,7 +49,8 @@ func (l *lab) took(action state.Action) (took time.Duration) {
 	return took
 }
 
-// TestAbortedReboot: a guest that was told to shut down for a reboot runs in the end, though somebody ended the command meanwhile.
+// TestAbortedReboot: a guest that was told to shut down for a reboot runs in the end, though somebody ended the command
+// meanwhile.
 func TestAbortedReboot(t *testing.T) {
 	for _, after := range []time.Duration{time.Second, 9 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {

@@ -13,8 +13,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestLateMigrationWhileAnotherIsTried: a migration is given up and tried to another host; while the source says nothing,
-// the first one takes effect. The guest is at neither end of the second: it is recorded where it is, and work goes on.
+// TestLateMigrationWhileAnotherIsTried: a migration is given up and tried to another host; while the source says
+// nothing, the first one takes effect. The guest is at neither end of the second: it is recorded where it is, and work
+// goes on.
 func TestLateMigrationWhileAnotherIsTried(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -37,7 +38,9 @@ func TestLateMigrationWhileAnotherIsTried(t *testing.T) {
 			l.mode(2, spec.ModeActive)
 			l.mode(3, spec.ModeActive)
 			l.mode(1, spec.ModeDrain)
-			l.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", Host: "kvm1", After: 30 * time.Second, Times: 2})
+			l.world.Inject(sim.Fault{
+				Kind: sim.Late, Method: "Migrate", Host: "kvm1", After: 30 * time.Second, Times: 2,
+			})
 			l.approve()
 			time.Sleep(10 * time.Minute)
 			l.heal()
@@ -57,9 +60,9 @@ func TestLateMigrationWhileAnotherIsTried(t *testing.T) {
 	}
 }
 
-// TestLateMigrationAfterRedefinition: as before, but the first migration is long over, and the guest's definition was put
-// right since: what the late one brings has no higher generation than the record any more. That the guest is elsewhere
-// shows in the middle of another migration, or in housekeeping.
+// TestLateMigrationAfterRedefinition: as before, but the first migration is long over, and the guest's definition was
+// put right since: what the late one brings has no higher generation than the record any more. That the guest is
+// elsewhere shows in the middle of another migration, or in housekeeping.
 func TestLateMigrationAfterRedefinition(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for _, another := range []bool{true, false} {
@@ -120,8 +123,8 @@ func (l *lab) edit(host int, uuid string) {
 	}
 }
 
-// TestLateMigrationBeforeTerminate: a migration is given up, and takes effect while the guest is being terminated: it is
-// gone from its host then, and runs where it was to go. That is not its end, and its disks are not rubbish.
+// TestLateMigrationBeforeTerminate: a migration is given up, and takes effect while the guest is being terminated: it
+// is gone from its host then, and runs where it was to go. That is not its end, and its disks are not rubbish.
 func TestLateMigrationBeforeTerminate(t *testing.T) {
 	for _, at := range []string{"look", "shutdown", "cut", "undefine"} {
 		for _, shared := range []bool{true, false} {
@@ -158,8 +161,9 @@ func terminateWhileItMoves(t *testing.T, at string, shared bool) {
 	}
 }
 
-// TestColdMoveUndoneTooLate kills the controller when the source's definition of a cold move is gone and that isn't recorded
-// yet. Whoever goes on is refused by the destination once: the guest has arrived all the same, and is recorded there.
+// TestColdMoveUndoneTooLate kills the controller when the source's definition of a cold move is gone and that isn't
+// recorded yet. Whoever goes on is refused by the destination once: the guest has arrived all the same, and is recorded
+// there.
 func TestColdMoveUndoneTooLate(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -297,8 +301,8 @@ func (l *lab) sayGone(host spec.Address) {
 	}
 }
 
-// TestTerminateBesideAnyDeadHost: a guest that was on a host which is dead now, or was to go there and never set out, is
-// terminated without anybody's word.
+// TestTerminateBesideAnyDeadHost: a guest that was on a host which is dead now, or was to go there and never set out,
+// is terminated without anybody's word.
 func TestTerminateBesideAnyDeadHost(t *testing.T) {
 	for name, before := range map[string]func(l *lab){
 		"it was there": func(l *lab) { l.apply() },
@@ -352,9 +356,9 @@ func (l *lab) byHandTo(in *state.Instance, from, to int) {
 	l.t.Fatalf("it isn't on kvm%d\n%s", from, l.dump())
 }
 
-// TestMovedByHandAfterAMigration: a person moves a guest to where a migration of ours was to bring it just before. Nobody takes
-// that for the migration's late effect, whatever was done before the migration. What was done after it may hide that: see
-// planner.BroughtLate.
+// TestMovedByHandAfterAMigration: a person moves a guest to where a migration of ours was to bring it just before.
+// Nobody takes that for the migration's late effect, whatever was done before the migration. What was done after it may
+// hide that: see planner.BroughtLate.
 func TestMovedByHandAfterAMigration(t *testing.T) {
 	for _, redefined := range []bool{true, false} {
 		t.Run(fmt.Sprintf("redefined before=%t", redefined), func(t *testing.T) {
@@ -401,8 +405,8 @@ func refusesToAdopt(l *lab) {
 	}
 }
 
-// TestDoubtfulIsNotAdopted: what a late migration seems to have brought, with a lower generation than the record's, is left
-// where another host has the guest too, or can't be asked.
+// TestDoubtfulIsNotAdopted: what a late migration seems to have brought, with a lower generation than the record's, is
+// left where another host has the guest too, or can't be asked.
 func TestDoubtfulIsNotAdopted(t *testing.T) {
 	for _, doubt := range []string{"none", "another has it", "one is silent"} {
 		t.Run(doubt, func(t *testing.T) {

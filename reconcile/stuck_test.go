@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestStuckMigration: a guest that writes faster than is copied stays where it is, or is moved at its own cost, as the spec says; also when another
-// controller takes the migration over.
+// TestStuckMigration: a guest that writes faster than is copied stays where it is, or is moved at its own cost, as the
+// spec says; also when another controller takes the migration over.
 func TestStuckMigration(t *testing.T) {
 	for _, end := range []spec.MigrationEnd{"", spec.PauseGuest, spec.PostCopy} {
 		for _, shared := range []bool{true, false} {
@@ -35,7 +35,10 @@ func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 	l.apply()
 	before := l.on()
 	l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
-	l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "HurryMigration", Err: hypervisor.ErrState, Times: 2}) // it still copies disks
+	// it still copies disks
+	l.world.Inject(sim.Fault{
+		Kind: sim.Fail, Host: "kvm1", Method: "HurryMigration", Err: hypervisor.ErrState, Times: 2,
+	})
 	l.mode(1, spec.ModeDrain)
 	began := time.Now()
 	ids := l.approve()
@@ -63,14 +66,15 @@ func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 		}
 	}
 	for _, id := range ids {
-		if op, _ := l.rec.State().Operations.Get(id); op != nil && op.Error != "" && !strings.Contains(op.Error, "not done after 1m0s") {
+		if op, _ := l.rec.State().Operations.Get(id); op != nil && op.Error != "" &&
+			!strings.Contains(op.Error, "not done after 1m0s") {
 			t.Errorf("it says %q", op.Error)
 		}
 	}
 }
 
-// TestTornPostCopyIsFrozen: when post-copy fails, each end has a part of the guest's memory. libvirt keeps the job then, which never ends: somebody must
-// be told.
+// TestTornPostCopyIsFrozen: when post-copy fails, each end has a part of the guest's memory. libvirt keeps the job
+// then, which never ends: somebody must be told.
 func TestTornPostCopyIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -95,7 +99,8 @@ func TestTornPostCopyIsFrozen(t *testing.T) {
 	})
 }
 
-// TestLateAbortHitsNothing: a stuck migration is told to end, and is over before the source does that. The next try isn't ended by it.
+// TestLateAbortHitsNothing: a stuck migration is told to end, and is over before the source does that. The next try
+// isn't ended by it.
 func TestLateAbortHitsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -105,7 +110,9 @@ func TestLateAbortHitsNothing(t *testing.T) {
 		l.want(1)
 		l.applyOnFirst()
 		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
-		l.world.Inject(sim.Fault{Kind: sim.Delay, Host: "kvm1", Method: "AbortMigration", After: 10 * time.Second, Times: 1})
+		l.world.Inject(sim.Fault{
+			Kind: sim.Delay, Host: "kvm1", Method: "AbortMigration", After: 10 * time.Second, Times: 1,
+		})
 		l.mode(1, spec.ModeDrain)
 		ids := l.approve()
 		for l.world.Befell()[sim.Delay] == 0 {
@@ -128,7 +135,8 @@ func TestLateAbortHitsNothing(t *testing.T) {
 	})
 }
 
-// TestMigrationSaysWhatIsLeft: whoever follows a live migration hears how much was sent, how much is to go, and how fast.
+// TestMigrationSaysWhatIsLeft: whoever follows a live migration hears how much was sent, how much is to go, and how
+// fast.
 func TestMigrationSaysWhatIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)

@@ -33,7 +33,8 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	manifest.Message, manifest.Commit, manifest.By = s.Message, s.Commit, s.By
 	id := submittedID(manifest.Digest, s.Digest)
 	err = c.commit(ctx, state.Command{SubmitPlan: &state.SubmitPlan{Request: s.Request, Plan: state.PendingPlan{
-		ID: id, Manifest: *manifest, Base: s.Base, Digest: s.Digest, Summary: s.Summary, Why: s.Why, From: s.Folder, By: s.By,
+		ID: id, Manifest: *manifest, Base: s.Base, Digest: s.Digest, Summary: s.Summary, Why: s.Why,
+		From: s.Folder, By: s.By,
 	}}})
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)

@@ -47,8 +47,8 @@ func (c *Controller) sweep(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// cleanFirst removes the leftovers that were seen where a plan brings something, before it is approved: a host that comes back is
-// cleaned before it is used. What can't be removed now is off and stays so; housekeeping tries again.
+// cleanFirst removes the leftovers that were seen where a plan brings something, before it is approved: a host that
+// comes back is cleaned before it is used. What can't be removed now is off and stays so; housekeeping tries again.
 func (c *Controller) cleanFirst(ctx context.Context, st state.State, plan *planner.Plan, seen *planner.Observed) {
 	if !slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool { return m.Code == planner.CodeStaleCopy }) {
 		return
@@ -68,7 +68,10 @@ func (c *Controller) cleanFirst(ctx context.Context, st state.State, plan *plann
 }
 
 func newSweeping(st state.State, seen *planner.Observed) sweeping {
-	s := sweeping{st: st, seen: seen, recorded: map[string]*state.Instance{}, left: map[string]uint64{}, ended: sync.OnceValue(st.EndedLives)}
+	s := sweeping{
+		st: st, seen: seen, recorded: map[string]*state.Instance{}, left: map[string]uint64{},
+		ended: sync.OnceValue(st.EndedLives),
+	}
 	for _, in := range st.Instances.All() {
 		s.recorded[in.UUID] = in
 	}
@@ -91,8 +94,9 @@ type sweeping struct {
 	st       state.State
 	seen     *planner.Observed
 	recorded map[string]*state.Instance // by UUID
-	left     map[string]uint64          // with a record from an archive, the generation of what has ended by it and may have come back since, by UUID
-	ended    func() map[string]bool     // see state.EndedLives
+	// with a record from an archive, the generation of what has ended by it and may have come back since, by UUID
+	left  map[string]uint64
+	ended func() map[string]bool // see state.EndedLives
 }
 
 // address is the one under which work on a domain is done.
@@ -109,7 +113,8 @@ func (s *sweeping) leftover(host spec.Address, d *planner.Domain) bool {
 		return false
 	}
 	if inst := s.recorded[d.UUID]; inst != nil {
-		// One of the same generation was left by a migration that was given up before the one that brought it where it is.
+		// One of the same generation was left by a migration that was given up before the one that brought it where it
+		// is.
 		given := d.Generation == inst.Generation || planner.GivenUp(s.st, inst, host, d.Generation)
 		stale := d.Generation < inst.Generation || given && sees(s.seen, inst.Host, inst.UUID)
 		return stale && inst.Host != host && inst.Phase == state.Active
@@ -123,7 +128,9 @@ func (s *sweeping) leftover(host spec.Address, d *planner.Domain) bool {
 
 // undefineLeftover looks again at the host itself before it removes the definition: it must be the one that was seen,
 // and nothing may have begun with its instance since.
-func (c *Controller) undefineLeftover(ctx context.Context, st state.State, address spec.Address, seen *planner.Domain, instance spec.Address) error {
+func (c *Controller) undefineLeftover(
+	ctx context.Context, st state.State, address spec.Address, seen *planner.Domain, instance spec.Address,
+) error {
 	h, err := c.ours(ctx, st, address)
 	if err != nil {
 		return err
@@ -135,23 +142,26 @@ func (c *Controller) undefineLeftover(ctx context.Context, st state.State, addre
 	if err != nil {
 		return err
 	}
-	if d.Power != hypervisor.PowerOff || d.Stamp == nil || d.Stamp.Cluster != st.ClusterID || d.Stamp.Generation != seen.Generation ||
+	if d.Power != hypervisor.PowerOff || d.Stamp == nil || d.Stamp.Cluster != st.ClusterID ||
+		d.Stamp.Generation != seen.Generation ||
 		c.rec.State().Busy(instance) != nil {
 		return nil
 	}
 	if err := h.UndefineDomain(ctx, seen.UUID); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 		return fmt.Errorf("stale definition %s on %s: %w", d.Name, c.hostName(st, address), err)
 	}
-	c.log.Info("removed a stale definition", "domain", d.Name, "host", string(address), "generation", d.Stamp.Generation)
+	c.log.Info("removed a stale definition", "domain", d.Name, "host", string(address),
+		"generation", d.Stamp.Generation)
 	return nil
 }
 
 // movedLate reports whether a domain is where a migration that the record gave up has brought it: it runs at a host
-// to which one went, with the generation that this one gave, its source is seen, and no host that is seen has it too. When
-// the record's generation was raised since, the domain's says less: then every host must have been read.
+// to which one went, with the generation that this one gave, its source is seen, and no host that is seen has it too.
+// When the record's generation was raised since, the domain's says less: then every host must have been read.
 func (s *sweeping) movedLate(host spec.Address, d *planner.Domain) bool {
 	inst := s.recorded[d.UUID]
-	if inst == nil || d.Cluster != s.st.ClusterID || inst.Host == host || s.st.Busy(inst.Address) != nil || d.Power != planner.PowerRunning {
+	if inst == nil || d.Cluster != s.st.ClusterID || inst.Host == host || s.st.Busy(inst.Address) != nil ||
+		d.Power != planner.PowerRunning {
 		return false
 	}
 	for other := range s.seen.Hosts {
@@ -175,7 +185,9 @@ func allRead(st state.State, seen *planner.Observed) bool {
 			return false
 		}
 	}
-	return st.Desired == nil || !slices.ContainsFunc(st.Desired.Spec.Hosts, func(h spec.Host) bool { return !read(h.Address) })
+	return st.Desired == nil || !slices.ContainsFunc(st.Desired.Spec.Hosts, func(h spec.Host) bool {
+		return !read(h.Address)
+	})
 }
 
 // sees reports whether a domain was seen on a host.
@@ -186,7 +198,9 @@ func sees(seen *planner.Observed, host spec.Address, uuid string) bool {
 
 // adopt records an instance on the host to which a migration moved it late, with the disks that it has there: its
 // stamp names them.
-func (c *Controller) adopt(ctx context.Context, st state.State, address spec.Address, d *planner.Domain, inst *state.Instance) error {
+func (c *Controller) adopt(
+	ctx context.Context, st state.State, address spec.Address, d *planner.Domain, inst *state.Instance,
+) error {
 	h, err := c.ours(ctx, st, address)
 	if err != nil {
 		return err
@@ -205,6 +219,7 @@ func (c *Controller) adopt(ctx context.Context, st state.State, address spec.Add
 	moved := *inst
 	moved.Host, moved.Generation, moved.Phase, moved.Why = address, max(inst.Generation, d.Generation), state.Active, ""
 	moved.Disks = stamped.Disks
-	c.log.Warn("a migration that was given up has moved the guest", "instance", string(inst.Address), "host", string(address))
+	c.log.Warn("a migration that was given up has moved the guest", "instance", string(inst.Address),
+		"host", string(address))
 	return c.relocate(ctx, moved)
 }

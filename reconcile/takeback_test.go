@@ -41,8 +41,8 @@ func (l *lab) has(file string) bool {
 	return false
 }
 
-// TestRebuildIsTakenBack: the guest runs on its disk from before, and on the newer one when that is taken back too. The image that the old disk
-// stands on stays as long, and the next plan doesn't build it again.
+// TestRebuildIsTakenBack: the guest runs on its disk from before, and on the newer one when that is taken back too. The
+// image that the old disk stands on stays as long, and the next plan doesn't build it again.
 func TestRebuildIsTakenBack(t *testing.T) {
 	for _, how := range []string{"asked", "off", "new image"} {
 		t.Run(how, func(t *testing.T) {
@@ -66,7 +66,8 @@ func TestRebuildIsTakenBack(t *testing.T) {
 				l.matches()
 				after := l.root("instance.vm[0]")
 				time.Sleep(23 * time.Hour)
-				if err := l.c.Housekeeping(t.Context()); err != nil || !l.has(before) || !slices.Contains(l.images(), image) {
+				if err := l.c.Housekeeping(t.Context()); err != nil || !l.has(before) ||
+					!slices.Contains(l.images(), image) {
 					t.Fatalf("%v: a day isn't over: %s is there: %t, images %v", err, before, l.has(before), l.images())
 				}
 				for _, want := range []string{before, after, before} {
@@ -74,12 +75,15 @@ func TestRebuildIsTakenBack(t *testing.T) {
 					l.apply()
 					l.converged()
 					if got := l.root("instance.vm[0]"); got != want || !l.has(before) || !l.has(after) {
-						t.Fatalf("it is on %s, want %s; both there: %t, %t\n%s", got, want, l.has(before), l.has(after), l.dump())
+						t.Fatalf("it is on %s, want %s; both there: %t, %t\n%s",
+							got, want, l.has(before), l.has(after), l.dump())
 					}
 				}
 				l.days(3)
-				if l.has(after) || !l.has(before) || !slices.Contains(l.images(), image) || l.rec.State().Trash.Len() != 0 {
-					t.Errorf("after its time: %t %t, images %v, %d in the trash", l.has(after), l.has(before), l.images(), l.rec.State().Trash.Len())
+				if l.has(after) || !l.has(before) || !slices.Contains(l.images(), image) ||
+					l.rec.State().Trash.Len() != 0 {
+					t.Errorf("after its time: %t %t, images %v, %d in the trash",
+						l.has(after), l.has(before), l.images(), l.rec.State().Trash.Len())
 				}
 				l.sound()
 			})
@@ -87,7 +91,8 @@ func TestRebuildIsTakenBack(t *testing.T) {
 	}
 }
 
-// TestNoWayBackWithoutTheDisk: somebody has deleted the old disk, or the image that it stands on. The guest isn't even shut down for it.
+// TestNoWayBackWithoutTheDisk: somebody has deleted the old disk, or the image that it stands on. The guest isn't even
+// shut down for it.
 func TestNoWayBackWithoutTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
@@ -98,20 +103,23 @@ func TestNoWayBackWithoutTheDisk(t *testing.T) {
 		before := l.root("instance.vm[0]")
 		ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
 		l.apply()
-		if err := l.world.Behind("kvm1").DeleteVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"}, before[strings.LastIndex(before, "/")+1:]); err != nil {
+		if err := l.world.Behind("kvm1").DeleteVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
+			before[strings.LastIndex(before, "/")+1:]); err != nil {
 			t.Fatal(err)
 		}
 		boots := l.world.Truth().Domains[0].Starts
 		ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"})(l)
 		l.apply()
-		if op := l.last(state.Revert); op.Phase != state.Failed || !strings.Contains(op.Error, "is missing") || l.world.Truth().Domains[0].Starts != boots {
+		if op := l.last(state.Revert); op.Phase != state.Failed || !strings.Contains(op.Error, "is missing") ||
+			l.world.Truth().Domains[0].Starts != boots {
 			t.Errorf("%s: %s, %d boots", op.Phase, op.Error, l.world.Truth().Domains[0].Starts)
 		}
 		l.matches()
 	})
 }
 
-// disks is what a guest's root disks must come to, whatever is done to it: the one that it has, and those that it had, until when each is kept.
+// disks is what a guest's root disks must come to, whatever is done to it: the one that it has, and those that it had,
+// until when each is kept.
 type disks struct {
 	l        *lab
 	has      string
@@ -143,8 +151,8 @@ func (d *disks) alive(files []string) []string {
 	return slices.DeleteFunc(files, func(f string) bool { return !time.Now().Before(d.kept[f]) })
 }
 
-// TestNoDiskIsLost terminates, undeletes, rebuilds, reverts and moves a guest in any order, and lets time pass: no disk goes before its time, and each
-// way back works as long as there is one.
+// TestNoDiskIsLost terminates, undeletes, rebuilds, reverts and moves a guest in any order, and lets time pass: no disk
+// goes before its time, and each way back works as long as there is one.
 func TestNoDiskIsLost(t *testing.T) {
 	seeds := uint64(20)
 	if testing.Short() {

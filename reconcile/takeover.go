@@ -21,8 +21,8 @@ import (
 // new is made, because it may be there. Of a host in gone that doesn't answer it is taken as said that it is off for
 // good, or holds nothing of this fleet.
 //
-// A migration that froze its instance can't find out by itself where that is: once every host was read, it is ended, and what
-// the hosts show counts.
+// A migration that froze its instance can't find out by itself where that is: once every host was read, it is ended,
+// and what the hosts show counts.
 //
 // Order: claims, then the record, then stamps. A crash in between leaves the hosts ours, to be read by the next
 // try. Each taken domain gets a higher generation, so that a former controller that
@@ -44,9 +44,13 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 		}
 		defer rested()
 	}
-	t := &takeover{c: c, st: c.rec.State(), stuck: c.stuckMoves(), spec: desired, found: map[string]*finding{}, known: map[string]*state.Instance{},
+	t := &takeover{
+		c: c, st: c.rec.State(), stuck: c.stuckMoves(), spec: desired, found: map[string]*finding{},
+		known: map[string]*state.Instance{},
 		there: map[string]bool{}, left: map[spec.Address]bool{}, epoch: c.rec.Term(),
-		former: map[string]bool{}, domains: map[string]*seenDomain{}, uses: map[string]string{}, pools: map[string]*foundPool{}}
+		former: map[string]bool{}, domains: map[string]*seenDomain{}, uses: map[string]string{},
+		pools: map[string]*foundPool{},
+	}
 	for _, inst := range t.st.Instances.All() {
 		t.known[inst.UUID] = inst
 	}
@@ -138,8 +142,8 @@ func (t *takeover) takeHosts(ctx context.Context, gone []spec.Address) {
 	t.lookOutside(ctx)
 }
 
-// lookOutside reads the pools of hosts that left the spec and are still claimed, for what is in their trash. Of one that can't be read, or has
-// guests, it is said what to do.
+// lookOutside reads the pools of hosts that left the spec and are still claimed, for what is in their trash. Of one
+// that can't be read, or has guests, it is said what to do.
 func (t *takeover) lookOutside(ctx context.Context) {
 	for a := range t.st.Hosts.All() {
 		address := spec.Address(a)
@@ -160,15 +164,18 @@ func (t *takeover) lookOutside(ctx context.Context) {
 			err = t.readPools(ctx, address, h)
 		}
 		if err != nil {
-			t.leftFiles = append(t.leftFiles, fmt.Sprintf("snapshots, volumes and shelved instances were not looked for: %s left the spec and wasn't read: %v; put its block back, or if it is off for good say -host-gone '%s'",
-				t.c.hostName(t.st, address), err, address))
+			t.leftFiles = append(t.leftFiles,
+				fmt.Sprintf("snapshots, volumes and shelved instances were not looked for: %s left the spec and "+
+					"wasn't read: %v; put its block back, or if it is off for good say -host-gone '%s'",
+					t.c.hostName(t.st, address), err, address))
 			continue
 		}
 		t.survey.Read = append(t.survey.Read, address)
 	}
 }
 
-// believe takes a host that left the spec as gone, unless it answers: then it counts as read, if it holds none of our guests.
+// believe takes a host that left the spec as gone, unless it answers: then it counts as read, if it holds none of our
+// guests.
 func (t *takeover) believe(ctx context.Context, host spec.Address) {
 	h, err := t.c.hosts.Host(ctx, host)
 	var domains []hypervisor.Domain
@@ -182,7 +189,8 @@ func (t *takeover) believe(ctx context.Context, host spec.Address) {
 	}
 	for i := range domains {
 		if stamp := domains[i].Stamp; stamp != nil && stamp.Cluster != "" && stamp.Fleet == t.fleet {
-			t.leave(host, fmt.Errorf("%s isn't gone: it answers, and has domain %s: put its block back", host, domains[i].Name))
+			t.leave(host,
+				fmt.Errorf("%s isn't gone: it answers, and has domain %s: put its block back", host, domains[i].Name))
 			return
 		}
 	}
@@ -255,7 +263,9 @@ func (t *takeover) claim(ctx context.Context, h hypervisor.Host) error {
 	if t.c.rec.Term() != t.epoch {
 		return fmt.Errorf("%w: another term has begun", ErrNotLeader)
 	}
-	return h.SetClaim(ctx, hypervisor.Claim{Cluster: t.st.ClusterID, Fleet: t.fleet, Epoch: t.epoch, Endpoint: t.c.opts.Endpoint})
+	return h.SetClaim(ctx, hypervisor.Claim{
+		Cluster: t.st.ClusterID, Fleet: t.fleet, Epoch: t.epoch, Endpoint: t.c.opts.Endpoint,
+	})
 }
 
 // find notes an instance. Of several definitions the running one counts, then the one with the highest
@@ -281,16 +291,20 @@ func (t *takeover) find(s *spec.Host, h hypervisor.Host, d *hypervisor.Domain) e
 		}
 		inst.Address, inst.Generation = recorded.Address, max(recorded.Generation, inst.Generation)
 	} else if other, ok := t.st.Instances.Get(string(inst.Address)); ok && inst.Incarnation <= other.Incarnation {
-		return fmt.Errorf("it is stamped as %s, which is %s in the record: it was left alone", inst.Address, other.Domain)
+		return fmt.Errorf("it is stamped as %s, which is %s in the record: it was left alone",
+			inst.Address, other.Domain)
 	}
-	if s, ok := t.st.Shelved.Get(string(inst.Address)); ok && s.Instance.UUID == inst.UUID && s.Instance.Generation >= inst.Generation {
+	if s, ok := t.st.Shelved.Get(string(inst.Address)); ok && s.Instance.UUID == inst.UUID &&
+		s.Instance.Generation >= inst.Generation {
 		if d.Power.Active() {
 			return fmt.Errorf("%s is shelved, and an older definition of it runs: it was left alone", inst.Address)
 		}
 		return nil
 	}
 	old := t.found[inst.UUID]
-	fresh := &finding{inst: inst, host: h, places: 1, runs: d.Power == hypervisor.PowerRunning, known: known, left: left}
+	fresh := &finding{
+		inst: inst, host: h, places: 1, runs: d.Power == hypervisor.PowerRunning, known: known, left: left,
+	}
 	if d.Power.Active() {
 		fresh.active = []string{s.Name}
 	}
@@ -337,10 +351,12 @@ func (t *takeover) record(ctx context.Context, by string) error {
 		inst := t.found[uuid].inst
 		if f := t.found[uuid]; f.left != "" && slices.Contains(t.silent, f.left) {
 			inst.Phase = state.Frozen // what runs may be an old copy that somebody started
-			inst.Why = fmt.Sprintf("it runs on %s, but was on %s last, which could not be looked at", t.c.hostName(t.st, inst.Host), f.left)
+			inst.Why = fmt.Sprintf("it runs on %s, but was on %s last, which could not be looked at",
+				t.c.hostName(t.st, inst.Host), f.left)
 		} else if !f.runs && len(t.silent) > 0 {
 			inst.Phase = state.Frozen
-			inst.Why = fmt.Sprintf("it doesn't run on %s, but may run on %s, which could not be looked at", t.c.hostName(t.st, inst.Host), strings.Join(t.silent, ", "))
+			inst.Why = fmt.Sprintf("it doesn't run on %s, but may run on %s, which could not be looked at",
+				t.c.hostName(t.st, inst.Host), strings.Join(t.silent, ", "))
 		}
 		inst.Generation++
 		commands = append(commands, state.Command{Restore: &state.Restore{Instances: []state.Instance{*inst}, By: by}})
@@ -370,8 +386,8 @@ func (t *takeover) thaws() []state.Command {
 	return commands
 }
 
-// leaveSuccessors drops later lives of recorded addresses, unless every host was looked at and the recorded life is on none:
-// it has ended since the archive was saved, and the later one takes its place.
+// leaveSuccessors drops later lives of recorded addresses, unless every host was looked at and the recorded life is on
+// none: it has ended since the archive was saved, and the later one takes its place.
 func (t *takeover) leaveSuccessors() {
 	for _, uuid := range t.uuids() {
 		in := t.found[uuid].inst
@@ -380,9 +396,11 @@ func (t *takeover) leaveSuccessors() {
 		case !ok || other.UUID == uuid:
 		case t.there[other.UUID] || !t.free(in.Address) || !t.lookedAtAll():
 			delete(t.found, uuid)
-			t.leave(in.Host, fmt.Errorf("domain %s is stamped as %s, which is %s in the record: it was left alone", in.Domain, in.Address, other.Domain))
+			t.leave(in.Host, fmt.Errorf("domain %s is stamped as %s, which is %s in the record: it was left alone",
+				in.Domain, in.Address, other.Domain))
 		default:
-			t.c.log.Warn("a later life takes the place of one that is on no host", "instance", string(in.Address), "former", other.UUID, "uuid", uuid)
+			t.c.log.Warn("a later life takes the place of one that is on no host", "instance", string(in.Address),
+				"former", other.UUID, "uuid", uuid)
 		}
 	}
 }
@@ -397,11 +415,13 @@ func (t *takeover) lookedAtAll() bool {
 	return len(t.silent) == 0
 }
 
-// lookedAt reports whether a recorded host is in the spec, where it is looked at, was read beside it, or has nothing of the fleet.
+// lookedAt reports whether a recorded host is in the spec, where it is looked at, was read beside it, or has nothing of
+// the fleet.
 func (t *takeover) lookedAt(host spec.Address) bool {
 	h, _ := t.st.Hosts.Get(string(host))
 	inSpec := slices.ContainsFunc(t.spec.Hosts, func(s spec.Host) bool { return s.Address == host })
-	return !(h.Claimed && !h.Gone || h.Unread) || inSpec || slices.Contains(t.survey.Gone, host) || slices.Contains(t.survey.Read, host)
+	return !(h.Claimed && !h.Gone || h.Unread) || inSpec || slices.Contains(t.survey.Gone, host) ||
+		slices.Contains(t.survey.Read, host)
 }
 
 // leaveTwins drops all but one of several domains that are stamped with one address: the one that runs
@@ -417,7 +437,8 @@ func (t *takeover) leaveTwins() {
 	for _, uuid := range t.uuids() {
 		if f := t.found[uuid]; best[f.inst.Address] != f {
 			delete(t.found, uuid)
-			t.leave(f.inst.Host, fmt.Errorf("domain %s is stamped as %s too: it was left alone", f.inst.Domain, f.inst.Address))
+			t.leave(f.inst.Host,
+				fmt.Errorf("domain %s is stamped as %s too: it was left alone", f.inst.Domain, f.inst.Address))
 		}
 	}
 }

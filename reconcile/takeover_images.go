@@ -30,8 +30,9 @@ func (t *takeover) sawDomain(host spec.Address, d *hypervisor.Domain) {
 	}
 }
 
-// takeImages decides by the labels in the pools which snapshots, volumes and shelved instances are recorded. Of an instance nothing is taken
-// that may not be the newest: none while a host is silent, and none beside a domain. What is left alone is named.
+// takeImages decides by the labels in the pools which snapshots, volumes and shelved instances are recorded. Of an
+// instance nothing is taken that may not be the newest: none while a host is silent, and none beside a domain. What is
+// left alone is named.
 func (t *takeover) takeImages(seen *planner.Observed) state.Restore {
 	var found state.Restore
 	if !t.lookedAtAll() || t.st.Level < state.LevelLifecycle {
@@ -89,7 +90,8 @@ func (t *takeover) others(l *foundLabel, seen *planner.Observed) string {
 	return "cluster " + l.Cluster + " made it, on a host that isn't in the spec"
 }
 
-// newest notes what the label is of when that is the newest of its address, or says why it isn't, or can't be known to be.
+// newest notes what the label is of when that is the newest of its address, or says why it isn't, or can't be known to
+// be.
 func (t *takeover) newest(l *foundLabel, newest map[spec.Address]*foundLabel) string {
 	recorded, why := false, ""
 	switch {
@@ -147,7 +149,8 @@ func (t *takeover) outlived(in *state.Instance) string {
 	d := t.domains[in.UUID]
 	if d != nil && !d.active && d.generation < in.Generation { // left on a host that was silent then
 		delete(t.found, in.UUID)
-		t.leave(d.host, fmt.Errorf("domain %s on %s is older than what %s had when it was shelved: undefine it there (its disks stay), then run this again",
+		t.leave(d.host, fmt.Errorf("domain %s on %s is older than what %s had when it was shelved: "+
+			"undefine it there (its disks stay), then run this again",
 			d.name, t.c.hostName(t.st, d.host), in.Address))
 		return "domain " + d.name + " is in the way"
 	}
@@ -157,7 +160,8 @@ func (t *takeover) outlived(in *state.Instance) string {
 	if !t.free(in.Address) {
 		return "something is under way with " + string(in.Address)
 	}
-	if has, ok := t.st.Instances.Get(string(in.Address)); ok && (has.UUID != in.UUID || has.Generation > in.Generation) {
+	if has, ok := t.st.Instances.Get(string(in.Address)); ok &&
+		(has.UUID != in.UUID || has.Generation > in.Generation) {
 		return "the record has a newer " + string(in.Address)
 	}
 	if has, ok := t.st.Shelved.Get(string(in.Address)); ok && has.Instance.UUID != in.UUID {
@@ -238,5 +242,6 @@ func (t *takeover) leaveFile(l *foundLabel, why string) {
 	for _, name := range files {
 		l.in.told[name] = true
 	}
-	t.leftFiles = append(t.leftFiles, fmt.Sprintf("%s, %s in %s, was left alone: %s", what, strings.Join(files, ", "), t.where(l.in), why))
+	t.leftFiles = append(t.leftFiles,
+		fmt.Sprintf("%s, %s in %s, was left alone: %s", what, strings.Join(files, ", "), t.where(l.in), why))
 }

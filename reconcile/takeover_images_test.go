@@ -48,8 +48,8 @@ func (l *lab) noPools() {
 	}
 }
 
-// TestTakeoverFindsImages: a lost record gets back its snapshots and shelved instances, whose images are in pools; they are what they
-// were, and instances boot from them.
+// TestTakeoverFindsImages: a lost record gets back its snapshots and shelved instances, whose images are in pools; they
+// are what they were, and instances boot from them.
 func TestTakeoverFindsImages(t *testing.T) {
 	for name, shared := range map[string]bool{"shared pool": true, "local pools": false, "default pools": false} {
 		t.Run(name, func(t *testing.T) {
@@ -58,7 +58,8 @@ func TestTakeoverFindsImages(t *testing.T) {
 				l.begin()
 				l.want(3)
 				l.volumes(1024, 0, 1)
-				l.spec.Volumes = append(l.spec.Volumes, spec.Volume{Address: "volume.spare", Name: "spare", Size: 2048, Pool: "pool.vms"})
+				l.spec.Volumes = append(l.spec.Volumes,
+					spec.Volume{Address: "volume.spare", Name: "spare", Size: 2048, Pool: "pool.vms"})
 				if name == "default pools" {
 					l.noPools()
 				}
@@ -83,11 +84,13 @@ func TestTakeoverFindsImages(t *testing.T) {
 				now := l.rec.State()
 				was, _ := before.Shelved.Get("instance.vm[1]")
 				is, ok := now.Shelved.Get("instance.vm[1]")
-				if !ok || is.Instance.UUID != was.Instance.UUID || !slices.Equal(is.Instance.NICs, was.Instance.NICs) || !slices.Equal(is.Images, was.Images) || is.Host != was.Host && !shared {
+				if !ok || is.Instance.UUID != was.Instance.UUID || !slices.Equal(is.Instance.NICs, was.Instance.NICs) ||
+					!slices.Equal(is.Images, was.Images) || is.Host != was.Host && !shared {
 					t.Fatalf("it was shelved as %+v, and is found as %+v", was, is)
 				}
 				had, _ := before.Snapshots.Get("snapshot.golden")
-				if has, ok := now.Snapshots.Get("snapshot.golden"); !ok || has.Disk != had.Disk || has.Digest != had.Digest || has.At.Sub(had.At).Abs() > 1e10 {
+				if has, ok := now.Snapshots.Get("snapshot.golden"); !ok || has.Disk != had.Disk ||
+					has.Digest != had.Digest || has.At.Sub(had.At).Abs() > 1e10 {
 					t.Errorf("the snapshot was %+v, and is found as %+v", had, has)
 				}
 				if was, is := lives(before), lives(now); !maps.Equal(was, is) {
@@ -106,8 +109,9 @@ func TestTakeoverFindsImages(t *testing.T) {
 	}
 }
 
-// TestRecordLostWhileShelving kills the controller at each step of shelvings and what brings instances back, and its record is lost with
-// it. What the hosts and pools say is enough to go on: nothing boots an older disk or an empty one, and nothing runs twice.
+// TestRecordLostWhileShelving kills the controller at each step of shelvings and what brings instances back, and its
+// record is lost with it. What the hosts and pools say is enough to go on: nothing boots an older disk or an empty one,
+// and nothing runs twice.
 func TestRecordLostWhileShelving(t *testing.T) {
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {

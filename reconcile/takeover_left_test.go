@@ -49,15 +49,16 @@ func (l *lab) staleDomain(t *testing.T, generation uint64) {
 	in.Generation = generation
 	stamp, err := operation.Stamp(st, &in, "")
 	if err == nil {
-		err = l.world.Behind("kvm3").DefineDomain(t.Context(), hypervisor.Definition{UUID: in.UUID, Name: in.Domain, Stamp: stamp, VCPUs: 1, MemoryMiB: 64})
+		err = l.world.Behind("kvm3").DefineDomain(t.Context(),
+			hypervisor.Definition{UUID: in.UUID, Name: in.Domain, Stamp: stamp, VCPUs: 1, MemoryMiB: 64})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestTakeoverLeavesImages: what may be older than something else, or another's, is left alone and named, and so are files that nothing
-// explains.
+// TestTakeoverLeavesImages: what may be older than something else, or another's, is left alone and named, and so are
+// files that nothing explains.
 func TestTakeoverLeavesImages(t *testing.T) {
 	shelvedNow := func(l *lab) *state.Shelved { s, _ := l.rec.State().Shelved.Get("instance.vm[0]"); return s }
 	for name, c := range map[string]struct {
@@ -67,31 +68,38 @@ func TestTakeoverLeavesImages(t *testing.T) {
 	}{
 		"nothing changed": {func(*testing.T, *lab) {}, 1, ""},
 		"no label": {func(t *testing.T, l *lab) {
-			if err := disk.DropLabels(t.Context(), l.world.Behind("kvm1"), vms, operation.Label{Shelved: shelvedNow(l)}.Files()[0]); err != nil {
+			if err := disk.DropLabels(t.Context(), l.world.Behind("kvm1"), vms,
+				operation.Label{Shelved: shelvedNow(l)}.Files()[0]); err != nil {
 				t.Fatal(err)
 			}
 		}, 0, "in /srv/vms nothing has np-"},
 		"a damaged label": {func(t *testing.T, l *lab) {
 			for _, label := range l.inPool("-root-g") {
 				if _, ok := disk.Labelled(label); ok {
-					if err := l.world.Behind("kvm1").UploadVolume(t.Context(), vms, label, strings.NewReader("novaplan"), 8, nil); err != nil {
+					if err := l.world.Behind("kvm1").UploadVolume(t.Context(), vms, label,
+						strings.NewReader("novaplan"), 8, nil); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
 		}, 0, "in /srv/vms nothing has np-"},
 		"an image is gone": {func(t *testing.T, l *lab) {
-			if err := l.world.Behind("kvm1").DeleteVolume(t.Context(), vms, operation.Label{Shelved: shelvedNow(l)}.Files()[0]); err != nil {
+			if err := l.world.Behind("kvm1").DeleteVolume(t.Context(), vms,
+				operation.Label{Shelved: shelvedNow(l)}.Files()[0]); err != nil {
 				t.Fatal(err)
 			}
 		}, 0, "is gone"},
 		"another cluster's": {func(t *testing.T, l *lab) {
-			l.relabel(t, operation.Label{Cluster: "other", Fleet: "default", Machine: "elsewhere", Shelved: shelvedNow(l)})
+			l.relabel(t, operation.Label{
+				Cluster: "other", Fleet: "default", Machine: "elsewhere", Shelved: shelvedNow(l),
+			})
 		}, 0, "cluster other made it"},
 		"another fleet's": {func(t *testing.T, l *lab) {
 			l.relabel(t, operation.Label{Cluster: "other", Fleet: "theirs", Shelved: shelvedNow(l)})
 		}, 0, ""},
-		"a domain of it": {func(t *testing.T, l *lab) { l.staleDomain(t, shelvedNow(l).Instance.Generation) }, 0, "on kvm3 is as new, or newer"},
+		"a domain of it": {func(t *testing.T, l *lab) {
+			l.staleDomain(t, shelvedNow(l).Instance.Generation)
+		}, 0, "on kvm3 is as new, or newer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -106,7 +114,8 @@ func TestTakeoverLeavesImages(t *testing.T) {
 				l.loseRecord()
 				defer func() { l.kill() }()
 				left := strings.Join(l.takeover(), "\n")
-				if n := l.rec.State().Shelved.Len(); n != c.shelved || !strings.Contains(left, c.says) || (left == "") != (c.says == "") {
+				if n := l.rec.State().Shelved.Len(); n != c.shelved || !strings.Contains(left, c.says) ||
+					(left == "") != (c.says == "") {
 					t.Errorf("%d are shelved, want %d; left alone: %q, want %q", n, c.shelved, left, c.says)
 				}
 				l.unviolated()
@@ -115,8 +124,8 @@ func TestTakeoverLeavesImages(t *testing.T) {
 	}
 }
 
-// TestTakeoverBesideAnOldDefinition: a host that was silent while its instance moved on and was shelved still has a definition of it. To
-// start that would boot an older disk, so neither is taken before somebody has removed it.
+// TestTakeoverBesideAnOldDefinition: a host that was silent while its instance moved on and was shelved still has a
+// definition of it. To start that would boot an older disk, so neither is taken before somebody has removed it.
 func TestTakeoverBesideAnOldDefinition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -133,7 +142,8 @@ func TestTakeoverBesideAnOldDefinition(t *testing.T) {
 		defer func() { l.kill() }()
 		wanted := l.snapshot()
 		err := l.c.Takeover(t.Context(), &wanted, nil, "test")
-		if st := l.rec.State(); err == nil || !strings.Contains(err.Error(), "undefine it there") || st.Shelved.Len()+st.Instances.Len() != 0 {
+		if st := l.rec.State(); err == nil || !strings.Contains(err.Error(), "undefine it there") ||
+			st.Shelved.Len()+st.Instances.Len() != 0 {
 			t.Fatalf("%v\n%s", err, l.dump())
 		}
 		if err := l.world.Behind("kvm3").UndefineDomain(t.Context(), s.Instance.UUID); err != nil {
@@ -202,7 +212,8 @@ func TestTakeoverOfAnOldCopy(t *testing.T) {
 				defer func() { l.kill() }()
 				l.takeover()
 				st := l.rec.State()
-				if st.Shelved.Len()+st.Instances.Len() != 1 || (st.Shelved.Len() == 1) != (c.since == spec.Shelved) || lives(st)["instance.vm[0]"] != now["instance.vm[0]"] {
+				if st.Shelved.Len()+st.Instances.Len() != 1 || (st.Shelved.Len() == 1) != (c.since == spec.Shelved) ||
+					lives(st)["instance.vm[0]"] != now["instance.vm[0]"] {
 					t.Fatalf("%d are shelved, %d on hosts", st.Shelved.Len(), st.Instances.Len())
 				}
 				l.apply()
@@ -213,8 +224,8 @@ func TestTakeoverOfAnOldCopy(t *testing.T) {
 	}
 }
 
-// TestLabelsFollowTheRecord: what is written beside images says what the record says: after a rename, when a snapshot was discarded, and
-// when an instance has come back.
+// TestLabelsFollowTheRecord: what is written beside images says what the record says: after a rename, when a snapshot
+// was discarded, and when an instance has come back.
 func TestLabelsFollowTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)

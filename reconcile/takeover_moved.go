@@ -7,13 +7,14 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// hasGuest reports whether a domain is more than a definition: what runs or is paused somewhere is there, however old its stamp is.
+// hasGuest reports whether a domain is more than a definition: what runs or is paused somewhere is there, however old
+// its stamp is.
 func hasGuest(d *hypervisor.Domain) bool {
 	return d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused
 }
 
-// movedByHand is what the record has of an instance, with the place and the disks of the domain that runs. Whoever moved that gave it no
-// new stamp, so the record knows all else better, also what its volumes are called.
+// movedByHand is what the record has of an instance, with the place and the disks of the domain that runs. Whoever
+// moved that gave it no new stamp, so the record knows all else better, also what its volumes are called.
 func (t *takeover) movedByHand(recorded, found *state.Instance) *state.Instance {
 	moved := *recorded
 	moved.Host, moved.Phase, moved.Why, moved.Disks = found.Host, found.Phase, found.Why, slices.Clone(found.Disks)

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// TestTakeoverRecordsWhatWasMovedByHand: a guest that somebody migrated is recorded where it runs, whether its old definition is still there, as
-// virsh migrate leaves it, and whether somebody tried to apply in between.
+// TestTakeoverRecordsWhatWasMovedByHand: a guest that somebody migrated is recorded where it runs, whether its old
+// definition is still there, as virsh migrate leaves it, and whether somebody tried to apply in between.
 func TestTakeoverRecordsWhatWasMovedByHand(t *testing.T) {
 	for _, left := range []bool{false, true} {
 		for _, applied := range []bool{false, true} {
@@ -31,7 +31,8 @@ func TestTakeoverRecordsWhatWasMovedByHand(t *testing.T) {
 				}
 				if applied {
 					l.approve()
-				} else if p := l.plan(); len(p.Errors) != 1 || !strings.Contains(strings.Join(p.Errors[0].Detail, " "), "novaplan takeover") {
+				} else if p := l.plan(); len(p.Errors) != 1 ||
+					!strings.Contains(strings.Join(p.Errors[0].Detail, " "), "novaplan takeover") {
 					t.Errorf("errors %+v", p.Errors)
 				}
 				if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err != nil {
@@ -39,7 +40,8 @@ func TestTakeoverRecordsWhatWasMovedByHand(t *testing.T) {
 				}
 				now, host := l.vm(0)
 				if host != 3-from || now.Phase != state.Active || now.Generation <= in.Generation {
-					t.Errorf("left=%t applied=%t: recorded on kvm%d, %s, generation %d after %d", left, applied, host, now.Phase, now.Generation, in.Generation)
+					t.Errorf("left=%t applied=%t: recorded on kvm%d, %s, generation %d after %d",
+						left, applied, host, now.Phase, now.Generation, in.Generation)
 				}
 				if same, _ := l.vm(1); same != other {
 					t.Errorf("what nobody moved was recorded anew: %+v", same)
@@ -66,7 +68,9 @@ func TestTakeoverOfWhatRunsTwice(t *testing.T) {
 		in, from := l.vm(0)
 		copied := l.definitionOf(in.UUID)
 		copied.Disks = nil
-		for _, err := range []error{l.byHand(3-from).DefineDomain(t.Context(), copied), l.byHand(3-from).StartDomain(t.Context(), in.UUID)} {
+		for _, err := range []error{
+			l.byHand(3-from).DefineDomain(t.Context(), copied), l.byHand(3-from).StartDomain(t.Context(), in.UUID),
+		} {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -111,7 +115,8 @@ func TestInactivePool(t *testing.T) {
 		l.world.StopPool("kvm1", "/srv/vms", true)
 		l.want(1)
 		p := l.plan()
-		if len(p.Unplaced) != 1 || len(p.Warnings) == 0 || !strings.Contains(p.Warnings[0].Summary, "pool /srv/vms of kvm1 is inactive") {
+		if len(p.Unplaced) != 1 || len(p.Warnings) == 0 ||
+			!strings.Contains(p.Warnings[0].Summary, "pool /srv/vms of kvm1 is inactive") {
 			t.Errorf("a pool that may lie under a missing mount: unplaced %+v, warnings %+v", p.Unplaced, p.Warnings)
 		}
 		l.world.StopPool("kvm1", "/srv/vms", false)

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// giveUpOldCopy ends what is under way in a record that its hosts have left behind: it came to some end there since, and to go on
-// with it would make guests twice. It is done before a takeover makes the hosts those of this record.
+// giveUpOldCopy ends what is under way in a record that its hosts have left behind: it came to some end there since,
+// and to go on with it would make guests twice. It is done before a takeover makes the hosts those of this record.
 func (c *Controller) giveUpOldCopy(ctx context.Context, desired *spec.Spec, by string) error {
 	seen, err := c.Observe(ctx, desired)
 	if err != nil {
@@ -21,7 +21,8 @@ func (c *Controller) giveUpOldCopy(ctx context.Context, desired *spec.Spec, by s
 		return nil
 	}
 	outdate := state.Outdate{By: by, Incomplete: true,
-		Why: "this record was an old copy, and this was under way in it: see what became of it with `novaplan takeover`"}
+		Why: "this record was an old copy, and this was under way in it: " +
+			"see what became of it with `novaplan takeover`"}
 	for i := range desired.Hosts {
 		outdate.Unread = append(outdate.Unread, desired.Hosts[i].Address)
 	}

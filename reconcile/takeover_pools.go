@@ -15,7 +15,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A takeover finds in pools what no domain tells of: snapshots, and shelved instances. Labels beside their images say what they are.
+// A takeover finds in pools what no domain tells of: snapshots, and shelved instances. Labels beside their images say
+// what they are.
 
 // foundPool is a pool of a host, or one that hosts share.
 type foundPool struct {
@@ -42,7 +43,8 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 		port := hypervisor.Pool{Path: p.Dir(), Shared: p.Shared}
 		volumes, err := h.ListVolumes(ctx, port)
 		switch {
-		case errors.Is(err, hypervisor.ErrNotFound): // no disk was ever made there by this host; others may have, in a shared pool
+		case errors.Is(err, hypervisor.ErrNotFound):
+			// no disk was ever made there by this host; others may have, in a shared pool
 			if !p.Shared {
 				t.survey.Pools = append(t.survey.Pools, key)
 			}
@@ -50,7 +52,8 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 		case errors.Is(err, hypervisor.ErrUnreachable), errors.Is(err, hypervisor.ErrUnknown):
 			return err
 		case err != nil:
-			t.leftFiles = append(t.leftFiles, fmt.Sprintf("snapshots, volumes and shelved instances in %s on %s were not looked for: %v; run this again when that is mended", p.Dir(), t.c.hostName(t.st, host), err))
+			t.leftFiles = append(t.leftFiles, fmt.Sprintf("snapshots, volumes and shelved instances in %s on %s were "+
+				"not looked for: %v; run this again when that is mended", p.Dir(), t.c.hostName(t.st, host), err))
 			continue
 		}
 		found := &foundPool{host: host, pool: p, files: map[string]hypervisor.Volume{}, told: map[string]bool{}}
@@ -85,14 +88,18 @@ func (t *takeover) discarded(l *foundLabel) bool {
 	files := l.Files()
 	for _, trash := range t.st.Trash.All() {
 		if !trash.Doubted && state.PoolKey(trash.Host, trash.Pool) == state.PoolKey(l.in.host, l.in.pool) &&
-			slices.ContainsFunc(trash.Disks, func(d state.Disk) bool { return slices.Contains(files, path.Base(d.Path)) }) {
+			slices.ContainsFunc(trash.Disks, func(d state.Disk) bool {
+				return slices.Contains(files, path.Base(d.Path))
+			}) {
 			return true
 		}
 	}
 	return false
 }
 
-func (t *takeover) readLabels(ctx context.Context, h hypervisor.Host, port hypervisor.Pool, found *foundPool, volumes []hypervisor.Volume) error {
+func (t *takeover) readLabels(
+	ctx context.Context, h hypervisor.Host, port hypervisor.Pool, found *foundPool, volumes []hypervisor.Volume,
+) error {
 	for _, v := range volumes {
 		if _, ok := disk.Labelled(v.Name); !ok {
 			continue
@@ -114,15 +121,16 @@ func (t *takeover) readLabels(ctx context.Context, h hypervisor.Host, port hyper
 	return nil
 }
 
-// lacks says what is wrong with a file that a label names, "" when nothing is. How long it is isn't known of one that a guest may have
-// written to.
+// lacks says what is wrong with a file that a label names, "" when nothing is. How long it is isn't known of one that a
+// guest may have written to.
 func (p *foundPool) lacks(d state.Disk, fileBytes int64) string {
 	v, ok := p.files[path.Base(d.Path)]
 	switch {
 	case !ok:
 		return "its file " + path.Base(d.Path) + " is gone"
 	case v.Format != d.Format || v.Bytes != d.Bytes || fileBytes > 0 && v.FileBytes != fileBytes:
-		return fmt.Sprintf("its file %s is %s of %d bytes for a disk of %d, not %s of %d for %d", v.Name, v.Format, v.FileBytes, v.Bytes, d.Format, fileBytes, d.Bytes)
+		return fmt.Sprintf("its file %s is %s of %d bytes for a disk of %d, not %s of %d for %d",
+			v.Name, v.Format, v.FileBytes, v.Bytes, d.Format, fileBytes, d.Bytes)
 	}
 	return ""
 }
@@ -142,7 +150,8 @@ func (t *takeover) sortedLabels() []*foundLabel {
 		all = append(all, p.labels...)
 	}
 	slices.SortFunc(all, func(a, b *foundLabel) int {
-		return strings.Compare(state.PoolKey(a.in.host, a.in.pool)+a.Name(), state.PoolKey(b.in.host, b.in.pool)+b.Name())
+		return strings.Compare(state.PoolKey(a.in.host, a.in.pool)+a.Name(),
+			state.PoolKey(b.in.host, b.in.pool)+b.Name())
 	})
 	return all
 }

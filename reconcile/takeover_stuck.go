@@ -17,7 +17,8 @@ func (c *Controller) stuckMoves() map[spec.Address]*state.Operation {
 	stuck := map[spec.Address]*state.Operation{}
 	st := c.rec.State()
 	for _, in := range st.Instances.All() {
-		if op := st.Busy(in.Address); in.Phase == state.Frozen && op != nil && op.Action == state.Migrate && op.Phase != state.Pending {
+		if op := st.Busy(in.Address); in.Phase == state.Frozen && op != nil && op.Action == state.Migrate &&
+			op.Phase != state.Pending {
 			stuck[in.Address] = op
 		}
 	}
@@ -29,7 +30,8 @@ func (c *Controller) restFrozen(ctx context.Context) (rested func(), err error) 
 	until := time.Now().Add(2 * c.opts.Times.Patience)
 	for !c.frozen.TryLock() {
 		if time.Now().After(until) {
-			return nil, errors.New("something is still being done to a frozen instance (novaplan status): try again when it is over")
+			return nil, errors.New(
+				"something is still being done to a frozen instance (novaplan status): try again when it is over")
 		}
 		select {
 		case <-ctx.Done():
@@ -45,8 +47,8 @@ func (t *takeover) free(instance spec.Address) bool {
 	return t.stuck[instance] != nil || t.st.Busy(instance) == nil
 }
 
-// leaveBusy leaves instances alone that an operation is about: it will find them itself. Stuck migrations are among those unless
-// every host was read, and it is certain which disk is the newest.
+// leaveBusy leaves instances alone that an operation is about: it will find them itself. Stuck migrations are among
+// those unless every host was read, and it is certain which disk is the newest.
 func (t *takeover) leaveBusy() {
 	if !t.lookedAtAll() {
 		t.stuck = nil
@@ -56,20 +58,24 @@ func (t *takeover) leaveBusy() {
 		if op := t.stuck[address]; !in.Pool.Shared && !t.found[in.UUID].hasNewestDisk(op) {
 			delete(t.stuck, address)
 			delete(t.found, in.UUID)
-			t.leave(in.Host, fmt.Errorf("%s was left alone: it runs nowhere, and both %s and %s may have its newest disk; start domain %s by hand "+
-				"where that is, and it goes on there", address, t.c.hostName(t.st, op.From), t.c.hostName(t.st, op.To), in.Domain))
+			t.leave(in.Host, fmt.Errorf("%s was left alone: it runs nowhere, and both %s and %s may have its newest "+
+				"disk; start domain %s by hand "+
+				"where that is, and it goes on there", address, t.c.hostName(t.st, op.From),
+				t.c.hostName(t.st, op.To), in.Domain))
 		}
 	}
 	for _, uuid := range t.uuids() {
 		if in := t.found[uuid].inst; !t.free(in.Address) {
-			t.leave(in.Host, fmt.Errorf("domain %s was left alone: %s of %s isn't over", in.Domain, t.st.Busy(in.Address).Action, in.Address))
+			t.leave(in.Host, fmt.Errorf("domain %s was left alone: %s of %s isn't over",
+				in.Domain, t.st.Busy(in.Address).Action, in.Address))
 			delete(t.found, uuid)
 		}
 	}
 }
 
-// hasNewestDisk reports whether an instance that a migration copied was found with the disk that was written last: it runs, or is only
-// where the migration brought it. What is off at the source alone may have run at the destination since.
+// hasNewestDisk reports whether an instance that a migration copied was found with the disk that was written last: it
+// runs, or is only where the migration brought it. What is off at the source alone may have run at the destination
+// since.
 func (f *finding) hasNewestDisk(op *state.Operation) bool {
 	return f != nil && (len(f.active) > 0 || f.places == 1 && f.inst.Host != op.From)
 }
@@ -84,9 +90,12 @@ func (t *takeover) endStuck() []state.Command {
 			commands = append(commands, state.Command{Start: &state.Start{Operation: op.ID, Epoch: t.epoch}})
 		}
 		if op.Phase != state.Revoking {
-			commands = append(commands, state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: t.epoch, Reason: why}})
+			commands = append(commands,
+				state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: t.epoch, Reason: why}})
 		}
-		commands = append(commands, state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: t.epoch, Done: true, Reason: why}})
+		commands = append(commands, state.Command{
+			Revoke: &state.Revoke{Operation: op.ID, Epoch: t.epoch, Done: true, Reason: why},
+		})
 	}
 	return commands
 }

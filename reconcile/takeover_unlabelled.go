@@ -12,7 +12,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// instanceFile is the name of a disk, snapshot or shelved image of ours. Cached images and config drives can be made again.
+// instanceFile is the name of a disk, snapshot or shelved image of ours. Cached images and config drives can be made
+// again.
 var instanceFile = regexp.MustCompile(`^np-[0-9a-f]{8}-[0-9a-f-]{27}-.+\.qcow2$`)
 
 // namedAtOnce is how many files of a pool are named.
@@ -36,9 +37,12 @@ func (t *takeover) nameUnlabelled(found state.Restore) {
 		if n := len(names) - namedAtOnce; n > 0 {
 			names, more = names[:namedAtOnce], fmt.Sprintf(" and %d more", n)
 		}
-		t.leftFiles = append(t.leftFiles, fmt.Sprintf("in %s nothing has %s%s: disks of terminated instances, or snapshots, volumes and "+
-			"shelved instances from before novaplan wrote labels beside them; to use one again copy it away and name it in an image block; delete what nobody needs and nothing "+
-			"stands on (qemu-img info)", t.where(p), strings.Join(names, ", "), more))
+		t.leftFiles = append(t.leftFiles,
+			fmt.Sprintf("in %s nothing has %s%s: disks of terminated instances, or snapshots, volumes and "+
+				"shelved instances from before novaplan wrote labels beside them; "+
+				"to use one again copy it away and name "+
+				"it in an image block; delete what nobody needs and nothing "+
+				"stands on (qemu-img info)", t.where(p), strings.Join(names, ", "), more))
 	}
 }
 

@@ -64,7 +64,8 @@ func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[strin
 			return
 		}
 		for _, trash := range at[a] {
-			volumes, err := operation.Timed(h, c.opts.Times).ListVolumes(ctx, hypervisor.Pool{Path: trash.Pool.Dir(), Shared: trash.Pool.Shared})
+			volumes, err := operation.Timed(h, c.opts.Times).ListVolumes(ctx,
+				hypervisor.Pool{Path: trash.Pool.Dir(), Shared: trash.Pool.Shared})
 			if err != nil {
 				continue // then what they could grow to is said
 			}
@@ -80,8 +81,8 @@ func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[strin
 	return taken
 }
 
-// EmptyTrash deletes things in the trash now, because somebody has confirmed that by typing a name. What something stands on is left out: then the
-// word isn't given for it. What can't be reached now is deleted as soon as it can.
+// EmptyTrash deletes things in the trash now, because somebody has confirmed that by typing a name. What something
+// stands on is left out: then the word isn't given for it. What can't be reached now is deleted as soon as it can.
 func (c *Controller) EmptyTrash(ctx context.Context, e planner.Emptying) (planner.Emptied, error) {
 	out := planner.Emptied{Kept: map[string]string{}}
 	if err := c.leading(); err != nil {
@@ -137,7 +138,9 @@ func (c *Controller) giveWord(ctx context.Context, e planner.Emptying, kept map[
 }
 
 // withoutUsed leaves out what something stands on or has, unless that is deleted too, and notes why.
-func (c *Controller) withoutUsed(ctx context.Context, st state.State, chosen []*state.Trash, kept map[string]string) []*state.Trash {
+func (c *Controller) withoutUsed(
+	ctx context.Context, st state.State, chosen []*state.Trash, kept map[string]string,
+) []*state.Trash {
 	going := map[string]bool{}
 	hosts := map[spec.Address]bool{}
 	seen := c.lastSeen()
@@ -175,7 +178,8 @@ func (c *Controller) withoutUsed(ctx context.Context, st state.State, chosen []*
 	})
 }
 
-// leaveNoImages deletes the cached images on hosts that left the spec, once nothing stands on them: who gives a host back can't do it later.
+// leaveNoImages deletes the cached images on hosts that left the spec, once nothing stands on them: who gives a host
+// back can't do it later.
 func (c *Controller) leaveNoImages(ctx context.Context) error {
 	st := c.rec.State()
 	if !surveyed(st) || st.Desired == nil {

@@ -62,7 +62,8 @@ func TestPurge(t *testing.T) {
 	})
 }
 
-// TestWhatIsNotPurged: something stands on it, or somebody wants it back. A silent host does it when it answers, though a clock has jumped.
+// TestWhatIsNotPurged: something stands on it, or somebody wants it back. A silent host does it when it answers, though
+// a clock has jumped.
 func TestWhatIsNotPurged(t *testing.T) {
 	for _, why := range []string{"overlay", "silent"} {
 		t.Run(why, func(t *testing.T) {
@@ -78,7 +79,10 @@ func TestWhatIsNotPurged(t *testing.T) {
 				switch why {
 				case "overlay":
 					_, err := l.world.Behind("kvm1").CreateVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
-						hypervisor.VolumeSpec{Name: "mine-image.qcow2", Format: "qcow2", Bytes: 20 << 30, BackingPath: root, BackingFormat: "qcow2"})
+						hypervisor.VolumeSpec{
+							Name: "mine-image.qcow2", Format: "qcow2", Bytes: 20 << 30, BackingPath: root,
+							BackingFormat: "qcow2",
+						})
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -113,7 +117,8 @@ func TestPurgeWaitsForMembers(t *testing.T) {
 		l := newLab(t, 1, false)
 		l.rec = cluster.MemoryOf(state.State{}, time.Now)
 		if _, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
-			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim, Level: state.LevelLifecycle}}); err != nil {
+			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim,
+			Level: state.LevelLifecycle}}); err != nil {
 			t.Fatal(err)
 		}
 		l.begin()

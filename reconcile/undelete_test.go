@@ -14,7 +14,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestUndeleteAtTheLastMoment: what somebody wants back a minute before it expires is kept, however long it takes to come back.
+// TestUndeleteAtTheLastMoment: what somebody wants back a minute before it expires is kept, however long it takes to
+// come back.
 func TestUndeleteAtTheLastMoment(t *testing.T) {
 	for name, c := range map[string]struct {
 		ask spec.Address
@@ -70,7 +71,8 @@ func TestUndeleteAtTheLastMoment(t *testing.T) {
 	}
 }
 
-// TestHostDiesInAnUndelete: what an undelete has left on a host that died is removed when that is back, and so are the disks.
+// TestHostDiesInAnUndelete: what an undelete has left on a host that died is removed when that is back, and so are the
+// disks.
 func TestHostDiesInAnUndelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
@@ -104,7 +106,8 @@ func TestHostDiesInAnUndelete(t *testing.T) {
 	})
 }
 
-// TestUndeleteStaysWithItsDisks: its host refuses to start it. No other one is asked, which would say that its disks are missing.
+// TestUndeleteStaysWithItsDisks: its host refuses to start it. No other one is asked, which would say that its disks
+// are missing.
 func TestUndeleteStaysWithItsDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -118,7 +121,8 @@ func TestUndeleteStaysWithItsDisks(t *testing.T) {
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
 		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
 		l.apply()
-		if op := l.last(state.Create); op.Phase != state.Failed || strings.Contains(op.Error, "missing") || len(op.Tried) > 0 {
+		if op := l.last(state.Create); op.Phase != state.Failed || strings.Contains(op.Error, "missing") ||
+			len(op.Tried) > 0 {
 			t.Errorf("%s after %v: %s", op.Phase, op.Tried, op.Error)
 		}
 	})

@@ -12,12 +12,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// refuseStarts has the first hosts that an unshelving comes to refuse to start its guest, so many of them, and returns their names.
+// refuseStarts has the first hosts that an unshelving comes to refuse to start its guest, so many of them, and returns
+// their names.
 func (l *lab) refuseStarts(most int) *[]string {
 	var refuse []string
 	l.opts.Trace = func(op state.Operation, step string, when operation.When) {
 		name := l.hostName(op.To)
-		if op.Kind == state.Unshelve && step == "start" && when == operation.Before && len(refuse) < most && !slices.Contains(refuse, name) {
+		if op.Kind == state.Unshelve && step == "start" && when == operation.Before && len(refuse) < most &&
+			!slices.Contains(refuse, name) {
 			refuse = append(refuse, name)
 			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: name, Method: "StartDomain"})
 		}
@@ -40,8 +42,8 @@ func (l *lab) unshelves(away bool) {
 	}
 }
 
-// TestHostRefusesToUnshelve: hosts that say no to a start for good are passed over, and the guest boots elsewhere with all that it had.
-// When all say no it stays shelved, with its images.
+// TestHostRefusesToUnshelve: hosts that say no to a start for good are passed over, and the guest boots elsewhere with
+// all that it had. When all say no it stays shelved, with its images.
 func TestHostRefusesToUnshelve(t *testing.T) {
 	for name, c := range map[string]struct {
 		shared, away bool
@@ -80,8 +82,8 @@ func TestHostRefusesToUnshelve(t *testing.T) {
 	}
 }
 
-// TestHostRefusesWhatHasRun: a guest ran from copies of its images, crashed, and its host refuses to start it again. No image has what
-// it wrote, so it waits for that host.
+// TestHostRefusesWhatHasRun: a guest ran from copies of its images, crashed, and its host refuses to start it again. No
+// image has what it wrote, so it waits for that host.
 func TestHostRefusesWhatHasRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, false)

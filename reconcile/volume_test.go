@@ -7,7 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestSharedVolumesOutliveTheirHosts: a volume in a shared pool grows, and is deleted, whatever host it was made through and whatever guest had it.
+// TestSharedVolumesOutliveTheirHosts: a volume in a shared pool grows, and is deleted, whatever host it was made
+// through and whatever guest had it.
 func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -52,7 +53,8 @@ func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 	})
 }
 
-// TestDestroyWithASharedVolume: the host through which a volume was made has left the fleet before. The last ones stay until its file is deleted.
+// TestDestroyWithASharedVolume: the host through which a volume was made has left the fleet before. The last ones stay
+// until its file is deleted.
 func TestDestroyWithASharedVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -79,7 +81,8 @@ func TestDestroyWithASharedVolume(t *testing.T) {
 		l.days(2)
 		l.destroy()
 		if st := l.rec.State(); st.Volumes.Len()+st.Trash.Len()+st.Hosts.Len() > 0 {
-			t.Errorf("%d volumes, %d things in the trash and %d hosts are left", st.Volumes.Len(), st.Trash.Len(), st.Hosts.Len())
+			t.Errorf("%d volumes, %d things in the trash and %d hosts are left",
+				st.Volumes.Len(), st.Trash.Len(), st.Hosts.Len())
 		}
 		l.sound()
 	})

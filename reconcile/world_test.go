@@ -49,9 +49,12 @@ func newLab(t testing.TB, hosts int, shared bool) *lab {
 	l := &lab{t: t, world: sim.New(sim.Options{}), rec: cluster.NewMemory(state.Sim)}
 	l.spec = spec.Spec{
 		Fleet: "default", Stack: "default",
-		Pools:    []spec.Pool{{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: "/srv/vms", Shared: shared}},
-		Flavors:  []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 10240}},
-		Images:   []spec.Image{{Address: "image.debian", Name: "debian", Location: "/debian.qcow2", Format: "qcow2", Checksum: "sha256:" + strings.Repeat("0", 64)}},
+		Pools:   []spec.Pool{{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: "/srv/vms", Shared: shared}},
+		Flavors: []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 10240}},
+		Images: []spec.Image{
+			{Address: "image.debian", Name: "debian", Location: "/debian.qcow2", Format: "qcow2",
+				Checksum: "sha256:" + strings.Repeat("0", 64)},
+		},
 		Networks: []spec.Network{{Address: "network.lan", Name: "lan", Bridge: "br0", CIDR: "10.0.0.0/16"}},
 	}
 	for i := range hosts {
@@ -61,7 +64,9 @@ func newLab(t testing.TB, hosts int, shared bool) *lab {
 			Capacity: &spec.Capacity{VCPUs: 16, RAM: 65536, Disk: 1 << 20},
 		})
 	}
-	l.opts.Images = reconcile.Images{Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}}
+	l.opts.Images = reconcile.Images{
+		Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
+	}
 	if os.Getenv("NOVAPLAN_TEST_LOG") != "" {
 		l.opts.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
@@ -144,7 +149,8 @@ func (l *lab) approve() []string {
 			l.t.Fatal(err)
 		}
 		approved, err := l.c.Approve(l.t.Context(), planner.Approval{
-			Spec: &wanted, Options: opts, Base: plan.Base, Digest: plan.Digest, By: "test", Request: fmt.Sprintf("req-%d", l.rec.State().Index),
+			Spec: &wanted, Options: opts, Base: plan.Base, Digest: plan.Digest, By: "test",
+			Request: fmt.Sprintf("req-%d", l.rec.State().Index),
 		})
 		if err != nil {
 			l.t.Fatal(err)
@@ -326,7 +332,8 @@ func (l *lab) total() int {
 func (l *lab) dump() string {
 	var b strings.Builder
 	for id, op := range l.rec.State().Operations.All() {
-		fmt.Fprintf(&b, "%s %s %s %s->%s %s epoch %d steps %v error %q\n", id, op.Action, op.Instance, op.From, op.To, op.Phase, op.Epoch, op.Steps, op.Error)
+		fmt.Fprintf(&b, "%s %s %s %s->%s %s epoch %d steps %v error %q\n",
+			id, op.Action, op.Instance, op.From, op.To, op.Phase, op.Epoch, op.Steps, op.Error)
 	}
 	for a, in := range l.rec.State().Instances.All() {
 		fmt.Fprintf(&b, "%s on %s %s gen %d %s\n", a, in.Host, in.Phase, in.Generation, in.Why)

@@ -88,7 +88,8 @@ type addressParts struct {
 
 func (a Address) parse() (addressParts, error) {
 	bad := func() (addressParts, error) {
-		return addressParts{}, fmt.Errorf("%q is not an address: want kind.label, kind.label[n] or kind.label[\"key\"]", string(a))
+		return addressParts{}, fmt.Errorf("%q is not an address: want kind.label, kind.label[n] or kind.label[\"key\"]",
+			string(a))
 	}
 	s := string(a)
 	end := strings.IndexAny(s, ".[")

@@ -16,7 +16,10 @@ func TestParseAddressIsCanonical(t *testing.T) {
 			t.Errorf("ParseAddress(%q) = %q, %v; want %q", in, got, err, want)
 		}
 	}
-	for _, in := range []string{"", "web", ".web", "instance.", "instance.web[", "instance.web[-1]", "instance.web[1][2]", "a.b.c", `instance["x]`} {
+	for _, in := range []string{
+		"", "web", ".web", "instance.", "instance.web[", "instance.web[-1]", "instance.web[1][2]", "a.b.c",
+		`instance["x]`,
+	} {
 		if got, err := ParseAddress(in); err == nil {
 			t.Errorf("ParseAddress(%q) = %q, want an error", in, got)
 		}
@@ -25,7 +28,8 @@ func TestParseAddressIsCanonical(t *testing.T) {
 
 func TestAddressParts(t *testing.T) {
 	a := Address(`flavor["m1.small"]["x"]`)
-	if a.Kind() != "flavor" || a.Label() != "m1.small" || a.Block() != `flavor["m1.small"]` || a.Short() != `m1.small["x"]` {
+	if a.Kind() != "flavor" || a.Label() != "m1.small" || a.Block() != `flavor["m1.small"]` ||
+		a.Short() != `m1.small["x"]` {
 		t.Errorf("parts of %s: %q %q %q %q", a, a.Kind(), a.Label(), a.Block(), a.Short())
 	}
 }

@@ -8,7 +8,8 @@ type Head struct {
 	Name    string
 }
 
-// Block stands for any kind of block where one function serves lists of all kinds: T is the kind, the constraint a pointer to it.
+// Block stands for any kind of block where one function serves lists of all kinds: T is the kind, the constraint a
+// pointer to it.
 type Block[T any] interface {
 	*T
 	Head() Head

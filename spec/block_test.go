@@ -12,7 +12,8 @@ func TestHeads(t *testing.T) {
 	want := map[Head]bool{}
 	for i := range v.NumField() {
 		list, name := v.Field(i), v.Type().Field(i).Name
-		if list.Kind() != reflect.Slice || !reflect.PointerTo(list.Type().Elem()).Implements(reflect.TypeFor[interface{ Head() Head }]()) {
+		if list.Kind() != reflect.Slice ||
+			!reflect.PointerTo(list.Type().Elem()).Implements(reflect.TypeFor[interface{ Head() Head }]()) {
 			continue
 		}
 		block := reflect.New(list.Type().Elem()).Elem()

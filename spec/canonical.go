@@ -7,14 +7,19 @@ import (
 	"strings"
 )
 
-// The same address, path or key can be written in several ways. Canonical writes each in one, so that all that is compared later is compared as text.
+// The same address, path or key can be written in several ways. Canonical writes each in one, so that all that is
+// compared later is compared as text.
 
 // Canonical returns s with everything written in one way; s itself is left as it is.
 func (s *Spec) Canonical() *Spec {
 	c := *s
 	c.Pools = rewritten(s.Pools, func(p *Pool) bool { return put(&p.Path, CanonicalPath(p.Path)) })
-	c.Images = rewritten(s.Images, func(i *Image) bool { return !IsURL(i.Checksum) && put(&i.Checksum, strings.ToLower(i.Checksum)) })
-	c.Keypairs = rewritten(s.Keypairs, func(k *Keypair) bool { return put(&k.PublicKey, strings.Join(strings.Fields(k.PublicKey), " ")) })
+	c.Images = rewritten(s.Images, func(i *Image) bool {
+		return !IsURL(i.Checksum) && put(&i.Checksum, strings.ToLower(i.Checksum))
+	})
+	c.Keypairs = rewritten(s.Keypairs, func(k *Keypair) bool {
+		return put(&k.PublicKey, strings.Join(strings.Fields(k.PublicKey), " "))
+	})
 	c.SecurityGroups = rewritten(s.SecurityGroups, func(g *SecurityGroup) bool {
 		rules := rewritten(g.Rules, func(r *SecurityRule) bool { return put(&r.CIDR, CanonicalIP(r.CIDR)) })
 		changed := !slices.Equal(rules, g.Rules)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// An image is its content. What somebody wrote of it only matters where its content can't be known, and to tell an image that
-// was exchanged on purpose from a file whose bytes changed under a block that nobody touched.
+// An image is its content. What somebody wrote of it only matters where its content can't be known, and to tell an
+// image that was exchanged on purpose from a file whose bytes changed under a block that nobody touched.
 
 // IsURL reports whether a source is fetched from a web server.
 func IsURL(source string) bool {
@@ -27,10 +27,12 @@ func (i *Image) Content() string {
 
 // SameContent reports whether two images are known to have the same content.
 func (i *Image) SameContent(other *Image) bool {
-	return i.Content() != "" && strings.EqualFold(i.Content(), other.Content()) || i.Checksum != "" && strings.EqualFold(i.Checksum, other.Checksum)
+	return i.Content() != "" && strings.EqualFold(i.Content(), other.Content()) ||
+		i.Checksum != "" && strings.EqualFold(i.Checksum, other.Checksum)
 }
 
-// Wording is what somebody wrote of the image's content: its source and, behind a #, its checksum. A snapshot has only its address.
+// Wording is what somebody wrote of the image's content: its source and, behind a #, its checksum. A snapshot has only
+// its address.
 func (i *Image) Wording() string {
 	if i.Location == SnapshotLocation {
 		return string(i.Address)
@@ -42,8 +44,8 @@ func (i *Image) Wording() string {
 	return source + "#" + WithoutLogins(i.Checksum)
 }
 
-// SameWording reports whether two wordings ask for the same content. A checksum that only one of them has, or of another algorithm, says
-// nothing new: it is added to an image that is there already, or not worth its line any more.
+// SameWording reports whether two wordings ask for the same content. A checksum that only one of them has, or of
+// another algorithm, says nothing new: it is added to an image that is there already, or not worth its line any more.
 func SameWording(a, b string) bool {
 	sourceA, sumA := cutWording(a)
 	sourceB, sumB := cutWording(b)
@@ -72,8 +74,9 @@ func cutWording(s string) (source, checksum string) {
 	return s, ""
 }
 
-// sameSource reports whether two sources are written alike. A path that was written relative to a folder is compared with an absolute one by
-// its end: records of before novaplan kept what was written have only that, and the folder may be elsewhere by now.
+// sameSource reports whether two sources are written alike. A path that was written relative to a folder is compared
+// with an absolute one by its end: records of before novaplan kept what was written have only that, and the folder may
+// be elsewhere by now.
 func sameSource(a, b string) bool {
 	if a == b || IsURL(a) || IsURL(b) {
 		return a == b
@@ -87,8 +90,8 @@ func sameSource(a, b string) bool {
 	return !path.IsAbs(a) && path.IsAbs(b) && strings.HasSuffix(b, "/"+a)
 }
 
-// A stand-in takes the place of the digest of a simulated image whose file doesn't exist: half of it says what was written, the other half is
-// zeros, which no content of a file comes to.
+// A stand-in takes the place of the digest of a simulated image whose file doesn't exist: half of it says what was
+// written, the other half is zeros, which no content of a file comes to.
 const standInEnd = "00000000000000000000000000000000"
 
 // StandIn returns the stand-in for an image.

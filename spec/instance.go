@@ -39,7 +39,8 @@ const (
 // WhenOff is what is done about a guest that went off though it is wanted running.
 type WhenOff string
 
-// It is started again, the longer after it the oftener that happens; or left off until somebody applies; or left off, also then.
+// It is started again, the longer after it the oftener that happens; or left off until somebody applies; or left off,
+// also then.
 const (
 	OffRestart WhenOff = "restart"
 	OffStop    WhenOff = "stop"

@@ -7,11 +7,12 @@ import (
 
 // SameNet reports whether two blocks describe one network: what its NICs are plugged into, and its subnet.
 func (n *Network) SameNet(o *Network) bool {
-	return n.Bridge == o.Bridge && n.PhysicalNetwork == o.PhysicalNetwork && n.LibvirtNetwork == o.LibvirtNetwork && CanonicalIP(n.CIDR) == CanonicalIP(o.CIDR)
+	return n.Bridge == o.Bridge && n.PhysicalNetwork == o.PhysicalNetwork && n.LibvirtNetwork == o.LibvirtNetwork &&
+		CanonicalIP(n.CIDR) == CanonicalIP(o.CIDR)
 }
 
-// Assignable returns the first and the last address that a network with a cidr assigns: those of its allocation_pool that a guest can
-// have, or all of them. When there is none, first is behind last.
+// Assignable returns the first and the last address that a network with a cidr assigns: those of its allocation_pool
+// that a guest can have, or all of them. When there is none, first is behind last.
 func (n *Network) Assignable() (first, last netip.Addr, err error) {
 	prefix, err := netip.ParsePrefix(n.CIDR)
 	if err != nil {
@@ -39,9 +40,9 @@ func (n *Network) Assignable() (first, last netip.Addr, err error) {
 	return first, last, nil
 }
 
-// forGuests returns the first and the last address of a subnet that a machine in it can have: all but the subnet's own address and, in
-// IPv4, the broadcast address. In IPv6 the first one is the anycast address of the subnet's routers (RFC 4291, 2.6.1). Subnets of one or
-// two addresses have neither (RFC 3021, RFC 6164).
+// forGuests returns the first and the last address of a subnet that a machine in it can have: all but the subnet's own
+// address and, in IPv4, the broadcast address. In IPv6 the first one is the anycast address of the subnet's routers
+// (RFC 4291, 2.6.1). Subnets of one or two addresses have neither (RFC 3021, RFC 6164).
 func forGuests(p netip.Prefix) (first, last netip.Addr) {
 	first, last = p.Addr(), lastAddress(p)
 	if first.BitLen()-p.Bits() > 1 {
@@ -53,8 +54,8 @@ func forGuests(p netip.Prefix) (first, last netip.Addr) {
 	return first, last
 }
 
-// Reserved says whose an address of the network's cidr is that no guest can have, for the middle of a sentence. It returns "" for those
-// that a guest can have, and for those outside of the cidr.
+// Reserved says whose an address of the network's cidr is that no guest can have, for the middle of a sentence. It
+// returns "" for those that a guest can have, and for those outside of the cidr.
 func (n *Network) Reserved(a netip.Addr) string {
 	prefix, err := netip.ParsePrefix(n.CIDR)
 	if err != nil || !prefix.Contains(a) {

@@ -11,7 +11,8 @@ func TestAssignable(t *testing.T) {
 		{"10.1.0.0/24", "", "", "10.1.0.1", "10.1.0.254"},
 		{"10.1.0.0/24", "10.1.0.0", "10.1.0.3", "10.1.0.1", "10.1.0.3"},
 		{"10.1.0.0/24", "10.1.0.253", "10.1.0.255", "10.1.0.253", "10.1.0.254"},
-		{"10.1.0.0/16", "10.1.0.255", "10.1.1.0", "10.1.0.255", "10.1.1.0"}, // in the middle of a subnet they are like any other
+		// in the middle of a subnet they are like any other
+		{"10.1.0.0/16", "10.1.0.255", "10.1.1.0", "10.1.0.255", "10.1.1.0"},
 		{"10.1.0.0/31", "", "", "10.1.0.0", "10.1.0.1"},
 		{"10.1.0.7/32", "10.1.0.7", "10.1.0.7", "10.1.0.7", "10.1.0.7"},
 		{"fd00::/64", "fd00::", "fd00::9", "fd00::1", "fd00::9"},
@@ -21,7 +22,8 @@ func TestAssignable(t *testing.T) {
 		n := Network{CIDR: tc.cidr, PoolFirst: tc.from, PoolLast: tc.to}
 		first, last, err := n.Assignable()
 		if err != nil || first.String() != tc.first || last.String() != tc.last {
-			t.Errorf("%s with the pool [%s, %s]: %s to %s, %v; want %s to %s", tc.cidr, tc.from, tc.to, first, last, err, tc.first, tc.last)
+			t.Errorf("%s with the pool [%s, %s]: %s to %s, %v; want %s to %s",
+				tc.cidr, tc.from, tc.to, first, last, err, tc.first, tc.last)
 		}
 	}
 	n := Network{CIDR: "10.1.0.0/24", PoolFirst: "10.1.0.255", PoolLast: "10.1.0.255"}

@@ -10,5 +10,6 @@ type Precache struct {
 
 // Has reports whether the image is kept ready in a pool of a host. The address of a pool that no block describes is "".
 func (p *Precache) Has(host, pool Address) bool {
-	return p != nil && (p.Hosts == nil || slices.Contains(p.Hosts, host)) && (p.Pools == nil || slices.Contains(p.Pools, pool))
+	return p != nil && (p.Hosts == nil || slices.Contains(p.Hosts, host)) &&
+		(p.Pools == nil || slices.Contains(p.Pools, pool))
 }

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// SecurityGroup is a named set of rules that say what may reach an instance and what it may reach, as in Neutron. What no rule of
-// its groups allows doesn't pass; answers do.
+// SecurityGroup is a named set of rules that say what may reach an instance and what it may reach, as in Neutron. What
+// no rule of its groups allows doesn't pass; answers do.
 type SecurityGroup struct {
 	Address     Address        `json:"address"`
 	Name        string         `json:"name"`

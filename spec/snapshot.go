@@ -1,7 +1,7 @@
 package spec
 
-// Snapshot is what the root disk of an instance holds when the block is applied first, kept as an image as long as the block
-// is there.
+// Snapshot is what the root disk of an instance holds when the block is applied first, kept as an image as long as the
+// block is there.
 type Snapshot struct {
 	Address  Address `json:"address"`
 	Name     string  `json:"name"`

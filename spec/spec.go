@@ -10,8 +10,9 @@ type MiB int64
 
 // Spec is everything one folder says, evaluated. The zero value is an empty folder.
 type Spec struct {
-	Fleet           string `json:"fleet,omitempty"`            // claimed on hosts; default "default"
-	Stack           string `json:"stack,omitempty"`            // owner of these blocks within the fleet; default "default"
+	Fleet string `json:"fleet,omitempty"` // claimed on hosts; default "default"
+	// owner of these blocks within the fleet; default "default"
+	Stack           string `json:"stack,omitempty"`
 	RequiredVersion string `json:"required_version,omitempty"` // a go-version constraint on the binary
 
 	Zones          []Zone          `json:"zones,omitempty"`
@@ -71,7 +72,8 @@ type Host struct {
 
 	Labels         map[string]string `json:"labels,omitempty"`
 	BridgeMappings map[string]string `json:"bridge_mappings,omitempty"` // physical network -> bridge on this host
-	VirtType       string            `json:"virt_type,omitempty"`       // "kvm", "qemu" or "" for the best the host can do
+	// "kvm", "qemu" or "" for the best the host can do
+	VirtType string `json:"virt_type,omitempty"`
 
 	ReservedMemory MiB `json:"reserved_host_memory,omitempty"`
 	ReservedCPUs   int `json:"reserved_host_cpus,omitempty"`
@@ -140,34 +142,39 @@ const DefaultImageRetention = 24 * time.Hour
 
 // Flavor is a size of instance.
 type Flavor struct {
-	Address    Address           `json:"address"`
-	Name       string            `json:"name"`
-	Source     Source            `json:"source,omitzero"`
-	VCPUs      int               `json:"vcpus"`
-	RAM        MiB               `json:"ram"`
-	Disk       MiB               `json:"disk"` // root disk; 0: as large as the image
-	Ephemeral  MiB               `json:"ephemeral,omitempty"`
-	Swap       MiB               `json:"swap,omitempty"`
-	MaxVCPUs   int               `json:"max_vcpus,omitempty"` // that its instances can be given while they run; 0: no more
+	Address   Address `json:"address"`
+	Name      string  `json:"name"`
+	Source    Source  `json:"source,omitzero"`
+	VCPUs     int     `json:"vcpus"`
+	RAM       MiB     `json:"ram"`
+	Disk      MiB     `json:"disk"` // root disk; 0: as large as the image
+	Ephemeral MiB     `json:"ephemeral,omitempty"`
+	Swap      MiB     `json:"swap,omitempty"`
+	// that its instances can be given while they run; 0: no more
+	MaxVCPUs   int               `json:"max_vcpus,omitempty"`
 	MaxRAM     MiB               `json:"max_ram,omitempty"`
 	ExtraSpecs map[string]string `json:"extra_specs,omitempty"`
 }
 
 // Image is a disk image that root disks are overlays of.
 type Image struct {
-	Address    Address           `json:"address"`
-	Name       string            `json:"name"`
-	Source     Source            `json:"source_at,omitzero"`
-	Location   string            `json:"source"`              // http(s) URL or absolute path of a local file
-	SecretURL  Secret            `json:"secret_url,omitzero"` // Location with its login, if it has one; see SetURL
-	Written    string            `json:"written,omitempty"`   // what somebody wrote, where that isn't Location and Checksum; see Wording
-	Digest     string            `json:"digest,omitempty"`    // "sha256:<hex>" of the content as it was found; "": not known
-	Checksum   string            `json:"checksum,omitempty"`  // "sha256:<hex>" or "sha512:<hex>"; "" for a local file: by its content
-	Format     string            `json:"format"`              // "qcow2" or "raw"; never guessed from content
+	Address   Address `json:"address"`
+	Name      string  `json:"name"`
+	Source    Source  `json:"source_at,omitzero"`
+	Location  string  `json:"source"`              // http(s) URL or absolute path of a local file
+	SecretURL Secret  `json:"secret_url,omitzero"` // Location with its login, if it has one; see SetURL
+	// what somebody wrote, where that isn't Location and Checksum; see Wording
+	Written string `json:"written,omitempty"`
+	// "sha256:<hex>" of the content as it was found; "": not known
+	Digest string `json:"digest,omitempty"`
+	// "sha256:<hex>" or "sha512:<hex>"; "" for a local file: by its content
+	Checksum   string            `json:"checksum,omitempty"`
+	Format     string            `json:"format"` // "qcow2" or "raw"; never guessed from content
 	MinDisk    MiB               `json:"min_disk,omitempty"`
 	MinRAM     MiB               `json:"min_ram,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"` // Nova's image properties (hw_architecture, ...)
-	Precache   *Precache         `json:"precache,omitempty"`   // nil: it is brought to hosts when something is built from it
+	// nil: it is brought to hosts when something is built from it
+	Precache *Precache `json:"precache,omitempty"`
 }
 
 // Network is what a NIC is plugged into. Exactly one of Bridge, PhysicalNetwork and LibvirtNetwork is set.
@@ -223,7 +230,8 @@ type Moved struct {
 	From   Address `json:"from"`
 	To     Address `json:"to"`
 	Source Source  `json:"source,omitzero"`
-	Shift  Shift   `json:"shift,omitempty"` // of one to or from an address that is in use; only the planner decides that
+	// of one to or from an address that is in use; only the planner decides that
+	Shift Shift `json:"shift,omitempty"`
 }
 
 // Now returns the address that a has once the move is made: it is about that very address, or all of a block.
@@ -231,7 +239,8 @@ func (m Moved) Now(a Address) Address {
 	if a == m.From {
 		return m.To
 	}
-	if rest, ok := strings.CutPrefix(string(a), string(m.From)); ok && rest[0] == '[' && m.From.Block() == m.From && m.To.Block() == m.To {
+	if rest, ok := strings.CutPrefix(string(a), string(m.From)); ok && rest[0] == '[' && m.From.Block() == m.From &&
+		m.To.Block() == m.To {
 		return m.To + Address(rest)
 	}
 	return a
@@ -245,7 +254,8 @@ type Removed struct {
 	From    Address `json:"from"`
 	Destroy bool    `json:"destroy"`
 	Source  Source  `json:"source,omitzero"`
-	// Parked is the address under which the record has it from then on, when another element takes its place in the list.
+	// Parked is the address under which the record has it from then on, when another element takes its place in the
+	// list.
 	Parked Address `json:"parked,omitempty"`
 }
 

@@ -8,8 +8,8 @@ import (
 // Topology is how vCPUs appear to a guest. The zero value leaves it to the hypervisor: a socket for each.
 type Topology struct{ Sockets, Cores, Threads int }
 
-// TopologyOf reads Nova's image properties hw_cpu_sockets, hw_cpu_cores and hw_cpu_threads. Of those that an image doesn't have,
-// the first one gets what is left of the vCPUs.
+// TopologyOf reads Nova's image properties hw_cpu_sockets, hw_cpu_cores and hw_cpu_threads. Of those that an image
+// doesn't have, the first one gets what is left of the vCPUs.
 func TopologyOf(properties map[string]string, vcpus int) (Topology, error) {
 	var t Topology
 	parts := []struct {

@@ -13,11 +13,18 @@ import (
 // works. Who only reads a record says nothing about operations that somebody left unfinished in it.
 func TestStatusDuringWork(t *testing.T) {
 	f := &fake{st: state.State{Fleet: "f", Mode: state.Sim, Revision: 1}}
-	f.st.Desired = state.NewDesired(&spec.Spec{Instances: []spec.Instance{{Address: "instance.web", State: spec.Running}}})
-	f.st.Instances = f.st.Instances.With("instance.web", &state.Instance{Address: "instance.web", Host: "host.a", Phase: state.Building})
+	f.st.Desired = state.NewDesired(&spec.Spec{
+		Instances: []spec.Instance{{Address: "instance.web", State: spec.Running}},
+	})
+	f.st.Instances = f.st.Instances.With("instance.web",
+		&state.Instance{Address: "instance.web", Host: "host.a", Phase: state.Building})
 	f.st.Operations = f.st.Operations.
-		With("1-0", &state.Operation{ID: "1-0", Action: state.Create, Instance: "instance.web", To: "host.a", Phase: state.Running}).
-		With("1-1", &state.Operation{ID: "1-1", Action: state.Create, Instance: "instance.later", To: "host.a", Phase: state.Pending})
+		With("1-0", &state.Operation{
+			ID: "1-0", Action: state.Create, Instance: "instance.web", To: "host.a", Phase: state.Running,
+		}).
+		With("1-1", &state.Operation{
+			ID: "1-1", Action: state.Create, Instance: "instance.later", To: "host.a", Phase: state.Pending,
+		})
 	works := serve(t, f, api.Ports{Executor: f, Identity: wire.Identity{Command: "apply", PID: 7}})
 	got, err := works.Status(t.Context(), wire.StatusRequest{})
 	if err != nil {

@@ -35,7 +35,8 @@ type fake struct {
 func (f *fake) State() state.State { return f.st }
 func (f *fake) Observe(context.Context, *spec.Spec) (*planner.Observed, error) {
 	return &planner.Observed{At: time.Unix(100, 0), Hosts: map[spec.Address]*planner.HostObservation{
-		"host.a": {Reachable: true, Claimed: true, LastSeen: time.Unix(99, 0), Inventory: state.Inventory{VCPUs: 4, MemoryMiB: 1024}},
+		"host.a": {Reachable: true, Claimed: true, LastSeen: time.Unix(99, 0),
+			Inventory: state.Inventory{VCPUs: 4, MemoryMiB: 1024}},
 	}}, nil
 }
 
@@ -104,9 +105,16 @@ func serve(t *testing.T, f *fake, ports api.Ports) *client.Client {
 }
 
 func TestPlanTravels(t *testing.T) {
-	f := &fake{plan: &planner.Plan{Digest: "d", Changes: []planner.Change{{Address: "instance.web", Action: planner.ActCreate, To: "host.a"}}}}
+	f := &fake{
+		plan: &planner.Plan{
+			Digest: "d", Changes: []planner.Change{{Address: "instance.web", Action: planner.ActCreate, To: "host.a"}},
+		},
+	}
 	c := serve(t, f, api.Ports{Identity: wire.Identity{Version: "1.2.3", Mode: "sim"}, ReadOnly: "because"})
-	sent := &spec.Spec{Fleet: "f", Hosts: []spec.Host{{Address: "host.a", Name: "a", Zone: "zone.z"}}, Zones: []spec.Zone{{Address: "zone.z", Name: "z"}}}
+	sent := &spec.Spec{
+		Fleet: "f", Hosts: []spec.Host{{Address: "host.a", Name: "a", Zone: "zone.z"}},
+		Zones: []spec.Zone{{Address: "zone.z", Name: "z"}},
+	}
 	encoded, err := api.EncodeSpec(sent)
 	if err != nil {
 		t.Fatal(err)
@@ -121,8 +129,9 @@ func TestPlanTravels(t *testing.T) {
 	want := &wire.Plan{
 		FormatVersion: wire.PlanFormat, Version: "1.2.3", Mode: "sim", Digest: "d", ReadOnly: "because",
 		Changes:  []wire.Change{{Address: "instance.web", Action: "create", To: "host.a"}},
-		Unplaced: []wire.Unplaced{}, Errors: []wire.Message{}, Warnings: []wire.Message{}, Operations: []wire.Operation{},
-		Hosts: []wire.PlanHost{{Address: "host.a", Name: "a", Zone: "z", Reachable: true, SeenAgo: 1000}},
+		Unplaced: []wire.Unplaced{}, Errors: []wire.Message{}, Warnings: []wire.Message{},
+		Operations: []wire.Operation{},
+		Hosts:      []wire.PlanHost{{Address: "host.a", Name: "a", Zone: "z", Reachable: true, SeenAgo: 1000}},
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("plan (-want +got):\n%s", diff)
@@ -130,7 +139,9 @@ func TestPlanTravels(t *testing.T) {
 }
 
 func TestApplyStreamsUntilSettled(t *testing.T) {
-	run := state.Operation{ID: "1-0", Action: state.Create, Instance: "instance.web", To: "host.a", Phase: state.Running}
+	run := state.Operation{
+		ID: "1-0", Action: state.Create, Instance: "instance.web", To: "host.a", Phase: state.Running,
+	}
 	done, failed := run, run
 	done.Phase = state.Done
 	failed.ID, failed.Phase, failed.Error = "1-1", state.Failed, "no space"
@@ -169,7 +180,10 @@ func TestStaleApplyReturnsTheNewPlan(t *testing.T) {
 	f := &fake{approved: planner.Approved{Stale: true, Plan: &planner.Plan{Digest: "new"}}}
 	c := serve(t, f, api.Ports{Executor: f})
 	var got []wire.Event
-	if err := c.Apply(t.Context(), wire.ApplyRequest{Digest: "old"}, func(e wire.Event) error { got = append(got, e); return nil }); err != nil {
+	if err := c.Apply(t.Context(), wire.ApplyRequest{Digest: "old"}, func(e wire.Event) error {
+		got = append(got, e)
+		return nil
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if len(got) != 1 || got[0].Type != wire.EventStale || got[0].Plan.Digest != "new" {
@@ -180,7 +194,9 @@ func TestStaleApplyReturnsTheNewPlan(t *testing.T) {
 func TestErrorsKeepTheirCode(t *testing.T) {
 	var stack string
 	f := &fake{}
-	c := serve(t, f, api.Ports{ReadOnly: ".novaplan is read-only", Panicked: func(_ any, s []byte) { stack = string(s) }})
+	c := serve(t, f, api.Ports{
+		ReadOnly: ".novaplan is read-only", Panicked: func(_ any, s []byte) { stack = string(s) },
+	})
 	for name, tc := range map[string]struct {
 		call func() error
 		code string
@@ -308,12 +324,16 @@ func TestViewersAreTold(t *testing.T) {
 func TestStatusJoinsRecordAndSight(t *testing.T) {
 	f := &fake{st: state.State{Fleet: "f", Mode: state.Sim, Revision: 1}}
 	f.st.Desired = state.NewDesired(&spec.Spec{
-		Hosts:     []spec.Host{{Address: "host.a", Name: "a", Mode: spec.ModeActive, ReservedMemory: 24}},
-		Flavors:   []spec.Flavor{{Address: "flavor.s", VCPUs: 2, RAM: 512}},
-		Instances: []spec.Instance{{Address: "instance.web", Flavor: "flavor.s", State: spec.Running}, {Address: "instance.new", Flavor: "flavor.s", State: spec.Running}},
+		Hosts:   []spec.Host{{Address: "host.a", Name: "a", Mode: spec.ModeActive, ReservedMemory: 24}},
+		Flavors: []spec.Flavor{{Address: "flavor.s", VCPUs: 2, RAM: 512}},
+		Instances: []spec.Instance{
+			{Address: "instance.web", Flavor: "flavor.s", State: spec.Running},
+			{Address: "instance.new", Flavor: "flavor.s", State: spec.Running},
+		},
 	})
 	f.st.Instances = f.st.Instances.With("instance.web", &state.Instance{
-		Address: "instance.web", Host: "host.a", UUID: "u", Phase: state.Active, Size: state.Size{VCPUs: 2, MemoryMiB: 512},
+		Address: "instance.web", Host: "host.a", UUID: "u", Phase: state.Active,
+		Size: state.Size{VCPUs: 2, MemoryMiB: 512},
 		NICs: []state.NIC{{MAC: "52:54:00:00:00:01", IP: "10.0.0.5"}},
 	})
 	c := serve(t, f, api.Ports{})

@@ -22,9 +22,12 @@ func (h *Handler) applyRoutes() {
 	register(h, operators(), huma.Operation{
 		OperationID: "apply", Method: http.MethodPost, Path: "/v1/apply", Tags: []string{"apply"},
 		Summary: "Approve a plan that was seen",
-		Description: "The work goes on when the client goes away. With Accept: text/event-stream the answer is what happens, until " +
-			"nothing of it is under way any more. When the plan would be another one now, nothing is approved and the problem " +
-			"(or the event stale) holds the new plan. A repeated Idempotency-Key is answered with what became of the first.",
+		Description: "The work goes on when the client goes away. With Accept: text/event-stream the answer is what " +
+			"happens, until " +
+			"nothing of it is under way any more. When the plan would be another one now, " +
+			"nothing is approved and the problem " +
+			"(or the event stale) holds the new plan. A repeated Idempotency-Key is answered with what became of " +
+			"the first.",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
 		Responses: map[string]*huma.Response{"200": {Description: "It is approved", Content: map[string]*huma.MediaType{
 			"application/json":  {Schema: schema(wire.Applied{})},
@@ -93,7 +96,8 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 		_, w := humago.Unwrap(hc)
 		if !streams {
 			writeJSON(w, wire.Applied{
-				Request: approval.Request, Revision: approved.Revision, Operations: h.recorded(approved.Operations), Repeated: approved.Repeated,
+				Request: approval.Request, Revision: approved.Revision, Operations: h.recorded(approved.Operations),
+				Repeated: approved.Repeated,
 			})
 			return
 		}
@@ -102,13 +106,18 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 }
 
 // stream tells what became of an approval until it is settled.
-func (h *Handler) stream(ctx context.Context, s *stream, a *planner.Approval, approved *planner.Approved, progress <-chan planner.Progress) {
+func (h *Handler) stream(
+	ctx context.Context, s *stream, a *planner.Approval, approved *planner.Approved, progress <-chan planner.Progress,
+) {
 	if !approved.Stale && approved.Revision > a.Base {
 		s.ending = h.spans.begin(h.Planner.State(), approved.Revision)
 		defer s.ending()
 	}
 	if approved.Stale {
-		s.send(wire.Event{FormatVersion: wire.EventFormat, Type: wire.EventStale, Plan: h.wirePlan(approved.Plan, nil, a.Spec, a.Options)})
+		s.send(wire.Event{
+			FormatVersion: wire.EventFormat, Type: wire.EventStale,
+			Plan: h.wirePlan(approved.Plan, nil, a.Spec, a.Options),
+		})
 		return
 	}
 	s.send(wire.Event{
@@ -147,7 +156,9 @@ func (h *Handler) approvalOf(ctx context.Context, in *applyInput) (planner.Appro
 		}
 	}
 	if !plainID(a.Request) {
-		return a, &wire.Error{Code: CodeInvalid, Message: "a request id has up to 64 letters, digits, dots, dashes and underscores"}
+		return a, &wire.Error{
+			Code: CodeInvalid, Message: "a request id has up to 64 letters, digits, dots, dashes and underscores",
+		}
 	}
 	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok { // whoever approves it has another folder, if any
 		a.Message, a.Commit = cmp.Or(a.Message, p.Manifest.Message), p.Manifest.Commit
@@ -211,7 +222,9 @@ func (h *Handler) withdraw(ctx context.Context, request string) error {
 		return nil
 	}
 	c := callOf(ctx)
-	command := &state.Cancel{Operations: pending, Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String()}
+	command := &state.Cancel{
+		Operations: pending, Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String(),
+	}
 	if st.Level >= state.LevelServed {
 		command.Request, command.From = c.request, c.caller.From
 	}

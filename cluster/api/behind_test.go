@@ -38,7 +38,11 @@ func newAbsentee(t *testing.T) *absentee {
 	ports.Planner, ports.Executor, ports.Record = before, nil, readsOnly{a.rec}
 	ports.Leader = func() (string, bool) { return a.inner.Listener.Addr().String(), false }
 	ports.Forward, ports.Behind = a.inner.Client().Transport, a.behind.Load
-	ports.Auth = &auth.Authenticator{Tokens: before.State, Certificate: func(tls.ConnectionState) (auth.Holder, bool) { return a.holder, a.holder.Name != "" }}
+	ports.Auth = &auth.Authenticator{
+		Tokens: before.State, Certificate: func(tls.ConnectionState) (auth.Holder, bool) {
+			return a.holder, a.holder.Name != ""
+		},
+	}
 	a.server = httptest.NewUnstartedServer(api.New(ports))
 	a.server.Config.ConnContext = auth.ConnContext
 	a.server.StartTLS()
@@ -66,8 +70,8 @@ func (a *absentee) get(t *testing.T, path string, header http.Header) string {
 	return p.Code
 }
 
-// TestWhoWasRevokedMeanwhile isn't let in by a member that was away: the leader decides what is asked of it, and nobody is told
-// anything else before the member has caught up. Without a leader it tells what it knows to whom it knows.
+// TestWhoWasRevokedMeanwhile isn't let in by a member that was away: the leader decides what is asked of it, and nobody
+// is told anything else before the member has caught up. Without a leader it tells what it knows to whom it knows.
 func TestWhoWasRevokedMeanwhile(t *testing.T) {
 	a := newAbsentee(t)
 	bearer := func(text string) http.Header { return http.Header{"Authorization": {"Bearer " + text}} }
@@ -90,13 +94,16 @@ func TestWhoWasRevokedMeanwhile(t *testing.T) {
 		header                http.Header
 		asked, stale, without string // codes: through the leader, of the member itself, of that when nobody leads
 	}{
-		"a revoked token":              {header: revoked, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
-		"another token":                {header: other, stale: api.CodeUnavailable},
-		"a new token":                  {header: bearer(text), asked: api.CodeUnavailable, stale: api.CodeUnavailable, without: api.CodeUnauthorized},
-		"a revoked certificate":        {holder: alice, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
-		"another certificate":          {holder: auth.Holder{Name: "bob", Role: "viewer", Serial: "3f9b"}, stale: api.CodeUnavailable},
-		"a revoked member":             {holder: thief, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
-		"the word of a revoked member": {holder: thief, header: vouched, asked: api.CodeNoLeader, stale: api.CodeUnavailable},
+		"a revoked token": {header: revoked, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
+		"another token":   {header: other, stale: api.CodeUnavailable},
+		"a new token": {header: bearer(text), asked: api.CodeUnavailable, stale: api.CodeUnavailable,
+			without: api.CodeUnauthorized},
+		"a revoked certificate": {holder: alice, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
+		"another certificate": {holder: auth.Holder{Name: "bob", Role: "viewer", Serial: "3f9b"},
+			stale: api.CodeUnavailable},
+		"a revoked member": {holder: thief, asked: api.CodeUnauthorized, stale: api.CodeUnavailable},
+		"the word of a revoked member": {holder: thief, header: vouched, asked: api.CodeNoLeader,
+			stale: api.CodeUnavailable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a.holder = test.holder

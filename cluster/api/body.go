@@ -13,8 +13,8 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 )
 
-// bodies reads the JSON of requests. What a route doesn't know in a body, or misses there, refuses the request: a misspelt
-// field would count as one that was left out, and a fleet whose instances were left out is one that is to go.
+// bodies reads the JSON of requests. What a route doesn't know in a body, or misses there, refuses the request: a
+// misspelt field would count as one that was left out, and a fleet whose instances were left out is one that is to go.
 type bodies struct {
 	registry huma.Registry
 	checked  map[reflect.Type]*huma.Schema // of bodies whose values have bounds too
@@ -59,8 +59,8 @@ func (b *bodies) unmarshal(data []byte, v any) misfits {
 // mostMisfits is how many mistakes of one body are told.
 const mostMisfits = 20
 
-// misfitsOf compares JSON with the type that it is for: fields that the type doesn't have, in this spelling, or that come
-// twice, fields that are missing, values of another kind, and whatever follows the value.
+// misfitsOf compares JSON with the type that it is for: fields that the type doesn't have, in this spelling, or that
+// come twice, fields that are missing, values of another kind, and whatever follows the value.
 func misfitsOf(data []byte, t reflect.Type) misfits {
 	r := &bodyReader{dec: json.NewDecoder(bytes.NewReader(data))}
 	r.dec.UseNumber()

@@ -64,7 +64,8 @@ func (f *bodyField) nullable() bool {
 // longestField is how long a name may be that is compared with others.
 const longestField = 100
 
-// advice names the field that was probably meant: another spelling, one of an object inside or beside, else what there is.
+// advice names the field that was probably meant: another spelling, one of an object inside or beside, else what there
+// is.
 func (fields bodyFields) advice(name, at string) string {
 	for _, f := range fields {
 		if loose(f.name) == loose(name) {

@@ -89,8 +89,8 @@ func (d *document) sample(s *schema, chunks any) any {
 	return 1
 }
 
-// spoilt calls use with every way to spoil a body: for each object in it an unknown field, each field in capitals, twice and, where it is
-// required, missing.
+// spoilt calls use with every way to spoil a body: for each object in it an unknown field, each field in capitals,
+// twice and, where it is required, missing.
 func (d *document) spoilt(s *schema, value any, at string, whole func(any) string, use func(what, field, body string)) {
 	s = d.resolve(s)
 	if list, ok := value.([]any); ok {
@@ -108,7 +108,8 @@ func (d *document) spoilt(s *schema, value any, at string, whole func(any) strin
 	}
 	use("unknown", at+".nonsense", with(func(o map[string]any) { o["nonsense"] = map[string]any{"a": []any{1, nil}} }))
 	for _, name := range slices.Sorted(maps.Keys(object)) {
-		use("in capitals", at+"."+strings.ToUpper(name), with(func(o map[string]any) { o[strings.ToUpper(name)] = o[name]; delete(o, name) }))
+		use("in capitals", at+"."+strings.ToUpper(name),
+			with(func(o map[string]any) { o[strings.ToUpper(name)] = o[name]; delete(o, name) }))
 		twice := with(func(o map[string]any) { o["\x01"] = o[name] })
 		use("twice", at+"."+name, strings.Replace(twice, `"\u0001"`, fmt.Sprintf("%q", name), 1))
 		if slices.Contains(s.Required, name) {
@@ -159,12 +160,15 @@ func TestNoRouteReadsOverAMistake(t *testing.T) {
 			}
 			value := d.sample(content.Schema, chunks)
 			text := func(v any) string { data, _ := json.Marshal(v); return string(data) }
-			if status, answer := h.raw(state.Viewer, "POST", "/v1/plan", text(value), nil); path == "/v1/status" && status != http.StatusOK {
+			if status, answer := h.raw(state.Viewer, "POST", "/v1/plan", text(value), nil); path == "/v1/status" &&
+				status != http.StatusOK {
 				t.Errorf("the control is refused: %d %.300s", status, answer)
 			}
 			refused(route, at, "with something after it", "body", text(value)+`{}`)
 			refused(route, at, "cut off", "body", strings.TrimSuffix(text(value), "}"))
-			d.spoilt(content.Schema, value, "body", text, func(what, field, body string) { refused(route, at, what, field, body) })
+			d.spoilt(content.Schema, value, "body", text, func(what, field, body string) {
+				refused(route, at, what, field, body)
+			})
 		}
 	}
 	if tried < 200 {
@@ -190,7 +194,8 @@ func TestNearestField(t *testing.T) {
 		`[]`:                                    `body: is a list, want an object`,
 		`{"from":{"revision":"1"}}`:             `body.from.revision: is a string, want a number`,
 	} {
-		if status, text := h.raw(state.Viewer, "POST", "/v1/plan", body, nil); status != http.StatusUnprocessableEntity || !strings.Contains(text, want) {
+		if status, text := h.raw(state.Viewer, "POST", "/v1/plan", body,
+			nil); status != http.StatusUnprocessableEntity || !strings.Contains(text, want) {
 			t.Errorf("%s: %d %s", body, status, text)
 		}
 	}
@@ -203,25 +208,33 @@ func TestChunksAreReadAsStrictly(t *testing.T) {
 		change func(block map[string]any)
 		want   string
 	}{
-		"nothing":       {func(map[string]any) {}, ""},
-		"a misspelling": {func(b map[string]any) { b["flavour"] = b["flavor"]; delete(b, "flavor") }, `there is no field \"flavour\": did you mean \"flavor\"?`},
-		"letter case":   {func(b map[string]any) { b["Flavor"] = b["flavor"]; delete(b, "flavor") }, `it is written \"flavor\"`},
-		"nested":        {func(b map[string]any) { b["nics"] = []any{map[string]any{"netwrok": "network.lan"}} }, `there is no field \"nics[0].netwrok\": did you mean \"network\"?`},
-		"no address":    {func(b map[string]any) { delete(b, "address") }, `is not an address`},
-		"a second one":  {func(b map[string]any) { b["address"] = "host.kvm1" }, `host.kvm1 is there twice`},
+		"nothing": {func(map[string]any) {}, ""},
+		"a misspelling": {func(b map[string]any) {
+			b["flavour"] = b["flavor"]
+			delete(b, "flavor")
+		}, `there is no field \"flavour\": did you mean \"flavor\"?`},
+		"letter case": {func(b map[string]any) { b["Flavor"] = b["flavor"]; delete(b, "flavor") },
+			`it is written \"flavor\"`},
+		"nested": {func(b map[string]any) {
+			b["nics"] = []any{map[string]any{"netwrok": "network.lan"}}
+		}, `there is no field \"nics[0].netwrok\": did you mean \"network\"?`},
+		"no address":   {func(b map[string]any) { delete(b, "address") }, `is not an address`},
+		"a second one": {func(b map[string]any) { b["address"] = "host.kvm1" }, `host.kvm1 is there twice`},
 	} {
 		encoded := h.encoded(fleet(1, ""))
 		for i := range encoded.Chunks {
 			encoded.Chunks[i] = recoded(t, encoded.Chunks[i], c.change)
 		}
 		status, text := h.raw(state.Viewer, "POST", "/v1/plan", wire.PlanRequest{Spec: encoded}, nil)
-		if want := http.StatusUnprocessableEntity; c.want != "" && (status != want || !strings.Contains(text, c.want)) || c.want == "" && status != http.StatusOK {
+		if want := http.StatusUnprocessableEntity; c.want != "" &&
+			(status != want || !strings.Contains(text, c.want)) || c.want == "" && status != http.StatusOK {
 			t.Errorf("%s: %d %.400s", name, status, text)
 		}
 	}
 	encoded := h.encoded(fleet(1, ""))
 	encoded.Chunks[0].Data = append(slices.Clone(encoded.Chunks[0].Data), 0)
-	if status, text := h.raw(state.Viewer, "POST", "/v1/plan", wire.PlanRequest{Spec: encoded}, nil); status != http.StatusUnprocessableEntity {
+	if status, text := h.raw(state.Viewer, "POST", "/v1/plan", wire.PlanRequest{Spec: encoded},
+		nil); status != http.StatusUnprocessableEntity {
 		t.Errorf("a damaged chunk: %d %.300s", status, text)
 	}
 }
@@ -282,7 +295,8 @@ func TestASpecWithoutBlocks(t *testing.T) {
 		"submit":       {"/v1/plans", wire.SubmitRequest{Spec: empty, Base: p.Base, Digest: p.Digest, Why: []string{}}},
 	} {
 		status, text := h.raw(state.Operator, "POST", ask.path, ask.body, nil)
-		if status != http.StatusUnprocessableEntity || !strings.Contains(text, "only novaplan destroy ends everything") {
+		if status != http.StatusUnprocessableEntity ||
+			!strings.Contains(text, "only novaplan destroy ends everything") {
 			t.Errorf("%s: %d %.300s", name, status, text)
 		}
 	}
@@ -293,7 +307,8 @@ func TestASpecWithoutBlocks(t *testing.T) {
 	h.destroy(operator)
 	before := h.rec.State().Revision
 	h.apply(operator, full, "r3")
-	if status, text := h.raw(state.Operator, "POST", "/v1/plan", wire.PlanRequest{From: wire.From{Revision: before}}, nil); status != http.StatusUnprocessableEntity {
+	if status, text := h.raw(state.Operator, "POST", "/v1/plan", wire.PlanRequest{From: wire.From{Revision: before}},
+		nil); status != http.StatusUnprocessableEntity {
 		t.Errorf("rollback to revision %d: %d %.300s", before, status, text)
 	}
 }

@@ -87,7 +87,8 @@ func TestNoCallerTakesAllTurns(t *testing.T) {
 		b := newBudget(1 << 40)
 		large := func(name string) *reservation { return reserve(t, b, state.Operator, name, 20, "") }
 		first, ctx := large("careless"), t.Context()
-		if first.awaitTurn(ctx) != nil || large("careless").awaitTurn(ctx) == nil || large("other").awaitTurn(ctx) != nil {
+		if first.awaitTurn(ctx) != nil || large("careless").awaitTurn(ctx) == nil ||
+			large("other").awaitTurn(ctx) != nil {
 			t.Fatal("want one turn for each caller")
 		}
 		time.AfterFunc(time.Second, first.endTurn)
@@ -184,8 +185,9 @@ func TestLargeFleetFitsAViewersShare(t *testing.T) {
 	s := &spec.Spec{Instances: make([]spec.Instance, 1100)}
 	for i := range s.Instances {
 		s.Instances[i] = spec.Instance{
-			Address: spec.NewAddress("instance", fmt.Sprint("vm", i)), Name: fmt.Sprint("vm", i), Flavor: "flavor.small",
-			Image: "image.debian", NICs: make([]spec.NIC, 2), Metadata: map[string]string{"team": "web"},
+			Address: spec.NewAddress("instance", fmt.Sprint("vm", i)), Name: fmt.Sprint("vm", i),
+			Flavor: "flavor.small",
+			Image:  "image.debian", NICs: make([]spec.NIC, 2), Metadata: map[string]string{"team": "web"},
 		}
 	}
 	_, chunks, err := state.EncodeSpec(s)

@@ -17,7 +17,9 @@ func TestCanaries(t *testing.T) {
 	h := newHouse(t)
 	secret := func(text string) *wire.Spec {
 		s := fleet(1, text)
-		s.Hosts[0].Fence = &spec.Fence{Agent: "fence_ipmilan", Options: map[string]spec.Secret{"password": spec.NewSecret(fence)}}
+		s.Hosts[0].Fence = &spec.Fence{
+			Agent: "fence_ipmilan", Options: map[string]spec.Secret{"password": spec.NewSecret(fence)},
+		}
 		return h.encoded(s)
 	}
 	h.apply(h.as(state.Operator), secret(userData), "q1")
@@ -35,7 +37,8 @@ func TestCanaries(t *testing.T) {
 		}
 		_, places[path] = h.raw(state.Admin, method, path, nil, nil)
 	}
-	_, places["explain"] = h.raw(state.Viewer, http.MethodPost, "/v1/explain", wire.ExplainRequest{Address: "instance.vm[0]"}, nil)
+	_, places["explain"] = h.raw(state.Viewer, http.MethodPost,
+		"/v1/explain", wire.ExplainRequest{Address: "instance.vm[0]"}, nil)
 	_, places["plan"] = h.raw(state.Viewer, http.MethodPost, "/v1/plan", wire.PlanRequest{Spec: secret(userData)}, nil)
 	var snapshot bytes.Buffer
 	if err := state.Snapshot(h.rec.State(), &snapshot); err != nil {

@@ -12,12 +12,15 @@ import (
 
 func (h *Handler) certificateRoutes() {
 	register(h, admins(), huma.Operation{
-		OperationID: "revoke-certificate", Method: http.MethodPost, Path: "/v1/certificates/revoked", Tags: []string{"certificates"},
+		OperationID: "revoke-certificate", Method: http.MethodPost, Path: "/v1/certificates/revoked",
+		Tags:    []string{"certificates"},
 		Summary: "Revoke a certificate at once, of a person, a program or a member", DefaultStatus: http.StatusOK,
-		Description: "Every member refuses it from when it has applied that, and ends the connections that it opened. It may be repeated.",
+		Description: "Every member refuses it from when it has applied that, " +
+			"and ends the connections that it opened. It may be repeated.",
 	}, h.revokeCertificate)
 	register(h, admins(), huma.Operation{
-		OperationID: "revoked-certificates", Method: http.MethodGet, Path: "/v1/certificates/revoked", Tags: []string{"certificates"},
+		OperationID: "revoked-certificates", Method: http.MethodGet, Path: "/v1/certificates/revoked",
+		Tags:    []string{"certificates"},
 		Summary: "The certificates that are revoked and haven't ended long ago",
 	}, h.revokedCertificates)
 }
@@ -28,7 +31,9 @@ func (h *Handler) revokeCertificate(ctx context.Context, req *in[wire.Revocation
 	}
 	serial := state.SerialForm(req.Body.Serial)
 	if serial == "" {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "a serial number is hexadecimal, as novaplan tls cert show has it"}
+		return nil, &wire.Error{
+			Code: CodeInvalid, Message: "a serial number is hexadecimal, as novaplan tls cert show has it",
+		}
 	}
 	c := callOf(ctx)
 	return &out[struct{}]{}, h.propose(ctx, state.Command{RevokeCertificate: &state.RevokeCertificate{

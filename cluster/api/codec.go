@@ -22,8 +22,9 @@ func EncodeSpec(s *spec.Spec) (*wire.Spec, error) {
 	return &wire.Spec{Chunks: each(chunks, func(c *state.Chunk) wire.Chunk { return wire.Chunk(*c) })}, nil
 }
 
-// DecodeSpec is the inverse of EncodeSpec. It refuses what EncodeSpec never writes: no chunk at all, a chunk that isn't what its
-// digest says, blocks without an address or with that of another one. Parts that got lost on the way would count as removed.
+// DecodeSpec is the inverse of EncodeSpec. It refuses what EncodeSpec never writes: no chunk at all, a chunk that isn't
+// what its digest says, blocks without an address or with that of another one. Parts that got lost on the way would
+// count as removed.
 func DecodeSpec(w *wire.Spec) (*spec.Spec, error) {
 	if w == nil || len(w.Chunks) == 0 {
 		return nil, errors.New("it has no chunks: even a spec without blocks has one")
@@ -38,7 +39,8 @@ func DecodeSpec(w *wire.Spec) (*spec.Spec, error) {
 	var unknown *state.UnknownFieldError
 	if errors.As(err, &unknown) {
 		name := unknown.Place[strings.LastIndex(unknown.Place, ".")+1:]
-		return nil, fmt.Errorf("there is no field %q%s", unknown.Place, namedFields(unknown.Known).advice(name, unknown.Place))
+		return nil, fmt.Errorf("there is no field %q%s",
+			unknown.Place, namedFields(unknown.Known).advice(name, unknown.Place))
 	}
 	if err != nil {
 		return nil, err

@@ -46,7 +46,9 @@ func (h *Handler) console(ctx context.Context, req *consoleInput) (*huma.StreamR
 		return nil, h.readOnly()
 	}
 	if _, ok := h.Planner.State().Instances.Get(string(address)); !ok {
-		return nil, &wire.Error{Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address)}
+		return nil, &wire.Error{
+			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
+		}
 	}
 	h.note(ctx, state.Note{Kind: "console", Address: address, Message: "console opened"})
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
@@ -64,7 +66,8 @@ func (h *Handler) console(ctx context.Context, req *consoleInput) (*huma.StreamR
 	}}, nil
 }
 
-// display turns the connection into that to a VNC server, and says who else has one. Who says nothing only asks whether there is one.
+// display turns the connection into that to a VNC server, and says who else has one. Who says nothing only asks whether
+// there is one.
 func (h *Handler) display(ctx context.Context, w http.ResponseWriter, address spec.Address) {
 	header := ""
 	if others := h.watching.names(address); others != "" {
@@ -103,7 +106,10 @@ func (h *Handler) scrollBack(ctx context.Context, w io.Writer, address spec.Addr
 
 // connect hands the connection over to serve. A stream of text ends with what went wrong, any other one is that when
 // nothing else came.
-func (h *Handler) connect(ctx context.Context, w http.ResponseWriter, serve func(context.Context, *consoleStream) error, text bool, header string) {
+func (h *Handler) connect(
+	ctx context.Context, w http.ResponseWriter, serve func(context.Context, *consoleStream) error, text bool,
+	header string,
+) {
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if errors.Is(err, http.ErrNotSupported) {
 		err = &wire.Error{Code: CodeInvalid, Message: "a console takes over its connection: ask for it over HTTP/1.1"}
@@ -113,7 +119,8 @@ func (h *Handler) connect(ctx context.Context, w http.ResponseWriter, serve func
 		return
 	}
 	defer conn.Close()
-	if _, err := fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s\r\n", ConsoleProtocol, header); err != nil {
+	if _, err := fmt.Fprintf(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n%s\r\n",
+		ConsoleProtocol, header); err != nil {
 		return
 	}
 	ctx, cancel := h.whileIn(context.WithoutCancel(ctx))

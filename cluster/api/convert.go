@@ -99,7 +99,8 @@ func fromMessage(m *planner.Message) wire.Message {
 func fromOperation(o *state.Operation) wire.Operation {
 	w := wire.Operation{
 		ID: o.ID, Action: string(o.Action), Instance: string(o.Instance), From: string(o.From), To: string(o.To),
-		Kind: string(o.Kind), Image: string(o.Image), After: o.After, Phase: string(o.Phase), Error: spec.WithoutLogins(o.Error),
+		Kind: string(o.Kind), Image: string(o.Image), After: o.After, Phase: string(o.Phase),
+		Error:  spec.WithoutLogins(o.Error),
 		Forced: slices.Contains(o.Steps, state.StepForced),
 	}
 	if o.Volume != nil {

@@ -62,7 +62,8 @@ func attributesOf(old, next any) []wire.Attribute {
 	var out []wire.Attribute
 	for i := range a.NumField() {
 		field := a.Type().Field(i)
-		if field.Type == reflect.TypeFor[spec.Source]() || field.Name == "Address" || reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
+		if field.Type == reflect.TypeFor[spec.Source]() || field.Name == "Address" ||
+			reflect.DeepEqual(a.Field(i).Interface(), b.Field(i).Interface()) {
 			continue
 		}
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
@@ -97,8 +98,8 @@ func shown(v reflect.Value) string {
 	return string(data)
 }
 
-// cleaned copies a value into what JSON has, with a word in place of each secret. It knows the shapes that a spec is made
-// of; of any other it shows nothing.
+// cleaned copies a value into what JSON has, with a word in place of each secret. It knows the shapes that a spec is
+// made of; of any other it shows nothing.
 func cleaned(v reflect.Value, word func(spec.Secret) string) any {
 	if s, ok := v.Interface().(spec.Secret); ok {
 		if s.IsZero() {
@@ -144,8 +145,8 @@ func cleaned(v reflect.Value, word func(spec.Secret) string) any {
 	return sensitive
 }
 
-// secretsDiffer reports whether two values that look alike hide different secrets. The same one sealed with another key is
-// no other.
+// secretsDiffer reports whether two values that look alike hide different secrets. The same one sealed with another key
+// is no other.
 func secretsDiffer(a, b reflect.Value) bool {
 	compared := func(s spec.Secret) string { return hex.EncodeToString(s.HMAC) }
 	return !reflect.DeepEqual(cleaned(a, compared), cleaned(b, compared))

@@ -20,8 +20,10 @@ func (h *Handler) eventRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "events", Method: http.MethodGet, Path: "/v1/events", Tags: []string{"history"},
 		Summary: "What happens, from any point of the history on",
-		Description: "Events of the history have their number as id, each exactly once: resume with Last-Event-ID or index=. Those " +
-			"after an index that is older than what is kept are answered with 410 and the code compacted. With progress=true the progress of operations " +
+		Description: "Events of the history have their number as id, each exactly once: " +
+			"resume with Last-Event-ID or index=. Those " +
+			"after an index that is older than what is kept are answered with 410 and the code compacted. " +
+			"With progress=true the progress of operations " +
 			"comes between, without an id and without promise.",
 		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
 			eventStream: {Schema: schemaOf(h.huma, wire.HistoryEvent{})},
@@ -63,7 +65,11 @@ func (h *Handler) events(ctx context.Context, req *eventsInput) (*huma.StreamRes
 		return nil, err
 	}
 	if after > st.LastEvent && req.Stale { // this member is behind, or the record was replaced: a leader knows
-		return nil, &wire.Error{Code: CodeUnavailable, Message: fmt.Sprintf("this member knows the events up to %d only: ask another, or without stale", st.LastEvent)}
+		return nil, &wire.Error{
+			Code: CodeUnavailable,
+			Message: fmt.Sprintf("this member knows the events up to %d only: ask another, or without stale",
+				st.LastEvent),
+		}
 	}
 	if err := Resumable(after, st.OldestEvent(), st.LastEvent); err != nil {
 		return nil, err
@@ -78,7 +84,8 @@ func (h *Handler) events(ctx context.Context, req *eventsInput) (*huma.StreamRes
 	}}, nil
 }
 
-// Resumable says why nobody can go on after an event in a history that has those from oldest to newest; nil: it can be done.
+// Resumable says why nobody can go on after an event in a history that has those from oldest to newest; nil: it can be
+// done.
 func Resumable(after, oldest, newest uint64) error {
 	switch {
 	case after+1 < oldest:
@@ -91,15 +98,18 @@ func Resumable(after, oldest, newest uint64) error {
 
 func compacted(after, oldest uint64) error {
 	return &wire.Error{
-		Code: CodeCompacted, Message: fmt.Sprintf("events after %d are gone, the oldest that is kept is %d", after, oldest),
-		Detail: []string{"Look at the state as it is now, then follow from there."},
+		Code:    CodeCompacted,
+		Message: fmt.Sprintf("events after %d are gone, the oldest that is kept is %d", after, oldest),
+		Detail:  []string{"Look at the state as it is now, then follow from there."},
 	}
 }
 
 // replaced says that the history isn't the one that the caller has seen: its numbers are given again.
 func replaced(after, newest uint64) error {
 	return &wire.Error{
-		Code: CodeCompacted, Message: fmt.Sprintf("event %d is not in this history, which ends at %d: the record was restored from an archive", after, newest),
+		Code: CodeCompacted,
+		Message: fmt.Sprintf("event %d is not in this history, which ends at %d: "+
+			"the record was restored from an archive", after, newest),
 		Detail: []string{"Look at the state as it is now, then follow from there."},
 	}
 }

@@ -121,7 +121,8 @@ func TestCompactedEvents(t *testing.T) {
 	if !errors.Is(err, errEnough) {
 		t.Error(err)
 	}
-	if status, _ := h.raw(state.Viewer, http.MethodGet, "/v1/events?index=x", nil, nil); status != http.StatusBadRequest {
+	if status, _ := h.raw(state.Viewer, http.MethodGet, "/v1/events?index=x", nil,
+		nil); status != http.StatusBadRequest {
 		t.Errorf("no number: %d", status)
 	}
 }
@@ -145,7 +146,8 @@ func TestEventsGoOnAfterAReset(t *testing.T) {
 			t.Error(err)
 			return
 		}
-		_, _ = fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\nevent: history\nid: %d\ndata: {\"seq\":%d}\n\nevent: his", first, first)
+		_, _ = fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\nevent: history\nid: %d\n"+
+			"data: {\"seq\":%d}\n\nevent: his", first, first)
 		_ = conn.(*net.TCPConn).SetLinger(0)
 		_ = conn.Close()
 	}))
@@ -194,8 +196,8 @@ func (c *changing) replace(by *cluster.Memory) {
 	c.news = make(chan struct{})
 }
 
-// TestEventsAfterARestore: an older record gives the numbers of events again. Whoever follows is told, and hears nothing
-// of the other history as if it were the same.
+// TestEventsAfterARestore: an older record gives the numbers of events again. Whoever follows is told, and hears
+// nothing of the other history as if it were the same.
 func TestEventsAfterARestore(t *testing.T) {
 	for name, newer := range map[string]int{"shorter": 0, "longer by then": 20} {
 		t.Run(name, func(t *testing.T) {
@@ -205,7 +207,8 @@ func TestEventsAfterARestore(t *testing.T) {
 				h.note(n)
 			}
 			for n := range newer {
-				if _, err := old.Propose(t.Context(), state.Command{Note: &state.Note{Kind: "other", Message: strconv.Itoa(n)}}); err != nil {
+				if _, err := old.Propose(t.Context(),
+					state.Command{Note: &state.Note{Kind: "other", Message: strconv.Itoa(n)}}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -226,10 +229,12 @@ func TestEventsAfterARestore(t *testing.T) {
 			if newer > 0 {
 				return // nothing tells a number of this history from one of the other
 			}
-			if status, body := h.raw(state.Viewer, http.MethodGet, fmt.Sprintf("/v1/events?index=%d", last), nil, nil); status != http.StatusGone {
+			if status, body := h.raw(state.Viewer, http.MethodGet, fmt.Sprintf("/v1/events?index=%d", last), nil,
+				nil); status != http.StatusGone {
 				t.Errorf("asked again: %d %s", status, body)
 			}
-			if status, body := h.raw(state.Viewer, http.MethodGet, fmt.Sprintf("/v1/events?stale=true&index=%d", last), nil, nil); status != http.StatusServiceUnavailable {
+			if status, body := h.raw(state.Viewer, http.MethodGet, fmt.Sprintf("/v1/events?stale=true&index=%d", last),
+				nil, nil); status != http.StatusServiceUnavailable {
 				t.Errorf("asked a member that may be behind: %d %s", status, body)
 			}
 		})
@@ -241,7 +246,8 @@ func TestBlockingQueries(t *testing.T) {
 	h := newHouse(t)
 	index := h.rec.State().Index
 	ask := func(query string) (uint64, string) {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.server.URL+"/v1/history?limit=1&"+query, nil)
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.server.URL+"/v1/history?limit=1&"+query,
+			nil)
 		if err != nil {
 			t.Error(err)
 			return 0, ""

@@ -23,7 +23,9 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 		return nil, err
 	}
 	if found == nil {
-		return nil, &wire.Error{Code: CodeNotFound, Message: "there is no " + string(address) + ", neither in the spec nor in the record"}
+		return nil, &wire.Error{
+			Code: CodeNotFound, Message: "there is no " + string(address) + ", neither in the spec nor in the record",
+		}
 	}
 	st := h.Planner.State()
 	if desired == nil {
@@ -35,8 +37,9 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 func explanationOf(found *planner.Explanation, st state.State, desired *spec.Spec) *wire.Explanation {
 	e := &wire.Explanation{
 		FormatVersion: wire.ExplainFormat, Address: string(found.Address), Host: string(found.Host),
-		Since: lastWord(st, found.Address), Locked: lockOf(st, found.Address), Placement: fromPlacement(found.Placement),
-		Messages: each(found.Messages, fromMessage), Names: map[string]string{},
+		Since: lastWord(st, found.Address), Locked: lockOf(st, found.Address),
+		Placement: fromPlacement(found.Placement),
+		Messages:  each(found.Messages, fromMessage), Names: map[string]string{},
 	}
 	for address, h := range st.Hosts.All() {
 		e.Names[address] = h.Name
@@ -61,7 +64,8 @@ func lastWord(st state.State, address spec.Address) string {
 	var last *state.Operation
 	for _, o := range st.Operations.All() {
 		moves := o.Action == state.Create || o.Action == state.Migrate
-		if o.Instance == address && (moves && o.Phase == state.Done || o.Moved()) && (last == nil || o.Ended.After(last.Ended)) {
+		if o.Instance == address && (moves && o.Phase == state.Done || o.Moved()) &&
+			(last == nil || o.Ended.After(last.Ended)) {
 			last = o
 		}
 	}

@@ -27,7 +27,10 @@ func TestTwoPeopleApply(t *testing.T) {
 		return wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: id}
 	}
 	var settled *wire.Result
-	err := h.as(state.Operator).Apply(t.Context(), request(one, planOne, "first"), func(e wire.Event) error { settled = e.Result; return nil })
+	err := h.as(state.Operator).Apply(t.Context(), request(one, planOne, "first"), func(e wire.Event) error {
+		settled = e.Result
+		return nil
+	})
 	if err != nil || settled == nil || len(settled.Failed)+len(settled.Left) > 0 {
 		t.Fatalf("the first: %+v, %v", settled, err)
 	}
@@ -45,7 +48,10 @@ func TestTwoPeopleApply(t *testing.T) {
 	if st := h.rec.State(); st.Revision != 1 || st.Instances.Len() != 1 {
 		t.Errorf("something was lost or done: revision %d, %d instances", st.Revision, st.Instances.Len())
 	}
-	err = h.as(state.Operator).Apply(t.Context(), request(two, stale, "third"), func(e wire.Event) error { settled = e.Result; return nil })
+	err = h.as(state.Operator).Apply(t.Context(), request(two, stale, "third"), func(e wire.Event) error {
+		settled = e.Result
+		return nil
+	})
 	if err != nil || settled.Done != 1 || h.rec.State().Revision != 2 {
 		t.Errorf("the second again: %+v, %v", settled, err)
 	}
@@ -58,10 +64,11 @@ func TestAnApplyOutlivesItsClient(t *testing.T) {
 	s := h.encoded(fleet(3, ""))
 	p := h.plan(s)
 	ctx, leave := context.WithCancel(t.Context())
-	err := h.as(state.Operator).Apply(ctx, wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "q1"}, func(wire.Event) error {
-		leave()
-		return errors.New("gone")
-	})
+	err := h.as(state.Operator).Apply(ctx, wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "q1"},
+		func(wire.Event) error {
+			leave()
+			return errors.New("gone")
+		})
 	if err == nil {
 		t.Fatal("the client didn't go")
 	}
@@ -137,11 +144,13 @@ func TestApplyWithoutAStream(t *testing.T) {
 	h := newHouse(t)
 	s := h.encoded(fleet(1, ""))
 	p := h.plan(s)
-	status, body := h.raw(state.Operator, http.MethodPost, "/v1/apply", wire.ApplyRequest{Spec: s, Base: p.Base, Digest: "old"}, nil)
+	status, body := h.raw(state.Operator, http.MethodPost,
+		"/v1/apply", wire.ApplyRequest{Spec: s, Base: p.Base, Digest: "old"}, nil)
 	if status != http.StatusConflict || !strings.Contains(body, `"code":"stale"`) || !strings.Contains(body, p.Digest) {
 		t.Errorf("stale: %d %.300s", status, body)
 	}
-	status, body = h.raw(state.Operator, http.MethodPost, "/v1/apply", wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest},
+	status, body = h.raw(state.Operator, http.MethodPost,
+		"/v1/apply", wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest},
 		http.Header{api.IdempotencyHeader: {"key-1"}})
 	if status != http.StatusOK || !strings.Contains(body, `"request":"key-1"`) {
 		t.Errorf("approved: %d %.300s", status, body)
@@ -161,7 +170,8 @@ func TestWhoDidWhat(t *testing.T) {
 		if e.Kind != "revision" {
 			continue
 		}
-		if !strings.HasPrefix(e.By, "token the operator (np_") || !strings.HasPrefix(e.From, "127.0.0.1:") || e.Request != "req-77" {
+		if !strings.HasPrefix(e.By, "token the operator (np_") || !strings.HasPrefix(e.From, "127.0.0.1:") ||
+			e.Request != "req-77" {
 			t.Errorf("event %+v", e)
 		}
 		revs, err := h.as(state.Viewer).Revisions(t.Context())
@@ -187,7 +197,8 @@ func TestRollback(t *testing.T) {
 	if err != nil || p.Summary.Terminate != 2 {
 		t.Fatalf("plan %+v, %v", p, err)
 	}
-	if err := c.Apply(t.Context(), wire.ApplyRequest{From: back, Base: p.Base, Digest: p.Digest, Request: "q3"}, func(wire.Event) error { return nil }); err != nil {
+	if err := c.Apply(t.Context(), wire.ApplyRequest{From: back, Base: p.Base, Digest: p.Digest, Request: "q3"},
+		func(wire.Event) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if st := h.rec.State(); st.Revision != 3 || st.Instances.Len() != 1 {
@@ -197,7 +208,8 @@ func TestRollback(t *testing.T) {
 	if err != nil || len(d.Blocks) != 0 {
 		t.Errorf("1 and 3 differ: %+v, %v", d, err)
 	}
-	if _, err := c.Plan(t.Context(), wire.PlanRequest{From: wire.From{Revision: 9}}); api.AsError(err).Code != api.CodeNotFound {
+	if _, err := c.Plan(t.Context(),
+		wire.PlanRequest{From: wire.From{Revision: 9}}); api.AsError(err).Code != api.CodeNotFound {
 		t.Errorf("a revision that isn't there: %v", err)
 	}
 }
@@ -210,7 +222,8 @@ func TestAPendingPlanIsApproved(t *testing.T) {
 	wanted := h.encoded(fleet(2, ""))
 	seen := h.plan(wanted)
 	submit := wire.SubmitRequest{
-		Spec: wanted, Base: seen.Base, Digest: seen.Digest, Summary: "1 instance to create", Why: []string{"auto_apply is none"}, Folder: "/srv/spec",
+		Spec: wanted, Base: seen.Base, Digest: seen.Digest, Summary: "1 instance to create",
+		Why: []string{"auto_apply is none"}, Folder: "/srv/spec",
 		Message: "saved in /srv/spec", Commit: "c0ffee",
 	}
 	if _, err := h.as(state.Viewer).SubmitPlan(t.Context(), submit); api.AsError(err).Code != api.CodeForbidden {
@@ -236,13 +249,15 @@ func TestAPendingPlanIsApproved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Apply(t.Context(), wire.ApplyRequest{From: from, Base: p.Base, Digest: p.Digest, Request: "q2"}, func(wire.Event) error { return nil }); err != nil {
+	if err := c.Apply(t.Context(), wire.ApplyRequest{From: from, Base: p.Base, Digest: p.Digest, Request: "q2"},
+		func(wire.Event) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if st := h.rec.State(); st.Plans.Len() != 0 || st.Instances.Len() != 2 {
 		t.Errorf("%d plans wait, %d instances", st.Plans.Len(), st.Instances.Len())
 	}
-	if rev, _ := h.rec.State().RevisionByNumber(2); rev == nil || rev.Message != "saved in /srv/spec" || rev.Commit != "c0ffee" {
+	if rev, _ := h.rec.State().RevisionByNumber(2); rev == nil || rev.Message != "saved in /srv/spec" ||
+		rev.Commit != "c0ffee" {
 		t.Errorf("the history says of it %+v", rev)
 	}
 	if err := c.DropPlan(t.Context(), id, ""); api.AsError(err).Code != api.CodeNotFound {
@@ -315,7 +330,8 @@ func TestTokensThroughTheAPI(t *testing.T) {
 		}
 		return false
 	})
-	if _, err := admin.CreateToken(t.Context(), wire.TokenRequest{Name: "x", Role: "root"}); api.AsError(err).Code != api.CodeInvalid {
+	if _, err := admin.CreateToken(t.Context(),
+		wire.TokenRequest{Name: "x", Role: "root"}); api.AsError(err).Code != api.CodeInvalid {
 		t.Errorf("an unknown role: %v", err)
 	}
 }
@@ -367,7 +383,8 @@ func TestALostTokenIsReplaced(t *testing.T) {
 	deaf.Config.ConnContext = auth.ConnContext
 	deaf.Start()
 	defer deaf.Close()
-	made, err := h.at(state.Admin, deaf.URL, h.server.URL).CreateToken(t.Context(), wire.TokenRequest{Name: "ci", Role: "viewer"})
+	made, err := h.at(state.Admin, deaf.URL, h.server.URL).CreateToken(t.Context(),
+		wire.TokenRequest{Name: "ci", Role: "viewer"})
 	if err != nil || lost == 0 {
 		t.Fatalf("%v, %d answers lost", err, lost)
 	}
@@ -386,20 +403,23 @@ func TestALostTokenIsReplaced(t *testing.T) {
 func TestCertificatesAreRevokedThroughTheAPI(t *testing.T) {
 	h := newHouse(t)
 	admin := h.as(state.Admin)
-	if err := admin.RevokeCertificate(t.Context(), wire.Revocation{Serial: "3F:9A", Name: "alice", Role: "operator"}); err != nil {
+	if err := admin.RevokeCertificate(t.Context(),
+		wire.Revocation{Serial: "3F:9A", Name: "alice", Role: "operator"}); err != nil {
 		t.Fatal(err)
 	}
 	if !h.rec.State().CertificateRevoked("3f9a") {
 		t.Error("it isn't in the record")
 	}
 	list, err := admin.RevokedCertificates(t.Context())
-	if err != nil || len(list.Certificates) != 1 || list.Certificates[0].Serial != "3f9a" || list.Certificates[0].By == "" {
+	if err != nil || len(list.Certificates) != 1 || list.Certificates[0].Serial != "3f9a" ||
+		list.Certificates[0].By == "" {
 		t.Errorf("%+v, %v", list, err)
 	}
 	if lines := h.noted("certificate"); len(lines) != 1 || !strings.Contains(lines[0], "operator alice") {
 		t.Errorf("the history has %q", lines)
 	}
-	if err := admin.RevokeCertificate(t.Context(), wire.Revocation{Serial: "alice"}); api.AsError(err).Code != api.CodeInvalid {
+	if err := admin.RevokeCertificate(t.Context(),
+		wire.Revocation{Serial: "alice"}); api.AsError(err).Code != api.CodeInvalid {
 		t.Errorf("no serial number: %v", err)
 	}
 }
@@ -414,7 +434,8 @@ func TestSettingsThroughTheAPI(t *testing.T) {
 	if diff := cmp.Diff(&want, got); err != nil || diff != "" {
 		t.Errorf("%v\n%s", err, diff)
 	}
-	if err := h.as(state.Admin).SetSettings(t.Context(), wire.Settings{AutoApply: "some"}); api.AsError(err).Code != api.CodeInvalid {
+	if err := h.as(state.Admin).SetSettings(t.Context(),
+		wire.Settings{AutoApply: "some"}); api.AsError(err).Code != api.CodeInvalid {
 		t.Errorf("nonsense: %v", err)
 	}
 	if err := h.as(state.Admin).SetSettings(t.Context(), wire.Settings{CapCount: 4}); err != nil {

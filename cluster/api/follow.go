@@ -155,8 +155,8 @@ func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.St
 	}}, nil
 }
 
-// follow streams progress until the operations are settled, or the caller is let in no more. Progress may be dropped on its way, the
-// end of an operation never: the record knows it.
+// follow streams progress until the operations are settled, or the caller is let in no more. Progress may be dropped on
+// its way, the end of an operation never: the record knows it.
 func (h *Handler) follow(ctx context.Context, s *stream, ids []string, progress <-chan planner.Progress) {
 	ours := make(map[string]bool, len(ids))
 	for _, id := range ids {
@@ -194,7 +194,8 @@ func (h *Handler) follow(ctx context.Context, s *stream, ids []string, progress 
 			waiting.sendTo(s)
 			s.drain(progress)
 			if err != nil && h.Shared {
-				return // another member goes on with it: the client asks that one, and isn't told of an end that is none
+				// another member goes on with it: the client asks that one, and isn't told of an end that is none
+				return
 			}
 			if err != nil && ctx.Err() == nil {
 				s.send(wire.Event{Type: wire.EventError, Error: AsError(err)})

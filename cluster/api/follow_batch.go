@@ -13,8 +13,8 @@ const (
 	batchEvery     = 50 * time.Millisecond
 )
 
-// batch is progress that waits to be sent. Of each operation it keeps the first report, by which people are told that it
-// began, the latest one, and all that have a message.
+// batch is progress that waits to be sent. Of each operation it keeps the first report, by which people are told that
+// it began, the latest one, and all that have a message.
 type batch struct {
 	reports []planner.Progress
 	latest  map[string]int   // by operation: the position of the report that the next one replaces, or -1

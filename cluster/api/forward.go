@@ -57,7 +57,8 @@ func (h *Handler) forward(w http.ResponseWriter, r *http.Request, leader string,
 // unheard says that the leader had a request and was deposed before it answered.
 func unheard(err error) error {
 	return &wire.Error{
-		Code: CodeUnavailable, Message: "another member leads now, and the one before didn't answer: what was asked may have been carried out",
+		Code: CodeUnavailable, Message: "another member leads now, and the one before didn't answer: " +
+			"what was asked may have been carried out",
 		Detail: []string{"Ask again with the same Idempotency-Key, or look at the status first.", err.Error()},
 	}
 }

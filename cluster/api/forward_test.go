@@ -72,7 +72,8 @@ func TestFollowersPassOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	var last wire.Event
-	if err := c.Apply(t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "far"}, func(e wire.Event) error { last = e; return nil }); err != nil {
+	if err := c.Apply(t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "far"},
+		func(e wire.Event) error { last = e; return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if last.Type != wire.EventSettled || last.Result.Done != 3 {
@@ -104,17 +105,20 @@ func TestStaleReads(t *testing.T) {
 		_ = resp.Body.Close()
 		return resp
 	}
-	if resp := get("/v1/history"); resp.StatusCode != http.StatusServiceUnavailable || resp.Header.Get(api.StaleHeader) != "" {
+	if resp := get("/v1/history"); resp.StatusCode != http.StatusServiceUnavailable ||
+		resp.Header.Get(api.StaleHeader) != "" {
 		t.Errorf("a consistent read without a leader: %s", resp.Status)
 	}
 	resp := get("/v1/history?stale=true")
-	if resp.StatusCode != http.StatusOK || resp.Header.Get(api.StaleHeader) != "true" || resp.Header.Get(api.ContactHeader) != "42" || resp.Header.Get(api.IndexHeader) == "" {
+	if resp.StatusCode != http.StatusOK || resp.Header.Get(api.StaleHeader) != "true" ||
+		resp.Header.Get(api.ContactHeader) != "42" || resp.Header.Get(api.IndexHeader) == "" {
 		t.Errorf("a stale read: %s %v", resp.Status, resp.Header)
 	}
 	if resp := get("/v1/instances?stale=true"); resp.StatusCode != http.StatusOK {
 		t.Errorf("stale instances: %s", resp.Status)
 	}
-	if _, err := m.at(state.Operator, m.follower.URL).Plan(t.Context(), wire.PlanRequest{}); api.AsError(err).Code != api.CodeNoLeader {
+	if _, err := m.at(state.Operator, m.follower.URL).Plan(t.Context(),
+		wire.PlanRequest{}); api.AsError(err).Code != api.CodeNoLeader {
 		t.Errorf("a plan without a leader: %v", err)
 	}
 }
@@ -163,17 +167,18 @@ func TestAClientTriesEachAddress(t *testing.T) {
 	}
 	ends := map[string]int{}
 	cut := false
-	err = c.Apply(t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "cut"}, func(e wire.Event) error {
-		if !cut {
-			cut = true
-			m.follower.CloseClientConnections()
-			go m.follower.Close()
-		}
-		if e.Type == wire.EventFinished {
-			ends[e.Operation.ID]++
-		}
-		return nil
-	})
+	err = c.Apply(t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "cut"},
+		func(e wire.Event) error {
+			if !cut {
+				cut = true
+				m.follower.CloseClientConnections()
+				go m.follower.Close()
+			}
+			if e.Type == wire.EventFinished {
+				ends[e.Operation.ID]++
+			}
+			return nil
+		})
 	if err != nil || len(ends) != 3 {
 		t.Errorf("ends %v, %v", ends, err)
 	}
@@ -195,14 +200,15 @@ func TestFollowingEndsWithoutAnEnd(t *testing.T) {
 	whole := h.serve(h.ports)
 	c := h.at(state.Operator, h.server.URL, whole.URL)
 	var types []wire.EventType
-	err := c.Apply(t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "lost"}, func(e wire.Event) error {
-		types = append(types, e.Type)
-		if len(types) == 1 {
-			h.server.CloseClientConnections()
-			go h.server.Close() // the next one to ask is the other member
-		}
-		return nil
-	})
+	err := c.Apply(t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "lost"},
+		func(e wire.Event) error {
+			types = append(types, e.Type)
+			if len(types) == 1 {
+				h.server.CloseClientConnections()
+				go h.server.Close() // the next one to ask is the other member
+			}
+			return nil
+		})
 	if err != nil || types[len(types)-1] != wire.EventSettled {
 		t.Errorf("%v, %v", types, err)
 	}
@@ -229,7 +235,8 @@ func TestConsolesThroughFollowers(t *testing.T) {
 	inner.StartTLS()
 	t.Cleanup(inner.Close)
 	outer := httptest.NewServer(api.New(api.Ports{
-		Planner: f, Leader: func() (string, bool) { return inner.Listener.Addr().String(), false }, Forward: inner.Client().Transport,
+		Planner: f, Leader: func() (string, bool) { return inner.Listener.Addr().String(), false },
+		Forward: inner.Client().Transport,
 	}))
 	t.Cleanup(outer.Close)
 	c, err := client.Remote{Addresses: []string{outer.URL}, Token: text}.Open()

@@ -26,8 +26,8 @@ func (h *Handler) askGuests(ctx context.Context) (answers func() map[string][]pl
 	return sync.OnceValue(func() map[string][]planner.GuestAddress { return <-told })
 }
 
-// addGuestAddresses adds to each instance the addresses that its guest has on the instance's own NICs. What guests made themselves, for
-// their containers and the like, is theirs.
+// addGuestAddresses adds to each instance the addresses that its guest has on the instance's own NICs. What guests made
+// themselves, for their containers and the like, is theirs.
 func addGuestAddresses(s *wire.Status, told map[string][]planner.GuestAddress) {
 	for i := range s.Instances {
 		in := &s.Instances[i]
@@ -40,7 +40,8 @@ func addGuestAddresses(s *wire.Status, told map[string][]planner.GuestAddress) {
 		}
 		slices.SortStableFunc(all, func(a, b planner.GuestAddress) int { return a.IP.Compare(b.IP) })
 		for _, a := range all {
-			in.GuestAddresses = append(in.GuestAddresses, wire.GuestAddress{IP: a.IP.String(), MAC: a.MAC, From: a.From})
+			in.GuestAddresses = append(in.GuestAddresses,
+				wire.GuestAddress{IP: a.IP.String(), MAC: a.MAC, From: a.From})
 		}
 	}
 }

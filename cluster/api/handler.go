@@ -109,7 +109,9 @@ func (h *Handler) aboutRoutes() {
 		Summary: "Whether this member works, and whether it knows a leader",
 	}, func(context.Context, *struct{}) (*out[wire.Health], error) {
 		leader, self := h.Leader()
-		return answer(wire.Health{OK: self || leader != "", Leads: self, Leader: leader, Index: h.Planner.State().Index})
+		return answer(wire.Health{
+			OK: self || leader != "", Leads: self, Leader: leader, Index: h.Planner.State().Index,
+		})
 	})
 	register(h, viewers().here(), huma.Operation{
 		OperationID: "identity", Method: http.MethodGet, Path: "/v1/identity", Tags: []string{"about"},

@@ -58,17 +58,23 @@ func (j *journal) String() string {
 
 func newHouse(t testing.TB) *house {
 	t.Helper()
-	h := &house{t: t, rec: cluster.NewMemory(state.Sim), key: seal.NewKey(), log: &journal{}, tokens: map[state.Role]string{}}
+	h := &house{
+		t: t, rec: cluster.NewMemory(state.Sim), key: seal.NewKey(), log: &journal{}, tokens: map[state.Role]string{},
+	}
 	log := slog.New(slog.NewTextHandler(h.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	images := &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}
-	h.ctl = reconcile.New(h.rec, sim.New(sim.Options{}), reconcile.Options{Log: log, Images: reconcile.Images{Open: h.key.Open, Images: images}})
+	h.ctl = reconcile.New(h.rec, sim.New(sim.Options{}),
+		reconcile.Options{Log: log, Images: reconcile.Images{Open: h.key.Open, Images: images}})
 	for _, role := range []state.Role{state.Viewer, state.Operator, state.Admin} {
 		id, text, hash := auth.NewToken()
-		h.propose(state.Command{CreateToken: &state.CreateToken{ID: id, Name: "the " + string(role), Role: role, Hash: hash}})
+		h.propose(state.Command{
+			CreateToken: &state.CreateToken{ID: id, Name: "the " + string(role), Role: role, Hash: hash},
+		})
 		h.tokens[role] = text
 	}
 	h.ports = api.Ports{
-		Planner: h.ctl, Executor: h.ctl, Inspector: h.ctl, Consoles: h.ctl, Record: h.rec, Sealer: sealer{h.key}, Keys: sealer{h.key}, Shared: true, Log: log,
+		Planner: h.ctl, Executor: h.ctl, Inspector: h.ctl, Consoles: h.ctl, Record: h.rec, Sealer: sealer{h.key},
+		Keys: sealer{h.key}, Shared: true, Log: log,
 		Identity: wire.Identity{Version: "1.2.3", Mode: "sim", Command: "server"},
 	}
 	h.server = h.serve(h.ports)
@@ -135,19 +141,26 @@ func (h *house) at(role state.Role, addresses ...string) *client.Client {
 func fleet(n int, userData string) *spec.Spec {
 	s := &spec.Spec{
 		Fleet: "default", Stack: "default",
-		Pools:    []spec.Pool{{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: "/srv/vms"}},
-		Flavors:  []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 10240}},
-		Images:   []spec.Image{{Address: "image.debian", Name: "debian", Location: "/debian.qcow2", Format: "qcow2", Checksum: "sha256:" + strings.Repeat("0", 64)}},
+		Pools:   []spec.Pool{{Address: "pool.vms", Name: "vms", Type: spec.PoolDir, Path: "/srv/vms"}},
+		Flavors: []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 10240}},
+		Images: []spec.Image{
+			{Address: "image.debian", Name: "debian", Location: "/debian.qcow2", Format: "qcow2",
+				Checksum: "sha256:" + strings.Repeat("0", 64)},
+		},
 		Networks: []spec.Network{{Address: "network.lan", Name: "lan", Bridge: "br0", CIDR: "10.0.0.0/16"}},
 	}
 	for i := range 2 {
 		name := fmt.Sprintf("kvm%d", i+1)
-		s.Hosts = append(s.Hosts, spec.Host{Address: spec.NewAddress("host", name), Name: name, URI: "sim://" + name, Mode: spec.ModeActive})
+		s.Hosts = append(s.Hosts, spec.Host{
+			Address: spec.NewAddress("host", name), Name: name, URI: "sim://" + name, Mode: spec.ModeActive,
+		})
 	}
 	for i := range n {
 		in := spec.Instance{
-			Address: spec.NewAddress("instance", "vm").Index(i), Name: fmt.Sprintf("vm-%d", i), Flavor: "flavor.small", Image: "image.debian",
-			Pool: "pool.vms", State: spec.Running, NICs: []spec.NIC{{Network: "network.lan"}}, Metadata: map[string]string{"n": fmt.Sprint(i)},
+			Address: spec.NewAddress("instance", "vm").Index(i), Name: fmt.Sprintf("vm-%d", i), Flavor: "flavor.small",
+			Image: "image.debian",
+			Pool:  "pool.vms", State: spec.Running, NICs: []spec.NIC{{Network: "network.lan"}},
+			Metadata:        map[string]string{"n": fmt.Sprint(i)},
 			ShutdownTimeout: spec.DefaultShutdownTimeout, TrashRetention: spec.DefaultTrashRetention,
 		}
 		if userData != "" {
@@ -184,7 +197,8 @@ func (h *house) apply(c *client.Client, s *wire.Spec, request string) *wire.Resu
 	h.t.Helper()
 	p := h.plan(s)
 	var result *wire.Result
-	err := c.Apply(h.t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: request, By: "somebody else"}, func(e wire.Event) error {
+	err := c.Apply(h.t.Context(), wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: request,
+		By: "somebody else"}, func(e wire.Event) error {
 		result = e.Result
 		return nil
 	})
@@ -218,7 +232,8 @@ func (h *house) destroy(c *client.Client) {
 	all := wire.Options{Destroy: true}
 	p, err := c.Plan(h.t.Context(), wire.PlanRequest{Options: all})
 	if err == nil {
-		err = c.Apply(h.t.Context(), wire.ApplyRequest{Options: all, Base: p.Base, Digest: p.Digest}, func(wire.Event) error { return nil })
+		err = c.Apply(h.t.Context(), wire.ApplyRequest{Options: all, Base: p.Base, Digest: p.Digest},
+			func(wire.Event) error { return nil })
 	}
 	if err != nil {
 		h.t.Fatal(err)

@@ -61,7 +61,8 @@ func (in input) misfits(r *http.Request) misfits {
 		_, known := in.query.byName(name)
 		switch {
 		case !known && (name != staleQuery || r.Method != http.MethodGet):
-			found = append(found, printablePlace("query."+name)+": there is no such parameter"+in.query.advice(name, "query"))
+			found = append(found,
+				printablePlace("query."+name)+": there is no such parameter"+in.query.advice(name, "query"))
 		case len(values) > 1:
 			found = append(found, printablePlace("query."+name)+": is there twice")
 		}
@@ -80,7 +81,8 @@ func misfitsOfNone(data []byte) misfits {
 
 // unfit refuses a request that says something which its route doesn't know, or lacks what it needs.
 func unfit(found misfits) error {
-	return wire.ProblemOf(&wire.Error{Code: CodeInvalid, Message: unfitMessage, Detail: found}, http.StatusUnprocessableEntity, "")
+	return wire.ProblemOf(&wire.Error{Code: CodeInvalid, Message: unfitMessage, Detail: found},
+		http.StatusUnprocessableEntity, "")
 }
 
 // unfitMessage is what huma says too.

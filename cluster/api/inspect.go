@@ -68,13 +68,15 @@ func (h *Handler) takeover(ctx context.Context, req *in[wire.TakeoverRequest]) (
 	return &out[*wire.Status]{Body: s}, nil
 }
 
-// goneHosts are hosts that somebody says are lost for good. They may have left the spec, and the record may be lost with them, so their addresses
-// are all there is to check.
+// goneHosts are hosts that somebody says are lost for good. They may have left the spec, and the record may be lost
+// with them, so their addresses are all there is to check.
 func goneHosts(named []string) ([]spec.Address, error) {
 	gone, err := addresses(named)
 	for _, a := range gone {
 		if a.Kind() != "host" {
-			return nil, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("gone: %s is no host: write its address, like host.kvm2", a)}
+			return nil, &wire.Error{
+				Code: CodeInvalid, Message: fmt.Sprintf("gone: %s is no host: write its address, like host.kvm2", a),
+			}
 		}
 	}
 	return gone, err

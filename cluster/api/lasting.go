@@ -9,11 +9,15 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// stillIn returns why a caller isn't let in, or is told no more: the token or certificate that they came with was revoked, or the
-// token has expired. A leader asks before it answers, because who let the caller in may be a member that hasn't heard of that yet.
-// Streams, consoles and questions that wait ask again whenever the record has changed, and now and then.
+// stillIn returns why a caller isn't let in, or is told no more: the token or certificate that they came with was
+// revoked, or the token has expired. A leader asks before it answers, because who let the caller in may be a member
+// that hasn't heard of that yet. Streams, consoles and questions that wait ask again whenever the record has changed,
+// and now and then.
 func stillIn(caller auth.Caller, st state.State) error {
-	e := &wire.Error{Code: CodeUnauthorized, Message: "this token doesn't let anybody in any more", Detail: []string{"It was revoked, or has expired."}}
+	e := &wire.Error{
+		Code: CodeUnauthorized, Message: "this token doesn't let anybody in any more",
+		Detail: []string{"It was revoked, or has expired."},
+	}
 	switch token, known := st.Tokens.Get(caller.ID); {
 	case caller.Kind == auth.ByToken && !(known && token.Live(st.Time, time.Now())):
 		return e

@@ -58,14 +58,18 @@ func TestRevokedTokensAreToldNoMore(t *testing.T) {
 	h.server = h.serve(h.ports)
 	for name, ask := range map[string]func(c *client.Client, token string, begun func()) error{
 		"events": func(c *client.Client, _ string, begun func()) error {
-			return c.Events(t.Context(), h.rec.State().LastEvent-1, false, func(wire.HistoryEvent) error { begun(); return nil }, nil)
+			return c.Events(t.Context(), h.rec.State().LastEvent-1, false, func(wire.HistoryEvent) error {
+				begun()
+				return nil
+			}, nil)
 		},
 		"what becomes of a request": func(c *client.Client, _ string, begun func()) error {
 			go func() { <-executor.waits; begun() }()
 			return c.Follow(t.Context(), "first", func(wire.Event) error { return nil })
 		},
 		"a question that waits": func(_ *client.Client, token string, begun func()) error {
-			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.server.URL+"/v1/history?index="+strconv.FormatUint(h.rec.State().Index, 10), nil)
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet,
+				h.server.URL+"/v1/history?index="+strconv.FormatUint(h.rec.State().Index, 10), nil)
 			if err != nil {
 				return err
 			}
@@ -104,7 +108,9 @@ func TestRevokedTokensAreToldNoMore(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			id, text, hash := auth.NewToken()
-			h.propose(state.Command{CreateToken: &state.CreateToken{ID: id, Name: "lent", Role: state.Operator, Hash: hash}})
+			h.propose(state.Command{
+				CreateToken: &state.CreateToken{ID: id, Name: "lent", Role: state.Operator, Hash: hash},
+			})
 			c, err := client.Remote{Addresses: []string{h.server.URL}, Token: text}.Open()
 			if err != nil {
 				t.Fatal(err)

@@ -29,8 +29,9 @@ func (h *Handler) atLevel(ctx context.Context, need uint32) error {
 		return nil
 	}
 	return h.whoIsOld(ctx, &wire.Error{
-		Code:    CodeOldMember,
-		Message: fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d", level, need),
+		Code: CodeOldMember,
+		Message: fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d",
+			level, need),
 	})
 }
 
@@ -54,10 +55,12 @@ func (h *Handler) whoIsOld(ctx context.Context, err error) error {
 		}
 	}
 	if len(old) > 0 {
-		e.Detail = append(e.Detail, "Too old: "+strings.Join(old, ", ")+". Install the novaplan of the others there, and try again.")
+		e.Detail = append(e.Detail,
+			"Too old: "+strings.Join(old, ", ")+". Install the novaplan of the others there, and try again.")
 	}
 	if len(unknown) > 0 {
-		e.Detail = append(e.Detail, "Not heard from: "+strings.Join(unknown, ", ")+". What they know has to be known first: start them, or remove them for good.")
+		e.Detail = append(e.Detail, "Not heard from: "+strings.Join(unknown, ", ")+
+			". What they know has to be known first: start them, or remove them for good.")
 	}
 	if len(old)+len(unknown) == 0 {
 		e.Detail = append(e.Detail, "All members know it by now: try again in a moment.")

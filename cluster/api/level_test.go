@@ -38,18 +38,29 @@ func TestOldMembersAreNamed(t *testing.T) {
 		want []string
 	}{
 		"an old one": {[]wire.Member{member("alpha", state.Level), member("beta", state.LevelMain)},
-			[]string{"Too old: beta (novaplan 0.1, level 1). Install the novaplan of the others there, and try again."}},
+			[]string{
+				"Too old: beta (novaplan 0.1, level 1). Install the novaplan of the others there, and try again.",
+			}},
 		"a silent one": {[]wire.Member{member("alpha", state.Level), member("beta", 0)},
-			[]string{"Not heard from: beta. What they know has to be known first: start them, or remove them for good."}},
-		"none": {[]wire.Member{member("alpha", state.Level)}, []string{"All members know it by now: try again in a moment."}},
+			[]string{
+				"Not heard from: beta. What they know has to be known first: start them, or remove them for good.",
+			}},
+		"none": {[]wire.Member{member("alpha", state.Level)},
+			[]string{"All members know it by now: try again in a moment."}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h.ports.Members = &mixed{list: test.list, keeping: keeping{fails: fmt.Errorf("restore: %w: the record is at level 1", cluster.ErrLevel)}}
+			h.ports.Members = &mixed{
+				list: test.list, keeping: keeping{
+					fails: fmt.Errorf("restore: %w: the record is at level 1", cluster.ErrLevel),
+				},
+			}
 			h.server = h.serve(h.ports)
 			c := h.as(state.Admin)
 			for what, err := range map[string]error{
-				"settings": c.SetSettings(t.Context(), wire.Settings{}), "restore": c.RestoreSnapshot(t.Context(), []byte("archive")),
-				"revoke a token": c.RevokeToken(t.Context(), "a"), "revoke a certificate": c.RevokeCertificate(t.Context(), wire.Revocation{Serial: "a"}),
+				"settings":             c.SetSettings(t.Context(), wire.Settings{}),
+				"restore":              c.RestoreSnapshot(t.Context(), []byte("archive")),
+				"revoke a token":       c.RevokeToken(t.Context(), "a"),
+				"revoke a certificate": c.RevokeCertificate(t.Context(), wire.Revocation{Serial: "a"}),
 			} {
 				e := new(wire.Error)
 				if !errors.As(err, &e) || e.Code != api.CodeOldMember || e.Message == "" {
@@ -60,7 +71,8 @@ func TestOldMembersAreNamed(t *testing.T) {
 					t.Errorf("%s (-want +got):\n%s", what, diff)
 				}
 			}
-			if status, body := h.raw(state.Admin, http.MethodDelete, "/v1/tokens/a", nil, nil); status != http.StatusConflict {
+			if status, body := h.raw(state.Admin, http.MethodDelete, "/v1/tokens/a", nil,
+				nil); status != http.StatusConflict {
 				t.Errorf("%d %s", status, body)
 			}
 		})

@@ -33,9 +33,13 @@ func (h *Handler) memberRoutes() {
 		OperationID: "transfer-leader", Method: http.MethodPost, Path: "/v1/members/lead", Tags: []string{"members"},
 		Summary: "Hand leadership over",
 	}, func(ctx context.Context, req *transferInput) (*out[struct{}], error) {
-		return h.onMember(ctx, "asked to lead", req.ID, func() error { return h.Members.TransferLeadership(ctx, req.ID) })
+		return h.onMember(ctx, "asked to lead", req.ID, func() error {
+			return h.Members.TransferLeadership(ctx, req.ID)
+		})
 	})
-	archive := map[string]*huma.MediaType{"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}}}
+	archive := map[string]*huma.MediaType{
+		"application/octet-stream": {Schema: &huma.Schema{Type: "string", Format: "binary"}},
+	}
 	register(h, admins(), huma.Operation{
 		OperationID: "save-snapshot", Method: http.MethodGet, Path: "/v1/snapshot", Tags: []string{"members"},
 		Summary:   "A checksummed archive of the record",
@@ -88,7 +92,8 @@ func (h *Handler) saveSnapshot(ctx context.Context, _ *struct{}) (*huma.StreamRe
 			h.note(ctx, state.Note{Kind: "snapshot", Message: "snapshot saved"})
 		case sent.begun:
 			h.note(ctx, state.Note{Kind: "snapshot", Message: "snapshot begun, and cut off"})
-			panic(http.ErrAbortHandler) // the client must not take a part for the whole; the archive's checksum is missing too
+			// the client must not take a part for the whole; the archive's checksum is missing too
+			panic(http.ErrAbortHandler)
 		default:
 			fail(w, err, requestOf(ctx))
 		}

@@ -18,16 +18,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// noteWait is how long a caller waits for their line of the history, which is tried again and again. In an election, or when a leader hands over because of
-// what is noted, it is written behind their back.
+// noteWait is how long a caller waits for their line of the history, which is tried again and again. In an election, or
+// when a leader hands over because of what is noted, it is written behind their back.
 const (
 	noteWait  = 2 * time.Second
 	notePause = 100 * time.Millisecond
 	noteTry   = 30 * time.Second // until whoever takes a note and doesn't answer is asked again, or another
 )
 
-// How many notes may be on their way at once; what comes on top is in the log only. Those that nobody waits for have less
-// room: whoever fails to log in must not push out what an admin did.
+// How many notes may be on their way at once; what comes on top is in the log only. Those that nobody waits for have
+// less room: whoever fails to log in must not push out what an admin did.
 const (
 	maxNotes     = 256
 	maxLateNotes = 16
@@ -56,7 +56,8 @@ func (h *Handler) noteRoutes() {
 	}, func(ctx context.Context, req *in[wire.Note]) (*out[struct{}], error) {
 		n := req.Body
 		return &out[struct{}]{}, h.propose(ctx, state.Command{Note: &state.Note{
-			Kind: n.Kind, Message: n.Message, Address: spec.Address(n.Address), By: n.By, Request: n.Request, From: n.From,
+			Kind: n.Kind, Message: n.Message, Address: spec.Address(n.Address), By: n.By,
+			Request: n.Request, From: n.From,
 		}})
 	})
 }
@@ -137,8 +138,8 @@ func (h *Handler) writeNotes() {
 	}
 }
 
-// Close waits for the lines of the history that are on their way until ctx ends; what isn't written by then is in the log
-// only. Requests have ended before.
+// Close waits for the lines of the history that are on their way until ctx ends; what isn't written by then is in the
+// log only. Requests have ended before.
 func (h *Handler) Close(ctx context.Context) {
 	h.notes.mu.Lock()
 	idle := h.notes.idle
@@ -158,11 +159,12 @@ func (h *Handler) Close(ctx context.Context) {
 func (h *Handler) sign(ctx context.Context, n *state.Note) {
 	c := callOf(ctx)
 	n.By, n.From, n.Request = c.caller.String(), c.caller.From, c.request
-	h.Log.Info(n.Message, "kind", n.Kind, "address", string(n.Address), "by", n.By, "from", n.From, "request", n.Request)
+	h.Log.Info(n.Message, "kind", n.Kind, "address", string(n.Address), "by", n.By, "from", n.From,
+		"request", n.Request)
 }
 
-// writeNote tries until the note is written or ctx ends. Where an answer was lost it may be written twice. One that had to
-// wait says since when.
+// writeNote tries until the note is written or ctx ends. Where an answer was lost it may be written twice. One that had
+// to wait says since when.
 func (h *Handler) writeNote(ctx context.Context, n *note) {
 	if h.Record == nil || h.Record.State().Level < state.LevelServed {
 		return
@@ -199,7 +201,9 @@ func (h *Handler) tryNote(ctx context.Context, n *state.Note) error {
 	case leader == "" || h.Forward == nil:
 		return noLeader(nil)
 	}
-	body, err := json.Marshal(wire.Note{Kind: n.Kind, Message: n.Message, Address: string(n.Address), By: n.By, Request: n.Request, From: n.From})
+	body, err := json.Marshal(wire.Note{
+		Kind: n.Kind, Message: n.Message, Address: string(n.Address), By: n.By, Request: n.Request, From: n.From,
+	})
 	if err != nil {
 		return err
 	}

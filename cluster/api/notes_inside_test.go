@@ -35,11 +35,15 @@ func TestForwardedNoteIsWhole(t *testing.T) {
 			return w.Result(), json.NewDecoder(r.Body).Decode(&got)
 		}),
 	}}
-	n := &state.Note{Kind: "console", Address: "instance.web", Message: "console opened", By: "ops", Request: "q", From: "192.0.2.1"}
+	n := &state.Note{
+		Kind: "console", Address: "instance.web", Message: "console opened", By: "ops", Request: "q", From: "192.0.2.1",
+	}
 	if err := h.tryNote(t.Context(), n); err != nil {
 		t.Fatal(err)
 	}
-	want := wire.Note{Kind: "console", Address: "instance.web", Message: "console opened", By: "ops", Request: "q", From: "192.0.2.1"}
+	want := wire.Note{
+		Kind: "console", Address: "instance.web", Message: "console opened", By: "ops", Request: "q", From: "192.0.2.1",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -67,8 +71,8 @@ func asAlice(t *testing.T) context.Context {
 	return context.WithValue(t.Context(), callKey{}, &call{caller: auth.Caller{Kind: auth.Certificate, Name: "alice"}})
 }
 
-// TestNotesOutliveAnElection: who removed a member is in the history as soon as there is a leader again, however long that
-// takes, in order. The caller doesn't wait so long, but a server that ends does.
+// TestNotesOutliveAnElection: who removed a member is in the history as soon as there is a leader again, however long
+// that takes, in order. The caller doesn't wait so long, but a server that ends does.
 func TestNotesOutliveAnElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
@@ -111,7 +115,8 @@ func TestNotesThatNobodyTakes(t *testing.T) {
 		if took := time.Since(begun); took != time.Second || len(history()) > 0 {
 			t.Errorf("after %v: %q", took, history())
 		}
-		if text := log.String(); !strings.Contains(text, `level=WARN msg="not written into the history"`) || !strings.Contains(text, "member beta removed") {
+		if text := log.String(); !strings.Contains(text, `level=WARN msg="not written into the history"`) ||
+			!strings.Contains(text, "member beta removed") {
 			t.Error(text)
 		}
 	})
@@ -127,7 +132,8 @@ func TestFailedLoginsPushNothingOut(t *testing.T) {
 		h.note(asAlice(t), state.Note{Kind: "member", Message: "member beta removed"})
 		h.Close(t.Context())
 		got := history()
-		if last := got[len(got)-1]; len(got) != maxLateNotes+1 || !strings.HasPrefix(last, "certificate alice: member beta removed") {
+		if last := got[len(got)-1]; len(got) != maxLateNotes+1 ||
+			!strings.HasPrefix(last, "certificate alice: member beta removed") {
 			t.Errorf("%d lines, the last is %q", len(got), last)
 		}
 	})

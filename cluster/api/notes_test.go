@@ -103,7 +103,9 @@ func TestWhatHappenedToMembersIsNoted(t *testing.T) {
 			t.Errorf("call %d: %v", i, err)
 		}
 	}
-	want := []string{"member beta removed", "member another asked to lead", "snapshot saved", "record restored from a snapshot"}
+	want := []string{
+		"member beta removed", "member another asked to lead", "snapshot saved", "record restored from a snapshot",
+	}
 	if diff := cmp.Diff(want, append(h.noted("member"), h.noted("snapshot")...)); diff != "" {
 		t.Errorf("history (-want +got):\n%s", diff)
 	}
@@ -111,7 +113,9 @@ func TestWhatHappenedToMembersIsNoted(t *testing.T) {
 	if err := c.SaveSnapshot(t.Context(), io.Discard); err == nil {
 		t.Error("half an archive was taken for a whole one")
 	}
-	h.until("that is in the history", func(state.State) bool { return slices.Contains(h.noted("snapshot"), "snapshot begun, and cut off") })
+	h.until("that is in the history", func(state.State) bool {
+		return slices.Contains(h.noted("snapshot"), "snapshot begun, and cut off")
+	})
 }
 
 // TestLostLeadershipIsNobodysFault: other members and later tries may be luckier, and clients are told so.

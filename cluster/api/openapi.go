@@ -21,8 +21,10 @@ func document(version string, read *bodies) huma.Config {
 			OpenAPI: "3.1.0",
 			Info: &huma.Info{
 				Title: "novaplan", Version: version,
-				Description: "What the command line uses, and nothing else. Errors are problem+json with the diagnostics that " +
-					"the command line shows. GET routes wait for news with index= (the X-Novaplan-Index of the answer before) and wait=; " +
+				Description: "What the command line uses, and nothing else. " +
+					"Errors are problem+json with the diagnostics that " +
+					"the command line shows. GET routes wait for news with index= (the X-Novaplan-Index of the " +
+					"answer before) and wait=; " +
 					"with stale=true any member answers from what it knows, and says how old that may be.",
 			},
 			Components: &huma.Components{

@@ -102,10 +102,12 @@ func takenBack(before, after *spec.Spec, again []wire.BlockDiff) []string {
 		switch {
 		case !both:
 		case other.Change != "changed" || ours.Change != "changed":
-			lines = append(lines, fmt.Sprintf("%s was just %s and would be %s", ours.Address, other.Change, ours.Change))
+			lines = append(lines,
+				fmt.Sprintf("%s was just %s and would be %s", ours.Address, other.Change, ours.Change))
 		default:
 			if names := commonAttributes(other, ours); names != "" {
-				lines = append(lines, fmt.Sprintf("%s: %s was just changed and would be changed again", ours.Address, names))
+				lines = append(lines,
+					fmt.Sprintf("%s: %s was just changed and would be changed again", ours.Address, names))
 			}
 		}
 	}

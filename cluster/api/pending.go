@@ -38,7 +38,8 @@ func (h *Handler) pendingRoutes() {
 	})
 	register(h, admins(), huma.Operation{
 		OperationID: "set-settings", Method: http.MethodPut, Path: "/v1/settings", Tags: []string{"members"},
-		Summary: "Set the settings", Description: "What a request names that lacks auto_apply or a cap is changed, and the rest stays. Any other one is about all settings.",
+		Summary: "Set the settings", Description: "What a request names that lacks auto_apply or a cap is changed, " +
+			"and the rest stays. Any other one is about all settings.",
 	}, h.setSettings)
 }
 
@@ -97,7 +98,8 @@ func (h *Handler) submitPlan(ctx context.Context, req *in[wire.SubmitRequest]) (
 	c, r := callOf(ctx), &req.Body
 	id, err := h.Executor.Submit(ctx, planner.Submitted{
 		Approval: planner.Approval{
-			Spec: desired, Base: r.Base, Digest: r.Digest, By: c.by(r.By), Message: r.Message, Commit: r.Commit, Request: c.request,
+			Spec: desired, Base: r.Base, Digest: r.Digest, By: c.by(r.By), Message: r.Message, Commit: r.Commit,
+			Request: c.request,
 		},
 		Summary: r.Summary, Why: r.Why, Folder: r.Folder,
 	})
@@ -179,14 +181,22 @@ func isStale(err error) bool {
 }
 
 // replaceSettings proposes next in place of was; nil: of whatever there is.
-func (h *Handler) replaceSettings(ctx context.Context, next wire.Settings, was *wire.Settings, now wire.Settings) error {
+func (h *Handler) replaceSettings(
+	ctx context.Context, next wire.Settings, was *wire.Settings, now wire.Settings,
+) error {
 	settings := toSettings(next)
 	if err := drift.Check(settings.Drift); err != nil {
 		return &wire.Error{Code: CodeInvalid, Message: err.Error()}
 	}
-	if h.Identity.Command == "watch" && (next.AutoApply != now.AutoApply || next.CapCount != now.CapCount || next.CapPercent != now.CapPercent) {
-		return &wire.Error{Code: CodeInvalid, Message: "novaplan watch goes by its own flags for what it applies unasked, and how much",
-			Detail: []string{"Start it again with -auto-apply, -max-changes or -max-percent. Of the settings, drift counts for it."}}
+	if h.Identity.Command == "watch" &&
+		(next.AutoApply != now.AutoApply || next.CapCount != now.CapCount || next.CapPercent != now.CapPercent) {
+		return &wire.Error{
+			Code:    CodeInvalid,
+			Message: "novaplan watch goes by its own flags for what it applies unasked, and how much",
+			Detail: []string{
+				"Start it again with -auto-apply, -max-changes or -max-percent. Of the settings, drift counts for it.",
+			},
+		}
 	}
 	c := callOf(ctx)
 	level := settings.Level()
@@ -201,13 +211,17 @@ func (h *Handler) replaceSettings(ctx context.Context, next wire.Settings, was *
 	err := h.propose(ctx, state.Command{SetSettings: set})
 	var refused *state.Refusal
 	if errors.As(err, &refused) && refused.Code == state.Stale {
-		err = &wire.Error{Code: CodeStale, Message: refused.Message, Detail: []string{"Nothing was set. Look at them, and set what is still wanted."}}
+		err = &wire.Error{
+			Code: CodeStale, Message: refused.Message,
+			Detail: []string{"Nothing was set. Look at them, and set what is still wanted."},
+		}
 	}
 	return err
 }
 
-// keepUnnamed fills in what a request doesn't name, and reports whether it did: who sets a cap doesn't mean to have more applied unasked. The two parts
-// of a cap belong together. A request that names these and auto_apply is about all of them.
+// keepUnnamed fills in what a request doesn't name, and reports whether it did: who sets a cap doesn't mean to have
+// more applied unasked. The two parts of a cap belong together. A request that names these and auto_apply is about all
+// of them.
 func keepUnnamed(next *wire.Settings, now wire.Settings) bool {
 	capped := next.CapCount != 0 || next.CapPercent != 0
 	if capped && next.AutoApply != "" {

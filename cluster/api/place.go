@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// place says where an instance really is, when somebody has moved it behind the record's back. What an operation moves is where the
-// record has it until that is over.
+// place says where an instance really is, when somebody has moved it behind the record's back. What an operation moves
+// is where the record has it until that is over.
 func (v *fleetView) place(out *wire.Instance, have *state.Instance) {
 	seen, ok := v.domains[have.UUID]
 	if !ok || v.st.Busy(have.Address) != nil {
@@ -23,7 +23,8 @@ func (v *fleetView) place(out *wire.Instance, have *state.Instance) {
 			names = append(names, v.hostName(h))
 		}
 		slices.Sort(names)
-		out.Note = fmt.Sprintf("it runs on %s at once: stop all but one of them, then `novaplan takeover`", strings.Join(names, " and on "))
+		out.Note = fmt.Sprintf("it runs on %s at once: stop all but one of them, then `novaplan takeover`",
+			strings.Join(names, " and on "))
 		return
 	}
 	if seen.host != have.Host && standsFor(seen.domain) == 2 && !v.sameMachine(seen.host, have.Host) {
@@ -32,7 +33,8 @@ func (v *fleetView) place(out *wire.Instance, have *state.Instance) {
 	}
 }
 
-// sameMachine reports whether two hosts were seen to be one: its block may have another name in the files than in the record.
+// sameMachine reports whether two hosts were seen to be one: its block may have another name in the files than in the
+// record.
 func (v *fleetView) sameMachine(a, b spec.Address) bool {
 	one, other := v.seen.Hosts[a], v.seen.Hosts[b]
 	return one != nil && other != nil && one.Inventory.UUID != "" && one.Inventory.UUID == other.Inventory.UUID

@@ -24,7 +24,9 @@ func statusSeen(on map[spec.Address]planner.Power) *wire.Status {
 		desired.Hosts = append(desired.Hosts, spec.Host{Address: address, Name: name, Mode: spec.ModeActive})
 		seen.Hosts[address] = &planner.HostObservation{Reachable: true}
 		if power, there := on[address]; there {
-			seen.Hosts[address].Domains = []planner.Domain{{UUID: "u", Power: power, Cluster: "c", Address: "instance.web"}}
+			seen.Hosts[address].Domains = []planner.Domain{
+				{UUID: "u", Power: power, Cluster: "c", Address: "instance.web"},
+			}
 		}
 	}
 	return statusOfFleet(st, desired, seen, false)
@@ -37,17 +39,21 @@ func TestStatusTellsWhereAGuestRuns(t *testing.T) {
 		on                map[spec.Address]planner.Power
 		host, state, note string
 	}{
-		"as recorded":                {map[spec.Address]planner.Power{"host.kvm1": run}, "kvm1", "running", ""},
-		"as recorded, an old copy":   {map[spec.Address]planner.Power{"host.kvm1": run, "host.kvm2": off}, "kvm1", "running", ""},
-		"migrated by hand":           {map[spec.Address]planner.Power{"host.kvm2": run}, "kvm2", "running", "takeover"},
-		"and its definition is left": {map[spec.Address]planner.Power{"host.kvm1": off, "host.kvm2": run}, "kvm2", "running", "recorded on kvm1"},
-		"twice":                      {map[spec.Address]planner.Power{"host.kvm1": run, "host.kvm2": run}, "kvm1", "running", "it runs on kvm1 and on kvm2 at once"},
-		"off elsewhere":              {map[spec.Address]planner.Power{"host.kvm2": off}, "kvm1", "stopped", ""},
+		"as recorded": {map[spec.Address]planner.Power{"host.kvm1": run}, "kvm1", "running", ""},
+		"as recorded, an old copy": {map[spec.Address]planner.Power{"host.kvm1": run, "host.kvm2": off},
+			"kvm1", "running", ""},
+		"migrated by hand": {map[spec.Address]planner.Power{"host.kvm2": run}, "kvm2", "running", "takeover"},
+		"and its definition is left": {map[spec.Address]planner.Power{"host.kvm1": off, "host.kvm2": run},
+			"kvm2", "running", "recorded on kvm1"},
+		"twice": {map[spec.Address]planner.Power{"host.kvm1": run, "host.kvm2": run},
+			"kvm1", "running", "it runs on kvm1 and on kvm2 at once"},
+		"off elsewhere": {map[spec.Address]planner.Power{"host.kvm2": off}, "kvm1", "stopped", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for range 20 { // whatever the order in which hosts are looked through
 				in := statusSeen(c.on).Instances[0]
-				if in.HostName != c.host || in.State != c.state || !strings.Contains(in.Note, c.note) || c.note == "" && in.Note != "" {
+				if in.HostName != c.host || in.State != c.state || !strings.Contains(in.Note, c.note) ||
+					c.note == "" && in.Note != "" {
 					t.Fatalf("%s on %s: %q; want %s on %s: %q", in.State, in.HostName, in.Note, c.state, c.host, c.note)
 				}
 			}
@@ -63,9 +69,14 @@ func TestOneMachineUnderTwoNames(t *testing.T) {
 	st.Instances = st.Instances.With("instance.web", in)
 	seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{}}
 	for _, a := range []spec.Address{"host.kvm1", "host.node1"} {
-		seen.Hosts[a] = &planner.HostObservation{Reachable: true, Inventory: state.Inventory{UUID: "one"}, Domains: domains}
+		seen.Hosts[a] = &planner.HostObservation{
+			Reachable: true, Inventory: state.Inventory{UUID: "one"}, Domains: domains,
+		}
 	}
-	desired := &spec.Spec{Hosts: []spec.Host{{Address: "host.node1", Name: "node1"}}, Instances: []spec.Instance{{Address: "instance.web", State: spec.Running}}}
+	desired := &spec.Spec{
+		Hosts:     []spec.Host{{Address: "host.node1", Name: "node1"}},
+		Instances: []spec.Instance{{Address: "instance.web", State: spec.Running}},
+	}
 	for range 20 {
 		if out := statusOfFleet(st, desired, seen, false).Instances[0]; out.Note != "" || out.Host != "host.kvm1" {
 			t.Fatalf("on %s: %q", out.Host, out.Note)
@@ -73,7 +84,8 @@ func TestOneMachineUnderTwoNames(t *testing.T) {
 	}
 }
 
-// TestGuestAddresses: of what a guest has, only what is on its instance's own NICs counts, and what others can reach first.
+// TestGuestAddresses: of what a guest has, only what is on its instance's own NICs counts, and what others can reach
+// first.
 func TestGuestAddresses(t *testing.T) {
 	mac := "52:54:00:00:00:01"
 	said := func(mac string, ips ...string) (all []planner.GuestAddress) {

@@ -70,7 +70,10 @@ func (h *Handler) wanted(brought *wire.Spec, from wire.From) (*spec.Spec, error)
 	st := h.Planner.State()
 	switch {
 	case brought != nil && from != (wire.From{}), from.Revision != 0 && from.Pending != "":
-		return nil, &wire.Error{Code: CodeInvalid, Message: "a request is about one spec: one that it brings, a revision, or a pending plan"}
+		return nil, &wire.Error{
+			Code:    CodeInvalid,
+			Message: "a request is about one spec: one that it brings, a revision, or a pending plan",
+		}
 	case from.Revision != 0:
 		rev, err := h.revision(from.Revision)
 		if err != nil {
@@ -88,7 +91,9 @@ func (h *Handler) wanted(brought *wire.Spec, from wire.From) (*spec.Spec, error)
 }
 
 // wirePlan adds what the plan itself doesn't know: who computed it and which hosts were seen.
-func (h *Handler) wirePlan(plan *planner.Plan, seen *planner.Observed, desired *spec.Spec, opts planner.Options) *wire.Plan {
+func (h *Handler) wirePlan(
+	plan *planner.Plan, seen *planner.Observed, desired *spec.Spec, opts planner.Options,
+) *wire.Plan {
 	st := h.Planner.State()
 	if desired == nil {
 		desired = inForce(st)
@@ -111,7 +116,10 @@ func Options(o wire.Options) (planner.Options, error) {
 	}
 	for _, ask := range o.Asks {
 		if !slices.Contains(planner.AskActions, planner.AskAction(ask.Action)) {
-			return opts, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("%q can't be asked of an instance: the actions are %q", ask.Action, planner.AskActions)}
+			return opts, &wire.Error{
+				Code: CodeInvalid, Message: fmt.Sprintf("%q can't be asked of an instance: the actions are %q",
+					ask.Action, planner.AskActions),
+			}
 		}
 		a, err := addresses([]string{ask.Instance})
 		if err != nil {
@@ -139,7 +147,10 @@ func suits(ask wire.Ask) error {
 		{"name", ask.Name != "", []planner.AskAction{planner.AskSnapshot, planner.AskRevert}},
 	} {
 		if field.given && !slices.Contains(field.of, planner.AskAction(ask.Action)) {
-			return &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("%s of %s: `%s` is of %q only", ask.Action, ask.Instance, field.name, field.of)}
+			return &wire.Error{
+				Code: CodeInvalid, Message: fmt.Sprintf("%s of %s: `%s` is of %q only",
+					ask.Action, ask.Instance, field.name, field.of),
+			}
 		}
 	}
 	return nil

@@ -60,7 +60,9 @@ func (p policy) check(c auth.Caller) *wire.Error {
 	if role == "" {
 		role = "no role"
 	}
-	return &wire.Error{Code: CodeForbidden, Message: c.String() + " may not do this: it has " + role + ", this needs " + p.name()}
+	return &wire.Error{
+		Code: CodeForbidden, Message: c.String() + " may not do this: it has " + role + ", this needs " + p.name(),
+	}
 }
 
 // policyExtension names the policy in the document of the API.

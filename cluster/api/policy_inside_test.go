@@ -21,7 +21,8 @@ func TestARouteNeedsAPolicy(t *testing.T) {
 		p      policy
 		method string
 	}{
-		"none": {policy{}, http.MethodGet}, "unknown role": {policy{least: "root"}, http.MethodGet}, "stale write": {viewers().orStale(), http.MethodPost},
+		"none": {policy{}, http.MethodGet}, "unknown role": {policy{least: "root"}, http.MethodGet},
+		"stale write": {viewers().orStale(), http.MethodPost},
 	} {
 		func() {
 			defer func() {
@@ -32,7 +33,9 @@ func TestARouteNeedsAPolicy(t *testing.T) {
 			register(h, tc.p, huma.Operation{OperationID: name, Method: tc.method, Path: "/v1/new"}, none)
 		}()
 	}
-	h.mux.HandleFunc("GET /v1/hidden", func(http.ResponseWriter, *http.Request) { t.Error("a route without a policy was served") })
+	h.mux.HandleFunc("GET /v1/hidden", func(http.ResponseWriter, *http.Request) {
+		t.Error("a route without a policy was served")
+	})
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/v1/hidden", nil))
 	if w.Code != http.StatusNotFound {
@@ -63,7 +66,9 @@ func TestCallersAreLimited(t *testing.T) {
 }
 
 func TestRequestIDs(t *testing.T) {
-	for id, plain := range map[string]bool{"a-1_B.2": true, "": false, "a b": false, "x\n": false, "ü": false, string(make([]byte, 65)): false} {
+	for id, plain := range map[string]bool{
+		"a-1_B.2": true, "": false, "a b": false, "x\n": false, "ü": false, string(make([]byte, 65)): false,
+	} {
 		if plainID(id) != plain {
 			t.Errorf("%q: %v", id, !plain)
 		}
@@ -85,7 +90,10 @@ func TestABugInTheMiddleCutsTheAnswerOff(t *testing.T) {
 		cut  bool
 	}{
 		"before": {"/before", func(http.ResponseWriter, *http.Request) { panic("bug") }, false},
-		"after":  {"/after", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("half")); panic("bug") }, true},
+		"after": {"/after", func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = w.Write([]byte("half"))
+			panic("bug")
+		}, true},
 	} {
 		pattern := "GET " + tc.path
 		h.policies[pattern] = anyone()

@@ -34,12 +34,13 @@ type Ports struct {
 	Verify func(ctx context.Context) error
 	// LastContact is how long the leader was not heard of, -1 when it never was; nil: 0.
 	LastContact func() time.Duration
-	// Behind reports whether this member was away and lacks what was committed meanwhile, though there is a leader; nil: it doesn't.
+	// Behind reports whether this member was away and lacks what was committed meanwhile, though there is a leader;
+	// nil: it doesn't.
 	Behind func() bool
 	// Forward sends requests to the leader, at https and the address that Leader gave, as this member.
 	Forward http.RoundTripper
-	// Shared says that many use this controller: what one cancels is that one's alone. Else it lives in a command, which
-	// carries out one apply at a time.
+	// Shared says that many use this controller: what one cancels is that one's alone. Else it lives in a command,
+	// which carries out one apply at a time.
 	Shared bool
 	// RequestMemory is how many bytes the requests in flight may take together; 0: DefaultRequestMemory.
 	RequestMemory int64

@@ -34,7 +34,9 @@ func (h *Handler) await(ctx context.Context, r *Reading) (state.State, error) {
 	if r.Wait != "" {
 		d, err := time.ParseDuration(r.Wait)
 		if err != nil || d < 0 {
-			return state.State{}, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("wait=%.20s: want a duration such as 30s", r.Wait)}
+			return state.State{}, &wire.Error{
+				Code: CodeInvalid, Message: fmt.Sprintf("wait=%.20s: want a duration such as 30s", r.Wait),
+			}
 		}
 		wait = min(d, maxWait)
 	}
@@ -153,7 +155,9 @@ func (h *Handler) operation(ctx context.Context, req *operationInput) (*out[wire
 	}
 	o, ok := st.Operations.Get(req.ID)
 	if !ok {
-		return nil, &wire.Error{Code: CodeNotFound, Message: "there is no operation " + req.ID + ", or it ended long ago"}
+		return nil, &wire.Error{
+			Code: CodeNotFound, Message: "there is no operation " + req.ID + ", or it ended long ago",
+		}
 	}
 	return answer(detailOf(o))
 }

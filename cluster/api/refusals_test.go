@@ -69,7 +69,9 @@ func TestRefusalsAreTheSameEverywhere(t *testing.T) {
 	zw, _ := zstd.NewWriter(nil)
 	defer zw.Close()
 	zeros := func(chunks, size int) string {
-		return planBody(&wire.Spec{Chunks: slices.Repeat([]wire.Chunk{chunkOf(zw.EncodeAll(make([]byte, size), nil))}, chunks)})
+		return planBody(&wire.Spec{
+			Chunks: slices.Repeat([]wire.Chunk{chunkOf(zw.EncodeAll(make([]byte, size), nil))}, chunks),
+		})
 	}
 	shared, nics := fleet(50, ""), make([]spec.NIC, 500)
 	for i := range shared.Instances {
@@ -125,7 +127,9 @@ func TestBusyServerSaysWhenToComeBack(t *testing.T) {
 	go postTo(t, servers["leader over HTTP/2"], h.tokens[state.Viewer], "/v1/status", strings.NewReader(body))
 	<-stuck.begun
 	for way, server := range servers {
-		for token, want := range map[string]int{h.tokens[state.Viewer]: 429, other: 503, h.tokens[state.Operator]: 200} {
+		for token, want := range map[string]int{
+			h.tokens[state.Viewer]: 429, other: 503, h.tokens[state.Operator]: 200,
+		} {
 			resp, code := postTo(t, server, token, "/v1/plan", strings.NewReader(body))
 			if resp.StatusCode != want || (resp.Header.Get("Retry-After") == "") != (want == 200) {
 				t.Errorf("%s: %d %s with %v, want %d", way, resp.StatusCode, code, resp.Header, want)
@@ -143,10 +147,12 @@ func TestStaleTokenLocksNobodyOut(t *testing.T) {
 		for range 11 {
 			resp, _ = postTo(t, server, stale, "/v1/status", strings.NewReader("{}"))
 		}
-		if resp.StatusCode != 429 || resp.Header.Get("Retry-After") != "3" || resp.Header.Get("WWW-Authenticate") == "" {
+		if resp.StatusCode != 429 || resp.Header.Get("Retry-After") != "3" ||
+			resp.Header.Get("WWW-Authenticate") == "" {
 			t.Errorf("%s: the stale token gets %d with %v", way, resp.StatusCode, resp.Header)
 		}
-		if resp, code := postTo(t, server, h.tokens[state.Viewer], "/v1/status", strings.NewReader("{}")); resp.StatusCode != 200 {
+		if resp, code := postTo(t, server, h.tokens[state.Viewer],
+			"/v1/status", strings.NewReader("{}")); resp.StatusCode != 200 {
 			t.Errorf("%s: a valid token gets %s", way, code)
 		}
 	}

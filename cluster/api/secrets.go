@@ -71,15 +71,17 @@ func (h *Handler) secretKeys(context.Context, *struct{}) (*out[wire.SecretKeys],
 	return answer(found)
 }
 
-// opened refuses a spec with secrets that no key here opens: it would come into force, and whatever needs them would fail
-// later, on a host.
+// opened refuses a spec with secrets that no key here opens: it would come into force, and whatever needs them would
+// fail later, on a host.
 func (h *Handler) opened(s *spec.Spec) error {
 	if h.Keys == nil || s == nil {
 		return nil
 	}
 	ids, err := h.Keys.SealedBy(sealedIn(s))
 	if err != nil {
-		return &wire.Error{Code: CodeFailed, Message: "nobody can tell whether the secrets of this spec can be opened: " + err.Error()}
+		return &wire.Error{
+			Code: CodeFailed, Message: "nobody can tell whether the secrets of this spec can be opened: " + err.Error(),
+		}
 	}
 	closed := 0
 	for _, id := range ids {
@@ -91,10 +93,13 @@ func (h *Handler) opened(s *spec.Spec) error {
 		return nil
 	}
 	return &wire.Error{
-		Code: CodeRefused, Message: fmt.Sprintf("no key here opens %d of the %d secrets of this spec: they were sealed with one that was dropped, or is another cluster's", closed, len(ids)),
+		Code: CodeRefused, Message: fmt.Sprintf("no key here opens %d of the %d secrets of this spec: "+
+			"they were sealed with one that was dropped, or is another cluster's", closed, len(ids)),
 		Detail: []string{
-			"Nothing was changed. novaplan plan and apply seal the secrets of a folder anew; a saved plan has to be made again.",
-			"For an older revision, or a plan that waits, put the old keys back first (FILE.dropped of novaplan server key rotate).",
+			"Nothing was changed. novaplan plan and apply seal the secrets of a folder anew; " +
+				"a saved plan has to be made again.",
+			"For an older revision, or a plan that waits, put the old keys back first (FILE.dropped of novaplan " +
+				"server key rotate).",
 		},
 	}
 }

@@ -19,7 +19,9 @@ func TestSecretsAreCountedByKey(t *testing.T) {
 	h := newHouse(t)
 	fenced := func(userData string) *spec.Spec {
 		s := fleet(2, userData)
-		s.Hosts[0].Fence = &spec.Fence{Agent: "fence_ipmilan", Options: map[string]spec.Secret{"password": spec.NewSecret("p")}}
+		s.Hosts[0].Fence = &spec.Fence{
+			Agent: "fence_ipmilan", Options: map[string]spec.Secret{"password": spec.NewSecret("p")},
+		}
 		return s
 	}
 	h.apply(h.as(state.Operator), h.encoded(fenced("first")), "q1")
@@ -32,13 +34,16 @@ func TestSecretsAreCountedByKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := &wire.SecretKeys{Revision: 3, Keys: []wire.SecretKey{{ID: "", Older: 2}, {ID: h.key.Keys()[0].ID, InForce: 2, Older: 2}}}
+	want := &wire.SecretKeys{
+		Revision: 3, Keys: []wire.SecretKey{{ID: "", Older: 2}, {ID: h.key.Keys()[0].ID, InForce: 2, Older: 2}},
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
 }
 
-// TestNobodysSecretsAreRefused: what no key opens doesn't come into force, whatever way it comes, and can still be taken away.
+// TestNobodysSecretsAreRefused: what no key opens doesn't come into force, whatever way it comes, and can still be
+// taken away.
 func TestNobodysSecretsAreRefused(t *testing.T) {
 	h := newHouse(t)
 	h.apply(h.as(state.Operator), h.encoded(fleet(1, "first")), "q1")
@@ -69,12 +74,15 @@ func TestNobodysSecretsAreRefused(t *testing.T) {
 	refused("plan of a revision", err)
 	never := func(wire.Event) error { t.Error("something was approved"); return nil }
 	base := h.rec.State().Revision
-	refused("apply", operator.Apply(t.Context(), wire.ApplyRequest{Spec: sealedBefore, Base: base, Request: "q3"}, never))
-	refused("rollback", operator.Apply(t.Context(), wire.ApplyRequest{From: wire.From{Revision: 1}, Base: base, Request: "q4"}, never))
+	refused("apply",
+		operator.Apply(t.Context(), wire.ApplyRequest{Spec: sealedBefore, Base: base, Request: "q3"}, never))
+	refused("rollback",
+		operator.Apply(t.Context(), wire.ApplyRequest{From: wire.From{Revision: 1}, Base: base, Request: "q4"}, never))
 	if now := h.rec.State().Revision; now != base {
 		t.Errorf("revision %d is in force", now)
 	}
-	if _, err := operator.Plan(t.Context(), wire.PlanRequest{Spec: sealedBefore, Options: wire.Options{Destroy: true}}); err != nil {
+	if _, err := operator.Plan(t.Context(),
+		wire.PlanRequest{Spec: sealedBefore, Options: wire.Options{Destroy: true}}); err != nil {
 		t.Errorf("destroy: %v", err)
 	}
 	h.plan(h.encoded(fleet(2, "second"))) // sealed anew

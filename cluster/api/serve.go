@@ -99,7 +99,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, c *call) error {
 	_, pattern := h.mux.Handler(r)
 	p, ok := h.policies[pattern]
 	if !ok {
-		return &wire.Error{Code: CodeNotFound, Message: "there is no " + r.Method + " " + r.URL.Path + "; see /openapi.json"}
+		return &wire.Error{
+			Code: CodeNotFound, Message: "there is no " + r.Method + " " + r.URL.Path + "; see /openapi.json",
+		}
 	}
 	if err := h.admit(r, p, c); err != nil {
 		return err
@@ -189,7 +191,9 @@ func noLeader(err error) error {
 func behind() error {
 	return &wire.Error{
 		Code: CodeUnavailable, Message: "this member was away, and doesn't know yet who is let in now",
-		Detail: []string{"It will in some seconds. Others do; so does the leader, who answers what is asked without ?stale=true."},
+		Detail: []string{
+			"It will in some seconds. Others do; so does the leader, who answers what is asked without ?stale=true.",
+		},
 	}
 }
 

@@ -71,11 +71,13 @@ func (h *Handler) status(ctx context.Context, desired *spec.Spec) (*wire.Status,
 	return s, nil
 }
 
-// statusOfFleet joins the record, a spec and what was seen. Kept: a controller is there that does by itself what is due.
+// statusOfFleet joins the record, a spec and what was seen. Kept: a controller is there that does by itself what is
+// due.
 func statusOfFleet(st state.State, desired *spec.Spec, seen *planner.Observed, kept bool) *wire.Status {
 	s := &wire.Status{
-		FormatVersion: wire.StatusFormat, Fleet: st.Fleet, Cluster: st.ClusterID, Mode: string(st.Mode), Revision: st.Revision,
-		Hosts: []wire.Host{}, Instances: []wire.Instance{}, Pending: []wire.Pending{}, Trash: []wire.Trash{},
+		FormatVersion: wire.StatusFormat, Fleet: st.Fleet, Cluster: st.ClusterID, Mode: string(st.Mode),
+		Revision: st.Revision,
+		Hosts:    []wire.Host{}, Instances: []wire.Instance{}, Pending: []wire.Pending{}, Trash: []wire.Trash{},
 	}
 	for _, r := range st.Revisions.All() {
 		if r.Number == st.Revision {
@@ -90,7 +92,8 @@ func statusOfFleet(st state.State, desired *spec.Spec, seen *planner.Observed, k
 	s.Instances = view.instances()
 	for _, o := range st.Operations.All() {
 		if !o.Phase.Final() {
-			s.Pending = append(s.Pending, wire.Pending{Operation: fromOperation(o), Reason: wire.Reason(o.Reason), Started: o.Started})
+			s.Pending = append(s.Pending,
+				wire.Pending{Operation: fromOperation(o), Reason: wire.Reason(o.Reason), Started: o.Started})
 		}
 	}
 	for _, p := range st.Plans.All() {
@@ -100,8 +103,11 @@ func statusOfFleet(st state.State, desired *spec.Spec, seen *planner.Observed, k
 		s.Snapshots = append(s.Snapshots, view.snapshot(one))
 	}
 	for _, v := range st.Volumes.All() {
-		s.Volumes = append(s.Volumes, wire.Volume{Address: string(v.Address), Serial: st.SerialOf(v), Instance: string(v.Instance),
-			Host: string(v.Host), HostName: view.hostName(v.Host), Shared: v.Pool.Shared, Path: v.Path, SizeMiB: v.Bytes >> 20})
+		s.Volumes = append(s.Volumes, wire.Volume{
+			Address: string(v.Address), Serial: st.SerialOf(v), Instance: string(v.Instance),
+			Host: string(v.Host), HostName: view.hostName(v.Host), Shared: v.Pool.Shared, Path: v.Path,
+			SizeMiB: v.Bytes >> 20,
+		})
 	}
 	for _, t := range st.Trash.All() {
 		trash := wire.Trash{Instance: string(t.Instance), Host: string(t.Host), Expires: t.Expires, Disks: []string{}}
@@ -121,9 +127,11 @@ func (v *fleetView) snapshot(s *state.DiskSnapshot) wire.DiskSnapshot {
 	case s.Running:
 		how = "guest running, as after a power cut"
 	}
-	return wire.DiskSnapshot{Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
+	return wire.DiskSnapshot{
+		Address: string(s.Address), Instance: string(s.Instance), Host: string(s.Host), Path: s.Disk.Path,
 		DiskMiB: int64(s.Image().MinDisk), At: s.At, How: how,
-		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.BackupOf != "", Rotated: v.st.Rotates(s)}
+		Kept: v.desired.Index.Images[s.Address] != nil, Backup: s.BackupOf != "", Rotated: v.st.Rotates(s),
+	}
 }
 
 // fleetView joins the record, the spec and what was seen.
@@ -147,8 +155,9 @@ type placed struct {
 func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *fleetView {
 	v := &fleetView{
 		st: st, desired: st.Desired, seen: seen,
-		zones: zoneNames(desired), domains: map[string]placed{}, modes: map[spec.Address]spec.Mode{}, shared: map[string]bool{},
-		twice: map[string][]spec.Address{},
+		zones: zoneNames(desired), domains: map[string]placed{}, modes: map[spec.Address]spec.Mode{},
+		shared: map[string]bool{},
+		twice:  map[string][]spec.Address{},
 	}
 	if v.desired == nil || v.desired.Spec != desired { // the spec in force has its index already
 		v.desired = state.NewDesired(desired)
@@ -169,7 +178,8 @@ func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *f
 				}
 				v.twice[d.UUID] = append(v.twice[d.UUID], address)
 			}
-			if !ok || standsFor(d) > standsFor(had.domain) || standsFor(d) == standsFor(had.domain) && d.Generation > had.domain.Generation {
+			if !ok || standsFor(d) > standsFor(had.domain) ||
+				standsFor(d) == standsFor(had.domain) && d.Generation > had.domain.Generation {
 				v.domains[d.UUID] = placed{address, d}
 			}
 		}
@@ -177,7 +187,8 @@ func newFleetView(st state.State, desired *spec.Spec, seen *planner.Observed) *f
 	return v
 }
 
-// standsFor ranks the domains of one instance: a running, paused or saved one, then an incoming one, then one that is off.
+// standsFor ranks the domains of one instance: a running, paused or saved one, then an incoming one, then one that is
+// off.
 func standsFor(d *planner.Domain) int {
 	switch d.Power {
 	case planner.PowerOff, planner.PowerCrashed:
@@ -189,7 +200,10 @@ func standsFor(d *planner.Domain) int {
 }
 
 func (v *fleetView) host(h *spec.Host) wire.Host {
-	out := wire.Host{Address: string(h.Address), Name: h.Name, Zone: v.zones[h.Zone], Mode: string(h.Mode), Wanted: string(h.Mode), URI: h.URI, State: "unknown"}
+	out := wire.Host{
+		Address: string(h.Address), Name: h.Name, Zone: v.zones[h.Zone], Mode: string(h.Mode), Wanted: string(h.Mode),
+		URI: h.URI, State: "unknown",
+	}
 	if mode, ok := v.modes[h.Address]; ok {
 		out.Mode = string(mode)
 	}
@@ -242,7 +256,8 @@ func (v *fleetView) pools(h *spec.Host, inventory *state.Inventory, ratio float6
 		room := state.RoomOf(v.desired, h.Address, inventory, pool)
 		pools = append(pools, wire.Pool{
 			Path: pool.Dir(), Shared: pool.Shared, Size: room.SizeMiB, Free: seen.AvailableMiB,
-			Promised: v.st.PoolUsed(h.Address, pool), Written: seen.WrittenMiB, Other: seen.OtherMiB, Limit: room.AllowedMiB(ratio),
+			Promised: v.st.PoolUsed(h.Address, pool), Written: seen.WrittenMiB, Other: seen.OtherMiB,
+			Limit: room.AllowedMiB(ratio),
 		})
 	}
 	return pools
@@ -296,7 +311,8 @@ func (v *fleetView) shelved(want *spec.Instance, s *state.Shelved) wire.Instance
 func (v *fleetView) instance(want *spec.Instance, have *state.Instance) wire.Instance {
 	out := wire.Instance{State: "absent", Wanted: "absent", Addresses: []string{}, NICs: []wire.NIC{}}
 	if want != nil {
-		out.Address, out.Name, out.Wanted, out.Flavor = string(want.Address), want.Name, string(want.State), string(want.Flavor)
+		out.Address, out.Name, out.Wanted, out.Flavor = string(want.Address), want.Name, string(want.State),
+			string(want.Flavor)
 		if f := v.desired.Index.Flavors[want.Flavor]; f != nil {
 			out.VCPUs, out.MemoryMiB, out.DiskMiB = f.VCPUs, int64(f.RAM), int64(f.Disk)
 		}
@@ -307,7 +323,8 @@ func (v *fleetView) instance(want *spec.Instance, have *state.Instance) wire.Ins
 	out.Address, out.Name, out.Flavor = string(have.Address), have.Name, string(have.Flavor)
 	size := have.Nominal()
 	out.VCPUs, out.MemoryMiB, out.DiskMiB = size.VCPUs, size.MemoryMiB, have.Size.TotalDiskMiB()
-	out.Host, out.HostName, out.UUID, out.Domain, out.Note = string(have.Host), v.hostName(have.Host), have.UUID, have.Domain, have.Why
+	out.Host, out.HostName, out.UUID, out.Domain, out.Note = string(have.Host), v.hostName(have.Host), have.UUID,
+		have.Domain, have.Why
 	for _, nic := range have.NICs {
 		out.NICs = append(out.NICs, wire.NIC{Name: nic.Name, Network: string(nic.Network), MAC: nic.MAC, IP: nic.IP})
 		if nic.IP != "" {
@@ -322,7 +339,8 @@ func (v *fleetView) instance(want *spec.Instance, have *state.Instance) wire.Ins
 		if !v.kept {
 			when = "with the first apply after"
 		}
-		out.Note = fmt.Sprintf("resized from %s: confirm or revert; %ss %s %s", have.Kept.Flavor.Short(), how, when, at.UTC().Format("2006-01-02 15:04"))
+		out.Note = fmt.Sprintf("resized from %s: confirm or revert; %ss %s %s",
+			have.Kept.Flavor.Short(), how, when, at.UTC().Format("2006-01-02 15:04"))
 	}
 	return out
 }

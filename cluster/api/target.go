@@ -34,7 +34,10 @@ func checkList(flag string, list []spec.Address, known map[spec.Address]bool) er
 		if known[a] {
 			continue
 		}
-		e := &wire.Error{Code: CodeNotFound, Message: fmt.Sprintf("%s %s: there is no %s, neither in the spec nor in the record", flag, a, a)}
+		e := &wire.Error{
+			Code:    CodeNotFound,
+			Message: fmt.Sprintf("%s %s: there is no %s, neither in the spec nor in the record", flag, a, a),
+		}
 		if best := nearest(a, known); best != "" {
 			e.Detail = []string{"Did you mean " + string(best) + "?"}
 		}

@@ -19,8 +19,9 @@ func TestChosenAddressesMustExist(t *testing.T) {
 	f.st.Desired = state.NewDesired(&spec.Spec{Instances: []spec.Instance{{Address: "instance.old"}}})
 	c := serve(t, f, api.Ports{})
 	encoded, err := api.EncodeSpec(&spec.Spec{
-		Zones: []spec.Zone{{Address: "zone.z"}}, SecurityGroups: []spec.SecurityGroup{{Address: "security_group.web"}}, Instances: []spec.Instance{{Address: "instance.web[0]"}},
-		Removed: []spec.Removed{{From: "instance.gone"}},
+		Zones: []spec.Zone{{Address: "zone.z"}}, SecurityGroups: []spec.SecurityGroup{{Address: "security_group.web"}},
+		Instances: []spec.Instance{{Address: "instance.web[0]"}},
+		Removed:   []spec.Removed{{From: "instance.gone"}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -35,9 +36,12 @@ func TestChosenAddressesMustExist(t *testing.T) {
 		"a security group":    {wire.Options{Target: []string{"security_group.web"}}, nil},
 		"in the record":       {wire.Options{Target: []string{"instance.old"}}, nil},
 		"removed":             {wire.Options{Target: []string{"instance.gone"}}, nil},
-		"nearly":              {wire.Options{Target: []string{"instance.wep[0]"}}, []string{"-target instance.wep[0]: there is no", "Did you mean instance.web[0]?"}},
-		"another element":     {wire.Options{Exclude: []string{"instance.web[7]"}}, []string{"-exclude instance.web[7]: there is no", "Did you mean instance.web?"}},
-		"nothing like it":     {wire.Options{Target: []string{"instance.database"}}, []string{"there is no instance.database"}},
+		"nearly": {wire.Options{Target: []string{"instance.wep[0]"}},
+			[]string{"-target instance.wep[0]: there is no", "Did you mean instance.web[0]?"}},
+		"another element": {wire.Options{Exclude: []string{"instance.web[7]"}},
+			[]string{"-exclude instance.web[7]: there is no", "Did you mean instance.web?"}},
+		"nothing like it": {wire.Options{Target: []string{"instance.database"}},
+			[]string{"there is no instance.database"}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,8 @@ import (
 func (h *Handler) tokenRoutes() {
 	register(h, admins(), huma.Operation{
 		OperationID: "bootstrap", Method: http.MethodPost, Path: "/v1/tokens/bootstrap", Tags: []string{"tokens"},
-		Summary: "Make the first token, an admin's; once, by who has an admin's certificate or is root where a member runs",
+		Summary: "Make the first token, an admin's; once, by who has an admin's certificate or is root where a " +
+			"member runs",
 	}, func(ctx context.Context, _ *struct{}) (*out[wire.NewToken], error) {
 		return h.makeToken(ctx, &state.CreateToken{
 			Name: "bootstrap", Role: state.Admin, Bootstrap: true, Expires: h.tokenEnd(wire.TokenRequest{}),
@@ -25,7 +26,8 @@ func (h *Handler) tokenRoutes() {
 	register(h, admins(), huma.Operation{
 		OperationID: "create-token", Method: http.MethodPost, Path: "/v1/tokens", Tags: []string{"tokens"},
 		Summary: "Make a token; its secret is in this answer and nowhere else",
-		Description: "With an Idempotency-Key one token is made, however often the request comes. A repetition is answered with that token, " +
+		Description: "With an Idempotency-Key one token is made, however often the request comes. " +
+			"A repetition is answered with that token, " +
 			"but nobody has its secret any more: who lost the first answer revokes it and makes another.",
 	}, func(ctx context.Context, req *tokenInput) (*out[wire.NewToken], error) {
 		return h.createToken(ctx, req.Body, req.Key)
@@ -48,7 +50,9 @@ type tokenInput struct {
 // createToken makes a token, or finds the one that the same caller made with the same key.
 func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key string) (*out[wire.NewToken], error) {
 	if req.Never && req.Seconds > 0 {
-		return nil, &wire.Error{Code: CodeInvalid, Message: "a token ends after some seconds or never: send one of both"}
+		return nil, &wire.Error{
+			Code: CodeInvalid, Message: "a token ends after some seconds or never: send one of both",
+		}
 	}
 	command := &state.CreateToken{Name: req.Name, Role: state.Role(req.Role), Expires: h.tokenEnd(req)}
 	if key == "" {
@@ -66,7 +70,10 @@ func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key st
 		}
 	}
 	if before.Name != command.Name || before.Role != command.Role {
-		return nil, &wire.Error{Code: CodeRefused, Message: "with this key another token was made, " + before.ID + " for " + string(before.Role) + " " + before.Name}
+		return nil, &wire.Error{
+			Code: CodeRefused, Message: "with this key another token was made, " + before.ID + " for " +
+				string(before.Role) + " " + before.Name,
+		}
 	}
 	return answer(wire.NewToken{Token: h.fromToken(before), Repeated: true})
 }

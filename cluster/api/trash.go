@@ -26,7 +26,8 @@ func (h *Handler) trashRoutes() {
 	}, h.listTrash)
 	register(h, admins(), huma.Operation{
 		OperationID: "purge", Method: http.MethodPost, Path: "/v1/trash/purge", Tags: []string{"trash"},
-		Summary: "Delete things in the trash now, confirmed by the name of what they are of, of their host, or of the fleet",
+		Summary: "Delete things in the trash now, confirmed by the name of what they are of, of their host, " +
+			"or of the fleet",
 		Description: "Nothing brings them back. What something stands on is kept, and the answer says so. " +
 			"What can't be reached now is deleted as soon as it can.",
 	}, h.purge)
@@ -50,7 +51,8 @@ func (h *Handler) fromWaste(w *planner.Waste) wire.Waste {
 		files[i] = d.Path
 	}
 	return wire.Waste{
-		ID: w.ID, Name: w.Name(), Address: string(w.Instance), What: w.What, Host: string(w.Host), HostName: h.hostName(w.Host), Shared: w.Pool.Shared,
+		ID: w.ID, Name: w.Name(), Address: string(w.Instance), What: w.What, Host: string(w.Host),
+		HostName: h.hostName(w.Host), Shared: w.Pool.Shared,
 		Files: files, Bytes: w.Bytes, Since: w.At, Expires: w.Expires, Back: w.Back, Why: w.Why,
 	}
 }
@@ -70,7 +72,8 @@ func (h *Handler) purge(ctx context.Context, req *in[wire.PurgeRequest]) (*out[w
 	}
 	c, before := callOf(ctx), h.Planner.State().Trash
 	done, err := keeper.EmptyTrash(context.WithoutCancel(ctx), planner.Emptying{
-		Trash: req.Body.Trash, Confirmed: req.Body.Confirmed, By: c.by(req.Body.By), Request: c.request, Origin: c.caller.From,
+		Trash: req.Body.Trash, Confirmed: req.Body.Confirmed, By: c.by(req.Body.By), Request: c.request,
+		Origin: c.caller.From,
 	})
 	if err != nil {
 		return nil, h.whoIsOld(ctx, err)

@@ -104,7 +104,9 @@ func (a *Authority) Issue(req Request, now time.Time) (Pair, error) {
 		end = a.Cert.NotAfter
 	}
 	template := &x509.Certificate{
-		Subject:               pkix.Name{Organization: []string{"novaplan"}, OrganizationalUnit: []string{string(req.Role)}, CommonName: req.Name},
+		Subject: pkix.Name{
+			Organization: []string{"novaplan"}, OrganizationalUnit: []string{string(req.Role)}, CommonName: req.Name,
+		},
 		NotBefore:             later(now.Add(-backdate), a.Cert.NotBefore),
 		NotAfter:              end,
 		BasicConstraintsValid: true,

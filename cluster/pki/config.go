@@ -35,7 +35,8 @@ func (k *Keeper) Accept(member bool, protocols ...string) *tls.Config {
 func (k *Keeper) Member(protocol string) *tls.Config {
 	m := k.current()
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, Time: k.now, NextProtos: []string{protocol}, Certificates: []tls.Certificate{m.cert},
+		MinVersion: tls.VersionTLS13, Time: k.now, NextProtos: []string{protocol},
+		Certificates: []tls.Certificate{m.cert},
 		// The standard check wants a name. VerifyConnection does all of the rest.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
@@ -55,7 +56,9 @@ func (k *Keeper) Member(protocol string) *tls.Config {
 // certificate is good until it ends, or the authority is changed.
 func (k *Keeper) Client() *tls.Config {
 	m := k.current()
-	return &tls.Config{MinVersion: tls.VersionTLS13, Time: k.now, RootCAs: m.roots, Certificates: []tls.Certificate{m.cert}}
+	return &tls.Config{
+		MinVersion: tls.VersionTLS13, Time: k.now, RootCAs: m.roots, Certificates: []tls.Certificate{m.cert},
+	}
 }
 
 func verifyPeer(cs tls.ConnectionState, roots *x509.CertPool, k *Keeper) error {
@@ -67,7 +70,8 @@ func verifyPeer(cs tls.ConnectionState, roots *x509.CertPool, k *Keeper) error {
 		between.AddCert(c)
 	}
 	_, err := cs.PeerCertificates[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: between, CurrentTime: k.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		Roots: roots, Intermediates: between, CurrentTime: k.now(),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
 	return err
 }
@@ -80,10 +84,12 @@ type RevokedError struct {
 
 // Error names the peer.
 func (e *RevokedError) Error() string {
-	return fmt.Sprintf("the certificate of %s, serial %s, was revoked: make a new one with novaplan tls cert create", e.Identity, e.Serial)
+	return fmt.Sprintf("the certificate of %s, serial %s, was revoked: make a new one with novaplan tls cert create",
+		e.Identity, e.Serial)
 }
 
-// NotRevoked refuses who comes with a revoked certificate, with a *RevokedError; who comes with none is another's matter.
+// NotRevoked refuses who comes with a revoked certificate, with a *RevokedError; who comes with none is another's
+// matter.
 func (k *Keeper) NotRevoked(cs tls.ConnectionState) error {
 	if len(cs.PeerCertificates) == 0 || !k.Revoked(cs.PeerCertificates[0]) {
 		return nil

@@ -45,13 +45,15 @@ func meaning(err error) string {
 	)
 	switch {
 	case errors.As(err, &unknown):
-		return "the certificate was signed by another authority: both sides need the certificate of the same one (novaplan tls ca create makes it, once per fleet)"
+		return "the certificate was signed by another authority: both sides need the certificate of the same one " +
+			"(novaplan tls ca create makes it, once per fleet)"
 	case errors.As(err, &name):
 		return wrongName(name)
 	case errors.As(err, &invalid):
 		return unfit(invalid)
 	case errors.As(err, &record):
-		return "the other side doesn't speak TLS: is it a server without tls {} in its configuration, or another program?"
+		return "the other side doesn't speak TLS: is it a server without tls {} in its configuration, " +
+			"or another program?"
 	case errors.As(err, &remote) && remote.Op == "remote error":
 		return alerted(remote.Err)
 	}
@@ -67,7 +69,8 @@ func wrongName(err x509.HostnameError) string {
 	if len(names) > 0 {
 		known = strings.Join(names, ", ")
 	}
-	return fmt.Sprintf("the server's certificate is for %s, not for %s: call it by what is in it, or make it again with -dns or -ip %s and -force", known, err.Host, err.Host)
+	return fmt.Sprintf("the server's certificate is for %s, not for %s: call it by what is in it, "+
+		"or make it again with -dns or -ip %s and -force", known, err.Host, err.Host)
 }
 
 func unfit(err x509.CertificateInvalidError) string {
@@ -80,14 +83,18 @@ func unfit(err x509.CertificateInvalidError) string {
 	}
 	switch {
 	case err.Reason == x509.Expired && time.Now().Before(err.Cert.NotBefore):
-		return fmt.Sprintf("the certificate of %s is good from %s only: is the clock right?", who, err.Cert.NotBefore.UTC().Format(time.DateTime))
+		return fmt.Sprintf("the certificate of %s is good from %s only: is the clock right?",
+			who, err.Cert.NotBefore.UTC().Format(time.DateTime))
 	case err.Reason == x509.Expired:
-		return fmt.Sprintf("the certificate of %s expired on %s: renew it with novaplan tls cert create and -force; servers read it without a restart",
+		return fmt.Sprintf("the certificate of %s expired on %s: renew it with novaplan tls cert create and -force; "+
+			"servers read it without a restart",
 			who, err.Cert.NotAfter.UTC().Format(time.DateOnly))
 	case err.Reason == x509.IncompatibleUsage:
-		return fmt.Sprintf("the certificate of %s isn't meant for this: servers need one of novaplan tls cert create -server", who)
+		return fmt.Sprintf(
+			"the certificate of %s isn't meant for this: servers need one of novaplan tls cert create -server", who)
 	case err.Reason == x509.CANotAuthorizedForThisName:
-		return fmt.Sprintf("the certificate of %s is outside of what its authority may sign: another fleet, or a domain that novaplan tls ca create wasn't told of", who)
+		return fmt.Sprintf("the certificate of %s is outside of what its authority may sign: another fleet, "+
+			"or a domain that novaplan tls ca create wasn't told of", who)
 	}
 	return ""
 }
@@ -114,11 +121,13 @@ func alerted(err error) string {
 	case is(alertUnknownAuthority):
 		return "the other side doesn't know the authority that signed our certificate: both sides need the same one"
 	case is(alertBadCertificate, alertUnsupportedCertificate):
-		return "the other side refuses our certificate: novaplan tls cert show says who it is for and until when; its log says why"
+		return "the other side refuses our certificate: novaplan tls cert show says who it is for and until when; " +
+			"its log says why"
 	case is(alertCertificateRequired):
 		return "the other side wants a certificate"
 	case is(alertNoProtocol):
-		return "the other side doesn't speak this protocol: is it a novaplan server, and of a version that can join this one?"
+		return "the other side doesn't speak this protocol: is it a novaplan server, " +
+			"and of a version that can join this one?"
 	}
 	return ""
 }

@@ -54,7 +54,8 @@ func (id Identity) check() error {
 		return fmt.Errorf("role %q: want viewer, operator or admin", id.Role)
 	}
 	if !nameForm.MatchString(id.Name) {
-		return fmt.Errorf("name %q: want up to 64 letters, digits, dots, dashes, underscores and @, with a letter or digit at both ends", id.Name)
+		return fmt.Errorf("name %q: want up to 64 letters, digits, dots, dashes, underscores and @, "+
+			"with a letter or digit at both ends", id.Name)
 	}
 	return nil
 }

@@ -158,12 +158,15 @@ func (k *Keeper) read(stamps [3]stamp) (*material, error) {
 
 // verify makes sure that the certificate is one that others will accept.
 func (k *Keeper) verify(leaf *x509.Certificate, roots *x509.CertPool) error {
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: k.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	_, err := leaf.Verify(x509.VerifyOptions{
+		Roots: roots, CurrentTime: k.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	})
 	if err == nil {
 		return nil
 	}
 	if unknown := new(x509.UnknownAuthorityError); errors.As(err, unknown) {
-		return fmt.Errorf("%s wasn't signed by %s: use the authority's certificate that it was made with, or make a new one", k.files.Cert, k.files.CA)
+		return fmt.Errorf("%s wasn't signed by %s: use the authority's certificate that it was made with, "+
+			"or make a new one", k.files.Cert, k.files.CA)
 	}
 	return fmt.Errorf("%s: %w", k.files.Cert, Explain(err))
 }

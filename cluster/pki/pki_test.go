@@ -31,7 +31,10 @@ func authority(t *testing.T, fleet string, domains ...string) *Authority {
 // issued writes a certificate beside its authority's and returns the files.
 func issued(t *testing.T, a *Authority, dir string, req Request, at time.Time) Files {
 	t.Helper()
-	f := Files{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, req.Name+".pem"), Key: filepath.Join(dir, req.Name+"-key.pem")}
+	f := Files{
+		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, req.Name+".pem"),
+		Key: filepath.Join(dir, req.Name+"-key.pem"),
+	}
 	if err := a.Write(f.CA, filepath.Join(dir, "ca-key.pem"), true); err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +114,9 @@ func TestIdentityRoundTrip(t *testing.T) {
 }
 
 func TestFleetLabel(t *testing.T) {
-	for name, want := range map[string]string{"default": "default", "Prod Fleet_1": "prod-fleet-1", "-a-": "a", "äöü": "", "": ""} {
+	for name, want := range map[string]string{
+		"default": "default", "Prod Fleet_1": "prod-fleet-1", "-a-": "a", "äöü": "", "": "",
+	} {
 		if got := FleetLabel(name); got != want {
 			t.Errorf("FleetLabel(%q) = %q, want %q", name, got, want)
 		}
@@ -121,7 +126,9 @@ func TestFleetLabel(t *testing.T) {
 func TestHandshakes(t *testing.T) {
 	a, stranger := authority(t, "prod"), authority(t, "prod")
 	other := authority(t, "test")
-	server := keeper(t, a, Request{Role: Server, Name: "alpha", DNS: []string{"alpha.example.org"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1)}})
+	server := keeper(t, a, Request{
+		Role: Server, Name: "alpha", DNS: []string{"alpha.example.org"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1)},
+	})
 	api := server.Accept(false, "h2")
 	member := server.Accept(true, "novaplan-raft/1")
 	admin := keeper(t, a, Request{Role: Admin, Name: "alice"})
@@ -133,7 +140,9 @@ func TestHandshakes(t *testing.T) {
 		return c
 	}
 	old := a.Cert
-	noCert := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "alpha.example.org", Time: func() time.Time { return today }}
+	noCert := &tls.Config{
+		RootCAs: x509.NewCertPool(), ServerName: "alpha.example.org", Time: func() time.Time { return today },
+	}
 	noCert.RootCAs.AddCert(old)
 	sneaky := beta.Member("novaplan-raft/1")
 	sneaky.Certificates = []tls.Certificate{admin.held.cert}
@@ -143,17 +152,22 @@ func TestHandshakes(t *testing.T) {
 		seen           Identity
 		clientErr      string // "": both are content
 	}{
-		"a token's client":            {api, noCert, Identity{}, ""},
-		"a client's certificate":      {api, named(admin, "alpha.example.org"), Identity{"prod", Admin, "alice"}, ""},
-		"called by address":           {api, named(admin, "127.0.0.1"), Identity{"prod", Admin, "alice"}, ""},
-		"a member":                    {member, beta.Member("novaplan-raft/1"), Identity{"prod", Server, "beta"}, ""},
-		"called by another name":      {api, named(admin, "gamma"), Identity{}, "alpha.example.org, 127.0.0.1, not for gamma"},
-		"another authority":           {api, named(keeper(t, stranger, Request{Role: Admin, Name: "eve"}), "alpha.example.org"), Identity{}, "another authority"},
-		"another fleet":               {member, keeper(t, other, Request{Role: Server, Name: "beta"}).Member("novaplan-raft/1"), Identity{}, "another authority"},
-		"an admin as member":          {member, sneaky, Identity{}, "refuses our certificate"},
-		"no certificate as member":    {member, &tls.Config{InsecureSkipVerify: true}, Identity{}, "wants a certificate"},
-		"a member calls an API only":  {api, beta.Member("novaplan-raft/1"), Identity{}, "doesn't speak this protocol"},
-		"a client's cert as a server": {&tls.Config{Certificates: []tls.Certificate{admin.held.cert}}, beta.Member("x"), Identity{}, "isn't meant for this"},
+		"a token's client":       {api, noCert, Identity{}, ""},
+		"a client's certificate": {api, named(admin, "alpha.example.org"), Identity{"prod", Admin, "alice"}, ""},
+		"called by address":      {api, named(admin, "127.0.0.1"), Identity{"prod", Admin, "alice"}, ""},
+		"a member":               {member, beta.Member("novaplan-raft/1"), Identity{"prod", Server, "beta"}, ""},
+		"called by another name": {api, named(admin, "gamma"), Identity{},
+			"alpha.example.org, 127.0.0.1, not for gamma"},
+		"another authority": {api, named(keeper(t, stranger, Request{Role: Admin, Name: "eve"}),
+			"alpha.example.org"), Identity{}, "another authority"},
+		"another fleet": {member, keeper(t, other,
+			Request{Role: Server, Name: "beta"}).Member("novaplan-raft/1"), Identity{}, "another authority"},
+		"an admin as member": {member, sneaky, Identity{}, "refuses our certificate"},
+		"no certificate as member": {member, &tls.Config{InsecureSkipVerify: true}, Identity{},
+			"wants a certificate"},
+		"a member calls an API only": {api, beta.Member("novaplan-raft/1"), Identity{}, "doesn't speak this protocol"},
+		"a client's cert as a server": {&tls.Config{Certificates: []tls.Certificate{admin.held.cert}}, beta.Member("x"),
+			Identity{}, "isn't meant for this"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -181,9 +195,10 @@ func TestIssueRefuses(t *testing.T) {
 		at   time.Time
 		want string
 	}{
-		"a role":         {Request{Role: "root", Name: "x"}, today, "want viewer, operator or admin"},
-		"a name":         {Request{Role: Viewer, Name: "a/b"}, today, `name "a/b"`},
-		"a domain":       {Request{Role: Server, Name: "a", DNS: []string{"a.example.com"}}, today, "this authority is for"},
+		"a role": {Request{Role: "root", Name: "x"}, today, "want viewer, operator or admin"},
+		"a name": {Request{Role: Viewer, Name: "a/b"}, today, `name "a/b"`},
+		"a domain": {Request{Role: Server, Name: "a", DNS: []string{"a.example.com"}}, today,
+			"this authority is for"},
 		"a client's DNS": {Request{Role: Viewer, Name: "a", DNS: []string{"a.example.org"}}, today, "only servers"},
 		"too late":       {Request{Role: Viewer, Name: "a"}, today.Add(AuthorityLife), "expired"},
 	} {
@@ -245,14 +260,22 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		at    time.Time
 		want  string
 	}{
-		"expired":        {func(*testing.T, *Files) {}, today.Add(48 * time.Hour), "server alpha expired on 2026-11-24: renew it"},
-		"wrong CA":       {func(t *testing.T, f *Files) { f.CA = issued(t, b, t.TempDir(), req, today).CA }, today, "wasn't signed by"},
-		"key of another": {func(t *testing.T, f *Files) { f.Key = issued(t, a, t.TempDir(), req, today).Key }, today, "isn't the key of"},
-		"key for all":    {func(t *testing.T, f *Files) { chmod(t, f.Key, 0o644) }, today, "can be read by everybody"},
-		"swapped":        {func(_ *testing.T, f *Files) { f.Cert = f.Key }, today, "holds a private key, not a certificate"},
-		"leaf as CA":     {func(_ *testing.T, f *Files) { f.CA = f.Cert }, today, "not of an authority"},
-		"CA as leaf":     {func(_ *testing.T, f *Files) { f.Cert, f.Key = f.CA, filepath.Join(filepath.Dir(f.CA), "ca-key.pem") }, today, "no novaplan identity"},
-		"missing":        {func(_ *testing.T, f *Files) { f.Cert += "x" }, today, "no such file"},
+		"expired": {func(*testing.T, *Files) {}, today.Add(48 * time.Hour),
+			"server alpha expired on 2026-11-24: renew it"},
+		"wrong CA": {func(t *testing.T, f *Files) {
+			f.CA = issued(t, b, t.TempDir(), req, today).CA
+		}, today, "wasn't signed by"},
+		"key of another": {func(t *testing.T, f *Files) {
+			f.Key = issued(t, a, t.TempDir(), req, today).Key
+		}, today, "isn't the key of"},
+		"key for all": {func(t *testing.T, f *Files) { chmod(t, f.Key, 0o644) }, today, "can be read by everybody"},
+		"swapped": {func(_ *testing.T, f *Files) { f.Cert = f.Key }, today,
+			"holds a private key, not a certificate"},
+		"leaf as CA": {func(_ *testing.T, f *Files) { f.CA = f.Cert }, today, "not of an authority"},
+		"CA as leaf": {func(_ *testing.T, f *Files) {
+			f.Cert, f.Key = f.CA, filepath.Join(filepath.Dir(f.CA), "ca-key.pem")
+		}, today, "no novaplan identity"},
+		"missing": {func(_ *testing.T, f *Files) { f.Cert += "x" }, today, "no such file"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := issued(t, a, t.TempDir(), req, today)
@@ -277,7 +300,9 @@ func TestRenewalIsSeen(t *testing.T) {
 	now := today
 	var told []error
 	req := Request{Role: Server, Name: "alpha", Life: 24 * time.Hour}
-	k, err := Open(issued(t, a, dir, req, today), func() time.Time { return now }, func(err error) { told = append(told, err) })
+	k, err := Open(issued(t, a, dir, req, today), func() time.Time { return now }, func(err error) {
+		told = append(told, err)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -330,12 +355,15 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	members := []*Keeper{keeper(t, old, Request{Role: Server, Name: "alpha"}), keeper(t, old, Request{Role: Server, Name: "beta"})}
+	members := []*Keeper{
+		keeper(t, old, Request{Role: Server, Name: "alpha"}), keeper(t, old, Request{Role: Server, Name: "beta"}),
+	}
 	left := keeper(t, old, Request{Role: Server, Name: "gamma"})
 	meet := func(when string) {
 		t.Helper()
 		for i := range members {
-			if _, serverErr, clientErr := shake(t, members[i].Accept(true, "x"), members[1-i].Member("x")); serverErr != nil || clientErr != nil {
+			if _, serverErr, clientErr := shake(t, members[i].Accept(true, "x"),
+				members[1-i].Member("x")); serverErr != nil || clientErr != nil {
 				t.Errorf("%s: %v, %v", when, serverErr, clientErr)
 			}
 		}

@@ -32,8 +32,8 @@ func opens(k *Key, s spec.Secret) bool {
 	return err == nil
 }
 
-// TestMembersChangeTheirFiles goes through the three steps with one member after the other: whatever file each has, what
-// one seals the others open, and a secret looks the same.
+// TestMembersChangeTheirFiles goes through the three steps with one member after the other: whatever file each has,
+// what one seals the others open, and a secret looks the same.
 func TestMembersChangeTheirFiles(t *testing.T) {
 	first := NewKey()
 	members := []*Key{first, first, first}
@@ -130,7 +130,8 @@ func TestFilesOfKeys(t *testing.T) {
 		if diff := cmp.Diff(k.Keys(), back.Keys()); diff != "" || back.text() != text {
 			t.Errorf("%s: read back as %s", name, diff)
 		}
-		if !bytes.Equal(k.Seal("s").Sealed, back.Seal("s").Sealed) || !bytes.Equal(k.Seal("s").HMAC, back.Seal("s").HMAC) {
+		if !bytes.Equal(k.Seal("s").Sealed, back.Seal("s").Sealed) ||
+			!bytes.Equal(k.Seal("s").HMAC, back.Seal("s").HMAC) {
 			t.Errorf("%s: it seals otherwise", name)
 		}
 		whole := strings.TrimSpace(text)
@@ -149,8 +150,10 @@ func TestFilesOfKeys(t *testing.T) {
 	}
 	line := strings.Repeat("ab", KeyBytes)
 	for _, body := range []string{
-		"", "seal\n", "seal " + line + "\n", "seal " + line + " abcd\n", "open " + line + "\n", "wait " + line + " " + line + "\n",
-		"seal " + line + " " + line + "\nseal " + line + " " + line + "\n", "seal " + line + " " + line + "\nkeep " + line + "\n", "seal x x\n",
+		"", "seal\n", "seal " + line + "\n", "seal " + line + " abcd\n", "open " + line + "\n",
+		"wait " + line + " " + line + "\n",
+		"seal " + line + " " + line + "\nseal " + line + " " + line + "\n",
+		"seal " + line + " " + line + "\nkeep " + line + "\n", "seal x x\n",
 	} {
 		text := formatHead + "\n" + body
 		if _, err := parse(text + wordEnd + " " + checksum(text)); err == nil {
@@ -183,7 +186,8 @@ func TestDamagedFilesSayWhatToDo(t *testing.T) {
 	if _, err := LoadOrCreate(cluster); err == nil || !strings.Contains(err.Error(), "takeover") {
 		t.Errorf("a user's: %v", err)
 	}
-	if _, err := LoadOrCreateFile(server); err == nil || strings.Contains(err.Error(), "takeover") || !strings.Contains(err.Error(), "copy it again") {
+	if _, err := LoadOrCreateFile(server); err == nil || strings.Contains(err.Error(), "takeover") ||
+		!strings.Contains(err.Error(), "copy it again") {
 		t.Errorf("a server's: %v", err)
 	}
 }
@@ -237,7 +241,8 @@ func TestReplacedFilesKeepTheirOwner(t *testing.T) {
 func TestKeysAsEditorsSaveThem(t *testing.T) {
 	k := NewKey()
 	saved := map[string]textfile.Form{
-		"with a mark": {Mark: true}, "by Windows": {LineEnd: "\r\n"}, "by PowerShell": {Encoding: textfile.UTF16LE, Mark: true, LineEnd: "\r\n"},
+		"with a mark": {Mark: true}, "by Windows": {LineEnd: "\r\n"},
+		"by PowerShell": {Encoding: textfile.UTF16LE, Mark: true, LineEnd: "\r\n"},
 	}
 	for name, form := range saved {
 		path := filepath.Join(t.TempDir(), "key")

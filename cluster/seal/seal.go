@@ -35,7 +35,8 @@ const idBytes = 4
 // ErrOpen says that a secret was sealed under another key, or was changed since.
 var ErrOpen = errors.New("the secret can't be opened with this cluster's key")
 
-// Key seals and opens. It may have other keys, which open only: one to come, and older ones. It is safe for concurrent use.
+// Key seals and opens. It may have other keys, which open only: one to come, and older ones. It is safe for concurrent
+// use.
 type Key struct {
 	master  []byte
 	id      string
@@ -64,7 +65,8 @@ func keyOf(master []byte) (*Key, error) {
 	k := &Key{master: master}
 	var encryption, id []byte
 	for info, to := range map[string]*[]byte{
-		"novaplan seal compare": &k.compare, "novaplan seal nonce": &k.nonces, "novaplan seal encrypt": &encryption, "novaplan seal id": &id,
+		"novaplan seal compare": &k.compare, "novaplan seal nonce": &k.nonces, "novaplan seal encrypt": &encryption,
+		"novaplan seal id": &id,
 	} {
 		derived, err := hkdf.Expand(sha256.New, master, info, KeyBytes)
 		if err != nil {

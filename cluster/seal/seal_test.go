@@ -110,7 +110,10 @@ func TestApart(t *testing.T) {
 	for _, k := range []*Key{NewKey(), NewKey()} {
 		sealed := Apart(plain)
 		Spec(k, sealed)
-		for _, s := range []spec.Secret{sealed.Instances[0].UserData, sealed.Hosts[0].Fence.Options["password"], sealed.Hosts[1].Fence.Options["password"]} {
+		for _, s := range []spec.Secret{
+			sealed.Instances[0].UserData, sealed.Hosts[0].Fence.Options["password"],
+			sealed.Hosts[1].Fence.Options["password"],
+		} {
 			if !opens(k, s) || len(s.Sealed) == 0 {
 				t.Errorf("not sealed with the key of the moment: %+v", s)
 			}

@@ -68,7 +68,9 @@ func (m *machine) inventory(host spec.Address, vcpus int, memory, disk int64) {
 	m.t.Helper()
 	m.must(Command{SetInventory: &SetInventory{Host: host, Name: host.Short(), Claimed: true, Inventory: Inventory{
 		UUID: string(host), VCPUs: vcpus, MemoryMiB: memory, Arch: "x86_64", Owner: testCluster,
-		Pools: []PoolInventory{{Path: "/shared", CapacityMiB: 3 * 1024}, {Path: DefaultPool, CapacityMiB: disk, AvailableMiB: disk}},
+		Pools: []PoolInventory{
+			{Path: "/shared", CapacityMiB: 3 * 1024}, {Path: DefaultPool, CapacityMiB: disk, AvailableMiB: disk},
+		},
 	}}})
 }
 
@@ -138,10 +140,15 @@ func acts(id string, action Action, instance spec.Address) Operation {
 func fleet(hosts, instances int) *spec.Spec {
 	s := &spec.Spec{Fleet: "default", Stack: "default"}
 	for i := range hosts {
-		s.Hosts = append(s.Hosts, spec.Host{Address: spec.NewAddress("host", fmt.Sprintf("h%d", i)), Name: fmt.Sprintf("h%d", i), Mode: spec.ModeActive, URI: "sim://"})
+		s.Hosts = append(s.Hosts, spec.Host{
+			Address: spec.NewAddress("host", fmt.Sprintf("h%d", i)), Name: fmt.Sprintf("h%d", i), Mode: spec.ModeActive,
+			URI: "sim://",
+		})
 	}
 	for i := range instances {
-		s.Instances = append(s.Instances, spec.Instance{Address: spec.Address("instance.web").Index(i), Name: fmt.Sprintf("web-%d", i), State: spec.Running})
+		s.Instances = append(s.Instances, spec.Instance{
+			Address: spec.Address("instance.web").Index(i), Name: fmt.Sprintf("web-%d", i), State: spec.Running,
+		})
 	}
 	return s
 }

@@ -150,7 +150,8 @@ func (t *transition) addPending(c *Approve, ops []Operation) *Refusal {
 	for i := range ops {
 		op := ops[i]
 		if _, taken := t.Operations.Get(op.ID); taken || fresh[op.ID] != nil {
-			return refuse(Stale, "operation %s is in the record already: the plan was made for an older version of it", op.ID)
+			return refuse(Stale, "operation %s is in the record already: the plan was made for an older version of it",
+				op.ID)
 		}
 		if refused := t.complete(&op, c); refused != nil {
 			return refused
@@ -268,7 +269,9 @@ func (t *transition) addressConflict(ops []Operation) *Refusal {
 			if nic.IP == "" {
 				continue
 			}
-			if owner := t.addressOwner(nic, ops[i].Instance, func(a spec.Address) bool { return leaving[a] }); owner != "" {
+			if owner := t.addressOwner(nic, ops[i].Instance, func(a spec.Address) bool {
+				return leaving[a]
+			}); owner != "" {
 				return refuse(Invalid, "operation %s: %s of %s belongs to %s", ops[i].ID, nic.IP, nic.Network, owner)
 			}
 		}
@@ -298,7 +301,8 @@ func (t *transition) forgetFinished() {
 	})
 }
 
-// withoutLastWord leaves out what somebody cancelled, as long as nothing else was done to that since: no controller goes on with it by itself.
+// withoutLastWord leaves out what somebody cancelled, as long as nothing else was done to that since: no controller
+// goes on with it by itself.
 func (t *transition) withoutLastWord(old []string) []string {
 	if t.Level < LevelLifecycle {
 		return old
@@ -313,14 +317,16 @@ func (t *transition) withoutLastWord(old []string) []string {
 		return old
 	}
 	for id, op := range t.Operations.All() {
-		if latest, asked := last[op.Subject()]; asked && op.Phase.Final() && !op.Background() && (latest == "" || CompareIDs(latest, id) < 0) {
+		if latest, asked := last[op.Subject()]; asked && op.Phase.Final() && !op.Background() &&
+			(latest == "" || CompareIDs(latest, id) < 0) {
 			last[op.Subject()] = id
 		}
 	}
 	return slices.DeleteFunc(old, func(id string) bool {
 		op, _ := t.Operations.Get(id)
 		a := op.Subject()
-		return last[a] == id && (t.known(a) || t.Desired != nil && (t.Desired.Index.Instances[a] != nil || t.Desired.Index.Volumes[a] != nil))
+		return last[a] == id && (t.known(a) ||
+			t.Desired != nil && (t.Desired.Index.Instances[a] != nil || t.Desired.Index.Volumes[a] != nil))
 	})
 }
 

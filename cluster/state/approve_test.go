@@ -123,7 +123,8 @@ func TestMovedBlocks(t *testing.T) {
 		if _, ok := m.st.Instances.Get(string(tc.is)); !ok || m.st.Instances.Len() != 1 {
 			t.Errorf("%s: moved twice", tc.name)
 		}
-		if all := m.st.Renames(); len(all) != 1 || tc.is != tc.was && all[0].Was(tc.is) != tc.was || tc.is == tc.was && all[0].Was(tc.is) != "" {
+		if all := m.st.Renames(); len(all) != 1 || tc.is != tc.was && all[0].Was(tc.is) != tc.was ||
+			tc.is == tc.was && all[0].Was(tc.is) != "" {
 			t.Errorf("%s: renames %+v", tc.name, all)
 		}
 	}
@@ -208,7 +209,8 @@ func TestProposeIsWhatApproveDoes(t *testing.T) {
 	}
 }
 
-// TestCancelledIsRememberedUntilSomethingElseIsDone: finished operations are forgotten after a day, but not that somebody cancelled the last one.
+// TestCancelledIsRememberedUntilSomethingElseIsDone: finished operations are forgotten after a day, but not that
+// somebody cancelled the last one.
 func TestCancelledIsRememberedUntilSomethingElseIsDone(t *testing.T) {
 	m := ready(t, fleet(1, 2))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})

@@ -25,8 +25,8 @@ func (t *transition) backupAllowed(op *Operation) *Refusal {
 	return nil
 }
 
-// Rotates reports whether newer backups take the place of a snapshot: it is of an instance that is there and has a backup block, no
-// block of its own keeps it, and it isn't left to a command to discard.
+// Rotates reports whether newer backups take the place of a snapshot: it is of an instance that is there and has a
+// backup block, no block of its own keeps it, and it isn't left to a command to discard.
 func (st State) Rotates(s *DiskSnapshot) bool {
 	if s.BackupOf == "" || s.Asked || st.Desired == nil || st.Desired.Index.Images[s.Address] != nil {
 		return false
@@ -52,12 +52,13 @@ func (t *transition) rotate(made *DiskSnapshot) {
 		return cmp.Or(b.At.Compare(a.At), strings.Compare(string(b.Address), string(a.Address)))
 	})
 	for _, old := range all[min(len(all), max(1, backup.Keep)):] {
-		t.discardSnapshot(old.Address, min(snapshotRetention, backup.Interval)) // or the trash would hold more of them than are kept
+		// or the trash would hold more of them than are kept
+		t.discardSnapshot(old.Address, min(snapshotRetention, backup.Interval))
 	}
 }
 
-// outlast keeps the backups of an instance until a command discards them: its root disk is lost, and backups of the new one must
-// not take their place.
+// outlast keeps the backups of an instance until a command discards them: its root disk is lost, and backups of the new
+// one must not take their place.
 func (t *transition) outlast(instance spec.Address) {
 	in, ok := t.Instances.Get(string(instance))
 	if !ok {

@@ -47,7 +47,13 @@ func (m *machine) backUp(name string, of spec.Address) Operation {
 }
 
 func copied(name string) Command {
-	return Command{Finish: &Finish{Operation: name, Epoch: 1, Snapshot: &DiskSnapshot{Host: h0, Disk: Disk{Role: "root", Path: "/p/" + name, Bytes: 1 << 30}}}}
+	return Command{
+		Finish: &Finish{
+			Operation: name, Epoch: 1, Snapshot: &DiskSnapshot{
+				Host: h0, Disk: Disk{Role: "root", Path: "/p/" + name, Bytes: 1 << 30},
+			},
+		},
+	}
 }
 
 // day passes, and makes a backup.
@@ -111,7 +117,8 @@ func TestBackupsRotate(t *testing.T) {
 	}
 }
 
-// TestBackupsOutlast: those of an instance that is gone, or has lost its disk with its host, stay whatever is made later.
+// TestBackupsOutlast: those of an instance that is gone, or has lost its disk with its host, stay whatever is made
+// later.
 func TestBackupsOutlast(t *testing.T) {
 	for name, lose := range map[string]func(m *machine, s *spec.Spec){
 		"terminated, and made again": func(m *machine, _ *spec.Spec) {

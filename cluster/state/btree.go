@@ -62,7 +62,9 @@ func (n *node[V]) without(key string) *node[V] {
 func (n *node[V]) replace(i, j int, child *node[V]) *node[V] {
 	if len(child.keys) > fanout {
 		halves := child.split(2)
-		return &node[V]{keys: spliced(n.keys, i, j, halves.keys...), children: spliced(n.children, i, j, halves.children...)}
+		return &node[V]{
+			keys: spliced(n.keys, i, j, halves.keys...), children: spliced(n.children, i, j, halves.children...),
+		}
 	}
 	keys := n.keys
 	if j > i+1 || keys[i] != child.keys[0] {

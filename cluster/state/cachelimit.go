@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// CrowdingImages returns the cached images to delete so that each pool keeps to its limit, the longest unused first. bytes has
-// their sizes, by key. Images that are in use, as used says, or kept ready count too, but stay. Nothing is to be deleted while an
-// operation is open or a clock jump holds deletions back.
+// CrowdingImages returns the cached images to delete so that each pool keeps to its limit, the longest unused first.
+// bytes has their sizes, by key. Images that are in use, as used says, or kept ready count too, but stay. Nothing is to
+// be deleted while an operation is open or a clock jump holds deletions back.
 func (st State) CrowdingImages(bytes map[string]int64, used func(*CachedImage) bool) []*CachedImage {
 	if !st.evicts() {
 		return nil

@@ -53,7 +53,8 @@ func (t *transition) revokeCertificate(c *RevokeCertificate) *Refusal {
 	if refused := t.served(); refused != nil {
 		return refused
 	}
-	if c.Serial == "" || c.Serial != SerialForm(c.Serial) || len(c.Name) > maxCertificateText || len(c.Role) > maxCertificateText {
+	if c.Serial == "" || c.Serial != SerialForm(c.Serial) || len(c.Name) > maxCertificateText ||
+		len(c.Role) > maxCertificateText {
 		return refuse(Invalid, "a certificate's serial number %.40q, name %.40q", c.Serial, c.Name)
 	}
 	if _, already := t.RevokedCertificates.Get(c.Serial); already {
@@ -61,7 +62,8 @@ func (t *transition) revokeCertificate(c *RevokeCertificate) *Refusal {
 	}
 	t.forgetCertificates()
 	if t.RevokedCertificates.Len() >= maxRevokedCertificates {
-		return refuse(LimitReached, "%d certificates are revoked: make a new authority instead", t.RevokedCertificates.Len())
+		return refuse(LimitReached, "%d certificates are revoked: make a new authority instead",
+			t.RevokedCertificates.Len())
 	}
 	revoked := &RevokedCertificate{Serial: c.Serial, Name: c.Name, Role: c.Role, Revoked: t.Time, By: c.By}
 	if !c.Expires.IsZero() {

@@ -10,7 +10,11 @@ import (
 func TestCertificatesAreRevokedForGood(t *testing.T) {
 	m := served(t, 1, 1)
 	revoke := func(serial string, expires time.Time) Command {
-		return Command{RevokeCertificate: &RevokeCertificate{Serial: serial, Name: "alice", Role: "admin", Expires: expires, By: "token aa"}}
+		return Command{
+			RevokeCertificate: &RevokeCertificate{
+				Serial: serial, Name: "alice", Role: "admin", Expires: expires, By: "token aa",
+			},
+		}
 	}
 	m.must(revoke("3f9a", m.now.Add(time.Hour)))
 	m.must(revoke("77", time.Time{}))
@@ -19,7 +23,9 @@ func TestCertificatesAreRevokedForGood(t *testing.T) {
 	if m.st.LastEvent != events || m.st.RevokedCertificates.Len() != 2 {
 		t.Error("what is revoked is revoked once")
 	}
-	for serial, want := range map[string]bool{"3f9a": true, "3F:9A": true, "0x3f9a": true, "003f9a": true, "3f9": false, "": false, "alice": false} {
+	for serial, want := range map[string]bool{
+		"3f9a": true, "3F:9A": true, "0x3f9a": true, "003f9a": true, "3f9": false, "": false, "alice": false,
+	} {
 		if got := m.st.CertificateRevoked(serial); got != want {
 			t.Errorf("%q: %v, want %v", serial, got, want)
 		}

@@ -39,8 +39,8 @@ type chunkWriter struct {
 	buf    []byte
 }
 
-// compressor and decompressor serve everybody: the tables of a new one cost more than a small revision does. They are ready
-// when the program starts, so that the channels in them belong to no test's bubble.
+// compressor and decompressor serve everybody: the tables of a new one cost more than a small revision does. They are
+// ready when the program starts, so that the channels in them belong to no test's bubble.
 var (
 	compressor = func() *zstd.Encoder {
 		zw, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedDefault))

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// advance moves the replicated clock and notes jumps of the proposers' clocks. It stands still while a clock is a little behind. A proposer
-// that is more than MaxClockJump behind is believed: the one before was wrong then, or this one is, which shows when the time comes again
-// that the clock was turned back from.
+// advance moves the replicated clock and notes jumps of the proposers' clocks. It stands still while a clock is a
+// little behind. A proposer that is more than MaxClockJump behind is believed: the one before was wrong then, or this
+// one is, which shows when the time comes again that the clock was turned back from.
 func (st *State) advance(e Entry) {
 	st.Index, st.Term = e.Index, e.Term
 	at := e.At.UTC().Round(0)
@@ -36,13 +36,18 @@ func (st *State) advance(e Entry) {
 	case forth:
 		t.keepAnew()
 	}
-	t.event(Event{Kind: "clock", Message: fmt.Sprintf("a clock jumped by more than %s; nothing in the trash is deleted for %s", MaxClockJump, jumpHoldsBack)})
+	t.event(Event{
+		Kind: "clock", Message: fmt.Sprintf("a clock jumped by more than %s; nothing in the trash is deleted for %s",
+			MaxClockJump, jumpHoldsBack),
+	})
 	*st = t.State
 }
 
 // reached reports whether a time has come again that the clock was turned back from, and forgets that.
 func (st *State) reached(at time.Time) bool {
-	ahead := slices.DeleteFunc(slices.Clone(st.TurnedFrom), func(from time.Time) bool { return !at.Before(from.Add(-MaxClockJump)) })
+	ahead := slices.DeleteFunc(slices.Clone(st.TurnedFrom), func(from time.Time) bool {
+		return !at.Before(from.Add(-MaxClockJump))
+	})
 	if len(ahead) == len(st.TurnedFrom) {
 		return false
 	}
@@ -52,8 +57,8 @@ func (st *State) reached(at time.Time) bool {
 	return true
 }
 
-// keepAnew has all that is kept for a while be kept for its whole time again, and the revision in force be of now: they were dated back by a
-// clock that was behind.
+// keepAnew has all that is kept for a while be kept for its whole time again, and the revision in force be of now: they
+// were dated back by a clock that was behind.
 func (t *transition) keepAnew() {
 	t.redate(func(*time.Time) bool { return true })
 	if old, ok := t.RevisionByNumber(t.Revision); ok {
@@ -74,13 +79,17 @@ func (t *transition) turnBack() {
 			}
 		}
 	}
-	t.Operations = rekeyed(t.Operations, func(op *Operation) string { past(&op.Approved, &op.Started, &op.Ended); return op.ID })
+	t.Operations = rekeyed(t.Operations, func(op *Operation) string {
+		past(&op.Approved, &op.Started, &op.Ended)
+		return op.ID
+	})
 	t.Revisions = rekeyed(t.Revisions, func(r *Revision) string { past(&r.At); return revisionKey(r.Number) })
 	t.Snapshots = rekeyed(t.Snapshots, func(s *DiskSnapshot) string { past(&s.At); return string(s.Address) })
 	t.State = t.Reindex()
 }
 
-// redate has what is kept for a while begin that now, where which says so of its time: trash, cached images, and the disks from before a resize.
+// redate has what is kept for a while begin that now, where which says so of its time: trash, cached images, and the
+// disks from before a resize.
 func (t *transition) redate(which func(*time.Time) bool) {
 	t.Trash = rekeyed(t.Trash, func(trash *Trash) string {
 		if which(&trash.At) {

@@ -159,7 +159,8 @@ type Revoke struct {
 	Reason    string `json:"reason,omitempty"`
 	// Of LevelLifecycle: what it may have left on a host that died.
 	Left []Disk `json:"left,omitempty"`
-	// And that a migration has arrived all the same, so that the files which it was to keep at its source are trash now.
+	// And that a migration has arrived all the same, so that the files which it was to keep at its source are trash
+	// now.
 	Moved bool `json:"moved,omitempty"`
 }
 
@@ -182,7 +183,8 @@ type Restore struct {
 	// Of LevelServed:
 	Request string `json:"request,omitempty"`
 	From    string `json:"from,omitempty"`
-	// Of LevelLifecycle: only what the record has under this address is put right. A revision may have given it another one.
+	// Of LevelLifecycle: only what the record has under this address is put right. A revision may have given it another
+	// one.
 	Known bool `json:"known,omitempty"`
 	// And what was found in pools.
 	Snapshots []DiskSnapshot `json:"snapshots,omitempty"`

@@ -23,8 +23,9 @@ const (
 	UnknownImage
 )
 
-// Compare says whether an image is the one that an instance was built from: by its content, wherever it is and whatever its block is called.
-// Only where that isn't known, what is written counts. On simulated hosts most images don't exist, so there it decides.
+// Compare says whether an image is the one that an instance was built from: by its content, wherever it is and whatever
+// its block is called. Only where that isn't known, what is written counts. On simulated hosts most images don't exist,
+// so there it decides.
 func (st State) Compare(in *Instance, image *spec.Image) Likeness {
 	same, known := in.builtFrom(image, st.Mode)
 	if same {
@@ -64,12 +65,14 @@ func (in *Instance) builtFrom(image *spec.Image, mode Mode) (same, known bool) {
 	return false, false
 }
 
-// exchanged reports whether an instance names another image than before, and not the same one under another name: that block is still there.
+// exchanged reports whether an instance names another image than before, and not the same one under another name: that
+// block is still there.
 func (st State) exchanged(in *Instance, image *spec.Image) bool {
 	return in.Image != image.Address && st.Desired != nil && st.Desired.Index.Images[in.Image] != nil
 }
 
-// standsIn reports whether the digest of a simulated image is none of any content. Records of before LevelContent have one of its path.
+// standsIn reports whether the digest of a simulated image is none of any content. Records of before LevelContent have
+// one of its path.
 func (in *Instance) standsIn() bool {
 	if in.ImageDigest == "" || spec.IsStandIn(in.ImageDigest) {
 		return true
@@ -78,8 +81,8 @@ func (in *Instance) standsIn() bool {
 	return in.ImageDigest == "sha256:"+hex.EncodeToString(sum[:])
 }
 
-// Wording returns what was written of the image that an instance was built from, as spec.Image has it. A record of before LevelContent has only
-// its path.
+// Wording returns what was written of the image that an instance was built from, as spec.Image has it. A record of
+// before LevelContent has only its path.
 func (in *Instance) Wording() string {
 	if in.ImageWritten != "" {
 		return in.ImageWritten
@@ -89,7 +92,8 @@ func (in *Instance) Wording() string {
 
 // TakeImage notes the image that an instance is built from. Below LevelContent nobody knows what was written.
 func (in *Instance) TakeImage(image *spec.Image, level uint32) {
-	in.Image, in.ImageSource, in.ImageChecksum, in.ImageDigest = image.Address, image.Location, image.Checksum, image.Content()
+	in.Image, in.ImageSource, in.ImageChecksum, in.ImageDigest = image.Address, image.Location, image.Checksum,
+		image.Content()
 	if in.ImageWritten = ""; level >= LevelContent {
 		in.ImageWritten = image.Wording()
 	}
@@ -109,11 +113,12 @@ func (in *Instance) setImage(i imageOf) {
 	if in.Image != i.address {
 		in.ImageProperties = nil // the one that it has now is in the spec
 	}
-	in.Image, in.ImageDigest, in.ImageSource, in.ImageChecksum, in.ImageWritten = i.address, i.digest, i.source, i.checksum, i.written
+	in.Image, in.ImageDigest, in.ImageSource, in.ImageChecksum, in.ImageWritten = i.address, i.digest, i.source,
+		i.checksum, i.written
 }
 
-// imageNow returns what the record has of an instance's image once that is named as in the spec, when it is the same one: the block may have another
-// name, the file be elsewhere. The guest isn't touched.
+// imageNow returns what the record has of an instance's image once that is named as in the spec, when it is the same
+// one: the block may have another name, the file be elsewhere. The guest isn't touched.
 func (t *transition) imageNow(in *Instance, want *spec.Instance) imageOf {
 	now := t.Desired.Index.Images[want.Image]
 	if want.Ignores("image") {
@@ -144,8 +149,8 @@ func (t *transition) imageAs(in *Instance, now *spec.Image) imageOf {
 	return i
 }
 
-// standing is Compare, but for a file that was exchanged in place and is called otherwise now: what the last revision had in it is what it still has, and
-// nobody wrote another image.
+// standing is Compare, but for a file that was exchanged in place and is called otherwise now: what the last revision
+// had in it is what it still has, and nobody wrote another image.
 func (t *transition) standing(in *Instance, image *spec.Image) Likeness {
 	stands := t.Compare(in, image)
 	if stands != OtherImage || t.replaced == nil {
@@ -173,9 +178,11 @@ func (t *transition) takenBackNow(in *Instance, want *spec.Instance) *BuiltFrom 
 	return in.TakenBack
 }
 
-// keepImage has the record keep the name of an image that it has followed while an operation was under way, which knows the one of before.
+// keepImage has the record keep the name of an image that it has followed while an operation was under way, which knows
+// the one of before.
 func (t *transition) keepImage(old, found *Instance) {
-	if t.Level < LevelContent || t.Desired == nil || old.Image == found.Image || old.ImageDigest != found.ImageDigest && old.Phase != Building {
+	if t.Level < LevelContent || t.Desired == nil || old.Image == found.Image ||
+		old.ImageDigest != found.ImageDigest && old.Phase != Building {
 		return
 	}
 	if images := t.Desired.Index.Images; images[found.Image] == nil && images[old.Image] != nil {
@@ -185,10 +192,12 @@ func (t *transition) keepImage(old, found *Instance) {
 	}
 }
 
-// Contents are the digests of images by what is said of them: a URL without a checksum, a path as it was written, or a sha512.
+// Contents are the digests of images by what is said of them: a URL without a checksum, a path as it was written, or a
+// sha512.
 type Contents map[string]string
 
-// KnownContents returns what the record knows of the content of images, from the spec in force and from what instances were built of.
+// KnownContents returns what the record knows of the content of images, from the spec in force and from what instances
+// were built of.
 func (st State) KnownContents() Contents {
 	known := Contents{}
 	note := func(source, wording, checksum, digest string) {
@@ -238,7 +247,8 @@ func contentKeys(source, wording, checksum string) []string {
 	return nil
 }
 
-// FetchedFrom returns the digest of what an instance was built from that has its image from a URL without a checksum, "" when there is none.
+// FetchedFrom returns the digest of what an instance was built from that has its image from a URL without a checksum,
+// "" when there is none.
 func (st State) FetchedFrom(url string) string {
 	for _, digest := range st.index.fetched.Prefix(spec.WithoutLogins(url) + keySep) {
 		return digest

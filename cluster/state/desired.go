@@ -13,7 +13,8 @@ type Desired struct {
 	// Base is, of a proposal that nobody approved yet, the revision that it would replace. It is nil in
 	// the record itself.
 	Base *Desired
-	// Unclear are, of a proposal too, instances that somebody wants something done to, of which nobody can tell which machine is meant, and why.
+	// Unclear are, of a proposal too, instances that somebody wants something done to, of which nobody can tell which
+	// machine is meant, and why.
 	Unclear map[spec.Address]string
 
 	policies map[spec.Address]Effective      // of hosts that differ from the fleet's
@@ -25,7 +26,8 @@ type Desired struct {
 // NewDesired indexes s, which must not change afterwards.
 func NewDesired(s *spec.Spec) *Desired {
 	d := &Desired{Spec: s, Index: spec.NewIndex(s), policies: hostPolicies(s),
-		updates: map[spec.Address]int{}, healthy: map[spec.Address]time.Duration{}, members: map[spec.Address][]spec.Address{}}
+		updates: map[spec.Address]int{}, healthy: map[spec.Address]time.Duration{},
+		members: map[spec.Address][]spec.Address{}}
 	for i := range s.Groups {
 		if g := &s.Groups[i]; g.Update != nil {
 			d.updates[g.Address], d.healthy[g.Address] = g.Update.Interruptions(), g.Update.MinHealthyTime
@@ -54,7 +56,8 @@ func (d *Desired) Interruptions(block spec.Address) int {
 	return 1
 }
 
-// HealthyTime returns how long an interrupted instance of a block or group must have run before the next is interrupted.
+// HealthyTime returns how long an interrupted instance of a block or group must have run before the next is
+// interrupted.
 func (d *Desired) HealthyTime(block spec.Address) time.Duration {
 	if d == nil {
 		return 0

@@ -36,13 +36,15 @@ type DiskSnapshot struct {
 func (s *DiskSnapshot) Image() *spec.Image {
 	const mib = 1 << 20
 	return &spec.Image{
-		Address: s.Address, Name: s.Address.Short(), Location: spec.SnapshotLocation, Checksum: s.Digest, Format: s.Disk.Format,
+		Address: s.Address, Name: s.Address.Short(), Location: spec.SnapshotLocation, Checksum: s.Digest,
+		Format:  s.Disk.Format,
 		MinDisk: spec.MiB((s.Disk.Bytes + mib - 1) / mib), MinRAM: s.MinRAM, Properties: s.Properties,
 	}
 }
 
-// Wanted returns the desired spec with all snapshots among its images, as instances can be built from them: those that were taken
-// with what the record has of them, the others with what their instances will give them. It is nil when nothing is desired.
+// Wanted returns the desired spec with all snapshots among its images, as instances can be built from them: those that
+// were taken with what the record has of them, the others with what their instances will give them. It is nil when
+// nothing is desired.
 func (st State) Wanted() *Desired {
 	if st.Desired == nil || st.Snapshots.Len() == 0 && len(st.Desired.Spec.Snapshots) == 0 {
 		return st.Desired
@@ -93,7 +95,9 @@ func (t *transition) discardSnapshot(address spec.Address, retention time.Durati
 		ID: id, Instance: s.Address, UUID: id, Host: s.Host, Pool: s.Pool, Disks: []Disk{s.Disk},
 		At: t.Time, Expires: t.Time.Add(retention),
 	})
-	t.event(Event{Kind: "snapshot", Address: s.Address, Message: fmt.Sprintf("discarded; its file is kept for %s", retention)})
+	t.event(Event{
+		Kind: "snapshot", Address: s.Address, Message: fmt.Sprintf("discarded; its file is kept for %s", retention),
+	})
 }
 
 // discardAll discards what an approval says, and notes which snapshots have a block now that a command had asked for.

@@ -7,14 +7,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// EmptyTrash has things in the trash deleted now that would be kept for longer. Somebody has typed a name to confirm that: it must cover
-// all of them. It only gives the word: files are deleted after it, and Purge says that they are gone. Of LevelContent.
+// EmptyTrash has things in the trash deleted now that would be kept for longer. Somebody has typed a name to confirm
+// that: it must cover all of them. It only gives the word: files are deleted after it, and Purge says that they are
+// gone. Of LevelContent.
 type EmptyTrash struct {
-	Trash     []string `json:"trash"`
-	Confirmed string   `json:"confirmed"` // the name that was typed: of the fleet, of a host, or the address of what it is about
-	By        string   `json:"by,omitempty"`
-	Request   string   `json:"request,omitempty"`
-	From      string   `json:"from,omitempty"`
+	Trash []string `json:"trash"`
+	// the name that was typed: of the fleet, of a host, or the address of what it is about
+	Confirmed string `json:"confirmed"`
+	By        string `json:"by,omitempty"`
+	Request   string `json:"request,omitempty"`
+	From      string `json:"from,omitempty"`
 }
 
 // Word is somebody's word that something in the trash is deleted before its time.
@@ -24,7 +26,8 @@ type Word struct {
 	At   time.Time `json:"at"`
 }
 
-// Over reports whether something in the trash may be deleted: its retention is over, or somebody confirmed it. Nothing brings it back then.
+// Over reports whether something in the trash may be deleted: its retention is over, or somebody confirmed it. Nothing
+// brings it back then.
 func (trash *Trash) Over(now time.Time) bool {
 	return trash.Purged != nil || !now.Before(trash.Expires)
 }
@@ -47,7 +50,8 @@ func (t *transition) emptyTrash(c *EmptyTrash) *Refusal {
 			return refuse(WrongPhase, "%s is coming back: %s is %s", trash.Instance, op.ID, op.Phase)
 		}
 		if !t.covers(c.Confirmed, trash) {
-			return refuse(Invalid, "%q was typed, which is neither the fleet's name, nor that of the host, nor %s", c.Confirmed, trash.Instance)
+			return refuse(Invalid, "%q was typed, which is neither the fleet's name, nor that of the host, nor %s",
+				c.Confirmed, trash.Instance)
 		}
 	}
 	for _, id := range c.Trash {
@@ -78,7 +82,8 @@ func (t *transition) covers(name string, trash *Trash) bool {
 	if h, ok := t.Hosts.Get(string(trash.Host)); ok && h.Name == name {
 		return true
 	}
-	return name == t.Fleet || name == string(trash.Host) || name == string(trash.Instance) || spec.Address(name) == trash.Instance.Block()
+	return name == t.Fleet || name == string(trash.Host) || name == string(trash.Instance) ||
+		spec.Address(name) == trash.Instance.Block()
 }
 
 // deleted is what the history says of the end of something in the trash.

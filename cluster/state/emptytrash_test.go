@@ -18,7 +18,8 @@ func thrown(t *testing.T) (*machine, string) {
 	return m, in.UUID
 }
 
-// TestEmptyTrash: nothing is deleted before its time but what somebody confirmed by a name that covers it, and nothing brings that back.
+// TestEmptyTrash: nothing is deleted before its time but what somebody confirmed by a name that covers it, and nothing
+// brings that back.
 func TestEmptyTrash(t *testing.T) {
 	m, id := thrown(t)
 	empty := func(name string, ids ...string) Command {
@@ -48,7 +49,8 @@ func TestEmptyTrash(t *testing.T) {
 	}
 }
 
-// TestWhatComesBackIsNotPurged: somebody's word for a thing in the trash is refused while an operation is to bring it back.
+// TestWhatComesBackIsNotPurged: somebody's word for a thing in the trash is refused while an operation is to bring it
+// back.
 func TestWhatComesBackIsNotPurged(t *testing.T) {
 	m, id := thrown(t)
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})

@@ -13,12 +13,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-var rewrite = flag.String("rewrite-golden", "", "write this golden log anew, such as level2.log; only before its level is released")
+var rewrite = flag.String("rewrite-golden", "",
+	"write this golden log anew, such as level2.log; only before its level is released")
 
 func TestCommandsSurviveEncoding(t *testing.T) {
-	want := Entry{At: time.Date(2026, 11, 23, 9, 0, 0, 5, time.UTC), ClockStepped: true, Command: Command{Restore: &Restore{
-		Instances: []Instance{{Address: web0, UUID: "u", Host: h0, CreatedAt: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}}, By: "me",
-	}}}
+	want := Entry{
+		At: time.Date(2026, 11, 23, 9, 0, 0, 5, time.UTC), ClockStepped: true, Command: Command{Restore: &Restore{
+			Instances: []Instance{{Address: web0, UUID: "u", Host: h0,
+				CreatedAt: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}}, By: "me",
+		}},
+	}
 	data, err := EncodeCommand(want)
 	if err != nil {
 		t.Fatal(err)
@@ -30,8 +34,13 @@ func TestCommandsSurviveEncoding(t *testing.T) {
 }
 
 func TestNewerLogsHalt(t *testing.T) {
-	unknownCommand, _ := encoder.Marshal(map[string]any{"at": time.Now().UTC(), "command": map[string]any{"teleport": map[string]any{}}})
-	unknownField, _ := encoder.Marshal(map[string]any{"at": time.Now().UTC(), "command": map[string]any{"start": map[string]any{"operation": "1", "epoch": 1, "gently": true}}})
+	unknownCommand, _ := encoder.Marshal(map[string]any{
+		"at": time.Now().UTC(), "command": map[string]any{"teleport": map[string]any{}},
+	})
+	unknownField, _ := encoder.Marshal(map[string]any{
+		"at":      time.Now().UTC(),
+		"command": map[string]any{"start": map[string]any{"operation": "1", "epoch": 1, "gently": true}},
+	})
 	for name, data := range map[string][]byte{
 		"format":  framed(2, unknownCommand),
 		"command": framed(commandVersion, unknownCommand),
@@ -113,9 +122,9 @@ var golden = map[string]func(*testing.T) *machine{
 	"level1.log": liveMain, "level2.log": liveServed, "level3.log": liveEpochs, "level4.log": liveLifecycle,
 }
 
-// TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated by
-// a level and gets a log of its own. level4-fleet.log is the record of a simulated fleet that was created, resized, rebuilt, drained,
-// shelved, rescued and renamed with the commands of that release.
+// TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated
+// by a level and gets a log of its own. level4-fleet.log is the record of a simulated fleet that was created, resized,
+// rebuilt, drained, shelved, rescued and renamed with the commands of that release.
 func TestGoldenLog(t *testing.T) {
 	if live := golden[*rewrite]; live != nil {
 		writeGolden(t, filepath.Join("testdata", *rewrite), live(t))
@@ -180,7 +189,8 @@ func liveMain(t *testing.T) *machine {
 	m.must(finish("1-2", ""))
 	m.refused(GroupPolicy, start("1-3"))
 	m.must(Command{Cancel: &Cancel{Reason: "interrupted", By: "someone"}})
-	m.approve(nil, migrates("2-1", web0, h0, h1), acts("2-2", Terminate, web1), Operation{ID: "2-3", Action: ClaimHost, To: h2})
+	m.approve(nil, migrates("2-1", web0, h0, h1), acts("2-2", Terminate, web1),
+		Operation{ID: "2-3", Action: ClaimHost, To: h2})
 	m.must(start("2-1"))
 	if r := m.applyTerm(Command{Start: &Start{Operation: "2-1", Epoch: 2}}, 2); r != nil {
 		t.Fatal(r)
@@ -196,7 +206,14 @@ func liveMain(t *testing.T) *machine {
 	m.refused(NotReady, Command{Purge: &Purge{Trash: []string{gone.ID}}})
 	m.now = m.now.Add(27 * time.Hour)
 	m.must(Command{Purge: &Purge{Trash: []string{gone.ID}}})
-	m.must(Command{Restore: &Restore{Instances: []Instance{{Address: "instance.lost", UUID: InstanceUUID(testCluster, "instance.lost", 3), Incarnation: 3, Generation: 7, Host: h1, Size: small}}}})
+	m.must(Command{
+		Restore: &Restore{
+			Instances: []Instance{
+				{Address: "instance.lost", UUID: InstanceUUID(testCluster, "instance.lost", 3), Incarnation: 3,
+					Generation: 7, Host: h1, Size: small},
+			},
+		},
+	})
 	moved := fleet(3, 1)
 	moved.Moved = []spec.Moved{{From: web0, To: "instance.db"}}
 	m.approve(moved)
@@ -214,11 +231,16 @@ func liveServed(t *testing.T) *machine {
 	short.Expires = m.now.Add(time.Hour)
 	m.must(Command{CreateToken: short})
 	m.must(Command{RevokeToken: &RevokeToken{ID: "bb", By: "token aa", Request: "q0", From: "192.0.2.7"}})
-	m.must(Command{SetSettings: &SetSettings{Settings: Settings{AutoApply: ApplyNone, CapCount: 2, Drift: map[string]DriftPolicy{"power": DriftReport}}}})
+	m.must(Command{
+		SetSettings: &SetSettings{
+			Settings: Settings{AutoApply: ApplyNone, CapCount: 2, Drift: map[string]DriftPolicy{"power": DriftReport}},
+		},
+	})
 	m.submit("p1", 2)
 	rev := m.submit("p2", 1)
 	approve := Command{Approve: &Approve{
-		Stack: "default", Base: m.st.Revision, Manifest: rev, Plan: "p2", PlanDigest: "d", Request: "q1", By: "token aa", From: "192.0.2.7",
+		Stack: "default", Base: m.st.Revision, Manifest: rev, Plan: "p2", PlanDigest: "d", Request: "q1",
+		By: "token aa", From: "192.0.2.7",
 		Operations: []Operation{creates("9-1", web0, h0)},
 	}}
 	m.must(approve)
@@ -230,12 +252,18 @@ func liveServed(t *testing.T) *machine {
 	m.approve(fleet(2, 3))
 	m.must(Command{Note: &Note{Kind: "login", Message: "refused", From: "192.0.2.9"}})
 	m.must(Command{Cancel: &Cancel{Reason: "stop", By: "token aa", Request: "q2", From: "192.0.2.7"}})
-	m.must(Command{RevokeCertificate: &RevokeCertificate{Serial: "3f9a", Name: "alice", Role: "admin", Expires: m.now.Add(time.Hour), By: "token aa", Request: "q3"}})
+	m.must(Command{
+		RevokeCertificate: &RevokeCertificate{
+			Serial: "3f9a", Name: "alice", Role: "admin", Expires: m.now.Add(time.Hour), By: "token aa", Request: "q3",
+		},
+	})
 	late := m.approval(fleet(2, 3), creates("10-1", web1, h0))
 	late.Approve.Request, late.Approve.Operations[0].Build.Disks = "q4", nil
 	m.must(late)
 	m.must(start("10-1"))
-	m.must(Command{Outdate: &Outdate{Why: "an archive", By: "restore", Unread: []spec.Address{"host.new"}, Incomplete: true}})
+	m.must(Command{
+		Outdate: &Outdate{Why: "an archive", By: "restore", Unread: []spec.Address{"host.new"}, Incomplete: true},
+	})
 	m.must(Command{Survey: &Survey{Read: []spec.Address{h0, h1}, Gone: []spec.Address{"host.new"}, Whole: true}})
 	m.must(Command{Freeze: &Freeze{Instance: web1, Thaw: true}})
 	return m

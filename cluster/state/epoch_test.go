@@ -23,7 +23,8 @@ func (m *machine) inTerm(term uint64, c Command) {
 	}
 }
 
-// TestEpochsBeginWithTheLastTerm: up to there anybody may have worked, and the command that raises the level may be an old copy's.
+// TestEpochsBeginWithTheLastTerm: up to there anybody may have worked, and the command that raises the level may be an
+// old copy's.
 func TestEpochsBeginWithTheLastTerm(t *testing.T) {
 	m := served(t, 1, 0)
 	m.inTerm(4, Command{Note: &Note{Kind: "login", Message: "refused"}})
@@ -39,8 +40,8 @@ func TestEpochsBeginWithTheLastTerm(t *testing.T) {
 	}
 }
 
-// TestEpochMovesOnlyWithWork: whatever else is written, in whichever terms, the record knows of no later work. What is not said
-// again isn't taken back, and no epoch works before it has begun.
+// TestEpochMovesOnlyWithWork: whatever else is written, in whichever terms, the record knows of no later work. What is
+// not said again isn't taken back, and no epoch works before it has begun.
 func TestEpochMovesOnlyWithWork(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		m := epochs(t, 2, 1)
@@ -69,7 +70,8 @@ func TestEpochMovesOnlyWithWork(t *testing.T) {
 					want = max(want, epoch)
 				}
 			} else {
-				m.applyTerm(rapid.SampledFrom(others).Draw(r, "other"), term) // some are refused, which moves nothing either
+				// some are refused, which moves nothing either
+				m.applyTerm(rapid.SampledFrom(others).Draw(r, "other"), term)
 			}
 			if got := m.st.WorkedIn(); got != want {
 				r.Fatalf("in term %d the record knows of epoch %d, want %d", term, got, want)

@@ -84,7 +84,8 @@ func (t *transition) finish(c *Finish) *Refusal {
 	if refused != nil {
 		return refused
 	}
-	halfway := c.Error != "" && op.Action == Migrate && op.did(StepMoved) && t.Level >= LevelLifecycle // it is at its target, off
+	// it is at its target, off
+	halfway := c.Error != "" && op.Action == Migrate && op.did(StepMoved) && t.Level >= LevelLifecycle
 	if c.Error != "" && !halfway {
 		t.leftOn(op, c.Left)
 		t.failed(op, c.Error)
@@ -160,7 +161,9 @@ func (t *transition) failed(op *Operation, why string) {
 	case CreateVolume, GrowVolume, Attach:
 		t.undoneVolume(op)
 	}
-	t.event(Event{Kind: "operation", Address: op.Subject(), Message: describe(op) + " failed: " + why, Request: op.Request})
+	t.event(Event{
+		Kind: "operation", Address: op.Subject(), Message: describe(op) + " failed: " + why, Request: op.Request,
+	})
 	t.stopRolling(op)
 }
 
@@ -261,8 +264,8 @@ func (t *transition) discard(op *Operation) {
 	t.Trash = t.Trash.With(in.UUID, trash)
 }
 
-// leftBehind puts the disks into the trash that a dead host has of an instance which was made anew elsewhere. That one has the
-// UUID, so the trash has an id of its own.
+// leftBehind puts the disks into the trash that a dead host has of an instance which was made anew elsewhere. That one
+// has the UUID, so the trash has an id of its own.
 func (t *transition) leftBehind(op *Operation, in *Instance) {
 	id, disks := fmt.Sprintf("%s@%s-%d", in.UUID, op.ID, len(op.Tried)), in.OwnDisks()
 	if in.Kept != nil {
@@ -281,8 +284,8 @@ func (t *transition) keepSource(op *Operation, in *Instance) {
 	t.throwAway(op, &kept, in.OwnDisks())
 }
 
-// halfMade puts what a create has made on a host that died into the trash: nobody can delete it now. What it was to bring back stays where
-// it was.
+// halfMade puts what a create has made on a host that died into the trash: nobody can delete it now. What it was to
+// bring back stays where it was.
 func (t *transition) halfMade(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	h := t.Desired.host(op.To)
@@ -295,7 +298,9 @@ func (t *transition) halfMade(op *Operation) {
 		made.Disks = slices.DeleteFunc(made.Disks, func(d Disk) bool { return trash.has(in.Host, in.Pool, []Disk{d}) })
 	}
 	if s, ok := t.Shelved.Get(string(op.Instance)); ok && op.Kind == Unshelve {
-		made.Disks = slices.DeleteFunc(made.Disks, func(d Disk) bool { return len(s.without([]Disk{d})) < len(s.Images) })
+		made.Disks = slices.DeleteFunc(made.Disks, func(d Disk) bool {
+			return len(s.without([]Disk{d})) < len(s.Images)
+		})
 	}
 	if len(made.Disks) > 0 {
 		t.leftBehind(op, &made)

@@ -23,8 +23,8 @@ func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 // Found counts what was found in pools.
 func (c *Restore) Found() int { return len(c.Snapshots) + len(c.Shelved) + len(c.Volumes) }
 
-// restorable checks what a takeover found beside instances: snapshots, volumes, and shelved instances, which the record may still have on
-// a host.
+// restorable checks what a takeover found beside instances: snapshots, volumes, and shelved instances, which the record
+// may still have on a host.
 func (t *transition) restorable(c *Restore) *Refusal {
 	if c.Found() == 0 {
 		return nil
@@ -35,7 +35,8 @@ func (t *transition) restorable(c *Restore) *Refusal {
 	for i := range c.Snapshots {
 		s := &c.Snapshots[i]
 		if s.Address == "" || s.Host == "" || s.Disk.Path == "" {
-			return refuse(Invalid, "a restored snapshot needs address, host and file, not %q, %q, %q", s.Address, s.Host, s.Disk.Path)
+			return refuse(Invalid, "a restored snapshot needs address, host and file, not %q, %q, %q",
+				s.Address, s.Host, s.Disk.Path)
 		}
 		if old, ok := t.Snapshots.Get(string(s.Address)); ok && old.Disk.Path != s.Disk.Path {
 			return refuse(Invalid, "%s is in the record as %s", s.Address, old.Disk.Path)
@@ -44,7 +45,8 @@ func (t *transition) restorable(c *Restore) *Refusal {
 	for i := range c.Volumes {
 		v := &c.Volumes[i]
 		if v.Address == "" || v.UUID == "" || v.Host == "" || v.Path == "" {
-			return refuse(Invalid, "a restored volume needs address, uuid, host and file, not %q, %q, %q, %q", v.Address, v.UUID, v.Host, v.Path)
+			return refuse(Invalid, "a restored volume needs address, uuid, host and file, not %q, %q, %q, %q",
+				v.Address, v.UUID, v.Host, v.Path)
 		}
 		if old, ok := t.Volumes.Get(string(v.Address)); ok && old.UUID != v.UUID {
 			return refuse(Invalid, "%s is in the record as %s", v.Address, old.UUID)
@@ -62,7 +64,8 @@ func (t *transition) restorable(c *Restore) *Refusal {
 func (t *transition) shelvable(s *Shelved) *Refusal {
 	found := &s.Instance
 	if found.Address == "" || found.UUID == "" || s.Host == "" || len(s.Images) == 0 {
-		return refuse(Invalid, "a restored shelved instance needs address, uuid, host and images, not %q, %q, %q, %d", found.Address, found.UUID, s.Host, len(s.Images))
+		return refuse(Invalid, "a restored shelved instance needs address, uuid, host and images, not %q, %q, %q, %d",
+			found.Address, found.UUID, s.Host, len(s.Images))
 	}
 	if op := t.Busy(found.Address); op != nil {
 		return refuse(WrongPhase, "%s of %s is %s", op.Action, found.Address, op.Phase)
@@ -108,7 +111,8 @@ func (t *transition) restoreFiles(c *Restore) {
 	}
 	if c.Found() > 0 {
 		t.event(Event{Kind: "takeover", By: c.By, Request: c.Request, From: c.From,
-			Message: fmt.Sprintf("taken from what is in the pools: snapshots %d, shelved instances %d, volumes %d", len(c.Snapshots), len(c.Shelved), len(c.Volumes))})
+			Message: fmt.Sprintf("taken from what is in the pools: snapshots %d, shelved instances %d, volumes %d",
+				len(c.Snapshots), len(c.Shelved), len(c.Volumes))})
 	}
 }
 

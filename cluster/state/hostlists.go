@@ -10,11 +10,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A host is its machine, wherever its block stands in a list of hosts. When elements of such a list wander, the record follows them by itself: it only
-// has to call them otherwise. Instances and volumes hold data, so there somebody has to agree; see shift.go.
+// A host is its machine, wherever its block stands in a list of hosts. When elements of such a list wander, the record
+// follows them by itself: it only has to call them otherwise. Instances and volumes hold data, so there somebody has to
+// agree; see shift.go.
 
-// HostsAs returns st with the hosts of its lists called as next calls them. One whose address another machine gets is known by its name from then on, which is
-// a key that no list with count has. Nothing changes while HostAtWork names one of them.
+// HostsAs returns st with the hosts of its lists called as next calls them. One whose address another machine gets is
+// known by its name from then on, which is a key that no list with count has. Nothing changes while HostAtWork names
+// one of them.
 func (st State) HostsAs(next *spec.Spec) State {
 	names := st.HostNames(next)
 	if len(names) == 0 || st.HostAtWork(next) != "" {
@@ -26,7 +28,8 @@ func (st State) HostsAs(next *spec.Spec) State {
 	return t.State
 }
 
-// HostAtWork returns a host on which something is being done, and that next would have at another address: that work knows it by its old one.
+// HostAtWork returns a host on which something is being done, and that next would have at another address: that work
+// knows it by its old one.
 func (st State) HostAtWork(next *spec.Spec) spec.Address {
 	names := st.HostNames(next)
 	if len(names) == 0 {
@@ -79,7 +82,8 @@ func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
 	return names
 }
 
-// listedHosts are the elements of lists of hosts: those of the spec in force, and those that left it and are still on record.
+// listedHosts are the elements of lists of hosts: those of the spec in force, and those that left it and are still on
+// record.
 func (st State) listedHosts() []*spec.Host {
 	var all []*spec.Host
 	for i := range st.Desired.Spec.Hosts {
@@ -112,7 +116,8 @@ func sameHostName(a, b *spec.Host) bool {
 		for to < len(a.Name) && a.Name[to] >= '0' && a.Name[to] <= '9' {
 			to++
 		}
-		if n, err := strconv.Atoi(a.Name[from:to]); err == nil && b.Name == fmt.Sprintf("%s%0*d%s", a.Name[:from], to-from, n-i+j, a.Name[to:]) {
+		if n, err := strconv.Atoi(a.Name[from:to]); err == nil && b.Name == fmt.Sprintf("%s%0*d%s",
+			a.Name[:from], to-from, n-i+j, a.Name[to:]) {
 			return true
 		}
 		from = to
@@ -127,11 +132,14 @@ func placeIn(a spec.Address) (int, bool) {
 }
 
 // hostParkedAt is the address of a host whose own is another's now.
-func (st State) hostParkedAt(h *spec.Host, at map[spec.Address]*spec.Host, names map[spec.Address]spec.Address) spec.Address {
+func (st State) hostParkedAt(
+	h *spec.Host, at map[spec.Address]*spec.Host, names map[spec.Address]spec.Address,
+) spec.Address {
 	a := h.Address.Block().Key(h.Name)
 	taken := slices.Collect(maps.Values(names))
 	for n := 2; ; n++ {
-		if _, there := st.Hosts.Get(string(a)); !there && at[a] == nil && st.Desired.Index.Hosts[a] == nil && !slices.Contains(taken, a) {
+		if _, there := st.Hosts.Get(string(a)); !there && at[a] == nil && st.Desired.Index.Hosts[a] == nil &&
+			!slices.Contains(taken, a) {
 			return a
 		}
 		a = h.Address.Block().Key(fmt.Sprintf("%s-%d", h.Name, n))
@@ -173,7 +181,8 @@ func withHostNames(s *spec.Spec, names map[spec.Address]spec.Address) *spec.Spec
 	return &c
 }
 
-// Block returns the block that a host had when it left its list, under the address that it has now; nil for any other host.
+// Block returns the block that a host had when it left its list, under the address that it has now; nil for any other
+// host.
 func (h *Host) Block() *spec.Host {
 	if h.Left == nil {
 		return nil
@@ -183,7 +192,8 @@ func (h *Host) Block() *spec.Host {
 	return &block
 }
 
-// rememberHosts keeps how to reach the hosts that leave a list: another one may get the address under which the revisions have that.
+// rememberHosts keeps how to reach the hosts that leave a list: another one may get the address under which the
+// revisions have that.
 func (t *transition) rememberHosts() {
 	if t.Level < LevelContent {
 		return
@@ -192,7 +202,8 @@ func (t *transition) rememberHosts() {
 		left := old.Left
 		if t.Desired.Index.Hosts[old.Address] != nil {
 			left = nil
-		} else if t.replaced != nil && old.Address.Block() != old.Address && t.replaced.Index.Hosts[old.Address] != nil {
+		} else if t.replaced != nil && old.Address.Block() != old.Address &&
+			t.replaced.Index.Hosts[old.Address] != nil {
 			block := *t.replaced.Index.Hosts[old.Address]
 			block.Fence = nil // it has secrets, and is of no use any more
 			left = &block

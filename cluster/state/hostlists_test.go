@@ -11,7 +11,9 @@ import (
 func listed(hosts ...[2]string) *spec.Spec {
 	s := &spec.Spec{}
 	for i, h := range hosts {
-		s.Hosts = append(s.Hosts, spec.Host{Address: spec.Address("host.kvm").Index(i), Name: h[0], URI: "sim://" + h[1]})
+		s.Hosts = append(s.Hosts, spec.Host{
+			Address: spec.Address("host.kvm").Index(i), Name: h[0], URI: "sim://" + h[1],
+		})
 	}
 	return s
 }
@@ -23,17 +25,24 @@ func TestHostNames(t *testing.T) {
 		was, is *spec.Spec
 		want    map[spec.Address]spec.Address
 	}{
-		"as it was":            {listed(a, b, c), listed(a, b, c), nil},
-		"the last one leaves":  {listed(a, b, c), listed(a, b), nil},
-		"one leaves":           {listed(a, b, c), listed(a, c), map[spec.Address]spec.Address{"host.kvm[2]": "host.kvm[1]", "host.kvm[1]": `host.kvm["kvm2"]`}},
-		"the first one leaves": {listed(a, b), listed(b), map[spec.Address]spec.Address{"host.kvm[1]": "host.kvm[0]", "host.kvm[0]": `host.kvm["kvm1"]`}},
-		"one more in front":    {listed(a, b), listed(c, a, b), map[spec.Address]spec.Address{"host.kvm[0]": "host.kvm[1]", "host.kvm[1]": "host.kvm[2]"}},
-		"sorted":               {listed(b, a), listed(a, b), map[spec.Address]spec.Address{"host.kvm[0]": "host.kvm[1]", "host.kvm[1]": "host.kvm[0]"}},
-		"another in its place": {listed(a, b), listed(a, c), map[spec.Address]spec.Address{"host.kvm[1]": `host.kvm["kvm2"]`}},
-		"renamed":              {listed(a, b), listed(a, [2]string{"node2", "b"}), nil},
-		"reached otherwise":    {listed(a, b), listed(a, [2]string{"kvm2", "b.example.org"}), nil},
-		"addresses exchanged":  {listed([2]string{"ann", "a"}, [2]string{"bob", "b"}), listed([2]string{"ann", "b"}, [2]string{"bob", "a"}), nil},
-		"names only count": {listed([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "b"}, [2]string{"kvm-02", "c"}), listed([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "c"}),
+		"as it was":           {listed(a, b, c), listed(a, b, c), nil},
+		"the last one leaves": {listed(a, b, c), listed(a, b), nil},
+		"one leaves": {listed(a, b, c), listed(a, c),
+			map[spec.Address]spec.Address{"host.kvm[2]": "host.kvm[1]", "host.kvm[1]": `host.kvm["kvm2"]`}},
+		"the first one leaves": {listed(a, b), listed(b),
+			map[spec.Address]spec.Address{"host.kvm[1]": "host.kvm[0]", "host.kvm[0]": `host.kvm["kvm1"]`}},
+		"one more in front": {listed(a, b), listed(c, a, b),
+			map[spec.Address]spec.Address{"host.kvm[0]": "host.kvm[1]", "host.kvm[1]": "host.kvm[2]"}},
+		"sorted": {listed(b, a), listed(a, b),
+			map[spec.Address]spec.Address{"host.kvm[0]": "host.kvm[1]", "host.kvm[1]": "host.kvm[0]"}},
+		"another in its place": {listed(a, b), listed(a, c),
+			map[spec.Address]spec.Address{"host.kvm[1]": `host.kvm["kvm2"]`}},
+		"renamed":           {listed(a, b), listed(a, [2]string{"node2", "b"}), nil},
+		"reached otherwise": {listed(a, b), listed(a, [2]string{"kvm2", "b.example.org"}), nil},
+		"addresses exchanged": {listed([2]string{"ann", "a"}, [2]string{"bob", "b"}),
+			listed([2]string{"ann", "b"}, [2]string{"bob", "a"}), nil},
+		"names only count": {listed([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "b"}, [2]string{"kvm-02", "c"}),
+			listed([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "c"}),
 			map[spec.Address]spec.Address{"host.kvm[2]": "host.kvm[1]", "host.kvm[1]": `host.kvm["kvm-01"]`}},
 	} {
 		st := State{Level: LevelContent, Desired: NewDesired(test.was)}

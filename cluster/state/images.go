@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// CachedImage is an image in a pool that disks of recorded instances were seen to stand on, or that was brought there ahead of them: so it is
-// ours, and may be deleted when nothing has stood on it for a while.
+// CachedImage is an image in a pool that disks of recorded instances were seen to stand on, or that was brought there
+// ahead of them: so it is ours, and may be deleted when nothing has stood on it for a while.
 type CachedImage struct {
 	Host   spec.Address `json:"host"` // where it is; any host for a shared pool
 	Pool   Pool         `json:"pool"`
@@ -43,7 +43,8 @@ func (t *transition) noteImages(c *NoteImages) *Refusal {
 		}
 		image.UsedAt = t.Time
 		if known, ok := t.Images.Get(image.Key()); ok && image.Image == "" {
-			image.Image, image.Source, image.Checksum, image.Digest = known.Image, known.Source, known.Checksum, known.Digest
+			image.Image, image.Source, image.Checksum, image.Digest = known.Image, known.Source,
+				known.Checksum, known.Digest
 		}
 		t.Images = t.Images.With(image.Key(), &image)
 	}
@@ -54,15 +55,18 @@ func (t *transition) noteImages(c *NoteImages) *Refusal {
 			if t.Precached(image) {
 				what = "is gone, though it is to be kept ready"
 			}
-			t.event(Event{Kind: "image", Address: image.Host, Message: fmt.Sprintf("cached image %s/%s %s", image.Pool.Dir(), image.Volume, what)})
+			t.event(Event{
+				Kind: "image", Address: image.Host,
+				Message: fmt.Sprintf("cached image %s/%s %s", image.Pool.Dir(), image.Volume, what),
+			})
 		}
 	}
 	return nil
 }
 
-// IdleImages returns the cached images on which nothing has stood for as long as their pool keeps them, by replicated time, in order of key.
-// What is kept ready is never idle. There are none while an operation isn't finished, which may be about to use one, or a clock jump holds
-// deletions back.
+// IdleImages returns the cached images on which nothing has stood for as long as their pool keeps them, by replicated
+// time, in order of key. What is kept ready is never idle. There are none while an operation isn't finished, which may
+// be about to use one, or a clock jump holds deletions back.
 func (st State) IdleImages() []*CachedImage {
 	if !st.evicts() {
 		return nil

@@ -6,9 +6,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Kept is what there is of an instance from before a resize that nobody has confirmed yet: copies of its disks, as they were when
-// its guest had been shut down for it. The instance's size counts them, and of memory and vCPUs the larger of both sizes, so that
-// there is always a way back.
+// Kept is what there is of an instance from before a resize that nobody has confirmed yet: copies of its disks, as they
+// were when its guest had been shut down for it. The instance's size counts them, and of memory and vCPUs the larger of
+// both sizes, so that there is always a way back.
 type Kept struct {
 	Flavor spec.Address `json:"flavor"`
 	Size   Size         `json:"size"`
@@ -43,8 +43,8 @@ func (in *Instance) BeforeResize() *Instance {
 	return &b
 }
 
-// KeptAllows reports whether an operation may be done to an instance of which something is kept. What moves or exchanges its disks
-// would leave the copies behind.
+// KeptAllows reports whether an operation may be done to an instance of which something is kept. What moves or
+// exchanges its disks would leave the copies behind.
 func (in *Instance) KeptAllows(op *Operation) bool {
 	if in.Kept == nil {
 		return op.Action != Confirm && (op.Action != Revert || op.Kind == Rebuilt)
@@ -65,7 +65,8 @@ func (t *transition) keptAllows(op *Operation) *Refusal {
 		if in.Kept == nil {
 			return refuse(WrongPhase, "%s has no resize to %s", op.Instance, op.Action)
 		}
-		return refuse(WrongPhase, "%s can't %s: its last resize waits to be confirmed or reverted", op.Instance, op.Action)
+		return refuse(WrongPhase, "%s can't %s: its last resize waits to be confirmed or reverted",
+			op.Instance, op.Action)
 	}
 	return nil
 }

@@ -8,14 +8,22 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// liveLifecycle begins at LevelMain, as a record from before does, and lives through what LevelLifecycle adds: what is done to instances,
-// volumes and images after they were made, going well and going wrong, and everything renamed meanwhile.
+// liveLifecycle begins at LevelMain, as a record from before does, and lives through what LevelLifecycle adds: what is
+// done to instances, volumes and images after they were made, going well and going wrong, and everything renamed
+// meanwhile.
 func liveLifecycle(t *testing.T) *machine {
 	s := fleet(3, 5)
-	s.Images = []spec.Image{{Address: "image.os", Name: "os", Location: "/os.qcow2", Format: "qcow2", Properties: map[string]string{"hw_machine_type": "q35"}, Precache: &spec.Precache{}}}
-	s.Flavors = []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 1}, {Address: "flavor.large", Name: "large", VCPUs: 2, RAM: 2048, Disk: 2}}
+	s.Images = []spec.Image{
+		{Address: "image.os", Name: "os", Location: "/os.qcow2", Format: "qcow2",
+			Properties: map[string]string{"hw_machine_type": "q35"}, Precache: &spec.Precache{}},
+	}
+	s.Flavors = []spec.Flavor{
+		{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 1},
+		{Address: "flavor.large", Name: "large", VCPUs: 2, RAM: 2048, Disk: 2},
+	}
 	for i := range s.Instances {
-		s.Instances[i].Image, s.Instances[i].Flavor, s.Instances[i].TrashRetention = "image.os", "flavor.small", time.Hour
+		s.Instances[i].Image, s.Instances[i].Flavor, s.Instances[i].TrashRetention = "image.os",
+			"flavor.small", time.Hour
 		s.Instances[i].Backup = &spec.Backup{Interval: 24 * time.Hour, Keep: 1}
 	}
 	old := fleet(3, 5)
@@ -45,8 +53,10 @@ func (m *machine) do(op Operation) {
 }
 
 func (m *machine) liveVolumes() {
-	data := &Volume{Address: "volume.data", UUID: "11111111-1111-4111-8111-111111111111", Incarnation: 1, Serial: "data",
-		Path: "/p/data", Format: "qcow2", Bytes: 1 << 30, TrashRetention: time.Hour}
+	data := &Volume{
+		Address: "volume.data", UUID: "11111111-1111-4111-8111-111111111111", Incarnation: 1, Serial: "data",
+		Path: "/p/data", Format: "qcow2", Bytes: 1 << 30, TrashRetention: time.Hour,
+	}
 	about := func(id string, action Action, instance spec.Address) Operation {
 		v := *data
 		return Operation{ID: id, Action: action, Instance: instance, From: h0, Volume: &v}
@@ -91,12 +101,22 @@ func (m *machine) liveImages(s *spec.Spec) {
 	taken.Snapshot = &DiskSnapshot{Address: "snapshot.golden"}
 	m.take(nil, taken)
 	m.must(start("golden"))
-	m.must(Command{Finish: &Finish{Operation: "golden", Epoch: 1, Snapshot: &DiskSnapshot{Host: h1, Digest: "sha256:aa", Disk: Disk{Role: "root", Path: "/p/golden", Bytes: 1 << 30}}}})
+	m.must(Command{
+		Finish: &Finish{
+			Operation: "golden", Epoch: 1, Snapshot: &DiskSnapshot{
+				Host: h1, Digest: "sha256:aa", Disk: Disk{Role: "root", Path: "/p/golden", Bytes: 1 << 30},
+			},
+		},
+	})
 	cached := &CachedImage{Host: h1, Volume: "np-image-1.qcow2", Image: "image.os", Source: "/os.qcow2"}
 	m.take(nil, Operation{ID: "cache", Action: CacheImage, Image: "image.os", To: h1})
 	m.must(start("cache"))
 	m.must(Command{Finish: &Finish{Operation: "cache", Epoch: 1, Cached: cached}})
-	m.must(Command{NoteImages: &NoteImages{Used: []CachedImage{{Host: h0, Volume: "np-image-2.qcow2"}}, Gone: []string{cached.Key()}}})
+	m.must(Command{
+		NoteImages: &NoteImages{
+			Used: []CachedImage{{Host: h0, Volume: "np-image-2.qcow2"}}, Gone: []string{cached.Key()},
+		},
+	})
 	s.Snapshots = nil
 	gone := m.approval(s)
 	gone.Approve.Request, gone.Approve.Discard = "discard", []spec.Address{"snapshot.golden"}
@@ -124,7 +144,8 @@ func (m *machine) liveMachines() {
 
 	resize := func(id string, kind Kind) Operation {
 		op := acts(id, Resize, web0)
-		op.Kind, op.Flavor, op.Size, op.Block = kind, "flavor.large", Size{VCPUs: 2, MemoryMiB: 2048, DiskMiB: 2048}, "instance.web"
+		op.Kind, op.Flavor, op.Size, op.Block = kind, "flavor.large", Size{VCPUs: 2, MemoryMiB: 2048, DiskMiB: 2048},
+			"instance.web"
 		return op
 	}
 	m.take(nil, resize("hot", Hot))
@@ -142,7 +163,9 @@ func (m *machine) liveMachines() {
 		m.take(nil, resize("resize-"+id, Keeping))
 		m.must(start("resize-" + id))
 		kept := record(web0)
-		kept.Kept = &Kept{Flavor: "flavor.small", Size: small, Disks: []Disk{{Role: "root", Path: "/p/kept-" + id, Bytes: 1 << 30}}}
+		kept.Kept = &Kept{
+			Flavor: "flavor.small", Size: small, Disks: []Disk{{Role: "root", Path: "/p/kept-" + id, Bytes: 1 << 30}},
+		}
 		m.must(Command{Finish: &Finish{Operation: "resize-" + id, Epoch: 1, Build: kept}})
 		m.do(acts(id, end, web0))
 	}
@@ -171,7 +194,9 @@ func (m *machine) liveMachines() {
 }
 
 func (m *machine) liveShelving() {
-	image := DiskImage{Disk: Disk{Role: "root", Path: "/p/image", Format: "qcow2", Bytes: 1 << 30}, Digest: "sha256:cc", FileBytes: 7}
+	image := DiskImage{
+		Disk: Disk{Role: "root", Path: "/p/image", Format: "qcow2", Bytes: 1 << 30}, Digest: "sha256:cc", FileBytes: 7,
+	}
 	m.take(nil, acts("shelve", Shelve, web2))
 	m.must(start("shelve"))
 	m.refused(Invalid, finish("shelve", ""))
@@ -208,7 +233,11 @@ func (m *machine) liveLoss(s *spec.Spec) {
 	m.take(nil, late)
 	m.must(start("late"))
 	m.must(Command{Revoke: &Revoke{Operation: "late", Epoch: 1, Reason: "its target died"}})
-	m.must(Command{Revoke: &Revoke{Operation: "late", Epoch: 1, Done: true, Left: []Disk{{Role: "root", Path: "/p/left", Bytes: 1}}}})
+	m.must(Command{
+		Revoke: &Revoke{
+			Operation: "late", Epoch: 1, Done: true, Left: []Disk{{Role: "root", Path: "/p/left", Bytes: 1}},
+		},
+	})
 
 	web3, web4 := spec.Address("instance.web[3]"), spec.Address("instance.web[4]")
 	dead := migrates("evacuate-early", web3, h2, h1)
@@ -230,8 +259,11 @@ func (m *machine) liveLoss(s *spec.Spec) {
 func (m *machine) liveRenames(s *spec.Spec) {
 	m.take(nil, migrates("moving", web0, h0, h2))
 	m.must(start("moving"))
-	s.Moved = []spec.Moved{{From: "instance.web", To: "instance.app"}, {From: h1, To: "host.first"}, {From: "image.os", To: "image.system"},
-		{From: "flavor.small", To: "flavor.tiny"}, {From: "volume.data", To: "volume.store"}}
+	s.Moved = []spec.Moved{
+		{From: "instance.web", To: "instance.app"}, {From: h1, To: "host.first"},
+		{From: "image.os", To: "image.system"},
+		{From: "flavor.small", To: "flavor.tiny"}, {From: "volume.data", To: "volume.store"},
+	}
 	for i := range s.Instances {
 		s.Instances[i].Address = spec.Address("instance.app").Index(i)
 		s.Instances[i].Image, s.Instances[i].Flavor = "image.system", "flavor.tiny"
@@ -254,8 +286,13 @@ func (m *machine) liveRenames(s *spec.Spec) {
 	m.must(Command{Restore: &Restore{By: "takeover", Known: true, Instances: []Instance{elsewhere}}})
 	m.must(Command{Restore: &Restore{By: "takeover",
 		Snapshots: []DiskSnapshot{{Address: "snapshot.found", Host: h0, Disk: Disk{Path: "/p/snapshot"}}},
-		Shelved:   []Shelved{{Instance: lost("instance.found", "22222222-2222-4222-8222-222222222222"), Host: h0, Images: file}},
-		Volumes:   []Volume{{Address: "volume.found", UUID: "33333333-3333-4333-8333-333333333333", Host: h0, Path: "/p/volume", Bytes: 1 << 30, Incarnation: 1}},
+		Shelved: []Shelved{
+			{Instance: lost("instance.found", "22222222-2222-4222-8222-222222222222"), Host: h0, Images: file},
+		},
+		Volumes: []Volume{
+			{Address: "volume.found", UUID: "33333333-3333-4333-8333-333333333333", Host: h0, Path: "/p/volume",
+				Bytes: 1 << 30, Incarnation: 1},
+		},
 	}})
 	m.must(Command{Outdate: &Outdate{Why: "an archive", By: "restore"}})
 	m.now = m.now.AddDate(2, 0, 0)

@@ -36,7 +36,9 @@ func TestLimitsComeFromTheNearest(t *testing.T) {
 }
 
 func TestFits(t *testing.T) {
-	e := Effective{VCPUs: 4, MemoryMiB: 4096, DiskMiB: 1000, Ratios: spec.Ratios{CPU: 2, RAM: 1.5, Disk: 1}, MaxInstances: 3}
+	e := Effective{
+		VCPUs: 4, MemoryMiB: 4096, DiskMiB: 1000, Ratios: spec.Ratios{CPU: 2, RAM: 1.5, Disk: 1}, MaxInstances: 3,
+	}
 	for _, tc := range []struct {
 		name string
 		want Size
@@ -45,7 +47,8 @@ func TestFits(t *testing.T) {
 	}{
 		{"fits", Size{VCPUs: 4, MemoryMiB: 4096, DiskMiB: 1000}, Usage{}, ""},
 		{"by the ratio", Size{MemoryMiB: 2048}, Usage{MemoryMiB: 4096}, ""},
-		{"over the ratio", Size{MemoryMiB: 4096}, Usage{MemoryMiB: 4096}, "ram: wants 4096 MiB, 2048 of 6144 left at ratio 1.5"},
+		{"over the ratio", Size{MemoryMiB: 4096}, Usage{MemoryMiB: 4096},
+			"ram: wants 4096 MiB, 2048 of 6144 left at ratio 1.5"},
 		{"over the host", Size{MemoryMiB: 5000}, Usage{}, "ram: wants 5000 MiB, the host has 4096"},
 		{"cores", Size{VCPUs: 2}, Usage{VCPUs: 7}, "core: wants 2 vCPUs, 1 of 8 left at ratio 2"},
 		{"instances", Size{}, Usage{Instances: 3}, "num_instances: has 3 instances, the most it may have"},
@@ -69,7 +72,11 @@ func TestSpaceIsThePools(t *testing.T) {
 	s.Hosts[1].Capacity = &spec.Capacity{Disk: 400}
 	s.Hosts[2].ReservedDisk = 100
 	d := NewDesired(s)
-	inv := &Inventory{Pools: []PoolInventory{{Path: "/a", CapacityMiB: 600}, {Path: "/s", CapacityMiB: 1000}, {Path: DefaultPool, CapacityMiB: 50}}}
+	inv := &Inventory{
+		Pools: []PoolInventory{
+			{Path: "/a", CapacityMiB: 600}, {Path: "/s", CapacityMiB: 1000}, {Path: DefaultPool, CapacityMiB: 50},
+		},
+	}
 	for _, tc := range []struct {
 		host spec.Address
 		pool Pool
@@ -110,8 +117,10 @@ func TestAddressPool(t *testing.T) {
 		taken []string
 		want  string
 	}{
-		{"whole network", spec.Network{CIDR: "10.0.0.0/29", Gateway: "10.0.0.1"}, []string{"10.0.0.3"}, "[10.0.0.2 10.0.0.4 10.0.0.5 10.0.0.6]"},
-		{"pool", spec.Network{CIDR: "10.0.0.0/24", PoolFirst: "10.0.0.50", PoolLast: "10.0.0.51"}, nil, "[10.0.0.50 10.0.0.51]"},
+		{"whole network", spec.Network{CIDR: "10.0.0.0/29", Gateway: "10.0.0.1"}, []string{"10.0.0.3"},
+			"[10.0.0.2 10.0.0.4 10.0.0.5 10.0.0.6]"},
+		{"pool", spec.Network{CIDR: "10.0.0.0/24", PoolFirst: "10.0.0.50", PoolLast: "10.0.0.51"}, nil,
+			"[10.0.0.50 10.0.0.51]"},
 		{"the last of all", spec.Network{CIDR: "255.255.255.254/31"}, nil, "[255.255.255.254 255.255.255.255]"},
 		{"IPv6", spec.Network{CIDR: "fd00::/126", Gateway: "fd00::1"}, nil, "[fd00::2 fd00::3]"},
 	} {
@@ -151,7 +160,9 @@ func TestIdentity(t *testing.T) {
 	if a == b || a != InstanceUUID(testCluster, web0, 1) || a[14] != '5' {
 		t.Errorf("uuids %s, %s", a, b)
 	}
-	for name, want := range map[string]string{"web-0": "np-12345678-web-0", "Ünï web.": "np-12345678-n-web", "...": "np-12345678"} {
+	for name, want := range map[string]string{
+		"web-0": "np-12345678-web-0", "Ünï web.": "np-12345678-n-web", "...": "np-12345678",
+	} {
 		if got := DomainName("12345678-9abc", name); got != want {
 			t.Errorf("DomainName(%q) = %q, want %q", name, got, want)
 		}
@@ -185,7 +196,9 @@ func TestClock(t *testing.T) {
 	if !st.Time.Equal(idle) || !st.ClockJump.Equal(begin) {
 		t.Error("being idle was taken for a jump")
 	}
-	st, _ = Apply(st, Entry{Index: 10, Term: 1, At: idle.Add(time.Hour), ClockStepped: true, Command: Command{Cancel: &Cancel{}}})
+	st, _ = Apply(st, Entry{
+		Index: 10, Term: 1, At: idle.Add(time.Hour), ClockStepped: true, Command: Command{Cancel: &Cancel{}},
+	})
 	if !st.ClockJump.Equal(idle.Add(time.Hour)) || !st.purgesWait() {
 		t.Errorf("a step: jump %s", st.ClockJump)
 	}

@@ -2,10 +2,10 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// EndedLives returns the UUIDs of all lives that have begun and are over: of terminated instances, and of those that were
-// never finished. A domain of one that is off came from a call that arrived late, and is nobody's. A life keeps
-// its UUID when its block gets another name, so the address in a domain's stamp doesn't say which one it was derived from:
-// whoever asks of many domains keeps the answer. It takes a hash per life that ever was.
+// EndedLives returns the UUIDs of all lives that have begun and are over: of terminated instances, and of those that
+// were never finished. A domain of one that is off came from a call that arrived late, and is nobody's. A life keeps
+// its UUID when its block gets another name, so the address in a domain's stamp doesn't say which one it was derived
+// from: whoever asks of many domains keeps the answer. It takes a hash per life that ever was.
 func (st State) EndedLives() map[string]bool {
 	ended := make(map[string]bool, st.Lives.Len())
 	for address, lives := range st.Lives.All() {

@@ -39,7 +39,10 @@ func TestMapAgreesWithAPlainOne(t *testing.T) {
 		wantYields(t, before.All(), plainBefore, func(string) bool { return true })
 		wantYields(t, m.from(key), plain, func(k string) bool { return k >= key })
 		wantYields(t, m.Prefix(key), plain, func(k string) bool { return strings.HasPrefix(k, key) })
-		wantYields(t, Changed(before, m), plain, func(k string) bool { v, ok := plainBefore[k]; return !ok || v != plain[k] })
+		wantYields(t, Changed(before, m), plain, func(k string) bool {
+			v, ok := plainBefore[k]
+			return !ok || v != plain[k]
+		})
 		if m.Len() != len(plain) {
 			t.Fatalf("round %d: %d keys, want %d", round, m.Len(), len(plain))
 		}

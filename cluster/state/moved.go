@@ -49,7 +49,8 @@ func (t *transition) move(m spec.Moved) {
 		t.moveSnapshots(m)
 	case "volume":
 		t.moveVolumes(m)
-	case "keypair", "pool", "server_group", "zone", "aggregate", "security_group": // nothing that is recorded names them
+	case "keypair", "pool", "server_group", "zone", "aggregate", "security_group":
+		// nothing that is recorded names them
 		t.moveSnapshots(m)
 	default:
 		t.rewrite(func(in *Instance) { in.rename(m.Now) }, nil, nil)
@@ -89,8 +90,8 @@ func (t *transition) now(a spec.Address) spec.Address {
 	return a
 }
 
-// nowCalled returns what an operation found out about its instance, with what that names under its addresses of now: they may have been
-// renamed since the operation began.
+// nowCalled returns what an operation found out about its instance, with what that names under its addresses of now:
+// they may have been renamed since the operation began.
 func (t *transition) nowCalled(found *Instance) *Instance {
 	if found == nil || t.Level < LevelLifecycle || t.Desired == nil {
 		return found

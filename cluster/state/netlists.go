@@ -7,7 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A network is what is plugged into it, whatever the number of its block in a list. So the NICs of the record follow when such a list is edited.
+// A network is what is plugged into it, whatever the number of its block in a list. So the NICs of the record follow
+// when such a list is edited.
 
 // NetworkNames returns the networks of lists that another spec has at other addresses, by their old ones.
 func NetworkNames(was, is *spec.Spec) map[spec.Address]spec.Address {
@@ -40,8 +41,8 @@ func NetworkNames(was, is *spec.Spec) map[spec.Address]spec.Address {
 	return names
 }
 
-// nicsNow returns the NICs of an instance in the networks that they are in, as the spec calls these. Where the instance names a network as before that is
-// another one by now, it goes along.
+// nicsNow returns the NICs of an instance in the networks that they are in, as the spec calls these. Where the instance
+// names a network as before that is another one by now, it goes along.
 func (t *transition) nicsNow(have []NIC, want *spec.Instance) []NIC {
 	if t.Level < LevelContent || t.replaced == nil {
 		return have

@@ -37,7 +37,8 @@ const (
 	Unrescue      Action = "unrescue" // boot from its own root disk again, the fresh one to the trash
 	Shelve        Action = "shelve"   // its disks become images in Pool, and its host is rid of it
 	Confirm       Action = "confirm"  // of a resize: what was kept from before goes to the trash
-	Revert        Action = "revert"   // back to the disks and the size from before a resize, or to the root disk from before a rebuild
+	// back to the disks and the size from before a resize, or to the root disk from before a rebuild
+	Revert Action = "revert"
 
 	// Of volumes: Volume is the record as it will be, Instance the one that has or gets it.
 	CreateVolume Action = "create-volume" // at To
@@ -47,7 +48,8 @@ const (
 	Detach       Action = "detach"
 )
 
-// ExchangesDisks reports whether an action gives an instance other disks. Until it is done, the instance is what it was.
+// ExchangesDisks reports whether an action gives an instance other disks. Until it is done, the instance is what it
+// was.
 func (a Action) ExchangesDisks() bool {
 	return a == Rebuild || a == Rescue || a == Unrescue || a == Revert
 }
@@ -76,7 +78,8 @@ const (
 // FromDead reports whether a migration is one from a host that is said to be off.
 func (k Kind) FromDead() bool { return k == Evacuate || k == RebuildElsewhere }
 
-// Undelete is the kind of a create that brings a terminated instance back, on the disks that the trash has of it, or a deleted volume.
+// Undelete is the kind of a create that brings a terminated instance back, on the disks that the trash has of it, or a
+// deleted volume.
 const Undelete Kind = "undelete"
 
 // Unshelve is the kind of a create that brings a shelved instance back, with what its images hold.
@@ -100,16 +103,19 @@ const (
 // StepForced is committed by an operation that cut the power of a guest which didn't shut down in time.
 const StepForced = "forced"
 
-// StepPlug is committed by a resize before it gives a running guest more memory and vCPUs: from then on it may have them.
+// StepPlug is committed by a resize before it gives a running guest more memory and vCPUs: from then on it may have
+// them.
 const StepPlug = "plugging"
 
-// StepPlugRefused is committed after StepPlug when the host has refused that clearly and the guest was seen to have no more than before.
+// StepPlugRefused is committed after StepPlug when the host has refused that clearly and the guest was seen to have no
+// more than before.
 const StepPlugRefused = "plugging refused"
 
 // StepGrow is committed by a resize before it grows disks: from then on they may be larger, whatever becomes of it.
 const StepGrow = "growing"
 
-// StepMoved is committed by a migration once the instance is at its target and nowhere else: whatever fails later, that is where it is.
+// StepMoved is committed by a migration once the instance is at its target and nowhere else: whatever fails later, that
+// is where it is.
 const StepMoved = "moved"
 
 // Phase of an operation.
@@ -153,16 +159,18 @@ type Operation struct {
 
 	// Of a create, a rebuild, and of rescuing and its end: the record it makes. Of others: nil.
 	Build *Instance `json:"build,omitempty"`
-	// Of a create or migrate: what it takes at To, and of a migrate the pool that its disks are in. Of a resize: what the
-	// instance has afterwards. Of a shelving: the pool that its images go to.
+	// Of a create or migrate: what it takes at To, and of a migrate the pool that its disks are in. Of a resize: what
+	// the instance has afterwards. Of a shelving: the pool that its images go to.
 	Size Size `json:"size,omitzero"`
 	Pool Pool `json:"pool,omitzero"`
 
-	// Of a resize: the flavor that it is for, how much larger disks stay than that says, and, once it began, the size before.
+	// Of a resize: the flavor that it is for, how much larger disks stay than that says, and, once it began, the size
+	// before.
 	Flavor spec.Address `json:"flavor,omitempty"`
 	Spare  Size         `json:"spare,omitzero"`
 	Was    Size         `json:"was,omitzero"`
-	// Of a cold migrate with disks in a local pool: how long the source's files are kept once it is done; 0: they are deleted at once.
+	// Of a cold migrate with disks in a local pool: how long the source's files are kept once it is done; 0: they are
+	// deleted at once.
 	Keep time.Duration `json:"keep,omitempty"`
 	// Of an image that is kept ready: which one.
 	Image spec.Address `json:"image,omitempty"`
@@ -189,8 +197,8 @@ type Operation struct {
 // did reports whether a step was committed.
 func (o *Operation) did(step string) bool { return slices.Contains(o.Steps, step) }
 
-// Moved reports whether a migration has brought its instance to its target. One that failed all the same has done so when the guest
-// doesn't start there.
+// Moved reports whether a migration has brought its instance to its target. One that failed all the same has done so
+// when the guest doesn't start there.
 func (o *Operation) Moved() bool {
 	return o.Action == Migrate && (o.Phase == Done || o.Phase == Failed && o.did(StepMoved))
 }

@@ -17,8 +17,8 @@ type Outdate struct {
 	Unread []spec.Address `json:"unread,omitempty"`
 	// Incomplete: there may be hosts that neither the record nor Unread knows; see State.Incomplete.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// GoesOn: the record moved, and what was under way goes on. Only the hosts are to be looked at, lest the archive of the
-	// move be taken up again later.
+	// GoesOn: the record moved, and what was under way goes on. Only the hosts are to be looked at, lest the archive of
+	// the move be taken up again later.
 	GoesOn bool   `json:"goes_on,omitempty"`
 	By     string `json:"by,omitempty"`
 }
@@ -68,7 +68,8 @@ func (t *transition) abandon(op *Operation, why string) {
 	t.end(*op, Failed, why)
 	if op.Volume != nil {
 		t.undoneVolume(op)
-		if op.Action == CreateVolume && op.Kind != Undelete { // it may hold data by now: what is made again is the same life, on the same file
+		// it may hold data by now: what is made again is the same life, on the same file
+		if op.Action == CreateVolume && op.Kind != Undelete {
 			t.Lives = t.Lives.With(string(op.Volume.Address), op.Volume.Incarnation-1)
 		}
 	}

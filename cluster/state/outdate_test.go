@@ -95,7 +95,11 @@ func TestOutdateOfAMove(t *testing.T) {
 // TestOnlyAbandonedCreatesAreDropped: what a takeover found stays when it is thawed, whenever it was made.
 func TestOnlyAbandonedCreatesAreDropped(t *testing.T) {
 	m := served(t, 1, 1)
-	m.must(Command{Restore: &Restore{Instances: []Instance{{Address: web0, UUID: "u", Host: h0, Phase: Frozen, Why: "it may be elsewhere"}}}})
+	m.must(Command{
+		Restore: &Restore{
+			Instances: []Instance{{Address: web0, UUID: "u", Host: h0, Phase: Frozen, Why: "it may be elsewhere"}},
+		},
+	})
 	m.must(Command{Freeze: &Freeze{Instance: web0, Thaw: true}})
 	if in, ok := m.st.Instances.Get(string(web0)); !ok || in.Phase != Active {
 		t.Errorf("it is %+v", in)
@@ -128,7 +132,13 @@ func TestHostsOfAnIncompleteRecord(t *testing.T) {
 func TestRestoreOfALaterLife(t *testing.T) {
 	m := served(t, 1, 1)
 	life := func(uuid string, incarnation uint32, generation uint64) Command {
-		return Command{Restore: &Restore{Instances: []Instance{{Address: web0, UUID: uuid, Host: h0, Incarnation: incarnation, Generation: generation}}}}
+		return Command{
+			Restore: &Restore{
+				Instances: []Instance{
+					{Address: web0, UUID: uuid, Host: h0, Incarnation: incarnation, Generation: generation},
+				},
+			},
+		}
 	}
 	m.must(life("second", 2, 9))
 	m.refused(Invalid, life("first", 1, 10))

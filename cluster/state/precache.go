@@ -2,8 +2,8 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// cachesAtOnce is how many images are brought to hosts at once before anything is built from them: all of them leave the controller over one
-// link, and so does what somebody waits for.
+// cachesAtOnce is how many images are brought to hosts at once before anything is built from them: all of them leave
+// the controller over one link, and so does what somebody waits for.
 const cachesAtOnce = 4
 
 // Background reports whether an operation is done beside what somebody waits for: a plan is no other one because of it.

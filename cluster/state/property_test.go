@@ -45,7 +45,8 @@ func randomFleet(r *rapid.T) *spec.Spec {
 		}
 	}
 	for i, p := range policies {
-		s.Groups = append(s.Groups, spec.ServerGroup{Address: spec.Address(fmt.Sprintf("server_group.g%d", i)), Policy: p})
+		s.Groups = append(s.Groups,
+			spec.ServerGroup{Address: spec.Address(fmt.Sprintf("server_group.g%d", i)), Policy: p})
 	}
 	s.Scheduler.Ratios.RAM = rapid.SampledFrom([]float64{0.25, 0.5, 1}).Draw(r, "ratio")
 	s.Migration.ParallelTotal = rapid.IntRange(1, 3).Draw(r, "parallel")
@@ -92,7 +93,12 @@ func randomCommand(r *rapid.T, m *machine, epoch uint64) Command {
 		}
 		return Command{Finish: finish}
 	case "step":
-		return Command{Step: &Step{Operation: id(Running), Epoch: epoch, Step: "s", Build: &Instance{Host: "host.h9", Size: Size{MemoryMiB: 1 << 40}}}}
+		return Command{
+			Step: &Step{
+				Operation: id(Running), Epoch: epoch, Step: "s",
+				Build: &Instance{Host: "host.h9", Size: Size{MemoryMiB: 1 << 40}},
+			},
+		}
 	case "retarget":
 		return Command{Retarget: &Retarget{Operation: id(Running), Epoch: epoch, To: randomHost(r), Error: "broke"}}
 	case "revoke":
@@ -120,7 +126,10 @@ func randomOperations(r *rapid.T, m *machine) []Operation {
 		_, exists := m.st.Instances.Get(string(in))
 		actions := []Action{Create, Create, Create, Migrate, Terminate}
 		if exists {
-			actions = []Action{Create, Migrate, Migrate, Migrate, Migrate, Terminate, Stop, Stop, Stop, Redefine, Forget, Rescue, Unrescue}
+			actions = []Action{
+				Create, Migrate, Migrate, Migrate, Migrate, Terminate, Stop, Stop, Stop, Redefine, Forget,
+				Rescue, Unrescue,
+			}
 		}
 		switch rapid.SampledFrom(actions).Draw(r, "action") {
 		case Create:

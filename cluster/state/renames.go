@@ -13,8 +13,8 @@ type Rename struct {
 	From, To spec.Address
 }
 
-// Renames returns what the kept revisions moved, oldest first, each moved block once for as long as it stays in the spec. Events
-// keep the address that their instance or host had then.
+// Renames returns what the kept revisions moved, oldest first, each moved block once for as long as it stays in the
+// spec. Events keep the address that their instance or host had then.
 func (st State) Renames() []Rename {
 	var found []Rename
 	var before []spec.Moved

@@ -33,8 +33,8 @@ func (t *transition) throwAway(op *Operation, in *Instance, disks []Disk) {
 	})
 }
 
-// halfExchanged puts the disks into the trash that an operation has made on a host that died: nobody can delete them now, and the
-// instance doesn't have them.
+// halfExchanged puts the disks into the trash that an operation has made on a host that died: nobody can delete them
+// now, and the instance doesn't have them.
 func (t *transition) halfExchanged(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok || op.Build == nil || !op.did("disks") {
@@ -49,7 +49,8 @@ func (t *transition) halfExchanged(op *Operation) {
 	t.throwAway(op, in, made)
 }
 
-// leftOn puts the disks into the trash that a migration has left at its destination, or another operation where the instance is, on a host that died.
+// leftOn puts the disks into the trash that a migration has left at its destination, or another operation where the
+// instance is, on a host that died.
 func (t *transition) leftOn(op *Operation, disks []Disk) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok || len(disks) == 0 {

@@ -51,7 +51,8 @@ func (t *transition) again(c *Approve) (*Request, *Refusal) {
 		return nil, nil
 	}
 	if first.Digest != c.PlanDigest {
-		return nil, refuse(Invalid, "request %s approved another plan before; a new approval needs a request id of its own", c.Request)
+		return nil, refuse(Invalid,
+			"request %s approved another plan before; a new approval needs a request id of its own", c.Request)
 	}
 	return first, nil
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// DiskRescue is the role of the disk that a rescued instance boots from. It comes first among its disks, so that its own root is the
-// second. The instance's size counts it from the moment on that it is there until it is trash.
+// DiskRescue is the role of the disk that a rescued instance boots from. It comes first among its disks, so that its
+// own root is the second. The instance's size counts it from the moment on that it is there until it is trash.
 const DiskRescue = "rescue"
 
 // Rescued reports whether an instance boots from a rescue disk.
@@ -24,12 +24,14 @@ func (in *Instance) OnItsOwn() *Instance {
 // completeRescue checks that an operation says what its instance is to boot from.
 func (t *transition) completeRescue(op *Operation) *Refusal {
 	if op.Build == nil || op.Build.Rescued() != (op.Action == Rescue) {
-		return refuse(Invalid, "operation %s: to %s %s needs its record with the image to boot, or without", op.ID, op.Action, op.Instance)
+		return refuse(Invalid, "operation %s: to %s %s needs its record with the image to boot, or without",
+			op.ID, op.Action, op.Instance)
 	}
 	return nil
 }
 
-// rescuable checks that an instance to rescue isn't rescued yet, that one to unrescue is, and that its pool has room for the disk.
+// rescuable checks that an instance to rescue isn't rescued yet, that one to unrescue is, and that its pool has room
+// for the disk.
 func (t *transition) rescuable(op *Operation) *Refusal {
 	if op.Action != Rescue && op.Action != Unrescue {
 		return nil
@@ -62,7 +64,8 @@ func (st State) spaceIn(host spec.Address, pool Pool, mib int64, seen func(Room)
 		return refuse(NoCapacity, "%s was never looked at", host)
 	}
 	room := seen(RoomOf(st.Desired, host, &h.Inventory, pool))
-	if s := Limits(st.Desired, host, &h.Inventory).FitsPool(Size{DiskMiB: mib}, pool, room, st.PoolUsed(host, pool)); s != nil {
+	if s := Limits(st.Desired, host, &h.Inventory).FitsPool(Size{DiskMiB: mib}, pool, room,
+		st.PoolUsed(host, pool)); s != nil {
 		return refuse(NoCapacity, "%s: %s", host, s.Error())
 	}
 	return nil

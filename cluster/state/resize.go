@@ -2,25 +2,29 @@ package state
 
 import "time"
 
-// While a resize is under way its instance counts with the larger of both sizes, resource by resource: what it had is in
-// its record until the end, and what it gains belongs to the operation.
+// While a resize is under way its instance counts with the larger of both sizes, resource by resource: what it had is
+// in its record until the end, and what it gains belongs to the operation.
 
 // Minus takes one size away from another.
 func (s Size) Minus(o Size) Size {
 	return Size{VCPUs: s.VCPUs - o.VCPUs, MemoryMiB: s.MemoryMiB - o.MemoryMiB, DiskMiB: s.DiskMiB - o.DiskMiB,
-		EphemeralMiB: s.EphemeralMiB - o.EphemeralMiB, SwapMiB: s.SwapMiB - o.SwapMiB, RescueMiB: s.RescueMiB - o.RescueMiB,
-		KeptMiB: s.KeptMiB - o.KeptMiB}
+		EphemeralMiB: s.EphemeralMiB - o.EphemeralMiB, SwapMiB: s.SwapMiB - o.SwapMiB,
+		RescueMiB: s.RescueMiB - o.RescueMiB,
+		KeptMiB:   s.KeptMiB - o.KeptMiB}
 }
 
 // Union is the larger of two sizes, resource by resource.
 func (s Size) Union(o Size) Size {
-	return Size{VCPUs: max(s.VCPUs, o.VCPUs), MemoryMiB: max(s.MemoryMiB, o.MemoryMiB), DiskMiB: max(s.DiskMiB, o.DiskMiB),
-		EphemeralMiB: max(s.EphemeralMiB, o.EphemeralMiB), SwapMiB: max(s.SwapMiB, o.SwapMiB), RescueMiB: max(s.RescueMiB, o.RescueMiB),
-		KeptMiB: max(s.KeptMiB, o.KeptMiB)}
+	return Size{
+		VCPUs: max(s.VCPUs, o.VCPUs), MemoryMiB: max(s.MemoryMiB, o.MemoryMiB), DiskMiB: max(s.DiskMiB, o.DiskMiB),
+		EphemeralMiB: max(s.EphemeralMiB, o.EphemeralMiB), SwapMiB: max(s.SwapMiB, o.SwapMiB),
+		RescueMiB: max(s.RescueMiB, o.RescueMiB),
+		KeptMiB:   max(s.KeptMiB, o.KeptMiB),
+	}
 }
 
-// Nominal is what an instance has by its flavor: its size without what a failed resize left of larger disks, what is held
-// for going back to the size before, and a rescue disk.
+// Nominal is what an instance has by its flavor: its size without what a failed resize left of larger disks, what is
+// held for going back to the size before, and a rescue disk.
 func (in *Instance) Nominal() Size {
 	size := in.Size.Minus(in.Spare)
 	size.RescueMiB, size.KeptMiB = 0, 0
@@ -61,7 +65,8 @@ func (e Effective) FitsGrownPool(was, size Size, pool Pool, room Room, used int6
 	return e.FitsPool(size, pool, room, used-was.TotalDiskMiB())
 }
 
-// roomToGrow checks that the host of an instance that is resized can take its new size now. That the host takes nothing new doesn't matter.
+// roomToGrow checks that the host of an instance that is resized can take its new size now. That the host takes nothing
+// new doesn't matter.
 func (t *transition) roomToGrow(op *Operation) *Refusal {
 	if op.Action != Resize {
 		return nil
@@ -132,8 +137,8 @@ func (t *transition) keepGrown(op *Operation) {
 	t.setInstance(&in)
 }
 
-// startsAnew has an instance count without what a failed resize had plugged into its guest: that is gone with the guest's power. What is held for going
-// back to the size before stays.
+// startsAnew has an instance count without what a failed resize had plugged into its guest: that is gone with the
+// guest's power. What is held for going back to the size before stays.
 func (in *Instance) startsAnew() {
 	if in.Kept == nil {
 		in.Size.VCPUs, in.Size.MemoryMiB = in.Size.VCPUs-in.Spare.VCPUs, in.Size.MemoryMiB-in.Spare.MemoryMiB

@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// record is one element of an encoded revision. A block is Whole, or written as what sets it apart from the last whole one: Delta
-// has the fields that differ, Zero names those that are empty again.
+// record is one element of an encoded revision. A block is Whole, or written as what sets it apart from the last whole
+// one: Delta has the fields that differ, Zero names those that are empty again.
 type record struct {
 	Kind  string          `json:"k"`
 	Whole cbor.RawMessage `json:"w,omitempty"`
@@ -53,7 +53,8 @@ type specEncoder struct {
 func (e *specEncoder) encode(s *spec.Spec) error {
 	rest := *s
 	rest.Zones, rest.Hosts, rest.Aggregates, rest.Pools, rest.Flavors = nil, nil, nil, nil, nil
-	rest.Images, rest.Networks, rest.Groups, rest.Keypairs, rest.Snapshots, rest.Instances = nil, nil, nil, nil, nil, nil
+	rest.Images, rest.Networks, rest.Groups, rest.Keypairs, rest.Snapshots, rest.Instances = nil, nil,
+		nil, nil, nil, nil
 	rest.Volumes, rest.SecurityGroups = nil, nil
 	if err := e.whole(kindSpec, "", &rest); err != nil {
 		return err

@@ -62,7 +62,9 @@ func TestSpecSurvivesEncoding(t *testing.T) {
 	s.Instances[8].NICs = nil
 	s.Scheduler.Filters = []string{"ram"}
 	s.Moved = []spec.Moved{{From: "instance.a", To: "instance.b"}}
-	s.Hosts[0].Fence = &spec.Fence{Agent: "x", Options: map[string]spec.Secret{"p": {HMAC: []byte{1}, Sealed: []byte{2}}}}
+	s.Hosts[0].Fence = &spec.Fence{
+		Agent: "x", Options: map[string]spec.Secret{"p": {HMAC: []byte{1}, Sealed: []byte{2}}},
+	}
 	_, chunks := encoded(t, s)
 	got, err := DecodeSpec(chunks...)
 	if err != nil {
@@ -183,7 +185,8 @@ func TestDamagedChunksAreErrors(t *testing.T) {
 func TestOperationsSurviveEncoding(t *testing.T) {
 	var ops []Operation
 	for i := range 3000 {
-		ops = append(ops, withIP(creates(fmt.Sprintf("1-%d", i), spec.Address("instance.web").Index(i), h0), "10.0.0.1"))
+		ops = append(ops,
+			withIP(creates(fmt.Sprintf("1-%d", i), spec.Address("instance.web").Index(i), h0), "10.0.0.1"))
 	}
 	chunks, err := EncodeOperations(ops)
 	if err != nil {
@@ -239,15 +242,25 @@ func populated(b testing.TB, n int) State {
 		st.Chunks = st.Chunks.With(c.Digest, &c)
 	}
 	for i := range s.Hosts {
-		st.Hosts = st.Hosts.With(string(s.Hosts[i].Address), &Host{Address: s.Hosts[i].Address, Inventory: Inventory{Version: 1, VCPUs: 64, MemoryMiB: 1 << 18, Pools: []PoolInventory{{Path: DefaultPool, CapacityMiB: 1 << 24}}}})
+		st.Hosts = st.Hosts.With(string(s.Hosts[i].Address), &Host{
+			Address: s.Hosts[i].Address, Inventory: Inventory{
+				Version: 1, VCPUs: 64, MemoryMiB: 1 << 18,
+				Pools: []PoolInventory{{Path: DefaultPool, CapacityMiB: 1 << 24}},
+			},
+		})
 	}
 	for i := range s.Instances {
 		a := s.Instances[i].Address
 		st.Instances = st.Instances.With(string(a), &Instance{
 			Address: a, UUID: InstanceUUID(testCluster, a, 1), Incarnation: 1, Generation: 1, Phase: Active,
 			Name: s.Instances[i].Name, Host: s.Hosts[i%len(s.Hosts)].Address, Size: small, Flavor: "flavor.small",
-			Disks: []Disk{{Role: "root", Path: "/var/lib/novaplan/" + s.Instances[i].Name, Format: "qcow2", Bytes: 10 << 30}},
-			NICs:  []NIC{{Name: "nic0", Network: "network.lan", MAC: MAC(testCluster, a, "nic0"), IP: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255)}},
+			Disks: []Disk{
+				{Role: "root", Path: "/var/lib/novaplan/" + s.Instances[i].Name, Format: "qcow2", Bytes: 10 << 30},
+			},
+			NICs: []NIC{
+				{Name: "nic0", Network: "network.lan", MAC: MAC(testCluster, a, "nic0"),
+					IP: fmt.Sprintf("10.%d.%d.%d", i>>16, i>>8&255, i&255)},
+			},
 		})
 	}
 	return st.Reindex()

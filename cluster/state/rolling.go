@@ -6,8 +6,8 @@ import "fmt"
 // stops the rest.
 var rolling = map[Action]bool{Reboot: true, Resize: true, Rebuild: true}
 
-// stopRolling withdraws what was to be done to the others of a block when it went wrong with one. It counts as withdrawn by hand:
-// no controller goes on with it by itself.
+// stopRolling withdraws what was to be done to the others of a block when it went wrong with one. It counts as
+// withdrawn by hand: no controller goes on with it by itself.
 func (t *transition) stopRolling(failed *Operation) {
 	if t.Level < LevelLifecycle || failed.Block == "" || !rolling[failed.Action] {
 		return
@@ -24,6 +24,7 @@ func (t *transition) stopRolling(failed *Operation) {
 	}
 	if n > 0 {
 		t.event(Event{Kind: "cancel", Address: failed.Block, Request: failed.Request,
-			Message: fmt.Sprintf("stopped: the %s of %s failed, so %d more are left as they are", failed.Action, failed.Instance, n)})
+			Message: fmt.Sprintf("stopped: the %s of %s failed, so %d more are left as they are",
+				failed.Action, failed.Instance, n)})
 	}
 }

@@ -43,8 +43,8 @@ func RoomOf(desired *Desired, host spec.Address, inv *Inventory, pool Pool) Room
 	return r
 }
 
-// Returning is the room for what comes back from the trash: its files are in the pool already, as part of OtherMiB, so only what
-// was promised to instances is in its way.
+// Returning is the room for what comes back from the trash: its files are in the pool already, as part of OtherMiB, so
+// only what was promised to instances is in its way.
 func (r Room) Returning() Room {
 	r.TotalMiB = min(r.SizeMiB, r.TotalMiB+r.OtherMiB)
 	return r

@@ -26,7 +26,8 @@ func (in *Instance) Secured(other *Instance) *Instance {
 	return &next
 }
 
-// beginSecurity records what may pass an instance's NICs before its host has it, so that whatever defines the guest meanwhile defines it so.
+// beginSecurity records what may pass an instance's NICs before its host has it, so that whatever defines the guest
+// meanwhile defines it so.
 func (t *transition) beginSecurity(op *Operation) {
 	old, ok := t.Instances.Get(string(op.Instance))
 	if !ok || op.Build == nil || op.Build.Security == nil {

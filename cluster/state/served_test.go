@@ -77,7 +77,8 @@ func TestBadTokens(t *testing.T) {
 	plain := creating("cc", Viewer)
 	plain.Hash = []byte("secret")
 	for name, c := range map[string]*CreateToken{
-		"twice": creating("aa", Viewer), "expired": past, "no hash": plain, "role": creating("dd", "root"), "no id": creating("", Viewer),
+		"twice": creating("aa", Viewer), "expired": past, "no hash": plain, "role": creating("dd", "root"),
+		"no id": creating("", Viewer),
 	} {
 		if r := m.apply(Command{CreateToken: c}); r == nil || r.Code != Invalid {
 			t.Errorf("%s: %v", name, r)
@@ -103,7 +104,8 @@ func TestRolesInclude(t *testing.T) {
 func TestARequestTakesEffectOnce(t *testing.T) {
 	m := served(t, 2, 1)
 	approve := Command{Approve: &Approve{
-		Stack: "default", Base: m.st.Revision, PlanDigest: "d1", Request: "q1", Operations: []Operation{creates("9-1", web0, h0)},
+		Stack: "default", Base: m.st.Revision, PlanDigest: "d1", Request: "q1",
+		Operations: []Operation{creates("9-1", web0, h0)},
 	}}
 	m.must(approve)
 	m.must(start("9-1"))
@@ -182,7 +184,8 @@ func (m *machine) submit(id string, n int) *Revision {
 	}
 	rev.Stack = "default"
 	m.must(Command{SubmitPlan: &SubmitPlan{Plan: PendingPlan{
-		ID: id, Manifest: *rev, Base: m.st.Revision, Digest: "d" + id, Summary: fmt.Sprint(n, " instances"), Why: []string{"it destroys"}, From: "/srv/spec",
+		ID: id, Manifest: *rev, Base: m.st.Revision, Digest: "d" + id, Summary: fmt.Sprint(n, " instances"),
+		Why: []string{"it destroys"}, From: "/srv/spec",
 	}}})
 	return rev
 }
@@ -199,8 +202,15 @@ func TestPlansWait(t *testing.T) {
 	if _, err := m.st.SpecOf(&waiting.Manifest); err != nil {
 		t.Fatalf("its chunks are gone: %v", err)
 	}
-	m.refused(Stale, Command{Approve: &Approve{Stack: "default", Base: m.st.Revision, Plan: "p1", PlanDigest: "x", Request: "q1"}})
-	m.must(Command{Approve: &Approve{Stack: "default", Base: m.st.Revision, Manifest: &waiting.Manifest, Plan: "p2", PlanDigest: "x", Request: "q2"}})
+	m.refused(Stale, Command{
+		Approve: &Approve{Stack: "default", Base: m.st.Revision, Plan: "p1", PlanDigest: "x", Request: "q1"},
+	})
+	m.must(Command{
+		Approve: &Approve{
+			Stack: "default", Base: m.st.Revision, Manifest: &waiting.Manifest, Plan: "p2", PlanDigest: "x",
+			Request: "q2",
+		},
+	})
 	if m.st.Plans.Len() != 0 || len(m.st.Desired.Spec.Instances) != 3 {
 		t.Errorf("%d plans wait, %d instances are wanted", m.st.Plans.Len(), len(m.st.Desired.Spec.Instances))
 	}
@@ -220,12 +230,16 @@ func TestANewRevisionSupersedesWhatWaits(t *testing.T) {
 
 func TestSettingsAndNotes(t *testing.T) {
 	m := served(t, 1, 0)
-	want := Settings{AutoApply: ApplyAll, CapCount: 3, CapPercent: 10, Drift: map[string]DriftPolicy{"power": DriftReport}}
+	want := Settings{
+		AutoApply: ApplyAll, CapCount: 3, CapPercent: 10, Drift: map[string]DriftPolicy{"power": DriftReport},
+	}
 	m.must(Command{SetSettings: &SetSettings{Settings: want, By: "me"}})
 	if diff := cmp.Diff(want, restoredFrom(t, m.st).Settings); diff != "" {
 		t.Error(diff)
 	}
-	for _, bad := range []Settings{{AutoApply: "some"}, {CapPercent: 101}, {CapCount: -1}, {Drift: map[string]DriftPolicy{"power": "fix"}}} {
+	for _, bad := range []Settings{
+		{AutoApply: "some"}, {CapPercent: 101}, {CapCount: -1}, {Drift: map[string]DriftPolicy{"power": "fix"}},
+	} {
 		m.refused(Invalid, Command{SetSettings: &SetSettings{Settings: bad}})
 	}
 	safe := Settings{AutoApply: ApplySafe, CapPercent: DefaultCapPercent, CapCount: DefaultCapCount}
@@ -248,7 +262,8 @@ func TestTheMainLevelKnowsNoneOfIt(t *testing.T) {
 	first := creating("aa", Admin)
 	first.Bootstrap = true
 	for _, c := range []Command{
-		{CreateToken: first}, {RevokeToken: &RevokeToken{ID: "aa"}}, {SubmitPlan: &SubmitPlan{}}, {DropPlan: &DropPlan{}},
+		{CreateToken: first}, {RevokeToken: &RevokeToken{ID: "aa"}}, {SubmitPlan: &SubmitPlan{}},
+		{DropPlan: &DropPlan{}},
 		{SetSettings: &SetSettings{}}, {Note: &Note{Kind: "x"}}, {RevokeCertificate: &RevokeCertificate{Serial: "1"}},
 	} {
 		m.refused(NotReady, c)

@@ -33,9 +33,10 @@ type Settings struct {
 	AutoApply AutoApply `json:"auto_apply,omitempty"` // "" is safe
 	// CapCount and CapPercent bound how much one unasked apply may change: the larger of both. When both are 0, the
 	// defaults hold. See planner.Cap.
-	CapCount   int                    `json:"cap_count,omitempty"`
-	CapPercent int                    `json:"cap_percent,omitempty"`
-	Drift      map[string]DriftPolicy `json:"drift,omitempty"` // by kind of difference; what is absent has its kind's default
+	CapCount   int `json:"cap_count,omitempty"`
+	CapPercent int `json:"cap_percent,omitempty"`
+	// by kind of difference; what is absent has its kind's default
+	Drift map[string]DriftPolicy `json:"drift,omitempty"`
 	// TokenLifetime is how long a new token lasts unless its maker says otherwise; 0: for ever. From LevelContent on.
 	TokenLifetime time.Duration `json:"token_lifetime,omitempty"`
 }
@@ -115,7 +116,8 @@ func (t *transition) setSettings(c *SetSettings) *Refusal {
 	if refused := t.needs(c.Settings.Level()); refused != nil {
 		return refused
 	}
-	if c.Was != nil && !t.Settings.Same(*c.Was) && !t.Settings.Same(c.Settings) { // an answer that was lost is asked for again
+	// an answer that was lost is asked for again
+	if c.Was != nil && !t.Settings.Same(*c.Was) && !t.Settings.Same(c.Settings) {
 		return refuse(Stale, "the settings were changed meanwhile")
 	}
 	s := c.Settings

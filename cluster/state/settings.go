@@ -38,8 +38,8 @@ func (t *transition) settle() {
 	}
 }
 
-// settleAbsent has what has no place go along with images and networks that got other names, since it may come back: shelved instances, and what is in the
-// trash.
+// settleAbsent has what has no place go along with images and networks that got other names, since it may come back:
+// shelved instances, and what is in the trash.
 func (t *transition) settleAbsent() {
 	if t.Level < LevelContent {
 		return
@@ -94,14 +94,16 @@ func (t *transition) settled(in *Instance) (*Instance, bool) {
 		reverted = nil // somebody wants something else by now
 	}
 	image, takenBack, nics := t.imageNow(in, want), t.takenBackNow(in, want), t.nicsNow(in.NICs, want)
-	if image == in.image() && takenBack == in.TakenBack && slices.Equal(nics, in.NICs) && in.TrashRetention == retention && in.ShutdownTimeout == timeout &&
+	if image == in.image() && takenBack == in.TakenBack && slices.Equal(nics, in.NICs) &&
+		in.TrashRetention == retention && in.ShutdownTimeout == timeout &&
 		in.Flavor == flavor && in.Pool.Shared == shared && in.Reverted == reverted {
 		return nil, false
 	}
 	next := *in
 	next.setImage(image)
 	next.TakenBack, next.NICs = takenBack, nics
-	next.TrashRetention, next.ShutdownTimeout, next.Flavor, next.Pool.Shared, next.Reverted = retention, timeout, flavor, shared, reverted
+	next.TrashRetention, next.ShutdownTimeout, next.Flavor, next.Pool.Shared, next.Reverted = retention, timeout,
+		flavor, shared, reverted
 	return &next, true
 }
 

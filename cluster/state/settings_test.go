@@ -9,7 +9,10 @@ import (
 
 func TestSettingsReachTheRecord(t *testing.T) {
 	s := fleet(2, 2)
-	s.Flavors = []spec.Flavor{{Address: "flavor.same", VCPUs: 1, RAM: 1024, Disk: 1024}, {Address: "flavor.other", VCPUs: 2, RAM: 1024, Disk: 1024}}
+	s.Flavors = []spec.Flavor{
+		{Address: "flavor.same", VCPUs: 1, RAM: 1024, Disk: 1024},
+		{Address: "flavor.other", VCPUs: 2, RAM: 1024, Disk: 1024},
+	}
 	s.Pools = []spec.Pool{{Address: "pool.d", Path: DefaultPool, Shared: true}}
 	for i := range s.Instances {
 		in := &s.Instances[i]
@@ -31,7 +34,8 @@ func TestSettingsReachTheRecord(t *testing.T) {
 			in = op.Build
 			want.Pool.Shared = true
 		}
-		if in.TrashRetention != want.TrashRetention || in.ShutdownTimeout != 7*time.Second || in.Flavor != want.Flavor || in.Pool != want.Pool {
+		if in.TrashRetention != want.TrashRetention || in.ShutdownTimeout != 7*time.Second ||
+			in.Flavor != want.Flavor || in.Pool != want.Pool {
 			t.Errorf("%s: %+v", address, in)
 		}
 	}

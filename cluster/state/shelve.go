@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Shelved is an instance that gave its host back: its disks are images, and nothing of it counts against any host. Its name, UUID and
-// addresses stay its own.
+// Shelved is an instance that gave its host back: its disks are images, and nothing of it counts against any host. Its
+// name, UUID and addresses stay its own.
 type Shelved struct {
 	Instance Instance     `json:"instance"` // what the record had of it beside its disks
 	Host     spec.Address `json:"host"`     // where the images are; any host for a shared pool
@@ -25,8 +25,8 @@ type DiskImage struct {
 	FileBytes int64  `json:"file_bytes,omitempty"` // its length
 }
 
-// StepTaken is committed by an unshelving before the instance gets the images themselves as its disks: what they hold may change from
-// then on, whatever becomes of it.
+// StepTaken is committed by an unshelving before the instance gets the images themselves as its disks: what they hold
+// may change from then on, whatever becomes of it.
 const StepTaken = "images taken"
 
 // InReach reports whether a host sees the images in the instance's own pool, so that they can be its disks as they are.
@@ -76,7 +76,8 @@ func (t *transition) shelve(op *Operation, images []DiskImage) {
 	t.setShelved(in.Shelving(op.Pool, images, t.Time))
 }
 
-// completeUnshelve fixes what comes back: the life that was shelved. Where it goes, its volumes and its settings are the plan's.
+// completeUnshelve fixes what comes back: the life that was shelved. Where it goes, its volumes and its settings are
+// the plan's.
 func (t *transition) completeUnshelve(op *Operation) *Refusal {
 	if op.Build == nil || op.To == "" || op.Build.Address != op.Instance {
 		return refuse(Invalid, "operation %s: to unshelve needs a host and the record of %s", op.ID, op.Instance)
@@ -146,7 +147,8 @@ func (t *transition) keepImages(s *Shelved, id, op string, disks []Disk, was *In
 	})
 }
 
-// discardShelved ends a shelved instance that nobody wants any more. It can be undeleted when its images are in its own pool.
+// discardShelved ends a shelved instance that nobody wants any more. It can be undeleted when its images are in its own
+// pool.
 func (t *transition) discardShelved(address spec.Address) {
 	s, ok := t.Shelved.Get(string(address))
 	if _, returning := t.Instances.Get(string(address)); !ok || returning {

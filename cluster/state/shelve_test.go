@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestShelving: an instance is only taken from its host for images that were made of it. They go along with a new name, and their
-// checksums count until a guest may write to them.
+// TestShelving: an instance is only taken from its host for images that were made of it. They go along with a new name,
+// and their checksums count until a guest may write to them.
 func TestShelving(t *testing.T) {
 	s := fleet(2, 1)
 	m := ready(t, s)
@@ -25,7 +25,9 @@ func TestShelving(t *testing.T) {
 	approve(nil, acts("2", Shelve, web0))
 	m.must(start("2"))
 	m.refused(Invalid, finish("2", ""))
-	image := DiskImage{Disk: Disk{Role: "root", Path: "/p/image", Format: "qcow2", Bytes: 1 << 30}, Digest: "sha256:1", FileBytes: 7}
+	image := DiskImage{
+		Disk: Disk{Role: "root", Path: "/p/image", Format: "qcow2", Bytes: 1 << 30}, Digest: "sha256:1", FileBytes: 7,
+	}
 	m.must(Command{Finish: &Finish{Operation: "2", Epoch: 1, Images: []DiskImage{image}}})
 	if h, _ := m.st.Hosts.Get(string(h0)); h.Used != (Usage{}) || m.st.Instances.Len() != 0 || m.st.Trash.Len() != 1 {
 		t.Errorf("%+v is used, %d instances, %d in the trash", h.Used, m.st.Instances.Len(), m.st.Trash.Len())
@@ -51,7 +53,8 @@ func TestShelving(t *testing.T) {
 	approve(nil, back)
 	m.must(start("4"))
 	m.must(finish("4", ""))
-	if in, ok := m.st.Instances.Get("instance.db"); !ok || in.UUID != had.Instance.UUID || in.Generation <= had.Instance.Generation || m.st.Shelved.Len() != 0 {
+	if in, ok := m.st.Instances.Get("instance.db"); !ok || in.UUID != had.Instance.UUID ||
+		in.Generation <= had.Instance.Generation || m.st.Shelved.Len() != 0 {
 		t.Errorf("it is %+v, and %d are shelved", in, m.st.Shelved.Len())
 	}
 }

@@ -12,7 +12,8 @@ func shifts(s *spec.Spec) bool {
 		slices.ContainsFunc(s.Removed, func(r spec.Removed) bool { return r.Parked != "" })
 }
 
-// shift gives elements of lists their new addresses, all at once: the address that one gets may still be another's, which gets one too.
+// shift gives elements of lists their new addresses, all at once: the address that one gets may still be another's,
+// which gets one too.
 func (t *transition) shift(sp *spec.Spec) {
 	instances, volumes := map[spec.Address]spec.Address{}, map[spec.Address]spec.Address{}
 	note := func(from, to spec.Address) {
@@ -49,13 +50,19 @@ func (t *transition) renameElements(names map[spec.Address]spec.Address) {
 			*a = now
 		}
 	}
-	t.Shelved = rekeyed(t.Shelved, func(s *Shelved) string { rename(&s.Instance.Address); return string(s.Instance.Address) })
+	t.Shelved = rekeyed(t.Shelved, func(s *Shelved) string {
+		rename(&s.Instance.Address)
+		return string(s.Instance.Address)
+	})
 	t.Snapshots = rekeyed(t.Snapshots, func(s *DiskSnapshot) string { rename(&s.Instance); return string(s.Address) })
 	t.State = t.Reindex()
 }
 
-// free leaves out the names whose new address belongs to something that keeps it, and with them whatever would then meet it.
-func (t *transition) free(names map[spec.Address]spec.Address, there func(spec.Address) bool) map[spec.Address]spec.Address {
+// free leaves out the names whose new address belongs to something that keeps it, and with them whatever would then
+// meet it.
+func (t *transition) free(
+	names map[spec.Address]spec.Address, there func(spec.Address) bool,
+) map[spec.Address]spec.Address {
 	from := map[spec.Address]spec.Address{} // by new address: two can't have one
 	var out []spec.Address
 	for old, now := range names {

@@ -2,8 +2,8 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// shiftable refuses moves inside lists that can't be made as they were planned: an operation that began since knows its machine by the old address,
-// and an address that is still taken would leave every element behind it where it was.
+// shiftable refuses moves inside lists that can't be made as they were planned: an operation that began since knows its
+// machine by the old address, and an address that is still taken would leave every element behind it where it was.
 func (t *transition) shiftable(s *spec.Spec) *Refusal {
 	leaves := map[spec.Address]bool{}
 	var steps []spec.Moved
@@ -28,10 +28,12 @@ func (t *transition) shiftable(s *spec.Spec) *Refusal {
 			continue
 		}
 		if leaves[op.Instance] {
-			return refuse(Stale, "operation %s began: %s can't have another address until it has ended", op.ID, op.Instance)
+			return refuse(Stale, "operation %s began: %s can't have another address until it has ended",
+				op.ID, op.Instance)
 		}
 		if op.Volume != nil && leaves[op.Volume.Address] {
-			return refuse(Stale, "operation %s began: %s can't have another address until it has ended", op.ID, op.Volume.Address)
+			return refuse(Stale, "operation %s began: %s can't have another address until it has ended",
+				op.ID, op.Volume.Address)
 		}
 	}
 	for _, m := range steps {

@@ -89,7 +89,8 @@ func writeRows(st State, out io.Writer) error {
 	h := head{
 		Level: st.Level, Mode: st.Mode, ClusterID: st.ClusterID, Fleet: st.Fleet, Index: st.Index, Term: st.Term,
 		Time: st.Time, ClockJump: st.ClockJump, Approvals: st.Approvals, LastEvent: st.LastEvent, Revision: st.Revision,
-		TokensBegun: st.TokensBegun, Incomplete: st.Incomplete, Settings: st.Settings, Epoch: st.Epoch, TurnedFrom: st.TurnedFrom,
+		TokensBegun: st.TokensBegun, Incomplete: st.Incomplete, Settings: st.Settings, Epoch: st.Epoch,
+		TurnedFrom: st.TurnedFrom,
 	}
 	if err := w.write(tableHead, "", h); err != nil {
 		return err
@@ -225,7 +226,8 @@ func readHead(st *State, data []byte) error {
 	if h.Level > Level {
 		return fmt.Errorf("level %d is needed, this novaplan has %d: %w", h.Level, Level, ErrNewer)
 	}
-	st.Level, st.Mode, st.ClusterID, st.Fleet, st.Index, st.Term = h.Level, h.Mode, h.ClusterID, h.Fleet, h.Index, h.Term
+	st.Level, st.Mode, st.ClusterID, st.Fleet, st.Index, st.Term = h.Level, h.Mode, h.ClusterID, h.Fleet,
+		h.Index, h.Term
 	st.Time, st.ClockJump = h.Time, h.ClockJump
 	st.Approvals, st.LastEvent, st.Revision = h.Approvals, h.LastEvent, h.Revision
 	st.TokensBegun, st.Incomplete, st.Settings = h.TokensBegun, h.Incomplete, h.Settings

@@ -18,7 +18,8 @@ func TestRowsWithKeysOfAnyLength(t *testing.T) {
 			if err == nil {
 				err = decode(got.Value, &value)
 			}
-			if whole := end == len(data); whole != (err == nil) || whole && (got.Key != key || got.Table != "life" || value != 7) {
+			if whole := end == len(data); whole != (err == nil) ||
+				whole && (got.Key != key || got.Table != "life" || value != 7) {
 				t.Errorf("%d of %d bytes: %+v, %v", end, len(data), got, err)
 			}
 		}

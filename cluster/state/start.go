@@ -57,8 +57,8 @@ func (t *transition) start(c *Start) *Refusal {
 	return nil
 }
 
-// nextGeneration raises the recorded generation before a definition is stamped with it: a crash in between leaves the record ahead
-// of the host, never behind.
+// nextGeneration raises the recorded generation before a definition is stamped with it: a crash in between leaves the
+// record ahead of the host, never behind.
 func (t *transition) nextGeneration(address spec.Address) {
 	if old, ok := t.Instances.Get(string(address)); ok {
 		in := *old
@@ -76,7 +76,8 @@ func (t *transition) begin(op *Operation) {
 	t.followVolumes(&in)
 }
 
-// OverLimit returns the refusal that a start of a pending operation would get because too much else is under way, or nil.
+// OverLimit returns the refusal that a start of a pending operation would get because too much else is under way, or
+// nil.
 func (st State) OverLimit(op *Operation) *Refusal {
 	t := transition{State: st}
 	if refused := t.mayStart(op); refused != nil && refused.Code == LimitReached {
@@ -85,7 +86,8 @@ func (st State) OverLimit(op *Operation) *Refusal {
 	return nil
 }
 
-// mayStart refuses an operation that can't begin now. Whether it waits or fails depends on the code of the first refusal: mind the order.
+// mayStart refuses an operation that can't begin now. Whether it waits or fails depends on the code of the first
+// refusal: mind the order.
 func (t *transition) mayStart(op *Operation) *Refusal {
 	for _, check := range []func(*Operation) *Refusal{
 		t.isNext,
@@ -299,14 +301,17 @@ func (t *transition) groupAllows(op *Operation, to spec.Address) *Refusal {
 	return nil
 }
 
-// groupElsewhere finds a member of an affinity group that is not on host to, or is leaving it. Those that are on the dead
-// host which op evacuates run nowhere.
-func (t *transition) groupElsewhere(group *spec.ServerGroup, op *Operation, to spec.Address) (host, other spec.Address) {
+// groupElsewhere finds a member of an affinity group that is not on host to, or is leaving it. Those that are on the
+// dead host which op evacuates run nowhere.
+func (t *transition) groupElsewhere(
+	group *spec.ServerGroup, op *Operation, to spec.Address,
+) (host, other spec.Address) {
 	for _, member := range t.Desired.members[group.Address] {
 		if member == op.Instance {
 			continue
 		}
-		if in, ok := t.Instances.Get(string(member)); ok && in.Host != to && (!op.Kind.FromDead() || in.Host != op.From) {
+		if in, ok := t.Instances.Get(string(member)); ok && in.Host != to &&
+			(!op.Kind.FromDead() || in.Host != op.From) {
 			return in.Host, member
 		}
 		if op := t.Busy(member); op != nil && op.Action == Migrate && op.To != to {
@@ -316,8 +321,8 @@ func (t *transition) groupElsewhere(group *spec.ServerGroup, op *Operation, to s
 	return "", ""
 }
 
-// migrationLimits counts what is in flight at either end, and in total. An evacuation copies nothing: like a create, it only
-// counts among what a host begins at once.
+// migrationLimits counts what is in flight at either end, and in total. An evacuation copies nothing: like a create, it
+// only counts among what a host begins at once.
 func (t *transition) migrationLimits(op *Operation, to spec.Address) *Refusal {
 	if op.Kind.FromDead() {
 		return nil

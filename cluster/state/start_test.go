@@ -41,10 +41,16 @@ func TestUnusableHosts(t *testing.T) {
 		},
 		"not in the spec": func(m *machine) { m.approve(fleet(0, 1)) },
 		"claimed by another cluster": func(m *machine) {
-			m.must(Command{SetInventory: &SetInventory{Host: h0, Inventory: Inventory{VCPUs: 4, MemoryMiB: 4096, Owner: "other"}}})
+			m.must(Command{
+				SetInventory: &SetInventory{Host: h0, Inventory: Inventory{VCPUs: 4, MemoryMiB: 4096, Owner: "other"}},
+			})
 		},
 		"with a verdict": func(m *machine) {
-			m.must(Command{SetInventory: &SetInventory{Host: h0, Inventory: Inventory{VCPUs: 4, MemoryMiB: 4096, Verdict: "no KVM"}}})
+			m.must(Command{
+				SetInventory: &SetInventory{
+					Host: h0, Inventory: Inventory{VCPUs: 4, MemoryMiB: 4096, Verdict: "no KVM"},
+				},
+			})
 		},
 	} {
 		m := ready(t, fleet(1, 1))
@@ -189,7 +195,8 @@ func TestRetargetMovesABuild(t *testing.T) {
 	m.must(Command{Retarget: &Retarget{Operation: "1", Epoch: 1, To: h1, Error: "no space"}})
 	in, _ := m.st.Instances.Get(string(web0))
 	op := m.op("1")
-	if in.Host != h1 || op.To != h1 || len(op.Steps) != 0 || !slices.Equal(op.Tried, []spec.Address{h0}) || op.Attempt != 2 {
+	if in.Host != h1 || op.To != h1 || len(op.Steps) != 0 || !slices.Equal(op.Tried, []spec.Address{h0}) ||
+		op.Attempt != 2 {
 		t.Errorf("retargeted: %+v, %+v", in, op)
 	}
 	if hostOf(m.st, h0).Used != (Usage{}) || hostOf(m.st, h1).Used.Instances != 1 {
@@ -234,7 +241,9 @@ func TestSharedPoolIsCountedOnce(t *testing.T) {
 	m.run("2")
 	m.must(start("3"))
 	m.refused(NoCapacity, start("4"))
-	m.must(Command{Retarget: &Retarget{Operation: "3", Epoch: 1, To: h0, Error: "it counts once on its second host too"}})
+	m.must(Command{
+		Retarget: &Retarget{Operation: "3", Epoch: 1, To: h0, Error: "it counts once on its second host too"},
+	})
 	m.must(finish("3", ""))
 	m.approve(nil, migrates("5", web0, h0, h1))
 	m.must(start("5"))

@@ -84,10 +84,13 @@ type Host struct {
 	Address   spec.Address `json:"address"`
 	Name      string       `json:"name"`
 	Inventory Inventory    `json:"inventory"`
-	Claimed   bool         `json:"claimed,omitempty"`  // our claim was read back there
-	Unread    bool         `json:"unread,omitempty"`   // nobody has read what is on it since the record was restored or rebuilt
-	Outdated  bool         `json:"outdated,omitempty"` // of an unread host: the record may be older than what is on it; see Outdate
-	Gone      bool         `json:"gone,omitempty"`     // somebody said that it is off for good, or holds nothing of ours, and it wasn't read since
+	Claimed   bool         `json:"claimed,omitempty"` // our claim was read back there
+	// nobody has read what is on it since the record was restored or rebuilt
+	Unread bool `json:"unread,omitempty"`
+	// of an unread host: the record may be older than what is on it; see Outdate
+	Outdated bool `json:"outdated,omitempty"`
+	// somebody said that it is off for good, or holds nothing of ours, and it wasn't read since
+	Gone bool `json:"gone,omitempty"`
 	// FailedBuilds counts failed creates since the last one that worked: the build_failure weigher's raw value.
 	FailedBuilds int   `json:"failed_builds,omitempty"`
 	Used         Usage `json:"used"` // of our instances, in-flight operations counted at both ends
@@ -150,44 +153,51 @@ const (
 
 // Instance is the record of an instance that has a place: its allocation.
 type Instance struct {
-	Address       spec.Address  `json:"address"`
-	Stack         string        `json:"stack"`
-	UUID          string        `json:"uuid"`
-	Incarnation   uint32        `json:"incarnation"`
-	Generation    uint64        `json:"generation"` // grows with every move, and before every redefinition
-	Phase         InstancePhase `json:"phase"`
-	Why           string        `json:"why,omitempty"`  // of Frozen
-	Domain        string        `json:"domain"`         // libvirt name
-	Name          string        `json:"name"`           // host name in the guest
-	Host          spec.Address  `json:"host"`           // where it is; a running migration's source until it is done
-	Size          Size          `json:"size"`           // as built
-	Spare         Size          `json:"spare,omitzero"` // the part of Size beyond the flavor: what a failed resize left, or is held for taking one back
-	Flavor        spec.Address  `json:"flavor"`
-	Image         spec.Address  `json:"image"`
-	ImageDigest   string        `json:"image_digest,omitempty"`   // "sha256:..." of the image's content
-	ImageSource   string        `json:"image_source,omitempty"`   // where the image came from, as the spec said
-	ImageChecksum string        `json:"image_checksum,omitempty"` // what the spec said of its content, if anything
-	ImageWritten  string        `json:"image_written,omitempty"`  // what was written of it, from LevelContent on; see spec.Image.Wording
+	Address     spec.Address  `json:"address"`
+	Stack       string        `json:"stack"`
+	UUID        string        `json:"uuid"`
+	Incarnation uint32        `json:"incarnation"`
+	Generation  uint64        `json:"generation"` // grows with every move, and before every redefinition
+	Phase       InstancePhase `json:"phase"`
+	Why         string        `json:"why,omitempty"` // of Frozen
+	Domain      string        `json:"domain"`        // libvirt name
+	Name        string        `json:"name"`          // host name in the guest
+	Host        spec.Address  `json:"host"`          // where it is; a running migration's source until it is done
+	Size        Size          `json:"size"`          // as built
+	// the part of Size beyond the flavor: what a failed resize left, or is held for taking one back
+	Spare         Size         `json:"spare,omitzero"`
+	Flavor        spec.Address `json:"flavor"`
+	Image         spec.Address `json:"image"`
+	ImageDigest   string       `json:"image_digest,omitempty"`   // "sha256:..." of the image's content
+	ImageSource   string       `json:"image_source,omitempty"`   // where the image came from, as the spec said
+	ImageChecksum string       `json:"image_checksum,omitempty"` // what the spec said of its content, if anything
+	// what was written of it, from LevelContent on; see spec.Image.Wording
+	ImageWritten string `json:"image_written,omitempty"`
 	// ImageProperties are those of its image since that has left the spec: its machine has to stay what it is.
 	ImageProperties map[string]string `json:"image_properties,omitempty"`
-	Rescue          spec.Address      `json:"rescue,omitempty"` // the image that it boots from while it is rescued; "": it isn't
-	Pool            Pool              `json:"pool"`
-	Disks           []Disk            `json:"disks,omitempty"`
-	NICs            []NIC             `json:"nics,omitempty"`
-	Security        *Security         `json:"security,omitempty"` // nil: whatever its guest sends and is sent passes
-	VirtType        string            `json:"virt_type,omitempty"`
-	Arch            string            `json:"arch,omitempty"`
-	Machine         string            `json:"machine,omitempty"`
-	CPU             string            `json:"cpu,omitempty"`
-	UserData        []byte            `json:"user_data,omitempty"` // HMAC of what the config drive holds
-	CreatedAt       time.Time         `json:"created_at"`
-	Stopped         bool              `json:"stopped,omitempty"`   // it was last left off, because the spec said so
-	Abandoned       bool              `json:"abandoned,omitempty"` // the operation that was creating it was abandoned, and nobody has seen it since; see Outdate
-	TrashRetention  time.Duration     `json:"trash_retention"`
-	ShutdownTimeout time.Duration     `json:"shutdown_timeout"`
-	Kept            *Kept             `json:"kept,omitempty"`     // what there is from before a resize that waits to be confirmed
-	Reverted        *Size             `json:"reverted,omitempty"` // what a resize gave it that was taken back: it isn't done again
-	// TakenBack is what a rebuild had built its root disk from that was taken back: it isn't built from that again, unless somebody asks.
+	// the image that it boots from while it is rescued; "": it isn't
+	Rescue    spec.Address `json:"rescue,omitempty"`
+	Pool      Pool         `json:"pool"`
+	Disks     []Disk       `json:"disks,omitempty"`
+	NICs      []NIC        `json:"nics,omitempty"`
+	Security  *Security    `json:"security,omitempty"` // nil: whatever its guest sends and is sent passes
+	VirtType  string       `json:"virt_type,omitempty"`
+	Arch      string       `json:"arch,omitempty"`
+	Machine   string       `json:"machine,omitempty"`
+	CPU       string       `json:"cpu,omitempty"`
+	UserData  []byte       `json:"user_data,omitempty"` // HMAC of what the config drive holds
+	CreatedAt time.Time    `json:"created_at"`
+	Stopped   bool         `json:"stopped,omitempty"` // it was last left off, because the spec said so
+	// the operation that was creating it was abandoned, and nobody has seen it since; see Outdate
+	Abandoned       bool          `json:"abandoned,omitempty"`
+	TrashRetention  time.Duration `json:"trash_retention"`
+	ShutdownTimeout time.Duration `json:"shutdown_timeout"`
+	// what there is from before a resize that waits to be confirmed
+	Kept *Kept `json:"kept,omitempty"`
+	// what a resize gave it that was taken back: it isn't done again
+	Reverted *Size `json:"reverted,omitempty"`
+	// TakenBack is what a rebuild had built its root disk from that was taken back: it isn't built from that again,
+	// unless somebody asks.
 	TakenBack *BuiltFrom `json:"taken_back,omitempty"`
 }
 
@@ -202,7 +212,8 @@ type Size struct {
 	KeptMiB      int64 `json:"kept_mib,omitempty"`   // while a resize waits to be confirmed
 }
 
-// TotalDiskMiB is the disk filter's wanted amount: root + ephemeral + swap, and what a rescued or resized instance has beside them.
+// TotalDiskMiB is the disk filter's wanted amount: root + ephemeral + swap, and what a rescued or resized instance has
+// beside them.
 func (s Size) TotalDiskMiB() int64 { return s.ownDiskMiB() + s.RescueMiB + s.KeptMiB }
 
 func (s Size) ownDiskMiB() int64 { return s.DiskMiB + s.EphemeralMiB + s.SwapMiB }
@@ -241,8 +252,9 @@ type NIC struct {
 	MAC     string       `json:"mac"`
 	IP      string       `json:"ip,omitempty"`
 	Model   string       `json:"model,omitempty"`
-	Open    bool         `json:"open,omitempty"`    // it isn't guarded, whatever the instance's Security says
-	Allowed string       `json:"allowed,omitempty"` // addresses that it may send from beside IP, with blanks between them
+	Open    bool         `json:"open,omitempty"` // it isn't guarded, whatever the instance's Security says
+	// addresses that it may send from beside IP, with blanks between them
+	Allowed string `json:"allowed,omitempty"`
 }
 
 // Trash is disks whose instance is gone, or has others now, or a volume that left the spec, kept until they expire.
@@ -258,10 +270,12 @@ type Trash struct {
 	Expires   time.Time    `json:"expires"`
 	Wanted    bool         `json:"wanted,omitempty"`    // somebody wanted it back, and it isn't there yet
 	Succeeded bool         `json:"succeeded,omitempty"` // somebody agreed that a new one takes its place
-	Doubted   bool         `json:"doubted,omitempty"`   // the record is from an archive, and it may have come back since
-	Was       *Instance    `json:"was,omitempty"`       // what the record had of it beside its disks: with that it can come back
-	Volume    *Volume      `json:"volume,omitempty"`    // the same of a volume
-	Purged    *Word        `json:"purged,omitempty"`    // it is deleted whatever Expires says: somebody confirmed that
+	// the record is from an archive, and it may have come back since
+	Doubted bool `json:"doubted,omitempty"`
+	// what the record had of it beside its disks: with that it can come back
+	Was    *Instance `json:"was,omitempty"`
+	Volume *Volume   `json:"volume,omitempty"` // the same of a volume
+	Purged *Word     `json:"purged,omitempty"` // it is deleted whatever Expires says: somebody confirmed that
 }
 
 // Event is one line of the history.

@@ -67,12 +67,14 @@ func (t *transition) surveyed(c *Survey, hosts []spec.Address, message string) {
 	case 1:
 		t.event(Event{Kind: "host", Address: hosts[0], By: c.By, Message: fmt.Sprintf(message, "it")})
 	default:
-		t.event(Event{Kind: "host", By: c.By, Message: fmt.Sprintf(message, fmt.Sprintf("each of %d hosts", len(hosts)))})
+		t.event(Event{
+			Kind: "host", By: c.By, Message: fmt.Sprintf(message, fmt.Sprintf("each of %d hosts", len(hosts))),
+		})
 	}
 }
 
-// setUnread records whether hosts are unread, and returns those that changed. One that an incomplete record didn't have is
-// outdated too: guests may have been made there since the archive was saved.
+// setUnread records whether hosts are unread, and returns those that changed. One that an incomplete record didn't have
+// is outdated too: guests may have been made there since the archive was saved.
 func (t *transition) setUnread(hosts []spec.Address, unread bool) (changed []spec.Address) {
 	for _, address := range hosts {
 		old, known := t.Hosts.Get(string(address))
@@ -87,8 +89,8 @@ func (t *transition) setUnread(hosts []spec.Address, unread bool) (changed []spe
 	return changed
 }
 
-// setGone records that hosts are gone, and returns those that changed. It holds until somebody reads the host, or it counts as
-// unread again.
+// setGone records that hosts are gone, and returns those that changed. It holds until somebody reads the host, or it
+// counts as unread again.
 func (t *transition) setGone(hosts []spec.Address) (changed []spec.Address) {
 	for _, address := range hosts {
 		old, known := t.Hosts.Get(string(address))

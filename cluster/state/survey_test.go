@@ -69,10 +69,12 @@ func TestGoneHolds(t *testing.T) {
 	}{
 		"said again":      {gone, true},
 		"another is read": {Command{Survey: &Survey{Read: []spec.Address{h1}}}, true},
-		"seen as it was":  {Command{SetInventory: &SetInventory{Host: h0, Name: seen.Name, Inventory: seen.Inventory, Claimed: true}}, false},
-		"read":            {Command{Survey: &Survey{Read: []spec.Address{h0}}}, false},
-		"unread":          {Command{Survey: &Survey{Unread: []spec.Address{h0}}}, false},
-		"outdated":        {Command{Outdate: &Outdate{Why: "an archive"}}, false},
+		"seen as it was": {Command{
+			SetInventory: &SetInventory{Host: h0, Name: seen.Name, Inventory: seen.Inventory, Claimed: true},
+		}, false},
+		"read":     {Command{Survey: &Survey{Read: []spec.Address{h0}}}, false},
+		"unread":   {Command{Survey: &Survey{Unread: []spec.Address{h0}}}, false},
+		"outdated": {Command{Outdate: &Outdate{Why: "an archive"}}, false},
 	} {
 		m := claimed()
 		m.must(gone)
@@ -86,7 +88,8 @@ func TestGoneHolds(t *testing.T) {
 	}
 }
 
-// TestGoneIsLetGo: a claimed host that is gone and not in the spec is forgotten, but not before what is under way there is over.
+// TestGoneIsLetGo: a claimed host that is gone and not in the spec is forgotten, but not before what is under way there
+// is over.
 func TestGoneIsLetGo(t *testing.T) {
 	m := ready(t, fleet(2, 0))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})

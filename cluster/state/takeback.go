@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Rebuilt is the kind of a revert that takes a rebuild back: the instance goes on from the root disk that the trash has of it, and
-// the one that it has now goes there instead.
+// Rebuilt is the kind of a revert that takes a rebuild back: the instance goes on from the root disk that the trash has
+// of it, and the one that it has now goes there instead.
 const Rebuilt Kind = "rebuilt"
 
 // BuiltFrom is what a root disk was built from.
@@ -28,12 +28,13 @@ func (in *Instance) BuiltFrom() BuiltFrom {
 // From returns the record of an instance as if its root disk had been built from that.
 func (in *Instance) From(b BuiltFrom) *Instance {
 	c := *in
-	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.Digest, b.Source, b.Checksum, b.Written
+	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.Digest, b.Source,
+		b.Checksum, b.Written
 	return &c
 }
 
-// Replaced reports whether the trash has a root disk here that an instance can go on from: a rebuild took it, or the end of one that
-// was taken back. It is the instance's of that UUID, whatever that is called by now.
+// Replaced reports whether the trash has a root disk here that an instance can go on from: a rebuild took it, or the
+// end of one that was taken back. It is the instance's of that UUID, whatever that is called by now.
 func (trash *Trash) Replaced() bool {
 	return trash.Was != nil && trash.ID != trash.UUID && len(trash.Disks) == 1 && trash.Disks[0].Role == "root"
 }
@@ -66,7 +67,8 @@ func (t *transition) replacedRoot(op *Operation) (*Trash, *Refusal) {
 	case !trash.Replaced() || trash.UUID != in.UUID:
 		return nil, refuse(Invalid, "operation %s: %s in the trash is no root disk of %s", op.ID, op.Trash, op.Instance)
 	case PoolKey(trash.Host, trash.Pool) != PoolKey(in.Host, in.Pool):
-		return nil, refuse(WrongPhase, "the root disk from before is on %s, %s is on %s", trash.Host, op.Instance, in.Host)
+		return nil, refuse(WrongPhase, "the root disk from before is on %s, %s is on %s",
+			trash.Host, op.Instance, in.Host)
 	}
 	return trash, nil
 }
@@ -103,7 +105,8 @@ func (t *transition) beginTakeBack(op *Operation) {
 	op.From, op.Pool, op.Build = in.Host, in.Pool, in.onRoot(trash)
 }
 
-// onRoot returns the record of an instance as it will be on the root disk that the trash has of it. It is as large as the one that it has.
+// onRoot returns the record of an instance as it will be on the root disk that the trash has of it. It is as large as
+// the one that it has.
 func (in *Instance) onRoot(trash *Trash) *Instance {
 	b, now := *in.From(trash.Was.BuiltFrom()), in.BuiltFrom()
 	b.ImageProperties = trash.Was.ImageProperties
@@ -121,8 +124,8 @@ func (in *Instance) onRoot(trash *Trash) *Instance {
 	return &b
 }
 
-// tookBack takes the disk out of the trash that an instance runs on again. The image of that may have left the spec: its machine has to stay what
-// it was.
+// tookBack takes the disk out of the trash that an instance runs on again. The image of that may have left the spec:
+// its machine has to stay what it was.
 func (t *transition) tookBack(op *Operation) {
 	trash, kept := t.Trash.Get(op.Trash)
 	old, there := t.Instances.Get(string(op.Instance))
@@ -144,7 +147,8 @@ func (t *transition) builtAnew(op *Operation) {
 	}
 }
 
-// ComesBack returns the operation that isn't finished and that something in the trash is to come back by, nil when there is none.
+// ComesBack returns the operation that isn't finished and that something in the trash is to come back by, nil when
+// there is none.
 func (st State) ComesBack() func(*Trash) *Operation {
 	by := map[string]*Operation{}
 	for _, op := range st.Operations.All() {
@@ -163,7 +167,8 @@ func (st State) ComesBack() func(*Trash) *Operation {
 	return func(trash *Trash) *Operation { return by[trash.ID] }
 }
 
-// Name is what people call something in the trash, when its address is that of several: the operation that put it there.
+// Name is what people call something in the trash, when its address is that of several: the operation that put it
+// there.
 func (trash *Trash) Name() string {
 	return cmp.Or(trash.Operation, trash.ID[:min(8, len(trash.ID))])
 }

@@ -51,7 +51,8 @@ type Token struct {
 	Revoked   time.Time `json:"revoked,omitzero"`
 	By        string    `json:"by,omitempty"`         // who made it
 	RevokedBy string    `json:"revoked_by,omitempty"` // who revoked it
-	// From LevelContent on: the last use on record, and for a token from before that level, since when uses are recorded.
+	// From LevelContent on: the last use on record, and for a token from before that level, since when uses are
+	// recorded.
 	Used    time.Time `json:"used,omitzero"`
 	Tracked time.Time `json:"tracked,omitzero"`
 }
@@ -119,7 +120,8 @@ func (t *transition) checkToken(c *CreateToken) *Refusal {
 	case c.Bootstrap && c.Role != Admin:
 		return refuse(Invalid, "the first token is an admin's, not for %q", c.Role)
 	case c.ID == "" || c.Role.rank() == 0 || len(c.Hash) != sha256.Size || len(c.Name) > maxTokenName:
-		return refuse(Invalid, "token %q: role %q, a hash of %d bytes, a name of %d bytes", c.ID, c.Role, len(c.Hash), len(c.Name))
+		return refuse(Invalid, "token %q: role %q, a hash of %d bytes, a name of %d bytes",
+			c.ID, c.Role, len(c.Hash), len(c.Name))
 	case taken:
 		return refuse(Invalid, "there is a token %s", c.ID)
 	case !c.Expires.IsZero() && !c.Expires.After(t.Time):
@@ -142,7 +144,10 @@ func (t *transition) revokeToken(c *RevokeToken) *Refusal {
 	token := *old
 	token.Revoked, token.RevokedBy = t.Time, c.By
 	t.Tokens = t.Tokens.With(c.ID, &token)
-	t.event(Event{Kind: "token", By: c.By, Request: c.Request, From: c.From, Message: "token " + c.ID + " of " + old.Name + " revoked"})
+	t.event(Event{
+		Kind: "token", By: c.By, Request: c.Request, From: c.From,
+		Message: "token " + c.ID + " of " + old.Name + " revoked",
+	})
 	return nil
 }
 

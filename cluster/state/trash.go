@@ -6,7 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Holders returns a function that says who has a file again that is in the trash, "" when nobody does: a takeover may have brought it back.
+// Holders returns a function that says who has a file again that is in the trash, "" when nobody does: a takeover may
+// have brought it back.
 func (st State) Holders() func(*Trash) spec.Address {
 	by := map[string]spec.Address{}
 	note := func(a, host spec.Address, pool Pool, disks []Disk) {
@@ -62,8 +63,8 @@ func (t *transition) untrash(host spec.Address, pool Pool, disks []Disk) {
 	}
 }
 
-// succeed marks the trash whose place a new instance or volume takes, now that somebody approved that: should it fail, the next
-// try needs no second word.
+// succeed marks the trash whose place a new instance or volume takes, now that somebody approved that: should it fail,
+// the next try needs no second word.
 func (t *transition) succeed(ops []Operation) {
 	if t.Trash.Len() == 0 || t.Level < LevelLifecycle {
 		return
@@ -79,7 +80,8 @@ func (t *transition) succeed(ops []Operation) {
 	})
 }
 
-// doubtTrash marks all trash of a record from an archive: it may have come back since, until somebody has looked into its pool.
+// doubtTrash marks all trash of a record from an archive: it may have come back since, until somebody has looked into
+// its pool.
 func (t *transition) doubtTrash() {
 	if t.Level >= LevelLifecycle {
 		t.eachTrash(func(trash *Trash) { trash.Doubted = true })

@@ -2,8 +2,8 @@ package state
 
 import "time"
 
-// completeUndelete fixes what comes back: the life that ended, with what the record kept of it. Where it goes, its addresses and its
-// settings are the plan's.
+// completeUndelete fixes what comes back: the life that ended, with what the record kept of it. Where it goes, its
+// addresses and its settings are the plan's.
 func (t *transition) completeUndelete(op *Operation) *Refusal {
 	if op.Build == nil || op.To == "" || op.Build.Address != op.Instance {
 		return refuse(Invalid, "operation %s: to undelete needs a host and the record of %s", op.ID, op.Instance)
@@ -25,8 +25,8 @@ func (t *transition) completeUndelete(op *Operation) *Refusal {
 	return nil
 }
 
-// completeUndeletedVolume is completeUndelete for a volume: only through which host its file is reached is the plan's, and how long it is
-// kept when it goes again.
+// completeUndeletedVolume is completeUndelete for a volume: only through which host its file is reached is the plan's,
+// and how long it is kept when it goes again.
 func (t *transition) completeUndeletedVolume(op *Operation) *Refusal {
 	trash, refused := t.undeletable(op.Volume.UUID)
 	switch {
@@ -43,7 +43,8 @@ func (t *transition) completeUndeletedVolume(op *Operation) *Refusal {
 	return nil
 }
 
-// keepLonger has the trash keep what somebody wants back as long again: should it not come back at once, it isn't deleted meanwhile.
+// keepLonger has the trash keep what somebody wants back as long again: should it not come back at once, it isn't
+// deleted meanwhile.
 func (t *transition) keepLonger(trash *Trash, retention time.Duration) {
 	if until := t.Time.Add(retention); until.After(trash.Expires) {
 		trash.Expires = until
@@ -51,8 +52,8 @@ func (t *transition) keepLonger(trash *Trash, retention time.Duration) {
 	t.Trash = t.Trash.With(trash.ID, trash)
 }
 
-// undeletable returns what the trash has of a life, when that can still be brought back: from the moment on that its files may be
-// deleted, it can't.
+// undeletable returns what the trash has of a life, when that can still be brought back: from the moment on that its
+// files may be deleted, it can't.
 func (t *transition) undeletable(uuid string) (*Trash, *Refusal) {
 	trash, ok := t.Trash.Get(uuid)
 	switch {
@@ -63,9 +64,11 @@ func (t *transition) undeletable(uuid string) (*Trash, *Refusal) {
 	case trash.Doubted:
 		return nil, refuse(NotReady, "the record is from an archive: %s may have come back since", trash.Instance)
 	case trash.Purged != nil:
-		return nil, refuse(WrongPhase, "the disks of %s are being deleted: %s has said so", trash.Instance, trash.Purged.By)
+		return nil, refuse(WrongPhase, "the disks of %s are being deleted: %s has said so",
+			trash.Instance, trash.Purged.By)
 	case !t.Time.Before(trash.Expires):
-		return nil, refuse(WrongPhase, "the disks of %s were kept until %s", trash.Instance, trash.Expires.Format("2006-01-02 15:04:05"))
+		return nil, refuse(WrongPhase, "the disks of %s were kept until %s",
+			trash.Instance, trash.Expires.Format("2006-01-02 15:04:05"))
 	}
 	return trash, nil
 }

@@ -17,18 +17,21 @@ func (t *transition) unitAllows(op *Operation, group *spec.ServerGroup) *Refusal
 			continue
 		}
 		if !group.SplitWhileMoving && !in.Stopped {
-			return refuse(GroupPolicy, "%s: %s of %s isn't stopped, and split_while_moving isn't set", op.Instance, member, group.Address)
+			return refuse(GroupPolicy, "%s: %s of %s isn't stopped, and split_while_moving isn't set",
+				op.Instance, member, group.Address)
 		}
 		if member == op.Instance {
 			continue
 		}
 		if in.Host != op.From && in.Host != op.To {
-			return refuse(GroupPolicy, "%s: %s of %s is on %s, neither on %s nor on %s", op.Instance, member, group.Address, in.Host, op.From, op.To)
+			return refuse(GroupPolicy, "%s: %s of %s is on %s, neither on %s nor on %s",
+				op.Instance, member, group.Address, in.Host, op.From, op.To)
 		}
 		busy := t.Busy(member)
 		moves := busy != nil && busy.Action == Migrate
 		if moves && (busy.From != op.From || busy.To != op.To) {
-			return refuse(GroupPolicy, "%s: %s of %s is on its way from %s to %s", op.Instance, member, group.Address, busy.From, busy.To)
+			return refuse(GroupPolicy, "%s: %s of %s is on its way from %s to %s",
+				op.Instance, member, group.Address, busy.From, busy.To)
 		}
 		if moves || in.Host == op.To {
 			arrived = true

@@ -12,7 +12,8 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// UnknownFieldError names a field that this novaplan doesn't know, by its place in what was to be read. It is an ErrNewer.
+// UnknownFieldError names a field that this novaplan doesn't know, by its place in what was to be read. It is an
+// ErrNewer.
 type UnknownFieldError struct {
 	Place string
 	Known []string // the fields that there are in that place

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// setInventory records what a host has. The version is the record's own count of changes. A host that an incomplete record
-// didn't know counts as unread, or who looked at it once would make it one of which all is known.
+// setInventory records what a host has. The version is the record's own count of changes. A host that an incomplete
+// record didn't know counts as unread, or who looked at it once would make it one of which all is known.
 func (t *transition) setInventory(c *SetInventory) *Refusal {
 	if c.Host == "" {
 		return refuse(Invalid, "an inventory of no host")
@@ -59,8 +59,8 @@ func (t *transition) forgetHost(address spec.Address) {
 }
 
 // forgetHosts drops the records of hosts that are not in the spec and that nothing ever came of: they are
-// not claimed or said to be gone, nothing is on them and nothing is about to happen there. What an incomplete record says of a
-// host that is gone stays: there is nothing else that says so.
+// not claimed or said to be gone, nothing is on them and nothing is about to happen there. What an incomplete record
+// says of a host that is gone stays: there is nothing else that says so.
 func (t *transition) forgetHosts() {
 	open := map[spec.Address]bool{}
 	for _, op := range t.Operations.All() {
@@ -84,20 +84,22 @@ func (st State) purgesWait() bool {
 	return !st.ClockJump.IsZero() && st.Time.Before(st.ClockJump.Add(jumpHoldsBack))
 }
 
-// purge drops trash whose files were deleted. With none it only tells whether what has expired may be deleted now. What somebody confirmed
-// doesn't depend on a clock.
+// purge drops trash whose files were deleted. With none it only tells whether what has expired may be deleted now. What
+// somebody confirmed doesn't depend on a clock.
 func (t *transition) purge(c *Purge) *Refusal {
 	confirmed := len(c.Trash) > 0 && !slices.ContainsFunc(c.Trash, func(id string) bool {
 		trash, ok := t.Trash.Get(id)
 		return ok && trash.Purged == nil
 	})
 	if t.purgesWait() && !(confirmed && t.Level >= LevelContent) {
-		return refuse(NotReady, "a clock jumped at %s: nothing is deleted for %s", t.ClockJump.Format("2006-01-02 15:04:05"), jumpHoldsBack)
+		return refuse(NotReady, "a clock jumped at %s: nothing is deleted for %s",
+			t.ClockJump.Format("2006-01-02 15:04:05"), jumpHoldsBack)
 	}
 	for _, id := range c.Trash {
 		trash, ok := t.Trash.Get(id)
 		if ok && !trash.Over(t.Time) {
-			return refuse(NotReady, "the disks of %s are kept until %s", trash.Instance, trash.Expires.Format("2006-01-02 15:04:05"))
+			return refuse(NotReady, "the disks of %s are kept until %s",
+				trash.Instance, trash.Expires.Format("2006-01-02 15:04:05"))
 		}
 	}
 	for _, id := range c.Trash {
@@ -109,8 +111,8 @@ func (t *transition) purge(c *Purge) *Refusal {
 	return nil
 }
 
-// restore takes instances into the record that were found by their stamps, also in place of a former life, which has ended
-// unseen.
+// restore takes instances into the record that were found by their stamps, also in place of a former life, which has
+// ended unseen.
 func (t *transition) restore(c *Restore) *Refusal {
 	if c.Known {
 		if refused := t.needs(LevelLifecycle); refused != nil {
@@ -123,7 +125,8 @@ func (t *transition) restore(c *Restore) *Refusal {
 			return refuse(Unknown, "%s is not %s in the record", in.UUID, in.Address)
 		}
 		if in.Address == "" || in.UUID == "" || in.Host == "" {
-			return refuse(Invalid, "a restored instance needs address, uuid and host, not %q, %q, %q", in.Address, in.UUID, in.Host)
+			return refuse(Invalid, "a restored instance needs address, uuid and host, not %q, %q, %q",
+				in.Address, in.UUID, in.Host)
 		}
 		if old, ok := t.Instances.Get(string(in.Address)); ok && !t.goesOn(old, in) {
 			return refuse(Invalid, "%s is in the record as %s, generation %d", in.Address, old.UUID, old.Generation)
@@ -147,7 +150,10 @@ func (t *transition) restore(c *Restore) *Refusal {
 		t.countLives(&in)
 	}
 	if len(c.Instances) > 0 {
-		t.event(Event{Kind: "takeover", By: c.By, Request: c.Request, From: c.From, Message: fmt.Sprintf("%d instances taken from what is on the hosts", len(c.Instances))})
+		t.event(Event{
+			Kind: "takeover", By: c.By, Request: c.Request, From: c.From,
+			Message: fmt.Sprintf("%d instances taken from what is on the hosts", len(c.Instances)),
+		})
 	}
 	t.restoreFiles(c)
 	return nil

@@ -30,8 +30,8 @@ func (s Size) Usage() Usage {
 }
 
 // UsageOf computes from scratch what is used of each host: every instance of the record where it
-// is, the destination of each migration under way as well, what a resize or rescue under way adds, and one I/O operation at each end of
-// every build and migration under way. Host.Used is the same, kept up by Apply.
+// is, the destination of each migration under way as well, what a resize or rescue under way adds, and one I/O
+// operation at each end of every build and migration under way. Host.Used is the same, kept up by Apply.
 func UsageOf(st State) map[spec.Address]Usage {
 	used := map[spec.Address]Usage{}
 	add := func(host spec.Address, u Usage) { used[host] = used[host].Plus(u) }
@@ -54,7 +54,8 @@ func PoolKey(host spec.Address, pool Pool) string {
 	return string(host) + keySep + pool.Dir()
 }
 
-// PoolsInUse returns the pools in which instances and volumes have their disks, each once: also those whose blocks left the spec.
+// PoolsInUse returns the pools in which instances and volumes have their disks, each once: also those whose blocks left
+// the spec.
 func (st State) PoolsInUse() []Pool {
 	var all []Pool
 	known := map[Pool]bool{}
@@ -69,8 +70,8 @@ func (st State) PoolsInUse() []Pool {
 }
 
 // PoolUsageOf computes from scratch how many MiB are taken of each pool, by PoolKey: by every instance and volume,
-// at the destination of each migration under way that copies local disks, and what each resize and rescue adds. State.PoolUsed is the same,
-// kept up by Apply.
+// at the destination of each migration under way that copies local disks, and what each resize and rescue adds.
+// State.PoolUsed is the same, kept up by Apply.
 func PoolUsageOf(st State) map[string]int64 {
 	used := map[string]int64{}
 	for _, in := range st.Instances.All() {
@@ -141,7 +142,8 @@ func (s *Shortfall) Error() string {
 	case s.Wants > s.Total:
 		return fmt.Sprintf("%s: wants %d%s, %s has %d%s", s.Filter, s.Wants, unit, has, s.Total, other)
 	}
-	return fmt.Sprintf("%s: wants %d%s, %d of %d left at ratio %g%s%s", s.Filter, s.Wants, unit, s.Left, s.Allowed, s.Ratio, of, other)
+	return fmt.Sprintf("%s: wants %d%s, %d of %d left at ratio %g%s%s",
+		s.Filter, s.Wants, unit, s.Left, s.Allowed, s.Ratio, of, other)
 }
 
 // OtherTakes says how much of a pool isn't for instances, in MiB; "" when that is nothing.
@@ -166,7 +168,10 @@ func (e Effective) Fits(want Size, used Usage) *Shortfall {
 		}
 	}
 	if e.MaxInstances > 0 && used.Instances >= e.MaxInstances {
-		return &Shortfall{Filter: "num_instances", Wants: 1, Left: int64(e.MaxInstances - used.Instances), Total: int64(e.MaxInstances), Ratio: 1}
+		return &Shortfall{
+			Filter: "num_instances", Wants: 1, Left: int64(e.MaxInstances - used.Instances),
+			Total: int64(e.MaxInstances), Ratio: 1,
+		}
 	}
 	return nil
 }
@@ -187,5 +192,7 @@ func lacks(filter string, wants, total, used int64, ratio float64) *Shortfall {
 	if wants <= total && left >= wants {
 		return nil
 	}
-	return &Shortfall{Filter: filter, Wants: wants, Left: left, Total: total, Allowed: allowed(total, ratio), Ratio: ratio}
+	return &Shortfall{
+		Filter: filter, Wants: wants, Left: left, Total: total, Allowed: allowed(total, ratio), Ratio: ratio,
+	}
 }

@@ -41,15 +41,15 @@ type Attached struct {
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
 }
 
-// firstSlot is the first place that volumes have in a guest. Those before belong to the instance's own disks, so that no letter
-// changes when one of these comes or goes.
+// firstSlot is the first place that volumes have in a guest. Those before belong to the instance's own disks, so that
+// no letter changes when one of these comes or goes.
 const firstSlot = 4
 
 // serialLength is what a virtio disk has room for.
 const serialLength = 20
 
-// VolumeSerial is what a guest finds a volume by, under /dev/disk/by-id: its name, or when that doesn't do as much of it
-// as there is room for with the first 8 digits of its UUID.
+// VolumeSerial is what a guest finds a volume by, under /dev/disk/by-id: its name, or when that doesn't do as much of
+// it as there is room for with the first 8 digits of its UUID.
 func VolumeSerial(name, uuid string) string {
 	plain := make([]byte, 0, len(name))
 	for _, r := range name {
@@ -57,7 +57,8 @@ func VolumeSerial(name, uuid string) string {
 			plain = append(plain, byte(r))
 		}
 	}
-	taken := slices.Contains([]string{"root", "swap", "config", "ephemeral0", DiskRescue}, name) // by an instance's own disks
+	// by an instance's own disks
+	taken := slices.Contains([]string{"root", "swap", "config", "ephemeral0", DiskRescue}, name)
 	if string(plain) == name && len(plain) <= serialLength && !taken {
 		return name
 	}
@@ -72,8 +73,8 @@ func distinctSerial(name, uuid string) string {
 // MiB is the space that the volume takes or is about to take of its pool.
 func (v *Volume) MiB() int64 { return (max(v.Bytes, v.Grows) + 1<<20 - 1) >> 20 }
 
-// DiskFor returns the volume as a disk of an instance that has these: in the first place that is free, and with a serial of its own. A
-// renamed volume keeps the serial that its successor has too.
+// DiskFor returns the volume as a disk of an instance that has these: in the first place that is free, and with a
+// serial of its own. A renamed volume keeps the serial that its successor has too.
 func (v *Volume) DiskFor(others []Disk) Disk {
 	slot := firstSlot
 	for slices.ContainsFunc(others, func(d Disk) bool { return d.IsVolume() && d.Volume.Slot == slot }) {
@@ -84,7 +85,8 @@ func (v *Volume) DiskFor(others []Disk) Disk {
 		serial = distinctSerial(serial, v.UUID)
 	}
 	return Disk{Role: DiskVolume, Path: v.Path, Format: v.Format, Bytes: v.Bytes, Volume: Attached{
-		Address: v.Address, Stack: v.Stack, UUID: v.UUID, Incarnation: v.Incarnation, Serial: serial, Slot: slot, Pool: v.Pool,
+		Address: v.Address, Stack: v.Stack, UUID: v.UUID, Incarnation: v.Incarnation, Serial: serial,
+		Slot: slot, Pool: v.Pool,
 		TrashRetention: v.TrashRetention,
 	}}
 }
@@ -148,8 +150,11 @@ func (t *transition) editVolume(address spec.Address, edit func(*Volume)) {
 // known again by what the instance says of it.
 func (t *transition) followVolumes(in *Instance) {
 	for _, d := range in.AttachedVolumes() {
-		next := Volume{Address: d.Volume.Address, Stack: d.Volume.Stack, UUID: d.Volume.UUID, Incarnation: d.Volume.Incarnation,
-			Serial: d.Volume.Serial, Pool: d.Volume.Pool, Format: d.Format, Bytes: d.Bytes, CreatedAt: t.Time, TrashRetention: d.Volume.TrashRetention}
+		next := Volume{
+			Address: d.Volume.Address, Stack: d.Volume.Stack, UUID: d.Volume.UUID, Incarnation: d.Volume.Incarnation,
+			Serial: d.Volume.Serial, Pool: d.Volume.Pool, Format: d.Format, Bytes: d.Bytes, CreatedAt: t.Time,
+			TrashRetention: d.Volume.TrashRetention,
+		}
 		if old, ok := t.Volumes.Get(string(next.Address)); ok && old.UUID == next.UUID {
 			next = *old
 		}
@@ -194,7 +199,8 @@ func (t *transition) localVolumes(host spec.Address) bool {
 func (t *transition) settleVolumes() {
 	for _, v := range t.Volumes.All() {
 		want := t.Desired.Index.Volumes[v.Address]
-		if shared := t.sharedNow(v.Pool); want != nil && (want.TrashRetention != v.TrashRetention || shared != v.Pool.Shared) {
+		if shared := t.sharedNow(v.Pool); want != nil &&
+			(want.TrashRetention != v.TrashRetention || shared != v.Pool.Shared) {
 			t.editVolume(v.Address, func(v *Volume) { v.TrashRetention, v.Pool.Shared = want.TrashRetention, shared })
 		}
 	}

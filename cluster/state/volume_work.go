@@ -29,7 +29,8 @@ func (t *transition) completeVolume(op *Operation, c *Approve) *Refusal {
 		return refuse(Stale, "%s has had %d lives, %d can't begin", v.Address, lives, v.Incarnation)
 	}
 	if _, err := uuid.Parse(v.UUID); err != nil || v.Path == "" || op.To == "" {
-		return refuse(Invalid, "operation %s: a new volume needs a UUID, a path and a host, not %q, %q, %q", op.ID, v.UUID, v.Path, op.To)
+		return refuse(Invalid, "operation %s: a new volume needs a UUID, a path and a host, not %q, %q, %q",
+			op.ID, v.UUID, v.Path, op.To)
 	}
 	v.Host, v.Making, v.Instance, v.Grows = op.To, true, "", 0
 	v.Stack = cmp.Or(v.Stack, c.Stack)

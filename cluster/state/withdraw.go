@@ -34,7 +34,10 @@ func (t *transition) cancel(c *Cancel) *Refusal {
 		n += t.withdraw(id, c.Reason)
 	}
 	if n > 0 {
-		t.event(Event{Kind: "cancel", By: c.By, Request: c.Request, From: c.From, Message: fmt.Sprintf("%d pending operations withdrawn: %s", n, c.Reason)})
+		t.event(Event{
+			Kind: "cancel", By: c.By, Request: c.Request, From: c.From,
+			Message: fmt.Sprintf("%d pending operations withdrawn: %s", n, c.Reason),
+		})
 	}
 	return nil
 }
@@ -107,7 +110,9 @@ func (t *transition) revoke(c *Revoke) *Refusal {
 	case CreateVolume, GrowVolume, Attach:
 		t.undoneVolume(op)
 	}
-	t.event(Event{Kind: "operation", Address: op.Subject(), Message: describe(op) + " revoked: " + why, Request: op.Request})
+	t.event(Event{
+		Kind: "operation", Address: op.Subject(), Message: describe(op) + " revoked: " + why, Request: op.Request,
+	})
 	return nil
 }
 

@@ -64,7 +64,8 @@ func (p *Port) admit(conn net.Conn) {
 	leave, first := p.gate.enter(conn.RemoteAddr())
 	if leave == nil {
 		if first {
-			p.opts.Log.Warn("too many connections say nothing: new ones are refused", "from", conn.RemoteAddr().String())
+			p.opts.Log.Warn("too many connections say nothing: new ones are refused",
+				"from", conn.RemoteAddr().String())
 		}
 		p.count(func(s *Stats) *uint64 { return &s.Refused })
 		_ = conn.Close()
@@ -102,8 +103,8 @@ func (p *Port) log(conn net.Conn, err error) {
 	p.opts.Log.Log(context.Background(), level, "connection refused", "from", from, "error", why)
 }
 
-// What is refused again for the same reason is told again after a while: a member with a wrong certificate tries several
-// times a second.
+// What is refused again for the same reason is told again after a while: a member with a wrong certificate tries
+// several times a second.
 const (
 	tellEvery = time.Minute
 	mostTold  = 1000
@@ -193,7 +194,8 @@ func answerPlain(err error) {
 	}
 	for _, method := range []string{"GET", "POST", "PUT", "HEAD", "OPTIO", "DELET", "PATCH"} {
 		if bytes.HasPrefix(header.RecordHeader[:], []byte(method)) {
-			_, _ = io.WriteString(header.Conn, "HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\nThis port speaks TLS: use https.\n")
+			_, _ = io.WriteString(header.Conn,
+				"HTTP/1.0 400 Bad Request\r\nContent-Type: text/plain\r\n\r\nThis port speaks TLS: use https.\n")
 			return
 		}
 	}
@@ -207,7 +209,8 @@ func (p *Port) sortPlain(conn net.Conn) (net.Conn, *listener, error) {
 	}
 	switch first[0] {
 	case tlsRecord:
-		return conn, nil, errors.New("somebody spoke TLS, and this server has no certificate: give it one, or call it with http://")
+		return conn, nil,
+			errors.New("somebody spoke TLS, and this server has no certificate: give it one, or call it with http://")
 	case plainMember:
 	default:
 		return &peeked{conn, r}, p.api, nil

@@ -52,7 +52,8 @@ func (p *Port) dial(ctx context.Context, address, protocol string) (_ net.Conn, 
 	if p.opts.Keeper != nil {
 		secure := tls.Client(raw, p.opts.Keeper.Member(protocol))
 		if err := secure.HandshakeContext(ctx); hungUp(err) {
-			return nil, fmt.Errorf("it hung up when it was greeted: is it a server without a certificate, or another program? (%w)", err)
+			return nil, fmt.Errorf(
+				"it hung up when it was greeted: is it a server without a certificate, or another program? (%w)", err)
 		} else if err != nil {
 			return nil, err
 		}
@@ -89,7 +90,8 @@ func awaitWelcome(conn net.Conn) error {
 	var b [1]byte
 	switch _, err := io.ReadFull(conn, b[:]); {
 	case hungUp(err):
-		return errors.New("it hung up: it isn't ready for this protocol, wants TLS, or is no novaplan server of this fleet")
+		return errors.New(
+			"it hung up: it isn't ready for this protocol, wants TLS, or is no novaplan server of this fleet")
 	case err != nil:
 		return err
 	case b[0] != welcome:

@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-// live are the connections whose other end has shown a certificate: they outlast the handshake in which it was verified.
+// live are the connections whose other end has shown a certificate: they outlast the handshake in which it was
+// verified.
 type live struct {
 	mu  sync.Mutex
 	all map[*tracked]*x509.Certificate
@@ -41,8 +42,8 @@ func (l *live) shown(t *tracked, conn *tls.Conn) {
 	l.all[t] = certs[0]
 }
 
-// shown notes whose certificate is at the other end, so that CutRevoked finds the connection, and looks once more whether it
-// is revoked: it may have become so since the handshake looked, and CutRevoked have passed before the note.
+// shown notes whose certificate is at the other end, so that CutRevoked finds the connection, and looks once more
+// whether it is revoked: it may have become so since the handshake looked, and CutRevoked have passed before the note.
 func (p *Port) shown(raw *tracked, conn *tls.Conn) error {
 	p.live.shown(raw, conn)
 	return p.opts.Keeper.NotRevoked(conn.ConnectionState())
@@ -60,8 +61,8 @@ func (l *live) of(chosen func(*x509.Certificate) bool) (found []*tracked) {
 	return found
 }
 
-// CutRevoked closes every connection, of members and of the API, whose other end came with a certificate that is revoked by
-// now, and returns how many there were.
+// CutRevoked closes every connection, of members and of the API, whose other end came with a certificate that is
+// revoked by now, and returns how many there were.
 func (p *Port) CutRevoked() int {
 	if p.opts.Keeper == nil {
 		return 0

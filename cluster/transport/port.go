@@ -64,7 +64,8 @@ func Listen(address string, opts Options) (*Port, error) {
 		return nil, fmt.Errorf("address %s: %w", address, err)
 	}
 	if opts.Keeper == nil && !loopback(host) {
-		return nil, fmt.Errorf("address %s: %w: give the server a certificate (novaplan tls), or let it listen on 127.0.0.1", address, ErrPlain)
+		return nil, fmt.Errorf("address %s: %w: give the server a certificate (novaplan tls), "+
+			"or let it listen on 127.0.0.1", address, ErrPlain)
 	}
 	socket, err := net.Listen("tcp", address)
 	if err != nil {

@@ -50,7 +50,9 @@ func (f *fleet) keeper(role pki.Role, name string) *pki.Keeper {
 		f.t.Fatal(err)
 	}
 	dir := f.t.TempDir()
-	files := pki.Files{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "c.pem"), Key: filepath.Join(dir, "c-key.pem")}
+	files := pki.Files{
+		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "c.pem"), Key: filepath.Join(dir, "c-key.pem"),
+	}
 	if err := f.authority.Write(files.CA, filepath.Join(dir, "ca-key.pem"), false); err != nil {
 		f.t.Fatal(err)
 	}
@@ -153,7 +155,9 @@ func get(t *testing.T, client *http.Client, url string) string {
 
 func TestOnePortForAll(t *testing.T) {
 	f := newFleet(t)
-	for name, keepers := range map[string][2]*pki.Keeper{"tls": {f.keeper(pki.Server, "alpha"), f.keeper(pki.Server, "beta")}, "plain": {}} {
+	for name, keepers := range map[string][2]*pki.Keeper{
+		"tls": {f.keeper(pki.Server, "alpha"), f.keeper(pki.Server, "beta")}, "plain": {},
+	} {
 		t.Run(name, func(t *testing.T) {
 			alpha, beta := open(t, Options{Keeper: keepers[0]}), open(t, Options{Keeper: keepers[1]})
 			echo(t, alpha.Listen(raftProtocol))
@@ -167,7 +171,8 @@ func TestOnePortForAll(t *testing.T) {
 			}
 			speaks(t, c)
 			if keepers[0] == nil {
-				if got := get(t, &http.Client{Transport: &http.Transport{}}, "http://"+alpha.Address()); got != "HTTP/1.1 nobody" {
+				if got := get(t, &http.Client{Transport: &http.Transport{}},
+					"http://"+alpha.Address()); got != "HTTP/1.1 nobody" {
 					t.Errorf("the API answers %s", got)
 				}
 				return
@@ -183,7 +188,10 @@ func TestOnePortForAll(t *testing.T) {
 // TestRevokedCertificates open no connection any more, and lose those that they had; others notice nothing.
 func TestRevokedCertificates(t *testing.T) {
 	f := newFleet(t)
-	keepers := map[string]*pki.Keeper{"alpha": f.keeper(pki.Server, "alpha"), "beta": f.keeper(pki.Server, "beta"), "renewed": f.keeper(pki.Server, "beta")}
+	keepers := map[string]*pki.Keeper{
+		"alpha": f.keeper(pki.Server, "alpha"), "beta": f.keeper(pki.Server, "beta"),
+		"renewed": f.keeper(pki.Server, "beta"),
+	}
 	alice := f.keeper(pki.Admin, "alice")
 	var revoked sync.Map
 	ports := map[string]*Port{}
@@ -229,7 +237,8 @@ func TestRevokedCertificates(t *testing.T) {
 		t.Error("beta was let in again")
 	}
 	var refused *pki.RevokedError
-	if _, err := alpha.Dial(t.Context(), ports["beta"].Address(), raftProtocol); !errors.As(err, &refused) || refused.Identity.Name != "beta" {
+	if _, err := alpha.Dial(t.Context(), ports["beta"].Address(), raftProtocol); !errors.As(err, &refused) ||
+		refused.Identity.Name != "beta" {
 		t.Errorf("alpha calls beta: %v", err)
 	}
 	revoked.Store(pki.Serial(alice.Certificate()), true)
@@ -282,7 +291,9 @@ func TestAPIClients(t *testing.T) {
 	admin := f.keeper(pki.Admin, "alice").Client()
 	token := admin.Clone()
 	token.Certificates = nil
-	for want, conf := range map[string]*tls.Config{"HTTP/2.0 admin alice of fleet default": admin, "HTTP/2.0 nobody": token} {
+	for want, conf := range map[string]*tls.Config{
+		"HTTP/2.0 admin alice of fleet default": admin, "HTTP/2.0 nobody": token,
+	} {
 		client := &http.Client{Transport: &http.Transport{TLSClientConfig: conf, ForceAttemptHTTP2: true}}
 		if got := get(t, client, "https://"+p.Address()); got != want {
 			t.Errorf("got %q, want %q", got, want)
@@ -310,15 +321,18 @@ func TestDialSaysWhatIsWrong(t *testing.T) {
 		protocol string
 		want     string
 	}{
-		"an unknown protocol":    {beta, alpha.Address(), "novaplan-other/1", "doesn't speak this protocol"},
-		"another authority":      {open(t, Options{Keeper: stranger.keeper(pki.Server, "beta")}), alpha.Address(), raftProtocol, "another authority"},
-		"a client's certificate": {open(t, Options{Keeper: f.keeper(pki.Admin, "alice")}), alpha.Address(), raftProtocol, "refuses our certificate"},
-		"TLS to plain":           {beta, plain.Address(), raftProtocol, "hung up when it was greeted"},
-		"plain to TLS":           {plain, alpha.Address(), raftProtocol, "wants TLS"},
-		"plain, and not there":   {plain, plain.Address(), raftProtocol, "isn't ready for this protocol"},
-		"plain to elsewhere":     {plain, "192.0.2.1:8440", raftProtocol, "can do without TLS"},
-		"nobody listens":         {beta, "127.0.0.1:1", raftProtocol, "connection refused"},
-		"somebody who is silent": {open(t, Options{Keeper: f.keeper(pki.Server, "gamma"), Handshake: 50 * time.Millisecond}), silent.Addr().String(), raftProtocol, "in time"},
+		"an unknown protocol": {beta, alpha.Address(), "novaplan-other/1", "doesn't speak this protocol"},
+		"another authority": {open(t, Options{Keeper: stranger.keeper(pki.Server, "beta")}), alpha.Address(),
+			raftProtocol, "another authority"},
+		"a client's certificate": {open(t, Options{Keeper: f.keeper(pki.Admin, "alice")}), alpha.Address(),
+			raftProtocol, "refuses our certificate"},
+		"TLS to plain":         {beta, plain.Address(), raftProtocol, "hung up when it was greeted"},
+		"plain to TLS":         {plain, alpha.Address(), raftProtocol, "wants TLS"},
+		"plain, and not there": {plain, plain.Address(), raftProtocol, "isn't ready for this protocol"},
+		"plain to elsewhere":   {plain, "192.0.2.1:8440", raftProtocol, "can do without TLS"},
+		"nobody listens":       {beta, "127.0.0.1:1", raftProtocol, "connection refused"},
+		"somebody who is silent": {open(t, Options{Keeper: f.keeper(pki.Server, "gamma"),
+			Handshake: 50 * time.Millisecond}), silent.Addr().String(), raftProtocol, "in time"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -357,7 +371,10 @@ func TestListenRefuses(t *testing.T) {
 func TestSilentConnections(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
-	p := open(t, Options{Keeper: f.keeper(pki.Server, "alpha"), HalfOpen: 4, Handshake: time.Second, Log: slog.New(slog.NewTextHandler(&log, nil))})
+	p := open(t, Options{
+		Keeper: f.keeper(pki.Server, "alpha"), HalfOpen: 4, Handshake: time.Second,
+		Log: slog.New(slog.NewTextHandler(&log, nil)),
+	})
 	echo(t, p.Listen(raftProtocol))
 	var conns []net.Conn
 	for range 10 {
@@ -446,7 +463,9 @@ func TestGateCountsByAddress(t *testing.T) {
 func TestRefusalsAreToldOnce(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
-	p, err := Listen("127.0.0.1:0", Options{Keeper: f.keeper(pki.Server, "alpha"), Log: slog.New(slog.NewTextHandler(&log, nil))})
+	p, err := Listen("127.0.0.1:0", Options{
+		Keeper: f.keeper(pki.Server, "alpha"), Log: slog.New(slog.NewTextHandler(&log, nil)),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,9 +51,12 @@ func TestHistoryFollowsRenames(t *testing.T) {
 // TestFollowedEventsAreSigned: who approved something is said of what comes of it, and how far an operation is, once.
 func TestFollowedEventsAreSigned(t *testing.T) {
 	var out strings.Builder
-	l := &eventLines{out: &out, by: signed([]wire.HistoryEvent{{Seq: 1, Request: "r", By: "alice"}}), said: map[string]string{}}
+	l := &eventLines{
+		out: &out, by: signed([]wire.HistoryEvent{{Seq: 1, Request: "r", By: "alice"}}), said: map[string]string{},
+	}
 	step := wire.Event{Operation: &wire.Operation{ID: "1", Instance: "instance.db"}, Step: "reading"}
-	if err := errors.Join(l.step(step), l.step(step), l.event(wire.HistoryEvent{Seq: 2, Request: "r", Message: "done"})); err != nil {
+	if err := errors.Join(l.step(step), l.step(step),
+		l.event(wire.HistoryEvent{Seq: 2, Request: "r", Message: "done"})); err != nil {
 		t.Fatal(err)
 	}
 	if said := out.String(); strings.Count(said, "reading") != 1 || !strings.Contains(said, "done  by alice") {

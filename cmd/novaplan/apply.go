@@ -158,7 +158,8 @@ func (a *applying) once(ctx context.Context) (again bool, err error) {
 	if len(plan.Refused()) > 0 || plan.Blocked() && plan.Empty() {
 		a.c.note("\nNothing was done.")
 		if plan.Base > a.firstBase {
-			a.c.note("Somebody else applied at the same time (novaplan history). Get that change into your files first.")
+			a.c.note(
+				"Somebody else applied at the same time (novaplan history). Get that change into your files first.")
 		}
 		return false, exit(exitError)
 	}
@@ -188,7 +189,9 @@ func (a *applying) once(ctx context.Context) (again bool, err error) {
 
 func (a *applying) show() error {
 	if a.flags.json {
-		return json.NewEncoder(a.c.Out).Encode(wire.Event{FormatVersion: wire.EventFormat, Type: wire.EventPlan, At: now(), Plan: a.p.plan})
+		return json.NewEncoder(a.c.Out).Encode(wire.Event{
+			FormatVersion: wire.EventFormat, Type: wire.EventPlan, At: now(), Plan: a.p.plan,
+		})
 	}
 	return a.c.showPlan(a.p.plan, &a.flags.planFlags, a.p.parallel())
 }
@@ -226,8 +229,9 @@ func (a *applying) request() wire.ApplyRequest {
 	id := make([]byte, 8)
 	_, _ = rand.Read(id) // never fails, see crypto/rand
 	return wire.ApplyRequest{
-		Spec: a.p.request.Spec, From: a.p.request.From, Options: a.p.request.Options, Base: a.p.plan.Base, Digest: a.p.plan.Digest,
-		By: operator(), Message: a.flags.message, Commit: a.commit(), Request: hex.EncodeToString(id),
+		Spec: a.p.request.Spec, From: a.p.request.From, Options: a.p.request.Options, Base: a.p.plan.Base,
+		Digest: a.p.plan.Digest,
+		By:     operator(), Message: a.flags.message, Commit: a.commit(), Request: hex.EncodeToString(id),
 		Unattended: a.unattended,
 	}
 }

@@ -36,9 +36,12 @@ func TestOverlappingApplies(t *testing.T) {
 		args                string
 		refusal             string // "": the second one is carried out
 	}{
-		{"like a rename", base + with("a"), base + with("b"), "apply -auto-approve", "Somebody else applied at the same time"},
-		{"after its plan", base + with("a"), stopped, "apply -auto-approve", "instance.a was just added and would be removed"},
-		{"before its plan", base + with("a"), base + warning, "apply -auto-approve", "instance.a was just added and would be removed"},
+		{"like a rename", base + with("a"), base + with("b"), "apply -auto-approve",
+			"Somebody else applied at the same time"},
+		{"after its plan", base + with("a"), stopped, "apply -auto-approve",
+			"instance.a was just added and would be removed"},
+		{"before its plan", base + with("a"), base + warning, "apply -auto-approve",
+			"instance.a was just added and would be removed"},
 		{"an attribute", stopped, base + with("b"), "apply -auto-approve", "instance.vm[0]: state was just changed"},
 		{"a destroy", base + with("a"), base, "destroy -auto-approve", "instance.a was just added"},
 		{"the same files", base + with("a"), base + with("a"), "apply -auto-approve", ""},
@@ -70,7 +73,9 @@ func TestOverlappingApplies(t *testing.T) {
 
 // oneServer starts a server, and returns a function that runs a command against it in a new folder with a spec.
 func oneServer(t *testing.T) func(text, args string, out io.Writer) int {
-	dir := makeFolder(t, map[string]string{"server.hcl": "mode = \"sim\"\ndata_dir = \"d\"\naddress = \"127.0.0.1:0\"\n"})
+	dir := makeFolder(t, map[string]string{
+		"server.hcl": "mode = \"sim\"\ndata_dir = \"d\"\naddress = \"127.0.0.1:0\"\n",
+	})
 	serve(t, filepath.Join(dir, "server.hcl"))
 	socket := filepath.Join(dir, "d", "sock")
 	c, err := client.Remote{Addresses: []string{socket}}.Open()

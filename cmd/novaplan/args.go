@@ -77,7 +77,8 @@ func wrongFlag(err error) string {
 		return fmt.Sprintf("-%s wants a value", missing.GetSpecifiedName())
 	case errors.As(err, &value):
 		f := value.GetFlag()
-		want := map[string]string{"int": "a number", "bool": "true or false", "duration": `a duration such as "10s"`}[f.Value.Type()]
+		want := map[string]string{"int": "a number", "bool": "true or false",
+			"duration": `a duration such as "10s"`}[f.Value.Type()]
 		if want == "" {
 			want = "another value"
 		}

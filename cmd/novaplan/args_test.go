@@ -63,7 +63,8 @@ func TestNoPanicReachesAUser(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	var out strings.Builder
 	c := &cli{In: strings.NewReader(""), Out: panics{}, Err: &out}
-	if code := run(t.Context(), []string{"version"}, c); code != exitError || !strings.Contains(out.String(), "this is a bug of novaplan") {
+	if code := run(t.Context(), []string{"version"}, c); code != exitError ||
+		!strings.Contains(out.String(), "this is a bug of novaplan") {
 		t.Errorf("exit code %d, said %q", code, out.String())
 	}
 }

@@ -71,7 +71,10 @@ func (b *bars) bar(e *wire.Event) {
 		label := escape.Line(b.words.subject(e.Operation) + ": " + e.Step + " ")
 		made, err := b.progress.Add(0, mpb.BarStyle().Lbound("[").Rbound("]").Filler("=").Tip(">").Padding("-").Build(),
 			mpb.PrependDecorators(decor.Name(label, decor.WCSyncSpaceR), decor.Percentage(decor.WCSyncSpace)),
-			mpb.AppendDecorators(decor.Any(func(decor.Statistics) string { text, _ := figures.Load().(string); return text })))
+			mpb.AppendDecorators(decor.Any(func(decor.Statistics) string {
+				text, _ := figures.Load().(string)
+				return text
+			})))
 		if err != nil {
 			return // no bars then; the lines say the same
 		}
@@ -79,7 +82,8 @@ func (b *bars) bar(e *wire.Event) {
 		b.open[id] = one
 	}
 	one.figures.Store(" " + figures(e))
-	one.SetTotal(e.Done+e.Remaining, false) // a migration sends again what its guest writes: more than the total, in the end
+	// a migration sends again what its guest writes: more than the total, in the end
+	one.SetTotal(e.Done+e.Remaining, false)
 	one.SetCurrent(e.Done)
 }
 

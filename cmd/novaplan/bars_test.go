@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// TestBarOfBusyGuest: a guest that writes while it is migrated has more sent than it has memory. Its bar stays as long as
-// something is left, and shows how much of the work is done.
+// TestBarOfBusyGuest: a guest that writes while it is migrated has more sent than it has memory. Its bar stays as long
+// as something is left, and shows how much of the work is done.
 func TestBarOfBusyGuest(t *testing.T) {
 	screen, err := os.Create(filepath.Join(t.TempDir(), "screen"))
 	if err != nil {
@@ -20,10 +20,13 @@ func TestBarOfBusyGuest(t *testing.T) {
 	b := newBars(&lines{w: io.Discard, begun: map[string]bool{"1": true}}, screen)
 	defer b.close()
 	const mib = 1 << 20
-	for _, tc := range []struct{ done, remaining int64 }{{100 * mib, 924 * mib}, {1500 * mib, 500 * mib}, {3000 * mib, 700 * mib}} {
+	for _, tc := range []struct{ done, remaining int64 }{
+		{100 * mib, 924 * mib}, {1500 * mib, 500 * mib}, {3000 * mib, 700 * mib},
+	} {
 		err := b.event(wire.Event{
 			Type: wire.EventProgress, Operation: &wire.Operation{ID: "1", Instance: "instance.db", Phase: "running"},
-			Step: "migrating", Done: tc.done, Total: 1024 * mib, Remaining: tc.remaining, Rate: 100 * mib, DirtyRate: 96 * mib,
+			Step: "migrating", Done: tc.done, Total: 1024 * mib, Remaining: tc.remaining, Rate: 100 * mib,
+			DirtyRate: 96 * mib,
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -37,7 +40,8 @@ func TestBarOfBusyGuest(t *testing.T) {
 	if got := b.open["1"].figures.Load(); got != want {
 		t.Errorf("the bar says %q, want %q", got, want)
 	}
-	if err := b.event(wire.Event{Type: wire.EventProgress, Operation: &wire.Operation{ID: "1", Phase: "running"}, Step: "arrive"}); err != nil || b.open["1"] != nil {
+	if err := b.event(wire.Event{Type: wire.EventProgress, Operation: &wire.Operation{ID: "1", Phase: "running"},
+		Step: "arrive"}); err != nil || b.open["1"] != nil {
 		t.Errorf("after the migration: %v, %v", err, b.open["1"])
 	}
 }

@@ -75,7 +75,8 @@ func misnamedDetail(file lang.Beside) []string {
 	case file.Below():
 		right = "Files of a spec are in one folder: move it up to the others."
 	case file.Chosen:
-		right = fmt.Sprintf("Name it with -var-file %s, or call it %s to have it read always.", file.Shown(), file.Rename)
+		right = fmt.Sprintf("Name it with -var-file %s, or call it %s to have it read always.",
+			file.Shown(), file.Rename)
 	}
 	if !file.Values {
 		right = "Without it the spec doesn't have that any more. " + right

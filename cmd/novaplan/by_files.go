@@ -13,13 +13,15 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// A one-off event is about the fleet as it was applied. A rebuild is the exception: its new disk is told what the files say, as the plan
-// advises. What the files forbid isn't done either, applied or not, unless somebody says -as-applied.
+// A one-off event is about the fleet as it was applied. A rebuild is the exception: its new disk is told what the files
+// say, as the plan advises. What the files forbid isn't done either, applied or not, unless somebody says -as-applied.
 
 // hasFiles reports whether a folder has files of a spec.
 func hasFiles(dir string) bool {
 	files, err := os.ReadDir(dir)
-	return err == nil && slices.ContainsFunc(files, func(f os.DirEntry) bool { return !f.IsDir() && isSpecFile(f.Name()) })
+	return err == nil && slices.ContainsFunc(files, func(f os.DirEntry) bool {
+		return !f.IsDir() && isSpecFile(f.Name())
+	})
 }
 
 // byFiles loads the folder that a rebuild goes by; nil when there is none here, or it isn't to count.
@@ -29,7 +31,8 @@ func (c *cli) byFiles(ctx context.Context, dir string, flags *applyFlags, comman
 	}
 	p, err := c.prepare(ctx, dir, &flags.specFlags, command)
 	if err != nil {
-		c.note("A rebuild tells its guest what the files say. To go by the spec that was applied last instead: -as-applied.")
+		c.note("A rebuild tells its guest what the files say. To go by the spec that was applied last instead: " +
+			"-as-applied.")
 		return nil, err
 	}
 	return p, nil
@@ -41,7 +44,8 @@ func (c *cli) rebuildFrom(ctx context.Context, p *planned, flags *applyFlags) er
 		return nil
 	}
 	if p.folder != nil {
-		c.note("New disks are built, and their guests told, as the files here say. Whatever else is different in them waits for novaplan apply.")
+		c.note("New disks are built, and their guests told, as the files here say. " +
+			"Whatever else is different in them waits for novaplan apply.")
 		return nil
 	}
 	s, err := p.session.Status(ctx, wire.StatusRequest{})
@@ -51,8 +55,8 @@ func (c *cli) rebuildFrom(ctx context.Context, p *planned, flags *applyFlags) er
 	return err
 }
 
-// agree refuses a one-off event that the files here don't allow, though the spec that was applied last does: the next apply would undo it, or it
-// is exactly what somebody has just forbidden.
+// agree refuses a one-off event that the files here don't allow, though the spec that was applied last does: the next
+// apply would undo it, or it is exactly what somebody has just forbidden.
 func (c *cli) agree(ctx context.Context, p *planned, flags *applyFlags) error {
 	if flags.applied || p.folder != nil || p.plan.Empty() || !hasFiles(p.place.dir) {
 		return nil
@@ -73,8 +77,14 @@ func (c *cli) agree(ctx context.Context, p *planned, flags *applyFlags) error {
 			continue
 		}
 		if why := against(plan, address); why != "" {
-			return &wire.Error{Code: api.CodeRefused, Message: "the files here are against it, though they were not applied yet: " + why,
-				Detail: []string{"novaplan apply first, or take the change back. -as-applied goes by the spec that was applied last."}}
+			return &wire.Error{
+				Code:    api.CodeRefused,
+				Message: "the files here are against it, though they were not applied yet: " + why,
+				Detail: []string{
+					"novaplan apply first, or take the change back. -as-applied goes by the spec that was " +
+						"applied last.",
+				},
+			}
 		}
 	}
 	for _, m := range plan.Warnings {
@@ -85,11 +95,13 @@ func (c *cli) agree(ctx context.Context, p *planned, flags *applyFlags) error {
 	return nil
 }
 
-// filesNow is what the files here say, of the same fleet; nil when they can't be read. Nobody in need of a reboot has to mend them first.
+// filesNow is what the files here say, of the same fleet; nil when they can't be read. Nobody in need of a reboot has
+// to mend them first.
 func (c *cli) filesNow(ctx context.Context, p *planned, flags *applyFlags) *planned {
 	_, files, err := flags.evaluateApart(ctx, c, p.place.dir, flags.evaluation()) // a record is open in this process
 	if err != nil || files == nil {
-		c.note("The files here have mistakes (novaplan validate shows them): this goes by the spec that was applied last.")
+		c.note("The files here have mistakes (novaplan validate shows them): " +
+			"this goes by the spec that was applied last.")
 		return nil
 	}
 	now := &planned{session: p.session, spec: files, place: p.place}
@@ -124,7 +136,8 @@ func placed(asks []wire.Ask, plan *wire.Plan) []wire.Ask {
 	return out
 }
 
-// against says what a plan has against something being done to an instance, "" for nothing. That its block is gone doesn't matter to a one-off event.
+// against says what a plan has against something being done to an instance, "" for nothing. That its block is gone
+// doesn't matter to a one-off event.
 func against(plan *wire.Plan, address string) string {
 	for _, m := range plan.Errors {
 		if m.Address == address && m.Code != "no-instance" {
@@ -146,7 +159,8 @@ func against(plan *wire.Plan, address string) string {
 // warnParallelism says that a number of operations at once has no effect where another process does the work.
 func (c *cli) warnParallelism(cmd *cobra.Command, who string) {
 	if f := cmd.Flags().Lookup("parallelism"); who != "" && f != nil && f.Changed {
-		c.note("Warning: -parallelism has no effect here: %s does the work, as many operations at once as the spec's migration and update blocks allow", who)
+		c.note("Warning: -parallelism has no effect here: %s does the work, as many operations at once as the spec's "+
+			"migration and update blocks allow", who)
 	}
 }
 

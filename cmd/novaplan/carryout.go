@@ -25,7 +25,8 @@ type outcome struct {
 }
 
 // carryOut approves the plan and follows it to its end. From here on Ctrl-C doesn't end the process: the
-// first one stops starting operations, the second one aborts them, the third one leaves. A closed terminal counts as the first.
+// first one stops starting operations, the second one aborts them, the third one leaves. A closed terminal counts as
+// the first.
 func (a *applying) carryOut(ctx context.Context) (outcome, error) {
 	var out outcome
 	work, leave := context.WithCancel(context.WithoutCancel(ctx))
@@ -98,8 +99,8 @@ func (a *applying) interrupt(ctx context.Context, presses int, leave func()) {
 	}
 }
 
-// interruptThere withdraws from a server, or from who watches the folder, what it hasn't begun. What runs there goes on:
-// it isn't this command's alone.
+// interruptThere withdraws from a server, or from who watches the folder, what it hasn't begun. What runs there goes
+// on: it isn't this command's alone.
 func (a *applying) interruptThere(ctx context.Context, presses int, leave func()) {
 	if presses > 1 {
 		a.c.note("Leaving. What runs goes on there; novaplan events -f shows it.")
@@ -179,7 +180,8 @@ func (a *applying) tellWayBack(r outcome) {
 	if len(rebuilt) > 1 {
 		which = "ADDRESS"
 	}
-	a.c.note("What was on replaced root disks is kept for a while: novaplan revert '%s' brings it back, novaplan trash says until when.", which)
+	a.c.note("What was on replaced root disks is kept for a while: novaplan revert '%s' brings it back, "+
+		"novaplan trash says until when.", which)
 }
 
 // outputs ends an apply with where everything is and the spec's outputs.
@@ -247,7 +249,9 @@ func (a *applying) evaluate(status *wire.Status) []lang.OutputValue {
 	}
 	values, diags := a.p.folder.Outputs(decided)
 	switch {
-	case diags.HasErrors() && slices.ContainsFunc(a.p.spec.Instances, func(in spec.Instance) bool { return decided[in.Address].Host == "" }):
+	case diags.HasErrors() && slices.ContainsFunc(a.p.spec.Instances, func(in spec.Instance) bool {
+		return decided[in.Address].Host == ""
+	}):
 		a.c.note("\nOutputs that need what isn't there are left out.") // their own errors would hide why it isn't
 	default:
 		_ = a.c.diagnose(a.p.folder, diags) // said; what was done is done

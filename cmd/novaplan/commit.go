@@ -17,8 +17,8 @@ const edited = "-edited"
 // commitWait bounds how long git may take to compare the files.
 const commitWait = 5 * time.Second
 
-// commitOf returns the git commit that the spec in a folder is of, marked as edited when a file that counts isn't that commit's;
-// "" when there is none. reads are the paths of what the spec reads besides its own files.
+// commitOf returns the git commit that the spec in a folder is of, marked as edited when a file that counts isn't that
+// commit's; "" when there is none. reads are the paths of what the spec reads besides its own files.
 func commitOf(dir string, reads ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), commitWait)
 	defer cancel()
@@ -37,7 +37,8 @@ func commitOf(dir string, reads ...string) string {
 			counts = append(counts, real)
 		}
 	}
-	changes, failed := watch.Git(ctx, dir, nil, append([]string{"status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"}, counts...)...)
+	changes, failed := watch.Git(ctx, dir, nil,
+		append([]string{"status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"}, counts...)...)
 	if err != nil || failed != nil {
 		return head + edited // nobody can say that they are the same
 	}
@@ -55,8 +56,8 @@ func pathOf(change string) string {
 	return strings.TrimLeft(path, " ")
 }
 
-// counted reports whether a file is one of the spec's: in its folder by its name, elsewhere because it is read, or a folder
-// in which it is.
+// counted reports whether a file is one of the spec's: in its folder by its name, elsewhere because it is read, or a
+// folder in which it is.
 func counted(path, dir string, reads []string) bool {
 	if filepath.Dir(path) == dir && isSpecFile(filepath.Base(path)) {
 		return true

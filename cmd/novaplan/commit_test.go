@@ -24,7 +24,9 @@ func TestCommitOf(t *testing.T) {
 		edited bool
 	}{
 		"as committed": {func(func(string, string), func(...string)) {}, false},
-		"edited":       {func(save func(string, string), _ func(...string)) { save("prod/my fleet.np.hcl", "b") }, true},
+		"edited": {func(save func(string, string), _ func(...string)) {
+			save("prod/my fleet.np.hcl", "b")
+		}, true},
 		"edited and staged": {func(save func(string, string), git func(...string)) {
 			save("prod/my fleet.np.hcl", "b")
 			git("add", ".")
@@ -35,13 +37,17 @@ func TestCommitOf(t *testing.T) {
 			git("add", ".")
 			git("commit", "-qm", "b")
 		}, false},
-		"a removed file": {func(_ func(string, string), git func(...string)) { git("rm", "-q", "prod/my fleet.np.hcl") }, true},
-		"what it reads":  {func(save func(string, string), _ func(...string)) { save("shared/user.tftpl", "b") }, true},
+		"a removed file": {func(_ func(string, string), git func(...string)) {
+			git("rm", "-q", "prod/my fleet.np.hcl")
+		}, true},
+		"what it reads": {func(save func(string, string), _ func(...string)) { save("shared/user.tftpl", "b") }, true},
 		"what it doesn't": {func(save func(string, string), _ func(...string)) {
 			save("prod/README.md", "b")
 			save("other.np.hcl", "b")
 		}, false},
-		"a file that git is told of": {func(save func(string, string), _ func(...string)) { save("prod/secret.auto.npvars", "b") }, false},
+		"a file that git is told of": {func(save func(string, string), _ func(...string)) {
+			save("prod/secret.auto.npvars", "b")
+		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
@@ -57,7 +63,8 @@ func TestCommitOf(t *testing.T) {
 			}
 			git := func(args ...string) {
 				t.Helper()
-				if out, err := exec.Command("git", append([]string{"-C", root}, args...)...).CombinedOutput(); err != nil {
+				if out, err := exec.Command("git",
+					append([]string{"-C", root}, args...)...).CombinedOutput(); err != nil {
 					t.Fatalf("git %s: %v\n%s", strings.Join(args, " "), err, out)
 				}
 			}

@@ -30,7 +30,8 @@ bash-completion.`,
 			}
 			text := "completion takes one argument, the shell: " + strings.Join(shells, ", ")
 			if len(args) == 1 {
-				text = fmt.Sprintf("there is no completion for %q; there is for %s", args[0], strings.Join(shells, ", "))
+				text = fmt.Sprintf("there is no completion for %q; there is for %s",
+					args[0], strings.Join(shells, ", "))
 			}
 			return usage(cmd, text)
 		},

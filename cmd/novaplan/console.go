@@ -54,13 +54,14 @@ Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on
 			}
 			defer p.session.close()
 			if vnc {
-				return c.display(cmd.Context(), address, listen, func(ctx context.Context) (io.ReadWriteCloser, string, error) {
-					stream, others, err := p.session.Display(ctx, address)
-					if err != nil {
-						err = nearAddress(err, address, p.spec)
-					}
-					return stream, others, err
-				})
+				return c.display(cmd.Context(), address, listen,
+					func(ctx context.Context) (io.ReadWriteCloser, string, error) {
+						stream, others, err := p.session.Display(ctx, address)
+						if err != nil {
+							err = nearAddress(err, address, p.spec)
+						}
+						return stream, others, err
+					})
 			}
 			port, err := p.session.Console(cmd.Context(), address, force, back)
 			if err != nil {
@@ -79,7 +80,8 @@ Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on
 	cmd.Flags().DurationVar(&wait, "for", 4*time.Second, "with -log: how long to listen")
 	cmd.Flags().Int64Var(&back, "back", 4096, "begin with the last so many `BYTES` that the guest said")
 	cmd.Flags().BoolVar(&vnc, "vnc", false, "lead VNC viewers of this machine to the display")
-	cmd.Flags().StringVar(&listen, "listen", "127.0.0.1:0", "with -vnc: the `ADDRESS` for viewers; port 0 is any free one")
+	cmd.Flags().StringVar(&listen,
+		"listen", "127.0.0.1:0", "with -vnc: the `ADDRESS` for viewers; port 0 is any free one")
 	return cmd
 }
 
@@ -109,11 +111,13 @@ func (c *cli) listen(ctx context.Context, address string, port io.ReadWriteClose
 	end := context.AfterFunc(ctx, func() { port.Close() })
 	defer end()
 	said, err := io.Copy(escape.Raw(c.Out), port)
-	if err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) && !errors.Is(err, os.ErrClosed) {
+	if err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) &&
+		!errors.Is(err, os.ErrClosed) {
 		return fmt.Errorf("console: %w", err)
 	}
 	if said == 0 && ctx.Err() == nil {
-		c.note("%s said nothing on its serial port within %s. -for listens longer; without -log, press Enter to wake a login.", address, wait)
+		c.note("%s said nothing on its serial port within %s. -for listens longer; without -log, "+
+			"press Enter to wake a login.", address, wait)
 	}
 	return ctx.Err()
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// Whoever reads a folder finds out what its images are: a controller may be on another machine, and sees neither the files nor what was
-// downloaded here.
+// Whoever reads a folder finds out what its images are: a controller may be on another machine, and sees neither the
+// files nor what was downloaded here.
 
 // contents finds out the content of images.
 type contents struct {
@@ -39,8 +39,9 @@ func (c *cli) contents() *contents {
 	return found
 }
 
-// identify puts the content of the images into s, as far as it can be had without fetching any, and the checksums that are published in lists. What
-// can't be had is left open; only a list that can't be read is a mistake, by the image's address.
+// identify puts the content of the images into s, as far as it can be had without fetching any, and the checksums that
+// are published in lists. What can't be had is left open; only a list that can't be read is a mistake, by the image's
+// address.
 func (f *contents) identify(ctx context.Context, s *spec.Spec, simulate bool) map[spec.Address]error {
 	wrong := map[spec.Address]error{}
 	for i := range s.Images {
@@ -56,7 +57,8 @@ func (f *contents) identify(ctx context.Context, s *spec.Spec, simulate bool) ma
 		}
 		if image.Digest = f.store.Known(*image); image.Digest == "" && !spec.IsURL(image.Location) {
 			progress, done := f.progress(fmt.Sprintf("Reading %s once, to know it by its content", image.Location))
-			image.Digest, _ = f.store.Digest(ctx, *image, progress) // one that is wrong or missing is said where it is needed
+			// one that is wrong or missing is said where it is needed
+			image.Digest, _ = f.store.Digest(ctx, *image, progress)
 			done()
 		}
 	}
@@ -137,9 +139,9 @@ func (c *cli) identify(ctx context.Context, folder *lang.Folder, s *spec.Spec, s
 	return errors.Join(ctx.Err(), c.diagnose(folder, diags))
 }
 
-// fetchUnknown fetches the images of which a plan couldn't tell whether they are what instances were built from, and reports whether it found out
-// anything. What is fetched stays for the apply.
-// unsealed are the images of s as they were read, with their logins.
+// fetchUnknown fetches the images of which a plan couldn't tell whether they are what instances were built from, and
+// reports whether it found out anything. What is fetched stays for the apply. unsealed are the images of s as they were
+// read, with their logins.
 func (f *contents) fetchUnknown(ctx context.Context, s *spec.Spec, unsealed []spec.Image, plan *wire.Plan) bool {
 	found := false
 	for i := range s.Images {

@@ -51,16 +51,21 @@ func TestIdentifyImages(t *testing.T) {
 	}{
 		"file":              {spec.Image{Location: file}, false, "", "sha256:" + sum, ""},
 		"file that is gone": {spec.Image{Location: file + "x"}, false, "", "", ""},
-		"with its checksum": {spec.Image{Location: file, Checksum: "sha256:" + strings.Repeat("0", 64)}, false, "sha256:" + strings.Repeat("0", 64), "", ""},
-		"URL":               {spec.Image{Location: srv.URL + "/os.qcow2"}, false, "", "", ""},
-		"published":         {spec.Image{Location: srv.URL + "/os.qcow2", Checksum: list}, false, "sha256:" + sum, "", ""},
-		"not in the list":   {spec.Image{Location: srv.URL + "/new.qcow2", Checksum: list}, false, "", "", "it has no SHA-256 or SHA-512 checksum of new.qcow2"},
-		"simulated":         {spec.Image{Location: "https://images.example.org/os.qcow2", Checksum: "https://images.example.org/SHA256SUMS"}, true, "", "", ""},
+		"with its checksum": {spec.Image{Location: file, Checksum: "sha256:" + strings.Repeat("0", 64)}, false,
+			"sha256:" + strings.Repeat("0", 64), "", ""},
+		"URL": {spec.Image{Location: srv.URL + "/os.qcow2"}, false, "", "", ""},
+		"published": {spec.Image{Location: srv.URL + "/os.qcow2", Checksum: list}, false,
+			"sha256:" + sum, "", ""},
+		"not in the list": {spec.Image{Location: srv.URL + "/new.qcow2", Checksum: list}, false,
+			"", "", "it has no SHA-256 or SHA-512 checksum of new.qcow2"},
+		"simulated": {spec.Image{Location: "https://images.example.org/os.qcow2",
+			Checksum: "https://images.example.org/SHA256SUMS"}, true, "", "", ""},
 	} {
 		c.image.Address = "image.i"
 		s := &spec.Spec{Images: []spec.Image{c.image}}
 		wrong := fmt.Sprint(f.identify(t.Context(), s, c.simulate)["image.i"])
-		if got := s.Images[0]; got.Checksum != c.checksum || got.Digest != c.digest || c.wrong == "" && wrong != "<nil>" || !strings.Contains(wrong, c.wrong) {
+		if got := s.Images[0]; got.Checksum != c.checksum || got.Digest != c.digest ||
+			c.wrong == "" && wrong != "<nil>" || !strings.Contains(wrong, c.wrong) {
 			t.Errorf("%s: checksum %q, digest %q, %s", name, got.Checksum, got.Digest, wrong)
 		}
 	}
@@ -69,12 +74,18 @@ func TestIdentifyImages(t *testing.T) {
 	}
 
 	// What a plan needs to know is fetched, and nothing else.
-	s := &spec.Spec{Images: []spec.Image{{Address: "image.a", Location: srv.URL + "/a.raw", Format: "raw"}, {Address: "image.b", Location: srv.URL + "/b.raw", Format: "raw"}}}
+	s := &spec.Spec{
+		Images: []spec.Image{
+			{Address: "image.a", Location: srv.URL + "/a.raw", Format: "raw"},
+			{Address: "image.b", Location: srv.URL + "/b.raw", Format: "raw"},
+		},
+	}
 	raw := content
 	copy(raw, make([]byte, 8))
 	sum = fmt.Sprintf("%x", sha256.Sum256(raw))
 	plan := &wire.Plan{Errors: []wire.Message{{Code: planner.CodeImageUnknown, Address: "image.b"}}}
-	if !f.fetchUnknown(t.Context(), s, s.Images, plan) || s.Images[0].Digest != "" || s.Images[1].Digest != "sha256:"+sum || fetched != 1 {
+	if !f.fetchUnknown(t.Context(), s, s.Images, plan) || s.Images[0].Digest != "" ||
+		s.Images[1].Digest != "sha256:"+sum || fetched != 1 {
 		t.Errorf("after %d downloads: %+v", fetched, s.Images)
 	}
 }

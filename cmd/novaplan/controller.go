@@ -94,7 +94,9 @@ func whyReadOnly(p place) string {
 
 // newWriter opens the record for this process alone and returns a controller that can change things. It is handed to
 // prepare before other processes can ask it.
-func newWriter(ctx context.Context, p place, begin cluster.Options, opts reconcile.Options, prepare ...func(*controller)) (*controller, error) {
+func newWriter(
+	ctx context.Context, p place, begin cluster.Options, opts reconcile.Options, prepare ...func(*controller),
+) (*controller, error) {
 	begin.Create, begin.Mode = true, p.mode()
 	node, err := cluster.Open(ctx, p.record(), begin)
 	if err != nil {
@@ -126,7 +128,8 @@ func newController(rec reconcile.Record, w *world, opts reconcile.Options, p pla
 	opts.Log, opts.Sizes = slog.New(slog.DiscardHandler), w.sizes
 	st := rec.State()
 	c := &controller{
-		Controller: reconcile.New(rec, w.driver, opts), record: rec, world: w, pipe: client.NewPipe(), ended: make(chan error, 1),
+		Controller: reconcile.New(rec, w.driver, opts), record: rec, world: w, pipe: client.NewPipe(),
+		ended: make(chan error, 1),
 		identity: wire.Identity{
 			Version: version, PID: os.Getpid(), Command: p.command,
 			Mode: string(st.Mode), Cluster: st.ClusterID, Fleet: st.Fleet,

@@ -35,7 +35,8 @@ and backups go too, and the hosts are given back. Type the fleet's name to confi
 			case !flags.purges && flags.named != "":
 				return usage(cmd, "-confirm is about -purge")
 			case flags.purges && len(flags.target)+len(flags.exclude) > 0:
-				return usage(cmd, "-purge ends the whole fleet; destroy -target and then novaplan trash purge ADDRESS end a part of it")
+				return usage(cmd, "-purge ends the whole fleet; destroy -target and then novaplan trash purge "+
+					"ADDRESS end a part of it")
 			case flags.purges && flags.named == "" && flags.approve:
 				return usage(cmd, "-purge wants the fleet's name typed; for scripts: -confirm NAME")
 			}
@@ -51,26 +52,33 @@ and backups go too, and the hosts are given back. Type the fleet's name to confi
 // withoutTrash leaves out of a plan that hosts stay claimed for their trash: that goes next.
 func withoutTrash(p *wire.Plan) *wire.Plan {
 	shown := *p
-	shown.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool { return m.Code == planner.CodeHostHoldsTrash })
+	shown.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool {
+		return m.Code == planner.CodeHostHoldsTrash
+	})
 	return &shown
 }
 
 // askPurge has somebody type the fleet's name before all of it is deleted for good.
 func (a *applying) askPurge(ctx context.Context) error {
-	if level := a.p.session.identity.Level; a.p.session.local == nil && level < state.LevelContent { // found out later, everything would be terminated by then
-		return fmt.Errorf("-purge: not every member of the cluster can do that yet (the record is at level %d, this needs level %d): update them first", level, state.LevelContent)
+	// found out later, everything would be terminated by then
+	if level := a.p.session.identity.Level; a.p.session.local == nil && level < state.LevelContent {
+		return fmt.Errorf("-purge: not every member of the cluster can do that yet (the record is at level %d, "+
+			"this needs level %d): update them first", level, state.LevelContent)
 	}
 	s, err := a.p.session.Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("All of fleet %s is deleted for good: %s, %s, %s, and %s in the trash. Nothing brings that back.", a.p.session.identity.Fleet,
-		render.Count(a.p.plan.Summary.Existing, "instance"), render.Count(len(s.Volumes), "volume"), render.Count(len(s.Snapshots), "snapshot"),
+	what := fmt.Sprintf("All of fleet %s is deleted for good: %s, %s, %s, and %s in the trash. "+
+		"Nothing brings that back.", a.p.session.identity.Fleet,
+		render.Count(a.p.plan.Summary.Existing, "instance"), render.Count(len(s.Volumes), "volume"),
+		render.Count(len(s.Snapshots), "snapshot"),
 		render.Count(len(s.Trash), "thing"))
 	return a.c.confirmName(ctx, a.p.session.identity.Fleet, a.flags.named, what)
 }
 
-// purgeAll deletes what a destroy has left in the trash, with the snapshots that outlive instances, and lets the hosts go.
+// purgeAll deletes what a destroy has left in the trash, with the snapshots that outlive instances, and lets the hosts
+// go.
 func (a *applying) purgeAll(ctx context.Context) error {
 	s, err := a.p.session.Status(ctx, wire.StatusRequest{})
 	if err != nil {

@@ -61,7 +61,8 @@ func (c *cli) showDifference(d *wire.Difference) error {
 			return err
 		}
 		for _, a := range b.Attributes {
-			if _, err := fmt.Fprintf(c.Out, "    %s: %s -> %s\n", a.Name, orNone(printable(a.Old)), orNone(printable(a.New))); err != nil {
+			if _, err := fmt.Fprintf(c.Out, "    %s: %s -> %s\n",
+				a.Name, orNone(printable(a.Old)), orNone(printable(a.New))); err != nil {
 				return err
 			}
 		}

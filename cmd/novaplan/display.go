@@ -28,7 +28,8 @@ func (c *cli) display(ctx context.Context, address, listen string, open opener) 
 	fmt.Fprintln(c.Out, listener.Addr())
 	c.note("A VNC viewer that connects there sees the display of %s. Ctrl-C ends it.", address)
 	if others != "" {
-		c.note("%s has it open too. Connect as a shared viewer (vncviewer -Shared), or the display hangs up on them.", others)
+		c.note("%s has it open too. Connect as a shared viewer (vncviewer -Shared), or the display hangs up on them.",
+			others)
 	}
 	var viewers sync.WaitGroup
 	defer viewers.Wait()

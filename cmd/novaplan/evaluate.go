@@ -71,7 +71,8 @@ func newEvaluate(c *cli) *cobra.Command {
 			return c.evaluate(cmd.Context(), dir)
 		},
 	}
-	cmd.Flags().StringVar(&dir, "dir", "", "the `DIR` of the spec, for who looks at processes; what counts is the request on standard input")
+	cmd.Flags().StringVar(&dir,
+		"dir", "", "the `DIR` of the spec, for who looks at processes; what counts is the request on standard input")
 	return cmd
 }
 

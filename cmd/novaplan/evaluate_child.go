@@ -25,7 +25,9 @@ import (
 // evaluateApart evaluates the folder dir in a child process. What is wrong with the spec is in the evaluation, a
 // limit that it exceeds included; an error says that there was no evaluation at all. The returned spec is nil unless
 // the folder is without mistakes. Its secrets are plain.
-func (f *specFlags) evaluateApart(ctx context.Context, c *cli, dir string, limits evaluationLimits) (*evaluation, *spec.Spec, error) {
+func (f *specFlags) evaluateApart(
+	ctx context.Context, c *cli, dir string, limits evaluationLimits,
+) (*evaluation, *spec.Spec, error) {
 	opts, err := f.options(c)
 	if err != nil {
 		return nil, nil, err
@@ -152,8 +154,8 @@ func (r *evaluationRequest) limitHit(ctx context.Context, err error, said string
 }
 
 // saysNoMemory reports whether a process ended because the kernel gave it no more memory, in the words of Go's runtime,
-// of the C library, or of the race detector's. Go's garbage collector doesn't look whether it got what it asked for: the
-// runtime itself then breaks off, which reads otherwise than a mistake in our code does.
+// of the C library, or of the race detector's. Go's garbage collector doesn't look whether it got what it asked for:
+// the runtime itself then breaks off, which reads otherwise than a mistake in our code does.
 func saysNoMemory(said string) bool {
 	return slices.ContainsFunc([]string{
 		"out of memory", "cannot allocate memory", "failed to allocate",

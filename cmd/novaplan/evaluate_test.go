@@ -135,11 +135,14 @@ instance "web" {
 		limits evaluationLimits
 		want   string
 	}{
-		"CPU":    {smallFleet + loop + instances, evaluationLimits{MemoryMiB: 4096, CPUSeconds: 1}, "limited to 1 s of CPU time"},
-		"memory": {smallFleet + instances, evaluationLimits{MemoryMiB: 24, CPUSeconds: 60}, "limited to 24 MiB of memory"},
+		"CPU": {smallFleet + loop + instances, evaluationLimits{MemoryMiB: 4096, CPUSeconds: 1},
+			"limited to 1 s of CPU time"},
+		"memory": {smallFleet + instances, evaluationLimits{MemoryMiB: 24, CPUSeconds: 60},
+			"limited to 24 MiB of memory"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			doc, s := evaluateIt(t, &cli{Err: &bytes.Buffer{}}, makeFolder(t, map[string]string{"f.np.hcl": c.spec}), c.limits)
+			doc, s := evaluateIt(t, &cli{Err: &bytes.Buffer{}}, makeFolder(t, map[string]string{"f.np.hcl": c.spec}),
+				c.limits)
 			if s != nil || !strings.Contains(doc.Text, c.want) {
 				t.Errorf("want %q, got a spec: %v, %q", c.want, s != nil, doc.Text)
 			}
@@ -176,9 +179,10 @@ func TestEvaluationEndsWithItsContext(t *testing.T) {
 func TestEvaluationHasNoEnvironment(t *testing.T) {
 	t.Setenv("NOVAPLAN_TOKEN", "hunter2")
 	child := (&evaluationRequest{Dir: "/fleet", Limits: defaultEvaluation}).command(t.Context())
-	if diff := cmp.Diff([]string{"GOTRACEBACK=none", "PATH=/nonexistent"}, child.Environ(), cmpopts.IgnoreSliceElements(func(v string) bool {
-		return strings.HasPrefix(v, "PWD=") // of Dir
-	})); diff != "" || child.Dir != "/" {
+	if diff := cmp.Diff([]string{"GOTRACEBACK=none", "PATH=/nonexistent"}, child.Environ(),
+		cmpopts.IgnoreSliceElements(func(v string) bool {
+			return strings.HasPrefix(v, "PWD=") // of Dir
+		})); diff != "" || child.Dir != "/" {
 		t.Errorf("in %s, %s", child.Dir, diff)
 	}
 }
@@ -208,7 +212,8 @@ func BenchmarkEvaluateApart(b *testing.B) {
 		b.Fatal(err)
 	}
 	for b.Loop() {
-		if _, s, err := (&specFlags{}).evaluateApart(b.Context(), &cli{Err: &bytes.Buffer{}}, dir, defaultEvaluation); err != nil || s == nil {
+		if _, s, err := (&specFlags{}).evaluateApart(b.Context(), &cli{Err: &bytes.Buffer{}}, dir,
+			defaultEvaluation); err != nil || s == nil {
 			b.Fatal(err)
 		}
 	}

@@ -56,7 +56,8 @@ Each event has a number. With -after it goes on where somebody stopped, without 
 	cmd.Flags().BoolVar(&simulate, "simulate", false, "of the folder's simulation")
 	cmd.Flags().BoolVarP(&flags.follow, "follow", "f", false, "go on with what happens, until Ctrl-C")
 	cmd.Flags().Int64Var(&flags.after, "after", -1, "all after the event with this `NUMBER`")
-	cmd.Flags().IntVar(&flags.limit, "limit", 100, "without -after: the newest so many; 0: only what happens from now on")
+	cmd.Flags().IntVar(&flags.limit, "limit", 100,
+		"without -after: the newest so many; 0: only what happens from now on")
 	cmd.Flags().BoolVar(&flags.progress, "progress", false, "follow, and say how far operations are")
 	cmd.Flags().BoolVar(&flags.json, "json", false, "one JSON object a line")
 	return cmd
@@ -84,7 +85,8 @@ func (c *cli) events(ctx context.Context, s *session, about spec.Address, flags 
 	switch {
 	case ctx.Err() != nil:
 		return nil // that is how it ends
-	case !s.remote && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || platform.IsErrno(err, syscall.ECONNRESET)):
+	case !s.remote &&
+		(errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || platform.IsErrno(err, syscall.ECONNRESET)):
 		c.note("The novaplan that worked here has ended.")
 		return nil
 	}

@@ -76,7 +76,8 @@ func addressOf(cmd *cobra.Command, text string, kinds ...string) (string, error)
 		return "", usage(cmd, err.Error())
 	}
 	if !slices.Contains(kinds, a.Kind()) {
-		return "", usage(cmd, fmt.Sprintf("%s is no %s; want an address such as instance.web[0]", a, strings.Join(kinds, " and no ")))
+		return "", usage(cmd,
+			fmt.Sprintf("%s is no %s; want an address such as instance.web[0]", a, strings.Join(kinds, " and no ")))
 	}
 	return string(a), nil
 }

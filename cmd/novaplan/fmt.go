@@ -24,7 +24,8 @@ func newFmt(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fmt [DIR|FILE]... | -",
 		Short: "Lay out spec files in the usual style",
-		Long:  "Fmt rewrites spec and variable files in the usual layout and prints the names of those that it changed.\nWith - it reads standard input and writes standard output. Nothing is fetched or evaluated.",
+		Long: "Fmt rewrites spec and variable files in the usual layout and prints the names of those that it " +
+			"changed.\nWith - it reads standard input and writes standard output. Nothing is fetched or evaluated.",
 		Example: `  novaplan fmt -recursive
   novaplan fmt -check -diff    # for CI: exit code 3 when something is not laid out
   novaplan fmt - < web.np.hcl`,

@@ -29,10 +29,14 @@ type specFlags struct {
 }
 
 func (f *specFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&f.vars, "var", nil, "value of a variable, as `NAME=VALUE`; again for more (also NOVAPLAN_VAR_name)")
-	cmd.Flags().StringArrayVar(&f.varFiles, "var-file", nil, "`FILE` of values of variables; again for more, the last one wins")
-	cmd.Flags().IntVar(&f.limits.MemoryMiB, "max-memory", defaultEvaluation.MemoryMiB, "memory for evaluating the spec, in MiB")
-	cmd.Flags().IntVar(&f.limits.CPUSeconds, "max-cpu", defaultEvaluation.CPUSeconds, "processor time for evaluating the spec, in seconds")
+	cmd.Flags().StringArrayVar(&f.vars, "var", nil,
+		"value of a variable, as `NAME=VALUE`; again for more (also NOVAPLAN_VAR_name)")
+	cmd.Flags().StringArrayVar(&f.varFiles, "var-file", nil,
+		"`FILE` of values of variables; again for more, the last one wins")
+	cmd.Flags().IntVar(&f.limits.MemoryMiB, "max-memory", defaultEvaluation.MemoryMiB,
+		"memory for evaluating the spec, in MiB")
+	cmd.Flags().IntVar(&f.limits.CPUSeconds, "max-cpu", defaultEvaluation.CPUSeconds,
+		"processor time for evaluating the spec, in seconds")
 	for _, name := range limitFlags { // few folders need them, and the message about a limit names them
 		cmd.Flags().Lookup(name).Hidden = true
 	}
@@ -43,13 +47,15 @@ var limitFlags = []string{"max-memory", "max-cpu"}
 
 func (f *specFlags) evaluation() evaluationLimits {
 	l := f.limits
-	l.MemoryMiB, l.CPUSeconds = cmp.Or(l.MemoryMiB, defaultEvaluation.MemoryMiB), cmp.Or(l.CPUSeconds, defaultEvaluation.CPUSeconds)
+	l.MemoryMiB, l.CPUSeconds = cmp.Or(l.MemoryMiB, defaultEvaluation.MemoryMiB),
+		cmp.Or(l.CPUSeconds, defaultEvaluation.CPUSeconds)
 	return l
 }
 
 func (f *specFlags) addSimulate(cmd *cobra.Command) {
 	f.add(cmd)
-	cmd.Flags().BoolVar(&f.simulate, "simulate", false, "on simulated hosts, with a record of their own: nothing real is touched")
+	cmd.Flags().BoolVar(&f.simulate, "simulate", false,
+		"on simulated hosts, with a record of their own: nothing real is touched")
 }
 
 func (f *specFlags) options(c *cli) (lang.Options, error) {
@@ -80,16 +86,20 @@ func (f *specFlags) load(ctx context.Context, c *cli, dir string) (*lang.Folder,
 	return folder, nil
 }
 
-// noFolder says what somebody may have meant who names something else where a folder belongs; nil when there is nothing to say.
+// noFolder says what somebody may have meant who names something else where a folder belongs; nil when there is nothing
+// to say.
 func noFolder(dir string) error {
 	info, err := os.Stat(dir)
 	if err == nil && !info.IsDir() {
 		return fmt.Errorf("%s is a file; name the folder it is in", dir)
 	}
-	if a, wrong := spec.ParseAddress(requote(dir)); errors.Is(err, fs.ErrNotExist) && wrong == nil && a.Kind() == "instance" {
+	if a, wrong := spec.ParseAddress(requote(dir)); errors.Is(err, fs.ErrNotExist) && wrong == nil &&
+		a.Kind() == "instance" {
 		return &wire.Error{
 			Code: "usage", Message: fmt.Sprintf("%s is no folder but an address", dir),
-			Detail: []string{fmt.Sprintf("novaplan explain '%s' is about one instance; -target '%s' plans for it alone.", a, a)},
+			Detail: []string{
+				fmt.Sprintf("novaplan explain '%s' is about one instance; -target '%s' plans for it alone.", a, a),
+			},
 		}
 	}
 	return nil

@@ -14,7 +14,8 @@ func newGraph(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "graph [DIR]",
 		Short: "Draw what refers to what, in DOT",
-		Long:  "Graph writes the blocks of the spec and their references, or with -plan the operations of the plan and their order,\nfor Graphviz.",
+		Long: "Graph writes the blocks of the spec and their references, or with -plan the operations of the plan " +
+			"and their order,\nfor Graphviz.",
 		Example: `  novaplan graph | dot -Tsvg > spec.svg
   novaplan graph -plan -simulate | dot -Tsvg > plan.svg`,
 		Args: atMost(1, "one folder"),

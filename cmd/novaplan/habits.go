@@ -11,7 +11,8 @@ func elsewhere(name string) string {
 	case "output", "outputs":
 		return "apply ends with the outputs; novaplan apply with nothing to do only shows them"
 	case "import", "adopt":
-		return "what novaplan didn't create it doesn't touch; novaplan takeover rebuilds a lost record of its own guests"
+		return "what novaplan didn't create it doesn't touch; novaplan takeover rebuilds a lost record of its " +
+			"own guests"
 	case "drain", "evacuate", "cordon", "uncordon", "undrain", "enable", "disable":
 		return `write mode = "drain", "cordon" or "active" in the block of the host, then novaplan apply`
 	case "live-migration", "move", "mv":

@@ -80,7 +80,8 @@ func (c *cli) showRevisions(revs *wire.Revisions, asJSON bool) error {
 		if r.InForce {
 			number += " *"
 		}
-		t.Row(number, r.At.Local().Format(timeFormat), printable(r.By), printable(shortCommit(r.Commit)), printable(r.Message))
+		t.Row(number, r.At.Local().Format(timeFormat), printable(r.By), printable(shortCommit(r.Commit)),
+			printable(r.Message))
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
 	return err
@@ -93,7 +94,8 @@ func (c *cli) showEvents(h *wire.History, asJSON bool) error {
 	var t render.Table
 	t.Row("EVENT", "WHEN", "KIND", "WHAT", "BY", "FROM")
 	for _, e := range h.Events {
-		t.Row(fmt.Sprint(e.Seq), e.At.Local().Format(timeFormat), printable(e.Kind), eventText(&e), printable(e.By), printable(e.From))
+		t.Row(fmt.Sprint(e.Seq), e.At.Local().Format(timeFormat), printable(e.Kind), eventText(&e), printable(e.By),
+			printable(e.From))
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
 	return err

@@ -41,8 +41,8 @@ func (c *cli) checkImages(ctx context.Context, p *planned) error {
 	return c.diagnose(p.folder, diags)
 }
 
-// missingForRebuilds warns of image files that aren't there and that instances are to be rebuilt from. A simulation needs
-// no file, so a mistyped source looks like another image to it.
+// missingForRebuilds warns of image files that aren't there and that instances are to be rebuilt from. A simulation
+// needs no file, so a mistyped source looks like another image to it.
 func missingForRebuilds(p *planned) hcl.Diagnostics {
 	rebuilt, used := map[string]bool{}, map[spec.Address]bool{}
 	for i := range p.plan.Changes {
@@ -64,7 +64,8 @@ func missingForRebuilds(p *planned) hcl.Diagnostics {
 		if _, err := os.Stat(image.Location); errors.Is(err, fs.ErrNotExist) {
 			diags = diags.Append(&hcl.Diagnostic{
 				Severity: hcl.DiagWarning, Summary: "Image file is missing",
-				Detail:  image.Location + " isn't there. Simulated instances are rebuilt all the same: check the spelling.",
+				Detail: image.Location +
+					" isn't there. Simulated instances are rebuilt all the same: check the spelling.",
 				Subject: p.folder.Locate(image.Address, "source"),
 			})
 		}
@@ -91,13 +92,15 @@ func smallFlavors(p *planned) hcl.Diagnostics {
 	for i := range p.spec.Instances {
 		in := &p.spec.Instances[i]
 		flavor, need, pair := flavors[in.Flavor], needs[in.Image], [2]spec.Address{in.Image, in.Flavor}
-		if flavor == nil || flavor.Disk == 0 || int64(flavor.Disk)<<20 >= need || said[pair] || !built[string(in.Address)] {
+		if flavor == nil || flavor.Disk == 0 || int64(flavor.Disk)<<20 >= need || said[pair] ||
+			!built[string(in.Address)] {
 			continue
 		}
 		said[pair] = true
 		diags = diags.Append(&hcl.Diagnostic{
 			Severity: hcl.DiagError, Summary: "Flavor too small",
-			Detail:  fmt.Sprintf("%s needs a root disk of %d MiB, %s has %d MiB.", in.Image, (need+1<<20-1)>>20, in.Flavor, flavor.Disk),
+			Detail: fmt.Sprintf("%s needs a root disk of %d MiB, %s has %d MiB.",
+				in.Image, (need+1<<20-1)>>20, in.Flavor, flavor.Disk),
 			Subject: p.folder.Locate(in.Address, "flavor"),
 		})
 	}

@@ -39,11 +39,12 @@ func TestPlanRefusesBadImages(t *testing.T) {
 	}{
 		"good":           {good, "", "", "", true},
 		"right checksum": {good, fmt.Sprintf("sha256:%x", sha256.Sum256(good)), "", "", true},
-		"wrong checksum": {good, "sha256:" + strings.Repeat("0", 64), "wrong checksum: want sha256:000", `checksum = "sha256`, false},
-		"cut off":        {good[:130], "", "the file is cut off", `source = "a.qcow2"`, true},
-		"raw":            {[]byte("no qcow2 at all"), "", "not a qcow2 file", `source = "a.qcow2"`, true},
-		"backing file":   {qcow2Header(true), "", "flatten it", `source = "a.qcow2"`, true},
-		"missing":        {nil, "", "a.qcow2: no such file or directory", `source = "a.qcow2"`, false},
+		"wrong checksum": {good, "sha256:" + strings.Repeat("0", 64), "wrong checksum: want sha256:000",
+			`checksum = "sha256`, false},
+		"cut off":      {good[:130], "", "the file is cut off", `source = "a.qcow2"`, true},
+		"raw":          {[]byte("no qcow2 at all"), "", "not a qcow2 file", `source = "a.qcow2"`, true},
+		"backing file": {qcow2Header(true), "", "flatten it", `source = "a.qcow2"`, true},
+		"missing":      {nil, "", "a.qcow2: no such file or directory", `source = "a.qcow2"`, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -61,9 +62,13 @@ func TestPlanRefusesBadImages(t *testing.T) {
 			}
 			var said bytes.Buffer
 			c := &cli{Err: &said}
-			p := &planned{folder: folder, spec: folder.Spec, plan: &wire.Plan{Changes: []wire.Change{{Address: "image.a", Action: "upload"}}}}
+			p := &planned{
+				folder: folder, spec: folder.Spec,
+				plan: &wire.Plan{Changes: []wire.Change{{Address: "image.a", Action: "upload"}}},
+			}
 			err := c.checkImages(t.Context(), p)
-			if (err != nil) != (tt.want != "") || !strings.Contains(said.String(), tt.want) || !strings.Contains(said.String(), tt.line) {
+			if (err != nil) != (tt.want != "") || !strings.Contains(said.String(), tt.want) ||
+				!strings.Contains(said.String(), tt.line) {
 				t.Errorf("%v, said %q; want %q at %q", err, said.String(), tt.want, tt.line)
 			}
 			if found := inspectImages(folder).HasErrors(); found != (tt.want != "" && tt.brief) {
@@ -98,12 +103,19 @@ instance "web" {
 		t.Fatal(diags)
 	}
 	for action, want := range map[string]int{"create": 1, "stop": 0} { // what exists has the disk that it has
-		p := &planned{folder: folder, spec: folder.Spec, plan: &wire.Plan{Changes: []wire.Change{{Address: "instance.web[0]", Action: action}, {Address: "instance.web[1]", Action: action}}}}
+		p := &planned{
+			folder: folder, spec: folder.Spec, plan: &wire.Plan{
+				Changes: []wire.Change{
+					{Address: "instance.web[0]", Action: action}, {Address: "instance.web[1]", Action: action},
+				},
+			},
+		}
 		found := smallFlavors(p)
 		if len(found) != want {
 			t.Fatalf("%s: %v", action, found)
 		}
-		if want > 0 && (found[0].Subject.Start.Line != 9 || !strings.Contains(found[0].Detail, "image.a needs a root disk of 1024 MiB, flavor.small has 1023 MiB")) {
+		if want > 0 && (found[0].Subject.Start.Line != 9 ||
+			!strings.Contains(found[0].Detail, "image.a needs a root disk of 1024 MiB, flavor.small has 1023 MiB")) {
 			t.Errorf("%v", found)
 		}
 	}

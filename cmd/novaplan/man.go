@@ -19,7 +19,8 @@ func newMan(root *cobra.Command) *cobra.Command {
 				return err
 			}
 			root.DisableAutoGenTag = true
-			if err := doc.GenManTree(root, &doc.GenManHeader{Title: "NOVAPLAN", Section: "1", Source: "novaplan " + version}, args[0]); err != nil {
+			if err := doc.GenManTree(root, &doc.GenManHeader{Title: "NOVAPLAN", Section: "1",
+				Source: "novaplan " + version}, args[0]); err != nil {
 				return fmt.Errorf("manual pages: %w", err)
 			}
 			return nil

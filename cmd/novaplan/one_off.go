@@ -40,7 +40,8 @@ func (c *cli) oneOff(use, short string, fill func(*wire.Ask)) *cobra.Command {
 	}
 	flags.specFlags.add(cmd)
 	flags.addRevisit(cmd)
-	cmd.Flags().BoolVar(&flags.applied, "as-applied", false, "go by the spec that was applied last, whatever the files here say")
+	cmd.Flags().BoolVar(&flags.applied, "as-applied", false,
+		"go by the spec that was applied last, whatever the files here say")
 	return cmd
 }
 
@@ -57,7 +58,8 @@ func (f *applyFlags) meant(plan *wire.Plan) bool {
 	}
 	touched := map[string]bool{}
 	for i := range plan.Changes {
-		if a := plan.Changes[i].Address; strings.HasPrefix(a, "instance") && (plan.Changes[i].Action != "continue" || plan.Changes[i].Interrupts) {
+		if a := plan.Changes[i].Address; strings.HasPrefix(a, "instance") &&
+			(plan.Changes[i].Action != "continue" || plan.Changes[i].Interrupts) {
 			touched[a] = true
 		}
 	}

@@ -30,10 +30,14 @@ func explainOpen(err error, p place, writing bool) error {
 		e.Detail = []string{"Wait for it to end."}
 	case !writing && errors.Is(err, os.ErrPermission):
 		e.Message = fmt.Sprintf("%s can't be read by %s", record, me)
-		e.Detail = []string{"It belongs to who applied first. Run novaplan as that user, or give the folder away with chown -R."}
+		e.Detail = []string{
+			"It belongs to who applied first. Run novaplan as that user, or give the folder away with chown -R.",
+		}
 	case errors.Is(err, cluster.ErrReadOnly), errors.Is(err, os.ErrPermission), platform.IsErrno(err, syscall.EROFS):
 		e.Message = record + " can't be written to"
-		e.Detail = []string{"novaplan plan and status work all the same. To apply, make the folder writable for " + me + "."}
+		e.Detail = []string{
+			"novaplan plan and status work all the same. To apply, make the folder writable for " + me + ".",
+		}
 	case errors.Is(err, syscall.ENOTDIR):
 		e.Message = filepath.Join(p.dir, ".novaplan") + " isn't a folder"
 		e.Detail = []string{"The record of this fleet is kept there. Move away what is there now."}
@@ -48,8 +52,11 @@ func explainOpen(err error, p place, writing bool) error {
 	case errors.Is(err, state.ErrNewer):
 		e.Detail = []string{"This is novaplan " + version + ". Nothing was changed."}
 	case errors.Is(err, cluster.ErrMode):
-		e.Message = fmt.Sprintf("the record in %s is of %s hosts, this spec is for %s ones", record, otherMode(p), p.mode())
-		e.Detail = []string{"Is this the right folder? A simulation is kept apart in .novaplan/sim; don't copy one over the other."}
+		e.Message = fmt.Sprintf("the record in %s is of %s hosts, this spec is for %s ones",
+			record, otherMode(p), p.mode())
+		e.Detail = []string{
+			"Is this the right folder? A simulation is kept apart in .novaplan/sim; don't copy one over the other.",
+		}
 	default:
 		return err
 	}

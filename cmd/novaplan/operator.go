@@ -20,7 +20,9 @@ machine through its socket, and needs the role admin for whatever changes someth
 	}
 	raft := &cobra.Command{Use: "raft", Short: "The members that keep the record", Args: noSubcommand, RunE: cmd.RunE}
 	raft.AddCommand(newListPeers(c), newRemovePeer(c), newTransferLeader(c))
-	snapshot := &cobra.Command{Use: "snapshot", Short: "The record as a checksummed file", Args: noSubcommand, RunE: cmd.RunE}
+	snapshot := &cobra.Command{
+		Use: "snapshot", Short: "The record as a checksummed file", Args: noSubcommand, RunE: cmd.RunE,
+	}
 	snapshot.AddCommand(newSnapshotSave(c), newSnapshotRestore(c), newSnapshotInspect(c), newSnapshotDrill(c))
 	cmd.AddCommand(raft, snapshot, newSettings(c), newMove(c), newDebug(c))
 	return cmd

@@ -44,7 +44,8 @@ what it knows.`,
 				for _, m := range missing {
 					c.note("Not in it: %s", m)
 				}
-				_, err = fmt.Fprintf(c.Out, "Wrote %s. Look through it before you send it: it names your hosts and instances.\n", path)
+				_, err = fmt.Fprintf(c.Out,
+					"Wrote %s. Look through it before you send it: it names your hosts and instances.\n", path)
 				return err
 			})
 		},
@@ -85,7 +86,8 @@ func (s *session) bundle(ctx context.Context, path string) (missing []string, er
 }
 
 func addPart(archive *tar.Writer, name string, data []byte) error {
-	if err := archive.WriteHeader(&tar.Header{Name: "novaplan-debug/" + name, Mode: 0o600, Size: int64(len(data)), ModTime: time.Now()}); err != nil {
+	if err := archive.WriteHeader(&tar.Header{Name: "novaplan-debug/" + name, Mode: 0o600, Size: int64(len(data)),
+		ModTime: time.Now()}); err != nil {
 		return err
 	}
 	_, err := archive.Write(data)

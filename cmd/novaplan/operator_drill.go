@@ -54,7 +54,8 @@ func newSnapshotDrill(c *cli) *cobra.Command {
 	cmd.Flags().StringVar(&d.key, "key", "", "`FILE` with the key of secrets: the copy that you would restore with")
 	cmd.Flags().Var((*period)(&d.maxAge), "max-age", "fail when the archive is older, such as 2h")
 	cmd.Flags().BoolVar(&d.hosts, "hosts", false, "look at the hosts too, and compare their guests with the archive")
-	cmd.Flags().StringVar(&d.simDir, "sim-dir", "", "for -hosts when they are simulated: the server's sim_dir, a `FOLDER`")
+	cmd.Flags().StringVar(&d.simDir,
+		"sim-dir", "", "for -hosts when they are simulated: the server's sim_dir, a `FOLDER`")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
 }
@@ -111,6 +112,7 @@ func (r *drillReport) write(out io.Writer) error {
 	if r.Passed {
 		verdict = "passed"
 	}
-	_, err := fmt.Fprintf(out, "%s\n%s\nThe drill %s. Nothing was changed.\n", printable(r.File), table.String(), verdict)
+	_, err := fmt.Fprintf(out, "%s\n%s\nThe drill %s. Nothing was changed.\n",
+		printable(r.File), table.String(), verdict)
 	return err
 }

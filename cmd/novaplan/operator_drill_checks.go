@@ -81,8 +81,9 @@ func (d *drill) checkArchive() drillCheck {
 	}
 	d.info = &info
 	if info.Revision == 0 {
-		return drilled(drillFailed, "nothing was applied to cluster %.8s when this was saved, so it brings no fleet back: "+
-			"name another archive", info.ClusterID)
+		return drilled(drillFailed,
+			"nothing was applied to cluster %.8s when this was saved, so it brings no fleet back: "+
+				"name another archive", info.ClusterID)
 	}
 	return drilled(drillOK, "fleet %s, revision %d, %s, %s", info.Fleet, info.Revision,
 		render.Count(info.Hosts, "host"), render.Count(info.Instances, "instance"))

@@ -13,8 +13,9 @@ import (
 	"github.com/novaplan/novaplan/internal/durable"
 )
 
-// withdrawArchive removes the archive of a move that failed, also where it failed after the archive had got its name: the folder goes
-// on, and servers that began with the archive would have a second record of the same hosts. A power cut doesn't bring it back.
+// withdrawArchive removes the archive of a move that failed, also where it failed after the archive had got its name:
+// the folder goes on, and servers that began with the archive would have a second record of the same hosts. A power cut
+// doesn't bring it back.
 func withdrawArchive(file string, cause error) error {
 	err := os.Remove(file)
 	if err == nil {
@@ -57,7 +58,8 @@ To take it back before a server was started, remove the file "moved" in .novapla
 			if err != nil {
 				return withdrawArchive(file, err)
 			}
-			_, err = fmt.Fprintf(c.Out, "Moved fleet %s, %s, to %s.\nNext: novaplan server -config server.hcl -restore %s\n",
+			_, err = fmt.Fprintf(c.Out,
+				"Moved fleet %s, %s, to %s.\nNext: novaplan server -config server.hcl -restore %s\n",
 				info.Fleet, render.Count(info.Instances, "instance"), file, file)
 			return err
 		},

@@ -66,7 +66,8 @@ func memberTable(known *wire.Members) string {
 		} else if ago >= time.Second {
 			heard = ago.Truncate(time.Second).String() + " ago"
 		}
-		t.Row(m.ID, m.Address, role, health, heard, strconv.FormatUint(m.Applied, 10), key, cmp.Or(m.Version, "?"), m.Problem)
+		t.Row(m.ID, m.Address, role, health, heard, strconv.FormatUint(m.Applied, 10), key,
+			cmp.Or(m.Version, "?"), m.Problem)
 	}
 	return t.String()
 }

@@ -122,11 +122,13 @@ func newSettingsSet(c *cli) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&f.auto, "auto-apply", "", "what of a watched folder goes without a question: all, safe or none")
+	cmd.Flags().StringVar(&f.auto,
+		"auto-apply", "", "what of a watched folder goes without a question: all, safe or none")
 	cmd.Flags().IntVar(&f.count, "max-changes", 0, "instances that may be changed without a question")
 	cmd.Flags().IntVar(&f.percent, "max-percent", 0, "the same, as a share of all instances; the larger one counts")
 	cmd.Flags().Var((*period)(&f.lifetime), "token-lifetime", "when new tokens end by default, such as 90d, or never")
-	cmd.Flags().StringToStringVar(&f.drift, "drift", nil, "what becomes of a kind of drift, as `KIND=POLICY`: mend, report, ignore or default; several after commas")
+	cmd.Flags().StringToStringVar(&f.drift, "drift", nil,
+		"what becomes of a kind of drift, as `KIND=POLICY`: mend, report, ignore or default; several after commas")
 	return cmd
 }
 

@@ -25,7 +25,9 @@ keep secrets_key elsewhere.`,
 		Args:    exactly("the file to write"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.atOperator(cmd, func(s *session) error {
-				info, err := saveArchive(args[0], force, func(w io.Writer) error { return s.SaveSnapshot(cmd.Context(), w) })
+				info, err := saveArchive(args[0], force, func(w io.Writer) error {
+					return s.SaveSnapshot(cmd.Context(), w)
+				})
 				if err != nil {
 					return err
 				}

@@ -32,7 +32,8 @@ type planFlags struct {
 func (f *planFlags) add(cmd *cobra.Command) {
 	f.addSimulate(cmd)
 	cmd.Flags().StringArrayVar(&f.target, "target", nil, "only `ADDRESS` and what it needs; again for more")
-	cmd.Flags().StringArrayVar(&f.exclude, "exclude", nil, "everything but `ADDRESS` and what can't be without it; again for more")
+	cmd.Flags().StringArrayVar(&f.exclude, "exclude", nil,
+		"everything but `ADDRESS` and what can't be without it; again for more")
 	cmd.Flags().BoolVar(&f.partial, "allow-partial", false, "do what can be done of a drain that can't be completed")
 	cmd.Flags().BoolVar(&f.concise, "concise", false, "without details and reasons")
 	cmd.Flags().StringVarP(&f.output, "output", "o", "text", "`FORMAT`: text, or wide with one row for each change")
@@ -272,9 +273,11 @@ func (p *planned) seal(ctx context.Context, use keyUse) error {
 	return err
 }
 
-const loginsUnsealed = "logins in the URLs of images are recorded unsealed until all servers are upgraded and have a secrets_key"
+const loginsUnsealed = "logins in the URLs of images are recorded unsealed until all servers are upgraded and have a " +
+	"secrets_key"
 
-// inlineLogins leaves logins in their URLs for servers that can't seal them: such specs worked before there was a way to.
+// inlineLogins leaves logins in their URLs for servers that can't seal them: such specs worked before there was a way
+// to.
 func (p *planned) inlineLogins() {
 	p.unsealed = p.unsealed || p.spec.HasLogins()
 	p.spec.InlineLogins()
@@ -283,7 +286,8 @@ func (p *planned) inlineLogins() {
 // encode puts the spec into the request.
 func (p *planned) encode() error {
 	s := p.spec
-	if p.session.local == nil && p.session.identity.Level < state.LevelContent { // an older program would refuse what it doesn't know
+	// an older program would refuse what it doesn't know
+	if p.session.local == nil && p.session.identity.Level < state.LevelContent {
 		s = s.WithoutContent()
 	}
 	encoded, err := api.EncodeSpec(s)

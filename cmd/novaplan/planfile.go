@@ -22,15 +22,15 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// A saved plan is one line that says what it is, and JSON. Fields may be added to it; the format changes when one that is there
-// gets another meaning.
+// A saved plan is one line that says what it is, and JSON. Fields may be added to it; the format changes when one that
+// is there gets another meaning.
 const (
 	planFilePrefix = "novaplan-plan/"
 	planFileFormat = planFilePrefix + "3"
 )
 
-// planFile is a saved plan: what was seen, and the sealed spec that it was made of. With a server it is complete: it may be applied from
-// anywhere. Else it is for one folder, which has the record.
+// planFile is a saved plan: what was seen, and the sealed spec that it was made of. With a server it is complete: it
+// may be applied from anywhere. Else it is for one folder, which has the record.
 type planFile struct {
 	Dir      string           `json:"dir"` // of the spec, absolute
 	Simulate bool             `json:"simulate,omitempty"`
@@ -143,7 +143,8 @@ func (c *cli) openSaved(ctx context.Context, path string, opts reconcile.Options
 	}
 	if id := p.session.identity; id.Cluster != f.Cluster {
 		_ = p.session.close()
-		return nil, fmt.Errorf("%s was made for another record (cluster %s, this one is %s of fleet %q); plan again", path, f.Cluster, id.Cluster, id.Fleet)
+		return nil, fmt.Errorf("%s was made for another record (cluster %s, this one is %s of fleet %q); plan again",
+			path, f.Cluster, id.Cluster, id.Fleet)
 	}
 	return p, nil
 }
@@ -152,7 +153,9 @@ func (c *cli) openSaved(ctx context.Context, path string, opts reconcile.Options
 func checkSaved(cmd *cobra.Command) error {
 	for _, name := range []string{"target", "exclude", "destroy", "allow-partial", "simulate", "var", "var-file"} {
 		if f := cmd.Flags().Lookup(name); f != nil && f.Changed {
-			return usage(cmd, fmt.Sprintf("-%s doesn't go with a saved plan, which is carried out as it is; give it to novaplan plan -out", name))
+			return usage(cmd,
+				fmt.Sprintf("-%s doesn't go with a saved plan, which is carried out as it is; "+
+					"give it to novaplan plan -out", name))
 		}
 	}
 	return nil

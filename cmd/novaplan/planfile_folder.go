@@ -17,17 +17,22 @@ import (
 // wantsServer says where a plan goes that was made with a server, when none is named.
 func (f *planFile) wantsServer(path string) error {
 	return &wire.Error{
-		Code: api.CodeInvalid, Message: fmt.Sprintf("%s was made with the server of fleet %q (cluster %s), and none is named here", path, f.Fleet, f.Cluster),
-		Detail: []string{fmt.Sprintf("Name it with -addr or %s. The plan needs no folder: it is carried out there.", envAddr)},
+		Code: api.CodeInvalid,
+		Message: fmt.Sprintf("%s was made with the server of fleet %q (cluster %s), and none is named here",
+			path, f.Fleet, f.Cluster),
+		Detail: []string{
+			fmt.Sprintf("Name it with -addr or %s. The plan needs no folder: it is carried out there.", envAddr),
+		},
 	}
 }
 
-// folder finds the folder that a plan without a server is for: where it was made or, when that was renamed or copied, the present one or
-// that of the plan itself, if the same record is there.
+// folder finds the folder that a plan without a server is for: where it was made or, when that was renamed or copied,
+// the present one or that of the plan itself, if the same record is there.
 func (f *planFile) folder(ctx context.Context, path string) (string, error) {
 	candidates := []string{f.Dir}
 	for _, dir := range []string{".", filepath.Dir(path)} {
-		if abs, err := filepath.Abs(dir); err == nil && !slices.Contains(candidates, abs) && cluster.Exists(f.record(abs)) {
+		if abs, err := filepath.Abs(dir); err == nil && !slices.Contains(candidates, abs) &&
+			cluster.Exists(f.record(abs)) {
 			candidates = append(candidates, abs)
 		}
 	}
@@ -57,9 +62,11 @@ func (f *planFile) folder(ctx context.Context, path string) (string, error) {
 		where = "machine " + f.Machine
 	}
 	return "", &wire.Error{
-		Code: api.CodeInvalid, Message: fmt.Sprintf("%s was made for the spec in %s, which can't be reached: %v", path, f.Dir, errorOf(err)),
+		Code: api.CodeInvalid, Message: fmt.Sprintf("%s was made for the spec in %s, which can't be reached: %v",
+			path, f.Dir, errorOf(err)),
 		Detail: []string{
-			fmt.Sprintf("The record of fleet %q is beside that spec, and the plan works only with it: go to %s and run novaplan apply with this file there.", f.Fleet, where),
+			fmt.Sprintf("The record of fleet %q is beside that spec, and the plan works only with it: "+
+				"go to %s and run novaplan apply with this file there.", f.Fleet, where),
 			"A plan that was made with a server (-addr) can be applied from anywhere.",
 		},
 	}
@@ -67,8 +74,8 @@ func (f *planFile) folder(ctx context.Context, path string) (string, error) {
 
 func (f *planFile) record(dir string) string { return place{dir: dir, simulate: f.Simulate}.record() }
 
-// isFor reports whether a folder has the record of the plan. Before anything was applied there is none, and only the folder where it was
-// made is meant. Who has the record open is asked by whoever takes it.
+// isFor reports whether a folder has the record of the plan. Before anything was applied there is none, and only the
+// folder where it was made is meant. Who has the record open is asked by whoever takes it.
 func (f *planFile) isFor(ctx context.Context, dir string) (bool, error) {
 	st, err := cluster.ReadOnly(ctx, f.record(dir))
 	var locked *cluster.LockedError
@@ -86,8 +93,8 @@ func (f *planFile) isFor(ctx context.Context, dir string) (bool, error) {
 	return st.ClusterID == f.Cluster, nil
 }
 
-// imagesThere refuses a plan that brings a local image to hosts whose file is gone: what the plan holds of an image is its digest.
-// Where a server works, its members read the file.
+// imagesThere refuses a plan that brings a local image to hosts whose file is gone: what the plan holds of an image is
+// its digest. Where a server works, its members read the file.
 func (p *planned) imagesThere(path string) error {
 	if p.place.simulate || p.place.server != nil {
 		return nil
@@ -105,8 +112,11 @@ func (p *planned) imagesThere(path string) error {
 					digest = "no checksum in the spec"
 				}
 				return &wire.Error{
-					Code: api.CodeNotFound, Message: fmt.Sprintf("%s needs %s (%s, %s), which isn't there: %v", path, image.Location, image.Address, digest, errorOf(err)),
-					Detail: []string{"A plan holds no images. Put the file back, or plan again with one that there is."},
+					Code: api.CodeNotFound, Message: fmt.Sprintf("%s needs %s (%s, %s), which isn't there: %v",
+						path, image.Location, image.Address, digest, errorOf(err)),
+					Detail: []string{
+						"A plan holds no images. Put the file back, or plan again with one that there is.",
+					},
 				}
 			}
 		}

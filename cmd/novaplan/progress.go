@@ -24,7 +24,10 @@ func (a *applying) reporter() reporter {
 	if a.flags.json {
 		return jsonEvents{json.NewEncoder(a.c.Out)}
 	}
-	l := &lines{w: a.c.Err, words: wordsOf(a.p.plan), begun: map[string]bool{}, started: map[string]time.Time{}, paint: a.c.palette(a.c.Err)}
+	l := &lines{
+		w: a.c.Err, words: wordsOf(a.p.plan), begun: map[string]bool{}, started: map[string]time.Time{},
+		paint: a.c.palette(a.c.Err),
+	}
 	if f, ok := escape.Raw(a.c.Err).(*os.File); ok && term.IsTerminal(f.Fd()) && a.c.env("TERM") != "dumb" {
 		return newBars(l, f)
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// confirm asks before what may not be undone. Only a line that says yes and nothing else agrees; the end of ctx, as by Ctrl-C, ends the wait.
+// confirm asks before what may not be undone. Only a line that says yes and nothing else agrees; the end of ctx, as by
+// Ctrl-C, ends the wait.
 func (c *cli) confirm(ctx context.Context, question string, args ...any) error {
 	question = fmt.Sprintf(question, args...) + " Type yes to go on; anything else changes nothing: "
 	text, err := c.ask(ctx, question, "-auto-approve doesn't ask")
@@ -27,9 +28,9 @@ func (c *cli) confirm(ctx context.Context, question string, args ...any) error {
 	return exit(exitError)
 }
 
-// ask returns the line that somebody answers with, without white space around it. On a terminal, what was typed before the
-// question was there is no answer to it. A script may write its answers ahead, a line for each question; where nobody is there to be
-// asked, it is told what to use instead.
+// ask returns the line that somebody answers with, without white space around it. On a terminal, what was typed before
+// the question was there is no answer to it. A script may write its answers ahead, a line for each question; where
+// nobody is there to be asked, it is told what to use instead.
 func (c *cli) ask(ctx context.Context, question, instead string) (string, error) {
 	noAnswer := "(no answer: standard input is at its end; " + instead + ")"
 	if c.typed == nil {

@@ -13,7 +13,8 @@ import (
 func TestConfirm(t *testing.T) {
 	for typed, want := range map[string]error{
 		"yes\n": nil, "yes": nil, " yes \r\n": nil,
-		"yes no\n": exit(exitError), "no\n": exit(exitError), "y\n": exit(exitError), "\nyes\n": exit(exitError), "": exit(exitError),
+		"yes no\n": exit(exitError), "no\n": exit(exitError), "y\n": exit(exitError), "\nyes\n": exit(exitError),
+		"": exit(exitError),
 	} {
 		c := &cli{In: strings.NewReader(typed), Err: io.Discard}
 		if err := c.confirm(t.Context(), "Delete %d%%?", 100); !errors.Is(err, want) {

@@ -32,8 +32,8 @@ const (
 	envClientKey  = "NOVAPLAN_CLIENT_KEY"
 )
 
-// server returns how to reach the server that -addr or NOVAPLAN_ADDR names; nil when none does: the record is beside the
-// spec then.
+// server returns how to reach the server that -addr or NOVAPLAN_ADDR names; nil when none does: the record is beside
+// the spec then.
 func (c *cli) server() *client.Remote {
 	addresses := c.Addr
 	if addresses == "" {
@@ -55,7 +55,8 @@ func (c *cli) server() *client.Remote {
 	}
 }
 
-// token is the one in the environment, which often comes out of a file: with the line end of Windows, or a byte-order mark.
+// token is the one in the environment, which often comes out of a file: with the line end of Windows, or a byte-order
+// mark.
 func (c *cli) token() string {
 	text, err := textfile.Value(c.env(envToken))
 	if err != nil {
@@ -91,13 +92,18 @@ func explainServer(err error, server *client.Remote) error {
 	}
 	e = &wire.Error{
 		Code: api.CodeFailed, Message: "no server answers at " + strings.Join(server.Addresses, ", "),
-		Detail: []string{err.Error(), fmt.Sprintf("Check -addr or %s, and %s when its certificate is signed by a CA of your own.", envAddr, envCACert)},
+		Detail: []string{
+			err.Error(), fmt.Sprintf("Check -addr or %s, and %s when its certificate is signed by a CA of your own.",
+				envAddr, envCACert),
+		},
 	}
 	if address := withoutPort(server.Addresses); address != "" {
-		e.Detail = append(e.Detail, fmt.Sprintf("%s names no port, so that 443 was tried. Servers listen on 8440, unless their configuration says otherwise: %s:8440.", address, strings.TrimSuffix(address, "/")))
+		e.Detail = append(e.Detail, fmt.Sprintf("%s names no port, so that 443 was tried. Servers listen on 8440, "+
+			"unless their configuration says otherwise: %s:8440.", address, strings.TrimSuffix(address, "/")))
 	}
 	if platform.IsErrno(err, syscall.ECONNRESET) || errors.Is(err, io.EOF) {
-		e.Detail = append(e.Detail, "One without tls in its configuration is called by its socket, or with http:// before the address.")
+		e.Detail = append(e.Detail,
+			"One without tls in its configuration is called by its socket, or with http:// before the address.")
 	}
 	return e
 }
@@ -106,7 +112,8 @@ func explainServer(err error, server *client.Remote) error {
 func withoutPort(addresses []string) string {
 	for _, a := range addresses {
 		host := strings.TrimSuffix(strings.TrimPrefix(a, "https://"), "/")
-		if _, _, err := net.SplitHostPort(host); err != nil && !strings.ContainsAny(host, `/\`) && !strings.HasPrefix(host, "unix:") {
+		if _, _, err := net.SplitHostPort(host); err != nil && !strings.ContainsAny(host, `/\`) &&
+			!strings.HasPrefix(host, "unix:") {
 			return a
 		}
 	}
@@ -138,8 +145,8 @@ func (c *cli) known(ctx context.Context, why error, ask func(*client.Client) err
 	return nil
 }
 
-// inForce is for who looks at a server's fleet without a spec at hand: the one in force there counts. It is nil when there
-// is a spec, or no server.
+// inForce is for who looks at a server's fleet without a spec at hand: the one in force there counts. It is nil when
+// there is a spec, or no server.
 func (c *cli) inForce(dir string, flags *specFlags, command string) *planned {
 	server := c.server()
 	if server == nil || flags.simulate || dir != "." {

@@ -8,9 +8,10 @@ import (
 
 func newRevert(c *cli) *cobra.Command {
 	var disk string
-	cmd := c.oneOff("revert ADDRESS...", "Take rebuilds and resizes back, with what the disks held before", func(ask *wire.Ask) {
-		ask.Name = disk
-	})
+	cmd := c.oneOff("revert ADDRESS...", "Take rebuilds and resizes back, with what the disks held before",
+		func(ask *wire.Ask) {
+			ask.Name = disk
+		})
 	cmd.Long = `Revert brings back what there was before the last change of an instance's disks:
 
 - before a rebuild: the guest boots from its former root disk again, as long as the trash has that (novaplan trash says until when). What it has now

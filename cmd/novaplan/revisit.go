@@ -15,7 +15,8 @@ import (
 // addRevisit adds the flags of apply that make sense without a spec.
 func (f *applyFlags) addRevisit(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.simulate, "simulate", false, "of the folder's simulation")
-	cmd.Flags().BoolVar(&f.partial, "allow-partial", false, "do what can be done, also of a drain, without asking because of the rest")
+	cmd.Flags().BoolVar(&f.partial, "allow-partial", false,
+		"do what can be done, also of a drain, without asking because of the rest")
 	cmd.Flags().BoolVar(&f.concise, "concise", false, "without details and reasons")
 	cmd.Flags().StringVarP(&f.output, "output", "o", "text", "`FORMAT`: text, or wide with one row for each change")
 	cmd.Flags().BoolVar(&f.json, "json", false, "as JSON on standard output, see docs/plan-schema.md")
@@ -51,7 +52,8 @@ func (c *cli) revisit(cmd *cobra.Command, dir string, from wire.From, flags *app
 	if p.place.server == nil && !cluster.Exists(p.place.record()) {
 		return neverApplied(dir)
 	}
-	if p.session, err = share(ctx, p.place, cluster.Options{}, reconcile.Options{Parallelism: flags.parallel}); err != nil {
+	if p.session, err = share(ctx, p.place, cluster.Options{},
+		reconcile.Options{Parallelism: flags.parallel}); err != nil {
 		return err
 	}
 	defer p.session.close()
@@ -70,7 +72,8 @@ func (c *cli) revisit(cmd *cobra.Command, dir string, from wire.From, flags *app
 		return err
 	}
 	if from.Revision > 0 && !p.plan.Empty() {
-		c.note("\nThe files of the spec were not changed. Put them back too: the next apply of the folder would undo the rollback.")
+		c.note("\nThe files of the spec were not changed. Put them back too: the next apply of the folder would undo " +
+			"the rollback.")
 	}
 	return nil
 }
@@ -101,9 +104,11 @@ func irreversible(p *wire.Plan) []string {
 	for _, ch := range p.Changes {
 		switch ch.Action {
 		case "terminate":
-			lines = append(lines, fmt.Sprintf("%s is terminated: its disks are in the trash for a while, then they are gone", ch.Address))
+			lines = append(lines,
+				fmt.Sprintf("%s is terminated: its disks are in the trash for a while, then they are gone", ch.Address))
 		case "create":
-			lines = append(lines, fmt.Sprintf("%s is made anew: what an earlier one had on its disks doesn't come back", ch.Address))
+			lines = append(lines,
+				fmt.Sprintf("%s is made anew: what an earlier one had on its disks doesn't come back", ch.Address))
 		}
 	}
 	const most = 20
@@ -114,7 +119,9 @@ func irreversible(p *wire.Plan) []string {
 }
 
 // during runs a change of the record that needs no spec.
-func (c *cli) during(ctx context.Context, dir string, simulate bool, command string, do func(context.Context, *session) error) error {
+func (c *cli) during(
+	ctx context.Context, dir string, simulate bool, command string, do func(context.Context, *session) error,
+) error {
 	p := c.placeWithout(dir, simulate, command)
 	if p.server == nil && !cluster.Exists(p.record()) {
 		return neverApplied(dir)

@@ -52,7 +52,8 @@ func newRoot(c *cli) *cobra.Command {
 	root.SetErr(c.Err)
 	root.SetFlagErrorFunc(suggestFlag)
 	root.PersistentFlags().StringVar(&chdir, "chdir", "", "switch to `DIR` before anything else")
-	root.PersistentFlags().StringVar(&c.Addr, "addr", "", "`ADDRESS` of a server, https://HOST:PORT or the path of a socket; several after commas (also NOVAPLAN_ADDR)")
+	root.PersistentFlags().StringVar(&c.Addr, "addr", "",
+		"`ADDRESS` of a server, https://HOST:PORT or the path of a socket; several after commas (also NOVAPLAN_ADDR)")
 	root.PersistentFlags().BoolVar(&c.NoColor, "no-color", false, "no colours (also NO_COLOR, TERM=dumb)")
 	root.CompletionOptions.DisableDefaultCmd = true // ours is completion.go
 	root.AddGroup(
@@ -70,7 +71,8 @@ func newRoot(c *cli) *cobra.Command {
 	}
 	add("spec", newValidate(c), newFmt(c), newGraph(c))
 	add("fleet", newPlan(c), newApply(c), newDestroy(c), newTakeover(c), newRollback(c), newApprove(c), newWatch(c))
-	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c), newSnapshot(c), newTrash(c))
+	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
+		newSnapshot(c), newTrash(c))
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c))
 	add("server", newServer(c), newOperator(c), newTLS(c), newToken(c))
 	root.AddCommand(newVersion(c), newCompletion(c), newMan(root), newOpenAPI(c), newEvaluate(c))
@@ -100,7 +102,8 @@ func usage(cmd *cobra.Command, text string) error {
 func atMost(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > n {
-			return usage(cmd, fmt.Sprintf("too many arguments: %s takes at most %s; %q is left over", cmd.Name(), what, args[n]))
+			return usage(cmd,
+				fmt.Sprintf("too many arguments: %s takes at most %s; %q is left over", cmd.Name(), what, args[n]))
 		}
 		return nil
 	}

@@ -111,7 +111,8 @@ func (c *cli) fail(err error) {
 func (c *cli) bug(value any, stack []byte) int {
 	fmt.Fprintf(c.Err, "Error: this is a bug of novaplan %s: %v\n", version, value)
 	path := filepath.Join(os.TempDir(), fmt.Sprintf("novaplan-bug-%d.txt", os.Getpid()))
-	if err := os.WriteFile(path, fmt.Appendf(nil, "novaplan %s %s\n%v\n\n%s", version, commit, value, stack), 0o600); err == nil {
+	if err := os.WriteFile(path, fmt.Appendf(nil, "novaplan %s %s\n%v\n\n%s", version, commit, value, stack),
+		0o600); err == nil {
 		fmt.Fprintf(c.Err, "  Please report it with %s. What was under way is finished by the next apply.\n", path)
 	}
 	return exitError

@@ -29,7 +29,8 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}
-	// Whoever runs the tests under nohup has what they start ignore a closed terminal too, unless somebody listens here.
+	// Whoever runs the tests under nohup has what they start ignore a closed terminal too, unless somebody listens
+	// here.
 	if filepath.Base(os.Args[0]) != "novaplan" && signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}

@@ -27,7 +27,8 @@ func newServer(c *cli) *cobra.Command {
 		Args: atMost(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			conf, files, diags := readServerConfig(file)
-			if severity := map[bool]hcl.DiagnosticSeverity{true: hcl.DiagError, false: hcl.DiagWarning}[check]; conf != nil {
+			if severity := map[bool]hcl.DiagnosticSeverity{true: hcl.DiagError, false: hcl.DiagWarning}[check]; conf !=
+				nil {
 				diags = append(diags, conf.checkKey(severity)...)
 			}
 			if check && conf != nil {
@@ -49,7 +50,8 @@ func newServer(c *cli) *cobra.Command {
 	}
 	cmd.AddCommand(newServerKey(c))
 	cmd.Flags().StringVar(&file, "config", defaultConfig, "configuration `FILE`")
-	cmd.Flags().StringVar(&restore, "restore", "", "begin the cluster with a saved record, `FILE`; the other members join this one")
+	cmd.Flags().StringVar(&restore,
+		"restore", "", "begin the cluster with a saved record, `FILE`; the other members join this one")
 	cmd.Flags().BoolVar(&check, "check", false, "check the configuration and its certificates, start nothing")
 	return cmd
 }
@@ -67,5 +69,6 @@ func (c *serverConfig) summary() string {
 	case c.Expect == 0:
 		role = "joins others"
 	}
-	return fmt.Sprintf("server %s of fleet %s, %s (%s), %s, data in %s", c.Name, c.Fleet, c.Address, how, role, c.DataDir)
+	return fmt.Sprintf("server %s of fleet %s, %s (%s), %s, data in %s",
+		c.Name, c.Fleet, c.Address, how, role, c.DataDir)
 }

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// wrongListener says why a server can't listen on HOST:PORT; "" when it might. An empty host is everywhere, port 0 any free one.
+// wrongListener says why a server can't listen on HOST:PORT; "" when it might. An empty host is everywhere, port 0 any
+// free one.
 func wrongListener(address string) string {
 	host, port, why := splitAddress(address)
 	if why == "" {

@@ -32,7 +32,9 @@ func TestServerAddresses(t *testing.T) {
 		{"fd00::1:84400", "[fd00::1]:84400", "[fd00::1]:84400"},
 		{"https://10.0.0.1:8440", "https://", "https://"},
 	} {
-		for want, got := range map[string]string{tc.listens: wrongListener(tc.address), tc.called: wrongDestination(tc.address)} {
+		for want, got := range map[string]string{
+			tc.listens: wrongListener(tc.address), tc.called: wrongDestination(tc.address),
+		} {
 			if (want == "") != (got == "") || !strings.Contains(got, want) {
 				t.Errorf("%s: %q, want %q", tc.address, got, want)
 			}
@@ -42,7 +44,8 @@ func TestServerAddresses(t *testing.T) {
 
 func TestAddressWithoutAPort(t *testing.T) {
 	for address, want := range map[string]string{
-		"127.0.0.1": "127.0.0.1:8440", "https://alpha.example.org/": "https://alpha.example.org:8440", "[fd00::1]": "[fd00::1]:8440",
+		"127.0.0.1": "127.0.0.1:8440", "https://alpha.example.org/": "https://alpha.example.org:8440",
+		"[fd00::1]":      "[fd00::1]:8440",
 		"127.0.0.1:8440": "", "https://alpha:8440": "", "data/sock": "", "unix:sock": "",
 	} {
 		err := explainServer(syscall.ECONNREFUSED, &client.Remote{Addresses: []string{address}})
@@ -50,7 +53,8 @@ func TestAddressWithoutAPort(t *testing.T) {
 		if !errors.As(err, &e) {
 			t.Fatal(err)
 		}
-		if got := strings.Join(e.Detail, " "); strings.Contains(got, "names no port") != (want != "") || !strings.Contains(got, want) {
+		if got := strings.Join(e.Detail, " "); strings.Contains(got, "names no port") != (want != "") ||
+			!strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", address, got, want)
 		}
 	}

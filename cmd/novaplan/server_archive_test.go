@@ -98,7 +98,9 @@ func TestArchivesOnSchedule(t *testing.T) {
 
 func TestArchiveBlockMistakes(t *testing.T) {
 	_, said := config(t, "archive {\n  keep = 0\n  keep_daily = 1.5\n  interval = \"0s\"\n}\n")
-	want := []string{"1 Missing dir", "2 Wrong value for keep", "3 Wrong value for keep_daily", "4 Wrong value for interval"}
+	want := []string{
+		"1 Missing dir", "2 Wrong value for keep", "3 Wrong value for keep_daily", "4 Wrong value for interval",
+	}
 	if diff := cmp.Diff(want, said); diff != "" {
 		t.Error(diff)
 	}

@@ -22,15 +22,16 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// BenchmarkSpecEdits reports how many edits of a spec three servers plan and approve per second, and how long one takes from
-// asking for its plan to the acknowledgement. Each changes an instance, which is carried out beside the next ones. Of two
-// who edit at once the later one plans again: that is in its time.
+// BenchmarkSpecEdits reports how many edits of a spec three servers plan and approve per second, and how long one takes
+// from asking for its plan to the acknowledgement. Each changes an instance, which is carried out beside the next ones.
+// Of two who edit at once the later one plans again: that is in its time.
 func BenchmarkSpecEdits(b *testing.B) {
 	for _, clients := range []int{1, 8} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
 			addresses := threeServers(b)
 			dir := b.TempDir()
-			text := strings.ReplaceAll(strings.ReplaceAll(benchFleet, "SHARED", "true"), "count    = 10", "count    = 100")
+			text := strings.ReplaceAll(strings.ReplaceAll(benchFleet, "SHARED", "true"), "count    = 10",
+				"count    = 100")
 			if err := os.WriteFile(filepath.Join(dir, "f.np.hcl"), []byte(text), 0o600); err != nil {
 				b.Fatal(err)
 			}
@@ -109,13 +110,14 @@ func (e *editor) edit(n int) {
 			return
 		}
 		approved := false
-		err = e.api.Apply(e.b.Context(), wire.ApplyRequest{Spec: encoded, Base: p.Base, Digest: p.Digest}, func(event wire.Event) error {
-			approved = approved || event.Type == wire.EventApproved
-			if approved {
-				return errAcknowledged
-			}
-			return nil
-		})
+		err = e.api.Apply(e.b.Context(), wire.ApplyRequest{Spec: encoded, Base: p.Base, Digest: p.Digest},
+			func(event wire.Event) error {
+				approved = approved || event.Type == wire.EventApproved
+				if approved {
+					return errAcknowledged
+				}
+				return nil
+			})
 		switch {
 		case approved:
 			e.took = append(e.took, time.Since(begun))
@@ -147,7 +149,8 @@ func threeServers(b *testing.B) (sockets []string) {
 	for i, address := range addresses {
 		name := fmt.Sprintf("n%d", i+1)
 		conf := filepath.Join(dir, name+".hcl")
-		text := fmt.Sprintf("name = %q\nmode = \"sim\"\ndata_dir = %[1]q\nsim_dir = \"hosts\"\naddress = %q\nbootstrap_expect = 3\nretry_join = [\"%s\"]\n",
+		text := fmt.Sprintf("name = %q\nmode = \"sim\"\ndata_dir = %[1]q\nsim_dir = \"hosts\"\naddress = %q\n"+
+			"bootstrap_expect = 3\nretry_join = [\"%s\"]\n",
 			name, address, strings.Join(addresses, `", "`))
 		if err := os.WriteFile(conf, []byte(text), 0o600); err != nil {
 			b.Fatal(err)

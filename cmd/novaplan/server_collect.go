@@ -26,25 +26,34 @@ var (
 	descMember      = gauge("member_healthy", "Whether a member is healthy, as this one knows it.", "member")
 	descVoter       = gauge("member_voter", "Whether a member votes.", "member")
 	descContact     = gauge("member_last_contact_seconds", "Since a member was heard from; -1: never.", "member")
-	descMemberIndex = gauge("member_applied_index", "Log index of the newest command that a member has applied, as this one knows it.", "member")
-	descRevision    = gauge("revision", "Revision of the spec in force.")
-	descHosts       = gauge("hosts", "Hosts in the spec, by mode.", "mode")
-	descClaimed     = gauge("host_claimed", "Whether our claim was read back on a host.", "host")
-	descFailed      = gauge("host_failed_builds", "Failed creates on a host since the last one that worked.", "host")
-	descHostUse     = gauge("host_used", "What instances and operations under way take of a host.", "host", "resource")
-	descInstances   = gauge("instances", "Instances in the record, by phase.", "phase")
-	descOperations  = gauge("operations", "Operations in the record that haven't ended, by action and phase.", "action", "phase")
-	descQueueAge    = gauge("operation_oldest_seconds", "Age of the oldest operation that hasn't ended; 0: there is none.")
-	descPending     = gauge("plans_waiting", "Plans that wait for approval.")
-	descTrash       = gauge("trash", "Deleted instances whose disks are still kept.")
-	descDrift       = gauge("drift", "Differences from the record that have lasted, by kind and what is done about them.", "kind", "policy")
-	descCutOff      = gauge("cut_off", "Whether so many hosts are silent that this member takes itself for the one cut off.")
-	descConns       = prometheus.NewDesc(metricsPrefix+"port_connections_total", "Connections to the port, by what became of them.", []string{"result"}, nil)
-	descHalfOpen    = gauge("port_half_open", "Connections that haven't said what they want yet.")
-	descFolder      = gauge("spec_dir_refused", "Whether what spec_dir says is refused, so that an earlier spec stays in force.")
-	descRefusals    = prometheus.NewDesc(metricsPrefix+"spec_dir_refusals_total", "Times that what spec_dir says was refused.", nil, nil)
+	descMemberIndex = gauge("member_applied_index",
+		"Log index of the newest command that a member has applied, as this one knows it.", "member")
+	descRevision   = gauge("revision", "Revision of the spec in force.")
+	descHosts      = gauge("hosts", "Hosts in the spec, by mode.", "mode")
+	descClaimed    = gauge("host_claimed", "Whether our claim was read back on a host.", "host")
+	descFailed     = gauge("host_failed_builds", "Failed creates on a host since the last one that worked.", "host")
+	descHostUse    = gauge("host_used", "What instances and operations under way take of a host.", "host", "resource")
+	descInstances  = gauge("instances", "Instances in the record, by phase.", "phase")
+	descOperations = gauge("operations", "Operations in the record that haven't ended, by action and phase.",
+		"action", "phase")
+	descQueueAge = gauge("operation_oldest_seconds",
+		"Age of the oldest operation that hasn't ended; 0: there is none.")
+	descPending = gauge("plans_waiting", "Plans that wait for approval.")
+	descTrash   = gauge("trash", "Deleted instances whose disks are still kept.")
+	descDrift   = gauge("drift",
+		"Differences from the record that have lasted, by kind and what is done about them.", "kind", "policy")
+	descCutOff = gauge("cut_off",
+		"Whether so many hosts are silent that this member takes itself for the one cut off.")
+	descConns = prometheus.NewDesc(metricsPrefix+"port_connections_total",
+		"Connections to the port, by what became of them.", []string{"result"}, nil)
+	descHalfOpen = gauge("port_half_open", "Connections that haven't said what they want yet.")
+	descFolder   = gauge("spec_dir_refused",
+		"Whether what spec_dir says is refused, so that an earlier spec stays in force.")
+	descRefusals = prometheus.NewDesc(metricsPrefix+"spec_dir_refusals_total",
+		"Times that what spec_dir says was refused.", nil, nil)
 	descFolderGood  = gauge("spec_dir_good_timestamp_seconds", "When spec_dir was without mistakes last, as Unix time.")
-	descCertificate = gauge("certificate_expiry_timestamp_seconds", "When this server's certificate ends, as Unix time.")
+	descCertificate = gauge("certificate_expiry_timestamp_seconds",
+		"When this server's certificate ends, as Unix time.")
 )
 
 // Describe is empty: what there is depends on the fleet.
@@ -69,7 +78,9 @@ func (c *serverCollector) Collect(out chan<- prometheus.Metric) {
 	c.archives(out, set)
 	collectTokens(st, set)
 	stats := c.s.port.Stats()
-	for result, n := range map[string]uint64{"accepted": stats.Accepted, "failed": stats.Failed, "refused": stats.Refused} {
+	for result, n := range map[string]uint64{
+		"accepted": stats.Accepted, "failed": stats.Failed, "refused": stats.Refused,
+	} {
 		out <- prometheus.MustNewConstMetric(descConns, prometheus.CounterValue, float64(n), result)
 	}
 	set(descHalfOpen, float64(stats.HalfOpen))

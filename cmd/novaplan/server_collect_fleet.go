@@ -18,8 +18,9 @@ var (
 	descReachable = gauge("host_reachable", "Whether a host answered when it was last looked at.", "host")
 	descCapacity  = gauge("host_capacity", "What a host has, less what is reserved.", "host", "resource")
 	descLimit     = gauge("host_limit", "What may be promised of a host, with overcommit.", "host", "resource")
-	descPromised  = gauge("host_promised", "What counts against a host's limit, foreign guests too.", "host", "resource")
-	descRunning   = gauge("host_running", "What the guests that run on a host were given.", "host", "resource")
+	descPromised  = gauge("host_promised", "What counts against a host's limit, foreign guests too.",
+		"host", "resource")
+	descRunning = gauge("host_running", "What the guests that run on a host were given.", "host", "resource")
 
 	descPoolCapacity = gauge("pool_capacity_bytes", "Size of a pool, less what is reserved.", "host", "pool")
 	descPoolLimit    = gauge("pool_limit_bytes", "What may be promised of a pool.", "host", "pool")
@@ -30,7 +31,8 @@ var (
 	descStates    = gauge("instances_by_state", "Instances by what they do and should do.", "state", "wanted")
 	descFlavors   = gauge("instances_by_flavor", "Instances that are on a host, by flavor.", "flavor")
 	descDiffering = gauge("instances_differing", "Instances that are not in the state that the spec wants.")
-	descDiffers   = gauge("instance_differs", "Always 1; names an instance that is not in the state that the spec wants.",
+	descDiffers   = gauge("instance_differs",
+		"Always 1; names an instance that is not in the state that the spec wants.",
 		"address", "host", "state", "wanted")
 	descInstanceInfo = gauge("instance_info", "Always 1; where an instance is and what it does.",
 		"address", "uuid", "host", "flavor", "state")

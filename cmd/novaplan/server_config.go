@@ -134,13 +134,15 @@ func (c *configCheck) defaults() {
 
 func (c *configCheck) addresses() {
 	if why := wrongListener(c.Address); why != "" {
-		c.bad("address", "Not an address", "%q: %s. Want HOST:PORT, such as 10.0.0.1:8440; port 0 is any free one.", c.Address, why)
+		c.bad("address", "Not an address", "%q: %s. Want HOST:PORT, such as 10.0.0.1:8440; port 0 is any free one.",
+			c.Address, why)
 	} else {
 		c.listener()
 	}
 	if c.Advertise != "" {
 		if why := wrongDestination(c.Advertise); why != "" {
-			c.bad("advertise", "Not an address", "%q: %s. Want HOST:PORT, as others reach this server.", c.Advertise, why)
+			c.bad("advertise", "Not an address", "%q: %s. Want HOST:PORT, as others reach this server.",
+				c.Advertise, why)
 		}
 	}
 	for _, a := range c.RetryJoin {
@@ -159,11 +161,14 @@ func (c *configCheck) listener() {
 		c.bad("address", "Others reach this address, and there is no certificate",
 			"Plain text is for loopback only. Make certificates and name them here:\n"+
 				"  novaplan tls ca create\n  novaplan tls cert create -server NAME -ip ADDRESS\n"+
-				"  tls {\n    ca   = \"ca.pem\"\n    cert = \"server-NAME.pem\"\n    key  = \"server-NAME-key.pem\"\n  }\n"+
+				"  tls {\n    ca   = \"ca.pem\"\n    cert = \"server-NAME.pem\"\n"+
+				"    key  = \"server-NAME-key.pem\"\n  }\n"+
 				"Or let it listen on 127.0.0.1:8440.")
 	}
 	if c.Advertise == "" && (host == "" || ip != nil && ip.IsUnspecified()) {
-		c.bad("address", "No address that others can reach", "%s listens everywhere, so say which address other members and clients use: advertise = \"HOST:PORT\".", c.Address)
+		c.bad("address", "No address that others can reach",
+			"%s listens everywhere, so say which address other members and clients use: advertise = \"HOST:PORT\".",
+			c.Address)
 	}
 }
 
@@ -182,21 +187,26 @@ func (c *configCheck) certificate() {
 	id := keeper.Identity()
 	switch {
 	case id.Role != pki.Server:
-		c.bad("tls", "Not a server's certificate", "%s is for %s. Make one with novaplan tls cert create -server NAME.", c.TLS.Cert, id)
+		c.bad("tls", "Not a server's certificate", "%s is for %s. Make one with novaplan tls cert create -server NAME.",
+			c.TLS.Cert, id)
 	case id.Fleet != pki.FleetLabel(c.Fleet):
-		c.bad("tls", "A certificate of another fleet", "%s is for fleet %s, this server for fleet %s.", c.TLS.Cert, id.Fleet, c.Fleet)
+		c.bad("tls", "A certificate of another fleet", "%s is for fleet %s, this server for fleet %s.",
+			c.TLS.Cert, id.Fleet, c.Fleet)
 	case c.Name != "" && c.Name != id.Name:
-		c.bad("name", "Not the name in the certificate", "%s is for %q. Leave the name out here, or make a certificate for %q.", c.TLS.Cert, id.Name, c.Name)
+		c.bad("name", "Not the name in the certificate",
+			"%s is for %q. Leave the name out here, or make a certificate for %q.", c.TLS.Cert, id.Name, c.Name)
 	}
 	c.Name = id.Name
 	if left := time.Until(keeper.Expires()); left < renewSoon {
-		c.warn("tls", "The certificate ends soon", "%s is good until %s. Renew it with novaplan tls cert create -server %s -force; no restart is needed.",
+		c.warn("tls", "The certificate ends soon",
+			"%s is good until %s. Renew it with novaplan tls cert create -server %s -force; no restart is needed.",
 			c.TLS.Cert, keeper.Expires().Format(time.DateOnly), id.Name)
 	}
 	host, _, err := net.SplitHostPort(cmp.Or(c.Advertise, c.Address))
 	if err == nil && host != "" && !pki.Covers(keeper.Certificate(), host) {
 		c.warn("tls", "Clients can't call the server by its address",
-			"%s isn't in %s. Members don't mind; for people make it again with -ip or -dns %s and -force.", host, c.TLS.Cert, host)
+			"%s isn't in %s. Members don't mind; for people make it again with -ip or -dns %s and -force.",
+			host, c.TLS.Cert, host)
 	}
 }
 
@@ -211,13 +221,18 @@ func (c *configCheck) members() {
 	}
 	switch {
 	case c.Expect < 0 || c.Expect > mostMembers:
-		c.bad("bootstrap_expect", "Not a number of members", "%d: want 0 to %d. 0 only ever joins, 1 begins alone, 3 survives the loss of one, 5 of two.", c.Expect, mostMembers)
+		c.bad("bootstrap_expect", "Not a number of members",
+			"%d: want 0 to %d. 0 only ever joins, 1 begins alone, 3 survives the loss of one, 5 of two.",
+			c.Expect, mostMembers)
 	case c.Expect > 1 && len(c.RetryJoin) == 0:
-		c.bad("bootstrap_expect", "The others are nowhere to be found", "%d members begin together, so each must know where the others are: retry_join = [\"HOST:PORT\", ...].", c.Expect)
+		c.bad("bootstrap_expect", "The others are nowhere to be found",
+			"%d members begin together, so each must know where the others are: retry_join = [\"HOST:PORT\", ...].",
+			c.Expect)
 	case c.Expect == 0 && len(c.RetryJoin) == 0:
 		c.bad("bootstrap_expect", "Nobody to join", "With 0 this server only joins others: name them in retry_join.")
 	case c.Expect > 0 && c.Expect%2 == 0:
-		c.warn("bootstrap_expect", "An even number of members", "%d members survive the loss of no more of them than %d do.", c.Expect, c.Expect-1)
+		c.warn("bootstrap_expect", "An even number of members",
+			"%d members survive the loss of no more of them than %d do.", c.Expect, c.Expect-1)
 	}
 }
 

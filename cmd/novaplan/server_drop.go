@@ -33,7 +33,8 @@ func (c *cli) dropKeys(cmd *cobra.Command, file string, key *seal.Key, r *rotati
 			c.note("Not heard from: %s. Copy the file there before it is started again.", strings.Join(silent, ", "))
 		}
 		if older := lostWith(alone, held); older > 0 {
-			c.note("%s of older revisions can't be read any more: to roll back to those, put the old file back first.", render.Count(older, "secret"))
+			c.note("%s of older revisions can't be read any more: to roll back to those, put the old file back first.",
+				render.Count(older, "secret"))
 		}
 	}
 	kept := file + ".dropped"
@@ -69,7 +70,10 @@ func (c *cli) sealedBy(cmd *cobra.Command, dir string) (held *wire.SecretKeys, m
 	if err != nil {
 		return nil, nil, &wire.Error{
 			Code: api.CodeFailed, Message: "nobody says whether the old keys are needed",
-			Detail: []string{err.Error(), "Nothing was changed. Name a server (-addr) or a folder with a record (-dir); -force drops them without asking."},
+			Detail: []string{
+				err.Error(), "Nothing was changed. Name a server (-addr) or a folder with a record (-dir); " +
+					"-force drops them without asking.",
+			},
 		}
 	}
 	return held, members, nil
@@ -103,8 +107,8 @@ func unheard(members []wire.Member) (ids []string) {
 	return ids
 }
 
-// mayDrop refuses to drop keys that something needs which is in force, or may come into force with a word; or that a member
-// in contact seals with: what it seals next nobody else would open.
+// mayDrop refuses to drop keys that something needs which is in force, or may come into force with a word; or that a
+// member in contact seals with: what it seals next nobody else would open.
 func mayDrop(stays *seal.Key, held *wire.SecretKeys, members []wire.Member) error {
 	left := idsOf(stays)
 	var needed []string
@@ -116,13 +120,16 @@ func mayDrop(stays *seal.Key, held *wire.SecretKeys, members []wire.Member) erro
 		if k.ID == "" {
 			name = "a key that isn't there where the record is"
 		}
-		needed = append(needed, fmt.Sprintf("Sealed with %s: %s in force, %d in pending plans.", name, render.Count(k.InForce, "secret"), k.Waiting))
+		needed = append(needed, fmt.Sprintf("Sealed with %s: %s in force, %d in pending plans.",
+			name, render.Count(k.InForce, "secret"), k.Waiting))
 	}
-	advice := "Nothing was changed. novaplan apply seals the spec's secrets anew, also when nothing else changed; approve or drop pending plans."
+	advice := "Nothing was changed. novaplan apply seals the spec's secrets anew, also when nothing else changed; " +
+		"approve or drop pending plans."
 	for _, m := range members {
 		if m.Healthy && len(m.Keys) > 0 && !left[m.Keys[0]] {
 			needed = append(needed, fmt.Sprintf("Member %s still seals with key %s.", m.ID, m.Keys[0]))
-			advice = "Nothing was changed. Copy the file to all servers first, and restart those that have it as a credential; then novaplan apply."
+			advice = "Nothing was changed. Copy the file to all servers first, and restart those that have it as a " +
+				"credential; then novaplan apply."
 		}
 	}
 	if len(needed) == 0 {

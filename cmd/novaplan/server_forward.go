@@ -61,7 +61,9 @@ type unreached struct{ error }
 // Unwrap returns why.
 func (u *unreached) Unwrap() error { return u.error }
 
-func newForward(dial func(ctx context.Context, address, protocol string) (net.Conn, error), leader func() string) *forward {
+func newForward(
+	dial func(ctx context.Context, address, protocol string) (net.Conn, error), leader func() string,
+) *forward {
 	return &forward{leader: leader, asked: map[*question]struct{}{}, Transport: &http.Transport{
 		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			c, err := dial(ctx, address, protocolAPI)
@@ -117,8 +119,8 @@ type question struct {
 	end     context.CancelCauseFunc
 }
 
-// while returns a context that ends when the member at an address hasn't led for a while, or with stop. As long as there
-// is no connection, it ends as soon as another one leads: a machine that lost its power doesn't refuse any.
+// while returns a context that ends when the member at an address hasn't led for a while, or with stop. As long as
+// there is no connection, it ends as soon as another one leads: a machine that lost its power doesn't refuse any.
 func (f *forward) while(ctx context.Context, address string) (during context.Context, stop func()) {
 	during, cancel := context.WithCancelCause(ctx)
 	q := &question{address: address, left: deposedGrace, end: cancel}

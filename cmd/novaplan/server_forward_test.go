@@ -20,7 +20,9 @@ import (
 func TestForwardWaitsForTheNextLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pipe := client.NewPipe()
-		server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })}
+		server := &http.Server{
+			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) }),
+		}
 		served := make(chan error)
 		go func() { served <- server.Serve(pipe) }()
 		defer func() { server.Close(); <-served }()
@@ -42,7 +44,8 @@ func TestForwardWaitsForTheNextLeader(t *testing.T) {
 			return pipe.Dial(ctx)
 		}, leader)
 		defer f.CloseIdleConnections()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://old:1/v1/plan", strings.NewReader("the spec"))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost,
+			"https://old:1/v1/plan", strings.NewReader("the spec"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,8 +65,8 @@ func TestForwardWaitsForTheNextLeader(t *testing.T) {
 	})
 }
 
-// TestForwardGivesUpOnADeposedLeader asks a leader that takes requests and never answers, or never ends its answer. When
-// another one leads, the caller hears so and can ask that.
+// TestForwardGivesUpOnADeposedLeader asks a leader that takes requests and never answers, or never ends its answer.
+// When another one leads, the caller hears so and can ask that.
 func TestForwardGivesUpOnADeposedLeader(t *testing.T) {
 	for name, answer := range map[string]func(http.ResponseWriter){
 		"no answer":   func(http.ResponseWriter) {},
@@ -82,14 +85,17 @@ func TestForwardGivesUpOnADeposedLeader(t *testing.T) {
 				defer func() { server.Close(); <-served }()
 
 				begun := time.Now()
-				f := newForward(func(ctx context.Context, _, _ string) (net.Conn, error) { return pipe.Dial(ctx) }, func() string {
+				f := newForward(func(ctx context.Context, _, _ string) (net.Conn, error) {
+					return pipe.Dial(ctx)
+				}, func() string {
 					if time.Since(begun) < time.Minute {
 						return "alpha:1"
 					}
 					return "beta:1"
 				})
 				defer f.CloseIdleConnections()
-				req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "https://alpha:1/v1/settings", strings.NewReader("x"))
+				req, err := http.NewRequestWithContext(t.Context(), http.MethodPut,
+					"https://alpha:1/v1/settings", strings.NewReader("x"))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -98,7 +104,8 @@ func TestForwardGivesUpOnADeposedLeader(t *testing.T) {
 					_, err = io.ReadAll(resp.Body)
 					resp.Body.Close()
 				}
-				if took := time.Since(begun); !errors.Is(err, errDeposed) || took < time.Minute+deposedGrace || took > time.Minute+2*deposedGrace {
+				if took := time.Since(begun); !errors.Is(err, errDeposed) || took < time.Minute+deposedGrace ||
+					took > time.Minute+2*deposedGrace {
 					t.Errorf("after %v: %v", took, err)
 				}
 			})
@@ -134,7 +141,8 @@ func TestForwardLeavesADeadLeader(t *testing.T) {
 			return "beta:1"
 		})
 		defer f.CloseIdleConnections()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, "https://alpha:1/v1/settings", strings.NewReader("the settings"))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut,
+			"https://alpha:1/v1/settings", strings.NewReader("the settings"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -144,7 +152,8 @@ func TestForwardLeavesADeadLeader(t *testing.T) {
 		}
 		body, err := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		if took := time.Since(begun); err != nil || string(body) != "the settings" || asked != 1 || took > 2*time.Second {
+		if took := time.Since(begun); err != nil || string(body) != "the settings" || asked != 1 ||
+			took > 2*time.Second {
 			t.Errorf("after %v, asked %d times: %q, %v", took, asked, body, err)
 		}
 		time.Sleep(time.Minute) // until the first dial has ended

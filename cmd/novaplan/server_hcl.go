@@ -31,11 +31,15 @@ func readServerConfig(path string) (c *serverConfig, files map[string]*hcl.File,
 	if err != nil {
 		return nil, nil, hcl.Diagnostics{{
 			Severity: hcl.DiagError, Summary: "Can't read the configuration",
-			Detail: fmt.Sprintf("%s: %s. Name the file with -config; an empty one is enough for one server on this machine.", path, errorOf(err)),
+			Detail: fmt.Sprintf("%s: %s. Name the file with -config; an empty one is enough for one server on "+
+				"this machine.", path, errorOf(err)),
 		}}
 	}
 	if len(src) > maxConfig {
-		return nil, nil, hcl.Diagnostics{{Severity: hcl.DiagError, Summary: "Not a configuration", Detail: fmt.Sprintf("%s is larger than 1 MiB.", path)}}
+		return nil, nil, hcl.Diagnostics{
+			{Severity: hcl.DiagError, Summary: "Not a configuration",
+				Detail: fmt.Sprintf("%s is larger than 1 MiB.", path)},
+		}
 	}
 	file, diags := lang.Parse(path, src)
 	files = map[string]*hcl.File{path: file}
@@ -94,7 +98,9 @@ func configWord(field func(*serverConfig) *string, words ...string) func(*config
 }
 
 // configDuration is a duration of at least so much.
-func configDuration(least time.Duration, field func(*serverConfig) *time.Duration) func(*configReader, cty.Value) error {
+func configDuration(
+	least time.Duration, field func(*serverConfig) *time.Duration,
+) func(*configReader, cty.Value) error {
 	return func(r *configReader, v cty.Value) error {
 		d, err := lang.ParseDuration(v.AsString())
 		if err != nil {
@@ -120,15 +126,19 @@ func serverSettings() []configSetting {
 	return []configSetting{
 		{"name", cty.String, configText(func(c *serverConfig) *string { return &c.Name })},
 		{"fleet", cty.String, configText(func(c *serverConfig) *string { return &c.Fleet })},
-		{"mode", cty.String, configWord(func(c *serverConfig) *string { return (*string)(&c.Mode) }, string(state.Real), string(state.Sim))},
+		{"mode", cty.String, configWord(func(c *serverConfig) *string { return (*string)(&c.Mode) }, string(state.Real),
+			string(state.Sim))},
 		{"data_dir", cty.String, configPath(func(c *serverConfig) *string { return &c.DataDir })},
 		{"spec_dir", cty.String, configPath(func(c *serverConfig) *string { return &c.SpecDir })},
 		{"sim_dir", cty.String, configPath(func(c *serverConfig) *string { return &c.SimDir })},
 		{"secrets_key", cty.String, configPath(func(c *serverConfig) *string { return &c.SecretsKey })},
 		{"address", cty.String, configText(func(c *serverConfig) *string { return &c.Address })},
 		{"advertise", cty.String, configText(func(c *serverConfig) *string { return &c.Advertise })},
-		{"timeouts", cty.String, configWord(func(c *serverConfig) *string { return (*string)(&c.Profile) }, string(cluster.LAN), string(cluster.WAN))},
-		{"metrics", cty.String, configWord(func(c *serverConfig) *string { return &c.Metrics }, metricsForSome, metricsForAll, metricsOff)},
+		{"timeouts", cty.String, configWord(func(c *serverConfig) *string {
+			return (*string)(&c.Profile)
+		}, string(cluster.LAN), string(cluster.WAN))},
+		{"metrics", cty.String,
+			configWord(func(c *serverConfig) *string { return &c.Metrics }, metricsForSome, metricsForAll, metricsOff)},
 		{"instance_metrics", cty.String,
 			configWord(func(c *serverConfig) *string { return &c.InstanceMetrics }, instancesDiffering, instancesAll)},
 		{"bootstrap_expect", cty.Number, func(r *configReader, v cty.Value) error {
@@ -150,7 +160,8 @@ func serverSettings() []configSetting {
 		}},
 		{"request_memory", cty.String, setRequestMemory},
 		{"grace", cty.String, configDuration(0, func(c *serverConfig) *time.Duration { return &c.Grace })},
-		{"look_interval", cty.String, configDuration(leastLookInterval, func(c *serverConfig) *time.Duration { return &c.LookInterval })},
+		{"look_interval", cty.String,
+			configDuration(leastLookInterval, func(c *serverConfig) *time.Duration { return &c.LookInterval })},
 	}
 }
 
@@ -165,7 +176,8 @@ func tlsSettings() []configSetting {
 func logSettings() []configSetting {
 	return []configSetting{
 		{"level", cty.String, func(r *configReader, v cty.Value) error {
-			if err := r.c.LogLevel.UnmarshalText([]byte(v.AsString())); err != nil || r.c.LogLevel < slog.LevelDebug || r.c.LogLevel > slog.LevelError {
+			if err := r.c.LogLevel.UnmarshalText([]byte(v.AsString())); err != nil || r.c.LogLevel < slog.LevelDebug ||
+				r.c.LogLevel > slog.LevelError {
 				return fmt.Errorf("%q: want debug, info, warn or error", v.AsString())
 			}
 			return nil
@@ -208,7 +220,8 @@ func (r *configReader) read(body hcl.Body) {
 		inside := r.content(block.Body, schemaOf(tlsSettings()), tlsSettings())
 		for _, s := range tlsSettings() {
 			if inside.Attributes[s.name] == nil {
-				r.bad(block.DefRange, "Missing "+s.name, "tls wants ca (the authority's certificate), cert and key (this server's). novaplan tls makes them.")
+				r.bad(block.DefRange, "Missing "+s.name, "tls wants ca (the authority's certificate), "+
+					"cert and key (this server's). novaplan tls makes them.")
 			}
 		}
 	}
@@ -259,7 +272,9 @@ func (r *configReader) attribute(attr *hcl.Attribute, s configSetting) {
 }
 
 func (r *configReader) bad(at hcl.Range, summary, detail string, args ...any) {
-	r.diags = append(r.diags, &hcl.Diagnostic{Severity: hcl.DiagError, Summary: summary, Detail: fmt.Sprintf(detail, args...), Subject: &at})
+	r.diags = append(r.diags, &hcl.Diagnostic{
+		Severity: hcl.DiagError, Summary: summary, Detail: fmt.Sprintf(detail, args...), Subject: &at,
+	})
 }
 
 // scope is what expressions can use: the folder of systemd's credentials.

@@ -94,14 +94,16 @@ func (s *server) offered(what folderOffer) func(reconcile.Offered, error) {
 		case o.Waiting != "":
 			log.Warn("the spec waits for approval", "plan", o.Waiting, "why", o.Why)
 		default:
-			log.Info("the spec is applied", "revision", o.Revision, "operations", len(o.Operations), "request", o.Request)
+			log.Info("the spec is applied", "revision", o.Revision, "operations", len(o.Operations),
+				"request", o.Request)
 		}
 	}
 }
 
 // passing: it says nothing about the spec, and whoever leads next takes the offer up.
 func passing(err error) bool {
-	return errors.Is(err, context.Canceled) || errors.Is(err, reconcile.ErrNotLeader) || errors.Is(err, cluster.ErrNotLeader)
+	return errors.Is(err, context.Canceled) || errors.Is(err, reconcile.ErrNotLeader) ||
+		errors.Is(err, cluster.ErrNotLeader)
 }
 
 // problemOf is what keeps a spec that was offered from coming into force; "" when nothing does.

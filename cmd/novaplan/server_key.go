@@ -20,16 +20,20 @@ func (c *serverConfig) checkKey(severity hcl.DiagnosticSeverity) hcl.Diagnostics
 	case c.SecretsKey == "", errors.Is(err, fs.ErrPermission): // who checks may be somebody else than who runs it
 		return nil
 	case err == nil && info.IsDir():
-		check.say(severity, "secrets_key", "Not a key", "%s is a folder. Where a file is missing, a container's mount makes one: remove it, and put the key there.", c.SecretsKey)
+		check.say(severity, "secrets_key", "Not a key", "%s is a folder. Where a file is missing, "+
+			"a container's mount makes one: remove it, and put the key there.", c.SecretsKey)
 		return check.diags
 	}
 	switch _, err = seal.LoadFile(c.SecretsKey); {
 	case errors.Is(err, seal.ErrNoKey):
 		if _, named := c.at["secrets_key"]; named && c.Expect != 1 {
-			check.warn("secrets_key", "No key yet", "%s isn't there, and without it specs with secrets are refused. Copy it from another member; the first one is made with novaplan server key.", c.SecretsKey)
+			check.warn("secrets_key", "No key yet", "%s isn't there, and without it specs with secrets are refused. "+
+				"Copy it from another member; the first one is made with novaplan server key.", c.SecretsKey)
 		} else if c.Expect != 1 {
-			check.warn("retry_join", "No key of secrets", "Without a key that all members share, specs with user_data or other secrets are refused. "+
-				"Make one with novaplan server key -out secrets.key, copy it to every member, and name it here: secrets_key = \"secrets.key\".")
+			check.warn("retry_join", "No key of secrets",
+				"Without a key that all members share, specs with user_data or other secrets are refused. "+
+					"Make one with novaplan server key -out secrets.key, copy it to every member, and name it here: "+
+					"secrets_key = \"secrets.key\".")
 		}
 	case err != nil && !errors.Is(err, fs.ErrPermission):
 		check.say(severity, "secrets_key", "The key of secrets can't be used", "%s.", err)

@@ -182,6 +182,7 @@ func (s *server) finish(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, s.conf.Grace)
 	defer cancel()
 	if err := held.Settle(ctx, ids); err != nil {
-		s.log.Warn("operations are left to the next leader", "operations", len(runningOperations(s.node.State())), "error", err)
+		s.log.Warn("operations are left to the next leader", "operations", len(runningOperations(s.node.State())),
+			"error", err)
 	}
 }

@@ -30,7 +30,8 @@ func (m *members) Members(ctx context.Context) ([]wire.Member, error) {
 		}
 		out = append(out, wire.Member{
 			ID: k.ID, Address: k.Address, Voter: k.Voter, Leader: k.Leader, Healthy: k.Healthy, Problem: k.Problem,
-			LastContact: k.LastContact.Milliseconds(), Applied: k.Applied, Version: k.Version, Level: k.Level, Keys: k.Keys,
+			LastContact: k.LastContact.Milliseconds(), Applied: k.Applied, Version: k.Version,
+			Level: k.Level, Keys: k.Keys,
 		})
 	}
 	return out, nil
@@ -49,7 +50,10 @@ func (m *members) TransferLeadership(ctx context.Context, id string) error {
 // Save writes an archive of the record.
 func (m *members) Save(ctx context.Context, w io.Writer) (wire.Snapshot, error) {
 	info, err := m.node.Save(ctx, w)
-	return wire.Snapshot{Cluster: info.ClusterID, Fleet: info.Fleet, Index: info.Index, Term: info.Term, Level: info.Level, Bytes: info.Bytes}, err
+	return wire.Snapshot{
+		Cluster: info.ClusterID, Fleet: info.Fleet, Index: info.Index, Term: info.Term, Level: info.Level,
+		Bytes: info.Bytes,
+	}, err
 }
 
 // Restore puts an archive in the record's place.
@@ -95,8 +99,8 @@ func (s *sealer) spec(plain *spec.Spec) (*spec.Spec, error) {
 // keyLook is the time between two looks whether the file of the key has changed.
 const keyLook = 2 * time.Second
 
-// lookAtKeys keeps the names of the keys up to date until ctx ends. Who asks for them doesn't read the file: its disk may
-// hang.
+// lookAtKeys keeps the names of the keys up to date until ctx ends. Who asks for them doesn't read the file: its disk
+// may hang.
 func (s *server) lookAtKeys(ctx context.Context) {
 	for {
 		names := (*sealer)(s).names()
@@ -143,7 +147,8 @@ func (s *sealer) key() (*seal.Key, error) {
 	}
 	key, err := load(s.conf.SecretsKey)
 	if errors.Is(err, seal.ErrNoKey) {
-		return nil, fmt.Errorf("%w: make one with novaplan server key, and give all members the same (secrets_key)", err)
+		return nil, fmt.Errorf("%w: make one with novaplan server key, and give all members the same (secrets_key)",
+			err)
 	}
 	return key, err
 }

@@ -41,32 +41,40 @@ func newServerMetrics(s *server) (*serverMetrics, error) {
 	}
 	m := &serverMetrics{
 		registry: prometheus.NewRegistry(), routes: known,
-		elected: prometheus.NewCounter(prometheus.CounterOpts{Name: metricsPrefix + "leaderships_total", Help: "Times that this member became the leader."}),
+		elected: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: metricsPrefix + "leaderships_total", Help: "Times that this member became the leader.",
+		}),
 		failed: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: metricsPrefix + "operation_failures_total", Help: "Operations that failed while this member led.",
 		}),
 		plans: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: metricsPrefix + "plan_seconds", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
-			Help: "Time to compute a plan, by what for: request, offers (spec_dir), both with a look at the hosts, or drift (what could be mended).",
+			Help: "Time to compute a plan, by what for: request, offers (spec_dir), both with a look at the hosts, " +
+				"or drift (what could be mended).",
 		}, []string{"origin", "result"}),
 		calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: metricsPrefix + "request_seconds", Help: "Time to answer requests of the API; streams last as long as their readers want.",
+			Name:    metricsPrefix + "request_seconds",
+			Help:    "Time to answer requests of the API; streams last as long as their readers want.",
 			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}, []string{"route", "code"}),
 		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: metricsPrefix + "operations_total", Help: "Operations that ended while this member led, by action and phase.",
+			Name: metricsPrefix + "operations_total",
+			Help: "Operations that ended while this member led, by action and phase.",
 		}, []string{"action", "phase"}),
 		took: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: metricsPrefix + "operation_seconds", Help: "From the start of an operation to its end.", Buckets: prometheus.ExponentialBuckets(0.1, 4, 9),
+			Name: metricsPrefix + "operation_seconds", Help: "From the start of an operation to its end.",
+			Buckets: prometheus.ExponentialBuckets(0.1, 4, 9),
 		}, []string{"action"}),
 		looks: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: metricsPrefix + "host_look_seconds", Help: "Time to look at a host.", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+			Name: metricsPrefix + "host_look_seconds", Help: "Time to look at a host.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
 		}, []string{"result"}),
 		mended: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: metricsPrefix + "drift_mended_total", Help: "Differences that were approved to be mended, by kind.",
 		}, []string{"kind"}),
 	}
-	m.registry.MustRegister(m.elected, m.failed, m.plans, m.calls, m.ended, m.took, m.looks, m.mended, &serverCollector{s},
+	m.registry.MustRegister(m.elected, m.failed, m.plans, m.calls, m.ended, m.took, m.looks, m.mended,
+		&serverCollector{s},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m, nil
 }

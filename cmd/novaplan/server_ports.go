@@ -80,7 +80,9 @@ func (w *works) Observe(ctx context.Context, desired *spec.Spec) (seen *planner.
 }
 
 // Plan computes what would be done.
-func (w *works) Plan(ctx context.Context, desired *spec.Spec, opts planner.Options) (plan *planner.Plan, seen *planner.Observed, err error) {
+func (w *works) Plan(
+	ctx context.Context, desired *spec.Spec, opts planner.Options,
+) (plan *planner.Plan, seen *planner.Observed, err error) {
 	begun := time.Now()
 	err = w.reading(ctx, func(ctx context.Context, s *seat) error {
 		plan, seen, err = s.Plan(ctx, desired, opts)
@@ -91,7 +93,9 @@ func (w *works) Plan(ctx context.Context, desired *spec.Spec, opts planner.Optio
 }
 
 // Explain tells everything about one instance.
-func (w *works) Explain(ctx context.Context, desired *spec.Spec, address spec.Address) (e *planner.Explanation, err error) {
+func (w *works) Explain(
+	ctx context.Context, desired *spec.Spec, address spec.Address,
+) (e *planner.Explanation, err error) {
 	err = w.reading(ctx, func(ctx context.Context, s *seat) error {
 		e, err = s.Explain(ctx, desired, address)
 		return err
@@ -191,7 +195,8 @@ func (w *works) Halt() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), withdrawWait)
 	defer cancel()
-	_, _ = w.node.Propose(ctx, state.Command{Cancel: &state.Cancel{Operations: waiting, Reason: state.CancelledByHand}}) // the caller sees what is left
+	// the caller sees what is left
+	_, _ = w.node.Propose(ctx, state.Command{Cancel: &state.Cancel{Operations: waiting, Reason: state.CancelledByHand}})
 }
 
 // withdrawWait bounds how long a cluster may take to record a cancellation.

@@ -56,7 +56,8 @@ func newServers(t *testing.T) *servers {
 		log := &journal{news: make(chan struct{}, 1)}
 		c := &cli{In: &bytes.Buffer{}, Out: io.Discard, Err: log}
 		path := filepath.Join(t.TempDir(), "server.hcl")
-		text := fmt.Sprintf("name = %q\nmode = \"sim\"\naddress = %q\nbootstrap_expect = 3\nretry_join = [\"%s\"]\ndata_dir = \"data\"\n"+
+		text := fmt.Sprintf("name = %q\nmode = \"sim\"\naddress = %q\nbootstrap_expect = 3\nretry_join = [\"%s\"]\n"+
+			"data_dir = \"data\"\n"+
 			"tls {\n  ca = %q\n  cert = %q\n  key = %q\n}\n", name, s.addresses[i], strings.Join(s.addresses, `", "`),
 			s.file("ca.pem"), s.file("server-"+name+".pem"), s.file("server-"+name+"-key.pem"))
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
@@ -77,10 +78,13 @@ func newServers(t *testing.T) *servers {
 		})
 	}
 	s.tls("cert create -client alice -role admin")
-	s.admin = s.client(client.Remote{ClientCert: s.file("client-alice.pem"), ClientKey: s.file("client-alice-key.pem"), Addresses: s.addresses})
+	s.admin = s.client(client.Remote{
+		ClientCert: s.file("client-alice.pem"), ClientKey: s.file("client-alice-key.pem"), Addresses: s.addresses,
+	})
 	s.until("all members are there", func() error {
 		list, err := s.admin.Members(t.Context())
-		if err == nil && (len(list.Members) != 3 || slices.ContainsFunc(list.Members, func(m wire.Member) bool { return !m.Healthy })) {
+		if err == nil && (len(list.Members) != 3 ||
+			slices.ContainsFunc(list.Members, func(m wire.Member) bool { return !m.Healthy })) {
 			err = fmt.Errorf("%+v", list.Members)
 		}
 		return err
@@ -263,7 +267,8 @@ func (s *servers) revokesToken() {
 	}
 	for i, address := range s.addresses {
 		s.ended("the token's stream at "+address, streams[i])
-		if _, err := s.client(client.Remote{Addresses: []string{address}, Token: token.Secret}).History(t.Context(), 1); err == nil {
+		if _, err := s.client(client.Remote{Addresses: []string{address}, Token: token.Secret}).History(t.Context(),
+			1); err == nil {
 			t.Errorf("%s let a revoked token in", address)
 		}
 	}
@@ -275,8 +280,10 @@ func (s *servers) revokesMember() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	thief := list.Members[slices.IndexFunc(list.Members, func(m wire.Member) bool { return !m.Leader })] // has this one's certificate
-	stolen, err := pki.Open(pki.Files{CA: s.file("ca.pem"), Cert: s.file("server-" + thief.ID + ".pem"), Key: s.file("server-" + thief.ID + "-key.pem")}, nil, nil)
+	// has this one's certificate
+	thief := list.Members[slices.IndexFunc(list.Members, func(m wire.Member) bool { return !m.Leader })]
+	stolen, err := pki.Open(pki.Files{CA: s.file("ca.pem"), Cert: s.file("server-" + thief.ID + ".pem"),
+		Key: s.file("server-" + thief.ID + "-key.pem")}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -310,9 +317,12 @@ func (s *servers) revokesMember() {
 	}
 	s.until("the member is given up", func() error {
 		list, err := s.client(client.Remote{
-			ClientCert: s.file("client-alice.pem"), ClientKey: s.file("client-alice-key.pem"), Addresses: []string{others[0].Address, others[1].Address},
+			ClientCert: s.file("client-alice.pem"), ClientKey: s.file("client-alice-key.pem"),
+			Addresses: []string{others[0].Address, others[1].Address},
 		}).Members(t.Context())
-		if err == nil && slices.ContainsFunc(list.Members, func(m wire.Member) bool { return m.ID == thief.ID && m.Healthy }) {
+		if err == nil && slices.ContainsFunc(list.Members, func(m wire.Member) bool {
+			return m.ID == thief.ID && m.Healthy
+		}) {
 			err = fmt.Errorf("%s is healthy", thief.ID)
 		}
 		return err
@@ -337,7 +347,8 @@ func TestRequestsOfARevokedCertificate(t *testing.T) {
 	s.tls("ca create")
 	s.tls("cert create -server alpha")
 	s.tls("cert create -client mallory -role viewer")
-	keeper, err := pki.Open(pki.Files{CA: s.file("ca.pem"), Cert: s.file("server-alpha.pem"), Key: s.file("server-alpha-key.pem")}, nil, nil)
+	keeper, err := pki.Open(pki.Files{CA: s.file("ca.pem"), Cert: s.file("server-alpha.pem"),
+		Key: s.file("server-alpha-key.pem")}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -58,7 +58,8 @@ func newServerRotate(c *cli) *cobra.Command {
 	cmd.Flags().BoolVar(&r.add, "add", false, "add a new key, which only opens until it is used")
 	cmd.Flags().BoolVar(&r.use, "use", false, "seal with the key that was added; the old one opens only")
 	cmd.Flags().BoolVar(&r.drop, "drop", false, "remove the old keys: what they sealed can't be read any more")
-	cmd.Flags().BoolVar(&r.compare, "compare", false, "with -add: compare secrets by the new key too, from -use on; all look changed once")
+	cmd.Flags().BoolVar(&r.compare, "compare", false,
+		"with -add: compare secrets by the new key too, from -use on; all look changed once")
 	cmd.Flags().BoolVar(&r.force, "force", false, "with -drop: don't ask the record what needs the old keys")
 	cmd.Flags().StringVar(&r.dir, "dir", "", "with -drop: the record is that of this `folder`, not a server's")
 	return cmd
@@ -104,10 +105,12 @@ func (c *cli) rotate(file string, key *seal.Key, r *rotation) (err error) {
 		c.note("All secrets look changed in the next plan; no guest is touched for it.")
 	}
 	if !r.use {
-		c.note("Next: copy it to all servers; restart those that have it as a credential; then novaplan server key rotate -use %s", file)
+		c.note("Next: copy it to all servers; restart those that have it as a credential; "+
+			"then novaplan server key rotate -use %s", file)
 		return nil
 	}
-	c.note("Next: copy it to all servers; restart those that have it as a credential; novaplan apply, for each folder of specs;")
+	c.note("Next: copy it to all servers; restart those that have it as a credential; novaplan apply, " +
+		"for each folder of specs;")
 	c.note("then novaplan server key rotate -drop %s", file)
 	return nil
 }

@@ -61,7 +61,8 @@ func (c *cli) serve(ctx context.Context, conf *serverConfig, path, restore strin
 		return errors.Join(err, s.close(context.Background()))
 	}
 	s.notify.tell("READY=1\nSTATUS=ready")
-	s.log.Info("serving", "name", conf.Name, "version", version, "address", s.port.Address(), "socket", cluster.Socket(conf.DataDir), "tls", s.keeper != nil)
+	s.log.Info("serving", "name", conf.Name, "version", version, "address", s.port.Address(),
+		"socket", cluster.Socket(conf.DataDir), "tls", s.keeper != nil)
 	err := s.attend(ctx)
 	s.notify.tell("STOPPING=1\nSTATUS=stopping")
 	return errors.Join(err, s.close(context.Background()))
@@ -77,8 +78,9 @@ func (s *server) open(ctx context.Context) error {
 	}
 	node, err := cluster.Open(ctx, s.conf.DataDir, cluster.Options{
 		Membership: &cluster.Membership{
-			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect, RetryJoin: s.conf.RetryJoin,
-			Restore: s.restore, Version: version, Keys: s.keys,
+			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
+			RetryJoin: s.conf.RetryJoin,
+			Restore:   s.restore, Version: version, Keys: s.keys,
 		},
 		Mode: s.conf.Mode, Fleet: s.conf.Fleet, Logger: s.log, Fatal: s.diskHangs,
 	})
@@ -107,7 +109,8 @@ func (s *server) openPort() error {
 		}
 		s.keeper = keeper
 	}
-	port, err := transport.Listen(s.conf.Address, transport.Options{Keeper: s.keeper, Advertise: s.conf.Advertise, Log: s.log})
+	port, err := transport.Listen(s.conf.Address,
+		transport.Options{Keeper: s.keeper, Advertise: s.conf.Advertise, Log: s.log})
 	s.port = port
 	return err
 }
@@ -206,7 +209,8 @@ func (s *server) reload() {
 	}
 	conf, _, diags := readServerConfig(s.path)
 	if diags.HasErrors() {
-		s.log.Error("the configuration has mistakes, the old log level stays", "mistakes", len(diags.Errs()), "first", diags.Errs()[0].Error())
+		s.log.Error("the configuration has mistakes, the old log level stays", "mistakes", len(diags.Errs()),
+			"first", diags.Errs()[0].Error())
 		return
 	}
 	s.level.Set(conf.LogLevel)

@@ -61,7 +61,8 @@ func (c *configCheck) settings() {
 	_, percent := c.at["max_percent"]
 	switch {
 	case count && percent && c.Settings.CapCount == 0 && c.Settings.CapPercent == 0:
-		c.bad("max_changes", "A cap of nothing", "To have nothing changed without a question, write auto_apply = \"none\".")
+		c.bad("max_changes", "A cap of nothing",
+			"To have nothing changed without a question, write auto_apply = \"none\".")
 	case !count && !percent:
 	case !count:
 		c.Settings.CapCount = state.DefaultCapCount
@@ -89,8 +90,8 @@ type beginning struct {
 	log    *slog.Logger
 }
 
-// bring returns when the record has settings to go by, or ctx ends. Before, nothing may be done that wasn't asked for: the
-// defaults may let happen what the configuration forbids.
+// bring returns when the record has settings to go by, or ctx ends. Before, nothing may be done that wasn't asked for:
+// the defaults may let happen what the configuration forbids.
 func (b *beginning) bring(ctx context.Context) error {
 	said := ""
 	say := func(text string, about ...any) {
@@ -106,14 +107,16 @@ func (b *beginning) bring(ctx context.Context) error {
 		case b.want == nil || len(unheededBy(st.Settings, *b.want)) == 0:
 			return nil
 		case !nobodySet(st.Settings):
-			b.log.Warn("the record has other settings than the configuration, and goes by its own", "in_force", settingsText(st.Settings), "configured", settingsText(*b.want))
+			b.log.Warn("the record has other settings than the configuration, and goes by its own",
+				"in_force", settingsText(st.Settings), "configured", settingsText(*b.want))
 			return nil
 		case st.Level < b.want.Level():
 			say("the settings of the configuration wait for all members to know settings")
 		default:
 			err := b.propose(ctx, st.Settings)
 			if err == nil {
-				b.log.Info("the record begins with the settings of the configuration", "settings", settingsText(*b.want))
+				b.log.Info("the record begins with the settings of the configuration",
+					"settings", settingsText(*b.want))
 				return nil
 			}
 			say("the settings of the configuration can't be set", "error", err)
@@ -131,7 +134,9 @@ func (b *beginning) bring(ctx context.Context) error {
 }
 
 func (b *beginning) propose(ctx context.Context, was state.Settings) error {
-	r, err := b.record.Propose(ctx, state.Command{SetSettings: &state.SetSettings{Settings: *b.want, Was: &was, By: b.by}})
+	r, err := b.record.Propose(ctx, state.Command{
+		SetSettings: &state.SetSettings{Settings: *b.want, Was: &was, By: b.by},
+	})
 	if err == nil && r.Refused != nil {
 		err = r.Refused
 	}

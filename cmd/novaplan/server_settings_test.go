@@ -31,7 +31,9 @@ func (r *reluctant) Propose(ctx context.Context, c state.Command) (state.Result,
 
 // Nothing may be done unasked before the settings of the configuration are in a fresh record, however long that takes.
 func TestSettingsComeBeforeAnythingIsMended(t *testing.T) {
-	want := &state.Settings{AutoApply: state.ApplyNone, Drift: map[string]state.DriftPolicy{"stopped": state.DriftReport}}
+	want := &state.Settings{
+		AutoApply: state.ApplyNone, Drift: map[string]state.DriftPolicy{"stopped": state.DriftReport},
+	}
 	for name, c := range map[string]struct {
 		level  uint32        // of the record when it begins
 		reject time.Duration // for which the record takes nothing
@@ -43,7 +45,9 @@ func TestSettingsComeBeforeAnythingIsMended(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := &reluctant{Memory: cluster.MemoryOf(state.State{Level: c.level}, time.Now), until: time.Now().Add(c.reject)}
+				r := &reluctant{
+					Memory: cluster.MemoryOf(state.State{Level: c.level}, time.Now), until: time.Now().Add(c.reject),
+				}
 				begun := time.Now()
 				brought := make(chan error, 1)
 				b := beginning{record: r, want: want, by: "test", log: slog.New(slog.DiscardHandler)}
@@ -57,7 +61,9 @@ func TestSettingsComeBeforeAnythingIsMended(t *testing.T) {
 					if len(brought) > 0 || r.tries > 0 {
 						t.Fatal("they were set though a member doesn't know them")
 					}
-					if res, err := r.Memory.Propose(t.Context(), state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}}); err != nil || res.Refused != nil {
+					if res, err := r.Memory.Propose(t.Context(),
+						state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}}); err != nil ||
+						res.Refused != nil {
 						t.Fatal(err, res.Refused)
 					}
 				}
@@ -92,7 +98,8 @@ func TestSettingsOfTheRecordCount(t *testing.T) {
 		go func() { brought <- b.bring(t.Context()) }()
 		synctest.Wait()
 		set := state.Settings{AutoApply: state.ApplyAll, CapCount: 3, CapPercent: 5}
-		if _, err := r.Memory.Propose(t.Context(), state.Command{SetSettings: &state.SetSettings{Settings: set}}); err != nil {
+		if _, err := r.Memory.Propose(t.Context(),
+			state.Command{SetSettings: &state.SetSettings{Settings: set}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := <-brought; err != nil || !r.State().Settings.Same(set) {
@@ -103,9 +110,13 @@ func TestSettingsOfTheRecordCount(t *testing.T) {
 
 func TestUnheeded(t *testing.T) {
 	want := state.Settings{CapCount: 2, CapPercent: 5, Drift: map[string]state.DriftPolicy{"paused": state.DriftMend}}
-	now := state.Settings{AutoApply: state.ApplyNone, CapCount: 2, CapPercent: 5, Drift: map[string]state.DriftPolicy{"stopped": state.DriftMend}}
+	now := state.Settings{
+		AutoApply: state.ApplyNone, CapCount: 2, CapPercent: 5,
+		Drift: map[string]state.DriftPolicy{"stopped": state.DriftMend},
+	}
 	if diff := cmp.Diff([]wire.Unheeded{
-		{Name: "auto_apply", InForce: "none", Configured: "safe"}, {Name: "drift paused", InForce: "report", Configured: "mend"},
+		{Name: "auto_apply", InForce: "none", Configured: "safe"},
+		{Name: "drift paused", InForce: "report", Configured: "mend"},
 	}, unheededBy(now, want)); diff != "" { // stopped is mended anyway
 		t.Error(diff)
 	}

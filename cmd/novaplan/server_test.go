@@ -46,8 +46,10 @@ func TestServerConfigDefaults(t *testing.T) {
 	}
 	c.at = nil
 	want := &serverConfig{
-		Name: "alpha", Fleet: "default", Mode: state.Real, DataDir: "/srv/novaplan", Address: "127.0.0.1:8440", Expect: 1, Profile: cluster.LAN,
-		SecretsKey: "/srv/novaplan/secrets.key", SimDir: "/srv/novaplan/hosts", Metrics: metricsForSome, Grace: 30 * time.Second,
+		Name: "alpha", Fleet: "default", Mode: state.Real, DataDir: "/srv/novaplan", Address: "127.0.0.1:8440",
+		Expect: 1, Profile: cluster.LAN,
+		SecretsKey: "/srv/novaplan/secrets.key", SimDir: "/srv/novaplan/hosts", Metrics: metricsForSome,
+		Grace:        30 * time.Second,
 		LookInterval: time.Minute,
 	}
 	if diff := cmp.Diff(want, c, cmp.AllowUnexported(serverConfig{})); diff != "" {
@@ -64,17 +66,31 @@ func TestServerConfigFindsEveryMistake(t *testing.T) {
 		text string
 		want []string
 	}{
-		"values": {"mode = \"fake\"\nadress = \"x\"\nbootstrap_expect = 2.5\nretry_join = [null]\ntls {\n  ca = \"ca.pem\"\n}\nlog { level = \"loud\" }\ngrace = \"soon\"\ntimeouts = 3\nlook_interval = \"10ms\"\n",
-			[]string{"1 Wrong value for mode", "2 Unsupported argument", "3 Wrong value for bootstrap_expect", "4 Wrong value for retry_join",
-				"5 Missing cert", "5 Missing key", "8 Wrong value for level", "9 Wrong value for grace", "10 Wrong value for timeouts", "11 Wrong value for look_interval"}},
-		"together": {"name = \"a b\"\naddress = \"0.0.0.0:8440\"\nbootstrap_expect = 4\nspec_dir = \"nowhere\"\nretry_join = [\"x\"]\nadvertise = \":1\"\ndata_dir = \"server.hcl\"\n",
-			[]string{"1 Not a name", "2 Others reach this address, and there is no certificate", "3 An even number of members", "4 No such folder",
-				"5 Not an address", "6 Not an address", "7 Not a folder"}},
+		"values": {"mode = \"fake\"\nadress = \"x\"\nbootstrap_expect = 2.5\nretry_join = [null]\ntls {\n" +
+			"  ca = \"ca.pem\"\n}\nlog { level = \"loud\" }\ngrace = \"soon\"\ntimeouts = 3\n" +
+			"look_interval = \"10ms\"\n",
+			[]string{
+				"1 Wrong value for mode", "2 Unsupported argument", "3 Wrong value for bootstrap_expect",
+				"4 Wrong value for retry_join",
+				"5 Missing cert", "5 Missing key", "8 Wrong value for level", "9 Wrong value for grace",
+				"10 Wrong value for timeouts", "11 Wrong value for look_interval",
+			}},
+		"together": {"name = \"a b\"\naddress = \"0.0.0.0:8440\"\nbootstrap_expect = 4\nspec_dir = \"nowhere\"\n" +
+			"retry_join = [\"x\"]\nadvertise = \":1\"\ndata_dir = \"server.hcl\"\n",
+			[]string{
+				"1 Not a name", "2 Others reach this address, and there is no certificate",
+				"3 An even number of members", "4 No such folder",
+				"5 Not an address", "6 Not an address", "7 Not a folder",
+			}},
 		"nobody":     {"bootstrap_expect = 3\n", []string{"1 The others are nowhere to be found"}},
 		"joins none": {"bootstrap_expect = 0\n", []string{"1 Nobody to join"}},
 		"twice":      {"log {}\nlog {}\n", []string{"2 A second log block"}},
-		"settings": {"settings {\n  auto_apply = \"some\"\n  max_changes = 0.5\n  max_percent = 101\n  drift = { host = \"mend\" }\n}\n",
-			[]string{"2 Wrong value for auto_apply", "3 Wrong value for max_changes", "4 Wrong value for max_percent", "5 Wrong value for drift"}},
+		"settings": {"settings {\n  auto_apply = \"some\"\n  max_changes = 0.5\n  max_percent = 101\n" +
+			"  drift = { host = \"mend\" }\n}\n",
+			[]string{
+				"2 Wrong value for auto_apply", "3 Wrong value for max_changes", "4 Wrong value for max_percent",
+				"5 Wrong value for drift",
+			}},
 		"no cap":     {"settings {\n  max_changes = 0\n  max_percent = 0\n}\n", []string{"2 A cap of nothing"}},
 		"credential": {"secrets_key = \"${credentials}/key\"\n", []string{"1 Unknown variable"}},
 		"syntax":     {"name = \n", []string{"1 Invalid expression"}},
@@ -129,12 +145,17 @@ func TestServerChecksItsKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, text := range map[string]string{"empty": "", "damaged": string(good[:len(good)/2]), "marked": "\ufeff" + string(good)} {
+	for name, text := range map[string]string{
+		"empty": "", "damaged": string(good[:len(good)/2]), "marked": "\ufeff" + string(good),
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for name, want := range map[string]string{"good": "", "marked": "", "none yet": "", "empty": "is damaged", "damaged": "is damaged", "folder": "is a folder"} {
+	for name, want := range map[string]string{
+		"good": "", "marked": "", "none yet": "", "empty": "is damaged", "damaged": "is damaged",
+		"folder": "is a folder",
+	} {
 		c := &serverConfig{SecretsKey: filepath.Join(dir, name), Expect: 1}
 		diags := c.checkKey(hcl.DiagError)
 		if got := diags.Error(); diags.HasErrors() != (want != "") || !strings.Contains(got, want) {
@@ -201,7 +222,8 @@ func TestWatchdogBites(t *testing.T) {
 		}
 		got = append(got, string(text[:size]))
 	}
-	if diff := cmp.Diff([]string{"WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1", "END"}, got); diff != "" { // at 0, 10 and 20 s
+	// at 0, 10 and 20 s
+	if diff := cmp.Diff([]string{"WATCHDOG=1", "WATCHDOG=1", "WATCHDOG=1", "END"}, got); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -209,7 +231,8 @@ func TestWatchdogBites(t *testing.T) {
 func TestLogSaysWhere(t *testing.T) {
 	var b bytes.Buffer
 	newLog(&b, true, slog.LevelInfo).Info("hello", "request", "r1")
-	if got := b.String(); !strings.Contains(got, `"source":"novaplan/server_test.go:`) || !strings.Contains(got, `"request":"r1"`) {
+	if got := b.String(); !strings.Contains(got, `"source":"novaplan/server_test.go:`) ||
+		!strings.Contains(got, `"request":"r1"`) {
 		t.Error(got)
 	}
 }
@@ -221,10 +244,13 @@ func TestRoutesAreFew(t *testing.T) {
 		t.Fatal(err)
 	}
 	for request, want := range map[string]string{
-		"POST /v1/plan": "POST /v1/plan", "DELETE /v1/members/alpha": "DELETE /v1/members/{id}", "GET /healthz": "GET /healthz",
-		"GET /openapi.json": "GET /openapi.json", "GET /made/up": "other", "GET /v1/made-up": "other", "GET //made//up": "other",
-		"GET /v1/plans/../made-up": "other", "HACK /v1/plan": "other", "GET /": "other", "CONNECT example.org:443": "other",
-		"GET /v1//status": "GET /v1/status", // which is where it is sent on to
+		"POST /v1/plan": "POST /v1/plan", "DELETE /v1/members/alpha": "DELETE /v1/members/{id}",
+		"GET /healthz":      "GET /healthz",
+		"GET /openapi.json": "GET /openapi.json", "GET /made/up": "other", "GET /v1/made-up": "other",
+		"GET //made//up":           "other",
+		"GET /v1/plans/../made-up": "other", "HACK /v1/plan": "other", "GET /": "other",
+		"CONNECT example.org:443": "other",
+		"GET /v1//status":         "GET /v1/status", // which is where it is sent on to
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		r := httptest.NewRequest("GET", "/", nil)
@@ -259,13 +285,17 @@ func TestPackagedConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	for _, line := range []string{"tls ca create -dir " + dir, "tls cert create -server alpha -ip 10.0.0.1 -dir " + dir} {
-		if code := run(t.Context(), strings.Fields(line), &cli{In: &bytes.Buffer{}, Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}); code != 0 {
+	for _, line := range []string{
+		"tls ca create -dir " + dir, "tls cert create -server alpha -ip 10.0.0.1 -dir " + dir,
+	} {
+		if code := run(t.Context(), strings.Fields(line),
+			&cli{In: &bytes.Buffer{}, Out: &bytes.Buffer{}, Err: &bytes.Buffer{}}); code != 0 {
 			t.Fatalf("novaplan %s: exit %d", line, code)
 		}
 	}
 	t.Setenv("CREDENTIALS_DIRECTORY", "/run/credentials")
-	suggested := regexp.MustCompile(`(?m)^# ((?:\w+ +=|tls|archive|  \w+ +=|\}).*)$`).ReplaceAllString(string(text), "$1")
+	suggested := regexp.MustCompile(`(?m)^# ((?:\w+ +=|tls|archive|  \w+ +=|\}).*)$`).ReplaceAllString(string(text),
+		"$1")
 	path := filepath.Join(dir, "server.hcl")
 	if err := os.WriteFile(path, []byte(strings.ReplaceAll(suggested, "/etc/novaplan/fleet", dir)), 0o600); err != nil {
 		t.Fatal(err)

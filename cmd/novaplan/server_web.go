@@ -168,7 +168,8 @@ func (s *server) mayLook(w *web, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		caller, err := w.auth.Authenticate(r)
 		if (err != nil || caller.Revocable()) && s.node.Behind() {
-			http.Error(rw, "this member was away, and doesn't know yet who is let in now", http.StatusServiceUnavailable)
+			http.Error(rw, "this member was away, and doesn't know yet who is let in now",
+				http.StatusServiceUnavailable)
 			return
 		}
 		if errors.Is(err, auth.ErrTooMany) {
@@ -177,7 +178,8 @@ func (s *server) mayLook(w *web, next http.Handler) http.Handler {
 			return
 		}
 		if err != nil || !caller.Role.Includes(state.Viewer) {
-			http.Error(rw, `metrics are for viewers: send a token or a certificate, or set metrics = "open"`, http.StatusUnauthorized)
+			http.Error(rw, `metrics are for viewers: send a token or a certificate, or set metrics = "open"`,
+				http.StatusUnauthorized)
 			return
 		}
 		next.ServeHTTP(rw, r)
@@ -194,10 +196,12 @@ func (s *server) serveAPI() {
 			id, address := s.node.Leader()
 			return address, id == s.conf.Name
 		},
-		Verify: s.node.Verify, LastContact: s.node.LastContact, Behind: s.node.Behind, Forward: s.web.forward, Shared: true, Log: s.log, Folder: s.folderState, Standing: s.works.Standing,
+		Verify: s.node.Verify, LastContact: s.node.LastContact, Behind: s.node.Behind, Forward: s.web.forward,
+		Shared: true, Log: s.log, Folder: s.folderState, Standing: s.works.Standing,
 		Unheeded: s.unheeded, RequestMemory: s.conf.requestMemory(),
 		Identity: wire.Identity{
-			Version: version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode), Cluster: st.ClusterID, Fleet: st.Fleet,
+			Version: version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode), Cluster: st.ClusterID,
+			Fleet: st.Fleet,
 		},
 	}))
 }

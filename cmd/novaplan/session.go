@@ -114,7 +114,9 @@ const reachTries = 4
 
 // take opens a session that may change things: this process has the record to itself, or a server has it.
 // A controller of this process is handed to prepare before anybody else can ask it.
-func take(ctx context.Context, p place, begin cluster.Options, opts reconcile.Options, prepare ...func(*controller)) (*session, error) {
+func take(
+	ctx context.Context, p place, begin cluster.Options, opts reconcile.Options, prepare ...func(*controller),
+) (*session, error) {
 	if p.server != nil {
 		return p.visit(ctx)
 	}
@@ -194,7 +196,9 @@ func (s *session) sameFleet(fleet string) error {
 	return &wire.Error{
 		Code:    api.CodeInvalid,
 		Message: fmt.Sprintf("this spec is of fleet %q, the record here is of fleet %q", fleet, s.identity.Fleet),
-		Detail:  []string{"Is this the right branch, the right folder? A fleet can't be renamed: its name stands on every host."},
+		Detail: []string{
+			"Is this the right branch, the right folder? A fleet can't be renamed: its name stands on every host.",
+		},
 	}
 }
 
@@ -211,9 +215,10 @@ func placeOf(dir string, s *spec.Spec, simulate bool, command string) (place, er
 	}
 	if sim != nil && real != nil {
 		return place{}, &wire.Error{
-			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("%s is simulated (%s), %s is real (%s): one spec has one kind of hosts", sim.Address, sim.URI, real.Address, real.URI),
-			Detail:  []string{"To try a spec for real hosts on simulated ones, use -simulate instead of sim:// URIs."},
+			Code: api.CodeInvalid,
+			Message: fmt.Sprintf("%s is simulated (%s), %s is real (%s): one spec has one kind of hosts",
+				sim.Address, sim.URI, real.Address, real.URI),
+			Detail: []string{"To try a spec for real hosts on simulated ones, use -simulate instead of sim:// URIs."},
 		}
 	}
 	p := place{dir: dir, fleet: s.Fleet, simulate: simulate || sim != nil, command: command}

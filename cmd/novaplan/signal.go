@@ -10,12 +10,14 @@ import (
 )
 
 // endings delivers what asks a command to end that has work under way: Ctrl-C, SIGTERM, and the end of its terminal
-// (SIGHUP), unless whoever started it had that ignored, as nohup does. From then on neither a closed terminal nor a pipe that
-// nobody reads ends the process by itself: the write fails, and the work goes on. Call stop when the work is over.
+// (SIGHUP), unless whoever started it had that ignored, as nohup does. From then on neither a closed terminal nor a
+// pipe that nobody reads ends the process by itself: the write fails, and the work goes on. Call stop when the work is
+// over.
 func endings() (signals <-chan os.Signal, stop func()) {
 	ended := make(chan os.Signal, 3)
 	signal.Notify(ended, append(hangups(), os.Interrupt, syscall.SIGTERM)...)
-	signal.Notify(make(chan os.Signal, 1), append(hangups(), syscall.SIGPIPE)...) // for good: what was done is still to be said
+	// for good: what was done is still to be said
+	signal.Notify(make(chan os.Signal, 1), append(hangups(), syscall.SIGPIPE)...)
 	return ended, func() { signal.Stop(ended) }
 }
 
@@ -35,12 +37,12 @@ func hangups() []os.Signal {
 	return []os.Signal{platform.Hangup}
 }
 
-// presses counts how urgently a command is asked to end: the first time it finishes what runs, the second time it aborts
-// that, the third time it leaves.
+// presses counts how urgently a command is asked to end: the first time it finishes what runs, the second time it
+// aborts that, the third time it leaves.
 type presses int
 
-// count takes in a signal and reports whether it says anything new. A closed terminal asks once, however often: the kernel
-// and the shell each send a SIGHUP, and none of them is somebody's second thought.
+// count takes in a signal and reports whether it says anything new. A closed terminal asks once, however often: the
+// kernel and the shell each send a SIGHUP, and none of them is somebody's second thought.
 func (p *presses) count(s os.Signal) bool {
 	if s == platform.Hangup && *p > 0 {
 		return false

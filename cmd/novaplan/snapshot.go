@@ -23,9 +23,11 @@ snapshot that no block keeps stays until -discard. The backups that backup block
 	cmd.Example = `  novaplan snapshot -name before_pg17 'instance.db["primary"]'
   novaplan snapshot -list
   novaplan snapshot -discard before_pg17`
-	cmd.Flags().StringVar(&name, "name", "", "what the snapshot is called; without it, the instance's name and a number")
+	cmd.Flags().StringVar(&name,
+		"name", "", "what the snapshot is called; without it, the instance's name and a number")
 	cmd.Flags().BoolVar(&list, "list", false, "list the snapshots there are")
-	cmd.Flags().BoolVar(&discard, "discard", false, "give up the snapshots of these names; their files are kept for a day")
+	cmd.Flags().BoolVar(&discard, "discard", false,
+		"give up the snapshots of these names; their files are kept for a day")
 	args, run := cmd.Args, cmd.RunE
 	cmd.Args = func(cmd *cobra.Command, given []string) error {
 		if list {

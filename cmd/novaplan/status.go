@@ -92,8 +92,8 @@ func (c *cli) statusInForce(ctx context.Context, dir string, simulate bool, form
 	return refused
 }
 
-// look loads a folder and reaches its controller, only to read. Without a spec here it is about the one that a server has
-// in force.
+// look loads a folder and reaches its controller, only to read. Without a spec here it is about the one that a server
+// has in force.
 func (c *cli) look(ctx context.Context, dir string, flags *specFlags, command string) (*planned, error) {
 	p, err := c.reach(ctx, dir, flags, command)
 	if err != nil || p.folder == nil {

@@ -48,14 +48,16 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 					return err
 				}
 			}
-			if p.session, err = take(ctx, p.place, cluster.Options{Fleet: p.spec.Fleet}, reconcile.Options{}); err != nil {
+			if p.session, err = take(ctx, p.place, cluster.Options{Fleet: p.spec.Fleet},
+				reconcile.Options{}); err != nil {
 				return err
 			}
 			defer p.session.close()
 			if err := p.send(ctx, keyAnew); err != nil {
 				return err
 			}
-			s, err := p.session.Takeover(ctx, wire.TakeoverRequest{Spec: p.request.Spec, Gone: addresses, By: operator()})
+			s, err := p.session.Takeover(ctx,
+				wire.TakeoverRequest{Spec: p.request.Spec, Gone: addresses, By: operator()})
 			if err != nil {
 				return err
 			}
@@ -67,7 +69,8 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 		},
 	}
 	flags.addSimulate(cmd)
-	cmd.Flags().StringArrayVar(&gone, "host-gone", nil, "a `host` that doesn't answer is off for good, or holds no guests of this fleet; may be repeated")
+	cmd.Flags().StringArrayVar(&gone, "host-gone", nil,
+		"a `host` that doesn't answer is off for good, or holds no guests of this fleet; may be repeated")
 	cmd.Flags().BoolVar(&approve, "auto-approve", false, "don't ask")
 	return cmd
 }
@@ -79,7 +82,8 @@ func (c *cli) confirmTakeover(ctx context.Context, s *spec.Spec, gone []string) 
 		names[i] = s.Hosts[i].Name
 	}
 	if len(gone) > 0 {
-		c.note("What ran on %s counts as gone: it may be created again elsewhere. If it still runs, it runs twice then.", strings.Join(gone, ", "))
+		c.note("What ran on %s counts as gone: it may be created again elsewhere. If it still runs, "+
+			"it runs twice then.", strings.Join(gone, ", "))
 	}
 	return c.confirm(ctx, "Take over %s (%s) for fleet %q? Whatever else manages them is locked out.",
 		render.Count(len(names), "host"), strings.Join(names, " "), s.Fleet)
@@ -99,7 +103,8 @@ func hostsNamed(s *spec.Spec, names []string) ([]string, error) {
 			}
 		}
 		if address == "" {
-			return nil, fmt.Errorf("-host-gone %s: the spec has no such host; one that left it is named by its address, like host.kvm2", name)
+			return nil, fmt.Errorf("-host-gone %s: the spec has no such host; "+
+				"one that left it is named by its address, like host.kvm2", name)
 		}
 		addresses = append(addresses, address)
 	}

@@ -37,7 +37,8 @@ func onTerminal(t *testing.T, dir string, args ...string) *window {
 
 func onTerminalWith(t *testing.T, dir string, env []string, args ...string) *window {
 	t.Helper()
-	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0) // closing it ends a read
+	// closing it ends a read
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		t.Skipf("no pseudo-terminal: %v", err)
 	}
@@ -54,8 +55,12 @@ func onTerminalWith(t *testing.T, dir string, env []string, args ...string) *win
 		t.Fatal(err)
 	}
 	defer slave.Close()
-	x := &window{t: t, master: master, cmd: exec.Command("novaplan", args...), ended: make(chan error, 1), news: make(chan struct{}, 1)}
-	x.cmd.Dir, x.cmd.Env = dir, append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir+"/.config", "XDG_CACHE_HOME="+dir+"/.cache", "NO_COLOR=1", "TERM=dumb")
+	x := &window{
+		t: t, master: master, cmd: exec.Command("novaplan", args...), ended: make(chan error, 1),
+		news: make(chan struct{}, 1),
+	}
+	x.cmd.Dir, x.cmd.Env = dir, append(os.Environ(), "HOME="+dir, "XDG_CONFIG_HOME="+dir+"/.config",
+		"XDG_CACHE_HOME="+dir+"/.cache", "NO_COLOR=1", "TERM=dumb")
 	x.cmd.Env = append(x.cmd.Env, env...)
 	x.cmd.Stdin, x.cmd.Stdout, x.cmd.Stderr = slave, slave, slave
 	x.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
@@ -154,8 +159,8 @@ instance "web" {
 	return dir, save
 }
 
-// TestSecondYes: an answer counts for the question that it was typed at. One that was typed before there was another question
-// is none to that.
+// TestSecondYes: an answer counts for the question that it was typed at. One that was typed before there was another
+// question is none to that.
 func TestSecondYes(t *testing.T) {
 	t.Parallel()
 	dir, save := guestsOn(t, 3)
@@ -180,7 +185,8 @@ func TestSecondYes(t *testing.T) {
 	}
 }
 
-// TestAnswerToThePlanBefore: the plan changes while somebody types. What is left of the answer isn't one to the new plan.
+// TestAnswerToThePlanBefore: the plan changes while somebody types. What is left of the answer isn't one to the new
+// plan.
 func TestAnswerToThePlanBefore(t *testing.T) {
 	t.Parallel()
 	dir, save := guestsOn(t, 5)
@@ -199,7 +205,8 @@ func TestAnswerToThePlanBefore(t *testing.T) {
 	x.wait(`3 operations done\.`)
 }
 
-// TestTypedBeforeTheQuestion: every question of the program is asked after what was typed before it has been thrown away.
+// TestTypedBeforeTheQuestion: every question of the program is asked after what was typed before it has been thrown
+// away.
 func TestTypedBeforeTheQuestion(t *testing.T) {
 	t.Parallel()
 	dir, _ := guestsOn(t, 1)

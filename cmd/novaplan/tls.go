@@ -27,9 +27,13 @@ programs get ca.pem and a token, or a certificate with a role.`,
 		Args: noSubcommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	authority := &cobra.Command{Use: "ca", Short: "The authority that signs a fleet's certificates", Args: noSubcommand, RunE: cmd.RunE}
+	authority := &cobra.Command{
+		Use: "ca", Short: "The authority that signs a fleet's certificates", Args: noSubcommand, RunE: cmd.RunE,
+	}
 	authority.AddCommand(newTLSAuthority(c))
-	cert := &cobra.Command{Use: "cert", Short: "Certificates of servers, people and programs", Args: noSubcommand, RunE: cmd.RunE}
+	cert := &cobra.Command{
+		Use: "cert", Short: "Certificates of servers, people and programs", Args: noSubcommand, RunE: cmd.RunE,
+	}
 	cert.AddCommand(newTLSCert(c), newTLSShow(c), newTLSRevoke(c), newTLSRevoked(c))
 	cmd.AddCommand(authority, cert)
 	return cmd
@@ -76,14 +80,17 @@ func (f *pemFlags) write(c *cli, pair pki.Pair, cert, key string) error {
 	err := pair.Write(cert, key, f.force)
 	if errors.Is(err, pki.ErrExists) {
 		return &wire.Error{Code: "exists", Message: err.Error(), Detail: []string{
-			"Nothing was written. Use another -dir, or -force to replace it: what was made with the old one then no longer",
-			"fits a new authority; a renewed certificate of the same authority takes the old one's place without a restart.",
+			"Nothing was written. Use another -dir, or -force to replace it: " +
+				"what was made with the old one then no longer",
+			"fits a new authority; a renewed certificate of the same authority takes the old one's place without " +
+				"a restart.",
 		}}
 	}
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(c.Out, "%s  certificate, valid until %s\n%s  key, mode 0600\n", cert, pair.Cert.NotAfter.Format(time.DateOnly), key)
+	_, err = fmt.Fprintf(c.Out, "%s  certificate, valid until %s\n%s  key, mode 0600\n",
+		cert, pair.Cert.NotAfter.Format(time.DateOnly), key)
 	return err
 }
 
@@ -117,7 +124,8 @@ only sign servers' names in these domains, so that whoever steals its key can im
 			if err := flags.write(c, authority.Pair, caFile, caKeyFile); err != nil {
 				return err
 			}
-			c.note("Next: novaplan tls cert create -server NAME -dns NAME -ip ADDRESS, once for each server. Keep %s away from servers.", caKeyFile)
+			c.note("Next: novaplan tls cert create -server NAME -dns NAME -ip ADDRESS, once for each server. "+
+				"Keep %s away from servers.", caKeyFile)
 			return nil
 		},
 	}

@@ -82,7 +82,10 @@ func (f *certFlags) request(cmd *cobra.Command) (pki.Request, error) {
 	case f.role != "":
 		return pki.Request{}, usage(cmd, "-role is for clients; a server's role is server")
 	}
-	req := pki.Request{Role: pki.Server, Name: f.server, Life: life, DNS: []string{"localhost"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback}}
+	req := pki.Request{
+		Role: pki.Server, Name: f.server, Life: life, DNS: []string{"localhost"},
+		IPs: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+	}
 	for _, name := range f.dns {
 		if net.ParseIP(name) != nil {
 			return req, usage(cmd, fmt.Sprintf("-dns %s is an address: use -ip", name))
@@ -113,7 +116,8 @@ func (f *certFlags) authority() (*pki.Authority, error) {
 	}
 	authority, err := pki.LoadAuthority(cert, key)
 	if err != nil {
-		return nil, fmt.Errorf("the authority: %w (novaplan tls ca create makes one; -ca and -ca-key say where it is)", err)
+		return nil, fmt.Errorf("the authority: %w (novaplan tls ca create makes one; -ca and -ca-key say where it is)",
+			err)
 	}
 	return authority, nil
 }

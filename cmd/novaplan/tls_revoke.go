@@ -54,13 +54,17 @@ func revocation(what, name string) (wire.Revocation, error) {
 			return wire.Revocation{}, err
 		}
 		if certs[0].IsCA {
-			return wire.Revocation{}, fmt.Errorf("%s is an authority: to replace it, see docs/server.md, Changing keys", what)
+			return wire.Revocation{}, fmt.Errorf("%s is an authority: to replace it, see docs/server.md, Changing keys",
+				what)
 		}
 		id, err := pki.FromCertificate(certs[0])
 		if err != nil {
 			return wire.Revocation{}, fmt.Errorf("%s: %w", what, err)
 		}
-		return wire.Revocation{Serial: state.SerialForm(pki.Serial(certs[0])), Name: id.Name, Role: string(id.Role), Expires: certs[0].NotAfter}, nil
+		return wire.Revocation{
+			Serial: state.SerialForm(pki.Serial(certs[0])), Name: id.Name, Role: string(id.Role),
+			Expires: certs[0].NotAfter,
+		}, nil
 	}
 	serial := state.SerialForm(what)
 	if serial == "" {
@@ -91,7 +95,8 @@ func newTLSRevoked(c *cli) *cobra.Command {
 					if !r.Expires.IsZero() {
 						until = r.Expires.UTC().Format(time.DateOnly)
 					}
-					table.Row(r.Serial, printable(r.Name), r.Role, r.Revoked.Local().Format(timeFormat), printable(r.By), until)
+					table.Row(r.Serial, printable(r.Name), r.Role, r.Revoked.Local().Format(timeFormat),
+						printable(r.By), until)
 				}
 				_, err = fmt.Fprint(c.Out, table.String())
 				return err

@@ -30,7 +30,10 @@ func (c *cli) atServer(cmd *cobra.Command, do func(*session) error) error {
 	if server == nil {
 		return &wire.Error{
 			Code: api.CodeInvalid, Message: "which server?",
-			Detail: []string{"Name it with -addr or " + envAddr + ": https://HOST:PORT, or on its own machine the path of its socket."},
+			Detail: []string{
+				"Name it with -addr or " + envAddr +
+					": https://HOST:PORT, or on its own machine the path of its socket.",
+			},
 		}
 	}
 	s, err := connect(cmd.Context(), server)
@@ -92,7 +95,8 @@ func newTokenCreate(c *cli) *cobra.Command {
 					if err != nil {
 						return err
 					}
-					req.Never = settings.TokenSeconds != nil // an older server has no default, and would refuse the field
+					// an older server has no default, and would refuse the field
+					req.Never = settings.TokenSeconds != nil
 				}
 				t, err := s.CreateToken(cmd.Context(), req)
 				if err != nil {
@@ -105,7 +109,8 @@ func newTokenCreate(c *cli) *cobra.Command {
 	cmd.Flags().StringVar(&req.Role, "role", "", "viewer, operator or admin")
 	cmd.Flags().StringVar(&req.Name, "name", "", "whose it is, for the history")
 	cmd.Flags().Var((*period)(&expires), "expires",
-		"how long it lets anybody in, such as 30d; never or 0: until it is revoked (default: the setting token-lifetime)")
+		"how long it lets anybody in, such as 30d; never or 0: until it is revoked (default: "+
+			"the setting token-lifetime)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
 }
@@ -124,8 +129,8 @@ func (c *cli) showSecret(t *wire.NewToken, asJSON bool) error {
 	return err
 }
 
-// tokenID takes the id out of what people have at hand: the name that the history gives a token, or the token itself, whose
-// secret goes nowhere from here.
+// tokenID takes the id out of what people have at hand: the name that the history gives a token, or the token itself,
+// whose secret goes nowhere from here.
 func tokenID(text string) string {
 	id, _, _ := strings.Cut(strings.TrimPrefix(text, "np_"), "_")
 	return id

@@ -38,7 +38,9 @@ never end, and those that nobody has used for 30 days.`,
 				none := "There are no tokens. novaplan token bootstrap makes the first one."
 				if unused > 0 {
 					none = "No live token is known to be unused for " + age(unused) + "."
-					list.Tokens = slices.DeleteFunc(list.Tokens, func(t wire.Token) bool { return idleFor(&t) < unused })
+					list.Tokens = slices.DeleteFunc(list.Tokens, func(t wire.Token) bool {
+						return idleFor(&t) < unused
+					})
 				}
 				if asJSON {
 					return writeJSON(c.Out, list)

@@ -80,7 +80,8 @@ What something still stands on is kept. What is on a host that doesn't answer is
 				}
 			}
 			if chosen != 1 {
-				return usage(cmd, "say what to delete: an address or name that novaplan trash lists, or -host HOST, or -all")
+				return usage(cmd,
+					"say what to delete: an address or name that novaplan trash lists, or -host HOST, or -all")
 			}
 			return c.during(cmd.Context(), ".", *simulate, "trash purge", func(ctx context.Context, s *session) error {
 				return c.purge(ctx, s, which{what: strings.Join(args, ""), host: *host}, confirmed)
@@ -149,7 +150,8 @@ func (c *cli) purge(ctx context.Context, s *session, w which, confirmed string) 
 	if err := render.Trash(c.Out, &wire.Wastes{Trash: going}); err != nil {
 		return err
 	}
-	if err := c.confirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.", render.CountOf(len(going), "thing is", "things are"))); err != nil {
+	if err := c.confirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",
+		render.CountOf(len(going), "thing is", "things are"))); err != nil {
 		return err
 	}
 	return c.purgeNow(ctx, s, going, name)

@@ -5,12 +5,14 @@ import (
 	"fmt"
 )
 
-// confirmName has somebody type the name of what is about to go for good: a yes is typed too easily. given is what a script said instead.
+// confirmName has somebody type the name of what is about to go for good: a yes is typed too easily. given is what a
+// script said instead.
 func (c *cli) confirmName(ctx context.Context, name, given, what string) error {
 	if given != "" {
 		return c.sameName(given, name)
 	}
-	text, err := c.ask(ctx, fmt.Sprintf("\n%s Type %s to go on; anything else changes nothing: ", what, name), "-confirm says the name")
+	text, err := c.ask(ctx, fmt.Sprintf("\n%s Type %s to go on; anything else changes nothing: ", what, name),
+		"-confirm says the name")
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,8 @@ func newValidate(c *cli) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "validate [DIR]",
 		Short: "Check the spec; no host is asked",
-		Long:  "Validate loads the spec in a folder and reports every mistake in one run, also in the format of local\nimages that are there. No host is asked, nothing is written.",
+		Long: "Validate loads the spec in a folder and reports every mistake in one run, " +
+			"also in the format of local\nimages that are there. No host is asked, nothing is written.",
 		Example: `  novaplan validate
   novaplan validate -json examples/quickstart   # for editors`,
 		Args: atMost(1, "one folder"),
@@ -48,7 +49,8 @@ func newValidate(c *cli) *cobra.Command {
 				return err
 			}
 			s := folder.Spec
-			_, err = fmt.Fprintf(c.Out, "The spec is valid: %s, %s.\n", render.Count(len(s.Hosts), "host"), render.Count(len(s.Instances), "instance"))
+			_, err = fmt.Fprintf(c.Out, "The spec is valid: %s, %s.\n",
+				render.Count(len(s.Hosts), "host"), render.Count(len(s.Instances), "instance"))
 			return err
 		},
 	}

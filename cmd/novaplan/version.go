@@ -29,7 +29,8 @@ func newVersion(c *cli) *cobra.Command {
 				return err
 			}
 			return json.NewEncoder(c.Out).Encode(map[string]any{
-				"version": version, "commit": commit, "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH,
+				"version": version, "commit": commit, "go": runtime.Version(),
+				"platform":    runtime.GOOS + "/" + runtime.GOARCH,
 				"plan_format": wire.PlanFormat, "record_level": state.Level, "release": release(),
 			})
 		},
@@ -41,8 +42,8 @@ func newVersion(c *cli) *cobra.Command {
 // upcoming is the release that this source is on the way to. Raise it after each one.
 const upcoming = "0.1.0"
 
-// release is the version that required_version is compared with. A build between releases counts as the one that it is on the way
-// to, as what that brings may be in it already.
+// release is the version that required_version is compared with. A build between releases counts as the one that it is
+// on the way to, as what that brings may be in it already.
 func release() string { return releaseOf(builtAs(version, debug.ReadBuildInfo)) }
 
 // builtAs is the version that the linker was told, or that of the module when it was told none, as with go install.

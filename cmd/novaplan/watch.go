@@ -61,7 +61,8 @@ isn't as recorded is said, and mended as far as that goes without a question. Wi
 			if !flags.simulate && c.server() != nil {
 				c.warnParallelism(cmd, "the server")
 				if cmd.Flags().Changed("look-interval") {
-					c.note("Warning: -look-interval has no effect here: the server looks at the hosts, by the look_interval of its server.hcl")
+					c.note("Warning: -look-interval has no effect here: the server looks at the hosts, " +
+						"by the look_interval of its server.hcl")
 				}
 			}
 			return newWatching(c, folderOf(args), &flags).run(cmd.Context())
@@ -71,10 +72,13 @@ isn't as recorded is said, and mended as far as that goes without a question. Wi
 	f := cmd.Flags()
 	f.StringVar(&flags.auto, "auto-apply", string(planner.AutoSafe), "what goes without a question: all, safe or none")
 	f.IntVar(&flags.count, "max-changes", planner.DefaultCapCount, "instances that may be changed without a question")
-	f.Float64Var(&flags.percent, "max-percent", 100*planner.DefaultCapShare, "the same, as a share of all instances; the larger one counts")
+	f.Float64Var(&flags.percent, "max-percent", 100*planner.DefaultCapShare,
+		"the same, as a share of all instances; the larger one counts")
 	f.IntVar(&flags.parallel, "parallelism", 10, "operations at once, within the spec's own limits")
-	f.DurationVar(&flags.quiet, "debounce", watch.DefaultQuiet, "how long nothing must happen in the folder before it is read")
-	f.DurationVar(&flags.look, "look-interval", reconcile.DefaultInterval, "time between two full looks at a host, give or take a tenth")
+	f.DurationVar(&flags.quiet, "debounce", watch.DefaultQuiet,
+		"how long nothing must happen in the folder before it is read")
+	f.DurationVar(&flags.look, "look-interval", reconcile.DefaultInterval,
+		"time between two full looks at a host, give or take a tenth")
 	for _, name := range limitFlags {
 		f.Lookup(name).Hidden = false
 	}
@@ -126,10 +130,15 @@ func newWatching(c *cli, dir string, flags *watchFlags) *watching {
 	}
 	own := *c
 	own.Err = &stamped{w: c.Err}
-	w := &watching{c: &own, dir: dir, flags: flags, retry: newBackoff(), answers: newAnswers(c.In), stands: make(latest, 1), decisions: time.NewTicker(decisionLook), looks: time.NewTicker(recordLook)}
+	w := &watching{
+		c: &own, dir: dir, flags: flags, retry: newBackoff(), answers: newAnswers(c.In), stands: make(latest, 1),
+		decisions: time.NewTicker(decisionLook), looks: time.NewTicker(recordLook),
+	}
 	w.lines = &lines{w: own.Err, paint: c.palette(c.Err), begun: map[string]bool{}, started: map[string]time.Time{}}
 	w.folder = &folderReader{
-		watcher: watch.New(dir, watch.Options{Match: isSpecFile, Quiet: flags.quiet, Notice: func(text string) { own.note("%s", text) }}),
+		watcher: watch.New(dir, watch.Options{
+			Match: isSpecFile, Quiet: flags.quiet, Notice: func(text string) { own.note("%s", text) },
+		}),
 		evaluate: func(ctx context.Context) (*evaluation, *spec.Spec, error) {
 			return flags.evaluateApart(ctx, &own, dir, flags.evaluation())
 		},
@@ -158,7 +167,9 @@ func (w *watching) run(ctx context.Context) error {
 }
 
 // loop takes in what happens, one thing after the other. The first signal ends ctx, too.
-func (w *watching) loop(ctx context.Context, folders <-chan watch.Folder, signals <-chan os.Signal, leave func()) error {
+func (w *watching) loop(
+	ctx context.Context, folders <-chan watch.Folder, signals <-chan os.Signal, leave func(),
+) error {
 	for pressed := presses(0); ; {
 		select {
 		case s := <-signals:

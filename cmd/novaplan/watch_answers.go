@@ -33,8 +33,8 @@ func newAnswers(in io.Reader) *answers {
 	return &answers{in: bufio.NewReader(in), file: file, lines: make(chan typedLine)}
 }
 
-// ask begins a question and returns its number. What was typed before it is thrown away. ahead: a script may have written
-// its answer before there was a question; on a terminal nobody has.
+// ask begins a question and returns its number. What was typed before it is thrown away. ahead: a script may have
+// written its answer before there was a question; on a terminal nobody has.
 func (a *answers) ask(ahead bool) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()

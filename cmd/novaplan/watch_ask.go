@@ -36,8 +36,8 @@ func (w *watching) ask(p *planned, verdict planner.Verdict) {
 	w.answers.wanted()
 }
 
-// submit keeps the plan in the record, where novaplan approve finds it. It returns "" where that isn't possible: a record of
-// an older version doesn't know such plans.
+// submit keeps the plan in the record, where novaplan approve finds it. It returns "" where that isn't possible: a
+// record of an older version doesn't know such plans.
 func (w *watching) submit(p *planned, verdict planner.Verdict) string {
 	req := w.job(p).request()
 	id, err := w.session.SubmitPlan(w.base, wire.SubmitRequest{
@@ -121,7 +121,8 @@ func (w *watching) answered(a typedLine) {
 	p := w.waiting
 	switch {
 	case p != nil && a.question != w.question:
-		w.c.note("%q was typed at the plan before this one, and doesn't count for it. Type yes to do this one.", printable(a.text))
+		w.c.note("%q was typed at the plan before this one, and doesn't count for it. Type yes to do this one.",
+			printable(a.text))
 	case p != nil && a.text == "yes":
 		w.carryOut(p)
 		return

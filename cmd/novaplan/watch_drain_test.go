@@ -83,7 +83,8 @@ func loadBench(t *testing.T, shared bool) *spec.Spec {
 func newBench(t *testing.T, s *spec.Spec) *bench {
 	b := &bench{
 		t: t, world: sim.New(sim.Realistic()), rec: cluster.NewMemory(state.Sim), spec: s,
-		folders: make(chan watch.Folder), signals: make(chan os.Signal), ended: make(chan error, 1), log: &bytes.Buffer{},
+		folders: make(chan watch.Folder), signals: make(chan os.Signal), ended: make(chan error, 1),
+		log: &bytes.Buffer{},
 	}
 	b.watch("safe")
 	return b
@@ -101,11 +102,16 @@ func (b *bench) watch(auto string) {
 		return &evaluation{}, &now, nil
 	}
 	w.connect = func(_ context.Context, p place) (*session, error) {
-		images := reconcile.Images{Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}}
+		images := reconcile.Images{
+			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
+		}
 		world := &world{driver: b.world, sizes: disk.Simulated{}}
 		local := newController(b.rec, world, reconcile.Options{Images: images, Parallelism: 10}, p)
 		local.closers = append(local.closers, local.Controller.Close)
-		local.serve(api.Ports{Planner: local.Controller, Executor: local, Inspector: local.Controller, Consoles: local.Controller, Record: b.rec})
+		local.serve(api.Ports{
+			Planner: local.Controller, Executor: local, Inspector: local.Controller, Consoles: local.Controller,
+			Record: b.rec,
+		})
 		w.keeps(local)
 		return local.session(), nil
 	}
@@ -119,7 +125,9 @@ func (b *bench) watch(auto string) {
 // save lets the folder say what b.spec says.
 func (b *bench) save() {
 	b.saves++
-	b.folders <- watch.Folder{Files: map[string][]byte{"f.np.hcl": fmt.Append(nil, b.saves)}, Digest: watch.SumOf(fmt.Append(nil, b.saves))}
+	b.folders <- watch.Folder{
+		Files: map[string][]byte{"f.np.hcl": fmt.Append(nil, b.saves)}, Digest: watch.SumOf(fmt.Append(nil, b.saves)),
+	}
 }
 
 func (b *bench) pass(d time.Duration) {
@@ -170,7 +178,8 @@ func (b *bench) settled(drained map[string]bool) {
 		host := in.Host.Short()
 		host = host[len(`kvm["`) : len(host)-len(`"]`)]
 		if where[in.UUID] != host || drained[host] {
-			b.t.Errorf("%s is recorded on %s, is on %q, and %s is draining: %v", in.Address, host, where[in.UUID], host, drained[host])
+			b.t.Errorf("%s is recorded on %s, is on %q, and %s is draining: %v",
+				in.Address, host, where[in.UUID], host, drained[host])
 		}
 		disks[in.UUID] = len(in.Disks)
 	}

@@ -115,7 +115,8 @@ func (w *watching) open(ctx context.Context, s *spec.Spec) error {
 	switch {
 	case w.session == nil:
 	case p.simulate != w.place.simulate:
-		return fmt.Errorf("the hosts were %s ones and are %s ones now; that is another fleet, with a record of its own: start novaplan watch again",
+		return fmt.Errorf("the hosts were %s ones and are %s ones now; that is another fleet, "+
+			"with a record of its own: start novaplan watch again",
 			w.place.mode(), p.mode())
 	case w.work == nil && !slices.Equal(p.networks, w.place.networks): // what simulated hosts have
 		w.hangUp()
@@ -178,7 +179,8 @@ func (w *watching) plan(ctx context.Context, again bool) {
 }
 
 func (w *watching) compute(ctx context.Context) (*planned, error) {
-	p := &planned{session: w.session, spec: seal.Apart(w.folder.good.spec), place: w.place} // the key may be another one next time
+	// the key may be another one next time
+	p := &planned{session: w.session, spec: seal.Apart(w.folder.good.spec), place: w.place}
 	err := p.send(ctx, keyToKeep)
 	if err == nil {
 		p.plan, err = p.compute(ctx)
@@ -248,7 +250,9 @@ func problemAt(problem string, at spec.Source) string {
 }
 
 func sameSpec(a, b *planned) bool {
-	return slices.EqualFunc(a.request.Spec.Chunks, b.request.Spec.Chunks, func(x, y wire.Chunk) bool { return x.Digest == y.Digest })
+	return slices.EqualFunc(a.request.Spec.Chunks, b.request.Spec.Chunks, func(x, y wire.Chunk) bool {
+		return x.Digest == y.Digest
+	})
 }
 
 func (w *watching) show(p *planned) {

@@ -39,7 +39,8 @@ func (c *controller) keeps(how reconcile.Keeping) {
 func (w *watching) keeps(c *controller) {
 	c.keeps(reconcile.Keeping{Interval: w.flags.look, Policy: w.flags.policy, Meter: w.stands})
 	if open := c.record.State().OpenOperations(); open > 0 {
-		w.c.note("Not kept yet: %s of an earlier command wait for a yes (novaplan approve, or the next change).", render.Count(open, "operation"))
+		w.c.note("Not kept yet: %s of an earlier command wait for a yes (novaplan approve, or the next change).",
+			render.Count(open, "operation"))
 	}
 }
 

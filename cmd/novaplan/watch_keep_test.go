@@ -57,8 +57,10 @@ func TestWatchMendsWhatWasStoppedByHand(t *testing.T) {
 	}{
 		{"mend", "safe", nil, true, "Not as recorded: instance.vm[3]: it is off (stopped; to be mended)"},
 		{"mended too", "all", nil, true, "As it should be again: instance.vm[3] (stopped)"},
-		{"report", "safe", map[string]state.DriftPolicy{"stopped": state.DriftReport}, false, "(stopped; only reported)"},
-		{"nothing goes by itself", "none", nil, false, "Not mended by itself: nothing is applied by itself (auto_apply is none)."},
+		{"report", "safe", map[string]state.DriftPolicy{"stopped": state.DriftReport}, false,
+			"(stopped; only reported)"},
+		{"nothing goes by itself", "none", nil, false,
+			"Not mended by itself: nothing is applied by itself (auto_apply is none)."},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -89,12 +91,15 @@ func TestWatchMendsWhatWasStoppedByHand(t *testing.T) {
 	}
 }
 
-// Whatever the moment at which a folder is saved while the fleet is mended, both are done, and no plan that became stale
-// by it is an error.
+// Whatever the moment at which a folder is saved while the fleet is mended, both are done, and no plan that became
+// stale by it is an error.
 func TestSavesWhileTheFleetIsMended(t *testing.T) {
 	t.Parallel()
 	s := loadBench(t, true)
-	for _, after := range []time.Duration{0, time.Second, 2900 * time.Millisecond, 3200 * time.Millisecond, 3300 * time.Millisecond, 4 * time.Second, 6 * time.Second} {
+	for _, after := range []time.Duration{
+		0, time.Second, 2900 * time.Millisecond, 3200 * time.Millisecond, 3300 * time.Millisecond, 4 * time.Second,
+		6 * time.Second,
+	} {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
 			wanted := *s
 			wanted.Instances = append([]spec.Instance(nil), s.Instances[:9]...)

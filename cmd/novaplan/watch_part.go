@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// partly carries out what of a plan needs nobody's word, when that can be told apart from the rest, which waits until it is
-// done. It reports false when nothing goes ahead.
+// partly carries out what of a plan needs nobody's word, when that can be told apart from the rest, which waits until
+// it is done. It reports false when nothing goes ahead.
 func (w *watching) partly(p *planned) bool {
 	whole := planOf(p.plan)
 	held := planner.Withheld(&whole, w.flags.policy(), w.inForce(), p.spec)
@@ -36,7 +36,8 @@ func (w *watching) partly(p *planned) bool {
 		}
 		w.noted = changes
 	}
-	w.c.note("The rest goes ahead; this waits until it is done, and then for an answer: %s.", strings.Join(waitingOf(p.plan, part.plan), ", "))
+	w.c.note("The rest goes ahead; this waits until it is done, and then for an answer: %s.",
+		strings.Join(waitingOf(p.plan, part.plan), ", "))
 	w.show(&part) // without the room that the rest would free, guests may go elsewhere
 	w.carryOut(&part)
 	return true
@@ -84,7 +85,9 @@ func planOf(p *wire.Plan) planner.Plan {
 	plan := planner.Plan{Summary: planner.Summary(p.Summary), Cancel: p.Cancel}
 	for i := range p.Changes {
 		c := &p.Changes[i]
-		change := planner.Change{Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts}
+		change := planner.Change{
+			Address: spec.Address(c.Address), Action: planner.ChangeAction(c.Action), Interrupts: c.Interrupts,
+		}
 		change.Reason.Code = c.Reason.Code
 		plan.Changes = append(plan.Changes, change)
 		if change.Action == planner.ActDiscard {

@@ -59,7 +59,9 @@ type folderState struct {
 // wire is what status shows of the folder at path.
 func (f folderState) wire(path string) *wire.Folder {
 	lines := strings.Split(f.Problem, "\n")
-	return &wire.Folder{Path: path, Problem: lines[0], Detail: lines[1:], Since: f.Since, Good: f.Good, Refused: f.Refused}
+	return &wire.Folder{
+		Path: path, Problem: lines[0], Detail: lines[1:], Since: f.Since, Good: f.Good, Refused: f.Refused,
+	}
 }
 
 // standing returns how the folder stands. It may be called from anywhere.
@@ -145,8 +147,8 @@ func (r *folderReader) settled(ctx context.Context, folder watch.Folder) (*spec.
 }
 
 // halfSaved: a file holds only the beginning of what it held, as one that is being saved does. It may parse, and then
-// it says that everything behind the cut is unwanted. The next save in the folder decides, also one of the same text. What git
-// leaves behind is whole.
+// it says that everything behind the cut is unwanted. The next save in the folder decides, also one of the same text.
+// What git leaves behind is whole.
 func (r *folderReader) halfSaved(ctx context.Context, folder *watch.Folder) bool {
 	r.held = false
 	if folder.Git {
@@ -172,7 +174,8 @@ func (r *folderReader) halfSaved(ctx context.Context, folder *watch.Folder) bool
 	r.watcher.AgainOr(func() bool { return !slices.ContainsFunc(names, uncommitted) })
 	r.good.refuse(explained(strings.Join(names, ", ")+" looks half-saved",
 		"It holds only the beginning of what it held before. If it is meant so, save it once more."))
-	r.say("%s holds only the beginning of what it held before: it looks half-saved. %s\nIf it is meant so, save it once more.",
+	r.say("%s holds only the beginning of what it held before: it looks half-saved. %s\nIf it is meant so, "+
+		"save it once more.",
 		strings.Join(names, ", "), r.good.kept())
 	return true
 }

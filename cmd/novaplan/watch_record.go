@@ -14,8 +14,8 @@ import (
 // recordLook is how often watch looks whether the files of its record are still there.
 const recordLook = time.Second
 
-// look notices what befell the files of the record while it is open: git clean -x, rsync --delete, a folder that is renamed or
-// replaced. Removed ones are written anew at once, because other commands would take the fleet for empty.
+// look notices what befell the files of the record while it is open: git clean -x, rsync --delete, a folder that is
+// renamed or replaced. Removed ones are written anew at once, because other commands would take the fleet for empty.
 func (w *watching) look(ctx context.Context) {
 	if w.session == nil || w.session.local == nil {
 		return
@@ -34,7 +34,8 @@ func (w *watching) look(ctx context.Context) {
 			w.missed(ctx)
 		}
 	case is.Removed && !is.Replaced && w.there():
-		w.c.note("The record in %s is gone: somebody removed it, as git clean -x and rsync --delete do. It is written there again.", dir)
+		w.c.note("The record in %s is gone: somebody removed it, as git clean -x and rsync --delete do. "+
+			"It is written there again.", dir)
 		w.restore(ctx)
 	case !said:
 		w.trouble(w.astray())
@@ -65,7 +66,10 @@ func (w *watching) astray() error {
 		return nil
 	case w.is.Replaced:
 		e.Message = fmt.Sprintf("the record in %s is gone: another one has taken its place", dir)
-		e.Detail = []string{"Nothing that is saved is applied until novaplan watch is started again: it goes on with the record that is there then."}
+		e.Detail = []string{
+			"Nothing that is saved is applied until novaplan watch is started again: " +
+				"it goes on with the record that is there then.",
+		}
 		if w.is.Elsewhere != "" {
 			e.Detail = append(e.Detail, "The one of before is in "+w.is.Elsewhere+".")
 		}
@@ -77,7 +81,10 @@ func (w *watching) astray() error {
 		}
 	default:
 		e.Message = fmt.Sprintf("the record in %s is gone, with the folder", dir)
-		e.Detail = []string{"It is written there again when the folder is back. Don't end novaplan watch before: nobody else has what was in it."}
+		e.Detail = []string{
+			"It is written there again when the folder is back. Don't end novaplan watch before: " +
+				"nobody else has what was in it.",
+		}
 	}
 	return e
 }
@@ -108,13 +115,15 @@ func (w *watching) restore(ctx context.Context) {
 	w.plan(ctx, true)
 }
 
-// rewrite makes sure that a record which was open before isn't begun anew, as that of an empty fleet, where it was removed.
+// rewrite makes sure that a record which was open before isn't begun anew, as that of an empty fleet, where it was
+// removed.
 func (w *watching) rewrite(p place) error {
 	if w.kept == nil || p.server != nil || w.keptIn != p.record() || cluster.Whole(w.keptIn) {
 		return nil
 	}
 	if !w.there() {
-		return fmt.Errorf("the record in %s is gone, with the folder; it is written there again when that is back", w.keptIn)
+		return fmt.Errorf("the record in %s is gone, with the folder; it is written there again when that is back",
+			w.keptIn)
 	}
 	return cluster.Rewrite(w.keptIn, w.kept.State())
 }

@@ -48,8 +48,8 @@ type folderOffer struct {
 	Judged  func(problem string) // takes what keeps the spec from coming into force; "": nothing does any more
 }
 
-// newSpecFolder returns a reader of dir, which wants to be told how to seal what it says and where to offer it. Values of variables come from the folder and
-// from NOVAPLAN_VAR_x in the server's environment.
+// newSpecFolder returns a reader of dir, which wants to be told how to seal what it says and where to offer it. Values
+// of variables come from the folder and from NOVAPLAN_VAR_x in the server's environment.
 func (c *cli) newSpecFolder(dir string, p place, log *slog.Logger) *specFolder {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
@@ -145,9 +145,15 @@ func (f *specFolder) take(ctx context.Context, s *spec.Spec) error {
 	case err != nil:
 		return err
 	case s.Fleet != f.place.fleet:
-		return &wire.Error{Code: api.CodeInvalid, Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, f.place.fleet)}
+		return &wire.Error{
+			Code:    api.CodeInvalid,
+			Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, f.place.fleet),
+		}
 	case len(s.Hosts) > 0 && p.simulate != f.place.simulate:
-		return &wire.Error{Code: api.CodeInvalid, Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", p.mode(), f.place.mode())}
+		return &wire.Error{
+			Code:    api.CodeInvalid,
+			Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", p.mode(), f.place.mode()),
+		}
 	}
 	if err := f.contents().identifyAll(ctx, s, f.place.simulate); err != nil {
 		return err
@@ -184,7 +190,10 @@ func (f *specFolder) rekeyed() {
 }
 
 func (f *specFolder) put(s *spec.Spec) {
-	f.offer(folderOffer{Spec: s, Folder: f.dir, Commit: commitOf(f.dir, slices.Collect(maps.Keys(f.reads))...), Saved: f.saved(), Objects: objections(f.beside), Judged: f.good.judged()})
+	f.offer(folderOffer{
+		Spec: s, Folder: f.dir, Commit: commitOf(f.dir, slices.Collect(maps.Keys(f.reads))...), Saved: f.saved(),
+		Objects: objections(f.beside), Judged: f.good.judged(),
+	})
 }
 
 // objections is refuseMisnamed for who plans elsewhere.
@@ -192,18 +201,22 @@ func objections(beside []lang.Beside) func(*planner.Plan) []planner.Message {
 	return func(p *planner.Plan) (found []planner.Message) {
 		var seen wire.Plan
 		for i := range p.Changes {
-			seen.Changes = append(seen.Changes, wire.Change{Address: string(p.Changes[i].Address), Action: string(p.Changes[i].Action)})
+			seen.Changes = append(seen.Changes,
+				wire.Change{Address: string(p.Changes[i].Address), Action: string(p.Changes[i].Action)})
 		}
 		refuseMisnamed(&seen, beside)
 		for _, m := range seen.Errors {
-			found = append(found, planner.Message{Code: m.Code, Address: spec.Address(m.Address), Blocks: m.Blocks, Source: spec.Source(m.Source), Summary: m.Summary, Detail: m.Detail})
+			found = append(found, planner.Message{
+				Code: m.Code, Address: spec.Address(m.Address), Blocks: m.Blocks, Source: spec.Source(m.Source),
+				Summary: m.Summary, Detail: m.Detail,
+			})
 		}
 		return found
 	}
 }
 
-// saved is when the folder came to be as it is here. The time that a file bears doesn't tell: cp -p, rsync -a and tar give a new
-// one its old time. A file that was removed has none, so what counts then is when that was noticed.
+// saved is when the folder came to be as it is here. The time that a file bears doesn't tell: cp -p, rsync -a and tar
+// give a new one its old time. A file that was removed has none, so what counts then is when that was noticed.
 func (f *specFolder) saved() time.Time {
 	names := slices.Sorted(maps.Keys(f.last.Files))
 	if f.names != nil && !slices.Equal(names, f.names) {

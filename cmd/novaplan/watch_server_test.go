@@ -67,7 +67,8 @@ func TestSpecFolder(t *testing.T) {
 	var fail atomic.Bool
 	log := &journal{news: make(chan struct{}, 1)}
 	c := &cli{Err: &bytes.Buffer{}}
-	f := c.newSpecFolder(dir, place{fleet: "default", simulate: true, command: "server"}, slog.New(slog.NewTextHandler(log, nil)))
+	f := c.newSpecFolder(dir, place{fleet: "default", simulate: true, command: "server"},
+		slog.New(slog.NewTextHandler(log, nil)))
 	ctx, cancel := context.WithCancel(t.Context())
 	f.seal = func(s *spec.Spec) (*spec.Spec, error) {
 		if fail.Load() {

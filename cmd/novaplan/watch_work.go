@@ -63,7 +63,10 @@ func (w *watching) carryOut(p *planned) {
 
 // job is what carries a plan out.
 func (w *watching) job(p *planned) *applying {
-	job := &applying{c: w.c, p: p, flags: &applyFlags{message: w.message()}, command: "watch", reads: slices.Collect(maps.Keys(w.folder.reads))}
+	job := &applying{
+		c: w.c, p: p, flags: &applyFlags{message: w.message()}, command: "watch",
+		reads: slices.Collect(maps.Keys(w.folder.reads)),
+	}
 	job.flags.output = "text"
 	return job
 }

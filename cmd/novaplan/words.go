@@ -106,7 +106,8 @@ func withdrawn(r *wire.Result) []wire.Operation {
 		undone[o.ID] = true
 	}
 	return slices.DeleteFunc(slices.Clone(r.Left), func(o wire.Operation) bool {
-		return o.Phase != string(state.Cancelled) || o.Error == "" || strings.HasPrefix(o.Error, state.CancelledByHand) ||
+		return o.Phase != string(state.Cancelled) || o.Error == "" ||
+			strings.HasPrefix(o.Error, state.CancelledByHand) ||
 			slices.ContainsFunc(o.After, func(id string) bool { return undone[id] })
 	})
 }

@@ -29,7 +29,8 @@ type world struct {
 	// contents finds out what an image is; nil where nothing is fetched.
 	contents func(context.Context, spec.Image) (string, error)
 	close    func() error
-	renew    func() error // writes simulated hosts down anew where their files were removed; nil: real ones need nothing
+	// writes simulated hosts down anew where their files were removed; nil: real ones need nothing
+	renew func() error
 }
 
 // openWorld opens the world for a controller that carries plans out, or only looks.
@@ -57,7 +58,9 @@ func openWorld(p place, cluster string, writes bool) (*world, error) {
 		file, err := store.Fetch(ctx, image, nil)
 		return file.Digest, err
 	}
-	w.images = reconcile.Images{Open: p.opener(cluster), Images: &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})}}
+	w.images = reconcile.Images{
+		Open: p.opener(cluster), Images: &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})},
+	}
 	return w, nil
 }
 

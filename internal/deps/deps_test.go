@@ -43,15 +43,20 @@ var rooms = map[string][]string{
 	"reconcile/hypervisor/libvirt":     {"reconcile/hypervisor"},
 	"reconcile/hypervisor/sim":         {"reconcile/hypervisor"},
 	"reconcile/disk":                   {"spec", "reconcile/hypervisor"},
-	"reconcile/operation":              {"spec", "cluster/state", "planner", "reconcile/hypervisor", "reconcile/disk", "internal/mutant"},
-	"reconcile/observe":                {"spec", "cluster/state", "planner", "reconcile/hypervisor"},
-	"reconcile/recovery":               {"spec", "cluster/state", "planner", "reconcile/hypervisor", "reconcile/operation"},
+	"reconcile/operation": {"spec", "cluster/state", "planner", "reconcile/hypervisor", "reconcile/disk",
+		"internal/mutant"},
+	"reconcile/observe": {"spec", "cluster/state", "planner", "reconcile/hypervisor"},
+	"reconcile/recovery": {"spec", "cluster/state", "planner", "reconcile/hypervisor",
+		"reconcile/operation"},
 	"reconcile": {"spec", "cluster/state", "cluster/seal", "planner", "planner/placement", "reconcile/hypervisor",
 		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/mutant"},
 
-	"cmd/novaplan": {"internal/escape", "spec", "spec/lang", "spec/watch", "cluster", "cluster/state", "cluster/seal", "cluster/api",
-		"cluster/pki", "cluster/transport", "planner", "planner/placement", "reconcile", "reconcile/hypervisor", "reconcile/hypervisor/libvirt", "reconcile/hypervisor/sim",
-		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/durable", "internal/textfile"},
+	"cmd/novaplan": {"internal/escape", "spec", "spec/lang", "spec/watch", "cluster", "cluster/state", "cluster/seal",
+		"cluster/api",
+		"cluster/pki", "cluster/transport", "planner", "planner/placement", "reconcile", "reconcile/hypervisor",
+		"reconcile/hypervisor/libvirt", "reconcile/hypervisor/sim",
+		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/durable",
+		"internal/textfile"},
 }
 
 // outside is what only some rooms may import of other modules and of the standard library.
@@ -67,11 +72,15 @@ var outside = []struct {
 	{"github.com/danielgtaylor/huma", []string{"cluster/api"}, "only the API knows what it is built with"},
 	{"github.com/spf13/cobra", []string{"cmd/novaplan"}, "only the command line knows cobra"},
 	{"golang.org/x/sys", []string{"spec/watch"}, "what differs between systems is in internal/platform"},
-	{"net/http", []string{"cluster/api", "reconcile/disk", "cmd/novaplan"}, "only the API and image downloads speak HTTP"},
+	{"net/http", []string{"cluster/api", "reconcile/disk", "cmd/novaplan"},
+		"only the API and image downloads speak HTTP"},
 }
 
 // impure is what the pure core must not import, nor anything below it: no I/O, goroutine, log or chance.
-var impure = []string{"os", "syscall", "io/ioutil", "net", "log", "math/rand", "crypto/rand", "hash/maphash", "sync", "context", "runtime"}
+var impure = []string{
+	"os", "syscall", "io/ioutil", "net", "log", "math/rand", "crypto/rand", "hash/maphash", "sync",
+	"context", "runtime",
+}
 
 // harmless is what it may import all the same.
 var harmless = []string{"net/netip"}
@@ -155,7 +164,8 @@ func impurities(file *ast.File) []string {
 	for _, spec := range file.Imports {
 		path := importPath(spec)
 		switch {
-		case slices.ContainsFunc(impure, func(root string) bool { return under(path, root) }) && !slices.Contains(harmless, path):
+		case slices.ContainsFunc(impure, func(root string) bool { return under(path, root) }) &&
+			!slices.Contains(harmless, path):
 			found = append(found, path)
 		case path == "time" && spec.Name != nil:
 			clock = spec.Name.Name

@@ -46,7 +46,8 @@ func namesATest(t *testing.T, cell string) bool {
 		script, err := os.ReadFile(filepath.Join(root, "cmd/novaplan/testdata/script", part[1]+".txtar"))
 		if err != nil {
 			t.Error(err)
-		} else if !strings.Contains(string(script), "\n# "+part[2]) && !strings.HasPrefix(string(script), "# "+part[2]) {
+		} else if !strings.Contains(string(script), "\n# "+part[2]) &&
+			!strings.HasPrefix(string(script), "# "+part[2]) {
 			t.Errorf("the script %s has no part that begins with %q", part[1], part[2])
 		}
 	}

@@ -40,7 +40,8 @@ func shell(t *testing.T, dir, line string) string {
 	line = strings.ReplaceAll(line, "bin/novaplan", "novaplan")
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", line)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(novaplan)+":"+os.Getenv("PATH"), "HOME="+t.TempDir(), "NO_COLOR=1", "XDG_CACHE_HOME="+t.TempDir())
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(novaplan)+":"+os.Getenv("PATH"), "HOME="+t.TempDir(),
+		"NO_COLOR=1", "XDG_CACHE_HOME="+t.TempDir())
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := cmd.Run(); err != nil {
@@ -118,7 +119,8 @@ func TestReadmeTargets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, use := range regexp.MustCompile("(?m)(?:`|\\$ )make ([a-z-]+)").FindAllStringSubmatch(readme(t)+string(contributing), -1) {
+	for _, use := range regexp.MustCompile("(?m)(?:`|\\$ )make ([a-z-]+)").FindAllStringSubmatch(
+		readme(t)+string(contributing), -1) {
 		if !regexp.MustCompile(`(?m)^` + use[1] + `:`).Match(makefile) {
 			t.Errorf("make %s: the Makefile has no such target", use[1])
 		}
@@ -168,7 +170,8 @@ func TestExamplesPlan(t *testing.T) {
 			t.Parallel()
 			dir := copyOf(t, example)
 			shell(t, dir, "novaplan fmt -check -recursive")
-			if out := shell(t, dir, "novaplan plan -simulate"); want[example] == "" || !strings.Contains(out, want[example]) {
+			if out := shell(t, dir, "novaplan plan -simulate"); want[example] == "" ||
+				!strings.Contains(out, want[example]) {
 				t.Errorf("want %q in:\n%s", want[example], out)
 			}
 		})

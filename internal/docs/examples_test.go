@@ -14,12 +14,13 @@ const operations = root + "/examples/operations"
 
 // proofs has for each example of an operation what its output must say: that the operation took place.
 var proofs = map[string][]string{
-	"backup":         {"backup every 1m, 3 kept -> every 24h"},
-	"config-drive":   {"instance.web: create on kvm1 done"},
-	"console":        {"simulated guest"},
-	"create":         {"2 instances to create", "put there by create"},
-	"drain":          {"active -> drain", "instance.web[0]: live migrate kvm1 -> kvm2 done", "drain -> active"},
-	"evacuate":       {"kvm1 doesn't answer", "instance.web: evacuate kvm1 -> kvm2 done", "instance.cache: rebuild kvm1 -> kvm2 done", "fenced -> active"},
+	"backup":       {"backup every 1m, 3 kept -> every 24h"},
+	"config-drive": {"instance.web: create on kvm1 done"},
+	"console":      {"simulated guest"},
+	"create":       {"2 instances to create", "put there by create"},
+	"drain":        {"active -> drain", "instance.web[0]: live migrate kvm1 -> kvm2 done", "drain -> active"},
+	"evacuate": {"kvm1 doesn't answer", "instance.web: evacuate kvm1 -> kvm2 done",
+		"instance.cache: rebuild kvm1 -> kvm2 done", "fenced -> active"},
 	"history":        {"soft reboot done", "live-migrate host.kvm1 -> host.kvm2 done"},
 	"lock":           {"reboot is refused", "a resize is refused", "resize on kvm1 done"},
 	"migrate":        {"migrate kvm1 -> kvm2 done", "migrate kvm2 -> kvm3 done", "pinned to kvm1"},
@@ -43,8 +44,8 @@ var proofs = map[string][]string{
 	"volume":         {"attach on kvm1 done", "grow-volume on kvm1 done", "detach on kvm1 done"},
 }
 
-// TestOperationExamples runs each example of an operation on simulated hosts. It must do what it is about, and leave nothing to do.
-// `make test` sets NOVAPLAN_TEST_ALL; without that it is one in five.
+// TestOperationExamples runs each example of an operation on simulated hosts. It must do what it is about, and leave
+// nothing to do. `make test` sets NOVAPLAN_TEST_ALL; without that it is one in five.
 func TestOperationExamples(t *testing.T) {
 	t.Parallel()
 	scripts := operationExamples(t)
@@ -55,7 +56,8 @@ func TestOperationExamples(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	awake := t.TempDir() // who waits for the clock goes on at once: the backup example shows its backup only to who has a minute
+	// who waits for the clock goes on at once: the backup example shows its backup only to who has a minute
+	awake := t.TempDir()
 	if err := os.Symlink("/bin/true", filepath.Join(awake, "sleep")); err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +69,8 @@ func TestOperationExamples(t *testing.T) {
 			t.Parallel()
 			scratch := t.TempDir()
 			cmd := exec.Command(filepath.Join(operations, name))
-			cmd.Env = append(os.Environ(), "PATH="+awake+":"+os.Getenv("PATH"), "NOVAPLAN="+program, "TMPDIR="+scratch, "NO_COLOR=1")
+			cmd.Env = append(os.Environ(), "PATH="+awake+":"+os.Getenv("PATH"), "NOVAPLAN="+program,
+				"TMPDIR="+scratch, "NO_COLOR=1")
 			text, err := cmd.CombinedOutput()
 			if err != nil {
 				t.Fatalf("%v\n%s", err, text)
@@ -84,7 +87,8 @@ func TestOperationExamples(t *testing.T) {
 	}
 }
 
-// TestOperationExamplesListed holds the list of examples against what each says of itself, and has the page about operations lead to each.
+// TestOperationExamplesListed holds the list of examples against what each says of itself, and has the page about
+// operations lead to each.
 func TestOperationExamplesListed(t *testing.T) {
 	list, page := read(t, operations+"/README.md"), read(t, root+"/docs/operations.md")
 	about := regexp.MustCompile(`(?m)\A#!/bin/bash\n# (.+)\n# Nova: (.+)\n`)

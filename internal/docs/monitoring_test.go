@@ -93,7 +93,8 @@ func dashboardQueries(t *testing.T) (queries []string) {
 func TestAlertRules(t *testing.T) {
 	t.Parallel()
 	tool := prometheusFolder(t) + "/promtool"
-	shell(t, root+"/packaging/prometheus", tool+" check rules --lint-fatal alerts.yml; "+tool+" test rules alerts_test.yml")
+	shell(t, root+"/packaging/prometheus",
+		tool+" check rules --lint-fatal alerts.yml; "+tool+" test rules alerts_test.yml")
 	tests := textOf(t, "packaging/prometheus/alerts_test.yml")
 	for name := range alertRules(t) {
 		if !strings.Contains(tests, "- alertname: "+name+"\n") {

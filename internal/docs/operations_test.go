@@ -42,7 +42,8 @@ func TestOperationSteps(t *testing.T) {
 func stepTables() string {
 	var b strings.Builder
 	for _, seq := range operation.Steps() {
-		fmt.Fprintf(&b, "\n### %s\n\n| step | does | undone | committed |\n|---|---|---|---|\n", strings.TrimSpace(string(seq.Kind)+" "+string(seq.Action)))
+		fmt.Fprintf(&b, "\n### %s\n\n| step | does | undone | committed |\n|---|---|---|---|\n",
+			strings.TrimSpace(string(seq.Kind)+" "+string(seq.Action)))
 		for _, s := range seq.Steps {
 			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.Name, s.Does, mark(s.Undo != nil, "yes"), commitment(s))
 		}

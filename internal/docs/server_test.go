@@ -114,7 +114,8 @@ func shellScript(t *testing.T, dir, script string) string {
 	defer file.Close()
 	cmd := exec.CommandContext(t.Context(), "timeout", "120", "bash", "-c", script)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, file, file // a file: the servers would keep a pipe open
-	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(novaplan)+":"+os.Getenv("PATH"), "HOME="+dir, "NO_COLOR=1", "XDG_CACHE_HOME="+dir+"/.cache")
+	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(novaplan)+":"+os.Getenv("PATH"), "HOME="+dir,
+		"NO_COLOR=1", "XDG_CACHE_HOME="+dir+"/.cache")
 	cmd.WaitDelay = time.Minute
 	failed := cmd.Run()
 	out, err := os.ReadFile(file.Name())

@@ -11,7 +11,8 @@ import (
 )
 
 // Settle gives a file that was written the name path, in place of whatever had it. Its content is on disk before it
-// has the name, and the name before Settle returns. The file is closed; after an error it may be there under its old name.
+// has the name, and the name before Settle returns. The file is closed; after an error it may be there under its old
+// name.
 func Settle(f *os.File, path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err

@@ -33,18 +33,24 @@ func TestBadInput(t *testing.T) {
 		old, replacement string // in hosts.np.hcl
 		says             []string
 	}{
-		"image with a backing file": {f.lab.GuestImage(), backed(t, f.lab.GuestImage()), []string{"the image has a backing file: flatten it"}},
-		"image that is no image":    {f.lab.GuestImage(), "/etc/hostname", []string{"/etc/hostname", "not a qcow2 file"}},
-		"image that isn't there":    {f.lab.GuestImage(), "/nowhere/linux.qcow2", []string{"/nowhere/linux.qcow2: no such file or directory"}},
+		"image with a backing file": {f.lab.GuestImage(), backed(t, f.lab.GuestImage()),
+			[]string{"the image has a backing file: flatten it"}},
+		"image that is no image": {f.lab.GuestImage(),
+			"/etc/hostname", []string{"/etc/hostname", "not a qcow2 file"}},
+		"image that isn't there": {f.lab.GuestImage(),
+			"/nowhere/linux.qcow2", []string{"/nowhere/linux.qcow2: no such file or directory"}},
 		"wrong checksum": {
 			fmt.Sprintf("source = %q }", f.lab.GuestImage()),
 			fmt.Sprintf("\n  source   = %q\n  checksum = \"sha256:%064d\"\n}", f.lab.GuestImage(), 0),
 			[]string{"wrong checksum: want sha256:0000", "got sha256:"},
 		},
-		"bridge missing":            {`"br0"`, `"br7"`, []string{"lan needs the bridge br7, which is missing"}},
-		"no mapping":                {`{ lan = "br0" }`, `{ dmz = "br0" }`, []string{"lan needs the physical network lan, which has no bridge_mappings"}},
-		"libvirt network missing":   {`physical_network = "lan"`, `libvirt_network = "nat7"`, []string{"lan needs the libvirt network nat7"}},
-		"disk larger than the pool": {`"128MiB"` + "\n}", `"90TiB"` + "\n}", []string{"fits on no host", "wants 94371840 MiB"}},
+		"bridge missing": {`"br0"`, `"br7"`, []string{"lan needs the bridge br7, which is missing"}},
+		"no mapping": {`{ lan = "br0" }`, `{ dmz = "br0" }`,
+			[]string{"lan needs the physical network lan, which has no bridge_mappings"}},
+		"libvirt network missing": {`physical_network = "lan"`, `libvirt_network = "nat7"`,
+			[]string{"lan needs the libvirt network nat7"}},
+		"disk larger than the pool": {`"128MiB"` + "\n}", `"90TiB"` + "\n}",
+			[]string{"fits on no host", "wants 94371840 MiB"}},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -61,7 +67,8 @@ func TestBadInput(t *testing.T) {
 func backed(t *testing.T, base string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "backed.qcow2")
-	if out, err := exec.CommandContext(t.Context(), "qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", base, path).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b",
+		base, path).CombinedOutput(); err != nil {
 		t.Fatalf("qemu-img: %v: %s", err, out)
 	}
 	return path

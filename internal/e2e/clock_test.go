@@ -40,8 +40,8 @@ instance "sized" {
 }
 `
 
-// TestServerKeepsTime: a server makes backups when they are due, of which the oldest goes, and takes a resize back when nobody has
-// confirmed it in time. The one before that needs another host, and is confirmed.
+// TestServerKeepsTime: a server makes backups when they are due, of which the oldest goes, and takes a resize back when
+// nobody has confirmed it in time. The one before that needs another host, and is confirmed.
 func TestServerKeepsTime(t *testing.T) {
 	t.Parallel()
 	const copied, sized = "instance.copied", "instance.sized"
@@ -68,7 +68,8 @@ func TestServerKeepsTime(t *testing.T) {
 	f.run("confirm", sized).ok()
 	f.settled()
 
-	f.edit("instances.np.hcl", `{ confirm = "manual" }`, "{\n    confirm   = \"manual\"\n    window    = \"45s\"\n    on_expiry = \"revert\"\n  }")
+	f.edit("instances.np.hcl", `{ confirm = "manual" }`,
+		"{\n    confirm   = \"manual\"\n    window    = \"45s\"\n    on_expiry = \"revert\"\n  }")
 	f.edit("instances.np.hcl", `  ram   = "256MiB"`, `  ram   = "128MiB"`)
 	serial := f.serial(sized)
 	f.apply()
@@ -79,7 +80,8 @@ func TestServerKeepsTime(t *testing.T) {
 	k.until("there is a second backup, and the first one is in the trash", func() bool {
 		s, err := k.api.Status(t.Context(), wire.StatusRequest{})
 		return err == nil && len(s.Snapshots) == 1 && slices.ContainsFunc(s.Trash, func(old wire.Trash) bool {
-			return strings.HasPrefix(old.Instance, "snapshot.copied-backup-") && old.Instance < s.Snapshots[0].Address // they are called by their time
+			// they are called by their time
+			return strings.HasPrefix(old.Instance, "snapshot.copied-backup-") && old.Instance < s.Snapshots[0].Address
 		})
 	})
 	f.ranOn(map[string]labtest.Tick{copied: before[copied]})

@@ -74,7 +74,8 @@ func (c *trio) epochs() map[string]int {
 			if len(words) == 0 || !strings.Contains(line, "novaplan-owner") {
 				continue
 			}
-			m := epochOf.FindStringSubmatch(strings.ReplaceAll(c.lab.Virsh(h.Name, "secret-dumpxml", words[0]), "&quot;", `"`))
+			m := epochOf.FindStringSubmatch(
+				strings.ReplaceAll(c.lab.Virsh(h.Name, "secret-dumpxml", words[0]), "&quot;", `"`))
 			if m == nil {
 				c.t.Fatalf("the claim on %s names no epoch", h.Name)
 			}
@@ -194,7 +195,8 @@ func (c *trio) staleStatus(ctx context.Context, m *member) error {
 	return nil
 }
 
-// cutFromHost takes the way to one host from the leader. Nothing happens to the guests there, and everything else goes on.
+// cutFromHost takes the way to one host from the leader. Nothing happens to the guests there, and everything else goes
+// on.
 func (c *trio) cutFromHost() {
 	leads := c.leader()
 	host := c.instance(onLocal).HostName

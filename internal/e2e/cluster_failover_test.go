@@ -18,7 +18,8 @@ import (
 func (c *trio) failover() {
 	rounds := []int{2, 0}
 	if often := os.Getenv("NOVAPLAN_TEST_FAILOVERS"); often != "" {
-		if n, err := fmt.Sscanf(often, "%d,%d", &rounds[0], &rounds[1]); n == 0 || err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+		if n, err := fmt.Sscanf(often, "%d,%d", &rounds[0], &rounds[1]); n == 0 ||
+			err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 			c.t.Fatalf("NOVAPLAN_TEST_FAILOVERS=%q is not one or two numbers, as 100,20", often)
 		}
 	}
@@ -60,7 +61,8 @@ func (c *trio) measure(rounds int, once func() time.Duration) {
 		return
 	}
 	slices.Sort(took)
-	c.t.Logf("kill -9 of the leader to the next acknowledged write, %d times: median %v, at most %v; all of them: %v", rounds,
+	c.t.Logf("kill -9 of the leader to the next acknowledged write, %d times: median %v, at most %v; all of them: %v",
+		rounds,
 		took[rounds/2], took[rounds-1], took)
 }
 

@@ -37,8 +37,9 @@ type leaderMoment struct {
 }
 
 // TestCluster puts three servers on machines of their own in a lab and takes them away, cuts them off and freezes their
-// disk. Guests never run twice, what was acknowledged stays, and work goes on with nobody's help. The subtests share the
-// lab and the servers, and each leaves them whole. Beside another test no leader was ever lost that nobody had taken away.
+// disk. Guests never run twice, what was acknowledged stays, and work goes on with nobody's help. The subtests share
+// the lab and the servers, and each leaves them whole. Beside another test no leader was ever lost that nobody had
+// taken away.
 //
 //	NOVAPLAN_TEST_THOROUGH=1 go test -tags lab -run TestCluster -timeout 30m ./internal/e2e   # at every step
 func TestCluster(t *testing.T) {
@@ -95,7 +96,9 @@ func (c *trio) remembers(revision uint64) {
 	for _, m := range c.members {
 		c.until(fmt.Sprintf("%s has revision %d", m.name, revision), func(ctx context.Context) error {
 			got, err := m.api.Revisions(ctx)
-			if err == nil && !slices.ContainsFunc(got.Revisions, func(r wire.Revision) bool { return r.Number == revision && r.InForce }) {
+			if err == nil && !slices.ContainsFunc(got.Revisions, func(r wire.Revision) bool {
+				return r.Number == revision && r.InForce
+			}) {
 				err = fmt.Errorf("revisions: %+v", got.Revisions)
 			}
 			return err

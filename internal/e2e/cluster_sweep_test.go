@@ -34,7 +34,8 @@ func sweep(parent string) error {
 	found, err := filepath.Glob(filepath.Join(parent, leftovers+"*"))
 	for _, dir := range found {
 		pid, unknown := strconv.Atoi(strings.TrimPrefix(filepath.Base(dir), leftovers))
-		if unknown == nil && (pid == os.Getpid() || errors.Is(syscall.Kill(pid, 0), syscall.ESRCH)) { // nobody else has our id
+		// nobody else has our id
+		if unknown == nil && (pid == os.Getpid() || errors.Is(syscall.Kill(pid, 0), syscall.ESRCH)) {
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 	}

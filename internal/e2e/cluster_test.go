@@ -60,7 +60,8 @@ func newTrio(t *testing.T, instances string) *trio {
 		addresses = append(addresses, m.machine.Address+":"+apiPort)
 	}
 	remote := client.Remote{
-		CACert: certs + "/ca.pem", ClientCert: certs + "/client-alice.pem", ClientKey: certs + "/client-alice-key.pem", Dial: c.desk.Dial,
+		CACert: certs + "/ca.pem", ClientCert: certs + "/client-alice.pem", ClientKey: certs + "/client-alice-key.pem",
+		Dial: c.desk.Dial,
 	}
 	open := func(addresses ...string) *client.Client {
 		remote.Addresses = addresses
@@ -110,7 +111,8 @@ tls {
   key  = %q
 }
 `, data, m.machine.Address, apiPort, strings.Join(addresses, `", "`),
-		certs+"/ca.pem", fmt.Sprintf("%s/server-%s.pem", certs, m.name), fmt.Sprintf("%s/server-%s-key.pem", certs, m.name))
+		certs+"/ca.pem", fmt.Sprintf("%s/server-%s.pem", certs, m.name),
+		fmt.Sprintf("%s/server-%s-key.pem", certs, m.name))
 	if err := os.WriteFile(m.config, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -54,7 +54,8 @@ func buildOld(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	out, err := exec.Command("go", "build", "-overlay", path("overlay.json"), "-ldflags", "-X main.version=old", "-o", path("novaplan"),
+	out, err := exec.Command("go", "build", "-overlay", path("overlay.json"), "-ldflags", "-X main.version=old",
+		"-o", path("novaplan"),
 		"github.com/novaplan/novaplan/cmd/novaplan").CombinedOutput()
 	if err != nil {
 		t.Fatalf("build an old novaplan: %v: %s", err, out)
@@ -90,11 +91,15 @@ func newUpgrade(t *testing.T, binary string) *upgrade {
 	}
 	for i, name := range upgraded {
 		u.must(u.run(binary, "tls", "cert", "create", "-server", name))
-		u.write(name+".hcl", fmt.Sprintf("mode = \"sim\"\ndata_dir = %q\nsim_dir = \"hosts\"\naddress = %q\nbootstrap_expect = 3\nretry_join = [\"%s\"]\n"+
+		u.write(name+".hcl", fmt.Sprintf("mode = \"sim\"\ndata_dir = %q\nsim_dir = \"hosts\"\naddress = %q\n"+
+			"bootstrap_expect = 3\nretry_join = [\"%s\"]\n"+
 			"tls {\n  ca = \"ca.pem\"\n  cert = \"server-%[4]s.pem\"\n  key = \"server-%[4]s-key.pem\"\n}\n",
 			name, u.addresses[i], strings.Join(u.addresses, `", "`), name))
 	}
-	remote := client.Remote{Addresses: u.addresses, CACert: u.path("ca.pem"), ClientCert: u.path("client-alice.pem"), ClientKey: u.path("client-alice-key.pem")}
+	remote := client.Remote{
+		Addresses: u.addresses, CACert: u.path("ca.pem"), ClientCert: u.path("client-alice.pem"),
+		ClientKey: u.path("client-alice-key.pem"),
+	}
 	u.env = append(u.env, "NOVAPLAN_ADDR="+strings.Join(u.addresses, ","), "NOVAPLAN_CACERT="+remote.CACert,
 		"NOVAPLAN_CLIENT_CERT="+remote.ClientCert, "NOVAPLAN_CLIENT_KEY="+remote.ClientKey)
 	api, err := remote.Open()
@@ -243,8 +248,9 @@ instance "web" {
 }
 `
 
-// TestRollingUpgrade replaces three servers of an old novaplan by this one, one after the other, while the fleet is worked
-// on. What the old ones don't know is refused, and says because of whom, until none is left. There is no way back.
+// TestRollingUpgrade replaces three servers of an old novaplan by this one, one after the other, while the fleet is
+// worked on. What the old ones don't know is refused, and says because of whom, until none is left. There is no way
+// back.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	now, err := build()
@@ -261,7 +267,8 @@ func TestRollingUpgrade(t *testing.T) {
 	end := u.edits(now.path)
 	for i, name := range upgraded {
 		_, err := u.api.CreateToken(t.Context(), wire.TokenRequest{Name: "ci", Role: "viewer"})
-		if e := new(wire.Error); !errors.As(err, &e) || e.Code != "old-member" || !strings.Contains(strings.Join(e.Detail, "\n"), name+" (novaplan old, level 1)") {
+		if e := new(wire.Error); !errors.As(err, &e) || e.Code != "old-member" ||
+			!strings.Contains(strings.Join(e.Detail, "\n"), name+" (novaplan old, level 1)") {
 			t.Errorf("%s is old, and a token: %v %+v", name, err, e)
 		}
 		u.stop(name)

@@ -58,7 +58,8 @@ func (f *fleet) command(args ...string) *exec.Cmd {
 	line := append(append(f.via[:len(f.via):len(f.via)], b.path), args...)
 	cmd := exec.CommandContext(within(f.t), line[0], line[1:]...)
 	cmd.Dir = f.dir
-	cmd.Env = append(append(os.Environ(), f.env...), "XDG_CONFIG_HOME="+f.config, "XDG_CACHE_HOME="+filepath.Join(b.dir, "cache"))
+	cmd.Env = append(append(os.Environ(), f.env...), "XDG_CONFIG_HOME="+f.config,
+		"XDG_CACHE_HOME="+filepath.Join(b.dir, "cache"))
 	return cmd
 }
 

@@ -35,7 +35,8 @@ func TestDestroy(t *testing.T) {
 	if trash := f.status().Trash; len(trash) != 2 {
 		t.Errorf("the trash holds %+v, want the disks of two instances", trash)
 	}
-	if after, err := foreign.WaitTick(within(t)); err != nil || after.Boots != before.Boots || after.Count <= before.Count {
+	if after, err := foreign.WaitTick(within(t)); err != nil || after.Boots != before.Boots ||
+		after.Count <= before.Count {
 		t.Errorf("the foreign guest was touched: %+v, then %+v (%v)", before, after, err)
 	}
 	f.run("plan", "-destroy", "-detailed-exitcode").ok()

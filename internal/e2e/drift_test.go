@@ -47,7 +47,8 @@ instance "third" {
 	after := f.ticks(onShared, onLocal, third)
 	for _, a := range []string{onShared, onLocal} {
 		if after[a].Boots != counts[a].Boots+1 {
-			t.Errorf("%s booted %d times before and %d times now: its disk is another one", a, counts[a].Boots, after[a].Boots)
+			t.Errorf("%s booted %d times before and %d times now: its disk is another one",
+				a, counts[a].Boots, after[a].Boots)
 		}
 	}
 	if after[third].Boots != counts[third].Boots || after[third].Count <= counts[third].Count {

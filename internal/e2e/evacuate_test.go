@@ -27,8 +27,9 @@ func (f *fleet) marker(address string) string {
 	return found[len(found)-1][1]
 }
 
-// TestDeadHost takes a host's power away and says so: its guest boots elsewhere from its own disk, without what its UEFI has kept. The host is
-// back, starts nothing, and is rid of the old definition. Then the guest is terminated and undeleted: that is its own disk, too.
+// TestDeadHost takes a host's power away and says so: its guest boots elsewhere from its own disk, without what its
+// UEFI has kept. The host is back, starts nothing, and is rid of the old definition. Then the guest is terminated and
+// undeleted: that is its own disk, too.
 func TestDeadHost(t *testing.T) {
 	t.Parallel()
 	const guest = `
@@ -66,7 +67,8 @@ instance "web" {
 
 	f.lab.KillHost(dead)
 	f.run("plan").ok().says("doesn't answer", "left alone")
-	f.edit("hosts.np.hcl", `contains(var.drain, each.key) ? "drain" : "active"`, `"kvm${each.key}" == "`+dead+`" ? "fenced" : "active"`)
+	f.edit("hosts.np.hcl", `contains(var.drain, each.key) ? "drain" : "active"`,
+		`"kvm${each.key}" == "`+dead+`" ? "fenced" : "active"`)
 	f.run("plan").ok().says("!!>", "-/+", "is fenced")
 	f.apply()
 	after := f.instance("instance.vm")
@@ -82,7 +84,8 @@ instance "web" {
 	f.settled()
 
 	f.lab.StartLibvirtd(dead)
-	if list := f.lab.Virsh(dead, "list", "--all"); !strings.Contains(list, "shut off") || strings.Contains(list, "running") {
+	if list := f.lab.Virsh(dead, "list", "--all"); !strings.Contains(list, "shut off") ||
+		strings.Contains(list, "running") {
 		t.Errorf("on %s when it is back:\n%s", dead, list)
 	}
 	f.edit("hosts.np.hcl", `"fenced"`, `"active"`)

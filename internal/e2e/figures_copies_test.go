@@ -46,7 +46,8 @@ const (
 // copyRounds is how many rounds of operations there are for each round of copies, which take longer.
 const copyRounds = 7
 
-// TestFiguresOfCopies measures copies against virsh between hosts and qemu-img on one, and the memory that the server takes for them.
+// TestFiguresOfCopies measures copies against virsh between hosts and qemu-img on one, and the memory that the server
+// takes for them.
 func TestFiguresOfCopies(t *testing.T) {
 	n := (rounds(t) + copyRounds - 1) / copyRounds
 	f := newFigures(t, copied)
@@ -64,9 +65,11 @@ func TestFiguresOfCopies(t *testing.T) {
 		f.moveLocal(largeCopy)
 		f.snapshotLocal()
 	}
-	f.print("| copy | novaplan | of that copying | virsh, qemu-img | of their speed | peak memory |\n|---|---|---|---|---|---|\n", func(r *row) string {
+	f.print("| copy | novaplan | of that copying | virsh, qemu-img | of their speed | peak memory |\n"+
+		"|---|---|---|---|---|---|\n", func(r *row) string {
 		all, copied, others := median(r.wall), median(r.copying), median(r.virsh)
-		return fmt.Sprintf("%s | %s | %s | %d %% | %d MiB", shown(all), shown(copied), shown(others), 100*others/copied, r.memory>>20)
+		return fmt.Sprintf("%s | %s | %s | %d %% | %d MiB",
+			shown(all), shown(copied), shown(others), 100*others/copied, r.memory>>20)
 	})
 }
 
@@ -81,8 +84,10 @@ func (f *figures) moveLocal(name string) {
 	pool = strings.TrimSpace(pool)
 	f.by(name, func() {
 		f.virsh(other, fmt.Sprintf("vol-create-as %s twin.qcow2 4G --format qcow2", pool))
-		f.exec("bash", "-o", "pipefail", "-c", fmt.Sprintf("virsh -q -c %s vol-download %s /dev/stdout | virsh -q -c %s vol-upload --pool %s twin.qcow2 /dev/stdin",
-			f.lab.Host(host).URI, inside, f.lab.Host(other).URI, pool))
+		f.exec("bash", "-o", "pipefail", "-c",
+			fmt.Sprintf("virsh -q -c %s vol-download %s /dev/stdout | virsh -q -c %s vol-upload --pool %s twin.qcow2 "+
+				"/dev/stdin",
+				f.lab.Host(host).URI, inside, f.lab.Host(other).URI, pool))
 	})
 	f.virsh(other, "vol-delete --pool "+pool+" twin.qcow2")
 }
@@ -113,7 +118,8 @@ func (f *figures) by(name string, do func()) {
 // convert runs qemu-img convert on a host.
 func (f *figures) convert(host string, args ...string) {
 	f.t.Helper()
-	if _, err := f.lab.Do(within(f.t), "exec", append([]string{host, "qemu-img", "convert", "-O", "qcow2"}, args...)...); err != nil {
+	if _, err := f.lab.Do(within(f.t),
+		"exec", append([]string{host, "qemu-img", "convert", "-O", "qcow2"}, args...)...); err != nil {
 		f.t.Fatal(err)
 	}
 }

@@ -69,8 +69,10 @@ func (f *figures) round() {
 	f.write(file, measured+subject)
 	f.measure("create", "apply")
 	w := f.newTwin(address)
-	w.does("create", `vol-create-as POOL twin.qcow2 128M --format qcow2 --backing-vol IMAGE --backing-vol-format qcow2; `+
-		`vol-create-as POOL twin.img 1M; vol-upload DIR/twin.img OUT/drive; nwfilter-define OUT/filter; define OUT/xml`, nil)
+	w.does("create",
+		`vol-create-as POOL twin.qcow2 128M --format qcow2 --backing-vol IMAGE --backing-vol-format qcow2; `+
+			`vol-create-as POOL twin.img 1M; vol-upload DIR/twin.img OUT/drive; nwfilter-define OUT/filter; define OUT/xml`,
+		nil)
 	apply("start", `"stopped"`, `"running"`)
 	w.does("start", "start twin", nil)
 	apply("pause", `"running"`, `"paused"`)
@@ -94,7 +96,8 @@ func (f *figures) round() {
 	w.moved()
 	w.does("live migration", "nwfilter-define OUT/filter", nil)
 	w.moved()
-	w.does("live migration", "migrate --live --p2p --persistent --undefinesource --change-protection --abort-on-error --auto-converge --unsafe twin THERE; "+
+	w.does("live migration", "migrate --live --p2p --persistent --undefinesource --change-protection "+
+		"--abort-on-error --auto-converge --unsafe twin THERE; "+
 		"nwfilter-undefine twins", nil)
 	w.moved()
 	f.downtimes(address, w.host)
@@ -108,7 +111,8 @@ func (f *figures) round() {
 	w.does("resize", "define OUT/xml; vol-resize DIR/twin.qcow2 160M", nil)
 	f.write(file, measured)
 	f.measure("terminate", "apply")
-	w.does("terminate", "undefine twin; nwfilter-undefine twins; vol-delete DIR/twin.img; vol-delete DIR/twin.qcow2", nil)
+	w.does("terminate", "undefine twin; nwfilter-undefine twins; vol-delete DIR/twin.img; vol-delete DIR/twin.qcow2",
+		nil)
 	f.virsh(w.host, w.words.Replace("vol-delete DIR/twin-data.img; vol-delete DIR/twin-backup.qcow2"))
 	f.run("snapshot", "-auto-approve", "-discard", "taken").ok()
 }
@@ -162,16 +166,20 @@ func (f *figures) newTwin(address string) *twin {
 	}
 	volume, _ := f.virsh(w.host, "vol-dumpxml "+disks[0])
 	pool, _ := f.virsh(w.host, "vol-pool "+disks[0])
-	w.words = strings.NewReplacer("POOL", strings.TrimSpace(pool), "IMAGE", backingPath.FindStringSubmatch(volume)[1], "DIR", dir, "OUT", out)
+	w.words = strings.NewReplacer("POOL", strings.TrimSpace(pool), "IMAGE", backingPath.FindStringSubmatch(volume)[1],
+		"DIR", dir, "OUT", out)
 	name := filterName.FindStringSubmatch(xml)[1]
 	filter, _ := f.virsh(w.host, "nwfilter-dumpxml "+name)
 	filter = strings.Replace(notTwins.ReplaceAllString(filter, ""), name, "twins", 1)
-	xml = strings.NewReplacer(in.Domain, "twin", name, "twins", disks[0], dir+"/twin.qcow2", disks[1], dir+"/twin.img").Replace(xml)
+	xml = strings.NewReplacer(in.Domain, "twin", name, "twins", disks[0], dir+"/twin.qcow2", disks[1],
+		dir+"/twin.img").Replace(xml)
 	drive, err := os.ReadFile(filepath.Join(f.lab.Shared.Outside, filepath.Base(disks[1])))
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	for name, content := range map[string]string{"xml": xml, "filter": filter, "drive": string(drive), "backup": w.words.Replace(backup)} {
+	for name, content := range map[string]string{
+		"xml": xml, "filter": filter, "drive": string(drive), "backup": w.words.Replace(backup),
+	} {
 		if err := os.WriteFile(filepath.Join(out, name), []byte(content), 0o600); err != nil {
 			f.t.Fatal(err)
 		}

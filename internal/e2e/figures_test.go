@@ -16,8 +16,9 @@ import (
 	"time"
 )
 
-// figures measures a fleet that one server keeps. The server logs each call of a host, so it is known how much of an operation's
-// time passed outside them. What novaplan does takes turns with the same done by virsh: whatever else the machine does slows both.
+// figures measures a fleet that one server keeps. The server logs each call of a host, so it is known how much of an
+// operation's time passed outside them. What novaplan does takes turns with the same done by virsh: whatever else the
+// machine does slows both.
 type figures struct {
 	*kept
 	ended time.Time // of the newest operation that was measured
@@ -34,7 +35,8 @@ type row struct {
 	memory  int64           // the most that the server had, in bytes
 }
 
-// rounds says how often each figure is taken. Without NOVAPLAN_TEST_FIGURES the test is left out: `make bench-hosts` sets it.
+// rounds says how often each figure is taken. Without NOVAPLAN_TEST_FIGURES the test is left out: `make bench-hosts`
+// sets it.
 func rounds(t *testing.T) int {
 	t.Helper()
 	n, err := strconv.Atoi(os.Getenv("NOVAPLAN_TEST_FIGURES"))
@@ -134,7 +136,8 @@ func (f *figures) calls(operation string) []span {
 
 var offLine = regexp.MustCompile(`(?m)^(\S+ \S+): shutting down`)
 
-// wentOff reads from QEMU's logs when the first of novaplan's guests went off after a moment: until then it was the guest that took its time.
+// wentOff reads from QEMU's logs when the first of novaplan's guests went off after a moment: until then it was the
+// guest that took its time.
 func (f *figures) wentOff(after time.Time) time.Time {
 	f.t.Helper()
 	first := after

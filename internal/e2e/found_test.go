@@ -40,8 +40,8 @@ instance "db" {
 }
 `
 
-// TestWhatIsOnTheHosts does to one guest what people do by hand, and wants it said and recorded: it migrates it, has it plug into another
-// bridge, and stops a pool.
+// TestWhatIsOnTheHosts does to one guest what people do by hand, and wants it said and recorded: it migrates it, has it
+// plug into another bridge, and stops a pool.
 func TestWhatIsOnTheHosts(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "")
@@ -55,7 +55,8 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 
 	// Migrated by hand, as virsh does it without further words: its definition stays, and it has none where it runs.
 	f.lab.Virsh(from, "migrate", "--live", "--p2p", "--unsafe", web.Domain, f.lab.Host(to).URI)
-	if in := f.instance("instance.web"); in.HostName != to || in.State != "running" || !strings.Contains(in.Note, "novaplan takeover") {
+	if in := f.instance("instance.web"); in.HostName != to || in.State != "running" ||
+		!strings.Contains(in.Note, "novaplan takeover") {
 		t.Errorf("status after a migration by hand: %s on %s: %s; it runs on %s", in.State, in.HostName, in.Note, to)
 	}
 	f.run("doctor").exits(1).says("recorded on "+from, "novaplan takeover")
@@ -74,7 +75,8 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 	f.edit("hosts.np.hcl", `lan = "br0"`, `lan = "br1"`)
 	f.run("apply", "-auto-approve").exits(1).says("br1", "missing")
 	for _, h := range f.lab.Hosts {
-		if _, err := f.lab.Do(t.Context(), "exec", h.Name, "ip", "link", "add", "br1", "up", "type", "bridge"); err != nil {
+		if _, err := f.lab.Do(t.Context(), "exec", h.Name,
+			"ip", "link", "add", "br1", "up", "type", "bridge"); err != nil {
 			t.Fatal(err)
 		}
 	}

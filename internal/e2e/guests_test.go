@@ -61,7 +61,8 @@ func (f *fleet) ranOn(before map[string]labtest.Tick) {
 	for address, b := range before {
 		a := f.ticks(address)[address]
 		if a.Boots != b.Boots || a.Count <= b.Count {
-			f.t.Errorf("%s was interrupted: boot %d count %d, then boot %d count %d\n%s", address, b.Boots, b.Count, a.Boots, a.Count, f.lastWords(address))
+			f.t.Errorf("%s was interrupted: boot %d count %d, then boot %d count %d\n%s",
+				address, b.Boots, b.Count, a.Boots, a.Count, f.lastWords(address))
 		}
 	}
 }
@@ -95,7 +96,8 @@ func (f *fleet) domains() []string {
 	return all
 }
 
-// nvramFolder is where a host keeps what its guests' UEFIs do. The hosts' folders are beside each other; see the lab's README.
+// nvramFolder is where a host keeps what its guests' UEFIs do. The hosts' folders are beside each other; see the lab's
+// README.
 func (f *fleet) nvramFolder(host string) string {
 	return filepath.Join(filepath.Dir(f.lab.Host(host).Local.Outside), "qemu", "nvram")
 }
@@ -112,7 +114,9 @@ func (f *fleet) strayNVRAM() []string {
 		}
 		for _, file := range files {
 			domain, _, _ := strings.Cut(filepath.Base(file), "_VARS")
-			if !slices.ContainsFunc(defined, func(d string) bool { return strings.HasPrefix(d, h.Name+" ") && strings.HasSuffix(d, " "+domain) }) {
+			if !slices.ContainsFunc(defined, func(d string) bool {
+				return strings.HasPrefix(d, h.Name+" ") && strings.HasSuffix(d, " "+domain)
+			}) {
 				stray = append(stray, h.Name+" "+filepath.Base(file))
 			}
 		}
@@ -166,7 +170,8 @@ func (f *fleet) whole(local func(address string) bool, addresses ...string) {
 		if local(a) {
 			where = in.HostName
 		}
-		files = append(files, fmt.Sprintf("%s np-%s-config.img", where, in.UUID), fmt.Sprintf("%s np-%s-root.qcow2", where, in.UUID))
+		files = append(files, fmt.Sprintf("%s np-%s-config.img", where, in.UUID),
+			fmt.Sprintf("%s np-%s-root.qcow2", where, in.UUID))
 	}
 	same(f, "domains", f.domains(), domains)
 	found := f.files()

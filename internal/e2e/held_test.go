@@ -26,7 +26,8 @@ func TestHeldDomain(t *testing.T) {
 	f.lab.StartLibvirtd("kvm1")
 
 	f.run("plan").exits(1).says(onShared, "lock of its domain "+in.Domain, "rm /run/libvirt/qemu/"+in.Domain+".xml")
-	f.edit("instances.np.hcl", `instance "local" {`, "instance \"another\" {\n  flavor = flavor.tiny\n  image = image.linux\n  pool = pool.local\n  shutdown_timeout = \"1s\"\n}\n\ninstance \"local\" {")
+	f.edit("instances.np.hcl", `instance "local" {`, "instance \"another\" {\n  flavor = flavor.tiny\n"+
+		"  image = image.linux\n  pool = pool.local\n  shutdown_timeout = \"1s\"\n}\n\ninstance \"local\" {")
 	f.run("apply", "-auto-approve").exits(1).says(in.Domain)
 	if another := f.instance("instance.another"); another.State != "running" {
 		t.Errorf("another instance on the host is %+v", another)
@@ -67,8 +68,10 @@ func halfStarted(t *testing.T, file string) {
 		t.Fatalf("end QEMU %d: %v", pid, err)
 	}
 	half := pidOf.ReplaceAllString(string(text), "pid='0'")
-	half = regexp.MustCompile(`<domstatus state='[a-z]+' reason='[a-z ]+'`).ReplaceAllString(half, "<domstatus state='paused' reason='starting up'")
-	half = strings.Replace(half, "<blockjobs", "<job type='none' async='start' flags='0x0' asyncStarted='1'/>\n  <blockjobs", 1)
+	half = regexp.MustCompile(`<domstatus state='[a-z]+' reason='[a-z ]+'`).ReplaceAllString(half,
+		"<domstatus state='paused' reason='starting up'")
+	half = strings.Replace(half,
+		"<blockjobs", "<job type='none' async='start' flags='0x0' asyncStarted='1'/>\n  <blockjobs", 1)
 	if !strings.Contains(half, "async='start'") {
 		t.Fatalf("no place for a job in %s: %s", file, text)
 	}

@@ -18,8 +18,8 @@ image "another" {
 }
 `
 
-// cachesImages brings an image to all hosts before anything is built from it. When nothing wants it any more it is the one that goes for the
-// pools' limit, and not the larger one that guests stand on.
+// cachesImages brings an image to all hosts before anything is built from it. When nothing wants it any more it is the
+// one that goes for the pools' limit, and not the larger one that guests stand on.
 func (f *fleet) cachesImages() {
 	f.t.Helper()
 	used := f.cached()
@@ -27,7 +27,8 @@ func (f *fleet) cachesImages() {
 	if err := os.WriteFile(content, slices.Repeat([]byte("another "), 1<<18), 0o600); err != nil {
 		f.t.Fatal(err)
 	}
-	convert := exec.CommandContext(within(f.t), "qemu-img", "convert", "-f", "raw", "-O", "qcow2", content, filepath.Join(f.dir, "another.qcow2"))
+	convert := exec.CommandContext(within(f.t), "qemu-img", "convert", "-f", "raw", "-O", "qcow2", content,
+		filepath.Join(f.dir, "another.qcow2"))
 	if out, err := convert.CombinedOutput(); err != nil {
 		f.t.Fatalf("qemu-img: %v: %s", err, out)
 	}
@@ -49,7 +50,8 @@ func (f *fleet) cachesImages() {
 			f.t.Errorf("%s had %v and has %v, before their time was over", host, both[host], images)
 		}
 	}
-	f.edit("hosts.np.hcl", "  path = \"/var/lib/libvirt/images\"\n", "  path = \"/var/lib/libvirt/images\"\n  image_cache_limit = \"1MiB\"\n")
+	f.edit("hosts.np.hcl", "  path = \"/var/lib/libvirt/images\"\n",
+		"  path = \"/var/lib/libvirt/images\"\n  image_cache_limit = \"1MiB\"\n")
 	f.apply()
 	for host, images := range f.cached() {
 		if !slices.Equal(images, used[host]) {

@@ -28,7 +28,8 @@ type kept struct {
 	pid int
 }
 
-// serve starts a server for the fleet, alone and on loopback, with these settings. The fleet's commands use it from now on.
+// serve starts a server for the fleet, alone and on loopback, with these settings. The fleet's commands use it from now
+// on.
 func serve(f *fleet, settings string) *kept {
 	f.t.Helper()
 	b, err := build()
@@ -116,7 +117,8 @@ func (k *kept) told(address, text string) bool {
 
 func (k *kept) policies(drift map[string]string) {
 	k.t.Helper()
-	if err := k.api.SetSettings(k.t.Context(), wire.Settings{AutoApply: "all", CapPercent: 100, Drift: drift}); err != nil {
+	if err := k.api.SetSettings(k.t.Context(),
+		wire.Settings{AutoApply: "all", CapPercent: 100, Drift: drift}); err != nil {
 		k.t.Fatal(err)
 	}
 }
@@ -124,7 +126,8 @@ func (k *kept) policies(drift map[string]string) {
 // virsh asks about an instance's domain.
 func (k *kept) virsh(in wire.Instance, args ...string) string {
 	k.t.Helper()
-	return strings.TrimSpace(k.lab.Virsh(in.HostName, append(args[:1:1], append([]string{in.Domain}, args[1:]...)...)...))
+	return strings.TrimSpace(
+		k.lab.Virsh(in.HostName, append(args[:1:1], append([]string{in.Domain}, args[1:]...)...)...))
 }
 
 func (k *kept) runs(in wire.Instance) func() bool {
@@ -151,7 +154,8 @@ var memory = regexp.MustCompile(`<(memory|currentMemory) unit='KiB'>\d+<`)
 func TestServerKeepsFleet(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)
-	k := serve(f, `look_interval = "2s"`) // what sends no event, such as a file that is deleted, is seen at the next full look
+	// what sends no event, such as a file that is deleted, is seen at the next full look
+	k := serve(f, `look_interval = "2s"`)
 	k.apply()
 	shared, local := k.instance(onShared), k.instance(onLocal)
 
@@ -159,14 +163,18 @@ func TestServerKeepsFleet(t *testing.T) {
 		k := k.sub(t)
 		k.virsh(shared, "destroy")
 		k.until("it is started again", k.runs(shared))
-		k.until("the history says so", func() bool { return k.told(onShared, "stopped:") && k.told(onShared, "start: it was found stopped") })
+		k.until("the history says so", func() bool {
+			return k.told(onShared, "stopped:") && k.told(onShared, "start: it was found stopped")
+		})
 	})
 	t.Run("redefined", func(t *testing.T) {
 		k := k.sub(t)
 		k.lab.Virsh(local.HostName, "define", k.definition(local, func(xml string) string {
 			return memory.ReplaceAllString(xml, "<$1 unit='KiB'>65536<")
 		}))
-		k.until("the history says so", func() bool { return k.told(onLocal, "redefined: memory 64 MiB, recorded 128 MiB") })
+		k.until("the history says so", func() bool {
+			return k.told(onLocal, "redefined: memory 64 MiB, recorded 128 MiB")
+		})
 		if !strings.Contains(k.virsh(local, "dumpxml", "--inactive"), "65536") {
 			t.Error("it was mended, though the policy is to report")
 		}
@@ -177,7 +185,9 @@ func TestServerKeepsFleet(t *testing.T) {
 		// While it runs: it would be gone with its next stop. It is the other one's turn, as one that was mended a
 		// moment ago is left alone for a while.
 		k.virsh(shared, "undefine")
-		k.until("it is defined again", func() bool { return strings.Contains(k.virsh(shared, "dominfo"), "Persistent:     yes") })
+		k.until("it is defined again", func() bool {
+			return strings.Contains(k.virsh(shared, "dominfo"), "Persistent:     yes")
+		})
 	})
 	t.Run("undefined", func(t *testing.T) {
 		k := k.sub(t)
@@ -210,7 +220,8 @@ func TestServerKeepsFleet(t *testing.T) {
 		}
 		host := k.hostOf(shared)
 		k.until("the history says so", func() bool { return k.told(host, "network: bridge br0 is gone") })
-		if _, err := k.lab.Do(t.Context(), "exec", shared.HostName, "ip", "link", "set", "br9", "name", "br0"); err != nil {
+		if _, err := k.lab.Do(t.Context(), "exec", shared.HostName,
+			"ip", "link", "set", "br9", "name", "br0"); err != nil {
 			t.Fatal(err)
 		}
 		k.until("the history says that it is back", func() bool { return k.told(host, "network: no longer so") })
@@ -226,14 +237,17 @@ func TestServerKeepsFleet(t *testing.T) {
 	t.Run("disk removed", func(t *testing.T) {
 		k := k.sub(t)
 		in := k.instance(onLocal)
-		i := slices.IndexFunc(filesIn(k.fleet, in.HostName, k.lab.Host(in.HostName).Local.Outside), func(name string) bool {
-			return strings.Contains(name, in.UUID+"-root")
-		})
+		i := slices.IndexFunc(filesIn(k.fleet, in.HostName, k.lab.Host(in.HostName).Local.Outside),
+			func(name string) bool {
+				return strings.Contains(name, in.UUID+"-root")
+			})
 		name := strings.Fields(filesIn(k.fleet, in.HostName, k.lab.Host(in.HostName).Local.Outside)[i])[1]
 		if err := os.Remove(filepath.Join(k.lab.Host(in.HostName).Local.Outside, name)); err != nil {
 			t.Fatal(err)
 		}
-		k.until("the history says so", func() bool { return k.told(onLocal, "disk: the file of its root disk is gone") })
+		k.until("the history says so", func() bool {
+			return k.told(onLocal, "disk: the file of its root disk is gone")
+		})
 		if !k.runs(in)() {
 			t.Error("the guest, which still has its disk open, was stopped")
 		}
@@ -242,7 +256,10 @@ func TestServerKeepsFleet(t *testing.T) {
 		k := k.sub(t)
 		in := k.instance(onShared)
 		k.policies(map[string]string{"stopped": "ignore", "missing": "ignore", "elsewhere": "ignore"})
-		file := k.definition(in, func(xml string) string { return regexp.MustCompile(`<filterref[^>]*/>`).ReplaceAllString(xml, "") }) // which only its own host has
+		// which only its own host has
+		file := k.definition(in, func(xml string) string {
+			return regexp.MustCompile(`<filterref[^>]*/>`).ReplaceAllString(xml, "")
+		})
 		k.virsh(in, "destroy")
 		k.virsh(in, "undefine")
 		other := ""

@@ -39,8 +39,9 @@ instance "local" {
 }
 `
 
-// TestKilledInEachStage takes one instance through all that can happen to it, and kills novaplan with SIGKILL once in the middle of each. The
-// next apply finishes it: the guest runs once, nothing is left over, and in the end it has what it wrote in the beginning.
+// TestKilledInEachStage takes one instance through all that can happen to it, and kills novaplan with SIGKILL once in
+// the middle of each. The next apply finishes it: the guest runs once, nothing is left over, and in the end it has what
+// it wrote in the beginning.
 func TestKilledInEachStage(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, lived)
@@ -61,7 +62,8 @@ func TestKilledInEachStage(t *testing.T) {
 		{"rebuild", nothing, "define", []string{"rebuild", onLocal}},
 		{"attach", edit("# more", "attach { volume = volume.data }"), "plug", nil},
 		{"grow a volume", edit("16MiB", "32MiB"), "grow", nil},
-		{"snapshot", func(f *fleet) { written = f.marker(onLocal) }, "verify", []string{"snapshot", "-name", "kept", onLocal}},
+		{"snapshot", func(f *fleet) { written = f.marker(onLocal) },
+			"verify", []string{"snapshot", "-name", "kept", onLocal}},
 		{"resize", edit("flavor.tiny", "flavor.larger"), "define", nil},
 		{"rescue", edit(`"running"`, `"rescued"`), "start", nil},
 		{"end a rescue", edit(`"rescued"`, `"running"`), "define", nil},
@@ -88,7 +90,8 @@ func TestKilledInEachStage(t *testing.T) {
 	}
 }
 
-// killedIn kills a command, apply when there is none, when it comes to a step of an operation on the instance or its volume.
+// killedIn kills a command, apply when there is none, when it comes to a step of an operation on the instance or its
+// volume.
 func (f *fleet) killedIn(at string, command ...string) {
 	f.t.Helper()
 	if command == nil {
@@ -106,7 +109,8 @@ func (f *fleet) killedIn(at string, command ...string) {
 // terminates ends the instance and puts its block back, which is what undelete wants.
 func (f *fleet) terminates() {
 	f.t.Helper()
-	f.edit("instances.np.hcl", "instance \"local\" {\n  state            = \"running\"", "instance \"local\" {\n  state            = \"stopped\"")
+	f.edit("instances.np.hcl", "instance \"local\" {\n  state            = \"running\"",
+		"instance \"local\" {\n  state            = \"stopped\"")
 	f.edit("instances.np.hcl", `"0s"`+"\n  shutdown", `"1h"`+"\n  shutdown")
 	f.apply()
 	text, err := os.ReadFile(filepath.Join(f.dir, "instances.np.hcl"))
@@ -121,7 +125,8 @@ func (f *fleet) terminates() {
 
 var diskFile = regexp.MustCompile(`np-[0-9a-f-]{36}-[a-z0-9-]+\.(qcow2|img)`)
 
-// accounted fails the test unless there is one domain at most, all its disks are there, and nothing else is that isn't on record.
+// accounted fails the test unless there is one domain at most, all its disks are there, and nothing else is that isn't
+// on record.
 func (f *fleet) accounted() {
 	f.t.Helper()
 	in, status := f.instance(onLocal), f.status()

@@ -36,7 +36,8 @@ func TestConsole(t *testing.T) {
 // display reaches the hosts by ssh, and a viewer the guest's display: its VNC server greets.
 func (f *fleet) display(address string) {
 	f.t.Helper()
-	f.edit("hosts.np.hcl", "qemu+tcp://"+f.subnet()+".1${each.key}/system", "qemu+ssh://root@kvm${each.key}."+f.lab.Name+"/system")
+	f.edit("hosts.np.hcl", "qemu+tcp://"+f.subnet()+".1${each.key}/system",
+		"qemu+ssh://root@kvm${each.key}."+f.lab.Name+"/system")
 	f.env = []string{"PATH=" + f.lab.SSHPath()}
 	f.apply()
 	p := f.begin("console", "-vnc", address)
@@ -79,7 +80,8 @@ func TestDoctor(t *testing.T) {
 	f.run("doctor").ok()
 
 	f.lab.Cut("kvm3")
-	f.edit("hosts.np.hcl", `bridge_mappings = { lan = "br0" }`, `bridge_mappings = { lan = each.key == "2" ? "br7" : "br0" }`)
+	f.edit("hosts.np.hcl", `bridge_mappings = { lan = "br0" }`,
+		`bridge_mappings = { lan = each.key == "2" ? "br7" : "br0" }`)
 	r := f.run("doctor").exits(1)
 	for _, want := range []string{
 		`kvm3 +reachable +failed`,
@@ -96,7 +98,8 @@ func TestDoctor(t *testing.T) {
 func TestForeignUseCounts(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, alone)
-	f.edit("hosts.np.hcl", `mode            = contains`, "capacity { ram = \"400MiB\" }\n  ram_allocation_ratio = 1\n  mode = contains")
+	f.edit("hosts.np.hcl", `mode            = contains`,
+		"capacity { ram = \"400MiB\" }\n  ram_allocation_ratio = 1\n  mode = contains")
 	f.lab.Boot("kvm1", labtest.Guest{Name: "theirs", Memory: 300})
 	f.lab.Boot("kvm2", labtest.Guest{Name: "theirs", Memory: 300})
 	f.apply()

@@ -14,9 +14,10 @@ import (
 	"time"
 )
 
-// TestMovesThereAndBack moves a guest with UEFI on local storage away and back, running and then off. What it and its UEFI had written is still
-// there, though its disk stands on an image of another name in between, and no file on its way has a name that one had before: deletions that
-// were sent to the hosts then and arrive only now, which nothing in libvirt keeps out, find nothing.
+// TestMovesThereAndBack moves a guest with UEFI on local storage away and back, running and then off. What it and its
+// UEFI had written is still there, though its disk stands on an image of another name in between, and no file on its
+// way has a name that one had before: deletions that were sent to the hosts then and arrive only now, which nothing in
+// libvirt keeps out, find nothing.
 func TestMovesThereAndBack(t *testing.T) {
 	t.Parallel()
 	shared, local, _ := strings.Cut(pair, "instance \"local\" {")
@@ -66,7 +67,8 @@ func TestMovesThereAndBack(t *testing.T) {
 	f.apply()
 	f.whole(isLocal, onShared, onLocal)
 	if after := f.ticks(onLocal)[onLocal]; after.Boots != before[onLocal].Boots+1 {
-		t.Errorf("it booted %d times before and %d times now: its disk is another one", before[onLocal].Boots, after.Boots)
+		t.Errorf("it booted %d times before and %d times now: its disk is another one",
+			before[onLocal].Boots, after.Boots)
 	}
 	f.drain()
 	f.stuck(onShared)
@@ -105,8 +107,8 @@ func (f *fleet) pinned(address string) {
 	f.settled()
 }
 
-// hurried moves guests at a rate at which it would take longer than a command may. After 3 seconds the shared one goes on at the destination
-// and fetches the rest, and the local one stands still until it is there.
+// hurried moves guests at a rate at which it would take longer than a command may. After 3 seconds the shared one goes
+// on at the destination and fetches the rest, and the local one stands still until it is there.
 func (f *fleet) hurried(move func()) {
 	f.t.Helper()
 	file := filepath.Join(f.dir, "migration.np.hcl")

@@ -16,7 +16,8 @@ func (p *process) began(instance, name string) {
 	p.t.Helper()
 	if !p.until(step(instance, name)) {
 		r := p.wait()
-		p.t.Fatalf("%s ended before %s of %s: exit code %d\n%s%s", r.command, name, instance, r.code, r.stdout, r.stderr)
+		p.t.Fatalf("%s ended before %s of %s: exit code %d\n%s%s",
+			r.command, name, instance, r.code, r.stdout, r.stderr)
 	}
 }
 

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// TestPanic: a guest whose kernel panics counts as crashed, whatever it would do about that itself, and boots again as its block says.
+// TestPanic: a guest whose kernel panics counts as crashed, whatever it would do about that itself, and boots again as
+// its block says.
 func TestPanic(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)
@@ -16,7 +17,8 @@ func TestPanic(t *testing.T) {
 	counts := f.ticks(onShared)
 	in := f.instance(onShared)
 	f.lab.Type(in.HostName, in.Domain, "echo c >/proc/sysrq-trigger")
-	for began := time.Now(); !strings.Contains(f.lab.Virsh(in.HostName, "domstate", "--reason", in.Domain), "crashed"); time.Sleep(200 * time.Millisecond) {
+	for began := time.Now(); !strings.Contains(f.lab.Virsh(in.HostName, "domstate", "--reason", in.Domain),
+		"crashed"); time.Sleep(200 * time.Millisecond) {
 		if time.Since(began) > patience {
 			t.Fatalf("it is %s", f.lab.Virsh(in.HostName, "domstate", "--reason", in.Domain))
 		}

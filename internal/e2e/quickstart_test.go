@@ -37,7 +37,9 @@ func quickstart(t *testing.T) *fleet {
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
 	f := quickstart(t)
-	five := []string{"instance.web[0]", "instance.web[1]", "instance.web[2]", `instance.db["primary"]`, `instance.db["standby"]`}
+	five := []string{
+		"instance.web[0]", "instance.web[1]", "instance.web[2]", `instance.db["primary"]`, `instance.db["standby"]`,
+	}
 
 	f.run("plan", "-detailed-exitcode").exits(2).says("5 instances to create", "host.kvm1", "claim")
 	f.apply().says("instance.web[0]", f.subnet()+".101", `"db-standby": "`+f.subnet()+`.105"`)

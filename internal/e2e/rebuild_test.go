@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// anew is an instance whose guest says what its user data has, and what it finds on its own root disk when that is the second.
+// anew is an instance whose guest says what its user data has, and what it finds on its own root disk when that is the
+// second.
 const anew = `
 instance "anew" {
   image     = image.linux
@@ -26,9 +27,9 @@ instance "anew" {
 }
 `
 
-// TestRebuildAndRescue gives a guest a new root disk: what it had written is gone from it and kept in the trash, what the
-// spec says now has reached it, and its name and addresses are what they were. Then the guest is rescued: it boots from a fresh
-// disk, and what it changes on its own one is there when it boots from that again.
+// TestRebuildAndRescue gives a guest a new root disk: what it had written is gone from it and kept in the trash, what
+// the spec says now has reached it, and its name and addresses are what they were. Then the guest is rescued: it boots
+// from a fresh disk, and what it changes on its own one is there when it boots from that again.
 func TestRebuildAndRescue(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, anew)
@@ -41,7 +42,8 @@ func TestRebuildAndRescue(t *testing.T) {
 	before := f.instance(address)
 
 	f.edit("instances.np.hcl", "told=first", "told=second")
-	f.edit("instances.np.hcl", "  nic {", "  config_drive {\n    type   = \"configdrive-2\"\n    format = \"iso9660\"\n  }\n  nic {")
+	f.edit("instances.np.hcl", "  nic {",
+		"  config_drive {\n    type   = \"configdrive-2\"\n    format = \"iso9660\"\n  }\n  nic {")
 	f.apply().says("novaplan rebuild 'instance.anew'")
 	f.run("rebuild", "-auto-approve", address).ok().says("-/+", "rebuild was asked for")
 	f.hears(log, `config drive: sr0`)
@@ -51,10 +53,12 @@ func TestRebuildAndRescue(t *testing.T) {
 		t.Errorf("its disk is the old one:\n%s\n%s", written, fresh)
 	}
 	after := f.instance(address)
-	if before.UUID != after.UUID || before.Domain != after.Domain || before.HostName != after.HostName || !slices.Equal(before.NICs, after.NICs) {
+	if before.UUID != after.UUID || before.Domain != after.Domain || before.HostName != after.HostName ||
+		!slices.Equal(before.NICs, after.NICs) {
 		t.Errorf("it was %+v and is %+v", before, after)
 	}
-	if trash := f.status().Trash; len(trash) != 1 || len(trash[0].Disks) != 1 || !strings.Contains(trash[0].Disks[0], "-root-0.qcow2") {
+	if trash := f.status().Trash; len(trash) != 1 || len(trash[0].Disks) != 1 ||
+		!strings.Contains(trash[0].Disks[0], "-root-0.qcow2") {
 		t.Errorf("trash: %+v", trash)
 	}
 	f.settled()
@@ -68,7 +72,8 @@ func (f *fleet) rescue(address, own string) {
 	f.edit("instances.np.hcl", "  user_data", "  state = \"rescued\"\n  user_data")
 	f.apply().says("!~", "boots image.linux")
 	rescued := f.hears(log, `data: boots=\d+ marker=`)
-	if second := f.hears(log, `^second: marker=`); !strings.Contains(rescued, "boots=1 ") || marker(rescued) == own || marker(second) != own {
+	if second := f.hears(log, `^second: marker=`); !strings.Contains(rescued, "boots=1 ") || marker(rescued) == own ||
+		marker(second) != own {
 		f.t.Errorf("its root had marker %s; it boots\n%s\n%s", own, rescued, second)
 	}
 	if is := f.instance(address).State; is != "rescued" {

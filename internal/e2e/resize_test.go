@@ -19,7 +19,8 @@ instance "sized" {
 }
 `
 
-// sizes says what a guest has. Then it does what udev's rules do in most guests, for vCPUs and memory are offline when they come.
+// sizes says what a guest has. Then it does what udev's rules do in most guests, for vCPUs and memory are offline when
+// they come.
 const sizes = `#!/bin/sh
 memory() { echo $(($(grep -l online /sys/devices/system/memory/memory*/state | wc -l) * 128)) MiB; }
 echo has $(nproc) cpus, $(memory), $(cat /sys/block/vda/size) sectors, $(ls -d /sys/block/vd* | wc -l) disks >/dev/console
@@ -33,8 +34,8 @@ while sleep 1; do
 done ) 2>/dev/null &
 `
 
-// TestResize gives a guest that runs more of everything. It boots again, from the disk that it had, and sees what it got. Then that is
-// reverted: it has the size and the disk again that it had, without what it wrote since.
+// TestResize gives a guest that runs more of everything. It boots again, from the disk that it had, and sees what it
+// got. Then that is reverted: it has the size and the disk again that it had, without what it wrote since.
 func TestResize(t *testing.T) {
 	t.Parallel()
 	const address = "instance.sized"
@@ -47,12 +48,14 @@ func TestResize(t *testing.T) {
 
 	old := "  vcpus = 1\n  ram   = \"128MiB\"\n  disk  = \"128MiB\"\n"
 	f.edit("hosts.np.hcl", old, strings.NewReplacer("1\n", "2\n", "128", "256").Replace(old)+"  swap  = \"64MiB\"\n")
-	f.run("plan").says("!~  instance.sized", "vcpus 1 -> 2, ram 128 -> 256 MiB, disk 128 -> 256 MiB, swap 0 -> 64 MiB", "INTERRUPTS 1 guest")
+	f.run("plan").says("!~  instance.sized", "vcpus 1 -> 2, ram 128 -> 256 MiB, disk 128 -> 256 MiB, swap 0 -> 64 MiB",
+		"INTERRUPTS 1 guest")
 	serial := f.serial(address)
 	f.apply()
 	f.hears(serial, `has 2 cpus, 256 MiB, 524288 sectors, 3 disks`)
 	if after := f.ticks(address)[address]; after.Boots != before.Boots+1 {
-		t.Errorf("it booted %d times before and %d times now: want one more, on the same disk", before.Boots, after.Boots)
+		t.Errorf("it booted %d times before and %d times now: want one more, on the same disk",
+			before.Boots, after.Boots)
 	}
 	f.settled()
 
@@ -60,12 +63,14 @@ func TestResize(t *testing.T) {
 	f.run("revert", "-auto-approve", address).says("!~  instance.sized", "ram 256 -> 128 MiB")
 	f.hears(serial, `has 1 cpus, 128 MiB, 262144 sectors, 2 disks`)
 	if again := f.ticks(address)[address]; again.Boots != before.Boots+1 {
-		t.Errorf("it booted %d times before it was resized and %d times after that was reverted: want one more", before.Boots, again.Boots)
+		t.Errorf("it booted %d times before it was resized and %d times after that was reverted: want one more",
+			before.Boots, again.Boots)
 	}
 	f.run("plan").says("its resize to tiny was reverted")
 	f.settled()
 
-	// Without a way back, and with room for more in its machine, it goes on meanwhile. Then it migrates with what was plugged in.
+	// Without a way back, and with room for more in its machine, it goes on meanwhile. Then it migrates with what was
+	// plugged in.
 	f.edit("instances.np.hcl", "  resize { confirm = \"manual\" }\n", "")
 	f.edit("hosts.np.hcl", "  ram   = \"256MiB\"\n", "  ram   = \"512MiB\"\n")
 	f.edit("hosts.np.hcl", "  swap  = \"64MiB\"\n", "")
@@ -76,7 +81,8 @@ func TestResize(t *testing.T) {
 	f.settled()
 	f.run("migrate", "-auto-approve", address).ok()
 	if moved := f.ticks(address)[address]; moved.Boots != before.Boots+1 {
-		t.Errorf("it booted %d times before it was given more while it ran, and %d times after", before.Boots+1, moved.Boots)
+		t.Errorf("it booted %d times before it was given more while it ran, and %d times after",
+			before.Boots+1, moved.Boots)
 	}
 	f.settled()
 }

@@ -25,8 +25,9 @@ instance "web" {
 }
 `
 
-// TestRollingRestart gives a block another flavor: its guests are restarted one after the other. Images come and go on their hosts meanwhile. With
-// the next flavor the second guest dies as soon as it is up: it has what it had again, and the third one isn't touched.
+// TestRollingRestart gives a block another flavor: its guests are restarted one after the other. Images come and go on
+// their hosts meanwhile. With the next flavor the second guest dies as soon as it is up: it has what it had again, and
+// the third one isn't touched.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	web := []string{"instance.web[0]", "instance.web[1]", "instance.web[2]"}
@@ -60,7 +61,8 @@ func TestRollingRestart(t *testing.T) {
 		case address != order[1]:
 			f.ranOn(map[string]labtest.Tick{address: before[address]})
 		}
-		if info := f.lab.Virsh(in.HostName, "dominfo", in.Domain); !strings.Contains(info, want) || !strings.Contains(info, "running") {
+		if info := f.lab.Virsh(in.HostName, "dominfo", in.Domain); !strings.Contains(info, want) ||
+			!strings.Contains(info, "running") {
 			t.Errorf("%s, of which %q were restarted, should run with %s:\n%s", address, order, want, info)
 		}
 	}
@@ -86,8 +88,8 @@ func (f *fleet) secondDies() (order []string) {
 	return order
 }
 
-// interrupted reads an apply's events to the end and returns which instances were worked on, in that order. Those that were at the same time
-// are one element.
+// interrupted reads an apply's events to the end and returns which instances were worked on, in that order. Those that
+// were at the same time are one element.
 func interrupted(p *process) (order []string) {
 	open := map[string]bool{}
 	p.until(func(e wire.Event) bool {

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// secured serves two ports, of which its group opens one, and speaks to this machine in its own name and in that of another address.
+// secured serves two ports, of which its group opens one, and speaks to this machine in its own name and in that of
+// another address.
 const secured = `
 security_group "web" {
   ingress {
@@ -46,7 +47,8 @@ instance "web" {
 }
 `
 
-// TestSecurityGroups: what a rule allows gets through and nothing else does, after a live migration too; another rule reaches the guest while it runs.
+// TestSecurityGroups: what a rule allows gets through and nothing else does, after a live migration too; another rule
+// reaches the guest while it runs.
 func TestSecurityGroups(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "")
@@ -74,7 +76,8 @@ func TestSecurityGroups(t *testing.T) {
 	f.settled()
 	f.passes("80", "8080")
 	for _, h := range f.lab.Hosts {
-		if has := strings.Contains(f.lab.Virsh(h.Name, "nwfilter-list"), " np-"); has != (h.Name == f.instance(web).HostName) {
+		if has := strings.Contains(f.lab.Virsh(h.Name, "nwfilter-list"),
+			" np-"); has != (h.Name == f.instance(web).HostName) {
 			t.Errorf("%s has a network filter of ours: %t", h.Name, has)
 		}
 	}
@@ -96,8 +99,8 @@ func TestSecurityGroups(t *testing.T) {
 	}
 }
 
-// passes fails the test unless one port of the guest can be reached and the other can't: who knocked there first still waits when others were let
-// in at the open one.
+// passes fails the test unless one port of the guest can be reached and the other can't: who knocked there first still
+// waits when others were let in at the open one.
 func (f *fleet) passes(open, closed string) {
 	f.t.Helper()
 	ctx, cancel := context.WithCancel(within(f.t))

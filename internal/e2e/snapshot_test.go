@@ -71,12 +71,14 @@ func TestSnapshots(t *testing.T) {
 	f.ranOn(before)
 	const copied = "instance.copy"
 	if got := f.ticks(copied)[copied]; got.Boots != before[onLocal].Boots+1 {
-		t.Errorf("it says that its disk booted %d times, and it was copied from one that had %d times", got.Boots, before[onLocal].Boots)
+		t.Errorf("it says that its disk booted %d times, and it was copied from one that had %d times",
+			got.Boots, before[onLocal].Boots)
 	}
 	if host := f.instance(copied).HostName; host != "kvm2" {
 		t.Errorf("the copy runs on %s", host)
 	}
-	if list := f.run("snapshot", "-list").ok().stdout; !strings.Contains(list, "snapshot.golden") || !strings.Contains(list, "as after a power cut") {
+	if list := f.run("snapshot", "-list").ok().stdout; !strings.Contains(list, "snapshot.golden") ||
+		!strings.Contains(list, "as after a power cut") {
 		t.Errorf("the list says:\n%s", list)
 	}
 	f.settled()
@@ -85,7 +87,8 @@ func TestSnapshots(t *testing.T) {
 	f.shelves(copied)
 }
 
-// freezes makes a snapshot of a guest with an agent in it: its file systems stand still while the copy begins, and go on.
+// freezes makes a snapshot of a guest with an agent in it: its file systems stand still while the copy begins, and go
+// on.
 func (f *fleet) freezes(address string) {
 	f.t.Helper()
 	in := f.instance(address)
@@ -103,7 +106,8 @@ func (f *fleet) freezes(address string) {
 	f.run("snapshot", "-name", "frozen", address).ok()
 	f.hears(serial, `agent: freeze`)
 	f.hears(serial, `agent: thaw`)
-	if list := f.run("snapshot", "-list").ok().stdout; !regexp.MustCompile(`snapshot\.frozen .*file systems frozen`).MatchString(list) {
+	if list := f.run("snapshot", "-list").ok().stdout; !regexp.MustCompile(
+		`snapshot\.frozen .*file systems frozen`).MatchString(list) {
 		f.t.Errorf("the list says:\n%s", list)
 	}
 	f.ranOn(before)
@@ -118,7 +122,8 @@ func (f *fleet) snapshotsWhatIsOff() {
 	f.run("snapshot", "-list").ok().says("guest off")
 	made := f.status().Snapshots
 	i := slices.IndexFunc(made, func(s wire.DiskSnapshot) bool { return s.Address == "snapshot.still" })
-	disk := regexp.MustCompile(`vda +(\S+)`).FindStringSubmatch(f.lab.Virsh("kvm1", "domblklist", f.instance(onLocal).Domain))
+	disk := regexp.MustCompile(`vda +(\S+)`).FindStringSubmatch(
+		f.lab.Virsh("kvm1", "domblklist", f.instance(onLocal).Domain))
 	if i < 0 || disk == nil {
 		f.t.Fatalf("snapshots %+v, disk %q", made, disk)
 	}
@@ -127,7 +132,8 @@ func (f *fleet) snapshotsWhatIsOff() {
 	}
 }
 
-// shelves takes a running guest from its host and brings it back on another one: it is who it was, and has all that it had written.
+// shelves takes a running guest from its host and brings it back on another one: it is who it was, and has all that it
+// had written.
 func (f *fleet) shelves(address string) {
 	f.t.Helper()
 	before, disk, boots := f.instance(address), f.marker(address), f.ticks(address)[address].Boots
@@ -142,7 +148,8 @@ func (f *fleet) shelves(address string) {
 	}
 	left := func(lines []string) []string {
 		return slices.DeleteFunc(lines, func(line string) bool {
-			return !strings.Contains(line, before.UUID[:8]) || strings.HasPrefix(line, "shared ") || strings.Contains(line, "-snapshot-")
+			return !strings.Contains(line, before.UUID[:8]) || strings.HasPrefix(line, "shared ") ||
+				strings.Contains(line, "-snapshot-")
 		})
 	}
 	same(f, "of what is shelved", left(append(f.domains(), f.files()...)), nil)
@@ -177,7 +184,8 @@ func (f *fleet) losesRecord() {
 		}
 	}
 	for i, s := range before.Snapshots {
-		if len(now.Snapshots) != len(before.Snapshots) || now.Snapshots[i].Path != s.Path || now.Snapshots[i].How != s.How {
+		if len(now.Snapshots) != len(before.Snapshots) || now.Snapshots[i].Path != s.Path ||
+			now.Snapshots[i].How != s.How {
 			f.t.Errorf("there were snapshots %+v and are %+v", before.Snapshots, now.Snapshots)
 		}
 	}

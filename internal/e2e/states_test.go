@@ -72,7 +72,8 @@ func TestStates(t *testing.T) {
 	}
 	f.bootedAgain(deaf, before[deaf], 1)
 	f.bootedAgain(vm, before[vm], 1)
-	if in := f.instance(vm); strings.TrimSpace(f.lab.Virsh(in.HostName, "vcpucount", in.Domain, "--maximum", "--live")) != "2" {
+	if in := f.instance(vm); strings.TrimSpace(
+		f.lab.Virsh(in.HostName, "vcpucount", in.Domain, "--maximum", "--live")) != "2" {
 		t.Error("it was started with the definition that it had")
 	}
 
@@ -155,6 +156,7 @@ func (f *fleet) hasProcess(address string) bool {
 func (f *fleet) bootedAgain(address string, since labtest.Tick, times int) {
 	f.t.Helper()
 	if now := f.ticks(address)[address]; now.Boots != since.Boots+times {
-		f.t.Errorf("%s: boot %d was before, and now is boot %d: want %d more\n%s", address, since.Boots, now.Boots, times, f.lastWords(address))
+		f.t.Errorf("%s: boot %d was before, and now is boot %d: want %d more\n%s",
+			address, since.Boots, now.Boots, times, f.lastWords(address))
 	}
 }

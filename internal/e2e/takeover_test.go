@@ -38,7 +38,8 @@ func TestSecondCluster(t *testing.T) {
 // TestTakeover loses the record; the stamps on the hosts are enough to go on, and no guest notices.
 func TestTakeover(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, strings.Replace(pair, "nic {", "user_data = \"#!/bin/sh\\necho hello >/dev/console\\n\"\n  nic {", 1))
+	f := newFleet(t,
+		strings.Replace(pair, "nic {", "user_data = \"#!/bin/sh\\necho hello >/dev/console\\n\"\n  nic {", 1))
 	f.apply()
 	counts := f.ticks(onShared, onLocal)
 	before := f.status().Instances
@@ -50,7 +51,8 @@ func TestTakeover(t *testing.T) {
 	f.run("takeover", "-auto-approve").ok().says("Taken over")
 	f.settled()
 	for i, in := range f.status().Instances {
-		if b := before[i]; in.UUID != b.UUID || in.Host != b.Host || strings.Join(in.Addresses, " ") != strings.Join(b.Addresses, " ") {
+		if b := before[i]; in.UUID != b.UUID || in.Host != b.Host ||
+			strings.Join(in.Addresses, " ") != strings.Join(b.Addresses, " ") {
 			t.Errorf("%s was %+v and is %+v", in.Address, b, in)
 		}
 	}

@@ -52,8 +52,8 @@ instance "first" {
 }
 `
 
-// TestVolumes gives a guest a volume for its first boot, and another one while it runs, which it gives back. That one is
-// deleted and had back. What the guest wrote there is what the next instance finds that has them.
+// TestVolumes gives a guest a volume for its first boot, and another one while it runs, which it gives back. That one
+// is deleted and had back. What the guest wrote there is what the next instance finds that has them.
 func TestVolumes(t *testing.T) {
 	t.Parallel()
 	const first, second = "instance.first", "instance.second"
@@ -116,12 +116,14 @@ instance "local" {
 
 // longest is user data that ends with what it does, at the last byte that there may be.
 func longest() string {
-	const first, last = "#!/bin/sh\n", "\nwhile sleep 1; do echo has $(ls -d /sys/block/vd* | wc -l) disks >/dev/console; done"
+	const first, last = "#!/bin/sh\n", "\nwhile sleep 1; do echo has $(ls -d /sys/block/vd* | wc -l) disks " +
+		">/dev/console; done"
 	return first + strings.Repeat("#", spec.MaxUserData-len(first)-len(last)) + last
 }
 
-// TestVolumesMoveAlong gives a running guest more volumes than it has room for, which it gets after a reboot. Then it moves while it
-// runs: its own disks are copied, and its volumes are seen by both hosts. All that is said of it is as long as can be.
+// TestVolumesMoveAlong gives a running guest more volumes than it has room for, which it gets after a reboot. Then it
+// moves while it runs: its own disks are copied, and its volumes are seen by both hosts. All that is said of it is as
+// long as can be.
 func TestVolumesMoveAlong(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, roaming)
@@ -147,7 +149,8 @@ func TestVolumesMoveAlong(t *testing.T) {
 	if now.HostName == was.HostName {
 		t.Errorf("it is still on %s", now.HostName)
 	}
-	if disks := f.lab.Virsh(now.HostName, "domblklist", now.Domain); strings.Count(disks, f.lab.Shared.Inside+"/np-") != 11 {
+	if disks := f.lab.Virsh(now.HostName, "domblklist", now.Domain); strings.Count(disks,
+		f.lab.Shared.Inside+"/np-") != 11 {
 		t.Errorf("its volumes aren't where they were:\n%s", disks)
 	}
 	f.settled()

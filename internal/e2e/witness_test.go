@@ -49,7 +49,8 @@ func watch(t *testing.T, lab *labtest.Lab) *witness {
 			h.leave()
 		}
 		if w.looks == 0 || w.guests == 0 {
-			t.Errorf("nobody looked for doubled guests: %d looks at all hosts, at most %d guests seen", w.looks, w.guests)
+			t.Errorf("nobody looked for doubled guests: %d looks at all hosts, at most %d guests seen",
+				w.looks, w.guests)
 		}
 		t.Logf("looked %d times for doubled guests, at most %d at once", w.looks, w.guests)
 		for _, d := range w.doubled {

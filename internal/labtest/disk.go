@@ -26,8 +26,8 @@ type Disk struct {
 }
 
 // keep mounts a file system, and freezes and thaws it as it is told. It thaws it when nobody is left to tell it:
-// what waits for a frozen disk can't even be killed. The mount goes with the last process that sees it, and with the mount
-// the loop device.
+// what waits for a frozen disk can't even be killed. The mount goes with the last process that sees it, and with the
+// mount the loop device.
 const keep = `set -eu
 truncate -s "$1" "$2"
 mkfs.ext4 -q "$2"
@@ -50,7 +50,8 @@ func (l *Lab) Disk(size int) *Disk {
 	l.t.Helper()
 	dir := l.t.TempDir()
 	d := &Disk{Path: dir + "/mnt", t: l.t, answers: make(chan string, 1)}
-	d.keeper = exec.Command("unshare", "-m", "--propagation", "private", "bash", "-c", keep, "keep", fmt.Sprintf("%dM", size), dir+"/image", d.Path)
+	d.keeper = exec.Command("unshare", "-m", "--propagation", "private", "bash", "-c", keep,
+		"keep", fmt.Sprintf("%dM", size), dir+"/image", d.Path)
 	d.keeper.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // who ends the test doesn't end it
 	var complaints bytes.Buffer
 	d.keeper.Stderr = &complaints

@@ -63,7 +63,8 @@ func (l *Lab) makeDisks(ctx context.Context, storage Dir, g Guest) error {
 		return err
 	}
 	// Unsafe: the backing file's path is the hosts', where this process can't look.
-	if err := run(ctx, "qemu-img", "create", "-q", "-u", "-f", "qcow2", "-F", "qcow2", "-b", filepath.Join(storage.Inside, base),
+	if err := run(ctx, "qemu-img", "create", "-q", "-u", "-f", "qcow2", "-F", "qcow2", "-b",
+		filepath.Join(storage.Inside, base),
 		filepath.Join(storage.Outside, g.Name+".qcow2"), fmt.Sprintf("%dM", g.Disk)); err != nil {
 		return err
 	}

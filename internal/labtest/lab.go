@@ -83,7 +83,8 @@ func newName() string {
 }
 
 func up(ctx context.Context, name string, hosts int) (*Lab, error) {
-	out, err := script(ctx, "up", "-name", name, "-n", strconv.Itoa(hosts), "-owner", strconv.Itoa(os.Getpid()), "-json")
+	out, err := script(ctx, "up", "-name", name, "-n", strconv.Itoa(hosts), "-owner", strconv.Itoa(os.Getpid()),
+		"-json")
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +126,8 @@ func decode(out string) (*Lab, error) {
 	lab := &Lab{Name: s.Name, Gateway: s.Gateway, Subnet: s.Subnet, Shared: s.Shared}
 	for _, h := range s.Hosts {
 		lab.Hosts = append(lab.Hosts, Host{
-			Name: h.Name, URI: h.URI, SSHName: h.Name + "." + s.Name, Socket: h.Socket, Address: h.Address, Netns: h.Netns, UUID: h.UUID,
+			Name: h.Name, URI: h.URI, SSHName: h.Name + "." + s.Name, Socket: h.Socket, Address: h.Address,
+			Netns: h.Netns, UUID: h.UUID,
 			Local: Dir{Inside: s.Local.Inside, Outside: h.Local},
 			Logs:  Dir{Inside: "/var/log/libvirt/qemu", Outside: filepath.Join(h.Log, "qemu")},
 		})
@@ -203,7 +205,8 @@ func script(ctx context.Context, command string, args ...string) (string, error)
 	// Should the script be killed, don't wait for what it had started.
 	cmd.WaitDelay = time.Second
 	if err := cmd.Run(); err != nil {
-		return stdout.String(), fmt.Errorf("lab %s %s: %w: %s", command, strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
+		return stdout.String(), fmt.Errorf("lab %s %s: %w: %s",
+			command, strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	return stdout.String(), nil
 }

@@ -71,7 +71,8 @@ func TestStorageIsSharedAndLocal(t *testing.T) {
 		}
 	}
 	for host, want := range map[string]string{"kvm1": "allone", "kvm2": "alltwo"} {
-		got := inside(t, lab, host, "cat", filepath.Join(lab.Shared.Inside, "all"), filepath.Join(lab.Host(host).Local.Inside, "mine"))
+		got := inside(t, lab, host, "cat", filepath.Join(lab.Shared.Inside, "all"),
+			filepath.Join(lab.Host(host).Local.Inside, "mine"))
 		if got != want {
 			t.Errorf("%s reads %q, want %q", host, got, want)
 		}
@@ -82,11 +83,13 @@ func TestStorageIsSharedAndLocal(t *testing.T) {
 func TestSSHStandIn(t *testing.T) {
 	lab := shared.Get(t)
 	lab.UseSSH()
-	out, err := exec.CommandContext(t.Context(), "ssh", "-T", "-o", "BatchMode=yes", "-l", "root", "--", lab.Host("kvm2").SSHName, "echo", "$(hostname)", "'a  b'").Output()
+	out, err := exec.CommandContext(t.Context(), "ssh", "-T", "-o", "BatchMode=yes", "-l", "root", "--",
+		lab.Host("kvm2").SSHName, "echo", "$(hostname)", "'a  b'").Output()
 	if err != nil || string(out) != "kvm2 a  b\n" {
 		t.Errorf("got %q, %v", out, err)
 	}
-	out, err = exec.CommandContext(t.Context(), "virsh", "-q", "-c", lab.Host("kvm2").SSHURI(), "hostname").CombinedOutput()
+	out, err = exec.CommandContext(t.Context(), "virsh", "-q", "-c", lab.Host("kvm2").SSHURI(),
+		"hostname").CombinedOutput()
 	if err != nil || strings.TrimSpace(string(out)) != "kvm2" {
 		t.Errorf("got %q, %v", out, err)
 	}
@@ -228,7 +231,8 @@ func TestGuestMovesAlive(t *testing.T) {
 	before := waitTick(ctx, t, here)
 	waitTick(ctx, t, there)
 
-	lab.Virsh("kvm1", "migrate", "mover", lab.Host("kvm2").URI, "--live", "--p2p", "--persistent", "--undefinesource", "--unsafe")
+	lab.Virsh("kvm1", "migrate", "mover", lab.Host("kvm2").URI,
+		"--live", "--p2p", "--persistent", "--undefinesource", "--unsafe")
 	after := waitTick(ctx, t, lab.Serial("kvm2", "mover"))
 	if after.Boots != before.Boots || after.Count <= before.Count || after.Uptime < before.Uptime {
 		t.Errorf("the guest began anew: %+v, was %+v", after, before)

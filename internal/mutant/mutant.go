@@ -1,5 +1,6 @@
-// Package mutant has the bugs that are planted on purpose, to show that the simulation finds them; see docs/simulation.md.
-// None is in a build. internal/simulation/mutants names one in planted, in a copy of this file, and simulates with that.
+// Package mutant has the bugs that are planted on purpose, to show that the simulation finds them; see
+// docs/simulation.md. None is in a build. internal/simulation/mutants names one in planted, in a copy of this file, and
+// simulates with that.
 package mutant
 
 const planted = ""

@@ -18,7 +18,8 @@ func share(t *testing.T, path string) {
 
 func TestRooted(t *testing.T) {
 	for path, want := range map[string]bool{
-		`C:\images`: true, `C:/images`: true, `\\server\share\a`: true, `/srv/images`: true, `images\a`: false, ``: false,
+		`C:\images`: true, `C:/images`: true, `\\server\share\a`: true, `/srv/images`: true,
+		`images\a`: false, ``: false,
 	} {
 		if Rooted(path) != want {
 			t.Errorf("%q: want %v", path, want)

@@ -43,7 +43,8 @@ func CopyAccess(f *os.File, from string) error {
 	}
 	if have.Uid != want.Uid || have.Gid != want.Gid {
 		if err := f.Chown(int(want.Uid), int(want.Gid)); err != nil {
-			return fmt.Errorf("give the new file to the owner of the old one (run this as that user, or as root): %w", err)
+			return fmt.Errorf("give the new file to the owner of the old one (run this as that user, or as root): %w",
+				err)
 		}
 	}
 	// The mode comes last, because a change of the owner takes the special bits away.

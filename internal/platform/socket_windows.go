@@ -33,8 +33,8 @@ func ListenLocal(path string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	// winio reserves the name with an instance that nobody serves. Windows connects nobody to it, but Wine does, and that
-	// client would wait for ever. So we are the first.
+	// winio reserves the name with an instance that nobody serves. Windows connects nobody to it, but Wine does, and
+	// that client would wait for ever. So we are the first.
 	if first, err := openExisting(pipePrefix+name, readWrite); err == nil {
 		_ = first.Close()
 	}

@@ -22,7 +22,9 @@ type fuse struct {
 
 // layFuse lays one. Most silences are longer than anybody waits for an answer.
 func (s *simulation) layFuse() {
-	methods := []string{"StartDomain", "StartDomain", "StartDomain", "DefineDomain", "UndefineDomain", "DestroyDomain", "Migrate"}
+	methods := []string{
+		"StartDomain", "StartDomain", "StartDomain", "DefineDomain", "UndefineDomain", "DestroyDomain", "Migrate",
+	}
 	f := &fuse{
 		method:    methods[s.random.IntN(len(methods))],
 		condition: []sim.Condition{sim.Cut, sim.Hung}[s.random.IntN(2)],
@@ -76,8 +78,8 @@ func (s *simulation) meddle() {
 	}
 }
 
-// edited changes the definition of a guest by hand, as with virsh edit, if it is one of ours: its next start has less memory.
-// It is to be put right, without the guest noticing.
+// edited changes the definition of a guest by hand, as with virsh edit, if it is one of ours: its next start has less
+// memory. It is to be put right, without the guest noticing.
 func (s *simulation) edited(d sim.DomainTruth) bool {
 	if d.Stamp == nil || d.Migrating || d.Power == hypervisor.PowerIncoming || d.Definition.MemoryMiB <= meddledMiB {
 		return false
@@ -95,12 +97,12 @@ func (s *simulation) edited(d sim.DomainTruth) bool {
 // meddledMiB is how much memory is edited away.
 const meddledMiB = 64
 
-// noticed is how long it may take until what happened to a guest is mended, though nobody applies and no event told of it:
-// a look comes each minute.
+// noticed is how long it may take until what happened to a guest is mended, though nobody applies and no event told of
+// it: a look comes each minute.
 const noticed = 4 * time.Minute
 
-// neglect leaves the fleet to its keeper, when all is well: on each host somebody cuts a guest's power, and the event is
-// lost. A guest that had to be started many times lately is started later, and that is to be said.
+// neglect leaves the fleet to its keeper, when all is well: on each host somebody cuts a guest's power, and the event
+// is lost. A guest that had to be started many times lately is started later, and that is to be said.
 func (s *simulation) neglect() {
 	_, c := s.asked()
 	if c == nil {
@@ -109,7 +111,9 @@ func (s *simulation) neglect() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- c.Keep(ctx, reconcile.Keeping{Policy: func() planner.Policy { return planner.Policy{Auto: planner.AutoAll} }})
+		ended <- c.Keep(ctx, reconcile.Keeping{
+			Policy: func() planner.Policy { return planner.Policy{Auto: planner.AutoAll} },
+		})
 	}()
 	time.Sleep(2 * time.Minute) // it has looked at everything
 	victims := s.cutPower()

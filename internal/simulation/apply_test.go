@@ -92,7 +92,9 @@ func (s *simulation) spoil() {
 		return
 	}
 	before := s.newest().Revision
-	_, err = c.Approve(ctx, planner.Approval{Spec: wanted, Base: plan.Base, Digest: plan.Digest, Request: fmt.Sprintf("spoil-%d", s.asks)})
+	_, err = c.Approve(ctx, planner.Approval{
+		Spec: wanted, Base: plan.Base, Digest: plan.Digest, Request: fmt.Sprintf("spoil-%d", s.asks),
+	})
 	s.log("%s was asked for what can't be (%d errors): %v", m.id, len(plan.Errors), err)
 	if plan.Blocked() != nil && (err == nil || s.newest().Revision != before) {
 		s.broken("I9: a spec that can't be made revision %d", s.newest().Revision)

@@ -43,8 +43,10 @@ type guest struct {
 
 func newLedger() ledger {
 	return ledger{
-		acked: map[uint64]string{}, requests: map[string]uint64{}, digests: map[uint64]digest{}, born: map[string]bool{},
-		trashed: map[string]time.Time{}, kept: map[string]waste{}, purged: map[string]bool{}, guests: map[string]guest{}, busy: map[string]time.Time{},
+		acked: map[uint64]string{}, requests: map[string]uint64{}, digests: map[uint64]digest{},
+		born:    map[string]bool{},
+		trashed: map[string]time.Time{}, kept: map[string]waste{}, purged: map[string]bool{},
+		guests: map[string]guest{}, busy: map[string]time.Time{},
 		foreign: map[string]sim.DomainTruth{}, crashes: map[string]time.Time{},
 	}
 }
@@ -286,7 +288,8 @@ func (s *simulation) checkForeign(truth sim.Truth) {
 			continue
 		}
 		found++
-		if d.Definition.Name != was.Definition.Name || len(d.Disks) != len(was.Disks) || d.Starts != was.Starts || d.Stamp != nil {
+		if d.Definition.Name != was.Definition.Name || len(d.Disks) != len(was.Disks) || d.Starts != was.Starts ||
+			d.Stamp != nil {
 			s.broken("I7: the foreign guest on %s is not as it was", d.Host)
 		}
 		if _, crashed := s.ledger.crashes[d.Host]; d.Power != was.Power && !crashed {
@@ -298,8 +301,8 @@ func (s *simulation) checkForeign(truth sim.Truth) {
 	}
 }
 
-// quiet is for how long no operation must have been about an instance until nothing may happen to it: calls that come late
-// come within it.
+// quiet is for how long no operation must have been about an instance until nothing may happen to it: calls that come
+// late come within it.
 const quiet = latest + 4*time.Minute
 
 // checkQuiet: guests that nobody does anything to run on where they are (I8).
@@ -322,7 +325,8 @@ func (s *simulation) checkQuiet(truth sim.Truth, st state.State) {
 			continue
 		}
 		if is, runs := now[in.UUID]; !runs || is != was {
-			s.broken("I8: %s was left alone and ran on %s since %s, now it is %+v", in.Address, was.host, was.booted.Format("15:04:05"), is)
+			s.broken("I8: %s was left alone and ran on %s since %s, now it is %+v",
+				in.Address, was.host, was.booted.Format("15:04:05"), is)
 		}
 	}
 	s.ledger.guests = now
@@ -341,7 +345,8 @@ func (s *simulation) checkConverged() {
 		return
 	}
 	for i := range plan.Changes {
-		s.broken("I6: still to do: %s %s %s->%s %s", plan.Changes[i].Action, plan.Changes[i].Address, plan.Changes[i].From, plan.Changes[i].To, plan.Changes[i].Reason.Message)
+		s.broken("I6: still to do: %s %s %s->%s %s", plan.Changes[i].Action, plan.Changes[i].Address,
+			plan.Changes[i].From, plan.Changes[i].To, plan.Changes[i].Reason.Message)
 	}
 	for _, e := range plan.Errors {
 		s.broken("I6: the last plan: %+v", e)
@@ -415,11 +420,14 @@ func (s *simulation) settleForeigners() {
 		_, err := h.EnsurePool(ctx, pool)
 		var v hypervisor.Volume
 		if err == nil {
-			v, err = h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: "foreign.qcow2", Format: "qcow2", Bytes: 1 << 30})
+			v, err = h.CreateVolume(ctx, pool,
+				hypervisor.VolumeSpec{Name: "foreign.qcow2", Format: "qcow2", Bytes: 1 << 30})
 		}
 		if err == nil {
-			err = h.DefineDomain(ctx, hypervisor.Definition{UUID: id, Name: "foreign", VirtType: "kvm", Arch: "x86_64", VCPUs: 1, MemoryMiB: 512,
-				Disks: []hypervisor.Disk{{Path: v.Path, Format: "qcow2", Role: hypervisor.DiskRoot}}})
+			err = h.DefineDomain(ctx, hypervisor.Definition{
+				UUID: id, Name: "foreign", VirtType: "kvm", Arch: "x86_64", VCPUs: 1, MemoryMiB: 512,
+				Disks: []hypervisor.Disk{{Path: v.Path, Format: "qcow2", Role: hypervisor.DiskRoot}},
+			})
 		}
 		if err == nil {
 			err = h.StartDomain(ctx, id)

@@ -32,9 +32,12 @@ type counts struct {
 func (c *counts) add(o counts) {
 	c.Hours += o.Hours
 	for _, f := range []struct{ to, from *int }{
-		{&c.Steps, &o.Steps}, {&c.Faults, &o.Faults}, {&c.Calls, &o.Calls}, {&c.Late, &o.Late}, {&c.Leaders, &o.Leaders}, {&c.Midway, &o.Midway},
-		{&c.Kills, &o.Kills}, {&c.Partitions, &o.Partitions}, {&c.Pauses, &o.Pauses}, {&c.Hosts, &o.Hosts}, {&c.Applies, &o.Applies},
-		{&c.Operations, &o.Operations}, {&c.Frozen, &o.Frozen}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores}, {&c.Ahead, &o.Ahead},
+		{&c.Steps, &o.Steps}, {&c.Faults, &o.Faults}, {&c.Calls, &o.Calls}, {&c.Late, &o.Late},
+		{&c.Leaders, &o.Leaders}, {&c.Midway, &o.Midway},
+		{&c.Kills, &o.Kills}, {&c.Partitions, &o.Partitions}, {&c.Pauses, &o.Pauses}, {&c.Hosts, &o.Hosts},
+		{&c.Applies, &o.Applies},
+		{&c.Operations, &o.Operations}, {&c.Frozen, &o.Frozen}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores},
+		{&c.Ahead, &o.Ahead},
 		{&c.Neglected, &o.Neglected},
 	} {
 		*f.to += *f.from
@@ -48,8 +51,8 @@ const (
 	leastLate   = 5
 )
 
-// afterHours is in how many hours at least one record is restored that guests are ahead of, and one guest's power cut in
-// silence.
+// afterHours is in how many hours at least one record is restored that guests are ahead of, and one guest's power cut
+// in silence.
 const afterHours = 2
 
 // thin says what there was too little of; "" when it was dense enough.
@@ -58,7 +61,10 @@ func (c *counts) thin() string {
 	for _, f := range []struct {
 		name       string
 		got, least int
-	}{{"faults", c.Faults + c.Calls, leastFaults}, {"leader changes in mid-operation", c.Midway, leastMidway}, {"late effects", c.Late, leastLate}} {
+	}{
+		{"faults", c.Faults + c.Calls, leastFaults}, {"leader changes in mid-operation", c.Midway, leastMidway},
+		{"late effects", c.Late, leastLate},
+	} {
 		if per := float64(f.got) / c.Hours; per < float64(f.least) {
 			too = append(too, fmt.Sprintf("%.1f %s an hour, want %d", per, f.name, f.least))
 		}
@@ -76,10 +82,15 @@ func (c *counts) thin() string {
 
 func (c *counts) String() string {
 	per := func(n int) string { return fmt.Sprintf("%.1f/h", float64(n)/max(c.Hours, 0.01)) }
-	return fmt.Sprintf("%.1f cluster-hours, %d checks; %s faults (%s of calls, %s of hosts, %s killed members, %s partitions, %s pauses), "+
-		"%s late effects, %s leader changes, %s of them in mid-operation; %s applies acknowledged, %s operations ended, %d instances left frozen for the operator, %d looks at quiet guests, %d old records restored with %d guests ahead of them, %d guests cut in silence",
-		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions), per(c.Pauses),
-		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Frozen, c.Quiet, c.Restores, c.Ahead, c.Neglected)
+	return fmt.Sprintf("%.1f cluster-hours, %d checks; %s faults (%s of calls, %s of hosts, %s killed members, "+
+		"%s partitions, %s pauses), "+
+		"%s late effects, %s leader changes, %s of them in mid-operation; %s applies acknowledged, "+
+		"%s operations ended, %d instances left frozen for the operator, %d looks at quiet guests, "+
+		"%d old records restored with %d guests ahead of them, %d guests cut in silence",
+		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions),
+		per(c.Pauses),
+		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Frozen, c.Quiet, c.Restores,
+		c.Ahead, c.Neglected)
 }
 
 // tally takes over what the hosts and gates counted.

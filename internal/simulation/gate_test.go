@@ -151,11 +151,17 @@ func (h gated) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	return h.do(ctx, "DeleteVolume", func(ctx context.Context) error { return h.Host.DeleteVolume(ctx, pool, name) })
 }
 
-func (h gated) CreateVolume(ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec) (hypervisor.Volume, error) {
-	return pass(ctx, h.gate, "CreateVolume", func(ctx context.Context) (hypervisor.Volume, error) { return h.Host.CreateVolume(ctx, pool, spec) })
+func (h gated) CreateVolume(
+	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
+) (hypervisor.Volume, error) {
+	return pass(ctx, h.gate, "CreateVolume", func(ctx context.Context) (hypervisor.Volume, error) {
+		return h.Host.CreateVolume(ctx, pool, spec)
+	})
 }
 
-func (h gated) Migrate(ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job)) error {
+func (h gated) Migrate(
+	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
+) error {
 	return h.do(ctx, "Migrate", func(ctx context.Context) error { return h.Host.Migrate(ctx, uuid, req, progress) })
 }
 

@@ -88,8 +88,8 @@ func (h *history) add(id int, in asked, out got, call, end int64) {
 	h.all = append(h.all, porcupine.Operation{ClientId: id, Input: in, Call: call, Output: out, Return: end})
 }
 
-// TestLinearizable lets clients read and make revisions through any member while leaders are killed, cut off and made to
-// hand over: there is an order in which each saw what was there. Stale reads are not asked for.
+// TestLinearizable lets clients read and make revisions through any member while leaders are killed, cut off and made
+// to hand over: there is an order in which each saw what was there. Stale reads are not asked for.
 func TestLinearizable(t *testing.T) {
 	for i := range uint64(1) {
 		n := seed(t) + i
@@ -198,19 +198,20 @@ func (s *simulation) writeOnce(ctx context.Context, c *client.Client, id, n int,
 	in, out := asked{true, plan.Base, message}, got{unknown: true}
 	call := int64(s.elapsed())
 	end := call
-	err = c.Apply(ctx, wire.ApplyRequest{Spec: encoded, Base: plan.Base, Digest: plan.Digest, Message: message}, func(e wire.Event) error {
-		switch e.Type {
-		case wire.EventApproved:
-			out = got{}
-			end = int64(s.elapsed())
-			return errHeard
-		case wire.EventStale:
-			out = got{stale: true}
-			end = int64(s.elapsed())
-			return errHeard
-		}
-		return nil
-	})
+	err = c.Apply(ctx, wire.ApplyRequest{Spec: encoded, Base: plan.Base, Digest: plan.Digest, Message: message},
+		func(e wire.Event) error {
+			switch e.Type {
+			case wire.EventApproved:
+				out = got{}
+				end = int64(s.elapsed())
+				return errHeard
+			case wire.EventStale:
+				out = got{stale: true}
+				end = int64(s.elapsed())
+				return errHeard
+			}
+			return nil
+		})
 	_ = err // what was heard before counts; nothing heard is unknown
 	h.add(id, in, out, call, end)
 }

@@ -140,7 +140,9 @@ func (m *member) kill() {
 // options are those of a controller on this member.
 func (s *simulation) options(m *member) reconcile.Options {
 	return reconcile.Options{
-		Images:   reconcile.Images{Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}},
+		Images: reconcile.Images{
+			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
+		},
 		Endpoint: m.address,
 		Log:      slog.New(&sightings{sim: s, member: m.id}),
 	}

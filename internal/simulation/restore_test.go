@@ -70,9 +70,9 @@ func (s *simulation) worst(truth sim.Truth) (best archive, ahead map[string]sim.
 }
 
 // goBack restores an archive when all is well, as an operator does who has the wrong file: the hosts are ahead of the
-// record, and of what was under way in it nobody knows what came. What is ahead is left alone until somebody has the record
-// rebuilt from the hosts; a host that is silent then is left alone until it is seen, too. Then everything comes to what is
-// wanted.
+// record, and of what was under way in it nobody knows what came. What is ahead is left alone until somebody has the
+// record rebuilt from the hosts; a host that is silent then is left alone until it is seen, too. Then everything comes
+// to what is wanted.
 func (s *simulation) goBack() {
 	s.outdate()
 	a, ahead := s.worst(s.world.Truth())
@@ -116,8 +116,8 @@ func (s *simulation) goBack() {
 // recoveries is how often a record that was restored is rebuilt from the hosts, and what is wanted applied to it.
 const recoveries = 4
 
-// outdate edits all guests by hand and has that put right, twice: so each becomes more than one generation older than every
-// archive, and stays where it is.
+// outdate edits all guests by hand and has that put right, twice: so each becomes more than one generation older than
+// every archive, and stays where it is.
 func (s *simulation) outdate() {
 	for range 2 {
 		for _, d := range s.world.Truth().Domains {
@@ -127,8 +127,8 @@ func (s *simulation) outdate() {
 	}
 }
 
-// restore replaces the record, which takes over the epoch that worked last: no claim of a host tells that it is old. Whoever did it is
-// noted in the record, as the API does.
+// restore replaces the record, which takes over the epoch that worked last: no claim of a host tells that it is old.
+// Whoever did it is noted in the record, as the API does.
 func (s *simulation) restore(m *member, a archive, ahead int) {
 	s.log("the record of entry %d is restored, %d guests are ahead of it", a.record.Index, ahead)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -185,8 +185,8 @@ func (s *simulation) rebuild() {
 	}
 }
 
-// letGo takes what the record has and no host out of the spec, until that is applied: it ended after the archive was saved, and
-// a later life of its address, which a host has, is taken over only when the record has no other.
+// letGo takes what the record has and no host out of the spec, until that is applied: it ended after the archive was
+// saved, and a later life of its address, which a host has, is taken over only when the record has no other.
 func (s *simulation) letGo() {
 	there := map[string]bool{}
 	for _, d := range s.world.Truth().Domains {
@@ -231,8 +231,10 @@ func (s *simulation) checkLeft(truth sim.Truth, ahead map[string]sim.DomainTruth
 	}
 	for uuid, was := range ahead {
 		is, there := now[was.Host+uuid]
-		if !there || is.Power != was.Power || is.Starts != was.Starts || is.Migrating || is.Stamp == nil || is.Stamp.Generation != was.Stamp.Generation {
-			s.broken("I1: the record is behind, and %s on %s was worked on: %s, generation %d", was.Name, was.Host, is.Power, was.Stamp.Generation)
+		if !there || is.Power != was.Power || is.Starts != was.Starts || is.Migrating || is.Stamp == nil ||
+			is.Stamp.Generation != was.Stamp.Generation {
+			s.broken("I1: the record is behind, and %s on %s was worked on: %s, generation %d",
+				was.Name, was.Host, is.Power, was.Stamp.Generation)
 		}
 	}
 }

@@ -75,7 +75,8 @@ func run(t *testing.T, seed uint64, d time.Duration) *simulation {
 	s := simulate(t, seed, d)
 	t.Logf("seed %d: %s in %s", seed, &s.counts, time.Since(began).Round(time.Millisecond))
 	if len(s.failures) > 0 {
-		t.Errorf("seed %d broke:\n%s\nrepeat it with: go test ./internal/simulation -run Simulation -seed %d -hours %g\nwhat happened is in %s",
+		t.Errorf("seed %d broke:\n%s\nrepeat it with: go test ./internal/simulation -run Simulation -seed %d -hours "+
+			"%g\nwhat happened is in %s",
 			seed, strings.Join(s.failures, "\n"), seed, d.Hours(), s.transcript())
 	}
 	return s
@@ -108,7 +109,10 @@ func (r *report) add(s *simulation) {
 
 // table shows how often each cell of the recovery tables was met.
 func (r *report) table() string {
-	ends := []operation.Sighting{operation.Gone, operation.Off, operation.On, operation.Leaving, operation.Arriving, operation.Halted, operation.Strange, operation.Unread}
+	ends := []operation.Sighting{
+		operation.Gone, operation.Off, operation.On, operation.Leaving, operation.Arriving, operation.Halted,
+		operation.Strange, operation.Unread,
+	}
 	var b strings.Builder
 	for _, name := range tables {
 		met := 0

@@ -15,8 +15,8 @@ type sightings struct {
 	attrs  []slog.Attr
 }
 
-// sight is what the two ends of a migration looked like. Its operation tells which table it is looked up in, and whether
-// the guest has landed.
+// sight is what the two ends of a migration looked like. Its operation tells which table it is looked up in, and
+// whether the guest has landed.
 type sight struct{ operation, landed, source, destination string }
 
 // cell is one cell of the recovery tables.

@@ -66,9 +66,11 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &simulation{
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: dir, profile: cluster.WAN, began: time.Now(),
-		network: clustertest.New(), kinds: map[string]state.Kind{}, sights: map[sight]int{}, spells: map[string]int{}, ledger: newLedger(), wishes: newWishes(),
+		network: clustertest.New(), kinds: map[string]state.Kind{}, sights: map[sight]int{}, spells: map[string]int{},
+		ledger: newLedger(), wishes: newWishes(),
 		world: sim.New(sim.Options{
-			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second, Shutdown: 4 * time.Second,
+			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second,
+			Shutdown:       4 * time.Second,
 			MigrationSpeed: 64 << 20, UploadSpeed: 100 << 20, GuestWrites: 256 << 20, Seed: seed,
 		}),
 	}
@@ -115,7 +117,8 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 	return s
 }
 
-// end kills what is left and waits for what was on its way: the bubble's time stands still once its first goroutine has returned.
+// end kills what is left and waits for what was on its way: the bubble's time stands still once its first goroutine has
+// returned.
 func (s *simulation) end() {
 	for _, m := range s.members {
 		m.gate.release()
@@ -248,5 +251,6 @@ func (s *simulation) broken(format string, args ...any) {
 	s.log("BROKEN "+format, args...)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.failures = append(s.failures, fmt.Sprintf("%s ", time.Since(s.began).Round(time.Millisecond))+fmt.Sprintf(format, args...))
+	s.failures = append(s.failures,
+		fmt.Sprintf("%s ", time.Since(s.began).Round(time.Millisecond))+fmt.Sprintf(format, args...))
 }

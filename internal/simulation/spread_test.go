@@ -16,9 +16,9 @@ func coupleOf(a, b sim.DomainTruth) couple {
 	return couple{a.Host, min(a.UUID, b.UUID), max(a.UUID, b.UUID)}
 }
 
-// checkSpread: the anti-affinity group is spread (I5). One that left the spec is no member any more, and another may come to
-// where it still is. When it is wanted again before it was terminated, both are on one host by nobody's plan: the next one moves
-// one of them.
+// checkSpread: the anti-affinity group is spread (I5). One that left the spec is no member any more, and another may
+// come to where it still is. When it is wanted again before it was terminated, both are on one host by nobody's plan:
+// the next one moves one of them.
 func (s *simulation) checkSpread(truth sim.Truth, st state.State) {
 	if st.Desired == nil {
 		return
@@ -48,8 +48,8 @@ func (s *simulation) checkSpread(truth sim.Truth, st state.State) {
 	s.ledger.beside = beside
 }
 
-// TestSpreadIsChecked: two that were members when they came together are found, two that weren't are not, until they were
-// apart.
+// TestSpreadIsChecked: two that were members when they came together are found, two that weren't are not, until they
+// were apart.
 func TestSpreadIsChecked(t *testing.T) {
 	wants := func(n int) *state.Desired {
 		w := newWishes()
@@ -57,7 +57,9 @@ func TestSpreadIsChecked(t *testing.T) {
 		return state.NewDesired(w.spec())
 	}
 	guest := func(uuid, host string) sim.DomainTruth {
-		return sim.DomainTruth{Host: host, Domain: hypervisor.Domain{UUID: uuid, Name: uuid, Power: hypervisor.PowerRunning}}
+		return sim.DomainTruth{
+			Host: host, Domain: hypervisor.Domain{UUID: uuid, Name: uuid, Power: hypervisor.PowerRunning},
+		}
 	}
 	var st state.State
 	for uuid, address := range map[string]spec.Address{"a": "instance.web[0]", "b": "instance.web[1]"} {

@@ -25,7 +25,8 @@ func (m *member) serve() {
 		return port.Dial(ctx, address, protocolAPI)
 	}}
 	handler := api.New(api.Ports{
-		Planner: station{m, node}, Executor: station{m, node}, Record: node, Shared: true, Forward: to, Verify: node.Verify,
+		Planner: station{m, node}, Executor: station{m, node}, Record: node, Shared: true, Forward: to,
+		Verify: node.Verify,
 		Leader: func() (string, bool) {
 			id, address := node.Leader()
 			return address, id == m.id
@@ -63,7 +64,9 @@ func (s station) Observe(ctx context.Context, desired *spec.Spec) (*planner.Obse
 	return c.Observe(ctx, desired)
 }
 
-func (s station) Plan(ctx context.Context, desired *spec.Spec, opts planner.Options) (*planner.Plan, *planner.Observed, error) {
+func (s station) Plan(
+	ctx context.Context, desired *spec.Spec, opts planner.Options,
+) (*planner.Plan, *planner.Observed, error) {
 	c, err := s.now()
 	if err != nil {
 		return nil, nil, err

@@ -19,7 +19,8 @@ type waste struct {
 	until time.Time
 }
 
-// exchange has a guest rebuilt, or brings back the root disk from before, as somebody at a terminal would. It doesn't wait for it.
+// exchange has a guest rebuilt, or brings back the root disk from before, as somebody at a terminal would. It doesn't
+// wait for it.
 func (s *simulation) exchange() {
 	m, c := s.asked()
 	if c == nil {
@@ -42,7 +43,9 @@ func (s *simulation) exchange() {
 		return
 	}
 	s.asks++
-	approved, err := c.Approve(ctx, planner.Approval{Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated", Request: fmt.Sprintf("once-%d", s.asks)})
+	approved, err := c.Approve(ctx, planner.Approval{
+		Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated", Request: fmt.Sprintf("once-%d", s.asks),
+	})
 	s.log("%s was asked to %s %s: stale %t, %v", m.id, action, in.Address, approved.Stale, err)
 }
 
@@ -71,8 +74,8 @@ func (s *simulation) purge() {
 	s.log("%s was asked to purge %s of %s: %+v, %v", m.id, one.ID, one.Instance, done, err)
 }
 
-// checkDeletions: nothing that was in the trash is deleted before its time, unless somebody said so (I2). What came back since is somebody's disk
-// again, which a migration may leave behind.
+// checkDeletions: nothing that was in the trash is deleted before its time, unless somebody said so (I2). What came
+// back since is somebody's disk again, which a migration may leave behind.
 func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	came := map[string]bool{}
 	for _, op := range st.Operations.All() {
@@ -83,7 +86,8 @@ func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	for _, d := range truth.Deletions[s.ledger.deletions:] {
 		kept, was := s.ledger.kept[d.Host+":"+d.Path]
 		if was && d.At.Before(kept.until) && !s.ledger.purged[kept.id] && !came[kept.id] {
-			s.broken("I2: %s of the trash was deleted on %s, which is kept until %s", d.Path, d.By, kept.until.Sub(s.began))
+			s.broken("I2: %s of the trash was deleted on %s, which is kept until %s",
+				d.Path, d.By, kept.until.Sub(s.began))
 		}
 	}
 	s.ledger.deletions = len(truth.Deletions)
@@ -100,13 +104,15 @@ func (s *simulation) wentBack(v sim.Violation) bool {
 	return v.Kind == sim.OldDisk && s.exchanged(v.UUID)
 }
 
-// exchanged reports whether the record has an operation that takes a guest back to an older disk: one that was asked to, or a rebuild that is
-// undone, whose guest may have run on its new disk for as long as its host was silent.
+// exchanged reports whether the record has an operation that takes a guest back to an older disk: one that was asked
+// to, or a rebuild that is undone, whose guest may have run on its new disk for as long as its host was silent.
 func (s *simulation) exchanged(uuid string) bool {
 	st := s.newest()
 	for _, op := range st.Operations.All() {
 		in, ok := st.Instances.Get(string(op.Instance))
-		undone := op.Action == state.Rebuild && slices.ContainsFunc(op.Steps, func(step string) bool { return strings.HasPrefix(step, operation.UndoingStep) })
+		undone := op.Action == state.Rebuild && slices.ContainsFunc(op.Steps, func(step string) bool {
+			return strings.HasPrefix(step, operation.UndoingStep)
+		})
 		if (op.Kind == state.Rebuilt || undone) && ok && in.UUID == uuid {
 			return true
 		}

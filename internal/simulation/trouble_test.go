@@ -10,8 +10,10 @@ import (
 
 // methods are the calls that faults befall.
 var methods = []string{
-	"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "ListDomains", "CreateVolume", "UploadVolume",
-	"DownloadVolume", "DeleteVolume", "GetVolume", "Migrate", "Migrate", "SetClaim", "GetClaim", "SetStamp", "SaveDomain", "ResumeDomain", "*",
+	"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "ListDomains",
+	"CreateVolume", "UploadVolume",
+	"DownloadVolume", "DeleteVolume", "GetVolume", "Migrate", "Migrate", "SetClaim", "GetClaim", "SetStamp",
+	"SaveDomain", "ResumeDomain", "*",
 }
 
 // trouble makes one kind of it.
@@ -60,7 +62,9 @@ func (s *simulation) callFault() {
 	if kind == sim.Late && s.random.IntN(2) == 0 {
 		after = s.some(2*time.Minute, latest)
 	}
-	s.inject(sim.Fault{Kind: kind, Method: method, Host: hostName(s.random.IntN(hostCount)), After: after, Times: 1 + s.random.IntN(3)})
+	s.inject(sim.Fault{
+		Kind: kind, Method: method, Host: hostName(s.random.IntN(hostCount)), After: after, Times: 1 + s.random.IntN(3),
+	})
 }
 
 func (s *simulation) inject(f sim.Fault) {

@@ -47,10 +47,12 @@ type wishes struct {
 
 func newWishes() *wishes {
 	w := &wishes{blocks: []*block{
-		{kind: "web", count: 2, most: 4, pool: "pool.local", group: "group.spread", flavor: "flavor.small", power: spec.Running},
+		{kind: "web", count: 2, most: 4, pool: "pool.local", group: "group.spread", flavor: "flavor.small",
+			power: spec.Running},
 		{kind: "app", count: 3, most: 6, pool: "pool.share", flavor: "flavor.small", power: spec.Running},
 		{kind: "db", count: 2, most: 4, pool: "pool.local", flavor: "flavor.medium", power: spec.Running},
-		{kind: "pair", count: 2, most: 2, pool: "pool.share", group: "group.pair", flavor: "flavor.small", power: spec.Running},
+		{kind: "pair", count: 2, most: 2, pool: "pool.share", group: "group.pair", flavor: "flavor.small",
+			power: spec.Running},
 	}}
 	for _, b := range w.blocks {
 		b.name = b.kind
@@ -74,7 +76,10 @@ func (w *wishes) spec() *spec.Spec {
 			{Address: "flavor.tall", Name: "tall", VCPUs: 2, RAM: 2048, Disk: 4096},
 			{Address: "flavor.medium", Name: "medium", VCPUs: 2, RAM: 4096, Disk: 8192},
 		},
-		Images:   []spec.Image{{Address: "image.debian", Name: "debian", Location: "/debian.qcow2", Format: "qcow2", Checksum: "sha256:" + strings.Repeat("0", 64)}},
+		Images: []spec.Image{
+			{Address: "image.debian", Name: "debian", Location: "/debian.qcow2", Format: "qcow2",
+				Checksum: "sha256:" + strings.Repeat("0", 64)},
+		},
 		Networks: []spec.Network{{Address: "network.lan", Name: "lan", Bridge: "br0", CIDR: "10.0.0.0/16"}},
 		Groups: []spec.ServerGroup{
 			{Address: "group.spread", Name: "spread", Policy: spec.AntiAffinity},
@@ -104,8 +109,9 @@ func (b *block) instance(i int) spec.Instance {
 	return spec.Instance{
 		Address: spec.NewAddress("instance", b.name).Index(i), Name: fmt.Sprintf("%s-%d", b.name, i),
 		Flavor: b.flavor, Image: "image.debian", Pool: b.pool, Group: b.group, State: b.power,
-		NICs:            []spec.NIC{{Network: "network.lan"}},
-		Metadata:        map[string]string{"n": fmt.Sprint(b.kind, b.life, i)}, // no two bodies are equal: none looks renamed
+		NICs: []spec.NIC{{Network: "network.lan"}},
+		// no two bodies are equal: none looks renamed
+		Metadata:        map[string]string{"n": fmt.Sprint(b.kind, b.life, i)},
 		ShutdownTimeout: 30 * time.Second, TrashRetention: retention,
 		Update: &spec.Update{MaxParallel: 2}, Resize: b.resize,
 	}
@@ -130,7 +136,8 @@ func (s *simulation) edit() string {
 		}
 		return "no host is drained"
 	case 9:
-		b.power = []spec.Power{spec.Running, spec.Running, spec.Stopped, spec.Paused, spec.Suspended, spec.Shelved}[s.random.IntN(6)]
+		b.power = []spec.Power{spec.Running, spec.Running, spec.Stopped, spec.Paused, spec.Suspended,
+			spec.Shelved}[s.random.IntN(6)]
 		return fmt.Sprintf("%s %s", b.name, b.power)
 	case 10: // other guests in place of these, under another name
 		old := b.name
@@ -145,18 +152,23 @@ func (s *simulation) edit() string {
 		return fmt.Sprintf("%s what doesn't get on", w.stuck)
 	case 12:
 		end := []spec.ResizeEnd{spec.ConfirmResize, spec.RevertResize}[s.random.IntN(2)]
-		if b.resize = (&spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour, OnExpiry: end}); s.random.IntN(2) == 0 {
+		if b.resize = (&spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour, OnExpiry: end}); s.random.IntN(
+			2) == 0 {
 			b.resize = nil
 		}
 		return fmt.Sprintf("%s resized with %+v", b.name, b.resize)
 	case 13, 14:
-		other := map[spec.Address]spec.Address{"flavor.small": "flavor.tall", "flavor.tall": "flavor.small", "flavor.medium": "flavor.medium"}
+		other := map[spec.Address]spec.Address{
+			"flavor.small": "flavor.tall", "flavor.tall": "flavor.small", "flavor.medium": "flavor.medium",
+		}
 		b.flavor = other[b.flavor]
 		return fmt.Sprintf("%s with %s", b.name, b.flavor)
 	default:
 		old := b.name
 		b.name = fmt.Sprintf("%s-%d", b.kind, w.edits)
-		w.moved = append(w.moved, spec.Moved{From: spec.NewAddress("instance", old), To: spec.NewAddress("instance", b.name)})
+		w.moved = append(w.moved, spec.Moved{
+			From: spec.NewAddress("instance", old), To: spec.NewAddress("instance", b.name),
+		})
 		return fmt.Sprintf("%s is called %s", old, b.name)
 	}
 }

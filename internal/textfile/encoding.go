@@ -50,7 +50,9 @@ func toUTF8(src []byte) ([]byte, Form, error) {
 		return text, Form{Encoding: e}, err
 	}
 	if i := invalid(text); i >= 0 {
-		return nil, Form{}, &Error{Line: lineOf(text, i), Offset: i + len(src) - len(text), What: otherEncoding(text, i)}
+		return nil, Form{}, &Error{
+			Line: lineOf(text, i), Offset: i + len(src) - len(text), What: otherEncoding(text, i),
+		}
 	}
 	return text, Form{Mark: marked}, nil
 }
@@ -98,7 +100,8 @@ func fromUTF16(src []byte, e Encoding) ([]byte, error) {
 	text := make([]byte, 0, len(src))
 	broken := func(i int) error {
 		return &Error{Line: lineOf(text, len(text)), Offset: 2 * i,
-			What: fmt.Sprintf("the text is in %s and damaged here, as when files of two encodings are put together; save it as UTF-8", e)}
+			What: fmt.Sprintf("the text is in %s and damaged here, as when files of two encodings are put together; "+
+				"save it as UTF-8", e)}
 	}
 	for i := 0; i < len(units); i++ {
 		r := rune(units[i])
@@ -149,7 +152,8 @@ func otherEncoding(text []byte, i int) string {
 	if !ok {
 		return fmt.Sprintf("the byte 0x%X isn't UTF-8. %s", text[i], save)
 	}
-	return fmt.Sprintf("this isn't UTF-8. In Windows-1252 there is %q. %s. If that is right, iconv -f WINDOWS-1252 -t UTF-8 converts it", word, save)
+	return fmt.Sprintf("this isn't UTF-8. In Windows-1252 there is %q. %s. If that is right, "+
+		"iconv -f WINDOWS-1252 -t UTF-8 converts it", word, save)
 }
 
 // foreignAt returns the bytes from i on that aren't ASCII. The word that they are in may be a password.

@@ -19,14 +19,19 @@ func TestPolicies(t *testing.T) {
 	}
 	want := map[Kind]state.DriftPolicy{
 		Stopped: "mend", Crashed: "mend", Saved: "mend", Renamed: "mend", Unfinished: "mend", Backup: "mend",
-		Paused: "report", IOError: "report", Running: "report", Redefined: "report", Missing: "report", Claim: "report", Elsewhere: "report",
-		Unknown: "report", Window: "mend", Disk: "report", Pool: "report", Network: "report", Host: "report",
+		Paused: "report", IOError: "report", Running: "report", Redefined: "report", Missing: "report", Claim: "report",
+		Elsewhere: "report",
+		Unknown:   "report", Window: "mend", Disk: "report", Pool: "report", Network: "report", Host: "report",
 	}
 	if diff := cmp.Diff(want, defaults); diff != "" {
 		t.Errorf("defaults (-want +got):\n%s", diff)
 	}
-	s := state.Settings{Drift: map[string]state.DriftPolicy{"paused": "mend", "stopped": "ignore", "disk": "mend", "host": "ignore"}}
-	for kind, want := range map[Kind]state.DriftPolicy{Paused: "mend", Stopped: "ignore", Disk: "report", Host: "ignore", Crashed: "mend"} {
+	s := state.Settings{
+		Drift: map[string]state.DriftPolicy{"paused": "mend", "stopped": "ignore", "disk": "mend", "host": "ignore"},
+	}
+	for kind, want := range map[Kind]state.DriftPolicy{
+		Paused: "mend", Stopped: "ignore", Disk: "report", Host: "ignore", Crashed: "mend",
+	} {
 		if got := PolicyOf(s, kind); got != want {
 			t.Errorf("%s: %s, want %s", kind, got, want)
 		}
@@ -48,7 +53,8 @@ func TestPolicies(t *testing.T) {
 func TestPolicyOfAnInstance(t *testing.T) {
 	st := state.State{Settings: state.Settings{Drift: map[string]state.DriftPolicy{"stopped": "report"}},
 		Desired: state.NewDesired(&spec.Spec{Instances: []spec.Instance{
-			{Address: "instance.a", OnPoweroff: spec.OffRestart, OnCrash: spec.OffLeave}, {Address: "instance.b"}, {Address: "instance.c", OnPoweroff: spec.OffStop},
+			{Address: "instance.a", OnPoweroff: spec.OffRestart, OnCrash: spec.OffLeave}, {Address: "instance.b"},
+			{Address: "instance.c", OnPoweroff: spec.OffStop},
 		}})}
 	for want, got := range map[string]state.DriftPolicy{
 		"mend a":   PolicyFor(st, Stopped, "instance.a"),
@@ -81,7 +87,8 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	for range 20 {
-		if err := Check(map[string]state.DriftPolicy{"z": state.DriftMend, "b": state.DriftMend, "a": state.DriftMend, "c": state.DriftMend}); !strings.Contains(err.Error(), `"a"`) {
+		if err := Check(map[string]state.DriftPolicy{"z": state.DriftMend, "b": state.DriftMend, "a": state.DriftMend,
+			"c": state.DriftMend}); !strings.Contains(err.Error(), `"a"`) {
 			t.Fatalf("of several mistakes not the first is told: %v", err)
 		}
 	}
@@ -103,7 +110,10 @@ var begin = time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 
 func at(minute int, phase state.Phase, code, message string) state.Operation {
 	when := begin.Add(time.Duration(minute) * time.Minute)
-	return state.Operation{Action: state.StartUp, Phase: phase, Reason: state.Reason{Code: code}, Error: message, Approved: when, Ended: when}
+	return state.Operation{
+		Action: state.StartUp, Phase: phase, Reason: state.Reason{Code: code}, Error: message,
+		Approved: when, Ended: when,
+	}
 }
 
 func TestTries(t *testing.T) {
@@ -115,24 +125,35 @@ func TestTries(t *testing.T) {
 		next      int // minute
 		withdrawn bool
 	}{
-		"nothing":                 {nil, 0, 0, false},
-		"what was asked for":      {[]state.Operation{at(0, state.Done, planner.ReasonStateChanged, "")}, 0, 0, false},
-		"once":                    {[]state.Operation{started(0)}, 1, 1, false},
-		"twice":                   {[]state.Operation{started(0), started(1)}, 2, 3, false},
-		"a loop":                  {[]state.Operation{started(0), started(1), started(3), started(7)}, 4, 15, false},
-		"well in between":         {[]state.Operation{started(0), started(1), started(20)}, 1, 21, false},
-		"failed":                  {[]state.Operation{failed(0), failed(5)}, 2, 7, false},
-		"worked at last":          {[]state.Operation{failed(0), at(5, state.Done, planner.ReasonNew, "")}, 0, 0, false},
-		"cancelled":               {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew, state.CancelledByHand+" by token aa")}, 0, 0, true},
-		"cancelled, then asked":   {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew, state.CancelledByHand), at(1, state.Done, planner.ReasonNew, "")}, 0, 0, false},
-		"replaced":                {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew, "no longer planned")}, 0, 0, false},
-		"could not be started":    {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew, state.Unstartable+": no room")}, 1, 1, false},
-		"backups, one an hour":    {[]state.Operation{at(0, state.Done, planner.ReasonBackup, ""), at(60, state.Done, planner.ReasonBackup, "")}, 0, 0, false},
-		"a cancelled backup":      {[]state.Operation{at(0, state.Cancelled, planner.ReasonBackup, state.CancelledByHand)}, 1, 1, false},
-		"under way":               {[]state.Operation{at(0, state.Running, planner.ReasonFoundStopped, "")}, 0, 0, false},
-		"no longer than the most": {[]state.Operation{started(0), started(1), started(3), started(7), started(15), started(31), started(63), started(123)}, 8, 183, false},
+		"nothing":            {nil, 0, 0, false},
+		"what was asked for": {[]state.Operation{at(0, state.Done, planner.ReasonStateChanged, "")}, 0, 0, false},
+		"once":               {[]state.Operation{started(0)}, 1, 1, false},
+		"twice":              {[]state.Operation{started(0), started(1)}, 2, 3, false},
+		"a loop":             {[]state.Operation{started(0), started(1), started(3), started(7)}, 4, 15, false},
+		"well in between":    {[]state.Operation{started(0), started(1), started(20)}, 1, 21, false},
+		"failed":             {[]state.Operation{failed(0), failed(5)}, 2, 7, false},
+		"worked at last": {[]state.Operation{failed(0), at(5, state.Done, planner.ReasonNew, "")}, 0, 0,
+			false},
+		"cancelled": {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew,
+			state.CancelledByHand+" by token aa")}, 0, 0, true},
+		"cancelled, then asked": {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew, state.CancelledByHand),
+			at(1, state.Done, planner.ReasonNew, "")}, 0, 0, false},
+		"replaced": {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew, "no longer planned")},
+			0, 0, false},
+		"could not be started": {[]state.Operation{at(0, state.Cancelled, planner.ReasonNew,
+			state.Unstartable+": no room")}, 1, 1, false},
+		"backups, one an hour": {[]state.Operation{at(0, state.Done, planner.ReasonBackup, ""),
+			at(60, state.Done, planner.ReasonBackup, "")}, 0, 0, false},
+		"a cancelled backup": {[]state.Operation{at(0, state.Cancelled, planner.ReasonBackup,
+			state.CancelledByHand)}, 1, 1, false},
+		"under way": {[]state.Operation{at(0, state.Running, planner.ReasonFoundStopped, "")}, 0, 0,
+			false},
+		"no longer than the most": {[]state.Operation{started(0), started(1), started(3), started(7), started(15),
+			started(31), started(63), started(123)}, 8, 183, false},
 	} {
-		like := &state.Operation{Action: state.StartUp, Instance: "instance.a", Reason: state.Reason{Code: planner.ReasonNew}}
+		like := &state.Operation{
+			Action: state.StartUp, Instance: "instance.a", Reason: state.Reason{Code: planner.ReasonNew},
+		}
 		if len(c.ops) > 0 {
 			like.Reason = c.ops[0].Reason
 		}
@@ -152,7 +173,8 @@ func TestBackupsAreNoWord(t *testing.T) {
 	backup := at(60, state.Done, planner.ReasonBackup, "")
 	backup.Snapshot = &state.DiskSnapshot{BackupOf: "uuid"}
 	st := story(at(0, state.Cancelled, planner.ReasonNew, state.CancelledByHand), backup)
-	if !TriesOf(st).Of(&state.Operation{Action: state.StartUp, Instance: "instance.a", Reason: state.Reason{Code: planner.ReasonNew}}).Withdrawn {
+	if !TriesOf(st).Of(&state.Operation{Action: state.StartUp, Instance: "instance.a",
+		Reason: state.Reason{Code: planner.ReasonNew}}).Withdrawn {
 		t.Error("a backup makes a cancelled operation go on")
 	}
 }
@@ -164,7 +186,9 @@ func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 		second := at(0, state.Cancelled, planner.ReasonNew, "1-1, which it comes after, was cancelled")
 		second.ID, second.Instance, second.After = "1-2", "instance.b", []string{"1-1"}
 		st.Operations = st.Operations.With("1-2", &second)
-		again := &state.Operation{Action: state.StartUp, Instance: "instance.b", Reason: state.Reason{Code: planner.ReasonNew}}
+		again := &state.Operation{
+			Action: state.StartUp, Instance: "instance.b", Reason: state.Reason{Code: planner.ReasonNew},
+		}
 		if got := TriesOf(st).Of(again).Withdrawn; got != want {
 			t.Errorf("after %q: withdrawn %v", first, got)
 		}
@@ -177,7 +201,8 @@ func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 
 // One deed's story is not another's.
 func TestTriesAreOfOneDeed(t *testing.T) {
-	tries := TriesOf(story(at(0, state.Done, planner.ReasonFoundStopped, ""), at(1, state.Done, planner.ReasonFoundChanged, "")))
+	tries := TriesOf(
+		story(at(0, state.Done, planner.ReasonFoundStopped, ""), at(1, state.Done, planner.ReasonFoundChanged, "")))
 	for kind, want := range map[Kind]int{Stopped: 1, Redefined: 1, Missing: 0, Disk: 0} {
 		if got := tries.About(Finding{Kind: kind, Address: "instance.a"}).N; got != want {
 			t.Errorf("%s: %d tries, want %d", kind, got, want)
@@ -192,7 +217,9 @@ func TestFindNothingHalfWay(t *testing.T) {
 	settled := state.State{ClusterID: "c"}
 	settled.Instances = settled.Instances.With("instance.a", in)
 	settled.Hosts = settled.Hosts.With("host.h", &state.Host{Address: "host.h", Claimed: true})
-	settled.Desired = state.NewDesired(&spec.Spec{Instances: []spec.Instance{{Address: "instance.a", State: spec.Running}}})
+	settled.Desired = state.NewDesired(&spec.Spec{
+		Instances: []spec.Instance{{Address: "instance.a", State: spec.Running}},
+	})
 	settled = settled.Reindex()
 	since := settled
 	since.Instances = since.Instances.With("instance.a", &now)
@@ -225,7 +252,9 @@ func TestFindNothingHalfWay(t *testing.T) {
 // life end.
 func TestFindNothingStrangeInAnAddressOfBefore(t *testing.T) {
 	st := state.State{ClusterID: "c"}
-	st.Instances = st.Instances.With("instance.now", &state.Instance{Address: "instance.now", UUID: "lives", Host: "host.h", Phase: state.Building})
+	st.Instances = st.Instances.With("instance.now", &state.Instance{
+		Address: "instance.now", UUID: "lives", Host: "host.h", Phase: state.Building,
+	})
 	st = st.Reindex()
 	look := Look{
 		State: st, Before: st, Shared: &planner.Observed{},
@@ -235,7 +264,8 @@ func TestFindNothingStrangeInAnAddressOfBefore(t *testing.T) {
 	}
 	for uuid, want := range map[string]int{"lives": 0, "over": 0, "unheard of": 1} {
 		found := look.At("host.h", &planner.HostObservation{Reachable: true, Claimed: true, Domains: []planner.Domain{
-			{UUID: uuid, Name: "np-a", Power: planner.PowerOff, Persistent: true, Cluster: "c", Address: "instance.before"}}})
+			{UUID: uuid, Name: "np-a", Power: planner.PowerOff, Persistent: true, Cluster: "c",
+				Address: "instance.before"}}})
 		if len(found) != want {
 			t.Errorf("%s: %+v, want %d", uuid, found, want)
 		}

@@ -41,8 +41,8 @@ type Look struct {
 	Files func(state.Pool) state.State
 	// Shared are the disks and listed pools that hosts share: planner.Observed, of which only those are read.
 	Shared *planner.Observed
-	// Instance returns the address of a recorded instance by its UUID, for domains that lost their stamp or whose stamp names
-	// an address of before.
+	// Instance returns the address of a recorded instance by its UUID, for domains that lost their stamp or whose stamp
+	// names an address of before.
 	Instance func(uuid string) (spec.Address, bool)
 	// Ended reports whether a UUID is that of a life which the record has seen end: see state.EndedLives.
 	Ended func(uuid string) bool
@@ -204,7 +204,8 @@ func (f *finder) disks(in *state.Instance) {
 	}
 	for _, d := range in.Disks {
 		if _, there := written[d.Path]; !there {
-			f.add(Disk, in.Address, d.Path, fmt.Sprintf("the file of its %s disk is gone: %s", d.Role, path.Base(d.Path)))
+			f.add(Disk, in.Address, d.Path,
+				fmt.Sprintf("the file of its %s disk is gone: %s", d.Role, path.Base(d.Path)))
 		}
 	}
 }
@@ -252,7 +253,8 @@ func (f *finder) networks(in *state.Instance, missing map[string]int) {
 
 func (f *finder) lostNetworks(missing map[string]int) {
 	for _, what := range slices.Sorted(maps.Keys(missing)) {
-		f.add(Network, f.host, what, fmt.Sprintf("%s is gone, with %d of our guests plugged into it", what, missing[what]))
+		f.add(Network, f.host, what,
+			fmt.Sprintf("%s is gone, with %d of our guests plugged into it", what, missing[what]))
 	}
 }
 
@@ -276,7 +278,8 @@ func (f *finder) strangers() {
 			f.elsewhere(in, d)
 		case recorded, !f.untouched(address):
 		case d.Cluster != "" && !(d.Power == planner.PowerOff && f.Ended(d.UUID)):
-			f.add(Unknown, address, d.Name, fmt.Sprintf("domain %s is stamped as %s, which the record doesn't have", d.Name, address))
+			f.add(Unknown, address, d.Name,
+				fmt.Sprintf("domain %s is stamped as %s, which the record doesn't have", d.Name, address))
 		}
 	}
 }
@@ -290,5 +293,6 @@ func (f *finder) elsewhere(in *state.Instance, d *planner.Domain) {
 	if !active && (d.Generation < in.Generation || planner.GivenUp(f.State, in, f.host, d.Generation)) {
 		return
 	}
-	f.add(Elsewhere, in.Address, string(f.host), fmt.Sprintf("it is %s here and recorded on %s", d.Power, in.Host.Short()))
+	f.add(Elsewhere, in.Address, string(f.host),
+		fmt.Sprintf("it is %s here and recorded on %s", d.Power, in.Host.Short()))
 }

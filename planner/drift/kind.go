@@ -54,7 +54,8 @@ var kinds = []treatment{
 	{kind: Crashed, otherwise: state.DriftMend, codes: []string{planner.ReasonFoundCrashed}},
 	{kind: Saved, otherwise: state.DriftMend, codes: []string{planner.ReasonFoundSaved}},
 	{kind: Paused, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundPaused}},
-	{kind: IOError, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundIOError}, fixed: true}, // but see PolicyFor
+	// but see PolicyFor
+	{kind: IOError, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundIOError}, fixed: true},
 	{kind: Running, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundRunning}},
 	{kind: Redefined, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundChanged}},
 	{kind: Renamed, otherwise: state.DriftMend},
@@ -95,7 +96,8 @@ func PolicyOf(s state.Settings, kind Kind) state.DriftPolicy {
 	return state.DriftReport
 }
 
-// PolicyFor is PolicyOf for one instance: what its block says of a guest that went off, or couldn't write, counts before the settings.
+// PolicyFor is PolicyOf for one instance: what its block says of a guest that went off, or couldn't write, counts
+// before the settings.
 func PolicyFor(st state.State, kind Kind, a spec.Address) state.DriftPolicy {
 	if st.Desired != nil {
 		if in := st.Desired.Index.Instances[a]; in != nil {

@@ -47,5 +47,6 @@ func rank(kind Kind) int {
 
 // Compare orders reports by kind, address and what.
 func Compare(a, b Report) int {
-	return cmp.Or(rank(a.Kind)-rank(b.Kind), strings.Compare(string(a.Address), string(b.Address)), strings.Compare(a.What, b.What))
+	return cmp.Or(rank(a.Kind)-rank(b.Kind), strings.Compare(string(a.Address), string(b.Address)),
+		strings.Compare(a.What, b.What))
 }

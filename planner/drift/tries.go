@@ -22,7 +22,8 @@ type Tries struct {
 	N    int       // in a row
 	Last time.Time // when the last one ended
 	Next time.Time // before which it isn't tried again
-	// Withdrawn: somebody cancelled the last operation on it. It is left alone until something is approved for it again.
+	// Withdrawn: somebody cancelled the last operation on it. It is left alone until something is approved for it
+	// again.
 	Withdrawn bool
 }
 
@@ -67,7 +68,8 @@ func (a AllTries) Of(op *state.Operation) Tries {
 	return t
 }
 
-// Waiting returns what is done for a reason and went wrong so lately that it isn't tried again yet, in order of address.
+// Waiting returns what is done for a reason and went wrong so lately that it isn't tried again yet, in order of
+// address.
 func (a AllTries) Waiting(code string, now time.Time) []spec.Address {
 	var all []spec.Address
 	for deed, t := range a.deeds {
@@ -124,7 +126,8 @@ func TriesOf(st state.State) AllTries {
 	return all
 }
 
-// counts reports whether an operation was a try. What is done in the background and somebody cancelled is one: to have none, its block goes.
+// counts reports whether an operation was a try. What is done in the background and somebody cancelled is one: to have
+// none, its block goes.
 func counts(op *state.Operation) bool {
 	kind := KindOf(op.Reason.Code)
 	switch op.Phase {
@@ -133,7 +136,8 @@ func counts(op *state.Operation) bool {
 	case state.Done:
 		return kind != Unfinished && kind != Backup
 	case state.Cancelled:
-		return strings.HasPrefix(op.Error, state.Unstartable) || (kind == Backup || op.Background()) && strings.HasPrefix(op.Error, state.CancelledByHand)
+		return strings.HasPrefix(op.Error, state.Unstartable) ||
+			(kind == Backup || op.Background()) && strings.HasPrefix(op.Error, state.CancelledByHand)
 	}
 	return false
 }

@@ -40,7 +40,8 @@ func (a amount) why(unit string) string {
 	if a.wanted > a.total {
 		return fmt.Sprintf("wants %d %s, %s has %d in all%s", a.wanted, unit, has, a.total, other)
 	}
-	return fmt.Sprintf("wants %d %s, %d of %d left at ratio %g%s%s", a.wanted, unit, max(0, a.allowed-a.used), a.allowed, a.ratio, of, other)
+	return fmt.Sprintf("wants %d %s, %d of %d left at ratio %g%s%s",
+		a.wanted, unit, max(0, a.allowed-a.used), a.allowed, a.ratio, of, other)
 }
 
 // lack is the missing amount as a share of the wanted one.

@@ -4,10 +4,10 @@ import "sort"
 
 // class remembers, for requests that every host answers alike, who passes and how much it weighs.
 //
-// Placing an instance changes one host, and what is left of its pool. The class follows the fleet's list of changes and looks at
-// that host alone. A weight depends on the other survivors only through each weigher's bounds, so
-// as long as these stay as they are the best host comes from a tournament tree in O(log hosts); when a
-// bound moves, all weights are made anew from the stored raw values in one pass over plain arrays.
+// Placing an instance changes one host, and what is left of its pool. The class follows the fleet's list of changes and
+// looks at that host alone. A weight depends on the other survivors only through each weigher's bounds, so as long as
+// these stay as they are the best host comes from a tournament tree in O(log hosts); when a bound moves, all weights
+// are made anew from the stored raw values in one pass over plain arrays.
 type class struct {
 	fleet   *Fleet
 	request *Request
@@ -74,7 +74,8 @@ func (c *class) follow() {
 		return
 	}
 	for _, i := range changes {
-		if p := sort.Search(len(c.hosts), func(k int) bool { return c.hosts[k] >= i }); p < len(c.hosts) && c.hosts[p] == i {
+		if p := sort.Search(len(c.hosts), func(k int) bool { return c.hosts[k] >= i }); p < len(c.hosts) &&
+			c.hosts[p] == i {
 			c.update(p)
 		}
 	}

@@ -13,8 +13,8 @@ type Filter struct {
 	Why func(f *Fleet, r *Request, i int) string
 	// Lack is how much is missing, as a share of what is wanted; nil when that has no measure.
 	Lack func(f *Fleet, r *Request, i int) float64
-	// Company: the filter looks at who else is on a host. The nearest miss is then a host that passes it and lacked only room, if
-	// there is one.
+	// Company: the filter looks at who else is on a host. The nearest miss is then a host that passes it and lacked
+	// only room, if there is one.
 	Company bool
 }
 
@@ -52,7 +52,8 @@ func novaFilters() []Filter {
 // mandatory reports whether a filter is in force even when a list leaves it out.
 func mandatory(name string) bool {
 	switch name {
-	case "retry", "host", "availability_zone", "compute", "pool", "network", "compatibility", "ram", "disk", "volume", "core",
+	case "retry", "host", "availability_zone", "compute", "pool", "network", "compatibility", "ram", "disk",
+		"volume", "core",
 		"server_group_affinity", "server_group_anti_affinity", "same_host", "different_host":
 		return true
 	}

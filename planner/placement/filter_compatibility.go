@@ -14,8 +14,8 @@ type Built struct {
 	CPU      string // see hypervisor.Definition
 }
 
-// compatibility passes hosts that can run an instance as it was built. What isn't known of a host is no reason against it:
-// it refuses itself what it can't do, and the guest stays where it was.
+// compatibility passes hosts that can run an instance as it was built. What isn't known of a host is no reason against
+// it: it refuses itself what it can't do, and the guest stays where it was.
 func compatibility() Filter {
 	lack := func(f *Fleet, r *Request, i int) string {
 		if r.Built == nil {
@@ -52,8 +52,9 @@ func (h *Host) cannot(b *Built) string {
 	return ""
 }
 
-// noMachine says why the host hasn't a machine type: it is newer than all there. Each release of QEMU adds those of its own version,
-// and keeps the older ones for years, so that guests can move between releases, back too. Those of a distribution have its versions.
+// noMachine says why the host hasn't a machine type: it is newer than all there. Each release of QEMU adds those of its
+// own version, and keeps the older ones for years, so that guests can move between releases, back too. Those of a
+// distribution have its versions.
 func (h *Host) noMachine(machine string) string {
 	if machine == h.Machine {
 		return ""
@@ -72,10 +73,12 @@ func (h *Host) noMachine(machine string) string {
 	if !known || newest >= wants {
 		return ""
 	}
-	return fmt.Sprintf("is a machine of type %s, the host knows those up to %s%d.%d", machine, maker, newest/1_000_000, newest/1_000%1_000)
+	return fmt.Sprintf("is a machine of type %s, the host knows those up to %s%d.%d",
+		machine, maker, newest/1_000_000, newest/1_000%1_000)
 }
 
-// releaseOf reads with which release a machine type came: pc-q35-7.2 with 7.2 of QEMU itself, pc-q35-rhel9.2.0 with 9.2.0 of "rhel".
+// releaseOf reads with which release a machine type came: pc-q35-7.2 with 7.2 of QEMU itself, pc-q35-rhel9.2.0 with
+// 9.2.0 of "rhel".
 func releaseOf(machine string) (maker string, version int, ok bool) {
 	release := machine[strings.LastIndexByte(machine, '-')+1:]
 	number := strings.TrimLeft(release, "abcdefghijklmnopqrstuvwxyz")

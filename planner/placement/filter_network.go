@@ -36,7 +36,8 @@ func plug(h *Host, n *spec.Network) string {
 	case n.PhysicalNetwork != "":
 		mapped, ok := h.Mappings[n.PhysicalNetwork]
 		if !ok {
-			return fmt.Sprintf("%s needs the physical network %s, which has no bridge_mappings", n.Name, n.PhysicalNetwork)
+			return fmt.Sprintf("%s needs the physical network %s, which has no bridge_mappings",
+				n.Name, n.PhysicalNetwork)
 		}
 		bridge = mapped
 	}

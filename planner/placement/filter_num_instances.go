@@ -10,7 +10,8 @@ func numInstances() Filter {
 			return f.Hosts[i].used.Instances < f.Hosts[i].Limits.MaxInstances
 		},
 		Why: func(f *Fleet, _ *Request, i int) string {
-			return fmt.Sprintf("has %d instances, at most %d", f.Hosts[i].used.Instances, f.Hosts[i].Limits.MaxInstances)
+			return fmt.Sprintf("has %d instances, at most %d",
+				f.Hosts[i].used.Instances, f.Hosts[i].Limits.MaxInstances)
 		},
 	}
 }

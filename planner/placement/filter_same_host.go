@@ -6,8 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// sameHost passes hosts that have one of the instances named by same_host, as in Nova; when all of them are nowhere yet, it leaves no
-// host. An instance that others want to be with goes where these are.
+// sameHost passes hosts that have one of the instances named by same_host, as in Nova; when all of them are nowhere
+// yet, it leaves no host. An instance that others want to be with goes where these are.
 func sameHost() Filter {
 	return Filter{
 		Name: "same_host", Company: true,

@@ -17,7 +17,8 @@ func serverGroupAntiAffinity() Filter {
 			return f.Members(r.Group.Address, i) < maxServers(r.Group)
 		},
 		Why: func(f *Fleet, r *Request, i int) string {
-			return fmt.Sprintf("has %d of group %s, at most %d", f.Members(r.Group.Address, i), r.Group.Name, maxServers(r.Group))
+			return fmt.Sprintf("has %d of group %s, at most %d",
+				f.Members(r.Group.Address, i), r.Group.Name, maxServers(r.Group))
 		},
 	}
 }

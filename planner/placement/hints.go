@@ -6,8 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// hints are what instances wrote about each other, from the side of those that they named. What one of them wants of the other holds
-// whichever of the two is placed later.
+// hints are what instances wrote about each other, from the side of those that they named. What one of them wants of
+// the other holds whichever of the two is placed later.
 type hints struct {
 	seeks     map[spec.Address][]spec.Address // instance -> its same_host
 	soughtBy  map[spec.Address][]spec.Address // instance -> whose same_host names it
@@ -16,7 +16,10 @@ type hints struct {
 
 // Heed notes what instances wrote in same_host and different_host, for when those that they name are placed.
 func (f *Fleet) Heed(instances []spec.Instance) {
-	f.hints = hints{seeks: map[spec.Address][]spec.Address{}, soughtBy: map[spec.Address][]spec.Address{}, shunnedBy: map[spec.Address][]spec.Address{}}
+	f.hints = hints{
+		seeks: map[spec.Address][]spec.Address{}, soughtBy: map[spec.Address][]spec.Address{},
+		shunnedBy: map[spec.Address][]spec.Address{},
+	}
 	for i := range instances {
 		in := &instances[i]
 		if len(in.SameHost) > 0 {
@@ -41,8 +44,8 @@ func (f *Fleet) Accompanied(others []spec.Address, i int) bool {
 	return slices.ContainsFunc(others, func(a spec.Address) bool { return f.On(a, i) })
 }
 
-// deserted returns who is on another host than i and wants to be with r, without any other that would do; "" when nobody is. Those
-// that want to be with an instance that moves come after it.
+// deserted returns who is on another host than i and wants to be with r, without any other that would do; "" when
+// nobody is. Those that want to be with an instance that moves come after it.
 func (f *Fleet) deserted(r *Request, i int) spec.Address {
 	if r.Moves {
 		return ""

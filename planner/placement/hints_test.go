@@ -19,15 +19,22 @@ func TestHintsHoldFromBothSides(t *testing.T) {
 		r     Request
 		want  spec.Address
 	}{
-		"nobody wrote anything":        {nil, map[spec.Address]int{"instance.old": 0}, Request{}, "host.h0"},
-		"shunned":                      {wrote(nil, about), map[spec.Address]int{"instance.old": 0}, Request{}, "host.h1"},
-		"shunned, and moves":           {wrote(nil, about), map[spec.Address]int{"instance.old": 0}, Request{Moves: true}, "host.h1"},
-		"shunned by who isn't there":   {wrote(nil, about), nil, Request{}, "host.h0"},
-		"sought":                       {wrote(about, nil), map[spec.Address]int{"instance.old": 2}, Request{}, "host.h2"},
-		"sought by who has another":    {wrote(about, nil), map[spec.Address]int{"instance.old": 2, "instance.other": 2}, Request{}, "host.h0"},
-		"sought by who comes after it": {wrote(about, nil), map[spec.Address]int{"instance.old": 2}, Request{Moves: true}, "host.h0"},
-		"one of several will do":       {nil, map[spec.Address]int{"instance.other": 1}, Request{SameHost: []spec.Address{"instance.gone", "instance.other"}}, "host.h1"},
-		"with itself in the list":      {wrote(nil, []spec.Address{"instance.old"}), map[spec.Address]int{"instance.old": 1}, Request{}, "host.h0"},
+		"nobody wrote anything": {nil, map[spec.Address]int{"instance.old": 0}, Request{}, "host.h0"},
+		"shunned": {wrote(nil, about), map[spec.Address]int{"instance.old": 0},
+			Request{}, "host.h1"},
+		"shunned, and moves": {wrote(nil, about), map[spec.Address]int{"instance.old": 0},
+			Request{Moves: true}, "host.h1"},
+		"shunned by who isn't there": {wrote(nil, about), nil, Request{}, "host.h0"},
+		"sought": {wrote(about, nil), map[spec.Address]int{"instance.old": 2},
+			Request{}, "host.h2"},
+		"sought by who has another": {wrote(about, nil),
+			map[spec.Address]int{"instance.old": 2, "instance.other": 2}, Request{}, "host.h0"},
+		"sought by who comes after it": {wrote(about, nil), map[spec.Address]int{"instance.old": 2},
+			Request{Moves: true}, "host.h0"},
+		"one of several will do": {nil, map[spec.Address]int{"instance.other": 1},
+			Request{SameHost: []spec.Address{"instance.gone", "instance.other"}}, "host.h1"},
+		"with itself in the list": {wrote(nil, []spec.Address{"instance.old"}),
+			map[spec.Address]int{"instance.old": 1}, Request{}, "host.h0"},
 	} {
 		f := fleetWith(state.Usage{}, state.Usage{MemoryMiB: 10}, state.Usage{MemoryMiB: 20})
 		f.Heed(c.wrote)

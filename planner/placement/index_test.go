@@ -35,7 +35,9 @@ func fleetOf(t *rapid.T) *Fleet {
 			LacksCPU:     rapid.SampledFrom([]map[string]string{nil, nil, {builtRich.CPU: "avx"}}).Draw(t, "cpu"),
 			FailedBuilds: rapid.SampledFrom([]int{0, 0, 0, 2}).Draw(t, "failed"),
 		}
-		used[i] = state.Usage{MemoryMiB: int64(rapid.IntRange(0, 4).Draw(t, "uram")) * 256, IOOps: rapid.IntRange(0, 9).Draw(t, "io")}
+		used[i] = state.Usage{
+			MemoryMiB: int64(rapid.IntRange(0, 4).Draw(t, "uram")) * 256, IOOps: rapid.IntRange(0, 9).Draw(t, "io"),
+		}
 	}
 	return NewFleet(hosts, used)
 }
@@ -43,7 +45,9 @@ func fleetOf(t *rapid.T) *Fleet {
 // poolOf draws what a host may use of a pool; hosts differ in it for a shared one, /s, too.
 func poolOf(t *rapid.T, path string, total int64) Pool {
 	ratio := rapid.SampledFrom([]int64{1, 1, 2}).Draw(t, "disk ratio")
-	return Pool{Path: path, Shared: path == "/s", Room: state.Room{SizeMiB: total, TotalMiB: total}, AllowedMiB: total * ratio}
+	return Pool{
+		Path: path, Shared: path == "/s", Room: state.Room{SizeMiB: total, TotalMiB: total}, AllowedMiB: total * ratio,
+	}
 }
 
 func requestOf(t *rapid.T, n int, flavors []*spec.Flavor, groups []*spec.ServerGroup) *Request {
@@ -76,7 +80,9 @@ func hinted(t *rapid.T) []spec.Instance {
 	var instances []spec.Instance
 	for range rapid.IntRange(0, 4).Draw(t, "hinted") {
 		in := spec.Instance{Address: address(rapid.IntRange(0, 39).Draw(t, "who"))}
-		about := []spec.Address{address(rapid.IntRange(0, 39).Draw(t, "about")), address(rapid.IntRange(0, 39).Draw(t, "and"))}
+		about := []spec.Address{
+			address(rapid.IntRange(0, 39).Draw(t, "about")), address(rapid.IntRange(0, 39).Draw(t, "and")),
+		}
 		if rapid.Bool().Draw(t, "same") {
 			in.SameHost = about
 		} else {
@@ -91,10 +97,14 @@ func TestIndexPicksWhatRankPicks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := fleetOf(t)
 		f.Heed(hinted(t))
-		flavors := []*spec.Flavor{{VCPUs: 1, RAM: 512, Disk: 512}, {VCPUs: 2, RAM: 256, Disk: 2048}, {VCPUs: 4, RAM: 4096, Disk: 1024}}
+		flavors := []*spec.Flavor{
+			{VCPUs: 1, RAM: 512, Disk: 512}, {VCPUs: 2, RAM: 256, Disk: 2048}, {VCPUs: 4, RAM: 4096, Disk: 1024},
+		}
 		groups := []*spec.ServerGroup{
-			nil, {Address: "server_group.a", Policy: spec.Affinity}, {Address: "server_group.b", Policy: spec.AntiAffinity, MaxServerPerHost: 2},
-			{Address: "server_group.c", Policy: spec.SoftAffinity}, {Address: "server_group.d", Policy: spec.SoftAntiAffinity},
+			nil, {Address: "server_group.a", Policy: spec.Affinity},
+			{Address: "server_group.b", Policy: spec.AntiAffinity, MaxServerPerHost: 2},
+			{Address: "server_group.c", Policy: spec.SoftAffinity},
+			{Address: "server_group.d", Policy: spec.SoftAntiAffinity},
 		}
 		policy := spec.Scheduler{Preset: rapid.SampledFrom([]string{"", "nova"}).Draw(t, "preset")}
 		if rapid.Bool().Draw(t, "stack") {
@@ -141,7 +151,8 @@ func fleetLike(n int, alike bool) *Fleet {
 				MaxIOOps: 8, MaxInstances: 50,
 			},
 			Pools: []Pool{
-				{Path: state.DefaultPool, Room: state.Room{SizeMiB: 4<<20 + extra*3, TotalMiB: 4<<20 + extra*3}, AllowedMiB: 4<<20 + extra*3},
+				{Path: state.DefaultPool, Room: state.Room{SizeMiB: 4<<20 + extra*3, TotalMiB: 4<<20 + extra*3},
+					AllowedMiB: 4<<20 + extra*3},
 				{Path: "/s", Shared: true, Room: state.Room{SizeMiB: 1 << 40, TotalMiB: 1 << 40}, AllowedMiB: 1 << 40},
 			},
 		}
@@ -163,13 +174,19 @@ func BenchmarkPick(b *testing.B) {
 		{"100000on10000uneven", 100_000, 10_000, false, state.Pool{}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			flavors := []*spec.Flavor{{VCPUs: 1, RAM: 2048, Disk: 20480}, {VCPUs: 2, RAM: 4096, Disk: 40960}, {VCPUs: 4, RAM: 8192, Disk: 40960}}
+			flavors := []*spec.Flavor{
+				{VCPUs: 1, RAM: 2048, Disk: 20480}, {VCPUs: 2, RAM: 4096, Disk: 40960},
+				{VCPUs: 4, RAM: 8192, Disk: 40960},
+			}
 			for b.Loop() {
 				f := fleetLike(c.hosts, c.alike)
 				x := NewIndex(New(spec.Scheduler{}), f)
 				for n := range c.instances {
 					fl := flavors[n%len(flavors)]
-					r := &Request{Flavor: fl, Pool: c.pool, Size: state.Size{VCPUs: fl.VCPUs, MemoryMiB: int64(fl.RAM), DiskMiB: int64(fl.Disk)}}
+					r := &Request{
+						Flavor: fl, Pool: c.pool,
+						Size: state.Size{VCPUs: fl.VCPUs, MemoryMiB: int64(fl.RAM), DiskMiB: int64(fl.Disk)},
+					}
 					i := x.Pick(r)
 					if i < 0 {
 						b.Fatal("no room")

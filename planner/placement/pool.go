@@ -55,8 +55,8 @@ func countPools(hosts []*Host) {
 	}
 }
 
-// space watches a shared pool for a class. What is used of the pool changes with every placement anywhere, but as long as it stays
-// within these bounds no host's answer does.
+// space watches a shared pool for a class. What is used of the pool changes with every placement anywhere, but as long
+// as it stays within these bounds no host's answer does.
 type space struct {
 	pool  *Pool // nil: the class has its disks on each host's own pool
 	above int64 // use above this

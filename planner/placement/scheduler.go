@@ -152,8 +152,8 @@ type shortOf struct {
 	hosts  []int
 }
 
-// shortInCompany returns the nearest miss among the hosts that pass x and were removed before for lack of room; nil when there is
-// none.
+// shortInCompany returns the nearest miss among the hosts that pass x and were removed before for lack of room; nil
+// when there is none.
 func (x *Filter) shortInCompany(f *Fleet, r *Request, short []shortOf) *Nearest {
 	for _, s := range slices.Backward(short) {
 		passing := slices.DeleteFunc(slices.Clone(s.hosts), func(i int) bool { return !x.Passes(f, r, i) })

@@ -28,7 +28,10 @@ func TestWeighersRaw(t *testing.T) {
 	f.Hosts[0].FailedBuilds = 5
 	f.Join(0, Occupant{Instance: "instance.m", Group: "server_group.g"})
 	r := &Request{Group: &spec.ServerGroup{Address: "server_group.g", Policy: spec.SoftAffinity}}
-	want := map[string]float64{"ram": -904, "cpu": 5, "disk": 10000, "io_ops": 2, "soft_affinity": 1, "soft_anti_affinity": -1, "build_failure": 5}
+	want := map[string]float64{
+		"ram": -904, "cpu": 5, "disk": 10000, "io_ops": 2, "soft_affinity": 1, "soft_anti_affinity": -1,
+		"build_failure": 5,
+	}
 	for _, w := range allWeighers() {
 		if got := w.Raw(f, r, 0); got != want[w.Name] {
 			t.Errorf("%s: %v, want %v", w.Name, got, want[w.Name])
@@ -44,7 +47,10 @@ func TestWeighersRaw(t *testing.T) {
 func TestTrashTakesSpaceAndWeighsNothing(t *testing.T) {
 	f := fleetWith(state.Usage{}, state.Usage{})
 	for i, shared := range []bool{false, true} {
-		o := Occupant{Instance: "instance.m", Size: state.Size{DiskMiB: 200}, Pool: state.Pool{Path: []string{"/p", "/s"}[i], Shared: shared}, TrashMiB: 150}
+		o := Occupant{
+			Instance: "instance.m", Size: state.Size{DiskMiB: 200},
+			Pool: state.Pool{Path: []string{"/p", "/s"}[i], Shared: shared}, TrashMiB: 150,
+		}
 		before := *f.Hosts[1].Pool(o.Pool)
 		used, free := before.Used(), f.Hosts[0].Pool(o.Pool).free()
 		f.Put(0, o)
@@ -94,14 +100,21 @@ func TestChoice(t *testing.T) {
 		policy spec.Scheduler
 		want   spec.Address
 	}{
-		"most free memory":          {fleetWith(state.Usage{MemoryMiB: 100}, state.Usage{}), spec.Scheduler{Preset: PresetNova}, "host.h1"},
-		"a tie goes to the first":   {fleetWith(state.Usage{}, state.Usage{}), spec.Scheduler{}, "host.h0"},
-		"a negative one stacks":     {fleetWith(state.Usage{}, state.Usage{MemoryMiB: 100}), spec.Scheduler{Preset: PresetNova, Multipliers: map[string]float64{"ram": -1}}, "host.h1"},
-		"io in flight is avoided":   {fleetWith(state.Usage{IOOps: 1}, state.Usage{MemoryMiB: 100}), spec.Scheduler{}, "host.h1"},
-		"no multiplier, no weigher": {fleetWith(state.Usage{VCPUs: 1}, state.Usage{}), spec.Scheduler{Multipliers: map[string]float64{"cpu": 0}}, "host.h0"},
-		"full is full for Nova":     {fleetWith(state.Usage{MemoryMiB: 5000}, state.Usage{MemoryMiB: 4500}), spec.Scheduler{Preset: PresetNova}, "host.h0"},
-		"less overfull is better":   {fleetWith(state.Usage{MemoryMiB: 5000}, state.Usage{MemoryMiB: 4500}), spec.Scheduler{}, "host.h1"},
-		"added to the preset":       {fleetWith(state.Usage{VCPUs: 1}, state.Usage{}), spec.Scheduler{Preset: PresetNova, Multipliers: map[string]float64{"cpu": 2}}, "host.h1"},
+		"most free memory": {fleetWith(state.Usage{MemoryMiB: 100}, state.Usage{}),
+			spec.Scheduler{Preset: PresetNova}, "host.h1"},
+		"a tie goes to the first": {fleetWith(state.Usage{}, state.Usage{}), spec.Scheduler{}, "host.h0"},
+		"a negative one stacks": {fleetWith(state.Usage{}, state.Usage{MemoryMiB: 100}),
+			spec.Scheduler{Preset: PresetNova, Multipliers: map[string]float64{"ram": -1}}, "host.h1"},
+		"io in flight is avoided": {fleetWith(state.Usage{IOOps: 1}, state.Usage{MemoryMiB: 100}),
+			spec.Scheduler{}, "host.h1"},
+		"no multiplier, no weigher": {fleetWith(state.Usage{VCPUs: 1}, state.Usage{}),
+			spec.Scheduler{Multipliers: map[string]float64{"cpu": 0}}, "host.h0"},
+		"full is full for Nova": {fleetWith(state.Usage{MemoryMiB: 5000}, state.Usage{MemoryMiB: 4500}),
+			spec.Scheduler{Preset: PresetNova}, "host.h0"},
+		"less overfull is better": {fleetWith(state.Usage{MemoryMiB: 5000}, state.Usage{MemoryMiB: 4500}),
+			spec.Scheduler{}, "host.h1"},
+		"added to the preset": {fleetWith(state.Usage{VCPUs: 1}, state.Usage{}),
+			spec.Scheduler{Preset: PresetNova, Multipliers: map[string]float64{"cpu": 2}}, "host.h1"},
 	} {
 		if p := New(c.policy).Rank(c.f, &Request{}, false); p.Host != c.want {
 			t.Errorf("%s: %s, want %s", name, p.Host, c.want)
@@ -118,10 +131,14 @@ func TestRejectionsAndNearestMiss(t *testing.T) {
 		Rejections: []Rejection{
 			{Filter: "availability_zone", Hosts: 1, Example: "h2, availability_zone: wants zone nova, host is in az9",
 				Reasons: []HostReason{{"host.h2", "availability_zone: wants zone nova, host is in az9"}}},
-			{Filter: "ram", Hosts: 2, Example: "h0, ram: wants 4096 MiB, 2144 of 6144 left at ratio 1.5", Reasons: []HostReason{
-				{"host.h0", "ram: wants 4096 MiB, 2144 of 6144 left at ratio 1.5"}, {"host.h1", "ram: wants 4096 MiB, 3144 of 6144 left at ratio 1.5"}}},
+			{Filter: "ram", Hosts: 2, Example: "h0, ram: wants 4096 MiB, 2144 of 6144 left at ratio 1.5",
+				Reasons: []HostReason{
+					{"host.h0", "ram: wants 4096 MiB, 2144 of 6144 left at ratio 1.5"},
+					{"host.h1", "ram: wants 4096 MiB, 3144 of 6144 left at ratio 1.5"}}},
 		},
-		Nearest: &Nearest{Host: "host.h1", Name: "h1", Filter: "ram", Message: "ram: wants 4096 MiB, 3144 of 6144 left at ratio 1.5"},
+		Nearest: &Nearest{
+			Host: "host.h1", Name: "h1", Filter: "ram", Message: "ram: wants 4096 MiB, 3144 of 6144 left at ratio 1.5",
+		},
 	}
 	if diff := cmp.Diff(want, p); diff != "" {
 		t.Error(diff)
@@ -135,9 +152,12 @@ func TestNearestToOthers(t *testing.T) {
 		r    Request
 		want string
 	}{
-		"group":                {Request{Group: &spec.ServerGroup{Address: "server_group.g", Name: "g", Policy: spec.Affinity}}, "h1, ram: wants 512 MiB, 144 of 6144 left at ratio 1.5"},
-		"same_host":            {Request{SameHost: []spec.Address{"instance.other"}}, "h1, ram: wants 512 MiB, 144 of 6144 left at ratio 1.5"},
-		"same_host of nowhere": {Request{SameHost: []spec.Address{"instance.gone"}}, "h0, same_host: wants to be with instance.gone, which is nowhere"},
+		"group": {Request{Group: &spec.ServerGroup{Address: "server_group.g", Name: "g",
+			Policy: spec.Affinity}}, "h1, ram: wants 512 MiB, 144 of 6144 left at ratio 1.5"},
+		"same_host": {Request{SameHost: []spec.Address{"instance.other"}},
+			"h1, ram: wants 512 MiB, 144 of 6144 left at ratio 1.5"},
+		"same_host of nowhere": {Request{SameHost: []spec.Address{"instance.gone"}},
+			"h0, same_host: wants to be with instance.gone, which is nowhere"},
 	} {
 		f := fleetWith(state.Usage{}, full, state.Usage{})
 		f.Put(1, Occupant{Instance: "instance.other", Group: "server_group.g"})

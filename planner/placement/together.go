@@ -10,7 +10,9 @@ func (x *Index) Together(rs []*Request, among []int) int {
 	first.SameHost, first.DifferentHost = nil, nil // they may name one of the others
 	candidates := x.candidates(first.facts(), &first)
 	if among != nil {
-		candidates = slices.DeleteFunc(slices.Clone(candidates), func(i int32) bool { return !slices.Contains(among, int(i)) })
+		candidates = slices.DeleteFunc(slices.Clone(candidates), func(i int32) bool {
+			return !slices.Contains(among, int(i))
+		})
 	}
 	best := x.scan(&first, candidates)
 	if best < 0 || x.scheduler.takesAll(x.fleet, rs, best) {

@@ -6,8 +6,8 @@ type Weigher struct {
 	Multiplier float64 // the default
 	// FromZero: the bounds include 0 below, so that norm = raw/max while nothing is negative.
 	FromZero bool
-	// Applies reports whether the weigher has anything to say about a request: one of a soft policy has only about members of such
-	// groups.
+	// Applies reports whether the weigher has anything to say about a request: one of a soft policy has only about
+	// members of such groups.
 	Applies func(r *Request) bool
 	Raw     func(f *Fleet, r *Request, i int) float64
 }
@@ -30,8 +30,8 @@ func (w *Weigher) bound(lo float64) float64 {
 	return lo
 }
 
-// asNova counts a negative amount as none, which is what Nova's minval does: hosts that are more than full are all alike. By its own
-// preset novaplan prefers the one that is less so.
+// asNova counts a negative amount as none, which is what Nova's minval does: hosts that are more than full are all
+// alike. By its own preset novaplan prefers the one that is less so.
 func (w Weigher) asNova() Weigher {
 	if raw := w.Raw; w.FromZero {
 		w.Raw = func(f *Fleet, r *Request, i int) float64 { return max(0, raw(f, r, i)) }

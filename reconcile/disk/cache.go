@@ -120,7 +120,9 @@ func (p place) look(ctx context.Context) (condition, hypervisor.Volume, error) {
 }
 
 // Lookup returns the image if the pool has it, whole, or else an error that wraps hypervisor.ErrNotFound.
-func (c *Cache) Lookup(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string) (Image, error) {
+func (c *Cache) Lookup(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string,
+) (Image, error) {
 	if len(digest) < len("sha256:")+12 {
 		return Image{}, fmt.Errorf("%w: digest %q", ErrImage, digest)
 	}
@@ -144,7 +146,9 @@ func (p place) image(v hypervisor.Volume) Image {
 
 // EnsureImage returns the image's volume in the pool, uploading the file unless it is there. A volume
 // without marker is somebody's upload while it grows, and rubbish when it has stopped growing.
-func (c *Cache) EnsureImage(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress) (Image, error) {
+func (c *Cache) EnsureImage(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
+) (Image, error) {
 	key := cacheKey{host, pool.Path, file.Digest}
 	if pool.Shared {
 		key.host = nil
@@ -155,7 +159,9 @@ func (c *Cache) EnsureImage(ctx context.Context, host hypervisor.Host, pool hype
 }
 
 // ensure goes from place to place until one has the image.
-func (c *Cache) ensure(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress) (Image, error) {
+func (c *Cache) ensure(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
+) (Image, error) {
 	room, err := host.EnsurePool(ctx, pool)
 	if err != nil {
 		return Image{}, err

@@ -31,7 +31,9 @@ type counted struct {
 	mu      *sync.Mutex
 }
 
-func (c counted) UploadVolume(ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) error {
+func (c counted) UploadVolume(
+	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
 	c.mu.Lock()
 	*c.uploads++
 	c.mu.Unlock()
@@ -111,7 +113,8 @@ func TestImageIsUploadedOncePerPool(t *testing.T) {
 				for _, h := range []hypervisor.Host{a, b, a, b, a} {
 					wg.Go(func() {
 						got, err := images.EnsureImage(t.Context(), h, tc.pool, debian, nil)
-						if err != nil || !strings.HasPrefix(got.Path, tc.pool.Path+"/np-image-") || got.Bytes != simulatedVirtualSize {
+						if err != nil || !strings.HasPrefix(got.Path, tc.pool.Path+"/np-image-") ||
+							got.Bytes != simulatedVirtualSize {
 							t.Errorf("image %+v, %v", got, err)
 						}
 					})
@@ -227,7 +230,8 @@ func TestHalfAnUploadIsDoneAgain(t *testing.T) {
 		if _, err := a.EnsurePool(t.Context(), local); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := a.CreateVolume(t.Context(), local, hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 1 << 20}); err != nil {
+		if _, err := a.CreateVolume(t.Context(), local,
+			hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 1 << 20}); err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -305,7 +309,8 @@ func TestFullPoolKeepsNothing(t *testing.T) {
 		}
 		_, err = simulated().EnsureImage(t.Context(), small, local, debian, nil)
 		wantKind(t, "200 MiB into 100", err, hypervisor.ErrNoSpace)
-		if want := "pool /var/lib/novaplan: the image takes 200 MiB, and 100 are free"; !strings.Contains(err.Error(), want) {
+		if want := "pool /var/lib/novaplan: the image takes 200 MiB, and 100 are free"; !strings.Contains(err.Error(),
+			want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 		if disks := w.Truth().Disks; len(disks) > 0 {
@@ -314,7 +319,8 @@ func TestFullPoolKeepsNothing(t *testing.T) {
 	})
 }
 
-// TestTheOnlyCopyIsCompared: what comes from a pool is read back where it was copied to, for the pool may delete it then.
+// TestTheOnlyCopyIsCompared: what comes from a pool is read back where it was copied to, for the pool may delete it
+// then.
 func TestTheOnlyCopyIsCompared(t *testing.T) {
 	stage(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, uploads *int) {
 		content := bytes.Repeat([]byte("image "), 1<<18)
@@ -338,7 +344,9 @@ type comparing struct {
 	n *int
 }
 
-func (c comparing) UploadCompared(ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) error {
+func (c comparing) UploadCompared(
+	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
 	*c.n++
 	return c.Host.UploadCompared(ctx, pool, name, r, size, progress)
 }
@@ -399,7 +407,9 @@ func TestEnsureVolume(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx := t.Context()
-		root := Volume{Name: VolumeName("u1", hypervisor.DiskRoot, 0, "qcow2"), Format: "qcow2", Bytes: 1 << 30, Backing: image}
+		root := Volume{
+			Name: VolumeName("u1", hypervisor.DiskRoot, 0, "qcow2"), Format: "qcow2", Bytes: 1 << 30, Backing: image,
+		}
 		swap := Volume{Name: VolumeName("u1", hypervisor.DiskSwap, 0, "raw"), Format: "raw", Bytes: 1 << 20}
 		for _, want := range []Volume{root, swap, root, swap} { // the second time they are there
 			got, err := EnsureVolume(ctx, a, local, want)
@@ -443,7 +453,10 @@ func TestImageInUseIsNotRubbish(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		overlay := hypervisor.VolumeSpec{Name: "np-x-root-0.qcow2", Format: "qcow2", Bytes: base.Bytes, BackingPath: base.Path, BackingFormat: base.Format}
+		overlay := hypervisor.VolumeSpec{
+			Name: "np-x-root-0.qcow2", Format: "qcow2", Bytes: base.Bytes, BackingPath: base.Path,
+			BackingFormat: base.Format,
+		}
 		if _, err := a.CreateVolume(t.Context(), local, overlay); err != nil {
 			t.Fatal(err)
 		}
@@ -481,7 +494,9 @@ func TestLateDeletionOfAnUpload(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		root := Volume{Name: VolumeName("u1", hypervisor.DiskRoot, 0, "qcow2"), Format: "qcow2", Bytes: 1 << 30, Backing: image}
+		root := Volume{
+			Name: VolumeName("u1", hypervisor.DiskRoot, 0, "qcow2"), Format: "qcow2", Bytes: 1 << 30, Backing: image,
+		}
 		if _, err := EnsureVolume(t.Context(), a, local, root); err != nil {
 			t.Fatal(err)
 		}

@@ -22,7 +22,8 @@ func parseChecksum(s string) (checksum, error) {
 	raw, err := hex.DecodeString(digits)
 	c := checksum{algorithm, strings.ToLower(digits)}
 	if h := c.hash(); h == nil || err != nil || len(raw) != h.Size() {
-		return checksum{}, fmt.Errorf("%w: checksum %q is neither sha256:<64 hex digits> nor sha512:<128 hex digits>", ErrImage, s)
+		return checksum{}, fmt.Errorf("%w: checksum %q is neither sha256:<64 hex digits> nor sha512:<128 hex digits>",
+			ErrImage, s)
 	}
 	return c, nil
 }

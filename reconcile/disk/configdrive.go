@@ -41,11 +41,12 @@ const (
 	configDrive2Label = "config-2"
 )
 
-// OpenDrive returns the drive: a file system without a partition table. The same drive gives the same bytes. User data over
-// spec.MaxUserData is ErrTooLarge.
+// OpenDrive returns the drive: a file system without a partition table. The same drive gives the same bytes. User data
+// over spec.MaxUserData is ErrTooLarge.
 func (i *Images) OpenDrive(c ConfigDrive) (*io.SectionReader, error) {
 	if len(c.UserData) > spec.MaxUserData {
-		return nil, fmt.Errorf("%w: user data has %d bytes, the limit is %d (64 KiB)", ErrTooLarge, len(c.UserData), spec.MaxUserData)
+		return nil, fmt.Errorf("%w: user data has %d bytes, the limit is %d (64 KiB)",
+			ErrTooLarge, len(c.UserData), spec.MaxUserData)
 	}
 	label, content := noCloudLabel, c.noCloud
 	if c.Type == spec.ConfigDrive2 {
@@ -210,8 +211,9 @@ func (c ConfigDrive) network() (networkConfig, error) {
 	return out, nil
 }
 
-// defaultRoutes returns the interfaces with the gateways that count: the first one of IPv4 and the first one of IPv6. With a second default
-// route of the same weight, a guest would send some of its packets where nobody knows the way, or none.
+// defaultRoutes returns the interfaces with the gateways that count: the first one of IPv4 and the first one of IPv6.
+// With a second default route of the same weight, a guest would send some of its packets where nobody knows the way, or
+// none.
 func (c ConfigDrive) defaultRoutes() []GuestNIC {
 	nics := slices.Clone(c.NICs)
 	has := map[int]bool{} // by the length of an address

@@ -139,7 +139,8 @@ func TestConfigDriveRefusals(t *testing.T) {
 	if _, err := (ConfigDrive{NICs: []GuestNIC{{MAC: "nonsense"}}}).Bytes(); err == nil {
 		t.Error("a MAC that is none was taken")
 	}
-	if _, err := (ConfigDrive{NICs: []GuestNIC{{Name: "nic1", MAC: "52:54:00:00:00:01"}, {Name: "nic1", MAC: "52:54:00:00:00:02"}}}).Bytes(); err == nil {
+	if _, err := (ConfigDrive{NICs: []GuestNIC{{Name: "nic1", MAC: "52:54:00:00:00:01"},
+		{Name: "nic1", MAC: "52:54:00:00:00:02"}}}).Bytes(); err == nil {
 		t.Error("two interfaces of one name were taken")
 	}
 }

@@ -95,9 +95,11 @@ func pause(ctx context.Context, d time.Duration) error {
 }
 
 // fill downloads what is missing, going on where a connection broke as long as that brings bytes. It
-// reports whether it took up what an earlier call left. Where no checksum tells whether two parts belong together, piecewise is false and
-// each attempt begins anew.
-func (s *Store) fill(ctx context.Context, url string, partial *os.File, piecewise bool, progress Progress) (resumed bool, err error) {
+// reports whether it took up what an earlier call left. Where no checksum tells whether two parts belong together,
+// piecewise is false and each attempt begins anew.
+func (s *Store) fill(
+	ctx context.Context, url string, partial *os.File, piecewise bool, progress Progress,
+) (resumed bool, err error) {
 	backoff := s.opts.Backoff
 	failures, most := 0, int64(-1)
 	for {
@@ -218,7 +220,8 @@ func (s *Store) begin(resp *http.Response, partial *os.File, have int64) (at, to
 	case code == http.StatusPartialContent:
 		first, size, err := contentRange(resp.Header.Get("Content-Range"))
 		if err != nil || first != have {
-			return 0, 0, errors.Join(partial.Truncate(0), transient{fmt.Errorf("asked for bytes from %d, got range %q", have, resp.Header.Get("Content-Range"))})
+			return 0, 0, errors.Join(partial.Truncate(0),
+				transient{fmt.Errorf("asked for bytes from %d, got range %q", have, resp.Header.Get("Content-Range"))})
 		}
 		at, total = have, size
 	case code == http.StatusRequestedRangeNotSatisfiable && have > 0:

@@ -33,8 +33,10 @@ func (k driveKind) String() string { return string(k.Type) + "," + string(k.Form
 var driveKinds = []driveKind{
 	{spec.ConfigDrive{Type: spec.NoCloud, Format: spec.VFAT}, "cidata", "user-data", "network-config", "yaml"},
 	{spec.ConfigDrive{Type: spec.NoCloud, Format: spec.ISO9660}, "cidata", "user-data", "network-config", "yaml"},
-	{spec.ConfigDrive{Type: spec.ConfigDrive2, Format: spec.VFAT}, "config-2", "openstack/latest/user_data", "openstack/latest/network_data.json", "network_data.json"},
-	{spec.ConfigDrive{Type: spec.ConfigDrive2, Format: spec.ISO9660}, "config-2", "openstack/latest/user_data", "openstack/latest/network_data.json", "network_data.json"},
+	{spec.ConfigDrive{Type: spec.ConfigDrive2, Format: spec.VFAT},
+		"config-2", "openstack/latest/user_data", "openstack/latest/network_data.json", "network_data.json"},
+	{spec.ConfigDrive{Type: spec.ConfigDrive2, Format: spec.ISO9660},
+		"config-2", "openstack/latest/user_data", "openstack/latest/network_data.json", "network_data.json"},
 }
 
 type fataler interface{ Fatal(...any) }
@@ -130,7 +132,8 @@ func TestOpenStackDrive(t *testing.T) {
 	for name, got := range read(t, content, "config-2") {
 		golden := filepath.Join("testdata", filepath.FromSlash(name))
 		if *update {
-			if err := errors.Join(os.MkdirAll(filepath.Dir(golden), 0o755), os.WriteFile(golden, []byte(got), 0o644)); err != nil {
+			if err := errors.Join(os.MkdirAll(filepath.Dir(golden), 0o755),
+				os.WriteFile(golden, []byte(got), 0o644)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -151,8 +154,8 @@ func cloudInit(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// TestCloudInitTakesIt has cloud-init's own tools read what is on the drives: its schema the cloud-config, its renderer the network, its data
-// sources the rest.
+// TestCloudInitTakesIt has cloud-init's own tools read what is on the drives: its schema the cloud-config, its renderer
+// the network, its data sources the rest.
 func TestCloudInitTakesIt(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts Python five times")
@@ -175,7 +178,8 @@ func TestCloudInitTakesIt(t *testing.T) {
 			dir, out := t.TempDir(), t.TempDir()
 			for name, text := range read(t, content, kind.label) {
 				file := filepath.Join(dir, filepath.FromSlash(name))
-				if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), os.WriteFile(file, []byte(text), 0o600)); err != nil {
+				if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755),
+					os.WriteFile(file, []byte(text), 0o600)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -186,13 +190,17 @@ func TestCloudInitTakesIt(t *testing.T) {
 			if diff := cmp.Diff(want, cloudInit(t, "read", dir)); diff != "" {
 				t.Errorf("its data source finds (-want +got):\n%s", diff)
 			}
-			cloudInit(t, "devel", "net-convert", "--network-data", filepath.Join(dir, kind.network), "--kind", kind.networkKind, "--directory", out,
-				"--distro", "debian", "--mac", "eth0,52:54:00:aa:bb:01", "--mac", "eth1,52:54:00:aa:bb:02", "--output-kind", "netplan")
+			cloudInit(t, "devel", "net-convert", "--network-data", filepath.Join(dir, kind.network),
+				"--kind", kind.networkKind, "--directory", out,
+				"--distro", "debian", "--mac", "eth0,52:54:00:aa:bb:01", "--mac", "eth1,52:54:00:aa:bb:02",
+				"--output-kind", "netplan")
 			written, err := os.ReadFile(filepath.Join(out, "etc/netplan/50-cloud-init.yaml"))
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, want := range []string{"10.20.1.5/16", "via: 10.20.0.1", "10.20.0.3", "mtu: 1400", "52:54:00:aa:bb:02"} {
+			for _, want := range []string{
+				"10.20.1.5/16", "via: 10.20.0.1", "10.20.0.3", "mtu: 1400", "52:54:00:aa:bb:02",
+			} {
 				if !strings.Contains(string(written), want) {
 					t.Errorf("it configures interfaces without %s:\n%s", want, written)
 				}

@@ -13,9 +13,10 @@ import (
 // ErrInUse: something stands on the image.
 var ErrInUse = errors.New("in use")
 
-// Evict deletes a cached image on which nothing stands; volume is its name. The place is burnt first, which the marker's
-// growing does: whoever looks for the image from then on goes to the next place, so that a deletion that takes effect
-// late hits nothing that somebody has come to stand on. An image that isn't there any more is no error; ErrInUse is.
+// Evict deletes a cached image on which nothing stands; volume is its name. The place is burnt first, which the
+// marker's growing does: whoever looks for the image from then on goes to the next place, so that a deletion that takes
+// effect late hits nothing that somebody has come to stand on. An image that isn't there any more is no error; ErrInUse
+// is.
 func Evict(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, volume string) error {
 	base := strings.TrimSuffix(volume, path.Ext(volume))
 	if !strings.HasPrefix(base, "np-image-") {

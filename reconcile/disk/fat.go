@@ -57,8 +57,8 @@ func formatFAT(files []driveFile, label string) (*memDisk, error) {
 	return disk, nil
 }
 
-// stopClock sets the times of all directory entries to the FAT epoch. They say when the drive was made, which would make
-// every drive different.
+// stopClock sets the times of all directory entries to the FAT epoch. They say when the drive was made, which would
+// make every drive different.
 func stopClock(fat []byte) {
 	eachEntry(fat, func(e []byte, _ int) {
 		clear(e[13:16]) // time of creation
@@ -72,7 +72,8 @@ func stopClock(fat []byte) {
 // eachEntry visits the entries of all directories, each with the offset at which its content starts.
 func eachEntry(fat []byte, visit func(entry []byte, start int)) {
 	u16 := func(at int) int { return int(binary.LittleEndian.Uint16(fat[at:])) }
-	sectorSize, cluster, reserved, fats, entries, fatSectors := u16(11), int(fat[13])*u16(11), u16(14), int(fat[16]), u16(17), u16(22)
+	sectorSize, cluster, reserved, fats, entries, fatSectors := u16(11), int(fat[13])*u16(11), u16(14), int(fat[16]),
+		u16(17), u16(22)
 	root := (reserved + fats*fatSectors) * sectorSize
 	data := root + entries*dirEntry
 	var walk func(dir []byte)

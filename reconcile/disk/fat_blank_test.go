@@ -15,7 +15,9 @@ func TestAFilledBlankIsTheDriveThatWouldBeBuilt(t *testing.T) {
 		sizes := []int{0, 1, 128, 129, 5000, spec.MaxUserData / 4}
 		for _, name := range []string{"anna", "bert"} {
 			for _, size := range sizes {
-				c := ConfigDrive{ConfigDrive: kind, InstanceID: name, Hostname: name, UserData: bytes.Repeat([]byte(name), size)}
+				c := ConfigDrive{
+					ConfigDrive: kind, InstanceID: name, Hostname: name, UserData: bytes.Repeat([]byte(name), size),
+				}
 				drive, err := images.OpenDrive(c)
 				if err != nil {
 					t.Fatal(err)

@@ -23,7 +23,9 @@ type flight[V any] struct {
 }
 
 // do returns what work returns, for this caller and all others with the same key.
-func (f *flights[K, V]) do(ctx context.Context, key K, progress Progress, work func(context.Context, Progress) (V, error)) (V, error) {
+func (f *flights[K, V]) do(
+	ctx context.Context, key K, progress Progress, work func(context.Context, Progress) (V, error),
+) (V, error) {
 	fl, id := f.join(ctx, key, progress, work)
 	defer f.leave(key, fl, id)
 	select {
@@ -35,7 +37,9 @@ func (f *flights[K, V]) do(ctx context.Context, key K, progress Progress, work f
 	}
 }
 
-func (f *flights[K, V]) join(ctx context.Context, key K, progress Progress, work func(context.Context, Progress) (V, error)) (*flight[V], int) {
+func (f *flights[K, V]) join(
+	ctx context.Context, key K, progress Progress, work func(context.Context, Progress) (V, error),
+) (*flight[V], int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fl := f.on[key]
@@ -54,7 +58,9 @@ func (f *flights[K, V]) join(ctx context.Context, key K, progress Progress, work
 	return fl, fl.nextID
 }
 
-func (f *flights[K, V]) fly(ctx context.Context, key K, fl *flight[V], work func(context.Context, Progress) (V, error)) {
+func (f *flights[K, V]) fly(
+	ctx context.Context, key K, fl *flight[V], work func(context.Context, Progress) (V, error),
+) {
 	defer fl.cancel()
 	value, err := work(ctx, func(done, total int64) {
 		f.mu.Lock()

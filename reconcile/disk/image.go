@@ -45,9 +45,11 @@ type File struct {
 }
 
 // Streamed returns a file that is read once, from its beginning, from what open returns. check, when it isn't nil,
-// says afterwards whether what was read is the content of that digest. It comes from a pool, which may delete it once nothing there needs it: so
-// a copy of it is read back before it counts.
-func Streamed(format string, size, virtual int64, digest string, open func() (io.ReadCloser, error), check func() error) File {
+// says afterwards whether what was read is the content of that digest. It comes from a pool, which may delete it once
+// nothing there needs it: so a copy of it is read back before it counts.
+func Streamed(
+	format string, size, virtual int64, digest string, open func() (io.ReadCloser, error), check func() error,
+) File {
 	return File{
 		Format: format, Size: size, VirtualSize: virtual, Digest: digest, same: check, last: true,
 		open: func() (io.ReadSeekCloser, error) {
@@ -115,7 +117,9 @@ type Images struct {
 // EnsureImage makes the image usable as a backing file in the pool, fetching and uploading it only
 // where that is needed. It is idempotent, and callers at once share the work. Errors of the source
 // wrap ErrImage; others are the host's.
-func (i *Images) EnsureImage(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress) (Image, error) {
+func (i *Images) EnsureImage(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress,
+) (Image, error) {
 	if digest := image.Content(); digest != "" {
 		got, err := i.Cache.Lookup(ctx, host, pool, digest, image.Format)
 		if !errors.Is(err, hypervisor.ErrNotFound) {
@@ -134,12 +138,16 @@ func (i *Images) EnsureImage(ctx context.Context, host hypervisor.Host, pool hyp
 }
 
 // Find returns the image of that digest if the pool has it, or else an error that wraps hypervisor.ErrNotFound.
-func (i *Images) Find(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string) (Image, error) {
+func (i *Images) Find(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string,
+) (Image, error) {
 	return i.Cache.Lookup(ctx, host, pool, digest, format)
 }
 
 // EnsureFile is EnsureImage for content that needn't be fetched.
-func (i *Images) EnsureFile(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress) (Image, error) {
+func (i *Images) EnsureFile(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
+) (Image, error) {
 	return i.Cache.EnsureImage(ctx, host, pool, file, progress)
 }
 

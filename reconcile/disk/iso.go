@@ -10,12 +10,12 @@ import (
 	"unicode/utf16"
 )
 
-// An ISO 9660 file system has a tree of short names, and with Joliet a second one of long names beside it, in UCS-2, over the same
-// files. Windows and Linux read the second. The first has long names here too, which all others that matter take: so
-// there is no need for Rock Ridge.
+// An ISO 9660 file system has a tree of short names, and with Joliet a second one of long names beside it, in UCS-2,
+// over the same files. Windows and Linux read the second. The first has long names here too, which all others that
+// matter take: so there is no need for Rock Ridge.
 //
-// The sectors, in order: 16 empty ones, the descriptors of both trees and one that ends them, the path tables of both in both byte
-// orders, the folders of the one tree, those of the other, the files, and empty ones.
+// The sectors, in order: 16 empty ones, the descriptors of both trees and one that ends them, the path tables of both
+// in both byte orders, the folders of the one tree, those of the other, the files, and empty ones.
 
 const (
 	isoSector      = 2048
@@ -23,8 +23,8 @@ const (
 	isoTables      = isoDescriptors + 3
 	isoFolders     = isoTables + 4
 
-	// isoPad follows the files, as other writers of this format have it: busybox sees nothing on a CD-ROM of less than 68 KiB, and Linux
-	// may read ahead past the end.
+	// isoPad follows the files, as other writers of this format have it: busybox sees nothing on a CD-ROM of less than
+	// 68 KiB, and Linux may read ahead past the end.
 	isoPad = 150
 )
 
@@ -165,7 +165,8 @@ func (tree isoTree) write(out []byte, t int, folders []*isoNode, label string) e
 	table := isoTables + 2*t
 	copy(out[table*isoSector:], little)
 	copy(out[(table+1)*isoSector:], big)
-	copy(out[(isoDescriptors+t)*isoSector:], tree.descriptor(label, len(out)/isoSector, len(little), table, folders[0].record(t, []byte{0})))
+	copy(out[(isoDescriptors+t)*isoSector:],
+		tree.descriptor(label, len(out)/isoSector, len(little), table, folders[0].record(t, []byte{0})))
 	return nil
 }
 
@@ -214,7 +215,8 @@ func (tree isoTree) descriptor(label string, sectors, tableSize, table int, root
 	d = binary.BigEndian.AppendUint32(d, uint32(table+1))
 	d = binary.BigEndian.AppendUint32(d, 0)
 	d = append(d, root...)
-	for _, size := range []int{128, 128, 128, 128, 37, 37, 37} { // set, publisher, preparer, application, files that tell of them
+	// set, publisher, preparer, application, files that tell of them
+	for _, size := range []int{128, 128, 128, 128, 37, 37, 37} {
 		text("", size)
 	}
 	for range 4 { // of creation, change, expiry, effect: not said

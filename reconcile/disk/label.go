@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// A label is a small file beside an image or a volume, which says what that is. Its name has a tag that follows from what it says, so that
-// is never changed: a new label is made, then the old one deleted.
+// A label is a small file beside an image or a volume, which says what that is. Its name has a tag that follows from
+// what it says, so that is never changed: a new label is made, then the old one deleted.
 
 const (
 	labelSuffix = ".label"
@@ -68,9 +68,11 @@ func ReadLabel(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, 
 	return text, nil
 }
 
-// WriteLabel makes a label of an image in a pool, and deletes what was said of that before. Until it is whole there is another one
-// beside it, and whoever finds several writes anew. Texts for one name have one length.
-func WriteLabel(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image, name string, text []byte) error {
+// WriteLabel makes a label of an image in a pool, and deletes what was said of that before. Until it is whole there is
+// another one beside it, and whoever finds several writes anew. Texts for one name have one length.
+func WriteLabel(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image, name string, text []byte,
+) error {
 	others, err := labelsOf(ctx, host, pool, image)
 	if err != nil {
 		return err
@@ -146,8 +148,8 @@ func labelsOf(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, i
 	return labels, nil
 }
 
-// MayBeLabelled reports whether a file has the name of a snapshot, a volume or a shelved instance's disk. Disks that were moved have such
-// names too.
+// MayBeLabelled reports whether a file has the name of a snapshot, a volume or a shelved instance's disk. Disks that
+// were moved have such names too.
 func MayBeLabelled(name string) bool { return IsSnapshot(name) || movedName.MatchString(name) }
 
 var movedName = regexp.MustCompile(`^np-[0-9a-f-]{36}-(volume|[a-z]+-g\d+-[a-z2-7]+)\.qcow2$`)

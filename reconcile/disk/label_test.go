@@ -10,8 +10,8 @@ import (
 
 const labelledImage = "np-6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f-snapshot-abcdefghij.qcow2"
 
-// TestLabels: a label is read as it was written; what says something else takes its place; and one whose writing broke off is written again
-// by whoever looks next.
+// TestLabels: a label is read as it was written; what says something else takes its place; and one whose writing broke
+// off is written again by whoever looks next.
 func TestLabels(t *testing.T) {
 	world := sim.New(sim.Options{})
 	host, err := world.Open(t.Context(), hypervisor.Target{Name: "a", URI: "sim://a", DiskMiB: 1 << 20})
@@ -68,7 +68,8 @@ func TestNamesOfLabels(t *testing.T) {
 	}
 	const id = "6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f"
 	for name, may := range map[string]bool{
-		SnapshotName(id, "abcdefghij"): true, MovedName(id, hypervisor.DiskRoot, 3, "abcdefghij", "qcow2"): true, "np-" + id + "-volume.qcow2": true,
+		SnapshotName(id, "abcdefghij"): true, MovedName(id, hypervisor.DiskRoot, 3, "abcdefghij", "qcow2"): true,
+		"np-" + id + "-volume.qcow2":                    true,
 		VolumeName(id, hypervisor.DiskRoot, 0, "qcow2"): false, VolumeName(id, hypervisor.DiskConfig, 0, "raw"): false,
 	} {
 		if MayBeLabelled(name) != may {

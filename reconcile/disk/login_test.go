@@ -49,7 +49,8 @@ func TestLoginGoesToItsServerAndNowhereElse(t *testing.T) {
 			}
 		}
 	}
-	if _, err := store.Published(t.Context(), withLogin+"/broken", "os"); err == nil || strings.Contains(err.Error(), "canary") {
+	if _, err := store.Published(t.Context(), withLogin+"/broken", "os"); err == nil ||
+		strings.Contains(err.Error(), "canary") {
 		t.Errorf("a list of checksums: %v", err)
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*"))

@@ -21,7 +21,8 @@ func (c ConfigDrive) openStack() ([]driveFile, error) {
 		files = append(files, driveFile{latest + "user_data", c.UserData})
 	}
 	return appendJSON(files, []jsonFile{
-		{latest + "meta_data.json", c.openStackMeta()}, {latest + "network_data.json", network}, {latest + "vendor_data.json", struct{}{}},
+		{latest + "meta_data.json", c.openStackMeta()}, {latest + "network_data.json", network},
+		{latest + "vendor_data.json", struct{}{}},
 	})
 }
 

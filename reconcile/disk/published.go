@@ -24,15 +24,16 @@ const maxList = 4 << 20
 // listWait is how long the server of a list may take.
 const listWait = 15 * time.Second
 
-// Published returns the checksum of an image, as "sha256:<hex>" or "sha512:<hex>", from the list at an address. When its server doesn't answer, what it
-// said last counts.
+// Published returns the checksum of an image, as "sha256:<hex>" or "sha512:<hex>", from the list at an address. When
+// its server doesn't answer, what it said last counts.
 func (s *Store) Published(ctx context.Context, list, location string) (string, error) {
 	shown := spec.WithoutLogins(list)
 	memory := filepath.Join(s.dir, "published-"+nameFor(shown+"\n"+location)+".json")
 	text, err := s.list(ctx, list)
 	if err != nil {
 		var last string
-		if raw, readErr := os.ReadFile(memory); readErr == nil && json.Unmarshal(raw, &last) == nil && isTransient(err) {
+		if raw, readErr := os.ReadFile(memory); readErr == nil && json.Unmarshal(raw, &last) == nil &&
+			isTransient(err) {
 			return last, nil
 		}
 		return "", fmt.Errorf("%s: %w", shown, err)
@@ -82,9 +83,9 @@ func fileNameOf(location string) string {
 	return path.Base(location)
 }
 
-// findChecksum finds a file in a list of checksums, in any of the forms in which they are published: as sha256sum and sha512sum write them (Debian,
-// Ubuntu), with the name before the checksum (Fedora, BSD), or the checksum alone. The frame of a PGP signature is passed over; the signature isn't
-// checked. Of several algorithms the strongest counts.
+// findChecksum finds a file in a list of checksums, in any of the forms in which they are published: as sha256sum and
+// sha512sum write them (Debian, Ubuntu), with the name before the checksum (Fedora, BSD), or the checksum alone. The
+// frame of a PGP signature is passed over; the signature isn't checked. Of several algorithms the strongest counts.
 func findChecksum(list, name string) (string, error) {
 	var found checksum
 	var alone []checksum

@@ -25,7 +25,8 @@ func overlayOn(backing string, at uint64) []byte {
 func TestRebase(t *testing.T) {
 	const from = "/srv/vms/np-image-0123456789ab.qcow2"
 	for name, to := range map[string]string{
-		"longer": "/srv/vms/np-image-0123456789ab-12.qcow2", "shorter": "/a", "as long": strings.Replace(from, "a", "z", 1), "the same": from,
+		"longer": "/srv/vms/np-image-0123456789ab-12.qcow2", "shorter": "/a",
+		"as long": strings.Replace(from, "a", "z", 1), "the same": from,
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, err := Rebase(iotest.OneByteReader(bytes.NewReader(overlayOn(from, 200))), from, to)
@@ -52,14 +53,22 @@ func TestRebaseRefuses(t *testing.T) {
 		to   string
 		want string
 	}{
-		"another file":       {overlayOn("/srv/other.qcow2", 200), "/x", "not on"},
-		"none":               {overlayOn("", 0), "/x", "no backing file"},
-		"too long":           {overlayOn(from, 200), strings.Repeat("x", 400), "no room"},
-		"something behind":   {crowded, from + "2", "no room"},
-		"outside":            {overlayOn(from, 600), "/x", "no backing file"},
-		"not qcow2":          {make([]byte, 1024), "/x", "not a qcow2 file"},
-		"a path of 4 GiB":    {func() []byte { f := overlayOn(from, 200); binary.BigEndian.PutUint32(f[16:], 1<<32-1); return f }(), "/x", "no backing file"},
-		"far behind the end": {func() []byte { f := overlayOn(from, 200); binary.BigEndian.PutUint64(f[8:], 1<<63); return f }(), "/x", "no backing file"},
+		"another file":     {overlayOn("/srv/other.qcow2", 200), "/x", "not on"},
+		"none":             {overlayOn("", 0), "/x", "no backing file"},
+		"too long":         {overlayOn(from, 200), strings.Repeat("x", 400), "no room"},
+		"something behind": {crowded, from + "2", "no room"},
+		"outside":          {overlayOn(from, 600), "/x", "no backing file"},
+		"not qcow2":        {make([]byte, 1024), "/x", "not a qcow2 file"},
+		"a path of 4 GiB": {func() []byte {
+			f := overlayOn(from, 200)
+			binary.BigEndian.PutUint32(f[16:], 1<<32-1)
+			return f
+		}(), "/x", "no backing file"},
+		"far behind the end": {func() []byte {
+			f := overlayOn(from, 200)
+			binary.BigEndian.PutUint64(f[8:], 1<<63)
+			return f
+		}(), "/x", "no backing file"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Rebase(bytes.NewReader(c.file), from, c.to)

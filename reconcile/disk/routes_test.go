@@ -15,16 +15,19 @@ import (
 // TestDefaultRoutes has guests with several interfaces, each written as its gateway, "none" without one, or "dhcp".
 func TestDefaultRoutes(t *testing.T) {
 	for _, tc := range []struct {
-		nics            []string
-		noCloud, others []string // interface, gateway and metric of each default route; those of DHCP are not in OpenStack's files
+		nics []string
+		// interface, gateway and metric of each default route; those of DHCP are not in OpenStack's files
+		noCloud, others []string
 	}{
 		{[]string{"10.0.0.1"}, []string{"nic0 10.0.0.1 0"}, []string{"nic0 10.0.0.1"}},
 		{[]string{"dhcp"}, []string{"nic0 dhcp 0"}, nil},
 		{[]string{"10.0.0.1", "10.1.0.1", "10.2.0.1"}, []string{"nic0 10.0.0.1 0"}, []string{"nic0 10.0.0.1"}},
 		{[]string{"none", "10.1.0.1"}, []string{"nic1 10.1.0.1 0"}, []string{"nic1 10.1.0.1"}},
-		{[]string{"fd00::1", "10.1.0.1", "fd01::1"}, []string{"nic0 fd00::1 0", "nic1 10.1.0.1 0"}, []string{"nic0 fd00::1", "nic1 10.1.0.1"}},
+		{[]string{"fd00::1", "10.1.0.1", "fd01::1"}, []string{"nic0 fd00::1 0", "nic1 10.1.0.1 0"},
+			[]string{"nic0 fd00::1", "nic1 10.1.0.1"}},
 		{[]string{"dhcp", "dhcp", "dhcp"}, []string{"nic0 dhcp 0", "nic1 dhcp 200", "nic2 dhcp 300"}, nil},
-		{[]string{"dhcp", "10.1.0.1", "dhcp"}, []string{"nic0 dhcp 100", "nic1 10.1.0.1 0", "nic2 dhcp 200"}, []string{"nic1 10.1.0.1"}},
+		{[]string{"dhcp", "10.1.0.1", "dhcp"}, []string{"nic0 dhcp 100", "nic1 10.1.0.1 0", "nic2 dhcp 200"},
+			[]string{"nic1 10.1.0.1"}},
 	} {
 		drive := ConfigDrive{InstanceID: "i"}
 		for i, via := range tc.nics {

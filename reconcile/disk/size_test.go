@@ -60,7 +60,8 @@ func TestSizeOf(t *testing.T) {
 		})
 	}
 	before := asked.Load()
-	if _, err := s.SizeOf(t.Context(), spec.Image{Location: server.URL + "/there", Format: "qcow2"}); err != nil || asked.Load() != before || before == 0 {
+	if _, err := s.SizeOf(t.Context(), spec.Image{Location: server.URL + "/there", Format: "qcow2"}); err != nil ||
+		asked.Load() != before || before == 0 {
 		t.Errorf("asked %d times, then %d: %v", before, asked.Load(), err)
 	}
 	if _, err := os.Stat(s.Dir); err == nil {
@@ -77,7 +78,9 @@ func TestSizeOfDownload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	image := spec.Image{Location: server.URL, Format: "qcow2", Checksum: fmt.Sprintf("sha256:%x", sha256.Sum256(content))}
+	image := spec.Image{
+		Location: server.URL, Format: "qcow2", Checksum: fmt.Sprintf("sha256:%x", sha256.Sum256(content)),
+	}
 	if _, err := store.Fetch(t.Context(), image, nil); err != nil {
 		t.Fatal(err)
 	}

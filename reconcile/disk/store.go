@@ -145,7 +145,9 @@ func (s *Store) file(ctx context.Context, path, format string, want checksum, pr
 }
 
 // digestOf returns the digest of an open file, which is read unless it was before.
-func (s *Store) digestOf(ctx context.Context, f *os.File, id identity, path string, want checksum, progress Progress) (string, error) {
+func (s *Store) digestOf(
+	ctx context.Context, f *os.File, id identity, path string, want checksum, progress Progress,
+) (string, error) {
 	if digest, ok := s.remembered(id, want); ok {
 		return digest, nil
 	}

@@ -32,7 +32,8 @@ func testImage() []byte {
 
 func newStore(t *testing.T) *Store {
 	t.Helper()
-	s, err := NewStore(filepath.Join(t.TempDir(), "images"), StoreOptions{MaxBytes: 1 << 20, Attempts: 3, Backoff: time.Millisecond})
+	s, err := NewStore(filepath.Join(t.TempDir(), "images"),
+		StoreOptions{MaxBytes: 1 << 20, Attempts: 3, Backoff: time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +119,8 @@ func TestCallersShareADownload(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			file, err := s.Fetch(t.Context(), spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
+			file, err := s.Fetch(t.Context(),
+				spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
 			if err != nil || file.Digest != sha256Of(content) {
 				t.Errorf("fetch: %+v, %v", file, err)
 			}
@@ -168,7 +170,8 @@ func TestDownloadTakesUpAnEarlierOne(t *testing.T) {
 			if err := os.WriteFile(partial, tc.left, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			file, err := s.Fetch(t.Context(), spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
+			file, err := s.Fetch(t.Context(),
+				spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
 			wantWhole(t, file, err, content)
 			if n := srv.requests(); n != tc.requests {
 				t.Errorf("%d requests, want %d", n, tc.requests)
@@ -189,16 +192,19 @@ func TestDownloadRefusals(t *testing.T) {
 		requests int
 		left     string // what stays in the store
 	}{
-		"wrong checksum":     {content, sha256Of([]byte("other")), nil, ErrChecksum, 1, ""},
-		"wrong sha512":       {content, sha512Of([]byte("other")), nil, ErrChecksum, 1, ""},
-		"bad checksum":       {content, "md5:00", nil, ErrImage, 0, ""},
-		"short checksum":     {content, "sha256:00", nil, ErrImage, 0, ""},
-		"not found":          {content, sha256Of(content), func(s *server) { s.status = 404 }, ErrImage, 1, ".partial"},
-		"keeps failing":      {content, sha256Of(content), func(s *server) { s.status = 503 }, ErrImage, 3, ".partial"},
-		"too large":          {big, sha256Of(big), nil, ErrTooLarge, 1, ""},
-		"too large, unsaid":  {big, sha256Of(big), func(s *server) { s.chunked = true }, ErrTooLarge, 1, ""},
-		"a backing file":     {backed, sha256Of(backed), nil, ErrFormat, 1, ".json .image"},
-		"cut without an end": {content, sha256Of(content), func(s *server) { s.cutAfter = 1; s.noRange = true }, ErrImage, -1, ".partial"},
+		"wrong checksum":    {content, sha256Of([]byte("other")), nil, ErrChecksum, 1, ""},
+		"wrong sha512":      {content, sha512Of([]byte("other")), nil, ErrChecksum, 1, ""},
+		"bad checksum":      {content, "md5:00", nil, ErrImage, 0, ""},
+		"short checksum":    {content, "sha256:00", nil, ErrImage, 0, ""},
+		"not found":         {content, sha256Of(content), func(s *server) { s.status = 404 }, ErrImage, 1, ".partial"},
+		"keeps failing":     {content, sha256Of(content), func(s *server) { s.status = 503 }, ErrImage, 3, ".partial"},
+		"too large":         {big, sha256Of(big), nil, ErrTooLarge, 1, ""},
+		"too large, unsaid": {big, sha256Of(big), func(s *server) { s.chunked = true }, ErrTooLarge, 1, ""},
+		"a backing file":    {backed, sha256Of(backed), nil, ErrFormat, 1, ".json .image"},
+		"cut without an end": {content, sha256Of(content), func(s *server) {
+			s.cutAfter = 1
+			s.noRange = true
+		}, ErrImage, -1, ".partial"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			srv := serve(t, tc.content)
@@ -225,7 +231,8 @@ func TestServerRecovers(t *testing.T) {
 	content := testImage()
 	srv := serve(t, content)
 	srv.status, srv.failures = 503, 2
-	file, err := newStore(t).Fetch(t.Context(), spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
+	file, err := newStore(t).Fetch(t.Context(),
+		spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
 	wantWhole(t, file, err, content)
 }
 
@@ -236,11 +243,12 @@ func TestCancelledDownloadIsNoImageError(t *testing.T) {
 	defer close(srv.hang)
 	s := newStore(t)
 	ctx, cancel := context.WithCancel(t.Context())
-	_, err := s.Fetch(ctx, spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, func(done, _ int64) {
-		if done > 0 {
-			cancel()
-		}
-	})
+	_, err := s.Fetch(ctx, spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"},
+		func(done, _ int64) {
+			if done > 0 {
+				cancel()
+			}
+		})
 	wantKind(t, "fetch", err, context.Canceled)
 	if errors.Is(err, ErrImage) {
 		t.Errorf("%v blames the image", err)
@@ -310,7 +318,8 @@ func TestLocalFilesStayInPlace(t *testing.T) {
 func TestLocalRefusals(t *testing.T) {
 	dir := t.TempDir()
 	for name, location := range map[string]string{
-		"missing": filepath.Join(dir, "none"), "folder": dir, "relative": "here.qcow2", "scheme": "ftp://host/x", "nothing": "",
+		"missing": filepath.Join(dir, "none"), "folder": dir, "relative": "here.qcow2", "scheme": "ftp://host/x",
+		"nothing": "",
 	} {
 		_, err := newStore(t).Fetch(t.Context(), spec.Image{Location: location, Format: "qcow2"}, nil)
 		wantKind(t, name, err, ErrImage)

@@ -25,7 +25,8 @@ const (
 func inspectTables(r io.ReaderAt, head []byte, size int64) error {
 	bits := binary.BigEndian.Uint32(head[qcow2ClusterBits:])
 	stride := uint64(8)
-	if len(head) >= qcow2HeadV3 && binary.BigEndian.Uint32(head[qcow2Version:]) == 3 && binary.BigEndian.Uint64(head[qcow2Incompat:])&incompatExtendedL2 != 0 {
+	if len(head) >= qcow2HeadV3 && binary.BigEndian.Uint32(head[qcow2Version:]) == 3 &&
+		binary.BigEndian.Uint64(head[qcow2Incompat:])&incompatExtendedL2 != 0 {
 		stride = 16
 	}
 	entries := binary.BigEndian.Uint32(head[qcow2L1Size:])
@@ -106,5 +107,6 @@ func (t *tables) read(offset, n uint64, what string) ([]byte, error) {
 }
 
 func (t *tables) cutOff(what string, offset uint64) error {
-	return fmt.Errorf("the file is cut off: it ends at byte %d, and %s begins at %d; copy or download it again", t.size, what, offset)
+	return fmt.Errorf("the file is cut off: it ends at byte %d, and %s begins at %d; copy or download it again",
+		t.size, what, offset)
 }

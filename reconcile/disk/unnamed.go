@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// An image from a URL that nobody wrote a checksum for is what was fetched from there first. The digest of that is remembered, in the record and
-// here, and everything that comes later is compared with it.
+// An image from a URL that nobody wrote a checksum for is what was fetched from there first. The digest of that is
+// remembered, in the record and here, and everything that comes later is compared with it.
 
 // fetchUnnamed fetches an image from a URL without a checksum.
 func (s *Store) fetchUnnamed(ctx context.Context, image spec.Image, progress Progress) (File, error) {
@@ -33,7 +33,8 @@ func (s *Store) fetchUnnamed(ctx context.Context, image spec.Image, progress Pro
 	}
 	path, err := s.download(ctx, image.Location, want, progress)
 	if errors.Is(err, ErrChecksum) {
-		return File{}, fmt.Errorf("%w; its server sends something else than when it was fetched first. To build new instances from that, give it "+
+		return File{}, fmt.Errorf("%w; its server sends something else than when it was fetched first. "+
+			"To build new instances from that, give it "+
 			"an image block of its own, with its checksum", err)
 	}
 	if err != nil {
@@ -97,7 +98,8 @@ type first struct {
 func (s *Store) firstFrom(url string) string {
 	url = spec.WithoutLogins(url)
 	var f first
-	if raw, err := os.ReadFile(s.firstPath(url, ".json")); err != nil || json.Unmarshal(raw, &f) != nil || f.URL != url {
+	if raw, err := os.ReadFile(s.firstPath(url, ".json")); err != nil || json.Unmarshal(raw, &f) != nil ||
+		f.URL != url {
 		return ""
 	}
 	return f.Digest
@@ -107,7 +109,8 @@ func (s *Store) firstPath(url, ending string) string {
 	return filepath.Join(s.dir, "first-"+nameFor(spec.WithoutLogins(url))+ending)
 }
 
-// Known returns the SHA-256 of an image's content as far as nothing has to be read or fetched for it; "" when it isn't known.
+// Known returns the SHA-256 of an image's content as far as nothing has to be read or fetched for it; "" when it isn't
+// known.
 func (s *Store) Known(image spec.Image) string {
 	if digest := image.Content(); digest != "" {
 		return digest
@@ -136,7 +139,8 @@ func (s *Store) Known(image spec.Image) string {
 	return digest
 }
 
-// Digest returns the SHA-256 of a local image's content, whatever that is. It reads the file once, as long as that doesn't change.
+// Digest returns the SHA-256 of a local image's content, whatever that is. It reads the file once, as long as that
+// doesn't change.
 func (s *Store) Digest(ctx context.Context, image spec.Image, progress Progress) (string, error) {
 	var want checksum
 	if image.Checksum != "" {

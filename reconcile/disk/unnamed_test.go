@@ -10,7 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestFirstDownloadCounts: what a URL without a checksum stands for is what was fetched from it first, whatever its server sends later.
+// TestFirstDownloadCounts: what a URL without a checksum stands for is what was fetched from it first, whatever its
+// server sends later.
 func TestFirstDownloadCounts(t *testing.T) {
 	first, later := testImage(), append(testImage(), make([]byte, 512)...)
 	srv := serve(t, first)
@@ -50,7 +51,8 @@ func TestUnnamedDownloadIsNeverPiecedTogether(t *testing.T) {
 	srv := serve(t, testImage())
 	srv.status, srv.failures = 503, 2
 	s := newStore(t)
-	if got, err := s.Fetch(t.Context(), spec.Image{Location: srv.URL, Format: "qcow2"}, nil); err != nil || got.Digest != sha256Of(testImage()) {
+	if got, err := s.Fetch(t.Context(), spec.Image{Location: srv.URL, Format: "qcow2"}, nil); err != nil ||
+		got.Digest != sha256Of(testImage()) {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	for _, r := range srv.ranges {
@@ -86,7 +88,8 @@ func TestDigestOfAMovedFile(t *testing.T) {
 	if _, err := s.Digest(t.Context(), spec.Image{Location: fresh}, count); err != nil || read == 0 {
 		t.Errorf("a file that was written isn't read again: %v", err)
 	}
-	if _, err := s.Digest(t.Context(), spec.Image{Location: fresh, Checksum: sha512Of([]byte("other"))}, nil); !errors.Is(err, ErrChecksum) {
+	if _, err := s.Digest(t.Context(), spec.Image{Location: fresh, Checksum: sha512Of([]byte("other"))},
+		nil); !errors.Is(err, ErrChecksum) {
 		t.Errorf("with the checksum of something else: %v", err)
 	}
 }
@@ -96,14 +99,17 @@ func TestPublishedChecksums(t *testing.T) {
 	long := strings.Repeat("c3", 64)
 	const name = "disk-13.qcow2"
 	for what, c := range map[string]struct{ list, want string }{
-		"Debian":             {b + "  other.qcow2\n" + a + "  " + name + "\n", "sha256:" + a},
-		"Debian's SHA512":    {long + "  " + name + "\n", "sha512:" + long},
-		"Ubuntu":             {a + " *" + name + "\n" + b + " *other.qcow2\n", "sha256:" + a},
-		"in capitals":        {strings.ToUpper(a) + "  " + name + "\n", "sha256:" + a},
-		"with a folder":      {a + "  ./images/" + name + "\n", "sha256:" + a},
-		"Windows line ends":  {b + "  other.qcow2\r\n" + a + "  " + name + "\r\n", "sha256:" + a},
-		"Fedora":             {"-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n# " + name + ": 42 bytes\nSHA256 (" + name + ") = " + a + "\n-----BEGIN PGP SIGNATURE-----\n\niQIzBAEB\n=abcd\n-----END PGP SIGNATURE-----\n", "sha256:" + a},
-		"the strongest":      {"SHA256 (" + name + ") = " + a + "\nSHA512 (" + name + ") = " + long + "\nMD5 (" + name + ") = 00\n", "sha512:" + long},
+		"Debian":            {b + "  other.qcow2\n" + a + "  " + name + "\n", "sha256:" + a},
+		"Debian's SHA512":   {long + "  " + name + "\n", "sha512:" + long},
+		"Ubuntu":            {a + " *" + name + "\n" + b + " *other.qcow2\n", "sha256:" + a},
+		"in capitals":       {strings.ToUpper(a) + "  " + name + "\n", "sha256:" + a},
+		"with a folder":     {a + "  ./images/" + name + "\n", "sha256:" + a},
+		"Windows line ends": {b + "  other.qcow2\r\n" + a + "  " + name + "\r\n", "sha256:" + a},
+		"Fedora": {"-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n# " + name +
+			": 42 bytes\nSHA256 (" + name + ") = " + a +
+			"\n-----BEGIN PGP SIGNATURE-----\n\niQIzBAEB\n=abcd\n-----END PGP SIGNATURE-----\n", "sha256:" + a},
+		"the strongest": {"SHA256 (" + name + ") = " + a + "\nSHA512 (" + name + ") = " + long + "\nMD5 (" + name +
+			") = 00\n", "sha512:" + long},
 		"alone":              {a + "\n", "sha256:" + a},
 		"of something else":  {a + "  x" + name + "\n", ""},
 		"two of one name":    {a + "  " + name + "\n" + b + "  " + name + "\n", ""},
@@ -113,7 +119,8 @@ func TestPublishedChecksums(t *testing.T) {
 		"nothing":            {"", ""},
 	} {
 		srv := serve(t, []byte(c.list))
-		got, err := newStore(t).Published(t.Context(), srv.URL+"/SUMS", "https://images.example.org/13/"+name+"?mirror=1")
+		got, err := newStore(t).Published(t.Context(), srv.URL+"/SUMS",
+			"https://images.example.org/13/"+name+"?mirror=1")
 		if got != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("%s: %q, %v, want %q", what, got, err, c.want)
 		}

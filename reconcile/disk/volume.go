@@ -32,8 +32,8 @@ func MovedName(uuid string, role hypervisor.DiskRole, generation uint64, token, 
 	return fmt.Sprintf("np-%s-%s-g%d-%s.%s", uuid, role, generation, token, extension(format))
 }
 
-// SnapshotName returns the name of a copy of an instance's root disk: np-<uuid>-snapshot-<token>.qcow2. Each try to make one has
-// a token of its own.
+// SnapshotName returns the name of a copy of an instance's root disk: np-<uuid>-snapshot-<token>.qcow2. Each try to
+// make one has a token of its own.
 func SnapshotName(uuid, token string) string {
 	return fmt.Sprintf("np-%s-%s%s.qcow2", uuid, snapshotInfix, token)
 }
@@ -54,7 +54,9 @@ func extension(format string) string {
 
 // EnsureVolume makes an overlay or a blank disk unless it is there. One of another size, format or
 // backing file is hypervisor.ErrExists, and stays as it is. ErrNoSpace leaves nothing behind.
-func EnsureVolume(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, want Volume) (hypervisor.Volume, error) {
+func EnsureVolume(
+	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, want Volume,
+) (hypervisor.Volume, error) {
 	got, err := host.GetVolume(ctx, pool, want.Name)
 	if err == nil {
 		return got, want.check(got)

@@ -7,9 +7,9 @@ import (
 
 // Guests answers what only guests know, or what was seen of them on the wire.
 type Guests interface {
-	// GuestAddresses returns the IP addresses that the running ones of some domains have, by UUID. It asks them all at once and returns
-	// when ctx ends at the latest, with what is known by then: an agent that hangs holds nobody up, and may have answered by the next
-	// time. The error is that of the host.
+	// GuestAddresses returns the IP addresses that the running ones of some domains have, by UUID. It asks them all at
+	// once and returns when ctx ends at the latest, with what is known by then: an agent that hangs holds nobody up,
+	// and may have answered by the next time. The error is that of the host.
 	GuestAddresses(ctx context.Context, uuids []string) (map[string][]GuestAddress, error)
 }
 

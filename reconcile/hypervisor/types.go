@@ -105,7 +105,8 @@ func (d *Domain) Hardware() Hardware {
 
 // Equal reports whether both have the same, in the same order.
 func (h Hardware) Equal(o Hardware) bool {
-	return h.VCPUs == o.VCPUs && h.MemoryMiB == o.MemoryMiB && slices.Equal(h.Disks, o.Disks) && slices.Equal(h.MACs, o.MACs) && slices.Equal(h.Plugs, o.Plugs)
+	return h.VCPUs == o.VCPUs && h.MemoryMiB == o.MemoryMiB && slices.Equal(h.Disks, o.Disks) &&
+		slices.Equal(h.MACs, o.MACs) && slices.Equal(h.Plugs, o.Plugs)
 }
 
 // Stamp is what novaplan writes into the metadata of each of its domains.
@@ -140,7 +141,8 @@ type Definition struct {
 	Properties map[string]string // Nova's image properties that shape hardware
 }
 
-// Topology spreads vCPUs over sockets, cores of a socket and threads of a core. The zero value leaves it to the hypervisor.
+// Topology spreads vCPUs over sockets, cores of a socket and threads of a core. The zero value leaves it to the
+// hypervisor.
 type Topology struct{ Sockets, Cores, Threads int }
 
 // Disk is one disk of a domain, by path.
@@ -189,15 +191,16 @@ type Pool struct {
 type PoolInfo struct {
 	Capacity  int64 `json:"capacity"`
 	Available int64 `json:"available"`
-	// Idle is, of a pool that was only looked at, what the host has for its path and hasn't started. The sizes are those of the file
-	// system that its folder is on now, 0 when there is no such folder.
+	// Idle is, of a pool that was only looked at, what the host has for its path and hasn't started. The sizes are
+	// those of the file system that its folder is on now, 0 when there is no such folder.
 	Idle *IdlePool `json:"idle,omitempty"`
 }
 
 // IdlePool is a pool that is defined on a host and not started.
 type IdlePool struct {
 	Name string `json:"name"` // by which the host knows it
-	// Mounts: starting it mounts its storage, or fails. Otherwise it is a folder, and something may have to be mounted there before.
+	// Mounts: starting it mounts its storage, or fails. Otherwise it is a folder, and something may have to be mounted
+	// there before.
 	Mounts bool `json:"mounts,omitempty"`
 }
 

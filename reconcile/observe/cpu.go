@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// cpus finds out which CPUs of instances the host can't give a guest. It is asked once for each, as long as it is the same host with the
-// same software. One that only emulates CPUs isn't asked: nothing that needs one comes there.
+// cpus finds out which CPUs of instances the host can't give a guest. It is asked once for each, as long as it is the
+// same host with the same software. One that only emulates CPUs isn't asked: nothing that needs one comes there.
 func (l Look) cpus(ctx context.Context, h hypervisor.Host, before, now *planner.HostObservation) error {
 	if now.Inventory.CPU == "" || len(l.CPUs) == 0 {
 		return nil

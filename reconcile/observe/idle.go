@@ -11,14 +11,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// RootSizer is implemented by hosts on which a folder may lie under a mount that is missing: a pool of another size than their root
-// directory's file system, in bytes, lies on something that was mounted.
+// RootSizer is implemented by hosts on which a folder may lie under a mount that is missing: a pool of another size
+// than their root directory's file system, in bytes, lies on something that was mounted.
 type RootSizer interface {
 	RootSize(ctx context.Context) (int64, error)
 }
 
-// settle decides whether the storage of a pool is there, once its size is known, and tells the host of an inactive one that it may start
-// it. It fails only when the host doesn't answer.
+// settle decides whether the storage of a pool is there, once its size is known, and tells the host of an inactive one
+// that it may start it. It fails only when the host doesn't answer.
 func (l Look) settle(ctx context.Context, address spec.Address, open hypervisor.Host, s *seenPool) error {
 	e := evidence{
 		idle: s.info.Idle, size: s.info.Capacity >> 20,
@@ -42,7 +42,10 @@ func (l Look) settle(ctx context.Context, address spec.Address, open hypervisor.
 	if s.info.Idle == nil && s.doubt == "" {
 		return nil
 	}
-	s.idle = &planner.IdlePool{Path: s.pool.Path, Why: s.doubt, Lost: s.doubt != "" && len(e.ours) > 0 && (s.info.Idle == nil || !s.info.Idle.Mounts)}
+	s.idle = &planner.IdlePool{
+		Path: s.pool.Path, Why: s.doubt,
+		Lost: s.doubt != "" && len(e.ours) > 0 && (s.info.Idle == nil || !s.info.Idle.Mounts),
+	}
 	if idle := s.info.Idle; idle != nil {
 		s.idle.Name = idle.Name
 		if s.doubt == "" {
@@ -65,9 +68,11 @@ type evidence struct {
 	files  []hypervisor.Volume
 }
 
-// settled reports whether nothing more has to be looked at: the size is that of always, or an active pool has nothing to compare.
+// settled reports whether nothing more has to be looked at: the size is that of always, or an active pool has nothing
+// to compare.
 func (e *evidence) settled() bool {
-	if e.before != nil && e.before.CapacityMiB == e.size && e.size > 0 { // two disks are hardly ever the same to the MiB
+	// two disks are hardly ever the same to the MiB
+	if e.before != nil && e.before.CapacityMiB == e.size && e.size > 0 {
 		return true
 	}
 	if e.idle == nil {
@@ -86,7 +91,8 @@ func (e *evidence) doubt() string {
 	case e.size == 0:
 		return "its folder is missing"
 	case len(e.ours) > 0 && e.before != nil && e.root == e.size:
-		return fmt.Sprintf("%s there, and its folder is on the host's system disk: something isn't mounted", noneOf(len(e.ours)))
+		return fmt.Sprintf("%s there, and its folder is on the host's system disk: something isn't mounted",
+			noneOf(len(e.ours)))
 	case e.idle == nil:
 		return "" // the files are gone, which is said of each
 	case len(e.ours) > 0:
@@ -117,7 +123,8 @@ func (e *evidence) hasOurs() bool {
 	return false
 }
 
-// unavailable is a pool of which nothing can be had now. What is known of it stays on record: it tells the pool when it is back.
+// unavailable is a pool of which nothing can be had now. What is known of it stays on record: it tells the pool when it
+// is back.
 func unavailable(before state.PoolInventory) state.PoolInventory {
 	before.AvailableMiB, before.OtherMiB = 0, before.CapacityMiB-before.WrittenMiB
 	return before

@@ -16,7 +16,9 @@ import (
 
 // inventory fills in what the host is. Overrides of the spec are not applied here: state.Limits and
 // the planner do that, once.
-func (l Look) inventory(ctx context.Context, h *spec.Host, open hypervisor.Host, info hypervisor.HostInfo, o *planner.HostObservation) error {
+func (l Look) inventory(
+	ctx context.Context, h *spec.Host, open hypervisor.Host, info hypervisor.HostInfo, o *planner.HostObservation,
+) error {
 	inv := &o.Inventory
 	inv.UUID, inv.Hostname, inv.Arch = info.UUID, info.Hostname, info.Arch
 	inv.VCPUs, inv.MemoryMiB = info.CPUs, info.MemoryMiB
@@ -80,7 +82,8 @@ func verdict(h *spec.Host, info hypervisor.HostInfo) string {
 	case len(info.VirtTypes) == 0:
 		return "neither kvm nor qemu is usable there"
 	case h.VirtType != "" && !slices.Contains(info.VirtTypes, h.VirtType):
-		return fmt.Sprintf("virt_type = %q is not usable there, only %s", h.VirtType, strings.Join(info.VirtTypes, ", "))
+		return fmt.Sprintf("virt_type = %q is not usable there, only %s",
+			h.VirtType, strings.Join(info.VirtTypes, ", "))
 	}
 	return ""
 }

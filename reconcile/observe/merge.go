@@ -10,8 +10,8 @@ import (
 )
 
 // Merge returns last with what later looks at some of its hosts saw, in the order in which they were made. None of
-// the arguments changes. brief looks say nothing about pools and CPUs, and a look that didn't list a shared pool nothing
-// about the files in it: there, what was seen before stays.
+// the arguments changes. brief looks say nothing about pools and CPUs, and a look that didn't list a shared pool
+// nothing about the files in it: there, what was seen before stays.
 func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 	next := &planner.Observed{}
 	if last != nil {
@@ -52,7 +52,8 @@ func (p Partial) merge(h, before *planner.HostObservation) *planner.HostObservat
 	with := *h
 	if p.Brief {
 		with.Revision, with.LacksCPU = before.Revision, before.LacksCPU
-		with.Inventory.Pools, with.Written, with.Listed, with.Images = before.Inventory.Pools, before.Written, before.Listed, before.Images
+		with.Inventory.Pools, with.Written, with.Listed, with.Images = before.Inventory.Pools, before.Written,
+			before.Listed, before.Images
 		with.Idle = before.Idle
 		return &with
 	}

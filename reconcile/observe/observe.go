@@ -235,7 +235,9 @@ func plugs(all []hypervisor.Plug) []planner.Plug {
 // use is what a foreign domain takes: one that is off may be started at any time, so it counts too.
 func use(d *hypervisor.Domain) state.Usage {
 	if n := d.Next; n != nil {
-		return state.Usage{VCPUs: max(d.VCPUs, d.Most.VCPUs, n.VCPUs), MemoryMiB: max(d.MemoryMiB, n.MemoryMiB), Instances: 1}
+		return state.Usage{
+			VCPUs: max(d.VCPUs, d.Most.VCPUs, n.VCPUs), MemoryMiB: max(d.MemoryMiB, n.MemoryMiB), Instances: 1,
+		}
 	}
 	return state.Usage{VCPUs: max(d.VCPUs, d.Most.VCPUs), MemoryMiB: d.MemoryMiB, Instances: 1}
 }

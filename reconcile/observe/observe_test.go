@@ -93,8 +93,9 @@ func TestInventory(t *testing.T) {
 		behind := w.Behind("h0")
 		for i, cluster := range []string{ours, theirs, ""} {
 			def := hypervisor.Definition{
-				UUID: fmt.Sprintf("33333333-3333-4333-8333-33333333333%d", i), Name: fmt.Sprint("d", i), VirtType: "kvm",
-				VCPUs: 1 + i, MemoryMiB: 100 * int64(1+i), Stamp: hypervisor.Stamp{Cluster: cluster},
+				UUID: fmt.Sprintf("33333333-3333-4333-8333-33333333333%d", i), Name: fmt.Sprint("d", i),
+				VirtType: "kvm",
+				VCPUs:    1 + i, MemoryMiB: 100 * int64(1+i), Stamp: hypervisor.Stamp{Cluster: cluster},
 			}
 			if err := behind.DefineDomain(t.Context(), def); err != nil {
 				t.Fatal(err)
@@ -142,8 +143,10 @@ func TestWhatTakesThePool(t *testing.T) {
 		}
 		h0 := w.Behind("h0")
 		for _, p := range []hypervisor.Pool{{Path: "/srv/a", Shared: true}, {Path: "/srv/b"}} {
-			for name, mib := range map[string]int64{"ours": 3, "foreign": 5, "np-image-0123456789ab-1.ok": 0, "np-image-0123456789ab-1.raw": 0,
-				"np-image-ba9876543210.qcow2": 2, "np-image-aaaaaaaaaaaa.ok": 0} {
+			for name, mib := range map[string]int64{
+				"ours": 3, "foreign": 5, "np-image-0123456789ab-1.ok": 0, "np-image-0123456789ab-1.raw": 0,
+				"np-image-ba9876543210.qcow2": 2, "np-image-aaaaaaaaaaaa.ok": 0,
+			} {
 				put(t, h0, p, name, mib)
 			}
 		}
@@ -170,7 +173,8 @@ func TestWhatTakesThePool(t *testing.T) {
 		if !maps.Equal(seen.Written, map[string]int64{"/srv/a/ours": 3}) {
 			t.Errorf("written on shared pools: %v", seen.Written)
 		}
-		if diff := cmp.Diff([]planner.CachedImage{{Pool: "/srv/a", Digest: "0123456789ab"}, {Pool: "/srv/b", Digest: "0123456789ab"}}, seen.Hosts["host.h0"].Images); diff != "" {
+		if diff := cmp.Diff([]planner.CachedImage{{Pool: "/srv/a", Digest: "0123456789ab"},
+			{Pool: "/srv/b", Digest: "0123456789ab"}}, seen.Hosts["host.h0"].Images); diff != "" {
 			t.Error(diff)
 		}
 	})
@@ -209,7 +213,8 @@ func put(t *testing.T, h hypervisor.Host, p hypervisor.Pool, name string, mib in
 	if _, err := h.EnsurePool(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h.CreateVolume(t.Context(), p, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: mib << 20}); err != nil {
+	if _, err := h.CreateVolume(t.Context(), p,
+		hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: mib << 20}); err != nil {
 		t.Fatal(err)
 	}
 	if err := h.UploadVolume(t.Context(), p, name, bytes.NewReader(make([]byte, mib<<20)), mib<<20, nil); err != nil {

@@ -90,7 +90,8 @@ func (l Look) pools(ctx context.Context, h *spec.Host, open hypervisor.Host, cla
 		switch {
 		case errors.Is(err, hypervisor.ErrUnreachable), errors.Is(err, hypervisor.ErrUnknown):
 			return nil, err
-		case errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrRefused), errors.Is(err, hypervisor.ErrUnsupported):
+		case errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrRefused),
+			errors.Is(err, hypervisor.ErrUnsupported):
 			continue // not here: placement says so of each instance that wants it
 		case err != nil: // it may be: it is what it was
 			before := recordedPool(l.Recorded(h.Address), p.Path)

@@ -10,18 +10,22 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// anewSteps make an instance anew elsewhere whose disks were lost with their host: from its image, with its name, addresses and
-// size. The old disks are not touched: they go into the trash, in case that the host comes back.
+// anewSteps make an instance anew elsewhere whose disks were lost with their host: from its image, with its name,
+// addresses and size. The old disks are not touched: they go into the trash, in case that the host comes back.
 func anewSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the word that the host is off, the destination's claim, and, should the host answer, that the guest is off there.",
+		{Name: "look", Does: "Read the word that the host is off, the destination's claim, and, " +
+			"should the host answer, that the guest is off there.",
 			Is: evacuable, Do: nothing},
 		{Name: "image", Does: "Bring the image into the destination's pool, once.", Is: definedOnce, Do: imageThere},
-		{Name: "disks", Does: "Make new disks and a config drive, under new names.", Is: madeAnew, Do: makeAnew, Undo: dropAnew, Committed: true},
+		{Name: "disks", Does: "Make new disks and a config drive, under new names.", Is: madeAnew, Do: makeAnew,
+			Undo: dropAnew, Committed: true},
 		{Name: "define", Does: "Define it at the destination with the next generation, and commit that.",
 			Is: definedThere, Do: defineThere, Undo: removeEvacuated, Committed: true},
-		{Name: "source", Does: "Should the host answer by now, remove the definition there.", Is: leftBehind, Do: leaveFenced},
-		{Name: "start", Does: "Verify leadership and start it at the destination, unless it is to be off.", Is: evacuated, Do: startEvacuated},
+		{Name: "source", Does: "Should the host answer by now, remove the definition there.", Is: leftBehind,
+			Do: leaveFenced},
+		{Name: "start", Does: "Verify leadership and start it at the destination, unless it is to be off.",
+			Is: evacuated, Do: startEvacuated},
 		{Name: "verify", Does: "Read back that it runs.", Is: evacuated, Do: verifyEvacuated},
 	}
 }
@@ -45,7 +49,8 @@ func imageThere(ctx context.Context, j *Job) error {
 	}
 	for _, d := range j.disks(hypervisor.DiskRoot) {
 		if d.Bytes < got.Bytes {
-			return fmt.Errorf("%w: %s needs a root disk of %d MiB, %s has %d", ErrImage, image.Name, (got.Bytes+mib-1)/mib, j.inst.Address, d.Bytes/mib)
+			return fmt.Errorf("%w: %s needs a root disk of %d MiB, %s has %d",
+				ErrImage, image.Name, (got.Bytes+mib-1)/mib, j.inst.Address, d.Bytes/mib)
 		}
 	}
 	j.inst.TakeImage(image, j.world.Record.State().Level)

@@ -17,8 +17,11 @@ const roleProbe hypervisor.DiskRole = "probe"
 // several hosts and not declared shared looks local: making the destination's disks anew, or deleting
 // the source's copies after the move, would delete the guest's only ones.
 func apartStep() Step {
-	return Step{Name: "apart", Does: "For a local pool: make sure that the destination's is not the source's own storage, mounted there too.",
-		Is: nothingThere, Do: probeApart, Undo: dropPrepared, Committed: true}
+	return Step{
+		Name: "apart", Does: "For a local pool: make sure that the destination's is not the source's own storage, " +
+			"mounted there too.",
+		Is: nothingThere, Do: probeApart, Undo: dropPrepared, Committed: true,
+	}
 }
 
 // nothingThere reports that the destination sees none of the files that the source has.
@@ -59,7 +62,8 @@ func probeApart(ctx context.Context, j *Job) error {
 	}
 	tokens := j.tries()
 	probe := j.probe(tokens[len(tokens)-1])
-	if _, err := dest.CreateVolume(ctx, j.pool(), hypervisor.VolumeSpec{Name: probe, Format: "raw", Bytes: 512}); err != nil {
+	if _, err := dest.CreateVolume(ctx, j.pool(),
+		hypervisor.VolumeSpec{Name: probe, Format: "raw", Bytes: 512}); err != nil {
 		return err
 	}
 	_, err = source.GetVolume(ctx, j.pool(), probe)
@@ -95,7 +99,8 @@ func (j *Job) unlike(ctx context.Context, source, dest hypervisor.Host) error {
 }
 
 func (j *Job) sameStorage() error {
-	return fmt.Errorf("%w: %s and %s see the same files in %s: if that is one storage, set shared = true on its pool; if not, remove the copies on %s",
+	return fmt.Errorf("%w: %s and %s see the same files in %s: if that is one storage, "+
+		"set shared = true on its pool; if not, remove the copies on %s",
 		ErrInvalid, j.hostName(j.op.From), j.hostName(j.op.To), j.inst.Pool.Path, j.hostName(j.op.To))
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// cacheSteps keep an image ready where nothing is built from it yet. Nothing undoes them: what was brought is found by the next who wants
-// it, and what was brought in part is made good or given up then.
+// cacheSteps keep an image ready where nothing is built from it yet. Nothing undoes them: what was brought is found by
+// the next who wants it, and what was brought in part is made good or given up then.
 func cacheSteps() []Step {
 	return []Step{{Name: "image", Does: "Bring the image into the host's pool, once.", Do: cacheImage}}
 }

@@ -21,16 +21,19 @@ func coldSteps() []Step {
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
 			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: cutHere},
-		{Name: "copy", Does: "For a local pool: copy the disks under new names, and compare what both ends read.", Is: copied, Do: copyDisks,
+		{Name: "copy", Does: "For a local pool: copy the disks under new names, and compare what both ends read.",
+			Is: copied, Do: copyDisks,
 			Undo: dropPrepared, Committed: true},
 		{Name: "define", Does: "Define it at the destination with the next generation, and commit that.",
 			Is: definedThere, Do: defineThere, Undo: removeThere, Committed: true},
 		firmwareStep(),
 		{Name: state.StepMoved, Does: "Remove the source's definition, read back that it is gone, and commit that.",
 			Do: leaveSource, Committed: true, Final: true},
-		{Name: "start", Does: "Verify leadership and start it at the destination, when it ran before. When the host refuses, it stays there, off.",
+		{Name: "start", Does: "Verify leadership and start it at the destination, when it ran before. " +
+			"When the host refuses, it stays there, off.",
 			Is: runsThere, Do: startMoved},
-		{Name: "clean", Does: "For a local pool: delete the source's copies, unless they are to be kept for a while.", Do: cleanSource},
+		{Name: "clean", Does: "For a local pool: delete the source's copies, unless they are to be kept for a while.",
+			Do: cleanSource},
 	}
 }
 
@@ -44,7 +47,8 @@ func movableCold(ctx context.Context, j *Job) (bool, error) {
 		return false, err
 	}
 	if verdict == Undo {
-		return false, fmt.Errorf("%w: %s is neither off nor running at %s", ErrInvalid, j.inst.Address, j.hostName(j.op.From))
+		return false, fmt.Errorf("%w: %s is neither off nor running at %s",
+			ErrInvalid, j.inst.Address, j.hostName(j.op.From))
 	}
 	return true, nil
 }
@@ -67,8 +71,8 @@ func notRunning(ctx context.Context, j *Job) (bool, error) {
 	return true, j.record(ctx, "was-on")
 }
 
-// runAgain starts a guest that was switched off for something that failed. One that was told to shut down, and hasn't yet, goes off a little
-// later: it is waited for.
+// runAgain starts a guest that was switched off for something that failed. One that was told to shut down, and hasn't
+// yet, goes off a little later: it is waited for.
 func runAgain(ctx context.Context, j *Job) error {
 	if !j.did("was-on") {
 		return nil
@@ -87,7 +91,8 @@ func runAgain(ctx context.Context, j *Job) error {
 	if err == nil || silent(err) || errors.Is(err, ErrLost) {
 		return err
 	}
-	j.log.Warn("its host refuses to start the guest again: it stays off", "instance", string(j.inst.Address), "error", err)
+	j.log.Warn("its host refuses to start the guest again: it stays off", "instance", string(j.inst.Address),
+		"error", err)
 	return nil
 }
 
@@ -122,7 +127,8 @@ func copyDisks(ctx context.Context, j *Job) error {
 
 func definedThere(ctx context.Context, j *Job) (bool, error) {
 	d, err := j.own(ctx, j.op.To, j.inst.Generation+1)
-	return err == nil && d != nil && (mutant.DropGeneration || d.Stamp.Generation == j.inst.Generation+1) && j.hasDisksThere(d), err
+	return err == nil && d != nil && (mutant.DropGeneration || d.Stamp.Generation == j.inst.Generation+1) &&
+		j.hasDisksThere(d), err
 }
 
 func defineThere(ctx context.Context, j *Job) error {
@@ -164,8 +170,8 @@ func removeThere(ctx context.Context, j *Job) error {
 	return j.remove(ctx, j.op.To, j.inst.Generation+1)
 }
 
-// The steps that leaving the source commits. Nobody knows what comes of the removal of its definition when the answer is
-// lost, so the destination's stays from the first try on, unless the answer to that was a clear no.
+// The steps that leaving the source commits. Nobody knows what comes of the removal of its definition when the answer
+// is lost, so the destination's stays from the first try on, unless the answer to that was a clear no.
 const (
 	leavingStep = "leaving"
 	refusedStep = "leaving refused"
@@ -233,11 +239,12 @@ func startThere(ctx context.Context, j *Job) error {
 	return j.act(ctx, j.op.To, func(h hypervisor.Host) error { return h.StartDomain(ctx, j.inst.UUID) })
 }
 
-// startMoved starts the guest at the destination, which it belongs to by now. A refusal for good ends the migration, for nothing else could be
-// done about the guest meanwhile.
+// startMoved starts the guest at the destination, which it belongs to by now. A refusal for good ends the migration,
+// for nothing else could be done about the guest meanwhile.
 func startMoved(ctx context.Context, j *Job) error {
 	err := startThere(ctx, j)
-	if err == nil || silent(err) || !elsewhere(err) || errors.Is(err, ErrForeign) || j.world.Record.State().Level < state.LevelLifecycle {
+	if err == nil || silent(err) || !elsewhere(err) || errors.Is(err, ErrForeign) ||
+		j.world.Record.State().Level < state.LevelLifecycle {
 		return err
 	}
 	j.log.Warn("the destination doesn't start it", "error", err)

@@ -17,7 +17,9 @@ func (j *Job) drive(d state.Disk) state.Disk {
 // hasDrive records the instance's config drive, in the place of the one that it had.
 func (j *Job) hasDrive(drive state.Disk) {
 	disks := slices.Clone(j.inst.Disks)
-	if at := slices.IndexFunc(disks, func(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) }); at >= 0 {
+	if at := slices.IndexFunc(disks, func(d state.Disk) bool {
+		return d.Role == string(hypervisor.DiskConfig)
+	}); at >= 0 {
 		disks[at] = drive
 	} else {
 		disks = append(disks, drive)

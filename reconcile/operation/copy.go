@@ -91,7 +91,9 @@ func (j *Job) copyBase(ctx context.Context, dest hypervisor.Host, base hyperviso
 }
 
 // sendBase copies a file whose checksum is known from a pool to the images of the destination's.
-func (j *Job) sendBase(ctx context.Context, dest, source hypervisor.Host, from hypervisor.Pool, base hypervisor.Volume, sum []byte) (Image, error) {
+func (j *Job) sendBase(
+	ctx context.Context, dest, source hypervisor.Host, from hypervisor.Pool, base hypervisor.Volume, sum []byte,
+) (Image, error) {
 	sent := sha256.New()
 	open := func() (io.ReadCloser, error) {
 		sent.Reset()
@@ -171,8 +173,8 @@ func (c *counter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// pour streams a volume from one host to another, which compares what it then holds. The copy of an overlay stands on the
-// destination's image, which may have another name.
+// pour streams a volume from one host to another, which compares what it then holds. The copy of an overlay stands on
+// the destination's image, which may have another name.
 func (j *Job) pour(ctx context.Context, source, dest hypervisor.Host, v hypervisor.Volume, to string) error {
 	d := j.download(ctx, source, v.Name)
 	defer d.Close()

@@ -18,15 +18,20 @@ import (
 // createSteps build an instance and start it. A failure leaves nothing behind but the cached image.
 func createSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.", Is: nothingForeign, Do: nothing},
-		{Name: "fit", Does: "Settle virtualisation, machine type and a CPU that the whole fleet can run.", Do: fitCreate},
+		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
+			Is: nothingForeign, Do: nothing},
+		{Name: "fit", Does: "Settle virtualisation, machine type and a CPU that the whole fleet can run.",
+			Do: fitCreate},
 		{Name: "image", Does: "Bring the image into the host's pool, once.", Is: definedOnce, Do: ensureImage},
-		{Name: "disks", Does: "Make the root overlay, ephemeral and swap disks.", Is: definedOnce, Do: makeDisks, Undo: dropMadeDisks},
-		{Name: "config-drive", Does: "Write the config drive.", Is: definedOnce, Do: makeConfigDrive, Undo: dropConfigDrive},
+		{Name: "disks", Does: "Make the root overlay, ephemeral and swap disks.", Is: definedOnce, Do: makeDisks,
+			Undo: dropMadeDisks},
+		{Name: "config-drive", Does: "Write the config drive.", Is: definedOnce, Do: makeConfigDrive,
+			Undo: dropConfigDrive},
 		{Name: "define", Does: "Define the domain with its stamp, and commit that it is defined.",
 			Is: isDefined, Do: define, Undo: removeHere, Committed: true},
 		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: startedAsWanted, Do: start},
-		{Name: "verify", Does: "Read back that it runs.", Is: startedAsWanted, Do: (func(ctx context.Context, j *Job) error { return j.runs(ctx) })},
+		{Name: "verify", Does: "Read back that it runs.", Is: startedAsWanted,
+			Do: (func(ctx context.Context, j *Job) error { return j.runs(ctx) })},
 	}
 }
 
@@ -60,11 +65,13 @@ func fitCreate(ctx context.Context, j *Job) error {
 	return j.fit(ctx)
 }
 
-// bringImage brings an image of the spec into the instance's pool on a host. Snapshots come from where the record has them.
+// bringImage brings an image of the spec into the instance's pool on a host. Snapshots come from where the record has
+// them.
 func (j *Job) bringImage(ctx context.Context, to, address spec.Address) (Image, error) {
 	image := j.wantedImage(address)
 	if image == nil {
-		return Image{}, fmt.Errorf("%w: %s, the image of %s, is not in the spec any more", ErrInvalid, address, j.inst.Address)
+		return Image{}, fmt.Errorf("%w: %s, the image of %s, is not in the spec any more",
+			ErrInvalid, address, j.inst.Address)
 	}
 	h, err := j.storage(ctx, to)
 	if err != nil {
@@ -76,8 +83,8 @@ func (j *Job) bringImage(ctx context.Context, to, address spec.Address) (Image, 
 	return j.world.Images.EnsureImage(ctx, h, j.pool(), j.known(*image), j.transfer("image "+image.Name))
 }
 
-// known returns an image with the content that others were built from which have it from the same URL: without a checksum that is what it stands for,
-// whatever its server sends by now.
+// known returns an image with the content that others were built from which have it from the same URL: without a
+// checksum that is what it stands for, whatever its server sends by now.
 func (j *Job) known(image spec.Image) spec.Image {
 	if image.Content() == "" && image.Checksum == "" && spec.IsURL(image.Location) {
 		image.Digest = j.world.Record.State().FetchedFrom(image.Location)
@@ -129,7 +136,8 @@ func makeDisks(ctx context.Context, j *Job) error {
 // dropMadeDisks removes what this create may have made on this host, recorded or not.
 func dropMadeDisks(ctx context.Context, j *Job) error {
 	for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap} {
-		if err := j.dropVolume(ctx, j.inst.Host, disk.VolumeName(j.inst.UUID, role, len(j.op.Tried), "qcow2")); err != nil {
+		if err := j.dropVolume(ctx, j.inst.Host,
+			disk.VolumeName(j.inst.UUID, role, len(j.op.Tried), "qcow2")); err != nil {
 			return err
 		}
 	}
@@ -173,7 +181,8 @@ func dropConfigDrive(ctx context.Context, j *Job) error {
 
 func isDefined(ctx context.Context, j *Job) (bool, error) {
 	d, err := j.own(ctx, j.inst.Host, j.inst.Generation)
-	return err == nil && d != nil && j.did("define") && (mutant.DropGeneration || d.Stamp.Generation == j.inst.Generation), err
+	return err == nil && d != nil && j.did("define") &&
+		(mutant.DropGeneration || d.Stamp.Generation == j.inst.Generation), err
 }
 
 func define(ctx context.Context, j *Job) error {

@@ -32,7 +32,8 @@ func Unstamp(s hypervisor.Stamp) (*state.Instance, error) {
 		return nil, fmt.Errorf("stamp of %s: %w", s.Address, err)
 	}
 	if inst.UUID != s.Instance || string(inst.Address) != s.Address {
-		return nil, fmt.Errorf("stamp of %s contradicts itself: its record is of %s, %s", s.Address, inst.Address, inst.UUID)
+		return nil, fmt.Errorf("stamp of %s contradicts itself: its record is of %s, %s",
+			s.Address, inst.Address, inst.UUID)
 	}
 	inst.Generation = s.Generation
 	return &inst, nil
@@ -80,8 +81,10 @@ func disksOf(inst *state.Instance) []hypervisor.Disk {
 	for _, d := range append(inst.OwnDisks(), inst.AttachedVolumes()...) {
 		role := hypervisor.DiskRole(d.Role)
 		if d.IsVolume() {
-			disks = append(disks, hypervisor.Disk{Path: d.Path, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
-				Slot: d.Volume.Slot, Serial: d.Volume.Serial})
+			disks = append(disks, hypervisor.Disk{
+				Path: d.Path, Format: d.Format, Role: role, Shared: d.Volume.Pool.Shared,
+				Slot: d.Volume.Slot, Serial: d.Volume.Serial,
+			})
 			continue
 		}
 		disks = append(disks, hypervisor.Disk{
@@ -115,7 +118,9 @@ func (j *Job) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC, e
 		if err != nil {
 			return nil, err
 		}
-		nics = append(nics, hypervisor.NIC{MAC: n.MAC, Kind: kind, Source: source, Model: n.Model, MTU: network.MTU, Filter: filter})
+		nics = append(nics, hypervisor.NIC{
+			MAC: n.MAC, Kind: kind, Source: source, Model: n.Model, MTU: network.MTU, Filter: filter,
+		})
 	}
 	return nics, nil
 }
@@ -132,7 +137,8 @@ func Plug(n *spec.Network, host *spec.Host) (hypervisor.NetworkKind, string, err
 	}
 	bridge, ok := host.BridgeMappings[n.PhysicalNetwork]
 	if !ok {
-		return "", "", fmt.Errorf("network %s: host %s has no bridge_mappings entry %q", n.Name, host.Name, n.PhysicalNetwork)
+		return "", "", fmt.Errorf("network %s: host %s has no bridge_mappings entry %q",
+			n.Name, host.Name, n.PhysicalNetwork)
 	}
 	return hypervisor.NetworkBridge, bridge, nil
 }
@@ -180,9 +186,10 @@ func (j *Job) virtType(info hypervisor.HostInfo) (string, error) {
 // baseline returns the CPU that every host of the fleet with this architecture and kvm can run, so
 // that the guest can move to any of them.
 func (j *Job) baseline(ctx context.Context, h hypervisor.Host, info hypervisor.HostInfo) (string, error) {
-	return j.world.baselines.get(baselineKey{info.Arch, info.CPU, j.world.Record.State().Revision}, func() (string, error) {
-		return j.computeBaseline(ctx, h, info)
-	})
+	return j.world.baselines.get(baselineKey{info.Arch, info.CPU, j.world.Record.State().Revision},
+		func() (string, error) {
+			return j.computeBaseline(ctx, h, info)
+		})
 }
 
 func (j *Job) computeBaseline(ctx context.Context, h hypervisor.Host, info hypervisor.HostInfo) (string, error) {

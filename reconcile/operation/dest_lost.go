@@ -17,7 +17,8 @@ func (j *Job) saidOff(address spec.Address) bool {
 	return h != nil && h.Mode == spec.ModeFenced
 }
 
-// offSince reports whether a host of the operation is said to be off since this run began. The next run knows what to do then.
+// offSince reports whether a host of the operation is said to be off since this run began. The next run knows what to
+// do then.
 func (j *Job) offSince() bool {
 	hosts := []spec.Address{j.op.From, j.op.To}
 	if j.inst != nil {
@@ -29,10 +30,10 @@ func (j *Job) offSince() bool {
 	})
 }
 
-// destLost ends a migration whose destination died, once somebody says that it is off. Nothing runs there any more, so the source
-// tells where the guest belongs. If it never left, it goes on there, and what was to be made anew still is. Else it is recorded at
-// the dead destination, and evacuated like all that was there. It reports false when the destination answers, or alone has the
-// newest disks.
+// destLost ends a migration whose destination died, once somebody says that it is off. Nothing runs there any more, so
+// the source tells where the guest belongs. If it never left, it goes on there, and what was to be made anew still is.
+// Else it is recorded at the dead destination, and evacuated like all that was there. It reports false when the
+// destination answers, or alone has the newest disks.
 func (j *Job) destLost(ctx context.Context) (Outcome, bool) {
 	if j.op.Action != state.Migrate || !j.saidOff(j.op.To) {
 		return Outcome{}, false
@@ -49,7 +50,9 @@ func (j *Job) destLost(ctx context.Context) (Outcome, bool) {
 		if err := runAgain(ctx, j); err != nil && !silent(err) {
 			return Outcome{}, false
 		}
-		return Outcome{End: Undone, Err: fmt.Errorf("%s died on the way: %w", j.hostName(j.op.To), lost), Left: j.triedDisks()}, true
+		return Outcome{
+			End: Undone, Err: fmt.Errorf("%s died on the way: %w", j.hostName(j.op.To), lost), Left: j.triedDisks(),
+		}, true
 	}
 	if !j.inst.Pool.Shared || source != nil && !j.leaveForGood(ctx, source) {
 		return Outcome{}, false
@@ -67,13 +70,16 @@ func (j *Job) triedDisks() []state.Disk {
 	for _, token := range j.tries() {
 		disks = append(disks, slices.DeleteFunc(j.disksOf(token), func(d state.Disk) bool { return d.IsVolume() })...)
 		if !j.did("apart") {
-			disks = append(disks, state.Disk{Role: string(roleProbe), Path: path.Join(j.inst.Pool.Path, j.probe(token)), Format: "raw"})
+			disks = append(disks, state.Disk{
+				Role: string(roleProbe), Path: path.Join(j.inst.Pool.Path, j.probe(token)), Format: "raw",
+			})
 		}
 	}
 	return disks
 }
 
-// neverLeft reports that the guest belongs to the source: it runs there, or is off and was never seen to run at the destination.
+// neverLeft reports that the guest belongs to the source: it runs there, or is off and was never seen to run at the
+// destination.
 func (j *Job) neverLeft(source *hypervisor.Domain) bool {
 	switch sighting(*source) {
 	case On:
@@ -84,8 +90,9 @@ func (j *Job) neverLeft(source *hypervisor.Domain) bool {
 	return false
 }
 
-// leaveForGood removes what the source still has of a guest that may have run at the destination since: on its disks it can boot, but
-// the memory that is left here is older than they are. It reports false when something is still under way.
+// leaveForGood removes what the source still has of a guest that may have run at the destination since: on its disks it
+// can boot, but the memory that is left here is older than they are. It reports false when something is still under
+// way.
 func (j *Job) leaveForGood(ctx context.Context, source *hypervisor.Domain) bool {
 	if s := sighting(*source); s != Halted && s != Off {
 		return false

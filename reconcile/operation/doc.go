@@ -19,10 +19,10 @@
 // then find what they were meant for, or nothing:
 //
 //   - A late deletion finds its file gone, for nothing goes on before that is read back.
-//   - A late migration finds none of the files that it would fill, and hypervisors make none. While some are still being
-//     deleted, the config drive is what stops it: it goes first, and holds nothing that can't be made again.
+//   - A late migration finds none of the files that it would fill, and hypervisors make none. While some are still
+//     being deleted, the config drive is what stops it: it goes first, and holds nothing that can't be made again.
 //   - A late upload fills a file that nobody uses. The one exception is the config drive of a guest that arrived while
-//     its move was being undone: when it is found not to be whole it is filled once more, under the name that the guest has
-//     it by. What comes late then has the same bytes.
+//     its move was being undone: when it is found not to be whole it is filled once more, under the name that the guest
+//     has it by. What comes late then has the same bytes.
 //   - A late create leaves an empty file behind. Nothing deletes it unasked, and nothing else is ever called so.
 package operation

@@ -12,7 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// sight looks at one end of a migration. Unread comes with why. A domain that is known to be ours comes with its generation.
+// sight looks at one end of a migration. Unread comes with why. A domain that is known to be ours comes with its
+// generation.
 func (j *Job) sight(ctx context.Context, address spec.Address, most uint64) (s Sighting, generation uint64, err error) {
 	h, err := j.host(ctx, address)
 	if err != nil {
@@ -36,12 +37,14 @@ func (j *Job) sight(ctx context.Context, address spec.Address, most uint64) (s S
 
 // heldBy says why nothing can be done to a domain.
 func heldBy(domain, host string) string {
-	return fmt.Sprintf("something on %s has the lock of domain %s: a QEMU process that hangs, or, when there is none, a libvirtd that "+
-		"was killed while it started it (then: rm /run/libvirt/qemu/%s.xml there, and restart libvirtd)", host, domain, domain)
+	return fmt.Sprintf("something on %s has the lock of domain %s: a QEMU process that hangs, or, "+
+		"when there is none, a libvirtd that "+
+		"was killed while it started it (then: rm /run/libvirt/qemu/%s.xml there, and restart libvirtd)", host,
+		domain, domain)
 }
 
-// The reasons of a pause that a migration causes, as drivers name them. When post-copy failed, no end has all of the memory: such a guest is
-// resumed nowhere.
+// The reasons of a pause that a migration causes, as drivers name them. When post-copy failed, no end has all of the
+// memory: such a guest is resumed nowhere.
 const (
 	pauseMigration  = "migration"
 	pauseStartingUp = "starting_up"
@@ -55,7 +58,8 @@ func sighting(d hypervisor.Domain) Sighting {
 	switch {
 	case d.Power == hypervisor.PowerIncoming:
 		return Arriving
-	case d.Power == hypervisor.PowerPaused && d.PauseReason == pausePostcopyFailed: // newer libvirts keep its job, for somebody to recover it
+	case d.Power == hypervisor.PowerPaused && d.PauseReason == pausePostcopyFailed:
+		// newer libvirts keep its job, for somebody to recover it
 		return Strange
 	case d.Migrating:
 		return Leaving
@@ -98,7 +102,8 @@ func (j *Job) ends(ctx context.Context) (Verdict, error) {
 	if verdict != Freeze {
 		return verdict, nil
 	}
-	err = fmt.Errorf("%s is %s on %s and %s on %s", j.inst.Address, source, j.hostName(j.op.From), dest, j.hostName(j.op.To))
+	err = fmt.Errorf("%s is %s on %s and %s on %s", j.inst.Address, source, j.hostName(j.op.From), dest,
+		j.hostName(j.op.To))
 	if cause := errors.Join(sourceErr, destErr); cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}
@@ -128,7 +133,8 @@ func (j *Job) settle(ctx context.Context) (Verdict, error) {
 			moved = time.Now()
 			j.hurryFrom(ctx, s)
 		} else if time.Since(moved) > j.times.Patience {
-			return Freeze, fmt.Errorf("%w: half-way between %s and %s, and no migration runs", ErrFrozen, j.hostName(j.op.From), j.hostName(j.op.To))
+			return Freeze, fmt.Errorf("%w: half-way between %s and %s, and no migration runs",
+				ErrFrozen, j.hostName(j.op.From), j.hostName(j.op.To))
 		}
 		if err := j.wait(ctx, j.times.Poll); errors.Is(err, ErrAborted) {
 			j.abortMigration(ctx)

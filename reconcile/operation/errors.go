@@ -37,7 +37,9 @@ func silent(err error) bool {
 
 // elsewhere reports whether another host may do better.
 func elsewhere(err error) bool {
-	for _, final := range []error{ErrImage, ErrAborted, ErrAhead, ErrFrozen, ErrLost, ErrInvalid, hypervisor.ErrAborted} {
+	for _, final := range []error{
+		ErrImage, ErrAborted, ErrAhead, ErrFrozen, ErrLost, ErrInvalid, hypervisor.ErrAborted,
+	} {
 		if errors.Is(err, final) {
 			return false
 		}

@@ -10,13 +10,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What a guest's UEFI keeps, the list of what it boots first of all, is in a file beside its definition, and goes with that. In a cold
-// migration it is copied here: without it, a guest would not start whose loader isn't where firmware looks for one by itself. A live one
-// takes it along, and leaves the source's file there.
+// What a guest's UEFI keeps, the list of what it boots first of all, is in a file beside its definition, and goes with
+// that. In a cold migration it is copied here: without it, a guest would not start whose loader isn't where firmware
+// looks for one by itself. A live one takes it along, and leaves the source's file there.
 
 func firmwareStep() Step {
-	return Step{Name: "firmware", Does: "Of a guest with UEFI: copy what its firmware keeps, and compare what both ends read.",
-		Is: firmwareCopied, Do: copyFirmware}
+	return Step{
+		Name: "firmware", Does: "Of a guest with UEFI: copy what its firmware keeps, and compare what both ends read.",
+		Is: firmwareCopied, Do: copyFirmware,
+	}
 }
 
 func firmwareCopied(ctx context.Context, j *Job) (bool, error) {
@@ -44,14 +46,18 @@ func copyFirmware(ctx context.Context, j *Job) error {
 	if err != nil {
 		return err
 	}
-	if _, err := h.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(kept))}); err != nil {
+	if _, err := h.CreateVolume(ctx, pool,
+		hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(kept))}); err != nil {
 		return err
 	}
 	return h.UploadCompared(ctx, pool, name, bytes.NewReader(kept), int64(len(kept)), nil)
 }
 
 func leftFirmwareStep() Step {
-	return Step{Name: "firmware", Does: "Of a guest with UEFI: delete what its firmware has kept at the source, if that answers.", Do: dropLeftFirmware}
+	return Step{
+		Name: "firmware", Does: "Of a guest with UEFI: delete what its firmware has kept at the source, " +
+			"if that answers.", Do: dropLeftFirmware,
+	}
 }
 
 func dropLeftFirmware(ctx context.Context, j *Job) error {
@@ -59,8 +65,8 @@ func dropLeftFirmware(ctx context.Context, j *Job) error {
 	return ctx.Err()
 }
 
-// dropFirmware deletes what the instance's UEFI has kept on a host where the guest isn't. The file is called there as it is where the
-// guest is. One that stays harms nobody: a guest that comes there brings its own.
+// dropFirmware deletes what the instance's UEFI has kept on a host where the guest isn't. The file is called there as
+// it is where the guest is. One that stays harms nobody: a guest that comes there brings its own.
 func (j *Job) dropFirmware(ctx context.Context, address, guestIs spec.Address, most uint64) {
 	d, err := j.own(ctx, guestIs, most)
 	if err == nil && d != nil && d.NVRAM != "" {

@@ -10,7 +10,8 @@ import (
 // forgetSteps leave the guest alone and remove our stamp, so that it is nobody's afterwards.
 func forgetSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.", Is: forgotten, Do: nothing},
+		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.",
+			Is: forgotten, Do: nothing},
 		{Name: "unstamp", Does: "Remove the stamp.", Is: forgotten, Do: func(ctx context.Context, j *Job) error {
 			return j.act(ctx, j.inst.Host, func(h hypervisor.Host) error {
 				return h.SetStamp(ctx, j.inst.UUID, hypervisor.Stamp{})

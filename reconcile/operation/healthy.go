@@ -11,9 +11,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// healthyStep ends what interrupts one guest of several: the operation stays open meanwhile, so the next one isn't interrupted.
+// healthyStep ends what interrupts one guest of several: the operation stays open meanwhile, so the next one isn't
+// interrupted.
 func healthyStep() Step {
-	return Step{Name: "healthy", Does: "Watch it run for the update block's min_healthy_time, without a reboot.", Is: unwatched, Do: watchHealth}
+	return Step{
+		Name: "healthy", Does: "Watch it run for the update block's min_healthy_time, without a reboot.", Is: unwatched,
+		Do: watchHealth,
+	}
 }
 
 // unwatched: nobody said how long, the operation interrupts nobody, or the guest was off before.
@@ -21,8 +25,8 @@ func unwatched(_ context.Context, j *Job) (bool, error) {
 	return j.desired.HealthyTime(j.op.Block) == 0 || j.op.Action != state.Reboot && !j.did("was-on"), nil
 }
 
-// watchHealth fails when the guest stops running before its time, or reboots: then it crashes as it comes up, or soon after. A rebuilt one may
-// reboot once, as many images do when they first boot, and is watched from then on.
+// watchHealth fails when the guest stops running before its time, or reboots: then it crashes as it comes up, or soon
+// after. A rebuilt one may reboot once, as many images do when they first boot, and is watched from then on.
 func watchHealth(ctx context.Context, j *Job) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

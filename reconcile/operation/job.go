@@ -54,7 +54,8 @@ func NewJob(world *World, op state.Operation, resumed bool, aborted <-chan struc
 		wantedImage: st.WantedImage,
 		claims:      map[spec.Address]bool{}, begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{},
 	}
-	j.log = world.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action), "instance", string(op.Instance))
+	j.log = world.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
+		"instance", string(op.Instance))
 	if op.Instance == "" {
 		return j, nil
 	}
@@ -103,7 +104,8 @@ func instanceOf(st state.State, op state.Operation) (*state.Instance, error) {
 func rebuiltOf(op state.Operation, recorded *state.Instance) *state.Instance {
 	c, b := *recorded, op.Build
 	c.Name, c.UserData = b.Name, b.UserData
-	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.ImageDigest, b.ImageSource, b.ImageChecksum, b.ImageWritten
+	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.ImageDigest, b.ImageSource,
+		b.ImageChecksum, b.ImageWritten
 	if slices.Contains(op.Steps, "disks") {
 		c.Disks = b.Disks
 	}
@@ -168,9 +170,11 @@ func (j *Job) ensureClaim(ctx context.Context, address spec.Address, h hyperviso
 		return fmt.Errorf("%w: %w: %s belongs to fleet %q (cluster %s): takeover is a command of its own",
 			ErrForeign, hypervisor.ErrClaimed, j.hostName(address), claim.Fleet, claim.Cluster)
 	case claim.Epoch > j.op.Epoch:
-		return fmt.Errorf("%w: %s was claimed by epoch %d after %d", ErrLost, j.hostName(address), claim.Epoch, j.op.Epoch)
+		return fmt.Errorf("%w: %s was claimed by epoch %d after %d",
+			ErrLost, j.hostName(address), claim.Epoch, j.op.Epoch)
 	case claim.Epoch > j.world.Record.State().WorkedIn():
-		return fmt.Errorf("%w: epoch %d has worked on %s, and this record doesn't know of it: it is an old copy", ErrAhead, claim.Epoch, j.hostName(address))
+		return fmt.Errorf("%w: epoch %d has worked on %s, and this record doesn't know of it: it is an old copy",
+			ErrAhead, claim.Epoch, j.hostName(address))
 	case claim.Epoch == j.op.Epoch:
 		return nil
 	}
@@ -183,7 +187,9 @@ func (j *Job) ensureClaim(ctx context.Context, address spec.Address, h hyperviso
 	if err := j.sameMachine(ctx, address, h); err != nil {
 		return err
 	}
-	return h.SetClaim(ctx, hypervisor.Claim{Cluster: j.cluster, Fleet: j.fleet, Epoch: j.op.Epoch, Endpoint: j.world.Endpoint})
+	return h.SetClaim(ctx, hypervisor.Claim{
+		Cluster: j.cluster, Fleet: j.fleet, Epoch: j.op.Epoch, Endpoint: j.world.Endpoint,
+	})
 }
 
 // takeUp has the record know of this epoch before a host does. Only the first claim in an epoch finds that it doesn't.
@@ -206,7 +212,8 @@ func (j *Job) sameMachine(ctx context.Context, address spec.Address, h hyperviso
 		return err
 	}
 	if info.UUID != recorded.Inventory.UUID {
-		return fmt.Errorf("%w: %s answers as another machine: its UUID was %s and is %s", ErrForeign, j.hostName(address), recorded.Inventory.UUID, info.UUID)
+		return fmt.Errorf("%w: %s answers as another machine: its UUID was %s and is %s",
+			ErrForeign, j.hostName(address), recorded.Inventory.UUID, info.UUID)
 	}
 	return nil
 }
@@ -250,8 +257,8 @@ func (j *Job) waitFor(ctx context.Context, hints <-chan struct{}, d time.Duratio
 	}
 }
 
-// soon is when to look again at what is under way since then: at once in the beginning, for most of it is quick, and ever more
-// seldom. So little time passes between its end and our knowing of it, measured by what it took.
+// soon is when to look again at what is under way since then: at once in the beginning, for most of it is quick, and
+// ever more seldom. So little time passes between its end and our knowing of it, measured by what it took.
 func (j *Job) soon(since time.Time) time.Duration {
 	return min(j.times.Poll, max(j.times.Poll/50, time.Since(since)/20))
 }
@@ -278,7 +285,8 @@ func (j *Job) report(p planner.Progress) {
 // reportBytes tells how far the hypervisor is with what it copies.
 func (j *Job) reportBytes(what string, job hypervisor.Job) {
 	j.report(planner.Progress{
-		Step: what, Done: job.BytesDone, Total: job.BytesTotal, Remaining: job.BytesRemaining, Rate: job.BytesPerSecond, DirtyRate: job.DirtyRate,
+		Step: what, Done: job.BytesDone, Total: job.BytesTotal, Remaining: job.BytesRemaining, Rate: job.BytesPerSecond,
+		DirtyRate: job.DirtyRate,
 	})
 }
 

@@ -13,8 +13,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Label says what a file is that no domain tells of: a snapshot, the images of a shelved instance, a volume. It is written beside that one,
-// and a lost record is rebuilt from it. An image has none before it is whole, and none when an instance has come back from it.
+// Label says what a file is that no domain tells of: a snapshot, the images of a shelved instance, a volume. It is
+// written beside that one, and a lost record is rebuilt from it. An image has none before it is whole, and none when an
+// instance has come back from it.
 type Label struct {
 	Cluster  string              `json:"cluster"`
 	Fleet    string              `json:"fleet"`
@@ -22,8 +23,8 @@ type Label struct {
 	Snapshot *state.DiskSnapshot `json:"snapshot,omitempty"`
 	Shelved  *state.Shelved      `json:"shelved,omitempty"`
 	Volume   *state.Volume       `json:"volume,omitempty"` // but for its size and who has it: these change
-	// Returning: the instance is coming back from the images. If any host has a domain of it, its guest may have written what they
-	// don't have.
+	// Returning: the instance is coming back from the images. If any host has a domain of it, its guest may have
+	// written what they don't have.
 	Returning bool `json:"returning,omitempty"`
 }
 
@@ -75,8 +76,8 @@ func (l Label) Files() []string {
 	return names
 }
 
-// Name returns the name of the label's file. When the image was made has no part in it, for the record finds that out last, nor has where: a
-// volume moves with its instance.
+// Name returns the name of the label's file. When the image was made has no part in it, for the record finds that out
+// last, nor has where: a volume moves with its instance.
 func (l Label) Name() string {
 	l.Machine = ""
 	text, _ := json.Marshal(l.madeAt(func(time.Time) time.Time { return time.Time{} }))
@@ -98,7 +99,8 @@ func (l Label) madeAt(at func(time.Time) time.Time) Label {
 
 // Write makes the label in the pool of its files, in place of what is there.
 func (l Label) Write(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool) error {
-	seconds := func(at time.Time) time.Time { return at.UTC().Truncate(time.Second) } // which always take as many letters
+	// which always take as many letters
+	seconds := func(at time.Time) time.Time { return at.UTC().Truncate(time.Second) }
 	text, err := json.MarshalIndent(l.madeAt(seconds), "", "  ")
 	if err != nil {
 		return fmt.Errorf("label of %s: %w", l.Files()[0], err)

@@ -47,8 +47,8 @@ func labelVolume(ctx context.Context, j *Job) error {
 	return VolumeLabel(j.world.Record.State(), &v).Write(ctx, h, portPool(v.Pool))
 }
 
-// labelReturning writes beside the images that their instance comes back, before anything can write to them or to copies: from then on
-// its domain says what is newest.
+// labelReturning writes beside the images that their instance comes back, before anything can write to them or to
+// copies: from then on its domain says what is newest.
 func labelReturning(ctx context.Context, j *Job) error {
 	return j.atImages(ctx, func(h hypervisor.Host, s *state.Shelved) error {
 		l := ShelvedLabel(j.world.Record.State(), s)
@@ -57,8 +57,8 @@ func labelReturning(ctx context.Context, j *Job) error {
 	})
 }
 
-// unlabel deletes the label of images from which an instance came back. Where they are on another host that doesn't answer now, their
-// label goes with the next housekeeping, for they are in the trash then.
+// unlabel deletes the label of images from which an instance came back. Where they are on another host that doesn't
+// answer now, their label goes with the next housekeeping, for they are in the trash then.
 func unlabel(ctx context.Context, j *Job) error {
 	err := j.atImages(ctx, func(h hypervisor.Host, s *state.Shelved) error {
 		return disk.DropLabels(ctx, h, portPool(s.Pool), Label{Shelved: s}.Files()[0])

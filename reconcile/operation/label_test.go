@@ -10,18 +10,24 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// TestLabels: what a label says is read as it was written, and its name only changes with what a lost record would need.
+// TestLabels: what a label says is read as it was written, and its name only changes with what a lost record would
+// need.
 func TestLabels(t *testing.T) {
-	host, err := sim.New(sim.Options{}).Open(t.Context(), hypervisor.Target{Name: "a", URI: "sim://a", DiskMiB: 1 << 20})
+	host, err := sim.New(sim.Options{}).Open(t.Context(),
+		hypervisor.Target{Name: "a", URI: "sim://a", DiskMiB: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
 	at := time.Unix(1e9, 0).UTC()
 	snapshot := state.DiskSnapshot{Address: "snapshot.s", Disk: state.Disk{Path: "/p/np-s.qcow2"}, At: at}
-	shelved := state.Shelved{Instance: state.Instance{Address: "instance.a"}, Images: []state.DiskImage{{Disk: state.Disk{Path: "/p/np-a.qcow2"}}}, At: at}
+	shelved := state.Shelved{
+		Instance: state.Instance{Address: "instance.a"},
+		Images:   []state.DiskImage{{Disk: state.Disk{Path: "/p/np-a.qcow2"}}}, At: at,
+	}
 	volume := state.Volume{Address: "volume.v", Path: "/p/np-v.qcow2"}
 	for _, l := range []Label{
-		SnapshotLabel(state.State{ClusterID: "c"}, &snapshot), ShelvedLabel(state.State{ClusterID: "c"}, &shelved), VolumeLabel(state.State{ClusterID: "c"}, &volume),
+		SnapshotLabel(state.State{ClusterID: "c"}, &snapshot), ShelvedLabel(state.State{ClusterID: "c"}, &shelved),
+		VolumeLabel(state.State{ClusterID: "c"}, &volume),
 	} {
 		pool := hypervisor.Pool{Path: "/p", Shared: true}
 		if err := l.Write(t.Context(), host, pool); err != nil {
@@ -36,7 +42,8 @@ func TestLabels(t *testing.T) {
 	grown.Bytes, grown.Instance, grown.Host = 1<<30, "instance.a", "host.b"
 	renamed.Address = "volume.w"
 	var st state.State
-	if SnapshotLabel(st, &snapshot).Name() != SnapshotLabel(st, &later).Name() || VolumeLabel(st, &volume).Name() != VolumeLabel(st, &grown).Name() {
+	if SnapshotLabel(st, &snapshot).Name() != SnapshotLabel(st, &later).Name() ||
+		VolumeLabel(st, &volume).Name() != VolumeLabel(st, &grown).Name() {
 		t.Error("a label has another name though it says the same")
 	}
 	if VolumeLabel(st, &volume).Name() == VolumeLabel(st, &renamed).Name() {

@@ -18,13 +18,16 @@ func liveSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Read both hosts' claims and look at both ends.", Is: movable, Do: nothing},
 		apartStep(),
-		{Name: "prepare", Does: "For a local pool: make the backing image, and under new names empty overlays and the config drive, at the destination.",
+		{Name: "prepare", Does: "For a local pool: make the backing image, and under new names empty overlays and " +
+			"the config drive, at the destination.",
 			Is: prepared, Do: prepare, Undo: dropPrepared},
 		guardStep(),
-		{Name: "migrate", Does: "Move it, with the next generation in the destination's stamp; look at both ends until it is settled.",
+		{Name: "migrate", Does: "Move it, with the next generation in the destination's stamp; " +
+			"look at both ends until it is settled.",
 			Do: migrate, Undo: backHome},
-		{Name: state.StepMoved, Does: "Read back that it is at the destination and gone from the source, and commit that.",
-			Do: arrive, Committed: true, Final: true},
+		{Name: state.StepMoved,
+			Does: "Read back that it is at the destination and gone from the source, and commit that.",
+			Do:   arrive, Committed: true, Final: true},
 		{Name: "clean", Does: "For a local pool: delete the source's copies.", Do: cleanSource},
 		leftFirmwareStep(),
 		unguardStep(),
@@ -33,7 +36,8 @@ func liveSteps() []Step {
 
 func movable(ctx context.Context, j *Job) (bool, error) {
 	if j.op.From != j.inst.Host {
-		return false, fmt.Errorf("%w: %s is on %s, not on %s", ErrInvalid, j.inst.Address, j.hostName(j.inst.Host), j.hostName(j.op.From))
+		return false, fmt.Errorf("%w: %s is on %s, not on %s", ErrInvalid, j.inst.Address, j.hostName(j.inst.Host),
+			j.hostName(j.op.From))
 	}
 	if _, err := j.claimed(ctx, j.op.From); err != nil {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err) // no other destination will help
@@ -49,8 +53,8 @@ func movable(ctx context.Context, j *Job) (bool, error) {
 }
 
 // prepared reports that nothing is to be made at the destination: the storage is shared, or the
-// guest is on its way or there already, even if it went off there since. What somebody started at the source again is moved
-// anew.
+// guest is on its way or there already, even if it went off there since. What somebody started at the source again is
+// moved anew.
 func prepared(ctx context.Context, j *Job) (bool, error) {
 	if j.inst.Pool.Shared || j.did("moved") {
 		return true, nil
@@ -83,8 +87,8 @@ func prepare(ctx context.Context, j *Job) error {
 	})
 }
 
-// dropPrepared removes the destination's files, unless the guest is there. What an earlier version made has the source's
-// names and stays: it might be the source's.
+// dropPrepared removes the destination's files, unless the guest is there. What an earlier version made has the
+// source's names and stays: it might be the source's.
 func dropPrepared(ctx context.Context, j *Job) error {
 	if j.inst.Pool.Shared || len(j.tries()) == 0 {
 		return nil
@@ -144,7 +148,8 @@ func migrate(ctx context.Context, j *Job) error {
 	}
 }
 
-// certain makes a silent error an ordinary one: both ends have answered since, so it isn't in doubt any more what is there.
+// certain makes a silent error an ordinary one: both ends have answered since, so it isn't in doubt any more what is
+// there.
 func certain(err error) error {
 	if silent(err) {
 		return errors.New(err.Error())
@@ -184,7 +189,8 @@ func (j *Job) moveLive(ctx context.Context) error {
 	return err
 }
 
-// watchMigration asks the hypervisor to abort a migration that somebody wants to end, and hurries one that takes too long, until it is done.
+// watchMigration asks the hypervisor to abort a migration that somebody wants to end, and hurries one that takes too
+// long, until it is done.
 func (j *Job) watchMigration(ctx context.Context, h hypervisor.Host, s *stall, done <-chan struct{}) {
 	tick := time.NewTicker(s.every())
 	defer tick.Stop()
@@ -282,7 +288,8 @@ func arrive(ctx context.Context, j *Job) error {
 		return fmt.Errorf("%w: %s is not on %s after its migration", ErrFrozen, j.inst.Address, j.hostName(j.op.To))
 	}
 	if !j.hasDisksThere(d) {
-		return fmt.Errorf("%w: %s is on %s with other disks than were made for it", ErrFrozen, j.inst.Address, j.hostName(j.op.To))
+		return fmt.Errorf("%w: %s is on %s with other disks than were made for it",
+			ErrFrozen, j.inst.Address, j.hostName(j.op.To))
 	}
 	source, err := j.own(ctx, j.op.From, j.inst.Generation)
 	if err != nil || source == nil {

@@ -77,14 +77,17 @@ func (j *Job) disksOf(token string) []state.Disk {
 		if d.IsVolume() {
 			continue
 		}
-		d.Path = path.Join(j.inst.Pool.Path, disk.MovedName(j.inst.UUID, hypervisor.DiskRole(d.Role), j.inst.Generation+1, token, d.Format))
+		d.Path = path.Join(j.inst.Pool.Path,
+			disk.MovedName(j.inst.UUID, hypervisor.DiskRole(d.Role), j.inst.Generation+1, token, d.Format))
 	}
 	return disks
 }
 
 // hasDisksThere reports whether a domain has the disks that the latest try made.
 func (j *Job) hasDisksThere(d *hypervisor.Domain) bool {
-	return len(j.tries()) == 0 || !slices.ContainsFunc(j.disksThere(), func(want state.Disk) bool { return !slices.Contains(d.Disks, want.Path) })
+	return len(j.tries()) == 0 || !slices.ContainsFunc(j.disksThere(), func(want state.Disk) bool {
+		return !slices.Contains(d.Disks, want.Path)
+	})
 }
 
 // dropTries deletes what the tries made at the destination, but for the latest keep of them.

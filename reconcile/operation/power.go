@@ -43,8 +43,8 @@ func (j *Job) shutdown(ctx context.Context) error {
 	}
 }
 
-// changes has something whenever the host says that the instance's domain may have changed. Such hints can be lost, and a host may give none:
-// they only make the next look come sooner.
+// changes has something whenever the host says that the instance's domain may have changed. Such hints can be lost, and
+// a host may give none: they only make the next look come sooner.
 func (j *Job) changes(ctx context.Context, address spec.Address) <-chan struct{} {
 	return j.listen(ctx, address, func(hypervisor.Event) {})
 }
@@ -76,8 +76,8 @@ func (j *Job) listen(ctx context.Context, address spec.Address, heard func(hyper
 	return hints
 }
 
-// cutHere cuts the power of a guest that should have shut down, and has the history say so. A hard reboot asks for nothing
-// else, so there it isn't said.
+// cutHere cuts the power of a guest that should have shut down, and has the history say so. A hard reboot asks for
+// nothing else, so there it isn't said.
 func cutHere(ctx context.Context, j *Job) error {
 	if j.op.Kind != state.Hard && j.op.Phase != state.Revoking && !j.did(state.StepForced) {
 		j.log.Warn("it didn't shut down in time: its power is cut", "after", j.inst.ShutdownTimeout)
@@ -97,14 +97,17 @@ func (j *Job) cut(ctx context.Context, address spec.Address, most uint64) error 
 		if err != nil || d == nil || !d.Power.Active() {
 			return err
 		}
-		if err := j.act(ctx, address, func(h hypervisor.Host) error { return h.DestroyDomain(ctx, j.inst.UUID) }); err != nil {
+		if err := j.act(ctx, address, func(h hypervisor.Host) error {
+			return h.DestroyDomain(ctx, j.inst.UUID)
+		}); err != nil {
 			return err
 		}
 		if off.IsZero() {
 			off = time.Now()
 		}
 		if time.Now().After(deadline) {
-			err := fmt.Errorf("%s is still active on %s, %s after its power was cut", d.Name, j.hostName(address), j.times.Off)
+			err := fmt.Errorf("%s is still active on %s, %s after its power was cut",
+				d.Name, j.hostName(address), j.times.Off)
 			if d.Held {
 				err = fmt.Errorf("%w: %s", err, heldBy(d.Name, j.hostName(address)))
 			}

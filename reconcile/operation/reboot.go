@@ -11,7 +11,10 @@ import (
 func rebootSteps(end ...Step) []Step {
 	begin := []Step{look(), wasOn()}
 	return append(append(begin, end...),
-		Step{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce, Do: cutHere, Committed: true},
+		Step{
+			Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.",
+			Is: endedOnce, Do: cutHere, Committed: true,
+		},
 		Step{Name: "redefine", Does: "Rebuild the definition.", Is: keepsDefinition, Do: define},
 		Step{Name: "start", Does: "Verify leadership, then start by UUID.", Is: is(hypervisor.PowerRunning), Do: start},
 		Step{Name: "verify", Does: "Read back that it runs.", Is: is(hypervisor.PowerRunning), Do: verifyRuns},

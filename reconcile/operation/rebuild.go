@@ -17,18 +17,22 @@ import (
 func rebuildSteps() []Step {
 	return []Step{
 		look(),
-		{Name: "image", Does: "Bring the image into the host's pool, once. The guest runs on.", Is: replacementsMade, Do: imageAnew},
+		{Name: "image", Does: "Bring the image into the host's pool, once. The guest runs on.", Is: replacementsMade,
+			Do: imageAnew},
 		{Name: "disks", Does: "Make a new root overlay and config drive, under names of their own.",
 			Is: replacementsMade, Do: makeReplacements, Undo: dropReplacements, Committed: true},
 		wasOn(),
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: endedOnce,
 			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce, Do: cutHere, Committed: true},
-		{Name: "define", Does: "Define the domain with the new disks, and commit that.", Is: isDefined, Do: define, Undo: defineAsBefore, Committed: true},
+		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce,
+			Do: cutHere, Committed: true},
+		{Name: "define", Does: "Define the domain with the new disks, and commit that.", Is: isDefined, Do: define,
+			Undo: defineAsBefore, Committed: true},
 		{Name: "start", Does: "Verify leadership and start it, when it ran before.", Is: runsAnew, Do: start},
 		healthyStep(),
-		{Name: "booted", Does: "Read back that it runs on the new disks, and commit that: the old root disk is trash now.",
-			Do: verifyAnew, Committed: true, Final: true},
+		{Name: "booted",
+			Does: "Read back that it runs on the new disks, and commit that: the old root disk is trash now.",
+			Do:   verifyAnew, Committed: true, Final: true},
 		{Name: "clean", Does: "Delete the old config drive: it holds nothing of the guest's.", Do: dropConfigBefore},
 	}
 }
@@ -50,8 +54,8 @@ func imageAnew(ctx context.Context, j *Job) error {
 	return nil
 }
 
-// freshDisk begins a try with a disk that stands on the image. What an earlier run began is dropped first, and its names are not used
-// again.
+// freshDisk begins a try with a disk that stands on the image. What an earlier run began is dropped first, and its
+// names are not used again.
 func (j *Job) freshDisk(ctx context.Context, role hypervisor.DiskRole, size int64) (state.Disk, error) {
 	if err := dropReplacements(ctx, j); err != nil {
 		return state.Disk{}, err
@@ -93,7 +97,8 @@ func makeReplacements(ctx context.Context, j *Job) error {
 	return nil
 }
 
-// replaceDisks puts fresh disks in the place of those with their roles; a config drive that isn't wanted any more is left out.
+// replaceDisks puts fresh disks in the place of those with their roles; a config drive that isn't wanted any more is
+// left out.
 func replaceDisks(have, fresh []state.Disk) []state.Disk {
 	var disks []state.Disk
 	for _, d := range have {
@@ -144,8 +149,8 @@ func (j *Job) before() (*state.Instance, error) {
 	return in, nil
 }
 
-// onReplacements reports whether a domain has the disks that the operation gives it: those that a try made or a resize kept, or no
-// rescue disk any more.
+// onReplacements reports whether a domain has the disks that the operation gives it: those that a try made or a resize
+// kept, or no rescue disk any more.
 func (j *Job) onReplacements(d *hypervisor.Domain) bool {
 	switch j.op.Action {
 	case state.Unrescue:
@@ -154,7 +159,9 @@ func (j *Job) onReplacements(d *hypervisor.Domain) bool {
 		return slices.Contains(d.Disks, j.inst.Disks[0].Path)
 	}
 	return slices.ContainsFunc(d.Disks, func(file string) bool {
-		return slices.ContainsFunc(j.tries(), func(token string) bool { return strings.Contains(path.Base(file), "-"+token+".") })
+		return slices.ContainsFunc(j.tries(), func(token string) bool {
+			return strings.Contains(path.Base(file), "-"+token+".")
+		})
 	})
 }
 

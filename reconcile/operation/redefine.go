@@ -12,7 +12,8 @@ import (
 func redefineSteps() []Step {
 	return []Step{
 		look(),
-		{Name: "define", Does: "Replace the persistent definition; the old one survives a refusal.", Is: hasGeneration, Do: define},
+		{Name: "define", Does: "Replace the persistent definition; the old one survives a refusal.",
+			Is: hasGeneration, Do: define},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 		replugStep(),
 	}

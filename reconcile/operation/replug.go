@@ -9,11 +9,14 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// replugStep follows a new definition: it has the guest's NICs in other networks perhaps. There is nothing to undo, for the definition
-// that the guest had is gone by then.
+// replugStep follows a new definition: it has the guest's NICs in other networks perhaps. There is nothing to undo, for
+// the definition that the guest had is gone by then.
 func replugStep() Step {
-	return Step{Name: "replug", Does: "Plug the NICs of a running guest in where its definition has them. What the host refuses comes with the next start.",
-		Is: isReplugged, Do: replug}
+	return Step{
+		Name: "replug", Does: "Plug the NICs of a running guest in where its definition has them. " +
+			"What the host refuses comes with the next start.",
+		Is: isReplugged, Do: replug,
+	}
 }
 
 func isReplugged(ctx context.Context, j *Job) (bool, error) {
@@ -44,8 +47,10 @@ func replug(ctx context.Context, j *Job) error {
 	}
 	for _, nic := range wrong {
 		err := j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.PlugNIC(ctx, j.inst.UUID, nic) })
-		if errors.Is(err, hypervisor.ErrRefused) || errors.Is(err, hypervisor.ErrUnsupported) || errors.Is(err, hypervisor.ErrNotFound) {
-			j.log.Info("a NIC is plugged in elsewhere from the next start", "instance", string(j.inst.Address), "mac", nic.MAC, "source", nic.Source, "error", err)
+		if errors.Is(err, hypervisor.ErrRefused) || errors.Is(err, hypervisor.ErrUnsupported) ||
+			errors.Is(err, hypervisor.ErrNotFound) {
+			j.log.Info("a NIC is plugged in elsewhere from the next start", "instance", string(j.inst.Address),
+				"mac", nic.MAC, "source", nic.Source, "error", err)
 			continue
 		}
 		if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// A domain's stamp has the id of the last request that something was done to it for. Whoever defines a domain writes it with the rest;
-// what changes no definition notes it here.
+// A domain's stamp has the id of the last request that something was done to it for. Whoever defines a domain writes it
+// with the rest; what changes no definition notes it here.
 
 // lookAndNote is look, and notes the request.
 func lookAndNote() Step {
@@ -45,8 +45,8 @@ func awake() Step {
 		}}
 }
 
-// note writes the request's id into the stamp of a domain that was just read, and leaves the rest of it as it is. A host that refuses doesn't
-// keep anybody from anything: it is for people to read.
+// note writes the request's id into the stamp of a domain that was just read, and leaves the rest of it as it is. A
+// host that refuses doesn't keep anybody from anything: it is for people to read.
 func (j *Job) note(ctx context.Context, d *hypervisor.Domain) error {
 	if d.Stamp.Request == j.op.Request {
 		return nil

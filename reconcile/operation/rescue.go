@@ -9,19 +9,21 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// rescueSteps have an instance boot from a fresh disk, with its own disks beside it. They go as a rebuild does: until the guest
-// runs on the rescue disk it can go back. What its own disks hold is never touched.
+// rescueSteps have an instance boot from a fresh disk, with its own disks beside it. They go as a rebuild does: until
+// the guest runs on the rescue disk it can go back. What its own disks hold is never touched.
 func rescueSteps() []Step {
 	return append([]Step{
 		look(),
-		{Name: "image", Does: "Bring the rescue image into the host's pool, once. The guest runs on.", Is: replacementsMade, Do: rescueImage},
+		{Name: "image", Does: "Bring the rescue image into the host's pool, once. The guest runs on.",
+			Is: replacementsMade, Do: rescueImage},
 		{Name: "disks", Does: "Make the rescue disk, under a name of its own.",
 			Is: replacementsMade, Do: makeRescueDisk, Undo: dropReplacements, Committed: true},
 	}, exchangeSteps("Define the domain with the rescue disk before its own, and commit that.",
 		"Read back that it runs on the rescue disk, and commit that.")...)
 }
 
-// unrescueSteps have a rescued instance boot from its own root disk again. The end of the operation makes the rescue disk trash.
+// unrescueSteps have a rescued instance boot from its own root disk again. The end of the operation makes the rescue
+// disk trash.
 func unrescueSteps() []Step {
 	return append([]Step{look()},
 		exchangeSteps("Define the domain with its own disks only, and commit that.",
@@ -34,7 +36,8 @@ func exchangeSteps(defines, verifies string) []Step {
 		wasOn(),
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: endedOnce,
 			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce, Do: cutHere, Committed: true},
+		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce,
+			Do: cutHere, Committed: true},
 		{Name: "define", Does: defines, Is: isDefined, Do: define, Undo: defineAsBefore, Committed: true},
 		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: runsOther, Do: start},
 		{Name: "booted", Does: verifies, Do: verifyOther, Committed: true, Final: true},

@@ -12,18 +12,23 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// resizeSteps give a guest another size on its host, switched off for it. When that fails it runs again with the size that
-// it had; only disks that were grown stay so.
+// resizeSteps give a guest another size on its host, switched off for it. When that fails it runs again with the size
+// that it had; only disks that were grown stay so.
 func resizeSteps() []Step {
 	return []Step{
 		look(),
-		{Name: "was-on", Does: "Commit that the guest ran, when it did, so that it runs again whatever happens.", Is: mayEnd, Do: nothing, Undo: runAgain},
+		{Name: "was-on", Does: "Commit that the guest ran, when it did, so that it runs again whatever happens.",
+			Is: mayEnd, Do: nothing, Undo: runAgain},
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: endedOnce,
 			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce, Do: cutHere, Committed: true},
-		{Name: "grow", Does: "Grow disks, having committed that; make those that are new.", Is: resizedOnce, Do: growDisks, Undo: dropNewDisks},
-		{Name: "define", Does: "Define it with its new size, and commit that.", Is: resizedOnce, Do: defineResized, Undo: define, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID, when it ran before.", Is: runsAgain, Do: start, Undo: endResized},
+		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce,
+			Do: cutHere, Committed: true},
+		{Name: "grow", Does: "Grow disks, having committed that; make those that are new.", Is: resizedOnce,
+			Do: growDisks, Undo: dropNewDisks},
+		{Name: "define", Does: "Define it with its new size, and commit that.", Is: resizedOnce, Do: defineResized,
+			Undo: define, Committed: true},
+		{Name: "start", Does: "Verify leadership, then start by UUID, when it ran before.", Is: runsAgain, Do: start,
+			Undo: endResized},
 		{Name: "verify", Does: "Read back that it runs.", Is: runsAgain, Do: verifyRuns},
 		healthyStep(),
 	}
@@ -129,12 +134,16 @@ type diskSize struct {
 
 func (j *Job) sizes() []diskSize {
 	s := j.op.Size
-	return []diskSize{{hypervisor.DiskRoot, s.DiskMiB}, {hypervisor.DiskEphemeral, s.EphemeralMiB}, {hypervisor.DiskSwap, s.SwapMiB}}
+	return []diskSize{
+		{hypervisor.DiskRoot, s.DiskMiB}, {hypervisor.DiskEphemeral, s.EphemeralMiB}, {hypervisor.DiskSwap, s.SwapMiB},
+	}
 }
 
 // lacksDisks reports whether the new size has disks that the old one had not.
 func (j *Job) lacksDisks() bool {
-	return slices.ContainsFunc(j.sizes(), func(want diskSize) bool { return want.mib > 0 && len(j.disks(want.role)) == 0 })
+	return slices.ContainsFunc(j.sizes(), func(want diskSize) bool {
+		return want.mib > 0 && len(j.disks(want.role)) == 0
+	})
 }
 
 // addedDisk is the record of a disk that a resize adds, under a name that no file had before.
@@ -146,7 +155,9 @@ func (j *Job) addedDisk(role hypervisor.DiskRole, bytes int64) state.Disk {
 
 // beforeConfig is where a disk is added: the others keep their places.
 func beforeConfig(disks []state.Disk) int {
-	if at := slices.IndexFunc(disks, func(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) }); at >= 0 {
+	if at := slices.IndexFunc(disks, func(d state.Disk) bool {
+		return d.Role == string(hypervisor.DiskConfig)
+	}); at >= 0 {
 		return at
 	}
 	return len(disks)

@@ -9,14 +9,17 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// hotResizeSteps give a guest more of what it has while it runs. What it was given can't be taken away from it: when this fails, the
-// record counts it, and a later resize goes on from there.
+// hotResizeSteps give a guest more of what it has while it runs. What it was given can't be taken away from it: when
+// this fails, the record counts it, and a later resize goes on from there.
 func hotResizeSteps() []Step {
 	return []Step{
 		look(),
-		{Name: "plug", Does: "Plug in vCPUs and memory, having committed that. A guest that went off has them from its next start.", Is: resizedOnce, Do: plugMore},
+		{Name: "plug",
+			Does: "Plug in vCPUs and memory, having committed that. A guest that went off has them from its " +
+				"next start.", Is: resizedOnce, Do: plugMore},
 		{Name: "grow", Does: "Grow disks under the guest, having committed that.", Is: resizedOnce, Do: growDisks},
-		{Name: "define", Does: "Define it with its new size for its next start, and commit that.", Is: resizedOnce, Do: defineResized, Undo: redefineAsBefore, Committed: true},
+		{Name: "define", Does: "Define it with its new size for its next start, and commit that.", Is: resizedOnce,
+			Do: defineResized, Undo: redefineAsBefore, Committed: true},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restampResized},
 	}
 }
@@ -36,7 +39,9 @@ func plugMore(ctx context.Context, j *Job) error {
 		}
 	}
 	size := j.resized().Nominal()
-	err = j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.GrowDomain(ctx, j.inst.UUID, size.VCPUs, size.MemoryMiB) })
+	err = j.act(ctx, j.inst.Host, func(h hypervisor.Host) error {
+		return h.GrowDomain(ctx, j.inst.UUID, size.VCPUs, size.MemoryMiB)
+	})
 	if err != nil && first && !silent(err) { // nothing was asked for before that may still come
 		return errors.Join(err, j.noteRefused(ctx))
 	}

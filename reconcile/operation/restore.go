@@ -9,7 +9,8 @@ import (
 // missing from its host.
 func restoreSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.", Is: nothingForeign, Do: nothing},
+		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
+			Is: nothingForeign, Do: nothing},
 		{Name: "disks", Does: "Check that every recorded disk is there.", Is: allDisks, Do: disksMissing},
 		{Name: "define", Does: "Define the domain with its stamp, and commit that it is defined.",
 			Is: isDefined, Do: define, Undo: removeHere, Committed: true},

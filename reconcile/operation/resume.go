@@ -11,7 +11,8 @@ import (
 func resumeSteps() []Step {
 	return []Step{
 		lookAndNote(),
-		{Name: "resume", Does: "Let the vCPUs run; a suspended guest is restored.", Is: is(hypervisor.PowerRunning), Do: resume},
+		{Name: "resume", Does: "Let the vCPUs run; a suspended guest is restored.", Is: is(hypervisor.PowerRunning),
+			Do: resume},
 		awake(),
 	}
 }

@@ -104,7 +104,9 @@ func (j *Job) result() *state.Instance {
 		return &r
 	case state.Terminate:
 		r := *j.inst
-		r.Disks = slices.DeleteFunc(j.disks(), func(d state.Disk) bool { return d.Role == string(hypervisor.DiskConfig) || d.IsVolume() })
+		r.Disks = slices.DeleteFunc(j.disks(), func(d state.Disk) bool {
+			return d.Role == string(hypervisor.DiskConfig) || d.IsVolume()
+		})
 		return &r
 	}
 	return nil
@@ -177,7 +179,8 @@ func (j *Job) patiently(ctx context.Context, f func() error) error {
 	deadline := time.Now().Add(j.times.Patience)
 	for pause := first; ; pause = min(2*pause, most) {
 		err := f()
-		if err == nil || ctx.Err() != nil || !silent(err) || errors.Is(err, ErrFrozen) || time.Now().After(deadline) || j.offSince() {
+		if err == nil || ctx.Err() != nil || !silent(err) || errors.Is(err, ErrFrozen) || time.Now().After(deadline) ||
+			j.offSince() {
 			return err
 		}
 		j.log.Info("asking again", "error", err, "in", pause)
@@ -216,7 +219,10 @@ func (j *Job) fail(ctx context.Context, seq Sequence, n int, cause error) Outcom
 	case j.pastReturn(reached) && j.wasUndoing() == nil:
 		return Outcome{End: Parked, Err: cause}
 	case silent(cause) && j.onDeadHost():
-		return Outcome{End: Undone, Err: fmt.Errorf("%s is said to be off: %w", j.hostName(j.inst.Host), cause), Left: j.leftHere()}
+		return Outcome{
+			End: Undone, Err: fmt.Errorf("%s is said to be off: %w", j.hostName(j.inst.Host), cause),
+			Left: j.leftHere(),
+		}
 	case !undoable(reached) && silent(cause) && j.touched(reached):
 		return Outcome{End: Parked, Err: cause}
 	}
@@ -226,19 +232,23 @@ func (j *Job) fail(ctx context.Context, seq Sequence, n int, cause error) Outcom
 	return j.undo(ctx, seq, reached, cause)
 }
 
-// UndoingStep begins the step that is committed before a create, a resize or an exchange of disks is undone; the cause follows.
+// UndoingStep begins the step that is committed before a create, a resize or an exchange of disks is undone; the cause
+// follows.
 const UndoingStep = "undoing: "
 
-// noteUndoing commits that a create, a resize or an exchange of disks is being undone. Whoever takes it over must not go forward
-// again: a deletion that arrives late would hit new disks of the same names, and what a resize defined may be gone.
+// noteUndoing commits that a create, a resize or an exchange of disks is being undone. Whoever takes it over must not
+// go forward again: a deletion that arrives late would hit new disks of the same names, and what a resize defined may
+// be gone.
 func (j *Job) noteUndoing(ctx context.Context, cause error) error {
-	if j.op.Action != state.Create && j.op.Action != state.Resize && !j.op.Action.ExchangesDisks() || j.op.Phase == state.Revoking || j.wasUndoing() != nil {
+	if j.op.Action != state.Create && j.op.Action != state.Resize && !j.op.Action.ExchangesDisks() ||
+		j.op.Phase == state.Revoking || j.wasUndoing() != nil {
 		return nil
 	}
 	return j.record(ctx, UndoingStep+cause.Error())
 }
 
-// wasUndoing returns why a create, a resize or an exchange of disks was being undone when its last run ended, nil when it wasn't.
+// wasUndoing returns why a create, a resize or an exchange of disks was being undone when its last run ended, nil when
+// it wasn't.
 func (j *Job) wasUndoing() error {
 	for _, step := range j.op.Steps {
 		if cause, ok := strings.CutPrefix(step, UndoingStep); ok {

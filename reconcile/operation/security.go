@@ -34,7 +34,10 @@ func filterOf(inst *state.Instance, n state.NIC) (*hypervisor.Filter, error) {
 
 // filterRules are a rule of each family that it is about.
 func filterRules(r spec.SecurityRule) []hypervisor.FilterRule {
-	one := hypervisor.FilterRule{Out: r.Direction == spec.Egress, Protocol: r.Protocol, FirstPort: r.FirstPort, LastPort: r.LastPort, Peer: r.CIDR}
+	one := hypervisor.FilterRule{
+		Out: r.Direction == spec.Egress, Protocol: r.Protocol, FirstPort: r.FirstPort,
+		LastPort: r.LastPort, Peer: r.CIDR,
+	}
 	six := one
 	six.IPv6 = true
 	switch peer, err := netip.ParsePrefix(r.CIDR); {
@@ -48,8 +51,11 @@ func filterRules(r spec.SecurityRule) []hypervisor.FilterRule {
 
 // guardStep has the destination of a live migration know what may pass the guest's NICs before it comes.
 func guardStep() Step {
-	return Step{Name: "guard", Does: "Have the destination know what may pass the guest's NICs.", Is: guardedThere, Do: guardThere,
-		Undo: func(ctx context.Context, j *Job) error { return j.unguard(ctx, j.op.To) }}
+	return Step{
+		Name: "guard", Does: "Have the destination know what may pass the guest's NICs.", Is: guardedThere,
+		Do:   guardThere,
+		Undo: func(ctx context.Context, j *Job) error { return j.unguard(ctx, j.op.To) },
+	}
 }
 
 func unguardStep() Step {
@@ -71,8 +77,8 @@ func guardThere(ctx context.Context, j *Job) error {
 	return j.act(ctx, j.op.To, func(h hypervisor.Host) error { return h.SetFilters(ctx, j.inst.UUID, nics) })
 }
 
-// unguard has a host forget what may pass the NICs of a guest that isn't there. What is left of it does no harm, so a host that doesn't answer
-// isn't waited for.
+// unguard has a host forget what may pass the NICs of a guest that isn't there. What is left of it does no harm, so a
+// host that doesn't answer isn't waited for.
 func (j *Job) unguard(ctx context.Context, address spec.Address) error {
 	if !guarded(j.inst) {
 		return nil

@@ -10,21 +10,26 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// shelveSteps make images of all that an instance has on its disks, and take it from its host. The disks stay as they are until the
-// operation has ended, which puts them into the trash. So whatever fails, the instance goes on with them.
+// shelveSteps make images of all that an instance has on its disks, and take it from its host. The disks stay as they
+// are until the operation has ended, which puts them into the trash. So whatever fails, the instance goes on with them.
 func shelveSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.", Is: nothingForeign, Do: nothing},
-		{Name: "space", Does: "Check that the pool of the images has room for a full copy of each disk.", Is: measured(onShelf), Do: roomOnShelf},
+		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.",
+			Is: nothingForeign, Do: nothing},
+		{Name: "space", Does: "Check that the pool of the images has room for a full copy of each disk.",
+			Is: measured(onShelf), Do: roomOnShelf},
 		wasOn(),
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
 			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: cutHere},
-		{Name: "copy", Does: "Copy each disk, with all that it stands on, into an image of its own.", Is: onShelf, Do: fillShelf, Undo: clearShelf},
-		{Name: "verify", Does: "Read the images back: whole qcow2 files of those sizes, which stand on their own. Their checksums are recorded.", Do: verifyShelf},
+		{Name: "copy", Does: "Copy each disk, with all that it stands on, into an image of its own.", Is: onShelf,
+			Do: fillShelf, Undo: clearShelf},
+		{Name: "verify", Does: "Read the images back: whole qcow2 files of those sizes, which stand on their own. " +
+			"Their checksums are recorded.", Do: verifyShelf},
 		{Name: "label", Does: "Write beside them what they are of, for when the record is lost.", Do: labelShelved},
 		{Name: "undefine", Does: "Remove the definition, and read back that it is gone.", Is: isGone, Do: removeHere},
-		{Name: "astray", Does: "Where a migration that was given up may have brought it late, read back that it isn't.", Is: notAstray, Do: nothing},
+		{Name: "astray", Does: "Where a migration that was given up may have brought it late, read back that it isn't.",
+			Is: notAstray, Do: nothing},
 	}
 }
 
@@ -41,7 +46,8 @@ func (j *Job) shelved(token string) []state.Disk {
 	images := j.keeps()
 	for i := range images {
 		d := &images[i]
-		d.Path = path.Join(j.shelf().Path, disk.MovedName(j.inst.UUID, hypervisor.DiskRole(d.Role), j.inst.Generation, token, "qcow2"))
+		d.Path = path.Join(j.shelf().Path,
+			disk.MovedName(j.inst.UUID, hypervisor.DiskRole(d.Role), j.inst.Generation, token, "qcow2"))
 	}
 	return images
 }
@@ -78,7 +84,8 @@ func fillShelf(ctx context.Context, j *Job) error {
 	tokens := j.tries()
 	token, disks := tokens[len(tokens)-1], j.keeps()
 	for i, image := range j.shelved(token) {
-		into, err := h.CreateVolume(ctx, j.shelf(), hypervisor.VolumeSpec{Name: path.Base(image.Path), Format: image.Format, Bytes: image.Bytes})
+		into, err := h.CreateVolume(ctx, j.shelf(),
+			hypervisor.VolumeSpec{Name: path.Base(image.Path), Format: image.Format, Bytes: image.Bytes})
 		if err != nil {
 			return err
 		}

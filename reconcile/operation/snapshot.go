@@ -22,14 +22,17 @@ func snapshotSteps() []Step {
 	return append([]Step{lookAndNote()}, imageSteps()...)
 }
 
-// imageSteps copy the root disk, flattened, into a file of its own. Each try has another one, so that what an earlier try
-// still writes or deletes late hits nothing.
+// imageSteps copy the root disk, flattened, into a file of its own. Each try has another one, so that what an earlier
+// try still writes or deletes late hits nothing.
 func imageSteps() []Step {
 	return []Step{
-		{Name: "space", Does: "Check that the pool has room for a full copy of the root disk.", Is: measured(diskCopied), Do: roomForImage},
-		{Name: "copy", Does: "Copy what the root disk holds at one moment, file systems frozen where the guest has an agent.",
-			Is: diskCopied, Do: copyRoot, Undo: dropImage},
-		{Name: "verify", Does: "Read the copy back: a whole qcow2 file of that size, which stands on its own. Its checksum is recorded.", Do: verifyImage},
+		{Name: "space", Does: "Check that the pool has room for a full copy of the root disk.",
+			Is: measured(diskCopied), Do: roomForImage},
+		{Name: "copy",
+			Does: "Copy what the root disk holds at one moment, file systems frozen where the guest has an agent.",
+			Is:   diskCopied, Do: copyRoot, Undo: dropImage},
+		{Name: "verify", Does: "Read the copy back: a whole qcow2 file of that size, which stands on its own. " +
+			"Its checksum is recorded.", Do: verifyImage},
 		{Name: "label", Does: "Write beside it what it is, for when the record is lost.", Do: labelSnapshot},
 	}
 }
@@ -72,7 +75,8 @@ func roomForImage(ctx context.Context, j *Job) error {
 	return j.roomForCopies(ctx, j.pool(), roots[:1])
 }
 
-// roomForCopies compares what disks and all that they stand on take with what is free in the pool that their copies go to.
+// roomForCopies compares what disks and all that they stand on take with what is free in the pool that their copies go
+// to.
 func (j *Job) roomForCopies(ctx context.Context, into hypervisor.Pool, disks []state.Disk) error {
 	h, err := j.storage(ctx, j.inst.Host)
 	if err != nil {
@@ -96,7 +100,8 @@ func (j *Job) roomForCopies(ctx context.Context, into hypervisor.Pool, disks []s
 		return err
 	}
 	if takes > pool.Available {
-		return fmt.Errorf("%w: %w: a full copy of what %s has takes up to %d MiB, pool %s on %s has %d left", ErrInvalid, hypervisor.ErrNoSpace,
+		return fmt.Errorf("%w: %w: a full copy of what %s has takes up to %d MiB, pool %s on %s has %d left",
+			ErrInvalid, hypervisor.ErrNoSpace,
 			j.inst.Address, takes/mib, into.Path, j.hostName(j.inst.Host), pool.Available/mib)
 	}
 	return nil
@@ -116,7 +121,8 @@ func copyRoot(ctx context.Context, j *Job) error {
 	if err != nil {
 		return err
 	}
-	into, err := h.CreateVolume(ctx, j.pool(), hypervisor.VolumeSpec{Name: path.Base(image.Path), Format: image.Format, Bytes: image.Bytes})
+	into, err := h.CreateVolume(ctx, j.pool(),
+		hypervisor.VolumeSpec{Name: path.Base(image.Path), Format: image.Format, Bytes: image.Bytes})
 	if err != nil {
 		return err
 	}
@@ -146,7 +152,9 @@ func copyRoot(ctx context.Context, j *Job) error {
 }
 
 func dropImage(ctx context.Context, j *Job) error {
-	return j.dropCopies(ctx, j.pool(), func(token string) []string { return []string{disk.SnapshotName(j.inst.UUID, token)} })
+	return j.dropCopies(ctx, j.pool(), func(token string) []string {
+		return []string{disk.SnapshotName(j.inst.UUID, token)}
+	})
 }
 
 // dropCopies ends a copy that an earlier run has left, and deletes what the tries made, each under its names.
@@ -227,8 +235,8 @@ func (j *Job) readBack(ctx context.Context, pool hypervisor.Pool, image state.Di
 	return state.DiskImage{Disk: image, Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil)), FileBytes: read.n}, nil
 }
 
-// fromSnapshot makes a snapshot usable as a backing file in the instance's pool on a host: in its own pool as it is, elsewhere as a
-// copy among the cached images.
+// fromSnapshot makes a snapshot usable as a backing file in the instance's pool on a host: in its own pool as it is,
+// elsewhere as a copy among the cached images.
 func (j *Job) fromSnapshot(ctx context.Context, to spec.Address, s *state.DiskSnapshot) (Image, error) {
 	h, err := j.storage(ctx, to)
 	if err != nil {
@@ -262,6 +270,8 @@ func (j *Job) fromSnapshot(ctx context.Context, to spec.Address, s *state.DiskSn
 	if err != nil {
 		return Image{}, fmt.Errorf("%w: checksum of %s: %w", ErrImage, s.Address, err)
 	}
-	file := hypervisor.Volume{Name: path.Base(s.Disk.Path), Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes}
+	file := hypervisor.Volume{
+		Name: path.Base(s.Disk.Path), Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes,
+	}
 	return j.sendBase(ctx, h, source, pool, file, sum)
 }

@@ -11,7 +11,8 @@ import (
 
 // lost ends an operation that waits for a host which somebody says is off. It reports false when there is none.
 func (j *Job) lost(ctx context.Context, seq Sequence) (Outcome, bool) {
-	kept := j.op.Action == state.Create && j.pastReturn(seq.Steps) && j.saidOff(j.inst.Host) // what its disk holds is nowhere else
+	// what its disk holds is nowhere else
+	kept := j.op.Action == state.Create && j.pastReturn(seq.Steps) && j.saidOff(j.inst.Host)
 	if kept || j.onDeadHost() {
 		return j.hostLost(ctx, seq)
 	}
@@ -21,8 +22,8 @@ func (j *Job) lost(ctx context.Context, seq Sequence) (Outcome, bool) {
 	return j.destLost(ctx)
 }
 
-// hostLost ends what was being done to a guest whose host died, or was being undone there: the guest is off, and what was committed
-// past the point of no return counts.
+// hostLost ends what was being done to a guest whose host died, or was being undone there: the guest is off, and what
+// was committed past the point of no return counts.
 func (j *Job) hostLost(ctx context.Context, seq Sequence) (Outcome, bool) {
 	_, err := j.own(ctx, j.inst.Host, j.inst.Generation)
 	switch {
@@ -31,12 +32,15 @@ func (j *Job) hostLost(ctx context.Context, seq Sequence) (Outcome, bool) {
 	case j.pastReturn(seq.Steps):
 		return Outcome{End: Complete, Build: j.result()}, true
 	}
-	return Outcome{End: Undone, Err: fmt.Errorf("%s is said to be off: %w", j.hostName(j.inst.Host), err), Left: j.leftHere()}, true
+	return Outcome{
+		End: Undone, Err: fmt.Errorf("%s is said to be off: %w", j.hostName(j.inst.Host), err), Left: j.leftHere(),
+	}, true
 }
 
-// sourceLost ends a migration whose source died on the way, once somebody says that it is off: nothing more comes from there, so
-// the destination alone tells what came of it. A guest that runs there, or was seen to, has arrived. Anything else is removed there,
-// and the instance is one of the dead host again. It reports false when the source can be asked, or the migration needs it no more.
+// sourceLost ends a migration whose source died on the way, once somebody says that it is off: nothing more comes from
+// there, so the destination alone tells what came of it. A guest that runs there, or was seen to, has arrived. Anything
+// else is removed there, and the instance is one of the dead host again. It reports false when the source can be asked,
+// or the migration needs it no more.
 func (j *Job) sourceLost(ctx context.Context) (Outcome, bool) {
 	if j.op.Action != state.Migrate || j.op.Kind.FromDead() || j.did("moved") || j.did(leavingStep) {
 		return Outcome{}, false
@@ -52,7 +56,8 @@ func (j *Job) sourceLost(ctx context.Context) (Outcome, bool) {
 	if err != nil {
 		return Outcome{}, false
 	}
-	if d != nil && d.Stamp.Generation == j.inst.Generation+1 && j.op.Kind == state.Live && (sighting(*d) == On || j.did(landedStep)) {
+	if d != nil && d.Stamp.Generation == j.inst.Generation+1 && j.op.Kind == state.Live &&
+		(sighting(*d) == On || j.did(landedStep)) {
 		moved := j.movedRecord()
 		return Outcome{End: Complete, Build: j.result(), Moved: &moved}, true
 	}
@@ -66,8 +71,8 @@ func (j *Job) sourceLost(ctx context.Context) (Outcome, bool) {
 	return Outcome{End: Undone, Err: cause}, true
 }
 
-// madeOnDead reports whether a create can't be undone because its host is said to be off, and says nothing. Nothing runs there; the
-// files go into the trash, and the definition, if there is one, is removed when the host is back.
+// madeOnDead reports whether a create can't be undone because its host is said to be off, and says nothing. Nothing
+// runs there; the files go into the trash, and the definition, if there is one, is removed when the host is back.
 func (j *Job) madeOnDead(ctx context.Context) bool {
 	if j.op.Action != state.Create || !j.saidOff(j.op.To) {
 		return false
@@ -76,8 +81,8 @@ func (j *Job) madeOnDead(ctx context.Context) bool {
 	return err != nil && silent(err)
 }
 
-// leftHere are the files that a resize, a shelving or a snapshot may have made through the instance's host, which died: nobody else knows of them, and
-// on shared storage they are full copies of disks.
+// leftHere are the files that a resize, a shelving or a snapshot may have made through the instance's host, which died:
+// nobody else knows of them, and on shared storage they are full copies of disks.
 func (j *Job) leftHere() []state.Disk {
 	var left []state.Disk
 	if j.op.Action == state.Resize {

@@ -12,8 +12,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// stall notices a live migration that gets nowhere, or takes longer than the spec allows. It gets nowhere when what remains to be
-// copied hasn't been less than it ever was for a while: nothing moves, or the guest writes faster than is copied.
+// stall notices a live migration that gets nowhere, or takes longer than the spec allows. It gets nowhere when what
+// remains to be copied hasn't been less than it ever was for a while: nothing moves, or the guest writes faster than is
+// copied.
 type stall struct {
 	patience time.Duration // without progress
 	timeout  time.Duration // in all; 0: none

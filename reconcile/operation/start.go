@@ -10,7 +10,8 @@ import (
 func startSteps() []Step {
 	return []Step{
 		look(),
-		{Name: "redefine", Does: "Rebuild the definition of a guest that is really off.", Is: keepsDefinition, Do: define},
+		{Name: "redefine", Does: "Rebuild the definition of a guest that is really off.",
+			Is: keepsDefinition, Do: define},
 		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: is(hypervisor.PowerRunning), Do: start},
 		awake(),
 	}

@@ -39,12 +39,16 @@ func TestEveryActionHasASequence(t *testing.T) {
 	for _, op := range []state.Operation{
 		{Action: state.Create}, {Action: state.Terminate}, {Action: state.Migrate, Kind: state.Live},
 		{Action: state.Migrate, Kind: state.Cold}, {Action: state.Migrate, Kind: state.Evacuate},
-		{Action: state.Migrate, Kind: state.RebuildElsewhere}, {Action: state.Create, Kind: state.Undelete}, {Action: state.StartUp}, {Action: state.Stop},
+		{Action: state.Migrate, Kind: state.RebuildElsewhere}, {Action: state.Create, Kind: state.Undelete},
+		{Action: state.StartUp}, {Action: state.Stop},
 		{Action: state.Pause}, {Action: state.Resume}, {Action: state.Suspend}, {Action: state.Redefine},
 		{Action: state.Reboot, Kind: state.Soft}, {Action: state.Reboot, Kind: state.Hard},
-		{Action: state.Resize}, {Action: state.Resize, Kind: state.Hot}, {Action: state.Resize, Kind: state.Keeping}, {Action: state.Confirm}, {Action: state.Revert}, {Action: state.Rebuild}, {Action: state.Rescue}, {Action: state.Unrescue},
+		{Action: state.Resize}, {Action: state.Resize, Kind: state.Hot}, {Action: state.Resize, Kind: state.Keeping},
+		{Action: state.Confirm}, {Action: state.Revert}, {Action: state.Rebuild}, {Action: state.Rescue},
+		{Action: state.Unrescue},
 		{Action: state.Shelve}, {Action: state.Create, Kind: state.Unshelve}, {Action: state.TakeSnapshot},
-		{Action: state.CreateVolume}, {Action: state.DeleteVolume}, {Action: state.GrowVolume}, {Action: state.Attach}, {Action: state.Detach},
+		{Action: state.CreateVolume}, {Action: state.DeleteVolume}, {Action: state.GrowVolume}, {Action: state.Attach},
+		{Action: state.Detach},
 		{Action: state.RestoreDomain}, {Action: state.ClaimHost}, {Action: state.Unclaim}, {Action: state.Forget},
 	} {
 		if _, err := sequence(op); err != nil {

@@ -12,8 +12,8 @@ import (
 )
 
 // strayed finds a guest that is at neither end of this migration because another one, which was given up, has moved it
-// late: every host of the fleet was read that isn't written off, those that left the spec too, and exactly one has it, running or off, stamped as
-// moved. It returns the instance's record there; nil when anything is in doubt.
+// late: every host of the fleet was read that isn't written off, those that left the spec too, and exactly one has it,
+// running or off, stamped as moved. It returns the instance's record there; nil when anything is in doubt.
 func (j *Job) strayed(ctx context.Context) *state.Instance {
 	if j.op.Action != state.Migrate || j.desired == nil {
 		return nil
@@ -31,7 +31,8 @@ func (j *Job) strayed(ctx context.Context) *state.Instance {
 	var found *state.Instance
 	for _, address := range slices.Sorted(maps.Keys(hosts)) {
 		d, err := j.own(ctx, address, j.inst.Generation+1)
-		if err != nil && silent(err) && address != j.op.From && address != j.op.To && planner.WrittenOff(j.world.Record.State(), address) {
+		if err != nil && silent(err) && address != j.op.From && address != j.op.To &&
+			planner.WrittenOff(j.world.Record.State(), address) {
 			continue
 		}
 		if err != nil {
@@ -54,9 +55,9 @@ func (j *Job) strayed(ctx context.Context) *state.Instance {
 	return found
 }
 
-// broughtLate reports whether a domain is what a migration that was given up brings, this operation's own to another host
-// among them. A definition that was put right since has raised the record's generation above the one that the migration
-// gave: then it must run.
+// broughtLate reports whether a domain is what a migration that was given up brings, this operation's own to another
+// host among them. A definition that was put right since has raised the record's generation above the one that the
+// migration gave: then it must run.
 func (j *Job) broughtLate(d *hypervisor.Domain, address spec.Address) bool {
 	generation := d.Stamp.Generation
 	if generation == j.inst.Generation+1 && slices.Contains(j.op.Tried, address) {

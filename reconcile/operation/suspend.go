@@ -10,9 +10,11 @@ import (
 func suspendSteps() []Step {
 	return []Step{
 		lookAndNote(),
-		{Name: "save", Does: "Write the memory to disk (managed save).", Is: is(hypervisor.PowerSaved), Do: func(ctx context.Context, j *Job) error {
-			return j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.SaveDomain(ctx, j.inst.UUID) })
-		}},
-		{Name: "verify", Does: "Read back that it is saved.", Is: is(hypervisor.PowerSaved), Do: contradicts("suspended")},
+		{Name: "save", Does: "Write the memory to disk (managed save).", Is: is(hypervisor.PowerSaved),
+			Do: func(ctx context.Context, j *Job) error {
+				return j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.SaveDomain(ctx, j.inst.UUID) })
+			}},
+		{Name: "verify", Does: "Read back that it is saved.", Is: is(hypervisor.PowerSaved),
+			Do: contradicts("suspended")},
 	}
 }

@@ -10,22 +10,28 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// takeBackSteps have an instance go on from the root disk that a rebuild took from it, which the trash still has. The one that it has now
-// is trash when it runs. Until then either can be gone back to, for nothing is written to a disk that no guest runs on.
+// takeBackSteps have an instance go on from the root disk that a rebuild took from it, which the trash still has. The
+// one that it has now is trash when it runs. Until then either can be gone back to, for nothing is written to a disk
+// that no guest runs on.
 func takeBackSteps() []Step {
 	return []Step{
 		look(),
-		{Name: "disk", Does: "Check that the root disk from before is in the pool, whole, with the image that it stands on. The guest runs on.",
+		{Name: "disk", Does: "Check that the root disk from before is in the pool, whole, " +
+			"with the image that it stands on. The guest runs on.",
 			Is: rootIsKept, Do: rootMissing},
 		wasOn(),
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: endedOnce,
 			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce, Do: cutHere, Committed: true},
-		{Name: "grow", Does: "Make the disk as large as the one that it replaces, should that have grown since.", Is: rootIsLarge, Do: growRoot},
-		{Name: "define", Does: "Define the domain with the root disk from before, and commit that.", Is: isDefined, Do: define, Undo: defineAsBefore, Committed: true},
+		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce,
+			Do: cutHere, Committed: true},
+		{Name: "grow", Does: "Make the disk as large as the one that it replaces, should that have grown since.",
+			Is: rootIsLarge, Do: growRoot},
+		{Name: "define", Does: "Define the domain with the root disk from before, and commit that.", Is: isDefined,
+			Do: define, Undo: defineAsBefore, Committed: true},
 		{Name: "start", Does: "Verify leadership and start it, when it ran before.", Is: runsAnew, Do: start},
-		{Name: "booted", Does: "Read back that it runs on that disk, and commit that: the one that it had is trash now.",
-			Do: verifyAnew, Committed: true, Final: true},
+		{Name: "booted",
+			Does: "Read back that it runs on that disk, and commit that: the one that it had is trash now.",
+			Do:   verifyAnew, Committed: true, Final: true},
 	}
 }
 
@@ -60,7 +66,8 @@ func rootIsKept(ctx context.Context, j *Job) (bool, error) {
 }
 
 func rootMissing(_ context.Context, j *Job) error {
-	return fmt.Errorf("%w: %s on %s, or the image that it stands on, is missing: %s stays as it is", ErrInvalid, j.root().Path, j.hostName(j.inst.Host), j.inst.Address)
+	return fmt.Errorf("%w: %s on %s, or the image that it stands on, is missing: %s stays as it is",
+		ErrInvalid, j.root().Path, j.hostName(j.inst.Host), j.inst.Address)
 }
 
 func rootIsLarge(ctx context.Context, j *Job) (bool, error) {

@@ -12,13 +12,16 @@ import (
 // trash in the record, and housekeeping deletes them when their retention is over.
 func terminateSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.", Is: nothingForeign, Do: nothing},
+		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.",
+			Is: nothingForeign, Do: nothing},
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
 			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: cutHere},
 		{Name: "undefine", Does: "Remove the definition, and read back that it is gone.", Is: isGone, Do: removeHere},
-		{Name: "astray", Does: "Where a migration that was given up may have brought it late, read back that it isn't.", Is: notAstray, Do: nothing},
-		{Name: "config-drive", Does: "Delete the config drive: it holds nothing of the guest's.", Do: dropRecordedConfig},
+		{Name: "astray", Does: "Where a migration that was given up may have brought it late, read back that it isn't.",
+			Is: notAstray, Do: nothing},
+		{Name: "config-drive", Does: "Delete the config drive: it holds nothing of the guest's.",
+			Do: dropRecordedConfig},
 	}
 }
 
@@ -42,7 +45,8 @@ func notAstray(ctx context.Context, j *Job) (bool, error) {
 			if st.Desired == nil || st.Desired.Index.Hosts[address] == nil {
 				say = fmt.Sprintf("it left the spec: `novaplan takeover -host-gone '%s'`", address)
 			}
-			return false, fmt.Errorf("a migration that was given up may have moved it to %s, which doesn't answer: make it answer, or if it is off, say so (%s): %w",
+			return false, fmt.Errorf("a migration that was given up may have moved it to %s, which doesn't answer: "+
+				"make it answer, or if it is off, say so (%s): %w",
 				j.hostName(address), say, err)
 		}
 		if err != nil {

@@ -25,7 +25,9 @@ type timed struct {
 }
 
 // within runs f with a deadline.
-func within[T any](ctx context.Context, t timed, name string, d time.Duration, f func(context.Context) (T, error)) (T, error) {
+func within[T any](
+	ctx context.Context, t timed, name string, d time.Duration, f func(context.Context) (T, error),
+) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	began := time.Now()
@@ -55,7 +57,9 @@ func (t timed) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 }
 
 func (t timed) CompareCPU(ctx context.Context, cpu string) (string, error) {
-	return within(ctx, t, "CompareCPU", t.call, func(ctx context.Context) (string, error) { return t.Host.CompareCPU(ctx, cpu) })
+	return within(ctx, t, "CompareCPU", t.call, func(ctx context.Context) (string, error) {
+		return t.Host.CompareCPU(ctx, cpu)
+	})
 }
 
 func (t timed) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
@@ -63,7 +67,9 @@ func (t timed) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 }
 
 func (t timed) GetDomain(ctx context.Context, uuid string) (hypervisor.Domain, error) {
-	return within(ctx, t, "GetDomain", t.call, func(ctx context.Context) (hypervisor.Domain, error) { return t.Host.GetDomain(ctx, uuid) })
+	return within(ctx, t, "GetDomain", t.call, func(ctx context.Context) (hypervisor.Domain, error) {
+		return t.Host.GetDomain(ctx, uuid)
+	})
 }
 
 func (t timed) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
@@ -79,11 +85,15 @@ func (t timed) StartDomain(ctx context.Context, uuid string) error {
 }
 
 func (t timed) ShutdownDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "ShutdownDomain", t.call, func(ctx context.Context) error { return t.Host.ShutdownDomain(ctx, uuid) })
+	return t.do(ctx, "ShutdownDomain", t.call, func(ctx context.Context) error {
+		return t.Host.ShutdownDomain(ctx, uuid)
+	})
 }
 
 func (t timed) DestroyDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "DestroyDomain", t.call, func(ctx context.Context) error { return t.Host.DestroyDomain(ctx, uuid) })
+	return t.do(ctx, "DestroyDomain", t.call, func(ctx context.Context) error {
+		return t.Host.DestroyDomain(ctx, uuid)
+	})
 }
 
 func (t timed) PauseDomain(ctx context.Context, uuid string) error {
@@ -99,7 +109,9 @@ func (t timed) SaveDomain(ctx context.Context, uuid string) error {
 }
 
 func (t timed) UndefineDomain(ctx context.Context, uuid string) error {
-	return t.do(ctx, "UndefineDomain", t.call, func(ctx context.Context) error { return t.Host.UndefineDomain(ctx, uuid) })
+	return t.do(ctx, "UndefineDomain", t.call, func(ctx context.Context) error {
+		return t.Host.UndefineDomain(ctx, uuid)
+	})
 }
 
 func (t timed) EndCopy(ctx context.Context, uuid string) error {
@@ -107,55 +119,83 @@ func (t timed) EndCopy(ctx context.Context, uuid string) error {
 }
 
 func (t timed) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk) error {
-	return t.do(ctx, "AttachDisk", t.call, func(ctx context.Context) error { return t.Host.AttachDisk(ctx, uuid, disk) })
+	return t.do(ctx, "AttachDisk", t.call, func(ctx context.Context) error {
+		return t.Host.AttachDisk(ctx, uuid, disk)
+	})
 }
 
 func (t timed) DetachDisk(ctx context.Context, uuid, path string) error {
-	return t.do(ctx, "DetachDisk", t.call, func(ctx context.Context) error { return t.Host.DetachDisk(ctx, uuid, path) })
+	return t.do(ctx, "DetachDisk", t.call, func(ctx context.Context) error {
+		return t.Host.DetachDisk(ctx, uuid, path)
+	})
 }
 
 func (t timed) ResizeDisk(ctx context.Context, uuid, path string, bytes int64) error {
-	return t.do(ctx, "ResizeDisk", t.call, func(ctx context.Context) error { return t.Host.ResizeDisk(ctx, uuid, path, bytes) })
+	return t.do(ctx, "ResizeDisk", t.call, func(ctx context.Context) error {
+		return t.Host.ResizeDisk(ctx, uuid, path, bytes)
+	})
 }
 
 func (t timed) GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB int64) error {
-	return t.do(ctx, "GrowDomain", t.call, func(ctx context.Context) error { return t.Host.GrowDomain(ctx, uuid, vcpus, memoryMiB) })
+	return t.do(ctx, "GrowDomain", t.call, func(ctx context.Context) error {
+		return t.Host.GrowDomain(ctx, uuid, vcpus, memoryMiB)
+	})
 }
 
 func (t timed) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	return within(ctx, t, "EnsurePool", t.call, func(ctx context.Context) (hypervisor.PoolInfo, error) { return t.Host.EnsurePool(ctx, pool) })
+	return within(ctx, t, "EnsurePool", t.call, func(ctx context.Context) (hypervisor.PoolInfo, error) {
+		return t.Host.EnsurePool(ctx, pool)
+	})
 }
 
 func (t timed) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error) {
-	return within(ctx, t, "ListVolumes", t.call, func(ctx context.Context) ([]hypervisor.Volume, error) { return t.Host.ListVolumes(ctx, pool) })
+	return within(ctx, t, "ListVolumes", t.call, func(ctx context.Context) ([]hypervisor.Volume, error) {
+		return t.Host.ListVolumes(ctx, pool)
+	})
 }
 
 func (t timed) GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (hypervisor.Volume, error) {
-	return within(ctx, t, "GetVolume", t.call, func(ctx context.Context) (hypervisor.Volume, error) { return t.Host.GetVolume(ctx, pool, name) })
+	return within(ctx, t, "GetVolume", t.call, func(ctx context.Context) (hypervisor.Volume, error) {
+		return t.Host.GetVolume(ctx, pool, name)
+	})
 }
 
-func (t timed) CreateVolume(ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec) (hypervisor.Volume, error) {
-	return within(ctx, t, "CreateVolume", t.call, func(ctx context.Context) (hypervisor.Volume, error) { return t.Host.CreateVolume(ctx, pool, spec) })
+func (t timed) CreateVolume(
+	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
+) (hypervisor.Volume, error) {
+	return within(ctx, t, "CreateVolume", t.call, func(ctx context.Context) (hypervisor.Volume, error) {
+		return t.Host.CreateVolume(ctx, pool, spec)
+	})
 }
 
 func (t timed) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name string, bytes int64) error {
-	return t.do(ctx, "ResizeVolume", t.call, func(ctx context.Context) error { return t.Host.ResizeVolume(ctx, pool, name, bytes) })
+	return t.do(ctx, "ResizeVolume", t.call, func(ctx context.Context) error {
+		return t.Host.ResizeVolume(ctx, pool, name, bytes)
+	})
 }
 
 func (t timed) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
-	return t.do(ctx, "DeleteVolume", t.call, func(ctx context.Context) error { return t.Host.DeleteVolume(ctx, pool, name) })
+	return t.do(ctx, "DeleteVolume", t.call, func(ctx context.Context) error {
+		return t.Host.DeleteVolume(ctx, pool, name)
+	})
 }
 
 func (t timed) AbortMigration(ctx context.Context, uuid string) error {
-	return t.do(ctx, "AbortMigration", t.call, func(ctx context.Context) error { return t.Host.AbortMigration(ctx, uuid) })
+	return t.do(ctx, "AbortMigration", t.call, func(ctx context.Context) error {
+		return t.Host.AbortMigration(ctx, uuid)
+	})
 }
 
 func (t timed) HurryMigration(ctx context.Context, uuid string, postCopy bool) error {
-	return t.do(ctx, "HurryMigration", t.call, func(ctx context.Context) error { return t.Host.HurryMigration(ctx, uuid, postCopy) })
+	return t.do(ctx, "HurryMigration", t.call, func(ctx context.Context) error {
+		return t.Host.HurryMigration(ctx, uuid, postCopy)
+	})
 }
 
 func (t timed) GetJob(ctx context.Context, uuid string) (hypervisor.Job, error) {
-	return within(ctx, t, "GetJob", t.call, func(ctx context.Context) (hypervisor.Job, error) { return t.Host.GetJob(ctx, uuid) })
+	return within(ctx, t, "GetJob", t.call, func(ctx context.Context) (hypervisor.Job, error) {
+		return t.Host.GetJob(ctx, uuid)
+	})
 }
 
 func (t timed) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
@@ -167,7 +207,9 @@ func (t timed) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
 }
 
 func (t timed) ReleaseClaim(ctx context.Context, clusterID string) error {
-	return t.do(ctx, "ReleaseClaim", t.call, func(ctx context.Context) error { return t.Host.ReleaseClaim(ctx, clusterID) })
+	return t.do(ctx, "ReleaseClaim", t.call, func(ctx context.Context) error {
+		return t.Host.ReleaseClaim(ctx, clusterID)
+	})
 }
 
 // PeekPool passes on what drivers may offer beyond the port: the size of a pool that isn't made.
@@ -178,7 +220,9 @@ func (t timed) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 	if !ok {
 		return t.EnsurePool(ctx, pool)
 	}
-	return within(ctx, t, "PeekPool", t.call, func(ctx context.Context) (hypervisor.PoolInfo, error) { return peeker.PeekPool(ctx, pool) })
+	return within(ctx, t, "PeekPool", t.call, func(ctx context.Context) (hypervisor.PoolInfo, error) {
+		return peeker.PeekPool(ctx, pool)
+	})
 }
 
 func (t timed) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC) error {
@@ -186,7 +230,9 @@ func (t timed) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC) err
 }
 
 func (t timed) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
-	return t.do(ctx, "SetFilters", t.call, func(ctx context.Context) error { return t.Host.SetFilters(ctx, uuid, nics) })
+	return t.do(ctx, "SetFilters", t.call, func(ctx context.Context) error {
+		return t.Host.SetFilters(ctx, uuid, nics)
+	})
 }
 
 func (t timed) DropFilters(ctx context.Context, uuid string) error {

@@ -13,17 +13,18 @@ import (
 func unclaimSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check that no domain of ours is left there.", Is: holdsNothing, Do: nothing},
-		{Name: "release", Does: "Remove our claim, unless the host is said to be gone.", Do: func(ctx context.Context, j *Job) error {
-			h, err := j.host(ctx, j.op.From)
-			if err != nil {
+		{Name: "release", Does: "Remove our claim, unless the host is said to be gone.",
+			Do: func(ctx context.Context, j *Job) error {
+				h, err := j.host(ctx, j.op.From)
+				if err != nil {
+					return err
+				}
+				err = h.ReleaseClaim(ctx, j.cluster)
+				if errors.Is(err, hypervisor.ErrNotFound) || j.gone(err) {
+					return nil
+				}
 				return err
-			}
-			err = h.ReleaseClaim(ctx, j.cluster)
-			if errors.Is(err, hypervisor.ErrNotFound) || j.gone(err) {
-				return nil
-			}
-			return err
-		}},
+			}},
 	}
 }
 
@@ -46,7 +47,8 @@ func holdsNothing(ctx context.Context, j *Job) (bool, error) {
 	}
 	for _, d := range domains {
 		if d.Stamp != nil && d.Stamp.Cluster == j.cluster {
-			return false, fmt.Errorf("%w: %s still has %s (%s)", ErrInvalid, j.hostName(j.op.From), d.Name, d.Stamp.Address)
+			return false, fmt.Errorf("%w: %s still has %s (%s)",
+				ErrInvalid, j.hostName(j.op.From), d.Name, d.Stamp.Address)
 		}
 	}
 	return true, nil

@@ -13,9 +13,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// unshelveSteps bring an instance back whose disks are images. Copies of these are compared with what was recorded, and the images stay
-// until all is done. Once defined it is only undone when its host refuses to start it and its guest has written nothing: a start whose
-// answer is lost lets the guest write to these disks, and no image has that.
+// unshelveSteps bring an instance back whose disks are images. Copies of these are compared with what was recorded, and
+// the images stay until all is done. Once defined it is only undone when its host refuses to start it and its guest has
+// written nothing: a start whose answer is lost lets the guest write to these disks, and no image has that.
 func unshelveSteps() []Step {
 	boot := bootAgainSteps()
 	for i := range boot {
@@ -23,15 +23,20 @@ func unshelveSteps() []Step {
 		case "define":
 			s.Final = true
 		case "start":
-			s.Does = "Verify leadership, then start by UUID. When the host refuses, and nothing was written, give it back: another host may do better."
+			s.Does = "Verify leadership, then start by UUID. When the host refuses, and nothing was written, " +
+				"give it back: another host may do better."
 			s.Do = startUnshelved
 		}
 	}
 	return append([]Step{
-		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.", Is: nothingForeign, Do: nothing},
-		{Name: "disks", Does: "Take the images for its disks where they are in its pool; bring copies there from elsewhere, and compare checksums.",
+		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
+			Is: nothingForeign, Do: nothing},
+		{Name: "disks", Does: "Take the images for its disks where they are in its pool; " +
+			"bring copies there from elsewhere, and compare checksums.",
 			Is: definedOnce, Do: disksFromImages, Undo: dropBrought},
-		{Name: "label", Does: "Write beside the images that the instance comes back: from here on its domain says where its disks are.",
+		{Name: "label",
+			Does: "Write beside the images that the instance comes back: from here on its domain says where its " +
+				"disks are.",
 			Is: definedOnce, Do: labelReturning},
 	}, append(boot, Step{Name: "unlabel", Does: "Delete what is written beside the images.", Do: unlabel})...)
 }
@@ -72,8 +77,8 @@ func (j *Job) takeImages(ctx context.Context, s *state.Shelved) ([]state.Disk, e
 	return disks, err
 }
 
-// bringImages copies the images into the instance's pool, under new names. What an earlier run has made there is deleted, its config
-// drive too: the next one is named as the new disks are.
+// bringImages copies the images into the instance's pool, under new names. What an earlier run has made there is
+// deleted, its config drive too: the next one is named as the new disks are.
 func (j *Job) bringImages(ctx context.Context, s *state.Shelved) ([]state.Disk, error) {
 	if err := errors.Join(dropConfigAgain(ctx, j), dropBrought(ctx, j)); err != nil {
 		return nil, err
@@ -137,17 +142,21 @@ func (j *Job) fetch(ctx context.Context, s *state.Shelved, image state.DiskImage
 	if err != nil {
 		return err
 	}
-	if _, err := dest.CreateVolume(ctx, j.pool(), hypervisor.VolumeSpec{Name: to, Format: v.Format, Bytes: v.Bytes}); err != nil {
+	if _, err := dest.CreateVolume(ctx, j.pool(),
+		hypervisor.VolumeSpec{Name: to, Format: v.Format, Bytes: v.Bytes}); err != nil {
 		return err
 	}
 	d := startDownload(ctx, source, portPool(s.Pool), v.Name)
 	defer d.Close()
 	sent, progress := sha256.New(), j.transfer("copying "+v.Name)
-	if err := dest.UploadCompared(ctx, j.pool(), to, io.TeeReader(d, sent), v.FileBytes, func(n int64) { progress(n, v.FileBytes) }); err != nil {
+	if err := dest.UploadCompared(ctx, j.pool(), to, io.TeeReader(d, sent), v.FileBytes, func(n int64) {
+		progress(n, v.FileBytes)
+	}); err != nil {
 		return errors.Join(d.failure(), err)
 	}
 	if sum := fmt.Sprintf("sha256:%x", sent.Sum(nil)); image.Digest != "" && sum != image.Digest {
-		return fmt.Errorf("%w: %s isn't what it was when %s was shelved: %s, not %s", ErrImage, image.Disk.Path, j.inst.Address, sum, image.Digest)
+		return fmt.Errorf("%w: %s isn't what it was when %s was shelved: %s, not %s",
+			ErrImage, image.Disk.Path, j.inst.Address, sum, image.Digest)
 	}
 	return nil
 }

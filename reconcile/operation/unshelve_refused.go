@@ -10,11 +10,12 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// writtenStep is committed when a guest was found to have written what its images don't have: it waits for its host from then on.
+// writtenStep is committed when a guest was found to have written what its images don't have: it waits for its host
+// from then on.
 const writtenStep = "written since"
 
-// startUnshelved starts an instance that comes back from its images. A host that refuses for good is given up, as one is that can't
-// start a new instance, if nothing is lost by that.
+// startUnshelved starts an instance that comes back from its images. A host that refuses for good is given up, as one
+// is that can't start a new instance, if nothing is lost by that.
 func startUnshelved(ctx context.Context, j *Job) error {
 	refused := j.boot(ctx)
 	if refused == nil || silent(refused) || !elsewhere(refused) || j.did(writtenStep) {
@@ -35,11 +36,13 @@ func startUnshelved(ctx context.Context, j *Job) error {
 	return refused
 }
 
-// letsGo takes the definition back that its host doesn't start, and reports whether the images still hold all that the disks do. No
-// start can come late from then on, so what is read of the disks stays true. A guest that runs by an earlier start is left alone.
+// letsGo takes the definition back that its host doesn't start, and reports whether the images still hold all that the
+// disks do. No start can come late from then on, so what is read of the disks stays true. A guest that runs by an
+// earlier start is left alone.
 func (j *Job) letsGo(ctx context.Context) (lets bool, err error) {
 	err = j.patiently(ctx, func() error {
-		if d, err := j.own(ctx, j.inst.Host, j.inst.Generation); err != nil || d != nil && (d.Power.Active() || d.Held) {
+		if d, err := j.own(ctx, j.inst.Host, j.inst.Generation); err != nil ||
+			d != nil && (d.Power.Active() || d.Held) {
 			return err
 		}
 		if err := j.undefine(ctx, j.inst.Host); err != nil {
@@ -86,7 +89,8 @@ func (j *Job) asShelved(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// imageDigest is the checksum of an image. It is read again when a guest may have written to the image since it was recorded.
+// imageDigest is the checksum of an image. It is read again when a guest may have written to the image since it was
+// recorded.
 func (j *Job) imageDigest(ctx context.Context, s *state.Shelved, image state.DiskImage) (string, error) {
 	if image.Digest != "" {
 		return image.Digest, nil

@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// createVolumeSteps make a volume. Nothing undoes it: a file of that name which is there already may hold what a lost record
-// has forgotten. What is left of a try that failed is empty, and no other file is ever called so.
+// createVolumeSteps make a volume. Nothing undoes it: a file of that name which is there already may hold what a lost
+// record has forgotten. What is left of a try that failed is empty, and no other file is ever called so.
 func createVolumeSteps() []Step {
 	return []Step{
 		{Name: "make", Does: "Make the file in its pool; one that is there is kept as it is.", Do: makeVolume},
@@ -37,7 +37,10 @@ func deleteVolumeSteps() []Step {
 }
 
 func growVolumeSteps() []Step {
-	return []Step{{Name: "grow", Does: "Grow the file, through the guest's hypervisor when it runs; the stamp of its domain gets the request's id.", Is: hasGrown, Do: growVolume}}
+	return []Step{
+		{Name: "grow", Does: "Grow the file, through the guest's hypervisor when it runs; " +
+			"the stamp of its domain gets the request's id.", Is: hasGrown, Do: growVolume},
+	}
 }
 
 // attachSteps give a volume to an instance, at once when it runs. The definition changes last, so that a refusal leaves
@@ -54,7 +57,8 @@ func attachSteps() []Step {
 func detachSteps() []Step {
 	return []Step{
 		look(),
-		{Name: "unplug", Does: "Ask a running guest to let go of it, again until it has.", Is: isUnplugged, Do: unplugVolume},
+		{Name: "unplug", Does: "Ask a running guest to let go of it, again until it has.", Is: isUnplugged,
+			Do: unplugVolume},
 		{Name: "define", Does: "Replace the definition by one without it.", Is: hasGeneration, Do: define},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 	}
@@ -83,7 +87,8 @@ func makeVolume(ctx context.Context, j *Job) error {
 	if err != nil {
 		return err
 	}
-	_, err = disk.EnsureVolume(ctx, h, portPool(v.Pool), disk.Volume{Name: path.Base(v.Path), Format: v.Format, Bytes: v.Bytes})
+	_, err = disk.EnsureVolume(ctx, h, portPool(v.Pool),
+		disk.Volume{Name: path.Base(v.Path), Format: v.Format, Bytes: v.Bytes})
 	return err
 }
 
@@ -199,10 +204,13 @@ func unplugVolume(ctx context.Context, j *Job) error {
 			return err
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("the guest doesn't let go of %s: is it mounted or still booting? It keeps it", j.op.Volume.Address)
+			return fmt.Errorf("the guest doesn't let go of %s: is it mounted or still booting? It keeps it",
+				j.op.Volume.Address)
 		}
 		if time.Since(asked) >= j.times.Resend {
-			err := j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.DetachDisk(ctx, j.inst.UUID, j.op.Volume.Path) })
+			err := j.act(ctx, j.inst.Host, func(h hypervisor.Host) error {
+				return h.DetachDisk(ctx, j.inst.UUID, j.op.Volume.Path)
+			})
 			if err != nil && !errors.Is(err, hypervisor.ErrNotFound) && !errors.Is(err, hypervisor.ErrRefused) {
 				return err // a refusal is also what it says while it is being asked already
 			}

@@ -62,7 +62,8 @@ func (j *Job) ensureVolume(ctx context.Context, address spec.Address, v hypervis
 		return err
 	}
 	want := disk.Volume{
-		Name: v.Name, Format: v.Format, Bytes: v.Bytes, Backing: disk.Image{Path: v.BackingPath, Format: v.BackingFormat},
+		Name: v.Name, Format: v.Format, Bytes: v.Bytes,
+		Backing: disk.Image{Path: v.BackingPath, Format: v.BackingFormat},
 	}
 	_, err = disk.EnsureVolume(ctx, h, j.pool(), want)
 	if !errors.Is(err, hypervisor.ErrExists) || j.resumed {
@@ -171,10 +172,10 @@ func (j *Job) disks(roles ...hypervisor.DiskRole) []state.Disk {
 	return disks
 }
 
-// dropDisks deletes disks on a host, never an attached volume. The config drive goes first and is the fence for the others: once it is
-// seen to be gone, no migration into these files can begin any more, so a guest that isn't there when the next file is
-// looked at won't be there when its deletion comes late either. A guest that comes before loses nothing that can't be
-// made again.
+// dropDisks deletes disks on a host, never an attached volume. The config drive goes first and is the fence for the
+// others: once it is seen to be gone, no migration into these files can begin any more, so a guest that isn't there
+// when the next file is looked at won't be there when its deletion comes late either. A guest that comes before loses
+// nothing that can't be made again.
 func (j *Job) dropDisks(ctx context.Context, address spec.Address, disks []state.Disk) error {
 	disks = slices.DeleteFunc(slices.Clone(disks), func(d state.Disk) bool { return d.IsVolume() })
 	slices.SortStableFunc(disks, func(a, b state.Disk) int { return fenceFirst(a) - fenceFirst(b) })
@@ -193,8 +194,8 @@ func fenceFirst(d state.Disk) int {
 	return 1
 }
 
-// measured has a step know the real sizes of the disks before it copies them: a failed resize may have left them larger than the
-// record says. Once the copies are committed the disks may be growing, and aren't measured again.
+// measured has a step know the real sizes of the disks before it copies them: a failed resize may have left them larger
+// than the record says. Once the copies are committed the disks may be growing, and aren't measured again.
 func measured(is func(context.Context, *Job) (bool, error)) func(context.Context, *Job) (bool, error) {
 	return func(ctx context.Context, j *Job) (bool, error) {
 		if !j.did("kept") {

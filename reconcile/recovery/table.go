@@ -35,9 +35,9 @@ type table map[operation.Sighting][len(ends)]operation.Verdict
 // destination that runs means that the source has stopped; where both seem to run, nothing is touched.
 //
 //   - Nothing anywhere, or a guest off at a destination whose source can't be read: freeze.
-//   - A guest that went off while it moved stays where its definition is. Off at both ends: the destination's may have been
-//     left there before, or the guest ran there since and its host failed; which disk it wrote last can't be known, unless it was
-//     seen to run there.
+//   - A guest that went off while it moved stays where its definition is. Off at both ends: the destination's may have
+//     been left there before, or the guest ran there since and its host failed; which disk it wrote last can't be
+//     known, unless it was seen to run there.
 //   - Halted at both ends: the source has all of its memory, so it goes on there.
 var live = table{
 	//         gone     off      on       leaving  arriving halted   strange  unread   <- destination
@@ -51,9 +51,9 @@ var live = table{
 	unread:   {freeze, freeze, freeze, freeze, wait, freeze, freeze, freeze},
 }
 
-// landed is for live migrations whose guest has been seen to run at the destination: what was written last is there, so the
-// source's memory and disk are of before. It goes on at the destination, also when it is off there by now. What runs at the
-// source again was started there by somebody, who is believed once nothing is left at the destination.
+// landed is for live migrations whose guest has been seen to run at the destination: what was written last is there, so
+// the source's memory and disk are of before. It goes on at the destination, also when it is off there by now. What
+// runs at the source again was started there by somebody, who is believed once nothing is left at the destination.
 var landed = table{
 	//         gone     off      on       leaving  arriving halted   strange  unread   <- destination
 	gone:     {freeze, arrived, arrived, freeze, wait, resumeD, freeze, freeze},

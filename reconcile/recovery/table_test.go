@@ -22,7 +22,8 @@ func TestEveryCell(t *testing.T) {
 	for _, source := range ends {
 		for _, dest := range ends {
 			if a, b := Judge(state.Cold, false, source, dest), Judge(state.Cold, true, source, dest); a != b {
-				t.Errorf("cold, source %s, destination %s: %s, but %s once it has landed, which it never has", source, dest, a, b)
+				t.Errorf("cold, source %s, destination %s: %s, but %s once it has landed, which it never has",
+					source, dest, a, b)
 			}
 		}
 	}
@@ -96,7 +97,8 @@ func TestCells(t *testing.T) {
 				if row := rows[string(source)]; len(row) != len(ends) {
 					t.Errorf("%s, source %s, destination %s: not documented", page.name, source, dest)
 				} else if got := Judge(page.kind, page.landed, source, dest); string(got) != row[i] {
-					t.Errorf("%s, source %s, destination %s: %s, documented is %s", page.name, source, dest, got, row[i])
+					t.Errorf("%s, source %s, destination %s: %s, documented is %s",
+						page.name, source, dest, got, row[i])
 				} else {
 					documented++
 				}
@@ -166,7 +168,8 @@ func TestReasons(t *testing.T) {
 		{cold, leaving, arriving, freeze, "somebody migrates it live"},
 	} {
 		if got := Judge(c.page.kind, c.page.landed, c.source, c.dest); got != c.want {
-			t.Errorf("%s, source %s, destination %s: %s, want %s: %s", c.page.name, c.source, c.dest, got, c.want, c.why)
+			t.Errorf("%s, source %s, destination %s: %s, want %s: %s",
+				c.page.name, c.source, c.dest, got, c.want, c.why)
 		}
 	}
 }

@@ -142,7 +142,9 @@ func (a *arg) plain() (cty.Value, bool) {
 	}
 	if v.ContainsMarked() {
 		_, marks := v.UnmarkDeep()
-		a.fail("Sensitive value", "%s is sensitive and would become readable in %s. Sensitive values may be used in user_data, fence options, the login of an image's URL and sensitive outputs only.", markNames(marks), a.name)
+		a.fail("Sensitive value", "%s is sensitive and would become readable in %s. Sensitive values may be used in "+
+			"user_data, fence options, the login of an image's URL and sensitive outputs only.",
+			markNames(marks), a.name)
 		return v, false
 	}
 	a.null = v.IsNull()
@@ -295,7 +297,8 @@ func (a *arg) list() ([]cty.Value, bool) {
 
 // reference reads a reference to a block of kind.
 func (a *arg) reference(kind string) (spec.Address, bool) {
-	if e, ok := a.expr.(*hclsyntax.ScopeTraversalExpr); ok && e.Traversal.RootName() == kind && !e.Traversal.IsRelative() {
+	if e, ok := a.expr.(*hclsyntax.ScopeTraversalExpr); ok && e.Traversal.RootName() == kind &&
+		!e.Traversal.IsRelative() {
 		if addr, ok, sure := a.directReference(e.Traversal, kind); sure {
 			return addr, ok
 		}

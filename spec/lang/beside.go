@@ -20,15 +20,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Beside is a file that was surely meant as part of the spec and isn't read, because of its name or because it is in a folder below.
+// Beside is a file that was surely meant as part of the spec and isn't read, because of its name or because it is in a
+// folder below.
 type Beside struct {
-	File, Rename string         // its name, and the one by which it is read
-	Taken        bool           // there is a file of that name, too
-	Blocks       []spec.Address // what it holds and the spec doesn't; for values of variables what there is with them and isn't without
-	Rebuilt      []spec.Address // instances that have another image with its values
-	Values       bool           // it gives values to variables
-	Chosen       bool           // its name is one for -var-file
-	Unclear      bool           // it can't be read, so nobody knows what it holds
+	File, Rename string // its name, and the one by which it is read
+	Taken        bool   // there is a file of that name, too
+	// what it holds and the spec doesn't; for values of variables what there is with them and isn't without
+	Blocks  []spec.Address
+	Rebuilt []spec.Address // instances that have another image with its values
+	Values  bool           // it gives values to variables
+	Chosen  bool           // its name is one for -var-file
+	Unclear bool           // it can't be read, so nobody knows what it holds
 }
 
 // Below reports whether the file is in a folder below that of the spec.
@@ -37,9 +39,11 @@ func (b Beside) Below() bool { return filepath.Base(b.File) != b.File }
 // Beside returns the files that were surely meant and aren't read.
 func (f *Folder) Beside() []Beside { return f.beside }
 
-// Shown returns the file's name as a message has it: in quotes when it ends in a space or has something in it that nobody sees.
+// Shown returns the file's name as a message has it: in quotes when it ends in a space or has something in it that
+// nobody sees.
 func (b Beside) Shown() string {
-	if strings.TrimSpace(b.File) != b.File || strings.ContainsFunc(b.File, func(r rune) bool { return unicode.Is(unicode.Cf, r) }) {
+	if strings.TrimSpace(b.File) != b.File ||
+		strings.ContainsFunc(b.File, func(r rune) bool { return unicode.Is(unicode.Cf, r) }) {
 		return strconv.QuoteToASCII(b.File)
 	}
 	return b.File
@@ -53,7 +57,8 @@ func (ld *loader) lookBeside(f *Folder) {
 	}
 	for _, n := range ld.besides {
 		path := filepath.Join(ld.dir, n.name)
-		if _, read := ld.ev.reads[path]; read && !n.sure || slices.ContainsFunc(ld.opts.VarFiles, func(given string) bool { return sameFile(given, path) }) {
+		if _, read := ld.ev.reads[path]; read && !n.sure ||
+			slices.ContainsFunc(ld.opts.VarFiles, func(given string) bool { return sameFile(given, path) }) {
 			continue // it is read in another way
 		}
 		src, err := readConfined(ld.dir, path, ld.ev.lim.FileBytes)
@@ -98,7 +103,9 @@ func (ld *loader) blocksBeside(f *Folder, n *nearby, src []byte, readable bool) 
 
 // missingOf returns which of the blocks the spec doesn't have.
 func (ld *loader) missingOf(held []spec.Address) []spec.Address {
-	return slices.DeleteFunc(slices.Clone(held), func(a spec.Address) bool { return ld.ev.kinds[a.Kind()].byLabel[a.Label()] != nil })
+	return slices.DeleteFunc(slices.Clone(held), func(a spec.Address) bool {
+		return ld.ev.kinds[a.Kind()].byLabel[a.Label()] != nil
+	})
 }
 
 func (ld *loader) taken(n *nearby) bool {
@@ -128,9 +135,11 @@ func (b Beside) text() string {
 		holds = " It holds " + allOf(names) + "."
 	}
 	if b.Taken {
-		return fmt.Sprintf("%s isn't read, because of its name.%s %s is there too: keep in it what is right of both, and remove the other one.", b.Shown(), holds, b.Rename)
+		return fmt.Sprintf("%s isn't read, because of its name.%s %s is there too: keep in it what is right of both, "+
+			"and remove the other one.", b.Shown(), holds, b.Rename)
 	}
-	return fmt.Sprintf("%s isn't read, because of its name.%s If it belongs to the spec, call it %s; if not, move it elsewhere.", b.Shown(), holds, b.Rename)
+	return fmt.Sprintf("%s isn't read, because of its name.%s If it belongs to the spec, call it %s; if not, "+
+		"move it elsewhere.", b.Shown(), holds, b.Rename)
 }
 
 // blocksOf returns the addresses of the blocks in a file that isn't part of the spec. whole says that all of it

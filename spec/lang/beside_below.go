@@ -17,8 +17,9 @@ const (
 	mostFilesBelow   = 100
 )
 
-// lookBelow finds spec files in folders below, where nothing is read. Somebody may have sorted the spec into folders: that isn't worth a
-// word until a plan removes what they hold. A folder that has hosts or a record is a spec of its own.
+// lookBelow finds spec files in folders below, where nothing is read. Somebody may have sorted the spec into folders:
+// that isn't worth a word until a plan removes what they hold. A folder that has hosts or a record is a spec of its
+// own.
 func (ld *loader) lookBelow(f *Folder) {
 	folders, files := []string{"."}, 0
 	for i := 0; i < len(folders) && i < mostFoldersBelow; i++ {
@@ -34,9 +35,11 @@ func (ld *loader) lookBelow(f *Folder) {
 			case i > 0 && e.Name() == ".novaplan":
 				own = true
 			case ignoredFile(e.Name()):
-			case e.IsDir() && strings.Count(filepath.ToSlash(name), "/") < deepestBelow && !slices.Contains(asideWords, strings.ToLower(e.Name())):
+			case e.IsDir() && strings.Count(filepath.ToSlash(name), "/") < deepestBelow &&
+				!slices.Contains(asideWords, strings.ToLower(e.Name())):
 				folders = append(folders, name)
-			case i > 0 && !e.IsDir() && files < mostFilesBelow && (strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, SpecJSONSuffix)):
+			case i > 0 && !e.IsDir() && files < mostFilesBelow &&
+				(strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, SpecJSONSuffix)):
 				files++
 				b, host := ld.below(name)
 				found, own = append(found, b), own || host

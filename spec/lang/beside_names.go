@@ -16,18 +16,24 @@ type nearby struct {
 	chosen bool   // a name for -var-file: who leaves that out may mean it
 }
 
-// nearTo returns what a file was probably meant as; nil when it is read, or nothing is like it. Backups (.bak, .orig) and
-// what somebody put aside (.off, .disabled) aren't.
+// nearTo returns what a file was probably meant as; nil when it is read, or nothing is like it. Backups (.bak, .orig)
+// and what somebody put aside (.off, .disabled) aren't.
 func nearTo(name string) *nearby {
 	if ignoredFile(name) || hasSpecName(name) {
 		return nil
 	}
 	if as := meantAs(name); as != "" {
-		return &nearby{name: name, rename: as, sure: true, values: strings.HasSuffix(as, VarsSuffix) || strings.HasSuffix(as, VarsJSONSuffix)}
+		return &nearby{
+			name: name, rename: as, sure: true, values: strings.HasSuffix(as, VarsSuffix) ||
+				strings.HasSuffix(as, VarsJSONSuffix),
+		}
 	}
 	plain := plainName(name)
 	if parts := valuesName.FindStringSubmatch(plain); parts != nil && !setAside(parts[1]) {
-		return &nearby{name: name, rename: parts[1] + VarsSuffix, values: true, chosen: strings.EqualFold(plain, parts[1]+".npvars")}
+		return &nearby{
+			name: name, rename: parts[1] + VarsSuffix, values: true,
+			chosen: strings.EqualFold(plain, parts[1]+".npvars"),
+		}
 	}
 	if parts := specName.FindStringSubmatch(plain); parts != nil && !setAside(parts[1]) {
 		return &nearby{name: name, rename: parts[1] + SpecSuffix}
@@ -42,8 +48,12 @@ var (
 )
 
 // asideWords are what people write into the names of what isn't to be read, or isn't there to be read.
-var asideWords = []string{"old", "off", "disabled", "unused", "removed", "retired", "deleted", "trash", "attic", "archive", "archived", "bak", "backup", "backups",
-	"orig", "save", "saved", "example", "examples", "sample", "samples", "template", "templates", "doc", "docs", "test", "tests", "testdata"}
+var asideWords = []string{
+	"old", "off", "disabled", "unused", "removed", "retired", "deleted", "trash", "attic", "archive", "archived", "bak",
+	"backup", "backups",
+	"orig", "save", "saved", "example", "examples", "sample", "samples", "template", "templates", "doc", "docs", "test",
+	"tests", "testdata",
+}
 
 // setAside reports whether one of the words behind the first dot of a name says that the file isn't to be read.
 func setAside(stem string) bool {
@@ -51,7 +61,8 @@ func setAside(stem string) bool {
 	return slices.ContainsFunc(words[1:], func(word string) bool { return slices.Contains(asideWords, word) })
 }
 
-// copyMarks are what Windows, browsers, macOS and Linux put before the last ending of a second copy, or behind it: web.np (1).hcl.
+// copyMarks are what Windows, browsers, macOS and Linux put before the last ending of a second copy, or behind it:
+// web.np (1).hcl.
 var copyMarks = regexp.MustCompile(`(?i)(\s*\(\d+\)|\s*\([^()]*(?:copy|kopie|copie|copia|kopia|kopi|cópia)[^()]*\)|` +
 	`\s+-\s+(?:copy|kopie|copie|copia|kopia|kopi|cópia)(?:\s*\(\d+\))?|\s+copy(?:\s+\d+)?|\s+\d+)(\.\w+)?$`)
 
@@ -71,7 +82,8 @@ func plainName(name string) string {
 	return copyMarks.ReplaceAllString(plain, "$2")
 }
 
-// meantAs returns the name by which a file would be read whose name is one of a spec but for what programs add to it; "" for others.
+// meantAs returns the name by which a file would be read whose name is one of a spec but for what programs add to it;
+// "" for others.
 func meantAs(name string) string {
 	if ignoredFile(name) || hasSpecName(name) {
 		return ""
@@ -86,5 +98,7 @@ func meantAs(name string) string {
 }
 
 func hasSpecName(name string) bool {
-	return slices.ContainsFunc([]string{SpecSuffix, SpecJSONSuffix, VarsSuffix, VarsJSONSuffix}, func(s string) bool { return strings.HasSuffix(name, s) })
+	return slices.ContainsFunc([]string{SpecSuffix, SpecJSONSuffix, VarsSuffix, VarsJSONSuffix}, func(s string) bool {
+		return strings.HasSuffix(name, s)
+	})
 }

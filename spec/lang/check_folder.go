@@ -19,7 +19,9 @@ func (ev *evaluator) checkHosts(s *spec.Spec) {
 			continue
 		}
 		if first := byURI[h.URI]; first != nil {
-			ev.errorOnce(ev.attrOf(h.Address, "uri"), "Duplicate host", fmt.Sprintf("%s and %s (%s) have the same uri %q. One libvirt is one host.", h.Address, first.Address, place(ev.attrOf(first.Address, "uri")), h.URI))
+			ev.errorOnce(ev.attrOf(h.Address, "uri"), "Duplicate host",
+				fmt.Sprintf("%s and %s (%s) have the same uri %q. One libvirt is one host.",
+					h.Address, first.Address, place(ev.attrOf(first.Address, "uri")), h.URI))
 		} else {
 			byURI[h.URI] = h
 		}
@@ -31,7 +33,10 @@ func (ev *evaluator) checkHosts(s *spec.Spec) {
 		}
 	}
 	if sim != nil && genuine != nil {
-		ev.errorOnce(ev.attrOf(sim.Address, "uri"), "Simulated and real hosts", fmt.Sprintf("%s is simulated (%s) and %s is real (%s). A spec has one or the other; novaplan plan -simulate tries a real spec on simulated hosts.", sim.Address, sim.URI, genuine.Address, genuine.URI))
+		ev.errorOnce(ev.attrOf(sim.Address, "uri"), "Simulated and real hosts",
+			fmt.Sprintf("%s is simulated (%s) and %s is real (%s). A spec has one or the other; "+
+				"novaplan plan -simulate tries a real spec on simulated hosts.", sim.Address, sim.URI,
+				genuine.Address, genuine.URI))
 	}
 }
 
@@ -55,7 +60,8 @@ func (ev *evaluator) checkAddresses(s *spec.Spec) {
 			seen[k] = i.Address
 			return
 		}
-		ev.errorOnce(ev.nicAttr(i.Address, field), "Duplicate "+field, fmt.Sprintf("%s and %s (%s) both have %s %s.", i.Address, first, place(ev.nicAttr(first, field)), field, k.value))
+		ev.errorOnce(ev.nicAttr(i.Address, field), "Duplicate "+field, fmt.Sprintf("%s and %s (%s) both have %s %s.",
+			i.Address, first, place(ev.nicAttr(first, field)), field, k.value))
 	}
 	for n := range s.Instances {
 		i := &s.Instances[n]
@@ -105,13 +111,17 @@ func (ev *evaluator) checkImages(s *spec.Spec) {
 			continue
 		}
 		if f.Disk > 0 && f.Disk < im.MinDisk {
-			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor too small", fmt.Sprintf("%s needs a root disk of %d MiB, %s has %d MiB.", im.Address, im.MinDisk, f.Address, f.Disk))
+			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor too small",
+				fmt.Sprintf("%s needs a root disk of %d MiB, %s has %d MiB.",
+					im.Address, im.MinDisk, f.Address, f.Disk))
 		}
 		if f.RAM > 0 && f.RAM < im.MinRAM {
-			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor too small", fmt.Sprintf("%s needs %d MiB of memory, %s has %d MiB.", im.Address, im.MinRAM, f.Address, f.RAM))
+			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor too small",
+				fmt.Sprintf("%s needs %d MiB of memory, %s has %d MiB.", im.Address, im.MinRAM, f.Address, f.RAM))
 		}
 		if _, err := spec.TopologyOf(im.Properties, f.VCPUs); err != nil {
-			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor doesn't fit the image", fmt.Sprintf("%s for %s: %s.", f.Address, im.Address, err))
+			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor doesn't fit the image",
+				fmt.Sprintf("%s for %s: %s.", f.Address, im.Address, err))
 		}
 	}
 }
@@ -134,7 +144,9 @@ func (ev *evaluator) checkDependencies(s *spec.Spec) {
 }
 
 // follow walks depth-first with a stack of its own, because a chain can be as long as the spec.
-func (ev *evaluator) follow(start spec.Address, after map[spec.Address][]spec.Address, state map[spec.Address]progress) {
+func (ev *evaluator) follow(
+	start spec.Address, after map[spec.Address][]spec.Address, state map[spec.Address]progress,
+) {
 	type step struct {
 		at   spec.Address
 		next int
@@ -158,7 +170,8 @@ func (ev *evaluator) follow(start spec.Address, after map[spec.Address][]spec.Ad
 					names = append(names, string(s.at))
 				}
 			}
-			ev.errorOnce(ev.attrOf(to, "depends_on"), "Cycle of depends_on", strings.Join(append(names, string(to)), " -> ")+".")
+			ev.errorOnce(ev.attrOf(to, "depends_on"), "Cycle of depends_on",
+				strings.Join(append(names, string(to)), " -> ")+".")
 		case state[to] == waiting && after[to] != nil:
 			state[to] = running
 			stack = append(stack, step{at: to})
@@ -171,7 +184,8 @@ func (ev *evaluator) warnDrainByFlag(s *spec.Spec) {
 	for i := range s.Hosts {
 		h := &s.Hosts[i]
 		if name, ok := strings.CutPrefix(h.ModeAt.File, "-var "); ok && h.Mode != spec.ModeActive {
-			ev.warnf(ev.attrOf(h.Address, "mode"), "Mode set by -var", "%s gets mode = %q from -var %s. The next apply without it would undo that; write it in a *.auto.npvars file.", h.Address, h.Mode, name)
+			ev.warnf(ev.attrOf(h.Address, "mode"), "Mode set by -var", "%s gets mode = %q from -var %s. "+
+				"The next apply without it would undo that; write it in a *.auto.npvars file.", h.Address, h.Mode, name)
 			return
 		}
 	}

@@ -19,17 +19,22 @@ func (c *checker) host(h *spec.Host) {
 			at = b.def
 		}
 	}
-	c.ev.warnOnce(at, "fence has no effect yet", "novaplan doesn't switch hosts off by itself yet, so that nothing is done with this block. When a host is lost, make sure that it is off and write mode = \"fenced\".")
+	c.ev.warnOnce(at, "fence has no effect yet", "novaplan doesn't switch hosts off by itself yet, so that nothing "+
+		"is done with this block. When a host is lost, make sure that it is off and write mode = \"fenced\".")
 }
 
 // aggregateArguments are what Nova reads from the metadata of aggregates, and what is an argument of the block here.
-var aggregateArguments = []string{"cpu_allocation_ratio", "ram_allocation_ratio", "disk_allocation_ratio", "max_io_ops_per_host", "max_instances_per_host"}
+var aggregateArguments = []string{
+	"cpu_allocation_ratio", "ram_allocation_ratio", "disk_allocation_ratio", "max_io_ops_per_host",
+	"max_instances_per_host",
+}
 
 // aggregate finds metadata that Nova's scheduler acts on and that has another place here.
 func (c *checker) aggregate(g *spec.Aggregate) {
 	for _, name := range aggregateArguments {
 		if value, ok := g.Metadata[name]; ok {
-			c.warn("metadata", "Metadata without an effect", "%s isn't read from the metadata here. Write it in the block itself: %s = %s", name, name, value)
+			c.warn("metadata", "Metadata without an effect",
+				"%s isn't read from the metadata here. Write it in the block itself: %s = %s", name, name, value)
 		}
 	}
 	if zone, ok := g.Metadata["availability_zone"]; ok {
@@ -60,7 +65,8 @@ func (c *checker) zoneByMetadata(g *spec.Aggregate, zone string) {
 		where = allOf(lines)
 	}
 	block, reference := c.zoneBlock(zone)
-	c.fail("metadata", "Invalid value for metadata", "A zone isn't made by metadata here: instances of zone %s would find no host. Write%s\n\n  zone = %s\n\nin %s, and remove availability_zone from the metadata.",
+	c.fail("metadata", "Invalid value for metadata", "A zone isn't made by metadata here: instances of zone %s would "+
+		"find no host. Write%s\n\n  zone = %s\n\nin %s, and remove availability_zone from the metadata.",
 		zone, block, reference, where)
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// warnSharedAddresses warns of networks on one wire that assign the same addresses. Bridges of one name may still be different wires on different
-// hosts, so it is no error.
+// warnSharedAddresses warns of networks on one wire that assign the same addresses. Bridges of one name may still be
+// different wires on different hosts, so it is no error.
 func (ev *evaluator) warnSharedAddresses(s *spec.Spec) {
 	type wire struct{ bridge, physical, libvirt string }
 	type assigned struct {
@@ -28,7 +28,9 @@ func (ev *evaluator) warnSharedAddresses(s *spec.Spec) {
 		at := wire{n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork}
 		for _, o := range on[at] {
 			if first.Compare(o.last) <= 0 && o.first.Compare(last) <= 0 {
-				ev.warnf(ev.attrOf(n.Address, "cidr"), "Addresses assigned twice", "%s and %s (%s) are on the same wire and assign the same addresses: two guests may get one. Give each an allocation_pool of its own.",
+				ev.warnf(ev.attrOf(n.Address, "cidr"), "Addresses assigned twice", "%s and %s (%s) are on the same "+
+					"wire and assign the same addresses: two guests may get one. "+
+					"Give each an allocation_pool of its own.",
 					n.Address, o.network.Address, place(ev.attrOf(o.network.Address, "cidr")))
 				break
 			}
@@ -40,20 +42,25 @@ func (ev *evaluator) warnSharedAddresses(s *spec.Spec) {
 // network checks what is written about one network.
 func (c *checker) network(n *spec.Network) {
 	var ways []string
-	for name, v := range map[string]string{"bridge": n.Bridge, "physical_network": n.PhysicalNetwork, "libvirt_network": n.LibvirtNetwork} {
+	for name, v := range map[string]string{
+		"bridge": n.Bridge, "physical_network": n.PhysicalNetwork, "libvirt_network": n.LibvirtNetwork,
+	} {
 		if v != "" {
 			ways = append(ways, name)
 		}
 	}
 	if slices.Sort(ways); len(ways) != 1 {
-		c.ev.errorOnce(c.block.def, "Invalid network", fmt.Sprintf("A network has exactly one of bridge, physical_network and libvirt_network; %s has %s.", n.Address, both(ways)))
+		c.ev.errorOnce(c.block.def, "Invalid network",
+			fmt.Sprintf("A network has exactly one of bridge, physical_network and libvirt_network; %s has %s.",
+				n.Address, both(ways)))
 	}
 	if n.CIDR == "" {
 		if n.Gateway != "" {
 			c.fail("gateway", "Invalid value for gateway", "A gateway needs a cidr that it is in.")
 		}
 		if n.PoolFirst != "" {
-			c.fail("allocation_pool", "Invalid value for allocation_pool", "An allocation_pool needs a cidr that it is in.")
+			c.fail("allocation_pool", "Invalid value for allocation_pool",
+				"An allocation_pool needs a cidr that it is in.")
 		}
 		return
 	}
@@ -94,12 +101,14 @@ func (c *checker) allocationPool(n *spec.Network, cidr netip.Prefix) {
 		}
 	}
 	if last.Less(first) {
-		c.fail("allocation_pool", "Invalid value for allocation_pool", "The first address comes first: %s is behind %s.", first, last)
+		c.fail("allocation_pool", "Invalid value for allocation_pool",
+			"The first address comes first: %s is behind %s.", first, last)
 		return
 	}
 	// A pool that is the whole subnet is a usual way to write it: what is reserved of it is left out, like the gateway.
 	if from, to, err := n.Assignable(); err == nil && to.Less(from) {
-		c.warn("allocation_pool", "No address to assign", "%s is %s, and the pool has no other: instances get no address there.", first, n.Reserved(first))
+		c.warn("allocation_pool", "No address to assign",
+			"%s is %s, and the pool has no other: instances get no address there.", first, n.Reserved(first))
 	}
 }
 
@@ -113,24 +122,30 @@ func (c *checker) fixedIP(i *spec.Instance, nic *spec.NIC, ip string) {
 	whose := network.Reserved(addr)
 	switch {
 	case network.CIDR == "":
-		c.ev.errorOnce(rng, "Invalid value for fixed_ip", fmt.Sprintf("%s has no cidr, so that %s can't have the address %s in it.", network.Address, i.Address, ip))
+		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
+			fmt.Sprintf("%s has no cidr, so that %s can't have the address %s in it.", network.Address, i.Address, ip))
 	case !netip.MustParsePrefix(network.CIDR).Contains(addr):
-		c.ev.errorOnce(rng, "Invalid value for fixed_ip", fmt.Sprintf("%s of %s isn't in %s of %s.", ip, i.Address, network.CIDR, network.Address))
+		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
+			fmt.Sprintf("%s of %s isn't in %s of %s.", ip, i.Address, network.CIDR, network.Address))
 	case ip == network.Gateway:
-		c.ev.errorOnce(rng, "Invalid value for fixed_ip", fmt.Sprintf("%s of %s is the gateway of %s.", ip, i.Address, network.Address))
+		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
+			fmt.Sprintf("%s of %s is the gateway of %s.", ip, i.Address, network.Address))
 	case whose != "": // the planner refuses it, unless the guest has it already
-		c.ev.warnOnce(rng, "Not an address for guests", fmt.Sprintf("%s of %s is %s. A guest that has it keeps it, and no other gets it.", ip, i.Address, whose))
+		c.ev.warnOnce(rng, "Not an address for guests",
+			fmt.Sprintf("%s of %s is %s. A guest that has it keeps it, and no other gets it.", ip, i.Address, whose))
 	}
 }
 
-// wrongInterface says why Linux has no network interface of a name, "" when it can have one. See dev_valid_name in its net/core/dev.c.
+// wrongInterface says why Linux has no network interface of a name, "" when it can have one. See dev_valid_name in its
+// net/core/dev.c.
 func wrongInterface(name string) string {
 	const most = 15
 	switch {
 	case name == "" || name == "." || name == "..":
 		return fmt.Sprintf("%q can't be the name of a bridge.", name)
 	case len(name) > most:
-		return fmt.Sprintf("Linux calls no bridge %q: a name has at most %d characters, this has %d.", name, most, len(name))
+		return fmt.Sprintf("Linux calls no bridge %q: a name has at most %d characters, this has %d.",
+			name, most, len(name))
 	case strings.ContainsAny(name, "/:") || strings.ContainsFunc(name, unicode.IsSpace):
 		return fmt.Sprintf("Linux calls no bridge %q: a name has no slash, colon or space.", name)
 	}

@@ -18,7 +18,10 @@ type collected struct {
 // allKinds returns the kinds of blocks that have addresses, in the order in which they are best
 // evaluated: what is referred to comes first.
 func allKinds() []kind {
-	return []kind{zoneTable, poolTable, flavorTable, imageTable, networkTable, groupTable, keypairTable, securityGroupTable, hostTable, aggregateTable, volumeTable, snapshotTable, instanceTable}
+	return []kind{
+		zoneTable, poolTable, flavorTable, imageTable, networkTable, groupTable, keypairTable, securityGroupTable,
+		hostTable, aggregateTable, volumeTable, snapshotTable, instanceTable,
+	}
 }
 
 // laterBlocks are known blocks that this version doesn't have.
@@ -37,7 +40,9 @@ var foreignBlocks = map[string]string{
 }
 
 // withoutLabel are the blocks that take no label.
-var withoutLabel = map[string]bool{"novaplan": true, "locals": true, "scheduler": true, "migration": true, "moved": true, "removed": true}
+var withoutLabel = map[string]bool{
+	"novaplan": true, "locals": true, "scheduler": true, "migration": true, "moved": true, "removed": true,
+}
 
 func topSchema() *hcl.BodySchema {
 	s := &hcl.BodySchema{}
@@ -72,7 +77,8 @@ func blockNames() []string {
 func (c *collected) collect(ev *evaluator, body hcl.Body) {
 	if native, ok := body.(*hclsyntax.Body); ok {
 		for name, a := range native.Attributes {
-			ev.errorf(a.NameRange, "Unexpected argument", "Arguments stand inside of blocks. For a named value write locals { %s = ... }.", name)
+			ev.errorf(a.NameRange, "Unexpected argument",
+				"Arguments stand inside of blocks. For a named value write locals { %s = ... }.", name)
 		}
 		for _, b := range native.Blocks {
 			c.block(ev, b.Type, b.Labels, b.LabelRanges, b.Body, b.TypeRange)
@@ -91,9 +97,12 @@ func (c *collected) collect(ev *evaluator, body hcl.Body) {
 	}
 }
 
-func (c *collected) block(ev *evaluator, typ string, labels []string, labelRanges []hcl.Range, body hcl.Body, typeRng hcl.Range) {
+func (c *collected) block(
+	ev *evaluator, typ string, labels []string, labelRanges []hcl.Range, body hcl.Body, typeRng hcl.Range,
+) {
 	if later, ok := laterBlocks[typ]; ok {
-		ev.errorf(typeRng, "Not supported yet", "%s: this version of novaplan doesn't have them. Remove the block for now.", later)
+		ev.errorf(typeRng, "Not supported yet",
+			"%s: this version of novaplan doesn't have them. Remove the block for now.", later)
 		return
 	}
 	if instead, ok := foreignBlocks[typ]; ok {
@@ -171,7 +180,8 @@ func (c *collected) addressed(ev *evaluator, b *block, k *kindBlocks) {
 		ev.warnf(b.labelRng, "Invisible character", "%s", odd)
 	}
 	if old := k.byLabel[b.label]; old != nil {
-		ev.errorf(b.def, "Duplicate "+k.kind.name(), "There is a block %s %q already, at %s. Was the file copied?", k.kind.name(), b.label, place(old.def))
+		ev.errorf(b.def, "Duplicate "+k.kind.name(), "There is a block %s %q already, at %s. Was the file copied?",
+			k.kind.name(), b.label, place(old.def))
 		return
 	}
 	k.byLabel[b.label] = b
@@ -202,7 +212,8 @@ func (ev *evaluator) collectLocals(body hcl.Body) {
 // one returns the only block of a kind that can be written once.
 func (ev *evaluator) one(blocks []*block, typ string) *block {
 	for _, b := range blocks[min(1, len(blocks)):] {
-		ev.errorf(b.def, "Duplicate "+typ, "%s", fmt.Sprintf("There is a %s block already, at %s.", typ, place(blocks[0].def)))
+		ev.errorf(b.def, "Duplicate "+typ, "%s",
+			fmt.Sprintf("There is a %s block already, at %s.", typ, place(blocks[0].def)))
 	}
 	if len(blocks) == 0 {
 		return nil

@@ -14,8 +14,8 @@ import (
 // errOutside says that a path leads out of the folder that a spec is confined to.
 var errOutside = errors.New("outside of the folder, and files there can't be read here")
 
-// inside returns where path lies in dir, relative to it and with all links followed, also when nothing is there: whether
-// something is at the end of a link that leads out is nothing to learn either.
+// inside returns where path lies in dir, relative to it and with all links followed, also when nothing is there:
+// whether something is at the end of a link that leads out is nothing to learn either.
 func inside(dir, path string) (string, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return "", pathError(err)

@@ -120,7 +120,8 @@ func newAttrItem(field int, expr hcl.Expression, rng hcl.Range, iterators []stri
 		// Only the keys in instance.web[count.index] are ever evaluated.
 		item.refs = slices.DeleteFunc(item.refs, func(t hcl.Traversal) bool {
 			root := t.RootName()
-			return root != "count" && root != "each" && root != "var" && root != "local" && !slices.Contains(iterators, root)
+			return root != "count" && root != "each" && root != "var" && root != "local" &&
+				!slices.Contains(iterators, root)
 		})
 	}
 	for _, t := range item.refs {
@@ -145,7 +146,10 @@ func references(expr hcl.Expression) []hcl.Traversal {
 	return expr.Variables()
 }
 
-func (t *taker) takeBlock(c *content, s *schema, name string, labels []string, labelRanges []hcl.Range, body hcl.Body, def hcl.Range, iterators []string) {
+func (t *taker) takeBlock(
+	c *content, s *schema, name string, labels []string, labelRanges []hcl.Range, body hcl.Body, def hcl.Range,
+	iterators []string,
+) {
 	if name == "dynamic" && len(s.blocks) > 0 {
 		t.takeDynamic(c, s, labels, labelRanges, body, def, iterators)
 		return
@@ -159,7 +163,8 @@ func (t *taker) takeBlock(c *content, s *schema, name string, labels []string, l
 	label := ""
 	switch {
 	case len(labels) > 1 || len(labels) == 1 && !info.labelled:
-		t.errorf(labelRanges[len(labelRanges)-1], "Too many labels", "A %s block takes %s.", name, map[bool]string{true: "one label", false: "no label"}[info.labelled])
+		t.errorf(labelRanges[len(labelRanges)-1], "Too many labels", "A %s block takes %s.",
+			name, map[bool]string{true: "one label", false: "no label"}[info.labelled])
 		return
 	case len(labels) == 0 && info.strict:
 		t.errorf(def, "Missing label", "A %s block needs a label: %s \"name\" { ... }.", name, name)
@@ -190,7 +195,9 @@ var dynamicSchema = newSchema("dynamic block", []fieldInfo{
 	{name: "labels", typ: "list of strings", doc: "labels of the made blocks"},
 }, []blockInfo{{name: "content", max: 1, doc: "the body of the made blocks"}}, nil)
 
-func (t *taker) takeDynamic(c *content, s *schema, labels []string, labelRanges []hcl.Range, body hcl.Body, def hcl.Range, iterators []string) {
+func (t *taker) takeDynamic(
+	c *content, s *schema, labels []string, labelRanges []hcl.Range, body hcl.Body, def hcl.Range, iterators []string,
+) {
 	if len(labels) != 1 {
 		t.errorf(def, "Missing label", "A dynamic block names what it makes: dynamic \"nic\" { ... }.")
 		return
@@ -252,7 +259,8 @@ func (t *taker) checkCounts(c *content, s *schema) {
 			first[b.nested] = b.def
 		}
 		if info.max > 0 && seen[b.nested] == info.max+1 {
-			t.errorf(b.def, "Duplicate block", "Only one %s block is possible here; there is one already at %s.", info.name, place(first[b.nested]))
+			t.errorf(b.def, "Duplicate block", "Only one %s block is possible here; there is one already at %s.",
+				info.name, place(first[b.nested]))
 		}
 	}
 }
@@ -264,7 +272,8 @@ func (t *taker) unknown(s *schema, what, name string, rng hcl.Range) {
 		return
 	}
 	if _, ok := s.nested[name]; ok && what == "argument" {
-		t.errorf(rng, "Unsupported argument", "%s is a block here: write %s { ... } without an equals sign.", name, name)
+		t.errorf(rng, "Unsupported argument", "%s is a block here: write %s { ... } without an equals sign.",
+			name, name)
 		return
 	}
 	if _, ok := s.index[name]; ok && what == "block" {
@@ -275,7 +284,8 @@ func (t *taker) unknown(s *schema, what, name string, rng hcl.Range) {
 		t.errorf(rng, "Unsupported argument", "%s blocks can't be repeated.", s.where)
 		return
 	}
-	t.errorf(rng, "Unsupported "+what, "There is no %s named %q in %s.%s", what, name, article(s.where), s.suggest(name))
+	t.errorf(rng, "Unsupported "+what, "There is no %s named %q in %s.%s",
+		what, name, article(s.where), s.suggest(name))
 }
 
 func (t *taker) errorf(rng hcl.Range, summary, format string, args ...any) {

@@ -136,14 +136,17 @@ type ValueJSON struct {
 
 // columns returns the highlighted columns of the snippet, in characters from 0.
 func (s *SnippetJSON) columns() (from, to int) {
-	return utf8.RuneCountInString(s.Code[:s.HighlightStartOffset]), utf8.RuneCountInString(s.Code[:s.HighlightEndOffset])
+	return utf8.RuneCountInString(s.Code[:s.HighlightStartOffset]),
+		utf8.RuneCountInString(s.Code[:s.HighlightEndOffset])
 }
 
 // ToJSON converts diagnostics to Terraform's form.
 func ToJSON(diags hcl.Diagnostics, files map[string]*hcl.File) DiagnosticsJSON {
 	out := DiagnosticsJSON{FormatVersion: "1.0", Valid: !diags.HasErrors(), Diagnostics: []DiagnosticJSON{}}
 	for _, d := range diags {
-		j := DiagnosticJSON{Severity: "error", Summary: masked(d.Summary), Detail: masked(d.Detail), Snippet: snippetOf(d, files)}
+		j := DiagnosticJSON{
+			Severity: "error", Summary: masked(d.Summary), Detail: masked(d.Detail), Snippet: snippetOf(d, files),
+		}
 		if d.Severity == hcl.DiagWarning {
 			j.Severity = "warning"
 			out.WarningCount++

@@ -27,10 +27,14 @@ func documented() map[string]struct {
 		"output": {outputTable.doc, outputTable.sch}, "scheduler": {schedulerTable.doc, schedulerTable.sch},
 		"migration": {migrationTable.doc, migrationTable.sch},
 		"moved":     {"", movedTable.sch}, "removed": {"", removedTable.sch},
-		"zone": {zoneTable.doc, zoneTable.sch}, "host": {hostTable.doc, hostTable.sch}, "aggregate": {aggregateTable.doc, aggregateTable.sch},
-		"pool": {poolTable.doc, poolTable.sch}, "flavor": {flavorTable.doc, flavorTable.sch}, "image": {imageTable.doc, imageTable.sch},
+		"zone": {zoneTable.doc, zoneTable.sch}, "host": {hostTable.doc, hostTable.sch},
+		"aggregate": {aggregateTable.doc, aggregateTable.sch},
+		"pool":      {poolTable.doc, poolTable.sch}, "flavor": {flavorTable.doc, flavorTable.sch},
+		"image":   {imageTable.doc, imageTable.sch},
 		"network": {networkTable.doc, networkTable.sch}, "server_group": {groupTable.doc, groupTable.sch},
-		"snapshot": {snapshotTable.doc, snapshotTable.sch}, "volume": {volumeTable.doc, volumeTable.sch}, "security_group": {securityGroupTable.doc, securityGroupTable.sch}, "keypair": {keypairTable.doc, keypairTable.sch}, "instance": {instanceTable.doc, instanceTable.sch},
+		"snapshot": {snapshotTable.doc, snapshotTable.sch}, "volume": {volumeTable.doc, volumeTable.sch},
+		"security_group": {securityGroupTable.doc, securityGroupTable.sch},
+		"keypair":        {keypairTable.doc, keypairTable.sch}, "instance": {instanceTable.doc, instanceTable.sch},
 	}
 	return out
 }
@@ -97,8 +101,14 @@ func generated(t *testing.T, marker string) string {
 		return b.String()
 	case "limits":
 		l := Limits{}.withDefaults()
-		return fmt.Sprintf("| limit | value |\n|---|---|\n| bytes of a file | %d |\n| bytes of all spec and variable files of a folder | %d |\n| nesting of brackets, templates and blocks | %d |\n| operators in one expression | %d |\n| for expressions in each other | %d |\n| steps of all for expressions and ranges of a folder | %d |\n| elements of one block's `count` or `for_each` | %d |\n| length of a chain of references | %d |\n| characters of a local value, where an element of a list or map counts as 64 | %d |\n",
-			l.FileBytes, l.FolderBytes, l.Nesting, l.Operators, l.ForNesting, l.Iterations, l.Elements, l.References, l.Value)
+		return fmt.Sprintf("| limit | value |\n|---|---|\n| bytes of a file | %d |\n"+
+			"| bytes of all spec and variable files of a folder | %d |\n| nesting of brackets, "+
+			"templates and blocks | %d |\n| operators in one expression | %d |\n| for expressions in each other | %d "+
+			"|\n| steps of all for expressions and ranges of a folder | %d |\n| elements of one block's `count` or "+
+			"`for_each` | %d |\n| length of a chain of references | %d |\n| characters of a local value, "+
+			"where an element of a list or map counts as 64 | %d |\n",
+			l.FileBytes, l.FolderBytes, l.Nesting, l.Operators, l.ForNesting, l.Iterations, l.Elements,
+			l.References, l.Value)
 	}
 	t.Fatalf("unknown marker %q", marker)
 	return ""

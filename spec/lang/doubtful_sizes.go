@@ -12,16 +12,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Plain numbers are MiB for memory and GiB for disks, as in Nova, and are easily mistaken: ram = 32 beside disk = 200 is a machine of
-// 32 MiB. What follows finds sizes that hardly anybody means, and only among plain numbers: who writes a unit knows it.
+// Plain numbers are MiB for memory and GiB for disks, as in Nova, and are easily mistaken: ram = 32 beside disk = 200
+// is a machine of 32 MiB. What follows finds sizes that hardly anybody means, and only among plain numbers: who writes
+// a unit knows it.
 
 // hugeDisk is a disk that is rather a mistaken unit: 10,000 GiB are what somebody wrote who thinks of 10 GB in MB.
 const hugeDisk = 10_000 << 10
 
 const gibibyte spec.MiB = 1 << 10
 
-// tinyMemory reports whether memory is too little for a guest with such a disk, 0 being as large as its image. Guests made for tests are
-// small in both.
+// tinyMemory reports whether memory is too little for a guest with such a disk, 0 being as large as its image. Guests
+// made for tests are small in both.
 func tinyMemory(ram, disk spec.MiB) bool {
 	switch {
 	case ram < 16:
@@ -76,7 +77,8 @@ func (c *checker) doubt(hardly bool, field string, size, unit spec.MiB) {
 	}
 	name := field[strings.LastIndexByte(field, '.')+1:]
 	c.ev.warnOnce(item.expr.Range(), "Is this size meant?", fmt.Sprintf(
-		"%s = %d is %s: plain numbers are %s here, as in Nova. Write \"%d%s\" if that was meant, or \"%d%s\" if it is right.",
+		"%s = %d is %s: plain numbers are %s here, as in Nova. Write \"%d%s\" if that was meant, "+
+			"or \"%d%s\" if it is right.",
 		name, size/unit, amount(size), is, size/unit, other, size/unit, is))
 }
 
@@ -95,12 +97,16 @@ func (c *checker) written(field string) *attrItem {
 	return nil
 }
 
-// unitless reports whether a size was written as a plain number. Those of other flavors read as such, whatever was written there.
+// unitless reports whether a size was written as a plain number. Those of other flavors read as such, whatever was
+// written there.
 func (c *checker) unitless(item *attrItem) bool {
 	if slices.ContainsFunc(item.refs, func(t hcl.Traversal) bool { return c.ev.kinds[t.RootName()] != nil }) {
 		return false
 	}
-	a := arg{ev: c.ev, scope: scope{block: c.block}.forKey(c.element), item: item, expr: item.expr, rng: item.rng, refs: item.refs}
+	a := arg{
+		ev: c.ev, scope: scope{block: c.block}.forKey(c.element), item: item, expr: item.expr, rng: item.rng,
+		refs: item.refs,
+	}
 	v, ok := a.plain()
 	if !ok || a.null {
 		return false

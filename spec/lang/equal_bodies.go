@@ -108,7 +108,9 @@ func (ld *loader) needsOwnPositions(diags hcl.Diagnostics) bool {
 		return false
 	}
 	return diags.HasErrors() || len(diags) > mostWarningsChecked ||
-		slices.ContainsFunc(diags, func(d *hcl.Diagnostic) bool { return d.Subject != nil && ld.inInstance(*d.Subject) })
+		slices.ContainsFunc(diags, func(d *hcl.Diagnostic) bool {
+			return d.Subject != nil && ld.inInstance(*d.Subject)
+		})
 }
 
 // inInstance reports whether the last addressed block that begins before a place is an instance.

@@ -27,7 +27,8 @@ func equalBodiesFolder(t *testing.T, lines, other string) string {
 	for n, name := range []string{"a.np.hcl", "b.np.hcl"} {
 		text := []string{equalBodiesFleet, other}[n]
 		for i := range 20 {
-			text += fmt.Sprintf("instance \"vm%d\" {\n  flavor = flavor.small\n  image = image.linux\n  %s\n}\n", n*20+i, lines)
+			text += fmt.Sprintf("instance \"vm%d\" {\n  flavor = flavor.small\n  image = image.linux\n  %s\n}\n",
+				n*20+i, lines)
 			text += []string{"", "\n", "# a comment\n"}[i%3]
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {

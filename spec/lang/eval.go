@@ -23,8 +23,8 @@ type evaluator struct {
 	marked map[string]bool   // files that functions read and that begin with a byte-order mark, as they were named
 	// partial says that a file didn't parse: what seems to be missing may be there.
 	partial bool
-	// large says that there is a value with which templates can fill the memory; made is what those of one evaluation came to; measured
-	// are the expressions in which they count.
+	// large says that there is a value with which templates can fill the memory; made is what those of one evaluation
+	// came to; measured are the expressions in which they count.
 	large    bool
 	made     int
 	measured map[hcl.Expression]bool
@@ -76,11 +76,15 @@ func (ev *evaluator) add(d *hcl.Diagnostic) {
 }
 
 func (ev *evaluator) errorf(rng hcl.Range, summary, format string, args ...any) {
-	ev.add(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: summary, Detail: fmt.Sprintf(format, args...), Subject: &rng})
+	ev.add(&hcl.Diagnostic{
+		Severity: hcl.DiagError, Summary: summary, Detail: fmt.Sprintf(format, args...), Subject: &rng,
+	})
 }
 
 func (ev *evaluator) warnf(rng hcl.Range, summary, format string, args ...any) {
-	ev.add(&hcl.Diagnostic{Severity: hcl.DiagWarning, Summary: summary, Detail: fmt.Sprintf(format, args...), Subject: &rng})
+	ev.add(&hcl.Diagnostic{
+		Severity: hcl.DiagWarning, Summary: summary, Detail: fmt.Sprintf(format, args...), Subject: &rng,
+	})
 }
 
 // errorOnce reports the same mistake at the same place only once, however many elements make it.
@@ -107,7 +111,8 @@ func (ev *evaluator) missing(rng hcl.Range, summary, detail string) {
 func (ev *evaluator) enter(name string, rng hcl.Range) bool {
 	ev.path = append(ev.path, node{name, rng})
 	if len(ev.path) > ev.lim.References {
-		ev.errorOnce(rng, "Chain of references too long", fmt.Sprintf("A chain of references is limited to %d.", ev.lim.References))
+		ev.errorOnce(rng, "Chain of references too long",
+			fmt.Sprintf("A chain of references is limited to %d.", ev.lim.References))
 		return false
 	}
 	return true
@@ -162,7 +167,9 @@ func (ev *evaluator) evalLocal(l *local) {
 func (ev *evaluator) fits(v cty.Value, a *arg) bool {
 	left := weigh(v, ev.lim.Value)
 	if left < 0 {
-		a.fail("Value too large", "A local value is limited to %d characters, where an element of a list or map counts as %d.", ev.lim.Value, elementWeight)
+		a.fail("Value too large",
+			"A local value is limited to %d characters, where an element of a list or map counts as %d.",
+			ev.lim.Value, elementWeight)
 		return false
 	}
 	ev.large = ev.large || ev.lim.Value-left > largeText

@@ -66,7 +66,8 @@ func (ev *evaluator) repeatBlock(b *block) bool {
 	count, each := b.content.attr(s, "count"), b.content.attr(s, "for_each")
 	switch {
 	case count != nil && each != nil:
-		ev.errorf(each.rng, "Both count and for_each", "A block is repeated by count or by for_each, not by both. count is at %s.", place(count.rng))
+		ev.errorf(each.rng, "Both count and for_each",
+			"A block is repeated by count or by for_each, not by both. count is at %s.", place(count.rng))
 		return false
 	case count != nil:
 		return ev.expandCount(b, count)
@@ -104,7 +105,8 @@ func (ev *evaluator) expandEach(b *block, item *attrItem) bool {
 		return false
 	}
 	t := v.Type()
-	set := t.IsSetType() && (t.ElementType() == cty.String || v.LengthInt() == 0) // toset([]) doesn't know what it is a set of
+	// toset([]) doesn't know what it is a set of
+	set := t.IsSetType() && (t.ElementType() == cty.String || v.LengthInt() == 0)
 	if !set && !t.IsMapType() && !t.IsObjectType() {
 		hint := ""
 		switch {
@@ -113,7 +115,8 @@ func (ev *evaluator) expandEach(b *block, item *attrItem) bool {
 		case t.IsTupleType() || t.IsListType() || t.IsSetType():
 			hint = " Write toset(...) around a list of strings, or { for x in ... : x.name => x }."
 		}
-		a.fail("Invalid for_each", "for_each wants a map, an object or a set of strings, this is %s.%s", friendly(v), hint)
+		a.fail("Invalid for_each", "for_each wants a map, an object or a set of strings, this is %s.%s",
+			friendly(v), hint)
 		return false
 	}
 	if n := v.LengthInt(); n > ev.lim.Elements {
@@ -215,7 +218,8 @@ func (ev *evaluator) dynamicLabel(it *blockItem, sc *scope) bool {
 func (ev *evaluator) iterate() error {
 	ev.budget--
 	if ev.budget < 0 {
-		return fmt.Errorf("the for expressions and ranges of a folder are limited to %d steps in all", ev.lim.Iterations)
+		return fmt.Errorf("the for expressions and ranges of a folder are limited to %d steps in all",
+			ev.lim.Iterations)
 	}
 	if ev.budget%1024 == 0 {
 		return ev.ctx.Err()

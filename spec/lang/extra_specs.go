@@ -10,7 +10,8 @@ import (
 // The scopes of extra specs that are requirements on a host. Those without a scope are too.
 var placementScopes = []string{"capabilities", "aggregate_instance_extra_specs"}
 
-// guestScopes begin the names of what Nova does for a flavor and novaplan doesn't: a guest that wants it would run anywhere, without it.
+// guestScopes begin the names of what Nova does for a flavor and novaplan doesn't: a guest that wants it would run
+// anywhere, without it.
 var guestScopes = []struct{ prefix, is string }{
 	{"hw:", "what the guest's machine is like"},
 	{"quota:", "limits of what a guest may use"},
@@ -23,8 +24,10 @@ var guestScopes = []struct{ prefix, is string }{
 
 // asProperties are the extra specs that say the same as a property of an image, which works.
 var asProperties = map[string]string{
-	"hw:boot_menu": "hw_boot_menu", "hw:cpu_cores": "hw_cpu_cores", "hw:cpu_sockets": "hw_cpu_sockets", "hw:cpu_threads": "hw_cpu_threads",
-	"hw:vif_multiqueue_enabled": "hw_vif_multiqueue_enabled", "hw:watchdog_action": "hw_watchdog_action", "os:secure_boot": "os_secure_boot",
+	"hw:boot_menu": "hw_boot_menu", "hw:cpu_cores": "hw_cpu_cores", "hw:cpu_sockets": "hw_cpu_sockets",
+	"hw:cpu_threads":            "hw_cpu_threads",
+	"hw:vif_multiqueue_enabled": "hw_vif_multiqueue_enabled", "hw:watchdog_action": "hw_watchdog_action",
+	"os:secure_boot": "os_secure_boot",
 }
 
 // heldAnyway are the values of extra specs and of image properties that ask for what every guest has.
@@ -34,12 +37,14 @@ var heldAnyway = map[string][]string{
 	"hw:emulator_threads_policy": {"share"},
 	"hw:hide_hypervisor_id":      {"false", "no"}, "img_hide_hypervisor_id": {"false", "no"},
 	"hw:locked_memory": {"false", "no"}, "hw_locked_memory": {"false", "no"},
-	"hw:mem_encryption": {"false", "no"}, "hw_mem_encryption": {"false", "no"}, "hw_ephemeral_encryption": {"false", "no"},
-	"hw:mem_page_size": {"any", "small"}, "hw_mem_page_size": {"any", "small"},
+	"hw:mem_encryption": {"false", "no"}, "hw_mem_encryption": {"false", "no"},
+	"hw_ephemeral_encryption": {"false", "no"},
+	"hw:mem_page_size":        {"any", "small"}, "hw_mem_page_size": {"any", "small"},
 	"hw:boot_menu": {"false", "no"}, "hw:watchdog_action": {"disabled"}, "os:secure_boot": {"disabled", "optional"},
 	"hw_rng:allowed": {"true", "yes"}, "hw_rng_model": {"virtio"},
-	"hw_pointer_model": {"usbtablet"}, "hw_qemu_guest_agent": {"true", "yes"}, "hw_serial_port_count": {"1"}, "hw:serial_port_count": {"1"},
-	"img_config_drive": {"optional", "mandatory"}, "os_require_quiesce": {"false", "no"},
+	"hw_pointer_model": {"usbtablet"}, "hw_qemu_guest_agent": {"true", "yes"}, "hw_serial_port_count": {"1"},
+	"hw:serial_port_count": {"1"},
+	"img_config_drive":     {"optional", "mandatory"}, "os_require_quiesce": {"false", "no"},
 }
 
 // holds reports whether an extra spec or property asks for what every guest has.
@@ -58,7 +63,8 @@ func (a *arg) checkExtraSpecs(specs map[string]string) {
 		case notForGuests(key) != "":
 			wrong = append(wrong, notForGuests(key))
 		case didYouMean(scope, placementScopes) != "":
-			wrong = append(wrong, fmt.Sprintf("extra_specs %q: no host is asked for it.%s", key, didYouMean(scope, placementScopes)))
+			wrong = append(wrong,
+				fmt.Sprintf("extra_specs %q: no host is asked for it.%s", key, didYouMean(scope, placementScopes)))
 		default:
 			idle = append(idle, strconv.Quote(key))
 		}
@@ -68,21 +74,28 @@ func (a *arg) checkExtraSpecs(specs map[string]string) {
 		return
 	}
 	if len(idle) > 0 {
-		a.warn("Extra specs without an effect", "Nothing here reads %s: extra specs that count begin with %s, or have no colon.", allOf(idle), oneOf(placementScopes))
+		a.warn("Extra specs without an effect",
+			"Nothing here reads %s: extra specs that count begin with %s, or have no colon.",
+			allOf(idle), oneOf(placementScopes))
 	}
 }
 
 // notForGuests says that an extra spec of Nova isn't supported, and what to do; "" when it is none.
 func notForGuests(key string) string {
-	i := slices.IndexFunc(guestScopes, func(s struct{ prefix, is string }) bool { return strings.HasPrefix(key, s.prefix) })
+	i := slices.IndexFunc(guestScopes, func(s struct{ prefix, is string }) bool {
+		return strings.HasPrefix(key, s.prefix)
+	})
 	if i < 0 {
 		return ""
 	}
 	if property := asProperties[key]; property != "" {
-		return fmt.Sprintf("extra_specs %q isn't read from flavors. Write %s in the properties of the image.", key, property)
+		return fmt.Sprintf("extra_specs %q isn't read from flavors. Write %s in the properties of the image.",
+			key, property)
 	}
-	way := "Remove it, and if only some hosts will do, put them into an aggregate and ask for its metadata with \"aggregate_instance_extra_specs:...\"."
-	return fmt.Sprintf("extra_specs %q isn't supported (%s): its instances would run anywhere and without it. %s", key, guestScopes[i].is, way)
+	way := "Remove it, and if only some hosts will do, put them into an aggregate and ask for its metadata with " +
+		"\"aggregate_instance_extra_specs:...\"."
+	return fmt.Sprintf("extra_specs %q isn't supported (%s): its instances would run anywhere and without it. %s",
+		key, guestScopes[i].is, way)
 }
 
 // Operators of extra specs, and what their operand must be.

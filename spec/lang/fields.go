@@ -239,7 +239,8 @@ func (a *arg) addresses() ([]spec.Address, bool) {
 			a.failed = true
 			continue
 		}
-		if t.block == a.scope.block && (t.whole || t.block.repeat == once || a.scope.perKey && t.element == a.scope.key) {
+		if t.block == a.scope.block &&
+			(t.whole || t.block.repeat == once || a.scope.perKey && t.element == a.scope.key) {
 			hint := " A server_group relates the instances of one block to each other."
 			if a.name == "depends_on" {
 				hint = ""

@@ -26,7 +26,9 @@ func Format(name string, src []byte) ([]byte, hcl.Diagnostics) {
 func layOut(name string, src []byte) (out, shown []byte, diags hcl.Diagnostics) {
 	lim := Limits{}.withDefaults()
 	refuse := func(summary, format string, args ...any) ([]byte, []byte, hcl.Diagnostics) {
-		return nil, shown, hcl.Diagnostics{{Severity: hcl.DiagError, Summary: summary, Detail: name + ": " + fmt.Sprintf(format, args...) + "."}}
+		return nil, shown, hcl.Diagnostics{
+			{Severity: hcl.DiagError, Summary: summary, Detail: name + ": " + fmt.Sprintf(format, args...) + "."},
+		}
 	}
 	if len(src) > lim.FileBytes {
 		return refuse("Limit exceeded", "a file is limited to %d bytes", lim.FileBytes)
@@ -82,7 +84,10 @@ func FormatFiles(paths []string, opts FormatOptions) ([]Formatted, map[string]*h
 	var diags hcl.Diagnostics
 	files := map[string]*hcl.File{}
 	fail := func(path string, err error) {
-		diags = append(diags, &hcl.Diagnostic{Severity: hcl.DiagError, Summary: "File not formatted", Detail: fmt.Sprintf("%s: %s.", path, pathError(err))})
+		diags = append(diags, &hcl.Diagnostic{
+			Severity: hcl.DiagError, Summary: "File not formatted",
+			Detail: fmt.Sprintf("%s: %s.", path, pathError(err)),
+		})
 	}
 	one := func(path string) {
 		src, err := readLimited(path, Limits{}.withDefaults().FileBytes)
@@ -132,7 +137,8 @@ func walkSpec(root string, recursive bool, visit func(path string)) error {
 			return err
 		case d.IsDir() && path != root && (!recursive || strings.HasPrefix(name, ".")):
 			return filepath.SkipDir
-		case !ignoredFile(name) && (strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, ".npvars")) && isFile(path):
+		case !ignoredFile(name) && (strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, ".npvars")) &&
+			isFile(path):
 			visit(path)
 		}
 		return nil

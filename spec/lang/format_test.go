@@ -37,7 +37,10 @@ func TestFormattingIsStable(t *testing.T) {
 }
 
 func TestFormatFiles(t *testing.T) {
-	dir := folder(t, map[string]string{"a.np.hcl": unformatted, "b.np.hcl": formatted, "c.auto.npvars": "a=1\n", "d.np.hcl~": unformatted, "e.hcl": unformatted})
+	dir := folder(t, map[string]string{
+		"a.np.hcl": unformatted, "b.np.hcl": formatted, "c.auto.npvars": "a=1\n", "d.np.hcl~": unformatted,
+		"e.hcl": unformatted,
+	})
 	sub := filepath.Join(dir, "sub")
 	if err := os.Mkdir(sub, 0o700); err != nil {
 		t.Fatal(err)
@@ -55,7 +58,8 @@ func TestFormatFiles(t *testing.T) {
 		return got
 	}
 	diff := count(FormatOptions{}, 2)[0].Diff()
-	if want := "@@ -1,3 +1,3 @@\n-zone  \"a\" {\n-name=\"x\"\n+zone \"a\" {\n+  name = \"x\"\n }\n"; !strings.HasSuffix(diff, want) {
+	if want := "@@ -1,3 +1,3 @@\n-zone  \"a\" {\n-name=\"x\"\n+zone \"a\" {\n+  name = \"x\"\n }\n"; !strings.HasSuffix(
+		diff, want) {
 		t.Errorf("diff:\n%s", diff)
 	}
 	count(FormatOptions{Recursive: true}, 3)

@@ -96,9 +96,12 @@ func TestFilesSavedInAnyWay(t *testing.T) {
 }
 
 func TestValuesOfTheEnvironmentSavedInAnyWay(t *testing.T) {
-	const src = "variable \"script\" { type = string }\nlocals { first = split(\"\\n\", var.script)[0] }\nzone \"a\" { name = local.first }\n"
+	const src = "variable \"script\" { type = string }\nlocals { first = split(\"\\n\", var.script)[0] }\n" +
+		"zone \"a\" { name = local.first }\n"
 	for _, value := range []string{"az1", "az1\r", "az1\r\naz2\r\n"} {
-		for _, opts := range []Options{{Env: []string{EnvPrefix + "script=" + value}}, {Vars: map[string]string{"script": value}}} {
+		for _, opts := range []Options{
+			{Env: []string{EnvPrefix + "script=" + value}}, {Vars: map[string]string{"script": value}},
+		} {
 			if name := mustLoad(t, map[string]string{"a.np.hcl": src}, opts).Spec.Zones[0].Name; name != "az1" {
 				t.Errorf("%q is read as %q", value, name)
 			}
@@ -115,7 +118,8 @@ func TestFilesInOtherEncodings(t *testing.T) {
 	} {
 		f, diags := load(t, files, Options{})
 		got := text(f, diags)
-		if !strings.Contains(got, `there is "ü"`) || !strings.Contains(got, "line 2") || !strings.Contains(got, "Save the file as UTF-8") {
+		if !strings.Contains(got, `there is "ü"`) || !strings.Contains(got, "line 2") ||
+			!strings.Contains(got, "Save the file as UTF-8") {
 			t.Errorf("got:\n%s", got)
 		}
 	}

@@ -25,34 +25,47 @@ func (ev *evaluator) functions(confined bool) map[string]function.Function {
 		"max": stdlib.MaxFunc, "min": stdlib.MinFunc, "pow": stdlib.PowFunc, "signum": stdlib.SignumFunc,
 		"parseint": stdlib.ParseIntFunc, "int": stdlib.IntFunc,
 
-		"chomp": stdlib.ChompFunc, "format": ev.limitFormat(stdlib.FormatFunc), "formatlist": ev.limitFormat(stdlib.FormatListFunc),
-		"indent": stdlib.IndentFunc, "join": stdlib.JoinFunc, "lower": stdlib.LowerFunc, "upper": stdlib.UpperFunc,
+		"chomp": stdlib.ChompFunc, "format": ev.limitFormat(stdlib.FormatFunc),
+		"formatlist": ev.limitFormat(stdlib.FormatListFunc),
+		"indent":     stdlib.IndentFunc, "join": stdlib.JoinFunc, "lower": stdlib.LowerFunc, "upper": stdlib.UpperFunc,
 		"regex": stdlib.RegexFunc, "regexall": stdlib.RegexAllFunc, "regexreplace": ev.replaceFunc(true),
-		"replace": ev.replaceFunc(false), "split": stdlib.SplitFunc, "strrev": stdlib.ReverseFunc, "substr": stdlib.SubstrFunc,
-		"strlen": stdlib.StrlenFunc, "title": stdlib.TitleFunc, "trim": stdlib.TrimFunc, "trimprefix": stdlib.TrimPrefixFunc,
+		"replace": ev.replaceFunc(false), "split": stdlib.SplitFunc, "strrev": stdlib.ReverseFunc,
+		"substr": stdlib.SubstrFunc,
+		"strlen": stdlib.StrlenFunc, "title": stdlib.TitleFunc, "trim": stdlib.TrimFunc,
+		"trimprefix": stdlib.TrimPrefixFunc,
 		"trimsuffix": stdlib.TrimSuffixFunc, "trimspace": stdlib.TrimSpaceFunc,
 
 		"chunklist": stdlib.ChunklistFunc, "coalesce": collection.CoalesceFunc, "coalescelist": stdlib.CoalesceListFunc,
-		"compact": stdlib.CompactFunc, "concat": ev.concatFunc(), "contains": stdlib.ContainsFunc, "distinct": distinctFunc,
-		"element": stdlib.ElementFunc, "flatten": stdlib.FlattenFunc, "keys": stdlib.KeysFunc, "lookup": lookupFunc,
+		"compact": stdlib.CompactFunc, "concat": ev.concatFunc(), "contains": stdlib.ContainsFunc,
+		"distinct": distinctFunc,
+		"element":  stdlib.ElementFunc, "flatten": stdlib.FlattenFunc, "keys": stdlib.KeysFunc, "lookup": lookupFunc,
 		"merge": stdlib.MergeFunc, "reverse": stdlib.ReverseListFunc, "setintersection": stdlib.SetIntersectionFunc,
-		"setsubtract": stdlib.SetSubtractFunc, "setunion": stdlib.SetUnionFunc, "setsymmetricdifference": stdlib.SetSymmetricDifferenceFunc,
-		"slice": stdlib.SliceFunc, "sort": stdlib.SortFunc, "values": stdlib.ValuesFunc, "zipmap": stdlib.ZipmapFunc,
+		"setsubtract": stdlib.SetSubtractFunc, "setunion": stdlib.SetUnionFunc,
+		"setsymmetricdifference": stdlib.SetSymmetricDifferenceFunc,
+		"slice":                  stdlib.SliceFunc, "sort": stdlib.SortFunc, "values": stdlib.ValuesFunc,
+		"zipmap": stdlib.ZipmapFunc,
 
-		"base64decode": encoding.Base64DecodeFunc, "base64encode": encoding.Base64EncodeFunc, "urlencode": encoding.URLEncodeFunc,
-		"jsonencode": stdlib.JSONEncodeFunc, "jsondecode": ev.limitNesting(stdlib.JSONDecodeFunc, depthOfJSON, deepestText/20),
-		"yamlencode": yaml.YAMLEncodeFunc, "yamldecode": ev.limitNesting(yaml.YAMLDecodeFunc, depthOfYAML, deepestText), "csvdecode": csvDecodeFunc,
+		"base64decode": encoding.Base64DecodeFunc, "base64encode": encoding.Base64EncodeFunc,
+		"urlencode":  encoding.URLEncodeFunc,
+		"jsonencode": stdlib.JSONEncodeFunc,
+		"jsondecode": ev.limitNesting(stdlib.JSONDecodeFunc, depthOfJSON, deepestText/20),
+		"yamlencode": yaml.YAMLEncodeFunc, "yamldecode": ev.limitNesting(yaml.YAMLDecodeFunc, depthOfYAML, deepestText),
+		"csvdecode": csvDecodeFunc,
 
 		"md5": crypto.Md5Func, "sha1": crypto.Sha1Func, "sha256": crypto.Sha256Func, "sha512": crypto.Sha512Func,
 
-		"cidrhost": cidr.HostFunc, "cidrnetmask": cidr.NetmaskFunc, "cidrsubnet": cidr.SubnetFunc, "cidrsubnets": cidr.SubnetsFunc,
+		"cidrhost": cidr.HostFunc, "cidrnetmask": cidr.NetmaskFunc, "cidrsubnet": cidr.SubnetFunc,
+		"cidrsubnets": cidr.SubnetsFunc,
 
-		"can": tryfunc.CanFunc, "try": tryfunc.TryFunc, "formatdate": stdlib.FormatDateFunc, "timeadd": stdlib.TimeAddFunc, "timecmp": timeCmpFunc, "issensitive": isSensitiveFunc,
-		"range": ev.rangeFunc(), "setproduct": ev.setProductFunc(), "sensitive": sensitiveFunc, "nonsensitive": nonsensitiveFunc,
-		"length": lengthFunc, "index": indexFunc, "sum": sumFunc, "transpose": transposeFunc, "one": oneFunc,
+		"can": tryfunc.CanFunc, "try": tryfunc.TryFunc, "formatdate": stdlib.FormatDateFunc,
+		"timeadd": stdlib.TimeAddFunc, "timecmp": timeCmpFunc, "issensitive": isSensitiveFunc,
+		"range": ev.rangeFunc(), "setproduct": ev.setProductFunc(), "sensitive": sensitiveFunc,
+		"nonsensitive": nonsensitiveFunc,
+		"length":       lengthFunc, "index": indexFunc, "sum": sumFunc, "transpose": transposeFunc, "one": oneFunc,
 		"alltrue": allTrueFunc, "anytrue": anyTrueFunc, "startswith": startsWithFunc, "endswith": endsWithFunc,
 		"strcontains": strContainsFunc, "matchkeys": matchKeysFunc,
-		"base64sha256": base64Sha256Func, "base64sha512": base64Sha512Func, "base64gzip": base64GzipFunc, "textencodebase64": textEncodeFunc, "urldecode": urlDecodeFunc,
+		"base64sha256": base64Sha256Func, "base64sha512": base64Sha512Func, "base64gzip": base64GzipFunc,
+		"textencodebase64": textEncodeFunc, "urldecode": urlDecodeFunc,
 		"tobool": conversion(cty.Bool), "tostring": conversion(cty.String), "tonumber": conversion(cty.Number),
 		"tolist": conversion(cty.List(cty.DynamicPseudoType)), "toset": conversion(cty.Set(cty.DynamicPseudoType)),
 		"tomap": conversion(cty.Map(cty.DynamicPseudoType)),
@@ -70,8 +83,8 @@ func (ev *evaluator) functions(confined bool) map[string]function.Function {
 	return fs
 }
 
-// takeTuples lets a function convert what it wants as a list by itself, by uniform: what a for expression makes is a tuple, and HCL
-// would compare the type of each of its elements with each other one's.
+// takeTuples lets a function convert what it wants as a list by itself, by uniform: what a for expression makes is a
+// tuple, and HCL would compare the type of each of its elements with each other one's.
 func takeTuples(f function.Function) function.Function {
 	params, rest := slices.Clone(f.Params()), f.VarParam()
 	want := make([]cty.Type, len(params))
@@ -124,7 +137,8 @@ func takeTuples(f function.Function) function.Function {
 	})
 }
 
-// dynamicList returns the list type that a parameter wants, NilType for another one, and the parameter as one that takes anything.
+// dynamicList returns the list type that a parameter wants, NilType for another one, and the parameter as one that
+// takes anything.
 func dynamicList(p function.Parameter) (cty.Type, function.Parameter) {
 	want := p.Type
 	if !want.IsListType() {
@@ -138,18 +152,21 @@ func dynamicList(p function.Parameter) (cty.Type, function.Parameter) {
 var refused = map[string]string{
 	"timestamp":     "its value would differ in every plan, so that no plan could ever be empty; write the time down",
 	"plantimestamp": "its value would differ in every plan, so that no plan could ever be empty; write the time down",
-	"uuid":          "its value would differ in every plan, so that no plan could ever be empty; identity is the address here",
-	"uuidv5":        "identity is the address here; write the UUID down if a guest needs one",
-	"bcrypt":        "its value would differ in every plan; write the hash down",
-	"abspath":       "it depends on where the folder is on this machine; paths are relative to the folder here",
+	"uuid": "its value would differ in every plan, so that no plan could ever be empty; " +
+		"identity is the address here",
+	"uuidv5":  "identity is the address here; write the UUID down if a guest needs one",
+	"bcrypt":  "its value would differ in every plan; write the hash down",
+	"abspath": "it depends on where the folder is on this machine; paths are relative to the folder here",
 }
 
 func refusedFunc(name, why string) function.Function {
 	fail := func([]cty.Value) error { return fmt.Errorf("%s() isn't available: %s", name, why) }
 	return function.New(&function.Spec{
-		VarParam: &function.Parameter{Name: "args", Type: cty.DynamicPseudoType, AllowNull: true, AllowUnknown: true, AllowDynamicType: true},
-		Type:     func(args []cty.Value) (cty.Type, error) { return cty.String, fail(args) },
-		Impl:     func(args []cty.Value, _ cty.Type) (cty.Value, error) { return cty.NilVal, fail(args) },
+		VarParam: &function.Parameter{
+			Name: "args", Type: cty.DynamicPseudoType, AllowNull: true, AllowUnknown: true, AllowDynamicType: true,
+		},
+		Type: func(args []cty.Value) (cty.Type, error) { return cty.String, fail(args) },
+		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) { return cty.NilVal, fail(args) },
 	})
 }
 
@@ -248,7 +265,8 @@ func (ev *evaluator) rangeFunc() function.Function {
 			case 2, 3:
 				start, end = args[0].AsBigFloat(), args[1].AsBigFloat()
 			default:
-				return cty.NilVal, fmt.Errorf("range has one, two or three arguments: end; start, end; start, end, step")
+				return cty.NilVal,
+					fmt.Errorf("range has one, two or three arguments: end; start, end; start, end, step")
 			}
 			if len(args) == 3 {
 				step = args[2].AsBigFloat()
@@ -268,7 +286,8 @@ func (ev *evaluator) makeRange(start, end, step *big.Float) (cty.Value, error) {
 		return cty.NilVal, fmt.Errorf("range never arrives: the step goes away from the end")
 	}
 	var vals []cty.Value
-	for n := start; step.Sign() > 0 && n.Cmp(end) < 0 || step.Sign() < 0 && n.Cmp(end) > 0; n = new(big.Float).Add(n, step) {
+	for n := start; step.Sign() > 0 && n.Cmp(end) < 0 ||
+		step.Sign() < 0 && n.Cmp(end) > 0; n = new(big.Float).Add(n, step) {
 		if len(vals) == ev.lim.Elements {
 			return cty.NilVal, fmt.Errorf("range is limited to %d elements", ev.lim.Elements)
 		}
@@ -302,7 +321,10 @@ func (ev *evaluator) setProductFunc() function.Function {
 // conversion makes tostring and its like.
 func conversion(want cty.Type) function.Function {
 	return function.New(&function.Spec{
-		Params: []function.Parameter{{Name: "v", Type: cty.DynamicPseudoType, AllowNull: true, AllowMarked: true, AllowDynamicType: true, AllowUnknown: true}},
+		Params: []function.Parameter{
+			{Name: "v", Type: cty.DynamicPseudoType, AllowNull: true, AllowMarked: true, AllowDynamicType: true,
+				AllowUnknown: true},
+		},
 		Type: func(args []cty.Value) (cty.Type, error) {
 			got := args[0].Type()
 			if got.Equals(want) || got == cty.DynamicPseudoType {
@@ -311,7 +333,8 @@ func conversion(want cty.Type) function.Function {
 			if v, err := convert.Convert(uniform(args[0]), want); err == nil {
 				return v.Type(), nil
 			}
-			return cty.NilType, function.NewArgErrorf(0, "cannot convert %s to %s", got.FriendlyName(), want.FriendlyNameForConstraint())
+			return cty.NilType, function.NewArgErrorf(0, "cannot convert %s to %s",
+				got.FriendlyName(), want.FriendlyNameForConstraint())
 		},
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
 			v, err := convert.Convert(uniform(args[0]), want)

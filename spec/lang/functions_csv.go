@@ -14,7 +14,8 @@ import (
 )
 
 // csvDecodeFunc is Terraform's csvdecode, and takes what spreadsheets save as CSV where that is certain: columns
-// separated by semicolons or tabs, a line that says so, spaces around the names of columns, and rows with nothing in them.
+// separated by semicolons or tabs, a line that says so, spaces around the names of columns, and rows with nothing in
+// them.
 var csvDecodeFunc = function.New(&function.Spec{
 	Params: []function.Parameter{{Name: "str", Type: cty.String}},
 	Type: func(args []cty.Value) (cty.Type, error) {
@@ -88,7 +89,8 @@ func readTable(text string) (*csvTable, error) {
 		case table.header == nil:
 			table.header, table.line = columnNames(row), line
 		case len(row) != len(table.header):
-			return nil, fmt.Errorf("line %d has another number of columns than the header, which has %s. The first line must be the names of the columns, without a title above or a sum below",
+			return nil, fmt.Errorf("line %d has another number of columns than the header, which has %s. "+
+				"The first line must be the names of the columns, without a title above or a sum below",
 				line, allOf(table.header))
 		default:
 			table.rows = append(table.rows, row)
@@ -112,7 +114,9 @@ func columnNames(row []string) []string {
 // settle takes away the empty columns that separators at the ends of lines make, and checks the names of the others.
 func (t *csvTable) settle() error {
 	last := len(t.header) - 1
-	for last > 0 && t.header[last] == "" && !slices.ContainsFunc(t.rows, func(row []string) bool { return strings.TrimSpace(row[last]) != "" }) {
+	for last > 0 && t.header[last] == "" && !slices.ContainsFunc(t.rows, func(row []string) bool {
+		return strings.TrimSpace(row[last]) != ""
+	}) {
 		last--
 	}
 	t.header = t.header[:last+1]
@@ -131,12 +135,13 @@ func (t *csvTable) settle() error {
 	return nil
 }
 
-// separatorOf finds out what separates columns: what Excel's line sep=; says, a comma as in the standard, or what a header
-// without any comma has in its place. It returns the text without Excel's line.
+// separatorOf finds out what separates columns: what Excel's line sep=; says, a comma as in the standard, or what a
+// header without any comma has in its place. It returns the text without Excel's line.
 func separatorOf(text string) (string, rune) {
 	first, rest, _ := strings.Cut(strings.TrimLeft(text, "\r\n"), "\n")
 	first = strings.TrimRight(first, "\r")
-	if given, ok := strings.CutPrefix(strings.Trim(first, `"`), "sep="); ok && len(given) == 1 && strings.ContainsAny(given, ",;\t|") {
+	if given, ok := strings.CutPrefix(strings.Trim(first, `"`), "sep="); ok && len(given) == 1 &&
+		strings.ContainsAny(given, ",;\t|") {
 		return rest, rune(given[0])
 	}
 	for _, separator := range ";\t" {

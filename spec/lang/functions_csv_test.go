@@ -27,19 +27,24 @@ func TestCSVOfSpreadsheets(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"Hosts,,\nname,rack,x\nkvm1,a,b\n": "line 1 must be the names of the columns, and several have none: is it a title?",
-		"name,rack\nkvm1,a\nsum\n":         "line 3 has another number of columns than the header, which has name and rack",
-		"name,name\nkvm1,a\n":              "line 1 names two columns \"name\"",
-		"":                                 "there is no line with the names of the columns",
-		"a,b\n\"x,y\n":                     "parse error",
+		"Hosts,,\nname,rack,x\nkvm1,a,b\n": "line 1 must be the names of the columns, and several have none: " +
+			"is it a title?",
+		"name,rack\nkvm1,a\nsum\n": "line 3 has another number of columns than the header, " +
+			"which has name and rack",
+		"name,name\nkvm1,a\n": "line 1 names two columns \"name\"",
+		"":                    "there is no line with the names of the columns",
+		"a,b\n\"x,y\n":        "parse error",
 	} {
-		if _, err := csvDecodeFunc.Call([]cty.Value{cty.StringVal(text)}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := csvDecodeFunc.Call([]cty.Value{cty.StringVal(text)}); err == nil ||
+			!strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}
-	for _, text := range []string{"a,b\n1,2\n", "a\n", "a,b\n\" 1\", 2\n", "a\n1\n2", "a,,b\n1,2,3\n"} { // what Terraform takes is read as there
+	// what Terraform takes is read as there
+	for _, text := range []string{"a,b\n1,2\n", "a\n", "a,b\n\" 1\", 2\n", "a\n1\n2", "a,,b\n1,2,3\n"} {
 		want, err := stdlib.CSVDecode(cty.StringVal(text))
-		if got, err2 := csvDecodeFunc.Call([]cty.Value{cty.StringVal(text)}); err != nil || err2 != nil || !got.RawEquals(want) {
+		if got, err2 := csvDecodeFunc.Call([]cty.Value{cty.StringVal(text)}); err != nil || err2 != nil ||
+			!got.RawEquals(want) {
 			t.Errorf("%q: %#v, %v, want %#v", text, got, err2, want)
 		}
 	}

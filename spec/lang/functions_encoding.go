@@ -37,9 +37,13 @@ func textFunc(convert func(s, more string) (string, error), params ...string) fu
 }
 
 var (
-	base64Sha256Func = textFunc(func(s, _ string) (string, error) { return base64Hash(sha256.New)([]byte(s)) }, "string")
-	base64Sha512Func = textFunc(func(s, _ string) (string, error) { return base64Hash(sha512.New)([]byte(s)) }, "string")
-	urlDecodeFunc    = textFunc(func(s, _ string) (string, error) { return url.QueryUnescape(s) }, "string")
+	base64Sha256Func = textFunc(func(s, _ string) (string, error) {
+		return base64Hash(sha256.New)([]byte(s))
+	}, "string")
+	base64Sha512Func = textFunc(func(s, _ string) (string, error) {
+		return base64Hash(sha512.New)([]byte(s))
+	}, "string")
+	urlDecodeFunc = textFunc(func(s, _ string) (string, error) { return url.QueryUnescape(s) }, "string")
 
 	// base64GzipFunc is for what a cloud-config writes into files with the encoding gz+b64.
 	base64GzipFunc = textFunc(func(s, _ string) (string, error) {

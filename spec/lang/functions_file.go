@@ -30,7 +30,9 @@ func readLimited(path string, limit int) ([]byte, error) {
 }
 
 // readFrom is readLimited over any way to look at a file and to open it.
-func readFrom(stat func(string) (fs.FileInfo, error), open func(string) (*os.File, error), path string, limit int) ([]byte, error) {
+func readFrom(
+	stat func(string) (fs.FileInfo, error), open func(string) (*os.File, error), path string, limit int,
+) ([]byte, error) {
 	info, err := stat(path)
 	if err != nil {
 		return nil, pathError(err)
@@ -170,8 +172,10 @@ func base64Hash(make func() hash.Hash) func([]byte) (string, error) {
 func (ev *evaluator) fileFunctions(confined bool) map[string]function.Function {
 	r := &reader{ev: ev, confined: confined, files: map[string][]byte{}, templates: map[string]hclsyntax.Expression{}}
 	return map[string]function.Function{
-		"file":       r.fileFunc(textOf),
-		"filebase64": r.fileFunc(func(src []byte) (string, error) { return base64.StdEncoding.EncodeToString(src), nil }),
+		"file": r.fileFunc(textOf),
+		"filebase64": r.fileFunc(func(src []byte) (string, error) {
+			return base64.StdEncoding.EncodeToString(src), nil
+		}),
 		"filemd5":    r.fileFunc(hexHash(md5.New)),
 		"filesha1":   r.fileFunc(hexHash(sha1.New)),
 		"filesha256": r.fileFunc(hexHash(sha256.New)),
@@ -198,9 +202,11 @@ func (ev *evaluator) fileFunctions(confined bool) map[string]function.Function {
 			Impl:   r.templateFile,
 		}),
 		"templatestring": function.New(&function.Spec{
-			Params: []function.Parameter{{Name: "template", Type: cty.String}, {Name: "vars", Type: cty.DynamicPseudoType}},
-			Type:   function.StaticReturnType(cty.DynamicPseudoType),
-			Impl:   r.templateString,
+			Params: []function.Parameter{
+				{Name: "template", Type: cty.String}, {Name: "vars", Type: cty.DynamicPseudoType},
+			},
+			Type: function.StaticReturnType(cty.DynamicPseudoType),
+			Impl: r.templateString,
 		}),
 	}
 }

@@ -15,8 +15,9 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// fileSet lists the files under a folder that match a pattern, as Terraform's fileset does: ** stands for any folders, {a,b} for either,
-// and links are followed. Only files count. That a folder isn't there is an error: an empty set would say that machines are to go.
+// fileSet lists the files under a folder that match a pattern, as Terraform's fileset does: ** stands for any folders,
+// {a,b} for either, and links are followed. Only files count. That a folder isn't there is an error: an empty set would
+// say that machines are to go.
 func (r *reader) fileSet(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	root, err := r.resolve(args[0].AsString())
 	if err != nil {
@@ -65,7 +66,8 @@ func alternatives(pattern string) ([]string, error) {
 		case from < 0:
 			done = append(done, next)
 		case to < 0:
-			return nil, fmt.Errorf("%q has a brace without its other one; a brace that is meant as such is written \\\\{", pattern)
+			return nil, fmt.Errorf(
+				"%q has a brace without its other one; a brace that is meant as such is written \\\\{", pattern)
 		}
 		for _, choice := range choices {
 			todo = append(todo, next[:from]+choice+next[to:])
@@ -77,8 +79,8 @@ func alternatives(pattern string) ([]string, error) {
 	return done, nil
 }
 
-// firstBraces returns where the first braces of a pattern begin and end, and what is between their commas. from is -1 when there are
-// none, to is -1 when they have no end.
+// firstBraces returns where the first braces of a pattern begin and end, and what is between their commas. from is -1
+// when there are none, to is -1 when they have no end.
 func firstBraces(pattern string) (from, to int, choices []string) {
 	from, depth, start := -1, 0, 0
 	for i := 0; i < len(pattern); i++ {
@@ -162,8 +164,8 @@ func (g *globber) walk(dir, rel string, parts []string) error {
 	return nil
 }
 
-// strangeFile reports whether a link leads out of the folder that the spec is confined to, and has a name as files have: what is there is
-// nothing to learn, and images are often linked.
+// strangeFile reports whether a link leads out of the folder that the spec is confined to, and has a name as files
+// have: what is there is nothing to learn, and images are often linked.
 func (g *globber) strangeFile(dir, name string) bool {
 	if !g.confined || path.Ext(name) == "" || path.Ext(name) == ".d" {
 		return false
@@ -183,7 +185,8 @@ func (g *globber) step(dir, rel, name string, parts []string) error {
 	info, err := os.Stat(full)
 	last := len(parts) == 1
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && (!last || ignoredFile(name)): // Emacs marks what is being edited by a link to nothing
+	case errors.Is(err, fs.ErrNotExist) && (!last || ignoredFile(name)):
+		// Emacs marks what is being edited by a link to nothing
 		return nil
 	case err != nil:
 		return fmt.Errorf("%q: %w", rel, pathError(err))

@@ -31,7 +31,8 @@ func tree(t *testing.T, dir string, names ...string) {
 // outputOf evaluates an expression in a folder, as text.
 func outputOf(t *testing.T, dir, expr string, opts Options) string {
 	t.Helper()
-	if err := os.WriteFile(filepath.Join(dir, "a.np.hcl"), []byte("zone \"a\" {}\noutput \"x\" { value = "+expr+" }\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "a.np.hcl"), []byte("zone \"a\" {}\noutput \"x\" { value = "+expr+" }\n"),
+		0o644); err != nil {
 		t.Fatal(err)
 	}
 	f, diags := Load(t.Context(), dir, opts)
@@ -48,9 +49,12 @@ func outputOf(t *testing.T, dir, expr string, opts Options) string {
 func TestFileSet(t *testing.T) {
 	base := t.TempDir()
 	dir := filepath.Join(base, "spec")
-	tree(t, base, "spec/vms/a.yaml", "spec/vms/b.yml", "spec/vms/c.txt", "spec/vms/deep/er/d.yaml", "spec/vms/dir.yaml/e.txt", "spec/vms/{x}.yaml",
-		"spec/links/f.yaml -> ../vms/a.yaml", "spec/links/more -> ../vms/deep", "spec/links/back -> ..", "spec/links/.#g.yaml -> ann@pc.123",
-		"spec/linked -> vms", "spec/away -> ../elsewhere", "elsewhere/h.yaml", "broken/i.yaml -> nothing", "spec/mac/"+norm.NFD.String("köln.yaml"))
+	tree(t, base, "spec/vms/a.yaml", "spec/vms/b.yml", "spec/vms/c.txt", "spec/vms/deep/er/d.yaml",
+		"spec/vms/dir.yaml/e.txt", "spec/vms/{x}.yaml",
+		"spec/links/f.yaml -> ../vms/a.yaml", "spec/links/more -> ../vms/deep", "spec/links/back -> ..",
+		"spec/links/.#g.yaml -> ann@pc.123",
+		"spec/linked -> vms", "spec/away -> ../elsewhere", "elsewhere/h.yaml", "broken/i.yaml -> nothing",
+		"spec/mac/"+norm.NFD.String("köln.yaml"))
 	for expr, want := range map[string]string{
 		`fileset("vms", "*.yaml")`:                    `["a.yaml","{x}.yaml"]`,
 		`fileset("vms", "./*.yaml")`:                  `["a.yaml","{x}.yaml"]`,
@@ -94,7 +98,8 @@ func many(s string, n int) string { return strings.Repeat(s, n) }
 func TestConfinedFileSet(t *testing.T) {
 	base := t.TempDir()
 	dir := filepath.Join(base, "spec")
-	tree(t, base, "spec/vms/a.yaml", "spec/linked -> vms", "elsewhere/h.yaml", "spec/disk.qcow2 -> ../elsewhere/disk.qcow2", "spec/out/away -> ../../elsewhere")
+	tree(t, base, "spec/vms/a.yaml", "spec/linked -> vms",
+		"elsewhere/h.yaml", "spec/disk.qcow2 -> ../elsewhere/disk.qcow2", "spec/out/away -> ../../elsewhere")
 	for expr, want := range map[string]string{
 		`fileset("linked", "*.yaml")`:   `["a.yaml"]`,
 		`fileset(".", "*/*.yaml")`:      `["linked/a.yaml","vms/a.yaml"]`,
@@ -111,7 +116,8 @@ func TestConfinedFileSet(t *testing.T) {
 	if err := os.Remove(filepath.Join(dir, "out/away")); err != nil {
 		t.Fatal(err)
 	}
-	if got := outputOf(t, dir, `fileset(".", "**/*.yaml")`, Options{Confined: true}); got != `["linked/a.yaml","vms/a.yaml"]` {
+	if got := outputOf(t, dir, `fileset(".", "**/*.yaml")`,
+		Options{Confined: true}); got != `["linked/a.yaml","vms/a.yaml"]` {
 		t.Errorf("a linked image is in the way: %s", fmt.Sprint(got))
 	}
 }

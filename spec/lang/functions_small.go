@@ -34,7 +34,8 @@ var lengthFunc = function.New(&function.Spec{
 	Params: []function.Parameter{anyParam("value")},
 	Type: func(args []cty.Value) (cty.Type, error) {
 		t := args[0].Type()
-		if t == cty.String || t == cty.DynamicPseudoType || t.IsCollectionType() || t.IsTupleType() || t.IsObjectType() {
+		if t == cty.String || t == cty.DynamicPseudoType || t.IsCollectionType() || t.IsTupleType() ||
+			t.IsObjectType() {
 			return cty.Number, nil
 		}
 		return cty.NilType, function.NewArgErrorf(0, "wants a string, list, set, map, tuple or object")
@@ -114,7 +115,10 @@ func boolFold(start bool) function.Function {
 			if err != nil {
 				return cty.NilVal, function.NewArgErrorf(0, "wants a list of bool")
 			}
-			found := slices.ContainsFunc(list.AsValueSlice(), func(v cty.Value) bool { return (!v.IsNull() && v.True()) != start }) // null is not true
+			// null is not true
+			found := slices.ContainsFunc(list.AsValueSlice(), func(v cty.Value) bool {
+				return (!v.IsNull() && v.True()) != start
+			})
 			return cty.BoolVal(found != start), nil
 		}),
 	})
@@ -175,7 +179,8 @@ var oneFunc = function.New(&function.Spec{
 		case 1:
 			return args[0].AsValueSlice()[0], nil
 		}
-		return cty.NilVal, function.NewArgErrorf(0, "wants a list or set of at most one element, this has %d", args[0].LengthInt())
+		return cty.NilVal, function.NewArgErrorf(0, "wants a list or set of at most one element, this has %d",
+			args[0].LengthInt())
 	},
 })
 
@@ -220,7 +225,10 @@ var matchKeysFunc = function.New(&function.Spec{
 	}),
 })
 
-var markedParam = []function.Parameter{{Name: "value", Type: cty.DynamicPseudoType, AllowMarked: true, AllowNull: true, AllowUnknown: true, AllowDynamicType: true}}
+var markedParam = []function.Parameter{
+	{Name: "value", Type: cty.DynamicPseudoType, AllowMarked: true, AllowNull: true, AllowUnknown: true,
+		AllowDynamicType: true},
+}
 
 // sensitiveFunc marks a value as never to be shown.
 var sensitiveFunc = function.New(&function.Spec{
@@ -241,8 +249,8 @@ var nonsensitiveFunc = function.New(&function.Spec{
 	},
 })
 
-// concatFunc is the library's concat with a short way for what most lists are, tuples: the library goes through all elements of all
-// arguments several times. So would a check in front of it, which is why the limit is looked at here.
+// concatFunc is the library's concat with a short way for what most lists are, tuples: the library goes through all
+// elements of all arguments several times. So would a check in front of it, which is why the limit is looked at here.
 func (ev *evaluator) concatFunc() function.Function {
 	return function.New(&function.Spec{
 		VarParam: &function.Parameter{Name: "lists", Type: cty.DynamicPseudoType, AllowMarked: true},

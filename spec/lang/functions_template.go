@@ -43,7 +43,9 @@ func (r *reader) render(name string, expr hclsyntax.Expression, vars cty.Value) 
 	}
 	for _, t := range expr.Variables() {
 		if _, ok := ctx.Variables[t.RootName()]; !ok {
-			return cty.NilVal, fmt.Errorf("template %q, line %d: there is no variable %q; it is given %s. One of the guest's shell is written $${%s}", name, t.SourceRange().Start.Line, t.RootName(), oneOf(sortedKeys(ctx.Variables)), t.RootName())
+			return cty.NilVal, fmt.Errorf("template %q, line %d: there is no variable %q; it is given %s. "+
+				"One of the guest's shell is written $${%s}", name, t.SourceRange().Start.Line, t.RootName(),
+				oneOf(sortedKeys(ctx.Variables)), t.RootName())
 		}
 	}
 	v, diags := r.ev.evaluate(expr, ctx)
@@ -86,7 +88,8 @@ func (r *reader) parseTemplate(name string, src []byte) (hclsyntax.Expression, e
 	}
 	if number := numberIn(expr); number != nil {
 		n := numberText(number.Val.AsBigFloat())
-		return nil, fmt.Errorf("template %q, line %d: ${%s} is the number %s here. If the guest's shell is to read it, write $${%s}, here and wherever the text has the like",
+		return nil, fmt.Errorf("template %q, line %d: ${%s} is the number %s here. "+
+			"If the guest's shell is to read it, write $${%s}, here and wherever the text has the like",
 			name, number.SrcRange.Start.Line, n, n, n)
 	}
 	before := r.ev.errors

@@ -82,7 +82,8 @@ func TestFunctions(t *testing.T) {
 	for i, c := range cases {
 		fmt.Fprintf(&b, "zone \"z%d\" { name = \"%d ${%s}\" }\n", i, i, c.expr)
 	}
-	f := mustLoad(t, map[string]string{"a.np.hcl": b.String(), "f.txt": "text", "empty": "", "t.tftpl": "%{for e in x}${e};%{endfor}"}, Options{})
+	f := mustLoad(t, map[string]string{"a.np.hcl": b.String(), "f.txt": "text", "empty": "",
+		"t.tftpl": "%{for e in x}${e};%{endfor}"}, Options{})
 	for i, c := range cases {
 		if got, want := f.Spec.Zones[i].Name, fmt.Sprintf("%d %s", i, c.want); got != want {
 			t.Errorf("%s = %q, want %q", c.expr, got, want)
@@ -91,7 +92,10 @@ func TestFunctions(t *testing.T) {
 }
 
 func TestFunctionsRefuse(t *testing.T) {
-	files := map[string]string{"bad.tftpl": "${unknown}", "loop.tftpl": "${templatefile(\"loop.tftpl\", {})}", "deep.tftpl": strings.Repeat("%{if true}", 300), "bin": "\xff", "deep.json": strings.Repeat("[\n\"]\",", 20000)}
+	files := map[string]string{
+		"bad.tftpl": "${unknown}", "loop.tftpl": "${templatefile(\"loop.tftpl\", {})}",
+		"deep.tftpl": strings.Repeat("%{if true}", 300), "bin": "\xff", "deep.json": strings.Repeat("[\n\"]\",", 20000),
+	}
 	for expr, want := range map[string]string{
 		`templatefile("bad.tftpl", {})`:                      `no variable "unknown"`,
 		`templatefile("loop.tftpl", {})`:                     `There is no function named "templatefile"`,

@@ -12,11 +12,15 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 )
 
-// replaceFunc makes replace and regexreplace. Replace takes a text, or between slashes a pattern: $1 and ${name} are then its groups.
+// replaceFunc makes replace and regexreplace. Replace takes a text, or between slashes a pattern: $1 and ${name} are
+// then its groups.
 func (ev *evaluator) replaceFunc(always bool) function.Function {
 	return function.New(&function.Spec{
-		Params: []function.Parameter{{Name: "string", Type: cty.String}, {Name: "search", Type: cty.String}, {Name: "replacement", Type: cty.String}},
-		Type:   function.StaticReturnType(cty.String),
+		Params: []function.Parameter{
+			{Name: "string", Type: cty.String}, {Name: "search", Type: cty.String},
+			{Name: "replacement", Type: cty.String},
+		},
+		Type: function.StaticReturnType(cty.String),
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
 			text, search, by := args[0].AsString(), args[1].AsString(), args[2].AsString()
 			if between := len(search) > 1 && search[0] == '/' && search[len(search)-1] == '/'; !always && !between {
@@ -74,8 +78,10 @@ var distinctFunc = function.New(&function.Spec{
 
 // lookupFunc returns what a map has under a key, else the default, which may be null.
 var lookupFunc = function.New(&function.Spec{
-	Params:   []function.Parameter{anyParam("map"), {Name: "key", Type: cty.String}},
-	VarParam: &function.Parameter{Name: "default", Type: cty.DynamicPseudoType, AllowNull: true, AllowUnknown: true, AllowDynamicType: true},
+	Params: []function.Parameter{anyParam("map"), {Name: "key", Type: cty.String}},
+	VarParam: &function.Parameter{
+		Name: "default", Type: cty.DynamicPseudoType, AllowNull: true, AllowUnknown: true, AllowDynamicType: true,
+	},
 	Type: func(args []cty.Value) (cty.Type, error) {
 		if len(args) > 3 {
 			return cty.NilType, fmt.Errorf("lookup has two or three arguments: map, key, default")
@@ -110,7 +116,8 @@ var lookupFunc = function.New(&function.Spec{
 		}
 		v, err := convert.Convert(args[2], t)
 		if err != nil {
-			return cty.NilVal, function.NewArgErrorf(2, "the default must be of the type of the map's elements: %s", err)
+			return cty.NilVal, function.NewArgErrorf(2, "the default must be of the type of the map's elements: %s",
+				err)
 		}
 		return v, nil
 	},

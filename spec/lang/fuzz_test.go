@@ -15,11 +15,16 @@ import (
 // seeds are the files of testdata and what has broken parsers before.
 func seeds(f *testing.F) []string {
 	out := []string{
-		"", "\xff", "locals { a = ", "a = <<E\n${", "a = \"${\"${\"", "locals { x = <<-E\n  ${1}\n  E\n}\n", "/*", "x = \"$${a}%%{\"",
-		strings.Repeat("{", 300), "locals { a = " + strings.Repeat("[", 300), "locals { a = " + strings.Repeat("-", 5000) + "1 }",
-		"locals { a = \"" + strings.Repeat("%{if true}", 300) + "\" }", "locals { a = " + strings.Repeat("true ? 1 : ", 3000) + "1 }",
-		"instance \"a\" {\n count = 1e999\n}", "flavor \"a\" {\n ram = 1e400\n vcpus = 1/3\n}", "host \"a\" {\n for_each = null\n}",
-		"network \"a\" {\n cidr = \"::/0\"\n gateway = \"10.0.0.1\"\n allocation_pool = [\"::1\", \"10.0.0.1\"]\n bridge = \"b\"\n}",
+		"", "\xff", "locals { a = ", "a = <<E\n${", "a = \"${\"${\"", "locals { x = <<-E\n  ${1}\n  E\n}\n",
+		"/*", "x = \"$${a}%%{\"",
+		strings.Repeat("{", 300), "locals { a = " + strings.Repeat("[", 300),
+		"locals { a = " + strings.Repeat("-", 5000) + "1 }",
+		"locals { a = \"" + strings.Repeat("%{if true}", 300) + "\" }",
+		"locals { a = " + strings.Repeat("true ? 1 : ", 3000) + "1 }",
+		"instance \"a\" {\n count = 1e999\n}", "flavor \"a\" {\n ram = 1e400\n vcpus = 1/3\n}",
+		"host \"a\" {\n for_each = null\n}",
+		"network \"a\" {\n cidr = \"::/0\"\n gateway = \"10.0.0.1\"\n allocation_pool = [\"::1\", \"10.0.0.1\"]\n" +
+			" bridge = \"b\"\n}",
 		"locals { a = jsondecode(\"" + strings.Repeat("[", 9000) + "\") }",
 	}
 	for _, pattern := range []string{"testdata/bad/*.hcl", "testdata/good/*.hcl", "testdata/reference/*.hcl"} {

@@ -13,8 +13,8 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// A value weighs one for each of its characters, and these for each element of a list, set or map, and each attribute of an object: about
-// the memory and time that they take.
+// A value weighs one for each of its characters, and these for each element of a list, set or map, and each attribute
+// of an object: about the memory and time that they take.
 const (
 	elementWeight   = 64
 	attributeWeight = 8
@@ -47,11 +47,13 @@ func weigh(v cty.Value, left int) int {
 
 // tooLarge is the message of a value beyond the limit.
 func (ev *evaluator) tooLarge() error {
-	return fmt.Errorf("%w: a value is limited to %d characters, where an element of a list or map counts as %d", errTooLarge, ev.lim.Value, elementWeight)
+	return fmt.Errorf("%w: a value is limited to %d characters, where an element of a list or map counts as %d",
+		errTooLarge, ev.lim.Value, elementWeight)
 }
 
-// growing are the functions whose result can be many times as large as what they are given, or as one of their arguments, and what it
-// weighs at the most. They are asked before they run: a result that doesn't fit into memory ends the process.
+// growing are the functions whose result can be many times as large as what they are given, or as one of their
+// arguments, and what it weighs at the most. They are asked before they run: a result that doesn't fit into memory ends
+// the process.
 func (ev *evaluator) growing() map[string]func(args []cty.Value) int {
 	all := func(args []cty.Value) int {
 		left := ev.lim.Value
@@ -77,7 +79,9 @@ func (ev *evaluator) growing() map[string]func(args []cty.Value) int {
 			}
 			return n
 		},
-		"split": func(args []cty.Value) int { return elementWeight * strings.Count(stringOf(args[1]), stringOf(args[0])) },
+		"split": func(args []cty.Value) int {
+			return elementWeight * strings.Count(stringOf(args[1]), stringOf(args[0]))
+		},
 		"regexall": func(args []cty.Value) int {
 			pattern, err := regexp.Compile(stringOf(args[0]))
 			if err != nil {
@@ -99,7 +103,8 @@ func (ev *evaluator) growing() map[string]func(args []cty.Value) int {
 	}
 }
 
-// formatWeight is the most that a format can come to when each of its directives takes the longest argument, for each element of a list.
+// formatWeight is the most that a format can come to when each of its directives takes the longest argument, for each
+// element of a list.
 func formatWeight(args []cty.Value) int {
 	if len(args) == 0 {
 		return 0
@@ -147,8 +152,8 @@ func stringOf(v cty.Value) string {
 	return v.AsString()
 }
 
-// aliased is what a YAML document weighs with its aliases written out: a thousand bytes can stand for more than a machine holds. A document
-// without any is what it is, and one that doesn't parse is refused by who decodes it.
+// aliased is what a YAML document weighs with its aliases written out: a thousand bytes can stand for more than a
+// machine holds. A document without any is what it is, and one that doesn't parse is refused by who decodes it.
 func aliased(text string, limit int) int {
 	if !strings.Contains(text, "*") || !strings.Contains(text, "&") {
 		return 0
@@ -209,7 +214,9 @@ func (ev *evaluator) portions(expr hcl.Expression) {
 		if t, ok := n.(*hclsyntax.TemplateExpr); ok && len(t.Parts) > 1 {
 			for i, part := range t.Parts {
 				if _, literal := part.(*hclsyntax.LiteralValueExpr); !literal {
-					t.Parts[i] = &portion{ev: ev, Expression: &hclsyntax.ParenthesesExpr{Expression: part, SrcRange: part.Range()}}
+					t.Parts[i] = &portion{
+						ev: ev, Expression: &hclsyntax.ParenthesesExpr{Expression: part, SrcRange: part.Range()},
+					}
 				}
 			}
 		}

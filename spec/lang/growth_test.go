@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestGrowthIsLimited: what few bytes of a spec would make of the memory is refused with the limit's name, before it is made.
+// TestGrowthIsLimited: what few bytes of a spec would make of the memory is refused with the limit's name, before it is
+// made.
 func TestGrowthIsLimited(t *testing.T) {
 	double := func(first, next string) string {
 		var b strings.Builder
@@ -19,7 +20,8 @@ func TestGrowthIsLimited(t *testing.T) {
 	var aliases strings.Builder
 	aliases.WriteString("a0: &a0 [x,x,x,x,x,x,x,x,x]\n")
 	for i := range 12 {
-		fmt.Fprintf(&aliases, "a%d: &a%d [%s]\n", i+1, i+1, strings.TrimSuffix(strings.Repeat(fmt.Sprintf("*a%d,", i), 9), ","))
+		fmt.Fprintf(&aliases, "a%d: &a%d [%s]\n",
+			i+1, i+1, strings.TrimSuffix(strings.Repeat(fmt.Sprintf("*a%d,", i), 9), ","))
 	}
 	for name, src := range map[string]string{
 		"a list, doubled":       double("[1]", "concat(@, @)"),

@@ -28,7 +28,8 @@ instance "db" {
 }
 `
 
-// TestGuardedReferences: what a condition or a function keeps from being asked for may name an element that isn't there.
+// TestGuardedReferences: what a condition or a function keeps from being asked for may name an element that isn't
+// there.
 func TestGuardedReferences(t *testing.T) {
 	for _, expr := range []string{
 		`var.db ? network.dmz[0].name : "lan"`,
@@ -40,7 +41,8 @@ func TestGuardedReferences(t *testing.T) {
 		`one(network.dmz[*].name) == null ? "lan" : "x"`,
 		`coalesce(one([for n in network.dmz : network.dmz[0].name]), "lan")`,
 	} {
-		f := mustLoad(t, map[string]string{"a.np.hcl": guardedFolder + "zone \"z\" { name = " + expr + " }\n"}, Options{})
+		f := mustLoad(t, map[string]string{"a.np.hcl": guardedFolder + "zone \"z\" { name = " + expr + " }\n"},
+			Options{})
 		if got := f.Spec.Zones[0].Name; got != "lan" {
 			t.Errorf("%s is %q", expr, got)
 		}
@@ -73,7 +75,8 @@ func TestUnguardedReferences(t *testing.T) {
 		`"x-${network.lan[0].name}"`:                  "network.lan has neither count nor for_each",
 		`var.db ? network.demilitarised.name : "lan"`: `There is no block network "demilitarised"`,
 	} {
-		_, diags := load(t, map[string]string{"a.np.hcl": guardedFolder + "zone \"z\" { name = " + expr + " }\n"}, Options{})
+		_, diags := load(t, map[string]string{"a.np.hcl": guardedFolder + "zone \"z\" { name = " + expr + " }\n"},
+			Options{})
 		if len(diags) != 1 || !strings.Contains(diags[0].Detail, want) {
 			t.Errorf("%s: %v, want %q", expr, diags, want)
 		}

@@ -39,17 +39,20 @@ func badGuestName(s string) string {
 	case edge >= 0:
 		return fmt.Sprintf("No part of a guest's host name begins or ends with -, this is %q.", s)
 	case len(s) > maxGuestName:
-		return fmt.Sprintf("The guest's host name has at most %d characters, as Linux has it, this has %d.", maxGuestName, len(s))
+		return fmt.Sprintf("The guest's host name has at most %d characters, as Linux has it, this has %d.",
+			maxGuestName, len(s))
 	case long >= 0:
-		return fmt.Sprintf("The guest's host name has at most %d characters between two dots, this has %d: %q.", maxGuestLabel, len(labels[long]), labels[long])
+		return fmt.Sprintf("The guest's host name has at most %d characters between two dots, this has %d: %q.",
+			maxGuestLabel, len(labels[long]), labels[long])
 	}
 	return ""
 }
 
-// guestName warns of a host name that was made from the block's label and key, and that guests can't have. Before, such guests were
-// built, and chose a name themselves.
+// guestName warns of a host name that was made from the block's label and key, and that guests can't have. Before, such
+// guests were built, and chose a name themselves.
 func (c *checker) guestName(i *spec.Instance) {
 	if why := badGuestName(i.Name); why != "" {
-		c.warn("name", "Not a host name", "%s is called by its label and key. %s Give it a name of its own: name = \"...\".", i.Address, why)
+		c.warn("name", "Not a host name",
+			"%s is called by its label and key. %s Give it a name of its own: name = \"...\".", i.Address, why)
 	}
 }

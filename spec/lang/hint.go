@@ -13,10 +13,12 @@ const listedAttributes = 16
 
 // hinted adds to a library's complaint what was probably meant.
 func (ev *evaluator) hinted(d *hcl.Diagnostic) *hcl.Diagnostic {
-	if call, ok := hcl.DiagnosticExtra[hclsyntax.FunctionCallUnknownDiagExtra](d); ok && call.CalledFunctionNamespace() == "" {
+	if call, ok := hcl.DiagnosticExtra[hclsyntax.FunctionCallUnknownDiagExtra](d); ok &&
+		call.CalledFunctionNamespace() == "" {
 		with := *d
 		name := call.CalledFunctionName()
-		with.Detail = fmt.Sprintf("There is no function named %q.%s", name, didYouMean(name, sortedKeys(ev.base.Functions)))
+		with.Detail = fmt.Sprintf("There is no function named %q.%s",
+			name, didYouMean(name, sortedKeys(ev.base.Functions)))
 		return &with
 	}
 	return ev.withAttributes(d)

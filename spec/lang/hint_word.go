@@ -24,10 +24,13 @@ func (ev *evaluator) meantBy(t hcl.Traversal) string {
 	root, word := t.RootName(), traversalText(t)
 	inside, whole := ev.inTemplate(t)
 	switch lower := strings.ToLower(root); {
-	case inside && !(whole && strings.HasSuffix(t.SourceRange().Filename, ".json")): // in JSON a reference looks so, too
-		return fmt.Sprintf(" If the guest's shell is to read it, write $${%s}; if it is a value of the spec, declare variable %q and write ${var.%s}.", word, root, root)
+	case inside && !(whole && strings.HasSuffix(t.SourceRange().Filename, ".json")):
+		// in JSON a reference looks so, too
+		return fmt.Sprintf(" If the guest's shell is to read it, write $${%s}; if it is a value of the spec, "+
+			"declare variable %q and write ${var.%s}.", word, root, root)
 	case root == "terraform":
-		return " There are no workspaces here: each fleet has a folder or a server of its own, and a variable can tell them apart."
+		return " There are no workspaces here: each fleet has a folder or a server of its own, " +
+			"and a variable can tell them apart."
 	case root == "path":
 		return " Paths are relative to the folder of the spec already."
 	case root == "self":
@@ -97,7 +100,8 @@ func (ev *evaluator) meantAsReference(k *kindBlocks, word string) string {
 	return fmt.Sprintf(" Write %s.label for a block %s \"label\".", kind, kind)
 }
 
-// inTemplate reports whether a name stands alone between ${ and }, as a shell's variable does, and whether that is all of its text.
+// inTemplate reports whether a name stands alone between ${ and }, as a shell's variable does, and whether that is all
+// of its text.
 func (ev *evaluator) inTemplate(t hcl.Traversal) (inside, whole bool) {
 	rng := t.SourceRange()
 	f := ev.files[rng.Filename]
@@ -118,13 +122,15 @@ func (ev *evaluator) inTemplate(t hcl.Traversal) (inside, whole bool) {
 	return opened && closed, bytes.HasSuffix(before, []byte(`"`)) && bytes.HasPrefix(after, []byte(`"`))
 }
 
-// shellsWord finds a shell's variable that is called like something of the spec, such as host or count, which is no text.
+// shellsWord finds a shell's variable that is called like something of the spec, such as host or count, which is no
+// text.
 func (ev *evaluator) shellsWord(t hcl.Traversal) bool {
 	inside, whole := ev.inTemplate(t)
 	if !inside || whole {
 		return false
 	}
 	word := t.RootName()
-	ev.refError(t, "Not a text", "%s alone is no text here. If the guest's shell is to read it, write $${%s}; a value of the spec has more to its name, such as ${var.size} or ${flavor.small.name}.", word, word)
+	ev.refError(t, "Not a text", "%s alone is no text here. If the guest's shell is to read it, write $${%s}; "+
+		"a value of the spec has more to its name, such as ${var.size} or ${flavor.small.name}.", word, word)
 	return true
 }

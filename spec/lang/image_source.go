@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// readImageSource checks a source. The path of a file becomes absolute, and is remembered as it is written: relative to the folder, where it is in
-// there, so that a folder that was renamed or checked out elsewhere says the same.
+// readImageSource checks a source. The path of a file becomes absolute, and is remembered as it is written: relative to
+// the folder, where it is in there, so that a folder that was renamed or checked out elsewhere says the same.
 func (a *arg) readImageSource(i *spec.Image) {
 	s := strings.TrimSpace(i.Location)
 	i.SecretURL = spec.Secret{}
@@ -54,8 +54,8 @@ func (a *arg) readImageSource(i *spec.Image) {
 // checksumDigits is how many hex digits the checksums have that images can be known by.
 var checksumDigits = map[string]int{"sha256": 64, "sha512": 128}
 
-// readChecksum checks a checksum, and writes it as all others are written. The address of a published list of checksums is looked up by who reads the
-// folder, once it is known that the rest of it is right.
+// readChecksum checks a checksum, and writes it as all others are written. The address of a published list of checksums
+// is looked up by who reads the folder, once it is known that the rest of it is right.
 func (a *arg) readChecksum(i *spec.Image) {
 	s := strings.TrimSpace(i.Checksum)
 	if spec.IsURL(s) {
@@ -78,9 +78,11 @@ func (a *arg) readChecksum(i *spec.Image) {
 	i.Checksum = algorithm + ":" + digits
 	switch _, err := hex.DecodeString(digits); {
 	case size == 0:
-		a.invalid("A checksum is \"sha256:<64 hex digits>\", \"sha512:<128 hex digits>\" or the address of a published SHA256SUMS file, this is %q.", s)
+		a.invalid("A checksum is \"sha256:<64 hex digits>\", \"sha512:<128 hex digits>\" or the address of a "+
+			"published SHA256SUMS file, this is %q.", s)
 	case strings.HasSuffix(digits, "..."):
-		a.ev.warnf(a.expr.Range(), "Abbreviated checksum", "%q is a placeholder: no image will match it. Write all %d digits before you apply.", s, size)
+		a.ev.warnf(a.expr.Range(), "Abbreviated checksum",
+			"%q is a placeholder: no image will match it. Write all %d digits before you apply.", s, size)
 	case err != nil || len(digits) != size:
 		a.invalid("A %s checksum has %d hex digits, this has %d characters.", algorithm, size, len(digits))
 	}

@@ -106,7 +106,8 @@ func (in *inputs) fromFile(ev *evaluator, v *variable, a *hcl.Attribute) (cty.Va
 				break
 			}
 		}
-		ev.errorf(rng, "Invalid value for variable", "The value of %s in a variables file is a constant: it can't use variables or functions.%s", v.name, hint)
+		ev.errorf(rng, "Invalid value for variable",
+			"The value of %s in a variables file is a constant: it can't use variables or functions.%s", v.name, hint)
 		return cty.NilVal, false
 	}
 	v.written = a.Expr
@@ -164,7 +165,8 @@ func (in *inputs) parse(ev *evaluator, v *variable, raw, where string) (cty.Valu
 		}
 	}
 	in.failed[v.name] = true
-	detail := "The value given with %s for %s isn't an expression of its type, such as [\"a\", \"b\"] or { key = \"value\" }."
+	detail := "The value given with %s for %s isn't an expression of its type, such as [\"a\", " +
+		"\"b\"] or { key = \"value\" }."
 	ev.errorf(v.rng, "Invalid value for variable", detail, where, v.name)
 	return cty.NilVal, false
 }
@@ -185,13 +187,15 @@ func (in *inputs) reportUnknown(ev *evaluator) {
 				continue
 			}
 			ev.add(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: "Unknown variable",
-				Detail: "-var gives a value to " + name + ", which no variable block declares." + didYouMean(name, declared)})
+				Detail: "-var gives a value to " + name + ", which no variable block declares." +
+					didYouMean(name, declared)})
 		}
 	}
 	for _, f := range append(slices.Clone(in.auto), in.files...) {
 		for _, name := range sortedKeys(f.attrs) {
 			if ev.variables[name] == nil && !ev.partial {
-				ev.warnf(f.attrs[name].NameRange, "Unknown variable", "No variable block declares %q.%s", name, didYouMean(name, declared))
+				ev.warnf(f.attrs[name].NameRange, "Unknown variable", "No variable block declares %q.%s",
+					name, didYouMean(name, declared))
 			}
 		}
 	}

@@ -7,10 +7,13 @@ import (
 )
 
 var resizeTable = body("resize block",
-	enumField("confirm", []spec.Confirmation{spec.ConfirmAuto, spec.ConfirmManual}, nil, func(r *spec.Resize) *spec.Confirmation { return &r.Confirm }).
+	enumField("confirm", []spec.Confirmation{spec.ConfirmAuto, spec.ConfirmManual}, nil,
+		func(r *spec.Resize) *spec.Confirmation { return &r.Confirm }).
 		or(`"auto"`).is("manual: copies of its disks are kept as they were until novaplan confirm or novaplan revert"),
-	durationField("window", func(r *spec.Resize) *time.Duration { return &r.Window }).or(`"24h"`).is("how long they are kept without a word"),
-	enumField("on_expiry", []spec.ResizeEnd{spec.ConfirmResize, spec.RevertResize}, nil, func(r *spec.Resize) *spec.ResizeEnd { return &r.OnExpiry }).
+	durationField("window", func(r *spec.Resize) *time.Duration { return &r.Window }).or(`"24h"`).is(
+		"how long they are kept without a word"),
+	enumField("on_expiry", []spec.ResizeEnd{spec.ConfirmResize, spec.RevertResize}, nil,
+		func(r *spec.Resize) *spec.ResizeEnd { return &r.OnExpiry }).
 		or(`"confirm"`).is("what is done then"),
 )
 

@@ -30,7 +30,9 @@ var zoneTable = (&table[spec.Zone]{
 	identify: func(z *spec.Zone, a spec.Address, name string) { z.Address, z.Name = a, orDefault(z.Name, name) },
 	typ:      zoneType,
 	value: func(_ *evaluator, z *spec.Zone) cty.Value {
-		return cty.ObjectVal(map[string]cty.Value{"address": cty.StringVal(string(z.Address)), "name": cty.StringVal(z.Name)})
+		return cty.ObjectVal(map[string]cty.Value{
+			"address": cty.StringVal(string(z.Address)), "name": cty.StringVal(z.Name),
+		})
 	},
 }).built("zone")
 
@@ -44,11 +46,13 @@ func orDefault(s, def string) string {
 var capacityTable = body("capacity block",
 	intField("vcpus", 1, 1<<20, func(c *spec.Capacity) *int { return &c.VCPUs }).is("cores that the host counts with"),
 	sizeField("ram", 1, 1, func(c *spec.Capacity) *spec.MiB { return &c.RAM }).is("memory that the host counts with"),
-	sizeField("disk", 1024, 1, func(c *spec.Capacity) *spec.MiB { return &c.Disk }).is("space that the host counts with"),
+	sizeField("disk", 1024, 1,
+		func(c *spec.Capacity) *spec.MiB { return &c.Disk }).is("space that the host counts with"),
 )
 
 var fenceTable = body("fence block",
-	textField("agent", func(f *spec.Fence) *string { return &f.Agent }).must().is("the fence agent's program: \"fence_ipmilan\", ..."),
+	textField("agent", func(f *spec.Fence) *string { return &f.Agent }).must().is(
+		"the fence agent's program: \"fence_ipmilan\", ..."),
 	newField("options", "map of strings, may be sensitive", setFenceOptions).is("the agent's options"),
 )
 
@@ -81,9 +85,12 @@ func setFenceOptions(a *arg, f *spec.Fence) {
 
 func ratioFields[T any](at func(*T) *spec.Ratios) []field[T] {
 	return []field[T]{
-		ratioField("cpu_allocation_ratio", func(t *T) *float64 { return &at(t).CPU }).is("vCPUs promised per core; written nowhere: 16"),
-		ratioField("ram_allocation_ratio", func(t *T) *float64 { return &at(t).RAM }).is("memory promised per memory; written nowhere: 1.5"),
-		ratioField("disk_allocation_ratio", func(t *T) *float64 { return &at(t).Disk }).is("space promised per space; written nowhere: 1"),
+		ratioField("cpu_allocation_ratio", func(t *T) *float64 { return &at(t).CPU }).is(
+			"vCPUs promised per core; written nowhere: 16"),
+		ratioField("ram_allocation_ratio", func(t *T) *float64 { return &at(t).RAM }).is(
+			"memory promised per memory; written nowhere: 1.5"),
+		ratioField("disk_allocation_ratio", func(t *T) *float64 { return &at(t).Disk }).is(
+			"space promised per space; written nowhere: 1"),
 	}
 }
 
@@ -92,27 +99,45 @@ var hostTable = (&table[spec.Host]{
 	doc:      "A hypervisor host: where its libvirt answers and what may be put there.",
 	fields: append([]field[spec.Host]{
 		nameField(func(h *spec.Host) *string { return &h.Name }).or("the key, else the label"),
-		textField("uri", func(h *spec.Host) *string { return &h.URI }).must().is("libvirt's address: qemu+ssh://root@kvm1/system, qemu:///system, qemu+tls://..., or sim://name").
+		textField("uri", func(h *spec.Host) *string { return &h.URI }).must().is(
+			"libvirt's address: qemu+ssh://root@kvm1/system, qemu:///system, qemu+tls://..., or sim://name").
 			checked(func(a *arg, h *spec.Host) { a.checkURI(h.URI) }),
-		textField("peer_uri", func(h *spec.Host) *string { return &h.PeerURI }).or("uri").is("how other hosts reach this one for migrations").
+		textField("peer_uri", func(h *spec.Host) *string { return &h.PeerURI }).or("uri").is(
+			"how other hosts reach this one for migrations").
 			checked(func(a *arg, h *spec.Host) { a.checkURI(h.PeerURI) }),
 		refField("zone", "zone", func(h *spec.Host) *spec.Address { return &h.Zone }).is("the availability zone"),
-		enumField("mode", []spec.Mode{spec.ModeActive, spec.ModeCordon, spec.ModeDrain, spec.ModeFenced}, nil, func(h *spec.Host) *spec.Mode { return &h.Mode }).
-			or(`"active"`).is("active takes instances, cordon takes no new ones, drain is emptied, fenced is the operator's word that it is off").
+		enumField("mode", []spec.Mode{spec.ModeActive, spec.ModeCordon, spec.ModeDrain, spec.ModeFenced}, nil,
+			func(h *spec.Host) *spec.Mode { return &h.Mode }).
+			or(`"active"`).is("active takes instances, cordon takes no new ones, drain is emptied, " +
+			"fenced is the operator's word that it is off").
 			checked(func(a *arg, h *spec.Host) { h.ModeAt = a.decidedAt() }),
-		textsField("labels", func(h *spec.Host) *map[string]string { return &h.Labels }).is("free text for people and expressions"),
-		textsField("bridge_mappings", func(h *spec.Host) *map[string]string { return &h.BridgeMappings }).is("physical network to bridge on this host").
+		textsField("labels", func(h *spec.Host) *map[string]string { return &h.Labels }).is(
+			"free text for people and expressions"),
+		textsField("bridge_mappings", func(h *spec.Host) *map[string]string {
+			return &h.BridgeMappings
+		}).is("physical network to bridge on this host").
 			checked(checkBridgeMappings),
-		enumField("virt_type", []string{"kvm", "qemu"}, nil, func(h *spec.Host) *string { return &h.VirtType }).or("the best the host can do").is("hardware virtualisation or emulation"),
-		sizeField("reserved_host_memory", 1, 0, func(h *spec.Host) *spec.MiB { return &h.ReservedMemory }).or("0").is("memory kept for the host itself"),
-		intField("reserved_host_cpus", 0, 1<<20, func(h *spec.Host) *int { return &h.ReservedCPUs }).or("0").is("cores kept for the host itself"),
-		sizeField("reserved_host_disk", 1024, 0, func(h *spec.Host) *spec.MiB { return &h.ReservedDisk }).or("0").is("space kept for the host itself in each of its own pools, not in shared ones"),
-		textsField("capabilities", func(h *spec.Host) *map[string]string { return &h.Capabilities }).is("overrides and adds to what the host reports: arch, hypervisor_type, ..."),
+		enumField("virt_type", []string{"kvm", "qemu"}, nil, func(h *spec.Host) *string {
+			return &h.VirtType
+		}).or("the best the host can do").is("hardware virtualisation or emulation"),
+		sizeField("reserved_host_memory", 1, 0, func(h *spec.Host) *spec.MiB {
+			return &h.ReservedMemory
+		}).or("0").is("memory kept for the host itself"),
+		intField("reserved_host_cpus", 0, 1<<20,
+			func(h *spec.Host) *int { return &h.ReservedCPUs }).or("0").is("cores kept for the host itself"),
+		sizeField("reserved_host_disk", 1024, 0, func(h *spec.Host) *spec.MiB {
+			return &h.ReservedDisk
+		}).or("0").is("space kept for the host itself in each of its own pools, not in shared ones"),
+		textsField("capabilities", func(h *spec.Host) *map[string]string { return &h.Capabilities }).is(
+			"overrides and adds to what the host reports: arch, hypervisor_type, ..."),
 	}, ratioFields(func(h *spec.Host) *spec.Ratios { return &h.Ratios })...),
 	nested: []nested[spec.Host]{
 		nest(blockInfo{name: "capacity", max: 1, doc: "overrides what the host reports"}, capacityTable, nil,
-			func(h *spec.Host) { h.Capacity = nil }, func(a *arg, h *spec.Host, _ string, c spec.Capacity) { h.Capacity = &c }),
-		nest(blockInfo{name: "fence", max: 1, doc: "how to make sure that the host is off; it has no effect yet"}, fenceTable, nil,
+			func(h *spec.Host) { h.Capacity = nil }, func(a *arg, h *spec.Host, _ string, c spec.Capacity) {
+				h.Capacity = &c
+			}),
+		nest(blockInfo{name: "fence", max: 1, doc: "how to make sure that the host is off; it has no effect yet"},
+			fenceTable, nil,
 			func(h *spec.Host) { h.Fence = nil }, func(a *arg, h *spec.Host, _ string, f spec.Fence) { h.Fence = &f }),
 	},
 	start:    func(b *block) spec.Host { return spec.Host{Source: b.source(), Mode: spec.ModeActive} },
@@ -128,9 +153,14 @@ var aggregateTable = (&table[spec.Aggregate]{
 	fields: append([]field[spec.Aggregate]{
 		nameField(func(g *spec.Aggregate) *string { return &g.Name }).is(readOnly),
 		refsField("hosts", "host", func(g *spec.Aggregate) *[]spec.Address { return &g.Hosts }).is("its members"),
-		textsField("metadata", func(g *spec.Aggregate) *map[string]string { return &g.Metadata }).is("what flavors ask for with aggregate_instance_extra_specs; a zone is a block of its own"),
-		intField("max_io_ops_per_host", 1, 1<<20, func(g *spec.Aggregate) *int { return &g.MaxIOOps }).is("builds and migrations at once on each member"),
-		intField("max_instances_per_host", 1, 1<<20, func(g *spec.Aggregate) *int { return &g.MaxInstances }).is("instances on each member"),
+		textsField("metadata", func(g *spec.Aggregate) *map[string]string { return &g.Metadata }).is(
+			"what flavors ask for with aggregate_instance_extra_specs; a zone is a block of its own"),
+		intField("max_io_ops_per_host", 1, 1<<20, func(g *spec.Aggregate) *int {
+			return &g.MaxIOOps
+		}).is("builds and migrations at once on each member"),
+		intField("max_instances_per_host", 1, 1<<20, func(g *spec.Aggregate) *int {
+			return &g.MaxInstances
+		}).is("instances on each member"),
 	}, ratioFields(func(g *spec.Aggregate) *spec.Ratios { return &g.Ratios })...),
 	start:    func(b *block) spec.Aggregate { return spec.Aggregate{Source: b.source()} },
 	identify: func(g *spec.Aggregate, a spec.Address, name string) { g.Address, g.Name = a, orDefault(g.Name, name) },
@@ -144,14 +174,17 @@ var poolTable = (&table[spec.Pool]{
 	doc:      "A place for disks, present under the same path on every host.",
 	fields: []field[spec.Pool]{
 		nameField(func(p *spec.Pool) *string { return &p.Name }).is(readOnly),
-		enumField("type", []spec.PoolType{spec.PoolDir}, laterPools, func(p *spec.Pool) *spec.PoolType { return &p.Type }).or(`"dir"`).is("the kind of storage"),
+		enumField("type", []spec.PoolType{spec.PoolDir}, laterPools, func(p *spec.Pool) *spec.PoolType {
+			return &p.Type
+		}).or(`"dir"`).is("the kind of storage"),
 		textField("path", func(p *spec.Pool) *string { return &p.Path }).must().is("the directory on the hosts").
 			checked(func(a *arg, p *spec.Pool) {
 				if len(p.Path) == 0 || p.Path[0] != '/' {
 					a.invalid("The path of a pool is absolute, this is %q.", p.Path)
 				}
 			}),
-		boolField("shared", func(p *spec.Pool) *bool { return &p.Shared }).or("false").is("the same storage on every host"),
+		boolField("shared", func(p *spec.Pool) *bool { return &p.Shared }).or("false").is(
+			"the same storage on every host"),
 		durationField("image_retention", func(p *spec.Pool) *time.Duration { return &p.ImageRetention }).or(`"24h"`).
 			is("how long a copied image stays when nothing stands on it any more; at least 1h").
 			checked(func(a *arg, p *spec.Pool) {

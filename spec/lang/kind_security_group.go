@@ -20,7 +20,8 @@ var securityGroupTable = (&table[spec.SecurityGroup]{
 	doc:      "What may reach the instances that have it, and what they may reach.",
 	fields: []field[spec.SecurityGroup]{
 		nameField(func(g *spec.SecurityGroup) *string { return &g.Name }).is(readOnly),
-		textField("description", func(g *spec.SecurityGroup) *string { return &g.Description }).is("what it is for, told to those who read the spec"),
+		textField("description", func(g *spec.SecurityGroup) *string { return &g.Description }).is(
+			"what it is for, told to those who read the spec"),
 	},
 	nested: []nested[spec.SecurityGroup]{
 		ruleBlocks(spec.Ingress, "who may connect to the instance; without one nobody may"),
@@ -34,7 +35,9 @@ var securityGroupTable = (&table[spec.SecurityGroup]{
 	},
 	typ: securityGroupType,
 	value: func(_ *evaluator, g *spec.SecurityGroup) cty.Value {
-		return cty.ObjectVal(map[string]cty.Value{"address": str(g.Address), "name": str(g.Name), "description": optional(g.Description)})
+		return cty.ObjectVal(map[string]cty.Value{
+			"address": str(g.Address), "name": str(g.Name), "description": optional(g.Description),
+		})
 	},
 }).built("security_group")
 
@@ -52,8 +55,10 @@ func newRuleBlock() ruleBlock {
 }
 
 var ruleTable = body("rule",
-	noted(enumField("protocol", spec.Protocols, nil, func(r *ruleBlock) *string { return &r.protocol })).or("any").is("what is spoken"),
-	noted(newField("ports", `list of ports and ranges: [80, "8000-8099"]`, setPorts)).or("any").is("the ports that are connected to"),
+	noted(enumField("protocol", spec.Protocols, nil, func(r *ruleBlock) *string { return &r.protocol })).or("any").is(
+		"what is spoken"),
+	noted(newField("ports", `list of ports and ranges: [80, "8000-8099"]`, setPorts)).or("any").is(
+		"the ports that are connected to"),
 	noted(newField("cidr_blocks", "list of subnets and addresses", setCIDRBlocks)).or("anywhere, by IPv4 and IPv6").
 		is("where the other side is; an empty list is nowhere"),
 )
@@ -73,28 +78,34 @@ func ruleBlocks(d spec.Direction, doc string) nested[spec.SecurityGroup] {
 	clear := func(g *spec.SecurityGroup) {
 		g.Rules = slices.DeleteFunc(slices.Clone(g.Rules), func(r spec.SecurityRule) bool { return r.Direction == d })
 	}
-	return nest(blockInfo{name: string(d), doc: doc}, ruleTable, newRuleBlock, clear, func(a *arg, g *spec.SecurityGroup, _ string, b ruleBlock) {
-		if b.wrong {
-			return
-		}
-		if b.ports[0].FirstPort != 0 && !spec.HasPorts(b.protocol) {
-			what := "Any protocol is allowed here, and ports belong to one"
-			if b.protocol != "" {
-				what = b.protocol + " has no ports"
-			}
-			a.ev.errorOnce(a.rng, "Invalid "+string(d), what+`: write protocol = "tcp" or "udp", or leave out ports.`)
-			return
-		}
-		for _, cidr := range b.cidrs {
-			if family := familyOf(cidr); b.protocol == "icmp" && family == 6 || b.protocol == "icmpv6" && family == 4 {
-				a.ev.errorOnce(a.rng, "Invalid "+string(d), fmt.Sprintf("%s doesn't go with %s: icmp is of IPv4, icmpv6 of IPv6.", b.protocol, cidr))
+	return nest(blockInfo{name: string(d), doc: doc}, ruleTable, newRuleBlock, clear,
+		func(a *arg, g *spec.SecurityGroup, _ string, b ruleBlock) {
+			if b.wrong {
 				return
 			}
-			for _, p := range b.ports {
-				g.Rules = append(g.Rules, spec.SecurityRule{Direction: d, Protocol: b.protocol, FirstPort: p.FirstPort, LastPort: p.LastPort, CIDR: cidr})
+			if b.ports[0].FirstPort != 0 && !spec.HasPorts(b.protocol) {
+				what := "Any protocol is allowed here, and ports belong to one"
+				if b.protocol != "" {
+					what = b.protocol + " has no ports"
+				}
+				a.ev.errorOnce(a.rng, "Invalid "+string(d),
+					what+`: write protocol = "tcp" or "udp", or leave out ports.`)
+				return
 			}
-		}
-	})
+			for _, cidr := range b.cidrs {
+				if family := familyOf(cidr); b.protocol == "icmp" && family == 6 ||
+					b.protocol == "icmpv6" && family == 4 {
+					a.ev.errorOnce(a.rng, "Invalid "+string(d),
+						fmt.Sprintf("%s doesn't go with %s: icmp is of IPv4, icmpv6 of IPv6.", b.protocol, cidr))
+					return
+				}
+				for _, p := range b.ports {
+					g.Rules = append(g.Rules, spec.SecurityRule{
+						Direction: d, Protocol: b.protocol, FirstPort: p.FirstPort, LastPort: p.LastPort, CIDR: cidr,
+					})
+				}
+			}
+		})
 }
 
 // familyOf is 4, 6, or 0 for anywhere.
@@ -155,7 +166,9 @@ func (a *arg) checkSingle(addr netip.Addr) {
 	case addr.IsUnspecified():
 		a.invalid("%s alone is an address that nobody has: write \"%s/0\" for everybody.", text, text)
 	case addr.Is4() && addr.As4()[3] == 0, strings.HasSuffix(text, "::"):
-		a.warn("One address, not a subnet", "%s without a length is one address. Write its length, such as \"%s/%d\", if the subnet is meant.", text, text, map[bool]int{true: 24, false: 64}[addr.Is4()])
+		a.warn("One address, not a subnet",
+			"%s without a length is one address. Write its length, such as \"%s/%d\", if the subnet is meant.",
+			text, text, map[bool]int{true: 24, false: 64}[addr.Is4()])
 	}
 }
 
@@ -217,7 +230,8 @@ func (ev *evaluator) checkSecurity(s *spec.Spec) {
 		}
 		if n > maxSecurityRules {
 			ev.errorOnce(ev.attrOf(s.Instances[i].Address, "security_groups"), "Too many rules", fmt.Sprintf(
-				"%s has %d rules by its security groups, one for each range of ports and each subnet. It can have %d: take larger subnets.",
+				"%s has %d rules by its security groups, one for each range of ports and each subnet. "+
+					"It can have %d: take larger subnets.",
 				s.Instances[i].Address, n, maxSecurityRules))
 		}
 	}

@@ -18,7 +18,10 @@ func TestSecurityGroupRules(t *testing.T) {
 			protocol = "tcp"
 			ports = [80, "8000-8099"]
 			cidr_blocks = ["10.0.0.0/8", "fd00::1"]
-		}`, []string{"egress any", "ingress tcp/80 10.0.0.0/8", "ingress tcp/8000-8099 10.0.0.0/8", "ingress tcp/80 fd00::1/128", "ingress tcp/8000-8099 fd00::1/128"}},
+		}`, []string{
+			"egress any", "ingress tcp/80 10.0.0.0/8", "ingress tcp/8000-8099 10.0.0.0/8", "ingress tcp/80 fd00::1/128",
+			"ingress tcp/8000-8099 fd00::1/128",
+		}},
 		{"egress closes the rest", `egress { protocol = "udp" }`, []string{"egress udp"}},
 		{"an empty list is nowhere", `egress { cidr_blocks = [] }`, nil},
 		{"dynamic", `dynamic "ingress" {

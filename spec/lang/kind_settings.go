@@ -20,11 +20,14 @@ var settingsTable = (&table[spec.Spec]{
 	doc:      "What this folder is. All of it may be left out for a first try.",
 	single:   true,
 	fields: []field[spec.Spec]{
-		textField("fleet", func(s *spec.Spec) *string { return &s.Fleet }).or(`"default"`).is("claimed on hosts; no other fleet can touch them").
+		textField("fleet", func(s *spec.Spec) *string { return &s.Fleet }).or(`"default"`).is(
+			"claimed on hosts; no other fleet can touch them").
 			checked(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Fleet) }),
-		textField("stack", func(s *spec.Spec) *string { return &s.Stack }).or(`"default"`).is("whose blocks these are: a folder of another stack ends none of them").
+		textField("stack", func(s *spec.Spec) *string { return &s.Stack }).or(`"default"`).is(
+			"whose blocks these are: a folder of another stack ends none of them").
 			checked(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Stack) }),
-		textField("required_version", func(s *spec.Spec) *string { return &s.RequiredVersion }).is("which versions of novaplan may read this: \">= 0.1\""),
+		textField("required_version", func(s *spec.Spec) *string { return &s.RequiredVersion }).is(
+			"which versions of novaplan may read this: \">= 0.1\""),
 	},
 }).built("novaplan block")
 
@@ -76,8 +79,9 @@ var weigherTable = (&table[weigher]{
 		}).must().is("what its normalised weight counts; negative turns it around"),
 	},
 	later: map[string]string{
-		"condition": "weighers written in the spec", "value": "weighers written in the spec", "weight": "weighers written in the spec",
-		"score": "weighers written in the spec", "expression": "weighers written in the spec",
+		"condition": "weighers written in the spec", "value": "weighers written in the spec",
+		"weight": "weighers written in the spec",
+		"score":  "weighers written in the spec", "expression": "weighers written in the spec",
 	},
 }).built("weigher block")
 
@@ -86,13 +90,20 @@ var schedulerTable = (&table[spec.Scheduler]{
 	doc:      "The placement policy of the fleet.",
 	single:   true,
 	fields: append([]field[spec.Scheduler]{
-		enumField("preset", []string{"nova"}, nil, func(s *spec.Scheduler) *string { return &s.Preset }).or("novaplan's own").is("\"nova\" is the classic set: eight filters and the ram weigher"),
+		enumField("preset", []string{"nova"}, nil, func(s *spec.Scheduler) *string {
+			return &s.Preset
+		}).or("novaplan's own").is("\"nova\" is the classic set: eight filters and the ram weigher"),
 		newField("filters", "list of filter names", setFilters).or("the preset's").is("which filters are in force"),
-		intField("max_io_ops_per_host", 1, 1<<20, func(s *spec.Scheduler) *int { return &s.MaxIOOps }).or("8").is("builds and migrations at once on a host"),
-		intField("max_instances_per_host", 1, 1<<20, func(s *spec.Scheduler) *int { return &s.MaxInstances }).or("50").is("instances on a host"),
+		intField("max_io_ops_per_host", 1, 1<<20, func(s *spec.Scheduler) *int {
+			return &s.MaxIOOps
+		}).or("8").is("builds and migrations at once on a host"),
+		intField("max_instances_per_host", 1, 1<<20, func(s *spec.Scheduler) *int {
+			return &s.MaxInstances
+		}).or("50").is("instances on a host"),
 	}, ratioFields(func(s *spec.Scheduler) *spec.Ratios { return &s.Ratios })...),
 	nested: []nested[spec.Scheduler]{
-		nest(blockInfo{name: "weigher", labelled: true, strict: true, doc: "what a weigher counts; the label is its name"}, weigherTable, nil,
+		nest(blockInfo{name: "weigher", labelled: true, strict: true,
+			doc: "what a weigher counts; the label is its name"}, weigherTable, nil,
 			func(s *spec.Scheduler) { s.Multipliers = nil }, addWeigher),
 	},
 	later: map[string]string{"filter": "filters written in the spec"},
@@ -114,7 +125,8 @@ func setFilters(a *arg, s *spec.Scheduler) {
 		return
 	}
 	if len(list) == 0 {
-		a.warn("An empty list of filters", "It counts as not written, so the preset's filters are in force. Name those that you want, or remove the line.")
+		a.warn("An empty list of filters", "It counts as not written, so the preset's filters are in force. "+
+			"Name those that you want, or remove the line.")
 		return
 	}
 	s.Filters = list
@@ -137,7 +149,8 @@ func filterHint(name string) string {
 
 func addWeigher(a *arg, s *spec.Scheduler, label string, w weigher) {
 	if !slices.Contains(schedulerWeighers, label) {
-		a.ev.errorOnce(a.rng, "Unknown weigher", "There is no weigher \""+label+"\"."+didYouMean(label, schedulerWeighers)+" The weighers are "+allOf(schedulerWeighers)+".")
+		a.ev.errorOnce(a.rng, "Unknown weigher", "There is no weigher \""+label+"\"."+
+			didYouMean(label, schedulerWeighers)+" The weighers are "+allOf(schedulerWeighers)+".")
 		return
 	}
 	if _, ok := s.Multipliers[label]; ok {
@@ -161,13 +174,23 @@ var migrationTable = (&table[spec.Migration]{
 	doc:      "How much moves at once, and how.",
 	single:   true,
 	fields: []field[spec.Migration]{
-		intField("parallel_per_host", 1, 1000, func(m *spec.Migration) *int { return &m.ParallelPerHost }).or("2").is("migrations in flight at either end"),
-		intField("parallel_total", 1, 10000, func(m *spec.Migration) *int { return &m.ParallelTotal }).or("8").is("migrations in flight in all"),
-		intField("bandwidth", 1, 1<<20, func(m *spec.Migration) *int { return &m.BandwidthMiBps }).or("no limit").is("MiB/s of each migration"),
-		intField("max_downtime_ms", 1, 600_000, func(m *spec.Migration) *int { return &m.MaxDowntimeMs }).or("the hypervisor's").is("how long a guest may stand still at the end, in ms"),
-		durationField("timeout", func(m *spec.Migration) *time.Duration { return &m.Timeout }).or("none, as long as it gets on").is("how long a live migration may take"),
-		enumField("on_timeout", []spec.MigrationEnd{spec.AbortMigration, spec.PauseGuest, spec.PostCopy}, nil, func(m *spec.Migration) *spec.MigrationEnd { return &m.OnTimeout }).
+		intField("parallel_per_host", 1, 1000, func(m *spec.Migration) *int {
+			return &m.ParallelPerHost
+		}).or("2").is("migrations in flight at either end"),
+		intField("parallel_total", 1, 10000, func(m *spec.Migration) *int {
+			return &m.ParallelTotal
+		}).or("8").is("migrations in flight in all"),
+		intField("bandwidth", 1, 1<<20, func(m *spec.Migration) *int { return &m.BandwidthMiBps }).or("no limit").is(
+			"MiB/s of each migration"),
+		intField("max_downtime_ms", 1, 600_000, func(m *spec.Migration) *int {
+			return &m.MaxDowntimeMs
+		}).or("the hypervisor's").is("how long a guest may stand still at the end, in ms"),
+		durationField("timeout", func(m *spec.Migration) *time.Duration { return &m.Timeout }).or(
+			"none, as long as it gets on").is("how long a live migration may take"),
+		enumField("on_timeout", []spec.MigrationEnd{spec.AbortMigration, spec.PauseGuest, spec.PostCopy}, nil,
+			func(m *spec.Migration) *spec.MigrationEnd { return &m.OnTimeout }).
 			or(`"abort"`).is("what is done then, or when it hasn't got on for 5 minutes"),
-		newField("auto_converge", "bool", setAutoConverge).or("true").is("a guest that writes faster than is copied is slowed"),
+		newField("auto_converge", "bool", setAutoConverge).or("true").is(
+			"a guest that writes faster than is copied is slowed"),
 	},
 }).built("migration block")

@@ -10,10 +10,12 @@ import (
 // A snapshot is an image to whoever refers to it.
 var snapshotTable = (&table[spec.Snapshot]{
 	kindName: "snapshot",
-	doc:      "An image of what an instance's root disk holds when the block is applied first, kept as long as the block is there.",
+	doc: "An image of what an instance's root disk holds when the block is applied first, " +
+		"kept as long as the block is there.",
 	fields: []field[spec.Snapshot]{
 		nameField(func(s *spec.Snapshot) *string { return &s.Name }),
-		addressOnly(newField("instance", "address of an instance", setSnapshotInstance)).must().is("of which it is made; once it is, that may be gone"),
+		addressOnly(newField("instance", "address of an instance", setSnapshotInstance)).must().is(
+			"of which it is made; once it is, that may be gone"),
 	},
 	start:    func(b *block) spec.Snapshot { return spec.Snapshot{Source: b.source()} },
 	identify: func(s *spec.Snapshot, a spec.Address, name string) { s.Address, s.Name = a, orDefault(s.Name, name) },

@@ -11,7 +11,8 @@ import (
 )
 
 var volumeLifecycleTable = body("lifecycle block",
-	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).or("false").is("a plan that would delete it is an error"),
+	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).or("false").is(
+		"a plan that would delete it is an error"),
 )
 
 var volumeTable = (&table[spec.Volume]{
@@ -19,13 +20,18 @@ var volumeTable = (&table[spec.Volume]{
 	doc:      "A disk that outlives the instances that it is attached to.",
 	fields: []field[spec.Volume]{
 		nameField(func(v *spec.Volume) *string { return &v.Name }).is("what people and the guest call it, see below"),
-		sizeField("size", 1024, 1, func(v *spec.Volume) *spec.MiB { return &v.Size }).must().is("its size; it can grow, also in use, and never shrinks"),
-		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).or("the only pool; libvirt's directory when there is none").is("where it is"),
-		durationField("trash_retention", func(v *spec.Volume) *time.Duration { return &v.TrashRetention }).or(`"24h"`).is("how long its content is kept after it left the spec"),
+		sizeField("size", 1024, 1, func(v *spec.Volume) *spec.MiB { return &v.Size }).must().is(
+			"its size; it can grow, also in use, and never shrinks"),
+		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).or(
+			"the only pool; libvirt's directory when there is none").is("where it is"),
+		durationField("trash_retention", func(v *spec.Volume) *time.Duration {
+			return &v.TrashRetention
+		}).or(`"24h"`).is("how long its content is kept after it left the spec"),
 	},
 	nested: []nested[spec.Volume]{
 		nest(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's meta-arguments"}, volumeLifecycleTable, nil,
-			func(v *spec.Volume) { v.Lifecycle = spec.Lifecycle{} }, func(a *arg, v *spec.Volume, _ string, l spec.Lifecycle) { v.Lifecycle = l }),
+			func(v *spec.Volume) { v.Lifecycle = spec.Lifecycle{} },
+			func(a *arg, v *spec.Volume, _ string, l spec.Lifecycle) { v.Lifecycle = l }),
 	},
 	start: func(b *block) spec.Volume {
 		return spec.Volume{Source: b.source(), TrashRetention: spec.DefaultTrashRetention}
@@ -34,7 +40,9 @@ var volumeTable = (&table[spec.Volume]{
 	finish:   (*checker).volume,
 	typ:      volumeType,
 	value: func(_ *evaluator, v *spec.Volume) cty.Value {
-		return cty.ObjectVal(map[string]cty.Value{"address": str(v.Address), "name": str(v.Name), "size": gib(v.Size), "pool": optional(v.Pool)})
+		return cty.ObjectVal(map[string]cty.Value{
+			"address": str(v.Address), "name": str(v.Name), "size": gib(v.Size), "pool": optional(v.Pool),
+		})
 	},
 }).built("volume")
 
@@ -69,7 +77,8 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 		for _, at := range in.Attach {
 			if first, taken := has[at.Volume]; taken {
 				ev.errorOnce(ev.attachRange(in.Address), "Volume attached twice", fmt.Sprintf(
-					"%s and %s both have %s. A volume belongs to one instance at a time; for one each, repeat the volume too: volume.data[each.key].", first, in.Address, at.Volume))
+					"%s and %s both have %s. A volume belongs to one instance at a time; for one each, "+
+						"repeat the volume too: volume.data[each.key].", first, in.Address, at.Volume))
 				continue
 			}
 			has[at.Volume] = in.Address
@@ -81,8 +90,9 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 	names, first, before := poolNames(s)
 	for i := range s.Volumes {
 		if v := &s.Volumes[i]; v.Pool == "" {
-			ev.errorOnce(ev.attrOf(v.Address, "pool"), "Missing pool", fmt.Sprintf("%s: there are several pools (%s), so this block must say in which one it is: pool = %s.%s",
-				v.Address.Block(), names, first, before))
+			ev.errorOnce(ev.attrOf(v.Address, "pool"), "Missing pool",
+				fmt.Sprintf("%s: there are several pools (%s), so this block must say in which one it is: pool = %s.%s",
+					v.Address.Block(), names, first, before))
 		}
 	}
 }

@@ -22,7 +22,8 @@ func (ev *evaluator) checkLiterals(node hclsyntax.Node, src []byte) {
 			ev.shellArguments(e)
 		case *hclsyntax.LiteralValueExpr:
 			if tooLong(e.Val) {
-				ev.errorf(e.SrcRange, "Number too large", "This is a number with more than a thousand digits, because of the e in it. Write it in quotes if it is a text, such as a commit.")
+				ev.errorf(e.SrcRange, "Number too large", "This is a number with more than a thousand digits, "+
+					"because of the e in it. Write it in quotes if it is a text, such as a commit.")
 				e.Val = cty.UnknownVal(cty.Number) // to write it out takes minutes
 			}
 		}
@@ -30,7 +31,8 @@ func (ev *evaluator) checkLiterals(node hclsyntax.Node, src []byte) {
 	})
 }
 
-// mayHaveSuch is a cheap test that is never wrong when it says no: ${ with a digit behind it, or an exponent of three digits.
+// mayHaveSuch is a cheap test that is never wrong when it says no: ${ with a digit behind it, or an exponent of three
+// digits.
 func mayHaveSuch(src []byte) bool {
 	digit := func(i int) bool { return i >= 0 && i < len(src) && src[i] >= '0' && src[i] <= '9' }
 	for i, c := range src {
@@ -65,15 +67,16 @@ func tooLong(v cty.Value) bool {
 	return exponent > longestExponent || exponent < -longestExponent
 }
 
-// shellArguments finds ${1} in a text: a shell's argument, that would be the number 1. In a text of several lines, which scripts are, it is
-// an error; elsewhere it may be meant.
+// shellArguments finds ${1} in a text: a shell's argument, that would be the number 1. In a text of several lines,
+// which scripts are, it is an error; elsewhere it may be meant.
 func (ev *evaluator) shellArguments(t *hclsyntax.TemplateExpr) {
 	number := numberIn(t)
 	if number == nil {
 		return
 	}
 	n := numberText(number.Val.AsBigFloat())
-	detail := fmt.Sprintf("${%s} is the number %s here. If the guest's shell or another program is to read it, write $${%s}, here and wherever the text has the like.", n, n, n)
+	detail := fmt.Sprintf("${%s} is the number %s here. If the guest's shell or another program is to read it, "+
+		"write $${%s}, here and wherever the text has the like.", n, n, n)
 	severity := hcl.DiagWarning
 	if t.SrcRange.End.Line > t.SrcRange.Start.Line {
 		severity = hcl.DiagError
@@ -111,5 +114,9 @@ func (ev *evaluator) checkJSON(name string, src []byte) {
 	if line, _, _ := bytes.Cut(src[from:], []byte("\n")); bytes.Contains(line, []byte(`\n`)) { // of several lines
 		severity = hcl.DiagError
 	}
-	ev.add(&hcl.Diagnostic{Severity: severity, Summary: "A number in a text", Subject: &rng, Detail: "${ with a number is that number. If the guest's shell or another program is to read it, write $${, here and wherever the text has the like."})
+	ev.add(&hcl.Diagnostic{
+		Severity: severity, Summary: "A number in a text", Subject: &rng, Detail: "${ with a number is that number. " +
+			"If the guest's shell or another program is to read it, write $${, " +
+			"here and wherever the text has the like.",
+	})
 }

@@ -27,7 +27,8 @@ func TestShellArguments(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", json, got, want)
 		}
 	}
-	f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nlocals { x = templatefile(\"s.sh\", {}) }\n", "s.sh": "#!/bin/sh\necho ${1}\n"}, Options{})
+	f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nlocals { x = templatefile(\"s.sh\", {}) }\n",
+		"s.sh": "#!/bin/sh\necho ${1}\n"}, Options{})
 	if got := text(f, diags); !strings.Contains(got, `template "s.sh", line 2: ${1} is the number 1 here`) {
 		t.Error(got)
 	}
@@ -36,7 +37,8 @@ func TestShellArguments(t *testing.T) {
 // What is written without quotes where a text is wanted reaches the guest as something else.
 func TestNumbersMeantAsTexts(t *testing.T) {
 	check(t, inInstance, []written{
-		{`metadata = { date = 2026-12-24 }`, `warning the number 1990. Write it in quotes if it is meant as it stands: "2026-12-24"`},
+		{`metadata = { date = 2026-12-24 }`,
+			`warning the number 1990. Write it in quotes if it is meant as it stands: "2026-12-24"`},
 		{`metadata = { date = 2026 - 12 - 24 }`, `warning "2026-12-24"`}, // as fmt leaves it
 		{`metadata = { v = 1.10 }`, `warning "1.10"`},
 		{`metadata = { z = 007 }`, `warning "007"`},
@@ -54,13 +56,20 @@ func TestNumbersMeantAsTexts(t *testing.T) {
 		{"scheduler { cpu_allocation_ratio = 1.50 }", ""},
 	})
 	check(t, inImage, []written{{"os_version = 22.10", `warning "22.10"`}})
-	for typ, value := range map[string]string{"string": "2026-12-24", "map(string)": "{ a = 2026-12-24 }", "list(string)": "[2026-12-24]", "object({ a = string })": "{ a = 2026-12-24 }"} {
-		f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" { type = " + typ + " }\n", "a.auto.npvars": "s = " + value + "\n"}, Options{})
-		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, `on a.auto.npvars line 1`) || !strings.Contains(got, `"2026-12-24"`) {
+	for typ, value := range map[string]string{
+		"string": "2026-12-24", "map(string)": "{ a = 2026-12-24 }", "list(string)": "[2026-12-24]",
+		"object({ a = string })": "{ a = 2026-12-24 }",
+	} {
+		f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" { type = " + typ + " }\n",
+			"a.auto.npvars": "s = " + value + "\n"}, Options{})
+		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, `on a.auto.npvars line 1`) ||
+			!strings.Contains(got, `"2026-12-24"`) {
 			t.Errorf("%s: %s", typ, got)
 		}
 	}
-	f, diags := load(t, map[string]string{"a.np.hcl": "variable \"n\" { type = number }\nzone \"a\" { name = \"z${var.n}\" }\n"}, Options{Vars: map[string]string{"n": "1e100000000"}})
+	f, diags := load(t,
+		map[string]string{"a.np.hcl": "variable \"n\" { type = number }\nzone \"a\" { name = \"z${var.n}\" }\n"},
+		Options{Vars: map[string]string{"n": "1e100000000"}})
 	if got := text(f, diags); !strings.Contains(got, "at most a thousand digits") {
 		t.Error(got)
 	}
@@ -79,11 +88,14 @@ func TestWordsInValues(t *testing.T) {
 		{"any", "m1.small", `Write it in quotes: "m1.small".`},
 		{"string", "var.x", "it can't use variables or functions.\n"},
 	} {
-		f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" { type = " + c.typ + " }\n", "a.auto.npvars": "s = " + c.value + "\n"}, Options{})
+		f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" { type = " + c.typ + " }\n",
+			"a.auto.npvars": "s = " + c.value + "\n"}, Options{})
 		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, c.want) {
 			t.Errorf("%s as %s: got %s, want %s", c.value, c.typ, got, c.want)
 		}
-		f, diags = load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" {\n type = " + c.typ + "\n default = " + c.value + "\n}\n"}, Options{})
+		f, diags = load(t,
+			map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" {\n type = " + c.typ + "\n default = " +
+				c.value + "\n}\n"}, Options{})
 		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, c.want) {
 			t.Errorf("%s as default: got %s, want %s", c.value, got, c.want)
 		}

@@ -46,8 +46,8 @@ type Folder struct {
 	Dir string
 	// Spec is what the folder says. It is complete only when Load reported no error.
 	Spec *spec.Spec
-	// Files holds the sources, by the names that diagnostics use, for showing snippets. They are text in UTF-8 with plain
-	// line ends, however they are saved; see Saved.
+	// Files holds the sources, by the names that diagnostics use, for showing snippets. They are text in UTF-8 with
+	// plain line ends, however they are saved; see Saved.
 	Files map[string]*hcl.File
 
 	ev     *evaluator
@@ -90,7 +90,9 @@ func newLoader(ctx context.Context, dir string, opts Options) *loader {
 	if err != nil {
 		abs = dir
 	}
-	ld := &loader{opts: opts, dir: abs, files: map[string]*hcl.File{}, saved: map[string][]byte{}, mended: map[string]*mender{}}
+	ld := &loader{
+		opts: opts, dir: abs, files: map[string]*hcl.File{}, saved: map[string][]byte{}, mended: map[string]*mender{},
+	}
 	ld.ev = newEvaluator(ctx, abs, opts)
 	ld.ev.files = ld.files
 	return ld
@@ -113,7 +115,10 @@ func (ld *loader) folder(dir string) (*Folder, hcl.Diagnostics) {
 		ld.ev.warnUnseen()
 	}
 	if err := ctx.Err(); err != nil {
-		ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: "Loading was cancelled", Detail: fmt.Sprintf("The folder wasn't read to its end: %s.", err)})
+		ld.ev.add(&hcl.Diagnostic{
+			Severity: hcl.DiagError, Summary: "Loading was cancelled",
+			Detail: fmt.Sprintf("The folder wasn't read to its end: %s.", err),
+		})
 	}
 	diags := ld.relocated(ld.ev.diags)
 	sortDiagnostics(diags)
@@ -121,8 +126,10 @@ func (ld *loader) folder(dir string) (*Folder, hcl.Diagnostics) {
 }
 
 func newEvaluator(ctx context.Context, dir string, opts Options) *evaluator {
-	ev := &evaluator{ctx: ctx, dir: dir, lim: opts.Limits.withDefaults(), seen: map[string]bool{}, reads: map[string][]byte{},
-		variables: map[string]*variable{}, locals: map[string]*local{}, kinds: map[string]*kindBlocks{}}
+	ev := &evaluator{
+		ctx: ctx, dir: dir, lim: opts.Limits.withDefaults(), seen: map[string]bool{}, reads: map[string][]byte{},
+		variables: map[string]*variable{}, locals: map[string]*local{}, kinds: map[string]*kindBlocks{},
+	}
 	ev.budget = ev.lim.Iterations
 	for _, k := range allKinds() {
 		ev.kinds[k.name()] = &kindBlocks{kind: k, byLabel: map[string]*block{}}
@@ -173,7 +180,8 @@ func (ld *loader) find(shown string) bool {
 		ld.varNames = slices.Insert(ld.varNames, at, also.name)
 	}
 	if len(ld.names) == 0 {
-		ld.problem("No spec here", "%s has no *%s or *%s file.%s An empty folder is never taken to mean that everything shall be destroyed: that is what novaplan destroy is for.",
+		ld.problem("No spec here", "%s has no *%s or *%s file.%s An empty folder is never taken to mean that "+
+			"everything shall be destroyed: that is what novaplan destroy is for.",
 			folderNamed(shown), SpecSuffix, SpecJSONSuffix, misnamed)
 		return false
 	}
@@ -193,7 +201,8 @@ func (ld *loader) refuseFolder(name string) {
 	for _, suffix := range []string{SpecSuffix, SpecJSONSuffix, VarsSuffix, VarsJSONSuffix} {
 		if strings.HasSuffix(name, suffix) {
 			ld.ev.partial = true
-			ld.problem("A folder, not a file", "%s has the name of a file and is a folder. Was a file that didn't exist mounted there? Remove or rename it.", name)
+			ld.problem("A folder, not a file", "%s has the name of a file and is a folder. "+
+				"Was a file that didn't exist mounted there? Remove or rename it.", name)
 			return
 		}
 	}
@@ -237,7 +246,8 @@ func (ld *loader) read(name, path string) ([]byte, bool) {
 	}
 	ld.saved[name] = src
 	if ld.bytes += len(src); ld.bytes > ld.ev.lim.FolderBytes {
-		ld.problem("Limit exceeded", "The files of the folder are limited to %s in all; %s goes beyond.", bytesText(ld.ev.lim.FolderBytes), name)
+		ld.problem("Limit exceeded", "The files of the folder are limited to %s in all; %s goes beyond.",
+			bytesText(ld.ev.lim.FolderBytes), name)
 		return nil, false
 	}
 	text, _, err := textfile.Decode(src)
@@ -271,7 +281,8 @@ func (ld *loader) parse(name string, src []byte) *hcl.File {
 	ld.files[name] = &hcl.File{Bytes: src}
 	if bytes.IndexByte(src, 0) >= 0 {
 		ld.ev.partial = true
-		ld.problem("Not a text file", "%s holds zero bytes. A spec is text; is this something else, or was it cut off by a full disk?", name)
+		ld.problem("Not a text file",
+			"%s holds zero bytes. A spec is text; is this something else, or was it cut off by a full disk?", name)
 		return nil
 	}
 	isJSON := strings.HasSuffix(name, ".json") || name == ld.opts.also && isJSON(src)

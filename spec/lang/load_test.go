@@ -127,7 +127,8 @@ func TestReferenceLoads(t *testing.T) {
 		t.Error("the fence password isn't kept")
 	}
 	drained := f.Spec.Hosts[8]
-	if drained.Name != "b3" || drained.Mode != spec.ModeDrain || drained.ModeAt != (spec.Source{File: "prod.auto.npvars", Line: 1}) {
+	if drained.Name != "b3" || drained.Mode != spec.ModeDrain ||
+		drained.ModeAt != (spec.Source{File: "prod.auto.npvars", Line: 1}) {
 		t.Errorf("b3 is %s %s, decided at %v", drained.Name, drained.Mode, drained.ModeAt)
 	}
 	if ud, _ := f.Spec.Instances[7].UserData.Plain(); ud != "#cloud-config\nhostname: web-7\n" {
@@ -149,7 +150,8 @@ func TestFullReferenceIsOnlyNotSupportedYet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, diags := load(t, map[string]string{"a.np.hcl": string(src), "ops.pub": "ssh-ed25519 AAAA ops", "web.yaml.tftpl": "${n}"}, Options{Env: referenceEnv})
+	f, diags := load(t, map[string]string{"a.np.hcl": string(src), "ops.pub": "ssh-ed25519 AAAA ops",
+		"web.yaml.tftpl": "${n}"}, Options{Env: referenceEnv})
 	count := 0
 	for _, d := range diags {
 		if d.Severity == hcl.DiagError {
@@ -166,8 +168,9 @@ func TestFullReferenceIsOnlyNotSupportedYet(t *testing.T) {
 func TestFilesOfAFolder(t *testing.T) {
 	f := mustLoad(t, map[string]string{
 		"b.np.hcl": `zone "b" {}`, "a.np.hcl": "zone \"c\" {}\nzone \"a\" {}",
-		".#a.np.hcl": "broken", "#a.np.hcl#": "broken", "a.np.hcl~": "broken", "notes.hcl": "broken", ".hidden.np.hcl": "broken",
-		"c.np.json": `{"zone": {"d": {}, "e": {"name": "${lower(\"E\")}x"}}}`,
+		".#a.np.hcl": "broken", "#a.np.hcl#": "broken", "a.np.hcl~": "broken", "notes.hcl": "broken",
+		".hidden.np.hcl": "broken",
+		"c.np.json":      `{"zone": {"d": {}, "e": {"name": "${lower(\"E\")}x"}}}`,
 	}, Options{})
 	var got []string
 	for _, z := range f.Spec.Zones {
@@ -188,7 +191,8 @@ func TestEmptyFolderIsAnError(t *testing.T) {
 
 func TestVariablePrecedence(t *testing.T) {
 	files := map[string]string{
-		"a.np.hcl":         "variable \"v\" {\n  type    = string\n  default = \"default\"\n}\nzone \"z\" { name = var.v }",
+		"a.np.hcl": "variable \"v\" {\n  type    = string\n  default = \"default\"\n}\n" +
+			"zone \"z\" { name = var.v }",
 		"extra.npvars":     `v = "file"`,
 		"one.auto.npvars":  `v = "auto one"`,
 		"two.auto.npvars":  `v = "auto two"`,
@@ -312,7 +316,8 @@ func TestSyntaxErrorHidesNothingElse(t *testing.T) {
 		"b.np.hcl": "host \"h\" {\n  uri  = \"sim://h\"\n  zone = zone.b\n  mode = \"of\"\n}",
 	}, Options{})
 	got := text(f, diags)
-	if strings.Contains(got, "Unknown zone") || strings.Contains(got, "Missing argument") || !strings.Contains(got, "Invalid value for mode") {
+	if strings.Contains(got, "Unknown zone") || strings.Contains(got, "Missing argument") ||
+		!strings.Contains(got, "Invalid value for mode") {
 		t.Error(got)
 	}
 }
@@ -356,7 +361,9 @@ locals {
 
 func TestLimitsOfBytes(t *testing.T) {
 	files := map[string]string{"a.np.hcl": "# " + strings.Repeat("x", 600), "b.np.hcl": "# " + strings.Repeat("x", 600)}
-	for want, lim := range map[string]Limits{"limited to 500 bytes, and": {FileBytes: 500}, "limited to 1000 bytes in all": {FolderBytes: 1000}} {
+	for want, lim := range map[string]Limits{
+		"limited to 500 bytes, and": {FileBytes: 500}, "limited to 1000 bytes in all": {FolderBytes: 1000},
+	} {
 		f, diags := load(t, files, Options{Limits: lim})
 		if got := text(f, diags); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)

@@ -11,7 +11,8 @@ import (
 
 func TestLocate(t *testing.T) {
 	dir := t.TempDir()
-	text := "image \"a\" {\n  source = \"a.qcow2\"\n}\nimage \"b\" {\n  count  = 2\n  source = \"b.qcow2\"\n}\nhost \"h\" { uri = \"sim://h\" }\n"
+	text := "image \"a\" {\n  source = \"a.qcow2\"\n}\nimage \"b\" {\n  count  = 2\n  source = \"b.qcow2\"\n}\n" +
+		"host \"h\" { uri = \"sim://h\" }\n"
 	if err := os.WriteFile(filepath.Join(dir, "x.np.hcl"), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -45,11 +45,14 @@ func setLocked(a *arg, i *spec.Instance) {
 	}
 }
 
-// lockedInQuotes refuses a text that would lock with the reason "no". Beside a reason in a condition, false becomes such a text too.
+// lockedInQuotes refuses a text that would lock with the reason "no". Beside a reason in a condition, false becomes
+// such a text too.
 func lockedInQuotes(a *arg, text string, is bool) {
 	if _, condition := a.expr.(*hclsyntax.ConditionalExpr); condition && text == "false" {
-		a.invalid("Beside a text in a condition, false is the text \"false\", which would be the reason. Write null instead.")
+		a.invalid("Beside a text in a condition, false is the text \"false\", which would be the reason. " +
+			"Write null instead.")
 		return
 	}
-	a.invalid("This is the text %q, which would be the reason of the lock. Write true or false without quotes: locked = %t.", text, is)
+	a.invalid("This is the text %q, which would be the reason of the lock. Write true or false without quotes: "+
+		"locked = %t.", text, is)
 }

@@ -34,7 +34,8 @@ func urlField[T any](name string, at func(*T) *string) field[T] {
 		_, err := neturl.Parse(url)
 		switch {
 		case err != nil, spec.WithoutLogins(url) == url && spec.IsURL(url):
-			a.invalid("This is no valid URL. Special characters in a password are written with %%: %%2F for /, %%20 for a space.")
+			a.invalid("This is no valid URL. Special characters in a password are written with %%: %%2F for /, " +
+				"%%20 for a space.")
 		case exposed, len(marks) > 0 && (!spec.IsURL(url) || strings.ContainsAny(url, "?#")):
 			readText(a, dst) // which refuses it
 		default:

@@ -24,8 +24,8 @@ func (r *reader) noteMark(name string, src []byte) {
 	r.ev.marked[name] = true
 }
 
-// warnMarks says of user data whose file begins with a byte-order mark that the guest gets it without: whoever gives the
-// same file to another tool has a guest that ignores it.
+// warnMarks says of user data whose file begins with a byte-order mark that the guest gets it without: whoever gives
+// the same file to another tool has a guest that ignores it.
 func (ev *evaluator) warnMarks() {
 	if len(ev.marked) == 0 {
 		return
@@ -40,14 +40,15 @@ func (ev *evaluator) warnMarks() {
 			if ev.marked[name] && !told[name] {
 				told[name] = true
 				ev.warnf(item.expr.Range(), "Byte-order mark left out",
-					"%s begins with a byte-order mark, which cloud-init doesn't know. The guest gets the text without it. To be rid of this warning, save the file as UTF-8 without a mark (BOM).", name)
+					"%s begins with a byte-order mark, which cloud-init doesn't know. The guest gets the text "+
+						"without it. To be rid of this warning, save the file as UTF-8 without a mark (BOM).", name)
 			}
 		}
 	}
 }
 
-// warnUnseen names characters in user data that nobody sees and that a shell or cloud-init takes for part of a word. In a text in
-// quotes they may be meant.
+// warnUnseen names characters in user data that nobody sees and that a shell or cloud-init takes for part of a word. In
+// a text in quotes they may be meant.
 func (ev *evaluator) warnUnseen() {
 	told := map[string]bool{}
 	for _, b := range ev.kinds["instance"].list {
@@ -63,13 +64,14 @@ func (ev *evaluator) warnUnseen() {
 		told[script] = true
 		if line, r := unseenIn(script); r != 0 {
 			ev.warnf(withoutText(item.expr, b.def), "Invisible character in user data",
-				"Line %d of the text has a character that looks like a space or like nothing and is none to a program: %U. It often comes from a web page or a chat; write the line anew.", line, r)
+				"Line %d of the text has a character that looks like a space or like nothing and is none to a "+
+					"program: %U. It often comes from a web page or a chat; write the line anew.", line, r)
 		}
 	}
 }
 
-// unseenIn returns the first character of a script that nobody sees and that changes what a line does, and its line; 0 when
-// there is none.
+// unseenIn returns the first character of a script that nobody sees and that changes what a line does, and its line; 0
+// when there is none.
 func unseenIn(script string) (line int, found rune) {
 	isShell := strings.HasPrefix(script, "#!")
 	if !isShell && !strings.HasPrefix(script, "#cloud-config") {
@@ -83,7 +85,8 @@ func unseenIn(script string) (line int, found rune) {
 				quotes++
 			case r == '#' && quotes%2 == 0:
 				r = '\n'
-			case r == '\u200b' || r == '\ufeff' || r == '\u2060', r != ' ' && unicode.Is(unicode.Zs, r) && (indent || isShell):
+			case r == '\u200b' || r == '\ufeff' || r == '\u2060',
+				r != ' ' && unicode.Is(unicode.Zs, r) && (indent || isShell):
 				if quotes%2 == 0 {
 					return i + 1, r
 				}
@@ -100,8 +103,10 @@ func unseenIn(script string) (line int, found rune) {
 // oddIn says what is in a name or a path that nobody sees, and that makes it another one; "" when there is nothing.
 func oddIn(s string) string {
 	for _, r := range s {
-		if r == '\u200b' || r == '\ufeff' || r == '\u2060' || r == '\u200e' || r == '\u200f' || r != ' ' && unicode.Is(unicode.Zs, r) {
-			return fmt.Sprintf("%s has a character in it that looks like a space or like nothing, %U, and is another text with it. It often comes from a web page or a chat: write it anew.",
+		if r == '\u200b' || r == '\ufeff' || r == '\u2060' || r == '\u200e' || r == '\u200f' ||
+			r != ' ' && unicode.Is(unicode.Zs, r) {
+			return fmt.Sprintf("%s has a character in it that looks like a space or like nothing, %U, "+
+				"and is another text with it. It often comes from a web page or a chat: write it anew.",
 				strconv.QuoteToASCII(s), r)
 		}
 	}
@@ -123,7 +128,8 @@ func filesIn(expr hcl.Expression) []string {
 		if !ok || call.Name != "file" && call.Name != "templatefile" || len(call.Args) == 0 {
 			return nil
 		}
-		if v, diags := call.Args[0].Value(nil); !diags.HasErrors() && v.Type() == cty.String && v.IsKnown() && !v.IsNull() {
+		if v, diags := call.Args[0].Value(nil); !diags.HasErrors() && v.Type() == cty.String &&
+			v.IsKnown() && !v.IsNull() {
 			names = append(names, v.AsString())
 		}
 		return nil

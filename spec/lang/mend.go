@@ -8,9 +8,10 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// mender reads a native-syntax file with mistakes as it was surely meant. What nobody sees, such as a no-break space from a
-// web page, is put right without a word. What somebody typed is named with what to write instead, and corrected for
-// this reading only, so that one slip doesn't hide the other mistakes of the file, or bring up others that aren't there.
+// mender reads a native-syntax file with mistakes as it was surely meant. What nobody sees, such as a no-break space
+// from a web page, is put right without a word. What somebody typed is named with what to write instead, and corrected
+// for this reading only, so that one slip doesn't hide the other mistakes of the file, or bring up others that aren't
+// there.
 //
 // No correction changes the number of lines: that is how places in the two texts are matched.
 type mender struct {
@@ -38,7 +39,8 @@ type slip struct {
 	summary, detail string
 }
 
-// The work that goes into a file with mistakes is bounded: it is read at most so often, and fewer times when it is large.
+// The work that goes into a file with mistakes is bounded: it is read at most so often, and fewer times when it is
+// large.
 const (
 	mostReadings    = 40
 	bytesForMending = 64 << 20
@@ -141,8 +143,8 @@ func (s slip) diagnostic(m *mender) *hcl.Diagnostic {
 		Subject: &hcl.Range{Filename: m.name, Start: at(from), End: at(to)}}
 }
 
-// relocate moves diagnostics of what was meant to where they are in the text that is shown, and drops those of lines that
-// were explained. It may be called with diagnostics that it returned before, and with those of other files.
+// relocate moves diagnostics of what was meant to where they are in the text that is shown, and drops those of lines
+// that were explained. It may be called with diagnostics that it returned before, and with those of other files.
 func (m *mender) relocate(diags hcl.Diagnostics) hcl.Diagnostics {
 	if len(m.slips) == 0 {
 		return diags

@@ -11,7 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// argumentTypes are the types of arguments, as the manual has them, by name. Those that differ from block to block aren't in it.
+// argumentTypes are the types of arguments, as the manual has them, by name. Those that differ from block to block
+// aren't in it.
 var argumentTypes = sync.OnceValue(func() map[string]string {
 	types := map[string]string{}
 	var add func(s *schema)
@@ -43,7 +44,8 @@ func argumentOf(before []byte) string {
 	return ""
 }
 
-// rightly says how to write the value of an argument, where a text without quotes stands. A text isn't always what is wanted there.
+// rightly says how to write the value of an argument, where a text without quotes stands. A text isn't always what is
+// wanted there.
 func rightly(argument, text string) string {
 	typ := argumentTypes()[argument]
 	if addr := meantReference(typ, text); addr != "" {
@@ -72,7 +74,8 @@ func rightly(argument, text string) string {
 	return fmt.Sprintf("Write it in quotes: %s.", inQuotes(text))
 }
 
-// meantReference returns the address that a text stands for where a reference belongs: flavor.small for small, 'small' and flavor small.
+// meantReference returns the address that a text stands for where a reference belongs: flavor.small for small, 'small'
+// and flavor small.
 func meantReference(typ, text string) spec.Address {
 	kind := referenceKind.FindStringSubmatch(typ)
 	if kind == nil {
@@ -102,7 +105,8 @@ func (m *mender) conflicts() {
 		switch ours, end := bytes.HasPrefix(line, []byte("<<<<<<< ")), bytes.HasPrefix(line, []byte(">>>>>>> ")); {
 		case ours && first:
 			first = false
-			m.correct(i, 0, len(line), nil, "Unresolved conflict", "git left this mark where two versions don't fit together. Keep what is right of both, and remove the lines with <<<<<<<, ======= and >>>>>>>.")
+			m.correct(i, 0, len(line), nil, "Unresolved conflict", "git left this mark where two versions don't fit "+
+				"together. Keep what is right of both, and remove the lines with <<<<<<<, ======= and >>>>>>>.")
 			continue
 		case ours:
 		case end:

@@ -21,7 +21,8 @@ var heredoc = regexp.MustCompile(`^([-~]?)([\s\pZ]*)(["'“”‘’\\]?)([\pL_]
 func (m *mender) heredocStart(tokens hclsyntax.Tokens) bool {
 	for i := 1; i < len(tokens); i++ {
 		a, b := tokens[i-1], tokens[i]
-		if a.Type != hclsyntax.TokenLessThan || b.Type != hclsyntax.TokenLessThan || a.Range.End.Byte != b.Range.Start.Byte {
+		if a.Type != hclsyntax.TokenLessThan || b.Type != hclsyntax.TokenLessThan ||
+			a.Range.End.Byte != b.Range.Start.Byte {
 			continue
 		}
 		line := b.Range.Start.Line - 1
@@ -49,17 +50,21 @@ func (m *mender) correctHeredoc(line, before int, parts [][]byte) bool {
 		return true
 	case tail != "" && !strings.HasPrefix(tail, "#") && !strings.HasPrefix(tail, "//") && tail != "," && tail != ";":
 		m.correct(line, before-2, len(m.text[line]), m.meant[line], "Invalid heredoc",
-			fmt.Sprintf("Nothing may follow the marker in its line: write %s, and %q in the line after the end marker.", right, tail))
+			fmt.Sprintf("Nothing may follow the marker in its line: write %s, and %q in the line after the end marker.",
+				right, tail))
 		m.stuck = true
 		return false
 	case tail != "":
-		m.correct(line, before-2, len(m.text[line]), now, "Invalid heredoc", fmt.Sprintf("Nothing may follow the marker of a heredoc in its line, a comment neither: write %s.", right))
+		m.correct(line, before-2, len(m.text[line]), now, "Invalid heredoc",
+			fmt.Sprintf("Nothing may follow the marker of a heredoc in its line, a comment neither: write %s.", right))
 	case len(quote) > 0:
 		m.literally(line+1, marker)
 		m.correct(line, before-2, len(m.text[line]), now, "Invalid heredoc",
-			fmt.Sprintf("The marker of a heredoc has no quotes here: write %s. To keep ${ and %%{ in the text as they are, as a shell does with a quoted marker, write $${ and %%%%{.", right))
+			fmt.Sprintf("The marker of a heredoc has no quotes here: write %s. To keep ${ and %%{ in the text as "+
+				"they are, as a shell does with a quoted marker, write $${ and %%%%{.", right))
 	case len(space) > 0 || !bytes.Equal(dash, parts[1]):
-		m.correct(line, before-2, len(m.text[line]), now, "Invalid heredoc", fmt.Sprintf("The marker of a heredoc stands right behind <<: write %s.", right))
+		m.correct(line, before-2, len(m.text[line]), now, "Invalid heredoc",
+			fmt.Sprintf("The marker of a heredoc stands right behind <<: write %s.", right))
 	default:
 		return false
 	}
@@ -79,15 +84,16 @@ func escapeTemplates(line []byte) []byte {
 	return bytes.ReplaceAll(line, []byte("%{"), []byte("%%{"))
 }
 
-// characters corrects what can't stand in code: spaces that only look like one, invisible characters, and quotes that a web
-// page or a word processor made nice.
+// characters corrects what can't stand in code: spaces that only look like one, invisible characters, and quotes that a
+// web page or a word processor made nice.
 func (m *mender) characters(tokens hclsyntax.Tokens) bool {
 	starts, changed := lineStarts(m.meant), false
 	quotes := map[int]bool{}
 	for i := len(tokens) - 1; i >= 0; i-- { // from the end, so that offsets hold
 		t := tokens[i]
 		line := t.Range.Start.Line - 1
-		from, to := t.Range.Start.Byte-starts[min(line, len(starts)-1)], t.Range.End.Byte-starts[min(line, len(starts)-1)]
+		from, to := t.Range.Start.Byte-starts[min(line, len(starts)-1)],
+			t.Range.End.Byte-starts[min(line, len(starts)-1)]
 		switch t.Type {
 		case hclsyntax.TokenApostrophe, hclsyntax.TokenBacktick:
 			quotes[line] = true
@@ -117,7 +123,8 @@ func (m *mender) characters(tokens hclsyntax.Tokens) bool {
 // unseen returns a line without an invisible character in it. It reports false for one that can be seen.
 func (m *mender) unseen(line, from, to int, r rune) ([]byte, bool) {
 	switch {
-	case unicode.Is(unicode.Zs, r), unicode.Is(unicode.Zl, r), unicode.Is(unicode.Zp, r), r == '\u0085', r == '\r', r == '\f', r == '\v':
+	case unicode.Is(unicode.Zs, r), unicode.Is(unicode.Zl, r), unicode.Is(unicode.Zp, r), r == '\u0085', r == '\r',
+		r == '\f', r == '\v':
 		return splice(m.meant[line], from, to, " "), true
 	case unicode.Is(unicode.Cf, r), unicode.Is(unicode.Cc, r):
 		return splice(m.meant[line], from, to, ""), true
@@ -145,9 +152,13 @@ func splice(line []byte, from, to int, with string) []byte {
 // niceQuotes are quotes that aren't straight; closing says what may end a text that begins with one.
 const niceQuotes = "“”„‟«»‘’‚‛"
 
-var closing = map[rune]string{'\'': "'", '`': "`", '“': "”“\"", '”': "”\"", '„': "“”\"", '‟': "”\"", '«': "»", '»': "«", '‘': "’‘'", '’': "’'", '‚': "‘’", '‛': "’"}
+var closing = map[rune]string{
+	'\'': "'", '`': "`", '“': "”“\"", '”': "”\"", '„': "“”\"", '‟': "”\"", '«': "»", '»': "«", '‘': "’‘'", '’': "’'",
+	'‚': "‘’", '‛': "’",
+}
 
-// straighten writes the texts of a line in straight double quotes, those that aren't. It reports whether there were any.
+// straighten writes the texts of a line in straight double quotes, those that aren't. It reports whether there were
+// any.
 func (m *mender) straighten(line int) bool {
 	rest, first, addr := string(m.meant[line]), "", spec.Address("")
 	var now strings.Builder

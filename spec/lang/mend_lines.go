@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// explain goes through what the parser complained about, and corrects what it understands. It reports false when that is
-// nothing.
+// explain goes through what the parser complained about, and corrects what it understands. It reports false when that
+// is nothing.
 func (m *mender) explain(tokens hclsyntax.Tokens) bool {
 	changed := false
 	for _, d := range m.diags {
@@ -25,7 +25,8 @@ func (m *mender) explain(tokens hclsyntax.Tokens) bool {
 			continue
 		}
 		if d.Summary == "Unterminated template string" && openHeredoc(tokens) != nil {
-			// What was corrected may have hidden the end: in a shell's ${#list}, # makes a comment of the closing brace.
+			// What was corrected may have hidden the end: in a shell's ${#list}, # makes a comment of the closing
+			// brace.
 			return changed || m.heredocEnd(openHeredoc(tokens))
 		}
 		if d.Summary == "Invalid escape sequence" {
@@ -59,7 +60,8 @@ func markerOf(start *hclsyntax.Token) string {
 
 // likeMarker tells a line that was probably meant as the end marker: eot for EOT, or EOF.
 func likeMarker(word, marker string) bool {
-	return strings.EqualFold(word, marker) || len(word) == 3 && strings.HasPrefix(word, "EO") && strings.HasPrefix(marker, "EO")
+	return strings.EqualFold(word, marker) ||
+		len(word) == 3 && strings.HasPrefix(word, "EO") && strings.HasPrefix(marker, "EO")
 }
 
 // heredocEnd looks for the line that was meant as the end of a heredoc.
@@ -72,16 +74,21 @@ func (m *mender) heredocEnd(start *hclsyntax.Token) bool {
 		}
 		tail, ok := strings.CutPrefix(word, marker)
 		if !ok || partOfWord.MatchString(tail) {
-			if !likeMarker(word, marker) || bytes.Contains(bytes.Join(m.meant[first+1:line], []byte("\n")), []byte(word)) {
+			if !likeMarker(word, marker) ||
+				bytes.Contains(bytes.Join(m.meant[first+1:line], []byte("\n")), []byte(word)) {
 				continue // it may end a heredoc of the shell's own
 			}
-			m.correct(line, 0, len(m.text[line]), []byte(marker), "Heredoc not ended", fmt.Sprintf("The text that begins in line %d ends with %s: write %s here.", first+1, marker, marker))
+			m.correct(line, 0, len(m.text[line]), []byte(marker), "Heredoc not ended",
+				fmt.Sprintf("The text that begins in line %d ends with %s: write %s here.", first+1, marker, marker))
 			return true
 		}
 		tail = strings.TrimSpace(tail)
-		detail := fmt.Sprintf("The end marker of a heredoc stands alone in its line: write %s, and nothing else.", marker)
-		if strings.HasPrefix(tail, ")") || strings.HasPrefix(tail, "]") || strings.HasPrefix(tail, "}") || strings.HasPrefix(tail, ".") {
-			detail = fmt.Sprintf("The end marker of a heredoc stands alone in its line: write %s, and %q in the next line.", marker, tail)
+		detail := fmt.Sprintf("The end marker of a heredoc stands alone in its line: write %s, and nothing else.",
+			marker)
+		if strings.HasPrefix(tail, ")") || strings.HasPrefix(tail, "]") || strings.HasPrefix(tail, "}") ||
+			strings.HasPrefix(tail, ".") {
+			detail = fmt.Sprintf("The end marker of a heredoc stands alone in its line: write %s, "+
+				"and %q in the next line.", marker, tail)
 			m.correct(line, 0, len(m.text[line]), m.meant[line], "Heredoc not ended", detail)
 			m.stuck = true
 			return false
@@ -95,7 +102,8 @@ func (m *mender) heredocEnd(start *hclsyntax.Token) bool {
 	return false
 }
 
-// shellText corrects what is a shell's, curl's or printf's in a text, and no template. All of a heredoc is gone through at once.
+// shellText corrects what is a shell's, curl's or printf's in a text, and no template. All of a heredoc is gone through
+// at once.
 func (m *mender) shellText(tokens hclsyntax.Tokens, d *hcl.Diagnostic) bool {
 	from, to := d.Subject.Start.Line-1, d.Subject.Start.Line
 	for i := range tokens {
@@ -129,7 +137,8 @@ func (m *mender) shellText(tokens hclsyntax.Tokens, d *hcl.Diagnostic) bool {
 
 // shellHint says how to write something of a shell's in a text.
 func shellHint(word string) string {
-	return fmt.Sprintf("%s is no template of novaplan's. If the guest's shell or another program is to read it, write %s%s, here and wherever the text has the like.", word, word[:1], word)
+	return fmt.Sprintf("%s is no template of novaplan's. If the guest's shell or another program is to read it, "+
+		"write %s%s, here and wherever the text has the like.", word, word[:1], word)
 }
 
 // shellSlip finds the first line of a template that holds something of a shell's, and says how to write it.
@@ -142,7 +151,8 @@ func shellSlip(src []byte) string {
 	return ""
 }
 
-// withoutShell doubles the $ or % of what looks like a template and is none. It returns the first such thing and where it is.
+// withoutShell doubles the $ or % of what looks like a template and is none. It returns the first such thing and where
+// it is.
 func withoutShell(line string) (now, first string, at int) {
 	var out strings.Builder
 	for i := 0; i < len(line); {
@@ -229,7 +239,8 @@ func (m *mender) statement(line int, d *hcl.Diagnostic) bool {
 			m.slips[len(m.slips)-1].detail += ` Leave the "," out.`
 			return true
 		}
-		m.correct(line, parts[15]-1, parts[15], now(value[:len(value)-1]), "Invalid argument", fmt.Sprintf("An argument ends with its line: leave the %q out.", value[len(value)-1:]))
+		m.correct(line, parts[15]-1, parts[15], now(value[:len(value)-1]), "Invalid argument",
+			fmt.Sprintf("An argument ends with its line: leave the %q out.", value[len(value)-1:]))
 		return true
 	}
 	return m.value(line, at, name, value, now)
@@ -240,7 +251,8 @@ var shellVariable = regexp.MustCompile(`^\$\{?([A-Za-z_][\w.]*)\}?$`)
 // value corrects the value of an argument that should stand in quotes, or is a shell's.
 func (m *mender) value(line, at int, argument, value string, now func(string) []byte) bool {
 	if v := shellVariable.FindStringSubmatch(value); v != nil {
-		detail := fmt.Sprintf("Variables of the environment aren't read. Declare variable %q, write var.%s, and give it its value with NOVAPLAN_VAR_%s.", v[1], v[1], v[1])
+		detail := fmt.Sprintf("Variables of the environment aren't read. Declare variable %q, write var.%s, "+
+			"and give it its value with NOVAPLAN_VAR_%s.", v[1], v[1], v[1])
 		if m.noVariables {
 			detail = "Variables of the environment aren't read. Write the value itself, in quotes."
 		}
@@ -255,7 +267,9 @@ func (m *mender) value(line, at int, argument, value string, now func(string) []
 		plain = strings.TrimSpace(plain[:i])
 	}
 	if right := withoutGroups(plain); right != "" {
-		m.correct(line, at, at+len(plain), now(right), "Invalid number", fmt.Sprintf("Write %s: nothing stands between the digits of a number, and a point before its decimals.", right))
+		m.correct(line, at, at+len(plain), now(right), "Invalid number",
+			fmt.Sprintf("Write %s: nothing stands between the digits of a number, and a point before its decimals.",
+				right))
 		return true
 	}
 	if rawText(plain) || phrase.MatchString(plain) || usualSize(plain) != "" {
@@ -285,7 +299,8 @@ var (
 	groupMarks = regexp.MustCompile(`\D`)
 )
 
-// withoutGroups returns a number as the language writes it that somebody wrote as people do: 4096 for 4,096, and 1.5 for 1,5.
+// withoutGroups returns a number as the language writes it that somebody wrote as people do: 4096 for 4,096, and 1.5
+// for 1,5.
 func withoutGroups(s string) string {
 	if parts := decimals.FindStringSubmatch(s); parts != nil {
 		return parts[1] + "." + parts[2]

@@ -34,14 +34,19 @@ func web(lines string) string {
 
 // What nobody sees changes nothing.
 func TestInvisibleCharacters(t *testing.T) {
-	want := mustLoad(t, map[string]string{"a.np.hcl": web("  user_data = <<EOT\n#!/bin/sh\n\u00a0x\nEOT")}, Options{}).Spec
+	want := mustLoad(t, map[string]string{"a.np.hcl": web("  user_data = <<EOT\n#!/bin/sh\n\u00a0x\nEOT")},
+		Options{}).Spec
 	for name, src := range map[string]string{
-		"no-break spaces of a web page":    strings.ReplaceAll(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"), "  ", "\u00a0 "),
-		"a zero-width space of a chat":     strings.Replace(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"), "image \"debian\"", "\u200bima\u200bge \"debian\"", 1),
-		"files with marks put together":    strings.Replace(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"), "flavor \"small\"", "\ufeffflavor \"small\"", 1),
-		"a space behind the marker":        web("  user_data = <<EOT \t\n#!/bin/sh\n!x\nEOT"),
-		"an ideographic space, a line end": strings.Replace(web("  user_data = <<EOT\u00a0\n#!/bin/sh\n!x\nEOT  "), " = ", "\u3000=\u2009", 1),
-		"the end of a DOS file":            web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT") + "\x1a",
+		"no-break spaces of a web page": strings.ReplaceAll(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
+			"  ", "\u00a0 "),
+		"a zero-width space of a chat": strings.Replace(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
+			"image \"debian\"", "\u200bima\u200bge \"debian\"", 1),
+		"files with marks put together": strings.Replace(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
+			"flavor \"small\"", "\ufeffflavor \"small\"", 1),
+		"a space behind the marker": web("  user_data = <<EOT \t\n#!/bin/sh\n!x\nEOT"),
+		"an ideographic space, a line end": strings.Replace(web("  user_data = <<EOT\u00a0\n#!/bin/sh\n!x\nEOT  "),
+			" = ", "\u3000=\u2009", 1),
+		"the end of a DOS file": web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT") + "\x1a",
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(src, "!x", "\u00a0x", 1)}, Options{})
@@ -54,7 +59,8 @@ func TestInvisibleCharacters(t *testing.T) {
 		})
 	}
 	// Notepad ends no last line.
-	f := mustLoad(t, map[string]string{"a.np.hcl": "variable \"x\" {}\nzone \"a\" { name = trimspace(var.x) }\n", "a.auto.npvars": "x = <<EOT\naz1\nEOT"}, Options{})
+	f := mustLoad(t, map[string]string{"a.np.hcl": "variable \"x\" {}\nzone \"a\" { name = trimspace(var.x) }\n",
+		"a.auto.npvars": "x = <<EOT\naz1\nEOT"}, Options{})
 	if f.Spec.Zones[0].Name != "az1" {
 		t.Errorf("read %q", f.Spec.Zones[0].Name)
 	}
@@ -62,7 +68,8 @@ func TestInvisibleCharacters(t *testing.T) {
 
 func TestUnseenInUserData(t *testing.T) {
 	for script, want := range map[string]string{
-		"#!/bin/sh\necho\u00a0x":                          "Line 2 of the text has a character that looks like a space or like nothing and is none to a program: U+00A0",
+		"#!/bin/sh\necho\u00a0x": "Line 2 of the text has a character that looks like a " +
+			"space or like nothing and is none to a program: U+00A0",
 		"#!/bin/sh\n\u200becho x":                         "U+200B",
 		"#cloud-config\npackages:\n\u00a0 - nginx":        "Line 3",
 		"#!/bin/sh\necho \"10\u00a0GB\" # a\u00a0comment": "",
@@ -120,11 +127,13 @@ func TestWhatPeopleType(t *testing.T) {
 		// What belongs to a shell.
 		"  user_data = <<EOT\n#!/bin/sh\necho ${NAME:-x}\necho ${#A} ${B%.*} ${C//a/b}\nEOT": "write $${NAME:-x}",
 		"  user_data = <<EOT\n#!/bin/sh\ncurl -w '%{http_code}' x\nEOT":                      "write %%{http_code}",
-		"  user_data = <<EOT\n#!/bin/sh\necho ${NAME}\nEOT":                                  "write $${NAME}; if it is a value of the spec",
-		"  user_data = <<EOT\n#!/bin/sh\nfor host in a b; do ping ${host}; done\nEOT":        "write $${host}",
-		"  user_data = <<EOT\n#!/bin/sh\necho ${count}\nEOT":                                 "write $${count}",
-		"  user_data = <<EOT\n#!/bin/sh\necho ${instance}\nEOT":                              "write $${instance}",
-		`  name = "web-${terraform.workspace}"`:                                              "There are no workspaces here",
+		"  user_data = <<EOT\n#!/bin/sh\necho ${NAME}\nEOT": "write $${NAME}; " +
+			"if it is a value of the spec",
+		"  user_data = <<EOT\n#!/bin/sh\nfor host in a b; do ping ${host}; done\nEOT": "write $${host}",
+		"  user_data = <<EOT\n#!/bin/sh\necho ${count}\nEOT":                          "write $${count}",
+		"  user_data = <<EOT\n#!/bin/sh\necho ${instance}\nEOT":                       "write $${instance}",
+		`  name = "web-${terraform.workspace}"`: "There are no " +
+			"workspaces here",
 		// Words where something else belongs.
 		`  locked = yes`:           "Write true.",
 		`  locked = no`:            "Write false.",
@@ -159,16 +168,23 @@ func TestWhatPeopleType(t *testing.T) {
 		})
 	}
 	for flavor, want := range map[string]string{
-		"'small'": "write flavor.small.", "flavor small": "Write flavor.small.", "'m1.small'": `write flavor["m1.small"].`,
-		"small": "Write flavor.small.", "m1.small": `Write flavor["m1.small"].`, "flavour.small": "Did you mean flavor.small?", "smal": "Did you mean flavor.small?",
+		"'small'": "write flavor.small.", "flavor small": "Write flavor.small.",
+		"'m1.small'": `write flavor["m1.small"].`,
+		"small":      "Write flavor.small.", "m1.small": `Write flavor["m1.small"].`,
+		"flavour.small": "Did you mean flavor.small?", "smal": "Did you mean flavor.small?",
 	} {
-		f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(web(""), "flavor.small", flavor, 1)}, Options{})
+		f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(web(""), "flavor.small", flavor, 1)},
+			Options{})
 		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, want) {
 			t.Errorf("flavor = %s: want one message with %s:\n%s", flavor, want, got)
 		}
 	}
-	for ram, want := range map[string]string{"4GiB": `"4GiB"`, "8 GB": `"8GiB"`, "1.5G": `"1.5GiB"`, `"4gb"`: "write 4GiB", `"4 gigabytes"`: "write 4GiB", `"1,5 GiB"`: "write 1.5GiB",
-		"4GiB,": `"4GiB". Leave the "," out.`, "4,096": "Write 4096", "4 096": "Write 4096", "1,5GiB": `"1.5GiB"`, "4k": "it is MiB, GiB", "4 k": "it is MiB, GiB"} {
+	for ram, want := range map[string]string{
+		"4GiB": `"4GiB"`, "8 GB": `"8GiB"`, "1.5G": `"1.5GiB"`, `"4gb"`: "write 4GiB", `"4 gigabytes"`: "write 4GiB",
+		`"1,5 GiB"`: "write 1.5GiB",
+		"4GiB,":     `"4GiB". Leave the "," out.`, "4,096": "Write 4096", "4 096": "Write 4096", "1,5GiB": `"1.5GiB"`,
+		"4k": "it is MiB, GiB", "4 k": "it is MiB, GiB",
+	} {
 		f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(web(""), `"4GiB"`, ram, 1)}, Options{})
 		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, want) || !strings.Contains(got, "line 4:") {
 			t.Errorf("ram = %s: want one message with %s:\n%s", ram, want, got)
@@ -178,9 +194,14 @@ func TestWhatPeopleType(t *testing.T) {
 
 // A slip hides nothing behind it, and what is behind it is shown where it is.
 func TestAllMistakesBesideSlips(t *testing.T) {
-	f, diags := load(t, map[string]string{"a.np.hcl": web("  trash_retention = 1d12h\n  user_data = << EOT\n#!/bin/sh\nEOT\n  nam = 'x'\n  state = \"of\"\n  zone = zone.a")}, Options{})
+	f, diags := load(t,
+		map[string]string{"a.np.hcl": web("  trash_retention = 1d12h\n  user_data = << EOT\n#!/bin/sh\nEOT\n" +
+			"  nam = 'x'\n  state = \"of\"\n  zone = zone.a")}, Options{})
 	got := text(f, diags)
-	for _, want := range []string{`"1d12h"`, "<<EOT", `write "x"`, "Invalid value for state", "25:   state = \"of\"\n                 ^^^^", "Unknown zone"} {
+	for _, want := range []string{
+		`"1d12h"`, "<<EOT", `write "x"`, "Invalid value for state", "25:   state = \"of\"\n                 ^^^^",
+		"Unknown zone",
+	} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s is missing:\n%s", want, got)
 		}
@@ -204,13 +225,21 @@ func TestFormattingTakesAwayWhatNobodySees(t *testing.T) {
 }
 
 func TestDurations(t *testing.T) {
-	for s, want := range map[string]string{"1d12h": "36h0m0s", "2w": "336h0m0s", "1h30m": "1h30m0s", "7d": "168h0m0s", "0.5d": "12h0m0s", "1w2d3h4m5s": "219h4m5s", "0": "0s"} {
+	for s, want := range map[string]string{
+		"1d12h": "36h0m0s", "2w": "336h0m0s", "1h30m": "1h30m0s", "7d": "168h0m0s", "0.5d": "12h0m0s",
+		"1w2d3h4m5s": "219h4m5s", "0": "0s",
+	} {
 		if d, err := parseDuration(s); err != nil || d.String() != want {
 			t.Errorf("%s is %v, %v; want %s", s, d, err, want)
 		}
 	}
-	for s, want := range map[string]string{"1 day": `write "1d"`, "90 minutes": `write "90m"`, "1 day 12 hours": `write "1d12h"`, "1d 12h": `write "1d12h"`, "2 Weeks": `write "2w"`,
-		"1y": `write "365d"`, "1M": `write "30d" for months, or "1m" for minutes`, "-1": "from 0 to ten years", "1e3": "write a number and ms", "soon": "write a number and ms", "": "write a number and ms", "99999999999999999999d": "from 0 to ten years", "-5m": "from 0 to ten years"} {
+	for s, want := range map[string]string{
+		"1 day": `write "1d"`, "90 minutes": `write "90m"`, "1 day 12 hours": `write "1d12h"`,
+		"1d 12h": `write "1d12h"`, "2 Weeks": `write "2w"`,
+		"1y": `write "365d"`, "1M": `write "30d" for months, or "1m" for minutes`, "-1": "from 0 to ten years",
+		"1e3": "write a number and ms", "soon": "write a number and ms", "": "write a number and ms",
+		"99999999999999999999d": "from 0 to ten years", "-5m": "from 0 to ten years",
+	} {
 		if d, err := parseDuration(s); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is %v, %v; want %s", s, d, err, want)
 		}
@@ -219,8 +248,11 @@ func TestDurations(t *testing.T) {
 
 // However broken a source is, mending ends, and its diagnostics lie in the text that is shown.
 func TestMendingAnything(t *testing.T) {
-	pieces := []string{"a", " = ", "1", "4GiB", "'", "\"", "“", "”", "`", "\n", "\n", "<<EOT", "<<", "<<-'E'", "EOT", "E", "${", "}", "%{", "${x:-y}", "{", "}", "[", ")", ",", ";", ":", " ",
-		"\u00a0", "\u200b", "#", "//", "/*", "*/", "\\", "$", "fd00::1", "b \"c\"", "é", "\r", "\x1a"}
+	pieces := []string{
+		"a", " = ", "1", "4GiB", "'", "\"", "“", "”", "`", "\n", "\n", "<<EOT", "<<", "<<-'E'", "EOT", "E", "${", "}",
+		"%{", "${x:-y}", "{", "}", "[", ")", ",", ";", ":", " ",
+		"\u00a0", "\u200b", "#", "//", "/*", "*/", "\\", "$", "fd00::1", "b \"c\"", "é", "\r", "\x1a",
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		src := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 40).Draw(t, "source"), "")
 		m := mend("a", []byte(src), nil, hcl.Diagnostics{{Severity: hcl.DiagError}}, Limits{}.withDefaults())

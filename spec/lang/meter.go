@@ -53,7 +53,11 @@ func (ev *evaluator) evaluate(expr hcl.Expression, ctx *hcl.EvalContext) (v cty.
 		case stopped:
 			if errors.Is(r.cause, errTooLarge) {
 				rng := expr.Range()
-				v, diags = cty.DynamicVal, hcl.Diagnostics{{Severity: hcl.DiagError, Summary: "Value too large", Subject: &rng, Detail: fmt.Sprintf("A value is limited to %d characters, where an element of a list or map counts as %d.", ev.lim.Value, elementWeight)}}
+				v, diags = cty.DynamicVal, hcl.Diagnostics{
+					{Severity: hcl.DiagError, Summary: "Value too large", Subject: &rng,
+						Detail: fmt.Sprintf("A value is limited to %d characters, "+
+							"where an element of a list or map counts as %d.", ev.lim.Value, elementWeight)},
+				}
 				return
 			}
 			stop(r.cause)
@@ -62,7 +66,8 @@ func (ev *evaluator) evaluate(expr hcl.Expression, ctx *hcl.EvalContext) (v cty.
 			rng := expr.Range()
 			v = cty.DynamicVal
 			diags = hcl.Diagnostics{{Severity: hcl.DiagError, Summary: "Evaluation failed", Subject: &rng,
-				Detail: "This expression made the evaluator itself fail. Please report it; writing it in another way may help."}}
+				Detail: "This expression made the evaluator itself fail. Please report it; " +
+					"writing it in another way may help."}}
 		}
 	}()
 	defer func(was int) { ev.made = was }(ev.made) // of the expression that this one is in
@@ -119,7 +124,9 @@ func (w *meterWalker) Enter(node hclsyntax.Node) hcl.Diagnostics {
 	}
 	// The parentheses keep a bare reference visible to those who walk the expression: they know
 	// nothing of the meter itself.
-	f.ValExpr = &metered{ev: w.ev, Expression: &hclsyntax.ParenthesesExpr{Expression: f.ValExpr, SrcRange: f.ValExpr.Range()}}
+	f.ValExpr = &metered{
+		ev: w.ev, Expression: &hclsyntax.ParenthesesExpr{Expression: f.ValExpr, SrcRange: f.ValExpr.Range()},
+	}
 	return nil
 }
 

@@ -34,7 +34,8 @@ type removedBlock struct {
 type removedLifecycle struct{ destroy bool }
 
 var removedLifecycleTable = body("lifecycle block",
-	boolField("destroy", func(l *removedLifecycle) *bool { return &l.destroy }).or("false").is("whether it is destroyed too"),
+	boolField("destroy", func(l *removedLifecycle) *bool { return &l.destroy }).or("false").is(
+		"whether it is destroyed too"),
 )
 
 var removedTable = (&table[removedBlock]{
@@ -42,18 +43,22 @@ var removedTable = (&table[removedBlock]{
 	single:   true,
 	fields: []field[removedBlock]{
 		keepExpr("from", func(r *removedBlock) *hcl.Expression { return &r.from }).must().is("what is forgotten"),
-		boolField("destroy", func(r *removedBlock) *bool { return &r.destroy }).or("false").is("whether it is destroyed too"),
+		boolField("destroy", func(r *removedBlock) *bool { return &r.destroy }).or("false").is(
+			"whether it is destroyed too"),
 	},
 	nested: []nested[removedBlock]{
 		nest(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's way to write destroy"}, removedLifecycleTable, nil,
-			func(r *removedBlock) {}, func(a *arg, r *removedBlock, _ string, l removedLifecycle) { r.destroy = l.destroy }),
+			func(r *removedBlock) {}, func(a *arg, r *removedBlock, _ string, l removedLifecycle) {
+				r.destroy = l.destroy
+			}),
 	},
 }).built("removed block")
 
 // freeAddress reads an address without asking whether it exists.
 func (ev *evaluator) freeAddress(expr hcl.Expression, what string) (spec.Address, bool) {
 	bad := func() (spec.Address, bool) {
-		ev.errorOnce(expr.Range(), "Invalid address", what+" wants an address such as instance.web, instance.web[0] or instance.db[\"primary\"], written as it is, without quotes.")
+		ev.errorOnce(expr.Range(), "Invalid address", what+" wants an address such as instance.web, "+
+			"instance.web[0] or instance.db[\"primary\"], written as it is, without quotes.")
 		return "", false
 	}
 	t, diags := hcl.AbsTraversalForExpr(expr)
@@ -66,7 +71,8 @@ func (ev *evaluator) freeAddress(expr hcl.Expression, what string) (spec.Address
 	}
 	kind := t.RootName()
 	if ev.kinds[kind] == nil {
-		ev.errorOnce(expr.Range(), "Invalid address", fmt.Sprintf("There is no kind of block called %s.%s", kind, didYouMean(kind, sortedKeys(ev.kinds))))
+		ev.errorOnce(expr.Range(), "Invalid address",
+			fmt.Sprintf("There is no kind of block called %s.%s", kind, didYouMean(kind, sortedKeys(ev.kinds))))
 		return "", false
 	}
 	addr := spec.NewAddress(kind, label)
@@ -133,9 +139,9 @@ func (ev *evaluator) evalMoved(blocks []*block) []spec.Moved {
 	return ev.checkChains(out, from)
 }
 
-// swaps reports whether a move gives something an address that may be in the spec for something else: an element of a list gets the place of
-// another one, or web_new becomes web, and what was web becomes web_old. Such moves are made all at once, each address standing for what had it
-// before. They mean nothing any more once they were made.
+// swaps reports whether a move gives something an address that may be in the spec for something else: an element of a
+// list gets the place of another one, or web_new becomes web, and what was web becomes web_old. Such moves are made all
+// at once, each address standing for what had it before. They mean nothing any more once they were made.
 func (ev *evaluator) swaps(f, t spec.Address) bool {
 	if f == t || f.Kind() != t.Kind() || f.Kind() != "instance" && f.Kind() != "volume" {
 		return false
@@ -160,7 +166,8 @@ func (ev *evaluator) checkMove(m movedBlock, f, t spec.Address, from, to map[spe
 	case duplicate(to, t):
 		ev.errorf(m.to.Range(), "Invalid move", "Two blocks are moved to %s; the other move is at %s.", t, place(to[t]))
 	case fromThere && !ev.becameRepeated(f, t) && !ev.swaps(f, t):
-		ev.errorf(m.from.Range(), "Invalid move", "%s is still in the spec. A move names an address that isn't there any more.", f)
+		ev.errorf(m.from.Range(), "Invalid move",
+			"%s is still in the spec. A move names an address that isn't there any more.", f)
 	case toBlock && !toThere:
 		ev.errorf(m.to.Range(), "Invalid move", "There is no %s: the block is there, but not that element.", t)
 	default:
@@ -169,7 +176,8 @@ func (ev *evaluator) checkMove(m movedBlock, f, t spec.Address, from, to map[spe
 	return false
 }
 
-// numbered reports whether an address is that of an element with a number: it comes and goes with the length of the list.
+// numbered reports whether an address is that of an element with a number: it comes and goes with the length of the
+// list.
 func numbered(a spec.Address) bool { return a != a.Block() && !strings.HasSuffix(string(a), `"]`) }
 
 // becameRepeated tells the move of web to web[0], whose from is now the whole block.
@@ -211,7 +219,8 @@ func (ev *evaluator) checkChains(moves []spec.Moved, from map[spec.Address]hcl.R
 			at = n
 		}
 		if _, there := ev.exists(at); !there && next[at] == "" {
-			ev.errorOnce(from[m.From], "Invalid move", fmt.Sprintf("%s moves to %s, which isn't in the spec.%s", m.From, at, ev.nearAddress(at)))
+			ev.errorOnce(from[m.From], "Invalid move",
+				fmt.Sprintf("%s moves to %s, which isn't in the spec.%s", m.From, at, ev.nearAddress(at)))
 		}
 	}
 	return moves
@@ -247,13 +256,18 @@ func (ev *evaluator) evalRemoved(blocks []*block, moves []spec.Moved) []spec.Rem
 		}
 		_, there := ev.exists(f)
 		switch {
-		case there && !isElement(f) && !slices.ContainsFunc(moves, func(m spec.Moved) bool { return m.To == f }): // then another one takes its place
+		case there && !isElement(f) && !slices.ContainsFunc(moves, func(m spec.Moved) bool { return m.To == f }):
+			// then another one takes its place
 			ev.errorf(r.from.Range(), "Invalid removal", "%s is still in the spec. Delete its block too.", f)
 			continue
-		case slices.ContainsFunc(moves, func(m spec.Moved) bool { return m.From == f && !ev.swaps(f, m.To) && !numbered(f) }):
+		case slices.ContainsFunc(moves, func(m spec.Moved) bool {
+			return m.From == f && !ev.swaps(f, m.To) && !numbered(f)
+		}):
 			ev.errorf(r.from.Range(), "Invalid removal", "%s is moved as well as removed.", f)
 			continue
-		case isElement(f) && slices.ContainsFunc(out, func(o spec.Removed) bool { return o.From == f && o.Destroy == r.destroy }):
+		case isElement(f) && slices.ContainsFunc(out, func(o spec.Removed) bool {
+			return o.From == f && o.Destroy == r.destroy
+		}):
 			continue // it was said before of another one that had the address
 		case duplicate(seen, f):
 			ev.errorf(r.from.Range(), "Invalid removal", "%s is removed twice; the other is at %s.", f, place(seen[f]))

@@ -11,16 +11,20 @@ import (
 	"github.com/zclconf/go-cty/cty/convert"
 )
 
-// Dates, versions and telephone numbers without quotes are numbers, or are calculated: 2026-12-24 is 1990, and 1.10 is 1.1. Where a text is
-// wanted, they were meant as they stand.
+// Dates, versions and telephone numbers without quotes are numbers, or are calculated: 2026-12-24 is 1990, and 1.10 is
+// 1.1. Where a text is wanted, they were meant as they stand.
 
 // passingOn are functions whose result has the arguments as they are.
-var passingOn = map[string]bool{"merge": true, "tomap": true, "tolist": true, "toset": true, "concat": true, "coalesce": true, "try": true, "tostring": true}
+var passingOn = map[string]bool{
+	"merge": true, "tomap": true, "tolist": true, "toset": true, "concat": true, "coalesce": true, "try": true,
+	"tostring": true,
+}
 
 // deepestOrigin bounds how far back a value is followed.
 const deepestOrigin = 20
 
-// warnNumbers warns of numbers in an expression that become other texts than they are written, where its value is converted to typ.
+// warnNumbers warns of numbers in an expression that become other texts than they are written, where its value is
+// converted to typ.
 func (ev *evaluator) warnNumbers(expr hcl.Expression, typ cty.Type, depth int) {
 	if depth > deepestOrigin {
 		return
@@ -112,7 +116,8 @@ func (ev *evaluator) warnNumber(expr hcl.Expression) {
 		return
 	}
 	if s, err := convert.Convert(v, cty.String); err == nil && s.AsString() != written {
-		ev.warnOnce(rng, "A number, not a text", fmt.Sprintf("Without quotes this is the number %s. Write it in quotes if it is meant as it stands: %q.",
-			s.AsString(), strings.ReplaceAll(written, " ", "")))
+		ev.warnOnce(rng, "A number, not a text",
+			fmt.Sprintf("Without quotes this is the number %s. Write it in quotes if it is meant as it stands: %q.",
+				s.AsString(), strings.ReplaceAll(written, " ", "")))
 	}
 }

@@ -45,7 +45,8 @@ var networkType = cty.Object(map[string]cty.Type{
 })
 
 var groupType = cty.Object(map[string]cty.Type{
-	"address": cty.String, "name": cty.String, "policy": cty.String, "max_server_per_host": cty.Number, "split_while_moving": cty.Bool,
+	"address": cty.String, "name": cty.String, "policy": cty.String, "max_server_per_host": cty.Number,
+	"split_while_moving": cty.Bool,
 })
 
 var keypairType = cty.Object(map[string]cty.Type{
@@ -120,7 +121,8 @@ func hostValue(ev *evaluator, h *spec.Host) cty.Value {
 	}
 	return cty.ObjectVal(map[string]cty.Value{
 		"address": str(h.Address), "name": str(h.Name), "uri": str(h.URI), "zone": zone, "mode": str(h.Mode),
-		"labels": stringMap(h.Labels), "bridge_mappings": stringMap(h.BridgeMappings), "virt_type": optional(h.VirtType),
+		"labels": stringMap(h.Labels), "bridge_mappings": stringMap(h.BridgeMappings),
+		"virt_type": optional(h.VirtType),
 	})
 }
 
@@ -132,21 +134,25 @@ func aggregateValue(_ *evaluator, g *spec.Aggregate) cty.Value {
 
 func poolValue(_ *evaluator, p *spec.Pool) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(p.Address), "name": str(p.Name), "type": str(p.Type), "path": str(p.Path), "shared": cty.BoolVal(p.Shared),
+		"address": str(p.Address), "name": str(p.Name), "type": str(p.Type), "path": str(p.Path),
+		"shared": cty.BoolVal(p.Shared),
 	})
 }
 
 func flavorValue(_ *evaluator, f *spec.Flavor) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(f.Address), "name": str(f.Name), "vcpus": number(f.VCPUs), "ram": number(f.RAM), "disk": gib(f.Disk),
+		"address": str(f.Address), "name": str(f.Name), "vcpus": number(f.VCPUs), "ram": number(f.RAM),
+		"disk":      gib(f.Disk),
 		"ephemeral": gib(f.Ephemeral), "swap": number(f.Swap), "extra_specs": stringMap(f.ExtraSpecs),
 	})
 }
 
 func imageValue(_ *evaluator, i *spec.Image) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(i.Address), "name": str(i.Name), "source": str(i.Location), "checksum": optional(spec.WithoutLogins(i.Checksum)),
-		"format": str(i.Format), "min_disk": gib(i.MinDisk), "min_ram": number(i.MinRAM), "properties": stringMap(i.Properties),
+		"address": str(i.Address), "name": str(i.Name), "source": str(i.Location),
+		"checksum": optional(spec.WithoutLogins(i.Checksum)),
+		"format":   str(i.Format), "min_disk": gib(i.MinDisk), "min_ram": number(i.MinRAM),
+		"properties": stringMap(i.Properties),
 	})
 }
 
@@ -156,16 +162,18 @@ func networkValue(_ *evaluator, n *spec.Network) cty.Value {
 		pool = []string{n.PoolFirst, n.PoolLast}
 	}
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(n.Address), "name": str(n.Name), "bridge": optional(n.Bridge), "physical_network": optional(n.PhysicalNetwork),
-		"libvirt_network": optional(n.LibvirtNetwork), "cidr": optional(n.CIDR), "gateway": optional(n.Gateway),
+		"address": str(n.Address), "name": str(n.Name), "bridge": optional(n.Bridge),
+		"physical_network": optional(n.PhysicalNetwork),
+		"libvirt_network":  optional(n.LibvirtNetwork), "cidr": optional(n.CIDR), "gateway": optional(n.Gateway),
 		"allocation_pool": stringList(pool), "dns": stringList(n.DNS), "mtu": number(n.MTU),
 	})
 }
 
 func groupValue(_ *evaluator, g *spec.ServerGroup) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(g.Address), "name": str(g.Name), "policy": str(g.Policy), "max_server_per_host": number(g.MaxServerPerHost),
-		"split_while_moving": cty.BoolVal(g.SplitWhileMoving),
+		"address": str(g.Address), "name": str(g.Name), "policy": str(g.Policy),
+		"max_server_per_host": number(g.MaxServerPerHost),
+		"split_while_moving":  cty.BoolVal(g.SplitWhileMoving),
 	})
 }
 

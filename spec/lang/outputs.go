@@ -46,9 +46,11 @@ var outputTable = (&table[output]{
 	doc:      "A value shown after apply. It can read what was decided about instances.",
 	single:   true,
 	fields: []field[output]{
-		addressOnly(newField("value", "any", func(a *arg, o *output) {})).must().is("what is shown; `instance.web[0].host.name`, `.state`, `.uuid` and `.nic[0].fixed_ip` are known here"),
+		addressOnly(newField("value", "any", func(a *arg, o *output) {})).must().is(
+			"what is shown; `instance.web[0].host.name`, `.state`, `.uuid` and `.nic[0].fixed_ip` are known here"),
 		textField("description", func(o *output) *string { return &o.description }).is("for people"),
-		boolField("sensitive", func(o *output) *bool { return &o.sensitive }).or("false").is("shown as (sensitive); must be true for sensitive values"),
+		boolField("sensitive", func(o *output) *bool { return &o.sensitive }).or("false").is(
+			"shown as (sensitive); must be true for sensitive values"),
 	},
 }).built("output block")
 
@@ -58,7 +60,8 @@ var nicType = cty.Object(map[string]cty.Type{
 
 var instanceType = cty.Object(map[string]cty.Type{
 	"address": cty.String, "name": cty.String, "state": cty.String, "uuid": cty.String, "host": hostType,
-	"zone": zoneType, "flavor": flavorType, "image": imageType, "nic": cty.List(nicType), "metadata": cty.Map(cty.String),
+	"zone": zoneType, "flavor": flavorType, "image": imageType, "nic": cty.List(nicType),
+	"metadata": cty.Map(cty.String),
 })
 
 // declareOutputs checks outputs as far as they can be before planning.
@@ -216,7 +219,9 @@ func (o *output) evaluate(a *arg) (OutputValue, bool) {
 		a.fail("Invalid output", "The value can't be written as JSON: %s.", err)
 		return OutputValue{}, false
 	}
-	return OutputValue{Name: o.name, Description: o.description, Sensitive: o.sensitive, JSON: raw, Source: sourceOf(o.rng)}, true
+	return OutputValue{
+		Name: o.name, Description: o.description, Sensitive: o.sensitive, JSON: raw, Source: sourceOf(o.rng),
+	}, true
 }
 
 // instances makes the object behind instance in outputs.
@@ -234,7 +239,8 @@ func (m *objectMaker) blocks() cty.Value {
 			continue
 		}
 		if m.undecided && len(list) > checkedElements {
-			blocks[b.label] = cty.UnknownVal(map[repeat]cty.Type{byCount: cty.List(instanceType), byKey: cty.Map(instanceType)}[b.repeat])
+			blocks[b.label] = cty.UnknownVal(
+				map[repeat]cty.Type{byCount: cty.List(instanceType), byKey: cty.Map(instanceType)}[b.repeat])
 			continue
 		}
 		switch b.repeat {
@@ -281,7 +287,9 @@ func (m *objectMaker) decision(s string) cty.Value {
 	return optional(s)
 }
 
-func shared[T any](m *objectMaker, addr spec.Address, in map[spec.Address]*T, typ cty.Type, make func(*evaluator, *T) cty.Value) cty.Value {
+func shared[T any](
+	m *objectMaker, addr spec.Address, in map[spec.Address]*T, typ cty.Type, make func(*evaluator, *T) cty.Value,
+) cty.Value {
 	if v, ok := m.cache[addr]; ok {
 		return v
 	}

@@ -3,8 +3,10 @@ package lang
 import "github.com/novaplan/novaplan/spec"
 
 var precacheTable = body("precache block",
-	refsField("hosts", "host", func(p *spec.Precache) *[]spec.Address { return &p.Hosts }).or("all").is("which hosts have it"),
-	refsField("pools", "pool", func(p *spec.Precache) *[]spec.Address { return &p.Pools }).or("all").is("which of their pools"),
+	refsField("hosts", "host", func(p *spec.Precache) *[]spec.Address { return &p.Hosts }).or("all").is(
+		"which hosts have it"),
+	refsField("pools", "pool", func(p *spec.Precache) *[]spec.Address { return &p.Pools }).or("all").is(
+		"which of their pools"),
 )
 
 // refsField reads a list of references, or what a block with count or for_each stands for.

@@ -66,7 +66,9 @@ func TestKeysAsOpenSSHHasThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	good := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
-	for _, line := range []string{good, good + " a comment", good[:len(good)-8], "ssh-rsa " + strings.Fields(good)[1], `"` + good + `"`} {
+	for _, line := range []string{
+		good, good + " a comment", good[:len(good)-8], "ssh-rsa " + strings.Fields(good)[1], `"` + good + `"`,
+	} {
 		file := filepath.Join(t.TempDir(), "key.pub")
 		if err := os.WriteFile(file, []byte(line+"\n"), 0o600); err != nil {
 			t.Fatal(err)

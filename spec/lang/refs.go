@@ -90,7 +90,8 @@ func (ev *evaluator) requireOne(t hcl.Traversal, b *block, iterators []string) b
 	case "count", "each":
 		return ev.requireRepeat(t, b)
 	case "instance":
-		ev.refError(t, "Not known here", "What the planner decides about instances can be read in output blocks only. same_host, different_host, depends_on and moved take addresses of instances.")
+		ev.refError(t, "Not known here", "What the planner decides about instances can be read in output blocks "+
+			"only. same_host, different_host, depends_on and moved take addresses of instances.")
 		return false
 	}
 	if k, ok := ev.kinds[root]; ok {
@@ -119,7 +120,8 @@ func (ev *evaluator) requireVariable(t hcl.Traversal) bool {
 		return true // the whole of var
 	}
 	if ev.variables[name] == nil {
-		ev.missing(t.SourceRange(), "Unknown variable", fmt.Sprintf("There is no variable %q.%s", name, didYouMeanIn("var.", name, sortedKeys(ev.variables))))
+		ev.missing(t.SourceRange(), "Unknown variable",
+			fmt.Sprintf("There is no variable %q.%s", name, didYouMeanIn("var.", name, sortedKeys(ev.variables))))
 		return false
 	}
 	return true
@@ -144,7 +146,8 @@ func (ev *evaluator) requireLocal(t hcl.Traversal) bool {
 	}
 	l := ev.locals[name]
 	if l == nil {
-		ev.missing(t.SourceRange(), "Unknown local value", fmt.Sprintf("There is no local value %q.%s", name, didYouMeanIn("local.", name, sortedKeys(ev.locals))))
+		ev.missing(t.SourceRange(), "Unknown local value",
+			fmt.Sprintf("There is no local value %q.%s", name, didYouMeanIn("local.", name, sortedKeys(ev.locals))))
 		return false
 	}
 	ev.evalLocal(l)
@@ -245,7 +248,8 @@ func (b *block) find(key cty.Value) (i int, why string) {
 		if b.count == 0 {
 			return 0, b.title() + " has count = 0, so that it has no elements."
 		}
-		return 0, fmt.Sprintf("%s has count = %d: its elements are [0] to [%d], there is no [%s].", b.title(), b.count, b.count-1, keyText(key))
+		return 0, fmt.Sprintf("%s has count = %d: its elements are [0] to [%d], there is no [%s].",
+			b.title(), b.count, b.count-1, keyText(key))
 	case byKey:
 		hint := ""
 		if key.Type() == cty.String {
@@ -256,13 +260,15 @@ func (b *block) find(key cty.Value) (i int, why string) {
 		}
 		return 0, fmt.Sprintf("%s has for_each, and no key %s.%s", b.title(), keyText(key), hint)
 	}
-	if key.Type() == cty.String && b.kind.objectType() != cty.NilType && b.kind.objectType().HasAttribute(key.AsString()) {
+	if key.Type() == cty.String && b.kind.objectType() != cty.NilType &&
+		b.kind.objectType().HasAttribute(key.AsString()) {
 		return 0, ""
 	}
 	return 0, fmt.Sprintf("%s has neither count nor for_each: write %s without an index.", b.title(), b.title())
 }
 
-// nameElements says of errors about elements which block they are of and what it has, where HCL speaks of collections and keys.
+// nameElements says of errors about elements which block they are of and what it has, where HCL speaks of collections
+// and keys.
 func (ev *evaluator) nameElements(expr hcl.Expression, diags hcl.Diagnostics) {
 	for _, d := range diags {
 		if d.Severity != hcl.DiagError || d.Subject == nil {
@@ -322,7 +328,8 @@ func (ev *evaluator) addressOf(a *arg, expr hcl.Expression, kinds ...string) (ta
 	}
 	k := ev.kinds[t.RootName()]
 	if k == nil || !slices.Contains(kinds, t.RootName()) {
-		ev.errorOnce(expr.Range(), "Invalid address", fmt.Sprintf("%s wants the address of %s block.", a.name, article(oneOf(kinds))))
+		ev.errorOnce(expr.Range(), "Invalid address",
+			fmt.Sprintf("%s wants the address of %s block.", a.name, article(oneOf(kinds))))
 		return target{}, false
 	}
 	b, ok := ev.findBlock(t, k)
@@ -343,7 +350,8 @@ func (ev *evaluator) addressOf(a *arg, expr hcl.Expression, kinds ...string) (ta
 // splitAddress returns the traversal kind.label and the key behind it, if any.
 func (ev *evaluator) splitAddress(a *arg, expr hcl.Expression) (hcl.Traversal, cty.Value, bool) {
 	bad := func() (hcl.Traversal, cty.Value, bool) {
-		ev.errorOnce(expr.Range(), "Invalid address", fmt.Sprintf("%s wants an address such as instance.web, instance.web[0] or instance.db[\"primary\"], written as it is, without quotes.", a.name))
+		ev.errorOnce(expr.Range(), "Invalid address", fmt.Sprintf("%s wants an address such as instance.web, "+
+			"instance.web[0] or instance.db[\"primary\"], written as it is, without quotes.", a.name))
 		return nil, cty.NilVal, false
 	}
 	key := cty.NilVal

@@ -118,7 +118,8 @@ func TestFormattingKeepsHowAFileIsSaved(t *testing.T) {
 			path := filepath.Join(dir, "a.np.hcl")
 			write(t, path, string(form.Encode([]byte(untidy))), 0o600)
 			changed, _, diags := FormatFiles([]string{dir}, FormatOptions{Write: true})
-			if diags.HasErrors() || len(changed) != 1 || !strings.Contains(changed[0].Diff(), "+"+strings.TrimSpace(tidy)) {
+			if diags.HasErrors() || len(changed) != 1 ||
+				!strings.Contains(changed[0].Diff(), "+"+strings.TrimSpace(tidy)) {
 				t.Errorf("changed %v, said %v", changed, diags)
 			}
 			reads(t, path, string(form.Encode([]byte(tidy))))

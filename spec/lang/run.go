@@ -138,8 +138,9 @@ func (ev *evaluator) checkNames(s *spec.Spec) {
 			continue
 		}
 		rng, other := ev.attrOf(b.Address, "name"), ev.attrOf(first, "name")
-		ev.errorOnce(rng, "Duplicate name", fmt.Sprintf("%s and %s (%s) are both named %q. Names are unique among %s blocks.",
-			b.Address, first, place(other), b.Name, key.kind))
+		ev.errorOnce(rng, "Duplicate name",
+			fmt.Sprintf("%s and %s (%s) are both named %q. Names are unique among %s blocks.",
+				b.Address, first, place(other), b.Name, key.kind))
 	}
 }
 

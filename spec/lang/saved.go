@@ -49,7 +49,9 @@ func (f *Folder) SaveOutputs() SavedOutputs {
 	var s SavedOutputs
 	roots := map[string]map[string]cty.Value{}
 	for _, o := range f.ev.outputs {
-		saved := savedOutput{Name: o.name, Description: o.description, File: o.value.rng.Filename, Start: o.value.rng.Start}
+		saved := savedOutput{
+			Name: o.name, Description: o.description, File: o.value.rng.Filename, Start: o.value.rng.Start,
+		}
 		if !o.sensitive && f.saveRoots(o, roots) {
 			saved.Text = f.written(o)
 		}

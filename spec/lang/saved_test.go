@@ -60,7 +60,9 @@ output "unhidden" { value = nonsensitive(var.secret) }
 // TestSavedOutputs: what a saved plan carries gives the same outputs as the folder, without it and without secrets.
 func TestSavedOutputs(t *testing.T) {
 	dir := t.TempDir()
-	for name, text := range map[string]string{"a.np.hcl": savedSpec, "b.np.json": `{"output": {"json": {"value": "${var.domain} ${instance.web[0].state}"}}}`} {
+	for name, text := range map[string]string{
+		"a.np.hcl": savedSpec, "b.np.json": `{"output": {"json": {"value": "${var.domain} ${instance.web[0].state}"}}}`,
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -126,7 +126,8 @@ func (s *scanner) newline() {
 		f.ops = 0
 	}
 	// A run of empty lines is one item.
-	if next := s.pos + 1; f.kind == 0 && !(s.pos > 0 && s.src[s.pos-1] == '\n' && next < len(s.src) && s.src[next] == '\n') {
+	if next := s.pos + 1; f.kind == 0 &&
+		!(s.pos > 0 && s.src[s.pos-1] == '\n' && next < len(s.src) && s.src[next] == '\n') {
 		s.cuts = append(s.cuts, cut{offset: s.pos + 1, line: s.line})
 	}
 }

@@ -14,15 +14,20 @@ func TestScanFindsWhatIsTooDeep(t *testing.T) {
 		return "locals {\n  a = " + strings.Repeat(open, n) + inner + strings.Repeat(end, n) + "\n}\n"
 	}
 	for name, c := range map[string]struct{ ok, bad string }{
-		"parentheses":                  {deep("(", "1", ")", 100), deep("(", "1", ")", 300)},
-		"lists":                        {deep("[", "1", "]", 100), deep("[", "1", "]", 300)},
-		"templates":                    {deep(`"${`, "1", `}"`, 60), deep(`"${`, "1", `}"`, 300)},
-		"directives":                   {"locals {\n  a = \"" + strings.Repeat("%{if true}", 50) + strings.Repeat("%{endif}", 50) + "\"\n}\n", "locals {\n  a = \"" + strings.Repeat("%{if true}", 300) + strings.Repeat("%{endif}", 300) + "\"\n}\n"},
-		"signs":                        {deep("!", "true", "", 10), deep("!", "true", "", 3000)},
-		"sums":                         {deep("1 + ", "1", "", 100), deep("1 + ", "1", "", 3000)},
-		"sums over lines":              {"locals {\n  a = (" + strings.Repeat("1 +\n", 100) + "1)\n}\n", "locals {\n  a = (" + strings.Repeat("1 +\n", 3000) + "1)\n}\n"},
-		"brackets hidden by a comment": {deep("(", "1", ")", 10), "locals {\n  a = " + strings.Repeat("( /* ) */", 300) + "1" + strings.Repeat(")", 300) + "\n}\n"},
-		"brackets hidden by a string":  {deep("(", "1", ")", 10), "locals {\n  a = " + strings.Repeat("[\")\", ", 300) + "1" + strings.Repeat("]", 300) + "\n}\n"},
+		"parentheses": {deep("(", "1", ")", 100), deep("(", "1", ")", 300)},
+		"lists":       {deep("[", "1", "]", 100), deep("[", "1", "]", 300)},
+		"templates":   {deep(`"${`, "1", `}"`, 60), deep(`"${`, "1", `}"`, 300)},
+		"directives": {"locals {\n  a = \"" + strings.Repeat("%{if true}", 50) +
+			strings.Repeat("%{endif}", 50) + "\"\n}\n",
+			"locals {\n  a = \"" + strings.Repeat("%{if true}", 300) + strings.Repeat("%{endif}", 300) + "\"\n}\n"},
+		"signs": {deep("!", "true", "", 10), deep("!", "true", "", 3000)},
+		"sums":  {deep("1 + ", "1", "", 100), deep("1 + ", "1", "", 3000)},
+		"sums over lines": {"locals {\n  a = (" + strings.Repeat("1 +\n", 100) + "1)\n}\n",
+			"locals {\n  a = (" + strings.Repeat("1 +\n", 3000) + "1)\n}\n"},
+		"brackets hidden by a comment": {deep("(", "1", ")", 10),
+			"locals {\n  a = " + strings.Repeat("( /* ) */", 300) + "1" + strings.Repeat(")", 300) + "\n}\n"},
+		"brackets hidden by a string": {deep("(", "1", ")", 10),
+			"locals {\n  a = " + strings.Repeat("[\")\", ", 300) + "1" + strings.Repeat("]", 300) + "\n}\n"},
 	} {
 		lim := Limits{}.withDefaults()
 		for src, want := range map[string]bool{c.ok: false, c.bad: true} {
@@ -32,7 +37,8 @@ func TestScanFindsWhatIsTooDeep(t *testing.T) {
 			if _, hit, sure := scanSource([]byte(src), lim); sure && (hit != nil) != want {
 				t.Errorf("%s: fast scan: %v", name, hit)
 			}
-			if f, diags := load(t, map[string]string{"a.np.hcl": src + "zone \"a\" {}\n"}, Options{}); diags.HasErrors() != want {
+			if f, diags := load(t, map[string]string{"a.np.hcl": src + "zone \"a\" {}\n"},
+				Options{}); diags.HasErrors() != want {
 				t.Errorf("%s: load: %s", name, text(f, diags))
 			}
 		}

@@ -38,8 +38,10 @@ type blockInfo struct {
 
 // Attributes that repeat a block. They are not fields: they decide how often fields are decoded.
 var repeatFields = []fieldInfo{
-	{name: "count", typ: "number", doc: "makes that many of this block: `[0]`, `[1]`, ...; `count.index` is the number"},
-	{name: "for_each", typ: "map, object or set of strings", doc: "makes one of this block per key; `each.key` and `each.value` are the element"},
+	{name: "count", typ: "number",
+		doc: "makes that many of this block: `[0]`, `[1]`, ...; `count.index` is the number"},
+	{name: "for_each", typ: "map, object or set of strings",
+		doc: "makes one of this block per key; `each.key` and `each.value` are the element"},
 }
 
 func newSchema(where string, fields []fieldInfo, blocks []blockInfo, later map[string]string) *schema {
@@ -98,18 +100,31 @@ func suggestFrom(name string, names []string) string {
 var elsewhereCalled = map[string][]string{
 	"memory": {"ram"}, "memory_mb": {"ram"}, "mem": {"ram"}, "cpus": {"vcpus"}, "cpu": {"vcpus"}, "vcpu": {"vcpus"},
 	"root_gb": {"disk"}, "disk_gb": {"disk"}, "size": {"disk", "capacity"}, "properties": {"extra_specs"},
-	"availability_zone": {"zone"}, "az": {"zone"}, "image_name": {"image"}, "image_id": {"image"}, "image_ref": {"image"},
-	"flavor_name": {"flavor"}, "flavor_id": {"flavor"}, "flavor_ref": {"flavor"}, "key_name": {"keypair"}, "key_pair": {"keypair"},
-	"server_group": {"group"}, "scheduler_hints": {"group", "same_host"}, "power_state": {"state"}, "status": {"state", "mode"},
-	"network": {"nic"}, "networks": {"nic"}, "network_interface": {"nic"}, "interface": {"nic"}, "port": {"nic", "ports"},
-	"from_port": {"ports"}, "to_port": {"ports"}, "port_range_min": {"ports"}, "port_range_max": {"ports"}, "remote_ip_prefix": {"cidr_blocks"},
-	"from": {"cidr_blocks"}, "to": {"cidr_blocks"}, "source_ranges": {"cidr_blocks"}, "ipv6_cidr_blocks": {"cidr_blocks"},
-	"port_security_enabled": {"port_security"}, "allowed_address_pairs": {"allowed_addresses"}, "vpc_security_group_ids": {"security_groups"},
-	"ip": {"fixed_ip"}, "ip_address": {"fixed_ip"}, "addresses": {"fixed_ip", "cidr"}, "fixed_ip_v4": {"fixed_ip"}, "mac_address": {"mac"},
-	"subnet": {"cidr", "cidr_blocks"}, "gateway_ip": {"gateway"}, "dns_nameservers": {"dns"}, "dns_servers": {"dns"}, "allocation_pools": {"allocation_pool"},
-	"policies": {"policy"}, "url": {"source", "uri"}, "file": {"source"}, "image_source_url": {"source"}, "disk_format": {"format"},
-	"description": {"metadata", "labels"}, "tags": {"labels", "metadata"}, "cloudinit": {"user_data"}, "hypervisor_hostname": {"host"},
-	"pin": {"host"}, "address": {"uri", "fixed_ip"},
+	"availability_zone": {"zone"}, "az": {"zone"}, "image_name": {"image"}, "image_id": {"image"},
+	"image_ref":   {"image"},
+	"flavor_name": {"flavor"}, "flavor_id": {"flavor"}, "flavor_ref": {"flavor"}, "key_name": {"keypair"},
+	"key_pair":     {"keypair"},
+	"server_group": {"group"}, "scheduler_hints": {"group", "same_host"}, "power_state": {"state"},
+	"status":  {"state", "mode"},
+	"network": {"nic"}, "networks": {"nic"}, "network_interface": {"nic"}, "interface": {"nic"},
+	"port":      {"nic", "ports"},
+	"from_port": {"ports"}, "to_port": {"ports"}, "port_range_min": {"ports"}, "port_range_max": {"ports"},
+	"remote_ip_prefix": {"cidr_blocks"},
+	"from":             {"cidr_blocks"}, "to": {"cidr_blocks"}, "source_ranges": {"cidr_blocks"},
+	"ipv6_cidr_blocks":      {"cidr_blocks"},
+	"port_security_enabled": {"port_security"}, "allowed_address_pairs": {"allowed_addresses"},
+	"vpc_security_group_ids": {"security_groups"},
+	"ip":                     {"fixed_ip"}, "ip_address": {"fixed_ip"}, "addresses": {"fixed_ip", "cidr"},
+	"fixed_ip_v4": {"fixed_ip"},
+	"mac_address": {"mac"},
+	"subnet":      {"cidr", "cidr_blocks"}, "gateway_ip": {"gateway"}, "dns_nameservers": {"dns"},
+	"dns_servers":      {"dns"},
+	"allocation_pools": {"allocation_pool"},
+	"policies":         {"policy"}, "url": {"source", "uri"}, "file": {"source"}, "image_source_url": {"source"},
+	"disk_format": {"format"},
+	"description": {"metadata", "labels"}, "tags": {"labels", "metadata"}, "cloudinit": {"user_data"},
+	"hypervisor_hostname": {"host"},
+	"pin":                 {"host"}, "address": {"uri", "fixed_ip"},
 }
 
 // didYouMean returns " Did you mean x?" for the candidate nearest to given, or "".

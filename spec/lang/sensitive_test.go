@@ -57,17 +57,22 @@ func TestSensitiveValuesGoWhereTheyMay(t *testing.T) {
 
 func TestSensitiveValuesNeverShowInMessages(t *testing.T) {
 	for name, extra := range map[string]string{
-		"type":       "variable \"n\" {\n  type      = number\n  sensitive = true\n}",
-		"validation": "variable \"n\" {\n  sensitive = true\n  validation {\n    condition     = false\n    error_message = \"bad ${var.n}\"\n  }\n}",
-		"output":     "variable \"n\" { sensitive = true }\noutput \"p\" { value = var.n }",
-		"function":   "variable \"n\" { sensitive = true }\nlocals { x = tonumber(var.n) }",
-		"file":       "variable \"n\" { sensitive = true }\nlocals { x = file(var.n) }",
-		"index":      "variable \"n\" { sensitive = true }\nlocals { x = { a = 1 }[var.n] }",
-		"reference":  "variable \"n\" { sensitive = true }\nhost \"z\" {\n  uri  = \"sim://z\"\n  zone = zone[var.n]\n}",
-		"map":        "variable \"n\" { sensitive = true }\nhost \"z\" {\n  uri    = \"sim://z\"\n  labels = { a = var.n }\n}",
-		"template":   "variable \"n\" { sensitive = true }\nlocals { x = templatefile(\"t.tftpl\", { n = var.n }) }",
+		"type": "variable \"n\" {\n  type      = number\n  sensitive = true\n}",
+		"validation": "variable \"n\" {\n  sensitive = true\n  validation {\n    condition     = false\n" +
+			"    error_message = \"bad ${var.n}\"\n  }\n}",
+		"output":   "variable \"n\" { sensitive = true }\noutput \"p\" { value = var.n }",
+		"function": "variable \"n\" { sensitive = true }\nlocals { x = tonumber(var.n) }",
+		"file":     "variable \"n\" { sensitive = true }\nlocals { x = file(var.n) }",
+		"index":    "variable \"n\" { sensitive = true }\nlocals { x = { a = 1 }[var.n] }",
+		"reference": "variable \"n\" { sensitive = true }\nhost \"z\" {\n  uri  = \"sim://z\"\n" +
+			"  zone = zone[var.n]\n}",
+		"map": "variable \"n\" { sensitive = true }\nhost \"z\" {\n  uri    = \"sim://z\"\n" +
+			"  labels = { a = var.n }\n}",
+		"template": "variable \"n\" { sensitive = true }\nlocals { x = templatefile(\"t.tftpl\", { n = var.n }) }",
 	} {
-		files := map[string]string{"a.np.hcl": secretSpec + extra, "x.auto.npvars": `pw = "x"`, "t.tftpl": "${tonumber(n)}"}
+		files := map[string]string{
+			"a.np.hcl": secretSpec + extra, "x.auto.npvars": `pw = "x"`, "t.tftpl": "${tonumber(n)}",
+		}
 		f, diags := load(t, files, Options{Vars: map[string]string{"n": "hunter2"}})
 		got := text(f, diags)
 		if !diags.HasErrors() {

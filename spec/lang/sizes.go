@@ -44,7 +44,8 @@ func parseSize(s string, plain spec.MiB) (spec.MiB, error) {
 }
 
 // sizeWords are sizes as people write them: 4 GB, 4G, 4gb, 4Gi, 4 gigabytes, and 4 Go in French.
-var sizeWords = regexp.MustCompile(`(?i)^\s*(\d+)(?:[.,](\d{1,2}))?\s*([mgtp])(?:i?b?|i?o|igs?|(?:eg|ig|er|et)a(?:byte|octet)s?|i?bytes?)\s*$`)
+var sizeWords = regexp.MustCompile(
+	`(?i)^\s*(\d+)(?:[.,](\d{1,2}))?\s*([mgtp])(?:i?b?|i?o|igs?|(?:eg|ig|er|et)a(?:byte|octet)s?|i?bytes?)\s*$`)
 
 // usualSize returns how the language writes a size that somebody wrote in another way; "" when that isn't certain.
 func usualSize(s string) string {
@@ -173,7 +174,8 @@ func usualDuration(s string) string {
 	return right
 }
 
-// usualUnit returns a size or a duration as the language writes it, and anything else as it is. A small m is for minutes.
+// usualUnit returns a size or a duration as the language writes it, and anything else as it is. A small m is for
+// minutes.
 func usualUnit(s string) string {
 	if _, err := parseDuration(s); err == nil {
 		return s

@@ -82,7 +82,9 @@ func body[N any](where string, fields ...field[N]) *table[N] {
 }
 
 // nest makes inner a nested block of T. Clear undoes all adds.
-func nest[T, N any](info blockInfo, inner *table[N], start func() N, clear func(*T), add func(a *arg, dst *T, label string, n N)) nested[T] {
+func nest[T, N any](
+	info blockInfo, inner *table[N], start func() N, clear func(*T), add func(a *arg, dst *T, label string, n N),
+) nested[T] {
 	info.schema = inner.sch
 	return nested[T]{blockInfo: info, clear: clear, add: func(ev *evaluator, it *blockItem, sc scope, dst *T) {
 		var n N
@@ -176,7 +178,8 @@ func (t *table[T]) fillNested(ev *evaluator, c *content, n int, sc scope, dst *T
 		}
 		ev.eachDynamic(it, sc, func(sc scope) {
 			if made++; nb.max > 0 && made > nb.max && it.dynamic != nil {
-				ev.errorf(it.def, "Duplicate block", "Only one %s block is possible here, and this dynamic block makes more.", nb.name)
+				ev.errorf(it.def, "Duplicate block",
+					"Only one %s block is possible here, and this dynamic block makes more.", nb.name)
 				return
 			}
 			nb.add(ev, it, sc, dst)
@@ -192,7 +195,8 @@ func (t *table[T]) required(ev *evaluator, c *content, block string) {
 			continue
 		}
 		if c.attr(t.sch, f.name) == nil {
-			ev.missing(c.end, "Missing argument", fmt.Sprintf("The argument %q is required in %s, and it isn't written. It is %s.", f.name, block, f.doc))
+			ev.missing(c.end, "Missing argument",
+				fmt.Sprintf("The argument %q is required in %s, and it isn't written. It is %s.", f.name, block, f.doc))
 		}
 	}
 }

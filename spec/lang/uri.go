@@ -11,7 +11,8 @@ import (
 // uriParameters are the schemes of hosts' URIs, with the parameters that each understands. A misspelt one would
 // otherwise do nothing, and show as a host that doesn't answer.
 var uriParameters = map[string][]string{
-	"qemu": {"socket"}, "qemu+unix": {"socket"}, "qemu+tcp": nil, "qemu+tls": {"pkipath", "no_verify"}, "qemu+ssh": nil, "sim": nil,
+	"qemu": {"socket"}, "qemu+unix": {"socket"}, "qemu+tcp": nil, "qemu+tls": {"pkipath", "no_verify"},
+	"qemu+ssh": nil, "sim": nil,
 }
 
 var uriSchemes = []string{"qemu", "qemu+unix", "qemu+tcp", "qemu+tls", "qemu+ssh", "sim"}
@@ -43,7 +44,8 @@ func (a *arg) checkURI(s string) {
 	case u.Hostname() == "" && remote:
 		a.invalid("%q has no host name.", s)
 	case u.Host != "" && u.Scheme == "qemu+unix":
-		a.invalid("%q names the host %s, and a unix socket has none. Write qemu+ssh://, or a third slash: qemu+unix:///system.", s, u.Host)
+		a.invalid("%q names the host %s, and a unix socket has none. Write qemu+ssh://, or a third slash: "+
+			"qemu+unix:///system.", s, u.Host)
 	case u.Path != "/system" && u.Path != "/session":
 		a.invalid("%q has the path %q: libvirt's are /system and /session.", s, u.Path)
 	case strings.HasPrefix(u.Host, "-") || strings.HasPrefix(u.User.Username(), "-"):
@@ -70,7 +72,8 @@ func (a *arg) checkURIParts(s string, u *url.URL) {
 		switch {
 		case slices.Contains(known, name):
 		case scheme == "qemu+ssh":
-			a.invalid("%q has the parameter %q: qemu+ssh has none. Keys, ports and jump hosts are written in ~/.ssh/config.", s, name)
+			a.invalid("%q has the parameter %q: qemu+ssh has none. Keys, ports and jump hosts are written in "+
+				"~/.ssh/config.", s, name)
 			return
 		case len(known) == 0:
 			a.invalid("%q has the parameter %q: %s has none.", s, name, scheme)
@@ -82,8 +85,8 @@ func (a *arg) checkURIParts(s string, u *url.URL) {
 	}
 }
 
-// bareIPv6 returns a URI with the brackets that its IPv6 address lacks, or "" when it lacks none. Without them fd00::1 is
-// the host fd00: and the port 1.
+// bareIPv6 returns a URI with the brackets that its IPv6 address lacks, or "" when it lacks none. Without them fd00::1
+// is the host fd00: and the port 1.
 func bareIPv6(uri string) string {
 	scheme, rest, ok := strings.Cut(uri, "://")
 	if !ok {
@@ -101,8 +104,8 @@ func bareIPv6(uri string) string {
 	return scheme + "://" + authority[:at] + strings.Replace(host, "%", "%25", 1) + path // as a URI writes the sign
 }
 
-// inBrackets writes an IPv6 address, with a port or without, as it is written before one: [fd00::1]:22. It returns "" for
-// what has its brackets, or is none.
+// inBrackets writes an IPv6 address, with a port or without, as it is written before one: [fd00::1]:22. It returns ""
+// for what has its brackets, or is none.
 func inBrackets(host string) string {
 	if strings.Count(host, ":") < 2 {
 		return ""

@@ -21,7 +21,8 @@ import (
 func checkUserData(a *arg, i *spec.Instance) {
 	text, _ := i.UserData.Plain()
 	if len(text) > spec.MaxUserData {
-		a.invalid("It has %d bytes and may have %d (64 KiB). Let a short one fetch the rest, or build that into the image.", len(text), spec.MaxUserData)
+		a.invalid("It has %d bytes and may have %d (64 KiB). Let a short one fetch the rest, "+
+			"or build that into the image.", len(text), spec.MaxUserData)
 		return
 	}
 	// The instances of a block differ in names and numbers: what some of them can be read as, all can.
@@ -31,10 +32,13 @@ func checkUserData(a *arg, i *spec.Instance) {
 	}
 	why := ignoredUserData(text)
 	if why == "" && conflicted([]byte(text)) {
-		why = "It has the marks that git leaves where two versions don't fit together: <<<<<<< and >>>>>>>. Keep what is right of both."
+		why = "It has the marks that git leaves where two versions don't fit together: <<<<<<< and >>>>>>>. " +
+			"Keep what is right of both."
 	}
-	if name := strings.TrimSpace(text); why != "" && len(a.refs) == 0 && !strings.ContainsAny(name, "\n{") && a.isFile(name) {
-		why = fmt.Sprintf("It is the name of a file, and the guest would get just that. Write file(%q) for what is in it.", name)
+	if name := strings.TrimSpace(text); why != "" && len(a.refs) == 0 && !strings.ContainsAny(name, "\n{") &&
+		a.isFile(name) {
+		why = fmt.Sprintf(
+			"It is the name of a file, and the guest would get just that. Write file(%q) for what is in it.", name)
 	}
 	if why == "" {
 		return
@@ -52,8 +56,9 @@ func (a *arg) isFile(name string) bool {
 	return err == nil
 }
 
-// besideUserData returns where to point at user data: at the attribute when its line says where the text comes from, else at the head of
-// the block. A message shows the line, and the text itself may hold a password that belongs in no log.
+// besideUserData returns where to point at user data: at the attribute when its line says where the text comes from,
+// else at the head of the block. A message shows the line, and the text itself may hold a password that belongs in no
+// log.
 func (a *arg) besideUserData() hcl.Range { return withoutText(a.expr, a.scope.block.def) }
 
 func withoutText(expr hcl.Expression, head hcl.Range) hcl.Range {
@@ -72,14 +77,17 @@ func withoutText(expr hcl.Expression, head hcl.Range) hcl.Range {
 	return head
 }
 
-// The first words by which cloud-init knows what user data is, in any case of letters. See "User data formats" in its documentation.
-var cloudInitHeaders = []string{"#!", "#cloud-config", "#include", "#part-handler", "#cloud-boothook", "## template: jinja"}
+// The first words by which cloud-init knows what user data is, in any case of letters. See "User data formats" in its
+// documentation.
+var cloudInitHeaders = []string{
+	"#!", "#cloud-config", "#include", "#part-handler", "#cloud-boothook", "## template: jinja",
+}
 
 // windowsHeaders are those that cloudbase-init knows beside them, and EC2's.
 var windowsHeaders = regexp.MustCompile(`(?i)^(rem\s+cmd\s|#ps1(_sysnative|_x86)?\s|</?(script|powershell)>)`)
 
-// ignoredUserData says why a guest would ignore its user data without a word; "" when it reads it. It quotes nothing of the text, which
-// may be sensitive.
+// ignoredUserData says why a guest would ignore its user data without a word; "" when it reads it. It quotes nothing of
+// the text, which may be sensitive.
 func ignoredUserData(text string) string {
 	start := strings.TrimSpace(text)
 	lower := strings.ToLower(start[:min(len(start), 4096)])
@@ -89,9 +97,11 @@ func ignoredUserData(text string) string {
 	case strings.HasPrefix(text, "\x1f\x8b"): // gzip
 		return ""
 	case strings.HasPrefix(text, "\ufeff"):
-		return "It begins with a byte-order mark, which hides its first line from cloud-init. Save the file as UTF-8 without one."
+		return "It begins with a byte-order mark, which hides its first line from cloud-init. " +
+			"Save the file as UTF-8 without one."
 	case strings.HasPrefix(lower, "#!") && !strings.HasPrefix(text, "#!"):
-		return "There is an empty line or a space before the #! of the script, so that Linux can't run it. Begin with #!."
+		return "There is an empty line or a space before the #! of the script, so that Linux can't run it. " +
+			"Begin with #!."
 	case strings.HasPrefix(text, "#!") && strings.HasSuffix(firstLine, "\r"):
 		return `The #! line of the script ends with \r\n, so that Linux may not find its interpreter. End lines with \n.`
 	case strings.HasPrefix(lower, "## template: jinja"):
@@ -115,7 +125,8 @@ func ignoredTemplate(start string) string {
 	if slices.ContainsFunc(cloudInitHeaders, func(h string) bool { return strings.HasPrefix(rest, h) }) {
 		return ""
 	}
-	return "The line after ## template: jinja says what it is, such as #cloud-config, and this one says nothing to cloud-init."
+	return "The line after ## template: jinja says what it is, such as #cloud-config, " +
+		"and this one says nothing to cloud-init."
 }
 
 var mimeHeader = regexp.MustCompile(`^(From |[A-Za-z][A-Za-z0-9-]*:)`)
@@ -125,7 +136,8 @@ func isMIME(text, lower string) bool {
 	return strings.Contains(lower, "mime-version:") && mimeHeader.MatchString(text)
 }
 
-// readsItsOwn reports whether a text is for a system that doesn't have cloud-init: Ignition's JSON, and Talos's configuration.
+// readsItsOwn reports whether a text is for a system that doesn't have cloud-init: Ignition's JSON, and Talos's
+// configuration.
 func readsItsOwn(start string) bool {
 	var ignition struct {
 		Ignition map[string]any `json:"ignition"`
@@ -136,7 +148,8 @@ func readsItsOwn(start string) bool {
 	return strings.Contains(start, "version: v1alpha1") && strings.Contains(start, "\nmachine:")
 }
 
-// wrongCloudConfig says why a cloud-config can't be read. cloud-init logs that inside the guest, and goes on without it.
+// wrongCloudConfig says why a cloud-config can't be read. cloud-init logs that inside the guest, and goes on without
+// it.
 func wrongCloudConfig(text string) string {
 	var doc, second yaml.Node
 	d := yaml.NewDecoder(strings.NewReader(text))
@@ -153,14 +166,17 @@ func wrongCloudConfig(text string) string {
 			why, _, _ = strings.Cut(why, ":")
 		}
 		if strings.Contains(why, "anchor") {
-			return "It isn't YAML, so that cloud-init does nothing of it: a value that begins with * names an anchor that there isn't. Put the value in quotes."
+			return "It isn't YAML, so that cloud-init does nothing of it: a value that begins with * names an anchor " +
+				"that there isn't. Put the value in quotes."
 		}
 		if strings.ContainsAny(why, "'\"`") {
 			why = "the reader of YAML gives up"
 		}
-		return fmt.Sprintf("It isn't YAML, so that cloud-init does nothing of it: %s. Look at the indentation there; it has spaces and no tabs.", why)
+		return fmt.Sprintf("It isn't YAML, so that cloud-init does nothing of it: %s. Look at the indentation there; "+
+			"it has spaces and no tabs.", why)
 	case len(doc.Content) > 0 && doc.Content[0].Kind != yaml.MappingNode && doc.Content[0].Tag != "!!null":
-		return "After #cloud-config come keys with their values, such as packages: [nginx]; this is something else, and cloud-init does nothing of it."
+		return "After #cloud-config come keys with their values, such as packages: [nginx]; this is something else, " +
+			"and cloud-init does nothing of it."
 	}
 	return ""
 }
@@ -180,7 +196,8 @@ func headerHint(start, lower string) string {
 		return "A message of several parts has the line MIME-Version: 1.0 above its first empty line."
 	case strings.Contains(lower, "\n#cloud-config"), strings.Contains(lower, "\n#!"):
 		return "The line that says what it is comes second or later: move it to the top, before any comment."
-	case strings.HasPrefix(spaceless, "#cloud-config"), strings.HasPrefix(spaceless, "#cloudconfig"), strings.HasPrefix(spaceless, "cloud-config"):
+	case strings.HasPrefix(spaceless, "#cloud-config"), strings.HasPrefix(spaceless, "#cloudconfig"),
+		strings.HasPrefix(spaceless, "cloud-config"):
 		return "Write the first line as #cloud-config, with nothing between its characters."
 	case strings.Contains(lower, "variant: fcos"), strings.Contains(lower, "variant: flatcar"):
 		return "It is a Butane file: the guest reads the JSON that butane makes of it."

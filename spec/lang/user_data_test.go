@@ -14,7 +14,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 )
 
-const multipart = "Content-Type: multipart/mixed; boundary=\"b\"\nMIME-Version: 1.0\n\n--b\nContent-Type: text/cloud-config\n\n#cloud-config\npackages: [nginx]\n--b--\n"
+const multipart = "Content-Type: multipart/mixed; boundary=\"b\"\nMIME-Version: 1.0\n\n--b\nContent-Type: " +
+	"text/cloud-config\n\n#cloud-config\npackages: [nginx]\n--b--\n"
 
 const config = "#cloud-config\npackages: [nginx]\n"
 
@@ -91,7 +92,8 @@ func TestUserDataWrittenInItsLine(t *testing.T) {
 		`user_data = "setup.sh"`:   `Write file("setup.sh") for what is in it`,
 		"user_data = <<EOT\n#!/bin/sh\n<<<<<<< HEAD\na\n=======\nb\n>>>>>>> theirs\nEOT": "the marks that git leaves",
 	} {
-		f, diags := load(t, map[string]string{"a.np.hcl": surroundings + inInstance(line), "setup.sh": "#!/bin/sh\n"}, Options{})
+		f, diags := load(t, map[string]string{"a.np.hcl": surroundings + inInstance(line), "setup.sh": "#!/bin/sh\n"},
+			Options{})
 		if got := text(f, diags); len(diags) != 1 || diags.HasErrors() || !strings.Contains(got, want) {
 			t.Errorf("%s: want %q, there is:\n%s", line, want, got)
 		}
@@ -128,7 +130,8 @@ json.dump([taken(t) for t in json.load(sys.stdin)], sys.stdout)
 
 // TestUserDataAsCloudInitHasIt asks cloud-init itself, where it is: make install-tools gets it.
 func TestUserDataAsCloudInitHasIt(t *testing.T) {
-	packages := filepath.Join(cmp.Or(os.Getenv("NOVAPLAN_LAB_ROOT"), "/var/tmp/novaplan-lab"), "cloud-init/usr/lib/python3/dist-packages")
+	packages := filepath.Join(cmp.Or(os.Getenv("NOVAPLAN_LAB_ROOT"), "/var/tmp/novaplan-lab"),
+		"cloud-init/usr/lib/python3/dist-packages")
 	if _, err := os.Stat(packages); err != nil {
 		t.Skip("there is no cloud-init")
 	}

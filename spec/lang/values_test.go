@@ -40,7 +40,8 @@ func check(t *testing.T, wrap func(string) string, cases []written) {
 		case tc.says == "" && len(diags) > 0:
 			t.Errorf("%s: want no word, there is:\n%s", tc.text, text(f, diags))
 		case tc.says == "":
-		case len(diags) != 1 || (diags[0].Severity == hcl.DiagError) != (severity == "error") || !strings.Contains(diags[0].Summary+"\n"+diags[0].Detail, part):
+		case len(diags) != 1 || (diags[0].Severity == hcl.DiagError) != (severity == "error") ||
+			!strings.Contains(diags[0].Summary+"\n"+diags[0].Detail, part):
 			t.Errorf("%s: want one %s with %q, there is:\n%s", tc.text, severity, part, text(f, diags))
 		}
 	}
@@ -71,7 +72,9 @@ func TestLocks(t *testing.T) {
 		{`locked = false`, ""},
 		{`locked = true`, ""},
 	})
-	check(t, inNIC, []written{{`port_security = "no"`, "error Write false"}, {`port_security = "on"`, "error Write true"}})
+	check(t, inNIC, []written{
+		{`port_security = "no"`, "error Write false"}, {`port_security = "on"`, "error Write true"},
+	})
 }
 
 func TestNICModels(t *testing.T) {
@@ -114,7 +117,8 @@ func TestURIs(t *testing.T) {
 		{"qemu+tcp://fe80::1%eth0/system", `error "qemu+tcp://[fe80::1%25eth0]/system"`},
 	} {
 		f, diags := load(t, map[string]string{"a.np.hcl": inURI(tc.text)}, Options{})
-		if part := strings.TrimPrefix(tc.says, "error "); diags.HasErrors() != (tc.says != "") || !strings.Contains(text(f, diags), part) {
+		if part := strings.TrimPrefix(tc.says, "error "); diags.HasErrors() != (tc.says != "") ||
+			!strings.Contains(text(f, diags), part) {
 			t.Errorf("%s: want %q, there is:\n%s", tc.text, part, text(f, diags))
 		}
 	}
@@ -148,7 +152,9 @@ func TestBridgesThatLinuxCantHave(t *testing.T) {
 		{`bridge = "br0:1"`, "error no slash"},
 		{`bridge = "br/0"`, "error no slash"},
 	})
-	check(t, inHost, []written{{"uri = \"sim://b1\"\nbridge_mappings = { lan = \"br-of-the-storage\" }", "error lan: "}})
+	check(t, inHost, []written{
+		{"uri = \"sim://b1\"\nbridge_mappings = { lan = \"br-of-the-storage\" }", "error lan: "},
+	})
 }
 
 func TestSizesThatAreHardlyMeant(t *testing.T) {
@@ -163,7 +169,8 @@ func TestSizesThatAreHardlyMeant(t *testing.T) {
 		{"ram = \"32MiB\"\ndisk = 200", ""},
 		{"ram = 512\ndisk = 20", ""},
 		{"ram = 2048\ndisk = 20", ""},
-		{"ram = 2048\ndisk = 20480", `warning disk = 20480 is 20 TiB: plain numbers are GiB here, as in Nova. Write "20480MiB"`},
+		{"ram = 2048\ndisk = 20480",
+			`warning disk = 20480 is 20 TiB: plain numbers are GiB here, as in Nova. Write "20480MiB"`},
 		{"ram = 2048\ndisk = 200000", "warning 195.3 TiB"},
 		{"ram = 2048\ndisk = \"20TiB\"", ""},
 		{"ram = 2048\nephemeral = 20480", "warning ephemeral = 20480"},
@@ -177,9 +184,12 @@ func TestSizesThatAreHardlyMeant(t *testing.T) {
 		{"image \"i\" {\nsource = \"/i\"\nmin_ram = 2\n}", "warning 2 MiB"},
 		{"host \"b\" {\nuri = \"sim://b\"\nreserved_host_memory = 4\n}", "warning 4 MiB"},
 		{"host \"b\" {\nuri = \"sim://b\"\ncapacity { ram = 64 }\n}", "warning 64 MiB"},
-		{"host \"b\" {\nuri = \"sim://b\"\nreserved_host_disk = 20480\n}", "warning reserved_host_disk = 20480 is 20 TiB"},
+		{"host \"b\" {\nuri = \"sim://b\"\nreserved_host_disk = 20480\n}",
+			"warning reserved_host_disk = 20480 is 20 TiB"},
 		{"host \"b\" {\nuri = \"sim://b\"\ncapacity { ram = 65536 }\n}", ""},
-		{"flavor \"a\" {\n for_each = { x = 32, y = 16 }\n vcpus = 1\n ram = each.value\n disk = 200\n}", "warning 32 MiB"}, // once
+		// once
+		{"flavor \"a\" {\n for_each = { x = 32, y = 16 }\n vcpus = 1\n ram = each.value\n disk = 200\n}",
+			"warning 32 MiB"},
 	})
 }
 
@@ -194,13 +204,17 @@ func TestAddressesForGuests(t *testing.T) {
 	check(t, inNetwork, []written{
 		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\nallocation_pool = [\"10.1.0.0\", \"10.1.0.3\"]", ""},
 		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\nallocation_pool = [\"10.1.0.253\", \"10.1.0.255\"]", ""},
-		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\nallocation_pool = [\"10.1.0.255\", \"10.1.0.255\"]", "warning no other"},
+		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\nallocation_pool = [\"10.1.0.255\", \"10.1.0.255\"]",
+			"warning no other"},
 		{"bridge = \"br1\"\ncidr = \"fd00::/64\"\nallocation_pool = [\"fd00::\", \"fd00::9\"]", ""},
 		{"bridge = \"br1\"\ncidr = \"10.1.0.0/31\"\nallocation_pool = [\"10.1.0.0\", \"10.1.0.1\"]", ""},
 		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\ngateway = \"10.1.0.255\"", "warning reach nothing"},
 		{"bridge = \"br1\"\ncidr = \"fd00::/64\"\ngateway = \"fd00::\"", ""},
 	})
-	check(t, inInstance, []written{{"nic {\nnetwork = network.lan\nfixed_ip = \"10.1.0.9\"\n}\nnic {\nnetwork = network.lan\nfixed_ip = \"10.1.0.9\"\n}", "error both have"}})
+	check(t, inInstance, []written{
+		{"nic {\nnetwork = network.lan\nfixed_ip = \"10.1.0.9\"\n}\nnic {\nnetwork = network.lan\n" +
+			"fixed_ip = \"10.1.0.9\"\n}", "error both have"},
+	})
 }
 
 func TestExtraSpecsWithoutAnEffect(t *testing.T) {
@@ -229,11 +243,14 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 
 func TestWhatIsWrittenElsewhere(t *testing.T) {
 	inAggregate := func(s string) string {
-		return "zone \"az2\" {}\nhost \"b1\" {\n uri = \"sim://b1\"\n zone = zone.az2\n}\naggregate \"g\" {\n" + s + "\n}"
+		return "zone \"az2\" {}\nhost \"b1\" {\n uri = \"sim://b1\"\n zone = zone.az2\n}\naggregate \"g\" {\n" + s +
+			"\n}"
 	}
 	check(t, inAggregate, []written{
-		{"hosts = [host.a1]\nmetadata = { availability_zone = \"az1\" }", "error zone \"az1\" {}\n\nand\n\n  zone = zone.az1\n\nin host.a1"},
-		{"hosts = [host.a1]\nmetadata = { availability_zone = \"az2\" }", "error Write\n\n  zone = zone.az2\n\nin host.a1"},
+		{"hosts = [host.a1]\nmetadata = { availability_zone = \"az1\" }",
+			"error zone \"az1\" {}\n\nand\n\n  zone = zone.az1\n\nin host.a1"},
+		{"hosts = [host.a1]\nmetadata = { availability_zone = \"az2\" }",
+			"error Write\n\n  zone = zone.az2\n\nin host.a1"},
 		{"hosts = [host.b1]\nmetadata = { availability_zone = \"az2\" }", ""},
 		{"metadata = { cpu_allocation_ratio = \"4\" }", "warning cpu_allocation_ratio = 4"},
 		{"metadata = { ssd = \"true\" }", ""},
@@ -248,12 +265,15 @@ func TestNamesWithMoreThanIsSeen(t *testing.T) {
 		{"pool \"p\" { path = \"/srv/vms \" }", "warning ends with a space"},
 		{"zone \"a\u00a0\" {}", "warning U+00A0"},
 		{"zone \"a b\" {}", ""},
-		{"keypair \"k\" { public_key = \"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIIPUiNwL1IKJTTTkmVrNTTBYzCTqEfLiOPn8yYHTOHTU ann\\n\" }", ""},
+		{"keypair \"k\" { public_key = \"ssh-ed25519 " +
+			"AAAAC3NzaC1lZDI1NTE5AAAAIIPUiNwL1IKJTTTkmVrNTTBYzCTqEfLiOPn8yYHTOHTU ann\\n\" }", ""},
 	})
 }
 
 func TestSubnetsWithoutALength(t *testing.T) {
-	check(t, func(s string) string { return "security_group \"g\" {\n ingress { cidr_blocks = [\"" + s + "\"] }\n}" }, []written{
+	check(t, func(s string) string {
+		return "security_group \"g\" {\n ingress { cidr_blocks = [\"" + s + "\"] }\n}"
+	}, []written{
 		{"0.0.0.0", `error "0.0.0.0/0" for everybody`},
 		{"::", `error "::/0" for everybody`},
 		{"10.0.0.0", `warning "10.0.0.0/24"`},
@@ -275,12 +295,19 @@ func TestOneWordPerMistake(t *testing.T) {
 }
 
 func TestReferencesInJSON(t *testing.T) {
-	f, diags := load(t, map[string]string{"a.np.json": `{"host": {"a": {"uri": "sim://a", "zone": "zone.z"}}, "zone": {"z": {}}}`}, Options{})
+	f, diags := load(t,
+		map[string]string{"a.np.json": `{"host": {"a": {"uri": "sim://a", "zone": "zone.z"}}, "zone": {"z": {}}}`},
+		Options{})
 	if said := text(f, diags); !strings.Contains(said, `Write "${zone.z}".`) {
 		t.Error(said)
 	}
-	for in, want := range map[string]string{"#!/bin/sh\\necho \\\"a\\\" ${HOME}": "write $${HOME}", "#!/bin/sh\\necho ${host}": "write $${host}", "${flavor.small.name}": ""} {
-		f, diags := load(t, map[string]string{"b.np.hcl": surroundings, "a.np.json": `{"instance": {"a": {"flavor": "${flavor.small}", "image": "${image.os}", "metadata": {"x": "` + in + `"}}}}`}, Options{})
+	for in, want := range map[string]string{
+		"#!/bin/sh\\necho \\\"a\\\" ${HOME}": "write $${HOME}", "#!/bin/sh\\necho ${host}": "write $${host}",
+		"${flavor.small.name}": "",
+	} {
+		f, diags := load(t,
+			map[string]string{"b.np.hcl": surroundings,
+				"a.np.json": `{"instance": {"a": {"flavor": "${flavor.small}", "image": "${image.os}", "metadata": {"x": "` + in + `"}}}}`}, Options{})
 		if said := text(f, diags); !strings.Contains(said, want) || want == "" && said != "" {
 			t.Errorf("%s: %s, want %s", in, said, want)
 		}

@@ -45,8 +45,10 @@ func exprField[T any](name, typ string, at func(*T) *attrItem) field[T] {
 }
 
 var validationTable = body("validation block",
-	exprField("condition", "bool", func(v *validation) *attrItem { return &v.condition }).must().is("what must be true of the value"),
-	exprField("error_message", "string", func(v *validation) *attrItem { return &v.message }).must().is("what to tell when it isn't"),
+	exprField("condition", "bool", func(v *validation) *attrItem { return &v.condition }).must().is(
+		"what must be true of the value"),
+	exprField("error_message", "string", func(v *validation) *attrItem { return &v.message }).must().is(
+		"what to tell when it isn't"),
 )
 
 var variableTable = (&table[variable]{
@@ -54,8 +56,10 @@ var variableTable = (&table[variable]{
 	doc:      "A value that comes from outside: -var, -var-file, *.auto.npvars, NOVAPLAN_VAR_name, or the default.",
 	single:   true,
 	fields: []field[variable]{
-		addressOnly(newField("type", "type", setVariableType)).or("any").is("string, number, bool, any, list(...), set(...), map(...), object({...}), tuple([...]), with optional(type, default)"),
-		newField("default", "as type", func(a *arg, v *variable) { v.def = a.expr }).is("without it the variable must be given"),
+		addressOnly(newField("type", "type", setVariableType)).or("any").is("string, number, bool, any, list(...), " +
+			"set(...), map(...), object({...}), tuple([...]), with optional(type, default)"),
+		newField("default", "as type",
+			func(a *arg, v *variable) { v.def = a.expr }).is("without it the variable must be given"),
 		textField("description", func(v *variable) *string { return &v.description }).is("for people"),
 		boolField("sensitive", func(v *variable) *bool { return &v.sensitive }).or("false").is("never shown"),
 		newField("nullable", "bool", func(a *arg, v *variable) {
@@ -98,7 +102,8 @@ func (ev *evaluator) declare(blocks []*block) {
 	for _, b := range blocks {
 		v := variable{name: b.label, typ: cty.DynamicPseudoType, rng: b.def}
 		if old, ok := ev.variables[b.label]; ok {
-			ev.errorf(b.def, "Duplicate variable", "The variable %q is declared at %s already.", b.label, place(old.rng))
+			ev.errorf(b.def, "Duplicate variable", "The variable %q is declared at %s already.",
+				b.label, place(old.rng))
 			continue
 		}
 		if !hclsyntax.ValidIdentifier(b.label) {
@@ -133,7 +138,8 @@ func (ev *evaluator) settleOne(v *variable, in *inputs) {
 	if !ok {
 		if v.def == nil {
 			if !in.failed[v.name] {
-				ev.errorf(v.rng, "No value for variable", "The variable %q has no default: give it with -var %s=..., NOVAPLAN_VAR_%s or in a *.auto.npvars file.", v.name, v.name, v.name)
+				ev.errorf(v.rng, "No value for variable", "The variable %q has no default: give it with -var %s=..., "+
+					"NOVAPLAN_VAR_%s or in a *.auto.npvars file.", v.name, v.name, v.name)
 			}
 			return
 		}
@@ -143,7 +149,8 @@ func (ev *evaluator) settleOne(v *variable, in *inputs) {
 			if refs := v.def.Variables(); len(refs) > 0 {
 				hint = meantAsConstant(refs[0], v.typ)
 			}
-			ev.errorf(v.def.Range(), "Invalid default", "A default is a constant: it can't use variables or functions.%s", hint)
+			ev.errorf(v.def.Range(), "Invalid default",
+				"A default is a constant: it can't use variables or functions.%s", hint)
 			return
 		}
 		raw, v.written = val, v.def
@@ -161,7 +168,8 @@ func (ev *evaluator) settleOne(v *variable, in *inputs) {
 	if err != nil {
 		detail := fmt.Sprintf("The variable %q wants %s: %s.", v.name, typeexpr.TypeString(v.typ), err)
 		if v.sensitive {
-			detail = fmt.Sprintf("The variable %q wants %s. Its value isn't shown, because it is sensitive.", v.name, typeexpr.TypeString(v.typ))
+			detail = fmt.Sprintf("The variable %q wants %s. Its value isn't shown, because it is sensitive.",
+				v.name, typeexpr.TypeString(v.typ))
 		}
 		ev.errorf(v.subject, "Wrong type of variable", "%s", detail)
 		return
@@ -197,7 +205,10 @@ func (ev *evaluator) validate(v *variable) {
 		if !ev.onlyVariables(c.condition.refs) || !ev.onlyVariables(c.message.refs) {
 			continue
 		}
-		a := arg{ev: ev, item: &c.condition, expr: c.condition.expr, rng: c.condition.rng, name: "condition", refs: c.condition.refs}
+		a := arg{
+			ev: ev, item: &c.condition, expr: c.condition.expr, rng: c.condition.rng, name: "condition",
+			refs: c.condition.refs,
+		}
 		val, ok := a.evaluate()
 		if !ok {
 			continue
@@ -214,7 +225,8 @@ func (ev *evaluator) validate(v *variable) {
 		if val.True() {
 			continue
 		}
-		ev.errorf(v.subject, "Invalid value for variable", "%s\n\nThis was checked by the validation rule at %s.", ev.message(v, &c.message), place(c.rng))
+		ev.errorf(v.subject, "Invalid value for variable", "%s\n\nThis was checked by the validation rule at %s.",
+			ev.message(v, &c.message), place(c.rng))
 	}
 }
 

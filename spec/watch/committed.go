@@ -14,8 +14,8 @@ import (
 )
 
 // Committed reports whether a file in the folder dir holds what git has of it, in its index or in the commit that is
-// checked out. Such a file is whole, however it came to be. It asks git only where the index doesn't tell, and what can't be
-// told isn't so. It is meant for the rare file that looks half-saved, not for every save.
+// checked out. Such a file is whole, however it came to be. It asks git only where the index doesn't tell, and what
+// can't be told isn't so. It is meant for the rare file that looks half-saved, not for every save.
 func Committed(ctx context.Context, dir, name string, content []byte) bool {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
@@ -32,9 +32,11 @@ func Committed(ctx context.Context, dir, name string, content []byte) bool {
 	}
 	index, err := os.ReadFile(filepath.Join(repository, "index"))
 	if err == nil {
-		if entry, err := findInIndex(index, filepath.ToSlash(path)); err == nil && entry != nil && entry.holds(content) {
+		if entry, err := findInIndex(index, filepath.ToSlash(path)); err == nil && entry != nil &&
+			entry.holds(content) {
 			return true
-		} else if info, failed := os.Stat(file); err == nil && entry != nil && failed == nil && entry.untouched(file, info) {
+		} else if info, failed := os.Stat(file); err == nil && entry != nil && failed == nil &&
+			entry.untouched(file, info) {
 			return true // its blob may be written otherwise: other line ends, a filter
 		}
 	}
@@ -88,7 +90,8 @@ func Git(ctx context.Context, dir string, input []byte, args ...string) (string,
 	cmd.Env = []string{"GIT_OPTIONAL_LOCKS=0"}
 	for _, e := range os.Environ() {
 		switch name, _, _ := strings.Cut(e, "="); name {
-		case "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY", "GIT_OPTIONAL_LOCKS":
+		case "GIT_DIR", "GIT_WORK_TREE", "GIT_INDEX_FILE", "GIT_PREFIX", "GIT_COMMON_DIR", "GIT_OBJECT_DIRECTORY",
+			"GIT_OPTIONAL_LOCKS":
 		default:
 			cmd.Env = append(cmd.Env, e)
 		}

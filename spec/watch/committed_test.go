@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestCommitted: a file that is as git has it is whole, in every kind of repository and with no git to ask; any other may
-// be half-saved.
+// TestCommitted: a file that is as git has it is whole, in every kind of repository and with no git to ask; any other
+// may be half-saved.
 func TestCommitted(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("no git")
@@ -81,7 +81,8 @@ func TestCommitted(t *testing.T) {
 					t.Errorf("PATH %s: what git has isn't whole", path)
 				}
 				must(t, os.WriteFile(filepath.Join(dir, "a"), []byte(begun), 0o644))
-				if Committed(t.Context(), dir, "a", []byte(begun)) || Committed(t.Context(), dir, "a", nil) || Committed(t.Context(), dir, "unknown", []byte(whole)) {
+				if Committed(t.Context(), dir, "a", []byte(begun)) || Committed(t.Context(), dir, "a", nil) ||
+					Committed(t.Context(), dir, "unknown", []byte(whole)) {
 					t.Errorf("PATH %s: half a file is whole", path)
 				}
 			}
@@ -95,7 +96,8 @@ func TestCommitted(t *testing.T) {
 		git(t, dir, "checkout", "-q", "--", "prod")
 		content, err := os.ReadFile(filepath.Join(dir, "prod", "a"))
 		must(t, err)
-		if !strings.Contains(string(content), "\r\n") || !Committed(t.Context(), filepath.Join(dir, "prod"), "a", content) {
+		if !strings.Contains(string(content), "\r\n") ||
+			!Committed(t.Context(), filepath.Join(dir, "prod"), "a", content) {
 			t.Errorf("%q, as git wrote it, isn't whole", content)
 		}
 	})

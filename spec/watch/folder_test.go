@@ -260,7 +260,8 @@ func TestGitCheckout(t *testing.T) {
 	dir := filepath.Join(root, "fleets", "prod")
 	git := func(args ...string) {
 		t.Helper()
-		cmd := exec.Command("git", append([]string{"-C", root, "-c", "user.name=a", "-c", "user.email=a@b"}, args...)...)
+		cmd := exec.Command("git",
+			append([]string{"-C", root, "-c", "user.name=a", "-c", "user.email=a@b"}, args...)...)
 		cmd.Env = append(os.Environ(), "GIT_CONFIG_GLOBAL=/dev/null", "GIT_CONFIG_SYSTEM=/dev/null")
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("git %s: %v\n%s", args, err, out)
@@ -333,7 +334,9 @@ func TestPollingAlone(t *testing.T) {
 	w := New(dir, Options{Quiet: time.Millisecond, Poll: 2 * time.Millisecond, Match: isSpec})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	deaf := &notifier{notice: func(text string) { t.Log(text) }, hints: make(chan struct{}, 1), done: make(chan struct{})}
+	deaf := &notifier{
+		notice: func(text string) { t.Log(text) }, hints: make(chan struct{}, 1), done: make(chan struct{}),
+	}
 	go func() {
 		defer close(ended)
 		_ = (&settler{w: w, source: deaf, eyes: &looker{dir: dir, match: isSpec}}).run(ctx)
@@ -372,14 +375,16 @@ func TestSpecialFilesDontHang(t *testing.T) {
 
 func TestDroppings(t *testing.T) {
 	for name, want := range map[string]bool{
-		"a.hcl": false, "a.hcl~": true, "#a.hcl#": true, ".#a.hcl": true, ".a.hcl.swp": true, ".hidden.hcl": true, "#a.hcl": false,
+		"a.hcl": false, "a.hcl~": true, "#a.hcl#": true, ".#a.hcl": true, ".a.hcl.swp": true, ".hidden.hcl": true,
+		"#a.hcl": false,
 	} {
 		if got := dropping(name); got != want {
 			t.Errorf("dropping(%q) = %v", name, got)
 		}
 	}
 	for name, want := range map[string]bool{
-		"a.hcl": false, "a.hcl~": true, "#a.hcl#": true, ".#a.hcl": true, ".a.hcl.swp": true, ".a.hcl.swx": true, "..data": false,
+		"a.hcl": false, "a.hcl~": true, "#a.hcl#": true, ".#a.hcl": true, ".a.hcl.swp": true, ".a.hcl.swx": true,
+		"..data":    false,
 		".novaplan": true, ".git": true, "4913": true,
 	} {
 		if got := noise(name); got != want {

@@ -22,7 +22,8 @@ func noise(name string) bool {
 		return true
 	case strings.HasPrefix(name, ".."):
 		return false
-	case strings.HasPrefix(name, ".#"), strings.HasSuffix(name, "~"), strings.HasPrefix(name, "#") && strings.HasSuffix(name, "#"):
+	case strings.HasPrefix(name, ".#"), strings.HasSuffix(name, "~"),
+		strings.HasPrefix(name, "#") && strings.HasSuffix(name, "#"):
 		return true
 	}
 	ext := filepath.Ext(name) // .swp, .swo, .swx of vim

@@ -26,7 +26,8 @@ func findInIndex(index []byte, path string) (*indexEntry, error) {
 	if len(index) < 12 || string(index[:4]) != "DIRC" {
 		return nil, errIndex
 	}
-	for _, id := range []int{20, 32} { // only the repository's configuration says which, but the wrong one makes no sense
+	// only the repository's configuration says which, but the wrong one makes no sense
+	for _, id := range []int{20, 32} {
 		if found, err := searchIndex(index, path, id); err == nil {
 			return found, nil
 		}
@@ -80,7 +81,8 @@ func fileMode(mode uint32) bool {
 	return false
 }
 
-// stripped reads how much of the path before an entry of version 4 leaves out, and how many bytes say so; 0 when none do.
+// stripped reads how much of the path before an entry of version 4 leaves out, and how many bytes say so; 0 when none
+// do.
 func stripped(b []byte) (strip, n int) {
 	for n < len(b) && n < 5 {
 		c := b[n]

@@ -137,7 +137,8 @@ func read(path string) (content []byte, s Sum, torn bool) {
 		return nil, sum("error", []byte(reason(err))), false
 	}
 	content = content[:n:n]
-	if after, err := f.Stat(); err != nil || after.Size() != int64(len(content)) || !after.ModTime().Equal(info.ModTime()) {
+	if after, err := f.Stat(); err != nil || after.Size() != int64(len(content)) ||
+		!after.ModTime().Equal(info.ModTime()) {
 		torn = true
 	}
 	return content, Sum{}, torn

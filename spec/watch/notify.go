@@ -124,7 +124,9 @@ type notifier struct {
 }
 
 func newNotifier(notice func(string)) *notifier {
-	n := &notifier{notice: notice, hints: make(chan struct{}, 1), done: make(chan struct{}), watched: map[string]platform.FileID{}}
+	n := &notifier{
+		notice: notice, hints: make(chan struct{}, 1), done: make(chan struct{}), watched: map[string]platform.FileID{},
+	}
 	kernel, err := fsnotify.NewWatcher()
 	if err != nil {
 		n.complain(err)

@@ -10,7 +10,8 @@ import (
 // lately is how young a file is that somebody may be writing to.
 const lately = time.Minute
 
-// writing finds a file that another program has open for writing: what it holds may be the beginning of what is to come, however long the writer pauses.
+// writing finds a file that another program has open for writing: what it holds may be the beginning of what is to
+// come, however long the writer pauses.
 func (l *looker) writing(included []string) string {
 	var paths []string
 	entries, err := l.entries()

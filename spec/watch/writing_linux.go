@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasWriter asks for a lease on a file, which the kernel gives nobody while it is open for writing, and gives it back at once. Where there are no
-// leases, as on network file systems, nobody can know.
+// hasWriter asks for a lease on a file, which the kernel gives nobody while it is open for writing, and gives it back
+// at once. Where there are no leases, as on network file systems, nobody can know.
 func hasWriter(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {

@@ -55,8 +55,8 @@ type Authenticator struct {
 	// Certificate returns whose verified client certificate a connection has shown, false when it has none.
 	Certificate func(tls.ConnectionState) (Holder, bool)
 	Now         func() time.Time // nil: time.Now
-	// Await waits a moment for what known asks about: another member made the token, and this one is about to hear of it.
-	// nil: what isn't known now is unknown.
+	// Await waits a moment for what known asks about: another member made the token, and this one is about to hear of
+	// it. nil: what isn't known now is unknown.
 	Await func(ctx context.Context, known func() bool)
 	// Used is told of each request that a token lets in, and must return at once. It may be nil.
 	Used func(request context.Context, id string)
@@ -71,8 +71,8 @@ type Authenticator struct {
 	failed   func(from, why string, times int)
 }
 
-// OnFailed says who is told of failed logins: at most once a minute for each address, with how many there were since; and
-// however many addresses there are, about once a minute, so that nobody can fill a history with them.
+// OnFailed says who is told of failed logins: at most once a minute for each address, with how many there were since;
+// and however many addresses there are, about once a minute, so that nobody can fill a history with them.
 func (a *Authenticator) OnFailed(tell func(from, why string, times int)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -183,7 +183,9 @@ func (a *Authenticator) byCertificate(r *http.Request, p peer) (Caller, bool) {
 	if !ok {
 		return Caller{}, false
 	}
-	c := Caller{Kind: Certificate, Name: holder.Name, ID: holder.Serial, Role: state.Role(holder.Role), From: p.caller.From}
+	c := Caller{
+		Kind: Certificate, Name: holder.Name, ID: holder.Serial, Role: state.Role(holder.Role), From: p.caller.From,
+	}
 	if c.From == "" {
 		c.From = r.RemoteAddr
 	}

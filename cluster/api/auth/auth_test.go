@@ -113,8 +113,10 @@ func TestWhatIsNoTokenLetsNobodyIn(t *testing.T) {
 	_, stranger, _ := NewToken()
 	other := d.good[:len(d.good)-1] + "x"
 	for name, header := range map[string]string{
-		"stranger": "Bearer " + stranger, "wrong secret": "Bearer " + other, "empty": "Bearer ", "basic": "Basic " + d.good,
-		"no secret": "Bearer np_" + d.goodID, "cut": "Bearer " + d.good[:len(d.good)-1], "longer": "Bearer " + d.good + "0",
+		"stranger": "Bearer " + stranger, "wrong secret": "Bearer " + other, "empty": "Bearer ",
+		"basic":     "Basic " + d.good,
+		"no secret": "Bearer np_" + d.goodID, "cut": "Bearer " + d.good[:len(d.good)-1],
+		"longer": "Bearer " + d.good + "0",
 	} {
 		d.now = d.now.Add(time.Hour) // long enough to try again
 		r := request("")
@@ -176,7 +178,8 @@ func TestManyAddressesFillNoHistory(t *testing.T) {
 	}
 	d.now = d.now.Add(reportAt)
 	guess("203.0.113.9:1")
-	if last := reports[len(reports)-1]; len(reports) != reportMost+1 || !strings.Contains(last, fmt.Sprint(1000-reportMost)) {
+	if last := reports[len(reports)-1]; len(reports) != reportMost+1 ||
+		!strings.Contains(last, fmt.Sprint(1000-reportMost)) {
 		t.Errorf("a minute later: %d reports, the last is %q", len(reports), last)
 	}
 	for i := range 100 {
@@ -297,13 +300,15 @@ func TestMembersVouch(t *testing.T) {
 	defer far.Close()
 	r := request("")
 	Vouch(r.Header, Caller{Kind: Unix, Name: "root", Role: state.Admin})
-	if c, err := d.Authenticate(r.WithContext(FromMember(t.Context(), named{near, "beta"}))); err != nil || c.Kind != Unix || c.Name != "root" {
+	if c, err := d.Authenticate(r.WithContext(FromMember(t.Context(), named{near, "beta"}))); err != nil ||
+		c.Kind != Unix || c.Name != "root" {
 		t.Errorf("from a member: %v, %v", c, err)
 	}
 	if c, err := d.Authenticate(r.WithContext(ConnContext(t.Context(), near))); err != nil || c.Kind != Nobody {
 		t.Errorf("from somebody: %v, %v", c, err)
 	}
-	if c, err := d.Authenticate(request("").WithContext(FromMember(t.Context(), named{near, "beta"}))); err != nil || c.String() != "member beta" {
+	if c, err := d.Authenticate(request("").WithContext(FromMember(t.Context(), named{near, "beta"}))); err != nil ||
+		c.String() != "member beta" {
 		t.Errorf("a member for itself: %v, %v", c, err)
 	}
 }

@@ -19,17 +19,18 @@ const (
 
 // Caller is who asks.
 type Caller struct {
-	Kind Kind       `json:"kind"`
-	Name string     `json:"name"`         // "alice", a token's name, a user
-	ID   string     `json:"id,omitempty"` // by which the record knows what let them in: a token's, a certificate's serial number
+	Kind Kind   `json:"kind"`
+	Name string `json:"name"` // "alice", a token's name, a user
+	// by which the record knows what let them in: a token's, a certificate's serial number
+	ID   string     `json:"id,omitempty"`
 	Role state.Role `json:"role,omitempty"`
 	From string     `json:"from,omitempty"` // address or socket
 	// Passed says that another member passed the request on.
 	Passed bool `json:"-"`
 }
 
-// Revocable reports whether it is up to the record to let the caller in: by a token or a certificate, their own or that of the member who
-// passed them on.
+// Revocable reports whether it is up to the record to let the caller in: by a token or a certificate, their own or that
+// of the member who passed them on.
 func (c Caller) Revocable() bool {
 	return c.Kind == ByToken || c.Kind == Certificate || c.Kind == Member || c.Passed
 }

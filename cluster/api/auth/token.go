@@ -25,7 +25,8 @@ func NewToken() (id, text string, hash []byte) {
 	return id, prefix + id + "_" + secret, hashOf(secret)
 }
 
-// TokenID returns the id of the token that a caller makes with a key: the same for the same, so that it isn't made twice.
+// TokenID returns the id of the token that a caller makes with a key: the same for the same, so that it isn't made
+// twice.
 func TokenID(caller Caller, key string) string {
 	sum := sha256.Sum256([]byte(caller.String() + "\x00" + key))
 	return hex.EncodeToString(sum[:idBytes])

@@ -111,7 +111,8 @@ func (c *Client) SubmitPlan(ctx context.Context, req wire.SubmitRequest) (string
 
 // DropPlan forgets a plan that waits; the reason is for the history.
 func (c *Client) DropPlan(ctx context.Context, id, reason string) error {
-	return c.call(ctx, http.MethodDelete, "/v1/plans/"+url.PathEscape(id)+"?reason="+url.QueryEscape(reason), nil, &struct{}{})
+	return c.call(ctx, http.MethodDelete, "/v1/plans/"+url.PathEscape(id)+"?reason="+url.QueryEscape(reason),
+		nil, &struct{}{})
 }
 
 // Bootstrap makes the first token.
@@ -130,7 +131,8 @@ func (c *Client) CreateToken(ctx context.Context, req wire.TokenRequest) (*wire.
 			return out, err
 		}
 		if err := c.RevokeToken(ctx, out.ID); err != nil {
-			return nil, fmt.Errorf("token %s was made and its secret was lost with an answer; revoke it: %w", out.ID, err)
+			return nil, fmt.Errorf("token %s was made and its secret was lost with an answer; revoke it: %w",
+				out.ID, err)
 		}
 	}
 	return nil, errors.New("the answers with the tokens' secrets are lost again and again")
@@ -156,7 +158,8 @@ func (c *Client) Settings(ctx context.Context) (*wire.Settings, error) {
 	return out, c.call(ctx, http.MethodGet, "/v1/settings", nil, out)
 }
 
-// SetSettings replaces the settings when AutoApply and a cap are named; else what isn't named stays. ReplaceSettings minds what others do.
+// SetSettings replaces the settings when AutoApply and a cap are named; else what isn't named stays. ReplaceSettings
+// minds what others do.
 func (c *Client) SetSettings(ctx context.Context, s wire.Settings) error {
 	return c.call(ctx, http.MethodPut, "/v1/settings", s, new(wire.Settings))
 }
@@ -167,8 +170,8 @@ func (c *Client) Members(ctx context.Context) (*wire.Members, error) {
 	return out, c.call(ctx, http.MethodGet, "/v1/members", nil, out)
 }
 
-// RemoveMember removes a member for good. A leader hands over before it is removed, so the next one is asked again. Where
-// an answer was lost on the way, whether a member that was there is there still counts.
+// RemoveMember removes a member for good. A leader hands over before it is removed, so the next one is asked again.
+// Where an answer was lost on the way, whether a member that was there is there still counts.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	tries := 0
 	before, err := c.Members(ctx)
@@ -264,7 +267,8 @@ func (c *Client) Console(ctx context.Context, address string, force bool, back i
 	return stream, err
 }
 
-// Display connects to an instance's VNC server, and says who else has it open through the same member, "" for nobody. The caller closes it.
+// Display connects to an instance's VNC server, and says who else has it open through the same member, "" for nobody.
+// The caller closes it.
 func (c *Client) Display(ctx context.Context, address string) (stream io.ReadWriteCloser, others string, err error) {
 	stream, header, err := c.stream(ctx, url.Values{"address": {address}, "kind": {"vnc"}})
 	return stream, header.Get(wire.ViewersHeader), err

@@ -56,11 +56,13 @@ func (c *Client) call(ctx context.Context, method, path string, in, out any) err
 	return c.callWith(ctx, method, path, in, nil, out)
 }
 
-// callWith is call with a header. A question whose answer breaks off is asked once more: a server that ends cuts what it passes on.
+// callWith is call with a header. A question whose answer breaks off is asked once more: a server that ends cuts what
+// it passes on.
 func (c *Client) callWith(ctx context.Context, method, path string, in any, header http.Header, out any) error {
 	err := c.ask(ctx, method, path, in, header, out)
 	var half *cutAnswer
-	if _, question := header["X-Idempotency-Key"]; errors.As(err, &half) && (question || method == http.MethodGet) && ctx.Err() == nil {
+	if _, question := header["X-Idempotency-Key"]; errors.As(err, &half) && (question || method == http.MethodGet) &&
+		ctx.Err() == nil {
 		err = c.ask(ctx, method, path, in, header, out)
 	}
 	return err
@@ -91,15 +93,15 @@ func (c *Client) ask(ctx context.Context, method, path string, in any, header ht
 	return nil
 }
 
-// look is call for a question that needs a body: it is asked again when the controller hung up before it answered, which
-// net/http does for requests with such a key; an empty one isn't sent.
+// look is call for a question that needs a body: it is asked again when the controller hung up before it answered,
+// which net/http does for requests with such a key; an empty one isn't sent.
 func (c *Client) look(ctx context.Context, path string, in, out any) error {
 	return c.callWith(ctx, http.MethodPost, path, in, http.Header{"X-Idempotency-Key": nil}, out)
 }
 
-// do returns a successful response; the caller closes its body. Of several addresses the one that answered last comes first,
-// one that the caller waited for in vain last;
-// the next one is tried when nothing was heard, or when the one asked knows no leader.
+// do returns a successful response; the caller closes its body. Of several addresses the one that answered last comes
+// first, one that the caller waited for in vain last; the next one is tried when nothing was heard, or when the one
+// asked knows no leader.
 func (c *Client) do(ctx context.Context, method, path string, in any, header http.Header) (*http.Response, error) {
 	var data []byte
 	if in != nil {
@@ -127,7 +129,9 @@ func (c *Client) do(ctx context.Context, method, path string, in any, header htt
 }
 
 // send sends a request to one address and returns whatever it answers.
-func (c *Client) send(ctx context.Context, base, method, path string, data []byte, header http.Header) (*http.Response, error) {
+func (c *Client) send(
+	ctx context.Context, base, method, path string, data []byte, header http.Header,
+) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, base+path, bytes.NewReader(data))
 	if err != nil {
 		return nil, err

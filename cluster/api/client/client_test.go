@@ -26,7 +26,8 @@ func TestMessages(t *testing.T) {
 		want []heard
 		end  error
 	}{
-		"two":        {"event: history\nid: 7\ndata: {}\n\nevent: x\ndata: 1\n\n", []heard{{"history", "7", "{}"}, {"x", "", "1"}}, io.EOF},
+		"two": {"event: history\nid: 7\ndata: {}\n\nevent: x\ndata: 1\n\n",
+			[]heard{{"history", "7", "{}"}, {"x", "", "1"}}, io.EOF},
 		"comments":   {": \n\n: still here\n\ndata: 1\n\n", []heard{{"", "", "1"}}, io.EOF},
 		"CRLF":       {"id: 1\r\ndata: 2\r\n\r\n", []heard{{"", "1", "2"}}, io.EOF},
 		"no space":   {"id:1\ndata:2\n\n", []heard{{"", "1", "2"}}, io.EOF},
@@ -86,11 +87,15 @@ func TestRemoteRefusesWhatIsNotSafe(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	c, err := Remote{Addresses: []string{"n1:7461", "https://n2:7461/", "data/sock", "http://localhost:1", "http://[::1]:2"}}.Open()
+	c, err := Remote{
+		Addresses: []string{"n1:7461", "https://n2:7461/", "data/sock", "http://localhost:1", "http://[::1]:2"},
+	}.Open()
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"https://n1:7461", "https://n2:7461", "http://socket-2.invalid", "http://localhost:1", "http://[::1]:2"}
+	want := []string{
+		"https://n1:7461", "https://n2:7461", "http://socket-2.invalid", "http://localhost:1", "http://[::1]:2",
+	}
 	if diff := cmp.Diff(want, c.bases.inTurn()); diff != "" {
 		t.Error(diff)
 	}
@@ -118,7 +123,9 @@ func TestWhatAnotherMemberMayAnswer(t *testing.T) {
 func TestAHungMemberIsAskedLast(t *testing.T) {
 	hung := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer hung.Close()
-	well := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") }))
+	well := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "{}")
+	}))
 	defer well.Close()
 	c, err := Remote{Addresses: []string{hung.URL, well.URL}}.Open()
 	if err != nil {
@@ -149,7 +156,8 @@ func TestASilentStreamIsGivenUp(t *testing.T) {
 		heard := 0
 		err := messages(impatient{body}, func(message) error { heard++; return nil })
 		if want := 3*streamIdle*3/4 + streamIdle; heard != 3 || !elsewhere(err) || time.Since(begun) != want {
-			t.Errorf("heard %d, gave up after %v with %v; want 3, %v and to ask another member", heard, time.Since(begun), err, want)
+			t.Errorf("heard %d, gave up after %v with %v; want 3, %v and to ask another member",
+				heard, time.Since(begun), err, want)
 		}
 	})
 }

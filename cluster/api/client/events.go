@@ -86,7 +86,9 @@ const (
 // asked about the request, and no end of an operation is told twice.
 func (c *Client) Apply(ctx context.Context, req wire.ApplyRequest, each func(wire.Event) error) error {
 	f := &following{c: c, each: each, request: req.Request, told: map[string]bool{}}
-	header := http.Header{"Accept": {"text/event-stream"}, "X-Request-Id": {req.Request}, "Idempotency-Key": {req.Request}}
+	header := http.Header{
+		"Accept": {"text/event-stream"}, "X-Request-Id": {req.Request}, "Idempotency-Key": {req.Request},
+	}
 	if req.Request == "" {
 		header = http.Header{"Accept": {"text/event-stream"}}
 	}
@@ -129,7 +131,8 @@ func (f *following) through(ctx context.Context, resp *http.Response) error {
 		}
 		for resp = nil; resp == nil; {
 			if tries++; tries > resumeTries {
-				return fmt.Errorf("the connection was lost (%w) and can't be made again; the work goes on, request %s", err, f.request)
+				return fmt.Errorf("the connection was lost (%w) and can't be made again; the work goes on, request %s",
+					err, f.request)
 			}
 			if err := pause(ctx, resumePause); err != nil {
 				return err
@@ -144,7 +147,8 @@ func (f *following) through(ctx context.Context, resp *http.Response) error {
 }
 
 func (f *following) again(ctx context.Context) (*http.Response, error) {
-	return f.c.do(ctx, http.MethodGet, "/v1/requests/"+url.PathEscape(f.request)+"/events", nil, http.Header{"Accept": {"text/event-stream"}})
+	return f.c.do(ctx, http.MethodGet, "/v1/requests/"+url.PathEscape(f.request)+"/events", nil,
+		http.Header{"Accept": {"text/event-stream"}})
 }
 
 // errTold ends a stream because everything was told.
@@ -182,9 +186,11 @@ func (f *following) read(resp *http.Response) error {
 }
 
 // Events calls each with every event of the history after the given one, in order and once, over as many connections as
-// it takes, until ctx ends; with progress also with how far operations are. An *wire.Error with the code compacted says that events
-// are missing.
-func (c *Client) Events(ctx context.Context, after uint64, progress bool, event func(wire.HistoryEvent) error, step func(wire.Event) error) error {
+// it takes, until ctx ends; with progress also with how far operations are. An *wire.Error with the code compacted says
+// that events are missing.
+func (c *Client) Events(
+	ctx context.Context, after uint64, progress bool, event func(wire.HistoryEvent) error, step func(wire.Event) error,
+) error {
 	lost := 0
 	for {
 		err := c.eventsOnce(ctx, &after, progress, func(e wire.HistoryEvent) error { lost = 0; return event(e) }, step)
@@ -211,12 +217,15 @@ type stopped struct{ err error }
 
 func (s *stopped) Error() string { return s.err.Error() }
 
-func (c *Client) eventsOnce(ctx context.Context, after *uint64, progress bool, event func(wire.HistoryEvent) error, step func(wire.Event) error) error {
+func (c *Client) eventsOnce(
+	ctx context.Context, after *uint64, progress bool, event func(wire.HistoryEvent) error, step func(wire.Event) error,
+) error {
 	path := "/v1/events"
 	if progress {
 		path += "?progress=true"
 	}
-	resp, err := c.do(ctx, http.MethodGet, path, nil, http.Header{"Accept": {"text/event-stream"}, "Last-Event-Id": {strconv.FormatUint(*after, 10)}})
+	resp, err := c.do(ctx, http.MethodGet, path, nil,
+		http.Header{"Accept": {"text/event-stream"}, "Last-Event-Id": {strconv.FormatUint(*after, 10)}})
 	if err != nil {
 		return err
 	}

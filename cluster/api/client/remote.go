@@ -43,7 +43,8 @@ func (r Remote) Open() (*Client, error) {
 	sockets := map[string]string{}
 	for i, address := range r.Addresses {
 		switch {
-		case strings.HasPrefix(address, "unix:") || strings.ContainsAny(address, `/\`) && !strings.Contains(address, "://"):
+		case strings.HasPrefix(address, "unix:") ||
+			strings.ContainsAny(address, `/\`) && !strings.Contains(address, "://"):
 			host := fmt.Sprintf("socket-%d%s", i, socketHost)
 			sockets[host+":80"] = strings.TrimPrefix(strings.TrimPrefix(address, "unix:"), "//")
 			bases = append(bases, "http://"+host)
@@ -156,8 +157,8 @@ func (b *bases) answered(base string) {
 	}
 }
 
-// silent puts an address last that didn't answer for as long as the caller waited: what hangs takes connections and requests
-// as if nothing were.
+// silent puts an address last that didn't answer for as long as the caller waited: what hangs takes connections and
+// requests as if nothing were.
 func (b *bases) silent(base string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -33,15 +33,17 @@ type Event struct {
 	Plan          *Plan       `json:"plan,omitempty"`
 	Operation     *Operation  `json:"operation,omitempty"`
 	Step          string      `json:"step,omitempty"`
-	Done          int64       `json:"done,omitempty"`       // bytes
-	Total         int64       `json:"total,omitempty"`      // bytes
-	Remaining     int64       `json:"remaining,omitempty"`  // bytes to go; done and remaining may be more than total: guests write while they are migrated
-	Rate          int64       `json:"rate,omitempty"`       // bytes/s
-	DirtyRate     int64       `json:"dirty_rate,omitempty"` // bytes/s that a guest writes to its memory while it is migrated
-	Message       string      `json:"message,omitempty"`
-	Result        *Result     `json:"result,omitempty"`
-	Error         *Error      `json:"error,omitempty"`
-	Status        *Status     `json:"status,omitempty"`
+	Done          int64       `json:"done,omitempty"`  // bytes
+	Total         int64       `json:"total,omitempty"` // bytes
+	// bytes to go; done and remaining may be more than total: guests write while they are migrated
+	Remaining int64 `json:"remaining,omitempty"`
+	Rate      int64 `json:"rate,omitempty"` // bytes/s
+	// bytes/s that a guest writes to its memory while it is migrated
+	DirtyRate int64   `json:"dirty_rate,omitempty"`
+	Message   string  `json:"message,omitempty"`
+	Result    *Result `json:"result,omitempty"`
+	Error     *Error  `json:"error,omitempty"`
+	Status    *Status `json:"status,omitempty"`
 
 	Outputs map[string]json.RawMessage `json:"outputs,omitempty"`
 }

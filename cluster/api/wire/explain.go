@@ -5,16 +5,17 @@ const ExplainFormat = "1.0"
 
 // Explanation says why an instance is where it is and where it could go.
 type Explanation struct {
-	FormatVersion string     `json:"format_version"`
-	Address       string     `json:"address"`
-	Host          string     `json:"host,omitempty"`      // where it is now; empty: nowhere
-	HostName      string     `json:"host_name,omitempty"` // as people call it
-	Since         string     `json:"since,omitempty"`     // what put it there
-	Locked        string     `json:"locked,omitempty"`    // why changes of it are refused; absent: they aren't
-	Change        *Change    `json:"change,omitempty"`    // what the plan does to it
-	Unplaced      *Unplaced  `json:"unplaced,omitempty"`
-	Placement     *Placement `json:"placement,omitempty"` // of an instance that stays: where it would go if it were placed now
-	Messages      []Message  `json:"messages,omitempty"`  // errors and warnings about it
+	FormatVersion string    `json:"format_version"`
+	Address       string    `json:"address"`
+	Host          string    `json:"host,omitempty"`      // where it is now; empty: nowhere
+	HostName      string    `json:"host_name,omitempty"` // as people call it
+	Since         string    `json:"since,omitempty"`     // what put it there
+	Locked        string    `json:"locked,omitempty"`    // why changes of it are refused; absent: they aren't
+	Change        *Change   `json:"change,omitempty"`    // what the plan does to it
+	Unplaced      *Unplaced `json:"unplaced,omitempty"`
+	// of an instance that stays: where it would go if it were placed now
+	Placement *Placement `json:"placement,omitempty"`
+	Messages  []Message  `json:"messages,omitempty"` // errors and warnings about it
 	// Names gives hosts the names people use, by address.
 	Names map[string]string `json:"names"`
 }

@@ -27,7 +27,8 @@ type Status struct {
 	Volumes []Volume `json:"volumes,omitempty"`
 	// Folder is the one that is watched; absent: none is.
 	Folder *Folder `json:"folder,omitempty"`
-	// Unheeded are settings in the configuration of the server that answers which aren't in force, because the record has others.
+	// Unheeded are settings in the configuration of the server that answers which aren't in force, because the record
+	// has others.
 	Unheeded []Unheeded `json:"unheeded_settings,omitempty"`
 	// Keeping is what the controller found that keeps the fleet; absent: none does.
 	Keeping *Keeping `json:"keeping,omitempty"`
@@ -37,12 +38,13 @@ type Status struct {
 
 // Folder is how a watched folder stands.
 type Folder struct {
-	Path    string    `json:"path"`
-	Problem string    `json:"problem,omitempty"` // that keeps what it says from coming into force: the last good spec stays
-	Detail  []string  `json:"detail,omitempty"`  // of the problem, and further ones: a line each
-	Since   time.Time `json:"since,omitzero"`    // when the problem began
-	Good    time.Time `json:"good,omitzero"`     // when the folder was without mistakes last
-	Refused int       `json:"refused"`           // how often it was refused
+	Path string `json:"path"`
+	// that keeps what it says from coming into force: the last good spec stays
+	Problem string    `json:"problem,omitempty"`
+	Detail  []string  `json:"detail,omitempty"` // of the problem, and further ones: a line each
+	Since   time.Time `json:"since,omitzero"`   // when the problem began
+	Good    time.Time `json:"good,omitzero"`    // when the folder was without mistakes last
+	Refused int       `json:"refused"`          // how often it was refused
 }
 
 // Unheeded is a setting that a server's configuration has otherwise than the record.
@@ -54,21 +56,22 @@ type Unheeded struct {
 
 // Host is one host with what is used of it.
 type Host struct {
-	Address   string    `json:"address"`
-	Name      string    `json:"name"`
-	Zone      string    `json:"zone,omitempty"`
-	Mode      string    `json:"mode"`   // in force
-	Wanted    string    `json:"wanted"` // mode in the spec, which may not be applied yet
-	State     string    `json:"state"`  // up, unreachable, unclaimed, foreign, unknown
-	Error     string    `json:"error,omitempty"`
-	LastSeen  time.Time `json:"last_seen,omitzero"`
-	Unread    bool      `json:"unread,omitempty"` // nobody has read what it holds since the record was restored or rebuilt
-	Instances int       `json:"instances"`
-	VCPUs     Use       `json:"vcpus"`
-	Memory    Use       `json:"memory_mib"`
-	Disk      Use       `json:"disk_mib"`
-	Pools     []Pool    `json:"pools,omitempty"`
-	URI       string    `json:"uri"`
+	Address  string    `json:"address"`
+	Name     string    `json:"name"`
+	Zone     string    `json:"zone,omitempty"`
+	Mode     string    `json:"mode"`   // in force
+	Wanted   string    `json:"wanted"` // mode in the spec, which may not be applied yet
+	State    string    `json:"state"`  // up, unreachable, unclaimed, foreign, unknown
+	Error    string    `json:"error,omitempty"`
+	LastSeen time.Time `json:"last_seen,omitzero"`
+	// nobody has read what it holds since the record was restored or rebuilt
+	Unread    bool   `json:"unread,omitempty"`
+	Instances int    `json:"instances"`
+	VCPUs     Use    `json:"vcpus"`
+	Memory    Use    `json:"memory_mib"`
+	Disk      Use    `json:"disk_mib"`
+	Pools     []Pool `json:"pools,omitempty"`
+	URI       string `json:"uri"`
 
 	// OtherGuests are, of a host that is to be emptied, the domains there that aren't this fleet's: nothing moves them.
 	OtherGuests []string `json:"other_guests,omitempty"`
@@ -88,20 +91,22 @@ type Pool struct {
 
 // Use is how much of something is taken. More than there is may be promised: Limit is Total times Ratio.
 type Use struct {
-	Used    int64   `json:"used"`    // by instances of this fleet
-	Foreign int64   `json:"foreign"` // by domains that are not novaplan's; of disk, by all that isn't a disk of an instance
-	Total   int64   `json:"total"`   // without what is reserved for the host itself
+	Used int64 `json:"used"` // by instances of this fleet
+	// by domains that are not novaplan's; of disk, by all that isn't a disk of an instance
+	Foreign int64   `json:"foreign"`
+	Total   int64   `json:"total"` // without what is reserved for the host itself
 	Limit   int64   `json:"limit"`
 	Ratio   float64 `json:"ratio"`
 }
 
 // Instance is one instance.
 type Instance struct {
-	Address   string   `json:"address"`
-	Name      string   `json:"name"`
-	Host      string   `json:"host,omitempty"`
-	HostName  string   `json:"host_name,omitempty"`
-	State     string   `json:"state"`            // what it does: running, stopped, paused, suspended, creating, migrating, missing, unknown, ...
+	Address  string `json:"address"`
+	Name     string `json:"name"`
+	Host     string `json:"host,omitempty"`
+	HostName string `json:"host_name,omitempty"`
+	// what it does: running, stopped, paused, suspended, creating, migrating, missing, unknown, ...
+	State     string   `json:"state"`
 	Wanted    string   `json:"wanted"`           // what the spec in force says; absent when it is to go
 	Locked    string   `json:"locked,omitempty"` // why changes of it are refused; absent: they aren't
 	Addresses []string `json:"addresses"`
@@ -114,8 +119,8 @@ type Instance struct {
 	NICs      []NIC    `json:"nics"`
 	Note      string   `json:"note,omitempty"` // why it is frozen, ...
 
-	// GuestAddresses are those that its guest has, as far as that is known; loopback and link-local ones only when there is nothing else.
-	// Addresses are those that it was assigned.
+	// GuestAddresses are those that its guest has, as far as that is known; loopback and link-local ones only when
+	// there is nothing else. Addresses are those that it was assigned.
 	GuestAddresses []GuestAddress `json:"guest_addresses,omitempty"`
 }
 
@@ -142,10 +147,11 @@ type DiskSnapshot struct {
 	Path     string    `json:"path"`
 	DiskMiB  int64     `json:"disk_mib"` // the smallest root disk for it
 	At       time.Time `json:"at"`
-	How      string    `json:"how"`               // "guest off", "file systems frozen", or "guest running, as after a power cut"
-	Kept     bool      `json:"kept,omitempty"`    // by its block in the spec
-	Backup   bool      `json:"backup,omitempty"`  // made for the backup block of its instance
-	Rotated  bool      `json:"rotated,omitempty"` // of a backup: newer ones take its place
+	// "guest off", "file systems frozen", or "guest running, as after a power cut"
+	How     string `json:"how"`
+	Kept    bool   `json:"kept,omitempty"`    // by its block in the spec
+	Backup  bool   `json:"backup,omitempty"`  // made for the backup block of its instance
+	Rotated bool   `json:"rotated,omitempty"` // of a backup: newer ones take its place
 }
 
 // Volume is a disk that outlives the instances that it is attached to.
@@ -160,7 +166,8 @@ type Volume struct {
 	SizeMiB  int64  `json:"size_mib"`
 }
 
-// Trash is disks of an instance that was terminated or got others, a discarded snapshot, or a volume that left the spec.
+// Trash is disks of an instance that was terminated or got others, a discarded snapshot, or a volume that left the
+// spec.
 type Trash struct {
 	Instance string    `json:"instance"`
 	Host     string    `json:"host"`

@@ -21,10 +21,12 @@ func activity(s *wire.Status) string {
 	if slices.Contains([]byte("aeiou"), (a.Command + "x")[0]) {
 		article = "An"
 	}
-	return fmt.Sprintf("%s %s is running (pid %d, since %s): %s.\n", article, a.Command, a.PID, a.Since.Local().Format("15:04:05"), flight)
+	return fmt.Sprintf("%s %s is running (pid %d, since %s): %s.\n",
+		article, a.Command, a.PID, a.Since.Local().Format("15:04:05"), flight)
 }
 
 // passing are states that an instance leaves by itself.
 var passing = []string{
-	"building", "creating", "terminating", "migrating", "starting", "stopping", "pausing", "resuming", "suspending", "restoring",
+	"building", "creating", "terminating", "migrating", "starting", "stopping", "pausing", "resuming",
+	"suspending", "restoring",
 }

@@ -139,7 +139,8 @@ func names(text, address string) bool {
 		if !ok {
 			return false
 		}
-		if next, _ := utf8.DecodeRuneInString(rest); rest == "" || next != '[' && next != '-' && next != '_' && !unicode.IsLetter(next) && !unicode.IsDigit(next) {
+		if next, _ := utf8.DecodeRuneInString(rest); rest == "" ||
+			next != '[' && next != '-' && next != '_' && !unicode.IsLetter(next) && !unicode.IsDigit(next) {
 			return true
 		}
 		text = rest

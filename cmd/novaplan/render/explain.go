@@ -147,7 +147,8 @@ func (t *explainText) ranked(p *wire.Placement) {
 	if rest := len(p.Ranked) - len(ranked); rest > 0 {
 		t.line("... %d more (-o wide)", rest)
 	}
-	t.line("Each weigher gives normalized x multiplier; the raw value (MiB for ram and disk) is in brackets. Ties go to the host first in the spec.")
+	t.line("Each weigher gives normalized x multiplier; the raw value (MiB for ram and disk) is in brackets. " +
+		"Ties go to the host first in the spec.")
 }
 
 // raw writes what a weigher read off a host: MiB or cores as they are, without an exponent.

@@ -10,11 +10,15 @@ import (
 func TestExplainIsReadable(t *testing.T) {
 	e := &wire.Explanation{
 		Address: "instance.web", Names: map[string]string{"host.a": "a"},
-		Change: &wire.Change{Action: "create", To: "host.a", Reason: wire.Reason{Code: "new", Message: "new in the spec (web.np.hcl:3)"}},
-		Placement: &wire.Placement{Candidates: 1, Ranked: []wire.RankedHost{{Host: "host.a", Weight: 1, Parts: []wire.WeightPart{
-			{Weigher: "disk", Raw: 1 << 20, Normalized: 1, Multiplier: 1},
-			{Weigher: "metrics", Raw: 0.25, Normalized: 1, Multiplier: -1.5},
-		}}}},
+		Change: &wire.Change{
+			Action: "create", To: "host.a", Reason: wire.Reason{Code: "new", Message: "new in the spec (web.np.hcl:3)"},
+		},
+		Placement: &wire.Placement{
+			Candidates: 1, Ranked: []wire.RankedHost{{Host: "host.a", Weight: 1, Parts: []wire.WeightPart{
+				{Weigher: "disk", Raw: 1 << 20, Normalized: 1, Multiplier: 1},
+				{Weigher: "metrics", Raw: 0.25, Normalized: 1, Multiplier: -1.5},
+			}}},
+		},
 	}
 	var b strings.Builder
 	if err := Explain(&b, e, Options{}); err != nil {

@@ -57,7 +57,8 @@ func groups(changes []wire.Change, wide bool) []*group {
 }
 
 func isMove(c *wire.Change) bool {
-	return c.Action == "live-migrate" || c.Action == "cold-migrate" || c.Action == "evacuate" || c.Action == "rebuild-elsewhere"
+	return c.Action == "live-migrate" || c.Action == "cold-migrate" || c.Action == "evacuate" ||
+		c.Action == "rebuild-elsewhere"
 }
 
 func flavorOf(c *wire.Change) string {

@@ -125,7 +125,8 @@ func (f *fleet) spread(hosts, counts []int) string {
 	for _, h := range hosts {
 		n := counts[h]
 		least, most = min(least, n), max(most, n)
-		if last := len(runs) - 1; last >= 0 && runs[last].each == n && follows(f.hosts[runs[last].last].Name, f.hosts[h].Name) {
+		if last := len(runs) - 1; last >= 0 && runs[last].each == n &&
+			follows(f.hosts[runs[last].last].Name, f.hosts[h].Name) {
 			runs[last].last = h
 			runs[last].hosts++
 			continue

@@ -33,7 +33,10 @@ func web(n int) string { return fmt.Sprintf("instance.web[%d]", n) }
 func newFleetPlan() *wire.Plan {
 	p := &wire.Plan{Hosts: twelve(), Summary: wire.Summary{Create: 40, Hosts: 12, Instances: 40}}
 	for _, h := range p.Hosts {
-		p.Changes = append(p.Changes, wire.Change{Address: h.Address, Name: h.Name, Action: "claim", Reason: wire.Reason{Code: "unclaimed-host", Message: "nobody has claimed the host"}})
+		p.Changes = append(p.Changes, wire.Change{
+			Address: h.Address, Name: h.Name, Action: "claim",
+			Reason: wire.Reason{Code: "unclaimed-host", Message: "nobody has claimed the host"},
+		})
 	}
 	p.Changes = append(p.Changes, uploaded("image.debian", "422 MiB to 11 hosts on first use", "about 3 min"))
 	added := wire.Reason{Code: "new", Message: "in the spec, on no host"}
@@ -45,21 +48,26 @@ func newFleetPlan() *wire.Plan {
 	}
 	for i, key := range []string{"primary", "standby"} {
 		p.Changes = append(p.Changes, wire.Change{
-			Address: fmt.Sprintf("instance.db[%q]", key), Action: "create", To: p.Hosts[1+i*6].Address, Reason: added, Details: []string{"flavor db"},
+			Address: fmt.Sprintf("instance.db[%q]", key), Action: "create", To: p.Hosts[1+i*6].Address, Reason: added,
+			Details: []string{"flavor db"},
 		})
 	}
 	return p
 }
 
 func uploaded(image string, details ...string) wire.Change {
-	return wire.Change{Address: image, Action: "upload", Details: details, Reason: wire.Reason{Code: "first-use", Message: "instances come to where the image isn't yet"}}
+	return wire.Change{
+		Address: image, Action: "upload", Details: details,
+		Reason: wire.Reason{Code: "first-use", Message: "instances come to where the image isn't yet"},
+	}
 }
 
 func drainPlan() *wire.Plan {
 	p := &wire.Plan{Hosts: twelve(), Summary: wire.Summary{Live: 5, Cold: 1, Hosts: 12, Instances: 40, Seconds: 240}}
 	drains := wire.Reason{Code: "host-drain", Message: "host b3 is draining"}
 	p.Changes = append(p.Changes, wire.Change{
-		Address: host("b3"), Name: "b3", Action: "update", Reason: wire.Reason{Code: "state-changed", Message: "mode drain (prod.auto.npvars:1)"},
+		Address: host("b3"), Name: "b3", Action: "update",
+		Reason:     wire.Reason{Code: "state-changed", Message: "mode drain (prod.auto.npvars:1)"},
 		Attributes: []wire.Attribute{{Name: "mode", Old: "active", New: "drain"}},
 	})
 	p.Changes = append(p.Changes, wire.Change{
@@ -79,22 +87,38 @@ func restartPlan() *wire.Plan {
 	p := &wire.Plan{Hosts: twelve(), Summary: wire.Summary{Restart: 38, Interrupt: 38, Hosts: 12, Instances: 40}}
 	for n := range 38 {
 		p.Changes = append(p.Changes, wire.Change{
-			Address: web(n), Action: "restart", Interrupts: true, Reason: wire.Reason{Code: "flavor-changed", Message: "no hot-plug room"},
-			Attributes: []wire.Attribute{{Name: "flavor", Old: "m1.small", New: "m1.medium"}, {Name: "ram", Old: "2", New: "4 GiB"}},
+			Address: web(n), Action: "restart", Interrupts: true,
+			Reason: wire.Reason{Code: "flavor-changed", Message: "no hot-plug room"},
+			Attributes: []wire.Attribute{
+				{Name: "flavor", Old: "m1.small", New: "m1.medium"}, {Name: "ram", Old: "2", New: "4 GiB"},
+			},
 		})
 	}
 	return p
 }
 
 func refusedPlan() *wire.Plan {
-	db := wire.Unplaced{Address: `instance.db["standby"]`, Reason: wire.Reason{Code: "no-valid-host", Message: "no host can take it"}, Placement: &wire.Placement{
-		Candidates: 11,
-		Rejections: []wire.Rejection{{Filter: "availability_zone", Hosts: 9}, {Filter: "ram", Hosts: 1}, {Filter: "server_group_anti_affinity", Hosts: 1}},
-		Nearest:    &wire.Nearest{Host: host("b1"), Filter: "ram", Message: "ram: wants 16384 MiB, 12288 of 92160 left at ratio 1.5"},
-	}}
-	pinned := wire.Unplaced{Address: "instance.gpu", Reason: wire.Reason{Code: "no-valid-host", Message: `pinned to host.kvm["b3"] (gpu.np.hcl:7)`}}
+	db := wire.Unplaced{
+		Address: `instance.db["standby"]`, Reason: wire.Reason{Code: "no-valid-host", Message: "no host can take it"},
+		Placement: &wire.Placement{
+			Candidates: 11,
+			Rejections: []wire.Rejection{
+				{Filter: "availability_zone", Hosts: 9}, {Filter: "ram", Hosts: 1},
+				{Filter: "server_group_anti_affinity", Hosts: 1},
+			},
+			Nearest: &wire.Nearest{
+				Host: host("b1"), Filter: "ram", Message: "ram: wants 16384 MiB, 12288 of 92160 left at ratio 1.5",
+			},
+		},
+	}
+	pinned := wire.Unplaced{
+		Address: "instance.gpu", Reason: wire.Reason{
+			Code: "no-valid-host", Message: `pinned to host.kvm["b3"] (gpu.np.hcl:7)`,
+		},
+	}
 	return &wire.Plan{
-		Hosts: twelve(), Unplaced: []wire.Unplaced{db, pinned}, Summary: wire.Summary{Hosts: 12, Instances: 40, Unplaced: 2},
+		Hosts: twelve(), Unplaced: []wire.Unplaced{db, pinned},
+		Summary: wire.Summary{Hosts: 12, Instances: 40, Unplaced: 2},
 	}
 }
 
@@ -102,7 +126,8 @@ func renamePlan() *wire.Plan {
 	p := &wire.Plan{Hosts: twelve(), Summary: wire.Summary{Change: 5, Instances: 5}}
 	rename := func(from, to string) {
 		p.Changes = append(p.Changes, wire.Change{
-			Address: to, Action: "rename", From: host("a1"), Reason: wire.Reason{Code: "moved", Message: from + " is now " + to},
+			Address: to, Action: "rename", From: host("a1"),
+			Reason:     wire.Reason{Code: "moved", Message: from + " is now " + to},
 			Attributes: []wire.Attribute{{Name: "address", Old: from, New: to}},
 		})
 	}
@@ -117,13 +142,21 @@ func renamePlan() *wire.Plan {
 func partialPlan() *wire.Plan {
 	return &wire.Plan{
 		Hosts: twelve(), Summary: wire.Summary{Live: 1},
-		Warnings: []wire.Message{{Code: "drain-partial", Address: host("b3"), Summary: "b3 can't be emptied: 1 of 2 guests fit elsewhere, 1 doesn't",
-			Detail: []string{web(1) + "  no host can take it"}}},
+		Warnings: []wire.Message{
+			{Code: "drain-partial", Address: host("b3"),
+				Summary: "b3 can't be emptied: 1 of 2 guests fit elsewhere, 1 doesn't",
+				Detail:  []string{web(1) + "  no host can take it"}},
+		},
 		Unplaced: []wire.Unplaced{
 			{Address: web(1), Reason: wire.Reason{Message: "no host can take it"}},
-			{Address: "instance.web", Placement: &wire.Placement{Candidates: 12, Rejections: []wire.Rejection{{Filter: "ram", Hosts: 12}}}},
+			{Address: "instance.web", Placement: &wire.Placement{
+				Candidates: 12, Rejections: []wire.Rejection{{Filter: "ram", Hosts: 12}},
+			}},
 		},
-		Changes: []wire.Change{{Address: web(2), Action: "live-migrate", From: host("b3"), To: host("b1"), Reason: wire.Reason{Message: "host b3 is draining"}}},
+		Changes: []wire.Change{
+			{Address: web(2), Action: "live-migrate", From: host("b3"), To: host("b1"),
+				Reason: wire.Reason{Message: "host b3 is draining"}},
+		},
 	}
 }
 
@@ -141,10 +174,13 @@ func TestPlanText(t *testing.T) {
 
 Plan: 40 instances to create; 0 to migrate, 0 to interrupt, 0 to terminate.
 `},
-		"images, one by one, also when concise": {&wire.Plan{Hosts: twelve(), Summary: wire.Summary{Create: 1}, Changes: []wire.Change{
-			uploaded(`image.os["a"]`, "422 MiB to 11 hosts on first use", "about 3 min"), uploaded(`image.os["b"]`, "to the shared pool on first use"),
-			{Address: "instance.w", Action: "create", To: host("a1"), Reason: wire.Reason{Code: "new"}},
-		}}, render.Options{Concise: true}, `
+		"images, one by one, also when concise": {&wire.Plan{
+			Hosts: twelve(), Summary: wire.Summary{Create: 1}, Changes: []wire.Change{
+				uploaded(`image.os["a"]`, "422 MiB to 11 hosts on first use", "about 3 min"),
+				uploaded(`image.os["b"]`, "to the shared pool on first use"),
+				{Address: "instance.w", Action: "create", To: host("a1"), Reason: wire.Reason{Code: "new"}},
+			},
+		}, render.Options{Concise: true}, `
 +   image.os["a"]  422 MiB to 11 hosts on first use, about 3 min
 +   image.os["b"]  to the shared pool on first use
 +   instance.w     on a1
@@ -190,9 +226,12 @@ Error: 2 instances fit on no host
 Nothing can be done until this is put right.
 `},
 		"the same of many": {&wire.Plan{Errors: []wire.Message{
-			{Code: "no-address", Address: "instance.web[2]", Summary: "instance.web[2] gets no address on lan", Detail: []string{"Make it larger."}},
-			{Code: "no-address", Address: "instance.web[3]", Summary: "instance.web[3] gets no address on lan", Detail: []string{"Make it larger."}},
-			{Code: "no-address", Address: "instance.db", Summary: "instance.db gets no address on lan", Detail: []string{"Make it larger."}},
+			{Code: "no-address", Address: "instance.web[2]", Summary: "instance.web[2] gets no address on lan",
+				Detail: []string{"Make it larger."}},
+			{Code: "no-address", Address: "instance.web[3]", Summary: "instance.web[3] gets no address on lan",
+				Detail: []string{"Make it larger."}},
+			{Code: "no-address", Address: "instance.db", Summary: "instance.db gets no address on lan",
+				Detail: []string{"Make it larger."}},
 		}}, render.Options{}, `
 Error: instance.web[*] (2 of them) gets no address on lan
   Make it larger.
@@ -204,9 +243,15 @@ Nothing can be done until this is put right.
 		"the same of many hosts": {&wire.Plan{
 			Hosts: twelve(),
 			Errors: []wire.Message{
-				{Code: "host-foreign", Address: `host.kvm["a1"]`, Summary: "a1 is claimed by cluster x, not by this one", Source: wire.Source{File: "a.np.hcl", Line: 1}},
-				{Code: "host-foreign", Address: `host.kvm["a2"]`, Summary: "a2 is claimed by cluster x, not by this one", Source: wire.Source{File: "a.np.hcl", Line: 1}},
-				{Code: "host-foreign", Address: `host.kvm["a3"]`, Summary: "a3 is claimed by cluster y, not by this one", Source: wire.Source{File: "a.np.hcl", Line: 1}},
+				{Code: "host-foreign", Address: `host.kvm["a1"]`,
+					Summary: "a1 is claimed by cluster x, not by this one",
+					Source:  wire.Source{File: "a.np.hcl", Line: 1}},
+				{Code: "host-foreign", Address: `host.kvm["a2"]`,
+					Summary: "a2 is claimed by cluster x, not by this one",
+					Source:  wire.Source{File: "a.np.hcl", Line: 1}},
+				{Code: "host-foreign", Address: `host.kvm["a3"]`,
+					Summary: "a3 is claimed by cluster y, not by this one",
+					Source:  wire.Source{File: "a.np.hcl", Line: 1}},
 			},
 		}, render.Options{}, `
 Error: each of host.kvm[*] (a1, a2) is claimed by cluster x, not by this one (a.np.hcl:1)
@@ -214,15 +259,20 @@ Error: a3 is claimed by cluster y, not by this one (a.np.hcl:1)
 
 Nothing can be done until this is put right.
 `},
-		"nothing to do": {&wire.Plan{Hosts: twelve(), Summary: wire.Summary{Hosts: 12, Instances: 40}}, render.Options{}, `
+		"nothing to do": {&wire.Plan{Hosts: twelve(), Summary: wire.Summary{Hosts: 12, Instances: 40}},
+			render.Options{}, `
 No changes. The fleet matches the spec (12 hosts, 40 instances, seen 1 s ago).
 `},
-		"nothing to do of what was chosen": {&wire.Plan{Hosts: twelve(), Summary: wire.Summary{Hosts: 12, Instances: 40}}, render.Options{Chosen: true}, `
+		"nothing to do of what was chosen": {&wire.Plan{Hosts: twelve(),
+			Summary: wire.Summary{Hosts: 12, Instances: 40}}, render.Options{Chosen: true}, `
 No changes to what was chosen with -target or -exclude (seen 1 s ago). The rest wasn't looked at.
 `},
 		"nothing to do with a host unseen": {&wire.Plan{
 			Hosts: twelve(), Summary: wire.Summary{Hosts: 12, Instances: 40, Unseen: 1},
-			Warnings: []wire.Message{{Code: "host-unreachable", Summary: "a4 doesn't answer (ssh: timed out; last seen 14:02)", Detail: []string{"Its 4 guests are left alone and may still run."}}},
+			Warnings: []wire.Message{
+				{Code: "host-unreachable", Summary: "a4 doesn't answer (ssh: timed out; last seen 14:02)",
+					Detail: []string{"Its 4 guests are left alone and may still run."}},
+			},
 		}, render.Options{}, `
 Warning: a4 doesn't answer (ssh: timed out; last seen 14:02)
   Its 4 guests are left alone and may still run.
@@ -230,9 +280,14 @@ Warning: a4 doesn't answer (ssh: timed out; last seen 14:02)
 No changes on the 11 other hosts.
 `},
 		"a single change, with its source": {&wire.Plan{
-			Hosts:    twelve(),
-			Changes:  []wire.Change{{Address: "instance.a", Action: "terminate", From: host("a1"), Reason: wire.Reason{Code: "removed", Message: "no longer in the spec"}, Details: []string{"disks kept 24 h"}, Interrupts: true}},
-			Errors:   []wire.Message{{Code: "x", Summary: "zone.z has no host", Source: wire.Source{File: "a.np.hcl", Line: 3}}},
+			Hosts: twelve(),
+			Changes: []wire.Change{
+				{Address: "instance.a", Action: "terminate", From: host("a1"), Reason: wire.Reason{Code: "removed",
+					Message: "no longer in the spec"}, Details: []string{"disks kept 24 h"}, Interrupts: true},
+			},
+			Errors: []wire.Message{
+				{Code: "x", Summary: "zone.z has no host", Source: wire.Source{File: "a.np.hcl", Line: 3}},
+			},
 			ReadOnly: "no record here",
 			Summary:  wire.Summary{Terminate: 1, Interrupt: 1},
 		}, render.Options{}, `
@@ -260,7 +315,9 @@ Plan: 1 to terminate; 0 to migrate. INTERRUPTS 1 guest.
 func TestManyZonesAreCounted(t *testing.T) {
 	p := &wire.Plan{}
 	for n := range 20 {
-		p.Hosts = append(p.Hosts, wire.PlanHost{Address: host(fmt.Sprint("h", n)), Name: fmt.Sprint("h", n), Zone: fmt.Sprint("az", n%10)})
+		p.Hosts = append(p.Hosts, wire.PlanHost{
+			Address: host(fmt.Sprint("h", n)), Name: fmt.Sprint("h", n), Zone: fmt.Sprint("az", n%10),
+		})
 	}
 	for n := range 50 {
 		p.Changes = append(p.Changes, wire.Change{Address: web(n), Action: "create", To: p.Hosts[n%20].Address,
@@ -320,7 +377,10 @@ func strip(s string) string {
 func BenchmarkPlanText(b *testing.B) {
 	p := &wire.Plan{Hosts: twelve()}
 	for n := range 10_000 {
-		p.Changes = append(p.Changes, wire.Change{Address: fmt.Sprintf("instance.w%d", n), Action: "create", To: host("a1"), Details: []string{"flavor s", "address 10.0.0.1"}, Reason: wire.Reason{Code: "new"}})
+		p.Changes = append(p.Changes, wire.Change{
+			Address: fmt.Sprintf("instance.w%d", n), Action: "create", To: host("a1"),
+			Details: []string{"flavor s", "address 10.0.0.1"}, Reason: wire.Reason{Code: "new"},
+		})
 	}
 	for b.Loop() {
 		var out strings.Builder
@@ -335,7 +395,9 @@ func TestMovesShareAColumn(t *testing.T) {
 	p := drainPlan()
 	p.Changes = p.Changes[:0]
 	for _, address := range []string{"instance.web[1]", `instance.db["standby"]`} {
-		p.Changes = append(p.Changes, wire.Change{Address: address, Action: "live-migrate", From: host("b3"), To: host("b1")})
+		p.Changes = append(p.Changes, wire.Change{
+			Address: address, Action: "live-migrate", From: host("b3"), To: host("b1"),
+		})
 	}
 	var text strings.Builder
 	if err := render.Plan(&text, p, render.Options{}); err != nil {
@@ -369,7 +431,10 @@ func TestUnplacedCollapse(t *testing.T) {
 	if err := render.Plan(&text, p, render.Options{}); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"instance.web[*]  24  12 hosts: 12 ram\n      nearest: a1, ram: full", "instance.one18", "... and 5 instances more"} {
+	for _, want := range []string{
+		"instance.web[*]  24  12 hosts: 12 ram\n      nearest: a1, ram: full",
+		"instance.one18", "... and 5 instances more",
+	} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("want %q in:\n%s", want, text.String())
 		}

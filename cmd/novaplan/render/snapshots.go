@@ -17,7 +17,8 @@ func Snapshots(w io.Writer, s *wire.Status) error {
 	t.Row("SNAPSHOT", "OF", "MADE", "DISK", "HOST", "KEPT", "HOW")
 	for i := range s.Snapshots {
 		one := &s.Snapshots[i]
-		t.Row(one.Address, one.Instance, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB), one.Host, keptBy(one), one.How)
+		t.Row(one.Address, one.Instance, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
+			one.Host, keptBy(one), one.How)
 	}
 	_, err := io.WriteString(w, t.String())
 	return err

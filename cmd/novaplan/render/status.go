@@ -51,7 +51,8 @@ func folder(s *wire.Status) string {
 	for _, line := range s.Folder.Detail {
 		kept += "\n  " + line
 	}
-	return fmt.Sprintf("What %s says is refused since %s: %s.%s\n", s.Folder.Path, s.Folder.Since.Local().Format("2006-01-02 15:04"), s.Folder.Problem, kept)
+	return fmt.Sprintf("What %s says is refused since %s: %s.%s\n",
+		s.Folder.Path, s.Folder.Since.Local().Format("2006-01-02 15:04"), s.Folder.Problem, kept)
 }
 
 // unheeded says which settings of a server's configuration aren't in force.
@@ -63,7 +64,8 @@ func unheeded(s *wire.Status) string {
 	for _, u := range s.Unheeded {
 		differences = append(differences, fmt.Sprintf("%s %s instead of %s", u.Name, u.InForce, u.Configured))
 	}
-	return fmt.Sprintf("Settings in force differ from the server's configuration (novaplan operator settings set): %s.\n", strings.Join(differences, ", "))
+	return fmt.Sprintf("Settings in force differ from the server's configuration (novaplan operator settings "+
+		"set): %s.\n", strings.Join(differences, ", "))
 }
 
 // waiting lists the plans that somebody has to approve.
@@ -125,8 +127,8 @@ func hostTable(s *wire.Status, o Options) string {
 	return t.String()
 }
 
-// hostNote is why a host doesn't answer, that nobody knows what it holds, what keeps it from being empty, or that its mode isn't what the
-// spec says.
+// hostNote is why a host doesn't answer, that nobody knows what it holds, what keeps it from being empty, or that its
+// mode isn't what the spec says.
 func hostNote(h *wire.Host) string {
 	if h.Error == "" && h.Wanted != "" && h.Wanted != h.Mode {
 		return fmt.Sprintf("mode = %q is not applied", h.Wanted)
@@ -203,12 +205,14 @@ func (p Palette) health(good bool) func(string) string {
 
 func instanceTable(s *wire.Status, o Options) string {
 	var t Table
-	t.Row("INSTANCE", "HOST", "STATE", "ADDRESS", only(o.Wide, "FLAVOR"), only(o.Wide, "SIZE"), only(o.Wide, "MAC"), only(o.Wide, "UUID"), only(o.Wide, "DOMAIN"), "NOTE")
+	t.Row("INSTANCE", "HOST", "STATE", "ADDRESS", only(o.Wide, "FLAVOR"), only(o.Wide, "SIZE"), only(o.Wide, "MAC"),
+		only(o.Wide, "UUID"), only(o.Wide, "DOMAIN"), "NOTE")
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		size := fmt.Sprintf("%d vcpu, %s, %s", in.VCPUs, MiB(in.MemoryMiB), MiB(in.DiskMiB))
 		t.Cells(
-			Cell{Text: in.Address}, Cell{Text: either(in.HostName, "-")}, Cell{in.State + only(in.Locked != "", ", locked"), o.Palette.health(asWanted(in))},
+			Cell{Text: in.Address}, Cell{Text: either(in.HostName, "-")},
+			Cell{in.State + only(in.Locked != "", ", locked"), o.Palette.health(asWanted(in))},
 			Cell{Text: addresses(in)},
 			Cell{Text: only(o.Wide, in.Flavor)}, Cell{Text: only(o.Wide, size)}, Cell{Text: only(o.Wide, macs(in))},
 			Cell{Text: only(o.Wide, in.UUID)}, Cell{Text: only(o.Wide, in.Domain)}, Cell{Text: note(in)},
@@ -290,7 +294,8 @@ func pendingTable(s *wire.Status, o Options) string {
 	}
 	for i := range s.Pending {
 		p := &s.Pending[i]
-		t.Row(p.ID, strings.TrimSpace(p.Kind+" "+p.Action), p.Instance, either(names[p.From], p.From), either(names[p.To], p.To), p.Phase, p.Reason.Message)
+		t.Row(p.ID, strings.TrimSpace(p.Kind+" "+p.Action), p.Instance, either(names[p.From], p.From),
+			either(names[p.To], p.To), p.Phase, p.Reason.Message)
 	}
 	return t.String()
 }
@@ -300,7 +305,8 @@ func trash(s *wire.Status, o Options) string {
 		return ""
 	}
 	if !o.Wide {
-		return fmt.Sprintf("\nTrash: %s, deleted %s or later. novaplan trash says how to bring them back, or deletes them now.\n",
+		return fmt.Sprintf(
+			"\nTrash: %s, deleted %s or later. novaplan trash says how to bring them back, or deletes them now.\n",
 			trashOf(s), s.Trash[0].Expires.Local().Format("2006-01-02 15:04"))
 	}
 	var t Table

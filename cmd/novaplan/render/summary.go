@@ -51,7 +51,8 @@ func (t *planText) summary() {
 		text += " " + t.o.Palette.Warn("INTERRUPTS "+Count(s.Interrupt, "guest")+".")
 	}
 	if s.LostDisks > 0 {
-		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " + pronoun(s.LostDisks) + " goes to the trash."
+		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " + pronoun(s.LostDisks) +
+			" goes to the trash."
 	}
 	t.line("%s%s", text, t.estimate())
 }
@@ -156,7 +157,8 @@ func (t *planText) nothing() {
 	case t.p.Destroy:
 		t.line("No changes. Nothing that was applied is left to terminate.")
 	case t.o.Chosen:
-		t.line("No changes to what was chosen with -target or -exclude (seen %s). The rest wasn't looked at.", Ago(t.seenAgo()))
+		t.line("No changes to what was chosen with -target or -exclude (seen %s). The rest wasn't looked at.",
+			Ago(t.seenAgo()))
 	default:
 		t.line("No changes. The fleet matches the spec (%s, %s, seen %s).",
 			Count(s.Hosts, "host"), Count(s.Instances, "instance"), Ago(t.seenAgo()))

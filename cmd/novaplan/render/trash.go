@@ -26,7 +26,8 @@ func Trash(w io.Writer, all *wire.Wastes) error {
 		if back == "" {
 			back = "(" + one.Why + ")"
 		}
-		t.Row(one.Address, one.Name, one.What, Bytes(one.Bytes), host, one.Expires.Local().Format("2006-01-02 15:04"), back)
+		t.Row(one.Address, one.Name, one.What, Bytes(one.Bytes), host, one.Expires.Local().Format("2006-01-02 15:04"),
+			back)
 	}
 	_, err := fmt.Fprintf(w, "%s\n%s in all.\n", t.String(), Bytes(sum))
 	return err

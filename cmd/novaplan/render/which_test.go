@@ -24,15 +24,17 @@ func TestWhich(t *testing.T) {
 		destroys bool
 		want     string
 	}{
-		"one has its own label":     {rows("instance.web[3]"), true, ""},
-		"two numbers":               {rows("instance.web[3]", "instance.web[4]"), false, "[3], [4]"},
-		"a run":                     {rows("instance.web[3]", "instance.web[4]", "instance.web[5]", "instance.web[9]"), false, "[3]-[5], [9]"},
-		"keys":                      {rows(`host.kvm["a"]`, `host.kvm["b"]`), false, "a, b"},
-		"keys that are digits":      {rows(`host.kvm["1"]`, `host.kvm["2"]`, `host.kvm["3"]`), false, "1, 2, 3"},
-		"many":                      {rows(many...), false, ""},
-		"many are destroyed":        {rows(many...), true, "[0]-[9]"},
-		"many, and no run of them":  {rows(scattered...), true, ""},
-		"downwards is not a run":    {rows("instance.web[5]", "instance.web[4]", "instance.web[3]"), true, "[5], [4], [3]"},
+		"one has its own label": {rows("instance.web[3]"), true, ""},
+		"two numbers":           {rows("instance.web[3]", "instance.web[4]"), false, "[3], [4]"},
+		"a run": {rows("instance.web[3]", "instance.web[4]", "instance.web[5]", "instance.web[9]"),
+			false, "[3]-[5], [9]"},
+		"keys":                     {rows(`host.kvm["a"]`, `host.kvm["b"]`), false, "a, b"},
+		"keys that are digits":     {rows(`host.kvm["1"]`, `host.kvm["2"]`, `host.kvm["3"]`), false, "1, 2, 3"},
+		"many":                     {rows(many...), false, ""},
+		"many are destroyed":       {rows(many...), true, "[0]-[9]"},
+		"many, and no run of them": {rows(scattered...), true, ""},
+		"downwards is not a run": {rows("instance.web[5]", "instance.web[4]", "instance.web[3]"), true,
+			"[5], [4], [3]"},
 		"a block without elements":  {rows("instance.a"), true, ""},
 		"numbers with a gap of two": {rows("instance.web[1]", "instance.web[3]"), true, "[1], [3]"},
 	} {

@@ -13,7 +13,9 @@ import (
 
 func claims(t *testing.T, s *suite) {
 	ctx := t.Context()
-	ours := hypervisor.Claim{Cluster: uuid.NewString(), Fleet: "prod <&> ü", Epoch: 1, Endpoint: "https://np.example:8080"}
+	ours := hypervisor.Claim{
+		Cluster: uuid.NewString(), Fleet: "prod <&> ü", Epoch: 1, Endpoint: "https://np.example:8080",
+	}
 	theirs := hypervisor.Claim{Cluster: uuid.NewString(), Fleet: "other"}
 	_, err := s.a.GetClaim(ctx)
 	want(t, "read the claim of an unclaimed host", err, hypervisor.ErrNotFound)

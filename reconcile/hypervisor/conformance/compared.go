@@ -13,11 +13,14 @@ import (
 // checkCompared: an upload that reads back what it wrote leaves just that, also nothing at all.
 func (s *suite) checkCompared(t *testing.T) {
 	ctx := t.Context()
-	for _, data := range [][]byte{content(9*mib + 12345), content(8 * mib), content(1), nil} { // the first ones are more than is compared at a time
+	// the first ones are more than is compared at a time
+	for _, data := range [][]byte{content(9*mib + 12345), content(8 * mib), content(1), nil} {
 		name, size := volumeName("compared.raw"), int64(len(data))
 		s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: size})
 		var told int64
-		must(t, s.a.UploadCompared(ctx, s.LocalPool, name, bytes.NewReader(data), size, func(done int64) { told = done }))
+		must(t, s.a.UploadCompared(ctx, s.LocalPool, name, bytes.NewReader(data), size, func(done int64) {
+			told = done
+		}))
 		if told != size {
 			t.Errorf("progress ended at %d of %d", told, size)
 		}

@@ -39,11 +39,13 @@ func (s *suite) connect(ctx context.Context, id string, force bool) (*terminal, 
 
 func console(t *testing.T, s *suite) {
 	ctx := t.Context()
-	want(t, "console of what isn't there", s.a.OpenConsole(ctx, uuid.NewString(), newTerminal(), false), hypervisor.ErrNotFound)
+	want(t, "console of what isn't there", s.a.OpenConsole(ctx, uuid.NewString(), newTerminal(), false),
+		hypervisor.ErrNotFound)
 	def := s.defined(t)
 	_, err := s.a.ConsoleLog(ctx, uuid.NewString(), 100)
 	want(t, "console log of what isn't there", err, hypervisor.ErrNotFound)
-	want(t, "display of what isn't there", s.a.OpenDisplay(ctx, uuid.NewString(), newTerminal()), hypervisor.ErrNotFound)
+	want(t, "display of what isn't there", s.a.OpenDisplay(ctx, uuid.NewString(), newTerminal()),
+		hypervisor.ErrNotFound)
 	want(t, "console of what is off", s.a.OpenConsole(ctx, def.UUID, newTerminal(), false), hypervisor.ErrState)
 	want(t, "display of what is off", s.a.OpenDisplay(ctx, def.UUID, newTerminal()), hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, def.UUID))

@@ -25,7 +25,8 @@ func (s *suite) checkCopy(t *testing.T, power hypervisor.Power) {
 		must(t, s.a.StartDomain(ctx, def.UUID))
 	}
 	must(t, s.a.EndCopy(ctx, def.UUID)) // there is none
-	into := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: volumeName("copy.qcow2"), Format: "qcow2", Bytes: 16 * mib})
+	into := s.volume(t, s.a, s.LocalPool,
+		hypervisor.VolumeSpec{Name: volumeName("copy.qcow2"), Format: "qcow2", Bytes: 16 * mib})
 	still, err := s.a.CopyDisk(ctx, def.UUID, overlay.Path, into.Path, nil)
 	must(t, err)
 	if still {
@@ -52,7 +53,8 @@ func (s *suite) checkCopy(t *testing.T, power hypervisor.Power) {
 // filled is a raw volume with content.
 func (s *suite) filled(t *testing.T, size int) hypervisor.Volume {
 	t.Helper()
-	v := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: volumeName("base.raw"), Format: "raw", Bytes: int64(size)})
+	v := s.volume(t, s.a, s.LocalPool,
+		hypervisor.VolumeSpec{Name: volumeName("base.raw"), Format: "raw", Bytes: int64(size)})
 	must(t, s.a.UploadVolume(t.Context(), s.LocalPool, v.Name, bytes.NewReader(content(size)), int64(size), nil))
 	return v
 }

@@ -14,10 +14,13 @@ import (
 
 func define(t *testing.T, s *suite) {
 	ctx := t.Context()
-	root := s.volume(t, s.a, s.SharedPool, hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
+	root := s.volume(t, s.a, s.SharedPool,
+		hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
 	def := s.definition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true})
 	if s.Bridge != "" {
-		def.NICs = []hypervisor.NIC{{MAC: "02:4e:50:00:00:01", Kind: hypervisor.NetworkBridge, Source: s.Bridge, MTU: 1400}}
+		def.NICs = []hypervisor.NIC{
+			{MAC: "02:4e:50:00:00:01", Kind: hypervisor.NetworkBridge, Source: s.Bridge, MTU: 1400},
+		}
 	}
 	must(t, s.a.DefineDomain(ctx, def))
 	must(t, s.a.DefineDomain(ctx, def)) // again
@@ -108,8 +111,9 @@ func power(t *testing.T, s *suite) {
 	}
 	gone := uuid.NewString()
 	calls := map[string]func(context.Context, string) error{
-		"start": s.a.StartDomain, "shut down": s.a.ShutdownDomain, "reboot": s.a.RebootDomain, "destroy": s.a.DestroyDomain,
-		"pause": s.a.PauseDomain, "resume": s.a.ResumeDomain, "save": s.a.SaveDomain, "undefine": s.a.UndefineDomain,
+		"start": s.a.StartDomain, "shut down": s.a.ShutdownDomain, "reboot": s.a.RebootDomain,
+		"destroy": s.a.DestroyDomain,
+		"pause":   s.a.PauseDomain, "resume": s.a.ResumeDomain, "save": s.a.SaveDomain, "undefine": s.a.UndefineDomain,
 	}
 	for name, call := range calls {
 		want(t, name+" what isn't there", call(ctx, gone), hypervisor.ErrNotFound)
@@ -151,7 +155,8 @@ func save(t *testing.T, s *suite) {
 // undefine: the fence against late calls is that a start after it fails.
 func undefine(t *testing.T, s *suite) {
 	ctx := t.Context()
-	root := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: volumeName("kept.qcow2"), Format: "qcow2", Bytes: mib})
+	root := s.volume(t, s.a, s.LocalPool,
+		hypervisor.VolumeSpec{Name: volumeName("kept.qcow2"), Format: "qcow2", Bytes: mib})
 	def := s.running(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
 	want(t, "undefine what runs", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrState)
 	if got := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); !got.Persistent {

@@ -10,7 +10,10 @@ import (
 
 // everyRule has one rule of each protocol and family.
 func everyRule() *hypervisor.Filter {
-	f := &hypervisor.Filter{Addresses: []string{"10.9.0.5", "fd00::5"}, Closed: true, Rules: []hypervisor.FilterRule{{Out: true}, {Out: true, IPv6: true}}}
+	f := &hypervisor.Filter{
+		Addresses: []string{"10.9.0.5", "fd00::5"}, Closed: true,
+		Rules: []hypervisor.FilterRule{{Out: true}, {Out: true, IPv6: true}},
+	}
 	for _, protocol := range []string{"", "tcp", "udp", "sctp", "icmp", "icmpv6", "esp", "ah"} {
 		r := hypervisor.FilterRule{Protocol: protocol, Peer: "10.0.0.0/8"}
 		if protocol == "tcp" || protocol == "udp" || protocol == "sctp" {
@@ -27,8 +30,8 @@ func everyRule() *hypervisor.Filter {
 	return f
 }
 
-// filtering: what may pass a NIC comes with the definition, changes under a running guest, and must be at a migration's destination
-// before. What does pass, only a real guest shows.
+// filtering: what may pass a NIC comes with the definition, changes under a running guest, and must be at a migration's
+// destination before. What does pass, only a real guest shows.
 func filtering(t *testing.T, s *suite) {
 	if s.Bridge == "" {
 		t.Skip("no bridge to plug a NIC into")

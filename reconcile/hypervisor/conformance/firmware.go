@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// firmware: what a guest's UEFI keeps is a file where its domain says, on and off, which can be read like any other, is there at the
-// destination of a live migration, and goes with the definition.
+// firmware: what a guest's UEFI keeps is a file where its domain says, on and off, which can be read like any other, is
+// there at the destination of a live migration, and goes with the definition.
 func firmware(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def := s.definition(t)

@@ -36,7 +36,8 @@ func (s *suite) wantMoved(t *testing.T, id string, power hypervisor.Power, stamp
 
 func migrateShared(t *testing.T, s *suite) {
 	ctx := t.Context()
-	root := s.volume(t, s.a, s.SharedPool, hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
+	root := s.volume(t, s.a, s.SharedPool,
+		hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
 	def := s.definition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true})
 	if s.Bridge != "" {
 		def.NICs = []hypervisor.NIC{{MAC: "02:4e:50:00:00:02", Kind: hypervisor.NetworkBridge, Source: s.Bridge}}
@@ -98,13 +99,16 @@ func (s *suite) checkCopyOverlay(t *testing.T) {
 	ctx := t.Context()
 	base := hypervisor.VolumeSpec{Name: volumeName("base.qcow2"), Format: "qcow2", Bytes: mib}
 	config := hypervisor.VolumeSpec{Name: volumeName("config.iso"), Format: "raw", Bytes: mib}
-	overlay := hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: 8 * mib, BackingFormat: "qcow2"}
+	overlay := hypervisor.VolumeSpec{
+		Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: 8 * mib, BackingFormat: "qcow2",
+	}
 	var disks []hypervisor.Disk
 	for _, host := range []hypervisor.Host{s.a, s.b} {
 		overlay.BackingPath = s.volume(t, host, s.LocalPool, base).Path
 		disks = []hypervisor.Disk{
 			{Path: s.volume(t, host, s.LocalPool, overlay).Path, Format: "qcow2", Role: hypervisor.DiskRoot},
-			{Path: s.volume(t, host, s.LocalPool, config).Path, Format: "raw", Role: hypervisor.DiskConfig, ReadOnly: true},
+			{Path: s.volume(t, host, s.LocalPool, config).Path, Format: "raw", Role: hypervisor.DiskConfig,
+				ReadOnly: true},
 		}
 	}
 	def := s.running(t, disks...)
@@ -132,7 +136,8 @@ func (s *suite) movable(t *testing.T) (hypervisor.Definition, hypervisor.Migrate
 		config := hypervisor.VolumeSpec{Name: volumeName("config.iso"), Format: "raw", Bytes: mib}
 		return []hypervisor.Disk{
 			{Path: s.volume(t, host, s.LocalPool, overlay).Path, Format: "qcow2", Role: hypervisor.DiskRoot},
-			{Path: s.volume(t, host, s.LocalPool, config).Path, Format: "raw", Role: hypervisor.DiskConfig, ReadOnly: true},
+			{Path: s.volume(t, host, s.LocalPool, config).Path, Format: "raw", Role: hypervisor.DiskConfig,
+				ReadOnly: true},
 		}
 	}
 	here, there := place(s.a), place(s.b)
@@ -222,7 +227,8 @@ func (s *suite) underWay(t *testing.T, def hypervisor.Definition, req hypervisor
 	return done
 }
 
-// migrateHurried: a guest that is made to stand still for its migration runs at the destination, and where it was when that fails.
+// migrateHurried: a guest that is made to stand still for its migration runs at the destination, and where it was when
+// that fails.
 func migrateHurried(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def, root, _ := s.localGuest(t, 2*mib)
@@ -275,7 +281,8 @@ func migrateAbort(t *testing.T, s *suite) {
 	want(t, "undefine what is being migrated", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrState)
 	must(t, s.a.AbortMigration(ctx, def.UUID))
 	want(t, "aborted migration", <-done, hypervisor.ErrAborted)
-	if domain := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); domain.Migrating || domain.Stamp.Generation != def.Stamp.Generation {
+	if domain := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); domain.Migrating ||
+		domain.Stamp.Generation != def.Stamp.Generation {
 		t.Errorf("after the abort: %+v", domain)
 	}
 	eventually(t, "destination clean after the abort", func() bool {
@@ -300,7 +307,8 @@ func migrateRefused(t *testing.T, s *suite) {
 	req.Dest = s.Nobody
 	want(t, "migrate to nobody", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 	s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
-	if domain := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); domain.Stamp.Generation != def.Stamp.Generation {
+	if domain := s.wantPower(t, s.a, def.UUID,
+		hypervisor.PowerRunning); domain.Stamp.Generation != def.Stamp.Generation {
 		t.Error("a refused migration changed the stamp")
 	}
 }

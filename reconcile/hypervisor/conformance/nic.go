@@ -41,7 +41,8 @@ func plugNIC(t *testing.T, s *suite) {
 	}
 }
 
-// idlePool starts a pool that the host has and hasn't started, but none that may be a folder under a mount that is missing.
+// idlePool starts a pool that the host has and hasn't started, but none that may be a folder under a mount that is
+// missing.
 func idlePool(t *testing.T, s *suite) {
 	if s.StopPool == nil {
 		t.Skip("nobody can stop a pool")

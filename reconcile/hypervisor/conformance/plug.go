@@ -8,12 +8,14 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// plug gives a running guest a disk, makes that grow, and asks for it back. No guest that boots is here to let go of it, so that
-// it did isn't looked at.
+// plug gives a running guest a disk, makes that grow, and asks for it back. No guest that boots is here to let go of
+// it, so that it did isn't looked at.
 func plug(t *testing.T, s *suite) {
 	ctx := t.Context()
-	root := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
-	data := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: volumeName("data.qcow2"), Format: "qcow2", Bytes: mib})
+	root := s.volume(t, s.a, s.LocalPool,
+		hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
+	data := s.volume(t, s.a, s.LocalPool,
+		hypervisor.VolumeSpec{Name: volumeName("data.qcow2"), Format: "qcow2", Bytes: mib})
 	disk := hypervisor.Disk{Path: data.Path, Format: "qcow2", Role: hypervisor.DiskVolume, Slot: 4, Serial: "data"}
 	info, err := s.a.HostInfo(ctx)
 	must(t, err)
@@ -25,7 +27,8 @@ func plug(t *testing.T, s *suite) {
 	want(t, "detach what it hasn't", s.a.DetachDisk(ctx, def.UUID, data.Path), hypervisor.ErrNotFound)
 	must(t, s.a.AttachDisk(ctx, def.UUID, disk))
 	want(t, "attach it again", s.a.AttachDisk(ctx, def.UUID, disk), hypervisor.ErrExists)
-	if got := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning).Disks; !slices.Equal(got, []string{root.Path, data.Path}) {
+	if got := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning).Disks; !slices.Equal(got,
+		[]string{root.Path, data.Path}) {
 		t.Errorf("after a disk was attached it has %v", got)
 	}
 	must(t, s.a.ResizeDisk(ctx, def.UUID, data.Path, 4*mib))
@@ -40,7 +43,8 @@ func plug(t *testing.T, s *suite) {
 // grow gives a running domain more vCPUs and memory, as far as it was started for that.
 func grow(t *testing.T, s *suite) {
 	ctx := t.Context()
-	root := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
+	root := s.volume(t, s.a, s.LocalPool,
+		hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
 	info, err := s.a.HostInfo(ctx)
 	must(t, err)
 	def := s.definition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
@@ -50,8 +54,10 @@ func grow(t *testing.T, s *suite) {
 	must(t, s.a.StartDomain(ctx, def.UUID))
 	has := func(vcpus int, memory int64) {
 		t.Helper()
-		if d := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); d.VCPUs != vcpus || d.MemoryMiB != memory || d.Most != def.Most {
-			t.Errorf("it has %d vCPUs and %d MiB, at most %+v; want %d and %d, at most %+v", d.VCPUs, d.MemoryMiB, d.Most, vcpus, memory, def.Most)
+		if d := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); d.VCPUs != vcpus || d.MemoryMiB != memory ||
+			d.Most != def.Most {
+			t.Errorf("it has %d vCPUs and %d MiB, at most %+v; want %d and %d, at most %+v",
+				d.VCPUs, d.MemoryMiB, d.Most, vcpus, memory, def.Most)
 		}
 	}
 	has(1, 128)
@@ -69,7 +75,8 @@ func plugMany(t *testing.T, s *suite) {
 	must(t, err)
 	disk := func(slot int) hypervisor.Disk {
 		serial := fmt.Sprintf("v%d", slot)
-		v := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: volumeName(serial + ".qcow2"), Format: "qcow2", Bytes: mib})
+		v := s.volume(t, s.a, s.LocalPool,
+			hypervisor.VolumeSpec{Name: volumeName(serial + ".qcow2"), Format: "qcow2", Bytes: mib})
 		return hypervisor.Disk{Path: v.Path, Format: "qcow2", Role: hypervisor.DiskVolume, Slot: slot, Serial: serial}
 	}
 	def := s.definition(t, disk(4))

@@ -28,8 +28,8 @@ type Fixture struct {
 	VirtType string // of the guests
 	Arch     string
 
-	// Compare fails the test when two qcow2 disks of the first host, by their paths, differ in what a guest reads from them. nil: the
-	// driver's disks hold nothing that could be read.
+	// Compare fails the test when two qcow2 disks of the first host, by their paths, differ in what a guest reads from
+	// them. nil: the driver's disks hold nothing that could be read.
 	Compare func(t *testing.T, a, b string)
 	// StopPool makes the first host's own pool at a path inactive. nil: the suite doesn't look at inactive pools.
 	StopPool func(t *testing.T, path string)
@@ -138,7 +138,8 @@ func (s *suite) running(t *testing.T, disks ...hypervisor.Disk) hypervisor.Defin
 func (s *suite) erase(t *testing.T, id string) {
 	ctx := context.WithoutCancel(t.Context())
 	for _, host := range []hypervisor.Host{s.a, s.b} {
-		if err := host.DestroyDomain(ctx, id); err != nil && !errors.Is(err, hypervisor.ErrState) && !errors.Is(err, hypervisor.ErrNotFound) {
+		if err := host.DestroyDomain(ctx, id); err != nil && !errors.Is(err, hypervisor.ErrState) &&
+			!errors.Is(err, hypervisor.ErrNotFound) {
 			t.Errorf("clean up: %v", err)
 		}
 		if err := host.UndefineDomain(ctx, id); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
@@ -148,7 +149,9 @@ func (s *suite) erase(t *testing.T, id string) {
 }
 
 // volume makes a volume on a host that vanishes with the test.
-func (s *suite) volume(t *testing.T, host hypervisor.Host, pool hypervisor.Pool, spec hypervisor.VolumeSpec) hypervisor.Volume {
+func (s *suite) volume(
+	t *testing.T, host hypervisor.Host, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
+) hypervisor.Volume {
 	t.Helper()
 	_, err := host.EnsurePool(t.Context(), pool)
 	must(t, err)

@@ -47,7 +47,8 @@ func (s *suite) checkVolumes(t *testing.T) {
 	name := volumeName("plain.qcow2")
 	spec := hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 8 * mib}
 	made := s.volume(t, s.a, s.LocalPool, spec)
-	if made.Name != name || made.Format != "qcow2" || made.Bytes != 8*mib || made.Path != path.Join(s.LocalPool.Path, name) {
+	if made.Name != name || made.Format != "qcow2" || made.Bytes != 8*mib ||
+		made.Path != path.Join(s.LocalPool.Path, name) {
 		t.Errorf("created volume: %+v", made)
 	}
 	_, err := s.a.CreateVolume(ctx, s.LocalPool, spec)
@@ -59,7 +60,9 @@ func (s *suite) checkVolumes(t *testing.T) {
 	}
 	listed, err := s.a.ListVolumes(ctx, s.LocalPool)
 	must(t, err)
-	sorted := slices.IsSortedFunc(listed, func(x, y hypervisor.Volume) int { return bytes.Compare([]byte(x.Name), []byte(y.Name)) })
+	sorted := slices.IsSortedFunc(listed, func(x, y hypervisor.Volume) int {
+		return bytes.Compare([]byte(x.Name), []byte(y.Name))
+	})
 	if !sorted || !slices.ContainsFunc(listed, func(v hypervisor.Volume) bool { return v.Name == name }) {
 		t.Errorf("list lacks %s or isn't in order: %+v", name, listed)
 	}
@@ -93,9 +96,11 @@ func (s *suite) checkCDROM(t *testing.T) {
 }
 
 func (s *suite) checkOverlay(t *testing.T) {
-	base := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: volumeName("base.qcow2"), Format: "qcow2", Bytes: 4 * mib})
+	base := s.volume(t, s.a, s.LocalPool,
+		hypervisor.VolumeSpec{Name: volumeName("base.qcow2"), Format: "qcow2", Bytes: 4 * mib})
 	overlay := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{
-		Name: volumeName("overlay.qcow2"), Format: "qcow2", Bytes: 16 * mib, BackingPath: base.Path, BackingFormat: "qcow2",
+		Name: volumeName("overlay.qcow2"), Format: "qcow2", Bytes: 16 * mib, BackingPath: base.Path,
+		BackingFormat: "qcow2",
 	})
 	if overlay.BackingPath != base.Path || overlay.Bytes != 16*mib {
 		t.Errorf("overlay: %+v", overlay)
@@ -125,7 +130,8 @@ func (s *suite) checkShared(t *testing.T) {
 	_, err = s.b.CreateVolume(ctx, s.SharedPool, spec)
 	want(t, "create what the other host has made", err, hypervisor.ErrExists)
 	must(t, s.b.DeleteVolume(ctx, s.SharedPool, spec.Name))
-	want(t, "delete what the other host has deleted", s.a.DeleteVolume(ctx, s.SharedPool, spec.Name), hypervisor.ErrNotFound)
+	want(t, "delete what the other host has deleted", s.a.DeleteVolume(ctx, s.SharedPool, spec.Name),
+		hypervisor.ErrNotFound)
 }
 
 func (s *suite) checkResize(t *testing.T) {
@@ -150,8 +156,8 @@ func transfers(t *testing.T, s *suite) {
 	t.Run("Note", s.checkNote)
 }
 
-// checkNote: a few bytes that one host writes to a file of its own, another one that shares the pool lists and reads, to the last byte:
-// what is written beside images.
+// checkNote: a few bytes that one host writes to a file of its own, another one that shares the pool lists and reads,
+// to the last byte: what is written beside images.
 func (s *suite) checkNote(t *testing.T) {
 	ctx := t.Context()
 	text := []byte("of instance.db, and 63 bytes long, which no block size divides\n")
@@ -162,7 +168,9 @@ func (s *suite) checkNote(t *testing.T) {
 	}
 	listed, err := s.b.ListVolumes(ctx, s.SharedPool)
 	must(t, err)
-	if !slices.ContainsFunc(listed, func(v hypervisor.Volume) bool { return v.Name == name && v.FileBytes == int64(len(text)) }) {
+	if !slices.ContainsFunc(listed, func(v hypervisor.Volume) bool {
+		return v.Name == name && v.FileBytes == int64(len(text))
+	}) {
 		t.Errorf("the other host lists %+v", listed)
 	}
 	var back bytes.Buffer
@@ -207,7 +215,8 @@ func (s *suite) checkRoundTrip(t *testing.T) {
 		t.Errorf("%d bytes came back, not the %d that went", back.Len(), len(data))
 	}
 	missing := volumeName("missing.raw")
-	want(t, "upload to nothing", s.a.UploadVolume(ctx, s.LocalPool, missing, bytes.NewReader(data), 1, nil), hypervisor.ErrNotFound)
+	want(t, "upload to nothing", s.a.UploadVolume(ctx, s.LocalPool, missing, bytes.NewReader(data), 1, nil),
+		hypervisor.ErrNotFound)
 	want(t, "download nothing", s.a.DownloadVolume(ctx, s.LocalPool, missing, io.Discard, nil), hypervisor.ErrNotFound)
 }
 
@@ -234,7 +243,8 @@ func (s *suite) checkBrokenTransfers(t *testing.T) {
 	failing := io.MultiReader(bytes.NewReader(data[:mib]), &failingReader{})
 	want(t, "upload of a failing source", s.a.UploadVolume(ctx, s.LocalPool, name, failing, size, nil), errOurs)
 	must(t, s.a.UploadVolume(ctx, s.LocalPool, name, bytes.NewReader(data), size, nil))
-	want(t, "download to a failing target", s.a.DownloadVolume(ctx, s.LocalPool, name, &failingWriter{left: mib}, nil), errOurs)
+	want(t, "download to a failing target", s.a.DownloadVolume(ctx, s.LocalPool, name, &failingWriter{left: mib}, nil),
+		errOurs)
 
 	ended, cancel := context.WithCancel(ctx)
 	err := s.a.UploadVolume(ended, s.LocalPool, name, bytes.NewReader(data), size, func(int64) { cancel() })

@@ -19,8 +19,8 @@ const restAfter = time.Minute
 // mostAddresses bounds what is taken of one guest: its agent can say anything.
 const mostAddresses = 32
 
-// hearsay is what guests said of their addresses. An agent that hangs keeps one of the requests that libvirtd takes of a client for
-// seconds, so they are asked on a connection of their own.
+// hearsay is what guests said of their addresses. An agent that hangs keeps one of the requests that libvirtd takes of
+// a client for seconds, so they are asked on a connection of their own.
 type hearsay struct {
 	mu      sync.Mutex
 	session *session
@@ -79,7 +79,9 @@ func (g *hearsay) connect(ctx context.Context, h *host) (*session, error) {
 func (g *hearsay) ask(ctx context.Context, s *session, uuids []string) {
 	g.each(ctx, s, uuids, func(id string, dom golibvirt.Domain) {
 		var found []hypervisor.GuestAddress
-		for _, source := range []golibvirt.DomainInterfaceAddressesSource{golibvirt.DomainInterfaceAddressesSrcLease, golibvirt.DomainInterfaceAddressesSrcArp} {
+		for _, source := range []golibvirt.DomainInterfaceAddressesSource{
+			golibvirt.DomainInterfaceAddressesSrcLease, golibvirt.DomainInterfaceAddressesSrcArp,
+		} {
 			if seen, err := s.rpc.DomainInterfaceAddresses(dom, uint32(source), 0); err == nil {
 				found = append(found, addressesOf(seen, source)...)
 			}
@@ -175,7 +177,9 @@ func (g *hearsay) tell(uuids []string) map[string][]hypervisor.GuestAddress {
 }
 
 // addressesOf keeps what reads as an address, each once. Who said it may have written anything.
-func addressesOf(interfaces []golibvirt.DomainInterface, source golibvirt.DomainInterfaceAddressesSource) []hypervisor.GuestAddress {
+func addressesOf(
+	interfaces []golibvirt.DomainInterface, source golibvirt.DomainInterfaceAddressesSource,
+) []hypervisor.GuestAddress {
 	from := map[golibvirt.DomainInterfaceAddressesSource]hypervisor.AddressSource{
 		golibvirt.DomainInterfaceAddressesSrcAgent: hypervisor.FromAgent,
 		golibvirt.DomainInterfaceAddressesSrcLease: hypervisor.FromLease,
@@ -191,7 +195,9 @@ func addressesOf(interfaces []golibvirt.DomainInterface, source golibvirt.Domain
 			if err != nil || len(found) == mostAddresses {
 				continue
 			}
-			address := hypervisor.GuestAddress{MAC: strings.ToLower(one.Hwaddr[0]), IP: ip.Unmap().WithZone(""), From: from}
+			address := hypervisor.GuestAddress{
+				MAC: strings.ToLower(one.Hwaddr[0]), IP: ip.Unmap().WithZone(""), From: from,
+			}
 			if !slices.Contains(found, address) {
 				found = append(found, address)
 			}

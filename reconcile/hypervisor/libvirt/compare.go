@@ -14,7 +14,8 @@ func (h *host) CompareCPU(ctx context.Context, cpu string) (string, error) {
 		return "", nil
 	}
 	_, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
-		return rpc.ConnectCompareHypervisorCPU(nil, nil, nil, nil, cpu, uint32(golibvirt.ConnectCompareCPUFailIncompatible))
+		return rpc.ConnectCompareHypervisorCPU(nil, nil, nil, nil, cpu,
+			uint32(golibvirt.ConnectCompareCPUFailIncompatible))
 	})
 	if said := (golibvirt.Error{}); errors.As(err, &said) && saidCode(err, golibvirt.ErrCPUIncompatible) {
 		return lackOf(said.Message), nil

@@ -16,8 +16,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// What UploadCompared sends before that is read back, in bytes: as much as went before it, within these limits. Each part costs a few
-// round trips, and the last one is read when nothing more is sent.
+// What UploadCompared sends before that is read back, in bytes: as much as went before it, within these limits. Each
+// part costs a few round trips, and the last one is read when nothing more is sent.
 const (
 	partMin = 4 << 20
 	partMax = 64 << 20
@@ -30,14 +30,18 @@ type part struct {
 	last         bool
 }
 
-// What UploadCompared is certain of. These have no sentinel: the host did answer, and trying the same again is of no use.
+// What UploadCompared is certain of. These have no sentinel: the host did answer, and trying the same again is of no
+// use.
 var (
 	errDiffers = errors.New("what was written reads differently")
 	errLonger  = errors.New("the source goes on after what was to be sent")
 )
 
-// UploadCompared implements hypervisor.Storage. Each part is read back over a second connection while the next one is sent.
-func (h *host) UploadCompared(ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) error {
+// UploadCompared implements hypervisor.Storage. Each part is read back over a second connection while the next one is
+// sent.
+func (h *host) UploadCompared(
+	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
 	what := "upload volume " + path.Join(pool.Path, name)
 	ref, err := h.freshVolume(ctx, pool, name)
 	if err != nil {
@@ -64,7 +68,9 @@ type comparedUpload struct {
 	seed   maphash.Seed
 }
 
-func newComparedUpload(h *host, ref golibvirt.StorageVol, r io.Reader, size int64, progress func(int64)) *comparedUpload {
+func newComparedUpload(
+	h *host, ref golibvirt.StorageVol, r io.Reader, size int64, progress func(int64),
+) *comparedUpload {
 	source := &uploadReader{r: io.LimitReader(r, size), size: size, meter: meter{progress: progress}}
 	return &comparedUpload{h: h, ref: ref, source: source, rest: r, parts: make(chan part), seed: maphash.MakeSeed()}
 }
@@ -122,7 +128,8 @@ func (u *comparedUpload) exhausted() error {
 	return err
 }
 
-// sendPart writes a part. libvirt refuses to, before it takes anything, in the moment in which the part before is opened to be read.
+// sendPart writes a part. libvirt refuses to, before it takes anything, in the moment in which the part before is
+// opened to be read.
 func (u *comparedUpload) sendPart(ctx context.Context, s *session, p part, content io.Reader) error {
 	for began := time.Now(); ; {
 		err := s.stream(func(rpc *golibvirt.Libvirt) error {

@@ -27,7 +27,11 @@ type fakeVolume struct {
 }
 
 func newFakeVolume(f *fakeLibvirtd, size int) *fakeVolume {
-	v := &fakeVolume{fakeLibvirtd: f, content: make([]byte, size), write: func(uint64, []byte) {}, read: func(uint64) bool { return true }}
+	v := &fakeVolume{
+		fakeLibvirtd: f, content: make([]byte, size), write: func(uint64, []byte) {}, read: func(uint64) bool {
+			return true
+		},
+	}
 	f.handle(procUpload, v.open)
 	f.handle(procDownload, v.send)
 	f.set(func() { f.streamed = v.take })
@@ -104,9 +108,15 @@ func TestUploadComparedWhenTheHostFails(t *testing.T) {
 				}
 			}
 		}, "host kvm1: upload", 0},
-		"cut while reading":     {func(v *fakeVolume) { v.read = func(uint64) bool { v.hangUp(); return false } }, "host kvm1: upload", 0},
-		"silent from the start": {func(v *fakeVolume) { v.read = func(uint64) bool { return false } }, "nothing moved", 2*time.Minute + openGrace},
-		"silent at the end":     {func(v *fakeVolume) { v.read = func(at uint64) bool { return at < 8<<20 } }, "nothing moved", 2*time.Minute + openGrace},
+		"cut while reading": {func(v *fakeVolume) {
+			v.read = func(uint64) bool { v.hangUp(); return false }
+		}, "host kvm1: upload", 0},
+		"silent from the start": {func(v *fakeVolume) {
+			v.read = func(uint64) bool { return false }
+		}, "nothing moved", 2*time.Minute + openGrace},
+		"silent at the end": {func(v *fakeVolume) {
+			v.read = func(at uint64) bool { return at < 8<<20 }
+		}, "nothing moved", 2*time.Minute + openGrace},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
@@ -117,7 +127,8 @@ func TestUploadComparedWhenTheHostFails(t *testing.T) {
 				if !errors.Is(err, errDiffers) {
 					err = h.fail("upload", err, true)
 				}
-				if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
+				if test.want == "" && err != nil ||
+					test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 					t.Errorf("got %v, want %q", err, test.want)
 				}
 				if took := time.Since(began); took > test.after {

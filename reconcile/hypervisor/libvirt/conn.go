@@ -119,8 +119,8 @@ func (c *guardedConn) opened() {
 	}
 }
 
-// awaitOpened keeps libvirtd alive. When a connection ends while a worker of libvirtd opens a stream for it, the worker and the main
-// loop both free the stream, and libvirtd crashes (seen with 9.0).
+// awaitOpened keeps libvirtd alive. When a connection ends while a worker of libvirtd opens a stream for it, the worker
+// and the main loop both free the stream, and libvirtd crashes (seen with 9.0).
 func (c *guardedConn) awaitOpened() {
 	c.mu.Lock()
 	opening := c.opening

@@ -30,7 +30,10 @@ func TestFrameGuardTakesPacketsInAnyPieces(t *testing.T) {
 }
 
 func TestFrameGuardRefusesOtherProtocols(t *testing.T) {
-	for _, greeting := range []string{"SSH-2.0-OpenSSH_9.2\r\n", "HTTP/1.1 400 Bad Request\r\n", "\x00\x00\x00\x1b", "\x00\x00\x00\x00", "\xff\xff\xff\xff"} {
+	for _, greeting := range []string{
+		"SSH-2.0-OpenSSH_9.2\r\n", "HTTP/1.1 400 Bad Request\r\n",
+		"\x00\x00\x00\x1b", "\x00\x00\x00\x00", "\xff\xff\xff\xff",
+	} {
 		var guard frameGuard
 		if err := guard.check([]byte(greeting)); !errors.Is(err, errNotLibvirt) {
 			t.Errorf("%q: got %v", greeting, err)

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// ConsoleLog implements hypervisor.Console. The log is a file that libvirt writes on the host; its folder is a transient
-// pool for a moment, for libvirt reads files in no other way.
+// ConsoleLog implements hypervisor.Console. The log is a file that libvirt writes on the host; its folder is a
+// transient pool for a moment, for libvirt reads files in no other way.
 func (h *host) ConsoleLog(ctx context.Context, id string, most int64) ([]byte, error) {
 	what := "read the console log of domain " + id
 	d, err := h.GetDomain(ctx, id)

@@ -17,10 +17,13 @@ import (
 // freezeLimit bounds how long a guest's agent may take to hold its file systems still.
 const freezeLimit = 20 * time.Second
 
-// CopyDisk implements hypervisor.Domains, by a backup job in push mode: QEMU copies what the disk held when the job began,
-// whatever the guest writes meanwhile. A domain that is off has no QEMU, so one is started for its disk alone, which never
-// runs and ends with our connection. libvirt's own way to clone a volume would hold up all else in the pool.
-func (h *host) CopyDisk(ctx context.Context, id, disk, to string, progress func(hypervisor.Job)) (still bool, err error) {
+// CopyDisk implements hypervisor.Domains, by a backup job in push mode: QEMU copies what the disk held when the job
+// began, whatever the guest writes meanwhile. A domain that is off has no QEMU, so one is started for its disk alone,
+// which never runs and ends with our connection. libvirt's own way to clone a volume would hold up all else in the
+// pool.
+func (h *host) CopyDisk(
+	ctx context.Context, id, disk, to string, progress func(hypervisor.Job),
+) (still bool, err error) {
 	what := "copy disk " + disk + " of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
@@ -69,8 +72,8 @@ func (h *host) decoded(ctx context.Context, dom golibvirt.Domain) (domainxml.Dec
 	return domainxml.Decode(text)
 }
 
-// holdStill has the guest's agent write out and freeze its file systems. Without an agent there is nothing to wait for; one
-// that doesn't answer in time may yet do it, so it is told to let go.
+// holdStill has the guest's agent write out and freeze its file systems. Without an agent there is nothing to wait for;
+// one that doesn't answer in time may yet do it, so it is told to let go.
 func (h *host) holdStill(ctx context.Context, dom golibvirt.Domain) bool {
 	err := h.doFor(ctx, freezeLimit, func(rpc *golibvirt.Libvirt) error {
 		_, err := rpc.DomainFsfreeze(dom, nil, 0)
@@ -91,8 +94,8 @@ func (h *host) letGo(ctx context.Context, dom golibvirt.Domain) error {
 	})
 }
 
-// copyOfStopped copies a disk that nobody writes, through a QEMU of its own. QEMU's lock on the file keeps the guest from
-// starting meanwhile.
+// copyOfStopped copies a disk that nobody writes, through a QEMU of its own. QEMU's lock on the file keeps the guest
+// from starting meanwhile.
 func (h *host) copyOfStopped(ctx context.Context, id, disk, to string, progress func(hypervisor.Job)) error {
 	info, err := h.HostInfo(ctx)
 	if err != nil {
@@ -110,7 +113,8 @@ func (h *host) copyOfStopped(ctx context.Context, id, disk, to string, progress 
 		if err = beginBackup(s.rpc, dom, domainxml.CopierDisk, to); err == nil {
 			err = awaitBackup(ctx, func(context.Context) (bool, error) { return backupEnded(s.rpc, dom, progress) })
 		}
-		// QEMU writes the tables of a qcow2 file when it closes it, which may be after the job's end: it is asked to end, never killed.
+		// QEMU writes the tables of a qcow2 file when it closes it, which may be after the job's end: it is asked to
+		// end, never killed.
 		return errors.Join(err, s.rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyGraceful))
 	})
 }
@@ -181,7 +185,8 @@ func backupEnded(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hyp
 	if err != nil {
 		return false, err
 	}
-	if golibvirt.DomainJobType(kind) == golibvirt.DomainJobCompleted && jobOf(params).operation == golibvirt.DomainJobOperationStrBackup {
+	if golibvirt.DomainJobType(kind) == golibvirt.DomainJobCompleted &&
+		jobOf(params).operation == golibvirt.DomainJobOperationStrBackup {
 		return true, nil
 	}
 	why := typedParams(params).text(golibvirt.DomainJobErrmsg)

@@ -73,7 +73,10 @@ func explainTCP(err error, e Endpoint) error {
 	case errors.As(err, &name):
 		return &dialError{fmt.Sprintf("the name %s can't be resolved", name.Name), err}
 	case platform.IsErrno(err, syscall.ECONNREFUSED):
-		return &dialError{fmt.Sprintf("nothing listens on %s: start libvirtd-tcp.socket or libvirtd-tls.socket on the host, or use qemu+ssh", e.address()), err}
+		return &dialError{
+			fmt.Sprintf("nothing listens on %s: start libvirtd-tcp.socket or libvirtd-tls.socket on the host, "+
+				"or use qemu+ssh", e.address()), err,
+		}
 	case platform.IsErrno(err, syscall.EHOSTUNREACH), platform.IsErrno(err, syscall.ENETUNREACH):
 		return &dialError{fmt.Sprintf("no way to %s: is the host up, and on this network?", e.address()), err}
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():

@@ -57,7 +57,10 @@ func tlsConfig(e Endpoint) (*tls.Config, error) {
 		}
 		return files.config(ca, e)
 	}
-	return nil, &dialError{"there is no CA certificate for TLS: put it where libvirt looks (/etc/pki/CA/cacert.pem), or name its folder with ?pkipath= in the uri", missing}
+	return nil, &dialError{
+		"there is no CA certificate for TLS: put it where libvirt looks (/etc/pki/CA/cacert.pem), " +
+			"or name its folder with ?pkipath= in the uri", missing,
+	}
 }
 
 func (c certificates) config(ca []byte, e Endpoint) (*tls.Config, error) {
@@ -93,7 +96,8 @@ func dialTLS(ctx context.Context, e Endpoint) (net.Conn, error) {
 	var verdict [1]byte
 	if _, err := conn.Read(verdict[:]); err != nil || verdict[0] != 1 {
 		conn.Close()
-		return nil, fmt.Errorf("libvirtd at %s refused our certificate: it must be signed by the host's CA and allowed by tls_allowed_dn_list (%v)", e.address(), err)
+		return nil, fmt.Errorf("libvirtd at %s refused our certificate: it must be signed by the host's CA and "+
+			"allowed by tls_allowed_dn_list (%v)", e.address(), err)
 	}
 	return conn, nil
 }
@@ -108,7 +112,9 @@ func explainTLS(err error, e Endpoint) error {
 	case errors.As(err, &name):
 		return fmt.Errorf("the certificate of %s is for another name (%w)", e.Host, err)
 	case errors.As(err, &plain):
-		return &dialError{e.address() + " doesn't speak TLS: is that libvirtd-tcp? Then the uri begins with qemu+tcp", err}
+		return &dialError{
+			e.address() + " doesn't speak TLS: is that libvirtd-tcp? Then the uri begins with qemu+tcp", err,
+		}
 	}
 	return explainTCP(err, e)
 }

@@ -124,7 +124,10 @@ func TestTLSLogin(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			e := Endpoint{Transport: TransportTLS, Host: "127.0.0.1", Port: tlsServer(t, ca, c.server, c.verdict), PKIPath: c.pki, NoVerify: c.noCheck}
+			e := Endpoint{
+				Transport: TransportTLS, Host: "127.0.0.1", Port: tlsServer(t, ca, c.server, c.verdict), PKIPath: c.pki,
+				NoVerify: c.noCheck,
+			}
 			conn, err := dial(t.Context(), e)
 			switch {
 			case c.want == "" && err != nil:

@@ -15,8 +15,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// OpenDisplay implements hypervisor.Console. Displays listen on their host's loopback only, for VNC knows no safe login.
-// The way there is that of the host's URI: this machine's own loopback, or a forward through the user's ssh.
+// OpenDisplay implements hypervisor.Console. Displays listen on their host's loopback only, for VNC knows no safe
+// login. The way there is that of the host's URI: this machine's own loopback, or a forward through the user's ssh.
 func (h *host) OpenDisplay(ctx context.Context, id string, rw io.ReadWriter) error {
 	what := "open the display of domain " + id
 	port, err := h.displayPort(ctx, id)
@@ -28,7 +28,9 @@ func (h *host) OpenDisplay(ctx context.Context, id string, rw io.ReadWriter) err
 	}
 	conn, err := dialLoopback(ctx, h.endpoint, port)
 	if errors.Is(err, hypervisor.ErrUnsupported) {
-		return h.failAs(what, hypervisor.ErrUnsupported, "VNC listens on the host's loopback, and %s leads only to its libvirtd: use a qemu+ssh URI", h.endpoint.Transport)
+		return h.failAs(what, hypervisor.ErrUnsupported,
+			"VNC listens on the host's loopback, and %s leads only to its libvirtd: use a qemu+ssh URI",
+			h.endpoint.Transport)
 	}
 	if err != nil {
 		return fmt.Errorf("host %s: %s: %w: %w", h.name, what, hypervisor.ErrUnreachable, err)

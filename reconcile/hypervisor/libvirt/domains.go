@@ -13,7 +13,9 @@ import (
 )
 
 // change runs one RPC call that changes a domain.
-func (h *host) change(ctx context.Context, what, id string, fn func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error) error {
+func (h *host) change(
+	ctx context.Context, what, id string, fn func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error,
+) error {
 	what = what + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {

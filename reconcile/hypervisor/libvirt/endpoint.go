@@ -47,7 +47,8 @@ func ParseURI(text string) (Endpoint, error) {
 	}
 	driver, transport, hasTransport := strings.Cut(uri.Scheme, "+")
 	if driver != "qemu" {
-		return Endpoint{}, fmt.Errorf("libvirt URI %q: scheme %q: want qemu, qemu+unix, qemu+tcp, qemu+tls or qemu+ssh", text, uri.Scheme)
+		return Endpoint{}, fmt.Errorf("libvirt URI %q: scheme %q: want qemu, qemu+unix, qemu+tcp, qemu+tls or qemu+ssh",
+			text, uri.Scheme)
 	}
 	if uri.Path != "/system" && uri.Path != "/session" {
 		return Endpoint{}, fmt.Errorf("libvirt URI %q: path %q: want /system", text, uri.Path)

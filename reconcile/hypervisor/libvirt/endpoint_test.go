@@ -9,14 +9,21 @@ import (
 
 func TestParseURI(t *testing.T) {
 	cases := map[string]Endpoint{
-		"qemu:///system":                                {Transport: TransportUnix, Remote: "qemu:///system"},
-		"qemu+unix:///system?socket=/run/a%20b":         {Transport: TransportUnix, Remote: "qemu:///system", Socket: "/run/a b"},
-		"qemu+tcp://kvm1/system":                        {Transport: TransportTCP, Host: "kvm1", Remote: "qemu:///system"},
-		"qemu+tcp://[fd00::1]:99/system":                {Transport: TransportTCP, Host: "fd00::1", Port: "99", Remote: "qemu:///system"},
-		"qemu://kvm1/system":                            {Transport: TransportTLS, Host: "kvm1", Remote: "qemu:///system"},
-		"qemu+tls://kvm1/system?pkipath=/p&no_verify=1": {Transport: TransportTLS, Host: "kvm1", Remote: "qemu:///system", PKIPath: "/p", NoVerify: true},
-		"qemu+ssh://root@kvm1:2222/system":              {Transport: TransportSSH, Host: "kvm1", Port: "2222", User: "root", Remote: "qemu:///system"},
-		"qemu+ssh://kvm1/session":                       {Transport: TransportSSH, Host: "kvm1", Remote: "qemu:///session"},
+		"qemu:///system": {Transport: TransportUnix, Remote: "qemu:///system"},
+		"qemu+unix:///system?socket=/run/a%20b": {Transport: TransportUnix, Remote: "qemu:///system",
+			Socket: "/run/a b"},
+		"qemu+tcp://kvm1/system": {Transport: TransportTCP, Host: "kvm1",
+			Remote: "qemu:///system"},
+		"qemu+tcp://[fd00::1]:99/system": {Transport: TransportTCP, Host: "fd00::1", Port: "99",
+			Remote: "qemu:///system"},
+		"qemu://kvm1/system": {Transport: TransportTLS, Host: "kvm1",
+			Remote: "qemu:///system"},
+		"qemu+tls://kvm1/system?pkipath=/p&no_verify=1": {Transport: TransportTLS, Host: "kvm1",
+			Remote: "qemu:///system", PKIPath: "/p", NoVerify: true},
+		"qemu+ssh://root@kvm1:2222/system": {Transport: TransportSSH, Host: "kvm1", Port: "2222",
+			User: "root", Remote: "qemu:///system"},
+		"qemu+ssh://kvm1/session": {Transport: TransportSSH, Host: "kvm1",
+			Remote: "qemu:///session"},
 	}
 	for uri, want := range cases {
 		got, err := ParseURI(uri)
@@ -70,7 +77,8 @@ func TestAddressHasTheTransportsPort(t *testing.T) {
 func TestOpenRefusesWrongTargets(t *testing.T) {
 	driver := New(Options{})
 	for _, broken := range []string{"", "qemu+tcp:///system"} {
-		if _, err := driver.Open(t.Context(), target("kvm1", broken)); err == nil || !strings.Contains(err.Error(), "host kvm1") {
+		if _, err := driver.Open(t.Context(), target("kvm1", broken)); err == nil ||
+			!strings.Contains(err.Error(), "host kvm1") {
 			t.Errorf("%q: got error %v", broken, err)
 		}
 	}

@@ -41,8 +41,8 @@ func (s *session) cause(err error) error {
 	return err
 }
 
-// sentinel decides what an error means; one that says it itself keeps its word. change says whether the call changes anything: when the answer
-// to a mere question is lost, nothing is in doubt but the answer.
+// sentinel decides what an error means; one that says it itself keeps its word. change says whether the call changes
+// anything: when the answer to a mere question is lost, nothing is in doubt but the answer.
 func sentinel(err error, change bool) error {
 	for _, known := range sentinels() {
 		if errors.Is(err, known) {
@@ -145,7 +145,8 @@ func notFound(err error) bool {
 func sentinels() []error {
 	return []error{
 		hypervisor.ErrNotFound, hypervisor.ErrExists, hypervisor.ErrRefused, hypervisor.ErrState,
-		hypervisor.ErrLocked, hypervisor.ErrNoSpace, hypervisor.ErrUnreachable, hypervisor.ErrUnknown, hypervisor.ErrClaimed,
+		hypervisor.ErrLocked, hypervisor.ErrNoSpace, hypervisor.ErrUnreachable, hypervisor.ErrUnknown,
+		hypervisor.ErrClaimed,
 		hypervisor.ErrUnsupported, hypervisor.ErrAborted,
 	}
 }

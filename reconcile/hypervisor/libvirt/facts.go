@@ -69,7 +69,8 @@ func defaultMachine(arch string) string {
 	return ""
 }
 
-// HostInfo implements hypervisor.Facts. CPU is empty on a host that only emulates. LockManager stays empty: libvirt's protocol doesn't tell it.
+// HostInfo implements hypervisor.Facts. CPU is empty on a host that only emulates. LockManager stays empty: libvirt's
+// protocol doesn't tell it.
 func (h *host) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	info, err := h.hostInfo(ctx)
 	return info, h.fail("read host information", err, false)
@@ -274,7 +275,8 @@ func (h *host) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
 		return "", h.failAs(what, hypervisor.ErrUnsupported, "the host can run no guests")
 	}
 	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-		return rpc.ConnectBaselineHypervisorCPU(nil, optional(info.Arch), optional(info.Machine), optional(info.VirtTypes[0]),
+		return rpc.ConnectBaselineHypervisorCPU(nil, optional(info.Arch), optional(info.Machine),
+			optional(info.VirtTypes[0]),
 			cpus, uint32(golibvirt.ConnectBaselineCPUMigratable))
 	})
 	return text, h.fail(what, err, false)

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// Each NIC that is guarded has a network filter of its own (nwfilter). A changed filter takes effect at once in all guests that have it, and
-// libvirt keeps one that is in use.
+// Each NIC that is guarded has a network filter of its own (nwfilter). A changed filter takes effect at once in all
+// guests that have it, and libvirt keeps one that is in use.
 
 // SetFilters implements hypervisor.Domains.
 func (h *host) SetFilters(ctx context.Context, id string, nics []hypervisor.NIC) error {
@@ -42,7 +42,8 @@ func (h *host) defineFilters(ctx context.Context, id string, nics []hypervisor.N
 			return err
 		})
 		if noFilters(err) {
-			return fmt.Errorf("%w: libvirt has no network filters there: install its nwfilter driver, or write port_security = false in the nic blocks of what runs there: %w",
+			return fmt.Errorf("%w: libvirt has no network filters there: install its nwfilter driver, "+
+				"or write port_security = false in the nic blocks of what runs there: %w",
 				hypervisor.ErrUnsupported, err)
 		}
 		if err != nil {
@@ -57,7 +58,8 @@ func noFilters(err error) bool {
 	return saidCode(err, golibvirt.ErrNoSupport) || saidCode(err, golibvirt.ErrNoConnect)
 }
 
-// useFilters gives the NICs of a running domain their filters, where they have others or none, and forgets what no NIC has any more.
+// useFilters gives the NICs of a running domain their filters, where they have others or none, and forgets what no NIC
+// has any more.
 func (h *host) useFilters(ctx context.Context, dom golibvirt.Domain, nics []hypervisor.NIC) error {
 	state, err := h.state(ctx, dom)
 	if notFound(err) {
@@ -142,8 +144,8 @@ func (h *host) forgetFilters(ctx context.Context, id string, keep map[string]boo
 
 var boundTwice = regexp.MustCompile(`binding '([^']+)' already exists`)
 
-// forgotBinding ends what a libvirtd that was killed has left of a network filter, and reports whether it was that which kept a guest from
-// starting. The device is one that libvirt has just made for this guest, so nobody else has it.
+// forgotBinding ends what a libvirtd that was killed has left of a network filter, and reports whether it was that
+// which kept a guest from starting. The device is one that libvirt has just made for this guest, so nobody else has it.
 func forgotBinding(rpc *golibvirt.Libvirt, err error) bool {
 	if err == nil {
 		return false

@@ -20,7 +20,8 @@ func (h *host) GrowDomain(ctx context.Context, id string, vcpus int, memoryMiB i
 	case !d.Power.Active():
 		return h.failAs(what+" domain "+id, hypervisor.ErrState, "it is off")
 	case vcpus > max(d.VCPUs, d.Most.VCPUs) || memoryMiB > max(d.MemoryMiB, d.Most.MemoryMiB):
-		return h.failAs(what+" domain "+id, hypervisor.ErrRefused, "it was started with room for %d vCPUs and %d MiB", d.Most.VCPUs, d.Most.MemoryMiB)
+		return h.failAs(what+" domain "+id, hypervisor.ErrRefused, "it was started with room for %d vCPUs and %d MiB",
+			d.Most.VCPUs, d.Most.MemoryMiB)
 	}
 	err = h.change(ctx, what, id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		if vcpus > d.VCPUs {
@@ -29,7 +30,8 @@ func (h *host) GrowDomain(ctx context.Context, id string, vcpus int, memoryMiB i
 			}
 		}
 		if more := memoryMiB - d.MemoryMiB; more > 0 {
-			return rpc.DomainAttachDeviceFlags(dom, domainxml.MemoryXML(more, d.MemoryMiB), uint32(golibvirt.DomainAffectLive))
+			return rpc.DomainAttachDeviceFlags(dom, domainxml.MemoryXML(more, d.MemoryMiB),
+				uint32(golibvirt.DomainAffectLive))
 		}
 		return nil
 	})

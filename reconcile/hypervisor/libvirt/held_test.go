@@ -52,7 +52,8 @@ func TestHeldDomain(t *testing.T) {
 func TestHeldInLibvirtsWords(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
 		f.handle(procJobStats, func(c *fakeClient, call packet) {
-			c.fail(call, uint32(golibvirt.ErrOperationTimeout), "Timed out during operation: cannot acquire state change lock")
+			c.fail(call, uint32(golibvirt.ErrOperationTimeout),
+				"Timed out during operation: cannot acquire state change lock")
 		})
 		if _, err := h.jobSoon(t.Context(), golibvirt.Domain{}); !errors.Is(err, errHeld) {
 			t.Errorf("got %v", err)
@@ -71,7 +72,8 @@ func TestLostHostIsNotHeld(t *testing.T) {
 			t.Errorf("the caller gave up: %v", err)
 		}
 		f.handle(procJobStats, func(*fakeClient, packet) { f.hangUp() })
-		if _, err := h.jobSoon(t.Context(), golibvirt.Domain{UUID: golibvirt.UUID{1}}); err == nil || errors.Is(err, errHeld) {
+		if _, err := h.jobSoon(t.Context(), golibvirt.Domain{UUID: golibvirt.UUID{1}}); err == nil ||
+			errors.Is(err, errHeld) {
 			t.Errorf("the host is gone: %v", err)
 		}
 	})

@@ -35,7 +35,9 @@ func (h *host) findInactive(ctx context.Context, dir string) (*inactivePool, err
 		return nil, err
 	}
 	for _, ref := range inactive {
-		text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StoragePoolGetXMLDesc(ref, 0) })
+		text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+			return rpc.StoragePoolGetXMLDesc(ref, 0)
+		})
 		if notFound(err) {
 			continue
 		}
@@ -63,8 +65,8 @@ func (h *host) isVouched(dir string) bool {
 	return h.vouched[dir]
 }
 
-// wake starts an inactive pool. One that is a mere folder has to have files, or somebody's word: an empty one may be what lies under a
-// mount that is missing. The caller has the turn.
+// wake starts an inactive pool. One that is a mere folder has to have files, or somebody's word: an empty one may be
+// what lies under a mount that is missing. The caller has the turn.
 func (h *host) wake(ctx context.Context, p *inactivePool, dir string) error {
 	if !p.mounts() && !h.isVouched(dir) {
 		files := 0
@@ -80,7 +82,8 @@ func (h *host) wake(ctx context.Context, p *inactivePool, dir string) error {
 			return poolError(err)
 		}
 		if files == 0 {
-			return fmt.Errorf("%w: libvirt's pool %s is inactive and its folder empty, so something may have to be mounted there; if not: virsh pool-start %s",
+			return fmt.Errorf("%w: libvirt's pool %s is inactive and its folder empty, "+
+				"so something may have to be mounted there; if not: virsh pool-start %s",
 				hypervisor.ErrState, p.doc.Name, p.doc.Name)
 		}
 	}
@@ -140,8 +143,8 @@ func (h *host) volumesInactive(ctx context.Context, dir string) (volumes []hyper
 	return volumes, err
 }
 
-// RootSize returns the size in bytes of the file system that the host's root directory is on: a pool of another size lies on something
-// that was mounted.
+// RootSize returns the size in bytes of the file system that the host's root directory is on: a pool of another size
+// lies on something that was mounted.
 func (h *host) RootSize(ctx context.Context) (int64, error) {
 	info, err := h.glance(ctx, "/")
 	return info.Capacity, h.fail("look at the root directory", err, false)

@@ -70,9 +70,10 @@ func jobOf(params typedParams) job {
 			BytesDone:      params.integer(golibvirt.DomainJobDataProcessed),
 			BytesRemaining: params.integer(golibvirt.DomainJobDataRemaining),
 			BytesPerSecond: params.integer(golibvirt.DomainJobMemoryBps) + params.integer(golibvirt.DomainJobDiskBps),
-			DirtyRate:      params.integer(golibvirt.DomainJobMemoryDirtyRate) * params.integer(golibvirt.DomainJobMemoryPageSize),
-			ElapsedMs:      params.integer(golibvirt.DomainJobTimeElapsed),
-			DowntimeMs:     params.integer(golibvirt.DomainJobDowntime),
+			DirtyRate: params.integer(golibvirt.DomainJobMemoryDirtyRate) * params.integer(
+				golibvirt.DomainJobMemoryPageSize),
+			ElapsedMs:  params.integer(golibvirt.DomainJobTimeElapsed),
+			DowntimeMs: params.integer(golibvirt.DomainJobDowntime),
 		},
 	}
 	if copied := &j.progress; copied.BytesTotal == 0 { // a backup has no sums, and no rate

@@ -135,7 +135,8 @@ func TestOverSSH(t *testing.T) {
 	_, err = host.EnsurePool(ctx, pool)
 	must(t, err)
 	data := bytes.Repeat([]byte("0123456789abcde\n"), 1<<18)
-	_, err = host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: "data.raw", Format: "raw", Bytes: int64(len(data))})
+	_, err = host.CreateVolume(ctx, pool,
+		hypervisor.VolumeSpec{Name: "data.raw", Format: "raw", Bytes: int64(len(data))})
 	must(t, err)
 	must(t, host.UploadVolume(ctx, pool, "data.raw", bytes.NewReader(data), int64(len(data)), nil))
 	var back bytes.Buffer
@@ -258,15 +259,18 @@ func bootable(t *testing.T, lab *labtest.Lab, host hypervisor.Host, pool hypervi
 	return def
 }
 
-// TestRealGuestMovesWithoutNoticing: a guest that boots from an uploaded image, on hardware that this image chose, counts on through a
-// live migration and answers the power button afterwards.
+// TestRealGuestMovesWithoutNoticing: a guest that boots from an uploaded image, on hardware that this image chose,
+// counts on through a live migration and answers the power button afterwards.
 func TestRealGuestMovesWithoutNoticing(t *testing.T) {
 	lab := shared.Get(t)
 	a, b := open(t, "kvm1", lab.Hosts[0].UnixURI()), open(t, "kvm2", lab.Hosts[1].UnixURI())
 	dir := lab.Shared.Outside + "/guests"
 	must(t, os.MkdirAll(dir, 0o755))
 	def := bootable(t, lab, a, hypervisor.Pool{Path: lab.Shared.Inside + "/guests", Shared: true})
-	def.Properties = map[string]string{"hw_disk_bus": "scsi", "hw_watchdog_action": "reset", "hw_input_bus": "virtio", "hw_time_hpet": "true", "hw_video_model": "none"}
+	def.Properties = map[string]string{
+		"hw_disk_bus": "scsi", "hw_watchdog_action": "reset", "hw_input_bus": "virtio", "hw_time_hpet": "true",
+		"hw_video_model": "none",
+	}
 	def.VCPUs, def.Topology = 2, hypervisor.Topology{Sockets: 1, Cores: 2, Threads: 1}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -279,7 +283,8 @@ func TestRealGuestMovesWithoutNoticing(t *testing.T) {
 		_ = b.UndefineDomain(context.WithoutCancel(ctx), def.UUID)
 	})
 	must(t, a.Migrate(ctx, def.UUID, hypervisor.MigrateRequest{
-		Dest: hypervisor.Target{Name: "kvm2", URI: lab.Hosts[1].URI}, Stamp: def.Stamp, SharedStorage: true, NICs: def.NICs,
+		Dest: hypervisor.Target{Name: "kvm2", URI: lab.Hosts[1].URI}, Stamp: def.Stamp, SharedStorage: true,
+		NICs: def.NICs,
 	}, nil))
 	log := lab.Serial("kvm2", def.Name)
 	after, err := log.WaitTick(ctx)
@@ -339,7 +344,10 @@ func TestConsoleTypesAndShows(t *testing.T) {
 	}
 	session, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	user := &typist{line: strings.NewReader("echo answer-$((6*7))\n"), until: regexp.MustCompile("answer-42"), ctx: session, hungUp: hangUp}
+	user := &typist{
+		line: strings.NewReader("echo answer-$((6*7))\n"), until: regexp.MustCompile("answer-42"), ctx: session,
+		hungUp: hangUp,
+	}
 	wantError(t, "console that is hung up", host.OpenConsole(session, def.UUID, user, false), context.Canceled)
 	if !user.until.Match(user.seen.Bytes()) {
 		t.Errorf("shown: %q", user.seen.String())
@@ -358,7 +366,9 @@ func TestDisplayOverSSH(t *testing.T) {
 	must(t, host.StartDomain(ctx, def.UUID))
 	session, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	viewer := &typist{line: strings.NewReader(""), until: regexp.MustCompile(`^RFB 003\.008\n`), ctx: session, hungUp: hangUp}
+	viewer := &typist{
+		line: strings.NewReader(""), until: regexp.MustCompile(`^RFB 003\.008\n`), ctx: session, hungUp: hangUp,
+	}
 	wantError(t, "display that is hung up", host.OpenDisplay(session, def.UUID, viewer), context.Canceled)
 	if !viewer.until.Match(viewer.seen.Bytes()) {
 		t.Errorf("shown: %q", viewer.seen.String())

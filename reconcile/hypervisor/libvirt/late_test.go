@@ -34,8 +34,11 @@ func runGuest(f *fakeLibvirtd) *guest {
 	g := &guest{memory: memoryOfNewGuest}
 	f.handle(procXML, func(c *fakeClient, call packet) {
 		f.set(func() {
-			c.reply(call, xdrString(fmt.Sprintf(`<domain type="kvm"><name>g</name><uuid>%s</uuid><maxMemory slots="16" unit="MiB">8192</maxMemory>`+
-				`<memory unit="MiB">%d</memory><vcpu>1</vcpu></domain>`, guestID, g.memory)))
+			c.reply(call,
+				xdrString(
+					fmt.Sprintf(
+						`<domain type="kvm"><name>g</name><uuid>%s</uuid><maxMemory slots="16" unit="MiB">8192</maxMemory>`+
+							`<memory unit="MiB">%d</memory><vcpu>1</vcpu></domain>`, guestID, g.memory)))
 		})
 	})
 	f.handle(procState, func(c *fakeClient, call packet) {
@@ -50,11 +53,14 @@ func runGuest(f *fakeLibvirtd) *guest {
 	for _, flag := range []uint32{procPersistent, procManagedSave, procAutostart} {
 		f.handle(flag, func(c *fakeClient, call packet) { c.reply(call, xdrInts(0)) })
 	}
-	f.handle(procJobStats, func(c *fakeClient, call packet) { c.reply(call, xdrInts(uint32(golibvirt.DomainJobNone), 0)) })
+	f.handle(procJobStats, func(c *fakeClient, call packet) {
+		c.reply(call, xdrInts(uint32(golibvirt.DomainJobNone), 0))
+	})
 	return g
 }
 
-// TestLateMemoryComesOnce: libvirtd takes up a first piece of memory only after a second one was asked for, because the first had no answer.
+// TestLateMemoryComesOnce: libvirtd takes up a first piece of memory only after a second one was asked for, because the
+// first had no answer.
 func TestLateMemoryComesOnce(t *testing.T) {
 	bubble(t, Options{CallTimeout: 5 * time.Second}, func(t *testing.T, f *fakeLibvirtd, h *host) {
 		g := runGuest(f)
@@ -104,14 +110,21 @@ func TestHurriedInTheMomentItFails(t *testing.T) {
 		g := runGuest(f)
 		pauses := 0
 		f.handle(procJobStats, func(c *fakeClient, call packet) {
-			payload := append(xdrInts(uint32(golibvirt.DomainJobUnbounded), 2), xdrString(golibvirt.DomainJobOperationStr)...)
+			payload := append(xdrInts(uint32(golibvirt.DomainJobUnbounded), 2),
+				xdrString(golibvirt.DomainJobOperationStr)...)
 			payload = append(payload, xdrInts(1, uint32(golibvirt.DomainJobOperationStrMigrationOut))...)
 			payload = append(payload, xdrString(golibvirt.DomainJobMemoryTotal)...)
 			c.reply(call, append(payload, xdrInts(4, 0, memoryOfNewGuest<<20)...))
 		})
 		f.handle(procMaxSpeed, func(c *fakeClient, call packet) { c.reply(call, nil) })
-		f.handle(procSuspend, func(c *fakeClient, call packet) { f.set(func() { g.paused = true; pauses++ }); c.reply(call, nil) })
-		f.handle(procResume, func(c *fakeClient, call packet) { f.set(func() { g.paused = false }); c.reply(call, nil) })
+		f.handle(procSuspend, func(c *fakeClient, call packet) {
+			f.set(func() { g.paused = true; pauses++ })
+			c.reply(call, nil)
+		})
+		f.handle(procResume, func(c *fakeClient, call packet) {
+			f.set(func() { g.paused = false })
+			c.reply(call, nil)
+		})
 		err := h.HurryMigration(t.Context(), guestID, false)
 		f.set(func() {
 			if err != nil || pauses != 1 || g.paused {

@@ -18,7 +18,8 @@ import (
 func (h *host) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	const what = "list domains"
 	stats, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.DomainStatsRecord, error) {
-		return rpc.ConnectGetAllDomainStats(nil, uint32(golibvirt.DomainStatsState), uint32(golibvirt.ConnectGetAllDomainsStatsNowait))
+		return rpc.ConnectGetAllDomainStats(nil, uint32(golibvirt.DomainStatsState),
+			uint32(golibvirt.ConnectGetAllDomainsStatsNowait))
 	})
 	if err != nil {
 		return nil, h.fail(what, err, false)
@@ -135,7 +136,9 @@ func stateOf(record golibvirt.DomainStatsRecord) domainState {
 }
 
 // describe reads the XML of a domain, and its job when it runs. It returns nil for a probe.
-func (h *host) describe(ctx context.Context, dom golibvirt.Domain, state domainState, flags domainFlags) (*hypervisor.Domain, error) {
+func (h *host) describe(
+	ctx context.Context, dom golibvirt.Domain, state domainState, flags domainFlags,
+) (*hypervisor.Domain, error) {
 	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
 	if err != nil {
 		return nil, err
@@ -180,7 +183,10 @@ func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, one *hype
 	if err != nil {
 		return err
 	}
-	next := hypervisor.Hardware{VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB, Disks: decoded.Paths(), MACs: decoded.MACs, Plugs: decoded.Plugs}
+	next := hypervisor.Hardware{
+		VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB, Disks: decoded.Paths(), MACs: decoded.MACs,
+		Plugs: decoded.Plugs,
+	}
 	if !next.Equal(one.Hardware()) {
 		one.Next = &next
 	}

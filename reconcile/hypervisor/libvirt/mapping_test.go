@@ -27,7 +27,8 @@ func TestSentinel(t *testing.T) {
 		{said(golibvirt.ErrOperationInvalid, "domain is already running"), true, hypervisor.ErrState},
 		{said(golibvirt.ErrOperationAborted, ""), true, hypervisor.ErrAborted},
 		{said(golibvirt.ErrNoSupport, ""), true, hypervisor.ErrUnsupported},
-		{said(golibvirt.ErrOperationTimeout, "cannot acquire state change lock (held by x)"), true, hypervisor.ErrState},
+		{said(golibvirt.ErrOperationTimeout, "cannot acquire state change lock (held by x)"), true,
+			hypervisor.ErrState},
 		{said(golibvirt.ErrOperationTimeout, "waiting for the guest"), true, hypervisor.ErrUnknown},
 		{said(golibvirt.ErrSystemError, "cannot write: No space left on device"), true, hypervisor.ErrNoSpace},
 		{said(golibvirt.ErrInternalError, "qemu unexpectedly closed the monitor"), true, hypervisor.ErrRefused},
@@ -106,10 +107,13 @@ func TestMigrateFlags(t *testing.T) {
 		tls       bool
 		with, not golibvirt.DomainMigrateFlags
 	}{
-		"plain":  {hypervisor.MigrateRequest{}, false, always, golibvirt.MigrateUnsafe | golibvirt.MigrateNonSharedInc | golibvirt.MigrateTLS},
-		"shared": {hypervisor.MigrateRequest{SharedStorage: true}, false, always | golibvirt.MigrateUnsafe, golibvirt.MigrateNonSharedInc},
-		"copy":   {hypervisor.MigrateRequest{CopyDisks: []string{"/a"}}, false, always | golibvirt.MigrateNonSharedInc, golibvirt.MigrateUnsafe},
-		"tls":    {hypervisor.MigrateRequest{}, true, always | golibvirt.MigrateTLS, golibvirt.MigrateUnsafe},
+		"plain": {hypervisor.MigrateRequest{}, false, always,
+			golibvirt.MigrateUnsafe | golibvirt.MigrateNonSharedInc | golibvirt.MigrateTLS},
+		"shared": {hypervisor.MigrateRequest{SharedStorage: true}, false, always | golibvirt.MigrateUnsafe,
+			golibvirt.MigrateNonSharedInc},
+		"copy": {hypervisor.MigrateRequest{CopyDisks: []string{"/a"}}, false, always | golibvirt.MigrateNonSharedInc,
+			golibvirt.MigrateUnsafe},
+		"tls": {hypervisor.MigrateRequest{}, true, always | golibvirt.MigrateTLS, golibvirt.MigrateUnsafe},
 	}
 	for name, c := range cases {
 		if got := migrateFlags(c.req, c.tls); got&c.with != c.with || got&c.not != 0 {
@@ -157,7 +161,8 @@ func TestHostModelBecomesAGuestsCPU(t *testing.T) {
 	caps := domainCapabilities{}
 	caps.CPU.Modes = []cpuMode{
 		{Name: "maximum", Supported: "yes"},
-		{Name: "host-model", Supported: "yes", Inner: "\n      <model fallback='forbid'>EPYC</model>\n      <feature policy='require' name='acpi'/>\n"},
+		{Name: "host-model", Supported: "yes",
+			Inner: "\n      <model fallback='forbid'>EPYC</model>\n      <feature policy='require' name='acpi'/>\n"},
 	}
 	const want = `<cpu mode="custom" match="exact"><model fallback='forbid'>EPYC</model><feature policy='require' name='acpi'/></cpu>`
 	if got := caps.hostModel(); got != want {
@@ -180,7 +185,8 @@ func TestJobOf(t *testing.T) {
 		param("time_elapsed", uint64(1500)), param("downtime", uint64(24)), param("memory_total", uint64(90)),
 	})
 	want := job{golibvirt.DomainJobOperationStrMigrationOut, true, hypervisor.Job{
-		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 10, DirtyRate: 8192, ElapsedMs: 1500, DowntimeMs: 24,
+		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 10, DirtyRate: 8192, ElapsedMs: 1500,
+		DowntimeMs: 24,
 	}}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(job{})); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
@@ -233,7 +239,8 @@ func TestPower(t *testing.T) {
 func TestAbortIsSaidOnce(t *testing.T) {
 	h := &host{name: "kvm1"}
 	for words, want := range map[string]string{
-		"operation aborted: migration out: canceled by client": "host kvm1: migrate: aborted: migration out: canceled by client",
+		"operation aborted: migration out: canceled by client": "host kvm1: migrate: aborted: migration out: " +
+			"canceled by client",
 		"operation aborted": "host kvm1: migrate: aborted",
 	} {
 		said := golibvirt.Error{Code: uint32(golibvirt.ErrOperationAborted), Message: words}

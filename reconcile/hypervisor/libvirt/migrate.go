@@ -20,7 +20,9 @@ const progressEvery = 500 * time.Millisecond
 // libvirt copies no read-only disk. With CopyDisks, the files of config drives must be at the destination beforehand,
 // like the empty overlays. libvirt makes none that is missing, for the copy is one onto a backing file: a migration
 // into files that were deleted is refused.
-func (h *host) Migrate(ctx context.Context, id string, req hypervisor.MigrateRequest, progress func(hypervisor.Job)) error {
+func (h *host) Migrate(
+	ctx context.Context, id string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
+) error {
 	what := "migrate domain " + id + " to " + req.Dest.Name
 	dom, err := domainRef(id)
 	if err != nil {
@@ -39,7 +41,8 @@ func (h *host) Migrate(ctx context.Context, id string, req hypervisor.MigrateReq
 	}
 	err = h.followed(ctx, dom, progress, func() error {
 		return h.withSession(ctx, false, func(s *session) error {
-			_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{order.peer}, order.params, nil, order.flags)
+			_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{order.peer}, order.params,
+				nil, order.flags)
 			return err
 		})
 	})
@@ -53,7 +56,9 @@ type migrationOrder struct {
 	flags  golibvirt.DomainMigrateFlags
 }
 
-func (h *host) prepareMigration(ctx context.Context, dom golibvirt.Domain, req hypervisor.MigrateRequest) (migrationOrder, error) {
+func (h *host) prepareMigration(
+	ctx context.Context, dom golibvirt.Domain, req hypervisor.MigrateRequest,
+) (migrationOrder, error) {
 	order := migrationOrder{peer: firstText(req.Dest.PeerURI, req.Dest.URI)}
 	peer, err := peerEndpoint(order.peer)
 	if err != nil {
@@ -161,7 +166,9 @@ func diskDevices(text string, paths []string) ([]string, error) {
 	return devices, nil
 }
 
-func (h *host) migratableXML(ctx context.Context, dom golibvirt.Domain, extra golibvirt.DomainXMLFlags) (string, error) {
+func (h *host) migratableXML(
+	ctx context.Context, dom golibvirt.Domain, extra golibvirt.DomainXMLFlags,
+) (string, error) {
 	return ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLMigratable|golibvirt.DomainXMLSecure|extra)
 	})
@@ -181,7 +188,9 @@ func firstText(texts ...string) string {
 }
 
 // followed runs fn and reports the domain's job meanwhile, over the shared connection.
-func (h *host) followed(ctx context.Context, dom golibvirt.Domain, progress func(hypervisor.Job), fn func() error) error {
+func (h *host) followed(
+	ctx context.Context, dom golibvirt.Domain, progress func(hypervisor.Job), fn func() error,
+) error {
 	if progress == nil {
 		return fn()
 	}
@@ -197,7 +206,8 @@ func (h *host) followed(ctx context.Context, dom golibvirt.Domain, progress func
 				return
 			case <-ticker.C:
 			}
-			if running, err := h.job(ctx, dom); err == nil && running.operation == golibvirt.DomainJobOperationStrMigrationOut {
+			if running, err := h.job(ctx, dom); err == nil &&
+				running.operation == golibvirt.DomainJobOperationStrMigrationOut {
 				progress(running.progress)
 			}
 		}
@@ -223,7 +233,8 @@ func (h *host) judgeMigration(ctx context.Context, dom golibvirt.Domain, before 
 		return fmt.Errorf("%w: %w", hypervisor.ErrUnknown, err)
 	}
 	switch means := sentinelOf(said); {
-	case errors.Is(means, hypervisor.ErrAborted), errors.Is(means, hypervisor.ErrState), errors.Is(means, hypervisor.ErrNoSpace):
+	case errors.Is(means, hypervisor.ErrAborted), errors.Is(means, hypervisor.ErrState),
+		errors.Is(means, hypervisor.ErrNoSpace):
 		return fmt.Errorf("%w: %w", means, err)
 	}
 	return fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
@@ -260,8 +271,8 @@ func (h *host) HurryMigration(ctx context.Context, id string, postCopy bool) err
 	})
 }
 
-// standStill pauses a guest for its migration. When that fails in the same moment libvirt lets the guest go on first and takes the pause for
-// somebody's own, which nothing would end.
+// standStill pauses a guest for its migration. When that fails in the same moment libvirt lets the guest go on first
+// and takes the pause for somebody's own, which nothing would end.
 func standStill(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 	state, _, err := rpc.DomainGetState(dom, 0)
 	if err != nil || golibvirt.DomainState(state) == golibvirt.DomainPaused {
@@ -276,7 +287,8 @@ func standStill(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return nil
 	case err != nil:
 		return err
-	case golibvirt.DomainState(state) == golibvirt.DomainPaused && golibvirt.DomainPausedReason(reason) == golibvirt.DomainPausedUser:
+	case golibvirt.DomainState(state) == golibvirt.DomainPaused &&
+		golibvirt.DomainPausedReason(reason) == golibvirt.DomainPausedUser:
 		return rpc.DomainResume(dom)
 	}
 	return nil

@@ -20,7 +20,9 @@ func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 	if err != nil {
 		return nil, h.fail(what, err, false)
 	}
-	for _, flag := range []golibvirt.ConnectListAllNetworksFlags{golibvirt.ConnectListNetworksActive, golibvirt.ConnectListNetworksInactive} {
+	for _, flag := range []golibvirt.ConnectListAllNetworksFlags{
+		golibvirt.ConnectListNetworksActive, golibvirt.ConnectListNetworksInactive,
+	} {
 		listed, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Network, error) {
 			listed, _, err := rpc.ConnectListAllNetworks(1, flag)
 			return listed, err
@@ -43,7 +45,9 @@ func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 // bridges lists the host's interfaces that are bridges.
 func (h *host) bridges(ctx context.Context) ([]hypervisor.Network, error) {
 	var bridges []hypervisor.Network
-	for _, flag := range []golibvirt.ConnectListAllInterfacesFlags{golibvirt.ConnectListInterfacesActive, golibvirt.ConnectListInterfacesInactive} {
+	for _, flag := range []golibvirt.ConnectListAllInterfacesFlags{
+		golibvirt.ConnectListInterfacesActive, golibvirt.ConnectListInterfacesInactive,
+	} {
 		ifaces, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Interface, error) {
 			ifaces, _, err := rpc.ConnectListAllInterfaces(1, flag)
 			return ifaces, err
@@ -61,7 +65,8 @@ func (h *host) bridges(ctx context.Context) ([]hypervisor.Network, error) {
 			}
 			if is {
 				bridges = append(bridges, hypervisor.Network{
-					Kind: hypervisor.NetworkBridge, Name: iface.Name, Active: flag == golibvirt.ConnectListInterfacesActive,
+					Kind: hypervisor.NetworkBridge, Name: iface.Name,
+					Active: flag == golibvirt.ConnectListInterfacesActive,
 				})
 			}
 		}

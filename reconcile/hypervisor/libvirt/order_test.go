@@ -49,15 +49,21 @@ func TestRepliesComeBeforeTheirStreams(t *testing.T) {
 		sent [][]byte
 		want []string
 	}{
-		"in order":     {[][]byte{reply(3, statusOK), data(3, "a"), data(3, "b")}, []string{"reply 3 ", "data 3 a", "data 3 b"}},
-		"data first":   {[][]byte{data(3, "a"), reply(3, statusOK), data(3, "b")}, []string{"reply 3 ", "data 3 a", "data 3 b"}},
-		"much first":   {[][]byte{data(3, "a"), data(3, "b"), data(3, ""), reply(3, statusOK)}, []string{"reply 3 ", "data 3 a", "data 3 b", "data 3 "}},
-		"others pass":  {[][]byte{data(3, "a"), event, other, reply(3, statusOK)}, []string{"event 0 started", "reply 7 defined", "reply 3 ", "data 3 a"}},
-		"two streams":  {[][]byte{data(3, "a"), data(4, "x"), reply(4, statusOK), reply(3, statusOK)}, []string{"reply 4 ", "data 4 x", "reply 3 ", "data 3 a"}},
+		"in order": {[][]byte{reply(3, statusOK), data(3, "a"), data(3, "b")},
+			[]string{"reply 3 ", "data 3 a", "data 3 b"}},
+		"data first": {[][]byte{data(3, "a"), reply(3, statusOK), data(3, "b")},
+			[]string{"reply 3 ", "data 3 a", "data 3 b"}},
+		"much first": {[][]byte{data(3, "a"), data(3, "b"), data(3, ""), reply(3, statusOK)},
+			[]string{"reply 3 ", "data 3 a", "data 3 b", "data 3 "}},
+		"others pass": {[][]byte{data(3, "a"), event, other, reply(3, statusOK)},
+			[]string{"event 0 started", "reply 7 defined", "reply 3 ", "data 3 a"}},
+		"two streams": {[][]byte{data(3, "a"), data(4, "x"), reply(4, statusOK), reply(3, statusOK)},
+			[]string{"reply 4 ", "data 4 x", "reply 3 ", "data 3 a"}},
 		"refused call": {[][]byte{data(3, "a"), reply(3, statErr), event}, []string{"reply 3 ", "event 0 started"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := io.ReadAll(newReplyFirst(iotest.OneByteReader(bytes.NewReader(slices.Concat(c.sent...))), func() {}))
+			got, err := io.ReadAll(
+				newReplyFirst(iotest.OneByteReader(bytes.NewReader(slices.Concat(c.sent...))), func() {}))
 			if err != nil {
 				t.Fatal(err)
 			}

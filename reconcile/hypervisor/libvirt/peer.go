@@ -13,13 +13,13 @@ import (
 )
 
 // CheckPeer implements hypervisor.Facts. libvirt has no call for "log in over there", so it is made to by beginning
-// what can't succeed: an offline migration of a domain that is defined for a moment and never started, into a definition
-// that isn't the same domain. libvirtd logs in to the peer, asks what it can do, compares the definitions and stops;
-// nothing is ever sent that could define or start something there.
+// what can't succeed: an offline migration of a domain that is defined for a moment and never started, into a
+// definition that isn't the same domain. libvirtd logs in to the peer, asks what it can do, compares the definitions
+// and stops; nothing is ever sent that could define or start something there.
 //
 // It checks name resolution, port, host key or certificate and login, all as this host's libvirtd does them. It doesn't
-// check QEMU's own migration ports (49152-49215). A probe that is left behind by a crash is invisible to ListDomains and
-// is removed by the next check of the same peer.
+// check QEMU's own migration ports (49152-49215). A probe that is left behind by a crash is invisible to ListDomains
+// and is removed by the next check of the same peer.
 func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	what := "log in to " + peerURI
 	if _, err := peerEndpoint(peerURI); err != nil {

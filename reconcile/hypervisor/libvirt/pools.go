@@ -39,8 +39,8 @@ func poolDefinition(dir string) (string, error) {
 }
 
 // EnsurePool implements hypervisor.Storage. A libvirt pool of any name that has the path is used; otherwise one is
-// defined, named np- and eight digits that follow from the path. It isn't autostarted: EnsurePool starts it when needed,
-// and by then the share it may lie on is mounted.
+// defined, named np- and eight digits that follow from the path. It isn't autostarted: EnsurePool starts it when
+// needed, and by then the share it may lie on is mounted.
 func (h *host) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	what := "pool " + pool.Path
 	ref, err := h.openPool(ctx, pool)
@@ -132,7 +132,8 @@ func (h *host) forgetPool(pool hypervisor.Pool) {
 	delete(h.pools, path.Clean(pool.Path))
 }
 
-// findPool looks for an active pool with that path, then for an inactive one, which it starts when its storage is there.
+// findPool looks for an active pool with that path, then for an inactive one, which it starts when its storage is
+// there.
 func (h *host) findPool(ctx context.Context, dir string) (golibvirt.StoragePool, error) {
 	ref, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		return rpc.StoragePoolLookupByTargetPath(dir)
@@ -164,7 +165,8 @@ func (h *host) makePool(ctx context.Context, dir string, shared bool) (golibvirt
 	}
 	err = h.startPool(ctx, ref, !shared)
 	if said := new(golibvirt.Error); errors.As(err, said) {
-		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolUndefine(ref) }) // the start's failure counts
+		// the start's failure counts
+		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolUndefine(ref) })
 	}
 	return ref, err
 }

@@ -18,24 +18,34 @@ const (
 	procBindingDelete  = 400
 )
 
-// TestRefusedGuestLeavesNoFilter: a host that refuses to define a new guest is rid of the network filters that were made for it.
+// TestRefusedGuestLeavesNoFilter: a host that refuses to define a new guest is rid of the network filters that were
+// made for it.
 func TestRefusedGuestLeavesNoFilter(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
 		made, left := 0, 0
 		for _, lookup := range []uint32{procLookupUUID, procLookupName} {
-			f.handle(lookup, func(c *fakeClient, call packet) { c.fail(call, uint32(golibvirt.ErrNoDomain), "no domain") })
+			f.handle(lookup, func(c *fakeClient, call packet) {
+				c.fail(call, uint32(golibvirt.ErrNoDomain), "no domain")
+			})
 		}
 		f.handle(procDefine, func(c *fakeClient, call packet) {
 			c.fail(call, uint32(golibvirt.ErrConfigUnsupported), "no such machine")
 		})
 		filter := append(xdrString("np-"+guestID+"-525400000001"), make([]byte, 16)...)
-		f.handle(procFilterDefine, func(c *fakeClient, call packet) { f.set(func() { made++; left++ }); c.reply(call, filter) })
+		f.handle(procFilterDefine, func(c *fakeClient, call packet) {
+			f.set(func() { made++; left++ })
+			c.reply(call, filter)
+		})
 		f.handle(procFiltersListed, func(c *fakeClient, call packet) {
 			c.reply(call, append(append(xdrInts(1), filter...), xdrInts(1)...))
 		})
 		f.handle(procFilterUndefine, func(c *fakeClient, call packet) { f.set(func() { left-- }); c.reply(call, nil) })
-		err := h.DefineDomain(t.Context(), hypervisor.Definition{UUID: guestID, Name: "g", VirtType: "kvm", VCPUs: 1, MemoryMiB: 64,
-			NICs: []hypervisor.NIC{{MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkBridge, Source: "br0", Filter: &hypervisor.Filter{}}}})
+		err := h.DefineDomain(t.Context(),
+			hypervisor.Definition{UUID: guestID, Name: "g", VirtType: "kvm", VCPUs: 1, MemoryMiB: 64,
+				NICs: []hypervisor.NIC{
+					{MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkBridge, Source: "br0",
+						Filter: &hypervisor.Filter{}},
+				}})
 		f.set(func() {
 			if err == nil || made != 1 || left != 0 {
 				t.Errorf("%d filters were made and %d are left: %v", made, left, err)
@@ -59,7 +69,10 @@ func TestLeftBinding(t *testing.T) {
 		})
 		binding := append(xdrString("vnet1"), xdrString("np-filter")...)
 		f.handle(procBindingLookup, func(c *fakeClient, call packet) { c.reply(call, binding) })
-		f.handle(procBindingDelete, func(c *fakeClient, call packet) { f.set(func() { left = false }); c.reply(call, nil) })
+		f.handle(procBindingDelete, func(c *fakeClient, call packet) {
+			f.set(func() { left = false })
+			c.reply(call, nil)
+		})
 		if err := h.StartDomain(t.Context(), guestID); err != nil {
 			t.Error(err)
 		}

@@ -34,7 +34,9 @@ func (h *host) PlugNIC(ctx context.Context, id string, nic hypervisor.NIC) error
 	if iface == "" {
 		return h.failAs(what, hypervisor.ErrNotFound, "it has no such interface")
 	}
-	return h.change(ctx, "plug "+nic.MAC+" into "+nic.Source+" of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		return rpc.DomainUpdateDeviceFlags(dom, iface, golibvirt.DomainDeviceModifyFlags(golibvirt.DomainAffectLive))
-	})
+	return h.change(ctx, "plug "+nic.MAC+" into "+nic.Source+" of", id,
+		func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+			return rpc.DomainUpdateDeviceFlags(dom, iface,
+				golibvirt.DomainDeviceModifyFlags(golibvirt.DomainAffectLive))
+		})
 }

@@ -67,8 +67,10 @@ func openSession(ctx context.Context, e Endpoint, opts Options) (*session, error
 func loginCause(conn *guardedConn, err error) error {
 	var said golibvirt.Error
 	if errors.As(err, &said) {
-		if golibvirt.ErrorNumber(said.Code) == golibvirt.ErrAuthFailed || golibvirt.ErrorNumber(said.Code) == golibvirt.ErrRPC {
-			return fmt.Errorf("libvirtd wants an authentication that is not supported here (SASL); use qemu+ssh or qemu+tls (%w)", err)
+		if golibvirt.ErrorNumber(said.Code) == golibvirt.ErrAuthFailed ||
+			golibvirt.ErrorNumber(said.Code) == golibvirt.ErrRPC {
+			return fmt.Errorf("libvirtd wants an authentication that is not supported here (SASL); "+
+				"use qemu+ssh or qemu+tls (%w)", err)
 		}
 		return err
 	}

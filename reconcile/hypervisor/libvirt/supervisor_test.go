@@ -170,7 +170,8 @@ func TestSilentHostIsGivenUpByTheHeartbeat(t *testing.T) {
 		if err != nil && !strings.Contains(err.Error(), "doesn't answer") {
 			t.Errorf("the error doesn't say why: %v", err)
 		}
-		wantError(t, "next call", heartbeat(t.Context(), h), hypervisor.ErrUnreachable) // the login gets no answer either
+		// the login gets no answer either
+		wantError(t, "next call", heartbeat(t.Context(), h), hypervisor.ErrUnreachable)
 		f.set(func() { f.silent = false })
 		time.Sleep(16 * time.Second)
 		if err := heartbeat(t.Context(), h); err != nil {
@@ -183,7 +184,11 @@ func TestCallsBeyondTheSlotsWait(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
 		release := make(chan struct{})
 		under := make(chan struct{}, 100)
-		f.handle(procCreate, func(c *fakeClient, call packet) { under <- struct{}{}; <-release; c.fail(call, 55, "runs") })
+		f.handle(procCreate, func(c *fakeClient, call packet) {
+			under <- struct{}{}
+			<-release
+			c.fail(call, 55, "runs")
+		})
 		done := make(chan error, 10)
 		for range 10 {
 			go func() { done <- h.StartDomain(t.Context(), testID) }()

@@ -17,7 +17,9 @@ import (
 
 // UploadVolume implements hypervisor.Storage. r must not be used until it has been told to end: a Read that blocks
 // when ctx ends goes on until it returns, and what it read is dropped.
-func (h *host) UploadVolume(ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) error {
+func (h *host) UploadVolume(
+	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
 	what := "upload volume " + path.Join(pool.Path, name)
 	ref, err := h.freshVolume(ctx, pool, name)
 	if err != nil {
@@ -25,7 +27,9 @@ func (h *host) UploadVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	}
 	source := &uploadReader{r: io.LimitReader(r, size), size: size, meter: meter{progress: progress}}
 	err = h.transfer(ctx, source.done.Load, func(s *session) error {
-		err := s.stream(func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolUpload(ref, source, 0, uint64(size), 0) })
+		err := s.stream(func(rpc *golibvirt.Libvirt) error {
+			return rpc.StorageVolUpload(ref, source, 0, uint64(size), 0)
+		})
 		if err == nil {
 			err = source.failure()
 		}
@@ -38,7 +42,9 @@ func (h *host) UploadVolume(ctx context.Context, pool hypervisor.Pool, name stri
 }
 
 // DownloadVolume implements hypervisor.Storage.
-func (h *host) DownloadVolume(ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64)) error {
+func (h *host) DownloadVolume(
+	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
+) error {
 	what := "download volume " + path.Join(pool.Path, name)
 	ref, err := h.freshVolume(ctx, pool, name)
 	if err != nil {

@@ -25,7 +25,8 @@ func TestUploadToFullDisk(t *testing.T) {
 	lab := shared.Get(t)
 	host, ctx := open(t, "kvm1", lab.Hosts[0].UnixURI()), t.Context()
 	pool := hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/full"}
-	out, err := exec.CommandContext(ctx, "sh", "-c", mountSmall, "mount", lab.Hosts[0].Netns, pool.Path).CombinedOutput()
+	out, err := exec.CommandContext(ctx, "sh", "-c", mountSmall, "mount", lab.Hosts[0].Netns,
+		pool.Path).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -35,8 +36,10 @@ func TestUploadToFullDisk(t *testing.T) {
 	_, err = host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: "data.raw", Format: "raw", Bytes: size})
 	must(t, err)
 	data := bytes.Repeat([]byte("novaplan"), int(size/8))
-	wantError(t, "upload", host.UploadVolume(ctx, pool, "data.raw", bytes.NewReader(data), size, nil), hypervisor.ErrNoSpace)
-	wantError(t, "compared upload", host.UploadCompared(ctx, pool, "data.raw", bytes.NewReader(data), size, nil), hypervisor.ErrNoSpace)
+	wantError(t, "upload", host.UploadVolume(ctx, pool, "data.raw", bytes.NewReader(data), size, nil),
+		hypervisor.ErrNoSpace)
+	wantError(t, "compared upload", host.UploadCompared(ctx, pool, "data.raw", bytes.NewReader(data), size, nil),
+		hypervisor.ErrNoSpace)
 	must(t, host.DeleteVolume(ctx, pool, "data.raw"))
 }
 
@@ -57,7 +60,9 @@ func BenchmarkTransfer(b *testing.B) {
 		move func() error
 	}{
 		{"UploadVolume", func() error { return host.UploadVolume(ctx, pool, name, bytes.NewReader(data), size, nil) }},
-		{"UploadCompared", func() error { return host.UploadCompared(ctx, pool, name, bytes.NewReader(data), size, nil) }},
+		{"UploadCompared", func() error {
+			return host.UploadCompared(ctx, pool, name, bytes.NewReader(data), size, nil)
+		}},
 		{"DownloadVolume", func() error { return host.DownloadVolume(ctx, pool, name, io.Discard, nil) }},
 	} {
 		b.Run(way.name, func(b *testing.B) {

@@ -36,7 +36,8 @@ type volumeTarget struct {
 	Format volumeFormat `xml:"format"`
 }
 
-// plain is the format as domains have it. libvirt looks into files, and has a name for a raw one that begins as a CD-ROM does.
+// plain is the format as domains have it. libvirt looks into files, and has a name for a raw one that begins as a
+// CD-ROM does.
 func (f volumeFormat) plain() string {
 	if f.Type == "iso" {
 		return "raw"
@@ -201,7 +202,9 @@ func (h *host) GetVolume(ctx context.Context, pool hypervisor.Pool, name string)
 
 // CreateVolume implements hypervisor.Storage. The pool is rescanned first: libvirt overwrites a qcow2 file that came
 // into the directory behind its back.
-func (h *host) CreateVolume(ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec) (hypervisor.Volume, error) {
+func (h *host) CreateVolume(
+	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
+) (hypervisor.Volume, error) {
 	what := "create volume " + path.Join(pool.Path, spec.Name)
 	if err := checkVolumeName(spec.Name); err != nil {
 		return hypervisor.Volume{}, h.fail(what, err, true)

@@ -8,7 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Tell has the agents of a host's guests say that their first NIC has these addresses, and no others. An empty uuid is all of them.
+// Tell has the agents of a host's guests say that their first NIC has these addresses, and no others. An empty uuid is
+// all of them.
 func (w *World) Tell(name, uuid string, addresses ...string) {
 	w.turn(func(t *turn) {
 		h := w.host(name)
@@ -43,7 +44,9 @@ func (d *domain) said() []hypervisor.GuestAddress {
 	var all []hypervisor.GuestAddress
 	for _, text := range d.Addresses {
 		if ip, err := netip.ParseAddr(text); err == nil {
-			all = append(all, hypervisor.GuestAddress{MAC: strings.ToLower(d.active().NICs[0].MAC), IP: ip, From: hypervisor.FromAgent})
+			all = append(all, hypervisor.GuestAddress{
+				MAC: strings.ToLower(d.active().NICs[0].MAC), IP: ip, From: hypervisor.FromAgent,
+			})
 		}
 	}
 	return all

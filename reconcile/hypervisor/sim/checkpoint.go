@@ -7,8 +7,8 @@ import (
 )
 
 // checkpointLine begins a journal that was compacted. A gob stream of one part for each host follows, and a last one
-// for what hosts share; then come the lines of later turns. Gob is read several times as fast as JSON. The line is a change
-// of its own kind, so that a version without checkpoints says that a later one wrote the file.
+// for what hosts share; then come the lines of later turns. Gob is read several times as fast as JSON. The line is a
+// change of its own kind, so that a version without checkpoints says that a later one wrote the file.
 const checkpointLine = `[{"k":"checkpoint"}]` + "\n"
 
 // part is what a checkpoint holds of one host, or of the world beside its hosts.

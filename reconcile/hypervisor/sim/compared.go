@@ -11,9 +11,11 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// UploadCompared implements hypervisor.Storage. A real host leaves a longer file as long as it was. Here files are cut, so it is the
-// length from before that tells.
-func (c *conn) UploadCompared(ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) error {
+// UploadCompared implements hypervisor.Storage. A real host leaves a longer file as long as it was. Here files are cut,
+// so it is the length from before that tells.
+func (c *conn) UploadCompared(
+	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
 	sent, there := sha256.New(), sha256.New()
 	before, err := c.upload(ctx, pool, name, io.TeeReader(r, sent), size, progress)
 	if err != nil {

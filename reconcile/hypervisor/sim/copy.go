@@ -18,7 +18,9 @@ type diskCopy struct {
 }
 
 // CopyDisk copies a disk, as it is when the call arrives. Guests of a simulation have no agent.
-func (c *conn) CopyDisk(ctx context.Context, uuid, disk, to string, progress func(hypervisor.Job)) (still bool, err error) {
+func (c *conn) CopyDisk(
+	ctx context.Context, uuid, disk, to string, progress func(hypervisor.Job),
+) (still bool, err error) {
 	const method = "CopyDisk"
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped {
@@ -79,7 +81,8 @@ func (t *turn) beginCopy(h *host, uuid, disk, to string) (*diskCopy, error) {
 			break
 		}
 	}
-	copying.into, err = t.openVolume(h, hypervisor.Pool{Path: p.path, Shared: p.host == ""}, path.Base(to), copying.bytes)
+	copying.into, err = t.openVolume(h, hypervisor.Pool{Path: p.path, Shared: p.host == ""}, path.Base(to),
+		copying.bytes)
 	return copying, err
 }
 

@@ -178,7 +178,8 @@ const maxRecord = 16 << 10
 
 func checkStamp(stamp hypervisor.Stamp) error {
 	if len(stamp.Record) > maxRecord {
-		return fmt.Errorf("%w: the stamp's record has %d bytes, more than %d", hypervisor.ErrRefused, len(stamp.Record), maxRecord)
+		return fmt.Errorf("%w: the stamp's record has %d bytes, more than %d",
+			hypervisor.ErrRefused, len(stamp.Record), maxRecord)
 	}
 	return nil
 }

@@ -21,7 +21,8 @@ const (
 	Late  FaultKind = "late"  // ErrUnknown at once, and takes effect Fault.After later
 	Stick FaultKind = "stick" // Migrate only: runs until somebody aborts it
 	Break FaultKind = "break" // Migrate only: fails half way, the guest stays where it is
-	Tear  FaultKind = "tear"  // Migrate only: sticks, and when it is hurried with post-copy that fails, with the guest's memory on both ends
+	// Migrate only: sticks, and when it is hurried with post-copy that fails, with the guest's memory on both ends
+	Tear FaultKind = "tear"
 )
 
 // EventDelivery is the method of faults that befall events: Drop loses them.

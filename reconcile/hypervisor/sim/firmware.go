@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// firmwareFolder is where a host keeps what the UEFIs of its guests do: in a file for each, made when the guest first starts there, and gone
-// with its definition.
+// firmwareFolder is where a host keeps what the UEFIs of its guests do: in a file for each, made when the guest first
+// starts there, and gone with its definition.
 const firmwareFolder = "/var/lib/libvirt/qemu/nvram"
 
 // nvram returns the path of what a guest's UEFI keeps, "" when it has none.
@@ -31,7 +31,9 @@ func (t *turn) keepsFirmware(h *host, def *hypervisor.Definition) error {
 	if err := in.take(in.whole); err != nil {
 		return err
 	}
-	t.putFirmware(h, file, &volume{Format: "raw", Bytes: in.whole, Size: in.whole, Allocated: in.whole, Content: in.content()})
+	t.putFirmware(h, file, &volume{
+		Format: "raw", Bytes: in.whole, Size: in.whole, Allocated: in.whole, Content: in.content(),
+	})
 	return nil
 }
 

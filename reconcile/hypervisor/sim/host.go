@@ -120,7 +120,8 @@ func version(s string, fallback int) int {
 	return total
 }
 
-// Networks lists Options.Networks, or else br0, default and whatever its domains are plugged into; and what World.Wire added.
+// Networks lists Options.Networks, or else br0, default and whatever its domains are plugged into; and what World.Wire
+// added.
 func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 	return call(ctx, c, "Networks", func(t *turn) ([]hypervisor.Network, error) {
 		found := maps.Clone(t.w.wiring.there)

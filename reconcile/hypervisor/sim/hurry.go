@@ -11,8 +11,9 @@ import (
 type hurried string
 
 const (
-	pausedFor hurried = "paused"    // the guest stands still until it is there
-	postCopy  hurried = "post-copy" // it is there already and fetches what is left; that fails only when a fault says so
+	pausedFor hurried = "paused" // the guest stands still until it is there
+	// it is there already and fetches what is left; that fails only when a fault says so
+	postCopy hurried = "post-copy"
 )
 
 // pausedByMigration is the reason of a pause that ends with the migration.
@@ -43,8 +44,8 @@ func (c *conn) HurryMigration(ctx context.Context, uuid string, post bool) error
 	})
 }
 
-// tear has a post-copy fail as libvirt leaves it from 8.5 on: both ends are there, neither has all of the memory, and the source keeps its job for
-// somebody to recover it.
+// tear has a post-copy fail as libvirt leaves it from 8.5 on: both ends are there, neither has all of the memory, and
+// the source keeps its job for somebody to recover it.
 func (t *turn) tear(m *migration, d *domain) {
 	m.Hurried, m.Torn = postCopy, true
 	d.Power, d.Reason = hypervisor.PowerPaused, "postcopy_failed"

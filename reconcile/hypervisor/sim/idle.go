@@ -8,7 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// StopPool makes a host's own pool inactive, as after a restart of the host, or starts it again. One that the host hasn't is made.
+// StopPool makes a host's own pool inactive, as after a restart of the host, or starts it again. One that the host
+// hasn't is made.
 func (w *World) StopPool(name, at string, stopped bool) {
 	w.turn(func(t *turn) {
 		p := w.host(name).pool(path.Clean(at))
@@ -60,7 +61,8 @@ func (c *conn) PeekVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervi
 // wake starts an inactive pool that has files, or of which somebody knows that its storage is there.
 func (p *pool) wake() error {
 	if p.Idle && len(p.volumes) == 0 && !p.vouched {
-		return fmt.Errorf("pool %s: %w: it is inactive and its folder empty, so something may have to be mounted there", p.path, hypervisor.ErrState)
+		return fmt.Errorf("pool %s: %w: it is inactive and its folder empty, so something may have to be mounted there",
+			p.path, hypervisor.ErrState)
 	}
 	p.Idle = false
 	return nil

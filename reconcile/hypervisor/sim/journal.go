@@ -70,7 +70,8 @@ func openJournal(dir string, sync bool) (*journal, error) {
 	return &journal{dir: dir, lock: lock, sync: sync, file: file}, nil
 }
 
-// replay brings an empty world to where the journal ends. A torn last line was never answered to anybody and is dropped.
+// replay brings an empty world to where the journal ends. A torn last line was never answered to anybody and is
+// dropped.
 func (j *journal) replay(w *World) error {
 	r := bufio.NewReaderSize(j.file, 1<<20)
 	if err := j.replayCheckpoint(w, r); err != nil {
@@ -86,7 +87,8 @@ func (j *journal) replay(w *World) error {
 		}
 		var changes []change
 		if err := json.Unmarshal(line, &changes); err != nil {
-			return fmt.Errorf("%s is damaged at byte %d; remove the folder to begin with new hosts", journalName, j.good)
+			return fmt.Errorf("%s is damaged at byte %d; remove the folder to begin with new hosts",
+				journalName, j.good)
 		}
 		for _, c := range changes {
 			if err := w.restore(c); err != nil {

@@ -12,8 +12,8 @@ import (
 // recoverAfter is how long a journal that couldn't be written is left alone before the next try.
 const recoverAfter = time.Second
 
-// mend writes the whole world down anew when the journal couldn't be written, as on a full disk. What happened since then was
-// answered to nobody, and is so all the same: whoever asked looks again.
+// mend writes the whole world down anew when the journal couldn't be written, as on a full disk. What happened since
+// then was answered to nobody, and is so all the same: whoever asked looks again.
 func (w *World) mend(now time.Time) {
 	if w.broken == nil || w.journal == nil || w.closed || now.Sub(w.tried).Abs() < recoverAfter {
 		return

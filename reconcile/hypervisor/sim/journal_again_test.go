@@ -27,7 +27,8 @@ func TestFullDisk(t *testing.T) {
 		want(t, "the next one", a.StartDomain(t.Context(), def.UUID), hypervisor.ErrUnreachable)
 		looked, err := Look(dir, Options{})
 		must(t, err)
-		if d, err := looked.Behind("a1").GetDomain(t.Context(), def.UUID); err != nil || d.Power != hypervisor.PowerRunning {
+		if d, err := looked.Behind("a1").GetDomain(t.Context(), def.UUID); err != nil ||
+			d.Power != hypervisor.PowerRunning {
 			t.Errorf("after a restart on a full disk: %v, %v", d.Power, err)
 		}
 

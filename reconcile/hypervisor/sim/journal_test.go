@@ -72,7 +72,8 @@ func TestHostsSurviveTheirController(t *testing.T) {
 			_, err := open(t, again, "b1").HostInfo(t.Context())
 			want(t, "a cut host after a restart", err, hypervisor.ErrUnreachable)
 			want(t, "a locked disk after a restart", again.Behind("a1").DefineDomain(t.Context(), two), nil)
-			want(t, "second start after a restart", again.Behind("a1").StartDomain(t.Context(), two.UUID), hypervisor.ErrLocked)
+			want(t, "second start after a restart", again.Behind("a1").StartDomain(t.Context(), two.UUID),
+				hypervisor.ErrLocked)
 		})
 	}
 }
@@ -282,9 +283,12 @@ func randomStep(rt *rapid.T, t *testing.T, w *World, hosts []hypervisor.Host) {
 			addDisk(t, h, pool, name)
 		}
 	case 2, 3:
-		_ = h.DefineDomain(ctx, hypervisor.Definition{UUID: id, Name: name, VCPUs: 1, MemoryMiB: 64, Disks: []hypervisor.Disk{
-			{Path: pool.Path + "/" + name + ".qcow2", Format: "qcow2", Role: hypervisor.DiskRoot, Shared: pool.Shared},
-		}})
+		_ = h.DefineDomain(ctx, hypervisor.Definition{
+			UUID: id, Name: name, VCPUs: 1, MemoryMiB: 64, Disks: []hypervisor.Disk{
+				{Path: pool.Path + "/" + name + ".qcow2", Format: "qcow2", Role: hypervisor.DiskRoot,
+					Shared: pool.Shared},
+			},
+		})
 	case 4, 5:
 		_ = h.StartDomain(ctx, id)
 	case 6:

@@ -41,9 +41,12 @@ type movingRecord struct {
 const migratePoll = 200 * time.Millisecond
 
 // Migrate moves a guest, peer to peer: the hosts go on when the caller leaves.
-func (c *conn) Migrate(ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job)) error {
+func (c *conn) Migrate(
+	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
+) error {
 	const method = "Migrate"
-	req.CopyDisks, req.NICs, req.Renames = slices.Clone(req.CopyDisks), slices.Clone(req.NICs), slices.Clone(req.Renames)
+	req.CopyDisks, req.NICs, req.Renames = slices.Clone(req.CopyDisks), slices.Clone(req.NICs),
+		slices.Clone(req.Renames)
 	cut := c.cutSignal()
 	m, err := call(ctx, c, method, func(t *turn) (*migration, error) {
 		m, err := c.host.migrate(t, uuid, req)
@@ -116,8 +119,9 @@ func (h *host) migrate(t *turn, uuid string, req hypervisor.MigrateRequest) (*mi
 	}
 	m := &migration{
 		movingRecord: movingRecord{
-			Dest: dest.name, Stamp: req.Stamp, NICs: req.NICs, CopyDisks: req.CopyDisks, Renames: req.Renames, PostCopy: req.PostCopy,
-			Bytes: bytes + d.active().MemoryMiB<<20, Began: t.now,
+			Dest: dest.name, Stamp: req.Stamp, NICs: req.NICs, CopyDisks: req.CopyDisks, Renames: req.Renames,
+			PostCopy: req.PostCopy,
+			Bytes:    bytes + d.active().MemoryMiB<<20, Began: t.now,
 		},
 		source: h, dest: dest, uuid: uuid, done: make(chan struct{}),
 	}
@@ -218,13 +222,15 @@ func (w *World) receivableDisk(h, dest *host, disk hypervisor.Disk, req hypervis
 	switch {
 	case !slices.Contains(req.CopyDisks, disk.Path):
 		if !disk.ReadOnly && !(shared && req.SharedStorage) {
-			return 0, fmt.Errorf("%w: unsafe: disk %s is neither copied nor said to be shared", hypervisor.ErrRefused, disk.Path)
+			return 0, fmt.Errorf("%w: unsafe: disk %s is neither copied nor said to be shared",
+				hypervisor.ErrRefused, disk.Path)
 		}
 		return 0, nil
 	case shared:
 		return 0, fmt.Errorf("%w: disk %s would be copied onto itself", hypervisor.ErrRefused, disk.Path)
 	case target.Bytes != v.Bytes || (target.BackingPath == "") != (v.BackingPath == ""):
-		return 0, fmt.Errorf("%w: disk %s on %s has another size, or not the same to stand on", hypervisor.ErrRefused, file, dest.name)
+		return 0, fmt.Errorf("%w: disk %s on %s has another size, or not the same to stand on",
+			hypervisor.ErrRefused, file, dest.name)
 	case v.Allocated-target.Allocated > w.available(dest, to):
 		return 0, fmt.Errorf("%w: disk %s does not fit on %s", hypervisor.ErrRefused, file, dest.name)
 	}
@@ -326,7 +332,8 @@ func (t *turn) copyDisks(m *migration) {
 			continue
 		}
 		p.resize(to, from.Allocated)
-		to.Booted, to.Content, to.Size, to.Incomplete, to.Written = from.Booted, from.Content, from.Size, from.Incomplete, from.Written
+		to.Booted, to.Content, to.Size, to.Incomplete, to.Written = from.Booted, from.Content, from.Size,
+			from.Incomplete, from.Written
 		t.changedVolume(p, path.Base(there))
 	}
 }
@@ -413,7 +420,9 @@ func (m *migration) progress(now time.Time) hypervisor.Job {
 		share = min(1, float64(elapsed)/float64(whole))
 	}
 	done := int64(share * float64(m.Bytes))
-	job := hypervisor.Job{BytesTotal: m.Bytes, BytesDone: done, BytesRemaining: m.Bytes - done, ElapsedMs: elapsed.Milliseconds()}
+	job := hypervisor.Job{
+		BytesTotal: m.Bytes, BytesDone: done, BytesRemaining: m.Bytes - done, ElapsedMs: elapsed.Milliseconds(),
+	}
 	if seconds := elapsed.Seconds(); seconds > 0 {
 		job.BytesPerSecond = int64(float64(done) / seconds)
 	}

@@ -131,23 +131,24 @@ func TestMigrationsThatGoWrong(t *testing.T) {
 		}, nil, "", "paused"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			bubble(t, Options{MigrationSpeed: 128 << 20, Shutdown: time.Second}, func(t *testing.T, w *World, a, b hypervisor.Host) {
-				def := place(t, a, sharedPool, "web")
-				must(t, a.StartDomain(t.Context(), def.UUID))
-				time.AfterFunc(time.Second, func() {
-					wantPower(t, w, "b1", def.UUID, hypervisor.PowerIncoming)
-					want(t, tc.name, tc.do(w, a, b, def.UUID), nil)
+			bubble(t, Options{MigrationSpeed: 128 << 20, Shutdown: time.Second},
+				func(t *testing.T, w *World, a, b hypervisor.Host) {
+					def := place(t, a, sharedPool, "web")
+					must(t, a.StartDomain(t.Context(), def.UUID))
+					time.AfterFunc(time.Second, func() {
+						wantPower(t, w, "b1", def.UUID, hypervisor.PowerIncoming)
+						want(t, tc.name, tc.do(w, a, b, def.UUID), nil)
+					})
+					err := a.Migrate(t.Context(), def.UUID, moveTo("b1", def), nil)
+					want(t, "migrate", err, tc.err)
+					wait(20 * time.Second)
+					wantPower(t, w, "a1", def.UUID, tc.a)
+					wantPower(t, w, "b1", def.UUID, tc.b)
+					wantSound(t, w)
+					if len(w.migrations) != 0 {
+						t.Errorf("%d migrations remain", len(w.migrations))
+					}
 				})
-				err := a.Migrate(t.Context(), def.UUID, moveTo("b1", def), nil)
-				want(t, "migrate", err, tc.err)
-				wait(20 * time.Second)
-				wantPower(t, w, "a1", def.UUID, tc.a)
-				wantPower(t, w, "b1", def.UUID, tc.b)
-				wantSound(t, w)
-				if len(w.migrations) != 0 {
-					t.Errorf("%d migrations remain", len(w.migrations))
-				}
-			})
 		})
 	}
 }

@@ -74,7 +74,8 @@ func (c *conn) GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB
 			return err
 		}
 		live := clone(*d.active())
-		if vcpus > max(live.VCPUs, live.Most.VCPUs) || memoryMiB > max(live.MemoryMiB, live.Most.MemoryMiB) || (memoryMiB-live.MemoryMiB)%128 > 0 {
+		if vcpus > max(live.VCPUs, live.Most.VCPUs) || memoryMiB > max(live.MemoryMiB, live.Most.MemoryMiB) ||
+			(memoryMiB-live.MemoryMiB)%128 > 0 {
 			return fmt.Errorf("%w: no room for %d vCPUs and %d MiB", hypervisor.ErrRefused, vcpus, memoryMiB)
 		}
 		live.VCPUs, live.MemoryMiB = max(live.VCPUs, vcpus), max(live.MemoryMiB, memoryMiB)

@@ -56,7 +56,8 @@ func (w *World) bootable(t *turn, h *host, def *hypervisor.Definition) error {
 			return fmt.Errorf("%w: no disk %s", hypervisor.ErrRefused, disk.Path)
 		}
 		if _, base := w.disk(h, v.BackingPath); v.BackingPath != "" && base == nil {
-			return fmt.Errorf("%w: disk %s stands on %s, which isn't there", hypervisor.ErrRefused, disk.Path, v.BackingPath)
+			return fmt.Errorf("%w: disk %s stands on %s, which isn't there",
+				hypervisor.ErrRefused, disk.Path, v.BackingPath)
 		}
 		if disk.Format == "qcow2" && v.Format != "qcow2" {
 			return fmt.Errorf("%w: disk %s is not qcow2", hypervisor.ErrRefused, disk.Path)
@@ -68,7 +69,10 @@ func (w *World) bootable(t *turn, h *host, def *hypervisor.Definition) error {
 			}
 		}
 		if v.Incomplete {
-			t.violated(Violation{Kind: IncompleteDisk, UUID: def.UUID, Hosts: []string{h.name}, Path: path.Join(p.path, path.Base(disk.Path))})
+			t.violated(Violation{
+				Kind: IncompleteDisk, UUID: def.UUID, Hosts: []string{h.name},
+				Path: path.Join(p.path, path.Base(disk.Path)),
+			})
 		}
 	}
 	if !h.runsCPU(def.CPU) {

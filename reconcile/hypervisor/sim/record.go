@@ -152,7 +152,9 @@ func (w *World) resume(t *turn, h *host, uuid string, d *domain) {
 		w.scheduleShutdown(h, uuid, d)
 	}
 	if moving := d.Moving; moving != nil {
-		m := &migration{movingRecord: *moving, source: h, dest: w.host(moving.Dest), uuid: uuid, done: make(chan struct{})}
+		m := &migration{
+			movingRecord: *moving, source: h, dest: w.host(moving.Dest), uuid: uuid, done: make(chan struct{}),
+		}
 		m.attach(w, d)
 	}
 }

@@ -179,7 +179,9 @@ func (w *World) volume(h *host, want hypervisor.Pool, name string) (*pool, *volu
 }
 
 // CreateVolume makes an empty volume, thin: it takes next to no space until something is written.
-func (c *conn) CreateVolume(ctx context.Context, want hypervisor.Pool, spec hypervisor.VolumeSpec) (hypervisor.Volume, error) {
+func (c *conn) CreateVolume(
+	ctx context.Context, want hypervisor.Pool, spec hypervisor.VolumeSpec,
+) (hypervisor.Volume, error) {
 	return call(ctx, c, "CreateVolume", func(t *turn) (hypervisor.Volume, error) {
 		p, err := t.w.find(c.host, want)
 		if err != nil {
@@ -197,7 +199,9 @@ func (c *conn) CreateVolume(ctx context.Context, want hypervisor.Pool, spec hype
 }
 
 func (w *World) newVolume(h *host, p *pool, spec hypervisor.VolumeSpec) (*volume, error) {
-	v := &volume{Format: spec.Format, Bytes: spec.Bytes, BackingPath: spec.BackingPath, BackingFormat: spec.BackingFormat}
+	v := &volume{
+		Format: spec.Format, Bytes: spec.Bytes, BackingPath: spec.BackingPath, BackingFormat: spec.BackingFormat,
+	}
 	switch {
 	case spec.Name == "" || spec.Name == "." || spec.Name == ".." || strings.ContainsAny(spec.Name, "/\x00"):
 		return nil, fmt.Errorf("%w: bad name %q", hypervisor.ErrRefused, spec.Name)
@@ -234,10 +238,12 @@ func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name stri
 			return none{}, err
 		}
 		if bytes < v.Bytes {
-			return none{}, fmt.Errorf("volume %s: %w: can't shrink from %d to %d bytes", name, hypervisor.ErrRefused, v.Bytes, bytes)
+			return none{}, fmt.Errorf("volume %s: %w: can't shrink from %d to %d bytes",
+				name, hypervisor.ErrRefused, v.Bytes, bytes)
 		}
 		if user, ok := t.w.locks[diskLock{p.host, path.Join(p.path, name)}]; ok {
-			return none{}, fmt.Errorf("volume %s: %w: in use by domain %s on %s", name, hypervisor.ErrRefused, user.uuid, user.host)
+			return none{}, fmt.Errorf("volume %s: %w: in use by domain %s on %s",
+				name, hypervisor.ErrRefused, user.uuid, user.host)
 		}
 		v.Bytes = bytes
 		t.changedVolume(p, name)

@@ -55,8 +55,10 @@ func TestCreateVolumeRefusals(t *testing.T) {
 		{hypervisor.VolumeSpec{Name: "a/b", Format: "raw"}, hypervisor.ErrRefused},
 		{hypervisor.VolumeSpec{Name: "x", Format: "vmdk"}, hypervisor.ErrRefused},
 		{hypervisor.VolumeSpec{Name: "x", Format: "raw", Bytes: -1}, hypervisor.ErrRefused},
-		{hypervisor.VolumeSpec{Name: "x", Format: "qcow2", BackingPath: "/none", BackingFormat: "raw"}, hypervisor.ErrRefused},
-		{hypervisor.VolumeSpec{Name: "x", Format: "qcow2", BackingPath: "/var/lib/novaplan/base"}, hypervisor.ErrRefused},
+		{hypervisor.VolumeSpec{Name: "x", Format: "qcow2", BackingPath: "/none", BackingFormat: "raw"},
+			hypervisor.ErrRefused},
+		{hypervisor.VolumeSpec{Name: "x", Format: "qcow2", BackingPath: "/var/lib/novaplan/base"},
+			hypervisor.ErrRefused},
 	} {
 		_, err := a.CreateVolume(t.Context(), localPool, tc.spec)
 		want(t, tc.spec.Name+" "+tc.spec.Format, err, tc.err)
@@ -88,7 +90,8 @@ func TestDeletionsAreRemembered(t *testing.T) {
 	must(t, a.StartDomain(ctx, def.UUID))
 	must(t, a.DeleteVolume(ctx, localPool, "web.qcow2"))
 	truth := w.Truth()
-	if len(truth.Deletions) != 1 || truth.Deletions[0].UsedBy != def.UUID || truth.Deletions[0].Path != "/var/lib/novaplan/web.qcow2" {
+	if len(truth.Deletions) != 1 || truth.Deletions[0].UsedBy != def.UUID ||
+		truth.Deletions[0].Path != "/var/lib/novaplan/web.qcow2" {
 		t.Errorf("deletions = %+v", truth.Deletions)
 	}
 	if len(truth.Violations) != 1 || truth.Violations[0].Kind != DiskDeleted {
@@ -123,7 +126,8 @@ func TestUploadAndDownload(t *testing.T) {
 			newVolume(t, a, "raw")
 			size := int64(len(tc.content))
 			var done int64
-			must(t, a.UploadVolume(ctx, localPool, "v", io.LimitReader(strings.NewReader(tc.content), size), size, func(n int64) { done = n }))
+			must(t, a.UploadVolume(ctx, localPool, "v", io.LimitReader(strings.NewReader(tc.content), size), size,
+				func(n int64) { done = n }))
 			if v, _ := a.GetVolume(ctx, localPool, "v"); v.Bytes != size || v.Allocated != size || done != size {
 				t.Errorf("volume %+v after %d bytes, progress %d", v, size, done)
 			}
@@ -224,10 +228,12 @@ func TestConsoleHasOneUser(t *testing.T) {
 		first := make(chan error, 1)
 		go func() { first <- a.OpenConsole(t.Context(), def.UUID, pipe{in, io.Discard}, false) }()
 		wait(time.Second)
-		want(t, "second user", a.OpenConsole(t.Context(), def.UUID, pipe{strings.NewReader(""), io.Discard}, false), hypervisor.ErrState)
+		want(t, "second user", a.OpenConsole(t.Context(), def.UUID, pipe{strings.NewReader(""), io.Discard}, false),
+			hypervisor.ErrState)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		want(t, "second user by force", a.OpenConsole(ctx, def.UUID, pipe{strings.NewReader(""), io.Discard}, true), nil)
+		want(t, "second user by force", a.OpenConsole(ctx, def.UUID, pipe{strings.NewReader(""), io.Discard}, true),
+			nil)
 		want(t, "first user", <-first, hypervisor.ErrState)
 	})
 }

@@ -102,7 +102,10 @@ func (w *World) Truth() Truth {
 func (h *host) truth() []DomainTruth {
 	list := make([]DomainTruth, 0, len(h.domains))
 	for _, d := range h.domains {
-		list = append(list, DomainTruth{Domain: d.public(), Host: h.name, Definition: clone(d.Def), Passes: h.filters[d.Def.UUID], BootedAt: d.BootedAt, Starts: d.Starts})
+		list = append(list, DomainTruth{
+			Domain: d.public(), Host: h.name, Definition: clone(d.Def), Passes: h.filters[d.Def.UUID],
+			BootedAt: d.BootedAt, Starts: d.Starts,
+		})
 	}
 	slices.SortFunc(list, func(a, b DomainTruth) int { return strings.Compare(a.Name, b.Name) })
 	return list

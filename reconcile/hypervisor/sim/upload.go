@@ -24,13 +24,17 @@ const skipBeyond = 1 << 20
 
 // UploadVolume fills a volume. What exceeds Options.KeepContent is skipped, when r can seek, and
 // not kept.
-func (c *conn) UploadVolume(ctx context.Context, want hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) error {
+func (c *conn) UploadVolume(
+	ctx context.Context, want hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) error {
 	_, err := c.upload(ctx, want, name, r, size, progress)
 	return err
 }
 
 // upload is UploadVolume, and returns how many bytes the file had before.
-func (c *conn) upload(ctx context.Context, want hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64)) (int64, error) {
+func (c *conn) upload(
+	ctx context.Context, want hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
+) (int64, error) {
 	const method = "UploadVolume"
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped {
@@ -94,7 +98,9 @@ func (c *conn) direct() *conn {
 }
 
 // transfer takes size bytes in steps, at the world's speed.
-func (c *conn) transfer(ctx context.Context, method string, cut <-chan struct{}, size int64, progress func(int64), take func(int64) error) error {
+func (c *conn) transfer(
+	ctx context.Context, method string, cut <-chan struct{}, size int64, progress func(int64), take func(int64) error,
+) error {
 	total := c.world.transfer(size, c.world.opts.UploadSpeed)
 	steps := int64(transferSteps)
 	if total == 0 {
@@ -175,7 +181,9 @@ func (o *openVolume) finish(t *turn, size int64, in *intake) {
 }
 
 // DownloadVolume copies a volume's content, if the world has kept it.
-func (c *conn) DownloadVolume(ctx context.Context, want hypervisor.Pool, name string, w io.Writer, progress func(int64)) error {
+func (c *conn) DownloadVolume(
+	ctx context.Context, want hypervisor.Pool, name string, w io.Writer, progress func(int64),
+) error {
 	const method = "DownloadVolume"
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped || admitted.lost {
@@ -209,7 +217,8 @@ func (v *volume) reader(name string) (*volumeReader, error) {
 		padded := io.MultiReader(flate.NewReader(bytes.NewReader(v.Content)), zeros{})
 		return &volumeReader{io.LimitReader(padded, v.Size), v.Size}, nil
 	case v.Size > 0:
-		return nil, fmt.Errorf("volume %s: %w: the simulation kept none of its %d bytes", name, hypervisor.ErrUnsupported, v.Size)
+		return nil, fmt.Errorf("volume %s: %w: the simulation kept none of its %d bytes",
+			name, hypervisor.ErrUnsupported, v.Size)
 	case v.Format == "raw":
 		return &volumeReader{io.LimitReader(zeros{}, v.Bytes), v.Bytes}, nil
 	}

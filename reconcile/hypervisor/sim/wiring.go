@@ -19,8 +19,8 @@ func (w *wiring) has(nic hypervisor.NIC) bool {
 // mostWired is how many specs are remembered: the one in force, and proposals beside it.
 const mostWired = 4
 
-// Wire gives every host more networks and bridges. They are made from a spec, of: as long as that is the same one, networks isn't called
-// again.
+// Wire gives every host more networks and bridges. They are made from a spec, of: as long as that is the same one,
+// networks isn't called again.
 func (w *World) Wire(of any, networks func() []hypervisor.Network) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -267,7 +267,8 @@ func (w *World) turn(f func(*turn)) {
 	}
 }
 
-// commit writes the turn's changes and returns what to wait for. Nothing is written behind a line that was cut off: see mend.
+// commit writes the turn's changes and returns what to wait for. Nothing is written behind a line that was cut off: see
+// mend.
 func (w *World) commit() int64 {
 	if w.journal == nil {
 		return 0

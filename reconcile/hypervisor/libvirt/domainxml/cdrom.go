@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// cdromOf returns the bus and the letter of a CD-ROM that has a place among the disks, which are on a bus of their own. It is the first
-// one on its bus, unless theirs is called alike.
+// cdromOf returns the bus and the letter of a CD-ROM that has a place among the disks, which are on a bus of their own.
+// It is the first one on its bus, unless theirs is called alike.
 func cdromOf(def hypervisor.Definition, disks string, index int) (bus, letter string) {
 	bus = cdromBus(def)
 	if busPrefix(bus) != busPrefix(disks) {
@@ -17,8 +17,9 @@ func cdromOf(def hypervisor.Definition, disks string, index int) (bus, letter st
 	return bus, string(rune('a' + index))
 }
 
-// cdromBus is what the image says, or one that the guest knows for sure: that of its own disks. Those on virtio have none for CD-ROMs; SCSI has,
-// and kernels made for clouds often know neither SATA nor IDE. Windows brings drivers for these alone.
+// cdromBus is what the image says, or one that the guest knows for sure: that of its own disks. Those on virtio have
+// none for CD-ROMs; SCSI has, and kernels made for clouds often know neither SATA nor IDE. Windows brings drivers for
+// these alone.
 func cdromBus(def hypervisor.Definition) string {
 	p := image(def.Properties)
 	bus := p.or("hw_disk_bus", "virtio")

@@ -3,13 +3,15 @@ package domainxml
 // CopierDisk is the name by which libvirt knows the disk of a copier.
 const CopierDisk = "vda"
 
-// CopierXML is a domain that is there for a moment and whose guest never runs: through its QEMU a disk that nobody uses is
-// copied. It is marked as a probe, so that lists leave it out.
+// CopierXML is a domain that is there for a moment and whose guest never runs: through its QEMU a disk that nobody uses
+// is copied. It is marked as a probe, so that lists leave it out.
 //
-// QEMU takes memory for each MiB that it copies, and the C library would ask the kernel for it and give it back each time. In a virtual
-// machine that takes several times as long as the copying, so it is told to keep what it has.
+// QEMU takes memory for each MiB that it copies, and the C library would ask the kernel for it and give it back each
+// time. In a virtual machine that takes several times as long as the copying, so it is told to keep what it has.
 func CopierXML(virtType, uuid, disk string) string {
-	return `<domain type="` + escape(virtType) + `" xmlns:qemu="http://libvirt.org/schemas/domain/qemu/1.0"><name>np-copy-` + escape(uuid[:8]) + `</name><uuid>` + escape(uuid) + `</uuid>` +
+	return `<domain type="` + escape(virtType) +
+		`" xmlns:qemu="http://libvirt.org/schemas/domain/qemu/1.0"><name>np-copy-` + escape(uuid[:8]) +
+		`</name><uuid>` + escape(uuid) + `</uuid>` +
 		`<metadata><` + Prefix + `:probe xmlns:` + Prefix + `="` + Namespace + `"/></metadata>` +
 		`<memory unit="MiB">16</memory><vcpu>1</vcpu><os><type>hvm</type></os><devices>` +
 		`<disk type="file" device="disk"><driver name="qemu" type="qcow2"/><source file="` + escape(disk) + `"/>` +

@@ -192,7 +192,8 @@ func devicesOf(def hypervisor.Definition) devices {
 	if isX86(def.Arch) { // there is one for others, on PCI, but Debian 12 has a libvirt that doesn't know it
 		d.Panic = &panicDevice{Model: "isa"}
 	}
-	d.Controllers = append(append([]controller{{Type: "usb", Model: "qemu-xhci"}}, p.controllers(def)...), portsOf(def)...)
+	d.Controllers = append(append([]controller{{Type: "usb", Model: "qemu-xhci"}}, p.controllers(def)...),
+		portsOf(def)...)
 	for i, one := range def.Disks {
 		d.Disks = append(d.Disks, diskOf(one, i, def))
 	}
@@ -264,8 +265,8 @@ func bootsFrom(disks []hypervisor.Disk) int {
 	return has(hypervisor.DiskRoot)
 }
 
-// letter is the last one of a disk's name in the guest. A rescued guest may have one disk more of its own than there are letters
-// before its volumes: that one gets the last letter there is.
+// letter is the last one of a disk's name in the guest. A rescued guest may have one disk more of its own than there
+// are letters before its volumes: that one gets the last letter there is.
 func letter(d hypervisor.Disk, index int, all []hypervisor.Disk) string {
 	taken := func(other hypervisor.Disk) bool { return other.Role == hypervisor.DiskVolume && other.Slot == index }
 	if d.Role != hypervisor.DiskVolume && slices.ContainsFunc(all, taken) {

@@ -39,24 +39,30 @@ func full() hypervisor.Definition {
 		},
 		NICs: []hypervisor.NIC{
 			{MAC: "02:4e:50:00:00:01", Kind: hypervisor.NetworkBridge, Source: "br0", MTU: 9000},
-			{MAC: "02:4e:50:00:00:02", Kind: hypervisor.NetworkLibvirt, Source: "default", Model: "e1000e", Filter: &hypervisor.Filter{}},
+			{MAC: "02:4e:50:00:00:02", Kind: hypervisor.NetworkLibvirt, Source: "default", Model: "e1000e",
+				Filter: &hypervisor.Filter{}},
 		},
 	}
 }
 
 func minimal() hypervisor.Definition {
-	return hypervisor.Definition{UUID: id, Name: "np-small", Stamp: hypervisor.Stamp{}, VirtType: "qemu", VCPUs: 1, MemoryMiB: 64}
+	return hypervisor.Definition{
+		UUID: id, Name: "np-small", Stamp: hypervisor.Stamp{}, VirtType: "qemu", VCPUs: 1, MemoryMiB: 64,
+	}
 }
 
 // rescued has all disks of its own that there are, one more than there are letters for before its volume.
 func rescued() hypervisor.Definition {
 	def := minimal()
 	for _, role := range []hypervisor.DiskRole{
-		hypervisor.DiskRescue, hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap, hypervisor.DiskConfig,
+		hypervisor.DiskRescue, hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap,
+		hypervisor.DiskConfig,
 	} {
 		def.Disks = append(def.Disks, hypervisor.Disk{Path: "/p/" + string(role), Format: "raw", Role: role})
 	}
-	def.Disks = append(def.Disks, hypervisor.Disk{Path: "/p/data", Format: "raw", Role: hypervisor.DiskVolume, Slot: 4, Serial: "data"})
+	def.Disks = append(def.Disks, hypervisor.Disk{
+		Path: "/p/data", Format: "raw", Role: hypervisor.DiskVolume, Slot: 4, Serial: "data",
+	})
 	return def
 }
 
@@ -69,12 +75,16 @@ func TestEncodeGolden(t *testing.T) {
 	}
 	windows.Topology = hypervisor.Topology{Sockets: 1, Cores: 4, Threads: 1}
 	for name, value := range map[string]string{
-		"os_type": "Windows", "hw_boot_menu": "true", "hw_time_hpet": "true", "hw_watchdog_action": "reset", "hw_input_bus": "virtio",
+		"os_type": "Windows", "hw_boot_menu": "true", "hw_time_hpet": "true", "hw_watchdog_action": "reset",
+		"hw_input_bus": "virtio",
 	} {
 		windows.Properties[name] = value
 	}
 	scsi := full()
-	scsi.Properties = map[string]string{"hw_firmware_type": "uefi", "os_secure_boot": "required", "hw_disk_bus": "scsi", "hw_vif_multiqueue_enabled": "true"}
+	scsi.Properties = map[string]string{
+		"hw_firmware_type": "uefi", "os_secure_boot": "required", "hw_disk_bus": "scsi",
+		"hw_vif_multiqueue_enabled": "true",
+	}
 	scsi.Topology = hypervisor.Topology{Sockets: 2, Cores: 1, Threads: 2}
 	disc := func(machine, bus, system string) hypervisor.Definition {
 		def := rescued()
@@ -87,8 +97,10 @@ func TestEncodeGolden(t *testing.T) {
 	roomy := full()
 	roomy.Most = hypervisor.Most{VCPUs: 8, MemoryMiB: 16384}
 	for name, def := range map[string]hypervisor.Definition{
-		"roomy": roomy, "full": full(), "minimal": minimal(), "properties": windows, "aarch64": arm, "rescued": rescued(), "scsi": scsi,
-		"cdrom-sata": disc("pc-q35-7.2", "sata", "linux"), "cdrom-ide": disc("pc-i440fx-7.2", "virtio", "windows"), "cdrom-scsi": disc("pc-q35-7.2", "virtio", "linux"),
+		"roomy": roomy, "full": full(), "minimal": minimal(), "properties": windows, "aarch64": arm,
+		"rescued": rescued(), "scsi": scsi,
+		"cdrom-sata": disc("pc-q35-7.2", "sata", "linux"), "cdrom-ide": disc("pc-i440fx-7.2", "virtio", "windows"),
+		"cdrom-scsi": disc("pc-q35-7.2", "virtio", "linux"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := domainxml.Encode(def)
@@ -135,8 +147,10 @@ func TestEncodeRefuses(t *testing.T) {
 		"many disks":   {func(d *hypervisor.Definition) { d.Disks = make([]hypervisor.Disk, 27) }, "27 disks"},
 		"cpu nonsense": {func(d *hypervisor.Definition) { d.CPU = "<cpu" }, "cpu definition"},
 		"cpu other":    {func(d *hypervisor.Definition) { d.CPU = "<vcpu/>" }, "element <vcpu>"},
-		"record":       {func(d *hypervisor.Definition) { d.Stamp.Record = strings.Repeat("x", 16385) }, "16385 bytes exceeds 16384"},
-		"stamp":        {func(d *hypervisor.Definition) { d.Stamp.Fleet = "a\x00b" }, "U+0000"},
+		"record": {func(d *hypervisor.Definition) {
+			d.Stamp.Record = strings.Repeat("x", 16385)
+		}, "16385 bytes exceeds 16384"},
+		"stamp": {func(d *hypervisor.Definition) { d.Stamp.Fleet = "a\x00b" }, "U+0000"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -194,22 +208,26 @@ func TestDecodeForeign(t *testing.T) {
 			},
 		},
 		"UEFI that runs": {
-			`<domain><name>x</name><os><nvram template="/t.fd">/srv/x.fd</nvram></os></domain>`, domainxml.Decoded{Name: "x", NVRAM: "/srv/x.fd"},
+			`<domain><name>x</name><os><nvram template="/t.fd">/srv/x.fd</nvram></os></domain>`,
+			domainxml.Decoded{Name: "x", NVRAM: "/srv/x.fd"},
 		},
 		"UEFI that is off": {
-			`<domain><name>x</name><os firmware="efi"/></domain>`, domainxml.Decoded{Name: "x", NVRAM: "/var/lib/libvirt/qemu/nvram/x_VARS.fd"},
+			`<domain><name>x</name><os firmware="efi"/></domain>`,
+			domainxml.Decoded{Name: "x", NVRAM: "/var/lib/libvirt/qemu/nvram/x_VARS.fd"},
 		},
 		"stamp of another namespace": {
 			`<domain><metadata><s:stamp xmlns:s="urn:other" cluster="c" generation="1"/></metadata></domain>`,
 			domainxml.Decoded{},
 		},
 		"stamp that can't be read": {
-			`<domain><metadata><np:stamp xmlns:np="` + domainxml.Namespace + `" generation="many"/></metadata></domain>`,
+			`<domain><metadata><np:stamp xmlns:np="` + domainxml.Namespace +
+				`" generation="many"/></metadata></domain>`,
 			domainxml.Decoded{},
 		},
 		"gigabytes": {`<domain><memory unit="GB">1</memory></domain>`, domainxml.Decoded{MemoryMiB: 954}},
 		"gibibytes": {`<domain><memory unit="GiB">2</memory></domain>`, domainxml.Decoded{MemoryMiB: 2048}},
-		"probe":     {domainxml.ProbeXML("p", id), domainxml.Decoded{Name: "p", UUID: id, VCPUs: 1, MemoryMiB: 1, Probe: true}},
+		"probe": {domainxml.ProbeXML("p", id),
+			domainxml.Decoded{Name: "p", UUID: id, VCPUs: 1, MemoryMiB: 1, Probe: true}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -20,8 +20,9 @@ func FilterName(domain, mac string) string {
 	return FilterPrefix(domain) + strings.ReplaceAll(strings.ToLower(mac), ":", "")
 }
 
-// networkFilter is libvirt's <filter>. Each rule is of one of two layers, which a packet passes one after the other: by MAC, ARP and IP
-// (ebtables), then with the state of its connection (iptables). Within a layer the lowest priority is first, and what no rule is about passes.
+// networkFilter is libvirt's <filter>. Each rule is of one of two layers, which a packet passes one after the other: by
+// MAC, ARP and IP (ebtables), then with the state of its connection (iptables). Within a layer the lowest priority is
+// first, and what no rule is about passes.
 type networkFilter struct {
 	XMLName xml.Name `xml:"filter"`
 	Name    string   `xml:"name,attr"`
@@ -56,10 +57,13 @@ const (
 	priorityRest    = 900
 )
 
-// FilterXML returns the network filter of a NIC that has one. libvirt knows filters by UUID too, so that is made from the name.
+// FilterXML returns the network filter of a NIC that has one. libvirt knows filters by UUID too, so that is made from
+// the name.
 func FilterXML(domain string, nic hypervisor.NIC) (string, error) {
 	name := FilterName(domain, nic.MAC)
-	f := networkFilter{Name: name, Chain: "root", UUID: uuid.NewSHA1(uuid.NameSpaceURL, []byte(Namespace+"#"+name)).String()}
+	f := networkFilter{
+		Name: name, Chain: "root", UUID: uuid.NewSHA1(uuid.NameSpaceURL, []byte(Namespace+"#"+name)).String(),
+	}
 	f.ownAddresses(nic)
 	if nic.Filter.Closed {
 		f.network()
@@ -104,7 +108,8 @@ func (f *networkFilter) ownAddresses(nic hypervisor.NIC) {
 	}
 	if v4 { // 0.0.0.0 asks whether an address is free, and for one
 		f.add("accept", "out", priorityAddress, "arp", "arpsrcipaddr", "0.0.0.0")
-		f.add("accept", "out", priorityAddress, "ip", "srcipaddr", "0.0.0.0", "protocol", "udp", "dstportstart", "67", "dstportend", "67")
+		f.add("accept", "out", priorityAddress, "ip", "srcipaddr", "0.0.0.0", "protocol", "udp", "dstportstart", "67",
+			"dstportend", "67")
 		f.add("drop", "out", priorityForged, "arp")
 		f.add("drop", "out", priorityForged, "ip")
 	}
@@ -115,23 +120,29 @@ func (f *networkFilter) ownAddresses(nic hypervisor.NIC) {
 	}
 }
 
-// What ICMPv6 does for a network itself: multicast listeners, routers, neighbours. Connection tracking doesn't follow it.
+// What ICMPv6 does for a network itself: multicast listeners, routers, neighbours. Connection tracking doesn't follow
+// it.
 var (
 	neighbourTypesIn  = []int{130, 131, 132, 134, 135, 136, 143}
 	neighbourTypesOut = []int{131, 132, 133, 135, 136, 143}
 )
 
-// network lets pass what a closed NIC needs to have an address and to be found, and errors about its connections. What is neither IP nor
-// about its addresses doesn't pass: no rule could be about it, and frames with a VLAN's tag would get around all rules.
+// network lets pass what a closed NIC needs to have an address and to be found, and errors about its connections. What
+// is neither IP nor about its addresses doesn't pass: no rule could be about it, and frames with a VLAN's tag would get
+// around all rules.
 func (f *networkFilter) network() {
 	for _, protocol := range []string{"arp", "rarp", "ip", "ipv6"} {
 		f.add("accept", "inout", priorityIP, protocol)
 	}
 	f.Rules = append(f.Rules, filterRule{Action: "drop", Direction: "inout", Priority: priorityOther})
-	f.add("accept", "in", priorityNetwork, "udp", "srcportstart", "67", "srcportend", "67", "dstportstart", "68", "dstportend", "68")
-	f.add("accept", "in", priorityNetwork, "udp-ipv6", "srcportstart", "547", "srcportend", "547", "dstportstart", "546", "dstportend", "546")
-	f.add("accept", "out", priorityNetwork, "udp", "srcportstart", "68", "srcportend", "68", "dstportstart", "67", "dstportend", "67")
-	f.add("accept", "out", priorityNetwork, "udp-ipv6", "srcportstart", "546", "srcportend", "546", "dstportstart", "547", "dstportend", "547")
+	f.add("accept", "in", priorityNetwork, "udp", "srcportstart", "67", "srcportend", "67", "dstportstart", "68",
+		"dstportend", "68")
+	f.add("accept", "in", priorityNetwork, "udp-ipv6", "srcportstart", "547", "srcportend", "547", "dstportstart",
+		"546", "dstportend", "546")
+	f.add("accept", "out", priorityNetwork, "udp", "srcportstart", "68", "srcportend", "68", "dstportstart", "67",
+		"dstportend", "67")
+	f.add("accept", "out", priorityNetwork, "udp-ipv6", "srcportstart", "546", "srcportend", "546", "dstportstart",
+		"547", "dstportend", "547")
 	f.add("accept", "inout", priorityNetwork, "icmp", "state", "RELATED")
 	f.add("accept", "inout", priorityNetwork, "icmpv6", "state", "RELATED")
 	for _, t := range neighbourTypesIn {
@@ -172,8 +183,8 @@ func (f *networkFilter) allow(r hypervisor.FilterRule) error {
 	return nil
 }
 
-// Refilter returns the interfaces of a running domain whose filter isn't that of its NIC, each as an element of its own with that filter. One
-// that isn't ours stays where no other is wanted.
+// Refilter returns the interfaces of a running domain whose filter isn't that of its NIC, each as an element of its own
+// with that filter. One that isn't ours stays where no other is wanted.
 func Refilter(text, domain string, nics []hypervisor.NIC) ([]string, error) {
 	marks, err := scan(text)
 	if err != nil {

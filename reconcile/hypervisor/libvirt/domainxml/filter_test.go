@@ -28,7 +28,8 @@ func TestFilterGolden(t *testing.T) {
 		})
 	}
 	wrong := &hypervisor.Filter{Closed: true, Rules: []hypervisor.FilterRule{{Peer: "fd00::/8"}}}
-	if _, err := domainxml.FilterXML(id, hypervisor.NIC{Filter: wrong}); err == nil || !strings.Contains(err.Error(), "other family") {
+	if _, err := domainxml.FilterXML(id, hypervisor.NIC{Filter: wrong}); err == nil ||
+		!strings.Contains(err.Error(), "other family") {
 		t.Errorf("a subnet of the other family: %v", err)
 	}
 }
@@ -50,8 +51,10 @@ func TestRefilter(t *testing.T) {
       <boot order='2'/>
     <filterref filter="` + domainxml.FilterName(id, first) + `"/></interface>`}},
 		{"as it is", guarded, []hypervisor.NIC{{MAC: first}, {MAC: second, Filter: f}}, nil},
-		{"off", guarded, []hypervisor.NIC{{MAC: second}}, []string{`<interface type='network'><mac address='02:4e:50:00:00:02'/></interface>`}},
-		{"somebody's own stays", strings.ReplaceAll(guarded, "np-"+id, "clean-traffic"), []hypervisor.NIC{{MAC: second}}, nil},
+		{"off", guarded, []hypervisor.NIC{{MAC: second}},
+			[]string{`<interface type='network'><mac address='02:4e:50:00:00:02'/></interface>`}},
+		{"somebody's own stays", strings.ReplaceAll(guarded, "np-"+id, "clean-traffic"),
+			[]hypervisor.NIC{{MAC: second}}, nil},
 		{"not plugged in yet", unusual, []hypervisor.NIC{{MAC: "02:4e:50:00:00:03", Filter: f}}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {

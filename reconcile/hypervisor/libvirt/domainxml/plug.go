@@ -25,18 +25,21 @@ func DiskXML(d hypervisor.Disk) (string, error) {
 
 // DetachXML names the disk that a domain is to lose.
 func DetachXML(file, dev string) string {
-	return `<disk type="file" device="disk"><source file="` + escape(file) + `"/><target dev="` + escape(dev) + `"/></disk>`
+	return `<disk type="file" device="disk"><source file="` + escape(file) + `"/><target dev="` +
+		escape(dev) + `"/></disk>`
 }
 
 // spareSlots is how many more disks a running guest takes that began with a volume. libvirt itself leaves room for one.
 const spareSlots = 12
 
-// portsOf returns the PCI Express ports of a guest that has volumes: each disk that is plugged in needs one, and they can't be
-// added while it runs. Other guests, and machines with a plain PCI bus, are left to libvirt.
+// portsOf returns the PCI Express ports of a guest that has volumes: each disk that is plugged in needs one, and they
+// can't be added while it runs. Other guests, and machines with a plain PCI bus, are left to libvirt.
 func portsOf(def hypervisor.Definition) []controller {
 	machine := bootOf(def).Type.Machine
 	express := strings.Contains(machine, "q35") || strings.HasPrefix(machine, "virt")
-	if !express || !slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.Role == hypervisor.DiskVolume }) {
+	if !express || !slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool {
+		return d.Role == hypervisor.DiskVolume
+	}) {
 		return nil
 	}
 	const others = 4 // USB, the agent's channel, balloon, random numbers

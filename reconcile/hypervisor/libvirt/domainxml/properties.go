@@ -7,7 +7,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// image is what an image's properties say of the machine that it runs on; the names are Nova's. docs/language.md lists them.
+// image is what an image's properties say of the machine that it runs on; the names are Nova's. docs/language.md lists
+// them.
 type image map[string]string
 
 // is reports whether a property has a value.
@@ -18,9 +19,11 @@ func (p image) or(name, otherwise string) string { return firstOf(strings.ToLowe
 
 func (p image) windows() bool { return p.is("os_type", "windows") }
 
-// hyperVFeatures are what KVM offers on every processor of today. QEMU refuses to start a guest with one that is missing. See "Hyper-V
-// Enlightenments" in its documentation.
-var hyperVFeatures = []string{"relaxed", "vapic", "spinlocks", "vpindex", "runtime", "synic", "stimer", "frequencies", "tlbflush", "ipi"}
+// hyperVFeatures are what KVM offers on every processor of today. QEMU refuses to start a guest with one that is
+// missing. See "Hyper-V Enlightenments" in its documentation.
+var hyperVFeatures = []string{
+	"relaxed", "vapic", "spinlocks", "vpindex", "runtime", "synic", "stimer", "frequencies", "tlbflush", "ipi",
+}
 
 func (p image) hyperV(def hypervisor.Definition) *hyperV {
 	if !p.windows() || def.VirtType != "kvm" || !isX86(def.Arch) {
@@ -45,7 +48,8 @@ func (p image) controllers(def hypervisor.Definition) []controller {
 	return []controller{{Type: "scsi", Index: "0", Model: p.or("hw_scsi_model", "virtio-scsi")}}
 }
 
-// secureBoot chooses among the UEFI firmwares of a host. libvirt would take one that starts nothing but what Microsoft has signed.
+// secureBoot chooses among the UEFI firmwares of a host. libvirt would take one that starts nothing but what Microsoft
+// has signed.
 func (p image) secureBoot() *firmwareFeatures {
 	switch p.or("os_secure_boot", "disabled") {
 	case "required":

@@ -18,8 +18,9 @@ func plugOf(kind string, source ifaceSource) hypervisor.Plug {
 	return hypervisor.Plug{}
 }
 
-// Replug returns the interface of a running domain that has the NIC's MAC, as an element of its own, plugged into what the NIC names.
-// All else of it stays as it is: libvirt refuses to change that. "" when the domain has no such interface.
+// Replug returns the interface of a running domain that has the NIC's MAC, as an element of its own, plugged into what
+// the NIC names. All else of it stays as it is: libvirt refuses to change that. "" when the domain has no such
+// interface.
 func Replug(text string, nic hypervisor.NIC) (string, error) {
 	marks, err := scan(text)
 	if err != nil {

@@ -23,9 +23,13 @@ func TestReplug(t *testing.T) {
 		nic  hypervisor.NIC
 		want string
 	}{
-		"another bridge":  {hypervisor.NIC{MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkBridge, Source: "a&b"}, `<interface type="bridge"><mac address="52:54:00:00:00:01"/><source bridge="a&amp;b"/></interface>`},
-		"another network": {hypervisor.NIC{MAC: "52:54:00:aa:00:02", Kind: hypervisor.NetworkLibvirt, Source: "dmz"}, `<interface type="network"><mac address="52:54:00:AA:00:02"/><source network="dmz"/>` + rest},
-		"from a network to a bridge": {hypervisor.NIC{MAC: "52:54:00:aa:00:02", Kind: hypervisor.NetworkBridge, Source: "br0"},
+		"another bridge": {hypervisor.NIC{MAC: "52:54:00:00:00:01", Kind: hypervisor.NetworkBridge, Source: "a&b"},
+			`<interface type="bridge"><mac address="52:54:00:00:00:01"/><source bridge="a&amp;b"/></interface>`},
+		"another network": {hypervisor.NIC{MAC: "52:54:00:aa:00:02", Kind: hypervisor.NetworkLibvirt, Source: "dmz"},
+			`<interface type="network"><mac address="52:54:00:AA:00:02"/><source network="dmz"/>` + rest},
+		"from a network to a bridge": {hypervisor.NIC{
+			MAC: "52:54:00:aa:00:02", Kind: hypervisor.NetworkBridge, Source: "br0",
+		},
 			`<interface type="bridge"><mac address="52:54:00:AA:00:02"/><source bridge="br0"/>` + rest},
 		"none of it": {hypervisor.NIC{MAC: "52:54:00:00:00:03"}, ""},
 	} {

@@ -54,7 +54,8 @@ func TestRetargetKeepsTheRest(t *testing.T) {
 func TestRetargetWithoutStamp(t *testing.T) {
 	const element = `<np:stamp xmlns:np="https://novaplan.dev/xmlns/domain/1" generation="2"/>`
 	cases := map[string]struct{ before, after string }{
-		"no metadata":    {`<domain><name>x</name></domain>`, `<domain><name>x</name><metadata>` + element + `</metadata></domain>`},
+		"no metadata": {`<domain><name>x</name></domain>`,
+			`<domain><name>x</name><metadata>` + element + `</metadata></domain>`},
 		"empty metadata": {`<domain><metadata/></domain>`, `<domain><metadata>` + element + `</metadata></domain>`},
 		"other metadata": {
 			`<domain><metadata><o:a xmlns:o="urn:o"/></metadata></domain>`,
@@ -91,7 +92,8 @@ func TestRetargetRenamesDisks(t *testing.T) {
 	}
 	want := strings.NewReplacer(
 		`<metadata/>`, `<metadata><np:stamp xmlns:np="https://novaplan.dev/xmlns/domain/1" generation="2"/></metadata>`,
-		`<source file='/p/root.qcow2' index='2' startupPolicy="optional">`, `<source file="/p/root&lt;2&gt;.qcow2" index="2" startupPolicy="optional">`,
+		`<source file='/p/root.qcow2' index='2' startupPolicy="optional">`,
+		`<source file="/p/root&lt;2&gt;.qcow2" index="2" startupPolicy="optional">`,
 		`<backingStore type='file' index='3'><format type='qcow2'/><source file='/p/base.qcow2'/><backingStore/></backingStore><target`, `<target`,
 		`<source file='/p/config &amp; co.img'/><backingStore/>`, `<source file="/p/config2.img"/>`,
 	).Replace(before)
@@ -154,7 +156,8 @@ func FuzzRetarget(f *testing.F) {
 	f.Add(unusual)
 	f.Add("<domain><metadata/></domain>")
 	f.Fuzz(func(t *testing.T, text string) {
-		moved, err := domainxml.Retarget(text, hypervisor.Stamp{Generation: 2}, nil, []hypervisor.Rename{{From: "/a", To: "/b&"}})
+		moved, err := domainxml.Retarget(text, hypervisor.Stamp{Generation: 2}, nil,
+			[]hypervisor.Rename{{From: "/a", To: "/b&"}})
 		if err != nil {
 			moved, err = domainxml.Retarget(text, hypervisor.Stamp{Generation: 2}, nil, nil)
 		}

@@ -12,7 +12,8 @@ const memorySlots = 16
 // room is what a machine is built for beyond what it begins with; zero where it isn't for more.
 type room struct{ hypervisor.Most }
 
-// roomOf is the room of an x86 machine: others differ in what can be plugged in. A topology that somebody chose has as many vCPUs as it has.
+// roomOf is the room of an x86 machine: others differ in what can be plugged in. A topology that somebody chose has as
+// many vCPUs as it has.
 func roomOf(def hypervisor.Definition) room {
 	var r room
 	if !isX86(def.Arch) {
@@ -46,11 +47,14 @@ func (r room) numa(def hypervisor.Definition) string {
 	if r.MemoryMiB == 0 {
 		return ""
 	}
-	return fmt.Sprintf(`<numa><cell id="0" cpus="0-%d" memory="%d" unit="MiB"/></numa>`, max(def.VCPUs, r.VCPUs)-1, def.MemoryMiB)
+	return fmt.Sprintf(`<numa><cell id="0" cpus="0-%d" memory="%d" unit="MiB"/></numa>`,
+		max(def.VCPUs, r.VCPUs)-1, def.MemoryMiB)
 }
 
-// MemoryXML is a piece of memory to be plugged into a running domain beside what it has. libvirt refuses a second device of one alias, so only one piece
-// comes on top of that, however often it is asked for because an answer was lost.
+// MemoryXML is a piece of memory to be plugged into a running domain beside what it has. libvirt refuses a second
+// device of one alias, so only one piece comes on top of that, however often it is asked for because an answer was
+// lost.
 func MemoryXML(mib, has int64) string {
-	return fmt.Sprintf(`<memory model="dimm"><target><size unit="MiB">%d</size><node>0</node></target><alias name="ua-np-memory-beside-%d"/></memory>`, mib, has)
+	return fmt.Sprintf(
+		`<memory model="dimm"><target><size unit="MiB">%d</size><node>0</node></target><alias name="ua-np-memory-beside-%d"/></memory>`, mib, has)
 }

@@ -46,7 +46,9 @@ func TestStampRoundTrip(t *testing.T) {
 }
 
 func TestParseStampRefusesNonsense(t *testing.T) {
-	for _, text := range []string{"", "<stamp", `<stamp generation="-1"/>`, `<stamp generation="18446744073709551616"/>`} {
+	for _, text := range []string{
+		"", "<stamp", `<stamp generation="-1"/>`, `<stamp generation="18446744073709551616"/>`,
+	} {
 		if got, err := domainxml.ParseStamp(text); err == nil {
 			t.Errorf("%q is read as %+v", text, got)
 		}
