@@ -60,10 +60,10 @@ func (a Address) Label() string {
 	return p.label
 }
 
-// Short returns what people say: the for_each key alone for hosts ("a1" for host.kvm["a1"]) is the
-// host's name and comes from Host.Name; Short is the fallback for anything else: label plus key.
+// Short returns the label and key without the kind: "web[2]" for instance.web[2]. Messages use it where no name is
+// available; for a host they use Host.Name ("a1" for host.kvm["a1"]).
 func (a Address) Short() string {
-	if a == "" { // most optional references are, and an error is dear to make
+	if a == "" { // Most optional references are empty, and building a parse error is expensive.
 		return ""
 	}
 	p, err := a.parse()
@@ -109,7 +109,7 @@ func (a Address) parse() (addressParts, error) {
 			return bad()
 		}
 	} else {
-		label, rest, ok := bracket(s)
+		label, rest, ok := cutBracket(s)
 		if !ok || label[0] != '"' {
 			return bad()
 		}
@@ -119,7 +119,7 @@ func (a Address) parse() (addressParts, error) {
 	if s == "" {
 		return p, nil
 	}
-	key, rest, ok := bracket(s)
+	key, rest, ok := cutBracket(s)
 	if !ok || rest != "" {
 		return bad()
 	}
@@ -127,9 +127,9 @@ func (a Address) parse() (addressParts, error) {
 	return p, nil
 }
 
-// bracket splits `[x]rest`, where x is a decimal number or a quoted string, and returns x in
+// cutBracket splits `[x]rest`, where x is a decimal number or a quoted string, and returns x in
 // canonical form.
-func bracket(s string) (inner, rest string, ok bool) {
+func cutBracket(s string) (inner, rest string, ok bool) {
 	if len(s) < 3 || s[0] != '[' {
 		return "", "", false
 	}

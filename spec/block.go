@@ -2,14 +2,14 @@ package spec
 
 import "iter"
 
-// Head is what all blocks have: the address that identifies one, and its name, which no other of its kind has.
+// Head holds the two fields that every block has: its address, and its name, which is unique within its kind.
 type Head struct {
 	Address Address
 	Name    string
 }
 
-// Block stands for any kind of block where one function serves lists of all kinds: T is the kind, the constraint a
-// pointer to it.
+// Block is the constraint for generic functions over lists of blocks. T is the kind of block, and *T satisfies
+// Block[T].
 type Block[T any] interface {
 	*T
 	Head() Head
@@ -57,14 +57,23 @@ func (b *Instance) Head() Head { return Head{b.Address, b.Name} }
 // Heads yields the head of every block, kind by kind.
 func (s *Spec) Heads() iter.Seq[Head] {
 	return func(yield func(Head) bool) {
-		_ = heads(s.Zones, yield) && heads(s.Hosts, yield) && heads(s.Aggregates, yield) && heads(s.Pools, yield) &&
-			heads(s.Flavors, yield) && heads(s.Images, yield) && heads(s.Networks, yield) && heads(s.Groups, yield) &&
-			heads(s.Keypairs, yield) && heads(s.SecurityGroups, yield) && heads(s.Snapshots, yield) &&
-			heads(s.Volumes, yield) && heads(s.Instances, yield)
+		_ = yieldHeads(s.Zones, yield) &&
+			yieldHeads(s.Hosts, yield) &&
+			yieldHeads(s.Aggregates, yield) &&
+			yieldHeads(s.Pools, yield) &&
+			yieldHeads(s.Flavors, yield) &&
+			yieldHeads(s.Images, yield) &&
+			yieldHeads(s.Networks, yield) &&
+			yieldHeads(s.Groups, yield) &&
+			yieldHeads(s.Keypairs, yield) &&
+			yieldHeads(s.SecurityGroups, yield) &&
+			yieldHeads(s.Snapshots, yield) &&
+			yieldHeads(s.Volumes, yield) &&
+			yieldHeads(s.Instances, yield)
 	}
 }
 
-func heads[T any, B Block[T]](blocks []T, yield func(Head) bool) bool {
+func yieldHeads[T any, B Block[T]](blocks []T, yield func(Head) bool) bool {
 	for i := range blocks {
 		if !yield(B(&blocks[i]).Head()) {
 			return false

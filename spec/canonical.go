@@ -7,28 +7,28 @@ import (
 	"strings"
 )
 
-// The same address, path or key can be written in several ways. Canonical writes each in one, so that all that is
-// compared later is compared as text.
+// An IP address, a path or a key can be spelled in several ways. Canonical picks one spelling, so that later stages can
+// compare values as strings.
 
-// Canonical returns s with everything written in one way; s itself is left as it is.
+// Canonical returns a copy of s with every value in its canonical spelling. It doesn't modify s.
 func (s *Spec) Canonical() *Spec {
 	c := *s
-	c.Pools = rewritten(s.Pools, func(p *Pool) bool { return put(&p.Path, CanonicalPath(p.Path)) })
-	c.Images = rewritten(s.Images, func(i *Image) bool {
-		return !IsURL(i.Checksum) && put(&i.Checksum, strings.ToLower(i.Checksum))
+	c.Pools = copyOnEdit(s.Pools, func(p *Pool) bool { return updateString(&p.Path, CanonicalPath(p.Path)) })
+	c.Images = copyOnEdit(s.Images, func(i *Image) bool {
+		return !IsURL(i.Checksum) && updateString(&i.Checksum, strings.ToLower(i.Checksum))
 	})
-	c.Keypairs = rewritten(s.Keypairs, func(k *Keypair) bool {
-		return put(&k.PublicKey, strings.Join(strings.Fields(k.PublicKey), " "))
+	c.Keypairs = copyOnEdit(s.Keypairs, func(k *Keypair) bool {
+		return updateString(&k.PublicKey, strings.Join(strings.Fields(k.PublicKey), " "))
 	})
-	c.SecurityGroups = rewritten(s.SecurityGroups, func(g *SecurityGroup) bool {
-		rules := rewritten(g.Rules, func(r *SecurityRule) bool { return put(&r.CIDR, CanonicalIP(r.CIDR)) })
+	c.SecurityGroups = copyOnEdit(s.SecurityGroups, func(g *SecurityGroup) bool {
+		rules := copyOnEdit(g.Rules, func(r *SecurityRule) bool { return updateString(&r.CIDR, CanonicalIP(r.CIDR)) })
 		changed := !slices.Equal(rules, g.Rules)
 		g.Rules = rules
 		return changed
 	})
-	c.Networks = rewritten(s.Networks, (*Network).canonical)
-	c.Instances = rewritten(s.Instances, func(i *Instance) bool {
-		nics := rewritten(i.NICs, (*NIC).canonical)
+	c.Networks = copyOnEdit(s.Networks, (*Network).canonicalize)
+	c.Instances = copyOnEdit(s.Instances, func(i *Instance) bool {
+		nics := copyOnEdit(i.NICs, (*NIC).canonicalize)
 		changed := len(nics) > 0 && &nics[0] != &i.NICs[0]
 		i.NICs = nics
 		return changed
@@ -36,13 +36,14 @@ func (s *Spec) Canonical() *Spec {
 	return &c
 }
 
-// rewritten returns all with edit made to each: in a new slice when that changes any, which edit reports.
-func rewritten[T any](all []T, edit func(*T) bool) []T {
+// copyOnEdit applies edit to a copy of each element; edit reports whether it changed the element. The result is a new
+// slice if any element changed, and the original slice otherwise.
+func copyOnEdit[T any](all []T, edit func(*T) bool) []T {
 	if len(all) == 0 {
 		return all
 	}
 	fresh, cloned := all, false
-	var one T // it escapes to edit, so there is one for the whole list
+	var one T // It escapes to edit, so it is allocated once for the whole list.
 	for i := range all {
 		one = all[i]
 		if !edit(&one) {
@@ -56,36 +57,36 @@ func rewritten[T any](all []T, edit func(*T) bool) []T {
 	return fresh
 }
 
-// put sets a text and reports whether it was another one.
-func put(at *string, s string) bool {
+// updateString stores s in *at and reports whether that changed the value.
+func updateString(at *string, s string) bool {
 	changed := *at != s
 	*at = s
 	return changed
 }
 
-func (n *Network) canonical() bool {
-	changed := canonicalIPs(&n.DNS)
+func (n *Network) canonicalize() bool {
+	changed := canonicalizeIPs(&n.DNS)
 	for _, at := range []*string{&n.CIDR, &n.Gateway, &n.PoolFirst, &n.PoolLast} {
-		changed = put(at, CanonicalIP(*at)) || changed
+		changed = updateString(at, CanonicalIP(*at)) || changed
 	}
 	return changed
 }
 
-func (n *NIC) canonical() bool {
-	changed := canonicalIPs(&n.AllowedAddresses)
-	changed = put(&n.FixedIP, CanonicalIP(n.FixedIP)) || changed
-	return put(&n.MAC, strings.ToLower(n.MAC)) || changed
+func (n *NIC) canonicalize() bool {
+	changed := canonicalizeIPs(&n.AllowedAddresses)
+	changed = updateString(&n.FixedIP, CanonicalIP(n.FixedIP)) || changed
+	return updateString(&n.MAC, strings.ToLower(n.MAC)) || changed
 }
 
-// canonicalIPs replaces a list by one in which all are written in the usual way, unless they are.
-func canonicalIPs(all *[]string) bool {
-	fresh := rewritten(*all, func(s *string) bool { return put(s, CanonicalIP(*s)) })
+// canonicalizeIPs replaces *all by a list of canonical addresses and reports whether any address changed.
+func canonicalizeIPs(all *[]string) bool {
+	fresh := copyOnEdit(*all, func(s *string) bool { return updateString(s, CanonicalIP(*s)) })
 	changed := !slices.Equal(fresh, *all)
 	*all = fresh
 	return changed
 }
 
-// CanonicalIP writes an address or a subnet in the usual way. What is neither stays as it is.
+// CanonicalIP returns the canonical spelling of an IP address or a subnet. Any other string is returned unchanged.
 func CanonicalIP(s string) string {
 	if s == "" {
 		return s
@@ -99,7 +100,7 @@ func CanonicalIP(s string) string {
 	return s
 }
 
-// CanonicalPath cleans an absolute path; "" stays.
+// CanonicalPath cleans an absolute path. The empty path stays empty.
 func CanonicalPath(s string) string {
 	if s == "" {
 		return s
@@ -107,14 +108,14 @@ func CanonicalPath(s string) string {
 	return path.Clean(s)
 }
 
-// SameKey reports whether two public keys let the same people in: the comment behind a key says nothing.
+// SameKey reports whether two public keys are equal, ignoring their trailing comments.
 func SameKey(a, b string) bool { return withoutComment(a) == withoutComment(b) }
 
 // withoutComment returns a public key up to its base64 text, options before it included.
 func withoutComment(key string) string {
 	fields := strings.Fields(key)
 	for i, f := range fields {
-		if strings.HasPrefix(f, "AAAA") { // the length of the type's name, with which every key begins
+		if strings.HasPrefix(f, "AAAA") { // Every encoded key begins with the length of its type name.
 			return strings.Join(fields[:i+1], " ")
 		}
 	}

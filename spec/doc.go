@@ -1,10 +1,10 @@
-// Package spec holds the nouns of novaplan as plain, serialisable data: what a folder of
-// *.np.hcl files says once every expression in it is evaluated.
+// Package spec defines the desired state as plain, serialisable data: the result of evaluating a folder of *.np.hcl
+// files. Begin with [Spec] and [Instance].
 //
-// Nothing here knows HCL, libvirt or raft. Package spec/lang produces a Spec, the replicated
-// record stores it, the planner reads it.
+// The package doesn't depend on HCL, libvirt or raft. Package spec/lang produces a Spec, the replicated record stores
+// it, and the planner reads it.
 //
-// Order is meaning: every slice in a Spec is in spec order (file name, position in the file, then
-// key, a count by number), and that order decides placement and ties. Blocks refer to each other by
-// Address, never by pointer, so a Spec can be encoded, compared and stored in parts.
+// Order matters: every slice in a Spec is in spec order (by file name, position in the file, then for_each key or count
+// index), and that order decides placement and breaks ties. Blocks refer to each other by Address, never by pointer, so
+// a Spec can be encoded, compared and stored in parts.
 package spec

@@ -9,8 +9,9 @@ import (
 	"strings"
 )
 
-// An image is its content. What somebody wrote of it only matters where its content can't be known, and to tell an
-// image that was exchanged on purpose from a file whose bytes changed under a block that nobody touched.
+// An image is identified by its content. Its wording (the source and checksum as the user wrote them) matters in two
+// cases only: when the content is unknown, and to distinguish an image that was replaced on purpose from a file that
+// changed while its block stayed the same.
 
 // IsURL reports whether a source is fetched from a web server.
 func IsURL(source string) bool {
@@ -31,8 +32,8 @@ func (i *Image) SameContent(other *Image) bool {
 		i.Checksum != "" && strings.EqualFold(i.Checksum, other.Checksum)
 }
 
-// Wording is what somebody wrote of the image's content: its source and, behind a #, its checksum. A snapshot has only
-// its address.
+// Wording returns the image's source as the user wrote it, followed by "#" and the checksum if there is one. For a
+// snapshot it returns the address.
 func (i *Image) Wording() string {
 	if i.Location == SnapshotLocation {
 		return string(i.Address)
@@ -44,8 +45,8 @@ func (i *Image) Wording() string {
 	return source + "#" + WithoutLogins(i.Checksum)
 }
 
-// SameWording reports whether two wordings ask for the same content. A checksum that only one of them has, or of
-// another algorithm, says nothing new: it is added to an image that is there already, or not worth its line any more.
+// SameWording reports whether two wordings request the same content. Checksums are compared only if both wordings have
+// one of the same algorithm, because adding or removing a checksum doesn't ask for a different image.
 func SameWording(a, b string) bool {
 	sourceA, sumA := cutWording(a)
 	sourceB, sumB := cutWording(b)
@@ -66,7 +67,7 @@ func SameSource(a, b string) bool {
 	return sameSource(a, b)
 }
 
-// cutWording takes the checksum from a wording, or the address of the list that has it.
+// cutWording splits a wording into its source and its checksum. The checksum may be the URL of a checksum list.
 func cutWording(s string) (source, checksum string) {
 	if at := strings.LastIndexByte(s, '#'); at >= 0 && (strings.HasPrefix(s[at+1:], "sha") || IsURL(s[at+1:])) {
 		return s[:at], s[at+1:]
@@ -74,9 +75,8 @@ func cutWording(s string) (source, checksum string) {
 	return s, ""
 }
 
-// sameSource reports whether two sources are written alike. A path that was written relative to a folder is compared
-// with an absolute one by its end: records of before novaplan kept what was written have only that, and the folder may
-// be elsewhere by now.
+// sameSource reports whether two sources are spelled alike. A relative path matches an absolute path that ends with it,
+// because older records hold only the absolute path and the folder may have moved since.
 func sameSource(a, b string) bool {
 	if a == b || IsURL(a) || IsURL(b) {
 		return a == b
@@ -90,21 +90,22 @@ func sameSource(a, b string) bool {
 	return !path.IsAbs(a) && path.IsAbs(b) && strings.HasSuffix(b, "/"+a)
 }
 
-// A stand-in takes the place of the digest of a simulated image whose file doesn't exist: half of it says what was
-// written, the other half is zeros, which no content of a file comes to.
-const standInEnd = "00000000000000000000000000000000"
+// standInSuffix is the second half of every stand-in. No real SHA-256 digest ends in this many zeros.
+const standInSuffix = "00000000000000000000000000000000"
 
-// StandIn returns the stand-in for an image.
+// StandIn returns a placeholder digest for a simulated image whose file doesn't exist. Its first half is a hash of the
+// source as written, and its second half is zeros.
 func (i *Image) StandIn() string {
 	source, _ := cutWording(i.Wording())
 	sum := sha256.Sum256([]byte(source))
-	return "sha256:" + hex.EncodeToString(sum[:16]) + standInEnd
+	return "sha256:" + hex.EncodeToString(sum[:16]) + standInSuffix
 }
 
-// IsStandIn reports whether a digest is none of any content.
-func IsStandIn(digest string) bool { return strings.HasSuffix(digest, standInEnd) }
+// IsStandIn reports whether digest is a placeholder made by [Image.StandIn].
+func IsStandIn(digest string) bool { return strings.HasSuffix(digest, standInSuffix) }
 
-// WithoutContent returns s as those read it who don't know yet that an image is its content; s itself is left as it is.
+// WithoutContent returns s without the Written and Digest fields of its images, for older versions that don't identify
+// images by content. It doesn't modify s.
 func (s *Spec) WithoutContent() *Spec {
 	if !slices.ContainsFunc(s.Images, func(i Image) bool { return i.Written != "" || i.Digest != "" }) {
 		return s

@@ -6,7 +6,7 @@ type Index struct {
 	Hosts          map[Address]*Host
 	Pools          map[Address]*Pool
 	Flavors        map[Address]*Flavor
-	Images         map[Address]*Image // snapshots too
+	Images         map[Address]*Image // includes snapshots
 	Networks       map[Address]*Network
 	Groups         map[Address]*ServerGroup
 	Keypairs       map[Address]*Keypair

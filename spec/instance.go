@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// Power is the state that an instance is wanted in.
+// Power is the desired power state of an instance.
 type Power string
 
-// The wanted states.
+// The desired power states.
 const (
 	Running   Power = "running"
 	Stopped   Power = "stopped"
@@ -18,29 +18,30 @@ const (
 	Rescued   Power = "rescued"
 )
 
-// HostLoss is what becomes of an instance whose host is said to be off and has its disks.
+// HostLoss is the policy for an instance whose disks are on a fenced host.
 type HostLoss string
 
-// It waits for the host, or is made anew elsewhere, from its image and without its data.
+// LossWait waits for the host to return. LossRebuild rebuilds the instance from its image on another host, without its
+// data.
 const (
 	LossWait    HostLoss = "wait"
 	LossRebuild HostLoss = "rebuild"
 )
 
-// WhenStalled is what is done about a guest that is paused because it couldn't write to its disk.
+// WhenStalled is the policy for a guest that was paused because it couldn't write to its disk.
 type WhenStalled string
 
-// The choices. "" is leave.
+// The policies for a stalled guest. The zero value means StalledLeave.
 const (
 	StalledLeave  WhenStalled = "leave"
 	StalledResume WhenStalled = "resume"
 )
 
-// WhenOff is what is done about a guest that went off though it is wanted running.
+// WhenOff is the policy for a guest that powered off although it should be running.
 type WhenOff string
 
-// It is started again, the longer after it the oftener that happens; or left off until somebody applies; or left off,
-// also then.
+// OffRestart starts the guest again, with a delay that grows on each repetition. OffStop leaves it off until the next
+// apply. OffLeave leaves it off even then.
 const (
 	OffRestart WhenOff = "restart"
 	OffStop    WhenOff = "stop"
@@ -50,7 +51,7 @@ const (
 // MaxUserData is the largest user data that an instance may have, in bytes: Nova's limit.
 const MaxUserData = 64 << 10
 
-// Instance is one wanted virtual machine. Instances of one block share their maps and slices: treat
+// Instance is the desired state of one virtual machine. Instances of one block share their maps and slices: treat
 // everything reachable from an Instance as immutable.
 type Instance struct {
 	Address Address `json:"address"`
@@ -65,7 +66,7 @@ type Instance struct {
 	Group   Address `json:"group,omitempty"`
 	Keypair Address `json:"keypair,omitempty"`
 	State   Power   `json:"state"`
-	// RescueImage is what it boots while it is rescued; "" is Image.
+	// RescueImage is the image that the instance boots while it is rescued; "" means Image.
 	RescueImage Address `json:"rescue_image,omitempty"`
 
 	UserData    Secret            `json:"user_data,omitzero"`
@@ -73,7 +74,7 @@ type Instance struct {
 	ConfigDrive ConfigDrive       `json:"config_drive,omitzero"`
 	NICs        []NIC             `json:"nics,omitempty"`
 	Attach      []Attach          `json:"attach,omitempty"`
-	// SecurityGroups say what passes its NICs; nil: everything that isn't forged.
+	// SecurityGroups filter the traffic of the instance's NICs. If nil, everything but spoofed packets passes.
 	SecurityGroups []Address `json:"security_groups,omitempty"`
 
 	SameHost      []Address `json:"same_host,omitempty"`
@@ -84,11 +85,11 @@ type Instance struct {
 	ShutdownTimeout time.Duration `json:"shutdown_timeout,omitempty"`
 	TrashRetention  time.Duration `json:"trash_retention,omitempty"`
 	OnHostLoss      HostLoss      `json:"on_host_loss,omitempty"` // "" is wait
-	OnPoweroff      WhenOff       `json:"on_poweroff,omitempty"`  // "": as the settings of the cluster say
+	OnPoweroff      WhenOff       `json:"on_poweroff,omitempty"`  // "": the cluster's drift settings apply
 	OnCrash         WhenOff       `json:"on_crash,omitempty"`
 	OnIOError       WhenStalled   `json:"on_io_error,omitempty"` // "" is leave
-	Backup          *Backup       `json:"backup,omitempty"`      // nil: none are made
-	Resize          *Resize       `json:"resize,omitempty"`      // nil: nobody is asked to confirm one
+	Backup          *Backup       `json:"backup,omitempty"`      // nil: no backups
+	Resize          *Resize       `json:"resize,omitempty"`      // nil: resizes need no confirmation
 	Update          *Update       `json:"update,omitempty"`
 	Lifecycle       Lifecycle     `json:"lifecycle,omitzero"`
 }
@@ -102,24 +103,26 @@ type NIC struct {
 	Model   string  `json:"model,omitempty"` // "" is virtio
 
 	PortSecurity     PortSecurity `json:"port_security,omitempty"`
-	AllowedAddresses []string     `json:"allowed_addresses,omitempty"` // that the guest may use beside its own
+	AllowedAddresses []string     `json:"allowed_addresses,omitempty"` // additional source addresses
 }
 
-// Guarded reports whether something is written of what the NIC may send.
+// Guarded reports whether the NIC sets port_security or allowed_addresses explicitly.
 func (n NIC) Guarded() bool { return n.PortSecurity != "" || len(n.AllowedAddresses) > 0 }
 
-// PortSecurity says whether a NIC is guarded: by its instance's security groups, and against forged addresses.
+// PortSecurity selects whether a NIC's traffic is filtered by the instance's security groups and against spoofed
+// addresses.
 type PortSecurity string
 
-// What can be written. "" is on, but for guests of before there were security groups, which stay as they were.
+// The zero value means PortSecurityOn, except for guests created before novaplan had security groups, which stay
+// unfiltered.
 const (
 	PortSecurityOn  PortSecurity = "on"
 	PortSecurityOff PortSecurity = "off"
 )
 
-// Backup is how often the root disk of an instance is copied, and how many of the copies are kept.
+// Backup is the schedule for copies of an instance's root disk.
 type Backup struct {
-	Interval time.Duration `json:"interval"` // from one to the next
+	Interval time.Duration `json:"interval"` // time between two backups
 	Keep     int           `json:"keep"`
 }
 

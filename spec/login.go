@@ -7,27 +7,31 @@ import (
 	"strings"
 )
 
-// A login is what stands before the @ of a URL: a user and a password, or a token alone. All of it is a secret.
-var login = regexp.MustCompile(`(?i)(https?://)[^/?#\s"]*@`)
+// loginPattern matches the userinfo of a URL: a user and password, or a token. The whole userinfo is treated as a
+// secret.
+var loginPattern = regexp.MustCompile(`(?i)(https?://)[^/?#\s"]*@`)
 
 // WithoutLogins returns a text without the logins of the http and https URLs in it.
 func WithoutLogins(text string) string {
 	if !strings.Contains(text, "@") {
 		return text
 	}
-	return login.ReplaceAllString(text, "$1")
+	return loginPattern.ReplaceAllString(text, "$1")
 }
 
-// SetURL sets where the image is fetched from. A URL with a login becomes a secret, and Location has the rest of it.
+// SetURL sets the URL from which the image is fetched. If the URL has a login, it is stored in SecretURL, and Location
+// gets the URL without the login.
 func (i *Image) SetURL(url string) {
 	if i.Location, i.SecretURL = WithoutLogins(url), (Secret{}); i.Location != url {
 		i.SecretURL = NewSecret(url)
 	}
 }
 
-// URL returns the address to fetch the image from, with its login. open returns the text of a sealed secret, and may
-// be nil where nothing is sealed. A secret that isn't Location with a login is refused: else whoever may send a spec
-// could have any sealed text sent to a server of their choice.
+// URL returns the URL from which to fetch the image, including its login. The open function decrypts a sealed secret
+// and may be nil if nothing is sealed.
+//
+// A secret is refused unless it equals Location plus a login. Otherwise anyone allowed to submit a spec could have any
+// sealed text sent to a server of their choice.
 func (i *Image) URL(open func(Secret) (string, error)) (string, error) {
 	if i.SecretURL.IsZero() {
 		return i.Location, nil
@@ -53,9 +57,9 @@ func (s *Spec) HasLogins() bool {
 	return slices.ContainsFunc(s.Images, func(i Image) bool { return !i.SecretURL.IsZero() })
 }
 
-// InlineLogins puts logins that aren't sealed yet back into Location, where controllers of older versions want them.
+// InlineLogins moves unsealed logins back into Location, where controllers of older versions expect them.
 func (s *Spec) InlineLogins() {
-	s.Images = rewritten(s.Images, func(i *Image) bool {
+	s.Images = copyOnEdit(s.Images, func(i *Image) bool {
 		url, plain := i.SecretURL.Plain()
 		if plain {
 			i.Location, i.SecretURL = url, Secret{}

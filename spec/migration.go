@@ -2,31 +2,35 @@ package spec
 
 import "time"
 
-// Migration limits how much moves at once, and says what a guest that is hard to move has to put up with.
+// Migration limits concurrent migrations and sets the policy for live migrations that don't converge.
 type Migration struct {
-	ParallelPerHost int `json:"parallel_per_host,omitempty"` // 0: 2; in flight at either end
+	ParallelPerHost int `json:"parallel_per_host,omitempty"` // as source or destination; 0: 2
 	ParallelTotal   int `json:"parallel_total,omitempty"`    // 0: 8
 	BandwidthMiBps  int `json:"bandwidth,omitempty"`         // per migration, MiB/s; 0: no limit
 	MaxDowntimeMs   int `json:"max_downtime_ms,omitempty"`   // 0: the hypervisor's default
 
-	Timeout   time.Duration `json:"timeout,omitempty"`    // of a live one; 0: none, as long as it gets on
+	// Timeout limits a live migration. If it is 0, a migration may run as long as it makes progress.
+	Timeout   time.Duration `json:"timeout,omitempty"`
 	OnTimeout MigrationEnd  `json:"on_timeout,omitempty"` // "": AbortMigration
-	// a guest that writes faster than is copied isn't slowed
+	// NoAutoConverge turns off the throttling of a guest that dirties memory faster than it can be copied.
 	NoAutoConverge bool `json:"no_auto_converge,omitempty"`
 
 	Source Source `json:"source,omitzero"`
 }
 
-// MigrationEnd is what is done with a live migration that takes too long.
+// MigrationEnd is the action taken when a live migration times out.
 type MigrationEnd string
 
-// The ends of a live migration, with Nova's words for them.
+// The actions on timeout, each with its equivalent in Nova.
 const (
-	AbortMigration MigrationEnd = "abort" // the guest runs on where it was; live_migration_timeout_action = abort
-	PauseGuest     MigrationEnd = "pause" // it stands still until the rest is copied; force_complete
-	// it goes on at the destination and fetches the rest; live_migration_permit_post_copy
+	// AbortMigration leaves the guest running on the source host (live_migration_timeout_action = abort).
+	AbortMigration MigrationEnd = "abort"
+	// PauseGuest pauses the guest until its remaining memory is copied (force_complete).
+	PauseGuest MigrationEnd = "pause"
+	// PostCopy resumes the guest on the destination host, which fetches the remaining memory on demand
+	// (live_migration_permit_post_copy).
 	PostCopy MigrationEnd = "post-copy"
 )
 
-// Hard reports whether anything says how guests are moved that are hard to move.
+// Hard reports whether m sets any option for migrations that don't converge.
 func (m *Migration) Hard() bool { return m.Timeout > 0 || m.OnTimeout != "" || m.NoAutoConverge }

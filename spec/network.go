@@ -5,20 +5,21 @@ import (
 	"net/netip"
 )
 
-// SameNet reports whether two blocks describe one network: what its NICs are plugged into, and its subnet.
+// SameNet reports whether two blocks describe the same network: the same bridge, physical network or libvirt network,
+// and the same subnet.
 func (n *Network) SameNet(o *Network) bool {
 	return n.Bridge == o.Bridge && n.PhysicalNetwork == o.PhysicalNetwork && n.LibvirtNetwork == o.LibvirtNetwork &&
 		CanonicalIP(n.CIDR) == CanonicalIP(o.CIDR)
 }
 
-// Assignable returns the first and the last address that a network with a cidr assigns: those of its allocation_pool
-// that a guest can have, or all of them. When there is none, first is behind last.
+// Assignable returns the range of addresses that a network with a cidr assigns: the usable addresses of its
+// allocation_pool, or of the whole subnet if it has no pool. If the range is empty, first is greater than last.
 func (n *Network) Assignable() (first, last netip.Addr, err error) {
 	prefix, err := netip.ParsePrefix(n.CIDR)
 	if err != nil {
 		return first, last, fmt.Errorf("%s: cidr: %w", n.Address, err)
 	}
-	first, last = forGuests(prefix.Masked())
+	first, last = usableRange(prefix.Masked())
 	if n.PoolFirst != "" {
 		from, err := netip.ParseAddr(n.PoolFirst)
 		if err != nil {
@@ -40,10 +41,10 @@ func (n *Network) Assignable() (first, last netip.Addr, err error) {
 	return first, last, nil
 }
 
-// forGuests returns the first and the last address of a subnet that a machine in it can have: all but the subnet's own
-// address and, in IPv4, the broadcast address. In IPv6 the first one is the anycast address of the subnet's routers
-// (RFC 4291, 2.6.1). Subnets of one or two addresses have neither (RFC 3021, RFC 6164).
-func forGuests(p netip.Prefix) (first, last netip.Addr) {
+// usableRange returns the first and last usable address of a subnet. It excludes the subnet's own address, which in
+// IPv6 is the routers' anycast address (RFC 4291, 2.6.1), and the IPv4 broadcast address. Subnets of one or two
+// addresses reserve neither (RFC 3021, RFC 6164).
+func usableRange(p netip.Prefix) (first, last netip.Addr) {
 	first, last = p.Addr(), lastAddress(p)
 	if first.BitLen()-p.Bits() > 1 {
 		first = first.Next()
@@ -54,14 +55,14 @@ func forGuests(p netip.Prefix) (first, last netip.Addr) {
 	return first, last
 }
 
-// Reserved says whose an address of the network's cidr is that no guest can have, for the middle of a sentence. It
-// returns "" for those that a guest can have, and for those outside of the cidr.
+// Reserved describes an address that guests can't use, in a phrase such as "the gateway's address". It returns "" for
+// usable addresses and for addresses outside the network's cidr.
 func (n *Network) Reserved(a netip.Addr) string {
 	prefix, err := netip.ParsePrefix(n.CIDR)
 	if err != nil || !prefix.Contains(a) {
 		return ""
 	}
-	first, last := forGuests(prefix.Masked())
+	first, last := usableRange(prefix.Masked())
 	gateway, _ := netip.ParseAddr(n.Gateway)
 	switch {
 	case a == gateway:

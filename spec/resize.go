@@ -2,33 +2,34 @@ package spec
 
 import "time"
 
-// ResizeEnd is how a resize ends that is to be confirmed.
+// ResizeEnd is the outcome of a resize that needs confirmation.
 type ResizeEnd string
 
-// The instance stays as it was resized, or gets back what it was before.
+// ConfirmResize keeps the new size. RevertResize restores the instance as it was before the resize.
 const (
 	ConfirmResize ResizeEnd = "confirm"
 	RevertResize  ResizeEnd = "revert"
 )
 
-// Confirmation is whose word a resize wants.
+// Confirmation selects whether a user must confirm a resize.
 type Confirmation string
 
-// Nobody's, or somebody's: until then copies of the disks are kept as they were.
+// ConfirmAuto needs no confirmation. ConfirmManual keeps copies of the old disks until a user confirms or reverts the
+// resize.
 const (
 	ConfirmAuto   Confirmation = "auto"
 	ConfirmManual Confirmation = "manual"
 )
 
-// Resize says what is kept of an instance when it gets another size, and for how long.
+// Resize configures whether, and for how long, a resize can be reverted.
 type Resize struct {
 	Confirm  Confirmation  `json:"confirm"`
 	Window   time.Duration `json:"window"`
-	OnExpiry ResizeEnd     `json:"on_expiry"` // what is done when nobody has said anything until the window is over
+	OnExpiry ResizeEnd     `json:"on_expiry"` // the outcome if Window passes without a decision
 }
 
-// DefaultResizeWindow is how long somebody may think about a resize.
+// DefaultResizeWindow is the default time that a user has to confirm or revert a resize.
 const DefaultResizeWindow = 24 * time.Hour
 
-// KeepsOld reports whether an instance's disks are kept as they were when it is resized.
+// KeepsOld reports whether a resize keeps copies of the instance's old disks.
 func (in *Instance) KeepsOld() bool { return in.Resize != nil && in.Resize.Confirm == ConfirmManual }

@@ -18,10 +18,10 @@ func NewSecret(plain string) Secret { return Secret{plain: plain, set: true} }
 // Plain returns the unsealed text and whether there is one.
 func (s Secret) Plain() (string, bool) { return s.plain, s.set }
 
-// IsZero reports whether nothing was ever written here.
+// IsZero reports whether the secret is unset.
 func (s Secret) IsZero() bool { return !s.set && len(s.HMAC) == 0 && len(s.Sealed) == 0 }
 
-// String never shows the text.
+// String returns a placeholder, never the secret text.
 func (s Secret) String() string {
 	if s.IsZero() {
 		return ""

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// SecurityGroup is a named set of rules that say what may reach an instance and what it may reach, as in Neutron. What
-// no rule of its groups allows doesn't pass; answers do.
+// SecurityGroup is a named set of rules for the inbound and outbound traffic of an instance, as in Neutron. Traffic
+// passes only if a rule in one of the instance's groups allows it, or if it is a reply to such traffic.
 type SecurityGroup struct {
 	Address     Address        `json:"address"`
 	Name        string         `json:"name"`
@@ -19,7 +19,7 @@ type SecurityGroup struct {
 	Rules       []SecurityRule `json:"rules,omitempty"`
 }
 
-// Direction is seen from the instance.
+// Direction is the direction of traffic, seen from the instance.
 type Direction string
 
 // The directions of a rule.
@@ -32,23 +32,23 @@ const (
 type SecurityRule struct {
 	Direction Direction `json:"direction"`
 	Protocol  string    `json:"protocol,omitempty"`   // one of Protocols; "" is any
-	FirstPort int       `json:"first_port,omitempty"` // of who is connected to; 0: any port
+	FirstPort int       `json:"first_port,omitempty"` // destination port; 0: any port
 	LastPort  int       `json:"last_port,omitempty"`
-	CIDR      string    `json:"cidr,omitempty"` // where the other side is; "" is anywhere
+	CIDR      string    `json:"cidr,omitempty"` // remote subnet; "" is anywhere
 }
 
-// Protocols are those that a rule can name.
+// Protocols lists the protocols that a rule can name.
 var Protocols = []string{"tcp", "udp", "sctp", "icmp", "icmpv6", "esp", "ah"}
 
-// HasPorts reports whether a protocol knows ports.
+// HasPorts reports whether a protocol has port numbers.
 func HasPorts(protocol string) bool {
 	return protocol == "tcp" || protocol == "udp" || protocol == "sctp"
 }
 
-// anyProtocol stands for no protocol in a rule's text.
+// anyProtocol is the text form of a rule's empty Protocol.
 const anyProtocol = "any"
 
-// String writes a rule as the record has it: "ingress tcp/80-89 10.0.0.0/8", "egress any".
+// String returns the rule in the form that the record stores: "ingress tcp/80-89 10.0.0.0/8", "egress any".
 func (r SecurityRule) String() string {
 	s := string(r.Direction) + " " + cmp.Or(r.Protocol, anyProtocol)
 	if r.FirstPort > 0 {
@@ -63,7 +63,7 @@ func (r SecurityRule) String() string {
 	return s
 }
 
-// ParseSecurityRule reads what String wrote.
+// ParseSecurityRule is the inverse of [SecurityRule.String].
 func ParseSecurityRule(s string) (SecurityRule, error) {
 	wrong := fmt.Errorf("%q is no rule of a security group", s)
 	words := strings.Fields(s)

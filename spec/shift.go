@@ -1,11 +1,11 @@
 package spec
 
-// Shift is what comes of a move to or from an address that is in use: between elements of one list, or when blocks are
-// given each other's names. Such moves are made all at once or not at all. "" is any other move.
+// Shift is the planner's decision on a move to or from an address that is in use, as when elements shift in a list or
+// blocks swap names. Such moves are made all at once or not at all. Any other move has the zero value.
 type Shift string
 
-// The choices.
+// The planner's decisions on a shift.
 const (
-	ShiftNow  Shift = "now"  // with the revision that has it
-	ShiftDone Shift = "done" // not by this revision: an earlier one made it, or what is there doesn't ask for it
+	ShiftNow  Shift = "now"  // This revision makes the move.
+	ShiftDone Shift = "done" // An earlier revision made the move, or the record doesn't call for it.
 )

@@ -1,18 +1,18 @@
 package spec
 
-// Snapshot is what the root disk of an instance holds when the block is applied first, kept as an image as long as the
-// block is there.
+// Snapshot is a copy of an instance's root disk, taken when the block is first applied. It is available as an image for
+// as long as the block exists.
 type Snapshot struct {
 	Address  Address `json:"address"`
 	Name     string  `json:"name"`
 	Source   Source  `json:"source,omitzero"`
-	Instance Address `json:"instance"` // of which it is made; it may be gone once that has happened
+	Instance Address `json:"instance"` // the source; it may be removed once the copy is taken
 }
 
-// SnapshotLocation is the source of images that are snapshots: the record knows where they are.
+// SnapshotLocation is the Location of an image that is a snapshot. The record holds the real location.
 const SnapshotLocation = "snapshot"
 
-// Image returns the snapshot as the image that instances name, as far as a spec knows it.
+// Image returns the snapshot as an image that instances can refer to. Only fields that the spec knows are set.
 func (s *Snapshot) Image() Image {
 	return Image{Address: s.Address, Name: s.Name, Source: s.Source, Location: SnapshotLocation, Format: "qcow2"}
 }

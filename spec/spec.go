@@ -8,10 +8,10 @@ import (
 // MiB is an amount of memory or disk in mebibytes, Nova's unit.
 type MiB int64
 
-// Spec is everything one folder says, evaluated. The zero value is an empty folder.
+// Spec is the evaluated content of one folder. The zero value is an empty folder.
 type Spec struct {
 	Fleet string `json:"fleet,omitempty"` // claimed on hosts; default "default"
-	// owner of these blocks within the fleet; default "default"
+	// Stack is the owner of these blocks within the fleet. It defaults to "default".
 	Stack           string `json:"stack,omitempty"`
 	RequiredVersion string `json:"required_version,omitempty"` // a go-version constraint on the binary
 
@@ -34,7 +34,7 @@ type Spec struct {
 	Migration      Migration       `json:"migration"`
 }
 
-// Source is where a block was written. It is shown to people and never changes a decision.
+// Source is the position of a block in its file. It appears in messages and never affects a decision.
 type Source struct {
 	File string `json:"file,omitempty"` // relative to the folder
 	Line int    `json:"line,omitempty"` // from 1
@@ -52,27 +52,27 @@ type Mode string
 
 // The modes of a host.
 const (
-	ModeActive Mode = "active" // takes instances
-	ModeCordon Mode = "cordon" // keeps what it has, takes nothing new
+	ModeActive Mode = "active" // accepts instances
+	ModeCordon Mode = "cordon" // keeps its instances but accepts no new ones
 	ModeDrain  Mode = "drain"  // is emptied by migrations
-	ModeFenced Mode = "fenced" // the operator's word that it is off
+	ModeFenced Mode = "fenced" // is powered off, as the operator asserts
 )
 
-// Host is a hypervisor host: a libvirt URI and what may be put there.
+// Host is a hypervisor host: a libvirt URI and the limits for placing instances there.
 type Host struct {
 	Address Address `json:"address"`
-	Name    string  `json:"name"` // unique in the fleet; what people read
+	Name    string  `json:"name"` // display name, unique in the fleet
 	Source  Source  `json:"source,omitzero"`
 
 	URI     string  `json:"uri"`                // qemu+unix, +tcp, +tls, +ssh, or sim://
 	PeerURI string  `json:"peer_uri,omitempty"` // how other hosts reach this one; default URI
 	Zone    Address `json:"zone,omitempty"`
 	Mode    Mode    `json:"mode"`
-	ModeAt  Source  `json:"mode_at,omitzero"` // where mode was decided, for the plan's reason
+	ModeAt  Source  `json:"mode_at,omitzero"` // where Mode was set; cited in plans
 
 	Labels         map[string]string `json:"labels,omitempty"`
 	BridgeMappings map[string]string `json:"bridge_mappings,omitempty"` // physical network -> bridge on this host
-	// "kvm", "qemu" or "" for the best the host can do
+	// VirtType is "kvm", "qemu", or "" for the best type that the host supports.
 	VirtType string `json:"virt_type,omitempty"`
 
 	ReservedMemory MiB `json:"reserved_host_memory,omitempty"`
@@ -117,13 +117,13 @@ type Aggregate struct {
 	MaxInstances int               `json:"max_instances_per_host,omitempty"`
 }
 
-// PoolType is the kind of storage behind a pool. Only directories are driven today.
+// PoolType is the kind of storage behind a pool. Only directories are supported.
 type PoolType string
 
 // PoolDir is a directory of qcow2 files, local to each host unless Shared.
 const PoolDir PoolType = "dir"
 
-// Pool is a place for disks, present on every host under the same path.
+// Pool is storage for disks, present on every host under the same path.
 type Pool struct {
 	Address Address  `json:"address"`
 	Name    string   `json:"name"`
@@ -131,13 +131,13 @@ type Pool struct {
 	Type    PoolType `json:"type"`
 	Path    string   `json:"path"`
 	Shared  bool     `json:"shared,omitempty"` // the same storage on every host
-	// ImageRetention is how long a cached image is kept on which nothing stands; 0: DefaultImageRetention.
+	// ImageRetention is how long a cached image is kept once it backs no disk; 0 means DefaultImageRetention.
 	ImageRetention time.Duration `json:"image_retention,omitempty"`
-	// ImageCacheLimit is what cached images may take together before unused ones go; 0: there is none.
+	// ImageCacheLimit is the total size of cached images above which unused ones are deleted; 0 means no limit.
 	ImageCacheLimit MiB `json:"image_cache_limit,omitempty"`
 }
 
-// DefaultImageRetention is that of Nova's remove_unused_original_minimum_age_seconds.
+// DefaultImageRetention equals the default of Nova's remove_unused_original_minimum_age_seconds.
 const DefaultImageRetention = 24 * time.Hour
 
 // Flavor is a size of instance.
@@ -150,34 +150,34 @@ type Flavor struct {
 	Disk      MiB     `json:"disk"` // root disk; 0: as large as the image
 	Ephemeral MiB     `json:"ephemeral,omitempty"`
 	Swap      MiB     `json:"swap,omitempty"`
-	// that its instances can be given while they run; 0: no more
+	// MaxVCPUs and MaxRAM are the limits to which a running instance can be resized; 0 allows no growth.
 	MaxVCPUs   int               `json:"max_vcpus,omitempty"`
 	MaxRAM     MiB               `json:"max_ram,omitempty"`
 	ExtraSpecs map[string]string `json:"extra_specs,omitempty"`
 }
 
-// Image is a disk image that root disks are overlays of.
+// Image is a disk image that backs the root disks of instances.
 type Image struct {
 	Address   Address `json:"address"`
 	Name      string  `json:"name"`
 	Source    Source  `json:"source_at,omitzero"`
 	Location  string  `json:"source"`              // http(s) URL or absolute path of a local file
-	SecretURL Secret  `json:"secret_url,omitzero"` // Location with its login, if it has one; see SetURL
-	// what somebody wrote, where that isn't Location and Checksum; see Wording
+	SecretURL Secret  `json:"secret_url,omitzero"` // Location plus its login, if any; see SetURL
+	// Written is the source as the user wrote it, if that differs from Location and Checksum. See Wording.
 	Written string `json:"written,omitempty"`
-	// "sha256:<hex>" of the content as it was found; "": not known
+	// Digest is the "sha256:<hex>" of the actual content, or "" if it is unknown.
 	Digest string `json:"digest,omitempty"`
-	// "sha256:<hex>" or "sha512:<hex>"; "" for a local file: by its content
+	// Checksum is the expected "sha256:<hex>" or "sha512:<hex>". A local file without one is identified by its content.
 	Checksum   string            `json:"checksum,omitempty"`
 	Format     string            `json:"format"` // "qcow2" or "raw"; never guessed from content
 	MinDisk    MiB               `json:"min_disk,omitempty"`
 	MinRAM     MiB               `json:"min_ram,omitempty"`
 	Properties map[string]string `json:"properties,omitempty"` // Nova's image properties (hw_architecture, ...)
-	// nil: it is brought to hosts when something is built from it
+	// Precache is nil if the image is copied to a host only when an instance is built from it there.
 	Precache *Precache `json:"precache,omitempty"`
 }
 
-// Network is what a NIC is plugged into. Exactly one of Bridge, PhysicalNetwork and LibvirtNetwork is set.
+// Network is a network to which NICs connect. Exactly one of Bridge, PhysicalNetwork and LibvirtNetwork is set.
 type Network struct {
 	Address         Address  `json:"address"`
 	Name            string   `json:"name"`
@@ -185,7 +185,7 @@ type Network struct {
 	Bridge          string   `json:"bridge,omitempty"`
 	PhysicalNetwork string   `json:"physical_network,omitempty"` // key of Host.BridgeMappings
 	LibvirtNetwork  string   `json:"libvirt_network,omitempty"`
-	CIDR            string   `json:"cidr,omitempty"` // "" : no addresses are assigned
+	CIDR            string   `json:"cidr,omitempty"` // "": no addresses are assigned
 	Gateway         string   `json:"gateway,omitempty"`
 	PoolFirst       string   `json:"allocation_pool_first,omitempty"`
 	PoolLast        string   `json:"allocation_pool_last,omitempty"`
@@ -193,7 +193,7 @@ type Network struct {
 	MTU             int      `json:"mtu,omitempty"`
 }
 
-// Policy of a server group, in Nova's words.
+// Policy is the placement rule of a server group. The values are Nova's.
 type Policy string
 
 // The server group policies.
@@ -204,15 +204,15 @@ const (
 	SoftAntiAffinity Policy = "soft-anti-affinity"
 )
 
-// ServerGroup relates instances to each other.
+// ServerGroup keeps instances on the same host or on different hosts.
 type ServerGroup struct {
 	Address          Address `json:"address"`
 	Name             string  `json:"name"`
 	Source           Source  `json:"source,omitzero"`
 	Policy           Policy  `json:"policy"`
 	MaxServerPerHost int     `json:"max_server_per_host,omitempty"` // anti-affinity only; 0 means 1
-	// SplitWhileMoving, affinity only: while the group moves from one host to another as a whole, its members
-	// may be on these two. Without it a group with a running member stays where it is.
+	// SplitWhileMoving allows an affinity group to span two hosts while it moves from one to the other. Without it, a
+	// group with a running instance can't be moved.
 	SplitWhileMoving bool    `json:"split_while_moving,omitempty"`
 	Update           *Update `json:"update,omitempty"`
 }
@@ -230,11 +230,12 @@ type Moved struct {
 	From   Address `json:"from"`
 	To     Address `json:"to"`
 	Source Source  `json:"source,omitzero"`
-	// of one to or from an address that is in use; only the planner decides that
+	// Shift is set, by the planner only, for a move to or from an address that is in use.
 	Shift Shift `json:"shift,omitempty"`
 }
 
-// Now returns the address that a has once the move is made: it is about that very address, or all of a block.
+// Now returns the address that a has after the move. The move applies if From is a, or if it moves the whole block that
+// a belongs to.
 func (m Moved) Now(a Address) Address {
 	if a == m.From {
 		return m.To
@@ -249,13 +250,12 @@ func (m Moved) Now(a Address) Address {
 // Was returns the address that a had before the move.
 func (m Moved) Was(a Address) Address { return Moved{From: m.To, To: m.From}.Now(a) }
 
-// Removed says that novaplan shall forget something without destroying it.
+// Removed asks novaplan to forget an object. The object is destroyed only if Destroy is set.
 type Removed struct {
 	From    Address `json:"from"`
 	Destroy bool    `json:"destroy"`
 	Source  Source  `json:"source,omitzero"`
-	// Parked is the address under which the record has it from then on, when another element takes its place in the
-	// list.
+	// Parked is the address under which the record keeps the object when another list element takes over From.
 	Parked Address `json:"parked,omitempty"`
 }
 

@@ -18,7 +18,7 @@ type Attach struct {
 	Volume Address `json:"volume"`
 }
 
-// Attaches reports whether the instance is to have the volume.
+// Attaches reports whether the instance has an attach block for the volume.
 func (in *Instance) Attaches(volume Address) bool {
 	for i := range in.Attach {
 		if in.Attach[i].Volume == volume {

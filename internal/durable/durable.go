@@ -1,5 +1,5 @@
-// Package durable gives files their names for good: whoever heard of no error finds the file there, whole, also after
-// the power went off.
+// Package durable installs files atomically and durably: after a call succeeds, the complete file is at its path, even
+// following a power failure. Begin with [Settle].
 package durable
 
 import (
@@ -10,9 +10,8 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Settle gives a file that was written the name path, in place of whatever had it. Its content is on disk before it
-// has the name, and the name before Settle returns. The file is closed; after an error it may be there under its old
-// name.
+// Settle syncs and closes f and renames it to path, replacing any existing file. The content reaches the disk before
+// the rename, and the rename before the call returns. After an error the file may remain under its old name.
 func Settle(f *os.File, path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
@@ -23,7 +22,8 @@ func Settle(f *os.File, path string) error {
 	return SyncFolder(path)
 }
 
-// SettleNew is Settle where no file may have the name: fs.ErrExist when one has. The old name stays.
+// SettleNew is like Settle but fails with fs.ErrExist if path exists. It makes a hard link, so the file also keeps its
+// old name.
 func SettleNew(f *os.File, path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
@@ -34,5 +34,5 @@ func SettleNew(f *os.File, path string) error {
 	return SyncFolder(path)
 }
 
-// SyncFolder makes names in the folder of path last.
+// SyncFolder flushes the entries of the folder that contains path to disk.
 func SyncFolder(path string) error { return platform.SyncDir(filepath.Dir(path)) }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func written(t *testing.T, dir, text string) *os.File {
+func writeTemp(t *testing.T, dir, text string) *os.File {
 	t.Helper()
 	f, err := os.CreateTemp(dir, ".new-*")
 	if err != nil {
@@ -33,7 +33,7 @@ func TestSettle(t *testing.T) {
 		{SettleNew, "two", "one", fs.ErrExist},
 		{Settle, "three", "three", nil},
 	} {
-		f := written(t, dir, step.text)
+		f := writeTemp(t, dir, step.text)
 		if err := step.settle(f, path); !errors.Is(err, step.err) {
 			t.Errorf("%s: %v, want %v", step.text, err, step.err)
 		}
@@ -44,7 +44,7 @@ func TestSettle(t *testing.T) {
 			t.Errorf("%s: the file isn't closed: %v", step.text, err)
 		}
 	}
-	if err := Settle(written(t, dir, "x"), filepath.Join(dir, "no", "file")); !errors.Is(err, fs.ErrNotExist) {
+	if err := Settle(writeTemp(t, dir, "x"), filepath.Join(dir, "no", "file")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("into a folder that isn't there: %v", err)
 	}
 }

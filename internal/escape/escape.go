@@ -1,5 +1,5 @@
-// Package escape keeps text that others wrote from controlling a terminal. Names come from specs, hosts, tokens and
-// files, and are printed in hundreds of places, so they are escaped where all output passes: in a Writer.
+// Package escape keeps untrusted text from controlling a terminal. Names from specs, hosts, tokens and files are
+// printed by hundreds of calls, so they are escaped centrally, by a [Writer] through which all output passes.
 package escape
 
 import (
@@ -13,16 +13,16 @@ import (
 	"unicode/utf8"
 )
 
-// Text writes the characters that a terminal would obey as \uXXXX, except line feeds and tabs. Inside of a string
-// of JSON or HCL that means the same character, so documents keep their meaning.
+// Text replaces terminal control characters, except newlines and tabs, by \uXXXX. In a JSON or HCL string that denotes
+// the same character, so documents keep their meaning.
 func Text(text string) string {
 	text = strings.ToValidUTF8(text, "\uFFFD")
-	if !strings.ContainsFunc(text, obeyed) {
+	if !strings.ContainsFunc(text, isControl) {
 		return text
 	}
 	var b strings.Builder
 	for _, r := range text {
-		if obeyed(r) {
+		if isControl(r) {
 			fmt.Fprintf(&b, `\u%04x`, r)
 		} else {
 			b.WriteRune(r)
@@ -31,12 +31,12 @@ func Text(text string) string {
 	return b.String()
 }
 
-// Line is Text for what has to stay on its line.
+// Line is like Text but also escapes newlines and tabs.
 func Line(text string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(Text(text), "\n", `\n`), "\t", `\t`)
 }
 
-func obeyed(r rune) bool {
+func isControl(r rune) bool {
 	if r <= unicode.MaxLatin1 {
 		return unicode.IsControl(r) && r != '\n' && r != '\t'
 	}
@@ -45,57 +45,58 @@ func obeyed(r rune) bool {
 
 const esc = "\x1b"
 
-// trusted stands for an escape character of our own on its way to a Writer. No name can contain it: it is random.
-var trusted = esc + rand.Text()
+// trustMarker replaces novaplan's own escape characters until they reach a Writer. It is random, so untrusted text
+// can't contain it.
+var trustMarker = esc + rand.Text()
 
-// Trust marks the escape sequences in a text, such as colours, as ones that a Writer is to pass on.
-func Trust(text string) string { return strings.ReplaceAll(text, esc, trusted) }
+// Trust marks the escape sequences in text, such as colours, so that a Writer passes them through.
+func Trust(text string) string { return strings.ReplaceAll(text, esc, trustMarker) }
 
-// Writer applies Text to all that is written, except what Trust has marked. It is safe for concurrent use.
+// Writer applies Text to its input, except for sequences marked by Trust. It is safe for concurrent use.
 type Writer struct {
-	mu   sync.Mutex
-	to   io.Writer
-	held []byte // the beginning of a character or of a mark, whose rest comes with the next Write
+	mu      sync.Mutex
+	out     io.Writer
+	pending []byte // an incomplete character or trust marker, kept for the next Write
 }
 
-// NewWriter returns a writer in front of w.
-func NewWriter(w io.Writer) *Writer { return &Writer{to: w} }
+// NewWriter returns a Writer that writes to w.
+func NewWriter(w io.Writer) *Writer { return &Writer{out: w} }
 
-// Write passes p on, escaped.
+// Write escapes p and writes it to the underlying writer.
 func (w *Writer) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	all := p
-	if len(w.held) > 0 {
-		all = append(w.held, p...)
+	if len(w.pending) > 0 {
+		all = append(w.pending, p...)
 	}
-	end := complete(all)
-	w.held = bytes.Clone(all[end:])
-	parts := strings.Split(string(all[:end]), trusted)
+	end := completePrefixLen(all)
+	w.pending = bytes.Clone(all[end:])
+	parts := strings.Split(string(all[:end]), trustMarker)
 	for i := range parts {
 		parts[i] = Text(parts[i])
 	}
-	if _, err := io.WriteString(w.to, strings.Join(parts, esc)); err != nil {
+	if _, err := io.WriteString(w.out, strings.Join(parts, esc)); err != nil {
 		return 0, err
 	}
 	return len(p), nil
 }
 
-// complete returns how much of p can be judged without what follows.
-func complete(p []byte) int {
-	for i := max(0, len(p)-len(trusted)+1); i < len(p); i++ {
-		if strings.HasPrefix(trusted, string(p[i:])) || !utf8.FullRune(p[i:]) {
+// completePrefixLen returns the length of p without a trailing incomplete character or trust marker.
+func completePrefixLen(p []byte) int {
+	for i := max(0, len(p)-len(trustMarker)+1); i < len(p); i++ {
+		if strings.HasPrefix(trustMarker, string(p[i:])) || !utf8.FullRune(p[i:]) {
 			return i
 		}
 	}
 	return len(p)
 }
 
-// Raw returns what is behind a Writer, and any other writer as it is: to ask whether that is a terminal, and for
-// bytes that must stay as they are.
+// Raw returns the writer underlying a Writer, and any other writer unchanged. Use it to test for a terminal, or to
+// write bytes that must not be escaped.
 func Raw(w io.Writer) io.Writer {
 	if escaping, ok := w.(*Writer); ok {
-		return escaping.to
+		return escaping.out
 	}
 	return w
 }

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/text/encoding/charmap"
 )
 
-// Encoding is how characters become bytes.
+// Encoding is a character encoding.
 type Encoding int
 
-// The encodings that are read. Others aren't told apart by their bytes with any certainty.
+// The supported encodings. Others can't be detected reliably from their bytes.
 const (
 	UTF8 Encoding = iota
 	UTF16LE
@@ -25,41 +25,43 @@ func (e Encoding) String() string {
 	return [...]string{"UTF-8", "UTF-16LE", "UTF-16BE"}[e]
 }
 
-var marks = map[Encoding][]byte{UTF8: []byte("\xef\xbb\xbf"), UTF16LE: []byte("\xff\xfe"), UTF16BE: []byte("\xfe\xff")}
+var byteOrderMarks = map[Encoding][]byte{
+	UTF8: []byte("\xef\xbb\xbf"), UTF16LE: []byte("\xff\xfe"), UTF16BE: []byte("\xfe\xff"),
+}
 
-// An Error says why a text can't be read, and how to save it.
+// An Error explains why a text can't be decoded and how to save it instead.
 type Error struct {
 	Line   int
-	Offset int    // of the first byte that can't be read
-	What   string // what is there, and what to do
+	Offset int    // offset of the first byte that can't be decoded
+	What   string // the problem and its remedy
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("line %d: %s", e.Line, e.What) }
 
-// toUTF8 returns src in UTF-8, without a mark.
+// toUTF8 converts src to UTF-8 without a byte-order mark.
 func toUTF8(src []byte) ([]byte, Form, error) {
 	for _, e := range []Encoding{UTF16LE, UTF16BE} {
-		if rest, ok := bytes.CutPrefix(src, marks[e]); ok {
+		if rest, ok := bytes.CutPrefix(src, byteOrderMarks[e]); ok {
 			text, err := fromUTF16(rest, e)
 			return text, Form{Encoding: e, Mark: true}, err
 		}
 	}
-	text, marked := bytes.CutPrefix(src, marks[UTF8])
-	if e, ok := unmarkedUTF16(text); ok && !marked {
+	text, marked := bytes.CutPrefix(src, byteOrderMarks[UTF8])
+	if e, ok := detectUTF16(text); ok && !marked {
 		text, err := fromUTF16(text, e)
 		return text, Form{Encoding: e}, err
 	}
-	if i := invalid(text); i >= 0 {
+	if i := indexInvalidUTF8(text); i >= 0 {
 		return nil, Form{}, &Error{
-			Line: lineOf(text, i), Offset: i + len(src) - len(text), What: otherEncoding(text, i),
+			Line: lineOf(text, i), Offset: i + len(src) - len(text), What: encodingAdvice(text, i),
 		}
 	}
 	return text, Form{Mark: marked}, nil
 }
 
-// unmarkedUTF16 recognises UTF-16 without a mark by its zero bytes, which no text in UTF-8 has. It is sure when
-// most characters are of ASCII, as in everything that programs read, and none is what no text contains.
-func unmarkedUTF16(src []byte) (Encoding, bool) {
+// detectUTF16 recognises UTF-16 without a byte-order mark by its zero bytes, which UTF-8 text never has. It requires
+// that most characters are ASCII, as in any configuration file, and that there are no unusual control characters.
+func detectUTF16(src []byte) (Encoding, bool) {
 	if len(src) < 2 || len(src)%2 != 0 || bytes.IndexByte(src, 0) < 0 {
 		return 0, false
 	}
@@ -82,7 +84,7 @@ func unmarkedUTF16(src []byte) (Encoding, bool) {
 	})
 }
 
-func order(e Encoding) interface {
+func byteOrder(e Encoding) interface {
 	binary.ByteOrder
 	binary.AppendByteOrder
 } {
@@ -95,7 +97,7 @@ func order(e Encoding) interface {
 func fromUTF16(src []byte, e Encoding) ([]byte, error) {
 	units := make([]uint16, len(src)/2)
 	for i := range units {
-		units[i] = order(e).Uint16(src[2*i:])
+		units[i] = byteOrder(e).Uint16(src[2*i:])
 	}
 	text := make([]byte, 0, len(src))
 	broken := func(i int) error {
@@ -127,28 +129,28 @@ func (e Encoding) encode(text []byte, mark bool) []byte {
 	}
 	var out []byte
 	if mark {
-		out = append(out, marks[e]...)
+		out = append(out, byteOrderMarks[e]...)
 	}
 	if e == UTF8 {
 		return append(out, text...)
 	}
 	for _, unit := range utf16.Encode([]rune(string(text))) {
-		out = order(e).AppendUint16(out, unit)
+		out = byteOrder(e).AppendUint16(out, unit)
 	}
 	return out
 }
 
-// longestQuote is how much of a text a message quotes.
-const longestQuote = 10
+// maxQuotedBytes limits how many bytes of the text a message quotes.
+const maxQuotedBytes = 10
 
-// otherEncoding says what the text around i, which isn't UTF-8, probably is, and how to save it. Which of the many
-// encodings with one byte per character it is, no byte tells.
-func otherEncoding(text []byte, i int) string {
+// encodingAdvice describes the invalid UTF-8 at offset i and advises how to save the file. It can only guess, because
+// single-byte encodings are indistinguishable.
+func encodingAdvice(text []byte, i int) string {
 	const save = "Save the file as UTF-8: editors have that beside its name, Excel calls it \"CSV UTF-8\""
 	if bytes.IndexByte(text, 0) >= 0 {
 		return "this isn't text"
 	}
-	word, ok := Windows1252(foreignAt(text, i))
+	word, ok := Windows1252(nonASCIIAt(text, i))
 	if !ok {
 		return fmt.Sprintf("the byte 0x%X isn't UTF-8. %s", text[i], save)
 	}
@@ -156,16 +158,17 @@ func otherEncoding(text []byte, i int) string {
 		"iconv -f WINDOWS-1252 -t UTF-8 converts it", word, save)
 }
 
-// foreignAt returns the bytes from i on that aren't ASCII. The word that they are in may be a password.
-func foreignAt(text []byte, i int) []byte {
+// nonASCIIAt returns the run of non-ASCII bytes at offset i. It omits the surrounding word, which may be a password.
+func nonASCIIAt(text []byte, i int) []byte {
 	end := i
-	for end < len(text) && end-i < longestQuote && text[end] >= utf8.RuneSelf {
+	for end < len(text) && end-i < maxQuotedBytes && text[end] >= utf8.RuneSelf {
 		end++
 	}
 	return text[i:end]
 }
 
-// Windows1252 reads text in the encoding of most old files from Windows. It reports false for bytes that it hasn't.
+// Windows1252 decodes src as Windows-1252, the encoding of most old Windows files. It returns false if src has bytes
+// that the encoding doesn't define.
 func Windows1252(src []byte) (string, bool) {
 	text, err := charmap.Windows1252.NewDecoder().Bytes(src)
 	return string(text), err == nil && !bytes.ContainsRune(text, utf8.RuneError)

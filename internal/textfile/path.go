@@ -7,12 +7,12 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// Spelled returns a path as its names are spelled on disk. Macs write ö as an o and a mark, and so do archives and
-// shares that they fill: to people, and in what a spec says, that is the same name. A path that is there, or that
-// nothing is like, comes back as it is.
+// Spelled returns path in the Unicode normalisation that it has on disk. Macs write ö as o plus a combining mark, also
+// in archives and on shares, but to users and specs both forms are the same name. A path that exists, or that has no
+// equivalent, is returned unchanged.
 func Spelled(path string) string {
 	if norm.NFC.IsNormalString(path) && norm.NFD.IsNormalString(path) {
-		return path // there is only one way to write it
+		return path // The path has only one spelling.
 	}
 	if _, err := os.Lstat(path); err == nil {
 		return path

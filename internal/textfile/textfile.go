@@ -1,7 +1,7 @@
-// Package textfile takes in text as people, editors and Windows save it, for all that novaplan reads: with byte-order
-// marks, in UTF-16, with any line ends. What comes out is UTF-8 without a mark, and each line ends in one \n.
+// Package textfile decodes all text that novaplan reads, however it was saved: with a byte-order mark, in UTF-16, or
+// with any line endings. The result is UTF-8 without a mark and with \n line endings. Begin with [Decode].
 //
-// Nothing is guessed. What could be read in two ways is an Error that names the line, and how to save the file.
+// The package never guesses. Ambiguous input is an [Error] that names the line and explains how to save the file.
 package textfile
 
 import (
@@ -11,25 +11,25 @@ import (
 	"unicode/utf8"
 )
 
-// Form is how a text is saved.
+// Form describes how a text is stored in a file.
 type Form struct {
 	Encoding Encoding
-	Mark     bool   // it begins with a byte-order mark
-	LineEnd  string // of most lines: "\n", "\r\n" or "\r"
+	Mark     bool   // the file begins with a byte-order mark
+	LineEnd  string // the most common line ending: "\n", "\r\n" or "\r"
 }
 
-// Decode returns the text that src holds, and how it is saved there. Plain text is returned as it is, not copied.
-// Zero bytes stay where the text is no UTF-16: whether they belong there is for the caller to say.
+// Decode returns the text in src and the form in which it was stored. Text that needs no conversion isn't copied. Zero
+// bytes are kept unless the text is UTF-16; the caller decides whether they are valid.
 func Decode(src []byte) ([]byte, Form, error) {
 	text, form, err := toUTF8(src)
 	if err != nil {
 		return nil, form, err
 	}
-	text, form.LineEnd = unixLines(text)
+	text, form.LineEnd = normalizeLineEnds(text)
 	return text, form, nil
 }
 
-// Encode returns text as a file of that form holds it. It is the inverse of Decode for text whose lines all end alike.
+// Encode converts text to the form f. It is the inverse of Decode for files with uniform line endings.
 func (f Form) Encode(text []byte) []byte {
 	if f.LineEnd != "" && f.LineEnd != "\n" {
 		text = bytes.ReplaceAll(text, []byte("\n"), []byte(f.LineEnd))
@@ -50,20 +50,20 @@ func Read(path string) ([]byte, error) {
 	return text, nil
 }
 
-// Value returns a value that came by the environment or the command line, which often was a line or a file before:
-// a shell that reads a file with Windows line ends leaves a \r at the end of each.
+// Value decodes a value from the environment or the command line. It drops a trailing \r, which a shell leaves when it
+// reads the value from a file with Windows line endings.
 func Value(s string) (string, error) {
 	text, _, err := Decode(bytes.TrimSuffix([]byte(s), []byte("\r")))
 	return string(text), err
 }
 
-// unixLines ends each line in \n and returns what most of them ended in.
-func unixLines(text []byte) ([]byte, string) {
+// normalizeLineEnds converts line endings to \n and returns the most common original ending.
+func normalizeLineEnds(text []byte) ([]byte, string) {
 	returns := bytes.Count(text, []byte("\r"))
 	if returns == 0 {
 		return text, "\n"
 	}
-	if !bytes.Contains(text, []byte("\n")) { // an old Mac's; at the end alone it is what is left of a line
+	if !bytes.Contains(text, []byte("\n")) { // These are classic Mac line endings, or the remainder of a final \r\n.
 		return bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), "\r"
 	}
 	out := make([]byte, 0, len(text))
@@ -71,9 +71,9 @@ func unixLines(text []byte) ([]byte, string) {
 	for len(text) > 0 {
 		end := bytes.IndexByte(text, '\n')
 		if end < 0 {
-			return append(out, text...), most(windows, lines)
+			return append(out, text...), dominantLineEnd(windows, lines)
 		}
-		// Programs that turn line ends into Windows' twice leave \r\r\n.
+		// Converting to Windows line endings twice leaves \r\r\n.
 		line := bytes.TrimRight(text[:end], "\r")
 		lines++
 		if len(line) < end {
@@ -82,10 +82,10 @@ func unixLines(text []byte) ([]byte, string) {
 		out = append(append(out, line...), '\n')
 		text = text[end+1:]
 	}
-	return out, most(windows, lines)
+	return out, dominantLineEnd(windows, lines)
 }
 
-func most(windows, lines int) string {
+func dominantLineEnd(windows, lines int) string {
 	if 2*windows > lines {
 		return "\r\n"
 	}
@@ -97,8 +97,8 @@ func lineOf(src []byte, offset int) int {
 	return 1 + max(bytes.Count(src[:offset], []byte("\n")), bytes.Count(src[:offset], []byte("\r")))
 }
 
-// invalid returns the offset of the first byte that isn't UTF-8, -1 when all are.
-func invalid(src []byte) int {
+// indexInvalidUTF8 returns the offset of the first invalid UTF-8 byte, or -1.
+func indexInvalidUTF8(src []byte) int {
 	if utf8.Valid(src) {
 		return -1
 	}

@@ -25,12 +25,12 @@ type arg struct {
 	refs  []hcl.Traversal
 
 	ctx    *hcl.EvalContext
-	null   bool // the value is null: as if it weren't written
+	null   bool // the value is null, which counts as omitted
 	failed bool
 }
 
-// sensitive is the mark of a value that may be shown to nobody; it says where it comes from.
-type sensitive string
+// sensitiveMark is the cty mark of a value that must never be shown. Its text names the value's origin.
+type sensitiveMark string
 
 func (a *arg) context() *hcl.EvalContext {
 	if a.ctx == nil {
@@ -53,7 +53,7 @@ func (a *arg) fail(summary, format string, args ...any) {
 	a.ev.add(d)
 }
 
-// invalid reports a value outside of what the attribute takes.
+// invalid reports a value that the attribute doesn't accept.
 func (a *arg) invalid(format string, args ...any) {
 	a.fail("Invalid value for "+a.name, format, args...)
 }
@@ -80,23 +80,23 @@ func (a *arg) evaluate() (cty.Value, bool) {
 	return v, true
 }
 
-// report adds what evaluation complained about, without what could quote a sensitive value. A for expression
-// complains once per element; that is told once.
+// report adds the diagnostics of an evaluation, withholding details that could quote a sensitive value. It drops
+// duplicates, because a for expression fails once per element.
 func (a *arg) report(diags hcl.Diagnostics) {
 	secret := a.sensitiveRefs()
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, d := range diags {
 		if d.Subject != nil {
 			key := d.Subject.String() + d.Summary
-			if told[key] {
+			if reported[key] {
 				continue
 			}
-			told[key] = true
+			reported[key] = true
 		}
-		d = a.ev.hinted(d)
+		d = a.ev.withHint(d)
 		if len(secret) > 0 && d.Subject != nil {
 			d = &hcl.Diagnostic{Severity: d.Severity, Summary: d.Summary, Subject: d.Subject,
-				Detail: fmt.Sprintf("The details are withheld, because %s is sensitive.", oneOf(secret))}
+				Detail: fmt.Sprintf("The details are withheld, because %s is sensitive.", joinOr(secret))}
 		}
 		a.ev.add(d)
 	}
@@ -130,8 +130,8 @@ func traversalText(t hcl.Traversal) string {
 	return b.String()
 }
 
-// plain returns a known value without marks. A sensitive one is a mistake; null sets a.null.
-func (a *arg) plain() (cty.Value, bool) {
+// plainValue returns a known, unmarked value. A sensitive value is an error, and a null value sets a.null.
+func (a *arg) plainValue() (cty.Value, bool) {
 	v, ok := a.evaluate()
 	if !ok {
 		return v, false
@@ -150,37 +150,37 @@ func (a *arg) plain() (cty.Value, bool) {
 	a.null = v.IsNull()
 	if !a.null && !v.IsWhollyKnown() {
 		a.failed = true
-		a.ev.unknown(a)
+		a.ev.failUnknownValue(a)
 		return v, false
 	}
 	return v, true
 }
 
-// unknown is called for a value that isn't known because what it comes from failed, which was
-// reported there.
-func (ev *evaluator) unknown(a *arg) {
+// failUnknownValue handles a value that is unknown because a dependency failed. It adds a diagnostic only if no error
+// was reported yet.
+func (ev *evaluator) failUnknownValue(a *arg) {
 	if ev.errors == 0 {
 		a.failed = false
 		a.fail("Value not known", "The value of %s isn't known.", a.name)
 		return
 	}
-	ev.errors++ // its user failed as well
+	ev.errors++ // The block that uses the value fails too.
 }
 
 func markNames(marks cty.ValueMarks) string {
 	var names []string
 	for m := range marks {
-		if s, ok := m.(sensitive); ok {
+		if s, ok := m.(sensitiveMark); ok {
 			names = append(names, string(s))
 		}
 	}
 	slices.Sort(names)
-	return oneOf(names)
+	return joinOr(names)
 }
 
-// as returns the value converted to typ. ok is false for null too.
-func (a *arg) as(typ cty.Type) (cty.Value, bool) {
-	v, ok := a.plain()
+// valueAs returns the value converted to typ. ok is false for null too.
+func (a *arg) valueAs(typ cty.Type) (cty.Value, bool) {
+	v, ok := a.plainValue()
 	if !ok || a.null {
 		return v, false
 	}
@@ -194,20 +194,21 @@ func (a *arg) convert(v cty.Value, typ cty.Type) (cty.Value, bool) {
 	c, err := convert.Convert(v, typ)
 	if err != nil {
 		hint := ""
-		if kind, ok := referenceType(v); ok {
+		if kind, ok := describeReference(v); ok {
 			hint = fmt.Sprintf(" Its name is %s.name.", kind)
 		}
-		if is, ok := answer(v); ok && typ == cty.Bool {
+		if is, ok := parseBoolString(v); ok && typ == cty.Bool {
 			hint = fmt.Sprintf(" Write %t, without quotes.", is)
 		}
-		a.fail("Wrong type", "%s wants %s, this is %s.%s", a.name, article(typ.FriendlyName()), friendly(v), hint)
+		a.fail("Wrong type", "%s wants %s, this is %s.%s",
+			a.name, withArticle(typ.FriendlyName()), describeValue(v), hint)
 		return v, false
 	}
 	return c, true
 }
 
 func (a *arg) text() (string, bool) {
-	v, ok := a.plain()
+	v, ok := a.plainValue()
 	if !ok || a.null {
 		return "", false
 	}
@@ -219,7 +220,7 @@ func (a *arg) text() (string, bool) {
 }
 
 func (a *arg) boolean() (bool, bool) {
-	v, ok := a.as(cty.Bool)
+	v, ok := a.valueAs(cty.Bool)
 	if !ok {
 		return false, false
 	}
@@ -227,7 +228,7 @@ func (a *arg) boolean() (bool, bool) {
 }
 
 func (a *arg) integer(low, high int64) (int64, bool) {
-	v, ok := a.as(cty.Number)
+	v, ok := a.valueAs(cty.Number)
 	if !ok {
 		return 0, false
 	}
@@ -241,7 +242,7 @@ func (a *arg) integer(low, high int64) (int64, bool) {
 }
 
 func (a *arg) float() (float64, bool) {
-	v, ok := a.as(cty.Number)
+	v, ok := a.valueAs(cty.Number)
 	if !ok {
 		return 0, false
 	}
@@ -249,14 +250,14 @@ func (a *arg) float() (float64, bool) {
 	return f, true
 }
 
-// texts reads a map of strings. Numbers and bools are written as text.
-func (a *arg) texts() (map[string]string, bool) {
-	v, ok := a.plain()
+// textMap reads a map of strings. Numbers and bools are written as text.
+func (a *arg) textMap() (map[string]string, bool) {
+	v, ok := a.plainValue()
 	if !ok || a.null {
 		return nil, false
 	}
 	if t := v.Type(); !t.IsObjectType() && !t.IsMapType() {
-		a.fail("Wrong type", "%s wants a map of strings, this is %s.", a.name, friendly(v))
+		a.fail("Wrong type", "%s wants a map of strings, this is %s.", a.name, describeValue(v))
 		return nil, false
 	}
 	numbers := false
@@ -265,7 +266,7 @@ func (a *arg) texts() (map[string]string, bool) {
 		k, e := it.Element()
 		s, err := convert.Convert(e, cty.String)
 		if err != nil || s.IsNull() {
-			a.fail("Wrong type", "%s wants a map of strings, but %q is %s.", a.name, k.AsString(), friendly(e))
+			a.fail("Wrong type", "%s wants a map of strings, but %q is %s.", a.name, k.AsString(), describeValue(e))
 			return nil, false
 		}
 		m[k.AsString()] = s.AsString()
@@ -275,7 +276,8 @@ func (a *arg) texts() (map[string]string, bool) {
 	return m, true
 }
 
-// warnNumbers looks at how the numbers of a value are written that are read as texts, once for all elements of a block.
+// warnNumbers warns of numbers in the attribute whose spelling changes when they are converted to strings. It checks
+// only the first element of a block.
 func (a *arg) warnNumbers(any bool, typ cty.Type) {
 	if any && (!a.scope.perKey || a.scope.key == 0) {
 		a.ev.warnNumbers(a.expr, typ, 0)
@@ -284,12 +286,12 @@ func (a *arg) warnNumbers(any bool, typ cty.Type) {
 
 // list returns the elements of a list, set or tuple.
 func (a *arg) list() ([]cty.Value, bool) {
-	v, ok := a.plain()
+	v, ok := a.plainValue()
 	if !ok || a.null {
 		return nil, false
 	}
 	if t := v.Type(); !t.IsListType() && !t.IsSetType() && !t.IsTupleType() {
-		a.fail("Wrong type", "%s wants a list, this is %s.", a.name, friendly(v))
+		a.fail("Wrong type", "%s wants a list, this is %s.", a.name, describeValue(v))
 		return nil, false
 	}
 	return v.AsValueSlice(), true
@@ -303,14 +305,15 @@ func (a *arg) reference(kind string) (spec.Address, bool) {
 			return addr, ok
 		}
 	}
-	v, ok := a.plain()
+	v, ok := a.plainValue()
 	if !ok || a.null {
 		return "", false
 	}
 	return a.referenceValue(v, kind)
 }
 
-// directReference reads kind.label and kind.label[key] without evaluating them.
+// directReference resolves kind.label and kind.label[key] without evaluating them. If sure is false, the caller must
+// evaluate the expression instead.
 func (a *arg) directReference(t hcl.Traversal, kind string) (addr spec.Address, ok, sure bool) {
 	label, isName := stepName(t, 1)
 	if !isName {
@@ -320,9 +323,9 @@ func (a *arg) directReference(t hcl.Traversal, kind string) (addr spec.Address, 
 	if b == nil {
 		return "", false, false
 	}
-	if b.out == nil || b.failed && b.repeat != once {
+	if b.elements == nil || b.failed && b.repeat != once {
 		a.failed = true
-		a.ev.errors++ // reported where it failed
+		a.ev.errors++ // The referenced block has reported the error.
 		return "", false, true
 	}
 	switch {
@@ -330,7 +333,7 @@ func (a *arg) directReference(t hcl.Traversal, kind string) (addr spec.Address, 
 		return b.address, true, true
 	case len(t) == 3 && b.repeat != once:
 		if idx, isIndex := t[2].(hcl.TraverseIndex); isIndex {
-			i, found := a.ev.element(b, idx.Key, t.SourceRange())
+			i, found := a.ev.requireElement(b, idx.Key, t.SourceRange())
 			a.failed = !found
 			if !found {
 				return "", false, true
@@ -344,7 +347,7 @@ func (a *arg) directReference(t hcl.Traversal, kind string) (addr spec.Address, 
 // referenceValue reads the address out of the object that a reference evaluates to.
 func (a *arg) referenceValue(v cty.Value, kind string) (spec.Address, bool) {
 	if v.IsNull() {
-		a.fail("Wrong type", "%s wants a reference to %s, this is null.", a.name, article(kind))
+		a.fail("Wrong type", "%s wants a reference to %s, this is null.", a.name, withArticle(kind))
 		return "", false
 	}
 	k := a.ev.kinds[kind]
@@ -361,30 +364,32 @@ func (a *arg) referenceValue(v cty.Value, kind string) (spec.Address, bool) {
 	case t.IsMapType() && t.ElementType().Equals(k.kind.objectType()):
 		hint = " The block has for_each: pick one with [\"key\"]."
 	}
-	a.fail("Wrong type", "%s wants a reference to %s block, this is %s.%s", a.name, article(kind), friendly(v), hint)
+	a.fail("Wrong type", "%s wants a reference to %s block, this is %s.%s",
+		a.name, withArticle(kind), describeValue(v), hint)
 	return "", false
 }
 
-// referenceHint says what to write instead of a string.
+// referenceHint suggests the reference that the user probably meant by the string s.
 func (a *arg) referenceHint(k *kindBlocks, s string) string {
 	if k.byLabel[s] != nil {
-		return a.bare(spec.NewAddress(k.kind.name(), s))
+		return a.unquoteHint(spec.NewAddress(k.kind.name(), s))
 	}
 	if addr, err := spec.ParseAddress(s); err == nil && addr.Kind() == k.kind.name() {
-		return a.bare(addr)
+		return a.unquoteHint(addr)
 	}
 	for _, b := range k.list {
 		if b.repeat == byKey {
 			if _, ok := slices.BinarySearch(b.keys, s); ok {
-				return a.bare(b.address.Key(s))
+				return a.unquoteHint(b.address.Key(s))
 			}
 		}
 	}
 	return fmt.Sprintf(" Write %s.label for a block %s \"label\".", k.kind.name(), k.kind.name())
 }
 
-// bare says how a reference is written that stands there as a text. In JSON everything is in quotes.
-func (a *arg) bare(addr spec.Address) string {
+// unquoteHint shows how to write addr as a reference instead of a string. JSON needs an interpolation, since it quotes
+// everything.
+func (a *arg) unquoteHint(addr spec.Address) string {
 	if strings.HasSuffix(a.expr.Range().Filename, ".json") {
 		return fmt.Sprintf(" Write \"${%s}\".", addr)
 	}

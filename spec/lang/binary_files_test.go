@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestWhatIsNoText: one mistake is one message, and nothing of such a file reaches the terminal as it is.
-func TestWhatIsNoText(t *testing.T) {
+// TestBinaryFiles: one mistake is one message, and nothing of such a file reaches the terminal as it is.
+func TestBinaryFiles(t *testing.T) {
 	tests := map[string]struct {
 		content string
 		want    string

@@ -9,20 +9,20 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// progress of a node of the reference graph.
-type progress int
+// evalState is the evaluation state of a node in the reference graph.
+type evalState int
 
 const (
-	waiting progress = iota
+	waiting evalState = iota
 	running
 	finished
 )
 
-// repeat says how a block is repeated.
-type repeat int
+// repeatMode says how a block is repeated.
+type repeatMode int
 
 const (
-	once repeat = iota
+	once repeatMode = iota
 	byCount
 	byKey
 )
@@ -37,16 +37,16 @@ type block struct {
 	content  *content
 	original *block // the earlier block whose content it shares, if any
 
-	state  progress
+	state  evalState
 	failed bool
-	// expanded says that repeat, keys and count are known. Instances are expanded before any is
-	// decoded, because they name each other.
+	// expanded is set once repeat, keys and count are known. All instance blocks are expanded before any is decoded,
+	// because they refer to each other.
 	expanded bool
-	repeat   repeat
+	repeat   repeatMode
 	keys     []string    // byKey, sorted
-	values   []cty.Value // byKey, beside keys
+	values   []cty.Value // byKey, parallel to keys
 	count    int         // byCount
-	out      any         // []T, beside keys
+	elements any         // the decoded elements, a []T
 	cached   *cty.Value
 }
 
@@ -71,8 +71,8 @@ func (b *block) elementAddress(i int) spec.Address {
 	return b.address
 }
 
-// elementName is the default name: the label, with the number or key behind it. A host made with
-// for_each is simply called by its key.
+// elementName returns the default name of element i: the label followed by the index or key. A host made with for_each
+// is named by its key alone.
 func (b *block) elementName(i int) string {
 	switch {
 	case b.repeat == byCount:
@@ -91,7 +91,7 @@ func sourceOf(r hcl.Range) spec.Source {
 	return spec.Source{File: r.Filename, Line: r.Start.Line}
 }
 
-// title is how messages call the block.
+// title returns the block's name for messages.
 func (b *block) title() string { return string(b.address) }
 
 // value returns what a reference to the whole block evaluates to.
@@ -104,7 +104,7 @@ func (b *block) value(ev *evaluator) cty.Value {
 }
 
 func (b *block) makeValue(ev *evaluator) cty.Value {
-	if b.state != finished || b.out == nil {
+	if b.state != finished || b.elements == nil {
 		return cty.DynamicVal
 	}
 	typ := b.kind.objectType()

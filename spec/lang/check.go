@@ -15,8 +15,8 @@ type checker struct {
 	element int
 }
 
-// at returns the range of an attribute, or of the block when it isn't written.
-func (c *checker) at(field string) hcl.Range {
+// attrRange returns the range of an attribute, or of the block when it isn't written.
+func (c *checker) attrRange(field string) hcl.Range {
 	if item := c.block.content.attr(c.block.kind.schema(), field); item != nil {
 		return item.expr.Range()
 	}
@@ -24,14 +24,15 @@ func (c *checker) at(field string) hcl.Range {
 }
 
 func (c *checker) fail(field, summary, format string, args ...any) {
-	c.ev.errorOnce(c.at(field), summary, fmt.Sprintf(format, args...))
+	c.ev.errorOnce(c.attrRange(field), summary, fmt.Sprintf(format, args...))
 }
 
 func (c *checker) warn(field, summary, format string, args ...any) {
-	c.ev.warnOnce(c.at(field), summary, fmt.Sprintf(format, args...))
+	c.ev.warnOnce(c.attrRange(field), summary, fmt.Sprintf(format, args...))
 }
 
-// warnOnce warns of a place once, by the first of the elements that it is true of: a block may have thousands.
+// warnOnce emits a warning once per source position, for the first element that it applies to. A block may have
+// thousands of elements.
 func (ev *evaluator) warnOnce(rng hcl.Range, summary, detail string) {
 	key := fmt.Sprintf("%s:%d warning %s", rng.Filename, rng.Start.Byte, summary)
 	if !ev.seen[key] {
@@ -40,12 +41,12 @@ func (ev *evaluator) warnOnce(rng hcl.Range, summary, detail string) {
 	}
 }
 
-// warn says something of the value of an attribute that is taken all the same.
+// warn emits a warning about the attribute's value, which is still accepted.
 func (a *arg) warn(summary, format string, args ...any) {
 	a.ev.warnOnce(a.expr.Range(), summary, fmt.Sprintf(format, args...))
 }
 
-func (c *checker) group(g *spec.ServerGroup) {
+func (c *checker) checkGroup(g *spec.ServerGroup) {
 	if g.MaxServerPerHost > 0 && g.Policy != "" && g.Policy != spec.AntiAffinity {
 		c.fail("max_server_per_host", "Invalid value for max_server_per_host",
 			"max_server_per_host goes with policy = \"anti-affinity\", this is %q.", g.Policy)
@@ -56,18 +57,18 @@ func (c *checker) group(g *spec.ServerGroup) {
 	}
 }
 
-// instance checks what one instance says about blocks that it refers to.
-func (c *checker) instance(i *spec.Instance) {
-	c.guestName(i)
+// checkInstance checks an instance's host name, and its fixed addresses against their networks.
+func (c *checker) checkInstance(i *spec.Instance) {
+	c.checkDefaultGuestName(i)
 	for n := range i.NICs {
 		if ip := i.NICs[n].FixedIP; ip != "" {
-			c.fixedIP(i, &i.NICs[n], ip)
+			c.checkFixedIP(i, &i.NICs[n], ip)
 		}
 	}
 }
 
-// nicRange returns where the NIC's fixed_ip is written.
-func (c *checker) nicRange(i *spec.Instance, nic *spec.NIC) hcl.Range {
+// fixedIPRange returns where the NIC's fixed_ip is written.
+func (c *checker) fixedIPRange(i *spec.Instance, nic *spec.NIC) hcl.Range {
 	s := c.block.kind.schema()
 	n := 0
 	for _, it := range c.block.content.blocks {
@@ -85,14 +86,14 @@ func (c *checker) nicRange(i *spec.Instance, nic *spec.NIC) hcl.Range {
 	return c.block.def
 }
 
-// lookup finds the evaluated element with an address.
-func lookup[T any](ev *evaluator, addr spec.Address) *T {
+// lookupElement finds the evaluated element with an address.
+func lookupElement[T any](ev *evaluator, addr spec.Address) *T {
 	if addr == "" {
 		return nil
 	}
 	k := ev.kinds[addr.Kind()]
 	if b := k.byLabel[addr.Label()]; b != nil && !b.failed {
-		list, _ := b.out.([]T)
+		list, _ := b.elements.([]T)
 		if b.repeat == once && len(list) == 1 {
 			return &list[0]
 		}

@@ -19,21 +19,21 @@ func (ev *evaluator) checkHosts(s *spec.Spec) {
 			continue
 		}
 		if first := byURI[h.URI]; first != nil {
-			ev.errorOnce(ev.attrOf(h.Address, "uri"), "Duplicate host",
+			ev.errorOnce(ev.attrRange(h.Address, "uri"), "Duplicate host",
 				fmt.Sprintf("%s and %s (%s) have the same uri %q. One libvirt is one host.",
-					h.Address, first.Address, place(ev.attrOf(first.Address, "uri")), h.URI))
+					h.Address, first.Address, fileLine(ev.attrRange(first.Address, "uri")), h.URI))
 		} else {
 			byURI[h.URI] = h
 		}
 		switch {
 		case strings.HasPrefix(h.URI, "sim://"):
 			sim = firstHost(sim, h)
-		case strings.HasPrefix(h.URI, "qemu"): // what is neither was refused where it was read
+		case strings.HasPrefix(h.URI, "qemu"): // Other schemes were refused during decoding.
 			genuine = firstHost(genuine, h)
 		}
 	}
 	if sim != nil && genuine != nil {
-		ev.errorOnce(ev.attrOf(sim.Address, "uri"), "Simulated and real hosts",
+		ev.errorOnce(ev.attrRange(sim.Address, "uri"), "Simulated and real hosts",
 			fmt.Sprintf("%s is simulated (%s) and %s is real (%s). A spec has one or the other; "+
 				"novaplan plan -simulate tries a real spec on simulated hosts.", sim.Address, sim.URI,
 				genuine.Address, genuine.URI))
@@ -54,30 +54,32 @@ func (ev *evaluator) checkAddresses(s *spec.Spec) {
 		value   string
 	}
 	seen := map[key]spec.Address{}
-	claim := func(i *spec.Instance, k key, field string) {
+	reserve := func(i *spec.Instance, k key, field string) {
 		first, ok := seen[k]
 		if !ok {
 			seen[k] = i.Address
 			return
 		}
-		ev.errorOnce(ev.nicAttr(i.Address, field), "Duplicate "+field, fmt.Sprintf("%s and %s (%s) both have %s %s.",
-			i.Address, first, place(ev.nicAttr(first, field)), field, k.value))
+		ev.errorOnce(ev.nicAttrRange(i.Address, field), "Duplicate "+field,
+			fmt.Sprintf("%s and %s (%s) both have %s %s.",
+				i.Address, first, fileLine(ev.nicAttrRange(first, field)), field, k.value))
 	}
 	for n := range s.Instances {
 		i := &s.Instances[n]
 		for _, nic := range i.NICs {
 			if nic.FixedIP != "" {
-				claim(i, key{nic.Network, spec.CanonicalIP(nic.FixedIP)}, "fixed_ip")
+				reserve(i, key{nic.Network, spec.CanonicalIP(nic.FixedIP)}, "fixed_ip")
 			}
 			if nic.MAC != "" {
-				claim(i, key{"", nic.MAC}, "mac")
+				reserve(i, key{"", nic.MAC}, "mac")
 			}
 		}
 	}
 }
 
-// nicAttr returns where the first such attribute of an instance's NICs is written.
-func (ev *evaluator) nicAttr(addr spec.Address, field string) hcl.Range {
+// nicAttrRange returns the range of the named attribute in the first nic block that sets it, or else the instance's
+// header.
+func (ev *evaluator) nicAttrRange(addr spec.Address, field string) hcl.Range {
 	b := ev.kinds["instance"].byLabel[addr.Label()]
 	s := b.kind.schema()
 	for _, it := range b.content.blocks {
@@ -89,7 +91,7 @@ func (ev *evaluator) nicAttr(addr spec.Address, field string) hcl.Range {
 	return b.def
 }
 
-// checkImages refuses a flavor that is too small for the image, or has vCPUs that can't be spread as the image wants.
+// checkImages refuses a flavor that is too small for the image, or whose vCPUs don't fit the image's CPU topology.
 func (ev *evaluator) checkImages(s *spec.Spec) {
 	images := map[spec.Address]*spec.Image{}
 	for i := range s.Images {
@@ -111,16 +113,16 @@ func (ev *evaluator) checkImages(s *spec.Spec) {
 			continue
 		}
 		if f.Disk > 0 && f.Disk < im.MinDisk {
-			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor too small",
+			ev.errorOnce(ev.attrRange(i.Address, "flavor"), "Flavor too small",
 				fmt.Sprintf("%s needs a root disk of %d MiB, %s has %d MiB.",
 					im.Address, im.MinDisk, f.Address, f.Disk))
 		}
 		if f.RAM > 0 && f.RAM < im.MinRAM {
-			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor too small",
+			ev.errorOnce(ev.attrRange(i.Address, "flavor"), "Flavor too small",
 				fmt.Sprintf("%s needs %d MiB of memory, %s has %d MiB.", im.Address, im.MinRAM, f.Address, f.RAM))
 		}
 		if _, err := spec.TopologyOf(im.Properties, f.VCPUs); err != nil {
-			ev.errorOnce(ev.attrOf(i.Address, "flavor"), "Flavor doesn't fit the image",
+			ev.errorOnce(ev.attrRange(i.Address, "flavor"), "Flavor doesn't fit the image",
 				fmt.Sprintf("%s for %s: %s.", f.Address, im.Address, err))
 		}
 	}
@@ -135,17 +137,18 @@ func (ev *evaluator) checkDependencies(s *spec.Spec) {
 			after[i.Address] = i.DependsOn
 		}
 	}
-	state := map[spec.Address]progress{}
+	state := map[spec.Address]evalState{}
 	for n := range s.Instances {
 		if a := s.Instances[n].Address; after[a] != nil && state[a] == waiting {
-			ev.follow(a, after, state)
+			ev.findDependencyCycles(a, after, state)
 		}
 	}
 }
 
-// follow walks depth-first with a stack of its own, because a chain can be as long as the spec.
-func (ev *evaluator) follow(
-	start spec.Address, after map[spec.Address][]spec.Address, state map[spec.Address]progress,
+// findDependencyCycles reports the cycles reachable from start. It uses an explicit stack, because a chain can be as
+// long as the spec.
+func (ev *evaluator) findDependencyCycles(
+	start spec.Address, after map[spec.Address][]spec.Address, state map[spec.Address]evalState,
 ) {
 	type step struct {
 		at   spec.Address
@@ -170,7 +173,7 @@ func (ev *evaluator) follow(
 					names = append(names, string(s.at))
 				}
 			}
-			ev.errorOnce(ev.attrOf(to, "depends_on"), "Cycle of depends_on",
+			ev.errorOnce(ev.attrRange(to, "depends_on"), "Cycle of depends_on",
 				strings.Join(append(names, string(to)), " -> ")+".")
 		case state[to] == waiting && after[to] != nil:
 			state[to] = running
@@ -184,7 +187,7 @@ func (ev *evaluator) warnDrainByFlag(s *spec.Spec) {
 	for i := range s.Hosts {
 		h := &s.Hosts[i]
 		if name, ok := strings.CutPrefix(h.ModeAt.File, "-var "); ok && h.Mode != spec.ModeActive {
-			ev.warnf(ev.attrOf(h.Address, "mode"), "Mode set by -var", "%s gets mode = %q from -var %s. "+
+			ev.warnf(ev.attrRange(h.Address, "mode"), "Mode set by -var", "%s gets mode = %q from -var %s. "+
 				"The next apply without it would undo that; write it in a *.auto.npvars file.", h.Address, h.Mode, name)
 			return
 		}

@@ -7,9 +7,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// host checks what is written about one host.
-func (c *checker) host(h *spec.Host) {
-	c.hostSizes(h)
+// checkHost checks a host's sizes and warns that a fence block has no effect.
+func (c *checker) checkHost(h *spec.Host) {
+	c.checkHostSizes(h)
 	if h.Fence == nil {
 		return
 	}
@@ -23,14 +23,15 @@ func (c *checker) host(h *spec.Host) {
 		"is done with this block. When a host is lost, make sure that it is off and write mode = \"fenced\".")
 }
 
-// aggregateArguments are what Nova reads from the metadata of aggregates, and what is an argument of the block here.
+// aggregateArguments lists the settings that Nova reads from an aggregate's metadata and that are block arguments in
+// novaplan.
 var aggregateArguments = []string{
 	"cpu_allocation_ratio", "ram_allocation_ratio", "disk_allocation_ratio", "max_io_ops_per_host",
 	"max_instances_per_host",
 }
 
-// aggregate finds metadata that Nova's scheduler acts on and that has another place here.
-func (c *checker) aggregate(g *spec.Aggregate) {
+// checkAggregate reports metadata keys that Nova's scheduler acts on but novaplan ignores.
+func (c *checker) checkAggregate(g *spec.Aggregate) {
 	for _, name := range aggregateArguments {
 		if value, ok := g.Metadata[name]; ok {
 			c.warn("metadata", "Metadata without an effect",
@@ -38,19 +39,20 @@ func (c *checker) aggregate(g *spec.Aggregate) {
 		}
 	}
 	if zone, ok := g.Metadata["availability_zone"]; ok {
-		c.zoneByMetadata(g, zone)
+		c.checkZoneMetadata(g, zone)
 	}
 }
 
-// zoneByMetadata refuses Nova's way to make a zone, unless the hosts are in one of that name.
-func (c *checker) zoneByMetadata(g *spec.Aggregate, zone string) {
+// checkZoneMetadata refuses Nova's availability_zone metadata, unless all hosts of the aggregate are already in a zone
+// of that name.
+func (c *checker) checkZoneMetadata(g *spec.Aggregate, zone string) {
 	var lines []string
 	for _, address := range g.Hosts {
-		h := lookup[spec.Host](c.ev, address)
+		h := lookupElement[spec.Host](c.ev, address)
 		if h == nil {
-			return // wrong itself
+			return // The host has an error of its own.
 		}
-		if z := lookup[spec.Zone](c.ev, h.Zone); z != nil && z.Name == zone {
+		if z := lookupElement[spec.Zone](c.ev, h.Zone); z != nil && z.Name == zone {
 			continue
 		}
 		if line := string(address.Block()); len(lines) == 0 || lines[len(lines)-1] != line {
@@ -62,18 +64,19 @@ func (c *checker) zoneByMetadata(g *spec.Aggregate, zone string) {
 	}
 	where := "its hosts"
 	if len(lines) > 0 {
-		where = allOf(lines)
+		where = joinAnd(lines)
 	}
-	block, reference := c.zoneBlock(zone)
+	block, reference := c.suggestZone(zone)
 	c.fail("metadata", "Invalid value for metadata", "A zone isn't made by metadata here: instances of zone %s would "+
 		"find no host. Write%s\n\n  zone = %s\n\nin %s, and remove availability_zone from the metadata.",
 		zone, block, reference, where)
 }
 
-// zoneBlock returns the reference to the zone of a name, and the block to write for it when there is none.
-func (c *checker) zoneBlock(name string) (block string, reference spec.Address) {
+// suggestZone returns the address of the named zone. If no such zone exists, it also returns the text of a block that
+// declares it.
+func (c *checker) suggestZone(name string) (block string, reference spec.Address) {
 	for _, b := range c.ev.kinds["zone"].list {
-		list, _ := b.out.([]spec.Zone)
+		list, _ := b.elements.([]spec.Zone)
 		for i := range list {
 			if list[i].Name == name {
 				return "", list[i].Address

@@ -22,16 +22,16 @@ func (ev *evaluator) warnSharedAddresses(s *spec.Spec) {
 	for i := range s.Networks {
 		n := &s.Networks[i]
 		first, last, err := n.Assignable()
-		if err != nil || last.Less(first) { // it assigns none
+		if err != nil || last.Less(first) { // The network assigns no addresses.
 			continue
 		}
 		at := wire{n.Bridge, n.PhysicalNetwork, n.LibvirtNetwork}
 		for _, o := range on[at] {
 			if first.Compare(o.last) <= 0 && o.first.Compare(last) <= 0 {
-				ev.warnf(ev.attrOf(n.Address, "cidr"), "Addresses assigned twice", "%s and %s (%s) are on the same "+
+				ev.warnf(ev.attrRange(n.Address, "cidr"), "Addresses assigned twice", "%s and %s (%s) are on the same "+
 					"wire and assign the same addresses: two guests may get one. "+
 					"Give each an allocation_pool of its own.",
-					n.Address, o.network.Address, place(ev.attrOf(o.network.Address, "cidr")))
+					n.Address, o.network.Address, fileLine(ev.attrRange(o.network.Address, "cidr")))
 				break
 			}
 		}
@@ -39,8 +39,8 @@ func (ev *evaluator) warnSharedAddresses(s *spec.Spec) {
 	}
 }
 
-// network checks what is written about one network.
-func (c *checker) network(n *spec.Network) {
+// checkNetwork checks that the attributes of a network agree with each other.
+func (c *checker) checkNetwork(n *spec.Network) {
 	var ways []string
 	for name, v := range map[string]string{
 		"bridge": n.Bridge, "physical_network": n.PhysicalNetwork, "libvirt_network": n.LibvirtNetwork,
@@ -52,7 +52,7 @@ func (c *checker) network(n *spec.Network) {
 	if slices.Sort(ways); len(ways) != 1 {
 		c.ev.errorOnce(c.block.def, "Invalid network",
 			fmt.Sprintf("A network has exactly one of bridge, physical_network and libvirt_network; %s has %s.",
-				n.Address, both(ways)))
+				n.Address, joinOrNone(ways)))
 	}
 	if n.CIDR == "" {
 		if n.Gateway != "" {
@@ -66,33 +66,34 @@ func (c *checker) network(n *spec.Network) {
 	}
 	cidr := netip.MustParsePrefix(n.CIDR)
 	if n.Gateway != "" {
-		c.gateway(n, cidr)
+		c.checkGateway(n, cidr)
 	}
 	if n.PoolFirst != "" {
-		c.allocationPool(n, cidr)
+		c.checkAllocationPool(n, cidr)
 	}
 }
 
-func both(words []string) string {
+func joinOrNone(words []string) string {
 	if len(words) == 0 {
 		return "none of them"
 	}
 	return strings.Join(words, " and ")
 }
 
-func (c *checker) gateway(n *spec.Network, cidr netip.Prefix) {
+func (c *checker) checkGateway(n *spec.Network, cidr netip.Prefix) {
 	gateway, err := netip.ParseAddr(n.Gateway)
 	if err != nil || !cidr.Contains(gateway) {
 		c.fail("gateway", "Invalid value for gateway", "%q isn't an address in %s.", n.Gateway, n.CIDR)
 		return
 	}
 	alone := spec.Network{CIDR: n.CIDR}
-	if whose := alone.Reserved(gateway); whose != "" && gateway.Is4() { // in IPv6 the routers answer to theirs
-		c.warn("gateway", "Not a router's address", "%s is %s: guests reach nothing through it.", gateway, whose)
+	if reserved := alone.Reserved(gateway); reserved != "" && gateway.Is4() {
+		// IPv6 routers do answer on the reserved address.
+		c.warn("gateway", "Not a router's address", "%s is %s: guests reach nothing through it.", gateway, reserved)
 	}
 }
 
-func (c *checker) allocationPool(n *spec.Network, cidr netip.Prefix) {
+func (c *checker) checkAllocationPool(n *spec.Network, cidr netip.Prefix) {
 	first, last := netip.MustParseAddr(n.PoolFirst), netip.MustParseAddr(n.PoolLast)
 	for _, a := range []netip.Addr{first, last} {
 		if !cidr.Contains(a) {
@@ -105,21 +106,21 @@ func (c *checker) allocationPool(n *spec.Network, cidr netip.Prefix) {
 			"The first address comes first: %s is behind %s.", first, last)
 		return
 	}
-	// A pool that is the whole subnet is a usual way to write it: what is reserved of it is left out, like the gateway.
+	// A pool often spans the whole subnet. That is fine: reserved addresses are skipped, like the gateway.
 	if from, to, err := n.Assignable(); err == nil && to.Less(from) {
 		c.warn("allocation_pool", "No address to assign",
 			"%s is %s, and the pool has no other: instances get no address there.", first, n.Reserved(first))
 	}
 }
 
-func (c *checker) fixedIP(i *spec.Instance, nic *spec.NIC, ip string) {
+func (c *checker) checkFixedIP(i *spec.Instance, nic *spec.NIC, ip string) {
 	addr, err := netip.ParseAddr(ip)
-	network := lookup[spec.Network](c.ev, nic.Network)
+	network := lookupElement[spec.Network](c.ev, nic.Network)
 	if err != nil || network == nil {
 		return
 	}
-	rng := c.nicRange(i, nic)
-	whose := network.Reserved(addr)
+	rng := c.fixedIPRange(i, nic)
+	reserved := network.Reserved(addr)
 	switch {
 	case network.CIDR == "":
 		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
@@ -130,22 +131,22 @@ func (c *checker) fixedIP(i *spec.Instance, nic *spec.NIC, ip string) {
 	case ip == network.Gateway:
 		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
 			fmt.Sprintf("%s of %s is the gateway of %s.", ip, i.Address, network.Address))
-	case whose != "": // the planner refuses it, unless the guest has it already
+	case reserved != "": // The planner refuses the address unless the guest already has it.
 		c.ev.warnOnce(rng, "Not an address for guests",
-			fmt.Sprintf("%s of %s is %s. A guest that has it keeps it, and no other gets it.", ip, i.Address, whose))
+			fmt.Sprintf("%s of %s is %s. A guest that has it keeps it, and no other gets it.", ip, i.Address, reserved))
 	}
 }
 
-// wrongInterface says why Linux has no network interface of a name, "" when it can have one. See dev_valid_name in its
-// net/core/dev.c.
-func wrongInterface(name string) string {
-	const most = 15
+// interfaceNameProblem explains why Linux rejects name for a network interface, or returns "" if it is valid. See
+// dev_valid_name in net/core/dev.c.
+func interfaceNameProblem(name string) string {
+	const limit = 15
 	switch {
 	case name == "" || name == "." || name == "..":
 		return fmt.Sprintf("%q can't be the name of a bridge.", name)
-	case len(name) > most:
+	case len(name) > limit:
 		return fmt.Sprintf("Linux calls no bridge %q: a name has at most %d characters, this has %d.",
-			name, most, len(name))
+			name, limit, len(name))
 	case strings.ContainsAny(name, "/:") || strings.ContainsFunc(name, unicode.IsSpace):
 		return fmt.Sprintf("Linux calls no bridge %q: a name has no slash, colon or space.", name)
 	}
@@ -153,22 +154,22 @@ func wrongInterface(name string) string {
 }
 
 func checkBridge(a *arg, n *spec.Network) {
-	if why := wrongInterface(n.Bridge); why != "" && n.Bridge != "" { // without a name it counts as not written
-		a.invalid("%s", why)
+	if reason := interfaceNameProblem(n.Bridge); reason != "" && n.Bridge != "" { // An empty name counts as omitted.
+		a.invalid("%s", reason)
 	}
 }
 
 func checkBridgeMappings(a *arg, h *spec.Host) {
 	for _, physical := range sortedKeys(h.BridgeMappings) {
-		if why := wrongInterface(h.BridgeMappings[physical]); why != "" {
-			a.invalid("%s: %s", physical, why)
+		if reason := interfaceNameProblem(h.BridgeMappings[physical]); reason != "" {
+			a.invalid("%s: %s", physical, reason)
 			return
 		}
 	}
 }
 
-// withoutLength says what to write instead of an address with the length of its subnet.
-func withoutLength(s string) string {
+// bareAddressHint suggests the bare address if s has a prefix length, and returns "" otherwise.
+func bareAddressHint(s string) string {
 	if p, err := netip.ParsePrefix(s); err == nil {
 		return fmt.Sprintf(" Write %q: the length is the network's.", p.Addr())
 	}

@@ -7,17 +7,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// checkPools wants an instance to say where its disks are when there is a choice: guessing would put them
-// somewhere that they can't leave without being copied.
+// checkPools requires each instance to name its pool if there are several. A wrong guess could only be corrected by
+// copying the disks.
 func (ev *evaluator) checkPools(s *spec.Spec) {
 	if len(s.Pools) < 2 {
 		return
 	}
-	names, first, before := poolNames(s)
+	names, first, before := describePools(s)
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		if in.Pool == "" {
-			ev.errorOnce(ev.attrOf(in.Address, "pool"), "Missing pool",
+			ev.errorOnce(ev.attrRange(in.Address, "pool"), "Missing pool",
 				fmt.Sprintf(
 					"%s: there are several pools (%s), so this block must say which one its disks go to: pool = %s.%s",
 					in.Address.Block(), names, first, before))
@@ -25,18 +25,18 @@ func (ev *evaluator) checkPools(s *spec.Spec) {
 	}
 }
 
-// ownDirectory is libvirt's, where disks are while there is no pool block.
-const ownDirectory = "/var/lib/libvirt/images"
+// libvirtImageDir is libvirt's default directory, which holds the disks while the spec has no pool block.
+const libvirtImageDir = "/var/lib/libvirt/images"
 
-// poolNames lists the pools, names the first one, and says what to write for disks that are older than the pool blocks,
-// "" when a block has these.
-func poolNames(s *spec.Spec) (all, first, before string) {
+// describePools returns the parts of a "Missing pool" message: all pools, the first pool, and advice for disks that
+// predate the pool blocks. The advice is empty if a pool covers libvirt's default directory.
+func describePools(s *spec.Spec) (all, first, before string) {
 	names := make([]string, len(s.Pools))
 	before = fmt.Sprintf(" Disks that were made while there was no pool block are in libvirt's own directory and "+
-		"stay there with pool \"libvirt\" { path = %q } and pool = pool.libvirt.", ownDirectory)
+		"stay there with pool \"libvirt\" { path = %q } and pool = pool.libvirt.", libvirtImageDir)
 	for i := range s.Pools {
 		names[i] = string(s.Pools[i].Address)
-		if spec.CanonicalPath(s.Pools[i].Path) == ownDirectory {
+		if spec.CanonicalPath(s.Pools[i].Path) == libvirtImageDir {
 			before = ""
 		}
 	}

@@ -12,18 +12,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Plain numbers are MiB for memory and GiB for disks, as in Nova, and are easily mistaken: ram = 32 beside disk = 200
-// is a machine of 32 MiB. What follows finds sizes that hardly anybody means, and only among plain numbers: who writes
-// a unit knows it.
+// As in Nova, a size without a unit is in MiB for memory and in GiB for disks. The two are easily confused: ram = 32
+// with disk = 200 describes a machine with 32 MiB. This file warns of implausible sizes, but only if they have no unit;
+// an explicit unit is trusted.
 
-// hugeDisk is a disk that is rather a mistaken unit: 10,000 GiB are what somebody wrote who thinks of 10 GB in MB.
+// hugeDisk is the disk size from which a wrong unit is likely: a user who writes 10 GB in MB gets 10,000 GiB.
 const hugeDisk = 10_000 << 10
 
 const gibibyte spec.MiB = 1 << 10
 
-// tinyMemory reports whether memory is too little for a guest with such a disk, 0 being as large as its image. Guests
-// made for tests are small in both.
-func tinyMemory(ram, disk spec.MiB) bool {
+// isTinyMemory reports whether ram is implausibly small for a guest with the given disk, where 0 means the image's
+// size. Test guests, which are small in both, pass.
+func isTinyMemory(ram, disk spec.MiB) bool {
 	switch {
 	case ram < 16:
 		return true
@@ -33,42 +33,44 @@ func tinyMemory(ram, disk spec.MiB) bool {
 	return ram < 512 && disk/gibibyte*4 >= ram
 }
 
-func (c *checker) flavor(f *spec.Flavor) {
-	tiny := tinyMemory(f.RAM, f.Disk+f.Ephemeral)
-	c.doubt(tiny, "ram", f.RAM, 1)
-	c.doubt(f.MaxRAM > 0 && tinyMemory(f.MaxRAM, f.Disk+f.Ephemeral), "max_ram", f.MaxRAM, 1)
-	c.doubt(f.Swap > 0 && f.Swap < 64 && (tiny || f.RAM >= 256), "swap", f.Swap, 1)
-	c.doubt(f.Disk >= hugeDisk, "disk", f.Disk, gibibyte)
-	c.doubt(f.Ephemeral >= hugeDisk, "ephemeral", f.Ephemeral, gibibyte)
+func (c *checker) checkFlavor(f *spec.Flavor) {
+	tiny := isTinyMemory(f.RAM, f.Disk+f.Ephemeral)
+	c.warnSize(tiny, "ram", f.RAM, 1)
+	c.warnSize(f.MaxRAM > 0 && isTinyMemory(f.MaxRAM, f.Disk+f.Ephemeral), "max_ram", f.MaxRAM, 1)
+	c.warnSize(f.Swap > 0 && f.Swap < 64 && (tiny || f.RAM >= 256), "swap", f.Swap, 1)
+	c.warnSize(f.Disk >= hugeDisk, "disk", f.Disk, gibibyte)
+	c.warnSize(f.Ephemeral >= hugeDisk, "ephemeral", f.Ephemeral, gibibyte)
 }
 
-func (c *checker) image(i *spec.Image) {
-	c.doubt(i.MinRAM > 0 && i.MinRAM < 64, "min_ram", i.MinRAM, 1)
-	c.doubt(i.MinDisk >= hugeDisk, "min_disk", i.MinDisk, gibibyte)
+func (c *checker) checkImage(i *spec.Image) {
+	c.warnSize(i.MinRAM > 0 && i.MinRAM < 64, "min_ram", i.MinRAM, 1)
+	c.warnSize(i.MinDisk >= hugeDisk, "min_disk", i.MinDisk, gibibyte)
 }
 
-func (c *checker) volume(v *spec.Volume) { c.doubt(v.Size >= hugeDisk, "size", v.Size, gibibyte) }
-
-func (c *checker) pool(p *spec.Pool) {
-	c.doubt(p.ImageCacheLimit >= hugeDisk, "image_cache_limit", p.ImageCacheLimit, gibibyte)
+func (c *checker) checkVolume(v *spec.Volume) {
+	c.warnSize(v.Size >= hugeDisk, "size", v.Size, gibibyte)
 }
 
-func (c *checker) hostSizes(h *spec.Host) {
-	c.doubt(h.ReservedMemory > 0 && h.ReservedMemory < 128, "reserved_host_memory", h.ReservedMemory, 1)
-	c.doubt(h.ReservedDisk >= hugeDisk, "reserved_host_disk", h.ReservedDisk, gibibyte)
+func (c *checker) checkPool(p *spec.Pool) {
+	c.warnSize(p.ImageCacheLimit >= hugeDisk, "image_cache_limit", p.ImageCacheLimit, gibibyte)
+}
+
+func (c *checker) checkHostSizes(h *spec.Host) {
+	c.warnSize(h.ReservedMemory > 0 && h.ReservedMemory < 128, "reserved_host_memory", h.ReservedMemory, 1)
+	c.warnSize(h.ReservedDisk >= hugeDisk, "reserved_host_disk", h.ReservedDisk, gibibyte)
 	if h.Capacity != nil {
-		c.doubt(h.Capacity.RAM > 0 && h.Capacity.RAM < gibibyte, "capacity.ram", h.Capacity.RAM, 1)
-		c.doubt(h.Capacity.Disk >= 10*hugeDisk, "capacity.disk", h.Capacity.Disk, gibibyte)
+		c.warnSize(h.Capacity.RAM > 0 && h.Capacity.RAM < gibibyte, "capacity.ram", h.Capacity.RAM, 1)
+		c.warnSize(h.Capacity.Disk >= 10*hugeDisk, "capacity.disk", h.Capacity.Disk, gibibyte)
 	}
 }
 
-// doubt warns of a size when it is hardly meant and was written as a plain number, which counts in unit.
-func (c *checker) doubt(hardly bool, field string, size, unit spec.MiB) {
+// warnSize warns of an implausible size if it was written as a plain number, which counts in unit.
+func (c *checker) warnSize(hardly bool, field string, size, unit spec.MiB) {
 	if !hardly {
 		return
 	}
-	item := c.written(field)
-	if item == nil || !c.unitless(item) {
+	item := c.findAttr(field)
+	if item == nil || !c.isUnitless(item) {
 		return
 	}
 	is, other := "MiB", "GiB"
@@ -79,11 +81,11 @@ func (c *checker) doubt(hardly bool, field string, size, unit spec.MiB) {
 	c.ev.warnOnce(item.expr.Range(), "Is this size meant?", fmt.Sprintf(
 		"%s = %d is %s: plain numbers are %s here, as in Nova. Write \"%d%s\" if that was meant, "+
 			"or \"%d%s\" if it is right.",
-		name, size/unit, amount(size), is, size/unit, other, size/unit, is))
+		name, size/unit, formatSize(size), is, size/unit, other, size/unit, is))
 }
 
-// written returns an attribute of the block, or of a nested one: capacity.ram.
-func (c *checker) written(field string) *attrItem {
+// findAttr returns an attribute of the block, or of a nested block if field has a dot: "capacity.ram".
+func (c *checker) findAttr(field string) *attrItem {
 	s := c.block.kind.schema()
 	nested, inner, ok := strings.Cut(field, ".")
 	if !ok {
@@ -97,9 +99,9 @@ func (c *checker) written(field string) *attrItem {
 	return nil
 }
 
-// unitless reports whether a size was written as a plain number. Those of other flavors read as such, whatever was
-// written there.
-func (c *checker) unitless(item *attrItem) bool {
+// isUnitless reports whether a size was written as a plain number. Sizes taken from other blocks don't count, because
+// they always evaluate to plain numbers.
+func (c *checker) isUnitless(item *attrItem) bool {
 	if slices.ContainsFunc(item.refs, func(t hcl.Traversal) bool { return c.ev.kinds[t.RootName()] != nil }) {
 		return false
 	}
@@ -107,7 +109,7 @@ func (c *checker) unitless(item *attrItem) bool {
 		ev: c.ev, scope: scope{block: c.block}.forKey(c.element), item: item, expr: item.expr, rng: item.rng,
 		refs: item.refs,
 	}
-	v, ok := a.plain()
+	v, ok := a.plainValue()
 	if !ok || a.null {
 		return false
 	}
@@ -118,8 +120,8 @@ func (c *checker) unitless(item *attrItem) bool {
 	return v.Type() == cty.Number
 }
 
-// amount writes a size with the unit that suits it: 32 MiB, 195.3 TiB.
-func amount(m spec.MiB) string {
+// formatSize formats a size in a suitable unit: "32 MiB", "195.3 TiB".
+func formatSize(m spec.MiB) string {
 	value, units := float64(m), []string{"MiB", "GiB", "TiB", "PiB"}
 	for value >= 1024 && len(units) > 1 {
 		value, units = value/1024, units[1:]

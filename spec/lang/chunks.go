@@ -9,84 +9,85 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// pieceBytes is how much source is parsed at a time. The HCL lexer keeps all tokens of a source in
+// chunkBytes is how much source is parsed at a time. The HCL lexer keeps all tokens of a source in
 // one growing slice, so that small sources are lexed in half the time of large ones.
-const pieceBytes = 1024
+const chunkBytes = 1024
 
-// piece is a run of top-level items of a file that is parsed by itself, or one block that repeats an earlier body.
-type piece struct {
-	start   hcl.Pos
-	src     []byte
-	body    *hclsyntax.Body // once it is parsed
-	repeats string          // the label of the instance block whose body it has; then it isn't parsed
+// chunk is a run of top-level items of a file that is parsed by itself, or one block that repeats an earlier body.
+type chunk struct {
+	start hcl.Pos
+	src   []byte
+	body  *hclsyntax.Body // set by parseChunks
+	// sameBodyAs is the label of an earlier instance block with the same body. If set, the chunk isn't parsed.
+	sameBodyAs string
 }
 
-// loadInPieces parses a large file a few blocks at a time, on all processors. It reports false, with nothing
-// collected, when the file can't be cut without doubt or has mistakes: then it is parsed whole, so that
-// messages don't depend on where it was cut.
-func (ld *loader) loadInPieces(name string, src []byte) bool {
-	if len(src) < pieceBytes {
+// loadInChunks parses a large file a few blocks at a time, on all processors. It collects nothing and returns false if
+// the file can't be split safely or has errors. The caller then parses the whole file, so that messages don't depend on
+// chunk boundaries.
+func (ld *loader) loadInChunks(name string, src []byte) bool {
+	if len(src) < chunkBytes {
 		return false
 	}
-	cuts, hit, sure := scanSource(src, ld.ev.lim)
-	if hit != nil || !sure || len(cuts) == 0 {
+	boundaries, exceeded, sure := scanSource(src, ld.ev.lim)
+	if exceeded != nil || !sure || len(boundaries) == 0 {
 		return false
 	}
-	pieces := ld.cutUp(src, cuts)
-	if !ld.parsePieces(name, pieces) {
-		clear(ld.bodies) // its blocks may be read in another way, or not at all
+	chunks := ld.splitIntoChunks(src, boundaries)
+	if !ld.parseChunks(name, chunks) {
+		clear(ld.bodies) // This file's blocks may now be read differently, or not at all.
 		return false
 	}
-	for i, p := range pieces {
-		if p.repeats != "" {
+	for i, p := range chunks {
+		if p.sameBodyAs != "" {
 			ld.collectRepeated(name, p)
 			continue
 		}
-		ld.ev.meter(p.body, p.src)
+		ld.ev.meterLoops(p.body, p.src)
 		ld.ev.checkLiterals(p.body, p.src)
 		ld.blocks.collect(ld.ev, p.body)
-		pieces[i].body = nil
+		chunks[i].body = nil
 	}
 	return true
 }
 
-// cutUp joins the items between cuts into pieces.
-func (ld *loader) cutUp(src []byte, cuts []cut) []piece {
-	var pieces []piece
-	open := false // the last piece takes more items
-	from := cut{line: 1}
-	for _, to := range append(cuts, cut{offset: len(src)}) {
-		p := piece{start: hcl.Pos{Line: from.line, Column: 1, Byte: from.offset}, src: src[from.offset:to.offset]}
+// splitIntoChunks groups the top-level items between boundaries into chunks.
+func (ld *loader) splitIntoChunks(src []byte, boundaries []boundary) []chunk {
+	var chunks []chunk
+	open := false // whether the last chunk has room for more items
+	from := boundary{line: 1}
+	for _, to := range append(boundaries, boundary{offset: len(src)}) {
+		p := chunk{start: hcl.Pos{Line: from.line, Column: 1, Byte: from.offset}, src: src[from.offset:to.offset]}
 		from = to
-		switch p.repeats = ld.bodies.first(p.src); {
-		case p.repeats != "":
-			pieces, open = append(pieces, p), false
+		switch p.sameBodyAs = ld.bodies.findOrAdd(p.src); {
+		case p.sameBodyAs != "":
+			chunks, open = append(chunks, p), false
 		case open:
-			last := &pieces[len(pieces)-1]
+			last := &chunks[len(chunks)-1]
 			last.src = src[last.start.Byte:to.offset]
-			open = len(last.src) < pieceBytes
+			open = len(last.src) < chunkBytes
 		case len(p.src) > 0 && string(p.src) != "\n":
-			pieces, open = append(pieces, p), len(p.src) < pieceBytes
+			chunks, open = append(chunks, p), len(p.src) < chunkBytes
 		}
 	}
-	return pieces
+	return chunks
 }
 
-// parsePieces fills in the bodies. It reports false when a piece has mistakes.
-func (ld *loader) parsePieces(name string, pieces []piece) bool {
+// parseChunks parses the chunks in parallel. It returns false if any chunk has errors.
+func (ld *loader) parseChunks(name string, chunks []chunk) bool {
 	var next atomic.Int64
 	var failed atomic.Bool
 	var workers sync.WaitGroup
-	for range min(runtime.GOMAXPROCS(0), len(pieces)) {
+	for range min(runtime.GOMAXPROCS(0), len(chunks)) {
 		workers.Go(func() {
 			defer func() {
 				if recover() != nil {
-					failed.Store(true) // the file is parsed whole, where somebody tells of it
+					failed.Store(true) // Parsing the whole file repeats the panic where it can be reported.
 				}
 			}()
-			for i := int(next.Add(1)) - 1; i < len(pieces) && !failed.Load(); i = int(next.Add(1)) - 1 {
-				p := &pieces[i]
-				if p.repeats != "" {
+			for i := int(next.Add(1)) - 1; i < len(chunks) && !failed.Load(); i = int(next.Add(1)) - 1 {
+				p := &chunks[i]
+				if p.sameBodyAs != "" {
 					continue
 				}
 				f, diags := hclsyntax.ParseConfig(p.src, name, p.start)

@@ -9,14 +9,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// collected holds the blocks of a folder by what they are.
-type collected struct {
-	novaplan, scheduler, migration  []*block
-	variables, outputs, moved, gone []*block
+// topLevelBlocks holds the top-level blocks that have no address, by type.
+type topLevelBlocks struct {
+	novaplan, scheduler, migration     []*block
+	variables, outputs, moved, removed []*block
 }
 
-// allKinds returns the kinds of blocks that have addresses, in the order in which they are best
-// evaluated: what is referred to comes first.
+// allKinds returns the kinds of blocks that have addresses, in evaluation order: a kind comes before the kinds that
+// refer to it.
 func allKinds() []kind {
 	return []kind{
 		zoneTable, poolTable, flavorTable, imageTable, networkTable, groupTable, keypairTable, securityGroupTable,
@@ -24,14 +24,14 @@ func allKinds() []kind {
 	}
 }
 
-// laterBlocks are known blocks that this version doesn't have.
-var laterBlocks = map[string]string{
+// plannedBlocks are known blocks that this version doesn't have.
+var plannedBlocks = map[string]string{
 	"module": "module blocks", "check": "check blocks",
 	"data": "data blocks", "import": "import blocks",
 	"auto_apply": "auto_apply blocks",
 }
 
-// foreignBlocks are blocks that have no use at the top, most of them Terraform's, and what is written instead.
+// foreignBlocks maps block types that aren't valid at the top level, mostly Terraform's, to advice.
 var foreignBlocks = map[string]string{
 	"resource":  `There are no resource blocks here: write instance "web" { ... }, network "lan" { ... } and so on.`,
 	"provider":  "There are no providers here: hosts are reached by the uri in their host blocks. Remove the block.",
@@ -39,8 +39,8 @@ var foreignBlocks = map[string]string{
 	"backup":    "What is backed up has its backup block inside: write it into the instance block.",
 }
 
-// withoutLabel are the blocks that take no label.
-var withoutLabel = map[string]bool{
+// unlabelledBlocks are the blocks that take no label.
+var unlabelledBlocks = map[string]bool{
 	"novaplan": true, "locals": true, "scheduler": true, "migration": true, "moved": true, "removed": true,
 }
 
@@ -52,12 +52,12 @@ func topSchema() *hcl.BodySchema {
 	for _, name := range []string{"variable", "output"} {
 		s.Blocks = append(s.Blocks, hcl.BlockHeaderSchema{Type: name, LabelNames: []string{"name"}})
 	}
-	for _, name := range sortedKeys(withoutLabel) {
-		if withoutLabel[name] {
+	for _, name := range sortedKeys(unlabelledBlocks) {
+		if unlabelledBlocks[name] {
 			s.Blocks = append(s.Blocks, hcl.BlockHeaderSchema{Type: name})
 		}
 	}
-	for _, known := range []map[string]string{laterBlocks, foreignBlocks} {
+	for _, known := range []map[string]string{plannedBlocks, foreignBlocks} {
 		for _, name := range sortedKeys(known) {
 			s.Blocks = append(s.Blocks, hcl.BlockHeaderSchema{Type: name})
 		}
@@ -74,14 +74,14 @@ func blockNames() []string {
 }
 
 // collect takes the top-level blocks out of body.
-func (c *collected) collect(ev *evaluator, body hcl.Body) {
+func (c *topLevelBlocks) collect(ev *evaluator, body hcl.Body) {
 	if native, ok := body.(*hclsyntax.Body); ok {
 		for name, a := range native.Attributes {
 			ev.errorf(a.NameRange, "Unexpected argument",
 				"Arguments stand inside of blocks. For a named value write locals { %s = ... }.", name)
 		}
 		for _, b := range native.Blocks {
-			c.block(ev, b.Type, b.Labels, b.LabelRanges, b.Body, b.TypeRange)
+			c.collectBlock(ev, b.Type, b.Labels, b.LabelRanges, b.Body, b.TypeRange)
 		}
 		return
 	}
@@ -93,16 +93,16 @@ func (c *collected) collect(ev *evaluator, body hcl.Body) {
 		return
 	}
 	for _, b := range got.Blocks {
-		c.block(ev, b.Type, b.Labels, b.LabelRanges, b.Body, b.TypeRange)
+		c.collectBlock(ev, b.Type, b.Labels, b.LabelRanges, b.Body, b.TypeRange)
 	}
 }
 
-func (c *collected) block(
+func (c *topLevelBlocks) collectBlock(
 	ev *evaluator, typ string, labels []string, labelRanges []hcl.Range, body hcl.Body, typeRng hcl.Range,
 ) {
-	if later, ok := laterBlocks[typ]; ok {
+	if planned, ok := plannedBlocks[typ]; ok {
 		ev.errorf(typeRng, "Not supported yet",
-			"%s: this version of novaplan doesn't have them. Remove the block for now.", later)
+			"%s: this version of novaplan doesn't have them. Remove the block for now.", planned)
 		return
 	}
 	if instead, ok := foreignBlocks[typ]; ok {
@@ -114,7 +114,7 @@ func (c *collected) block(
 		def = hcl.RangeBetween(typeRng, labelRanges[n-1])
 	}
 	b := &block{def: def}
-	noLabel := withoutLabel[typ]
+	noLabel := unlabelledBlocks[typ]
 	k, isKind := ev.kinds[typ]
 	if !noLabel && !isKind && typ != "variable" && typ != "output" {
 		ev.errorf(typeRng, "Unsupported block", "There is no block of type %q.%s", typ, didYouMean(typ, blockNames()))
@@ -131,7 +131,7 @@ func (c *collected) block(
 		b.label, b.labelRng = labels[0], labelRanges[0]
 	}
 	take := func(s *schema) {
-		b.content = (&taker{diags: &ev.diags}).take(body, s, def, nil)
+		b.content = (&bodyReader{diags: &ev.diags}).readBody(body, s, def, nil)
 	}
 	before := len(ev.diags)
 	switch typ {
@@ -149,7 +149,7 @@ func (c *collected) block(
 		c.moved = append(c.moved, b)
 	case "removed":
 		take(removedTable.sch)
-		c.gone = append(c.gone, b)
+		c.removed = append(c.removed, b)
 	case "variable":
 		take(variableTable.sch)
 		c.variables = append(c.variables, b)
@@ -160,7 +160,7 @@ func (c *collected) block(
 		ev.collectLocals(body)
 	default:
 		take(k.kind.schema())
-		c.addressed(ev, b, k)
+		c.registerBlock(ev, b, k)
 	}
 	for _, d := range ev.diags[before:] {
 		if d.Severity == hcl.DiagError {
@@ -169,24 +169,24 @@ func (c *collected) block(
 	}
 }
 
-func (c *collected) addressed(ev *evaluator, b *block, k *kindBlocks) {
+func (c *topLevelBlocks) registerBlock(ev *evaluator, b *block, k *kindBlocks) {
 	b.kind = k.kind
 	b.address = spec.NewAddress(k.kind.name(), b.label)
 	if b.label == "" {
 		ev.errorf(b.labelRng, "Invalid label", "A label can't be empty.")
 		return
 	}
-	if odd := oddIn(b.label); odd != "" {
+	if odd := invisibleCharWarning(b.label); odd != "" {
 		ev.warnf(b.labelRng, "Invisible character", "%s", odd)
 	}
 	if old := k.byLabel[b.label]; old != nil {
 		ev.errorf(b.def, "Duplicate "+k.kind.name(), "There is a block %s %q already, at %s. Was the file copied?",
-			k.kind.name(), b.label, place(old.def))
+			k.kind.name(), b.label, fileLine(old.def))
 		return
 	}
 	k.byLabel[b.label] = b
 	k.list = append(k.list, b)
-	k.left++
+	k.pending++
 }
 
 func (ev *evaluator) collectLocals(body hcl.Body) {
@@ -200,7 +200,7 @@ func (ev *evaluator) collectLocals(body hcl.Body) {
 			if first.Filename == second.Filename && first.Start.Byte > second.Start.Byte {
 				first, second = second, first
 			}
-			ev.errorf(second, "Duplicate local value", "The local value %q is at %s already.", name, place(first))
+			ev.errorf(second, "Duplicate local value", "The local value %q is at %s already.", name, fileLine(first))
 			continue
 		}
 		l := &local{name: name, item: newAttrItem(0, a.Expr, a.Range, nil, false), rng: a.NameRange}
@@ -209,11 +209,11 @@ func (ev *evaluator) collectLocals(body hcl.Body) {
 	}
 }
 
-// one returns the only block of a kind that can be written once.
-func (ev *evaluator) one(blocks []*block, typ string) *block {
+// singleBlock returns the first of blocks, or nil, and reports any others as duplicates.
+func (ev *evaluator) singleBlock(blocks []*block, typ string) *block {
 	for _, b := range blocks[min(1, len(blocks)):] {
 		ev.errorf(b.def, "Duplicate "+typ, "%s",
-			fmt.Sprintf("There is a %s block already, at %s.", typ, place(blocks[0].def)))
+			fmt.Sprintf("There is a %s block already, at %s.", typ, fileLine(blocks[0].def)))
 	}
 	if len(blocks) == 0 {
 		return nil

@@ -110,7 +110,7 @@ func links(pairs ...string) func(dir, outside string) error {
 
 // Whoever watches the folder learns what else to look at, also from a spec with mistakes.
 func TestReads(t *testing.T) {
-	dir := folder(t, map[string]string{
+	dir := writeFolder(t, map[string]string{
 		"main.np.hcl": `
 locals {
   a = file("a.txt")

@@ -8,15 +8,15 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// content is a body taken apart by a schema, in either syntax. It is made once per body and
-// decoded as often as count and for_each say.
+// content is a block body, in either syntax, matched against a schema. It is built once per body and decoded once per
+// element of the block.
 type content struct {
 	attrs  []attrItem // in schema order
 	blocks []blockItem
-	end    hcl.Range // where a missing attribute is reported
+	header hcl.Range // where a missing attribute is reported
 
-	shared    bool // by several blocks; see equalBodies
-	evaluated any  // of a shared one: *evaluated[T], once it is known
+	shared bool // several blocks use this content; see equalBodies
+	cached any  // the cached *sharedResult[T] of a shared content
 }
 
 // attrItem is one written attribute.
@@ -25,7 +25,7 @@ type attrItem struct {
 	expr   hcl.Expression
 	rng    hcl.Range // of the whole attribute
 	refs   []hcl.Traversal
-	perKey bool // mentions count, each or an iterator around it
+	perKey bool // refers to count, each or an enclosing iterator
 	broken bool // refers to something that doesn't exist or failed
 }
 
@@ -36,12 +36,12 @@ type blockItem struct {
 	labelExpr *attrItem // dynamic labels
 	content   *content
 	def       hcl.Range
-	dynamic   *dynamic
+	dynamic   *dynamicHeader
 	perKey    bool
 }
 
-// dynamic is the head of a dynamic block.
-type dynamic struct {
+// dynamicHeader is the head of a dynamic block.
+type dynamicHeader struct {
 	forEach  attrItem
 	iterator string
 }
@@ -60,23 +60,23 @@ func (c *content) attr(s *schema, name string) *attrItem {
 	return nil
 }
 
-// taker takes bodies apart.
-type taker struct {
+// bodyReader matches block bodies against their schemas and collects the diagnostics.
+type bodyReader struct {
 	diags *hcl.Diagnostics
 }
 
-// take returns the content of body. Iterators are the names that dynamic blocks around it bind.
-func (t *taker) take(body hcl.Body, s *schema, def hcl.Range, iterators []string) *content {
-	c := &content{end: def}
+// readBody returns the content of body. The iterators are the names bound by enclosing dynamic blocks.
+func (r *bodyReader) readBody(body hcl.Body, s *schema, def hcl.Range, iterators []string) *content {
+	c := &content{header: def}
 	if native, ok := body.(*hclsyntax.Body); ok {
-		t.takeNative(c, native, s, iterators)
+		r.readNative(c, native, s, iterators)
 	} else {
-		t.takeJSON(c, body, s, iterators)
+		r.readJSON(c, body, s, iterators)
 	}
 	return c
 }
 
-func (t *taker) takeNative(c *content, body *hclsyntax.Body, s *schema, iterators []string) {
+func (r *bodyReader) readNative(c *content, body *hclsyntax.Body, s *schema, iterators []string) {
 	c.attrs = make([]attrItem, 0, len(body.Attributes))
 	for i := range s.fields {
 		if a, ok := body.Attributes[s.fields[i].name]; ok {
@@ -86,19 +86,19 @@ func (t *taker) takeNative(c *content, body *hclsyntax.Body, s *schema, iterator
 	if len(c.attrs) < len(body.Attributes) {
 		for name, a := range body.Attributes {
 			if _, ok := s.index[name]; !ok {
-				t.unknown(s, "argument", name, a.NameRange)
+				r.reportUnknown(s, "argument", name, a.NameRange)
 			}
 		}
 	}
 	for _, b := range body.Blocks {
-		t.takeBlock(c, s, b.Type, b.Labels, b.LabelRanges, b.Body, b.TypeRange, iterators)
+		r.readBlock(c, s, b.Type, b.Labels, b.LabelRanges, b.Body, b.TypeRange, iterators)
 	}
-	t.checkCounts(c, s)
+	r.checkCounts(c, s)
 }
 
-func (t *taker) takeJSON(c *content, body hcl.Body, s *schema, iterators []string) {
+func (r *bodyReader) readJSON(c *content, body hcl.Body, s *schema, iterators []string) {
 	got, diags := body.Content(s.json)
-	*t.diags = append(*t.diags, diags...)
+	*r.diags = append(*r.diags, diags...)
 	if got == nil {
 		return
 	}
@@ -108,9 +108,9 @@ func (t *taker) takeJSON(c *content, body hcl.Body, s *schema, iterators []strin
 		}
 	}
 	for _, b := range got.Blocks {
-		t.takeBlock(c, s, b.Type, b.Labels, b.LabelRanges, b.Body, b.DefRange, iterators)
+		r.readBlock(c, s, b.Type, b.Labels, b.LabelRanges, b.Body, b.DefRange, iterators)
 	}
-	t.checkCounts(c, s)
+	r.checkCounts(c, s)
 }
 
 func newAttrItem(field int, expr hcl.Expression, rng hcl.Range, iterators []string, address bool) attrItem {
@@ -146,47 +146,47 @@ func references(expr hcl.Expression) []hcl.Traversal {
 	return expr.Variables()
 }
 
-func (t *taker) takeBlock(
+func (r *bodyReader) readBlock(
 	c *content, s *schema, name string, labels []string, labelRanges []hcl.Range, body hcl.Body, def hcl.Range,
 	iterators []string,
 ) {
 	if name == "dynamic" && len(s.blocks) > 0 {
-		t.takeDynamic(c, s, labels, labelRanges, body, def, iterators)
+		r.readDynamic(c, s, labels, labelRanges, body, def, iterators)
 		return
 	}
 	i, ok := s.nested[name]
 	if !ok {
-		t.unknown(s, "block", name, def)
+		r.reportUnknown(s, "block", name, def)
 		return
 	}
 	info := &s.blocks[i]
 	label := ""
 	switch {
 	case len(labels) > 1 || len(labels) == 1 && !info.labelled:
-		t.errorf(labelRanges[len(labelRanges)-1], "Too many labels", "A %s block takes %s.",
+		r.errorf(labelRanges[len(labelRanges)-1], "Too many labels", "A %s block takes %s.",
 			name, map[bool]string{true: "one label", false: "no label"}[info.labelled])
 		return
-	case len(labels) == 0 && info.strict:
-		t.errorf(def, "Missing label", "A %s block needs a label: %s \"name\" { ... }.", name, name)
+	case len(labels) == 0 && info.labelRequired:
+		r.errorf(def, "Missing label", "A %s block needs a label: %s \"name\" { ... }.", name, name)
 		return
 	case len(labels) == 1:
 		label = labels[0]
 	}
 	item := blockItem{nested: i, label: label, def: def}
-	item.content = t.take(body, info.schema, def, iterators)
-	item.perKey = item.content.perKey()
+	item.content = r.readBody(body, info.schema, def, iterators)
+	item.perKey = item.content.variesByKey()
 	c.blocks = append(c.blocks, item)
 }
 
-func (c *content) perKey() bool {
+func (c *content) variesByKey() bool {
 	return slices.ContainsFunc(c.attrs, func(a attrItem) bool { return a.perKey }) ||
 		slices.ContainsFunc(c.blocks, func(b blockItem) bool { return b.perKey })
 }
 
-// broken reports whether an attribute refers to what isn't there.
-func (c *content) broken() bool {
+// hasBrokenAttr reports whether any attribute, including those of nested blocks, is broken.
+func (c *content) hasBrokenAttr() bool {
 	return slices.ContainsFunc(c.attrs, func(a attrItem) bool { return a.broken }) ||
-		slices.ContainsFunc(c.blocks, func(b blockItem) bool { return b.content.broken() })
+		slices.ContainsFunc(c.blocks, func(b blockItem) bool { return b.content.hasBrokenAttr() })
 }
 
 var dynamicSchema = newSchema("dynamic block", []fieldInfo{
@@ -195,28 +195,28 @@ var dynamicSchema = newSchema("dynamic block", []fieldInfo{
 	{name: "labels", typ: "list of strings", doc: "labels of the made blocks"},
 }, []blockInfo{{name: "content", max: 1, doc: "the body of the made blocks"}}, nil)
 
-func (t *taker) takeDynamic(
+func (r *bodyReader) readDynamic(
 	c *content, s *schema, labels []string, labelRanges []hcl.Range, body hcl.Body, def hcl.Range, iterators []string,
 ) {
 	if len(labels) != 1 {
-		t.errorf(def, "Missing label", "A dynamic block names what it makes: dynamic \"nic\" { ... }.")
+		r.errorf(def, "Missing label", "A dynamic block names what it makes: dynamic \"nic\" { ... }.")
 		return
 	}
 	i, ok := s.nested[labels[0]]
 	if !ok {
-		t.unknown(s, "block", labels[0], labelRanges[0])
+		r.reportUnknown(s, "block", labels[0], labelRanges[0])
 		return
 	}
-	attrs, content := t.dynamicParts(body, def)
+	attrs, content := r.dynamicParts(body, def)
 	if content == nil || attrs["for_each"] == nil {
-		t.errorf(def, "Incomplete dynamic block", "A dynamic block needs for_each and one content block.")
+		r.errorf(def, "Incomplete dynamic block", "A dynamic block needs for_each and one content block.")
 		return
 	}
-	d := &dynamic{iterator: labels[0]}
+	d := &dynamicHeader{iterator: labels[0]}
 	d.forEach = newAttrItem(0, attrs["for_each"].Expr, attrs["for_each"].Range, iterators, false)
 	if it := attrs["iterator"]; it != nil {
 		if d.iterator = hcl.ExprAsKeyword(it.Expr); d.iterator == "" {
-			t.errorf(it.Expr.Range(), "Invalid iterator", "The iterator is a plain name, without quotes.")
+			r.errorf(it.Expr.Range(), "Invalid iterator", "The iterator is a plain name, without quotes.")
 			return
 		}
 	}
@@ -226,28 +226,28 @@ func (t *taker) takeDynamic(
 		li := newAttrItem(2, l.Expr, l.Range, inner, false)
 		item.labelExpr = &li
 	}
-	item.content = t.take(content.Body, s.blocks[i].schema, def, inner)
-	// An iterator alone doesn't make the block differ between keys, but to tell them apart isn't worth it.
-	item.perKey = d.forEach.perKey || item.content.perKey()
+	item.content = r.readBody(content.Body, s.blocks[i].schema, def, inner)
+	// A reference to the iterator alone doesn't make the block differ between keys, but that case isn't worth
+	// detecting.
+	item.perKey = d.forEach.perKey || item.content.variesByKey()
 	c.blocks = append(c.blocks, item)
 }
 
-func (t *taker) dynamicParts(body hcl.Body, def hcl.Range) (hcl.Attributes, *hcl.Block) {
+func (r *bodyReader) dynamicParts(body hcl.Body, def hcl.Range) (hcl.Attributes, *hcl.Block) {
 	want := &hcl.BodySchema{Blocks: []hcl.BlockHeaderSchema{{Type: "content"}}}
 	for _, f := range dynamicSchema.fields {
 		want.Attributes = append(want.Attributes, hcl.AttributeSchema{Name: f.name})
 	}
 	got, diags := body.Content(want)
-	*t.diags = append(*t.diags, diags...)
+	*r.diags = append(*r.diags, diags...)
 	if got == nil || len(got.Blocks) != 1 {
 		return nil, nil
 	}
 	return got.Attributes, got.Blocks[0]
 }
 
-// checkCounts reports nested blocks that are written too often. Dynamic ones are counted when they
-// are made.
-func (t *taker) checkCounts(c *content, s *schema) {
+// checkCounts reports nested blocks that occur too often. Dynamic blocks are counted when they are expanded.
+func (r *bodyReader) checkCounts(c *content, s *schema) {
 	if len(c.blocks) < 2 {
 		return
 	}
@@ -259,44 +259,44 @@ func (t *taker) checkCounts(c *content, s *schema) {
 			first[b.nested] = b.def
 		}
 		if info.max > 0 && seen[b.nested] == info.max+1 {
-			t.errorf(b.def, "Duplicate block", "Only one %s block is possible here; there is one already at %s.",
-				info.name, place(first[b.nested]))
+			r.errorf(b.def, "Duplicate block", "Only one %s block is possible here; there is one already at %s.",
+				info.name, fileLine(first[b.nested]))
 		}
 	}
 }
 
-// unknown reports a name that s doesn't have.
-func (t *taker) unknown(s *schema, what, name string, rng hcl.Range) {
-	if later, ok := s.later[name]; ok {
-		t.errorf(rng, "Not supported yet", "%s: this version of novaplan doesn't have it. Remove it for now.", later)
+// reportUnknown reports a name that s doesn't have.
+func (r *bodyReader) reportUnknown(s *schema, itemType, name string, rng hcl.Range) {
+	if planned, ok := s.planned[name]; ok {
+		r.errorf(rng, "Not supported yet", "%s: this version of novaplan doesn't have it. Remove it for now.", planned)
 		return
 	}
-	if _, ok := s.nested[name]; ok && what == "argument" {
-		t.errorf(rng, "Unsupported argument", "%s is a block here: write %s { ... } without an equals sign.",
+	if _, ok := s.nested[name]; ok && itemType == "argument" {
+		r.errorf(rng, "Unsupported argument", "%s is a block here: write %s { ... } without an equals sign.",
 			name, name)
 		return
 	}
-	if _, ok := s.index[name]; ok && what == "block" {
-		t.errorf(rng, "Unsupported block", "%s is an argument here: write %s = ... with an equals sign.", name, name)
+	if _, ok := s.index[name]; ok && itemType == "block" {
+		r.errorf(rng, "Unsupported block", "%s is an argument here: write %s = ... with an equals sign.", name, name)
 		return
 	}
 	if name == "count" || name == "for_each" {
-		t.errorf(rng, "Unsupported argument", "%s blocks can't be repeated.", s.where)
+		r.errorf(rng, "Unsupported argument", "%s blocks can't be repeated.", s.title)
 		return
 	}
-	t.errorf(rng, "Unsupported "+what, "There is no %s named %q in %s.%s",
-		what, name, article(s.where), s.suggest(name))
+	r.errorf(rng, "Unsupported "+itemType, "There is no %s named %q in %s.%s",
+		itemType, name, withArticle(s.title), s.suggest(name))
 }
 
-func (t *taker) errorf(rng hcl.Range, summary, format string, args ...any) {
-	*t.diags = append(*t.diags, &hcl.Diagnostic{Severity: hcl.DiagError, Summary: summary,
+func (r *bodyReader) errorf(rng hcl.Range, summary, format string, args ...any) {
+	*r.diags = append(*r.diags, &hcl.Diagnostic{Severity: hcl.DiagError, Summary: summary,
 		Detail: fmt.Sprintf(format, args...), Subject: &rng})
 }
 
-// place renders a position for the middle of a sentence.
-func place(r hcl.Range) string { return fmt.Sprintf("%s:%d", r.Filename, r.Start.Line) }
+// fileLine formats the start of a range as "file:line".
+func fileLine(r hcl.Range) string { return fmt.Sprintf("%s:%d", r.Filename, r.Start.Line) }
 
-func article(noun string) string {
+func withArticle(noun string) string {
 	if len(noun) > 0 && slices.Contains([]byte("aeiou"), noun[0]) {
 		return "an " + noun
 	}

@@ -8,164 +8,168 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// mender reads a native-syntax file with mistakes as it was surely meant. What nobody sees, such as a no-break space
-// from a web page, is put right without a word. What somebody typed is named with what to write instead, and corrected
-// for this reading only, so that one slip doesn't hide the other mistakes of the file, or bring up others that aren't
-// there.
+// corrector recovers from syntax errors in a native-syntax file by parsing the text that the user evidently intended.
+// It silently fixes invisible characters, such as a no-break space from a web page. It reports visible mistakes with
+// advice and corrects them in memory only, so that one mistake neither hides other errors nor causes spurious ones.
 //
-// No correction changes the number of lines: that is how places in the two texts are matched.
-type mender struct {
-	name  string
-	lim   Limits
-	text  [][]byte // lines as they are shown: as written, but for what nobody sees
-	meant [][]byte // lines as they are parsed
-	slips []slip
-	named map[int]bool // lines whose mistakes have been explained
-	stuck bool         // what follows can't be told from what a slip spoiled
-	// noVariables: the text is no spec, and has none.
+// No correction changes the number of lines, so positions in the two texts are matched by line.
+type corrector struct {
+	name        string
+	lim         Limits
+	text        [][]byte // the lines for snippets: as written, except for invisible characters
+	corrected   [][]byte // the corrected lines, which are parsed
+	corrections []correction
+	explained   map[int]bool // lines whose mistakes have been reported
+	stuck       bool         // a mistake makes the rest of the file uninterpretable
+	// noVariables is set if the text isn't a spec, so that advice must not suggest variables.
 	noVariables bool
 
-	file  *hcl.File       // what is meant; nil when what can be read of it would mislead
-	diags hcl.Diagnostics // of file, without those that slips explain
-	whole bool            // file holds all of the source
+	file     *hcl.File       // the corrected file; nil if a partial result would mislead
+	diags    hcl.Diagnostics // the file's diagnostics, without those that a correction explains
+	complete bool            // file covers the whole source
 
-	shown, parsed []int // where the lines of text and of meant start
-	told          map[*hcl.Diagnostic]bool
+	textStarts, correctedStarts []int // the offsets of the lines in text and in corrected
+	reported                    map[*hcl.Diagnostic]bool
 }
 
-// slip is a mistake that was understood.
-type slip struct {
-	line, from, to  int // line from 0, bytes in its text
+// correction describes a mistake that the corrector recognised.
+type correction struct {
+	line, from, to  int // zero-based line, and byte offsets within it
 	summary, detail string
 }
 
-// The work that goes into a file with mistakes is bounded: it is read at most so often, and fewer times when it is
-// large.
+// These limits bound the work spent on a file with syntax errors: the number of passes, and the bytes parsed over all
+// passes.
 const (
-	mostReadings    = 40
-	bytesForMending = 64 << 20
+	maxCorrectionPasses = 40
+	maxCorrectionBytes  = 64 << 20
 )
 
-// mend is given a source that didn't parse, and what its parser made of it.
-func mend(name string, src []byte, file *hcl.File, diags hcl.Diagnostics, lim Limits) *mender {
-	m := newMender(name, src, file, diags, lim)
-	m.mend()
-	return m
+// correctSyntax runs a corrector on a source that failed to parse. The file and diags are the result of that attempt.
+func correctSyntax(name string, src []byte, file *hcl.File, diags hcl.Diagnostics, lim Limits) *corrector {
+	cr := newCorrector(name, src, file, diags, lim)
+	cr.run()
+	return cr
 }
 
-func newMender(name string, src []byte, file *hcl.File, diags hcl.Diagnostics, lim Limits) *mender {
-	m := &mender{name: name, lim: lim, file: file, diags: diags, named: map[int]bool{}}
-	m.text = bytes.Split(bytes.TrimRight(src, "\x1a"), []byte("\n")) // DOS ends a text so
-	if last := len(m.text) - 1; len(m.text[last]) > 0 {
-		m.text = append(m.text, nil) // the end marker of a heredoc wants its line end
+func newCorrector(name string, src []byte, file *hcl.File, diags hcl.Diagnostics, lim Limits) *corrector {
+	cr := &corrector{name: name, lim: lim, file: file, diags: diags, explained: map[int]bool{}}
+	cr.text = bytes.Split(bytes.TrimRight(src, "\x1a"), []byte("\n")) // DOS ends a text file with Ctrl-Z.
+	if last := len(cr.text) - 1; len(cr.text[last]) > 0 {
+		cr.text = append(cr.text, nil) // A heredoc's end marker needs a final newline.
 	}
-	m.meant = append([][]byte(nil), m.text...)
-	return m
+	cr.corrected = append([][]byte(nil), cr.text...)
+	return cr
 }
 
-func (m *mender) mend() {
-	m.conflicts()
-	for range min(mostReadings, 2+bytesForMending/(len(m.source())+1)) {
-		if !m.once() {
+func (cr *corrector) run() {
+	cr.correctConflicts()
+	for range min(maxCorrectionPasses, 2+maxCorrectionBytes/(len(cr.source())+1)) {
+		if !cr.runPass() {
 			break
 		}
 	}
-	m.conclude()
+	cr.buildDiagnostics()
 }
 
-// once reads what is meant. It reports true when something was corrected, so that it has to be read again.
-func (m *mender) once() bool {
-	src := bytes.Join(m.meant, []byte("\n"))
-	tokens, _ := hclsyntax.LexConfig(src, m.name, hcl.InitialPos)
-	if scanTokens(tokens, m.lim) != nil {
-		return false // it may nest deeper, read so, than a parser can take
+// runPass parses the corrected text. It returns true if it made a further correction, so that another pass is needed.
+func (cr *corrector) runPass() bool {
+	src := bytes.Join(cr.corrected, []byte("\n"))
+	tokens, _ := hclsyntax.LexConfig(src, cr.name, hcl.InitialPos)
+	if scanTokens(tokens, cr.lim) != nil {
+		return false // The corrected text may nest too deeply for the parser.
 	}
-	if m.heredocStart(tokens) || !m.stuck && m.characters(tokens) {
+	if cr.correctHeredocStart(tokens) || !cr.stuck && cr.correctCharacters(tokens) {
 		return true
 	}
-	if m.stuck {
+	if cr.stuck {
 		return false
 	}
-	m.file, m.diags = hclsyntax.ParseConfig(src, m.name, hcl.InitialPos)
-	return m.diags.HasErrors() && m.explain(tokens)
+	cr.file, cr.diags = hclsyntax.ParseConfig(src, cr.name, hcl.InitialPos)
+	return cr.diags.HasErrors() && cr.correctParseErrors(tokens)
 }
 
 // source returns the text to show.
-func (m *mender) source() []byte { return bytes.Join(m.text, []byte("\n")) }
+func (cr *corrector) source() []byte { return bytes.Join(cr.text, []byte("\n")) }
 
-// tidy puts a line right without a word.
-func (m *mender) tidy(line int, now []byte) {
-	if bytes.Equal(m.text[line], m.meant[line]) {
-		m.text[line] = now
+// correctSilently replaces a line without reporting a mistake.
+func (cr *corrector) correctSilently(line int, now []byte) {
+	if bytes.Equal(cr.text[line], cr.corrected[line]) {
+		cr.text[line] = now
 	}
-	m.meant[line] = now
+	cr.corrected[line] = now
 }
 
-// correct explains the bytes from to to of a line, and reads the line as now.
-func (m *mender) correct(line, from, to int, now []byte, summary, detail string) {
-	if !bytes.Equal(m.text[line], m.meant[line]) { // a second slip: the bytes are those of what is meant
-		from, to = 0, len(m.text[line])
+// correct reports a mistake in the bytes [from, to) of a line, and replaces the line by now for parsing.
+func (cr *corrector) correct(line, from, to int, now []byte, summary, detail string) {
+	if !bytes.Equal(cr.text[line], cr.corrected[line]) {
+		// The line was corrected before, so the offsets don't match the original.
+		from, to = 0, len(cr.text[line])
 	}
-	if len(m.slips) == 0 || m.slips[len(m.slips)-1].line != line || m.slips[len(m.slips)-1].detail != detail {
-		m.slips = append(m.slips, slip{line: line, from: from, to: to, summary: summary, detail: detail})
+	if len(cr.corrections) == 0 || cr.corrections[len(cr.corrections)-1].line != line ||
+		cr.corrections[len(cr.corrections)-1].detail != detail {
+		cr.corrections = append(cr.corrections,
+			correction{line: line, from: from, to: to, summary: summary, detail: detail})
 	}
-	m.named[line] = true
-	m.meant[line] = now
+	cr.explained[line] = true
+	cr.corrected[line] = now
 }
 
-// conclude puts diagnostics where they are in the text that is shown.
-func (m *mender) conclude() {
-	m.shown, m.parsed = lineStarts(m.text), lineStarts(m.meant)
-	m.whole = !m.stuck && !m.diags.HasErrors()
+// buildDiagnostics builds the final diagnostics, with positions in the text as written.
+func (cr *corrector) buildDiagnostics() {
+	cr.textStarts, cr.correctedStarts = lineStarts(cr.text), lineStarts(cr.corrected)
+	cr.complete = !cr.stuck && !cr.diags.HasErrors()
 	var out hcl.Diagnostics
-	for _, s := range m.slips {
-		out = append(out, s.diagnostic(m))
+	for _, s := range cr.corrections {
+		out = append(out, s.diagnostic(cr))
 	}
-	if m.stuck {
-		m.file = nil
+	if cr.stuck {
+		cr.file = nil
 	} else {
-		out = append(out, m.relocate(m.diags)...)
+		out = append(out, cr.relocate(cr.diags)...)
 	}
-	m.diags, m.told = out, map[*hcl.Diagnostic]bool{}
+	cr.diags, cr.reported = out, map[*hcl.Diagnostic]bool{}
 	for _, d := range out {
-		m.told[d] = true
+		cr.reported[d] = true
 	}
 }
 
-func (s slip) diagnostic(m *mender) *hcl.Diagnostic {
-	line := m.text[s.line]
+func (s correction) diagnostic(cr *corrector) *hcl.Diagnostic {
+	line := cr.text[s.line]
 	from, to := min(s.from, len(line)), min(max(s.to, s.from+1), len(line))
 	from += len(line[from:to]) - len(bytes.TrimLeft(line[from:to], " \t"))
 	at := func(col int) hcl.Pos {
-		return hcl.Pos{Line: s.line + 1, Column: utf8.RuneCount(line[:col]) + 1, Byte: m.shown[s.line] + col}
+		return hcl.Pos{Line: s.line + 1, Column: utf8.RuneCount(line[:col]) + 1, Byte: cr.textStarts[s.line] + col}
 	}
 	return &hcl.Diagnostic{Severity: hcl.DiagError, Summary: s.summary, Detail: s.detail,
-		Subject: &hcl.Range{Filename: m.name, Start: at(from), End: at(to)}}
+		Subject: &hcl.Range{Filename: cr.name, Start: at(from), End: at(to)}}
 }
 
-// relocate moves diagnostics of what was meant to where they are in the text that is shown, and drops those of lines
-// that were explained. It may be called with diagnostics that it returned before, and with those of other files.
-func (m *mender) relocate(diags hcl.Diagnostics) hcl.Diagnostics {
-	if len(m.slips) == 0 {
+// relocate maps diagnostics from the corrected text to the text as written, and drops those on lines that are already
+// explained. The corrector's own diagnostics and those of other files pass unchanged.
+func (cr *corrector) relocate(diags hcl.Diagnostics) hcl.Diagnostics {
+	if len(cr.corrections) == 0 {
 		return diags
 	}
 	var out hcl.Diagnostics
 	for _, d := range diags {
 		switch {
-		case m.told[d] || d.Subject == nil || d.Subject.Filename != m.name:
+		case cr.reported[d] || d.Subject == nil || d.Subject.Filename != cr.name:
 			out = append(out, d)
-		case !m.named[d.Subject.Start.Line-1]:
+		case !cr.explained[d.Subject.Start.Line-1]:
 			moved := *d
-			moved.Subject = &hcl.Range{Filename: m.name, Start: m.move(d.Subject.Start), End: m.move(d.Subject.End)}
+			moved.Subject = &hcl.Range{
+				Filename: cr.name, Start: cr.originalPos(d.Subject.Start), End: cr.originalPos(d.Subject.End),
+			}
 			out = append(out, &moved)
 		}
 	}
 	return out
 }
 
-func (m *mender) move(p hcl.Pos) hcl.Pos {
-	if i := p.Line - 1; i >= 0 && i < len(m.shown) {
-		p.Byte = m.shown[i] + min(max(p.Byte-m.parsed[i], 0), len(m.text[i]))
+func (cr *corrector) originalPos(p hcl.Pos) hcl.Pos {
+	if i := p.Line - 1; i >= 0 && i < len(cr.textStarts) {
+		p.Byte = cr.textStarts[i] + min(max(p.Byte-cr.correctedStarts[i], 0), len(cr.text[i]))
 	}
 	return p
 }

@@ -14,11 +14,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// heredoc takes apart what stands behind <<, as people write it who know a shell's.
-var heredoc = regexp.MustCompile(`^([-~]?)([\s\pZ]*)(["'“”‘’\\]?)([\pL_][\pL\pN_-]*)(["'“”‘’]?)([\s\pZ\p{Cf}]*)(.*)$`)
+// heredocPattern splits the text after <<, including the forms that only a shell accepts.
+var heredocPattern = regexp.MustCompile(
+	`^([-~]?)([\s\pZ]*)(["'“”‘’\\]?)([\pL_][\pL\pN_-]*)(["'“”‘’]?)([\s\pZ\p{Cf}]*)(.*)$`)
 
-// heredocStart finds the first << that begins no heredoc, and corrects it. Only then is what follows read as text.
-func (m *mender) heredocStart(tokens hclsyntax.Tokens) bool {
+// correctHeredocStart corrects the first << that fails to open a heredoc. Until then the lexer reads the heredoc's text
+// as code.
+func (cr *corrector) correctHeredocStart(tokens hclsyntax.Tokens) bool {
 	for i := 1; i < len(tokens); i++ {
 		a, b := tokens[i-1], tokens[i]
 		if a.Type != hclsyntax.TokenLessThan || b.Type != hclsyntax.TokenLessThan ||
@@ -26,44 +28,44 @@ func (m *mender) heredocStart(tokens hclsyntax.Tokens) bool {
 			continue
 		}
 		line := b.Range.Start.Line - 1
-		before := bytes.Index(m.meant[line], []byte("<<")) + 2
-		parts := heredoc.FindSubmatch(m.meant[line][before:])
+		before := bytes.Index(cr.corrected[line], []byte("<<")) + 2
+		parts := heredocPattern.FindSubmatch(cr.corrected[line][before:])
 		if parts == nil {
 			return false
 		}
-		return m.correctHeredoc(line, before, parts)
+		return cr.correctHeredocMarker(line, before, parts)
 	}
 	return false
 }
 
-func (m *mender) correctHeredoc(line, before int, parts [][]byte) bool {
+func (cr *corrector) correctHeredocMarker(line, before int, parts [][]byte) bool {
 	dash, space, quote, marker, tail := parts[1], parts[2], parts[3], string(parts[4]), string(parts[7])
 	if len(dash) > 0 {
 		dash = []byte("-") // Ruby's <<~ means the same
 	}
 	right := "<<" + string(dash) + marker
-	now := append(append([]byte(nil), m.meant[line][:before-2]...), right...)
-	was := string(m.meant[line][before-2:])
+	now := append(append([]byte(nil), cr.corrected[line][:before-2]...), right...)
+	was := string(cr.corrected[line][before-2:])
 	switch {
-	case was == right+string(parts[6]): // nothing but spaces behind it
-		m.tidy(line, now)
+	case was == right+string(parts[6]): // Only spaces follow the marker.
+		cr.correctSilently(line, now)
 		return true
 	case tail != "" && !strings.HasPrefix(tail, "#") && !strings.HasPrefix(tail, "//") && tail != "," && tail != ";":
-		m.correct(line, before-2, len(m.text[line]), m.meant[line], "Invalid heredoc",
+		cr.correct(line, before-2, len(cr.text[line]), cr.corrected[line], "Invalid heredoc",
 			fmt.Sprintf("Nothing may follow the marker in its line: write %s, and %q in the line after the end marker.",
 				right, tail))
-		m.stuck = true
+		cr.stuck = true
 		return false
 	case tail != "":
-		m.correct(line, before-2, len(m.text[line]), now, "Invalid heredoc",
+		cr.correct(line, before-2, len(cr.text[line]), now, "Invalid heredoc",
 			fmt.Sprintf("Nothing may follow the marker of a heredoc in its line, a comment neither: write %s.", right))
 	case len(quote) > 0:
-		m.literally(line+1, marker)
-		m.correct(line, before-2, len(m.text[line]), now, "Invalid heredoc",
+		cr.escapeHeredoc(line+1, marker)
+		cr.correct(line, before-2, len(cr.text[line]), now, "Invalid heredoc",
 			fmt.Sprintf("The marker of a heredoc has no quotes here: write %s. To keep ${ and %%{ in the text as "+
 				"they are, as a shell does with a quoted marker, write $${ and %%%%{.", right))
 	case len(space) > 0 || !bytes.Equal(dash, parts[1]):
-		m.correct(line, before-2, len(m.text[line]), now, "Invalid heredoc",
+		cr.correct(line, before-2, len(cr.text[line]), now, "Invalid heredoc",
 			fmt.Sprintf("The marker of a heredoc stands right behind <<: write %s.", right))
 	default:
 		return false
@@ -71,11 +73,11 @@ func (m *mender) correctHeredoc(line, before int, parts [][]byte) bool {
 	return true
 }
 
-// literally reads the lines up to an end marker without templates.
-func (m *mender) literally(line int, marker string) {
-	for ; line < len(m.meant) && string(bytes.TrimSpace(m.meant[line])) != marker; line++ {
-		m.meant[line] = escapeTemplates(m.meant[line])
-		m.named[line] = true
+// escapeHeredoc escapes the template sequences from the given line up to the end marker.
+func (cr *corrector) escapeHeredoc(line int, marker string) {
+	for ; line < len(cr.corrected) && string(bytes.TrimSpace(cr.corrected[line])) != marker; line++ {
+		cr.corrected[line] = escapeTemplates(cr.corrected[line])
+		cr.explained[line] = true
 	}
 }
 
@@ -84,55 +86,56 @@ func escapeTemplates(line []byte) []byte {
 	return bytes.ReplaceAll(line, []byte("%{"), []byte("%%{"))
 }
 
-// characters corrects what can't stand in code: spaces that only look like one, invisible characters, and quotes that a
-// web page or a word processor made nice.
-func (m *mender) characters(tokens hclsyntax.Tokens) bool {
-	starts, changed := lineStarts(m.meant), false
+// correctCharacters corrects characters that are invalid in code: unusual spaces, invisible characters and typographic
+// quotes. It reports whether it changed anything.
+func (cr *corrector) correctCharacters(tokens hclsyntax.Tokens) bool {
+	starts, changed := lineStarts(cr.corrected), false
 	quotes := map[int]bool{}
-	for i := len(tokens) - 1; i >= 0; i-- { // from the end, so that offsets hold
+	for i := len(tokens) - 1; i >= 0; i-- { // Go backwards, so that offsets stay valid.
 		t := tokens[i]
 		line := t.Range.Start.Line - 1
-		from, to := t.Range.Start.Byte-starts[min(line, len(starts)-1)],
-			t.Range.End.Byte-starts[min(line, len(starts)-1)]
+		start := starts[min(line, len(starts)-1)]
+		from, to := t.Range.Start.Byte-start, t.Range.End.Byte-start
 		switch t.Type {
 		case hclsyntax.TokenApostrophe, hclsyntax.TokenBacktick:
 			quotes[line] = true
 		case hclsyntax.TokenInvalid:
 			r, _ := utf8.DecodeRune(t.Bytes)
-			if strings.ContainsRune(niceQuotes, r) {
+			if strings.ContainsRune(typographicQuotes, r) {
 				quotes[line] = true
 				continue
 			}
-			if now, ok := m.unseen(line, from, to, r); ok {
-				m.tidy(line, now)
+			if now, ok := cr.replaceInvisible(line, from, to, r); ok {
+				cr.correctSilently(line, now)
 				changed = true
 			}
 		case hclsyntax.TokenIdent:
-			if bare := withoutFormat(t.Bytes); len(bare) < len(t.Bytes) && isASCII(bare) {
-				m.tidy(line, splice(m.meant[line], from, to, string(bare)))
+			if bare := stripFormatChars(t.Bytes); len(bare) < len(t.Bytes) && isASCII(bare) {
+				cr.correctSilently(line, splice(cr.corrected[line], from, to, string(bare)))
 				changed = true
 			}
 		}
 	}
-	for line := range m.meant {
-		changed = quotes[line] && (m.fence(line) || m.straighten(line)) || changed
+	for line := range cr.corrected {
+		changed = quotes[line] && (cr.correctCodeFence(line) || cr.correctQuotes(line)) || changed
 	}
 	return changed
 }
 
-// unseen returns a line without an invisible character in it. It reports false for one that can be seen.
-func (m *mender) unseen(line, from, to int, r rune) ([]byte, bool) {
+// replaceInvisible returns the line with the invisible character r removed or replaced by a space. It returns false if
+// r is visible.
+func (cr *corrector) replaceInvisible(line, from, to int, r rune) ([]byte, bool) {
 	switch {
 	case unicode.Is(unicode.Zs, r), unicode.Is(unicode.Zl, r), unicode.Is(unicode.Zp, r), r == '\u0085', r == '\r',
 		r == '\f', r == '\v':
-		return splice(m.meant[line], from, to, " "), true
+		return splice(cr.corrected[line], from, to, " "), true
 	case unicode.Is(unicode.Cf, r), unicode.Is(unicode.Cc, r):
-		return splice(m.meant[line], from, to, ""), true
+		return splice(cr.corrected[line], from, to, ""), true
 	}
 	return nil, false
 }
 
-func withoutFormat(word []byte) []byte {
+func stripFormatChars(word []byte) []byte {
 	return bytes.Map(func(r rune) rune {
 		if unicode.Is(unicode.Cf, r) {
 			return -1
@@ -149,23 +152,23 @@ func splice(line []byte, from, to int, with string) []byte {
 	return append(append(append([]byte(nil), line[:from]...), with...), line[to:]...)
 }
 
-// niceQuotes are quotes that aren't straight; closing says what may end a text that begins with one.
-const niceQuotes = "“”„‟«»‘’‚‛"
+// typographicQuotes lists the quotes that word processors substitute. closingQuotes maps each opening quote to the
+// characters that may close it.
+const typographicQuotes = "“”„‟«»‘’‚‛"
 
-var closing = map[rune]string{
+var closingQuotes = map[rune]string{
 	'\'': "'", '`': "`", '“': "”“\"", '”': "”\"", '„': "“”\"", '‟': "”\"", '«': "»", '»': "«", '‘': "’‘'", '’': "’'",
 	'‚': "‘’", '‛': "’",
 }
 
-// straighten writes the texts of a line in straight double quotes, those that aren't. It reports whether there were
-// any.
-func (m *mender) straighten(line int) bool {
-	rest, first, addr := string(m.meant[line]), "", spec.Address("")
+// correctQuotes replaces other kinds of quotes in a line by straight double quotes. It reports whether there were any.
+func (cr *corrector) correctQuotes(line int) bool {
+	rest, first, addr := string(cr.corrected[line]), "", spec.Address("")
 	var now strings.Builder
 	from := -1
 	for len(rest) > 0 {
 		r, size := utf8.DecodeRuneInString(rest)
-		switch ends := closing[r]; {
+		switch ends := closingQuotes[r]; {
 		case r == '"':
 			end := 1 + len(quotedPart(rest[1:]))
 			now.WriteString(rest[:end])
@@ -181,8 +184,8 @@ func (m *mender) straighten(line int) bool {
 			}
 			right := `"` + strings.ReplaceAll(inner, `"`, `\"`) + `"`
 			if first == "" {
-				first, from = right, len(m.meant[line])-len(rest)
-				addr = meantReference(argumentTypes()[argumentOf(m.meant[line][:from])], inner)
+				first, from = right, len(cr.corrected[line])-len(rest)
+				addr = intendedReference(argumentTypes()[argumentOf(cr.corrected[line][:from])], inner)
 			}
 			now.WriteString(right)
 			rest = after
@@ -198,11 +201,11 @@ func (m *mender) straighten(line int) bool {
 	if addr != "" {
 		detail = fmt.Sprintf("A reference has no quotes: write %s.", addr)
 	}
-	m.correct(line, from, len(m.meant[line]), []byte(now.String()), "Invalid quotes", detail)
+	cr.correct(line, from, len(cr.corrected[line]), []byte(now.String()), "Invalid quotes", detail)
 	return true
 }
 
-// quotedPart returns what follows an opening quote, up to the closing one and with it.
+// quotedPart returns s up to and including the first unescaped double quote.
 func quotedPart(s string) string {
 	for i := 0; i < len(s); i++ {
 		switch s[i] {
@@ -215,7 +218,7 @@ func quotedPart(s string) string {
 	return s
 }
 
-// inQuotes writes a text as the language does.
-func inQuotes(s string) string {
+// quoteHCL returns s as an HCL string literal.
+func quoteHCL(s string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(strconv.Quote(s), "${", "$${"), "%{", "%%{")
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// argumentTypes are the types of arguments, as the manual has them, by name. Those that differ from block to block
-// aren't in it.
+// argumentTypes maps argument names to their documented types. A name whose type differs between blocks maps to "".
 var argumentTypes = sync.OnceValue(func() map[string]string {
 	types := map[string]string{}
 	var add func(s *schema)
@@ -34,34 +33,34 @@ var argumentTypes = sync.OnceValue(func() map[string]string {
 	return types
 })
 
-var argumentBefore = regexp.MustCompile(`([\pL_][\pL\pN_-]*)\s*=[^=]*$`)
+var argumentNamePattern = regexp.MustCompile(`([\pL_][\pL\pN_-]*)\s*=[^=]*$`)
 
-// argumentOf returns the name of the argument whose value follows the beginning of a line, "" when there is none.
+// argumentOf returns the name of the argument being assigned at the end of a line prefix, or "".
 func argumentOf(before []byte) string {
-	if parts := argumentBefore.FindSubmatch(before); parts != nil {
+	if parts := argumentNamePattern.FindSubmatch(before); parts != nil {
 		return string(parts[1])
 	}
 	return ""
 }
 
-// rightly says how to write the value of an argument, where a text without quotes stands. A text isn't always what is
-// wanted there.
-func rightly(argument, text string) string {
+// unquotedValueHint advises how to write an unquoted value. Depending on the argument's type, it suggests a reference,
+// a duration, a size or a string.
+func unquotedValueHint(argument, text string) string {
 	typ := argumentTypes()[argument]
-	if addr := meantReference(typ, text); addr != "" {
+	if addr := intendedReference(typ, text); addr != "" {
 		return fmt.Sprintf("Write %s.", addr)
 	}
 	var err error
-	switch usual := usualUnit(text); {
+	switch usual := suggestUnit(text); {
 	case typ == "duration":
-		if usual = text; usualDuration(text) != "" {
-			usual = usualDuration(text)
+		if usual = text; suggestDuration(text) != "" {
+			usual = suggestDuration(text)
 		}
 		_, err = parseDuration(usual)
 		text = usual
 	case strings.HasPrefix(typ, "size"):
-		if usual = text; usualSize(text) != "" {
-			usual = usualSize(text)
+		if usual = text; suggestSize(text) != "" {
+			usual = suggestSize(text)
 		}
 		_, err = parseSize(usual, 1)
 		text = usual
@@ -71,13 +70,13 @@ func rightly(argument, text string) string {
 	if err != nil {
 		return strings.ToUpper(err.Error()[:1]) + err.Error()[1:] + "."
 	}
-	return fmt.Sprintf("Write it in quotes: %s.", inQuotes(text))
+	return fmt.Sprintf("Write it in quotes: %s.", quoteHCL(text))
 }
 
-// meantReference returns the address that a text stands for where a reference belongs: flavor.small for small, 'small'
-// and flavor small.
-func meantReference(typ, text string) spec.Address {
-	kind := referenceKind.FindStringSubmatch(typ)
+// intendedReference returns the address that text stands for if typ is a reference type, and "" otherwise. For a
+// flavor, both "small" and "flavor small" yield flavor.small.
+func intendedReference(typ, text string) spec.Address {
+	kind := referenceKindPattern.FindStringSubmatch(typ)
 	if kind == nil {
 		return ""
 	}
@@ -87,25 +86,25 @@ func meantReference(typ, text string) spec.Address {
 	return spec.NewAddress(kind[1], text)
 }
 
-var conflictMark = regexp.MustCompile(`(?m)^(<{7}|>{7}) .*$`)
+var conflictMarkerPattern = regexp.MustCompile(`(?m)^(<{7}|>{7}) .*$`)
 
-// conflicted reports whether a text holds what git leaves where two versions don't fit together.
-func conflicted(text []byte) bool {
-	marks := conflictMark.FindAll(text, 2)
+// hasConflictMarkers reports whether text contains git's merge conflict markers.
+func hasConflictMarkers(text []byte) bool {
+	marks := conflictMarkerPattern.FindAll(text, 2)
 	return len(marks) == 2 && marks[0][0] == '<' && marks[1][0] == '>'
 }
 
-// conflicts names git's marks, and reads what is above the middle one.
-func (m *mender) conflicts() {
-	if !conflicted(bytes.Join(m.text, []byte("\n"))) {
+// correctConflicts reports merge conflict markers and keeps only the first side of each conflict.
+func (cr *corrector) correctConflicts() {
+	if !hasConflictMarkers(bytes.Join(cr.text, []byte("\n"))) {
 		return
 	}
 	first, theirs := true, false
-	for i, line := range m.text {
+	for i, line := range cr.text {
 		switch ours, end := bytes.HasPrefix(line, []byte("<<<<<<< ")), bytes.HasPrefix(line, []byte(">>>>>>> ")); {
 		case ours && first:
 			first = false
-			m.correct(i, 0, len(line), nil, "Unresolved conflict", "git left this mark where two versions don't fit "+
+			cr.correct(i, 0, len(line), nil, "Unresolved conflict", "git left this mark where two versions don't fit "+
 				"together. Keep what is right of both, and remove the lines with <<<<<<<, ======= and >>>>>>>.")
 			continue
 		case ours:
@@ -116,20 +115,21 @@ func (m *mender) conflicts() {
 		default:
 			continue
 		}
-		m.meant[i], m.named[i] = nil, true
+		cr.corrected[i], cr.explained[i] = nil, true
 	}
 }
 
-// fence names the lines that Markdown has around code.
-func (m *mender) fence(line int) bool {
-	if !bytes.HasPrefix(bytes.TrimSpace(m.meant[line]), []byte("```")) {
+// correctCodeFence reports and removes a Markdown code fence. It returns false if the line isn't one.
+func (cr *corrector) correctCodeFence(line int) bool {
+	if !bytes.HasPrefix(bytes.TrimSpace(cr.corrected[line]), []byte("```")) {
 		return false
 	}
 	const detail = "This line is Markdown's, around code: remove it."
-	if slices.ContainsFunc(m.slips, func(s slip) bool { return s.detail == detail }) { // the other one
-		m.meant[line], m.named[line] = nil, true
+	if slices.ContainsFunc(cr.corrections, func(s correction) bool { return s.detail == detail }) {
+		// The opening fence was already reported.
+		cr.corrected[line], cr.explained[line] = nil, true
 		return true
 	}
-	m.correct(line, 0, len(m.text[line]), nil, "Not part of the spec", detail)
+	cr.correct(line, 0, len(cr.text[line]), nil, "Not part of the spec", detail)
 	return true
 }

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-const mendHead = `host "kvm1" { uri = "sim://kvm1" }
+const correctorHead = `host "kvm1" { uri = "sim://kvm1" }
 flavor "small" {
   vcpus = 2
   ram   = "4GiB"
@@ -27,31 +27,32 @@ network "lan" {
 }
 `
 
-// web is an instance with some more lines.
-func web(lines string) string {
-	return mendHead + "instance \"web\" {\n  flavor = flavor.small\n  image = image.debian\n" + lines + "\n}\n"
+// webInstance is an instance with some more lines.
+func webInstance(lines string) string {
+	return correctorHead + "instance \"web\" {\n  flavor = flavor.small\n  image = image.debian\n" + lines + "\n}\n"
 }
 
-// What nobody sees changes nothing.
+// Invisible characters don't change the spec.
 func TestInvisibleCharacters(t *testing.T) {
-	want := mustLoad(t, map[string]string{"a.np.hcl": web("  user_data = <<EOT\n#!/bin/sh\n\u00a0x\nEOT")},
+	want := mustLoad(t, map[string]string{"a.np.hcl": webInstance("  user_data = <<EOT\n#!/bin/sh\n\u00a0x\nEOT")},
 		Options{}).Spec
 	for name, src := range map[string]string{
-		"no-break spaces of a web page": strings.ReplaceAll(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
+		"no-break spaces of a web page": strings.ReplaceAll(webInstance("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
 			"  ", "\u00a0 "),
-		"a zero-width space of a chat": strings.Replace(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
+		"a zero-width space of a chat": strings.Replace(webInstance("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
 			"image \"debian\"", "\u200bima\u200bge \"debian\"", 1),
-		"files with marks put together": strings.Replace(web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
+		"files with marks put together": strings.Replace(webInstance("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT"),
 			"flavor \"small\"", "\ufeffflavor \"small\"", 1),
-		"a space behind the marker": web("  user_data = <<EOT \t\n#!/bin/sh\n!x\nEOT"),
-		"an ideographic space, a line end": strings.Replace(web("  user_data = <<EOT\u00a0\n#!/bin/sh\n!x\nEOT  "),
+		"a space behind the marker": webInstance("  user_data = <<EOT \t\n#!/bin/sh\n!x\nEOT"),
+		"an ideographic space, a line end": strings.Replace(
+			webInstance("  user_data = <<EOT\u00a0\n#!/bin/sh\n!x\nEOT  "),
 			" = ", "\u3000=\u2009", 1),
-		"the end of a DOS file": web("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT") + "\x1a",
+		"the end of a DOS file": webInstance("  user_data = <<EOT\n#!/bin/sh\n!x\nEOT") + "\x1a",
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(src, "!x", "\u00a0x", 1)}, Options{})
 			if diags.HasErrors() {
-				t.Fatal(text(f, diags))
+				t.Fatal(diagnosticsText(f, diags))
 			}
 			if diff := cmp.Diff(want, f.Spec, sameSecrets); diff != "" {
 				t.Error(diff)
@@ -66,7 +67,7 @@ func TestInvisibleCharacters(t *testing.T) {
 	}
 }
 
-func TestUnseenInUserData(t *testing.T) {
+func TestInvisibleInUserData(t *testing.T) {
 	for script, want := range map[string]string{
 		"#!/bin/sh\necho\u00a0x": "Line 2 of the text has a character that looks like a " +
 			"space or like nothing and is none to a program: U+00A0",
@@ -76,15 +77,17 @@ func TestUnseenInUserData(t *testing.T) {
 		"#cloud-config\nmotd: 10\u00a0GB":                 "",
 		"#!/bin/sh\necho Grüße":                           "",
 	} {
-		f, diags := load(t, map[string]string{"a.np.hcl": web("  user_data = <<EOT\n" + script + "\nEOT")}, Options{})
-		if got := text(f, diags); diags.HasErrors() || !strings.Contains(got, want) || want == "" && got != "" {
+		f, diags := load(t, map[string]string{"a.np.hcl": webInstance("  user_data = <<EOT\n" + script + "\nEOT")},
+			Options{})
+		if got := diagnosticsText(f, diags); diags.HasErrors() || !strings.Contains(got, want) ||
+			want == "" && got != "" {
 			t.Errorf("%q: got %s, want %s", script, got, want)
 		}
 	}
 }
 
 // Each of these is one mistake, which is named at its place with what to write.
-func TestWhatPeopleType(t *testing.T) {
+func TestCommonSyntaxMistakes(t *testing.T) {
 	for lines, want := range map[string]string{
 		// Values without quotes.
 		`  trash_retention = 1d12h`:   `Write it in quotes: "1d12h".`,
@@ -160,8 +163,8 @@ func TestWhatPeopleType(t *testing.T) {
 		"<<<<<<< HEAD\n  name = \"a\"\n=======\n  name = \"b\"\n>>>>>>> theirs": "git left this mark",
 	} {
 		t.Run(lines, func(t *testing.T) {
-			f, diags := load(t, map[string]string{"a.np.hcl": web(lines)}, Options{})
-			got := text(f, diags)
+			f, diags := load(t, map[string]string{"a.np.hcl": webInstance(lines)}, Options{})
+			got := diagnosticsText(f, diags)
 			if len(diags) != 1 || !strings.Contains(got, want) || !strings.Contains(got, "on a.np.hcl line ") {
 				t.Errorf("%d diagnostics, want one with %s:\n%s", len(diags), want, got)
 			}
@@ -173,9 +176,9 @@ func TestWhatPeopleType(t *testing.T) {
 		"small":      "Write flavor.small.", "m1.small": `Write flavor["m1.small"].`,
 		"flavour.small": "Did you mean flavor.small?", "smal": "Did you mean flavor.small?",
 	} {
-		f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(web(""), "flavor.small", flavor, 1)},
+		f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(webInstance(""), "flavor.small", flavor, 1)},
 			Options{})
-		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, want) {
+		if got := diagnosticsText(f, diags); len(diags) != 1 || !strings.Contains(got, want) {
 			t.Errorf("flavor = %s: want one message with %s:\n%s", flavor, want, got)
 		}
 	}
@@ -185,19 +188,21 @@ func TestWhatPeopleType(t *testing.T) {
 		"4GiB,":     `"4GiB". Leave the "," out.`, "4,096": "Write 4096", "4 096": "Write 4096", "1,5GiB": `"1.5GiB"`,
 		"4k": "it is MiB, GiB", "4 k": "it is MiB, GiB",
 	} {
-		f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(web(""), `"4GiB"`, ram, 1)}, Options{})
-		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, want) || !strings.Contains(got, "line 4:") {
+		f, diags := load(t, map[string]string{"a.np.hcl": strings.Replace(webInstance(""), `"4GiB"`, ram, 1)},
+			Options{})
+		if got := diagnosticsText(f, diags); len(diags) != 1 || !strings.Contains(got, want) ||
+			!strings.Contains(got, "line 4:") {
 			t.Errorf("ram = %s: want one message with %s:\n%s", ram, want, got)
 		}
 	}
 }
 
-// A slip hides nothing behind it, and what is behind it is shown where it is.
-func TestAllMistakesBesideSlips(t *testing.T) {
+// Errors after a corrected mistake are still reported, at their original positions.
+func TestCorrectionsHideNoErrors(t *testing.T) {
 	f, diags := load(t,
-		map[string]string{"a.np.hcl": web("  trash_retention = 1d12h\n  user_data = << EOT\n#!/bin/sh\nEOT\n" +
+		map[string]string{"a.np.hcl": webInstance("  trash_retention = 1d12h\n  user_data = << EOT\n#!/bin/sh\nEOT\n" +
 			"  nam = 'x'\n  state = \"of\"\n  zone = zone.a")}, Options{})
-	got := text(f, diags)
+	got := diagnosticsText(f, diags)
 	for _, want := range []string{
 		`"1d12h"`, "<<EOT", `write "x"`, "Invalid value for state", "25:   state = \"of\"\n                 ^^^^",
 		"Unknown zone",
@@ -211,7 +216,7 @@ func TestAllMistakesBesideSlips(t *testing.T) {
 	}
 }
 
-func TestFormattingTakesAwayWhatNobodySees(t *testing.T) {
+func TestFormattingRemovesInvisibleCharacters(t *testing.T) {
 	for src, want := range map[string]string{
 		"a\u00a0=\u200b 1\nb = <<EOT \n\u00a0x \nEOT": "a = 1\nb = <<EOT\n\u00a0x \nEOT\n",
 	} {
@@ -246,8 +251,8 @@ func TestDurations(t *testing.T) {
 	}
 }
 
-// However broken a source is, mending ends, and its diagnostics lie in the text that is shown.
-func TestMendingAnything(t *testing.T) {
+// However broken a source is, correction ends, and its diagnostics lie in the text that is shown.
+func TestCorrectingArbitraryInput(t *testing.T) {
 	pieces := []string{
 		"a", " = ", "1", "4GiB", "'", "\"", "“", "”", "`", "\n", "\n", "<<EOT", "<<", "<<-'E'", "EOT", "E", "${", "}",
 		"%{", "${x:-y}", "{", "}", "[", ")", ",", ";", ":", " ",
@@ -255,8 +260,8 @@ func TestMendingAnything(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		src := strings.Join(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 40).Draw(t, "source"), "")
-		m := mend("a", []byte(src), nil, hcl.Diagnostics{{Severity: hcl.DiagError}}, Limits{}.withDefaults())
-		if len(m.text) != len(m.meant) {
+		m := correctSyntax("a", []byte(src), nil, hcl.Diagnostics{{Severity: hcl.DiagError}}, Limits{}.withDefaults())
+		if len(m.text) != len(m.corrected) {
 			t.Fatal("a correction changed the number of lines")
 		}
 		for _, d := range m.diags {

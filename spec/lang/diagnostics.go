@@ -14,27 +14,27 @@ import (
 	"github.com/novaplan/novaplan/internal/escape"
 )
 
-// TextOptions say how diagnostics are written for people.
+// TextOptions control the output of WriteText.
 type TextOptions struct {
 	Color bool
-	Width int // of the terminal, for wrapping; 0: no wrapping
+	Width int // terminal width for wrapping; 0: no wrapping
 }
 
-// longestLine is how much of a source line is shown.
-const longestLine = 200
+// maxSnippetBytes is the maximum length of a source snippet.
+const maxSnippetBytes = 200
 
-// WriteText writes diagnostics for people: severity and summary, place, snippet with the culprit
-// underlined, the values of what it mentions, and what to do.
+// WriteText writes diagnostics in human-readable form: severity, summary, position, an underlined source snippet, the
+// values that the expression refers to, and the detail.
 func WriteText(w io.Writer, diags hcl.Diagnostics, files map[string]*hcl.File, opts TextOptions) error {
 	var b strings.Builder
 	for _, d := range diags {
-		writeOne(&b, d, files, opts)
+		writeDiagnostic(&b, d, files, opts)
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-func writeOne(b *strings.Builder, d *hcl.Diagnostic, files map[string]*hcl.File, opts TextOptions) {
+func writeDiagnostic(b *strings.Builder, d *hcl.Diagnostic, files map[string]*hcl.File, opts TextOptions) {
 	paint := func(code, s string) string {
 		if !opts.Color {
 			return s
@@ -45,7 +45,7 @@ func writeOne(b *strings.Builder, d *hcl.Diagnostic, files map[string]*hcl.File,
 	if d.Severity == hcl.DiagWarning {
 		word = paint("1;33", "Warning")
 	}
-	fmt.Fprintf(b, "%s: %s\n", word, paint("1", escape.Text(masked(d.Summary))))
+	fmt.Fprintf(b, "%s: %s\n", word, paint("1", escape.Text(maskText(d.Summary))))
 	if s := snippetOf(d, files); d.Subject != nil {
 		fmt.Fprintf(b, "\n  on %s line %d:\n", escape.Line(d.Subject.Filename), d.Subject.Start.Line)
 		if s != nil {
@@ -59,13 +59,13 @@ func writeOne(b *strings.Builder, d *hcl.Diagnostic, files map[string]*hcl.File,
 		}
 	}
 	if d.Detail != "" {
-		b.WriteString("\n" + wrap(escape.Text(masked(d.Detail)), opts.Width) + "\n")
+		b.WriteString("\n" + wrapText(escape.Text(maskText(d.Detail)), opts.Width) + "\n")
 	}
 	b.WriteString("\n")
 }
 
-// wrap breaks lines between words.
-func wrap(text string, width int) string {
+// wrapText breaks lines between words.
+func wrapText(text string, width int) string {
 	if width < 20 {
 		return text
 	}
@@ -104,7 +104,7 @@ type DiagnosticJSON struct {
 	Snippet  *SnippetJSON `json:"snippet,omitempty"`
 }
 
-// RangeJSON is a place in a file.
+// RangeJSON is a source range.
 type RangeJSON struct {
 	Filename string  `json:"filename"`
 	Start    PosJSON `json:"start"`
@@ -145,7 +145,7 @@ func ToJSON(diags hcl.Diagnostics, files map[string]*hcl.File) DiagnosticsJSON {
 	out := DiagnosticsJSON{FormatVersion: "1.0", Valid: !diags.HasErrors(), Diagnostics: []DiagnosticJSON{}}
 	for _, d := range diags {
 		j := DiagnosticJSON{
-			Severity: "error", Summary: masked(d.Summary), Detail: masked(d.Detail), Snippet: snippetOf(d, files),
+			Severity: "error", Summary: maskText(d.Summary), Detail: maskText(d.Detail), Snippet: snippetOf(d, files),
 		}
 		if d.Severity == hcl.DiagWarning {
 			j.Severity = "warning"
@@ -183,23 +183,23 @@ func snippetOf(d *hcl.Diagnostic, files map[string]*hcl.File) *SnippetJSON {
 	if i := bytes.IndexByte(f.Bytes[start:], '\n'); i >= 0 {
 		end = start + i
 	}
-	if d.Subject.Start.Byte-start > longestLine {
-		start = d.Subject.Start.Byte - longestLine/4
+	if d.Subject.Start.Byte-start > maxSnippetBytes {
+		start = d.Subject.Start.Byte - maxSnippetBytes/4
 	}
-	end = min(end, start+longestLine)
-	code := maskedPart(f.Bytes, start, end)
+	end = min(end, start+maxSnippetBytes)
+	code := maskLoginsInRange(f.Bytes, start, end)
 	from := min(d.Subject.Start.Byte-start, len(code))
 	to := min(max(d.Subject.End.Byte-start, from), len(code))
 	s := &SnippetJSON{StartLine: d.Subject.Start.Line, Values: valuesOf(d)}
-	s.Code = visible(bytes.TrimRight(code, "\r"))
+	s.Code = sanitizeSnippet(bytes.TrimRight(code, "\r"))
 	s.HighlightStartOffset = min(from, len(s.Code))
 	s.HighlightEndOffset = min(to, len(s.Code))
 	return s
 }
 
-// visible replaces what isn't UTF-8 and what a terminal would obey, byte by byte as far as it can: offsets stay
-// right, and a file can't write anywhere else on the screen.
-func visible(code []byte) string {
+// sanitizeSnippet replaces invalid UTF-8 and control characters by "?", so that a file can't control the terminal. It
+// preserves byte offsets as far as it can.
+func sanitizeSnippet(code []byte) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' && r != '\t' || r == 0x7f || r >= 0x80 && r < 0xa0 {
 			return '?'
@@ -208,7 +208,7 @@ func visible(code []byte) string {
 	}, strings.ToValidUTF8(string(code), "?"))
 }
 
-// valuesOf describes what the expression of a diagnostic mentions.
+// valuesOf describes the values that the expression of a diagnostic refers to.
 func valuesOf(d *hcl.Diagnostic) []ValueJSON {
 	out := []ValueJSON{}
 	if d.Expression == nil || d.EvalContext == nil {
@@ -223,16 +223,16 @@ func valuesOf(d *hcl.Diagnostic) []ValueJSON {
 		seen[name] = true
 		v, diags := t.TraverseAbs(d.EvalContext)
 		if diags.HasErrors() || !v.IsKnown() || v.ContainsMarked() {
-			continue // unknown, or nobody's business
+			continue // unknown or sensitive
 		}
 		if ty := v.Type(); len(t) == 1 && ty.IsObjectType() {
-			continue // the whole of a kind says nothing
+			continue // An object with all blocks of a kind isn't informative.
 		}
-		is := friendly(v)
+		is := describeValue(v)
 		if strings.HasSuffix(is, " "+name) {
-			continue // a reference is what it says
+			continue // The description would only repeat the reference.
 		}
-		out = append(out, ValueJSON{Traversal: name, Statement: "is " + masked(is)})
+		out = append(out, ValueJSON{Traversal: name, Statement: "is " + maskText(is)})
 	}
 	slices.SortFunc(out, func(a, b ValueJSON) int { return strings.Compare(a.Traversal, b.Traversal) })
 	return out

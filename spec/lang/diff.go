@@ -11,7 +11,7 @@ const diffContext = 3
 // unifiedDiff compares two texts line by line. Formatting keeps the number and order of lines
 // nearly always, so lines are matched greedily: the next equal line within a window ends a change.
 func unifiedDiff(name string, before, after []byte) string {
-	a, b := lines(before), lines(after)
+	a, b := splitLines(before), splitLines(after)
 	var out strings.Builder
 	fmt.Fprintf(&out, "--- old/%s\n+++ new/%s\n", name, name)
 	edits := matchLines(a, b)
@@ -26,7 +26,7 @@ func unifiedDiff(name string, before, after []byte) string {
 	return out.String()
 }
 
-func lines(src []byte) []string {
+func splitLines(src []byte) []string {
 	s := strings.Split(string(src), "\n")
 	if s[len(s)-1] == "" {
 		s = s[:len(s)-1]
@@ -34,12 +34,12 @@ func lines(src []byte) []string {
 	return s
 }
 
-// edit replaces lines [aFrom,aTo) by [bFrom,bTo).
-type edit struct{ aFrom, aTo, bFrom, bTo int }
+// lineEdit replaces lines [aFrom,aTo) by [bFrom,bTo).
+type lineEdit struct{ aFrom, aTo, bFrom, bTo int }
 
-func matchLines(a, b []string) []edit {
+func matchLines(a, b []string) []lineEdit {
 	const window = 200
-	var edits []edit
+	var edits []lineEdit
 	i, j := 0, 0
 	for i < len(a) || j < len(b) {
 		if i < len(a) && j < len(b) && a[i] == b[j] {
@@ -56,13 +56,13 @@ func matchLines(a, b []string) []edit {
 				}
 			}
 		}
-		edits = append(edits, edit{i, i + di, j, j + dj})
+		edits = append(edits, lineEdit{i, i + di, j, j + dj})
 		i, j = i+di, j+dj
 	}
 	return edits
 }
 
-func writeHunk(out *strings.Builder, a, b []string, edits []edit) {
+func writeHunk(out *strings.Builder, a, b []string, edits []lineEdit) {
 	first, last := edits[0], edits[len(edits)-1]
 	from, to := max(0, first.aFrom-diffContext), min(len(a), last.aTo+diffContext)
 	bFrom := first.bFrom - (first.aFrom - from)

@@ -1,16 +1,18 @@
-// Package lang is novaplan's language: it loads a folder of *.np.hcl (or *.np.json) files and
-// evaluates it to a spec.Spec, reporting every mistake of the folder in one run.
+// Package lang implements novaplan's language. It evaluates a folder of *.np.hcl or *.np.json files to a spec.Spec and
+// reports all mistakes in one run. Begin with [Load].
 //
-// Loading has four steps. Files are found and scanned for limits (scan.go), because the HCL parser
-// recurses and can't be stopped. They are parsed and their top-level blocks collected (collect.go).
-// Blocks are evaluated on demand, in the order in which they refer to each other (eval.go), each
-// attribute once per block and only those that mention count or each once per element (table.go).
-// Last, what spans blocks is checked (check.go).
+// Loading has four stages. First the files are scanned against the limits (scan.go), because the HCL parser recurses
+// and can't be interrupted. Then they are parsed, and their top-level blocks are collected (collect.go); after a syntax
+// error, corrector.go recovers the intended text. Next the blocks are evaluated on demand, in dependency order
+// (eval_folder.go, eval.go). An attribute is evaluated once per block, or once per element if it refers to count or
+// each (table.go). Finally the rules that span blocks are checked (check_folder.go).
 //
-// Each kind of block is a table of attributes (kind_*.go); the tables also drive suggestions,
-// the JSON syntax, and the check that docs/language.md is complete.
+// Each kind of block is described by a table of attributes (kind_*.go). The tables also drive suggestions, the JSON
+// syntax and the reference in docs/language.md. To add an attribute, add a field to the type in package spec and a row
+// to its table, using a constructor from fields.go. Then run this package's tests with -update to regenerate the
+// reference.
 //
-// A reference to a block evaluates to an object of one type per kind, which carries the block's
-// address; so references can be indexed dynamically and travel through locals. What only names a
-// block (depends_on, moved, ...) is read as an address and never evaluated.
+// A reference to a block evaluates to an object that carries the block's address (objects.go), so references can be
+// indexed dynamically and passed through locals. Attributes that only name a block, such as depends_on and those of
+// moved, are read as addresses and never evaluated.
 package lang

@@ -57,7 +57,7 @@ func attributeTable(s *schema) string {
 	for _, n := range s.blocks {
 		label := ""
 		switch {
-		case n.strict:
+		case n.labelRequired:
 			label = ` "name"`
 		case n.labelled:
 			label = ` ["name"]`
@@ -87,7 +87,7 @@ func generated(t *testing.T, marker string) string {
 	case "functions":
 		var names []string
 		for _, name := range sortedKeys(newEvaluator(context.Background(), "", Options{}).base.Functions) {
-			if _, no := refused[name]; !no {
+			if _, no := refusedFunctions[name]; !no {
 				names = append(names, "`"+name+"`")
 			}
 		}
@@ -96,7 +96,8 @@ func generated(t *testing.T, marker string) string {
 		b := strings.Builder{}
 		b.WriteString("| property | values | meaning |\n|---|---|---|\n")
 		for _, name := range sortedKeys(imageProperties) {
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", name, imageProperties[name].values(), imageProperties[name].is)
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n",
+				name, imageProperties[name].describeValues(), imageProperties[name].doc)
 		}
 		return b.String()
 	case "limits":
@@ -164,7 +165,7 @@ func TestEveryArgumentIsDescribed(t *testing.T) {
 	for name, d := range documented() {
 		walk(name, d.schema)
 	}
-	for _, w := range ignorable {
+	for _, w := range ignorableAttributes {
 		_, isField := instanceTable.sch.index[w]
 		_, isBlock := instanceTable.sch.nested[w]
 		if w != "all" && !isField && !isBlock {

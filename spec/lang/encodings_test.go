@@ -117,7 +117,7 @@ func TestFilesInOtherEncodings(t *testing.T) {
 		{"a.np.hcl": "zone \"a\" {}\n", "b.auto.npvars": "#\nx = \"M\xfcller\"\n"},
 	} {
 		f, diags := load(t, files, Options{})
-		got := text(f, diags)
+		got := diagnosticsText(f, diags)
 		if !strings.Contains(got, `there is "ü"`) || !strings.Contains(got, "line 2") ||
 			!strings.Contains(got, "Save the file as UTF-8") {
 			t.Errorf("got:\n%s", got)

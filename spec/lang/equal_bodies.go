@@ -16,7 +16,8 @@ type equalBodies map[string]string
 
 const instanceHead = `instance "`
 
-// splitInstance takes apart a top-level item that begins as fmt writes an instance block with a plain label.
+// splitInstance splits a top-level item into label and body, if it begins like a formatted instance block with a simple
+// label.
 func splitInstance(item []byte) (label, body []byte, ok bool) {
 	rest, ok := bytes.CutPrefix(item, []byte(instanceHead))
 	if !ok {
@@ -26,8 +27,9 @@ func splitInstance(item []byte) (label, body []byte, ok bool) {
 	return label, body, ok && isWord(string(label))
 }
 
-// first returns the label of an earlier block with the body of item, "" when there is none.
-func (e equalBodies) first(item []byte) string {
+// findOrAdd returns the label of an earlier block with the same body as item. If there is none, it remembers item and
+// returns "".
+func (e equalBodies) findOrAdd(item []byte) string {
 	label, body, ok := splitInstance(item)
 	if !ok || e == nil {
 		return ""
@@ -39,28 +41,28 @@ func (e equalBodies) first(item []byte) string {
 	return earlier
 }
 
-// collectRepeated adds the block of a piece that repeats an earlier body.
-func (ld *loader) collectRepeated(file string, p piece) {
+// collectRepeated adds the block of a chunk that repeats an earlier body.
+func (ld *loader) collectRepeated(file string, p chunk) {
 	ld.shared = true
 	instances := ld.ev.kinds["instance"]
 	label, _, _ := splitInstance(p.src)
 	at := func(n int) hcl.Pos { return hcl.Pos{Line: p.start.Line, Column: 1 + n, Byte: p.start.Byte + n} }
 	end := at(len(instanceHead) + len(label) + 1)
-	original := instances.byLabel[p.repeats]
-	if original == nil { // the parser saw no block where the scanner did; an error has the folder loaded again
-		ld.problem("Unknown instance", "There is no block instance %q.", p.repeats)
+	original := instances.byLabel[p.sameBodyAs]
+	if original == nil { // The parser and the scanner disagree. The error makes Load retry without sharing.
+		ld.errorf("Unknown instance", "There is no block instance %q.", p.sameBodyAs)
 		return
 	}
 	original.content.shared = true
-	ld.blocks.addressed(ld.ev, &block{
+	ld.blocks.registerBlock(ld.ev, &block{
 		label: string(label), content: original.content, original: original,
 		def:      hcl.Range{Filename: file, Start: p.start, End: end},
 		labelRng: hcl.Range{Filename: file, Start: at(len(instanceHead) - 1), End: end},
 	}, instances)
 }
 
-// own returns where b has what its content says is at rng.
-func (b *block) own(rng hcl.Range) hcl.Range {
+// translateRange translates a range in shared content to the corresponding range in b.
+func (b *block) translateRange(rng hcl.Range) hcl.Range {
 	if b.original == nil {
 		return rng
 	}
@@ -75,46 +77,47 @@ func (b *block) own(rng hcl.Range) hcl.Range {
 	return hcl.Range{Filename: b.def.Filename, Start: shift(rng.Start), End: shift(rng.End)}
 }
 
-// evaluated is what a shared content came to, before any element got its address.
-type evaluated[T any] struct {
+// sharedResult is the value of a shared content, before any element is given its address.
+type sharedResult[T any] struct {
 	value T
-	steps int // of the folder's budget, which each block pays: limits don't depend on what is shared
+	steps int // the budget spent; each block is charged, so that sharing doesn't affect the limits
 }
 
-// common evaluates what all elements of a block have in common, once for all blocks that share its content.
-func (t *table[T]) common(ev *evaluator, b *block) T {
+// decodeCommon evaluates the attributes that are equal for all elements of a block. Blocks with shared content share
+// the result.
+func (t *table[T]) decodeCommon(ev *evaluator, b *block) T {
 	c := b.content
-	if known, ok := c.evaluated.(*evaluated[T]); ok && known.steps <= ev.budget {
+	if known, ok := c.cached.(*sharedResult[T]); ok && known.steps <= ev.budget {
 		ev.budget -= known.steps
 		return t.copyFor(known.value, b)
 	}
 	budget := ev.budget
-	value := t.start(b)
+	value := t.newValue(b)
 	t.fill(ev, c, scope{block: b}, &value, func(perKey bool) bool { return !perKey })
-	t.required(ev, c, b.title())
-	// A list of addresses is checked for each block, which must not name itself.
+	t.checkRequired(ev, c, b.title())
+	// Content with a list of addresses isn't cached, because each block must be checked for references to itself.
 	if c.shared && !slices.ContainsFunc(c.attrs, func(a attrItem) bool { return t.sch.fields[a.field].address }) {
-		c.evaluated = &evaluated[T]{value, budget - ev.budget}
+		c.cached = &sharedResult[T]{value, budget - ev.budget}
 	}
 	return value
 }
 
-// mostWarningsChecked bounds the work of needsOwnPositions, which goes through all blocks for each warning.
-const mostWarningsChecked = 50
+// maxWarningsChecked bounds the work of needsOwnPositions, which goes through all blocks for each warning.
+const maxWarningsChecked = 50
 
 // needsOwnPositions reports whether sharing may have misplaced or swallowed a message.
 func (ld *loader) needsOwnPositions(diags hcl.Diagnostics) bool {
 	if !ld.shared || ld.ev.cancelled() {
 		return false
 	}
-	return diags.HasErrors() || len(diags) > mostWarningsChecked ||
+	return diags.HasErrors() || len(diags) > maxWarningsChecked ||
 		slices.ContainsFunc(diags, func(d *hcl.Diagnostic) bool {
-			return d.Subject != nil && ld.inInstance(*d.Subject)
+			return d.Subject != nil && ld.isInInstance(*d.Subject)
 		})
 }
 
-// inInstance reports whether the last addressed block that begins before a place is an instance.
-func (ld *loader) inInstance(at hcl.Range) bool {
+// isInInstance reports whether the last addressed block that begins before the given range is an instance.
+func (ld *loader) isInInstance(at hcl.Range) bool {
 	nearest, kind := -1, ""
 	for name, blocks := range ld.ev.kinds {
 		for _, b := range blocks.list {

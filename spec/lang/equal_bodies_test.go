@@ -42,7 +42,7 @@ func equalBodiesFolder(t *testing.T, lines, other string) string {
 func sameAsUnshared(t *testing.T, dir string) bool {
 	opts := Options{Limits: Limits{Iterations: 2000, Elements: 100}}
 	got, gotDiags := Load(t.Context(), dir, opts)
-	want, wantDiags := newLoader(t.Context(), dir, opts).folder(dir)
+	want, wantDiags := newLoader(t.Context(), dir, opts).loadFolder(dir)
 	if a, b := fmt.Sprint(gotDiags.Errs(), len(gotDiags)), fmt.Sprint(wantDiags.Errs(), len(wantDiags)); a != b {
 		t.Fatalf("messages: got %s, want %s", a, b)
 	}

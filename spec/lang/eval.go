@@ -9,38 +9,40 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// evaluator holds everything of one Load.
+// evaluator holds the evaluation state of one call to Load.
 type evaluator struct {
 	ctx   context.Context
 	dir   string
 	lim   Limits
 	diags hcl.Diagnostics
-	// errors counts what was reported, so that a caller can tell whether something failed in between.
+	// errors counts failures. A caller compares it before and after a call to learn whether that call failed.
 	errors int
-	seen   map[string]bool   // for errorOnce
+	seen   map[string]bool   // diagnostics already emitted by errorOnce and warnOnce
 	budget int               // iterations left
 	reads  map[string][]byte // see Folder.Reads
-	marked map[string]bool   // files that functions read and that begin with a byte-order mark, as they were named
-	// partial says that a file didn't parse: what seems to be missing may be there.
+	// filesWithBOM holds the names of the files with a byte-order mark that functions have read.
+	filesWithBOM map[string]bool
+	// partial is set if a file didn't parse. Names that seem to be missing may be declared in that file.
 	partial bool
-	// large says that there is a value with which templates can fill the memory; made is what those of one evaluation
-	// came to; measured are the expressions in which they count.
-	large    bool
-	made     int
-	measured map[hcl.Expression]bool
-	// stopReported says that the budget ran out and that this was reported.
+	// hasLargeValue is set once a value exists with which templates could exhaust memory. From then on, templateBytes
+	// counts the template output of the current evaluation, and measured holds the expressions that are instrumented to
+	// count it.
+	hasLargeValue bool
+	templateBytes int
+	measured      map[hcl.Expression]bool
+	// stopReported is set once the diagnostic about stopped evaluation has been emitted.
 	stopReported bool
 
-	base      *hcl.EvalContext // functions and every complete root
+	base      *hcl.EvalContext // the functions, and every fully evaluated root name
 	variables map[string]*variable
 	locals    map[string]*local
 	localList []*local
 	outputs   []*output
 	kinds     map[string]*kindBlocks
-	path      []node // what is being evaluated, outermost first
-	// wanted is the attribute whose references are being looked up; nil: none of a block's.
-	wanted *fieldInfo
-	files  map[string]*hcl.File // sources, for looking at how something is written; see Folder.Files
+	path      []pathNode // the nodes being evaluated, outermost first
+	// currentField is the block attribute whose references are being resolved, or nil. Hints use its type.
+	currentField *fieldInfo
+	files        map[string]*hcl.File // the sources, for inspecting how a value is spelled; see Folder.Files
 }
 
 // kindBlocks holds the blocks of one kind.
@@ -48,7 +50,7 @@ type kindBlocks struct {
 	kind    kind
 	list    []*block // spec order
 	byLabel map[string]*block
-	left    int // not yet evaluated
+	pending int // number of blocks not yet evaluated
 }
 
 // local is one local value.
@@ -56,12 +58,12 @@ type local struct {
 	name  string
 	item  attrItem
 	rng   hcl.Range
-	state progress
+	state evalState
 	value cty.Value
 }
 
-// node is a step of the path being evaluated, for naming cycles.
-type node struct {
+// pathNode is an entry of evaluator.path. It is used to report cycles.
+type pathNode struct {
 	name string
 	rng  hcl.Range
 }
@@ -87,7 +89,7 @@ func (ev *evaluator) warnf(rng hcl.Range, summary, format string, args ...any) {
 	})
 }
 
-// errorOnce reports the same mistake at the same place only once, however many elements make it.
+// errorOnce reports an error once per source position and text, however many elements cause it.
 func (ev *evaluator) errorOnce(rng hcl.Range, summary, detail string) {
 	key := fmt.Sprintf("%s:%d %s %s", rng.Filename, rng.Start.Byte, summary, detail)
 	if ev.seen[key] {
@@ -98,8 +100,9 @@ func (ev *evaluator) errorOnce(rng hcl.Range, summary, detail string) {
 	ev.errorf(rng, summary, "%s", detail)
 }
 
-// missing reports something that isn't there, unless it may be in a part that didn't parse.
-func (ev *evaluator) missing(rng hcl.Range, summary, detail string) {
+// reportMissing reports an undeclared name or omitted argument. It emits no diagnostic if a file didn't parse, since
+// the name may be in that file.
+func (ev *evaluator) reportMissing(rng hcl.Range, summary, detail string) {
 	if ev.partial {
 		ev.errors++
 		return
@@ -109,7 +112,7 @@ func (ev *evaluator) missing(rng hcl.Range, summary, detail string) {
 
 // enter puts a node on the path. It reports false when the chain of references is too long.
 func (ev *evaluator) enter(name string, rng hcl.Range) bool {
-	ev.path = append(ev.path, node{name, rng})
+	ev.path = append(ev.path, pathNode{name, rng})
 	if len(ev.path) > ev.lim.References {
 		ev.errorOnce(rng, "Chain of references too long",
 			fmt.Sprintf("A chain of references is limited to %d.", ev.lim.References))
@@ -120,8 +123,8 @@ func (ev *evaluator) enter(name string, rng hcl.Range) bool {
 
 func (ev *evaluator) leave() { ev.path = ev.path[:len(ev.path)-1] }
 
-// cycle reports that name, which is being evaluated, is needed to evaluate itself.
-func (ev *evaluator) cycle(name string) {
+// reportCycle reports that name, which is being evaluated, is needed to evaluate itself.
+func (ev *evaluator) reportCycle(name string) {
 	start := 0
 	for i, n := range ev.path {
 		if n.name == name {
@@ -129,13 +132,13 @@ func (ev *evaluator) cycle(name string) {
 			break
 		}
 	}
-	var names, places []string
+	var names, positions []string
 	for _, n := range ev.path[start:] {
 		names = append(names, n.name)
-		places = append(places, fmt.Sprintf("%s is at %s", n.name, place(n.rng)))
+		positions = append(positions, fmt.Sprintf("%s is at %s", n.name, fileLine(n.rng)))
 	}
 	names = append(names, name)
-	detail := fmt.Sprintf("%s. %s.", strings.Join(names, " -> "), strings.Join(places, ", "))
+	detail := fmt.Sprintf("%s. %s.", strings.Join(names, " -> "), strings.Join(positions, ", "))
 	ev.errorOnce(ev.path[start].rng, "Reference cycle", detail)
 }
 
@@ -146,16 +149,16 @@ func (ev *evaluator) evalLocal(l *local) {
 	case finished:
 		return
 	case running:
-		ev.cycle(name)
+		ev.reportCycle(name)
 		return
 	}
 	l.state = running
 	l.value = cty.DynamicVal
-	defer func(was *fieldInfo) { ev.wanted = was }(ev.wanted)
-	ev.wanted = nil
+	defer func(was *fieldInfo) { ev.currentField = was }(ev.currentField)
+	ev.currentField = nil
 	if ev.enter(name, l.rng) && ev.require(l.item.refs, nil, nil) {
 		a := arg{ev: ev, expr: l.item.expr, rng: l.rng, name: name, refs: l.item.refs}
-		if v, ok := a.evaluate(); ok && ev.fits(v, &a) {
+		if v, ok := a.evaluate(); ok && ev.checkValueSize(v, &a) {
 			l.value = v
 		}
 	}
@@ -163,16 +166,16 @@ func (ev *evaluator) evalLocal(l *local) {
 	l.state = finished
 }
 
-// fits refuses values that grew out of all proportion, as by doubling a string again and again.
-func (ev *evaluator) fits(v cty.Value, a *arg) bool {
-	left := weigh(v, ev.lim.Value)
+// checkValueSize refuses a value over the size limit, such as a string that was doubled repeatedly.
+func (ev *evaluator) checkValueSize(v cty.Value, a *arg) bool {
+	left := subtractWeight(v, ev.lim.Value)
 	if left < 0 {
 		a.fail("Value too large",
 			"A local value is limited to %d characters, where an element of a list or map counts as %d.",
 			ev.lim.Value, elementWeight)
 		return false
 	}
-	ev.large = ev.large || ev.lim.Value-left > largeText
+	ev.hasLargeValue = ev.hasLargeValue || ev.lim.Value-left > largeValueWeight
 	return true
 }
 
@@ -182,7 +185,7 @@ func (ev *evaluator) evalBlock(b *block) {
 	case finished:
 		return
 	case running:
-		ev.cycle(b.title())
+		ev.reportCycle(b.title())
 		return
 	}
 	b.state = running
@@ -193,10 +196,10 @@ func (ev *evaluator) evalBlock(b *block) {
 	}
 	ev.leave()
 	b.state = finished
-	ev.kinds[b.kind.name()].left--
+	ev.kinds[b.kind.name()].pending--
 }
 
-// context returns a context in which refs can be evaluated. All must have been required.
+// context returns a context in which refs can be evaluated. The caller must have passed refs to require.
 func (ev *evaluator) context(refs []hcl.Traversal) *hcl.EvalContext {
 	var partial *hcl.EvalContext
 	for _, t := range refs {
@@ -204,9 +207,9 @@ func (ev *evaluator) context(refs []hcl.Traversal) *hcl.EvalContext {
 		if _, ok := ev.base.Variables[root]; ok {
 			continue
 		}
-		v, complete, known := ev.root(root, refs)
+		v, complete, known := ev.rootValue(root, refs)
 		switch {
-		case !known: // count, each, an iterator: the caller's
+		case !known: // The caller binds count, each and iterators.
 		case complete:
 			ev.base.Variables[root] = v
 		default:
@@ -223,9 +226,9 @@ func (ev *evaluator) context(refs []hcl.Traversal) *hcl.EvalContext {
 	return ev.base
 }
 
-// root returns the value of a root name: complete when everything below it is evaluated, else only
-// with what refs mention.
-func (ev *evaluator) root(root string, refs []hcl.Traversal) (v cty.Value, complete, known bool) {
+// rootValue returns the value of a root name such as "flavor". If some of its blocks aren't evaluated yet, complete is
+// false and the value holds only the blocks that refs name.
+func (ev *evaluator) rootValue(root string, refs []hcl.Traversal) (v cty.Value, complete, known bool) {
 	if root == "local" {
 		return ev.localRoot(refs)
 	}
@@ -234,7 +237,7 @@ func (ev *evaluator) root(root string, refs []hcl.Traversal) (v cty.Value, compl
 		return cty.NilVal, false, false
 	}
 	attrs := map[string]cty.Value{}
-	if k.left == 0 {
+	if k.pending == 0 {
 		for _, b := range k.list {
 			attrs[b.label] = b.value(ev)
 		}

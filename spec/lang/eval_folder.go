@@ -10,10 +10,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// run evaluates what was collected into s.
-func (ev *evaluator) run(c *collected, in *inputs, version string, s *spec.Spec) {
-	ev.declare(c.variables)
-	ev.settle(in)
+// evalFolder evaluates the collected blocks into s and checks the result.
+func (ev *evaluator) evalFolder(c *topLevelBlocks, in *inputs, version string, s *spec.Spec) {
+	ev.declareVariables(c.variables)
+	ev.resolveVariables(in)
 	slices.SortFunc(ev.localList, func(a, b *local) int {
 		if c := strings.Compare(a.rng.Filename, b.rng.Filename); c != 0 {
 			return c
@@ -34,41 +34,41 @@ func (ev *evaluator) run(c *collected, in *inputs, version string, s *spec.Spec)
 			ev.evalBlock(b)
 		}
 	}
-	ev.assemble(s)
-	ev.settings(c, version, s)
+	ev.assembleSpec(s)
+	ev.decodeSettings(c, version, s)
 	ev.declareOutputs(c.outputs)
 	s.Moved = ev.evalMoved(c.moved)
-	s.Removed = ev.evalRemoved(c.gone, s.Moved)
+	s.Removed = ev.evalRemoved(c.removed, s.Moved)
 	ev.checkOutputs(s)
 	ev.checkFolder(s)
 }
 
-// assemble puts the evaluated blocks into spec order.
-func (ev *evaluator) assemble(s *spec.Spec) {
-	s.Zones = gather[spec.Zone](ev, "zone")
-	s.Hosts = gather[spec.Host](ev, "host")
-	s.Aggregates = gather[spec.Aggregate](ev, "aggregate")
-	s.Pools = gather[spec.Pool](ev, "pool")
-	s.Flavors = gather[spec.Flavor](ev, "flavor")
-	s.Images = gather[spec.Image](ev, "image")
-	s.Networks = gather[spec.Network](ev, "network")
-	s.Groups = gather[spec.ServerGroup](ev, "server_group")
-	s.Keypairs = gather[spec.Keypair](ev, "keypair")
-	s.SecurityGroups = gather[spec.SecurityGroup](ev, "security_group")
-	s.Snapshots = gather[spec.Snapshot](ev, "snapshot")
-	s.Volumes = gather[spec.Volume](ev, "volume")
-	s.Instances = gather[spec.Instance](ev, "instance")
+// assembleSpec puts the evaluated blocks into spec order.
+func (ev *evaluator) assembleSpec(s *spec.Spec) {
+	s.Zones = gatherElements[spec.Zone](ev, "zone")
+	s.Hosts = gatherElements[spec.Host](ev, "host")
+	s.Aggregates = gatherElements[spec.Aggregate](ev, "aggregate")
+	s.Pools = gatherElements[spec.Pool](ev, "pool")
+	s.Flavors = gatherElements[spec.Flavor](ev, "flavor")
+	s.Images = gatherElements[spec.Image](ev, "image")
+	s.Networks = gatherElements[spec.Network](ev, "network")
+	s.Groups = gatherElements[spec.ServerGroup](ev, "server_group")
+	s.Keypairs = gatherElements[spec.Keypair](ev, "keypair")
+	s.SecurityGroups = gatherElements[spec.SecurityGroup](ev, "security_group")
+	s.Snapshots = gatherElements[spec.Snapshot](ev, "snapshot")
+	s.Volumes = gatherElements[spec.Volume](ev, "volume")
+	s.Instances = gatherElements[spec.Instance](ev, "instance")
 }
 
-func gather[T any](ev *evaluator, kind string) []T {
+func gatherElements[T any](ev *evaluator, kind string) []T {
 	list := ev.kinds[kind].list
 	total := 0
 	for _, b := range list {
-		part, _ := b.out.([]T)
+		part, _ := b.elements.([]T)
 		total += len(part)
 	}
 	if len(list) == 1 {
-		part, _ := list[0].out.([]T)
+		part, _ := list[0].elements.([]T)
 		return part
 	}
 	if total == 0 {
@@ -76,27 +76,27 @@ func gather[T any](ev *evaluator, kind string) []T {
 	}
 	all := make([]T, 0, total)
 	for _, b := range list {
-		part, _ := b.out.([]T)
+		part, _ := b.elements.([]T)
 		all = append(all, part...)
 	}
 	return all
 }
 
-// settings decodes the blocks that a folder has once.
-func (ev *evaluator) settings(c *collected, version string, s *spec.Spec) {
+// decodeSettings decodes the blocks that a folder has once.
+func (ev *evaluator) decodeSettings(c *topLevelBlocks, version string, s *spec.Spec) {
 	s.Fleet, s.Stack = "default", "default"
-	if b := ev.one(c.novaplan, "novaplan"); b != nil {
+	if b := ev.singleBlock(c.novaplan, "novaplan"); b != nil {
 		decodeOne(ev, b, settingsTable, s)
 		if item := b.content.attr(settingsTable.sch, "required_version"); item != nil && s.RequiredVersion != "" {
 			a := arg{ev: ev, item: item, expr: item.expr, rng: item.rng, name: "required_version", refs: item.refs}
 			a.checkVersion(s.RequiredVersion, version)
 		}
 	}
-	if b := ev.one(c.scheduler, "scheduler"); b != nil {
+	if b := ev.singleBlock(c.scheduler, "scheduler"); b != nil {
 		s.Scheduler.Source = b.source()
 		decodeOne(ev, b, schedulerTable, &s.Scheduler)
 	}
-	if b := ev.one(c.migration, "migration"); b != nil {
+	if b := ev.singleBlock(c.migration, "migration"); b != nil {
 		s.Migration.Source = b.source()
 		decodeOne(ev, b, migrationTable, &s.Migration)
 	}
@@ -104,12 +104,12 @@ func (ev *evaluator) settings(c *collected, version string, s *spec.Spec) {
 
 // decodeOne decodes a block that can't be repeated.
 func decodeOne[T any](ev *evaluator, b *block, t *table[T], dst *T) {
-	ev.prepare(b.content, t.sch, nil)
+	ev.requireContent(b.content, t.sch, nil)
 	t.fill(ev, b.content, scope{}, dst, func(bool) bool { return true })
-	t.required(ev, b.content, article(t.sch.where))
+	t.checkRequired(ev, b.content, withArticle(t.sch.title))
 }
 
-// checkFolder checks what spans blocks.
+// checkFolder checks the rules that span several blocks.
 func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.checkNames(s)
 	ev.checkHosts(s)
@@ -137,15 +137,16 @@ func (ev *evaluator) checkNames(s *spec.Spec) {
 			seen[key] = b.Address
 			continue
 		}
-		rng, other := ev.attrOf(b.Address, "name"), ev.attrOf(first, "name")
+		rng, other := ev.attrRange(b.Address, "name"), ev.attrRange(first, "name")
 		ev.errorOnce(rng, "Duplicate name",
 			fmt.Sprintf("%s and %s (%s) are both named %q. Names are unique among %s blocks.",
-				b.Address, first, place(other), b.Name, key.kind))
+				b.Address, first, fileLine(other), b.Name, key.kind))
 	}
 }
 
-// attrOf returns where an attribute of the block with an address is written, or the block's head.
-func (ev *evaluator) attrOf(addr spec.Address, field string) hcl.Range {
+// attrRange returns the range of an attribute of the block at addr, or of the block's header if the attribute is
+// omitted.
+func (ev *evaluator) attrRange(addr spec.Address, field string) hcl.Range {
 	b := ev.kinds[addr.Kind()].byLabel[addr.Label()]
 	if item := b.content.attr(b.kind.schema(), field); item != nil {
 		return item.expr.Range()

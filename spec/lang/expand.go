@@ -10,14 +10,13 @@ import (
 	"github.com/zclconf/go-cty/cty/convert"
 )
 
-// scope is where an attribute is evaluated: in which element of which block, and inside which
-// dynamic blocks.
+// scope identifies the block element and the enclosing dynamic blocks for which an attribute is evaluated.
 type scope struct {
-	block   *block
-	perKey  bool
-	key     int
-	dynamic map[string]cty.Value // iterators
-	label   *string              // of the nested block that a dynamic block makes
+	block     *block
+	perKey    bool
+	key       int
+	iterators map[string]cty.Value // iterator values by name
+	label     *string              // the label of the block that a dynamic block generates
 }
 
 func (s scope) forKey(i int) scope {
@@ -27,11 +26,11 @@ func (s scope) forKey(i int) scope {
 
 // bind adds count, each and iterators to ctx.
 func (s scope) bind(ctx *hcl.EvalContext) *hcl.EvalContext {
-	if (!s.perKey || s.block == nil || s.block.repeat == once) && s.dynamic == nil {
+	if (!s.perKey || s.block == nil || s.block.repeat == once) && s.iterators == nil {
 		return ctx
 	}
 	child := ctx.NewChild()
-	child.Variables = make(map[string]cty.Value, 1+len(s.dynamic))
+	child.Variables = make(map[string]cty.Value, 1+len(s.iterators))
 	if s.perKey && s.block != nil {
 		switch s.block.repeat {
 		case byCount:
@@ -41,18 +40,17 @@ func (s scope) bind(ctx *hcl.EvalContext) *hcl.EvalContext {
 				"key": cty.StringVal(s.block.keys[s.key]), "value": s.block.values[s.key]})
 		}
 	}
-	for name, v := range s.dynamic {
+	for name, v := range s.iterators {
 		child.Variables[name] = v
 	}
 	return child
 }
 
-// expand resolves what the block refers to and evaluates count or for_each, once. It reports false
-// when that failed.
+// expand resolves the block's references and evaluates its count or for_each, once. It reports whether that succeeded.
 func (ev *evaluator) expand(b *block) bool {
 	if !b.expanded && !b.failed {
 		if b.original == nil || !b.original.expanded {
-			ev.prepare(b.content, b.kind.schema(), b)
+			ev.requireContent(b.content, b.kind.schema(), b)
 		}
 		b.expanded = ev.repeatBlock(b)
 		b.failed = !b.expanded
@@ -67,7 +65,7 @@ func (ev *evaluator) repeatBlock(b *block) bool {
 	switch {
 	case count != nil && each != nil:
 		ev.errorf(each.rng, "Both count and for_each",
-			"A block is repeated by count or by for_each, not by both. count is at %s.", place(count.rng))
+			"A block is repeated by count or by for_each, not by both. count is at %s.", fileLine(count.rng))
 		return false
 	case count != nil:
 		return ev.expandCount(b, count)
@@ -96,7 +94,7 @@ func (ev *evaluator) expandEach(b *block, item *attrItem) bool {
 		return false
 	}
 	a := arg{ev: ev, item: item, expr: item.expr, rng: item.rng, name: "for_each", refs: item.refs}
-	v, ok := a.plain()
+	v, ok := a.plainValue()
 	if !ok {
 		return false
 	}
@@ -105,7 +103,7 @@ func (ev *evaluator) expandEach(b *block, item *attrItem) bool {
 		return false
 	}
 	t := v.Type()
-	// toset([]) doesn't know what it is a set of
+	// The element type of toset([]) is unknown.
 	set := t.IsSetType() && (t.ElementType() == cty.String || v.LengthInt() == 0)
 	if !set && !t.IsMapType() && !t.IsObjectType() {
 		hint := ""
@@ -116,7 +114,7 @@ func (ev *evaluator) expandEach(b *block, item *attrItem) bool {
 			hint = " Write toset(...) around a list of strings, or { for x in ... : x.name => x }."
 		}
 		a.fail("Invalid for_each", "for_each wants a map, an object or a set of strings, this is %s.%s",
-			friendly(v), hint)
+			describeValue(v), hint)
 		return false
 	}
 	if n := v.LengthInt(); n > ev.lim.Elements {
@@ -142,8 +140,8 @@ func (ev *evaluator) expandEach(b *block, item *attrItem) bool {
 	return true
 }
 
-// repetition tells from what is written how a block is repeated.
-func (b *block) repetition() repeat {
+// repetition returns how the block is repeated, judging by its attributes alone.
+func (b *block) repetition() repeatMode {
 	s := b.kind.schema()
 	switch {
 	case b.content.attr(s, "count") != nil:
@@ -154,8 +152,8 @@ func (b *block) repetition() repeat {
 	return once
 }
 
-// eachDynamic calls add once for a written block, and once per element for a dynamic one.
-func (ev *evaluator) eachDynamic(it *blockItem, sc scope, add func(scope)) {
+// expandNested calls add once for a static block, and once per element for a dynamic block.
+func (ev *evaluator) expandNested(it *blockItem, sc scope, add func(scope)) {
 	if it.dynamic == nil {
 		add(sc)
 		return
@@ -165,12 +163,13 @@ func (ev *evaluator) eachDynamic(it *blockItem, sc scope, add func(scope)) {
 		return
 	}
 	a := arg{ev: ev, scope: sc, item: item, expr: item.expr, rng: item.rng, name: "for_each", refs: item.refs}
-	v, ok := a.plain()
+	v, ok := a.plainValue()
 	if !ok {
 		return
 	}
 	if a.null || !v.CanIterateElements() {
-		a.fail("Invalid for_each", "for_each of a dynamic block wants a list, set or map, this is %s.", friendly(v))
+		a.fail("Invalid for_each", "for_each of a dynamic block wants a list, set or map, this is %s.",
+			describeValue(v))
 		return
 	}
 	for e := v.ElementIterator(); e.Next(); {
@@ -179,16 +178,16 @@ func (ev *evaluator) eachDynamic(it *blockItem, sc scope, add func(scope)) {
 			key = val
 		}
 		inner := sc
-		inner.dynamic = map[string]cty.Value{}
-		for k, d := range sc.dynamic {
-			inner.dynamic[k] = d
+		inner.iterators = map[string]cty.Value{}
+		for k, d := range sc.iterators {
+			inner.iterators[k] = d
 		}
-		inner.dynamic[it.dynamic.iterator] = cty.ObjectVal(map[string]cty.Value{"key": key, "value": val})
+		inner.iterators[it.dynamic.iterator] = cty.ObjectVal(map[string]cty.Value{"key": key, "value": val})
 		if it.labelExpr != nil && !ev.dynamicLabel(it, &inner) {
 			return
 		}
 		add(inner)
-		if ev.iterate() != nil {
+		if ev.spendStep() != nil {
 			return
 		}
 	}
@@ -200,7 +199,7 @@ func (ev *evaluator) dynamicLabel(it *blockItem, sc *scope) bool {
 		return false
 	}
 	a := arg{ev: ev, scope: *sc, item: item, expr: item.expr, rng: item.rng, name: "labels", refs: item.refs}
-	v, ok := a.plain()
+	v, ok := a.plainValue()
 	if !ok {
 		return false
 	}
@@ -214,8 +213,8 @@ func (ev *evaluator) dynamicLabel(it *blockItem, sc *scope) bool {
 	return true
 }
 
-// iterate spends one step of the folder's budget.
-func (ev *evaluator) iterate() error {
+// spendStep spends one step of the folder's budget.
+func (ev *evaluator) spendStep() error {
 	ev.budget--
 	if ev.budget < 0 {
 		return fmt.Errorf("the for expressions and ranges of a folder are limited to %d steps in all",
@@ -227,8 +226,8 @@ func (ev *evaluator) iterate() error {
 	return nil
 }
 
-// friendly describes a value in a message: its type, and itself when it is short and plain.
-func friendly(v cty.Value) string {
+// describeValue describes a value for a message: its type, and its content if that is short and not sensitive.
+func describeValue(v cty.Value) string {
 	v, marks := v.Unmark()
 	t := v.Type()
 	switch {
@@ -248,7 +247,7 @@ func friendly(v cty.Value) string {
 	case t == cty.Bool:
 		return fmt.Sprintf("%t", v.True())
 	}
-	if name, ok := referenceType(v); ok {
+	if name, ok := describeReference(v); ok {
 		return "the " + name
 	}
 	switch {
@@ -257,7 +256,7 @@ func friendly(v cty.Value) string {
 	case t.IsObjectType():
 		return "an object"
 	}
-	return article(t.FriendlyName())
+	return withArticle(t.FriendlyName())
 }
 
 func numberText(f *big.Float) string { return f.Text('g', 12) }

@@ -27,7 +27,7 @@ variable "on" { default = false }
 		"[]": "Write toset(...)", "toset([1])": "Make strings of them", "null": "can't be null",
 	} {
 		f, diags := load(t, map[string]string{"a.np.hcl": "zone \"z\" { for_each = " + each + " }\n"}, Options{})
-		if got := text(f, diags); !strings.Contains(got, want) {
+		if got := diagnosticsText(f, diags); !strings.Contains(got, want) {
 			t.Errorf("for_each = %s: got %q, want %q", each, got, want)
 		}
 	}

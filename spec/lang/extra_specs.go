@@ -7,12 +7,13 @@ import (
 	"strings"
 )
 
-// The scopes of extra specs that are requirements on a host. Those without a scope are too.
+// placementScopes lists the scopes of extra specs that are requirements on a host. Extra specs without a scope are
+// requirements too.
 var placementScopes = []string{"capabilities", "aggregate_instance_extra_specs"}
 
-// guestScopes begin the names of what Nova does for a flavor and novaplan doesn't: a guest that wants it would run
-// anywhere, without it.
-var guestScopes = []struct{ prefix, is string }{
+// unsupportedScopes lists the prefixes of extra specs that Nova implements and novaplan doesn't. They are refused,
+// because the guest would otherwise run on any host without the feature.
+var unsupportedScopes = []struct{ prefix, meaning string }{
 	{"hw:", "what the guest's machine is like"},
 	{"quota:", "limits of what a guest may use"},
 	{"trait", "traits that its host must have"},
@@ -22,83 +23,100 @@ var guestScopes = []struct{ prefix, is string }{
 	{"os:", "what the guest's machine is like"},
 }
 
-// asProperties are the extra specs that say the same as a property of an image, which works.
-var asProperties = map[string]string{
-	"hw:boot_menu": "hw_boot_menu", "hw:cpu_cores": "hw_cpu_cores", "hw:cpu_sockets": "hw_cpu_sockets",
+// equivalentProperties maps extra specs to the supported image properties that have the same meaning.
+var equivalentProperties = map[string]string{
+	"hw:boot_menu":              "hw_boot_menu",
+	"hw:cpu_cores":              "hw_cpu_cores",
+	"hw:cpu_sockets":            "hw_cpu_sockets",
 	"hw:cpu_threads":            "hw_cpu_threads",
-	"hw:vif_multiqueue_enabled": "hw_vif_multiqueue_enabled", "hw:watchdog_action": "hw_watchdog_action",
-	"os:secure_boot": "os_secure_boot",
+	"hw:vif_multiqueue_enabled": "hw_vif_multiqueue_enabled",
+	"hw:watchdog_action":        "hw_watchdog_action",
+	"os:secure_boot":            "os_secure_boot",
 }
 
-// heldAnyway are the values of extra specs and of image properties that ask for what every guest has.
-var heldAnyway = map[string][]string{
-	"hw:cpu_policy": {"shared"}, "hw_cpu_policy": {"shared"},
-	"hw:cpu_realtime": {"no", "false"}, "hw_cpu_realtime": {"no", "false"},
+// alwaysSatisfied lists the values of extra specs and image properties that every guest satisfies.
+var alwaysSatisfied = map[string][]string{
+	"hw:cpu_policy":              {"shared"},
+	"hw_cpu_policy":              {"shared"},
+	"hw:cpu_realtime":            {"no", "false"},
+	"hw_cpu_realtime":            {"no", "false"},
 	"hw:emulator_threads_policy": {"share"},
-	"hw:hide_hypervisor_id":      {"false", "no"}, "img_hide_hypervisor_id": {"false", "no"},
-	"hw:locked_memory": {"false", "no"}, "hw_locked_memory": {"false", "no"},
-	"hw:mem_encryption": {"false", "no"}, "hw_mem_encryption": {"false", "no"},
-	"hw_ephemeral_encryption": {"false", "no"},
-	"hw:mem_page_size":        {"any", "small"}, "hw_mem_page_size": {"any", "small"},
-	"hw:boot_menu": {"false", "no"}, "hw:watchdog_action": {"disabled"}, "os:secure_boot": {"disabled", "optional"},
-	"hw_rng:allowed": {"true", "yes"}, "hw_rng_model": {"virtio"},
-	"hw_pointer_model": {"usbtablet"}, "hw_qemu_guest_agent": {"true", "yes"}, "hw_serial_port_count": {"1"},
-	"hw:serial_port_count": {"1"},
-	"img_config_drive":     {"optional", "mandatory"}, "os_require_quiesce": {"false", "no"},
+	"hw:hide_hypervisor_id":      {"false", "no"},
+	"img_hide_hypervisor_id":     {"false", "no"},
+	"hw:locked_memory":           {"false", "no"},
+	"hw_locked_memory":           {"false", "no"},
+	"hw:mem_encryption":          {"false", "no"},
+	"hw_mem_encryption":          {"false", "no"},
+	"hw_ephemeral_encryption":    {"false", "no"},
+	"hw:mem_page_size":           {"any", "small"},
+	"hw_mem_page_size":           {"any", "small"},
+	"hw:boot_menu":               {"false", "no"},
+	"hw:watchdog_action":         {"disabled"},
+	"os:secure_boot":             {"disabled", "optional"},
+	"hw_rng:allowed":             {"true", "yes"},
+	"hw_rng_model":               {"virtio"},
+	"hw_pointer_model":           {"usbtablet"},
+	"hw_qemu_guest_agent":        {"true", "yes"},
+	"hw_serial_port_count":       {"1"},
+	"hw:serial_port_count":       {"1"},
+	"img_config_drive":           {"optional", "mandatory"},
+	"os_require_quiesce":         {"false", "no"},
 }
 
-// holds reports whether an extra spec or property asks for what every guest has.
-func holds(name, value string) bool { return slices.Contains(heldAnyway[name], strings.ToLower(value)) }
+// isAlwaysSatisfied reports whether every guest satisfies an extra spec or image property.
+func isAlwaysSatisfied(name, value string) bool {
+	return slices.Contains(alwaysSatisfied[name], strings.ToLower(value))
+}
 
 func (a *arg) checkExtraSpecs(specs map[string]string) {
-	var wrong, idle []string
+	var problems, ineffective []string
 	for _, key := range sortedKeys(specs) {
 		scope, _, scoped := strings.Cut(key, ":")
 		switch {
 		case !scoped || slices.Contains(placementScopes, scope):
 			if err := checkRequirement(specs[key]); err != nil {
-				wrong = append(wrong, fmt.Sprintf("extra_specs %q = %q: %s.", key, specs[key], err))
+				problems = append(problems, fmt.Sprintf("extra_specs %q = %q: %s.", key, specs[key], err))
 			}
-		case holds(key, specs[key]):
-		case notForGuests(key) != "":
-			wrong = append(wrong, notForGuests(key))
+		case isAlwaysSatisfied(key, specs[key]):
+		case extraSpecProblem(key) != "":
+			problems = append(problems, extraSpecProblem(key))
 		case didYouMean(scope, placementScopes) != "":
-			wrong = append(wrong,
+			problems = append(problems,
 				fmt.Sprintf("extra_specs %q: no host is asked for it.%s", key, didYouMean(scope, placementScopes)))
 		default:
-			idle = append(idle, strconv.Quote(key))
+			ineffective = append(ineffective, strconv.Quote(key))
 		}
 	}
-	if len(wrong) > 0 {
-		a.invalid("%s", strings.Join(wrong, "\n"))
+	if len(problems) > 0 {
+		a.invalid("%s", strings.Join(problems, "\n"))
 		return
 	}
-	if len(idle) > 0 {
+	if len(ineffective) > 0 {
 		a.warn("Extra specs without an effect",
 			"Nothing here reads %s: extra specs that count begin with %s, or have no colon.",
-			allOf(idle), oneOf(placementScopes))
+			joinAnd(ineffective), joinOr(placementScopes))
 	}
 }
 
-// notForGuests says that an extra spec of Nova isn't supported, and what to do; "" when it is none.
-func notForGuests(key string) string {
-	i := slices.IndexFunc(guestScopes, func(s struct{ prefix, is string }) bool {
+// extraSpecProblem returns the message for an unsupported extra spec of Nova, and "" for any other key.
+func extraSpecProblem(key string) string {
+	i := slices.IndexFunc(unsupportedScopes, func(s struct{ prefix, meaning string }) bool {
 		return strings.HasPrefix(key, s.prefix)
 	})
 	if i < 0 {
 		return ""
 	}
-	if property := asProperties[key]; property != "" {
+	if property := equivalentProperties[key]; property != "" {
 		return fmt.Sprintf("extra_specs %q isn't read from flavors. Write %s in the properties of the image.",
 			key, property)
 	}
-	way := "Remove it, and if only some hosts will do, put them into an aggregate and ask for its metadata with " +
+	advice := "Remove it, and if only some hosts will do, put them into an aggregate and ask for its metadata with " +
 		"\"aggregate_instance_extra_specs:...\"."
 	return fmt.Sprintf("extra_specs %q isn't supported (%s): its instances would run anywhere and without it. %s",
-		key, guestScopes[i].is, way)
+		key, unsupportedScopes[i].meaning, advice)
 }
 
-// Operators of extra specs, and what their operand must be.
+// The operators of extra specs, by the type of their operand.
 var numericOperators = []string{"=", "==", "!=", ">=", "<="}
 var textOperators = []string{"s==", "s!=", "s<", "s<=", "s>", "s>=", "<in>", "<all-in>"}
 
@@ -122,7 +140,7 @@ func checkRequirement(s string) error {
 		}
 	case strings.Trim(strings.TrimPrefix(op, "s"), "<>=!") == "" && op != "s":
 		all := append(append([]string{}, numericOperators...), append(textOperators, "<or>")...)
-		return fmt.Errorf("there is no operator %s; the operators are %s", op, oneOf(all))
+		return fmt.Errorf("there is no operator %s; the operators are %s", op, joinOr(all))
 	}
 	return nil
 }

@@ -12,28 +12,28 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The constructors below make fields of the types that the language has. Each leaves the target
-// alone when the attribute is null or wrong.
+// This file has one field constructor for each type of the language. A field leaves its target unchanged if the
+// attribute is null or invalid.
 
-func (f field[T]) must() field[T] {
+func (f field[T]) mandatory() field[T] {
 	f.required = true
 	return f
 }
 
-// is documents the field.
-func (f field[T]) is(doc string) field[T] {
+// withDoc sets the field's description, which appears in docs/language.md and in messages.
+func (f field[T]) withDoc(doc string) field[T] {
 	f.doc = doc
 	return f
 }
 
-// or documents the default.
-func (f field[T]) or(def string) field[T] {
+// withDefaultDoc documents the field's default. The default itself is set by the table's newValue function.
+func (f field[T]) withDefaultDoc(def string) field[T] {
 	f.def = def
 	return f
 }
 
-// checked adds a check of the value that was read.
-func (f field[T]) checked(check func(a *arg, dst *T)) field[T] {
+// withCheck adds a check that runs after a valid, non-null value was stored.
+func (f field[T]) withCheck(check func(a *arg, dst *T)) field[T] {
 	set := f.set
 	f.set = func(a *arg, dst *T) {
 		set(a, dst)
@@ -44,6 +44,13 @@ func (f field[T]) checked(check func(a *arg, dst *T)) field[T] {
 	return f
 }
 
+// addressOnly marks a field whose expression is read as syntax, so that references to blocks in it aren't evaluated.
+func addressOnly[T any](f field[T]) field[T] {
+	f.address = true
+	return f
+}
+
+// newField returns a field that set decodes. The typ describes the accepted values in the documentation.
 func newField[T any](name, typ string, set func(a *arg, dst *T)) field[T] {
 	return field[T]{fieldInfo: fieldInfo{name: name, typ: typ}, set: set}
 }
@@ -52,7 +59,7 @@ func textField[T any](name string, at func(*T) *string) field[T] {
 	return newField(name, "string", func(a *arg, dst *T) {
 		if s, ok := a.text(); ok {
 			*at(dst) = s
-			if odd := oddIn(s); odd != "" && name != "description" {
+			if odd := invisibleCharWarning(s); odd != "" && name != "description" {
 				a.warn("Invisible character", "%s", odd)
 			}
 		}
@@ -90,8 +97,8 @@ func ratioField[T any](name string, at func(*T) *float64) field[T] {
 	})
 }
 
-// enumField reads one of a fixed set of words. Words in later get "not supported yet".
-func enumField[T any, E ~string](name string, values []E, later map[string]string, at func(*T) *E) field[T] {
+// enumField reads one of a fixed set of words. The keys of planned are refused as "Not supported yet".
+func enumField[T any, E ~string](name string, values []E, planned map[string]string, at func(*T) *E) field[T] {
 	words := make([]string, len(values))
 	for i, v := range values {
 		words[i] = string(v)
@@ -100,17 +107,17 @@ func enumField[T any, E ~string](name string, values []E, later map[string]strin
 	for i := range quoted {
 		quoted[i] = `"` + quoted[i] + `"`
 	}
-	return newField(name, oneOf(quoted), func(a *arg, dst *T) {
+	return newField(name, joinOr(quoted), func(a *arg, dst *T) {
 		s, ok := a.text()
 		if !ok {
 			return
 		}
-		if why, ok := later[s]; ok {
-			a.fail("Not supported yet", "%s = %q: %s.", a.name, s, why)
+		if reason, ok := planned[s]; ok {
+			a.fail("Not supported yet", "%s = %q: %s.", a.name, s, reason)
 			return
 		}
 		if !slices.Contains(words, s) {
-			a.invalid("%s is %s, this is %q.%s", a.name, oneOf(quoted), s, didYouMean(s, words))
+			a.invalid("%s is %s, this is %q.%s", a.name, joinOr(quoted), s, didYouMean(s, words))
 			return
 		}
 		*at(dst) = E(s)
@@ -121,7 +128,7 @@ func enumField[T any, E ~string](name string, values []E, later map[string]strin
 func sizeField[T any](name string, unit spec.MiB, low spec.MiB, at func(*T) *spec.MiB) field[T] {
 	plain := map[spec.MiB]string{1: "MiB", 1024: "GiB"}[unit]
 	return newField(name, "size, plain numbers are "+plain, func(a *arg, dst *T) {
-		v, ok := a.plain()
+		v, ok := a.plainValue()
 		if !ok || a.null {
 			return
 		}
@@ -133,14 +140,14 @@ func sizeField[T any](name string, unit spec.MiB, low spec.MiB, at func(*T) *spe
 		case cty.String:
 			m, err = parseSize(v.AsString(), unit)
 		default:
-			a.fail("Wrong type", "%s wants a size such as \"2GiB\", this is %s.", a.name, friendly(v))
+			a.fail("Wrong type", "%s wants a size such as \"2GiB\", this is %s.", a.name, describeValue(v))
 			return
 		}
 		switch {
 		case err != nil:
 			a.invalid("%s.", err)
 		case m < low:
-			a.invalid("%s is at least %d MiB, this is %s.", a.name, low, friendly(v))
+			a.invalid("%s is at least %d MiB, this is %s.", a.name, low, describeValue(v))
 		default:
 			*at(dst) = m
 		}
@@ -162,16 +169,16 @@ func durationField[T any](name string, at func(*T) *time.Duration) field[T] {
 	})
 }
 
-func textsField[T any](name string, at func(*T) *map[string]string) field[T] {
+func textMapField[T any](name string, at func(*T) *map[string]string) field[T] {
 	return newField(name, "map of strings", func(a *arg, dst *T) {
-		if m, ok := a.texts(); ok {
+		if m, ok := a.textMap(); ok {
 			*at(dst) = m
 		}
 	})
 }
 
 func refField[T any](name, kind string, at func(*T) *spec.Address) field[T] {
-	return newField(name, "reference to "+article(kind), func(a *arg, dst *T) {
+	return newField(name, "reference to "+withArticle(kind), func(a *arg, dst *T) {
 		if addr, ok := a.reference(kind); ok {
 			*at(dst) = addr
 		}
@@ -196,7 +203,7 @@ func (a *arg) secretText(v cty.Value, name string) (string, bool) {
 	v, marks := v.UnmarkDeep()
 	if !v.IsWhollyKnown() {
 		a.failed = true
-		a.ev.unknown(a)
+		a.ev.failUnknownValue(a)
 		return "", false
 	}
 	if a.null = v.IsNull(); a.null {
@@ -204,11 +211,11 @@ func (a *arg) secretText(v cty.Value, name string) (string, bool) {
 	}
 	s, err := convert.Convert(v, cty.String)
 	if err != nil {
-		what := friendly(v)
+		got := describeValue(v)
 		if len(marks) > 0 {
-			what = v.Type().FriendlyName()
+			got = v.Type().FriendlyName()
 		}
-		a.fail("Wrong type", "%s wants a string, this is %s.", name, what)
+		a.fail("Wrong type", "%s wants a string, this is %s.", name, got)
 		return "", false
 	}
 	return s.AsString(), true
@@ -234,7 +241,7 @@ func (a *arg) addresses() ([]spec.Address, bool) {
 	}
 	var out []spec.Address
 	for _, e := range exprs {
-		t, ok := a.ev.addressOf(a, e, "instance")
+		t, ok := a.ev.resolveAddress(a, e, "instance")
 		if !ok {
 			a.failed = true
 			continue
@@ -245,7 +252,7 @@ func (a *arg) addresses() ([]spec.Address, bool) {
 			if a.name == "depends_on" {
 				hint = ""
 			}
-			at := *a // the mistake is this element, and others may follow
+			at := *a // Report on a copy, so that the remaining elements are checked too.
 			at.expr = e
 			at.fail("Refers to itself", "%s of %s names the block itself.%s", a.name, t.block.title(), hint)
 			a.failed = true
@@ -262,8 +269,8 @@ func (a *arg) addresses() ([]spec.Address, bool) {
 	return out, !a.failed
 }
 
-// wordsOf reads a list of bare names, as in ignore_changes.
-func wordsOf(a *arg) ([]string, bool) {
+// readKeywords reads a list of bare names, as in ignore_changes.
+func readKeywords(a *arg) ([]string, bool) {
 	exprs, diags := hcl.ExprList(a.expr)
 	if diags.HasErrors() {
 		if w := hcl.ExprAsKeyword(a.expr); w != "" {
@@ -294,10 +301,49 @@ func (a *arg) textList() ([]string, bool) {
 	for _, v := range vals {
 		s, err := convert.Convert(v, cty.String)
 		if err != nil || s.IsNull() {
-			a.fail("Wrong type", "%s wants a list of strings, this contains %s.", a.name, friendly(v))
+			a.fail("Wrong type", "%s wants a list of strings, this contains %s.", a.name, describeValue(v))
 			return nil, false
 		}
 		out = append(out, s.AsString())
 	}
 	return out, true
+}
+
+// refsField reads a list of references, or a reference to a whole block with count or for_each.
+func refsField[T any](name, kind string, at func(*T) *[]spec.Address) field[T] {
+	return newField(name, "list of references to "+kind+"s", func(a *arg, dst *T) {
+		if addresses, ok := a.references(kind); ok {
+			*at(dst) = addresses
+		}
+	})
+}
+
+// references reads a list of references and drops duplicates.
+func (a *arg) references(kind string) ([]spec.Address, bool) {
+	v, ok := a.plainValue()
+	if !ok || a.null {
+		return nil, false
+	}
+	if v.Type().Equals(a.ev.kinds[kind].kind.objectType()) {
+		a.fail("Wrong type", "%s wants a list of references to %ss: put square brackets around this one.", a.name, kind)
+		return nil, false
+	}
+	if !v.CanIterateElements() {
+		a.fail("Wrong type", "%s wants a list of references to %ss, this is %s.", a.name, kind, describeValue(v))
+		return nil, false
+	}
+	addresses := make([]spec.Address, 0, v.LengthInt())
+	seen := make(map[spec.Address]bool, v.LengthInt())
+	for it := v.ElementIterator(); it.Next(); {
+		_, e := it.Element()
+		address, ok := a.referenceValue(e, kind)
+		if !ok {
+			return nil, false
+		}
+		if !seen[address] {
+			seen[address] = true
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses, true
 }

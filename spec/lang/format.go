@@ -15,15 +15,15 @@ import (
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
-// Format returns src in the canonical form of the language, saved as src is: with its encoding, mark and line ends.
-// Source that doesn't parse, or exceeds a limit, is refused with diagnostics that call it name.
+// Format returns src in canonical form, keeping its encoding, byte-order mark and line endings. Source that doesn't
+// parse or exceeds a limit is refused. Diagnostics use name as the file name.
 func Format(name string, src []byte) ([]byte, hcl.Diagnostics) {
-	out, _, diags := layOut(name, src)
+	out, _, diags := formatSource(name, src)
 	return out, diags
 }
 
-// layOut is Format, and returns the text that its diagnostics are about.
-func layOut(name string, src []byte) (out, shown []byte, diags hcl.Diagnostics) {
+// formatSource implements Format. It also returns the decoded text to which the diagnostics refer.
+func formatSource(name string, src []byte) (out, shown []byte, diags hcl.Diagnostics) {
 	lim := Limits{}.withDefaults()
 	refuse := func(summary, format string, args ...any) ([]byte, []byte, hcl.Diagnostics) {
 		return nil, shown, hcl.Diagnostics{
@@ -38,23 +38,23 @@ func layOut(name string, src []byte) (out, shown []byte, diags hcl.Diagnostics) 
 		return refuse("Not UTF-8", "%s", err)
 	}
 	shown = text
-	if hit := scanExact(text, lim); hit != nil {
-		return refuse("Limit exceeded", "%s", hit)
+	if exceeded := scanExact(text, lim); exceeded != nil {
+		return refuse("Limit exceeded", "%s", exceeded)
 	}
 	if file, diags := hclsyntax.ParseConfig(text, name, hcl.InitialPos); diags.HasErrors() {
-		m := mend(name, text, file, diags, lim)
-		if shown = m.source(); m.diags.HasErrors() {
-			return nil, shown, m.diags
+		cr := correctSyntax(name, text, file, diags, lim)
+		if shown = cr.source(); cr.diags.HasErrors() {
+			return nil, shown, cr.diags
 		}
 	}
 	after := hclwrite.Format(shown)
 	if bytes.Equal(after, text) {
-		return src, shown, nil // also when its line ends are mixed
+		return src, shown, nil // Mixed line endings are kept too.
 	}
 	return form.Encode(after), shown, nil
 }
 
-// FormatOptions say what FormatFiles does with what it finds.
+// FormatOptions control FormatFiles.
 type FormatOptions struct {
 	Recursive bool
 	Write     bool // write the canonical form back
@@ -67,10 +67,12 @@ type Formatted struct {
 }
 
 // Diff returns the change as a unified diff.
-func (f Formatted) Diff() string { return unifiedDiff(f.Path, textIn(f.Before), textIn(f.After)) }
+func (f Formatted) Diff() string {
+	return unifiedDiff(f.Path, decodeOrRaw(f.Before), decodeOrRaw(f.After))
+}
 
-// textIn returns the text of a file for showing it, or the file as it is.
-func textIn(src []byte) []byte {
+// decodeOrRaw returns the decoded text of a file, or src itself if it can't be decoded.
+func decodeOrRaw(src []byte) []byte {
 	if text, _, err := textfile.Decode(src); err == nil {
 		return text
 	}
@@ -86,23 +88,23 @@ func FormatFiles(paths []string, opts FormatOptions) ([]Formatted, map[string]*h
 	fail := func(path string, err error) {
 		diags = append(diags, &hcl.Diagnostic{
 			Severity: hcl.DiagError, Summary: "File not formatted",
-			Detail: fmt.Sprintf("%s: %s.", path, pathError(err)),
+			Detail: fmt.Sprintf("%s: %s.", path, unwrapPathError(err)),
 		})
 	}
-	one := func(path string) {
+	formatFile := func(path string) {
 		src, err := readLimited(path, Limits{}.withDefaults().FileBytes)
 		if err != nil {
 			fail(path, err)
 			return
 		}
-		after, shown, d := layOut(path, src)
+		after, shown, d := formatSource(path, src)
 		files[path] = &hcl.File{Bytes: shown}
 		diags = append(diags, d...)
 		if d.HasErrors() || bytes.Equal(src, after) {
 			return
 		}
 		if opts.Write {
-			if err := rewrite(path, src, after); err != nil {
+			if err := rewriteFile(path, src, after); err != nil {
 				fail(path, err)
 				return
 			}
@@ -110,7 +112,7 @@ func FormatFiles(paths []string, opts FormatOptions) ([]Formatted, map[string]*h
 		out = append(out, Formatted{Path: path, Before: src, After: after})
 	}
 	for _, p := range paths {
-		err := walkSpec(p, opts.Recursive, one)
+		err := walkSpec(p, opts.Recursive, formatFile)
 		if err != nil {
 			fail(p, err)
 		}
@@ -129,7 +131,7 @@ func walkSpec(root string, recursive bool, visit func(path string)) error {
 		return nil
 	}
 	if link, err := os.Lstat(root); err == nil && link.Mode()&fs.ModeSymlink != 0 {
-		root += string(filepath.Separator) // what it leads to is walked, not the link
+		root += string(filepath.Separator) // Walk the link's target instead of the link.
 	}
 	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		switch name := d.Name(); {
@@ -137,7 +139,7 @@ func walkSpec(root string, recursive bool, visit func(path string)) error {
 			return err
 		case d.IsDir() && path != root && (!recursive || strings.HasPrefix(name, ".")):
 			return filepath.SkipDir
-		case !ignoredFile(name) && (strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, ".npvars")) &&
+		case !isIgnoredFile(name) && (strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, ".npvars")) &&
 			isFile(path):
 			visit(path)
 		}
@@ -145,7 +147,7 @@ func walkSpec(root string, recursive bool, visit func(path string)) error {
 	})
 }
 
-// isFile reports whether a regular file is at path, or at the end of a link there, as it is read.
+// isFile reports whether path is a regular file or a link to one.
 func isFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()

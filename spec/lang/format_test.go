@@ -37,7 +37,7 @@ func TestFormattingIsStable(t *testing.T) {
 }
 
 func TestFormatFiles(t *testing.T) {
-	dir := folder(t, map[string]string{
+	dir := writeFolder(t, map[string]string{
 		"a.np.hcl": unformatted, "b.np.hcl": formatted, "c.auto.npvars": "a=1\n", "d.np.hcl~": unformatted,
 		"e.hcl": unformatted,
 	})

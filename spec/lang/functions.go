@@ -18,7 +18,7 @@ import (
 	"github.com/zclconf/go-cty/cty/function/stdlib"
 )
 
-// functions returns every function of the language. They are Terraform's, under its names.
+// functions returns every function of the language. Their names and meanings are Terraform's.
 func (ev *evaluator) functions(confined bool) map[string]function.Function {
 	fs := map[string]function.Function{
 		"abs": stdlib.AbsoluteFunc, "ceil": stdlib.CeilFunc, "floor": stdlib.FloorFunc, "log": stdlib.LogFunc,
@@ -48,9 +48,10 @@ func (ev *evaluator) functions(confined bool) map[string]function.Function {
 		"base64decode": encoding.Base64DecodeFunc, "base64encode": encoding.Base64EncodeFunc,
 		"urlencode":  encoding.URLEncodeFunc,
 		"jsonencode": stdlib.JSONEncodeFunc,
-		"jsondecode": ev.limitNesting(stdlib.JSONDecodeFunc, depthOfJSON, deepestText/20),
-		"yamlencode": yaml.YAMLEncodeFunc, "yamldecode": ev.limitNesting(yaml.YAMLDecodeFunc, depthOfYAML, deepestText),
-		"csvdecode": csvDecodeFunc,
+		"jsondecode": ev.limitNesting(stdlib.JSONDecodeFunc, depthOfJSON, maxDecodeDepth/20),
+		"yamlencode": yaml.YAMLEncodeFunc,
+		"yamldecode": ev.limitNesting(yaml.YAMLDecodeFunc, depthOfYAML, maxDecodeDepth),
+		"csvdecode":  csvDecodeFunc,
 
 		"md5": crypto.Md5Func, "sha1": crypto.Sha1Func, "sha256": crypto.Sha256Func, "sha512": crypto.Sha512Func,
 
@@ -66,35 +67,37 @@ func (ev *evaluator) functions(confined bool) map[string]function.Function {
 		"strcontains": strContainsFunc, "matchkeys": matchKeysFunc,
 		"base64sha256": base64Sha256Func, "base64sha512": base64Sha512Func, "base64gzip": base64GzipFunc,
 		"textencodebase64": textEncodeFunc, "urldecode": urlDecodeFunc,
-		"tobool": conversion(cty.Bool), "tostring": conversion(cty.String), "tonumber": conversion(cty.Number),
-		"tolist": conversion(cty.List(cty.DynamicPseudoType)), "toset": conversion(cty.Set(cty.DynamicPseudoType)),
-		"tomap": conversion(cty.Map(cty.DynamicPseudoType)),
+		"tobool": conversionFunc(cty.Bool), "tostring": conversionFunc(cty.String),
+		"tonumber": conversionFunc(cty.Number),
+		"tolist":   conversionFunc(cty.List(cty.DynamicPseudoType)),
+		"toset":    conversionFunc(cty.Set(cty.DynamicPseudoType)),
+		"tomap":    conversionFunc(cty.Map(cty.DynamicPseudoType)),
 	}
-	for name, why := range refused {
-		fs[name] = refusedFunc(name, why)
+	for name, reason := range refusedFunctions {
+		fs[name] = refusedFunc(name, reason)
 	}
 	for name, f := range ev.fileFunctions(confined) {
 		fs[name] = f
 	}
 	for name, f := range fs {
-		fs[name] = takeTuples(f)
+		fs[name] = acceptTuples(f)
 	}
 	ev.limitGrowth(fs)
 	return fs
 }
 
-// takeTuples lets a function convert what it wants as a list by itself, by uniform: what a for expression makes is a
-// tuple, and HCL would compare the type of each of its elements with each other one's.
-func takeTuples(f function.Function) function.Function {
+// acceptTuples wraps f so that it converts tuple arguments to lists itself, using tupleToList. A for expression yields
+// a tuple, and HCL's own conversion takes quadratic time.
+func acceptTuples(f function.Function) function.Function {
 	params, rest := slices.Clone(f.Params()), f.VarParam()
 	want := make([]cty.Type, len(params))
 	for i := range params {
-		want[i], params[i] = dynamicList(params[i])
+		want[i], params[i] = relaxListParam(params[i])
 	}
 	var more cty.Type
 	if rest != nil {
 		var p function.Parameter
-		more, p = dynamicList(*rest)
+		more, p = relaxListParam(*rest)
 		rest = &p
 	}
 	if more == cty.NilType && !slices.ContainsFunc(want, func(t cty.Type) bool { return t != cty.NilType }) {
@@ -110,7 +113,7 @@ func takeTuples(f function.Function) function.Function {
 			if t == cty.NilType {
 				continue
 			}
-			list, err := convert.Convert(uniform(v), t)
+			list, err := convert.Convert(tupleToList(v), t)
 			if err != nil {
 				return nil, function.NewArgError(i, err)
 			}
@@ -137,9 +140,9 @@ func takeTuples(f function.Function) function.Function {
 	})
 }
 
-// dynamicList returns the list type that a parameter wants, NilType for another one, and the parameter as one that
-// takes anything.
-func dynamicList(p function.Parameter) (cty.Type, function.Parameter) {
+// relaxListParam returns the type of a list parameter, and the parameter changed to accept any type. Other parameters
+// are returned unchanged, with NilType.
+func relaxListParam(p function.Parameter) (cty.Type, function.Parameter) {
 	want := p.Type
 	if !want.IsListType() {
 		return cty.NilType, p
@@ -148,8 +151,8 @@ func dynamicList(p function.Parameter) (cty.Type, function.Parameter) {
 	return want, p
 }
 
-// refused are Terraform's functions that would make every plan differ from the last.
-var refused = map[string]string{
+// refusedFunctions maps Terraform's nondeterministic functions to the reason why they are refused.
+var refusedFunctions = map[string]string{
 	"timestamp":     "its value would differ in every plan, so that no plan could ever be empty; write the time down",
 	"plantimestamp": "its value would differ in every plan, so that no plan could ever be empty; write the time down",
 	"uuid": "its value would differ in every plan, so that no plan could ever be empty; " +
@@ -159,8 +162,8 @@ var refused = map[string]string{
 	"abspath": "it depends on where the folder is on this machine; paths are relative to the folder here",
 }
 
-func refusedFunc(name, why string) function.Function {
-	fail := func([]cty.Value) error { return fmt.Errorf("%s() isn't available: %s", name, why) }
+func refusedFunc(name, reason string) function.Function {
+	fail := func([]cty.Value) error { return fmt.Errorf("%s() isn't available: %s", name, reason) }
 	return function.New(&function.Spec{
 		VarParam: &function.Parameter{
 			Name: "args", Type: cty.DynamicPseudoType, AllowNull: true, AllowUnknown: true, AllowDynamicType: true,
@@ -170,8 +173,8 @@ func refusedFunc(name, why string) function.Function {
 	})
 }
 
-// guard puts a check of the arguments in front of a function.
-func guard(f function.Function, check func(args []cty.Value) error) function.Function {
+// withArgCheck wraps f so that check runs on the arguments first.
+func withArgCheck(f function.Function, check func(args []cty.Value) error) function.Function {
 	s := &function.Spec{Params: f.Params(), VarParam: f.VarParam()}
 	s.Type = func(args []cty.Value) (cty.Type, error) {
 		if err := check(args); err != nil {
@@ -183,13 +186,13 @@ func guard(f function.Function, check func(args []cty.Value) error) function.Fun
 	return function.New(s)
 }
 
-// deepestText is how deep a text for yamldecode may be nested; for jsondecode it is a twentieth,
-// because there the depth is counted exactly.
-const deepestText = 200_000
+// maxDecodeDepth limits the nesting of yamldecode's input. The limit for jsondecode is a twentieth of it, because JSON
+// depth is counted exactly.
+const maxDecodeDepth = 200_000
 
-// limitNesting keeps decoders, which recurse, from what would overflow the stack.
+// limitNesting wraps a recursive decoder so that it refuses input that would overflow the stack.
 func (ev *evaluator) limitNesting(f function.Function, depthOf func(string) int, limit int) function.Function {
-	return guard(f, func(args []cty.Value) error {
+	return withArgCheck(f, func(args []cty.Value) error {
 		if !args[0].IsKnown() || args[0].IsNull() || args[0].Type() != cty.String {
 			return nil
 		}
@@ -218,12 +221,12 @@ func depthOfJSON(s string) int {
 	return deepest
 }
 
-// depthOfYAML returns at least the deepest nesting: a closing bracket near a quote or comment may be
-// none, and isn't counted.
+// depthOfYAML returns an upper bound of the nesting. It ignores closing brackets on lines with a quote or a comment,
+// where they may be text.
 func depthOfYAML(s string) int {
 	depth, deepest := 0, 0
 	for line := range strings.Lines(s) {
-		indent := len(line) - len(strings.TrimLeft(line, " -?")) // in block style it nests
+		indent := len(line) - len(strings.TrimLeft(line, " -?")) // Block style nests by indentation.
 		depth += strings.Count(line, "[") + strings.Count(line, "{")
 		deepest = max(deepest, depth+indent)
 		if !strings.ContainsAny(line, `'"#`) {
@@ -235,7 +238,7 @@ func depthOfYAML(s string) int {
 
 // limitFormat refuses widths that would fill the memory.
 func (ev *evaluator) limitFormat(f function.Function) function.Function {
-	return guard(f, func(args []cty.Value) error {
+	return withArgCheck(f, func(args []cty.Value) error {
 		if len(args) == 0 || !args[0].IsKnown() || args[0].IsNull() || args[0].Type() != cty.String {
 			return nil
 		}
@@ -291,7 +294,7 @@ func (ev *evaluator) makeRange(start, end, step *big.Float) (cty.Value, error) {
 		if len(vals) == ev.lim.Elements {
 			return cty.NilVal, fmt.Errorf("range is limited to %d elements", ev.lim.Elements)
 		}
-		if err := ev.iterate(); err != nil {
+		if err := ev.spendStep(); err != nil {
 			return cty.NilVal, err
 		}
 		vals = append(vals, cty.NumberVal(n))
@@ -304,7 +307,7 @@ func (ev *evaluator) makeRange(start, end, step *big.Float) (cty.Value, error) {
 
 // setProductFunc limits the product before it is made.
 func (ev *evaluator) setProductFunc() function.Function {
-	return guard(stdlib.SetProductFunc, func(args []cty.Value) error {
+	return withArgCheck(stdlib.SetProductFunc, func(args []cty.Value) error {
 		total := 1
 		for _, a := range args {
 			if !a.IsKnown() || a.IsNull() || !a.CanIterateElements() {
@@ -318,8 +321,8 @@ func (ev *evaluator) setProductFunc() function.Function {
 	})
 }
 
-// conversion makes tostring and its like.
-func conversion(want cty.Type) function.Function {
+// conversionFunc returns a conversion function such as tostring.
+func conversionFunc(want cty.Type) function.Function {
 	return function.New(&function.Spec{
 		Params: []function.Parameter{
 			{Name: "v", Type: cty.DynamicPseudoType, AllowNull: true, AllowMarked: true, AllowDynamicType: true,
@@ -330,14 +333,14 @@ func conversion(want cty.Type) function.Function {
 			if got.Equals(want) || got == cty.DynamicPseudoType {
 				return want, nil
 			}
-			if v, err := convert.Convert(uniform(args[0]), want); err == nil {
+			if v, err := convert.Convert(tupleToList(args[0]), want); err == nil {
 				return v.Type(), nil
 			}
 			return cty.NilType, function.NewArgErrorf(0, "cannot convert %s to %s",
 				got.FriendlyName(), want.FriendlyNameForConstraint())
 		},
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-			v, err := convert.Convert(uniform(args[0]), want)
+			v, err := convert.Convert(tupleToList(args[0]), want)
 			if err != nil {
 				return cty.NilVal, function.NewArgErrorf(0, "cannot convert to %s", want.FriendlyNameForConstraint())
 			}
@@ -346,9 +349,9 @@ func conversion(want cty.Type) function.Function {
 	})
 }
 
-// uniform turns a tuple whose elements have one type into a list. cty would compare each type with
-// each other one, which takes seconds for the names of ten thousand hosts.
-func uniform(v cty.Value) cty.Value {
+// tupleToList converts a tuple whose elements all have one type to a list. cty would compare every pair of element
+// types, which takes seconds for ten thousand host names.
+func tupleToList(v cty.Value) cty.Value {
 	t := v.Type()
 	if !t.IsTupleType() || t.Length() == 0 || v.IsNull() || !v.IsKnown() || v.IsMarked() {
 		return v

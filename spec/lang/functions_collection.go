@@ -11,13 +11,14 @@ import (
 	"github.com/zclconf/go-cty/cty/function/stdlib"
 )
 
-// Functions of Terraform's that the libraries lack.
+// This file implements Terraform functions that the libraries lack.
 
 func anyParam(name string) function.Parameter {
 	return function.Parameter{Name: name, Type: cty.DynamicPseudoType, AllowDynamicType: true}
 }
 
-// whenKnown waits until all of the arguments is known: some of a list may not be, before planning and after a mistake.
+// whenKnown wraps impl so that the result is unknown unless all arguments are wholly known. List elements can be
+// unknown before planning and after an error.
 func whenKnown(impl function.ImplFunc) function.ImplFunc {
 	return func(args []cty.Value, t cty.Type) (cty.Value, error) {
 		for _, a := range args {
@@ -73,8 +74,8 @@ var indexFunc = function.New(&function.Spec{
 	}),
 })
 
-// elements converts the elements of a collection to typ.
-func elements(v cty.Value, typ cty.Type) ([]cty.Value, error) {
+// convertElements converts the elements of a collection to typ.
+func convertElements(v cty.Value, typ cty.Type) ([]cty.Value, error) {
 	if !v.CanIterateElements() {
 		return nil, function.NewArgErrorf(0, "wants a list")
 	}
@@ -94,7 +95,7 @@ var sumFunc = function.New(&function.Spec{
 	Params: []function.Parameter{anyParam("list")},
 	Type:   function.StaticReturnType(cty.Number),
 	Impl: whenKnown(func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-		list, err := elements(args[0], cty.Number)
+		list, err := convertElements(args[0], cty.Number)
 		if err != nil {
 			return cty.NilVal, err
 		}
@@ -115,7 +116,7 @@ func boolFold(start bool) function.Function {
 			if err != nil {
 				return cty.NilVal, function.NewArgErrorf(0, "wants a list of bool")
 			}
-			// null is not true
+			// Null counts as false.
 			found := slices.ContainsFunc(list.AsValueSlice(), func(v cty.Value) bool {
 				return (!v.IsNull() && v.True()) != start
 			})
@@ -129,7 +130,7 @@ var (
 	anyTrueFunc = boolFold(false)
 )
 
-// transposeFunc turns a map of lists of strings around.
+// transposeFunc swaps the keys and values of a map of lists of strings.
 var transposeFunc = function.New(&function.Spec{
 	Params: []function.Parameter{{Name: "map", Type: cty.Map(cty.List(cty.String))}},
 	Type:   function.StaticReturnType(cty.Map(cty.List(cty.String))),
@@ -158,7 +159,7 @@ var transposeFunc = function.New(&function.Spec{
 	}),
 })
 
-// oneFunc is the only element of a list, or null when it is empty.
+// oneFunc returns the only element of a list, or null if the list is empty.
 var oneFunc = function.New(&function.Spec{
 	Params: []function.Parameter{anyParam("list")},
 	Type: func(args []cty.Value) (cty.Type, error) {
@@ -184,7 +185,7 @@ var oneFunc = function.New(&function.Spec{
 	},
 })
 
-func stringTest(name string, test func(s, part string) bool) function.Function {
+func stringPredicateFunc(name string, test func(s, part string) bool) function.Function {
 	return function.New(&function.Spec{
 		Params: []function.Parameter{{Name: "string", Type: cty.String}, {Name: name, Type: cty.String}},
 		Type:   function.StaticReturnType(cty.Bool),
@@ -195,12 +196,12 @@ func stringTest(name string, test func(s, part string) bool) function.Function {
 }
 
 var (
-	startsWithFunc  = stringTest("prefix", strings.HasPrefix)
-	endsWithFunc    = stringTest("suffix", strings.HasSuffix)
-	strContainsFunc = stringTest("part", strings.Contains)
+	startsWithFunc  = stringPredicateFunc("prefix", strings.HasPrefix)
+	endsWithFunc    = stringPredicateFunc("suffix", strings.HasSuffix)
+	strContainsFunc = stringPredicateFunc("part", strings.Contains)
 )
 
-// matchKeysFunc returns the values whose keys, beside them, are in a third list.
+// matchKeysFunc returns the values whose corresponding keys occur in the search list.
 var matchKeysFunc = function.New(&function.Spec{
 	Params: []function.Parameter{
 		{Name: "values", Type: cty.List(cty.DynamicPseudoType)}, {Name: "keys", Type: cty.List(cty.DynamicPseudoType)},
@@ -235,11 +236,11 @@ var sensitiveFunc = function.New(&function.Spec{
 	Params: markedParam,
 	Type:   func(args []cty.Value) (cty.Type, error) { return args[0].Type(), nil },
 	Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-		return args[0].Mark(sensitive("a value given to sensitive()")), nil
+		return args[0].Mark(sensitiveMark("a value given to sensitive()")), nil
 	},
 })
 
-// nonsensitiveFunc is the author's word that a value may be shown.
+// nonsensitiveFunc removes the sensitive marks from a value.
 var nonsensitiveFunc = function.New(&function.Spec{
 	Params: markedParam,
 	Type:   func(args []cty.Value) (cty.Type, error) { return args[0].Type(), nil },
@@ -249,8 +250,8 @@ var nonsensitiveFunc = function.New(&function.Spec{
 	},
 })
 
-// concatFunc is the library's concat with a short way for what most lists are, tuples: the library goes through all
-// elements of all arguments several times. So would a check in front of it, which is why the limit is looked at here.
+// concatFunc is the library's concat with a fast path for tuples, the most common argument. The library visits every
+// element several times, and so would a withArgCheck wrapper, which is why the size limit is checked here.
 func (ev *evaluator) concatFunc() function.Function {
 	return function.New(&function.Spec{
 		VarParam: &function.Parameter{Name: "lists", Type: cty.DynamicPseudoType, AllowMarked: true},
@@ -261,7 +262,7 @@ func (ev *evaluator) concatFunc() function.Function {
 				n += countOf(a)
 			}
 			if n*elementWeight > ev.lim.Value {
-				return cty.NilType, ev.tooLarge()
+				return cty.NilType, ev.tooLargeError()
 			}
 			if !allTuples(args) {
 				return stdlib.ConcatFunc.ReturnTypeForValues(args)

@@ -13,38 +13,37 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 )
 
-// csvDecodeFunc is Terraform's csvdecode, and takes what spreadsheets save as CSV where that is certain: columns
-// separated by semicolons or tabs, a line that says so, spaces around the names of columns, and rows with nothing in
-// them.
+// csvDecodeFunc is Terraform's csvdecode, extended to the unambiguous dialects of spreadsheets: semicolons or tabs as
+// separators, a "sep=" line, spaces around column names, and blank rows.
 var csvDecodeFunc = function.New(&function.Spec{
 	Params: []function.Parameter{{Name: "str", Type: cty.String}},
 	Type: func(args []cty.Value) (cty.Type, error) {
 		if !args[0].IsKnown() {
 			return cty.DynamicPseudoType, nil
 		}
-		table, err := readTable(args[0].AsString())
+		table, err := parseCSV(args[0].AsString())
 		if err != nil {
 			return cty.NilType, function.NewArgError(0, err)
 		}
-		return cty.List(table.row()), nil
+		return cty.List(table.rowType()), nil
 	},
 	Impl: func(args []cty.Value, typ cty.Type) (cty.Value, error) {
-		table, err := readTable(args[0].AsString())
+		table, err := parseCSV(args[0].AsString())
 		if err != nil {
 			return cty.NilVal, function.NewArgError(0, err)
 		}
-		return table.list(), nil
+		return table.listValue(), nil
 	},
 })
 
 // csvTable is a table whose rows are all as long as its header.
 type csvTable struct {
 	header []string
-	line   int // of the header
+	line   int // line number of the header
 	rows   [][]string
 }
 
-func (t *csvTable) row() cty.Type {
+func (t *csvTable) rowType() cty.Type {
 	attrs := make(map[string]cty.Type, len(t.header))
 	for _, name := range t.header {
 		attrs[name] = cty.String
@@ -52,9 +51,9 @@ func (t *csvTable) row() cty.Type {
 	return cty.Object(attrs)
 }
 
-func (t *csvTable) list() cty.Value {
+func (t *csvTable) listValue() cty.Value {
 	if len(t.rows) == 0 {
-		return cty.ListValEmpty(t.row())
+		return cty.ListValEmpty(t.rowType())
 	}
 	rows := make([]cty.Value, len(t.rows))
 	for i, row := range t.rows {
@@ -67,8 +66,8 @@ func (t *csvTable) list() cty.Value {
 	return cty.ListVal(rows)
 }
 
-func readTable(text string) (*csvTable, error) {
-	text, separator := separatorOf(text)
+func parseCSV(text string) (*csvTable, error) {
+	text, separator := detectSeparator(text)
 	reader := csv.NewReader(strings.NewReader(text))
 	reader.Comma, reader.FieldsPerRecord = separator, -1
 	table := &csvTable{}
@@ -78,11 +77,11 @@ func readTable(text string) (*csvTable, error) {
 		case err == io.EOF && table.header == nil:
 			return nil, errors.New("there is no line with the names of the columns")
 		case err == io.EOF:
-			return table, table.settle()
+			return table, table.normalizeColumns()
 		case err != nil:
 			return nil, err
-		case blank(row) && (table.header != nil || len(row) == 1):
-			continue // spreadsheets leave such rows
+		case isBlankRow(row) && (table.header != nil || len(row) == 1):
+			continue // Spreadsheets leave blank rows.
 		}
 		line, _ := reader.FieldPos(0)
 		switch {
@@ -91,18 +90,18 @@ func readTable(text string) (*csvTable, error) {
 		case len(row) != len(table.header):
 			return nil, fmt.Errorf("line %d has another number of columns than the header, which has %s. "+
 				"The first line must be the names of the columns, without a title above or a sum below",
-				line, allOf(table.header))
+				line, joinAnd(table.header))
 		default:
 			table.rows = append(table.rows, row)
 		}
 	}
 }
 
-func blank(row []string) bool {
+func isBlankRow(row []string) bool {
 	return !slices.ContainsFunc(row, func(cell string) bool { return strings.TrimSpace(cell) != "" })
 }
 
-// columnNames returns the header without the spaces around its names: nobody can write them behind a dot.
+// columnNames trims the spaces around column names, which would make the names unusable as attributes.
 func columnNames(row []string) []string {
 	names := make([]string, len(row))
 	for i, cell := range row {
@@ -111,8 +110,9 @@ func columnNames(row []string) []string {
 	return names
 }
 
-// settle takes away the empty columns that separators at the ends of lines make, and checks the names of the others.
-func (t *csvTable) settle() error {
+// normalizeColumns drops the empty columns caused by trailing separators, and checks that the remaining names are
+// unique.
+func (t *csvTable) normalizeColumns() error {
 	last := len(t.header) - 1
 	for last > 0 && t.header[last] == "" && !slices.ContainsFunc(t.rows, func(row []string) bool {
 		return strings.TrimSpace(row[last]) != ""
@@ -135,9 +135,9 @@ func (t *csvTable) settle() error {
 	return nil
 }
 
-// separatorOf finds out what separates columns: what Excel's line sep=; says, a comma as in the standard, or what a
-// header without any comma has in its place. It returns the text without Excel's line.
-func separatorOf(text string) (string, rune) {
+// detectSeparator returns the text without Excel's "sep=" line, and the column separator. Without such a line the
+// separator is a comma, unless the header has no comma but a semicolon or a tab.
+func detectSeparator(text string) (string, rune) {
 	first, rest, _ := strings.Cut(strings.TrimLeft(text, "\r\n"), "\n")
 	first = strings.TrimRight(first, "\r")
 	if given, ok := strings.CutPrefix(strings.Trim(first, `"`), "sep="); ok && len(given) == 1 &&

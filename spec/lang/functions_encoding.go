@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
-// textFunc makes a function from strings to a string. Its errors are about the first one.
+// textFunc builds a function from one or two strings to a string. Errors are attributed to the first argument.
 func textFunc(convert func(s, more string) (string, error), params ...string) function.Function {
 	spec := &function.Spec{Type: function.StaticReturnType(cty.String)}
 	for _, name := range params {
@@ -45,7 +45,7 @@ var (
 	}, "string")
 	urlDecodeFunc = textFunc(func(s, _ string) (string, error) { return url.QueryUnescape(s) }, "string")
 
-	// base64GzipFunc is for what a cloud-config writes into files with the encoding gz+b64.
+	// base64GzipFunc produces cloud-config's gz+b64 file encoding.
 	base64GzipFunc = textFunc(func(s, _ string) (string, error) {
 		var packed bytes.Buffer
 		w := gzip.NewWriter(&packed)

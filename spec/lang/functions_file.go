@@ -29,25 +29,25 @@ func readLimited(path string, limit int) ([]byte, error) {
 	return readFrom(os.Stat, os.Open, path, limit)
 }
 
-// readFrom is readLimited over any way to look at a file and to open it.
+// readFrom is readLimited with the given stat and open functions.
 func readFrom(
 	stat func(string) (fs.FileInfo, error), open func(string) (*os.File, error), path string, limit int,
 ) ([]byte, error) {
 	info, err := stat(path)
 	if err != nil {
-		return nil, pathError(err)
+		return nil, unwrapPathError(err)
 	}
 	if !info.Mode().IsRegular() {
 		return nil, errors.New("it isn't a regular file")
 	}
 	f, err := open(path)
 	if err != nil {
-		return nil, pathError(err)
+		return nil, unwrapPathError(err)
 	}
 	defer f.Close()
 	src, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
 	if err != nil {
-		return nil, pathError(err)
+		return nil, unwrapPathError(err)
 	}
 	if len(src) > limit {
 		return nil, fmt.Errorf("a file is limited to %s, and it is larger", bytesText(limit))
@@ -55,7 +55,7 @@ func readFrom(
 	return src, nil
 }
 
-// bytesText writes a limit as people do: 8 MiB.
+// bytesText formats a byte limit for a message: "8 MiB".
 func bytesText(n int) string {
 	if n >= 1<<20 && n%(1<<20) == 0 {
 		return fmt.Sprintf("%d MiB", n>>20)
@@ -63,29 +63,31 @@ func bytesText(n int) string {
 	return fmt.Sprintf("%d bytes", n)
 }
 
-// reader reads files for functions: relative to the folder, limited, each once.
-type reader struct {
+// fileReader reads files for the language's functions. It resolves paths against the folder, enforces the size limit
+// and caches the contents.
+type fileReader struct {
 	ev        *evaluator
 	confined  bool
 	files     map[string][]byte
 	templates map[string]hclsyntax.Expression
 }
 
-func (r *reader) resolve(name string) (string, error) {
+func (r *fileReader) resolve(name string) (string, error) {
 	full := expandHome(name)
 	if !platform.Rooted(full) {
 		full = filepath.Join(r.ev.dir, full)
 	}
-	return r.reach(name, filepath.Clean(full))
+	return r.trackPath(name, filepath.Clean(full))
 }
 
-// reach notes that the spec depends on a path, and returns it as it is spelled on disk. name is what the spec calls it.
-func (r *reader) reach(name, full string) (string, error) {
+// trackPath notes that the spec depends on the path full, and returns its spelling on disk. Errors use name, the path
+// as written in the spec.
+func (r *fileReader) trackPath(name, full string) (string, error) {
 	if _, known := r.ev.reads[full]; !known {
 		r.ev.reads[full] = nil
 	}
 	if r.confined {
-		switch _, err := inside(r.ev.dir, full); {
+		switch _, err := resolveInside(r.ev.dir, full); {
 		case errors.Is(err, errOutside):
 			return "", fmt.Errorf("%q is %w", name, errOutside)
 		case err != nil:
@@ -93,12 +95,12 @@ func (r *reader) reach(name, full string) (string, error) {
 		}
 	}
 	if spelled := textfile.Spelled(full); spelled != full {
-		return r.reach(name, spelled)
+		return r.trackPath(name, spelled)
 	}
 	return full, nil
 }
 
-func (r *reader) read(name string) ([]byte, error) {
+func (r *fileReader) read(name string) ([]byte, error) {
 	full, err := r.resolve(name)
 	if err != nil {
 		return nil, err
@@ -117,15 +119,15 @@ func (r *reader) read(name string) ([]byte, error) {
 	return src, nil
 }
 
-func (r *reader) open(full string) ([]byte, error) {
+func (r *fileReader) open(full string) ([]byte, error) {
 	if r.confined {
 		return readConfined(r.ev.dir, full, r.ev.lim.FileBytes)
 	}
 	return readLimited(full, r.ev.lim.FileBytes)
 }
 
-// fileFunc makes a function of a file's bytes.
-func (r *reader) fileFunc(convert func(src []byte) (string, error)) function.Function {
+// fileFunc builds a function that reads a file and passes its bytes to convert.
+func (r *fileReader) fileFunc(convert func(src []byte) (string, error)) function.Function {
 	return function.New(&function.Spec{
 		Params: []function.Parameter{{Name: "path", Type: cty.String}},
 		Type:   function.StaticReturnType(cty.String),
@@ -134,7 +136,7 @@ func (r *reader) fileFunc(convert func(src []byte) (string, error)) function.Fun
 			if err != nil {
 				return cty.NilVal, err
 			}
-			r.noteMark(args[0].AsString(), src)
+			r.noteBOM(args[0].AsString(), src)
 			s, err := convert(src)
 			if err != nil {
 				return cty.NilVal, fmt.Errorf("file %q: %w", args[0].AsString(), err)
@@ -144,8 +146,8 @@ func (r *reader) fileFunc(convert func(src []byte) (string, error)) function.Fun
 	})
 }
 
-// textOf returns the text of a file, however it is saved: what a guest reads has plain line ends and no mark.
-func textOf(src []byte) (string, error) {
+// decodeText decodes a file to the form that guests expect: UTF-8 with Unix line endings and no byte-order mark.
+func decodeText(src []byte) (string, error) {
 	text, _, err := textfile.Decode(src)
 	if err != nil {
 		return "", fmt.Errorf("%w. If it isn't meant to be text, filebase64 reads any file", err)
@@ -170,9 +172,11 @@ func base64Hash(make func() hash.Hash) func([]byte) (string, error) {
 }
 
 func (ev *evaluator) fileFunctions(confined bool) map[string]function.Function {
-	r := &reader{ev: ev, confined: confined, files: map[string][]byte{}, templates: map[string]hclsyntax.Expression{}}
+	r := &fileReader{
+		ev: ev, confined: confined, files: map[string][]byte{}, templates: map[string]hclsyntax.Expression{},
+	}
 	return map[string]function.Function{
-		"file": r.fileFunc(textOf),
+		"file": r.fileFunc(decodeText),
 		"filebase64": r.fileFunc(func(src []byte) (string, error) {
 			return base64.StdEncoding.EncodeToString(src), nil
 		}),
@@ -211,7 +215,7 @@ func (ev *evaluator) fileFunctions(confined bool) map[string]function.Function {
 	}
 }
 
-func (r *reader) exists(args []cty.Value, _ cty.Type) (cty.Value, error) {
+func (r *fileReader) exists(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	full, err := r.resolve(args[0].AsString())
 	if err != nil {
 		return cty.NilVal, err
@@ -221,8 +225,8 @@ func (r *reader) exists(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return cty.False, nil
 	case err != nil:
-		return cty.NilVal, pathError(err)
-	case info.IsDir(): // where a file is missing, Docker leaves such a folder
+		return cty.NilVal, unwrapPathError(err)
+	case info.IsDir(): // Docker creates a folder when it mounts a missing file.
 		return cty.NilVal, fmt.Errorf("%q is a folder, not a file", args[0].AsString())
 	case !info.Mode().IsRegular():
 		return cty.NilVal, fmt.Errorf("%q isn't a regular file", args[0].AsString())
@@ -244,7 +248,8 @@ func pathFunc(f func(string) string) function.Function {
 		Params: []function.Parameter{{Name: "path", Type: cty.String}},
 		Type:   function.StaticReturnType(cty.String),
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-			return cty.StringVal(filepath.ToSlash(f(args[0].AsString()))), nil // The same on every system.
+			// Slashes make the result equal on every system.
+			return cty.StringVal(filepath.ToSlash(f(args[0].AsString()))), nil
 		},
 	})
 }

@@ -15,26 +15,26 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// fileSet lists the files under a folder that match a pattern, as Terraform's fileset does: ** stands for any folders,
-// {a,b} for either, and links are followed. Only files count. That a folder isn't there is an error: an empty set would
-// say that machines are to go.
-func (r *reader) fileSet(args []cty.Value, _ cty.Type) (cty.Value, error) {
+// fileSet lists the regular files under a folder that match a pattern, like Terraform's fileset: ** matches any number
+// of folders, {a,b} matches either, and links are followed. A missing folder is an error, because an empty set could
+// destroy instances.
+func (r *fileReader) fileSet(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	root, err := r.resolve(args[0].AsString())
 	if err != nil {
 		return cty.NilVal, err
 	}
-	patterns, err := alternatives(args[1].AsString())
+	patterns, err := expandBraces(args[1].AsString())
 	if err != nil {
 		return cty.NilVal, function.NewArgError(1, err)
 	}
 	top, err := os.Stat(root)
 	if err != nil {
-		return cty.NilVal, fmt.Errorf("folder %q: %w in %s", args[0].AsString(), pathError(err), r.ev.dir)
+		return cty.NilVal, fmt.Errorf("folder %q: %w in %s", args[0].AsString(), unwrapPathError(err), r.ev.dir)
 	}
 	found := map[string]cty.Value{}
 	for _, pattern := range patterns {
-		g := globber{reader: r, found: found, seen: map[string]bool{}, above: []fs.FileInfo{top}}
-		parts, err := partsOf(pattern)
+		g := globber{fileReader: r, found: found, seen: map[string]bool{}, ancestors: []fs.FileInfo{top}}
+		parts, err := splitPattern(pattern)
 		if err != nil {
 			return cty.NilVal, function.NewArgError(1, err)
 		}
@@ -52,11 +52,11 @@ func (r *reader) fileSet(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	return cty.SetVal(names), nil
 }
 
-// mostAlternatives is how many patterns one with braces may stand for.
-const mostAlternatives = 1000
+// maxAlternatives limits the number of patterns that brace expansion may produce.
+const maxAlternatives = 1000
 
-// alternatives writes out the braces of a pattern: *.{yaml,yml} is *.yaml and *.yml.
-func alternatives(pattern string) ([]string, error) {
+// expandBraces expands the braces of a pattern: *.{yaml,yml} becomes *.yaml and *.yml.
+func expandBraces(pattern string) ([]string, error) {
 	done, todo := []string(nil), []string{pattern}
 	for len(todo) > 0 {
 		next := todo[0]
@@ -72,15 +72,15 @@ func alternatives(pattern string) ([]string, error) {
 		for _, choice := range choices {
 			todo = append(todo, next[:from]+choice+next[to:])
 		}
-		if len(done)+len(todo) > mostAlternatives {
-			return nil, fmt.Errorf("a pattern is limited to %d alternatives in braces", mostAlternatives)
+		if len(done)+len(todo) > maxAlternatives {
+			return nil, fmt.Errorf("a pattern is limited to %d alternatives in braces", maxAlternatives)
 		}
 	}
 	return done, nil
 }
 
-// firstBraces returns where the first braces of a pattern begin and end, and what is between their commas. from is -1
-// when there are none, to is -1 when they have no end.
+// firstBraces returns the extent of the first brace group and its comma-separated choices. If there is no brace, from
+// is -1; if the braces are unbalanced, to is -1.
 func firstBraces(pattern string) (from, to int, choices []string) {
 	from, depth, start := -1, 0, 0
 	for i := 0; i < len(pattern); i++ {
@@ -104,8 +104,8 @@ func firstBraces(pattern string) (from, to int, choices []string) {
 	return from, -1, nil
 }
 
-// partsOf takes a pattern without braces apart at its slashes.
-func partsOf(pattern string) ([]string, error) {
+// splitPattern splits a brace-free pattern at its slashes and validates the parts.
+func splitPattern(pattern string) ([]string, error) {
 	parts := strings.Split(path.Clean(strings.TrimLeft(pattern, "/")), "/")
 	parts = slices.CompactFunc(parts, func(a, b string) bool { return a == "**" && b == "**" })
 	if parts[len(parts)-1] == "**" {
@@ -122,13 +122,13 @@ func partsOf(pattern string) ([]string, error) {
 
 // globber looks for the files of one pattern.
 type globber struct {
-	*reader
-	found map[string]cty.Value
-	seen  map[string]bool // folder and what was left of the pattern there
-	above []fs.FileInfo   // the folders that lead here: a link back to one of them leads nowhere new
+	*fileReader
+	found     map[string]cty.Value
+	seen      map[string]bool // visited pairs of folder and remaining pattern
+	ancestors []fs.FileInfo   // the enclosing folders, for detecting link cycles
 }
 
-// walk looks in the folder dir, which is named rel below the first one, for what is left of the pattern.
+// walk matches the remaining parts of the pattern in dir, whose path relative to the root is rel.
 func (g *globber) walk(dir, rel string, parts []string) error {
 	key := fmt.Sprintf("%d %s", len(parts), rel)
 	if g.seen[key] {
@@ -136,7 +136,7 @@ func (g *globber) walk(dir, rel string, parts []string) error {
 	}
 	g.seen[key] = true
 	if parts[0] == ".." {
-		return g.step(dir, rel, "..", parts)
+		return g.visitMatch(dir, rel, "..", parts)
 	}
 	if parts[0] == "**" {
 		if err := g.walk(dir, rel, parts[1:]); err != nil {
@@ -145,51 +145,51 @@ func (g *globber) walk(dir, rel string, parts []string) error {
 	}
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return fmt.Errorf("folder %q: %w", dir, pathError(err))
+		return fmt.Errorf("folder %q: %w", dir, unwrapPathError(err))
 	}
 	for _, e := range entries {
-		if err := g.ev.iterate(); err != nil {
+		if err := g.ev.spendStep(); err != nil {
 			return err
 		}
-		if len(parts) > 1 && !e.IsDir() && (e.Type()&fs.ModeSymlink == 0 || g.strangeFile(dir, e.Name())) {
-			continue // only folders lead further
+		if len(parts) > 1 && !e.IsDir() && (e.Type()&fs.ModeSymlink == 0 || g.isOutsideFileLink(dir, e.Name())) {
+			continue // Only a folder can match an inner part.
 		}
 		if ok, _ := path.Match(parts[0], norm.NFC.String(e.Name())); !ok && parts[0] != "**" {
 			continue
 		}
-		if err := g.step(dir, rel, e.Name(), parts); err != nil {
+		if err := g.visitMatch(dir, rel, e.Name(), parts); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// strangeFile reports whether a link leads out of the folder that the spec is confined to, and has a name as files
-// have: what is there is nothing to learn, and images are often linked.
-func (g *globber) strangeFile(dir, name string) bool {
+// isOutsideFileLink reports whether a link leads out of a confined folder and is named like a file. Such links, which
+// are common for images, are skipped without examining their targets.
+func (g *globber) isOutsideFileLink(dir, name string) bool {
 	if !g.confined || path.Ext(name) == "" || path.Ext(name) == ".d" {
 		return false
 	}
-	_, err := inside(g.ev.dir, filepath.Join(dir, name))
+	_, err := resolveInside(g.ev.dir, filepath.Join(dir, name))
 	return errors.Is(err, errOutside)
 }
 
-// step goes on with what has matched the first part of a pattern.
-func (g *globber) step(dir, rel, name string, parts []string) error {
+// visitMatch continues with an entry that matched the first remaining part of the pattern.
+func (g *globber) visitMatch(dir, rel, name string, parts []string) error {
 	full, rel := filepath.Join(dir, name), path.Join(rel, name)
 	if g.confined {
-		if _, err := inside(g.ev.dir, full); err != nil {
+		if _, err := resolveInside(g.ev.dir, full); err != nil {
 			return fmt.Errorf("%q is %w", rel, err)
 		}
 	}
 	info, err := os.Stat(full)
 	last := len(parts) == 1
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && (!last || ignoredFile(name)):
-		// Emacs marks what is being edited by a link to nothing
+	case errors.Is(err, fs.ErrNotExist) && (!last || isIgnoredFile(name)):
+		// Emacs locks a file with a dangling link.
 		return nil
 	case err != nil:
-		return fmt.Errorf("%q: %w", rel, pathError(err))
+		return fmt.Errorf("%q: %w", rel, unwrapPathError(err))
 	case last && info.Mode().IsRegular():
 		found := cty.StringVal(rel)
 		g.found[found.AsString()] = found
@@ -198,15 +198,15 @@ func (g *globber) step(dir, rel, name string, parts []string) error {
 		return nil
 	}
 	if link, err := os.Lstat(full); err == nil && link.Mode()&fs.ModeSymlink != 0 && g.ev.reads[full] == nil {
-		g.ev.reads[full] = nil // what is in other folders is noticed with the first one
+		g.ev.reads[full] = nil // Real subfolders are covered by the root's entry.
 	}
 	if parts[0] != "**" {
 		return g.walk(full, rel, parts[1:])
 	}
-	if slices.ContainsFunc(g.above, func(a fs.FileInfo) bool { return os.SameFile(a, info) }) {
+	if slices.ContainsFunc(g.ancestors, func(a fs.FileInfo) bool { return os.SameFile(a, info) }) {
 		return nil
 	}
-	g.above = append(g.above, info)
-	defer func() { g.above = g.above[:len(g.above)-1] }()
+	g.ancestors = append(g.ancestors, info)
+	defer func() { g.ancestors = g.ancestors[:len(g.ancestors)-1] }()
 	return g.walk(full, rel, parts)
 }

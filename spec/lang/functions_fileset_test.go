@@ -10,8 +10,8 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// tree writes empty files, with the folders that they are in. "a -> b" is a link.
-func tree(t *testing.T, dir string, names ...string) {
+// writeTree writes empty files, with the folders that they are in. "a -> b" is a link.
+func writeTree(t *testing.T, dir string, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		name, target, linked := strings.Cut(name, " -> ")
@@ -42,14 +42,14 @@ func outputOf(t *testing.T, dir, expr string, opts Options) string {
 			return string(out[0].JSON)
 		}
 	}
-	return text(f, diags)
+	return diagnosticsText(f, diags)
 }
 
 // What a pattern finds decides which machines there are.
 func TestFileSet(t *testing.T) {
 	base := t.TempDir()
 	dir := filepath.Join(base, "spec")
-	tree(t, base, "spec/vms/a.yaml", "spec/vms/b.yml", "spec/vms/c.txt", "spec/vms/deep/er/d.yaml",
+	writeTree(t, base, "spec/vms/a.yaml", "spec/vms/b.yml", "spec/vms/c.txt", "spec/vms/deep/er/d.yaml",
 		"spec/vms/dir.yaml/e.txt", "spec/vms/{x}.yaml",
 		"spec/links/f.yaml -> ../vms/a.yaml", "spec/links/more -> ../vms/deep", "spec/links/back -> ..",
 		"spec/links/.#g.yaml -> ann@pc.123",
@@ -98,7 +98,7 @@ func many(s string, n int) string { return strings.Repeat(s, n) }
 func TestConfinedFileSet(t *testing.T) {
 	base := t.TempDir()
 	dir := filepath.Join(base, "spec")
-	tree(t, base, "spec/vms/a.yaml", "spec/linked -> vms",
+	writeTree(t, base, "spec/vms/a.yaml", "spec/linked -> vms",
 		"elsewhere/h.yaml", "spec/disk.qcow2 -> ../elsewhere/disk.qcow2", "spec/out/away -> ../../elsewhere")
 	for expr, want := range map[string]string{
 		`fileset("linked", "*.yaml")`:   `["a.yaml"]`,

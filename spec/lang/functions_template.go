@@ -12,8 +12,8 @@ import (
 )
 
 // templateFile renders a file with variables.
-func (r *reader) templateFile(args []cty.Value, _ cty.Type) (cty.Value, error) {
-	expr, err := r.template(args[0].AsString())
+func (r *fileReader) templateFile(args []cty.Value, _ cty.Type) (cty.Value, error) {
+	expr, err := r.loadTemplate(args[0].AsString())
 	if err != nil {
 		return cty.NilVal, err
 	}
@@ -21,7 +21,7 @@ func (r *reader) templateFile(args []cty.Value, _ cty.Type) (cty.Value, error) {
 }
 
 // templateString renders a text with variables.
-func (r *reader) templateString(args []cty.Value, _ cty.Type) (cty.Value, error) {
+func (r *fileReader) templateString(args []cty.Value, _ cty.Type) (cty.Value, error) {
 	const name = "of templatestring"
 	expr, err := r.parseTemplate(name, []byte(args[0].AsString()))
 	if err != nil {
@@ -30,8 +30,8 @@ func (r *reader) templateString(args []cty.Value, _ cty.Type) (cty.Value, error)
 	return r.render(name, expr, args[1])
 }
 
-// render evaluates a template. It can't render others, nor itself, so there is no recursion.
-func (r *reader) render(name string, expr hclsyntax.Expression, vars cty.Value) (cty.Value, error) {
+// render evaluates a template. The template functions aren't available in it, which rules out recursion.
+func (r *fileReader) render(name string, expr hclsyntax.Expression, vars cty.Value) (cty.Value, error) {
 	if t := vars.Type(); !t.IsObjectType() && !t.IsMapType() {
 		return cty.NilVal, function.NewArgErrorf(1, "wants an object with the template's variables")
 	}
@@ -45,7 +45,7 @@ func (r *reader) render(name string, expr hclsyntax.Expression, vars cty.Value) 
 		if _, ok := ctx.Variables[t.RootName()]; !ok {
 			return cty.NilVal, fmt.Errorf("template %q, line %d: there is no variable %q; it is given %s. "+
 				"One of the guest's shell is written $${%s}", name, t.SourceRange().Start.Line, t.RootName(),
-				oneOf(sortedKeys(ctx.Variables)), t.RootName())
+				joinOr(sortedKeys(ctx.Variables)), t.RootName())
 		}
 	}
 	v, diags := r.ev.evaluate(expr, ctx)
@@ -55,7 +55,7 @@ func (r *reader) render(name string, expr hclsyntax.Expression, vars cty.Value) 
 	return v, nil
 }
 
-func (r *reader) template(name string) (hclsyntax.Expression, error) {
+func (r *fileReader) loadTemplate(name string) (hclsyntax.Expression, error) {
 	if e, ok := r.templates[name]; ok {
 		return e, nil
 	}
@@ -63,7 +63,7 @@ func (r *reader) template(name string) (hclsyntax.Expression, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.noteMark(name, src)
+	r.noteBOM(name, src)
 	src, _, err = textfile.Decode(src)
 	if err != nil {
 		return nil, fmt.Errorf("template %q, %w", name, err)
@@ -75,25 +75,25 @@ func (r *reader) template(name string) (hclsyntax.Expression, error) {
 	return expr, err
 }
 
-func (r *reader) parseTemplate(name string, src []byte) (hclsyntax.Expression, error) {
-	if hit := scanTemplate(src, r.ev.lim); hit != nil {
-		return nil, fmt.Errorf("template %q: %w", name, hit)
+func (r *fileReader) parseTemplate(name string, src []byte) (hclsyntax.Expression, error) {
+	if exceeded := scanTemplate(src, r.ev.lim); exceeded != nil {
+		return nil, fmt.Errorf("template %q: %w", name, exceeded)
 	}
 	expr, diags := hclsyntax.ParseTemplate(src, name, hcl.InitialPos)
-	if hint := shellSlip(src); diags.HasErrors() && hint != "" {
+	if hint := templateShellHint(src); diags.HasErrors() && hint != "" {
 		return nil, fmt.Errorf("template %q, %s", name, hint)
 	}
 	if diags.HasErrors() {
 		return nil, fmt.Errorf("template %q: %w", name, diags)
 	}
-	if number := numberIn(expr); number != nil {
+	if number := findInterpolatedNumber(expr); number != nil {
 		n := numberText(number.Val.AsBigFloat())
 		return nil, fmt.Errorf("template %q, line %d: ${%s} is the number %s here. "+
 			"If the guest's shell is to read it, write $${%s}, here and wherever the text has the like",
 			name, number.SrcRange.Start.Line, n, n, n)
 	}
 	before := r.ev.errors
-	r.ev.meter(expr, src)
+	r.ev.meterLoops(expr, src)
 	if r.ev.errors > before {
 		return nil, fmt.Errorf("template %q exceeds a limit", name)
 	}

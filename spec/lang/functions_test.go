@@ -118,7 +118,7 @@ func TestFunctionsRefuse(t *testing.T) {
 	} {
 		files["a.np.hcl"] = "zone \"a\" {}\nlocals { x = " + expr + " }"
 		f, diags := load(t, files, Options{Confined: true})
-		if got := text(f, diags); !diags.HasErrors() || !strings.Contains(got, want) {
+		if got := diagnosticsText(f, diags); !diags.HasErrors() || !strings.Contains(got, want) {
 			t.Errorf("%s: want %q in\n%s", expr, want, got)
 		}
 	}

@@ -12,8 +12,7 @@ import (
 	"github.com/zclconf/go-cty/cty/function"
 )
 
-// replaceFunc makes replace and regexreplace. Replace takes a text, or between slashes a pattern: $1 and ${name} are
-// then its groups.
+// replaceFunc builds replace or regexreplace from its implementation.
 func (ev *evaluator) replaceFunc(always bool) function.Function {
 	return function.New(&function.Spec{
 		Params: []function.Parameter{
@@ -25,7 +24,7 @@ func (ev *evaluator) replaceFunc(always bool) function.Function {
 			text, search, by := args[0].AsString(), args[1].AsString(), args[2].AsString()
 			if between := len(search) > 1 && search[0] == '/' && search[len(search)-1] == '/'; !always && !between {
 				if strings.Count(text, search)*len(by) > ev.lim.Value {
-					return cty.NilVal, ev.tooLarge()
+					return cty.NilVal, ev.tooLargeError()
 				}
 				return cty.StringVal(strings.ReplaceAll(text, search, by)), nil
 			} else if !always {
@@ -49,13 +48,13 @@ func (ev *evaluator) replaceMatches(pattern *regexp.Regexp, text, by string) (st
 		out = append(out, text[done:match[0]]...)
 		out = pattern.ExpandString(out, by, text, match)
 		if done = match[1]; len(out) > ev.lim.Value {
-			return "", ev.tooLarge()
+			return "", ev.tooLargeError()
 		}
 	}
 	return string(append(out, text[done:]...)), nil
 }
 
-// distinctFunc leaves out what a list has already had, in time that grows with the list.
+// distinctFunc removes duplicates from a list, in linear time.
 var distinctFunc = function.New(&function.Spec{
 	Params: []function.Parameter{{Name: "list", Type: cty.List(cty.DynamicPseudoType)}},
 	Type:   func(args []cty.Value) (cty.Type, error) { return args[0].Type(), nil },
@@ -76,7 +75,7 @@ var distinctFunc = function.New(&function.Spec{
 	}),
 })
 
-// lookupFunc returns what a map has under a key, else the default, which may be null.
+// lookupFunc returns the value of a key in a map, or else the default, which may be null.
 var lookupFunc = function.New(&function.Spec{
 	Params: []function.Parameter{anyParam("map"), {Name: "key", Type: cty.String}},
 	VarParam: &function.Parameter{
@@ -123,7 +122,7 @@ var lookupFunc = function.New(&function.Spec{
 	},
 })
 
-// timeCmpFunc says which of two moments is earlier: -1, 0 or 1.
+// timeCmpFunc compares two timestamps and returns -1, 0 or 1.
 var timeCmpFunc = function.New(&function.Spec{
 	Params: []function.Parameter{{Name: "a", Type: cty.String}, {Name: "b", Type: cty.String}},
 	Type:   function.StaticReturnType(cty.Number),
@@ -140,7 +139,7 @@ var timeCmpFunc = function.New(&function.Spec{
 	},
 })
 
-// isSensitiveFunc reports whether a value is one that is never shown.
+// isSensitiveFunc reports whether a value is marked as sensitive.
 var isSensitiveFunc = function.New(&function.Spec{
 	Params: markedParam,
 	Type:   function.StaticReturnType(cty.Bool),

@@ -58,8 +58,9 @@ func FuzzLoad(f *testing.F) {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
-		folder, diags := Load(ctx, folder(t, map[string]string{name: src}), Options{Limits: fuzzLimits, Confined: true})
-		text(folder, diags)
+		folder, diags := Load(ctx, writeFolder(t, map[string]string{name: src}),
+			Options{Limits: fuzzLimits, Confined: true})
+		diagnosticsText(folder, diags)
 		ToJSON(diags, folder.Files)
 		folder.Graph().DOT()
 		if !diags.HasErrors() {
@@ -80,7 +81,7 @@ func FuzzScan(f *testing.F) {
 			return
 		}
 		if _, diags := hclsyntax.ParseConfig([]byte(src), "", hcl.InitialPos); diags.HasErrors() {
-			return // then it is parsed in one piece, after the exact scan
+			return // then it is parsed as a whole, after the exact scan
 		}
 		exact := lim
 		exact.Nesting, exact.Operators = lim.Nesting+2, 4*lim.Operators

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What a host name may have: Linux's HOST_NAME_MAX, and the length of a label by RFC 1035.
+// The length limits of a host name are Linux's HOST_NAME_MAX and the label length of RFC 1035.
 const (
 	maxGuestName  = 64
 	maxGuestLabel = 63
@@ -22,14 +22,15 @@ func (a *arg) checkGuestName(s string) {
 	case s == "" || spec.GuestName(s) != s:
 		a.invalid("The guest's host name has letters, digits, - and ., this is %q.", s)
 	default:
-		if why := badGuestName(s); why != "" {
-			a.invalid("%s", why)
+		if reason := guestNameProblem(s); reason != "" {
+			a.invalid("%s", reason)
 		}
 	}
 }
 
-// badGuestName says why a name of letters, digits, dashes and dots is still none for a guest; "" when it is one.
-func badGuestName(s string) string {
+// guestNameProblem explains why a name of letters, digits, dashes and dots isn't a valid host name, or returns "" if it
+// is valid.
+func guestNameProblem(s string) string {
 	labels := strings.Split(s, ".")
 	long := slices.IndexFunc(labels, func(l string) bool { return len(l) > maxGuestLabel })
 	edge := slices.IndexFunc(labels, func(l string) bool { return l != strings.Trim(l, "-") })
@@ -48,11 +49,11 @@ func badGuestName(s string) string {
 	return ""
 }
 
-// guestName warns of a host name that was made from the block's label and key, and that guests can't have. Before, such
-// guests were built, and chose a name themselves.
-func (c *checker) guestName(i *spec.Instance) {
-	if why := badGuestName(i.Name); why != "" {
+// checkDefaultGuestName warns if the name derived from the block's label and key isn't a valid host name. It is not an
+// error, because earlier versions built such guests, which then chose their own names.
+func (c *checker) checkDefaultGuestName(i *spec.Instance) {
+	if reason := guestNameProblem(i.Name); reason != "" {
 		c.warn("name", "Not a host name",
-			"%s is called by its label and key. %s Give it a name of its own: name = \"...\".", i.Address, why)
+			"%s is called by its label and key. %s Give it a name of its own: name = \"...\".", i.Address, reason)
 	}
 }

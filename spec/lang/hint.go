@@ -8,11 +8,11 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// listedAttributes is how many names of attributes a message lists.
-const listedAttributes = 16
+// maxListedAttributes is how many names of attributes a message lists.
+const maxListedAttributes = 16
 
-// hinted adds to a library's complaint what was probably meant.
-func (ev *evaluator) hinted(d *hcl.Diagnostic) *hcl.Diagnostic {
+// withHint adds a suggestion to a diagnostic from the HCL library.
+func (ev *evaluator) withHint(d *hcl.Diagnostic) *hcl.Diagnostic {
 	if call, ok := hcl.DiagnosticExtra[hclsyntax.FunctionCallUnknownDiagExtra](d); ok &&
 		call.CalledFunctionNamespace() == "" {
 		with := *d
@@ -21,12 +21,12 @@ func (ev *evaluator) hinted(d *hcl.Diagnostic) *hcl.Diagnostic {
 			name, didYouMean(name, sortedKeys(ev.base.Functions)))
 		return &with
 	}
-	return ev.withAttributes(d)
+	return ev.withAttributeHint(d)
 }
 
-// withAttributes adds to a complaint about an attribute that an object doesn't have the nearest name, or all of
-// them when they are few.
-func (ev *evaluator) withAttributes(d *hcl.Diagnostic) *hcl.Diagnostic {
+// withAttributeHint extends an "Unsupported attribute" diagnostic with the closest attribute name, or with all names if
+// there are few.
+func (ev *evaluator) withAttributeHint(d *hcl.Diagnostic) *hcl.Diagnostic {
 	if d.Summary != "Unsupported attribute" || d.EvalContext == nil {
 		return d
 	}
@@ -34,7 +34,7 @@ func (ev *evaluator) withAttributes(d *hcl.Diagnostic) *hcl.Diagnostic {
 	var missing string
 	switch e := d.Expression.(type) {
 	case *hclsyntax.ScopeTraversalExpr:
-		root := variableOf(d.EvalContext, e.Traversal.RootName())
+		root := lookupVariable(d.EvalContext, e.Traversal.RootName())
 		names, missing = missingAttribute(root, e.Traversal[1:])
 	case *hclsyntax.RelativeTraversalExpr:
 		source, diags := ev.evaluate(e.Source, d.EvalContext)
@@ -44,8 +44,8 @@ func (ev *evaluator) withAttributes(d *hcl.Diagnostic) *hcl.Diagnostic {
 		names, missing = missingAttribute(source, e.Traversal)
 	}
 	hint := suggestFrom(missing, names)
-	if hint == "" && len(names) > 0 && len(names) <= listedAttributes {
-		hint = " It has " + allOf(names) + "."
+	if hint == "" && len(names) > 0 && len(names) <= maxListedAttributes {
+		hint = " It has " + joinAnd(names) + "."
 	}
 	if hint == "" {
 		return d
@@ -55,7 +55,7 @@ func (ev *evaluator) withAttributes(d *hcl.Diagnostic) *hcl.Diagnostic {
 	return &with
 }
 
-func variableOf(ctx *hcl.EvalContext, name string) cty.Value {
+func lookupVariable(ctx *hcl.EvalContext, name string) cty.Value {
 	for ; ctx != nil; ctx = ctx.Parent() {
 		if v, ok := ctx.Variables[name]; ok {
 			return v
@@ -64,7 +64,8 @@ func variableOf(ctx *hcl.EvalContext, name string) cty.Value {
 	return cty.DynamicVal
 }
 
-// missingAttribute walks t from v to the object that lacks the next step, and returns what it has and the step.
+// missingAttribute follows t from v until an object lacks the next attribute. It returns that object's attribute names
+// and the missing name.
 func missingAttribute(v cty.Value, t hcl.Traversal) (names []string, missing string) {
 	for _, step := range t {
 		if a, ok := step.(hcl.TraverseAttr); ok && v.Type().IsObjectType() && !v.Type().HasAttribute(a.Name) {

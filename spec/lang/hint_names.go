@@ -16,16 +16,16 @@ import (
 var boolWords = map[string]string{"yes": "true", "on": "true", "y": "true", "enabled": "true", "enable": "true",
 	"no": "false", "off": "false", "n": "false", "disabled": "false", "disable": "false"}
 
-// referenceKind finds the kind of block that a type of attribute is about.
-var referenceKind = regexp.MustCompile(`^(?:list of )?references? to (?:an? )?(\w+?)s?$`)
+// referenceKindPattern extracts the kind of block from the documented type of a reference attribute.
+var referenceKindPattern = regexp.MustCompile(`^(?:list of )?references? to (?:an? )?(\w+?)s?$`)
 
-// meantBy says what was probably meant by a name that nothing has. What that is depends on what is wanted there.
-func (ev *evaluator) meantBy(t hcl.Traversal) string {
+// unknownNameHint suggests what the user meant by an undeclared name, based on the type that the attribute expects.
+func (ev *evaluator) unknownNameHint(t hcl.Traversal) string {
 	root, word := t.RootName(), traversalText(t)
-	inside, whole := ev.inTemplate(t)
+	inside, whole := ev.isInterpolated(t)
 	switch lower := strings.ToLower(root); {
 	case inside && !(whole && strings.HasSuffix(t.SourceRange().Filename, ".json")):
-		// in JSON a reference looks so, too
+		// In JSON, a string that is a single interpolation is an ordinary reference.
 		return fmt.Sprintf(" If the guest's shell is to read it, write $${%s}; if it is a value of the spec, "+
 			"declare variable %q and write ${var.%s}.", word, root, root)
 	case root == "terraform":
@@ -40,8 +40,8 @@ func (ev *evaluator) meantBy(t hcl.Traversal) string {
 	case len(t) == 1 && (lower == "none" || lower == "nil" || lower == "undefined"):
 		return " Write null, or leave the argument out."
 	}
-	if ev.wanted != nil {
-		if hint := ev.meantAsValue(word); hint != "" {
+	if ev.currentField != nil {
+		if hint := ev.valueHint(word); hint != "" {
 			return hint
 		}
 	}
@@ -54,12 +54,12 @@ func (ev *evaluator) meantBy(t hcl.Traversal) string {
 	return didYouMean(root, append(slices.Clone(valueRoots), sortedKeys(ev.kinds)...))
 }
 
-// meantAsValue says what to write for a word where ev.wanted is wanted; "" when that isn't certain.
-func (ev *evaluator) meantAsValue(word string) string {
-	typ := ev.wanted.typ
-	if kind := referenceKind.FindStringSubmatch(typ); kind != nil {
+// valueHint suggests a value of ev.currentField's type for a bare word, or returns "" if the intent is unclear.
+func (ev *evaluator) valueHint(word string) string {
+	typ := ev.currentField.typ
+	if kind := referenceKindPattern.FindStringSubmatch(typ); kind != nil {
 		if k := ev.kinds[kind[1]]; k != nil {
-			return ev.meantAsReference(k, word)
+			return ev.blockHint(k, word)
 		}
 	}
 	switch {
@@ -67,17 +67,17 @@ func (ev *evaluator) meantAsValue(word string) string {
 		return ""
 	case strings.Contains(typ, "bool") && boolWords[strings.ToLower(word)] != "":
 		return " Write " + boolWords[strings.ToLower(word)] + "."
-	case strings.HasPrefix(typ, `"`) && !strings.Contains(typ, `"`+word+`"`): // a choice of words that lacks this one
-		return fmt.Sprintf(" %s is %s.", ev.wanted.name, typ)
+	case strings.HasPrefix(typ, `"`) && !strings.Contains(typ, `"`+word+`"`): // The word is not in the enumeration.
+		return fmt.Sprintf(" %s is %s.", ev.currentField.name, typ)
 	case typ == "bool":
 		return " Write true or false."
 	case typ == "number":
-		return fmt.Sprintf(" %s wants a number.", ev.wanted.name)
+		return fmt.Sprintf(" %s wants a number.", ev.currentField.name)
 	}
 	return ""
 }
 
-func (ev *evaluator) meantAsReference(k *kindBlocks, word string) string {
+func (ev *evaluator) blockHint(k *kindBlocks, word string) string {
 	kind := k.kind.name()
 	if k.byLabel[word] != nil {
 		return fmt.Sprintf(" Write %s.", spec.NewAddress(kind, word))
@@ -90,7 +90,7 @@ func (ev *evaluator) meantAsReference(k *kindBlocks, word string) string {
 		labels = append(labels, b.label)
 	}
 	first, rest, _ := strings.Cut(word, ".")
-	if rest != "" && didYouMean(first, []string{kind}) != "" { // flavour.small
+	if rest != "" && didYouMean(first, []string{kind}) != "" { // a misspelled kind: flavour.small
 		return fmt.Sprintf(" Did you mean %s.%s?", kind, rest)
 	}
 	if near := didYouMean(word, labels); near != "" && len(labels) < 5000 {
@@ -100,16 +100,16 @@ func (ev *evaluator) meantAsReference(k *kindBlocks, word string) string {
 	return fmt.Sprintf(" Write %s.label for a block %s \"label\".", kind, kind)
 }
 
-// inTemplate reports whether a name stands alone between ${ and }, as a shell's variable does, and whether that is all
-// of its text.
-func (ev *evaluator) inTemplate(t hcl.Traversal) (inside, whole bool) {
+// isInterpolated reports whether a name is alone between ${ and }, like a shell variable, and whether that
+// interpolation is the whole string.
+func (ev *evaluator) isInterpolated(t hcl.Traversal) (inside, whole bool) {
 	rng := t.SourceRange()
 	f := ev.files[rng.Filename]
 	if f == nil || len(t) != 1 || !rng.CanSliceBytes(f.Bytes) {
 		return false, false
 	}
 	before, after := f.Bytes[:rng.Start.Byte], f.Bytes[rng.End.Byte:]
-	if strings.HasSuffix(rng.Filename, ".json") { // escapes before it make the text shorter than it is written
+	if strings.HasSuffix(rng.Filename, ".json") { // JSON escapes shift the offsets, so search for the name.
 		rest := f.Bytes[max(0, rng.Start.Byte-len("${ ")):]
 		at := regexp.MustCompile(`\$\{~? *(` + regexp.QuoteMeta(t.RootName()) + `) *~?\}`).FindSubmatchIndex(rest)
 		if at == nil {
@@ -122,10 +122,10 @@ func (ev *evaluator) inTemplate(t hcl.Traversal) (inside, whole bool) {
 	return opened && closed, bytes.HasSuffix(before, []byte(`"`)) && bytes.HasPrefix(after, []byte(`"`))
 }
 
-// shellsWord finds a shell's variable that is called like something of the spec, such as host or count, which is no
-// text.
-func (ev *evaluator) shellsWord(t hcl.Traversal) bool {
-	inside, whole := ev.inTemplate(t)
+// refuseShellVariable reports an error, and returns true, if t is a shell variable that shares its name with a root,
+// such as ${host} or ${count}.
+func (ev *evaluator) refuseShellVariable(t hcl.Traversal) bool {
+	inside, whole := ev.isInterpolated(t)
 	if !inside || whole {
 		return false
 	}

@@ -8,40 +8,41 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// olderProperties are the names that Nova had before for properties that choose hosts. They count, too.
-var olderProperties = []string{"architecture", "hypervisor_type", "vm_mode", "hypervisor_version_requires"}
+// legacyProperties lists Nova's former names of the properties that select hosts. They are still honoured.
+var legacyProperties = []string{"architecture", "hypervisor_type", "vm_mode", "hypervisor_version_requires"}
 
-// toldProperties say something of an image to people and their tools, and nothing to Nova.
-var toldProperties = []string{
+// descriptiveProperties lists the properties that only describe an image and that Nova ignores too.
+var descriptiveProperties = []string{
 	"os_distro", "os_version", "os_admin_user", "os_release_date", "os_hash_algo", "os_hash_value", "os_hidden",
 	"description", "stores", "direct_url", "image_type", "base_image_ref", "build_date", "version",
 }
 
-// checkOtherProperties says which properties of an image have no effect. Images of other clouds come with many, so they
-// are kept; but who asks for encryption or for a kind of host must not get a guest without.
+// checkOtherProperties reports image properties that have no effect. Most only cause a warning, because images from
+// other clouds carry many. Requests for encryption or host traits are errors, because a guest must not silently run
+// without them.
 func (a *arg) checkOtherProperties(i *spec.Image) {
-	var wrong, idle []string
+	var problems, ineffective []string
 	for _, name := range sortedKeys(i.Properties) {
 		value := i.Properties[name]
 		_, counts := imageProperties[name]
 		switch {
-		case counts || holds(name, value) || slices.Contains(toldProperties, name) ||
-			slices.Contains(olderProperties, name) || strings.HasPrefix(name, "owner_specified."):
+		case counts || isAlwaysSatisfied(name, value) || slices.Contains(descriptiveProperties, name) ||
+			slices.Contains(legacyProperties, name) || strings.HasPrefix(name, "owner_specified."):
 		case strings.HasPrefix(name, "trait"), strings.HasSuffix(name, "_encryption"):
-			wrong = append(wrong,
+			problems = append(problems,
 				fmt.Sprintf("%s = %q isn't supported: guests would run anywhere and without it. "+
 					"Remove it if that will do.", name, value))
 		default:
-			idle = append(idle, name+propertyHint(name))
+			ineffective = append(ineffective, name+propertyHint(name))
 		}
 	}
-	if len(wrong) > 0 {
-		a.invalid("%s", strings.Join(wrong, "\n"))
+	if len(problems) > 0 {
+		a.invalid("%s", strings.Join(problems, "\n"))
 		return
 	}
-	if len(idle) > 0 {
+	if len(ineffective) > 0 {
 		a.warn("Image properties without an effect",
-			"Nothing here reads %s. The properties that count are in docs/language.md.", allOf(idle))
+			"Nothing here reads %s. The properties that count are in docs/language.md.", joinAnd(ineffective))
 	}
 }
 

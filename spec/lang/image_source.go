@@ -11,8 +11,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// readImageSource checks a source. The path of a file becomes absolute, and is remembered as it is written: relative to
-// the folder, where it is in there, so that a folder that was renamed or checked out elsewhere says the same.
+// readImageSource validates and normalises an image's source. For a file, Location becomes the absolute path and
+// Written keeps the path as written. Written is relative if the file is inside the folder, so that moving the folder
+// doesn't change the image.
 func (a *arg) readImageSource(i *spec.Image) {
 	s := strings.TrimSpace(i.Location)
 	i.SecretURL = spec.Secret{}
@@ -20,8 +21,9 @@ func (a *arg) readImageSource(i *spec.Image) {
 	switch {
 	case s == "":
 		a.invalid("The source of an image can't be empty.")
-	case bareIPv6(s) != "":
-		a.invalid("An IPv6 address in a URL stands in brackets, or its end would be the port: %q.", bareIPv6(s))
+	case suggestIPv6Brackets(s) != "":
+		a.invalid("An IPv6 address in a URL stands in brackets, or its end would be the port: %q.",
+			suggestIPv6Brackets(s))
 	case err == nil && (u.Scheme == "http" || u.Scheme == "https"):
 		if u.Host == "" {
 			a.invalid("%q has no host name.", s)
@@ -44,18 +46,18 @@ func (a *arg) readImageSource(i *spec.Image) {
 	if inside, err := filepath.Rel(a.ev.dir, i.Location); err == nil && filepath.IsLocal(inside) {
 		i.Written, i.Location = inside, textfile.Spelled(i.Location)
 	}
-	// The record is shared with people on other systems, to whom a backslash would be a changed source.
+	// The record is shared between operating systems, and a backslash would look like a changed source on the others.
 	i.Location, i.Written = filepath.ToSlash(i.Location), filepath.ToSlash(i.Written)
 	if i.Written == i.Location {
 		i.Written = ""
 	}
 }
 
-// checksumDigits is how many hex digits the checksums have that images can be known by.
+// checksumDigits maps the supported checksum algorithms to their number of hex digits.
 var checksumDigits = map[string]int{"sha256": 64, "sha512": 128}
 
-// readChecksum checks a checksum, and writes it as all others are written. The address of a published list of checksums
-// is looked up by who reads the folder, once it is known that the rest of it is right.
+// readChecksum validates and normalises a checksum. The URL of a checksum list is kept; the caller of Load fetches it
+// once the folder is known to be valid.
 func (a *arg) readChecksum(i *spec.Image) {
 	s := strings.TrimSpace(i.Checksum)
 	if spec.IsURL(s) {
@@ -66,7 +68,7 @@ func (a *arg) readChecksum(i *spec.Image) {
 		return
 	}
 	algorithm, digits, named := strings.Cut(strings.ToLower(s), ":")
-	if !named { // as sha256sum prints it, perhaps with the file's name
+	if !named { // the output of sha256sum, possibly with a file name
 		digits, _, _ = strings.Cut(algorithm, " ")
 		for name, size := range checksumDigits {
 			if len(digits) == size {

@@ -20,13 +20,13 @@ const EnvPrefix = "NOVAPLAN_VAR_"
 // inputs are the values that come from outside, before they are matched with declared variables.
 type inputs struct {
 	env    map[string]string
-	auto   []valueFile // *.auto.npvars, in name order
-	files  []valueFile // -var-file, as given
+	auto   []varFile // *.auto.npvars, in name order
+	files  []varFile // -var-file, as given
 	flags  map[string]string
-	failed map[string]bool // given, but not readable
+	failed map[string]bool // variables whose given value couldn't be read
 }
 
-type valueFile struct {
+type varFile struct {
 	name  string
 	attrs hcl.Attributes
 }
@@ -40,24 +40,24 @@ func (ld *loader) findInputs() *inputs {
 		}
 	}
 	for _, name := range ld.varNames {
-		if attrs, ok := ld.valueFile(name, filepath.Join(ld.dir, name)); ok {
-			in.auto = append(in.auto, valueFile{name, attrs})
+		if attrs, ok := ld.readVarFile(name, filepath.Join(ld.dir, name)); ok {
+			in.auto = append(in.auto, varFile{name, attrs})
 		}
 	}
 	for _, name := range ld.opts.VarFiles {
-		if attrs, ok := ld.valueFile(name, name); ok {
-			in.files = append(in.files, valueFile{name, attrs})
+		if attrs, ok := ld.readVarFile(name, name); ok {
+			in.files = append(in.files, varFile{name, attrs})
 		}
 	}
 	return in
 }
 
-func (ld *loader) valueFile(name, path string) (hcl.Attributes, bool) {
-	src, ok := ld.read(name, path)
+func (ld *loader) readVarFile(name, path string) (hcl.Attributes, bool) {
+	src, ok := ld.readFile(name, path)
 	if !ok {
 		return nil, false
 	}
-	f := ld.parse(name, src)
+	f := ld.parseFile(name, src)
 	if f == nil {
 		return nil, false
 	}
@@ -68,14 +68,15 @@ func (ld *loader) valueFile(name, path string) (hcl.Attributes, bool) {
 	return attrs, !diags.HasErrors()
 }
 
-// find returns the value of v that wins: flag, file, automatic file, environment.
-func (in *inputs) find(ev *evaluator, v *variable) (cty.Value, bool) {
+// valueFor returns the value given for v. In order of precedence, it comes from -var, -var-file, an automatic file or
+// the environment.
+func (in *inputs) valueFor(ev *evaluator, v *variable) (cty.Value, bool) {
 	if raw, ok := in.flags[v.name]; ok {
 		v.given, v.byFlag = true, true
-		v.at = spec.Source{File: "-var " + v.name}
+		v.source = spec.Source{File: "-var " + v.name}
 		return in.parse(ev, v, raw, "-var")
 	}
-	for _, files := range [][]valueFile{in.files, in.auto} {
+	for _, files := range [][]varFile{in.files, in.auto} {
 		for _, f := range slices.Backward(files) {
 			if a, ok := f.attrs[v.name]; ok {
 				return in.fromFile(ev, v, a)
@@ -84,7 +85,7 @@ func (in *inputs) find(ev *evaluator, v *variable) (cty.Value, bool) {
 	}
 	if raw, ok := in.env[v.name]; ok {
 		v.given = true
-		v.at = spec.Source{File: EnvPrefix + v.name}
+		v.source = spec.Source{File: EnvPrefix + v.name}
 		return in.parse(ev, v, raw, EnvPrefix+v.name)
 	}
 	return cty.NilVal, false
@@ -92,7 +93,7 @@ func (in *inputs) find(ev *evaluator, v *variable) (cty.Value, bool) {
 
 func (in *inputs) fromFile(ev *evaluator, v *variable, a *hcl.Attribute) (cty.Value, bool) {
 	v.given = true
-	v.at = sourceOf(a.Range)
+	v.source = sourceOf(a.Range)
 	if !v.sensitive {
 		v.subject = a.Expr.Range()
 	}
@@ -101,7 +102,7 @@ func (in *inputs) fromFile(ev *evaluator, v *variable, a *hcl.Attribute) (cty.Va
 		in.failed[v.name] = true
 		rng, hint := a.NameRange, ""
 		for _, t := range a.Expr.Variables() {
-			if hint = meantAsConstant(t, v.typ); hint != "" {
+			if hint = constantHint(t, v.typ); hint != "" {
 				rng = t.SourceRange()
 				break
 			}
@@ -110,12 +111,13 @@ func (in *inputs) fromFile(ev *evaluator, v *variable, a *hcl.Attribute) (cty.Va
 			"The value of %s in a variables file is a constant: it can't use variables or functions.%s", v.name, hint)
 		return cty.NilVal, false
 	}
-	v.written = a.Expr
+	v.valueExpr = a.Expr
 	return val, true
 }
 
-// meantAsConstant says what to write for a word without quotes in a value of a type; "" when it isn't one.
-func meantAsConstant(t hcl.Traversal, typ cty.Type) string {
+// constantHint suggests a constant of type typ for a bare word. It returns "" if t refers to a variable or a local
+// value.
+func constantHint(t hcl.Traversal, typ cty.Type) string {
 	for typ.IsCollectionType() {
 		typ = typ.ElementType()
 	}
@@ -137,29 +139,29 @@ func meantAsConstant(t hcl.Traversal, typ cty.Type) string {
 	return fmt.Sprintf(" Write it in quotes: %q.", word)
 }
 
-// parse reads the text of a flag or of the environment. For a variable of a primitive type it is
-// the value itself, else an expression.
-func (in *inputs) parse(ev *evaluator, v *variable, raw, where string) (cty.Value, bool) {
+// parse reads a value from a flag or the environment. The text is taken literally for a variable of a primitive type,
+// and parsed as an expression otherwise.
+func (in *inputs) parse(ev *evaluator, v *variable, raw, origin string) (cty.Value, bool) {
 	raw, err := textfile.Value(raw)
 	if err != nil {
 		in.failed[v.name] = true
-		ev.errorf(v.rng, "Not UTF-8", "The value given with %s for %s, %s.", where, v.name, err)
+		ev.errorf(v.rng, "Not UTF-8", "The value given with %s for %s, %s.", origin, v.name, err)
 		return cty.NilVal, false
 	}
 	if v.typ.IsPrimitiveType() || v.typ == cty.DynamicPseudoType && !looksLikeExpression(raw) {
 		return cty.StringVal(raw), true
 	}
-	name := "<" + where + " " + v.name + ">"
+	name := "<" + origin + " " + v.name + ">"
 	tokens, _ := hclsyntax.LexExpression([]byte(raw), name, hcl.InitialPos)
-	if hit := scanTokens(tokens, ev.lim); hit != nil || len(raw) > ev.lim.FileBytes {
+	if exceeded := scanTokens(tokens, ev.lim); exceeded != nil || len(raw) > ev.lim.FileBytes {
 		in.failed[v.name] = true
-		ev.errorf(v.rng, "Limit exceeded", "The value given with %s is nested too deeply or too long.", where)
+		ev.errorf(v.rng, "Limit exceeded", "The value given with %s is nested too deeply or too long.", origin)
 		return cty.NilVal, false
 	}
 	expr, diags := hclsyntax.ParseExpression([]byte(raw), name, hcl.InitialPos)
 	if !diags.HasErrors() {
 		var val cty.Value
-		ev.meter(expr, []byte(raw))
+		ev.meterLoops(expr, []byte(raw))
 		if val, diags = ev.evaluate(expr, nil); !diags.HasErrors() {
 			return val, true
 		}
@@ -167,18 +169,18 @@ func (in *inputs) parse(ev *evaluator, v *variable, raw, where string) (cty.Valu
 	in.failed[v.name] = true
 	detail := "The value given with %s for %s isn't an expression of its type, such as [\"a\", " +
 		"\"b\"] or { key = \"value\" }."
-	ev.errorf(v.rng, "Invalid value for variable", detail, where, v.name)
+	ev.errorf(v.rng, "Invalid value for variable", detail, origin, v.name)
 	return cty.NilVal, false
 }
 
-// looksLikeExpression tells what is an expression for a variable of any type.
+// looksLikeExpression reports whether the text for an untyped variable should be parsed as an expression.
 func looksLikeExpression(raw string) bool {
 	s := strings.TrimSpace(raw)
 	return s != "" && strings.ContainsAny(s[:1], `[{"`)
 }
 
-// reportUnknown complains about values for variables that aren't declared: an error for a flag,
-// because it does nothing, and a warning for a file, which may be shared by folders.
+// reportUnknown reports values for undeclared variables. A flag is an error, because it would have no effect. A file
+// only causes a warning, because several folders may share it.
 func (in *inputs) reportUnknown(ev *evaluator) {
 	declared := sortedKeys(ev.variables)
 	for _, name := range sortedKeys(in.flags) {

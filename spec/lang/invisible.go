@@ -14,31 +14,31 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-func (r *reader) noteMark(name string, src []byte) {
+func (r *fileReader) noteBOM(name string, src []byte) {
 	if !bytes.HasPrefix(src, []byte("\ufeff")) {
 		return
 	}
-	if r.ev.marked == nil {
-		r.ev.marked = map[string]bool{}
+	if r.ev.filesWithBOM == nil {
+		r.ev.filesWithBOM = map[string]bool{}
 	}
-	r.ev.marked[name] = true
+	r.ev.filesWithBOM[name] = true
 }
 
-// warnMarks says of user data whose file begins with a byte-order mark that the guest gets it without: whoever gives
-// the same file to another tool has a guest that ignores it.
-func (ev *evaluator) warnMarks() {
-	if len(ev.marked) == 0 {
+// warnBOMs warns that the byte-order mark of a user data file was stripped. If the same file were passed to another
+// tool, the guest would ignore it.
+func (ev *evaluator) warnBOMs() {
+	if len(ev.filesWithBOM) == 0 {
 		return
 	}
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, b := range ev.kinds["instance"].list {
 		item := b.content.attr(b.kind.schema(), "user_data")
 		if item == nil {
 			continue
 		}
-		for _, name := range filesIn(item.expr) {
-			if ev.marked[name] && !told[name] {
-				told[name] = true
+		for _, name := range referencedFiles(item.expr) {
+			if ev.filesWithBOM[name] && !reported[name] {
+				reported[name] = true
 				ev.warnf(item.expr.Range(), "Byte-order mark left out",
 					"%s begins with a byte-order mark, which cloud-init doesn't know. The guest gets the text "+
 						"without it. To be rid of this warning, save the file as UTF-8 without a mark (BOM).", name)
@@ -47,32 +47,32 @@ func (ev *evaluator) warnMarks() {
 	}
 }
 
-// warnUnseen names characters in user data that nobody sees and that a shell or cloud-init takes for part of a word. In
-// a text in quotes they may be meant.
-func (ev *evaluator) warnUnseen() {
-	told := map[string]bool{}
+// warnInvisibleInUserData warns of invisible characters in user data that a shell or cloud-init would treat as part of
+// a word. Characters inside quotes may be intended and are ignored.
+func (ev *evaluator) warnInvisibleInUserData() {
+	reported := map[string]bool{}
 	for _, b := range ev.kinds["instance"].list {
 		item := b.content.attr(b.kind.schema(), "user_data")
-		elements, _ := b.out.([]spec.Instance)
+		elements, _ := b.elements.([]spec.Instance)
 		if item == nil || len(elements) == 0 {
 			continue
 		}
-		script, _ := elements[0].UserData.Plain() // the others are made of the same text
-		if isASCII([]byte(script)) || told[script] {
+		script, _ := elements[0].UserData.Plain() // The other elements come from the same expression.
+		if isASCII([]byte(script)) || reported[script] {
 			continue
 		}
-		told[script] = true
-		if line, r := unseenIn(script); r != 0 {
-			ev.warnf(withoutText(item.expr, b.def), "Invisible character in user data",
+		reported[script] = true
+		if line, r := findInvisible(script); r != 0 {
+			ev.warnf(rangeHidingText(item.expr, b.def), "Invisible character in user data",
 				"Line %d of the text has a character that looks like a space or like nothing and is none to a "+
 					"program: %U. It often comes from a web page or a chat; write the line anew.", line, r)
 		}
 	}
 }
 
-// unseenIn returns the first character of a script that nobody sees and that changes what a line does, and its line; 0
-// when there is none.
-func unseenIn(script string) (line int, found rune) {
+// findInvisible returns the first invisible character that changes the meaning of a script, and its line number. It
+// returns zeros if there is none.
+func findInvisible(script string) (line int, found rune) {
 	isShell := strings.HasPrefix(script, "#!")
 	if !isShell && !strings.HasPrefix(script, "#cloud-config") {
 		return 0, 0
@@ -100,8 +100,9 @@ func unseenIn(script string) (line int, found rune) {
 	return 0, 0
 }
 
-// oddIn says what is in a name or a path that nobody sees, and that makes it another one; "" when there is nothing.
-func oddIn(s string) string {
+// invisibleCharWarning returns a warning if a name or path has invisible characters or surrounding spaces, and ""
+// otherwise.
+func invisibleCharWarning(s string) string {
 	for _, r := range s {
 		if r == '\u200b' || r == '\ufeff' || r == '\u2060' || r == '\u200e' || r == '\u200f' ||
 			r != ' ' && unicode.Is(unicode.Zs, r) {
@@ -116,8 +117,8 @@ func oddIn(s string) string {
 	return ""
 }
 
-// filesIn returns the names that an expression gives to file and templatefile.
-func filesIn(expr hcl.Expression) []string {
+// referencedFiles returns the constant paths that an expression passes to file and templatefile.
+func referencedFiles(expr hcl.Expression) []string {
 	node, ok := expr.(hclsyntax.Node)
 	if !ok {
 		return nil

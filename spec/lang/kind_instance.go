@@ -14,24 +14,25 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-var nicTable = body("nic block",
-	refField("network", "network", func(n *spec.NIC) *spec.Address { return &n.Network }).must().is(
-		"what it is plugged into"),
-	textField("fixed_ip", func(n *spec.NIC) *string { return &n.FixedIP }).or(
-		"assigned from the network's allocation_pool").is("its address").
-		checked(func(a *arg, n *spec.NIC) {
+var nicTable = newBodyTable("nic block",
+	refField("network", "network", func(n *spec.NIC) *spec.Address { return &n.Network }).
+		mandatory().withDoc("what it is plugged into"),
+	textField("fixed_ip", func(n *spec.NIC) *string { return &n.FixedIP }).
+		withDefaultDoc("assigned from the network's allocation_pool").withDoc("its address").
+		withCheck(func(a *arg, n *spec.NIC) {
 			if _, err := netip.ParseAddr(n.FixedIP); err != nil {
-				a.invalid("%q isn't an address.%s", n.FixedIP, withoutLength(n.FixedIP))
+				a.invalid("%q isn't an address.%s", n.FixedIP, bareAddressHint(n.FixedIP))
 			}
 		}),
-	textField("mac", func(n *spec.NIC) *string { return &n.MAC }).or("derived from the address and the NIC's name").is(
-		"its hardware address").
-		checked(checkMAC),
-	textField("model", func(n *spec.NIC) *string { return &n.Model }).or(`"virtio"`).is("the emulated device").
-		checked(func(a *arg, n *spec.NIC) {
+	textField("mac", func(n *spec.NIC) *string { return &n.MAC }).
+		withDefaultDoc("derived from the address and the NIC's name").withDoc("its hardware address").
+		withCheck(checkMAC),
+	textField("model", func(n *spec.NIC) *string { return &n.Model }).
+		withDefaultDoc(`"virtio"`).withDoc("the emulated device").
+		withCheck(func(a *arg, n *spec.NIC) {
 			if !slices.Contains(nicModels, n.Model) {
 				a.invalid("There is no network card %q: it is %s.%s",
-					n.Model, oneOf(nicModels), nearestTo(n.Model, nicModels))
+					n.Model, joinOr(nicModels), suggestWord(n.Model, nicModels))
 			}
 		}),
 	portSecurityField, allowedAddressesField,
@@ -55,153 +56,151 @@ func isWord(s string) bool {
 	}) < 0
 }
 
-var lifecycleTable = body("lifecycle block",
-	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).or("false").is(
-		"a plan that would destroy it is an error"),
-	addressOnly(newField("ignore_changes", "list of attribute names", setIgnoreChanges)).is(
-		"changes of these attributes are left alone; all for every one"),
+var lifecycleTable = newBodyTable("lifecycle block",
+	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).
+		withDefaultDoc("false").withDoc("a plan that would destroy it is an error"),
+	addressOnly(newField("ignore_changes", "list of attribute names", setIgnoreChanges)).
+		withDoc("changes of these attributes are left alone; all for every one"),
 )
 
-func addressOnly[T any](f field[T]) field[T] {
-	f.address = true
-	return f
+// ignorableAttributes lists the instance attributes that ignore_changes may name. Deriving it from instanceTable would
+// be an initialisation cycle.
+var ignorableAttributes = []string{
+	"all", "flavor", "image", "pool", "zone", "host", "group", "keypair", "state", "user_data",
+	"metadata", "config_drive", "nic", "attach", "security_groups", "name", "locked", "same_host", "different_host",
+	"shutdown_timeout", "trash_retention",
 }
 
-// ignorable lists the attributes of an instance that ignore_changes may name. It is a list of its
-// own because the table of the instance contains the table that asks.
-var ignorable = []string{"all", "flavor", "image", "pool", "zone", "host", "group", "keypair", "state", "user_data",
-	"metadata", "config_drive", "nic", "attach", "security_groups", "name", "locked", "same_host", "different_host",
-	"shutdown_timeout", "trash_retention"}
-
 func setIgnoreChanges(a *arg, l *spec.Lifecycle) {
-	words, ok := wordsOf(a)
+	words, ok := readKeywords(a)
 	if !ok {
 		return
 	}
 	for _, w := range words {
-		if !slices.Contains(ignorable, w) {
+		if !slices.Contains(ignorableAttributes, w) {
 			a.invalid("ignore_changes names attributes of the instance: %s. There is no %q.%s",
-				oneOf(ignorable), w, didYouMean(w, ignorable))
+				joinOr(ignorableAttributes), w, didYouMean(w, ignorableAttributes))
 			return
 		}
 	}
 	l.IgnoreChanges = words
 }
 
-// minBackupInterval is the least that makes sense of full copies.
+// minBackupInterval is the shortest sensible interval, given that each backup is a full copy.
 const minBackupInterval = time.Minute
 
-var backupTable = body("backup block",
-	durationField("interval", func(b *spec.Backup) *time.Duration { return &b.Interval }).must().is(
-		"how old the last one may be before the next is made; at least 1m").
-		checked(func(a *arg, b *spec.Backup) {
+var backupTable = newBodyTable("backup block",
+	durationField("interval", func(b *spec.Backup) *time.Duration { return &b.Interval }).
+		mandatory().withDoc("how old the last one may be before the next is made; at least 1m").
+		withCheck(func(a *arg, b *spec.Backup) {
 			if b.Interval < minBackupInterval {
 				a.invalid(
 					"Each backup is a full copy of the disk: the least interval is \"1m\", and \"24h\" a usual one.")
 			}
 		}),
-	intField("keep", 1, 1000, func(b *spec.Backup) *int { return &b.Keep }).or(strconv.Itoa(spec.DefaultBackupsKept)).
-		is("how many are kept; the oldest goes when a newer one is whole"),
+	intField("keep", 1, 1000, func(b *spec.Backup) *int { return &b.Keep }).
+		withDefaultDoc(strconv.Itoa(spec.DefaultBackupsKept)).
+		withDoc("how many are kept; the oldest goes when a newer one is whole"),
 )
 
 func newBackup() spec.Backup { return spec.Backup{Keep: spec.DefaultBackupsKept} }
 
-var whenOff = []spec.WhenOff{spec.OffRestart, spec.OffStop, spec.OffLeave}
+var offPolicies = []spec.WhenOff{spec.OffRestart, spec.OffStop, spec.OffLeave}
 
 var instanceTable = (&table[spec.Instance]{
 	kindName: "instance",
 	doc:      "One wanted virtual machine, or many of a kind.",
 	fields: []field[spec.Instance]{
-		textField("name", func(i *spec.Instance) *string { return &i.Name }).or("the label, with the key").is(
-			"the guest's host name").
-			checked(func(a *arg, i *spec.Instance) { a.checkGuestName(i.Name) }),
-		refField("flavor", "flavor", func(i *spec.Instance) *spec.Address { return &i.Flavor }).must().is("its size"),
-		refField("image", "image", func(i *spec.Instance) *spec.Address { return &i.Image }).must().is("what it boots"),
-		refField("pool", "pool", func(i *spec.Instance) *spec.Address { return &i.Pool }).or(
-			"the only pool; libvirt's directory when there is none").is("where its disks are"),
-		refField("zone", "zone", func(i *spec.Instance) *spec.Address { return &i.Zone }).or("any").is(
-			"the availability zone"),
-		refField("host", "host", func(i *spec.Instance) *spec.Address { return &i.Host }).or(
-			"the scheduler's choice").is("pins it to one host"),
-		refField("group", "server_group", func(i *spec.Instance) *spec.Address { return &i.Group }).is(
-			"the server group"),
-		refField("keypair", "keypair", func(i *spec.Instance) *spec.Address { return &i.Keypair }).is("who may log in"),
-		enumField("state", []spec.Power{spec.Running, spec.Stopped, spec.Paused, spec.Suspended, spec.Rescued,
-			spec.Shelved}, nil, func(i *spec.Instance) *spec.Power { return &i.State }).
-			or(`"running"`).is("what it shall be doing"),
-		refField("rescue_image", "image", func(i *spec.Instance) *spec.Address {
-			return &i.RescueImage
-		}).or("the image that it was built from").
-			is("what it boots while it is rescued"),
-		newField("security_groups", "list of references to security_groups", setSecurityGroups).or("everything passes").
-			is("what may reach it, and what it may reach"),
-		secretField("user_data", func(i *spec.Instance) *spec.Secret { return &i.UserData }).is(
-			"cloud-init's user data, 64 KiB at most").
-			checked(checkUserData),
-		textsField("metadata", func(i *spec.Instance) *map[string]string { return &i.Metadata }).is(
-			"shown to the guest"),
-		addressesField("same_host", func(i *spec.Instance) *[]spec.Address { return &i.SameHost }).is(
-			"placed on the host of one of these"),
-		addressesField("different_host", func(i *spec.Instance) *[]spec.Address {
-			return &i.DifferentHost
-		}).is("never on the host of any of these"),
-		addressesField("depends_on", func(i *spec.Instance) *[]spec.Address { return &i.DependsOn }).is(
-			"created after these"),
-		newField("locked", "bool, or the reason as a string",
-			setLocked).or("false").is("changes are refused, recovery excepted"),
-		durationField("shutdown_timeout", func(i *spec.Instance) *time.Duration {
-			return &i.ShutdownTimeout
-		}).or(`"60s"`).is("how long it may take to shut down before it is stopped hard"),
-		durationField("trash_retention", func(i *spec.Instance) *time.Duration {
-			return &i.TrashRetention
-		}).or(`"24h"`).is("how long its disks are kept after it was terminated"),
-		enumField("on_poweroff", whenOff, nil, func(i *spec.Instance) *spec.WhenOff {
-			return &i.OnPoweroff
-		}).or("the cluster's drift settings: restart").
-			is("when the guest powers itself off: start it again, leave it off until somebody applies, " +
+		textField("name", func(i *spec.Instance) *string { return &i.Name }).
+			withDefaultDoc("the label, with the key").withDoc("the guest's host name").
+			withCheck(func(a *arg, i *spec.Instance) { a.checkGuestName(i.Name) }),
+		refField("flavor", "flavor", func(i *spec.Instance) *spec.Address { return &i.Flavor }).
+			mandatory().withDoc("its size"),
+		refField("image", "image", func(i *spec.Instance) *spec.Address { return &i.Image }).
+			mandatory().withDoc("what it boots"),
+		refField("pool", "pool", func(i *spec.Instance) *spec.Address { return &i.Pool }).
+			withDefaultDoc("the only pool; libvirt's directory when there is none").withDoc("where its disks are"),
+		refField("zone", "zone", func(i *spec.Instance) *spec.Address { return &i.Zone }).
+			withDefaultDoc("any").withDoc("the availability zone"),
+		refField("host", "host", func(i *spec.Instance) *spec.Address { return &i.Host }).
+			withDefaultDoc("the scheduler's choice").withDoc("pins it to one host"),
+		refField("group", "server_group", func(i *spec.Instance) *spec.Address { return &i.Group }).
+			withDoc("the server group"),
+		refField("keypair", "keypair", func(i *spec.Instance) *spec.Address { return &i.Keypair }).
+			withDoc("who may log in"),
+		enumField("state",
+			[]spec.Power{spec.Running, spec.Stopped, spec.Paused, spec.Suspended, spec.Rescued, spec.Shelved}, nil,
+			func(i *spec.Instance) *spec.Power { return &i.State }).
+			withDefaultDoc(`"running"`).withDoc("what it shall be doing"),
+		refField("rescue_image", "image", func(i *spec.Instance) *spec.Address { return &i.RescueImage }).
+			withDefaultDoc("the image that it was built from").withDoc("what it boots while it is rescued"),
+		newField("security_groups", "list of references to security_groups", setSecurityGroups).
+			withDefaultDoc("everything passes").withDoc("what may reach it, and what it may reach"),
+		secretField("user_data", func(i *spec.Instance) *spec.Secret { return &i.UserData }).
+			withDoc("cloud-init's user data, 64 KiB at most").
+			withCheck(checkUserData),
+		textMapField("metadata", func(i *spec.Instance) *map[string]string { return &i.Metadata }).
+			withDoc("shown to the guest"),
+		addressesField("same_host", func(i *spec.Instance) *[]spec.Address { return &i.SameHost }).
+			withDoc("placed on the host of one of these"),
+		addressesField("different_host", func(i *spec.Instance) *[]spec.Address { return &i.DifferentHost }).
+			withDoc("never on the host of any of these"),
+		addressesField("depends_on", func(i *spec.Instance) *[]spec.Address { return &i.DependsOn }).
+			withDoc("created after these"),
+		newField("locked", "bool, or the reason as a string", setLocked).
+			withDefaultDoc("false").withDoc("changes are refused, recovery excepted"),
+		durationField("shutdown_timeout", func(i *spec.Instance) *time.Duration { return &i.ShutdownTimeout }).
+			withDefaultDoc(`"60s"`).withDoc("how long it may take to shut down before it is stopped hard"),
+		durationField("trash_retention", func(i *spec.Instance) *time.Duration { return &i.TrashRetention }).
+			withDefaultDoc(`"24h"`).withDoc("how long its disks are kept after it was terminated"),
+		enumField("on_poweroff", offPolicies, nil, func(i *spec.Instance) *spec.WhenOff { return &i.OnPoweroff }).
+			withDefaultDoc("the cluster's drift settings: restart").
+			withDoc("when the guest powers itself off: start it again, leave it off until somebody applies, " +
 				"or leave it, also then"),
-		enumField("on_crash", whenOff, nil, func(i *spec.Instance) *spec.WhenOff {
-			return &i.OnCrash
-		}).or("the cluster's drift settings: restart").
-			is("the same, when it crashes"),
+		enumField("on_crash", offPolicies, nil, func(i *spec.Instance) *spec.WhenOff { return &i.OnCrash }).
+			withDefaultDoc("the cluster's drift settings: restart").withDoc("the same, when it crashes"),
 		enumField("on_io_error", []spec.WhenStalled{spec.StalledLeave, spec.StalledResume}, nil,
 			func(i *spec.Instance) *spec.WhenStalled { return &i.OnIOError }).
-			or(`"leave"`).is("when it is paused because it can't write to its disk, as in a full pool: leave it so, " +
-			"or resume it again and again"),
+			withDefaultDoc(`"leave"`).
+			withDoc("when it is paused because it can't write to its disk, as in a full pool: leave it so, " +
+				"or resume it again and again"),
 		enumField("on_host_loss", []spec.HostLoss{spec.LossWait, spec.LossRebuild}, nil,
 			func(i *spec.Instance) *spec.HostLoss { return &i.OnHostLoss }).
-			or(`"wait"`).is(
-			"when its host is fenced and has its disks: wait for it, or be made anew elsewhere, without its data"),
+			withDefaultDoc(`"wait"`).
+			withDoc("when its host is fenced and has its disks: wait for it, or be made anew elsewhere, " +
+				"without its data"),
 	},
-	nested: []nested[spec.Instance]{
-		nest(blockInfo{name: "nic", labelled: true,
-			doc: "a network interface; the label names it, default nic0, nic1, ..."}, nicTable, nil,
+	nested: []nestedBlock[spec.Instance]{
+		nestBlock(blockInfo{name: "nic", labelled: true,
+			doc: "a network interface; the label names it, default nic0, nic1, ..."},
+			nicTable, nil,
 			func(i *spec.Instance) { i.NICs = nil }, addNIC),
-		nest(blockInfo{name: "attach", doc: "a volume that it has beside its own disks"}, attachTable, nil,
+		nestBlock(blockInfo{name: "attach", doc: "a volume that it has beside its own disks"},
+			attachTable, nil,
 			func(i *spec.Instance) { i.Attach = nil }, addAttach),
-		nest(blockInfo{name: "config_drive", max: 1,
-			doc: "the drive that its guest reads name, keys, addresses and user data from"}, configDriveTable, nil,
+		nestBlock(blockInfo{name: "config_drive", max: 1,
+			doc: "the drive that its guest reads name, keys, addresses and user data from"},
+			configDriveTable, nil,
 			func(i *spec.Instance) { i.ConfigDrive = spec.ConfigDrive{} },
 			func(_ *arg, i *spec.Instance, _ string, d spec.ConfigDrive) { i.ConfigDrive = d }),
-		nest(blockInfo{name: "backup", max: 1, doc: "copies of its root disk, made by the clock"},
+		nestBlock(blockInfo{name: "backup", max: 1, doc: "copies of its root disk, made by the clock"},
 			backupTable, newBackup,
-			func(i *spec.Instance) { i.Backup = nil }, func(a *arg, i *spec.Instance, _ string, b spec.Backup) {
-				i.Backup = &b
-			}),
-		nest(blockInfo{name: "resize", max: 1, doc: "whether its next resize wants a word"}, resizeTable, newResize,
-			func(i *spec.Instance) { i.Resize = nil }, func(a *arg, i *spec.Instance, _ string, r spec.Resize) {
-				i.Resize = &r
-			}),
-		nest(blockInfo{name: "update", max: 1, doc: "how many of this block may be interrupted at once"},
+			func(i *spec.Instance) { i.Backup = nil },
+			func(a *arg, i *spec.Instance, _ string, b spec.Backup) { i.Backup = &b }),
+		nestBlock(blockInfo{name: "resize", max: 1, doc: "whether its next resize wants a word"},
+			resizeTable, newResize,
+			func(i *spec.Instance) { i.Resize = nil },
+			func(a *arg, i *spec.Instance, _ string, r spec.Resize) { i.Resize = &r }),
+		nestBlock(blockInfo{name: "update", max: 1, doc: "how many of this block may be interrupted at once"},
 			updateTable, newUpdate,
-			func(i *spec.Instance) { i.Update = nil }, func(a *arg, i *spec.Instance, _ string, u spec.Update) {
-				i.Update = &u
-			}),
-		nest(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's meta-arguments"}, lifecycleTable, nil,
+			func(i *spec.Instance) { i.Update = nil },
+			func(a *arg, i *spec.Instance, _ string, u spec.Update) { i.Update = &u }),
+		nestBlock(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's meta-arguments"},
+			lifecycleTable, nil,
 			func(i *spec.Instance) { i.Lifecycle = spec.Lifecycle{} },
 			func(a *arg, i *spec.Instance, _ string, l spec.Lifecycle) { i.Lifecycle = l }),
 	},
-	start: func(b *block) spec.Instance {
+	newValue: func(b *block) spec.Instance {
 		return spec.Instance{Source: b.source(), State: spec.Running,
 			ShutdownTimeout: spec.DefaultShutdownTimeout, TrashRetention: spec.DefaultTrashRetention}
 	},
@@ -209,15 +208,15 @@ var instanceTable = (&table[spec.Instance]{
 		i.Source, i.NICs, i.Metadata = b.source(), slices.Clone(i.NICs), maps.Clone(i.Metadata)
 		return i
 	},
-	identify: func(i *spec.Instance, a spec.Address, name string) {
+	setIdentity: func(i *spec.Instance, a spec.Address, name string) {
 		i.Address = a
 		if i.Name == "" {
 			i.Name = spec.GuestName(name)
 		}
 	},
-	finish: (*checker).instance,
-	typ:    cty.NilType,
-}).built("instance")
+	check: (*checker).checkInstance,
+	typ:   cty.NilType,
+}).build("instance")
 
 // addNIC appends a NIC. The append never writes into an array that another element shares, because
 // fillNested cleared the slice first.

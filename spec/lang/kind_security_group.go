@@ -19,34 +19,34 @@ var securityGroupTable = (&table[spec.SecurityGroup]{
 	kindName: "security_group",
 	doc:      "What may reach the instances that have it, and what they may reach.",
 	fields: []field[spec.SecurityGroup]{
-		nameField(func(g *spec.SecurityGroup) *string { return &g.Name }).is(readOnly),
-		textField("description", func(g *spec.SecurityGroup) *string { return &g.Description }).is(
-			"what it is for, told to those who read the spec"),
+		nameField(func(g *spec.SecurityGroup) *string { return &g.Name }).withDoc(unshownNameDoc),
+		textField("description", func(g *spec.SecurityGroup) *string { return &g.Description }).
+			withDoc("what it is for, told to those who read the spec"),
 	},
-	nested: []nested[spec.SecurityGroup]{
+	nested: []nestedBlock[spec.SecurityGroup]{
 		ruleBlocks(spec.Ingress, "who may connect to the instance; without one nobody may"),
 		ruleBlocks(spec.Egress, "whom the instance may connect to; without one, everybody"),
 	},
-	start: func(b *block) spec.SecurityGroup {
+	newValue: func(b *block) spec.SecurityGroup {
 		return spec.SecurityGroup{Source: b.source(), Rules: []spec.SecurityRule{{Direction: spec.Egress}}}
 	},
-	identify: func(g *spec.SecurityGroup, a spec.Address, name string) {
+	setIdentity: func(g *spec.SecurityGroup, a spec.Address, name string) {
 		g.Address, g.Name = a, orDefault(g.Name, name)
 	},
 	typ: securityGroupType,
 	value: func(_ *evaluator, g *spec.SecurityGroup) cty.Value {
 		return cty.ObjectVal(map[string]cty.Value{
-			"address": str(g.Address), "name": str(g.Name), "description": optional(g.Description),
+			"address": str(g.Address), "name": str(g.Name), "description": stringOrNull(g.Description),
 		})
 	},
-}).built("security_group")
+}).build("security_group")
 
 // ruleBlock is an ingress or egress block: a rule for each range of ports and each subnet.
 type ruleBlock struct {
 	protocol string
-	ports    []spec.SecurityRule // of which only the ports count
+	ports    []spec.SecurityRule // only the port fields are set
 	cidrs    []string
-	wrong    bool // something in it is, and was said
+	failed   bool // an error in the block was already reported
 }
 
 // newRuleBlock allows everything: one rule for all ports, from anywhere.
@@ -54,46 +54,47 @@ func newRuleBlock() ruleBlock {
 	return ruleBlock{ports: []spec.SecurityRule{{}}, cidrs: []string{""}}
 }
 
-var ruleTable = body("rule",
-	noted(enumField("protocol", spec.Protocols, nil, func(r *ruleBlock) *string { return &r.protocol })).or("any").is(
-		"what is spoken"),
-	noted(newField("ports", `list of ports and ranges: [80, "8000-8099"]`, setPorts)).or("any").is(
-		"the ports that are connected to"),
-	noted(newField("cidr_blocks", "list of subnets and addresses", setCIDRBlocks)).or("anywhere, by IPv4 and IPv6").
-		is("where the other side is; an empty list is nowhere"),
+var ruleTable = newBodyTable("rule",
+	trackFailure(enumField("protocol", spec.Protocols, nil, func(r *ruleBlock) *string { return &r.protocol })).
+		withDefaultDoc("any").withDoc("what is spoken"),
+	trackFailure(newField("ports", `list of ports and ranges: [80, "8000-8099"]`, setPorts)).
+		withDefaultDoc("any").withDoc("the ports that are connected to"),
+	trackFailure(newField("cidr_blocks", "list of subnets and addresses", setCIDRBlocks)).
+		withDefaultDoc("anywhere, by IPv4 and IPv6").withDoc("where the other side is; an empty list is nowhere"),
 )
 
-// noted remembers a mistake, so that what follows from it isn't said too.
-func noted(f field[ruleBlock]) field[ruleBlock] {
+// trackFailure makes a field set ruleBlock.failed on an error, which suppresses follow-up errors.
+func trackFailure(f field[ruleBlock]) field[ruleBlock] {
 	set := f.set
 	f.set = func(a *arg, r *ruleBlock) {
 		set(a, r)
-		r.wrong = r.wrong || a.failed
+		r.failed = r.failed || a.failed
 	}
 	return f
 }
 
-// ruleBlocks replaces what a group allows in one direction by what is written.
-func ruleBlocks(d spec.Direction, doc string) nested[spec.SecurityGroup] {
+// ruleBlocks describes the ingress or egress blocks. If any are present, they replace the group's default rules for
+// that direction.
+func ruleBlocks(d spec.Direction, doc string) nestedBlock[spec.SecurityGroup] {
 	clear := func(g *spec.SecurityGroup) {
 		g.Rules = slices.DeleteFunc(slices.Clone(g.Rules), func(r spec.SecurityRule) bool { return r.Direction == d })
 	}
-	return nest(blockInfo{name: string(d), doc: doc}, ruleTable, newRuleBlock, clear,
+	return nestBlock(blockInfo{name: string(d), doc: doc}, ruleTable, newRuleBlock, clear,
 		func(a *arg, g *spec.SecurityGroup, _ string, b ruleBlock) {
-			if b.wrong {
+			if b.failed {
 				return
 			}
 			if b.ports[0].FirstPort != 0 && !spec.HasPorts(b.protocol) {
-				what := "Any protocol is allowed here, and ports belong to one"
+				problem := "Any protocol is allowed here, and ports belong to one"
 				if b.protocol != "" {
-					what = b.protocol + " has no ports"
+					problem = b.protocol + " has no ports"
 				}
 				a.ev.errorOnce(a.rng, "Invalid "+string(d),
-					what+`: write protocol = "tcp" or "udp", or leave out ports.`)
+					problem+`: write protocol = "tcp" or "udp", or leave out ports.`)
 				return
 			}
 			for _, cidr := range b.cidrs {
-				if family := familyOf(cidr); b.protocol == "icmp" && family == 6 ||
+				if family := ipVersion(cidr); b.protocol == "icmp" && family == 6 ||
 					b.protocol == "icmpv6" && family == 4 {
 					a.ev.errorOnce(a.rng, "Invalid "+string(d),
 						fmt.Sprintf("%s doesn't go with %s: icmp is of IPv4, icmpv6 of IPv6.", b.protocol, cidr))
@@ -108,8 +109,8 @@ func ruleBlocks(d spec.Direction, doc string) nested[spec.SecurityGroup] {
 		})
 }
 
-// familyOf is 4, 6, or 0 for anywhere.
-func familyOf(cidr string) int {
+// ipVersion returns the IP version of cidr, 4 or 6, or 0 if cidr is empty.
+func ipVersion(cidr string) int {
 	p, err := netip.ParsePrefix(cidr)
 	switch {
 	case err != nil:
@@ -139,7 +140,7 @@ func setPorts(a *arg, b *ruleBlock) {
 	}
 }
 
-// setCIDRBlocks takes a bare address for a subnet of one.
+// setCIDRBlocks reads cidr_blocks. A bare address counts as a subnet of one address.
 func setCIDRBlocks(a *arg, b *ruleBlock) {
 	list, ok := a.textList()
 	if !ok {
@@ -148,7 +149,7 @@ func setCIDRBlocks(a *arg, b *ruleBlock) {
 	b.cidrs = make([]string, 0, len(list))
 	for _, s := range list {
 		if addr, err := netip.ParseAddr(s); err == nil && addr.Zone() == "" {
-			if a.checkSingle(addr); a.failed {
+			if a.checkBareAddress(addr); a.failed {
 				return
 			}
 			s = netip.PrefixFrom(addr, addr.BitLen()).String()
@@ -160,8 +161,8 @@ func setCIDRBlocks(a *arg, b *ruleBlock) {
 	}
 }
 
-// checkSingle looks at an address without a length: those that only subnets have were meant as one.
-func (a *arg) checkSingle(addr netip.Addr) {
+// checkBareAddress reports an address without a prefix length that was probably meant as a subnet.
+func (a *arg) checkBareAddress(addr netip.Addr) {
 	switch text := addr.String(); {
 	case addr.IsUnspecified():
 		a.invalid("%s alone is an address that nobody has: write \"%s/0\" for everybody.", text, text)
@@ -198,7 +199,8 @@ var portSecurityField = newField("port_security", "bool", func(a *arg, n *spec.N
 	default:
 		n.PortSecurity = spec.PortSecurityOff
 	}
-}).or("true").is("it is guarded by the instance's security groups, and sends from its own addresses only")
+}).withDefaultDoc("true").
+	withDoc("it is guarded by the instance's security groups, and sends from its own addresses only")
 
 var allowedAddressesField = newField("allowed_addresses", "list of addresses", func(a *arg, n *spec.NIC) {
 	list, ok := a.textList()
@@ -212,9 +214,9 @@ var allowedAddressesField = newField("allowed_addresses", "list of addresses", f
 		}
 	}
 	n.AllowedAddresses = list
-}).is("addresses that it may send from beside its own, such as one that moves between instances")
+}).withDoc("addresses that it may send from beside its own, such as one that moves between instances")
 
-// maxSecurityRules is how many rules an instance can have: its domain's metadata holds them.
+// maxSecurityRules limits the rules of an instance, because they are stored in its domain's metadata.
 const maxSecurityRules = 150
 
 // checkSecurity refuses more rules than an instance can have.
@@ -229,7 +231,7 @@ func (ev *evaluator) checkSecurity(s *spec.Spec) {
 			n += has[g]
 		}
 		if n > maxSecurityRules {
-			ev.errorOnce(ev.attrOf(s.Instances[i].Address, "security_groups"), "Too many rules", fmt.Sprintf(
+			ev.errorOnce(ev.attrRange(s.Instances[i].Address, "security_groups"), "Too many rules", fmt.Sprintf(
 				"%s has %d rules by its security groups, one for each range of ports and each subnet. "+
 					"It can have %d: take larger subnets.",
 				s.Instances[i].Address, n, maxSecurityRules))

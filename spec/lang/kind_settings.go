@@ -13,23 +13,23 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The blocks that have no address: novaplan, scheduler, migration, moved, removed.
+// This file describes the blocks that occur at most once per folder: novaplan, scheduler and migration.
 
 var settingsTable = (&table[spec.Spec]{
 	kindName: "novaplan",
 	doc:      "What this folder is. All of it may be left out for a first try.",
 	single:   true,
 	fields: []field[spec.Spec]{
-		textField("fleet", func(s *spec.Spec) *string { return &s.Fleet }).or(`"default"`).is(
-			"claimed on hosts; no other fleet can touch them").
-			checked(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Fleet) }),
-		textField("stack", func(s *spec.Spec) *string { return &s.Stack }).or(`"default"`).is(
-			"whose blocks these are: a folder of another stack ends none of them").
-			checked(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Stack) }),
-		textField("required_version", func(s *spec.Spec) *string { return &s.RequiredVersion }).is(
-			"which versions of novaplan may read this: \">= 0.1\""),
+		textField("fleet", func(s *spec.Spec) *string { return &s.Fleet }).
+			withDefaultDoc(`"default"`).withDoc("claimed on hosts; no other fleet can touch them").
+			withCheck(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Fleet) }),
+		textField("stack", func(s *spec.Spec) *string { return &s.Stack }).
+			withDefaultDoc(`"default"`).withDoc("whose blocks these are: a folder of another stack ends none of them").
+			withCheck(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Stack) }),
+		textField("required_version", func(s *spec.Spec) *string { return &s.RequiredVersion }).
+			withDoc("which versions of novaplan may read this: \">= 0.1\""),
 	},
-}).built("novaplan block")
+}).build("novaplan block")
 
 func (a *arg) checkSettingName(s string) {
 	if !isWord(s) || len(s) > 63 {
@@ -46,7 +46,7 @@ func (a *arg) checkVersion(constraint, have string) {
 	}
 	v, err := version.NewVersion(have)
 	if err != nil {
-		return // a build without a version
+		return // This build has no version.
 	}
 	if !c.Check(v.Core()) {
 		a.fail("Another version of novaplan is required", "The folder requires %s, this is %s.", constraint, have)
@@ -63,7 +63,7 @@ var schedulerWeighers = []string{"ram", "cpu", "disk", "io_ops", "soft_affinity"
 
 type weigher struct{ multiplier float64 }
 
-// maxMultiplier keeps sums of weights where a float tells them apart.
+// maxMultiplier keeps sums of weights within the precision of a float64.
 const maxMultiplier = 1e12
 
 var weigherTable = (&table[weigher]{
@@ -76,38 +76,38 @@ var weigherTable = (&table[weigher]{
 				return
 			}
 			w.multiplier = f
-		}).must().is("what its normalised weight counts; negative turns it around"),
+		}).
+			mandatory().withDoc("what its normalised weight counts; negative turns it around"),
 	},
-	later: map[string]string{
+	planned: map[string]string{
 		"condition": "weighers written in the spec", "value": "weighers written in the spec",
 		"weight": "weighers written in the spec",
 		"score":  "weighers written in the spec", "expression": "weighers written in the spec",
 	},
-}).built("weigher block")
+}).build("weigher block")
 
 var schedulerTable = (&table[spec.Scheduler]{
 	kindName: "scheduler",
 	doc:      "The placement policy of the fleet.",
 	single:   true,
 	fields: append([]field[spec.Scheduler]{
-		enumField("preset", []string{"nova"}, nil, func(s *spec.Scheduler) *string {
-			return &s.Preset
-		}).or("novaplan's own").is("\"nova\" is the classic set: eight filters and the ram weigher"),
-		newField("filters", "list of filter names", setFilters).or("the preset's").is("which filters are in force"),
-		intField("max_io_ops_per_host", 1, 1<<20, func(s *spec.Scheduler) *int {
-			return &s.MaxIOOps
-		}).or("8").is("builds and migrations at once on a host"),
-		intField("max_instances_per_host", 1, 1<<20, func(s *spec.Scheduler) *int {
-			return &s.MaxInstances
-		}).or("50").is("instances on a host"),
+		enumField("preset", []string{"nova"}, nil, func(s *spec.Scheduler) *string { return &s.Preset }).
+			withDefaultDoc("novaplan's own").withDoc("\"nova\" is the classic set: eight filters and the ram weigher"),
+		newField("filters", "list of filter names", setFilters).
+			withDefaultDoc("the preset's").withDoc("which filters are in force"),
+		intField("max_io_ops_per_host", 1, 1<<20, func(s *spec.Scheduler) *int { return &s.MaxIOOps }).
+			withDefaultDoc("8").withDoc("builds and migrations at once on a host"),
+		intField("max_instances_per_host", 1, 1<<20, func(s *spec.Scheduler) *int { return &s.MaxInstances }).
+			withDefaultDoc("50").withDoc("instances on a host"),
 	}, ratioFields(func(s *spec.Scheduler) *spec.Ratios { return &s.Ratios })...),
-	nested: []nested[spec.Scheduler]{
-		nest(blockInfo{name: "weigher", labelled: true, strict: true,
-			doc: "what a weigher counts; the label is its name"}, weigherTable, nil,
+	nested: []nestedBlock[spec.Scheduler]{
+		nestBlock(blockInfo{name: "weigher", labelled: true, labelRequired: true,
+			doc: "what a weigher counts; the label is its name"},
+			weigherTable, nil,
 			func(s *spec.Scheduler) { s.Multipliers = nil }, addWeigher),
 	},
-	later: map[string]string{"filter": "filters written in the spec"},
-}).built("scheduler block")
+	planned: map[string]string{"filter": "filters written in the spec"},
+}).build("scheduler block")
 
 func setFilters(a *arg, s *spec.Scheduler) {
 	list, ok := a.textList()
@@ -121,7 +121,7 @@ func setFilters(a *arg, s *spec.Scheduler) {
 		}
 	}
 	if len(wrong) > 0 {
-		a.invalid("%s The filters are %s.", strings.Join(wrong, " "), allOf(schedulerFilters))
+		a.invalid("%s The filters are %s.", strings.Join(wrong, " "), joinAnd(schedulerFilters))
 		return
 	}
 	if len(list) == 0 {
@@ -132,7 +132,7 @@ func setFilters(a *arg, s *spec.Scheduler) {
 	s.Filters = list
 }
 
-// filterHint names the filter that was probably meant: Nova calls the one that is ram here RamFilter.
+// filterHint suggests the intended filter. It also translates Nova's names, such as RamFilter for ram.
 func filterHint(name string) string {
 	var ours strings.Builder
 	for i, r := range strings.TrimSuffix(name, "Filter") {
@@ -150,7 +150,7 @@ func filterHint(name string) string {
 func addWeigher(a *arg, s *spec.Scheduler, label string, w weigher) {
 	if !slices.Contains(schedulerWeighers, label) {
 		a.ev.errorOnce(a.rng, "Unknown weigher", "There is no weigher \""+label+"\"."+
-			didYouMean(label, schedulerWeighers)+" The weighers are "+allOf(schedulerWeighers)+".")
+			didYouMean(label, schedulerWeighers)+" The weighers are "+joinAnd(schedulerWeighers)+".")
 		return
 	}
 	if _, ok := s.Multipliers[label]; ok {
@@ -174,23 +174,20 @@ var migrationTable = (&table[spec.Migration]{
 	doc:      "How much moves at once, and how.",
 	single:   true,
 	fields: []field[spec.Migration]{
-		intField("parallel_per_host", 1, 1000, func(m *spec.Migration) *int {
-			return &m.ParallelPerHost
-		}).or("2").is("migrations in flight at either end"),
-		intField("parallel_total", 1, 10000, func(m *spec.Migration) *int {
-			return &m.ParallelTotal
-		}).or("8").is("migrations in flight in all"),
-		intField("bandwidth", 1, 1<<20, func(m *spec.Migration) *int { return &m.BandwidthMiBps }).or("no limit").is(
-			"MiB/s of each migration"),
-		intField("max_downtime_ms", 1, 600_000, func(m *spec.Migration) *int {
-			return &m.MaxDowntimeMs
-		}).or("the hypervisor's").is("how long a guest may stand still at the end, in ms"),
-		durationField("timeout", func(m *spec.Migration) *time.Duration { return &m.Timeout }).or(
-			"none, as long as it gets on").is("how long a live migration may take"),
+		intField("parallel_per_host", 1, 1000, func(m *spec.Migration) *int { return &m.ParallelPerHost }).
+			withDefaultDoc("2").withDoc("migrations in flight at either end"),
+		intField("parallel_total", 1, 10000, func(m *spec.Migration) *int { return &m.ParallelTotal }).
+			withDefaultDoc("8").withDoc("migrations in flight in all"),
+		intField("bandwidth", 1, 1<<20, func(m *spec.Migration) *int { return &m.BandwidthMiBps }).
+			withDefaultDoc("no limit").withDoc("MiB/s of each migration"),
+		intField("max_downtime_ms", 1, 600_000, func(m *spec.Migration) *int { return &m.MaxDowntimeMs }).
+			withDefaultDoc("the hypervisor's").withDoc("how long a guest may stand still at the end, in ms"),
+		durationField("timeout", func(m *spec.Migration) *time.Duration { return &m.Timeout }).
+			withDefaultDoc("none, as long as it gets on").withDoc("how long a live migration may take"),
 		enumField("on_timeout", []spec.MigrationEnd{spec.AbortMigration, spec.PauseGuest, spec.PostCopy}, nil,
 			func(m *spec.Migration) *spec.MigrationEnd { return &m.OnTimeout }).
-			or(`"abort"`).is("what is done then, or when it hasn't got on for 5 minutes"),
-		newField("auto_converge", "bool", setAutoConverge).or("true").is(
-			"a guest that writes faster than is copied is slowed"),
+			withDefaultDoc(`"abort"`).withDoc("what is done then, or when it hasn't got on for 5 minutes"),
+		newField("auto_converge", "bool", setAutoConverge).
+			withDefaultDoc("true").withDoc("a guest that writes faster than is copied is slowed"),
 	},
-}).built("migration block")
+}).build("migration block")

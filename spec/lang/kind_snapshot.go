@@ -7,36 +7,36 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A snapshot is an image to whoever refers to it.
+// snapshotTable describes snapshot blocks. A reference to a snapshot evaluates to an image.
 var snapshotTable = (&table[spec.Snapshot]{
 	kindName: "snapshot",
 	doc: "An image of what an instance's root disk holds when the block is applied first, " +
 		"kept as long as the block is there.",
 	fields: []field[spec.Snapshot]{
 		nameField(func(s *spec.Snapshot) *string { return &s.Name }),
-		addressOnly(newField("instance", "address of an instance", setSnapshotInstance)).must().is(
-			"of which it is made; once it is, that may be gone"),
+		addressOnly(newField("instance", "address of an instance", setSnapshotInstance)).
+			mandatory().withDoc("of which it is made; once it is, that may be gone"),
 	},
-	start:    func(b *block) spec.Snapshot { return spec.Snapshot{Source: b.source()} },
-	identify: func(s *spec.Snapshot, a spec.Address, name string) { s.Address, s.Name = a, orDefault(s.Name, name) },
-	typ:      imageType,
+	newValue:    func(b *block) spec.Snapshot { return spec.Snapshot{Source: b.source()} },
+	setIdentity: func(s *spec.Snapshot, a spec.Address, name string) { s.Address, s.Name = a, orDefault(s.Name, name) },
+	typ:         imageType,
 	value: func(ev *evaluator, s *spec.Snapshot) cty.Value {
 		image := s.Image()
 		return imageValue(ev, &image)
 	},
-}).built("snapshot")
+}).build("snapshot")
 
-// setSnapshotInstance reads an address that is written out without asking whether it exists: the snapshot outlives its
-// instance. One with an expression in it names what there is.
+// setSnapshotInstance reads the address of the source instance. A literal address needn't exist, because a snapshot
+// outlives its instance. An address with a computed index must exist.
 func setSnapshotInstance(a *arg, s *spec.Snapshot) {
 	if _, diags := hcl.AbsTraversalForExpr(a.expr); diags.HasErrors() {
-		t, ok := a.ev.addressOf(a, a.expr, "instance")
+		t, ok := a.ev.resolveAddress(a, a.expr, "instance")
 		if a.failed = !ok; ok {
 			s.Instance = t.address()
 		}
 		return
 	}
-	address, ok := a.ev.freeAddress(a.expr, "instance")
+	address, ok := a.ev.literalAddress(a.expr, "instance")
 	switch {
 	case !ok:
 		a.failed = true

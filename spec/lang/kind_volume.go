@@ -10,53 +10,55 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-var volumeLifecycleTable = body("lifecycle block",
-	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).or("false").is(
-		"a plan that would delete it is an error"),
+var volumeLifecycleTable = newBodyTable("lifecycle block",
+	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).
+		withDefaultDoc("false").withDoc("a plan that would delete it is an error"),
 )
 
 var volumeTable = (&table[spec.Volume]{
 	kindName: "volume",
 	doc:      "A disk that outlives the instances that it is attached to.",
 	fields: []field[spec.Volume]{
-		nameField(func(v *spec.Volume) *string { return &v.Name }).is("what people and the guest call it, see below"),
-		sizeField("size", 1024, 1, func(v *spec.Volume) *spec.MiB { return &v.Size }).must().is(
-			"its size; it can grow, also in use, and never shrinks"),
-		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).or(
-			"the only pool; libvirt's directory when there is none").is("where it is"),
-		durationField("trash_retention", func(v *spec.Volume) *time.Duration {
-			return &v.TrashRetention
-		}).or(`"24h"`).is("how long its content is kept after it left the spec"),
+		nameField(func(v *spec.Volume) *string { return &v.Name }).
+			withDoc("what people and the guest call it, see below"),
+		sizeField("size", 1024, 1, func(v *spec.Volume) *spec.MiB { return &v.Size }).
+			mandatory().withDoc("its size; it can grow, also in use, and never shrinks"),
+		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).
+			withDefaultDoc("the only pool; libvirt's directory when there is none").withDoc("where it is"),
+		durationField("trash_retention", func(v *spec.Volume) *time.Duration { return &v.TrashRetention }).
+			withDefaultDoc(`"24h"`).withDoc("how long its content is kept after it left the spec"),
 	},
-	nested: []nested[spec.Volume]{
-		nest(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's meta-arguments"}, volumeLifecycleTable, nil,
+	nested: []nestedBlock[spec.Volume]{
+		nestBlock(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's meta-arguments"},
+			volumeLifecycleTable, nil,
 			func(v *spec.Volume) { v.Lifecycle = spec.Lifecycle{} },
 			func(a *arg, v *spec.Volume, _ string, l spec.Lifecycle) { v.Lifecycle = l }),
 	},
-	start: func(b *block) spec.Volume {
+	newValue: func(b *block) spec.Volume {
 		return spec.Volume{Source: b.source(), TrashRetention: spec.DefaultTrashRetention}
 	},
-	identify: func(v *spec.Volume, a spec.Address, name string) { v.Address, v.Name = a, orDefault(v.Name, name) },
-	finish:   (*checker).volume,
-	typ:      volumeType,
+	setIdentity: func(v *spec.Volume, a spec.Address, name string) { v.Address, v.Name = a, orDefault(v.Name, name) },
+	check:       (*checker).checkVolume,
+	typ:         volumeType,
 	value: func(_ *evaluator, v *spec.Volume) cty.Value {
 		return cty.ObjectVal(map[string]cty.Value{
-			"address": str(v.Address), "name": str(v.Name), "size": gib(v.Size), "pool": optional(v.Pool),
+			"address": str(v.Address), "name": str(v.Name), "size": gib(v.Size), "pool": stringOrNull(v.Pool),
 		})
 	},
-}).built("volume")
+}).build("volume")
 
-var attachTable = body("attach block",
-	refField("volume", "volume", func(a *spec.Attach) *spec.Address { return &a.Volume }).must().is("which one"),
+var attachTable = newBodyTable("attach block",
+	refField("volume", "volume", func(a *spec.Attach) *spec.Address { return &a.Volume }).
+		mandatory().withDoc("which one"),
 )
 
-// maxVolumes is how many volumes an instance can have beside its own disks: its disks have one letter each.
+// maxVolumes limits the volumes of an instance. Each of its disks needs a device letter.
 const maxVolumes = 20
 
 func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
 	switch {
 	case at.Volume == "":
-		return // said where it is written
+		return // The attribute has reported the error.
 	case i.Attaches(at.Volume):
 		a.ev.errorOnce(a.rng, "Duplicate attach", fmt.Sprintf("%s is attached twice.", at.Volume))
 	case len(i.Attach) == maxVolumes:
@@ -68,8 +70,8 @@ func addAttach(a *arg, i *spec.Instance, _ string, at spec.Attach) {
 	a.failed = true
 }
 
-// checkVolumes refuses a volume in two guests, which would destroy what is on it, and one that doesn't say where it
-// is when there is a choice.
+// checkVolumes refuses a volume that is attached to two instances, which would corrupt it, and a volume without a pool
+// if there are several pools.
 func (ev *evaluator) checkVolumes(s *spec.Spec) {
 	has := map[spec.Address]spec.Address{}
 	for i := range s.Instances {
@@ -87,10 +89,10 @@ func (ev *evaluator) checkVolumes(s *spec.Spec) {
 	if len(s.Pools) < 2 {
 		return
 	}
-	names, first, before := poolNames(s)
+	names, first, before := describePools(s)
 	for i := range s.Volumes {
 		if v := &s.Volumes[i]; v.Pool == "" {
-			ev.errorOnce(ev.attrOf(v.Address, "pool"), "Missing pool",
+			ev.errorOnce(ev.attrRange(v.Address, "pool"), "Missing pool",
 				fmt.Sprintf("%s: there are several pools (%s), so this block must say in which one it is: pool = %s.%s",
 					v.Address.Block(), names, first, before))
 		}

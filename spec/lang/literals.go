@@ -11,29 +11,30 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// checkLiterals finds numbers under node, whose source is src, that are surely meant as something else.
+// checkLiterals reports number literals under node that were almost certainly not meant as numbers. src is the source
+// of node.
 func (ev *evaluator) checkLiterals(node hclsyntax.Node, src []byte) {
-	if !mayHaveSuch(src) {
+	if !mayHaveSuspectNumbers(src) {
 		return
 	}
 	_ = hclsyntax.VisitAll(node, func(n hclsyntax.Node) hcl.Diagnostics {
 		switch e := n.(type) {
 		case *hclsyntax.TemplateExpr:
-			ev.shellArguments(e)
+			ev.checkShellArguments(e)
 		case *hclsyntax.LiteralValueExpr:
-			if tooLong(e.Val) {
+			if hasTooManyDigits(e.Val) {
 				ev.errorf(e.SrcRange, "Number too large", "This is a number with more than a thousand digits, "+
 					"because of the e in it. Write it in quotes if it is a text, such as a commit.")
-				e.Val = cty.UnknownVal(cty.Number) // to write it out takes minutes
+				e.Val = cty.UnknownVal(cty.Number) // Formatting the number would take minutes.
 			}
 		}
 		return nil
 	})
 }
 
-// mayHaveSuch is a cheap test that is never wrong when it says no: ${ with a digit behind it, or an exponent of three
-// digits.
-func mayHaveSuch(src []byte) bool {
+// mayHaveSuspectNumbers is a cheap prefilter for checkLiterals, without false negatives. It searches for "${" followed
+// by a digit, and for an exponent of three digits.
+func mayHaveSuspectNumbers(src []byte) bool {
 	digit := func(i int) bool { return i >= 0 && i < len(src) && src[i] >= '0' && src[i] <= '9' }
 	for i, c := range src {
 		switch {
@@ -55,22 +56,22 @@ func mayHaveSuch(src []byte) bool {
 	return false
 }
 
-// longestExponent is about a thousand digits, in bits.
-const longestExponent = 3400
+// maxExponent is the binary exponent of a number with about a thousand decimal digits.
+const maxExponent = 3400
 
-// tooLong reports whether a number takes more than a thousand digits to write out.
-func tooLong(v cty.Value) bool {
+// hasTooManyDigits reports whether a number takes more than a thousand digits to write out.
+func hasTooManyDigits(v cty.Value) bool {
 	if v.Type() != cty.Number || !v.IsKnown() || v.IsNull() {
 		return false
 	}
 	exponent := v.AsBigFloat().MantExp(nil)
-	return exponent > longestExponent || exponent < -longestExponent
+	return exponent > maxExponent || exponent < -maxExponent
 }
 
-// shellArguments finds ${1} in a text: a shell's argument, that would be the number 1. In a text of several lines,
-// which scripts are, it is an error; elsewhere it may be meant.
-func (ev *evaluator) shellArguments(t *hclsyntax.TemplateExpr) {
-	number := numberIn(t)
+// checkShellArguments reports ${1} in a string, which a shell reads as an argument but HCL as the number 1. It is an
+// error in a multi-line string, which is probably a script, and a warning otherwise.
+func (ev *evaluator) checkShellArguments(t *hclsyntax.TemplateExpr) {
+	number := findInterpolatedNumber(t)
 	if number == nil {
 		return
 	}
@@ -85,8 +86,8 @@ func (ev *evaluator) shellArguments(t *hclsyntax.TemplateExpr) {
 	ev.add(&hcl.Diagnostic{Severity: severity, Summary: "A number in a text", Detail: detail, Subject: &rng})
 }
 
-// numberIn returns the first number that stands alone between ${ and } in a text; nil when there is none.
-func numberIn(expr hclsyntax.Expression) *hclsyntax.LiteralValueExpr {
+// findInterpolatedNumber returns the first number literal that a template interpolates directly, or nil.
+func findInterpolatedNumber(expr hclsyntax.Expression) *hclsyntax.LiteralValueExpr {
 	t, ok := expr.(*hclsyntax.TemplateExpr)
 	if !ok {
 		return nil
@@ -99,19 +100,20 @@ func numberIn(expr hclsyntax.Expression) *hclsyntax.LiteralValueExpr {
 	return nil
 }
 
-// argumentInJSON is ${1} with something beside it in its string.
-var argumentInJSON = regexp.MustCompile(`(?:^|[^"$])\$\{ *(\d+) *\}|(?:^|[^$])\$\{ *(\d+) *\}[^"]`)
+// jsonShellArgumentPattern matches an interpolation such as ${1} that isn't the whole string.
+var jsonShellArgumentPattern = regexp.MustCompile(`(?:^|[^"$])\$\{ *(\d+) *\}|(?:^|[^$])\$\{ *(\d+) *\}[^"]`)
 
-// checkJSON is shellArguments for the JSON syntax, where texts are parsed when they are evaluated.
-func (ev *evaluator) checkJSON(name string, src []byte) {
-	at := argumentInJSON.FindIndex(src)
+// checkJSONShellArguments is checkShellArguments for the JSON syntax, whose strings aren't parsed until they are
+// evaluated.
+func (ev *evaluator) checkJSONShellArguments(name string, src []byte) {
+	at := jsonShellArgumentPattern.FindIndex(src)
 	if at == nil {
 		return
 	}
 	from := at[0] + strings.Index(string(src[at[0]:]), "${")
 	rng := hcl.Range{Filename: name, Start: positionOf(src, from), End: positionOf(src, from+2)}
 	severity := hcl.DiagWarning
-	if line, _, _ := bytes.Cut(src[from:], []byte("\n")); bytes.Contains(line, []byte(`\n`)) { // of several lines
+	if line, _, _ := bytes.Cut(src[from:], []byte("\n")); bytes.Contains(line, []byte(`\n`)) { // a multi-line string
 		severity = hcl.DiagError
 	}
 	ev.add(&hcl.Diagnostic{

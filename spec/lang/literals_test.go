@@ -8,7 +8,7 @@ import (
 // A shell's arguments look like numbers of the language.
 func TestShellArguments(t *testing.T) {
 	script := func(line string) string { return "user_data = <<-EOT\n  #!/bin/sh\n  " + line + "\nEOT\n" }
-	check(t, inInstance, []written{
+	checkCases(t, inInstance, []valueCase{
 		{script(`log() { echo "${1}" >> /var/log/setup; }`), "error write $${1}"},
 		{script(`echo ${10} ${0}`), "error write $${10}"},
 		{script(`echo ${~ 2 ~}`), "error write $${2}"},
@@ -23,20 +23,20 @@ func TestShellArguments(t *testing.T) {
 		`{"zone": {"a": {"count": "${1}"}}, "locals": {"x": "$${1}"}}`:   "",
 	} {
 		f, diags := load(t, map[string]string{"a.np.json": json}, Options{})
-		if got := text(f, diags); !strings.Contains(got, want) || want == "" && got != "" {
+		if got := diagnosticsText(f, diags); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", json, got, want)
 		}
 	}
 	f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nlocals { x = templatefile(\"s.sh\", {}) }\n",
 		"s.sh": "#!/bin/sh\necho ${1}\n"}, Options{})
-	if got := text(f, diags); !strings.Contains(got, `template "s.sh", line 2: ${1} is the number 1 here`) {
+	if got := diagnosticsText(f, diags); !strings.Contains(got, `template "s.sh", line 2: ${1} is the number 1 here`) {
 		t.Error(got)
 	}
 }
 
 // What is written without quotes where a text is wanted reaches the guest as something else.
 func TestNumbersMeantAsTexts(t *testing.T) {
-	check(t, inInstance, []written{
+	checkCases(t, inInstance, []valueCase{
 		{`metadata = { date = 2026-12-24 }`,
 			`warning the number 1990. Write it in quotes if it is meant as it stands: "2026-12-24"`},
 		{`metadata = { date = 2026 - 12 - 24 }`, `warning "2026-12-24"`}, // as fmt leaves it
@@ -49,20 +49,20 @@ func TestNumbersMeantAsTexts(t *testing.T) {
 		{`metadata = { commit = 97e3145 }`, "error Write it in quotes if it is a text, such as a commit"},
 		{`metadata = { commit = 1e100000000 }`, "error more than a thousand digits"},
 	})
-	check(t, func(s string) string { return s }, []written{
+	checkCases(t, func(s string) string { return s }, []valueCase{
 		{"locals { tags = { v = 1.10 } }\naggregate \"g\" { metadata = local.tags }", `warning "1.10"`},
 		{"locals { tags = { v = 1.10 } }\naggregate \"g\" { metadata = { x = local.tags.v } }", `warning "1.10"`},
 		{"variable \"v\" { default = 1.10 }\naggregate \"g\" { metadata = { x = var.v } }", `warning "1.10"`},
 		{"scheduler { cpu_allocation_ratio = 1.50 }", ""},
 	})
-	check(t, inImage, []written{{"os_version = 22.10", `warning "22.10"`}})
+	checkCases(t, inImage, []valueCase{{"os_version = 22.10", `warning "22.10"`}})
 	for typ, value := range map[string]string{
 		"string": "2026-12-24", "map(string)": "{ a = 2026-12-24 }", "list(string)": "[2026-12-24]",
 		"object({ a = string })": "{ a = 2026-12-24 }",
 	} {
 		f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" { type = " + typ + " }\n",
 			"a.auto.npvars": "s = " + value + "\n"}, Options{})
-		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, `on a.auto.npvars line 1`) ||
+		if got := diagnosticsText(f, diags); len(diags) != 1 || !strings.Contains(got, `on a.auto.npvars line 1`) ||
 			!strings.Contains(got, `"2026-12-24"`) {
 			t.Errorf("%s: %s", typ, got)
 		}
@@ -70,7 +70,7 @@ func TestNumbersMeantAsTexts(t *testing.T) {
 	f, diags := load(t,
 		map[string]string{"a.np.hcl": "variable \"n\" { type = number }\nzone \"a\" { name = \"z${var.n}\" }\n"},
 		Options{Vars: map[string]string{"n": "1e100000000"}})
-	if got := text(f, diags); !strings.Contains(got, "at most a thousand digits") {
+	if got := diagnosticsText(f, diags); !strings.Contains(got, "at most a thousand digits") {
 		t.Error(got)
 	}
 }
@@ -90,13 +90,13 @@ func TestWordsInValues(t *testing.T) {
 	} {
 		f, diags := load(t, map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" { type = " + c.typ + " }\n",
 			"a.auto.npvars": "s = " + c.value + "\n"}, Options{})
-		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, c.want) {
+		if got := diagnosticsText(f, diags); len(diags) != 1 || !strings.Contains(got, c.want) {
 			t.Errorf("%s as %s: got %s, want %s", c.value, c.typ, got, c.want)
 		}
 		f, diags = load(t,
 			map[string]string{"a.np.hcl": "zone \"a\" {}\nvariable \"s\" {\n type = " + c.typ + "\n default = " +
 				c.value + "\n}\n"}, Options{})
-		if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, c.want) {
+		if got := diagnosticsText(f, diags); len(diags) != 1 || !strings.Contains(got, c.want) {
 			t.Errorf("%s as default: got %s, want %s", c.value, got, c.want)
 		}
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The endings of files that Load reads.
+// The suffixes of the files that Load reads.
 const (
 	SpecSuffix     = ".np.hcl"
 	SpecJSONSuffix = ".np.json"
@@ -29,60 +29,60 @@ const (
 	VarsJSONSuffix = ".auto.npvars.json"
 )
 
-// Options say what surrounds a folder.
+// Options are the inputs of Load that come from outside the folder.
 type Options struct {
 	Vars     map[string]string // -var: name to raw text
 	VarFiles []string          // -var-file: paths, the last one wins
 	Env      []string          // "NOVAPLAN_VAR_x=..." among others, as from os.Environ
-	Version  string            // of the binary, for required_version; "" is never refused
+	Version  string            // the binary's version, for required_version; "" is never refused
 	Limits   Limits
-	Confined bool // nothing outside of the folder is read, but VarFiles; links that lead out of it are refused
+	Confined bool // refuse paths and links that lead out of the folder, except VarFiles
 
-	also string // a file of the folder that counts as one of its variable files, whatever its name
+	extraVarFile string // a misnamed file in the folder to read as an automatic variable file
 }
 
 // Folder is a loaded folder.
 type Folder struct {
 	Dir string
-	// Spec is what the folder says. It is complete only when Load reported no error.
+	// Spec is the evaluated content of the folder. It is complete only if Load reported no error.
 	Spec *spec.Spec
-	// Files holds the sources, by the names that diagnostics use, for showing snippets. They are text in UTF-8 with
-	// plain line ends, however they are saved; see Saved.
+	// Files holds the sources for snippets, by the names that diagnostics use. They are decoded to UTF-8 with Unix line
+	// endings; Saved returns the original bytes.
 	Files map[string]*hcl.File
 
 	ev     *evaluator
 	saved  map[string][]byte
-	beside []Beside
+	unread []Beside
 }
 
 type loader struct {
-	opts     Options
-	dir      string
-	ev       *evaluator
-	files    map[string]*hcl.File
-	saved    map[string][]byte
-	mended   map[string]*mender // files with mistakes
-	names    []string           // spec files
-	varNames []string           // automatic variable files
-	besides  []*nearby          // what looks like one of them
-	tried    int                // how many of these the spec was evaluated with
-	bytes    int
-	blocks   collected
-	bodies   equalBodies
-	shared   bool // some block has the content of another one
+	opts       Options
+	dir        string
+	ev         *evaluator
+	files      map[string]*hcl.File
+	saved      map[string][]byte
+	correctors map[string]*corrector // files with syntax errors
+	specNames  []string              // spec files
+	varNames   []string              // automatic variable files
+	misnamed   []*misnamedFile       // files whose names resemble those of spec or variable files
+	trialLoads int                   // extra evaluations made with misnamed variable files
+	totalBytes int
+	blocks     topLevelBlocks
+	bodies     equalBodies
+	shared     bool // at least one block shares another's content
 }
 
-// Load reads and evaluates the folder dir. It reports all mistakes at once; with an error among
-// them the returned Folder serves for showing diagnostics and the graph only. It never fails
-// otherwise. Cancelling ctx ends it soon, with an error.
+// Load reads and evaluates the folder dir and reports all mistakes at once. It always returns a Folder, but after an
+// error that Folder is only good for showing diagnostics and the graph. Cancelling ctx makes Load return promptly with
+// an error.
 func Load(ctx context.Context, dir string, opts Options) (*Folder, hcl.Diagnostics) {
 	ld := newLoader(ctx, dir, opts)
 	ld.bodies = equalBodies{}
-	f, diags := ld.folder(dir)
+	f, diags := ld.loadFolder(dir)
 	if !ld.needsOwnPositions(diags) {
 		return f, diags
 	}
-	return newLoader(ctx, dir, opts).folder(dir)
+	return newLoader(ctx, dir, opts).loadFolder(dir)
 }
 
 func newLoader(ctx context.Context, dir string, opts Options) *loader {
@@ -91,28 +91,29 @@ func newLoader(ctx context.Context, dir string, opts Options) *loader {
 		abs = dir
 	}
 	ld := &loader{
-		opts: opts, dir: abs, files: map[string]*hcl.File{}, saved: map[string][]byte{}, mended: map[string]*mender{},
+		opts: opts, dir: abs, files: map[string]*hcl.File{}, saved: map[string][]byte{},
+		correctors: map[string]*corrector{},
 	}
 	ld.ev = newEvaluator(ctx, abs, opts)
 	ld.ev.files = ld.files
 	return ld
 }
 
-// folder reads and evaluates the folder, which messages call dir.
-func (ld *loader) folder(dir string) (*Folder, hcl.Diagnostics) {
+// loadFolder reads and evaluates the folder. Messages refer to it as dir.
+func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 	ctx := ld.ev.ctx
 	f := &Folder{Dir: ld.dir, Spec: &spec.Spec{}, Files: ld.files, ev: ld.ev, saved: ld.saved}
-	if ld.find(dir) {
+	if ld.listFiles(dir) {
 		in := ld.findInputs()
-		for _, name := range ld.names {
+		for _, name := range ld.specNames {
 			if ctx.Err() == nil {
-				ld.load(name)
+				ld.loadFile(name)
 			}
 		}
-		ld.ev.run(&ld.blocks, in, ld.opts.Version, f.Spec)
-		ld.lookBeside(f)
-		ld.ev.warnMarks()
-		ld.ev.warnUnseen()
+		ld.ev.evalFolder(&ld.blocks, in, ld.opts.Version, f.Spec)
+		ld.findUnreadFiles(f)
+		ld.ev.warnBOMs()
+		ld.ev.warnInvisibleInUserData()
 	}
 	if err := ctx.Err(); err != nil {
 		ld.ev.add(&hcl.Diagnostic{
@@ -120,7 +121,7 @@ func (ld *loader) folder(dir string) (*Folder, hcl.Diagnostics) {
 			Detail: fmt.Sprintf("The folder wasn't read to its end: %s.", err),
 		})
 	}
-	diags := ld.relocated(ld.ev.diags)
+	diags := ld.relocateDiagnostics(ld.ev.diags)
 	sortDiagnostics(diags)
 	return f, diags
 }
@@ -138,17 +139,18 @@ func newEvaluator(ctx context.Context, dir string, opts Options) *evaluator {
 	return ev
 }
 
-// find lists the folder.
-func (ld *loader) find(shown string) bool {
+// listFiles sorts the folder's entries into spec files, variable files and misnamed files. It reports whether there is
+// a spec to load.
+func (ld *loader) listFiles(shown string) bool {
 	entries, err := os.ReadDir(ld.dir)
 	if err != nil {
-		ld.problem("Folder not readable", "The folder %s can't be read: %s.", shown, pathError(err))
+		ld.errorf("Folder not readable", "The folder %s can't be read: %s.", shown, unwrapPathError(err))
 		return false
 	}
 	misnamed := ""
 	for _, e := range entries {
 		name := e.Name()
-		if ignoredFile(name) {
+		if isIgnoredFile(name) {
 			continue
 		}
 		if e.IsDir() {
@@ -157,83 +159,84 @@ func (ld *loader) find(shown string) bool {
 		}
 		switch {
 		case strings.HasSuffix(name, SpecSuffix), strings.HasSuffix(name, SpecJSONSuffix):
-			ld.names = append(ld.names, name)
+			ld.specNames = append(ld.specNames, name)
 		case strings.HasSuffix(name, VarsSuffix), strings.HasSuffix(name, VarsJSONSuffix):
 			ld.varNames = append(ld.varNames, name)
-		case name == ld.opts.also:
+		case name == ld.opts.extraVarFile:
 		default:
-			n := nearTo(name)
+			n := classifyMisnamed(name)
 			if n == nil {
 				continue
 			}
-			ld.besides = append(ld.besides, n)
-			if n.sure || misnamed == "" && strings.Contains(strings.ToLower(name), "hcl") {
+			ld.misnamed = append(ld.misnamed, n)
+			if n.certain || misnamed == "" && strings.Contains(strings.ToLower(name), "hcl") {
 				misnamed = fmt.Sprintf(" Is %s one? Then call it %s.", name, n.rename)
 			}
 		}
 	}
-	if also := nearTo(ld.opts.also); also != nil { // it comes where it would by its right name
+	if extra := classifyMisnamed(ld.opts.extraVarFile); extra != nil {
+		// Insert the file where its correct name would sort.
 		at := 0
-		for at < len(ld.varNames) && ld.varNames[at] <= also.rename {
+		for at < len(ld.varNames) && ld.varNames[at] <= extra.rename {
 			at++
 		}
-		ld.varNames = slices.Insert(ld.varNames, at, also.name)
+		ld.varNames = slices.Insert(ld.varNames, at, extra.name)
 	}
-	if len(ld.names) == 0 {
-		ld.problem("No spec here", "%s has no *%s or *%s file.%s An empty folder is never taken to mean that "+
+	if len(ld.specNames) == 0 {
+		ld.errorf("No spec here", "%s has no *%s or *%s file.%s An empty folder is never taken to mean that "+
 			"everything shall be destroyed: that is what novaplan destroy is for.",
-			folderNamed(shown), SpecSuffix, SpecJSONSuffix, misnamed)
+			describeFolder(shown), SpecSuffix, SpecJSONSuffix, misnamed)
 		return false
 	}
 	return true
 }
 
-func folderNamed(shown string) string {
+func describeFolder(shown string) string {
 	if shown == "." {
 		return "This folder"
 	}
 	return "The folder " + shown
 }
 
-// refuseFolder finds folders with the name of a file: a missing file that was mounted into a container becomes
-// one, and the machines it described would be missed.
+// refuseFolder reports a folder that is named like a spec or variable file. Mounting a missing file into a container
+// creates such a folder, and the file's instances would seem to be removed.
 func (ld *loader) refuseFolder(name string) {
 	for _, suffix := range []string{SpecSuffix, SpecJSONSuffix, VarsSuffix, VarsJSONSuffix} {
 		if strings.HasSuffix(name, suffix) {
 			ld.ev.partial = true
-			ld.problem("A folder, not a file", "%s has the name of a file and is a folder. "+
+			ld.errorf("A folder, not a file", "%s has the name of a file and is a folder. "+
 				"Was a file that didn't exist mounted there? Remove or rename it.", name)
 			return
 		}
 	}
 }
 
-// ignoredFile tells the files that editors leave: hidden, autosaved, backups.
-func ignoredFile(name string) bool {
+// isIgnoredFile reports whether name is a hidden file, or an editor's autosave or backup file.
+func isIgnoredFile(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") ||
 		strings.HasPrefix(name, "#") && strings.HasSuffix(name, "#")
 }
 
-func pathError(err error) error {
+func unwrapPathError(err error) error {
 	if pe, ok := err.(*fs.PathError); ok {
 		return pe.Err
 	}
 	return err
 }
 
-func (ld *loader) problem(summary, format string, args ...any) {
+func (ld *loader) errorf(summary, format string, args ...any) {
 	ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: summary, Detail: fmt.Sprintf(format, args...)})
 }
 
-// Reads returns what the folder depends on besides its spec and variable files: each path that a function looked
-// at, absolute, with the content where one was read; nil for what was only looked for, listed, or isn't there.
+// Reads returns the folder's dependencies other than its spec and variable files: the absolute path of everything that
+// a function accessed. The value is the file's content, or nil if the path was only tested or listed, or doesn't exist.
 func (f *Folder) Reads() map[string][]byte { return f.ev.reads }
 
 // Saved returns the spec and variable files as they are on disk, by the names in Files.
 func (f *Folder) Saved() map[string][]byte { return f.saved }
 
-// read returns a file's text, within the limits.
-func (ld *loader) read(name, path string) ([]byte, bool) {
+// readFile returns a file's text, within the limits.
+func (ld *loader) readFile(name, path string) ([]byte, bool) {
 	read := readLimited
 	if ld.opts.Confined && filepath.Dir(path) == ld.dir {
 		read = func(path string, limit int) ([]byte, error) { return readConfined(ld.dir, path, limit) }
@@ -241,26 +244,27 @@ func (ld *loader) read(name, path string) ([]byte, bool) {
 	src, err := read(path, ld.ev.lim.FileBytes)
 	if err != nil {
 		ld.ev.partial = true
-		ld.problem("File not readable", "%s: %s.", name, err)
+		ld.errorf("File not readable", "%s: %s.", name, err)
 		return nil, false
 	}
 	ld.saved[name] = src
-	if ld.bytes += len(src); ld.bytes > ld.ev.lim.FolderBytes {
-		ld.problem("Limit exceeded", "The files of the folder are limited to %s in all; %s goes beyond.",
+	if ld.totalBytes += len(src); ld.totalBytes > ld.ev.lim.FolderBytes {
+		ld.errorf("Limit exceeded", "The files of the folder are limited to %s in all; %s goes beyond.",
 			bytesText(ld.ev.lim.FolderBytes), name)
 		return nil, false
 	}
 	text, _, err := textfile.Decode(src)
 	if err != nil {
 		ld.ev.partial = true
-		ld.ev.add(ld.undecoded(name, src, err))
+		ld.ev.add(ld.encodingDiagnostic(name, src, err))
 		return nil, false
 	}
 	return text, true
 }
 
-// undecoded is what there is to say of a file in an encoding that isn't known. It is shown as what it probably is.
-func (ld *loader) undecoded(name string, src []byte, err error) *hcl.Diagnostic {
+// encodingDiagnostic returns the diagnostic for a file in an unknown encoding. If the file is plausible as
+// Windows-1252, the snippet is shown in that encoding.
+func (ld *loader) encodingDiagnostic(name string, src []byte, err error) *hcl.Diagnostic {
 	d := &hcl.Diagnostic{Severity: hcl.DiagError, Summary: "Not UTF-8", Detail: fmt.Sprintf("%s: %s.", name, err)}
 	var wrong *textfile.Error
 	shown, likely := textfile.Windows1252(src)
@@ -276,25 +280,25 @@ func (ld *loader) undecoded(name string, src []byte, err error) *hcl.Diagnostic 
 	return d
 }
 
-// parse parses a file in one piece, after the exact scan.
-func (ld *loader) parse(name string, src []byte) *hcl.File {
+// parseFile checks a file against the limits with the exact scan, and parses it as a whole.
+func (ld *loader) parseFile(name string, src []byte) *hcl.File {
 	ld.files[name] = &hcl.File{Bytes: src}
 	if bytes.IndexByte(src, 0) >= 0 {
 		ld.ev.partial = true
-		ld.problem("Not a text file",
+		ld.errorf("Not a text file",
 			"%s holds zero bytes. A spec is text; is this something else, or was it cut off by a full disk?", name)
 		return nil
 	}
-	isJSON := strings.HasSuffix(name, ".json") || name == ld.opts.also && isJSON(src)
-	var hit *limitHit
+	isJSON := strings.HasSuffix(name, ".json") || name == ld.opts.extraVarFile && isJSON(src)
+	var exceeded *limitError
 	if isJSON {
-		hit = scanJSON(src, ld.ev.lim)
+		exceeded = scanJSON(src, ld.ev.lim)
 	} else {
-		hit = scanExact(src, ld.ev.lim)
+		exceeded = scanExact(src, ld.ev.lim)
 	}
-	if hit != nil {
+	if exceeded != nil {
 		ld.ev.partial = true
-		ld.limit(name, src, hit)
+		ld.reportLimit(name, src, exceeded)
 		return nil
 	}
 	var f *hcl.File
@@ -306,10 +310,10 @@ func (ld *loader) parse(name string, src []byte) *hcl.File {
 	}
 	whole := !diags.HasErrors()
 	if !isJSON && !whole {
-		m := mend(name, src, f, diags, ld.ev.lim)
-		whole = m.whole
-		src, f, diags = m.source(), m.file, m.diags
-		ld.files[name], ld.mended[name] = &hcl.File{Bytes: src}, m
+		cr := correctSyntax(name, src, f, diags, ld.ev.lim)
+		whole = cr.complete
+		src, f, diags = cr.source(), cr.file, cr.diags
+		ld.files[name], ld.correctors[name] = &hcl.File{Bytes: src}, cr
 	}
 	for _, d := range diags {
 		ld.ev.add(d)
@@ -319,29 +323,29 @@ func (ld *loader) parse(name string, src []byte) *hcl.File {
 		return nil
 	}
 	if body, ok := f.Body.(*hclsyntax.Body); ok {
-		ld.ev.meter(body, f.Bytes)
+		ld.ev.meterLoops(body, f.Bytes)
 		ld.ev.checkLiterals(body, f.Bytes)
 	} else {
-		ld.ev.checkJSON(name, src)
+		ld.ev.checkJSONShellArguments(name, src)
 	}
 	f.Bytes = src
 	ld.files[name] = f
 	return f
 }
 
-// relocated returns what was found out about files that were read as they were meant, where it is in them as written.
-func (ld *loader) relocated(diags hcl.Diagnostics) hcl.Diagnostics {
-	for _, name := range sortedKeys(ld.mended) {
-		diags = ld.mended[name].relocate(diags)
+// relocateDiagnostics maps the diagnostics of corrected files back to positions in the text as written.
+func (ld *loader) relocateDiagnostics(diags hcl.Diagnostics) hcl.Diagnostics {
+	for _, name := range sortedKeys(ld.correctors) {
+		diags = ld.correctors[name].relocate(diags)
 	}
 	return diags
 }
 
-func (ld *loader) limit(name string, src []byte, hit *limitHit) {
-	rng := hcl.Range{Filename: name, Start: positionOf(src, hit.offset)}
+func (ld *loader) reportLimit(name string, src []byte, exceeded *limitError) {
+	rng := hcl.Range{Filename: name, Start: positionOf(src, exceeded.offset)}
 	rng.End = rng.Start
 	rng.End.Byte, rng.End.Column = rng.End.Byte+1, rng.End.Column+1
-	ld.ev.errorf(rng, "Limit exceeded", "To keep a file from taking the program down, %s.", hit)
+	ld.ev.errorf(rng, "Limit exceeded", "To keep a file from taking the program down, %s.", exceeded)
 }
 
 func positionOf(src []byte, offset int) hcl.Pos {
@@ -356,22 +360,22 @@ func positionOf(src []byte, offset int) hcl.Pos {
 	return pos
 }
 
-// load reads one spec file and collects its blocks.
-func (ld *loader) load(name string) {
-	src, ok := ld.read(name, filepath.Join(ld.dir, name))
+// loadFile reads one spec file and collects its blocks.
+func (ld *loader) loadFile(name string) {
+	src, ok := ld.readFile(name, filepath.Join(ld.dir, name))
 	if !ok {
 		return
 	}
 	ld.files[name] = &hcl.File{Bytes: src}
-	if strings.HasSuffix(name, SpecSuffix) && ld.loadInPieces(name, src) {
+	if strings.HasSuffix(name, SpecSuffix) && ld.loadInChunks(name, src) {
 		return
 	}
-	if f := ld.parse(name, src); f != nil {
+	if f := ld.parseFile(name, src); f != nil {
 		ld.blocks.collect(ld.ev, f.Body)
 	}
 }
 
-// sortDiagnostics orders by position: first what has none, then by file and place.
+// sortDiagnostics orders diagnostics by file and offset. Those without a position come first.
 func sortDiagnostics(diags hcl.Diagnostics) {
 	slices.SortStableFunc(diags, func(a, b *hcl.Diagnostic) int {
 		if a.Subject == nil || b.Subject == nil {

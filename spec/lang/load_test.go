@@ -18,8 +18,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// folder makes a folder of files.
-func folder(t testing.TB, files map[string]string) string {
+// writeFolder makes a folder of files.
+func writeFolder(t testing.TB, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, text := range files {
@@ -32,10 +32,10 @@ func folder(t testing.TB, files map[string]string) string {
 
 func load(t testing.TB, files map[string]string, opts Options) (*Folder, hcl.Diagnostics) {
 	t.Helper()
-	return Load(context.Background(), folder(t, files), opts)
+	return Load(context.Background(), writeFolder(t, files), opts)
 }
 
-func text(f *Folder, diags hcl.Diagnostics) string {
+func diagnosticsText(f *Folder, diags hcl.Diagnostics) string {
 	var b strings.Builder
 	if err := WriteText(&b, diags, f.Files, TextOptions{}); err != nil {
 		panic(err)
@@ -47,7 +47,7 @@ func mustLoad(t testing.TB, files map[string]string, opts Options) *Folder {
 	t.Helper()
 	f, diags := load(t, files, opts)
 	if diags.HasErrors() {
-		t.Fatal(text(f, diags))
+		t.Fatal(diagnosticsText(f, diags))
 	}
 	return f
 }
@@ -85,7 +85,7 @@ func TestBadInput(t *testing.T) {
 			if !diags.HasErrors() {
 				t.Error("no error")
 			}
-			got := text(f, diags)
+			got := diagnosticsText(f, diags)
 			if strings.Contains(strings.ReplaceAll(got, `default   = "hunter2"`, ""), "hunter2") {
 				t.Error("a sensitive value is shown")
 			}
@@ -120,7 +120,7 @@ var referenceEnv = []string{"NOVAPLAN_VAR_ipmi_password=hunter2"}
 func TestReferenceLoads(t *testing.T) {
 	f, diags := Load(context.Background(), "testdata/reference", Options{Env: referenceEnv, Version: "0.1.0"})
 	if diags.HasErrors() {
-		t.Fatal(text(f, diags))
+		t.Fatal(diagnosticsText(f, diags))
 	}
 	golden(t, "testdata/reference/spec.golden.json", specJSON(t, f))
 	if pw, ok := f.Spec.Hosts[0].Fence.Options["password"].Plain(); !ok || pw != "hunter2" {
@@ -156,7 +156,7 @@ func TestFullReferenceIsOnlyNotSupportedYet(t *testing.T) {
 	for _, d := range diags {
 		if d.Severity == hcl.DiagError {
 			if count++; d.Summary != "Not supported yet" {
-				t.Error(text(f, hcl.Diagnostics{d}))
+				t.Error(diagnosticsText(f, hcl.Diagnostics{d}))
 			}
 		}
 	}
@@ -198,7 +198,7 @@ func TestVariablePrecedence(t *testing.T) {
 		"two.auto.npvars":  `v = "auto two"`,
 		"two.auto.npvars~": `v = "backup"`,
 	}
-	dir := folder(t, files)
+	dir := writeFolder(t, files)
 	env := []string{"NOVAPLAN_VAR_v=env"}
 	extra := []string{filepath.Join(dir, "extra.npvars")}
 	steps := []struct {
@@ -216,7 +216,7 @@ func TestVariablePrecedence(t *testing.T) {
 	for _, s := range steps {
 		f, diags := Load(context.Background(), dir, s.opts)
 		if diags.HasErrors() {
-			t.Fatal(text(f, diags))
+			t.Fatal(diagnosticsText(f, diags))
 		}
 		if got := f.Spec.Zones[0].Name; got != s.want {
 			t.Errorf("got %q, want %q", got, s.want)
@@ -261,7 +261,7 @@ host "a" {
 }`}
 	f, diags := load(t, files, Options{Vars: map[string]string{"drain": `["a"]`}})
 	if len(diags) != 1 || diags[0].Severity != hcl.DiagWarning || f.Spec.Hosts[0].Mode != spec.ModeDrain {
-		t.Errorf("mode %s: %s", f.Spec.Hosts[0].Mode, text(f, diags))
+		t.Errorf("mode %s: %s", f.Spec.Hosts[0].Mode, diagnosticsText(f, diags))
 	}
 	if f := mustLoad(t, files, Options{}); f.Spec.Hosts[0].ModeAt != (spec.Source{File: "a.np.hcl", Line: 8}) {
 		t.Errorf("mode decided at %v", f.Spec.Hosts[0].ModeAt)
@@ -305,7 +305,7 @@ output "x" { value = instance.v[0].name }
 output "y" { value = local.size }
 `}, Options{})
 	if len(diags) != 2 {
-		t.Errorf("%d diagnostics, want 2:\n%s", len(diags), text(f, diags))
+		t.Errorf("%d diagnostics, want 2:\n%s", len(diags), diagnosticsText(f, diags))
 	}
 }
 
@@ -315,7 +315,7 @@ func TestSyntaxErrorHidesNothingElse(t *testing.T) {
 		"a.np.hcl": "zone \"a\" {\n  name = \n}\nflavor \"f\" {",
 		"b.np.hcl": "host \"h\" {\n  uri  = \"sim://h\"\n  zone = zone.b\n  mode = \"of\"\n}",
 	}, Options{})
-	got := text(f, diags)
+	got := diagnosticsText(f, diags)
 	if strings.Contains(got, "Unknown zone") || strings.Contains(got, "Missing argument") ||
 		!strings.Contains(got, "Invalid value for mode") {
 		t.Error(got)
@@ -332,7 +332,7 @@ host "h" {
   capacity { vcpus = -count.index }
 }`}, Options{})
 	if len(diags) != 2 {
-		t.Errorf("%d diagnostics, want 2:\n%s", len(diags), text(f, diags))
+		t.Errorf("%d diagnostics, want 2:\n%s", len(diags), diagnosticsText(f, diags))
 	}
 }
 
@@ -347,7 +347,7 @@ func TestElementsAreInOrder(t *testing.T) {
 }
 
 func TestCancelledLoadEnds(t *testing.T) {
-	dir := folder(t, map[string]string{"a.np.hcl": `
+	dir := writeFolder(t, map[string]string{"a.np.hcl": `
 locals {
   n = range(1000)
   x = [for a in local.n : [for b in local.n : [for c in local.n : c]]]
@@ -365,7 +365,7 @@ func TestLimitsOfBytes(t *testing.T) {
 		"limited to 500 bytes, and": {FileBytes: 500}, "limited to 1000 bytes in all": {FolderBytes: 1000},
 	} {
 		f, diags := load(t, files, Options{Limits: lim})
-		if got := text(f, diags); !strings.Contains(got, want) {
+		if got := diagnosticsText(f, diags); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -384,7 +384,7 @@ func TestGrowthOfValuesIsLimited(t *testing.T) {
 	}
 	b.WriteString("}\nzone \"a\" {}")
 	f, diags := load(t, map[string]string{"a.np.hcl": b.String()}, Options{Limits: Limits{Value: 1 << 20}})
-	if got := text(f, diags); strings.Count(got, "Value too large") != 1 {
+	if got := diagnosticsText(f, diags); strings.Count(got, "Value too large") != 1 {
 		t.Errorf("want one error: %s", got)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Locate returns where an attribute of a block is written, or the block's head when the attribute isn't, so
-// that what is found out later can be shown at its line. It is nil when the folder has no such block.
+// Locate returns the range of a block's attribute, or of the block's header if the attribute is omitted, so that later
+// stages can point to the source. It returns nil if the folder has no such block.
 func (f *Folder) Locate(address spec.Address, attribute string) *hcl.Range {
 	kind := f.ev.kinds[address.Kind()]
 	if kind == nil {
@@ -18,7 +18,7 @@ func (f *Folder) Locate(address spec.Address, attribute string) *hcl.Range {
 		return nil
 	}
 	if item := b.content.attr(kind.kind.schema(), attribute); item != nil {
-		rng := b.own(item.expr.Range())
+		rng := b.translateRange(item.expr.Range())
 		return &rng
 	}
 	return &b.def

@@ -9,45 +9,45 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// answers are the texts that people write for true and false, because other tools take them.
-var answers = map[string]bool{
+// boolStrings lists the strings that people write for true and false because other tools accept them.
+var boolStrings = map[string]bool{
 	"true": true, "yes": true, "on": true, "y": true, "t": true, "1": true, "enabled": true, "enable": true,
 	"false": false, "no": false, "off": false, "n": false, "f": false, "0": false, "disabled": false, "disable": false,
 	"none": false, "never": false, "null": false, "unlocked": false, "not locked": false,
 }
 
-// answer reads a text that was meant for true or false.
-func answer(v cty.Value) (is, ok bool) {
+// parseBoolString interprets a string that was meant as a bool.
+func parseBoolString(v cty.Value) (is, ok bool) {
 	if v.IsNull() || !v.IsKnown() || v.Type() != cty.String {
 		return false, false
 	}
-	is, ok = answers[strings.ToLower(strings.TrimSpace(v.AsString()))]
+	is, ok = boolStrings[strings.ToLower(strings.TrimSpace(v.AsString()))]
 	return is, ok
 }
 
 func setLocked(a *arg, i *spec.Instance) {
-	v, ok := a.plain()
+	v, ok := a.plainValue()
 	if !ok || a.null {
 		return
 	}
-	is, answered := answer(v)
+	is, answered := parseBoolString(v)
 	switch {
 	case v.Type() == cty.Bool && v.True():
 		i.Locked = "locked = true"
 	case v.Type() == cty.Bool:
 		i.Locked = ""
-	case answered && (!is || strings.EqualFold(v.AsString(), "true")): // "yes" locks, as it says
-		lockedInQuotes(a, v.AsString(), is)
+	case answered && (!is || strings.EqualFold(v.AsString(), "true")): // "yes" is accepted, since it locks as intended.
+		refuseQuotedBool(a, v.AsString(), is)
 	case v.Type() == cty.String && strings.TrimSpace(v.AsString()) != "":
 		i.Locked = v.AsString()
 	default:
-		a.invalid("locked is true, false or the reason, this is %s.", friendly(v))
+		a.invalid("locked is true, false or the reason, this is %s.", describeValue(v))
 	}
 }
 
-// lockedInQuotes refuses a text that would lock with the reason "no". Beside a reason in a condition, false becomes
-// such a text too.
-func lockedInQuotes(a *arg, text string, is bool) {
+// refuseQuotedBool refuses a string such as "no", which would lock the instance with that reason. A conditional whose
+// other result is a string converts false to such a string too.
+func refuseQuotedBool(a *arg, text string, is bool) {
 	if _, condition := a.expr.(*hclsyntax.ConditionalExpr); condition && text == "false" {
 		a.invalid("Beside a text in a condition, false is the text \"false\", which would be the reason. " +
 			"Write null instead.")

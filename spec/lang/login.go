@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// urlField reads a text that may be a URL with a login. Such a URL may be sensitive, since its login is kept secret.
-// One with a query may not: what is sensitive could be in there, and would be shown.
+// urlField reads a string that may be a URL with a login. Such a URL may be sensitive, since its login is kept secret.
+// A sensitive URL with a query is refused, because the secret could be in the query, which is shown.
 func urlField[T any](name string, at func(*T) *string) field[T] {
 	f := textField(name, at)
 	readText := f.set
@@ -30,14 +30,14 @@ func urlField[T any](name string, at func(*T) *string) field[T] {
 		}
 		url := strings.TrimSpace(v.AsString())
 		exposed := len(marks) > 0 && a.sensitiveAfterLogin()
-		a.refs = nil // a diagnostic would show their values
+		a.refs = nil // A diagnostic would show their values.
 		_, err := neturl.Parse(url)
 		switch {
 		case err != nil, spec.WithoutLogins(url) == url && spec.IsURL(url):
 			a.invalid("This is no valid URL. Special characters in a password are written with %%: %%2F for /, " +
 				"%%20 for a space.")
 		case exposed, len(marks) > 0 && (!spec.IsURL(url) || strings.ContainsAny(url, "?#")):
-			readText(a, dst) // which refuses it
+			readText(a, dst) // This refuses the sensitive value.
 		default:
 			*at(dst) = url
 		}
@@ -45,7 +45,8 @@ func urlField[T any](name string, at func(*T) *string) field[T] {
 	return f
 }
 
-// sensitiveAfterLogin reports whether a template puts something sensitive behind the @ of its URL, where it is shown.
+// sensitiveAfterLogin reports whether a template interpolates a sensitive value after the @ of its URL, where it would
+// be shown.
 func (a *arg) sensitiveAfterLogin() bool {
 	template, ok := a.expr.(*hclsyntax.TemplateExpr)
 	if !ok {
@@ -77,13 +78,14 @@ func hasLogin(v cty.Value) bool {
 }
 
 var (
-	// writtenLogin also finds passwords with characters that make their URL invalid, which is when it is quoted.
+	// writtenLogin matches the login of a URL. It also matches passwords whose characters make the URL invalid, because
+	// that is when a diagnostic quotes it.
 	writtenLogin = regexp.MustCompile(`(?i)://([^/:\s"\[]*:[^"\n]*)@|https?://([^/?#\s"]+)@`)
-	// noLogin is a host with its port and a path, or a login that is filled in from elsewhere.
+	// noLogin matches the false positives of writtenLogin: a host with a port and path, or an interpolated login.
 	noLogin = regexp.MustCompile(`^[^:]*:\d+[/?]|^([^:]*:)?\$\{[^}]*\}$`)
 )
 
-// maskLogins returns a text with an asterisk for each byte of a login, so that positions in it stay right.
+// maskLogins replaces each byte of a login by an asterisk, which preserves offsets.
 func maskLogins(text []byte) []byte {
 	if bytes.IndexByte(text, '@') < 0 {
 		return text
@@ -97,11 +99,11 @@ func maskLogins(text []byte) []byte {
 	return masked
 }
 
-// maskedPart is maskLogins for a part of a file, which may begin or end inside of a login.
-func maskedPart(file []byte, start, end int) []byte {
+// maskLoginsInRange is maskLogins for a part of a file, which may begin or end inside of a login.
+func maskLoginsInRange(file []byte, start, end int) []byte {
 	const longestLogin = 8 << 10
 	from := max(0, start-longestLogin)
 	return maskLogins(file[from:min(len(file), end+longestLogin)])[start-from : end-from]
 }
 
-func masked(text string) string { return string(maskLogins([]byte(text))) }
+func maskText(text string) string { return string(maskLogins([]byte(text))) }

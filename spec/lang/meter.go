@@ -10,47 +10,47 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// metered stands in for the body of a for expression and counts its evaluations. HCL itself can't
-// be stopped: a few nested for expressions in 200 bytes run for minutes.
-type metered struct {
+// meteredExpr wraps the body of a for expression and counts its evaluations. HCL can't be interrupted, and 200 bytes of
+// nested for expressions can run for minutes.
+type meteredExpr struct {
 	hclsyntax.Expression
 	ev *evaluator
 }
 
-// stopped is thrown by a meter that has run out and caught by evaluate. An error isn't enough: a for
-// expression that gets one goes on with its next element.
-type stopped struct{ cause error }
+// evalAbort is the panic value with which a limit aborts evaluation; evaluate recovers it. Returning an error isn't
+// enough, because a for expression continues with its next element.
+type evalAbort struct{ cause error }
 
-func (m *metered) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
-	if err := m.ev.iterate(); err != nil {
-		panic(stopped{err})
+func (m *meteredExpr) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
+	if err := m.ev.spendStep(); err != nil {
+		panic(evalAbort{err})
 	}
 	return m.Expression.Value(ctx)
 }
 
-// evaluate evaluates expr, and is the only place that does.
+// evaluate evaluates expr within the limits. Every expression that isn't a constant must be evaluated through it.
 func (ev *evaluator) evaluate(expr hcl.Expression, ctx *hcl.EvalContext) (v cty.Value, diags hcl.Diagnostics) {
 	stop := func(cause error) {
 		r := expr.Range()
 		v, diags = cty.DynamicVal, nil
 		if ev.stopReported {
-			return // once is enough: nothing after it is evaluated
+			return // One report is enough, since nothing more is evaluated.
 		}
 		ev.stopReported = true
 		diags = hcl.Diagnostics{{Severity: hcl.DiagError, Summary: "Evaluation stopped", Subject: &r,
 			Detail: fmt.Sprintf("To keep an expression from running forever, evaluation was stopped: %s.", cause)}}
 	}
 	if ev.budget < 0 {
-		stop(ev.iterate())
+		stop(ev.spendStep())
 		return v, diags
 	}
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
-			if err := ev.exhausted(); err != nil && diags.HasErrors() {
-				stop(err) // a function caught the panic and made an error of it
+			if err := ev.abortCause(); err != nil && diags.HasErrors() {
+				stop(err) // A function recovered the panic and returned it as an error.
 			}
-		case stopped:
+		case evalAbort:
 			if errors.Is(r.cause, errTooLarge) {
 				rng := expr.Range()
 				v, diags = cty.DynamicVal, hcl.Diagnostics{
@@ -70,32 +70,32 @@ func (ev *evaluator) evaluate(expr hcl.Expression, ctx *hcl.EvalContext) (v cty.
 					"writing it in another way may help."}}
 		}
 	}()
-	defer func(was int) { ev.made = was }(ev.made) // of the expression that this one is in
-	if ev.made = 0; ev.large {
-		ev.portions(expr)
+	defer func(was int) { ev.templateBytes = was }(ev.templateBytes) // Restore the count of the enclosing expression.
+	if ev.templateBytes = 0; ev.hasLargeValue {
+		ev.measureTemplates(expr)
 	}
 	v, diags = expr.Value(ctx)
-	ev.nameElements(expr, diags)
+	ev.explainIndexErrors(expr, diags)
 	return v, diags
 }
 
-func (ev *evaluator) exhausted() error {
+func (ev *evaluator) abortCause() error {
 	if ev.budget < 0 {
-		return ev.iterate()
+		return ev.spendStep()
 	}
 	return ev.ctx.Err()
 }
 
-// meter puts a meter into every for expression under node, whose source is src.
-func (ev *evaluator) meter(node hclsyntax.Node, src []byte) {
+// meterLoops wraps the body of every for expression under node in a meteredExpr. src is the source of node.
+func (ev *evaluator) meterLoops(node hclsyntax.Node, src []byte) {
 	if !mentionsFor(src) {
 		return
 	}
 	w := &meterWalker{ev: ev}
-	hclsyntax.Walk(node, w) // reports by itself
+	hclsyntax.Walk(node, w) // The walker adds its diagnostics to ev.
 }
 
-// mentionsFor is a cheap test that is never wrong when it says no.
+// mentionsFor is a cheap prefilter for meterLoops, without false negatives.
 func mentionsFor(src []byte) bool {
 	for {
 		i := bytes.Index(src, []byte("for"))
@@ -122,9 +122,9 @@ func (w *meterWalker) Enter(node hclsyntax.Node) hcl.Diagnostics {
 	if w.depth++; w.depth == w.ev.lim.ForNesting+1 {
 		w.ev.errorf(f.Range(), "Limit exceeded", "for expressions can be nested %d deep.", w.ev.lim.ForNesting)
 	}
-	// The parentheses keep a bare reference visible to those who walk the expression: they know
-	// nothing of the meter itself.
-	f.ValExpr = &metered{
+	// Tree walkers don't know meteredExpr and see only its children. The parentheses keep a bare reference visible to
+	// them.
+	f.ValExpr = &meteredExpr{
 		ev: w.ev, Expression: &hclsyntax.ParenthesesExpr{Expression: f.ValExpr, SrcRange: f.ValExpr.Range()},
 	}
 	return nil

@@ -11,19 +11,20 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// moved and removed blocks name what was there before, so their addresses needn't exist.
+// The addresses in moved and removed blocks refer to earlier revisions, so they needn't exist in the spec.
 
 type movedBlock struct {
 	from, to hcl.Expression
 }
 
-func keepExpr[T any](name string, at func(*T) *hcl.Expression) field[T] {
+func rawAddressField[T any](name string, at func(*T) *hcl.Expression) field[T] {
 	return addressOnly(newField(name, "address", func(a *arg, dst *T) { *at(dst) = a.expr }))
 }
 
-var movedTable = body("moved block",
-	keepExpr("from", func(m *movedBlock) *hcl.Expression { return &m.from }).must().is("the old address"),
-	keepExpr("to", func(m *movedBlock) *hcl.Expression { return &m.to }).must().is("the new address"),
+var movedTable = newBodyTable("moved block",
+	rawAddressField("from", func(m *movedBlock) *hcl.Expression { return &m.from }).
+		mandatory().withDoc("the old address"),
+	rawAddressField("to", func(m *movedBlock) *hcl.Expression { return &m.to }).mandatory().withDoc("the new address"),
 )
 
 type removedBlock struct {
@@ -33,31 +34,32 @@ type removedBlock struct {
 
 type removedLifecycle struct{ destroy bool }
 
-var removedLifecycleTable = body("lifecycle block",
-	boolField("destroy", func(l *removedLifecycle) *bool { return &l.destroy }).or("false").is(
-		"whether it is destroyed too"),
+var removedLifecycleTable = newBodyTable("lifecycle block",
+	boolField("destroy", func(l *removedLifecycle) *bool { return &l.destroy }).
+		withDefaultDoc("false").withDoc("whether it is destroyed too"),
 )
 
 var removedTable = (&table[removedBlock]{
 	kindName: "removed",
 	single:   true,
 	fields: []field[removedBlock]{
-		keepExpr("from", func(r *removedBlock) *hcl.Expression { return &r.from }).must().is("what is forgotten"),
-		boolField("destroy", func(r *removedBlock) *bool { return &r.destroy }).or("false").is(
-			"whether it is destroyed too"),
+		rawAddressField("from", func(r *removedBlock) *hcl.Expression { return &r.from }).
+			mandatory().withDoc("what is forgotten"),
+		boolField("destroy", func(r *removedBlock) *bool { return &r.destroy }).
+			withDefaultDoc("false").withDoc("whether it is destroyed too"),
 	},
-	nested: []nested[removedBlock]{
-		nest(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's way to write destroy"}, removedLifecycleTable, nil,
-			func(r *removedBlock) {}, func(a *arg, r *removedBlock, _ string, l removedLifecycle) {
-				r.destroy = l.destroy
-			}),
+	nested: []nestedBlock[removedBlock]{
+		nestBlock(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's way to write destroy"},
+			removedLifecycleTable, nil,
+			func(r *removedBlock) {},
+			func(a *arg, r *removedBlock, _ string, l removedLifecycle) { r.destroy = l.destroy }),
 	},
-}).built("removed block")
+}).build("removed block")
 
-// freeAddress reads an address without asking whether it exists.
-func (ev *evaluator) freeAddress(expr hcl.Expression, what string) (spec.Address, bool) {
+// literalAddress reads a literal address without checking that it exists.
+func (ev *evaluator) literalAddress(expr hcl.Expression, attribute string) (spec.Address, bool) {
 	bad := func() (spec.Address, bool) {
-		ev.errorOnce(expr.Range(), "Invalid address", what+" wants an address such as instance.web, "+
+		ev.errorOnce(expr.Range(), "Invalid address", attribute+" wants an address such as instance.web, "+
 			"instance.web[0] or instance.db[\"primary\"], written as it is, without quotes.")
 		return "", false
 	}
@@ -93,7 +95,7 @@ func (ev *evaluator) freeAddress(expr hcl.Expression, what string) (spec.Address
 	return addr.Key(idx.Key.AsString()), true
 }
 
-// exists finds what addr names: the block, and whether that element is there.
+// exists reports whether the spec has the block, and the element, that addr names.
 func (ev *evaluator) exists(addr spec.Address) (blockThere, elementThere bool) {
 	k := ev.kinds[addr.Kind()]
 	b := k.byLabel[addr.Label()]
@@ -101,7 +103,7 @@ func (ev *evaluator) exists(addr spec.Address) (blockThere, elementThere bool) {
 		return false, false
 	}
 	if !b.expanded {
-		return true, true // not known; reported where it failed
+		return true, true // The block failed to expand and has reported that.
 	}
 	if addr == b.address {
 		return true, true
@@ -122,16 +124,16 @@ func (ev *evaluator) evalMoved(blocks []*block) []spec.Moved {
 	for _, b := range blocks {
 		var m movedBlock
 		movedTable.fill(ev, b.content, scope{block: b}, &m, func(bool) bool { return true })
-		movedTable.required(ev, b.content, "a moved block")
+		movedTable.checkRequired(ev, b.content, "a moved block")
 		if m.from == nil || m.to == nil {
 			continue
 		}
-		f, ok1 := ev.freeAddress(m.from, "from")
-		t, ok2 := ev.freeAddress(m.to, "to")
+		f, ok1 := ev.literalAddress(m.from, "from")
+		t, ok2 := ev.literalAddress(m.to, "to")
 		if !ok1 || !ok2 || !ev.checkMove(m, f, t, from, to) {
 			continue
 		}
-		if !ev.swaps(f, t) || !isElement(f) { // in a list, blocks of earlier edits may stay beside the new ones
+		if !ev.isShift(f, t) || !isElement(f) { // Moves from earlier edits of a list may remain next to new ones.
 			from[f], to[t] = m.from.Range(), m.to.Range()
 		}
 		out = append(out, spec.Moved{From: f, To: t, Source: b.source()})
@@ -139,16 +141,16 @@ func (ev *evaluator) evalMoved(blocks []*block) []spec.Moved {
 	return ev.checkChains(out, from)
 }
 
-// swaps reports whether a move gives something an address that may be in the spec for something else: an element of a
-// list gets the place of another one, or web_new becomes web, and what was web becomes web_old. Such moves are made all
-// at once, each address standing for what had it before. They mean nothing any more once they were made.
-func (ev *evaluator) swaps(f, t spec.Address) bool {
+// isShift reports whether a move involves an address that the spec may use for something else: a list element takes
+// another's index, or web_new becomes web while web becomes web_old. Such moves are made simultaneously, each from
+// address naming its previous holder. Once made, they have no further effect.
+func (ev *evaluator) isShift(f, t spec.Address) bool {
 	if f == t || f.Kind() != t.Kind() || f.Kind() != "instance" && f.Kind() != "volume" {
 		return false
 	}
 	_, fromThere := ev.exists(f)
 	_, toThere := ev.exists(t)
-	return fromThere && toThere || numbered(f) && (toThere || numbered(t) && f.Block() == t.Block())
+	return fromThere && toThere || hasCountIndex(f) && (toThere || hasCountIndex(t) && f.Block() == t.Block())
 }
 
 func (ev *evaluator) checkMove(m movedBlock, f, t spec.Address, from, to map[spec.Address]hcl.Range) bool {
@@ -159,13 +161,14 @@ func (ev *evaluator) checkMove(m movedBlock, f, t spec.Address, from, to map[spe
 		ev.errorf(m.to.Range(), "Invalid move", "%s can't become %s: a block keeps its kind.", f, t)
 	case f == t:
 		ev.errorf(m.to.Range(), "Invalid move", "%s is moved to itself.", f)
-	case ev.swaps(f, t) && isElement(f):
+	case ev.isShift(f, t) && isElement(f):
 		return true
-	case duplicate(from, f):
-		ev.errorf(m.from.Range(), "Invalid move", "%s is moved twice; the other move is at %s.", f, place(from[f]))
-	case duplicate(to, t):
-		ev.errorf(m.to.Range(), "Invalid move", "Two blocks are moved to %s; the other move is at %s.", t, place(to[t]))
-	case fromThere && !ev.becameRepeated(f, t) && !ev.swaps(f, t):
+	case hasKey(from, f):
+		ev.errorf(m.from.Range(), "Invalid move", "%s is moved twice; the other move is at %s.", f, fileLine(from[f]))
+	case hasKey(to, t):
+		ev.errorf(m.to.Range(), "Invalid move", "Two blocks are moved to %s; the other move is at %s.",
+			t, fileLine(to[t]))
+	case fromThere && !ev.becameRepeated(f, t) && !ev.isShift(f, t):
 		ev.errorf(m.from.Range(), "Invalid move",
 			"%s is still in the spec. A move names an address that isn't there any more.", f)
 	case toBlock && !toThere:
@@ -176,17 +179,16 @@ func (ev *evaluator) checkMove(m movedBlock, f, t spec.Address, from, to map[spe
 	return false
 }
 
-// numbered reports whether an address is that of an element with a number: it comes and goes with the length of the
-// list.
-func numbered(a spec.Address) bool { return a != a.Block() && !strings.HasSuffix(string(a), `"]`) }
+// hasCountIndex reports whether a has a count index. Such an address comes and goes with the length of the list.
+func hasCountIndex(a spec.Address) bool { return a != a.Block() && !strings.HasSuffix(string(a), `"]`) }
 
-// becameRepeated tells the move of web to web[0], whose from is now the whole block.
+// becameRepeated reports whether the move is like web to web[0], where f now names the whole repeated block.
 func (ev *evaluator) becameRepeated(f, t spec.Address) bool {
 	b := ev.kinds[f.Kind()].byLabel[f.Label()]
 	return b != nil && f == b.address && t != b.address && t.Block() == b.address && b.repeat != once
 }
 
-func duplicate[K comparable, V any](m map[K]V, k K) bool {
+func hasKey[K comparable, V any](m map[K]V, k K) bool {
 	_, ok := m[k]
 	return ok
 }
@@ -195,12 +197,12 @@ func duplicate[K comparable, V any](m map[K]V, k K) bool {
 func (ev *evaluator) checkChains(moves []spec.Moved, from map[spec.Address]hcl.Range) []spec.Moved {
 	next := map[spec.Address]spec.Address{}
 	for _, m := range moves {
-		if !ev.swaps(m.From, m.To) {
+		if !ev.isShift(m.From, m.To) {
 			next[m.From] = m.To
 		}
 	}
 	for _, m := range moves {
-		if ev.swaps(m.From, m.To) {
+		if ev.isShift(m.From, m.To) {
 			continue
 		}
 		chain := []string{string(m.From)}
@@ -220,18 +222,18 @@ func (ev *evaluator) checkChains(moves []spec.Moved, from map[spec.Address]hcl.R
 		}
 		if _, there := ev.exists(at); !there && next[at] == "" {
 			ev.errorOnce(from[m.From], "Invalid move",
-				fmt.Sprintf("%s moves to %s, which isn't in the spec.%s", m.From, at, ev.nearAddress(at)))
+				fmt.Sprintf("%s moves to %s, which isn't in the spec.%s", m.From, at, ev.suggestAddress(at)))
 		}
 	}
 	return moves
 }
 
-// isElement reports whether an address is that of one of several instances or volumes.
+// isElement reports whether a names an element of a repeated instance or volume block.
 func isElement(a spec.Address) bool {
 	return a.Block() != a && (a.Kind() == "instance" || a.Kind() == "volume")
 }
 
-func (ev *evaluator) nearAddress(a spec.Address) string {
+func (ev *evaluator) suggestAddress(a spec.Address) string {
 	var addresses []string
 	for _, b := range ev.kinds[a.Kind()].list {
 		addresses = append(addresses, string(b.address))
@@ -246,31 +248,33 @@ func (ev *evaluator) evalRemoved(blocks []*block, moves []spec.Moved) []spec.Rem
 	for _, b := range blocks {
 		var r removedBlock
 		removedTable.fill(ev, b.content, scope{block: b}, &r, func(bool) bool { return true })
-		removedTable.required(ev, b.content, "a removed block")
+		removedTable.checkRequired(ev, b.content, "a removed block")
 		if r.from == nil {
 			continue
 		}
-		f, ok := ev.freeAddress(r.from, "from")
+		f, ok := ev.literalAddress(r.from, "from")
 		if !ok {
 			continue
 		}
 		_, there := ev.exists(f)
 		switch {
 		case there && !isElement(f) && !slices.ContainsFunc(moves, func(m spec.Moved) bool { return m.To == f }):
-			// then another one takes its place
+			// A list element or the target of a move may stay in the spec, because another object takes over its
+			// address.
 			ev.errorf(r.from.Range(), "Invalid removal", "%s is still in the spec. Delete its block too.", f)
 			continue
 		case slices.ContainsFunc(moves, func(m spec.Moved) bool {
-			return m.From == f && !ev.swaps(f, m.To) && !numbered(f)
+			return m.From == f && !ev.isShift(f, m.To) && !hasCountIndex(f)
 		}):
 			ev.errorf(r.from.Range(), "Invalid removal", "%s is moved as well as removed.", f)
 			continue
 		case isElement(f) && slices.ContainsFunc(out, func(o spec.Removed) bool {
 			return o.From == f && o.Destroy == r.destroy
 		}):
-			continue // it was said before of another one that had the address
-		case duplicate(seen, f):
-			ev.errorf(r.from.Range(), "Invalid removal", "%s is removed twice; the other is at %s.", f, place(seen[f]))
+			continue // An earlier block removed a previous holder of the address.
+		case hasKey(seen, f):
+			ev.errorf(r.from.Range(), "Invalid removal", "%s is removed twice; the other is at %s.",
+				f, fileLine(seen[f]))
 			continue
 		}
 		seen[f] = r.from.Range()

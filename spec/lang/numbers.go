@@ -11,22 +11,21 @@ import (
 	"github.com/zclconf/go-cty/cty/convert"
 )
 
-// Dates, versions and telephone numbers without quotes are numbers, or are calculated: 2026-12-24 is 1990, and 1.10 is
-// 1.1. Where a text is wanted, they were meant as they stand.
+// HCL reads unquoted dates, versions and telephone numbers as numbers or arithmetic: 2026-12-24 is 1990, and 1.10 is
+// 1.1. This file warns of them where a string is expected.
 
-// passingOn are functions whose result has the arguments as they are.
-var passingOn = map[string]bool{
+// passThroughFunctions lists the functions whose results contain their arguments unchanged.
+var passThroughFunctions = map[string]bool{
 	"merge": true, "tomap": true, "tolist": true, "toset": true, "concat": true, "coalesce": true, "try": true,
 	"tostring": true,
 }
 
-// deepestOrigin bounds how far back a value is followed.
-const deepestOrigin = 20
+// maxOriginDepth limits how far a value is traced back to its origin.
+const maxOriginDepth = 20
 
-// warnNumbers warns of numbers in an expression that become other texts than they are written, where its value is
-// converted to typ.
+// warnNumbers warns of numbers in expr whose spelling changes when its value is converted to typ.
 func (ev *evaluator) warnNumbers(expr hcl.Expression, typ cty.Type, depth int) {
-	if depth > deepestOrigin {
+	if depth > maxOriginDepth {
 		return
 	}
 	switch e := expr.(type) {
@@ -37,7 +36,7 @@ func (ev *evaluator) warnNumbers(expr hcl.Expression, typ cty.Type, depth int) {
 		ev.warnNumbers(e.FalseResult, typ, depth+1)
 	case *hclsyntax.FunctionCallExpr:
 		for _, arg := range e.Args {
-			if passingOn[e.Name] {
+			if passThroughFunctions[e.Name] {
 				ev.warnNumbers(arg, typ, depth+1)
 			}
 		}
@@ -57,7 +56,7 @@ func (ev *evaluator) warnNumbers(expr hcl.Expression, typ cty.Type, depth int) {
 			}
 		}
 	case *hclsyntax.ScopeTraversalExpr:
-		if origin := ev.origin(e.Traversal); origin != nil {
+		if origin := ev.findOrigin(e.Traversal); origin != nil {
 			ev.warnNumbers(origin, typ, depth+1)
 		}
 	case *hclsyntax.LiteralValueExpr, *hclsyntax.BinaryOpExpr, *hclsyntax.UnaryOpExpr:
@@ -74,14 +73,15 @@ func keyOf(item hclsyntax.ObjectConsItem) string {
 	return ""
 }
 
-// origin returns the expression that a reference to a local value or a variable leads to, nil when that can't be told.
-func (ev *evaluator) origin(t hcl.Traversal) hcl.Expression {
+// findOrigin returns the expression that defines a referenced local value or variable, or nil if that can't be
+// determined.
+func (ev *evaluator) findOrigin(t hcl.Traversal) hcl.Expression {
 	name, _ := stepName(t, 1)
 	var expr hcl.Expression
 	if l := ev.locals[name]; t.RootName() == "local" && l != nil {
 		expr = l.item.expr
 	} else if v := ev.variables[name]; t.RootName() == "var" && v != nil && !v.sensitive {
-		expr = v.written
+		expr = v.valueExpr
 	}
 	for i := 2; i < len(t); i++ {
 		object, ok := expr.(*hclsyntax.ObjectConsExpr)
@@ -98,8 +98,8 @@ func (ev *evaluator) origin(t hcl.Traversal) hcl.Expression {
 	return expr
 }
 
-// likeText are numbers with something between them that hardly anybody calculates with.
-var likeText = regexp.MustCompile(`^[0-9][0-9eE.]*(?:[-/][0-9.]+)*$|^[0-9]+(?: [-/] [0-9]+){2,}$`)
+// numberLikeTextPattern matches numbers, and runs of numbers such as dates that are unlikely to be arithmetic.
+var numberLikeTextPattern = regexp.MustCompile(`^[0-9][0-9eE.]*(?:[-/][0-9.]+)*$|^[0-9]+(?: [-/] [0-9]+){2,}$`)
 
 func (ev *evaluator) warnNumber(expr hcl.Expression) {
 	rng := expr.Range()
@@ -108,7 +108,7 @@ func (ev *evaluator) warnNumber(expr hcl.Expression) {
 		return
 	}
 	written := string(rng.SliceBytes(f.Bytes))
-	if !likeText.MatchString(written) {
+	if !numberLikeTextPattern.MatchString(written) {
 		return
 	}
 	v, diags := expr.Value(nil)

@@ -6,9 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What references evaluate to: per kind one object type, whose attribute address makes it a
-// reference. Attributes that name other blocks are addresses as strings, so that the objects stay
-// flat and cheap.
+// This file defines the objects that references evaluate to, one type per kind. The address attribute identifies the
+// block. Attributes that name other blocks are address strings, which keeps the objects flat and cheap.
 
 var zoneType = cty.Object(map[string]cty.Type{"address": cty.String, "name": cty.String})
 
@@ -17,7 +16,7 @@ var hostType = cty.Object(map[string]cty.Type{
 	"labels": cty.Map(cty.String), "bridge_mappings": cty.Map(cty.String), "virt_type": cty.String,
 })
 
-// zoneRefType is a zone, so that zone = host.kvm["a1"].zone works.
+// zoneRefType is the type of a host's zone. It is a whole zone object, so that zone = host.kvm["a1"].zone works.
 var zoneRefType = zoneType
 
 var aggregateType = cty.Object(map[string]cty.Type{
@@ -57,8 +56,8 @@ var volumeType = cty.Object(map[string]cty.Type{
 	"address": cty.String, "name": cty.String, "size": cty.Number, "pool": cty.String,
 })
 
-// referenceType names the kind of block that v refers to.
-func referenceType(v cty.Value) (string, bool) {
+// describeReference describes the block that v refers to by its kind and, if known, its address.
+func describeReference(v cty.Value) (string, bool) {
 	t := v.Type()
 	if !t.IsObjectType() || !t.HasAttribute("address") {
 		return "", false
@@ -81,8 +80,8 @@ func referenceType(v cty.Value) (string, bool) {
 
 func str[S ~string](s S) cty.Value { return cty.StringVal(string(s)) }
 
-// optional is s, or null when it is empty.
-func optional[S ~string](s S) cty.Value {
+// stringOrNull is s, or null when it is empty.
+func stringOrNull[S ~string](s S) cty.Value {
 	if s == "" {
 		return cty.NullVal(cty.String)
 	}
@@ -114,15 +113,20 @@ func hostValue(ev *evaluator, h *spec.Host) cty.Value {
 	zone := cty.NullVal(zoneType)
 	if h.Zone != "" {
 		name := h.Zone.Label()
-		if z := lookup[spec.Zone](ev, h.Zone); z != nil {
+		if z := lookupElement[spec.Zone](ev, h.Zone); z != nil {
 			name = z.Name
 		}
 		zone = cty.ObjectVal(map[string]cty.Value{"address": str(h.Zone), "name": str(name)})
 	}
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(h.Address), "name": str(h.Name), "uri": str(h.URI), "zone": zone, "mode": str(h.Mode),
-		"labels": stringMap(h.Labels), "bridge_mappings": stringMap(h.BridgeMappings),
-		"virt_type": optional(h.VirtType),
+		"address":         str(h.Address),
+		"name":            str(h.Name),
+		"uri":             str(h.URI),
+		"zone":            zone,
+		"mode":            str(h.Mode),
+		"labels":          stringMap(h.Labels),
+		"bridge_mappings": stringMap(h.BridgeMappings),
+		"virt_type":       stringOrNull(h.VirtType),
 	})
 }
 
@@ -134,24 +138,36 @@ func aggregateValue(_ *evaluator, g *spec.Aggregate) cty.Value {
 
 func poolValue(_ *evaluator, p *spec.Pool) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(p.Address), "name": str(p.Name), "type": str(p.Type), "path": str(p.Path),
-		"shared": cty.BoolVal(p.Shared),
+		"address": str(p.Address),
+		"name":    str(p.Name),
+		"type":    str(p.Type),
+		"path":    str(p.Path),
+		"shared":  cty.BoolVal(p.Shared),
 	})
 }
 
 func flavorValue(_ *evaluator, f *spec.Flavor) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(f.Address), "name": str(f.Name), "vcpus": number(f.VCPUs), "ram": number(f.RAM),
-		"disk":      gib(f.Disk),
-		"ephemeral": gib(f.Ephemeral), "swap": number(f.Swap), "extra_specs": stringMap(f.ExtraSpecs),
+		"address":     str(f.Address),
+		"name":        str(f.Name),
+		"vcpus":       number(f.VCPUs),
+		"ram":         number(f.RAM),
+		"disk":        gib(f.Disk),
+		"ephemeral":   gib(f.Ephemeral),
+		"swap":        number(f.Swap),
+		"extra_specs": stringMap(f.ExtraSpecs),
 	})
 }
 
 func imageValue(_ *evaluator, i *spec.Image) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(i.Address), "name": str(i.Name), "source": str(i.Location),
-		"checksum": optional(spec.WithoutLogins(i.Checksum)),
-		"format":   str(i.Format), "min_disk": gib(i.MinDisk), "min_ram": number(i.MinRAM),
+		"address":    str(i.Address),
+		"name":       str(i.Name),
+		"source":     str(i.Location),
+		"checksum":   stringOrNull(spec.WithoutLogins(i.Checksum)),
+		"format":     str(i.Format),
+		"min_disk":   gib(i.MinDisk),
+		"min_ram":    number(i.MinRAM),
 		"properties": stringMap(i.Properties),
 	})
 }
@@ -162,16 +178,24 @@ func networkValue(_ *evaluator, n *spec.Network) cty.Value {
 		pool = []string{n.PoolFirst, n.PoolLast}
 	}
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(n.Address), "name": str(n.Name), "bridge": optional(n.Bridge),
-		"physical_network": optional(n.PhysicalNetwork),
-		"libvirt_network":  optional(n.LibvirtNetwork), "cidr": optional(n.CIDR), "gateway": optional(n.Gateway),
-		"allocation_pool": stringList(pool), "dns": stringList(n.DNS), "mtu": number(n.MTU),
+		"address":          str(n.Address),
+		"name":             str(n.Name),
+		"bridge":           stringOrNull(n.Bridge),
+		"physical_network": stringOrNull(n.PhysicalNetwork),
+		"libvirt_network":  stringOrNull(n.LibvirtNetwork),
+		"cidr":             stringOrNull(n.CIDR),
+		"gateway":          stringOrNull(n.Gateway),
+		"allocation_pool":  stringList(pool),
+		"dns":              stringList(n.DNS),
+		"mtu":              number(n.MTU),
 	})
 }
 
 func groupValue(_ *evaluator, g *spec.ServerGroup) cty.Value {
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(g.Address), "name": str(g.Name), "policy": str(g.Policy),
+		"address":             str(g.Address),
+		"name":                str(g.Name),
+		"policy":              str(g.Policy),
 		"max_server_per_host": number(g.MaxServerPerHost),
 		"split_while_moving":  cty.BoolVal(g.SplitWhileMoving),
 	})

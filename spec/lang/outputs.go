@@ -11,15 +11,15 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Decided is what only the planner and the hosts know about an instance. Outputs can read it.
+// Decided holds the facts about an instance that only the planner and the hosts know. Outputs can read them.
 type Decided struct {
-	Host  spec.Address // "" while it isn't placed
-	State string       // what it is doing; "" while it doesn't exist
+	Host  spec.Address // "" until the instance is placed
+	State string       // the current state; "" until the instance exists
 	UUID  string
 	NICs  []DecidedNIC // in the order of the instance's NICs
 }
 
-// DecidedNIC is what was assigned to a NIC.
+// DecidedNIC holds the addresses assigned to a NIC.
 type DecidedNIC struct {
 	FixedIP, MAC string
 }
@@ -29,7 +29,7 @@ type OutputValue struct {
 	Name        string
 	Description string
 	Sensitive   bool
-	JSON        json.RawMessage // the value; it is there for sensitive outputs too
+	JSON        json.RawMessage // the value; set for sensitive outputs too
 	Source      spec.Source
 }
 
@@ -46,13 +46,15 @@ var outputTable = (&table[output]{
 	doc:      "A value shown after apply. It can read what was decided about instances.",
 	single:   true,
 	fields: []field[output]{
-		addressOnly(newField("value", "any", func(a *arg, o *output) {})).must().is(
-			"what is shown; `instance.web[0].host.name`, `.state`, `.uuid` and `.nic[0].fixed_ip` are known here"),
-		textField("description", func(o *output) *string { return &o.description }).is("for people"),
-		boolField("sensitive", func(o *output) *bool { return &o.sensitive }).or("false").is(
-			"shown as (sensitive); must be true for sensitive values"),
+		addressOnly(newField("value", "any", func(a *arg, o *output) {})).
+			mandatory().
+			withDoc("what is shown; `instance.web[0].host.name`, `.state`, " +
+				"`.uuid` and `.nic[0].fixed_ip` are known here"),
+		textField("description", func(o *output) *string { return &o.description }).withDoc("for people"),
+		boolField("sensitive", func(o *output) *bool { return &o.sensitive }).
+			withDefaultDoc("false").withDoc("shown as (sensitive); must be true for sensitive values"),
 	},
-}).built("output block")
+}).build("output block")
 
 var nicType = cty.Object(map[string]cty.Type{
 	"name": cty.String, "network": networkType, "fixed_ip": cty.String, "mac": cty.String,
@@ -64,12 +66,12 @@ var instanceType = cty.Object(map[string]cty.Type{
 	"metadata": cty.Map(cty.String),
 })
 
-// declareOutputs checks outputs as far as they can be before planning.
+// declareOutputs decodes the output blocks and resolves their references.
 func (ev *evaluator) declareOutputs(blocks []*block) {
 	seen := map[string]*block{}
 	for _, b := range blocks {
 		if old := seen[b.label]; old != nil {
-			ev.errorf(b.def, "Duplicate output", "The output %q is at %s already.", b.label, place(old.def))
+			ev.errorf(b.def, "Duplicate output", "The output %q is at %s already.", b.label, fileLine(old.def))
 			continue
 		}
 		seen[b.label] = b
@@ -109,19 +111,19 @@ func (ev *evaluator) requireInstance(t hcl.Traversal) bool {
 	if !found || b.failed || len(t) < 3 {
 		return found
 	}
-	// Of few elements it is seen when the one is asked for: a condition or try may guard it.
-	if idx, ok := t[2].(hcl.TraverseIndex); ok && b.repeat != once && b.size() > checkedElements {
-		_, found = ev.element(b, idx.Key, t.SourceRange())
+	// In a small block the index is checked during evaluation instead, because a conditional or try may guard it.
+	if idx, ok := t[2].(hcl.TraverseIndex); ok && b.repeat != once && b.size() > maxCheckedElements {
+		_, found = ev.requireElement(b, idx.Key, t.SourceRange())
 	}
 	return found
 }
 
-// checkedElements is how many elements a block of instances may have for its outputs to be checked one by one
-// before planning. What is wrong with one is mostly wrong with all, and they are made a second time after apply.
-const checkedElements = 1000
+// maxCheckedElements is the size of the largest instance block whose elements are built to check outputs before
+// planning. A mistake usually affects all elements alike, and they are built again after apply.
+const maxCheckedElements = 1000
 
-// checkOutputs evaluates the outputs as far as they can be before planning, with everything unknown that is
-// decided later, so that a wrong name in one isn't found only when the work is done.
+// checkOutputs evaluates the outputs before planning, treating the planner's decisions as unknown. This finds a wrong
+// name before the apply rather than after it.
 func (ev *evaluator) checkOutputs(s *spec.Spec) {
 	budget := ev.budget
 	var instances cty.Value
@@ -129,12 +131,14 @@ func (ev *evaluator) checkOutputs(s *spec.Spec) {
 		ctx := ev.context(o.value.refs).NewChild()
 		ctx.Variables = map[string]cty.Value{}
 		if usesInstances(o.value.refs) {
-			if ev.failedInstances(o.value.refs) {
-				continue // reported there
+			if ev.usesFailedInstances(o.value.refs) {
+				continue // The instance block has reported the error.
 			}
 			if instances == cty.NilVal {
-				m := objectMaker{ev: ev, index: spec.NewIndex(s), cache: map[spec.Address]cty.Value{}, undecided: true}
-				instances = m.blocks()
+				m := objectBuilder{
+					ev: ev, index: spec.NewIndex(s), cache: map[spec.Address]cty.Value{}, undecided: true,
+				}
+				instances = m.buildBlocks()
 			}
 			ctx.Variables["instance"] = instances
 		}
@@ -150,8 +154,9 @@ func usesInstances(refs []hcl.Traversal) bool {
 	return slices.ContainsFunc(refs, func(t hcl.Traversal) bool { return t.RootName() == "instance" })
 }
 
-// failedInstances reports whether an instance block among refs, or any when all are meant, couldn't be decoded.
-func (ev *evaluator) failedInstances(refs []hcl.Traversal) bool {
+// usesFailedInstances reports whether refs name an instance block that failed to decode. A bare "instance" names all
+// blocks.
+func (ev *evaluator) usesFailedInstances(refs []hcl.Traversal) bool {
 	k := ev.kinds["instance"]
 	for _, t := range refs {
 		if t.RootName() != "instance" {
@@ -170,8 +175,8 @@ func (ev *evaluator) failedInstances(refs []hcl.Traversal) bool {
 	return false
 }
 
-// Outputs evaluates the folder's outputs with what was decided. An instance that isn't in decided
-// reads as null where the decision is asked for. It isn't safe for concurrent use.
+// Outputs evaluates the folder's outputs. For an instance that is missing from decided, the decided attributes are
+// null. Outputs isn't safe for concurrent use.
 func (f *Folder) Outputs(decided map[spec.Address]Decided) ([]OutputValue, hcl.Diagnostics) {
 	ev := f.ev
 	kept, errors := ev.diags, ev.errors
@@ -183,7 +188,7 @@ func (f *Folder) Outputs(decided map[spec.Address]Decided) ([]OutputValue, hcl.D
 	for _, o := range ev.outputs {
 		for _, t := range o.value.refs {
 			if t.RootName() == "instance" && ctx.Variables["instance"] == cty.NilVal {
-				ctx.Variables["instance"] = f.instances(decided)
+				ctx.Variables["instance"] = f.instancesValue(decided)
 			}
 		}
 		parent := ev.context(o.value.refs)
@@ -224,32 +229,32 @@ func (o *output) evaluate(a *arg) (OutputValue, bool) {
 	}, true
 }
 
-// instances makes the object behind instance in outputs.
-func (f *Folder) instances(decided map[spec.Address]Decided) cty.Value {
-	m := objectMaker{ev: f.ev, index: spec.NewIndex(f.Spec), decided: decided, cache: map[spec.Address]cty.Value{}}
-	return m.blocks()
+// instancesValue returns the value of the root name "instance" in outputs.
+func (f *Folder) instancesValue(decided map[spec.Address]Decided) cty.Value {
+	m := objectBuilder{ev: f.ev, index: spec.NewIndex(f.Spec), decided: decided, cache: map[spec.Address]cty.Value{}}
+	return m.buildBlocks()
 }
 
-// blocks makes the object that has the blocks of instances by their labels.
-func (m *objectMaker) blocks() cty.Value {
+// buildBlocks returns an object that holds the instance blocks by label.
+func (m *objectBuilder) buildBlocks() cty.Value {
 	blocks := map[string]cty.Value{}
 	for _, b := range m.ev.kinds["instance"].list {
-		list, ok := b.out.([]spec.Instance)
+		list, ok := b.elements.([]spec.Instance)
 		if !ok {
 			continue
 		}
-		if m.undecided && len(list) > checkedElements {
+		if m.undecided && len(list) > maxCheckedElements {
 			blocks[b.label] = cty.UnknownVal(
-				map[repeat]cty.Type{byCount: cty.List(instanceType), byKey: cty.Map(instanceType)}[b.repeat])
+				map[repeatMode]cty.Type{byCount: cty.List(instanceType), byKey: cty.Map(instanceType)}[b.repeat])
 			continue
 		}
 		switch b.repeat {
 		case once:
-			blocks[b.label] = m.instance(&list[0])
+			blocks[b.label] = m.buildInstance(&list[0])
 		case byCount:
 			vals := make([]cty.Value, len(list))
 			for i := range list {
-				vals[i] = m.instance(&list[i])
+				vals[i] = m.buildInstance(&list[i])
 			}
 			blocks[b.label] = cty.ListValEmpty(instanceType)
 			if len(vals) > 0 {
@@ -258,7 +263,7 @@ func (m *objectMaker) blocks() cty.Value {
 		case byKey:
 			vals := make(map[string]cty.Value, len(list))
 			for i := range list {
-				vals[b.keys[i]] = m.instance(&list[i])
+				vals[b.keys[i]] = m.buildInstance(&list[i])
 			}
 			blocks[b.label] = cty.MapValEmpty(instanceType)
 			if len(vals) > 0 {
@@ -269,26 +274,26 @@ func (m *objectMaker) blocks() cty.Value {
 	return cty.ObjectVal(blocks)
 }
 
-// objectMaker makes instance objects, sharing those of the blocks that they refer to.
-type objectMaker struct {
+// objectBuilder builds instance objects. It caches the objects of the blocks that they refer to.
+type objectBuilder struct {
 	ev      *evaluator
 	index   *spec.Index
 	decided map[spec.Address]Decided
 	cache   map[spec.Address]cty.Value
-	// undecided: what is decided about instances isn't known yet, as opposed to "not decided".
+	// undecided is set before planning. Missing decisions are then unknown rather than null.
 	undecided bool
 }
 
-// decision is a text that was decided, null when it wasn't.
-func (m *objectMaker) decision(s string) cty.Value {
+// decidedString converts a decided string to a value. An empty string is unknown before planning and null afterwards.
+func (m *objectBuilder) decidedString(s string) cty.Value {
 	if s == "" && m.undecided {
 		return cty.UnknownVal(cty.String)
 	}
-	return optional(s)
+	return stringOrNull(s)
 }
 
-func shared[T any](
-	m *objectMaker, addr spec.Address, in map[spec.Address]*T, typ cty.Type, make func(*evaluator, *T) cty.Value,
+func cachedObject[T any](
+	m *objectBuilder, addr spec.Address, in map[spec.Address]*T, typ cty.Type, make func(*evaluator, *T) cty.Value,
 ) cty.Value {
 	if v, ok := m.cache[addr]; ok {
 		return v
@@ -301,7 +306,7 @@ func shared[T any](
 	return v
 }
 
-func (m *objectMaker) instance(i *spec.Instance) cty.Value {
+func (m *objectBuilder) buildInstance(i *spec.Instance) cty.Value {
 	d := m.decided[i.Address]
 	nics := make([]cty.Value, len(i.NICs))
 	for n, nic := range i.NICs {
@@ -310,8 +315,10 @@ func (m *objectMaker) instance(i *spec.Instance) cty.Value {
 			ip, mac = d.NICs[n].FixedIP, d.NICs[n].MAC
 		}
 		nics[n] = cty.ObjectVal(map[string]cty.Value{
-			"name": str(nic.Name), "fixed_ip": m.decision(ip), "mac": m.decision(mac),
-			"network": shared(m, nic.Network, m.index.Networks, networkType, networkValue),
+			"name":     str(nic.Name),
+			"fixed_ip": m.decidedString(ip),
+			"mac":      m.decidedString(mac),
+			"network":  cachedObject(m, nic.Network, m.index.Networks, networkType, networkValue),
 		})
 	}
 	list := cty.ListValEmpty(nicType)
@@ -320,13 +327,18 @@ func (m *objectMaker) instance(i *spec.Instance) cty.Value {
 	}
 	host := cty.UnknownVal(hostType)
 	if !m.undecided {
-		host = shared(m, d.Host, m.index.Hosts, hostType, hostValue)
+		host = cachedObject(m, d.Host, m.index.Hosts, hostType, hostValue)
 	}
 	return cty.ObjectVal(map[string]cty.Value{
-		"address": str(i.Address), "name": str(i.Name), "state": m.decision(d.State), "uuid": m.decision(d.UUID),
-		"host": host, "nic": list, "metadata": stringMap(i.Metadata),
-		"zone":   shared(m, i.Zone, m.index.Zones, zoneType, zoneTable.value),
-		"flavor": shared(m, i.Flavor, m.index.Flavors, flavorType, flavorValue),
-		"image":  shared(m, i.Image, m.index.Images, imageType, imageValue),
+		"address":  str(i.Address),
+		"name":     str(i.Name),
+		"state":    m.decidedString(d.State),
+		"uuid":     m.decidedString(d.UUID),
+		"host":     host,
+		"nic":      list,
+		"metadata": stringMap(i.Metadata),
+		"zone":     cachedObject(m, i.Zone, m.index.Zones, zoneType, zoneTable.value),
+		"flavor":   cachedObject(m, i.Flavor, m.index.Flavors, flavorType, flavorValue),
+		"image":    cachedObject(m, i.Image, m.index.Images, imageType, imageValue),
 	})
 }

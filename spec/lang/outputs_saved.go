@@ -15,36 +15,36 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// SavedOutputs is what it takes to evaluate a folder's outputs without the folder, which may have changed since: the
-// expressions, the values that they refer to, and how the blocks with elements are repeated. Nothing
-// sensitive is in it.
+// SavedOutputs holds everything needed to evaluate a folder's outputs later, when the folder may have changed: the
+// expressions, the values that they refer to, and the counts and keys of repeated blocks. It contains nothing
+// sensitive.
 type SavedOutputs struct {
 	Outputs []savedOutput              `json:"outputs,omitempty"`
-	Roots   map[string]json.RawMessage `json:"roots,omitempty"` // var, local, host, ...: with their types
+	Roots   map[string]json.RawMessage `json:"roots,omitempty"` // typed values of var, local, host, ...
 	Blocks  []savedBlock               `json:"blocks,omitempty"`
 }
 
 type savedOutput struct {
 	Name        string  `json:"name"`
 	Description string  `json:"description,omitempty"`
-	Text        string  `json:"text,omitempty"` // as written; empty: sensitive
+	Text        string  `json:"text,omitempty"` // the source; empty for a sensitive output
 	File        string  `json:"file"`
 	Start       hcl.Pos `json:"start"`
 }
 
 type savedBlock struct {
-	Kind   string   `json:"kind"`
-	Label  string   `json:"label"`
-	Repeat repeat   `json:"repeat"`
-	Keys   []string `json:"keys,omitempty"`
-	Count  int      `json:"count,omitempty"`
+	Kind   string     `json:"kind"`
+	Label  string     `json:"label"`
+	Repeat repeatMode `json:"repeat"`
+	Keys   []string   `json:"keys,omitempty"`
+	Count  int        `json:"count,omitempty"`
 }
 
-// restorable are the kinds of block whose elements outputs look up.
-var restorable = []string{"instance", "zone"}
+// restorableKinds are the kinds of block whose elements outputs look up.
+var restorableKinds = []string{"instance", "zone"}
 
-// SaveOutputs returns the outputs for RestoreOutputs. One that is made of something sensitive, even if it says
-// that it isn't itself, comes back as sensitive.
+// SaveOutputs captures the outputs for RestoreOutputs. An output that depends on a sensitive value is restored as
+// sensitive, even if it isn't declared so.
 func (f *Folder) SaveOutputs() SavedOutputs {
 	var s SavedOutputs
 	roots := map[string]map[string]cty.Value{}
@@ -53,7 +53,7 @@ func (f *Folder) SaveOutputs() SavedOutputs {
 			Name: o.name, Description: o.description, File: o.value.rng.Filename, Start: o.value.rng.Start,
 		}
 		if !o.sensitive && f.saveRoots(o, roots) {
-			saved.Text = f.written(o)
+			saved.Text = f.outputSource(o)
 		}
 		s.Outputs = append(s.Outputs, saved)
 	}
@@ -61,11 +61,11 @@ func (f *Folder) SaveOutputs() SavedOutputs {
 	for name, attrs := range roots {
 		raw, err := ctyjson.Marshal(cty.ObjectVal(attrs), cty.DynamicPseudoType)
 		if err != nil {
-			continue // what needs it says that it isn't there
+			continue // An output that needs this root will report it as missing.
 		}
 		s.Roots[name] = raw
 	}
-	for _, kind := range restorable {
+	for _, kind := range restorableKinds {
 		for _, b := range f.ev.kinds[kind].list {
 			s.Blocks = append(s.Blocks, savedBlock{kind, b.label, b.repeat, b.keys, b.count})
 		}
@@ -73,8 +73,8 @@ func (f *Folder) SaveOutputs() SavedOutputs {
 	return s
 }
 
-// written returns an output's value as it stands in its file: all of the attribute, or the value in JSON.
-func (f *Folder) written(o *output) string {
+// outputSource returns the source text of an output: the whole value attribute, or only its expression in JSON.
+func (f *Folder) outputSource(o *output) string {
 	file := f.Files[o.value.rng.Filename]
 	rng := o.value.rng
 	if strings.HasSuffix(rng.Filename, ".json") {
@@ -86,7 +86,8 @@ func (f *Folder) written(o *output) string {
 	return string(rng.SliceBytes(file.Bytes))
 }
 
-// saveRoots adds what an output refers to. It reports false when something of that is sensitive, or not known.
+// saveRoots adds the values that an output depends on to roots. It returns false if any of them is sensitive or
+// unknown.
 func (f *Folder) saveRoots(o *output, roots map[string]map[string]cty.Value) bool {
 	ctx := f.ev.context(o.value.refs)
 	found := map[string]map[string]cty.Value{}
@@ -106,7 +107,7 @@ func (f *Folder) saveRoots(o *output, roots map[string]map[string]cty.Value) boo
 			found[name] = map[string]cty.Value{}
 		}
 		for attr, v := range value.AsValueMap() {
-			if step, isAttr := stepOf(t); isAttr && step != attr {
+			if step, isAttr := firstAttribute(t); isAttr && step != attr {
 				continue
 			}
 			if v.ContainsMarked() || !v.IsWhollyKnown() || hasLogin(v) {
@@ -126,8 +127,8 @@ func (f *Folder) saveRoots(o *output, roots map[string]map[string]cty.Value) boo
 	return true
 }
 
-// stepOf returns the attribute of a root that a traversal takes: x of var.x.
-func stepOf(t hcl.Traversal) (string, bool) {
+// firstAttribute returns the attribute that follows the root of a traversal: x for var.x.
+func firstAttribute(t hcl.Traversal) (string, bool) {
 	if len(t) < 2 {
 		return "", false
 	}
@@ -135,8 +136,8 @@ func stepOf(t hcl.Traversal) (string, bool) {
 	return step.Name, ok
 }
 
-// RestoreOutputs returns a folder that knows s, the outputs saved with it, and nothing else. Its Outputs works;
-// dir is what paths in them are relative to.
+// RestoreOutputs returns a Folder that holds only s and the saved outputs, for calling [Folder.Outputs]. Paths in the
+// outputs are relative to dir.
 func RestoreOutputs(ctx context.Context, dir string, s *spec.Spec, saved SavedOutputs) (*Folder, error) {
 	ev := newEvaluator(ctx, dir, Options{})
 	f := &Folder{Dir: dir, Spec: s, Files: map[string]*hcl.File{}, ev: ev}
@@ -156,17 +157,17 @@ func RestoreOutputs(ctx context.Context, dir string, s *spec.Spec, saved SavedOu
 			repeat: b.Repeat, keys: b.Keys, count: b.Count, state: finished, expanded: true}
 		switch b.Kind {
 		case "instance":
-			restored.out = elementsOf(restored, s.Instances)
+			restored.elements = elementsOf(restored, s.Instances)
 		case "zone":
-			restored.out = elementsOf(restored, s.Zones)
+			restored.elements = elementsOf(restored, s.Zones)
 		}
-		if !restored.whole() {
+		if !restored.hasAllElements() {
 			return nil, fmt.Errorf("saved outputs: %s isn't as it was saved", restored.address)
 		}
 		kind.list, kind.byLabel[b.Label] = append(kind.list, restored), restored
 	}
 	for _, o := range saved.Outputs {
-		restored, err := ev.restore(o)
+		restored, err := ev.restoreOutput(o)
 		if err != nil {
 			return nil, err
 		}
@@ -175,9 +176,9 @@ func RestoreOutputs(ctx context.Context, dir string, s *spec.Spec, saved SavedOu
 	return f, nil
 }
 
-// whole reports whether all elements of a restored block are there.
-func (b *block) whole() bool {
-	switch out := b.out.(type) {
+// hasAllElements reports whether all elements of a restored block are there.
+func (b *block) hasAllElements() bool {
+	switch out := b.elements.(type) {
 	case []spec.Instance:
 		return len(out) == b.size()
 	case []spec.Zone:
@@ -201,8 +202,8 @@ func elementsOf[T any, B spec.Block[T]](b *block, all []T) []T {
 	return out
 }
 
-// restore parses an output again, at its old place.
-func (ev *evaluator) restore(o savedOutput) (*output, error) {
+// restoreOutput parses a saved output, keeping its original source position.
+func (ev *evaluator) restoreOutput(o savedOutput) (*output, error) {
 	rng := hcl.Range{Filename: o.File, Start: o.Start, End: o.Start}
 	restored := &output{name: o.Name, description: o.Description, sensitive: o.Text == "", rng: rng}
 	var expr hcl.Expression = hcl.StaticExpr(cty.StringVal(""), rng)
@@ -219,7 +220,7 @@ func (ev *evaluator) restore(o savedOutput) (*output, error) {
 			break
 		}
 		body := file.Body.(*hclsyntax.Body)
-		ev.meter(body, text)
+		ev.meterLoops(body, text)
 		for _, attr := range body.Attributes {
 			expr = attr.Expr
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-const twoOfThem = `
+const twoInstances = `
 flavor "s" {
   vcpus = 1
   ram   = 512
@@ -42,7 +42,7 @@ output "json" { value = jsonencode(instance.web[0]) }
 output "if" { value = instance.web[0].host.labels.rack == "r1" ? "yes" : "no" }
 output "key" { value = { a = 1 }[instance.web[0].host.name] }
 `
-	f := mustLoad(t, map[string]string{"a.np.hcl": twoOfThem + outputs + `host "a" {
+	f := mustLoad(t, map[string]string{"a.np.hcl": twoInstances + outputs + `host "a" {
   uri    = "sim://a"
   labels = { rack = "r1" }
 }`, "t.tftpl": `%{ for ip in ips }${ip} %{ endfor }`}, Options{})
@@ -53,7 +53,7 @@ output "key" { value = { a = 1 }[instance.web[0].host.name] }
 	}
 	got, diags := f.Outputs(decided)
 	if diags.HasErrors() {
-		t.Fatal(text(f, diags))
+		t.Fatal(diagnosticsText(f, diags))
 	}
 	want := map[string]string{"all": "true", "any": "true", "sum": "2", "index": "1", "match": `"web-0"`, "key": "1",
 		"by_host": `{"a":["web-0","web-1"]}`, "template": `"10.0.0.1 10.0.0.2 "`, "one": `"web-1"`, "if": `"yes"`,
@@ -70,21 +70,21 @@ output "key" { value = { a = 1 }[instance.web[0].host.name] }
 
 // TestOutputsOfManyInstances are checked as far as that costs nothing.
 func TestOutputsOfManyInstances(t *testing.T) {
-	many := strings.Replace(twoOfThem, "count  = 2", fmt.Sprintf("count  = %d", checkedElements+1), 1)
+	many := strings.Replace(twoInstances, "count  = 2", fmt.Sprintf("count  = %d", maxCheckedElements+1), 1)
 	f := mustLoad(t, map[string]string{"a.np.hcl": many + `
 output "last" { value = instance.web[1000].name }
 output "names" { value = length([for i in instance.web : i.name]) }
 `}, Options{})
 	got, diags := f.Outputs(nil)
 	if diags.HasErrors() || len(got) != 2 || string(got[1].JSON) != "1001" {
-		t.Error(text(f, diags), got)
+		t.Error(diagnosticsText(f, diags), got)
 	}
 	f, diags = load(t, map[string]string{"a.np.hcl": many + `
 output "beyond" { value = instance.web[1001].name }
 output "typo" { value = instance.web[0].nmae }
 `}, Options{})
 	for _, want := range []string{"there is no [1001]", `named "nmae". Did you mean name?`} {
-		if got := text(f, diags); !strings.Contains(got, want) {
+		if got := diagnosticsText(f, diags); !strings.Contains(got, want) {
 			t.Errorf("no %q in\n%s", want, got)
 		}
 	}
@@ -105,7 +105,7 @@ locals {
   keys  = matchkeys(["x", "y"], [for h in host.kvm : h.name], ["a"])
 }
 `}, Options{})
-	if got := text(f, diags); len(diags) != 1 || !strings.Contains(got, `"nonsense" isn't a URI`) {
+	if got := diagnosticsText(f, diags); len(diags) != 1 || !strings.Contains(got, `"nonsense" isn't a URI`) {
 		t.Error(got)
 	}
 }

@@ -7,29 +7,31 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// Parse reads a text in the native syntax that is no spec, such as a server's configuration, as files of a spec are
-// read: what nobody sees in it doesn't matter, and mistakes are named with what to write instead. The returned file
-// serves for snippets, with an error too.
+// Parse parses native-syntax text that isn't a spec, such as a server's configuration, with the same error recovery as
+// spec files: invisible characters are ignored, and mistakes come with advice. The returned file can be used for
+// snippets even after an error.
 func Parse(name string, src []byte) (*hcl.File, hcl.Diagnostics) {
 	lim := Limits{}.withDefaults()
-	if hit := scanExact(src, lim); hit != nil {
-		at := hcl.Range{Filename: name, Start: positionOf(src, hit.offset), End: positionOf(src, hit.offset+1)}
+	if exceeded := scanExact(src, lim); exceeded != nil {
+		at := hcl.Range{
+			Filename: name, Start: positionOf(src, exceeded.offset), End: positionOf(src, exceeded.offset+1),
+		}
 		return &hcl.File{Bytes: src}, hcl.Diagnostics{
-			{Severity: hcl.DiagError, Summary: "Limit exceeded", Detail: hit.Error() + ".", Subject: &at},
+			{Severity: hcl.DiagError, Summary: "Limit exceeded", Detail: exceeded.Error() + ".", Subject: &at},
 		}
 	}
 	file, diags := hclsyntax.ParseConfig(src, name, hcl.InitialPos)
 	if !diags.HasErrors() {
 		return file, diags
 	}
-	m := newMender(name, src, file, diags, lim)
-	m.noVariables = true
-	m.mend()
-	if m.file == nil || m.diags.HasErrors() {
-		return &hcl.File{Bytes: m.source()}, m.diags
+	cr := newCorrector(name, src, file, diags, lim)
+	cr.noVariables = true
+	cr.run()
+	if cr.file == nil || cr.diags.HasErrors() {
+		return &hcl.File{Bytes: cr.source()}, cr.diags
 	}
-	return &hcl.File{Body: m.file.Body, Bytes: m.source()}, m.diags
+	return &hcl.File{Body: cr.file.Body, Bytes: cr.source()}, cr.diags
 }
 
-// ParseDuration reads a duration as specs have it: "30s", "1d12h". Its errors say what to write.
+// ParseDuration parses a duration in the syntax of specs: "30s", "1d12h". Its errors suggest a correction.
 func ParseDuration(s string) (time.Duration, error) { return parseDuration(s) }

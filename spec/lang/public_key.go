@@ -9,8 +9,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// publicKey returns the key of a text, without what an authorized_keys file has around one. It refuses what is none,
-// and warns of a key with which nobody can log in: a guest would be built and shut for ever.
+// publicKey returns the one key in s, without the comments and blank lines of an authorized_keys file. It refuses text
+// that isn't a public key. It warns of a key that sshd would reject, because the guest would be inaccessible.
 func (a *arg) publicKey(s string) string {
 	keys := keyLines(s)
 	switch {
@@ -24,12 +24,12 @@ func (a *arg) publicKey(s string) string {
 	case strings.Contains(s, "BEGIN PUBLIC KEY"), strings.Contains(s, "BEGIN RSA PUBLIC KEY"):
 		a.invalid("This is a public key in PEM format. Convert it with ssh-keygen -i -m PKCS8 -f FILE.")
 	case len(keys) > 1:
-		a.invalid("%s", severalKeys(keys))
+		a.invalid("%s", multipleKeysMessage(keys))
 	case len(keys) == 0 || len(strings.Fields(keys[0])) < 2:
 		a.invalid("A public key is one line such as \"ssh-ed25519 AAAA... name\".")
 	default:
-		if why := uselessKey(keys[0]); why != "" {
-			a.warn("Nobody can log in with this key", "%s", why)
+		if reason := publicKeyProblem(keys[0]); reason != "" {
+			a.warn("Nobody can log in with this key", "%s", reason)
 		}
 		return keys[0]
 	}
@@ -47,8 +47,8 @@ func keyLines(s string) []string {
 	return keys
 }
 
-func severalKeys(lines []string) string {
-	if slices.ContainsFunc(lines, func(l string) bool { return uselessKey(l) != "" }) {
+func multipleKeysMessage(lines []string) string {
+	if slices.ContainsFunc(lines, func(l string) bool { return publicKeyProblem(l) != "" }) {
 		return fmt.Sprintf("A public key is one line such as \"ssh-ed25519 AAAA... name\", and these are %d. "+
 			"Was it wrapped when it was copied?", len(lines))
 	}
@@ -56,12 +56,12 @@ func severalKeys(lines []string) string {
 		"ssh_authorized_keys of a #cloud-config takes a list.", len(lines))
 }
 
-// leastRSA is the shortest RSA key, in bits, that every sshd of today takes: OpenSSH itself wants 1024, Red Hat's
-// systems want this.
-const leastRSA = 2048
+// minRSABits is the shortest RSA key that every current sshd accepts. OpenSSH itself requires 1024 bits, Red Hat's
+// systems 2048.
+const minRSABits = 2048
 
-// uselessKey says why sshd takes no login by a line of authorized_keys; "" when it would.
-func uselessKey(line string) string {
+// publicKeyProblem explains why sshd would reject a line of authorized_keys, or returns "" if the line is usable.
+func publicKeyProblem(line string) string {
 	if strings.ContainsAny(line[:1], `"'`) && strings.ContainsAny(line[len(line)-1:], `"'`) {
 		return "It stands in quotes, which sshd takes for a part of the key. Remove them from the text of the key."
 	}
@@ -86,15 +86,15 @@ func uselessKey(line string) string {
 		return "It is a certificate. Write the public key itself, from the file without -cert in its name."
 	}
 	if public, ok := key.(ssh.CryptoPublicKey); ok {
-		if r, ok := public.CryptoPublicKey().(*rsa.PublicKey); ok && r.N.BitLen() < leastRSA {
+		if r, ok := public.CryptoPublicKey().(*rsa.PublicKey); ok && r.N.BitLen() < minRSABits {
 			return fmt.Sprintf("It is an RSA key of %d bits. Red Hat's systems refuse those under %d, "+
-				"and OpenSSH those under 1024. Make another one: ssh-keygen -t ed25519.", r.N.BitLen(), leastRSA)
+				"and OpenSSH those under 1024. Make another one: ssh-keygen -t ed25519.", r.N.BitLen(), minRSABits)
 		}
 	}
 	return ""
 }
 
-// keyOptions are what may stand before a key in authorized_keys; see sshd(8).
+// keyOptions lists the options that may precede a key in authorized_keys; see sshd(8).
 var keyOptions = []string{
 	"agent-forwarding", "cert-authority", "command", "environment", "expiry-time", "from", "no-agent-forwarding",
 	"no-port-forwarding", "no-pty", "no-touch-required", "no-user-rc", "no-x11-forwarding", "permitlisten",

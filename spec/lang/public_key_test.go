@@ -32,7 +32,7 @@ func rsaKey(t *testing.T, bits int) string {
 func TestPublicKeys(t *testing.T) {
 	blob := strings.Fields(goodKey)[1]
 	write := func(key string) string { return "keypair \"k\" {\n public_key = <<-EOT\n" + key + "\nEOT\n}" }
-	check(t, write, []written{
+	checkCases(t, write, []valueCase{
 		{goodKey, ""},
 		{"# my laptop\n\n" + goodKey, ""},
 		{`restrict,command="/bin/true" ` + goodKey, ""},
@@ -74,8 +74,8 @@ func TestKeysAsOpenSSHHasThem(t *testing.T) {
 			t.Fatal(err)
 		}
 		reads := exec.CommandContext(t.Context(), "ssh-keygen", "-l", "-f", file).Run() == nil
-		if reads != (uselessKey(line) == "") {
-			t.Errorf("ssh-keygen reads it: %t; we say %q of %s", reads, uselessKey(line), line)
+		if reads != (publicKeyProblem(line) == "") {
+			t.Errorf("ssh-keygen reads it: %t; we say %q of %s", reads, publicKeyProblem(line), line)
 		}
 	}
 }

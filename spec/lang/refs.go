@@ -13,11 +13,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// valueRoots are the names, beside those of blocks, that references to values begin with.
+// valueRoots lists the root names of references that aren't kinds of blocks.
 var valueRoots = []string{"var", "local", "count", "each"}
 
-// laterRoots are references that mean something once later blocks exist.
-var laterRoots = map[string]string{
+// plannedRoots lists the root names that are reserved for features this version doesn't have.
+var plannedRoots = map[string]string{
 	"module": "module blocks", "data": "data blocks",
 	"plan": "what a plan knows", "check": "check blocks",
 }
@@ -38,18 +38,18 @@ func stepName(t hcl.Traversal, i int) (string, bool) {
 	return "", false
 }
 
-// prepare resolves what the attributes of c refer to and evaluates it first. It goes into nested
-// blocks too.
-func (ev *evaluator) prepare(c *content, s *schema, b *block) { ev.prepareIn(c, s, b, nil) }
+// requireContent evaluates everything that the attributes of c and its nested blocks refer to, and marks attributes
+// with invalid references as broken.
+func (ev *evaluator) requireContent(c *content, s *schema, b *block) { ev.requireNested(c, s, b, nil) }
 
-func (ev *evaluator) prepareIn(c *content, s *schema, b *block, iterators []string) {
-	defer func(was *fieldInfo) { ev.wanted = was }(ev.wanted)
+func (ev *evaluator) requireNested(c *content, s *schema, b *block, iterators []string) {
+	defer func(was *fieldInfo) { ev.currentField = was }(ev.currentField)
 	for i := range c.attrs {
 		item := &c.attrs[i]
-		ev.wanted = &s.fields[item.field]
+		ev.currentField = &s.fields[item.field]
 		item.broken = !ev.require(item.refs, b, iterators)
 	}
-	ev.wanted = nil
+	ev.currentField = nil
 	for i := range c.blocks {
 		it := &c.blocks[i]
 		inner := iterators
@@ -60,12 +60,12 @@ func (ev *evaluator) prepareIn(c *content, s *schema, b *block, iterators []stri
 				it.labelExpr.broken = !ev.require(it.labelExpr.refs, b, inner)
 			}
 		}
-		ev.prepareIn(it.content, s.blocks[it.nested].schema, b, inner)
+		ev.requireNested(it.content, s.blocks[it.nested].schema, b, inner)
 	}
 }
 
-// require checks that what refs name exists, and evaluates it. It reports false when something
-// doesn't exist; what exists but failed is unknown instead, so that one mistake is reported once.
+// require evaluates the targets of refs and returns false if one doesn't exist. A target that exists but failed
+// evaluates to unknown instead, so that its error is reported only once.
 func (ev *evaluator) require(refs []hcl.Traversal, b *block, iterators []string) bool {
 	ok := true
 	for _, t := range refs {
@@ -79,7 +79,7 @@ func (ev *evaluator) requireOne(t hcl.Traversal, b *block, iterators []string) b
 	if slices.Contains(iterators, root) {
 		return true
 	}
-	if _, block := ev.kinds[root]; (block || slices.Contains(valueRoots, root)) && ev.shellsWord(t) {
+	if _, block := ev.kinds[root]; (block || slices.Contains(valueRoots, root)) && ev.refuseShellVariable(t) {
 		return false
 	}
 	switch root {
@@ -97,11 +97,11 @@ func (ev *evaluator) requireOne(t hcl.Traversal, b *block, iterators []string) b
 	if k, ok := ev.kinds[root]; ok {
 		return ev.requireBlock(t, k)
 	}
-	if later, ok := laterRoots[root]; ok {
-		ev.refError(t, "Not supported yet", "%s: this version of novaplan doesn't have them.", later)
+	if planned, ok := plannedRoots[root]; ok {
+		ev.refError(t, "Not supported yet", "%s: this version of novaplan doesn't have them.", planned)
 		return false
 	}
-	ev.unknownRoot(t)
+	ev.reportUnknownRoot(t)
 	return false
 }
 
@@ -110,17 +110,17 @@ func (ev *evaluator) refError(t hcl.Traversal, summary, format string, args ...a
 	ev.errorOnce(r, summary, fmt.Sprintf(format, args...))
 }
 
-func (ev *evaluator) unknownRoot(t hcl.Traversal) {
-	ev.refError(t, "Unknown reference", "Nothing is called %s here.%s", t.RootName(), ev.meantBy(t))
+func (ev *evaluator) reportUnknownRoot(t hcl.Traversal) {
+	ev.refError(t, "Unknown reference", "Nothing is called %s here.%s", t.RootName(), ev.unknownNameHint(t))
 }
 
 func (ev *evaluator) requireVariable(t hcl.Traversal) bool {
 	name, ok := stepName(t, 1)
 	if !ok {
-		return true // the whole of var
+		return true // The reference is to var as a whole.
 	}
 	if ev.variables[name] == nil {
-		ev.missing(t.SourceRange(), "Unknown variable",
+		ev.reportMissing(t.SourceRange(), "Unknown variable",
 			fmt.Sprintf("There is no variable %q.%s", name, didYouMeanIn("var.", name, sortedKeys(ev.variables))))
 		return false
 	}
@@ -146,7 +146,7 @@ func (ev *evaluator) requireLocal(t hcl.Traversal) bool {
 	}
 	l := ev.locals[name]
 	if l == nil {
-		ev.missing(t.SourceRange(), "Unknown local value",
+		ev.reportMissing(t.SourceRange(), "Unknown local value",
 			fmt.Sprintf("There is no local value %q.%s", name, didYouMeanIn("local.", name, sortedKeys(ev.locals))))
 		return false
 	}
@@ -159,12 +159,12 @@ func (ev *evaluator) requireRepeat(t hcl.Traversal, b *block) bool {
 	field, _ := stepName(t, 1)
 	want := map[string][]string{"count": {"index"}, "each": {"key", "value"}}[root]
 	attribute := map[string]string{"count": "count", "each": "for_each"}[root]
-	if b == nil || b.repetition() != map[string]repeat{"count": byCount, "each": byKey}[root] {
+	if b == nil || b.repetition() != map[string]repeatMode{"count": byCount, "each": byKey}[root] {
 		ev.refError(t, "Unknown reference", "%s has a value only in a block with %s.", root, attribute)
 		return false
 	}
 	if !slices.Contains(want, field) {
-		ev.refError(t, "Unknown reference", "%s has only %s.", root, oneOf(prefixed(root+".", want)))
+		ev.refError(t, "Unknown reference", "%s has only %s.", root, joinOr(prefixed(root+".", want)))
 		return false
 	}
 	return true
@@ -193,7 +193,7 @@ func (ev *evaluator) requireBlock(t hcl.Traversal, k *kindBlocks) bool {
 	if b.failed || len(t) < 3 {
 		return true
 	}
-	return true // whether it has the element is seen when that is asked for: a condition or try may guard it
+	return true // The index is checked during evaluation, because a conditional or try may guard it.
 }
 
 // findBlock returns the block that t names.
@@ -205,13 +205,13 @@ func (ev *evaluator) findBlock(t hcl.Traversal, k *kindBlocks) (*block, bool) {
 	}
 	b := k.byLabel[label]
 	if b == nil {
-		ev.noSuchBlock(t.SourceRange(), k, label)
+		ev.reportUnknownBlock(t.SourceRange(), k, label)
 		return nil, false
 	}
 	return b, true
 }
 
-func (ev *evaluator) noSuchBlock(rng hcl.Range, k *kindBlocks, label string) {
+func (ev *evaluator) reportUnknownBlock(rng hcl.Range, k *kindBlocks, label string) {
 	name := k.kind.name()
 	var hint string
 	if len(k.list) < 5000 {
@@ -224,20 +224,20 @@ func (ev *evaluator) noSuchBlock(rng hcl.Range, k *kindBlocks, label string) {
 	if len(k.list) == 0 {
 		hint = fmt.Sprintf(" The folder has no %s block.", name)
 	}
-	ev.missing(rng, "Unknown "+name, fmt.Sprintf("There is no block %s %q.%s", name, label, hint))
+	ev.reportMissing(rng, "Unknown "+name, fmt.Sprintf("There is no block %s %q.%s", name, label, hint))
 }
 
-// element returns the index of the element of b that key names, and reports when there is none.
-func (ev *evaluator) element(b *block, key cty.Value, rng hcl.Range) (int, bool) {
-	i, why := b.find(key)
-	if why != "" {
-		ev.errorOnce(rng, "Unknown "+b.kind.name(), why)
+// requireElement returns the index of the element of b that key names. It reports an error if there is none.
+func (ev *evaluator) requireElement(b *block, key cty.Value, rng hcl.Range) (int, bool) {
+	i, reason := b.findElement(key)
+	if reason != "" {
+		ev.errorOnce(rng, "Unknown "+b.kind.name(), reason)
 	}
-	return i, why == ""
+	return i, reason == ""
 }
 
-// find returns the index of the element that key names, or why there is none.
-func (b *block) find(key cty.Value) (i int, why string) {
+// findElement returns the index of the element that key names, or why there is none.
+func (b *block) findElement(key cty.Value) (i int, reason string) {
 	switch b.repeat {
 	case byCount:
 		if key.Type() == cty.Number {
@@ -267,9 +267,9 @@ func (b *block) find(key cty.Value) (i int, why string) {
 	return 0, fmt.Sprintf("%s has neither count nor for_each: write %s without an index.", b.title(), b.title())
 }
 
-// nameElements says of errors about elements which block they are of and what it has, where HCL speaks of collections
-// and keys.
-func (ev *evaluator) nameElements(expr hcl.Expression, diags hcl.Diagnostics) {
+// explainIndexErrors rewrites HCL's generic errors about collections and keys so that they name the block and its
+// elements.
+func (ev *evaluator) explainIndexErrors(expr hcl.Expression, diags hcl.Diagnostics) {
 	for _, d := range diags {
 		if d.Severity != hcl.DiagError || d.Subject == nil {
 			continue
@@ -285,9 +285,9 @@ func (ev *evaluator) nameElements(expr hcl.Expression, diags hcl.Diagnostics) {
 			if !isIndex || !named || b == nil || b.failed {
 				continue
 			}
-			if _, why := b.find(idx.Key); why != "" {
+			if _, reason := b.findElement(idx.Key); reason != "" {
 				r := t.SourceRange()
-				d.Summary, d.Detail, d.Subject = "Unknown "+k.kind.name(), why, &r
+				d.Summary, d.Detail, d.Subject = "Unknown "+k.kind.name(), reason, &r
 			}
 		}
 	}
@@ -305,7 +305,7 @@ func keyText(key cty.Value) string {
 	return "?"
 }
 
-// target is what an address names: a block and, when it names one element, its index.
+// target is a resolved address: a whole block, or one of its elements.
 type target struct {
 	block   *block
 	element int
@@ -319,9 +319,8 @@ func (t target) address() spec.Address {
 	return t.block.elementAddress(t.element)
 }
 
-// addressOf reads expr as the address of a block: kind.label, with an index or without. Of the
-// block only its repetition must be known.
-func (ev *evaluator) addressOf(a *arg, expr hcl.Expression, kinds ...string) (target, bool) {
+// resolveAddress reads expr as kind.label with an optional index. The block must be expanded but needn't be decoded.
+func (ev *evaluator) resolveAddress(a *arg, expr hcl.Expression, kinds ...string) (target, bool) {
 	t, key, ok := ev.splitAddress(a, expr)
 	if !ok {
 		return target{}, false
@@ -329,21 +328,21 @@ func (ev *evaluator) addressOf(a *arg, expr hcl.Expression, kinds ...string) (ta
 	k := ev.kinds[t.RootName()]
 	if k == nil || !slices.Contains(kinds, t.RootName()) {
 		ev.errorOnce(expr.Range(), "Invalid address",
-			fmt.Sprintf("%s wants the address of %s block.", a.name, article(oneOf(kinds))))
+			fmt.Sprintf("%s wants the address of %s block.", a.name, withArticle(joinOr(kinds))))
 		return target{}, false
 	}
 	b, ok := ev.findBlock(t, k)
 	if !ok {
 		return target{}, false
 	}
-	if !b.expanded || b.state != running && b.failed && b.out == nil {
-		ev.errors++ // reported where it failed
+	if !b.expanded || b.state != running && b.failed && b.elements == nil {
+		ev.errors++ // The referenced block has reported the error.
 		return target{}, false
 	}
 	if key == cty.NilVal {
 		return target{block: b, whole: b.repeat != once}, true
 	}
-	i, ok := ev.element(b, key, expr.Range())
+	i, ok := ev.requireElement(b, key, expr.Range())
 	return target{block: b, element: i}, ok
 }
 
@@ -357,7 +356,7 @@ func (ev *evaluator) splitAddress(a *arg, expr hcl.Expression) (hcl.Traversal, c
 	key := cty.NilVal
 	if ix, ok := expr.(*hclsyntax.IndexExpr); ok { // instance.web[count.index]
 		inner := arg{ev: ev, scope: a.scope, expr: ix.Key, rng: a.rng, name: a.name, refs: ix.Key.Variables()}
-		k, ok := inner.plain()
+		k, ok := inner.plainValue()
 		if !ok || inner.null {
 			return nil, cty.NilVal, false
 		}

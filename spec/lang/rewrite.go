@@ -10,12 +10,12 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// errProtected says that a file isn't to be written, though its folder would let us replace it.
+// errProtected means that a file is write-protected, even though its folder may allow replacing it.
 var errProtected = errors.New("it is write-protected, so it stays as it is; chmod u+w lets fmt write it")
 
-// rewrite gives a file another content and nothing else: owner, group, mode, attributes and links stay. A link is
-// followed. Where a new file could take the place of the old one as it is, a crash leaves one of them whole.
-func rewrite(path string, old, data []byte) error {
+// rewriteFile replaces the content of a file and preserves its owner, group, mode, attributes and links. It follows a
+// symbolic link. If a new file can preserve all of these, the replacement is atomic; otherwise the file is overwritten.
+func rewriteFile(path string, old, data []byte) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return err
@@ -25,17 +25,17 @@ func rewrite(path string, old, data []byte) error {
 		return err
 	}
 	if info.Mode().Perm()&0o222 == 0 || !platform.Writable(path) {
-		return errProtected // for root, too, who could
+		return errProtected // This applies to root too, who could write the file.
 	}
 	if platform.Replaceable(path) {
 		if err := replaceFile(path, data); !errors.Is(err, fs.ErrPermission) {
-			return err // a full disk would take the old content too
+			return err // Don't fall back: on a full disk, overwriting would lose the old content.
 		}
 	}
 	return writeInPlace(path, old, data)
 }
 
-// replaceFile puts a new file with the owner and mode of the old one in its place.
+// replaceFile atomically replaces path by a new file with the same owner and mode.
 func replaceFile(path string, data []byte) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), ".fmt-*")
 	if err != nil {
@@ -56,7 +56,8 @@ func writeInPlace(path string, old, data []byte) error {
 		return nil
 	}
 	if back := os.WriteFile(path, old, 0o600); back != nil {
-		return fmt.Errorf("%w, and its old content couldn't be put back: %w", pathError(err), pathError(back))
+		return fmt.Errorf("%w, and its old content couldn't be put back: %w",
+			unwrapPathError(err), unwrapPathError(back))
 	}
 	return err
 }

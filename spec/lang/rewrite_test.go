@@ -25,7 +25,7 @@ func format(t *testing.T, dir string, opts FormatOptions) []string {
 	t.Helper()
 	changed, files, diags := FormatFiles([]string{dir}, opts)
 	if diags.HasErrors() {
-		t.Fatal(text(&Folder{Files: files}, diags))
+		t.Fatal(diagnosticsText(&Folder{Files: files}, diags))
 	}
 	var names []string
 	for _, f := range changed {
@@ -34,7 +34,7 @@ func format(t *testing.T, dir string, opts FormatOptions) []string {
 	return names
 }
 
-func reads(t *testing.T, path, want string) {
+func assertContent(t *testing.T, path, want string) {
 	t.Helper()
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("%s holds %q, %v; want %q", path, got, err, want)
@@ -53,7 +53,7 @@ func TestFormattingKeepsOwnerAndMode(t *testing.T) {
 		}
 	}
 	format(t, dir, FormatOptions{Write: true})
-	reads(t, path, tidy)
+	assertContent(t, path, tidy)
 	info, err := os.Stat(path)
 	if err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func TestFormattingFollowsLinks(t *testing.T) {
 	}
 	format(t, dir, FormatOptions{Write: true})
 	for _, path := range []string{shared, soft, hard} {
-		reads(t, path, tidy)
+		assertContent(t, path, tidy)
 	}
 	if to, err := os.Readlink(soft); err != nil || to != shared {
 		t.Errorf("the link leads to %q now, %v", to, err)
@@ -105,7 +105,7 @@ func TestFormattingLeavesWhatIsWriteProtected(t *testing.T) {
 	if len(changed) > 0 || !diags.HasErrors() || !strings.Contains(diags.Error(), path+": it is write-protected") {
 		t.Errorf("changed %v, said %v", changed, diags)
 	}
-	reads(t, path, untidy)
+	assertContent(t, path, untidy)
 	if names := format(t, dir, FormatOptions{}); len(names) != 1 {
 		t.Errorf("-check finds %q", names)
 	}
@@ -122,7 +122,7 @@ func TestFormattingKeepsHowAFileIsSaved(t *testing.T) {
 				!strings.Contains(changed[0].Diff(), "+"+strings.TrimSpace(tidy)) {
 				t.Errorf("changed %v, said %v", changed, diags)
 			}
-			reads(t, path, string(form.Encode([]byte(tidy))))
+			assertContent(t, path, string(form.Encode([]byte(tidy))))
 			if names := format(t, dir, FormatOptions{}); len(names) > 0 {
 				t.Error("it isn't laid out yet")
 			}

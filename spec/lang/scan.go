@@ -7,57 +7,57 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// cut is a place between two top-level items of a file.
-type cut struct {
+// boundary is a position between two top-level items of a file.
+type boundary struct {
 	offset, line int
 }
 
-// scanner walks over the bytes of a native-syntax file before anything is parsed. It follows
-// brackets, strings, templates, heredocs and comments, to find nesting beyond the limit and the
-// places where a file can be cut. It gives up (sure = false) on what it can't follow without doubt;
-// then the exact, slower scanTokens decides and the file is parsed in one piece.
+// scanner makes a fast pass over a native-syntax file before it is parsed. It tracks brackets, strings, templates,
+// heredocs and comments, to enforce the limits and to find the boundaries between top-level items. On ambiguous input
+// it stops and clears sure; the slower, exact scanTokens then decides, and the file is parsed as a whole.
 type scanner struct {
-	src    []byte
-	lim    Limits
-	pos    int
-	line   int
-	frames []frame
-	ctl    int // open %{if} and %{for} over all frames
-	cuts   []cut
-	hit    *limitHit
-	sure   bool
+	src        []byte
+	lim        Limits
+	pos        int
+	line       int
+	frames     []frame
+	directives int // open %{if} and %{for} over all frames
+	boundaries []boundary
+	exceeded   *limitError
+	sure       bool
 }
 
 // frame is one open bracket, string or heredoc.
 type frame struct {
-	kind byte   // { ( [ as written, $ interpolation, % control, " string, < heredoc
-	end  []byte // of a heredoc
-	ops  int
-	ctl  int
+	kind       byte   // { ( [ as written, $ interpolation, % control, " string, < heredoc
+	end        []byte // a heredoc's end marker
+	ops        int
+	directives int
 }
 
-// scanSource returns the cuts of src, and whether the scan is sure of itself.
-func scanSource(src []byte, lim Limits) (cuts []cut, hit *limitHit, sure bool) {
+// scanSource returns the item boundaries of src, the limit that it exceeds if any, and whether these results are
+// reliable.
+func scanSource(src []byte, lim Limits) (boundaries []boundary, exceeded *limitError, sure bool) {
 	s := &scanner{src: src, lim: lim, line: 1, sure: true, frames: []frame{{}}}
-	for s.pos < len(src) && s.sure && s.hit == nil {
+	for s.pos < len(src) && s.sure && s.exceeded == nil {
 		switch s.top().kind {
 		case '"':
-			s.inString()
+			s.scanString()
 		case '<':
-			s.inHeredoc()
+			s.scanHeredoc()
 		default:
-			s.inCode()
+			s.scanCode()
 		}
 	}
-	return s.cuts, s.hit, s.sure && (s.hit != nil || len(s.frames) == 1)
+	return s.boundaries, s.exceeded, s.sure && (s.exceeded != nil || len(s.frames) == 1)
 }
 
 func (s *scanner) top() *frame { return &s.frames[len(s.frames)-1] }
 
 func (s *scanner) push(kind byte) {
 	s.frames = append(s.frames, frame{kind: kind})
-	if len(s.frames)+s.ctl > s.lim.Nesting {
-		s.hit = nestingHit(s.lim, s.pos)
+	if len(s.frames)+s.directives > s.lim.Nesting {
+		s.exceeded = nestingError(s.lim, s.pos)
 	}
 }
 
@@ -66,23 +66,23 @@ func (s *scanner) pop() {
 		s.sure = false
 		return
 	}
-	s.ctl -= s.top().ctl
+	s.directives -= s.top().directives
 	s.frames = s.frames[:len(s.frames)-1]
 }
 
-func (s *scanner) inCode() {
+func (s *scanner) scanCode() {
 	c := s.src[s.pos]
 	switch c {
 	case '\n':
-		s.newline()
+		s.scanNewline()
 	case '#':
-		s.lineComment()
+		s.skipLineComment()
 	case '/':
-		s.slash()
+		s.scanSlash()
 	case '"':
 		s.push('"')
 	case '{', '(', '[':
-		s.operator()
+		s.countOperator()
 		s.push(c)
 	case '}':
 		if k := s.top().kind; k != '{' && k != '$' && k != '%' {
@@ -102,24 +102,24 @@ func (s *scanner) inCode() {
 		if s.openHeredoc() {
 			return
 		}
-		s.operator()
+		s.countOperator()
 	case '+', '-', '*', '%', '>', '=', '!', '&', '|', '?', ':', '.':
-		s.operator()
+		s.countOperator()
 	case '\'', '`', ';', '\\':
 		s.sure = false
 	}
 	s.pos++
 }
 
-func (s *scanner) operator() {
+func (s *scanner) countOperator() {
 	f := s.top()
 	f.ops++
 	if f.ops > s.lim.Operators {
-		s.hit = operatorHit(s.lim, s.pos)
+		s.exceeded = operatorError(s.lim, s.pos)
 	}
 }
 
-func (s *scanner) newline() {
+func (s *scanner) scanNewline() {
 	s.line++
 	f := s.top()
 	if f.kind == 0 || f.kind == '{' {
@@ -128,24 +128,24 @@ func (s *scanner) newline() {
 	// A run of empty lines is one item.
 	if next := s.pos + 1; f.kind == 0 &&
 		!(s.pos > 0 && s.src[s.pos-1] == '\n' && next < len(s.src) && s.src[next] == '\n') {
-		s.cuts = append(s.cuts, cut{offset: s.pos + 1, line: s.line})
+		s.boundaries = append(s.boundaries, boundary{offset: s.pos + 1, line: s.line})
 	}
 }
 
-func (s *scanner) lineComment() {
+func (s *scanner) skipLineComment() {
 	i := bytes.IndexByte(s.src[s.pos:], '\n')
 	if i < 0 {
 		s.pos = len(s.src)
 		return
 	}
-	s.pos += i - 1 // inCode steps on to the newline
+	s.pos += i - 1 // scanCode advances to the newline.
 }
 
-func (s *scanner) slash() {
+func (s *scanner) scanSlash() {
 	rest := s.src[s.pos:]
 	switch {
 	case bytes.HasPrefix(rest, []byte("//")):
-		s.lineComment()
+		s.skipLineComment()
 	case bytes.HasPrefix(rest, []byte("/*")):
 		i := bytes.Index(rest[2:], []byte("*/"))
 		if i < 0 {
@@ -155,7 +155,7 @@ func (s *scanner) slash() {
 		s.line += bytes.Count(rest[:i+4], []byte("\n"))
 		s.pos += i + 3
 	default:
-		s.operator()
+		s.countOperator()
 	}
 }
 
@@ -182,7 +182,7 @@ func (s *scanner) openHeredoc() bool {
 	return true
 }
 
-func (s *scanner) inHeredoc() {
+func (s *scanner) scanHeredoc() {
 	f := s.top()
 	lineStart := s.pos == 0 || s.src[s.pos-1] == '\n'
 	eol := bytes.IndexByte(s.src[s.pos:], '\n')
@@ -196,7 +196,7 @@ func (s *scanner) inHeredoc() {
 		return
 	}
 	for stop := s.pos + eol; s.pos < stop; {
-		if s.template() {
+		if s.scanTemplateByte() {
 			return
 		}
 	}
@@ -204,7 +204,7 @@ func (s *scanner) inHeredoc() {
 	s.pos++
 }
 
-func (s *scanner) inString() {
+func (s *scanner) scanString() {
 	switch s.src[s.pos] {
 	case '"':
 		s.pop()
@@ -215,12 +215,12 @@ func (s *scanner) inString() {
 	case '\n':
 		s.sure = false
 	default:
-		s.template()
+		s.scanTemplateByte()
 	}
 }
 
-// template steps over one byte of a template, or enters ${ or %{ and returns true.
-func (s *scanner) template() bool {
+// scanTemplateByte steps over one byte of a template, or enters ${ or %{ and returns true.
+func (s *scanner) scanTemplateByte() bool {
 	c := s.src[s.pos]
 	if c != '$' && c != '%' || s.pos+1 >= len(s.src) {
 		s.pos++
@@ -235,7 +235,7 @@ func (s *scanner) template() bool {
 		return false
 	case '{':
 		if c == '%' {
-			s.control()
+			s.countDirective()
 		}
 		s.push(c)
 		s.pos += 2
@@ -245,8 +245,8 @@ func (s *scanner) template() bool {
 	return false
 }
 
-// control counts %{if} and %{for}, which nest without brackets.
-func (s *scanner) control() {
+// countDirective counts %{if} and %{for}, which nest without brackets.
+func (s *scanner) countDirective() {
 	word := bytes.TrimLeft(s.src[s.pos+2:min(len(s.src), s.pos+40)], "~ \t\r\n")
 	n := 0
 	switch {
@@ -257,18 +257,18 @@ func (s *scanner) control() {
 	case len(word) < 4:
 		s.sure = false
 	}
-	s.top().ctl += n
-	s.ctl += n
+	s.top().directives += n
+	s.directives += n
 }
 
 // scanTokens is the exact scan, on the lexer's own tokens.
-func scanTokens(tokens hclsyntax.Tokens, lim Limits) *limitHit {
+func scanTokens(tokens hclsyntax.Tokens, lim Limits) *limitError {
 	type level struct {
 		ops   int
 		brace bool // newlines end expressions here
 	}
 	levels := []level{{brace: true}}
-	ctl := 0
+	directives := 0
 	for i, t := range tokens {
 		switch t.Type {
 		case hclsyntax.TokenOBrace, hclsyntax.TokenOBrack, hclsyntax.TokenOParen, hclsyntax.TokenOQuote,
@@ -278,7 +278,7 @@ func scanTokens(tokens hclsyntax.Tokens, lim Limits) *limitHit {
 			if t.Type == hclsyntax.TokenTemplateControl && i+1 < len(tokens) {
 				switch string(tokens[i+1].Bytes) {
 				case "if", "for":
-					ctl++
+					directives++
 				}
 			}
 		case hclsyntax.TokenCBrace, hclsyntax.TokenCBrack, hclsyntax.TokenCParen, hclsyntax.TokenCQuote,
@@ -286,10 +286,10 @@ func scanTokens(tokens hclsyntax.Tokens, lim Limits) *limitHit {
 			if len(levels) > 1 {
 				levels = levels[:len(levels)-1]
 			}
-			if t.Type == hclsyntax.TokenTemplateSeqEnd && i > 0 && ctl > 0 {
+			if t.Type == hclsyntax.TokenTemplateSeqEnd && i > 0 && directives > 0 {
 				switch string(tokens[i-1].Bytes) {
 				case "endif", "endfor":
-					ctl--
+					directives--
 				}
 			}
 		case hclsyntax.TokenComma:
@@ -303,24 +303,24 @@ func scanTokens(tokens hclsyntax.Tokens, lim Limits) *limitHit {
 		default:
 			levels[len(levels)-1].ops++
 		}
-		if len(levels)+ctl > lim.Nesting {
-			return nestingHit(lim, t.Range.Start.Byte)
+		if len(levels)+directives > lim.Nesting {
+			return nestingError(lim, t.Range.Start.Byte)
 		}
 		if levels[len(levels)-1].ops > lim.Operators {
-			return operatorHit(lim, t.Range.Start.Byte)
+			return operatorError(lim, t.Range.Start.Byte)
 		}
 	}
 	return nil
 }
 
 // scanExact lexes src as a config file and scans its tokens.
-func scanExact(src []byte, lim Limits) *limitHit {
+func scanExact(src []byte, lim Limits) *limitError {
 	tokens, _ := hclsyntax.LexConfig(src, "", hcl.InitialPos)
 	return scanTokens(tokens, lim)
 }
 
 // scanTemplate scans a template's source: a file for templatefile, a string in JSON.
-func scanTemplate(src []byte, lim Limits) *limitHit {
+func scanTemplate(src []byte, lim Limits) *limitError {
 	tokens, _ := hclsyntax.LexTemplate(src, "", hcl.InitialPos)
 	return scanTokens(tokens, lim)
 }

@@ -9,21 +9,21 @@ import (
 )
 
 // scanJSON checks the nesting of a JSON source and of the templates in its strings.
-func scanJSON(src []byte, lim Limits) *limitHit {
+func scanJSON(src []byte, lim Limits) *limitError {
 	depth := 0
 	for i := 0; i < len(src); i++ {
 		switch src[i] {
 		case '{', '[':
 			if depth++; depth > lim.Nesting {
-				return nestingHit(lim, i)
+				return nestingError(lim, i)
 			}
 		case '}', ']':
 			depth = max(0, depth-1)
 		case '"':
 			end := stringEnd(src, i)
-			if hit := scanJSONString(src[i:end], lim); hit != nil {
-				hit.offset = i
-				return hit
+			if exceeded := scanJSONString(src[i:end], lim); exceeded != nil {
+				exceeded.offset = i
+				return exceeded
 			}
 			i = end - 1
 		}
@@ -46,10 +46,10 @@ func stringEnd(src []byte, i int) int {
 
 // scanJSONString scans a quoted string both as template and as expression, because which it is
 // depends on the attribute. Strings with few special characters can't exceed a limit.
-func scanJSONString(quoted []byte, lim Limits) *limitHit {
+func scanJSONString(quoted []byte, lim Limits) *limitError {
 	if bytes.Contains(quoted, []byte("for")) {
-		if hit := scanJSONFor(quoted, lim); hit != nil {
-			return hit
+		if exceeded := scanJSONFor(quoted, lim); exceeded != nil {
+			return exceeded
 		}
 	}
 	special := bytes.Count(quoted, []byte(`\`))
@@ -63,24 +63,24 @@ func scanJSONString(quoted []byte, lim Limits) *limitHit {
 	}
 	var s string
 	if json.Unmarshal(quoted, &s) != nil {
-		return nil // the parser will say so
+		return nil // The parser will report the error.
 	}
-	if hit := scanTemplate([]byte(s), lim); hit != nil {
-		return hit
+	if exceeded := scanTemplate([]byte(s), lim); exceeded != nil {
+		return exceeded
 	}
 	tokens, _ := hclsyntax.LexExpression([]byte(s), "", hcl.InitialPos)
 	return scanTokens(tokens, lim)
 }
 
-// scanJSONFor refuses for expressions in each other. HCL parses the strings of JSON when it evaluates
-// them, so that they can't be metered.
-func scanJSONFor(quoted []byte, lim Limits) *limitHit {
+// scanJSONFor refuses a string with more than one for expression. HCL parses JSON strings only when it evaluates them,
+// so their loops can't be metered.
+func scanJSONFor(quoted []byte, lim Limits) *limitError {
 	var s string
 	if json.Unmarshal(quoted, &s) != nil {
 		return nil
 	}
-	if hit := scanTemplate([]byte(s), lim); hit != nil {
-		return hit
+	if exceeded := scanTemplate([]byte(s), lim); exceeded != nil {
+		return exceeded
 	}
 	tokens, _ := hclsyntax.LexTemplate([]byte(s), "", hcl.InitialPos)
 	count := 0
@@ -92,7 +92,7 @@ func scanJSONFor(quoted []byte, lim Limits) *limitHit {
 		}
 	}
 	if count > 1 {
-		return &limitHit{what: "the number of for expressions in one string of the JSON syntax", limit: 1}
+		return &limitError{subject: "the number of for expressions in one string of the JSON syntax", limit: 1}
 	}
 	return nil
 }

@@ -39,7 +39,7 @@ func TestScanFindsWhatIsTooDeep(t *testing.T) {
 			}
 			if f, diags := load(t, map[string]string{"a.np.hcl": src + "zone \"a\" {}\n"},
 				Options{}); diags.HasErrors() != want {
-				t.Errorf("%s: load: %s", name, text(f, diags))
+				t.Errorf("%s: load: %s", name, diagnosticsText(f, diags))
 			}
 		}
 	}
@@ -61,13 +61,13 @@ func TestScanJSON(t *testing.T) {
 	}
 }
 
-// A file that is cut in pieces and the same file in one piece are the same spec.
-func TestPiecesMakeTheWhole(t *testing.T) {
+// Parsing a file in chunks gives the same spec as parsing it whole.
+func TestChunksMatchWholeFile(t *testing.T) {
 	src, err := os.ReadFile(filepath.Join("testdata", "good", "blocks.np.hcl"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	padded := strings.ReplaceAll(string(src), "\n}\n", "\n}\n# "+strings.Repeat("x", pieceBytes)+"\n")
+	padded := strings.ReplaceAll(string(src), "\n}\n", "\n}\n# "+strings.Repeat("x", chunkBytes)+"\n")
 	if cuts, _, sure := scanSource([]byte(padded), Limits{}.withDefaults()); len(cuts) < 10 || !sure {
 		t.Fatalf("%d cuts, sure = %t", len(cuts), sure)
 	}
@@ -83,6 +83,6 @@ func TestPiecesMakeTheWhole(t *testing.T) {
 	broken := padded + "zone \"x\" {\n  name = \n}\n"
 	f, diags := load(t, map[string]string{"a.np.hcl": broken}, Options{})
 	if want := strings.Count(broken, "\n") - 1; len(diags) == 0 || diags[0].Subject.Start.Line != want {
-		t.Errorf("want an error in line %d: %s", want, text(f, diags))
+		t.Errorf("want an error in line %d: %s", want, diagnosticsText(f, diags))
 	}
 }

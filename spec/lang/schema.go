@@ -8,35 +8,37 @@ import (
 	"github.com/hashicorp/hcl/v2"
 )
 
-// schema is what a body may contain, without the Go types it is decoded to.
+// schema lists the attributes and nested blocks that a body may contain, independently of the Go type that it is
+// decoded to.
 type schema struct {
-	where  string // how messages call it: "instance", "nic block"
-	fields []fieldInfo
-	blocks []blockInfo
-	later  map[string]string // attribute or block that comes later -> what it is called
-	index  map[string]int    // field by name
-	nested map[string]int    // block by name
-	json   *hcl.BodySchema
+	title   string // the name in messages: "instance", "nic block"
+	fields  []fieldInfo
+	blocks  []blockInfo
+	planned map[string]string // descriptions of attributes and blocks that aren't supported yet, by name
+	index   map[string]int    // field by name
+	nested  map[string]int    // block by name
+	json    *hcl.BodySchema
 }
 
-// fieldInfo describes one attribute to people.
+// fieldInfo describes one attribute for messages and documentation.
 type fieldInfo struct {
 	name, typ, def, doc string
 	required            bool
-	address             bool // names blocks; never evaluated
+	address             bool // the attribute names blocks and is never evaluated
 }
 
 // blockInfo describes one nested block.
 type blockInfo struct {
-	name     string
-	schema   *schema
-	labelled bool // takes a label, which may be left out unless strict
-	strict   bool // the label is required
-	max      int  // 0: any number
-	doc      string
+	name          string
+	schema        *schema
+	labelled      bool // the block accepts a label
+	labelRequired bool // the label can't be omitted
+	max           int  // 0: any number
+	doc           string
 }
 
-// Attributes that repeat a block. They are not fields: they decide how often fields are decoded.
+// repeatFields describes the attributes that repeat a block. They set no field; they decide how many elements are
+// decoded.
 var repeatFields = []fieldInfo{
 	{name: "count", typ: "number",
 		doc: "makes that many of this block: `[0]`, `[1]`, ...; `count.index` is the number"},
@@ -44,8 +46,8 @@ var repeatFields = []fieldInfo{
 		doc: "makes one of this block per key; `each.key` and `each.value` are the element"},
 }
 
-func newSchema(where string, fields []fieldInfo, blocks []blockInfo, later map[string]string) *schema {
-	s := &schema{where: where, fields: fields, blocks: blocks, later: later,
+func newSchema(title string, fields []fieldInfo, blocks []blockInfo, planned map[string]string) *schema {
+	s := &schema{title: title, fields: fields, blocks: blocks, planned: planned,
 		index: map[string]int{}, nested: map[string]int{}, json: &hcl.BodySchema{}}
 	for i, f := range fields {
 		s.index[f.name] = i
@@ -56,13 +58,13 @@ func newSchema(where string, fields []fieldInfo, blocks []blockInfo, later map[s
 	}
 	for i, b := range blocks {
 		s.nested[b.name] = i
-		if b.strict {
+		if b.labelRequired {
 			header(b.name, "name")
 		} else {
 			header(b.name)
 		}
 	}
-	for name := range later {
+	for name := range planned {
 		header(name)
 	}
 	if len(blocks) > 0 {
@@ -86,9 +88,9 @@ func (s *schema) names() []string {
 // suggest is suggestFrom for the names of s.
 func (s *schema) suggest(name string) string { return suggestFrom(name, s.names()) }
 
-// suggestFrom is didYouMean, and knows what Nova, Terraform and libvirt call the same thing.
+// suggestFrom is didYouMean that also translates attribute names of Nova, Terraform and libvirt.
 func suggestFrom(name string, names []string) string {
-	for _, ours := range elsewhereCalled[name] {
+	for _, ours := range attributeSynonyms[name] {
 		if slices.Contains(names, ours) {
 			return " Did you mean " + ours + "?"
 		}
@@ -96,35 +98,70 @@ func suggestFrom(name string, names []string) string {
 	return didYouMean(name, names)
 }
 
-// elsewhereCalled are names of other tools, and ours for them.
-var elsewhereCalled = map[string][]string{
-	"memory": {"ram"}, "memory_mb": {"ram"}, "mem": {"ram"}, "cpus": {"vcpus"}, "cpu": {"vcpus"}, "vcpu": {"vcpus"},
-	"root_gb": {"disk"}, "disk_gb": {"disk"}, "size": {"disk", "capacity"}, "properties": {"extra_specs"},
-	"availability_zone": {"zone"}, "az": {"zone"}, "image_name": {"image"}, "image_id": {"image"},
-	"image_ref":   {"image"},
-	"flavor_name": {"flavor"}, "flavor_id": {"flavor"}, "flavor_ref": {"flavor"}, "key_name": {"keypair"},
-	"key_pair":     {"keypair"},
-	"server_group": {"group"}, "scheduler_hints": {"group", "same_host"}, "power_state": {"state"},
-	"status":  {"state", "mode"},
-	"network": {"nic"}, "networks": {"nic"}, "network_interface": {"nic"}, "interface": {"nic"},
-	"port":      {"nic", "ports"},
-	"from_port": {"ports"}, "to_port": {"ports"}, "port_range_min": {"ports"}, "port_range_max": {"ports"},
-	"remote_ip_prefix": {"cidr_blocks"},
-	"from":             {"cidr_blocks"}, "to": {"cidr_blocks"}, "source_ranges": {"cidr_blocks"},
-	"ipv6_cidr_blocks":      {"cidr_blocks"},
-	"port_security_enabled": {"port_security"}, "allowed_address_pairs": {"allowed_addresses"},
+// attributeSynonyms maps the attribute names of other tools to novaplan's.
+var attributeSynonyms = map[string][]string{
+	"memory":                 {"ram"},
+	"memory_mb":              {"ram"},
+	"mem":                    {"ram"},
+	"cpus":                   {"vcpus"},
+	"cpu":                    {"vcpus"},
+	"vcpu":                   {"vcpus"},
+	"root_gb":                {"disk"},
+	"disk_gb":                {"disk"},
+	"size":                   {"disk", "capacity"},
+	"properties":             {"extra_specs"},
+	"availability_zone":      {"zone"},
+	"az":                     {"zone"},
+	"image_name":             {"image"},
+	"image_id":               {"image"},
+	"image_ref":              {"image"},
+	"flavor_name":            {"flavor"},
+	"flavor_id":              {"flavor"},
+	"flavor_ref":             {"flavor"},
+	"key_name":               {"keypair"},
+	"key_pair":               {"keypair"},
+	"server_group":           {"group"},
+	"scheduler_hints":        {"group", "same_host"},
+	"power_state":            {"state"},
+	"status":                 {"state", "mode"},
+	"network":                {"nic"},
+	"networks":               {"nic"},
+	"network_interface":      {"nic"},
+	"interface":              {"nic"},
+	"port":                   {"nic", "ports"},
+	"from_port":              {"ports"},
+	"to_port":                {"ports"},
+	"port_range_min":         {"ports"},
+	"port_range_max":         {"ports"},
+	"remote_ip_prefix":       {"cidr_blocks"},
+	"from":                   {"cidr_blocks"},
+	"to":                     {"cidr_blocks"},
+	"source_ranges":          {"cidr_blocks"},
+	"ipv6_cidr_blocks":       {"cidr_blocks"},
+	"port_security_enabled":  {"port_security"},
+	"allowed_address_pairs":  {"allowed_addresses"},
 	"vpc_security_group_ids": {"security_groups"},
-	"ip":                     {"fixed_ip"}, "ip_address": {"fixed_ip"}, "addresses": {"fixed_ip", "cidr"},
-	"fixed_ip_v4": {"fixed_ip"},
-	"mac_address": {"mac"},
-	"subnet":      {"cidr", "cidr_blocks"}, "gateway_ip": {"gateway"}, "dns_nameservers": {"dns"},
-	"dns_servers":      {"dns"},
-	"allocation_pools": {"allocation_pool"},
-	"policies":         {"policy"}, "url": {"source", "uri"}, "file": {"source"}, "image_source_url": {"source"},
-	"disk_format": {"format"},
-	"description": {"metadata", "labels"}, "tags": {"labels", "metadata"}, "cloudinit": {"user_data"},
-	"hypervisor_hostname": {"host"},
-	"pin":                 {"host"}, "address": {"uri", "fixed_ip"},
+	"ip":                     {"fixed_ip"},
+	"ip_address":             {"fixed_ip"},
+	"addresses":              {"fixed_ip", "cidr"},
+	"fixed_ip_v4":            {"fixed_ip"},
+	"mac_address":            {"mac"},
+	"subnet":                 {"cidr", "cidr_blocks"},
+	"gateway_ip":             {"gateway"},
+	"dns_nameservers":        {"dns"},
+	"dns_servers":            {"dns"},
+	"allocation_pools":       {"allocation_pool"},
+	"policies":               {"policy"},
+	"url":                    {"source", "uri"},
+	"file":                   {"source"},
+	"image_source_url":       {"source"},
+	"disk_format":            {"format"},
+	"description":            {"metadata", "labels"},
+	"tags":                   {"labels", "metadata"},
+	"cloudinit":              {"user_data"},
+	"hypervisor_hostname":    {"host"},
+	"pin":                    {"host"},
+	"address":                {"uri", "fixed_ip"},
 }
 
 // didYouMean returns " Did you mean x?" for the candidate nearest to given, or "".
@@ -138,7 +175,7 @@ func didYouMean(given string, candidates []string) string {
 			continue
 		}
 		d := levenshtein.Distance(given, c, nil)
-		if d < bestDistance || d == bestDistance && best != "" && sameLetters(given, c) {
+		if d < bestDistance || d == bestDistance && best != "" && isAnagram(given, c) {
 			best, bestDistance = c, d
 		}
 	}
@@ -148,16 +185,16 @@ func didYouMean(given string, candidates []string) string {
 	return " Did you mean " + best + "?"
 }
 
-// sameLetters reports whether two words differ in the order of their letters only, as when typed too fast.
-func sameLetters(a, b string) bool {
+// isAnagram reports whether two words differ in the order of their letters only, as when typed too fast.
+func isAnagram(a, b string) bool {
 	x, y := []byte(a), []byte(b)
 	slices.Sort(x)
 	slices.Sort(y)
 	return slices.Equal(x, y)
 }
 
-// allOf lists words for the end of a sentence: a, b and c.
-func allOf(words []string) string {
+// joinAnd lists words for the end of a sentence: a, b and c.
+func joinAnd(words []string) string {
 	if len(words) < 2 {
 		return strings.Join(words, "")
 	}
@@ -165,8 +202,8 @@ func allOf(words []string) string {
 	return strings.Join(words[:last], ", ") + " and " + words[last]
 }
 
-// oneOf renders the values of an enumeration: "a, b or c".
-func oneOf(values []string) string {
+// joinOr renders the values of an enumeration: "a, b or c".
+func joinOr(values []string) string {
 	switch len(values) {
 	case 0:
 		return "nothing"

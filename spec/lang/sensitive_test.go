@@ -74,10 +74,10 @@ func TestSensitiveValuesNeverShowInMessages(t *testing.T) {
 			"a.np.hcl": secretSpec + extra, "x.auto.npvars": `pw = "x"`, "t.tftpl": "${tonumber(n)}",
 		}
 		f, diags := load(t, files, Options{Vars: map[string]string{"n": "hunter2"}})
-		got := text(f, diags)
+		got := diagnosticsText(f, diags)
 		if !diags.HasErrors() {
 			out, more := f.Outputs(nil)
-			got = text(f, more)
+			got = diagnosticsText(f, more)
 			if !more.HasErrors() {
 				t.Errorf("%s: no error, %v", name, out)
 			}

@@ -98,5 +98,5 @@ func TestJSONSyntaxMistakes(t *testing.T) {
   "module": {"m": {"source": "x"}},
   "instance": {"web": {"flavor": "small", "image": "${image.none}", "security_groups": []}}
 }`}, Options{})
-	golden(t, "testdata/bad/json.golden", text(f, diags))
+	golden(t, "testdata/bad/json.golden", diagnosticsText(f, diags))
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// kind is one type of top-level block that has an address, with its Go type hidden.
+// kind is a type of top-level block that has an address. It hides the type parameter of table.
 type kind interface {
 	name() string
 	schema() *schema
 	decode(ev *evaluator, b *block)
-	// object returns the type and the value that a reference to element i of b evaluates to.
+	// objectType and object return the type and the value of a reference to element i of b.
 	objectType() cty.Type
 	object(ev *evaluator, b *block, i int) cty.Value
 }
@@ -25,34 +25,34 @@ type field[T any] struct {
 	set func(a *arg, dst *T)
 }
 
-// nested is one kind of nested block of T.
-type nested[T any] struct {
+// nestedBlock is one kind of nested block of T.
+type nestedBlock[T any] struct {
 	blockInfo
 	clear func(dst *T)
 	add   func(ev *evaluator, it *blockItem, sc scope, dst *T)
 }
 
-// table describes a block: what may be written in it, and how it is decoded to a T.
+// table describes a type of block: its attributes and nested blocks, and how they are decoded into a T.
 type table[T any] struct {
 	kindName string
 	doc      string
 	fields   []field[T]
-	nested   []nested[T]
-	later    map[string]string
-	single   bool // can't be repeated
+	nested   []nestedBlock[T]
+	planned  map[string]string
+	single   bool // the block takes neither count nor for_each
 
-	start    func(b *block) T
-	copyFor  func(src T, b *block) T // only kinds whose blocks share equal bodies have it
-	identify func(dst *T, address spec.Address, name string)
-	finish   func(c *checker, dst *T) // relations between attributes
-	typ      cty.Type
-	value    func(ev *evaluator, src *T) cty.Value
+	newValue    func(b *block) T        // returns a T with its defaults
+	copyFor     func(src T, b *block) T // copies a shared result for b; needed only for kinds in equalBodies
+	setIdentity func(dst *T, address spec.Address, name string)
+	check       func(c *checker, dst *T) // checks relations between attributes; may be nil
+	typ         cty.Type
+	value       func(ev *evaluator, src *T) cty.Value
 
 	sch *schema
 }
 
-// built returns t with its schema made.
-func (t *table[T]) built(where string) *table[T] {
+// build derives the schema of t and returns t. Messages call the block by the given title.
+func (t *table[T]) build(title string) *table[T] {
 	var fields []fieldInfo
 	for _, f := range t.fields {
 		fields = append(fields, f.fieldInfo)
@@ -64,7 +64,7 @@ func (t *table[T]) built(where string) *table[T] {
 	for _, n := range t.nested {
 		blocks = append(blocks, n.blockInfo)
 	}
-	t.sch = newSchema(where, fields, blocks, t.later)
+	t.sch = newSchema(title, fields, blocks, t.planned)
 	return t
 }
 
@@ -73,26 +73,27 @@ func (t *table[T]) schema() *schema      { return t.sch }
 func (t *table[T]) objectType() cty.Type { return t.typ }
 
 func (t *table[T]) object(ev *evaluator, b *block, i int) cty.Value {
-	return t.value(ev, &b.out.([]T)[i])
+	return t.value(ev, &b.elements.([]T)[i])
 }
 
-// body is a table for a nested block.
-func body[N any](where string, fields ...field[N]) *table[N] {
-	return (&table[N]{fields: fields, single: true}).built(where)
+// newBodyTable returns the table of a block that has only attributes and can't be repeated.
+func newBodyTable[N any](title string, fields ...field[N]) *table[N] {
+	return (&table[N]{fields: fields, single: true}).build(title)
 }
 
-// nest makes inner a nested block of T. Clear undoes all adds.
-func nest[T, N any](
+// nestBlock makes inner a nested block of T. The optional start function returns the defaults, add stores one decoded
+// block in the T, and clear removes all stored blocks.
+func nestBlock[T, N any](
 	info blockInfo, inner *table[N], start func() N, clear func(*T), add func(a *arg, dst *T, label string, n N),
-) nested[T] {
+) nestedBlock[T] {
 	info.schema = inner.sch
-	return nested[T]{blockInfo: info, clear: clear, add: func(ev *evaluator, it *blockItem, sc scope, dst *T) {
+	return nestedBlock[T]{blockInfo: info, clear: clear, add: func(ev *evaluator, it *blockItem, sc scope, dst *T) {
 		var n N
 		if start != nil {
 			n = start()
 		}
 		inner.fill(ev, it.content, sc, &n, func(perKey bool) bool { return true })
-		inner.required(ev, it.content, article(inner.sch.where))
+		inner.checkRequired(ev, it.content, withArticle(inner.sch.title))
 		a := arg{ev: ev, scope: sc, expr: hcl.StaticExpr(cty.NilVal, it.def), rng: it.def, name: info.name}
 		label := it.label
 		if sc.label != nil {
@@ -102,7 +103,7 @@ func nest[T, N any](
 	}}
 }
 
-// decode evaluates a block: first what all its elements share, then per element the rest.
+// decode evaluates a block: first the attributes that all elements share, then the rest for each element.
 func (t *table[T]) decode(ev *evaluator, b *block) {
 	c := b.content
 	if !ev.expand(b) {
@@ -110,11 +111,11 @@ func (t *table[T]) decode(ev *evaluator, b *block) {
 		return
 	}
 	before := ev.errors
-	proto := t.common(ev, b)
+	proto := t.decodeCommon(ev, b)
 	sc := scope{block: b}
 
 	out := make([]T, b.size())
-	differs := c.perKey()
+	differs := c.variesByKey()
 	ck := &checker{ev: ev, block: b}
 	for i := range out {
 		if i%1024 == 1023 && ev.cancelled() {
@@ -122,20 +123,21 @@ func (t *table[T]) decode(ev *evaluator, b *block) {
 		}
 		out[i] = proto
 		v := &out[i]
-		t.identify(v, b.elementAddress(i), b.elementName(i))
+		t.setIdentity(v, b.elementAddress(i), b.elementName(i))
 		if differs {
 			t.fill(ev, c, sc.forKey(i), v, func(perKey bool) bool { return perKey })
 		}
-		if t.finish != nil && ev.errors == before && !c.broken() { // else what is missing may only be wrong
+		if t.check != nil && ev.errors == before && !c.hasBrokenAttr() {
+			// After an error, a value that seems to be missing may only be invalid.
 			ck.element = i
-			t.finish(ck, v)
+			t.check(ck, v)
 		}
 	}
-	b.out = out
+	b.elements = out
 	b.failed = ev.errors > before
 }
 
-// fill sets the attributes and nested blocks that want says.
+// fill decodes the selected attributes and nested blocks of c into dst.
 func (t *table[T]) fill(ev *evaluator, c *content, sc scope, dst *T, want func(perKey bool) bool) {
 	for i := range c.attrs {
 		item := &c.attrs[i]
@@ -149,7 +151,7 @@ func (t *table[T]) fill(ev *evaluator, c *content, sc scope, dst *T, want func(p
 			a.fail("Missing argument", "The argument %q is required, so that it can't be null.", f.name)
 		}
 		if a.failed && item.perKey {
-			item.broken = true // once is enough; it would fail for every key
+			item.broken = true // Report the error once, not for every key.
 		}
 	}
 	for n := range t.nested {
@@ -176,7 +178,7 @@ func (t *table[T]) fillNested(ev *evaluator, c *content, n int, sc scope, dst *T
 		if it.nested != n {
 			continue
 		}
-		ev.eachDynamic(it, sc, func(sc scope) {
+		ev.expandNested(it, sc, func(sc scope) {
 			if made++; nb.max > 0 && made > nb.max && it.dynamic != nil {
 				ev.errorf(it.def, "Duplicate block",
 					"Only one %s block is possible here, and this dynamic block makes more.", nb.name)
@@ -187,15 +189,16 @@ func (t *table[T]) fillNested(ev *evaluator, c *content, n int, sc scope, dst *T
 	}
 }
 
-// required reports the attributes that aren't written in a block. In JSON many blocks may be in one line.
-func (t *table[T]) required(ev *evaluator, c *content, block string) {
+// checkRequired reports required attributes that are omitted. The message names the block, because JSON may have many
+// blocks on one line.
+func (t *table[T]) checkRequired(ev *evaluator, c *content, block string) {
 	for i := range t.fields {
 		f := &t.fields[i]
 		if !f.required {
 			continue
 		}
 		if c.attr(t.sch, f.name) == nil {
-			ev.missing(c.end, "Missing argument",
+			ev.reportMissing(c.header, "Missing argument",
 				fmt.Sprintf("The argument %q is required in %s, and it isn't written. It is %s.", f.name, block, f.doc))
 		}
 	}

@@ -16,8 +16,8 @@ const maxSize = spec.MiB(1) << 40
 
 var sizeUnits = map[string]spec.MiB{"MiB": 1, "GiB": 1 << 10, "TiB": 1 << 20, "PiB": 1 << 30}
 
-// parseSize reads "2GiB". A number without a unit counts in plain. Decimal units are refused: a
-// hypervisor counts in powers of two, and the difference has surprised many.
+// parseSize parses a size such as "2GiB". A number without a unit is multiplied by plain. Decimal units are refused,
+// because hypervisors count in powers of two and the difference surprises users.
 func parseSize(s string, plain spec.MiB) (spec.MiB, error) {
 	i := strings.IndexFunc(s, func(r rune) bool { return (r < '0' || r > '9') && r != '.' && r != '-' })
 	number, unit := s, ""
@@ -25,7 +25,7 @@ func parseSize(s string, plain spec.MiB) (spec.MiB, error) {
 		number, unit = s[:i], strings.TrimSpace(s[i:])
 	}
 	f, _, err := big.ParseFloat(number, 10, 128, big.ToNearestEven)
-	if right := usualSize(s); strings.Contains(s, ",") && right != "" {
+	if right := suggestSize(s); strings.Contains(s, ",") && right != "" {
 		return 0, fmt.Errorf("%q isn't a size: a point separates decimals, write %s", s, right)
 	}
 	if err != nil || len(number) > 40 {
@@ -37,19 +37,19 @@ func parseSize(s string, plain spec.MiB) (spec.MiB, error) {
 	if m, ok := sizeUnits[unit]; ok {
 		return sizeOfNumber(f, m)
 	}
-	if right := usualSize(s); right != "" {
+	if right := suggestSize(s); right != "" {
 		return 0, fmt.Errorf("%q has an unclear unit: write %s. Sizes are powers of two here", s, right)
 	}
 	return 0, fmt.Errorf("%q has an unknown unit %q: it is MiB, GiB, TiB or PiB", s, unit)
 }
 
-// sizeWords are sizes as people write them: 4 GB, 4G, 4gb, 4Gi, 4 gigabytes, and 4 Go in French.
-var sizeWords = regexp.MustCompile(
+// informalSizePattern are sizes as people write them: 4 GB, 4G, 4gb, 4Gi, 4 gigabytes, and 4 Go in French.
+var informalSizePattern = regexp.MustCompile(
 	`(?i)^\s*(\d+)(?:[.,](\d{1,2}))?\s*([mgtp])(?:i?b?|i?o|igs?|(?:eg|ig|er|et)a(?:byte|octet)s?|i?bytes?)\s*$`)
 
-// usualSize returns how the language writes a size that somebody wrote in another way; "" when that isn't certain.
-func usualSize(s string) string {
-	parts := sizeWords.FindStringSubmatch(s)
+// suggestSize returns the correct spelling of an informally written size, or "" if the intent is unclear.
+func suggestSize(s string) string {
+	parts := informalSizePattern.FindStringSubmatch(s)
 	if parts == nil {
 		return ""
 	}
@@ -86,7 +86,7 @@ var durationPart = regexp.MustCompile(`^(\d+(?:\.\d+)?)(ms|us|µs|ns|w|d|h|m|s)`
 func parseDuration(s string) (time.Duration, error) {
 	d, err := time.ParseDuration(s)
 	if err != nil {
-		d, err = sumOfParts(s)
+		d, err = parseLongDuration(s)
 	}
 	if err != nil {
 		return 0, err
@@ -97,12 +97,12 @@ func parseDuration(s string) (time.Duration, error) {
 	return d, nil
 }
 
-func sumOfParts(s string) (time.Duration, error) {
+func parseLongDuration(s string) (time.Duration, error) {
 	total := 0.0
 	for rest := s; rest != "" || s == ""; {
 		part := durationPart.FindStringSubmatch(rest)
 		if part == nil {
-			return 0, notDuration(s)
+			return 0, durationError(s)
 		}
 		rest = rest[len(part[0]):]
 		unit, long := longUnits[part[2]]
@@ -117,13 +117,13 @@ func sumOfParts(s string) (time.Duration, error) {
 	return time.Duration(total), nil
 }
 
-func notDuration(s string) error {
-	switch months := aMonth.FindStringSubmatch(s); {
+func durationError(s string) error {
+	switch months := monthPattern.FindStringSubmatch(s); {
 	case months != nil:
 		n, _ := strconv.Atoi(months[1])
 		return fmt.Errorf("%q isn't a duration: write \"%dd\" for months, or \"%dm\" for minutes", s, 30*n, n)
-	case usualDuration(s) != "":
-		return fmt.Errorf("%q isn't a duration: write %q", s, usualDuration(s))
+	case suggestDuration(s) != "":
+		return fmt.Errorf("%q isn't a duration: write %q", s, suggestDuration(s))
 	case strings.HasPrefix(s, "-"):
 		return fmt.Errorf("a duration is from 0 to ten years, this is %q: for ever is \"3650d\"", s)
 	case plainNumber.MatchString(s):
@@ -133,19 +133,21 @@ func notDuration(s string) error {
 }
 
 var (
-	plainNumber = regexp.MustCompile(`^\d+(\.\d+)?$`)
-	aMonth      = regexp.MustCompile(`^\s*(\d{1,2})\s*M\s*$`) // as in ISO 8601, where a small m is a minute's too
+	plainNumber  = regexp.MustCompile(`^\d+(\.\d+)?$`)
+	monthPattern = regexp.MustCompile(`^\s*(\d{1,2})\s*M\s*$`) // ambiguous: in ISO 8601, M is a month or a minute
 )
 
-// durationWords are the parts of a duration as people write them: 1 day, 90 min., 2 Weeks. Longer words come first.
-var durationWords = regexp.MustCompile(`(?i)^[\s,]*(?:and )?(\d+(?:\.\d+)?)\s*` +
+// informalDurationPattern are the parts of a duration as people write them: 1 day, 90 min., 2 Weeks. Longer words come
+// first.
+var informalDurationPattern = regexp.MustCompile(`(?i)^[\s,]*(?:and )?(\d+(?:\.\d+)?)\s*` +
 	`(milliseconds?|msecs?|ms|months?|minutes?|mins?|m|seconds?|secs?|s|hours?|hrs?|h|days?|d|weeks?|wks?|w|years?|yrs?|y)\.?\s*`)
 
-// usualDuration returns how the language writes a duration that somebody wrote in words; "" when that isn't certain.
-func usualDuration(s string) string {
+// suggestDuration returns the correct spelling of a duration written in words, or "" if s is already correct or the
+// intent is unclear.
+func suggestDuration(s string) string {
 	right := ""
 	for rest := s; rest != ""; {
-		part := durationWords.FindStringSubmatch(rest)
+		part := informalDurationPattern.FindStringSubmatch(rest)
 		if part == nil {
 			return ""
 		}
@@ -174,16 +176,16 @@ func usualDuration(s string) string {
 	return right
 }
 
-// usualUnit returns a size or a duration as the language writes it, and anything else as it is. A small m is for
+// suggestUnit returns the correct spelling of a size or duration, and any other string unchanged. A lower-case m means
 // minutes.
-func usualUnit(s string) string {
+func suggestUnit(s string) string {
 	if _, err := parseDuration(s); err == nil {
 		return s
 	}
-	if right := usualSize(s); right != "" && !strings.HasSuffix(s, "m") {
+	if right := suggestSize(s); right != "" && !strings.HasSuffix(s, "m") {
 		return right
 	}
-	if right := usualDuration(s); right != "" {
+	if right := suggestDuration(s); right != "" {
 		return right
 	}
 	return s

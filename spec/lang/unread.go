@@ -20,27 +20,27 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Beside is a file that was surely meant as part of the spec and isn't read, because of its name or because it is in a
-// folder below.
+// Beside describes a file that appears to be meant as part of the spec but isn't read, because it is misnamed or lies
+// in a subfolder.
 type Beside struct {
-	File, Rename string // its name, and the one by which it is read
-	Taken        bool   // there is a file of that name, too
-	// what it holds and the spec doesn't; for values of variables what there is with them and isn't without
+	File, Rename string // the actual name, and a name under which the file would be read
+	Taken        bool   // a file named Rename exists too
+	// Blocks lists the blocks that the spec would gain if the file were read, either because the file declares them or
+	// because of the variable values in it.
 	Blocks  []spec.Address
-	Rebuilt []spec.Address // instances that have another image with its values
-	Values  bool           // it gives values to variables
-	Chosen  bool           // its name is one for -var-file
-	Unclear bool           // it can't be read, so nobody knows what it holds
+	Rebuilt []spec.Address // instances whose image would differ with the file's values
+	Values  bool           // the file holds variable values
+	Chosen  bool           // the name suggests a file for -var-file
+	Unclear bool           // the file is unreadable, so its content is unknown
 }
 
-// Below reports whether the file is in a folder below that of the spec.
+// Below reports whether the file is in a subfolder of the spec's folder.
 func (b Beside) Below() bool { return filepath.Base(b.File) != b.File }
 
-// Beside returns the files that were surely meant and aren't read.
-func (f *Folder) Beside() []Beside { return f.beside }
+// Beside returns the files that appear to be meant as part of the spec but aren't read.
+func (f *Folder) Beside() []Beside { return f.unread }
 
-// Shown returns the file's name as a message has it: in quotes when it ends in a space or has something in it that
-// nobody sees.
+// Shown returns the file's name for messages. The name is quoted if it has surrounding spaces or invisible characters.
 func (b Beside) Shown() string {
 	if strings.TrimSpace(b.File) != b.File ||
 		strings.ContainsFunc(b.File, func(r rune) bool { return unicode.Is(unicode.Cf, r) }) {
@@ -49,39 +49,40 @@ func (b Beside) Shown() string {
 	return b.File
 }
 
-// lookBeside names the files that were surely meant, before anybody takes what they hold for removed. A copy of what
-// the spec says anyway isn't worth a word.
-func (ld *loader) lookBeside(f *Folder) {
-	if ld.opts.also != "" {
+// findUnreadFiles warns of misnamed files before a plan treats their blocks as removed. A file that only repeats blocks
+// of the spec causes no warning.
+func (ld *loader) findUnreadFiles(f *Folder) {
+	if ld.opts.extraVarFile != "" {
 		return
 	}
-	for _, n := range ld.besides {
+	for _, n := range ld.misnamed {
 		path := filepath.Join(ld.dir, n.name)
-		if _, read := ld.ev.reads[path]; read && !n.sure ||
+		if _, read := ld.ev.reads[path]; read && !n.certain ||
 			slices.ContainsFunc(ld.opts.VarFiles, func(given string) bool { return sameFile(given, path) }) {
-			continue // it is read in another way
+			continue // A function or -var-file reads the file.
 		}
 		src, err := readConfined(ld.dir, path, ld.ev.lim.FileBytes)
 		if err == nil {
 			src, _, err = textfile.Decode(src)
 		}
-		if n.rename = renamed(n, src); n.values {
-			ld.valuesBeside(f, n, src, err == nil)
+		if n.rename = suggestedFileName(n, src); n.holdsVars {
+			ld.checkUnreadVars(f, n, src, err == nil)
 		} else {
-			ld.blocksBeside(f, n, src, err == nil)
+			ld.checkUnreadSpec(f, n, src, err == nil)
 		}
 	}
 	if ld.ev.errors == 0 {
-		ld.lookBelow(f)
+		ld.searchSubfolders(f)
 	}
 }
 
-// renamed returns the name for a file that is only near to one: what is JSON has another ending.
-func renamed(n *nearby, src []byte) string {
-	if n.sure || !isJSON(src) {
+// suggestedFileName returns the name under which a misnamed file would be read. If the name leaves the syntax open,
+// JSON content selects the JSON suffix.
+func suggestedFileName(n *misnamedFile, src []byte) string {
+	if n.certain || !isJSON(src) {
 		return n.rename
 	}
-	if n.values {
+	if n.holdsVars {
 		return strings.TrimSuffix(n.rename, VarsSuffix) + VarsJSONSuffix
 	}
 	return strings.TrimSuffix(n.rename, SpecSuffix) + SpecJSONSuffix
@@ -89,26 +90,26 @@ func renamed(n *nearby, src []byte) string {
 
 func isJSON(src []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(src), []byte("{")) }
 
-func (ld *loader) blocksBeside(f *Folder, n *nearby, src []byte, readable bool) {
-	b := Beside{File: n.name, Rename: n.rename, Taken: ld.taken(n)}
-	held, whole := ld.blocksOf(n.name, src)
-	b.Blocks = ld.missingOf(held)
-	if len(b.Blocks) == 0 && (!n.sure || readable && whole && (b.Taken || len(held) > 0)) {
+func (ld *loader) checkUnreadSpec(f *Folder, n *misnamedFile, src []byte, readable bool) {
+	b := Beside{File: n.name, Rename: n.rename, Taken: ld.isNameTaken(n)}
+	held, whole := ld.listBlocks(n.name, src)
+	b.Blocks = ld.undeclaredBlocks(held)
+	if len(b.Blocks) == 0 && (!n.certain || readable && whole && (b.Taken || len(held) > 0)) {
 		return
 	}
-	b.Unclear = n.sure && (!readable || !whole) && len(held) == 0
-	f.beside = append(f.beside, b)
-	ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagWarning, Summary: "File not read", Detail: b.text()})
+	b.Unclear = n.certain && (!readable || !whole) && len(held) == 0
+	f.unread = append(f.unread, b)
+	ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagWarning, Summary: "File not read", Detail: b.warningText()})
 }
 
-// missingOf returns which of the blocks the spec doesn't have.
-func (ld *loader) missingOf(held []spec.Address) []spec.Address {
+// undeclaredBlocks returns the addresses in held that the spec doesn't declare.
+func (ld *loader) undeclaredBlocks(held []spec.Address) []spec.Address {
 	return slices.DeleteFunc(slices.Clone(held), func(a spec.Address) bool {
 		return ld.ev.kinds[a.Kind()].byLabel[a.Label()] != nil
 	})
 }
 
-func (ld *loader) taken(n *nearby) bool {
+func (ld *loader) isNameTaken(n *misnamedFile) bool {
 	_, err := os.Lstat(filepath.Join(ld.dir, n.rename))
 	return err == nil && !sameFile(filepath.Join(ld.dir, n.name), filepath.Join(ld.dir, n.rename))
 }
@@ -119,20 +120,20 @@ func sameFile(a, b string) bool {
 	return errors.Join(err, err2) == nil && os.SameFile(x, y)
 }
 
-// listedBlocks is how many blocks of a file a message names.
-const listedBlocks = 5
+// maxListedBlocks is how many blocks of a file a message names.
+const maxListedBlocks = 5
 
-func (b Beside) text() string {
+func (b Beside) warningText() string {
 	holds := ""
 	if n := len(b.Blocks); n > 0 && !b.Values {
 		var names []string
-		for _, a := range b.Blocks[:min(n, listedBlocks)] {
+		for _, a := range b.Blocks[:min(n, maxListedBlocks)] {
 			names = append(names, string(a))
 		}
-		if n > listedBlocks {
-			names = append(names, fmt.Sprintf("%d more", n-listedBlocks))
+		if n > maxListedBlocks {
+			names = append(names, fmt.Sprintf("%d more", n-maxListedBlocks))
 		}
-		holds = " It holds " + allOf(names) + "."
+		holds = " It holds " + joinAnd(names) + "."
 	}
 	if b.Taken {
 		return fmt.Sprintf("%s isn't read, because of its name.%s %s is there too: keep in it what is right of both, "+
@@ -142,16 +143,15 @@ func (b Beside) text() string {
 		"move it elsewhere.", b.Shown(), holds, b.Rename)
 }
 
-// blocksOf returns the addresses of the blocks in a file that isn't part of the spec. whole says that all of it
-// could be read.
-func (ld *loader) blocksOf(name string, src []byte) (held []spec.Address, whole bool) {
+// listBlocks returns the addresses of the blocks in an unread file, and whether the whole file parsed.
+func (ld *loader) listBlocks(name string, src []byte) (held []spec.Address, whole bool) {
 	known := map[spec.Address]bool{}
 	add := func(kind, label string) {
 		if a := spec.NewAddress(kind, label); ld.ev.kinds[kind] != nil && !known[a] {
 			held, known[a] = append(held, a), true
 		}
 	}
-	file, diags := parseBeside(name, src, ld.ev.lim)
+	file, diags := parseUnread(name, src, ld.ev.lim)
 	if file != nil && file.Body != nil {
 		content, _, _ := file.Body.PartialContent(topSchema())
 		for _, block := range content.Blocks {
@@ -161,18 +161,18 @@ func (ld *loader) blocksOf(name string, src []byte) (held []spec.Address, whole 
 		}
 		whole = !diags.HasErrors()
 	}
-	if !whole { // there may be more behind a mistake, or between the marks of a word processor
-		for _, parts := range blockHead.FindAllSubmatch(src, -1) {
+	if !whole { // More blocks may follow a syntax error, or hide in a word processor's markup.
+		for _, parts := range blockHeaderPattern.FindAllSubmatch(src, -1) {
 			add(string(parts[1]), string(parts[2]))
 		}
 	}
 	return held, whole
 }
 
-var blockHead = regexp.MustCompile(`\b([a-z_]+)[ \t]+"([^"\n\\]+)"[^\n]*\{`)
+var blockHeaderPattern = regexp.MustCompile(`\b([a-z_]+)[ \t]+"([^"\n\\]+)"[^\n]*\{`)
 
-// parseBeside reads a file within the limits. It returns nil for one that exceeds them.
-func parseBeside(name string, src []byte, lim Limits) (*hcl.File, hcl.Diagnostics) {
+// parseUnread parses a file in either syntax. It returns nil if the file exceeds a limit.
+func parseUnread(name string, src []byte, lim Limits) (*hcl.File, hcl.Diagnostics) {
 	switch {
 	case isJSON(src) && scanJSON(src, lim) == nil:
 		return json.Parse(src, name)

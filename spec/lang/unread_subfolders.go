@@ -10,19 +10,19 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// How far and how long folders below are looked through.
+// These limits bound the search of subfolders.
 const (
-	deepestBelow     = 3
-	mostFoldersBelow = 100
-	mostFilesBelow   = 100
+	maxSubfolderDepth = 3
+	maxSubfolders     = 100
+	maxSubfolderFiles = 100
 )
 
-// lookBelow finds spec files in folders below, where nothing is read. Somebody may have sorted the spec into folders:
-// that isn't worth a word until a plan removes what they hold. A folder that has hosts or a record is a spec of its
-// own.
-func (ld *loader) lookBelow(f *Folder) {
+// searchSubfolders finds spec files in subfolders, which Load doesn't read. The user may have sorted the spec into
+// folders; that causes no warning until a plan removes the blocks in them. A subfolder with hosts or a record is a
+// separate spec and is skipped.
+func (ld *loader) searchSubfolders(f *Folder) {
 	folders, files := []string{"."}, 0
-	for i := 0; i < len(folders) && i < mostFoldersBelow; i++ {
+	for i := 0; i < len(folders) && i < maxSubfolders; i++ {
 		entries, err := os.ReadDir(filepath.Join(ld.dir, folders[i]))
 		if err != nil {
 			continue
@@ -34,25 +34,25 @@ func (ld *loader) lookBelow(f *Folder) {
 			switch {
 			case i > 0 && e.Name() == ".novaplan":
 				own = true
-			case ignoredFile(e.Name()):
-			case e.IsDir() && strings.Count(filepath.ToSlash(name), "/") < deepestBelow &&
-				!slices.Contains(asideWords, strings.ToLower(e.Name())):
+			case isIgnoredFile(e.Name()):
+			case e.IsDir() && strings.Count(filepath.ToSlash(name), "/") < maxSubfolderDepth &&
+				!slices.Contains(excludingWords, strings.ToLower(e.Name())):
 				folders = append(folders, name)
-			case i > 0 && !e.IsDir() && files < mostFilesBelow &&
+			case i > 0 && !e.IsDir() && files < maxSubfolderFiles &&
 				(strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, SpecJSONSuffix)):
 				files++
-				b, host := ld.below(name)
+				b, host := ld.inspectSubfolderFile(name)
 				found, own = append(found, b), own || host
 			}
 		}
 		if !own {
-			f.beside = append(f.beside, slices.DeleteFunc(found, func(b Beside) bool { return len(b.Blocks) == 0 })...)
+			f.unread = append(f.unread, slices.DeleteFunc(found, func(b Beside) bool { return len(b.Blocks) == 0 })...)
 		}
 	}
 }
 
-// below returns what a file in a folder below holds, and whether that is a spec with its own hosts.
-func (ld *loader) below(name string) (b Beside, own bool) {
+// inspectSubfolderFile describes a spec file in a subfolder and reports whether it declares its own hosts.
+func (ld *loader) inspectSubfolderFile(name string) (b Beside, own bool) {
 	b = Beside{File: name, Rename: filepath.Base(name)}
 	src, err := readConfined(ld.dir, filepath.Join(ld.dir, name), ld.ev.lim.FileBytes)
 	if err == nil {
@@ -61,8 +61,8 @@ func (ld *loader) below(name string) (b Beside, own bool) {
 	if err != nil {
 		return b, false
 	}
-	held, _ := ld.blocksOf(name, src)
-	b.Blocks = ld.missingOf(held)
-	b.Taken = ld.taken(&nearby{name: name, rename: b.Rename})
+	held, _ := ld.listBlocks(name, src)
+	b.Blocks = ld.undeclaredBlocks(held)
+	b.Taken = ld.isNameTaken(&misnamedFile{name: name, rename: b.Rename})
 	return b, slices.ContainsFunc(held, func(a spec.Address) bool { return a.Kind() == "host" })
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestMeantAs(t *testing.T) {
+func TestIntendedFileName(t *testing.T) {
 	for name, want := range map[string]string{
 		"web.np.HCL":                "web.np.hcl",
 		"Web.NP.hcl":                "Web.np.hcl",
@@ -46,14 +46,14 @@ func TestMeantAs(t *testing.T) {
 		"server.hcl":          "",
 		".np.hcl.txt":         "",
 	} {
-		if got := meantAs(name); got != want {
+		if got := intendedFileName(name); got != want {
 			t.Errorf("meantAs(%q) = %q, want %q", name, got, want)
 		}
 	}
 }
 
 // What these files hold decides what they are.
-func TestNearTo(t *testing.T) {
+func TestClassifyMisnamed(t *testing.T) {
 	for name, want := range map[string]string{
 		"web.hcl": "web.np.hcl", "web.tf": "web.np.hcl", "web-np.hcl": "web.np.hcl", "web.nphcl": "web.np.hcl",
 		"web.np":      "web.np.hcl",
@@ -69,7 +69,7 @@ func TestNearTo(t *testing.T) {
 		"main.tfstate": "", "hcl": "", "prod.example.npvars": "", "web.hcl~": "", ".web.hcl": "",
 	} {
 		got := ""
-		if n := nearTo(name); n != nil {
+		if n := classifyMisnamed(name); n != nil {
 			got = n.rename
 		}
 		if got != want {
@@ -78,7 +78,7 @@ func TestNearTo(t *testing.T) {
 	}
 }
 
-func TestFilesBesideTheSpec(t *testing.T) {
+func TestUnreadFiles(t *testing.T) {
 	const zone = "zone \"a\" {}\n"
 	tests := map[string]struct {
 		files map[string]string
@@ -127,30 +127,31 @@ func TestFilesBesideTheSpec(t *testing.T) {
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			f, diags := load(t, test.files, Options{})
-			if got := text(f, diags); !strings.Contains(got, test.want) || test.want == "" && got != "" {
+			if got := diagnosticsText(f, diags); !strings.Contains(got, test.want) || test.want == "" && got != "" {
 				t.Errorf("got %q, want %q", got, test.want)
 			}
 		})
 	}
 }
 
-func TestMarkOfUserDataIsTold(t *testing.T) {
+func TestUserDataBOMIsReported(t *testing.T) {
 	files := map[string]string{"a.np.hcl": fleet["fleet.np.hcl"], "site.auto.npvars": fleet["site.auto.npvars"],
 		"hosts.csv": fleet["hosts.csv"], "tags.json": fleet["tags.json"], "more.yaml": fleet["more.yaml"],
 		"ops.pub": "\ufeff" + fleet["ops.pub"], "db.tpl": fleet["db.tpl"]}
 	if f, diags := load(t, files, Options{}); len(diags) > 0 {
-		t.Errorf("a key needs no word: %s", text(f, diags))
+		t.Errorf("a key needs no word: %s", diagnosticsText(f, diags))
 	}
 	files["db.tpl"] = "\ufeff" + files["db.tpl"]
 	f, diags := load(t, files, Options{})
-	if got := text(f, diags); diags.HasErrors() || !strings.Contains(got, "db.tpl begins with a byte-order mark") ||
+	if got := diagnosticsText(f, diags); diags.HasErrors() ||
+		!strings.Contains(got, "db.tpl begins with a byte-order mark") ||
 		!strings.Contains(got, "user_data") {
 		t.Errorf("got %q", got)
 	}
 }
 
 // A plan that removes what these files speak for is refused, so it matters what they are said to hold.
-func TestWhatFilesBesideHold(t *testing.T) {
+func TestContentOfUnreadFiles(t *testing.T) {
 	const spec = `
 variable "names" {
   type    = set(string)
@@ -200,7 +201,7 @@ instance "vm" {
 			dir := t.TempDir()
 			test.files["a.np.hcl"] = spec
 			for name, text := range test.files {
-				tree(t, dir, name)
+				writeTree(t, dir, name)
 				if err := os.WriteFile(filepath.Join(dir, name), []byte(text+"\n"), 0o600); err != nil {
 					t.Fatal(err)
 				}
@@ -210,7 +211,7 @@ instance "vm" {
 			}
 			f, diags := Load(t.Context(), dir, test.opts)
 			if diags.HasErrors() {
-				t.Fatal(text(f, diags))
+				t.Fatal(diagnosticsText(f, diags))
 			}
 			got := ""
 			for _, b := range f.Beside() {

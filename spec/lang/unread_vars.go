@@ -8,17 +8,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// mostValueFiles is how many files the spec is evaluated with once more, to see what they would change.
-const mostValueFiles = 4
+// maxTrialLoads limits how often the spec is evaluated again to find the effect of an unread variable file.
+const maxTrialLoads = 4
 
-// valuesBeside looks at a file with values of variables. What it holds is told by what the spec would say with it.
-func (ld *loader) valuesBeside(f *Folder, n *nearby, src []byte, readable bool) {
-	if n.chosen && len(ld.opts.VarFiles) > 0 {
-		return // another one was chosen
+// checkUnreadVars checks a misnamed variable file, by evaluating the spec with it. The error is that of reading src.
+func (ld *loader) checkUnreadVars(f *Folder, n *misnamedFile, src []byte, readable bool) {
+	if n.forVarFile && len(ld.opts.VarFiles) > 0 {
+		return // The user chose a different -var-file.
 	}
-	b := Beside{File: n.name, Rename: n.rename, Taken: ld.taken(n), Values: true, Chosen: n.chosen}
+	b := Beside{File: n.name, Rename: n.rename, Taken: ld.isNameTaken(n), Values: true, Chosen: n.forVarFile}
 	used, lacking := false, false
-	file, diags := parseBeside(n.name, src, ld.ev.lim)
+	file, diags := parseUnread(n.name, src, ld.ev.lim)
 	if file != nil && file.Body != nil {
 		attrs, more := file.Body.JustAttributes()
 		diags = append(diags, more...)
@@ -27,27 +27,28 @@ func (ld *loader) valuesBeside(f *Folder, n *nearby, src []byte, readable bool) 
 			used, lacking = used || v != nil, lacking || v != nil && !v.given
 		}
 	}
-	b.Unclear = n.sure && (!readable || file == nil || diags.HasErrors())
-	if used && !b.Unclear && ld.ev.errors == 0 && ld.tried < mostValueFiles {
-		ld.tried++
-		ld.compareWith(f, &b)
+	b.Unclear = n.certain && (!readable || file == nil || diags.HasErrors())
+	if used && !b.Unclear && ld.ev.errors == 0 && ld.trialLoads < maxTrialLoads {
+		ld.trialLoads++
+		ld.compareWithVars(f, &b)
 	}
 	lost := b.Unclear || len(b.Blocks)+len(b.Rebuilt) > 0
 	if lost {
-		f.beside = append(f.beside, b)
+		f.unread = append(f.unread, b)
 	}
-	if n.sure && !b.Taken || !n.chosen && (lost || lacking) {
-		ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagWarning, Summary: "File not read", Detail: b.text()})
+	if n.certain && !b.Taken || !n.forVarFile && (lost || lacking) {
+		ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagWarning, Summary: "File not read", Detail: b.warningText()})
 	}
 }
 
-// compareWith finds out what there is with a file of values and isn't without it.
-func (ld *loader) compareWith(f *Folder, b *Beside) {
+// compareWithVars loads the folder with the variable file b, and notes in b which blocks appear and which images
+// change.
+func (ld *loader) compareWithVars(f *Folder, b *Beside) {
 	opts := ld.opts
-	opts.also = b.File
+	opts.extraVarFile = b.File
 	with, diags := Load(ld.ev.ctx, ld.dir, opts)
 	if diags.HasErrors() {
-		b.Unclear = b.Rename == meantAs(b.File)
+		b.Unclear = b.Rename == intendedFileName(b.File)
 		return
 	}
 	here := map[spec.Address]bool{}

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// uriParameters are the schemes of hosts' URIs, with the parameters that each understands. A misspelt one would
-// otherwise do nothing, and show as a host that doesn't answer.
+// uriParameters lists the query parameters that each URI scheme accepts. A misspelt parameter would otherwise be
+// ignored, and the host would just seem unreachable.
 var uriParameters = map[string][]string{
 	"qemu": {"socket"}, "qemu+unix": {"socket"}, "qemu+tcp": nil, "qemu+tls": {"pkipath", "no_verify"},
 	"qemu+ssh": nil, "sim": nil,
@@ -20,14 +20,15 @@ var uriSchemes = []string{"qemu", "qemu+unix", "qemu+tcp", "qemu+tls", "qemu+ssh
 func (a *arg) checkURI(s string) {
 	u, err := url.Parse(s)
 	switch {
-	case bareIPv6(s) != "":
-		a.invalid("An IPv6 address in a URI stands in brackets, or its end would be the port: %q.", bareIPv6(s))
+	case suggestIPv6Brackets(s) != "":
+		a.invalid("An IPv6 address in a URI stands in brackets, or its end would be the port: %q.",
+			suggestIPv6Brackets(s))
 		return
 	case err != nil || u.Scheme == "":
 		a.invalid("%q isn't a URI such as \"qemu+ssh://root@kvm1/system\".", s)
 		return
 	case !slices.Contains(uriSchemes, u.Scheme):
-		a.invalid("%q has an unknown scheme: it is %s.%s", s, oneOf(uriSchemes), didYouMean(u.Scheme, uriSchemes))
+		a.invalid("%q has an unknown scheme: it is %s.%s", s, joinOr(uriSchemes), didYouMean(u.Scheme, uriSchemes))
 		return
 	}
 	if _, has := u.User.Password(); has {
@@ -65,7 +66,7 @@ func (a *arg) checkURIParts(s string, u *url.URL) {
 	}
 	scheme := u.Scheme
 	if scheme == "qemu" && u.Host != "" {
-		scheme = "qemu+tls" // as libvirt has it
+		scheme = "qemu+tls" // libvirt's default for remote hosts
 	}
 	known := uriParameters[scheme]
 	for _, name := range sortedKeys(u.Query()) {
@@ -79,15 +80,15 @@ func (a *arg) checkURIParts(s string, u *url.URL) {
 			a.invalid("%q has the parameter %q: %s has none.", s, name, scheme)
 			return
 		default:
-			a.invalid("%q has the parameter %q: %s has %s.%s", s, name, scheme, allOf(known), didYouMean(name, known))
+			a.invalid("%q has the parameter %q: %s has %s.%s", s, name, scheme, joinAnd(known), didYouMean(name, known))
 			return
 		}
 	}
 }
 
-// bareIPv6 returns a URI with the brackets that its IPv6 address lacks, or "" when it lacks none. Without them fd00::1
-// is the host fd00: and the port 1.
-func bareIPv6(uri string) string {
+// suggestIPv6Brackets returns uri with brackets added around its IPv6 address, or "" if none are missing. Without
+// brackets, fd00::1 parses as the host "fd00:" and the port 1.
+func suggestIPv6Brackets(uri string) string {
 	scheme, rest, ok := strings.Cut(uri, "://")
 	if !ok {
 		return ""
@@ -97,16 +98,16 @@ func bareIPv6(uri string) string {
 		authority, path = rest[:end], rest[end:]
 	}
 	at := strings.LastIndexByte(authority, '@') + 1
-	host := inBrackets(authority[at:])
+	host := bracketIPv6(authority[at:])
 	if host == "" {
 		return ""
 	}
-	return scheme + "://" + authority[:at] + strings.Replace(host, "%", "%25", 1) + path // as a URI writes the sign
+	return scheme + "://" + authority[:at] + strings.Replace(host, "%", "%25", 1) + path // URIs escape the % of a zone.
 }
 
-// inBrackets writes an IPv6 address, with a port or without, as it is written before one: [fd00::1]:22. It returns ""
-// for what has its brackets, or is none.
-func inBrackets(host string) string {
+// bracketIPv6 puts brackets around an IPv6 address that may have a port: [fd00::1]:22. It returns "" if host isn't a
+// bare IPv6 address.
+func bracketIPv6(host string) string {
 	if strings.Count(host, ":") < 2 {
 		return ""
 	}

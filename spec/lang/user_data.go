@@ -25,43 +25,42 @@ func checkUserData(a *arg, i *spec.Instance) {
 			"or build that into the image.", len(text), spec.MaxUserData)
 		return
 	}
-	// The instances of a block differ in names and numbers: what some of them can be read as, all can.
-	const looked = 100
-	if a.scope.perKey && a.scope.key >= looked || strings.TrimSpace(text) == "" {
+	// The elements of a block differ only in names and numbers, so checking the first ones is enough.
+	const maxChecked = 100
+	if a.scope.perKey && a.scope.key >= maxChecked || strings.TrimSpace(text) == "" {
 		return
 	}
-	why := ignoredUserData(text)
-	if why == "" && conflicted([]byte(text)) {
-		why = "It has the marks that git leaves where two versions don't fit together: <<<<<<< and >>>>>>>. " +
+	reason := userDataProblem(text)
+	if reason == "" && hasConflictMarkers([]byte(text)) {
+		reason = "It has the marks that git leaves where two versions don't fit together: <<<<<<< and >>>>>>>. " +
 			"Keep what is right of both."
 	}
-	if name := strings.TrimSpace(text); why != "" && len(a.refs) == 0 && !strings.ContainsAny(name, "\n{") &&
+	if name := strings.TrimSpace(text); reason != "" && len(a.refs) == 0 && !strings.ContainsAny(name, "\n{") &&
 		a.isFile(name) {
-		why = fmt.Sprintf(
+		reason = fmt.Sprintf(
 			"It is the name of a file, and the guest would get just that. Write file(%q) for what is in it.", name)
 	}
-	if why == "" {
+	if reason == "" {
 		return
 	}
-	at := a.besideUserData()
+	at := a.userDataRange()
 	if at == a.scope.block.def && a.rng.Start.Line > at.Start.Line {
-		why = fmt.Sprintf("user_data is in line %d. %s", a.rng.Start.Line, why)
+		reason = fmt.Sprintf("user_data is in line %d. %s", a.rng.Start.Line, reason)
 	}
-	a.ev.warnOnce(at, "The guest won't understand its user_data", why)
+	a.ev.warnOnce(at, "The guest won't understand its user_data", reason)
 }
 
-// isFile reports whether a file of the spec's folder has that name. Others are nobody's business.
+// isFile reports whether name is a file inside the spec's folder. It reveals nothing about files outside.
 func (a *arg) isFile(name string) bool {
 	_, err := readConfined(a.ev.dir, filepath.Join(a.ev.dir, name), a.ev.lim.FileBytes)
 	return err == nil
 }
 
-// besideUserData returns where to point at user data: at the attribute when its line says where the text comes from,
-// else at the head of the block. A message shows the line, and the text itself may hold a password that belongs in no
-// log.
-func (a *arg) besideUserData() hcl.Range { return withoutText(a.expr, a.scope.block.def) }
+// userDataRange returns the range for a diagnostic about user data: the attribute if its first line shows none of the
+// text, or else the block's header. Diagnostics quote their line, and the text may hold a password.
+func (a *arg) userDataRange() hcl.Range { return rangeHidingText(a.expr, a.scope.block.def) }
 
-func withoutText(expr hcl.Expression, head hcl.Range) hcl.Range {
+func rangeHidingText(expr hcl.Expression, head hcl.Range) hcl.Range {
 	switch e := expr.(type) {
 	case *hclsyntax.ScopeTraversalExpr:
 		return e.Range()
@@ -70,25 +69,25 @@ func withoutText(expr hcl.Expression, head hcl.Range) hcl.Range {
 			return e.Range()
 		}
 	case *hclsyntax.TemplateExpr:
-		if r := e.Range(); r.End.Line > r.Start.Line { // a heredoc begins with its marker alone
+		if r := e.Range(); r.End.Line > r.Start.Line { // A heredoc's first line holds only its marker.
 			return r
 		}
 	}
 	return head
 }
 
-// The first words by which cloud-init knows what user data is, in any case of letters. See "User data formats" in its
-// documentation.
+// cloudInitHeaders lists the case-insensitive prefixes by which cloud-init recognises user data. See "User data
+// formats" in its documentation.
 var cloudInitHeaders = []string{
 	"#!", "#cloud-config", "#include", "#part-handler", "#cloud-boothook", "## template: jinja",
 }
 
-// windowsHeaders are those that cloudbase-init knows beside them, and EC2's.
+// windowsHeaders matches the additional headers of cloudbase-init and EC2.
 var windowsHeaders = regexp.MustCompile(`(?i)^(rem\s+cmd\s|#ps1(_sysnative|_x86)?\s|</?(script|powershell)>)`)
 
-// ignoredUserData says why a guest would ignore its user data without a word; "" when it reads it. It quotes nothing of
-// the text, which may be sensitive.
-func ignoredUserData(text string) string {
+// userDataProblem explains why a guest would silently ignore its user data, or returns "" if the data is usable. It
+// never quotes the text, which may be sensitive.
+func userDataProblem(text string) string {
 	start := strings.TrimSpace(text)
 	lower := strings.ToLower(start[:min(len(start), 4096)])
 	firstLine, _, _ := strings.Cut(text, "\n")
@@ -105,12 +104,12 @@ func ignoredUserData(text string) string {
 	case strings.HasPrefix(text, "#!") && strings.HasSuffix(firstLine, "\r"):
 		return `The #! line of the script ends with \r\n, so that Linux may not find its interpreter. End lines with \n.`
 	case strings.HasPrefix(lower, "## template: jinja"):
-		return ignoredTemplate(start)
+		return jinjaTemplateProblem(start)
 	case strings.HasPrefix(lower, "#cloud-config-archive"), strings.HasPrefix(lower, "#cloud-config-jsonp"):
 		return ""
 	case strings.HasPrefix(lower, "#cloud-config"):
-		return wrongCloudConfig(text)
-	case known || windowsHeaders.MatchString(start) || isMIME(text, lower) || readsItsOwn(start):
+		return cloudConfigProblem(text)
+	case known || windowsHeaders.MatchString(start) || isMIME(text, lower) || isIgnitionOrTalos(start):
 		return ""
 	case start[0] == '{' && strings.Contains(start, `"ignition"`):
 		return "It is meant for Ignition, and isn't JSON: the guest won't boot with it."
@@ -118,8 +117,8 @@ func ignoredUserData(text string) string {
 	return "cloud-init knows user data by its first line, and ignores it with this one. " + headerHint(start, lower)
 }
 
-// ignoredTemplate looks at the second line of a template: there is what it will be.
-func ignoredTemplate(start string) string {
+// jinjaTemplateProblem checks the second line of a Jinja template, which declares the format of the result.
+func jinjaTemplateProblem(start string) string {
 	_, rest, _ := strings.Cut(start, "\n")
 	rest = strings.ToLower(strings.TrimSpace(rest))
 	if slices.ContainsFunc(cloudInitHeaders, func(h string) bool { return strings.HasPrefix(rest, h) }) {
@@ -136,9 +135,9 @@ func isMIME(text, lower string) bool {
 	return strings.Contains(lower, "mime-version:") && mimeHeader.MatchString(text)
 }
 
-// readsItsOwn reports whether a text is for a system that doesn't have cloud-init: Ignition's JSON, and Talos's
-// configuration.
-func readsItsOwn(start string) bool {
+// isIgnitionOrTalos reports whether a text is Ignition's JSON or a Talos configuration. These systems don't use
+// cloud-init.
+func isIgnitionOrTalos(start string) bool {
 	var ignition struct {
 		Ignition map[string]any `json:"ignition"`
 	}
@@ -148,9 +147,9 @@ func readsItsOwn(start string) bool {
 	return strings.Contains(start, "version: v1alpha1") && strings.Contains(start, "\nmachine:")
 }
 
-// wrongCloudConfig says why a cloud-config can't be read. cloud-init logs that inside the guest, and goes on without
-// it.
-func wrongCloudConfig(text string) string {
+// cloudConfigProblem explains why a cloud-config is invalid, or returns "". cloud-init would only log the error inside
+// the guest and continue.
+func cloudConfigProblem(text string) string {
 	var doc, second yaml.Node
 	d := yaml.NewDecoder(strings.NewReader(text))
 	err := d.Decode(&doc)
@@ -161,19 +160,19 @@ func wrongCloudConfig(text string) string {
 	case err == nil:
 		return "It has several documents with --- between them, and cloud-init wants one."
 	case !errors.Is(err, io.EOF):
-		why := strings.TrimPrefix(err.Error(), "yaml: ")
-		if strings.ContainsAny(why, "'\"`") { // it quotes the text
-			why, _, _ = strings.Cut(why, ":")
+		reason := strings.TrimPrefix(err.Error(), "yaml: ")
+		if strings.ContainsAny(reason, "'\"`") { // The error quotes the text.
+			reason, _, _ = strings.Cut(reason, ":")
 		}
-		if strings.Contains(why, "anchor") {
+		if strings.Contains(reason, "anchor") {
 			return "It isn't YAML, so that cloud-init does nothing of it: a value that begins with * names an anchor " +
 				"that there isn't. Put the value in quotes."
 		}
-		if strings.ContainsAny(why, "'\"`") {
-			why = "the reader of YAML gives up"
+		if strings.ContainsAny(reason, "'\"`") {
+			reason = "the reader of YAML gives up"
 		}
 		return fmt.Sprintf("It isn't YAML, so that cloud-init does nothing of it: %s. Look at the indentation there; "+
-			"it has spaces and no tabs.", why)
+			"it has spaces and no tabs.", reason)
 	case len(doc.Content) > 0 && doc.Content[0].Kind != yaml.MappingNode && doc.Content[0].Tag != "!!null":
 		return "After #cloud-config come keys with their values, such as packages: [nginx]; this is something else, " +
 			"and cloud-init does nothing of it."
@@ -181,7 +180,7 @@ func wrongCloudConfig(text string) string {
 	return ""
 }
 
-// headerHint says what to do about user data without a first line that cloud-init knows.
+// headerHint returns advice for user data whose first line cloud-init doesn't recognise.
 func headerHint(start, lower string) string {
 	if decoded, ok := decodeBase64(start); ok {
 		if strings.HasPrefix(decoded, "\x1f\x8b") {
@@ -205,7 +204,7 @@ func headerHint(start, lower string) string {
 	return "Begin with #cloud-config for YAML, or with #!/bin/sh for a script."
 }
 
-// decodeBase64 reads text in which nothing but base64 is.
+// decodeBase64 decodes s if it consists entirely of base64 and is long enough to rule out an ordinary word.
 func decodeBase64(s string) (string, bool) {
 	packed := strings.Join(strings.Fields(s), "")
 	decoded, err := base64.StdEncoding.DecodeString(packed)

@@ -58,14 +58,14 @@ func TestUserDataThatGuestsIgnore(t *testing.T) {
 		{"\ufeff" + config, "byte-order mark"},
 		{`{"ignition": {"version": "3.4.0"}`, "isn't JSON"},
 	}, forCloudInit...) {
-		if got := ignoredUserData(tc.text); (got == "") != (tc.says == "") || !strings.Contains(got, tc.says) {
+		if got := userDataProblem(tc.text); (got == "") != (tc.says == "") || !strings.Contains(got, tc.says) {
 			t.Errorf("%q: %q, want %q", tc.text, got, tc.says)
 		}
 	}
 }
 
 func TestUserDataIsNamedOnceAndNeverShown(t *testing.T) {
-	f, diags := load(t, map[string]string{"a.np.hcl": surroundings + `
+	f, diags := load(t, map[string]string{"a.np.hcl": baseSpec + `
 variable "password" {
   default   = "hunter2"
   sensitive = true
@@ -76,7 +76,7 @@ instance "web" {
   image     = image.os
   user_data = "#cloud-config\npassword: 'a' ${var.password}\nn: ${count.index}\n"
 }`}, Options{})
-	said := text(f, diags)
+	said := diagnosticsText(f, diags)
 	if len(diags) != 1 || diags[0].Severity != hcl.DiagWarning || !strings.Contains(diags[0].Summary, "user_data") {
 		t.Errorf("want one warning, there is:\n%s", said)
 	}
@@ -92,9 +92,9 @@ func TestUserDataWrittenInItsLine(t *testing.T) {
 		`user_data = "setup.sh"`:   `Write file("setup.sh") for what is in it`,
 		"user_data = <<EOT\n#!/bin/sh\n<<<<<<< HEAD\na\n=======\nb\n>>>>>>> theirs\nEOT": "the marks that git leaves",
 	} {
-		f, diags := load(t, map[string]string{"a.np.hcl": surroundings + inInstance(line), "setup.sh": "#!/bin/sh\n"},
+		f, diags := load(t, map[string]string{"a.np.hcl": baseSpec + inInstance(line), "setup.sh": "#!/bin/sh\n"},
 			Options{})
-		if got := text(f, diags); len(diags) != 1 || diags.HasErrors() || !strings.Contains(got, want) {
+		if got := diagnosticsText(f, diags); len(diags) != 1 || diags.HasErrors() || !strings.Contains(got, want) {
 			t.Errorf("%s: want %q, there is:\n%s", line, want, got)
 		}
 	}

@@ -13,18 +13,18 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
-// A value weighs one for each of its characters, and these for each element of a list, set or map, and each attribute
-// of an object: about the memory and time that they take.
+// The weight of a value approximates the memory and time that it costs. A character weighs 1; these are the weights of
+// a collection element and of an object attribute.
 const (
 	elementWeight   = 64
 	attributeWeight = 8
 )
 
-// errTooLarge says that a value would grow out of all proportion.
+// errTooLarge means that a value would exceed Limits.Value.
 var errTooLarge = errors.New("the result would be too large")
 
-// weigh returns what is left of a limit after a value, and stops looking once nothing is.
-func weigh(v cty.Value, left int) int {
+// subtractWeight subtracts the weight of v from left. It stops early once the result is negative.
+func subtractWeight(v cty.Value, left int) int {
 	v, _ = v.Unmark()
 	if left < 0 || !v.IsKnown() || v.IsNull() {
 		return left - 1
@@ -39,26 +39,25 @@ func weigh(v cty.Value, left int) int {
 		}
 		for it := v.ElementIterator(); it.Next() && left >= 0; {
 			_, e := it.Element()
-			left = weigh(e, left-each)
+			left = subtractWeight(e, left-each)
 		}
 	}
 	return left - 1
 }
 
-// tooLarge is the message of a value beyond the limit.
-func (ev *evaluator) tooLarge() error {
+// tooLargeError returns errTooLarge with an explanation of the limit.
+func (ev *evaluator) tooLargeError() error {
 	return fmt.Errorf("%w: a value is limited to %d characters, where an element of a list or map counts as %d",
 		errTooLarge, ev.lim.Value, elementWeight)
 }
 
-// growing are the functions whose result can be many times as large as what they are given, or as one of their
-// arguments, and what it weighs at the most. They are asked before they run: a result that doesn't fit into memory ends
-// the process.
-func (ev *evaluator) growing() map[string]func(args []cty.Value) int {
+// weightEstimators returns an estimator of the result's weight for each function whose result can be much larger than
+// an argument. The estimate is checked before the call, because running out of memory would end the process.
+func (ev *evaluator) weightEstimators() map[string]func(args []cty.Value) int {
 	all := func(args []cty.Value) int {
 		left := ev.lim.Value
 		for _, a := range args {
-			left = weigh(a, left)
+			left = subtractWeight(a, left)
 		}
 		return ev.lim.Value - left
 	}
@@ -85,10 +84,10 @@ func (ev *evaluator) growing() map[string]func(args []cty.Value) int {
 		"regexall": func(args []cty.Value) int {
 			pattern, err := regexp.Compile(stringOf(args[0]))
 			if err != nil {
-				return 0 // the function says so
+				return 0 // The function itself reports the error.
 			}
-			most := ev.lim.Value/elementWeight + 1
-			return elementWeight * len(pattern.FindAllStringIndex(stringOf(args[1]), most))
+			limit := ev.lim.Value/elementWeight + 1
+			return elementWeight * len(pattern.FindAllStringIndex(stringOf(args[1]), limit))
 		},
 		"indent": func(args []cty.Value) int {
 			n := 0
@@ -99,12 +98,12 @@ func (ev *evaluator) growing() map[string]func(args []cty.Value) int {
 			return n * (1 + strings.Count(stringOf(args[1]), "\n"))
 		},
 		"format": formatWeight, "formatlist": formatWeight,
-		"yamldecode": func(args []cty.Value) int { return aliased(stringOf(args[0]), ev.lim.Value) },
+		"yamldecode": func(args []cty.Value) int { return expandedYAMLWeight(stringOf(args[0]), ev.lim.Value) },
 	}
 }
 
-// formatWeight is the most that a format can come to when each of its directives takes the longest argument, for each
-// element of a list.
+// formatWeight estimates the result of format or formatlist, assuming that every verb takes the longest argument, once
+// per list element.
 func formatWeight(args []cty.Value) int {
 	if len(args) == 0 {
 		return 0
@@ -115,28 +114,28 @@ func formatWeight(args []cty.Value) int {
 		times = max(times, countOf(a))
 	}
 	if longest < 1<<16 && times < 1<<10 {
-		return 0 // widths are limited by themselves
+		return 0 // limitFormat bounds the widths.
 	}
 	return times * (len(stringOf(args[0])) + longest*strings.Count(stringOf(args[0]), "%"))
 }
 
-// limitGrowth puts the checks of growing in front of the functions.
+// limitGrowth wraps the functions that have a weight estimator with a check against Limits.Value.
 func (ev *evaluator) limitGrowth(fs map[string]function.Function) {
-	for name, weight := range ev.growing() {
-		fs[name] = guard(fs[name], func(args []cty.Value) error {
+	for name, weight := range ev.weightEstimators() {
+		fs[name] = withArgCheck(fs[name], func(args []cty.Value) error {
 			plain := make([]cty.Value, len(args))
 			for i := range args {
 				plain[i], _ = args[i].Unmark()
 			}
 			if weight(plain) > ev.lim.Value {
-				return ev.tooLarge()
+				return ev.tooLargeError()
 			}
 			return nil
 		})
 	}
 }
 
-// countOf is how many elements a value has, 0 for what has none or isn't known.
+// countOf returns the number of elements in v, or 0 if v is not a known collection.
 func countOf(v cty.Value) int {
 	if !v.IsKnown() || v.IsNull() || !v.CanIterateElements() {
 		return 0
@@ -152,9 +151,10 @@ func stringOf(v cty.Value) string {
 	return v.AsString()
 }
 
-// aliased is what a YAML document weighs with its aliases written out: a thousand bytes can stand for more than a
-// machine holds. A document without any is what it is, and one that doesn't parse is refused by who decodes it.
-func aliased(text string, limit int) int {
+// expandedYAMLWeight returns the weight of a YAML document with its aliases expanded; a kilobyte can expand to more
+// than fits in memory. It returns 0 for a document without aliases, which can't grow, and for an invalid one, which the
+// decoder refuses.
+func expandedYAMLWeight(text string, limit int) int {
 	if !strings.Contains(text, "*") || !strings.Contains(text, "&") {
 		return 0
 	}
@@ -171,7 +171,7 @@ func aliased(text string, limit int) int {
 		if w, ok := known[n]; ok {
 			return w
 		}
-		known[n] = limit // one that holds itself has no end
+		known[n] = limit // A node that contains itself is infinite.
 		w := len(n.Value) + elementWeight
 		for _, inner := range n.Content {
 			w = min(w+weight(inner), limit+1)
@@ -182,26 +182,28 @@ func aliased(text string, limit int) int {
 	return weight(&doc)
 }
 
-// portion is a part of a template in which large values stand. What all of them make within one evaluation is limited.
-type portion struct {
+// measuredPart wraps an interpolated part of a template and counts its output. The total output of one evaluation is
+// limited.
+type measuredPart struct {
 	hclsyntax.Expression
 	ev *evaluator
 }
 
-func (p *portion) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
+func (p *measuredPart) Value(ctx *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
 	v, diags := p.Expression.Value(ctx)
 	plain, _ := v.Unmark()
-	if p.ev.made += len(stringOf(plain)); p.ev.made > 2*p.ev.lim.Value {
-		panic(stopped{errTooLarge})
+	if p.ev.templateBytes += len(stringOf(plain)); p.ev.templateBytes > 2*p.ev.lim.Value {
+		panic(evalAbort{errTooLarge})
 	}
 	return v, diags
 }
 
-// largeText is from which length on a value makes templates be measured: below it none of them can fill the memory.
-const largeText = 64 << 10
+// largeValueWeight is the weight of a value above which templates are measured. Smaller values can't make a template
+// exhaust memory.
+const largeValueWeight = 64 << 10
 
-// portions measures the templates in an expression, once.
-func (ev *evaluator) portions(expr hcl.Expression) {
+// measureTemplates wraps each interpolation in expr in a measuredPart, once.
+func (ev *evaluator) measureTemplates(expr hcl.Expression) {
 	node, ok := expr.(hclsyntax.Node)
 	if !ok || ev.measured[expr] {
 		return
@@ -214,7 +216,7 @@ func (ev *evaluator) portions(expr hcl.Expression) {
 		if t, ok := n.(*hclsyntax.TemplateExpr); ok && len(t.Parts) > 1 {
 			for i, part := range t.Parts {
 				if _, literal := part.(*hclsyntax.LiteralValueExpr); !literal {
-					t.Parts[i] = &portion{
+					t.Parts[i] = &measuredPart{
 						ev: ev, Expression: &hclsyntax.ParenthesesExpr{Expression: part, SrcRange: part.Range()},
 					}
 				}

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 )
 
-// surroundings are what the blocks of the tests below refer to.
-const surroundings = `
+// baseSpec are what the blocks of the tests below refer to.
+const baseSpec = `
 host "a1" { uri = "sim://a1" }
 flavor "small" {
   vcpus = 1
@@ -24,25 +24,25 @@ network "lan" {
 }
 `
 
-// written is one thing that somebody writes, and what is said of it.
-type written struct {
+// valueCase is a fragment of a spec and the diagnostic that it should cause.
+type valueCase struct {
 	text string
 	says string // begins with "error" or "warning" and has a part of the message; "" when there is nothing to say
 }
 
-// check loads each text with the surroundings, as the block that wrap makes of it.
-func check(t *testing.T, wrap func(string) string, cases []written) {
+// checkCases loads each text with the surroundings, as the block that wrap makes of it.
+func checkCases(t *testing.T, wrap func(string) string, cases []valueCase) {
 	t.Helper()
 	for _, tc := range cases {
-		f, diags := load(t, map[string]string{"a.np.hcl": surroundings + wrap(tc.text)}, Options{Version: "0.1.0"})
+		f, diags := load(t, map[string]string{"a.np.hcl": baseSpec + wrap(tc.text)}, Options{Version: "0.1.0"})
 		severity, part, _ := strings.Cut(tc.says, " ")
 		switch {
 		case tc.says == "" && len(diags) > 0:
-			t.Errorf("%s: want no word, there is:\n%s", tc.text, text(f, diags))
+			t.Errorf("%s: want no word, there is:\n%s", tc.text, diagnosticsText(f, diags))
 		case tc.says == "":
 		case len(diags) != 1 || (diags[0].Severity == hcl.DiagError) != (severity == "error") ||
 			!strings.Contains(diags[0].Summary+"\n"+diags[0].Detail, part):
-			t.Errorf("%s: want one %s with %q, there is:\n%s", tc.text, severity, part, text(f, diags))
+			t.Errorf("%s: want one %s with %q, there is:\n%s", tc.text, severity, part, diagnosticsText(f, diags))
 		}
 	}
 }
@@ -60,7 +60,7 @@ func inImage(s string) string {
 }
 
 func TestLocks(t *testing.T) {
-	check(t, inInstance, []written{
+	checkCases(t, inInstance, []valueCase{
 		{`locked = "no"`, "error locked = false"},
 		{`locked = "No"`, "error locked = false"},
 		{`locked = "off"`, "error locked = false"},
@@ -72,13 +72,13 @@ func TestLocks(t *testing.T) {
 		{`locked = false`, ""},
 		{`locked = true`, ""},
 	})
-	check(t, inNIC, []written{
+	checkCases(t, inNIC, []valueCase{
 		{`port_security = "no"`, "error Write false"}, {`port_security = "on"`, "error Write true"},
 	})
 }
 
 func TestNICModels(t *testing.T) {
-	check(t, inNIC, []written{
+	checkCases(t, inNIC, []valueCase{
 		{`model = "virtio"`, ""},
 		{`model = "e1000e"`, ""},
 		{`model = "Virtio"`, "error Did you mean virtio?"},
@@ -91,7 +91,7 @@ func TestNICModels(t *testing.T) {
 }
 
 func TestGuestNames(t *testing.T) {
-	check(t, inInstance, []written{
+	checkCases(t, inInstance, []valueCase{
 		{`name = "web.example.org"`, ""},
 		{`name = "web..example"`, "error two dots in a row"},
 		{`name = "web-.example"`, "error begins or ends with -"},
@@ -99,16 +99,16 @@ func TestGuestNames(t *testing.T) {
 		{`name = "` + strings.Repeat("a", 64) + `"`, "error at most 63"},
 		{`name = "` + strings.Repeat("a", 30) + "." + strings.Repeat("b", 34) + `"`, "error at most 64"},
 	})
-	check(t, func(key string) string { return inInstance("for_each = toset([\"" + key + "\"])") }, []written{
+	checkCases(t, func(key string) string { return inInstance("for_each = toset([\"" + key + "\"])") }, []valueCase{
 		{"a", ""}, {"a..b", "warning name ="}, {strings.Repeat("a", 70), "warning name ="},
 	})
 }
 
 func TestURIs(t *testing.T) {
 	inURI := func(s string) string {
-		return strings.Replace(surroundings, "sim://a1", "qemu:///system", 1) + inHost(`uri = "`+s+`"`)
+		return strings.Replace(baseSpec, "sim://a1", "qemu:///system", 1) + inHost(`uri = "`+s+`"`)
 	}
-	for _, tc := range []written{
+	for _, tc := range []valueCase{
 		{"qemu+ssh://root@[fd00::1]/system", ""},
 		{"qemu+ssh://root@[fd00::1]:22/system", ""},
 		{"qemu+ssh://root@fd00::1/system", `error "qemu+ssh://root@[fd00::1]/system"`},
@@ -118,14 +118,14 @@ func TestURIs(t *testing.T) {
 	} {
 		f, diags := load(t, map[string]string{"a.np.hcl": inURI(tc.text)}, Options{})
 		if part := strings.TrimPrefix(tc.says, "error "); diags.HasErrors() != (tc.says != "") ||
-			!strings.Contains(text(f, diags), part) {
-			t.Errorf("%s: want %q, there is:\n%s", tc.text, part, text(f, diags))
+			!strings.Contains(diagnosticsText(f, diags), part) {
+			t.Errorf("%s: want %q, there is:\n%s", tc.text, part, diagnosticsText(f, diags))
 		}
 	}
 }
 
-func TestMachinesThatAreNone(t *testing.T) {
-	check(t, inImage, []written{
+func TestInvalidMachineTypes(t *testing.T) {
+	checkCases(t, inImage, []valueCase{
 		{`hw_machine_type = "q35"`, ""},
 		{`hw_machine_type = "pc-q35-8.2"`, ""},
 		{`hw_machine_type = "pc-i440fx-rhel7.6.0"`, ""},
@@ -144,7 +144,7 @@ func TestMachinesThatAreNone(t *testing.T) {
 }
 
 func TestBridgesThatLinuxCantHave(t *testing.T) {
-	check(t, inNetwork, []written{
+	checkCases(t, inNetwork, []valueCase{
 		{`bridge = "br0.120"`, ""},
 		{`bridge = "br-storage-0123"`, ""},
 		{`bridge = "br-storage-01234"`, "error at most 15"},
@@ -152,13 +152,13 @@ func TestBridgesThatLinuxCantHave(t *testing.T) {
 		{`bridge = "br0:1"`, "error no slash"},
 		{`bridge = "br/0"`, "error no slash"},
 	})
-	check(t, inHost, []written{
+	checkCases(t, inHost, []valueCase{
 		{"uri = \"sim://b1\"\nbridge_mappings = { lan = \"br-of-the-storage\" }", "error lan: "},
 	})
 }
 
-func TestSizesThatAreHardlyMeant(t *testing.T) {
-	check(t, inFlavor, []written{
+func TestImplausibleSizes(t *testing.T) {
+	checkCases(t, inFlavor, []valueCase{
 		{"ram = 32\ndisk = 200", `warning ram = 32 is 32 MiB: plain numbers are MiB here, as in Nova. Write "32GiB"`},
 		{"ram = \"32\"\ndisk = 200", "warning 32 MiB"},
 		{"ram = 4", "warning 4 MiB"},
@@ -178,7 +178,7 @@ func TestSizesThatAreHardlyMeant(t *testing.T) {
 		{"ram = 2048\nswap = 512", ""},
 		{"ram = \"32MiB\"\nmax_ram = 64\ndisk = 200", "warning max_ram = 64"},
 	})
-	check(t, func(s string) string { return s }, []written{
+	checkCases(t, func(s string) string { return s }, []valueCase{
 		{"volume \"v\" { size = 102400 }", "warning 100 TiB"},
 		{"volume \"v\" { size = 500 }", ""},
 		{"image \"i\" {\nsource = \"/i\"\nmin_ram = 2\n}", "warning 2 MiB"},
@@ -194,14 +194,14 @@ func TestSizesThatAreHardlyMeant(t *testing.T) {
 }
 
 func TestAddressesForGuests(t *testing.T) {
-	check(t, inNIC, []written{
+	checkCases(t, inNIC, []valueCase{
 		{`fixed_ip = "10.1.0.255"`, "warning broadcast"},
 		{`fixed_ip = "10.1.0.0"`, "warning itself"},
 		{`fixed_ip = "10.1.0.1"`, "error gateway"},
 		{`fixed_ip = "10.1.0.5/24"`, `error Write "10.1.0.5"`},
 		{`fixed_ip = "10.1.0.254"`, ""},
 	})
-	check(t, inNetwork, []written{
+	checkCases(t, inNetwork, []valueCase{
 		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\nallocation_pool = [\"10.1.0.0\", \"10.1.0.3\"]", ""},
 		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\nallocation_pool = [\"10.1.0.253\", \"10.1.0.255\"]", ""},
 		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\nallocation_pool = [\"10.1.0.255\", \"10.1.0.255\"]",
@@ -211,14 +211,14 @@ func TestAddressesForGuests(t *testing.T) {
 		{"bridge = \"br1\"\ncidr = \"10.1.0.0/24\"\ngateway = \"10.1.0.255\"", "warning reach nothing"},
 		{"bridge = \"br1\"\ncidr = \"fd00::/64\"\ngateway = \"fd00::\"", ""},
 	})
-	check(t, inInstance, []written{
+	checkCases(t, inInstance, []valueCase{
 		{"nic {\nnetwork = network.lan\nfixed_ip = \"10.1.0.9\"\n}\nnic {\nnetwork = network.lan\n" +
 			"fixed_ip = \"10.1.0.9\"\n}", "error both have"},
 	})
 }
 
 func TestExtraSpecsWithoutAnEffect(t *testing.T) {
-	check(t, inSpecs, []written{
+	checkCases(t, inSpecs, []valueCase{
 		{`"aggregate_instance_extra_specs:ssd" = "true"`, ""},
 		{`"capabilities:arch" = "x86_64", ssd = "true"`, ""},
 		{`"hw:cpu_policy" = "dedicated"`, "error anywhere"},
@@ -231,7 +231,7 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 		{`"aggregate_instance_extra_spec:ssd" = "true"`, "error Did you mean aggregate_instance_extra_specs?"},
 		{`"billing:class" = "gold"`, `warning "billing:class"`},
 	})
-	check(t, inImage, []written{
+	checkCases(t, inImage, []valueCase{
 		{`os_distro = "debian", hw_qemu_guest_agent = "yes"`, ""},
 		{`hw_tpm_version = "2.0"`, "warning hw_tpm_version"},
 		{`vif_model = "e1000"`, "warning did you mean hw_vif_model?"},
@@ -241,12 +241,12 @@ func TestExtraSpecsWithoutAnEffect(t *testing.T) {
 	})
 }
 
-func TestWhatIsWrittenElsewhere(t *testing.T) {
+func TestSettingsInTheWrongBlock(t *testing.T) {
 	inAggregate := func(s string) string {
 		return "zone \"az2\" {}\nhost \"b1\" {\n uri = \"sim://b1\"\n zone = zone.az2\n}\naggregate \"g\" {\n" + s +
 			"\n}"
 	}
-	check(t, inAggregate, []written{
+	checkCases(t, inAggregate, []valueCase{
 		{"hosts = [host.a1]\nmetadata = { availability_zone = \"az1\" }",
 			"error zone \"az1\" {}\n\nand\n\n  zone = zone.az1\n\nin host.a1"},
 		{"hosts = [host.a1]\nmetadata = { availability_zone = \"az2\" }",
@@ -255,13 +255,15 @@ func TestWhatIsWrittenElsewhere(t *testing.T) {
 		{"metadata = { cpu_allocation_ratio = \"4\" }", "warning cpu_allocation_ratio = 4"},
 		{"metadata = { ssd = \"true\" }", ""},
 	})
-	check(t, inHost, []written{{"uri = \"sim://b1\"\nfence { agent = \"fence_ipmilan\" }", "warning no effect yet"}})
+	checkCases(t, inHost, []valueCase{
+		{"uri = \"sim://b1\"\nfence { agent = \"fence_ipmilan\" }", "warning no effect yet"},
+	})
 }
 
-// Somebody who reads the file doesn't see that these are other names.
-func TestNamesWithMoreThanIsSeen(t *testing.T) {
-	check(t, inNetwork, []written{{"bridge = \"br0\u200b\"", `warning "br0\u200b"`}})
-	check(t, func(s string) string { return s }, []written{
+// A reader of the file can't see that these names differ.
+func TestNamesWithInvisibleCharacters(t *testing.T) {
+	checkCases(t, inNetwork, []valueCase{{"bridge = \"br0\u200b\"", `warning "br0\u200b"`}})
+	checkCases(t, func(s string) string { return s }, []valueCase{
 		{"pool \"p\" { path = \"/srv/vms \" }", "warning ends with a space"},
 		{"zone \"a\u00a0\" {}", "warning U+00A0"},
 		{"zone \"a b\" {}", ""},
@@ -271,9 +273,9 @@ func TestNamesWithMoreThanIsSeen(t *testing.T) {
 }
 
 func TestSubnetsWithoutALength(t *testing.T) {
-	check(t, func(s string) string {
+	checkCases(t, func(s string) string {
 		return "security_group \"g\" {\n ingress { cidr_blocks = [\"" + s + "\"] }\n}"
-	}, []written{
+	}, []valueCase{
 		{"0.0.0.0", `error "0.0.0.0/0" for everybody`},
 		{"::", `error "::/0" for everybody`},
 		{"10.0.0.0", `warning "10.0.0.0/24"`},
@@ -283,22 +285,22 @@ func TestSubnetsWithoutALength(t *testing.T) {
 }
 
 // What is said of one mistake isn't followed by what only comes of it.
-func TestOneWordPerMistake(t *testing.T) {
-	check(t, inNetwork, []written{{"bridge = br0", `error write it in quotes: "br0"`}})
-	check(t, func(s string) string { return "scheduler {\n filters = [" + s + "]\n}" }, []written{
+func TestOneMessagePerMistake(t *testing.T) {
+	checkCases(t, inNetwork, []valueCase{{"bridge = br0", `error write it in quotes: "br0"`}})
+	checkCases(t, func(s string) string { return "scheduler {\n filters = [" + s + "]\n}" }, []valueCase{
 		{`"RamFilter"`, "error Write ram."},
 		{`"IoOpsFilter", "nope"`, "error Write io_ops."},
 		{`"ServerGroupAntiAffinityFilter"`, "error Write server_group_anti_affinity."},
 		{`"core"`, ""},
 	})
-	check(t, inImage, []written{{`hypervisor_type = "kvm"`, ""}, {`vm_mode = "hvm"`, ""}})
+	checkCases(t, inImage, []valueCase{{`hypervisor_type = "kvm"`, ""}, {`vm_mode = "hvm"`, ""}})
 }
 
 func TestReferencesInJSON(t *testing.T) {
 	f, diags := load(t,
 		map[string]string{"a.np.json": `{"host": {"a": {"uri": "sim://a", "zone": "zone.z"}}, "zone": {"z": {}}}`},
 		Options{})
-	if said := text(f, diags); !strings.Contains(said, `Write "${zone.z}".`) {
+	if said := diagnosticsText(f, diags); !strings.Contains(said, `Write "${zone.z}".`) {
 		t.Error(said)
 	}
 	for in, want := range map[string]string{
@@ -306,9 +308,9 @@ func TestReferencesInJSON(t *testing.T) {
 		"${flavor.small.name}": "",
 	} {
 		f, diags := load(t,
-			map[string]string{"b.np.hcl": surroundings,
+			map[string]string{"b.np.hcl": baseSpec,
 				"a.np.json": `{"instance": {"a": {"flavor": "${flavor.small}", "image": "${image.os}", "metadata": {"x": "` + in + `"}}}}`}, Options{})
-		if said := text(f, diags); !strings.Contains(said, want) || want == "" && said != "" {
+		if said := diagnosticsText(f, diags); !strings.Contains(said, want) || want == "" && said != "" {
 			t.Errorf("%s: %s, want %s", in, said, want)
 		}
 	}
@@ -316,7 +318,7 @@ func TestReferencesInJSON(t *testing.T) {
 
 func TestAdviceCanBeFollowed(t *testing.T) {
 	script := func(line string) string { return "user_data = <<EOF\n#!/bin/bash\n" + line + "\nEOF" }
-	check(t, inInstance, []written{
+	checkCases(t, inInstance, []valueCase{
 		{script("echo ${#a[@]}"), "error write $${#a[@]}"},
 		{script("echo ${#x}\nls"), "error write $${#x}"},
 		{script("echo ${x#*/}"), "error write $${x#*/}"},

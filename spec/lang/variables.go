@@ -26,12 +26,12 @@ type variable struct {
 	validations []validation
 	rng         hcl.Range
 
-	value   cty.Value
-	written hcl.Expression // that gave it its value; nil: a text did
-	given   bool           // not the default
-	at      spec.Source    // of the given value, when it is in a file
-	byFlag  bool
-	subject hcl.Range // where a wrong value is reported
+	value     cty.Value
+	valueExpr hcl.Expression // the expression that set the value; nil for a flag or the environment
+	given     bool           // the value was given rather than defaulted
+	source    spec.Source    // where the value was given
+	byFlag    bool
+	subject   hcl.Range // where a wrong value is reported
 }
 
 type validation struct {
@@ -44,11 +44,11 @@ func exprField[T any](name, typ string, at func(*T) *attrItem) field[T] {
 	return newField(name, typ, func(a *arg, dst *T) { *at(dst) = *a.item })
 }
 
-var validationTable = body("validation block",
-	exprField("condition", "bool", func(v *validation) *attrItem { return &v.condition }).must().is(
-		"what must be true of the value"),
-	exprField("error_message", "string", func(v *validation) *attrItem { return &v.message }).must().is(
-		"what to tell when it isn't"),
+var validationTable = newBodyTable("validation block",
+	exprField("condition", "bool", func(v *validation) *attrItem { return &v.condition }).
+		mandatory().withDoc("what must be true of the value"),
+	exprField("error_message", "string", func(v *validation) *attrItem { return &v.message }).
+		mandatory().withDoc("what to tell when it isn't"),
 )
 
 var variableTable = (&table[variable]{
@@ -56,20 +56,24 @@ var variableTable = (&table[variable]{
 	doc:      "A value that comes from outside: -var, -var-file, *.auto.npvars, NOVAPLAN_VAR_name, or the default.",
 	single:   true,
 	fields: []field[variable]{
-		addressOnly(newField("type", "type", setVariableType)).or("any").is("string, number, bool, any, list(...), " +
-			"set(...), map(...), object({...}), tuple([...]), with optional(type, default)"),
-		newField("default", "as type",
-			func(a *arg, v *variable) { v.def = a.expr }).is("without it the variable must be given"),
-		textField("description", func(v *variable) *string { return &v.description }).is("for people"),
-		boolField("sensitive", func(v *variable) *bool { return &v.sensitive }).or("false").is("never shown"),
+		addressOnly(newField("type", "type", setVariableType)).
+			withDefaultDoc("any").
+			withDoc("string, number, bool, any, list(...), " +
+				"set(...), map(...), object({...}), tuple([...]), with optional(type, default)"),
+		newField("default", "as type", func(a *arg, v *variable) { v.def = a.expr }).
+			withDoc("without it the variable must be given"),
+		textField("description", func(v *variable) *string { return &v.description }).withDoc("for people"),
+		boolField("sensitive", func(v *variable) *bool { return &v.sensitive }).
+			withDefaultDoc("false").withDoc("never shown"),
 		newField("nullable", "bool", func(a *arg, v *variable) {
 			if n, ok := a.boolean(); ok {
 				v.notNull = !n
 			}
-		}).or("true").is("whether null is a value; otherwise it means the default"),
+		}).
+			withDefaultDoc("true").withDoc("whether null is a value; otherwise it means the default"),
 	},
-	nested: []nested[variable]{
-		nest(blockInfo{name: "validation", doc: "a condition on the value"}, validationTable, nil,
+	nested: []nestedBlock[variable]{
+		nestBlock(blockInfo{name: "validation", doc: "a condition on the value"}, validationTable, nil,
 			func(v *variable) { v.validations = nil },
 			func(a *arg, v *variable, _ string, n validation) {
 				n.rng = a.rng
@@ -78,8 +82,8 @@ var variableTable = (&table[variable]{
 				}
 			}),
 	},
-	later: map[string]string{"ephemeral": "ephemeral variables"},
-}).built("variable block")
+	planned: map[string]string{"ephemeral": "ephemeral variables"},
+}).build("variable block")
 
 var typeWords = []string{"string", "number", "bool", "any"}
 
@@ -97,13 +101,13 @@ func setVariableType(a *arg, v *variable) {
 	}
 }
 
-// declare decodes variable blocks.
-func (ev *evaluator) declare(blocks []*block) {
+// declareVariables decodes variable blocks.
+func (ev *evaluator) declareVariables(blocks []*block) {
 	for _, b := range blocks {
 		v := variable{name: b.label, typ: cty.DynamicPseudoType, rng: b.def}
 		if old, ok := ev.variables[b.label]; ok {
 			ev.errorf(b.def, "Duplicate variable", "The variable %q is declared at %s already.",
-				b.label, place(old.rng))
+				b.label, fileLine(old.rng))
 			continue
 		}
 		if !hclsyntax.ValidIdentifier(b.label) {
@@ -116,10 +120,10 @@ func (ev *evaluator) declare(blocks []*block) {
 	}
 }
 
-// settle gives every variable its value, and checks it.
-func (ev *evaluator) settle(in *inputs) {
+// resolveVariables assigns every variable its value and validates it.
+func (ev *evaluator) resolveVariables(in *inputs) {
 	for _, name := range sortedKeys(ev.variables) {
-		ev.settleOne(ev.variables[name], in)
+		ev.resolveVariable(ev.variables[name], in)
 	}
 	in.reportUnknown(ev)
 	all := map[string]cty.Value{}
@@ -128,13 +132,13 @@ func (ev *evaluator) settle(in *inputs) {
 	}
 	ev.base.Variables["var"] = cty.ObjectVal(all)
 	for _, name := range sortedKeys(ev.variables) {
-		ev.validate(ev.variables[name])
+		ev.validateVariable(ev.variables[name])
 	}
 }
 
-func (ev *evaluator) settleOne(v *variable, in *inputs) {
+func (ev *evaluator) resolveVariable(v *variable, in *inputs) {
 	v.value = cty.DynamicVal
-	raw, ok := in.find(ev, v)
+	raw, ok := in.valueFor(ev, v)
 	if !ok {
 		if v.def == nil {
 			if !in.failed[v.name] {
@@ -147,23 +151,23 @@ func (ev *evaluator) settleOne(v *variable, in *inputs) {
 		if diags.HasErrors() {
 			hint := ""
 			if refs := v.def.Variables(); len(refs) > 0 {
-				hint = meantAsConstant(refs[0], v.typ)
+				hint = constantHint(refs[0], v.typ)
 			}
 			ev.errorf(v.def.Range(), "Invalid default",
 				"A default is a constant: it can't use variables or functions.%s", hint)
 			return
 		}
-		raw, v.written = val, v.def
+		raw, v.valueExpr = val, v.def
 		if !v.sensitive {
 			v.subject = v.def.Range()
 		}
 	}
-	val, err := ev.conform(v, raw)
-	if err == nil && tooLong(val) {
+	val, err := ev.convertVariable(v, raw)
+	if err == nil && hasTooManyDigits(val) {
 		err = errors.New("a number has at most a thousand digits")
 	}
-	if v.written != nil && !v.sensitive {
-		ev.warnNumbers(v.written, v.typ, 0)
+	if v.valueExpr != nil && !v.sensitive {
+		ev.warnNumbers(v.valueExpr, v.typ, 0)
 	}
 	if err != nil {
 		detail := fmt.Sprintf("The variable %q wants %s: %s.", v.name, typeexpr.TypeString(v.typ), err)
@@ -175,12 +179,12 @@ func (ev *evaluator) settleOne(v *variable, in *inputs) {
 		return
 	}
 	if v.sensitive {
-		val = val.Mark(sensitive("var." + v.name))
+		val = val.Mark(sensitiveMark("var." + v.name))
 	}
 	v.value = val
 }
 
-func (ev *evaluator) conform(v *variable, val cty.Value) (cty.Value, error) {
+func (ev *evaluator) convertVariable(v *variable, val cty.Value) (cty.Value, error) {
 	if val.IsNull() && v.notNull {
 		if v.def != nil {
 			val, _ = ev.evaluate(v.def, nil)
@@ -195,14 +199,14 @@ func (ev *evaluator) conform(v *variable, val cty.Value) (cty.Value, error) {
 	return convert.Convert(val, v.typ)
 }
 
-// validate evaluates the conditions of a variable.
-func (ev *evaluator) validate(v *variable) {
+// validateVariable evaluates the conditions of a variable.
+func (ev *evaluator) validateVariable(v *variable) {
 	if !v.value.IsKnown() {
 		return
 	}
 	for i := range v.validations {
 		c := &v.validations[i]
-		if !ev.onlyVariables(c.condition.refs) || !ev.onlyVariables(c.message.refs) {
+		if !ev.requireOnlyVariables(c.condition.refs) || !ev.requireOnlyVariables(c.message.refs) {
 			continue
 		}
 		a := arg{
@@ -226,11 +230,11 @@ func (ev *evaluator) validate(v *variable) {
 			continue
 		}
 		ev.errorf(v.subject, "Invalid value for variable", "%s\n\nThis was checked by the validation rule at %s.",
-			ev.message(v, &c.message), place(c.rng))
+			ev.validationMessage(v, &c.message), fileLine(c.rng))
 	}
 }
 
-func (ev *evaluator) message(v *variable, item *attrItem) string {
+func (ev *evaluator) validationMessage(v *variable, item *attrItem) string {
 	a := arg{ev: ev, item: item, expr: item.expr, rng: item.rng, name: "error_message", refs: item.refs}
 	val, ok := a.evaluate()
 	fallback := fmt.Sprintf("The value of var.%s is refused.", v.name)
@@ -247,7 +251,7 @@ func (ev *evaluator) message(v *variable, item *attrItem) string {
 	return strings.TrimSpace(s.AsString())
 }
 
-func (ev *evaluator) onlyVariables(refs []hcl.Traversal) bool {
+func (ev *evaluator) requireOnlyVariables(refs []hcl.Traversal) bool {
 	for _, t := range refs {
 		if t.RootName() != "var" {
 			ev.refError(t, "Invalid reference", "A validation can use variables and functions only.")

@@ -13,15 +13,17 @@ import (
 	"time"
 )
 
-// Committed reports whether a file in the folder dir holds what git has of it, in its index or in the commit that is
-// checked out. Such a file is whole, however it came to be. It asks git only where the index doesn't tell, and what
-// can't be told isn't so. It is meant for the rare file that looks half-saved, not for every save.
+// Committed reports whether content is the version of a file in dir that git has in its index or in HEAD. Such a file
+// is complete, however it was written.
+//
+// Committed runs git only if the index is inconclusive, and returns false when in doubt. It is meant for the rare file
+// that looks half-saved, not for every save.
 func Committed(ctx context.Context, dir, name string, content []byte) bool {
 	dir, err := filepath.EvalSymlinks(dir)
 	if err != nil {
 		return false
 	}
-	root, repository := repositoryOf(dir)
+	root, repository := findRepository(dir)
 	if repository == "" {
 		return false
 	}
@@ -33,20 +35,21 @@ func Committed(ctx context.Context, dir, name string, content []byte) bool {
 	index, err := os.ReadFile(filepath.Join(repository, "index"))
 	if err == nil {
 		if entry, err := findInIndex(index, filepath.ToSlash(path)); err == nil && entry != nil &&
-			entry.holds(content) {
+			entry.hasContent(content) {
 			return true
 		} else if info, failed := os.Stat(file); err == nil && entry != nil && failed == nil &&
-			entry.untouched(file, info) {
-			return true // its blob may be written otherwise: other line ends, a filter
+			entry.matchesStat(file, info) {
+			return true // The blob may differ because of line ending conversion or a filter.
 		}
 	}
-	return inCommit(ctx, dir, name, content)
+	return matchesHead(ctx, dir, name, content)
 }
 
-// repositoryOf returns the work tree that a folder is in, and where git keeps what it knows of that.
-func repositoryOf(dir string) (root, repository string) {
+// findRepository returns the root of the work tree that contains dir, and its git directory. Both are empty outside a
+// repository.
+func findRepository(dir string) (root, repository string) {
 	for ; ; dir = filepath.Dir(dir) {
-		if repository := gitFolder(dir); repository != "" {
+		if repository := findGitDir(dir); repository != "" {
 			return dir, repository
 		}
 		if dir == filepath.Dir(dir) {
@@ -55,8 +58,8 @@ func repositoryOf(dir string) (root, repository string) {
 	}
 }
 
-// holds reports whether content is the entry's blob as it is.
-func (e *indexEntry) holds(content []byte) bool {
+// hasContent reports whether content hashes to the entry's blob ID.
+func (e *indexEntry) hasContent(content []byte) bool {
 	blob := append(fmt.Appendf(nil, "blob %d\x00", len(content)), content...)
 	if len(e.blob) == sha256.Size {
 		sum := sha256.Sum256(blob)
@@ -66,12 +69,13 @@ func (e *indexEntry) holds(content []byte) bool {
 	return bytes.Equal(sum[:], e.blob)
 }
 
-// gitWait bounds how long git may take for an answer: a filter may hang.
-const gitWait = 5 * time.Second
+// gitTimeout limits how long git may run, since a filter can hang.
+const gitTimeout = 5 * time.Second
 
-// inCommit asks git, if there is one that trusts the repository.
-func inCommit(ctx context.Context, dir, name string, content []byte) bool {
-	ctx, cancel := context.WithTimeout(ctx, gitWait)
+// matchesHead asks git whether content is the file's version in HEAD. It returns false if git is missing or doesn't
+// trust the repository.
+func matchesHead(ctx context.Context, dir, name string, content []byte) bool {
+	ctx, cancel := context.WithTimeout(ctx, gitTimeout)
 	defer cancel()
 	committed, err := Git(ctx, dir, nil, "rev-parse", "--verify", "--quiet", "HEAD:./"+name)
 	if err != nil || committed == "" {
@@ -81,12 +85,12 @@ func inCommit(ctx context.Context, dir, name string, content []byte) bool {
 	return err == nil && is == committed
 }
 
-// Git runs git in a folder, with its input, and returns what it writes, without the white space around it. It takes no
-// lock, and looks for the repository where the folder is, whatever the environment says of another one.
+// Git runs git in dir with the given standard input and returns its trimmed output. It takes no optional locks and
+// ignores environment variables that point to another repository.
 func Git(ctx context.Context, dir string, input []byte, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "git", append([]string{"-C", dir}, args...)...)
 	cmd.Stdin = bytes.NewReader(input)
-	cmd.WaitDelay = time.Second // what a filter of git's has begun may keep the pipes
+	cmd.WaitDelay = time.Second // A process started by a filter may hold the pipes open.
 	cmd.Env = []string{"GIT_OPTIONAL_LOCKS=0"}
 	for _, e := range os.Environ() {
 		switch name, _, _ := strings.Cut(e, "="); name {

@@ -6,189 +6,192 @@ import (
 	"time"
 )
 
-// source hints that something may have happened.
-type source interface {
-	// events delivers a value for each hint; nil: there are none, polling is all.
+// eventSource delivers hints that the folder may have changed.
+type eventSource interface {
+	// events returns the channel of hints. If it is nil, only polling finds changes.
 	events() <-chan struct{}
-	// follow watches for what happens to these paths, and nothing else.
-	follow(in interest)
+	// watch replaces the set of watched paths.
+	watch(in watchSet)
 	close()
 }
 
-// eyes look at the folder and whatever is included.
-type eyes interface {
-	look(included []string) snapshot
-	// glance returns what changes with any save, without reading a file.
-	glance(included []string) string
-	// busy names what has to end before the folder can be settled; "" for nothing.
-	busy() string
-	// writing names a file that is being written; "" for none.
-	writing(included []string) string
-	interest(included []string) interest
+// scanner reads the folder and the included paths. Tests replace it with a fake.
+type scanner interface {
+	scan(included []string) scanResult
+	// fingerprint returns a string that changes with every save. It reads no file contents.
+	fingerprint(included []string) string
+	// checkGitLock returns a notice if git is changing the folder, and "" otherwise.
+	checkGitLock() string
+	// checkWriters returns a notice if a watched file is open for writing, and "" otherwise.
+	checkWriters(included []string) string
+	watchSet(included []string) watchSet
 }
 
-// noticeAfter is how long something that never takes long may be waited for without a word.
+// noticeAfter is how long the watcher waits for git or a writer before it reports the wait.
 const noticeAfter = 5 * time.Second
 
-// settler decides when a folder is settled, and whether that is news.
-type settler struct {
-	w      *Watcher
-	source source
-	eyes   eyes
+// debouncer is the loop of a Watcher. It decides when the folder is stable, and whether it differs from the last
+// delivery.
+type debouncer struct {
+	w       *Watcher
+	source  eventSource
+	scanner scanner
 
-	included []string
-	first    time.Time // of the hints since the last look; zero: there were none
-	last     time.Time
-	waiting  time.Time // since when something is busy
-	told     bool      // that it is
-	git      bool      // something was busy since the last delivery
+	included     []string
+	firstHint    time.Time // the first hint since the last scan; zero if there was none
+	lastHint     time.Time
+	waitingSince time.Time // when the wait for git or a writer began
+	waitReported bool      // that wait was reported
+	sawGit       bool      // git was active since the last delivery
 
-	shown  map[string]Sum // delivered last; nil: nothing was
-	stamp  string         // the glance that belongs to shown
-	looked string         // the last glance
-	again  func() bool    // see Watcher.AgainOr; nil: nobody asked
-	next   *Folder        // to be delivered
-	found  snapshot
+	deliveredSums        map[string]Sum // the sums of the last delivery; nil before the first
+	deliveredFingerprint string         // the fingerprint of the last delivery
+	scannedFingerprint   string         // the fingerprint of the last scan
+	again                func() bool    // see Watcher.AgainOr; nil if not requested
+	next                 *Folder        // the folder waiting to be delivered
+	nextScan             scanResult
 }
 
-func (s *settler) run(ctx context.Context) error {
+func (d *debouncer) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	poll := time.NewTicker(s.w.opts.Poll)
+	poll := time.NewTicker(d.w.opts.Poll)
 	defer poll.Stop()
 	for {
 		var out chan Folder
 		var folder Folder
-		if s.next != nil {
-			out, folder = s.w.out, *s.next
+		if d.next != nil {
+			out, folder = d.w.out, *d.next
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.source.events():
-			timer.Reset(s.hint())
+		case <-d.source.events():
+			timer.Reset(d.noteHint())
 		case <-timer.C:
-			if wait := s.settle(); wait > 0 {
+			if wait := d.tryScan(); wait > 0 {
 				timer.Reset(wait)
 			}
 		case <-poll.C:
-			if s.again != nil && s.next == nil && s.again() {
-				s.stamp, s.looked = "", "" // the next look counts as a save
+			if d.again != nil && d.next == nil && d.again() {
+				d.deliveredFingerprint, d.scannedFingerprint = "", "" // The next scan counts as a save.
 			}
-			if s.first.IsZero() && s.eyes.glance(s.included) != s.looked {
-				timer.Reset(s.hint())
+			if d.firstHint.IsZero() && d.scanner.fingerprint(d.included) != d.scannedFingerprint {
+				timer.Reset(d.noteHint())
 			}
-		case <-s.w.poke:
-			if s.take() {
-				timer.Reset(s.hint()) // not at once: somebody may be about to save
+		case <-d.w.wakeup:
+			if d.applyRequests() {
+				timer.Reset(d.noteHint()) // Wait as after any hint, since a save may be imminent.
 			}
 		case out <- folder:
-			s.delivered()
+			d.markDelivered()
 		}
 	}
 }
 
-// hint notes that something happened, and returns how long to wait before looking.
-func (s *settler) hint() time.Duration {
-	s.last = time.Now()
-	if s.first.IsZero() {
-		s.first = s.last
+// noteHint notes a possible change and returns how long to wait before scanning.
+func (d *debouncer) noteHint() time.Duration {
+	d.lastHint = time.Now()
+	if d.firstHint.IsZero() {
+		d.firstHint = d.lastHint
 	}
-	return max(0, min(s.w.opts.Quiet, s.w.opts.AtMost-s.last.Sub(s.first)))
+	return max(0, min(d.w.opts.Quiet, d.w.opts.AtMost-d.lastHint.Sub(d.firstHint)))
 }
 
-// settle looks, and returns how long to wait before looking again; 0 when there is no need to.
-func (s *settler) settle() time.Duration {
-	if s.held() {
-		return s.w.opts.Quiet
+// tryScan scans the folder and queues it if it is stable. It returns the delay before the next attempt, or 0 if none is
+// needed.
+func (d *debouncer) tryScan() time.Duration {
+	if d.mustWait() {
+		return d.w.opts.Quiet
 	}
-	s.source.follow(s.eyes.interest(s.included)) // before the look: what happens after it is noticed
-	found := s.eyes.look(s.included)
-	if s.held() || found.torn {
-		return s.w.opts.Quiet
+	d.source.watch(d.scanner.watchSet(d.included)) // Watch first, so that no change after the scan is missed.
+	found := d.scanner.scan(d.included)
+	if d.mustWait() || found.torn {
+		return d.w.opts.Quiet
 	}
-	if s.hinted() {
-		if wait := s.hint(); wait > 0 {
+	if d.drainHints() {
+		if wait := d.noteHint(); wait > 0 {
 			return wait
 		}
 	}
-	s.first, s.looked = time.Time{}, found.stamp
-	s.decide(found)
+	d.firstHint, d.scannedFingerprint = time.Time{}, found.fingerprint
+	d.queueIfChanged(found)
 	return 0
 }
 
-// held reports whether something is at work that leaves nothing whole before its end.
-func (s *settler) held() bool {
-	what := s.eyes.busy()
-	if what != "" {
-		s.git = true
-	} else if what = s.eyes.writing(s.included); what == "" {
-		s.waiting, s.told = time.Time{}, false
+// mustWait reports whether git or a writer is active, so that the folder may be incomplete. It sends a notice if the
+// wait is long.
+func (d *debouncer) mustWait() bool {
+	notice := d.scanner.checkGitLock()
+	if notice != "" {
+		d.sawGit = true
+	} else if notice = d.scanner.checkWriters(d.included); notice == "" {
+		d.waitingSince, d.waitReported = time.Time{}, false
 		return false
 	}
-	if s.waiting.IsZero() {
-		s.waiting = time.Now()
+	if d.waitingSince.IsZero() {
+		d.waitingSince = time.Now()
 	}
-	if !s.told && time.Since(s.waiting) >= noticeAfter {
-		s.told = true
-		s.w.opts.Notice(what)
+	if !d.waitReported && time.Since(d.waitingSince) >= noticeAfter {
+		d.waitReported = true
+		d.w.opts.Notice(notice)
 	}
 	return true
 }
 
-// hinted reports whether hints came in meanwhile.
-func (s *settler) hinted() bool {
-	any := false
+// drainHints discards the pending hints and reports whether there were any.
+func (d *debouncer) drainHints() bool {
+	pending := false
 	for {
 		select {
-		case <-s.source.events():
-			any = true
+		case <-d.source.events():
+			pending = true
 		default:
-			return any
+			return pending
 		}
 	}
 }
 
-// decide makes a Folder of what was found when it is news.
-func (s *settler) decide(found snapshot) {
-	saved := s.again != nil && found.stamp != s.stamp
-	if s.shown != nil && maps.Equal(found.sums, s.shown) && !saved {
-		s.next = nil // whatever changed was taken back
+// queueIfChanged queues a Folder if the scan differs from the last delivery, or follows a save that Again asked for.
+func (d *debouncer) queueIfChanged(found scanResult) {
+	saved := d.again != nil && found.fingerprint != d.deliveredFingerprint
+	if d.deliveredSums != nil && maps.Equal(found.sums, d.deliveredSums) && !saved {
+		d.next = nil // Any change was reverted.
 		return
 	}
-	if s.last.IsZero() {
-		s.last = time.Now()
+	if d.lastHint.IsZero() {
+		d.lastHint = time.Now()
 	}
-	s.found = found
-	s.next = &Folder{Dir: s.w.dir, Files: found.files, Digest: digestOf(found.sums), Git: s.git, Changed: s.last}
+	d.nextScan = found
+	d.next = &Folder{Dir: d.w.dir, Files: found.files, Digest: digestOf(found.sums), Git: d.sawGit, Changed: d.lastHint}
 }
 
-// delivered notes what the consumer has got.
-func (s *settler) delivered() {
-	s.shown, s.stamp = s.found.sums, s.found.stamp
-	s.next, s.git, s.again = nil, false, nil
+// markDelivered notes that the consumer received the queued folder.
+func (d *debouncer) markDelivered() {
+	d.deliveredSums, d.deliveredFingerprint = d.nextScan.sums, d.nextScan.fingerprint
+	d.next, d.sawGit, d.again = nil, false, nil
 }
 
-// take takes up what the consumer asked for, and reports whether that is worth a look.
-func (s *settler) take() bool {
-	included, again := s.w.asked()
+// applyRequests applies the pending calls of Include and Again, and reports whether a scan is needed.
+func (d *debouncer) applyRequests() bool {
+	included, again := d.w.takeRequests()
 	if again != nil {
-		s.again = again
+		d.again = again
 	}
 	if included == nil {
 		return again != nil
 	}
-	shown := maps.Clone(s.shown)
-	for _, path := range s.included {
+	shown := maps.Clone(d.deliveredSums)
+	for _, path := range d.included {
 		delete(shown, path)
 	}
-	s.included = s.included[:0]
+	d.included = d.included[:0]
 	for path, sum := range included {
-		s.included = append(s.included, path)
+		d.included = append(d.included, path)
 		if shown != nil {
 			shown[path] = sum
 		}
 	}
-	s.shown = shown
+	d.deliveredSums = shown
 	return true
 }

@@ -13,28 +13,30 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// desk is a folder in memory: what is on it, and the hints that changes make.
-type desk struct {
+// fakeFolder is a folder in memory: what is on it, and the hints that changes make.
+type fakeFolder struct {
 	mu     sync.Mutex
 	files  map[string]string
 	hints  chan struct{}
 	saves  int
 	atWork string
 	torn   bool
-	looks  int
+	scans  int
 }
 
-func newDesk() *desk { return &desk{files: map[string]string{}, hints: make(chan struct{}, 1)} }
+func newFakeFolder() *fakeFolder {
+	return &fakeFolder{files: map[string]string{}, hints: make(chan struct{}, 1)}
+}
 
-func (d *desk) events() <-chan struct{} { return d.hints }
-func (d *desk) follow(interest)         {}
-func (d *desk) close()                  {}
+func (d *fakeFolder) events() <-chan struct{} { return d.hints }
+func (d *fakeFolder) watch(watchSet)          {}
+func (d *fakeFolder) close()                  {}
 
-func (d *desk) look(included []string) snapshot {
+func (d *fakeFolder) scan(included []string) scanResult {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.looks++
-	s := snapshot{files: map[string][]byte{}, sums: map[string]Sum{}, stamp: fmt.Sprint(d.saves), torn: d.torn}
+	d.scans++
+	s := scanResult{files: map[string][]byte{}, sums: map[string]Sum{}, fingerprint: fmt.Sprint(d.saves), torn: d.torn}
 	for name, content := range d.files {
 		if !strings.HasPrefix(name, "/") {
 			s.files[name], s.sums[name] = []byte(content), SumOf([]byte(content))
@@ -46,30 +48,30 @@ func (d *desk) look(included []string) snapshot {
 	return s
 }
 
-func (d *desk) glance([]string) string {
+func (d *fakeFolder) fingerprint([]string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return fmt.Sprint(d.saves)
 }
 
-func (d *desk) writing([]string) string { return "" }
+func (d *fakeFolder) checkWriters([]string) string { return "" }
 
-func (d *desk) busy() string {
+func (d *fakeFolder) checkGitLock() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.atWork
 }
 
-// set changes what the desk is like.
-func (d *desk) set(change func(d *desk)) {
+// set modifies the fake folder.
+func (d *fakeFolder) set(change func(d *fakeFolder)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	change(d)
 }
 
-func (d *desk) interest([]string) interest { return interest{} }
+func (d *fakeFolder) watchSet([]string) watchSet { return watchSet{} }
 
-func (d *desk) hint() {
+func (d *fakeFolder) hint() {
 	select {
 	case d.hints <- struct{}{}:
 	default:
@@ -77,40 +79,40 @@ func (d *desk) hint() {
 }
 
 // save writes a file and hints at it; write does it behind the kernel's back.
-func (d *desk) save(name, content string) {
+func (d *fakeFolder) save(name, content string) {
 	d.write(name, content)
 	d.hint()
 }
 
-func (d *desk) write(name, content string) {
+func (d *fakeFolder) write(name, content string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.files[name] = content
 	d.saves++
 }
 
-// script runs a watcher over a desk in virtual time. did returns what was delivered since, with the time that it
+// script runs a watcher over a fakeFolder in virtual time. did returns what was delivered since, with the time that it
 // took from the begin of the script.
 type script struct {
-	*desk
+	*fakeFolder
 	*Watcher
 	t     *testing.T
 	began time.Time
 }
 
-func play(t *testing.T, opts Options, files is, act func(s *script)) {
+func runScript(t *testing.T, opts Options, files contents, act func(s *script)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &script{desk: newDesk(), Watcher: New("/desk", opts), t: t, began: time.Now()}
+		s := &script{fakeFolder: newFakeFolder(), Watcher: New("/desk", opts), t: t, began: time.Now()}
 		maps.Copy(s.files, files)
 		ctx, cancel := context.WithCancel(t.Context())
-		go func() { _ = (&settler{w: s.Watcher, source: s.desk, eyes: s.desk}).run(ctx) }()
+		go func() { _ = (&debouncer{w: s.Watcher, source: s.fakeFolder, scanner: s.fakeFolder}).run(ctx) }()
 		act(s)
 		cancel()
 		synctest.Wait()
 	})
 }
 
-func (s *script) pass(d time.Duration) {
+func (s *script) advance(d time.Duration) {
 	s.t.Helper()
 	time.Sleep(d)
 	synctest.Wait()
@@ -138,7 +140,7 @@ func (s *script) expect(at time.Duration, files map[string]string) Folder {
 	}
 }
 
-func (s *script) nothing(within time.Duration) {
+func (s *script) expectNothing(within time.Duration) {
 	s.t.Helper()
 	select {
 	case f := <-s.Folders():
@@ -147,25 +149,25 @@ func (s *script) nothing(within time.Duration) {
 	}
 }
 
-type is = map[string]string
+type contents = map[string]string
 
 const ms = time.Millisecond
 
-func TestFirstLookIsDelivered(t *testing.T) {
-	play(t, Options{}, nil, func(s *script) {
-		s.expect(0, is{})
-		s.nothing(time.Hour)
+func TestFirstScanIsDelivered(t *testing.T) {
+	runScript(t, Options{}, nil, func(s *script) {
+		s.expect(0, contents{})
+		s.expectNothing(time.Hour)
 	})
 }
 
 func TestSaveIsDeliveredAfterQuiet(t *testing.T) {
-	play(t, Options{}, nil, func(s *script) {
-		s.expect(0, is{})
-		s.pass(1000 * ms)
+	runScript(t, Options{}, nil, func(s *script) {
+		s.expect(0, contents{})
+		s.advance(1000 * ms)
 		s.save("a", "1")
-		s.pass(150 * ms)
+		s.advance(150 * ms)
 		s.save("b", "1")
-		f := s.expect(1350*ms, is{"a": "1", "b": "1"})
+		f := s.expect(1350*ms, contents{"a": "1", "b": "1"})
 		if want := s.began.Add(1150 * ms); !f.Changed.Equal(want) {
 			t.Errorf("changed at %v, want %v", f.Changed, want)
 		}
@@ -174,8 +176,8 @@ func TestSaveIsDeliveredAfterQuiet(t *testing.T) {
 
 // A writer that never pauses doesn't keep a change back for ever.
 func TestWritingThatGoesOnIsCutOff(t *testing.T) {
-	play(t, Options{AtMost: time.Second}, nil, func(s *script) {
-		s.expect(0, is{})
+	runScript(t, Options{AtMost: time.Second}, nil, func(s *script) {
+		s.expect(0, contents{})
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -184,72 +186,72 @@ func TestWritingThatGoesOnIsCutOff(t *testing.T) {
 				time.Sleep(130 * ms)
 			}
 		}()
-		s.expect(1000*ms, is{"log": "7"})
+		s.expect(1000*ms, contents{"log": "7"})
 		<-done
-		s.pass(time.Second)
-		s.expect(3600*ms, is{"log": "19"})
+		s.advance(time.Second)
+		s.expect(3600*ms, contents{"log": "19"})
 	})
 }
 
-func TestTouchIsNoNews(t *testing.T) {
-	play(t, Options{}, is{"a": "1"}, func(s *script) {
-		s.expect(0, is{"a": "1"})
+func TestTouchIsNotDelivered(t *testing.T) {
+	runScript(t, Options{}, contents{"a": "1"}, func(s *script) {
+		s.expect(0, contents{"a": "1"})
 		s.save("a", "1")
-		s.nothing(time.Minute)
+		s.expectNothing(time.Minute)
 		s.save("a", "2")
-		s.pass(100 * ms)
+		s.advance(100 * ms)
 		s.save("a", "1")
-		s.nothing(time.Minute)
+		s.expectNothing(time.Minute)
 	})
 }
 
 // While the consumer is away, the newest wins, and what was taken back is no news.
 func TestChangesAreMerged(t *testing.T) {
-	play(t, Options{}, nil, func(s *script) {
-		s.expect(0, is{})
+	runScript(t, Options{}, nil, func(s *script) {
+		s.expect(0, contents{})
 		for i := range 5 {
 			s.save("a", fmt.Sprint(i))
-			s.pass(time.Second)
+			s.advance(time.Second)
 		}
-		s.expect(5000*ms, is{"a": "4"})
+		s.expect(5000*ms, contents{"a": "4"})
 		s.save("a", "5")
-		s.pass(time.Second)
+		s.advance(time.Second)
 		s.save("a", "4")
-		s.pass(time.Second)
-		s.nothing(time.Minute)
+		s.advance(time.Second)
+		s.expectNothing(time.Minute)
 	})
 }
 
 func TestLostNotificationIsMadeUpForByPolling(t *testing.T) {
-	play(t, Options{Poll: 7 * time.Second}, nil, func(s *script) {
-		s.expect(0, is{})
-		s.pass(time.Second)
+	runScript(t, Options{Poll: 7 * time.Second}, nil, func(s *script) {
+		s.expect(0, contents{})
+		s.advance(time.Second)
 		s.write("a", "1")
-		s.expect(7200*ms, is{"a": "1"})
+		s.expect(7200*ms, contents{"a": "1"})
 	})
 }
 
 func TestGitIsWaitedFor(t *testing.T) {
 	notices := make(chan string, 9)
 	opts := Options{Notice: func(text string) { notices <- text }}
-	play(t, opts, nil, func(s *script) {
-		s.expect(0, is{})
-		s.set(func(d *desk) { d.atWork = "git is at work" })
+	runScript(t, opts, nil, func(s *script) {
+		s.expect(0, contents{})
+		s.set(func(d *fakeFolder) { d.atWork = "git is at work" })
 		for i := range 300 {
 			s.save(fmt.Sprintf("f%d", i%3), fmt.Sprint(i))
-			s.pass(10 * ms)
+			s.advance(10 * ms)
 		}
-		s.nothing(time.Second)
+		s.expectNothing(time.Second)
 		if len(notices) > 0 {
 			t.Errorf("a short wait made words: %q", <-notices)
 		}
-		s.nothing(time.Minute + 50*ms)
-		s.set(func(d *desk) { d.atWork = "" })
-		if f := s.expect(64200*ms, is{"f0": "297", "f1": "298", "f2": "299"}); !f.Git {
+		s.expectNothing(time.Minute + 50*ms)
+		s.set(func(d *fakeFolder) { d.atWork = "" })
+		if f := s.expect(64200*ms, contents{"f0": "297", "f1": "298", "f2": "299"}); !f.Git {
 			t.Error("git isn't mentioned")
 		}
 		s.save("f0", "300")
-		if f := s.expect(64400*ms, is{"f0": "300", "f1": "298", "f2": "299"}); f.Git {
+		if f := s.expect(64400*ms, contents{"f0": "300", "f1": "298", "f2": "299"}); f.Git {
 			t.Error("git is mentioned, and had nothing to do with it")
 		}
 	})
@@ -259,66 +261,66 @@ func TestGitIsWaitedFor(t *testing.T) {
 }
 
 func TestTornFileIsReadAgain(t *testing.T) {
-	play(t, Options{AtMost: time.Second}, nil, func(s *script) {
-		s.expect(0, is{})
-		s.set(func(d *desk) { d.torn = true })
+	runScript(t, Options{AtMost: time.Second}, nil, func(s *script) {
+		s.expect(0, contents{})
+		s.set(func(d *fakeFolder) { d.torn = true })
 		s.save("a", "1")
-		s.nothing(time.Minute + 50*ms)
-		s.set(func(d *desk) { d.torn = false })
-		s.expect(time.Minute+200*ms, is{"a": "1"})
+		s.expectNothing(time.Minute + 50*ms)
+		s.set(func(d *fakeFolder) { d.torn = false })
+		s.expect(time.Minute+200*ms, contents{"a": "1"})
 	})
 }
 
 func TestIncludedFilesCount(t *testing.T) {
-	play(t, Options{}, is{"a": "1", "/t": "template"}, func(s *script) {
-		s.expect(0, is{"a": "1"})
+	runScript(t, Options{}, contents{"a": "1", "/t": "template"}, func(s *script) {
+		s.expect(0, contents{"a": "1"})
 		s.Include(map[string]Sum{"/t": SumOf([]byte("template"))})
-		s.nothing(time.Minute)
+		s.expectNothing(time.Minute)
 		s.save("/t", "other")
-		s.expect(time.Minute+200*ms, is{"a": "1"})
+		s.expect(time.Minute+200*ms, contents{"a": "1"})
 		s.Include(nil)
 		s.save("/t", "nobody cares")
-		s.nothing(time.Minute)
+		s.expectNothing(time.Minute)
 	})
 }
 
 // What changed between being read by the consumer and being included is news.
 func TestChangeBeforeIncludeIsSeen(t *testing.T) {
-	play(t, Options{}, nil, func(s *script) {
-		s.expect(0, is{})
+	runScript(t, Options{}, nil, func(s *script) {
+		s.expect(0, contents{})
 		s.write("/t", "new")
 		s.Include(map[string]Sum{"/t": SumOf([]byte("old"))})
-		s.expect(200*ms, is{})
-		s.nothing(time.Minute)
+		s.expect(200*ms, contents{})
+		s.expectNothing(time.Minute)
 	})
 }
 
 func TestAgainDeliversTheNextSave(t *testing.T) {
-	play(t, Options{}, is{"a": "1"}, func(s *script) {
-		s.expect(0, is{"a": "1"})
+	runScript(t, Options{}, contents{"a": "1"}, func(s *script) {
+		s.expect(0, contents{"a": "1"})
 		s.Again()
-		s.nothing(time.Minute)
+		s.expectNothing(time.Minute)
 		s.save("a", "1")
-		s.expect(time.Minute+200*ms, is{"a": "1"})
+		s.expect(time.Minute+200*ms, contents{"a": "1"})
 		s.save("a", "1")
-		s.nothing(time.Minute)
+		s.expectNothing(time.Minute)
 		s.save("a", "1") // before Again is asked for: counts, too
-		s.pass(time.Second)
+		s.advance(time.Second)
 		s.Again()
-		s.expect(121400*ms, is{"a": "1"})
+		s.expect(121400*ms, contents{"a": "1"})
 	})
 }
 
 // Looks cost: a thousand hints at once make two.
-func TestHintsAreFewLooks(t *testing.T) {
-	play(t, Options{}, nil, func(s *script) {
-		s.expect(0, is{})
-		before := s.looks
+func TestHintsAreCoalesced(t *testing.T) {
+	runScript(t, Options{}, nil, func(s *script) {
+		s.expect(0, contents{})
+		before := s.scans
 		for i := range 1000 {
 			s.save("a", fmt.Sprint(i))
 		}
-		s.expect(200*ms, is{"a": "999"})
-		if n := s.looks - before; n > 2 {
+		s.expect(200*ms, contents{"a": "999"})
+		if n := s.scans - before; n > 2 {
 			t.Errorf("%d looks", n)
 		}
 	})
@@ -340,11 +342,11 @@ func TestDigestFollowsContentOnly(t *testing.T) {
 }
 
 func TestAgainOrDeliversWithoutASave(t *testing.T) {
-	play(t, Options{}, is{"a": "1"}, func(s *script) {
-		s.expect(0, is{"a": "1"})
+	runScript(t, Options{}, contents{"a": "1"}, func(s *script) {
+		s.expect(0, contents{"a": "1"})
 		s.AgainOr(func() bool { return time.Since(s.began) > 61*time.Second })
-		s.nothing(time.Minute)
-		s.expect(62200*ms, is{"a": "1"})
-		s.nothing(time.Minute)
+		s.expectNothing(time.Minute)
+		s.expect(62200*ms, contents{"a": "1"})
+		s.expectNothing(time.Minute)
 	})
 }

@@ -1,11 +1,12 @@
-// Package watch yields settled folders: what a folder holds once nobody is writing to it any more.
+// Package watch delivers the content of a folder each time it has changed and become stable, which means that writing
+// to it has stopped. Begin with [Watcher]; its loop is in debounce.go.
 //
-// It knows no language and no controller. Its consumer says which files count (Options.Match) and, once it has
-// read them, what else they depend on (Watcher.Include); it gets a Folder whenever the content of any of these
-// differs from what it got before, and never for a touch, an editor's droppings, or a change that was taken back
-// before anybody looked.
+// The package knows nothing of the language or the controller. The consumer selects the files to watch (Options.Match)
+// and, after reading them, adds their dependencies (Watcher.Include). It receives a Folder whenever their content
+// differs from the last delivery, but not for a touch, an editor's temporary files, or a change that was reverted
+// before the next scan.
 //
-// A notification is only a hint to look: what is yielded is decided by what the look finds. So an editor may
-// rename, a symlink may be swapped, events may be lost or overflow, the folder may be removed and made anew or be
-// mounted over, and the worst that comes of it is that the change is found by the next poll.
+// A file system notification only triggers a scan, and the scan alone decides what is delivered. So an editor may
+// rename files, a symlink may be swapped, events may be lost, and the folder may be recreated or mounted over. At
+// worst, the next poll finds the change.
 package watch

@@ -13,26 +13,26 @@ import (
 	"time"
 )
 
-// patience ends a test that hangs; no test waits for it.
-const patience = 20 * time.Second
+// testTimeout ends a test that hangs; no test waits for it.
+const testTimeout = 20 * time.Second
 
-// spot is a watched folder on disk.
-type spot struct {
+// watchedDir is a watched folder on disk.
+type watchedDir struct {
 	t   testing.TB
 	dir string
 	w   *Watcher
 }
 
-// quick finds by notification only: polling would come too late.
-var quick = Options{Quiet: 20 * time.Millisecond, Poll: time.Hour, Match: isSpec}
+// fastOptions finds by notification only: polling would come too late.
+var fastOptions = Options{Quiet: 20 * time.Millisecond, Poll: time.Hour, Match: isSpec}
 
 func isSpec(name string) bool { return strings.HasSuffix(name, ".hcl") }
 
-// at watches dir and takes the first folder.
-func at(t testing.TB, dir string, opts Options) *spot {
+// startWatcher watches dir and takes the first folder.
+func startWatcher(t testing.TB, dir string, opts Options) *watchedDir {
 	t.Helper()
 	opts.Notice = func(text string) { t.Log(text) }
-	s := &spot{t: t, dir: dir, w: New(dir, opts)}
+	s := &watchedDir{t: t, dir: dir, w: New(dir, opts)}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = s.w.Run(ctx) }()
@@ -41,19 +41,19 @@ func at(t testing.TB, dir string, opts Options) *spot {
 	return s
 }
 
-func (s *spot) next() Folder {
+func (s *watchedDir) next() Folder {
 	s.t.Helper()
 	select {
 	case f := <-s.w.Folders():
 		return f
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		s.t.Fatal("nothing was delivered")
 		return Folder{}
 	}
 }
 
-// until takes folders until name holds text; "" means that it is gone.
-func (s *spot) until(name, text string) Folder {
+// waitForContent takes folders until name holds text; "" means that it is gone.
+func (s *watchedDir) waitForContent(name, text string) Folder {
 	s.t.Helper()
 	for {
 		f := s.next()
@@ -63,7 +63,7 @@ func (s *spot) until(name, text string) Folder {
 	}
 }
 
-func (s *spot) path(name string) string { return filepath.Join(s.dir, name) }
+func (s *watchedDir) path(name string) string { return filepath.Join(s.dir, name) }
 
 func must(t testing.TB, errs ...error) {
 	t.Helper()
@@ -130,13 +130,13 @@ func TestEditors(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			write(t, filepath.Join(dir, "a.hcl"), "0")
-			s := at(t, dir, quick)
+			s := startWatcher(t, dir, fastOptions)
 			for _, text := range []string{"one", "two", "three"} { // the watch outlives what was replaced
 				save(t, dir, text)
-				s.until("a.hcl", text)
+				s.waitForContent("a.hcl", text)
 			}
 			must(t, os.Remove(s.path("a.hcl")))
-			s.until("a.hcl", "")
+			s.waitForContent("a.hcl", "")
 		})
 	}
 }
@@ -154,45 +154,45 @@ func TestLinkSwap(t *testing.T) {
 	for _, name := range []string{"a.hcl", "b.hcl"} {
 		must(t, os.Symlink("..data/"+name, filepath.Join(dir, name)))
 	}
-	s := at(t, dir, quick)
+	s := startWatcher(t, dir, fastOptions)
 	publish("..2026_2", "two")
 	must(t, os.RemoveAll(filepath.Join(dir, "..2026_1")))
-	if f := s.until("a.hcl", "two"); string(f.Files["b.hcl"]) != "two" {
+	if f := s.waitForContent("a.hcl", "two"); string(f.Files["b.hcl"]) != "two" {
 		t.Errorf("a mixture: %q", f.Files)
 	}
 	publish("..2026_3", "three")
-	s.until("b.hcl", "three")
+	s.waitForContent("b.hcl", "three")
 }
 
 func TestLinkedFileIsEditedWhereItIs(t *testing.T) {
 	dir, elsewhere := t.TempDir(), t.TempDir()
 	write(t, filepath.Join(elsewhere, "real.txt"), "one")
 	must(t, os.Symlink(filepath.Join(elsewhere, "real.txt"), filepath.Join(dir, "a.hcl")))
-	s := at(t, dir, quick)
+	s := startWatcher(t, dir, fastOptions)
 	write(t, filepath.Join(elsewhere, "real.txt"), "two")
-	s.until("a.hcl", "two")
+	s.waitForContent("a.hcl", "two")
 }
 
 func TestFolderComesAndGoes(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "spec")
-	s := at(t, dir, quick) // it isn't there yet
+	s := startWatcher(t, dir, fastOptions) // it isn't there yet
 	write(t, s.path("a.hcl"), "one")
-	s.until("a.hcl", "one")
+	s.waitForContent("a.hcl", "one")
 	must(t, os.RemoveAll(dir))
-	s.until("a.hcl", "")
+	s.waitForContent("a.hcl", "")
 	write(t, s.path("a.hcl"), "two")
-	s.until("a.hcl", "two")
+	s.waitForContent("a.hcl", "two")
 
 	// Another folder takes its place, as a mount does.
 	other := dir + ".new"
 	write(t, filepath.Join(other, "a.hcl"), "three")
 	must(t, os.Rename(dir, dir+".old"), os.Rename(other, dir))
-	s.until("a.hcl", "three")
+	s.waitForContent("a.hcl", "three")
 	write(t, s.path("a.hcl"), "four")
-	s.until("a.hcl", "four")
+	s.waitForContent("a.hcl", "four")
 	write(t, filepath.Join(dir+".old", "a.hcl"), "nobody looks here any more")
 	write(t, s.path("a.hcl"), "five")
-	s.until("a.hcl", "five")
+	s.waitForContent("a.hcl", "five")
 }
 
 func TestFolderIsALink(t *testing.T) {
@@ -201,32 +201,32 @@ func TestFolderIsALink(t *testing.T) {
 	write(t, filepath.Join(root, "v2", "a.hcl"), "two")
 	link := filepath.Join(root, "current")
 	must(t, os.Symlink("v1", link))
-	s := at(t, link, quick)
+	s := startWatcher(t, link, fastOptions)
 	write(t, filepath.Join(root, "v1", "a.hcl"), "one and a half")
-	s.until("a.hcl", "one and a half")
+	s.waitForContent("a.hcl", "one and a half")
 	must(t, os.Symlink("v2", link+".tmp"), os.Rename(link+".tmp", link))
-	s.until("a.hcl", "two")
+	s.waitForContent("a.hcl", "two")
 	write(t, filepath.Join(root, "v2", "a.hcl"), "three")
-	s.until("a.hcl", "three")
+	s.waitForContent("a.hcl", "three")
 }
 
 // The parent's parent goes, too: nothing that is watched is left, and polling finds what comes.
-func TestEverythingIsMadeAnew(t *testing.T) {
+func TestEverythingIsRecreated(t *testing.T) {
 	base := t.TempDir()
 	dir := filepath.Join(base, "x", "y", "spec")
 	write(t, filepath.Join(dir, "a.hcl"), "one")
-	opts := quick
+	opts := fastOptions
 	opts.Poll = 5 * time.Millisecond
-	s := at(t, dir, opts)
+	s := startWatcher(t, dir, opts)
 	must(t, os.RemoveAll(filepath.Join(base, "x")))
-	s.until("a.hcl", "")
+	s.waitForContent("a.hcl", "")
 	write(t, filepath.Join(dir, "a.hcl"), "two")
-	s.until("a.hcl", "two")
+	s.waitForContent("a.hcl", "two")
 }
 
 func TestIncludedFileAndFolder(t *testing.T) {
 	dir := t.TempDir()
-	s := at(t, dir, quick)
+	s := startWatcher(t, dir, fastOptions)
 	template, keys, missing := s.path("tpl/web.tftpl"), s.path("keys"), s.path("later.txt")
 	write(t, template, "one")
 	write(t, filepath.Join(keys, "anna.pub"), "k")
@@ -279,9 +279,9 @@ func TestGitCheckout(t *testing.T) {
 	fill("one")
 	git("checkout", "-q", "-b", "two")
 	fill("two")
-	opts := quick
+	opts := fastOptions
 	opts.Quiet = time.Millisecond // less than a checkout takes
-	s := at(t, dir, opts)
+	s := startWatcher(t, dir, opts)
 	for _, branch := range []string{"one", "two", "one"} {
 		git("checkout", "-q", branch)
 		f := s.next()
@@ -300,7 +300,7 @@ func TestGitIsFoundAtTheRoot(t *testing.T) {
 	root := t.TempDir()
 	dir := filepath.Join(root, "a", "b")
 	must(t, os.MkdirAll(dir, 0o755))
-	l := &looker{dir: dir, match: isSpec}
+	l := &diskScanner{dir: dir, match: isSpec}
 	for name, c := range map[string]struct{ make, lock string }{
 		"a repository":          {".git/HEAD", ".git/index.lock"},
 		"a linked work tree":    {"elsewhere/.git/worktrees/x/HEAD", "elsewhere/.git/worktrees/x/index.lock"},
@@ -316,11 +316,11 @@ func TestGitIsFoundAtTheRoot(t *testing.T) {
 				}
 				write(t, filepath.Join(dir, ".git"), "gitdir: "+to+"\n")
 			}
-			if why := l.busy(); why != "" {
+			if why := l.checkGitLock(); why != "" {
 				t.Errorf("without a lock: %s", why)
 			}
 			write(t, filepath.Join(root, c.lock), "")
-			if why := l.busy(); !strings.Contains(why, filepath.Base(repository)+"/index.lock stands") {
+			if why := l.checkGitLock(); !strings.Contains(why, filepath.Base(repository)+"/index.lock stands") {
 				t.Errorf("with a lock: %q", why)
 			}
 			must(t, os.RemoveAll(repository), os.RemoveAll(filepath.Join(dir, ".git")))
@@ -339,15 +339,15 @@ func TestPollingAlone(t *testing.T) {
 	}
 	go func() {
 		defer close(ended)
-		_ = (&settler{w: w, source: deaf, eyes: &looker{dir: dir, match: isSpec}}).run(ctx)
+		_ = (&debouncer{w: w, source: deaf, scanner: &diskScanner{dir: dir, match: isSpec}}).run(ctx)
 	}()
 	defer func() { cancel(); <-ended }()
-	s := &spot{t: t, dir: dir, w: w}
+	s := &watchedDir{t: t, dir: dir, w: w}
 	s.next()
 	write(t, s.path("a.hcl"), "one")
-	s.until("a.hcl", "one")
+	s.waitForContent("a.hcl", "one")
 	must(t, os.RemoveAll(dir))
-	s.until("a.hcl", "")
+	s.waitForContent("a.hcl", "")
 }
 
 // What the kernel lost is looked for.
@@ -367,18 +367,18 @@ func TestSpecialFilesDontHang(t *testing.T) {
 		t.Skip(err)
 	}
 	must(t, os.Mkdir(filepath.Join(dir, "b.hcl"), 0o755), os.Symlink("nowhere", filepath.Join(dir, "c.hcl")))
-	found := (&looker{dir: dir, match: isSpec}).look(nil)
+	found := (&diskScanner{dir: dir, match: isSpec}).scan(nil)
 	if len(found.files) != 0 || len(found.sums) != 3 {
 		t.Errorf("%d files, %d entries", len(found.files), len(found.sums))
 	}
 }
 
-func TestDroppings(t *testing.T) {
+func TestIgnoredFiles(t *testing.T) {
 	for name, want := range map[string]bool{
 		"a.hcl": false, "a.hcl~": true, "#a.hcl#": true, ".#a.hcl": true, ".a.hcl.swp": true, ".hidden.hcl": true,
 		"#a.hcl": false,
 	} {
-		if got := dropping(name); got != want {
+		if got := isIgnored(name); got != want {
 			t.Errorf("dropping(%q) = %v", name, got)
 		}
 	}
@@ -387,7 +387,7 @@ func TestDroppings(t *testing.T) {
 		"..data":    false,
 		".novaplan": true, ".git": true, "4913": true,
 	} {
-		if got := noise(name); got != want {
+		if got := isNoise(name); got != want {
 			t.Errorf("noise(%q) = %v", name, got)
 		}
 	}
@@ -401,9 +401,9 @@ func BenchmarkSave(b *testing.B) {
 			for i := range files {
 				write(b, filepath.Join(dir, fmt.Sprintf("f%d.hcl", i)), strings.Repeat("x = 1\n", 300))
 			}
-			opts := quick
+			opts := fastOptions
 			opts.Quiet = 10 * time.Millisecond
-			s := at(b, dir, opts)
+			s := startWatcher(b, dir, opts)
 			var added time.Duration
 			n := 0
 			for b.Loop() {
@@ -411,7 +411,7 @@ func BenchmarkSave(b *testing.B) {
 				n++
 				write(b, s.path("f0.hcl"), text)
 				began := time.Now()
-				s.until("f0.hcl", text)
+				s.waitForContent("f0.hcl", text)
 				added += time.Since(began) - opts.Quiet
 			}
 			b.ReportMetric(float64(added.Microseconds())/float64(n)/1000, "ms-beyond-quiet/op")
@@ -426,13 +426,13 @@ func TestSlowWriter(t *testing.T) {
 	if err := os.WriteFile(path, []byte("one\ntwo\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s := at(t, dir, quick)
+	s := startWatcher(t, dir, fastOptions)
 	f, err := os.Create(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	fmt.Fprintln(f, "# by ann\none")
-	time.Sleep(10 * quick.Quiet) // the file system has to be a real one, so has the pause
+	time.Sleep(10 * fastOptions.Quiet) // the file system has to be a real one, so has the pause
 	fmt.Fprintln(f, "two")
 	if err := f.Close(); err != nil {
 		t.Fatal(err)

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// busy finds a git that is at work in the repository which the folder is in: it holds index.lock from before the
-// first to after the last file of a checkout, a merge, a rebase step or a stash.
-func (l *looker) busy() string {
-	dir, err := filepath.EvalSymlinks(l.dir)
+// checkGitLock returns a notice if git is changing the repository that contains the folder, and "" otherwise. Git holds
+// index.lock throughout a checkout, a merge, a rebase step or a stash.
+func (ds *diskScanner) checkGitLock() string {
+	dir, err := filepath.EvalSymlinks(ds.dir)
 	if err != nil {
 		return ""
 	}
-	_, repository := repositoryOf(dir)
+	_, repository := findRepository(dir)
 	if repository == "" {
 		return ""
 	}
@@ -25,9 +25,9 @@ func (l *looker) busy() string {
 	return fmt.Sprintf("git is at work: %s stands. If no git runs any more, remove it.", lock)
 }
 
-// gitFolder returns where git keeps what it knows of the work tree dir, "" when dir is none. In a linked work
-// tree and in a submodule, .git is a file that says where.
-func gitFolder(dir string) string {
+// findGitDir returns the git directory of the work tree rooted at dir, or "" if dir isn't such a root. In a linked work
+// tree or a submodule, .git is a file that points to it.
+func findGitDir(dir string) string {
 	path := filepath.Join(dir, ".git")
 	info, err := os.Stat(path)
 	switch {
@@ -36,7 +36,7 @@ func gitFolder(dir string) string {
 	case info.IsDir():
 		return path
 	}
-	content, _, _ := read(path)
+	content, _, _ := readPath(path)
 	to, ok := strings.CutPrefix(strings.TrimSpace(string(content)), "gitdir: ")
 	switch {
 	case !ok:

@@ -10,47 +10,47 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// indexEntry is what git's index says of one file: how it was when git wrote or read it last, and its blob.
+// indexEntry is one file in git's index: its stat data when git last read or wrote it, and its blob.
 type indexEntry struct {
-	stat []byte // ctime, mtime, device, inode, mode, owner, group and size, four bytes each, times eight
-	blob []byte // its id: 20 bytes, or 32 in a SHA-256 repository
+	stat []byte // ctime and mtime (8 bytes each), then device, inode, mode, owner, group and size (4 each)
+	blob []byte // the object ID: 20 bytes, or 32 in a SHA-256 repository
 }
 
-const indexStat = 40
+const indexStatBytes = 40
 
-var errIndex = errors.New("not an index that is known here")
+var errUnknownIndex = errors.New("not an index that is known here")
 
-// findInIndex returns what an index says of a path, nil when it isn't there. It reads versions 2 to 4; see
+// findInIndex returns the index entry for path, or nil if there is none. It reads versions 2 to 4; see
 // gitformat-index(5).
 func findInIndex(index []byte, path string) (*indexEntry, error) {
 	if len(index) < 12 || string(index[:4]) != "DIRC" {
-		return nil, errIndex
+		return nil, errUnknownIndex
 	}
-	// only the repository's configuration says which, but the wrong one makes no sense
+	// Only the repository's configuration has the ID length, but the index doesn't parse with the wrong one.
 	for _, id := range []int{20, 32} {
 		if found, err := searchIndex(index, path, id); err == nil {
 			return found, nil
 		}
 	}
-	return nil, errIndex
+	return nil, errUnknownIndex
 }
 
 func searchIndex(index []byte, path string, id int) (*indexEntry, error) {
 	version, left := binary.BigEndian.Uint32(index[4:]), binary.BigEndian.Uint32(index[8:])
 	name := []byte{}
 	for at := 12; left > 0; left-- {
-		begin, flags := at, at+indexStat+id
-		if flags+4 > len(index) || !fileMode(binary.BigEndian.Uint32(index[at+24:])) {
-			return nil, errIndex
+		begin, flags := at, at+indexStatBytes+id
+		if flags+4 > len(index) || !isValidMode(binary.BigEndian.Uint32(index[at+24:])) {
+			return nil, errUnknownIndex
 		}
 		at = flags + 2
 		if version >= 3 && index[flags]&0x40 != 0 {
 			at += 2
 		}
 		if version >= 4 {
-			strip, n := stripped(index[at:])
+			strip, n := readStripLength(index[at:])
 			if n == 0 || strip > len(name) {
-				return nil, errIndex
+				return nil, errUnknownIndex
 			}
 			name, at = name[:len(name)-strip], at+n
 		} else {
@@ -58,22 +58,24 @@ func searchIndex(index []byte, path string, id int) (*indexEntry, error) {
 		}
 		end := bytes.IndexByte(index[at:], 0)
 		if end < 0 {
-			return nil, errIndex
+			return nil, errUnknownIndex
 		}
 		name = append(name, index[at:at+end]...)
 		at += end + 1
 		if version < 4 {
 			at = begin + (at-1-begin+8)/8*8
 		}
-		if string(name) == path && index[flags]&0x30 == 0 { // else it is one side of a conflict
-			return &indexEntry{stat: index[begin : begin+indexStat], blob: index[begin+indexStat : flags]}, nil
+		if string(name) == path && index[flags]&0x30 == 0 { // A nonzero stage is one side of a conflict.
+			return &indexEntry{
+				stat: index[begin : begin+indexStatBytes], blob: index[begin+indexStatBytes : flags],
+			}, nil
 		}
 	}
 	return nil, nil
 }
 
-// fileMode tells what can be in an index: a file, a link, a submodule, or a folder that isn't checked out.
-func fileMode(mode uint32) bool {
+// isValidMode reports whether mode is valid in an index: a file, a link, a submodule or a sparse directory.
+func isValidMode(mode uint32) bool {
 	switch mode >> 12 {
 	case 0o10, 0o12, 0o16, 0o4:
 		return mode < 1<<16
@@ -81,9 +83,9 @@ func fileMode(mode uint32) bool {
 	return false
 }
 
-// stripped reads how much of the path before an entry of version 4 leaves out, and how many bytes say so; 0 when none
-// do.
-func stripped(b []byte) (strip, n int) {
+// readStripLength decodes how many bytes a version 4 entry strips from the previous path. n is the length of the
+// encoding, or 0 if it is invalid.
+func readStripLength(b []byte) (strip, n int) {
 	for n < len(b) && n < 5 {
 		c := b[n]
 		n++
@@ -96,8 +98,9 @@ func stripped(b []byte) (strip, n int) {
 	return 0, 0
 }
 
-// untouched reports whether a file is as git left it: nobody has written to it since.
-func (e *indexEntry) untouched(path string, info os.FileInfo) bool {
+// matchesStat reports whether the file's stat data still match the entry, so that it hasn't been written since git saw
+// it.
+func (e *indexEntry) matchesStat(path string, info os.FileInfo) bool {
 	if info.Size() == 0 {
 		return false
 	}

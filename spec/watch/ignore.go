@@ -5,20 +5,20 @@ import (
 	"strings"
 )
 
-// own is the folder in which the record of a fleet is kept, beside the spec. It changes all the time.
-const own = ".novaplan"
+// recordDir is the subfolder that holds a fleet's record. It changes constantly.
+const recordDir = ".novaplan"
 
-// dropping tells what editors and people leave that never counts: hidden files, backups, autosaves, swap files.
-func dropping(name string) bool {
+// isIgnored reports whether name is a hidden, backup, autosave or swap file. Such files are never delivered.
+func isIgnored(name string) bool {
 	return strings.HasPrefix(name, ".") || strings.HasSuffix(name, "~") || strings.HasSuffix(name, ".swp") ||
 		strings.HasPrefix(name, "#") && strings.HasSuffix(name, "#")
 }
 
-// noise tells events that can be left out without a look. It says no when in doubt: a link such as Kubernetes'
-// ..data has the name of a dropping, and what counts may lead through it.
-func noise(name string) bool {
+// isNoise reports whether events for name can be dropped without a scan. It is stricter than isIgnored, because watched
+// files may resolve through a hidden link such as Kubernetes' ..data.
+func isNoise(name string) bool {
 	switch {
-	case name == own, name == ".git", name == "4913": // vim tries out with that name whether it may create files
+	case name == recordDir, name == ".git", name == "4913": // Vim creates 4913 to test for write access.
 		return true
 	case strings.HasPrefix(name, ".."):
 		return false

@@ -15,27 +15,27 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// interest is where something has to happen to be worth a look.
-type interest struct {
-	root  string            // what counts in it, and links that what counts may lead through
-	match func(string) bool // what counts
-	paths map[string]bool   // these files and folders themselves, wherever they are
-	deep  []string          // everything in these folders, but noise
+// watchSet is the set of paths whose events trigger a scan.
+type watchSet struct {
+	root    string            // the folder; covers matching files and links such as ..data
+	match   func(string) bool // see Options.Match
+	paths   map[string]bool   // individual files and folders, in any location
+	folders []string          // folders in which every entry is covered, except noise
 }
 
-// dirs lists the folders to be watched. Folders, not files: an editor that saves by renaming leaves a watch on a
-// file behind with the old one.
-func (in interest) dirs() []string {
-	dirs := map[string]bool{in.root: true, filepath.Dir(in.root): true}
-	for path := range in.paths {
+// dirs lists the folders to register with the kernel. Files aren't registered, because a watch stays with the old file
+// when an editor saves by renaming.
+func (set watchSet) dirs() []string {
+	dirs := map[string]bool{set.root: true, filepath.Dir(set.root): true}
+	for path := range set.paths {
 		dirs[filepath.Dir(path)] = true
 	}
-	for _, dir := range in.deep {
+	for _, dir := range set.folders {
 		dirs[dir] = true
 	}
-	if above := filepath.Dir(in.root); runtime.GOOS == "darwin" && above != in.root {
-		// To watch a folder there is to open all that is in it, and in a home folder macOS would ask the user about
-		// Desktop, Documents and Downloads. Polling finds what happens above.
+	if above := filepath.Dir(set.root); runtime.GOOS == "darwin" && above != set.root {
+		// On macOS, watching a folder opens every entry. In a home folder that would prompt the user about Desktop,
+		// Documents and Downloads, so changes in the parent are left to polling.
 		delete(dirs, above)
 	}
 	var list []string
@@ -46,54 +46,54 @@ func (in interest) dirs() []string {
 	return list
 }
 
-// touches reports whether what happened at path is worth a look.
-func (in interest) touches(path string) bool {
-	if in.paths[path] {
+// covers reports whether an event at path should trigger a scan.
+func (set watchSet) covers(path string) bool {
+	if set.paths[path] {
 		return true
 	}
 	dir, name := filepath.Dir(path), filepath.Base(path)
 	switch {
-	case noise(name):
+	case isNoise(name):
 		return false
-	case slices.Contains(in.deep, dir):
+	case slices.Contains(set.folders, dir):
 		return true
 	}
-	return dir == in.root && (in.match(name) || strings.HasPrefix(name, ".."))
+	return dir == set.root && (set.match(name) || strings.HasPrefix(name, ".."))
 }
 
-// interest lists what the folder's files and the included ones lead to, links followed.
-func (l *looker) interest(included []string) interest {
-	in := interest{root: l.dir, match: l.match, paths: map[string]bool{}}
+// watchSet returns the paths to watch: the folder, the included paths, and the targets of links among them.
+func (ds *diskScanner) watchSet(included []string) watchSet {
+	set := watchSet{root: ds.dir, match: ds.match, paths: map[string]bool{}}
 	add := func(path string) string {
-		in.paths[path] = true
+		set.paths[path] = true
 		if real, err := filepath.EvalSymlinks(path); err == nil {
-			in.paths[real] = true
+			set.paths[real] = true
 			return real
 		}
 		return path
 	}
-	add(l.dir)
-	entries, _ := l.entries() // a folder that can't be read leads nowhere
+	add(ds.dir)
+	entries, _ := ds.matchingEntries() // An unreadable folder has no links to follow.
 	for _, e := range entries {
-		if path := filepath.Join(l.dir, e.Name()); e.Type()&os.ModeSymlink != 0 {
+		if path := filepath.Join(ds.dir, e.Name()); e.Type()&os.ModeSymlink != 0 {
 			add(path)
 		}
 	}
 	for _, path := range included {
 		path = add(path)
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
-			in.deep = append(in.deep, foldersBelow(path)...)
+			set.folders = append(set.folders, listFolders(path)...)
 		}
 	}
-	in.deep = slices.DeleteFunc(in.deep, func(dir string) bool { return noise(filepath.Base(dir)) })
-	return in
+	set.folders = slices.DeleteFunc(set.folders, func(dir string) bool { return isNoise(filepath.Base(dir)) })
+	return set
 }
 
-// maxFolders is how many folders below one that is read as a list are watched; the rest is polled.
+// maxFolders limits how many subfolders of an included folder are watched. The rest are polled.
 const maxFolders = 256
 
-// foldersBelow lists root and the folders in it.
-func foldersBelow(root string) []string {
+// listFolders lists root and the folders in it.
+func listFolders(root string) []string {
 	list := []string{root}
 	for i := 0; i < len(list) && len(list) < maxFolders; i++ {
 		entries, err := os.ReadDir(list[i])
@@ -109,17 +109,17 @@ func foldersBelow(root string) []string {
 	return list
 }
 
-// notifier is the source that the kernel feeds. Where it doesn't work, there is no source.
+// notifier implements eventSource with kernel notifications. If they are unavailable, it delivers no events.
 type notifier struct {
 	notice func(string)
-	kernel *fsnotify.Watcher // nil: there is none
+	kernel *fsnotify.Watcher // nil if notifications are unavailable
 	hints  chan struct{}
 	done   chan struct{}
 
 	mu       sync.Mutex
-	in       interest
-	watched  map[string]platform.FileID // what the kernel watches, by path
-	deaf     bool                       // it was said that something can't be watched
+	set      watchSet
+	watched  map[string]platform.FileID // the folders registered with the kernel, by path
+	warned   bool                       // the fallback to polling was reported
 	finished sync.WaitGroup
 }
 
@@ -129,11 +129,11 @@ func newNotifier(notice func(string)) *notifier {
 	}
 	kernel, err := fsnotify.NewWatcher()
 	if err != nil {
-		n.complain(err)
+		n.warnPollingOnly(err)
 		return n
 	}
 	n.kernel = kernel
-	n.finished.Go(n.forward)
+	n.finished.Go(n.forwardEvents)
 	return n
 }
 
@@ -142,13 +142,13 @@ func (n *notifier) events() <-chan struct{} { return n.hints }
 func (n *notifier) close() {
 	close(n.done)
 	if n.kernel != nil {
-		_ = n.kernel.Close() // nothing is left to be watched
+		_ = n.kernel.Close() // An error doesn't matter once watching has ended.
 	}
 	n.finished.Wait()
 }
 
-// forward makes hints of events. Losing some of them makes a hint, too.
-func (n *notifier) forward() {
+// forwardEvents turns relevant kernel events into hints. An error, such as an overflow, causes a hint too.
+func (n *notifier) forwardEvents() {
 	for {
 		select {
 		case <-n.done:
@@ -157,41 +157,41 @@ func (n *notifier) forward() {
 			if !ok {
 				return
 			}
-			if n.interesting(e) {
-				n.hint()
+			if n.isRelevant(e) {
+				n.sendHint()
 			}
 		case _, ok := <-n.kernel.Errors:
 			if !ok {
 				return
 			}
-			n.hint()
+			n.sendHint()
 		}
 	}
 }
 
-func (n *notifier) interesting(e fsnotify.Event) bool {
+func (n *notifier) isRelevant(e fsnotify.Event) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return e.Name != "" && n.in.touches(filepath.Clean(e.Name))
+	return e.Name != "" && n.set.covers(filepath.Clean(e.Name))
 }
 
-func (n *notifier) hint() {
+func (n *notifier) sendHint() {
 	select {
 	case n.hints <- struct{}{}:
-	default: // one is waiting already
+	default: // A hint is already pending.
 	}
 }
 
-// follow brings what the kernel watches in line with in.
-func (n *notifier) follow(in interest) {
+// watch adds and removes kernel watches to match the given set.
+func (n *notifier) watch(set watchSet) {
 	n.mu.Lock()
-	n.in = in
+	n.set = set
 	n.mu.Unlock()
 	if n.kernel == nil {
 		return
 	}
 	want := map[string]platform.FileID{}
-	for _, dir := range in.dirs() {
+	for _, dir := range set.dirs() {
 		if info, err := os.Stat(dir); err == nil && info.IsDir() {
 			want[dir] = platform.Identify(dir, info)
 		}
@@ -209,7 +209,7 @@ func (n *notifier) follow(in interest) {
 		}
 		if err := n.kernel.Add(dir); err != nil {
 			if !errors.Is(err, os.ErrNotExist) {
-				n.complain(err)
+				n.warnPollingOnly(err)
 			}
 			continue
 		}
@@ -217,10 +217,10 @@ func (n *notifier) follow(in interest) {
 	}
 }
 
-// complain says once that changes are found by polling only.
-func (n *notifier) complain(err error) {
-	if !n.deaf {
-		n.deaf = true
+// warnPollingOnly reports, once, that changes will only be found by polling.
+func (n *notifier) warnPollingOnly(err error) {
+	if !n.warned {
+		n.warned = true
 		text := fmt.Sprintf("no notifications of changes (%v): the folder is looked at every now and then.", err)
 		if runtime.GOOS == "linux" {
 			text += " See fs.inotify in sysctl."

@@ -17,8 +17,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Sum is a digest of what was found somewhere: of a file's content, of a folder's list of files, or of the
-// reason why there is nothing to read.
+// Sum is the digest of a path: of a file's content, a folder's listing, or the reason why the path is unreadable.
 type Sum [sha256.Size]byte
 
 // MarshalText writes a Sum as hexadecimal digits.
@@ -33,9 +32,9 @@ func (s *Sum) UnmarshalText(text []byte) error {
 }
 
 // SumOf returns the Sum of a file's content.
-func SumOf(content []byte) Sum { return sum("file", content) }
+func SumOf(content []byte) Sum { return taggedSum("file", content) }
 
-func sum(kind string, content []byte) Sum {
+func taggedSum(kind string, content []byte) Sum {
 	h := sha256.New()
 	fmt.Fprintf(h, "%s %d\n", kind, len(content))
 	h.Write(content)
@@ -44,7 +43,7 @@ func sum(kind string, content []byte) Sum {
 
 // SumAt returns the Sum of what is at path now: of a file's content, or of the names below a folder.
 func SumAt(path string) Sum {
-	content, s, _ := read(path)
+	content, s, _ := readPath(path)
 	if content != nil {
 		return SumOf(content)
 	}
@@ -60,35 +59,35 @@ func digestOf(sums map[string]Sum) Sum {
 	return Sum(h.Sum(nil))
 }
 
-// snapshot is what one look found.
-type snapshot struct {
-	files map[string][]byte
-	sums  map[string]Sum // by absolute path
-	stamp string         // see eyes.glance
-	torn  bool           // a file changed while it was read
+// scanResult is the result of one scan.
+type scanResult struct {
+	files       map[string][]byte
+	sums        map[string]Sum // by absolute path
+	fingerprint string         // see scanner.fingerprint
+	torn        bool           // a file changed while it was read
 }
 
-// looker is the eyes on a real file system.
-type looker struct {
+// diskScanner implements scanner on the real file system.
+type diskScanner struct {
 	dir   string
 	match func(string) bool
 }
 
-// Bounds of what is looked at. What is larger than a spec can be is known by its size and time only.
+// These limits bound a scan. A file too large to be a spec is compared by size and modification time only.
 const (
-	maxFile  = 32 << 20
-	maxNames = 20_000
+	maxFileBytes = 32 << 20
+	maxNames     = 20_000
 )
 
-func (l *looker) look(included []string) snapshot {
-	found := snapshot{files: map[string][]byte{}, sums: map[string]Sum{}, stamp: l.glance(included)}
-	entries, err := l.entries()
+func (ds *diskScanner) scan(included []string) scanResult {
+	found := scanResult{files: map[string][]byte{}, sums: map[string]Sum{}, fingerprint: ds.fingerprint(included)}
+	entries, err := ds.matchingEntries()
 	if err != nil {
-		found.sums[l.dir] = sum("error", []byte(reason(err)))
+		found.sums[ds.dir] = taggedSum("error", []byte(errorText(err)))
 	}
 	for _, e := range entries {
-		name, path := e.Name(), filepath.Join(l.dir, e.Name())
-		content, s, torn := read(path)
+		name, path := e.Name(), filepath.Join(ds.dir, e.Name())
+		content, s, torn := readPath(path)
 		if content != nil {
 			found.files[name], s = content, SumOf(content)
 		}
@@ -99,42 +98,44 @@ func (l *looker) look(included []string) snapshot {
 			found.sums[path] = SumAt(path)
 		}
 	}
-	found.torn = found.torn || l.glance(included) != found.stamp
+	found.torn = found.torn || ds.fingerprint(included) != found.fingerprint
 	return found
 }
 
-// entries lists what counts in the folder.
-func (l *looker) entries() ([]fs.DirEntry, error) {
-	entries, err := os.ReadDir(l.dir)
+// matchingEntries lists the folder's entries that match and aren't ignored.
+func (ds *diskScanner) matchingEntries() ([]fs.DirEntry, error) {
+	entries, err := os.ReadDir(ds.dir)
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return dropping(e.Name()) || !l.match(e.Name()) }), nil
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		return isIgnored(e.Name()) || !ds.match(e.Name())
+	}), nil
 }
 
-// read returns the content of a regular file; for anything else its Sum. A file that grows or shrinks while it is
-// read is torn.
-func read(path string) (content []byte, s Sum, torn bool) {
+// readPath returns the content of a regular file, or the Sum of anything else. It sets torn if the file changed during
+// the read.
+func readPath(path string) (content []byte, s Sum, torn bool) {
 	f, err := platform.OpenToLook(path)
 	if err != nil {
-		return nil, sum("error", []byte(reason(err))), false
+		return nil, taggedSum("error", []byte(errorText(err))), false
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	switch {
 	case err != nil:
-		return nil, sum("error", []byte(reason(err))), false
+		return nil, taggedSum("error", []byte(errorText(err))), false
 	case info.IsDir():
-		return nil, sum("folder", listing(path)), false
+		return nil, taggedSum("folder", listFiles(path)), false
 	case !info.Mode().IsRegular():
-		return nil, sum("special", []byte(info.Mode().Type().String())), false
-	case info.Size() > maxFile:
-		return nil, sum("large", fmt.Appendf(nil, "%d %d", info.Size(), info.ModTime().UnixNano())), false
+		return nil, taggedSum("special", []byte(info.Mode().Type().String())), false
+	case info.Size() > maxFileBytes:
+		return nil, taggedSum("large", fmt.Appendf(nil, "%d %d", info.Size(), info.ModTime().UnixNano())), false
 	}
-	content = make([]byte, info.Size()+1) // one more: a file that grew doesn't fit
+	content = make([]byte, info.Size()+1) // The extra byte detects a file that grew.
 	n, err := io.ReadFull(f, content)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		return nil, sum("error", []byte(reason(err))), false
+		return nil, taggedSum("error", []byte(errorText(err))), false
 	}
 	content = content[:n:n]
 	if after, err := f.Stat(); err != nil || after.Size() != int64(len(content)) ||
@@ -144,58 +145,58 @@ func read(path string) (content []byte, s Sum, torn bool) {
 	return content, Sum{}, torn
 }
 
-// listing names the files below a folder, one a line.
-func listing(root string) []byte {
+// listFiles returns the names of all files under root, one per line.
+func listFiles(root string) []byte {
 	var names bytes.Buffer
 	left := maxNames
 	if real, err := filepath.EvalSymlinks(root); err == nil {
-		root = real // below a link itself there is nothing
+		root = real // WalkDir doesn't follow a link, even at the root.
 	}
 	_ = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		if left--; left < 0 {
 			return fs.SkipAll
 		}
-		if err == nil && d.IsDir() && path != root && dropping(d.Name()) {
-			return fs.SkipDir // the record, and what git keeps
+		if err == nil && d.IsDir() && path != root && isIgnored(d.Name()) {
+			return fs.SkipDir // such as .novaplan and .git
 		}
-		if err == nil && !d.IsDir() && !dropping(d.Name()) {
+		if err == nil && !d.IsDir() && !isIgnored(d.Name()) {
 			names.WriteString(strings.TrimPrefix(path, root) + "\n")
 		}
-		return nil // what can't be read has no names
+		return nil // Unreadable entries are left out.
 	})
 	return names.Bytes()
 }
 
-// glance tells saves apart by what a stat shows: identity, size and time of everything that counts.
-func (l *looker) glance(included []string) string {
+// fingerprint returns the identity, size, time and mode of every watched path. Any save changes it.
+func (ds *diskScanner) fingerprint(included []string) string {
 	var b strings.Builder
-	entries, err := l.entries()
+	entries, err := ds.matchingEntries()
 	if err != nil {
-		b.WriteString(reason(err))
+		b.WriteString(errorText(err))
 	}
 	note := func(path string) {
 		info, err := os.Stat(path)
 		if err != nil {
-			fmt.Fprintf(&b, "%s %s\n", path, reason(err))
+			fmt.Fprintf(&b, "%s %s\n", path, errorText(err))
 			return
 		}
 		id := platform.Identify(path, info)
 		fmt.Fprintf(&b, "%s %v %d %d %s\n", path, id, info.Size(), info.ModTime().UnixNano(), info.Mode())
 	}
 	for _, e := range entries {
-		note(filepath.Join(l.dir, e.Name()))
+		note(filepath.Join(ds.dir, e.Name()))
 	}
 	for _, path := range slices.Sorted(slices.Values(included)) {
 		note(path)
 	}
-	if info, err := os.Stat(l.dir); err == nil {
-		fmt.Fprintln(&b, platform.Identify(l.dir, info))
+	if info, err := os.Stat(ds.dir); err == nil {
+		fmt.Fprintln(&b, platform.Identify(ds.dir, info))
 	}
 	return b.String()
 }
 
-// reason is an error without the path and the call: they may differ though nothing changed.
-func reason(err error) string {
+// errorText returns the text of err without the path and the system call, which may vary although nothing changed.
+func errorText(err error) string {
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		return path.Err.Error()

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// Truncated names the files that look half-saved: now they hold the beginning of what they held in good, and what
-// is missing is more than white space. Such a file may well parse, cut at a block's end, and mean that everything
-// after the cut is unwanted. Who gets one waits for the next save (Watcher.Again).
+// Truncated returns the names of files that look half-saved: their content in now is a prefix of that in good, and more
+// than white space is missing. A file cut at the end of a block still parses and would remove everything after the cut,
+// so the caller should wait for the next save (Watcher.Again).
 func Truncated(good, now map[string][]byte) []string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(now)) {

@@ -14,19 +14,20 @@ const (
 	DefaultPoll   = 2 * time.Second
 )
 
-// Options say what counts and when a folder is settled. The zero value of a duration means its default.
+// Options select the watched files and define when the folder is stable. A zero duration means its default.
 type Options struct {
-	// Match tells whether a direct entry of the folder counts, by its name. nil: all but what editors leave.
+	// Match selects the folder's direct entries by name; nil selects all. Hidden files and editors' temporary files are
+	// always ignored.
 	Match func(name string) bool
-	// Quiet is how long nothing may happen before the folder is settled.
+	// Quiet is how long the folder must stay unchanged to be stable.
 	Quiet time.Duration
-	// AtMost is how long a change waits for quiet while writing goes on elsewhere in the folder. A file that is
-	// being written at that very moment, and git at work, are waited for all the same.
+	// AtMost limits how long continuous changes can delay a delivery. The watcher still waits for git and for files
+	// that are being written.
 	AtMost time.Duration
-	// Poll is how often the folder is looked at without any notification.
+	// Poll is the interval at which the folder is checked without a notification.
 	Poll time.Duration
-	// Notice is told, in a sentence for people, why notifications don't work or what is waited for. It must not
-	// block.
+	// Notice receives messages for the user: why notifications don't work, or what the watcher is waiting for. It must
+	// not block.
 	Notice func(text string)
 }
 
@@ -49,15 +50,15 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Folder is what a folder held when it was settled.
+// Folder is the content of the watched folder at a moment when it was stable.
 type Folder struct {
 	Dir   string            // absolute
-	Files map[string][]byte // contents of the files that count, by name
-	// Digest is over the files and all that was included.
+	Files map[string][]byte // contents of the matching files, by name
+	// Digest covers Files and all included paths.
 	Digest Sum
-	// Git: git was at work since the folder before this one. What it leaves behind is whole.
+	// Git is set if git was active since the previous delivery. Files that git wrote are complete.
 	Git bool
-	// Changed is when the last change was noticed that led to this folder.
+	// Changed is the time at which the latest change in this delivery was noticed.
 	Changed time.Time
 }
 
@@ -68,9 +69,9 @@ type Watcher struct {
 	out  chan Folder
 
 	mu       sync.Mutex
-	included map[string]Sum // what the consumer saw, taken up by the loop; nil: nothing new
-	again    func() bool    // see AgainOr; nil: nothing new
-	poke     chan struct{}
+	included map[string]Sum // the pending argument of Include, or nil
+	again    func() bool    // the pending argument of AgainOr, or nil
+	wakeup   chan struct{}
 }
 
 // New returns a watcher of the folder dir, which need not exist. Nothing happens before Run.
@@ -78,15 +79,15 @@ func New(dir string, opts Options) *Watcher {
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
 	}
-	return &Watcher{dir: dir, opts: opts.withDefaults(), out: make(chan Folder), poke: make(chan struct{}, 1)}
+	return &Watcher{dir: dir, opts: opts.withDefaults(), out: make(chan Folder), wakeup: make(chan struct{}, 1)}
 }
 
-// Folders delivers the folder as it is at first, and then whenever it settled on something else. While nobody
-// receives, changes are merged: what is received is the newest.
+// Folders delivers the folder's initial content, and then each changed content once it is stable. A slow receiver gets
+// only the newest.
 func (w *Watcher) Folders() <-chan Folder { return w.out }
 
-// Include says what else counts from now on, in place of what was included before: absolute paths of files and
-// folders, each with the Sum of what the consumer saw there. What is different already makes a new Folder.
+// Include replaces the set of additional watched files and folders. It maps their absolute paths to the Sums that the
+// consumer saw. A path that has changed since then causes a new delivery.
 func (w *Watcher) Include(seen map[string]Sum) {
 	if seen == nil {
 		seen = map[string]Sum{}
@@ -97,7 +98,7 @@ func (w *Watcher) Include(seen map[string]Sum) {
 	w.wake()
 }
 
-// Again asks for a Folder at the next save of any file that counts, even if its content stays the same.
+// Again requests a delivery at the next save of any watched file, even if its content stays the same.
 func (w *Watcher) Again() { w.AgainOr(func() bool { return false }) }
 
 // AgainOr is like Again, but doesn't wait for a save once ready reports true. Run calls ready at each poll.
@@ -110,13 +111,13 @@ func (w *Watcher) AgainOr(ready func() bool) {
 
 func (w *Watcher) wake() {
 	select {
-	case w.poke <- struct{}{}:
+	case w.wakeup <- struct{}{}:
 	default:
 	}
 }
 
-// asked takes what Include and Again left.
-func (w *Watcher) asked() (included map[string]Sum, again func() bool) {
+// takeRequests returns and clears the pending arguments of Include and AgainOr.
+func (w *Watcher) takeRequests() (included map[string]Sum, again func() bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	included, again = w.included, w.again
@@ -124,10 +125,11 @@ func (w *Watcher) asked() (included map[string]Sum, again func() bool) {
 	return included, again
 }
 
-// Run watches until ctx ends, and returns its error. A file system that hangs, hangs Run too: don't wait for it.
+// Run watches until ctx ends and returns its error. A hung file system blocks Run too, so callers shouldn't wait for it
+// to return.
 func (w *Watcher) Run(ctx context.Context) error {
 	source := newNotifier(w.opts.Notice)
 	defer source.close()
-	look := &looker{dir: w.dir, match: w.opts.Match}
-	return (&settler{w: w, source: source, eyes: look}).run(ctx)
+	disk := &diskScanner{dir: w.dir, match: w.opts.Match}
+	return (&debouncer{w: w, source: source, scanner: disk}).run(ctx)
 }

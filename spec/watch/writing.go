@@ -7,25 +7,25 @@ import (
 	"time"
 )
 
-// lately is how young a file is that somebody may be writing to.
-const lately = time.Minute
+// recentWrite is the age up to which a modified file is checked for writers.
+const recentWrite = time.Minute
 
-// writing finds a file that another program has open for writing: what it holds may be the beginning of what is to
-// come, however long the writer pauses.
-func (l *looker) writing(included []string) string {
+// checkWriters returns a notice if another program has a watched file open for writing, and "" otherwise. Such a file
+// may be incomplete, however long the writer pauses.
+func (ds *diskScanner) checkWriters(included []string) string {
 	var paths []string
-	entries, err := l.entries()
+	entries, err := ds.matchingEntries()
 	if err != nil {
 		return ""
 	}
 	for _, e := range entries {
-		if l.match(e.Name()) {
-			paths = append(paths, filepath.Join(l.dir, e.Name()))
+		if ds.match(e.Name()) {
+			paths = append(paths, filepath.Join(ds.dir, e.Name()))
 		}
 	}
 	for _, path := range append(paths, included...) {
 		info, err := os.Stat(path)
-		if err == nil && info.Mode().IsRegular() && time.Since(info.ModTime()).Abs() < lately && hasWriter(path) {
+		if err == nil && info.Mode().IsRegular() && time.Since(info.ModTime()).Abs() < recentWrite && hasWriter(path) {
 			return fmt.Sprintf("%s is open for writing in another program. It is read when that has closed it.", path)
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// hasWriter asks for a lease on a file, which the kernel gives nobody while it is open for writing, and gives it back
-// at once. Where there are no leases, as on network file systems, nobody can know.
+// hasWriter reports whether a file is open for writing. It briefly takes a read lease, which the kernel refuses in that
+// case. On file systems without leases, such as network file systems, it returns false.
 func hasWriter(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -18,6 +18,6 @@ func hasWriter(path string) bool {
 	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_RDLCK); err != nil {
 		return errors.Is(err, unix.EAGAIN)
 	}
-	_, _ = unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK) // closing it does the same
+	_, _ = unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK) // Closing the file releases the lease too.
 	return false
 }

@@ -2,5 +2,5 @@
 
 package watch
 
-// hasWriter can't know: macOS keeps leases on files for programs that Apple has entitled.
+// hasWriter always returns false, because macOS reserves file leases for programs with an entitlement from Apple.
 func hasWriter(string) bool { return false }

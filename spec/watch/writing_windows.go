@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// hasWriter opens a file on the condition that nobody writes to it, and closes it at once.
+// hasWriter reports whether a file is open for writing. It briefly opens the file with a share mode that excludes
+// writers.
 func hasWriter(path string) bool {
 	name, err := windows.UTF16PtrFromString(path)
 	if err != nil {
