@@ -123,12 +123,14 @@ func fromUTF16(src []byte, e Encoding) ([]byte, error) {
 	return text, nil
 }
 
-func (e Encoding) encode(text []byte, mark bool) []byte {
-	if e == UTF8 && !mark {
+// fromUTF8 converts text to the encoding of f, with a byte-order mark if f has one.
+func (f Form) fromUTF8(text []byte) []byte {
+	e := f.Encoding
+	if e == UTF8 && !f.Mark {
 		return text
 	}
 	var out []byte
-	if mark {
+	if f.Mark {
 		out = append(out, byteOrderMarks[e]...)
 	}
 	if e == UTF8 {

@@ -34,7 +34,7 @@ func (f Form) Encode(text []byte) []byte {
 	if f.LineEnd != "" && f.LineEnd != "\n" {
 		text = bytes.ReplaceAll(text, []byte("\n"), []byte(f.LineEnd))
 	}
-	return f.Encoding.encode(text, f.Mark)
+	return f.fromUTF8(text)
 }
 
 // Read returns the text of a file. Its errors name the file.

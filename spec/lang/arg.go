@@ -212,7 +212,9 @@ func (a *arg) text() (string, bool) {
 	if !ok || a.null {
 		return "", false
 	}
-	a.warnNumbers(v.Type() == cty.Number, cty.String)
+	if v.Type() == cty.Number {
+		a.warnNumbers(cty.String)
+	}
 	if v, ok = a.convert(v, cty.String); !ok {
 		return "", false
 	}
@@ -272,14 +274,16 @@ func (a *arg) textMap() (map[string]string, bool) {
 		m[k.AsString()] = s.AsString()
 		numbers = numbers || e.Type() == cty.Number
 	}
-	a.warnNumbers(numbers, cty.Map(cty.String))
+	if numbers {
+		a.warnNumbers(cty.Map(cty.String))
+	}
 	return m, true
 }
 
 // warnNumbers warns of numbers in the attribute whose spelling changes when they are converted to strings. It checks
 // only the first element of a block.
-func (a *arg) warnNumbers(any bool, typ cty.Type) {
-	if any && (!a.scope.perKey || a.scope.key == 0) {
+func (a *arg) warnNumbers(typ cty.Type) {
+	if !a.scope.perKey || a.scope.key == 0 {
 		a.ev.warnNumbers(a.expr, typ, 0)
 	}
 }

@@ -35,40 +35,63 @@ func isTinyMemory(ram, disk spec.MiB) bool {
 
 func (c *checker) checkFlavor(f *spec.Flavor) {
 	tiny := isTinyMemory(f.RAM, f.Disk+f.Ephemeral)
-	c.warnSize(tiny, "ram", f.RAM, 1)
-	c.warnSize(f.MaxRAM > 0 && isTinyMemory(f.MaxRAM, f.Disk+f.Ephemeral), "max_ram", f.MaxRAM, 1)
-	c.warnSize(f.Swap > 0 && f.Swap < 64 && (tiny || f.RAM >= 256), "swap", f.Swap, 1)
-	c.warnSize(f.Disk >= hugeDisk, "disk", f.Disk, gibibyte)
-	c.warnSize(f.Ephemeral >= hugeDisk, "ephemeral", f.Ephemeral, gibibyte)
+	if tiny {
+		c.warnSize("ram", f.RAM, 1)
+	}
+	if f.MaxRAM > 0 && isTinyMemory(f.MaxRAM, f.Disk+f.Ephemeral) {
+		c.warnSize("max_ram", f.MaxRAM, 1)
+	}
+	if f.Swap > 0 && f.Swap < 64 && (tiny || f.RAM >= 256) {
+		c.warnSize("swap", f.Swap, 1)
+	}
+	if f.Disk >= hugeDisk {
+		c.warnSize("disk", f.Disk, gibibyte)
+	}
+	if f.Ephemeral >= hugeDisk {
+		c.warnSize("ephemeral", f.Ephemeral, gibibyte)
+	}
 }
 
 func (c *checker) checkImage(i *spec.Image) {
-	c.warnSize(i.MinRAM > 0 && i.MinRAM < 64, "min_ram", i.MinRAM, 1)
-	c.warnSize(i.MinDisk >= hugeDisk, "min_disk", i.MinDisk, gibibyte)
+	if i.MinRAM > 0 && i.MinRAM < 64 {
+		c.warnSize("min_ram", i.MinRAM, 1)
+	}
+	if i.MinDisk >= hugeDisk {
+		c.warnSize("min_disk", i.MinDisk, gibibyte)
+	}
 }
 
 func (c *checker) checkVolume(v *spec.Volume) {
-	c.warnSize(v.Size >= hugeDisk, "size", v.Size, gibibyte)
+	if v.Size >= hugeDisk {
+		c.warnSize("size", v.Size, gibibyte)
+	}
 }
 
 func (c *checker) checkPool(p *spec.Pool) {
-	c.warnSize(p.ImageCacheLimit >= hugeDisk, "image_cache_limit", p.ImageCacheLimit, gibibyte)
+	if p.ImageCacheLimit >= hugeDisk {
+		c.warnSize("image_cache_limit", p.ImageCacheLimit, gibibyte)
+	}
 }
 
 func (c *checker) checkHostSizes(h *spec.Host) {
-	c.warnSize(h.ReservedMemory > 0 && h.ReservedMemory < 128, "reserved_host_memory", h.ReservedMemory, 1)
-	c.warnSize(h.ReservedDisk >= hugeDisk, "reserved_host_disk", h.ReservedDisk, gibibyte)
+	if h.ReservedMemory > 0 && h.ReservedMemory < 128 {
+		c.warnSize("reserved_host_memory", h.ReservedMemory, 1)
+	}
+	if h.ReservedDisk >= hugeDisk {
+		c.warnSize("reserved_host_disk", h.ReservedDisk, gibibyte)
+	}
 	if h.Capacity != nil {
-		c.warnSize(h.Capacity.RAM > 0 && h.Capacity.RAM < gibibyte, "capacity.ram", h.Capacity.RAM, 1)
-		c.warnSize(h.Capacity.Disk >= 10*hugeDisk, "capacity.disk", h.Capacity.Disk, gibibyte)
+		if h.Capacity.RAM > 0 && h.Capacity.RAM < gibibyte {
+			c.warnSize("capacity.ram", h.Capacity.RAM, 1)
+		}
+		if h.Capacity.Disk >= 10*hugeDisk {
+			c.warnSize("capacity.disk", h.Capacity.Disk, gibibyte)
+		}
 	}
 }
 
 // warnSize warns of an implausible size if it was written as a plain number, which counts in unit.
-func (c *checker) warnSize(hardly bool, field string, size, unit spec.MiB) {
-	if !hardly {
-		return
-	}
+func (c *checker) warnSize(field string, size, unit spec.MiB) {
 	item := c.findAttr(field)
 	if item == nil || !c.isUnitless(item) {
 		return

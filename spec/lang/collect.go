@@ -97,6 +97,7 @@ func (c *topLevelBlocks) collect(ev *evaluator, body hcl.Body) {
 	}
 }
 
+// collectBlock checks the type and labels of a top-level block and adds the block.
 func (c *topLevelBlocks) collectBlock(
 	ev *evaluator, typ string, labels []string, labelRanges []hcl.Range, body hcl.Body, typeRng hcl.Range,
 ) {
@@ -115,7 +116,7 @@ func (c *topLevelBlocks) collectBlock(
 	}
 	b := &block{def: def}
 	noLabel := unlabelledBlocks[typ]
-	k, isKind := ev.kinds[typ]
+	_, isKind := ev.kinds[typ]
 	if !noLabel && !isKind && typ != "variable" && typ != "output" {
 		ev.errorf(typeRng, "Unsupported block", "There is no block of type %q.%s", typ, didYouMean(typ, blockNames()))
 		return
@@ -130,36 +131,42 @@ func (c *topLevelBlocks) collectBlock(
 	case !noLabel:
 		b.label, b.labelRng = labels[0], labelRanges[0]
 	}
-	take := func(s *schema) {
-		b.content = (&bodyReader{diags: &ev.diags}).readBody(body, s, def, nil)
+	c.addBlock(ev, typ, b, body)
+}
+
+// addBlock reads the body of b, whose header is valid, and adds b to the blocks of its type.
+func (c *topLevelBlocks) addBlock(ev *evaluator, typ string, b *block, body hcl.Body) {
+	read := func(s *schema) {
+		b.content = (&bodyReader{diags: &ev.diags}).readBody(body, s, b.def, nil)
 	}
 	before := len(ev.diags)
 	switch typ {
 	case "novaplan":
-		take(settingsTable.sch)
+		read(settingsTable.sch)
 		c.novaplan = append(c.novaplan, b)
 	case "scheduler":
-		take(schedulerTable.sch)
+		read(schedulerTable.sch)
 		c.scheduler = append(c.scheduler, b)
 	case "migration":
-		take(migrationTable.sch)
+		read(migrationTable.sch)
 		c.migration = append(c.migration, b)
 	case "moved":
-		take(movedTable.sch)
+		read(movedTable.sch)
 		c.moved = append(c.moved, b)
 	case "removed":
-		take(removedTable.sch)
+		read(removedTable.sch)
 		c.removed = append(c.removed, b)
 	case "variable":
-		take(variableTable.sch)
+		read(variableTable.sch)
 		c.variables = append(c.variables, b)
 	case "output":
-		take(outputTable.sch)
+		read(outputTable.sch)
 		c.outputs = append(c.outputs, b)
 	case "locals":
 		ev.collectLocals(body)
 	default:
-		take(k.kind.schema())
+		k := ev.kinds[typ]
+		read(k.kind.schema())
 		c.registerBlock(ev, b, k)
 	}
 	for _, d := range ev.diags[before:] {
@@ -203,7 +210,7 @@ func (ev *evaluator) collectLocals(body hcl.Body) {
 			ev.errorf(second, "Duplicate local value", "The local value %q is at %s already.", name, fileLine(first))
 			continue
 		}
-		l := &local{name: name, item: newAttrItem(0, a.Expr, a.Range, nil, false), rng: a.NameRange}
+		l := &local{name: name, item: newAttrItem(0, a.Expr, a.Range, nil), rng: a.NameRange}
 		ev.locals[name] = l
 		ev.localList = append(ev.localList, l)
 	}

@@ -80,7 +80,7 @@ func (r *bodyReader) readNative(c *content, body *hclsyntax.Body, s *schema, ite
 	c.attrs = make([]attrItem, 0, len(body.Attributes))
 	for i := range s.fields {
 		if a, ok := body.Attributes[s.fields[i].name]; ok {
-			c.attrs = append(c.attrs, newAttrItem(i, a.Expr, a.SrcRange, iterators, s.fields[i].address))
+			c.attrs = append(c.attrs, s.newItem(i, a.Expr, a.SrcRange, iterators))
 		}
 	}
 	if len(c.attrs) < len(body.Attributes) {
@@ -104,7 +104,7 @@ func (r *bodyReader) readJSON(c *content, body hcl.Body, s *schema, iterators []
 	}
 	for i := range s.fields {
 		if a, ok := got.Attributes[s.fields[i].name]; ok {
-			c.attrs = append(c.attrs, newAttrItem(i, a.Expr, a.Range, iterators, s.fields[i].address))
+			c.attrs = append(c.attrs, s.newItem(i, a.Expr, a.Range, iterators))
 		}
 	}
 	for _, b := range got.Blocks {
@@ -113,17 +113,20 @@ func (r *bodyReader) readJSON(c *content, body hcl.Body, s *schema, iterators []
 	r.checkCounts(c, s)
 }
 
-func newAttrItem(field int, expr hcl.Expression, rng hcl.Range, iterators []string, address bool) attrItem {
-	item := attrItem{field: field, expr: expr, rng: rng}
-	item.refs = references(expr)
-	if address {
+// newItem returns the item for an attribute that sets the given field of s.
+func (s *schema) newItem(field int, expr hcl.Expression, rng hcl.Range, iterators []string) attrItem {
+	item := newAttrItem(field, expr, rng, iterators)
+	if s.fields[field].address {
 		// Only the keys in instance.web[count.index] are ever evaluated.
 		item.refs = slices.DeleteFunc(item.refs, func(t hcl.Traversal) bool {
-			root := t.RootName()
-			return root != "count" && root != "each" && root != "var" && root != "local" &&
-				!slices.Contains(iterators, root)
+			return !slices.Contains(valueRoots, t.RootName()) && !slices.Contains(iterators, t.RootName())
 		})
 	}
+	return item
+}
+
+func newAttrItem(field int, expr hcl.Expression, rng hcl.Range, iterators []string) attrItem {
+	item := attrItem{field: field, expr: expr, rng: rng, refs: references(expr)}
 	for _, t := range item.refs {
 		root := t.RootName()
 		item.perKey = item.perKey || root == "count" || root == "each" || slices.Contains(iterators, root)
@@ -213,7 +216,7 @@ func (r *bodyReader) readDynamic(
 		return
 	}
 	d := &dynamicHeader{iterator: labels[0]}
-	d.forEach = newAttrItem(0, attrs["for_each"].Expr, attrs["for_each"].Range, iterators, false)
+	d.forEach = newAttrItem(0, attrs["for_each"].Expr, attrs["for_each"].Range, iterators)
 	if it := attrs["iterator"]; it != nil {
 		if d.iterator = hcl.ExprAsKeyword(it.Expr); d.iterator == "" {
 			r.errorf(it.Expr.Range(), "Invalid iterator", "The iterator is a plain name, without quotes.")
@@ -223,7 +226,7 @@ func (r *bodyReader) readDynamic(
 	inner := append(slices.Clone(iterators), d.iterator)
 	item := blockItem{nested: i, def: def, dynamic: d}
 	if l := attrs["labels"]; l != nil {
-		li := newAttrItem(2, l.Expr, l.Range, inner, false)
+		li := newAttrItem(2, l.Expr, l.Range, inner)
 		item.labelExpr = &li
 	}
 	item.content = r.readBody(content.Body, s.blocks[i].schema, def, inner)

@@ -93,7 +93,7 @@ func (t *table[T]) decodeCommon(ev *evaluator, b *block) T {
 	}
 	budget := ev.budget
 	value := t.newValue(b)
-	t.fill(ev, c, scope{block: b}, &value, func(perKey bool) bool { return !perKey })
+	t.fill(ev, c, scope{block: b}, &value, commonItems)
 	t.checkRequired(ev, c, b.title())
 	// Content with a list of addresses isn't cached, because each block must be checked for references to itself.
 	if c.shared && !slices.ContainsFunc(c.attrs, func(a attrItem) bool { return t.sch.fields[a.field].address }) {

@@ -11,10 +11,11 @@ import (
 
 // evaluator holds the evaluation state of one call to Load.
 type evaluator struct {
-	ctx   context.Context
-	dir   string
-	lim   Limits
-	diags hcl.Diagnostics
+	ctx      context.Context
+	dir      string
+	lim      Limits
+	confined bool // see Options.Confined
+	diags    hcl.Diagnostics
 	// errors counts failures. A caller compares it before and after a call to learn whether that call failed.
 	errors int
 	seen   map[string]bool   // diagnostics already emitted by errorOnce and warnOnce

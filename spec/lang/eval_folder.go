@@ -105,7 +105,7 @@ func (ev *evaluator) decodeSettings(c *topLevelBlocks, version string, s *spec.S
 // decodeOne decodes a block that can't be repeated.
 func decodeOne[T any](ev *evaluator, b *block, t *table[T], dst *T) {
 	ev.requireContent(b.content, t.sch, nil)
-	t.fill(ev, b.content, scope{}, dst, func(bool) bool { return true })
+	t.fill(ev, b.content, scope{}, dst, allItems)
 	t.checkRequired(ev, b.content, withArticle(t.sch.title))
 }
 

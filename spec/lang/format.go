@@ -112,7 +112,7 @@ func FormatFiles(paths []string, opts FormatOptions) ([]Formatted, map[string]*h
 		out = append(out, Formatted{Path: path, Before: src, After: after})
 	}
 	for _, p := range paths {
-		err := walkSpec(p, opts.Recursive, formatFile)
+		err := opts.walkSpec(p, formatFile)
 		if err != nil {
 			fail(p, err)
 		}
@@ -121,7 +121,7 @@ func FormatFiles(paths []string, opts FormatOptions) ([]Formatted, map[string]*h
 }
 
 // walkSpec calls visit for a file, or for the spec files of a folder.
-func walkSpec(root string, recursive bool, visit func(path string)) error {
+func (opts FormatOptions) walkSpec(root string, visit func(path string)) error {
 	info, err := os.Stat(root)
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func walkSpec(root string, recursive bool, visit func(path string)) error {
 		switch name := d.Name(); {
 		case err != nil:
 			return err
-		case d.IsDir() && path != root && (!recursive || strings.HasPrefix(name, ".")):
+		case d.IsDir() && path != root && (!opts.Recursive || strings.HasPrefix(name, ".")):
 			return filepath.SkipDir
 		case !isIgnoredFile(name) && (strings.HasSuffix(name, SpecSuffix) || strings.HasSuffix(name, ".npvars")) &&
 			isFile(path):

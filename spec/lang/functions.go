@@ -2,6 +2,7 @@ package lang
 
 import (
 	"fmt"
+	"maps"
 	"math/big"
 	"slices"
 	"strings"
@@ -18,66 +19,117 @@ import (
 	"github.com/zclconf/go-cty/cty/function/stdlib"
 )
 
+// statelessFunctions lists the functions that need neither the folder nor its limits.
+var statelessFunctions = map[string]function.Function{
+	"abs":                    stdlib.AbsoluteFunc,
+	"alltrue":                allTrueFunc,
+	"anytrue":                anyTrueFunc,
+	"base64decode":           encoding.Base64DecodeFunc,
+	"base64encode":           encoding.Base64EncodeFunc,
+	"base64gzip":             base64GzipFunc,
+	"base64sha256":           base64Sha256Func,
+	"base64sha512":           base64Sha512Func,
+	"can":                    tryfunc.CanFunc,
+	"ceil":                   stdlib.CeilFunc,
+	"chomp":                  stdlib.ChompFunc,
+	"chunklist":              stdlib.ChunklistFunc,
+	"cidrhost":               cidr.HostFunc,
+	"cidrnetmask":            cidr.NetmaskFunc,
+	"cidrsubnet":             cidr.SubnetFunc,
+	"cidrsubnets":            cidr.SubnetsFunc,
+	"coalesce":               collection.CoalesceFunc,
+	"coalescelist":           stdlib.CoalesceListFunc,
+	"compact":                stdlib.CompactFunc,
+	"contains":               stdlib.ContainsFunc,
+	"csvdecode":              csvDecodeFunc,
+	"distinct":               distinctFunc,
+	"element":                stdlib.ElementFunc,
+	"endswith":               endsWithFunc,
+	"flatten":                stdlib.FlattenFunc,
+	"floor":                  stdlib.FloorFunc,
+	"formatdate":             stdlib.FormatDateFunc,
+	"indent":                 stdlib.IndentFunc,
+	"index":                  indexFunc,
+	"int":                    stdlib.IntFunc,
+	"issensitive":            isSensitiveFunc,
+	"join":                   stdlib.JoinFunc,
+	"jsonencode":             stdlib.JSONEncodeFunc,
+	"keys":                   stdlib.KeysFunc,
+	"length":                 lengthFunc,
+	"log":                    stdlib.LogFunc,
+	"lookup":                 lookupFunc,
+	"lower":                  stdlib.LowerFunc,
+	"matchkeys":              matchKeysFunc,
+	"max":                    stdlib.MaxFunc,
+	"md5":                    crypto.Md5Func,
+	"merge":                  stdlib.MergeFunc,
+	"min":                    stdlib.MinFunc,
+	"nonsensitive":           nonsensitiveFunc,
+	"one":                    oneFunc,
+	"parseint":               stdlib.ParseIntFunc,
+	"pow":                    stdlib.PowFunc,
+	"regex":                  stdlib.RegexFunc,
+	"regexall":               stdlib.RegexAllFunc,
+	"reverse":                stdlib.ReverseListFunc,
+	"sensitive":              sensitiveFunc,
+	"setintersection":        stdlib.SetIntersectionFunc,
+	"setsubtract":            stdlib.SetSubtractFunc,
+	"setsymmetricdifference": stdlib.SetSymmetricDifferenceFunc,
+	"setunion":               stdlib.SetUnionFunc,
+	"sha1":                   crypto.Sha1Func,
+	"sha256":                 crypto.Sha256Func,
+	"sha512":                 crypto.Sha512Func,
+	"signum":                 stdlib.SignumFunc,
+	"slice":                  stdlib.SliceFunc,
+	"sort":                   stdlib.SortFunc,
+	"split":                  stdlib.SplitFunc,
+	"startswith":             startsWithFunc,
+	"strcontains":            strContainsFunc,
+	"strlen":                 stdlib.StrlenFunc,
+	"strrev":                 stdlib.ReverseFunc,
+	"substr":                 stdlib.SubstrFunc,
+	"sum":                    sumFunc,
+	"textencodebase64":       textEncodeFunc,
+	"timeadd":                stdlib.TimeAddFunc,
+	"timecmp":                timeCmpFunc,
+	"title":                  stdlib.TitleFunc,
+	"tobool":                 conversionFunc(cty.Bool),
+	"tolist":                 conversionFunc(cty.List(cty.DynamicPseudoType)),
+	"tomap":                  conversionFunc(cty.Map(cty.DynamicPseudoType)),
+	"tonumber":               conversionFunc(cty.Number),
+	"toset":                  conversionFunc(cty.Set(cty.DynamicPseudoType)),
+	"tostring":               conversionFunc(cty.String),
+	"transpose":              transposeFunc,
+	"trim":                   stdlib.TrimFunc,
+	"trimprefix":             stdlib.TrimPrefixFunc,
+	"trimspace":              stdlib.TrimSpaceFunc,
+	"trimsuffix":             stdlib.TrimSuffixFunc,
+	"try":                    tryfunc.TryFunc,
+	"upper":                  stdlib.UpperFunc,
+	"urldecode":              urlDecodeFunc,
+	"urlencode":              encoding.URLEncodeFunc,
+	"values":                 stdlib.ValuesFunc,
+	"yamlencode":             yaml.YAMLEncodeFunc,
+	"zipmap":                 stdlib.ZipmapFunc,
+}
+
 // functions returns every function of the language. Their names and meanings are Terraform's.
-func (ev *evaluator) functions(confined bool) map[string]function.Function {
+func (ev *evaluator) functions() map[string]function.Function {
 	fs := map[string]function.Function{
-		"abs": stdlib.AbsoluteFunc, "ceil": stdlib.CeilFunc, "floor": stdlib.FloorFunc, "log": stdlib.LogFunc,
-		"max": stdlib.MaxFunc, "min": stdlib.MinFunc, "pow": stdlib.PowFunc, "signum": stdlib.SignumFunc,
-		"parseint": stdlib.ParseIntFunc, "int": stdlib.IntFunc,
-
-		"chomp": stdlib.ChompFunc, "format": ev.limitFormat(stdlib.FormatFunc),
-		"formatlist": ev.limitFormat(stdlib.FormatListFunc),
-		"indent":     stdlib.IndentFunc, "join": stdlib.JoinFunc, "lower": stdlib.LowerFunc, "upper": stdlib.UpperFunc,
-		"regex": stdlib.RegexFunc, "regexall": stdlib.RegexAllFunc, "regexreplace": ev.replaceFunc(true),
-		"replace": ev.replaceFunc(false), "split": stdlib.SplitFunc, "strrev": stdlib.ReverseFunc,
-		"substr": stdlib.SubstrFunc,
-		"strlen": stdlib.StrlenFunc, "title": stdlib.TitleFunc, "trim": stdlib.TrimFunc,
-		"trimprefix": stdlib.TrimPrefixFunc,
-		"trimsuffix": stdlib.TrimSuffixFunc, "trimspace": stdlib.TrimSpaceFunc,
-
-		"chunklist": stdlib.ChunklistFunc, "coalesce": collection.CoalesceFunc, "coalescelist": stdlib.CoalesceListFunc,
-		"compact": stdlib.CompactFunc, "concat": ev.concatFunc(), "contains": stdlib.ContainsFunc,
-		"distinct": distinctFunc,
-		"element":  stdlib.ElementFunc, "flatten": stdlib.FlattenFunc, "keys": stdlib.KeysFunc, "lookup": lookupFunc,
-		"merge": stdlib.MergeFunc, "reverse": stdlib.ReverseListFunc, "setintersection": stdlib.SetIntersectionFunc,
-		"setsubtract": stdlib.SetSubtractFunc, "setunion": stdlib.SetUnionFunc,
-		"setsymmetricdifference": stdlib.SetSymmetricDifferenceFunc,
-		"slice":                  stdlib.SliceFunc, "sort": stdlib.SortFunc, "values": stdlib.ValuesFunc,
-		"zipmap": stdlib.ZipmapFunc,
-
-		"base64decode": encoding.Base64DecodeFunc, "base64encode": encoding.Base64EncodeFunc,
-		"urlencode":  encoding.URLEncodeFunc,
-		"jsonencode": stdlib.JSONEncodeFunc,
-		"jsondecode": ev.limitNesting(stdlib.JSONDecodeFunc, depthOfJSON, maxDecodeDepth/20),
-		"yamlencode": yaml.YAMLEncodeFunc,
-		"yamldecode": ev.limitNesting(yaml.YAMLDecodeFunc, depthOfYAML, maxDecodeDepth),
-		"csvdecode":  csvDecodeFunc,
-
-		"md5": crypto.Md5Func, "sha1": crypto.Sha1Func, "sha256": crypto.Sha256Func, "sha512": crypto.Sha512Func,
-
-		"cidrhost": cidr.HostFunc, "cidrnetmask": cidr.NetmaskFunc, "cidrsubnet": cidr.SubnetFunc,
-		"cidrsubnets": cidr.SubnetsFunc,
-
-		"can": tryfunc.CanFunc, "try": tryfunc.TryFunc, "formatdate": stdlib.FormatDateFunc,
-		"timeadd": stdlib.TimeAddFunc, "timecmp": timeCmpFunc, "issensitive": isSensitiveFunc,
-		"range": ev.rangeFunc(), "setproduct": ev.setProductFunc(), "sensitive": sensitiveFunc,
-		"nonsensitive": nonsensitiveFunc,
-		"length":       lengthFunc, "index": indexFunc, "sum": sumFunc, "transpose": transposeFunc, "one": oneFunc,
-		"alltrue": allTrueFunc, "anytrue": anyTrueFunc, "startswith": startsWithFunc, "endswith": endsWithFunc,
-		"strcontains": strContainsFunc, "matchkeys": matchKeysFunc,
-		"base64sha256": base64Sha256Func, "base64sha512": base64Sha512Func, "base64gzip": base64GzipFunc,
-		"textencodebase64": textEncodeFunc, "urldecode": urlDecodeFunc,
-		"tobool": conversionFunc(cty.Bool), "tostring": conversionFunc(cty.String),
-		"tonumber": conversionFunc(cty.Number),
-		"tolist":   conversionFunc(cty.List(cty.DynamicPseudoType)),
-		"toset":    conversionFunc(cty.Set(cty.DynamicPseudoType)),
-		"tomap":    conversionFunc(cty.Map(cty.DynamicPseudoType)),
+		"concat":       ev.concatFunc(),
+		"format":       ev.limitFormat(stdlib.FormatFunc),
+		"formatlist":   ev.limitFormat(stdlib.FormatListFunc),
+		"jsondecode":   ev.limitNesting(stdlib.JSONDecodeFunc, depthOfJSON, maxDecodeDepth/20),
+		"range":        ev.rangeFunc(),
+		"regexreplace": replaceFunc(ev.replaceRegexp),
+		"replace":      replaceFunc(ev.replace),
+		"setproduct":   ev.setProductFunc(),
+		"yamldecode":   ev.limitNesting(yaml.YAMLDecodeFunc, depthOfYAML, maxDecodeDepth),
 	}
+	maps.Copy(fs, statelessFunctions)
+	maps.Copy(fs, ev.fileFunctions())
 	for name, reason := range refusedFunctions {
 		fs[name] = refusedFunc(name, reason)
-	}
-	for name, f := range ev.fileFunctions(confined) {
-		fs[name] = f
 	}
 	for name, f := range fs {
 		fs[name] = acceptTuples(f)

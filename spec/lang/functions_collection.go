@@ -107,7 +107,8 @@ var sumFunc = function.New(&function.Spec{
 	}),
 })
 
-func boolFold(start bool) function.Function {
+// quantifierFunc builds alltrue or anytrue from a test on the number of true elements.
+func quantifierFunc(test func(trues, total int) bool) function.Function {
 	return function.New(&function.Spec{
 		Params: []function.Parameter{anyParam("list")},
 		Type:   function.StaticReturnType(cty.Bool),
@@ -116,18 +117,20 @@ func boolFold(start bool) function.Function {
 			if err != nil {
 				return cty.NilVal, function.NewArgErrorf(0, "wants a list of bool")
 			}
-			// Null counts as false.
-			found := slices.ContainsFunc(list.AsValueSlice(), func(v cty.Value) bool {
-				return (!v.IsNull() && v.True()) != start
-			})
-			return cty.BoolVal(found != start), nil
+			trues := 0
+			for _, v := range list.AsValueSlice() {
+				if !v.IsNull() && v.True() { // Null counts as false.
+					trues++
+				}
+			}
+			return cty.BoolVal(test(trues, list.LengthInt())), nil
 		}),
 	})
 }
 
 var (
-	allTrueFunc = boolFold(true)
-	anyTrueFunc = boolFold(false)
+	allTrueFunc = quantifierFunc(func(trues, total int) bool { return trues == total })
+	anyTrueFunc = quantifierFunc(func(trues, _ int) bool { return trues > 0 })
 )
 
 // transposeFunc swaps the keys and values of a map of lists of strings.

@@ -67,7 +67,6 @@ func bytesText(n int) string {
 // and caches the contents.
 type fileReader struct {
 	ev        *evaluator
-	confined  bool
 	files     map[string][]byte
 	templates map[string]hclsyntax.Expression
 }
@@ -86,7 +85,7 @@ func (r *fileReader) trackPath(name, full string) (string, error) {
 	if _, known := r.ev.reads[full]; !known {
 		r.ev.reads[full] = nil
 	}
-	if r.confined {
+	if r.ev.confined {
 		switch _, err := resolveInside(r.ev.dir, full); {
 		case errors.Is(err, errOutside):
 			return "", fmt.Errorf("%q is %w", name, errOutside)
@@ -120,7 +119,7 @@ func (r *fileReader) read(name string) ([]byte, error) {
 }
 
 func (r *fileReader) open(full string) ([]byte, error) {
-	if r.confined {
+	if r.ev.confined {
 		return readConfined(r.ev.dir, full, r.ev.lim.FileBytes)
 	}
 	return readLimited(full, r.ev.lim.FileBytes)
@@ -171,10 +170,8 @@ func base64Hash(make func() hash.Hash) func([]byte) (string, error) {
 	}
 }
 
-func (ev *evaluator) fileFunctions(confined bool) map[string]function.Function {
-	r := &fileReader{
-		ev: ev, confined: confined, files: map[string][]byte{}, templates: map[string]hclsyntax.Expression{},
-	}
+func (ev *evaluator) fileFunctions() map[string]function.Function {
+	r := &fileReader{ev: ev, files: map[string][]byte{}, templates: map[string]hclsyntax.Expression{}}
 	return map[string]function.Function{
 		"file": r.fileFunc(decodeText),
 		"filebase64": r.fileFunc(func(src []byte) (string, error) {

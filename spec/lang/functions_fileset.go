@@ -167,7 +167,7 @@ func (g *globber) walk(dir, rel string, parts []string) error {
 // isOutsideFileLink reports whether a link leads out of a confined folder and is named like a file. Such links, which
 // are common for images, are skipped without examining their targets.
 func (g *globber) isOutsideFileLink(dir, name string) bool {
-	if !g.confined || path.Ext(name) == "" || path.Ext(name) == ".d" {
+	if !g.ev.confined || path.Ext(name) == "" || path.Ext(name) == ".d" {
 		return false
 	}
 	_, err := resolveInside(g.ev.dir, filepath.Join(dir, name))
@@ -177,7 +177,7 @@ func (g *globber) isOutsideFileLink(dir, name string) bool {
 // visitMatch continues with an entry that matched the first remaining part of the pattern.
 func (g *globber) visitMatch(dir, rel, name string, parts []string) error {
 	full, rel := filepath.Join(dir, name), path.Join(rel, name)
-	if g.confined {
+	if g.ev.confined {
 		if _, err := resolveInside(g.ev.dir, full); err != nil {
 			return fmt.Errorf("%q is %w", rel, err)
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // replaceFunc builds replace or regexreplace from its implementation.
-func (ev *evaluator) replaceFunc(always bool) function.Function {
+func replaceFunc(replace func(text, search, by string) (string, error)) function.Function {
 	return function.New(&function.Spec{
 		Params: []function.Parameter{
 			{Name: "string", Type: cty.String}, {Name: "search", Type: cty.String},
@@ -21,27 +21,29 @@ func (ev *evaluator) replaceFunc(always bool) function.Function {
 		},
 		Type: function.StaticReturnType(cty.String),
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-			text, search, by := args[0].AsString(), args[1].AsString(), args[2].AsString()
-			if between := len(search) > 1 && search[0] == '/' && search[len(search)-1] == '/'; !always && !between {
-				if strings.Count(text, search)*len(by) > ev.lim.Value {
-					return cty.NilVal, ev.tooLargeError()
-				}
-				return cty.StringVal(strings.ReplaceAll(text, search, by)), nil
-			} else if !always {
-				search = search[1 : len(search)-1]
-			}
-			pattern, err := regexp.Compile(search)
-			if err != nil {
-				return cty.NilVal, function.NewArgErrorf(1, "this is no regular expression: %s", err)
-			}
-			out, err := ev.replaceMatches(pattern, text, by)
+			out, err := replace(args[0].AsString(), args[1].AsString(), args[2].AsString())
 			return cty.StringVal(out), err
 		},
 	})
 }
 
-// replaceMatches is pattern.ReplaceAllString within the limit of a value.
-func (ev *evaluator) replaceMatches(pattern *regexp.Regexp, text, by string) (string, error) {
+// replace replaces each occurrence of search. A search string between slashes is a regular expression.
+func (ev *evaluator) replace(text, search, by string) (string, error) {
+	if len(search) > 1 && search[0] == '/' && search[len(search)-1] == '/' {
+		return ev.replaceRegexp(text, search[1:len(search)-1], by)
+	}
+	if strings.Count(text, search)*len(by) > ev.lim.Value {
+		return "", ev.tooLargeError()
+	}
+	return strings.ReplaceAll(text, search, by), nil
+}
+
+// replaceRegexp is Regexp.ReplaceAllString within Limits.Value. In by, $1 and ${name} stand for groups.
+func (ev *evaluator) replaceRegexp(text, search, by string) (string, error) {
+	pattern, err := regexp.Compile(search)
+	if err != nil {
+		return "", function.NewArgErrorf(1, "this is no regular expression: %s", err)
+	}
 	var out []byte
 	done := 0
 	for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {

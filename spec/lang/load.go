@@ -128,14 +128,21 @@ func (ld *loader) loadFolder(dir string) (*Folder, hcl.Diagnostics) {
 
 func newEvaluator(ctx context.Context, dir string, opts Options) *evaluator {
 	ev := &evaluator{
-		ctx: ctx, dir: dir, lim: opts.Limits.withDefaults(), seen: map[string]bool{}, reads: map[string][]byte{},
-		variables: map[string]*variable{}, locals: map[string]*local{}, kinds: map[string]*kindBlocks{},
+		ctx:       ctx,
+		dir:       dir,
+		lim:       opts.Limits.withDefaults(),
+		confined:  opts.Confined,
+		seen:      map[string]bool{},
+		reads:     map[string][]byte{},
+		variables: map[string]*variable{},
+		locals:    map[string]*local{},
+		kinds:     map[string]*kindBlocks{},
 	}
 	ev.budget = ev.lim.Iterations
 	for _, k := range allKinds() {
 		ev.kinds[k.name()] = &kindBlocks{kind: k, byLabel: map[string]*block{}}
 	}
-	ev.base = &hcl.EvalContext{Variables: map[string]cty.Value{}, Functions: ev.functions(opts.Confined)}
+	ev.base = &hcl.EvalContext{Variables: map[string]cty.Value{}, Functions: ev.functions()}
 	return ev
 }
 

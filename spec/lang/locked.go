@@ -17,12 +17,12 @@ var boolStrings = map[string]bool{
 }
 
 // parseBoolString interprets a string that was meant as a bool.
-func parseBoolString(v cty.Value) (is, ok bool) {
+func parseBoolString(v cty.Value) (value, ok bool) {
 	if v.IsNull() || !v.IsKnown() || v.Type() != cty.String {
 		return false, false
 	}
-	is, ok = boolStrings[strings.ToLower(strings.TrimSpace(v.AsString()))]
-	return is, ok
+	value, ok = boolStrings[strings.ToLower(strings.TrimSpace(v.AsString()))]
+	return value, ok
 }
 
 func setLocked(a *arg, i *spec.Instance) {
@@ -30,14 +30,15 @@ func setLocked(a *arg, i *spec.Instance) {
 	if !ok || a.null {
 		return
 	}
-	is, answered := parseBoolString(v)
+	value, isBool := parseBoolString(v)
 	switch {
 	case v.Type() == cty.Bool && v.True():
 		i.Locked = "locked = true"
 	case v.Type() == cty.Bool:
 		i.Locked = ""
-	case answered && (!is || strings.EqualFold(v.AsString(), "true")): // "yes" is accepted, since it locks as intended.
-		refuseQuotedBool(a, v.AsString(), is)
+	case isBool && (!value || strings.EqualFold(v.AsString(), "true")):
+		// "yes" is accepted, since it locks as intended.
+		refuseQuotedBool(a, v.AsString(), value)
 	case v.Type() == cty.String && strings.TrimSpace(v.AsString()) != "":
 		i.Locked = v.AsString()
 	default:
@@ -47,12 +48,12 @@ func setLocked(a *arg, i *spec.Instance) {
 
 // refuseQuotedBool refuses a string such as "no", which would lock the instance with that reason. A conditional whose
 // other result is a string converts false to such a string too.
-func refuseQuotedBool(a *arg, text string, is bool) {
+func refuseQuotedBool(a *arg, text string, value bool) {
 	if _, condition := a.expr.(*hclsyntax.ConditionalExpr); condition && text == "false" {
 		a.invalid("Beside a text in a condition, false is the text \"false\", which would be the reason. " +
 			"Write null instead.")
 		return
 	}
 	a.invalid("This is the text %q, which would be the reason of the lock. Write true or false without quotes: "+
-		"locked = %t.", text, is)
+		"locked = %t.", text, value)
 }

@@ -123,7 +123,7 @@ func (ev *evaluator) evalMoved(blocks []*block) []spec.Moved {
 	from, to := map[spec.Address]hcl.Range{}, map[spec.Address]hcl.Range{}
 	for _, b := range blocks {
 		var m movedBlock
-		movedTable.fill(ev, b.content, scope{block: b}, &m, func(bool) bool { return true })
+		movedTable.fill(ev, b.content, scope{block: b}, &m, allItems)
 		movedTable.checkRequired(ev, b.content, "a moved block")
 		if m.from == nil || m.to == nil {
 			continue
@@ -247,7 +247,7 @@ func (ev *evaluator) evalRemoved(blocks []*block, moves []spec.Moved) []spec.Rem
 	seen := map[spec.Address]hcl.Range{}
 	for _, b := range blocks {
 		var r removedBlock
-		removedTable.fill(ev, b.content, scope{block: b}, &r, func(bool) bool { return true })
+		removedTable.fill(ev, b.content, scope{block: b}, &r, allItems)
 		removedTable.checkRequired(ev, b.content, "a removed block")
 		if r.from == nil {
 			continue

@@ -92,7 +92,7 @@ func nestBlock[T, N any](
 		if start != nil {
 			n = start()
 		}
-		inner.fill(ev, it.content, sc, &n, func(perKey bool) bool { return true })
+		inner.fill(ev, it.content, sc, &n, allItems)
 		inner.checkRequired(ev, it.content, withArticle(inner.sch.title))
 		a := arg{ev: ev, scope: sc, expr: hcl.StaticExpr(cty.NilVal, it.def), rng: it.def, name: info.name}
 		label := it.label
@@ -125,7 +125,7 @@ func (t *table[T]) decode(ev *evaluator, b *block) {
 		v := &out[i]
 		t.setIdentity(v, b.elementAddress(i), b.elementName(i))
 		if differs {
-			t.fill(ev, c, sc.forKey(i), v, func(perKey bool) bool { return perKey })
+			t.fill(ev, c, sc.forKey(i), v, perKeyItems)
 		}
 		if t.check != nil && ev.errors == before && !c.hasBrokenAttr() {
 			// After an error, a value that seems to be missing may only be invalid.
@@ -137,11 +137,22 @@ func (t *table[T]) decode(ev *evaluator, b *block) {
 	b.failed = ev.errors > before
 }
 
+// selection chooses the attributes and nested blocks that fill decodes.
+type selection int
+
+const (
+	allItems    selection = iota
+	commonItems           // those that are equal for all elements of the block
+	perKeyItems           // those that refer to count, each or an iterator
+)
+
+func (s selection) includes(perKey bool) bool { return s == allItems || perKey == (s == perKeyItems) }
+
 // fill decodes the selected attributes and nested blocks of c into dst.
-func (t *table[T]) fill(ev *evaluator, c *content, sc scope, dst *T, want func(perKey bool) bool) {
+func (t *table[T]) fill(ev *evaluator, c *content, sc scope, dst *T, want selection) {
 	for i := range c.attrs {
 		item := &c.attrs[i]
-		if item.broken || item.field >= len(t.fields) || !want(item.perKey) {
+		if item.broken || item.field >= len(t.fields) || !want.includes(item.perKey) {
 			continue
 		}
 		f := &t.fields[item.field]
@@ -159,15 +170,15 @@ func (t *table[T]) fill(ev *evaluator, c *content, sc scope, dst *T, want func(p
 	}
 }
 
-func (t *table[T]) fillNested(ev *evaluator, c *content, n int, sc scope, dst *T, want func(perKey bool) bool) {
-	any, perKey := false, false
+func (t *table[T]) fillNested(ev *evaluator, c *content, n int, sc scope, dst *T, want selection) {
+	present, perKey := false, false
 	for i := range c.blocks {
 		if c.blocks[i].nested == n {
-			any = true
+			present = true
 			perKey = perKey || c.blocks[i].perKey
 		}
 	}
-	if !any || !want(perKey) {
+	if !present || !want.includes(perKey) {
 		return
 	}
 	nb := &t.nested[n]

@@ -66,9 +66,9 @@ func (ld *loader) findUnreadFiles(f *Folder) {
 			src, _, err = textfile.Decode(src)
 		}
 		if n.rename = suggestedFileName(n, src); n.holdsVars {
-			ld.checkUnreadVars(f, n, src, err == nil)
+			ld.checkUnreadVars(f, n, src, err)
 		} else {
-			ld.checkUnreadSpec(f, n, src, err == nil)
+			ld.checkUnreadSpec(f, n, src, err)
 		}
 	}
 	if ld.ev.errors == 0 {
@@ -90,14 +90,15 @@ func suggestedFileName(n *misnamedFile, src []byte) string {
 
 func isJSON(src []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(src), []byte("{")) }
 
-func (ld *loader) checkUnreadSpec(f *Folder, n *misnamedFile, src []byte, readable bool) {
+// checkUnreadSpec warns of a misnamed spec file, unless it only repeats blocks of the spec.
+func (ld *loader) checkUnreadSpec(f *Folder, n *misnamedFile, src []byte, readErr error) {
 	b := Beside{File: n.name, Rename: n.rename, Taken: ld.isNameTaken(n)}
 	held, whole := ld.listBlocks(n.name, src)
 	b.Blocks = ld.undeclaredBlocks(held)
-	if len(b.Blocks) == 0 && (!n.certain || readable && whole && (b.Taken || len(held) > 0)) {
+	if len(b.Blocks) == 0 && (!n.certain || readErr == nil && whole && (b.Taken || len(held) > 0)) {
 		return
 	}
-	b.Unclear = n.certain && (!readable || !whole) && len(held) == 0
+	b.Unclear = n.certain && (readErr != nil || !whole) && len(held) == 0
 	f.unread = append(f.unread, b)
 	ld.ev.add(&hcl.Diagnostic{Severity: hcl.DiagWarning, Summary: "File not read", Detail: b.warningText()})
 }

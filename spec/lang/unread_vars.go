@@ -11,8 +11,8 @@ import (
 // maxTrialLoads limits how often the spec is evaluated again to find the effect of an unread variable file.
 const maxTrialLoads = 4
 
-// checkUnreadVars checks a misnamed variable file, by evaluating the spec with it. The error is that of reading src.
-func (ld *loader) checkUnreadVars(f *Folder, n *misnamedFile, src []byte, readable bool) {
+// checkUnreadVars checks a misnamed variable file, by evaluating the spec with it.
+func (ld *loader) checkUnreadVars(f *Folder, n *misnamedFile, src []byte, readErr error) {
 	if n.forVarFile && len(ld.opts.VarFiles) > 0 {
 		return // The user chose a different -var-file.
 	}
@@ -27,7 +27,7 @@ func (ld *loader) checkUnreadVars(f *Folder, n *misnamedFile, src []byte, readab
 			used, lacking = used || v != nil, lacking || v != nil && !v.given
 		}
 	}
-	b.Unclear = n.certain && (!readable || file == nil || diags.HasErrors())
+	b.Unclear = n.certain && (readErr != nil || file == nil || diags.HasErrors())
 	if used && !b.Unclear && ld.ev.errors == 0 && ld.trialLoads < maxTrialLoads {
 		ld.trialLoads++
 		ld.compareWithVars(f, &b)

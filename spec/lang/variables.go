@@ -114,7 +114,7 @@ func (ev *evaluator) declareVariables(blocks []*block) {
 			ev.errorf(b.labelRng, "Invalid name", "A variable's name is a word of letters, digits, - and _.")
 			continue
 		}
-		variableTable.fill(ev, b.content, scope{}, &v, func(bool) bool { return true })
+		variableTable.fill(ev, b.content, scope{}, &v, allItems)
 		v.subject = v.rng
 		ev.variables[b.label] = &v
 	}
