@@ -215,7 +215,7 @@ func (a *arg) text() (string, bool) {
 	if v.Type() == cty.Number {
 		a.warnNumbers(cty.String)
 	}
-	if v, ok = a.convert(v, cty.String); !ok {
+	if v, ok = a.convert(integerToString(v), cty.String); !ok {
 		return "", false
 	}
 	return v.AsString(), true
@@ -266,7 +266,7 @@ func (a *arg) textMap() (map[string]string, bool) {
 	m := make(map[string]string, v.LengthInt())
 	for it := v.ElementIterator(); it.Next(); {
 		k, e := it.Element()
-		s, err := convert.Convert(e, cty.String)
+		s, err := convert.Convert(integerToString(e), cty.String)
 		if err != nil || s.IsNull() {
 			a.fail("Wrong type", "%s wants a map of strings, but %q is %s.", a.name, k.AsString(), describeValue(e))
 			return nil, false

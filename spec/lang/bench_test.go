@@ -89,3 +89,14 @@ instance "web" {
 
 func BenchmarkLoadCount10k(b *testing.B)  { benchLoad(b, countBlock(10_000), 10_000) }
 func BenchmarkLoadCount100k(b *testing.B) { benchLoad(b, countBlock(100_000), 100_000) }
+
+func BenchmarkLoadComputedHosts(b *testing.B) {
+	benchLoad(b, `
+host "racked" {
+  count  = 1000
+  name   = format("racked%04d", count.index)
+  uri    = format("sim://racked%04d", count.index)
+  labels = { rack = "rack${floor(count.index / 20)}" }
+}
+`, 0)
+}

@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"bytes"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -53,7 +54,8 @@ func (ld *loader) loadInChunks(name string, src []byte) bool {
 
 // splitIntoChunks groups the top-level items between boundaries into chunks.
 func (ld *loader) splitIntoChunks(src []byte, boundaries []boundary) []chunk {
-	var chunks []chunk
+	// Each instance block may repeat an earlier body and so become a chunk of its own.
+	chunks := make([]chunk, 0, 1+bytes.Count(src, []byte("\n"+instanceHead)))
 	open := false // whether the last chunk has room for more items
 	from := boundary{line: 1}
 	for _, to := range append(boundaries, boundary{offset: len(src)}) {

@@ -2,6 +2,7 @@ package lang
 
 import (
 	"fmt"
+	"maps"
 	"math/big"
 	"slices"
 
@@ -15,33 +16,35 @@ type scope struct {
 	block     *block
 	perKey    bool
 	key       int
+	keyVars   map[string]cty.Value // count or each; shared by all attributes of the element
 	iterators map[string]cty.Value // iterator values by name
 	label     *string              // the label of the block that a dynamic block generates
 }
 
+// forKey returns the scope of element i of the block.
 func (s scope) forKey(i int) scope {
 	s.perKey, s.key = true, i
+	switch b := s.block; b.repeat {
+	case byCount:
+		s.keyVars = map[string]cty.Value{"count": cty.ObjectVal(map[string]cty.Value{"index": number(i)})}
+	case byKey:
+		each := map[string]cty.Value{"key": str(b.keys[i]), "value": b.values[i]}
+		s.keyVars = map[string]cty.Value{"each": cty.ObjectVal(each)}
+	}
 	return s
 }
 
 // bind adds count, each and iterators to ctx.
 func (s scope) bind(ctx *hcl.EvalContext) *hcl.EvalContext {
-	if (!s.perKey || s.block == nil || s.block.repeat == once) && s.iterators == nil {
+	if s.keyVars == nil && s.iterators == nil {
 		return ctx
 	}
 	child := ctx.NewChild()
-	child.Variables = make(map[string]cty.Value, 1+len(s.iterators))
-	if s.perKey && s.block != nil {
-		switch s.block.repeat {
-		case byCount:
-			child.Variables["count"] = cty.ObjectVal(map[string]cty.Value{"index": cty.NumberIntVal(int64(s.key))})
-		case byKey:
-			child.Variables["each"] = cty.ObjectVal(map[string]cty.Value{
-				"key": cty.StringVal(s.block.keys[s.key]), "value": s.block.values[s.key]})
-		}
-	}
-	for name, v := range s.iterators {
-		child.Variables[name] = v
+	child.Variables = s.keyVars
+	if s.iterators != nil {
+		child.Variables = make(map[string]cty.Value, 1+len(s.iterators))
+		maps.Copy(child.Variables, s.keyVars)
+		maps.Copy(child.Variables, s.iterators)
 	}
 	return child
 }

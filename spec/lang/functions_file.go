@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"bytes"
 	"crypto/md5"
 	"crypto/sha1"
 	"crypto/sha256"
@@ -45,10 +46,12 @@ func readFrom(
 		return nil, unwrapPathError(err)
 	}
 	defer f.Close()
-	src, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
-	if err != nil {
+	// The size is only a hint, since the file may be growing.
+	buf := bytes.NewBuffer(make([]byte, 0, max(0, min(info.Size(), int64(limit)))+bytes.MinRead))
+	if _, err := buf.ReadFrom(io.LimitReader(f, int64(limit)+1)); err != nil {
 		return nil, unwrapPathError(err)
 	}
+	src := buf.Bytes()
 	if len(src) > limit {
 		return nil, fmt.Errorf("a file is limited to %s, and it is larger", bytesText(limit))
 	}

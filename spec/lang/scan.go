@@ -107,8 +107,28 @@ func (s *scanner) scanCode() {
 		s.countOperator()
 	case '\'', '`', ';', '\\':
 		s.sure = false
+	default:
+		s.skipPlain()
+		return
 	}
 	s.pos++
+}
+
+// isPlainByte marks common bytes that mean nothing to the scanner, in code and in strings.
+var isPlainByte = func() (plain [256]bool) {
+	for _, c := range " _0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" {
+		plain[c] = true
+	}
+	return plain
+}()
+
+// skipPlain steps over the current byte and the plain bytes that follow it.
+func (s *scanner) skipPlain() {
+	src, i := s.src, s.pos+1
+	for i < len(src) && isPlainByte[src[i]] {
+		i++
+	}
+	s.pos = i
 }
 
 func (s *scanner) countOperator() {
@@ -214,8 +234,10 @@ func (s *scanner) scanString() {
 		s.pos += 2
 	case '\n':
 		s.sure = false
-	default:
+	case '$', '%':
 		s.scanTemplateByte()
+	default:
+		s.skipPlain()
 	}
 }
 

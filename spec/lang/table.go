@@ -116,6 +116,9 @@ func (t *table[T]) decode(ev *evaluator, b *block) {
 
 	out := make([]T, b.size())
 	differs := c.variesByKey()
+	if differs && len(out) > 1 {
+		c.wrapIntegerParts()
+	}
 	ck := &checker{ev: ev, block: b}
 	for i := range out {
 		if i%1024 == 1023 && ev.cancelled() {
