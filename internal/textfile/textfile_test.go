@@ -49,7 +49,8 @@ func TestLineEnds(t *testing.T) {
 
 func TestOtherEncodings(t *testing.T) {
 	for src, want := range map[string]string{
-		"a\nb\nname = \"M\xfcller\"\n":        `line 3: this isn't UTF-8. In Windows-1252 there is "ü". Save the file as UTF-8`,
+		"a\nb\nname = \"M\xfcller\"\n": `line 3: this isn't UTF-8. In Windows-1252 there is ` +
+			`"ü". Save the file as UTF-8`,
 		"a\r\nhost;caf\xe9;\r\n":              `line 2: this isn't UTF-8. In Windows-1252 there is "é"`,
 		"a\x81b\n":                            "line 1: the byte 0x81 isn't UTF-8",
 		"\x89PNG\r\n\x1a\n\x00\x00\x00\rIHDR": "isn't text",

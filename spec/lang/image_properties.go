@@ -57,7 +57,8 @@ func suggestWord(given string, words []string) string {
 
 // machineTypePattern matches the machine types of QEMU and its distributors: an alias, or a family with a release.
 var machineTypePattern = regexp.MustCompile(
-	`^(q35|pc|virt|sbsa-ref|pseries|s390-ccw-virtio|ubuntu|ubuntu-q35|(pc-q35|pc-i440fx|virt|pseries|s390-ccw-virtio)-[a-z0-9][a-z0-9.+_-]*|pc-[01]\.[0-9]+)$`)
+	`^(q35|pc|virt|sbsa-ref|pseries|s390-ccw-virtio|ubuntu|ubuntu-q35|` +
+		`(pc-q35|pc-i440fx|virt|pseries|s390-ccw-virtio)-[a-z0-9][a-z0-9.+_-]*|pc-[01]\.[0-9]+)$`)
 
 // machineSynonyms maps names that users know from other tools to QEMU's machine types.
 var machineSynonyms = map[string]string{

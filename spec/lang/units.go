@@ -140,7 +140,8 @@ var (
 // informalDurationPattern are the parts of a duration as people write them: 1 day, 90 min., 2 Weeks. Longer words come
 // first.
 var informalDurationPattern = regexp.MustCompile(`(?i)^[\s,]*(?:and )?(\d+(?:\.\d+)?)\s*` +
-	`(milliseconds?|msecs?|ms|months?|minutes?|mins?|m|seconds?|secs?|s|hours?|hrs?|h|days?|d|weeks?|wks?|w|years?|yrs?|y)\.?\s*`)
+	`(milliseconds?|msecs?|ms|months?|minutes?|mins?|m|seconds?|secs?|s|` +
+	`hours?|hrs?|h|days?|d|weeks?|wks?|w|years?|yrs?|y)\.?\s*`)
 
 // suggestDuration returns the correct spelling of a duration written in words, or "" if s is already correct or the
 // intent is unclear.

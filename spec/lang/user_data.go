@@ -102,7 +102,8 @@ func userDataProblem(text string) string {
 		return "There is an empty line or a space before the #! of the script, so that Linux can't run it. " +
 			"Begin with #!."
 	case strings.HasPrefix(text, "#!") && strings.HasSuffix(firstLine, "\r"):
-		return `The #! line of the script ends with \r\n, so that Linux may not find its interpreter. End lines with \n.`
+		return `The #! line of the script ends with \r\n, so that Linux may not find its interpreter. ` +
+			`End lines with \n.`
 	case strings.HasPrefix(lower, "## template: jinja"):
 		return jinjaTemplateProblem(start)
 	case strings.HasPrefix(lower, "#cloud-config-archive"), strings.HasPrefix(lower, "#cloud-config-jsonp"):

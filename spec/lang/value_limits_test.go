@@ -30,11 +30,13 @@ func TestGrowthIsLimited(t *testing.T) {
 		"lists in lists":        double("[1]", "[@, @]") + "locals { f = flatten(local.a30) }\n",
 		"lists in JSON":         double("[1]", "[@, @]") + "locals { f = jsonencode(local.a30) }\n",
 		"joined":                `locals { f = join(join("", [for i in range(100000) : "x"]), range(1000000)) }`,
-		"replaced":              `locals { f = replace(join("", [for i in range(100000) : "x"]), "x", join("", [for i in range(100000) : "y"])) }`,
-		"a pattern":             `locals { f = replace(join("", [for i in range(100000) : "x"]), "/x/", join("", [for i in range(100000) : "y"])) }`,
-		"indented":              `locals { f = indent(1000000, join("\n", range(100000))) }`,
-		"aliases in YAML":       `locals { f = yamldecode(file("a.yaml")) }`,
-		"an alias of itself":    `locals { f = yamldecode("a: &a [*a, *a]") }`,
+		"replaced": `locals { f = replace(join("", [for i in range(100000) : "x"]), ` +
+			`"x", join("", [for i in range(100000) : "y"])) }`,
+		"a pattern": `locals { f = replace(join("", [for i in range(100000) : "x"]), ` +
+			`"/x/", join("", [for i in range(100000) : "y"])) }`,
+		"indented":           `locals { f = indent(1000000, join("\n", range(100000))) }`,
+		"aliases in YAML":    `locals { f = yamldecode(file("a.yaml")) }`,
+		"an alias of itself": `locals { f = yamldecode("a: &a [*a, *a]") }`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, diags := load(t, map[string]string{"a.np.hcl": src, "a.yaml": aliases.String()}, Options{})

@@ -309,7 +309,8 @@ func TestReferencesInJSON(t *testing.T) {
 	} {
 		f, diags := load(t,
 			map[string]string{"b.np.hcl": baseSpec,
-				"a.np.json": `{"instance": {"a": {"flavor": "${flavor.small}", "image": "${image.os}", "metadata": {"x": "` + in + `"}}}}`}, Options{})
+				"a.np.json": `{"instance": {"a": {"flavor": "${flavor.small}", "image": "${image.os}", ` +
+					`"metadata": {"x": "` + in + `"}}}}`}, Options{})
 		if said := diagnosticsText(f, diags); !strings.Contains(said, want) || want == "" && said != "" {
 			t.Errorf("%s: %s, want %s", in, said, want)
 		}
