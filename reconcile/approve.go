@@ -12,46 +12,47 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// inlineOperations is how many operations ride in the approving command itself.
+// inlineOperations is the largest number of operations that the Approve command holds itself. More are stored in
+// chunks.
 const inlineOperations = 32
 
-// ErrBlocked says that a plan has an error that forbids to approve any of it.
+// ErrBlocked means that a plan has an error that prevents approving any part of it.
 var ErrBlocked = errors.New("the plan can't be approved, even in part")
 
-// oldRecord: not every member knows what a plan needs of the record.
-type oldRecord struct{ has, needs uint32 }
+// levelError means that a request needs a higher record level than all members support.
+type levelError struct{ has, needs uint32 }
 
-// Error says what is missing.
-func (e oldRecord) Error() string {
+// Error names both levels.
+func (e levelError) Error() string {
 	return fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d",
 		e.has, e.needs)
 }
 
-// MemberTooOld is how others tell it from their own ones.
-func (oldRecord) MemberTooOld() bool { return true }
+// MemberTooOld lets callers recognise the error without importing this package.
+func (levelError) MemberTooOld() bool { return true }
 
-// Approve looks and computes again, and commits the plan when it is the one that was seen. Otherwise
-// nothing is committed, and the answer holds the new plan. What it started goes on after ctx ends.
+// Approve observes the hosts, recomputes the plan, and commits it if it is the plan that the user saw. Otherwise it
+// commits nothing and returns the new plan. The approved operations continue after ctx ends.
 func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.Approved, error) {
-	if err := c.leading(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return planner.Approved{}, err
 	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	before := c.rec.State()
 	if first, ok := before.RequestByID(a.Request); ok && first.Digest == a.Digest {
-		c.pulse.beat()
+		c.loop.wake()
 		return planner.Approved{
 			Repeated: true, Revision: first.Revision, Operations: before.OperationsOf(a.Request),
 		}, nil
 	}
-	return c.approve(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
-		return c.compute(ctx, a.Spec, a.Options)
+	return c.approveLocked(ctx, a, before, func() (*planner.Plan, *planner.Observed, state.State, error) {
+		return c.computePlan(ctx, a.Spec, a.Options)
 	})
 }
 
-// approve commits what compute comes to, when it is the plan that was seen. The caller holds c.approving.
-func (c *Controller) approve(ctx context.Context, a planner.Approval, before state.State,
+// approveLocked commits the plan that compute returns, if it matches the approval. The caller holds c.approving.
+func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, before state.State,
 	compute func() (*planner.Plan, *planner.Observed, state.State, error)) (planner.Approved, error) {
 	plan, seen, proposed, err := compute()
 	if err != nil {
@@ -61,20 +62,20 @@ func (c *Controller) approve(ctx context.Context, a planner.Approval, before sta
 	if plan.Base != a.Base || plan.Digest != a.Digest {
 		return stale, nil
 	}
-	if why := plan.Blocked(); why != nil {
-		return planner.Approved{}, fmt.Errorf("%w: %s", ErrBlocked, why.Summary)
+	if blocker := plan.Blocked(); blocker != nil {
+		return planner.Approved{}, fmt.Errorf("%w: %s", ErrBlocked, blocker.Summary)
 	}
-	if proposed.Desired == nil { // a record that was rebuilt from its hosts
+	if proposed.Desired == nil { // The record was rebuilt from its hosts.
 		return planner.Approved{}, fmt.Errorf("%w: nothing was applied yet", ErrBlocked)
 	}
 	if level := state.LevelOf(proposed.Desired.Spec, plan.Operations); level > before.Level {
-		return planner.Approved{}, oldRecord{before.Level, level}
+		return planner.Approved{}, levelError{before.Level, level}
 	}
 	if err := c.recordInventory(ctx, seen, proposed); err != nil {
 		return planner.Approved{}, err
 	}
-	c.cleanFirst(ctx, before, plan, seen)
-	command, err := c.approval(ctx, a, plan, proposed)
+	c.sweepDestinations(ctx, before, plan, seen)
+	command, err := c.prepareApproval(ctx, a, plan, proposed)
 	if err != nil {
 		return planner.Approved{}, err
 	}
@@ -89,17 +90,17 @@ func (c *Controller) approve(ctx context.Context, a planner.Approval, before sta
 	if err != nil {
 		return planner.Approved{}, fmt.Errorf("approve: %w", err)
 	}
-	if err := c.freeze(ctx, before, plan.Freeze); err != nil {
+	if err := c.freezeInstances(ctx, before, plan.Freeze); err != nil {
 		return planner.Approved{}, err
 	}
-	c.pulse.beat()
+	c.loop.wake()
 	c.log.Info("approved", "request", a.Request, "operations", len(plan.Operations), "by", a.By)
-	return planner.Approved{Plan: plan, Revision: c.rec.State().Revision, Operations: c.toFollow(plan)}, nil
+	return planner.Approved{Plan: plan, Revision: c.rec.State().Revision, Operations: c.operationsToFollow(plan)}, nil
 }
 
-// approval builds the approving command, with its chunks put before it. It is nil when there is
+// prepareApproval builds the Approve command and stores the chunks that it refers to. It returns nil if there is
 // nothing to commit.
-func (c *Controller) approval(
+func (c *Controller) prepareApproval(
 	ctx context.Context, a planner.Approval, plan *planner.Plan, proposed state.State,
 ) (*state.Approve, error) {
 	command := &state.Approve{
@@ -109,7 +110,7 @@ func (c *Controller) approval(
 	if c.rec.State().Level >= state.LevelServed {
 		command.From, command.Plan = a.Origin, a.Pending
 	}
-	manifest, err := c.manifest(ctx, a, proposed.Desired.Spec)
+	manifest, err := c.storeSpec(ctx, a, proposed.Desired.Spec)
 	if err != nil {
 		return nil, err
 	}
@@ -129,15 +130,15 @@ func (c *Controller) approval(
 	for _, chunk := range chunks {
 		command.OperationChunks = append(command.OperationChunks, chunk.Digest)
 	}
-	return command, c.put(ctx, chunks)
+	return command, c.storeChunks(ctx, chunks)
 }
 
-// manifest stores the proposed spec and returns its manifest, nil when it is the one in force.
-func (c *Controller) manifest(ctx context.Context, a planner.Approval, proposed *spec.Spec) (*state.Revision, error) {
+// storeSpec stores the proposed spec and returns its manifest, or nil if that spec is already in force.
+func (c *Controller) storeSpec(ctx context.Context, a planner.Approval, proposed *spec.Spec) (*state.Revision, error) {
 	if a.Spec == nil && !a.Options.Destroy {
 		return nil, nil
 	}
-	manifest, chunks, err := state.EncodeSpec(forRecord(c.rec.State(), proposed))
+	manifest, chunks, err := state.EncodeSpec(compatibleSpec(c.rec.State(), proposed))
 	if err != nil {
 		return nil, fmt.Errorf("approve: %w", err)
 	}
@@ -146,11 +147,11 @@ func (c *Controller) manifest(ctx context.Context, a planner.Approval, proposed 
 		return nil, nil
 	}
 	manifest.Message, manifest.Commit, manifest.By = a.Message, a.Commit, a.By
-	return manifest, c.put(ctx, chunks)
+	return manifest, c.storeChunks(ctx, chunks)
 }
 
-// put stores the chunks that the record doesn't have.
-func (c *Controller) put(ctx context.Context, chunks []state.Chunk) error {
+// storeChunks commits the chunks that the record lacks.
+func (c *Controller) storeChunks(ctx context.Context, chunks []state.Chunk) error {
 	st := c.rec.State()
 	var commands []state.Command
 	for _, chunk := range chunks {
@@ -165,12 +166,12 @@ func (c *Controller) put(ctx context.Context, chunks []state.Chunk) error {
 	return nil
 }
 
-// recordInventory commits what is new about the hosts that were seen, so that operations may start, and then which of
-// them were read. A host that the approval gives a new address is left alone: a record under that address would be in
-// its way.
+// recordInventory commits the changed inventories of the observed hosts, which operations need in order to start, and
+// then marks the hosts as read. It skips a host to which the approval gives a new address, because an entry under that
+// address would block the rename.
 func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed, proposed state.State) error {
 	st := c.rec.State()
-	seen = seenSince(seen, st)
+	seen = withoutOutdatedHosts(seen, st)
 	var commands []state.Command
 	var ours []spec.Address
 	for address, h := range seen.Hosts {
@@ -180,7 +181,7 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 			continue
 		}
 		if before && recorded.Claimed && !h.Claimed && h.Inventory.Owner == "" {
-			continue // our claim is gone: only to claim it again, or to let it go, changes that in the record
+			continue // Our claim is gone. Only a claim or unclaim operation may record that.
 		}
 		ours = append(ours, address)
 		name := c.hostName(proposed, address)
@@ -193,12 +194,11 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 	if err := c.commitAll(ctx, commands); err != nil {
 		return fmt.Errorf("record inventories: %w", err)
 	}
-	return c.recordRead(ctx, seen, ours)
+	return c.markHostsRead(ctx, seen, ours)
 }
 
-// recordRead commits which of the hosts that were seen count as unread no longer, those that were recorded just now
-// too.
-func (c *Controller) recordRead(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error {
+// markHostsRead clears the Unread flag of the hosts that the observation has read, including newly recorded ones.
+func (c *Controller) markHostsRead(ctx context.Context, seen *planner.Observed, hosts []spec.Address) error {
 	st := c.rec.State()
 	read := slices.DeleteFunc(hosts, func(a spec.Address) bool {
 		recorded, known := st.Hosts.Get(string(a))
@@ -214,11 +214,11 @@ func (c *Controller) recordRead(ctx context.Context, seen *planner.Observed, hos
 	return nil
 }
 
-// freeze records instances whose place can't be known. A look takes a while: what was being worked on since it
-// began was seen half-way, which says nothing.
-func (c *Controller) freeze(ctx context.Context, before state.State, freezes []state.Freeze) error {
+// freezeInstances freezes instances whose location is unknown. It skips those that an operation has worked on since
+// before, the state when the observation began: they may have been observed halfway through a change.
+func (c *Controller) freezeInstances(ctx context.Context, before state.State, freezes []state.Freeze) error {
 	for i := range freezes {
-		if now := c.rec.State(); !untouched(before, now, freezes[i].Instance) {
+		if now := c.rec.State(); !isUntouched(before, now, freezes[i].Instance) {
 			continue
 		}
 		err := c.commit(ctx, state.Command{Freeze: &freezes[i]})
@@ -230,27 +230,27 @@ func (c *Controller) freeze(ctx context.Context, before state.State, freezes []s
 	return nil
 }
 
-// untouched reports whether nothing was done to an instance between two states, or is under way.
-func untouched(before, now state.State, address spec.Address) bool {
+// isUntouched reports whether an instance is the same, and has no operation in progress, in both states.
+func isUntouched(before, now state.State, address spec.Address) bool {
 	then, _ := before.Instances.Get(string(address))
 	inst, _ := now.Instances.Get(string(address))
 	return then == inst && before.Busy(address) == nil && now.Busy(address) == nil
 }
 
-// toFollow lists the operations to wait for: the plan's and those that were under way. While somebody keeps the fleet
-// nobody waits for backups and precached images, which take long.
-func (c *Controller) toFollow(plan *planner.Plan) []string {
+// operationsToFollow lists the operations that the caller should wait for: the plan's and those already open. While the
+// drift controller runs, it omits backups and precaching, which take long.
+func (c *Controller) operationsToFollow(plan *planner.Plan) []string {
 	var ids []string
-	_, keeping := c.Standing()
+	_, driftRunning := c.Standing()
 	known := map[string]bool{}
 	for i := range plan.Operations {
 		known[plan.Operations[i].ID] = true
-		if !keeping || !plan.Operations[i].Background() {
+		if !driftRunning || !plan.Operations[i].Background() {
 			ids = append(ids, plan.Operations[i].ID)
 		}
 	}
 	for id, op := range c.rec.State().Operations.All() {
-		if !op.Phase.Final() && !known[id] && !(keeping && op.Background()) {
+		if !op.Phase.Final() && !known[id] && !(driftRunning && op.Background()) {
 			ids = append(ids, id)
 		}
 	}

@@ -30,24 +30,27 @@ func TestArchiveOlderThanAReturn(t *testing.T) {
 	for name, c := range map[string]struct {
 		leave, comeBack func(*lab)
 	}{
-		"undeleted": {func(l *lab) { l.want(0) }, func(l *lab) { l.want(1); undelete("instance.vm")(l) }},
-		"unshelved": {func(l *lab) { l.power(spec.Shelved) }, func(l *lab) { l.power(spec.Running) }},
+		"undeleted": {func(l *lab) { l.wantInstances(0) }, func(l *lab) {
+			l.wantInstances(1)
+			undelete("instance.vm")(l)
+		}},
+		"unshelved": {func(l *lab) { l.setPower(spec.Shelved) }, func(l *lab) { l.setPower(spec.Running) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, false)
-				l.begin()
+				l.startController()
 				defer func() { l.kill() }()
-				l.want(1)
+				l.wantInstances(1)
 				l.apply()
 				c.leave(l)
 				l.apply()
 				old := l.rec.State()
 				c.comeBack(l)
 				l.apply()
-				l.power(spec.Stopped)
+				l.setPower(spec.Stopped)
 				l.apply()
-				l.days(1)
+				l.passDays(1)
 				guest := l.world.Truth().Domains[0]
 				l.kill()
 				l.restore(old)
@@ -75,9 +78,9 @@ func TestArchiveOlderThanAVolumesReturn(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, shared)
-			l.begin()
+			l.startController()
 			defer func() { l.kill() }()
-			l.want(1)
+			l.wantInstances(1)
 			l.volumes(1024, 0, 0)
 			l.apply()
 			l.spec.Instances[0].Attach = nil
@@ -90,23 +93,23 @@ func TestArchiveOlderThanAVolumesReturn(t *testing.T) {
 			ask(planner.Ask{Action: planner.AskUndelete, Instance: "volume.data[1]"})(l)
 			l.spec.Volumes = l.spec.Volumes[1:]
 			l.apply()
-			l.days(1)
+			l.passDays(1)
 			var file string
 			for _, v := range l.rec.State().Volumes.All() {
 				file = v.Path
 			}
 			l.kill()
 			l.restore(old)
-			l.days(3)
+			l.passDays(3)
 			if !l.exists(file) {
 				t.Fatalf("shared %t: %s is gone", shared, file)
 			}
-			wanted := l.snapshot()
+			wanted := l.copySpec()
 			if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
 				t.Fatal(err)
 			}
-			l.days(2)
-			l.matches()
+			l.passDays(2)
+			l.checkPlanEmpty()
 			if st := l.rec.State(); st.Trash.Len() != 0 || st.Volumes.Len() != 1 {
 				t.Errorf("shared %t: %d things in the trash, %d volumes", shared, st.Trash.Len(), st.Volumes.Len())
 			}
@@ -118,22 +121,22 @@ func TestArchiveOlderThanAVolumesReturn(t *testing.T) {
 func TestTakeoverAfterADiscard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer func() { l.kill() }()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
-		l.power(spec.Shelved)
+		l.setPower(spec.Shelved)
 		l.apply()
-		l.want(0)
+		l.wantInstances(0)
 		l.apply()
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
 			t.Fatal(err)
 		}
 		if st := l.rec.State(); st.Shelved.Len() != 0 || st.Trash.Len() == 0 {
 			t.Errorf("%d instances are shelved, %d things in the trash", st.Shelved.Len(), st.Trash.Len())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
@@ -156,14 +159,14 @@ func TestArchiveOfVolumesAtWork(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					l := newLab(t, 1, true)
 					var old state.State
-					l.opts.Trace = func(op state.Operation, _ string, _ operation.When) {
+					l.opts.Trace = func(op state.Operation, _ string, _ operation.TracePoint) {
 						if op.Volume != nil && old.Index == 0 {
 							old = l.rec.State()
 						}
 					}
-					l.begin()
+					l.startController()
 					defer func() { l.kill() }()
-					l.want(1)
+					l.wantInstances(1)
 					s.before(l)
 					l.apply()
 					old = state.State{}
@@ -181,13 +184,13 @@ func TestArchiveOfVolumesAtWork(t *testing.T) {
 					if applied {
 						l.apply()
 					}
-					wanted := l.snapshot()
+					wanted := l.copySpec()
 					if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
 						t.Fatal(err)
 					}
 					l.apply()
-					l.matches()
-					l.hasVolumes()
+					l.checkPlanEmpty()
+					l.checkVolumes()
 					if now := file(); now != was || !l.exists(was) {
 						t.Errorf("the volume is in %s, was in %s", now, was)
 					}
@@ -202,11 +205,11 @@ func TestArchiveOfVolumesAtWork(t *testing.T) {
 func TestArchiveWithTrashOfAHostThatLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer func() { l.kill() }()
-		l.want(1)
+		l.wantInstances(1)
 		l.applyOnFirst()
-		l.want(0)
+		l.wantInstances(0)
 		l.apply()
 		l.spec.Hosts = l.spec.Hosts[1:]
 		l.apply()
@@ -216,11 +219,11 @@ func TestArchiveWithTrashOfAHostThatLeft(t *testing.T) {
 		if left := l.takeover(); len(left) > 0 {
 			t.Errorf("left alone: %q", left)
 		}
-		l.days(3)
+		l.passDays(3)
 		l.apply()
 		if st := l.rec.State(); st.Trash.Len() > 0 || st.Hosts.Len() != 1 {
 			t.Errorf("%d things in the trash, %d hosts", st.Trash.Len(), st.Hosts.Len())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }

@@ -28,7 +28,7 @@ func (l *lab) backups(phase state.Phase) (all []*state.Operation) {
 // backedUp makes a guest that is backed up hourly beside one that isn't, and returns when it was created.
 func (l *lab) backedUp(keep int) time.Time {
 	l.t.Helper()
-	l.want(2)
+	l.wantInstances(2)
 	l.spec.Instances[0].Backup = &spec.Backup{Interval: time.Hour, Keep: keep}
 	l.apply()
 	in, _ := l.vm(0)
@@ -37,14 +37,15 @@ func (l *lab) backedUp(keep int) time.Time {
 
 // Who keeps the fleet makes backups on time, with nobody's word, and the oldest goes once there is a newer one. A plan
 // has nothing of it.
-func TestKeeperMakesBackups(t *testing.T) {
+func TestDriftControllerMakesBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.settings(state.Settings{AutoApply: state.ApplyNone})
-		l.begin()
+		l.setSettings(state.Settings{AutoApply: state.ApplyNone})
+		l.startController()
 		defer l.kill()
 		last := l.backedUp(2)
-		defer l.keep(reconcile.Keeping{Interval: 4 * time.Hour, Housekeeping: 3 * time.Hour})() // nothing else wakes it
+		// nothing else wakes it
+		defer l.startDriftController(reconcile.Keeping{Interval: 4 * time.Hour, Housekeeping: 3 * time.Hour})()
 		time.Sleep(59 * time.Minute)
 		if n := len(l.backups(state.Done)); n != 0 {
 			t.Errorf("%d backups in the first hour", n)
@@ -69,7 +70,7 @@ func TestKeeperMakesBackups(t *testing.T) {
 		if kept.Len() != 2 {
 			t.Errorf("%d are kept, want 2", kept.Len())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
@@ -77,10 +78,10 @@ func TestKeeperMakesBackups(t *testing.T) {
 func TestBackupThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.backedUp(2)
-		defer l.keep(reconcile.Keeping{})()
+		defer l.startDriftController(reconcile.Keeping{})()
 		time.Sleep(30 * time.Minute)
 		if err := l.world.Do("fail * CopyDisk err=nospace"); err != nil {
 			t.Fatal(err)
@@ -93,11 +94,11 @@ func TestBackupThatFails(t *testing.T) {
 			t.Errorf("it waits for %q", s.Waits)
 		}
 		in, host := l.vm(0)
-		if err := l.byHand(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+		if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(30 * time.Second)
-		if l.does(in.UUID) != hypervisor.PowerRunning {
+		if l.powerOf(in.UUID) != hypervisor.PowerRunning {
 			t.Errorf("the guest isn't started because its backup waits\n%s", l.dump())
 		}
 		l.world.ClearFaults("")
@@ -113,23 +114,23 @@ func TestBackupThatFails(t *testing.T) {
 func TestApplyMakesBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.backedUp(1)
-		l.matches()
+		l.checkPlanEmpty()
 		for n := 1; n <= 2; n++ {
 			time.Sleep(26 * time.Hour)
 			p := l.plan()
 			if len(p.Changes) != 1 || p.Changes[0].Action != planner.ActBackup || p.Changes[0].Interrupts {
 				t.Fatalf("changes %+v", p.Changes)
 			}
-			l.mode(1, spec.ModeDrain) // its guest moves first
+			l.setMode(1, spec.ModeDrain) // its guest moves first
 			if n == 2 {
-				l.mode(1, spec.ModeActive)
-				l.mode(2, spec.ModeDrain)
+				l.setMode(1, spec.ModeActive)
+				l.setMode(2, spec.ModeDrain)
 			}
 			l.apply()
-			l.matches()
+			l.checkPlanEmpty()
 			if got := l.rec.State().Snapshots.Len(); got != 1 {
 				t.Errorf("%d backups, want 1\n%s", got, l.dump())
 			}
@@ -142,10 +143,10 @@ func TestApplyMakesBackups(t *testing.T) {
 func TestApplyBesideBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.backedUp(2)
-		defer l.keep(reconcile.Keeping{})()
+		defer l.startDriftController(reconcile.Keeping{})()
 		if err := l.world.Do("delay * CopyDisk 30m"); err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +155,7 @@ func TestApplyBesideBackups(t *testing.T) {
 			t.Fatalf("%d backups are under way\n%s", n, l.dump())
 		}
 		begun, wanted := time.Now(), l.spec.Instances[0]
-		l.want(3)
+		l.wantInstances(3)
 		l.spec.Instances[0] = wanted
 		l.apply()
 		if took := time.Since(begun); took > 10*time.Minute || len(l.backups(state.Running)) != 1 {
@@ -164,7 +165,7 @@ func TestApplyBesideBackups(t *testing.T) {
 			t.Errorf("the next plan has %+v", p.Changes)
 		}
 		_, host := l.vm(0)
-		l.mode(host, spec.ModeDrain)
+		l.setMode(host, spec.ModeDrain)
 		if p := l.plan(); len(p.Warnings) != 1 || p.Warnings[0].Code != planner.CodeBackingUp {
 			t.Errorf("warnings %+v", p.Warnings)
 		}
@@ -172,7 +173,7 @@ func TestApplyBesideBackups(t *testing.T) {
 		if _, now := l.vm(0); now == host || len(l.backups(state.Done)) != 1 {
 			t.Errorf("it isn't moved, or without its backup\n%s", l.dump())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
@@ -181,14 +182,14 @@ func TestApplyBesideBackups(t *testing.T) {
 func TestWaitingBackupsAreInNobodysWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		for i := range l.spec.Instances {
 			l.spec.Instances[i].Backup = &spec.Backup{Interval: 6 * time.Hour, Keep: 1}
 		}
 		l.apply()
-		defer l.keep(reconcile.Keeping{})()
+		defer l.startDriftController(reconcile.Keeping{})()
 		if err := l.world.Do("delay * CopyDisk 30m"); err != nil {
 			t.Fatal(err)
 		}
@@ -197,15 +198,15 @@ func TestWaitingBackupsAreInNobodysWay(t *testing.T) {
 			t.Fatalf("%d backups are under way and %d wait\n%s", now, later, l.dump())
 		}
 		begun := time.Now()
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		l.apply()
-		if took := time.Since(begun); took > 40*time.Minute || l.on()["kvm1"] != 0 {
-			t.Errorf("after %s guests are on %v\n%s", took, l.on(), l.dump())
+		if took := time.Since(begun); took > 40*time.Minute || l.runningByHost()["kvm1"] != 0 {
+			t.Errorf("after %s guests are on %v\n%s", took, l.runningByHost(), l.dump())
 		}
 		time.Sleep(4 * time.Hour)
 		if got := l.rec.State().Snapshots.Len(); got != 4 {
 			t.Errorf("%d backups, want 4\n%s", got, l.dump())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }

@@ -43,17 +43,17 @@ func chaos(t *testing.T, seed uint64) {
 		Latency: 2 * time.Millisecond, Start: 300 * time.Millisecond, Boot: 5 * time.Second, Shutdown: 3 * time.Second,
 		MigrationSpeed: 512 << 20, UploadSpeed: 330 << 20, GuestWrites: 64 << 20, Seed: seed,
 	})
-	l.begin()
+	l.startController()
 	for range 6 {
 		l.disturb(random)
-		l.changeMind(random)
+		l.changeSpec(random)
 		l.tryToApply(time.Duration(random.IntN(60_000)) * time.Millisecond)
 		l.healSome(random)
 		if random.IntN(2) == 0 {
 			l.kill()
-			l.begin()
+			l.startController()
 		}
-		l.unviolated()
+		l.checkNoViolations()
 	}
 	defer l.kill()
 	l.heal()
@@ -64,8 +64,8 @@ func chaos(t *testing.T, seed uint64) {
 			t.Logf("housekeeping: %v", err)
 		}
 	}
-	l.matches()
-	l.keptDisks()
+	l.checkPlanEmpty()
+	l.checkDisksKept()
 	for a, in := range l.rec.State().Instances.All() {
 		if in.Phase != state.Active {
 			t.Errorf("%s is %s: %s", a, in.Phase, in.Why)
@@ -110,18 +110,18 @@ func (l *lab) disturb(random *rand.Rand) {
 	}
 }
 
-// changeMind wants something else.
-func (l *lab) changeMind(random *rand.Rand) {
+// changeSpec wants something else.
+func (l *lab) changeSpec(random *rand.Rand) {
 	switch random.IntN(4) {
 	case 0:
-		l.want(random.IntN(8))
+		l.wantInstances(random.IntN(8))
 	case 1, 2:
 		for i := range l.spec.Hosts {
 			l.spec.Hosts[i].Mode = spec.ModeActive
 		}
-		l.mode(1+random.IntN(4), spec.ModeDrain)
+		l.setMode(1+random.IntN(4), spec.ModeDrain)
 	case 3:
-		l.power([]spec.Power{spec.Running, spec.Stopped, spec.Paused, spec.Shelved}[random.IntN(4)])
+		l.setPower([]spec.Power{spec.Running, spec.Stopped, spec.Paused, spec.Shelved}[random.IntN(4)])
 	}
 }
 
@@ -131,7 +131,7 @@ func (l *lab) tryToApply(d time.Duration) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), d)
 	defer cancel()
 	for range 10 {
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		plan, _, err := l.c.Plan(ctx, &wanted, planner.Options{AllowPartial: true})
 		if err != nil {
 			return
@@ -162,11 +162,11 @@ func (l *lab) heal() {
 		l.world.SetCondition(l.spec.Hosts[i].Name, sim.Up)
 		l.spec.Hosts[i].Mode = spec.ModeActive
 	}
-	l.power(spec.Running)
+	l.setPower(spec.Running)
 }
 
-// unviolated fails as soon as something happened that must never happen.
-func (l *lab) unviolated() {
+// checkNoViolations fails as soon as something happened that must never happen.
+func (l *lab) checkNoViolations() {
 	l.t.Helper()
 	for _, v := range l.world.Truth().Violations {
 		l.t.Fatalf("violation: %+v\n%s", v, l.dump())

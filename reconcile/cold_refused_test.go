@@ -13,7 +13,7 @@ import (
 // movesTo moves the only instance cold to kvm2, which refuses to start it.
 func (l *lab) movesTo2() {
 	l.t.Helper()
-	l.want(1)
+	l.wantInstances(1)
 	l.applyOnFirst()
 	l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
 	l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Host: "host.kvm2", Cold: true}}
@@ -36,10 +36,10 @@ func TestDestinationRefusesToStart(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					l := newLab(t, 2, shared)
-					l.begin()
+					l.startController()
 					defer l.kill()
 					l.movesTo2()
-					l.sound()
+					l.checkInvariants()
 					in, _ := l.rec.State().Instances.Get("instance.vm[0]")
 					var move *state.Operation
 					for _, op := range l.rec.State().Operations.All() {
@@ -48,14 +48,14 @@ func TestDestinationRefusesToStart(t *testing.T) {
 						}
 					}
 					if in.Host != "host.kvm2" || in.Phase != state.Active || move.Phase != state.Failed ||
-						!strings.Contains(move.Error, "start: ") || l.total() != 0 {
+						!strings.Contains(move.Error, "start: ") || l.runningTotal() != 0 {
 						t.Fatalf("%+v\n%s", move, l.dump())
 					}
 					next(l)
 					l.apply()
-					l.matches()
-					if l.total() != 1 {
-						t.Errorf("guests run on %v\n%s", l.on(), l.dump())
+					l.checkPlanEmpty()
+					if l.runningTotal() != 1 {
+						t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
 					}
 				})
 			})
@@ -66,7 +66,7 @@ func TestDestinationRefusesToStart(t *testing.T) {
 // TestKillWhileDestinationRefuses kills the controller before and after each step of such a migration.
 func TestKillWhileDestinationRefuses(t *testing.T) {
 	for name, shared := range map[string]bool{"shared": true, "local": false} {
-		s := scene{name, shared, func(l *lab) { l.want(1); l.applyOnFirst() }, func(l *lab) {
+		s := scenario{name, shared, func(l *lab) { l.wantInstances(1); l.applyOnFirst() }, func(l *lab) {
 			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
 			l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm", Host: "host.kvm2", Cold: true}}
 		}, 1}
@@ -75,7 +75,7 @@ func TestKillWhileDestinationRefuses(t *testing.T) {
 			killAtEach(t, s, func(l *lab) {
 				l.world.ClearFaults("*")
 				l.apply()
-				l.matches()
+				l.checkPlanEmpty()
 			})
 		})
 	}

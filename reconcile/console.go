@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Console copies between rw and the instance's serial port until either ends or ctx does. Another
-// user of the port is hypervisor.ErrState unless force takes it over.
+// Console copies between rw and the instance's serial port until either closes or ctx ends. If the port is in use it
+// returns hypervisor.ErrState, unless force is set, which disconnects the other user.
 func (c *Controller) Console(ctx context.Context, address spec.Address, rw io.ReadWriter, force bool) error {
 	h, uuid, err := c.hostOf(ctx, address)
 	if err != nil {
@@ -22,13 +22,13 @@ func (c *Controller) Console(ctx context.Context, address spec.Address, rw io.Re
 	return nil
 }
 
-// ConsoleLog returns the last bytes that the instance wrote to its serial port, at most that many.
-func (c *Controller) ConsoleLog(ctx context.Context, address spec.Address, most int64) ([]byte, error) {
+// ConsoleLog returns the end of the instance's serial output, at most limit bytes.
+func (c *Controller) ConsoleLog(ctx context.Context, address spec.Address, limit int64) ([]byte, error) {
 	h, uuid, err := c.hostOf(ctx, address)
 	if err != nil {
 		return nil, err
 	}
-	return h.ConsoleLog(ctx, uuid, most)
+	return h.ConsoleLog(ctx, uuid, limit)
 }
 
 // Display copies between rw and the instance's VNC server until either ends or ctx does.

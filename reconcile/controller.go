@@ -16,74 +16,74 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Controller looks, plans, approves and carries out. It is safe for concurrent use.
+// Controller observes hosts, computes and approves plans, and executes their operations. It is safe for concurrent use.
 type Controller struct {
 	rec   Record
 	opts  Options
 	log   *slog.Logger
-	hosts *hosts
-	world *operation.World
-	feed  *feed
-	pulse *pulse
+	hosts *connections
+	env   *operation.Env
+	feed  *progressFeed
+	loop  *loopStatus
 
-	mu       sync.Mutex
-	seen     *planner.Observed      // the last look
-	unasked  map[spec.Address]error // hosts of which the history says that unused images are kept for them
-	halted   bool
-	aborting sync.Once
-	aborted  chan struct{}
+	mu            sync.Mutex
+	seen          *planner.Observed      // the last observation
+	reportedHosts map[spec.Address]error // hosts that reportUnreachableUsers has reported
+	halted        bool
+	abortOnce     sync.Once
+	aborted       chan struct{}
 
-	approving longLock // one Approve at a time
-	// held to read by whoever works on a frozen instance, and to write by a takeover
-	frozen   sync.RWMutex
-	standing atomic.Pointer[drift.Standing] // nil: nobody keeps the fleet
+	approving chanMutex // serialises approvals and the work that must not overlap with one
+	// frozen is read-locked by each worker on a frozen instance, and write-locked by a takeover.
+	frozen      sync.RWMutex
+	driftStatus atomic.Pointer[drift.Standing] // nil unless the drift controller is running
 }
 
-// longLock is a mutex that is held while hosts and the record answer. It is a channel because virtual time stands still
-// while anybody waits for a sync.Mutex.
-type longLock chan struct{}
+// chanMutex is a mutex that may be held across calls to hosts and the record. It is a channel because the virtual time
+// of testing/synctest stands still while a goroutine waits for a sync.Mutex.
+type chanMutex chan struct{}
 
-func (l longLock) Lock()   { l <- struct{}{} }
-func (l longLock) Unlock() { <-l }
+func (l chanMutex) Lock()   { l <- struct{}{} }
+func (l chanMutex) Unlock() { <-l }
 
-// New returns a controller of the record that reaches hosts through drv. Nothing happens before a
-// method is called; Close ends its connections.
+// New returns a controller for rec that reaches hosts through drv. It starts nothing by itself. Close releases its
+// connections.
 func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	opts = opts.withDefaults()
 	c := &Controller{
-		rec: rec, opts: opts, log: opts.Log, hosts: newHosts(rec, drv), feed: newFeed(), pulse: newPulse(),
-		aborted: make(chan struct{}), approving: make(longLock, 1),
+		rec: rec, opts: opts, log: opts.Log, hosts: newConnections(rec, drv), feed: newProgressFeed(),
+		loop:    newLoopStatus(),
+		aborted: make(chan struct{}), approving: make(chanMutex, 1),
 	}
-	c.world = &operation.World{
+	c.env = &operation.Env{
 		Record: rec, Hosts: c.hosts, Images: opts.Images, Judge: recovery.Judge, Endpoint: opts.Endpoint,
 		Log: opts.Log, Report: c.feed.send, Trace: opts.Trace, Times: opts.Times,
 	}
 	return c
 }
 
-// LastLook returns what was last seen of the hosts, without asking them; nil before the first look. It is shared, and
-// must not be changed.
+// LastObservation returns the last observation of the hosts without contacting them, or nil if there was none. The
+// caller must not modify it.
 func (c *Controller) LastLook() *planner.Observed { return c.lastSeen() }
 
-// State returns the record.
+// State returns the current state of the record.
 func (c *Controller) State() state.State { return c.rec.State() }
 
-// Close ends the connections to all hosts. Guests and migrations go on.
+// Close closes the connections to all hosts. Guests and migrations continue.
 func (c *Controller) Close() error { return c.hosts.close() }
 
-// Halt starts no further operation: what runs is finished, the rest stays pending in the record.
+// Halt stops starting operations. Running operations finish, and the others stay pending in the record.
 func (c *Controller) Halt() {
 	c.mu.Lock()
 	c.halted = true
 	c.mu.Unlock()
-	c.pulse.beat()
+	c.loop.wake()
 }
 
-// Abort is Halt, and asks the running operations to end too: hypervisors abort their jobs, and what
-// was begun is undone.
+// Abort is Halt, and also aborts the running operations, which are then undone.
 func (c *Controller) Abort() {
 	c.Halt()
-	c.aborting.Do(func() { close(c.aborted) })
+	c.abortOnce.Do(func() { close(c.aborted) })
 }
 
 func (c *Controller) isHalted() bool {
@@ -92,8 +92,8 @@ func (c *Controller) isHalted() bool {
 	return c.halted
 }
 
-// Follow delivers what happens to operations until ctx ends; then the channel is closed. A slow reader
-// loses progress, never the end of an operation.
+// Follow delivers the progress of operations until ctx ends, and then closes the channel. A slow reader may miss
+// progress, but never the end of an operation.
 func (c *Controller) Follow(ctx context.Context) <-chan planner.Progress { return c.feed.follow(ctx) }
 
 // commit proposes a command and makes a refusal an error.
@@ -129,8 +129,8 @@ func (c *Controller) commitAll(ctx context.Context, commands []state.Command) er
 	return nil
 }
 
-// desired returns the given spec, or the one in force; an empty one when there is none.
-func (c *Controller) desired(given *spec.Spec) *spec.Spec {
+// specOrCurrent returns given if it is not nil, or else the spec in force, or else an empty spec.
+func (c *Controller) specOrCurrent(given *spec.Spec) *spec.Spec {
 	if given != nil {
 		return given
 	}
@@ -140,7 +140,7 @@ func (c *Controller) desired(given *spec.Spec) *spec.Spec {
 	return &spec.Spec{}
 }
 
-// hostName returns what people call a host.
+// hostName returns the host's name for messages.
 func (c *Controller) hostName(st state.State, address spec.Address) string {
 	if st.Desired != nil {
 		if h := st.Desired.Index.Hosts[address]; h != nil {
@@ -153,7 +153,7 @@ func (c *Controller) hostName(st state.State, address spec.Address) string {
 	return address.Short()
 }
 
-func (c *Controller) leading() error {
+func (c *Controller) checkLeader() error {
 	if c.rec.Term() == 0 {
 		return fmt.Errorf("%w: nothing can be carried out from here", ErrNotLeader)
 	}

@@ -14,26 +14,29 @@ import (
 )
 
 // shelving are the scenes in which instances leave their hosts for images, and come back from these.
-var shelving = []scene{
-	{"shelve", false, func(l *lab) { l.want(2); l.grow() }, func(l *lab) { l.power(spec.Shelved) }, 0},
-	{"shelve what is off", true, stoppedGuests, func(l *lab) { l.power(spec.Shelved) }, 0},
-	{"unshelve", false, shelvedGuests, func(l *lab) { l.power(spec.Running) }, 2},
+var shelving = []scenario{
+	{"shelve", false, func(l *lab) { l.wantInstances(2); l.grow() }, func(l *lab) { l.setPower(spec.Shelved) }, 0},
+	{"shelve what is off", true, stoppedGuests, func(l *lab) { l.setPower(spec.Shelved) }, 0},
+	{"unshelve", false, shelvedGuests, func(l *lab) { l.setPower(spec.Running) }, 2},
 	{"unshelve with a volume", true, func(l *lab) {
-		l.want(2)
+		l.wantInstances(2)
 		l.volumes(1024, 0, 1)
 		l.apply()
-		l.power(spec.Shelved)
+		l.setPower(spec.Shelved)
 	},
-		func(l *lab) { l.power(spec.Running) }, 2},
-	{"unshelve elsewhere", false, shelvedGuests, func(l *lab) { l.mode(1, spec.ModeCordon); l.power(spec.Running) }, 2},
+		func(l *lab) { l.setPower(spec.Running) }, 2},
+	{"unshelve elsewhere", false, shelvedGuests, func(l *lab) {
+		l.setMode(1, spec.ModeCordon)
+		l.setPower(spec.Running)
+	}, 2},
 }
 
 // shelvedGuests leaves nothing of two guests on the hosts but images.
 func shelvedGuests(l *lab) {
-	l.want(2)
+	l.wantInstances(2)
 	l.grow() // they have more than one disk
 	l.apply()
-	l.power(spec.Shelved)
+	l.setPower(spec.Shelved)
 }
 
 // TestKillWhileShelving kills the controller before and after each step, as TestKillAtEachStep does: no data is lost,
@@ -42,7 +45,7 @@ func TestKillWhileShelving(t *testing.T) {
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			killAtEach(t, s, (*lab).converged)
+			killAtEach(t, s, (*lab).checkConverged)
 		})
 	}
 }
@@ -66,44 +69,44 @@ func loseWhileUnshelving(t *testing.T, shared bool, lost sim.Condition, at strin
 	l := newLab(t, 2, shared)
 	var once sync.Once
 	went := make(chan string, 1)
-	l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		if op.Kind == state.Unshelve && step == at && when == operation.Before {
 			once.Do(func() { name := l.hostName(op.To); l.world.SetCondition(name, lost); went <- name })
 		}
 	}
-	l.begin()
+	l.startController()
 	defer l.kill()
-	l.want(1)
+	l.wantInstances(1)
 	l.apply()
-	l.power(spec.Shelved)
+	l.setPower(spec.Shelved)
 	l.apply()
-	if l.power(spec.Running); !shared {
-		l.mode(1, spec.ModeCordon) // where its images are: it gets copies of them
+	if l.setPower(spec.Running); !shared {
+		l.setMode(1, spec.ModeCordon) // where its images are: it gets copies of them
 	}
 	l.approve()
 	time.Sleep(20 * time.Minute)
 	name := <-went
 	host := int(name[len(name)-1] - '0')
 	if lost == sim.Down {
-		l.mode(host, spec.ModeFenced)
+		l.setMode(host, spec.ModeFenced)
 		l.approve()
 		time.Sleep(time.Minute)
 		l.apply()
-		if l.unviolated(); shared && l.total() != 1 {
-			t.Errorf("%s is dead, guests run on %v\n%s", name, l.on(), l.dump())
+		if l.checkNoViolations(); shared && l.runningTotal() != 1 {
+			t.Errorf("%s is dead, guests run on %v\n%s", name, l.runningByHost(), l.dump())
 		}
 	}
 	l.world.SetCondition(name, sim.Up)
-	l.mode(host, spec.ModeActive)
+	l.setMode(host, spec.ModeActive)
 	time.Sleep(time.Minute)
 	if err := l.c.Housekeeping(t.Context()); err != nil { // which removes the definition that a dead host kept
 		t.Fatal(err)
 	}
 	l.apply()
-	l.unviolated()
-	l.matches()
-	if l.total() != 1 {
-		t.Errorf("in the end guests run on %v\n%s", l.on(), l.dump())
+	l.checkNoViolations()
+	l.checkPlanEmpty()
+	if l.runningTotal() != 1 {
+		t.Errorf("in the end guests run on %v\n%s", l.runningByHost(), l.dump())
 	}
 }
 
@@ -114,29 +117,29 @@ func TestRemovedWhileItComesBack(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 1, true)
 			var once sync.Once
-			l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+			l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 				if op.Kind == state.Unshelve && step == at && when == operation.Before {
 					once.Do(func() { l.world.SetCondition("kvm1", sim.Cut) })
 				}
 			}
-			l.begin()
+			l.startController()
 			defer l.kill()
-			l.want(1)
+			l.wantInstances(1)
 			l.apply()
-			l.power(spec.Shelved)
+			l.setPower(spec.Shelved)
 			l.apply()
-			l.power(spec.Running)
+			l.setPower(spec.Running)
 			l.approve()
 			time.Sleep(20 * time.Minute)
-			l.want(0)
+			l.wantInstances(0)
 			l.approve()
 			l.world.SetCondition("kvm1", sim.Up)
 			time.Sleep(time.Hour)
 			l.apply()
-			if st := l.rec.State(); l.total() != 0 || st.OpenOperations() != 0 {
-				t.Errorf("%s: %v run, %d operations are open\n%s", at, l.on(), st.OpenOperations(), l.dump())
+			if st := l.rec.State(); l.runningTotal() != 0 || st.OpenOperations() != 0 {
+				t.Errorf("%s: %v run, %d operations are open\n%s", at, l.runningByHost(), st.OpenOperations(), l.dump())
 			}
-			l.matches()
+			l.checkPlanEmpty()
 		})
 	}
 }

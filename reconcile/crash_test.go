@@ -17,9 +17,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// scene is something to be interrupted: what is there before, what is then asked for, and what must be
+// scenario is something to be interrupted: what is there before, what is then asked for, and what must be
 // true in the end.
-type scene struct {
+type scenario struct {
 	name   string
 	shared bool
 	setup  func(*lab)
@@ -27,57 +27,67 @@ type scene struct {
 	guests int // that run in the end
 }
 
-var scenes = []scene{
-	{"create", true, func(*lab) {}, func(l *lab) { l.want(2) }, 2},
-	{"terminate", false, func(l *lab) { l.want(2) }, func(l *lab) { l.want(0) }, 0},
-	{"live shared", true, func(l *lab) { l.want(3) }, func(l *lab) { l.mode(1, spec.ModeDrain) }, 3},
-	{"live local", false, func(l *lab) { l.want(3) }, func(l *lab) { l.mode(1, spec.ModeDrain) }, 3},
-	{"cold shared", true, stoppedGuests, func(l *lab) { l.mode(1, spec.ModeDrain) }, 0},
-	{"cold local", false, stoppedGuests, func(l *lab) { l.mode(1, spec.ModeDrain) }, 0},
-	{"stop", true, func(l *lab) { l.want(2) }, func(l *lab) { l.power(spec.Stopped) }, 0},
-	{"start", true, stoppedGuests, func(l *lab) { l.power(spec.Running) }, 3},
-	{"pause", true, func(l *lab) { l.want(2) }, func(l *lab) { l.power(spec.Paused) }, 0},
-	{"resume", true, func(l *lab) { l.want(2); l.power(spec.Paused) }, func(l *lab) { l.power(spec.Running) }, 2},
-	{"suspend", true, func(l *lab) { l.want(2) }, func(l *lab) { l.power(spec.Suspended) }, 0},
-	{"reboot", true, func(l *lab) { l.want(2) }, ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}),
+var scenarios = []scenario{
+	{"create", true, func(*lab) {}, func(l *lab) { l.wantInstances(2) }, 2},
+	{"terminate", false, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.wantInstances(0) }, 0},
+	{"live shared", true, func(l *lab) { l.wantInstances(3) }, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 3},
+	{"live local", false, func(l *lab) { l.wantInstances(3) }, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 3},
+	{"cold shared", true, stoppedGuests, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 0},
+	{"cold local", false, stoppedGuests, func(l *lab) { l.setMode(1, spec.ModeDrain) }, 0},
+	{"stop", true, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.setPower(spec.Stopped) }, 0},
+	{"start", true, stoppedGuests, func(l *lab) { l.setPower(spec.Running) }, 3},
+	{"pause", true, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.setPower(spec.Paused) }, 0},
+	{"resume", true, func(l *lab) { l.wantInstances(2); l.setPower(spec.Paused) }, func(l *lab) {
+		l.setPower(spec.Running)
+	}, 2},
+	{"suspend", true, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.setPower(spec.Suspended) }, 0},
+	{"reboot", true, func(l *lab) { l.wantInstances(2) },
+		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"}),
 		2},
-	{"hard reboot", true, func(l *lab) { l.want(2) },
+	{"hard reboot", true, func(l *lab) { l.wantInstances(2) },
 		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm", Hard: true}), 2},
-	{"cold on request", false, func(l *lab) { l.want(2) },
+	{"cold on request", false, func(l *lab) { l.wantInstances(2) },
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
-	{"cold with its source kept", false, func(l *lab) { l.want(2); l.careful() },
+	{"cold with its source kept", false, func(l *lab) { l.wantInstances(2); l.requireResizeConfirmation() },
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
-	{"live with UEFI", false, func(l *lab) { l.uefi(); l.want(3) }, func(l *lab) { l.mode(1, spec.ModeDrain) }, 3},
-	{"cold with UEFI", false, func(l *lab) { l.uefi(); l.want(2); l.careful() },
+	{"live with UEFI", false, func(l *lab) { l.uefi(); l.wantInstances(3) }, func(l *lab) {
+		l.setMode(1, spec.ModeDrain)
+	}, 3},
+	{"cold with UEFI", false, func(l *lab) { l.uefi(); l.wantInstances(2); l.requireResizeConfirmation() },
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
-	{"terminate with UEFI", true, func(l *lab) { l.uefi(); l.want(2) }, func(l *lab) { l.want(0) }, 0},
-	{"evacuate with UEFI", true, func(l *lab) { l.uefi(); l.want(4) }, func(l *lab) { l.die(1) }, 4},
-	{"evacuate", true, func(l *lab) { l.want(4) }, func(l *lab) { l.die(1) }, 4},
-	{"resize", true, func(l *lab) { l.want(2) }, (*lab).grow, 2},
+	{"terminate with UEFI", true, func(l *lab) { l.uefi(); l.wantInstances(2) }, func(l *lab) {
+		l.wantInstances(0)
+	}, 0},
+	{"evacuate with UEFI", true, func(l *lab) { l.uefi(); l.wantInstances(4) }, func(l *lab) { l.killHost(1) }, 4},
+	{"evacuate", true, func(l *lab) { l.wantInstances(4) }, func(l *lab) { l.killHost(1) }, 4},
+	{"resize", true, func(l *lab) { l.wantInstances(2) }, (*lab).grow, 2},
 	{"resize elsewhere", false, crowded, (*lab).outgrow, 2},
 	{"resize what is off", false, stoppedGuests, (*lab).grow, 0},
-	{"resize while it runs", true, func(l *lab) { l.roomy(); l.want(2) }, func(l *lab) {
+	{"resize while it runs", true, func(l *lab) { l.allowHotResize(); l.wantInstances(2) }, func(l *lab) {
 		l.grow()
 		l.spec.Flavors[1].Swap = 0
 	}, 2},
-	{"resize with a way back", false, func(l *lab) { l.want(2) }, (*lab).growCarefully, 2},
-	{"resize what is off with a way back", true, stoppedGuests, (*lab).growCarefully, 0},
+	{"resize with a way back", false, func(l *lab) { l.wantInstances(2) }, (*lab).growRevertibly, 2},
+	{"resize what is off with a way back", true, stoppedGuests, (*lab).growRevertibly, 0},
 	{"confirm", true, unconfirmed, ask(planner.Ask{Action: planner.AskConfirm, Instance: "instance.vm"}), 2},
 	{"revert", false, unconfirmed, ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}), 2},
-	{"terminate what is unconfirmed", true, unconfirmed, func(l *lab) { l.want(0) }, 0},
-	{"evacuate what is unconfirmed", true, unconfirmed, func(l *lab) { l.die(1) }, 2},
-	{"rebuild elsewhere what is unconfirmed", false, unconfirmed, func(l *lab) { l.expendable(); l.die(1) }, 2},
-	{"rebuild elsewhere", false, func(l *lab) { l.want(4) }, func(l *lab) { l.expendable(); l.die(1) }, 4},
-	{"undelete", true, func(l *lab) { l.want(2); l.apply(); l.want(0) },
+	{"terminate what is unconfirmed", true, unconfirmed, func(l *lab) { l.wantInstances(0) }, 0},
+	{"evacuate what is unconfirmed", true, unconfirmed, func(l *lab) { l.killHost(1) }, 2},
+	{"rebuild elsewhere what is unconfirmed", false, unconfirmed, func(l *lab) { l.expendable(); l.killHost(1) }, 2},
+	{"rebuild elsewhere", false, func(l *lab) { l.wantInstances(4) }, func(l *lab) {
+		l.expendable()
+		l.killHost(1)
+	}, 4},
+	{"undelete", true, func(l *lab) { l.wantInstances(2); l.apply(); l.wantInstances(0) },
 		func(l *lab) {
-			l.want(2)
+			l.wantInstances(2)
 			l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm"}}
 		}, 2},
-	{"snapshot", true, func(l *lab) { l.want(2) },
+	{"snapshot", true, func(l *lab) { l.wantInstances(2) },
 		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 2},
 	{"snapshot of what is off", false, stoppedGuests,
 		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm"}), 0},
-	{"rebuild", false, func(l *lab) { l.want(2) }, (*lab).newImage, 2},
+	{"rebuild", false, func(l *lab) { l.wantInstances(2) }, (*lab).newImage, 2},
 	{"rebuild what is off", true, stoppedGuests, ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"}),
 		0},
 	{"take a rebuild back", false, rebuiltGuests, ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}),
@@ -88,59 +98,59 @@ var scenes = []scene{
 		ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
 	},
 		ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}), 0},
-	{"rescue", false, func(l *lab) { l.want(2) }, (*lab).rescue, 2},
+	{"rescue", false, func(l *lab) { l.wantInstances(2) }, (*lab).rescue, 2},
 	{"rescue what is off, with a volume", true, func(l *lab) {
 		stoppedGuests(l)
 		l.volumes(1024, 0)
 	}, (*lab).rescue, 3},
-	{"end a rescue", false, rescued, func(l *lab) { l.power(spec.Running) }, 2},
-	{"terminate what is rescued", true, rescued, func(l *lab) { l.want(0) }, 0},
-	{"undelete what was rescued", true, func(l *lab) { rescued(l); l.apply(); l.want(0) },
+	{"end a rescue", false, rescued, func(l *lab) { l.setPower(spec.Running) }, 2},
+	{"terminate what is rescued", true, rescued, func(l *lab) { l.wantInstances(0) }, 0},
+	{"undelete what was rescued", true, func(l *lab) { rescued(l); l.apply(); l.wantInstances(0) },
 		func(l *lab) {
-			l.want(2)
+			l.wantInstances(2)
 			l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "instance.vm"}}
 		}, 2},
 	{"restore what is rescued", true, rescued, (*lab).loseDomains, 2},
-	{"evacuate what is rescued", true, rescued, func(l *lab) { l.die(1) }, 2},
-	{"rebuild elsewhere what is rescued", false, rescued, func(l *lab) { l.expendable(); l.die(1) }, 2},
-	{"create with a volume", false, func(*lab) {}, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, 2},
-	{"attach", false, func(l *lab) { l.want(2) }, func(l *lab) { l.volumes(1024, 0, 1) }, 2},
-	{"detach", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) { l.volumes(1024) }, 2},
-	{"exchange volumes", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) {
+	{"evacuate what is rescued", true, rescued, func(l *lab) { l.killHost(1) }, 2},
+	{"rebuild elsewhere what is rescued", false, rescued, func(l *lab) { l.expendable(); l.killHost(1) }, 2},
+	{"create with a volume", false, func(*lab) {}, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, 2},
+	{"attach", false, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.volumes(1024, 0, 1) }, 2},
+	{"detach", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) { l.volumes(1024) }, 2},
+	{"exchange volumes", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) {
 		l.volumes(1024, 1, 0)
 	}, 2},
-	{"grow volumes", false, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) {
+	{"grow volumes", false, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) {
 		l.volumes(2048, 0, 1)
 	}, 2},
-	{"undelete volumes", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1); l.apply(); l.volumes(0) },
+	{"undelete volumes", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1); l.apply(); l.volumes(0) },
 		func(l *lab) {
 			l.volumes(1024, 0, 1)
 			l.asks = []planner.Ask{{Action: planner.AskUndelete, Instance: "volume.data"}}
 		}, 2},
-	{"evacuate with a volume", true, func(l *lab) { l.want(4); l.volumes(1024, 0, 1, 2, 3) }, func(l *lab) {
-		l.die(1)
+	{"evacuate with a volume", true, func(l *lab) { l.wantInstances(4); l.volumes(1024, 0, 1, 2, 3) }, func(l *lab) {
+		l.killHost(1)
 	}, 4},
-	{"rebuild with a volume", false, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, (*lab).newImage, 2},
-	{"resize with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, (*lab).grow, 2},
-	{"cold with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) },
+	{"rebuild with a volume", false, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, (*lab).newImage, 2},
+	{"resize with a volume", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, (*lab).grow, 2},
+	{"cold with a volume", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) },
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true}), 2},
-	{"live with a volume", true, func(l *lab) { l.want(2); l.volumes(1024, 0, 1) }, func(l *lab) {
-		l.mode(1, spec.ModeDrain)
+	{"live with a volume", true, func(l *lab) { l.wantInstances(2); l.volumes(1024, 0, 1) }, func(l *lab) {
+		l.setMode(1, spec.ModeDrain)
 	}, 2},
-	{"restore", true, func(l *lab) { l.want(2) }, (*lab).loseDomains, 2},
+	{"restore", true, func(l *lab) { l.wantInstances(2) }, (*lab).loseDomains, 2},
 	{"cache", false, func(*lab) {}, func(l *lab) { l.spec.Images[0].Precache = &spec.Precache{} }, 0},
-	{"claim", true, func(l *lab) { l.want(2); l.spec.Hosts = l.spec.Hosts[:2] }, func(l *lab) {
+	{"claim", true, func(l *lab) { l.wantInstances(2); l.spec.Hosts = l.spec.Hosts[:2] }, func(l *lab) {
 		l.spec.Hosts = l.spec.Hosts[:3]
 	}, 2},
-	{"unclaim", true, func(l *lab) { l.want(2) }, func(l *lab) { l.spec.Hosts = l.spec.Hosts[:2] }, 2},
-	{"forget", false, func(l *lab) { l.want(2) }, func(l *lab) {
-		l.want(0)
+	{"unclaim", true, func(l *lab) { l.wantInstances(2) }, func(l *lab) { l.spec.Hosts = l.spec.Hosts[:2] }, 2},
+	{"forget", false, func(l *lab) { l.wantInstances(2) }, func(l *lab) {
+		l.wantInstances(0)
 		l.spec.Removed = []spec.Removed{{From: "instance.vm"}}
 	}, 2},
-	{"other rules", true, func(l *lab) { l.want(3); l.secure(80) }, func(l *lab) { l.secure(443) }, 3},
-	{"other rules and a drain", false, func(l *lab) { l.want(3); l.secure(80) }, func(l *lab) {
+	{"other rules", true, func(l *lab) { l.wantInstances(3); l.secure(80) }, func(l *lab) { l.secure(443) }, 3},
+	{"other rules and a drain", false, func(l *lab) { l.wantInstances(3); l.secure(80) }, func(l *lab) {
 		l.secure(443)
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 	}, 3},
 }
 
@@ -156,14 +166,14 @@ func (l *lab) grow() {
 	}
 }
 
-// roomy has guests made for more than they begin with.
-func (l *lab) roomy() { l.spec.Flavors[0].MaxVCPUs, l.spec.Flavors[0].MaxRAM = 4, 8192 }
+// allowHotResize has guests made for more than they begin with.
+func (l *lab) allowHotResize() { l.spec.Flavors[0].MaxVCPUs, l.spec.Flavors[0].MaxRAM = 4, 8192 }
 
 // crowded puts two guests on one host, which has no room for either to grow much.
 func crowded(l *lab) {
 	l.spec.Flavors = append(l.spec.Flavors,
 		spec.Flavor{Address: "flavor.half", Name: "half", VCPUs: 1, RAM: 40960, Disk: 10240})
-	l.want(2)
+	l.wantInstances(2)
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].Host, l.spec.Instances[i].Flavor = "host.kvm1", "flavor.half"
 	}
@@ -192,9 +202,9 @@ func (l *lab) volumes(size spec.MiB, to ...int) {
 	}
 }
 
-// hasVolumes checks that the guests have the volumes of the spec, now and from their next start, and no other one has
+// checkVolumes checks that the guests have the volumes of the spec, now and from their next start, and no other one has
 // them.
-func (l *lab) hasVolumes() {
+func (l *lab) checkVolumes() {
 	l.t.Helper()
 	st := l.rec.State()
 	if st.Volumes.Len() != len(l.spec.Volumes) {
@@ -226,12 +236,12 @@ func (l *lab) instance(address string) *spec.Instance {
 }
 
 func stoppedGuests(l *lab) {
-	l.want(3)
-	l.power(spec.Stopped)
+	l.wantInstances(3)
+	l.setPower(spec.Stopped)
 }
 
-// power sets what state all instances shall be in.
-func (l *lab) power(p spec.Power) {
+// setPower sets what state all instances shall be in.
+func (l *lab) setPower(p spec.Power) {
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].State = p
 	}
@@ -261,7 +271,7 @@ func (l *lab) rescue() {
 
 // rescued sets up two guests that are.
 func rescued(l *lab) {
-	l.want(2)
+	l.wantInstances(2)
 	l.apply()
 	l.rescue()
 }
@@ -280,10 +290,10 @@ func (l *lab) loseDomains() {
 // TestKillAtEachStep kills the controller before and after each step that an operation takes, and lets
 // the next epoch go on: it must converge, with nothing doubled, lost or left behind.
 func TestKillAtEachStep(t *testing.T) {
-	for _, s := range scenes {
+	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			killAtEach(t, s, (*lab).converged)
+			killAtEach(t, s, (*lab).checkConverged)
 		})
 	}
 }
@@ -294,10 +304,10 @@ func TestEachActionIsKilled(t *testing.T) {
 	for _, s := range operation.Steps() {
 		left[strings.TrimSpace(fmt.Sprint(s.Kind, " ", s.Action))] = true
 	}
-	for _, s := range slices.Concat(scenes, shelving) {
+	for _, s := range slices.Concat(scenarios, shelving) {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 3, s.shared)
-			l.begin()
+			l.startController()
 			defer l.kill()
 			s.setup(l)
 			l.apply()
@@ -315,7 +325,7 @@ func TestEachActionIsKilled(t *testing.T) {
 
 // killAtEach plays a scene once for each end of a step, and kills the controller there; with -short at one in eight. In
 // the end all is as check says.
-func killAtEach(t *testing.T, s scene, check func(*lab)) {
+func killAtEach(t *testing.T, s scenario, check func(*lab)) {
 	apart := 1
 	if testing.Short() {
 		apart = 8
@@ -332,18 +342,18 @@ func killAtEach(t *testing.T, s scene, check func(*lab)) {
 
 // killAt plays a scene and kills the controller at the k-th end of a step. It reports whether there
 // was one.
-func killAt(t *testing.T, s scene, k int, check func(*lab)) bool {
+func killAt(t *testing.T, s scenario, k int, check func(*lab)) bool {
 	l := newLab(t, 3, s.shared)
-	l.begin()
+	l.startController()
 	s.setup(l)
 	l.apply()
 	l.kill()
 
-	bomb := newBomb(k)
+	bomb := newCrashPoint(k)
 	l.opts.Trace = bomb.trace
 	s.change(l)
 	firmware := l.firmware()
-	l.begin()
+	l.startController()
 	ids := l.approve()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -353,7 +363,7 @@ func killAt(t *testing.T, s scene, k int, check func(*lab)) bool {
 	select {
 	case <-bomb.reached:
 		l.stop()
-		bomb.defuse()
+		bomb.disarm()
 		cancel()
 		<-settled
 		l.kill()
@@ -361,26 +371,26 @@ func killAt(t *testing.T, s scene, k int, check func(*lab)) bool {
 		l.kill()
 	}
 	l.opts.Trace = nil
-	l.begin()
+	l.startController()
 	defer l.kill()
 	l.apply()
 	l.apply() // what was withdrawn or failed is planned again
 	check(l)
-	if got := l.total(); got != s.guests {
+	if got := l.runningTotal(); got != s.guests {
 		t.Errorf("killed at %s: %d guests run, want %d\n%s", bomb.where, got, s.guests, l.dump())
 	}
-	l.hasVolumes()
-	l.bootsAsWanted()
-	l.guarded()
-	l.keptFirmware(firmware)
+	l.checkVolumes()
+	l.checkBootDisks()
+	l.checkFilters()
+	l.checkFirmwareKept(firmware)
 	if t.Failed() {
 		t.Logf("killed at %s\n%s", bomb.where, l.dump())
 	}
 	return bomb.where != ""
 }
 
-// bomb stops every worker at the k-th end of a step until it is defused.
-type bomb struct {
+// crashPoint stops every worker at the k-th end of a step until it is defused.
+type crashPoint struct {
 	mu      sync.Mutex
 	left    int
 	where   string
@@ -388,11 +398,11 @@ type bomb struct {
 	over    chan struct{}
 }
 
-func newBomb(k int) *bomb {
-	return &bomb{left: k, reached: make(chan struct{}), over: make(chan struct{})}
+func newCrashPoint(k int) *crashPoint {
+	return &crashPoint{left: k, reached: make(chan struct{}), over: make(chan struct{})}
 }
 
-func (b *bomb) trace(op state.Operation, step string, when operation.When) {
+func (b *crashPoint) trace(op state.Operation, step string, when operation.TracePoint) {
 	b.mu.Lock()
 	if b.left == 0 {
 		b.where = fmt.Sprintf("%s %s of %s %s", when, step, op.Action, op.Instance)
@@ -406,4 +416,4 @@ func (b *bomb) trace(op state.Operation, step string, when operation.When) {
 	}
 }
 
-func (b *bomb) defuse() { close(b.over) }
+func (b *crashPoint) disarm() { close(b.over) }

@@ -1,11 +1,17 @@
-// Package reconcile makes what exists equal to what was approved: the controller, its loop, and the
-// ports through which it is wired.
+// Package reconcile makes the hosts match the approved spec. Its [Controller] is the entry point to everything below
+// this directory:
 //
-// The controller looks at hosts (package observe), lets the planner compute, commits what somebody
-// approved, and carries out the operations that the record holds (packages operation and recovery). It
-// keeps nothing that it could not lose: everything that matters is in the record or on the hosts.
+//   - [Controller.Plan] observes the hosts (package observe) and calls the planner.
+//   - [Controller.Approve] commits a plan to the record. [Controller.Offer] does so without a user, if the policy
+//     allows it.
+//   - [Controller.Run] executes the record's operations (packages operation and recovery).
+//   - [Controller.Housekeeping] deletes stale definitions, expired trash and unused images.
+//   - [Controller.RunDriftController], [Controller.Takeover] and [Controller.Doctor] run the packages driftcontrol,
+//     takeover and doctor.
 //
-// One rule orders the rest: the record first, then the host. An operation is started in the record
-// under the epoch of this leader before anything happens on a host, and it ends in the record only
-// after the hosts were read back.
+// The controller has no state that it can't afford to lose: everything that matters is in the record or on the hosts.
+// The record always comes first. An operation is started in the record, under this leader's epoch, before any host is
+// changed, and is finished in the record only after the hosts were read back.
+//
+// DESIGN.md explains epochs and the accounting of disk space.
 package reconcile

@@ -16,54 +16,55 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// maxPairs is how many hosts are tested each against each; in larger fleets each is tested against its
-// next neighbours only.
+// In a fleet of up to maxAllPairs hosts, migration is checked between all pairs. In a larger one each host is checked
+// only against its next few neighbours.
 const (
-	maxPairs   = 12
-	neighbours = 3
+	maxAllPairs = 12
+	neighbours  = 3
 )
 
 // Doctor checks the hosts of desired (nil: of the spec in force), and whether each can migrate to the
 // others. It changes nothing. Checks are in spec order.
 func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error) {
-	defer c.hosts.looking()()
-	s := c.desired(desired)
+	defer c.hosts.hold()()
+	s := c.specOrCurrent(desired)
 	st := c.rec.State().HostsAs(s)
-	d := &doctor{c: c, st: st, spec: s, infos: map[spec.Address]hypervisor.HostInfo{}}
+	d := &checker{c: c, st: st, spec: s, infos: map[spec.Address]hypervisor.HostInfo{}}
 	seen, err := c.Observe(ctx, s)
 	if err != nil {
 		return nil, err
 	}
 	d.seen = seen
 	perHost := make([][]planner.Check, len(s.Hosts))
-	d.each(len(s.Hosts), func(i int) { perHost[i] = d.host(ctx, &s.Hosts[i]) })
-	pairs := d.pairs()
+	d.forEach(len(s.Hosts), func(i int) { perHost[i] = d.checkHost(ctx, &s.Hosts[i]) })
+	pairs := d.migrationPairs()
 	perPair := make([]planner.Check, len(pairs))
-	d.each(len(pairs), func(i int) { perPair[i] = d.peer(ctx, pairs[i][0], pairs[i][1]) })
+	d.forEach(len(pairs), func(i int) { perPair[i] = d.checkMigration(ctx, pairs[i][0], pairs[i][1]) })
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	checks := slices.Concat(perHost...)
-	checks = append(checks, d.twins()...)
-	checks = append(checks, d.cpus(ctx)...)
+	checks = append(checks, d.checkDuplicateUUIDs()...)
+	checks = append(checks, d.checkCPUBaselines(ctx)...)
 	return append(checks, perPair...), nil
 }
 
-type doctor struct {
+// checker holds the state of one Run.
+type checker struct {
 	c    *Controller
 	st   state.State
 	spec *spec.Spec
 	seen *planner.Observed
 
 	mu    sync.Mutex
-	infos map[spec.Address]hypervisor.HostInfo // of hosts that answered
+	infos map[spec.Address]hypervisor.HostInfo // only hosts that answered
 }
 
-// each runs f for 0..n-1, some at once.
-func (d *doctor) each(n int, f func(int)) {
+// forEach calls f for 0..n-1, with at most Parallel calls running at once.
+func (d *checker) forEach(n int, f func(int)) {
 	var wait sync.WaitGroup
 	next := make(chan int)
-	for range min(n, d.c.opts.Observe) {
+	for range min(n, d.c.opts.ParallelHosts) {
 		wait.Go(func() {
 			for i := range next {
 				f(i)
@@ -77,132 +78,137 @@ func (d *doctor) each(n int, f func(int)) {
 	wait.Wait()
 }
 
-func check(h *spec.Host, name string, status planner.CheckStatus, detail, fix string) planner.Check {
+func newCheck(h *spec.Host, name string, status planner.CheckStatus, detail, fix string) planner.Check {
 	return planner.Check{Host: h.Address, Name: name, Status: status, Detail: detail, Fix: fix}
 }
 
-// host checks one host.
-func (d *doctor) host(ctx context.Context, s *spec.Host) []planner.Check {
-	h, err := d.c.hosts.get(ctx, s)
+// checkHost runs all checks that concern a single host.
+func (d *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
+	h, err := d.c.hosts.connect(ctx, s)
 	if err != nil {
-		return []planner.Check{check(s, "reachable", planner.CheckFailed, err.Error(), "correct uri in the host block")}
+		return []planner.Check{
+			newCheck(s, "reachable", planner.CheckFailed, err.Error(), "correct uri in the host block"),
+		}
 	}
 	h = operation.Timed(h, operation.Times{Call: d.c.opts.Connect})
 	info, err := h.HostInfo(ctx)
 	if err != nil {
 		return []planner.Check{
-			check(s, "reachable", planner.CheckFailed, hypervisor.Why(err), "virsh -c "+s.URI+" version"),
+			newCheck(s, "reachable", planner.CheckFailed, hypervisor.Why(err), "virsh -c "+s.URI+" version"),
 		}
 	}
 	d.mu.Lock()
 	d.infos[s.Address] = info
 	d.mu.Unlock()
 	checks := []planner.Check{
-		check(s, "reachable", planner.CheckOK, s.URI, ""),
-		check(s, "libvirt", planner.CheckOK, fmt.Sprintf("libvirt %s, %s %s",
-			version(info.LibvirtVersion), info.HypervisorType, version(info.HypervisorVersion)), ""),
-		virtualisation(s, info), locks(s, info, d.spec.Pools), d.claim(ctx, s, h),
+		newCheck(s, "reachable", planner.CheckOK, s.URI, ""),
+		newCheck(s, "libvirt", planner.CheckOK, fmt.Sprintf("libvirt %s, %s %s",
+			formatVersion(info.LibvirtVersion), info.HypervisorType, formatVersion(info.HypervisorVersion)), ""),
+		checkVirtualisation(s, info), checkLockManager(s, info, d.spec.Pools), d.checkClaim(ctx, s, h),
 	}
 	for i := range d.spec.Pools {
-		if idle := d.idle(s, d.spec.Pools[i].Path); idle == nil {
-			checks = append(checks, d.pool(ctx, s, h, &d.spec.Pools[i]))
+		if idle := d.idlePool(s, d.spec.Pools[i].Path); idle == nil {
+			checks = append(checks, d.checkPool(ctx, s, h, &d.spec.Pools[i]))
 		}
 	}
-	checks = append(checks, d.found(s)...)
-	return append(checks, d.networks(ctx, s, h)...)
+	checks = append(checks, d.checkObservation(s)...)
+	return append(checks, d.checkNetworks(ctx, s, h)...)
 }
 
-// version renders libvirt's way of writing 9.0.0 as 9000000.
-func version(n int) string {
+// formatVersion formats a libvirt version number, such as 9000000 for 9.0.0.
+func formatVersion(n int) string {
 	return fmt.Sprintf("%d.%d.%d", n/1_000_000, n/1000%1000, n%1000)
 }
 
-func virtualisation(s *spec.Host, info hypervisor.HostInfo) planner.Check {
+func checkVirtualisation(s *spec.Host, info hypervisor.HostInfo) planner.Check {
 	const name = "virtualisation"
 	usable := strings.Join(info.VirtTypes, ", ")
 	switch {
 	case len(info.VirtTypes) == 0:
-		return check(s, name, planner.CheckFailed, "neither kvm nor qemu is usable", "apt-get install qemu-system-x86")
+		return newCheck(s, name, planner.CheckFailed, "neither kvm nor qemu is usable",
+			"apt-get install qemu-system-x86")
 	case s.VirtType != "" && !slices.Contains(info.VirtTypes, s.VirtType):
-		return check(s, name, planner.CheckFailed, fmt.Sprintf("virt_type = %q, usable: %s", s.VirtType, usable),
+		return newCheck(s, name, planner.CheckFailed, fmt.Sprintf("virt_type = %q, usable: %s", s.VirtType, usable),
 			"virt-host-validate qemu")
 	case !slices.Contains(info.VirtTypes, "kvm"):
-		return check(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly", "virt-host-validate qemu")
+		return newCheck(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly", "virt-host-validate qemu")
 	}
-	return check(s, name, planner.CheckOK, usable, "")
+	return newCheck(s, name, planner.CheckOK, usable, "")
 }
 
-// locks warns where a shared pool relies on QEMU's own image locks alone.
-func locks(s *spec.Host, info hypervisor.HostInfo, pools []spec.Pool) planner.Check {
+// checkLockManager warns if a shared pool is protected only by QEMU's image locks.
+func checkLockManager(s *spec.Host, info hypervisor.HostInfo, pools []spec.Pool) planner.Check {
 	shared := slices.ContainsFunc(pools, func(p spec.Pool) bool { return p.Shared })
 	switch {
 	case info.LockManager != "" && info.LockManager != "nop":
-		return check(s, "lock manager", planner.CheckOK, info.LockManager, "")
+		return newCheck(s, "lock manager", planner.CheckOK, info.LockManager, "")
 	case !shared:
-		return check(s, "lock manager", planner.CheckOK, "none; no pool is shared", "")
+		return newCheck(s, "lock manager", planner.CheckOK, "none; no pool is shared", "")
 	}
-	return check(s, "lock manager", planner.CheckWarning,
+	return newCheck(s, "lock manager", planner.CheckWarning,
 		"none: on shared pools only QEMU's image locks stand between two guests and one disk",
 		`set lock_manager = "lockd" in /etc/libvirt/qemu.conf and start virtlockd`)
 }
 
-func (d *doctor) claim(ctx context.Context, s *spec.Host, h hypervisor.Host) planner.Check {
+func (d *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Host) planner.Check {
 	claim, err := h.GetClaim(ctx)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound):
-		return check(s, "claim", planner.CheckOK, "unclaimed; apply will claim it", "")
+		return newCheck(s, "claim", planner.CheckOK, "unclaimed; apply will claim it", "")
 	case err != nil:
-		return check(s, "claim", planner.CheckFailed, err.Error(), "")
+		return newCheck(s, "claim", planner.CheckFailed, err.Error(), "")
 	case claim.Cluster == d.st.ClusterID:
-		return check(s, "claim", planner.CheckOK, "ours", "")
+		return newCheck(s, "claim", planner.CheckOK, "ours", "")
 	}
-	return check(s, "claim", planner.CheckFailed,
+	return newCheck(s, "claim", planner.CheckFailed,
 		fmt.Sprintf("belongs to cluster %s, fleet %q", claim.Cluster, claim.Fleet), "novaplan takeover")
 }
 
-func (d *doctor) pool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
+func (d *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
 	name := "pool " + p.Path
 	info, err := observe.Peek(ctx, h, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound) && p.Shared:
-		return check(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?", "mount "+p.Path)
+		return newCheck(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?",
+			"mount "+p.Path)
 	case err != nil:
-		return check(s, name, planner.CheckFailed, err.Error(), "ls -ld "+p.Path)
+		return newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+p.Path)
 	case info.Available < info.Capacity/20:
-		return check(s, name, planner.CheckWarning,
+		return newCheck(s, name, planner.CheckWarning,
 			fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "df -h "+p.Path)
 	}
-	return check(s, name, planner.CheckOK, fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "")
+	return newCheck(s, name, planner.CheckOK, fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30),
+		"")
 }
 
-// networks checks that every network of the spec can be plugged into on the host.
-func (d *doctor) networks(ctx context.Context, s *spec.Host, h hypervisor.Host) []planner.Check {
+// checkNetworks checks that the host has a bridge or libvirt network for every network of the spec.
+func (d *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.Host) []planner.Check {
 	have, err := h.Networks(ctx)
 	if err != nil {
-		return []planner.Check{check(s, "networks", planner.CheckFailed, err.Error(), "")}
+		return []planner.Check{newCheck(s, "networks", planner.CheckFailed, err.Error(), "")}
 	}
 	var checks []planner.Check
 	for i := range d.spec.Networks {
 		n := &d.spec.Networks[i]
-		kind, source, err := operation.Plug(n, s)
+		kind, source, err := operation.NetworkSource(n, s)
 		name := "network " + n.Name
 		switch {
 		case err != nil:
-			checks = append(checks, check(s, name, planner.CheckWarning, err.Error(), "add it to bridge_mappings"))
-		case plugged(have, kind, source):
-			checks = append(checks, check(s, name, planner.CheckOK, string(kind)+" "+source, ""))
+			checks = append(checks, newCheck(s, name, planner.CheckWarning, err.Error(), "add it to bridge_mappings"))
+		case hasNetwork(have, kind, source):
+			checks = append(checks, newCheck(s, name, planner.CheckOK, string(kind)+" "+source, ""))
 		case kind == hypervisor.NetworkLibvirt:
-			checks = append(checks, check(s, name, planner.CheckFailed,
+			checks = append(checks, newCheck(s, name, planner.CheckFailed,
 				"libvirt network "+source+" is missing or not started", "virsh -c "+s.URI+" net-start "+source))
 		default:
-			checks = append(checks, check(s, name, planner.CheckFailed, "bridge "+source+" is missing",
+			checks = append(checks, newCheck(s, name, planner.CheckFailed, "bridge "+source+" is missing",
 				"ip link add "+source+" type bridge"))
 		}
 	}
 	return checks
 }
 
-func plugged(have []hypervisor.Network, kind hypervisor.NetworkKind, source string) bool {
+func hasNetwork(have []hypervisor.Network, kind hypervisor.NetworkKind, source string) bool {
 	return slices.ContainsFunc(have, func(n hypervisor.Network) bool {
 		return n.Kind == kind && n.Name == source && (n.Active || kind == hypervisor.NetworkBridge)
 	})

@@ -9,8 +9,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// found says what a look at a host showed that somebody has to mend there, or decide.
-func (d *doctor) found(s *spec.Host) []planner.Check {
+// checkObservation reports the problems in a host's observation that need an operator: unusable pools, unmanaged guests
+// on a draining host, and misplaced guests.
+func (d *checker) checkObservation(s *spec.Host) []planner.Check {
 	seen := d.seen.Hosts[s.Address]
 	if seen == nil || !seen.Reachable {
 		return nil
@@ -22,17 +23,17 @@ func (d *doctor) found(s *spec.Host) []planner.Check {
 		if p.Why == "" {
 			status, fix = planner.CheckOK, ""
 		}
-		checks = append(checks, check(s, "pool "+p.Path, status, p.Clause(), fix))
+		checks = append(checks, newCheck(s, "pool "+p.Path, status, p.Clause(), fix))
 	}
 	if names := planner.Strangers(d.st, seen); len(names) > 0 && s.Mode == spec.ModeDrain {
-		checks = append(checks, check(s, "drain", planner.CheckWarning,
+		checks = append(checks, newCheck(s, "drain", planner.CheckWarning,
 			"guests that aren't novaplan's stay: "+strings.Join(names, ", "), "virsh -c "+s.URI+" list --all"))
 	}
-	return append(checks, d.moved(s, seen)...)
+	return append(checks, d.checkMisplacedGuests(s, seen)...)
 }
 
-// moved finds guests that run here and are recorded on another host.
-func (d *doctor) moved(s *spec.Host, seen *planner.HostObservation) []planner.Check {
+// checkMisplacedGuests reports guests that are active on this host but recorded on another.
+func (d *checker) checkMisplacedGuests(s *spec.Host, seen *planner.HostObservation) []planner.Check {
 	var checks []planner.Check
 	for i := range seen.Domains {
 		dom := &seen.Domains[i]
@@ -42,14 +43,14 @@ func (d *doctor) moved(s *spec.Host, seen *planner.HostObservation) []planner.Ch
 			continue
 		}
 		checks = append(checks,
-			check(s, "guests", planner.CheckFailed, fmt.Sprintf("%s is %s here and recorded on %s",
+			newCheck(s, "guests", planner.CheckFailed, fmt.Sprintf("%s is %s here and recorded on %s",
 				in.Address, dom.Power, d.c.hostName(d.st, in.Host)), "novaplan takeover"))
 	}
 	return checks
 }
 
-// idle returns what was seen of a pool that isn't usable as it is, nil when it is.
-func (d *doctor) idle(s *spec.Host, path string) *planner.IdlePool {
+// idlePool returns the observation of a pool that is not ready for use, or nil.
+func (d *checker) idlePool(s *spec.Host, path string) *planner.IdlePool {
 	seen := d.seen.Hosts[s.Address]
 	if seen == nil {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// pairs lists which hosts are tested against which, of those that answered.
-func (d *doctor) pairs() [][2]*spec.Host {
+// migrationPairs returns the sources and destinations to check, among the hosts that answered.
+func (d *checker) migrationPairs() [][2]*spec.Host {
 	var up []*spec.Host
 	for i := range d.spec.Hosts {
 		if _, ok := d.infos[d.spec.Hosts[i].Address]; ok {
@@ -19,7 +19,7 @@ func (d *doctor) pairs() [][2]*spec.Host {
 		}
 	}
 	reach := len(up) - 1
-	if len(up) > maxPairs {
+	if len(up) > maxAllPairs {
 		reach = neighbours
 	}
 	var pairs [][2]*spec.Host
@@ -31,14 +31,14 @@ func (d *doctor) pairs() [][2]*spec.Host {
 	return pairs
 }
 
-// peer checks that guests could move from one host to another: login and port.
-func (d *doctor) peer(ctx context.Context, from, to *spec.Host) planner.Check {
+// checkMigration checks that one host can connect and log in to another, as a migration requires.
+func (d *checker) checkMigration(ctx context.Context, from, to *spec.Host) planner.Check {
 	uri := to.PeerURI
 	if uri == "" {
 		uri = to.URI
 	}
 	p := planner.Check{Host: from.Address, Peer: to.Address, Name: "migration", Status: planner.CheckOK, Detail: uri}
-	h, err := d.c.hosts.get(ctx, from)
+	h, err := d.c.hosts.connect(ctx, from)
 	if err == nil {
 		err = operation.Timed(h, operation.Times{Call: 2 * d.c.opts.Connect}).CheckPeer(ctx, uri)
 	}
@@ -49,15 +49,15 @@ func (d *doctor) peer(ctx context.Context, from, to *spec.Host) planner.Check {
 	return p
 }
 
-// twins finds hosts of one UUID: they are one machine, or can't migrate to each other.
-func (d *doctor) twins() []planner.Check {
+// checkDuplicateUUIDs reports hosts with the same UUID. They are the same machine, or can't migrate to each other.
+func (d *checker) checkDuplicateUUIDs() []planner.Check {
 	var checks []planner.Check
 	first := map[string]*spec.Host{}
 	for i := range d.spec.Hosts {
 		s := &d.spec.Hosts[i]
 		uuid := d.infos[s.Address].UUID
 		if other := first[uuid]; uuid != "" && other != nil {
-			p := check(s, "host uuid", planner.CheckFailed, fmt.Sprintf("the same as %s: %s", other.Name, uuid),
+			p := newCheck(s, "host uuid", planner.CheckFailed, fmt.Sprintf("the same as %s: %s", other.Name, uuid),
 				"set host_uuid in /etc/libvirt/libvirtd.conf")
 			p.Peer = other.Address
 			checks = append(checks, p)
@@ -68,8 +68,8 @@ func (d *doctor) twins() []planner.Check {
 	return checks
 }
 
-// cpus asks whether there is a CPU that all kvm hosts of an architecture can run.
-func (d *doctor) cpus(ctx context.Context) []planner.Check {
+// checkCPUBaselines checks that the kvm hosts of each architecture have a CPU model in common.
+func (d *checker) checkCPUBaselines(ctx context.Context) []planner.Check {
 	var checks []planner.Check
 	cpus := map[string][]string{}
 	asked := map[string]*spec.Host{}
@@ -89,7 +89,7 @@ func (d *doctor) cpus(ctx context.Context) []planner.Check {
 			continue
 		}
 		var h hypervisor.Host
-		h, err := d.c.hosts.get(ctx, s)
+		h, err := d.c.hosts.connect(ctx, s)
 		if err == nil {
 			_, err = operation.Timed(h, operation.Times{}).BaselineCPU(ctx, cpus[arch])
 		}
@@ -99,7 +99,7 @@ func (d *doctor) cpus(ctx context.Context) []planner.Check {
 			status, detail, fix = planner.CheckWarning, err.Error(),
 				"guests of some hosts can't move to others: group them in zones"
 		}
-		checks = append(checks, check(s, "cpu baseline", status, detail, fix))
+		checks = append(checks, newCheck(s, "cpu baseline", status, detail, fix))
 	}
 	return checks
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Each kind of difference that somebody makes by hand, with each policy: mended, or told and left.
+// Each kind of difference that somebody makes by hand, with each policy: repaired, or told and left.
 func TestDriftByHand(t *testing.T) {
 	ctx := context.Background()
 	for name, c := range map[string]struct {
@@ -30,22 +30,22 @@ func TestDriftByHand(t *testing.T) {
 		"stopped": {
 			kind:   drift.Stopped,
 			harm:   func(_ *lab, in *state.Instance, h hypervisor.Host) error { return h.DestroyDomain(ctx, in.UUID) },
-			mended: func(l *lab, in *state.Instance) bool { return l.does(in.UUID) == hypervisor.PowerRunning },
+			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerRunning },
 		},
 		"saved": {
 			kind:   drift.Saved,
 			harm:   func(_ *lab, in *state.Instance, h hypervisor.Host) error { return h.SaveDomain(ctx, in.UUID) },
-			mended: func(l *lab, in *state.Instance) bool { return l.does(in.UUID) == hypervisor.PowerRunning },
+			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerRunning },
 		},
 		"paused": {
 			kind:   drift.Paused,
 			harm:   func(_ *lab, in *state.Instance, h hypervisor.Host) error { return h.PauseDomain(ctx, in.UUID) },
-			mended: func(l *lab, in *state.Instance) bool { return l.does(in.UUID) == hypervisor.PowerRunning },
+			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerRunning },
 		},
 		"running": {
 			kind: drift.Running, wanted: spec.Stopped, auto: state.ApplyAll,
 			harm:   func(_ *lab, in *state.Instance, h hypervisor.Host) error { return h.StartDomain(ctx, in.UUID) },
-			mended: func(l *lab, in *state.Instance) bool { return l.does(in.UUID) == hypervisor.PowerOff },
+			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerOff },
 		},
 		"redefined": {
 			kind: drift.Redefined,
@@ -96,7 +96,7 @@ func TestDriftByHand(t *testing.T) {
 				}
 				return h.UndefineDomain(ctx, in.UUID)
 			},
-			mended: func(l *lab, in *state.Instance) bool { return l.does(in.UUID) == hypervisor.PowerRunning },
+			mended: func(l *lab, in *state.Instance) bool { return l.powerOf(in.UUID) == hypervisor.PowerRunning },
 		},
 		"claim": {
 			kind: drift.Claim,
@@ -105,7 +105,7 @@ func TestDriftByHand(t *testing.T) {
 			},
 			mended: func(l *lab, in *state.Instance) bool {
 				_, n := l.vm(0)
-				claim, err := l.byHand(n).GetClaim(ctx)
+				claim, err := l.openHost(n).GetClaim(ctx)
 				return err == nil && claim.Cluster == l.rec.State().ClusterID
 			},
 			address: "host",
@@ -115,23 +115,23 @@ func TestDriftByHand(t *testing.T) {
 			t.Run(name+" "+string(policy), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					l := newLab(t, 2, false)
-					l.settings(state.Settings{
+					l.setSettings(state.Settings{
 						AutoApply: c.auto, Drift: map[string]state.DriftPolicy{string(c.kind): policy},
 					})
-					l.begin()
+					l.startController()
 					defer l.kill()
-					l.want(1)
+					l.wantInstances(1)
 					if c.wanted != "" {
 						l.spec.Instances[0].State = c.wanted
 					}
 					l.apply()
-					defer l.keep(reconcile.Keeping{})()
+					defer l.startDriftController(reconcile.Keeping{})()
 					time.Sleep(2 * time.Minute)
 					if got := l.reports(); len(got) != 0 {
 						t.Fatalf("before anything happened: %v", got)
 					}
 					in, host := l.vm(0)
-					if err := c.harm(l, in, l.byHand(host)); err != nil {
+					if err := c.harm(l, in, l.openHost(host)); err != nil {
 						t.Fatal(err)
 					}
 					time.Sleep(3 * time.Minute)
@@ -140,7 +140,7 @@ func TestDriftByHand(t *testing.T) {
 					if mended != (policy == state.DriftMend) || told != (policy == state.DriftReport) {
 						t.Errorf("mended %v, told %v; notes %q\n%s", mended, l.reports(), l.notes(), l.dump())
 					}
-					if noted := l.noted(string(c.kind) + ":"); noted != (policy != state.DriftIgnore) {
+					if noted := l.hasNote(string(c.kind) + ":"); noted != (policy != state.DriftIgnore) {
 						t.Errorf("the history says %q", l.notes())
 					}
 					if policy == state.DriftReport {
@@ -168,14 +168,14 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 		heal   func(l *lab, in *state.Instance, host int) error
 	}{
 		"disk": {drift.Disk, false, func(l *lab, in *state.Instance, host int) error {
-			h := l.byHand(host)
+			h := l.openHost(host)
 			if err := h.DestroyDomain(ctx, in.UUID); err != nil {
 				return err
 			}
 			return h.DeleteVolume(ctx, hypervisor.Pool{Path: "/srv/vms"}, in.Disks[0].Path[len("/srv/vms/"):])
 		}, nil},
 		"shared disk": {drift.Disk, true, func(l *lab, in *state.Instance, host int) error {
-			h := l.byHand(host)
+			h := l.openHost(host)
 			if err := h.DestroyDomain(ctx, in.UUID); err != nil {
 				return err
 			}
@@ -203,12 +203,12 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, c.shared)
-				l.settings(state.Settings{AutoApply: state.ApplyAll})
-				l.begin()
+				l.setSettings(state.Settings{AutoApply: state.ApplyAll})
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				l.apply()
-				defer l.keep(reconcile.Keeping{})()
+				defer l.startDriftController(reconcile.Keeping{})()
 				time.Sleep(2 * time.Minute)
 				in, host := l.vm(0)
 				approvals := l.rec.State().Approvals
@@ -218,7 +218,7 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 				time.Sleep(5 * time.Minute)
 				if !slices.ContainsFunc(l.reports(), func(r string) bool {
 					return strings.HasPrefix(r, string(c.kind)+" ")
-				}) || !l.noted(string(c.kind)+":") {
+				}) || !l.hasNote(string(c.kind)+":") {
 					t.Errorf("reports %q, history %q", l.reports(), l.notes())
 				}
 				if l.rec.State().Approvals != approvals {
@@ -231,7 +231,7 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(3 * time.Minute)
-				if got := l.reports(); len(got) != 0 || !l.noted("no longer so") {
+				if got := l.reports(); len(got) != 0 || !l.hasNote("no longer so") {
 					t.Errorf("after it was put right: reports %q, history %q", got, l.notes())
 				}
 			})

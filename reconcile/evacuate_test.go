@@ -15,16 +15,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// die takes a host's power away, and has the spec say that it is off.
-func (l *lab) die(host int) {
+// killHost takes a host's power away, and has the spec say that it is off.
+func (l *lab) killHost(host int) {
 	l.world.SetCondition(l.spec.Hosts[host-1].Name, sim.Down)
-	l.mode(host, spec.ModeFenced)
+	l.setMode(host, spec.ModeFenced)
 }
 
-// dieWhen takes kvm1's power away when an operation there comes to a step.
-func (l *lab) dieWhen(action state.Action, at string) {
+// killHostAt takes kvm1's power away when an operation there comes to a step.
+func (l *lab) killHostAt(action state.Action, at string) {
 	var once sync.Once
-	l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		there := op.To == "host.kvm1" || op.From == "host.kvm1"
 		if there && op.Action == action && step == at && when == operation.Before {
 			once.Do(func() { l.world.SetCondition("kvm1", sim.Down) })
@@ -32,10 +32,10 @@ func (l *lab) dieWhen(action state.Action, at string) {
 	}
 }
 
-// sayOff has the spec say that kvm1 is off, some time after it died, and carries out what follows.
-func (l *lab) sayOff() {
+// fenceFirstHost has the spec say that kvm1 is off, some time after it died, and carries out what follows.
+func (l *lab) fenceFirstHost() {
 	time.Sleep(10 * time.Minute)
-	l.mode(1, spec.ModeFenced)
+	l.setMode(1, spec.ModeFenced)
 	l.approve()
 	time.Sleep(10 * time.Minute)
 	l.apply()
@@ -55,19 +55,19 @@ func (l *lab) fenced(name string) bool {
 func TestAFencedHostComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		l.apply()
-		l.die(1)
+		l.killHost(1)
 		l.apply()
-		l.converged()
-		if on := l.on(); on["kvm2"] != 4 {
+		l.checkConverged()
+		if on := l.runningByHost(); on["kvm2"] != 4 {
 			t.Errorf("guests run on %v", on)
 		}
 		l.world.SetCondition("kvm1", sim.Up)
-		l.mode(1, spec.ModeActive)
-		l.want(5)
+		l.setMode(1, spec.ModeActive)
+		l.wantInstances(5)
 		ids := l.approve()
 		for _, d := range l.world.Truth().Domains {
 			if d.Host == "kvm1" && d.Stamp.Address != "instance.vm[4]" {
@@ -77,8 +77,8 @@ func TestAFencedHostComesBack(t *testing.T) {
 		if err := l.c.Settle(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
-		l.converged()
-		if on := l.on(); on["kvm1"] != 1 || l.total() != 5 {
+		l.checkConverged()
+		if on := l.runningByHost(); on["kvm1"] != 1 || l.runningTotal() != 5 {
 			t.Errorf("guests run on %v", on)
 		}
 	})
@@ -89,12 +89,12 @@ func TestAFencedHostComesBack(t *testing.T) {
 func TestTheWordIsWrong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
 		l.world.SetCondition("kvm1", sim.Cut)
-		l.mode(1, spec.ModeFenced)
+		l.setMode(1, spec.ModeFenced)
 		_ = l.c.Settle(t.Context(), l.approve())
 		said := 0
 		for _, op := range l.rec.State().Operations.All() {
@@ -103,7 +103,7 @@ func TestTheWordIsWrong(t *testing.T) {
 				said++
 			}
 		}
-		if on := l.on(); said != 1 || on["kvm1"] != 1 || on["kvm2"] != 1 {
+		if on := l.runningByHost(); said != 1 || on["kvm1"] != 1 || on["kvm2"] != 1 {
 			t.Errorf("said %d times, guests run on %v\n%s", said, on, l.dump())
 		}
 		l.world.SetCondition("kvm1", sim.Up)
@@ -111,7 +111,7 @@ func TestTheWordIsWrong(t *testing.T) {
 		if len(p.Operations) > 0 || len(p.Errors) != 1 || p.Errors[0].Code != planner.CodeFencedRuns {
 			t.Errorf("when it answers: %+v %+v", p.Operations, p.Errors)
 		}
-		l.mode(1, spec.ModeActive)
+		l.setMode(1, spec.ModeActive)
 		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) > 0 {
 			t.Errorf("afterwards: %+v %+v", p.Operations, p.Errors)
 		}
@@ -130,20 +130,20 @@ func (l *lab) expendable() {
 func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
 		l.world.SetDeaf("kvm1", "", true)
 		l.asks = []planner.Ask{{Action: planner.AskReboot, Instance: "instance.vm[0]"}}
 		ids := l.approve()
 		time.Sleep(10 * time.Second)
-		l.die(1)
+		l.killHost(1)
 		l.approve()
 		_ = l.c.Settle(t.Context(), ids)
 		l.apply()
-		l.matches()
-		if on := l.on(); on["kvm2"] != 2 {
+		l.checkPlanEmpty()
+		if on := l.runningByHost(); on["kvm2"] != 2 {
 			t.Errorf("guests run on %v\n%s", on, l.dump())
 		}
 	})
@@ -154,24 +154,24 @@ func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 func TestDisksLostWithTheirHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.expendable()
 		l.apply()
-		l.die(1)
+		l.killHost(1)
 		l.apply()
-		l.converged()
-		if on, trash := l.on(), l.rec.State().Trash.Len(); on["kvm2"] != 2 || trash != 1 {
+		l.checkConverged()
+		if on, trash := l.runningByHost(), l.rec.State().Trash.Len(); on["kvm2"] != 2 || trash != 1 {
 			t.Errorf("guests run on %v, %d in the trash\n%s", on, trash, l.dump())
 		}
 		l.world.SetCondition("kvm1", sim.Up)
-		l.mode(1, spec.ModeActive)
+		l.setMode(1, spec.ModeActive)
 		l.apply()
-		l.days(2)
-		l.matches()
-		if trash := l.rec.State().Trash.Len(); trash != 0 || l.total() != 2 {
-			t.Errorf("%d in the trash, %d guests", trash, l.total())
+		l.passDays(2)
+		l.checkPlanEmpty()
+		if trash := l.rec.State().Trash.Len(); trash != 0 || l.runningTotal() != 2 {
+			t.Errorf("%d in the trash, %d guests", trash, l.runningTotal())
 		}
 	})
 }
@@ -190,20 +190,20 @@ func TestSourceDiesWhileMigrating(t *testing.T) {
 
 func dieWhileMigrating(t *testing.T, after time.Duration, stuck bool) {
 	l := newLab(t, 3, true)
-	l.begin()
+	l.startController()
 	defer l.kill()
-	l.want(6)
+	l.wantInstances(6)
 	l.apply()
 	if stuck {
 		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Times: 1})
 	}
-	l.mode(1, spec.ModeDrain)
+	l.setMode(1, spec.ModeDrain)
 	l.approve()
 	time.Sleep(after)
 	l.world.SetCondition("kvm1", sim.Down)
-	l.sayOff()
-	l.matches()
-	if on := l.on(); on["kvm1"] != 0 || l.total() != 6 {
+	l.fenceFirstHost()
+	l.checkPlanEmpty()
+	if on := l.runningByHost(); on["kvm1"] != 0 || l.runningTotal() != 6 {
 		t.Errorf("guests run on %v\n%s", on, l.dump())
 	}
 }
@@ -222,23 +222,23 @@ func TestHostDiesWhileCreating(t *testing.T) {
 
 func dieWhileCreating(t *testing.T, at string, shared bool) {
 	l := newLab(t, 2, shared)
-	l.dieWhen(state.Create, at)
-	l.begin()
+	l.killHostAt(state.Create, at)
+	l.startController()
 	defer l.kill()
-	l.want(2)
+	l.wantInstances(2)
 	l.approve()
-	l.sayOff()
-	l.matches()
-	if on := l.on(); on["kvm2"] != 2 {
+	l.fenceFirstHost()
+	l.checkPlanEmpty()
+	if on := l.runningByHost(); on["kvm2"] != 2 {
 		t.Errorf("guests run on %v\n%s", on, l.dump())
 	}
 	l.world.SetCondition("kvm1", sim.Up)
-	l.mode(1, spec.ModeActive)
+	l.setMode(1, spec.ModeActive)
 	l.apply()
-	l.days(2)
-	l.matches()
-	if trash := l.rec.State().Trash.Len(); trash != 0 || l.total() != 2 {
-		t.Errorf("%d in the trash, %d guests\n%s", trash, l.total(), l.dump())
+	l.passDays(2)
+	l.checkPlanEmpty()
+	if trash := l.rec.State().Trash.Len(); trash != 0 || l.runningTotal() != 2 {
+		t.Errorf("%d in the trash, %d guests\n%s", trash, l.runningTotal(), l.dump())
 	}
 }
 
@@ -251,18 +251,18 @@ func TestDestinationDies(t *testing.T) {
 		steps  []string
 		move   func(*lab)
 	}{
-		"evacuate": {true, []string{"disks", "define", "start", "verify"}, func(l *lab) { l.die(1) }},
-		"live":     {true, []string{"look", "migrate", "moved"}, func(l *lab) { l.mode(1, spec.ModeDrain) }},
+		"evacuate": {true, []string{"disks", "define", "start", "verify"}, func(l *lab) { l.killHost(1) }},
+		"live":     {true, []string{"look", "migrate", "moved"}, func(l *lab) { l.setMode(1, spec.ModeDrain) }},
 		"cold": {true, []string{"shutdown", "define", "moved", "start"},
 			func(l *lab) {
 				l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
 			}},
-		"live, local": {false, []string{"prepare", "migrate"}, func(l *lab) { l.mode(1, spec.ModeDrain) }},
+		"live, local": {false, []string{"prepare", "migrate"}, func(l *lab) { l.setMode(1, spec.ModeDrain) }},
 		"cold, local": {false, []string{"copy", "define"},
 			func(l *lab) {
 				l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
 			}},
-		"rebuild": {false, []string{"disks", "define", "start"}, func(l *lab) { l.expendable(); l.die(1) }},
+		"rebuild": {false, []string{"disks", "define", "start"}, func(l *lab) { l.expendable(); l.killHost(1) }},
 	} {
 		for _, at := range c.steps {
 			t.Run(name+"/"+at, func(t *testing.T) {
@@ -274,18 +274,18 @@ func TestDestinationDies(t *testing.T) {
 
 func destinationDies(t *testing.T, shared bool, move func(*lab), at string) {
 	l := newLab(t, 3, shared)
-	l.begin()
-	l.want(1)
+	l.startController()
+	l.wantInstances(1)
 	l.applyOnFirst()
 	l.kill()
 	var once sync.Once
 	died := make(chan string, 1)
-	l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		if op.Action == state.Migrate && step == at && when == operation.Before {
 			once.Do(func() { name := l.hostName(op.To); l.world.SetCondition(name, sim.Down); died <- name })
 		}
 	}
-	l.begin()
+	l.startController()
 	defer l.kill()
 	move(l)
 	l.approve()
@@ -296,23 +296,23 @@ func destinationDies(t *testing.T, shared bool, move func(*lab), at string) {
 	default:
 		t.Fatalf("no host died\n%s", l.dump())
 	}
-	l.mode(int(dead[len(dead)-1]-'0'), spec.ModeFenced)
+	l.setMode(int(dead[len(dead)-1]-'0'), spec.ModeFenced)
 	l.approve()
 	time.Sleep(30 * time.Minute)
 	l.apply()
-	l.matches()
-	if on := l.on(); on[dead] != 0 || l.total() != 1 {
+	l.checkPlanEmpty()
+	if on := l.runningByHost(); on[dead] != 0 || l.runningTotal() != 1 {
 		t.Errorf("%s is dead, guests run on %v\n%s", dead, on, l.dump())
 	}
 	for i := range l.spec.Hosts {
 		l.world.SetCondition(l.spec.Hosts[i].Name, sim.Up)
-		l.mode(i+1, spec.ModeActive)
+		l.setMode(i+1, spec.ModeActive)
 	}
 	l.apply()
-	l.days(2)
-	l.matches()
-	if l.total() != 1 {
-		t.Errorf("afterwards guests run on %v\n%s", l.on(), l.dump())
+	l.passDays(2)
+	l.checkPlanEmpty()
+	if l.runningTotal() != 1 {
+		t.Errorf("afterwards guests run on %v\n%s", l.runningByHost(), l.dump())
 	}
 }
 
@@ -323,9 +323,9 @@ func TestTheWordIsHeardSoon(t *testing.T) {
 		t.Run(after.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, true)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				l.applyOnFirst()
 				l.world.SetDeaf("kvm1", "", true)
 				l.asks = []planner.Ask{{Action: planner.AskReboot, Instance: "instance.vm[0]"}}
@@ -333,12 +333,12 @@ func TestTheWordIsHeardSoon(t *testing.T) {
 				time.Sleep(10 * time.Second)
 				l.world.SetCondition("kvm1", sim.Down)
 				time.Sleep(5*time.Minute + after)
-				l.mode(1, spec.ModeFenced)
+				l.setMode(1, spec.ModeFenced)
 				l.approve()
 				time.Sleep(10 * time.Second)
 				l.apply()
-				l.matches()
-				if on := l.on(); on["kvm2"] != 1 {
+				l.checkPlanEmpty()
+				if on := l.runningByHost(); on["kvm2"] != 1 {
 					t.Errorf("guests run on %v\n%s", on, l.dump())
 				}
 			})

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-// ending is how a worker's run of an operation ended.
-type ending struct {
+// workerResult is the result of a worker's run of an operation.
+type workerResult struct {
 	item *item
 	kind endKind
 	err  error
@@ -22,77 +22,81 @@ type ending struct {
 type endKind int
 
 const (
-	endFinal      endKind = iota // the record has its end
-	endHeld                      // the record doesn't let it start yet
+	endFinal      endKind = iota // the operation has ended in the record
+	endHeld                      // the record refuses to start it for now
 	endImpossible                // the record will never let it start
-	endParked                    // a host says nothing
-	endLost                      // we are not the ones to decide any more
+	endParked                    // a host doesn't answer
+	endLost                      // this process no longer leads
 )
 
-// carryOut starts an operation in the record, runs it, and commits its end. It runs in a worker.
-func (c *Controller) carryOut(ctx context.Context, it *item, epoch uint64) ending {
-	op, end := c.claimOperation(ctx, it, epoch)
+// executeOperation starts an operation in the record, runs it, and commits its end. Workers call it.
+func (c *Controller) executeOperation(ctx context.Context, it *item, epoch uint64) workerResult {
+	op, end := c.startOperation(ctx, it, epoch)
 	if op == nil {
 		return end
 	}
 	if in, ok := c.rec.State().Instances.Get(string(op.Instance)); ok && in.Phase == state.Frozen {
 		if !c.frozen.TryRLock() {
-			return ending{it, endParked, fmt.Errorf("%s is being taken over", op.Instance)}
+			return workerResult{it, endParked, fmt.Errorf("%s is being taken over", op.Instance)}
 		}
 		defer c.frozen.RUnlock()
 	}
-	resumed := it.resumed
+	run := operation.FirstRun
+	if it.resumed {
+		run = operation.ResumedRun
+	}
 	for {
-		outcome := c.runOnce(ctx, op, resumed)
-		kind, again, err := c.conclude(ctx, op, outcome)
+		outcome := c.runOnce(ctx, op, run)
+		kind, again, err := c.commitOutcome(ctx, op, outcome)
 		if !again {
-			return ending{it, kind, err}
+			return workerResult{it, kind, err}
 		}
 		next, ok := c.rec.State().Operations.Get(op.ID)
 		if !ok {
-			return ending{it, endFinal, nil}
+			return workerResult{it, endFinal, nil}
 		}
-		op, resumed = next, false
+		op, run = next, operation.FirstRun
 	}
 }
 
-// claimOperation makes the operation this epoch's.
-func (c *Controller) claimOperation(ctx context.Context, it *item, epoch uint64) (*state.Operation, ending) {
+// startOperation starts or takes over the operation in this epoch. If that fails, it returns nil and the worker's
+// result.
+func (c *Controller) startOperation(ctx context.Context, it *item, epoch uint64) (*state.Operation, workerResult) {
 	st := c.rec.State()
 	op, ok := st.Operations.Get(it.op.ID)
 	if !ok || op.Phase.Final() {
-		return nil, ending{it, endFinal, nil}
+		return nil, workerResult{it, endFinal, nil}
 	}
 	if op.Phase != state.Pending && op.Epoch == epoch {
-		return op, ending{}
+		return op, workerResult{}
 	}
-	// each end wakes many that were refused: don't fill the log with them
-	if op.Phase == state.Pending && it.why != "" {
+	// Every finished operation wakes many refused ones. Check the limits first, to keep refusals out of the raft log.
+	if op.Phase == state.Pending && it.refusal != "" {
 		if r := st.OverLimit(op); r != nil {
-			return nil, ending{it, endHeld, r}
+			return nil, workerResult{it, endHeld, r}
 		}
 	}
 	result, err := c.rec.Propose(ctx, state.Command{Start: &state.Start{Operation: op.ID, Epoch: epoch}})
 	if mutant.ActBeforeCommit && (err != nil || result.Refused != nil) {
 		begun := *op
 		begun.Phase, begun.Epoch = state.Running, epoch
-		return &begun, ending{}
+		return &begun, workerResult{}
 	}
 	if err != nil {
-		return nil, ending{it, endLost, err}
+		return nil, workerResult{it, endLost, err}
 	}
 	if r := result.Refused; r != nil {
-		return nil, ending{it, refusedKind(c.rec.State(), op.ID, r), r}
+		return nil, workerResult{it, classifyRefusal(c.rec.State(), op.ID, r), r}
 	}
 	op, ok = c.rec.State().Operations.Get(op.ID)
 	if !ok || op.Epoch != epoch {
-		return nil, ending{it, endLost, fmt.Errorf("operation %s was taken over", it.op.ID)}
+		return nil, workerResult{it, endLost, fmt.Errorf("operation %s was taken over", it.op.ID)}
 	}
-	return op, ending{}
+	return op, workerResult{}
 }
 
-// refusedKind says what a refused start means.
-func refusedKind(st state.State, id string, r *state.Refusal) endKind {
+// classifyRefusal maps a refused start to the kind of the worker's result.
+func classifyRefusal(st state.State, id string, r *state.Refusal) endKind {
 	switch r.Code {
 	case state.NotReady, state.NoCapacity, state.GroupPolicy, state.LimitReached:
 		return endHeld
@@ -106,19 +110,19 @@ func refusedKind(st state.State, id string, r *state.Refusal) endKind {
 }
 
 // runOnce runs the operation on the hosts that it has now, or undoes it when it is revoking.
-func (c *Controller) runOnce(ctx context.Context, op *state.Operation, resumed bool) operation.Outcome {
-	job, err := operation.NewJob(c.world, *op, resumed, c.aborted)
+func (c *Controller) runOnce(ctx context.Context, op *state.Operation, run operation.RunKind) operation.Outcome {
+	runner, err := operation.NewRunner(c.env, *op, run, c.aborted)
 	if err != nil {
 		return operation.Outcome{End: operation.Undone, Err: err}
 	}
 	if op.Phase == state.Revoking {
-		return job.Revoke(ctx, errors.New(op.Error))
+		return runner.Revoke(ctx, errors.New(op.Error))
 	}
-	return job.Run(ctx)
+	return runner.Run(ctx)
 }
 
-// conclude commits what became of a run. again is true when it is to run once more, elsewhere.
-func (c *Controller) conclude(
+// commitOutcome commits the outcome of a run. again is true if the operation is to run again on another host.
+func (c *Controller) commitOutcome(
 	ctx context.Context, op *state.Operation, o operation.Outcome,
 ) (kind endKind, again bool, err error) {
 	log := c.log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
@@ -128,16 +132,16 @@ func (c *Controller) conclude(
 	switch o.End {
 	case operation.Complete:
 		log.Info("operation done")
-		if op.Phase == state.Revoking { // a migration that arrived while it was to be undone
-			return c.revokedButMoved(ctx, op, o)
+		if op.Phase == state.Revoking { // The guest arrived while its migration was being undone.
+			return c.commitRevokedMove(ctx, op, o)
 		}
 		command.Finish = &state.Finish{
 			Operation: op.ID, Epoch: op.Epoch, Build: o.Build, Snapshot: o.Snapshot, Images: o.Images, Cached: o.Cached,
 		}
-	case operation.Grounded:
+	case operation.MovedButOff:
 		log.Warn("it has moved, and is off there", "error", o.Err)
 		if op.Phase == state.Revoking {
-			return c.revokedButMoved(ctx, op, o)
+			return c.commitRevokedMove(ctx, op, o)
 		}
 		command.Finish = &state.Finish{Operation: op.ID, Epoch: op.Epoch, Error: o.Err.Error(), Build: o.Build}
 	case operation.Undone:
@@ -148,17 +152,17 @@ func (c *Controller) conclude(
 			}
 			break
 		}
-		if o.Elsewhere && c.retarget(ctx, op, o.Err) {
+		if o.TryOtherHost && c.retarget(ctx, op, o.Err) {
 			return 0, true, nil
 		}
 		command.Finish = &state.Finish{Operation: op.ID, Epoch: op.Epoch, Error: o.Err.Error(), Left: o.Left}
 	case operation.Parked:
 		log.Warn("operation waits", "error", o.Err)
-		return endParked, false, errors.Join(o.Err, c.setAside(ctx, op, o))
+		return endParked, false, errors.Join(o.Err, c.commitParked(ctx, op, o))
 	default:
 		return endLost, false, o.Err
 	}
-	if err := c.thaw(ctx, op); err != nil {
+	if err := c.thawInstance(ctx, op); err != nil {
 		return endLost, false, err
 	}
 	if err := c.commit(ctx, command); err != nil {
@@ -167,21 +171,21 @@ func (c *Controller) conclude(
 	return endFinal, false, o.Err
 }
 
-// revokedButMoved ends a migration that was to be undone and could not be, because the guest has
-// arrived: the operation is revoked, and the instance is recorded where it is.
-func (c *Controller) revokedButMoved(
+// commitRevokedMove ends a migration that could not be undone because the guest has arrived. It revokes the operation
+// and records the instance on its new host.
+func (c *Controller) commitRevokedMove(
 	ctx context.Context, op *state.Operation, o operation.Outcome,
 ) (endKind, bool, error) {
 	moved := *o.Moved
-	moved.Phase, moved.Why = state.Active, "" // where it is was read back
-	why := op.Error + "; it is on " + string(moved.Host) + " already"
+	moved.Phase, moved.Why = state.Active, "" // Its location was verified.
+	reason := op.Error + "; it is on " + string(moved.Host) + " already"
 	if o.Err != nil {
-		why += ", off: " + o.Err.Error()
+		reason += ", off: " + o.Err.Error()
 	}
 	revoked := state.Command{
-		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Done: true, Moved: op.Keep > 0, Reason: why},
+		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Done: true, Moved: op.Keep > 0, Reason: reason},
 	}
-	if err := c.relocate(ctx, moved, revoked); err != nil {
+	if err := c.relocateInstance(ctx, moved, revoked); err != nil {
 		return endLost, false, err
 	}
 	return endFinal, false, nil
@@ -192,7 +196,7 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 	if op.Action != state.Create && op.Action != state.Migrate || len(op.Tried)+1 >= c.opts.Attempts || c.isHalted() {
 		return false
 	}
-	seen, err := c.lastLook(ctx)
+	seen, err := c.lastOrNewObservation(ctx)
 	if err != nil {
 		return false
 	}
@@ -212,22 +216,22 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 		if refusalOf(err) == nil {
 			return false
 		}
-		tried.Tried = append(tried.Tried[:len(tried.Tried):len(tried.Tried)], to) // no room there any more
+		tried.Tried = append(tried.Tried[:len(tried.Tried):len(tried.Tried)], to) // That host has no room any more.
 	}
 	return false
 }
 
-// lastLook returns the last observation, a new one when there is none.
-func (c *Controller) lastLook(ctx context.Context) (*planner.Observed, error) {
+// lastOrNewObservation returns the last observation, or observes the hosts if there is none.
+func (c *Controller) lastOrNewObservation(ctx context.Context) (*planner.Observed, error) {
 	if seen := c.lastSeen(); seen != nil {
 		return seen, nil
 	}
 	return c.Observe(ctx, nil)
 }
 
-// setAside records that an operation can't go on: its instance is frozen when it can't be known where
-// it is, and what could not be undone stays revoking.
-func (c *Controller) setAside(ctx context.Context, op *state.Operation, o operation.Outcome) error {
+// commitParked records that an operation can't continue. It freezes the instance if its location is unknown, and marks
+// the operation as revoking if its undo is incomplete.
+func (c *Controller) commitParked(ctx context.Context, op *state.Operation, o operation.Outcome) error {
 	if inst := c.instanceOf(op); inst != nil && o.Frozen && (inst.Phase != state.Frozen || inst.Why != o.Err.Error()) {
 		if err := c.commit(ctx,
 			state.Command{Freeze: &state.Freeze{Instance: inst.Address, Why: o.Err.Error()}}); err != nil {
@@ -240,8 +244,8 @@ func (c *Controller) setAside(ctx context.Context, op *state.Operation, o operat
 	return c.commit(ctx, state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: o.Err.Error()}})
 }
 
-// thaw ends the freeze of an instance whose operation has come to an end that was read back.
-func (c *Controller) thaw(ctx context.Context, op *state.Operation) error {
+// thawInstance unfreezes the instance of an operation whose end was verified on the hosts.
+func (c *Controller) thawInstance(ctx context.Context, op *state.Operation) error {
 	inst := c.instanceOf(op)
 	if inst == nil || inst.Phase != state.Frozen {
 		return nil
@@ -249,8 +253,7 @@ func (c *Controller) thaw(ctx context.Context, op *state.Operation) error {
 	return c.commit(ctx, state.Command{Freeze: &state.Freeze{Instance: inst.Address, Thaw: true}})
 }
 
-// instanceOf returns the instance that an operation is about, nil when there is none: it may have another name than
-// when it began.
+// instanceOf returns the operation's instance, or nil. The instance may have been renamed since the operation began.
 func (c *Controller) instanceOf(op *state.Operation) *state.Instance {
 	st := c.rec.State()
 	address := op.Instance

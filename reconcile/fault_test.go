@@ -30,13 +30,13 @@ func TestLostAnswers(t *testing.T) {
 		"start":       {"DefineDomain", "StartDomain"},
 		"suspend":     {"SaveDomain"},
 	}
-	for _, s := range scenes {
+	for _, s := range scenarios {
 		for _, method := range methods[s.name] {
 			for _, kind := range []sim.FaultKind{sim.Lose, sim.Drop} {
 				t.Run(fmt.Sprintf("%s/%s %s", s.name, kind, method), func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) {
 						l := newLab(t, 3, s.shared)
-						l.begin()
+						l.startController()
 						defer l.kill()
 						s.setup(l)
 						l.apply()
@@ -44,8 +44,8 @@ func TestLostAnswers(t *testing.T) {
 						l.world.Inject(sim.Fault{Kind: kind, Method: method, Times: 1})
 						l.apply()
 						l.apply()
-						l.converged()
-						if got := l.total(); got != s.guests {
+						l.checkConverged()
+						if got := l.runningTotal(); got != s.guests {
 							t.Errorf("%d guests run, want %d\n%s", got, s.guests, l.dump())
 						}
 					})
@@ -61,15 +61,15 @@ func TestFailedLaunch(t *testing.T) {
 		for bad, want := range map[int]int{2: 1, 3: 0} {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 4, false)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				for i := range bad {
 					l.world.Inject(sim.Fault{Kind: sim.Fail, Host: fmt.Sprintf("kvm%d", i+1), Method: method})
 				}
 				l.apply()
-				l.sound()
-				if got := l.total(); got != want {
+				l.checkInvariants()
+				if got := l.runningTotal(); got != want {
 					t.Errorf("%s fails on %d hosts: %d guests run, want %d\n%s", method, bad, got, want, l.dump())
 				}
 				for _, op := range l.rec.State().Operations.All() {
@@ -87,22 +87,22 @@ func TestFailedMigration(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, shared)
-			l.begin()
+			l.startController()
 			defer l.kill()
-			l.want(2)
+			l.wantInstances(2)
 			l.apply()
-			l.mode(1, spec.ModeDrain)
+			l.setMode(1, spec.ModeDrain)
 			l.world.Inject(sim.Fault{Kind: sim.Break, Host: "kvm1", Method: "Migrate"})
-			before := l.on()
+			before := l.runningByHost()
 			l.apply()
-			l.sound()
-			if after := l.on(); after["kvm1"] != before["kvm1"] || l.total() != 2 {
+			l.checkInvariants()
+			if after := l.runningByHost(); after["kvm1"] != before["kvm1"] || l.runningTotal() != 2 {
 				t.Errorf("before %v, after a failed drain %v\n%s", before, after, l.dump())
 			}
 			l.world.ClearFaults("*")
 			l.apply()
-			if l.on()["kvm1"] != 0 || l.total() != 2 {
-				t.Errorf("after the next apply: %v\n%s", l.on(), l.dump())
+			if l.runningByHost()["kvm1"] != 0 || l.runningTotal() != 2 {
+				t.Errorf("after the next apply: %v\n%s", l.runningByHost(), l.dump())
 			}
 		})
 	}
@@ -114,15 +114,15 @@ func TestHungHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
 		hang := true
-		l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if hang && step == "start" && when == operation.Before {
 				hang = false
 				l.world.SetCondition(l.hostName(op.To), sim.Hung)
 			}
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		inst, ok := l.rec.State().Instances.Get("instance.vm[0]")
 		if !ok || inst.Phase != state.Frozen {
@@ -132,9 +132,9 @@ func TestHungHost(t *testing.T) {
 		l.world.SetCondition(l.hostName(inst.Host), sim.Up)
 		time.Sleep(time.Minute) // virtual: parked operations are tried again
 		l.apply()
-		l.matches()
-		if l.total() != 1 {
-			t.Errorf("%v guests run\n%s", l.on(), l.dump())
+		l.checkPlanEmpty()
+		if l.runningTotal() != 1 {
+			t.Errorf("%v guests run\n%s", l.runningByHost(), l.dump())
 		}
 	})
 }
@@ -144,21 +144,21 @@ func TestLateStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
 		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "StartDomain", After: 40 * time.Second, Times: 1})
-		l.begin()
-		l.want(1)
+		l.startController()
+		l.wantInstances(1)
 		l.approve()
 		time.Sleep(100 * time.Millisecond)
 		l.kill()
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.apply()
-		l.want(0)
+		l.wantInstances(0)
 		l.apply()
 		time.Sleep(5 * time.Minute)
 		l.apply()
-		l.converged()
-		if l.total() != 0 {
-			t.Errorf("a late start runs %v\n%s", l.on(), l.dump())
+		l.checkConverged()
+		if l.runningTotal() != 0 {
+			t.Errorf("a late start runs %v\n%s", l.runningByHost(), l.dump())
 		}
 	})
 }
@@ -167,20 +167,20 @@ func TestLateStart(t *testing.T) {
 func TestUnreachableHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(3)
+		l.wantInstances(3)
 		l.apply()
 		l.world.SetCondition("kvm1", sim.Cut)
-		l.want(6)
+		l.wantInstances(6)
 		plan := l.plan()
 		if len(plan.Warnings) == 0 || plan.Summary.Unseen != 1 {
 			t.Errorf("an unreachable host is no warning: %+v", plan.Warnings)
 		}
 		l.apply()
-		l.sound()
-		if l.total() != 6 || l.on()["kvm1"] != 1 {
-			t.Errorf("guests: %v\n%s", l.on(), l.dump())
+		l.checkInvariants()
+		if l.runningTotal() != 6 || l.runningByHost()["kvm1"] != 1 {
+			t.Errorf("guests: %v\n%s", l.runningByHost(), l.dump())
 		}
 	})
 }
@@ -190,12 +190,12 @@ func TestOneFailureStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "SetClaim"})
-		l.begin()
+		l.startController()
 		defer l.kill()
 		follow := l.c.Follow(t.Context())
-		l.want(4)
+		l.wantInstances(4)
 		l.apply()
-		l.sound()
+		l.checkInvariants()
 		phases := map[state.Phase]int{}
 		for _, op := range l.rec.State().Operations.All() {
 			phases[op.Phase]++
@@ -223,21 +223,21 @@ func TestOtherCluster(t *testing.T) {
 		if err := l.world.Behind("kvm1").SetClaim(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		if plan := l.plan(); len(plan.Errors) == 0 {
 			t.Errorf("a foreign host is no error")
 		}
 		l.apply()
-		if l.on()["kvm1"] != 0 || l.on()["kvm2"] != 4 {
-			t.Errorf("guests %v\n%s", l.on(), l.dump())
+		if l.runningByHost()["kvm1"] != 0 || l.runningByHost()["kvm2"] != 4 {
+			t.Errorf("guests %v\n%s", l.runningByHost(), l.dump())
 		}
 		// And one that is taken between plan and work.
 		if err := l.world.Behind("kvm2").ReleaseClaim(t.Context(), l.rec.State().ClusterID); err != nil {
 			t.Fatal(err)
 		}
-		l.want(5)
+		l.wantInstances(5)
 		l.opts.Trace = nil
 		ids := l.approveThen(func() {
 			if err := l.world.Behind("kvm2").SetClaim(t.Context(), other); err != nil {
@@ -247,8 +247,8 @@ func TestOtherCluster(t *testing.T) {
 		if err := l.c.Settle(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
-		if l.total() != 4 {
-			t.Errorf("a guest was started on another cluster's host: %v\n%s", l.on(), l.dump())
+		if l.runningTotal() != 4 {
+			t.Errorf("a guest was started on another cluster's host: %v\n%s", l.runningByHost(), l.dump())
 		}
 	})
 }
@@ -271,9 +271,9 @@ func (l *lab) approveThen(meanwhile func()) []string {
 func TestForeignDomain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		inst, _ := l.rec.State().Instances.Get("instance.vm[0]")
 		behind := l.world.Behind("kvm1")
@@ -282,9 +282,9 @@ func TestForeignDomain(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.approveThen(func() {})
-		l.want(0)
+		l.wantInstances(0)
 		l.apply()
-		if l.total() != 1 {
+		if l.runningTotal() != 1 {
 			t.Errorf("somebody else's guest was stopped\n%s", l.dump())
 		}
 	})
@@ -296,19 +296,19 @@ func TestHalt(t *testing.T) {
 		l := newLab(t, 3, true)
 		l.opts.Parallelism = 1
 		n := 0
-		l.opts.Trace = func(_ state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "verify" && when == operation.After {
 				if n++; n == 4 { // three claims, one guest
 					l.c.Halt()
 				}
 			}
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(5)
+		l.wantInstances(5)
 		l.apply()
-		if l.total() != 1 {
-			t.Errorf("%d guests run, want 1\n%s", l.total(), l.dump())
+		if l.runningTotal() != 1 {
+			t.Errorf("%d guests run, want 1\n%s", l.runningTotal(), l.dump())
 		}
 		pending := 0
 		for _, op := range l.rec.State().Operations.All() {
@@ -327,20 +327,20 @@ func TestAbort(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, shared)
-			l.begin()
-			l.want(2)
+			l.startController()
+			l.wantInstances(2)
 			l.apply()
-			before := l.on()
+			before := l.runningByHost()
 			l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate"})
-			l.mode(1, spec.ModeDrain)
+			l.setMode(1, spec.ModeDrain)
 			ids := l.approve()
 			time.Sleep(time.Second)
 			l.c.Abort()
 			if err := l.c.Settle(t.Context(), ids); err != nil {
 				t.Fatal(err)
 			}
-			l.sound()
-			if after := l.on(); after["kvm1"] != before["kvm1"] || after["kvm2"] != before["kvm2"] {
+			l.checkInvariants()
+			if after := l.runningByHost(); after["kvm1"] != before["kvm1"] || after["kvm2"] != before["kvm2"] {
 				t.Errorf("before %v, after %v\n%s", before, after, l.dump())
 			}
 			l.kill()
@@ -352,11 +352,11 @@ func TestAbort(t *testing.T) {
 func TestDoctor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.world.SetCondition("kvm2", sim.Cut)
 		l.world.Unmount("kvm3", "/srv/vms", true)
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		checks, err := l.c.Doctor(t.Context(), &wanted)
 		if err != nil {
 			t.Fatal(err)
@@ -386,15 +386,15 @@ func TestHeldBackIsQuiet(t *testing.T) {
 		l := newLab(t, 1, true)
 		l.spec.Scheduler.MaxIOOps = 1
 		hang := true
-		l.opts.Trace = func(_ state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if hang && step == "start" && when == operation.Before {
 				hang = false
 				l.world.SetCondition("kvm1", sim.Hung)
 			}
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		l.apply()
 		before := l.rec.State().Index
 		time.Sleep(time.Hour)
@@ -404,9 +404,9 @@ func TestHeldBackIsQuiet(t *testing.T) {
 		l.world.SetCondition("kvm1", sim.Up)
 		time.Sleep(time.Minute)
 		l.apply()
-		l.matches()
-		if l.total() != 4 {
-			t.Errorf("%d guests run\n%s", l.total(), l.dump())
+		l.checkPlanEmpty()
+		if l.runningTotal() != 4 {
+			t.Errorf("%d guests run\n%s", l.runningTotal(), l.dump())
 		}
 	})
 }

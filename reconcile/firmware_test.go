@@ -45,8 +45,8 @@ func (l *lab) firmware() map[string]string {
 
 func isFirmware(d sim.DiskTruth) bool { return path.Base(path.Dir(d.Path)) == "nvram" }
 
-// keptFirmware checks that the UEFIs of guests keep what they had before, unless that was lost with a host.
-func (l *lab) keptFirmware(before map[string]string) {
+// checkFirmwareKept checks that the UEFIs of guests keep what they had before, unless that was lost with a host.
+func (l *lab) checkFirmwareKept(before map[string]string) {
 	l.t.Helper()
 	now := l.firmware()
 	for _, in := range l.rec.State().Instances.All() {
@@ -65,10 +65,10 @@ func TestFirmwareStaysWithItsGuest(t *testing.T) {
 
 func firmwareStays(t *testing.T, shared bool) {
 	l := newLab(t, 2, shared)
-	l.begin()
+	l.startController()
 	defer l.kill()
 	l.uefi()
-	l.want(1)
+	l.wantInstances(1)
 	l.apply()
 	before := l.firmware()
 	if len(before) != 1 {
@@ -83,11 +83,11 @@ func firmwareStays(t *testing.T, shared bool) {
 		{cold, true},
 		{ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"}), true},
 		{(*lab).newImage, false},
-		{(*lab).growCarefully, false},
+		{(*lab).growRevertibly, false},
 		{ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"}), false},
-		{func(l *lab) { l.power(spec.Stopped) }, false},
+		{func(l *lab) { l.setPower(spec.Stopped) }, false},
 		{cold, true},
-		{func(l *lab) { l.power(spec.Running) }, false},
+		{func(l *lab) { l.setPower(spec.Running) }, false},
 	} {
 		_, was := l.vm(0)
 		change.do(l)
@@ -95,13 +95,13 @@ func firmwareStays(t *testing.T, shared bool) {
 		if _, is := l.vm(0); is != was != change.moves {
 			t.Errorf("change %d: it was on host %d and is on %d", i, was, is)
 		}
-		l.matches()
-		l.keptFirmware(before)
+		l.checkPlanEmpty()
+		l.checkFirmwareKept(before)
 		if t.Failed() {
 			t.Fatalf("after change %d\n%s", i, l.dump())
 		}
 	}
-	l.want(0)
+	l.wantInstances(0)
 	l.apply()
 	if left := l.firmware(); len(left) > 0 {
 		t.Errorf("terminated, and there is still %q", left)
@@ -113,10 +113,10 @@ func firmwareStays(t *testing.T, shared bool) {
 func TestFirmwareOutlivesTheImageBlock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.uefi()
-		l.want(1)
+		l.wantInstances(1)
 		l.spec.Instances[0].Lifecycle.IgnoreChanges = []string{"image"}
 		l.apply()
 		before := l.world.Truth().Domains[0].Definition
@@ -126,15 +126,15 @@ func TestFirmwareOutlivesTheImageBlock(t *testing.T) {
 		l.apply()
 		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})(l)
 		l.apply()
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		l.apply()
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm", Cold: true})(l)
-		l.mode(1, spec.ModeActive)
+		l.setMode(1, spec.ModeActive)
 		l.apply()
 		if now := l.world.Truth().Domains[0].Definition; !maps.Equal(now.Properties, before.Properties) ||
 			len(before.Properties) == 0 {
 			t.Errorf("it had %v, and has %v", before.Properties, now.Properties)
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }

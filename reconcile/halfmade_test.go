@@ -16,9 +16,9 @@ func TestHalfMadeDisk(t *testing.T) {
 		t.Run(string(role), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 1, false)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				format := map[hypervisor.DiskRole]string{
 					hypervisor.DiskRoot: "qcow2", hypervisor.DiskConfig: "raw",
 				}[role]
@@ -38,9 +38,9 @@ func TestHalfMadeDisk(t *testing.T) {
 					t.Fatal(err)
 				}
 				l.apply()
-				l.converged()
-				if l.total() != 1 {
-					t.Errorf("%d guests run, want 1\n%s", l.total(), l.dump())
+				l.checkConverged()
+				if l.runningTotal() != 1 {
+					t.Errorf("%d guests run, want 1\n%s", l.runningTotal(), l.dump())
 				}
 				made, err := host.GetVolume(t.Context(), pool, half.Name)
 				if err != nil || made.Bytes <= half.Bytes || made.Format != format {

@@ -21,56 +21,56 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// undeclared is a driver whose hosts have mounted one storage at every pool's path, whatever the spec
+// undeclaredShareDriver is a driver whose hosts have mounted one storage at every pool's path, whatever the spec
 // says of it.
-type undeclared struct{ hypervisor.Driver }
+type undeclaredShareDriver struct{ hypervisor.Driver }
 
-func (d undeclared) Open(ctx context.Context, target hypervisor.Target) (hypervisor.Host, error) {
+func (d undeclaredShareDriver) Open(ctx context.Context, target hypervisor.Target) (hypervisor.Host, error) {
 	h, err := d.Driver.Open(ctx, target)
-	return mounted{h}, err
+	return undeclaredShareHost{h}, err
 }
 
-type mounted struct{ hypervisor.Host }
+type undeclaredShareHost struct{ hypervisor.Host }
 
 func share(p hypervisor.Pool) hypervisor.Pool { return hypervisor.Pool{Path: p.Path, Shared: true} }
 
-func (m mounted) EnsurePool(ctx context.Context, p hypervisor.Pool) (hypervisor.PoolInfo, error) {
+func (m undeclaredShareHost) EnsurePool(ctx context.Context, p hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	return m.Host.EnsurePool(ctx, share(p))
 }
 
-func (m mounted) ListVolumes(ctx context.Context, p hypervisor.Pool) ([]hypervisor.Volume, error) {
+func (m undeclaredShareHost) ListVolumes(ctx context.Context, p hypervisor.Pool) ([]hypervisor.Volume, error) {
 	return m.Host.ListVolumes(ctx, share(p))
 }
 
-func (m mounted) GetVolume(ctx context.Context, p hypervisor.Pool, name string) (hypervisor.Volume, error) {
+func (m undeclaredShareHost) GetVolume(ctx context.Context, p hypervisor.Pool, name string) (hypervisor.Volume, error) {
 	return m.Host.GetVolume(ctx, share(p), name)
 }
 
-func (m mounted) CreateVolume(
+func (m undeclaredShareHost) CreateVolume(
 	ctx context.Context, p hypervisor.Pool, v hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
 	return m.Host.CreateVolume(ctx, share(p), v)
 }
 
-func (m mounted) UploadCompared(
+func (m undeclaredShareHost) UploadCompared(
 	ctx context.Context, p hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	return m.Host.UploadCompared(ctx, share(p), name, r, size, progress)
 }
 
-func (m mounted) UploadVolume(
+func (m undeclaredShareHost) UploadVolume(
 	ctx context.Context, p hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	return m.Host.UploadVolume(ctx, share(p), name, r, size, progress)
 }
 
-func (m mounted) DownloadVolume(
+func (m undeclaredShareHost) DownloadVolume(
 	ctx context.Context, p hypervisor.Pool, name string, w io.Writer, progress func(int64),
 ) error {
 	return m.Host.DownloadVolume(ctx, share(p), name, w, progress)
 }
 
-func (m mounted) DeleteVolume(ctx context.Context, p hypervisor.Pool, name string) error {
+func (m undeclaredShareHost) DeleteVolume(ctx context.Context, p hypervisor.Pool, name string) error {
 	return m.Host.DeleteVolume(ctx, share(p), name)
 }
 
@@ -89,20 +89,20 @@ func TestSharedButNotDeclared(t *testing.T) {
 
 func drainUndeclared(t *testing.T, power spec.Power, k int) {
 	l := newLab(t, 2, false)
-	l.drv = undeclared{l.world}
-	l.begin()
-	l.want(2)
-	l.power(power)
+	l.drv = undeclaredShareDriver{l.world}
+	l.startController()
+	l.wantInstances(2)
+	l.setPower(power)
 	l.apply()
 	l.kill()
 	before := l.files()
 	if len(before) == 0 {
 		t.Fatal("the guests have no disks")
 	}
-	bomb := newBomb(k)
+	bomb := newCrashPoint(k)
 	l.opts.Trace = bomb.trace
-	l.mode(1, spec.ModeDrain)
-	l.begin()
+	l.setMode(1, spec.ModeDrain)
+	l.startController()
 	ids := l.approve()
 	ctx, cancel := context.WithCancel(t.Context())
 	settled := make(chan error, 1)
@@ -111,7 +111,7 @@ func drainUndeclared(t *testing.T, power spec.Power, k int) {
 	select {
 	case <-bomb.reached:
 		l.stop()
-		bomb.defuse()
+		bomb.disarm()
 		cancel()
 		<-settled
 	case <-settled:
@@ -119,7 +119,7 @@ func drainUndeclared(t *testing.T, power spec.Power, k int) {
 	}
 	l.kill()
 	l.opts.Trace = nil
-	l.begin()
+	l.startController()
 	defer l.kill()
 	l.apply()
 	l.apply()
@@ -143,21 +143,21 @@ func drainUndeclared(t *testing.T, power spec.Power, k int) {
 func TestOldCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
-		l.want(2)
+		l.startController()
+		l.wantInstances(2)
 		l.apply()
 		old := l.rec.State()
 		l.kill()
-		l.begin()
-		l.want(4)
+		l.startController()
+		l.wantInstances(4)
 		l.apply()
 		l.kill()
 		l.rec = cluster.MemoryOf(old, time.Now)
-		l.want(6)
+		l.wantInstances(6)
 		for range 5 {
-			l.begin()
+			l.startController()
 			plan := l.plan()
-			wanted := l.snapshot()
+			wanted := l.copySpec()
 			_, err := l.c.Approve(t.Context(),
 				planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, Request: "req"})
 			if !errors.Is(err, reconcile.ErrBlocked) {
@@ -166,7 +166,7 @@ func TestOldCopy(t *testing.T) {
 			if err := l.c.Housekeeping(t.Context()); !errors.Is(err, reconcile.ErrOldCopy) {
 				t.Errorf("an old copy tidies up: %v", err)
 			}
-			rest := l.keep(reconcile.Keeping{})
+			rest := l.startDriftController(reconcile.Keeping{})
 			time.Sleep(10 * time.Minute)
 			rest()
 			l.kill()
@@ -175,18 +175,18 @@ func TestOldCopy(t *testing.T) {
 			t.Errorf("an old copy of epoch %d came to epoch %d by what was written into it",
 				old.Term, l.rec.State().Term)
 		}
-		if l.total() != 4 {
-			t.Errorf("%d guests run", l.total())
+		if l.runningTotal() != 4 {
+			t.Errorf("%d guests run", l.runningTotal())
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
 		if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err != nil {
 			t.Fatal(err)
 		}
 		l.apply()
-		l.matches()
-		if l.total() != 6 {
-			t.Errorf("%d guests run after the takeover\n%s", l.total(), l.dump())
+		l.checkPlanEmpty()
+		if l.runningTotal() != 6 {
+			t.Errorf("%d guests run after the takeover\n%s", l.runningTotal(), l.dump())
 		}
 	})
 }
@@ -197,8 +197,8 @@ func TestOldCopy(t *testing.T) {
 func TestTakeoverWithSilentHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
-		l.want(1)
+		l.startController()
+		l.wantInstances(1)
 		l.apply()
 		l.kill()
 		guest := l.world.Truth().Domains[0]
@@ -207,15 +207,15 @@ func TestTakeoverWithSilentHost(t *testing.T) {
 		}
 		l.world.SetCondition(guest.Host, sim.Cut)
 		l.rec = cluster.NewMemory(state.Sim)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err == nil {
 			t.Error("a takeover without one of the hosts says nothing of it")
 		}
 		l.apply()
-		if l.total() != 1 || len(l.world.Truth().Violations) > 0 {
-			t.Fatalf("%v run, violations %+v\n%s", l.on(), l.world.Truth().Violations, l.dump())
+		if l.runningTotal() != 1 || len(l.world.Truth().Violations) > 0 {
+			t.Fatalf("%v run, violations %+v\n%s", l.runningByHost(), l.world.Truth().Violations, l.dump())
 		}
 		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Frozen {
 			t.Fatalf("a guest that may run elsewhere is not frozen\n%s", l.dump())
@@ -228,10 +228,10 @@ func TestTakeoverWithSilentHost(t *testing.T) {
 		if err := l.c.Housekeeping(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		l.matches()
+		l.checkPlanEmpty()
 		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in == nil || in.Phase != state.Active ||
-			l.hostName(in.Host) != guest.Host || l.total() != 1 {
-			t.Errorf("%+v, running %v", in, l.on())
+			l.hostName(in.Host) != guest.Host || l.runningTotal() != 1 {
+			t.Errorf("%+v, running %v", in, l.runningByHost())
 		}
 	})
 }
@@ -243,24 +243,24 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 		t.Run(ends, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, false)
-				l.begin()
-				l.want(6)
+				l.startController()
+				l.wantInstances(6)
 				l.apply()
 				l.kill()
 				l.world.SetCondition("kvm2", sim.Cut)
 				l.rec = cluster.NewMemory(state.Sim)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(9)
-				wanted := l.snapshot()
+				l.wantInstances(9)
+				wanted := l.copySpec()
 				if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err == nil {
 					t.Error("a takeover without one of the hosts says nothing of it")
 				}
 				l.apply()
 				if unread := l.rec.State().Unread(); len(unread) != 1 || l.rec.State().Instances.Len() != 4 ||
-					l.total() != 6 {
+					l.runningTotal() != 6 {
 					t.Fatalf("%d hosts unread, %d instances, %d run\n%s",
-						len(unread), l.rec.State().Instances.Len(), l.total(), l.dump())
+						len(unread), l.rec.State().Instances.Len(), l.runningTotal(), l.dump())
 				}
 				var gone []spec.Address
 				most := 9
@@ -290,9 +290,9 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 				}
 				l.apply()
 				if unread := l.rec.State().Unread(); len(unread) != 0 || l.rec.State().Instances.Len() != 9 ||
-					l.total() != most {
+					l.runningTotal() != most {
 					t.Errorf("%d hosts unread, %d instances, %d run, want %d\n%s",
-						len(unread), l.rec.State().Instances.Len(), l.total(), most, l.dump())
+						len(unread), l.rec.State().Instances.Len(), l.runningTotal(), most, l.dump())
 				}
 			})
 		})
@@ -304,25 +304,25 @@ func TestGoneHostThatAnswers(t *testing.T) {
 	for _, holds := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, false)
-			l.begin()
+			l.startController()
 			defer func() { l.kill() }()
 			l.apply() // claims
 			old := l.rec.State()
-			l.mode(1, spec.ModeDrain)
+			l.setMode(1, spec.ModeDrain)
 			if holds {
-				l.want(1)
+				l.wantInstances(1)
 			}
 			l.apply()
-			l.mode(1, spec.ModeActive)
+			l.setMode(1, spec.ModeActive)
 			l.spec.Hosts = l.spec.Hosts[:1]
 			l.kill()
 			l.restore(old)
-			wanted := l.snapshot()
+			wanted := l.copySpec()
 			err := l.c.Takeover(t.Context(), &wanted, []spec.Address{"host.kvm2"}, "test")
 			if (err != nil) != holds {
 				t.Errorf("holds %t: %v", holds, err)
 			}
-			if n := len(l.rec.State().Unread()); n != l.total() {
+			if n := len(l.rec.State().Unread()); n != l.runningTotal() {
 				t.Errorf("holds %t: %d hosts are unread", holds, n)
 			}
 			if p := l.plan(); p.Summary.Create > 0 {
@@ -338,9 +338,9 @@ func TestTakeoverThaws(t *testing.T) {
 		t.Run(survives, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, true)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				l.apply()
 				guest := l.world.Truth().Domains[0]
 				there, other := l.world.Behind(guest.Host), l.world.Behind("kvm3")
@@ -366,9 +366,9 @@ func TestTakeoverThaws(t *testing.T) {
 				}
 				check(l.c.Takeover(t.Context(), &l.spec, nil, "test"))
 				l.apply()
-				l.matches()
-				if l.total() != 1 {
-					t.Errorf("%v run\n%s", l.on(), l.dump())
+				l.checkPlanEmpty()
+				if l.runningTotal() != 1 {
+					t.Errorf("%v run\n%s", l.runningByHost(), l.dump())
 				}
 			})
 		})
@@ -382,13 +382,13 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 		t.Run(fmt.Sprintf("survives=%t,shared=%t", c.survives, c.shared), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, c.shared)
-				l.begin()
-				l.want(1)
+				l.startController()
+				l.wantInstances(1)
 				l.apply()
 				l.kill()
 				guest := l.world.Truth().Domains[0]
 				var once sync.Once
-				l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if op.Action != state.Migrate || step != "migrate" || when != operation.Before {
 						return
 					}
@@ -405,19 +405,19 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 						}
 					})
 				}
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.mode(1, spec.ModeDrain)
-				l.mode(3, spec.ModeDrain) // it is to go to kvm2
+				l.setMode(1, spec.ModeDrain)
+				l.setMode(3, spec.ModeDrain) // it is to go to kvm2
 				l.apply()
-				l.mode(3, spec.ModeActive)
+				l.setMode(3, spec.ModeActive)
 				if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Phase != state.Frozen ||
 					l.rec.State().Busy(in.Address) == nil {
 					t.Fatalf("the migration is not stuck\n%s", l.dump())
 				}
 				err := l.c.Takeover(t.Context(), &l.spec, nil, "test")
 				if !c.shared { // the copy at the destination may be the newer one
-					if err == nil || !strings.Contains(err.Error(), "newest disk") || l.total() != 0 {
+					if err == nil || !strings.Contains(err.Error(), "newest disk") || l.runningTotal() != 0 {
 						t.Errorf("a takeover chose one of the disks: %v", err)
 					}
 					return
@@ -426,9 +426,9 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 					t.Fatal(err)
 				}
 				l.apply()
-				l.matches()
-				if l.total() != 1 {
-					t.Errorf("%v run\n%s", l.on(), l.dump())
+				l.checkPlanEmpty()
+				if l.runningTotal() != 1 {
+					t.Errorf("%v run\n%s", l.runningByHost(), l.dump())
 				}
 			})
 		})
@@ -442,25 +442,25 @@ func TestClaimLostMeanwhile(t *testing.T) {
 		step   string
 		change func(*lab)
 	}{
-		{"disks", func(l *lab) { l.want(2) }},
-		{"define", func(l *lab) { l.want(2) }},
-		{"start", func(l *lab) { l.want(2) }},
-		{"cut", func(l *lab) { l.want(0) }},
-		{"undefine", func(l *lab) { l.want(0) }},
-		{"config-drive", func(l *lab) { l.want(0) }},
-		{"prepare", func(l *lab) { l.mode(1, spec.ModeDrain) }},
-		{"clean", func(l *lab) { l.mode(1, spec.ModeDrain) }},
+		{"disks", func(l *lab) { l.wantInstances(2) }},
+		{"define", func(l *lab) { l.wantInstances(2) }},
+		{"start", func(l *lab) { l.wantInstances(2) }},
+		{"cut", func(l *lab) { l.wantInstances(0) }},
+		{"undefine", func(l *lab) { l.wantInstances(0) }},
+		{"config-drive", func(l *lab) { l.wantInstances(0) }},
+		{"prepare", func(l *lab) { l.setMode(1, spec.ModeDrain) }},
+		{"clean", func(l *lab) { l.setMode(1, spec.ModeDrain) }},
 	} {
 		t.Run(c.step, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, false)
-				l.begin()
-				l.want(1)
+				l.startController()
+				l.wantInstances(1)
 				l.apply()
 				l.kill()
 				var taken string
 				var then sim.Truth
-				l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if taken != "" || step != c.step || when != operation.Before {
 						return
 					}
@@ -478,7 +478,7 @@ func TestClaimLostMeanwhile(t *testing.T) {
 					}
 					then = l.world.Truth()
 				}
-				l.begin()
+				l.startController()
 				defer l.kill()
 				c.change(l)
 				l.apply()

@@ -5,10 +5,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// asRecorded returns what a takeover is about with the hosts that the record has, under their addresses there. Files
-// that weren't applied yet may have a list of hosts in another order; a host that is new in them has nothing to be
-// taken over.
-func asRecorded(st state.State, s *spec.Spec, gone []spec.Address) (*spec.Spec, []spec.Address) {
+// withRecordedHosts translates s and gone to the hosts and addresses of the record. Files that were not applied yet may
+// list the hosts in another order. A host that is new in them has nothing to take over.
+func withRecordedHosts(st state.State, s *spec.Spec, gone []spec.Address) (*spec.Spec, []spec.Address) {
 	names := st.HostNames(s)
 	if len(names) == 0 {
 		return s, gone

@@ -17,26 +17,26 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Housekeeping removes stale definitions, deletes what the trash kept long enough and cached images that nothing
-// has used for a while, and drops them from the record. What can't be done now stays for the next time; those errors
-// are returned together, nothing depends on them.
+// Housekeeping removes stale definitions, updates labels, and deletes expired trash and unused cached images. It
+// continues after errors and returns them together. Nothing depends on its success: the next call retries the rest.
 func (c *Controller) Housekeeping(ctx context.Context) error {
-	if err := c.leading(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return err
 	}
-	err := c.sweep(ctx)
+	err := c.sweepDomains(ctx)
 	if errors.Is(err, ErrOldCopy) {
 		return err
 	}
-	noted := c.noteImages(ctx)  // before the trash, which uses them too, is emptied
-	labels := c.tendLabels(ctx) // likewise
-	return errors.Join(err, noted, labels, c.emptyTrash(ctx), c.evictImages(ctx))
+	// The next two calls read the trash, so they come before it is emptied.
+	noted := c.recordImageUse(ctx)
+	labels := c.syncLabels(ctx)
+	return errors.Join(err, noted, labels, c.purgeDueTrash(ctx), c.evictImages(ctx))
 }
 
-// emptyTrash deletes what has expired, and what somebody has given the word for.
-func (c *Controller) emptyTrash(ctx context.Context) error {
-	// The record's own clock decides, not ours. An empty purge moves it on, and is refused while a clock
-	// jump holds purges back.
+// purgeDueTrash deletes the trash that has expired or whose deletion a user has confirmed.
+func (c *Controller) purgeDueTrash(ctx context.Context) error {
+	// Expiry is measured by the record's clock. An empty purge advances that clock, and is refused while purges are
+	// suspended after a clock jump.
 	err := c.commit(ctx, state.Command{Purge: &state.Purge{}})
 	refused := refusalOf(err)
 	if refused == nil && err != nil {
@@ -61,21 +61,21 @@ func (c *Controller) emptyTrash(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// deleteTrash deletes things in the trash and returns why some are still there, by id. Snapshots come last: what else
-// goes may stand on them.
+// deleteTrash deletes entries of the trash, and returns an error for each one that remains, by ID. Snapshots come last,
+// because they may be backing files of the other entries.
 func (c *Controller) deleteTrash(ctx context.Context, st state.State, due []*state.Trash) map[string]error {
 	if len(due) == 0 {
 		return nil
 	}
-	slices.SortStableFunc(due, func(a, b *state.Trash) int { return cmp.Compare(lastToGo(a), lastToGo(b)) })
+	slices.SortStableFunc(due, func(a, b *state.Trash) int { return cmp.Compare(deletionRank(a), deletionRank(b)) })
 	left := map[string]error{}
-	seen, holder := usersOf(c.lastSeen()), st.Holders()
+	seen, holder := diskUsersOf(c.lastSeen()), st.Holders()
 	for _, trash := range due {
 		var err error
 		if has := holder(trash); has != "" {
 			err = fmt.Errorf("they are in use again, by %s", has)
 		} else {
-			err = c.purge(ctx, st, seen, trash)
+			err = c.purgeEntry(ctx, st, seen, trash)
 		}
 		if err != nil {
 			left[trash.ID] = fmt.Errorf("disks of %s: %w", trash.Instance, err)
@@ -84,27 +84,27 @@ func (c *Controller) deleteTrash(ctx context.Context, st state.State, due []*sta
 	return left
 }
 
-func lastToGo(trash *state.Trash) int {
+func deletionRank(trash *state.Trash) int {
 	if slices.ContainsFunc(trash.Disks, func(d state.Disk) bool { return disk.IsSnapshot(path.Base(d.Path)) }) {
 		return 1
 	}
 	return 0
 }
 
-// errKept: there is a reason why something in the trash stays for now, of which nobody has to be told each time.
+// errKept marks an expected reason to keep an entry of the trash, which housekeeping doesn't report.
 var errKept = errors.New("kept")
 
-// purge deletes the files of one piece of trash and then the record of it.
-func (c *Controller) purge(ctx context.Context, st state.State, seen users, trash *state.Trash) error {
-	if trash.Doubted || trash.Pool.Shared && !surveyed(st) {
+// purgeEntry deletes the files of one entry of the trash, and then removes it from the record.
+func (c *Controller) purgeEntry(ctx context.Context, st state.State, seen diskUsers, trash *state.Trash) error {
+	if trash.Doubted || trash.Pool.Shared && !isSurveyed(st) {
 		c.log.Warn("trash is kept: it may have come back since the record was archived", "of", string(trash.Instance),
 			"hint", "novaplan takeover")
 		return fmt.Errorf("%w: it may have come back since the record was archived; `novaplan takeover` finds out",
 			errKept)
 	}
 	var last error
-	for _, address := range c.reaching(st, trash.Host, trash.Pool) {
-		if user := seen.elsewhere(address, trash); user != nil {
+	for _, address := range c.hostsReaching(st, trash.Host, trash.Pool) {
+		if user := seen.findOnOtherHost(address, trash); user != nil {
 			return fmt.Errorf("%w: %s on %s", errStillUsed, user.name, c.hostName(st, user.host))
 		}
 		last = c.deleteFiles(ctx, st, address, trash)
@@ -122,37 +122,37 @@ func (c *Controller) purge(ctx context.Context, st state.State, seen users, tras
 	return last
 }
 
-// errStillUsed: a guest has what is in the trash. So it may be with a record from an archive, which doesn't know what
-// came back since.
+// errStillUsed means that a domain uses a file in the trash. That can happen with a record restored from an archive,
+// which doesn't know of later undeletes.
 var errStillUsed = errors.New("a domain still has it")
 
-// users are the domains that were seen, by the paths of their disks.
-type users map[string][]user
+// diskUsers lists the observed domains by the paths of their disks.
+type diskUsers map[string][]diskUser
 
-type user struct {
+type diskUser struct {
 	host spec.Address
 	name string
 	seen time.Time
 }
 
-func usersOf(seen *planner.Observed) users {
-	all := users{}
+func diskUsersOf(seen *planner.Observed) diskUsers {
+	all := diskUsers{}
 	if seen == nil {
 		return all
 	}
 	for address, h := range seen.Hosts {
 		for i := range h.Domains {
 			for _, file := range h.Domains[i].Disks {
-				all[file] = append(all[file], user{address, h.Domains[i].Name, h.LastSeen})
+				all[file] = append(all[file], diskUser{address, h.Domains[i].Name, h.LastSeen})
 			}
 		}
 	}
 	return all
 }
 
-// elsewhere returns one that was seen with a file of the trash since that is there, through a shared pool and on
-// another host than the one that is asked now, nil when there is none.
-func (u users) elsewhere(asked spec.Address, trash *state.Trash) *user {
+// findOnOtherHost returns a domain that was observed using one of the entry's files after it was trashed, through a
+// shared pool and on a host other than asked. It returns nil if there is none.
+func (u diskUsers) findOnOtherHost(asked spec.Address, trash *state.Trash) *diskUser {
 	for _, d := range trash.Disks {
 		for i, user := range u[d.Path] {
 			if trash.Pool.Shared && user.host != asked && user.seen.After(trash.At) {
@@ -167,9 +167,9 @@ func usesAny(disks []string, trash *state.Trash) bool {
 	return slices.ContainsFunc(trash.Disks, func(t state.Disk) bool { return slices.Contains(disks, t.Path) })
 }
 
-// reaching lists the hosts that can reach the files of a pool: the one where they are, and for a shared pool any
-// other of the fleet.
-func (c *Controller) reaching(st state.State, host spec.Address, pool state.Pool) []spec.Address {
+// hostsReaching lists the hosts that can reach a pool's files: the given host and, for a shared pool, all others of the
+// spec.
+func (c *Controller) hostsReaching(st state.State, host spec.Address, pool state.Pool) []spec.Address {
 	hosts := []spec.Address{host}
 	if !pool.Shared || st.Desired == nil {
 		return hosts
@@ -182,9 +182,9 @@ func (c *Controller) reaching(st state.State, host spec.Address, pool state.Pool
 	return hosts
 }
 
-// deleteFiles deletes the files through one host that is ours, and reads back that they are gone.
+// deleteFiles deletes the entry's files through one of our hosts, and verifies that they are gone.
 func (c *Controller) deleteFiles(ctx context.Context, st state.State, address spec.Address, trash *state.Trash) error {
-	h, err := c.ours(ctx, st, address)
+	h, err := c.openClaimedHost(ctx, st, address)
 	if err != nil {
 		return err
 	}
@@ -198,7 +198,7 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 		}
 	}
 	pool := hypervisor.Pool{Path: trash.Pool.Dir(), Shared: trash.Pool.Shared}
-	if _, err := h.EnsurePool(ctx, pool); err != nil { // an unmounted share shows no files: that is no proof
+	if _, err := h.EnsurePool(ctx, pool); err != nil { // An unmounted share would make the files look deleted.
 		return err
 	}
 	for _, d := range trash.Disks {
@@ -232,8 +232,10 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 	return nil
 }
 
-// ours opens a host and verifies that it is claimed by this cluster, and not by a later epoch.
-func (c *Controller) ours(ctx context.Context, st state.State, address spec.Address) (hypervisor.Host, error) {
+// openClaimedHost opens a host and verifies that it is claimed by this cluster, and not by a later epoch.
+func (c *Controller) openClaimedHost(
+	ctx context.Context, st state.State, address spec.Address,
+) (hypervisor.Host, error) {
 	h, err := c.hosts.Host(ctx, address)
 	if err != nil {
 		return nil, err

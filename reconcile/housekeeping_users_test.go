@@ -28,7 +28,7 @@ func TestTrashThatAGuestHas(t *testing.T) {
 			state.Trash{Pool: state.Pool{Shared: true}, At: deleted.Add(2 * time.Hour)}, false},
 	} {
 		c.trash.Disks = []state.Disk{{Path: "/p/data"}}
-		if user := usersOf(seen).elsewhere(c.asked, &c.trash); (user != nil) != c.used {
+		if user := diskUsersOf(seen).findOnOtherHost(c.asked, &c.trash); (user != nil) != c.used {
 			t.Errorf("%s: %+v, want one: %t", name, user, c.used)
 		}
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Images brings images and config drives into pools. It is an operation.Images.
+// Images provides images and config drives. It implements operation.Images.
 type Images struct {
 	*disk.Images
-	// Open returns the text of a sealed secret. The text goes into config drives and nowhere else.
+	// Open returns the plaintext of a sealed secret, which is used only in config drives.
 	Open func(spec.Secret) (string, error)
 }
 
@@ -32,7 +32,7 @@ func (i Images) ConfigDrive(
 	if want == nil {
 		return nil, fmt.Errorf("%s is not in the spec any more", inst.Address)
 	}
-	userData, err := i.open(want.UserData)
+	userData, err := i.openSecret(want.UserData)
 	if err != nil {
 		return nil, fmt.Errorf("user data of %s: %w", inst.Address, err)
 	}
@@ -53,7 +53,7 @@ func (i Images) ConfigDrive(
 	return i.OpenDrive(drive)
 }
 
-func (i Images) open(s spec.Secret) (string, error) {
+func (i Images) openSecret(s spec.Secret) (string, error) {
 	if s.IsZero() {
 		return "", nil
 	}
@@ -66,7 +66,7 @@ func (i Images) open(s spec.Secret) (string, error) {
 	return i.Open(s)
 }
 
-// guestNIC is what the guest is told of one interface; without an assigned address it asks by DHCP.
+// guestNIC returns the guest's configuration for one interface. Without an assigned address the guest uses DHCP.
 func guestNIC(n state.NIC, network *spec.Network) (disk.GuestNIC, error) {
 	nic := disk.GuestNIC{Name: n.Name, MAC: n.MAC}
 	if network == nil {
@@ -98,7 +98,7 @@ func guestNIC(n state.NIC, network *spec.Network) (disk.GuestNIC, error) {
 	return nic, err
 }
 
-// noImages is what a controller has when no images are wired: it can look and plan.
+// noImages is the default for Options.Images. A controller with it can only observe and plan.
 type noImages struct{}
 
 var errNoImages = fmt.Errorf("%w: no image source is wired", operation.ErrImage)

@@ -10,7 +10,7 @@ import (
 
 // What many images are used by is recorded in parts, the same ones whatever the order in which it was seen.
 func TestUsedImagesInParts(t *testing.T) {
-	used := make([]state.CachedImage, 2*notedAtOnce+1)
+	used := make([]state.CachedImage, 2*imagesPerCommand+1)
 	for i := range used {
 		used[i] = state.CachedImage{
 			Host: "host.kvm1", Pool: state.Pool{Path: "/srv/vms"},
@@ -18,8 +18,8 @@ func TestUsedImagesInParts(t *testing.T) {
 		}
 	}
 	var keys []string
-	for _, command := range noteUsed(used) {
-		if n := len(command.NoteImages.Used); n == 0 || n > notedAtOnce {
+	for _, command := range imageUseCommands(used) {
+		if n := len(command.NoteImages.Used); n == 0 || n > imagesPerCommand {
 			t.Errorf("one command notes %d images", n)
 		}
 		for _, image := range command.NoteImages.Used {
@@ -29,7 +29,7 @@ func TestUsedImagesInParts(t *testing.T) {
 	if len(keys) != len(used) || !slices.IsSorted(keys) {
 		t.Errorf("%d of %d images are noted, in order: %v", len(keys), len(used), slices.IsSorted(keys))
 	}
-	if noteUsed(nil) != nil {
+	if imageUseCommands(nil) != nil {
 		t.Error("nothing is noted of none")
 	}
 }

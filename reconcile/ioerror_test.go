@@ -16,17 +16,17 @@ import (
 func TestAFullPoolIsEmptied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.spec.Instances[1].OnIOError = spec.StalledResume
 		l.apply()
-		defer l.keep(reconcile.Keeping{})()
+		defer l.startDriftController(reconcile.Keeping{})()
 		time.Sleep(2 * time.Minute)
 		does := func(when string, want ...hypervisor.Power) {
 			for i := range want {
-				if in, _ := l.vm(i); l.does(in.UUID) != want[i] {
-					t.Errorf("%s, vm[%d] is %s, want %s; history %q", when, i, l.does(in.UUID), want[i], l.notes())
+				if in, _ := l.vm(i); l.powerOf(in.UUID) != want[i] {
+					t.Errorf("%s, vm[%d] is %s, want %s; history %q", when, i, l.powerOf(in.UUID), want[i], l.notes())
 				}
 			}
 		}

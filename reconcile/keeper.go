@@ -30,7 +30,7 @@ type Keeping struct {
 	Meter  Meter   // nil: nobody counts
 }
 
-// Defaults of a Keeping.
+// The defaults of Options.
 const (
 	DefaultInterval     = time.Minute
 	DefaultDebounce     = 200 * time.Millisecond
@@ -39,15 +39,15 @@ const (
 	DefaultHousekeeping = 10 * time.Minute
 )
 
-// Meter counts what a keeper does. Its methods must return at once.
+// Meter receives the drift controller's measurements and status. Its methods must not block.
 type Meter interface {
-	// Looked: a host was looked at.
+	// Looked is called after each observation of a host.
 	Looked(took time.Duration, reached bool)
-	// Planned: a plan was computed, or couldn't be. It comes from any goroutine.
+	// Planned is called after each attempt to compute a plan, from any goroutine.
 	Planned(origin Origin, took time.Duration, err error)
-	// Mending: that many differences of a kind were approved to be mended.
+	// Mending is called when the repair of n differences of one kind was approved.
 	Mending(kind drift.Kind, n int)
-	// Stands: this is how the fleet stands now.
+	// Stands is called with each new status.
 	Stands(drift.Standing)
 }
 
@@ -63,10 +63,10 @@ func (o Keeping) withDefaults(c *Controller) Keeping {
 	or(&o.Steady, DefaultSteady)
 	or(&o.Housekeeping, DefaultHousekeeping)
 	if o.Parallel <= 0 {
-		o.Parallel = c.opts.Observe
+		o.Parallel = c.opts.ParallelHosts
 	}
 	if o.Policy == nil {
-		o.Policy = func() planner.Policy { return PolicyOf(c.rec.State().Settings) }
+		o.Policy = func() planner.Policy { return policyOf(c.rec.State().Settings) }
 	}
 	if o.Offers == nil {
 		o.Offers = NewOffers()
@@ -77,13 +77,13 @@ func (o Keeping) withDefaults(c *Controller) Keeping {
 	return o
 }
 
-// Origin is what a keeper plans for.
+// Origin is the reason for which a plan is computed.
 type Origin string
 
 // The origins.
 const (
-	ForDrift  Origin = "drift"  // what could be mended
-	ForOffers Origin = "offers" // a spec that nobody has agreed to yet
+	ForDrift  Origin = "drift"  // to repair drift
+	ForOffers Origin = "offers" // to decide about an offered spec
 )
 
 type noMeter struct{}
@@ -93,8 +93,8 @@ func (noMeter) Planned(Origin, time.Duration, error) {}
 func (noMeter) Mending(drift.Kind, int)              {}
 func (noMeter) Stands(drift.Standing)                {}
 
-// PolicyOf returns what the settings let be done unasked.
-func PolicyOf(s state.Settings) planner.Policy {
+// policyOf returns the policy for automatic approval that the settings define.
+func policyOf(s state.Settings) planner.Policy {
 	return planner.Policy{
 		Auto: planner.AutoApply(s.Auto()),
 		Cap:  planner.Cap{Count: s.CapCount, Share: float64(s.CapPercent) / 100},
@@ -108,147 +108,150 @@ func PolicyOf(s state.Settings) planner.Policy {
 // An event is never believed: it only makes a look happen soon. What a look shows is mended through the same
 // planner, the same judgement and the same approval as what people apply.
 func (c *Controller) Keep(ctx context.Context, how Keeping) error {
-	if err := c.leading(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	k := &keeper{
-		c: c, how: how.withDefaults(c), epoch: c.rec.Term(), hosts: map[spec.Address]*kept{},
-		files: map[string]time.Time{}, shared: map[string]state.State{},
-		events: make(chan spec.Address), looked: make(chan looked, 64), acted: make(chan action),
-		ledger: newLedger(), round: round{stale: true},
+	k := &driftController{
+		c: c, opts: how.withDefaults(c), epoch: c.rec.Term(), hosts: map[spec.Address]*watchedHost{},
+		sharedListedAt: map[string]time.Time{}, sharedBasis: map[string]state.State{},
+		events: make(chan spec.Address), observations: make(chan observation, 64), results: make(chan roundResult),
+		ledger: newLedger(), last: roundState{statusDirty: true},
 	}
 	defer k.workers.Wait()
 	defer cancel()
-	defer c.standing.Store(nil)
+	defer c.driftStatus.Store(nil)
 	return k.run(ctx)
 }
 
 // Standing tells what is not as recorded, and whether anything is done about it. ok is false when nobody keeps the
 // fleet here.
 func (c *Controller) Standing() (standing drift.Standing, ok bool) {
-	if s := c.standing.Load(); s != nil {
+	if s := c.driftStatus.Load(); s != nil {
 		return *s, true
 	}
 	return drift.Standing{}, false
 }
 
-// keeper is one run of Keep. One goroutine has all of it; the others look, wait for events, or act, and tell it.
-type keeper struct {
+// driftController is the state of one Run. The main loop's goroutine owns it. Other goroutines observe hosts, listen
+// for events or run a round, and report back through its channels.
+type driftController struct {
 	c       *Controller
-	how     Keeping
+	opts    Keeping
 	epoch   uint64
 	workers sync.WaitGroup
 
-	events chan spec.Address
-	looked chan looked
-	acted  chan action
+	events       chan spec.Address
+	observations chan observation
+	results      chan roundResult
 
-	hosts    map[spec.Address]*kept
-	schedule schedule
-	index    uint64 // of the record when it was last gone through
-	revision uint64
-	settled  uint64 // state.Approvals when no operation was open last
-	settings state.Settings
-	read     time.Time              // when the record was last gone through
-	seen     *planner.Observed      // what its own looks saw, as far as find has compared it; nil: nothing yet
-	looks    int                    // under way
-	fresh    []looked               // not yet merged
-	flushAt  time.Time              // when they are; zero: there are none
-	files    map[string]time.Time   // when somebody was last told to list a shared pool
-	shared   map[string]state.State // the record with which its files were compared
-	template lookTemplate
-	disks    recordedDisks
-	names    recordedNames
-	ended    recordedEnds
+	hosts         map[spec.Address]*watchedHost
+	schedule      schedule
+	index         uint64 // index of the record at the last readRecord
+	revision      uint64
+	idleApprovals uint64 // state.Approvals when the record last had no open operation
+	settings      state.Settings
+	readAt        time.Time // when readRecord last read the record
+	// this controller's own observations that detectDrift has compared; may be nil
+	seen           *planner.Observed
+	observing      int                    // number of observations in progress
+	unmerged       []observation          // observations that are not merged yet
+	mergeAt        time.Time              // when to merge them; zero if there are none
+	sharedListedAt map[string]time.Time   // when a listing of each shared pool was last requested, by path
+	sharedBasis    map[string]state.State // the record with which each shared pool's files were compared
+	template       requestTemplate
+	disks          diskCache
+	addresses      addressCache
+	ended          endedCache
 
-	ledger *ledger
-	acting bool
-	ready  bool      // everything was looked at in this term
-	notYet time.Time // before which nothing is computed again
-	round  round     // what the last round of acting came to
-	recall bool      // something has changed since that may need acting
-	tidied time.Time // when housekeeping was last begun, or is next from
-	cutOff string    // why it is assumed that we are cut off; "": we aren't
+	ledger         *ledger
+	inRound        bool
+	ready          bool       // every host has been observed in this term
+	notBefore      time.Time  // earliest start of the next repair or housekeeping round
+	last           roundState // results of the last repair round
+	needsRound     bool       // a change since that round calls for another
+	housekeepingAt time.Time  // when housekeeping is next due
+	cutOff         string     // why this controller considers itself cut off from the fleet, or ""
 }
 
-// Pauses of the keeper.
+// These constants pace the main loop.
 const (
-	readAgain    = 500 * time.Millisecond // between two passes through a record that changes
-	mergeAfter   = 50 * time.Millisecond  // results of looks are taken in together
-	idleWait     = time.Minute            // when there is nothing to wait for
-	restShare    = 10                     // computing takes at most this part of the time
-	mergePerHost = 50 * time.Microsecond  // a merge copies the table of all hosts, so a large fleet waits longer
-	restLeast    = time.Second
+	recordInterval = 500 * time.Millisecond // shortest time between two reads of a changing record
+	mergeAfter     = 50 * time.Millisecond  // how long observations are collected for one merge
+	idleWait       = time.Minute            // sleep of the main loop when nothing is scheduled
+	restFactor     = 10                     // the pause after a round, as a multiple of its planning time
+	mergePerHost   = 50 * time.Microsecond  // a merge copies the table of all hosts, so a large fleet collects longer
+	minRest        = time.Second
 )
 
-func (k *keeper) run(ctx context.Context) error {
+func (k *driftController) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	k.tidied = time.Now().Add(jitter(k.how.Housekeeping)) // not the first thing that a new leader does
+	// A new leader has more urgent work than housekeeping.
+	k.housekeepingAt = time.Now().Add(jitter(k.opts.Housekeeping))
 	for {
 		changes := k.c.rec.Changes()
 		if err := k.readRecord(ctx); err != nil {
 			return err
 		}
-		k.how.Offers.follow(k.c.rec.State(), k.how.Policy())
-		k.flush()
-		k.startLooks(ctx)
-		k.act(ctx)
-		k.publish()
+		k.opts.Offers.checkSubmission(k.c.rec.State(), k.opts.Policy())
+		k.mergeObservations()
+		k.startObservations(ctx)
+		k.startDueRound(ctx)
+		k.publishStatus()
 		wait := k.nextWake()
 		timer.Reset(wait)
 		if k.c.rec.State().Index != k.index {
-			changes = nil // known already: the timer is set to when it is read
+			changes = nil // A change is already pending, and the timer is set for reading it.
 		}
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case address := <-k.events:
-			k.touch(address)
-		case l := <-k.looked:
-			k.took(l)
-			for range len(k.looked) { // many at once cost little more than one
-				k.took(<-k.looked)
+			k.observeSoon(address)
+		case l := <-k.observations:
+			k.acceptObservation(l)
+			for range len(k.observations) { // A batch costs little more than a single one.
+				k.acceptObservation(<-k.observations)
 			}
-		case a := <-k.acted:
-			k.conclude(a)
-		case <-k.how.Offers.wake:
+		case a := <-k.results:
+			k.finishRound(a)
+		case <-k.opts.Offers.wake:
 		case <-changes:
 		case <-timer.C:
 		}
 	}
 }
 
-// readRecord takes in what is new in the record, now and then.
-func (k *keeper) readRecord(ctx context.Context) error {
+// readRecord reacts to changes in the record, at most once in recordInterval.
+func (k *driftController) readRecord(ctx context.Context) error {
 	st := k.c.rec.State()
-	if st.Index == k.index || time.Since(k.read) < readAgain {
+	if st.Index == k.index || time.Since(k.readAt) < recordInterval {
 		return nil
 	}
 	if k.c.rec.Term() != k.epoch {
 		return fmt.Errorf("%w: another term has begun", ErrNotLeader)
 	}
 	if k.revision != st.Revision || len(k.hosts) == 0 {
-		k.followHosts(ctx, st)
+		k.syncHosts(ctx, st)
 		for _, h := range k.hosts {
-			h.full = time.Time{} // it may have other pools now
+			h.fullDue = time.Time{} // The revision may have changed its pools.
 		}
-		k.recall = true
+		k.needsRound = true
 		k.ready = k.ready || len(k.hosts) == 0
 	}
-	if k.settled != st.Approvals && st.OpenOperations() == 0 {
-		k.settled, k.recall = st.Approvals, true // what ended may have left something to do
+	if k.idleApprovals != st.Approvals && st.OpenOperations() == 0 {
+		k.idleApprovals, k.needsRound = st.Approvals, true // Finished operations may have left work.
 	}
 	if !reflect.DeepEqual(k.settings, st.Settings) {
-		k.settings, k.recall, k.round.stale = st.Settings, true, true
+		k.settings, k.needsRound, k.last.statusDirty = st.Settings, true, true
 	}
-	k.index, k.read, k.revision = st.Index, time.Now(), st.Revision
+	k.index, k.readAt, k.revision = st.Index, time.Now(), st.Revision
 	return nil
 }
 
-// nextWake returns how long there is nothing to do, unless something happens.
-func (k *keeper) nextWake() time.Duration {
+// nextWake returns the time until the next scheduled work.
+func (k *driftController) nextWake() time.Duration {
 	now := time.Now()
 	next := now.Add(idleWait)
 	sooner := func(t time.Time) {
@@ -257,19 +260,19 @@ func (k *keeper) nextWake() time.Duration {
 		}
 	}
 	if k.c.rec.State().Index != k.index {
-		sooner(k.read.Add(readAgain))
+		sooner(k.readAt.Add(recordInterval))
 	}
-	sooner(k.flushAt)
-	if k.looks < k.how.Parallel {
+	sooner(k.mergeAt)
+	if k.observing < k.opts.Parallel {
 		sooner(k.schedule.next())
 	}
-	if !k.acting {
-		sooner(k.actAt(now))
+	if !k.inRound {
+		sooner(k.nextRoundAt(now))
 	}
 	return max(next.Sub(now), time.Millisecond)
 }
 
-// jitter returns d give or take a tenth, so that many things with one interval don't happen together.
+// jitter returns d plus or minus a tenth, to spread out work that has the same interval.
 func jitter(d time.Duration) time.Duration {
 	return d - d/10 + rand.N(d/5+1)
 }

@@ -14,109 +14,112 @@ import (
 // keeperName is who approves what is mended.
 const keeperName = "controller"
 
-// round is what the last round of acting came to.
-type round struct {
-	inventory  bool // hosts have something that the record should know
-	waits      []string
-	tries      drift.AllTries
-	unfinished []drift.Report
-	next       time.Time // when something that waits may be tried
-	stale      bool      // the standing has to be published
+// roundState is the state that carries over from one repair round to the next.
+type roundState struct {
+	inventoryDirty bool // an observed inventory has to be recorded
+	waits          []string
+	tries          drift.AllTries
+	unfinished     []drift.Report
+	next           time.Time // when postponed work becomes due
+	statusDirty    bool      // the status has to be published again
 }
 
-// action is what one round of acting came to, as its goroutine tells it.
-type action struct {
-	mended *mended // nil: it was about something else
+// roundResult is sent to the main loop when a round ends.
+type roundResult struct {
+	repair *repairResult // nil unless it was a repair round
 	err    error
 }
 
-// act begins a round of acting when there is reason to, one at a time: an offer first, then housekeeping, then what is
-// to be mended.
-func (k *keeper) act(ctx context.Context) {
+// startDueRound starts a round if one is due and none is running. An offer comes first, then housekeeping, then
+// repairs.
+func (k *driftController) startDueRound(ctx context.Context) {
 	now := time.Now()
-	if k.acting || !k.actDue(now) {
+	if k.inRound || !k.isRoundDue(now) {
 		return
 	}
-	k.judgeReach()
-	if offer, ok := k.how.Offers.take(now, k.beside()); ok {
-		k.takeUp(ctx, offer)
+	k.updateCutOff()
+	if offer, ok := k.opts.Offers.take(now, k.recordVersion()); ok {
+		k.startOfferRound(ctx, offer)
 		return
 	}
-	if k.tidy(ctx, now) {
+	if k.startHousekeeping(ctx, now) {
 		return
 	}
-	k.recall = false
-	m := k.mending(now)
-	k.begin(ctx, func() action {
+	k.needsRound = false
+	m := k.newRepairRound(now)
+	k.startRound(ctx, func() roundResult {
 		result, err := m.run(ctx)
-		return action{mended: &result, err: err}
+		return roundResult{repair: &result, err: err}
 	})
 }
 
-// takeUp begins a round about an offer. One that fails is offered again, after a pause of its own.
-func (k *keeper) takeUp(ctx context.Context, offer Offer) {
-	policy, cutOff, beside := k.how.Policy(), k.cutOff, k.beside()
-	k.begin(ctx, func() action {
-		out, err := k.c.offer(ctx, offer, policy, cutOff, k.how.Meter)
+// startOfferRound starts a round that decides about an offer. After an error the offer is queued again, with its own
+// backoff.
+func (k *driftController) startOfferRound(ctx context.Context, offer Offer) {
+	policy, cutOff, version := k.opts.Policy(), k.cutOff, k.recordVersion()
+	k.startRound(ctx, func() roundResult {
+		out, err := k.c.decideOffer(ctx, offer, policy, cutOff, k.opts.Meter)
 		switch {
 		case err != nil:
-			k.how.Offers.giveBack(offer, time.Now())
+			k.opts.Offers.requeueFailed(offer, time.Now())
 			k.c.log.Warn("can't deal with what was offered", "folder", offer.Folder, "error", err)
 		case len(out.Refused) > 0:
-			k.how.Offers.refused(offer, beside)
+			k.opts.Offers.requeueRefused(offer, version)
 		case out.Waiting != "":
-			k.how.Offers.waits(offer, submission{plan: out.Waiting, revision: out.Revision, policy: policy})
+			k.opts.Offers.requeueSubmitted(offer, submission{plan: out.Waiting, revision: out.Revision, policy: policy})
 		}
-		return action{}
+		return roundResult{}
 	})
 }
 
-// beside is what offers are judged beside now.
-func (k *keeper) beside() circumstances { return circumstances{k.revision, k.settled} }
+// recordVersion returns the version against which offers are currently judged.
+func (k *driftController) recordVersion() recordVersion {
+	return recordVersion{k.revision, k.idleApprovals}
+}
 
-// tidy begins a round of housekeeping when one is due. It is a round of its own: it takes long, and what is to be
-// mended is gathered after it.
-func (k *keeper) tidy(ctx context.Context, now time.Time) bool {
-	if now.Before(k.tidied) {
+// startHousekeeping starts a housekeeping round if one is due, and reports whether it did. It is a separate round
+// because it takes long, and the input of a repair round would be out of date afterwards.
+func (k *driftController) startHousekeeping(ctx context.Context, now time.Time) bool {
+	if now.Before(k.housekeepingAt) {
 		return false
 	}
-	k.tidied = now.Add(jitter(k.how.Housekeeping))
+	k.housekeepingAt = now.Add(jitter(k.opts.Housekeeping))
 	if k.cutOff != "" {
 		return false
 	}
-	k.begin(ctx, func() action {
+	k.startRound(ctx, func() roundResult {
 		if err := k.c.Housekeeping(ctx); err != nil && ctx.Err() == nil {
 			k.c.log.Warn("housekeeping", "error", err)
 		}
-		return action{}
+		return roundResult{}
 	})
 	return true
 }
 
-func (k *keeper) begin(ctx context.Context, do func() action) {
-	k.acting = true
+func (k *driftController) startRound(ctx context.Context, do func() roundResult) {
+	k.inRound = true
 	k.workers.Go(func() {
 		a := do()
 		select {
-		case k.acted <- a:
+		case k.results <- a:
 		case <-ctx.Done():
 		}
 	})
 }
 
-// actDue reports whether there is reason to act now.
-func (k *keeper) actDue(now time.Time) bool {
-	at := k.actAt(now)
+// isRoundDue reports whether a round should start now.
+func (k *driftController) isRoundDue(now time.Time) bool {
+	at := k.nextRoundAt(now)
 	return !at.IsZero() && !at.After(now)
 }
 
-// actAt returns when there is reason to act; zero: none is known.
-func (k *keeper) actAt(now time.Time) time.Time {
+// nextRoundAt returns when the next round is due, or the zero time if that is not known yet.
+func (k *driftController) nextRoundAt(now time.Time) time.Time {
 	if !k.ready {
-		return time.Time{} // a new leader looks at everything first
+		return time.Time{} // A new leader observes all hosts first.
 	}
-	at := k.tidied
-	if k.recall {
+	at := k.housekeepingAt
+	if k.needsRound {
 		at = now
 	}
 	sooner := func(t time.Time) {
@@ -124,15 +127,15 @@ func (k *keeper) actAt(now time.Time) time.Time {
 			at = t
 		}
 	}
-	sooner(k.round.next)
-	if at.Before(k.notYet) {
-		at = k.notYet
+	sooner(k.last.next)
+	if at.Before(k.notBefore) {
+		at = k.notBefore
 	}
-	sooner(k.how.Offers.due(now, k.beside()))
+	sooner(k.opts.Offers.due(now, k.recordVersion()))
 	return at
 }
 
-func (k *keeper) allSeen() bool {
+func (k *driftController) hasObservedAll() bool {
 	for _, h := range k.hosts {
 		if !h.seen {
 			return false
@@ -141,9 +144,9 @@ func (k *keeper) allSeen() bool {
 	return true
 }
 
-// judgeReach decides whether we are cut off: most of the hosts that we work with don't answer. Those that somebody
-// knows to be off are fenced, and don't count.
-func (k *keeper) judgeReach() {
+// updateCutOff decides whether this controller is cut off, which it assumes when most of its claimed hosts don't
+// answer. Hosts that are fenced or gone don't count.
+func (k *driftController) updateCutOff() {
 	st := k.c.rec.State()
 	total, silent := 0, 0
 	for address, h := range k.hosts {
@@ -152,42 +155,42 @@ func (k *keeper) judgeReach() {
 			continue
 		}
 		total++
-		if h.seen && !h.reached {
+		if h.seen && !h.reachable {
 			silent++
 		}
 	}
-	why := ""
+	reason := ""
 	if total > 1 && 2*silent > total {
-		why = fmt.Sprintf("%d of %d hosts don't answer: this controller is taken to be the one that is cut off, "+
+		reason = fmt.Sprintf("%d of %d hosts don't answer: this controller is taken to be the one that is cut off, "+
 			"and does nothing", silent, total)
 	}
 	switch {
-	case why != "" && k.cutOff == "":
+	case reason != "" && k.cutOff == "":
 		k.c.log.Error("cut off", "silent", silent, "hosts", total)
-		k.ledger.tell("", "cut off: "+why)
-	case why == "" && k.cutOff != "":
+		k.ledger.addNote("", "cut off: "+reason)
+	case reason == "" && k.cutOff != "":
 		k.c.log.Info("no longer cut off", "hosts", total)
-		k.ledger.tell("", "cut off: no longer so")
+		k.ledger.addNote("", "cut off: no longer so")
 	}
-	if why != k.cutOff {
-		k.round.stale = true
+	if reason != k.cutOff {
+		k.last.statusDirty = true
 	}
-	k.cutOff = why
+	k.cutOff = reason
 }
 
-// mending gathers what a round needs.
-func (k *keeper) mending(now time.Time) *mending {
+// newRepairRound gathers the input of a repair round.
+func (k *driftController) newRepairRound(now time.Time) *repairRound {
 	st := k.c.rec.State()
-	m := &mending{
-		c: k.c, meter: k.how.Meter, policy: k.how.Policy(), settings: st.Settings, now: now, cutOff: k.cutOff,
-		inventory: k.round.inventory,
-		news:      k.ledger.news, seen: k.seen,
+	m := &repairRound{
+		c: k.c, meter: k.opts.Meter, policy: k.opts.Policy(), settings: st.Settings, now: now, cutOff: k.cutOff,
+		inventoryDirty: k.last.inventoryDirty,
+		notes:          k.ledger.notes, seen: k.seen,
 	}
-	k.ledger.news = nil
-	k.round.inventory = false
+	k.ledger.notes = nil
+	k.last.inventoryDirty = false
 	for key, e := range k.ledger.open {
-		switch confirmed := k.confirmed(e, now); {
-		case !confirmed, key.Kind == drift.Disk: // a guest without its disk can't be started
+		switch confirmed := k.isConfirmed(e, now); {
+		case !confirmed, key.Kind == drift.Disk: // A guest can't be started without its disk.
 			m.hold = append(m.hold, key.Address)
 		case key.Kind == drift.Renamed && drift.PolicyOf(st.Settings, key.Kind) == state.DriftMend:
 			m.renamed = append(m.renamed, e.finding)
@@ -202,36 +205,36 @@ func (k *keeper) mending(now time.Time) *mending {
 	return m
 }
 
-// conclude takes in what a round came to.
-func (k *keeper) conclude(a action) {
-	k.acting = false
-	k.round.stale = true
+// finishRound applies the result of a round.
+func (k *driftController) finishRound(a roundResult) {
+	k.inRound = false
+	k.last.statusDirty = true
 	now := time.Now()
-	result := a.mended
+	result := a.repair
 	if result == nil {
-		k.recall = true // it may have left something to mend
+		k.needsRound = true // An offer or housekeeping may have left work for a repair round.
 		return
 	}
-	k.ledger.giveBack(result.untold)
+	k.ledger.requeueNotes(result.unwritten)
 	for kind, n := range result.approved {
-		k.how.Meter.Mending(kind, n)
+		k.opts.Meter.Mending(kind, n)
 	}
 	for _, address := range result.changed {
-		k.touch(address)
+		k.observeSoon(address)
 	}
-	k.notYet = now.Add(max(restLeast, restShare*result.computing))
+	k.notBefore = now.Add(max(minRest, restFactor*result.computing))
 	if a.err != nil {
 		k.c.log.Warn("can't keep the fleet", "error", a.err)
-		k.recall = true
-		k.round.inventory = k.round.inventory || result.inventory
-		k.notYet = now.Add(max(k.how.Interval/restShare, restLeast))
+		k.needsRound = true
+		k.last.inventoryDirty = k.last.inventoryDirty || result.inventoryDirty
+		k.notBefore = now.Add(max(k.opts.Interval/restFactor, minRest))
 		return
 	}
-	k.round.waits, k.round.tries, k.round.unfinished = result.waits, result.tries, result.unfinished
-	k.round.next = result.next
+	k.last.waits, k.last.tries, k.last.unfinished = result.waits, result.tries, result.unfinished
+	k.last.next = result.next
 	for _, h := range k.hosts {
-		if now.Before(h.steadyAt) && (k.round.next.IsZero() || h.steadyAt.Before(k.round.next)) {
-			k.round.next = h.steadyAt
+		if now.Before(h.steadyAt) && (k.last.next.IsZero() || h.steadyAt.Before(k.last.next)) {
+			k.last.next = h.steadyAt
 		}
 	}
 }

@@ -13,42 +13,43 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// ledger knows the differences, and which of them were told.
+// ledger tracks the open differences between the hosts and the record.
 type ledger struct {
-	open   map[drift.Key]*entry
+	open   map[drift.Key]*difference
 	byHost map[spec.Address][]drift.Key
-	news   []news // what is to be noted in the history, not noted yet
+	notes  []Note // notes that are not yet written to the history
 }
 
-type entry struct {
-	finding drift.Finding
-	since   time.Time
-	looks   int  // that found it
-	told    bool // in the history
-	acted   bool // a round of acting knew that it was confirmed
+// difference is an entry of the ledger.
+type difference struct {
+	finding   drift.Finding
+	since     time.Time
+	count     int  // number of observations that found it
+	reported  bool // a note was queued for the history
+	triggered bool // its confirmation has triggered a repair round
 }
 
 func newLedger() *ledger {
-	return &ledger{open: map[drift.Key]*entry{}, byHost: map[spec.Address][]drift.Key{}}
+	return &ledger{open: map[drift.Key]*difference{}, byHost: map[spec.Address][]drift.Key{}}
 }
 
-// forget drops what is known of a host that is none of ours any more.
+// forget drops the differences of a host that is no longer ours.
 func (l *ledger) forget(host spec.Address) { l.replace(host, nil, time.Time{}) }
 
-// replace takes in what a look at a host found. It returns what it found for the first time, and what is gone.
-func (l *ledger) replace(host spec.Address, found []drift.Finding, now time.Time) (fresh, gone []*entry) {
+// replace sets the findings of a host. It returns the differences that are new and those that have disappeared.
+func (l *ledger) replace(host spec.Address, found []drift.Finding, now time.Time) (fresh, gone []*difference) {
 	before := l.byHost[host]
 	keys := make([]drift.Key, 0, len(found))
 	for _, f := range found {
 		key := f.Key()
 		e := l.open[key]
 		if e == nil {
-			e = &entry{since: now}
+			e = &difference{since: now}
 			l.open[key] = e
 			fresh = append(fresh, e)
 		}
 		e.finding = f
-		e.looks++
+		e.count++
 		keys = append(keys, key)
 	}
 	for _, key := range before {
@@ -65,99 +66,101 @@ func (l *ledger) replace(host spec.Address, found []drift.Finding, now time.Time
 	return fresh, gone
 }
 
-// confirmed reports whether a difference was found twice, some time apart.
-func (k *keeper) confirmed(e *entry, now time.Time) bool {
-	return e.looks > 1 && now.Sub(e.since) >= k.how.Confirm
+// isConfirmed reports whether a difference was found at least twice and has lasted for Options.Confirm.
+func (k *driftController) isConfirmed(e *difference, now time.Time) bool {
+	return e.count > 1 && now.Sub(e.since) >= k.opts.Confirm
 }
 
-// find compares what looks saw with the record.
-func (k *keeper) find(fresh []looked) {
+// detectDrift compares new observations with the record and updates the ledger.
+func (k *driftController) detectDrift(fresh []observation) {
 	st := k.c.rec.State()
 	now := time.Now()
 	for _, l := range fresh {
 		h := k.hosts[l.address]
 		o := k.seen.Hosts[l.address]
-		found := drift.Look{State: st, Before: l.before, Files: k.listedAt(h), Shared: k.seen, Instance: k.names.of(st),
-			Ended: k.ended.of(st)}.At(l.address, o)
+		found := drift.Look{
+			State: st, Before: l.before, Files: k.listingBasis(h), Shared: k.seen, Instance: k.addresses.lookup(st),
+			Ended: k.ended.lookup(st),
+		}.At(l.address, o)
 		first, gone := k.ledger.replace(l.address, found, now)
-		for _, key := range k.ledger.byHost[l.address] { // look once more before anything is believed
+		for _, key := range k.ledger.byHost[l.address] { // Schedule the observation that confirms them.
 			e := k.ledger.open[key]
 			if e == nil {
-				continue // seen at another host since
+				continue // It was found on another host since.
 			}
-			if again := e.since.Add(k.how.Confirm); !k.confirmed(e, now) && h.due.After(again) {
+			if again := e.since.Add(k.opts.Confirm); !k.isConfirmed(e, now) && h.due.After(again) {
 				k.schedule.set(h, again)
 			}
 		}
 		if len(first) > 0 {
-			h.full = now // at its disks too
-			for path, at := range k.files {
-				if now.Sub(at) >= k.how.Confirm {
-					delete(k.files, path)
+			h.fullDue = now // Observe its disks too.
+			for path, at := range k.sharedListedAt {
+				if now.Sub(at) >= k.opts.Confirm {
+					delete(k.sharedListedAt, path)
 				}
 			}
 		}
 		if len(first)+len(gone) > 0 {
-			k.recall, k.round.stale = true, true
+			k.needsRound, k.last.statusDirty = true, true
 		}
-		k.recovered(gone)
+		k.reportResolved(gone)
 	}
-	k.report(st, now)
-	if k.news(st, fresh) || len(k.ledger.news) > 0 {
-		k.recall = true
+	k.reportConfirmed(st, now)
+	if k.detectInventoryChange(st, fresh) || len(k.ledger.notes) > 0 {
+		k.needsRound = true
 	}
 }
 
-// listedAt returns the record as it was when the files of a host's pool were listed.
-func (k *keeper) listedAt(h *kept) func(state.Pool) state.State {
+// listingBasis returns a function that gives the record as it was when one of the host's pools was listed.
+func (k *driftController) listingBasis(h *watchedHost) func(state.Pool) state.State {
 	return func(p state.Pool) state.State {
 		if p.Shared {
-			return k.shared[p.Dir()]
+			return k.sharedBasis[p.Dir()]
 		}
-		return h.files
+		return h.filesBasis
 	}
 }
 
-// recovered tells what is as it should be again.
-func (k *keeper) recovered(gone []*entry) {
+// reportResolved logs and notes the end of differences that were reported.
+func (k *driftController) reportResolved(gone []*difference) {
 	for _, e := range gone {
-		if e.told {
+		if e.reported {
 			k.c.log.Info("as it should be again", "kind", string(e.finding.Kind), "address", string(e.finding.Address),
 				"host", string(e.finding.Host))
-			k.ledger.tell(e.finding.Address, fmt.Sprintf("%s: no longer so: %s", e.finding.Kind, e.finding.Message))
+			k.ledger.addNote(e.finding.Address, fmt.Sprintf("%s: no longer so: %s", e.finding.Kind, e.finding.Message))
 		}
 	}
 }
 
-func (l *ledger) tell(about spec.Address, text string) {
-	l.news = append(l.news, news{about, text})
+func (l *ledger) addNote(about spec.Address, text string) {
+	l.notes = append(l.notes, Note{about, text})
 }
 
-// giveBack takes news that could not be noted, before what came since.
-func (l *ledger) giveBack(untold []news) { l.news = append(untold, l.news...) }
+// requeueNotes puts notes that could not be written back at the front of the queue.
+func (l *ledger) requeueNotes(unwritten []Note) { l.notes = append(unwritten, l.notes...) }
 
-// report tells what was confirmed and wasn't told.
-func (k *keeper) report(st state.State, now time.Time) {
+// reportConfirmed logs and notes newly confirmed differences, and requests a repair round for them.
+func (k *driftController) reportConfirmed(st state.State, now time.Time) {
 	for _, e := range k.ledger.open {
-		if !k.confirmed(e, now) {
+		if !k.isConfirmed(e, now) {
 			continue
 		}
-		if !e.acted {
-			e.acted, k.recall, k.round.stale = true, true, true
+		if !e.triggered {
+			e.triggered, k.needsRound, k.last.statusDirty = true, true, true
 		}
 		policy := drift.PolicyFor(st, e.finding.Kind, e.finding.Address)
-		if e.told || policy == state.DriftIgnore {
+		if e.reported || policy == state.DriftIgnore {
 			continue
 		}
-		e.told = true
+		e.reported = true
 		k.c.log.Warn("not as recorded", "kind", string(e.finding.Kind), "address", string(e.finding.Address),
 			"host", string(e.finding.Host), "found", e.finding.Message, "policy", string(policy))
-		k.ledger.tell(e.finding.Address, fmt.Sprintf("%s: %s (%s)", e.finding.Kind, e.finding.Message, policy))
+		k.ledger.addNote(e.finding.Address, fmt.Sprintf("%s: %s (%s)", e.finding.Kind, e.finding.Message, policy))
 	}
 }
 
-// news reports whether hosts have anything that the record should know.
-func (k *keeper) news(st state.State, fresh []looked) bool {
+// detectInventoryChange reports whether an observation has to be recorded, and if so flags that for the next round.
+func (k *driftController) detectInventoryChange(st state.State, fresh []observation) bool {
 	for _, l := range fresh {
 		recorded, _ := st.Hosts.Get(string(l.address))
 		o := k.seen.Hosts[l.address]
@@ -166,67 +169,69 @@ func (k *keeper) news(st state.State, fresh []looked) bool {
 		}
 		if observe.Changed(recorded, k.c.hostName(st, l.address), o) ||
 			recorded.Unread && !planner.Unread(st, l.address, o) {
-			k.round.inventory = true
+			k.last.inventoryDirty = true
 			return true
 		}
 	}
 	return false
 }
 
-// publish says how the fleet stands.
-func (k *keeper) publish() {
-	if !k.round.stale {
+// publishStatus publishes the drift status if it may have changed.
+func (k *driftController) publishStatus() {
+	if !k.last.statusDirty {
 		return
 	}
-	k.round.stale = false
+	k.last.statusDirty = false
 	now := time.Now()
 	st := k.c.rec.State()
-	s := drift.Standing{At: now, CutOff: k.cutOff, Waits: k.round.waits}
+	s := drift.Standing{At: now, CutOff: k.cutOff, Waits: k.last.waits}
 	for _, e := range k.ledger.open {
 		policy := drift.PolicyFor(st, e.finding.Kind, e.finding.Address)
-		if policy == state.DriftIgnore || !k.confirmed(e, now) {
+		if policy == state.DriftIgnore || !k.isConfirmed(e, now) {
 			continue
 		}
 		s.Reports = append(s.Reports, drift.Report{
-			Finding: e.finding, Since: e.since, Policy: policy, Tries: k.round.tries.About(e.finding),
+			Finding: e.finding, Since: e.since, Policy: policy, Tries: k.last.tries.About(e.finding),
 		})
 	}
-	s.Reports = append(s.Reports, k.round.unfinished...)
+	s.Reports = append(s.Reports, k.last.unfinished...)
 	slices.SortFunc(s.Reports, drift.Compare)
-	k.c.standing.Store(&s)
-	k.how.Meter.Stands(s)
+	k.c.driftStatus.Store(&s)
+	k.opts.Meter.Stands(s)
 }
 
-// recordedDisks keeps which files are disks of recorded instances. It is made anew when the record has new events, but
-// not more often than every tooOld.
-type recordedDisks struct {
-	st    state.State // that they are of
+// diskCache caches which files are disks of recorded instances. It is rebuilt when the record has new events, but at
+// most once in maxCacheAge.
+type diskCache struct {
+	st    state.State // the state that the cache was built from
 	at    time.Time
 	files func(spec.Address, spec.Pool) map[string]bool
-	cpus  func() []string // that these instances were made with
+	cpus  func() []string // the CPU models of the recorded instances
 }
 
-// tooOld is how long what was gathered from all instances is good while the record changes all the time.
-const tooOld = 5 * time.Second
+// maxCacheAge is how long data gathered from all instances is reused while the record keeps changing.
+const maxCacheAge = 5 * time.Second
 
-func (r *recordedDisks) of(st state.State) (func(spec.Address, spec.Pool) map[string]bool, state.State) {
-	if r.files == nil || r.st.LastEvent != st.LastEvent && time.Since(r.at) > tooOld {
-		r.st, r.at, r.files, r.cpus = st, time.Now(), disksOf(st), sync.OnceValue(func() []string { return cpusOf(st) })
+func (r *diskCache) lookup(st state.State) (func(spec.Address, spec.Pool) map[string]bool, state.State) {
+	if r.files == nil || r.st.LastEvent != st.LastEvent && time.Since(r.at) > maxCacheAge {
+		r.st, r.at, r.files, r.cpus = st, time.Now(), RecordedDisks(st), sync.OnceValue(func() []string {
+			return RecordedCPUs(st)
+		})
 	}
 	return r.files, r.st
 }
 
-// recordedNames remembers which instance has which UUID, in the same way.
-type recordedNames struct {
+// addressCache caches the address of each instance by UUID. It is rebuilt like diskCache.
+type addressCache struct {
 	event uint64
 	at    time.Time
 	names map[string]spec.Address
 }
 
-// of is lazy: only a domain without a stamp makes anybody ask.
-func (r *recordedNames) of(st state.State) func(string) (spec.Address, bool) {
+// lookup returns a function that builds the cache on demand. Only a domain without a stamp needs it.
+func (r *addressCache) lookup(st state.State) func(string) (spec.Address, bool) {
 	return func(uuid string) (spec.Address, bool) {
-		if r.names == nil || r.event != st.LastEvent && time.Since(r.at) > tooOld {
+		if r.names == nil || r.event != st.LastEvent && time.Since(r.at) > maxCacheAge {
 			r.event, r.at, r.names = st.LastEvent, time.Now(), map[string]spec.Address{}
 			for a, in := range st.Instances.All() {
 				r.names[in.UUID] = spec.Address(a)
@@ -237,17 +242,17 @@ func (r *recordedNames) of(st state.State) func(string) (spec.Address, bool) {
 	}
 }
 
-// recordedEnds remembers which lives are over, in the same way.
-type recordedEnds struct {
+// endedCache caches the UUIDs of terminated instances. It is rebuilt like diskCache.
+type endedCache struct {
 	event uint64
 	at    time.Time
 	lives map[string]bool
 }
 
-// of is lazy: only a domain that the record doesn't know makes anybody ask.
-func (r *recordedEnds) of(st state.State) func(string) bool {
+// lookup returns a function that builds the cache on demand. Only a domain that is not in the record needs it.
+func (r *endedCache) lookup(st state.State) func(string) bool {
 	return func(uuid string) bool {
-		if r.lives == nil || r.event != st.LastEvent && time.Since(r.at) > tooOld {
+		if r.lives == nil || r.event != st.LastEvent && time.Since(r.at) > maxCacheAge {
 			r.event, r.at, r.lives = st.LastEvent, time.Now(), st.EndedLives()
 		}
 		return r.lives[uuid]

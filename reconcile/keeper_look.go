@@ -15,74 +15,74 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// kept is one host that is looked at.
-type kept struct {
-	spec     *spec.Host
-	due      time.Time // of the next look
-	full     time.Time // of the next full look
-	position int       // in the schedule
-	looking  bool
-	again    bool // something happened there while it was looked at
+// watchedHost is the drift controller's state for one host.
+type watchedHost struct {
+	spec      *spec.Host
+	due       time.Time // time of the next observation
+	fullDue   time.Time // time of the next full observation, which includes pools and CPUs
+	position  int       // index in the schedule
+	observing bool
+	dirty     bool // an event arrived during the current observation
 
-	seen     bool // it was looked at in this term, whether it answered or not
-	reached  bool
-	steadyAt time.Time // when its guests may be touched again, after it came back
-	flaps    int       // how often it came back lately
-	lostAt   time.Time
+	seen      bool // it was observed in this term, whether it answered or not
+	reachable bool
+	steadyAt  time.Time // when repairs may resume after the host came back
+	flaps     int       // how often it came back recently
+	lostAt    time.Time
 
-	files state.State        // the record with which its files were last compared
-	stop  context.CancelFunc // of listening to its events
+	filesBasis state.State        // the record with which its files were last compared
+	stopEvents context.CancelFunc // stops the event listener
 }
 
-// looked is a look at one host.
-type looked struct {
-	address spec.Address
-	kept    *kept       // that it was made for
-	asked   []string    // shared pools that it was to list
-	before  state.State // the record when the look began
-	files   state.State // and the one with which files were compared
-	part    observe.Partial
-	took    time.Duration
-	err     error
+// observation is the result of observing one host.
+type observation struct {
+	address     spec.Address
+	host        *watchedHost // the host's state when the observation began
+	sharedPools []string     // shared pools that it was asked to list
+	before      state.State  // the record when the observation began
+	filesBasis  state.State  // the record with which files were compared
+	part        observe.Partial
+	took        time.Duration
+	err         error
 }
 
-// followHosts takes in which hosts there are.
-func (k *keeper) followHosts(ctx context.Context, st state.State) {
+// syncHosts starts and stops watching hosts to match the record.
+func (k *driftController) syncHosts(ctx context.Context, st state.State) {
 	now := time.Now()
 	first := len(k.hosts) == 0
 	there := map[spec.Address]bool{}
-	for _, h := range k.c.toLookAt(st, nil) {
+	for _, h := range k.c.hostsToObserve(st, nil) {
 		there[h.Address] = true
 		if old := k.hosts[h.Address]; old != nil {
 			if reflect.DeepEqual(targetOf(old.spec), targetOf(h)) {
 				old.spec = h
 				continue
 			}
-			old.deafen() // it is opened in another way now
+			old.deafen() // Its connection parameters have changed.
 			k.schedule.remove(old)
-			k.unsee(h.Address)
+			k.forgetObservation(h.Address)
 		}
 		ctx, stop := context.WithCancel(ctx)
-		k.hosts[h.Address] = &kept{spec: h, full: now, stop: stop}
+		k.hosts[h.Address] = &watchedHost{spec: h, fullDue: now, stopEvents: stop}
 		k.schedule.set(k.hosts[h.Address], now)
-		k.workers.Go(func() { k.hear(ctx, h.Address, h) })
+		k.workers.Go(func() { k.listenForEvents(ctx, h.Address, h) })
 	}
 	for address, h := range k.hosts {
 		if !there[address] {
 			h.deafen()
 			k.schedule.remove(h)
 			delete(k.hosts, address)
-			k.unsee(address)
+			k.forgetObservation(address)
 			k.ledger.forget(address)
 		}
 	}
 	if first {
-		k.c.log.Debug("keeping the fleet", "hosts", len(k.hosts), "interval", k.how.Interval.String())
+		k.c.log.Debug("keeping the fleet", "hosts", len(k.hosts), "interval", k.opts.Interval.String())
 	}
 }
 
-// unsee drops what was seen of a host that is another one now, or none of ours.
-func (k *keeper) unsee(address spec.Address) {
+// forgetObservation drops the observation of a host that was replaced or removed.
+func (k *driftController) forgetObservation(address spec.Address) {
 	if k.seen == nil || k.seen.Hosts[address] == nil {
 		return
 	}
@@ -92,33 +92,33 @@ func (k *keeper) unsee(address spec.Address) {
 	k.seen = &next
 }
 
-// touch makes a look at a host happen soon.
-func (k *keeper) touch(address spec.Address) {
+// observeSoon brings a host's next observation forward.
+func (k *driftController) observeSoon(address spec.Address) {
 	h := k.hosts[address]
 	if h == nil {
 		return
 	}
-	if h.looking {
-		h.again = true
+	if h.observing {
+		h.dirty = true
 		return
 	}
-	if soon := time.Now().Add(k.how.Debounce); h.due.After(soon) {
+	if soon := time.Now().Add(k.opts.Debounce); h.due.After(soon) {
 		k.schedule.set(h, soon)
 	}
 }
 
-// startLooks begins the looks that are due, as many at once as there may be, the most overdue ones first.
-func (k *keeper) startLooks(ctx context.Context) {
+// startObservations starts the observations that are due, most overdue first, up to Options.Parallel at once.
+func (k *driftController) startObservations(ctx context.Context) {
 	now := time.Now()
-	for k.looks < k.how.Parallel {
+	for k.observing < k.opts.Parallel {
 		h := k.schedule.take(now)
 		if h == nil {
 			return
 		}
 		address := h.spec.Address
-		h.looking = true
-		k.looks++
-		brief := h.full.After(now)
+		h.observing = true
+		k.observing++
+		brief := h.fullDue.After(now)
 		one, asked := k.look(h.spec, brief)
 		before := k.c.rec.State()
 		files := k.disks.st
@@ -126,7 +126,7 @@ func (k *keeper) startLooks(ctx context.Context) {
 			begun := time.Now()
 			seen, err := one.At(ctx, begun.UTC())
 			select {
-			case k.looked <- looked{
+			case k.observations <- observation{
 				address, h, asked, before, files, observe.Partial{Seen: seen, Brief: brief}, time.Since(begun), err,
 			}:
 			case <-ctx.Done():
@@ -136,138 +136,143 @@ func (k *keeper) startLooks(ctx context.Context) {
 }
 
 // look returns a look at one host, and the shared pools that it is to list: each is listed once in an interval.
-func (k *keeper) look(h *spec.Host, brief bool) (l observe.Look, asked []string) {
+func (k *driftController) look(h *spec.Host, brief bool) (l observe.Look, asked []string) {
 	st := k.c.rec.State()
-	l = k.template.of(k.c, st)
+	l = k.template.get(k.c, st)
 	l.Hosts, l.Brief = []*spec.Host{h}, brief
-	l.Disks, _ = k.disks.of(st)
+	l.Disks, _ = k.disks.lookup(st)
 	if !brief {
 		l.CPUs = k.disks.cpus()
 	}
 	for _, p := range l.Pools {
-		if p.Shared && !brief && time.Since(k.files[p.Path]) >= k.how.Interval {
+		if p.Shared && !brief && time.Since(k.sharedListedAt[p.Path]) >= k.opts.Interval {
 			asked = append(asked, p.Path)
-			k.files[p.Path] = time.Now()
+			k.sharedListedAt[p.Path] = time.Now()
 		}
 	}
 	l.Share = func(path string) bool { return slices.Contains(asked, path) }
 	return l, asked
 }
 
-// lookTemplate is what the looks that begin at about the same time have in common. Making it goes through all hosts
-// of the record, which would make a look at one host as dear as the fleet is large.
-type lookTemplate struct {
-	look    observe.Look
+// requestTemplate caches the part that observation requests have in common. Building it walks all hosts of the record,
+// so without the cache the cost of observing one host would grow with the fleet.
+type requestTemplate struct {
+	request observe.Look
 	desired *state.Desired
 	expires time.Time
 }
 
-// templatePerHost is how long a template lasts for each host: half a second for 10,000, which is no more than a look
-// may take to reach its host.
+// templatePerHost is a template's lifetime per host. That makes half a second for 10,000 hosts, which is no longer than
+// an observation may take to reach its host.
 const templatePerHost = 50 * time.Microsecond
 
-func (t *lookTemplate) of(c *Controller, st state.State) observe.Look {
+func (t *requestTemplate) get(c *Controller, st state.State) observe.Look {
 	if now := time.Now(); t.desired != st.Desired || !now.Before(t.expires) {
-		*t = lookTemplate{c.lookAt(st, nil), st.Desired, now.Add(time.Duration(st.Hosts.Len()) * templatePerHost)}
+		*t = requestTemplate{
+			c.newObserveRequest(st, nil), st.Desired, now.Add(time.Duration(st.Hosts.Len()) * templatePerHost),
+		}
 	}
-	t.look.Last = c.lastSeen()
-	return t.look
+	t.request.Last = c.lastSeen()
+	return t.request
 }
 
-// took takes in what a look saw.
-func (k *keeper) took(l looked) {
-	k.looks--
+// acceptObservation queues a finished observation for merging, and schedules the host's next one.
+func (k *driftController) acceptObservation(l observation) {
+	k.observing--
 	h := k.hosts[l.address]
-	if h != l.kept || l.err != nil { // it was made of what the host was before
-		k.unlisted(l.asked)
+	if h != l.host || l.err != nil { // The host was replaced meanwhile, or the observation was cancelled.
+		k.releaseSharedPools(l.sharedPools)
 		return
 	}
 	now := time.Now()
 	first := !h.seen
-	h.looking, h.seen = false, true
-	h.due = now.Add(jitter(k.how.Interval))
-	if first { // from now on spread over the interval
-		h.due = now.Add(k.how.Interval/2 + rand.N(k.how.Interval/2+1))
+	h.observing, h.seen = false, true
+	h.due = now.Add(jitter(k.opts.Interval))
+	if first { // Spread the hosts over the interval from now on.
+		h.due = now.Add(k.opts.Interval/2 + rand.N(k.opts.Interval/2+1))
 	}
 	if mutant.LoseEvent {
 		h.due = now.AddDate(1, 0, 0)
 	}
 	if !l.part.Brief {
-		h.full, h.files = h.due, l.files
+		h.fullDue, h.filesBasis = h.due, l.filesBasis
 		for _, path := range l.part.Seen.Listed {
-			k.shared[path] = l.files
+			k.sharedBasis[path] = l.filesBasis
 		}
-	} else if h.full.Before(h.due) {
-		h.due = h.full
+	} else if h.fullDue.Before(h.due) {
+		h.due = h.fullDue
 	}
-	if h.again {
-		h.again = false
-		h.due = now.Add(k.how.Debounce)
+	if h.dirty {
+		h.dirty = false
+		h.due = now.Add(k.opts.Debounce)
 	}
 	reached := l.part.Seen.Hosts[l.address].Reachable
-	k.how.Meter.Looked(l.took, reached)
-	k.reach(h, reached, first)
+	k.opts.Meter.Looked(l.took, reached)
+	k.updateReachability(h, reached, first)
 	k.schedule.set(h, h.due)
-	k.fresh = append(k.fresh, l)
-	if k.flushAt.IsZero() {
-		k.flushAt = now.Add(max(mergeAfter, time.Duration(len(k.hosts))*mergePerHost))
+	k.unmerged = append(k.unmerged, l)
+	if k.mergeAt.IsZero() {
+		k.mergeAt = now.Add(max(mergeAfter, time.Duration(len(k.hosts))*mergePerHost))
 	}
-	k.unlisted(slices.DeleteFunc(l.asked, func(path string) bool { return slices.Contains(l.part.Seen.Listed, path) }))
+	k.releaseSharedPools(slices.DeleteFunc(l.sharedPools, func(path string) bool {
+		return slices.Contains(l.part.Seen.Listed, path)
+	}))
 }
 
-// unlisted notes that a look didn't list shared pools that it was to list: another one may.
-func (k *keeper) unlisted(paths []string) {
+// releaseSharedPools lets another observation list the shared pools that one has failed to list.
+func (k *driftController) releaseSharedPools(paths []string) {
 	for _, path := range paths {
-		delete(k.files, path)
+		delete(k.sharedListedAt, path)
 	}
 }
 
-// mostFlaps bounds how much longer a host that comes and goes is waited for.
-const mostFlaps = 5
+// maxFlaps limits how often the waiting time for a flapping host doubles.
+const maxFlaps = 5
 
-// reach takes in whether a host answers. One that comes back is left alone for a while, and for longer each time.
-func (k *keeper) reach(h *kept, reached, first bool) {
+// updateReachability notes whether a host answered. A host that comes back gets no repairs for a while, and for twice
+// as long each time.
+func (k *driftController) updateReachability(h *watchedHost, reached, first bool) {
 	now := time.Now()
 	switch {
-	case reached && !first && !h.reached:
+	case reached && !first && !h.reachable:
 		if now.Sub(h.lostAt) > time.Hour {
 			h.flaps = 0
 		}
-		h.steadyAt = now.Add(k.how.Steady << h.flaps)
-		h.flaps = min(h.flaps+1, mostFlaps)
-		h.full = now // a host that was away is looked at as a whole
-		h.due = now.Add(k.how.Debounce)
-		k.recall = true
-	case !reached && (first || h.reached):
+		h.steadyAt = now.Add(k.opts.Steady << h.flaps)
+		h.flaps = min(h.flaps+1, maxFlaps)
+		h.fullDue = now // A host that was away gets a full observation.
+		h.due = now.Add(k.opts.Debounce)
+		k.needsRound = true
+	case !reached && (first || h.reachable):
 		h.lostAt = now
-		k.recall = true
+		k.needsRound = true
 	}
-	h.reached = reached
+	h.reachable = reached
 }
 
-// flush merges what was seen into the controller's last look, and finds what differs.
-func (k *keeper) flush() {
-	if k.flushAt.IsZero() || time.Now().Before(k.flushAt) {
+// mergeObservations merges the collected observations when that is due, and compares them with the record.
+func (k *driftController) mergeObservations() {
+	if k.mergeAt.IsZero() || time.Now().Before(k.mergeAt) {
 		return
 	}
-	fresh := slices.DeleteFunc(k.fresh, func(l looked) bool { return k.hosts[l.address] != l.kept })
-	k.fresh, k.flushAt = nil, time.Time{}
-	k.ready = k.ready || k.allSeen()
+	fresh := slices.DeleteFunc(k.unmerged, func(l observation) bool { return k.hosts[l.address] != l.host })
+	k.unmerged, k.mergeAt = nil, time.Time{}
+	k.ready = k.ready || k.hasObservedAll()
 	parts := make([]observe.Partial, len(fresh))
 	for i := range fresh {
 		parts[i] = fresh[i].part
 	}
-	k.c.merge(parts...)
+	k.c.mergeObserved(parts...)
 	k.seen = observe.Merge(k.seen, parts...)
-	k.find(fresh)
+	k.detectDrift(fresh)
 }
 
-// merge adds looks at some hosts to the last look.
-func (c *Controller) merge(parts ...observe.Partial) {
+// mergeObserved merges observations of some hosts into the last observation.
+func (c *Controller) mergeObserved(parts ...observe.Partial) {
 	for i := range parts {
 		for address, h := range parts[i].Seen.Hosts {
 			if h.Reachable {
-				c.hosts.answered(address, parts[i].Seen.At)
+				c.hosts.markSeen(address, parts[i].Seen.At)
 			}
 		}
 	}
@@ -276,24 +281,25 @@ func (c *Controller) merge(parts ...observe.Partial) {
 	c.seen = observe.Merge(c.seen, parts...)
 }
 
-// hear passes on that something happened on a host, until ctx ends. It never says what: a look will.
-func (k *keeper) hear(ctx context.Context, address spec.Address, s *spec.Host) {
+// listenForEvents notifies the main loop of a host's events until ctx ends. It passes on only the address, because an
+// observation finds out what changed.
+func (k *driftController) listenForEvents(ctx context.Context, address spec.Address, s *spec.Host) {
 	for again := false; ctx.Err() == nil; again = true {
-		if host, err := k.c.hosts.get(ctx, s); err == nil {
+		if host, err := k.c.hosts.connect(ctx, s); err == nil {
 			k.relay(ctx, address, host, again)
 		}
-		select { // a driver that can't be asked now, or a connection that was closed
-		case <-time.After(jitter(k.how.Interval / earAgain)):
+		select { // The subscription failed, or the connection was closed.
+		case <-time.After(jitter(k.opts.Interval / resubscribesPerInterval)):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// earAgain is how often in an interval a host is asked for its events when it doesn't give any.
-const earAgain = 10
+// resubscribesPerInterval is how often in Options.Interval a failed event subscription is retried.
+const resubscribesPerInterval = 10
 
 // relay passes the events of one connection on. again: what happened before it listens isn't known.
-func (k *keeper) relay(ctx context.Context, address spec.Address, host hypervisor.Host, again bool) {
+func (k *driftController) relay(ctx context.Context, address spec.Address, host hypervisor.Host, again bool) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	events, err := host.Events(ctx)
@@ -313,4 +319,4 @@ func (k *keeper) relay(ctx context.Context, address spec.Address, host hyperviso
 }
 
 // deafen stops listening to a host.
-func (h *kept) deafen() { h.stop() }
+func (h *watchedHost) deafen() { h.stopEvents() }

@@ -17,46 +17,46 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// mending is one round of mending. It works on copies: a goroutine of its own has it.
-type mending struct {
-	c         *Controller
-	meter     Meter
-	policy    planner.Policy
-	settings  state.Settings
-	now       time.Time
-	cutOff    string
-	hold      []spec.Address
-	renamed   []drift.Finding
-	inventory bool
-	news      []news
-	seen      *planner.Observed // what the keeper had compared when it gathered hold: anything newer is unconfirmed
+// repairRound plans and approves repairs once. It runs in its own goroutine, on copies of the controller's state.
+type repairRound struct {
+	c              *Controller
+	meter          Meter
+	policy         planner.Policy
+	settings       state.Settings
+	now            time.Time
+	cutOff         string
+	hold           []spec.Address
+	renamed        []drift.Finding
+	inventoryDirty bool
+	notes          []Note
+	seen           *planner.Observed // the observation on which hold is based; anything newer is unconfirmed
 }
 
-// mended is what it came to.
-type mended struct {
-	waits      []string
-	tries      drift.AllTries
-	computing  time.Duration // how much of the time was spent so
-	next       time.Time
-	approved   map[drift.Kind]int
-	unfinished []drift.Report
-	changed    []spec.Address // hosts that were not as seen before: to be looked at
-	untold     []news         // that could not be noted
-	inventory  bool           // hosts have something that could not be recorded
+// repairResult is the result of a repairRound.
+type repairResult struct {
+	waits          []string
+	tries          drift.AllTries
+	computing      time.Duration // time spent planning
+	next           time.Time
+	approved       map[drift.Kind]int
+	unfinished     []drift.Report
+	changed        []spec.Address // hosts that changed during the round and must be observed again
+	unwritten      []Note         // notes that could not be written
+	inventoryDirty bool           // an inventory still has to be recorded
 }
 
-// wake has the next round begin at a time, unless there is a sooner one. The zero time says nothing.
-func (m *mended) wake(at time.Time) {
+// retryAt requests another round no later than at. It ignores the zero time.
+func (m *repairResult) retryAt(at time.Time) {
 	if !at.IsZero() && (m.next.IsZero() || at.Before(m.next)) {
 		m.next = at
 	}
 }
 
-// run mends what may be mended.
-func (m *mending) run(ctx context.Context) (mended, error) {
-	out := mended{untold: m.news, inventory: m.inventory}
+// run writes pending notes and inventories, and approves the repairs that the policy allows.
+func (m *repairRound) run(ctx context.Context) (repairResult, error) {
+	out := repairResult{unwritten: m.notes, inventoryDirty: m.inventoryDirty}
 	seen := m.c.lastSeen()
-	if seen != nil { // before anything is written: an old copy has nothing to say about the hosts
+	if seen != nil { // An old copy of the record must not write anything about the hosts.
 		if hosts, epoch := planner.Behind(m.c.rec.State(), seen); len(hosts) > 0 {
 			out.waits = []string{
 				fmt.Sprintf("epoch %d has worked on %d hosts: this record is an old copy", epoch, len(hosts)),
@@ -64,19 +64,19 @@ func (m *mending) run(ctx context.Context) (mended, error) {
 			return out, nil
 		}
 	}
-	untold, err := m.c.note(ctx, m.news)
-	if out.untold = untold; err != nil {
+	unwritten, err := m.c.Notes(ctx, m.notes)
+	if out.unwritten = unwritten; err != nil {
 		return out, err
 	}
 	if seen == nil || m.seen == nil {
-		return out, nil // there are no hosts
+		return out, nil // There are no hosts.
 	}
-	if m.inventory {
+	if m.inventoryDirty {
 		if err := m.recordInventory(ctx, seen); err != nil {
 			return out, err
 		}
 	}
-	out.inventory = false
+	out.inventoryDirty = false
 	st := m.c.rec.State()
 	if st.Desired == nil || st.Revision == 0 {
 		return out, nil
@@ -88,25 +88,25 @@ func (m *mending) run(ctx context.Context) (mended, error) {
 		out.waits = []string{m.cutOff}
 		return out, nil
 	}
-	if err := m.rename(ctx, st); err != nil {
+	if err := m.recordRenamedDomains(ctx, st); err != nil {
 		return out, err
 	}
-	err = m.mend(ctx, &out)
+	err = m.planAndApprove(ctx, &out)
 	return out, err
 }
 
-// recordInventory records what is new about the hosts, but not in the middle of an approval. That records the pools of
-// its spec before its revision, and a look under the older revision would take them away again.
-func (m *mending) recordInventory(ctx context.Context, seen *planner.Observed) error {
+// recordInventory commits changed inventories, but never during an approval. An approval records the pools of its spec
+// before its revision, and an observation under the older revision would remove them again.
+func (m *repairRound) recordInventory(ctx context.Context, seen *planner.Observed) error {
 	m.c.approving.Lock()
 	defer m.c.approving.Unlock()
 	return m.c.recordInventory(ctx, seen, m.c.rec.State())
 }
 
-// seenSince leaves out the hosts whose pools were looked at under an older revision. Such a look doesn't know the pools
-// of the spec in force, and the record would lose them just when something is to be created there. Times don't tell: an
-// approval has that of its proposal, and a brief look has the pools of the one before.
-func seenSince(seen *planner.Observed, st state.State) *planner.Observed {
+// withoutOutdatedHosts omits the hosts whose pools were observed under an older revision. Such an observation lacks the
+// pools of the spec in force, and the record would lose them just when they are needed. Timestamps can't detect this:
+// an approval has the time of its proposal, and a brief observation inherits the pools of the previous one.
+func withoutOutdatedHosts(seen *planner.Observed, st state.State) *planner.Observed {
 	since := *seen
 	since.Hosts = maps.Clone(seen.Hosts)
 	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *planner.HostObservation) bool {
@@ -115,9 +115,9 @@ func seenSince(seen *planner.Observed, st state.State) *planner.Observed {
 	return &since
 }
 
-// rename takes the names that domains were given into the record: nothing depends on them, and a running domain
-// can't be renamed back.
-func (m *mending) rename(ctx context.Context, st state.State) error {
+// recordRenamedDomains records the new names of domains that were renamed by hand. Nothing depends on the names, and a
+// running domain can't be renamed back.
+func (m *repairRound) recordRenamedDomains(ctx context.Context, st state.State) error {
 	seen := m.c.lastSeen()
 	var renamed []state.Instance
 	for _, f := range m.renamed {
@@ -141,18 +141,18 @@ func (m *mending) rename(ctx context.Context, st state.State) error {
 		Restore: &state.Restore{Instances: renamed, By: keeperName, Known: st.Level >= state.LevelLifecycle},
 	})
 	if refusalOf(err) != nil {
-		return nil // something is done to one of them: the next round
+		return nil // One of the instances is busy. The next round tries again.
 	}
 	return err
 }
 
-// passes bounds how often a round computes a plan: each time it holds back what may not be done unasked, which seldom
-// makes room for something new.
-const passes = 16
+// maxPasses limits how often a round computes a plan. Each pass holds back the changes that may not be made
+// automatically, which occasionally makes room for new ones.
+const maxPasses = 16
 
-// compute computes a plan as of now, or of the last look when that is later. Something may have become due without news
-// from any host.
-func (m *mending) compute(st state.State, opts planner.Options) *planner.Plan {
+// computePlan plans as of the start of the round, or of the last observation if that is later. Work can become due
+// without any change on a host.
+func (m *repairRound) computePlan(st state.State, opts planner.Options) *planner.Plan {
 	now := m.now.UTC()
 	if m.seen.At.After(now) {
 		now = m.seen.At
@@ -160,8 +160,11 @@ func (m *mending) compute(st state.State, opts planner.Options) *planner.Plan {
 	return planner.Compute(st, m.seen, now, opts)
 }
 
-// plan computes until nothing is left in the plan that may not be done. settled is false when that did not come about.
-func (m *mending) plan(st state.State, opts *planner.Options, out *mended) (plan *planner.Plan, settled bool) {
+// planAllowedChanges replans until the plan has only changes that may be made automatically. converged is false if it
+// doesn't get there.
+func (m *repairRound) planAllowedChanges(
+	st state.State, opts *planner.Options, out *repairResult,
+) (plan *planner.Plan, converged bool) {
 	begun := time.Now()
 	defer func() {
 		took := time.Since(begun)
@@ -170,15 +173,15 @@ func (m *mending) plan(st state.State, opts *planner.Options, out *mended) (plan
 	}()
 	open := st.OpenOperations() > 0
 	held := map[spec.Address]bool{}
-	for range passes {
-		plan = m.compute(st, *opts)
-		more := m.unfit(plan, open, out)
+	for range maxPasses {
+		plan = m.computePlan(st, *opts)
+		more := m.addressesToHold(plan, open, out)
 		if len(more) == 0 {
 			return plan, true
 		}
-		slices.Sort(more) // an instance may have several changes
+		slices.Sort(more) // An instance may have several changes.
 		more = slices.Compact(more)
-		if slices.ContainsFunc(more, func(a spec.Address) bool { return held[a] }) { // the planner does it all the same
+		if slices.ContainsFunc(more, func(a spec.Address) bool { return held[a] }) { // The planner ignored a hold.
 			return plan, false
 		}
 		for _, a := range more {
@@ -189,39 +192,41 @@ func (m *mending) plan(st state.State, opts *planner.Options, out *mended) (plan
 	return plan, false
 }
 
-// mend computes, judges and approves on one state of the record. On a newer one the plan might withdraw what somebody
-// has approved meanwhile, for hosts that this round hasn't looked at.
-func (m *mending) mend(ctx context.Context, out *mended) error {
+// planAndApprove computes, judges and approves a plan against a single state of the record. Against a newer state the
+// plan might withdraw operations that were approved meanwhile, for hosts that this round has not observed.
+func (m *repairRound) planAndApprove(ctx context.Context, out *repairResult) error {
 	st := m.c.rec.State()
 	opts := planner.Options{
 		Leave: drift.Unmended(m.settings), Unasked: true, Hold: slices.Compact(m.hold),
 		NoBackup: m.failedBackups(st, out),
 	}
-	out.wake(planner.NextBackup(st, m.now))
-	out.wake(planner.NextWindow(st, m.now))
-	plan, settled := m.plan(st, &opts, out)
+	out.retryAt(planner.NextBackup(st, m.now))
+	out.retryAt(planner.NextWindow(st, m.now))
+	plan, converged := m.planAllowedChanges(st, &opts, out)
 	if len(plan.Freeze) > 0 {
-		return m.freeze(ctx, plan, opts, out)
+		return m.freezeMisplaced(ctx, plan, opts, out)
 	}
 	switch verdict := planner.Judge(plan, m.policy); {
-	case !settled:
+	case !converged:
 		out.waits = append(out.waits, "what may be mended can't be told from what may not: apply")
 		return nil
 	case len(plan.Operations) == 0:
 		return nil
 	case len(plan.Cancel) > 0 && st.OpenOperations() > 0:
-		return nil // what was approved is being carried out: when that is done, there is another round
+		return nil // Approved operations are in progress. Another round follows when they end.
 	case !verdict.Auto:
 		out.waits = append(out.waits, verdict.Why...)
 		return nil
 	}
-	return m.approve(ctx, plan, opts, out)
+	return m.approvePlan(ctx, plan, opts, out)
 }
 
-// freeze freezes instances that were seen where they should not be, if another look at all hosts that have them shows
-// the same. Nothing else is done in this round.
-func (m *mending) freeze(ctx context.Context, plan *planner.Plan, opts planner.Options, out *mended) error {
-	out.next = m.now.Add(restLeast)
+// freezeMisplaced freezes instances that were found on the wrong host, if a second observation of all hosts involved
+// confirms it. The round does nothing else.
+func (m *repairRound) freezeMisplaced(
+	ctx context.Context, plan *planner.Plan, opts planner.Options, out *repairResult,
+) error {
+	out.next = m.now.Add(minRest)
 	before := m.c.rec.State()
 	uuids := map[string]bool{}
 	at := map[spec.Address]bool{}
@@ -235,37 +240,37 @@ func (m *mending) freeze(ctx context.Context, plan *planner.Plan, opts planner.O
 			at[address] = true
 		}
 	}
-	out.changed = slices.Sorted(maps.Keys(at)) // the keeper looks too, and knows what this look saw
-	if err := m.lookOnce(ctx, out.changed); err != nil {
+	out.changed = slices.Sorted(maps.Keys(at)) // The main loop has to observe these hosts too.
+	if err := m.observeAgain(ctx, out.changed); err != nil {
 		return err
 	}
-	again := m.compute(before, opts)
-	return m.c.freeze(ctx, before, slices.DeleteFunc(again.Freeze, func(f state.Freeze) bool {
+	again := m.computePlan(before, opts)
+	return m.c.freezeInstances(ctx, before, slices.DeleteFunc(again.Freeze, func(f state.Freeze) bool {
 		return !slices.ContainsFunc(plan.Freeze, func(o state.Freeze) bool { return o.Instance == f.Instance })
 	}))
 }
 
-// tooEarly reports whether the same was tried so lately, or so often, that it waits.
-func (m *mending) tooEarly(op *state.Operation, out *mended) bool {
+// isBackingOff reports whether the same operation was tried too recently or too often to be tried now.
+func (m *repairRound) isBackingOff(op *state.Operation, out *repairResult) bool {
 	t := out.tries.Of(op)
 	if !t.Waits(m.now) {
 		return false
 	}
 	if !t.Withdrawn {
-		out.wake(t.Next)
+		out.retryAt(t.Next)
 	}
 	return true
 }
 
-// failedBackups returns the instances whose last backup failed so lately that the next try waits. Only that waits: the
-// rest of what an instance needs is done.
-func (m *mending) failedBackups(st state.State, out *mended) []spec.Address {
+// failedBackups returns the instances whose last backup failed too recently to be retried. Only the backup is
+// postponed, not other repairs of the instance.
+func (m *repairRound) failedBackups(st state.State, out *repairResult) []spec.Address {
 	failed := slices.DeleteFunc(out.tries.Waiting(planner.ReasonBackup, m.now), func(a spec.Address) bool {
 		in := st.Desired.Index.Instances[a]
 		return in == nil || in.Backup == nil
 	})
 	for _, a := range failed {
-		out.wake(out.tries.Of(&state.Operation{Instance: a, Reason: state.Reason{Code: planner.ReasonBackup}}).Next)
+		out.retryAt(out.tries.Of(&state.Operation{Instance: a, Reason: state.Reason{Code: planner.ReasonBackup}}).Next)
 	}
 	if len(failed) > 0 {
 		others := ""
@@ -279,31 +284,32 @@ func (m *mending) failedBackups(st state.State, out *mended) []spec.Address {
 	return failed
 }
 
-// unfit returns what of a plan isn't done unasked, for each reason.
-func (m *mending) unfit(plan *planner.Plan, open bool, out *mended) []spec.Address {
-	alone := m.policy
-	alone.Cap.Off = true
+// addressesToHold returns the addresses of the changes that may not be made automatically now, and adds the reasons to
+// out. st is the state from which the plan was computed.
+func (m *repairRound) addressesToHold(plan *planner.Plan, open bool, out *repairResult) []spec.Address {
+	uncapped := m.policy
+	uncapped.Cap.Off = true
 	ops := map[string]*state.Operation{}
 	for i := range plan.Operations {
 		ops[plan.Operations[i].ID] = &plan.Operations[i]
 	}
-	var unfit []spec.Address
+	var hold []spec.Address
 	for i := range plan.Changes {
 		ch := &plan.Changes[i]
 		if len(ch.Operations) == 0 || ch.Action == planner.ActContinue {
 			continue
 		}
-		if op := ops[ch.Operations[0]]; op != nil && m.tooEarly(op, out) {
-			unfit = append(unfit, ch.Address)
+		if op := ops[ch.Operations[0]]; op != nil && m.isBackingOff(op, out) {
+			hold = append(hold, ch.Address)
 			continue
 		}
 		kind := drift.KindOf(ch.Reason.Code)
 		policy := drift.PolicyFor(m.c.rec.State(), kind, ch.Address)
-		verdict := planner.Judge(&planner.Plan{Changes: []planner.Change{*ch}, Summary: plan.Summary}, alone)
+		verdict := planner.Judge(&planner.Plan{Changes: []planner.Change{*ch}, Summary: plan.Summary}, uncapped)
 		if policy == state.DriftMend && verdict.Auto && !(open && kind == drift.Unfinished) {
 			continue
 		}
-		unfit = append(unfit, ch.Address)
+		hold = append(hold, ch.Address)
 		if policy == state.DriftMend {
 			out.waits = append(out.waits, verdict.Why...)
 		}
@@ -315,11 +321,13 @@ func (m *mending) unfit(plan *planner.Plan, open bool, out *mended) []spec.Addre
 		}
 	}
 	out.waits = slices.Compact(slices.Sorted(slices.Values(out.waits)))
-	return unfit
+	return hold
 }
 
-// approve looks once more at the hosts of a plan, and approves it when it still is the plan.
-func (m *mending) approve(ctx context.Context, plan *planner.Plan, opts planner.Options, out *mended) error {
+// approvePlan observes the plan's hosts again, and approves the plan if it is unchanged.
+func (m *repairRound) approvePlan(
+	ctx context.Context, plan *planner.Plan, opts planner.Options, out *repairResult,
+) error {
 	c := m.c
 	kinds := map[drift.Kind]int{}
 	for i := range plan.Changes {
@@ -333,15 +341,16 @@ func (m *mending) approve(ctx context.Context, plan *planner.Plan, opts planner.
 		Options: opts, Base: plan.Base, Digest: plan.Digest, By: keeperName, Origin: "drift",
 		Request: "drift-" + uuid.NewString(),
 	}
-	approved, err := c.approve(ctx, a, c.rec.State(), func() (*planner.Plan, *planner.Observed, state.State, error) {
-		if err := m.lookOnce(ctx, hostsOf(plan)); err != nil {
-			return nil, nil, state.State{}, err
-		}
-		st := c.rec.State()
-		now := m.compute(st, opts)
-		now.Freeze = nil // that wants a look at other hosts
-		return now, c.lastSeen(), st, nil
-	})
+	approved, err := c.approveLocked(ctx, a, c.rec.State(),
+		func() (*planner.Plan, *planner.Observed, state.State, error) {
+			if err := m.observeAgain(ctx, hostsOf(plan)); err != nil {
+				return nil, nil, state.State{}, err
+			}
+			st := c.rec.State()
+			now := m.computePlan(st, opts)
+			now.Freeze = nil // Freezing needs an observation of other hosts.
+			return now, c.lastSeen(), st, nil
+		})
 	if refusalOf(err) != nil || errors.Is(err, ErrBlocked) {
 		out.waits = append(out.waits, err.Error())
 		return nil
@@ -350,27 +359,27 @@ func (m *mending) approve(ctx context.Context, plan *planner.Plan, opts planner.
 		return err
 	}
 	if approved.Stale {
-		out.next, out.changed = time.Now().Add(restLeast), hostsOf(plan)
+		out.next, out.changed = time.Now().Add(minRest), hostsOf(plan)
 		return nil
 	}
 	out.approved = kinds
 	c.log.Info("mending", "request", a.Request, "operations", len(plan.Operations))
-	out.untold, err = c.note(ctx, describeChanges(plan))
+	out.unwritten, err = c.Notes(ctx, describeChanges(plan))
 	return err
 }
 
-// describeChanges says what is mended, for the history.
-func describeChanges(plan *planner.Plan) (all []news) {
+// describeChanges returns a history note for each repair in the plan.
+func describeChanges(plan *planner.Plan) (all []Note) {
 	for i := range plan.Changes {
 		ch := &plan.Changes[i]
 		if len(ch.Operations) > 0 && ch.Action != planner.ActContinue && !ch.Routine() {
-			all = append(all, news{ch.Address, fmt.Sprintf("%s: %s", ch.Action, ch.Reason.Message)})
+			all = append(all, Note{ch.Address, fmt.Sprintf("%s: %s", ch.Action, ch.Reason.Message)})
 		}
 	}
 	return all
 }
 
-// hostsOf lists the hosts on which a plan does something.
+// hostsOf lists the hosts that the plan's operations involve.
 func hostsOf(plan *planner.Plan) []spec.Address {
 	var hosts []spec.Address
 	listed := map[spec.Address]bool{}
@@ -385,15 +394,15 @@ func hostsOf(plan *planner.Plan) []spec.Address {
 	return hosts
 }
 
-// lookOnce looks at some hosts once more.
-func (m *mending) lookOnce(ctx context.Context, addresses []spec.Address) error {
+// observeAgain looks at some hosts once more.
+func (m *repairRound) observeAgain(ctx context.Context, addresses []spec.Address) error {
 	c := m.c
-	defer c.hosts.looking()()
+	defer c.hosts.hold()()
 	st := c.rec.State()
-	l := c.lookAt(st, nil)
+	l := c.newObserveRequest(st, nil)
 	l.Brief = true
 	for _, a := range addresses {
-		if h, err := c.hosts.find(a); err == nil {
+		if h, err := c.hosts.findBlock(a); err == nil {
 			l.Hosts = append(l.Hosts, h)
 		}
 	}
@@ -402,7 +411,7 @@ func (m *mending) lookOnce(ctx context.Context, addresses []spec.Address) error 
 		return err
 	}
 	part := observe.Partial{Seen: seen, Brief: true}
-	c.merge(part)
+	c.mergeObserved(part)
 	m.seen = observe.Merge(m.seen, part)
 	return nil
 }

@@ -10,32 +10,32 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// news is a sentence for the history, and what it is about.
-type news struct {
-	about spec.Address
-	text  string
+// Note is a sentence for the history and the address that it concerns.
+type Note struct {
+	Address spec.Address
+	Text    string
 }
 
-// What the history is told at once: more than that at a time is counted.
+// Limits on notes. A batch of more than maxNotes is replaced by a summary.
 const (
-	mostNotes = 20
-	noteBytes = 960 // of the sentence and what it is about; the record takes 1024 with who says it
+	maxNotes     = 20
+	maxNoteBytes = 960 // text plus address; the record allows 1024 bytes including the author
 )
 
-// note writes the news into the history. It returns what could not be written. What the record refuses is dropped: it
-// would be refused for ever, and nothing must wait for that.
-func (c *Controller) note(ctx context.Context, all []news) (untold []news, err error) {
+// Notes writes notes to the history. After an error it returns the notes to retry. A note that the record refuses is
+// logged and dropped, because it would be refused forever.
+func (c *Controller) Notes(ctx context.Context, all []Note) (unwritten []Note, err error) {
 	if c.rec.State().Level < state.LevelServed || len(all) == 0 {
 		return nil, nil
 	}
-	told := all
-	if len(told) > mostNotes {
-		told = []news{{text: summaryOfNews(told)}}
+	notes := all
+	if len(notes) > maxNotes {
+		notes = []Note{{Text: summarizeNotes(notes)}}
 	}
-	commands := make([]state.Command, len(told))
-	for i, n := range told {
+	commands := make([]state.Command, len(notes))
+	for i, n := range notes {
 		commands[i].Note = &state.Note{
-			Kind: "drift", Address: n.about, Message: cut(n.text, noteBytes-len(n.about)), By: keeperName,
+			Kind: "drift", Address: n.Address, Message: truncate(n.Text, maxNoteBytes-len(n.Address)), By: keeperName,
 		}
 	}
 	results, err := c.rec.ProposeAll(ctx, commands...)
@@ -44,26 +44,26 @@ func (c *Controller) note(ctx context.Context, all []news) (untold []news, err e
 	}
 	for i, r := range results {
 		if r.Refused != nil {
-			c.log.Warn("the history doesn't take it", "about", string(told[i].about), "text", told[i].text,
+			c.log.Warn("the history doesn't take it", "about", string(notes[i].Address), "text", notes[i].Text,
 				"why", r.Refused)
 		}
 	}
 	return nil, nil
 }
 
-// cut returns the beginning of a text of more than most bytes.
-func cut(text string, most int) string {
-	if len(text) <= most {
+// truncate cuts text that is longer than limit bytes, and marks the cut.
+func truncate(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
-	return strings.ToValidUTF8(text[:max(most, 0)], "") + "..."
+	return strings.ToValidUTF8(text[:max(limit, 0)], "") + "..."
 }
 
-// summaryOfNews counts news by what they begin with, their kind.
-func summaryOfNews(all []news) string {
+// summarizeNotes counts notes by kind, which is their text up to the first colon.
+func summarizeNotes(all []Note) string {
 	counts := map[string]int{}
 	for _, n := range all {
-		kind, _, _ := strings.Cut(n.text, ":")
+		kind, _, _ := strings.Cut(n.Text, ":")
 		counts[kind]++
 	}
 	parts := make([]string, 0, len(counts))

@@ -16,7 +16,7 @@ func TestNoteOfALongAddress(t *testing.T) {
 	rec := cluster.NewMemory(state.Sim)
 	c := New(rec, sim.New(sim.Options{}), Options{})
 	about := spec.NewAddress("instance", "vm").Key(strings.Repeat("k", 500))
-	if untold, err := c.note(t.Context(), []news{{about, strings.Repeat("ü", 600)}}); err != nil || len(untold) != 0 {
+	if untold, err := c.Notes(t.Context(), []Note{{about, strings.Repeat("ü", 600)}}); err != nil || len(untold) != 0 {
 		t.Fatal(untold, err)
 	}
 	for _, e := range rec.State().History.All() {
@@ -27,14 +27,14 @@ func TestNoteOfALongAddress(t *testing.T) {
 	t.Error("the history has nothing of it")
 }
 
-// choosy is a record that refuses notes of one text, for ever.
-type choosy struct {
+// refusingRecord is a record that refuses notes of one text, for ever.
+type refusingRecord struct {
 	Record
 	text    string
 	refused int
 }
 
-func (r *choosy) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
+func (r *refusingRecord) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
 	results, err := r.Record.ProposeAll(ctx, commands...)
 	for i := range results {
 		if n := commands[i].Note; n != nil && n.Message == r.text {
@@ -46,9 +46,9 @@ func (r *choosy) ProposeAll(ctx context.Context, commands ...state.Command) ([]s
 
 // What the history refuses is dropped: it isn't tried for ever, and the rest isn't written twice.
 func TestRefusedNoteIsDropped(t *testing.T) {
-	rec := &choosy{Record: cluster.NewMemory(state.Sim), text: "b"}
+	rec := &refusingRecord{Record: cluster.NewMemory(state.Sim), text: "b"}
 	c := New(rec, sim.New(sim.Options{}), Options{})
-	untold, err := c.note(t.Context(), []news{{"host.kvm1", "a"}, {"host.kvm1", "b"}, {"host.kvm1", "c"}})
+	untold, err := c.Notes(t.Context(), []Note{{"host.kvm1", "a"}, {"host.kvm1", "b"}, {"host.kvm1", "c"}})
 	if err != nil || len(untold) != 0 || rec.refused != 1 {
 		t.Errorf("untold %v, error %v, refused %d times", untold, err, rec.refused)
 	}

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// schedule is a heap of the hosts that are not being looked at, with the one that is due first on top.
-type schedule []*kept
+// schedule is a heap of the hosts that are not being observed, ordered by the time of their next observation.
+type schedule []*watchedHost
 
-// set says when a host is due. One that is being looked at is scheduled when that look ends.
-func (s *schedule) set(h *kept, due time.Time) {
+// set sets when a host is due. A host that is being observed enters the heap only when that observation ends.
+func (s *schedule) set(h *watchedHost, due time.Time) {
 	s.remove(h)
-	if h.due = due; !h.looking {
+	if h.due = due; !h.observing {
 		heap.Push(s, h)
 	}
 }
 
-func (s *schedule) remove(h *kept) {
+func (s *schedule) remove(h *watchedHost) {
 	if h.position < len(*s) && (*s)[h.position] == h {
 		heap.Remove(s, h.position)
 	}
@@ -31,11 +31,11 @@ func (s schedule) next() time.Time {
 }
 
 // take removes and returns the most overdue host, or nil when none is due.
-func (s *schedule) take(now time.Time) *kept {
+func (s *schedule) take(now time.Time) *watchedHost {
 	if len(*s) == 0 || s.next().After(now) {
 		return nil
 	}
-	return heap.Pop(s).(*kept)
+	return heap.Pop(s).(*watchedHost)
 }
 
 func (s schedule) Len() int           { return len(s) }
@@ -47,7 +47,7 @@ func (s schedule) Swap(i, j int) {
 }
 
 func (s *schedule) Push(x any) {
-	h := x.(*kept)
+	h := x.(*watchedHost)
 	h.position = len(*s)
 	*s = append(*s, h)
 }

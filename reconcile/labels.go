@@ -15,35 +15,34 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// labelled is what is said of the files in one pool.
-type labelled struct {
-	host spec.Address
-	pool state.Pool
-	want []operation.Label // of what the record has there
-	over map[string]bool   // files in the trash, by name: nothing is to be said of them any more
+// poolLabels describes the labels that one pool should have.
+type poolLabels struct {
+	host    spec.Address
+	pool    state.Pool
+	want    []operation.Label // labels of the recorded snapshots, volumes and shelved instances
+	trashed map[string]bool   // names of files in the trash, whose labels must go
 }
 
-// tendLabels has the labels in pools say what the record says: of what were made before there were labels, or renamed,
-// or that an instance was to come back from and didn't. What is in the trash has none, so no takeover takes it for
-// something that is kept.
-func (c *Controller) tendLabels(ctx context.Context) error {
+// syncLabels makes the labels in the pools match the record. They differ for files that predate labels, after a rename,
+// and after a failed unshelve. Files in the trash lose their labels, so that a takeover doesn't restore them.
+func (c *Controller) syncLabels(ctx context.Context) error {
 	st := c.rec.State()
 	var errs []error
-	pools := labelledPools(st)
+	pools := wantedLabels(st)
 	for _, key := range slices.Sorted(maps.Keys(pools)) {
-		if err := c.tendPool(ctx, st, pools[key]); err != nil {
+		if err := c.syncPoolLabels(ctx, st, pools[key]); err != nil {
 			errs = append(errs, fmt.Errorf("labels in %s: %w", pools[key].pool.Dir(), err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func labelledPools(st state.State) map[string]*labelled {
-	pools := map[string]*labelled{}
-	at := func(host spec.Address, pool state.Pool) *labelled {
+func wantedLabels(st state.State) map[string]*poolLabels {
+	pools := map[string]*poolLabels{}
+	at := func(host spec.Address, pool state.Pool) *poolLabels {
 		key := state.PoolKey(host, pool)
 		if pools[key] == nil {
-			pools[key] = &labelled{host: host, pool: pool, over: map[string]bool{}}
+			pools[key] = &poolLabels{host: host, pool: pool, trashed: map[string]bool{}}
 		}
 		return pools[key]
 	}
@@ -62,27 +61,27 @@ func labelledPools(st state.State) map[string]*labelled {
 		}
 	}
 	for _, trash := range st.Trash.All() {
-		if trash.Doubted { // a takeover knows by its label whether it came back
+		if trash.Doubted { // A takeover needs the label to find out whether the entry was undeleted.
 			continue
 		}
 		for _, d := range trash.Disks {
 			if name := path.Base(d.Path); disk.MayBeLabelled(name) {
-				at(trash.Host, trash.Pool).over[name] = true
+				at(trash.Host, trash.Pool).trashed[name] = true
 			}
 		}
 	}
 	return pools
 }
 
-// tendPool lists a pool through a host that answered a moment ago, and writes what is missing.
-func (c *Controller) tendPool(ctx context.Context, st state.State, p *labelled) error {
+// syncPoolLabels lists a pool through a host that was reachable in the last observation, and updates its labels.
+func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *poolLabels) error {
 	var last error
 	seen := c.lastSeen()
-	for _, address := range c.reaching(st, p.host, p.pool) {
+	for _, address := range c.hostsReaching(st, p.host, p.pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue
 		}
-		h, err := c.ours(ctx, st, address)
+		h, err := c.openClaimedHost(ctx, st, address)
 		if err != nil {
 			last = err
 			continue
@@ -95,9 +94,10 @@ func (c *Controller) tendPool(ctx context.Context, st state.State, p *labelled) 
 	return last
 }
 
-// writeLabels compares names only: they have a checksum of what the labels say.
+// writeLabels writes missing and outdated labels, and deletes those of trash. Comparing names is enough, because a
+// label's name includes a checksum of its content.
 func (c *Controller) writeLabels(
-	ctx context.Context, h hypervisor.Host, p *labelled, volumes []hypervisor.Volume,
+	ctx context.Context, h hypervisor.Host, p *poolLabels, volumes []hypervisor.Volume,
 ) error {
 	labels, files := map[string][]string{}, map[string]bool{}
 	for i := range volumes {
@@ -113,10 +113,10 @@ func (c *Controller) writeLabels(
 	for _, l := range p.want {
 		image := l.Files()[0]
 		if has := labels[disk.Bare(image)]; files[image] && (len(has) != 1 || has[0] != l.Name()) {
-			errs = append(errs, c.quietly(l, func() error { return l.Write(ctx, h, pool) }))
+			errs = append(errs, c.writeLabelIfIdle(l, func() error { return l.Write(ctx, h, pool) }))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(p.over)) {
+	for _, name := range slices.Sorted(maps.Keys(p.trashed)) {
 		if len(labels[disk.Bare(name)]) > 0 {
 			errs = append(errs, disk.DropLabels(ctx, h, pool, name))
 		}
@@ -124,9 +124,9 @@ func (c *Controller) writeLabels(
 	return errors.Join(errs...)
 }
 
-// quietly writes a label unless something is done with what it is of, or will be: an instance that comes back takes its
-// label away.
-func (c *Controller) quietly(l operation.Label, write func() error) error {
+// writeLabelIfIdle calls write, unless the label belongs to a shelved instance that has an open operation or is no
+// longer shelved. An unshelve deletes the label, which must not reappear.
+func (c *Controller) writeLabelIfIdle(l operation.Label, write func() error) error {
 	if l.Shelved == nil {
 		return write()
 	}

@@ -40,18 +40,18 @@ func TestLateCallsOfAMove(t *testing.T) {
 func moveWithLateCalls(t *testing.T, method string, power spec.Power, times int) {
 	l := newLab(t, 2, false)
 	l.lateCreates = method == "CreateVolume"
-	l.begin()
+	l.startController()
 	defer func() { l.kill() }()
-	l.want(2)
+	l.wantInstances(2)
 	l.apply()
-	l.power(power)
+	l.setPower(power)
 	l.apply()
 	began := time.Now()
 	for _, drained := range []int{1, 2, 1, 2} {
 		l.world.Inject(sim.Fault{Kind: sim.Late, Method: method, After: 10 * time.Minute, Times: times})
-		l.mode(1, spec.ModeActive)
-		l.mode(2, spec.ModeActive)
-		l.mode(drained, spec.ModeDrain)
+		l.setMode(1, spec.ModeActive)
+		l.setMode(2, spec.ModeActive)
+		l.setMode(drained, spec.ModeDrain)
 		l.apply()
 		l.apply() // what failed is planned again
 		l.world.ClearFaults("*")
@@ -60,24 +60,24 @@ func moveWithLateCalls(t *testing.T, method string, power spec.Power, times int)
 		t.Fatalf("the moves took %s: nothing came late", took)
 	}
 	time.Sleep(20 * time.Minute) // virtual
-	l.mode(2, spec.ModeActive)
+	l.setMode(2, spec.ModeActive)
 	l.apply()
 	if err := l.c.Housekeeping(t.Context()); err != nil {
 		t.Error(err)
 	}
-	l.keptDisks()
-	l.power(spec.Stopped)
+	l.checkDisksKept()
+	l.setPower(spec.Stopped)
 	l.apply()
-	l.power(spec.Running)
+	l.setPower(spec.Running)
 	l.apply()
-	l.matches()
-	if l.total() != 2 {
-		t.Errorf("%d guests run, want 2\n%s", l.total(), l.dump())
+	l.checkPlanEmpty()
+	if l.runningTotal() != 2 {
+		t.Errorf("%d guests run, want 2\n%s", l.runningTotal(), l.dump())
 	}
 }
 
-// keptDisks fails unless every recorded disk is where the record says.
-func (l *lab) keptDisks() {
+// checkDisksKept fails unless every recorded disk is where the record says.
+func (l *lab) checkDisksKept() {
 	l.t.Helper()
 	there := map[string]bool{}
 	for _, d := range l.world.Truth().Disks {
@@ -89,7 +89,7 @@ func (l *lab) keptDisks() {
 			disks = append(slices.Clip(disks), in.Kept.Disks...)
 		}
 		for _, d := range disks {
-			if at := strings.TrimSuffix(l.place(in.Pool.Shared, in.Host), ":") + ":" + d.Path; !there[at] {
+			if at := strings.TrimSuffix(l.poolPrefix(in.Pool.Shared, in.Host), ":") + ":" + d.Path; !there[at] {
 				l.t.Errorf("%s of %s is gone: %s", d.Role, in.Address, at)
 			}
 		}
@@ -101,12 +101,12 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 	for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, false)
-			l.begin()
+			l.startController()
 			defer l.kill()
-			l.mode(2, spec.ModeDrain)
-			l.want(2)
+			l.setMode(2, spec.ModeDrain)
+			l.wantInstances(2)
 			l.apply()
-			l.power(power)
+			l.setPower(power)
 			l.apply()
 			there, pool := l.world.Behind("kvm2"), hypervisor.Pool{Path: "/srv/vms"}
 			if _, err := there.EnsurePool(t.Context(), pool); err != nil {
@@ -116,22 +116,22 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 			if _, err := there.CreateVolume(t.Context(), pool, given); err != nil {
 				t.Fatal(err)
 			}
-			l.mode(2, spec.ModeActive)
-			l.mode(1, spec.ModeDrain)
+			l.setMode(2, spec.ModeActive)
+			l.setMode(1, spec.ModeDrain)
 			l.apply()
-			l.converged()
+			l.checkConverged()
 			for _, d := range l.world.Truth().Disks {
 				if strings.Contains(d.Path, "-root-") && d.BackingPath != "/srv/vms/np-image-000000000000-1.qcow2" {
 					t.Errorf("%s:%s stands on %q", d.Host, d.Path, d.BackingPath)
 				}
 			}
-			l.power(spec.Stopped)
+			l.setPower(spec.Stopped)
 			l.apply()
-			l.power(spec.Running)
+			l.setPower(spec.Running)
 			l.apply()
-			l.converged()
-			if l.total() != 2 {
-				t.Errorf("%d guests run, want 2\n%s", l.total(), l.dump())
+			l.checkConverged()
+			if l.runningTotal() != 2 {
+				t.Errorf("%d guests run, want 2\n%s", l.runningTotal(), l.dump())
 			}
 		})
 	}
@@ -150,7 +150,7 @@ func TestUndoneCreateStaysUndone(t *testing.T) {
 func killWhileUndoing(t *testing.T, at string) {
 	l := newLab(t, 1, false)
 	reached, over := make(chan struct{}), make(chan struct{})
-	l.opts.Trace = func(_ state.Operation, step string, when operation.When) {
+	l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 		if step != at {
 			return
 		}
@@ -161,8 +161,8 @@ func killWhileUndoing(t *testing.T, at string) {
 		close(reached)
 		<-over
 	}
-	l.begin()
-	l.want(1)
+	l.startController()
+	l.wantInstances(1)
 	l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "DefineDomain", Times: 1})
 	ids := l.approve()
 	settled := make(chan error, 1)
@@ -174,15 +174,15 @@ func killWhileUndoing(t *testing.T, at string) {
 	<-settled
 	l.kill()
 	l.opts.Trace = nil
-	l.begin()
+	l.startController()
 	defer l.kill()
 	l.apply()
 	l.apply() // what failed is planned again
 	time.Sleep(20 * time.Minute)
-	l.keptDisks()
-	l.matches()
-	if l.total() != 1 {
-		t.Errorf("%d guests run, want 1\n%s", l.total(), l.dump())
+	l.checkDisksKept()
+	l.checkPlanEmpty()
+	if l.runningTotal() != 1 {
+		t.Errorf("%d guests run, want 1\n%s", l.runningTotal(), l.dump())
 	}
 }
 
@@ -193,14 +193,14 @@ func TestRenamedWhileCreated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
 		reached, over := make(chan struct{}), make(chan struct{})
-		l.opts.Trace = func(_ state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "define" && when == operation.Before {
 				close(reached)
 				<-over
 			}
 		}
-		l.begin()
-		l.want(1)
+		l.startController()
+		l.wantInstances(1)
 		l.approve()
 		<-reached
 		l.spec.Instances[0].Address = "instance.other[0]"
@@ -211,7 +211,7 @@ func TestRenamedWhileCreated(t *testing.T) {
 		l.kill() // whoever goes on stamps it with its new name
 		l.opts.Trace = nil
 		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DefineDomain", After: 10 * time.Minute, Times: 200})
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.apply() // what an earlier controller began fails
 		l.world.ClearFaults("*")
@@ -226,7 +226,7 @@ func TestRenamedWhileCreated(t *testing.T) {
 		if err := l.c.Housekeeping(t.Context()); err != nil {
 			t.Error(err)
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
@@ -237,12 +237,12 @@ func TestOffAtBothEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.world = sim.New(sim.Options{MigrationSpeed: 8 << 20})
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		before := l.world.Truth().Domains[0].Definition
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		l.approve()
 		time.Sleep(time.Minute)
 		both := func(c sim.Condition) {
@@ -257,11 +257,11 @@ func TestOffAtBothEnds(t *testing.T) {
 		both(sim.Down)
 		both(sim.Up)
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		if in.Phase != state.Frozen || !strings.Contains(in.Why, "by hand") || l.total() != 0 {
-			t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.on(), l.dump())
+		if in.Phase != state.Frozen || !strings.Contains(in.Why, "by hand") || l.runningTotal() != 0 {
+			t.Fatalf("it is %s: %s; guests run on %v\n%s", in.Phase, in.Why, l.runningByHost(), l.dump())
 		}
 		if err := l.c.Takeover(t.Context(), &l.spec, nil, "test"); err == nil ||
-			!strings.Contains(err.Error(), "by hand") || l.total() != 0 {
+			!strings.Contains(err.Error(), "by hand") || l.runningTotal() != 0 {
 			t.Errorf("a takeover chose one of the disks: %v", err)
 		}
 		if err := l.world.Behind("kvm2").StartDomain(t.Context(), in.UUID); err != nil {
@@ -269,9 +269,9 @@ func TestOffAtBothEnds(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		l.apply()
-		l.matches()
-		if l.on()["kvm2"] != 1 {
-			t.Errorf("guests run on %v\n%s", l.on(), l.dump())
+		l.checkPlanEmpty()
+		if l.runningByHost()["kvm2"] != 1 {
+			t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
 		}
 	})
 }
@@ -282,21 +282,21 @@ func TestOffAtBothEnds(t *testing.T) {
 func TestLandedGuestGoesOnThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer func() { l.kill() }()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		before := l.world.Truth().Domains[0].Definition
 		reached, over := make(chan struct{}), make(chan struct{})
-		l.opts.Trace = func(_ state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "moved" && when == operation.Before {
 				close(reached)
 				<-over
 			}
 		}
 		l.kill()
-		l.begin()
-		l.mode(1, spec.ModeDrain)
+		l.startController()
+		l.setMode(1, spec.ModeDrain)
 		l.approve()
 		<-reached
 		l.stop()
@@ -306,18 +306,18 @@ func TestLandedGuestGoesOnThere(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.world.SetCondition("kvm2", sim.Up)
-		if on := l.total(); on != 0 {
+		if on := l.runningTotal(); on != 0 {
 			t.Fatalf("%d guests run", on)
 		}
 		l.kill()
 		l.opts.Trace = nil
-		l.begin()
+		l.startController()
 		l.apply()
 		l.apply()
-		l.keptDisks()
-		l.converged()
-		if l.on()["kvm2"] != 1 {
-			t.Errorf("guests are on %v\n%s", l.on(), l.dump())
+		l.checkDisksKept()
+		l.checkConverged()
+		if l.runningByHost()["kvm2"] != 1 {
+			t.Errorf("guests are on %v\n%s", l.runningByHost(), l.dump())
 		}
 	})
 }
@@ -327,10 +327,10 @@ func TestLandedGuestGoesOnThere(t *testing.T) {
 func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
-		l.power(spec.Stopped)
+		l.wantInstances(1)
+		l.setPower(spec.Stopped)
 		l.apply()
 		l.world.Inject(sim.Fault{
 			Kind: sim.Late, Host: "kvm1", Method: "UndefineDomain", After: 75 * time.Second, Times: 200,
@@ -338,13 +338,13 @@ func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 		l.world.Inject(sim.Fault{
 			Kind: sim.Late, Host: "kvm2", Method: "UndefineDomain", After: 14 * time.Second, Times: 200,
 		})
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		l.apply()
 		l.world.ClearFaults("*")
 		time.Sleep(5 * time.Minute)
 		l.apply()
-		l.keptDisks()
-		l.matches()
+		l.checkDisksKept()
+		l.checkPlanEmpty()
 		for _, d := range l.world.Truth().Domains {
 			if d.Host != "kvm2" {
 				t.Errorf("it is on %s\n%s", d.Host, l.dump())
@@ -357,15 +357,15 @@ func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 func TestSourceKeepsItsDefinition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
-		l.power(spec.Stopped)
+		l.wantInstances(1)
+		l.setPower(spec.Stopped)
 		l.apply()
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Method: "UndefineDomain", Times: 200})
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		l.apply()
-		l.sound()
+		l.checkInvariants()
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
 		if in.Host != "host.kvm1" || in.Phase != state.Active {
 			t.Errorf("it is %s on %s\n%s", in.Phase, in.Host, l.dump())
@@ -386,12 +386,12 @@ func TestMigrationComesLate(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					l := newLab(t, 2, false)
 					l.world = sim.New(sim.Options{Latency: time.Millisecond, MigrationSpeed: 4 << 30})
-					l.begin()
+					l.startController()
 					defer l.kill()
-					l.want(2)
+					l.wantInstances(2)
 					l.apply()
 					l.world.Inject(sim.Fault{Kind: sim.Late, Method: "Migrate", After: after, Times: times + 1})
-					l.mode(1, spec.ModeDrain)
+					l.setMode(1, spec.ModeDrain)
 					l.apply()
 					l.world.ClearFaults("*")
 					time.Sleep(5 * time.Minute)
@@ -399,10 +399,10 @@ func TestMigrationComesLate(t *testing.T) {
 						t.Error(err)
 					}
 					l.apply()
-					l.keptDisks()
-					l.matches()
-					if l.on()["kvm2"] != 2 {
-						t.Errorf("guests are on %v\n%s", l.on(), l.dump())
+					l.checkDisksKept()
+					l.checkPlanEmpty()
+					if l.runningByHost()["kvm2"] != 2 {
+						t.Errorf("guests are on %v\n%s", l.runningByHost(), l.dump())
 					}
 				})
 			})

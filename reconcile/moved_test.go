@@ -39,7 +39,7 @@ func TestConfigDriveIsWhole(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, false)
 				var once sync.Once
-				l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if op.Action == state.Migrate && step == "clean" && when == operation.Before {
 						once.Do(func() {
 							name, whole := l.configDrive("kvm2")
@@ -51,33 +51,33 @@ func TestConfigDriveIsWhole(t *testing.T) {
 						})
 					}
 				}
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.mode(2, spec.ModeDrain)
-				l.want(1)
+				l.setMode(2, spec.ModeDrain)
+				l.wantInstances(1)
 				l.spec.Instances[0].State = power
 				l.apply()
 				_, want := l.configDrive("kvm1")
-				l.mode(2, spec.ModeActive)
-				l.mode(1, spec.ModeDrain)
+				l.setMode(2, spec.ModeActive)
+				l.setMode(1, spec.ModeDrain)
 				l.apply()
 				if _, got := l.configDrive("kvm2"); !bytes.Equal(got, want) || len(want) == 0 {
 					t.Errorf("its config drive has %d bytes that differ from the %d of the source's",
 						len(got), len(want))
 				}
-				l.converged()
+				l.checkConverged()
 			})
 		})
 	}
 }
 
-// fetches counts the images that are brought from where the spec says.
-type fetches struct {
+// fetchCounter counts the images that are brought from where the spec says.
+type fetchCounter struct {
 	operation.Images
 	n int
 }
 
-func (f *fetches) EnsureImage(
+func (f *fetchCounter) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress operation.Progress,
 ) (operation.Image, error) {
 	f.n++
@@ -89,12 +89,12 @@ func (f *fetches) EnsureImage(
 func TestAnotherImageIsNotFetched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		images := &fetches{Images: l.opts.Images}
+		images := &fetchCounter{Images: l.opts.Images}
 		l.opts.Images = images
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.mode(2, spec.ModeDrain)
-		l.want(1)
+		l.setMode(2, spec.ModeDrain)
+		l.wantInstances(1)
 		l.spec.Instances[0].Lifecycle.IgnoreChanges = []string{"image"}
 		l.apply()
 		if images.n != 1 {
@@ -102,8 +102,8 @@ func TestAnotherImageIsNotFetched(t *testing.T) {
 		}
 		l.spec.Images = []spec.Image{l.spec.Images[0]}
 		l.spec.Images[0].Checksum = "sha256:" + strings.Repeat("1", 64)
-		l.mode(2, spec.ModeActive)
-		l.mode(1, spec.ModeDrain)
+		l.setMode(2, spec.ModeActive)
+		l.setMode(1, spec.ModeDrain)
 		l.apply() // it doesn't move: the simulation keeps no content that could be copied from kvm1
 		if images.n != 1 {
 			t.Errorf("%d images were fetched that don't have its content", images.n-1)

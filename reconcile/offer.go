@@ -18,70 +18,70 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Offer is a spec that nobody has agreed to yet: a folder was saved.
+// Offer is a spec from a watched folder that has not been approved yet.
 type Offer struct {
-	Spec *spec.Spec // sealed, unless Seal is there
-	// Seal returns the spec with its secrets sealed by the key of now, and leaves the one that it is given as it is: an
-	// offer may wait until this member leads, and the key be changed meanwhile. nil: they are sealed.
+	Spec *spec.Spec // with its secrets sealed, unless Seal is set
+	// Seal, if not nil, returns a copy of the spec with its secrets sealed under the current key. Sealing is deferred
+	// because an offer may wait until this member leads, and the key may change meanwhile.
 	Seal    func(*spec.Spec) (*spec.Spec, error)
-	By      string // who watches the folder
+	By      string // the identity that watches the folder
 	Message string
-	Commit  string    // of the folder, when it is in git
-	Folder  string    // that the spec was read from
-	Saved   time.Time // when its newest file came to be there, whatever time it bears; zero: not known
-	// Objects says what speaks against a plan for it beyond what the planner knows; nil: nothing does.
+	Commit  string    // the folder's git commit, if any
+	Folder  string    // the folder that the spec was read from
+	Saved   time.Time // when the newest file arrived, regardless of its mtime; zero if unknown
+	// Objects, if not nil, returns further errors for the offer's plan, beyond the planner's own.
 	Objects func(*planner.Plan) []planner.Message
 	Done    func(Offered, error)
 }
 
-// Offered is what became of an Offer. One of Same, Refused, Waiting and Approved says it.
+// Offered is the decision about an Offer. If none of Same, Refused, Waiting and Dropped is set, the offer was approved.
 type Offered struct {
-	Plan     *planner.Plan // nil when Same
-	Same     bool          // it is what is in force
+	Plan     *planner.Plan // may be nil
+	Same     bool          // the spec is already in force
 	Refused  []planner.Message
-	Waiting  string   // id of the pending plan
-	Why      []string // it waits, a clause each
-	Dropped  string   // that plan doesn't wait any more, and why: told after Waiting
-	Revision uint64   // in force now
-	Request  string   // of an approved one: what it causes is followed by it
-	// Operations are what was approved, and what was under way.
+	Waiting  string   // ID of the pending plan
+	Why      []string // the reasons why the plan needs approval, one clause each
+	Dropped  string   // why the pending plan was dropped; usually follows a result with Waiting
+	Revision uint64   // the revision now in force
+	Request  string   // request ID of the approval, by which its operations can be followed
+	// Operations lists the approved operations and those that were already open.
 	Operations []string
 }
 
-// Offers holds the newest spec that was offered until somebody takes it up. A newer one takes its place: whatever was
-// saved in between is nobody's wish any more.
+// Offers holds the newest offer until the drift controller takes it. A new offer replaces the previous one, which is
+// out of date by then. It is safe for concurrent use.
 type Offers struct {
-	wake   chan struct{}
-	mu     sync.Mutex
-	next   *Offer
-	failed int       // how often next could not be dealt with
-	notYet time.Time // before which it isn't tried again
-	// refusedAt is set when next can't be carried out: it waits until that changes.
-	refusedAt *circumstances
-	// submitted is set when next waits as a pending plan for somebody to decide.
+	wake      chan struct{}
+	mu        sync.Mutex
+	next      *Offer
+	failures  int       // how often deciding about next has failed
+	notBefore time.Time // earliest time for the next try
+	// refusedAt is set if next was refused. It is judged again when the version changes.
+	refusedAt *recordVersion
+	// submitted is set while next is a pending plan.
 	submitted *submission
 }
 
-// submission is an offer that waits for a person's word.
+// submission identifies the pending plan of an offer.
 type submission struct {
-	plan     string // id
-	revision uint64 // in force when it was submitted
+	plan     string // ID of the plan
+	revision uint64 // revision in force when the plan was submitted
 	policy   planner.Policy
 }
 
-// circumstances identify the record that an offer was refused against; when they change, it is judged again.
-type circumstances struct {
-	revision uint64 // in force
-	settled  uint64 // approvals when no operation was open last
+// recordVersion identifies the state of the record against which an offer was judged.
+type recordVersion struct {
+	revision      uint64 // revision in force
+	idleApprovals uint64 // state.Approvals when the record last had no open operation
 }
 
-// NewOffers returns a place for offers, with none in it.
+// NewOffers returns an empty queue.
 func NewOffers() *Offers { return &Offers{wake: make(chan struct{}, 1)} }
 
-// Put leaves an offer in place of the one before.
+// Put queues an offer, replacing the previous one.
 func (o *Offers) Put(offer Offer) {
 	o.mu.Lock()
-	o.next, o.failed, o.notYet, o.refusedAt, o.submitted = &offer, 0, time.Time{}, nil, nil
+	o.next, o.failures, o.notBefore, o.refusedAt, o.submitted = &offer, 0, time.Time{}, nil, nil
 	o.mu.Unlock()
 	select {
 	case o.wake <- struct{}{}:
@@ -89,28 +89,28 @@ func (o *Offers) Put(offer Offer) {
 	}
 }
 
-// Again has a refused offer judged once more, though nothing has changed.
+// Again makes a refused offer due again, although the record has not changed.
 func (o *Offers) Again() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.refusedAt = nil
 }
 
-// due returns when there is an offer to be taken up as things are; zero: there is none.
-func (o *Offers) due(now time.Time, beside circumstances) time.Time {
+// due returns when the queued offer should be judged, or the zero time if there is none or it is waiting for a change.
+func (o *Offers) due(now time.Time, version recordVersion) time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
-	case o.next == nil, o.submitted != nil, o.refusedAt != nil && *o.refusedAt == beside:
+	case o.next == nil, o.submitted != nil, o.refusedAt != nil && *o.refusedAt == version:
 		return time.Time{}
-	case o.notYet.After(now):
-		return o.notYet
+	case o.notBefore.After(now):
+		return o.notBefore
 	}
 	return now
 }
 
-func (o *Offers) take(now time.Time, beside circumstances) (Offer, bool) {
-	if at := o.due(now, beside); at.IsZero() || at.After(now) {
+func (o *Offers) take(now time.Time, version recordVersion) (Offer, bool) {
+	if at := o.due(now, version); at.IsZero() || at.After(now) {
 		return Offer{}, false
 	}
 	o.mu.Lock()
@@ -120,36 +120,36 @@ func (o *Offers) take(now time.Time, beside circumstances) (Offer, bool) {
 	return offer, true
 }
 
-// Pauses after an offer could not be dealt with: each is twice the one before. A newer offer waits for none.
+// The backoff after an error doubles from minOfferBackoff to maxOfferBackoff. A new offer resets it.
 const (
-	offerAgain = time.Second
-	offerMost  = time.Minute
+	minOfferBackoff = time.Second
+	maxOfferBackoff = time.Minute
 )
 
-// giveBack leaves an offer that could not be dealt with, unless there is a newer one.
-func (o *Offers) giveBack(offer Offer, now time.Time) {
+// requeueFailed queues an offer again after an error, unless there is a newer one.
+func (o *Offers) requeueFailed(offer Offer, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.next != nil {
 		return
 	}
 	o.next = &offer
-	o.notYet = now.Add(min(offerAgain<<min(o.failed, 10), offerMost))
-	o.failed++
+	o.notBefore = now.Add(min(minOfferBackoff<<min(o.failures, 10), maxOfferBackoff))
+	o.failures++
 }
 
-// refused keeps an offer that can't be carried out now, unless there is a newer one. It is judged again when another
-// revision is in force, or operations have ended.
-func (o *Offers) refused(offer Offer, beside circumstances) {
+// requeueRefused keeps a refused offer, unless there is a newer one. It is judged again when another revision is in
+// force or the open operations have ended.
+func (o *Offers) requeueRefused(offer Offer, version recordVersion) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.next == nil {
-		o.next, o.refusedAt = &offer, &beside
+		o.next, o.refusedAt = &offer, &version
 	}
 }
 
-// waits keeps an offer beside its pending plan, unless there is a newer one.
-func (o *Offers) waits(offer Offer, as submission) {
+// requeueSubmitted keeps an offer while its plan is pending, unless there is a newer one.
+func (o *Offers) requeueSubmitted(offer Offer, as submission) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.next == nil {
@@ -157,17 +157,18 @@ func (o *Offers) waits(offer Offer, as submission) {
 	}
 }
 
-// follow sees what became of an offer's pending plan. If it was dropped, so is the offer, and whoever made it is told.
-// If another revision is in force, that may be somebody else's, which took the plan's place: the offer is judged again
-// beside it. So it is when more may be done unasked than before, or less.
-func (o *Offers) follow(st state.State, policy planner.Policy) {
-	if offer, plan := o.unsubmit(st, policy); plan != "" && offer.Done != nil {
+// checkSubmission follows up on the offer's pending plan. If the plan was dropped, the offer is dropped too and its
+// Done is called. The offer is judged again if the policy has changed, or if a new revision has displaced the plan,
+// because that revision may come from another source.
+func (o *Offers) checkSubmission(st state.State, policy planner.Policy) {
+	if offer, plan := o.updateSubmission(st, policy); plan != "" && offer.Done != nil {
 		offer.Done(Offered{Revision: st.Revision, Dropped: WhyDropped(st, plan)}, nil)
 	}
 }
 
-// unsubmit returns the offer that was dropped, and its plan, "" when none was.
-func (o *Offers) unsubmit(st state.State, policy planner.Policy) (offer Offer, plan string) {
+// updateSubmission is the locked part of checkSubmission. It returns the dropped offer and the ID of its plan, or "" if
+// none was dropped.
+func (o *Offers) updateSubmission(st state.State, policy planner.Policy) (offer Offer, plan string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.submitted == nil {
@@ -186,14 +187,15 @@ func (o *Offers) unsubmit(st state.State, policy planner.Policy) (offer Offer, p
 	return offer, was.plan
 }
 
-// WhyDropped says what the history has of a plan that somebody dropped: who, and for what reason.
+// WhyDropped describes a plan that is known to be dropped, with the user and the reason if the history has them.
 func WhyDropped(st state.State, plan string) string {
-	text, _ := dropped(st, plan)
+	text, _ := LastDrop(st, plan)
 	return cmp.Or(text, "plan "+plan+" was dropped")
 }
 
-// dropped says who dropped a plan last, for what reason and when; "" when nobody did.
-func dropped(st state.State, plan string) (text string, at time.Time) {
+// LastDrop describes who last dropped a plan and why, and returns when. The text is empty if the history has no such
+// event.
+func LastDrop(st state.State, plan string) (text string, at time.Time) {
 	last := uint64(0)
 	for _, e := range st.History.All() {
 		if said, ok := strings.CutPrefix(e.Message, "plan "+plan+" dropped"); ok && e.Kind == "plan" && e.Seq >= last {
@@ -209,26 +211,26 @@ func dropped(st state.State, plan string) (text string, at time.Time) {
 
 // DroppedBefore says why a plan was dropped, though it waits again; "" when it never was.
 func DroppedBefore(st state.State, plan string) string {
-	text, _ := dropped(st, plan)
+	text, _ := LastDrop(st, plan)
 	return text
 }
 
-// Offer decides about a spec that nobody agreed to yet: it is approved when policy lets that be done unasked, and
-// kept as a pending plan otherwise. One of which nothing can be done changes nothing.
+// Offer decides about an unapproved spec. It approves the spec if policy allows that, and otherwise submits it as a
+// pending plan. A spec of which no part can be applied is refused.
 func (c *Controller) Offer(ctx context.Context, o Offer, policy planner.Policy) (Offered, error) {
-	return c.offer(ctx, o, policy, "", noMeter{})
+	return c.decideOffer(ctx, o, policy, "", noMeter{})
 }
 
-// offerTries is how often a plan may become stale before it is left for the next time.
+// offerTries is how often a plan is computed for an offer before the decision fails.
 const offerTries = 5
 
-func (c *Controller) offer(
+func (c *Controller) decideOffer(
 	ctx context.Context, o Offer, policy planner.Policy, cutOff string, meter Meter,
 ) (out Offered, err error) {
 	if o.Done != nil {
 		defer func() { o.Done(out, err) }()
 	}
-	if err := c.leading(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return Offered{}, err
 	}
 	if o.Seal != nil {
@@ -254,11 +256,11 @@ func (c *Controller) offerOnce(
 	st := c.rec.State()
 	opts := planner.Options{Leave: drift.Unmended(st.Settings), Unasked: true}
 	begun := time.Now()
-	plan, _, proposed, err := c.compute(ctx, o.Spec, opts)
+	plan, _, proposed, err := c.computePlan(ctx, o.Spec, opts)
 	if err == nil {
-		if learned := c.learn(ctx, o.Spec, plan); learned != nil { // here, where nobody waits for it
+		if learned := c.resolveImageDigests(ctx, o.Spec, plan); learned != nil { // here, where nobody waits for it
 			o.Spec = learned
-			plan, _, proposed, err = c.compute(ctx, o.Spec, opts)
+			plan, _, proposed, err = c.computePlan(ctx, o.Spec, opts)
 		}
 	}
 	meter.Planned(ForOffers, time.Since(begun), err)
@@ -276,7 +278,7 @@ func (c *Controller) offerOnce(
 		plan.Errors = append(plan.Errors, o.Objects(plan)...)
 	}
 	out = Offered{Plan: plan, Revision: st.Revision}
-	same, err := sameAsInForce(st, proposed.Desired.Spec)
+	same, err := isInForce(st, proposed.Desired.Spec)
 	switch {
 	case err != nil:
 		return Offered{}, false, err
@@ -288,22 +290,23 @@ func (c *Controller) offerOnce(
 		return out, false, nil
 	}
 	a := planner.Approval{
-		Spec: asLearned(o.Spec, proposed.Desired.Index), Options: opts, Base: plan.Base, Digest: plan.Digest, By: o.By,
+		Spec: withKnownDigests(o.Spec, proposed.Desired.Index), Options: opts, Base: plan.Base,
+		Digest: plan.Digest, By: o.By,
 		Message: o.Message, Commit: o.Commit,
 		Request: uuid.NewString(), Origin: o.Folder,
 	}
 	verdict := planner.Judge(plan, policy)
 	out.Why = verdict.Why
 	held := len(verdict.Why)
-	if why := older(st, o); why != "" && !sealedAnew(st, proposed.Desired.Spec) {
-		out.Why = append(out.Why, why)
+	if reason := describeOutdated(st, o); reason != "" && !isOnlyResealed(st, proposed.Desired.Spec) {
+		out.Why = append(out.Why, reason)
 	}
 	if cutOff != "" {
 		out.Why = append(out.Why, cutOff)
 	}
 	if len(out.Why) > 0 {
 		if len(out.Why) == held && !whole { // nothing speaks against the offer as a whole
-			if begun, err := c.offerPart(ctx, a, plan, proposed, policy); begun || err != nil {
+			if begun, err := c.approvePart(ctx, a, plan, proposed, policy); begun || err != nil {
 				return Offered{}, begun, err
 			}
 		}
@@ -311,12 +314,12 @@ func (c *Controller) offerOnce(
 		if err != nil {
 			return out, false, err
 		}
-		if why, at := dropped(st, id); why != "" && !o.Saved.IsZero() && o.Saved.Before(at) {
-			out.Dropped = why // a restart is no reason to ask again: only another save is
+		if reason, at := LastDrop(st, id); reason != "" && !o.Saved.IsZero() && o.Saved.Before(at) {
+			out.Dropped = reason // a restart is no reason to ask again: only another save is
 			return out, false, nil
 		}
 		out.Waiting, err = c.Submit(ctx,
-			planner.Submitted{Approval: a, Summary: summarize(plan), Why: out.Why, Folder: o.Folder})
+			planner.Submitted{Approval: a, Summary: summarizePlan(plan), Why: out.Why, Folder: o.Folder})
 		return out, false, err
 	}
 	approved, err := c.Approve(ctx, a)
@@ -328,9 +331,9 @@ func (c *Controller) offerOnce(
 	return out, false, nil
 }
 
-// sameAsInForce reports whether a spec says what the one in force says.
-func sameAsInForce(st state.State, s *spec.Spec) (bool, error) {
-	manifest, _, err := state.EncodeSpec(forRecord(st, s))
+// isInForce reports whether s equals the spec in force.
+func isInForce(st state.State, s *spec.Spec) (bool, error) {
+	manifest, _, err := state.EncodeSpec(compatibleSpec(st, s))
 	if err != nil {
 		return false, fmt.Errorf("offer: %w", err)
 	}
@@ -338,19 +341,19 @@ func sameAsInForce(st state.State, s *spec.Spec) (bool, error) {
 	return ok && current.Digest == manifest.Digest, nil
 }
 
-// sealedAnew reports whether a spec is the one in force, only sealed with another key. Nothing is taken back by it,
-// however old its folder is.
-func sealedAnew(st state.State, s *spec.Spec) bool {
+// isOnlyResealed reports whether s is the spec in force, sealed under another key. Such a spec reverts nothing, however
+// old its folder is.
+func isOnlyResealed(st state.State, s *spec.Spec) bool {
 	if st.Desired == nil || st.Desired.Spec == nil {
 		return false
 	}
-	one, _, err := state.EncodeSpec(unsealed(forRecord(st, s)))
-	other, _, otherErr := state.EncodeSpec(unsealed(st.Desired.Spec))
+	one, _, err := state.EncodeSpec(withoutCiphertext(compatibleSpec(st, s)))
+	other, _, otherErr := state.EncodeSpec(withoutCiphertext(st.Desired.Spec))
 	return err == nil && otherErr == nil && one.Digest == other.Digest
 }
 
-// unsealed returns a copy of s with nothing of its secrets but what they are compared by.
-func unsealed(s *spec.Spec) *spec.Spec {
+// withoutCiphertext returns a copy of s whose secrets keep only the HMACs by which they are compared.
+func withoutCiphertext(s *spec.Spec) *spec.Spec {
 	bare := *s
 	bare.Instances, bare.Hosts = slices.Clone(s.Instances), slices.Clone(s.Hosts)
 	for i := range bare.Instances {
@@ -372,21 +375,21 @@ func unsealed(s *spec.Spec) *spec.Spec {
 	return &bare
 }
 
-// older says why an offer isn't news: something else was applied after its folder was saved. A member whose copy of the
-// folder lags behind must not take back what is in force.
-func older(st state.State, o Offer) string {
+// describeOutdated returns an explanation if another spec was applied after the offer's folder was saved, and ""
+// otherwise. A member whose copy of the folder lags behind must not revert the spec in force.
+func describeOutdated(st state.State, o Offer) string {
 	current, ok := st.RevisionByNumber(st.Revision)
 	if !ok || o.Saved.IsZero() || !o.Saved.Before(current.At) {
 		return ""
 	}
-	if current.By == o.By && current.Message == o.Message+partly {
-		return "" // that was a part of what the same folder says
+	if current.By == o.By && current.Message == o.Message+partialSuffix {
+		return "" // That revision was a part of the same offer.
 	}
 	return fmt.Sprintf("the folder was saved %s, before revision %d was applied by %s",
 		o.Saved.UTC().Format(time.RFC3339), current.Number, current.By)
 }
 
-// dropSuperseded drops the pending plan of a folder that says what is in force again.
+// dropSuperseded drops the pending plan of a folder that matches the spec in force again.
 func (c *Controller) dropSuperseded(ctx context.Context, o Offer) error {
 	st := c.rec.State()
 	for id, p := range st.Plans.All() {
@@ -399,13 +402,13 @@ func (c *Controller) dropSuperseded(ctx context.Context, o Offer) error {
 	return nil
 }
 
-// summarize says in a line what a plan does.
-func summarize(p *planner.Plan) string {
+// summarizePlan describes a plan in one line.
+func summarizePlan(p *planner.Plan) string {
 	s := p.Summary
 	text := ""
 	for _, part := range []struct {
-		n    int
-		what string
+		n     int
+		label string
 	}{
 		{s.Create, "to create"}, {s.Terminate, "to terminate"}, {s.Live + s.Cold, "to migrate"},
 		{s.Evacuate, "to evacuate"},
@@ -415,7 +418,7 @@ func summarize(p *planner.Plan) string {
 			if text != "" {
 				text += ", "
 			}
-			text += fmt.Sprintf("%d %s", part.n, part.what)
+			text += fmt.Sprintf("%d %s", part.n, part.label)
 		}
 	}
 	switch {

@@ -10,13 +10,13 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// partly ends the message of a revision that has only a part of what a folder says.
-const partly = ", without what waits for approval"
+// partialSuffix ends the message of a revision that applies only a part of an offer.
+const partialSuffix = ", without what waits for approval"
 
-// offerPart approves what of an offer needs nobody's word, when that is whole without the rest: somebody's termination
-// that waits doesn't hold back another's drain. It reports whether anything was begun; the rest is decided about after
-// that.
-func (c *Controller) offerPart(
+// approvePart approves the part of an offer that the policy allows, if that part is valid without the rest. That way a
+// termination that awaits approval doesn't hold up an unrelated drain. It reports whether it attempted an approval, in
+// which case the offer has to be planned again.
+func (c *Controller) approvePart(
 	ctx context.Context, a planner.Approval, whole *planner.Plan, proposed state.State, policy planner.Policy,
 ) (bool, error) {
 	if proposed.Desired == nil || proposed.Desired.Base == nil {
@@ -27,15 +27,15 @@ func (c *Controller) offerPart(
 		return false, nil
 	}
 	a.Options.Exclude, a.Options.EditsOnly = held, true
-	part, _, _, err := c.compute(ctx, a.Spec, a.Options)
+	part, _, _, err := c.computePlan(ctx, a.Spec, a.Options)
 	if err != nil {
 		return false, err
 	}
-	if part.Blocked() != nil || !newIn(part) || !planner.Judge(part, policy).Auto {
+	if part.Blocked() != nil || !hasNewWork(part) || !planner.Judge(part, policy).Auto {
 		return false, nil
 	}
 	a.Base, a.Digest, a.Request = part.Base, part.Digest, uuid.NewString()
-	a.Message += partly
+	a.Message += partialSuffix
 	approved, err := c.Approve(ctx, a)
 	if err == nil && !approved.Stale {
 		c.log.Info("a part of what was offered goes ahead", "folder", a.Origin, "revision", approved.Revision,
@@ -44,8 +44,8 @@ func (c *Controller) offerPart(
 	return err == nil, err
 }
 
-// newIn reports whether a plan has anything that isn't under way.
-func newIn(p *planner.Plan) bool {
+// hasNewWork reports whether a plan does more than continue open operations.
+func hasNewWork(p *planner.Plan) bool {
 	return len(p.Operations)+len(p.Cancel) > 0 ||
 		slices.ContainsFunc(p.Changes, func(ch planner.Change) bool { return ch.Action != planner.ActContinue })
 }

@@ -21,12 +21,12 @@ func TestOfferGoesAheadInPart(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, true)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(9)
+				l.wantInstances(9)
 				l.apply()
-				l.want(9 - c.less)
-				l.mode(1, spec.ModeDrain)
+				l.wantInstances(9 - c.less)
+				l.setMode(1, spec.ModeDrain)
 				out := l.offer(planner.Policy{})
 				if out.Waiting == "" || !strings.Contains(strings.Join(out.Why, "; "), "terminated") {
 					t.Errorf("the termination doesn't wait: %+v", out)
@@ -46,16 +46,16 @@ func TestOfferGoesAheadInPart(t *testing.T) {
 func TestWhatWaitsIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		l.apply()
 		offers := reconcile.NewOffers()
-		defer l.keep(reconcile.Keeping{Offers: offers})()
+		defer l.startDriftController(reconcile.Keeping{Offers: offers})()
 		dropped := make(chan string, 5)
 		offer := func(n int) {
-			l.want(n)
-			wanted := l.snapshot()
+			l.wantInstances(n)
+			wanted := l.copySpec()
 			offers.Put(reconcile.Offer{
 				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, _ error) {
 					if o.Dropped != "" {
@@ -84,7 +84,7 @@ func TestWhatWaitsIsFollowed(t *testing.T) {
 		if n := l.rec.State().Plans.Len(); n != 1 {
 			t.Fatalf("%d plans wait", n)
 		}
-		l.settings(state.Settings{AutoApply: state.ApplyAll})
+		l.setSettings(state.Settings{AutoApply: state.ApplyAll})
 		time.Sleep(time.Minute)
 		if st := l.rec.State(); st.Plans.Len() != 0 || len(st.Desired.Spec.Instances) != 3 {
 			t.Errorf("%d plans wait and %d instances are wanted, though all may be done unasked",

@@ -18,7 +18,7 @@ import (
 // offer offers the lab's spec as a folder would.
 func (l *lab) offer(policy planner.Policy) reconcile.Offered {
 	l.t.Helper()
-	wanted := l.snapshot()
+	wanted := l.copySpec()
 	out, err := l.c.Offer(l.t.Context(), reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"}, policy)
 	if err != nil {
 		l.t.Fatal(err)
@@ -35,18 +35,18 @@ func TestOffer(t *testing.T) {
 		why    string
 	}{
 		"nothing new": {func(*lab) {}, planner.Policy{}, "same", ""},
-		"more":        {func(l *lab) { l.want(12) }, planner.Policy{}, "approved", ""},
-		"one less, safe": {func(l *lab) { l.want(9) }, planner.Policy{},
+		"more":        {func(l *lab) { l.wantInstances(12) }, planner.Policy{}, "approved", ""},
+		"one less, safe": {func(l *lab) { l.wantInstances(9) }, planner.Policy{},
 			"waiting", "1 instance would be terminated"},
-		"one less, all": {func(l *lab) { l.want(9) }, planner.Policy{Auto: planner.AutoAll}, "approved", ""},
-		"many less, all": {func(l *lab) { l.want(3) }, planner.Policy{Auto: planner.AutoAll},
+		"one less, all": {func(l *lab) { l.wantInstances(9) }, planner.Policy{Auto: planner.AutoAll}, "approved", ""},
+		"many less, all": {func(l *lab) { l.wantInstances(3) }, planner.Policy{Auto: planner.AutoAll},
 			"waiting", "the cap is 1"},
-		"many less, no cap": {func(l *lab) { l.want(3) },
+		"many less, no cap": {func(l *lab) { l.wantInstances(3) },
 			planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}, "approved", ""},
-		"many less, wide cap": {func(l *lab) { l.want(3) },
+		"many less, wide cap": {func(l *lab) { l.wantInstances(3) },
 			planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Share: 0.7}}, "approved", ""},
-		"drain": {func(l *lab) { l.mode(1, spec.ModeDrain) }, planner.Policy{}, "approved", ""},
-		"more, none": {func(l *lab) { l.want(12) }, planner.Policy{Auto: planner.AutoNone},
+		"drain": {func(l *lab) { l.setMode(1, spec.ModeDrain) }, planner.Policy{}, "approved", ""},
+		"more, none": {func(l *lab) { l.wantInstances(12) }, planner.Policy{Auto: planner.AutoNone},
 			"waiting", "auto_apply is none"},
 		"host with guests": {func(l *lab) { l.spec.Hosts = l.spec.Hosts[1:] }, planner.Policy{Auto: planner.AutoAll},
 			"refused", ""},
@@ -54,9 +54,9 @@ func TestOffer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, true)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(10)
+				l.wantInstances(10)
 				l.apply()
 				revision := l.rec.State().Revision
 				c.change(l)
@@ -90,13 +90,13 @@ func TestOffer(t *testing.T) {
 func TestOfferSupersedes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		l.apply()
-		l.want(2)
+		l.wantInstances(2)
 		first := l.offer(planner.Policy{}).Waiting
-		l.want(1)
+		l.wantInstances(1)
 		second := l.offer(planner.Policy{}).Waiting
 		if _, waits := l.rec.State().Plans.Get(first); waits || first == second {
 			t.Errorf("%s still waits beside %s", first, second)
@@ -104,7 +104,7 @@ func TestOfferSupersedes(t *testing.T) {
 		if again := l.offer(planner.Policy{}).Waiting; again != second {
 			t.Errorf("the same plan waits as %s, before as %s", again, second)
 		}
-		l.want(4)
+		l.wantInstances(4)
 		if out := l.offer(planner.Policy{}); !out.Same || l.rec.State().Plans.Len() != 0 {
 			t.Errorf("%+v, %d plans wait", out, l.rec.State().Plans.Len())
 		}
@@ -115,20 +115,20 @@ func TestOfferSupersedes(t *testing.T) {
 func TestApproveWhatWaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		l.apply()
-		before := l.snapshot()
-		l.want(3)
+		before := l.copySpec()
+		l.wantInstances(3)
 		out := l.offer(planner.Policy{})
 		l.spec = before
-		l.mode(1, spec.ModeCordon)
+		l.setMode(1, spec.ModeCordon)
 		l.apply() // somebody else was faster
 		if _, waits := l.rec.State().Plans.Get(out.Waiting); waits {
 			t.Fatal("what waited of the stack still does, though a newer revision is in force")
 		}
-		l.want(3)
+		l.wantInstances(3)
 		out = l.offer(planner.Policy{})
 		pending, _ := l.rec.State().Plans.Get(out.Waiting)
 		wanted, err := l.rec.State().SpecOf(&pending.Manifest)
@@ -136,11 +136,11 @@ func TestApproveWhatWaited(t *testing.T) {
 			t.Fatal(err)
 		}
 		in, host := l.vm(3)
-		if err := l.byHand(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+		if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
 		other, host := l.vm(0)
-		if err := l.byHand(host).DestroyDomain(t.Context(), other.UUID); err != nil { // now there is more to do
+		if err := l.openHost(host).DestroyDomain(t.Context(), other.UUID); err != nil { // now there is more to do
 			t.Fatal(err)
 		}
 		a := planner.Approval{
@@ -157,8 +157,8 @@ func TestApproveWhatWaited(t *testing.T) {
 		if err := l.c.Settle(t.Context(), approved.Operations); err != nil {
 			t.Fatal(err)
 		}
-		if l.rec.State().Plans.Len() != 0 || l.total() != 3 {
-			t.Errorf("%d plans wait, %d guests", l.rec.State().Plans.Len(), l.total())
+		if l.rec.State().Plans.Len() != 0 || l.runningTotal() != 3 {
+			t.Errorf("%d plans wait, %d guests", l.rec.State().Plans.Len(), l.runningTotal())
 		}
 	})
 }
@@ -167,14 +167,14 @@ func TestApproveWhatWaited(t *testing.T) {
 func TestOfferOfAnOldCopyWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
 		saved := time.Now()
-		old := l.snapshot()
+		old := l.copySpec()
 		time.Sleep(time.Minute)
-		l.want(3)
+		l.wantInstances(3)
 		l.apply()
 		for _, c := range []struct {
 			saved time.Time
@@ -191,7 +191,7 @@ func TestOfferOfAnOldCopyWaits(t *testing.T) {
 
 // The same spec sealed with another key takes nothing back: it comes into force though its folder is older than what
 // is.
-func TestOfferSealedAnew(t *testing.T) {
+func TestOfferResealed(t *testing.T) {
 	for name, c := range map[string]struct {
 		hmac  string
 		waits bool
@@ -202,9 +202,9 @@ func TestOfferSealedAnew(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, true)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				sealed := func(hmac, key string) spec.Secret {
 					return spec.Secret{HMAC: []byte(hmac), Sealed: []byte("sealed with " + key)}
 				}
@@ -215,7 +215,7 @@ func TestOfferSealedAnew(t *testing.T) {
 				time.Sleep(time.Minute)
 				l.apply()
 				key, tries := "", 0
-				wanted := l.snapshot()
+				wanted := l.copySpec()
 				o := reconcile.Offer{
 					Spec: &wanted, By: "test", Folder: "/srv/fleet", Saved: saved,
 					Seal: func(s *spec.Spec) (*spec.Spec, error) {
@@ -248,14 +248,15 @@ func TestOfferSealedAnew(t *testing.T) {
 	}
 }
 
-// Of several saves in a row only the last counts, and a keeper takes it up while an earlier one is carried out.
+// Of several saves in a row only the last counts, and a drift controller takes it up while an earlier one is carried
+// out.
 func TestOffersAreOneQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		offers := reconcile.NewOffers()
-		defer l.keep(reconcile.Keeping{
+		defer l.startDriftController(reconcile.Keeping{
 			Offers: offers, Policy: func() planner.Policy {
 				return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}
 			},
@@ -263,8 +264,8 @@ func TestOffersAreOneQueue(t *testing.T) {
 		var outcomes []reconcile.Offered
 		done := make(chan reconcile.Offered, 10)
 		for n := 1; n <= 5; n++ {
-			l.want(n)
-			wanted := l.snapshot()
+			l.wantInstances(n)
+			wanted := l.copySpec()
 			offers.Put(reconcile.Offer{
 				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
 					if err != nil {
@@ -279,10 +280,10 @@ func TestOffersAreOneQueue(t *testing.T) {
 		for o := range done {
 			outcomes = append(outcomes, o)
 		}
-		if len(outcomes) > 2 || l.total() != 5 {
-			t.Errorf("%d offers were taken up, %d guests run\n%s", len(outcomes), l.total(), l.dump())
+		if len(outcomes) > 2 || l.runningTotal() != 5 {
+			t.Errorf("%d offers were taken up, %d guests run\n%s", len(outcomes), l.runningTotal(), l.dump())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
@@ -290,19 +291,19 @@ func TestOffersAreOneQueue(t *testing.T) {
 func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
 		offers := reconcile.NewOffers()
-		defer l.keep(reconcile.Keeping{
+		defer l.startDriftController(reconcile.Keeping{
 			Offers: offers, Policy: func() planner.Policy {
 				return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}
 			},
 		})()
 		both := l.spec.Hosts
 		l.spec.Hosts = both[:1]
-		wanted := l.snapshot() // kvm2 still has a guest
+		wanted := l.copySpec() // kvm2 still has a guest
 		l.spec.Hosts = both
 		var refused, done atomic.Int32
 		offers.Put(reconcile.Offer{
@@ -318,7 +319,7 @@ func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 		if refused.Load() != 1 || done.Load() != 0 {
 			t.Fatalf("refused %d times, done %d times", refused.Load(), done.Load())
 		}
-		l.mode(2, spec.ModeDrain)
+		l.setMode(2, spec.ModeDrain)
 		l.apply()
 		time.Sleep(time.Minute)
 		if st := l.rec.State(); done.Load() != 1 || len(st.Desired.Spec.Hosts) != 1 {
@@ -332,18 +333,18 @@ func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 func TestSupersededOfferWaitsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		l.apply()
 		offers := reconcile.NewOffers()
-		defer l.keep(reconcile.Keeping{Offers: offers})()
-		l.want(3)
-		wanted := l.snapshot()
+		defer l.startDriftController(reconcile.Keeping{Offers: offers})()
+		l.wantInstances(3)
+		wanted := l.copySpec()
 		offers.Put(reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"})
 		someoneElseWants := func(n int) {
 			time.Sleep(time.Minute)
-			l.want(n)
+			l.wantInstances(n)
 			l.apply()
 			time.Sleep(time.Minute)
 		}
@@ -372,12 +373,12 @@ func TestSupersededOfferWaitsAgain(t *testing.T) {
 func TestDroppedOfferIsNotAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		l.apply()
-		l.want(3)
-		wanted := l.snapshot()
+		l.wantInstances(3)
+		wanted := l.copySpec()
 		time.Sleep(time.Second)
 		saved := time.Now()
 		offered := func(saved time.Time) reconcile.Offered {
@@ -406,13 +407,13 @@ func TestDroppedOfferIsNotAskedAgain(t *testing.T) {
 func TestOfferWhileCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.settings(state.Settings{AutoApply: state.ApplyAll, CapPercent: 100})
-		l.begin()
+		l.setSettings(state.Settings{AutoApply: state.ApplyAll, CapPercent: 100})
+		l.startController()
 		defer l.kill()
-		l.want(3)
+		l.wantInstances(3)
 		l.apply()
 		offers := reconcile.NewOffers()
-		defer l.keep(reconcile.Keeping{Offers: offers})()
+		defer l.startDriftController(reconcile.Keeping{Offers: offers})()
 		time.Sleep(2 * time.Minute)
 		for _, line := range []string{"cut kvm1", "cut kvm2"} {
 			if err := l.world.Do(line); err != nil {
@@ -420,8 +421,8 @@ func TestOfferWhileCutOff(t *testing.T) {
 			}
 		}
 		time.Sleep(2 * time.Minute)
-		l.want(5)
-		wanted := l.snapshot()
+		l.wantInstances(5)
+		wanted := l.copySpec()
 		offers.Put(reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"})
 		time.Sleep(time.Minute)
 		if n := l.rec.State().Plans.Len(); n != 1 || l.rec.State().Revision != 1 {

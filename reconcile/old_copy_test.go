@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// older goes on with an old copy of the record, in a term above all that its hosts have seen.
-func (l *lab) older(old state.State) {
+// useOldRecord goes on with an old copy of the record, in a term above all that its hosts have seen.
+func (l *lab) useOldRecord(old state.State) {
 	term := l.rec.Term()
 	l.rec = cluster.MemoryOf(old, time.Now)
 	for l.rec.Term() <= term {
@@ -23,10 +23,10 @@ func (l *lab) older(old state.State) {
 	}
 }
 
-// blocked fails unless the record is known to be an old copy, whoever asks.
-func (l *lab) blocked(when string) {
+// checkBlocked fails unless the record is known to be an old copy, whoever asks.
+func (l *lab) checkBlocked(when string) {
 	l.t.Helper()
-	plan, wanted := l.plan(), l.snapshot()
+	plan, wanted := l.plan(), l.copySpec()
 	_, err := l.c.Approve(l.t.Context(),
 		planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, Request: "req"})
 	if why := plan.Blocked(); !errors.Is(err, reconcile.ErrBlocked) || why == nil || why.Code != planner.CodeBehind {
@@ -50,27 +50,27 @@ func TestOldCopyIsToldWhateverIsWritten(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, true)
-				l.begin()
-				l.want(1)
+				l.startController()
+				l.wantInstances(1)
 				l.apply()
 				old := l.rec.State()
 				l.kill()
-				l.begin()
-				l.want(3)
+				l.startController()
+				l.wantInstances(3)
 				l.apply()
 				l.kill()
-				l.older(old)
+				l.useOldRecord(old)
 				for range 3 {
 					_, _ = l.rec.Propose(t.Context(), c) // the second token is refused, which moves the term too
-					l.begin()
-					l.blocked("written into")
-					rest := l.keep(reconcile.Keeping{})
+					l.startController()
+					l.checkBlocked("written into")
+					rest := l.startDriftController(reconcile.Keeping{})
 					time.Sleep(10 * time.Minute) // virtual
 					rest()
 					l.kill()
 				}
-				if l.total() != 3 {
-					t.Errorf("%d guests run, want 3", l.total())
+				if l.runningTotal() != 3 {
+					t.Errorf("%d guests run, want 3", l.runningTotal())
 				}
 			})
 		})
@@ -82,20 +82,20 @@ func TestOldCopyIsToldWhateverIsWritten(t *testing.T) {
 func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
-		l.want(1)
+		l.startController()
+		l.wantInstances(1)
 		l.apply()
 		worked := l.rec.State().WorkedIn()
 		for range 10 {
 			l.kill()
-			l.begin()
-			l.matches()
+			l.startController()
+			l.checkPlanEmpty()
 		}
 		if st := l.rec.State(); st.WorkedIn() != worked || l.rec.Term() < worked+10 {
 			t.Errorf("ten idle leaders came from epoch %d to %d, in term %d: the test tests nothing",
 				worked, st.WorkedIn(), l.rec.Term())
 		}
-		l.want(2)
+		l.wantInstances(2)
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
 		l.approve()
 		time.Sleep(time.Minute) // virtual: the hosts are claimed, and nothing is made yet
@@ -105,10 +105,10 @@ func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 		if got := l.rec.State().WorkedIn(); got != claimed {
 			t.Errorf("the record knows of epoch %d, hosts of %d", got, claimed)
 		}
-		l.begin()
+		l.startController()
 		defer func() { l.kill() }()
 		l.apply()
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
@@ -117,9 +117,9 @@ func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 func TestOldCopyWithWorkUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		l.apply() // claims
-		l.want(1)
+		l.wantInstances(1)
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
 		l.approve()
 		time.Sleep(time.Minute) // virtual
@@ -130,41 +130,41 @@ func TestOldCopyWithWorkUnderWay(t *testing.T) {
 		first := old.Running()[0].To
 		l.kill()
 		l.world.ClearFaults("*")
-		l.begin()
+		l.startController()
 		l.apply()
 		for i, h := range l.spec.Hosts {
 			if h.Address == first {
-				l.mode(i+1, spec.ModeDrain)
+				l.setMode(i+1, spec.ModeDrain)
 			}
 		}
 		l.apply()
-		if l.on()[l.hostName(first)] != 0 || l.total() != 1 {
-			t.Fatalf("%v run: the test tests nothing", l.on())
+		if l.runningByHost()[l.hostName(first)] != 0 || l.runningTotal() != 1 {
+			t.Fatalf("%v run: the test tests nothing", l.runningByHost())
 		}
 		l.kill()
-		before := l.on()
-		l.older(old)
+		before := l.runningByHost()
+		l.useOldRecord(old)
 		for range 3 {
-			l.begin()
+			l.startController()
 			time.Sleep(10 * time.Minute) // virtual
-			l.blocked("with work under way")
+			l.checkBlocked("with work under way")
 			l.kill()
 		}
-		if l.total() != 1 || l.on()[l.hostName(first)] != 0 {
-			t.Fatalf("%v run, before %v\n%s", l.on(), before, l.dump())
+		if l.runningTotal() != 1 || l.runningByHost()[l.hostName(first)] != 0 {
+			t.Fatalf("%v run, before %v\n%s", l.runningByHost(), before, l.dump())
 		}
-		l.begin()
+		l.startController()
 		defer func() { l.kill() }()
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
 			t.Fatal(err)
 		}
 		l.apply()
 		l.apply()
-		if l.total() != 1 {
-			t.Errorf("after the takeover %v run\n%s", l.on(), l.dump())
+		if l.runningTotal() != 1 {
+			t.Errorf("after the takeover %v run\n%s", l.runningByHost(), l.dump())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
@@ -174,37 +174,37 @@ func TestEpochsBesideMembersOfBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.rec = cluster.MemoryOf(state.State{}, time.Now)
-		l.must(state.Command{Bootstrap: &state.Bootstrap{
+		l.mustCommit(state.Command{Bootstrap: &state.Bootstrap{
 			ClusterID: "6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f", Fleet: "default", Mode: state.Sim,
 			Level: state.LevelServed,
 		}})
 		raise := state.Command{RaiseLevel: &state.RaiseLevel{Level: state.LevelEpochs}}
-		l.begin()
-		l.want(1)
+		l.startController()
+		l.wantInstances(1)
 		l.apply()
 		old := l.rec.State()
 		l.kill()
-		l.begin()
-		l.want(2)
+		l.startController()
+		l.wantInstances(2)
 		l.apply()
 		if st := l.rec.State(); st.Level != state.LevelServed || st.Epoch != 0 {
 			t.Errorf("level %d, epoch %d", st.Level, st.Epoch)
 		}
-		l.must(raise) // in the middle of a leadership
-		l.want(3)
+		l.mustCommit(raise) // in the middle of a leadership
+		l.wantInstances(3)
 		l.apply()
-		l.matches()
+		l.checkPlanEmpty()
 		l.kill()
-		l.begin()
-		l.want(4)
+		l.startController()
+		l.wantInstances(4)
 		l.apply()
-		l.matches()
+		l.checkPlanEmpty()
 		l.kill()
-		l.older(old)
-		l.must(raise)
-		l.begin()
+		l.useOldRecord(old)
+		l.mustCommit(raise)
+		l.startController()
 		defer func() { l.kill() }()
-		l.blocked("raised")
+		l.checkBlocked("raised")
 	})
 }
 
@@ -213,7 +213,7 @@ func TestEpochsBesideMembersOfBefore(t *testing.T) {
 func TestOldCopyForgetsNoWord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
-		l.begin()
+		l.startController()
 		unconfirmed(l)
 		l.apply()
 		old := l.rec.State()
@@ -221,8 +221,8 @@ func TestOldCopyForgetsNoWord(t *testing.T) {
 		l.apply()
 		l.asks = nil
 		l.kill()
-		l.older(old)
-		l.begin()
+		l.useOldRecord(old)
+		l.startController()
 		defer func() { l.kill() }()
 		l.takeover()
 		for _, in := range l.rec.State().Instances.All() {

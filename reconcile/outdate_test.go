@@ -16,10 +16,10 @@ import (
 func TestAbandonedCreateKeepsItsGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer func() { l.kill() }()
 		l.apply() // claims
-		l.want(1)
+		l.wantInstances(1)
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: time.Hour})
 		l.approve()
 		for len(l.world.Truth().Domains) == 0 {
@@ -30,9 +30,9 @@ func TestAbandonedCreateKeepsItsGuest(t *testing.T) {
 		if n := len(l.rec.State().Running()); n != 1 {
 			t.Fatalf("%d operations run: the test tests nothing\n%s", n, l.dump())
 		}
-		l.must(state.Command{Outdate: &state.Outdate{Why: "restored", Incomplete: true}})
+		l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Incomplete: true}})
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		l.begin()
+		l.startController()
 		if err := l.c.Housekeeping(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -42,7 +42,7 @@ func TestAbandonedCreateKeepsItsGuest(t *testing.T) {
 		if p := l.plan(); len(p.Operations) > 0 {
 			t.Errorf("beside the guest: %+v", p.Operations)
 		}
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
 			t.Fatal(err)
 		}
@@ -51,14 +51,14 @@ func TestAbandonedCreateKeepsItsGuest(t *testing.T) {
 			t.Errorf("after the takeover: %+v", after)
 		}
 		l.apply()
-		if l.total() != 1 {
-			t.Errorf("%d guests run, want 1\n%s", l.total(), l.dump())
+		if l.runningTotal() != 1 {
+			t.Errorf("%d guests run, want 1\n%s", l.runningTotal(), l.dump())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
-func (l *lab) must(c state.Command) {
+func (l *lab) mustCommit(c state.Command) {
 	l.t.Helper()
 	if r, err := l.rec.Propose(l.t.Context(), c); err != nil || r.Refused != nil {
 		l.t.Fatal(err, r.Refused)
@@ -69,10 +69,10 @@ func (l *lab) must(c state.Command) {
 func (l *lab) restore(old state.State) {
 	l.t.Helper()
 	worked := l.rec.State().WorkedIn()
-	l.older(old)
-	l.must(state.Command{Outdate: &state.Outdate{Why: "restored", Incomplete: true}})
-	l.must(state.Command{TakeUp: &state.TakeUp{Epoch: worked}})
-	l.begin()
+	l.useOldRecord(old)
+	l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "restored", Incomplete: true}})
+	l.mustCommit(state.Command{TakeUp: &state.TakeUp{Epoch: worked}})
+	l.startController()
 }
 
 // TestHostThatAnsweredOnceAfterARestore: a host joined after the archive was saved, and has a guest. It isn't made
@@ -85,7 +85,7 @@ func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 		},
 		"taken over": func(l *lab) {
 			l.world.SetCondition("kvm3", sim.Cut)
-			wanted := l.snapshot()
+			wanted := l.copySpec()
 			if err := l.c.Takeover(l.t.Context(), &wanted, nil, "test"); err == nil {
 				l.t.Error("a takeover without one of the hosts says nothing of it")
 			}
@@ -96,20 +96,20 @@ func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 				l := newLab(t, 3, false)
 				hosts := l.spec.Hosts
 				l.spec.Hosts = hosts[:2]
-				l.begin()
+				l.startController()
 				l.apply() // claims
 				old := l.rec.State()
 				l.spec.Hosts = hosts
-				l.mode(1, spec.ModeDrain)
-				l.mode(2, spec.ModeDrain)
-				l.want(1)
+				l.setMode(1, spec.ModeDrain)
+				l.setMode(2, spec.ModeDrain)
+				l.wantInstances(1)
 				l.apply()
-				if l.on()["kvm3"] != 1 {
-					t.Fatalf("it runs on %v: the test tests nothing", l.on())
+				if l.runningByHost()["kvm3"] != 1 {
+					t.Fatalf("it runs on %v: the test tests nothing", l.runningByHost())
 				}
 				l.kill()
-				l.mode(1, spec.ModeActive)
-				l.mode(2, spec.ModeActive)
+				l.setMode(1, spec.ModeActive)
+				l.setMode(2, spec.ModeActive)
 				l.restore(old)
 				defer func() { l.kill() }()
 				look(l)
@@ -117,8 +117,8 @@ func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 					t.Errorf("it is made a second time: %+v", p.Operations)
 				}
 				l.apply()
-				if l.total() != 1 {
-					t.Errorf("%v run\n%s", l.on(), l.dump())
+				if l.runningTotal() != 1 {
+					t.Errorf("%v run\n%s", l.runningByHost(), l.dump())
 				}
 			})
 		})
@@ -131,20 +131,20 @@ func TestTakeoverOfALaterLife(t *testing.T) {
 	for _, former := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, false)
-			l.begin()
-			l.want(1)
+			l.startController()
+			l.wantInstances(1)
 			l.apply()
 			old := l.rec.State()
 			first := l.world.Truth().Domains[0]
-			l.want(0)
+			l.wantInstances(0)
 			l.apply()
-			l.days(1) // its disks go
-			l.want(1)
+			l.passDays(1) // its disks go
+			l.wantInstances(1)
 			l.apply()
 			next := l.world.Truth().Domains[0]
 			l.kill()
 			if former {
-				if err := l.byHand(2).DefineDomain(t.Context(), first.Definition); err != nil {
+				if err := l.openHost(2).DefineDomain(t.Context(), first.Definition); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -153,14 +153,14 @@ func TestTakeoverOfALaterLife(t *testing.T) {
 			if p := l.plan(); len(p.Operations) > 0 {
 				t.Errorf("former %t: beside the guest: %+v", former, p.Operations)
 			}
-			wanted := l.snapshot()
+			wanted := l.copySpec()
 			err := l.c.Takeover(t.Context(), &wanted, nil, "test")
 			if former {
 				if st := l.rec.State(); err == nil || !st.Incomplete || len(st.Unread()) != 1 {
 					t.Errorf("a domain was left alone: %v; %d hosts unread, incomplete %t",
 						err, len(st.Unread()), st.Incomplete)
 				}
-				if err := l.byHand(2).UndefineDomain(t.Context(), first.UUID); err != nil {
+				if err := l.openHost(2).UndefineDomain(t.Context(), first.UUID); err != nil {
 					t.Fatal(err)
 				}
 				err = l.c.Takeover(t.Context(), &wanted, nil, "test")
@@ -172,29 +172,29 @@ func TestTakeoverOfALaterLife(t *testing.T) {
 				t.Errorf("former %t: %s is recorded, %s runs", former, in.UUID, next.UUID)
 			}
 			l.apply()
-			l.matches()
-			if st := l.rec.State(); st.Incomplete || len(st.Unread()) > 0 || l.total() != 1 {
+			l.checkPlanEmpty()
+			if st := l.rec.State(); st.Incomplete || len(st.Unread()) > 0 || l.runningTotal() != 1 {
 				t.Errorf("former %t: incomplete %t, %d hosts unread, %v run",
-					former, st.Incomplete, len(st.Unread()), l.on())
+					former, st.Incomplete, len(st.Unread()), l.runningByHost())
 			}
 		})
 	}
 }
 
-// TestKeeperReadsHosts: a host of a restored record that answers and has nothing unknown is read by the first look at
-// it.
-func TestKeeperReadsHosts(t *testing.T) {
+// TestDriftControllerReadsHosts: a host of a restored record that answers and has nothing unknown is read by the first
+// look at it.
+func TestDriftControllerReadsHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer func() { l.kill() }()
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
-		l.must(state.Command{Outdate: &state.Outdate{Why: "moved", GoesOn: true}})
+		l.mustCommit(state.Command{Outdate: &state.Outdate{Why: "moved", GoesOn: true}})
 		if len(l.rec.State().Unread()) != 2 {
 			t.Fatal("no host is unread: the test tests nothing")
 		}
-		defer l.keep(reconcile.Keeping{})()
+		defer l.startDriftController(reconcile.Keeping{})()
 		time.Sleep(5 * time.Minute)
 		if st := l.rec.State(); len(st.Unread()) > 0 || st.Incomplete {
 			t.Errorf("%d hosts are unread, incomplete %t", len(st.Unread()), st.Incomplete)

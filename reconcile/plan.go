@@ -15,24 +15,24 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Observe looks at the hosts of the spec in force and of desired (nil: only those in force), and
-// changes nothing on them. It fails only when ctx ends.
+// Observe reads the hosts of the spec in force and of desired, which may be nil. It changes nothing on them, and fails
+// only if ctx ends.
 func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
-	defer c.hosts.looking()()
+	defer c.hosts.hold()()
 	record := c.rec.State()
 	st := record.HostsAs(desired)
-	look := c.lookAt(st, desired)
-	look.Hosts, look.Disks, look.CPUs = c.toLookAt(st, desired), disksOf(st), cpusOf(st)
-	seen, err := look.At(ctx, time.Now().UTC())
+	request := c.newObserveRequest(st, desired)
+	request.Hosts, request.Disks, request.CPUs = c.hostsToObserve(st, desired), RecordedDisks(st), RecordedCPUs(st)
+	seen, err := request.At(ctx, time.Now().UTC())
 	if err != nil {
 		return nil, err
 	}
 	for address, h := range seen.Hosts {
 		if h.Reachable {
-			c.hosts.answered(address, seen.At)
+			c.hosts.markSeen(address, seen.At)
 		}
 	}
-	if st.Desired == record.Desired { // else hosts go by other addresses there than in the record
+	if st.Desired == record.Desired { // Otherwise the hosts have other addresses than in the record.
 		c.mu.Lock()
 		c.seen = seen
 		c.mu.Unlock()
@@ -40,25 +40,26 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	return seen, nil
 }
 
-// lookAt returns a look at no host yet.
-func (c *Controller) lookAt(st state.State, desired *spec.Spec) observe.Look {
-	c.wire(desired)
+// newObserveRequest returns a request for an observation. The caller adds the hosts.
+func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) observe.Look {
+	c.simulateNetworks(desired)
 	return observe.Look{
-		Pools: c.pools(st, desired), Revision: st.Revision, Cluster: st.ClusterID,
-		Open: c.hosts.get, LastSeen: c.hosts.lastSeen,
+		Pools: c.poolsToObserve(st, desired), Revision: st.Revision, Cluster: st.ClusterID,
+		Open: c.hosts.connect, LastSeen: c.hosts.lastSeen,
 		Recorded: func(a spec.Address) *state.Inventory {
 			if h, ok := st.Hosts.Get(string(a)); ok {
 				return &h.Inventory
 			}
 			return nil
 		},
-		Parallel: c.opts.Observe, Connect: c.opts.Connect, Last: c.lastSeen(),
+		Parallel: c.opts.ParallelHosts, Connect: c.opts.Connect, Last: c.lastSeen(),
 	}
 }
 
-// disksOf tells which files in a host's pool are volumes and the disks of instances on record, those that a migration
-// brings there included. It goes through the whole record once for all shared pools, and host by host for the others.
-func disksOf(st state.State) func(spec.Address, spec.Pool) map[string]bool {
+// RecordedDisks returns a function that gives the names of the recorded volumes and instance disks in a host's pool,
+// including disks that are being migrated there. It walks the whole record once for all shared pools, and only the
+// host's instances for a local pool.
+func RecordedDisks(st state.State) func(spec.Address, spec.Pool) map[string]bool {
 	shared := sync.OnceValue(func() fileNames {
 		names := volumeFiles(st)
 		for _, in := range st.Instances.All() {
@@ -115,8 +116,8 @@ func (f fileNames) addDisks(host spec.Address, in *state.Instance) {
 	}
 }
 
-// cpusOf returns the CPUs that instances on record were made with.
-func cpusOf(st state.State) []string {
+// RecordedCPUs returns the CPU models of the recorded instances, shelved ones included.
+func RecordedCPUs(st state.State) []string {
 	known := map[string]bool{}
 	for _, in := range st.Instances.All() {
 		known[in.CPU] = true
@@ -135,9 +136,9 @@ func (c *Controller) lastSeen() *planner.Observed {
 	return c.seen
 }
 
-// toLookAt returns the hosts of the proposal, of the spec in force, and recorded ones that left it,
-// each once.
-func (c *Controller) toLookAt(st state.State, desired *spec.Spec) []*spec.Host {
+// hostsToObserve returns the hosts of desired, those of the spec in force, and recorded hosts that left the spec,
+// without duplicates.
+func (c *Controller) hostsToObserve(st state.State, desired *spec.Spec) []*spec.Host {
 	var all []*spec.Host
 	known := map[spec.Address]bool{}
 	add := func(h *spec.Host) {
@@ -164,15 +165,15 @@ func (c *Controller) toLookAt(st state.State, desired *spec.Spec) []*spec.Host {
 			add(block)
 			continue
 		}
-		if h, err := c.hosts.find(spec.Address(address)); err == nil {
+		if h, err := c.hosts.findBlock(spec.Address(address)); err == nil {
 			add(h)
 		}
 	}
 	return all
 }
 
-// pools returns all pools that an instance has or may get, each path once.
-func (c *Controller) pools(st state.State, desired *spec.Spec) []spec.Pool {
+// poolsToObserve returns all pools that an instance uses or may use, one for each path.
+func (c *Controller) poolsToObserve(st state.State, desired *spec.Spec) []spec.Pool {
 	var all []spec.Pool
 	if desired != nil {
 		all = append(all, desired.Pools...)
@@ -180,7 +181,7 @@ func (c *Controller) pools(st state.State, desired *spec.Spec) []spec.Pool {
 	if st.Desired != nil {
 		all = append(all, st.Desired.Spec.Pools...)
 	}
-	if wanted := c.desired(desired); len(wanted.Pools) == 0 || hasDefaultPool(st) {
+	if wanted := c.specOrCurrent(desired); len(wanted.Pools) == 0 || hasDefaultPool(st) {
 		all = append(all, spec.Pool{Name: "default", Type: spec.PoolDir, Path: state.DefaultPool})
 	}
 	for _, p := range st.PoolsInUse() {
@@ -197,8 +198,8 @@ func (c *Controller) pools(st state.State, desired *spec.Spec) []spec.Pool {
 	return pools
 }
 
-// hasDefaultPool reports whether a host was seen to have a default directory: guests that were built before the spec
-// had a pool block are still there.
+// hasDefaultPool reports whether any host's inventory has the default pool. Instances that were created before the spec
+// had a pool block still have their disks there.
 func hasDefaultPool(st state.State) bool {
 	for _, h := range st.Hosts.All() {
 		if slices.ContainsFunc(h.Inventory.Pools, func(p state.PoolInventory) bool {
@@ -210,35 +211,35 @@ func hasDefaultPool(st state.State) bool {
 	return false
 }
 
-// Plan looks at the hosts and computes what would be done to make them what desired says (nil: the
-// spec in force). Nothing is written.
+// Plan observes the hosts and computes the plan for desired, or for the spec in force if desired is nil. It writes
+// nothing.
 func (c *Controller) Plan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,
 ) (*planner.Plan, *planner.Observed, error) {
-	plan, seen, _, err := c.compute(ctx, desired, opts)
+	plan, seen, _, err := c.computePlan(ctx, desired, opts)
 	return plan, seen, err
 }
 
-// compute also returns the state that the plan was computed from: the record with desired in place. It refuses what
-// would leave nothing of the fleet, whoever wants it and however: destroy alone may.
-func (c *Controller) compute(
+// computePlan is Plan, and also returns the state that it planned from: the record with desired applied. It refuses a
+// spec that would leave the fleet empty, whatever its origin, unless opts.Destroy is set.
+func (c *Controller) computePlan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,
 ) (*planner.Plan, *planner.Observed, state.State, error) {
-	sizes := c.askSizes(ctx, desired, opts)
+	sizes := c.startSizeLookups(ctx, desired, opts)
 	seen, err := c.Observe(ctx, desired)
 	images := sizes()
 	if err != nil {
 		return nil, nil, state.State{}, err
 	}
-	with := *seen // others have seen it already
+	with := *seen // The observation is shared, so change a copy.
 	with.Images = images
 	seen = &with
 	st := c.rec.State()
-	opts = c.ignoring(opts)
+	opts = c.withIgnoredDrift(opts)
 	if desired == nil && !opts.Destroy {
 		return planner.Compute(st, seen, seen.At, opts), seen, st, nil
 	}
-	proposed := planner.Propose(st, c.desired(desired), opts)
+	proposed := planner.Propose(st, c.specOrCurrent(desired), opts)
 	if err := planner.SomethingLeft(st, proposed.Desired.Spec); err != nil && !opts.Destroy {
 		return nil, nil, proposed, err
 	}
@@ -246,19 +247,19 @@ func (c *Controller) compute(
 	return plan, seen, proposed, nil
 }
 
-// ignoring leaves out the differences that the settings ignore and, while somebody keeps the fleet, backups: whoever
-// applies something else shouldn't wait for them.
-func (c *Controller) ignoring(opts planner.Options) planner.Options {
+// withIgnoredDrift excludes from a plan the kinds of drift that the settings ignore. While the drift controller makes
+// the backups it excludes those too, so that an unrelated apply doesn't wait for them.
+func (c *Controller) withIgnoredDrift(opts planner.Options) planner.Options {
 	settings := c.rec.State().Settings
 	opts.Leave = append(slices.Clip(opts.Leave), drift.Ignored(settings)...)
-	if _, kept := c.Standing(); kept && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
+	if _, running := c.Standing(); running && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
 		opts.Leave = append(opts.Leave, planner.ReasonBackup)
 	}
 	return opts
 }
 
-// Explain tells everything about one instance of desired (nil: of the spec in force). It returns nil
-// when neither the spec nor the record knows the address.
+// Explain explains one instance of desired, or of the spec in force if desired is nil. It returns nil if neither the
+// spec nor the record has the address.
 func (c *Controller) Explain(
 	ctx context.Context, desired *spec.Spec, address spec.Address,
 ) (*planner.Explanation, error) {

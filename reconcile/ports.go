@@ -11,40 +11,40 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Record is the replicated record as the controller needs it. A read-only one fails in Propose and
-// has Term 0: looking and planning work, nothing else does.
+// Record is the replicated record as the controller needs it. A read-only record fails in Propose and has Term 0, which
+// permits only observing and planning.
 type Record interface {
 	operation.Record
-	// ProposeAll is Propose for several commands in order, at the price of few.
+	// ProposeAll proposes several commands in order, more cheaply than one by one.
 	ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error)
-	// Changes returns a channel that is closed when the state changes: take it before State.
+	// Changes returns a channel that is closed when the state changes. Call it before State to miss no change.
 	Changes() <-chan struct{}
 }
 
-// Sizes tells how large images are before they are fetched. Only people are told: an error means that it
-// isn't known. It is called for several images at once, and must not take longer than a look at hosts.
+// Sizes looks up the sizes of images before they are fetched. The sizes are only displayed, so an error just means
+// "unknown". It is called concurrently, and must not take longer than an observation of the hosts.
 type Sizes interface {
-	// SizeOf returns the bytes of the image's content, 0 when they aren't known.
+	// SizeOf returns the size of the image in bytes, or 0 if it is unknown.
 	SizeOf(ctx context.Context, image spec.Image) (int64, error)
 }
 
-// Options shape a Controller. Zero fields have defaults.
+// Options configure a Controller. Zero fields have defaults.
 type Options struct {
-	Images operation.Images // nil: the controller can look and plan
-	Sizes  Sizes            // nil: plans don't tell the sizes of images
-	// Contents returns the SHA-256 of an image's content, fetched if need be, for specs that are offered; nil: who
-	// offers them finds that out.
-	Contents    func(context.Context, spec.Image) (string, error)
-	Endpoint    string        // written into claims
-	Parallelism int           // operations at once, beyond the record's own limits; 0: 10
-	Observe     int           // hosts looked at, and recorded, at once; 0: 64
-	Attempts    int           // hosts that a create or migration is tried on; 0: 3
-	Retry       time.Duration // between two looks at a parked operation; 0: 30 s
-	Connect     time.Duration // for a host's first answer; 0: 5 s
-	Times       operation.Times
-	Log         *slog.Logger
-	// Trace is called before and after each step; see operation.World.
-	Trace func(op state.Operation, step string, when operation.When)
+	Images operation.Images // if nil, the controller can only observe and plan
+	Sizes  Sizes            // if nil, plans show no image sizes
+	// Contents returns the SHA-256 of an image of an offered spec, fetching the image if necessary. If it is nil,
+	// offers must bring their own digests.
+	Contents      func(context.Context, spec.Image) (string, error)
+	Endpoint      string        // address of this cluster's API, written into claims
+	Parallelism   int           // limit on running operations, on top of the record's limits; default 10
+	ParallelHosts int           // limit on hosts that are queried at once; default 64
+	Attempts      int           // number of hosts on which a create or migration is tried; default 3
+	Retry         time.Duration // interval between retries of a parked operation; default 30 s
+	Connect       time.Duration // timeout for a host's first answer; default 5 s
+	Times         operation.Times
+	Log           *slog.Logger
+	// Trace is called before and after each step; see operation.Env.
+	Trace func(op state.Operation, step string, when operation.TracePoint)
 }
 
 func (o Options) withDefaults() Options {
@@ -57,8 +57,8 @@ func (o Options) withDefaults() Options {
 	if o.Retry <= 0 {
 		o.Retry = 30 * time.Second
 	}
-	if o.Observe <= 0 {
-		o.Observe = 64
+	if o.ParallelHosts <= 0 {
+		o.ParallelHosts = 64
 	}
 	if o.Connect <= 0 {
 		o.Connect = 5 * time.Second
@@ -72,12 +72,12 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// The errors that callers decide on.
+// Errors that callers can test for.
 var (
-	// ErrNotLeader: this process may not carry anything out.
+	// ErrNotLeader means that this process doesn't lead, so it may not change anything.
 	ErrNotLeader = errors.New("not the leader")
-	// ErrOldCopy: the hosts have been worked on since the record ends.
+	// ErrOldCopy means that the hosts were changed in an epoch that this record doesn't know.
 	ErrOldCopy = errors.New("this record is an old copy")
-	// ErrReadOnly: the record can't be written here.
+	// ErrReadOnly means that this process can't write the record.
 	ErrReadOnly = errors.New("the record is read-only")
 )

@@ -17,8 +17,8 @@ import (
 func TestPrecache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 6, false)
-		l.mode(6, spec.ModeCordon)
-		l.begin()
+		l.setMode(6, spec.ModeCordon)
+		l.startController()
 		defer l.kill()
 		has := func(when string, want int) {
 			t.Helper()
@@ -32,44 +32,44 @@ func TestPrecache(t *testing.T) {
 		}
 		l.apply()
 		has("at first", 5)
-		l.converged()
-		l.days(3)
+		l.checkConverged()
+		l.passDays(3)
 		has("after days", 5)
 
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
-		l.converged()
-		l.want(0)
+		l.checkConverged()
+		l.wantInstances(0)
 		l.apply()
-		l.days(4)
+		l.passDays(4)
 		has("after something was built from it", 5)
 
 		l.spec.Images[0].Checksum = "sha256:" + strings.Repeat("1", 64)
 		l.apply()
 		has("the image is another one", 10)
-		l.converged()
-		l.days(3)
+		l.checkConverged()
+		l.passDays(3)
 		has("the old one is unused", 5)
 
 		l.spec.Images[0].Precache = &spec.Precache{Hosts: []spec.Address{"host.kvm1"}}
 		l.apply()
-		l.days(3)
+		l.passDays(3)
 		has("on one host", 1)
 		l.spec.Images[0].Precache = nil
 		l.apply()
-		l.days(3)
+		l.passDays(3)
 		has("no longer", 0)
 	})
 }
 
-// TestKeeperPrecaches: who keeps the fleet brings what is missing, a few at a time, and nobody waits for it.
-func TestKeeperPrecaches(t *testing.T) {
+// TestDriftControllerPrecaches: who keeps the fleet brings what is missing, a few at a time, and nobody waits for it.
+func TestDriftControllerPrecaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 9, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.apply()
-		defer l.keep(reconcile.Keeping{Interval: time.Minute, Housekeeping: 10 * time.Minute})()
+		defer l.startDriftController(reconcile.Keeping{Interval: time.Minute, Housekeeping: 10 * time.Minute})()
 		time.Sleep(time.Minute)
 		l.spec.Images[0].Precache = &spec.Precache{}
 		l.apply()
@@ -82,7 +82,7 @@ func TestKeeperPrecaches(t *testing.T) {
 		}
 		pool := hypervisor.Pool{Path: "/srv/vms"}
 		for _, name := range []string{"np-image-000000000000.ok", "np-image-000000000000.qcow2"} {
-			if err := l.byHand(3).DeleteVolume(t.Context(), pool, name); err != nil {
+			if err := l.openHost(3).DeleteVolume(t.Context(), pool, name); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -98,17 +98,17 @@ func TestImageCacheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
 		l.spec.Pools[0].ImageRetention = 30 * 24 * time.Hour
-		l.begin()
+		l.startController()
 		defer l.kill()
 		for i := range 4 { // one after the other, the last one stays in use
 			l.spec.Images[0].Checksum = "sha256:" + strings.Repeat(string(rune('1'+i)), 64)
-			l.want(1)
+			l.wantInstances(1)
 			l.apply()
 			if i < 3 {
-				l.want(0)
+				l.wantInstances(0)
 				l.apply()
 			}
-			l.days(2)
+			l.passDays(2)
 		}
 		if n := len(l.images()); n != 4 {
 			t.Fatalf("%d images without a limit", n)
@@ -121,14 +121,14 @@ func TestImageCacheLimit(t *testing.T) {
 		}
 		l.spec.Pools[0].ImageCacheLimit = spec.MiB(2*size>>20 + 1)
 		l.apply()
-		l.days(1)
+		l.passDays(1)
 		if got := strings.Join(l.images(), " "); strings.Count(got, "np-image") != 2 ||
 			!strings.Contains(got, "333333") || !strings.Contains(got, "444444") {
 			t.Errorf("with room for two: %s", got)
 		}
 		l.spec.Pools[0].ImageCacheLimit = 1
 		l.apply()
-		l.days(1)
+		l.passDays(1)
 		if got := strings.Join(l.images(), " "); strings.Count(got, "np-image") != 1 ||
 			!strings.Contains(got, "444444") {
 			t.Errorf("what a guest stands on stays, whatever the limit: %s", got)
@@ -141,20 +141,20 @@ func TestImageCacheLimit(t *testing.T) {
 func TestPrecacheTwins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.spec.Images[0].Precache = &spec.Precache{}
 		twin := l.spec.Images[0]
 		twin.Address, twin.Name, twin.Properties = "image.uefi", "uefi", map[string]string{"hw_firmware_type": "uefi"}
 		l.spec.Images = append(l.spec.Images, twin)
 		l.apply()
-		l.converged()
+		l.checkConverged()
 		l.spec.Images[1].Precache = nil
 		l.apply()
-		l.days(3)
+		l.passDays(3)
 		if n := len(l.images()); n != 1 {
 			t.Errorf("%d images are kept for the one that is left", n)
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }

@@ -7,45 +7,45 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// queue holds the operations that are not finished, and knows which can be tried. Only the loop uses
-// it. Each change costs about as much as it touches: nothing in it looks at all operations.
+// queue holds the unfinished operations and tracks which are ready to start. Only the loop uses it. No method walks all
+// operations, so the cost of a change is proportional to the operations that it affects.
 type queue struct {
 	items      map[string]*item
-	dependents map[string][]string // what comes after an operation
+	dependents map[string][]string // IDs of the operations that wait for each operation
 	ready      readyHeap
-	refused    map[spec.Address]map[string]bool // by host, block or instance: what it may be held back by
-	held       map[string]bool                  // all that the record refused to start for now
+	refused    map[spec.Address]map[string]bool // held operations, by the host, block or instance they contend for
+	held       map[string]bool                  // operations that the record refuses to start for now
 	running    int
-	interrupts map[spec.Address]int // of running, by the block whose update limit they count against
+	interrupts map[spec.Address]int // running operations, by the block whose update limit applies
 	parked     map[string]*item
-	// lines hold, by block, what waits for its turn under the update limit. The first of a line is made ready whenever
-	// another one of its block begins, ends or is dropped, so a block with a line always has something ready or
-	// running.
+	// lines holds, by block, the operations that wait their turn under the update limit. The first in a line becomes
+	// ready whenever another operation of its block starts, ends or is dropped, so a block with a line always has one
+	// that is ready or running.
 	lines map[spec.Address]*readyHeap
 
-	scanned state.Map[*state.Operation] // as the last scan saw them
-	recheck []string                    // operations that the next scan looks at even if they haven't changed
+	scanned state.Map[*state.Operation] // the operations at the last scan
+	recheck []string                    // operations that the next scan examines even if unchanged
 }
 
 // item is one operation in the queue.
 type item struct {
 	op      *state.Operation
-	waits   int // operations that must be done before
+	waits   int // number of unfinished prerequisites
 	status  status
-	resumed bool           // it was begun before: by an earlier epoch, or parked
-	wanted  *state.Desired // when it was last tried
-	why     string         // of the last refusal
+	resumed bool           // an earlier epoch began it, or it was parked
+	wanted  *state.Desired // the spec in force when it was last tried
+	refusal string         // reason for the last refusal
 }
 
 type status int
 
 const (
-	waiting status = iota // for others
-	ready                 // to be tried
-	held                  // refused for now
-	inLine                // behind others of its block
+	waiting status = iota // has unfinished prerequisites
+	ready                 // can be tried
+	held                  // refused by the record for now
+	inLine                // waits under its block's update limit
 	running
-	parked // a host says nothing
+	parked // waits for an unresponsive host
 )
 
 func newQueue() *queue {
@@ -56,16 +56,16 @@ func newQueue() *queue {
 	}
 }
 
-// scan takes in what is new in the record, and drops what was withdrawn, which it returns. It reports whether there was
-// any.
+// scan adds the record's new operations, and removes and returns the withdrawn ones. changed reports whether there were
+// any of either.
 func (q *queue) scan(st state.State) (withdrawn []*state.Operation, changed bool) {
-	for _, op := range q.news(st) {
+	for _, op := range q.changedOperations(st) {
 		switch it := q.items[op.ID]; {
 		case it == nil && !op.Phase.Final():
 			q.add(st, op)
 			changed = true
 		case it == nil || !op.Phase.Final():
-		case it.status == running: // its worker may yet come back with a refusal
+		case it.status == running: // Its worker may still return with a refusal.
 			q.recheck = append(q.recheck, op.ID)
 		default:
 			q.drop(op.ID)
@@ -75,8 +75,8 @@ func (q *queue) scan(st state.State) (withdrawn []*state.Operation, changed bool
 	return withdrawn, changed
 }
 
-// news returns the operations that a scan has to look at.
-func (q *queue) news(st state.State) []*state.Operation {
+// changedOperations returns the operations that a scan has to examine.
+func (q *queue) changedOperations(st state.State) []*state.Operation {
 	var ops []*state.Operation
 	for _, id := range q.recheck {
 		if op, ok := st.Operations.Get(id); ok {
@@ -109,7 +109,7 @@ func (q *queue) makeReady(it *item) {
 	heap.Push(&q.ready, it)
 }
 
-// next takes the first operation that can be tried under a revision; nil when there is none.
+// next marks the first ready operation as running and returns it, or nil if there is none. wanted is the spec in force.
 func (q *queue) next(wanted *state.Desired) *item {
 	for q.ready.Len() > 0 {
 		it := heap.Pop(&q.ready).(*item)
@@ -118,13 +118,14 @@ func (q *queue) next(wanted *state.Desired) *item {
 		}
 		block := it.op.Block
 		if block != "" && !it.resumed && q.interrupts[block] >= max(1, wanted.Interruptions(block)) {
-			q.lineUp(it) // the record would refuse it, but of many that ask at once it may take any: they go in order
+			// The record enforces this limit too, but would admit concurrent starts in any order.
+			q.lineUp(it)
 			continue
 		}
 		it.status, it.wanted = running, wanted
 		q.running++
 		q.interrupts[block]++
-		q.callNext(block)
+		q.advanceLine(block)
 		return it
 	}
 	return nil
@@ -138,8 +139,8 @@ func (q *queue) lineUp(it *item) {
 	heap.Push(q.lines[it.op.Block], it)
 }
 
-// callNext makes the first one in the line of a block ready.
-func (q *queue) callNext(block spec.Address) {
+// advanceLine makes the first operation in a block's line ready.
+func (q *queue) advanceLine(block spec.Address) {
 	for line := q.lines[block]; line != nil && line.Len() > 0; {
 		if it := heap.Pop(line).(*item); q.items[it.op.ID] == it {
 			q.makeReady(it)
@@ -149,27 +150,27 @@ func (q *queue) callNext(block spec.Address) {
 	delete(q.lines, block)
 }
 
-// ended counts one less that next has given.
-func (q *queue) ended(it *item) {
+// freeSlot stops counting an operation that next returned as running.
+func (q *queue) freeSlot(it *item) {
 	q.running--
 	if q.interrupts[it.op.Block]--; q.interrupts[it.op.Block] == 0 {
 		delete(q.interrupts, it.op.Block)
 	}
-	q.callNext(it.op.Block)
+	q.advanceLine(it.op.Block)
 }
 
-// done takes a finished operation out and lets go on what waited for it. It returns the operations
-// that ended with it.
+// done removes a finished operation and unblocks those that waited for it. It returns the dependents that ended with
+// it.
 func (q *queue) done(st state.State, it *item) []*state.Operation {
-	q.ended(it)
+	q.freeSlot(it)
 	q.release(it)
-	return q.finish(st, it.op.ID)
+	return q.removeFinished(st, it.op.ID)
 }
 
-func (q *queue) finish(st state.State, id string) []*state.Operation {
+func (q *queue) removeFinished(st state.State, id string) []*state.Operation {
 	delete(q.items, id)
 	op, _ := st.Operations.Get(id)
-	if op != nil && !op.Phase.Final() { // its end was not committed
+	if op != nil && !op.Phase.Final() { // Its end was not committed.
 		q.recheck = append(q.recheck, id)
 	}
 	var ended []*state.Operation
@@ -184,7 +185,7 @@ func (q *queue) finish(st state.State, id string) []*state.Operation {
 			if ok {
 				ended = append(ended, now)
 			}
-			ended = append(ended, q.finish(st, after)...)
+			ended = append(ended, q.removeFinished(st, after)...)
 		case op == nil || op.Phase == state.Done:
 			if it.waits--; it.waits == 0 {
 				q.makeReady(it)
@@ -195,13 +196,13 @@ func (q *queue) finish(st state.State, id string) []*state.Operation {
 	return ended
 }
 
-// hold puts aside what the record refused to start for now. It is tried again when something ends
-// that it may be held back by.
+// hold sets aside an operation that the record refuses to start for now. It is retried when an operation that it may
+// contend with ends.
 func (q *queue) hold(it *item) {
-	q.ended(it)
+	q.freeSlot(it)
 	it.status = held
 	q.held[it.op.ID] = true
-	for _, key := range keysOf(it.op) {
+	for _, key := range contentionKeys(it.op) {
 		if q.refused[key] == nil {
 			q.refused[key] = map[string]bool{}
 		}
@@ -209,9 +210,9 @@ func (q *queue) hold(it *item) {
 	}
 }
 
-// park puts aside what waits for a host that says nothing.
+// park sets aside an operation that waits for an unresponsive host.
 func (q *queue) park(it *item) {
-	q.ended(it)
+	q.freeSlot(it)
 	q.parked[it.op.ID] = it
 	it.status, it.resumed = parked, true
 }
@@ -223,9 +224,9 @@ func (q *queue) retryParked() {
 	}
 }
 
-// retryUnder makes parked operations ready again that were last tried under another revision: this one may say that
-// their host is off.
-func (q *queue) retryUnder(revision *state.Desired) {
+// retryOnNewRevision makes parked operations ready that were last tried under another revision, because the new one may
+// fence their host.
+func (q *queue) retryOnNewRevision(revision *state.Desired) {
 	for _, it := range q.parked {
 		if it.wanted != revision {
 			q.retry(it)
@@ -238,27 +239,27 @@ func (q *queue) retry(it *item) {
 	q.makeReady(it)
 }
 
-// someHeld is how many of those held back elsewhere are tried again when anything ends: a limit on
-// the total may have held them.
-const someHeld = 4
+// unrelatedRetries is how many unrelated held operations are retried when an operation ends. A fleet-wide limit may
+// have held them.
+const unrelatedRetries = 4
 
-// release tries again what may have been held back by it.
+// release retries the held operations that the finished one may have blocked.
 func (q *queue) release(it *item) {
-	for _, key := range keysOf(it.op) {
+	for _, key := range contentionKeys(it.op) {
 		for id := range q.refused[key] {
 			q.unhold(id)
 		}
 	}
 	n := 0
 	for id := range q.held {
-		if n++; n > someHeld {
+		if n++; n > unrelatedRetries {
 			break
 		}
 		q.unhold(id)
 	}
 }
 
-// releaseAll tries everything again.
+// releaseAll retries all held operations.
 func (q *queue) releaseAll() {
 	for id := range q.held {
 		q.unhold(id)
@@ -271,7 +272,7 @@ func (q *queue) unhold(id string) {
 	if it == nil || it.status != held {
 		return
 	}
-	for _, key := range keysOf(it.op) {
+	for _, key := range contentionKeys(it.op) {
 		delete(q.refused[key], id)
 		if len(q.refused[key]) == 0 {
 			delete(q.refused, key)
@@ -280,20 +281,20 @@ func (q *queue) unhold(id string) {
 	q.makeReady(it)
 }
 
-// drop forgets an operation that ended without us.
+// drop removes an operation that ended without a worker running it.
 func (q *queue) drop(id string) {
 	it := q.items[id]
 	delete(q.parked, id)
 	delete(q.held, id)
-	for _, key := range keysOf(it.op) {
+	for _, key := range contentionKeys(it.op) {
 		delete(q.refused[key], id)
 	}
 	delete(q.items, id)
-	q.callNext(it.op.Block)
+	q.advanceLine(it.op.Block)
 }
 
-// keysOf lists what an operation shares with others that may hold it back.
-func keysOf(op *state.Operation) []spec.Address {
+// contentionKeys lists the hosts, block and instance for which an operation may contend with others.
+func contentionKeys(op *state.Operation) []spec.Address {
 	var keys []spec.Address
 	for _, key := range []spec.Address{op.From, op.To, op.Block, op.Instance} {
 		if key != "" {
@@ -303,7 +304,7 @@ func keysOf(op *state.Operation) []spec.Address {
 	return keys
 }
 
-// readyHeap orders what can be tried: what was begun before goes first, then as planned.
+// readyHeap orders operations: resumed ones first, then in the order of the plan.
 type readyHeap []*item
 
 func (h readyHeap) Len() int { return len(h) }

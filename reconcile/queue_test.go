@@ -34,7 +34,7 @@ func TestAnEndTouchesOneOtherOperation(t *testing.T) {
 		}
 		st = withPhase(st, it.op.ID, state.Done)
 		q.done(st, it)
-		if scanned, tried := len(q.news(st)), q.ready.Len(); scanned != 1 || tried > 1 {
+		if scanned, tried := len(q.changedOperations(st)), q.ready.Len(); scanned != 1 || tried > 1 {
 			t.Fatalf("after the end of %s, %d operations are scanned and %d tried", it.op.ID, scanned, tried)
 		}
 	}

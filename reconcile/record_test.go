@@ -18,10 +18,10 @@ import (
 func TestReadOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.want(2)
+		l.wantInstances(2)
 		c := reconcile.New(reconcile.ReadOnly{At: l.rec.State()}, l.world, reconcile.Options{})
 		defer c.Close()
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		plan, _, err := c.Plan(t.Context(), &wanted, planner.Options{})
 		if err != nil || plan.Summary.Create != 2 {
 			t.Fatalf("plan %+v, %v", plan, err)
@@ -42,10 +42,10 @@ func TestReadOnly(t *testing.T) {
 func TestStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
-		wanted := l.snapshot()
+		l.wantInstances(2)
+		wanted := l.copySpec()
 		plan := l.plan()
 		approved, err := l.c.Approve(t.Context(),
 			planner.Approval{Spec: &wanted, Base: plan.Base, Digest: "sha256:other"})
@@ -62,11 +62,11 @@ func TestStale(t *testing.T) {
 func TestTrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
-		l.want(0)
+		l.wantInstances(0)
 		l.apply()
 		disks := func() (n int) {
 			for _, d := range l.world.Truth().Disks {
@@ -90,7 +90,7 @@ func TestTrash(t *testing.T) {
 		if err := l.c.Housekeeping(t.Context()); err != nil || disks() != 0 || l.rec.State().Trash.Len() != 0 {
 			t.Errorf("after 25 h: %d disks, %d in the trash, %v", disks(), l.rec.State().Trash.Len(), err)
 		}
-		l.sound()
+		l.checkInvariants()
 	})
 }
 
@@ -98,23 +98,23 @@ func TestTrash(t *testing.T) {
 func TestTakeover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, false)
-		l.begin()
-		l.want(5)
+		l.startController()
+		l.wantInstances(5)
 		l.apply()
 		l.kill()
 		before := l.world.Truth()
 		l.rec = cluster.NewMemory(state.Sim)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		if plan := l.plan(); len(plan.Errors) == 0 || plan.Summary.Create != 0 {
 			t.Errorf("a fresh record would create %d, errors %v", plan.Summary.Create, plan.Errors)
 		}
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err != nil {
 			t.Fatal(err)
 		}
 		l.apply()
-		l.converged()
+		l.checkConverged()
 		after := l.world.Truth()
 		for i := range before.Domains {
 			a, b := before.Domains[i], after.Domains[i]
@@ -129,7 +129,7 @@ func TestTakeover(t *testing.T) {
 func TestApproveWithoutASpec(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		p, _, err := l.c.Plan(t.Context(), nil, planner.Options{})
 		if err != nil {

@@ -6,23 +6,22 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// relocate records where an instance was found, with the disks that it has there, after what is to be committed before.
-// Who found it had its record of a while ago: a revision may have given it another address since, and does so at any
-// moment.
-func (c *Controller) relocate(ctx context.Context, found state.Instance, before ...state.Command) error {
+// relocateInstance commits the commands in before, and then the host and disks with which an instance was found. A
+// revision may rename the instance at any moment, so it retries if the address has changed.
+func (c *Controller) relocateInstance(ctx context.Context, found state.Instance, before ...state.Command) error {
 	for {
-		restore := c.relocation(found)
+		restore := c.relocateCommand(found)
 		err := c.commitAll(ctx, append(before, state.Command{Restore: restore}))
 		if refused := refusalOf(err); refused == nil || refused.Code != state.Unknown ||
-			c.relocation(found).Instances[0].Address == restore.Instances[0].Address {
+			c.relocateCommand(found).Instances[0].Address == restore.Instances[0].Address {
 			return err
 		}
-		before = nil // only the last command was refused
+		before = nil // Only the last command was refused.
 	}
 }
 
-// relocation is what the record has of an instance now, put where it was found.
-func (c *Controller) relocation(found state.Instance) *state.Restore {
+// relocateCommand returns the command that moves the instance, as it is recorded now, to where it was found.
+func (c *Controller) relocateCommand(found state.Instance) *state.Restore {
 	st := c.rec.State()
 	in := found
 	for _, now := range st.Instances.All() {

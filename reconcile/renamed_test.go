@@ -25,28 +25,28 @@ func TestRenamedWhileItIsFound(t *testing.T) {
 func renameWhileFound(t *testing.T, killed, found string) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
-		l.mode(2, spec.ModeDrain)
-		l.want(1)
+		l.startController()
+		l.setMode(2, spec.ModeDrain)
+		l.wantInstances(1)
 		l.apply()
 		in, _ := l.vm(0)
 		l.kill()
 		gone := make(chan struct{})
-		l.opts.Trace = func(_ state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == killed && when == operation.Before {
 				l.stop()
 				close(gone)
 			}
 		}
-		l.begin()
-		l.mode(2, spec.ModeActive)
-		l.mode(1, spec.ModeDrain)
+		l.startController()
+		l.setMode(2, spec.ModeActive)
+		l.setMode(1, spec.ModeDrain)
 		l.approve()
 		<-gone
 		l.kill()
 		arrived, renamed := make(chan struct{}), make(chan struct{})
 		var once sync.Once
-		l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if op.Action == state.Migrate && op.Phase == state.Revoking && step == found && when == operation.After {
 				once.Do(func() { close(arrived); <-renamed })
 			}
@@ -55,7 +55,7 @@ func renameWhileFound(t *testing.T, killed, found string) {
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetClaim", Host: "kvm1", Times: 1})
 		// and that, so that it stays revoking
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetDomain", Host: "kvm2", Times: 1})
-		l.begin()
+		l.startController()
 		defer l.kill()
 		<-arrived
 		l.spec.Instances[0].Address = "instance.other[0]"
@@ -76,9 +76,9 @@ func renameWhileFound(t *testing.T, killed, found string) {
 			t.Errorf("it is recorded as %v\n%s", names, l.dump())
 		}
 		l.apply()
-		l.matches()
-		if l.total() != 1 {
-			t.Errorf("%d guests run\n%s", l.total(), l.dump())
+		l.checkPlanEmpty()
+		if l.runningTotal() != 1 {
+			t.Errorf("%d guests run\n%s", l.runningTotal(), l.dump())
 		}
 	})
 }
@@ -91,7 +91,7 @@ func TestRenamedWhileAtWork(t *testing.T) {
 		work func(*lab)
 	}{
 		"create":  {"start", (*lab).oneWithAVolume},
-		"migrate": {"migrate", func(l *lab) { l.mode(1, spec.ModeDrain) }},
+		"migrate": {"migrate", func(l *lab) { l.setMode(1, spec.ModeDrain) }},
 		"rebuild": {"start", func(l *lab) { l.newImage() }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -102,12 +102,12 @@ func TestRenamedWhileAtWork(t *testing.T) {
 				at, renamed := make(chan struct{}), make(chan struct{})
 				var once sync.Once
 				armed := name == "create"
-				l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+				l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 					if armed && op.Instance != "" && op.Volume == nil && step == c.step && when == operation.Before {
 						once.Do(func() { close(at); <-renamed })
 					}
 				}
-				l.begin()
+				l.startController()
 				defer l.kill()
 				if !armed {
 					l.oneWithAVolume()
@@ -124,8 +124,8 @@ func TestRenamedWhileAtWork(t *testing.T) {
 				if in, _ := l.vm(0); in.Image != "image.renamed" || in.NICs[0].Network != "network.home" {
 					t.Errorf("the record has %s and %s", in.Image, in.NICs[0].Network)
 				}
-				l.converged()
-				l.hasVolumes()
+				l.checkConverged()
+				l.checkVolumes()
 			})
 		})
 	}
@@ -133,7 +133,7 @@ func TestRenamedWhileAtWork(t *testing.T) {
 
 // oneWithAVolume wants a guest with a volume in a shared pool.
 func (l *lab) oneWithAVolume() {
-	l.want(1)
+	l.wantInstances(1)
 	l.volumes(1024, 0)
 	l.spec.Volumes[0].Pool = "pool.store"
 }
@@ -157,15 +157,15 @@ func (l *lab) rename() {
 func TestRenamedWhatIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		was, _ := l.vm(0)
-		l.days(1) // notes the cached image
-		l.want(0)
+		l.passDays(1) // notes the cached image
+		l.wantInstances(0)
 		l.apply()
-		l.want(1)
+		l.wantInstances(1)
 		l.volumes(1024, 0)
 		l.rename()
 		l.spec.Instances, l.spec.Volumes = nil, nil
@@ -177,13 +177,13 @@ func TestRenamedWhatIsKept(t *testing.T) {
 				t.Errorf("%s is on %s", image.Volume, image.Host)
 			}
 		}
-		l.want(1)
+		l.wantInstances(1)
 		l.spec.Instances[0].Image, l.spec.Instances[0].NICs = "image.renamed", []spec.NIC{{Network: "network.home"}}
 		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
 		l.apply()
 		if now, _ := l.vm(0); now == nil || now.UUID != was.UUID {
 			t.Errorf("%+v came back, want %s\n%s", now, was.UUID, l.dump())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }

@@ -15,22 +15,22 @@ func TestADomainHasTheLastRequest(t *testing.T) {
 	asked := func(a planner.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.volumes(1024, 0)
 		l.apply()
 		for _, change := range []struct {
 			action state.Action
 			do     func(*lab)
 		}{
-			{state.Stop, func(l *lab) { l.power(spec.Stopped) }},
+			{state.Stop, func(l *lab) { l.setPower(spec.Stopped) }},
 			{state.TakeSnapshot, asked(planner.Ask{Action: planner.AskSnapshot})},
-			{state.StartUp, func(l *lab) { l.power(spec.Running) }},
-			{state.Pause, func(l *lab) { l.power(spec.Paused) }},
-			{state.Resume, func(l *lab) { l.power(spec.Running) }},
-			{state.Suspend, func(l *lab) { l.power(spec.Suspended) }},
-			{state.StartUp, func(l *lab) { l.power(spec.Running) }},
+			{state.StartUp, func(l *lab) { l.setPower(spec.Running) }},
+			{state.Pause, func(l *lab) { l.setPower(spec.Paused) }},
+			{state.Resume, func(l *lab) { l.setPower(spec.Running) }},
+			{state.Suspend, func(l *lab) { l.setPower(spec.Suspended) }},
+			{state.StartUp, func(l *lab) { l.setPower(spec.Running) }},
 			{state.TakeSnapshot, asked(planner.Ask{Action: planner.AskSnapshot})},
 			{state.GrowVolume, func(l *lab) { l.volumes(2048, 0) }},
 			{state.Reboot, asked(planner.Ask{Action: planner.AskReboot})},

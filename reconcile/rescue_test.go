@@ -29,25 +29,25 @@ func rescueUnderFaults(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 11))
 	l := newLab(t, 3, seed%2 == 0)
 	l.lateCreates = true
-	l.begin()
-	l.want(3)
+	l.startController()
+	l.wantInstances(3)
 	l.apply()
 	for range 6 {
 		l.disturb(random)
-		if l.power(spec.Running); random.IntN(2) == 0 {
+		if l.setPower(spec.Running); random.IntN(2) == 0 {
 			l.rescue()
 		}
 		l.tryToApply(time.Duration(random.IntN(60_000)) * time.Millisecond)
 		l.healSome(random)
 		if random.IntN(2) == 0 {
 			l.kill()
-			l.begin()
+			l.startController()
 		}
-		l.unviolated()
+		l.checkNoViolations()
 	}
 	defer l.kill()
 	l.heal()
-	l.power(spec.Running)
+	l.setPower(spec.Running)
 	for range 6 {
 		l.tryToApply(time.Hour)
 		time.Sleep(time.Minute)
@@ -55,19 +55,19 @@ func rescueUnderFaults(t *testing.T, seed uint64) {
 			t.Logf("housekeeping: %v", err)
 		}
 	}
-	l.matches()
-	l.keptDisks()
-	l.bootsAsWanted()
+	l.checkPlanEmpty()
+	l.checkDisksKept()
+	l.checkBootDisks()
 	if t.Failed() {
 		t.Logf("seed %d\n%s\n%s", seed, strings.Join(l.faults, "\n"), l.dump())
 	}
 }
 
-// bootsAsWanted checks that the guests that are wanted rescued have a rescue disk before their own, and that no other
+// checkBootDisks checks that the guests that are wanted rescued have a rescue disk before their own, and that no other
 // one has any.
-func (l *lab) bootsAsWanted() {
+func (l *lab) checkBootDisks() {
 	l.t.Helper()
-	for _, d := range ours(l.world.Truth()) {
+	for _, d := range stampedDomains(l.world.Truth()) {
 		in := l.instance(d.Stamp.Address)
 		if in == nil {
 			continue
@@ -100,32 +100,32 @@ func TestHostDiesWhileRescuing(t *testing.T) {
 
 func dieWhileRescuing(t *testing.T, at string, shared bool) {
 	l := newLab(t, 2, shared)
-	l.dieWhen(state.Rescue, at)
-	l.begin()
+	l.killHostAt(state.Rescue, at)
+	l.startController()
 	defer l.kill()
-	l.want(2)
+	l.wantInstances(2)
 	l.apply()
 	l.rescue()
 	l.approve()
-	l.sayOff()
-	if on := l.on(); shared && on["kvm2"] != 2 {
+	l.fenceFirstHost()
+	if on := l.runningByHost(); shared && on["kvm2"] != 2 {
 		t.Errorf("guests run on %v\n%s", on, l.dump())
 	}
 	l.world.SetCondition("kvm1", sim.Up)
-	l.mode(1, spec.ModeActive)
+	l.setMode(1, spec.ModeActive)
 	l.apply()
 	if err := l.c.Housekeeping(t.Context()); err != nil { // which removes the definition that the host kept
 		t.Fatal(err)
 	}
 	l.apply()
-	l.matches()
-	l.bootsAsWanted()
-	l.power(spec.Running)
+	l.checkPlanEmpty()
+	l.checkBootDisks()
+	l.setPower(spec.Running)
 	l.apply()
-	l.days(2)
-	l.matches()
-	l.bootsAsWanted()
-	if trash := l.rec.State().Trash.Len(); trash != 0 || l.total() != 2 {
-		t.Errorf("%d in the trash, %d guests\n%s", trash, l.total(), l.dump())
+	l.passDays(2)
+	l.checkPlanEmpty()
+	l.checkBootDisks()
+	if trash := l.rec.State().Trash.Len(); trash != 0 || l.runningTotal() != 2 {
+		t.Errorf("%d in the trash, %d guests\n%s", trash, l.runningTotal(), l.dump())
 	}
 }

@@ -17,14 +17,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// growCarefully is grow, with copies kept until somebody says that all is well.
-func (l *lab) growCarefully() {
+// growRevertibly is grow, with copies kept until somebody says that all is well.
+func (l *lab) growRevertibly() {
 	l.grow()
-	l.careful()
+	l.requireResizeConfirmation()
 }
 
-// careful has nothing that there was given up without a word.
-func (l *lab) careful() {
+// requireResizeConfirmation has nothing that there was given up without a word.
+func (l *lab) requireResizeConfirmation() {
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].Resize = &spec.Resize{
 			Confirm: spec.ConfirmManual, Window: 1000 * time.Hour, OnExpiry: spec.ConfirmResize,
@@ -57,9 +57,9 @@ func (l *lab) rememberKept() {
 
 // unconfirmed sets up two guests that were resized so.
 func unconfirmed(l *lab) {
-	l.want(2)
+	l.wantInstances(2)
 	l.apply()
-	l.growCarefully()
+	l.growRevertibly()
 }
 
 // TestRevertBringsBackWhatThereWas looks at what the guests run on before a resize, during its window and when it was
@@ -74,7 +74,7 @@ func TestRevertBringsBackWhatThereWas(t *testing.T) {
 
 func revertBack(t *testing.T, asked bool) {
 	l := newLab(t, 1, false)
-	l.begin()
+	l.startController()
 	defer l.kill()
 	unconfirmed(l)
 	l.apply()
@@ -89,14 +89,14 @@ func revertBack(t *testing.T, asked bool) {
 		}
 	}
 	l.apply()
-	l.matches()
+	l.checkPlanEmpty()
 	if asked {
 		l.asks = []planner.Ask{{Action: planner.AskRevert, Instance: "instance.vm"}}
 	} else {
 		time.Sleep(24 * time.Hour)
 	}
 	l.apply()
-	l.matches() // though the flavor of the spec is still the larger one
+	l.checkPlanEmpty() // though the flavor of the spec is still the larger one
 	back, _ := l.rec.State().Instances.Get("instance.vm[0]")
 	if back.Kept != nil || back.Size != in.Kept.Size || back.Flavor != in.Kept.Flavor || back.Disks[0] != kept[0] {
 		t.Errorf("after it was reverted: %+v, want the size and disks of %+v", back, in.Kept)
@@ -120,15 +120,15 @@ func revertBack(t *testing.T, asked bool) {
 	if again, _ := l.rec.State().Instances.Get("instance.vm[0]"); again.Nominal().MemoryMiB != 4096 {
 		t.Errorf("it isn't resized again: %+v", again)
 	}
-	l.days(3)
-	l.sound()
+	l.passDays(3)
+	l.checkInvariants()
 }
 
 // TestUnconfirmedStays: what would leave the copies behind is refused until somebody has said a word.
 func TestUnconfirmedStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		unconfirmed(l)
 		l.apply()
@@ -137,8 +137,8 @@ func TestUnconfirmedStays(t *testing.T) {
 			p.Errors[0].Code != planner.CodeUnconfirmed {
 			t.Errorf("a rebuild: %+v %+v %v", p.Changes, p.Errors, err)
 		}
-		l.mode(1, spec.ModeDrain)
-		l.mode(2, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
+		l.setMode(2, spec.ModeDrain)
 		if p := l.plan(); len(p.Operations) > 0 || !strings.Contains(fmt.Sprint(p.Unplaced), planner.CodeUnconfirmed) {
 			t.Errorf("a drain: %+v %+v", p.Changes, p.Unplaced)
 		}
@@ -150,9 +150,9 @@ func TestUnconfirmedStays(t *testing.T) {
 func TestColdMoveKeepsItsSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.spec.Instances[0].Resize = &spec.Resize{
 			Confirm: spec.ConfirmManual, Window: 48 * time.Hour, OnExpiry: spec.ConfirmResize,
 		}
@@ -174,10 +174,10 @@ func TestColdMoveKeepsItsSource(t *testing.T) {
 			t.Errorf("%d of %d files are left: %v\n%v", kept(), len(in.Disks), err, l.files())
 		}
 		time.Sleep(2 * time.Hour)
-		if err := l.c.Housekeeping(t.Context()); err != nil || kept() != 0 || l.total() != 1 {
+		if err := l.c.Housekeeping(t.Context()); err != nil || kept() != 0 || l.runningTotal() != 1 {
 			t.Errorf("%d of %d files are left after the window: %v", kept(), len(in.Disks), err)
 		}
-		l.sound()
+		l.checkInvariants()
 	})
 }
 
@@ -190,16 +190,16 @@ func TestCopiesAfterAFailedResize(t *testing.T) {
 			l.spec.Instances[0].Flavor = "flavor.small"
 			l.asks = []planner.Ask{{Action: planner.AskSnapshot, Instance: "instance.vm[0]"}}
 		},
-		"shelve": func(l *lab) { l.spec.Instances[0].Flavor = "flavor.small"; l.power(spec.Shelved) },
+		"shelve": func(l *lab) { l.spec.Instances[0].Flavor = "flavor.small"; l.setPower(spec.Shelved) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, false)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				l.apply()
-				l.growCarefully()
+				l.growRevertibly()
 				l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 1})
 				phases := func(want state.Phase) {
 					t.Helper()
@@ -214,12 +214,12 @@ func TestCopiesAfterAFailedResize(t *testing.T) {
 				phases(state.Failed)
 				then(l)
 				phases(state.Done)
-				l.sound()
-				l.power(spec.Running)
+				l.checkInvariants()
+				l.setPower(spec.Running)
 				l.apply()
-				l.matches()
-				if l.total() != 1 {
-					t.Errorf("guests run on %v\n%s", l.on(), l.dump())
+				l.checkPlanEmpty()
+				if l.runningTotal() != 1 {
+					t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
 				}
 			})
 		})
@@ -231,7 +231,7 @@ func TestCopiesAfterAFailedResize(t *testing.T) {
 func TestTakeoverKeepsTheWayBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		unconfirmed(l)
 		l.apply()
 		l.loseRecord()
@@ -250,17 +250,17 @@ func TestTakeoverKeepsTheWayBack(t *testing.T) {
 func TestRevertOutlivesTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		unconfirmed(l)
 		l.apply()
 		l.asks = []planner.Ask{{Action: planner.AskRevert, Instance: "instance.vm"}}
 		l.apply()
-		l.days(3) // the trash would be lost too
+		l.passDays(3) // the trash would be lost too
 		l.loseRecord()
 		defer func() { l.kill() }()
 		l.takeover()
 		l.apply()
-		l.matches()
+		l.checkPlanEmpty()
 		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Nominal().MemoryMiB != 1024 ||
 			in.Reverted == nil {
 			t.Errorf("after the takeover: %+v", in)
@@ -272,14 +272,14 @@ func TestRevertOutlivesTheRecord(t *testing.T) {
 			l.spec.Instances[i].Flavor, l.spec.Instances[i].Resize = "flavor.medium", nil
 		}
 		l.apply()
-		l.days(3) // the trash would be lost too
+		l.passDays(3) // the trash would be lost too
 		l.loseRecord()
 		l.takeover()
 		for i := range l.spec.Instances {
 			l.spec.Instances[i].Flavor = "flavor.large"
 		}
 		l.apply()
-		l.matches()
+		l.checkPlanEmpty()
 		if in, _ := l.rec.State().Instances.Get("instance.vm[0]"); in.Nominal().MemoryMiB != 4096 {
 			t.Errorf("it isn't resized again: %+v", in)
 		}
@@ -298,10 +298,10 @@ func TestColdMoveThatWasToBeUndone(t *testing.T) {
 
 func undoLate(t *testing.T, keep bool) {
 	l := newLab(t, 2, false)
-	l.begin()
-	l.want(1)
+	l.startController()
+	l.wantInstances(1)
 	if keep {
-		l.careful()
+		l.requireResizeConfirmation()
 	}
 	l.applyOnFirst()
 	l.kill()
@@ -312,24 +312,24 @@ func undoLate(t *testing.T, keep bool) {
 		})
 		go func() { time.Sleep(10 * time.Minute); silent() }()
 	}}
-	l.begin()
+	l.startController()
 	defer l.kill()
 	l.asks = []planner.Ask{{Action: planner.AskMigrate, Instance: "instance.vm[0]", Cold: true}}
 	ids := l.approve()
 	time.Sleep(time.Hour)
 	l.apply()
-	l.matches()
+	l.checkPlanEmpty()
 	if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Revoked {
 		t.Errorf("it is %s: %s", op.Phase, op.Error)
 	}
-	if on := l.on(); on["kvm2"] != 1 || l.total() != 1 || (l.rec.State().Trash.Len() > 0) != keep {
+	if on := l.runningByHost(); on["kvm2"] != 1 || l.runningTotal() != 1 || (l.rec.State().Trash.Len() > 0) != keep {
 		t.Errorf("guests run on %v, %d things in the trash\n%s", on, l.rec.State().Trash.Len(), l.dump())
 	}
-	l.days(50)
+	l.passDays(50)
 	if n := l.rec.State().Trash.Len(); n > 0 {
 		t.Errorf("%d things are in the trash after the window", n)
 	}
-	l.sound()
+	l.checkInvariants()
 }
 
 // leaving is a record that says when a source's definition is about to go.

@@ -19,10 +19,10 @@ func TestFailedPlugCounts(t *testing.T) {
 		t.Run(c.fails, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 1, true)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.roomy()
-				l.want(1)
+				l.allowHotResize()
+				l.wantInstances(1)
 				l.apply()
 				counts := func(when string, want int64) {
 					t.Helper()
@@ -43,12 +43,12 @@ func TestFailedPlugCounts(t *testing.T) {
 				}
 				counts("after the failure", c.has)
 				l.spec.Instances[0].Flavor = "flavor.small"
-				l.power(spec.Stopped)
+				l.setPower(spec.Stopped)
 				l.apply()
 				counts("when it is off", 1024)
-				l.power(spec.Running)
+				l.setPower(spec.Running)
 				l.apply()
-				l.matches()
+				l.checkPlanEmpty()
 			})
 		})
 	}

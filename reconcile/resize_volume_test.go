@@ -13,15 +13,15 @@ func TestResizeWithAVolumeElsewhere(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.spec.Pools = append(l.spec.Pools,
 			spec.Pool{Address: "pool.common", Name: "common", Type: spec.PoolDir, Path: "/srv/common", Shared: true})
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.volumes(1024, 0)
 		l.spec.Volumes[0].Pool = "pool.common"
 		l.apply()
 		l.grow()
 		l.apply()
-		l.converged()
-		l.hasVolumes()
+		l.checkConverged()
+		l.checkVolumes()
 	})
 }

@@ -26,15 +26,15 @@ func (l *lab) watched() {
 func TestRollingRestartWaitsForHealth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(3)
+		l.wantInstances(3)
 		l.watched()
 		l.apply()
 		began := time.Now()
 		l.grow()
 		l.wait(4 * time.Hour)
-		l.converged()
+		l.checkConverged()
 		if took := time.Since(began); took < 3*time.Hour {
 			t.Errorf("three restarts took %s", took)
 		}
@@ -90,14 +90,14 @@ func stopsAtTheFirstFailure(
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
 		var once sync.Once
-		l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if step == "healthy" && when == operation.Before {
-				once.Do(func() { time.AfterFunc(time.Minute, func() { l.behind(op.Instance, happens) }) })
+				once.Do(func() { time.AfterFunc(time.Minute, func() { l.actByHand(op.Instance, happens) }) })
 			}
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(3)
+		l.wantInstances(3)
 		l.watched()
 		l.apply()
 		before := l.disks()
@@ -113,8 +113,8 @@ func stopsAtTheFirstFailure(
 				count[op.Phase]++
 			}
 		}
-		if count[state.Failed] != 1 || count[state.Cancelled] != 2 || l.total() != 3 {
-			t.Errorf("%v, %d guests run\n%s", count, l.total(), l.dump())
+		if count[state.Failed] != 1 || count[state.Cancelled] != 2 || l.runningTotal() != 3 {
+			t.Errorf("%v, %d guests run\n%s", count, l.runningTotal(), l.dump())
 		}
 		for _, d := range l.world.Truth().Domains {
 			if d.VCPUs != 1 || d.MemoryMiB != 1024 {
@@ -124,7 +124,7 @@ func stopsAtTheFirstFailure(
 		if now := l.disks(); !slices.Equal(now, before) {
 			t.Errorf("they ran on %v, and run on %v", before, now)
 		}
-		l.sound()
+		l.checkInvariants()
 	})
 }
 
@@ -151,8 +151,8 @@ func (l *lab) wait(most time.Duration) {
 	}
 }
 
-// behind does something to the domain of an instance behind the controller's back.
-func (l *lab) behind(a spec.Address, do func(context.Context, hypervisor.Host, string) error) {
+// actByHand does something to the domain of an instance behind the controller's back.
+func (l *lab) actByHand(a spec.Address, do func(context.Context, hypervisor.Host, string) error) {
 	for _, d := range l.world.Truth().Domains {
 		if d.Stamp != nil && d.Stamp.Address == string(a) {
 			if err := do(l.t.Context(), l.world.Behind(d.Host), d.UUID); err != nil {
@@ -170,9 +170,9 @@ func TestOneOfABlockThatCannotStart(t *testing.T) {
 		for i := range l.spec.Hosts { // what they say counts
 			l.spec.Hosts[i].Capacity = nil
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(3)
+		l.wantInstances(3)
 		l.apply()
 		l.grow()
 		l.c.Halt()
@@ -182,10 +182,10 @@ func TestOneOfABlockThatCannotStart(t *testing.T) {
 		small := host.Inventory
 		small.MemoryMiB = 1024
 		l.kill()
-		l.must(state.Command{
+		l.mustCommit(state.Command{
 			SetInventory: &state.SetInventory{Host: host.Address, Name: host.Name, Claimed: true, Inventory: small},
 		})
-		l.begin()
+		l.startController()
 		time.Sleep(time.Hour)
 		count := map[state.Phase]int{}
 		for _, op := range l.rec.State().Operations.All() {

@@ -19,12 +19,12 @@ func TestManyHosts(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, hosts, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(10 * hosts)
+		l.wantInstances(10 * hosts)
 		l.apply()
-		if l.total() != 10*hosts {
-			t.Errorf("%d guests run", l.total())
+		if l.runningTotal() != 10*hosts {
+			t.Errorf("%d guests run", l.runningTotal())
 		}
 		for _, op := range l.rec.State().Operations.All() {
 			if op.Phase != state.Done {
@@ -40,14 +40,15 @@ func TestLogEntriesOfADrain(t *testing.T) {
 		const guests = 24
 		l := newLab(t, 2, true)
 		l.world = sim.New(sim.Options{MigrationSpeed: 1 << 30})
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2 * guests)
+		l.wantInstances(2 * guests)
 		l.apply()
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		before := l.rec.State().Index
 		l.apply()
-		if entries, moved := l.rec.State().Index-before, l.on()["kvm2"]-guests; moved != guests || entries > 12*guests {
+		if entries, moved := l.rec.State().Index-before, l.runningByHost()["kvm2"]-guests; moved != guests ||
+			entries > 12*guests {
 			t.Errorf("%d entries for %d migrations", entries, moved)
 		}
 	})
@@ -63,8 +64,8 @@ func BenchmarkApply(b *testing.B) {
 		b.Run(size.name, func(b *testing.B) {
 			for range b.N {
 				l := newLab(b, size.hosts, true)
-				l.begin()
-				l.want(size.instances)
+				l.startController()
+				l.wantInstances(size.instances)
 				began := time.Now()
 				ids := l.approve()
 				b.ReportMetric(time.Since(began).Seconds(), "s/approve")
@@ -73,8 +74,8 @@ func BenchmarkApply(b *testing.B) {
 					b.Fatal(err)
 				}
 				cancel()
-				if l.total() != size.instances {
-					b.Fatalf("%d guests run", l.total())
+				if l.runningTotal() != size.instances {
+					b.Fatalf("%d guests run", l.runningTotal())
 				}
 				l.kill()
 			}

@@ -22,12 +22,12 @@ func (l *lab) secure(port int) {
 	}
 }
 
-// guarded checks that just what the spec says passes the NICs of all guests, and that no host keeps what it doesn't
-// need.
-func (l *lab) guarded() {
+// checkFilters checks that just what the spec says passes the NICs of all guests, and that no host keeps what it
+// doesn't need.
+func (l *lab) checkFilters() {
 	l.t.Helper()
 	truth := l.world.Truth()
-	for _, d := range ours(truth) {
+	for _, d := range stampedDomains(truth) {
 		in := l.instance(d.Stamp.Address)
 		if in == nil || l.fenced(d.Host) {
 			continue
@@ -64,9 +64,9 @@ func portsOf(f hypervisor.Filter) []int {
 func TestRulesReachAHostThatWasAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(4)
+		l.wantInstances(4)
 		l.secure(80)
 		l.apply()
 		l.world.SetCondition("kvm1", sim.Cut)
@@ -77,7 +77,7 @@ func TestRulesReachAHostThatWasAway(t *testing.T) {
 			t.Errorf("when it is back: %+v", p.Changes)
 		}
 		l.apply()
-		l.converged()
-		l.guarded()
+		l.checkConverged()
+		l.checkFilters()
 	})
 }

@@ -22,16 +22,16 @@ func TestStopEndsWithTheGuest(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 1, false)
 				l.world = sim.New(sim.Options{Latency: time.Millisecond, Shutdown: shutdown})
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				l.apply()
 				if name == "not told" {
 					l.world.Inject(sim.Fault{Kind: sim.Drop, Method: "event"})
 				}
-				l.power(spec.Stopped)
+				l.setPower(spec.Stopped)
 				l.apply()
-				if took := l.took(state.Stop); took < shutdown || took > shutdown+late {
+				if took := l.durationOf(state.Stop); took < shutdown || took > shutdown+late {
 					t.Errorf("took %s, want at most %s more than %s", took, late, shutdown)
 				}
 			})
@@ -39,8 +39,8 @@ func TestStopEndsWithTheGuest(t *testing.T) {
 	}
 }
 
-// took returns how long the one operation of that action was under way.
-func (l *lab) took(action state.Action) (took time.Duration) {
+// durationOf returns how long the one operation of that action was under way.
+func (l *lab) durationOf(action state.Action) (took time.Duration) {
 	for _, op := range l.rec.State().Operations.All() {
 		if op.Action == action {
 			took = op.Ended.Sub(op.Started)
@@ -56,9 +56,9 @@ func TestAbortedReboot(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 1, true)
 			l.world = sim.New(sim.Options{Shutdown: 10 * time.Second})
-			l.begin()
+			l.startController()
 			defer l.kill()
-			l.want(1)
+			l.wantInstances(1)
 			l.apply()
 			ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})(l)
 			ids := l.approve()
@@ -68,7 +68,7 @@ func TestAbortedReboot(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(5 * time.Minute)
-			if l.total() != 1 {
+			if l.runningTotal() != 1 {
 				t.Errorf("aborted after %s, and it is off\n%s", after, l.dump())
 			}
 		})
@@ -79,19 +79,19 @@ func TestAbortedReboot(t *testing.T) {
 func TestRefusedReboot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain", Times: 2})
 		ask(planner.Ask{Action: planner.AskReboot, Instance: "instance.vm"})(l)
 		l.apply()
-		if op := l.last(state.Reboot); op.Phase != state.Failed {
+		if op := l.lastOperation(state.Reboot); op.Phase != state.Failed {
 			t.Errorf("it is %s\n%s", op.Phase, l.dump())
 		}
 		l.apply()
-		l.matches()
-		if l.total() != 1 {
+		l.checkPlanEmpty()
+		if l.runningTotal() != 1 {
 			t.Errorf("it is off\n%s", l.dump())
 		}
 	})

@@ -30,22 +30,22 @@ func TestStuckMigration(t *testing.T) {
 func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 	l := newLab(t, 2, shared)
 	l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, end
-	l.begin()
-	l.want(2)
+	l.startController()
+	l.wantInstances(2)
 	l.apply()
-	before := l.on()
+	before := l.runningByHost()
 	l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
 	// it still copies disks
 	l.world.Inject(sim.Fault{
 		Kind: sim.Fail, Host: "kvm1", Method: "HurryMigration", Err: hypervisor.ErrState, Times: 2,
 	})
-	l.mode(1, spec.ModeDrain)
+	l.setMode(1, spec.ModeDrain)
 	began := time.Now()
 	ids := l.approve()
 	if killed {
 		time.Sleep(30 * time.Second)
 		l.kill()
-		l.begin()
+		l.startController()
 	}
 	defer l.kill()
 	if err := l.c.Settle(t.Context(), ids); err != nil {
@@ -54,8 +54,8 @@ func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 	if took := time.Since(began); took < time.Minute || took > 3*time.Minute {
 		t.Errorf("it took %s", took)
 	}
-	l.sound()
-	after := l.on()
+	l.checkInvariants()
+	after := l.runningByHost()
 	// Who takes over tries once more after the abort, and this time it doesn't stick.
 	if stays := end == "" && !killed; stays != (after["kvm1"] == before["kvm1"]) {
 		t.Errorf("before %v, after %v\n%s", before, after, l.dump())
@@ -79,12 +79,12 @@ func TestTornPostCopyIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, spec.PostCopy
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.applyOnFirst()
 		l.world.Inject(sim.Fault{Kind: sim.Tear, Host: "kvm1", Method: "Migrate", Times: 1})
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		l.approve()
 		time.Sleep(10 * time.Minute)
 		in, _ := l.rec.State().Instances.Get("instance.vm[0]")
@@ -105,15 +105,15 @@ func TestLateAbortHitsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
 		l.world = sim.New(sim.Options{MigrationSpeed: 50 << 20})
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.applyOnFirst()
 		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
 		l.world.Inject(sim.Fault{
 			Kind: sim.Delay, Host: "kvm1", Method: "AbortMigration", After: 10 * time.Second, Times: 1,
 		})
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		ids := l.approve()
 		for l.world.Befell()[sim.Delay] == 0 {
 			time.Sleep(time.Second)
@@ -131,7 +131,7 @@ func TestLateAbortHitsNothing(t *testing.T) {
 		if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Done || len(op.Tried) != 1 {
 			t.Errorf("it is %s after %d tries: %s", op.Phase, len(op.Tried)+1, op.Error)
 		}
-		l.sound()
+		l.checkInvariants()
 	})
 }
 
@@ -140,13 +140,13 @@ func TestLateAbortHitsNothing(t *testing.T) {
 func TestMigrationSaysWhatIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
 		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1}) // else it is done at once
 		follow := l.c.Follow(t.Context())
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		l.approve()
 		for p := range follow {
 			if p.Step == "migrating" && p.Done > 0 && p.Remaining > 0 && p.Rate > 0 && p.Done+p.Remaining == p.Total {

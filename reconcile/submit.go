@@ -10,24 +10,24 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// Submit keeps a plan in the record until it is approved or dropped, in place of what waited for the same stack, and
-// returns its id. The same plan gets the same id, so submitting it again changes nothing. A record whose level doesn't
-// know waiting plans refuses with state.NotReady.
+// Submit stores a pending plan in the record until it is approved or dropped, and returns its ID. It replaces the
+// previous pending plan of the same stack. Equal plans get equal IDs, so Submit is idempotent. A record whose level
+// predates pending plans refuses with state.NotReady.
 func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, error) {
-	if err := c.leading(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return "", err
 	}
 	if err := planner.SomethingLeft(c.rec.State(), s.Spec); err != nil {
 		return "", err
 	}
 	if level := c.rec.State().Level; level < state.LevelContent && s.Spec.HasLogins() {
-		return "", oldRecord{level, state.LevelContent}
+		return "", levelError{level, state.LevelContent}
 	}
-	manifest, chunks, err := state.EncodeSpec(forRecord(c.rec.State(), s.Spec))
+	manifest, chunks, err := state.EncodeSpec(compatibleSpec(c.rec.State(), s.Spec))
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)
 	}
-	if err := c.put(ctx, chunks); err != nil {
+	if err := c.storeChunks(ctx, chunks); err != nil {
 		return "", err
 	}
 	manifest.Message, manifest.Commit, manifest.By = s.Message, s.Commit, s.By
@@ -42,9 +42,9 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	return id, nil
 }
 
-// planID returns the id under which a plan for a spec would wait.
+// planID returns the ID that Submit would give the plan.
 func planID(st state.State, a planner.Approval) (string, error) {
-	manifest, _, err := state.EncodeSpec(forRecord(st, a.Spec))
+	manifest, _, err := state.EncodeSpec(compatibleSpec(st, a.Spec))
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)
 	}
@@ -56,7 +56,7 @@ func submittedID(manifest, plan string) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-// Drop forgets a plan that waits. One that doesn't wait any more is no mistake.
+// Drop discards a pending plan. It is not an error if the plan is no longer pending.
 func (c *Controller) Drop(ctx context.Context, id, reason, by string) error {
 	if _, waits := c.rec.State().Plans.Get(id); !waits {
 		return nil

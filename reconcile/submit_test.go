@@ -14,11 +14,11 @@ import (
 func TestSubmittedPlanWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		submit := func(instances int) (string, *planner.Plan) {
-			l.want(instances)
-			plan, wanted := l.plan(), l.snapshot()
+			l.wantInstances(instances)
+			plan, wanted := l.plan(), l.copySpec()
 			id, err := l.c.Submit(t.Context(), planner.Submitted{
 				Approval: planner.Approval{Spec: &wanted, Base: plan.Base, Digest: plan.Digest, By: "me"},
 				Summary:  "some", Why: []string{"it is much"}, Folder: "/spec",
@@ -43,7 +43,7 @@ func TestSubmittedPlanWaits(t *testing.T) {
 		if diff := cmp.Diff([]string{"it is much"}, kept.Why); diff != "" || kept.From != "/spec" || kept.By != "me" {
 			t.Errorf("%+v %s", kept, diff)
 		}
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		approved, err := l.c.Approve(t.Context(), planner.Approval{
 			Spec: &wanted, Base: plan.Base, Digest: plan.Digest, By: "you", Request: "r", Pending: second,
 		})
@@ -56,7 +56,7 @@ func TestSubmittedPlanWaits(t *testing.T) {
 		if n := l.rec.State().Plans.Len(); n != 0 {
 			t.Errorf("%d plans wait after the approval", n)
 		}
-		l.converged()
+		l.checkConverged()
 
 		third, _ := submit(1)
 		for range 2 {

@@ -15,11 +15,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// sweep deals with what calls that arrived late brought about. Definitions of a life that is over, or
-// of a generation below the record's on a host where the instance isn't, are removed: they are off, and
-// one that runs is never touched here. A guest that a migration of ours moved after it was given up is
-// recorded where it is.
-func (c *Controller) sweep(ctx context.Context) error {
+// sweepDomains cleans up after calls that took effect late. It removes the definitions of terminated instances, and
+// outdated definitions on hosts where the instance is not, but never an active domain. If an abandoned migration has
+// moved a guest, it records the new host.
+func (c *Controller) sweepDomains(ctx context.Context) error {
 	seen, err := c.Observe(ctx, nil)
 	if err != nil {
 		return err
@@ -28,7 +27,7 @@ func (c *Controller) sweep(ctx context.Context) error {
 	if hosts, epoch := planner.Behind(st, seen); len(hosts) > 0 {
 		return fmt.Errorf("%w: epoch %d has worked on %d hosts since", ErrOldCopy, epoch, len(hosts))
 	}
-	s := newSweeping(st, seen)
+	s := newDomainSweep(st, seen)
 	var errs []error
 	for _, address := range slices.Sorted(maps.Keys(seen.Hosts)) {
 		h := seen.Hosts[address]
@@ -37,29 +36,32 @@ func (c *Controller) sweep(ctx context.Context) error {
 		}
 		for i := range h.Domains {
 			switch d := &h.Domains[i]; {
-			case s.leftover(address, d):
-				errs = append(errs, c.undefineLeftover(ctx, st, address, d, s.address(d)))
-			case s.movedLate(address, d):
-				errs = append(errs, c.adopt(ctx, st, address, d, s.recorded[d.UUID]))
+			case s.isStale(address, d):
+				errs = append(errs, c.undefineStale(ctx, st, address, d, s.address(d)))
+			case s.wasMovedLate(address, d):
+				errs = append(errs, c.recordLateMove(ctx, st, address, d, s.recorded[d.UUID]))
 			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// cleanFirst removes the leftovers that were seen where a plan brings something, before it is approved: a host that
-// comes back is cleaned before it is used. What can't be removed now is off and stays so; housekeeping tries again.
-func (c *Controller) cleanFirst(ctx context.Context, st state.State, plan *planner.Plan, seen *planner.Observed) {
+// sweepDestinations removes stale definitions from the plan's destination hosts before the plan is approved, so that a
+// host that comes back is cleaned before it is used. A definition that can't be removed now stays off, and housekeeping
+// retries.
+func (c *Controller) sweepDestinations(
+	ctx context.Context, st state.State, plan *planner.Plan, seen *planner.Observed,
+) {
 	if !slices.ContainsFunc(plan.Warnings, func(m planner.Message) bool { return m.Code == planner.CodeStaleCopy }) {
 		return
 	}
-	s := newSweeping(st, seen)
+	s := newDomainSweep(st, seen)
 	for _, address := range slices.Sorted(maps.Keys(seen.Hosts)) {
 		h := seen.Hosts[address]
 		arrives := slices.ContainsFunc(plan.Operations, func(op state.Operation) bool { return op.To == address })
 		for i := range h.Domains {
-			if d := &h.Domains[i]; arrives && h.Reachable && h.Claimed && s.leftover(address, d) {
-				if err := c.undefineLeftover(ctx, st, address, d, s.address(d)); err != nil {
+			if d := &h.Domains[i]; arrives && h.Reachable && h.Claimed && s.isStale(address, d) {
+				if err := c.undefineStale(ctx, st, address, d, s.address(d)); err != nil {
 					c.log.Warn("an old definition can't be removed yet", "host", string(address), "error", err)
 				}
 			}
@@ -67,9 +69,9 @@ func (c *Controller) cleanFirst(ctx context.Context, st state.State, plan *plann
 	}
 }
 
-func newSweeping(st state.State, seen *planner.Observed) sweeping {
-	s := sweeping{
-		st: st, seen: seen, recorded: map[string]*state.Instance{}, left: map[string]uint64{},
+func newDomainSweep(st state.State, seen *planner.Observed) domainSweep {
+	s := domainSweep{
+		st: st, seen: seen, recorded: map[string]*state.Instance{}, archived: map[string]uint64{},
 		ended: sync.OnceValue(st.EndedLives),
 	}
 	for _, in := range st.Instances.All() {
@@ -77,61 +79,61 @@ func newSweeping(st state.State, seen *planner.Observed) sweeping {
 	}
 	for _, trash := range st.Trash.All() {
 		if trash.Doubted && trash.Was != nil && trash.ID == trash.UUID {
-			s.left[trash.UUID] = trash.Was.Generation
+			s.archived[trash.UUID] = trash.Was.Generation
 		}
 	}
-	if !surveyed(st) {
+	if !isSurveyed(st) {
 		for _, shelved := range st.Shelved.All() {
-			s.left[shelved.Instance.UUID] = shelved.Instance.Generation
+			s.archived[shelved.Instance.UUID] = shelved.Instance.Generation
 		}
 	}
 	return s
 }
 
-// sweeping is what domains are judged by. A domain is known by its UUID: the record may have given its instance
-// another address since it was stamped.
-type sweeping struct {
+// domainSweep classifies observed domains. It identifies them by UUID, because an instance may have been renamed since
+// its domain was stamped.
+type domainSweep struct {
 	st       state.State
 	seen     *planner.Observed
 	recorded map[string]*state.Instance // by UUID
-	// with a record from an archive, the generation of what has ended by it and may have come back since, by UUID
-	left  map[string]uint64
-	ended func() map[string]bool // see state.EndedLives
+	// archived holds, by UUID, the generations of instances that a record restored from an archive has as terminated or
+	// shelved. They may have come back since.
+	archived map[string]uint64
+	ended    func() map[string]bool // see state.EndedLives
 }
 
-// address is the one under which work on a domain is done.
-func (s *sweeping) address(d *planner.Domain) spec.Address {
+// address returns the current address of the domain's instance.
+func (s *domainSweep) address(d *planner.Domain) spec.Address {
 	if inst := s.recorded[d.UUID]; inst != nil {
 		return inst.Address
 	}
 	return d.Address
 }
 
-// leftover reports whether a domain on a host is known to be stale.
-func (s *sweeping) leftover(host spec.Address, d *planner.Domain) bool {
+// isStale reports whether a domain on a host is known to be a stale definition.
+func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
 	if d.Cluster != s.st.ClusterID || d.Power != planner.PowerOff || s.st.Busy(s.address(d)) != nil {
 		return false
 	}
 	if inst := s.recorded[d.UUID]; inst != nil {
-		// One of the same generation was left by a migration that was given up before the one that brought it where it
-		// is.
+		// A domain of the same generation was left by an abandoned migration that preceded the successful one.
 		given := d.Generation == inst.Generation || planner.GivenUp(s.st, inst, host, d.Generation)
-		stale := d.Generation < inst.Generation || given && sees(s.seen, inst.Host, inst.UUID)
+		stale := d.Generation < inst.Generation || given && hasDomain(s.seen, inst.Host, inst.UUID)
 		return stale && inst.Host != host && inst.Phase == state.Active
 	}
-	if generation, ok := s.left[d.UUID]; ok {
-		return d.Generation <= generation // it came back since the archive was saved that the record is from
+	if generation, ok := s.archived[d.UUID]; ok {
+		return d.Generation <= generation // A higher generation came back after the archive was saved.
 	}
 	_, over := s.st.Trash.Get(d.UUID)
 	return over || s.ended()[d.UUID]
 }
 
-// undefineLeftover looks again at the host itself before it removes the definition: it must be the one that was seen,
-// and nothing may have begun with its instance since.
-func (c *Controller) undefineLeftover(
+// undefineStale removes a stale definition. It first checks that the domain is still as observed and that no operation
+// on its instance has begun.
+func (c *Controller) undefineStale(
 	ctx context.Context, st state.State, address spec.Address, seen *planner.Domain, instance spec.Address,
 ) error {
-	h, err := c.ours(ctx, st, address)
+	h, err := c.openClaimedHost(ctx, st, address)
 	if err != nil {
 		return err
 	}
@@ -155,27 +157,28 @@ func (c *Controller) undefineLeftover(
 	return nil
 }
 
-// movedLate reports whether a domain is where a migration that the record gave up has brought it: it runs at a host
-// to which one went, with the generation that this one gave, its source is seen, and no host that is seen has it too.
-// When the record's generation was raised since, the domain's says less: then every host must have been read.
-func (s *sweeping) movedLate(host spec.Address, d *planner.Domain) bool {
+// wasMovedLate reports whether an abandoned migration has moved the domain to host. The domain must be running at that
+// migration's destination with the generation that it assigned, the source must be reachable, and no other observed
+// host may have the domain. If the record's generation was raised since, the domain's proves less, so all hosts must
+// have been read.
+func (s *domainSweep) wasMovedLate(host spec.Address, d *planner.Domain) bool {
 	inst := s.recorded[d.UUID]
 	if inst == nil || d.Cluster != s.st.ClusterID || inst.Host == host || s.st.Busy(inst.Address) != nil ||
 		d.Power != planner.PowerRunning {
 		return false
 	}
 	for other := range s.seen.Hosts {
-		if other != host && sees(s.seen, other, d.UUID) {
+		if other != host && hasDomain(s.seen, other, d.UUID) {
 			return false
 		}
 	}
 	source := s.seen.Hosts[inst.Host]
 	return source != nil && source.Reachable && planner.BroughtLate(s.st, inst, host, d.Generation) &&
-		(d.Generation > inst.Generation || allRead(s.st, s.seen))
+		(d.Generation > inst.Generation || wereAllHostsRead(s.st, s.seen))
 }
 
-// allRead reports whether every host of the fleet was read that isn't written off, those that left the spec too.
-func allRead(st state.State, seen *planner.Observed) bool {
+// wereAllHostsRead reports whether every host answered or is written off, including those that left the spec.
+func wereAllHostsRead(st state.State, seen *planner.Observed) bool {
 	read := func(a spec.Address) bool {
 		h := seen.Hosts[a]
 		return h != nil && h.Reachable || planner.WrittenOff(st, a)
@@ -190,18 +193,18 @@ func allRead(st state.State, seen *planner.Observed) bool {
 	})
 }
 
-// sees reports whether a domain was seen on a host.
-func sees(seen *planner.Observed, host spec.Address, uuid string) bool {
+// hasDomain reports whether the domain was observed on the host.
+func hasDomain(seen *planner.Observed, host spec.Address, uuid string) bool {
 	h := seen.Hosts[host]
 	return h != nil && slices.ContainsFunc(h.Domains, func(d planner.Domain) bool { return d.UUID == uuid })
 }
 
-// adopt records an instance on the host to which a migration moved it late, with the disks that it has there: its
-// stamp names them.
-func (c *Controller) adopt(
+// recordLateMove records an instance on the host to which an abandoned migration moved it, with the disks that its
+// stamp there lists.
+func (c *Controller) recordLateMove(
 	ctx context.Context, st state.State, address spec.Address, d *planner.Domain, inst *state.Instance,
 ) error {
-	h, err := c.ours(ctx, st, address)
+	h, err := c.openClaimedHost(ctx, st, address)
 	if err != nil {
 		return err
 	}
@@ -210,9 +213,9 @@ func (c *Controller) adopt(
 		return err
 	}
 	if there.Stamp == nil || there.Stamp.Generation != d.Generation || there.Stamp.Cluster != st.ClusterID {
-		return nil // it changed since it was seen
+		return nil // The domain has changed since it was observed.
 	}
-	stamped, err := operation.Unstamp(*there.Stamp)
+	stamped, err := operation.DecodeStamp(*there.Stamp)
 	if err != nil {
 		return err
 	}
@@ -221,5 +224,5 @@ func (c *Controller) adopt(
 	moved.Disks = stamped.Disks
 	c.log.Warn("a migration that was given up has moved the guest", "instance", string(inst.Address),
 		"host", string(address))
-	return c.relocate(ctx, moved)
+	return c.relocateInstance(ctx, moved)
 }

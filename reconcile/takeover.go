@@ -28,31 +28,31 @@ import (
 // try. Each taken domain gets a higher generation, so that a former controller that
 // still lives sees that it is behind.
 func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error {
-	if err := c.leading(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return err
 	}
 	c.approving.Lock()
 	defer c.approving.Unlock()
-	desired, gone = asRecorded(c.rec.State(), c.desired(desired), gone)
-	if err := c.giveUpOldCopy(ctx, desired, by); err != nil {
+	desired, gone = withRecordedHosts(c.rec.State(), c.specOrCurrent(desired), gone)
+	if err := c.abandonIfOldCopy(ctx, desired, by); err != nil {
 		return err
 	}
-	if len(c.stuckMoves()) > 0 {
-		rested, err := c.restFrozen(ctx)
+	if len(c.stuckMigrations()) > 0 {
+		unlock, err := c.lockFrozen(ctx)
 		if err != nil {
 			return err
 		}
-		defer rested()
+		defer unlock()
 	}
 	t := &takeover{
-		c: c, st: c.rec.State(), stuck: c.stuckMoves(), spec: desired, found: map[string]*finding{},
-		known: map[string]*state.Instance{},
-		there: map[string]bool{}, left: map[spec.Address]bool{}, epoch: c.rec.Term(),
-		former: map[string]bool{}, domains: map[string]*seenDomain{}, uses: map[string]string{},
+		c: c, st: c.rec.State(), stuck: c.stuckMigrations(), spec: desired, found: map[string]*foundInstance{},
+		recorded:  map[string]*state.Instance{},
+		seenUUIDs: map[string]bool{}, incomplete: map[spec.Address]bool{}, epoch: c.rec.Term(),
+		former: map[string]bool{}, domains: map[string]*seenDomain{}, fileUsers: map[string]string{},
 		pools: map[string]*foundPool{},
 	}
 	for _, inst := range t.st.Instances.All() {
-		t.known[inst.UUID] = inst
+		t.recorded[inst.UUID] = inst
 	}
 	if len(t.spec.Hosts) == 0 {
 		return errors.New("there is no host in the spec to take over")
@@ -75,13 +75,13 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 		}
 	}
 	t.takeHosts(ctx, gone)
-	t.leaveKnown()
-	t.leaveBusy()
-	if err := t.record(ctx, by); err != nil {
+	t.skipUnchanged()
+	t.skipBusy()
+	if err := t.commitFindings(ctx, by); err != nil {
 		return err
 	}
-	t.restamp(ctx)
-	if err := t.tellLeft(ctx, by); err != nil {
+	t.writeStamps(ctx)
+	if err := t.commitNotes(ctx, by); err != nil {
 		return err
 	}
 	if err := errors.Join(t.errs...); err != nil {
@@ -91,38 +91,38 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 	return nil
 }
 
-// takeover is one run of Takeover.
+// takeover is the state of one Run.
 type takeover struct {
 	c     *Controller
 	st    state.State
 	spec  *spec.Spec
 	fleet string
-	epoch uint64              // that claims hosts
-	found map[string]*finding // by UUID
+	epoch uint64                    // the epoch in which hosts are claimed
+	found map[string]*foundInstance // by UUID
 	errs  []error
 
-	known  map[string]*state.Instance // what the record has, by UUID
-	there  map[string]bool            // UUIDs of all domains that were seen
-	silent []string                   // hosts that could not be looked at
-	left   map[spec.Address]bool      // hosts with a domain of the fleet that was left alone: not all is known of them
-	survey state.Survey               // what is known of hosts afterwards
+	recorded   map[string]*state.Instance // recorded instances, by UUID
+	seenUUIDs  map[string]bool            // UUIDs of all domains that were seen
+	unread     []string                   // names of hosts that could not be read
+	incomplete map[spec.Address]bool      // hosts with a skipped domain of the fleet, which stay unread
+	survey     state.Survey               // the state of the hosts, to be committed at the end
 
-	stuck map[spec.Address]*state.Operation // migrations that froze their instance, by its address
+	stuck map[spec.Address]*state.Operation // migrations that froze their instance, by instance address
 
-	former    map[string]bool        // clusters that had hosts of this fleet before
-	domains   map[string]*seenDomain // of the fleet, by UUID
-	uses      map[string]string      // what domain has a file, by its path
+	former    map[string]bool        // clusters that claimed this fleet's hosts before
+	domains   map[string]*seenDomain // the fleet's domains, by UUID
+	fileUsers map[string]string      // name of the domain that uses each file, by path
 	pools     map[string]*foundPool  // by state.PoolKey
-	leftFiles []string               // what is said of files that were left alone
+	notes     []string               // history notes about skipped files
 }
 
-// takeHosts takes all hosts of the spec that answer.
+// takeHosts claims and reads all hosts of the spec that answer, and then reads the hosts that left the spec.
 func (t *takeover) takeHosts(ctx context.Context, gone []spec.Address) {
 	for i := range t.spec.Hosts {
 		h := &t.spec.Hosts[i]
 		err := t.takeHost(ctx, h)
 		switch {
-		case err == nil, errors.Is(err, hypervisor.ErrClaimed): // what is there is read, or another fleet's
+		case err == nil, errors.Is(err, hypervisor.ErrClaimed): // The host was read, or belongs to another fleet.
 			t.survey.Read = append(t.survey.Read, h.Address)
 		case slices.Contains(gone, h.Address) && errors.Is(err, hypervisor.ErrUnreachable):
 			t.survey.Gone = append(t.survey.Gone, h.Address)
@@ -130,27 +130,27 @@ func (t *takeover) takeHosts(ctx context.Context, gone []spec.Address) {
 			continue
 		}
 		if err != nil {
-			t.silent = append(t.silent, h.Name)
+			t.unread = append(t.unread, h.Name)
 			t.errs = append(t.errs, fmt.Errorf("%s: %w", h.Name, err))
 		}
 	}
 	for _, a := range gone {
 		if !slices.ContainsFunc(t.spec.Hosts, func(h spec.Host) bool { return h.Address == a }) {
-			t.believe(ctx, a)
+			t.confirmHostGone(ctx, a)
 		}
 	}
-	t.lookOutside(ctx)
+	t.readRemovedHosts(ctx)
 }
 
-// lookOutside reads the pools of hosts that left the spec and are still claimed, for what is in their trash. Of one
-// that can't be read, or has guests, it is said what to do.
-func (t *takeover) lookOutside(ctx context.Context) {
+// readRemovedHosts reads the pools of hosts that left the spec but are still claimed, because they may hold trash. For
+// a host that can't be read or has guests, it adds a note with advice.
+func (t *takeover) readRemovedHosts(ctx context.Context) {
 	for a := range t.st.Hosts.All() {
 		address := spec.Address(a)
-		if t.lookedAt(address) {
+		if t.isCovered(address) {
 			continue
 		}
-		h, err := t.c.ours(ctx, t.st, address)
+		h, err := t.c.openClaimedHost(ctx, t.st, address)
 		var domains []hypervisor.Domain
 		if err == nil {
 			domains, err = h.ListDomains(ctx)
@@ -164,7 +164,7 @@ func (t *takeover) lookOutside(ctx context.Context) {
 			err = t.readPools(ctx, address, h)
 		}
 		if err != nil {
-			t.leftFiles = append(t.leftFiles,
+			t.notes = append(t.notes,
 				fmt.Sprintf("snapshots, volumes and shelved instances were not looked for: %s left the spec and "+
 					"wasn't read: %v; put its block back, or if it is off for good say -host-gone '%s'",
 					t.c.hostName(t.st, address), err, address))
@@ -174,9 +174,9 @@ func (t *takeover) lookOutside(ctx context.Context) {
 	}
 }
 
-// believe takes a host that left the spec as gone, unless it answers: then it counts as read, if it holds none of our
-// guests.
-func (t *takeover) believe(ctx context.Context, host spec.Address) {
+// confirmHostGone accepts that a host which left the spec is gone, unless it answers. In that case it counts as read,
+// provided that it has no domain of this fleet.
+func (t *takeover) confirmHostGone(ctx context.Context, host spec.Address) {
 	h, err := t.c.hosts.Host(ctx, host)
 	var domains []hypervisor.Domain
 	if err == nil {
@@ -189,7 +189,7 @@ func (t *takeover) believe(ctx context.Context, host spec.Address) {
 	}
 	for i := range domains {
 		if stamp := domains[i].Stamp; stamp != nil && stamp.Cluster != "" && stamp.Fleet == t.fleet {
-			t.leave(host,
+			t.skipDomain(host,
 				fmt.Errorf("%s isn't gone: it answers, and has domain %s: put its block back", host, domains[i].Name))
 			return
 		}
@@ -197,20 +197,20 @@ func (t *takeover) believe(ctx context.Context, host spec.Address) {
 	t.survey.Read = append(t.survey.Read, host)
 }
 
-// finding is an instance that was found by its stamp.
-type finding struct {
-	inst   *state.Instance
-	host   hypervisor.Host
-	active []string // hosts where it is active
-	places int      // hosts that have a definition of it
-	runs   bool     // it is there for certain: it runs
-	known  bool     // and the record has it there
-	left   string   // the host that it was on by the record, when somebody seems to have moved it by hand; ""
+// foundInstance is an instance that was found by its stamp.
+type foundInstance struct {
+	inst        *state.Instance
+	host        hypervisor.Host
+	active      []string // hosts where it is active
+	definitions int      // number of hosts that define it
+	running     bool     // it is running, so its location is certain
+	asRecorded  bool     // it is active on its recorded host
+	movedFrom   string   // its recorded host, if it seems to have been moved by hand
 }
 
-// takeHost claims a host for us and collects what is stamped there.
+// takeHost claims a host and collects its stamped domains and its labels.
 func (t *takeover) takeHost(ctx context.Context, s *spec.Host) error {
-	h, err := t.c.hosts.get(ctx, s)
+	h, err := t.c.hosts.connect(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -219,32 +219,32 @@ func (t *takeover) takeHost(ctx context.Context, s *spec.Host) error {
 	if err != nil {
 		return err
 	}
-	if err := t.claim(ctx, h); err != nil {
+	if err := t.claimHost(ctx, h); err != nil {
 		return err
 	}
 	for i := range domains {
-		t.there[domains[i].UUID] = true
+		t.seenUUIDs[domains[i].UUID] = true
 		for _, file := range domains[i].Disks {
-			t.uses[file] = domains[i].Name
+			t.fileUsers[file] = domains[i].Name
 		}
 		if stamp := domains[i].Stamp; stamp != nil && stamp.Cluster != "" && stamp.Fleet == t.fleet {
-			t.sawDomain(s.Address, &domains[i])
-			if err := t.find(s, h, &domains[i]); err != nil {
-				t.leave(s.Address, fmt.Errorf("%s: domain %s: %w", s.Name, domains[i].Name, err))
+			t.noteDomain(s.Address, &domains[i])
+			if err := t.collectInstance(s, h, &domains[i]); err != nil {
+				t.skipDomain(s.Address, fmt.Errorf("%s: domain %s: %w", s.Name, domains[i].Name, err))
 			}
 		}
 	}
 	return t.readPools(ctx, s.Address, h)
 }
 
-// leave says that a domain on a host is left alone.
-func (t *takeover) leave(host spec.Address, why error) {
-	t.left[host] = true
-	t.errs = append(t.errs, why)
+// skipDomain notes that a domain on a host is not taken over.
+func (t *takeover) skipDomain(host spec.Address, reason error) {
+	t.incomplete[host] = true
+	t.errs = append(t.errs, reason)
 }
 
-// claim replaces the claim of a former cluster of this fleet by ours.
-func (t *takeover) claim(ctx context.Context, h hypervisor.Host) error {
+// claimHost writes our claim, replacing that of a former cluster of the same fleet.
+func (t *takeover) claimHost(ctx context.Context, h hypervisor.Host) error {
 	claim, err := h.GetClaim(ctx)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound):
@@ -268,24 +268,24 @@ func (t *takeover) claim(ctx context.Context, h hypervisor.Host) error {
 	})
 }
 
-// find notes an instance. Of several definitions the running one counts, then the one with the highest
-// generation; one that runs twice is frozen. What the record knows better is left out, unless it
-// doesn't know where the instance is.
-func (t *takeover) find(s *spec.Host, h hypervisor.Host, d *hypervisor.Domain) error {
-	inst, err := operation.Unstamp(*d.Stamp)
+// collectInstance notes the instance in a domain's stamp. Among several domains an active one wins, then the highest
+// generation; an instance that is active twice is frozen. An inactive domain that is no newer than the record is
+// ignored, unless the instance is frozen.
+func (t *takeover) collectInstance(s *spec.Host, h hypervisor.Host, d *hypervisor.Domain) error {
+	inst, err := operation.DecodeStamp(*d.Stamp)
 	if err != nil {
 		return err
 	}
 	inst.Host, inst.Phase, inst.Why = s.Address, state.Active, ""
-	known, left := false, ""
-	if recorded := t.known[inst.UUID]; recorded != nil {
-		frozen := recorded.Phase == state.Frozen && t.free(recorded.Address)
+	asRecorded, movedFrom := false, ""
+	if recorded := t.recorded[inst.UUID]; recorded != nil {
+		frozen := recorded.Phase == state.Frozen && t.isFree(recorded.Address)
 		older := recorded.Generation >= inst.Generation && !frozen
 		if older && hasGuest(d) {
-			if known = recorded.Host == s.Address; !known {
-				left = t.c.hostName(t.st, recorded.Host)
+			if asRecorded = recorded.Host == s.Address; !asRecorded {
+				movedFrom = t.c.hostName(t.st, recorded.Host)
 			}
-			inst = t.movedByHand(recorded, inst)
+			inst = t.mergeMovedByHand(recorded, inst)
 		} else if older {
 			return nil
 		}
@@ -302,38 +302,40 @@ func (t *takeover) find(s *spec.Host, h hypervisor.Host, d *hypervisor.Domain) e
 		return nil
 	}
 	old := t.found[inst.UUID]
-	fresh := &finding{
-		inst: inst, host: h, places: 1, runs: d.Power == hypervisor.PowerRunning, known: known, left: left,
+	fresh := &foundInstance{
+		inst: inst, host: h, definitions: 1, running: d.Power == hypervisor.PowerRunning, asRecorded: asRecorded,
+		movedFrom: movedFrom,
 	}
 	if d.Power.Active() {
 		fresh.active = []string{s.Name}
 	}
 	if old != nil {
-		old.places++
-		fresh.places = old.places
+		old.definitions++
+		fresh.definitions = old.definitions
 	}
 	switch {
 	case old == nil:
 		t.found[inst.UUID] = fresh
 	case len(old.active) > 0 && len(fresh.active) > 0:
 		old.active = append(old.active, s.Name)
-		old.inst.Phase, old.inst.Why, old.known = state.Frozen, "it runs on "+strings.Join(old.active, " and "), false
+		old.inst.Phase, old.inst.Why, old.asRecorded = state.Frozen, "it runs on "+strings.Join(old.active, " and "),
+			false
 	case len(fresh.active) > 0, len(old.active) == 0 && inst.Generation > old.inst.Generation:
 		t.found[inst.UUID] = fresh
 	}
 	if old != nil {
-		t.found[inst.UUID].outrank(max(old.inst.Generation, inst.Generation))
+		t.found[inst.UUID].raiseGeneration(max(old.inst.Generation, inst.Generation))
 	}
 	return nil
 }
 
-// record commits the inventories of the hosts and the instances that were found.
-func (t *takeover) record(ctx context.Context, by string) error {
+// commitFindings commits the hosts' inventories, and the instances and labelled files that were found.
+func (t *takeover) commitFindings(ctx context.Context, by string) error {
 	seen, err := t.c.Observe(ctx, t.spec)
 	if err != nil {
 		return err
 	}
-	commands := t.endStuck()
+	commands := t.revokeStuckCommands()
 	for i := range t.spec.Hosts {
 		s := &t.spec.Hosts[i]
 		h := seen.Hosts[s.Address]
@@ -344,29 +346,29 @@ func (t *takeover) record(ctx context.Context, by string) error {
 			}})
 		}
 	}
-	t.leaveSuccessors()
-	t.leaveTwins()
-	images := t.takeImages(seen)
-	for _, uuid := range t.uuids() {
+	t.skipSuccessors()
+	t.skipDuplicates()
+	images := t.selectLabelled(seen)
+	for _, uuid := range t.sortedUUIDs() {
 		inst := t.found[uuid].inst
-		if f := t.found[uuid]; f.left != "" && slices.Contains(t.silent, f.left) {
-			inst.Phase = state.Frozen // what runs may be an old copy that somebody started
+		if f := t.found[uuid]; f.movedFrom != "" && slices.Contains(t.unread, f.movedFrom) {
+			inst.Phase = state.Frozen // The running domain may be an old copy that was started by hand.
 			inst.Why = fmt.Sprintf("it runs on %s, but was on %s last, which could not be looked at",
-				t.c.hostName(t.st, inst.Host), f.left)
-		} else if !f.runs && len(t.silent) > 0 {
+				t.c.hostName(t.st, inst.Host), f.movedFrom)
+		} else if !f.running && len(t.unread) > 0 {
 			inst.Phase = state.Frozen
 			inst.Why = fmt.Sprintf("it doesn't run on %s, but may run on %s, which could not be looked at",
-				t.c.hostName(t.st, inst.Host), strings.Join(t.silent, ", "))
+				t.c.hostName(t.st, inst.Host), strings.Join(t.unread, ", "))
 		}
 		inst.Generation++
 		commands = append(commands, state.Command{Restore: &state.Restore{Instances: []state.Instance{*inst}, By: by}})
 	}
-	commands = append(commands, t.thaws()...)
+	commands = append(commands, t.thawCommands()...)
 	if images.By = by; images.Found() > 0 {
 		commands = append(commands, state.Command{Restore: &images})
 	}
-	t.survey.By, t.survey.Whole = by, len(t.silent) == 0 && len(t.errs) == 0
-	t.survey.Read = slices.DeleteFunc(t.survey.Read, func(a spec.Address) bool { return t.left[a] })
+	t.survey.By, t.survey.Whole = by, len(t.unread) == 0 && len(t.errs) == 0
+	t.survey.Read = slices.DeleteFunc(t.survey.Read, func(a spec.Address) bool { return t.incomplete[a] })
 	commands = append(commands, state.Command{Survey: &t.survey})
 	if err := t.c.commitAll(ctx, commands); err != nil {
 		return fmt.Errorf("record what was found: %w", err)
@@ -374,29 +376,29 @@ func (t *takeover) record(ctx context.Context, by string) error {
 	return nil
 }
 
-// thaws end the freeze of what is on none of the hosts, when all of them were looked at: it is missing, and
-// a plan can deal with that.
-func (t *takeover) thaws() []state.Command {
+// thawCommands unfreezes the instances that are on no host, if all hosts were read. They are then simply missing, which
+// a plan can repair.
+func (t *takeover) thawCommands() []state.Command {
 	var commands []state.Command
 	for _, inst := range t.st.Instances.All() {
-		if inst.Phase == state.Frozen && t.found[inst.UUID] == nil && len(t.silent) == 0 && t.free(inst.Address) {
+		if inst.Phase == state.Frozen && t.found[inst.UUID] == nil && len(t.unread) == 0 && t.isFree(inst.Address) {
 			commands = append(commands, state.Command{Freeze: &state.Freeze{Instance: inst.Address, Thaw: true}})
 		}
 	}
 	return commands
 }
 
-// leaveSuccessors drops later lives of recorded addresses, unless every host was looked at and the recorded life is on
-// none: it has ended since the archive was saved, and the later one takes its place.
-func (t *takeover) leaveSuccessors() {
-	for _, uuid := range t.uuids() {
+// skipSuccessors skips later incarnations of recorded addresses. The exception is when all hosts were read and none has
+// the recorded incarnation: it was terminated after the archive was saved, and the later one replaces it.
+func (t *takeover) skipSuccessors() {
+	for _, uuid := range t.sortedUUIDs() {
 		in := t.found[uuid].inst
 		other, ok := t.st.Instances.Get(string(in.Address))
 		switch {
 		case !ok || other.UUID == uuid:
-		case t.there[other.UUID] || !t.free(in.Address) || !t.lookedAtAll():
+		case t.seenUUIDs[other.UUID] || !t.isFree(in.Address) || !t.hasReadAllHosts():
 			delete(t.found, uuid)
-			t.leave(in.Host, fmt.Errorf("domain %s is stamped as %s, which is %s in the record: it was left alone",
+			t.skipDomain(in.Host, fmt.Errorf("domain %s is stamped as %s, which is %s in the record: it was left alone",
 				in.Domain, in.Address, other.Domain))
 		default:
 			t.c.log.Warn("a later life takes the place of one that is on no host", "instance", string(in.Address),
@@ -405,56 +407,56 @@ func (t *takeover) leaveSuccessors() {
 	}
 }
 
-// lookedAtAll reports whether no host is left that could have a guest of the fleet, those that left the spec included.
-func (t *takeover) lookedAtAll() bool {
+// hasReadAllHosts reports whether every host that could have a guest of the fleet was read, including those that left
+// the spec.
+func (t *takeover) hasReadAllHosts() bool {
 	for a := range t.st.Hosts.All() {
-		if !t.lookedAt(spec.Address(a)) {
+		if !t.isCovered(spec.Address(a)) {
 			return false
 		}
 	}
-	return len(t.silent) == 0
+	return len(t.unread) == 0
 }
 
-// lookedAt reports whether a recorded host is in the spec, where it is looked at, was read beside it, or has nothing of
-// the fleet.
-func (t *takeover) lookedAt(host spec.Address) bool {
+// isCovered reports whether a recorded host needs no separate read: it is in the spec, was read already, is gone, or
+// can't hold anything of the fleet.
+func (t *takeover) isCovered(host spec.Address) bool {
 	h, _ := t.st.Hosts.Get(string(host))
 	inSpec := slices.ContainsFunc(t.spec.Hosts, func(s spec.Host) bool { return s.Address == host })
 	return !(h.Claimed && !h.Gone || h.Unread) || inSpec || slices.Contains(t.survey.Gone, host) ||
 		slices.Contains(t.survey.Read, host)
 }
 
-// leaveTwins drops all but one of several domains that are stamped with one address: the one that runs
-// stays, then the youngest life.
-func (t *takeover) leaveTwins() {
-	best := map[spec.Address]*finding{}
-	for _, uuid := range t.uuids() {
+// skipDuplicates keeps only one of several instances that are stamped with the same address.
+func (t *takeover) skipDuplicates() {
+	best := map[spec.Address]*foundInstance{}
+	for _, uuid := range t.sortedUUIDs() {
 		f := t.found[uuid]
-		if old := best[f.inst.Address]; old == nil || f.before(old) {
+		if old := best[f.inst.Address]; old == nil || f.isPreferredTo(old) {
 			best[f.inst.Address] = f
 		}
 	}
-	for _, uuid := range t.uuids() {
+	for _, uuid := range t.sortedUUIDs() {
 		if f := t.found[uuid]; best[f.inst.Address] != f {
 			delete(t.found, uuid)
-			t.leave(f.inst.Host,
+			t.skipDomain(f.inst.Host,
 				fmt.Errorf("domain %s is stamped as %s too: it was left alone", f.inst.Domain, f.inst.Address))
 		}
 	}
 }
 
-// before says which of two lives of an address is the one to keep.
-func (f *finding) before(other *finding) bool {
+// isPreferredTo reports whether f should be kept instead of other. An active instance wins, then the later incarnation.
+func (f *foundInstance) isPreferredTo(other *foundInstance) bool {
 	if a, b := len(f.active) > 0, len(other.active) > 0; a != b {
 		return a
 	}
 	return f.inst.Incarnation > other.inst.Incarnation
 }
 
-// restamp writes our stamps. One that can't be written is reported; the record knows the instance, so
-// the next takeover or redefinition writes it.
-func (t *takeover) restamp(ctx context.Context) {
-	for _, uuid := range t.uuids() {
+// writeStamps stamps the found domains as ours. A failure is reported but not fatal: the instance is recorded, so the
+// next takeover or redefinition writes its stamp.
+func (t *takeover) writeStamps(ctx context.Context) {
+	for _, uuid := range t.sortedUUIDs() {
 		f := t.found[uuid]
 		if f.inst.Phase == state.Frozen {
 			continue
@@ -469,8 +471,8 @@ func (t *takeover) restamp(ctx context.Context) {
 	}
 }
 
-// uuids lists what was found, in order of address.
-func (t *takeover) uuids() []string {
+// sortedUUIDs returns the UUIDs of the found instances, ordered by address.
+func (t *takeover) sortedUUIDs() []string {
 	uuids := make([]string, 0, len(t.found))
 	for uuid := range t.found {
 		uuids = append(uuids, uuid)

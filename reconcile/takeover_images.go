@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// seenDomain is the newest definition of an instance that was seen, a running one before all.
+// seenDomain is the most relevant domain of an instance: an active one, or else the one with the highest generation.
 type seenDomain struct {
 	name       string
 	host       spec.Address
@@ -21,8 +21,8 @@ type seenDomain struct {
 	active     bool
 }
 
-// sawDomain notes a domain of the fleet.
-func (t *takeover) sawDomain(host spec.Address, d *hypervisor.Domain) {
+// noteDomain notes a domain of the fleet.
+func (t *takeover) noteDomain(host spec.Address, d *hypervisor.Domain) {
 	now := &seenDomain{name: d.Name, host: host, generation: d.Stamp.Generation, active: d.Power.Active()}
 	old := t.domains[d.UUID]
 	if old == nil || now.active && !old.active || now.active == old.active && now.generation > old.generation {
@@ -30,37 +30,37 @@ func (t *takeover) sawDomain(host spec.Address, d *hypervisor.Domain) {
 	}
 }
 
-// takeImages decides by the labels in the pools which snapshots, volumes and shelved instances are recorded. Of an
-// instance nothing is taken that may not be the newest: none while a host is silent, and none beside a domain. What is
-// left alone is named.
-func (t *takeover) takeImages(seen *planner.Observed) state.Restore {
+// selectLabelled decides from the labels which snapshots, volumes and shelved instances to record. It takes nothing
+// that might be out of date: nothing at all while a host is unread, and no shelved instance that also has a domain.
+// Skipped files are noted.
+func (t *takeover) selectLabelled(seen *planner.Observed) state.Restore {
 	var found state.Restore
-	if !t.lookedAtAll() || t.st.Level < state.LevelLifecycle {
-		t.survey.Pools = nil // nothing is known by them yet
+	if !t.hasReadAllHosts() || t.st.Level < state.LevelLifecycle {
+		t.survey.Pools = nil // No conclusions were drawn from the pools.
 		return found
 	}
 	newest := map[spec.Address]*foundLabel{}
 	for _, l := range t.sortedLabels() {
-		if t.discarded(l) {
+		if t.isTrashed(l) {
 			continue
 		}
-		why := t.others(l, seen)
-		if why == "" {
-			why = t.newest(l, newest)
+		reason := t.checkOwner(l, seen)
+		if reason == "" {
+			reason = t.keepIfNewest(l, newest)
 		}
-		if why != "" {
-			t.leaveFile(l, why)
+		if reason != "" {
+			t.skipLabel(l, reason)
 		}
 	}
 	for _, a := range slices.Sorted(maps.Keys(newest)) {
-		newest[a].restore(&found)
+		newest[a].addTo(&found)
 	}
-	t.nameUnlabelled(found)
+	t.noteUnlabelled(found)
 	return found
 }
 
-// restore adds what the label is of to what is recorded, at the host that sees it.
-func (l *foundLabel) restore(found *state.Restore) {
+// addTo adds the label's subject to found, on the host that listed it.
+func (l *foundLabel) addTo(found *state.Restore) {
 	switch {
 	case l.Snapshot != nil:
 		s := *l.Snapshot
@@ -77,8 +77,9 @@ func (l *foundLabel) restore(found *state.Restore) {
 	}
 }
 
-// others says why an image may be another's: in a shared pool there may be those of another fleet with the same name.
-func (t *takeover) others(l *foundLabel, seen *planner.Observed) string {
+// checkOwner returns a reason if the label may belong to another fleet of the same name, which is possible in a shared
+// pool. Otherwise it returns "".
+func (t *takeover) checkOwner(l *foundLabel, seen *planner.Observed) string {
 	if l.Cluster == t.st.ClusterID || t.former[l.Cluster] {
 		return ""
 	}
@@ -90,33 +91,33 @@ func (t *takeover) others(l *foundLabel, seen *planner.Observed) string {
 	return "cluster " + l.Cluster + " made it, on a host that isn't in the spec"
 }
 
-// newest notes what the label is of when that is the newest of its address, or says why it isn't, or can't be known to
-// be.
-func (t *takeover) newest(l *foundLabel, newest map[spec.Address]*foundLabel) string {
-	recorded, why := false, ""
+// keepIfNewest stores the label in newest if its subject is unrecorded and the newest for its address. It returns the
+// reason for skipping the label, or "".
+func (t *takeover) keepIfNewest(l *foundLabel, newest map[spec.Address]*foundLabel) string {
+	recorded, reason := false, ""
 	switch {
 	case l.Snapshot != nil:
-		recorded, why = t.snapshotKnown(l)
+		recorded, reason = t.checkSnapshot(l)
 	case l.Shelved != nil:
-		recorded, why = t.shelvedKnown(l)
+		recorded, reason = t.checkShelved(l)
 	case l.Volume != nil:
-		recorded, why = t.volumeKnown(l)
+		recorded, reason = t.checkVolume(l)
 	}
-	if recorded || why != "" {
-		return why
+	if recorded || reason != "" {
+		return reason
 	}
 	const older = "there is a newer one"
 	old := newest[l.address()]
-	if old != nil && !l.later(old) {
+	if old != nil && !l.isNewerThan(old) {
 		return older
 	}
 	if newest[l.address()] = l; old != nil {
-		t.leaveFile(old, older)
+		t.skipLabel(old, older)
 	}
 	return ""
 }
 
-// address is that of what the label is of. No two kinds share one.
+// address returns the address of the label's subject. Subjects of different kinds never share an address.
 func (l *foundLabel) address() spec.Address {
 	switch {
 	case l.Snapshot != nil:
@@ -127,29 +128,30 @@ func (l *foundLabel) address() spec.Address {
 	return l.Volume.Address
 }
 
-func (l *foundLabel) later(old *foundLabel) bool {
+func (l *foundLabel) isNewerThan(old *foundLabel) bool {
 	switch {
 	case l.Snapshot != nil:
 		return l.Snapshot.At.After(old.Snapshot.At)
 	case l.Shelved != nil:
-		return later(&l.Shelved.Instance, &old.Shelved.Instance)
+		return isNewerInstance(&l.Shelved.Instance, &old.Shelved.Instance)
 	}
 	return l.Volume.Incarnation > old.Volume.Incarnation
 }
 
-func later(a, b *state.Instance) bool {
+func isNewerInstance(a, b *state.Instance) bool {
 	if a.Incarnation != b.Incarnation {
 		return a.Incarnation > b.Incarnation
 	}
 	return a.Generation > b.Generation
 }
 
-// outlived says what is newer than the images of a shelved instance, or may be.
-func (t *takeover) outlived(in *state.Instance) string {
+// checkSuperseded returns a reason if something is, or may be, newer than the images of a shelved instance. Otherwise
+// it returns "".
+func (t *takeover) checkSuperseded(in *state.Instance) string {
 	d := t.domains[in.UUID]
-	if d != nil && !d.active && d.generation < in.Generation { // left on a host that was silent then
+	if d != nil && !d.active && d.generation < in.Generation { // Its host was unreachable when the instance left.
 		delete(t.found, in.UUID)
-		t.leave(d.host, fmt.Errorf("domain %s on %s is older than what %s had when it was shelved: "+
+		t.skipDomain(d.host, fmt.Errorf("domain %s on %s is older than what %s had when it was shelved: "+
 			"undefine it there (its disks stay), then run this again",
 			d.name, t.c.hostName(t.st, d.host), in.Address))
 		return "domain " + d.name + " is in the way"
@@ -157,7 +159,7 @@ func (t *takeover) outlived(in *state.Instance) string {
 	if d != nil {
 		return fmt.Sprintf("domain %s on %s is as new, or newer", d.name, t.c.hostName(t.st, d.host))
 	}
-	if !t.free(in.Address) {
+	if !t.isFree(in.Address) {
 		return "something is under way with " + string(in.Address)
 	}
 	if has, ok := t.st.Instances.Get(string(in.Address)); ok &&
@@ -175,11 +177,11 @@ func (t *takeover) outlived(in *state.Instance) string {
 	return ""
 }
 
-// shelvedKnown reports whether the record has a shelved instance, and says what speaks against taking it.
-func (t *takeover) shelvedKnown(l *foundLabel) (recorded bool, why string) {
+// checkShelved reports whether the record already has the shelved instance, and returns any reason not to restore it.
+func (t *takeover) checkShelved(l *foundLabel) (recorded bool, reason string) {
 	in := &l.Shelved.Instance
-	if why := t.outlived(in); why != "" {
-		return false, why
+	if reason := t.checkSuperseded(in); reason != "" {
+		return false, reason
 	}
 	if l.Returning && len(t.survey.Gone) > 0 {
 		return false, "it was coming back, and may have written to its disks on a host that is gone"
@@ -188,14 +190,15 @@ func (t *takeover) shelvedKnown(l *foundLabel) (recorded bool, why string) {
 		return true, ""
 	}
 	for _, image := range l.Shelved.Images {
-		if why := l.in.lacks(image.Disk, image.FileBytes); why != "" {
-			return false, why
+		if reason := l.in.checkFile(image.Disk, image.FileBytes); reason != "" {
+			return false, reason
 		}
 	}
 	return false, ""
 }
 
-func (t *takeover) snapshotKnown(l *foundLabel) (recorded bool, why string) {
+// checkSnapshot is checkShelved for a snapshot.
+func (t *takeover) checkSnapshot(l *foundLabel) (recorded bool, reason string) {
 	s := l.Snapshot
 	if has, ok := t.st.Snapshots.Get(string(s.Address)); ok {
 		if has.Disk.Path == s.Disk.Path {
@@ -203,10 +206,11 @@ func (t *takeover) snapshotKnown(l *foundLabel) (recorded bool, why string) {
 		}
 		return false, "the record has another snapshot of that name"
 	}
-	return false, l.in.lacks(s.Disk, s.FileBytes)
+	return false, l.in.checkFile(s.Disk, s.FileBytes)
 }
 
-func (t *takeover) volumeKnown(l *foundLabel) (recorded bool, why string) {
+// checkVolume is checkShelved for a volume.
+func (t *takeover) checkVolume(l *foundLabel) (recorded bool, reason string) {
 	v := l.Volume
 	if has, ok := t.st.Volumes.Get(string(v.Address)); ok {
 		if has.UUID == v.UUID {
@@ -224,7 +228,7 @@ func (t *takeover) volumeKnown(l *foundLabel) (recorded bool, why string) {
 			}
 		}
 	}
-	if domain := t.uses[v.Path]; domain != "" {
+	if domain := t.fileUsers[v.Path]; domain != "" {
 		return false, "domain " + domain + " has it"
 	}
 	if _, ok := l.in.files[path.Base(v.Path)]; !ok {
@@ -233,15 +237,16 @@ func (t *takeover) volumeKnown(l *foundLabel) (recorded bool, why string) {
 	return false, ""
 }
 
-// leaveFile says that something is left where it is, and why.
-func (t *takeover) leaveFile(l *foundLabel, why string) {
-	files, what := l.Files(), string(l.address())
+// skipLabel notes that the label's files are not taken over, and why.
+func (t *takeover) skipLabel(l *foundLabel, reason string) {
+	files, subject := l.Files(), string(l.address())
 	if l.Shelved != nil {
-		what = "what " + what + " was shelved as"
+		subject = "what " + subject + " was shelved as"
 	}
 	for _, name := range files {
-		l.in.told[name] = true
+		l.in.explained[name] = true
 	}
-	t.leftFiles = append(t.leftFiles,
-		fmt.Sprintf("%s, %s in %s, was left alone: %s", what, strings.Join(files, ", "), t.where(l.in), why))
+	t.notes = append(t.notes,
+		fmt.Sprintf("%s, %s in %s, was left alone: %s",
+			subject, strings.Join(files, ", "), t.describePool(l.in), reason))
 }

@@ -18,13 +18,13 @@ func (l *lab) loseRecord() {
 	l.t.Helper()
 	l.kill()
 	l.rec = cluster.NewMemory(state.Sim)
-	l.begin()
+	l.startController()
 }
 
 // takeover takes the hosts over and returns what was said of files that were left alone.
 func (l *lab) takeover() []string {
 	l.t.Helper()
-	wanted, before := l.snapshot(), l.rec.State().LastEvent
+	wanted, before := l.copySpec(), l.rec.State().LastEvent
 	if err := l.c.Takeover(l.t.Context(), &wanted, nil, "test"); err != nil {
 		l.t.Fatalf("%v\n%s", err, l.dump())
 	}
@@ -55,8 +55,8 @@ func TestTakeoverFindsImages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, shared)
-				l.begin()
-				l.want(3)
+				l.startController()
+				l.wantInstances(3)
 				l.volumes(1024, 0, 1)
 				l.spec.Volumes = append(l.spec.Volumes,
 					spec.Volume{Address: "volume.spare", Name: "spare", Size: 2048, Pool: "pool.vms"})
@@ -68,7 +68,7 @@ func TestTakeoverFindsImages(t *testing.T) {
 				l.apply()
 				l.spec.Instances[1].State = spec.Shelved
 				l.apply()
-				l.days(2) // the disks that it had are deleted
+				l.passDays(2) // the disks that it had are deleted
 				before := l.rec.State()
 				l.loseRecord()
 				defer func() { l.kill() }()
@@ -97,12 +97,12 @@ func TestTakeoverFindsImages(t *testing.T) {
 					t.Errorf("there were %v, and are %v", was, is)
 				}
 				l.apply()
-				l.converged()
+				l.checkConverged()
 				l.spec.Instances[1].State = spec.Running
 				l.apply()
-				l.converged()
-				if l.total() != 3 {
-					t.Errorf("guests run on %v\n%s", l.on(), l.dump())
+				l.checkConverged()
+				if l.runningTotal() != 3 {
+					t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
 				}
 			})
 		})
@@ -127,17 +127,17 @@ func TestRecordLostWhileShelving(t *testing.T) {
 	}
 }
 
-func loseAt(t *testing.T, s scene, k int) bool {
+func loseAt(t *testing.T, s scenario, k int) bool {
 	l := newLab(t, 3, s.shared)
-	l.begin()
+	l.startController()
 	s.setup(l)
 	l.apply()
 	l.kill()
 	was := lives(l.rec.State())
-	bomb := newBomb(k)
+	bomb := newCrashPoint(k)
 	l.opts.Trace = bomb.trace
 	s.change(l)
-	l.begin()
+	l.startController()
 	ids := l.approve()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -147,7 +147,7 @@ func loseAt(t *testing.T, s scene, k int) bool {
 	select {
 	case <-bomb.reached:
 		l.stop()
-		bomb.defuse()
+		bomb.disarm()
 		cancel()
 		<-settled
 	case <-settled:
@@ -158,10 +158,10 @@ func loseAt(t *testing.T, s scene, k int) bool {
 	l.takeover()
 	l.apply()
 	l.apply()
-	l.unviolated()
-	l.nothingToDo()
-	if now := lives(l.rec.State()); !maps.Equal(was, now) || l.total() != s.guests {
-		t.Errorf("killed at %s: there were %v and are %v, %d run\n%s", bomb.where, was, now, l.total(), l.dump())
+	l.checkNoViolations()
+	l.checkNothingToDo()
+	if now := lives(l.rec.State()); !maps.Equal(was, now) || l.runningTotal() != s.guests {
+		t.Errorf("killed at %s: there were %v and are %v, %d run\n%s", bomb.where, was, now, l.runningTotal(), l.dump())
 	}
 	return bomb.where != ""
 }
@@ -181,8 +181,8 @@ func lives(st state.State) map[string]string {
 	return uuids
 }
 
-// nothingToDo fails unless nothing is left to do. Files that only the lost record knew are left.
-func (l *lab) nothingToDo() {
+// checkNothingToDo fails unless nothing is left to do. Files that only the lost record knew are left.
+func (l *lab) checkNothingToDo() {
 	l.t.Helper()
 	if p := l.plan(); !p.Empty() || len(p.Errors) > 0 {
 		l.t.Errorf("the next plan is not empty: %+v %+v", p.Changes, p.Errors)

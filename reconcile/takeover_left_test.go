@@ -104,12 +104,12 @@ func TestTakeoverLeavesImages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, true)
-				l.begin()
-				l.want(1)
+				l.startController()
+				l.wantInstances(1)
 				l.apply()
-				l.power(spec.Shelved)
+				l.setPower(spec.Shelved)
 				l.apply()
-				l.days(2)
+				l.passDays(2)
 				c.change(t, l)
 				l.loseRecord()
 				defer func() { l.kill() }()
@@ -118,7 +118,7 @@ func TestTakeoverLeavesImages(t *testing.T) {
 					(left == "") != (c.says == "") {
 					t.Errorf("%d are shelved, want %d; left alone: %q, want %q", n, c.shelved, left, c.says)
 				}
-				l.unviolated()
+				l.checkNoViolations()
 			})
 		})
 	}
@@ -129,18 +129,18 @@ func TestTakeoverLeavesImages(t *testing.T) {
 func TestTakeoverBesideAnOldDefinition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
-		l.want(1)
+		l.startController()
+		l.wantInstances(1)
 		l.apply()
 		ask(planner.Ask{Action: planner.AskMigrate, Instance: "instance.vm"})(l)
 		l.apply()
-		l.power(spec.Shelved)
+		l.setPower(spec.Shelved)
 		l.apply()
 		s, _ := l.rec.State().Shelved.Get("instance.vm[0]")
 		l.staleDomain(t, s.Instance.Generation-1)
 		l.loseRecord()
 		defer func() { l.kill() }()
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		err := l.c.Takeover(t.Context(), &wanted, nil, "test")
 		if st := l.rec.State(); err == nil || !strings.Contains(err.Error(), "undefine it there") ||
 			st.Shelved.Len()+st.Instances.Len() != 0 {
@@ -150,10 +150,10 @@ func TestTakeoverBesideAnOldDefinition(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.takeover()
-		l.power(spec.Running)
+		l.setPower(spec.Running)
 		l.apply()
-		l.unviolated()
-		if in, _ := l.vm(0); in.UUID != s.Instance.UUID || l.total() != 1 {
+		l.checkNoViolations()
+		if in, _ := l.vm(0); in.UUID != s.Instance.UUID || l.runningTotal() != 1 {
 			t.Errorf("it is %+v\n%s", in, l.dump())
 		}
 	})
@@ -163,25 +163,25 @@ func TestTakeoverBesideAnOldDefinition(t *testing.T) {
 func TestTakeoverWaitsForImages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
-		l.want(1)
+		l.startController()
+		l.wantInstances(1)
 		l.apply()
-		l.power(spec.Shelved)
+		l.setPower(spec.Shelved)
 		l.apply()
 		l.loseRecord()
 		defer func() { l.kill() }()
 		l.world.SetCondition("kvm3", sim.Cut)
-		wanted := l.snapshot()
+		wanted := l.copySpec()
 		if err := l.c.Takeover(t.Context(), &wanted, nil, "test"); err == nil || l.rec.State().Shelved.Len() != 0 {
 			t.Fatalf("%v: %d are shelved", err, l.rec.State().Shelved.Len())
 		}
 		l.world.SetCondition("kvm3", sim.Up)
 		l.takeover()
-		l.power(spec.Running)
+		l.setPower(spec.Running)
 		l.apply()
-		l.unviolated()
-		if l.total() != 1 {
-			t.Errorf("guests run on %v\n%s", l.on(), l.dump())
+		l.checkNoViolations()
+		if l.runningTotal() != 1 {
+			t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
 		}
 	})
 }
@@ -195,20 +195,20 @@ func TestTakeoverOfAnOldCopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, true)
-				l.begin()
-				l.want(1)
+				l.startController()
+				l.wantInstances(1)
 				l.apply()
-				l.power(c.then)
+				l.setPower(c.then)
 				l.apply()
 				old := l.rec.State()
 				l.kill()
-				l.begin()
-				l.power(c.since)
+				l.startController()
+				l.setPower(c.since)
 				l.apply()
 				now := lives(l.rec.State())
 				l.kill()
-				l.older(old)
-				l.begin()
+				l.useOldRecord(old)
+				l.startController()
 				defer func() { l.kill() }()
 				l.takeover()
 				st := l.rec.State()
@@ -217,8 +217,8 @@ func TestTakeoverOfAnOldCopy(t *testing.T) {
 					t.Fatalf("%d are shelved, %d on hosts", st.Shelved.Len(), st.Instances.Len())
 				}
 				l.apply()
-				l.unviolated()
-				l.nothingToDo()
+				l.checkNoViolations()
+				l.checkNothingToDo()
 			})
 		})
 	}
@@ -229,7 +229,7 @@ func TestTakeoverOfAnOldCopy(t *testing.T) {
 func TestLabelsFollowTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.begin()
+		l.startController()
 		defer func() { l.kill() }()
 		keep := func() {
 			t.Helper()
@@ -237,11 +237,11 @@ func TestLabelsFollowTheRecord(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		ask(planner.Ask{Action: planner.AskSnapshot, Instance: "instance.vm[0]", Name: "golden"})(l)
 		l.apply()
-		l.power(spec.Shelved)
+		l.setPower(spec.Shelved)
 		l.apply()
 		before := l.inPool(".label")
 		if keep(); len(before) != 2 || !slices.Equal(l.inPool(".label"), before) {
@@ -256,7 +256,7 @@ func TestLabelsFollowTheRecord(t *testing.T) {
 			t.Errorf("after a rename there are %v", lives(l.rec.State()))
 		}
 		l.spec.Moved = nil
-		l.power(spec.Running)
+		l.setPower(spec.Running)
 		l.asks = []planner.Ask{{Action: planner.AskDiscard, Instance: "snapshot.golden"}}
 		l.apply()
 		l.apply()

@@ -7,15 +7,14 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// hasGuest reports whether a domain is more than a definition: what runs or is paused somewhere is there, however old
-// its stamp is.
+// hasGuest reports whether a domain is running or paused. That proves the guest's location, however old the stamp is.
 func hasGuest(d *hypervisor.Domain) bool {
 	return d.Power == hypervisor.PowerRunning || d.Power == hypervisor.PowerPaused
 }
 
-// movedByHand is what the record has of an instance, with the place and the disks of the domain that runs. Whoever
-// moved that gave it no new stamp, so the record knows all else better, also what its volumes are called.
-func (t *takeover) movedByHand(recorded, found *state.Instance) *state.Instance {
+// mergeMovedByHand returns the recorded instance with the host and disks of the domain that was found. A manual
+// migration writes no new stamp, so the record is more current in everything else, including the addresses of volumes.
+func (t *takeover) mergeMovedByHand(recorded, found *state.Instance) *state.Instance {
 	moved := *recorded
 	moved.Host, moved.Phase, moved.Why, moved.Disks = found.Host, found.Phase, found.Why, slices.Clone(found.Disks)
 	for i := range moved.Disks {
@@ -29,18 +28,19 @@ func (t *takeover) movedByHand(recorded, found *state.Instance) *state.Instance 
 	return &moved
 }
 
-// leaveKnown drops what runs where the record has it, and nowhere else: there is nothing to record.
-func (t *takeover) leaveKnown() {
+// skipUnchanged drops instances that are active only on their recorded host, because there is nothing to record.
+func (t *takeover) skipUnchanged() {
 	for uuid, f := range t.found {
-		if f.known && len(f.active) == 1 {
+		if f.asRecorded && len(f.active) == 1 {
 			delete(t.found, uuid)
 		}
 	}
 }
 
-// outrank makes sure that what is recorded counts for more than any definition that was seen.
-func (f *finding) outrank(generation uint64) {
+// raiseGeneration raises the instance's generation to at least the given one, so that the record ends up ahead of every
+// definition that was seen.
+func (f *foundInstance) raiseGeneration(generation uint64) {
 	if generation > f.inst.Generation {
-		f.inst.Generation, f.known = generation, false
+		f.inst.Generation, f.asRecorded = generation, false
 	}
 }

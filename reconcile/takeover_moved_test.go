@@ -16,16 +16,16 @@ func TestTakeoverRecordsWhatWasMovedByHand(t *testing.T) {
 		for _, applied := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 2, true)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(2)
+				l.wantInstances(2)
 				l.applyOnFirst()
 				in, from := l.vm(0)
 				other, _ := l.vm(1)
 				def := l.definitionOf(in.UUID)
-				l.byHandTo(in, from, 3-from)
+				l.migrateByHand(in, from, 3-from)
 				if left {
-					if err := l.byHand(from).DefineDomain(t.Context(), def); err != nil {
+					if err := l.openHost(from).DefineDomain(t.Context(), def); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -47,10 +47,10 @@ func TestTakeoverRecordsWhatWasMovedByHand(t *testing.T) {
 					t.Errorf("what nobody moved was recorded anew: %+v", same)
 				}
 				l.apply()
-				l.days(1) // the old definition goes
-				l.matches()
-				if l.total() != 2 {
-					t.Errorf("%d guests run", l.total())
+				l.passDays(1) // the old definition goes
+				l.checkPlanEmpty()
+				if l.runningTotal() != 2 {
+					t.Errorf("%d guests run", l.runningTotal())
 				}
 			})
 		}
@@ -61,15 +61,15 @@ func TestTakeoverRecordsWhatWasMovedByHand(t *testing.T) {
 func TestTakeoverOfWhatRunsTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		in, from := l.vm(0)
 		copied := l.definitionOf(in.UUID)
 		copied.Disks = nil
 		for _, err := range []error{
-			l.byHand(3-from).DefineDomain(t.Context(), copied), l.byHand(3-from).StartDomain(t.Context(), in.UUID),
+			l.openHost(3-from).DefineDomain(t.Context(), copied), l.openHost(3-from).StartDomain(t.Context(), in.UUID),
 		} {
 			if err != nil {
 				t.Fatal(err)
@@ -97,23 +97,23 @@ func (l *lab) definitionOf(uuid string) (def hypervisor.Definition) {
 func TestInactivePool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		l.world.StopPool("kvm1", "/srv/vms", true)
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
-		if l.matches(); l.total() != 2 {
-			t.Errorf("%d guests run", l.total())
+		if l.checkPlanEmpty(); l.runningTotal() != 2 {
+			t.Errorf("%d guests run", l.runningTotal())
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.world.StopPool("kvm1", "/srv/vms", true)
-		l.want(1)
+		l.wantInstances(1)
 		p := l.plan()
 		if len(p.Unplaced) != 1 || len(p.Warnings) == 0 ||
 			!strings.Contains(p.Warnings[0].Summary, "pool /srv/vms of kvm1 is inactive") {
@@ -121,6 +121,6 @@ func TestInactivePool(t *testing.T) {
 		}
 		l.world.StopPool("kvm1", "/srv/vms", false)
 		l.apply()
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// giveUpOldCopy ends what is under way in a record that its hosts have left behind: it came to some end there since,
-// and to go on with it would make guests twice. It is done before a takeover makes the hosts those of this record.
-func (c *Controller) giveUpOldCopy(ctx context.Context, desired *spec.Spec, by string) error {
+// abandonIfOldCopy abandons the open operations of a record that is an old copy. They have ended on the hosts since,
+// and continuing them would duplicate guests. It must run before the hosts are claimed for this record.
+func (c *Controller) abandonIfOldCopy(ctx context.Context, desired *spec.Spec, by string) error {
 	seen, err := c.Observe(ctx, desired)
 	if err != nil {
 		return err

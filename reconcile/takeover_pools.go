@@ -15,19 +15,19 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A takeover finds in pools what no domain tells of: snapshots, and shelved instances. Labels beside their images say
-// what they are.
+// Snapshots, detached volumes and shelved instances appear in no domain's stamp. A takeover finds them by the labels
+// next to their files.
 
-// foundPool is a pool of a host, or one that hosts share.
+// foundPool is the listing of a local or shared pool.
 type foundPool struct {
-	host   spec.Address // that listed it
-	pool   state.Pool
-	files  map[string]hypervisor.Volume // by name
-	labels []*foundLabel
-	told   map[string]bool // files of which it was said why they are left alone
+	host      spec.Address // the host that listed it
+	pool      state.Pool
+	files     map[string]hypervisor.Volume // by name
+	labels    []*foundLabel
+	explained map[string]bool // skipped files that need no further note
 }
 
-// foundLabel is a label with the pool that has it.
+// foundLabel is a label and the pool in which it was found.
 type foundLabel struct {
 	*operation.Label
 	in *foundPool
@@ -44,7 +44,7 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 		volumes, err := h.ListVolumes(ctx, port)
 		switch {
 		case errors.Is(err, hypervisor.ErrNotFound):
-			// no disk was ever made there by this host; others may have, in a shared pool
+			// This host never created a disk there. In a shared pool, other hosts may have.
 			if !p.Shared {
 				t.survey.Pools = append(t.survey.Pools, key)
 			}
@@ -52,11 +52,11 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 		case errors.Is(err, hypervisor.ErrUnreachable), errors.Is(err, hypervisor.ErrUnknown):
 			return err
 		case err != nil:
-			t.leftFiles = append(t.leftFiles, fmt.Sprintf("snapshots, volumes and shelved instances in %s on %s were "+
+			t.notes = append(t.notes, fmt.Sprintf("snapshots, volumes and shelved instances in %s on %s were "+
 				"not looked for: %v; run this again when that is mended", p.Dir(), t.c.hostName(t.st, host), err))
 			continue
 		}
-		found := &foundPool{host: host, pool: p, files: map[string]hypervisor.Volume{}, told: map[string]bool{}}
+		found := &foundPool{host: host, pool: p, files: map[string]hypervisor.Volume{}, explained: map[string]bool{}}
 		for _, v := range volumes {
 			found.files[v.Name] = v
 		}
@@ -69,10 +69,10 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 	return nil
 }
 
-// poolsOf lists the pools in which a host may have files of the fleet: those of the spec, and where there was trash.
+// poolsOf lists the pools in which a host may have files of the fleet: those of the spec, and those with doubted trash.
 func (t *takeover) poolsOf(host spec.Address) []state.Pool {
 	var pools []state.Pool
-	for _, p := range t.c.pools(t.st, t.spec) {
+	for _, p := range t.c.poolsToObserve(t.st, t.spec) {
 		pools = append(pools, state.Pool{Path: p.Path, Shared: p.Shared})
 	}
 	for _, trash := range t.st.Trash.All() {
@@ -83,8 +83,8 @@ func (t *takeover) poolsOf(host spec.Address) []state.Pool {
 	return pools
 }
 
-// discarded reports whether what a label is of is in the trash for certain: the label is dropped a little later.
-func (t *takeover) discarded(l *foundLabel) bool {
+// isTrashed reports whether the label's files are certainly in the trash. Housekeeping deletes such a label only later.
+func (t *takeover) isTrashed(l *foundLabel) bool {
 	files := l.Files()
 	for _, trash := range t.st.Trash.All() {
 		if !trash.Doubted && state.PoolKey(trash.Host, trash.Pool) == state.PoolKey(l.in.host, l.in.pool) &&
@@ -106,13 +106,13 @@ func (t *takeover) readLabels(
 		}
 		l, err := operation.ReadLabel(ctx, h, port, v.Name)
 		switch {
-		case errors.Is(err, disk.ErrImage): // its image is named as one without a label
+		case errors.Is(err, disk.ErrImage): // The label's file is reported as unlabelled.
 			t.c.log.Warn("a label can't be read", "host", string(found.host), "error", err)
 		case err != nil:
 			return err
 		case l.Fleet != t.fleet:
 			for _, name := range l.Files() {
-				found.told[name] = true
+				found.explained[name] = true
 			}
 		default:
 			found.labels = append(found.labels, &foundLabel{l, found})
@@ -121,9 +121,9 @@ func (t *takeover) readLabels(
 	return nil
 }
 
-// lacks says what is wrong with a file that a label names, "" when nothing is. How long it is isn't known of one that a
-// guest may have written to.
-func (p *foundPool) lacks(d state.Disk, fileBytes int64) string {
+// checkFile describes how a file differs from its label, or returns "". fileBytes is 0 if the length is unknown because
+// a guest may have written to the file.
+func (p *foundPool) checkFile(d state.Disk, fileBytes int64) string {
 	v, ok := p.files[path.Base(d.Path)]
 	switch {
 	case !ok:
@@ -135,15 +135,15 @@ func (p *foundPool) lacks(d state.Disk, fileBytes int64) string {
 	return ""
 }
 
-// where says where the pool is, for people.
-func (t *takeover) where(p *foundPool) string {
+// describePool returns the pool's location for messages.
+func (t *takeover) describePool(p *foundPool) string {
 	if p.pool.Shared {
 		return p.pool.Dir()
 	}
 	return p.pool.Dir() + " on " + t.c.hostName(t.st, p.host)
 }
 
-// sortedLabels returns all labels, in an order that doesn't depend on that of the looks.
+// sortedLabels returns all labels in a deterministic order.
 func (t *takeover) sortedLabels() []*foundLabel {
 	var all []*foundLabel
 	for _, p := range t.pools {

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// stuckMoves returns the migrations that have frozen their instance, by its address.
-func (c *Controller) stuckMoves() map[spec.Address]*state.Operation {
+// stuckMigrations returns the migrations that have frozen their instance, by instance address.
+func (c *Controller) stuckMigrations() map[spec.Address]*state.Operation {
 	stuck := map[spec.Address]*state.Operation{}
 	st := c.rec.State()
 	for _, in := range st.Instances.All() {
@@ -25,8 +25,8 @@ func (c *Controller) stuckMoves() map[spec.Address]*state.Operation {
 	return stuck
 }
 
-// restFrozen waits until nobody works on a frozen instance, and lets nobody begin to until rested is called.
-func (c *Controller) restFrozen(ctx context.Context) (rested func(), err error) {
+// lockFrozen waits until no operation is working on a frozen instance, and keeps new ones out until unlock is called.
+func (c *Controller) lockFrozen(ctx context.Context) (unlock func(), err error) {
 	until := time.Now().Add(2 * c.opts.Times.Patience)
 	for !c.frozen.TryLock() {
 		if time.Now().After(until) {
@@ -42,15 +42,15 @@ func (c *Controller) restFrozen(ctx context.Context) (rested func(), err error) 
 	return c.frozen.Unlock, nil
 }
 
-// free reports whether no operation has an instance but one that this takeover ends.
-func (t *takeover) free(instance spec.Address) bool {
+// isFree reports whether an instance has no operation in progress, other than one that this takeover ends.
+func (t *takeover) isFree(instance spec.Address) bool {
 	return t.stuck[instance] != nil || t.st.Busy(instance) == nil
 }
 
-// leaveBusy leaves instances alone that an operation is about: it will find them itself. Stuck migrations are among
-// those unless every host was read, and it is certain which disk is the newest.
-func (t *takeover) leaveBusy() {
-	if !t.lookedAtAll() {
+// skipBusy skips instances with an operation in progress, which will locate them itself. That includes stuck
+// migrations, unless all hosts were read and it is certain which disk is the newest.
+func (t *takeover) skipBusy() {
+	if !t.hasReadAllHosts() {
 		t.stuck = nil
 	}
 	for _, address := range slices.Sorted(maps.Keys(t.stuck)) {
@@ -58,31 +58,32 @@ func (t *takeover) leaveBusy() {
 		if op := t.stuck[address]; !in.Pool.Shared && !t.found[in.UUID].hasNewestDisk(op) {
 			delete(t.stuck, address)
 			delete(t.found, in.UUID)
-			t.leave(in.Host, fmt.Errorf("%s was left alone: it runs nowhere, and both %s and %s may have its newest "+
-				"disk; start domain %s by hand "+
-				"where that is, and it goes on there", address, t.c.hostName(t.st, op.From),
-				t.c.hostName(t.st, op.To), in.Domain))
+			t.skipDomain(in.Host,
+				fmt.Errorf("%s was left alone: it runs nowhere, and both %s and %s may have its newest "+
+					"disk; start domain %s by hand "+
+					"where that is, and it goes on there", address, t.c.hostName(t.st, op.From),
+					t.c.hostName(t.st, op.To), in.Domain))
 		}
 	}
-	for _, uuid := range t.uuids() {
-		if in := t.found[uuid].inst; !t.free(in.Address) {
-			t.leave(in.Host, fmt.Errorf("domain %s was left alone: %s of %s isn't over",
+	for _, uuid := range t.sortedUUIDs() {
+		if in := t.found[uuid].inst; !t.isFree(in.Address) {
+			t.skipDomain(in.Host, fmt.Errorf("domain %s was left alone: %s of %s isn't over",
 				in.Domain, t.st.Busy(in.Address).Action, in.Address))
 			delete(t.found, uuid)
 		}
 	}
 }
 
-// hasNewestDisk reports whether an instance that a migration copied was found with the disk that was written last: it
-// runs, or is only where the migration brought it. What is off at the source alone may have run at the destination
-// since.
-func (f *finding) hasNewestDisk(op *state.Operation) bool {
-	return f != nil && (len(f.active) > 0 || f.places == 1 && f.inst.Host != op.From)
+// hasNewestDisk reports whether the instance of a migration between local pools was found with its newest disk: it is
+// active, or is defined on a single host other than the source. A guest that is off and only at the source may have run
+// at the destination in between.
+func (f *foundInstance) hasNewestDisk(op *state.Operation) bool {
+	return f != nil && (len(f.active) > 0 || f.definitions == 1 && f.inst.Host != op.From)
 }
 
-// endStuck ends the stuck migrations: where their instances are was read from the hosts.
-func (t *takeover) endStuck() []state.Command {
-	const why = "taken over: where it is was read from the hosts"
+// revokeStuckCommands returns the commands that end the stuck migrations, whose instances have now been located.
+func (t *takeover) revokeStuckCommands() []state.Command {
+	const reason = "taken over: where it is was read from the hosts"
 	var commands []state.Command
 	for _, instance := range slices.Sorted(maps.Keys(t.stuck)) {
 		op := t.stuck[instance]
@@ -91,10 +92,10 @@ func (t *takeover) endStuck() []state.Command {
 		}
 		if op.Phase != state.Revoking {
 			commands = append(commands,
-				state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: t.epoch, Reason: why}})
+				state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: t.epoch, Reason: reason}})
 		}
 		commands = append(commands, state.Command{
-			Revoke: &state.Revoke{Operation: op.ID, Epoch: t.epoch, Done: true, Reason: why},
+			Revoke: &state.Revoke{Operation: op.ID, Epoch: t.epoch, Done: true, Reason: reason},
 		})
 	}
 	return commands

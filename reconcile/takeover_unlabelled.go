@@ -12,21 +12,21 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// instanceFile is the name of a disk, snapshot or shelved image of ours. Cached images and config drives can be made
-// again.
+// instanceFile matches the names of our disks, snapshots and shelved images. It leaves out cached images and config
+// drives, which can be recreated.
 var instanceFile = regexp.MustCompile(`^np-[0-9a-f]{8}-[0-9a-f-]{27}-.+\.qcow2$`)
 
-// namedAtOnce is how many files of a pool are named.
-const namedAtOnce = 5
+// maxNamedFiles is the largest number of files that a note lists for one pool.
+const maxNamedFiles = 5
 
-// nameUnlabelled names the files that nothing on record has and no label explains.
-func (t *takeover) nameUnlabelled(found state.Restore) {
+// noteUnlabelled adds a note about the files that are neither recorded nor labelled.
+func (t *takeover) noteUnlabelled(found state.Restore) {
 	for _, key := range slices.Sorted(maps.Keys(t.pools)) {
 		p := t.pools[key]
 		used := t.usedFiles(key, found)
 		var names []string
 		for _, name := range slices.Sorted(maps.Keys(p.files)) {
-			if instanceFile.MatchString(name) && !used[name] && !p.told[name] {
+			if instanceFile.MatchString(name) && !used[name] && !p.explained[name] {
 				names = append(names, name)
 			}
 		}
@@ -34,15 +34,15 @@ func (t *takeover) nameUnlabelled(found state.Restore) {
 			continue
 		}
 		more := ""
-		if n := len(names) - namedAtOnce; n > 0 {
-			names, more = names[:namedAtOnce], fmt.Sprintf(" and %d more", n)
+		if n := len(names) - maxNamedFiles; n > 0 {
+			names, more = names[:maxNamedFiles], fmt.Sprintf(" and %d more", n)
 		}
-		t.leftFiles = append(t.leftFiles,
+		t.notes = append(t.notes,
 			fmt.Sprintf("in %s nothing has %s%s: disks of terminated instances, or snapshots, volumes and "+
 				"shelved instances from before novaplan wrote labels beside them; "+
 				"to use one again copy it away and name "+
 				"it in an image block; delete what nobody needs and nothing "+
-				"stands on (qemu-img info)", t.where(p), strings.Join(names, ", "), more))
+				"stands on (qemu-img info)", t.describePool(p), strings.Join(names, ", "), more))
 	}
 }
 
@@ -100,10 +100,10 @@ func (t *takeover) usedFiles(key string, found state.Restore) map[string]bool {
 	return used
 }
 
-// tellLeft writes into the history what was left alone. Whoever asked for the takeover is told the same.
-func (t *takeover) tellLeft(ctx context.Context, by string) error {
+// commitNotes writes the notes about skipped files to the history, from which they are also shown to the user.
+func (t *takeover) commitNotes(ctx context.Context, by string) error {
 	var commands []state.Command
-	for _, message := range t.leftFiles {
+	for _, message := range t.notes {
 		commands = append(commands, state.Command{Note: &state.Note{Kind: state.NoteLeft, By: by, Message: message}})
 	}
 	return t.c.commitAll(ctx, commands)

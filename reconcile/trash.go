@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Trash lists what is in the trash, with what its files take as far as the hosts say.
+// Trash lists the entries of the trash, with the allocated size of their files where a host reports it.
 func (c *Controller) Trash(ctx context.Context) ([]planner.Waste, error) {
 	if _, err := c.Observe(ctx, nil); err != nil {
 		return nil, err
@@ -39,16 +39,16 @@ func (c *Controller) Trash(ctx context.Context) ([]planner.Waste, error) {
 	return all, nil
 }
 
-// sizesInTrash asks once for each pool with trash in it what its files take, by name.
+// sizesInTrash lists each pool that has trash once, and returns the allocated sizes by pool key and file name.
 func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[string]map[string]int64 {
-	at := map[spec.Address][]*state.Trash{} // one for each pool, by the host that is asked
+	at := map[spec.Address][]*state.Trash{} // one entry for each pool, by the host to query
 	pools, seen := map[string]bool{}, c.lastSeen()
 	for _, trash := range st.Trash.All() {
 		key := state.PoolKey(trash.Host, trash.Pool)
 		if pools[key] {
 			continue
 		}
-		for _, address := range c.reaching(st, trash.Host, trash.Pool) {
+		for _, address := range c.hostsReaching(st, trash.Host, trash.Pool) {
 			if o := seen.Hosts[address]; o != nil && o.Reachable {
 				pools[key] = true
 				at[address] = append(at[address], trash)
@@ -58,7 +58,7 @@ func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[strin
 	}
 	taken := map[string]map[string]int64{}
 	var mu sync.Mutex
-	c.atOnce(slices.Sorted(maps.Keys(at)), func(a spec.Address) {
+	c.forEachHost(slices.Sorted(maps.Keys(at)), func(a spec.Address) {
 		h, err := c.hosts.Host(ctx, a)
 		if err != nil {
 			return
@@ -67,7 +67,7 @@ func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[strin
 			volumes, err := operation.Timed(h, c.opts.Times).ListVolumes(ctx,
 				hypervisor.Pool{Path: trash.Pool.Dir(), Shared: trash.Pool.Shared})
 			if err != nil {
-				continue // then what they could grow to is said
+				continue // The virtual size is shown instead.
 			}
 			files := make(map[string]int64, len(volumes))
 			for _, v := range volumes {
@@ -81,20 +81,20 @@ func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[strin
 	return taken
 }
 
-// EmptyTrash deletes things in the trash now, because somebody has confirmed that by typing a name. What something
-// stands on is left out: then the word isn't given for it. What can't be reached now is deleted as soon as it can.
+// EmptyTrash deletes entries of the trash immediately, after a user has confirmed that by typing a name. Entries that
+// are in use are skipped and not marked as confirmed. Unreachable ones are deleted as soon as they can be reached.
 func (c *Controller) EmptyTrash(ctx context.Context, e planner.Emptying) (planner.Emptied, error) {
 	out := planner.Emptied{Kept: map[string]string{}}
-	if err := c.leading(); err != nil {
+	if err := c.checkLeader(); err != nil {
 		return out, err
 	}
 	if level := c.rec.State().Level; level < state.LevelContent {
-		return out, oldRecord{level, state.LevelContent}
+		return out, levelError{level, state.LevelContent}
 	}
 	if _, err := c.Observe(ctx, nil); err != nil {
 		return out, err
 	}
-	chosen, err := c.giveWord(ctx, e, out.Kept)
+	chosen, err := c.commitConfirmation(ctx, e, out.Kept)
 	if err != nil || len(chosen) == 0 {
 		return out, err
 	}
@@ -106,12 +106,15 @@ func (c *Controller) EmptyTrash(ctx context.Context, e planner.Emptying) (planne
 			out.Deleted = append(out.Deleted, trash.ID)
 		}
 	}
-	return out, c.leaveNoImages(ctx)
+	return out, c.evictFromRemovedHosts(ctx)
 }
 
-// giveWord records what somebody confirmed, and returns what it is about. From then on nothing brings that back.
-func (c *Controller) giveWord(ctx context.Context, e planner.Emptying, kept map[string]string) ([]*state.Trash, error) {
-	c.approving.Lock() // nobody begins to bring something back meanwhile
+// commitConfirmation records the user's confirmation and returns the entries that it covers. They can't be undeleted
+// afterwards.
+func (c *Controller) commitConfirmation(
+	ctx context.Context, e planner.Emptying, kept map[string]string,
+) ([]*state.Trash, error) {
+	c.approving.Lock() // No undelete may be approved meanwhile.
 	defer c.approving.Unlock()
 	st := c.rec.State()
 	var chosen []*state.Trash
@@ -119,7 +122,7 @@ func (c *Controller) giveWord(ctx context.Context, e planner.Emptying, kept map[
 	for _, id := range e.Trash {
 		trash, ok := st.Trash.Get(id)
 		switch {
-		case !ok: // it is gone already
+		case !ok: // The entry is already gone.
 		case returning(trash) != nil:
 			kept[id] = "it is coming back"
 		default:
@@ -130,25 +133,26 @@ func (c *Controller) giveWord(ctx context.Context, e planner.Emptying, kept map[
 	if len(chosen) == 0 {
 		return nil, nil
 	}
-	word := &state.EmptyTrash{Confirmed: e.Confirmed, By: e.By, Request: e.Request, From: e.Origin}
+	confirmation := &state.EmptyTrash{Confirmed: e.Confirmed, By: e.By, Request: e.Request, From: e.Origin}
 	for _, trash := range chosen {
-		word.Trash = append(word.Trash, trash.ID)
+		confirmation.Trash = append(confirmation.Trash, trash.ID)
 	}
-	return chosen, c.commit(ctx, state.Command{EmptyTrash: word})
+	return chosen, c.commit(ctx, state.Command{EmptyTrash: confirmation})
 }
 
-// withoutUsed leaves out what something stands on or has, unless that is deleted too, and notes why.
+// withoutUsed omits the entries that a domain or overlay uses, unless that overlay is deleted too. It adds the reasons
+// to kept.
 func (c *Controller) withoutUsed(
 	ctx context.Context, st state.State, chosen []*state.Trash, kept map[string]string,
 ) []*state.Trash {
-	going := map[string]bool{}
+	deleting := map[string]bool{}
 	hosts := map[spec.Address]bool{}
 	seen := c.lastSeen()
 	for _, trash := range chosen {
 		for _, d := range trash.Disks {
-			going[d.Path] = true
+			deleting[d.Path] = true
 		}
-		for _, a := range c.reaching(st, trash.Host, trash.Pool) {
+		for _, a := range c.hostsReaching(st, trash.Host, trash.Pool) {
 			if o := seen.Hosts[a]; o != nil && o.Reachable {
 				hosts[a] = true
 			}
@@ -156,8 +160,8 @@ func (c *Controller) withoutUsed(
 	}
 	users := map[spec.Address]map[string]string{}
 	var mu sync.Mutex
-	c.atOnce(slices.Sorted(maps.Keys(hosts)), func(a spec.Address) {
-		on, err := c.usersOn(ctx, st, a)
+	c.forEachHost(slices.Sorted(maps.Keys(hosts)), func(a spec.Address) {
+		on, err := c.fileUsersOn(ctx, st, a)
 		if err != nil {
 			c.log.Warn("a host doesn't say what stands on the files in its pools", "host", string(a), "error", err)
 		}
@@ -166,9 +170,9 @@ func (c *Controller) withoutUsed(
 		users[a] = on
 	})
 	return slices.DeleteFunc(chosen, func(trash *state.Trash) bool {
-		for _, a := range c.reaching(st, trash.Host, trash.Pool) {
+		for _, a := range c.hostsReaching(st, trash.Host, trash.Pool) {
 			for _, d := range trash.Disks {
-				if user := users[a][d.Path]; user != "" && !going[user] {
+				if user := users[a][d.Path]; user != "" && !deleting[user] {
 					kept[trash.ID] = fmt.Sprintf("%s on %s uses it", user, c.hostName(st, a))
 					return true
 				}
@@ -178,11 +182,11 @@ func (c *Controller) withoutUsed(
 	})
 }
 
-// leaveNoImages deletes the cached images on hosts that left the spec, once nothing stands on them: who gives a host
-// back can't do it later.
-func (c *Controller) leaveNoImages(ctx context.Context) error {
+// evictFromRemovedHosts deletes the unused cached images on hosts that left the spec. That can't be done once the host
+// is released.
+func (c *Controller) evictFromRemovedHosts(ctx context.Context) error {
 	st := c.rec.State()
-	if !surveyed(st) || st.Desired == nil {
+	if !isSurveyed(st) || st.Desired == nil {
 		return nil
 	}
 	var left []*state.CachedImage
@@ -192,10 +196,10 @@ func (c *Controller) leaveNoImages(ctx context.Context) error {
 		}
 	}
 	var errs []error
-	users := c.askForUsers(ctx, st, left)
+	users := c.findImageUsers(ctx, st, left)
 	for _, image := range left {
-		if users.of(image) == "" {
-			errs = append(errs, c.evict(ctx, st, image))
+		if users.reasonToKeep(image) == "" {
+			errs = append(errs, c.evictImage(ctx, st, image))
 		}
 	}
 	return errors.Join(errs...)

@@ -27,11 +27,11 @@ func (l *lab) purge(name string) (planner.Emptied, error) {
 func TestPurge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.apply()
-		l.want(0)
+		l.wantInstances(0)
 		l.apply()
 		all, err := l.c.Trash(t.Context())
 		if err != nil || len(all) != 2 || all[0].Back != "novaplan undelete 'instance.vm[0]'" || all[0].Bytes <= 0 {
@@ -46,7 +46,7 @@ func TestPurge(t *testing.T) {
 			t.Fatalf("%d are left", n)
 		}
 		done, err := l.purge("default")
-		if err != nil || len(done.Deleted) != 2 || l.rec.State().Trash.Len() != 0 || l.has(all[0].Disks[0].Path) {
+		if err != nil || len(done.Deleted) != 2 || l.rec.State().Trash.Len() != 0 || l.hasFile(all[0].Disks[0].Path) {
 			t.Errorf("%v %+v", err, done)
 		}
 		who := ""
@@ -58,7 +58,7 @@ func TestPurge(t *testing.T) {
 		if who != "joejoejoe" { // the word, and what was deleted for it
 			t.Errorf("the history names %q", who)
 		}
-		l.sound()
+		l.checkInvariants()
 	})
 }
 
@@ -69,12 +69,12 @@ func TestWhatIsNotPurged(t *testing.T) {
 		t.Run(why, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 1, false)
-				l.begin()
+				l.startController()
 				defer l.kill()
-				l.want(1)
+				l.wantInstances(1)
 				l.apply()
 				root := l.root("instance.vm[0]")
-				l.want(0)
+				l.wantInstances(0)
 				l.apply()
 				switch why {
 				case "overlay":
@@ -94,7 +94,7 @@ func TestWhatIsNotPurged(t *testing.T) {
 					t.Fatalf("%v %+v", err, done)
 				}
 				if why == "overlay" {
-					l.want(1) // nobody's word was taken for it
+					l.wantInstances(1) // nobody's word was taken for it
 					ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
 					l.apply()
 					if l.root("instance.vm[0]") != root {
@@ -103,8 +103,9 @@ func TestWhatIsNotPurged(t *testing.T) {
 					return
 				}
 				l.world.SetCondition("kvm1", sim.Up)
-				if err := l.c.Housekeeping(t.Context()); err != nil || l.has(root) || l.rec.State().Trash.Len() != 0 {
-					t.Errorf("%v: when it answers: there: %t", err, l.has(root))
+				if err := l.c.Housekeeping(t.Context()); err != nil || l.hasFile(root) ||
+					l.rec.State().Trash.Len() != 0 {
+					t.Errorf("%v: when it answers: there: %t", err, l.hasFile(root))
 				}
 			})
 		})
@@ -121,13 +122,13 @@ func TestPurgeWaitsForMembers(t *testing.T) {
 			Level: state.LevelLifecycle}}); err != nil {
 			t.Fatal(err)
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
 		ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
 		l.apply()
-		l.converged()
+		l.checkConverged()
 		if _, err := l.purge("default"); err == nil || !strings.Contains(err.Error(), "level") {
 			t.Errorf("%v", err)
 		}

@@ -37,15 +37,15 @@ func TestUndeleteAtTheLastMoment(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 1, false)
-				l.begin()
+				l.startController()
 				defer func() { l.kill() }()
-				l.want(1)
+				l.wantInstances(1)
 				l.volumes(1024, 0)
 				l.apply()
-				wanted, was := l.snapshot(), c.is(l.rec.State())
+				wanted, was := l.copySpec(), c.is(l.rec.State())
 				l.volumes(0)
 				l.apply()
-				l.want(0)
+				l.wantInstances(0)
 				l.apply()
 				time.Sleep(spec.DefaultTrashRetention - time.Minute)
 				l.spec = wanted
@@ -56,7 +56,7 @@ func TestUndeleteAtTheLastMoment(t *testing.T) {
 				l.approve()
 				l.kill()
 				time.Sleep(time.Hour)
-				l.begin()
+				l.startController()
 				if err := l.c.Housekeeping(t.Context()); err != nil {
 					t.Error(err)
 				}
@@ -65,7 +65,7 @@ func TestUndeleteAtTheLastMoment(t *testing.T) {
 				if is := c.is(l.rec.State()); is != was {
 					t.Errorf("%q is there, want %s back\n%s", is, was, l.dump())
 				}
-				l.matches()
+				l.checkPlanEmpty()
 			})
 		})
 	}
@@ -77,32 +77,32 @@ func TestHostDiesInAnUndelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
 		var once sync.Once
-		l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if op.Kind == state.Undelete && step == "start" && when == operation.Before {
 				once.Do(func() { l.world.SetCondition("kvm1", sim.Down) })
 			}
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
-		l.want(0)
+		l.wantInstances(0)
 		l.apply()
-		l.want(1)
+		l.wantInstances(1)
 		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
 		l.approve()
 		time.Sleep(time.Minute)
-		l.want(0)
-		l.mode(1, spec.ModeFenced)
+		l.wantInstances(0)
+		l.setMode(1, spec.ModeFenced)
 		l.apply()
 		l.world.SetCondition("kvm1", sim.Up)
-		l.mode(1, spec.ModeActive)
+		l.setMode(1, spec.ModeActive)
 		l.apply()
-		l.days(3)
+		l.passDays(3)
 		if domains := l.world.Truth().Domains; len(domains) > 0 || l.rec.State().Trash.Len() > 0 {
 			t.Errorf("%d domains, %d things in the trash\n%s", len(domains), l.rec.State().Trash.Len(), l.dump())
 		}
-		l.matches()
+		l.checkPlanEmpty()
 	})
 }
 
@@ -111,17 +111,17 @@ func TestHostDiesInAnUndelete(t *testing.T) {
 func TestUndeleteStaysWithItsDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.apply()
-		l.want(0)
+		l.wantInstances(0)
 		l.apply()
-		l.want(1)
+		l.wantInstances(1)
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "StartDomain"})
 		ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
 		l.apply()
-		if op := l.last(state.Create); op.Phase != state.Failed || strings.Contains(op.Error, "missing") ||
+		if op := l.lastOperation(state.Create); op.Phase != state.Failed || strings.Contains(op.Error, "missing") ||
 			len(op.Tried) > 0 {
 			t.Errorf("%s after %v: %s", op.Phase, op.Tried, op.Error)
 		}

@@ -16,7 +16,7 @@ import (
 // their names.
 func (l *lab) refuseStarts(most int) *[]string {
 	var refuse []string
-	l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 		name := l.hostName(op.To)
 		if op.Kind == state.Unshelve && step == "start" && when == operation.Before && len(refuse) < most &&
 			!slices.Contains(refuse, name) {
@@ -30,15 +30,15 @@ func (l *lab) refuseStarts(most int) *[]string {
 // unshelves shelves a guest and wants it back; away: not on the host that has its images, so that others get copies.
 func (l *lab) unshelves(away bool) {
 	l.t.Helper()
-	l.want(1)
+	l.wantInstances(1)
 	l.apply()
-	l.power(spec.Shelved)
+	l.setPower(spec.Shelved)
 	l.apply()
-	l.power(spec.Running)
+	l.setPower(spec.Running)
 	if s, ok := l.rec.State().Shelved.Get("instance.vm[0]"); !ok {
 		l.t.Fatal("it isn't shelved")
 	} else if away {
-		l.mode(int(s.Host[len(s.Host)-1]-'0'), spec.ModeCordon)
+		l.setMode(int(s.Host[len(s.Host)-1]-'0'), spec.ModeCordon)
 	}
 }
 
@@ -60,12 +60,12 @@ func TestHostRefusesToUnshelve(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := newLab(t, 3, c.shared)
 				refused := l.refuseStarts(c.refuse)
-				l.begin()
+				l.startController()
 				defer l.kill()
 				l.unshelves(c.away)
 				l.apply()
-				l.sound()
-				if got := l.total(); got != c.runs || len(*refused) != c.refuse {
+				l.checkInvariants()
+				if got := l.runningTotal(); got != c.runs || len(*refused) != c.refuse {
 					t.Fatalf("%v refused, then %d guests run, want %d\n%s", *refused, got, c.runs, l.dump())
 				}
 				if kept := l.rec.State().Shelved.Len(); kept != 1-c.runs {
@@ -73,9 +73,9 @@ func TestHostRefusesToUnshelve(t *testing.T) {
 				}
 				l.world.ClearFaults("*")
 				l.apply()
-				l.matches()
-				if l.total() != 1 {
-					t.Errorf("guests run on %v\n%s", l.on(), l.dump())
+				l.checkPlanEmpty()
+				if l.runningTotal() != 1 {
+					t.Errorf("guests run on %v\n%s", l.runningByHost(), l.dump())
 				}
 			})
 		})
@@ -88,7 +88,7 @@ func TestHostRefusesWhatHasRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, false)
 		at := ""
-		l.opts.Trace = func(op state.Operation, step string, when operation.When) {
+		l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
 			if op.Kind != state.Unshelve || step != "verify" || when != operation.Before || at != "" {
 				return
 			}
@@ -98,20 +98,20 @@ func TestHostRefusesWhatHasRun(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		l.begin()
+		l.startController()
 		defer l.kill()
 		l.unshelves(true)
 		l.approve()
 		time.Sleep(time.Hour)
-		if l.total() != 0 || l.rec.State().Shelved.Len() != 1 {
-			t.Fatalf("guests run on %v\n%s", l.on(), l.dump())
+		if l.runningTotal() != 0 || l.rec.State().Shelved.Len() != 1 {
+			t.Fatalf("guests run on %v\n%s", l.runningByHost(), l.dump())
 		}
 		l.world.ClearFaults("*")
 		time.Sleep(time.Hour)
 		l.apply()
-		l.matches()
-		if l.on()[at] != 1 || l.total() != 1 {
-			t.Errorf("it ran on %s and runs on %v\n%s", at, l.on(), l.dump())
+		l.checkPlanEmpty()
+		if l.runningByHost()[at] != 1 || l.runningTotal() != 1 {
+			t.Errorf("it ran on %s and runs on %v\n%s", at, l.runningByHost(), l.dump())
 		}
 	})
 }
@@ -119,17 +119,17 @@ func TestHostRefusesWhatHasRun(t *testing.T) {
 // TestKillWhileHostRefuses kills the controller before and after each step of unshelvings that one host refuses.
 func TestKillWhileHostRefuses(t *testing.T) {
 	refuses := func(l *lab) {
-		l.power(spec.Running)
+		l.setPower(spec.Running)
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm2", Method: "StartDomain"})
 	}
-	for _, s := range []scene{
+	for _, s := range []scenario{
 		{"images in a shared pool", true, shelvedGuests, refuses, 2},
 		{"images on hosts", false, shelvedGuests, refuses, 2},
-		{"copies of images", false, shelvedGuests, func(l *lab) { l.mode(1, spec.ModeCordon); refuses(l) }, 2},
+		{"copies of images", false, shelvedGuests, func(l *lab) { l.setMode(1, spec.ModeCordon); refuses(l) }, 2},
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			killAtEach(t, s, (*lab).matches)
+			killAtEach(t, s, (*lab).checkPlanEmpty)
 		})
 	}
 }

@@ -12,9 +12,9 @@ import (
 func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(2)
+		l.wantInstances(2)
 		l.spec.Instances[0].Host, l.spec.Instances[1].Host = "host.kvm1", "host.kvm2"
 		l.volumes(1024, 0, 1)
 		l.apply()
@@ -22,8 +22,8 @@ func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 		l.apply()
 		l.volumes(2048, 1, 0)
 		l.apply()
-		l.converged()
-		l.hasVolumes()
+		l.checkConverged()
+		l.checkVolumes()
 
 		detached := func(size spec.MiB) {
 			l.volumes(size, 0, 1)
@@ -32,8 +32,8 @@ func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 		}
 		detached(2048)
 		l.spec.Instances[0].Host, l.spec.Instances[1].Host = "", ""
-		l.mode(1, spec.ModeDrain)
-		l.mode(2, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
+		l.setMode(2, spec.ModeDrain)
 		l.apply()
 		l.spec.Hosts = l.spec.Hosts[2:]
 		l.apply()
@@ -48,8 +48,8 @@ func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 		if n := l.rec.State().Volumes.Len(); n > 0 {
 			t.Errorf("%d volumes are left", n)
 		}
-		l.days(1)
-		l.converged()
+		l.passDays(1)
+		l.checkConverged()
 	})
 }
 
@@ -58,12 +58,12 @@ func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 func TestDestroyWithASharedVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		l.begin()
+		l.startController()
 		defer l.kill()
-		l.want(1)
+		l.wantInstances(1)
 		l.volumes(1024, 0)
 		l.applyOnFirst()
-		l.mode(1, spec.ModeDrain)
+		l.setMode(1, spec.ModeDrain)
 		l.spec.Instances[0].Attach = nil
 		l.apply()
 		l.spec.Instances[0].Attach = []spec.Attach{{Volume: "volume.data[0]"}}
@@ -78,12 +78,12 @@ func TestDestroyWithASharedVolume(t *testing.T) {
 		l.spec.Hosts = l.spec.Hosts[1:]
 		l.apply()
 		l.destroy()
-		l.days(2)
+		l.passDays(2)
 		l.destroy()
 		if st := l.rec.State(); st.Volumes.Len()+st.Trash.Len()+st.Hosts.Len() > 0 {
 			t.Errorf("%d volumes, %d things in the trash and %d hosts are left",
 				st.Volumes.Len(), st.Trash.Len(), st.Hosts.Len())
 		}
-		l.sound()
+		l.checkInvariants()
 	})
 }

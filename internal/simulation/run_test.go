@@ -109,7 +109,7 @@ func (r *report) add(s *simulation) {
 
 // table shows how often each cell of the recovery tables was met.
 func (r *report) table() string {
-	ends := []operation.Sighting{
+	ends := []operation.EndState{
 		operation.Gone, operation.Off, operation.On, operation.Leaving, operation.Arriving, operation.Halted,
 		operation.Strange, operation.Unread,
 	}

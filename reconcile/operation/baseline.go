@@ -2,9 +2,9 @@ package operation
 
 import "sync"
 
-// baselines remembers CPU baselines: they are the same for every instance of one revision, and a
-// fleet has many hosts to compare.
-type baselines struct {
+// baselineCache caches CPU baselines. They are the same for all instances of a revision, and computing one compares all
+// hosts of the fleet.
+type baselineCache struct {
 	mu    sync.Mutex
 	known map[baselineKey]string
 }
@@ -14,8 +14,8 @@ type baselineKey struct {
 	revision  uint64
 }
 
-// get returns the baseline of a key, computed once.
-func (b *baselines) get(key baselineKey, compute func() (string, error)) (string, error) {
+// get returns the baseline for key, calling compute if it is not cached.
+func (b *baselineCache) get(key baselineKey, compute func() (string, error)) (string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if cpu, ok := b.known[key]; ok {

@@ -8,30 +8,30 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// cacheSteps keep an image ready where nothing is built from it yet. Nothing undoes them: what was brought is found by
-// the next who wants it, and what was brought in part is made good or given up then.
+// cacheSteps precache an image on a host. They have no undo: the next user of the image finds a complete upload, and
+// completes or abandons a partial one.
 func cacheSteps() []Step {
 	return []Step{{Name: "image", Does: "Bring the image into the host's pool, once.", Do: cacheImage}}
 }
 
-func cacheImage(ctx context.Context, j *Job) error {
-	image := j.wantedImage(j.op.Image)
+func cacheImage(ctx context.Context, r *Runner) error {
+	image := r.wantedImage(r.op.Image)
 	if image == nil {
-		return fmt.Errorf("%w: %s is not in the spec any more", ErrInvalid, j.op.Image)
+		return fmt.Errorf("%w: %s is not in the spec any more", ErrInvalid, r.op.Image)
 	}
-	pool := portPool(j.op.Pool)
-	h, err := j.storageIn(ctx, j.op.To, pool)
+	pool := hypervisorPool(r.op.Pool)
+	h, err := r.storageHostFor(ctx, r.op.To, pool)
 	if err != nil {
 		return err
 	}
-	got, err := j.world.Images.EnsureImage(ctx, h, pool, j.known(*image), j.transfer("image "+image.Name))
+	got, err := r.env.Images.EnsureImage(ctx, h, pool, r.pinDigest(*image), r.transferProgress("image "+image.Name))
 	if err != nil {
 		return err
 	}
-	j.cached = &state.CachedImage{Host: j.op.To, Pool: j.op.Pool, Volume: path.Base(got.Path),
+	r.cached = &state.CachedImage{Host: r.op.To, Pool: r.op.Pool, Volume: path.Base(got.Path),
 		Image: image.Address, Source: image.Location, Checksum: image.Checksum}
-	if j.world.Record.State().Level >= state.LevelContent {
-		j.cached.Digest = got.Digest
+	if r.env.Record.State().Level >= state.LevelContent {
+		r.cached.Digest = got.Digest
 	}
 	return nil
 }

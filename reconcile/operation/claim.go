@@ -2,20 +2,20 @@ package operation
 
 import "context"
 
-// claimSteps make a host ours, by the compare-and-set that libvirt offers.
+// claimSteps claim a host for this cluster, using libvirt's compare-and-set.
 func claimSteps() []Step {
 	return []Step{
 		{Name: "claim", Does: "Define the claim, unless another cluster has one.",
-			Do: func(ctx context.Context, j *Job) error {
-				_, err := j.claimed(ctx, j.op.To)
+			Do: func(ctx context.Context, r *Runner) error {
+				_, err := r.claimedHost(ctx, r.op.To)
 				return err
 			}},
-		{Name: "verify", Does: "Read the claim back.", Do: func(ctx context.Context, j *Job) error {
-			h, err := j.host(ctx, j.op.To)
+		{Name: "verify", Does: "Read the claim back.", Do: func(ctx context.Context, r *Runner) error {
+			h, err := r.host(ctx, r.op.To)
 			if err != nil {
 				return err
 			}
-			return j.ensureClaim(ctx, j.op.To, h)
+			return r.ensureClaim(ctx, r.op.To, h)
 		}},
 	}
 }

@@ -11,243 +11,247 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// coldSteps move a guest that is off, or is switched off for it. The source's definition goes
-// before the destination's is started, its disks only when the guest is at the destination.
+// coldSteps migrate a guest that is off, shutting it down first if necessary. The source's definition is removed before
+// the destination's is started. The source's disks are deleted only once the guest is at the destination.
 func coldSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read both hosts' claims and look at both ends.", Is: movableCold, Do: nothing},
-		apartStep(),
-		wasOn(),
+		{Name: "look", Does: "Read both hosts' claims and look at both ends.", Is: canMigrateCold, Do: doNothing},
+		separateStorageStep(),
+		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
-			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: cutHere},
+			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: forceOff},
 		{Name: "copy", Does: "For a local pool: copy the disks under new names, and compare what both ends read.",
-			Is: copied, Do: copyDisks,
-			Undo: dropPrepared, Committed: true},
+			Is: areDisksCopied, Do: copyDisks,
+			Undo: deleteDestFiles, Committed: true},
 		{Name: "define", Does: "Define it at the destination with the next generation, and commit that.",
-			Is: definedThere, Do: defineThere, Undo: removeThere, Committed: true},
+			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeAtDest, Committed: true},
 		firmwareStep(),
 		{Name: state.StepMoved, Does: "Remove the source's definition, read back that it is gone, and commit that.",
 			Do: leaveSource, Committed: true, Final: true},
 		{Name: "start", Does: "Verify leadership and start it at the destination, when it ran before. " +
 			"When the host refuses, it stays there, off.",
-			Is: runsThere, Do: startMoved},
+			Is: isRestartedAtDest, Do: startMigrated},
 		{Name: "clean", Does: "For a local pool: delete the source's copies, unless they are to be kept for a while.",
 			Do: cleanSource},
 	}
 }
 
-// movableCold is movable, and what both ends look like must make sense.
-func movableCold(ctx context.Context, j *Job) (bool, error) {
-	if ok, err := movable(ctx, j); err != nil || !ok {
+// canMigrateCold is canMigrate, and also requires that the state of both ends permits a cold migration.
+func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
+	if ok, err := canMigrate(ctx, r); err != nil || !ok {
 		return ok, err
 	}
-	verdict, err := j.ends(ctx)
+	verdict, err := r.judgeEnds(ctx)
 	if err != nil {
 		return false, err
 	}
 	if verdict == Undo {
 		return false, fmt.Errorf("%w: %s is neither off nor running at %s",
-			ErrInvalid, j.inst.Address, j.hostName(j.op.From))
+			ErrInvalid, r.inst.Address, r.hostName(r.op.From))
 	}
 	return true, nil
 }
 
-// wasOn is the step before a guest is ended for something, so that it is started again when that fails.
-func wasOn() Step {
+// wasOnStep precedes a shutdown. It commits that the guest was running, so that a failed operation restarts it.
+func wasOnStep() Step {
 	return Step{Name: "was-on", Does: "Commit that the guest ran, when it did, so that it runs again whatever happens.",
-		Is: notRunning, Do: nothing, Undo: runAgain}
+		Is: commitIfRunning, Do: doNothing, Undo: restartIfWasOn}
 }
 
-// notRunning commits "was-on" for a running guest; that it is committed says that it ran.
-func notRunning(ctx context.Context, j *Job) (bool, error) {
-	if j.did("was-on") {
+// commitIfRunning commits the step "was-on" if the guest is running. It is that step's check, and always reports true
+// unless it fails.
+func commitIfRunning(ctx context.Context, r *Runner) (bool, error) {
+	if r.isCommitted("was-on") {
 		return true, nil
 	}
-	p, err := j.power(ctx, j.op.From)
+	p, err := r.power(ctx, r.op.From)
 	if err != nil || !p.Active() {
 		return err == nil, err
 	}
-	return true, j.record(ctx, "was-on")
+	return true, r.commitStep(ctx, "was-on")
 }
 
-// runAgain starts a guest that was switched off for something that failed. One that was told to shut down, and hasn't
-// yet, goes off a little later: it is waited for.
-func runAgain(ctx context.Context, j *Job) error {
-	if !j.did("was-on") {
+// restartIfWasOn starts a guest that a failed operation shut down. A guest that was asked to shut down and is still
+// running would go off later, so restartIfWasOn waits for that first.
+func restartIfWasOn(ctx context.Context, r *Runner) error {
+	if !r.isCommitted("was-on") {
 		return nil
 	}
-	p, err := j.power(ctx, j.op.From)
-	if err == nil && p == hypervisor.PowerRunning && j.pressed {
-		if err := j.shutdown(ctx); err != nil {
+	p, err := r.power(ctx, r.op.From)
+	if err == nil && p == hypervisor.PowerRunning && r.shutdownSent {
+		if err := r.shutdown(ctx); err != nil {
 			return err
 		}
-		p, err = j.power(ctx, j.op.From)
+		p, err = r.power(ctx, r.op.From)
 	}
 	if err != nil || p.Active() || p == "" {
 		return err
 	}
-	err = j.boot(ctx)
-	if err == nil || silent(err) || errors.Is(err, ErrLost) {
+	err = r.startDomain(ctx)
+	if err == nil || isUnanswered(err) || errors.Is(err, ErrLost) {
 		return err
 	}
-	j.log.Warn("its host refuses to start the guest again: it stays off", "instance", string(j.inst.Address),
+	r.log.Warn("its host refuses to start the guest again: it stays off", "instance", string(r.inst.Address),
 		"error", err)
 	return nil
 }
 
-// copied reports that the latest try's files are whole, and still there: an undo that a crash broke off may have begun
-// to delete them.
-func copied(ctx context.Context, j *Job) (bool, error) {
-	tokens := j.tries()
+// areDisksCopied reports whether the files of the latest attempt are complete and still exist. An undo that a crash
+// interrupted may have begun to delete them.
+func areDisksCopied(ctx context.Context, r *Runner) (bool, error) {
+	tokens := r.attempts()
 	switch {
-	case j.inst.Pool.Shared || j.did("moved"):
+	case r.inst.Pool.Shared || r.isCommitted("moved"):
 		return true, nil
 	case len(tokens) == 0:
-		return j.did("copy"), nil
-	case !j.did(copiedStep + tokens[len(tokens)-1]):
+		return r.isCommitted("copy"), nil
+	case !r.isCommitted(stepCopiedPrefix + tokens[len(tokens)-1]):
 		return false, nil
 	}
-	return j.hasVolumes(ctx, j.op.To, j.disksThere())
+	return r.disksExist(ctx, r.op.To, r.destDisks())
 }
 
-func copyDisks(ctx context.Context, j *Job) error {
-	if err := j.prepareBacking(ctx); err != nil {
+func copyDisks(ctx context.Context, r *Runner) error {
+	if err := r.prepareBacking(ctx); err != nil {
 		return err
 	}
-	err := j.try(ctx, func(from, to state.Disk) error {
-		return j.copyVolume(ctx, path.Base(from.Path), path.Base(to.Path))
+	err := r.createDestFiles(ctx, func(from, to state.Disk) error {
+		return r.copyVolume(ctx, path.Base(from.Path), path.Base(to.Path))
 	})
 	if err != nil {
 		return err
 	}
-	tokens := j.tries()
-	return j.record(ctx, copiedStep+tokens[len(tokens)-1])
+	tokens := r.attempts()
+	return r.commitStep(ctx, stepCopiedPrefix+tokens[len(tokens)-1])
 }
 
-func definedThere(ctx context.Context, j *Job) (bool, error) {
-	d, err := j.own(ctx, j.op.To, j.inst.Generation+1)
-	return err == nil && d != nil && (mutant.DropGeneration || d.Stamp.Generation == j.inst.Generation+1) &&
-		j.hasDisksThere(d), err
+func isDefinedAtDest(ctx context.Context, r *Runner) (bool, error) {
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	return err == nil && d != nil && (mutant.DropGeneration || d.Stamp.Generation == r.inst.Generation+1) &&
+		r.usesDestDisks(d), err
 }
 
-func defineThere(ctx context.Context, j *Job) error {
-	moved := j.movedRecord()
-	def, err := j.definition(&moved)
+func defineAtDest(ctx context.Context, r *Runner) error {
+	moved := r.migratedInstance()
+	def, err := r.definition(&moved)
 	if err != nil {
 		return err
 	}
-	h, err := j.claimed(ctx, j.op.To)
+	h, err := r.claimedHost(ctx, r.op.To)
 	if err != nil {
 		return err
 	}
 	return h.DefineDomain(ctx, def)
 }
 
-func removeThere(ctx context.Context, j *Job) error {
-	source, err := j.own(ctx, j.op.From, j.inst.Generation)
+// removeAtDest undoes defineAtDest. It returns errArrived if the source's definition is gone, or may still go.
+func removeAtDest(ctx context.Context, r *Runner) error {
+	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	if err != nil {
 		return err
 	}
-	if source == nil { // leaveSource removes it only once the destination's stands on whole disks
-		there, err := definedThere(ctx, j)
+	// leaveSource removes the source's definition only once the destination's has complete disks.
+	if source == nil {
+		there, err := isDefinedAtDest(ctx, r)
 		if err != nil {
 			return err
 		}
 		if there {
 			return errArrived
 		}
-		return fmt.Errorf("%w: %s is gone from %s already", ErrFrozen, j.inst.Address, j.hostName(j.op.From))
+		return fmt.Errorf("%w: %s is gone from %s already", ErrFrozen, r.inst.Address, r.hostName(r.op.From))
 	}
-	if j.did(leavingStep) && !j.did(refusedStep) && !source.Power.Active() { // it may be gone at any time
-		switch there, err := definedThere(ctx, j); {
+	// A removal of the source's definition may be in flight, and take effect at any time.
+	if r.isCommitted(stepLeaving) && !r.isCommitted(stepLeavingRefused) && !source.Power.Active() {
+		switch there, err := isDefinedAtDest(ctx, r); {
 		case err != nil:
 			return err
 		case there:
 			return errArrived
 		}
 	}
-	return j.remove(ctx, j.op.To, j.inst.Generation+1)
+	return r.removeDomain(ctx, r.op.To, r.inst.Generation+1)
 }
 
-// The steps that leaving the source commits. Nobody knows what comes of the removal of its definition when the answer
-// is lost, so the destination's stays from the first try on, unless the answer to that was a clear no.
+// leaveSource commits these steps. If the answer to removing the source's definition is lost, the outcome is unknown.
+// The destination's definition is therefore kept from the first call on, unless that call was clearly refused.
 const (
-	leavingStep = "leaving"
-	refusedStep = "leaving refused"
+	stepLeaving        = "leaving"
+	stepLeavingRefused = "leaving refused"
 )
 
 // leaveSource removes the source's definition. From here on the guest belongs to the destination.
-func leaveSource(ctx context.Context, j *Job) error {
-	there, err := definedThere(ctx, j)
+func leaveSource(ctx context.Context, r *Runner) error {
+	there, err := isDefinedAtDest(ctx, r)
 	if err != nil {
 		return err
 	}
 	if !there {
-		return fmt.Errorf("%w: %s is not defined on %s", ErrFrozen, j.inst.Address, j.hostName(j.op.To))
+		return fmt.Errorf("%w: %s is not defined on %s", ErrFrozen, r.inst.Address, r.hostName(r.op.To))
 	}
-	d, err := j.own(ctx, j.op.From, j.inst.Generation)
+	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	if err != nil || d == nil {
 		return err
 	}
 	if d.Power.Active() {
-		return fmt.Errorf("%s runs again on %s", d.Name, j.hostName(j.op.From))
+		return fmt.Errorf("%s runs again on %s", d.Name, r.hostName(r.op.From))
 	}
-	h, err := j.claimed(ctx, j.op.From)
+	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {
 		return err
 	}
-	if err := j.undefineSource(ctx, h); err != nil {
+	if err := r.undefineSource(ctx, h); err != nil {
 		return err
 	}
-	if gone, err := j.own(ctx, j.op.From, j.inst.Generation); err != nil || gone == nil {
+	if gone, err := r.findDomain(ctx, r.op.From, r.inst.Generation); err != nil || gone == nil {
 		return err
 	}
-	return fmt.Errorf("%s is still defined on %s", d.Name, j.hostName(j.op.From))
+	return fmt.Errorf("%s is still defined on %s", d.Name, r.hostName(r.op.From))
 }
 
-// undefineSource commits that it is tried before it is.
-func (j *Job) undefineSource(ctx context.Context, h hypervisor.Host) error {
-	first := !j.did(leavingStep) && j.op.Phase != state.Revoking
+// undefineSource removes the source's definition, after committing that it is about to.
+func (r *Runner) undefineSource(ctx context.Context, h hypervisor.Host) error {
+	first := !r.isCommitted(stepLeaving) && r.op.Phase != state.Revoking
 	if first {
-		if err := j.record(ctx, leavingStep); err != nil {
+		if err := r.commitStep(ctx, stepLeaving); err != nil {
 			return err
 		}
 	}
-	err := h.UndefineDomain(ctx, j.inst.UUID)
+	err := h.UndefineDomain(ctx, r.inst.UUID)
 	switch {
 	case err == nil, errors.Is(err, hypervisor.ErrNotFound):
 		return nil
-	case first && !silent(err):
-		return errors.Join(err, j.record(ctx, refusedStep))
+	case first && !isUnanswered(err):
+		return errors.Join(err, r.commitStep(ctx, stepLeavingRefused))
 	}
 	return err
 }
 
-func runsThere(ctx context.Context, j *Job) (bool, error) {
-	if !j.did("was-on") {
+func isRestartedAtDest(ctx context.Context, r *Runner) (bool, error) {
+	if !r.isCommitted("was-on") {
 		return true, nil
 	}
-	d, err := j.own(ctx, j.op.To, j.inst.Generation+1)
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	return err == nil && d != nil && d.Power == hypervisor.PowerRunning, err
 }
 
-func startThere(ctx context.Context, j *Job) error {
-	if err := j.leads(); err != nil {
+func startAtDest(ctx context.Context, r *Runner) error {
+	if err := r.checkLeader(); err != nil {
 		return err
 	}
-	return j.act(ctx, j.op.To, func(h hypervisor.Host) error { return h.StartDomain(ctx, j.inst.UUID) })
+	return r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.StartDomain(ctx, r.inst.UUID) })
 }
 
-// startMoved starts the guest at the destination, which it belongs to by now. A refusal for good ends the migration,
-// for nothing else could be done about the guest meanwhile.
-func startMoved(ctx context.Context, j *Job) error {
-	err := startThere(ctx, j)
-	if err == nil || silent(err) || !elsewhere(err) || errors.Is(err, ErrForeign) ||
-		j.world.Record.State().Level < state.LevelLifecycle {
+// startMigrated starts the guest at the destination, where it now belongs. A permanent refusal ends the migration,
+// because an open operation would block all other work on the instance.
+func startMigrated(ctx context.Context, r *Runner) error {
+	err := startAtDest(ctx, r)
+	if err == nil || isUnanswered(err) || !isHostSpecific(err) || errors.Is(err, ErrForeign) ||
+		r.env.Record.State().Level < state.LevelLifecycle {
 		return err
 	}
-	j.log.Warn("the destination doesn't start it", "error", err)
-	j.refused = err
+	r.log.Warn("the destination doesn't start it", "error", err)
+	r.startErr = err
 	return nil
 }

@@ -7,16 +7,16 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// drive returns the record of a config drive that was written just now: a CD-ROM, if that is what the spec wants.
-func (j *Job) drive(d state.Disk) state.Disk {
-	want := j.desired.Index.Instances[j.inst.Address]
+// withDriveType returns the newly written config drive d, marked as a CD-ROM if the spec asks for one.
+func (r *Runner) withDriveType(d state.Disk) state.Disk {
+	want := r.desired.Index.Instances[r.inst.Address]
 	d.CDROM = want != nil && want.ConfigDrive.CDROM()
 	return d
 }
 
-// hasDrive records the instance's config drive, in the place of the one that it had.
-func (j *Job) hasDrive(drive state.Disk) {
-	disks := slices.Clone(j.inst.Disks)
+// setConfigDrive adds the config drive to the instance's disks, replacing any previous one.
+func (r *Runner) setConfigDrive(drive state.Disk) {
+	disks := slices.Clone(r.inst.Disks)
 	if at := slices.IndexFunc(disks, func(d state.Disk) bool {
 		return d.Role == string(hypervisor.DiskConfig)
 	}); at >= 0 {
@@ -24,5 +24,5 @@ func (j *Job) hasDrive(drive state.Disk) {
 	} else {
 		disks = append(disks, drive)
 	}
-	j.inst.Disks = disks
+	r.inst.Disks = disks
 }

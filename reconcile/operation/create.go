@@ -19,178 +19,179 @@ import (
 func createSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
-			Is: nothingForeign, Do: nothing},
+			Is: checkNotForeign, Do: doNothing},
 		{Name: "fit", Does: "Settle virtualisation, machine type and a CPU that the whole fleet can run.",
-			Do: fitCreate},
-		{Name: "image", Does: "Bring the image into the host's pool, once.", Is: definedOnce, Do: ensureImage},
-		{Name: "disks", Does: "Make the root overlay, ephemeral and swap disks.", Is: definedOnce, Do: makeDisks,
-			Undo: dropMadeDisks},
-		{Name: "config-drive", Does: "Write the config drive.", Is: definedOnce, Do: makeConfigDrive,
-			Undo: dropConfigDrive},
+			Do: choosePlatformOnce},
+		{Name: "image", Does: "Bring the image into the host's pool, once.", Is: wasDefined, Do: ensureImage},
+		{Name: "disks", Does: "Make the root overlay, ephemeral and swap disks.", Is: wasDefined, Do: createDisks,
+			Undo: deleteCreatedDisks},
+		{Name: "config-drive", Does: "Write the config drive.", Is: wasDefined, Do: createConfigDrive,
+			Undo: deleteConfigDrive},
 		{Name: "define", Does: "Define the domain with its stamp, and commit that it is defined.",
-			Is: isDefined, Do: define, Undo: removeHere, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: startedAsWanted, Do: start},
-		{Name: "verify", Does: "Read back that it runs.", Is: startedAsWanted,
-			Do: (func(ctx context.Context, j *Job) error { return j.runs(ctx) })},
+			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
+		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: isStartedIfWanted, Do: startGuest},
+		{Name: "verify", Does: "Read back that it runs.", Is: isStartedIfWanted,
+			Do: (func(ctx context.Context, r *Runner) error { return r.checkRunning(ctx) })},
 	}
 }
 
-func nothing(context.Context, *Job) error { return nil }
+// doNothing is the Do of a step that only checks.
+func doNothing(context.Context, *Runner) error { return nil }
 
-func nothingForeign(ctx context.Context, j *Job) (bool, error) {
-	if _, err := j.claimed(ctx, j.inst.Host); err != nil {
+// checkNotForeign fails unless the host is ours and any domain there with the instance's UUID is ours too.
+func checkNotForeign(ctx context.Context, r *Runner) (bool, error) {
+	if _, err := r.claimedHost(ctx, r.inst.Host); err != nil {
 		return false, err
 	}
-	_, err := j.own(ctx, j.inst.Host, j.inst.Generation)
+	_, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
 	return err == nil, err
 }
 
-// definedOnce reports that the domain was defined, so that all before is done: what its disks hold
-// from then on is the guest's.
-func definedOnce(_ context.Context, j *Job) (bool, error) { return j.did("define"), nil }
+// wasDefined reports whether the step "define" was committed. Earlier steps must not be repeated then, because the
+// disks may hold the guest's data.
+func wasDefined(_ context.Context, r *Runner) (bool, error) { return r.isCommitted("define"), nil }
 
-func fitCreate(ctx context.Context, j *Job) error {
-	if j.did("define") {
+func choosePlatformOnce(ctx context.Context, r *Runner) error {
+	if r.isCommitted("define") {
 		return nil
 	}
-	if j.inst.CreatedAt.IsZero() {
-		j.inst.CreatedAt = time.Now().UTC()
+	if r.inst.CreatedAt.IsZero() {
+		r.inst.CreatedAt = time.Now().UTC()
 	}
-	if len(j.op.Tried) > 0 { // what was settled was another host's
-		j.inst.VirtType, j.inst.Arch, j.inst.Machine, j.inst.CPU = "", "", "", ""
+	if len(r.op.Tried) > 0 { // The platform was chosen for another host.
+		r.inst.VirtType, r.inst.Arch, r.inst.Machine, r.inst.CPU = "", "", "", ""
 	}
-	if j.inst.Pool.Path == "" {
-		j.inst.Pool.Path = state.DefaultPool
+	if r.inst.Pool.Path == "" {
+		r.inst.Pool.Path = state.DefaultPool
 	}
-	return j.fit(ctx)
+	return r.choosePlatform(ctx)
 }
 
-// bringImage brings an image of the spec into the instance's pool on a host. Snapshots come from where the record has
-// them.
-func (j *Job) bringImage(ctx context.Context, to, address spec.Address) (Image, error) {
-	image := j.wantedImage(address)
+// ensureImageOn makes an image of the spec available in the instance's pool on a host. A snapshot is taken from its
+// recorded location.
+func (r *Runner) ensureImageOn(ctx context.Context, to, address spec.Address) (Image, error) {
+	image := r.wantedImage(address)
 	if image == nil {
 		return Image{}, fmt.Errorf("%w: %s, the image of %s, is not in the spec any more",
-			ErrInvalid, address, j.inst.Address)
+			ErrInvalid, address, r.inst.Address)
 	}
-	h, err := j.storage(ctx, to)
+	h, err := r.storageHost(ctx, to)
 	if err != nil {
 		return Image{}, err
 	}
-	if s, ok := j.world.Record.State().Snapshots.Get(string(image.Address)); ok {
-		return j.fromSnapshot(ctx, to, s)
+	if s, ok := r.env.Record.State().Snapshots.Get(string(image.Address)); ok {
+		return r.ensureSnapshotImage(ctx, to, s)
 	}
-	return j.world.Images.EnsureImage(ctx, h, j.pool(), j.known(*image), j.transfer("image "+image.Name))
+	return r.env.Images.EnsureImage(ctx, h, r.pool(), r.pinDigest(*image), r.transferProgress("image "+image.Name))
 }
 
-// known returns an image with the content that others were built from which have it from the same URL: without a
-// checksum that is what it stands for, whatever its server sends by now.
-func (j *Job) known(image spec.Image) spec.Image {
+// pinDigest pins an image that has a URL but no checksum to the content that other instances got from the same URL,
+// whatever its server sends now.
+func (r *Runner) pinDigest(image spec.Image) spec.Image {
 	if image.Content() == "" && image.Checksum == "" && spec.IsURL(image.Location) {
-		image.Digest = j.world.Record.State().FetchedFrom(image.Location)
+		image.Digest = r.env.Record.State().FetchedFrom(image.Location)
 	}
 	return image
 }
 
-func ensureImage(ctx context.Context, j *Job) error {
-	got, err := j.bringImage(ctx, j.inst.Host, j.inst.Image)
+func ensureImage(ctx context.Context, r *Runner) error {
+	got, err := r.ensureImageOn(ctx, r.inst.Host, r.inst.Image)
 	if err != nil {
 		return err
 	}
-	j.inst.ImageDigest = got.Digest
-	root := j.inst.Size.DiskMiB * mib
-	if root == 0 { // as large as the image, which only now is known
+	r.inst.ImageDigest = got.Digest
+	root := r.inst.Size.DiskMiB * mib
+	if root == 0 { // The disk is as large as the image, whose size is only known now.
 		root = got.Bytes
-		j.inst.Size.DiskMiB = (got.Bytes + mib - 1) / mib
+		r.inst.Size.DiskMiB = (got.Bytes + mib - 1) / mib
 	}
 	if root < got.Bytes {
-		return fmt.Errorf("%w: %s needs a root disk of %d MiB, flavor %s has %d", ErrImage, j.inst.Image.Short(),
-			(got.Bytes+mib-1)/mib, j.inst.Flavor.Short(), j.inst.Size.DiskMiB)
+		return fmt.Errorf("%w: %s needs a root disk of %d MiB, flavor %s has %d", ErrImage, r.inst.Image.Short(),
+			(got.Bytes+mib-1)/mib, r.inst.Flavor.Short(), r.inst.Size.DiskMiB)
 	}
-	volumes := j.inst.AttachedVolumes()
-	j.inst.Disks = []state.Disk{j.newDisk(hypervisor.DiskRoot, "qcow2", root)}
-	if n := j.inst.Size.EphemeralMiB; n > 0 {
-		j.inst.Disks = append(j.inst.Disks, j.newDisk(hypervisor.DiskEphemeral, "qcow2", n*mib))
+	volumes := r.inst.AttachedVolumes()
+	r.inst.Disks = []state.Disk{r.newDisk(hypervisor.DiskRoot, "qcow2", root)}
+	if n := r.inst.Size.EphemeralMiB; n > 0 {
+		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskEphemeral, "qcow2", n*mib))
 	}
-	if n := j.inst.Size.SwapMiB; n > 0 {
-		j.inst.Disks = append(j.inst.Disks, j.newDisk(hypervisor.DiskSwap, "qcow2", n*mib))
+	if n := r.inst.Size.SwapMiB; n > 0 {
+		r.inst.Disks = append(r.inst.Disks, r.newDisk(hypervisor.DiskSwap, "qcow2", n*mib))
 	}
-	j.inst.Disks = append(j.inst.Disks, volumes...)
-	j.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.inst.Disks = append(r.inst.Disks, volumes...)
+	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
 	return nil
 }
 
-func makeDisks(ctx context.Context, j *Job) error {
-	for _, d := range j.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {
+func createDisks(ctx context.Context, r *Runner) error {
+	for _, d := range r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {
 		v := hypervisor.VolumeSpec{Name: path.Base(d.Path), Format: d.Format, Bytes: d.Bytes}
 		if d.Role == string(hypervisor.DiskRoot) {
-			v.BackingPath, v.BackingFormat = j.backing.BackingPath, j.backing.BackingFormat
+			v.BackingPath, v.BackingFormat = r.backing.BackingPath, r.backing.BackingFormat
 		}
-		if err := j.ensureVolume(ctx, j.inst.Host, v); err != nil {
+		if err := r.ensureVolume(ctx, r.inst.Host, v); err != nil {
 			return fmt.Errorf("disk %s: %w", v.Name, err)
 		}
 	}
 	return nil
 }
 
-// dropMadeDisks removes what this create may have made on this host, recorded or not.
-func dropMadeDisks(ctx context.Context, j *Job) error {
+// deleteCreatedDisks deletes the disks that this create may have made on this host, whether recorded or not.
+func deleteCreatedDisks(ctx context.Context, r *Runner) error {
 	for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap} {
-		if err := j.dropVolume(ctx, j.inst.Host,
-			disk.VolumeName(j.inst.UUID, role, len(j.op.Tried), "qcow2")); err != nil {
+		if err := r.deleteVolume(ctx, r.inst.Host,
+			disk.VolumeName(r.inst.UUID, role, len(r.op.Tried), "qcow2")); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func makeConfigDrive(ctx context.Context, j *Job) error {
-	content, err := j.world.Images.ConfigDrive(ctx, j.desired, j.inst)
+func createConfigDrive(ctx context.Context, r *Runner) error {
+	content, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst)
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
 	if content == nil {
 		return nil
 	}
-	drive := j.newDisk(hypervisor.DiskConfig, "raw", content.Size())
-	if err := j.writeVolume(ctx, drive, content); err != nil {
+	drive := r.newDisk(hypervisor.DiskConfig, "raw", content.Size())
+	if err := r.writeVolume(ctx, drive, content); err != nil {
 		return fmt.Errorf("config drive: %w", err)
 	}
-	j.hasDrive(j.drive(drive))
+	r.setConfigDrive(r.withDriveType(drive))
 	return nil
 }
 
-// writeVolume makes a volume of the instance with this content. What an earlier run wrote there, all or
-// in part, is written over.
-func (j *Job) writeVolume(ctx context.Context, d state.Disk, content *io.SectionReader) error {
+// writeVolume creates a volume of the instance with the given content, overwriting whatever an earlier run wrote.
+func (r *Runner) writeVolume(ctx context.Context, d state.Disk, content *io.SectionReader) error {
 	name := path.Base(d.Path)
 	v := hypervisor.VolumeSpec{Name: name, Format: d.Format, Bytes: d.Bytes}
-	if err := j.ensureVolume(ctx, j.inst.Host, v); err != nil {
+	if err := r.ensureVolume(ctx, r.inst.Host, v); err != nil {
 		return err
 	}
-	h, err := j.storage(ctx, j.inst.Host)
+	h, err := r.storageHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
-	return h.UploadVolume(ctx, j.pool(), name, content, content.Size(), nil)
+	return h.UploadVolume(ctx, r.pool(), name, content, content.Size(), nil)
 }
 
-func dropConfigDrive(ctx context.Context, j *Job) error {
-	return j.dropVolume(ctx, j.inst.Host, disk.VolumeName(j.inst.UUID, hypervisor.DiskConfig, len(j.op.Tried), "raw"))
+func deleteConfigDrive(ctx context.Context, r *Runner) error {
+	return r.deleteVolume(ctx, r.inst.Host, disk.VolumeName(r.inst.UUID, hypervisor.DiskConfig, len(r.op.Tried), "raw"))
 }
 
-func isDefined(ctx context.Context, j *Job) (bool, error) {
-	d, err := j.own(ctx, j.inst.Host, j.inst.Generation)
-	return err == nil && d != nil && j.did("define") &&
-		(mutant.DropGeneration || d.Stamp.Generation == j.inst.Generation), err
+func isDefined(ctx context.Context, r *Runner) (bool, error) {
+	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
+	return err == nil && d != nil && r.isCommitted("define") &&
+		(mutant.DropGeneration || d.Stamp.Generation == r.inst.Generation), err
 }
 
-func define(ctx context.Context, j *Job) error {
-	def, err := j.definition(j.inst)
+func defineDomain(ctx context.Context, r *Runner) error {
+	def, err := r.definition(r.inst)
 	if err != nil {
 		return err
 	}
-	h, err := j.claimed(ctx, j.inst.Host)
+	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
@@ -201,17 +202,17 @@ func define(ctx context.Context, j *Job) error {
 	return err
 }
 
-func removeHere(ctx context.Context, j *Job) error {
-	return j.remove(ctx, j.inst.Host, j.inst.Generation)
+func removeOwnDomain(ctx context.Context, r *Runner) error {
+	return r.removeDomain(ctx, r.inst.Host, r.inst.Generation)
 }
 
-// startedAsWanted reports that nothing needs to be started: it runs, or shall be off.
-func startedAsWanted(ctx context.Context, j *Job) (bool, error) {
-	if j.inst.Stopped {
+// isStartedIfWanted reports whether the guest is running or is meant to be off.
+func isStartedIfWanted(ctx context.Context, r *Runner) (bool, error) {
+	if r.inst.Stopped {
 		return true, nil
 	}
-	d, err := j.here(ctx)
+	d, err := r.requireDomain(ctx)
 	return err == nil && d.Power == hypervisor.PowerRunning, err
 }
 
-func start(ctx context.Context, j *Job) error { return j.boot(ctx) }
+func startGuest(ctx context.Context, r *Runner) error { return r.startDomain(ctx) }

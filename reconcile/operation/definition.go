@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Stamp returns what is written into the domain of an instance. Its Record is the instance itself, so
-// that a lost record can be rebuilt from the hosts.
+// Stamp returns the metadata to write into an instance's domain. It includes the whole instance, so that a lost record
+// can be rebuilt from the hosts.
 func Stamp(st state.State, inst *state.Instance, request string) (hypervisor.Stamp, error) {
 	record, err := json.Marshal(inst)
 	if err != nil {
@@ -25,8 +25,8 @@ func Stamp(st state.State, inst *state.Instance, request string) (hypervisor.Sta
 	}, nil
 }
 
-// Unstamp decodes the instance that a stamp records.
-func Unstamp(s hypervisor.Stamp) (*state.Instance, error) {
+// DecodeStamp returns the instance that a stamp contains.
+func DecodeStamp(s hypervisor.Stamp) (*state.Instance, error) {
 	var inst state.Instance
 	if err := json.Unmarshal([]byte(s.Record), &inst); err != nil {
 		return nil, fmt.Errorf("stamp of %s: %w", s.Address, err)
@@ -39,23 +39,23 @@ func Unstamp(s hypervisor.Stamp) (*state.Instance, error) {
 	return &inst, nil
 }
 
-// stamp returns the stamp of the job's instance as it shall be.
-func (j *Job) stamp(inst *state.Instance) (hypervisor.Stamp, error) {
-	return Stamp(state.State{ClusterID: j.cluster, Fleet: j.fleet}, inst, j.op.Request)
+// stamp returns the stamp for inst, with the request ID of this operation.
+func (r *Runner) stamp(inst *state.Instance) (hypervisor.Stamp, error) {
+	return Stamp(state.State{ClusterID: r.cluster, Fleet: r.fleet}, inst, r.op.Request)
 }
 
-// definition returns the domain of inst as it shall be on its host.
-func (j *Job) definition(inst *state.Instance) (hypervisor.Definition, error) {
-	stamp, err := j.stamp(inst)
+// definition returns the domain definition of inst on its host.
+func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error) {
+	stamp, err := r.stamp(inst)
 	if err != nil {
 		return hypervisor.Definition{}, err
 	}
-	nics, err := j.nics(inst, inst.Host)
+	nics, err := r.nics(inst, inst.Host)
 	if err != nil {
 		return hypervisor.Definition{}, err
 	}
-	properties := j.properties(inst)
-	size := inst.Nominal() // of memory and vCPUs more may be held for it
+	properties := r.imageProperties(inst)
+	size := inst.Nominal() // inst.Size may reserve more memory and vCPUs.
 	topology, err := spec.TopologyOf(properties, size.VCPUs)
 	if err != nil {
 		return hypervisor.Definition{}, fmt.Errorf("%w: %s: %w", ErrInvalid, inst.Image, err)
@@ -64,19 +64,19 @@ func (j *Job) definition(inst *state.Instance) (hypervisor.Definition, error) {
 		UUID: inst.UUID, Name: inst.Domain, Stamp: stamp,
 		VirtType: inst.VirtType, Arch: inst.Arch, Machine: inst.Machine, CPU: inst.CPU,
 		VCPUs: size.VCPUs, Topology: hypervisor.Topology(topology), MemoryMiB: size.MemoryMiB,
-		Most: j.most(inst), Disks: disksOf(inst), NICs: nics, Properties: properties,
+		Most: r.hotplugLimits(inst), Disks: domainDisks(inst), NICs: nics, Properties: properties,
 	}, nil
 }
 
-// most is what the flavor of an instance says that it may be given while it runs.
-func (j *Job) most(inst *state.Instance) hypervisor.Most {
-	if f := j.desired.Index.Flavors[inst.Flavor]; f != nil {
+// hotplugLimits returns the size up to which the flavor lets a running guest grow.
+func (r *Runner) hotplugLimits(inst *state.Instance) hypervisor.Most {
+	if f := r.desired.Index.Flavors[inst.Flavor]; f != nil {
 		return hypervisor.Most{VCPUs: f.MaxVCPUs, MemoryMiB: int64(f.MaxRAM)}
 	}
 	return hypervisor.Most{}
 }
 
-func disksOf(inst *state.Instance) []hypervisor.Disk {
+func domainDisks(inst *state.Instance) []hypervisor.Disk {
 	disks := make([]hypervisor.Disk, 0, len(inst.Disks))
 	for _, d := range append(inst.OwnDisks(), inst.AttachedVolumes()...) {
 		role := hypervisor.DiskRole(d.Role)
@@ -95,22 +95,22 @@ func disksOf(inst *state.Instance) []hypervisor.Disk {
 	return disks
 }
 
-func (j *Job) properties(inst *state.Instance) map[string]string {
-	if image := j.wantedImage(inst.Image); image != nil {
+func (r *Runner) imageProperties(inst *state.Instance) map[string]string {
+	if image := r.wantedImage(inst.Image); image != nil {
 		return image.Properties
 	}
 	return inst.ImageProperties
 }
 
-// nics returns the interfaces of inst as they are plugged on a host.
-func (j *Job) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC, error) {
+// nics returns the interfaces of inst with the bridges or networks that they use on a host.
+func (r *Runner) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC, error) {
 	var nics []hypervisor.NIC
 	for _, n := range inst.NICs {
-		network := j.desired.Index.Networks[n.Network]
+		network := r.desired.Index.Networks[n.Network]
 		if network == nil {
 			return nil, fmt.Errorf("%w: %s of %s is not in the spec any more", ErrInvalid, n.Network, inst.Address)
 		}
-		kind, source, err := Plug(network, j.desired.Index.Hosts[host])
+		kind, source, err := NetworkSource(network, r.desired.Index.Hosts[host])
 		if err != nil {
 			return nil, err
 		}
@@ -125,8 +125,8 @@ func (j *Job) nics(inst *state.Instance, host spec.Address) ([]hypervisor.NIC, e
 	return nics, nil
 }
 
-// Plug returns what a NIC of the network is plugged into on a host.
-func Plug(n *spec.Network, host *spec.Host) (hypervisor.NetworkKind, string, error) {
+// NetworkSource returns the bridge or libvirt network that a NIC of network n uses on a host.
+func NetworkSource(n *spec.Network, host *spec.Host) (hypervisor.NetworkKind, string, error) {
 	switch {
 	case n.LibvirtNetwork != "":
 		return hypervisor.NetworkLibvirt, n.LibvirtNetwork, nil
@@ -143,9 +143,10 @@ func Plug(n *spec.Network, host *spec.Host) (hypervisor.NetworkKind, string, err
 	return hypervisor.NetworkBridge, bridge, nil
 }
 
-// fit settles what only the host can say, once: virtualisation, machine type and CPU.
-func (j *Job) fit(ctx context.Context) error {
-	h, err := j.host(ctx, j.inst.Host)
+// choosePlatform fills in the settings that depend on the host, unless they are set: virtualisation type, architecture,
+// machine type and CPU.
+func (r *Runner) choosePlatform(ctx context.Context) error {
+	h, err := r.host(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
@@ -153,9 +154,9 @@ func (j *Job) fit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	inst := j.inst
+	inst := r.inst
 	if inst.VirtType == "" {
-		inst.VirtType, err = j.virtType(info)
+		inst.VirtType, err = r.virtType(info)
 		if err != nil {
 			return err
 		}
@@ -164,39 +165,39 @@ func (j *Job) fit(ctx context.Context) error {
 		inst.Arch = info.Arch
 	}
 	if inst.Machine == "" {
-		inst.Machine = cmp.Or(j.properties(inst)["hw_machine_type"], info.Machine)
+		inst.Machine = cmp.Or(r.imageProperties(inst)["hw_machine_type"], info.Machine)
 	}
 	if inst.CPU == "" && inst.VirtType == "kvm" {
-		inst.CPU, err = j.baseline(ctx, h, info)
+		inst.CPU, err = r.baselineCPU(ctx, h, info)
 	}
 	return err
 }
 
-// virtType returns the host's setting, or the best it can do.
-func (j *Job) virtType(info hypervisor.HostInfo) (string, error) {
-	if h := j.desired.Index.Hosts[j.inst.Host]; h != nil && h.VirtType != "" {
+// virtType returns the virtualisation type that the host's block sets, or else the best one that the host supports.
+func (r *Runner) virtType(info hypervisor.HostInfo) (string, error) {
+	if h := r.desired.Index.Hosts[r.inst.Host]; h != nil && h.VirtType != "" {
 		return h.VirtType, nil
 	}
 	if len(info.VirtTypes) == 0 {
-		return "", fmt.Errorf("%s can run no guests: neither kvm nor qemu is usable", j.hostName(j.inst.Host))
+		return "", fmt.Errorf("%s can run no guests: neither kvm nor qemu is usable", r.hostName(r.inst.Host))
 	}
 	return info.VirtTypes[0], nil
 }
 
-// baseline returns the CPU that every host of the fleet with this architecture and kvm can run, so
+// baselineCPU returns the CPU that every host of the fleet with this architecture and kvm can run, so
 // that the guest can move to any of them.
-func (j *Job) baseline(ctx context.Context, h hypervisor.Host, info hypervisor.HostInfo) (string, error) {
-	return j.world.baselines.get(baselineKey{info.Arch, info.CPU, j.world.Record.State().Revision},
+func (r *Runner) baselineCPU(ctx context.Context, h hypervisor.Host, info hypervisor.HostInfo) (string, error) {
+	return r.env.baselines.get(baselineKey{info.Arch, info.CPU, r.env.Record.State().Revision},
 		func() (string, error) {
-			return j.computeBaseline(ctx, h, info)
+			return r.computeBaseline(ctx, h, info)
 		})
 }
 
-func (j *Job) computeBaseline(ctx context.Context, h hypervisor.Host, info hypervisor.HostInfo) (string, error) {
+func (r *Runner) computeBaseline(ctx context.Context, h hypervisor.Host, info hypervisor.HostInfo) (string, error) {
 	cpus := []string{info.CPU}
-	for address, host := range j.world.Record.State().Hosts.All() {
+	for address, host := range r.env.Record.State().Hosts.All() {
 		i := host.Inventory
-		if j.desired.Index.Hosts[spec.Address(address)] == nil || i.Arch != info.Arch || i.CPU == "" {
+		if r.desired.Index.Hosts[spec.Address(address)] == nil || i.Arch != info.Arch || i.CPU == "" {
 			continue
 		}
 		if slices.Contains(i.VirtTypes, "kvm") && !slices.Contains(cpus, i.CPU) {

@@ -12,54 +12,56 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// sight looks at one end of a migration. Unread comes with why. A domain that is known to be ours comes with its
+// observeEnd reads the state of one end of a migration. With Unread it returns the cause, and for a domain of ours its
 // generation.
-func (j *Job) sight(ctx context.Context, address spec.Address, most uint64) (s Sighting, generation uint64, err error) {
-	h, err := j.host(ctx, address)
+func (r *Runner) observeEnd(
+	ctx context.Context, address spec.Address, maxGeneration uint64,
+) (s EndState, generation uint64, err error) {
+	h, err := r.host(ctx, address)
 	if err != nil {
 		return Unread, 0, err
 	}
-	d, err := h.GetDomain(ctx, j.inst.UUID)
+	d, err := h.GetDomain(ctx, r.inst.UUID)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound):
 		return Gone, 0, nil
 	case err != nil:
 		return Unread, 0, err
 	}
-	if err := j.checkStamp(d, most, address); err != nil {
+	if err := r.checkStamp(d, maxGeneration, address); err != nil {
 		return Strange, 0, err
 	}
-	if d.Held { // whether it is being migrated isn't known
-		return Unread, 0, fmt.Errorf("%w: %s", hypervisor.ErrUnknown, heldBy(d.Name, j.hostName(address)))
+	if d.Held { // A locked domain doesn't reveal whether it is migrating.
+		return Unread, 0, fmt.Errorf("%w: %s", hypervisor.ErrUnknown, describeHeldLock(d.Name, r.hostName(address)))
 	}
-	return sighting(d), d.Stamp.Generation, nil
+	return endStateOf(d), d.Stamp.Generation, nil
 }
 
-// heldBy says why nothing can be done to a domain.
-func heldBy(domain, host string) string {
+// describeHeldLock explains to the operator why a domain accepts no calls.
+func describeHeldLock(domain, host string) string {
 	return fmt.Sprintf("something on %s has the lock of domain %s: a QEMU process that hangs, or, "+
 		"when there is none, a libvirtd that "+
 		"was killed while it started it (then: rm /run/libvirt/qemu/%s.xml there, and restart libvirtd)", host,
 		domain, domain)
 }
 
-// The reasons of a pause that a migration causes, as drivers name them. When post-copy failed, no end has all of the
-// memory: such a guest is resumed nowhere.
+// These are the drivers' pause reasons for a migration. After a failed post-copy neither end has all of the memory, so
+// the guest is never resumed.
 const (
 	pauseMigration  = "migration"
 	pauseStartingUp = "starting_up"
-	pausePostcopy   = "postcopy" // and what begins with it
+	pausePostcopy   = "postcopy" // also the prefix of related reasons
 
 	pausePostcopyFailed = "postcopy_failed"
 )
 
-// sighting reads a domain that is known to be ours.
-func sighting(d hypervisor.Domain) Sighting {
+// endStateOf classifies a domain that is known to be ours.
+func endStateOf(d hypervisor.Domain) EndState {
 	switch {
 	case d.Power == hypervisor.PowerIncoming:
 		return Arriving
 	case d.Power == hypervisor.PowerPaused && d.PauseReason == pausePostcopyFailed:
-		// newer libvirts keep its job, for somebody to recover it
+		// This case precedes Migrating because newer libvirt versions keep the job for manual recovery.
 		return Strange
 	case d.Migrating:
 		return Leaving
@@ -75,40 +77,40 @@ func sighting(d hypervisor.Domain) Sighting {
 	return Off
 }
 
-// landedStep is committed once the guest of a live migration was seen to run at the destination: its disk there is the
-// one that was written last, whatever becomes of that host before the source can be read.
-const landedStep = "landed"
+// stepLanded is committed once the guest of a live migration was seen running at the destination. The disk there is
+// then known to be the newest, even if that host fails before the source can be read.
+const stepLanded = "landed"
 
-// landed reports whether the guest has been seen to run at the destination, and commits it the first time.
-func (j *Job) landed(ctx context.Context, source, dest Sighting, generation uint64) (bool, error) {
-	ran := dest == On && generation == j.inst.Generation+1 && source != On && source != Leaving
-	if j.did(landedStep) || j.op.Kind != state.Live || !ran || j.op.Phase == state.Revoking {
-		return j.did(landedStep), nil
+// checkLanded reports whether the guest has ever been seen running at the destination, and commits that the first time.
+func (r *Runner) checkLanded(ctx context.Context, source, dest EndState, generation uint64) (bool, error) {
+	ran := dest == On && generation == r.inst.Generation+1 && source != On && source != Leaving
+	if r.isCommitted(stepLanded) || r.op.Kind != state.Live || !ran || r.op.Phase == state.Revoking {
+		return r.isCommitted(stepLanded), nil
 	}
-	err := j.record(ctx, landedStep)
+	err := r.commitStep(ctx, stepLanded)
 	return err == nil, err
 }
 
-// ends looks at both ends of the migration and says what they mean.
-func (j *Job) ends(ctx context.Context) (Verdict, error) {
-	source, _, sourceErr := j.sight(ctx, j.op.From, j.inst.Generation)
-	dest, generation, destErr := j.sight(ctx, j.op.To, j.inst.Generation+1)
-	landed, err := j.landed(ctx, source, dest, generation)
+// judgeEnds observes both ends of the migration and returns the verdict.
+func (r *Runner) judgeEnds(ctx context.Context) (Verdict, error) {
+	source, _, sourceErr := r.observeEnd(ctx, r.op.From, r.inst.Generation)
+	dest, generation, destErr := r.observeEnd(ctx, r.op.To, r.inst.Generation+1)
+	landed, err := r.checkLanded(ctx, source, dest, generation)
 	if err != nil {
 		return Freeze, err
 	}
-	j.log.Debug("looked at both ends", "source", string(source), "destination", string(dest), "landed", landed)
-	verdict := j.world.Judge(j.op.Kind, landed, source, dest)
+	r.log.Debug("looked at both ends", "source", string(source), "destination", string(dest), "landed", landed)
+	verdict := r.env.Judge(r.op.Kind, landed, source, dest)
 	if verdict != Freeze {
 		return verdict, nil
 	}
-	err = fmt.Errorf("%s is %s on %s and %s on %s", j.inst.Address, source, j.hostName(j.op.From), dest,
-		j.hostName(j.op.To))
+	err = fmt.Errorf("%s is %s on %s and %s on %s", r.inst.Address, source, r.hostName(r.op.From), dest,
+		r.hostName(r.op.To))
 	if cause := errors.Join(sourceErr, destErr); cause != nil {
 		err = fmt.Errorf("%w: %w", err, cause)
 	}
 	if source == Unread || dest == Unread {
-		return Freeze, err // silent: asked again for a while
+		return Freeze, err // Without ErrFrozen, the caller retries for a while.
 	}
 	if source == Off && dest == Off {
 		err = fmt.Errorf("%w: start it by hand where its disk is the newest, and it goes on there", err)
@@ -116,76 +118,76 @@ func (j *Job) ends(ctx context.Context) (Verdict, error) {
 	return Freeze, fmt.Errorf("%w: %w", ErrFrozen, err)
 }
 
-// settle waits until nothing is under way any more and says what came of it.
-func (j *Job) settle(ctx context.Context) (Verdict, error) {
-	moved := time.Now() // when a job was last seen
-	s := j.newStall()
+// awaitVerdict polls both ends until no migration is in progress, and returns the verdict.
+func (r *Runner) awaitVerdict(ctx context.Context) (Verdict, error) {
+	moved := time.Now() // when the hypervisor last reported a running migration
+	s := r.newStallDetector()
 	for {
 		var verdict Verdict
-		err := j.patiently(ctx, func() (err error) { verdict, err = j.ends(ctx); return err })
+		err := r.retryUnanswered(ctx, func() (err error) { verdict, err = r.judgeEnds(ctx); return err })
 		if err != nil {
-			return Freeze, j.frozenBy(ctx, err)
+			return Freeze, r.asFrozen(ctx, err)
 		}
 		if verdict != Wait {
 			return verdict, nil
 		}
-		if j.reportJob(ctx, s) {
+		if r.reportMigration(ctx, s) {
 			moved = time.Now()
-			j.hurryFrom(ctx, s)
-		} else if time.Since(moved) > j.times.Patience {
+			r.enforceTimeoutAtSource(ctx, s)
+		} else if time.Since(moved) > r.times.Patience {
 			return Freeze, fmt.Errorf("%w: half-way between %s and %s, and no migration runs",
-				ErrFrozen, j.hostName(j.op.From), j.hostName(j.op.To))
+				ErrFrozen, r.hostName(r.op.From), r.hostName(r.op.To))
 		}
-		if err := j.wait(ctx, j.times.Poll); errors.Is(err, ErrAborted) {
-			j.abortMigration(ctx)
-			calm := *j
-			calm.aborted = nil
-			return calm.settle(ctx)
+		if err := r.wait(ctx, r.times.Poll); errors.Is(err, ErrAborted) {
+			r.abortMigration(ctx)
+			unabortable := *r
+			unabortable.aborted = nil
+			return unabortable.awaitVerdict(ctx)
 		} else if err != nil {
 			return Freeze, err
 		}
 	}
 }
 
-// frozenBy makes lasting silence a reason to freeze.
-func (j *Job) frozenBy(ctx context.Context, err error) error {
+// asFrozen wraps the error of a host that stayed unresponsive in ErrFrozen.
+func (r *Runner) asFrozen(ctx context.Context, err error) error {
 	if ctx.Err() != nil || errors.Is(err, ErrFrozen) || errors.Is(err, ErrAborted) {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrFrozen, err)
 }
 
-// reportJob reports how far the source's migration is, and whether there is one.
-func (j *Job) reportJob(ctx context.Context, s *stall) bool {
-	h, err := j.host(ctx, j.op.From)
+// reportMigration reports the progress of the source's migration. It returns false if there is none.
+func (r *Runner) reportMigration(ctx context.Context, s *stallDetector) bool {
+	h, err := r.host(ctx, r.op.From)
 	if err != nil {
 		return false
 	}
-	job, err := h.GetJob(ctx, j.inst.UUID)
+	job, err := h.GetJob(ctx, r.inst.UUID)
 	if err != nil {
 		return false
 	}
-	s.see(job)
-	j.reportBytes("migrating", job)
+	s.update(job)
+	r.reportBytes("migrating", job)
 	return true
 }
 
-// hurryFrom ends a migration that another controller began and that has had its time.
-func (j *Job) hurryFrom(ctx context.Context, s *stall) {
-	if s.over() == "" && !s.urgent {
+// enforceTimeoutAtSource is enforceTimeout for a migration that another controller started.
+func (r *Runner) enforceTimeoutAtSource(ctx context.Context, s *stallDetector) {
+	if s.checkLimits() == "" && !s.mustHurry {
 		return
 	}
-	if h, err := j.claimed(ctx, j.op.From); err == nil {
-		j.hurry(ctx, h, s)
+	if h, err := r.claimedHost(ctx, r.op.From); err == nil {
+		r.enforceTimeout(ctx, h, s)
 	}
 }
 
-// abortMigration asks the source to end the running migration. Whether it did is for the next look.
-func (j *Job) abortMigration(ctx context.Context) {
-	h, err := j.claimed(ctx, j.op.From)
+// abortMigration asks the source to abort the running migration. The next observation shows whether it did.
+func (r *Runner) abortMigration(ctx context.Context) {
+	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {
-		j.log.Warn("can't abort the migration", "error", err)
+		r.log.Warn("can't abort the migration", "error", err)
 		return
 	}
-	j.world.abort(ctx, h, j.inst.UUID, j.log)
+	r.env.abortMigration(ctx, h, r.inst.UUID, r.log)
 }

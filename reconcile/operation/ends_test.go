@@ -10,7 +10,7 @@ import (
 func TestSighting(t *testing.T) {
 	for _, c := range []struct {
 		domain hypervisor.Domain
-		want   Sighting
+		want   EndState
 	}{
 		{hypervisor.Domain{Power: hypervisor.PowerRunning}, On},
 		{hypervisor.Domain{Power: hypervisor.PowerRunning, Migrating: true}, Leaving},
@@ -25,7 +25,7 @@ func TestSighting(t *testing.T) {
 		{hypervisor.Domain{Power: hypervisor.PowerOff}, Off},
 		{hypervisor.Domain{Power: hypervisor.PowerCrashed}, Off},
 	} {
-		if got := sighting(c.domain); got != c.want {
+		if got := endStateOf(c.domain); got != c.want {
 			t.Errorf("%s %s: %s, want %s", c.domain.Power, c.domain.PauseReason, got, c.want)
 		}
 	}

@@ -7,36 +7,36 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// The errors that decide what becomes of an operation. All others are certain failures: the operation
-// is undone, and a create or migration is tried on another host.
+// These errors decide the outcome of an operation. After any other definite failure the operation is undone, and a
+// create or migration is tried on another host.
 var (
-	// ErrImage: the image's source is at fault, so no other host will do better.
+	// ErrImage means that the image's source is at fault, so no other host will do better.
 	ErrImage = disk.ErrImage
-	// ErrForeign: there is something here that novaplan did not make, or that another cluster owns.
+	// ErrForeign means that an object on the host was not made by novaplan, or belongs to another cluster.
 	ErrForeign = errors.New("not ours")
-	// ErrAhead: a domain has a higher generation than the record, so the record is behind: nothing is
-	// touched until that is explained.
+	// ErrAhead means that a domain's generation or a claim's epoch is higher than the record's. The record is out of
+	// date, and nothing is changed until that is resolved.
 	ErrAhead = errors.New("the hosts are ahead of the record")
-	// ErrFrozen: it can't be known where the guest is. Nothing more is done to it.
+	// ErrFrozen means that the guest's location can't be determined. Nothing more is done to it.
 	ErrFrozen = errors.New("it can't be known where it runs")
-	// ErrAborted: somebody asked for the operation to end.
+	// ErrAborted means that the operation was aborted on request.
 	ErrAborted = errors.New("aborted on request")
-	// ErrLost: this process no longer leads, or can't commit. Whoever leads next goes on.
+	// ErrLost means that this process no longer leads, or can't commit. The next leader continues the operation.
 	ErrLost = errors.New("the record can't be written")
-	// ErrInvalid: the operation makes no sense here and now; trying elsewhere won't help.
+	// ErrInvalid means that the operation is impossible in the current state. Another host won't help.
 	ErrInvalid = errors.New("can't be done")
 )
 
-// errArrived: a migration that is to be undone has brought the guest to its destination.
+// errArrived is returned by an undo that finds the guest already at the migration's destination.
 var errArrived = errors.New("it has arrived")
 
-// silent reports errors that say nothing about what is there: the host must be asked again.
-func silent(err error) bool {
+// isUnanswered reports whether err means that the host gave no answer, so that its state is unknown.
+func isUnanswered(err error) bool {
 	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
 }
 
-// elsewhere reports whether another host may do better.
-func elsewhere(err error) bool {
+// isHostSpecific reports whether the operation that failed with err might succeed on another host.
+func isHostSpecific(err error) bool {
 	for _, final := range []error{
 		ErrImage, ErrAborted, ErrAhead, ErrFrozen, ErrLost, ErrInvalid, hypervisor.ErrAborted,
 	} {

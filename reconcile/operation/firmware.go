@@ -10,94 +10,95 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What a guest's UEFI keeps, the list of what it boots first of all, is in a file beside its definition, and goes with
-// that. In a cold migration it is copied here: without it, a guest would not start whose loader isn't where firmware
-// looks for one by itself. A live one takes it along, and leaves the source's file there.
+// copyFirmwareStep copies a UEFI guest's NVRAM file in a cold migration. The file holds the boot entries, among other
+// variables, and is deleted with the definition. Without it, a guest whose boot loader is not at the default path would
+// not start. A live migration transfers the content itself, but leaves the source's file behind.
 
 func firmwareStep() Step {
 	return Step{
 		Name: "firmware", Does: "Of a guest with UEFI: copy what its firmware keeps, and compare what both ends read.",
-		Is: firmwareCopied, Do: copyFirmware,
+		Is: isFirmwareCopied, Do: copyFirmware,
 	}
 }
 
-func firmwareCopied(ctx context.Context, j *Job) (bool, error) {
-	if j.did("moved") {
+func isFirmwareCopied(ctx context.Context, r *Runner) (bool, error) {
+	if r.isCommitted("moved") {
 		return true, nil
 	}
-	d, err := j.own(ctx, j.op.From, j.inst.Generation)
+	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	return err == nil && (d == nil || d.NVRAM == ""), err
 }
 
-func copyFirmware(ctx context.Context, j *Job) error {
-	kept, err := j.readFirmware(ctx, j.op.From, j.inst.Generation)
-	if err != nil || kept == nil { // nil: it was never started
+func copyFirmware(ctx context.Context, r *Runner) error {
+	nvram, err := r.readFirmware(ctx, r.op.From, r.inst.Generation)
+	if err != nil || nvram == nil { // A guest that was never started has no NVRAM file.
 		return err
 	}
-	d, err := j.own(ctx, j.op.To, j.inst.Generation+1)
-	if err != nil || d == nil || d.NVRAM == "" { // "": its image says BIOS now
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	if err != nil || d == nil || d.NVRAM == "" { // There is no NVRAM if the image now asks for BIOS.
 		return err
 	}
-	pool, name := fileOf(d.NVRAM)
-	if err := j.dropFile(ctx, j.op.To, pool, name); err != nil { // of an earlier stay
+	pool, name := splitPoolPath(d.NVRAM)
+	// An earlier stay on this host may have left a file.
+	if err := r.deleteFile(ctx, r.op.To, pool, name); err != nil {
 		return err
 	}
-	h, err := j.storageIn(ctx, j.op.To, pool)
+	h, err := r.storageHostFor(ctx, r.op.To, pool)
 	if err != nil {
 		return err
 	}
 	if _, err := h.CreateVolume(ctx, pool,
-		hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(kept))}); err != nil {
+		hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(nvram))}); err != nil {
 		return err
 	}
-	return h.UploadCompared(ctx, pool, name, bytes.NewReader(kept), int64(len(kept)), nil)
+	return h.UploadCompared(ctx, pool, name, bytes.NewReader(nvram), int64(len(nvram)), nil)
 }
 
-func leftFirmwareStep() Step {
+func deleteSourceFirmwareStep() Step {
 	return Step{
 		Name: "firmware", Does: "Of a guest with UEFI: delete what its firmware has kept at the source, " +
-			"if that answers.", Do: dropLeftFirmware,
+			"if that answers.", Do: deleteSourceFirmware,
 	}
 }
 
-func dropLeftFirmware(ctx context.Context, j *Job) error {
-	j.dropFirmware(ctx, j.op.From, j.op.To, j.inst.Generation+1)
+func deleteSourceFirmware(ctx context.Context, r *Runner) error {
+	r.deleteFirmware(ctx, r.op.From, r.op.To, r.inst.Generation+1)
 	return ctx.Err()
 }
 
-// dropFirmware deletes what the instance's UEFI has kept on a host where the guest isn't. The file is called there as
-// it is where the guest is. One that stays harms nobody: a guest that comes there brings its own.
-func (j *Job) dropFirmware(ctx context.Context, address, guestIs spec.Address, most uint64) {
-	d, err := j.own(ctx, guestIs, most)
+// deleteFirmware deletes the instance's NVRAM file on a host where the guest is not. The path is read from guestHost,
+// since it is the same on both. A failure is only logged: a guest that arrives later brings its own content.
+func (r *Runner) deleteFirmware(ctx context.Context, address, guestHost spec.Address, maxGeneration uint64) {
+	d, err := r.findDomain(ctx, guestHost, maxGeneration)
 	if err == nil && d != nil && d.NVRAM != "" {
-		pool, name := fileOf(d.NVRAM)
-		err = j.dropFile(ctx, address, pool, name)
+		pool, name := splitPoolPath(d.NVRAM)
+		err = r.deleteFile(ctx, address, pool, name)
 	}
 	if err != nil {
-		j.log.Warn("what a guest's firmware has kept may be left behind", "host", j.hostName(address), "error", err)
+		r.log.Warn("what a guest's firmware has kept may be left behind", "host", r.hostName(address), "error", err)
 	}
 }
 
-// readFirmware returns what the instance's UEFI keeps on a host, nil when that is nothing.
-func (j *Job) readFirmware(ctx context.Context, address spec.Address, most uint64) ([]byte, error) {
-	d, err := j.own(ctx, address, most)
+// readFirmware returns the content of the instance's NVRAM file on a host, or nil if there is none.
+func (r *Runner) readFirmware(ctx context.Context, address spec.Address, maxGeneration uint64) ([]byte, error) {
+	d, err := r.findDomain(ctx, address, maxGeneration)
 	if err != nil || d == nil || d.NVRAM == "" {
 		return nil, err
 	}
-	pool, name := fileOf(d.NVRAM)
-	h, err := j.storageIn(ctx, address, pool)
+	pool, name := splitPoolPath(d.NVRAM)
+	h, err := r.storageHostFor(ctx, address, pool)
 	if err != nil {
 		return nil, err
 	}
-	var kept bytes.Buffer
-	err = h.DownloadVolume(ctx, pool, name, &kept, nil)
+	var nvram bytes.Buffer
+	err = h.DownloadVolume(ctx, pool, name, &nvram, nil)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil, nil
 	}
-	return kept.Bytes(), err
+	return nvram.Bytes(), err
 }
 
-// fileOf takes a path apart, for hosts have nothing but pools that files can be read from.
-func fileOf(file string) (hypervisor.Pool, string) {
+// splitPoolPath splits a path into a pool and a volume name, because hosts give access to files only through pools.
+func splitPoolPath(file string) (hypervisor.Pool, string) {
 	return hypervisor.Pool{Path: path.Dir(file)}, path.Base(file)
 }

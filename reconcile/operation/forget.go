@@ -7,25 +7,25 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// forgetSteps leave the guest alone and remove our stamp, so that it is nobody's afterwards.
+// forgetSteps remove our stamp from the domain, which leaves the guest as it is but unmanaged.
 func forgetSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.",
-			Is: forgotten, Do: nothing},
-		{Name: "unstamp", Does: "Remove the stamp.", Is: forgotten, Do: func(ctx context.Context, j *Job) error {
-			return j.act(ctx, j.inst.Host, func(h hypervisor.Host) error {
-				return h.SetStamp(ctx, j.inst.UUID, hypervisor.Stamp{})
+			Is: isForgotten, Do: doNothing},
+		{Name: "unstamp", Does: "Remove the stamp.", Is: isForgotten, Do: func(ctx context.Context, r *Runner) error {
+			return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
+				return h.SetStamp(ctx, r.inst.UUID, hypervisor.Stamp{})
 			})
 		}},
 	}
 }
 
-func forgotten(ctx context.Context, j *Job) (bool, error) {
-	h, err := j.host(ctx, j.inst.Host)
+func isForgotten(ctx context.Context, r *Runner) (bool, error) {
+	h, err := r.host(ctx, r.inst.Host)
 	if err != nil {
 		return false, err
 	}
-	d, err := h.GetDomain(ctx, j.inst.UUID)
+	d, err := h.GetDomain(ctx, r.inst.UUID)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return true, nil
 	}
@@ -35,5 +35,5 @@ func forgotten(ctx context.Context, j *Job) (bool, error) {
 	if d.Stamp == nil || d.Stamp.Cluster == "" {
 		return true, nil
 	}
-	return false, j.checkStamp(d, j.inst.Generation, j.inst.Host)
+	return false, r.checkStamp(d, r.inst.Generation, r.inst.Host)
 }

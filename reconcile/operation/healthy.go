@@ -11,37 +11,39 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// healthyStep ends what interrupts one guest of several: the operation stays open meanwhile, so the next one isn't
-// interrupted.
+// healthyStep watches a guest after an interruption. The operation stays open meanwhile, which keeps a rolling update
+// from interrupting the next guest.
 func healthyStep() Step {
 	return Step{
-		Name: "healthy", Does: "Watch it run for the update block's min_healthy_time, without a reboot.", Is: unwatched,
+		Name: "healthy", Does: "Watch it run for the update block's min_healthy_time, without a reboot.",
+		Is: needsNoHealthWatch,
 		Do: watchHealth,
 	}
 }
 
-// unwatched: nobody said how long, the operation interrupts nobody, or the guest was off before.
-func unwatched(_ context.Context, j *Job) (bool, error) {
-	return j.desired.HealthyTime(j.op.Block) == 0 || j.op.Action != state.Reboot && !j.did("was-on"), nil
+// needsNoHealthWatch reports whether the watch can be skipped: no min_healthy_time applies, or the guest was off
+// before.
+func needsNoHealthWatch(_ context.Context, r *Runner) (bool, error) {
+	return r.desired.HealthyTime(r.op.Block) == 0 || r.op.Action != state.Reboot && !r.isCommitted("was-on"), nil
 }
 
-// watchHealth fails when the guest stops running before its time, or reboots: then it crashes as it comes up, or soon
-// after. A rebuilt one may reboot once, as many images do when they first boot, and is watched from then on.
-func watchHealth(ctx context.Context, j *Job) error {
+// watchHealth fails if the guest stops or reboots before min_healthy_time has passed, which suggests that it crashes on
+// boot. A rebuilt guest may reboot once, as many images do on first boot; the time then starts again.
+func watchHealth(ctx context.Context, r *Runner) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var reboots atomic.Int32
-	may := int32(0)
-	if j.op.Action == state.Rebuild {
-		may = 1
+	allowedReboots := int32(0)
+	if r.op.Action == state.Rebuild {
+		allowedReboots = 1
 	}
-	changed := j.listen(ctx, j.inst.Host, func(e hypervisor.Event) {
+	changed := r.watchDomainEvents(ctx, r.inst.Host, func(e hypervisor.Event) {
 		if e.Kind == hypervisor.EventReboot {
 			reboots.Add(1)
 		}
 	})
-	for began, seen, lasts := time.Now(), int32(0), j.desired.HealthyTime(j.op.Block); ; {
-		d, err := j.here(ctx)
+	for began, seen, minHealthy := time.Now(), int32(0), r.desired.HealthyTime(r.op.Block); ; {
+		d, err := r.requireDomain(ctx)
 		if err != nil {
 			return err
 		}
@@ -51,14 +53,14 @@ func watchHealth(ctx context.Context, j *Job) error {
 		ran := time.Since(began)
 		switch {
 		case d.Power != hypervisor.PowerRunning:
-			return fmt.Errorf("%w: it came up, and was %s before it had run for %s", ErrInvalid, d.Power, lasts)
-		case seen > may:
-			return fmt.Errorf("%w: it came up, and rebooted before it had run for %s", ErrInvalid, lasts)
-		case ran >= lasts:
+			return fmt.Errorf("%w: it came up, and was %s before it had run for %s", ErrInvalid, d.Power, minHealthy)
+		case seen > allowedReboots:
+			return fmt.Errorf("%w: it came up, and rebooted before it had run for %s", ErrInvalid, minHealthy)
+		case ran >= minHealthy:
 			return nil
 		}
-		j.report(planner.Progress{Step: "healthy", Message: fmt.Sprintf("watched until it has run for %s", lasts)})
-		if err := j.waitFor(ctx, changed, min(j.times.Poll, lasts-ran)); err != nil {
+		r.report(planner.Progress{Step: "healthy", Message: fmt.Sprintf("watched until it has run for %s", minHealthy)})
+		if err := r.waitFor(ctx, changed, min(r.times.Poll, minHealthy-ran)); err != nil {
 			return err
 		}
 	}

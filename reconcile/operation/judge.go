@@ -2,34 +2,35 @@ package operation
 
 import "github.com/novaplan/novaplan/cluster/state"
 
-// Sighting is what one end of a migration looks like.
-type Sighting string
+// EndState is the observed state of the domain at one end of a migration.
+type EndState string
 
-// The sightings.
+// The states of an end.
 const (
-	Unread   Sighting = "unread"   // the host does not answer
-	Gone     Sighting = "gone"     // no such domain
-	Off      Sighting = "off"      // defined, no process
-	On       Sighting = "on"       // running, or paused by somebody
-	Leaving  Sighting = "leaving"  // being migrated away
-	Arriving Sighting = "arriving" // being migrated in, not running yet
-	Halted   Sighting = "halted"   // paused by a migration that did not end
-	Strange  Sighting = "strange"  // not ours, saved, or of a generation that we never gave
+	Unread   EndState = "unread"   // the host does not answer
+	Gone     EndState = "gone"     // no such domain
+	Off      EndState = "off"      // defined, no process
+	On       EndState = "on"       // running, or paused for a reason other than migration
+	Leaving  EndState = "leaving"  // being migrated away
+	Arriving EndState = "arriving" // being migrated in, not running yet
+	Halted   EndState = "halted"   // paused by a migration that did not end
+	Strange  EndState = "strange"  // not ours, saved, stuck in post-copy, or of an unknown generation
 )
 
-// Verdict is what two sightings mean.
+// Verdict says how a migration continues, given the states of its two ends.
 type Verdict string
 
 // The verdicts.
 const (
 	Proceed      Verdict = "proceed"       // do (or repeat) the migration
-	Arrived      Verdict = "arrived"       // it is at the destination: finish
-	Wait         Verdict = "wait"          // something is under way: look again
-	Undo         Verdict = "undo"          // it stays where it was: remove what was made for it
-	ResumeSource Verdict = "resume-source" // let it go on where it was, then undo
-	ResumeDest   Verdict = "resume-dest"   // let it go on where it has arrived
-	Freeze       Verdict = "freeze"        // it can't be known: touch nothing
+	Arrived      Verdict = "arrived"       // the guest is at the destination: finish
+	Wait         Verdict = "wait"          // a migration is in progress: observe again
+	Undo         Verdict = "undo"          // the guest stays at the source: clean up the destination
+	ResumeSource Verdict = "resume-source" // resume the guest at the source, then undo
+	ResumeDest   Verdict = "resume-dest"   // resume the guest at the destination
+	Freeze       Verdict = "freeze"        // the guest's location is unknown: change nothing
 )
 
-// Judge says what a migration's two ends mean. landed: the guest has been seen to run at the destination.
-type Judge func(kind state.Kind, landed bool, source, destination Sighting) Verdict
+// Judge returns the verdict for the two ends of a migration. landed is true if the guest has been seen running at the
+// destination.
+type Judge func(kind state.Kind, landed bool, source, destination EndState) Verdict

@@ -13,22 +13,22 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Label says what a file is that no domain tells of: a snapshot, the images of a shelved instance, a volume. It is
-// written beside that one, and a lost record is rebuilt from it. An image has none before it is whole, and none when an
-// instance has come back from it.
+// Label describes files that no domain's stamp covers: a snapshot, the images of a shelved instance, or a volume. It is
+// stored next to them, and a takeover rebuilds a lost record from it. An image gets its label once it is complete, and
+// loses it once its instance is unshelved.
 type Label struct {
 	Cluster  string              `json:"cluster"`
 	Fleet    string              `json:"fleet"`
-	Machine  string              `json:"machine,omitempty"` // UUID of the host on which it was made
+	Machine  string              `json:"machine,omitempty"` // UUID of the host that made the files
 	Snapshot *state.DiskSnapshot `json:"snapshot,omitempty"`
 	Shelved  *state.Shelved      `json:"shelved,omitempty"`
-	Volume   *state.Volume       `json:"volume,omitempty"` // but for its size and who has it: these change
-	// Returning: the instance is coming back from the images. If any host has a domain of it, its guest may have
-	// written what they don't have.
+	Volume   *state.Volume       `json:"volume,omitempty"` // without size and attachment, which change
+	// Returning is set while the instance is being unshelved. If any host has a domain of it, the guest may have
+	// written data that the images lack.
 	Returning bool `json:"returning,omitempty"`
 }
 
-// newLabel returns a label of what is on a host, without saying what it is of.
+// newLabel returns a label for files on a host. The caller sets its subject.
 func newLabel(st state.State, host spec.Address) Label {
 	l := Label{Cluster: st.ClusterID, Fleet: st.Fleet}
 	if h, ok := st.Hosts.Get(string(host)); ok {
@@ -53,13 +53,14 @@ func ShelvedLabel(st state.State, s *state.Shelved) Label {
 
 // VolumeLabel returns the label of a volume.
 func VolumeLabel(st state.State, v *state.Volume) Label {
-	l, what := newLabel(st, v.Host), *v
-	what.Host, what.Instance, what.Bytes, what.Grows, what.Making, what.CreatedAt = "", "", 0, 0, false, time.Time{}
-	l.Volume = &what
+	l, volume := newLabel(st, v.Host), *v
+	volume.Host, volume.Instance, volume.Bytes, volume.Grows, volume.Making, volume.CreatedAt = "", "", 0, 0,
+		false, time.Time{}
+	l.Volume = &volume
 	return l
 }
 
-// Files returns the names of the files that the label is about. It is beside the first one.
+// Files returns the names of the files that the label describes. The label is named after the first.
 func (l Label) Files() []string {
 	var names []string
 	if l.Snapshot != nil {
@@ -76,16 +77,16 @@ func (l Label) Files() []string {
 	return names
 }
 
-// Name returns the name of the label's file. When the image was made has no part in it, for the record finds that out
-// last, nor has where: a volume moves with its instance.
+// Name returns the label's file name, which includes a checksum of its content. The checksum omits the creation time,
+// which the record learns last, and the machine, because a volume moves with its instance.
 func (l Label) Name() string {
 	l.Machine = ""
-	text, _ := json.Marshal(l.madeAt(func(time.Time) time.Time { return time.Time{} }))
+	text, _ := json.Marshal(l.mapTime(func(time.Time) time.Time { return time.Time{} }))
 	return disk.LabelName(l.Files()[0], text)
 }
 
-// madeAt returns the label with another time.
-func (l Label) madeAt(at func(time.Time) time.Time) Label {
+// mapTime returns a copy of the label with at applied to its creation time.
+func (l Label) mapTime(at func(time.Time) time.Time) Label {
 	if l.Snapshot != nil {
 		s := *l.Snapshot
 		s.At, l.Snapshot = at(s.At), &s
@@ -97,18 +98,18 @@ func (l Label) madeAt(at func(time.Time) time.Time) Label {
 	return l
 }
 
-// Write makes the label in the pool of its files, in place of what is there.
+// Write stores the label in the pool of its files, replacing their previous label.
 func (l Label) Write(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool) error {
-	// which always take as many letters
+	// Whole seconds always encode to the same length.
 	seconds := func(at time.Time) time.Time { return at.UTC().Truncate(time.Second) }
-	text, err := json.MarshalIndent(l.madeAt(seconds), "", "  ")
+	text, err := json.MarshalIndent(l.mapTime(seconds), "", "  ")
 	if err != nil {
 		return fmt.Errorf("label of %s: %w", l.Files()[0], err)
 	}
 	return disk.WriteLabel(ctx, h, pool, l.Files()[0], l.Name(), append(text, '\n'))
 }
 
-// ReadLabel reads a label that a pool has. One that can't be made sense of is ErrImage.
+// ReadLabel reads a label from a pool. It returns ErrImage if the label is malformed.
 func ReadLabel(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool, name string) (*Label, error) {
 	text, err := disk.ReadLabel(ctx, h, pool, name)
 	if err != nil {

@@ -10,73 +10,73 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// labelSnapshot writes beside the copy of a disk what it is.
-func labelSnapshot(ctx context.Context, j *Job) error {
-	if j.op.Snapshot == nil || j.made == nil {
-		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, j.inst.Address)
+// labelSnapshot writes the label of a new snapshot.
+func labelSnapshot(ctx context.Context, r *Runner) error {
+	if r.op.Snapshot == nil || r.snapshot == nil {
+		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, r.inst.Address)
 	}
-	return j.label(ctx, j.pool(), SnapshotLabel(j.world.Record.State(), j.op.Took(j.made, time.Now())))
+	return r.writeLabel(ctx, r.pool(), SnapshotLabel(r.env.Record.State(), r.op.Took(r.snapshot, time.Now())))
 }
 
-// labelShelved writes beside the images what they are of.
-func labelShelved(ctx context.Context, j *Job) error {
-	st := j.world.Record.State()
-	in, ok := st.Instances.Get(string(j.op.Instance))
-	if !ok || len(j.images) == 0 {
-		return fmt.Errorf("%w: there are no images of %s", ErrInvalid, j.inst.Address)
+// labelShelved writes the label of a shelved instance's images.
+func labelShelved(ctx context.Context, r *Runner) error {
+	st := r.env.Record.State()
+	in, ok := st.Instances.Get(string(r.op.Instance))
+	if !ok || len(r.images) == 0 {
+		return fmt.Errorf("%w: there are no images of %s", ErrInvalid, r.inst.Address)
 	}
-	return j.label(ctx, j.shelf(), ShelvedLabel(st, in.Shelving(j.op.Pool, j.images, time.Now())))
+	return r.writeLabel(ctx, r.imagePool(), ShelvedLabel(st, in.Shelving(r.op.Pool, r.images, time.Now())))
 }
 
-func (j *Job) label(ctx context.Context, pool hypervisor.Pool, l Label) error {
-	h, err := j.storageIn(ctx, j.inst.Host, pool)
+func (r *Runner) writeLabel(ctx context.Context, pool hypervisor.Pool, l Label) error {
+	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
 	if err != nil {
 		return err
 	}
 	return l.Write(ctx, h, pool)
 }
 
-// labelVolume writes beside a volume what it is.
-func labelVolume(ctx context.Context, j *Job) error {
-	v := *j.op.Volume
-	v.Host = j.op.To
-	h, err := j.storageIn(ctx, v.Host, portPool(v.Pool))
+// labelVolume writes the label of a volume.
+func labelVolume(ctx context.Context, r *Runner) error {
+	v := *r.op.Volume
+	v.Host = r.op.To
+	h, err := r.storageHostFor(ctx, v.Host, hypervisorPool(v.Pool))
 	if err != nil {
 		return err
 	}
-	return VolumeLabel(j.world.Record.State(), &v).Write(ctx, h, portPool(v.Pool))
+	return VolumeLabel(r.env.Record.State(), &v).Write(ctx, h, hypervisorPool(v.Pool))
 }
 
-// labelReturning writes beside the images that their instance comes back, before anything can write to them or to
-// copies: from then on its domain says what is newest.
-func labelReturning(ctx context.Context, j *Job) error {
-	return j.atImages(ctx, func(h hypervisor.Host, s *state.Shelved) error {
-		l := ShelvedLabel(j.world.Record.State(), s)
+// labelReturning marks the images' label as Returning, before anything can write to the images or their copies. From
+// then on the instance's domain identifies the newest disks.
+func labelReturning(ctx context.Context, r *Runner) error {
+	return r.withImageHost(ctx, func(h hypervisor.Host, s *state.Shelved) error {
+		l := ShelvedLabel(r.env.Record.State(), s)
 		l.Returning = true
-		return l.Write(ctx, h, portPool(s.Pool))
+		return l.Write(ctx, h, hypervisorPool(s.Pool))
 	})
 }
 
-// unlabel deletes the label of images from which an instance came back. Where they are on another host that doesn't
-// answer now, their label goes with the next housekeeping, for they are in the trash then.
-func unlabel(ctx context.Context, j *Job) error {
-	err := j.atImages(ctx, func(h hypervisor.Host, s *state.Shelved) error {
-		return disk.DropLabels(ctx, h, portPool(s.Pool), Label{Shelved: s}.Files()[0])
+// deleteShelvedLabel deletes the label of an unshelved instance's images. If they are on another host and that fails,
+// the next housekeeping deletes the label, because the images are in the trash by then.
+func deleteShelvedLabel(ctx context.Context, r *Runner) error {
+	err := r.withImageHost(ctx, func(h hypervisor.Host, s *state.Shelved) error {
+		return disk.DropLabels(ctx, h, hypervisorPool(s.Pool), Label{Shelved: s}.Files()[0])
 	})
-	if s, ok := j.world.Record.State().Shelved.Get(string(j.op.Instance)); err != nil && ok && !s.InReach(j.inst.Host) {
-		j.log.Warn("the label of its images stays for now", "error", err)
+	if s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance)); err != nil && ok && !s.InReach(r.inst.Host) {
+		r.log.Warn("the label of its images stays for now", "error", err)
 		return nil
 	}
 	return err
 }
 
-// atImages does something where the images are of an instance that comes back.
-func (j *Job) atImages(ctx context.Context, do func(hypervisor.Host, *state.Shelved) error) error {
-	s, ok := j.world.Record.State().Shelved.Get(string(j.op.Instance))
+// withImageHost calls do with a host that can reach the shelved instance's images.
+func (r *Runner) withImageHost(ctx context.Context, do func(hypervisor.Host, *state.Shelved) error) error {
+	s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
 	if !ok {
-		return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, j.op.Instance)
+		return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, r.op.Instance)
 	}
-	h, err := j.imageHost(ctx, s)
+	h, err := r.imageHost(ctx, s)
 	if err != nil {
 		return err
 	}

@@ -12,88 +12,90 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// liveSteps move a running guest, peer to peer, so that nothing is stranded when we die. Disks of a
-// local pool are copied by the hypervisor into overlays that are made before.
+// liveSteps migrate a running guest peer to peer, so that the migration survives a crash of the controller. The
+// hypervisor copies disks of a local pool into overlays that are created beforehand.
 func liveSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read both hosts' claims and look at both ends.", Is: movable, Do: nothing},
-		apartStep(),
+		{Name: "look", Does: "Read both hosts' claims and look at both ends.", Is: canMigrate, Do: doNothing},
+		separateStorageStep(),
 		{Name: "prepare", Does: "For a local pool: make the backing image, and under new names empty overlays and " +
 			"the config drive, at the destination.",
-			Is: prepared, Do: prepare, Undo: dropPrepared},
-		guardStep(),
+			Is: isDestPrepared, Do: prepareDest, Undo: deleteDestFiles},
+		setDestFiltersStep(),
 		{Name: "migrate", Does: "Move it, with the next generation in the destination's stamp; " +
 			"look at both ends until it is settled.",
-			Do: migrate, Undo: backHome},
+			Do: migrateLive, Undo: undoLiveMigration},
 		{Name: state.StepMoved,
 			Does: "Read back that it is at the destination and gone from the source, and commit that.",
-			Do:   arrive, Committed: true, Final: true},
+			Do:   verifyArrival, Committed: true, Final: true},
 		{Name: "clean", Does: "For a local pool: delete the source's copies.", Do: cleanSource},
-		leftFirmwareStep(),
-		unguardStep(),
+		deleteSourceFirmwareStep(),
+		deleteSourceFiltersStep(),
 	}
 }
 
-func movable(ctx context.Context, j *Job) (bool, error) {
-	if j.op.From != j.inst.Host {
-		return false, fmt.Errorf("%w: %s is on %s, not on %s", ErrInvalid, j.inst.Address, j.hostName(j.inst.Host),
-			j.hostName(j.op.From))
+// canMigrate fails unless both hosts are ours, the instance is recorded at the source, and the destination's pool is
+// usable.
+func canMigrate(ctx context.Context, r *Runner) (bool, error) {
+	if r.op.From != r.inst.Host {
+		return false, fmt.Errorf("%w: %s is on %s, not on %s", ErrInvalid, r.inst.Address, r.hostName(r.inst.Host),
+			r.hostName(r.op.From))
 	}
-	if _, err := j.claimed(ctx, j.op.From); err != nil {
-		return false, fmt.Errorf("%w: %w", ErrInvalid, err) // no other destination will help
+	if _, err := r.claimedHost(ctx, r.op.From); err != nil {
+		return false, fmt.Errorf("%w: %w", ErrInvalid, err) // No other destination will help.
 	}
-	if _, err := j.own(ctx, j.op.From, j.inst.Generation); err != nil {
+	if _, err := r.findDomain(ctx, r.op.From, r.inst.Generation); err != nil {
 		return false, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if _, err := j.storage(ctx, j.op.To); err != nil {
+	if _, err := r.storageHost(ctx, r.op.To); err != nil {
 		return false, err
 	}
-	_, err := j.own(ctx, j.op.To, j.inst.Generation+1)
+	_, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	return err == nil, err
 }
 
-// prepared reports that nothing is to be made at the destination: the storage is shared, or the
-// guest is on its way or there already, even if it went off there since. What somebody started at the source again is
-// moved anew.
-func prepared(ctx context.Context, j *Job) (bool, error) {
-	if j.inst.Pool.Shared || j.did("moved") {
+// isDestPrepared reports whether no files need to be created at the destination: the storage is shared, or the guest is
+// migrating or has arrived, even if it has stopped since. A guest that was restarted at the source by hand is migrated
+// again.
+func isDestPrepared(ctx context.Context, r *Runner) (bool, error) {
+	if r.inst.Pool.Shared || r.isCommitted("moved") {
 		return true, nil
 	}
-	d, err := j.own(ctx, j.op.To, j.inst.Generation+1)
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	if err != nil || d != nil && d.Power.Active() {
 		return err == nil, err
 	}
-	s, err := j.own(ctx, j.op.From, j.inst.Generation)
-	return err == nil && (s == nil || s.Migrating || j.did(landedStep) && !s.Power.Active()), err
+	s, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	return err == nil && (s == nil || s.Migrating || r.isCommitted(stepLanded) && !s.Power.Active()), err
 }
 
-func prepare(ctx context.Context, j *Job) error {
-	if err := j.prepareBacking(ctx); err != nil {
+func prepareDest(ctx context.Context, r *Runner) error {
+	if err := r.prepareBacking(ctx); err != nil {
 		return err
 	}
-	source, err := j.storage(ctx, j.op.From)
+	source, err := r.storageHost(ctx, r.op.From)
 	if err != nil {
 		return err
 	}
-	return j.try(ctx, func(from, to state.Disk) error {
+	return r.createDestFiles(ctx, func(from, to state.Disk) error {
 		if from.Role == string(hypervisor.DiskConfig) {
-			return j.copyVolume(ctx, path.Base(from.Path), path.Base(to.Path))
+			return r.copyVolume(ctx, path.Base(from.Path), path.Base(to.Path))
 		}
-		v, err := source.GetVolume(ctx, j.pool(), path.Base(from.Path))
+		v, err := source.GetVolume(ctx, r.pool(), path.Base(from.Path))
 		if err != nil {
 			return err
 		}
-		return j.newVolume(ctx, path.Base(to.Path), v)
+		return r.createDestVolume(ctx, path.Base(to.Path), v)
 	})
 }
 
-// dropPrepared removes the destination's files, unless the guest is there. What an earlier version made has the
-// source's names and stays: it might be the source's.
-func dropPrepared(ctx context.Context, j *Job) error {
-	if j.inst.Pool.Shared || len(j.tries()) == 0 {
+// deleteDestFiles deletes the files created at the destination, unless the domain is there. Files that an older
+// novaplan created are kept: they have the source's names, and might be the source's files.
+func deleteDestFiles(ctx context.Context, r *Runner) error {
+	if r.inst.Pool.Shared || len(r.attempts()) == 0 {
 		return nil
 	}
-	d, err := j.own(ctx, j.op.To, j.inst.Generation+1)
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	if errors.Is(err, ErrForeign) {
 		return nil
 	}
@@ -101,19 +103,19 @@ func dropPrepared(ctx context.Context, j *Job) error {
 		return err
 	}
 	if d != nil {
-		return fmt.Errorf("%w: %s is still on %s", ErrFrozen, d.Name, j.hostName(j.op.To))
+		return fmt.Errorf("%w: %s is still on %s", ErrFrozen, d.Name, r.hostName(r.op.To))
 	}
-	return j.dropTries(ctx, 0)
+	return r.deleteAttempts(ctx, 0)
 }
 
-// migrate acts on what both ends look like until the guest has arrived or stays.
-func migrate(ctx context.Context, j *Job) error {
-	if j.did("moved") {
+// migrateLive acts on the verdict for both ends until the guest has arrived or is known to stay.
+func migrateLive(ctx context.Context, r *Runner) error {
+	if r.isCommitted("moved") {
 		return nil
 	}
 	var failed error
 	for tries := 0; ; {
-		verdict, err := j.settle(ctx)
+		verdict, err := r.awaitVerdict(ctx)
 		if err != nil {
 			return err
 		}
@@ -121,24 +123,24 @@ func migrate(ctx context.Context, j *Job) error {
 		case Arrived:
 			return nil
 		case Proceed:
-			if failed != nil && (!silent(failed) || tries >= 2) {
-				return certain(failed)
+			if failed != nil && (!isUnanswered(failed) || tries >= 2) {
+				return asDefinite(failed)
 			}
-			if j.stopped() {
+			if r.isAborted() {
 				return ErrAborted
 			}
 			tries++
-			failed = j.moveLive(ctx)
+			failed = r.sendMigration(ctx)
 		case ResumeSource:
 			failed = errors.Join(failed, errors.New("the migration stopped half-way"))
-			err = j.act(ctx, j.op.From, j.resumeCall(ctx))
+			err = r.changeDomain(ctx, r.op.From, r.resumeCall(ctx))
 		case ResumeDest:
-			err = j.act(ctx, j.op.To, j.resumeCall(ctx))
+			err = r.changeDomain(ctx, r.op.To, r.resumeCall(ctx))
 		case Undo:
 			if failed == nil {
-				failed = fmt.Errorf("%s is off at %s: it can't move live", j.inst.Address, j.hostName(j.op.From))
+				failed = fmt.Errorf("%s is off at %s: it can't move live", r.inst.Address, r.hostName(r.op.From))
 			}
-			return certain(failed)
+			return asDefinite(failed)
 		default:
 			return fmt.Errorf("%w: verdict %q", ErrFrozen, verdict)
 		}
@@ -148,53 +150,52 @@ func migrate(ctx context.Context, j *Job) error {
 	}
 }
 
-// certain makes a silent error an ordinary one: both ends have answered since, so it isn't in doubt any more what is
-// there.
-func certain(err error) error {
-	if silent(err) {
+// asDefinite turns the error of an unanswered call into an ordinary failure, which is not retried. Callers use it when
+// the hosts have answered since, or when a retry would be unsafe.
+func asDefinite(err error) error {
+	if isUnanswered(err) {
 		return errors.New(err.Error())
 	}
 	return err
 }
 
-func (j *Job) resumeCall(ctx context.Context) func(hypervisor.Host) error {
-	return func(h hypervisor.Host) error { return h.ResumeDomain(ctx, j.inst.UUID) }
+func (r *Runner) resumeCall(ctx context.Context) func(hypervisor.Host) error {
+	return func(h hypervisor.Host) error { return h.ResumeDomain(ctx, r.inst.UUID) }
 }
 
-// moveLive sends one migration and waits for its answer; an abort is passed on to the hypervisor.
-func (j *Job) moveLive(ctx context.Context) error {
-	req, err := j.migrateRequest()
+// sendMigration starts one migration and waits for its result. An abort is passed on to the hypervisor.
+func (r *Runner) sendMigration(ctx context.Context) error {
+	req, err := r.migrateRequest()
 	if err != nil {
 		return err
 	}
-	h, err := j.claimed(ctx, j.op.From)
+	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {
 		return err
 	}
-	if err := j.leads(); err != nil {
+	if err := r.checkLeader(); err != nil {
 		return err
 	}
-	s := j.newStall()
+	s := r.newStallDetector()
 	done := make(chan struct{})
 	var watch sync.WaitGroup
-	watch.Go(func() { j.watchMigration(ctx, h, s, done) })
-	defer func() { close(done); watch.Wait() }() // what it is sending must not meet the next migration
-	err = h.Migrate(ctx, j.inst.UUID, req, func(job hypervisor.Job) {
-		s.see(job)
-		j.reportBytes("migrating", job)
+	watch.Go(func() { r.watchMigration(ctx, h, s, done) })
+	defer func() { close(done); watch.Wait() }() // A call of the watcher must not hit the next migration.
+	err = h.Migrate(ctx, r.inst.UUID, req, func(job hypervisor.Job) {
+		s.update(job)
+		r.reportBytes("migrating", job)
 	})
-	if why := s.cause(); err != nil && why != "" {
-		return fmt.Errorf("%s: %w", why, err)
+	if reason := s.lastReason(); err != nil && reason != "" {
+		return fmt.Errorf("%s: %w", reason, err)
 	}
 	return err
 }
 
-// watchMigration asks the hypervisor to abort a migration that somebody wants to end, and hurries one that takes too
-// long, until it is done.
-func (j *Job) watchMigration(ctx context.Context, h hypervisor.Host, s *stall, done <-chan struct{}) {
-	tick := time.NewTicker(s.every())
+// watchMigration forwards an abort to the hypervisor and enforces the migration's timeout, until done is closed.
+func (r *Runner) watchMigration(ctx context.Context, h hypervisor.Host, s *stallDetector, done <-chan struct{}) {
+	tick := time.NewTicker(s.checkInterval())
 	defer tick.Stop()
-	aborted := j.aborted
+	aborted := r.aborted
 	for {
 		select {
 		case <-done:
@@ -203,65 +204,65 @@ func (j *Job) watchMigration(ctx context.Context, h hypervisor.Host, s *stall, d
 			return
 		case <-aborted:
 			aborted = nil
-			j.world.abort(ctx, h, j.inst.UUID, j.log)
+			r.env.abortMigration(ctx, h, r.inst.UUID, r.log)
 		case <-tick.C:
-			j.hurry(ctx, h, s)
+			r.enforceTimeout(ctx, h, s)
 		}
 	}
 }
 
-func (j *Job) migrateRequest() (hypervisor.MigrateRequest, error) {
-	target, err := j.world.Hosts.Target(j.op.To)
+func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
+	target, err := r.env.Hosts.Target(r.op.To)
 	if err != nil {
 		return hypervisor.MigrateRequest{}, err
 	}
-	moved := j.movedRecord()
-	stamp, err := j.stamp(&moved)
+	moved := r.migratedInstance()
+	stamp, err := r.stamp(&moved)
 	if err != nil {
 		return hypervisor.MigrateRequest{}, err
 	}
-	nics, err := j.nics(&moved, j.op.To)
+	nics, err := r.nics(&moved, r.op.To)
 	if err != nil {
 		return hypervisor.MigrateRequest{}, err
 	}
-	limits := j.desired.Spec.Migration
+	limits := r.desired.Spec.Migration
 	req := hypervisor.MigrateRequest{
-		Dest: target, Stamp: stamp, SharedStorage: j.inst.Pool.Shared || len(j.inst.AttachedVolumes()) > 0, NICs: nics,
+		Dest: target, Stamp: stamp, SharedStorage: r.inst.Pool.Shared || len(r.inst.AttachedVolumes()) > 0, NICs: nics,
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
-		NoAutoConverge: limits.NoAutoConverge, PostCopy: j.postCopy(),
+		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
 	}
-	if !j.inst.Pool.Shared {
-		for _, d := range j.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {
+	if !r.inst.Pool.Shared {
+		for _, d := range r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {
 			req.CopyDisks = append(req.CopyDisks, d.Path)
 		}
 		for i, d := range moved.Disks {
 			if d.IsVolume() {
 				continue
 			}
-			req.Renames = append(req.Renames, hypervisor.Rename{From: j.inst.Disks[i].Path, To: d.Path})
+			req.Renames = append(req.Renames, hypervisor.Rename{From: r.inst.Disks[i].Path, To: d.Path})
 		}
 	}
 	return req, nil
 }
 
-// movedRecord is the instance's record once it has moved.
-func (j *Job) movedRecord() state.Instance {
-	moved := *j.inst
-	moved.Host = j.op.To
+// migratedInstance returns the instance as it will be recorded after the migration.
+func (r *Runner) migratedInstance() state.Instance {
+	moved := *r.inst
+	moved.Host = r.op.To
 	moved.Generation++
-	moved.Disks = j.disksThere()
+	moved.Disks = r.destDisks()
 	return moved
 }
 
-// backHome undoes a migration: the guest must be at the source, and what is at the destination goes.
-func backHome(ctx context.Context, j *Job) error {
-	verdict, err := j.settle(ctx)
+// undoLiveMigration makes sure that the guest is at the source, and removes its domain at the destination.
+func undoLiveMigration(ctx context.Context, r *Runner) error {
+	verdict, err := r.awaitVerdict(ctx)
 	if err != nil {
 		return err
 	}
 	switch verdict {
 	case ResumeSource:
-		if err := j.act(ctx, j.op.From, j.resumeCall(ctx)); err != nil {
+		if err := r.changeDomain(ctx, r.op.From, r.resumeCall(ctx)); err != nil {
 			return err
 		}
 	case Proceed, Undo:
@@ -270,57 +271,57 @@ func backHome(ctx context.Context, j *Job) error {
 	default:
 		return fmt.Errorf("%w: undoing finds it %s", ErrFrozen, verdict)
 	}
-	if err := j.remove(ctx, j.op.To, j.inst.Generation+1); err != nil {
+	if err := r.removeDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
 		return err
 	}
-	j.dropFirmware(ctx, j.op.To, j.op.From, j.inst.Generation)
+	r.deleteFirmware(ctx, r.op.To, r.op.From, r.inst.Generation)
 	return nil
 }
 
-// arrive reads back that the guest is at the destination only. A definition that the source kept
-// goes: it would be a second place to start it from.
-func arrive(ctx context.Context, j *Job) error {
-	d, err := j.own(ctx, j.op.To, j.inst.Generation+1)
+// verifyArrival verifies that the guest is only at the destination. It removes a definition that the source kept, from
+// which the guest could be started a second time.
+func verifyArrival(ctx context.Context, r *Runner) error {
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	if err != nil {
 		return err
 	}
-	if d == nil || d.Stamp.Generation != j.inst.Generation+1 {
-		return fmt.Errorf("%w: %s is not on %s after its migration", ErrFrozen, j.inst.Address, j.hostName(j.op.To))
+	if d == nil || d.Stamp.Generation != r.inst.Generation+1 {
+		return fmt.Errorf("%w: %s is not on %s after its migration", ErrFrozen, r.inst.Address, r.hostName(r.op.To))
 	}
-	if !j.hasDisksThere(d) {
+	if !r.usesDestDisks(d) {
 		return fmt.Errorf("%w: %s is on %s with other disks than were made for it",
-			ErrFrozen, j.inst.Address, j.hostName(j.op.To))
+			ErrFrozen, r.inst.Address, r.hostName(r.op.To))
 	}
-	source, err := j.own(ctx, j.op.From, j.inst.Generation)
+	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	if err != nil || source == nil {
 		return err
 	}
 	if source.Power.Active() {
-		return fmt.Errorf("%w: %s is %s on %s after its migration to %s", ErrFrozen, j.inst.Address, source.Power,
-			j.hostName(j.op.From), j.hostName(j.op.To))
+		return fmt.Errorf("%w: %s is %s on %s after its migration to %s", ErrFrozen, r.inst.Address, source.Power,
+			r.hostName(r.op.From), r.hostName(r.op.To))
 	}
-	return j.undefine(ctx, j.op.From)
+	return r.undefineDomain(ctx, r.op.From)
 }
 
-// cleanSource deletes the source's copies, once every disk was seen at the destination, and what earlier tries left
-// there.
-func cleanSource(ctx context.Context, j *Job) error {
-	if j.inst.Pool.Shared {
+// cleanSource deletes the source's disks once all disks were seen at the destination. It also deletes the files that
+// earlier attempts left at the destination.
+func cleanSource(ctx context.Context, r *Runner) error {
+	if r.inst.Pool.Shared {
 		return nil
 	}
-	if err := j.mendConfig(ctx); err != nil {
+	if err := r.repairConfigDrive(ctx); err != nil {
 		return err
 	}
-	there, err := j.hasVolumes(ctx, j.op.To, j.disksThere())
+	there, err := r.disksExist(ctx, r.op.To, r.destDisks())
 	if err != nil {
 		return err
 	}
 	if !there {
-		return fmt.Errorf("%w: disks of %s are missing on %s; those on %s are kept", ErrFrozen, j.inst.Address,
-			j.hostName(j.op.To), j.hostName(j.op.From))
+		return fmt.Errorf("%w: disks of %s are missing on %s; those on %s are kept", ErrFrozen, r.inst.Address,
+			r.hostName(r.op.To), r.hostName(r.op.From))
 	}
-	if err := j.dropTries(ctx, 1); err != nil || j.op.Keep > 0 {
+	if err := r.deleteAttempts(ctx, 1); err != nil || r.op.Keep > 0 {
 		return err
 	}
-	return j.dropDisks(ctx, j.op.From, j.inst.Disks)
+	return r.deleteDisks(ctx, r.op.From, r.inst.Disks)
 }

@@ -12,47 +12,49 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// shutdown presses the power button, again and again, until the guest is off or its time is over. It
-// is not an error when it is still on: the next step cuts the power.
-func (j *Job) shutdown(ctx context.Context) error {
-	j.report(planner.Progress{Step: "waiting for shutdown"})
+// shutdown presses the ACPI power button repeatedly until the guest is off or its shutdown timeout expires. A guest
+// that is still on is not an error: the next step cuts the power.
+func (r *Runner) shutdown(ctx context.Context) error {
+	r.report(planner.Progress{Step: "waiting for shutdown"})
 	began := time.Now()
-	deadline := began.Add(j.inst.ShutdownTimeout)
+	deadline := began.Add(r.inst.ShutdownTimeout)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	changed := j.changes(ctx, j.inst.Host)
+	changed := r.watchDomain(ctx, r.inst.Host)
 	var pressed time.Time
 	for {
-		p, err := j.power(ctx, j.inst.Host)
+		p, err := r.power(ctx, r.inst.Host)
 		if err != nil {
 			return err
 		}
 		if p != hypervisor.PowerRunning || !time.Now().Before(deadline) {
-			return nil // off, or it can't hear the button
+			return nil // The guest is off, can't react to the button, or is out of time.
 		}
-		if time.Since(pressed) >= j.times.Resend {
-			press := func(h hypervisor.Host) error { return h.ShutdownDomain(ctx, j.inst.UUID) }
-			if err := j.act(ctx, j.inst.Host, press); err != nil {
+		if time.Since(pressed) >= r.times.Resend {
+			press := func(h hypervisor.Host) error { return h.ShutdownDomain(ctx, r.inst.UUID) }
+			if err := r.changeDomain(ctx, r.inst.Host, press); err != nil {
 				return err
 			}
-			pressed, j.pressed = time.Now(), true
+			pressed, r.shutdownSent = time.Now(), true
 		}
-		if err := j.waitFor(ctx, changed, min(j.soon(began), time.Until(deadline))); err != nil {
+		if err := r.waitFor(ctx, changed, min(r.pollInterval(began), time.Until(deadline))); err != nil {
 			return err
 		}
 	}
 }
 
-// changes has something whenever the host says that the instance's domain may have changed. Such hints can be lost, and
-// a host may give none: they only make the next look come sooner.
-func (j *Job) changes(ctx context.Context, address spec.Address) <-chan struct{} {
-	return j.listen(ctx, address, func(hypervisor.Event) {})
+// watchDomain returns a channel that receives a hint when the instance's domain may have changed. Hints can be lost,
+// and a host may send none, so they only shorten the wait for the next poll.
+func (r *Runner) watchDomain(ctx context.Context, address spec.Address) <-chan struct{} {
+	return r.watchDomainEvents(ctx, address, func(hypervisor.Event) {})
 }
 
-// listen is changes, and tells heard of each event that there is of the domain before it does.
-func (j *Job) listen(ctx context.Context, address spec.Address, heard func(hypervisor.Event)) <-chan struct{} {
+// watchDomainEvents is watchDomain, and calls onEvent with each event before sending the hint.
+func (r *Runner) watchDomainEvents(
+	ctx context.Context, address spec.Address, onEvent func(hypervisor.Event),
+) <-chan struct{} {
 	hints := make(chan struct{}, 1)
-	h, err := j.host(ctx, address)
+	h, err := r.host(ctx, address)
 	if err != nil {
 		return hints
 	}
@@ -60,45 +62,45 @@ func (j *Job) listen(ctx context.Context, address spec.Address, heard func(hyper
 	if err != nil {
 		return hints
 	}
-	uuid := j.inst.UUID
+	uuid := r.inst.UUID
 	go func() {
 		for e := range events {
 			if e.UUID != "" && e.UUID != uuid {
 				continue
 			}
-			heard(e)
+			onEvent(e)
 			select {
 			case hints <- struct{}{}:
-			default: // there is one already
+			default: // A hint is already pending.
 			}
 		}
 	}()
 	return hints
 }
 
-// cutHere cuts the power of a guest that should have shut down, and has the history say so. A hard reboot asks for
-// nothing else, so there it isn't said.
-func cutHere(ctx context.Context, j *Job) error {
-	if j.op.Kind != state.Hard && j.op.Phase != state.Revoking && !j.did(state.StepForced) {
-		j.log.Warn("it didn't shut down in time: its power is cut", "after", j.inst.ShutdownTimeout)
-		if err := j.record(ctx, state.StepForced); err != nil {
+// forceOff cuts the power of a guest that should have shut down, and notes that in the history. A hard reboot asks for
+// exactly this, so it gets no note.
+func forceOff(ctx context.Context, r *Runner) error {
+	if r.op.Kind != state.Hard && r.op.Phase != state.Revoking && !r.isCommitted(state.StepForced) {
+		r.log.Warn("it didn't shut down in time: its power is cut", "after", r.inst.ShutdownTimeout)
+		if err := r.commitStep(ctx, state.StepForced); err != nil {
 			return err
 		}
 	}
-	return j.cut(ctx, j.inst.Host, j.inst.Generation)
+	return r.destroyDomain(ctx, r.inst.Host, r.inst.Generation)
 }
 
-// cut cuts the power of the instance's domain on a host and waits until it is off.
-func (j *Job) cut(ctx context.Context, address spec.Address, most uint64) error {
-	deadline := time.Now().Add(j.times.Off)
-	var off time.Time // when it was first done
+// destroyDomain cuts the power of the instance's domain on a host and waits until it is off.
+func (r *Runner) destroyDomain(ctx context.Context, address spec.Address, maxGeneration uint64) error {
+	deadline := time.Now().Add(r.times.Off)
+	var off time.Time // when the power was first cut
 	for {
-		d, err := j.own(ctx, address, most)
+		d, err := r.findDomain(ctx, address, maxGeneration)
 		if err != nil || d == nil || !d.Power.Active() {
 			return err
 		}
-		if err := j.act(ctx, address, func(h hypervisor.Host) error {
-			return h.DestroyDomain(ctx, j.inst.UUID)
+		if err := r.changeDomain(ctx, address, func(h hypervisor.Host) error {
+			return h.DestroyDomain(ctx, r.inst.UUID)
 		}); err != nil {
 			return err
 		}
@@ -107,63 +109,63 @@ func (j *Job) cut(ctx context.Context, address spec.Address, most uint64) error 
 		}
 		if time.Now().After(deadline) {
 			err := fmt.Errorf("%s is still active on %s, %s after its power was cut",
-				d.Name, j.hostName(address), j.times.Off)
+				d.Name, r.hostName(address), r.times.Off)
 			if d.Held {
-				err = fmt.Errorf("%w: %s", err, heldBy(d.Name, j.hostName(address)))
+				err = fmt.Errorf("%w: %s", err, describeHeldLock(d.Name, r.hostName(address)))
 			}
 			return err
 		}
-		if err := j.wait(ctx, j.soon(off)); err != nil {
+		if err := r.wait(ctx, r.pollInterval(off)); err != nil {
 			return err
 		}
 	}
 }
 
-// remove cuts the power, undefines, and reads back that the domain is gone. A start by UUID that
-// arrives late fails from then on: that is the fence. What isn't ours is left alone.
-func (j *Job) remove(ctx context.Context, address spec.Address, most uint64) error {
+// removeDomain destroys and undefines the domain, and verifies that it is gone. This fences off late calls: a start by
+// UUID fails from then on. A domain that is not ours is left alone.
+func (r *Runner) removeDomain(ctx context.Context, address spec.Address, maxGeneration uint64) error {
 	for {
-		d, err := j.own(ctx, address, most)
+		d, err := r.findDomain(ctx, address, maxGeneration)
 		if errors.Is(err, ErrForeign) {
 			return nil
 		}
 		if err != nil || d == nil {
 			return err
 		}
-		if err := j.cut(ctx, address, most); err != nil {
+		if err := r.destroyDomain(ctx, address, maxGeneration); err != nil {
 			return err
 		}
-		if err := j.undefine(ctx, address); err != nil {
+		if err := r.undefineDomain(ctx, address); err != nil {
 			return err
 		}
 	}
 }
 
-// undefine removes the definition of a domain that is off, unless a late start was faster.
-func (j *Job) undefine(ctx context.Context, address spec.Address) error {
-	h, err := j.claimed(ctx, address)
+// undefineDomain removes the definition of a domain that is off. It does nothing if a late call has started the domain.
+func (r *Runner) undefineDomain(ctx context.Context, address spec.Address) error {
+	h, err := r.claimedHost(ctx, address)
 	if err != nil {
 		return err
 	}
-	err = h.UndefineDomain(ctx, j.inst.UUID)
+	err = h.UndefineDomain(ctx, r.inst.UUID)
 	if errors.Is(err, hypervisor.ErrNotFound) || errors.Is(err, hypervisor.ErrState) {
 		return nil
 	}
 	return err
 }
 
-// boot starts the instance's domain by UUID, as the leader of the operation's epoch only.
-func (j *Job) boot(ctx context.Context) error {
-	if err := j.leads(); err != nil {
+// startDomain starts the instance's domain by UUID, after verifying that this process leads in the operation's epoch.
+func (r *Runner) startDomain(ctx context.Context) error {
+	if err := r.checkLeader(); err != nil {
 		return err
 	}
-	j.pressed = false
-	return j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.StartDomain(ctx, j.inst.UUID) })
+	r.shutdownSent = false
+	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.StartDomain(ctx, r.inst.UUID) })
 }
 
-// runs verifies that the domain is really running after a start.
-func (j *Job) runs(ctx context.Context) error {
-	d, err := j.here(ctx)
+// checkRunning fails unless the domain is running.
+func (r *Runner) checkRunning(ctx context.Context) error {
+	d, err := r.requireDomain(ctx)
 	if err != nil {
 		return err
 	}

@@ -12,93 +12,97 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// rebuildSteps give an instance a new root disk and config drive where it is. All that can be made before is made while
-// the guest still runs on the old ones. These stay whole until it runs on the new ones, so until then it can go back.
+// rebuildSteps give an instance a new root disk and config drive on its host. The new files are created while the guest
+// is still running. The old ones stay intact until it runs on the new ones, so the rebuild can be undone until then.
 func rebuildSteps() []Step {
 	return []Step{
-		look(),
-		{Name: "image", Does: "Bring the image into the host's pool, once. The guest runs on.", Is: replacementsMade,
-			Do: imageAnew},
+		checkDomainStep(),
+		{Name: "image", Does: "Bring the image into the host's pool, once. The guest runs on.", Is: hasReplacements,
+			Do: ensureRebuildImage},
 		{Name: "disks", Does: "Make a new root overlay and config drive, under names of their own.",
-			Is: replacementsMade, Do: makeReplacements, Undo: dropReplacements, Committed: true},
-		wasOn(),
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: endedOnce,
-			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce,
-			Do: cutHere, Committed: true},
-		{Name: "define", Does: "Define the domain with the new disks, and commit that.", Is: isDefined, Do: define,
+			Is: hasReplacements, Do: createReplacements, Undo: deleteReplacements, Committed: true},
+		wasOnStep(),
+		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: wasStopped,
+			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: wasStopped,
+			Do: forceOff, Committed: true},
+		{Name: "define", Does: "Define the domain with the new disks, and commit that.", Is: isDefined,
+			Do:   defineDomain,
 			Undo: defineAsBefore, Committed: true},
-		{Name: "start", Does: "Verify leadership and start it, when it ran before.", Is: runsAnew, Do: start},
+		{Name: "start", Does: "Verify leadership and start it, when it ran before.", Is: isRestartedOnReplacements,
+			Do: startGuest},
 		healthyStep(),
 		{Name: "booted",
 			Does: "Read back that it runs on the new disks, and commit that: the old root disk is trash now.",
-			Do:   verifyAnew, Committed: true, Final: true},
-		{Name: "clean", Does: "Delete the old config drive: it holds nothing of the guest's.", Do: dropConfigBefore},
+			Do:   verifyRestarted, Committed: true, Final: true},
+		{Name: "clean", Does: "Delete the old config drive: it holds nothing of the guest's.",
+			Do: deleteOldConfigDrive},
 	}
 }
 
-// replacementsMade: what was committed is not made again, for the guest may have booted from it.
-func replacementsMade(_ context.Context, j *Job) (bool, error) { return j.did("disks"), nil }
+// hasReplacements reports whether the new disks were committed. They are not created again then, because the guest may
+// have booted from them.
+func hasReplacements(_ context.Context, r *Runner) (bool, error) { return r.isCommitted("disks"), nil }
 
-func imageAnew(ctx context.Context, j *Job) error {
-	got, err := j.bringImage(ctx, j.inst.Host, j.inst.Image)
+func ensureRebuildImage(ctx context.Context, r *Runner) error {
+	got, err := r.ensureImageOn(ctx, r.inst.Host, r.inst.Image)
 	if err != nil {
 		return err
 	}
-	if have := j.inst.Size.DiskMiB; have*mib < got.Bytes {
-		return fmt.Errorf("%w: %s needs a root disk of %d MiB, %s has %d", ErrImage, j.inst.Image.Short(),
-			(got.Bytes+mib-1)/mib, j.inst.Address, have)
+	if have := r.inst.Size.DiskMiB; have*mib < got.Bytes {
+		return fmt.Errorf("%w: %s needs a root disk of %d MiB, %s has %d", ErrImage, r.inst.Image.Short(),
+			(got.Bytes+mib-1)/mib, r.inst.Address, have)
 	}
-	j.inst.ImageDigest = got.Digest
-	j.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.inst.ImageDigest = got.Digest
+	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
 	return nil
 }
 
-// freshDisk begins a try with a disk that stands on the image. What an earlier run began is dropped first, and its
-// names are not used again.
-func (j *Job) freshDisk(ctx context.Context, role hypervisor.DiskRole, size int64) (state.Disk, error) {
-	if err := dropReplacements(ctx, j); err != nil {
+// createOverlay begins a new attempt and creates an overlay of the image. It first deletes the files of earlier
+// attempts, whose names are not reused.
+func (r *Runner) createOverlay(ctx context.Context, role hypervisor.DiskRole, size int64) (state.Disk, error) {
+	if err := deleteReplacements(ctx, r); err != nil {
 		return state.Disk{}, err
 	}
-	if err := j.newTry(ctx); err != nil {
+	if err := r.beginAttempt(ctx); err != nil {
 		return state.Disk{}, err
 	}
-	d := j.replacement(role, "qcow2", size*mib)
+	d := r.replacementDisk(role, "qcow2", size*mib)
 	v := hypervisor.VolumeSpec{Name: path.Base(d.Path), Format: d.Format, Bytes: d.Bytes,
-		BackingPath: j.backing.BackingPath, BackingFormat: j.backing.BackingFormat}
-	if err := j.ensureVolume(ctx, j.inst.Host, v); err != nil {
+		BackingPath: r.backing.BackingPath, BackingFormat: r.backing.BackingFormat}
+	if err := r.ensureVolume(ctx, r.inst.Host, v); err != nil {
 		return state.Disk{}, fmt.Errorf("disk %s: %w", v.Name, err)
 	}
 	return d, nil
 }
 
-func makeReplacements(ctx context.Context, j *Job) error {
-	content, err := j.world.Images.ConfigDrive(ctx, j.desired, j.inst)
+func createReplacements(ctx context.Context, r *Runner) error {
+	content, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst)
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
-	root, err := j.freshDisk(ctx, hypervisor.DiskRoot, j.inst.Size.DiskMiB)
+	root, err := r.createOverlay(ctx, hypervisor.DiskRoot, r.inst.Size.DiskMiB)
 	if err != nil {
 		return err
 	}
 	fresh := []state.Disk{root}
 	if content != nil {
-		drive := j.replacement(hypervisor.DiskConfig, "raw", content.Size())
-		if err := j.writeVolume(ctx, drive, content); err != nil {
+		drive := r.replacementDisk(hypervisor.DiskConfig, "raw", content.Size())
+		if err := r.writeVolume(ctx, drive, content); err != nil {
 			return fmt.Errorf("config drive: %w", err)
 		}
-		fresh = append(fresh, j.drive(drive))
+		fresh = append(fresh, r.withDriveType(drive))
 	}
-	before, err := j.before()
+	before, err := r.recordedInstance()
 	if err != nil {
 		return err
 	}
-	j.inst.Disks = replaceDisks(before.Disks, fresh)
+	r.inst.Disks = replaceDisks(before.Disks, fresh)
 	return nil
 }
 
-// replaceDisks puts fresh disks in the place of those with their roles; a config drive that isn't wanted any more is
-// left out.
+// replaceDisks replaces each disk in have with the fresh disk of the same role. It drops a config drive that has no
+// replacement.
 func replaceDisks(have, fresh []state.Disk) []state.Disk {
 	var disks []state.Disk
 	for _, d := range have {
@@ -114,25 +118,25 @@ func replaceDisks(have, fresh []state.Disk) []state.Disk {
 	return append(disks, fresh...)
 }
 
-// replacement returns the record of a disk that the latest try makes.
-func (j *Job) replacement(role hypervisor.DiskRole, format string, bytes int64) state.Disk {
-	tokens := j.tries()
-	name := disk.MovedName(j.inst.UUID, role, j.inst.Generation, tokens[len(tokens)-1], format)
-	return state.Disk{Role: string(role), Path: path.Join(j.inst.Pool.Path, name), Format: format, Bytes: bytes}
+// replacementDisk describes a disk that the latest attempt creates.
+func (r *Runner) replacementDisk(role hypervisor.DiskRole, format string, bytes int64) state.Disk {
+	tokens := r.attempts()
+	name := disk.MovedName(r.inst.UUID, role, r.inst.Generation, tokens[len(tokens)-1], format)
+	return state.Disk{Role: string(role), Path: path.Join(r.inst.Pool.Path, name), Format: format, Bytes: bytes}
 }
 
-// dropReplacements deletes what the tries made. A domain that runs on it is left alone by dropVolume.
-func dropReplacements(ctx context.Context, j *Job) error {
-	for _, token := range j.tries() {
+// deleteReplacements deletes the files of all attempts. deleteVolume refuses files that the running domain uses.
+func deleteReplacements(ctx context.Context, r *Runner) error {
+	for _, token := range r.attempts() {
 		names := []string{
-			disk.MovedName(j.inst.UUID, hypervisor.DiskConfig, j.inst.Generation, token, "raw"),
-			disk.MovedName(j.inst.UUID, hypervisor.DiskRoot, j.inst.Generation, token, "qcow2"),
+			disk.MovedName(r.inst.UUID, hypervisor.DiskConfig, r.inst.Generation, token, "raw"),
+			disk.MovedName(r.inst.UUID, hypervisor.DiskRoot, r.inst.Generation, token, "qcow2"),
 		}
-		if j.op.Action == state.Rescue {
-			names = []string{disk.MovedName(j.inst.UUID, hypervisor.DiskRescue, j.inst.Generation, token, "qcow2")}
+		if r.op.Action == state.Rescue {
+			names = []string{disk.MovedName(r.inst.UUID, hypervisor.DiskRescue, r.inst.Generation, token, "qcow2")}
 		}
 		for _, name := range names {
-			if err := j.dropVolume(ctx, j.inst.Host, name); err != nil {
+			if err := r.deleteVolume(ctx, r.inst.Host, name); err != nil {
 				return err
 			}
 		}
@@ -140,92 +144,92 @@ func dropReplacements(ctx context.Context, j *Job) error {
 	return nil
 }
 
-// before returns the instance as the record still has it: until the operation is done, with its old disks.
-func (j *Job) before() (*state.Instance, error) {
-	in, ok := j.world.Record.State().Instances.Get(string(j.op.Instance))
+// recordedInstance returns the instance as the record has it, which is with its old disks until the operation ends.
+func (r *Runner) recordedInstance() (*state.Instance, error) {
+	in, ok := r.env.Record.State().Instances.Get(string(r.op.Instance))
 	if !ok {
-		return nil, fmt.Errorf("%w: %s is not in the record", ErrInvalid, j.op.Instance)
+		return nil, fmt.Errorf("%w: %s is not in the record", ErrInvalid, r.op.Instance)
 	}
 	return in, nil
 }
 
-// onReplacements reports whether a domain has the disks that the operation gives it: those that a try made or a resize
-// kept, or no rescue disk any more.
-func (j *Job) onReplacements(d *hypervisor.Domain) bool {
-	switch j.op.Action {
+// usesReplacements reports whether a domain has the disks that the operation gives it: those of an attempt, those that
+// a revert restores, or, for an unrescue, no rescue disk.
+func (r *Runner) usesReplacements(d *hypervisor.Domain) bool {
+	switch r.op.Action {
 	case state.Unrescue:
-		return !j.onRescueDisk(d)
+		return !r.usesRescueDisk(d)
 	case state.Revert:
-		return slices.Contains(d.Disks, j.inst.Disks[0].Path)
+		return slices.Contains(d.Disks, r.inst.Disks[0].Path)
 	}
 	return slices.ContainsFunc(d.Disks, func(file string) bool {
-		return slices.ContainsFunc(j.tries(), func(token string) bool {
+		return slices.ContainsFunc(r.attempts(), func(token string) bool {
 			return strings.Contains(path.Base(file), "-"+token+".")
 		})
 	})
 }
 
-// defineAsBefore gives the domain its old disks back. A guest that runs on the new ones is cut off: it is to be undone.
-func defineAsBefore(ctx context.Context, j *Job) error {
-	d, err := j.own(ctx, j.inst.Host, j.inst.Generation)
-	if err != nil || d == nil || !j.did("define") && !j.onReplacements(d) {
+// defineAsBefore gives the domain its old disks back. A guest that is running on the new ones is destroyed first.
+func defineAsBefore(ctx context.Context, r *Runner) error {
+	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
+	if err != nil || d == nil || !r.isCommitted("define") && !r.usesReplacements(d) {
 		return err
 	}
-	if j.onReplacements(d) {
-		if err := j.cut(ctx, j.inst.Host, j.inst.Generation); err != nil {
+	if r.usesReplacements(d) {
+		if err := r.destroyDomain(ctx, r.inst.Host, r.inst.Generation); err != nil {
 			return err
 		}
 	}
-	before, err := j.before()
+	before, err := r.recordedInstance()
 	if err != nil {
 		return err
 	}
-	def, err := j.definition(before)
+	def, err := r.definition(before)
 	if err != nil {
 		return err
 	}
-	return j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.DefineDomain(ctx, def) })
+	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.DefineDomain(ctx, def) })
 }
 
-// runsAnew reports that nothing needs to be started: it runs on the new disks, or was off before.
-func runsAnew(ctx context.Context, j *Job) (bool, error) {
-	if !j.did("was-on") {
+// isRestartedOnReplacements reports whether the guest is running on the new disks, or was off before.
+func isRestartedOnReplacements(ctx context.Context, r *Runner) (bool, error) {
+	if !r.isCommitted("was-on") {
 		return true, nil
 	}
-	return runsOther(ctx, j)
+	return isRunningOnReplacements(ctx, r)
 }
 
-// runsOther reports that the guest runs on the disks that it was given.
-func runsOther(ctx context.Context, j *Job) (bool, error) {
-	d, err := j.here(ctx)
-	return err == nil && d.Power == hypervisor.PowerRunning && j.onReplacements(d), err
+// isRunningOnReplacements reports whether the guest is running on the new disks.
+func isRunningOnReplacements(ctx context.Context, r *Runner) (bool, error) {
+	d, err := r.requireDomain(ctx)
+	return err == nil && d.Power == hypervisor.PowerRunning && r.usesReplacements(d), err
 }
 
-func verifyAnew(ctx context.Context, j *Job) error {
-	if !j.did("was-on") {
+func verifyRestarted(ctx context.Context, r *Runner) error {
+	if !r.isCommitted("was-on") {
 		return nil
 	}
-	return verifyOther(ctx, j)
+	return verifyOnReplacements(ctx, r)
 }
 
-func verifyOther(ctx context.Context, j *Job) error {
-	if err := j.runs(ctx); err != nil {
+func verifyOnReplacements(ctx context.Context, r *Runner) error {
+	if err := r.checkRunning(ctx); err != nil {
 		return err
 	}
-	if other, err := runsOther(ctx, j); err != nil || other {
+	if other, err := isRunningOnReplacements(ctx, r); err != nil || other {
 		return err
 	}
-	return fmt.Errorf("%s runs on its old disks: somebody else has started it", j.inst.Address)
+	return fmt.Errorf("%s runs on its old disks: somebody else has started it", r.inst.Address)
 }
 
-func dropConfigBefore(ctx context.Context, j *Job) error {
-	before, err := j.before()
+func deleteOldConfigDrive(ctx context.Context, r *Runner) error {
+	before, err := r.recordedInstance()
 	if err != nil {
 		return err
 	}
 	for _, d := range before.Disks {
-		if d.Role == string(hypervisor.DiskConfig) && !slices.Contains(j.inst.Disks, d) {
-			if err := j.dropVolume(ctx, j.inst.Host, path.Base(d.Path)); err != nil {
+		if d.Role == string(hypervisor.DiskConfig) && !slices.Contains(r.inst.Disks, d) {
+			if err := r.deleteVolume(ctx, r.inst.Host, path.Base(d.Path)); err != nil {
 				return err
 			}
 		}

@@ -7,27 +7,29 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// redefineSteps put the definition right. A running guest keeps running and has the new one from its
-// next start; its stamp changes at once, and what its NICs are plugged into.
+// redefineSteps replace the domain's definition. A running guest keeps running and gets the new definition at its next
+// start. Only its stamp and the networks of its NICs change immediately.
 func redefineSteps() []Step {
 	return []Step{
-		look(),
+		checkDomainStep(),
 		{Name: "define", Does: "Replace the persistent definition; the old one survives a refusal.",
-			Is: hasGeneration, Do: define},
+			Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 		replugStep(),
 	}
 }
 
-func hasGeneration(ctx context.Context, j *Job) (bool, error) {
-	d, err := j.here(ctx)
-	return err == nil && (mutant.DropGeneration || d.Stamp.Generation == j.inst.Generation), err
+func hasGeneration(ctx context.Context, r *Runner) (bool, error) {
+	d, err := r.requireDomain(ctx)
+	return err == nil && (mutant.DropGeneration || d.Stamp.Generation == r.inst.Generation), err
 }
 
-func restamp(ctx context.Context, j *Job) error {
-	stamp, err := j.stamp(j.inst)
+func restamp(ctx context.Context, r *Runner) error {
+	stamp, err := r.stamp(r.inst)
 	if err != nil {
 		return err
 	}
-	return j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.SetStamp(ctx, j.inst.UUID, stamp) })
+	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
+		return h.SetStamp(ctx, r.inst.UUID, stamp)
+	})
 }

@@ -9,28 +9,28 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// replugStep follows a new definition: it has the guest's NICs in other networks perhaps. There is nothing to undo, for
-// the definition that the guest had is gone by then.
+// replugStep connects a running guest's NICs to the networks of its new definition. It has no undo, because the
+// previous definition is gone by then.
 func replugStep() Step {
 	return Step{
 		Name: "replug", Does: "Plug the NICs of a running guest in where its definition has them. " +
 			"What the host refuses comes with the next start.",
-		Is: isReplugged, Do: replug,
+		Is: isReplugged, Do: replugNICs,
 	}
 }
 
-func isReplugged(ctx context.Context, j *Job) (bool, error) {
-	wrong, err := j.misplugged(ctx)
+func isReplugged(ctx context.Context, r *Runner) (bool, error) {
+	wrong, err := r.mispluggedNICs(ctx)
 	return err == nil && len(wrong) == 0, err
 }
 
-// misplugged returns the NICs of a running guest that are plugged into something else than they are to be.
-func (j *Job) misplugged(ctx context.Context) ([]hypervisor.NIC, error) {
-	d, err := j.here(ctx)
+// mispluggedNICs returns the NICs of a running guest that are connected to the wrong bridge or network.
+func (r *Runner) mispluggedNICs(ctx context.Context) ([]hypervisor.NIC, error) {
+	d, err := r.requireDomain(ctx)
 	if err != nil || !d.Power.Active() {
 		return nil, err
 	}
-	want, err := j.nics(j.inst, j.inst.Host)
+	want, err := r.nics(r.inst, r.inst.Host)
 	if err != nil {
 		return nil, err
 	}
@@ -40,16 +40,18 @@ func (j *Job) misplugged(ctx context.Context) ([]hypervisor.NIC, error) {
 	}), nil
 }
 
-func replug(ctx context.Context, j *Job) error {
-	wrong, err := j.misplugged(ctx)
+func replugNICs(ctx context.Context, r *Runner) error {
+	wrong, err := r.mispluggedNICs(ctx)
 	if err != nil {
 		return err
 	}
 	for _, nic := range wrong {
-		err := j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.PlugNIC(ctx, j.inst.UUID, nic) })
+		err := r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
+			return h.PlugNIC(ctx, r.inst.UUID, nic)
+		})
 		if errors.Is(err, hypervisor.ErrRefused) || errors.Is(err, hypervisor.ErrUnsupported) ||
 			errors.Is(err, hypervisor.ErrNotFound) {
-			j.log.Info("a NIC is plugged in elsewhere from the next start", "instance", string(j.inst.Address),
+			r.log.Info("a NIC is plugged in elsewhere from the next start", "instance", string(r.inst.Address),
 				"mac", nic.MAC, "source", nic.Source, "error", err)
 			continue
 		}

@@ -7,60 +7,61 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// A domain's stamp has the id of the last request that something was done to it for. Whoever defines a domain writes it
-// with the rest; what changes no definition notes it here.
+// A domain's stamp holds the ID of the last request that changed the domain. Operations that define the domain write
+// the ID with the definition. The others use the steps in this file.
 
-// lookAndNote is look, and notes the request.
-func lookAndNote() Step {
-	s := look()
+// stampRequestStep is checkDomainStep, and also writes the request ID into the stamp.
+func stampRequestStep() Step {
+	s := checkDomainStep()
 	s.Does += " Write the request's id into the stamp."
-	s.Is = func(ctx context.Context, j *Job) (bool, error) {
-		d, err := j.ours(ctx)
+	s.Is = func(ctx context.Context, r *Runner) (bool, error) {
+		d, err := r.requireClaimedDomain(ctx)
 		if err != nil {
 			return false, err
 		}
-		j.looked = d
-		return d.Stamp.Request == j.op.Request, nil
+		r.observed = d
+		return d.Stamp.Request == r.op.Request, nil
 	}
-	s.Do = func(ctx context.Context, j *Job) error { return j.note(ctx, j.looked) }
+	s.Do = func(ctx context.Context, r *Runner) error { return r.stampRequest(ctx, r.observed) }
 	return s
 }
 
-// awake is the last step of what lets a guest run. One that wakes up has the stamp that it fell asleep with.
-func awake() Step {
+// verifyRunningStep is the last step of a start or resume. It also writes the request ID, because a restored guest has
+// the stamp from the time it was saved.
+func verifyRunningStep() Step {
 	return Step{Name: "verify", Does: "Read back that it runs, with the request's id in its stamp.",
-		Is: func(ctx context.Context, j *Job) (bool, error) {
-			d, err := j.here(ctx)
-			return err == nil && d.Power == hypervisor.PowerRunning && d.Stamp.Request == j.op.Request, err
+		Is: func(ctx context.Context, r *Runner) (bool, error) {
+			d, err := r.requireDomain(ctx)
+			return err == nil && d.Power == hypervisor.PowerRunning && d.Stamp.Request == r.op.Request, err
 		},
-		Do: func(ctx context.Context, j *Job) error {
-			if err := j.runs(ctx); err != nil {
+		Do: func(ctx context.Context, r *Runner) error {
+			if err := r.checkRunning(ctx); err != nil {
 				return err
 			}
-			d, err := j.ours(ctx)
+			d, err := r.requireClaimedDomain(ctx)
 			if err != nil {
 				return err
 			}
-			return j.note(ctx, d)
+			return r.stampRequest(ctx, d)
 		}}
 }
 
-// note writes the request's id into the stamp of a domain that was just read, and leaves the rest of it as it is. A
-// host that refuses doesn't keep anybody from anything: it is for people to read.
-func (j *Job) note(ctx context.Context, d *hypervisor.Domain) error {
-	if d.Stamp.Request == j.op.Request {
+// stampRequest writes the request ID into the stamp of a domain that was just read, and keeps the rest of the stamp.
+// The ID is only informational, so a refusal is logged and ignored.
+func (r *Runner) stampRequest(ctx context.Context, d *hypervisor.Domain) error {
+	if d.Stamp.Request == r.op.Request {
 		return nil
 	}
-	h, err := j.claimed(ctx, j.inst.Host)
+	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
 	stamp := *d.Stamp
-	stamp.Request = j.op.Request
-	if err := h.SetStamp(ctx, j.inst.UUID, stamp); silent(err) {
+	stamp.Request = r.op.Request
+	if err := h.SetStamp(ctx, r.inst.UUID, stamp); isUnanswered(err) {
 		return fmt.Errorf("stamp: %w", err)
 	} else if err != nil {
-		j.log.Warn("the stamp doesn't get the request's id", "error", err)
+		r.log.Warn("the stamp doesn't get the request's id", "error", err)
 	}
 	return nil
 }

@@ -9,73 +9,74 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// rescueSteps have an instance boot from a fresh disk, with its own disks beside it. They go as a rebuild does: until
-// the guest runs on the rescue disk it can go back. What its own disks hold is never touched.
+// rescueSteps boot an instance from a new rescue disk, with its own disks attached. Like a rebuild, a rescue can be
+// undone until the guest runs on the new disk. The content of the instance's own disks is never changed.
 func rescueSteps() []Step {
 	return append([]Step{
-		look(),
+		checkDomainStep(),
 		{Name: "image", Does: "Bring the rescue image into the host's pool, once. The guest runs on.",
-			Is: replacementsMade, Do: rescueImage},
+			Is: hasReplacements, Do: ensureRescueImage},
 		{Name: "disks", Does: "Make the rescue disk, under a name of its own.",
-			Is: replacementsMade, Do: makeRescueDisk, Undo: dropReplacements, Committed: true},
+			Is: hasReplacements, Do: createRescueDisk, Undo: deleteReplacements, Committed: true},
 	}, exchangeSteps("Define the domain with the rescue disk before its own, and commit that.",
 		"Read back that it runs on the rescue disk, and commit that.")...)
 }
 
-// unrescueSteps have a rescued instance boot from its own root disk again. The end of the operation makes the rescue
-// disk trash.
+// unrescueSteps boot a rescued instance from its own root disk again. Finishing the operation moves the rescue disk to
+// the trash.
 func unrescueSteps() []Step {
-	return append([]Step{look()},
+	return append([]Step{checkDomainStep()},
 		exchangeSteps("Define the domain with its own disks only, and commit that.",
 			"Read back that it runs on its own disks, and commit that: the rescue disk is trash now.")...)
 }
 
-// exchangeSteps end the guest and boot it from other disks, also one that was off.
+// exchangeSteps stop the guest and boot it from other disks, even if it was off before.
 func exchangeSteps(defines, verifies string) []Step {
 	return []Step{
-		wasOn(),
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: endedOnce,
-			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce,
-			Do: cutHere, Committed: true},
-		{Name: "define", Does: defines, Is: isDefined, Do: define, Undo: defineAsBefore, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: runsOther, Do: start},
-		{Name: "booted", Does: verifies, Do: verifyOther, Committed: true, Final: true},
+		wasOnStep(),
+		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: wasStopped,
+			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: wasStopped,
+			Do: forceOff, Committed: true},
+		{Name: "define", Does: defines, Is: isDefined, Do: defineDomain, Undo: defineAsBefore, Committed: true},
+		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: isRunningOnReplacements, Do: startGuest},
+		{Name: "booted", Does: verifies, Do: verifyOnReplacements, Committed: true, Final: true},
 	}
 }
 
-// rescueImage brings the image, which tells how large the disk will be, and asks for the room that wasn't counted yet.
-func rescueImage(ctx context.Context, j *Job) error {
-	got, err := j.bringImage(ctx, j.inst.Host, j.inst.Rescue)
+// ensureRescueImage uploads the image, which determines the size of the rescue disk. If that is more than was planned,
+// it checks that the pool has room for the difference.
+func ensureRescueImage(ctx context.Context, r *Runner) error {
+	got, err := r.ensureImageOn(ctx, r.inst.Host, r.inst.Rescue)
 	if err != nil {
 		return err
 	}
 	size := (got.Bytes + mib - 1) / mib
-	if more := size - j.op.Size.RescueMiB; more > 0 {
-		if refused := j.world.Record.State().SpaceFor(j.inst.Host, j.inst.Pool, more); refused != nil {
+	if more := size - r.op.Size.RescueMiB; more > 0 {
+		if refused := r.env.Record.State().SpaceFor(r.inst.Host, r.inst.Pool, more); refused != nil {
 			return fmt.Errorf("%w: no room for a rescue disk of %d MiB: %w", ErrInvalid, size, refused)
 		}
 	}
-	j.inst.Size.RescueMiB = size
-	j.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	r.inst.Size.RescueMiB = size
+	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
 	return nil
 }
 
-func makeRescueDisk(ctx context.Context, j *Job) error {
-	rescue, err := j.freshDisk(ctx, hypervisor.DiskRescue, j.inst.Size.RescueMiB)
+func createRescueDisk(ctx context.Context, r *Runner) error {
+	rescue, err := r.createOverlay(ctx, hypervisor.DiskRescue, r.inst.Size.RescueMiB)
 	if err != nil {
 		return err
 	}
-	before, err := j.before()
+	before, err := r.recordedInstance()
 	if err != nil {
 		return err
 	}
-	j.inst.Disks = append([]state.Disk{rescue}, before.Disks...)
+	r.inst.Disks = append([]state.Disk{rescue}, before.Disks...)
 	return nil
 }
 
-// rescuedOf returns the record that a rescue makes, or its end: the instance's own with a rescue disk, or without.
-func rescuedOf(op state.Operation, recorded *state.Instance) *state.Instance {
+// rescuedInstance returns the recorded instance with a rescue disk or, for an unrescue, without it.
+func rescuedInstance(op state.Operation, recorded *state.Instance) *state.Instance {
 	if op.Action == state.Unrescue {
 		return recorded.OnItsOwn()
 	}
@@ -87,9 +88,9 @@ func rescuedOf(op state.Operation, recorded *state.Instance) *state.Instance {
 	return &c
 }
 
-// onRescueDisk reports whether a domain has the rescue disk that the record has of its instance.
-func (j *Job) onRescueDisk(d *hypervisor.Domain) bool {
-	before, err := j.before()
+// usesRescueDisk reports whether a domain uses the instance's recorded rescue disk.
+func (r *Runner) usesRescueDisk(d *hypervisor.Domain) bool {
+	before, err := r.recordedInstance()
 	return err == nil && slices.ContainsFunc(before.Disks, func(one state.Disk) bool {
 		return one.Role == state.DiskRescue && slices.Contains(d.Disks, one.Path)
 	})

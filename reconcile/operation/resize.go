@@ -12,119 +12,121 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// resizeSteps give a guest another size on its host, switched off for it. When that fails it runs again with the size
-// that it had; only disks that were grown stay so.
+// resizeSteps shut a guest down and resize it on its host. After a failure it runs again with its old size, except that
+// disks which have grown stay larger.
 func resizeSteps() []Step {
 	return []Step{
-		look(),
+		checkDomainStep(),
 		{Name: "was-on", Does: "Commit that the guest ran, when it did, so that it runs again whatever happens.",
-			Is: mayEnd, Do: nothing, Undo: runAgain},
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: endedOnce,
-			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: endedOnce,
-			Do: cutHere, Committed: true},
-		{Name: "grow", Does: "Grow disks, having committed that; make those that are new.", Is: resizedOnce,
-			Do: growDisks, Undo: dropNewDisks},
-		{Name: "define", Does: "Define it with its new size, and commit that.", Is: resizedOnce, Do: defineResized,
-			Undo: define, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID, when it ran before.", Is: runsAgain, Do: start,
-			Undo: endResized},
-		{Name: "verify", Does: "Read back that it runs.", Is: runsAgain, Do: verifyRuns},
+			Is: checkMayInterrupt, Do: doNothing, Undo: restartIfWasOn},
+		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: wasStopped,
+			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: wasStopped,
+			Do: forceOff, Committed: true},
+		{Name: "grow", Does: "Grow disks, having committed that; make those that are new.", Is: wasResized,
+			Do: growDisks, Undo: deleteAddedDisks},
+		{Name: "define", Does: "Define it with its new size, and commit that.", Is: wasResized, Do: defineResized,
+			Undo: defineDomain, Committed: true},
+		{Name: "start", Does: "Verify leadership, then start by UUID, when it ran before.", Is: isRestarted,
+			Do:   startGuest,
+			Undo: stopResized},
+		{Name: "verify", Does: "Read back that it runs.", Is: isRestarted, Do: verifyRunning},
 		healthyStep(),
 	}
 }
 
-// mayEnd is notRunning for a guest that somebody was told would be interrupted.
-func mayEnd(ctx context.Context, j *Job) (bool, error) {
-	if off, err := isOff(ctx, j); err != nil || off || j.op.Block != "" || j.did("was-on") {
+// checkMayInterrupt is commitIfRunning, but fails if the guest is running although the plan announced no interruption.
+func checkMayInterrupt(ctx context.Context, r *Runner) (bool, error) {
+	if off, err := isOff(ctx, r); err != nil || off || r.op.Block != "" || r.isCommitted("was-on") {
 		if err != nil {
 			return false, err
 		}
-		return notRunning(ctx, j)
+		return commitIfRunning(ctx, r)
 	}
-	return false, fmt.Errorf("%w: %s was off when this was planned, and runs now", ErrInvalid, j.inst.Address)
+	return false, fmt.Errorf("%w: %s was off when this was planned, and runs now", ErrInvalid, r.inst.Address)
 }
 
-func resizedOnce(_ context.Context, j *Job) (bool, error) { return j.did("define"), nil }
+func wasResized(_ context.Context, r *Runner) (bool, error) { return r.isCommitted("define"), nil }
 
-// runsAgain reports that nothing needs to be started: it runs, or was off before.
-func runsAgain(ctx context.Context, j *Job) (bool, error) {
-	if !j.did("was-on") {
+// isRestarted reports whether the guest is running, or was off before.
+func isRestarted(ctx context.Context, r *Runner) (bool, error) {
+	if !r.isCommitted("was-on") {
 		return true, nil
 	}
-	return is(hypervisor.PowerRunning)(ctx, j)
+	return hasPower(hypervisor.PowerRunning)(ctx, r)
 }
 
-// endResized shuts a guest down that may have come up with the new size, if that is what it has.
-func endResized(ctx context.Context, j *Job) error {
-	if !j.did("define") {
+// stopResized stops the guest if it may have started with the new size.
+func stopResized(ctx context.Context, r *Runner) error {
+	if !r.isCommitted("define") {
 		return nil
 	}
-	if err := j.shutdown(ctx); err != nil {
+	if err := r.shutdown(ctx); err != nil {
 		return err
 	}
-	return j.cut(ctx, j.inst.Host, j.inst.Generation)
+	return r.destroyDomain(ctx, r.inst.Host, r.inst.Generation)
 }
 
-func growDisks(ctx context.Context, j *Job) error {
-	if j.lacksDisks() && len(j.tries()) == 0 {
-		if err := j.newTry(ctx); err != nil {
+func growDisks(ctx context.Context, r *Runner) error {
+	if r.needsNewDisks() && len(r.attempts()) == 0 {
+		if err := r.beginAttempt(ctx); err != nil {
 			return err
 		}
 	}
-	for _, d := range j.resized().Disks {
+	for _, d := range r.resizedInstance().Disks {
 		if d.Role == string(hypervisor.DiskConfig) || d.IsVolume() {
 			continue
 		}
-		if err := j.growDisk(ctx, d); err != nil {
+		if err := r.growDisk(ctx, d); err != nil {
 			return fmt.Errorf("disk %s: %w", path.Base(d.Path), err)
 		}
 	}
 	return nil
 }
 
-// growDisk makes a disk as large as it shall be. One that is not there before is made.
-func (j *Job) growDisk(ctx context.Context, d state.Disk) error {
+// growDisk grows a disk to the size of d, or creates it if the instance didn't have it.
+func (r *Runner) growDisk(ctx context.Context, d state.Disk) error {
 	name := path.Base(d.Path)
-	if !slices.ContainsFunc(j.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
-		return j.ensureVolume(ctx, j.inst.Host, hypervisor.VolumeSpec{Name: name, Format: d.Format, Bytes: d.Bytes})
+	if !slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
+		return r.ensureVolume(ctx, r.inst.Host, hypervisor.VolumeSpec{Name: name, Format: d.Format, Bytes: d.Bytes})
 	}
-	h, err := j.storage(ctx, j.inst.Host)
+	h, err := r.storageHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
-	v, err := h.GetVolume(ctx, j.pool(), name)
-	if err != nil || v.Bytes > d.Bytes-mib { // sizes are recorded in whole MiB
+	v, err := h.GetVolume(ctx, r.pool(), name)
+	if err != nil || v.Bytes > d.Bytes-mib { // Sizes are recorded in whole MiB.
 		return err
 	}
-	if !j.did(state.StepGrow) {
-		if err := j.record(ctx, state.StepGrow); err != nil {
+	if !r.isCommitted(state.StepGrow) {
+		if err := r.commitStep(ctx, state.StepGrow); err != nil {
 			return err
 		}
 	}
-	if j.op.Kind == state.Hot {
-		if off, err := isOff(ctx, j); err != nil || !off {
-			return errors.Join(err, h.ResizeDisk(ctx, j.inst.UUID, d.Path, d.Bytes))
+	if r.op.Kind == state.Hot {
+		if off, err := isOff(ctx, r); err != nil || !off {
+			return errors.Join(err, h.ResizeDisk(ctx, r.inst.UUID, d.Path, d.Bytes))
 		}
 	}
-	return h.ResizeVolume(ctx, j.pool(), name, d.Bytes)
+	return h.ResizeVolume(ctx, r.pool(), name, d.Bytes)
 }
 
-// resized returns the instance's record with its new size.
-func (j *Job) resized() *state.Instance {
-	r := *j.inst
-	r.Size, r.Spare, r.Flavor, r.Kept, r.Reverted = j.op.Size, j.op.Spare, j.op.Flavor, j.kept(), nil
-	r.Disks = slices.Clone(r.Disks)
-	for _, want := range j.sizes() {
-		at := slices.IndexFunc(r.Disks, func(d state.Disk) bool { return d.Role == string(want.role) })
+// resizedInstance returns the instance with its new size.
+func (r *Runner) resizedInstance() *state.Instance {
+	inst := *r.inst
+	inst.Size, inst.Spare, inst.Flavor, inst.Kept, inst.Reverted = r.op.Size, r.op.Spare, r.op.Flavor,
+		r.revertPoint(), nil
+	inst.Disks = slices.Clone(inst.Disks)
+	for _, want := range r.wantedDiskSizes() {
+		at := slices.IndexFunc(inst.Disks, func(d state.Disk) bool { return d.Role == string(want.role) })
 		switch {
-		case at >= 0 && want.mib*mib-r.Disks[at].Bytes >= mib:
-			r.Disks[at].Bytes = want.mib * mib
-		case at < 0 && want.mib > 0 && len(j.tries()) > 0:
-			r.Disks = slices.Insert(r.Disks, beforeConfig(r.Disks), j.addedDisk(want.role, want.mib*mib))
+		case at >= 0 && want.mib*mib-inst.Disks[at].Bytes >= mib:
+			inst.Disks[at].Bytes = want.mib * mib
+		case at < 0 && want.mib > 0 && len(r.attempts()) > 0:
+			inst.Disks = slices.Insert(inst.Disks, configDriveIndex(inst.Disks), r.addedDisk(want.role, want.mib*mib))
 		}
 	}
-	return &r
+	return &inst
 }
 
 type diskSize struct {
@@ -132,29 +134,30 @@ type diskSize struct {
 	mib  int64
 }
 
-func (j *Job) sizes() []diskSize {
-	s := j.op.Size
+func (r *Runner) wantedDiskSizes() []diskSize {
+	s := r.op.Size
 	return []diskSize{
 		{hypervisor.DiskRoot, s.DiskMiB}, {hypervisor.DiskEphemeral, s.EphemeralMiB}, {hypervisor.DiskSwap, s.SwapMiB},
 	}
 }
 
-// lacksDisks reports whether the new size has disks that the old one had not.
-func (j *Job) lacksDisks() bool {
-	return slices.ContainsFunc(j.sizes(), func(want diskSize) bool {
-		return want.mib > 0 && len(j.disks(want.role)) == 0
+// needsNewDisks reports whether the new size has disks that the old size lacks.
+func (r *Runner) needsNewDisks() bool {
+	return slices.ContainsFunc(r.wantedDiskSizes(), func(want diskSize) bool {
+		return want.mib > 0 && len(r.disks(want.role)) == 0
 	})
 }
 
-// addedDisk is the record of a disk that a resize adds, under a name that no file had before.
-func (j *Job) addedDisk(role hypervisor.DiskRole, bytes int64) state.Disk {
-	tokens := j.tries()
-	name := disk.MovedName(j.inst.UUID, role, j.inst.Generation, tokens[len(tokens)-1], "qcow2")
-	return state.Disk{Role: string(role), Path: path.Join(j.inst.Pool.Path, name), Format: "qcow2", Bytes: bytes}
+// addedDisk describes a disk that the resize adds, under a name that was never used.
+func (r *Runner) addedDisk(role hypervisor.DiskRole, bytes int64) state.Disk {
+	tokens := r.attempts()
+	name := disk.MovedName(r.inst.UUID, role, r.inst.Generation, tokens[len(tokens)-1], "qcow2")
+	return state.Disk{Role: string(role), Path: path.Join(r.inst.Pool.Path, name), Format: "qcow2", Bytes: bytes}
 }
 
-// beforeConfig is where a disk is added: the others keep their places.
-func beforeConfig(disks []state.Disk) int {
+// configDriveIndex returns the index of the config drive, or len(disks). Adding a disk there preserves the positions of
+// the disks before it.
+func configDriveIndex(disks []state.Disk) int {
 	if at := slices.IndexFunc(disks, func(d state.Disk) bool {
 		return d.Role == string(hypervisor.DiskConfig)
 	}); at >= 0 {
@@ -163,21 +166,22 @@ func beforeConfig(disks []state.Disk) int {
 	return len(disks)
 }
 
-// dropNewDisks deletes the disks that were made: the guest has never run with them, or is undone.
-func dropNewDisks(ctx context.Context, j *Job) error {
-	for _, d := range j.resized().Disks {
-		if slices.ContainsFunc(j.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
+// deleteAddedDisks deletes the disks that the resize added. The guest has used them only during this operation, if at
+// all.
+func deleteAddedDisks(ctx context.Context, r *Runner) error {
+	for _, d := range r.resizedInstance().Disks {
+		if slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path }) {
 			continue
 		}
-		if err := j.dropVolume(ctx, j.inst.Host, path.Base(d.Path)); err != nil {
+		if err := r.deleteVolume(ctx, r.inst.Host, path.Base(d.Path)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func defineResized(ctx context.Context, j *Job) error {
-	after := *j
-	after.inst = j.resized()
-	return define(ctx, &after)
+func defineResized(ctx context.Context, r *Runner) error {
+	after := *r
+	after.inst = r.resizedInstance()
+	return defineDomain(ctx, &after)
 }

@@ -9,64 +9,66 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// hotResizeSteps give a guest more of what it has while it runs. What it was given can't be taken away from it: when
-// this fails, the record counts it, and a later resize goes on from there.
+// hotResizeSteps add vCPUs, memory and disk space to a running guest. These can't be taken back, so after a failure the
+// record counts them as allocated, and a later resize continues from there.
 func hotResizeSteps() []Step {
 	return []Step{
-		look(),
+		checkDomainStep(),
 		{Name: "plug",
 			Does: "Plug in vCPUs and memory, having committed that. A guest that went off has them from its " +
-				"next start.", Is: resizedOnce, Do: plugMore},
-		{Name: "grow", Does: "Grow disks under the guest, having committed that.", Is: resizedOnce, Do: growDisks},
-		{Name: "define", Does: "Define it with its new size for its next start, and commit that.", Is: resizedOnce,
+				"next start.", Is: wasResized, Do: hotplugResources},
+		{Name: "grow", Does: "Grow disks under the guest, having committed that.", Is: wasResized, Do: growDisks},
+		{Name: "define", Does: "Define it with its new size for its next start, and commit that.", Is: wasResized,
 			Do: defineResized, Undo: redefineAsBefore, Committed: true},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restampResized},
 	}
 }
 
-func plugMore(ctx context.Context, j *Job) error {
-	off, err := isOff(ctx, j)
+func hotplugResources(ctx context.Context, r *Runner) error {
+	off, err := isOff(ctx, r)
 	if err != nil || off {
 		return err
 	}
-	if j.did(state.StepPlugRefused) {
-		return fmt.Errorf("%w: %s has refused to give its guest more", ErrInvalid, j.hostName(j.inst.Host))
+	if r.isCommitted(state.StepPlugRefused) {
+		return fmt.Errorf("%w: %s has refused to give its guest more", ErrInvalid, r.hostName(r.inst.Host))
 	}
-	first := !j.did(state.StepPlug)
+	first := !r.isCommitted(state.StepPlug)
 	if first {
-		if err := j.record(ctx, state.StepPlug); err != nil {
+		if err := r.commitStep(ctx, state.StepPlug); err != nil {
 			return err
 		}
 	}
-	size := j.resized().Nominal()
-	err = j.act(ctx, j.inst.Host, func(h hypervisor.Host) error {
-		return h.GrowDomain(ctx, j.inst.UUID, size.VCPUs, size.MemoryMiB)
+	size := r.resizedInstance().Nominal()
+	err = r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
+		return h.GrowDomain(ctx, r.inst.UUID, size.VCPUs, size.MemoryMiB)
 	})
-	if err != nil && first && !silent(err) { // nothing was asked for before that may still come
-		return errors.Join(err, j.noteRefused(ctx))
+	if err != nil && first && !isUnanswered(err) { // No earlier call can still take effect.
+		return errors.Join(err, r.commitPlugRefused(ctx))
 	}
 	return err
 }
 
-// noteRefused commits that a guest has no more than before, if so: else it would be counted with what it never got.
-func (j *Job) noteRefused(ctx context.Context) error {
-	d, err := j.here(ctx)
-	if err != nil || d.VCPUs > j.inst.Size.VCPUs || d.MemoryMiB > j.inst.Size.MemoryMiB {
-		return nil // it may have some of it
+// commitPlugRefused commits that the guest has not grown, if that is so. Otherwise the record would count resources
+// that the guest never got.
+func (r *Runner) commitPlugRefused(ctx context.Context) error {
+	d, err := r.requireDomain(ctx)
+	if err != nil || d.VCPUs > r.inst.Size.VCPUs || d.MemoryMiB > r.inst.Size.MemoryMiB {
+		return nil // The guest may have got a part.
 	}
-	return j.record(ctx, state.StepPlugRefused)
+	return r.commitStep(ctx, state.StepPlugRefused)
 }
 
-func restampResized(ctx context.Context, j *Job) error {
-	after := *j
-	after.inst = j.resized()
+func restampResized(ctx context.Context, r *Runner) error {
+	after := *r
+	after.inst = r.resizedInstance()
 	return restamp(ctx, &after)
 }
 
-// redefineAsBefore is define for a guest that may run: its stamp says the generation too.
-func redefineAsBefore(ctx context.Context, j *Job) error {
-	if err := define(ctx, j); err != nil {
+// redefineAsBefore restores the old definition. The guest may be running, so it also writes the live stamp, which holds
+// the generation.
+func redefineAsBefore(ctx context.Context, r *Runner) error {
+	if err := defineDomain(ctx, r); err != nil {
 		return err
 	}
-	return restamp(ctx, j)
+	return restamp(ctx, r)
 }

@@ -10,20 +10,20 @@ import (
 func restoreSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
-			Is: nothingForeign, Do: nothing},
-		{Name: "disks", Does: "Check that every recorded disk is there.", Is: allDisks, Do: disksMissing},
+			Is: checkNotForeign, Do: doNothing},
+		{Name: "disks", Does: "Check that every recorded disk is there.", Is: hasAllDisks, Do: failDisksMissing},
 		{Name: "define", Does: "Define the domain with its stamp, and commit that it is defined.",
-			Is: isDefined, Do: define, Undo: removeHere, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: startedAsWanted, Do: start},
-		{Name: "verify", Does: "Read back that it runs.", Is: startedAsWanted, Do: verifyRuns},
+			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
+		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: isStartedIfWanted, Do: startGuest},
+		{Name: "verify", Does: "Read back that it runs.", Is: isStartedIfWanted, Do: verifyRunning},
 	}
 }
 
-func allDisks(ctx context.Context, j *Job) (bool, error) {
-	return j.hasVolumes(ctx, j.inst.Host, j.inst.Disks)
+func hasAllDisks(ctx context.Context, r *Runner) (bool, error) {
+	return r.disksExist(ctx, r.inst.Host, r.inst.Disks)
 }
 
-func disksMissing(_ context.Context, j *Job) error {
+func failDisksMissing(_ context.Context, r *Runner) error {
 	return fmt.Errorf("%w: disks of %s are missing in %s on %s; terminate it, or bring them back",
-		ErrInvalid, j.inst.Address, j.inst.Pool.Path, j.hostName(j.inst.Host))
+		ErrInvalid, r.inst.Address, r.inst.Pool.Path, r.hostName(r.inst.Host))
 }

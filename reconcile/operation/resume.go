@@ -7,31 +7,32 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// resumeSteps let a paused guest run, or a suspended one.
+// resumeSteps resume a paused or suspended guest.
 func resumeSteps() []Step {
 	return []Step{
-		lookAndNote(),
-		{Name: "resume", Does: "Let the vCPUs run; a suspended guest is restored.", Is: is(hypervisor.PowerRunning),
-			Do: resume},
-		awake(),
+		stampRequestStep(),
+		{Name: "resume", Does: "Let the vCPUs run; a suspended guest is restored.",
+			Is: hasPower(hypervisor.PowerRunning),
+			Do: resumeGuest},
+		verifyRunningStep(),
 	}
 }
 
-func resume(ctx context.Context, j *Job) error {
-	d, err := j.here(ctx)
+func resumeGuest(ctx context.Context, r *Runner) error {
+	d, err := r.requireDomain(ctx)
 	if err != nil {
 		return err
 	}
 	if !d.Power.Active() {
-		return j.boot(ctx)
+		return r.startDomain(ctx)
 	}
-	return j.act(ctx, j.inst.Host, func(h hypervisor.Host) error { return h.ResumeDomain(ctx, j.inst.UUID) })
+	return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error { return h.ResumeDomain(ctx, r.inst.UUID) })
 }
 
-// contradicts is the Do of a verifying step: its Is said no after the work was done.
-func contradicts(wanted string) func(context.Context, *Job) error {
-	return func(ctx context.Context, j *Job) error {
-		d, err := j.here(ctx)
+// failWrongPower returns the Do of a verifying step, which runs only if the domain is not in the wanted power state.
+func failWrongPower(wanted string) func(context.Context, *Runner) error {
+	return func(ctx context.Context, r *Runner) error {
+		d, err := r.requireDomain(ctx)
 		if err != nil {
 			return err
 		}

@@ -17,196 +17,198 @@ import (
 // End is how a run of an operation ended.
 type End string
 
-// The ends of a run.
+// The ways in which a run can end.
 const (
-	Complete End = "complete" // every step is done
-	Undone   End = "undone"   // it failed, and nothing of it is left on any host
-	Grounded End = "grounded" // a cold migration has moved the guest, and its destination refuses to start it
-	Parked   End = "parked"   // a host does not say what is there: the operation goes on when it does
-	Lost     End = "lost"     // this process is no longer the one to decide
+	Complete    End = "complete" // every step is done
+	Undone      End = "undone"   // the operation failed and was undone on all hosts
+	MovedButOff End = "grounded" // a cold migration moved the guest, but the destination refuses to start it
+	Parked      End = "parked"   // a host's state is unknown; the operation is retried later
+	Lost        End = "lost"     // this process no longer leads
 )
 
-// Outcome is what a run came to. Nothing of it is committed yet but steps.
+// Outcome is the result of a run. The caller commits it; the run has committed only steps.
 type Outcome struct {
 	End      End
-	Err      error               // why it is not complete
-	Build    *state.Instance     // of a complete one: the instance's record afterwards, nil when it has none
-	Snapshot *state.DiskSnapshot // that was made
-	Images   []state.DiskImage   // that a shelved instance's disks are now
-	Cached   *state.CachedImage  // that is kept ready now
-	// Moved is, of a complete migration, the instance's record at its destination.
+	Err      error               // why the operation is not complete
+	Build    *state.Instance     // the instance to record after a complete run; may be nil
+	Snapshot *state.DiskSnapshot // the snapshot that was taken
+	Images   []state.DiskImage   // the images of a shelved instance's disks
+	Cached   *state.CachedImage  // the image that was precached
+	// Moved is the instance at its new host, if a migration completed despite an undo or a dead host.
 	Moved *state.Instance
-	// Left are, of one that is undone, the disks that it may have made on a host that died.
+	// Left lists the files that an undone operation may have left on a dead host.
 	Left []state.Disk
-	// Elsewhere: another host may do better.
-	Elsewhere bool
-	// Frozen: it can't be known where the guest is.
+	// TryOtherHost means that the operation might succeed on another host.
+	TryOtherHost bool
+	// Frozen means that the guest's location is unknown.
 	Frozen bool
-	// Revoking: it is to be undone, which is not done yet.
+	// Revoking means that the operation still has to be undone.
 	Revoking bool
 }
 
-// Run goes through the operation's steps. It commits steps, never the operation's end: that is the
-// caller's, who knows whether there is another host to try.
-func (j *Job) Run(ctx context.Context) Outcome {
-	seq, err := sequence(j.op)
+// Run executes the operation's steps. It commits steps but never the operation's end, because only the caller knows
+// whether there is another host to try.
+func (r *Runner) Run(ctx context.Context) Outcome {
+	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
 	}
-	if o, over := j.lost(ctx, seq); over {
+	if o, ended := r.endIfFenced(ctx, seq); ended {
 		return o
 	}
-	if cause := j.wasUndoing(); cause != nil {
-		j.resumed = true
-		o := j.undo(ctx, seq, seq.Steps, cause)
-		o.Elsewhere = false // whether that would help isn't known any more
+	if cause := r.undoCause(); cause != nil {
+		r.resumed = true
+		o := r.undo(ctx, seq, seq.Steps, cause)
+		o.TryOtherHost = false // Only the text of the original error was kept.
 		return o
 	}
 	for i, step := range seq.Steps {
-		if err := j.step(ctx, step); err != nil {
-			return j.fail(ctx, seq, i+1, inStep(step.Name, err))
+		if err := r.runStep(ctx, step); err != nil {
+			return r.handleFailure(ctx, seq, i+1, wrapStepError(step.Name, err))
 		}
 	}
-	return j.over(Outcome{Build: j.result(), Snapshot: j.made, Images: j.images, Cached: j.cached})
+	return r.complete(Outcome{Build: r.result(), Snapshot: r.snapshot, Images: r.images, Cached: r.cached})
 }
 
-// over is the outcome of a run that went through all steps.
-func (j *Job) over(o Outcome) Outcome {
+// complete sets the End of a run that went through all steps.
+func (r *Runner) complete(o Outcome) Outcome {
 	o.End = Complete
-	if j.refused != nil {
-		o.End, o.Err = Grounded, inStep("start", j.refused)
+	if r.startErr != nil {
+		o.End, o.Err = MovedButOff, wrapStepError("start", r.startErr)
 	}
 	return o
 }
 
-// inStep says in which step an error came up, unless it begins with that word itself: "image linux: ...".
-func inStep(name string, err error) error {
+// wrapStepError prefixes err with the step's name, unless it already begins with that word, as in "image linux: ...".
+func wrapStepError(name string, err error) error {
 	if strings.HasPrefix(err.Error(), name+" ") {
 		return err
 	}
 	return fmt.Errorf("%s: %w", name, err)
 }
 
-// result is the instance's record that a complete operation leaves; nil when the record itself knows.
-// The generation of what is defined again was raised when the operation started.
-func (j *Job) result() *state.Instance {
-	switch j.op.Action {
+// result returns the instance to record when the operation is complete, or nil if the record can derive it. The
+// generation of a redefined instance was raised when the operation started.
+func (r *Runner) result() *state.Instance {
+	switch r.op.Action {
 	case state.Create, state.Redefine, state.RestoreDomain, state.Rebuild, state.Rescue, state.Unrescue, state.Revert:
-		return j.inst
+		return r.inst
 	case state.Resize:
-		return j.resized()
+		return r.resizedInstance()
 	case state.Migrate:
-		if len(j.tries()) == 0 {
+		if len(r.attempts()) == 0 {
 			return nil
 		}
-		r := *j.inst // where it is and its generation are for the record to know
-		r.Disks = j.disksThere()
-		return &r
+		inst := *r.inst // The record sets the host and the generation.
+		inst.Disks = r.destDisks()
+		return &inst
 	case state.Terminate:
-		r := *j.inst
-		r.Disks = slices.DeleteFunc(j.disks(), func(d state.Disk) bool {
+		inst := *r.inst
+		inst.Disks = slices.DeleteFunc(r.disks(), func(d state.Disk) bool {
 			return d.Role == string(hypervisor.DiskConfig) || d.IsVolume()
 		})
-		return &r
+		return &inst
 	}
 	return nil
 }
 
-// Revoke undoes the operation, whatever was done of it, for an operation that is revoking.
-func (j *Job) Revoke(ctx context.Context, why error) Outcome {
-	seq, err := sequence(j.op)
+// Revoke undoes a revoking operation, however far it got.
+func (r *Runner) Revoke(ctx context.Context, cause error) Outcome {
+	seq, err := sequenceOf(r.op)
 	if err != nil {
 		return Outcome{End: Undone, Err: err}
 	}
-	if o, over := j.lost(ctx, seq); over {
+	if o, ended := r.endIfFenced(ctx, seq); ended {
 		return o
 	}
-	j.resumed = true
-	return j.undo(ctx, seq, seq.Steps, why)
+	r.resumed = true
+	return r.undo(ctx, seq, seq.Steps, cause)
 }
 
-// step makes one step so, asking a silent host again until patience ends.
-func (j *Job) step(ctx context.Context, s Step) error {
-	j.report(planner.Progress{Step: s.Name})
-	j.trace(s.Name, Before)
-	err := j.patiently(ctx, func() error { return j.attempt(ctx, s) })
+// runStep executes one step, retrying while a host doesn't answer, and commits it if it is marked Committed.
+func (r *Runner) runStep(ctx context.Context, s Step) error {
+	r.report(planner.Progress{Step: s.Name})
+	r.trace(s.Name, Before)
+	err := r.retryUnanswered(ctx, func() error { return r.tryStep(ctx, s) })
 	if err != nil {
 		return err
 	}
-	if s.Committed && !j.did(s.Name) && j.op.Phase != state.Revoking {
-		if err := j.record(ctx, s.Name); err != nil {
+	if s.Committed && !r.isCommitted(s.Name) && r.op.Phase != state.Revoking {
+		if err := r.commitStep(ctx, s.Name); err != nil {
 			return err
 		}
 	}
-	j.log.Debug("step done", "step", s.Name)
-	j.trace(s.Name, After)
+	r.log.Debug("step done", "step", s.Name)
+	r.trace(s.Name, After)
 	return ctx.Err()
 }
 
-// attempt looks whether the step is so, and does it when not.
-func (j *Job) attempt(ctx context.Context, s Step) error {
-	if j.stopped() {
+// tryStep checks whether the step's effect is present, and calls its Do if not.
+func (r *Runner) tryStep(ctx context.Context, s Step) error {
+	if r.isAborted() {
 		return ErrAborted
 	}
-	clear(j.claims)
-	if s.Is == nil && s.Committed && j.did(s.Name) {
-		j.begun[s.Name] = true
+	clear(r.claimChecked)
+	if s.Is == nil && s.Committed && r.isCommitted(s.Name) {
+		r.begun[s.Name] = true
 		return nil
 	}
 	if s.Is != nil {
-		is, err := s.Is(ctx, j)
+		is, err := s.Is(ctx, r)
 		if err != nil {
 			return err
 		}
 		if is {
-			j.begun[s.Name] = true
+			r.begun[s.Name] = true
 			return nil
 		}
 	}
-	if err := j.leads(); err != nil {
+	if err := r.checkLeader(); err != nil {
 		return err
 	}
-	err := s.Do(ctx, j)
-	if !errors.Is(err, ErrForeign) { // whatever else it says, something may have happened
-		j.begun[s.Name] = true
+	err := s.Do(ctx, r)
+	if !errors.Is(err, ErrForeign) { // Any other error may have left an effect.
+		r.begun[s.Name] = true
 	}
 	return err
 }
 
-// patiently repeats f while hosts are silent, and nobody says that one of them is off.
-func (j *Job) patiently(ctx context.Context, f func() error) error {
-	const first, most = 200 * time.Millisecond, 5 * time.Second
-	deadline := time.Now().Add(j.times.Patience)
-	for pause := first; ; pause = min(2*pause, most) {
+// retryUnanswered repeats f while a host doesn't answer, until Times.Patience has passed or one of the hosts is fenced.
+func (r *Runner) retryUnanswered(ctx context.Context, f func() error) error {
+	const first, longest = 200 * time.Millisecond, 5 * time.Second
+	deadline := time.Now().Add(r.times.Patience)
+	for pause := first; ; pause = min(2*pause, longest) {
 		err := f()
-		if err == nil || ctx.Err() != nil || !silent(err) || errors.Is(err, ErrFrozen) || time.Now().After(deadline) ||
-			j.offSince() {
+		if err == nil || ctx.Err() != nil || !isUnanswered(err) || errors.Is(err, ErrFrozen) ||
+			time.Now().After(deadline) ||
+			r.wasFencedSinceStart() {
 			return err
 		}
-		j.log.Info("asking again", "error", err, "in", pause)
-		if err := j.wait(ctx, pause); err != nil {
+		r.log.Info("asking again", "error", err, "in", pause)
+		if err := r.wait(ctx, pause); err != nil {
 			return err
 		}
 	}
 }
 
-// record commits that a step is done, with what is known of the instance by now.
-func (j *Job) record(ctx context.Context, step string) error {
-	cmd := &state.Step{Operation: j.op.ID, Epoch: j.op.Epoch, Step: step}
-	if j.op.Action == state.Create || j.op.Action.ExchangesDisks() {
-		cmd.Build = j.inst
+// commitStep commits that a step is done. For a create or an exchange of disks it includes the working copy of the
+// instance.
+func (r *Runner) commitStep(ctx context.Context, step string) error {
+	cmd := &state.Step{Operation: r.op.ID, Epoch: r.op.Epoch, Step: step}
+	if r.op.Action == state.Create || r.op.Action.ExchangesDisks() {
+		cmd.Build = r.inst
 	}
-	if err := j.commit(ctx, state.Command{Step: cmd}); err != nil {
+	if err := r.commit(ctx, state.Command{Step: cmd}); err != nil {
 		return err
 	}
-	j.op.Steps = append(j.op.Steps[:len(j.op.Steps):len(j.op.Steps)], step)
+	r.op.Steps = append(r.op.Steps[:len(r.op.Steps):len(r.op.Steps)], step)
 	return nil
 }
 
-// fail decides what a failed step means for the operation, and undoes what can be undone.
-func (j *Job) fail(ctx context.Context, seq Sequence, n int, cause error) Outcome {
+// handleFailure decides the outcome after the nth step has failed, and undoes the operation if possible.
+func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause error) Outcome {
 	reached := seq.Steps[:n]
-	if j.resumed { // who began it may have come further
+	if r.resumed { // An earlier run may have got further.
 		reached = seq.Steps
 	}
 	switch {
@@ -215,42 +217,40 @@ func (j *Job) fail(ctx context.Context, seq Sequence, n int, cause error) Outcom
 	case errors.Is(cause, ErrLost):
 		return Outcome{End: Lost, Err: cause}
 	case errors.Is(cause, ErrFrozen), errors.Is(cause, ErrAhead):
-		return Outcome{End: Parked, Err: cause, Frozen: true, Revoking: j.strayed(ctx) != nil}
-	case j.pastReturn(reached) && j.wasUndoing() == nil:
+		return Outcome{End: Parked, Err: cause, Frozen: true, Revoking: r.findMisplacedGuest(ctx) != nil}
+	case r.isPastFinalStep(reached) && r.undoCause() == nil:
 		return Outcome{End: Parked, Err: cause}
-	case silent(cause) && j.onDeadHost():
+	case isUnanswered(cause) && r.isOnFencedHost():
 		return Outcome{
-			End: Undone, Err: fmt.Errorf("%s is said to be off: %w", j.hostName(j.inst.Host), cause),
-			Left: j.leftHere(),
+			End: Undone, Err: fmt.Errorf("%s is said to be off: %w", r.hostName(r.inst.Host), cause),
+			Left: r.leftoverFiles(),
 		}
-	case !undoable(reached) && silent(cause) && j.touched(reached):
+	case !canUndo(reached) && isUnanswered(cause) && r.mayHaveChangedHost(reached):
 		return Outcome{End: Parked, Err: cause}
 	}
-	if mutant.PlaceBeforeRevoke && j.op.Action == state.Create && elsewhere(cause) {
-		return Outcome{End: Undone, Err: cause, Elsewhere: true}
+	if mutant.PlaceBeforeRevoke && r.op.Action == state.Create && isHostSpecific(cause) {
+		return Outcome{End: Undone, Err: cause, TryOtherHost: true}
 	}
-	return j.undo(ctx, seq, reached, cause)
+	return r.undo(ctx, seq, reached, cause)
 }
 
-// UndoingStep begins the step that is committed before a create, a resize or an exchange of disks is undone; the cause
-// follows.
+// UndoingStep is the prefix of the step that is committed before a create, a resize or an exchange of disks is undone.
+// The cause follows the prefix.
 const UndoingStep = "undoing: "
 
-// noteUndoing commits that a create, a resize or an exchange of disks is being undone. Whoever takes it over must not
-// go forward again: a deletion that arrives late would hit new disks of the same names, and what a resize defined may
-// be gone.
-func (j *Job) noteUndoing(ctx context.Context, cause error) error {
-	if j.op.Action != state.Create && j.op.Action != state.Resize && !j.op.Action.ExchangesDisks() ||
-		j.op.Phase == state.Revoking || j.wasUndoing() != nil {
+// commitUndoing commits that a create, a resize or an exchange of disks is being undone. A later run must not go
+// forward again: a late deletion would hit new disks with the same names, and a resize's definition may be gone.
+func (r *Runner) commitUndoing(ctx context.Context, cause error) error {
+	if r.op.Action != state.Create && r.op.Action != state.Resize && !r.op.Action.ExchangesDisks() ||
+		r.op.Phase == state.Revoking || r.undoCause() != nil {
 		return nil
 	}
-	return j.record(ctx, UndoingStep+cause.Error())
+	return r.commitStep(ctx, UndoingStep+cause.Error())
 }
 
-// wasUndoing returns why a create, a resize or an exchange of disks was being undone when its last run ended, nil when
-// it wasn't.
-func (j *Job) wasUndoing() error {
-	for _, step := range j.op.Steps {
+// undoCause returns the cause that commitUndoing committed, or nil if the operation is not being undone.
+func (r *Runner) undoCause() error {
+	for _, step := range r.op.Steps {
 		if cause, ok := strings.CutPrefix(step, UndoingStep); ok {
 			return errors.New(cause)
 		}
@@ -258,82 +258,85 @@ func (j *Job) wasUndoing() error {
 	return nil
 }
 
-// undo takes back the steps that were reached, last first.
-func (j *Job) undo(ctx context.Context, seq Sequence, reached []Step, cause error) Outcome {
-	j.log.Warn("undoing", "cause", cause)
-	if err := j.noteUndoing(ctx, cause); err != nil {
+// undo reverses the steps that were reached, last first.
+func (r *Runner) undo(ctx context.Context, seq Sequence, reached []Step, cause error) Outcome {
+	r.log.Warn("undoing", "cause", cause)
+	if err := r.commitUndoing(ctx, cause); err != nil {
 		return Outcome{End: Lost, Err: errors.Join(cause, err)}
 	}
-	calm := *j // an abort asks for exactly this, so it doesn't interrupt it
-	calm.aborted = nil
-	if calm.madeOnDead(ctx) {
+	unabortable := *r // An abort asks for the undo, so it must not interrupt it.
+	unabortable.aborted = nil
+	if unabortable.isCreateOnDeadHost(ctx) {
 		reached = nil
 	}
 	for i := len(reached) - 1; i >= 0; i-- {
 		s := reached[i]
-		if s.Undo == nil || !j.resumed && !j.begun[s.Name] {
+		if s.Undo == nil || !r.resumed && !r.begun[s.Name] {
 			continue
 		}
-		j.report(planner.Progress{Step: "undoing " + s.Name, Message: cause.Error()})
-		j.trace("undo "+s.Name, Before)
-		err := calm.patiently(ctx, func() error { clear(calm.claims); return s.Undo(ctx, &calm) })
+		r.report(planner.Progress{Step: "undoing " + s.Name, Message: cause.Error()})
+		r.trace("undo "+s.Name, Before)
+		err := unabortable.retryUnanswered(ctx, func() error {
+			clear(unabortable.claimChecked)
+			return s.Undo(ctx, &unabortable)
+		})
 		if errors.Is(err, errArrived) {
-			return calm.forward(ctx, seq)
+			return unabortable.rollForward(ctx, seq)
 		}
-		if mutant.TrustDeadline && silent(err) {
+		if mutant.TrustDeadline && isUnanswered(err) {
 			err = nil
 		}
-		if errors.Is(err, ErrFrozen) && j.op.Phase == state.Revoking {
-			if moved := calm.strayed(ctx); moved != nil {
+		if errors.Is(err, ErrFrozen) && r.op.Phase == state.Revoking {
+			if moved := unabortable.findMisplacedGuest(ctx); moved != nil {
 				return Outcome{End: Complete, Moved: moved}
 			}
 		}
 		if err != nil {
-			return j.notUndone(ctx, cause, fmt.Errorf("undoing %s: %w", s.Name, err))
+			return r.failedUndoOutcome(ctx, cause, fmt.Errorf("undoing %s: %w", s.Name, err))
 		}
-		j.trace("undo "+s.Name, After)
+		r.trace("undo "+s.Name, After)
 		if ctx.Err() != nil {
 			return Outcome{End: Lost, Err: cause}
 		}
 	}
-	return Outcome{End: Undone, Err: cause, Elsewhere: elsewhere(cause)}
+	return Outcome{End: Undone, Err: cause, TryOtherHost: isHostSpecific(cause)}
 }
 
-// forward finishes a migration that was to be undone and has arrived all the same: moving back would
-// be a migration of its own.
-func (j *Job) forward(ctx context.Context, seq Sequence) Outcome {
-	j.log.Warn("it has arrived already and is finished instead")
+// rollForward finishes a migration that was to be undone but whose guest has arrived. Moving the guest back would be a
+// separate migration.
+func (r *Runner) rollForward(ctx context.Context, seq Sequence) Outcome {
+	r.log.Warn("it has arrived already and is finished instead")
 	for _, s := range seq.Steps {
-		if err := j.step(ctx, s); err != nil {
+		if err := r.runStep(ctx, s); err != nil {
 			if ctx.Err() != nil || errors.Is(err, ErrLost) {
 				return Outcome{End: Lost, Err: err}
 			}
 			return Outcome{End: Parked, Err: fmt.Errorf("%s: %w", s.Name, err), Frozen: true}
 		}
 	}
-	moved := j.movedRecord()
-	return j.over(Outcome{Build: j.result(), Moved: &moved})
+	moved := r.migratedInstance()
+	return r.complete(Outcome{Build: r.result(), Moved: &moved})
 }
 
-func (j *Job) notUndone(ctx context.Context, cause, err error) Outcome {
+func (r *Runner) failedUndoOutcome(ctx context.Context, cause, err error) Outcome {
 	if ctx.Err() != nil || errors.Is(err, ErrLost) {
 		return Outcome{End: Lost, Err: cause}
 	}
 	return Outcome{End: Parked, Err: fmt.Errorf("%w; %w", cause, err), Frozen: true, Revoking: true}
 }
 
-// pastReturn reports whether a final step is done.
-func (j *Job) pastReturn(reached []Step) bool {
+// isPastFinalStep reports whether a step marked Final was committed.
+func (r *Runner) isPastFinalStep(reached []Step) bool {
 	for _, s := range reached {
-		if s.Final && j.did(s.Name) {
+		if s.Final && r.isCommitted(s.Name) {
 			return true
 		}
 	}
 	return false
 }
 
-// undoable reports whether any step that was reached can be undone.
-func undoable(reached []Step) bool {
+// canUndo reports whether any step that was reached has an Undo.
+func canUndo(reached []Step) bool {
 	for _, s := range reached {
 		if s.Undo != nil {
 			return true
@@ -342,21 +345,21 @@ func undoable(reached []Step) bool {
 	return false
 }
 
-// touched reports whether anything may have happened to a host.
-func (j *Job) touched(reached []Step) bool {
-	if j.resumed {
+// mayHaveChangedHost reports whether any step that was reached may have had an effect on a host.
+func (r *Runner) mayHaveChangedHost(reached []Step) bool {
+	if r.resumed {
 		return true
 	}
 	for _, s := range reached {
-		if j.begun[s.Name] {
+		if r.begun[s.Name] {
 			return true
 		}
 	}
 	return false
 }
 
-func (j *Job) trace(step string, when When) {
-	if j.world.Trace != nil {
-		j.world.Trace(j.op, step, when)
+func (r *Runner) trace(step string, when TracePoint) {
+	if r.env.Trace != nil {
+		r.env.Trace(r.op, step, when)
 	}
 }

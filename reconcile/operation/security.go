@@ -13,13 +13,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// filterOf returns what may pass a NIC of an instance, nil when nothing is in the way.
+// filterOf returns the network filter for a NIC of an instance, or nil if its traffic is unrestricted.
 func filterOf(inst *state.Instance, n state.NIC) (*hypervisor.Filter, error) {
 	if !inst.Guards(n) {
 		return nil, nil
 	}
 	f := &hypervisor.Filter{Closed: inst.Security.Closed}
-	if n.IP != "" { // else it isn't known which ones the guest has
+	if n.IP != "" { // Otherwise the guest's addresses are unknown.
 		f.Addresses = append([]string{n.IP}, strings.Fields(n.Allowed)...)
 	}
 	for _, text := range inst.Security.Rules {
@@ -32,7 +32,7 @@ func filterOf(inst *state.Instance, n state.NIC) (*hypervisor.Filter, error) {
 	return f, nil
 }
 
-// filterRules are a rule of each family that it is about.
+// filterRules converts a security rule into one filter rule for each IP family that it applies to.
 func filterRules(r spec.SecurityRule) []hypervisor.FilterRule {
 	one := hypervisor.FilterRule{
 		Out: r.Direction == spec.Egress, Protocol: r.Protocol, FirstPort: r.FirstPort,
@@ -49,46 +49,46 @@ func filterRules(r spec.SecurityRule) []hypervisor.FilterRule {
 	return []hypervisor.FilterRule{one, six}
 }
 
-// guardStep has the destination of a live migration know what may pass the guest's NICs before it comes.
-func guardStep() Step {
+// setDestFiltersStep defines the guest's network filters at the destination before a live migration.
+func setDestFiltersStep() Step {
 	return Step{
-		Name: "guard", Does: "Have the destination know what may pass the guest's NICs.", Is: guardedThere,
-		Do:   guardThere,
-		Undo: func(ctx context.Context, j *Job) error { return j.unguard(ctx, j.op.To) },
+		Name: "guard", Does: "Have the destination know what may pass the guest's NICs.", Is: needsNoDestFilters,
+		Do:   setDestFilters,
+		Undo: func(ctx context.Context, r *Runner) error { return r.deleteFilters(ctx, r.op.To) },
 	}
 }
 
-func unguardStep() Step {
+func deleteSourceFiltersStep() Step {
 	return Step{Name: "unguard", Does: "Have the source forget it.",
-		Do: func(ctx context.Context, j *Job) error { return j.unguard(ctx, j.op.From) }}
+		Do: func(ctx context.Context, r *Runner) error { return r.deleteFilters(ctx, r.op.From) }}
 }
 
-func guardedThere(_ context.Context, j *Job) (bool, error) {
-	return j.did("moved") || !guarded(j.inst), nil
+func needsNoDestFilters(_ context.Context, r *Runner) (bool, error) {
+	return r.isCommitted("moved") || !hasFilters(r.inst), nil
 }
 
-func guarded(inst *state.Instance) bool { return slices.ContainsFunc(inst.NICs, inst.Guards) }
+func hasFilters(inst *state.Instance) bool { return slices.ContainsFunc(inst.NICs, inst.Guards) }
 
-func guardThere(ctx context.Context, j *Job) error {
-	nics, err := j.nics(j.inst, j.op.To)
+func setDestFilters(ctx context.Context, r *Runner) error {
+	nics, err := r.nics(r.inst, r.op.To)
 	if err != nil {
 		return err
 	}
-	return j.act(ctx, j.op.To, func(h hypervisor.Host) error { return h.SetFilters(ctx, j.inst.UUID, nics) })
+	return r.changeDomain(ctx, r.op.To, func(h hypervisor.Host) error { return h.SetFilters(ctx, r.inst.UUID, nics) })
 }
 
-// unguard has a host forget what may pass the NICs of a guest that isn't there. What is left of it does no harm, so a
-// host that doesn't answer isn't waited for.
-func (j *Job) unguard(ctx context.Context, address spec.Address) error {
-	if !guarded(j.inst) {
+// deleteFilters deletes the guest's network filters on a host where the guest is not. Leftover filters are harmless, so
+// it doesn't wait for an unresponsive host.
+func (r *Runner) deleteFilters(ctx context.Context, address spec.Address) error {
+	if !hasFilters(r.inst) {
 		return nil
 	}
-	err := j.act(ctx, address, func(h hypervisor.Host) error { return h.DropFilters(ctx, j.inst.UUID) })
+	err := r.changeDomain(ctx, address, func(h hypervisor.Host) error { return h.DropFilters(ctx, r.inst.UUID) })
 	if errors.Is(err, ErrLost) {
 		return err
 	}
 	if err != nil {
-		j.log.Info("network filters are left", "host", string(address), "error", err)
+		r.log.Info("network filters are left", "host", string(address), "error", err)
 	}
 	return ctx.Err()
 }

@@ -17,79 +17,79 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// snapshotSteps make an image of the root disk of an instance, which goes on meanwhile.
+// snapshotSteps make an image of an instance's root disk without stopping the guest.
 func snapshotSteps() []Step {
-	return append([]Step{lookAndNote()}, imageSteps()...)
+	return append([]Step{stampRequestStep()}, imageSteps()...)
 }
 
-// imageSteps copy the root disk, flattened, into a file of its own. Each try has another one, so that what an earlier
-// try still writes or deletes late hits nothing.
+// imageSteps copy the root disk, flattened, into a new file. Each attempt has its own file, so late writes and
+// deletions of an earlier attempt can't hit it.
 func imageSteps() []Step {
 	return []Step{
 		{Name: "space", Does: "Check that the pool has room for a full copy of the root disk.",
-			Is: measured(diskCopied), Do: roomForImage},
+			Is: withMeasuredDisks(isRootCopied), Do: checkRoomForSnapshot},
 		{Name: "copy",
 			Does: "Copy what the root disk holds at one moment, file systems frozen where the guest has an agent.",
-			Is:   diskCopied, Do: copyRoot, Undo: dropImage},
+			Is:   isRootCopied, Do: copyRoot, Undo: deleteSnapshotFiles},
 		{Name: "verify", Does: "Read the copy back: a whole qcow2 file of that size, which stands on its own. " +
-			"Its checksum is recorded.", Do: verifyImage},
+			"Its checksum is recorded.", Do: verifySnapshot},
 		{Name: "label", Does: "Write beside it what it is, for when the record is lost.", Do: labelSnapshot},
 	}
 }
 
-// stillStep is committed when the guest's agent held its file systems still, runningStep when the guest ran without.
+// stepQuiesced is committed if the guest agent froze the file systems for the copy, and stepUnquiesced if the guest was
+// running without that.
 const (
-	stillStep   = "still"
-	runningStep = "running"
+	stepQuiesced   = "still"
+	stepUnquiesced = "running"
 )
 
-// imageDisk is the file that the latest try makes; false: there was none.
-func (j *Job) imageDisk() (state.Disk, bool) {
-	tokens, roots := j.tries(), j.disks(hypervisor.DiskRoot)
+// latestSnapshotFile returns the file of the latest attempt. It reports false if there was no attempt.
+func (r *Runner) latestSnapshotFile() (state.Disk, bool) {
+	tokens, roots := r.attempts(), r.disks(hypervisor.DiskRoot)
 	if len(tokens) == 0 || len(roots) == 0 {
 		return state.Disk{}, false
 	}
-	return j.imageOf(roots[0], tokens[len(tokens)-1]), true
+	return r.snapshotFile(roots[0], tokens[len(tokens)-1]), true
 }
 
-func (j *Job) imageOf(root state.Disk, token string) state.Disk {
-	name := disk.SnapshotName(j.inst.UUID, token)
-	return state.Disk{Role: root.Role, Path: path.Join(j.inst.Pool.Path, name), Format: "qcow2", Bytes: root.Bytes}
+func (r *Runner) snapshotFile(root state.Disk, token string) state.Disk {
+	name := disk.SnapshotName(r.inst.UUID, token)
+	return state.Disk{Role: root.Role, Path: path.Join(r.inst.Pool.Path, name), Format: "qcow2", Bytes: root.Bytes}
 }
 
-// diskCopied reports whether the latest try is whole, and still there.
-func diskCopied(ctx context.Context, j *Job) (bool, error) {
-	image, ok := j.imageDisk()
-	tokens := j.tries()
-	if !ok || !j.did(copiedStep+tokens[len(tokens)-1]) {
+// isRootCopied reports whether the file of the latest attempt is complete and still exists.
+func isRootCopied(ctx context.Context, r *Runner) (bool, error) {
+	image, ok := r.latestSnapshotFile()
+	tokens := r.attempts()
+	if !ok || !r.isCommitted(stepCopiedPrefix+tokens[len(tokens)-1]) {
 		return false, nil
 	}
-	return j.hasVolumes(ctx, j.inst.Host, []state.Disk{image})
+	return r.disksExist(ctx, r.inst.Host, []state.Disk{image})
 }
 
-func roomForImage(ctx context.Context, j *Job) error {
-	roots := j.disks(hypervisor.DiskRoot)
+func checkRoomForSnapshot(ctx context.Context, r *Runner) error {
+	roots := r.disks(hypervisor.DiskRoot)
 	if len(roots) == 0 {
-		return fmt.Errorf("%w: %s has no root disk", ErrInvalid, j.inst.Address)
+		return fmt.Errorf("%w: %s has no root disk", ErrInvalid, r.inst.Address)
 	}
-	return j.roomForCopies(ctx, j.pool(), roots[:1])
+	return r.checkRoomForCopies(ctx, r.pool(), roots[:1])
 }
 
-// roomForCopies compares what disks and all that they stand on take with what is free in the pool that their copies go
-// to.
-func (j *Job) roomForCopies(ctx context.Context, into hypervisor.Pool, disks []state.Disk) error {
-	h, err := j.storage(ctx, j.inst.Host)
+// checkRoomForCopies fails if the disks and their backing files need more space than the pool into has free.
+func (r *Runner) checkRoomForCopies(ctx context.Context, into hypervisor.Pool, disks []state.Disk) error {
+	h, err := r.storageHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
-	var takes int64
+	var needed int64
 	for _, d := range disks {
 		for name := path.Base(d.Path); name != ""; {
-			v, err := h.GetVolume(ctx, j.pool(), name)
+			v, err := h.GetVolume(ctx, r.pool(), name)
 			if err != nil {
 				return err
 			}
-			takes += v.Allocated
+			needed += v.Allocated
 			if name = ""; v.BackingPath != "" {
 				name = path.Base(v.BackingPath)
 			}
@@ -99,117 +99,119 @@ func (j *Job) roomForCopies(ctx context.Context, into hypervisor.Pool, disks []s
 	if err != nil {
 		return err
 	}
-	if takes > pool.Available {
+	if needed > pool.Available {
 		return fmt.Errorf("%w: %w: a full copy of what %s has takes up to %d MiB, pool %s on %s has %d left",
 			ErrInvalid, hypervisor.ErrNoSpace,
-			j.inst.Address, takes/mib, into.Path, j.hostName(j.inst.Host), pool.Available/mib)
+			r.inst.Address, needed/mib, into.Path, r.hostName(r.inst.Host), pool.Available/mib)
 	}
 	return nil
 }
 
-func copyRoot(ctx context.Context, j *Job) error {
-	if err := dropImage(ctx, j); err != nil {
+func copyRoot(ctx context.Context, r *Runner) error {
+	if err := deleteSnapshotFiles(ctx, r); err != nil {
 		return err
 	}
 	token := strings.ToLower(rand.Text()[:10])
-	if err := j.record(ctx, triedStep+token); err != nil {
+	if err := r.commitStep(ctx, stepAttemptPrefix+token); err != nil {
 		return err
 	}
-	root := j.disks(hypervisor.DiskRoot)[0]
-	image := j.imageOf(root, token)
-	h, err := j.storage(ctx, j.inst.Host)
+	root := r.disks(hypervisor.DiskRoot)[0]
+	image := r.snapshotFile(root, token)
+	h, err := r.storageHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
-	into, err := h.CreateVolume(ctx, j.pool(),
+	into, err := h.CreateVolume(ctx, r.pool(),
 		hypervisor.VolumeSpec{Name: path.Base(image.Path), Format: image.Format, Bytes: image.Bytes})
 	if err != nil {
 		return err
 	}
-	power, err := j.power(ctx, j.inst.Host)
+	power, err := r.power(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
-	still, err := h.CopyDisk(ctx, j.inst.UUID, root.Path, into.Path, func(now hypervisor.Job) {
-		j.reportBytes("copying its disk", now)
+	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, into.Path, func(now hypervisor.Job) {
+		r.reportBytes("copying its disk", now)
 	})
 	if err != nil {
 		return err
 	}
-	how := ""
+	consistency := ""
 	switch {
-	case still:
-		how = stillStep
+	case quiesced:
+		consistency = stepQuiesced
 	case power.Active():
-		how = runningStep
+		consistency = stepUnquiesced
 	}
-	if how != "" && !j.did(how) {
-		if err := j.record(ctx, how); err != nil {
+	if consistency != "" && !r.isCommitted(consistency) {
+		if err := r.commitStep(ctx, consistency); err != nil {
 			return err
 		}
 	}
-	return j.record(ctx, copiedStep+token)
+	return r.commitStep(ctx, stepCopiedPrefix+token)
 }
 
-func dropImage(ctx context.Context, j *Job) error {
-	return j.dropCopies(ctx, j.pool(), func(token string) []string {
-		return []string{disk.SnapshotName(j.inst.UUID, token)}
+func deleteSnapshotFiles(ctx context.Context, r *Runner) error {
+	return r.deleteCopies(ctx, r.pool(), func(token string) []string {
+		return []string{disk.SnapshotName(r.inst.UUID, token)}
 	})
 }
 
-// dropCopies ends a copy that an earlier run has left, and deletes what the tries made, each under its names.
-func (j *Job) dropCopies(ctx context.Context, pool hypervisor.Pool, names func(token string) []string) error {
-	tokens := j.tries()
+// deleteCopies ends any copy that an earlier run left running, and deletes the files and labels of all attempts. names
+// returns the file names of one attempt.
+func (r *Runner) deleteCopies(ctx context.Context, pool hypervisor.Pool, names func(token string) []string) error {
+	tokens := r.attempts()
 	if len(tokens) == 0 {
 		return nil
 	}
-	h, err := j.claimed(ctx, j.inst.Host)
+	h, err := r.claimedHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
-	if err := h.EndCopy(ctx, j.inst.UUID); err != nil {
+	if err := h.EndCopy(ctx, r.inst.UUID); err != nil {
 		return err
 	}
 	var files []string
 	for _, token := range tokens {
 		files = append(files, names(token)...)
 	}
-	if h, err = j.storageIn(ctx, j.inst.Host, pool); err != nil {
+	if h, err = r.storageHostFor(ctx, r.inst.Host, pool); err != nil {
 		return err
 	}
 	if err := disk.DropLabels(ctx, h, pool, files...); err != nil {
 		return err
 	}
 	for _, name := range files {
-		if err := j.dropFile(ctx, j.inst.Host, pool, name); err != nil {
+		if err := r.deleteFile(ctx, r.inst.Host, pool, name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func verifyImage(ctx context.Context, j *Job) error {
-	image, ok := j.imageDisk()
+func verifySnapshot(ctx context.Context, r *Runner) error {
+	image, ok := r.latestSnapshotFile()
 	if !ok {
-		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, j.inst.Address)
+		return fmt.Errorf("%w: there is no copy of the disk of %s", ErrInvalid, r.inst.Address)
 	}
-	read, err := j.readBack(ctx, j.pool(), image)
+	read, err := r.verifyCopy(ctx, r.pool(), image)
 	if err != nil {
 		return err
 	}
-	j.made = &state.DiskSnapshot{
-		Host: j.inst.Host, Pool: j.inst.Pool, Disk: image, Digest: read.Digest, FileBytes: read.FileBytes,
-		Still: j.did(stillStep), Running: j.did(stillStep) || j.did(runningStep),
+	r.snapshot = &state.DiskSnapshot{
+		Host: r.inst.Host, Pool: r.inst.Pool, Disk: image, Digest: read.Digest, FileBytes: read.FileBytes,
+		Still: r.isCommitted(stepQuiesced), Running: r.isCommitted(stepQuiesced) || r.isCommitted(stepUnquiesced),
 	}
-	if built := j.wantedImage(j.inst.Image); built != nil {
-		j.made.MinRAM, j.made.Properties = built.MinRAM, built.Properties
+	if built := r.wantedImage(r.inst.Image); built != nil {
+		r.snapshot.MinRAM, r.snapshot.Properties = built.MinRAM, built.Properties
 	}
 	return nil
 }
 
-// readBack reads the whole copy of a disk: what it is known by from now on is its content.
-func (j *Job) readBack(ctx context.Context, pool hypervisor.Pool, image state.Disk) (state.DiskImage, error) {
-	h, err := j.storageIn(ctx, j.inst.Host, pool)
+// verifyCopy reads the whole copy of a disk, checks its format and size, and returns it with the digest that identifies
+// it from then on.
+func (r *Runner) verifyCopy(ctx context.Context, pool hypervisor.Pool, image state.Disk) (state.DiskImage, error) {
+	h, err := r.storageHostFor(ctx, r.inst.Host, pool)
 	if err != nil {
 		return state.DiskImage{}, err
 	}
@@ -219,8 +221,8 @@ func (j *Job) readBack(ctx context.Context, pool hypervisor.Pool, image state.Di
 		return state.DiskImage{}, err
 	}
 	sum, head := sha256.New(), &disk.Head{}
-	read := &counter{Writer: io.MultiWriter(sum, head)}
-	progress := j.transfer("verifying the copy")
+	read := &countingWriter{Writer: io.MultiWriter(sum, head)}
+	progress := r.transferProgress("verifying the copy")
 	if err := h.DownloadVolume(ctx, pool, name, read, func(n int64) { progress(n, v.FileBytes) }); err != nil {
 		return state.DiskImage{}, err
 	}
@@ -235,36 +237,36 @@ func (j *Job) readBack(ctx context.Context, pool hypervisor.Pool, image state.Di
 	return state.DiskImage{Disk: image, Digest: fmt.Sprintf("sha256:%x", sum.Sum(nil)), FileBytes: read.n}, nil
 }
 
-// fromSnapshot makes a snapshot usable as a backing file in the instance's pool on a host: in its own pool as it is,
-// elsewhere as a copy among the cached images.
-func (j *Job) fromSnapshot(ctx context.Context, to spec.Address, s *state.DiskSnapshot) (Image, error) {
-	h, err := j.storage(ctx, to)
+// ensureSnapshotImage makes a snapshot usable as a backing file in the instance's pool on a host. In its own pool the
+// snapshot is used directly; any other pool gets a copy in its image cache.
+func (r *Runner) ensureSnapshotImage(ctx context.Context, to spec.Address, s *state.DiskSnapshot) (Image, error) {
+	h, err := r.storageHost(ctx, to)
 	if err != nil {
 		return Image{}, err
 	}
 	image := Image{Path: s.Disk.Path, Format: s.Disk.Format, Bytes: s.Disk.Bytes, Digest: s.Digest}
-	if state.PoolKey(s.Host, s.Pool) == state.PoolKey(to, j.inst.Pool) {
-		_, err := h.GetVolume(ctx, j.pool(), path.Base(s.Disk.Path))
+	if state.PoolKey(s.Host, s.Pool) == state.PoolKey(to, r.inst.Pool) {
+		_, err := h.GetVolume(ctx, r.pool(), path.Base(s.Disk.Path))
 		if errors.Is(err, hypervisor.ErrNotFound) {
 			err = fmt.Errorf("%w: the file of %s is gone: %w", ErrImage, s.Address, err)
 		}
 		return image, err
 	}
-	got, err := j.world.Images.Find(ctx, h, j.pool(), s.Digest, s.Disk.Format)
+	got, err := r.env.Images.Find(ctx, h, r.pool(), s.Digest, s.Disk.Format)
 	if !errors.Is(err, hypervisor.ErrNotFound) {
 		return got, err
 	}
 	from := s.Host
 	if s.Pool.Shared {
-		from = to // it sees that pool too
+		from = to // Every host can reach a shared pool.
 	}
-	source, err := j.host(ctx, from)
+	source, err := r.host(ctx, from)
 	if err != nil {
 		return Image{}, err
 	}
-	pool := portPool(s.Pool)
+	pool := hypervisorPool(s.Pool)
 	if _, err := source.EnsurePool(ctx, pool); err != nil {
-		return Image{}, fmt.Errorf("%s is on %s: %w", s.Address, j.hostName(from), err)
+		return Image{}, fmt.Errorf("%s is on %s: %w", s.Address, r.hostName(from), err)
 	}
 	sum, err := hex.DecodeString(strings.TrimPrefix(s.Digest, "sha256:"))
 	if err != nil {
@@ -273,5 +275,5 @@ func (j *Job) fromSnapshot(ctx context.Context, to spec.Address, s *state.DiskSn
 	file := hypervisor.Volume{
 		Name: path.Base(s.Disk.Path), Format: s.Disk.Format, Bytes: s.Disk.Bytes, FileBytes: s.FileBytes,
 	}
-	return j.sendBase(ctx, h, source, pool, file, sum)
+	return r.sendBase(ctx, h, source, pool, file, sum)
 }

@@ -12,36 +12,38 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// stall notices a live migration that gets nowhere, or takes longer than the spec allows. It gets nowhere when what
-// remains to be copied hasn't been less than it ever was for a while: nothing moves, or the guest writes faster than is
-// copied.
-type stall struct {
-	patience time.Duration // without progress
-	timeout  time.Duration // in all; 0: none
-	urgent   bool          // it is to be pressed; for who hurries it alone
+// stallDetector detects a live migration that stalls or exceeds the spec's timeout. A migration has stalled when its
+// remaining bytes have not reached a new minimum for a while: nothing is being transferred, or the guest dirties memory
+// faster than it is copied.
+type stallDetector struct {
+	patience  time.Duration // limit on the time without progress
+	timeout   time.Duration // limit on the total time; 0 means none
+	mustHurry bool          // HurryMigration is still to be called; only the enforcing goroutine uses it
 
 	mu      sync.Mutex
-	lowest  int64 // bytes remaining
+	lowest  int64 // fewest bytes remaining so far
 	since   time.Time
 	hurried bool
-	why     string
-	elapsed time.Duration // as the hypervisor counts it, so that it is the same for the next controller
+	reason  string
+	elapsed time.Duration // measured by the hypervisor, so that it survives a change of leader
 }
 
-func (j *Job) newStall() *stall {
-	return &stall{patience: j.times.Stall, timeout: j.desired.Spec.Migration.Timeout, lowest: -1, since: time.Now()}
+func (r *Runner) newStallDetector() *stallDetector {
+	return &stallDetector{
+		patience: r.times.Stall, timeout: r.desired.Spec.Migration.Timeout, lowest: -1, since: time.Now(),
+	}
 }
 
-// every is how often it pays to look.
-func (s *stall) every() time.Duration {
+// checkInterval returns how often the limits should be checked.
+func (s *stallDetector) checkInterval() time.Duration {
 	if s.timeout > 0 {
 		return min(s.patience, max(s.timeout, time.Second)) / 10
 	}
 	return s.patience / 10
 }
 
-// see takes in how far the migration is.
-func (s *stall) see(job hypervisor.Job) {
+// update notes the migration's progress.
+func (s *stallDetector) update(job hypervisor.Job) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.elapsed = time.Duration(job.ElapsedMs) * time.Millisecond
@@ -50,71 +52,74 @@ func (s *stall) see(job hypervisor.Job) {
 	}
 }
 
-// over says why a migration has had its time, "" when it hasn't.
-func (s *stall) over() string {
+// checkLimits describes the limit that the migration has exceeded, or returns "".
+func (s *stallDetector) checkLimits() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case time.Since(s.since) >= s.patience:
-		s.why = fmt.Sprintf("no progress for %s", s.patience)
+		s.reason = fmt.Sprintf("no progress for %s", s.patience)
 	case s.timeout > 0 && s.elapsed >= s.timeout:
-		s.why = fmt.Sprintf("not done after %s", s.timeout)
+		s.reason = fmt.Sprintf("not done after %s", s.timeout)
 	default:
 		return ""
 	}
-	return s.why
+	return s.reason
 }
 
-// cause says why a migration had its time when it last had.
-func (s *stall) cause() string {
+// lastReason returns the last non-empty result of checkLimits.
+func (s *stallDetector) lastReason() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.why
+	return s.reason
 }
 
-// hurry has a migration that has had its time end as the spec says. One that still gets nowhere after that is aborted.
-func (j *Job) hurry(ctx context.Context, h hypervisor.Host, s *stall) {
-	if why := s.over(); why != "" {
-		j.decide(ctx, h, s, why)
+// enforceTimeout applies the spec's timeout action to a migration that has exceeded a limit. If the migration stalls
+// again after that, it is aborted.
+func (r *Runner) enforceTimeout(ctx context.Context, h hypervisor.Host, s *stallDetector) {
+	if reason := s.checkLimits(); reason != "" {
+		r.applyTimeoutAction(ctx, h, s, reason)
 	}
-	if s.urgent && j.press(ctx, h) {
-		s.urgent = false
+	if s.mustHurry && r.hurryMigration(ctx, h) {
+		s.mustHurry = false
 	}
 }
 
-func (j *Job) decide(ctx context.Context, h hypervisor.Host, s *stall, why string) {
-	end := j.desired.Spec.Migration.OnTimeout
-	if end == "" || end == spec.AbortMigration || s.again() {
-		s.urgent = false
-		j.log.Warn("the migration is aborted", "why", why)
-		j.world.abort(ctx, h, j.inst.UUID, j.log)
+func (r *Runner) applyTimeoutAction(ctx context.Context, h hypervisor.Host, s *stallDetector, reason string) {
+	end := r.desired.Spec.Migration.OnTimeout
+	if end == "" || end == spec.AbortMigration || s.markHurried() {
+		s.mustHurry = false
+		r.log.Warn("the migration is aborted", "why", reason)
+		r.env.abortMigration(ctx, h, r.inst.UUID, r.log)
 		return
 	}
-	s.urgent = true
-	does := "its guest stands still until the rest is copied"
-	if j.postCopy() {
-		does = "its guest goes on at the destination and fetches the rest"
+	s.mustHurry = true
+	effect := "its guest stands still until the rest is copied"
+	if r.allowsPostCopy() {
+		effect = "its guest goes on at the destination and fetches the rest"
 	}
-	j.log.Warn("the migration is hurried", "why", why, "end", string(end))
-	j.report(planner.Progress{Step: "migrating", Message: why + ": " + does})
+	r.log.Warn("the migration is hurried", "why", reason, "end", string(end))
+	r.report(planner.Progress{Step: "migrating", Message: reason + ": " + effect})
 }
 
-// postCopy reports whether a guest may go on before all is there: not while its disks are copied, too.
-func (j *Job) postCopy() bool {
-	return j.desired.Spec.Migration.OnTimeout == spec.PostCopy && j.inst.Pool.Shared
+// allowsPostCopy reports whether the guest may run at the destination before all memory is there. That is ruled out
+// when disks are copied too.
+func (r *Runner) allowsPostCopy() bool {
+	return r.desired.Spec.Migration.OnTimeout == spec.PostCopy && r.inst.Pool.Shared
 }
 
-// press has the hypervisor hurry a migration, and reports whether it does. It can't before it has come to the memory.
-func (j *Job) press(ctx context.Context, h hypervisor.Host) bool {
-	err := h.HurryMigration(ctx, j.inst.UUID, j.postCopy())
+// hurryMigration asks the hypervisor to force the migration to complete, and reports whether it accepted. It refuses
+// until it has begun to copy memory.
+func (r *Runner) hurryMigration(ctx context.Context, h hypervisor.Host) bool {
+	err := h.HurryMigration(ctx, r.inst.UUID, r.allowsPostCopy())
 	if err != nil && !errors.Is(err, hypervisor.ErrState) {
-		j.log.Warn("can't hurry the migration", "error", err)
+		r.log.Warn("can't hurry the migration", "error", err)
 	}
 	return err == nil
 }
 
-// again gives a migration that is hurried as long as any to get on, and reports whether it had that already.
-func (s *stall) again() bool {
+// markHurried restarts the stall timer and lifts the timeout. It reports whether the migration had been hurried before.
+func (s *stallDetector) markHurried() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	had := s.hurried

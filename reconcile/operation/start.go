@@ -6,22 +6,22 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// startSteps boot what is off, with its definition rebuilt. A suspended guest wakes up instead.
+// startSteps boot a stopped guest with a rebuilt definition. A suspended guest is restored instead.
 func startSteps() []Step {
 	return []Step{
-		look(),
+		checkDomainStep(),
 		{Name: "redefine", Does: "Rebuild the definition of a guest that is really off.",
-			Is: keepsDefinition, Do: define},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: is(hypervisor.PowerRunning), Do: start},
-		awake(),
+			Is: mustKeepDefinition, Do: defineDomain},
+		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: hasPower(hypervisor.PowerRunning),
+			Do: startGuest},
+		verifyRunningStep(),
 	}
 }
 
-// keepsDefinition reports that the domain's definition is not to be replaced: it is active, or its
-// memory is saved with the definition that it had.
-func keepsDefinition(ctx context.Context, j *Job) (bool, error) {
-	d, err := j.here(ctx)
+// mustKeepDefinition reports whether the domain is active, or has saved memory that belongs to its current definition.
+func mustKeepDefinition(ctx context.Context, r *Runner) (bool, error) {
+	d, err := r.requireDomain(ctx)
 	return err == nil && (d.Power.Active() || d.Power == hypervisor.PowerSaved), err
 }
 
-func verifyRuns(ctx context.Context, j *Job) error { return j.runs(ctx) }
+func verifyRunning(ctx context.Context, r *Runner) error { return r.checkRunning(ctx) }

@@ -11,15 +11,14 @@ import (
 // Step is one idempotent part of an operation.
 type Step struct {
 	Name string
-	Does string // one sentence, for people
-	// Is reports whether the step's effect is there already. nil: ask the record if the step is
-	// Committed, else do it again.
-	Is func(context.Context, *Job) (bool, error)
-	// Do makes it so.
-	Do func(context.Context, *Job) error
-	// Undo takes it back and reads back that it is gone. It must succeed when there is nothing to take
-	// back. nil: nothing to undo.
-	Undo func(context.Context, *Job) error
+	Does string // one sentence for the documentation
+	// Is reports whether the step's effect is already present. If Is is nil, Do runs unless the step was committed.
+	Is func(context.Context, *Runner) (bool, error)
+	// Do produces the effect.
+	Do func(context.Context, *Runner) error
+	// Undo reverses the effect and verifies that it is gone. It must succeed if there is nothing to reverse. It may be
+	// nil.
+	Undo func(context.Context, *Runner) error
 	// Committed steps are recorded before the next one begins.
 	Committed bool
 	// Final steps are the point of no return: once done, the operation is finished, never undone.
@@ -29,7 +28,7 @@ type Step struct {
 // Sequence is the steps of one action, in order.
 type Sequence struct {
 	Action state.Action
-	Kind   state.Kind // of a migration
+	Kind   state.Kind // the variant of the action, if it has several
 	Steps  []Step
 }
 
@@ -41,7 +40,7 @@ func Steps() []Sequence {
 		{Action: state.Migrate, Kind: state.Live, Steps: liveSteps()},
 		{Action: state.Migrate, Kind: state.Cold, Steps: coldSteps()},
 		{Action: state.Migrate, Kind: state.Evacuate, Steps: evacuateSteps()},
-		{Action: state.Migrate, Kind: state.RebuildElsewhere, Steps: anewSteps()},
+		{Action: state.Migrate, Kind: state.RebuildElsewhere, Steps: rebuildElsewhereSteps()},
 		{Action: state.Create, Kind: state.Undelete, Steps: undeleteSteps()},
 		{Action: state.Shelve, Steps: shelveSteps()},
 		{Action: state.Create, Kind: state.Unshelve, Steps: unshelveSteps()},
@@ -51,10 +50,10 @@ func Steps() []Sequence {
 		{Action: state.Reboot, Kind: state.Hard, Steps: hardRebootSteps()},
 		{Action: state.Resize, Steps: resizeSteps()},
 		{Action: state.Resize, Kind: state.Hot, Steps: hotResizeSteps()},
-		{Action: state.Resize, Kind: state.Keeping, Steps: keepingResizeSteps()},
+		{Action: state.Resize, Kind: state.Keeping, Steps: revertibleResizeSteps()},
 		{Action: state.Confirm, Steps: confirmSteps()},
 		{Action: state.Revert, Steps: revertSteps()},
-		{Action: state.Revert, Kind: state.Rebuilt, Steps: takeBackSteps()},
+		{Action: state.Revert, Kind: state.Rebuilt, Steps: revertRebuildSteps()},
 		{Action: state.TakeSnapshot, Steps: snapshotSteps()},
 		{Action: state.Rebuild, Steps: rebuildSteps()},
 		{Action: state.Rescue, Steps: rescueSteps()},
@@ -79,8 +78,8 @@ func Steps() []Sequence {
 
 var sequences = sync.OnceValue(Steps)
 
-// sequence returns the steps of op.
-func sequence(op state.Operation) (Sequence, error) {
+// sequenceOf returns the steps of op.
+func sequenceOf(op state.Operation) (Sequence, error) {
 	for _, s := range sequences() {
 		if s.Action == op.Action && s.Kind == op.Kind {
 			return s, nil

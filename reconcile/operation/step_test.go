@@ -51,7 +51,7 @@ func TestEveryActionHasASequence(t *testing.T) {
 		{Action: state.Detach},
 		{Action: state.RestoreDomain}, {Action: state.ClaimHost}, {Action: state.Unclaim}, {Action: state.Forget},
 	} {
-		if _, err := sequence(op); err != nil {
+		if _, err := sequenceOf(op); err != nil {
 			t.Error(err)
 		}
 	}
@@ -61,7 +61,7 @@ func TestEveryActionHasASequence(t *testing.T) {
 // migration but its definition, and its disks go after it.
 func TestSourceIsLeftLast(t *testing.T) {
 	for _, kind := range []state.Kind{state.Live, state.Cold} {
-		seq, err := sequence(state.Operation{Action: state.Migrate, Kind: kind})
+		seq, err := sequenceOf(state.Operation{Action: state.Migrate, Kind: kind})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -86,7 +86,7 @@ func TestAStepIsNamedOnce(t *testing.T) {
 		"imagefs: permission denied":   "image: imagefs: permission denied",
 		"the spec has no such network": "image: the spec has no such network",
 	} {
-		if got := inStep("image", errors.New(said)).Error(); got != want {
+		if got := wrapStepError("image", errors.New(said)).Error(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -5,9 +5,9 @@ import "context"
 // stopSteps shut a guest down: ACPI first, then hard.
 func stopSteps() []Step {
 	return []Step{
-		lookAndNote(),
+		stampRequestStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
-			Do: func(ctx context.Context, j *Job) error { return j.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: cutHere},
+			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: forceOff},
 	}
 }

@@ -8,45 +8,49 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// The calls that take as long as they take. They have no deadline, and are told of like the short ones.
+// The calls in this file can take arbitrarily long. They are logged like the others, but have no deadline.
 
-func (t timed) long(name string, f func() error) error {
+func (t timedHost) doUnbounded(name string, f func() error) error {
 	began := time.Now()
 	err := f()
-	t.tell(name, began, err)
+	t.logCall(name, began, err)
 	return err
 }
 
-func (t timed) Migrate(
+func (t timedHost) Migrate(
 	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
 ) error {
-	return t.long("Migrate", func() error { return t.Host.Migrate(ctx, uuid, req, progress) })
+	return t.doUnbounded("Migrate", func() error { return t.Host.Migrate(ctx, uuid, req, progress) })
 }
 
-func (t timed) CopyDisk(
+func (t timedHost) CopyDisk(
 	ctx context.Context, uuid, disk, to string, progress func(hypervisor.Job),
 ) (still bool, err error) {
-	err = t.long("CopyDisk", func() (err error) {
+	err = t.doUnbounded("CopyDisk", func() (err error) {
 		still, err = t.Host.CopyDisk(ctx, uuid, disk, to, progress)
 		return err
 	})
 	return still, err
 }
 
-func (t timed) UploadVolume(
+func (t timedHost) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	return t.long("UploadVolume", func() error { return t.Host.UploadVolume(ctx, pool, name, r, size, progress) })
+	return t.doUnbounded("UploadVolume", func() error {
+		return t.Host.UploadVolume(ctx, pool, name, r, size, progress)
+	})
 }
 
-func (t timed) UploadCompared(
+func (t timedHost) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	return t.long("UploadCompared", func() error { return t.Host.UploadCompared(ctx, pool, name, r, size, progress) })
+	return t.doUnbounded("UploadCompared", func() error {
+		return t.Host.UploadCompared(ctx, pool, name, r, size, progress)
+	})
 }
 
-func (t timed) DownloadVolume(
+func (t timedHost) DownloadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
 ) error {
-	return t.long("DownloadVolume", func() error { return t.Host.DownloadVolume(ctx, pool, name, w, progress) })
+	return t.doUnbounded("DownloadVolume", func() error { return t.Host.DownloadVolume(ctx, pool, name, w, progress) })
 }

@@ -9,18 +9,18 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// unclaimSteps let go of a host that left the spec.
+// unclaimSteps release a host that left the spec.
 func unclaimSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Check that no domain of ours is left there.", Is: holdsNothing, Do: nothing},
+		{Name: "look", Does: "Check that no domain of ours is left there.", Is: hasNoOwnDomains, Do: doNothing},
 		{Name: "release", Does: "Remove our claim, unless the host is said to be gone.",
-			Do: func(ctx context.Context, j *Job) error {
-				h, err := j.host(ctx, j.op.From)
+			Do: func(ctx context.Context, r *Runner) error {
+				h, err := r.host(ctx, r.op.From)
 				if err != nil {
 					return err
 				}
-				err = h.ReleaseClaim(ctx, j.cluster)
-				if errors.Is(err, hypervisor.ErrNotFound) || j.gone(err) {
+				err = h.ReleaseClaim(ctx, r.cluster)
+				if errors.Is(err, hypervisor.ErrNotFound) || r.isHostGone(err) {
 					return nil
 				}
 				return err
@@ -28,27 +28,27 @@ func unclaimSteps() []Step {
 	}
 }
 
-// gone reports whether the host that is let go says nothing, and never will.
-func (j *Job) gone(err error) bool {
-	return silent(err) && planner.WrittenOff(j.world.Record.State(), j.op.From)
+// isHostGone reports whether the host being released gave no answer and is written off.
+func (r *Runner) isHostGone(err error) bool {
+	return isUnanswered(err) && planner.WrittenOff(r.env.Record.State(), r.op.From)
 }
 
-func holdsNothing(ctx context.Context, j *Job) (bool, error) {
-	h, err := j.host(ctx, j.op.From)
+func hasNoOwnDomains(ctx context.Context, r *Runner) (bool, error) {
+	h, err := r.host(ctx, r.op.From)
 	if err != nil {
 		return false, err
 	}
 	domains, err := h.ListDomains(ctx)
-	if j.gone(err) {
+	if r.isHostGone(err) {
 		return true, nil
 	}
 	if err != nil {
 		return false, err
 	}
 	for _, d := range domains {
-		if d.Stamp != nil && d.Stamp.Cluster == j.cluster {
+		if d.Stamp != nil && d.Stamp.Cluster == r.cluster {
 			return false, fmt.Errorf("%w: %s still has %s (%s)",
-				ErrInvalid, j.hostName(j.op.From), d.Name, d.Stamp.Address)
+				ErrInvalid, r.hostName(r.op.From), d.Name, d.Stamp.Address)
 		}
 	}
 	return true, nil

@@ -10,67 +10,67 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// undeleteSteps bring a terminated instance back on the disks that the trash has of it. They stay in the trash until
-// all is done, so a failure leaves them as they were.
+// undeleteSteps restore a terminated instance from its disks in the trash. They stay in the trash until the operation
+// finishes, so a failure leaves them there.
 func undeleteSteps() []Step {
 	return append([]Step{
 		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
-			Is: nothingForeign, Do: nothing},
-		{Name: "disks", Does: "Check that every disk of the trash is there.", Is: keptDisks, Do: disksMissing},
+			Is: checkNotForeign, Do: doNothing},
+		{Name: "disks", Does: "Check that every disk of the trash is there.", Is: hasDataDisks, Do: failDisksMissing},
 	}, bootAgainSteps()...)
 }
 
-// bootAgainSteps define and start an instance that comes back with disks which it has had before.
+// bootAgainSteps define and start an undeleted or unshelved instance on existing disks.
 func bootAgainSteps() []Step {
 	return []Step{
-		{Name: "config-drive", Does: "Write the config drive anew, under a new name.", Is: definedOnce,
-			Do: makeConfigAgain, Undo: dropConfigAgain},
+		{Name: "config-drive", Does: "Write the config drive anew, under a new name.", Is: wasDefined,
+			Do: recreateConfigDrive, Undo: deleteRecreatedConfigDrives},
 		{Name: "define", Does: "Define the domain with the next generation, and commit that it is defined.",
-			Is: isDefined, Do: define, Undo: removeHere, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: startedAsWanted, Do: start},
-		{Name: "verify", Does: "Read back that it runs.", Is: startedAsWanted,
-			Do: (func(ctx context.Context, j *Job) error { return j.runs(ctx) })},
+			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
+		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: isStartedIfWanted, Do: startGuest},
+		{Name: "verify", Does: "Read back that it runs.", Is: isStartedIfWanted,
+			Do: (func(ctx context.Context, r *Runner) error { return r.checkRunning(ctx) })},
 	}
 }
 
-func keptDisks(ctx context.Context, j *Job) (bool, error) {
-	return j.hasVolumes(ctx, j.inst.Host, j.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap))
+func hasDataDisks(ctx context.Context, r *Runner) (bool, error) {
+	return r.disksExist(ctx, r.inst.Host, r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap))
 }
 
-// configNamed is the config drive as a try names it: the name of the one that was deleted may still be hit by a late
-// deletion.
-func (j *Job) configNamed(token string, bytes int64) state.Disk {
-	name := disk.MovedName(j.inst.UUID, hypervisor.DiskConfig, j.inst.Generation, token, "raw")
+// attemptConfigDrive describes the config drive of the given attempt. It needs a new name, because a late deletion may
+// still hit the old one.
+func (r *Runner) attemptConfigDrive(token string, bytes int64) state.Disk {
+	name := disk.MovedName(r.inst.UUID, hypervisor.DiskConfig, r.inst.Generation, token, "raw")
 	return state.Disk{
-		Role: string(hypervisor.DiskConfig), Path: path.Join(j.inst.Pool.Path, name), Format: "raw", Bytes: bytes,
+		Role: string(hypervisor.DiskConfig), Path: path.Join(r.inst.Pool.Path, name), Format: "raw", Bytes: bytes,
 	}
 }
 
-func makeConfigAgain(ctx context.Context, j *Job) error {
-	content, err := j.world.Images.ConfigDrive(ctx, j.desired, j.inst)
+func recreateConfigDrive(ctx context.Context, r *Runner) error {
+	content, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst)
 	if err != nil {
 		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
 	}
 	if content == nil {
 		return nil
 	}
-	if len(j.tries()) == 0 {
-		if err := j.newTry(ctx); err != nil {
+	if len(r.attempts()) == 0 {
+		if err := r.beginAttempt(ctx); err != nil {
 			return err
 		}
 	}
-	tokens := j.tries()
-	drive := j.configNamed(tokens[len(tokens)-1], content.Size())
-	if err := j.writeVolume(ctx, drive, content); err != nil {
+	tokens := r.attempts()
+	drive := r.attemptConfigDrive(tokens[len(tokens)-1], content.Size())
+	if err := r.writeVolume(ctx, drive, content); err != nil {
 		return fmt.Errorf("config drive: %w", err)
 	}
-	j.hasDrive(j.drive(drive))
+	r.setConfigDrive(r.withDriveType(drive))
 	return nil
 }
 
-func dropConfigAgain(ctx context.Context, j *Job) error {
-	for _, token := range j.tries() {
-		if err := j.dropVolume(ctx, j.inst.Host, path.Base(j.configNamed(token, 0).Path)); err != nil {
+func deleteRecreatedConfigDrives(ctx context.Context, r *Runner) error {
+	for _, token := range r.attempts() {
+		if err := r.deleteVolume(ctx, r.inst.Host, path.Base(r.attemptConfigDrive(token, 0).Path)); err != nil {
 			return err
 		}
 	}

@@ -13,9 +13,11 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// unshelveSteps bring an instance back whose disks are images. Copies of these are compared with what was recorded, and
-// the images stay until all is done. Once defined it is only undone when its host refuses to start it and its guest has
-// written nothing: a start whose answer is lost lets the guest write to these disks, and no image has that.
+// unshelveSteps restore a shelved instance from its images. Copies are verified against the recorded digests, and the
+// images are kept until the operation finishes.
+//
+// Once the domain is defined, the operation is undone only if the host refuses the start and the guest has written
+// nothing. A start whose answer was lost lets the guest write data that no image has.
 func unshelveSteps() []Step {
 	boot := bootAgainSteps()
 	for i := range boot {
@@ -30,68 +32,70 @@ func unshelveSteps() []Step {
 	}
 	return append([]Step{
 		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
-			Is: nothingForeign, Do: nothing},
+			Is: checkNotForeign, Do: doNothing},
 		{Name: "disks", Does: "Take the images for its disks where they are in its pool; " +
 			"bring copies there from elsewhere, and compare checksums.",
-			Is: definedOnce, Do: disksFromImages, Undo: dropBrought},
+			Is: wasDefined, Do: restoreDisksFromImages, Undo: deleteImageCopies},
 		{Name: "label",
 			Does: "Write beside the images that the instance comes back: from here on its domain says where its " +
 				"disks are.",
-			Is: definedOnce, Do: labelReturning},
-	}, append(boot, Step{Name: "unlabel", Does: "Delete what is written beside the images.", Do: unlabel})...)
+			Is: wasDefined, Do: labelReturning},
+	}, append(boot, Step{
+		Name: "unlabel", Does: "Delete what is written beside the images.", Do: deleteShelvedLabel,
+	})...)
 }
 
-func disksFromImages(ctx context.Context, j *Job) error {
-	s, ok := j.world.Record.State().Shelved.Get(string(j.op.Instance))
+func restoreDisksFromImages(ctx context.Context, r *Runner) error {
+	s, ok := r.env.Record.State().Shelved.Get(string(r.op.Instance))
 	if !ok {
-		return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, j.op.Instance)
+		return fmt.Errorf("%w: %s isn't shelved", ErrInvalid, r.op.Instance)
 	}
-	bring := j.bringImages
-	if s.InReach(j.inst.Host) {
-		bring = j.takeImages
+	bring := r.copyImagesToDisks
+	if s.InReach(r.inst.Host) {
+		bring = r.useImagesAsDisks
 	}
 	disks, err := bring(ctx, s)
 	if err != nil {
 		return err
 	}
-	j.inst.Disks = append(disks, j.inst.AttachedVolumes()...)
+	r.inst.Disks = append(disks, r.inst.AttachedVolumes()...)
 	return nil
 }
 
-// takeImages makes the images themselves the instance's disks.
-func (j *Job) takeImages(ctx context.Context, s *state.Shelved) ([]state.Disk, error) {
+// useImagesAsDisks makes the images themselves the instance's disks.
+func (r *Runner) useImagesAsDisks(ctx context.Context, s *state.Shelved) ([]state.Disk, error) {
 	var disks []state.Disk
 	for _, image := range s.Images {
 		disks = append(disks, image.Disk)
 	}
-	there, err := j.hasVolumes(ctx, j.inst.Host, disks)
+	there, err := r.disksExist(ctx, r.inst.Host, disks)
 	if err != nil {
 		return nil, err
 	}
 	if !there {
-		return nil, fmt.Errorf("%w: images of %s are gone from %s", ErrImage, j.inst.Address, s.Pool.Dir())
+		return nil, fmt.Errorf("%w: images of %s are gone from %s", ErrImage, r.inst.Address, s.Pool.Dir())
 	}
-	if !j.did(state.StepTaken) {
-		err = j.record(ctx, state.StepTaken)
+	if !r.isCommitted(state.StepTaken) {
+		err = r.commitStep(ctx, state.StepTaken)
 	}
 	return disks, err
 }
 
-// bringImages copies the images into the instance's pool, under new names. What an earlier run has made there is
-// deleted, its config drive too: the next one is named as the new disks are.
-func (j *Job) bringImages(ctx context.Context, s *state.Shelved) ([]state.Disk, error) {
-	if err := errors.Join(dropConfigAgain(ctx, j), dropBrought(ctx, j)); err != nil {
+// copyImagesToDisks copies the images into the instance's pool under new names. It first deletes the files of earlier
+// attempts, including the config drive, whose name has the same token.
+func (r *Runner) copyImagesToDisks(ctx context.Context, s *state.Shelved) ([]state.Disk, error) {
+	if err := errors.Join(deleteRecreatedConfigDrives(ctx, r), deleteImageCopies(ctx, r)); err != nil {
 		return nil, err
 	}
-	if err := j.newTry(ctx); err != nil {
+	if err := r.beginAttempt(ctx); err != nil {
 		return nil, err
 	}
-	tokens := j.tries()
+	tokens := r.attempts()
 	var disks []state.Disk
 	for _, image := range s.Images {
 		d := image.Disk
-		d.Path = path.Join(j.inst.Pool.Path, j.broughtName(d.Role, tokens[len(tokens)-1]))
-		if err := j.fetch(ctx, s, image, path.Base(d.Path)); err != nil {
+		d.Path = path.Join(r.inst.Pool.Path, r.imageCopyName(d.Role, tokens[len(tokens)-1]))
+		if err := r.copyImage(ctx, s, image, path.Base(d.Path)); err != nil {
 			return nil, err
 		}
 		disks = append(disks, d)
@@ -99,15 +103,15 @@ func (j *Job) bringImages(ctx context.Context, s *state.Shelved) ([]state.Disk, 
 	return disks, nil
 }
 
-func (j *Job) broughtName(role, token string) string {
-	return disk.MovedName(j.inst.UUID, hypervisor.DiskRole(role), j.inst.Generation, token, "qcow2")
+func (r *Runner) imageCopyName(role, token string) string {
+	return disk.MovedName(r.inst.UUID, hypervisor.DiskRole(role), r.inst.Generation, token, "qcow2")
 }
 
-// dropBrought deletes the copies that the tries made, never an image.
-func dropBrought(ctx context.Context, j *Job) error {
-	for _, token := range j.tries() {
+// deleteImageCopies deletes the copies of all attempts, never the images themselves.
+func deleteImageCopies(ctx context.Context, r *Runner) error {
+	for _, token := range r.attempts() {
 		for _, role := range []hypervisor.DiskRole{hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap} {
-			if err := j.dropVolume(ctx, j.inst.Host, j.broughtName(string(role), token)); err != nil {
+			if err := r.deleteVolume(ctx, r.inst.Host, r.imageCopyName(string(role), token)); err != nil {
 				return err
 			}
 		}
@@ -115,48 +119,48 @@ func dropBrought(ctx context.Context, j *Job) error {
 	return nil
 }
 
-// imageHost returns a host that sees the images.
-func (j *Job) imageHost(ctx context.Context, s *state.Shelved) (hypervisor.Host, error) {
+// imageHost returns a host that can reach the images.
+func (r *Runner) imageHost(ctx context.Context, s *state.Shelved) (hypervisor.Host, error) {
 	from := s.Host
 	if s.Pool.Shared {
-		from = j.inst.Host // it sees that pool too
+		from = r.inst.Host // Every host can reach a shared pool.
 	}
-	h, err := j.storageIn(ctx, from, portPool(s.Pool))
+	h, err := r.storageHostFor(ctx, from, hypervisorPool(s.Pool))
 	if err != nil {
-		return nil, fmt.Errorf("the images of %s are on %s: %w", j.inst.Address, j.hostName(from), err)
+		return nil, fmt.Errorf("the images of %s are on %s: %w", r.inst.Address, r.hostName(from), err)
 	}
 	return h, nil
 }
 
-// fetch copies one image to a new file on the instance's host, through this process, and compares what both ends read.
-func (j *Job) fetch(ctx context.Context, s *state.Shelved, image state.DiskImage, to string) error {
-	source, err := j.imageHost(ctx, s)
+// copyImage copies one image to a new file on the instance's host, through this process, and verifies the copy.
+func (r *Runner) copyImage(ctx context.Context, s *state.Shelved, image state.DiskImage, to string) error {
+	source, err := r.imageHost(ctx, s)
 	if err != nil {
 		return err
 	}
-	v, err := source.GetVolume(ctx, portPool(s.Pool), path.Base(image.Disk.Path))
+	v, err := source.GetVolume(ctx, hypervisorPool(s.Pool), path.Base(image.Disk.Path))
 	if err != nil {
 		return err
 	}
-	dest, err := j.storage(ctx, j.inst.Host)
+	dest, err := r.storageHost(ctx, r.inst.Host)
 	if err != nil {
 		return err
 	}
-	if _, err := dest.CreateVolume(ctx, j.pool(),
+	if _, err := dest.CreateVolume(ctx, r.pool(),
 		hypervisor.VolumeSpec{Name: to, Format: v.Format, Bytes: v.Bytes}); err != nil {
 		return err
 	}
-	d := startDownload(ctx, source, portPool(s.Pool), v.Name)
+	d := startDownload(ctx, source, hypervisorPool(s.Pool), v.Name)
 	defer d.Close()
-	sent, progress := sha256.New(), j.transfer("copying "+v.Name)
-	if err := dest.UploadCompared(ctx, j.pool(), to, io.TeeReader(d, sent), v.FileBytes, func(n int64) {
+	sent, progress := sha256.New(), r.transferProgress("copying "+v.Name)
+	if err := dest.UploadCompared(ctx, r.pool(), to, io.TeeReader(d, sent), v.FileBytes, func(n int64) {
 		progress(n, v.FileBytes)
 	}); err != nil {
 		return errors.Join(d.failure(), err)
 	}
 	if sum := fmt.Sprintf("sha256:%x", sent.Sum(nil)); image.Digest != "" && sum != image.Digest {
 		return fmt.Errorf("%w: %s isn't what it was when %s was shelved: %s, not %s",
-			ErrImage, image.Disk.Path, j.inst.Address, sum, image.Digest)
+			ErrImage, image.Disk.Path, r.inst.Address, sum, image.Digest)
 	}
 	return nil
 }

@@ -14,26 +14,27 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// createVolumeSteps make a volume. Nothing undoes it: a file of that name which is there already may hold what a lost
-// record has forgotten. What is left of a try that failed is empty, and no other file is ever called so.
+// createVolumeSteps create a volume. They have no undo, because an existing file of that name may hold data from before
+// the record was lost. A failed create leaves at most an empty file, whose name is never used for another.
 func createVolumeSteps() []Step {
 	return []Step{
-		{Name: "make", Does: "Make the file in its pool; one that is there is kept as it is.", Do: makeVolume},
+		{Name: "make", Does: "Make the file in its pool; one that is there is kept as it is.", Do: createVolume},
 		{Name: "label", Does: "Write beside it what it is, for when the record is lost.", Do: labelVolume},
 	}
 }
 
-// undeleteVolumeSteps take a volume back that is in the trash. It stays there until all is done.
+// undeleteVolumeSteps restore a volume from the trash. It stays there until the operation finishes.
 func undeleteVolumeSteps() []Step {
 	return []Step{
-		{Name: "file", Does: "Check that its file is there.", Is: volumeThere, Do: volumeMissing},
+		{Name: "file", Does: "Check that its file is there.", Is: volumeExists, Do: failVolumeMissing},
 		{Name: "label", Does: "Write beside it what it is, for when the record is lost.", Do: labelVolume},
 	}
 }
 
-// deleteVolumeSteps only look: the record puts the file into the trash, and housekeeping deletes it.
+// deleteVolumeSteps only check that the volume is unused. The record moves it to the trash, and housekeeping deletes
+// it.
 func deleteVolumeSteps() []Step {
-	return []Step{{Name: "unused", Does: "Read back that no domain there has it.", Do: volumeUnused}}
+	return []Step{{Name: "unused", Does: "Read back that no domain there has it.", Do: checkVolumeUnused}}
 }
 
 func growVolumeSteps() []Step {
@@ -43,29 +44,29 @@ func growVolumeSteps() []Step {
 	}
 }
 
-// attachSteps give a volume to an instance, at once when it runs. The definition changes last, so that a refusal leaves
-// everything as it was.
+// attachSteps attach a volume to an instance, hot-plugging it if the guest is running. The definition changes
+// afterwards, so that a refusal leaves everything as it was.
 func attachSteps() []Step {
 	return []Step{
-		look(),
+		checkDomainStep(),
 		{Name: "plug", Does: "Plug it into a running guest.", Is: isPlugged, Do: plugVolume, Undo: unplugVolume},
-		{Name: "define", Does: "Replace the definition by one that has it.", Is: hasGeneration, Do: define},
+		{Name: "define", Does: "Replace the definition by one that has it.", Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 	}
 }
 
 func detachSteps() []Step {
 	return []Step{
-		look(),
+		checkDomainStep(),
 		{Name: "unplug", Does: "Ask a running guest to let go of it, again until it has.", Is: isUnplugged,
 			Do: unplugVolume},
-		{Name: "define", Does: "Replace the definition by one without it.", Is: hasGeneration, Do: define},
+		{Name: "define", Does: "Replace the definition by one without it.", Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 	}
 }
 
-// plugged returns the record of an instance as it is once its volume was attached or detached.
-func plugged(st state.State, op state.Operation, recorded *state.Instance) (*state.Instance, error) {
+// withAttachmentChanged returns the instance as it will be once the volume is attached or detached.
+func withAttachmentChanged(st state.State, op state.Operation, recorded *state.Instance) (*state.Instance, error) {
 	c := *recorded
 	v, ok := st.Volumes.Get(string(op.Volume.Address))
 	if !ok {
@@ -79,31 +80,33 @@ func plugged(st state.State, op state.Operation, recorded *state.Instance) (*sta
 	return &c, nil
 }
 
-func portPool(p state.Pool) hypervisor.Pool { return hypervisor.Pool{Path: p.Dir(), Shared: p.Shared} }
+func hypervisorPool(p state.Pool) hypervisor.Pool {
+	return hypervisor.Pool{Path: p.Dir(), Shared: p.Shared}
+}
 
-func makeVolume(ctx context.Context, j *Job) error {
-	v := j.op.Volume
-	h, err := j.storageIn(ctx, j.op.To, portPool(v.Pool))
+func createVolume(ctx context.Context, r *Runner) error {
+	v := r.op.Volume
+	h, err := r.storageHostFor(ctx, r.op.To, hypervisorPool(v.Pool))
 	if err != nil {
 		return err
 	}
-	_, err = disk.EnsureVolume(ctx, h, portPool(v.Pool),
+	_, err = disk.EnsureVolume(ctx, h, hypervisorPool(v.Pool),
 		disk.Volume{Name: path.Base(v.Path), Format: v.Format, Bytes: v.Bytes})
 	return err
 }
 
-func volumeThere(ctx context.Context, j *Job) (bool, error) {
-	v := j.op.Volume
-	return j.hasFile(ctx, j.op.To, portPool(v.Pool), state.Disk{Path: v.Path})
+func volumeExists(ctx context.Context, r *Runner) (bool, error) {
+	v := r.op.Volume
+	return r.fileExists(ctx, r.op.To, hypervisorPool(v.Pool), state.Disk{Path: v.Path})
 }
 
-func volumeMissing(_ context.Context, j *Job) error {
-	v := j.op.Volume
-	return fmt.Errorf("%w: %s is missing on %s, it can't come back", ErrInvalid, v.Path, j.hostName(j.op.To))
+func failVolumeMissing(_ context.Context, r *Runner) error {
+	v := r.op.Volume
+	return fmt.Errorf("%w: %s is missing on %s, it can't come back", ErrInvalid, v.Path, r.hostName(r.op.To))
 }
 
-func volumeUnused(ctx context.Context, j *Job) error {
-	h, err := j.claimed(ctx, j.op.From)
+func checkVolumeUnused(ctx context.Context, r *Runner) error {
+	h, err := r.claimedHost(ctx, r.op.From)
 	if err != nil {
 		return err
 	}
@@ -112,111 +115,113 @@ func volumeUnused(ctx context.Context, j *Job) error {
 		return err
 	}
 	for _, d := range domains {
-		if slices.Contains(d.Disks, j.op.Volume.Path) {
-			return fmt.Errorf("%w: domain %s on %s has it", ErrForeign, d.Name, j.hostName(j.op.From))
+		if slices.Contains(d.Disks, r.op.Volume.Path) {
+			return fmt.Errorf("%w: domain %s on %s has it", ErrForeign, d.Name, r.hostName(r.op.From))
 		}
 	}
 	return nil
 }
 
-func hasGrown(ctx context.Context, j *Job) (bool, error) {
-	v := j.op.Volume
-	h, err := j.storageIn(ctx, j.volumeHost(), portPool(v.Pool))
+func hasGrown(ctx context.Context, r *Runner) (bool, error) {
+	v := r.op.Volume
+	h, err := r.storageHostFor(ctx, r.volumeHost(), hypervisorPool(v.Pool))
 	if err != nil {
 		return false, err
 	}
-	got, err := h.GetVolume(ctx, portPool(v.Pool), path.Base(v.Path))
+	got, err := h.GetVolume(ctx, hypervisorPool(v.Pool), path.Base(v.Path))
 	return err == nil && got.Bytes >= v.Bytes, err
 }
 
-// volumeHost is where the volume can be reached: with the instance that has it, wherever that is by now.
-func (j *Job) volumeHost() spec.Address {
-	if j.inst != nil {
-		return j.inst.Host
+// volumeHost returns the host through which to reach the volume. For an attached volume that is its instance's current
+// host.
+func (r *Runner) volumeHost() spec.Address {
+	if r.inst != nil {
+		return r.inst.Host
 	}
-	return j.op.From
+	return r.op.From
 }
 
-func growVolume(ctx context.Context, j *Job) error {
-	v := j.op.Volume
-	h, err := j.storageIn(ctx, j.volumeHost(), portPool(v.Pool))
+func growVolume(ctx context.Context, r *Runner) error {
+	v := r.op.Volume
+	h, err := r.storageHostFor(ctx, r.volumeHost(), hypervisorPool(v.Pool))
 	if err != nil {
 		return err
 	}
-	if j.inst != nil {
-		d, err := j.here(ctx)
+	if r.inst != nil {
+		d, err := r.requireDomain(ctx)
 		if err != nil {
 			return err
 		}
-		if err := j.note(ctx, d); err != nil {
+		if err := r.stampRequest(ctx, d); err != nil {
 			return err
 		}
 		if d.Power.Active() {
-			return h.ResizeDisk(ctx, j.inst.UUID, v.Path, v.Bytes)
+			return h.ResizeDisk(ctx, r.inst.UUID, v.Path, v.Bytes)
 		}
 	}
-	return h.ResizeVolume(ctx, portPool(v.Pool), path.Base(v.Path), v.Bytes)
+	return h.ResizeVolume(ctx, hypervisorPool(v.Pool), path.Base(v.Path), v.Bytes)
 }
 
-// hasVolume reports whether the domain runs, and whether it has the volume.
-func (j *Job) hasVolume(ctx context.Context) (runs, has bool, err error) {
-	d, err := j.here(ctx)
+// attachmentState reports whether the domain is active and whether it has the volume.
+func (r *Runner) attachmentState(ctx context.Context) (runs, has bool, err error) {
+	d, err := r.requireDomain(ctx)
 	if err != nil {
 		return false, false, err
 	}
-	return d.Power.Active(), slices.Contains(d.Disks, j.op.Volume.Path), nil
+	return d.Power.Active(), slices.Contains(d.Disks, r.op.Volume.Path), nil
 }
 
-func isPlugged(ctx context.Context, j *Job) (bool, error) {
-	runs, has, err := j.hasVolume(ctx)
+func isPlugged(ctx context.Context, r *Runner) (bool, error) {
+	runs, has, err := r.attachmentState(ctx)
 	return err == nil && (!runs || has), err
 }
 
-func isUnplugged(ctx context.Context, j *Job) (bool, error) {
-	runs, has, err := j.hasVolume(ctx)
+func isUnplugged(ctx context.Context, r *Runner) (bool, error) {
+	runs, has, err := r.attachmentState(ctx)
 	return err == nil && !(runs && has), err
 }
 
-func plugVolume(ctx context.Context, j *Job) error {
-	disks := disksOf(j.inst)
-	i := slices.IndexFunc(disks, func(d hypervisor.Disk) bool { return d.Path == j.op.Volume.Path })
+func plugVolume(ctx context.Context, r *Runner) error {
+	disks := domainDisks(r.inst)
+	i := slices.IndexFunc(disks, func(d hypervisor.Disk) bool { return d.Path == r.op.Volume.Path })
 	if i < 0 {
-		return fmt.Errorf("%w: %s has no path", ErrInvalid, j.op.Volume.Address)
+		return fmt.Errorf("%w: %s has no path", ErrInvalid, r.op.Volume.Address)
 	}
-	h, err := j.storageIn(ctx, j.inst.Host, portPool(j.op.Volume.Pool))
+	h, err := r.storageHostFor(ctx, r.inst.Host, hypervisorPool(r.op.Volume.Pool))
 	if err != nil {
 		return err
 	}
-	err = h.AttachDisk(ctx, j.inst.UUID, disks[i])
+	err = h.AttachDisk(ctx, r.inst.UUID, disks[i])
 	if errors.Is(err, hypervisor.ErrExists) || errors.Is(err, hypervisor.ErrState) {
 		return nil
 	}
 	return err
 }
 
-// unplugVolume asks until the guest has let go. One that doesn't may still write to the disk, so nothing else follows.
-func unplugVolume(ctx context.Context, j *Job) error {
+// unplugVolume repeats the request until the guest has released the disk. It fails if the guest doesn't, because the
+// guest may still write to it.
+func unplugVolume(ctx context.Context, r *Runner) error {
 	began := time.Now()
-	deadline := began.Add(max(j.inst.ShutdownTimeout, j.times.Off))
+	deadline := began.Add(max(r.inst.ShutdownTimeout, r.times.Off))
 	var asked time.Time
 	for {
-		if gone, err := isUnplugged(ctx, j); err != nil || gone {
+		if gone, err := isUnplugged(ctx, r); err != nil || gone {
 			return err
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("the guest doesn't let go of %s: is it mounted or still booting? It keeps it",
-				j.op.Volume.Address)
+				r.op.Volume.Address)
 		}
-		if time.Since(asked) >= j.times.Resend {
-			err := j.act(ctx, j.inst.Host, func(h hypervisor.Host) error {
-				return h.DetachDisk(ctx, j.inst.UUID, j.op.Volume.Path)
+		if time.Since(asked) >= r.times.Resend {
+			err := r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {
+				return h.DetachDisk(ctx, r.inst.UUID, r.op.Volume.Path)
 			})
 			if err != nil && !errors.Is(err, hypervisor.ErrNotFound) && !errors.Is(err, hypervisor.ErrRefused) {
-				return err // a refusal is also what it says while it is being asked already
+				return err // ErrRefused is tolerated because it also means that a request is pending.
 			}
 			asked = time.Now()
 		}
-		if err := j.wait(ctx, j.soon(began)); err != nil {
+		if err := r.wait(ctx, r.pollInterval(began)); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,6 @@
-// Package recovery says what a leader does with work that it finds under way: the operations that an
-// earlier epoch began, and the two ends of a migration that nobody watched.
+// Package recovery decides how a migration continues, given the observed state of its source and destination. [Judge]
+// looks the verdict up in a table.
 //
-// The answer for migrations is a table, source by destination, and it is the same table whether the
-// leader was there all the time or has just come: a lost answer and a lost leader are one case.
+// The same tables serve the leader that started the migration and a new leader that finds it in progress: a lost answer
+// and a lost leader are the same case.
 package recovery

@@ -5,7 +5,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-// Short names, so that the tables below can be read as tables.
+// These short names keep the tables below readable.
 const (
 	unread   = operation.Unread
 	gone     = operation.Gone
@@ -25,20 +25,20 @@ const (
 	freeze  = operation.Freeze
 )
 
-// ends are all sightings of an end of a migration, in the order of the tables.
-var ends = [...]operation.Sighting{gone, off, on, leaving, arriving, halted, strange, unread}
+// ends lists the states of an end in the order of the tables' columns.
+var ends = [...]operation.EndState{gone, off, on, leaving, arriving, halted, strange, unread}
 
 // table maps source (row) and destination (column) to a verdict.
-type table map[operation.Sighting][len(ends)]operation.Verdict
+type table map[operation.EndState][len(ends)]operation.Verdict
 
-// live is for migrations of running guests. The hypervisors hand the guest over by themselves, so a
-// destination that runs means that the source has stopped; where both seem to run, nothing is touched.
+// live is the table for live migrations. The hypervisors hand the guest over themselves, so a running destination means
+// that the source has stopped. If both seem to run, the instance is frozen.
 //
-//   - Nothing anywhere, or a guest off at a destination whose source can't be read: freeze.
-//   - A guest that went off while it moved stays where its definition is. Off at both ends: the destination's may have
-//     been left there before, or the guest ran there since and its host failed; which disk it wrote last can't be
-//     known, unless it was seen to run there.
-//   - Halted at both ends: the source has all of its memory, so it goes on there.
+//   - If neither end has the domain, or it is off at the destination and the source can't be read, it is frozen.
+//   - A guest that stopped during the migration stays where it is defined. If it is off at both ends, the destination's
+//     definition may be a leftover, or the guest ran there until that host failed. It is then unknown which disk is
+//     newer, unless the guest was seen running there.
+//   - If both ends are halted, the source has all of the memory, so the guest resumes there.
 var live = table{
 	//         gone     off      on       leaving  arriving halted   strange  unread   <- destination
 	gone:     {freeze, arrived, arrived, freeze, wait, resumeD, freeze, freeze},
@@ -51,9 +51,9 @@ var live = table{
 	unread:   {freeze, freeze, freeze, freeze, wait, freeze, freeze, freeze},
 }
 
-// landed is for live migrations whose guest has been seen to run at the destination: what was written last is there, so
-// the source's memory and disk are of before. It goes on at the destination, also when it is off there by now. What
-// runs at the source again was started there by somebody, who is believed once nothing is left at the destination.
+// landed is the table for live migrations whose guest has been seen running at the destination. The newest data is
+// there, so the guest stays there even if it is off by now. A guest that runs at the source again was started by hand,
+// which is accepted once the destination has no domain.
 var landed = table{
 	//         gone     off      on       leaving  arriving halted   strange  unread   <- destination
 	gone:     {freeze, arrived, arrived, freeze, wait, resumeD, freeze, freeze},
@@ -66,8 +66,8 @@ var landed = table{
 	unread:   {freeze, freeze, freeze, freeze, wait, freeze, freeze, freeze},
 }
 
-// cold is for guests that are off, or are switched off to be moved. Definitions are put at the
-// destination before the source's is removed, and the destination starts after that.
+// cold is the table for cold migrations. These define the domain at the destination, then undefine it at the source,
+// then start it at the destination.
 var cold = table{
 	//         gone     off      on       leaving  arriving halted   strange  unread   <- destination
 	gone:     {freeze, proceed, proceed, freeze, freeze, freeze, freeze, freeze},
@@ -80,8 +80,8 @@ var cold = table{
 	unread:   {freeze, freeze, freeze, freeze, freeze, freeze, freeze, freeze},
 }
 
-// Judge says what the two ends of a migration mean. It is an operation.Judge.
-func Judge(kind state.Kind, hasLanded bool, source, destination operation.Sighting) operation.Verdict {
+// Judge returns the verdict for the two ends of a migration. It is an operation.Judge.
+func Judge(kind state.Kind, hasLanded bool, source, destination operation.EndState) operation.Verdict {
 	t := cold
 	switch {
 	case kind == state.Live && hasLanded:

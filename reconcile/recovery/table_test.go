@@ -38,9 +38,9 @@ type page struct {
 
 var pages = []page{{"live", state.Live, false}, {"landed", state.Live, true}, {"cold", state.Cold, false}}
 
-func checkCell(t *testing.T, page page, source, dest operation.Sighting, verdict operation.Verdict) {
+func checkCell(t *testing.T, page page, source, dest operation.EndState, verdict operation.Verdict) {
 	t.Helper()
-	is := func(s operation.Sighting, any ...operation.Sighting) bool {
+	is := func(s operation.EndState, any ...operation.EndState) bool {
 		for _, a := range any {
 			if s == a {
 				return true
@@ -131,7 +131,7 @@ func TestReasons(t *testing.T) {
 	live, landed, cold := pages[0], pages[1], pages[2]
 	for _, c := range []struct {
 		page         page
-		source, dest operation.Sighting
+		source, dest operation.EndState
 		want         operation.Verdict
 		why          string
 	}{

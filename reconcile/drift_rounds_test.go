@@ -1,0 +1,260 @@
+package reconcile_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// What only somebody else's look saw, or housekeeping's, is repaired when the drift controller has confirmed it, not
+// before.
+func TestUnconfirmedIsLeft(t *testing.T) {
+	for name, look := range map[string]func(l *lab){
+		"housekeeping": func(*lab) { time.Sleep(10 * time.Minute) },
+		"a plan": func(l *lab) {
+			l.plan()
+			l.setSettings(state.Settings{CapCount: 7}) // something to act on
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 1, false)
+				l.startController()
+				defer l.kill()
+				l.wantInstances(1)
+				l.apply()
+				defer l.startDriftController(reconcile.Keeping{
+					Interval: 4 * time.Hour, Confirm: time.Hour, Housekeeping: 8 * time.Minute,
+				})()
+				time.Sleep(2 * time.Minute)
+				if err := l.world.Do("drop * event"); err != nil {
+					t.Fatal(err)
+				}
+				in, host := l.vm(0)
+				if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+					t.Fatal(err)
+				}
+				look(l)
+				time.Sleep(5 * time.Minute)
+				if l.powerOf(in.UUID) == hypervisor.PowerRunning {
+					t.Errorf("it was started before anything was confirmed; history %q", l.notes())
+				}
+				time.Sleep(10 * time.Hour)
+				if l.powerOf(in.UUID) != hypervisor.PowerRunning {
+					t.Errorf("it was never started; history %q\n%s", l.notes(), l.dump())
+				}
+			})
+		})
+	}
+}
+
+// An offer that can't be dealt with is tried again less and less often, and nothing else waits for it.
+func TestOfferThatFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.rec = cluster.MemoryOf(state.State{}, time.Now)
+		r, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
+			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim,
+			Level: state.LevelServed - 1,
+		}})
+		if err != nil || r.Refused != nil {
+			t.Fatal(err, r.Refused)
+		}
+		l.startController()
+		defer l.kill()
+		l.wantInstances(2)
+		l.apply()
+		offers := reconcile.NewOffers()
+		defer l.startDriftController(reconcile.Keeping{
+			Offers: offers, Policy: func() planner.Policy { return planner.Policy{} },
+		})()
+		time.Sleep(2 * time.Minute)
+		in, host := l.vm(1)
+		before := l.copySpec()
+		l.wantInstances(1)
+		wanted := l.copySpec()
+		var tries atomic.Int32
+		offers.Put(reconcile.Offer{
+			Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(_ reconcile.Offered, err error) {
+				n := tries.Add(1)
+				if err == nil {
+					t.Error("a record that knows no pending plans has taken one")
+				}
+				if n > 1000 {
+					panic(fmt.Sprintf("tried %d times: %v", n, err))
+				}
+			},
+		})
+		time.Sleep(time.Minute)
+		if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(9 * time.Minute)
+		if n := tries.Load(); n < 5 || n > 20 {
+			t.Errorf("tried %d times in ten minutes", n)
+		}
+		if l.powerOf(in.UUID) != hypervisor.PowerRunning {
+			t.Errorf("nothing is mended beside it\n%s", l.dump())
+		}
+		done := make(chan reconcile.Offered, 1)
+		offers.Put(reconcile.Offer{
+			Spec: &before, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
+				if err != nil {
+					t.Error(err)
+				}
+				done <- o
+			},
+		})
+		begun := time.Now()
+		if o := <-done; !o.Same || time.Since(begun) > time.Second {
+			t.Errorf("a newer save waited %v for the one that failed: %+v", time.Since(begun), o)
+		}
+	})
+}
+
+// What is left out makes room for something else, again and again: that is found, unless it takes too long.
+func TestWhatIsLeftOutMakesRoom(t *testing.T) {
+	for n, found := range map[int]bool{12: true, 20: false} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 1, false)
+			l.startController()
+			defer l.kill()
+			l.c.Halt()
+			room := func(ram spec.MiB) {
+				l.spec.Hosts[0].Capacity = &spec.Capacity{VCPUs: 64, RAM: ram, Disk: 1 << 20}
+				l.approve()
+				if _, err := l.rec.Propose(t.Context(),
+					state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			l.wantInstances(n)
+			room(65536)
+			l.wantInstances(n + 1)
+			room(1200) // for one
+			defer l.startDriftController(reconcile.Keeping{})()
+			time.Sleep(10 * time.Minute)
+			var created []spec.Address
+			for _, op := range l.rec.State().Operations.All() {
+				if op.Phase == state.Pending && op.Action == state.Create {
+					created = append(created, op.Instance)
+				}
+			}
+			if s, _ := l.c.Standing(); found != slices.Equal(created, []spec.Address{l.spec.Instances[n].Address}) ||
+				found != (len(s.Waits) == 0) {
+				t.Errorf("%d were cancelled: approved %v, waits %q", n, created, s.Waits)
+			}
+		})
+	}
+}
+
+// withdrawn approves the lab's spec with nobody to carry it out, withdraws all of it by hand, and begins anew.
+func (l *lab) withdrawn() {
+	l.t.Helper()
+	l.c.Halt()
+	ids := l.approve()
+	if len(ids) == 0 {
+		l.t.Fatal("nothing was to be done: the test tests nothing")
+	}
+	if _, err := l.rec.Propose(l.t.Context(),
+		state.Command{Cancel: &state.Cancel{Reason: state.CancelledByHand + " by test"}}); err != nil {
+		l.t.Fatal(err)
+	}
+	l.kill()
+	l.startController()
+}
+
+// What somebody withdrew stays undone, and nothing else waits for it: a guest that is to be stopped and moved, and a
+// host that is to be let go.
+func TestWhatIsWithdrawnStopsNothingElse(t *testing.T) {
+	for name, edit := range map[string]func(l *lab){
+		"two changes of one guest": func(l *lab) {
+			l.setMode(1, spec.ModeDrain)
+			l.spec.Instances[0].State = spec.Stopped
+		},
+		"a host's release": func(l *lab) { l.spec.Hosts = l.spec.Hosts[:2] },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 3, true)
+				l.startController()
+				defer func() { l.kill() }()
+				l.wantInstances(2)
+				l.spec.Instances[0].Host, l.spec.Instances[1].Host = "host.kvm1", "host.kvm2"
+				l.apply()
+				l.spec.Instances[0].Host = ""
+				l.apply()
+				edit(l)
+				l.withdrawn()
+				approvals := l.rec.State().Approvals
+				defer l.startDriftController(reconcile.Keeping{})()
+				time.Sleep(2 * time.Minute)
+				if s, _ := l.c.Standing(); l.rec.State().Approvals != approvals || len(s.Waits) != 0 {
+					t.Fatalf("what was withdrawn isn't left alone: waits %q\n%s", s.Waits, l.dump())
+				}
+				in, host := l.vm(1)
+				if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+					t.Fatal(err)
+				}
+				time.Sleep(2 * time.Minute)
+				if s, _ := l.c.Standing(); l.powerOf(in.UUID) != hypervisor.PowerRunning {
+					t.Errorf("a guest elsewhere isn't started: waits %q\n%s", s.Waits, l.dump())
+				}
+			})
+		})
+	}
+}
+
+// noteLosingRecord is a record that can't note anything a few times.
+type noteLosingRecord struct {
+	reconcile.Record
+	times atomic.Int32
+}
+
+func (f *noteLosingRecord) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
+	if commands[0].Note != nil && f.times.Add(-1) >= 0 {
+		return nil, errors.New("not now")
+	}
+	return f.Record.ProposeAll(ctx, commands...)
+}
+
+// What could not be written into the history is written later.
+func TestUnwrittenNotesAreKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		rec := &noteLosingRecord{Record: l.rec}
+		l.record = rec
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.apply()
+		defer l.startDriftController(reconcile.Keeping{})()
+		time.Sleep(2 * time.Minute)
+		rec.times.Store(1) // the difference
+		in, host := l.vm(0)
+		if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(3 * time.Minute)
+		for _, text := range []string{"stopped: ", "start: it was found stopped"} {
+			if !l.hasNote(text) {
+				t.Errorf("the history doesn't say %q: %q", text, l.notes())
+			}
+		}
+		if rec.times.Load() > 0 {
+			t.Error("nothing was to be noted")
+		}
+	})
+}

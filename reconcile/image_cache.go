@@ -1,0 +1,248 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// imageUseResolution is how far the recorded last use of an image may lag behind its real use.
+const imageUseResolution = time.Hour
+
+// imageScan is one pass over the cached images in the pools of our hosts.
+type imageScan struct {
+	c       *Controller
+	st      state.State
+	disks   map[string]bool  // disks of recorded instances and of the trash, by PoolKey plus path
+	backing map[string]bool  // backing files in use, by PoolKey plus path
+	bytes   map[string]int64 // allocated size of each file, by image key
+	listed  map[string]bool  // pools that were listed, by PoolKey
+	ours    map[string]state.CachedImage
+}
+
+// recordImageUse records which cached images are in use, including by disks in the trash. An image that backs a
+// recorded disk counts as ours.
+func (c *Controller) recordImageUse(ctx context.Context) error {
+	st := c.rec.State()
+	if st.Level < state.LevelServed { // An older member would halt on the command.
+		return nil
+	}
+	scan, err := c.scanImages(ctx, st)
+	var used []state.CachedImage
+	for key, image := range scan.ours {
+		if known, ok := st.Images.Get(key); !ok || time.Since(known.UsedAt) >= imageUseResolution {
+			used = append(used, image)
+		}
+	}
+	for key, known := range st.Images.All() {
+		if _, noted := scan.ours[key]; !noted && scan.inUse(known) && time.Since(known.UsedAt) >= imageUseResolution {
+			used = append(used, *known)
+		}
+	}
+	commands := imageUseCommands(used)
+	if gone := scan.missingPrecached(); len(gone) > 0 {
+		commands = append(commands, state.Command{NoteImages: &state.NoteImages{Gone: gone}})
+	}
+	return errors.Join(err, c.commitAll(ctx, commands))
+}
+
+// imagesPerCommand is the largest number of images in one NoteImages command.
+const imagesPerCommand = 256
+
+// imageUseCommands returns the commands that record the use of images, in a deterministic order.
+func imageUseCommands(used []state.CachedImage) []state.Command {
+	slices.SortFunc(used, func(a, b state.CachedImage) int { return strings.Compare(a.Key(), b.Key()) })
+	var commands []state.Command
+	for batch := range slices.Chunk(used, imagesPerCommand) {
+		commands = append(commands, state.Command{NoteImages: &state.NoteImages{Used: batch}})
+	}
+	return commands
+}
+
+// evictImages deletes cached images that have been unused for longer than their pool keeps them, or that exceed its
+// limit. It deletes only images recorded as ours, and none while a host is unread or an open operation may need them.
+// Any overlay keeps its image, whether the overlay is ours or not.
+func (c *Controller) evictImages(ctx context.Context) error {
+	st := c.rec.State()
+	if st.Images.Len() == 0 || !isSurveyed(st) || len(st.IdleImages()) == 0 && !hasCacheLimit(st) {
+		return nil
+	}
+	scan, err := c.scanImages(ctx, st)
+	idle := scan.evictable(st)
+	users := c.findImageUsers(ctx, st, idle)
+	errs := []error{err, c.reportUnreachableUsers(ctx, st, users)}
+	for _, image := range idle {
+		if reason := users.reasonToKeep(image); reason != "" {
+			c.log.Debug("an unused image is kept", "path", imagePath(image), "why", reason)
+			continue
+		}
+		if err := c.evictImage(ctx, st, image); err != nil {
+			errs = append(errs, fmt.Errorf("cached image %s: %w", imagePath(image), err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// isSurveyed reports whether the record knows all hosts and their contents.
+func isSurveyed(st state.State) bool { return !st.Incomplete && len(st.Unread()) == 0 }
+
+func imagePath(image *state.CachedImage) string { return path.Join(image.Pool.Dir(), image.Volume) }
+
+// evictImage deletes an image through the first host that can reach it, and removes it from the record.
+func (c *Controller) evictImage(ctx context.Context, st state.State, image *state.CachedImage) error {
+	var last error
+	seen := c.lastSeen()
+	for _, address := range c.hostsReaching(st, image.Host, image.Pool) {
+		if o := seen.Hosts[address]; o == nil || !o.Reachable {
+			continue
+		}
+		if last = c.evictImageThrough(ctx, address, image); last == nil || errors.Is(last, disk.ErrInUse) {
+			return nil
+		}
+	}
+	return last
+}
+
+// evictImageThrough deletes an image through one host. It blocks approvals meanwhile, and keeps the image if an
+// operation that could use it was approved since the scan.
+func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address, image *state.CachedImage) error {
+	c.approving.Lock()
+	defer c.approving.Unlock()
+	st := c.rec.State()
+	if now, there := st.Images.Get(image.Key()); !isSurveyed(st) || !there || now.UsedAt.After(image.UsedAt) ||
+		!st.Evictable(now) {
+		return nil
+	}
+	h, err := c.openClaimedHost(ctx, st, address)
+	if err != nil {
+		return err
+	}
+	pool := hypervisor.Pool{Path: image.Pool.Dir(), Shared: image.Pool.Shared}
+	if _, err := h.EnsurePool(ctx, pool); err != nil { // An unmounted share would show no overlays.
+		return err
+	}
+	if err := disk.Evict(ctx, h, pool, image.Volume); err != nil {
+		return err
+	}
+	c.log.Info("deleted an unused image", "path", imagePath(image), "unused_since", image.UsedAt)
+	return c.commit(ctx, state.Command{NoteImages: &state.NoteImages{Gone: []string{image.Key()}}})
+}
+
+// scanImages lists the pools of our hosts. Even with an error, the result covers the pools that could be listed. Images
+// in the other pools are neither recorded nor deleted.
+func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan, error) {
+	scan := &imageScan{
+		c: c, st: st, disks: map[string]bool{}, backing: map[string]bool{}, bytes: map[string]int64{},
+		listed: map[string]bool{},
+		ours:   map[string]state.CachedImage{},
+	}
+	pools := map[string]state.CachedImage{} // host and pool, by PoolKey
+	note := func(host spec.Address, pool state.Pool, disks []state.Disk) {
+		key := state.PoolKey(host, pool)
+		pools[key] = state.CachedImage{Host: host, Pool: pool}
+		for _, d := range disks {
+			scan.disks[key+d.Path] = true
+		}
+	}
+	for _, in := range st.Instances.All() {
+		note(in.Host, in.Pool, in.Disks)
+	}
+	for _, trash := range st.Trash.All() {
+		note(trash.Host, trash.Pool, trash.Disks)
+	}
+	for _, image := range st.Images.All() {
+		if key := state.PoolKey(image.Host, image.Pool); pools[key].Pool.Path == "" {
+			note(image.Host, image.Pool, nil)
+		}
+	}
+	var errs []error
+	for key, at := range pools {
+		if err := scan.listPool(ctx, key, at); err != nil {
+			errs = append(errs, fmt.Errorf("images in %s: %w", at.Pool.Dir(), err))
+		}
+	}
+	return scan, errors.Join(errs...)
+}
+
+// listPool notes the sizes and backing files of a pool's volumes. It skips hosts that were unreachable in the last
+// observation.
+func (s *imageScan) listPool(ctx context.Context, key string, at state.CachedImage) error {
+	var last error
+	seen := s.c.lastSeen()
+	for _, address := range s.c.hostsReaching(s.st, at.Host, at.Pool) {
+		if o := seen.Hosts[address]; o == nil || !o.Reachable {
+			continue
+		}
+		h, err := s.c.hosts.Host(ctx, address)
+		if err != nil {
+			last = err
+			continue
+		}
+		volumes, err := operation.Timed(h, s.c.opts.Times).ListVolumes(ctx,
+			hypervisor.Pool{Path: at.Pool.Dir(), Shared: at.Pool.Shared})
+		if last = err; err != nil {
+			continue
+		}
+		s.listed[key] = true
+		for _, v := range volumes {
+			image := state.CachedImage{Host: at.Host, Pool: at.Pool, Volume: v.Name}
+			s.bytes[image.Key()] = v.Allocated
+			if v.BackingPath == "" {
+				continue
+			}
+			s.backing[key+v.BackingPath] = true
+			if dir, name := path.Split(v.BackingPath); !disk.IsSnapshot(name) && s.disks[key+v.Path] &&
+				path.Clean(dir) == path.Clean(at.Pool.Dir()) {
+				image := state.CachedImage{Host: at.Host, Pool: at.Pool, Volume: name}
+				s.ours[image.Key()] = image
+			}
+		}
+		return nil
+	}
+	return last
+}
+
+// missingPrecached returns the keys of precached images whose files are gone. Once that is recorded, they are uploaded
+// again.
+func (s *imageScan) missingPrecached() (gone []string) {
+	for key, image := range s.st.Images.All() {
+		if _, there := s.bytes[key]; !there && s.listed[state.PoolKey(image.Host, image.Pool)] &&
+			s.st.Precached(image) {
+			gone = append(gone, key)
+		}
+	}
+	return gone
+}
+
+// evictable returns the unused images that are too old or exceed their pool's limit.
+func (s *imageScan) evictable(st state.State) []*state.CachedImage {
+	idle := slices.DeleteFunc(slices.Clone(st.IdleImages()), s.inUse)
+	for _, image := range st.CrowdingImages(s.bytes, s.inUse) {
+		if !slices.Contains(idle, image) {
+			idle = append(idle, image)
+		}
+	}
+	return idle
+}
+
+// hasCacheLimit reports whether any pool limits the size of its image cache.
+func hasCacheLimit(st state.State) bool {
+	return st.Desired != nil && slices.ContainsFunc(st.Desired.Spec.Pools, func(p spec.Pool) bool {
+		return p.ImageCacheLimit > 0
+	})
+}
+
+// inUse reports whether the scan found an overlay of the image.
+func (s *imageScan) inUse(image *state.CachedImage) bool {
+	return s.backing[state.PoolKey(image.Host, image.Pool)+imagePath(image)]
+}

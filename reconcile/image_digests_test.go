@@ -1,0 +1,66 @@
+package reconcile_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// TestUnknownImageIsFetchedFirst: an image at another address is the same one when its content is. Until that is known
+// nothing happens to a guest.
+func TestUnknownImageIsFetchedFirst(t *testing.T) {
+	same, other := "sha256:"+strings.Repeat("12", 32), "sha256:"+strings.Repeat("34", 32)
+	l := newLab(t, 1, false)
+	l.rec = cluster.NewMemory(state.Real)
+	var digest string
+	var asked int
+	l.opts.Contents = func(_ context.Context, image spec.Image) (string, error) {
+		asked++
+		if digest == "" {
+			return "", errors.New("no server")
+		}
+		return digest, nil
+	}
+	l.spec.Images[0].Location, l.spec.Images[0].Checksum = "https://a.example.org/debian.qcow2", same
+	l.wantInstances(1)
+	l.startController()
+	defer l.kill()
+	l.apply()
+	offered := func() *planner.Plan {
+		if out := l.offer(planner.Policy{Auto: planner.AutoNone}); out.Plan != nil {
+			return out.Plan
+		}
+		return &planner.Plan{}
+	}
+	if offered(); asked > 0 {
+		t.Errorf("fetched %d times for what is known", asked)
+	}
+	l.spec.Images[0].Location, l.spec.Images[0].Checksum = "https://b.example.org/debian.qcow2", ""
+	// the last one comes into force
+	for _, c := range [][2]string{{"", planner.CodeImageUnknown}, {other, string(planner.ActRebuild)}, {same, ""}} {
+		found, want := c[0], c[1]
+		digest = found
+		p, got := offered(), ""
+		for _, m := range p.Errors {
+			got += m.Code
+		}
+		if slices.ContainsFunc(p.Changes, func(ch planner.Change) bool { return ch.Action == planner.ActRebuild }) {
+			got += string(planner.ActRebuild)
+		}
+		if got != want {
+			t.Errorf("found %q: %q, want %q", found, got, want)
+		}
+	}
+	asked = 0
+	wanted := l.copySpec()
+	if _, _, err := l.c.Plan(t.Context(), &wanted, planner.Options{}); err != nil || asked > 0 {
+		t.Error("somebody who only looks had an image fetched")
+	}
+}

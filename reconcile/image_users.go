@@ -1,0 +1,155 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/operation"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// imageUsers holds the users of the files on each host, for one round of eviction. Each host is queried once, however
+// many images are concerned.
+type imageUsers struct {
+	hosts       map[string][]spec.Address          // hosts that may use an image, by image key
+	users       map[spec.Address]map[string]string // user of each file, by host and path
+	unreachable map[spec.Address]error             // hosts that didn't answer and aren't written off
+}
+
+// reasonToKeep names a user of the image, or a host that could not be queried. It returns "" if the image is known to
+// be unused.
+func (u *imageUsers) reasonToKeep(image *state.CachedImage) string {
+	for _, a := range u.hosts[image.Key()] {
+		if err := u.unreachable[a]; err != nil {
+			return fmt.Sprintf("%s can't be asked whether it uses it: %v", a, err)
+		}
+		if user := u.users[a][imagePath(image)]; user != "" {
+			return fmt.Sprintf("%s on %s uses it", user, a)
+		}
+	}
+	return ""
+}
+
+// findImageUsers queries every host that may reach one of the images. For a shared pool that is every host of the
+// fleet, including those that left the spec. Unreachable hosts that are written off are skipped.
+func (c *Controller) findImageUsers(ctx context.Context, st state.State, images []*state.CachedImage) *imageUsers {
+	u := &imageUsers{
+		hosts: map[string][]spec.Address{}, users: map[spec.Address]map[string]string{},
+		unreachable: map[spec.Address]error{},
+	}
+	seen := c.lastSeen()
+	ask := map[spec.Address]bool{}
+	for _, image := range images {
+		hosts := c.hostsReaching(st, image.Host, image.Pool)
+		if image.Pool.Shared {
+			for address := range st.Hosts.All() {
+				hosts = append(hosts, spec.Address(address))
+			}
+		}
+		u.hosts[image.Key()] = hosts
+		for _, a := range hosts {
+			switch o := seen.Hosts[a]; {
+			case o != nil && o.Reachable:
+				ask[a] = true
+			case !planner.WrittenOff(st, a):
+				u.unreachable[a] = hypervisor.ErrUnreachable
+			}
+		}
+	}
+	var mu sync.Mutex
+	c.forEachHost(slices.Sorted(maps.Keys(ask)), func(a spec.Address) {
+		users, err := c.fileUsersOn(ctx, st, a)
+		mu.Lock()
+		defer mu.Unlock()
+		if u.users[a] = users; err != nil {
+			u.unreachable[a] = err
+		}
+	})
+	return u
+}
+
+// forEachHost calls do for each host, with at most Options.ParallelHosts calls running at once.
+func (c *Controller) forEachHost(hosts []spec.Address, do func(spec.Address)) {
+	var wait sync.WaitGroup
+	slots := make(chan struct{}, c.opts.ParallelHosts)
+	for _, address := range hosts {
+		slots <- struct{}{}
+		wait.Go(func() {
+			do(address)
+			<-slots
+		})
+	}
+	wait.Wait()
+}
+
+// fileUsersOn maps each backing file and domain disk on a host to the overlay or domain that uses it.
+func (c *Controller) fileUsersOn(ctx context.Context, st state.State, address spec.Address) (map[string]string, error) {
+	h, err := c.hosts.Host(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	h = operation.Timed(h, c.opts.Times)
+	users := map[string]string{}
+	for _, p := range c.poolsToObserve(st, nil) {
+		volumes, err := h.ListVolumes(ctx, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+			return nil, err
+		}
+		for _, v := range volumes {
+			if v.BackingPath != "" {
+				users[v.BackingPath] = v.Path
+			}
+		}
+	}
+	domains, err := h.ListDomains(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range domains {
+		for _, file := range d.Disks {
+			users[file] = "domain " + d.Name
+		}
+	}
+	return users, nil
+}
+
+// reportUnreachableUsers notes in the history that unused images are kept because a host can't be queried. It does so
+// once per host, until the host has answered again.
+func (c *Controller) reportUnreachableUsers(ctx context.Context, st state.State, u *imageUsers) error {
+	c.mu.Lock()
+	before := c.reportedHosts
+	c.mu.Unlock()
+	reported := map[spec.Address]error{}
+	for a, err := range before {
+		if _, asked := u.users[a]; !asked || u.unreachable[a] != nil { // This round may not have needed the host.
+			reported[a] = err
+		}
+	}
+	var notes []Note
+	for _, a := range slices.Sorted(maps.Keys(u.unreachable)) {
+		if before[a] != nil {
+			continue
+		}
+		reported[a] = u.unreachable[a]
+		c.log.Warn("unused images are kept: a host can't be asked whether it uses them", "host", c.hostName(st, a),
+			"why", u.unreachable[a])
+		notes = append(notes, Note{
+			a, "images: unused ones are kept, for it can't be asked whether it uses them: make it answer, " +
+				"or if it is off, say so (mode = \"fenced\")",
+		})
+	}
+	if _, err := c.Notes(ctx, notes); err != nil {
+		return err // The next round tries again.
+	}
+	c.mu.Lock()
+	c.reportedHosts = reported
+	c.mu.Unlock()
+	return nil
+}

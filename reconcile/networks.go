@@ -1,0 +1,45 @@
+package reconcile
+
+import (
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// networkSimulator is implemented by the simulated driver, whose hosts get whichever bridges and networks a spec asks
+// for.
+type networkSimulator interface {
+	Wire(of any, networks func() []hypervisor.Network)
+}
+
+// simulateNetworks gives simulated hosts the networks of the spec in force and of desired.
+func (c *Controller) simulateNetworks(desired *spec.Spec) {
+	w, ok := c.hosts.drv.(networkSimulator)
+	if !ok {
+		return
+	}
+	for _, s := range []*spec.Spec{c.specOrCurrent(nil), desired} {
+		if s != nil {
+			w.Wire(s, func() []hypervisor.Network { return NetworksOf(s) })
+		}
+	}
+}
+
+// NetworksOf lists the bridges and libvirt networks that a spec uses. The list may have duplicates.
+func NetworksOf(s *spec.Spec) []hypervisor.Network {
+	var all []hypervisor.Network
+	add := func(kind hypervisor.NetworkKind, name string) {
+		if name != "" {
+			all = append(all, hypervisor.Network{Kind: kind, Name: name, Active: true})
+		}
+	}
+	for i := range s.Networks {
+		add(hypervisor.NetworkBridge, s.Networks[i].Bridge)
+		add(hypervisor.NetworkLibvirt, s.Networks[i].LibvirtNetwork)
+	}
+	for i := range s.Hosts {
+		for _, bridge := range s.Hosts[i].BridgeMappings {
+			add(hypervisor.NetworkBridge, bridge)
+		}
+	}
+	return all
+}

@@ -1,0 +1,126 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// findDomain returns the instance's domain on a host, or nil if there is none. It fails if the domain is not ours or
+// its generation exceeds maxGeneration.
+func (r *Runner) findDomain(
+	ctx context.Context, address spec.Address, maxGeneration uint64,
+) (*hypervisor.Domain, error) {
+	h, err := r.host(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	d, err := h.GetDomain(ctx, r.inst.UUID)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := r.checkStamp(d, maxGeneration, address); err != nil {
+		return nil, err
+	}
+	return &d, nil
+}
+
+// requireDomain returns the domain on the instance's own host, and fails if there is none.
+func (r *Runner) requireDomain(ctx context.Context) (*hypervisor.Domain, error) {
+	d, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
+	if err == nil && d == nil {
+		return nil, fmt.Errorf("%w: %s has no domain of %s", ErrInvalid, r.hostName(r.inst.Host), r.inst.Address)
+	}
+	return d, err
+}
+
+// checkStamp fails if the domain is not this instance's, or is ahead of the record.
+func (r *Runner) checkStamp(d hypervisor.Domain, maxGeneration uint64, address spec.Address) error {
+	switch s := d.Stamp; {
+	case s == nil || s.Cluster == "":
+		return fmt.Errorf("%w: domain %s on %s has no stamp of novaplan", ErrForeign, d.Name, r.hostName(address))
+	case s.Cluster != r.cluster:
+		return fmt.Errorf("%w: domain %s on %s belongs to cluster %s (fleet %q)",
+			ErrForeign, d.Name, r.hostName(address), s.Cluster, s.Fleet)
+	case s.Instance != r.inst.UUID:
+		return fmt.Errorf("%w: domain %s on %s is stamped as instance %s",
+			ErrForeign, d.Name, r.hostName(address), s.Instance)
+	case s.Generation > maxGeneration && !mutant.IgnoreHigher:
+		return fmt.Errorf("%w: domain %s on %s has generation %d, the record knows %d",
+			ErrAhead, d.Name, r.hostName(address), s.Generation, maxGeneration)
+	}
+	return nil
+}
+
+// power returns the power state of the instance's domain on a host, or "" if there is no domain.
+func (r *Runner) power(ctx context.Context, address spec.Address) (hypervisor.Power, error) {
+	d, err := r.findDomain(ctx, address, r.inst.Generation)
+	if err != nil || d == nil {
+		return "", err
+	}
+	return d.Power, nil
+}
+
+// isOff reports whether the domain is inactive or missing.
+func isOff(ctx context.Context, r *Runner) (bool, error) {
+	p, err := r.power(ctx, r.inst.Host)
+	return err == nil && !p.Active(), err
+}
+
+// hasPower returns a check that the domain is in one of the given power states.
+func hasPower(powers ...hypervisor.Power) func(context.Context, *Runner) (bool, error) {
+	return func(ctx context.Context, r *Runner) (bool, error) {
+		d, err := r.requireDomain(ctx)
+		if err != nil {
+			return false, err
+		}
+		for _, p := range powers {
+			if d.Power == p {
+				return true, nil
+			}
+		}
+		return false, nil
+	}
+}
+
+// checkDomainStep is the first step of an operation on an existing domain, which must exist and be ours.
+func checkDomainStep() Step {
+	return Step{
+		Name: "look", Does: "Read the domain and its stamp: it must be this instance's, and not ahead of the record.",
+		Is: func(ctx context.Context, r *Runner) (bool, error) {
+			_, err := r.requireClaimedDomain(ctx)
+			return err == nil, err
+		},
+		Do: doNothing,
+	}
+}
+
+// requireClaimedDomain is requireDomain, and also verifies our claim on the host.
+func (r *Runner) requireClaimedDomain(ctx context.Context) (*hypervisor.Domain, error) {
+	d, err := r.requireDomain(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_, err = r.claimedHost(ctx, r.inst.Host)
+	return d, err
+}
+
+// changeDomain makes a call that changes the domain, after verifying the claim. It ignores ErrState, which means that
+// the domain is in the wanted state already; the next check confirms that.
+func (r *Runner) changeDomain(ctx context.Context, address spec.Address, call func(hypervisor.Host) error) error {
+	h, err := r.claimedHost(ctx, address)
+	if err != nil {
+		return err
+	}
+	if err := call(h); err != nil && !errors.Is(err, hypervisor.ErrState) {
+		return err
+	}
+	return nil
+}

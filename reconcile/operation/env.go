@@ -1,0 +1,128 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Record is the replicated record as operations need it.
+type Record interface {
+	// State returns the newest state known to this process.
+	State() state.State
+	// Propose commits a command and returns the result of applying it. After an error it is unknown whether the command
+	// was committed.
+	Propose(ctx context.Context, command state.Command) (state.Result, error)
+	// Term returns the raft term in which this process leads, 0 when it doesn't.
+	Term() uint64
+}
+
+// Hosts opens hosts by address.
+type Hosts interface {
+	// Host returns a connection to the host. It fails only if the address is unknown.
+	Host(ctx context.Context, address spec.Address) (hypervisor.Host, error)
+	// Target returns the host's connection parameters, for use as a migration's destination.
+	Target(address spec.Address) (hypervisor.Target, error)
+}
+
+// Image is an image in the cache of a pool: the backing file of root disks.
+type Image = disk.Image
+
+// Progress is called with bytes done of total; total is 0 when it isn't known.
+type Progress = disk.Progress
+
+// Images provides images and config drives.
+type Images interface {
+	// EnsureImage makes the image usable as a backing file in the pool. It is idempotent, and two
+	// callers at once fetch and upload once. Errors of the source (unreadable, wrong checksum,
+	// foreign backing file) wrap ErrImage: no other host will do better.
+	EnsureImage(
+		ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress,
+	) (Image, error)
+	// Find returns the image of that digest if the pool has it, or else hypervisor.ErrNotFound.
+	Find(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string) (Image, error)
+	// EnsureFile is EnsureImage for content that needn't be fetched.
+	EnsureFile(
+		ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file disk.File, progress Progress,
+	) (Image, error)
+	// ConfigDrive returns the content of the instance's config drive; nil when it has none.
+	ConfigDrive(ctx context.Context, desired *state.Desired, instance *state.Instance) (*io.SectionReader, error)
+}
+
+// Env holds the dependencies and caches that all operations of a controller share.
+type Env struct {
+	Record Record
+	Hosts  Hosts
+	Images Images
+	Judge  Judge // see package recovery
+	// Endpoint is the address of this cluster's API, which is written into claims. It may be empty.
+	Endpoint string
+	Log      *slog.Logger
+	// Report receives the progress of steps and transfers. It must not block.
+	Report func(planner.Progress)
+	// Trace, if not nil, is called before and after each step. Tests use it to inject crashes.
+	Trace func(op state.Operation, step string, when TracePoint)
+	Times Times
+
+	baselines baselineCache
+	pools     sync.Map // set of the poolKeys for which EnsurePool has succeeded
+}
+
+// TracePoint says whether Env.Trace is called before or after a step.
+type TracePoint string
+
+// The trace points.
+const (
+	Before TracePoint = "before"
+	After  TracePoint = "after"
+)
+
+// Times are the timeouts and intervals of operations. Zero fields take their value from DefaultTimes.
+type Times struct {
+	Call     time.Duration // timeout of a short call to a host
+	Slow     time.Duration // timeout of a call that moves memory, such as managed save
+	Patience time.Duration // how long an unresponsive host is retried before the operation is parked
+	Resend   time.Duration // interval between repeated shutdown or unplug requests
+	Poll     time.Duration // longest interval between polls of an action in progress
+	Off      time.Duration // how long a destroyed domain may take to go off
+	Stall    time.Duration // how long a migration may go without progress
+}
+
+// DefaultTimes returns the times for real hosts.
+func DefaultTimes() Times {
+	return Times{
+		Call: 30 * time.Second, Slow: 10 * time.Minute, Patience: time.Minute,
+		Resend: 10 * time.Second, Poll: 500 * time.Millisecond, Off: 15 * time.Second,
+		Stall: 5 * time.Minute,
+	}
+}
+
+// WithDefaults returns t with its zero fields set from DefaultTimes.
+func (t Times) WithDefaults() Times {
+	d := DefaultTimes()
+	for _, f := range []struct{ have, want *time.Duration }{
+		{&t.Call, &d.Call}, {&t.Slow, &d.Slow}, {&t.Patience, &d.Patience},
+		{&t.Resend, &d.Resend}, {&t.Poll, &d.Poll}, {&t.Off, &d.Off}, {&t.Stall, &d.Stall},
+	} {
+		if *f.have <= 0 {
+			*f.have = *f.want
+		}
+	}
+	return t
+}
+
+// abortMigration asks a host to abort the domain's migration.
+func (w *Env) abortMigration(ctx context.Context, h hypervisor.Host, uuid string, log *slog.Logger) {
+	if err := h.AbortMigration(ctx, uuid); err != nil && !errors.Is(err, hypervisor.ErrState) {
+		log.Warn("can't abort the migration", "error", err)
+	}
+}

@@ -1,0 +1,104 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// isFenced reports whether the spec now in force declares that the host is off.
+func (r *Runner) isFenced(address spec.Address) bool {
+	h := r.env.Record.State().Desired.Index.Hosts[address]
+	return h != nil && h.Mode == spec.ModeFenced
+}
+
+// wasFencedSinceStart reports whether one of the operation's hosts was fenced after this run began. The next run
+// handles that case.
+func (r *Runner) wasFencedSinceStart() bool {
+	hosts := []spec.Address{r.op.From, r.op.To}
+	if r.inst != nil {
+		hosts = append(hosts, r.inst.Host)
+	}
+	return slices.ContainsFunc(hosts, func(a spec.Address) bool {
+		then := r.desired.Index.Hosts[a]
+		return then != nil && then.Mode != spec.ModeFenced && r.isFenced(a)
+	})
+}
+
+// endIfDestFenced ends a migration whose destination is fenced and doesn't answer. Nothing runs there, so the source
+// decides where the guest belongs. If the guest never left, or was being rebuilt elsewhere, the migration is undone.
+// Otherwise the instance is recorded at the dead destination, to be evacuated with the others there.
+//
+// It reports false if the destination answers, or is the only host with the newest disks.
+func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
+	if r.op.Action != state.Migrate || !r.isFenced(r.op.To) {
+		return Outcome{}, false
+	}
+	_, destErr := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	if destErr == nil || !isUnanswered(destErr) {
+		return Outcome{}, false
+	}
+	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	if err != nil && !(isUnanswered(err) && r.isFenced(r.op.From)) {
+		return Outcome{}, false
+	}
+	if r.op.Kind == state.RebuildElsewhere || source != nil && r.hasNeverLeft(source) {
+		if err := restartIfWasOn(ctx, r); err != nil && !isUnanswered(err) {
+			return Outcome{}, false
+		}
+		return Outcome{
+			End: Undone, Err: fmt.Errorf("%s died on the way: %w", r.hostName(r.op.To), destErr),
+			Left: r.attemptedDisks(),
+		}, true
+	}
+	if !r.inst.Pool.Shared || source != nil && !r.removeStaleSource(ctx, source) {
+		return Outcome{}, false
+	}
+	moved := r.migratedInstance()
+	return Outcome{End: Complete, Build: r.result(), Moved: &moved}, true
+}
+
+// attemptedDisks returns the files that the attempts may have created at the destination.
+func (r *Runner) attemptedDisks() []state.Disk {
+	if r.env.Record.State().Level < state.LevelLifecycle { // Older members can't read them.
+		return nil
+	}
+	var disks []state.Disk
+	for _, token := range r.attempts() {
+		disks = append(disks,
+			slices.DeleteFunc(r.attemptDisks(token), func(d state.Disk) bool { return d.IsVolume() })...)
+		if !r.isCommitted("apart") {
+			disks = append(disks, state.Disk{
+				Role: string(roleProbe), Path: path.Join(r.inst.Pool.Path, r.probeName(token)), Format: "raw",
+			})
+		}
+	}
+	return disks
+}
+
+// hasNeverLeft reports whether the guest still belongs to the source: it is running or off there, and was never seen
+// running at the destination.
+func (r *Runner) hasNeverLeft(source *hypervisor.Domain) bool {
+	switch endStateOf(*source) {
+	case On:
+		return !r.isCommitted(stepLanded)
+	case Off:
+		return !r.op.Kind.FromDead() && !r.isCommitted(stepLanded) && !r.isCommitted(stepLeaving)
+	}
+	return false
+}
+
+// removeStaleSource removes the source's domain of a guest that may have run at the destination since. The guest can
+// boot from its disks, but the memory left at the source is older than they are. It reports false if the domain is
+// still busy or can't be removed.
+func (r *Runner) removeStaleSource(ctx context.Context, source *hypervisor.Domain) bool {
+	if s := endStateOf(*source); s != Halted && s != Off {
+		return false
+	}
+	return r.removeDomain(ctx, r.op.From, r.inst.Generation) == nil
+}

@@ -1,0 +1,106 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// endIfFenced ends an operation that would otherwise wait for a fenced host. It reports false if the operation has to
+// run normally.
+func (r *Runner) endIfFenced(ctx context.Context, seq Sequence) (Outcome, bool) {
+	// A create that is past its final step is not undone, because its disks may hold the only copy of their data.
+	irreversible := r.op.Action == state.Create && r.isPastFinalStep(seq.Steps) && r.isFenced(r.inst.Host)
+	if irreversible || r.isOnFencedHost() {
+		return r.endOnFencedHost(ctx, seq)
+	}
+	if o, ended := r.endIfSourceFenced(ctx); ended {
+		return o, ended
+	}
+	return r.endIfDestFenced(ctx)
+}
+
+// endOnFencedHost ends an operation, or its undo, on a guest whose host is fenced and doesn't answer. The guest is off.
+// The operation counts as complete if it is past its final step, and as undone otherwise.
+func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bool) {
+	_, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
+	switch {
+	case err == nil || !isUnanswered(err):
+		return Outcome{}, false
+	case r.isPastFinalStep(seq.Steps):
+		return Outcome{End: Complete, Build: r.result()}, true
+	}
+	return Outcome{
+		End: Undone, Err: fmt.Errorf("%s is said to be off: %w", r.hostName(r.inst.Host), err), Left: r.leftoverFiles(),
+	}, true
+}
+
+// endIfSourceFenced ends a migration whose source is fenced and doesn't answer. No more data can come from there, so
+// the destination decides the outcome. A guest that runs there, or was seen running there, has arrived. Otherwise the
+// destination is cleaned up and the instance stays recorded on the dead host.
+//
+// It reports false if the source answers or the migration no longer needs it.
+func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
+	if r.op.Action != state.Migrate || r.op.Kind.FromDead() || r.isCommitted("moved") || r.isCommitted(stepLeaving) {
+		return Outcome{}, false
+	}
+	if !r.isFenced(r.op.From) {
+		return Outcome{}, false
+	}
+	_, sourceErr := r.findDomain(ctx, r.op.From, r.inst.Generation)
+	if sourceErr == nil || !isUnanswered(sourceErr) {
+		return Outcome{}, false
+	}
+	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
+	if err != nil {
+		return Outcome{}, false
+	}
+	if d != nil && d.Stamp.Generation == r.inst.Generation+1 && r.op.Kind == state.Live &&
+		(endStateOf(*d) == On || r.isCommitted(stepLanded)) {
+		moved := r.migratedInstance()
+		return Outcome{End: Complete, Build: r.result(), Moved: &moved}, true
+	}
+	cause := fmt.Errorf("%s died on the way: %w", r.hostName(r.op.From), sourceErr)
+	if err := r.removeDomain(ctx, r.op.To, r.inst.Generation+1); err != nil {
+		return Outcome{End: Parked, Err: err, Frozen: true, Revoking: true}, true
+	}
+	if err := deleteDestFiles(ctx, r); err != nil {
+		return Outcome{End: Parked, Err: err, Frozen: true, Revoking: true}, true
+	}
+	return Outcome{End: Undone, Err: cause}, true
+}
+
+// isCreateOnDeadHost reports whether a create can't be undone because its host is fenced and doesn't answer. Nothing
+// runs there. The files go to the trash, and any definition is removed when the host comes back.
+func (r *Runner) isCreateOnDeadHost(ctx context.Context) bool {
+	if r.op.Action != state.Create || !r.isFenced(r.op.To) {
+		return false
+	}
+	_, err := r.findDomain(ctx, r.op.To, r.inst.Generation)
+	return err != nil && isUnanswered(err)
+}
+
+// leftoverFiles returns the files that a resize, shelve or snapshot may have created through the instance's dead host.
+// Nothing else refers to them, and on shared storage they take the space of full disk copies.
+func (r *Runner) leftoverFiles() []state.Disk {
+	var left []state.Disk
+	if r.op.Action == state.Resize {
+		left = slices.DeleteFunc(r.resizedInstance().Disks, func(d state.Disk) bool {
+			return slices.ContainsFunc(r.inst.Disks, func(had state.Disk) bool { return had.Path == d.Path })
+		})
+	}
+	for _, token := range r.attempts() {
+		switch {
+		case r.op.Action == state.TakeSnapshot:
+			for _, root := range r.disks(hypervisor.DiskRoot) {
+				left = append(left, r.snapshotFile(root, token))
+			}
+		case r.op.Action == state.Shelve, r.op.Kind == state.Keeping:
+			left = append(left, r.diskImages(token)...)
+		}
+	}
+	return left
+}

@@ -1,0 +1,70 @@
+package operation
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// findMisplacedGuest finds a guest that is at neither end of this migration, because an abandoned migration took effect
+// late and moved it. Every host that is not written off must answer, including hosts that left the spec, and exactly
+// one must have the domain, with a stamp from such a migration. It returns the instance as found there, or nil in case
+// of any doubt.
+func (r *Runner) findMisplacedGuest(ctx context.Context) *state.Instance {
+	if r.op.Action != state.Migrate || r.desired == nil {
+		return nil
+	}
+	hosts := map[spec.Address]bool{r.op.From: true, r.op.To: true}
+	for address := range r.env.Record.State().Hosts.All() {
+		hosts[spec.Address(address)] = true
+	}
+	for _, address := range append(planner.GivenUpTo(r.env.Record.State(), r.inst), r.op.Tried...) {
+		hosts[address] = true
+	}
+	for i := range r.desired.Spec.Hosts {
+		hosts[r.desired.Spec.Hosts[i].Address] = true
+	}
+	var found *state.Instance
+	for _, address := range slices.Sorted(maps.Keys(hosts)) {
+		d, err := r.findDomain(ctx, address, r.inst.Generation+1)
+		if err != nil && isUnanswered(err) && address != r.op.From && address != r.op.To &&
+			planner.WrittenOff(r.env.Record.State(), address) {
+			continue
+		}
+		if err != nil {
+			return nil
+		}
+		if d == nil {
+			continue
+		}
+		if found != nil || address == r.op.From || address == r.op.To || d.Migrating ||
+			!r.isFromLateMigration(d, address) {
+			return nil
+		}
+		stamped, err := DecodeStamp(*d.Stamp)
+		if err != nil {
+			return nil
+		}
+		moved := *r.inst
+		moved.Host, moved.Generation, moved.Disks = address, max(r.inst.Generation, d.Stamp.Generation), stamped.Disks
+		found = &moved
+	}
+	return found
+}
+
+// isFromLateMigration reports whether a domain is the result of an abandoned migration, which may be this operation's
+// own to an earlier destination. If a redefinition has since raised the record's generation to the domain's or above,
+// the domain must also be running.
+func (r *Runner) isFromLateMigration(d *hypervisor.Domain, address spec.Address) bool {
+	generation := d.Stamp.Generation
+	if generation == r.inst.Generation+1 && slices.Contains(r.op.Tried, address) {
+		return true
+	}
+	return (generation > r.inst.Generation || d.Power == hypervisor.PowerRunning) &&
+		planner.BroughtLate(r.env.Record.State(), r.inst, address, generation) // Otherwise it was moved by hand.
+}

@@ -1,0 +1,105 @@
+package operation
+
+import (
+	"context"
+	"fmt"
+	"path"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// rebuildElsewhereSteps rebuild an instance on another host after its disks were lost with its own. It is built from
+// its image and keeps its name, addresses and size. The old disks are not touched: they go to the trash in case the
+// host comes back.
+func rebuildElsewhereSteps() []Step {
+	return []Step{
+		{Name: "look", Does: "Read the word that the host is off, the destination's claim, and, " +
+			"should the host answer, that the guest is off there.",
+			Is: canEvacuate, Do: doNothing},
+		{Name: "image", Does: "Bring the image into the destination's pool, once.", Is: wasDefined,
+			Do: ensureDestImage},
+		{Name: "disks", Does: "Make new disks and a config drive, under new names.", Is: hasFreshDisks,
+			Do:   createFreshDisks,
+			Undo: deleteFreshDisks, Committed: true},
+		{Name: "define", Does: "Define it at the destination with the next generation, and commit that.",
+			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeEvacuated, Committed: true},
+		{Name: "source", Does: "Should the host answer by now, remove the definition there.", Is: hasLeftFencedSource,
+			Do: leaveFencedSource},
+		{Name: "start", Does: "Verify leadership and start it at the destination, unless it is to be off.",
+			Is: isEvacuated, Do: startEvacuated},
+		{Name: "verify", Does: "Read back that it runs.", Is: isEvacuated, Do: failNotRunningAtDest},
+	}
+}
+
+// currentImage returns the image to rebuild from: the spec's, unless the instance ignores changes of its image.
+func (r *Runner) currentImage() *spec.Image {
+	if want := r.desired.Index.Instances[r.inst.Address]; want != nil && !want.Ignores("image") {
+		return r.wantedImage(want.Image)
+	}
+	return r.wantedImage(r.inst.Image)
+}
+
+func ensureDestImage(ctx context.Context, r *Runner) error {
+	image := r.currentImage()
+	if image == nil {
+		return fmt.Errorf("%w: the image of %s is not in the spec any more", ErrInvalid, r.inst.Address)
+	}
+	got, err := r.ensureImageOn(ctx, r.op.To, image.Address)
+	if err != nil {
+		return err
+	}
+	for _, d := range r.disks(hypervisor.DiskRoot) {
+		if d.Bytes < got.Bytes {
+			return fmt.Errorf("%w: %s needs a root disk of %d MiB, %s has %d",
+				ErrImage, image.Name, (got.Bytes+mib-1)/mib, r.inst.Address, d.Bytes/mib)
+		}
+	}
+	r.inst.TakeImage(image, r.env.Record.State().Level)
+	r.inst.ImageDigest = got.Digest
+	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
+	return nil
+}
+
+func hasFreshDisks(ctx context.Context, r *Runner) (bool, error) {
+	if !r.isCommitted("disks") || len(r.attempts()) == 0 {
+		return false, nil
+	}
+	return r.disksExist(ctx, r.op.To, r.destDisks())
+}
+
+func createFreshDisks(ctx context.Context, r *Runner) error {
+	for _, d := range r.disks(hypervisor.DiskConfig) {
+		r.setConfigDrive(r.withDriveType(d))
+	}
+	return r.createDestFiles(ctx, func(_, to state.Disk) error {
+		like := hypervisor.Volume{Format: to.Format, Bytes: to.Bytes}
+		switch hypervisor.DiskRole(to.Role) {
+		case hypervisor.DiskConfig:
+			return r.writeDestConfigDrive(ctx, path.Base(to.Path))
+		case hypervisor.DiskRoot:
+			like.BackingPath = r.backing.BackingPath
+		}
+		return r.createDestVolume(ctx, path.Base(to.Path), like)
+	})
+}
+
+// writeDestConfigDrive writes the config drive at the destination.
+func (r *Runner) writeDestConfigDrive(ctx context.Context, name string) error {
+	content, err := r.env.Images.ConfigDrive(ctx, r.desired, r.inst)
+	if err != nil {
+		return fmt.Errorf("%w: config drive: %w", ErrInvalid, err)
+	}
+	if err := r.createDestVolume(ctx, name, hypervisor.Volume{Format: "raw", Bytes: content.Size()}); err != nil {
+		return err
+	}
+	h, err := r.storageHost(ctx, r.op.To)
+	if err != nil {
+		return err
+	}
+	return h.UploadVolume(ctx, r.pool(), name, content, content.Size(), nil)
+}
+
+// deleteFreshDisks deletes the new disks, provided that no domain uses them.
+func deleteFreshDisks(ctx context.Context, r *Runner) error { return deleteDestFiles(ctx, r) }

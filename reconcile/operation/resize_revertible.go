@@ -1,0 +1,90 @@
+package operation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// revertibleResizeSteps are resizeSteps with copies of the disks, made before the disks are changed.
+func revertibleResizeSteps() []Step {
+	steps := slices.Insert(resizeSteps(), 1,
+		Step{
+			Name: "space", Does: "Check that the pool has room for a full copy of each disk.",
+			Is: withMeasuredDisks(hasRevertCopies), Do: checkRoomForImages,
+		})
+	grow := slices.IndexFunc(steps, func(s Step) bool { return s.Name == "grow" })
+	return slices.Insert(steps, grow,
+		Step{
+			Name: "copy", Does: "Copy each disk, with all that it stands on, as it is now.", Is: hasRevertCopies,
+			Do: createDiskImages, Undo: deleteDiskImages,
+		},
+		Step{
+			Name: "kept", Does: "Read the copies back: whole qcow2 files of those sizes. " +
+				"They are kept until somebody confirms or reverts the resize.",
+			Do: verifyRevertCopies, Committed: true,
+		})
+}
+
+func verifyRevertCopies(ctx context.Context, r *Runner) error {
+	defer func() { r.images = nil }() // Only a shelve returns images in its outcome.
+	return verifyDiskImages(ctx, r)
+}
+
+// hasRevertCopies reports whether the disks were copied. Verified copies are not made again, because the guest may have
+// run since.
+func hasRevertCopies(ctx context.Context, r *Runner) (bool, error) {
+	if r.isCommitted("kept") {
+		return true, nil
+	}
+	return hasDiskImages(ctx, r)
+}
+
+// revertPoint returns the size and disk copies to which the resize can be reverted, or nil. The record replaces the
+// time with that of the operation's end; the time set here is for the stamp.
+func (r *Runner) revertPoint() *state.Kept {
+	tokens := r.attempts()
+	if r.op.Kind != state.Keeping || !r.isCommitted("kept") {
+		return nil
+	}
+	return &state.Kept{
+		Flavor: r.inst.Flavor, Size: r.inst.Size, Spare: r.inst.Spare, Disks: r.diskImages(tokens[len(tokens)-1]),
+		At: time.Now().UTC(),
+	}
+}
+
+// confirmSteps make a resize final. Finishing the operation moves the disk copies to the trash.
+func confirmSteps() []Step {
+	return []Step{
+		checkDomainStep(),
+		{Name: "stamp", Does: "Write a stamp into the domain that names no copies.", Do: restampConfirmed},
+	}
+}
+
+func restampConfirmed(ctx context.Context, r *Runner) error {
+	after := *r
+	after.inst = r.inst.Confirmed()
+	return restamp(ctx, &after)
+}
+
+// revertSteps return an instance to the size and disk copies that a resize kept. Once it runs on those, the disks that
+// it has used since go to the trash.
+func revertSteps() []Step {
+	return []Step{
+		checkDomainStep(),
+		wasOnStep(),
+		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: wasStopped,
+			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: wasStopped,
+			Do: forceOff, Committed: true},
+		{Name: "define", Does: "Define the domain with the copies and its former size, and commit that.", Is: isDefined,
+			Do: defineDomain, Undo: defineAsBefore, Committed: true},
+		{Name: "start", Does: "Verify leadership and start it, when it ran before.", Is: isRestartedOnReplacements,
+			Do: startGuest},
+		{Name: "booted", Does: "Read back that it runs on the copies, and commit that: " +
+			"the disks that it had since the resize are trash now.",
+			Do: verifyRestarted, Committed: true, Final: true},
+	}
+}

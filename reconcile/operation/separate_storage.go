@@ -1,0 +1,111 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// roleProbe is the role in the name of the probe file, which tests whether two pools are the same storage.
+const roleProbe hypervisor.DiskRole = "probe"
+
+// separateStorageStep proves that the source and destination pools are different storage. A pool that is mounted on
+// several hosts but not declared shared looks local. Recreating the destination's disks, or deleting the source's after
+// the migration, would then delete the guest's only disks.
+func separateStorageStep() Step {
+	return Step{
+		Name: "apart", Does: "For a local pool: make sure that the destination's is not the source's own storage, " +
+			"mounted there too.",
+		Is: isStorageSeparate, Do: probeSeparateStorage, Undo: deleteDestFiles, Committed: true,
+	}
+}
+
+// isStorageSeparate reports whether the probe can be skipped: the pool is declared shared, it was probed already, or
+// the destination sees none of the source's files.
+func isStorageSeparate(ctx context.Context, r *Runner) (bool, error) {
+	if r.inst.Pool.Shared || r.isCommitted("apart") {
+		return true, nil
+	}
+	h, err := r.storageHost(ctx, r.op.To)
+	if err != nil {
+		return false, err
+	}
+	for _, d := range r.inst.OwnDisks() {
+		_, err := h.GetVolume(ctx, r.pool(), path.Base(d.Path))
+		if !errors.Is(err, hypervisor.ErrNotFound) {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// probeSeparateStorage distinguishes leftovers of an earlier migration from the guest's own files: a file created at
+// the destination must not appear at the source. Network storage may show a new file late, so files that look identical
+// on both hosts also count as the same storage.
+func probeSeparateStorage(ctx context.Context, r *Runner) error {
+	dest, err := r.storageHost(ctx, r.op.To)
+	if err != nil {
+		return err
+	}
+	source, err := r.storageHost(ctx, r.op.From)
+	if err != nil {
+		return err
+	}
+	if err := r.checkFilesDiffer(ctx, source, dest); err != nil {
+		return err
+	}
+	// The probe needs a new name: a late call may still create or delete that of an earlier attempt.
+	if err := r.beginAttempt(ctx); err != nil {
+		return err
+	}
+	tokens := r.attempts()
+	probe := r.probeName(tokens[len(tokens)-1])
+	if _, err := dest.CreateVolume(ctx, r.pool(),
+		hypervisor.VolumeSpec{Name: probe, Format: "raw", Bytes: 512}); err != nil {
+		return err
+	}
+	_, err = source.GetVolume(ctx, r.pool(), probe)
+	if err == nil {
+		return errors.Join(r.sameStorageError(), r.deleteVolume(ctx, r.op.To, probe))
+	}
+	if !errors.Is(err, hypervisor.ErrNotFound) {
+		return err
+	}
+	return r.deleteVolume(ctx, r.op.To, probe)
+}
+
+// checkFilesDiffer fails if a file at the destination is indistinguishable from the source's.
+func (r *Runner) checkFilesDiffer(ctx context.Context, source, dest hypervisor.Host) error {
+	for _, d := range r.inst.OwnDisks() {
+		name := path.Base(d.Path)
+		there, err := dest.GetVolume(ctx, r.pool(), name)
+		if errors.Is(err, hypervisor.ErrNotFound) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		here, err := source.GetVolume(ctx, r.pool(), name)
+		if err != nil {
+			return err
+		}
+		if here == there && d.Role != string(hypervisor.DiskConfig) {
+			return r.sameStorageError()
+		}
+	}
+	return nil
+}
+
+func (r *Runner) sameStorageError() error {
+	return fmt.Errorf("%w: %s and %s see the same files in %s: if that is one storage, "+
+		"set shared = true on its pool; if not, remove the copies on %s",
+		ErrInvalid, r.hostName(r.op.From), r.hostName(r.op.To), r.inst.Pool.Path, r.hostName(r.op.To))
+}
+
+func (r *Runner) probeName(token string) string {
+	return disk.MovedName(r.inst.UUID, roleProbe, r.inst.Generation+1, token, "raw")
+}

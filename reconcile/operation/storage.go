@@ -1,0 +1,235 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+const mib = 1 << 20
+
+// newDisk describes a disk to create. Its name is derived only here; afterwards the recorded path is used. Each host
+// that a create is tried on gets different names, so a late deletion hits only the file that it was meant for, even in
+// a shared pool.
+func (r *Runner) newDisk(role hypervisor.DiskRole, format string, bytes int64) state.Disk {
+	name := disk.VolumeName(r.inst.UUID, role, len(r.op.Tried), format)
+	return state.Disk{Role: string(role), Path: path.Join(r.inst.Pool.Path, name), Format: format, Bytes: bytes}
+}
+
+// poolKey names a pool on a host.
+type poolKey struct {
+	host spec.Address
+	path string
+}
+
+// storageHost returns the claimed host after making sure that the instance's pool is active there. Only then does "not
+// found" prove that a volume is absent: a stopped or unmounted pool shows no files either.
+func (r *Runner) storageHost(ctx context.Context, address spec.Address) (hypervisor.Host, error) {
+	return r.storageHostFor(ctx, address, r.pool())
+}
+
+// storageHostFor is storageHost for any pool.
+func (r *Runner) storageHostFor(
+	ctx context.Context, address spec.Address, pool hypervisor.Pool,
+) (hypervisor.Host, error) {
+	h, err := r.claimedHost(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	key := poolKey{address, pool.Path}
+	if _, known := r.env.pools.Load(key); known {
+		return h, nil
+	}
+	if _, err := h.EnsurePool(ctx, pool); err != nil {
+		return nil, fmt.Errorf("pool %s on %s: %w", pool.Path, r.hostName(address), err)
+	}
+	r.env.pools.Store(key, true)
+	return h, nil
+}
+
+// ensureVolume creates an empty volume or overlay in the instance's pool, unless it exists.
+//
+// An existing volume with other parameters was left half-made by a hypervisor crash. It holds no data and is recreated.
+// If the outcome of its deletion is unknown, or an earlier run may have sent one, ensureVolume fails instead, because a
+// late deletion would hit the new volume.
+func (r *Runner) ensureVolume(ctx context.Context, address spec.Address, v hypervisor.VolumeSpec) error {
+	h, err := r.storageHost(ctx, address)
+	if err != nil {
+		return err
+	}
+	want := disk.Volume{
+		Name: v.Name, Format: v.Format, Bytes: v.Bytes,
+		Backing: disk.Image{Path: v.BackingPath, Format: v.BackingFormat},
+	}
+	_, err = disk.EnsureVolume(ctx, h, r.pool(), want)
+	if !errors.Is(err, hypervisor.ErrExists) || r.resumed {
+		return err
+	}
+	r.log.Warn("a half-made volume is made again", "volume", v.Name, "error", err)
+	if dropped := r.deleteVolume(ctx, address, v.Name); dropped != nil {
+		return fmt.Errorf("%w; it can't be made again: %w", err, asDefinite(dropped))
+	}
+	_, err = disk.EnsureVolume(ctx, h, r.pool(), want)
+	return err
+}
+
+// deleteVolume deletes a volume of the instance's pool and verifies that it is gone. It refuses while the instance's
+// domain uses the file on that host. It never sends a deletion for a missing file, because the call might take effect
+// late, when the file exists.
+func (r *Runner) deleteVolume(ctx context.Context, address spec.Address, name string) error {
+	return r.deleteFile(ctx, address, r.pool(), name)
+}
+
+// deleteFile is deleteVolume for any pool.
+func (r *Runner) deleteFile(ctx context.Context, address spec.Address, pool hypervisor.Pool, name string) error {
+	h, err := r.storageHostFor(ctx, address, pool)
+	if err != nil {
+		return err
+	}
+	if _, err := h.GetVolume(ctx, pool, name); err != nil {
+		if errors.Is(err, hypervisor.ErrNotFound) {
+			return nil
+		}
+		return err
+	}
+	if err := r.checkFileUnused(ctx, h, name); err != nil {
+		return err
+	}
+	err = h.DeleteVolume(ctx, pool, name)
+	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+		return err
+	}
+	if _, err := h.GetVolume(ctx, pool, name); !errors.Is(err, hypervisor.ErrNotFound) {
+		if err == nil {
+			err = fmt.Errorf("volume %s is still there after its deletion", name)
+		}
+		return err
+	}
+	return nil
+}
+
+// checkFileUnused fails if the instance's domain is active on the host and uses the file.
+func (r *Runner) checkFileUnused(ctx context.Context, h hypervisor.Host, name string) error {
+	d, err := h.GetDomain(ctx, r.inst.UUID)
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, file := range append(slices.Clone(d.Disks), d.NVRAM) {
+		if path.Base(file) == name && d.Power.Active() {
+			return fmt.Errorf("%w: disk %s is in use by %s", ErrFrozen, name, d.Name)
+		}
+	}
+	return nil
+}
+
+// disksExist reports whether all of these disks exist on a host.
+func (r *Runner) disksExist(ctx context.Context, address spec.Address, disks []state.Disk) (bool, error) {
+	for _, d := range disks {
+		pool := r.pool()
+		if d.IsVolume() {
+			pool = hypervisorPool(d.Volume.Pool)
+		}
+		if has, err := r.fileExists(ctx, address, pool, d); err != nil || !has {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// fileExists reports whether a disk exists in a pool on a host.
+func (r *Runner) fileExists(
+	ctx context.Context, address spec.Address, pool hypervisor.Pool, d state.Disk,
+) (bool, error) {
+	h, err := r.storageHostFor(ctx, address, pool)
+	if err != nil {
+		return false, err
+	}
+	_, err = h.GetVolume(ctx, pool, path.Base(d.Path))
+	if errors.Is(err, hypervisor.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// disks returns the recorded disks of these roles, all when none is given.
+func (r *Runner) disks(roles ...hypervisor.DiskRole) []state.Disk {
+	var disks []state.Disk
+	for _, d := range r.inst.Disks {
+		for _, role := range roles {
+			if d.Role == string(role) {
+				disks = append(disks, d)
+			}
+		}
+		if len(roles) == 0 {
+			disks = append(disks, d)
+		}
+	}
+	return disks
+}
+
+// deleteDisks deletes disks on a host, but never an attached volume.
+//
+// The config drive is deleted first and fences the others. Once it is gone, no migration into these files can begin. So
+// if the guest is absent when the next file is checked, it is still absent when that file's deletion takes effect,
+// however late. A guest that arrives earlier loses only its config drive, which can be restored.
+func (r *Runner) deleteDisks(ctx context.Context, address spec.Address, disks []state.Disk) error {
+	disks = slices.DeleteFunc(slices.Clone(disks), func(d state.Disk) bool { return d.IsVolume() })
+	slices.SortStableFunc(disks, func(a, b state.Disk) int { return deletionRank(a) - deletionRank(b) })
+	for _, d := range disks {
+		if err := r.deleteVolume(ctx, address, path.Base(d.Path)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func deletionRank(d state.Disk) int {
+	if d.Role == string(hypervisor.DiskConfig) {
+		return 0
+	}
+	return 1
+}
+
+// withMeasuredDisks wraps a step's check so that it first reads the real sizes of the disks, which a failed resize may
+// have left larger than recorded. Once the copies are committed the disks may be growing, and are not measured again.
+func withMeasuredDisks(is func(context.Context, *Runner) (bool, error)) func(context.Context, *Runner) (bool, error) {
+	return func(ctx context.Context, r *Runner) (bool, error) {
+		if !r.isCommitted("kept") {
+			if err := r.measureDisks(ctx); err != nil {
+				return false, err
+			}
+		}
+		return is(ctx, r)
+	}
+}
+
+func (r *Runner) measureDisks(ctx context.Context) error {
+	h, err := r.storageHost(ctx, r.inst.Host)
+	if err != nil {
+		return err
+	}
+	disks := slices.Clone(r.inst.Disks)
+	for i := range disks {
+		d := &disks[i]
+		if d.Role == string(hypervisor.DiskConfig) || d.IsVolume() {
+			continue
+		}
+		v, err := h.GetVolume(ctx, r.pool(), path.Base(d.Path))
+		if err != nil {
+			return err
+		}
+		d.Bytes = v.Bytes
+	}
+	r.inst.Disks = disks
+	return nil
+}

@@ -1,0 +1,88 @@
+package reconcile
+
+import (
+	"context"
+	"sync"
+
+	"github.com/novaplan/novaplan/planner"
+)
+
+// maxBacklog is the number of queued messages at which a follower starts to lose progress updates.
+const maxBacklog = 256
+
+// progressFeed broadcasts the progress of operations to followers.
+type progressFeed struct {
+	mu        sync.Mutex
+	followers map[*follower]struct{}
+}
+
+type follower struct {
+	wake    chan struct{}
+	waiting []planner.Progress
+}
+
+func newProgressFeed() *progressFeed { return &progressFeed{followers: map[*follower]struct{}{}} }
+
+// send queues p for all followers without blocking. A follower with a full backlog misses p, unless p is the end of an
+// operation.
+func (f *progressFeed) send(p planner.Progress) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for x := range f.followers {
+		if len(x.waiting) >= maxBacklog && !p.Operation.Phase.Final() {
+			continue
+		}
+		x.waiting = append(x.waiting, p)
+		select {
+		case x.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// follow returns a channel that receives the messages sent from now on.
+func (f *progressFeed) follow(ctx context.Context) <-chan planner.Progress {
+	x := &follower{wake: make(chan struct{}, 1)}
+	f.mu.Lock()
+	f.followers[x] = struct{}{}
+	f.mu.Unlock()
+	out := make(chan planner.Progress, 16)
+	go func() {
+		defer close(out)
+		defer f.removeFollower(x)
+		var taken []planner.Progress
+		for {
+			select {
+			case <-x.wake:
+			case <-ctx.Done():
+				return
+			}
+			taken = f.takeBacklog(x, taken)
+			for _, p := range taken {
+				select {
+				case out <- p:
+				case <-ctx.Done():
+					return
+				}
+			}
+		}
+	}()
+	return out
+}
+
+// takeBacklog returns a follower's queued messages. It reuses before, the previous result, for the next ones.
+func (f *progressFeed) takeBacklog(x *follower, before []planner.Progress) []planner.Progress {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	waiting := x.waiting
+	if x.waiting = nil; cap(before) <= 2*maxBacklog {
+		x.waiting = before[:0]
+	}
+	return waiting
+}
+
+func (f *progressFeed) removeFollower(x *follower) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.followers, x)
+}

@@ -1,0 +1,234 @@
+package reconcile_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// rebuiltGuests sets up two guests whose root disks are replaced next.
+func rebuiltGuests(l *lab) {
+	l.wantInstances(2)
+	l.apply()
+	l.asks = []planner.Ask{{Action: planner.AskRebuild, Instance: "instance.vm"}}
+}
+
+// root is the file that a guest boots from, by the record.
+func (l *lab) root(address string) string {
+	in, ok := l.rec.State().Instances.Get(address)
+	if !ok {
+		return ""
+	}
+	return in.Disks[0].Path
+}
+
+// hasFile reports whether a file is on any host.
+func (l *lab) hasFile(file string) bool {
+	for _, d := range l.world.Truth().Disks {
+		if d.Path == file {
+			return true
+		}
+	}
+	return false
+}
+
+// TestRebuildIsTakenBack: the guest runs on its disk from before, and on the newer one when that is taken back too. The
+// image that the old disk stands on stays as long, and the next plan doesn't build it again.
+func TestRebuildIsTakenBack(t *testing.T) {
+	for _, how := range []string{"asked", "off", "new image"} {
+		t.Run(how, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, 1, false)
+				l.startController()
+				defer func() { l.kill() }()
+				l.wantInstances(1)
+				l.apply()
+				if how == "off" {
+					l.setPower(spec.Stopped)
+					l.apply()
+				}
+				before, image := l.root("instance.vm[0]"), l.images()[0]
+				rebuild := func() { ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l) }
+				if how == "new image" {
+					rebuild = l.newImage
+				}
+				rebuild()
+				l.apply()
+				l.checkPlanEmpty()
+				after := l.root("instance.vm[0]")
+				time.Sleep(23 * time.Hour)
+				if err := l.c.Housekeeping(t.Context()); err != nil || !l.hasFile(before) ||
+					!slices.Contains(l.images(), image) {
+					t.Fatalf("%v: a day isn't over: %s is there: %t, images %v",
+						err, before, l.hasFile(before), l.images())
+				}
+				for _, want := range []string{before, after, before} {
+					ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"})(l)
+					l.apply()
+					l.checkConverged()
+					if got := l.root("instance.vm[0]"); got != want || !l.hasFile(before) || !l.hasFile(after) {
+						t.Fatalf("it is on %s, want %s; both there: %t, %t\n%s",
+							got, want, l.hasFile(before), l.hasFile(after), l.dump())
+					}
+				}
+				l.passDays(3)
+				if l.hasFile(after) || !l.hasFile(before) || !slices.Contains(l.images(), image) ||
+					l.rec.State().Trash.Len() != 0 {
+					t.Errorf("after its time: %t %t, images %v, %d in the trash",
+						l.hasFile(after), l.hasFile(before), l.images(), l.rec.State().Trash.Len())
+				}
+				l.checkInvariants()
+			})
+		})
+	}
+}
+
+// TestNoWayBackWithoutTheDisk: somebody has deleted the old disk, or the image that it stands on. The guest isn't even
+// shut down for it.
+func TestNoWayBackWithoutTheDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(1)
+		l.apply()
+		before := l.root("instance.vm[0]")
+		ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
+		l.apply()
+		if err := l.world.Behind("kvm1").DeleteVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
+			before[strings.LastIndex(before, "/")+1:]); err != nil {
+			t.Fatal(err)
+		}
+		boots := l.world.Truth().Domains[0].Starts
+		ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm"})(l)
+		l.apply()
+		if op := l.lastOperation(state.Revert); op.Phase != state.Failed || !strings.Contains(op.Error, "is missing") ||
+			l.world.Truth().Domains[0].Starts != boots {
+			t.Errorf("%s: %s, %d boots", op.Phase, op.Error, l.world.Truth().Domains[0].Starts)
+		}
+		l.checkPlanEmpty()
+	})
+}
+
+// disks is what a guest's root disks must come to, whatever is done to it: the one that it has, and those that it had,
+// until when each is kept.
+type disks struct {
+	l        *lab
+	has      string
+	replaced []string // newest last
+	kept     map[string]time.Time
+}
+
+func (d *disks) goes(file string) {
+	if file != "" {
+		d.kept[file] = time.Now().Add(spec.DefaultTrashRetention)
+	}
+}
+
+// check: no disk is lost before its time.
+func (d *disks) check(after string) {
+	d.l.t.Helper()
+	for file, until := range d.kept {
+		if time.Now().Before(until) && !d.l.hasFile(file) {
+			d.l.t.Errorf("%s: %s is gone, %s before its time", after, file, time.Until(until))
+		}
+	}
+	if d.has != "" && (!d.l.hasFile(d.has) || d.l.root("instance.vm[0]") != d.has) {
+		d.l.t.Errorf("%s: it is on %q, want %s", after, d.l.root("instance.vm[0]"), d.has)
+	}
+}
+
+// alive forgets what can't come back any more.
+func (d *disks) alive(files []string) []string {
+	return slices.DeleteFunc(files, func(f string) bool { return !time.Now().Before(d.kept[f]) })
+}
+
+// TestNoDiskIsLost terminates, undeletes, rebuilds, reverts and moves a guest in any order, and lets time pass: no disk
+// goes before its time, and each way back works as long as there is one.
+func TestNoDiskIsLost(t *testing.T) {
+	seeds := uint64(20)
+	if testing.Short() {
+		seeds = 3
+	}
+	for seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { anyOrder(t, rand.New(rand.NewPCG(seed, 1)), 25) })
+		})
+	}
+}
+
+func anyOrder(t *testing.T, r *rand.Rand, steps int) {
+	l := newLab(t, 2, r.IntN(2) == 0)
+	l.startController()
+	defer func() { l.kill() }()
+	l.wantInstances(1)
+	l.apply()
+	d := &disks{l: l, has: l.root("instance.vm[0]"), kept: map[string]time.Time{}}
+	gone := "" // the root disk of the life that ended last
+	var did []string
+	for range steps {
+		d.replaced = d.alive(d.replaced)
+		step := []string{"terminate", "undelete", "rebuild", "revert", "revert", "wait", "crash"}[r.IntN(7)]
+		switch {
+		case step == "wait":
+			time.Sleep(time.Duration(1+r.IntN(9)) * time.Hour)
+			if err := l.c.Housekeeping(t.Context()); err != nil {
+				t.Error(err)
+			}
+		case step == "crash":
+			l.kill()
+			l.startController()
+		case step == "terminate" && d.has != "":
+			gone = d.has
+			d.goes(gone)
+			d.has = ""
+			l.wantInstances(0)
+			l.apply()
+		case step == "undelete" && d.has == "":
+			l.wantInstances(1)
+			if time.Now().Before(d.kept[gone]) {
+				ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm[0]"})(l)
+				d.has = gone
+				delete(d.kept, gone)
+			} else {
+				d.replaced = nil // a life of its own
+			}
+			l.apply()
+			if d.has == "" {
+				d.has = l.root("instance.vm[0]")
+			}
+		case step == "rebuild" && d.has != "":
+			ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm[0]"})(l)
+			l.apply()
+			d.goes(d.has)
+			d.replaced = append(d.replaced, d.has)
+			if d.has = l.root("instance.vm[0]"); slices.Contains(d.replaced, d.has) {
+				t.Errorf("%v: it was rebuilt and is on an old disk", did)
+			}
+		case step == "revert" && d.has != "" && len(d.replaced) > 0:
+			back := d.replaced[len(d.replaced)-1]
+			ask(planner.Ask{Action: planner.AskRevert, Instance: "instance.vm[0]"})(l)
+			l.apply()
+			delete(d.kept, back)
+			d.goes(d.has)
+			d.replaced[len(d.replaced)-1], d.has = d.has, back
+		default:
+			continue
+		}
+		did = append(did, step)
+		d.check(strings.Join(did, ", "))
+		if l.checkPlanEmpty(); t.Failed() {
+			t.Fatalf("after %v\n%s", did, l.dump())
+		}
+	}
+}

@@ -1,0 +1,44 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+)
+
+// Settle blocks until none of the operations can make progress: each has ended, is parked, or can't start. It fails if
+// ctx or the loop ends first.
+func (c *Controller) Settle(ctx context.Context, ids []string) error {
+	asked := c.rec.State().Index
+	ran := false
+	c.loop.wake()
+	for {
+		now, changed := c.loop.get()
+		ran = ran || now.running
+		ids = c.skipFinished(ids)
+		switch {
+		case len(ids) == 0:
+			return nil
+		case now.running && now.idle && now.scanned >= asked:
+			return nil
+		case ran && !now.running:
+			return fmt.Errorf("%w: the loop ended with %d operations open", ErrNotLeader, len(ids))
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// skipFinished drops finished operations from the front of ids, so that repeated calls examine each ID about once.
+func (c *Controller) skipFinished(ids []string) []string {
+	st := c.rec.State()
+	for len(ids) > 0 {
+		if op, ok := st.Operations.Get(ids[0]); ok && !op.Phase.Final() {
+			return ids
+		}
+		ids = ids[1:]
+	}
+	return ids
+}
