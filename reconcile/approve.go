@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -17,7 +19,7 @@ import (
 const inlineOperations = 32
 
 // ErrBlocked means that a plan has an error that prevents approving any part of it.
-var ErrBlocked = errors.New("the plan can't be approved, even in part")
+var ErrBlocked = commit.ErrBlocked
 
 // levelError means that a request needs a higher record level than all members support.
 type levelError struct{ has, needs uint32 }
@@ -80,7 +82,7 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 		return planner.Approved{}, err
 	}
 	if command != nil {
-		err = c.commit(ctx, state.Command{Approve: command})
+		err = commit.One(ctx, c.rec, state.Command{Approve: command})
 	}
 	var refused *state.Refusal
 	if errors.As(err, &refused) && refused.Code == state.Stale {
@@ -160,7 +162,7 @@ func (c *Controller) storeChunks(ctx context.Context, chunks []state.Chunk) erro
 				state.Command{PutChunk: &state.PutChunk{Digest: chunk.Digest, Data: chunk.Data}})
 		}
 	}
-	if err := c.commitAll(ctx, commands); err != nil {
+	if err := commit.All(ctx, c.rec, commands); err != nil {
 		return fmt.Errorf("store the plan: %w", err)
 	}
 	return nil
@@ -191,7 +193,7 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 			}})
 		}
 	}
-	if err := c.commitAll(ctx, commands); err != nil {
+	if err := commit.All(ctx, c.rec, commands); err != nil {
 		return fmt.Errorf("record inventories: %w", err)
 	}
 	return c.markHostsRead(ctx, seen, ours)
@@ -208,7 +210,7 @@ func (c *Controller) markHostsRead(ctx context.Context, seen *planner.Observed, 
 		return nil
 	}
 	slices.Sort(read)
-	if err := c.commit(ctx, state.Command{Survey: &state.Survey{Read: read}}); err != nil {
+	if err := commit.One(ctx, c.rec, state.Command{Survey: &state.Survey{Read: read}}); err != nil {
 		return fmt.Errorf("record which hosts were read: %w", err)
 	}
 	return nil
@@ -221,7 +223,7 @@ func (c *Controller) freezeInstances(ctx context.Context, before state.State, fr
 		if now := c.rec.State(); !isUntouched(before, now, freezes[i].Instance) {
 			continue
 		}
-		err := c.commit(ctx, state.Command{Freeze: &freezes[i]})
+		err := commit.One(ctx, c.rec, state.Command{Freeze: &freezes[i]})
 		var refused *state.Refusal
 		if err != nil && !errors.As(err, &refused) {
 			return fmt.Errorf("freeze %s: %w", freezes[i].Instance, err)
@@ -255,4 +257,16 @@ func (c *Controller) operationsToFollow(plan *planner.Plan) []string {
 		}
 	}
 	return ids
+}
+
+// withoutOutdatedHosts omits the hosts whose pools were observed under an older revision. Such an observation lacks the
+// pools of the spec in force, and the record would lose them just when they are needed. Timestamps can't detect this:
+// an approval has the time of its proposal, and a brief observation inherits the pools of the previous one.
+func withoutOutdatedHosts(seen *planner.Observed, st state.State) *planner.Observed {
+	since := *seen
+	since.Hosts = maps.Clone(seen.Hosts)
+	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *planner.HostObservation) bool {
+		return h.Revision < st.Revision
+	})
+	return &since
 }

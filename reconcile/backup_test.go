@@ -9,7 +9,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -45,7 +45,7 @@ func TestDriftControllerMakesBackups(t *testing.T) {
 		defer l.kill()
 		last := l.backedUp(2)
 		// nothing else wakes it
-		defer l.startDriftController(reconcile.Keeping{Interval: 4 * time.Hour, Housekeeping: 3 * time.Hour})()
+		defer l.startDriftController(driftcontrol.Options{Interval: 4 * time.Hour, Housekeeping: 3 * time.Hour})()
 		time.Sleep(59 * time.Minute)
 		if n := len(l.backups(state.Done)); n != 0 {
 			t.Errorf("%d backups in the first hour", n)
@@ -81,7 +81,7 @@ func TestBackupThatFails(t *testing.T) {
 		l.startController()
 		defer l.kill()
 		l.backedUp(2)
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(30 * time.Minute)
 		if err := l.world.Do("fail * CopyDisk err=nospace"); err != nil {
 			t.Fatal(err)
@@ -146,7 +146,7 @@ func TestApplyBesideBackups(t *testing.T) {
 		l.startController()
 		defer l.kill()
 		l.backedUp(2)
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		if err := l.world.Do("delay * CopyDisk 30m"); err != nil {
 			t.Fatal(err)
 		}
@@ -189,7 +189,7 @@ func TestWaitingBackupsAreInNobodysWay(t *testing.T) {
 			l.spec.Instances[i].Backup = &spec.Backup{Interval: 6 * time.Hour, Keep: 1}
 		}
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		if err := l.world.Do("delay * CopyDisk 30m"); err != nil {
 			t.Fatal(err)
 		}

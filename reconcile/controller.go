@@ -62,10 +62,6 @@ func New(rec Record, drv hypervisor.Driver, opts Options) *Controller {
 	return c
 }
 
-// LastObservation returns the last observation of the hosts without contacting them, or nil if there was none. The
-// caller must not modify it.
-func (c *Controller) LastLook() *planner.Observed { return c.lastSeen() }
-
 // State returns the current state of the record.
 func (c *Controller) State() state.State { return c.rec.State() }
 
@@ -95,39 +91,6 @@ func (c *Controller) isHalted() bool {
 // Follow delivers the progress of operations until ctx ends, and then closes the channel. A slow reader may miss
 // progress, but never the end of an operation.
 func (c *Controller) Follow(ctx context.Context) <-chan planner.Progress { return c.feed.follow(ctx) }
-
-// commit proposes a command and makes a refusal an error.
-func (c *Controller) commit(ctx context.Context, command state.Command) error {
-	result, err := c.rec.Propose(ctx, command)
-	if err != nil {
-		return err
-	}
-	if result.Refused != nil {
-		return result.Refused
-	}
-	return nil
-}
-
-// together is how many commands are proposed at once.
-const together = 256
-
-// commitAll proposes commands in order; the first refusal is an error.
-func (c *Controller) commitAll(ctx context.Context, commands []state.Command) error {
-	for len(commands) > 0 {
-		n := min(together, len(commands))
-		results, err := c.rec.ProposeAll(ctx, commands[:n]...)
-		if err != nil {
-			return err
-		}
-		for _, r := range results {
-			if r.Refused != nil {
-				return r.Refused
-			}
-		}
-		commands = commands[n:]
-	}
-	return nil
-}
 
 // specOrCurrent returns given if it is not nil, or else the spec in force, or else an empty spec.
 func (c *Controller) specOrCurrent(given *spec.Spec) *spec.Spec {

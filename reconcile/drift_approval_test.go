@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // slowApproval is a record in which an approval takes as long as that of a large fleet.
@@ -30,7 +31,7 @@ func TestDriftControllerKeepsPoolsOfRunningApproval(t *testing.T) {
 		defer l.kill()
 		ctx, stop := context.WithCancel(t.Context())
 		kept := make(chan error)
-		go func() { kept <- l.c.Keep(ctx, reconcile.Keeping{}) }()
+		go func() { kept <- l.c.RunDriftController(ctx, driftcontrol.Options{}) }()
 		defer func() { stop(); <-kept }()
 		l.wantInstances(6)
 		if err := l.c.Settle(ctx, l.approve()); err != nil || l.runningTotal() != 6 {

@@ -10,17 +10,17 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // startDriftController keeps the lab's fleet from now on.
-func (l *lab) startDriftController(how reconcile.Keeping) (stop func()) {
+func (l *lab) startDriftController(opts driftcontrol.Options) (stop func()) {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(l.t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- l.c.Keep(ctx, how) }()
+	go func() { ended <- l.c.RunDriftController(ctx, opts) }()
 	return func() {
 		cancel()
 		<-ended
@@ -114,7 +114,7 @@ func TestStartedElsewhereFreezes(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(1)
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
 		in, host := l.vm(0)
 		var def hypervisor.Definition
@@ -148,7 +148,7 @@ func TestCrashLoop(t *testing.T) {
 		l.startController()
 		l.wantInstances(1)
 		l.apply()
-		stop := l.startDriftController(reconcile.Keeping{})
+		stop := l.startDriftController(driftcontrol.Options{})
 		in, host := l.vm(0)
 		h := l.openHost(host)
 		starts := func() int {
@@ -179,7 +179,7 @@ func TestCrashLoop(t *testing.T) {
 		l.kill()
 		l.startController()
 		defer l.kill()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		if n := crash(time.Hour); n > 2 {
 			t.Errorf("the next leader started it %d times in an hour", n)
 		}
@@ -204,7 +204,7 @@ func TestCutOff(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(5)
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
 		in, host := l.vm(0)
 		vanished := 0
@@ -249,7 +249,7 @@ func TestEventsAreHints(t *testing.T) {
 			defer l.kill()
 			l.wantInstances(1)
 			l.apply()
-			defer l.startDriftController(reconcile.Keeping{Interval: time.Hour})()
+			defer l.startDriftController(driftcontrol.Options{Interval: time.Hour})()
 			time.Sleep(2 * time.Minute)
 			if lost {
 				if err := l.world.Do("drop * event"); err != nil {
@@ -287,7 +287,7 @@ func TestUnfinishedGoesOn(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(4)
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		if err := l.world.Do("cut kvm1"); err != nil {
 			t.Fatal(err)
 		}
@@ -314,7 +314,7 @@ func TestCancelledStaysCancelled(t *testing.T) {
 		l := newLab(t, 1, false)
 		l.startController()
 		defer l.kill()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		l.c.Halt()
 		l.wantInstances(2)
 		l.approve()
@@ -340,7 +340,7 @@ func TestRepairsAreJudged(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(1)
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		in, host := l.vm(0)
 		if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
@@ -365,7 +365,7 @@ func TestKeptFromTheBeginning(t *testing.T) {
 		l := newLab(t, 1, false)
 		l.startController()
 		defer l.kill()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(100 * time.Millisecond)
 		l.wantInstances(2)
 		l.apply()

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -35,7 +36,7 @@ func TestUnconfirmedIsLeft(t *testing.T) {
 				defer l.kill()
 				l.wantInstances(1)
 				l.apply()
-				defer l.startDriftController(reconcile.Keeping{
+				defer l.startDriftController(driftcontrol.Options{
 					Interval: 4 * time.Hour, Confirm: time.Hour, Housekeeping: 8 * time.Minute,
 				})()
 				time.Sleep(2 * time.Minute)
@@ -76,8 +77,8 @@ func TestOfferThatFails(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(2)
 		l.apply()
-		offers := reconcile.NewOffers()
-		defer l.startDriftController(reconcile.Keeping{
+		offers := driftcontrol.NewSpecQueue()
+		defer l.startDriftController(driftcontrol.Options{
 			Offers: offers, Policy: func() planner.Policy { return planner.Policy{} },
 		})()
 		time.Sleep(2 * time.Minute)
@@ -86,8 +87,8 @@ func TestOfferThatFails(t *testing.T) {
 		l.wantInstances(1)
 		wanted := l.copySpec()
 		var tries atomic.Int32
-		offers.Put(reconcile.Offer{
-			Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(_ reconcile.Offered, err error) {
+		offers.Put(driftcontrol.Offer{
+			Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(_ driftcontrol.Decision, err error) {
 				n := tries.Add(1)
 				if err == nil {
 					t.Error("a record that knows no pending plans has taken one")
@@ -108,9 +109,9 @@ func TestOfferThatFails(t *testing.T) {
 		if l.powerOf(in.UUID) != hypervisor.PowerRunning {
 			t.Errorf("nothing is mended beside it\n%s", l.dump())
 		}
-		done := make(chan reconcile.Offered, 1)
-		offers.Put(reconcile.Offer{
-			Spec: &before, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
+		done := make(chan driftcontrol.Decision, 1)
+		offers.Put(driftcontrol.Offer{
+			Spec: &before, By: "test", Folder: "/srv/fleet", Done: func(o driftcontrol.Decision, err error) {
 				if err != nil {
 					t.Error(err)
 				}
@@ -144,7 +145,7 @@ func TestWhatIsLeftOutMakesRoom(t *testing.T) {
 			room(65536)
 			l.wantInstances(n + 1)
 			room(1200) // for one
-			defer l.startDriftController(reconcile.Keeping{})()
+			defer l.startDriftController(driftcontrol.Options{})()
 			time.Sleep(10 * time.Minute)
 			var created []spec.Address
 			for _, op := range l.rec.State().Operations.All() {
@@ -199,7 +200,7 @@ func TestWhatIsWithdrawnStopsNothingElse(t *testing.T) {
 				edit(l)
 				l.withdrawn()
 				approvals := l.rec.State().Approvals
-				defer l.startDriftController(reconcile.Keeping{})()
+				defer l.startDriftController(driftcontrol.Options{})()
 				time.Sleep(2 * time.Minute)
 				if s, _ := l.c.Standing(); l.rec.State().Approvals != approvals || len(s.Waits) != 0 {
 					t.Fatalf("what was withdrawn isn't left alone: waits %q\n%s", s.Waits, l.dump())
@@ -240,7 +241,7 @@ func TestUnwrittenNotesAreKept(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(1)
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
 		rec.times.Store(1) // the difference
 		in, host := l.vm(0)

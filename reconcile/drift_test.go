@@ -11,7 +11,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/drift"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -125,7 +125,7 @@ func TestDriftByHand(t *testing.T) {
 						l.spec.Instances[0].State = c.wanted
 					}
 					l.apply()
-					defer l.startDriftController(reconcile.Keeping{})()
+					defer l.startDriftController(driftcontrol.Options{})()
 					time.Sleep(2 * time.Minute)
 					if got := l.reports(); len(got) != 0 {
 						t.Fatalf("before anything happened: %v", got)
@@ -208,7 +208,7 @@ func TestDriftThatIsOnlyTold(t *testing.T) {
 				defer l.kill()
 				l.wantInstances(1)
 				l.apply()
-				defer l.startDriftController(reconcile.Keeping{})()
+				defer l.startDriftController(driftcontrol.Options{})()
 				time.Sleep(2 * time.Minute)
 				in, host := l.vm(0)
 				approvals := l.rec.State().Approvals

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/mutant"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
@@ -165,7 +166,7 @@ func (c *Controller) commitOutcome(
 	if err := c.thawInstance(ctx, op); err != nil {
 		return endLost, false, err
 	}
-	if err := c.commit(ctx, command); err != nil {
+	if err := commit.One(ctx, c.rec, command); err != nil {
 		return endLost, false, err
 	}
 	return endFinal, false, o.Err
@@ -206,14 +207,14 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 		if to == "" {
 			return false
 		}
-		err := c.commit(ctx, state.Command{
+		err := commit.One(ctx, c.rec, state.Command{
 			Retarget: &state.Retarget{Operation: op.ID, Epoch: op.Epoch, To: to, Error: cause.Error()},
 		})
 		if err == nil {
 			c.log.Info("trying another host", "request", op.Request, "operation", op.ID, "host", string(to))
 			return true
 		}
-		if refusalOf(err) == nil {
+		if commit.RefusalOf(err) == nil {
 			return false
 		}
 		tried.Tried = append(tried.Tried[:len(tried.Tried):len(tried.Tried)], to) // That host has no room any more.
@@ -223,7 +224,7 @@ func (c *Controller) retarget(ctx context.Context, op *state.Operation, cause er
 
 // lastOrNewObservation returns the last observation, or observes the hosts if there is none.
 func (c *Controller) lastOrNewObservation(ctx context.Context) (*planner.Observed, error) {
-	if seen := c.lastSeen(); seen != nil {
+	if seen := c.LastObservation(); seen != nil {
 		return seen, nil
 	}
 	return c.Observe(ctx, nil)
@@ -233,7 +234,7 @@ func (c *Controller) lastOrNewObservation(ctx context.Context) (*planner.Observe
 // the operation as revoking if its undo is incomplete.
 func (c *Controller) commitParked(ctx context.Context, op *state.Operation, o operation.Outcome) error {
 	if inst := c.instanceOf(op); inst != nil && o.Frozen && (inst.Phase != state.Frozen || inst.Why != o.Err.Error()) {
-		if err := c.commit(ctx,
+		if err := commit.One(ctx, c.rec,
 			state.Command{Freeze: &state.Freeze{Instance: inst.Address, Why: o.Err.Error()}}); err != nil {
 			return err
 		}
@@ -241,7 +242,9 @@ func (c *Controller) commitParked(ctx context.Context, op *state.Operation, o op
 	if !o.Revoking || op.Phase == state.Revoking {
 		return nil
 	}
-	return c.commit(ctx, state.Command{Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: o.Err.Error()}})
+	return commit.One(ctx, c.rec, state.Command{
+		Revoke: &state.Revoke{Operation: op.ID, Epoch: op.Epoch, Reason: o.Err.Error()},
+	})
 }
 
 // thawInstance unfreezes the instance of an operation whose end was verified on the hosts.
@@ -250,7 +253,7 @@ func (c *Controller) thawInstance(ctx context.Context, op *state.Operation) erro
 	if inst == nil || inst.Phase != state.Frozen {
 		return nil
 	}
-	return c.commit(ctx, state.Command{Freeze: &state.Freeze{Instance: inst.Address, Thaw: true}})
+	return commit.One(ctx, c.rec, state.Command{Freeze: &state.Freeze{Instance: inst.Address, Thaw: true}})
 }
 
 // instanceOf returns the operation's instance, or nil. The instance may have been renamed since the operation began.

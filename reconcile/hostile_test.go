@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
@@ -166,7 +167,7 @@ func TestOldCopy(t *testing.T) {
 			if err := l.c.Housekeeping(t.Context()); !errors.Is(err, reconcile.ErrOldCopy) {
 				t.Errorf("an old copy tidies up: %v", err)
 			}
-			rest := l.startDriftController(reconcile.Keeping{})
+			rest := l.startDriftController(driftcontrol.Options{})
 			time.Sleep(10 * time.Minute)
 			rest()
 			l.kill()

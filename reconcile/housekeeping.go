@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -37,8 +38,8 @@ func (c *Controller) Housekeeping(ctx context.Context) error {
 func (c *Controller) purgeDueTrash(ctx context.Context) error {
 	// Expiry is measured by the record's clock. An empty purge advances that clock, and is refused while purges are
 	// suspended after a clock jump.
-	err := c.commit(ctx, state.Command{Purge: &state.Purge{}})
-	refused := refusalOf(err)
+	err := commit.One(ctx, c.rec, state.Command{Purge: &state.Purge{}})
+	refused := commit.RefusalOf(err)
 	if refused == nil && err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func (c *Controller) deleteTrash(ctx context.Context, st state.State, due []*sta
 	}
 	slices.SortStableFunc(due, func(a, b *state.Trash) int { return cmp.Compare(deletionRank(a), deletionRank(b)) })
 	left := map[string]error{}
-	seen, holder := diskUsersOf(c.lastSeen()), st.Holders()
+	seen, holder := diskUsersOf(c.LastObservation()), st.Holders()
 	for _, trash := range due {
 		var err error
 		if has := holder(trash); has != "" {
@@ -116,7 +117,7 @@ func (c *Controller) purgeEntry(ctx context.Context, st state.State, seen diskUs
 			return fmt.Errorf("%w: %w", errKept, last)
 		}
 		if last == nil {
-			return c.commit(ctx, state.Command{Purge: &state.Purge{Trash: []string{trash.ID}}})
+			return commit.One(ctx, c.rec, state.Command{Purge: &state.Purge{Trash: []string{trash.ID}}})
 		}
 	}
 	return last

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -53,7 +54,7 @@ func (c *Controller) recordImageUse(ctx context.Context) error {
 	if gone := scan.missingPrecached(); len(gone) > 0 {
 		commands = append(commands, state.Command{NoteImages: &state.NoteImages{Gone: gone}})
 	}
-	return errors.Join(err, c.commitAll(ctx, commands))
+	return errors.Join(err, commit.All(ctx, c.rec, commands))
 }
 
 // imagesPerCommand is the largest number of images in one NoteImages command.
@@ -101,7 +102,7 @@ func imagePath(image *state.CachedImage) string { return path.Join(image.Pool.Di
 // evictImage deletes an image through the first host that can reach it, and removes it from the record.
 func (c *Controller) evictImage(ctx context.Context, st state.State, image *state.CachedImage) error {
 	var last error
-	seen := c.lastSeen()
+	seen := c.LastObservation()
 	for _, address := range c.hostsReaching(st, image.Host, image.Pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue
@@ -135,7 +136,7 @@ func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address
 		return err
 	}
 	c.log.Info("deleted an unused image", "path", imagePath(image), "unused_since", image.UsedAt)
-	return c.commit(ctx, state.Command{NoteImages: &state.NoteImages{Gone: []string{image.Key()}}})
+	return commit.One(ctx, c.rec, state.Command{NoteImages: &state.NoteImages{Gone: []string{image.Key()}}})
 }
 
 // scanImages lists the pools of our hosts. Even with an error, the result covers the pools that could be listed. Images
@@ -178,7 +179,7 @@ func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan
 // observation.
 func (s *imageScan) listPool(ctx context.Context, key string, at state.CachedImage) error {
 	var last error
-	seen := s.c.lastSeen()
+	seen := s.c.LastObservation()
 	for _, address := range s.c.hostsReaching(s.st, at.Host, at.Pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue

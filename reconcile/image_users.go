@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -44,7 +45,7 @@ func (c *Controller) findImageUsers(ctx context.Context, st state.State, images 
 		hosts: map[string][]spec.Address{}, users: map[spec.Address]map[string]string{},
 		unreachable: map[spec.Address]error{},
 	}
-	seen := c.lastSeen()
+	seen := c.LastObservation()
 	ask := map[spec.Address]bool{}
 	for _, image := range images {
 		hosts := c.hostsReaching(st, image.Host, image.Pool)
@@ -132,7 +133,7 @@ func (c *Controller) reportUnreachableUsers(ctx context.Context, st state.State,
 			reported[a] = err
 		}
 	}
-	var notes []Note
+	var notes []commit.Note
 	for _, a := range slices.Sorted(maps.Keys(u.unreachable)) {
 		if before[a] != nil {
 			continue
@@ -140,12 +141,13 @@ func (c *Controller) reportUnreachableUsers(ctx context.Context, st state.State,
 		reported[a] = u.unreachable[a]
 		c.log.Warn("unused images are kept: a host can't be asked whether it uses them", "host", c.hostName(st, a),
 			"why", u.unreachable[a])
-		notes = append(notes, Note{
-			a, "images: unused ones are kept, for it can't be asked whether it uses them: make it answer, " +
+		notes = append(notes, commit.Note{
+			Address: a,
+			Text: "images: unused ones are kept, for it can't be asked whether it uses them: make it answer, " +
 				"or if it is off, say so (mode = \"fenced\")",
 		})
 	}
-	if _, err := c.Notes(ctx, notes); err != nil {
+	if _, err := commit.Notes(ctx, c.rec, c.log, notes); err != nil {
 		return err // The next round tries again.
 	}
 	c.mu.Lock()

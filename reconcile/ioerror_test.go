@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -21,7 +21,7 @@ func TestAFullPoolIsEmptied(t *testing.T) {
 		l.wantInstances(2)
 		l.spec.Instances[1].OnIOError = spec.StalledResume
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
 		does := func(when string, want ...hypervisor.Power) {
 			for i := range want {

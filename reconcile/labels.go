@@ -76,7 +76,7 @@ func wantedLabels(st state.State) map[string]*poolLabels {
 // syncPoolLabels lists a pool through a host that was reachable in the last observation, and updates its labels.
 func (c *Controller) syncPoolLabels(ctx context.Context, st state.State, p *poolLabels) error {
 	var last error
-	seen := c.lastSeen()
+	seen := c.LastObservation()
 	for _, address := range c.hostsReaching(st, p.host, p.pool) {
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue

@@ -2,12 +2,12 @@ package reconcile
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
 // rescanInterval is how long a busy loop may take to notice changes of the record that it didn't make itself.
@@ -157,7 +157,7 @@ func (l *loop) resolveStall(ctx context.Context) bool {
 
 // withdraw cancels an operation that can't be executed, and notifies followers.
 func (l *loop) withdraw(ctx context.Context, id, reason string) {
-	err := l.c.commit(ctx, state.Command{Cancel: &state.Cancel{Operations: []string{id}, Reason: reason}})
+	err := commit.One(ctx, l.c.rec, state.Command{Cancel: &state.Cancel{Operations: []string{id}, Reason: reason}})
 	if err != nil {
 		l.c.log.Warn("can't withdraw", "operation", id, "error", err)
 	}
@@ -227,13 +227,4 @@ func (l *loop) waitForWorkers() {
 		<-l.results
 		l.queue.running--
 	}
-}
-
-// refusalOf returns the refusal in err, nil when there is none.
-func refusalOf(err error) *state.Refusal {
-	var refused *state.Refusal
-	if errors.As(err, &refused) {
-		return refused
-	}
-	return nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -50,14 +50,14 @@ func TestWhatWaitsIsFollowed(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(4)
 		l.apply()
-		offers := reconcile.NewOffers()
-		defer l.startDriftController(reconcile.Keeping{Offers: offers})()
+		offers := driftcontrol.NewSpecQueue()
+		defer l.startDriftController(driftcontrol.Options{Offers: offers})()
 		dropped := make(chan string, 5)
 		offer := func(n int) {
 			l.wantInstances(n)
 			wanted := l.copySpec()
-			offers.Put(reconcile.Offer{
-				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, _ error) {
+			offers.Put(driftcontrol.Offer{
+				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o driftcontrol.Decision, _ error) {
 					if o.Dropped != "" {
 						dropped <- o.Dropped
 					}

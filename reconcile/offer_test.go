@@ -11,15 +11,15 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // offer offers the lab's spec as a folder would.
-func (l *lab) offer(policy planner.Policy) reconcile.Offered {
+func (l *lab) offer(policy planner.Policy) driftcontrol.Decision {
 	l.t.Helper()
 	wanted := l.copySpec()
-	out, err := l.c.Offer(l.t.Context(), reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"}, policy)
+	out, err := l.c.Offer(l.t.Context(), driftcontrol.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"}, policy)
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -180,7 +180,7 @@ func TestOfferOfAnOldCopyWaits(t *testing.T) {
 			saved time.Time
 			waits bool
 		}{{saved, true}, {time.Now().Add(time.Second), false}} {
-			out, err := l.c.Offer(t.Context(), reconcile.Offer{Spec: &old, By: "test", Folder: "/srv/fleet",
+			out, err := l.c.Offer(t.Context(), driftcontrol.Offer{Spec: &old, By: "test", Folder: "/srv/fleet",
 				Saved: c.saved}, planner.Policy{Auto: planner.AutoAll})
 			if err != nil || (out.Waiting != "") != c.waits {
 				t.Errorf("saved %v: %+v, %v", c.saved, out, err)
@@ -216,7 +216,7 @@ func TestOfferResealed(t *testing.T) {
 				l.apply()
 				key, tries := "", 0
 				wanted := l.copySpec()
-				o := reconcile.Offer{
+				o := driftcontrol.Offer{
 					Spec: &wanted, By: "test", Folder: "/srv/fleet", Saved: saved,
 					Seal: func(s *spec.Spec) (*spec.Spec, error) {
 						if tries++; key == "" {
@@ -255,19 +255,19 @@ func TestOffersAreOneQueue(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.startController()
 		defer l.kill()
-		offers := reconcile.NewOffers()
-		defer l.startDriftController(reconcile.Keeping{
+		offers := driftcontrol.NewSpecQueue()
+		defer l.startDriftController(driftcontrol.Options{
 			Offers: offers, Policy: func() planner.Policy {
 				return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}
 			},
 		})()
-		var outcomes []reconcile.Offered
-		done := make(chan reconcile.Offered, 10)
+		var outcomes []driftcontrol.Decision
+		done := make(chan driftcontrol.Decision, 10)
 		for n := 1; n <= 5; n++ {
 			l.wantInstances(n)
 			wanted := l.copySpec()
-			offers.Put(reconcile.Offer{
-				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
+			offers.Put(driftcontrol.Offer{
+				Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o driftcontrol.Decision, err error) {
 					if err != nil {
 						t.Error(err)
 					}
@@ -295,8 +295,8 @@ func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(2)
 		l.apply()
-		offers := reconcile.NewOffers()
-		defer l.startDriftController(reconcile.Keeping{
+		offers := driftcontrol.NewSpecQueue()
+		defer l.startDriftController(driftcontrol.Options{
 			Offers: offers, Policy: func() planner.Policy {
 				return planner.Policy{Auto: planner.AutoAll, Cap: planner.Cap{Off: true}}
 			},
@@ -306,8 +306,8 @@ func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 		wanted := l.copySpec() // kvm2 still has a guest
 		l.spec.Hosts = both
 		var refused, done atomic.Int32
-		offers.Put(reconcile.Offer{
-			Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o reconcile.Offered, err error) {
+		offers.Put(driftcontrol.Offer{
+			Spec: &wanted, By: "test", Folder: "/srv/fleet", Done: func(o driftcontrol.Decision, err error) {
 				if len(o.Refused) > 0 {
 					refused.Add(1)
 				} else if err == nil {
@@ -337,11 +337,11 @@ func TestSupersededOfferWaitsAgain(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(4)
 		l.apply()
-		offers := reconcile.NewOffers()
-		defer l.startDriftController(reconcile.Keeping{Offers: offers})()
+		offers := driftcontrol.NewSpecQueue()
+		defer l.startDriftController(driftcontrol.Options{Offers: offers})()
 		l.wantInstances(3)
 		wanted := l.copySpec()
-		offers.Put(reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"})
+		offers.Put(driftcontrol.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"})
 		someoneElseWants := func(n int) {
 			time.Sleep(time.Minute)
 			l.wantInstances(n)
@@ -381,9 +381,9 @@ func TestDroppedOfferIsNotAskedAgain(t *testing.T) {
 		wanted := l.copySpec()
 		time.Sleep(time.Second)
 		saved := time.Now()
-		offered := func(saved time.Time) reconcile.Offered {
+		offered := func(saved time.Time) driftcontrol.Decision {
 			time.Sleep(time.Second)
-			out, err := l.c.Offer(t.Context(), reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet",
+			out, err := l.c.Offer(t.Context(), driftcontrol.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet",
 				Saved: saved}, planner.Policy{Auto: planner.AutoSafe})
 			if err != nil {
 				t.Fatal(err)
@@ -412,8 +412,8 @@ func TestOfferWhileCutOff(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(3)
 		l.apply()
-		offers := reconcile.NewOffers()
-		defer l.startDriftController(reconcile.Keeping{Offers: offers})()
+		offers := driftcontrol.NewSpecQueue()
+		defer l.startDriftController(driftcontrol.Options{Offers: offers})()
 		time.Sleep(2 * time.Minute)
 		for _, line := range []string{"cut kvm1", "cut kvm2"} {
 			if err := l.world.Do(line); err != nil {
@@ -423,7 +423,7 @@ func TestOfferWhileCutOff(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		l.wantInstances(5)
 		wanted := l.copySpec()
-		offers.Put(reconcile.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"})
+		offers.Put(driftcontrol.Offer{Spec: &wanted, By: "test", Folder: "/srv/fleet"})
 		time.Sleep(time.Minute)
 		if n := l.rec.State().Plans.Len(); n != 1 || l.rec.State().Revision != 1 {
 			t.Errorf("%d plans wait, revision %d", n, l.rec.State().Revision)

@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -64,7 +65,7 @@ func TestOldCopyIsToldWhateverIsWritten(t *testing.T) {
 					_, _ = l.rec.Propose(t.Context(), c) // the second token is refused, which moves the term too
 					l.startController()
 					l.checkBlocked("written into")
-					rest := l.startDriftController(reconcile.Keeping{})
+					rest := l.startDriftController(driftcontrol.Options{})
 					time.Sleep(10 * time.Minute) // virtual
 					rest()
 					l.kill()

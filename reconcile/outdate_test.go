@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -194,7 +194,7 @@ func TestDriftControllerReadsHosts(t *testing.T) {
 		if len(l.rec.State().Unread()) != 2 {
 			t.Fatal("no host is unread: the test tests nothing")
 		}
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(5 * time.Minute)
 		if st := l.rec.State(); len(st.Unread()) > 0 || st.Incomplete {
 			t.Errorf("%d hosts are unread, incomplete %t", len(st.Unread()), st.Incomplete)

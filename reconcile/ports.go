@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -75,7 +76,7 @@ func (o Options) withDefaults() Options {
 // Errors that callers can test for.
 var (
 	// ErrNotLeader means that this process doesn't lead, so it may not change anything.
-	ErrNotLeader = errors.New("not the leader")
+	ErrNotLeader = commit.ErrNotLeader
 	// ErrOldCopy means that the hosts were changed in an epoch that this record doesn't know.
 	ErrOldCopy = errors.New("this record is an old copy")
 	// ErrReadOnly means that this process can't write the record.

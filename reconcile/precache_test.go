@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -69,7 +69,7 @@ func TestDriftControllerPrecaches(t *testing.T) {
 		l.startController()
 		defer l.kill()
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{Interval: time.Minute, Housekeeping: 10 * time.Minute})()
+		defer l.startDriftController(driftcontrol.Options{Interval: time.Minute, Housekeeping: 10 * time.Minute})()
 		time.Sleep(time.Minute)
 		l.spec.Images[0].Precache = &spec.Precache{}
 		l.apply()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
 // relocateInstance commits the commands in before, and then the host and disks with which an instance was found. A
@@ -11,8 +12,8 @@ import (
 func (c *Controller) relocateInstance(ctx context.Context, found state.Instance, before ...state.Command) error {
 	for {
 		restore := c.relocateCommand(found)
-		err := c.commitAll(ctx, append(before, state.Command{Restore: restore}))
-		if refused := refusalOf(err); refused == nil || refused.Code != state.Unknown ||
+		err := commit.All(ctx, c.rec, append(before, state.Command{Restore: restore}))
+		if refused := commit.RefusalOf(err); refused == nil || refused.Code != state.Unknown ||
 			c.relocateCommand(found).Instances[0].Address == restore.Instances[0].Address {
 			return err
 		}

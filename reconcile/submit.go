@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
 // Submit stores a pending plan in the record until it is approved or dropped, and returns its ID. It replaces the
@@ -32,10 +33,12 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	}
 	manifest.Message, manifest.Commit, manifest.By = s.Message, s.Commit, s.By
 	id := submittedID(manifest.Digest, s.Digest)
-	err = c.commit(ctx, state.Command{SubmitPlan: &state.SubmitPlan{Request: s.Request, Plan: state.PendingPlan{
-		ID: id, Manifest: *manifest, Base: s.Base, Digest: s.Digest, Summary: s.Summary, Why: s.Why,
-		From: s.Folder, By: s.By,
-	}}})
+	err = commit.One(ctx, c.rec, state.Command{
+		SubmitPlan: &state.SubmitPlan{Request: s.Request, Plan: state.PendingPlan{
+			ID: id, Manifest: *manifest, Base: s.Base, Digest: s.Digest, Summary: s.Summary, Why: s.Why,
+			From: s.Folder, By: s.By,
+		}},
+	})
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)
 	}
@@ -61,8 +64,8 @@ func (c *Controller) Drop(ctx context.Context, id, reason, by string) error {
 	if _, waits := c.rec.State().Plans.Get(id); !waits {
 		return nil
 	}
-	err := c.commit(ctx, state.Command{DropPlan: &state.DropPlan{ID: id, Reason: reason, By: by}})
-	if refused := refusalOf(err); refused != nil && refused.Code == state.Unknown {
+	err := commit.One(ctx, c.rec, state.Command{DropPlan: &state.DropPlan{ID: id, Reason: reason, By: by}})
+	if refused := commit.RefusalOf(err); refused != nil && refused.Code == state.Unknown {
 		return nil
 	}
 	return err

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -42,7 +43,7 @@ func (c *Controller) Trash(ctx context.Context) ([]planner.Waste, error) {
 // sizesInTrash lists each pool that has trash once, and returns the allocated sizes by pool key and file name.
 func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[string]map[string]int64 {
 	at := map[spec.Address][]*state.Trash{} // one entry for each pool, by the host to query
-	pools, seen := map[string]bool{}, c.lastSeen()
+	pools, seen := map[string]bool{}, c.LastObservation()
 	for _, trash := range st.Trash.All() {
 		key := state.PoolKey(trash.Host, trash.Pool)
 		if pools[key] {
@@ -137,7 +138,7 @@ func (c *Controller) commitConfirmation(
 	for _, trash := range chosen {
 		confirmation.Trash = append(confirmation.Trash, trash.ID)
 	}
-	return chosen, c.commit(ctx, state.Command{EmptyTrash: confirmation})
+	return chosen, commit.One(ctx, c.rec, state.Command{EmptyTrash: confirmation})
 }
 
 // withoutUsed omits the entries that a domain or overlay uses, unless that overlay is deleted too. It adds the reasons
@@ -147,7 +148,7 @@ func (c *Controller) withoutUsed(
 ) []*state.Trash {
 	deleting := map[string]bool{}
 	hosts := map[spec.Address]bool{}
-	seen := c.lastSeen()
+	seen := c.LastObservation()
 	for _, trash := range chosen {
 		for _, d := range trash.Disks {
 			deleting[d.Path] = true

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -20,7 +20,7 @@ func TestWhoStartsWhatWentOff(t *testing.T) {
 		l.wantInstances(3)
 		l.spec.Instances[1].OnPoweroff, l.spec.Instances[2].OnPoweroff = spec.OffStop, spec.OffLeave
 		l.apply()
-		defer l.startDriftController(reconcile.Keeping{})()
+		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
 		for i := range 3 {
 			in, host := l.vm(i)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -111,7 +111,7 @@ func (s *simulation) neglect() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- c.Keep(ctx, reconcile.Keeping{
+		ended <- c.RunDriftController(ctx, driftcontrol.Options{
 			Policy: func() planner.Policy { return planner.Policy{Auto: planner.AutoAll} },
 		})
 	}()

@@ -1,4 +1,4 @@
-package reconcile
+package takeover
 
 import (
 	"fmt"
@@ -153,11 +153,11 @@ func (t *takeover) checkSuperseded(in *state.Instance) string {
 		delete(t.found, in.UUID)
 		t.skipDomain(d.host, fmt.Errorf("domain %s on %s is older than what %s had when it was shelved: "+
 			"undefine it there (its disks stay), then run this again",
-			d.name, t.c.hostName(t.st, d.host), in.Address))
+			d.name, t.Hosts.Name(t.st, d.host), in.Address))
 		return "domain " + d.name + " is in the way"
 	}
 	if d != nil {
-		return fmt.Sprintf("domain %s on %s is as new, or newer", d.name, t.c.hostName(t.st, d.host))
+		return fmt.Sprintf("domain %s on %s is as new, or newer", d.name, t.Hosts.Name(t.st, d.host))
 	}
 	if !t.isFree(in.Address) {
 		return "something is under way with " + string(in.Address)

@@ -1,4 +1,4 @@
-package reconcile
+package driftcontrol
 
 import (
 	"container/heap"

@@ -1,4 +1,4 @@
-package reconcile
+package takeover
 
 import (
 	"context"
@@ -53,7 +53,7 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 			return err
 		case err != nil:
 			t.notes = append(t.notes, fmt.Sprintf("snapshots, volumes and shelved instances in %s on %s were "+
-				"not looked for: %v; run this again when that is mended", p.Dir(), t.c.hostName(t.st, host), err))
+				"not looked for: %v; run this again when that is mended", p.Dir(), t.Hosts.Name(t.st, host), err))
 			continue
 		}
 		found := &foundPool{host: host, pool: p, files: map[string]hypervisor.Volume{}, explained: map[string]bool{}}
@@ -72,7 +72,7 @@ func (t *takeover) readPools(ctx context.Context, host spec.Address, h hyperviso
 // poolsOf lists the pools in which a host may have files of the fleet: those of the spec, and those with doubted trash.
 func (t *takeover) poolsOf(host spec.Address) []state.Pool {
 	var pools []state.Pool
-	for _, p := range t.c.poolsToObserve(t.st, t.spec) {
+	for _, p := range t.Hosts.Pools(t.st, t.spec) {
 		pools = append(pools, state.Pool{Path: p.Path, Shared: p.Shared})
 	}
 	for _, trash := range t.st.Trash.All() {
@@ -107,7 +107,7 @@ func (t *takeover) readLabels(
 		l, err := operation.ReadLabel(ctx, h, port, v.Name)
 		switch {
 		case errors.Is(err, disk.ErrImage): // The label's file is reported as unlabelled.
-			t.c.log.Warn("a label can't be read", "host", string(found.host), "error", err)
+			t.Log.Warn("a label can't be read", "host", string(found.host), "error", err)
 		case err != nil:
 			return err
 		case l.Fleet != t.fleet:
@@ -140,7 +140,7 @@ func (t *takeover) describePool(p *foundPool) string {
 	if p.pool.Shared {
 		return p.pool.Dir()
 	}
-	return p.pool.Dir() + " on " + t.c.hostName(t.st, p.host)
+	return p.pool.Dir() + " on " + t.Hosts.Name(t.st, p.host)
 }
 
 // sortedLabels returns all labels in a deterministic order.

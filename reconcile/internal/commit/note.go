@@ -1,8 +1,9 @@
-package reconcile
+package commit
 
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -24,8 +25,8 @@ const (
 
 // Notes writes notes to the history. After an error it returns the notes to retry. A note that the record refuses is
 // logged and dropped, because it would be refused forever.
-func (c *Controller) Notes(ctx context.Context, all []Note) (unwritten []Note, err error) {
-	if c.rec.State().Level < state.LevelServed || len(all) == 0 {
+func Notes(ctx context.Context, rec Record, log *slog.Logger, all []Note) (unwritten []Note, err error) {
+	if rec.State().Level < state.LevelServed || len(all) == 0 {
 		return nil, nil
 	}
 	notes := all
@@ -35,16 +36,16 @@ func (c *Controller) Notes(ctx context.Context, all []Note) (unwritten []Note, e
 	commands := make([]state.Command, len(notes))
 	for i, n := range notes {
 		commands[i].Note = &state.Note{
-			Kind: "drift", Address: n.Address, Message: truncate(n.Text, maxNoteBytes-len(n.Address)), By: keeperName,
+			Kind: "drift", Address: n.Address, Message: truncate(n.Text, maxNoteBytes-len(n.Address)), By: ByController,
 		}
 	}
-	results, err := c.rec.ProposeAll(ctx, commands...)
+	results, err := rec.ProposeAll(ctx, commands...)
 	if err != nil {
 		return all, err
 	}
 	for i, r := range results {
 		if r.Refused != nil {
-			c.log.Warn("the history doesn't take it", "about", string(notes[i].Address), "text", notes[i].Text,
+			log.Warn("the history doesn't take it", "about", string(notes[i].Address), "text", notes[i].Text,
 				"why", r.Refused)
 		}
 	}

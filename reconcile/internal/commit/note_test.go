@@ -1,23 +1,23 @@
-package reconcile
+package commit
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/state"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // The history takes what is said of an address of any length that a spec may have.
 func TestNoteOfALongAddress(t *testing.T) {
 	rec := cluster.NewMemory(state.Sim)
-	c := New(rec, sim.New(sim.Options{}), Options{})
 	about := spec.NewAddress("instance", "vm").Key(strings.Repeat("k", 500))
-	if untold, err := c.Notes(t.Context(), []Note{{about, strings.Repeat("ü", 600)}}); err != nil || len(untold) != 0 {
-		t.Fatal(untold, err)
+	if unwritten, err := Notes(t.Context(), rec, slog.New(slog.DiscardHandler),
+		[]Note{{about, strings.Repeat("ü", 600)}}); err != nil || len(unwritten) != 0 {
+		t.Fatal(unwritten, err)
 	}
 	for _, e := range rec.State().History.All() {
 		if e.Address == about && strings.HasSuffix(e.Message, "ü...") {
@@ -47,9 +47,9 @@ func (r *refusingRecord) ProposeAll(ctx context.Context, commands ...state.Comma
 // What the history refuses is dropped: it isn't tried for ever, and the rest isn't written twice.
 func TestRefusedNoteIsDropped(t *testing.T) {
 	rec := &refusingRecord{Record: cluster.NewMemory(state.Sim), text: "b"}
-	c := New(rec, sim.New(sim.Options{}), Options{})
-	untold, err := c.Notes(t.Context(), []Note{{"host.kvm1", "a"}, {"host.kvm1", "b"}, {"host.kvm1", "c"}})
-	if err != nil || len(untold) != 0 || rec.refused != 1 {
-		t.Errorf("untold %v, error %v, refused %d times", untold, err, rec.refused)
+	unwritten, err := Notes(t.Context(), rec, slog.New(slog.DiscardHandler),
+		[]Note{{"host.kvm1", "a"}, {"host.kvm1", "b"}, {"host.kvm1", "c"}})
+	if err != nil || len(unwritten) != 0 || rec.refused != 1 {
+		t.Errorf("unwritten %v, error %v, refused %d times", unwritten, err, rec.refused)
 	}
 }

@@ -1,4 +1,4 @@
-package reconcile
+package takeover
 
 import (
 	"context"
@@ -6,17 +6,18 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // abandonIfOldCopy abandons the open operations of a record that is an old copy. They have ended on the hosts since,
 // and continuing them would duplicate guests. It must run before the hosts are claimed for this record.
-func (c *Controller) abandonIfOldCopy(ctx context.Context, desired *spec.Spec, by string) error {
-	seen, err := c.Observe(ctx, desired)
+func (e Env) abandonIfOldCopy(ctx context.Context, desired *spec.Spec, by string) error {
+	seen, err := e.Hosts.Observe(ctx, desired)
 	if err != nil {
 		return err
 	}
-	hosts, epoch := planner.Behind(c.rec.State(), seen)
+	hosts, epoch := planner.Behind(e.Record.State(), seen)
 	if len(hosts) == 0 {
 		return nil
 	}
@@ -26,9 +27,9 @@ func (c *Controller) abandonIfOldCopy(ctx context.Context, desired *spec.Spec, b
 	for i := range desired.Hosts {
 		outdate.Unread = append(outdate.Unread, desired.Hosts[i].Address)
 	}
-	if err := c.commit(ctx, state.Command{Outdate: &outdate}); err != nil {
+	if err := commit.One(ctx, e.Record, state.Command{Outdate: &outdate}); err != nil {
 		return fmt.Errorf("give up what is under way in an old copy: %w", err)
 	}
-	c.log.Warn("the record was an old copy", "hosts_ahead", len(hosts), "epoch", epoch)
+	e.Log.Warn("the record was an old copy", "hosts_ahead", len(hosts), "epoch", epoch)
 	return nil
 }

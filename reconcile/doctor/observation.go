@@ -1,4 +1,4 @@
-package reconcile
+package doctor
 
 import (
 	"fmt"
@@ -11,8 +11,8 @@ import (
 
 // checkObservation reports the problems in a host's observation that need an operator: unusable pools, unmanaged guests
 // on a draining host, and misplaced guests.
-func (d *checker) checkObservation(s *spec.Host) []planner.Check {
-	seen := d.seen.Hosts[s.Address]
+func (c *checker) checkObservation(s *spec.Host) []planner.Check {
+	seen := c.Observed.Hosts[s.Address]
 	if seen == nil || !seen.Reachable {
 		return nil
 	}
@@ -25,33 +25,33 @@ func (d *checker) checkObservation(s *spec.Host) []planner.Check {
 		}
 		checks = append(checks, newCheck(s, "pool "+p.Path, status, p.Clause(), fix))
 	}
-	if names := planner.Strangers(d.st, seen); len(names) > 0 && s.Mode == spec.ModeDrain {
+	if names := planner.Strangers(c.State, seen); len(names) > 0 && s.Mode == spec.ModeDrain {
 		checks = append(checks, newCheck(s, "drain", planner.CheckWarning,
 			"guests that aren't novaplan's stay: "+strings.Join(names, ", "), "virsh -c "+s.URI+" list --all"))
 	}
-	return append(checks, d.checkMisplacedGuests(s, seen)...)
+	return append(checks, c.checkMisplacedGuests(s, seen)...)
 }
 
 // checkMisplacedGuests reports guests that are active on this host but recorded on another.
-func (d *checker) checkMisplacedGuests(s *spec.Host, seen *planner.HostObservation) []planner.Check {
+func (c *checker) checkMisplacedGuests(s *spec.Host, seen *planner.HostObservation) []planner.Check {
 	var checks []planner.Check
 	for i := range seen.Domains {
 		dom := &seen.Domains[i]
-		in, ok := d.st.Instances.Get(string(dom.Address))
+		in, ok := c.State.Instances.Get(string(dom.Address))
 		if !ok || in.UUID != dom.UUID || in.Host == s.Address ||
-			dom.Power != planner.PowerRunning && dom.Power != planner.PowerPaused || d.st.Busy(in.Address) != nil {
+			dom.Power != planner.PowerRunning && dom.Power != planner.PowerPaused || c.State.Busy(in.Address) != nil {
 			continue
 		}
 		checks = append(checks,
 			newCheck(s, "guests", planner.CheckFailed, fmt.Sprintf("%s is %s here and recorded on %s",
-				in.Address, dom.Power, d.c.hostName(d.st, in.Host)), "novaplan takeover"))
+				in.Address, dom.Power, c.hosts.Name(c.State, in.Host)), "novaplan takeover"))
 	}
 	return checks
 }
 
 // idlePool returns the observation of a pool that is not ready for use, or nil.
-func (d *checker) idlePool(s *spec.Host, path string) *planner.IdlePool {
-	seen := d.seen.Hosts[s.Address]
+func (c *checker) idlePool(s *spec.Host, path string) *planner.IdlePool {
+	seen := c.Observed.Hosts[s.Address]
 	if seen == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package reconcile
+package takeover
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 )
 
 // instanceFile matches the names of our disks, snapshots and shelved images. It leaves out cached images and config
@@ -106,5 +107,5 @@ func (t *takeover) commitNotes(ctx context.Context, by string) error {
 	for _, message := range t.notes {
 		commands = append(commands, state.Command{Note: &state.Note{Kind: state.NoteLeft, By: by, Message: message}})
 	}
-	return t.c.commitAll(ctx, commands)
+	return commit.All(ctx, t.Record, commands)
 }

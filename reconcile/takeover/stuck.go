@@ -1,4 +1,4 @@
-package reconcile
+package takeover
 
 import (
 	"context"
@@ -13,9 +13,8 @@ import (
 )
 
 // stuckMigrations returns the migrations that have frozen their instance, by instance address.
-func (c *Controller) stuckMigrations() map[spec.Address]*state.Operation {
+func stuckMigrations(st state.State) map[spec.Address]*state.Operation {
 	stuck := map[spec.Address]*state.Operation{}
-	st := c.rec.State()
 	for _, in := range st.Instances.All() {
 		if op := st.Busy(in.Address); in.Phase == state.Frozen && op != nil && op.Action == state.Migrate &&
 			op.Phase != state.Pending {
@@ -26,9 +25,9 @@ func (c *Controller) stuckMigrations() map[spec.Address]*state.Operation {
 }
 
 // lockFrozen waits until no operation is working on a frozen instance, and keeps new ones out until unlock is called.
-func (c *Controller) lockFrozen(ctx context.Context) (unlock func(), err error) {
-	until := time.Now().Add(2 * c.opts.Times.Patience)
-	for !c.frozen.TryLock() {
+func (e Env) lockFrozen(ctx context.Context) (unlock func(), err error) {
+	until := time.Now().Add(2 * e.Times.Patience)
+	for !e.Frozen.TryLock() {
 		if time.Now().After(until) {
 			return nil, errors.New(
 				"something is still being done to a frozen instance (novaplan status): try again when it is over")
@@ -36,10 +35,10 @@ func (c *Controller) lockFrozen(ctx context.Context) (unlock func(), err error) 
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-time.After(c.opts.Times.Poll):
+		case <-time.After(e.Times.Poll):
 		}
 	}
-	return c.frozen.Unlock, nil
+	return e.Frozen.Unlock, nil
 }
 
 // isFree reports whether an instance has no operation in progress, other than one that this takeover ends.
@@ -61,8 +60,8 @@ func (t *takeover) skipBusy() {
 			t.skipDomain(in.Host,
 				fmt.Errorf("%s was left alone: it runs nowhere, and both %s and %s may have its newest "+
 					"disk; start domain %s by hand "+
-					"where that is, and it goes on there", address, t.c.hostName(t.st, op.From),
-					t.c.hostName(t.st, op.To), in.Domain))
+					"where that is, and it goes on there", address, t.Hosts.Name(t.st, op.From),
+					t.Hosts.Name(t.st, op.To), in.Domain))
 		}
 	}
 	for _, uuid := range t.sortedUUIDs() {

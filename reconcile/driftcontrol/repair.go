@@ -1,4 +1,4 @@
-package reconcile
+package driftcontrol
 
 import (
 	"context"
@@ -13,13 +13,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile/internal/commit"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // repairRound plans and approves repairs once. It runs in its own goroutine, on copies of the controller's state.
 type repairRound struct {
-	c              *Controller
+	env            Env
 	meter          Meter
 	policy         planner.Policy
 	settings       state.Settings
@@ -28,7 +29,7 @@ type repairRound struct {
 	hold           []spec.Address
 	renamed        []drift.Finding
 	inventoryDirty bool
-	notes          []Note
+	notes          []commit.Note
 	seen           *planner.Observed // the observation on which hold is based; anything newer is unconfirmed
 }
 
@@ -41,86 +42,74 @@ type repairResult struct {
 	approved       map[drift.Kind]int
 	unfinished     []drift.Report
 	changed        []spec.Address // hosts that changed during the round and must be observed again
-	unwritten      []Note         // notes that could not be written
+	unwritten      []commit.Note  // notes that could not be written
 	inventoryDirty bool           // an inventory still has to be recorded
 }
 
 // retryAt requests another round no later than at. It ignores the zero time.
-func (m *repairResult) retryAt(at time.Time) {
-	if !at.IsZero() && (m.next.IsZero() || at.Before(m.next)) {
-		m.next = at
+func (r *repairResult) retryAt(at time.Time) {
+	if !at.IsZero() && (r.next.IsZero() || at.Before(r.next)) {
+		r.next = at
 	}
 }
 
 // run writes pending notes and inventories, and approves the repairs that the policy allows.
-func (m *repairRound) run(ctx context.Context) (repairResult, error) {
-	out := repairResult{unwritten: m.notes, inventoryDirty: m.inventoryDirty}
-	seen := m.c.lastSeen()
+func (r *repairRound) run(ctx context.Context) (repairResult, error) {
+	out := repairResult{unwritten: r.notes, inventoryDirty: r.inventoryDirty}
+	seen := r.env.Observer.Last()
 	if seen != nil { // An old copy of the record must not write anything about the hosts.
-		if hosts, epoch := planner.Behind(m.c.rec.State(), seen); len(hosts) > 0 {
+		if hosts, epoch := planner.Behind(r.env.Record.State(), seen); len(hosts) > 0 {
 			out.waits = []string{
 				fmt.Sprintf("epoch %d has worked on %d hosts: this record is an old copy", epoch, len(hosts)),
 			}
 			return out, nil
 		}
 	}
-	unwritten, err := m.c.Notes(ctx, m.notes)
+	unwritten, err := commit.Notes(ctx, r.env.Record, r.env.Log, r.notes)
 	if out.unwritten = unwritten; err != nil {
 		return out, err
 	}
-	if seen == nil || m.seen == nil {
+	if seen == nil || r.seen == nil {
 		return out, nil // There are no hosts.
 	}
-	if m.inventoryDirty {
-		if err := m.recordInventory(ctx, seen); err != nil {
+	if r.inventoryDirty {
+		if err := r.recordInventory(ctx, seen); err != nil {
 			return out, err
 		}
 	}
 	out.inventoryDirty = false
-	st := m.c.rec.State()
+	st := r.env.Record.State()
 	if st.Desired == nil || st.Revision == 0 {
 		return out, nil
 	}
 	begun := time.Now()
 	out.tries = drift.TriesOf(st)
 	out.computing = time.Since(begun)
-	if m.cutOff != "" {
-		out.waits = []string{m.cutOff}
+	if r.cutOff != "" {
+		out.waits = []string{r.cutOff}
 		return out, nil
 	}
-	if err := m.recordRenamedDomains(ctx, st); err != nil {
+	if err := r.recordRenamedDomains(ctx, st); err != nil {
 		return out, err
 	}
-	err = m.planAndApprove(ctx, &out)
+	err = r.planAndApprove(ctx, &out)
 	return out, err
 }
 
 // recordInventory commits changed inventories, but never during an approval. An approval records the pools of its spec
 // before its revision, and an observation under the older revision would remove them again.
-func (m *repairRound) recordInventory(ctx context.Context, seen *planner.Observed) error {
-	m.c.approving.Lock()
-	defer m.c.approving.Unlock()
-	return m.c.recordInventory(ctx, seen, m.c.rec.State())
-}
-
-// withoutOutdatedHosts omits the hosts whose pools were observed under an older revision. Such an observation lacks the
-// pools of the spec in force, and the record would lose them just when they are needed. Timestamps can't detect this:
-// an approval has the time of its proposal, and a brief observation inherits the pools of the previous one.
-func withoutOutdatedHosts(seen *planner.Observed, st state.State) *planner.Observed {
-	since := *seen
-	since.Hosts = maps.Clone(seen.Hosts)
-	maps.DeleteFunc(since.Hosts, func(_ spec.Address, h *planner.HostObservation) bool {
-		return h.Revision < st.Revision
-	})
-	return &since
+func (r *repairRound) recordInventory(ctx context.Context, seen *planner.Observed) error {
+	r.env.Approving.Lock()
+	defer r.env.Approving.Unlock()
+	return r.env.Actions.RecordInventory(ctx, seen)
 }
 
 // recordRenamedDomains records the new names of domains that were renamed by hand. Nothing depends on the names, and a
 // running domain can't be renamed back.
-func (m *repairRound) recordRenamedDomains(ctx context.Context, st state.State) error {
-	seen := m.c.lastSeen()
+func (r *repairRound) recordRenamedDomains(ctx context.Context, st state.State) error {
+	seen := r.env.Observer.Last()
 	var renamed []state.Instance
-	for _, f := range m.renamed {
+	for _, f := range r.renamed {
 		in, ok := st.Instances.Get(string(f.Address))
 		o := seen.Hosts[f.Host]
 		if !ok || o == nil || st.Busy(f.Address) != nil || in.Phase != state.Active || in.Host != f.Host {
@@ -137,10 +126,10 @@ func (m *repairRound) recordRenamedDomains(ctx context.Context, st state.State) 
 	if len(renamed) == 0 {
 		return nil
 	}
-	err := m.c.commit(ctx, state.Command{
-		Restore: &state.Restore{Instances: renamed, By: keeperName, Known: st.Level >= state.LevelLifecycle},
+	err := commit.One(ctx, r.env.Record, state.Command{
+		Restore: &state.Restore{Instances: renamed, By: commit.ByController, Known: st.Level >= state.LevelLifecycle},
 	})
-	if refusalOf(err) != nil {
+	if commit.RefusalOf(err) != nil {
 		return nil // One of the instances is busy. The next round tries again.
 	}
 	return err
@@ -152,30 +141,29 @@ const maxPasses = 16
 
 // computePlan plans as of the start of the round, or of the last observation if that is later. Work can become due
 // without any change on a host.
-func (m *repairRound) computePlan(st state.State, opts planner.Options) *planner.Plan {
-	now := m.now.UTC()
-	if m.seen.At.After(now) {
-		now = m.seen.At
+func (r *repairRound) computePlan(st state.State, opts planner.Options) *planner.Plan {
+	now := r.now.UTC()
+	if r.seen.At.After(now) {
+		now = r.seen.At
 	}
-	return planner.Compute(st, m.seen, now, opts)
+	return planner.Compute(st, r.seen, now, opts)
 }
 
 // planAllowedChanges replans until the plan has only changes that may be made automatically. converged is false if it
 // doesn't get there.
-func (m *repairRound) planAllowedChanges(
+func (r *repairRound) planAllowedChanges(
 	st state.State, opts *planner.Options, out *repairResult,
 ) (plan *planner.Plan, converged bool) {
 	begun := time.Now()
 	defer func() {
 		took := time.Since(begun)
 		out.computing += took
-		m.meter.Planned(ForDrift, took, nil)
+		r.meter.Planned(ForDrift, took, nil)
 	}()
-	open := st.OpenOperations() > 0
 	held := map[spec.Address]bool{}
 	for range maxPasses {
-		plan = m.computePlan(st, *opts)
-		more := m.addressesToHold(plan, open, out)
+		plan = r.computePlan(st, *opts)
+		more := r.addressesToHold(st, plan, out)
 		if len(more) == 0 {
 			return plan, true
 		}
@@ -194,19 +182,19 @@ func (m *repairRound) planAllowedChanges(
 
 // planAndApprove computes, judges and approves a plan against a single state of the record. Against a newer state the
 // plan might withdraw operations that were approved meanwhile, for hosts that this round has not observed.
-func (m *repairRound) planAndApprove(ctx context.Context, out *repairResult) error {
-	st := m.c.rec.State()
+func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) error {
+	st := r.env.Record.State()
 	opts := planner.Options{
-		Leave: drift.Unmended(m.settings), Unasked: true, Hold: slices.Compact(m.hold),
-		NoBackup: m.failedBackups(st, out),
+		Leave: drift.Unmended(r.settings), Unasked: true, Hold: slices.Compact(r.hold),
+		NoBackup: r.failedBackups(st, out),
 	}
-	out.retryAt(planner.NextBackup(st, m.now))
-	out.retryAt(planner.NextWindow(st, m.now))
-	plan, converged := m.planAllowedChanges(st, &opts, out)
+	out.retryAt(planner.NextBackup(st, r.now))
+	out.retryAt(planner.NextWindow(st, r.now))
+	plan, converged := r.planAllowedChanges(st, &opts, out)
 	if len(plan.Freeze) > 0 {
-		return m.freezeMisplaced(ctx, plan, opts, out)
+		return r.freezeMisplaced(ctx, plan, opts, out)
 	}
-	switch verdict := planner.Judge(plan, m.policy); {
+	switch verdict := planner.Judge(plan, r.policy); {
 	case !converged:
 		out.waits = append(out.waits, "what may be mended can't be told from what may not: apply")
 		return nil
@@ -218,16 +206,16 @@ func (m *repairRound) planAndApprove(ctx context.Context, out *repairResult) err
 		out.waits = append(out.waits, verdict.Why...)
 		return nil
 	}
-	return m.approvePlan(ctx, plan, opts, out)
+	return r.approvePlan(ctx, plan, opts, out)
 }
 
 // freezeMisplaced freezes instances that were found on the wrong host, if a second observation of all hosts involved
 // confirms it. The round does nothing else.
-func (m *repairRound) freezeMisplaced(
+func (r *repairRound) freezeMisplaced(
 	ctx context.Context, plan *planner.Plan, opts planner.Options, out *repairResult,
 ) error {
-	out.next = m.now.Add(minRest)
-	before := m.c.rec.State()
+	out.next = r.now.Add(minRest)
+	before := r.env.Record.State()
 	uuids := map[string]bool{}
 	at := map[spec.Address]bool{}
 	for _, f := range plan.Freeze {
@@ -235,25 +223,25 @@ func (m *repairRound) freezeMisplaced(
 			uuids[in.UUID], at[in.Host] = true, true
 		}
 	}
-	for address, h := range m.seen.Hosts {
+	for address, h := range r.seen.Hosts {
 		if slices.ContainsFunc(h.Domains, func(d planner.Domain) bool { return uuids[d.UUID] }) {
 			at[address] = true
 		}
 	}
 	out.changed = slices.Sorted(maps.Keys(at)) // The main loop has to observe these hosts too.
-	if err := m.observeAgain(ctx, out.changed); err != nil {
+	if err := r.observeAgain(ctx, out.changed); err != nil {
 		return err
 	}
-	again := m.computePlan(before, opts)
-	return m.c.freezeInstances(ctx, before, slices.DeleteFunc(again.Freeze, func(f state.Freeze) bool {
+	again := r.computePlan(before, opts)
+	return r.env.Actions.Freeze(ctx, before, slices.DeleteFunc(again.Freeze, func(f state.Freeze) bool {
 		return !slices.ContainsFunc(plan.Freeze, func(o state.Freeze) bool { return o.Instance == f.Instance })
 	}))
 }
 
 // isBackingOff reports whether the same operation was tried too recently or too often to be tried now.
-func (m *repairRound) isBackingOff(op *state.Operation, out *repairResult) bool {
+func (r *repairRound) isBackingOff(op *state.Operation, out *repairResult) bool {
 	t := out.tries.Of(op)
-	if !t.Waits(m.now) {
+	if !t.Waits(r.now) {
 		return false
 	}
 	if !t.Withdrawn {
@@ -264,8 +252,8 @@ func (m *repairRound) isBackingOff(op *state.Operation, out *repairResult) bool 
 
 // failedBackups returns the instances whose last backup failed too recently to be retried. Only the backup is
 // postponed, not other repairs of the instance.
-func (m *repairRound) failedBackups(st state.State, out *repairResult) []spec.Address {
-	failed := slices.DeleteFunc(out.tries.Waiting(planner.ReasonBackup, m.now), func(a spec.Address) bool {
+func (r *repairRound) failedBackups(st state.State, out *repairResult) []spec.Address {
+	failed := slices.DeleteFunc(out.tries.Waiting(planner.ReasonBackup, r.now), func(a spec.Address) bool {
 		in := st.Desired.Index.Instances[a]
 		return in == nil || in.Backup == nil
 	})
@@ -286,8 +274,9 @@ func (m *repairRound) failedBackups(st state.State, out *repairResult) []spec.Ad
 
 // addressesToHold returns the addresses of the changes that may not be made automatically now, and adds the reasons to
 // out. st is the state from which the plan was computed.
-func (m *repairRound) addressesToHold(plan *planner.Plan, open bool, out *repairResult) []spec.Address {
-	uncapped := m.policy
+func (r *repairRound) addressesToHold(st state.State, plan *planner.Plan, out *repairResult) []spec.Address {
+	open := st.OpenOperations() > 0
+	uncapped := r.policy
 	uncapped.Cap.Off = true
 	ops := map[string]*state.Operation{}
 	for i := range plan.Operations {
@@ -299,12 +288,12 @@ func (m *repairRound) addressesToHold(plan *planner.Plan, open bool, out *repair
 		if len(ch.Operations) == 0 || ch.Action == planner.ActContinue {
 			continue
 		}
-		if op := ops[ch.Operations[0]]; op != nil && m.isBackingOff(op, out) {
+		if op := ops[ch.Operations[0]]; op != nil && r.isBackingOff(op, out) {
 			hold = append(hold, ch.Address)
 			continue
 		}
 		kind := drift.KindOf(ch.Reason.Code)
-		policy := drift.PolicyFor(m.c.rec.State(), kind, ch.Address)
+		policy := drift.PolicyFor(r.env.Record.State(), kind, ch.Address)
 		verdict := planner.Judge(&planner.Plan{Changes: []planner.Change{*ch}, Summary: plan.Summary}, uncapped)
 		if policy == state.DriftMend && verdict.Auto && !(open && kind == drift.Unfinished) {
 			continue
@@ -314,7 +303,7 @@ func (m *repairRound) addressesToHold(plan *planner.Plan, open bool, out *repair
 			out.waits = append(out.waits, verdict.Why...)
 		}
 		if kind == drift.Unfinished && !open && policy != state.DriftIgnore {
-			out.unfinished = append(out.unfinished, drift.Report{Policy: policy, Since: m.now, Finding: drift.Finding{
+			out.unfinished = append(out.unfinished, drift.Report{Policy: policy, Since: r.now, Finding: drift.Finding{
 				Kind: kind, Address: ch.Address, What: string(ch.Action), Host: ch.From,
 				Message: string(ch.Action) + ": " + ch.Reason.Message,
 			}})
@@ -325,33 +314,32 @@ func (m *repairRound) addressesToHold(plan *planner.Plan, open bool, out *repair
 }
 
 // approvePlan observes the plan's hosts again, and approves the plan if it is unchanged.
-func (m *repairRound) approvePlan(
+func (r *repairRound) approvePlan(
 	ctx context.Context, plan *planner.Plan, opts planner.Options, out *repairResult,
 ) error {
-	c := m.c
 	kinds := map[drift.Kind]int{}
 	for i := range plan.Changes {
 		if len(plan.Changes[i].Operations) > 0 && plan.Changes[i].Action != planner.ActContinue {
 			kinds[drift.KindOf(plan.Changes[i].Reason.Code)]++
 		}
 	}
-	c.approving.Lock()
-	defer c.approving.Unlock()
+	r.env.Approving.Lock()
+	defer r.env.Approving.Unlock()
 	a := planner.Approval{
-		Options: opts, Base: plan.Base, Digest: plan.Digest, By: keeperName, Origin: "drift",
+		Options: opts, Base: plan.Base, Digest: plan.Digest, By: commit.ByController, Origin: "drift",
 		Request: "drift-" + uuid.NewString(),
 	}
-	approved, err := c.approveLocked(ctx, a, c.rec.State(),
-		func() (*planner.Plan, *planner.Observed, state.State, error) {
-			if err := m.observeAgain(ctx, hostsOf(plan)); err != nil {
-				return nil, nil, state.State{}, err
-			}
-			st := c.rec.State()
-			now := m.computePlan(st, opts)
-			now.Freeze = nil // Freezing needs an observation of other hosts.
-			return now, c.lastSeen(), st, nil
-		})
-	if refusalOf(err) != nil || errors.Is(err, ErrBlocked) {
+	recompute := func() (*planner.Plan, *planner.Observed, state.State, error) {
+		if err := r.observeAgain(ctx, hostsOf(plan)); err != nil {
+			return nil, nil, state.State{}, err
+		}
+		st := r.env.Record.State()
+		now := r.computePlan(st, opts)
+		now.Freeze = nil // Freezing needs an observation of other hosts.
+		return now, r.env.Observer.Last(), st, nil
+	}
+	approved, err := r.env.Actions.Approve(ctx, a, recompute)
+	if commit.RefusalOf(err) != nil || errors.Is(err, commit.ErrBlocked) {
 		out.waits = append(out.waits, err.Error())
 		return nil
 	}
@@ -363,17 +351,19 @@ func (m *repairRound) approvePlan(
 		return nil
 	}
 	out.approved = kinds
-	c.log.Info("mending", "request", a.Request, "operations", len(plan.Operations))
-	out.unwritten, err = c.Notes(ctx, describeChanges(plan))
+	r.env.Log.Info("mending", "request", a.Request, "operations", len(plan.Operations))
+	out.unwritten, err = commit.Notes(ctx, r.env.Record, r.env.Log, describeChanges(plan))
 	return err
 }
 
 // describeChanges returns a history note for each repair in the plan.
-func describeChanges(plan *planner.Plan) (all []Note) {
+func describeChanges(plan *planner.Plan) (all []commit.Note) {
 	for i := range plan.Changes {
 		ch := &plan.Changes[i]
 		if len(ch.Operations) > 0 && ch.Action != planner.ActContinue && !ch.Routine() {
-			all = append(all, Note{ch.Address, fmt.Sprintf("%s: %s", ch.Action, ch.Reason.Message)})
+			all = append(all, commit.Note{
+				Address: ch.Address, Text: fmt.Sprintf("%s: %s", ch.Action, ch.Reason.Message),
+			})
 		}
 	}
 	return all
@@ -394,24 +384,13 @@ func hostsOf(plan *planner.Plan) []spec.Address {
 	return hosts
 }
 
-// observeAgain looks at some hosts once more.
-func (m *repairRound) observeAgain(ctx context.Context, addresses []spec.Address) error {
-	c := m.c
-	defer c.hosts.hold()()
-	st := c.rec.State()
-	l := c.newObserveRequest(st, nil)
-	l.Brief = true
-	for _, a := range addresses {
-		if h, err := c.hosts.findBlock(a); err == nil {
-			l.Hosts = append(l.Hosts, h)
-		}
-	}
-	seen, err := l.At(ctx, time.Now().UTC())
+// observeAgain observes some hosts briefly and merges the result into the round's observation.
+func (r *repairRound) observeAgain(ctx context.Context, addresses []spec.Address) error {
+	part, err := r.env.Observer.ObserveBriefly(ctx, addresses)
 	if err != nil {
 		return err
 	}
-	part := observe.Partial{Seen: seen, Brief: true}
-	c.mergeObserved(part)
-	m.seen = observe.Merge(m.seen, part)
+	r.env.Observer.Merge(part)
+	r.seen = observe.Merge(r.seen, part)
 	return nil
 }

@@ -1,4 +1,4 @@
-package reconcile
+package doctor
 
 import (
 	"context"
@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/observe"
@@ -16,103 +14,37 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// In a fleet of up to maxAllPairs hosts, migration is checked between all pairs. In a larger one each host is checked
-// only against its next few neighbours.
-const (
-	maxAllPairs = 12
-	neighbours  = 3
-)
-
-// Doctor checks the hosts of desired (nil: of the spec in force), and whether each can migrate to the
-// others. It changes nothing. Checks are in spec order.
-func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error) {
-	defer c.hosts.hold()()
-	s := c.specOrCurrent(desired)
-	st := c.rec.State().HostsAs(s)
-	d := &checker{c: c, st: st, spec: s, infos: map[spec.Address]hypervisor.HostInfo{}}
-	seen, err := c.Observe(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	d.seen = seen
-	perHost := make([][]planner.Check, len(s.Hosts))
-	d.forEach(len(s.Hosts), func(i int) { perHost[i] = d.checkHost(ctx, &s.Hosts[i]) })
-	pairs := d.migrationPairs()
-	perPair := make([]planner.Check, len(pairs))
-	d.forEach(len(pairs), func(i int) { perPair[i] = d.checkMigration(ctx, pairs[i][0], pairs[i][1]) })
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	checks := slices.Concat(perHost...)
-	checks = append(checks, d.checkDuplicateUUIDs()...)
-	checks = append(checks, d.checkCPUBaselines(ctx)...)
-	return append(checks, perPair...), nil
-}
-
-// checker holds the state of one Run.
-type checker struct {
-	c    *Controller
-	st   state.State
-	spec *spec.Spec
-	seen *planner.Observed
-
-	mu    sync.Mutex
-	infos map[spec.Address]hypervisor.HostInfo // only hosts that answered
-}
-
-// forEach calls f for 0..n-1, with at most Parallel calls running at once.
-func (d *checker) forEach(n int, f func(int)) {
-	var wait sync.WaitGroup
-	next := make(chan int)
-	for range min(n, d.c.opts.ParallelHosts) {
-		wait.Go(func() {
-			for i := range next {
-				f(i)
-			}
-		})
-	}
-	for i := range n {
-		next <- i
-	}
-	close(next)
-	wait.Wait()
-}
-
-func newCheck(h *spec.Host, name string, status planner.CheckStatus, detail, fix string) planner.Check {
-	return planner.Check{Host: h.Address, Name: name, Status: status, Detail: detail, Fix: fix}
-}
-
 // checkHost runs all checks that concern a single host.
-func (d *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
-	h, err := d.c.hosts.connect(ctx, s)
+func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
+	h, err := c.hosts.Connect(ctx, s)
 	if err != nil {
 		return []planner.Check{
 			newCheck(s, "reachable", planner.CheckFailed, err.Error(), "correct uri in the host block"),
 		}
 	}
-	h = operation.Timed(h, operation.Times{Call: d.c.opts.Connect})
+	h = operation.Timed(h, operation.Times{Call: c.Timeout})
 	info, err := h.HostInfo(ctx)
 	if err != nil {
 		return []planner.Check{
 			newCheck(s, "reachable", planner.CheckFailed, hypervisor.Why(err), "virsh -c "+s.URI+" version"),
 		}
 	}
-	d.mu.Lock()
-	d.infos[s.Address] = info
-	d.mu.Unlock()
+	c.mu.Lock()
+	c.infos[s.Address] = info
+	c.mu.Unlock()
 	checks := []planner.Check{
 		newCheck(s, "reachable", planner.CheckOK, s.URI, ""),
 		newCheck(s, "libvirt", planner.CheckOK, fmt.Sprintf("libvirt %s, %s %s",
 			formatVersion(info.LibvirtVersion), info.HypervisorType, formatVersion(info.HypervisorVersion)), ""),
-		checkVirtualisation(s, info), checkLockManager(s, info, d.spec.Pools), d.checkClaim(ctx, s, h),
+		checkVirtualisation(s, info), checkLockManager(s, info, c.Spec.Pools), c.checkClaim(ctx, s, h),
 	}
-	for i := range d.spec.Pools {
-		if idle := d.idlePool(s, d.spec.Pools[i].Path); idle == nil {
-			checks = append(checks, d.checkPool(ctx, s, h, &d.spec.Pools[i]))
+	for i := range c.Spec.Pools {
+		if idle := c.idlePool(s, c.Spec.Pools[i].Path); idle == nil {
+			checks = append(checks, c.checkPool(ctx, s, h, &c.Spec.Pools[i]))
 		}
 	}
-	checks = append(checks, d.checkObservation(s)...)
-	return append(checks, d.checkNetworks(ctx, s, h)...)
+	checks = append(checks, c.checkObservation(s)...)
+	return append(checks, c.checkNetworks(ctx, s, h)...)
 }
 
 // formatVersion formats a libvirt version number, such as 9000000 for 9.0.0.
@@ -150,21 +82,21 @@ func checkLockManager(s *spec.Host, info hypervisor.HostInfo, pools []spec.Pool)
 		`set lock_manager = "lockd" in /etc/libvirt/qemu.conf and start virtlockd`)
 }
 
-func (d *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Host) planner.Check {
+func (c *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Host) planner.Check {
 	claim, err := h.GetClaim(ctx)
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound):
 		return newCheck(s, "claim", planner.CheckOK, "unclaimed; apply will claim it", "")
 	case err != nil:
 		return newCheck(s, "claim", planner.CheckFailed, err.Error(), "")
-	case claim.Cluster == d.st.ClusterID:
+	case claim.Cluster == c.State.ClusterID:
 		return newCheck(s, "claim", planner.CheckOK, "ours", "")
 	}
 	return newCheck(s, "claim", planner.CheckFailed,
 		fmt.Sprintf("belongs to cluster %s, fleet %q", claim.Cluster, claim.Fleet), "novaplan takeover")
 }
 
-func (d *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
+func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
 	name := "pool " + p.Path
 	info, err := observe.Peek(ctx, h, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
 	switch {
@@ -182,14 +114,14 @@ func (d *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 }
 
 // checkNetworks checks that the host has a bridge or libvirt network for every network of the spec.
-func (d *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.Host) []planner.Check {
+func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.Host) []planner.Check {
 	have, err := h.Networks(ctx)
 	if err != nil {
 		return []planner.Check{newCheck(s, "networks", planner.CheckFailed, err.Error(), "")}
 	}
 	var checks []planner.Check
-	for i := range d.spec.Networks {
-		n := &d.spec.Networks[i]
+	for i := range c.Spec.Networks {
+		n := &c.Spec.Networks[i]
 		kind, source, err := operation.NetworkSource(n, s)
 		name := "network " + n.Name
 		switch {

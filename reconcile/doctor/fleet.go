@@ -1,4 +1,4 @@
-package reconcile
+package doctor
 
 import (
 	"context"
@@ -10,12 +10,19 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
+// In a fleet of up to maxAllPairs hosts, migration is checked between all pairs. In a larger one each host is checked
+// only against its next few neighbours.
+const (
+	maxAllPairs = 12
+	neighbours  = 3
+)
+
 // migrationPairs returns the sources and destinations to check, among the hosts that answered.
-func (d *checker) migrationPairs() [][2]*spec.Host {
+func (c *checker) migrationPairs() [][2]*spec.Host {
 	var up []*spec.Host
-	for i := range d.spec.Hosts {
-		if _, ok := d.infos[d.spec.Hosts[i].Address]; ok {
-			up = append(up, &d.spec.Hosts[i])
+	for i := range c.Spec.Hosts {
+		if _, ok := c.infos[c.Spec.Hosts[i].Address]; ok {
+			up = append(up, &c.Spec.Hosts[i])
 		}
 	}
 	reach := len(up) - 1
@@ -32,15 +39,15 @@ func (d *checker) migrationPairs() [][2]*spec.Host {
 }
 
 // checkMigration checks that one host can connect and log in to another, as a migration requires.
-func (d *checker) checkMigration(ctx context.Context, from, to *spec.Host) planner.Check {
+func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) planner.Check {
 	uri := to.PeerURI
 	if uri == "" {
 		uri = to.URI
 	}
 	p := planner.Check{Host: from.Address, Peer: to.Address, Name: "migration", Status: planner.CheckOK, Detail: uri}
-	h, err := d.c.hosts.connect(ctx, from)
+	h, err := c.hosts.Connect(ctx, from)
 	if err == nil {
-		err = operation.Timed(h, operation.Times{Call: 2 * d.c.opts.Connect}).CheckPeer(ctx, uri)
+		err = operation.Timed(h, operation.Times{Call: 2 * c.Timeout}).CheckPeer(ctx, uri)
 	}
 	if err != nil {
 		p.Status, p.Detail = planner.CheckWarning, err.Error()
@@ -50,12 +57,12 @@ func (d *checker) checkMigration(ctx context.Context, from, to *spec.Host) plann
 }
 
 // checkDuplicateUUIDs reports hosts with the same UUID. They are the same machine, or can't migrate to each other.
-func (d *checker) checkDuplicateUUIDs() []planner.Check {
+func (c *checker) checkDuplicateUUIDs() []planner.Check {
 	var checks []planner.Check
 	first := map[string]*spec.Host{}
-	for i := range d.spec.Hosts {
-		s := &d.spec.Hosts[i]
-		uuid := d.infos[s.Address].UUID
+	for i := range c.Spec.Hosts {
+		s := &c.Spec.Hosts[i]
+		uuid := c.infos[s.Address].UUID
 		if other := first[uuid]; uuid != "" && other != nil {
 			p := newCheck(s, "host uuid", planner.CheckFailed, fmt.Sprintf("the same as %s: %s", other.Name, uuid),
 				"set host_uuid in /etc/libvirt/libvirtd.conf")
@@ -69,27 +76,27 @@ func (d *checker) checkDuplicateUUIDs() []planner.Check {
 }
 
 // checkCPUBaselines checks that the kvm hosts of each architecture have a CPU model in common.
-func (d *checker) checkCPUBaselines(ctx context.Context) []planner.Check {
+func (c *checker) checkCPUBaselines(ctx context.Context) []planner.Check {
 	var checks []planner.Check
 	cpus := map[string][]string{}
 	asked := map[string]*spec.Host{}
-	for i := range d.spec.Hosts {
-		s := &d.spec.Hosts[i]
-		if info, ok := d.infos[s.Address]; ok && info.CPU != "" {
+	for i := range c.Spec.Hosts {
+		s := &c.Spec.Hosts[i]
+		if info, ok := c.infos[s.Address]; ok && info.CPU != "" {
 			cpus[info.Arch] = append(cpus[info.Arch], info.CPU)
 			if asked[info.Arch] == nil {
 				asked[info.Arch] = s
 			}
 		}
 	}
-	for i := range d.spec.Hosts {
-		s := &d.spec.Hosts[i]
-		arch := d.infos[s.Address].Arch
+	for i := range c.Spec.Hosts {
+		s := &c.Spec.Hosts[i]
+		arch := c.infos[s.Address].Arch
 		if asked[arch] != s {
 			continue
 		}
 		var h hypervisor.Host
-		h, err := d.c.hosts.connect(ctx, s)
+		h, err := c.hosts.Connect(ctx, s)
 		if err == nil {
 			_, err = operation.Timed(h, operation.Times{}).BaselineCPU(ctx, cpus[arch])
 		}

@@ -1,4 +1,4 @@
-package reconcile
+package driftcontrol
 
 import (
 	"testing"
@@ -15,9 +15,9 @@ func TestObservationOfReplacedHost(t *testing.T) {
 	const address = spec.Address("host.kvm1")
 	was, is := &watchedHost{spec: &spec.Host{Address: address}, observing: true},
 		&watchedHost{spec: &spec.Host{Address: address}, observing: true}
-	k := &driftController{
+	c := &driftController{
 		hosts: map[spec.Address]*watchedHost{address: is}, observing: 2,
-		opts:           Keeping{Interval: time.Minute, Meter: noMeter{}},
+		opts:           Options{Interval: time.Minute, Meter: noMeter{}},
 		sharedListedAt: map[string]time.Time{"/srv/vms": time.Now(), "/srv/more": time.Now()},
 		sharedBasis:    map[string]state.State{},
 	}
@@ -26,19 +26,19 @@ func TestObservationOfReplacedHost(t *testing.T) {
 			Hosts: map[spec.Address]*planner.HostObservation{address: {Reachable: true}}, Listed: []string{"/srv/vms"},
 		}}
 	}
-	k.acceptObservation(observation{address: address, host: was, sharedPools: []string{"/srv/vms"}, part: seen()})
-	if is.seen || !is.observing || len(k.unmerged) != 0 || k.observing != 1 {
+	c.acceptObservation(observation{address: address, host: was, sharedPools: []string{"/srv/vms"}, part: seen()})
+	if is.seen || !is.observing || len(c.unmerged) != 0 || c.observing != 1 {
 		t.Errorf("it was taken for a look at the new one: %+v, %d fresh, %d under way",
-			is, len(k.unmerged), k.observing)
+			is, len(c.unmerged), c.observing)
 	}
-	if _, listed := k.sharedListedAt["/srv/vms"]; listed {
+	if _, listed := c.sharedListedAt["/srv/vms"]; listed {
 		t.Error("nobody lists the pool that it was to list")
 	}
-	k.acceptObservation(observation{address: address, host: is, sharedPools: []string{"/srv/more"}, part: seen()})
-	if !is.seen || is.observing || len(k.unmerged) != 1 || k.observing != 0 {
-		t.Errorf("it wasn't taken in: %+v, %d fresh, %d under way", is, len(k.unmerged), k.observing)
+	c.acceptObservation(observation{address: address, host: is, sharedPools: []string{"/srv/more"}, part: seen()})
+	if !is.seen || is.observing || len(c.unmerged) != 1 || c.observing != 0 {
+		t.Errorf("it wasn't taken in: %+v, %d fresh, %d under way", is, len(c.unmerged), c.observing)
 	}
-	if _, listed := k.sharedListedAt["/srv/more"]; listed {
+	if _, listed := c.sharedListedAt["/srv/more"]; listed {
 		t.Error("a pool that could not be listed counts as listed")
 	}
 }

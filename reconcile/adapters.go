@@ -1,0 +1,93 @@
+package reconcile
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// hostsAdapter implements doctor.Hosts, takeover.Hosts and driftcontrol.Hosts.
+type hostsAdapter struct{ c *Controller }
+
+func (a hostsAdapter) List(st state.State) []*spec.Host {
+	return a.c.hostsToObserve(st, nil)
+}
+
+func (a hostsAdapter) Name(st state.State, host spec.Address) string {
+	return a.c.hostName(st, host)
+}
+
+func (a hostsAdapter) Target(host *spec.Host) hypervisor.Target {
+	return targetOf(host)
+}
+
+func (a hostsAdapter) Connect(ctx context.Context, host *spec.Host) (hypervisor.Host, error) {
+	return a.c.hosts.connect(ctx, host)
+}
+
+func (a hostsAdapter) Open(ctx context.Context, host spec.Address) (hypervisor.Host, error) {
+	return a.c.hosts.Host(ctx, host)
+}
+
+func (a hostsAdapter) OpenClaimed(ctx context.Context, st state.State, host spec.Address) (hypervisor.Host, error) {
+	return a.c.openClaimedHost(ctx, st, host)
+}
+
+func (a hostsAdapter) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+	return a.c.Observe(ctx, desired)
+}
+
+func (a hostsAdapter) Pools(st state.State, desired *spec.Spec) []spec.Pool {
+	return a.c.poolsToObserve(st, desired)
+}
+
+// observerAdapter implements driftcontrol.Observer.
+type observerAdapter struct{ c *Controller }
+
+func (a observerAdapter) NewRequest(st state.State) observe.Look {
+	return a.c.newObserveRequest(st, nil)
+}
+
+func (a observerAdapter) ObserveBriefly(ctx context.Context, hosts []spec.Address) (observe.Partial, error) {
+	return a.c.observeBriefly(ctx, hosts)
+}
+
+func (a observerAdapter) Last() *planner.Observed {
+	return a.c.LastObservation()
+}
+
+func (a observerAdapter) Merge(parts ...observe.Partial) {
+	a.c.mergeObserved(parts...)
+}
+
+// actionsAdapter implements driftcontrol.Actions.
+type actionsAdapter struct{ c *Controller }
+
+func (a actionsAdapter) Approve(
+	ctx context.Context, approval planner.Approval, recompute driftcontrol.PlanFunc,
+) (planner.Approved, error) {
+	return a.c.approveLocked(ctx, approval, a.c.rec.State(), recompute)
+}
+
+func (a actionsAdapter) RecordInventory(ctx context.Context, seen *planner.Observed) error {
+	return a.c.recordInventory(ctx, seen, a.c.rec.State())
+}
+
+func (a actionsAdapter) Freeze(ctx context.Context, before state.State, freezes []state.Freeze) error {
+	return a.c.freezeInstances(ctx, before, freezes)
+}
+
+func (a actionsAdapter) DecideOffer(
+	ctx context.Context, o driftcontrol.Offer, policy planner.Policy, cutOff string, meter driftcontrol.Meter,
+) (driftcontrol.Decision, error) {
+	return a.c.decideOffer(ctx, o, policy, cutOff, meter)
+}
+
+func (a actionsAdapter) Housekeeping(ctx context.Context) error {
+	return a.c.Housekeeping(ctx)
+}

@@ -1,0 +1,68 @@
+package reconcile
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile/doctor"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/takeover"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// The methods in this file delegate to the packages doctor, takeover and driftcontrol. The adapters in adapters.go give
+// those packages their view of the controller.
+
+// Doctor checks the hosts of desired, or of the spec in force if desired is nil. It changes nothing. See [doctor.Run].
+func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error) {
+	defer c.hosts.hold()()
+	s := c.specOrCurrent(desired)
+	st := c.rec.State().HostsAs(s)
+	seen, err := c.Observe(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	return doctor.Run(ctx, hostsAdapter{c}, doctor.Request{
+		Spec: s, State: st, Observed: seen, Parallel: c.opts.ParallelHosts, Timeout: c.opts.Connect,
+	})
+}
+
+// Takeover claims the hosts of desired, or of the spec in force if desired is nil, and rebuilds the record from them.
+// See [takeover.Request] for the other parameters.
+func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error {
+	if err := c.checkLeader(); err != nil {
+		return err
+	}
+	c.approving.Lock()
+	defer c.approving.Unlock()
+	env := takeover.Env{
+		Record: c.rec, Hosts: hostsAdapter{c}, Frozen: &c.frozen,
+		Endpoint: c.opts.Endpoint, Times: c.opts.Times, Log: c.log,
+	}
+	return takeover.Run(ctx, env, takeover.Request{Spec: c.specOrCurrent(desired), Gone: gone, By: by})
+}
+
+// RunDriftController reports and repairs drift until ctx ends or this process no longer leads. [Controller.Run] must
+// run concurrently to execute the repairs. opts.Parallel defaults to the controller's ParallelHosts.
+func (c *Controller) RunDriftController(ctx context.Context, opts driftcontrol.Options) error {
+	if err := c.checkLeader(); err != nil {
+		return err
+	}
+	if opts.Parallel <= 0 {
+		opts.Parallel = c.opts.ParallelHosts
+	}
+	env := driftcontrol.Env{
+		Record: c.rec, Hosts: hostsAdapter{c}, Observer: observerAdapter{c}, Actions: actionsAdapter{c},
+		Approving: c.approving, Publish: c.driftStatus.Store, Log: c.log,
+	}
+	return driftcontrol.Run(ctx, env, opts)
+}
+
+// Standing returns the current drift and the state of its repair. ok is false unless the drift controller is running.
+func (c *Controller) Standing() (status drift.Standing, ok bool) {
+	if s := c.driftStatus.Load(); s != nil {
+		return *s, true
+	}
+	return drift.Standing{}, false
+}

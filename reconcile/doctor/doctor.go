@@ -1,0 +1,83 @@
+// Package doctor checks that hosts are set up to run and migrate guests, and suggests a fix for each problem. It
+// changes nothing.
+//
+// Start with [Run]. Checks of a single host are in host.go and observation.go, and checks across hosts in fleet.go.
+package doctor
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Hosts gives access to the hosts to check.
+type Hosts interface {
+	// Connect returns a connection with the parameters of the host block.
+	Connect(ctx context.Context, host *spec.Host) (hypervisor.Host, error)
+	// Name returns a host's name for messages.
+	Name(st state.State, host spec.Address) string
+}
+
+// Request describes the fleet to check.
+type Request struct {
+	Spec     *spec.Spec
+	State    state.State       // the record, with the hosts under their addresses in Spec
+	Observed *planner.Observed // a recent observation of the hosts
+	Parallel int               // number of hosts that are checked at once; at least 1
+	Timeout  time.Duration     // timeout of a call to a host
+}
+
+// Run checks each host of the spec, and whether the hosts can migrate to each other. It returns the results in spec
+// order, and fails only if ctx ends.
+func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error) {
+	c := &checker{Request: req, hosts: hosts, infos: map[spec.Address]hypervisor.HostInfo{}}
+	perHost := make([][]planner.Check, len(req.Spec.Hosts))
+	c.forEach(len(perHost), func(i int) { perHost[i] = c.checkHost(ctx, &req.Spec.Hosts[i]) })
+	pairs := c.migrationPairs()
+	perPair := make([]planner.Check, len(pairs))
+	c.forEach(len(pairs), func(i int) { perPair[i] = c.checkMigration(ctx, pairs[i][0], pairs[i][1]) })
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	checks := slices.Concat(perHost...)
+	checks = append(checks, c.checkDuplicateUUIDs()...)
+	checks = append(checks, c.checkCPUBaselines(ctx)...)
+	return append(checks, perPair...), nil
+}
+
+// checker holds the state of one Run.
+type checker struct {
+	Request
+	hosts Hosts
+
+	mu    sync.Mutex
+	infos map[spec.Address]hypervisor.HostInfo // only hosts that answered
+}
+
+// forEach calls f for 0..n-1, with at most Parallel calls running at once.
+func (c *checker) forEach(n int, f func(int)) {
+	var wait sync.WaitGroup
+	next := make(chan int)
+	for range min(n, c.Parallel) {
+		wait.Go(func() {
+			for i := range next {
+				f(i)
+			}
+		})
+	}
+	for i := range n {
+		next <- i
+	}
+	close(next)
+	wait.Wait()
+}
+
+func newCheck(h *spec.Host, name string, status planner.CheckStatus, detail, fix string) planner.Check {
+	return planner.Check{Host: h.Address, Name: name, Status: status, Detail: detail, Fix: fix}
+}

@@ -1,0 +1,140 @@
+package driftcontrol
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile/observe"
+)
+
+// isConfirmed reports whether a difference was found at least twice and has lasted for Options.Confirm.
+func (c *driftController) isConfirmed(e *difference, now time.Time) bool {
+	return e.count > 1 && now.Sub(e.since) >= c.opts.Confirm
+}
+
+// detectDrift compares new observations with the record and updates the ledger.
+func (c *driftController) detectDrift(fresh []observation) {
+	st := c.env.Record.State()
+	now := time.Now()
+	for _, obs := range fresh {
+		h := c.hosts[obs.address]
+		o := c.seen.Hosts[obs.address]
+		found := drift.Look{
+			State: st, Before: obs.before, Files: c.listingBasis(h), Shared: c.seen, Instance: c.addresses.lookup(st),
+			Ended: c.ended.lookup(st),
+		}.At(obs.address, o)
+		first, gone := c.ledger.replace(obs.address, found, now)
+		for _, key := range c.ledger.byHost[obs.address] { // Schedule the observation that confirms them.
+			e := c.ledger.open[key]
+			if e == nil {
+				continue // It was found on another host since.
+			}
+			if again := e.since.Add(c.opts.Confirm); !c.isConfirmed(e, now) && h.due.After(again) {
+				c.schedule.set(h, again)
+			}
+		}
+		if len(first) > 0 {
+			h.fullDue = now // Observe its disks too.
+			for path, at := range c.sharedListedAt {
+				if now.Sub(at) >= c.opts.Confirm {
+					delete(c.sharedListedAt, path)
+				}
+			}
+		}
+		if len(first)+len(gone) > 0 {
+			c.needsRound, c.last.statusDirty = true, true
+		}
+		c.reportResolved(gone)
+	}
+	c.reportConfirmed(st, now)
+	if c.detectInventoryChange(st, fresh) || len(c.ledger.notes) > 0 {
+		c.needsRound = true
+	}
+}
+
+// listingBasis returns a function that gives the record as it was when one of the host's pools was listed.
+func (c *driftController) listingBasis(h *watchedHost) func(state.Pool) state.State {
+	return func(p state.Pool) state.State {
+		if p.Shared {
+			return c.sharedBasis[p.Dir()]
+		}
+		return h.filesBasis
+	}
+}
+
+// reportResolved logs and notes the end of differences that were reported.
+func (c *driftController) reportResolved(gone []*difference) {
+	for _, e := range gone {
+		if e.reported {
+			c.env.Log.Info("as it should be again", "kind", string(e.finding.Kind),
+				"address", string(e.finding.Address),
+				"host", string(e.finding.Host))
+			c.ledger.addNote(e.finding.Address, fmt.Sprintf("%s: no longer so: %s", e.finding.Kind, e.finding.Message))
+		}
+	}
+}
+
+// reportConfirmed logs and notes newly confirmed differences, and requests a repair round for them.
+func (c *driftController) reportConfirmed(st state.State, now time.Time) {
+	for _, e := range c.ledger.open {
+		if !c.isConfirmed(e, now) {
+			continue
+		}
+		if !e.triggered {
+			e.triggered, c.needsRound, c.last.statusDirty = true, true, true
+		}
+		policy := drift.PolicyFor(st, e.finding.Kind, e.finding.Address)
+		if e.reported || policy == state.DriftIgnore {
+			continue
+		}
+		e.reported = true
+		c.env.Log.Warn("not as recorded", "kind", string(e.finding.Kind), "address", string(e.finding.Address),
+			"host", string(e.finding.Host), "found", e.finding.Message, "policy", string(policy))
+		c.ledger.addNote(e.finding.Address, fmt.Sprintf("%s: %s (%s)", e.finding.Kind, e.finding.Message, policy))
+	}
+}
+
+// detectInventoryChange reports whether an observation has to be recorded, and if so flags that for the next round.
+func (c *driftController) detectInventoryChange(st state.State, fresh []observation) bool {
+	for _, obs := range fresh {
+		recorded, _ := st.Hosts.Get(string(obs.address))
+		o := c.seen.Hosts[obs.address]
+		if !o.Reachable || recorded == nil || recorded.Claimed != o.Claimed {
+			continue
+		}
+		if observe.Changed(recorded, c.env.Hosts.Name(st, obs.address), o) ||
+			recorded.Unread && !planner.Unread(st, obs.address, o) {
+			c.last.inventoryDirty = true
+			return true
+		}
+	}
+	return false
+}
+
+// publishStatus publishes the drift status if it may have changed.
+func (c *driftController) publishStatus() {
+	if !c.last.statusDirty {
+		return
+	}
+	c.last.statusDirty = false
+	now := time.Now()
+	st := c.env.Record.State()
+	s := drift.Standing{At: now, CutOff: c.cutOff, Waits: c.last.waits}
+	for _, e := range c.ledger.open {
+		policy := drift.PolicyFor(st, e.finding.Kind, e.finding.Address)
+		if policy == state.DriftIgnore || !c.isConfirmed(e, now) {
+			continue
+		}
+		s.Reports = append(s.Reports, drift.Report{
+			Finding: e.finding, Since: e.since, Policy: policy, Tries: c.last.tries.About(e.finding),
+		})
+	}
+	s.Reports = append(s.Reports, c.last.unfinished...)
+	slices.SortFunc(s.Reports, drift.Compare)
+	c.env.Publish(&s)
+	c.opts.Meter.Stands(s)
+}

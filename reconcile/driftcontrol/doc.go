@@ -1,0 +1,35 @@
+// Package driftcontrol is the drift controller. While this process leads, it observes the hosts continuously, reports
+// where they differ from the record, and repairs the differences that the policy allows. It also schedules housekeeping
+// and the decisions about a watched folder's specs. Start with [Run].
+//
+// # Observation
+//
+// One goroutine owns a schedule of hosts (observe.go). Workers observe one host each, and their results are merged into
+// the last observation. A host's events are never trusted: they only bring its next observation forward (events.go).
+//
+// Each observation is compared with the record for that host alone, by package planner/drift, so its cost depends only
+// on what is on the host (detect.go). A difference is confirmed once it was found twice, [Options.Confirm] apart.
+// Decisions rest only on the drift controller's own observations. A difference that only a user's plan or housekeeping
+// has observed is neither confirmed nor repaired.
+//
+// # Rounds
+//
+// Changes are made in rounds, one at a time: an offer first, then housekeeping, then repairs (round.go).
+//
+// A repair round plans for the whole fleet (repair.go). It therefore runs only when a difference has appeared,
+// disappeared or been confirmed, when operations have ended, or when postponed work is due. The pause after it is ten
+// times as long as its planning took.
+//
+// Changes that the policy doesn't allow, or not yet, are excluded through the planner's options Leave and Hold. The
+// rest is judged and approved like a user's plan, after another observation of the hosts concerned. The number of
+// earlier tries of a repair is read from the operations in the record.
+//
+// # Offers
+//
+// A [SpecQueue] holds the newest [Offer] of a watched folder. If deciding about it fails, it is retried with a growing
+// backoff while the other rounds continue.
+//
+// # Tests
+//
+// Scenarios that need a whole controller are tested in package reconcile, in drift_*_test.go and offer*_test.go.
+package driftcontrol

@@ -1,0 +1,66 @@
+package driftcontrol
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Offer is a spec from a watched folder that has not been approved yet.
+type Offer struct {
+	Spec *spec.Spec // with its secrets sealed, unless Seal is set
+	// Seal, if not nil, returns a copy of the spec with its secrets sealed under the current key. Sealing is deferred
+	// because an offer may wait until this member leads, and the key may change meanwhile.
+	Seal    func(*spec.Spec) (*spec.Spec, error)
+	By      string // the identity that watches the folder
+	Message string
+	Commit  string    // the folder's git commit, if any
+	Folder  string    // the folder that the spec was read from
+	Saved   time.Time // when the newest file arrived, regardless of its mtime; zero if unknown
+	// Objects, if not nil, returns further errors for the offer's plan, beyond the planner's own.
+	Objects func(*planner.Plan) []planner.Message
+	// Done, if not nil, is called with each decision about the offer, or with the error that prevented one.
+	Done func(Decision, error)
+}
+
+// Decision is the decision about an Offer. If none of Same, Refused, Waiting and Dropped is set, the offer was
+// approved.
+type Decision struct {
+	Plan     *planner.Plan     // may be nil
+	Same     bool              // the spec is already in force
+	Refused  []planner.Message // the errors for which no part of the spec can be applied
+	Waiting  string            // ID of the pending plan
+	Why      []string          // the reasons why the plan needs approval, one clause each
+	Dropped  string            // why the pending plan was dropped; usually follows a result with Waiting
+	Revision uint64            // the revision now in force
+	Request  string            // request ID of the approval, by which its operations can be followed
+	// Operations lists the approved operations and those that were already open.
+	Operations []string
+}
+
+// WhyDropped describes a plan that is known to be dropped, with the user and the reason if the history has them.
+func WhyDropped(st state.State, plan string) string {
+	text, _ := LastDrop(st, plan)
+	return cmp.Or(text, "plan "+plan+" was dropped")
+}
+
+// LastDrop describes who last dropped a plan and why, and returns when. The text is empty if the history has no such
+// event.
+func LastDrop(st state.State, plan string) (text string, at time.Time) {
+	last := uint64(0)
+	for _, e := range st.History.All() {
+		if reason, ok := strings.CutPrefix(e.Message, "plan "+plan+" dropped"); ok && e.Kind == "plan" &&
+			e.Seq >= last {
+			last, at, text = e.Seq, e.At, "plan "+plan+" was dropped"
+			if e.By != "" {
+				text += " by " + e.By
+			}
+			text += reason
+		}
+	}
+	return text, at
+}

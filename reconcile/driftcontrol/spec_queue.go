@@ -1,0 +1,148 @@
+package driftcontrol
+
+import (
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+)
+
+// SpecQueue holds the newest offer until the drift controller takes it. A new offer replaces the previous one, which is
+// out of date by then. It is safe for concurrent use.
+type SpecQueue struct {
+	wake      chan struct{}
+	mu        sync.Mutex
+	next      *Offer
+	failures  int       // how often deciding about next has failed
+	notBefore time.Time // earliest time for the next try
+	// refusedAt is set if next was refused. It is judged again when the version changes.
+	refusedAt *recordVersion
+	// submitted is set while next is a pending plan.
+	submitted *submission
+}
+
+// submission identifies the pending plan of an offer.
+type submission struct {
+	plan     string // ID of the plan
+	revision uint64 // revision in force when the plan was submitted
+	policy   planner.Policy
+}
+
+// recordVersion identifies the state of the record against which an offer was judged.
+type recordVersion struct {
+	revision      uint64 // revision in force
+	idleApprovals uint64 // state.Approvals when the record last had no open operation
+}
+
+// NewSpecQueue returns an empty queue.
+func NewSpecQueue() *SpecQueue { return &SpecQueue{wake: make(chan struct{}, 1)} }
+
+// Put queues an offer, replacing the previous one.
+func (q *SpecQueue) Put(offer Offer) {
+	q.mu.Lock()
+	q.next, q.failures, q.notBefore, q.refusedAt, q.submitted = &offer, 0, time.Time{}, nil, nil
+	q.mu.Unlock()
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Again makes a refused offer due again, although the record has not changed.
+func (q *SpecQueue) Again() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.refusedAt = nil
+}
+
+// due returns when the queued offer should be judged, or the zero time if there is none or it is waiting for a change.
+func (q *SpecQueue) due(now time.Time, version recordVersion) time.Time {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	switch {
+	case q.next == nil, q.submitted != nil, q.refusedAt != nil && *q.refusedAt == version:
+		return time.Time{}
+	case q.notBefore.After(now):
+		return q.notBefore
+	}
+	return now
+}
+
+func (q *SpecQueue) take(now time.Time, version recordVersion) (Offer, bool) {
+	if at := q.due(now, version); at.IsZero() || at.After(now) {
+		return Offer{}, false
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	offer := *q.next
+	q.next, q.refusedAt = nil, nil
+	return offer, true
+}
+
+// The backoff after an error doubles from minOfferBackoff to maxOfferBackoff. A new offer resets it.
+const (
+	minOfferBackoff = time.Second
+	maxOfferBackoff = time.Minute
+)
+
+// requeueFailed queues an offer again after an error, unless there is a newer one.
+func (q *SpecQueue) requeueFailed(offer Offer, now time.Time) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next != nil {
+		return
+	}
+	q.next = &offer
+	q.notBefore = now.Add(min(minOfferBackoff<<min(q.failures, 10), maxOfferBackoff))
+	q.failures++
+}
+
+// requeueRefused keeps a refused offer, unless there is a newer one. It is judged again when another revision is in
+// force or the open operations have ended.
+func (q *SpecQueue) requeueRefused(offer Offer, version recordVersion) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next == nil {
+		q.next, q.refusedAt = &offer, &version
+	}
+}
+
+// requeueSubmitted keeps an offer while its plan is pending, unless there is a newer one.
+func (q *SpecQueue) requeueSubmitted(offer Offer, as submission) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.next == nil {
+		q.next, q.submitted = &offer, &as
+	}
+}
+
+// checkSubmission follows up on the offer's pending plan. If the plan was dropped, the offer is dropped too and its
+// Done is called. The offer is judged again if the policy has changed, or if a new revision has displaced the plan,
+// because that revision may come from another source.
+func (q *SpecQueue) checkSubmission(st state.State, policy planner.Policy) {
+	if offer, plan := q.updateSubmission(st, policy); plan != "" && offer.Done != nil {
+		offer.Done(Decision{Revision: st.Revision, Dropped: WhyDropped(st, plan)}, nil)
+	}
+}
+
+// updateSubmission is the locked part of checkSubmission. It returns the dropped offer and the ID of its plan, or "" if
+// none was dropped.
+func (q *SpecQueue) updateSubmission(st state.State, policy planner.Policy) (offer Offer, plan string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.submitted == nil {
+		return Offer{}, ""
+	}
+	was := *q.submitted
+	_, waits := st.Plans.Get(was.plan)
+	if waits && was.policy == policy {
+		return Offer{}, ""
+	}
+	q.submitted = nil
+	if waits || st.Revision != was.revision {
+		return Offer{}, ""
+	}
+	offer, q.next = *q.next, nil
+	return offer, was.plan
+}

@@ -1,0 +1,35 @@
+package driftcontrol
+
+import (
+	"testing"
+	"time"
+)
+
+func TestSpecQueueBacksOffUntilANewOffer(t *testing.T) {
+	q, now := NewSpecQueue(), time.Unix(1000, 0)
+	q.Put(Offer{Message: "old"})
+	for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 32, 60, 60} {
+		now = q.due(now, recordVersion{})
+		offer, ok := q.take(now, recordVersion{})
+		q.requeueFailed(offer, now)
+		if got := q.due(now, recordVersion{}).Sub(now); !ok || got != seconds*time.Second {
+			t.Fatalf("taken: %v, backoff %s, want %s", ok, got, seconds*time.Second)
+		}
+	}
+	q.Put(Offer{Message: "new"})
+	q.requeueFailed(Offer{Message: "old"}, now)
+	if offer, _ := q.take(now, recordVersion{}); offer.Message != "new" {
+		t.Errorf("got offer %q, want the new one without delay", offer.Message)
+	}
+}
+
+func TestRefusedOfferWaitsForAChange(t *testing.T) {
+	q, now := NewSpecQueue(), time.Unix(1000, 0)
+	q.requeueRefused(Offer{}, recordVersion{revision: 1})
+	if _, ok := q.take(now, recordVersion{revision: 1}); ok {
+		t.Fatal("the offer is due although nothing has changed")
+	}
+	if _, ok := q.take(now, recordVersion{revision: 2}); !ok {
+		t.Error("the offer is not due under a new revision")
+	}
+}

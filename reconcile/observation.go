@@ -1,0 +1,166 @@
+package reconcile
+
+import (
+	"context"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Observe reads the hosts of the spec in force and of desired, which may be nil. It changes nothing on them, and fails
+// only if ctx ends.
+func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+	defer c.hosts.hold()()
+	record := c.rec.State()
+	st := record.HostsAs(desired)
+	request := c.newObserveRequest(st, desired)
+	request.Hosts, request.Disks, request.CPUs = c.hostsToObserve(st, desired), observe.RecordedDisks(st),
+		observe.RecordedCPUs(st)
+	seen, err := request.At(ctx, time.Now().UTC())
+	if err != nil {
+		return nil, err
+	}
+	for address, h := range seen.Hosts {
+		if h.Reachable {
+			c.hosts.markSeen(address, seen.At)
+		}
+	}
+	if st.Desired == record.Desired { // Otherwise the hosts have other addresses than in the record.
+		c.mu.Lock()
+		c.seen = seen
+		c.mu.Unlock()
+	}
+	return seen, nil
+}
+
+// observeBriefly observes some hosts without their pools and CPUs. It skips unknown addresses.
+func (c *Controller) observeBriefly(ctx context.Context, addresses []spec.Address) (observe.Partial, error) {
+	defer c.hosts.hold()()
+	request := c.newObserveRequest(c.rec.State(), nil)
+	request.Brief = true
+	for _, a := range addresses {
+		if h, err := c.hosts.findBlock(a); err == nil {
+			request.Hosts = append(request.Hosts, h)
+		}
+	}
+	seen, err := request.At(ctx, time.Now().UTC())
+	return observe.Partial{Seen: seen, Brief: true}, err
+}
+
+// newObserveRequest returns a request for an observation. The caller adds the hosts.
+func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) observe.Look {
+	c.simulateNetworks(desired)
+	return observe.Look{
+		Pools: c.poolsToObserve(st, desired), Revision: st.Revision, Cluster: st.ClusterID,
+		Open: c.hosts.connect, LastSeen: c.hosts.lastSeen,
+		Recorded: func(a spec.Address) *state.Inventory {
+			if h, ok := st.Hosts.Get(string(a)); ok {
+				return &h.Inventory
+			}
+			return nil
+		},
+		Parallel: c.opts.ParallelHosts, Connect: c.opts.Connect, Last: c.LastObservation(),
+	}
+}
+
+// LastObservation returns the last observation of the hosts without contacting them, or nil if there was none. The
+// caller must not modify it.
+func (c *Controller) LastObservation() *planner.Observed {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.seen
+}
+
+// mergeObserved merges observations of some hosts into the last observation.
+func (c *Controller) mergeObserved(parts ...observe.Partial) {
+	for i := range parts {
+		for address, h := range parts[i].Seen.Hosts {
+			if h.Reachable {
+				c.hosts.markSeen(address, parts[i].Seen.At)
+			}
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen = observe.Merge(c.seen, parts...)
+}
+
+// hostsToObserve returns the hosts of desired, those of the spec in force, and recorded hosts that left the spec,
+// without duplicates.
+func (c *Controller) hostsToObserve(st state.State, desired *spec.Spec) []*spec.Host {
+	var all []*spec.Host
+	known := map[spec.Address]bool{}
+	add := func(h *spec.Host) {
+		if !known[h.Address] {
+			known[h.Address] = true
+			all = append(all, h)
+		}
+	}
+	if desired != nil {
+		for i := range desired.Hosts {
+			add(&desired.Hosts[i])
+		}
+	}
+	if st.Desired != nil {
+		for i := range st.Desired.Spec.Hosts {
+			add(&st.Desired.Spec.Hosts[i])
+		}
+	}
+	for address, recorded := range st.Hosts.All() {
+		if known[spec.Address(address)] {
+			continue
+		}
+		if block := recorded.Block(); block != nil {
+			add(block)
+			continue
+		}
+		if h, err := c.hosts.findBlock(spec.Address(address)); err == nil {
+			add(h)
+		}
+	}
+	return all
+}
+
+// poolsToObserve returns all pools that an instance uses or may use, one for each path.
+func (c *Controller) poolsToObserve(st state.State, desired *spec.Spec) []spec.Pool {
+	var all []spec.Pool
+	if desired != nil {
+		all = append(all, desired.Pools...)
+	}
+	if st.Desired != nil {
+		all = append(all, st.Desired.Spec.Pools...)
+	}
+	if wanted := c.specOrCurrent(desired); len(wanted.Pools) == 0 || hasDefaultPool(st) {
+		all = append(all, spec.Pool{Name: "default", Type: spec.PoolDir, Path: state.DefaultPool})
+	}
+	for _, p := range st.PoolsInUse() {
+		all = append(all, spec.Pool{Name: path.Base(p.Path), Type: spec.PoolDir, Path: p.Path, Shared: p.Shared})
+	}
+	var pools []spec.Pool
+	known := map[string]bool{}
+	for _, p := range all {
+		if p.Path = st.PoolPath(p.Path); !known[p.Path] {
+			known[p.Path] = true
+			pools = append(pools, p)
+		}
+	}
+	return pools
+}
+
+// hasDefaultPool reports whether any host's inventory has the default pool. Instances that were created before the spec
+// had a pool block still have their disks there.
+func hasDefaultPool(st state.State) bool {
+	for _, h := range st.Hosts.All() {
+		if slices.ContainsFunc(h.Inventory.Pools, func(p state.PoolInventory) bool {
+			return p.Path == state.DefaultPool
+		}) {
+			return true
+		}
+	}
+	return false
+}

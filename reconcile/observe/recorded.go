@@ -1,0 +1,84 @@
+package observe
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"sync"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// RecordedDisks returns a function that gives the names of the recorded volumes and instance disks in a host's pool,
+// including disks that are being migrated there. It walks the whole record once for all shared pools, and only the
+// host's instances for a local pool.
+func RecordedDisks(st state.State) func(spec.Address, spec.Pool) map[string]bool {
+	shared := sync.OnceValue(func() fileNames {
+		names := volumeFiles(st)
+		for _, in := range st.Instances.All() {
+			if in.Pool.Shared {
+				names.addDisks(in.Host, in)
+			}
+		}
+		return names
+	})
+	volumes := sync.OnceValue(func() fileNames { return volumeFiles(st) })
+	return func(host spec.Address, pool spec.Pool) map[string]bool {
+		key := state.PoolKey(host, state.Pool{Path: pool.Path, Shared: pool.Shared})
+		if pool.Shared {
+			return shared()[key]
+		}
+		names := fileNames{key: maps.Clone(volumes()[key])}
+		for _, a := range st.Residents(host) {
+			if in, ok := st.Instances.Get(string(a)); ok && !in.Pool.Shared {
+				names.addDisks(host, in)
+			}
+		}
+		return names[key]
+	}
+}
+
+// fileNames are the names of the files in each pool, by state.PoolKey.
+type fileNames map[string]map[string]bool
+
+func volumeFiles(st state.State) fileNames {
+	names := fileNames{}
+	for _, v := range st.Volumes.All() {
+		names.add(v.Host, v.Pool, v.Path)
+	}
+	return names
+}
+
+func (f fileNames) add(host spec.Address, pool state.Pool, file string) {
+	f.of(host, pool)[path.Base(file)] = true
+}
+
+func (f fileNames) of(host spec.Address, pool state.Pool) map[string]bool {
+	key := state.PoolKey(host, pool)
+	if f[key] == nil {
+		f[key] = map[string]bool{}
+	}
+	return f[key]
+}
+
+// addDisks adds the files of an instance as they are, or will be, on a host.
+func (f fileNames) addDisks(host spec.Address, in *state.Instance) {
+	names := f.of(host, in.Pool)
+	for _, d := range in.Files() {
+		names[path.Base(d.Path)] = true
+	}
+}
+
+// RecordedCPUs returns the CPU models of the recorded instances, shelved ones included.
+func RecordedCPUs(st state.State) []string {
+	known := map[string]bool{}
+	for _, in := range st.Instances.All() {
+		known[in.CPU] = true
+	}
+	for _, s := range st.Shelved.All() {
+		known[s.Instance.CPU] = true
+	}
+	delete(known, "")
+	return slices.Sorted(maps.Keys(known))
+}
