@@ -26,7 +26,8 @@ func stuckMigrations(st state.State) map[spec.Address]*state.Operation {
 
 // lockFrozen waits until no operation is working on a frozen instance, and keeps new ones out until unlock is called.
 func (e Env) lockFrozen(ctx context.Context) (unlock func(), err error) {
-	until := time.Now().Add(2 * e.Times.Patience)
+	times := e.Times.WithDefaults()
+	until := time.Now().Add(2 * times.Patience)
 	for !e.Frozen.TryLock() {
 		if time.Now().After(until) {
 			return nil, errors.New(
@@ -35,7 +36,7 @@ func (e Env) lockFrozen(ctx context.Context) (unlock func(), err error) {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-time.After(e.Times.Poll):
+		case <-time.After(times.Poll):
 		}
 	}
 	return e.Frozen.Unlock, nil
