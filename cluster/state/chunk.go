@@ -10,7 +10,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/fxamacker/cbor/v2"
 	"github.com/klauspost/compress/zstd"
 )
 
@@ -37,6 +36,10 @@ func digestOf(data []byte) string {
 type chunkWriter struct {
 	chunks []Chunk
 	buf    []byte
+
+	// Both are scratch space.
+	encoded    bytes.Buffer
+	compressed []byte
 }
 
 // compressor and decompressor serve everybody: the tables of a new one cost more than a small revision does. They are
@@ -71,10 +74,11 @@ func (w *chunkWriter) add(key string, record any) error {
 // addInside writes a record that may depend on what is in the chunk already. When that is full, it ends there and the
 // record isn't added.
 func (w *chunkWriter) addInside(key string, record any) (added bool, err error) {
-	data, err := encoder.Marshal(record)
-	if err != nil {
+	w.encoded.Reset()
+	if err := encoder.MarshalToBuffer(record, &w.encoded); err != nil {
 		return false, err
 	}
+	data := w.encoded.Bytes()
 	if !w.begins() && len(w.buf)+len(data) > rawChunk {
 		w.flush()
 		return false, nil
@@ -101,7 +105,9 @@ func (w *chunkWriter) flush() {
 }
 
 func (w *chunkWriter) emit(raw []byte) {
-	data := compressor.EncodeAll(raw, nil)
+	// The compressor reserves room for the whole input, and a chunk may be kept for long.
+	w.compressed = compressor.EncodeAll(raw, w.compressed[:0])
+	data := bytes.Clone(w.compressed)
 	w.chunks = append(w.chunks, Chunk{Digest: digestOf(data), Data: data})
 }
 
@@ -121,9 +127,9 @@ func digests(chunks []Chunk) []string {
 	return names
 }
 
-// unchunk returns the sequence of records behind chunks.
-func unchunk(chunks []Chunk) (*cbor.Decoder, error) {
-	parts := make([]io.Reader, len(chunks))
+// decompress returns the content of each chunk.
+func decompress(chunks []Chunk) ([][]byte, error) {
+	parts := make([][]byte, len(chunks))
 	total := 0
 	for i := range chunks {
 		raw, err := decompressor.DecodeAll(chunks[i].Data, nil)
@@ -133,9 +139,9 @@ func unchunk(chunks []Chunk) (*cbor.Decoder, error) {
 		if total += len(raw); total > maxDecoded {
 			return nil, fmt.Errorf("chunks hold more than %d bytes: %w", maxDecoded, ErrCorrupt)
 		}
-		parts[i] = bytes.NewReader(raw)
+		parts[i] = raw
 	}
-	return decoder.NewDecoder(io.MultiReader(parts...)), nil
+	return parts, nil
 }
 
 // EncodeOperations packs the operations of a plan into chunks for Approve.OperationChunks.
@@ -152,13 +158,23 @@ func EncodeOperations(ops []Operation) ([]Chunk, error) {
 
 // DecodeOperations reads what EncodeOperations wrote.
 func DecodeOperations(chunks ...Chunk) ([]Operation, error) {
-	d, err := unchunk(chunks)
+	parts, err := decompress(chunks)
 	if err != nil {
 		return nil, err
 	}
-	var ops []Operation
+	// Operations are large, so their list is allocated once. One that spans chunks only makes the count wrong.
+	readers, count := make([]io.Reader, len(parts)), 0
+	for i, part := range parts {
+		readers[i] = bytes.NewReader(part)
+		for rest, ok := skipValue(part); ok; rest, ok = skipValue(rest) {
+			count++
+		}
+	}
+	d := decoder.NewDecoder(io.MultiReader(readers...))
+	ops := slices.Grow([]Operation(nil), count)
+	var op Operation
 	for {
-		var op Operation
+		op = Operation{}
 		err := d.Decode(&op)
 		if errors.Is(err, io.EOF) {
 			return slices.Clip(ops), nil

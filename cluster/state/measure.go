@@ -48,52 +48,34 @@ type SpecCount struct {
 // CountSpec counts what DecodeSpec would build, without building it. It stops at damage, as DecodeSpec does.
 func CountSpec(chunks []Chunk) SpecCount {
 	var total SpecCount
-	d, err := unchunk(chunks)
+	data, err := revisionData(chunks)
 	if err != nil {
 		return total
 	}
 	var base SpecCount // a block that is written as a difference has all of its base too
-	for {
-		var r record
-		if d.Decode(&r) != nil {
-			return total
+	for r, err := range items(data) {
+		if err != nil {
+			break
 		}
 		if r.Whole != nil {
-			base = countItems(r.Whole)
+			base = countValues(r.Whole)
 		}
 		if r.Kind != kindSecret {
 			total.Blocks++
 		}
-		delta := countItems(r.Delta)
+		delta := countValues(r.Delta)
 		total.Objects += max(base.Objects, delta.Objects)
 		total.Values += max(base.Values, delta.Values)
 	}
+	return total
 }
 
-// Major types of CBOR, and the arguments that announce one to eight more bytes (RFC 8949, section 3).
-const (
-	cborBytes, cborText, cborMap = 2, 3, 5
-	cborOneByte, cborEightBytes  = 24, 27
-	cborIndefinite               = 31
-	cborNull, cborUndefined      = 0xf6, 0xf7
-)
-
-// countItems counts the items of well-formed CBOR. A null counts as an object: in a list of structs it becomes one.
-func countItems(data []byte) (count SpecCount) {
+// countValues counts the values of well-formed CBOR. A null counts as an object: in a list of structs it becomes one.
+func countValues(data []byte) (count SpecCount) {
 	for len(data) > 0 {
 		head := data[0]
-		major, length := head>>5, uint64(head&0x1f)
-		data = data[1:]
-		if length == cborIndefinite {
-			length = 0 // its parts follow as items
-		} else if length >= cborOneByte && length <= cborEightBytes {
-			width := min(1<<(length-cborOneByte), len(data))
-			length = 0
-			for _, b := range data[:width] {
-				length = length<<8 | uint64(b)
-			}
-			data = data[width:]
-		}
+		major, length, rest, _ := cutHead(data) // the parts of an indefinite length follow as values
+		data = rest
 		count.Values++
 		switch {
 		case major == cborMap, head == cborNull, head == cborUndefined:

@@ -3,29 +3,32 @@ package state
 import (
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"slices"
 	"strings"
 
-	"github.com/fxamacker/cbor/v2"
-
 	"github.com/novaplan/novaplan/spec"
 )
 
-// record is one element of an encoded revision. A block is Whole, or written as what sets it apart from the last whole
-// one: Delta has the fields that differ, Zero names those that are empty again.
-type record struct {
-	Kind  string          `json:"k"`
-	Whole cbor.RawMessage `json:"w,omitempty"`
-	Delta cbor.RawMessage `json:"d,omitempty"`
-	Zero  []string        `json:"z,omitempty"`
-}
-
-// Kinds of records. The first is the spec without blocks, then come secrets, then the blocks.
+// The kinds of item in a revision: first the spec without its blocks, then the secrets, then the blocks.
+// These words are stored, so they never change.
 const (
 	kindSpec   = "spec"
 	kindSecret = "secret"
+
+	kindZone          = "zone"
+	kindHost          = "host"
+	kindAggregate     = "aggregate"
+	kindPool          = "pool"
+	kindFlavor        = "flavor"
+	kindImage         = "image"
+	kindNetwork       = "network"
+	kindGroup         = "servergroup"
+	kindKeypair       = "keypair"
+	kindSecurityGroup = "securitygroup"
+	kindSnapshot      = "snapshot"
+	kindVolume        = "volume"
+	kindInstance      = "instance"
 )
 
 // EncodeSpec packs a spec into a manifest and the chunks it names. Instances and hosts of one block are
@@ -70,19 +73,19 @@ func (e *specEncoder) encode(s *spec.Spec) error {
 		return err
 	}
 	return errors.Join(
-		encodeBlocks(e, s.Zones),
-		encodeBlocks(e, s.Pools),
-		encodeBlocks(e, s.Flavors),
-		encodeBlocks(e, s.Images),
-		encodeBlocks(e, s.Networks),
-		encodeBlocks(e, s.Groups),
-		encodeBlocks(e, s.Keypairs),
-		encodeBlocks(e, s.SecurityGroups),
-		encodeBlocks(e, s.Snapshots),
-		encodeBlocks(e, s.Aggregates),
-		encodeBlocks(e, s.Hosts),
-		encodeBlocks(e, s.Volumes),
-		encodeBlocks(e, s.Instances),
+		encodeBlocks(e, kindZone, s.Zones),
+		encodeBlocks(e, kindPool, s.Pools),
+		encodeBlocks(e, kindFlavor, s.Flavors),
+		encodeBlocks(e, kindImage, s.Images),
+		encodeBlocks(e, kindNetwork, s.Networks),
+		encodeBlocks(e, kindGroup, s.Groups),
+		encodeBlocks(e, kindKeypair, s.Keypairs),
+		encodeBlocks(e, kindSecurityGroup, s.SecurityGroups),
+		encodeBlocks(e, kindSnapshot, s.Snapshots),
+		encodeBlocks(e, kindAggregate, s.Aggregates),
+		encodeBlocks(e, kindHost, s.Hosts),
+		encodeBlocks(e, kindVolume, s.Volumes),
+		encodeBlocks(e, kindInstance, s.Instances),
 	)
 }
 
@@ -125,16 +128,12 @@ func sealedLogins(images []spec.Image) error {
 
 // whole writes a record that depends on no other one.
 func (e *specEncoder) whole(kind, key string, v any) error {
-	data, err := encoder.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return e.w.add(key, record{Kind: kind, Whole: data})
+	return e.w.add(key, itemOf[any]{Kind: kind, Whole: v})
 }
 
 // encodeBlocks writes the blocks of one kind: the first of each block, and of each chunk, whole, the others as
 // differences from it.
-func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, blocks []T) error {
+func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, kind string, blocks []T) error {
 	shape := shapeOf[T]()
 	var base, own, written T // they escape, so there is one of each for all blocks
 	var block spec.Address   // of base
@@ -144,7 +143,7 @@ func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, blocks []T) error {
 		strip(&own)
 		address := B(&own).Head().Address
 		if !e.w.begins() && i > 0 && address.Block() == block {
-			added, err := e.difference(shape, string(address), &base, &own)
+			added, err := e.difference(shape, kind, string(address), &base, &own)
 			if err != nil {
 				return err
 			}
@@ -154,7 +153,7 @@ func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, blocks []T) error {
 		}
 		written = own
 		last = shape.relative(&written, last)
-		if err := e.whole(shape.kind, string(address), &written); err != nil {
+		if err := e.whole(kind, string(address), &written); err != nil {
 			return err
 		}
 		base, block = own, address.Block()
@@ -164,13 +163,9 @@ func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, blocks []T) error {
 }
 
 // difference writes what sets a block apart from base, which is in the same chunk. It adds nothing when that is full.
-func (e *specEncoder) difference(shape *shape, key string, base, block any) (added bool, err error) {
+func (e *specEncoder) difference(shape *shape, kind, key string, base, block any) (added bool, err error) {
 	delta, zero := shape.difference(base, block)
-	data, err := encoder.Marshal(delta)
-	if err != nil {
-		return false, err
-	}
-	return e.w.addInside(key, record{Kind: shape.kind, Delta: data, Zero: zero})
+	return e.w.addInside(key, itemOf[any]{Kind: kind, Delta: delta, Zero: zero})
 }
 
 // strip leaves the sealed text of an instance to the secret's own record.
@@ -182,7 +177,6 @@ func strip(block any) {
 
 // shape knows the fields of a block type.
 type shape struct {
-	kind  string
 	names []string // of the fields, in the encoding
 	lines []int    // fields that say where something was written, the block itself first
 
@@ -192,7 +186,7 @@ type shape struct {
 
 func shapeOf[T any]() *shape {
 	t := reflect.TypeFor[T]()
-	s := &shape{kind: strings.ToLower(t.Name())}
+	s := &shape{}
 	for i := range t.NumField() {
 		field := t.Field(i)
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
@@ -294,37 +288,38 @@ func (st State) SpecOf(rev *Revision) (*spec.Spec, error) {
 }
 
 // DecodeSpec reads what EncodeSpec wrote, chunks in the order of the manifest. Instances of one
-// block share their maps and slices.
+// block, and those with equal bodies, share their maps and slices.
 func DecodeSpec(chunks ...Chunk) (*spec.Spec, error) {
-	d, err := unchunk(chunks)
+	data, err := revisionData(chunks)
 	if err != nil {
 		return nil, err
 	}
 	s := &spec.Spec{}
 	secrets := map[string][]byte{}
-	readers := map[string]func(record) error{
-		kindSpec: func(r record) error { return decode(r.Whole, s) },
-		kindSecret: func(r record) error {
+	readers := map[string]func(item) error{
+		kindSpec: func(r item) error { return decode(r.Whole, s) },
+		kindSecret: func(r item) error {
 			var sealed spec.Secret
 			err := decode(r.Whole, &sealed)
 			secrets[string(sealed.HMAC)] = sealed.Sealed
 			return err
 		},
 	}
-	blockReader(readers, &s.Zones)
-	blockReader(readers, &s.Hosts)
-	blockReader(readers, &s.Aggregates)
-	blockReader(readers, &s.Pools)
-	blockReader(readers, &s.Flavors)
-	blockReader(readers, &s.Images)
-	blockReader(readers, &s.Networks)
-	blockReader(readers, &s.Groups)
-	blockReader(readers, &s.Keypairs)
-	blockReader(readers, &s.SecurityGroups)
-	blockReader(readers, &s.Snapshots)
-	blockReader(readers, &s.Volumes)
-	blockReader(readers, &s.Instances)
-	if err := readRecords(d, readers); err != nil {
+	readers[kindZone] = blockReader(&s.Zones, decodeBlock)
+	readers[kindHost] = blockReader(&s.Hosts, decodeBlock)
+	readers[kindAggregate] = blockReader(&s.Aggregates, decodeBlock)
+	readers[kindPool] = blockReader(&s.Pools, decodeBlock)
+	readers[kindFlavor] = blockReader(&s.Flavors, decodeBlock)
+	readers[kindImage] = blockReader(&s.Images, decodeBlock)
+	readers[kindNetwork] = blockReader(&s.Networks, decodeBlock)
+	readers[kindGroup] = blockReader(&s.Groups, decodeBlock)
+	readers[kindKeypair] = blockReader(&s.Keypairs, decodeBlock)
+	readers[kindSecurityGroup] = blockReader(&s.SecurityGroups, decodeBlock)
+	readers[kindSnapshot] = blockReader(&s.Snapshots, decodeBlock)
+	readers[kindVolume] = blockReader(&s.Volumes, decodeBlock)
+	readers[kindInstance] = blockReader(&s.Instances, instanceBodies{}.decode)
+	s.Instances = slices.Grow(s.Instances, countKind(data, kindInstance))
+	if err := readItems(data, readers); err != nil {
 		return nil, err
 	}
 	for i := range s.Instances {
@@ -334,15 +329,12 @@ func DecodeSpec(chunks ...Chunk) (*spec.Spec, error) {
 	return s, nil
 }
 
-func readRecords(d *cbor.Decoder, readers map[string]func(record) error) error {
-	for n := 1; ; n++ {
-		var r record
-		err := d.Decode(&r)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
+func readItems(data []byte, readers map[string]func(item) error) error {
+	n := 0
+	for r, err := range items(data) {
+		n++
 		if err != nil {
-			return fmt.Errorf("record %d: %w: %v", n, ErrCorrupt, err)
+			return fmt.Errorf("record %d: %w", n, err)
 		}
 		read := readers[r.Kind]
 		if read == nil {
@@ -352,14 +344,17 @@ func readRecords(d *cbor.Decoder, readers map[string]func(record) error) error {
 			return fmt.Errorf("record %d: %w", n, err)
 		}
 	}
+	return nil
 }
 
-// blockReader adds the reader of one block type, which appends to blocks.
-func blockReader[T any](readers map[string]func(record) error, blocks *[]T) {
+func decodeBlock[T any](data []byte, block *T) error { return decode(data, block) }
+
+// blockReader returns the reader of one block type, which appends to blocks.
+func blockReader[T any](blocks *[]T, decodeWhole func([]byte, *T) error) func(item) error {
 	s := shapeOf[T]()
 	base := -1
 	var last spec.Source
-	readers[s.kind] = func(r record) error {
+	return func(r item) error {
 		n := len(*blocks)
 		if n == cap(*blocks) { // append would grow a long list by quarters, and copy it five times over
 			*blocks = slices.Grow(*blocks, max(1, n))
@@ -367,7 +362,7 @@ func blockReader[T any](readers map[string]func(record) error, blocks *[]T) {
 		*blocks = (*blocks)[:n+1]
 		block := &(*blocks)[n]
 		if r.Whole != nil {
-			err := decode(r.Whole, block)
+			err := decodeWhole(r.Whole, block)
 			last = s.absolute(block, last)
 			base = len(*blocks) - 1
 			return err

@@ -1,9 +1,7 @@
 package state
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 
@@ -27,30 +25,25 @@ func (st State) SecretsOf(rev *Revision) ([]spec.Secret, error) {
 
 // secretsIn decodes no more than it needs: a revision may have a hundred thousand instances.
 func secretsIn(chunks []Chunk) ([]spec.Secret, error) {
-	d, err := unchunk(chunks)
+	data, err := revisionData(chunks)
 	if err != nil {
 		return nil, err
 	}
 	var secrets []spec.Secret
 	var hosts []spec.Host
 	var images []spec.Image
-	readers := map[string]func(record) error{}
-	blockReader(readers, &hosts)
-	blockReader(readers, &images)
-	readers[kindSecret] = func(r record) error {
+	readers := map[string]func(item) error{}
+	readers[kindHost] = blockReader(&hosts, decodeBlock)
+	readers[kindImage] = blockReader(&images, decodeBlock)
+	readers[kindSecret] = func(r item) error {
 		var one spec.Secret
 		err := decode(r.Whole, &one)
 		secrets = append(secrets, one)
 		return err
 	}
-	for {
-		var r record
-		err := d.Decode(&r)
-		if errors.Is(err, io.EOF) {
-			break
-		}
+	for r, err := range items(data) {
 		if err != nil {
-			return nil, fmt.Errorf("%w: %v", ErrCorrupt, err)
+			return nil, err
 		}
 		if read := readers[r.Kind]; read != nil {
 			if err := read(r); err != nil {

@@ -74,26 +74,9 @@ func decodeRow(data []byte) (row, error) {
 	key, rest := cutText(data, "\xa3\x61k")
 	table, rest := cutText(rest, "\x61t")
 	if value, ok := bytes.CutPrefix(rest, []byte("\x61v")); ok {
-		return row{Table: table, Key: key, Value: value}, nil
+		return row{Table: string(table), Key: string(key), Value: value}, nil
 	}
 	var next row
 	err := decode(data, &next)
 	return next, err
-}
-
-// cutText cuts a prefix and a CBOR text of up to 255 bytes off data. If data begins otherwise, no rest is left.
-func cutText(data []byte, prefix string) (text string, rest []byte) {
-	const emptyText, lengthFollows = 0x60, 0x78
-	data, ok := bytes.CutPrefix(data, []byte(prefix))
-	if !ok || len(data) < 2 || data[0] < emptyText || data[0] > lengthFollows {
-		return "", nil
-	}
-	n, rest := int(data[0]-emptyText), data[1:]
-	if data[0] == lengthFollows {
-		n, rest = int(data[1]), data[2:]
-	}
-	if n > len(rest) {
-		return "", nil
-	}
-	return string(rest[:n]), rest[n:]
 }

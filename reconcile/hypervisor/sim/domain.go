@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -44,8 +45,10 @@ func (d *domain) public() hypervisor.Domain {
 	}
 	now := hardware(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs
-	if next := hardware(&d.Def); d.Persistent && d.Power.Active() && !next.Equal(now) {
-		out.Next = &next
+	if d.Persistent && def != &d.Def {
+		if next := hardware(&d.Def); !next.Equal(now) {
+			out.Next = &next
+		}
 	}
 	if def.Stamp != (hypervisor.Stamp{}) {
 		stamp := def.Stamp
@@ -56,6 +59,7 @@ func (d *domain) public() hypervisor.Domain {
 
 func hardware(def *hypervisor.Definition) hypervisor.Hardware {
 	h := hypervisor.Hardware{VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB}
+	h.Disks = slices.Grow(h.Disks, len(def.Disks))
 	for _, disk := range def.Disks {
 		h.Disks = append(h.Disks, disk.Path)
 	}
@@ -83,11 +87,12 @@ func clone(def hypervisor.Definition) hypervisor.Definition {
 // ListDomains returns the host's domains in order of name.
 func (c *conn) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	return call(ctx, c, "ListDomains", func(*turn) ([]hypervisor.Domain, error) {
-		list := make([]hypervisor.Domain, 0, len(c.host.domains))
-		for _, d := range c.host.domains {
-			list = append(list, d.public())
+		sorted := slices.AppendSeq(make([]*domain, 0, len(c.host.domains)), maps.Values(c.host.domains))
+		slices.SortFunc(sorted, func(a, b *domain) int { return strings.Compare(a.active().Name, b.active().Name) })
+		list := make([]hypervisor.Domain, len(sorted))
+		for i, d := range sorted {
+			list[i] = d.public()
 		}
-		slices.SortFunc(list, func(a, b hypervisor.Domain) int { return strings.Compare(a.Name, b.Name) })
 		return list, nil
 	})
 }

@@ -45,7 +45,7 @@ type volume struct {
 
 func (v *volume) public(p *pool, name string) hypervisor.Volume {
 	return hypervisor.Volume{
-		Name: name, Path: path.Join(p.path, name), Format: v.Format,
+		Name: name, Path: strings.TrimSuffix(p.path, "/") + "/" + name, Format: v.Format,
 		Bytes: v.Bytes, Allocated: v.Allocated, FileBytes: v.fileBytes(), BackingPath: v.BackingPath,
 	}
 }
