@@ -14,16 +14,17 @@ import (
 // that hasn't heard of that yet. Streams, consoles and questions that wait ask again whenever the record has changed,
 // and now and then.
 func stillIn(caller auth.Caller, st state.State) error {
-	e := &wire.Error{
-		Code: CodeUnauthorized, Message: "this token doesn't let anybody in any more",
-		Detail: []string{"It was revoked, or has expired."},
-	}
 	switch token, known := st.Tokens.Get(caller.ID); {
 	case caller.Kind == auth.ByToken && !(known && token.Live(st.Time, time.Now())):
-		return e
+		return &wire.Error{
+			Code: CodeUnauthorized, Message: "this token doesn't let anybody in any more",
+			Detail: []string{"It was revoked, or has expired."},
+		}
 	case caller.Kind != auth.ByToken && caller.Revocable() && st.CertificateRevoked(caller.ID):
-		e.Message, e.Detail = "this certificate doesn't let anybody in any more", []string{"It was revoked."}
-		return e
+		return &wire.Error{
+			Code: CodeUnauthorized, Message: "this certificate doesn't let anybody in any more",
+			Detail: []string{"It was revoked."},
+		}
 	}
 	return nil
 }

@@ -42,6 +42,7 @@ type transition struct {
 
 	replaced *Desired                      // while another revision takes its place
 	netNames map[spec.Address]spec.Address // and where that has its networks
+	images   map[imagePair]imageOf         // results of imageAs
 }
 
 func (t *transition) run(c Command) *Refusal {

@@ -129,10 +129,28 @@ func (t *transition) imageNow(in *Instance, want *spec.Instance) imageOf {
 
 // imageAs is imageNow for an instance that is to have an image of the spec, nil for none.
 func (t *transition) imageAs(in *Instance, now *spec.Image) imageOf {
-	i := in.image()
 	if t.Level < LevelContent || now == nil {
+		return in.image()
+	}
+	pair := imagePair{in.image(), now}
+	if i, known := t.images[pair]; known {
 		return i
 	}
+	if t.images == nil {
+		t.images = map[imagePair]imageOf{}
+	}
+	t.images[pair] = t.renamedImage(in, now)
+	return t.images[pair]
+}
+
+// imagePair is a recorded image and the wanted one. A fleet has few distinct pairs, and comparing one takes hashing.
+type imagePair struct {
+	recorded imageOf
+	wanted   *spec.Image
+}
+
+func (t *transition) renamedImage(in *Instance, now *spec.Image) imageOf {
+	i := in.image()
 	switch t.standing(in, now) {
 	case NewerImage:
 		i.address, i.written = now.Address, now.Wording()

@@ -157,8 +157,8 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 		return
 	}
 	t.index.open += sign
-	for host, u := range inFlight(op) {
-		t.use(host, u, sign)
+	for _, u := range inFlight(op) {
+		t.use(u.host, u.Usage, sign)
 	}
 	switch op.Phase {
 	case Pending:

@@ -11,6 +11,7 @@ import (
 // as nothing has to be done on a host for it: how long to wait for a shutdown, how long to keep disks, what a
 // flavor of the same size is called, and whether a pool is shared.
 func (t *transition) settle() {
+	t.images = nil // they hold for one spec
 	var changed []*Instance
 	for _, in := range t.Instances.All() {
 		if next, differs := t.settled(in); differs {

@@ -39,8 +39,10 @@ func UsageOf(st State) map[spec.Address]Usage {
 		add(in.Host, in.Size.Usage())
 	}
 	for _, op := range st.Operations.All() {
-		for host, u := range inFlight(op) {
-			add(host, u)
+		for _, u := range inFlight(op) {
+			if u.host != "" {
+				add(u.host, u.Usage)
+			}
 		}
 	}
 	return used
@@ -92,26 +94,35 @@ func PoolUsageOf(st State) map[string]int64 {
 }
 
 // inFlight is what a running operation takes of hosts beyond the instance where it is recorded.
-func inFlight(op *Operation) map[spec.Address]Usage {
+func inFlight(op *Operation) (added [2]hostUsage) {
 	if op.Phase != Running && op.Phase != Revoking {
-		return nil
+		return added
 	}
 	switch op.Action {
 	case Create:
-		return map[spec.Address]Usage{op.To: {IOOps: 1}}
+		added[0] = hostUsage{op.To, Usage{IOOps: 1}}
 	case Migrate:
 		to := op.Size.Usage()
 		if mutant.ForgetInFlight {
 			to = Usage{}
 		}
 		to.IOOps = 1
-		return map[spec.Address]Usage{op.From: {IOOps: 1}, op.To: to}
+		added[0] = hostUsage{op.To, to}
+		if op.From != op.To {
+			added[1] = hostUsage{op.From, Usage{IOOps: 1}}
+		}
 	case Resize, Rescue:
 		more := op.growth().Usage()
 		more.Instances = 0
-		return map[spec.Address]Usage{op.From: more}
+		added[0] = hostUsage{op.From, more}
 	}
-	return nil
+	return added
+}
+
+// hostUsage is a usage on one host. Without a host it counts nowhere.
+type hostUsage struct {
+	host spec.Address
+	Usage
 }
 
 // Shortfall is the first resource that a host lacks for a size, in Nova's filter order.

@@ -77,7 +77,9 @@ func gatherElements[T any](ev *evaluator, kind string) []T {
 	all := make([]T, 0, total)
 	for _, b := range list {
 		part, _ := b.elements.([]T)
-		all = append(all, part...)
+		if all = append(all, part...); kind == "instance" && len(part) > 0 {
+			b.elements = slices.Clip(all[len(all)-len(part):]) // so that the folder doesn't keep a second copy alive
+		}
 	}
 	return all
 }

@@ -10,7 +10,18 @@ import (
 )
 
 // filters are those of one domain's NICs, by MAC. A host has them apart from its domains, as libvirt does.
-type filters = map[string]hypervisor.Filter
+type filters = map[string]*hypervisor.Filter
+
+func filterValues(f filters) map[string]hypervisor.Filter {
+	if f == nil {
+		return nil
+	}
+	values := make(map[string]hypervisor.Filter, len(f))
+	for mac, filter := range f {
+		values[mac] = *filter
+	}
+	return values
+}
 
 // SetFilters has the host know what may pass the NICs of a domain, there or not.
 func (c *conn) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
@@ -39,7 +50,7 @@ func (h *host) guard(t *turn, uuid string, nics []hypervisor.NIC) {
 	next := filters{}
 	for _, nic := range nics {
 		if nic.Filter != nil {
-			next[nic.MAC] = *nic.Filter
+			next[nic.MAC] = new(*nic.Filter)
 		}
 	}
 	if d := h.domains[uuid]; d != nil && d.Power.Active() {

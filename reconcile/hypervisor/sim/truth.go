@@ -103,7 +103,7 @@ func (h *host) truth() []DomainTruth {
 	list := make([]DomainTruth, 0, len(h.domains))
 	for _, d := range h.domains {
 		list = append(list, DomainTruth{
-			Domain: d.public(), Host: h.name, Definition: clone(d.Def), Passes: h.filters[d.Def.UUID],
+			Domain: d.public(), Host: h.name, Definition: clone(d.Def), Passes: filterValues(h.filters[d.Def.UUID]),
 			BootedAt: d.BootedAt, Starts: d.Starts,
 		})
 	}

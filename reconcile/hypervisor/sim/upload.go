@@ -288,16 +288,16 @@ type intake struct {
 	whole int64 // bytes to come
 	head  []byte
 
-	buffer bytes.Buffer
-	press  *press
-	zeros  int64 // that came last; they are deflated only if something else follows
-	over   bool  // too much to keep
+	press *press
+	zeros int64 // that came last; they are deflated only if something else follows
+	over  bool  // too much to keep
 }
 
 // press is a deflater, and room for what it is to read next.
 type press struct {
 	*flate.Writer
-	block [intakeBlock]byte
+	block    [intakeBlock]byte
+	deflated bytes.Buffer
 }
 
 // presses are to be used again: a new one clears more memory than most uploads have.
@@ -310,10 +310,11 @@ var presses = sync.Pool{New: func() any {
 func (in *intake) take(n int64) error {
 	if in.press == nil {
 		in.press = presses.Get().(*press)
-		in.press.Reset(&in.buffer)
+		in.press.deflated.Reset()
+		in.press.Reset(&in.press.deflated)
 	}
 	if missing := qcow2HeadSize - int64(len(in.head)); missing > 0 {
-		part := make([]byte, min(missing, n))
+		part := in.press.block[:min(missing, n)]
 		if _, err := io.ReadFull(in.r, part); err != nil {
 			return whole(err)
 		}
@@ -344,7 +345,7 @@ const intakeBlock = 4 << 10
 
 // add keeps a block. The zeros at the end of a file, which are most of a config drive, cost nothing.
 func (in *intake) add(block []byte) error {
-	if bytes.Count(block, []byte{0}) == len(block) {
+	if block[0] == 0 && bytes.Equal(block[1:], block[:len(block)-1]) {
 		in.zeros += int64(len(block))
 		return nil
 	}
@@ -369,9 +370,8 @@ func (in *intake) Write(p []byte) (int, error) {
 	if in.over {
 		return len(p), nil
 	}
-	if in.buffer.Len() > in.keep {
+	if in.press.deflated.Len() > in.keep {
 		in.over = true
-		in.buffer = bytes.Buffer{}
 		return len(p), nil
 	}
 	return in.press.Write(p)
@@ -382,13 +382,13 @@ func (in *intake) content() []byte {
 	if in.press == nil {
 		return nil
 	}
-	err := in.press.Close()
-	presses.Put(in.press)
+	p := in.press
 	in.press = nil
-	if in.over || err != nil || in.buffer.Len() > in.keep {
+	defer presses.Put(p)
+	if err := p.Close(); in.over || err != nil || p.deflated.Len() > in.keep {
 		return nil
 	}
-	return bytes.Clone(in.buffer.Bytes())
+	return bytes.Clone(p.deflated.Bytes())
 }
 
 // skip moves s by n bytes that must exist.
