@@ -9,28 +9,28 @@ import (
 	"time"
 )
 
-// conn is one end of a connection: what it reads is what the other end has written and the cable has let through.
+// conn is one end of a connection. It reads the data that the other end wrote, once the network lets it through.
 type conn struct {
-	port  *Port
-	other *conn
+	port *Port
+	peer *conn
 
 	mu       sync.Mutex
-	arrived  []parcel      // written by the other end, oldest first
+	arrived  []packet      // written by the other end, oldest first
 	wake     chan struct{} // closed and replaced when arrived, ended or deadline changes
-	ended    error         // why nothing more comes behind what has arrived
+	ended    error         // returned by Read once arrived is drained
 	closed   bool          // by this end
 	deadline time.Time     // of reads
 }
 
-// parcel is one write under way.
-type parcel struct {
+// packet is the data of one Write in transit.
+type packet struct {
 	data []byte
 	due  time.Time
 }
 
-func pair(a, b *Port) (near, far *conn) {
+func newConnPair(a, b *Port) (near, far *conn) {
 	near, far = &conn{port: a, wake: make(chan struct{})}, &conn{port: b, wake: make(chan struct{})}
-	near.other, far.other = far, near
+	near.peer, far.peer = far, near
 	for _, c := range []*conn{near, far} {
 		c.port.mu.Lock()
 		c.port.conns[c] = struct{}{}
@@ -39,33 +39,34 @@ func pair(a, b *Port) (near, far *conn) {
 	return near, far
 }
 
-// Read returns what has arrived.
+// Read waits until data has arrived and returns it.
 func (c *conn) Read(p []byte) (int, error) {
 	for {
-		passes, _, mended := c.port.network.passes(c.other.port.address, c.port.address)
-		n, wait, wake, err := c.take(p, passes)
+		linkUp, _, linkChanged := c.port.network.linkState(c.peer.port.address, c.port.address)
+		n, wait, wake, err := c.tryRead(p, linkUp)
 		if n > 0 || err != nil {
 			return n, err
 		}
 		if wait <= 0 {
 			select {
 			case <-wake:
-			case <-mended:
+			case <-linkChanged:
 			}
 			continue
 		}
 		timer := time.NewTimer(wait)
 		select {
 		case <-wake:
-		case <-mended:
+		case <-linkChanged:
 		case <-timer.C:
 		}
 		timer.Stop()
 	}
 }
 
-// take takes what may be read now. When that is nothing, it says how long to wait (0: for wake only).
-func (c *conn) take(p []byte, passes bool) (n int, wait time.Duration, wake <-chan struct{}, err error) {
+// tryRead copies the data that is due into p. If there is none, it returns how long to wait, where 0 means until wake is
+// closed.
+func (c *conn) tryRead(p []byte, linkUp bool) (n int, wait time.Duration, wake <-chan struct{}, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -77,7 +78,7 @@ func (c *conn) take(p []byte, passes bool) (n int, wait time.Duration, wake <-ch
 			return 0, 0, nil, os.ErrDeadlineExceeded
 		}
 	}
-	if !passes {
+	if !linkUp {
 		return 0, wait, c.wake, nil
 	}
 	if len(c.arrived) == 0 {
@@ -98,7 +99,7 @@ func (c *conn) take(p []byte, passes bool) (n int, wait time.Duration, wake <-ch
 	return n, 0, nil, nil
 }
 
-// Write sends; it never waits, as if the system's buffer were endless.
+// Write never blocks, as if the send buffer were unlimited.
 func (c *conn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	closed, ended := c.closed, c.ended
@@ -112,18 +113,18 @@ func (c *conn) Write(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	_, delay, _ := c.port.network.passes(c.port.address, c.other.port.address)
-	c.other.change(func(o *conn) {
+	_, delay, _ := c.port.network.linkState(c.port.address, c.peer.port.address)
+	c.peer.update(func(o *conn) {
 		due := time.Now().Add(delay)
 		if last := len(o.arrived) - 1; last >= 0 && o.arrived[last].due.After(due) {
 			due = o.arrived[last].due
 		}
-		o.arrived = append(o.arrived, parcel{data: append([]byte(nil), p...), due: due})
+		o.arrived = append(o.arrived, packet{data: append([]byte(nil), p...), due: due})
 	})
 	return len(p), nil
 }
 
-func (c *conn) change(do func(*conn)) {
+func (c *conn) update(do func(*conn)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	do(c)
@@ -131,10 +132,10 @@ func (c *conn) change(do func(*conn)) {
 	c.wake = make(chan struct{})
 }
 
-// Close ends both ends; what has arrived at the other can still be read there.
+// Close closes the connection. The other end can still read the data that was already sent.
 func (c *conn) Close() error {
-	c.change(func(c *conn) { c.closed = true })
-	c.other.change(func(o *conn) {
+	c.update(func(c *conn) { c.closed = true })
+	c.peer.update(func(o *conn) {
 		if o.ended == nil {
 			o.ended = io.EOF
 		}
@@ -145,18 +146,18 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// LocalAddr is this end's port.
+// LocalAddr returns the address of this end's port.
 func (c *conn) LocalAddr() net.Addr { return addr(c.port.address) }
 
-// RemoteAddr is the other end's port.
-func (c *conn) RemoteAddr() net.Addr { return addr(c.other.port.address) }
+// RemoteAddr returns the address of the other end's port.
+func (c *conn) RemoteAddr() net.Addr { return addr(c.peer.port.address) }
 
-// SetDeadline is about reads: writes never wait.
+// SetDeadline affects only reads, because writes never block.
 func (c *conn) SetDeadline(t time.Time) error { return c.SetReadDeadline(t) }
 
 // SetReadDeadline ends reads at t.
 func (c *conn) SetReadDeadline(t time.Time) error {
-	c.change(func(c *conn) { c.deadline = t })
+	c.update(func(c *conn) { c.deadline = t })
 	return nil
 }
 

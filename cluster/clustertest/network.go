@@ -10,36 +10,37 @@ import (
 	"time"
 )
 
-// Network is the cable between all Ports.
+// Network connects any number of Ports.
 type Network struct {
 	mu      sync.Mutex
 	ports   map[string]*Port
-	cut     map[[2]string]bool // one way, from and to
-	changed chan struct{}      // closed and replaced when a cable is cut or mended
+	cut     map[[2]string]bool // cut links, as {from, to}
+	changed chan struct{}      // closed and replaced when a link is cut or restored
 	delay   func(from, to string) time.Duration
 }
 
-// New lays out a network without a delay.
+// New returns a network without delays.
 func New() *Network {
 	return &Network{ports: map[string]*Port{}, cut: map[[2]string]bool{}, changed: make(chan struct{})}
 }
 
-// Delay sets how long bytes take from one address to another; nil: no time. It is called with every write.
+// Delay sets the function that gives the latency from one address to another. It is called for every write; nil means
+// no latency.
 func (n *Network) Delay(delay func(from, to string) time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = delay
 }
 
-// Cut lets nothing pass any more from one address to the other. The way back is another cut.
-func (n *Network) Cut(from, to string) { n.set(func() { n.cut[[2]string{from, to}] = true }) }
+// Cut blocks the traffic from one address to another. The opposite direction is unaffected.
+func (n *Network) Cut(from, to string) { n.update(func() { n.cut[[2]string{from, to}] = true }) }
 
 // Mend undoes Cut.
-func (n *Network) Mend(from, to string) { n.set(func() { delete(n.cut, [2]string{from, to}) }) }
+func (n *Network) Mend(from, to string) { n.update(func() { delete(n.cut, [2]string{from, to}) }) }
 
 // Isolate cuts an address off from all others, both ways. It still reaches itself.
 func (n *Network) Isolate(address string) {
-	n.set(func() {
+	n.update(func() {
 		for other := range n.ports {
 			if other != address {
 				n.cut[[2]string{address, other}], n.cut[[2]string{other, address}] = true, true
@@ -48,10 +49,10 @@ func (n *Network) Isolate(address string) {
 	})
 }
 
-// Heal mends everything.
-func (n *Network) Heal() { n.set(func() { clear(n.cut) }) }
+// Heal restores all links.
+func (n *Network) Heal() { n.update(func() { clear(n.cut) }) }
 
-func (n *Network) set(change func()) {
+func (n *Network) update(change func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	change()
@@ -59,9 +60,9 @@ func (n *Network) set(change func()) {
 	n.changed = make(chan struct{})
 }
 
-// passes tells whether bytes get from one address to the other now, how long they take, and when that may
-// have changed.
-func (n *Network) passes(from, to string) (bool, time.Duration, <-chan struct{}) {
+// linkState returns whether the link from one address to another is up, its latency, and a channel that is closed when any
+// link changes.
+func (n *Network) linkState(from, to string) (bool, time.Duration, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	var delay time.Duration
@@ -71,42 +72,42 @@ func (n *Network) passes(from, to string) (bool, time.Duration, <-chan struct{})
 	return !n.cut[[2]string{from, to}], delay, n.changed
 }
 
-// Port is where one member is connected. It implements cluster.Network.
+// Port is one member's attachment to the network. It implements cluster.Network.
 type Port struct {
-	network *Network
-	address string
-	mu      sync.Mutex
-	closed  bool
-	accept  map[string]*listener // by protocol
-	conns   map[*conn]struct{}
+	network   *Network
+	address   string
+	mu        sync.Mutex
+	closed    bool
+	listeners map[string]*listener // by protocol
+	conns     map[*conn]struct{}
 }
 
-// Port connects an address, in place of a closed Port of that address.
+// Port attaches an address to the network, replacing any closed Port with that address.
 func (n *Network) Port(address string) *Port {
-	p := &Port{network: n, address: address, accept: map[string]*listener{}, conns: map[*conn]struct{}{}}
+	p := &Port{network: n, address: address, listeners: map[string]*listener{}, conns: map[*conn]struct{}{}}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.ports[address] = p
 	return p
 }
 
-// Address is the port's own.
+// Address returns the port's address.
 func (p *Port) Address() string { return p.address }
 
-// Listen takes connections that speak a protocol.
+// Listen returns the listener for a protocol.
 func (p *Port) Listen(protocol string) net.Listener {
 	l := &listener{port: p, protocol: protocol, queue: make(chan net.Conn), closed: make(chan struct{})}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.accept[protocol] = l
+	p.listeners[protocol] = l
 	return l
 }
 
 // Dial connects to another port, or to this one.
 func (p *Port) Dial(ctx context.Context, address, protocol string) (net.Conn, error) {
 	for {
-		there, delay, changed := p.network.passes(p.address, address)
-		back, delayBack, _ := p.network.passes(address, p.address)
+		there, delay, changed := p.network.linkState(p.address, address)
+		back, delayBack, _ := p.network.linkState(address, p.address)
 		if there && back {
 			if err := sleep(ctx, delay+delayBack); err != nil {
 				return nil, p.dialError(address, err)
@@ -129,7 +130,7 @@ func (p *Port) connect(ctx context.Context, address, protocol string) (net.Conn,
 	if l == nil {
 		return nil, p.dialError(address, syscall.ECONNREFUSED)
 	}
-	near, far := pair(p, other)
+	near, far := newConnPair(p, other)
 	select {
 	case l.queue <- far:
 		return near, nil
@@ -144,7 +145,7 @@ func (p *Port) dialError(address string, err error) error {
 	return &net.OpError{Op: "dial", Net: "memory", Addr: addr(address), Err: err}
 }
 
-// listener returns who takes a protocol there; nil for nobody.
+// listener returns the listener for a protocol, or nil if there is none or the port is closed.
 func (p *Port) listener(protocol string) *listener {
 	if p == nil {
 		return nil
@@ -154,15 +155,15 @@ func (p *Port) listener(protocol string) *listener {
 	if p.closed {
 		return nil
 	}
-	return p.accept[protocol]
+	return p.listeners[protocol]
 }
 
 // Close ends all listeners and connections, as the death of a process does.
 func (p *Port) Close() error {
 	p.mu.Lock()
 	p.closed = true
-	listeners, conns := p.accept, p.conns
-	p.accept, p.conns = map[string]*listener{}, map[*conn]struct{}{}
+	listeners, conns := p.listeners, p.conns
+	p.listeners, p.conns = map[string]*listener{}, map[*conn]struct{}{}
 	p.mu.Unlock()
 	var errs []error
 	for _, l := range listeners {
@@ -198,15 +199,15 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// Addr is the port's.
+// Addr returns the port's address.
 func (l *listener) Addr() net.Addr { return addr(l.port.address) }
 
 type addr string
 
-// Network is not one that the system knows.
+// Network implements net.Addr.
 func (addr) Network() string { return "memory" }
 
-// String is the address.
+// String implements net.Addr.
 func (a addr) String() string { return string(a) }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -16,8 +16,7 @@ import (
 	"time"
 )
 
-// How long certificates are good for when nobody says otherwise. They begin an hour ago, for clocks that
-// are behind.
+// These are the default lifetimes of certificates. Validity starts an hour in the past to tolerate slow clocks.
 const (
 	AuthorityLife   = 10 * 365 * 24 * time.Hour
 	CertificateLife = 365 * 24 * time.Hour
@@ -41,8 +40,8 @@ func (a *Authority) Fleet() string {
 	return a.Cert.PermittedURIDomains[0]
 }
 
-// NewAuthority makes the authority of a fleet: constrained to that fleet's identities, and to the DNS
-// domains when there are any. It can't sign further authorities.
+// NewAuthority creates a fleet's certificate authority. It is constrained to that fleet's identities, and to the given
+// DNS domains if there are any. It can't sign other authorities.
 func NewAuthority(fleet string, domains []string, now time.Time, life time.Duration) (*Authority, error) {
 	label := FleetLabel(fleet)
 	if label == "" {
@@ -70,29 +69,29 @@ func NewAuthority(fleet string, domains []string, now time.Time, life time.Durat
 	return &Authority{pair}, nil
 }
 
-// Request is what a certificate is wanted for.
+// Request describes a certificate to issue.
 type Request struct {
 	Role Role
 	Name string
-	DNS  []string // names that a server is called by
-	IPs  []net.IP // addresses that a server is called by
+	DNS  []string // DNS names of a server
+	IPs  []net.IP // IP addresses of a server
 	Life time.Duration
 }
 
-// ErrExpired says that the authority itself is over.
+// ErrExpired means that the authority's own certificate has expired.
 var ErrExpired = errors.New("the authority has expired")
 
-// Issue signs a certificate. It never outlives the authority: ErrExpired when that is over already.
-// Servers get both extended key usages, because members call each other.
+// Issue signs a certificate that expires no later than the authority. It returns ErrExpired if the authority has
+// expired. Servers get both the client and the server key usage, because members dial each other.
 func (a *Authority) Issue(req Request, now time.Time) (Pair, error) {
 	id := Identity{Fleet: a.Fleet(), Role: req.Role, Name: req.Name}
-	if err := id.check(); err != nil {
+	if err := id.validate(); err != nil {
 		return Pair{}, err
 	}
 	if !a.Cert.NotAfter.After(now) {
 		return Pair{}, fmt.Errorf("%w on %s", ErrExpired, a.Cert.NotAfter.Format(time.DateOnly))
 	}
-	if err := a.permits(req.DNS); err != nil {
+	if err := a.checkDNSNames(req.DNS); err != nil {
 		return Pair{}, err
 	}
 	life := req.Life
@@ -123,9 +122,9 @@ func (a *Authority) Issue(req Request, now time.Time) (Pair, error) {
 	return sign(template, a)
 }
 
-// permits asks crypto/x509 nothing: a name outside the authority's domains would only be found out when
-// somebody connects.
-func (a *Authority) permits(names []string) error {
+// checkDNSNames refuses names outside the authority's domains. crypto/x509 would sign them, and the mistake would show only
+// when a client connects.
+func (a *Authority) checkDNSNames(names []string) error {
 	if len(a.Cert.PermittedDNSDomains) == 0 {
 		return nil
 	}
@@ -138,7 +137,7 @@ func (a *Authority) permits(names []string) error {
 	return nil
 }
 
-// sign makes a key and a certificate for it, signed by the authority, or by itself when there is none.
+// sign generates a key and a certificate for it. The certificate is self-signed if by is nil.
 func sign(template *x509.Certificate, by *Authority) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -7,76 +7,75 @@ import (
 	"net"
 )
 
-// Accept returns the TLS configuration for one incoming connection: TLS 1.3, one of the protocols. A member
-// connection wants a server's certificate of this authority; others may come with any certificate of this
-// authority, or without.
-func (k *Keeper) Accept(member bool, protocols ...string) *tls.Config {
-	m := k.current()
+// AcceptAPIConfig returns the TLS 1.3 configuration for an incoming API connection that speaks one of the protocols.
+// The client may present any certificate of this authority, or none.
+func (r *Keeper) AcceptAPIConfig(member bool, protocols ...string) *tls.Config {
+	creds := r.current()
 	conf := &tls.Config{
-		MinVersion: tls.VersionTLS13, Time: k.now, NextProtos: protocols,
-		Certificates: []tls.Certificate{m.cert}, ClientCAs: m.roots, ClientAuth: tls.VerifyClientCertIfGiven,
+		MinVersion: tls.VersionTLS13, Time: r.now, NextProtos: protocols,
+		Certificates: []tls.Certificate{creds.cert}, ClientCAs: creds.roots, ClientAuth: tls.VerifyClientCertIfGiven,
 		SessionTicketsDisabled: true, // a resumed session would outlive its certificate
-		VerifyConnection:       k.NotRevoked,
+		VerifyConnection:       r.CheckRevocation,
 	}
 	if member {
 		conf.ClientAuth = tls.RequireAndVerifyClientCert
 		conf.VerifyConnection = func(cs tls.ConnectionState) error {
-			if err := k.NotRevoked(cs); err != nil {
+			if err := r.CheckRevocation(cs); err != nil {
 				return err
 			}
-			return isServer(cs.PeerCertificates[0], m.id.Fleet)
+			return checkServerRole(cs.PeerCertificates[0], creds.id.Fleet)
 		}
 	}
 	return conf
 }
 
-// Member returns the TLS configuration to call another member with. Members are known by their role, not
-// by the address that they are reached at.
-func (k *Keeper) Member(protocol string) *tls.Config {
-	m := k.current()
+// Member returns the TLS configuration for dialling another member. The peer is authenticated by its role, not by its
+// address.
+func (r *Keeper) Member(protocol string) *tls.Config {
+	creds := r.current()
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, Time: k.now, NextProtos: []string{protocol},
-		Certificates: []tls.Certificate{m.cert},
-		// The standard check wants a name. VerifyConnection does all of the rest.
+		MinVersion: tls.VersionTLS13, Time: r.now, NextProtos: []string{protocol},
+		Certificates: []tls.Certificate{creds.cert},
+		// The standard verification requires a host name. VerifyConnection performs all the other checks.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			if err := verifyPeer(cs, m.roots, k); err != nil {
+			if err := verifyPeer(cs, creds.roots, r); err != nil {
 				return err
 			}
-			if err := k.NotRevoked(cs); err != nil {
+			if err := r.CheckRevocation(cs); err != nil {
 				return err
 			}
-			return isServer(cs.PeerCertificates[0], m.id.Fleet)
+			return checkServerRole(cs.PeerCertificates[0], creds.id.Fleet)
 		},
 	}
 }
 
-// Client returns the TLS configuration to call the API of a server with: the server must be called by one
-// of the names or addresses in its certificate. Only members know what was revoked: for a client a server's stolen
-// certificate is good until it ends, or the authority is changed.
-func (k *Keeper) Client() *tls.Config {
-	m := k.current()
+// Client returns the TLS configuration for calling a server's API. The server must be dialled by a name or address in
+// its certificate. Only members know about revocations, so a client trusts a stolen server certificate until it expires
+// or the authority is replaced.
+func (r *Keeper) Client() *tls.Config {
+	creds := r.current()
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, Time: k.now, RootCAs: m.roots, Certificates: []tls.Certificate{m.cert},
+		MinVersion: tls.VersionTLS13, Time: r.now, RootCAs: creds.roots, Certificates: []tls.Certificate{creds.cert},
 	}
 }
 
-func verifyPeer(cs tls.ConnectionState, roots *x509.CertPool, k *Keeper) error {
+func verifyPeer(cs tls.ConnectionState, roots *x509.CertPool, r *Keeper) error {
 	if len(cs.PeerCertificates) == 0 {
 		return ErrNoIdentity
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range cs.PeerCertificates[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
 	_, err := cs.PeerCertificates[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: between, CurrentTime: k.now(),
+		Roots: roots, Intermediates: intermediates, CurrentTime: r.now(),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
 	return err
 }
 
-// RevokedError says that somebody came with a certificate that was revoked.
+// RevokedError means that a peer presented a revoked certificate.
 type RevokedError struct {
 	Identity Identity
 	Serial   string
@@ -88,17 +87,17 @@ func (e *RevokedError) Error() string {
 		e.Identity, e.Serial)
 }
 
-// NotRevoked refuses who comes with a revoked certificate, with a *RevokedError; who comes with none is another's
-// matter.
-func (k *Keeper) NotRevoked(cs tls.ConnectionState) error {
-	if len(cs.PeerCertificates) == 0 || !k.Revoked(cs.PeerCertificates[0]) {
+// CheckRevocation returns a *RevokedError if the peer's certificate is revoked. A peer without a certificate passes this
+// check.
+func (r *Keeper) CheckRevocation(cs tls.ConnectionState) error {
+	if len(cs.PeerCertificates) == 0 || !r.Revoked(cs.PeerCertificates[0]) {
 		return nil
 	}
-	id, _ := FromCertificate(cs.PeerCertificates[0]) // nobody has a name too
+	id, _ := FromCertificate(cs.PeerCertificates[0]) // the zero Identity is printable too
 	return &RevokedError{id, Serial(cs.PeerCertificates[0])}
 }
 
-// NotServerError says that somebody who is no member wanted to be treated as one.
+// NotServerError means that a peer on a member connection isn't a server of this fleet.
 type NotServerError struct{ Identity Identity }
 
 // Error names the peer.
@@ -106,7 +105,7 @@ func (e *NotServerError) Error() string {
 	return fmt.Sprintf("%s is no server: members need certificates of novaplan tls cert create -server", e.Identity)
 }
 
-func isServer(cert *x509.Certificate, fleet string) error {
+func checkServerRole(cert *x509.Certificate, fleet string) error {
 	id, err := FromCertificate(cert)
 	if err != nil {
 		return err
@@ -117,11 +116,10 @@ func isServer(cert *x509.Certificate, fleet string) error {
 	return nil
 }
 
-// Covers reports whether clients can call a server with this certificate at a host, a DNS name or an
-// address.
+// Covers reports whether a server's certificate is valid for host, which is a DNS name or an IP address.
 func Covers(cert *x509.Certificate, host string) bool {
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
-		return true // nobody calls it by this
+		return true // no client dials the wildcard address
 	}
 	return cert.VerifyHostname(host) == nil
 }

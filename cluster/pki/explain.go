@@ -11,36 +11,36 @@ import (
 	"time"
 )
 
-// Explain adds to an error of a TLS connection what it means here and what to do. Others come back as
-// they are.
+// Explain replaces the message of a known TLS error with its likely cause and remedy. Other errors are returned
+// unchanged.
 func Explain(err error) error {
 	if err == nil {
 		return nil
 	}
-	if text := meaning(err); text != "" {
-		return &explained{text, err}
+	if text := explainTLSError(err); text != "" {
+		return &explainedError{text, err}
 	}
 	return err
 }
 
-// explained reads as the explanation and is the error it explains.
-type explained struct {
+// explainedError wraps an error and replaces its message.
+type explainedError struct {
 	text string
 	err  error
 }
 
-// Error is the explanation.
-func (e *explained) Error() string { return e.text }
+// Error returns the explanation.
+func (e *explainedError) Error() string { return e.text }
 
-// Unwrap returns what was explained.
-func (e *explained) Unwrap() error { return e.err }
+// Unwrap returns the original error.
+func (e *explainedError) Unwrap() error { return e.err }
 
-func meaning(err error) string {
+func explainTLSError(err error) string {
 	var (
 		unknown x509.UnknownAuthorityError
 		name    x509.HostnameError
 		invalid x509.CertificateInvalidError
-		record  tls.RecordHeaderError
+		header  tls.RecordHeaderError
 		remote  *net.OpError
 	)
 	switch {
@@ -48,19 +48,19 @@ func meaning(err error) string {
 		return "the certificate was signed by another authority: both sides need the certificate of the same one " +
 			"(novaplan tls ca create makes it, once per fleet)"
 	case errors.As(err, &name):
-		return wrongName(name)
+		return explainWrongName(name)
 	case errors.As(err, &invalid):
-		return unfit(invalid)
-	case errors.As(err, &record):
+		return explainInvalidCert(invalid)
+	case errors.As(err, &header):
 		return "the other side doesn't speak TLS: is it a server without tls {} in its configuration, " +
 			"or another program?"
 	case errors.As(err, &remote) && remote.Op == "remote error":
-		return alerted(remote.Err)
+		return explainAlert(remote.Err)
 	}
 	return ""
 }
 
-func wrongName(err x509.HostnameError) string {
+func explainWrongName(err x509.HostnameError) string {
 	names := append([]string(nil), err.Certificate.DNSNames...)
 	for _, ip := range err.Certificate.IPAddresses {
 		names = append(names, ip.String())
@@ -73,33 +73,33 @@ func wrongName(err x509.HostnameError) string {
 		"or make it again with -dns or -ip %s and -force", known, err.Host, err.Host)
 }
 
-func unfit(err x509.CertificateInvalidError) string {
+func explainInvalidCert(err x509.CertificateInvalidError) string {
 	if err.Cert == nil {
 		return ""
 	}
-	who := err.Cert.Subject.CommonName
+	subject := err.Cert.Subject.CommonName
 	if id, e := FromCertificate(err.Cert); e == nil {
-		who = string(id.Role) + " " + id.Name
+		subject = string(id.Role) + " " + id.Name
 	}
 	switch {
 	case err.Reason == x509.Expired && time.Now().Before(err.Cert.NotBefore):
 		return fmt.Sprintf("the certificate of %s is good from %s only: is the clock right?",
-			who, err.Cert.NotBefore.UTC().Format(time.DateTime))
+			subject, err.Cert.NotBefore.UTC().Format(time.DateTime))
 	case err.Reason == x509.Expired:
 		return fmt.Sprintf("the certificate of %s expired on %s: renew it with novaplan tls cert create and -force; "+
 			"servers read it without a restart",
-			who, err.Cert.NotAfter.UTC().Format(time.DateOnly))
+			subject, err.Cert.NotAfter.UTC().Format(time.DateOnly))
 	case err.Reason == x509.IncompatibleUsage:
 		return fmt.Sprintf(
-			"the certificate of %s isn't meant for this: servers need one of novaplan tls cert create -server", who)
+			"the certificate of %s isn't meant for this: servers need one of novaplan tls cert create -server", subject)
 	case err.Reason == x509.CANotAuthorizedForThisName:
 		return fmt.Sprintf("the certificate of %s is outside of what its authority may sign: another fleet, "+
-			"or a domain that novaplan tls ca create wasn't told of", who)
+			"or a domain that novaplan tls ca create wasn't told of", subject)
 	}
 	return ""
 }
 
-// The alerts of TLS (RFC 8446, section 6) that the other side answers with.
+// These are the TLS alerts (RFC 8446, section 6) that Explain recognises.
 const (
 	alertBadCertificate         = 42
 	alertUnsupportedCertificate = 43
@@ -109,9 +109,9 @@ const (
 	alertNoProtocol             = 120
 )
 
-// alerted explains an alert, whose type crypto/tls keeps to itself outside of QUIC: only its text tells
-// which one it is.
-func alerted(err error) string {
+// explainAlert explains an alert from the peer. crypto/tls exports the type of alerts only for QUIC, so they are matched by
+// their text.
+func explainAlert(err error) string {
 	is := func(alerts ...tls.AlertError) bool {
 		return slices.ContainsFunc(alerts, func(a tls.AlertError) bool { return a.Error() == err.Error() })
 	}

@@ -14,14 +14,14 @@ import (
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
-// Files are where a certificate, its key, and the authority that signs the certificates of the others are.
+// Files holds the paths of a certificate, its key, and the certificate of the authority that verifies peers.
 type Files struct {
 	CA   string
 	Cert string
 	Key  string
 }
 
-// ErrExists says that a file is there already: certificates are replaced on purpose only.
+// ErrExists means that a file already exists. Certificates are replaced only on request.
 var ErrExists = errors.New("exists already")
 
 // The types of PEM blocks.
@@ -30,8 +30,8 @@ const (
 	pemKey  = "PRIVATE KEY"
 )
 
-// Write writes the certificate, for everyone to read, and the key, for its owner only. Files that exist are
-// left alone, ErrExists, unless replace is set; each is written whole or not at all.
+// WriteNew writes the certificate, readable by everyone, and the key, readable by its owner only. Each file is written
+// atomically. If either file exists, it is left alone and the result is ErrExists.
 func (p Pair) Write(certFile, keyFile string, replace bool) error {
 	key, err := x509.MarshalPKCS8PrivateKey(p.Key)
 	if err != nil {
@@ -63,14 +63,15 @@ func writeFile(path string, data []byte, mode fs.FileMode, replace bool) error {
 	if replace {
 		return platform.Rename(tmp.Name(), path)
 	}
-	err = os.Link(tmp.Name(), path) // never in place of another
+	err = os.Link(tmp.Name(), path) // unlike a rename, a link never replaces a file
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s: %w", path, ErrExists)
 	}
 	return err
 }
 
-// ReadPEM reads a file of PEM blocks, however it was saved. Text between the blocks may be in any encoding.
+// ReadPEM reads a file of PEM blocks in any text encoding that an editor may have saved it in. Text between the blocks
+// need not be valid in that encoding.
 func ReadPEM(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -102,7 +103,7 @@ func LoadAuthority(certFile, keyFile string) (*Authority, error) {
 	return a, nil
 }
 
-// ReadCertificates reads the certificates of a PEM file, at least one.
+// ReadCertificates reads the certificates in a PEM file, and fails if there are none.
 func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	data, err := ReadPEM(path)
 	if err != nil {
@@ -134,7 +135,7 @@ func ReadCertificates(path string) ([]*x509.Certificate, error) {
 	return nil, fmt.Errorf("%s holds no certificate: want a PEM file", path)
 }
 
-// readKey reads a private key that only its owner, and at most a group, may read.
+// readKey reads a private key. It refuses a file that is accessible beyond its owner and group.
 func readKey(path string) (*ecdsa.PrivateKey, error) {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -28,8 +28,8 @@ func authority(t *testing.T, fleet string, domains ...string) *Authority {
 	return a
 }
 
-// issued writes a certificate beside its authority's and returns the files.
-func issued(t *testing.T, a *Authority, dir string, req Request, at time.Time) Files {
+// issueFiles writes a certificate beside its authority's and returns the files.
+func issueFiles(t *testing.T, a *Authority, dir string, req Request, at time.Time) Files {
 	t.Helper()
 	f := Files{
 		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, req.Name+".pem"),
@@ -48,17 +48,17 @@ func issued(t *testing.T, a *Authority, dir string, req Request, at time.Time) F
 	return f
 }
 
-func keeper(t *testing.T, a *Authority, req Request) *Keeper {
+func openReloader(t *testing.T, a *Authority, req Request) *Keeper {
 	t.Helper()
-	k, err := Open(issued(t, a, t.TempDir(), req, today), func() time.Time { return today }, nil)
+	k, err := Open(issueFiles(t, a, t.TempDir(), req, today), func() time.Time { return today }, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return k
 }
 
-// shake connects two ends and returns whom the server saw, and both errors.
-func shake(t *testing.T, server, client *tls.Config) (seen Identity, serverErr, clientErr error) {
+// handshake connects two ends and returns whom the server saw, and both errors.
+func handshake(t *testing.T, server, client *tls.Config) (seen Identity, serverErr, clientErr error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -99,7 +99,7 @@ func TestIdentityRoundTrip(t *testing.T) {
 			Role:  rapid.SampledFrom(append(ClientRoles(), Server)).Draw(t, "role"),
 			Name:  rapid.StringMatching(`[A-Za-z0-9]([A-Za-z0-9._@-]{0,30}[A-Za-z0-9])?`).Draw(t, "name"),
 		}
-		if err := want.check(); err != nil {
+		if err := want.validate(); err != nil {
 			t.Fatal(err)
 		}
 		u := want.uri()
@@ -126,13 +126,13 @@ func TestFleetLabel(t *testing.T) {
 func TestHandshakes(t *testing.T) {
 	a, stranger := authority(t, "prod"), authority(t, "prod")
 	other := authority(t, "test")
-	server := keeper(t, a, Request{
+	server := openReloader(t, a, Request{
 		Role: Server, Name: "alpha", DNS: []string{"alpha.example.org"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1)},
 	})
-	api := server.Accept(false, "h2")
-	member := server.Accept(true, "novaplan-raft/1")
-	admin := keeper(t, a, Request{Role: Admin, Name: "alice"})
-	beta := keeper(t, a, Request{Role: Server, Name: "beta"})
+	api := server.AcceptAPIConfig(false, "h2")
+	member := server.AcceptAPIConfig(true, "novaplan-raft/1")
+	admin := openReloader(t, a, Request{Role: Admin, Name: "alice"})
+	beta := openReloader(t, a, Request{Role: Server, Name: "beta"})
 
 	named := func(k *Keeper, name string) *tls.Config {
 		c := k.Client()
@@ -145,7 +145,7 @@ func TestHandshakes(t *testing.T) {
 	}
 	noCert.RootCAs.AddCert(old)
 	sneaky := beta.Member("novaplan-raft/1")
-	sneaky.Certificates = []tls.Certificate{admin.held.cert}
+	sneaky.Certificates = []tls.Certificate{admin.loaded.cert}
 
 	tests := map[string]struct {
 		server, client *tls.Config
@@ -158,20 +158,20 @@ func TestHandshakes(t *testing.T) {
 		"a member":               {member, beta.Member("novaplan-raft/1"), Identity{"prod", Server, "beta"}, ""},
 		"called by another name": {api, named(admin, "gamma"), Identity{},
 			"alpha.example.org, 127.0.0.1, not for gamma"},
-		"another authority": {api, named(keeper(t, stranger, Request{Role: Admin, Name: "eve"}),
+		"another authority": {api, named(openReloader(t, stranger, Request{Role: Admin, Name: "eve"}),
 			"alpha.example.org"), Identity{}, "another authority"},
-		"another fleet": {member, keeper(t, other,
+		"another fleet": {member, openReloader(t, other,
 			Request{Role: Server, Name: "beta"}).Member("novaplan-raft/1"), Identity{}, "another authority"},
 		"an admin as member": {member, sneaky, Identity{}, "refuses our certificate"},
 		"no certificate as member": {member, &tls.Config{InsecureSkipVerify: true}, Identity{},
 			"wants a certificate"},
 		"a member calls an API only": {api, beta.Member("novaplan-raft/1"), Identity{}, "doesn't speak this protocol"},
-		"a client's cert as a server": {&tls.Config{Certificates: []tls.Certificate{admin.held.cert}}, beta.Member("x"),
+		"a client's cert as a server": {&tls.Config{Certificates: []tls.Certificate{admin.loaded.cert}}, beta.Member("x"),
 			Identity{}, "isn't meant for this"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			seen, serverErr, clientErr := shake(t, test.server, test.client)
+			seen, serverErr, clientErr := handshake(t, test.server, test.client)
 			if test.clientErr == "" {
 				if serverErr != nil || clientErr != nil || seen != test.seen {
 					t.Fatalf("saw %v; server: %v, client: %v", seen, serverErr, clientErr)
@@ -263,10 +263,10 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		"expired": {func(*testing.T, *Files) {}, today.Add(48 * time.Hour),
 			"server alpha expired on 2026-11-24: renew it"},
 		"wrong CA": {func(t *testing.T, f *Files) {
-			f.CA = issued(t, b, t.TempDir(), req, today).CA
+			f.CA = issueFiles(t, b, t.TempDir(), req, today).CA
 		}, today, "wasn't signed by"},
 		"key of another": {func(t *testing.T, f *Files) {
-			f.Key = issued(t, a, t.TempDir(), req, today).Key
+			f.Key = issueFiles(t, a, t.TempDir(), req, today).Key
 		}, today, "isn't the key of"},
 		"key for all": {func(t *testing.T, f *Files) { chmod(t, f.Key, 0o644) }, today, "can be read by everybody"},
 		"swapped": {func(_ *testing.T, f *Files) { f.Cert = f.Key }, today,
@@ -278,7 +278,7 @@ func TestOpenSaysWhatIsWrong(t *testing.T) {
 		"missing": {func(_ *testing.T, f *Files) { f.Cert += "x" }, today, "no such file"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := issued(t, a, t.TempDir(), req, today)
+			f := issueFiles(t, a, t.TempDir(), req, today)
 			test.spoil(t, &f)
 			_, err := Open(f, func() time.Time { return test.at }, nil)
 			if err == nil || !strings.Contains(err.Error(), test.want) {
@@ -300,7 +300,7 @@ func TestRenewalIsSeen(t *testing.T) {
 	now := today
 	var told []error
 	req := Request{Role: Server, Name: "alpha", Life: 24 * time.Hour}
-	k, err := Open(issued(t, a, dir, req, today), func() time.Time { return now }, func(err error) {
+	k, err := Open(issueFiles(t, a, dir, req, today), func() time.Time { return now }, func(err error) {
 		told = append(told, err)
 	})
 	if err != nil {
@@ -312,7 +312,7 @@ func TestRenewalIsSeen(t *testing.T) {
 	}
 	// Half of a renewal: the certificate is there, its key isn't yet.
 	now = today.Add(time.Hour)
-	f := issued(t, a, t.TempDir(), req, now)
+	f := issueFiles(t, a, t.TempDir(), req, now)
 	copyTo(t, k.files.Cert, f.Cert)
 	if got := k.Expires(); got != first || len(told) != 1 || told[0] == nil {
 		t.Fatalf("half a renewal: %v, told %v", got, told)
@@ -348,7 +348,7 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 		}
 	}
 	renew := func(k *Keeper, a *Authority) {
-		f := issued(t, a, t.TempDir(), Request{Role: k.Identity().Role, Name: k.Identity().Name}, today)
+		f := issueFiles(t, a, t.TempDir(), Request{Role: k.Identity().Role, Name: k.Identity().Name}, today)
 		copyTo(t, k.files.Cert, f.Cert)
 		copyTo(t, k.files.Key, f.Key)
 		if err := k.Reload(); err != nil {
@@ -356,13 +356,13 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 		}
 	}
 	members := []*Keeper{
-		keeper(t, old, Request{Role: Server, Name: "alpha"}), keeper(t, old, Request{Role: Server, Name: "beta"}),
+		openReloader(t, old, Request{Role: Server, Name: "alpha"}), openReloader(t, old, Request{Role: Server, Name: "beta"}),
 	}
-	left := keeper(t, old, Request{Role: Server, Name: "gamma"})
+	left := openReloader(t, old, Request{Role: Server, Name: "gamma"})
 	meet := func(when string) {
 		t.Helper()
 		for i := range members {
-			if _, serverErr, clientErr := shake(t, members[i].Accept(true, "x"),
+			if _, serverErr, clientErr := handshake(t, members[i].AcceptAPIConfig(true, "x"),
 				members[1-i].Member("x")); serverErr != nil || clientErr != nil {
 				t.Errorf("%s: %v, %v", when, serverErr, clientErr)
 			}
@@ -381,7 +381,7 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 		bundle(k, fresh)
 		meet("one has forgotten the old authority")
 	}
-	if _, serverErr, _ := shake(t, members[0].Accept(true, "x"), left.Member("x")); serverErr == nil {
+	if _, serverErr, _ := handshake(t, members[0].AcceptAPIConfig(true, "x"), left.Member("x")); serverErr == nil {
 		t.Error("the old authority still counts")
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/internal/textfile"
 )
 
-// ErrNoKey says that this user has no key of the cluster.
+// ErrNoKey means that this user has no key for the cluster.
 var ErrNoKey = errors.New("no key of this cluster here")
 
 // Path returns where the key of a cluster is kept: novaplan/keys/<id> in the user's configuration folder.
@@ -29,13 +29,13 @@ func Path(clusterID string) (string, error) {
 	return filepath.Join(config, "novaplan", "keys", clusterID), nil
 }
 
-// What to do about a file that holds no key.
+// This advice is added to the error about a damaged key file.
 const (
 	adviceUser   = "put a backup in its place, or remove it and run novaplan takeover, which makes a new one"
 	adviceServer = "copy it again from another server or a backup, to a name beside it first, then rename it"
 )
 
-// Load reads the key of a cluster: ErrNoKey when there is none. A key that others may read is refused.
+// Load reads a cluster's key, or returns ErrNoKey if there is none. It refuses a file that other users can read.
 func Load(clusterID string) (*Key, error) {
 	path, err := Path(clusterID)
 	if err != nil {
@@ -44,7 +44,7 @@ func Load(clusterID string) (*Key, error) {
 	return load(path, adviceUser)
 }
 
-// LoadFile reads the key in a file, as Load does: of a server, whose configuration names it.
+// LoadFile is Load for a server, whose configuration names the key file.
 func LoadFile(path string) (*Key, error) { return load(path, adviceServer) }
 
 func load(path, advice string) (*Key, error) {
@@ -58,25 +58,25 @@ func load(path, advice string) (*Key, error) {
 	if advice, exposed := platform.Exposed(path, info, 0o077); exposed {
 		return nil, fmt.Errorf("key %s can be read by others: %s", path, advice)
 	}
-	text, err := textfile.Read(path) // somebody may have copied it by way of an editor
+	text, err := textfile.Read(path) // an editor may have changed the encoding
 	if err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}
-	k, err := parse(string(text))
+	k, err := parseKeyFile(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("key %s is damaged (%w): %s", path, err, advice)
 	}
 	return k, nil
 }
 
-// ReplaceFile writes a key in place of the one in a file, whole or not at all, and for good. Who may read the old file
-// may read the new one: owner, group and mode stay, and where they can't, nothing is replaced. A link is followed.
+// ReplaceFile replaces the key in a file atomically and durably, following symbolic links. It preserves the owner,
+// group and mode, and replaces nothing if it can't.
 func ReplaceFile(path string, k *Key) error {
 	path, err := filepath.EvalSymlinks(path)
 	if err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
-	tmp, err := writeBeside(path, k)
+	tmp, err := writeTemp(path, k)
 	if err != nil {
 		return fmt.Errorf("key: %w", err)
 	}
@@ -84,13 +84,13 @@ func ReplaceFile(path string, k *Key) error {
 		err = durable.Settle(tmp, path)
 	}
 	if err != nil {
-		discard(tmp)
+		removeTemp(tmp)
 		return fmt.Errorf("key: %w", err)
 	}
 	return nil
 }
 
-// WriteFile writes a key to a file that isn't there yet, for its owner only: fs.ErrExist when it is.
+// WriteFile writes a key to a new file that only its owner can read. It returns fs.ErrExist if the file exists.
 func WriteFile(path string, k *Key) error {
 	if err := writeNew(path, k); err != nil {
 		return fmt.Errorf("key %s: %w", path, err)
@@ -98,7 +98,7 @@ func WriteFile(path string, k *Key) error {
 	return nil
 }
 
-// LoadOrCreate is Load, and makes a random key where there is none.
+// LoadOrCreate is like Load, but creates a random key if there is none.
 func LoadOrCreate(clusterID string) (*Key, error) {
 	path, err := Path(clusterID)
 	if err != nil {
@@ -107,7 +107,7 @@ func LoadOrCreate(clusterID string) (*Key, error) {
 	return loadOrCreate(path, adviceUser)
 }
 
-// LoadOrCreateFile is LoadFile, and makes a random key where there is none.
+// LoadOrCreateFile is like LoadFile, but creates a random key if there is none.
 func LoadOrCreateFile(path string) (*Key, error) { return loadOrCreate(path, adviceServer) }
 
 func loadOrCreate(path, advice string) (*Key, error) {
@@ -121,34 +121,34 @@ func loadOrCreate(path, advice string) (*Key, error) {
 	if err := writeNew(path, NewKey()); err != nil && !errors.Is(err, fs.ErrExist) {
 		return nil, fmt.Errorf("key: %w", err)
 	}
-	return load(path, advice) // of two processes at once, the first one's
+	return load(path, advice) // if two processes race, both get the winner's key
 }
 
-// writeNew makes the file whole or not at all, and never in place of another.
+// writeNew creates the file atomically and never replaces an existing one.
 func writeNew(path string, k *Key) error {
-	tmp, err := writeBeside(path, k)
+	tmp, err := writeTemp(path, k)
 	if err != nil {
 		return err
 	}
-	defer discard(tmp)
+	defer removeTemp(tmp)
 	return durable.SettleNew(tmp, path)
 }
 
-// writeBeside writes a key to a file of another name in the same folder, with mode 0600.
-func writeBeside(path string, k *Key) (*os.File, error) {
+// writeTemp writes a key to a temporary file with mode 0600 in the folder of path.
+func writeTemp(path string, k *Key) (*os.File, error) {
 	tmp, err := platform.CreatePrivate(filepath.Dir(path), ".new-*")
 	if err != nil {
 		return nil, err
 	}
-	if _, err := tmp.WriteString(k.text()); err != nil {
-		discard(tmp)
+	if _, err := tmp.WriteString(k.formatKeyFile()); err != nil {
+		removeTemp(tmp)
 		return nil, err
 	}
 	return tmp, nil
 }
 
-// discard removes a file that has no name of its own.
-func discard(tmp *os.File) {
+// removeTemp closes and removes a temporary file.
+func removeTemp(tmp *os.File) {
 	_ = tmp.Close() // it may be closed already
 	_ = os.Remove(tmp.Name())
 }

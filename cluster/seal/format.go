@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// A file of a key that was never changed is one line: the key in hexadecimal. Any other one is
+// The file of a key that was never rotated is one line, the key in hexadecimal. Other key files have this format:
 //
 //	novaplan keys
-//	seal KEY COMPARE   the key that seals, and what secrets are compared by with it
-//	wait KEY COMPARE   one that will seal
-//	open KEY           older ones, the newest first
-//	end CHECKSUM       of all before it
+//	seal KEY COMPARE   the sealing key and its comparison key
+//	wait KEY COMPARE   the next key, if any
+//	open KEY           older keys, newest first
+//	end CHECKSUM       SHA-256 of the lines above
 //
-// so that no part of a file is taken for a file.
+// The checksum keeps a truncated file from being accepted.
 const (
 	formatHead = "novaplan keys"
 	wordSeal   = "seal"
@@ -26,24 +26,24 @@ const (
 	wordEnd    = "end"
 )
 
-// Why a file holds no key.
+// These errors describe a damaged key file.
 var (
-	errEmpty  = errors.New("it is empty")
-	errCutOff = errors.New("its checksum is missing or wrong: it was changed, or copied in part only")
+	errEmpty       = errors.New("it is empty")
+	errBadChecksum = errors.New("its checksum is missing or wrong: it was changed, or copied in part only")
 )
 
-// parse reads a file.
-func parse(text string) (*Key, error) {
+// parseKeyFile parses the content of a key file.
+func parseKeyFile(text string) (*Key, error) {
 	text = strings.TrimSpace(text)
 	switch {
 	case text == "":
 		return nil, errEmpty
 	case !strings.HasPrefix(text, formatHead):
-		return keyIn(text)
+		return parseHexKey(text)
 	}
 	body, sum, found := strings.Cut(text, "\n"+wordEnd+" ")
 	if body += "\n"; !found || sum != checksum(body) {
-		return nil, errCutOff
+		return nil, errBadChecksum
 	}
 	return parseLines(strings.Split(strings.TrimSpace(body), "\n")[1:])
 }
@@ -57,9 +57,9 @@ func parseLines(lines []string) (*Key, error) {
 		if len(words) < 2 {
 			return nil, fmt.Errorf("line %d: it says nothing", i+2)
 		}
-		one, err := keyIn(words[1])
+		one, err := parseHexKey(words[1])
 		if err == nil && words[0] != wordOpen {
-			err = one.compareBy(words[2:])
+			err = one.parseCompareKey(words[2:])
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+2, err)
@@ -82,17 +82,17 @@ func parseLines(lines []string) (*Key, error) {
 	return k, nil
 }
 
-// keyIn reads one key.
-func keyIn(text string) (*Key, error) {
+// parseHexKey parses one key in hexadecimal.
+func parseHexKey(text string) (*Key, error) {
 	master, err := hex.DecodeString(text)
 	if err != nil {
 		return nil, errors.New("it isn't hexadecimal")
 	}
-	return keyOf(master)
+	return deriveKey(master)
 }
 
-// compareBy sets what secrets are compared by.
-func (k *Key) compareBy(words []string) error {
+// parseCompareKey sets the comparison key from the remaining words of a line.
+func (k *Key) parseCompareKey(words []string) error {
 	if len(words) != 1 {
 		return errors.New("what secrets are compared by isn't there")
 	}
@@ -100,22 +100,22 @@ func (k *Key) compareBy(words []string) error {
 	if err != nil || len(compare) != KeyBytes {
 		return fmt.Errorf("secrets aren't compared by %d bytes in hexadecimal", KeyBytes)
 	}
-	k.compare = compare
+	k.compareKey = compare
 	return nil
 }
 
-// text is what parse reads.
-func (k *Key) text() string {
-	own, err := keyOf(k.master)
-	if err == nil && k.next == nil && len(k.older) == 0 && bytes.Equal(own.compare, k.compare) {
+// formatKeyFile returns the content of k's key file.
+func (k *Key) formatKeyFile() string {
+	own, err := deriveKey(k.master)
+	if err == nil && k.next == nil && len(k.older) == 0 && bytes.Equal(own.compareKey, k.compareKey) {
 		return hex.EncodeToString(k.master) + "\n"
 	}
 	var b strings.Builder
 	line := func(words ...string) { b.WriteString(strings.Join(words, " ") + "\n") }
 	line(formatHead)
-	line(wordSeal, hex.EncodeToString(k.master), hex.EncodeToString(k.compare))
+	line(wordSeal, hex.EncodeToString(k.master), hex.EncodeToString(k.compareKey))
 	if k.next != nil {
-		line(wordWait, hex.EncodeToString(k.next.master), hex.EncodeToString(k.next.compare))
+		line(wordWait, hex.EncodeToString(k.next.master), hex.EncodeToString(k.next.compareKey))
 	}
 	for _, old := range k.older {
 		line(wordOpen, hex.EncodeToString(old.master))
@@ -124,7 +124,7 @@ func (k *Key) text() string {
 	return b.String()
 }
 
-// checksum tells a whole file from a part of it.
+// checksum returns the SHA-256 of text in hexadecimal.
 func checksum(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:])

@@ -1,12 +1,12 @@
-// Package seal keeps the secrets of a spec from everyone but the executor.
+// Package seal encrypts the secrets of a spec so that only the executor can read them. Load returns a Key, Spec seals a
+// spec with it, and Key.Open decrypts a secret.
 //
-// A sealed secret is two things: an HMAC-SHA256 of its text, by which it is compared, and the text under
-// XChaCha20-Poly1305. The nonce derives from the text (as in SIV modes), so equal texts seal to equal
-// bytes under one key: a spec that did not change encodes to the same revision. What that gives away,
-// which secrets are equal, the HMAC gives away anyway.
+// A sealed secret has two parts: an HMAC-SHA256 of its text, used for comparison, and the text encrypted with
+// XChaCha20-Poly1305. The nonce is derived from the text, as in SIV modes, so equal texts seal to equal bytes under one
+// key and an unchanged spec encodes to the same revision. This reveals which secrets are equal, but so does the HMAC.
 //
-// The key is outside the record: one file per cluster in the user's configuration folder, readable by its
-// owner only. Whoever loses it loses the secrets in the record, not those in the spec.
+// The key is kept outside the record, in one file per cluster in the user's configuration folder, readable only by its
+// owner. Losing it loses the secrets in the record, but not those in the spec's files.
 package seal
 
 import (
@@ -29,43 +29,43 @@ import (
 // KeyBytes is the length of a key.
 const KeyBytes = 32
 
-// idBytes is how much of what is derived from a key tells it from others.
+// idBytes is the length of a key's ID, which is derived from the key.
 const idBytes = 4
 
-// ErrOpen says that a secret was sealed under another key, or was changed since.
+// ErrOpen means that a secret was sealed under another key or has been tampered with.
 var ErrOpen = errors.New("the secret can't be opened with this cluster's key")
 
-// Key seals and opens. It may have other keys, which open only: one to come, and older ones. It is safe for concurrent
-// use.
+// Key seals and opens secrets. During a rotation it also holds a next key and older keys, which only open. It is safe
+// for concurrent use.
 type Key struct {
-	master  []byte
-	id      string
-	compare []byte // HMAC key; it may stay when the key is changed, so that no secret looks changed
-	nonces  []byte // HMAC key
-	aead    cipher.AEAD
-	next    *Key   // seals once it is used; nil for none
-	older   []*Key // the newest first
+	master     []byte
+	id         string
+	compareKey []byte // HMAC key for comparison; may survive a rotation, so that no secret appears changed
+	nonceKey   []byte // HMAC key that derives nonces
+	aead       cipher.AEAD
+	next       *Key   // seals after WithNextActive; nil if there is none
+	older      []*Key // the newest first
 }
 
 // NewKey returns a random key.
 func NewKey() *Key {
 	master := make([]byte, KeyBytes)
 	_, _ = rand.Read(master) // never fails, see crypto/rand
-	k, err := keyOf(master)
+	k, err := deriveKey(master)
 	if err != nil {
 		panic(err) // the length is right
 	}
 	return k
 }
 
-func keyOf(master []byte) (*Key, error) {
+func deriveKey(master []byte) (*Key, error) {
 	if len(master) != KeyBytes {
 		return nil, fmt.Errorf("a key of %d bytes, want %d", len(master), KeyBytes)
 	}
 	k := &Key{master: master}
 	var encryption, id []byte
 	for info, to := range map[string]*[]byte{
-		"novaplan seal compare": &k.compare, "novaplan seal nonce": &k.nonces, "novaplan seal encrypt": &encryption,
+		"novaplan seal compare": &k.compareKey, "novaplan seal nonce": &k.nonceKey, "novaplan seal encrypt": &encryption,
 		"novaplan seal id": &id,
 	} {
 		derived, err := hkdf.Expand(sha256.New, master, info, KeyBytes)
@@ -81,8 +81,8 @@ func keyOf(master []byte) (*Key, error) {
 
 // Seal returns plain as a sealed secret. Equal texts give equal secrets.
 func (k *Key) Seal(plain string) spec.Secret {
-	nonce := mac(k.nonces, plain)[:chacha20poly1305.NonceSizeX]
-	sum := mac(k.compare, plain)
+	nonce := mac(k.nonceKey, plain)[:chacha20poly1305.NonceSizeX]
+	sum := mac(k.compareKey, plain)
 	return spec.Secret{HMAC: sum, Sealed: k.aead.Seal(nonce, nonce, []byte(plain), sum)}
 }
 
@@ -97,7 +97,7 @@ func (k *Key) Open(s spec.Secret) (string, error) {
 	return plain, err
 }
 
-// SealedBy returns the ID of the key that sealed a secret, "" when none here opens it.
+// SealedBy returns the ID of the key that sealed a secret, or "" if none of k's keys opens it.
 func (k *Key) SealedBy(s spec.Secret) string {
 	_, id, _ := k.open(s)
 	return id
@@ -117,8 +117,8 @@ func (k *Key) open(s spec.Secret) (plain, id string, err error) {
 	return "", "", ErrOpen
 }
 
-// Spec seals every secret of s that is not sealed yet, in place: instances and hosts are changed,
-// what they share is copied first.
+// Spec seals every unsealed secret of s. It modifies s.Instances and s.Hosts directly, but copies shared images and
+// fences before changing them.
 func Spec(k *Key, s *spec.Spec) {
 	sealed := map[string]spec.Secret{}
 	With(s, func(plain string) spec.Secret {
@@ -131,15 +131,15 @@ func Spec(k *Key, s *spec.Spec) {
 	})
 }
 
-// Apart returns a copy of s that Spec and With seal without s being changed: who keeps s can seal it anew when the key
-// has changed.
+// Apart returns a copy of s that Spec and SpecFunc can seal without changing s. The caller can thus seal s again after
+// a key rotation.
 func Apart(s *spec.Spec) *spec.Spec {
-	apart := *s
-	apart.Instances, apart.Hosts = slices.Clone(s.Instances), slices.Clone(s.Hosts)
-	return &apart
+	clone := *s
+	clone.Instances, clone.Hosts = slices.Clone(s.Instances), slices.Clone(s.Hosts)
+	return &clone
 }
 
-// Texts returns the secrets of s that are not sealed yet, once each.
+// Texts returns the distinct texts of the unsealed secrets in s.
 func Texts(s *spec.Spec) []string {
 	var texts []string
 	known := map[string]bool{}
@@ -166,7 +166,7 @@ func Texts(s *spec.Spec) []string {
 	return texts
 }
 
-// With is Spec with whatever seals a text.
+// With is like Spec, but seals each text with sealText.
 func With(s *spec.Spec, sealText func(plain string) spec.Secret) {
 	seal := func(secret spec.Secret) spec.Secret {
 		plain, set := secret.Plain()
@@ -182,7 +182,7 @@ func With(s *spec.Spec, sealText func(plain string) spec.Secret) {
 	for i := range s.Images {
 		image := &s.Images[i]
 		image.SecretURL = seal(image.SecretURL)
-		image.Checksum = spec.WithoutLogins(image.Checksum) // only who reads the folder fetches a list of checksums
+		image.Checksum = spec.WithoutLogins(image.Checksum) // only the folder's reader fetches checksum lists
 	}
 	fences := map[*spec.Fence]*spec.Fence{}
 	for i := range s.Hosts {

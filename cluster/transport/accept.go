@@ -15,14 +15,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/pki"
 )
 
-// The first bytes of connections.
+// These bytes identify the kind of a connection and acknowledge it.
 const (
-	plainMember = 0x00 // of a member's preamble: NUL, protocol, newline
-	tlsRecord   = 0x16 // of a TLS handshake
-	welcome     = 0x01 // what a member answers when it has accepted a member
+	preambleStart     = 0x00 // starts a member's plain-text preamble: NUL, protocol, newline
+	tlsHandshakeStart = 0x16 // starts a TLS handshake
+	welcomeByte       = 0x01 // sent by a member that has accepted another member's connection
 )
 
-// maxPreamble bounds a preamble.
+// maxPreamble is the maximum length of a preamble in bytes.
 const maxPreamble = 64
 
 // The protocols of the API, as TLS negotiates them.
@@ -31,18 +31,18 @@ const (
 	http2 = "h2"
 )
 
-// Accepting goes on after errors such as too many open files, a little later.
+// After an error such as too many open files, the accept loop backs off within these limits.
 const (
-	shortestPause = 5 * time.Millisecond
-	longestPause  = time.Second
+	minAcceptBackoff = 5 * time.Millisecond
+	maxAcceptBackoff = time.Second
 )
 
-func (p *Port) accept() {
-	pause := shortestPause
+func (p *Port) acceptLoop() {
+	pause := minAcceptBackoff
 	for {
 		conn, err := p.socket.Accept()
 		if err == nil {
-			pause = shortestPause
+			pause = minAcceptBackoff
 			p.count(func(s *Stats) *uint64 { return &s.Accepted })
 			p.admit(conn)
 			continue
@@ -55,14 +55,14 @@ func (p *Port) accept() {
 		case <-p.ctx.Done():
 			return
 		case <-time.After(pause):
-			pause = min(2*pause, longestPause)
+			pause = min(2*pause, maxAcceptBackoff)
 		}
 	}
 }
 
 func (p *Port) admit(conn net.Conn) {
-	leave, first := p.gate.enter(conn.RemoteAddr())
-	if leave == nil {
+	release, first := p.limiter.acquire(conn.RemoteAddr())
+	if release == nil {
 		if first {
 			p.opts.Log.Warn("too many connections say nothing: new ones are refused",
 				"from", conn.RemoteAddr().String())
@@ -72,61 +72,62 @@ func (p *Port) admit(conn net.Conn) {
 		return
 	}
 	p.serving.Go(func() {
-		defer leave()
-		conn := &tracked{conn, &p.live}
+		defer release()
+		conn := &trackedConn{conn, &p.tracker}
 		ctx, done := context.WithTimeout(p.ctx, p.opts.Handshake)
 		defer done()
-		if err := p.sort(ctx, conn); err != nil {
+		if err := p.route(ctx, conn); err != nil {
 			p.count(func(s *Stats) *uint64 { return &s.Failed })
-			p.log(conn, err)
+			p.logRefusal(conn, err)
 			_ = conn.Close()
 		}
 	})
 }
 
-// log says why a connection wasn't let in; who just went away isn't worth a line, nor a member that calls before
-// this one is ready.
-func (p *Port) log(conn net.Conn, err error) {
+// logRefusal logs why a connection was refused. It uses the debug level for peers that simply disconnected, for members that
+// dial before this one is ready, and for repeats.
+func (p *Port) logRefusal(conn net.Conn, err error) {
 	from := conn.RemoteAddr().String()
 	p.mu.Lock()
-	begun := len(p.members) > 0
+	ready := len(p.members) > 0
 	p.mu.Unlock()
-	if !begun || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) {
+	if !ready || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) {
 		p.opts.Log.Debug("connection ended early", "from", from, "error", err)
 		return
 	}
-	why := pki.Explain(err)
+	reason := pki.Explain(err)
 	level := slog.LevelInfo
-	if p.toldLately(conn.RemoteAddr(), fmt.Sprint(why)) {
+	if p.suppressRepeat(conn.RemoteAddr(), fmt.Sprint(reason)) {
 		level = slog.LevelDebug
 	}
-	p.opts.Log.Log(context.Background(), level, "connection refused", "from", from, "error", why)
+	p.opts.Log.Log(context.Background(), level, "connection refused", "from", from, "error", reason)
 }
 
-// What is refused again for the same reason is told again after a while: a member with a wrong certificate tries
-// several times a second.
+// A member with a wrong certificate retries several times a second, so each pair of host and reason is logged only once
+// per interval.
 const (
-	tellEvery = time.Minute
-	mostTold  = 1000
+	refusalLogInterval = time.Minute
+	maxLoggedRefusals  = 1000
 )
 
-func (p *Port) toldLately(from net.Addr, why string) bool {
+func (p *Port) suppressRepeat(from net.Addr, reason string) bool {
 	host, _, _ := net.SplitHostPort(from.String())
-	key, now := host+" "+why, time.Now()
+	key, now := host+" "+reason, time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now.Sub(p.told[key]) < tellEvery {
+	if now.Sub(p.loggedAt[key]) < refusalLogInterval {
 		return true
 	}
-	if p.told == nil || len(p.told) >= mostTold {
-		p.told = map[string]time.Time{}
+	if p.loggedAt == nil || len(p.loggedAt) >= maxLoggedRefusals {
+		p.loggedAt = map[string]time.Time{}
 	}
-	p.told[key] = now
+	p.loggedAt[key] = now
 	return false
 }
 
-// sort finds out what a connection wants and hands it over. On an error the caller closes it.
-func (p *Port) sort(ctx context.Context, raw *tracked) error {
+// route determines a connection's protocol and hands it to the matching listener. After an error the caller closes the
+// connection.
+func (p *Port) route(ctx context.Context, raw *trackedConn) error {
 	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	var (
@@ -135,20 +136,20 @@ func (p *Port) sort(ctx context.Context, raw *tracked) error {
 		err  error
 	)
 	if p.opts.Keeper == nil {
-		conn, to, err = p.sortPlain(raw)
+		conn, to, err = p.routePlain(raw)
 	} else {
-		conn, to, err = p.sortTLS(ctx, raw)
+		conn, to, err = p.routeTLS(ctx, raw)
 	}
 	if err != nil {
-		return timely(ctx, err)
+		return preferContextError(ctx, err)
 	}
 	if to != p.api {
-		if _, err := conn.Write([]byte{welcome}); err != nil {
-			return timely(ctx, err)
+		if _, err := conn.Write([]byte{welcomeByte}); err != nil {
+			return preferContextError(ctx, err)
 		}
 	}
 	if !stop() {
-		return timely(ctx, ctx.Err())
+		return preferContextError(ctx, ctx.Err())
 	}
 	if !to.deliver(ctx, conn) {
 		return fmt.Errorf("protocol %q: nobody takes connections", to.protocol)
@@ -156,38 +157,39 @@ func (p *Port) sort(ctx context.Context, raw *tracked) error {
 	return nil
 }
 
-func (p *Port) sortTLS(ctx context.Context, raw *tracked) (net.Conn, *listener, error) {
+func (p *Port) routeTLS(ctx context.Context, raw *trackedConn) (net.Conn, *listener, error) {
 	conn := tls.Server(raw, &tls.Config{GetConfigForClient: p.configFor})
 	if err := conn.HandshakeContext(ctx); err != nil {
-		answerPlain(err)
+		answerPlainHTTP(err)
 		return conn, nil, err
 	}
-	if err := p.shown(raw, conn); err != nil {
+	if err := p.trackPeer(raw, conn); err != nil {
 		return conn, nil, err
 	}
 	switch protocol := conn.ConnectionState().NegotiatedProtocol; protocol {
 	case "", http1, http2:
 		return conn, p.api, nil
 	default:
-		if l := p.member(protocol); l != nil {
-			return known(conn), l, nil
+		if l := p.memberListener(protocol); l != nil {
+			return newMemberConn(conn), l, nil
 		}
 		return conn, nil, fmt.Errorf("protocol %s: %w", protocol, net.ErrClosed)
 	}
 }
 
-// configFor looks at what a client wants to speak: members show certificates, others may.
+// configFor chooses the TLS configuration by the protocols that the client offers. Member protocols require a
+// certificate, and the API doesn't.
 func (p *Port) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	for _, protocol := range hello.SupportedProtos {
-		if p.member(protocol) != nil {
-			return p.opts.Keeper.Accept(true, protocol), nil
+		if p.memberListener(protocol) != nil {
+			return p.opts.Keeper.AcceptAPIConfig(true, protocol), nil
 		}
 	}
-	return p.opts.Keeper.Accept(false, http2, http1), nil
+	return p.opts.Keeper.AcceptAPIConfig(false, http2, http1), nil
 }
 
-// answerPlain tells a browser or curl that came without TLS what to do.
-func answerPlain(err error) {
+// answerPlainHTTP sends a hint to use https to a client that spoke plain HTTP to the TLS port.
+func answerPlainHTTP(err error) {
 	var header tls.RecordHeaderError
 	if !errors.As(err, &header) || header.Conn == nil {
 		return
@@ -201,39 +203,39 @@ func answerPlain(err error) {
 	}
 }
 
-func (p *Port) sortPlain(conn net.Conn) (net.Conn, *listener, error) {
+func (p *Port) routePlain(conn net.Conn) (net.Conn, *listener, error) {
 	r := bufio.NewReaderSize(conn, maxPreamble)
 	first, err := r.Peek(1)
 	if err != nil {
 		return conn, nil, err
 	}
 	switch first[0] {
-	case tlsRecord:
+	case tlsHandshakeStart:
 		return conn, nil,
 			errors.New("somebody spoke TLS, and this server has no certificate: give it one, or call it with http://")
-	case plainMember:
+	case preambleStart:
 	default:
-		return &peeked{conn, r}, p.api, nil
+		return &peekedConn{conn, r}, p.api, nil
 	}
 	line, err := r.ReadSlice('\n')
 	if err != nil {
 		return conn, nil, fmt.Errorf("preamble: %w", err)
 	}
 	protocol := string(line[1 : len(line)-1])
-	if l := p.member(protocol); l != nil {
-		return &peeked{conn, r}, l, nil
+	if l := p.memberListener(protocol); l != nil {
+		return &peekedConn{conn, r}, l, nil
 	}
 	return conn, nil, fmt.Errorf("protocol %q: %w", protocol, net.ErrClosed)
 }
 
-// peeked is a connection of which something was read already.
-type peeked struct {
+// peekedConn is a connection whose first bytes are already buffered.
+type peekedConn struct {
 	net.Conn
 	r *bufio.Reader
 }
 
-// Read reads what was peeked at, then the rest.
-func (c *peeked) Read(b []byte) (int, error) {
+// Read returns the buffered bytes first, and then reads from the connection.
+func (c *peekedConn) Read(b []byte) (int, error) {
 	if c.r != nil && c.r.Buffered() > 0 {
 		return c.r.Read(b)
 	}

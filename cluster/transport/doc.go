@@ -1,10 +1,10 @@
-// Package transport is the one port of a server: members' connections and the API share it, told apart by
-// what TLS negotiates (ALPN). A member's protocol is spoken only with a certificate of role server of
-// this fleet; the API is spoken with any certificate of the fleet, or with none (and a token).
+// Package transport implements a server's single TCP port, which member connections and the API share. Listen opens a
+// Port, which routes each connection by the protocol that TLS negotiates (ALPN). Member protocols require a certificate
+// of this fleet with the role server. The API accepts any certificate of the fleet, or none if the request has a token.
 //
-// Without certificates the port is plain text, and then on loopback addresses only. A member's connection
-// begins with a preamble there, whose first byte no HTTP request begins with.
+// Without certificates the port uses plain text and is restricted to loopback addresses. A member's connection then
+// starts with a preamble whose first byte can't start an HTTP request.
 //
-// At the end of a handshake a member says one byte, so that Dial returns a connection that both sides are
-// content with: in TLS 1.3 the side that calls would learn of a refused certificate only when it reads.
+// The accepting member sends one byte after the handshake, so that Dial returns only connections that both sides have
+// accepted. In TLS 1.3 the client would otherwise learn of a refused certificate only on its first read.
 package transport

@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// listener hands the connections of one protocol over.
+// listener is the net.Listener for one protocol.
 type listener struct {
 	port     *Port
 	protocol string // "": the API
@@ -30,7 +30,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.Addr(), Err: net.ErrClosed}
 }
 
-// deliver waits until somebody accepts the connection; false when nobody did.
+// deliver waits until Accept takes the connection. It returns false if the listener is closed or ctx ends first.
 func (l *listener) deliver(ctx context.Context, c net.Conn) bool {
 	select {
 	case l.conns <- c:
@@ -54,5 +54,5 @@ func (l *listener) Close() error {
 	return nil
 }
 
-// Addr is where the port listens.
+// Addr returns the port's listening address.
 func (l *listener) Addr() net.Addr { return l.port.socket.Addr() }

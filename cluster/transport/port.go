@@ -12,17 +12,17 @@ import (
 	"github.com/novaplan/novaplan/cluster/pki"
 )
 
-// Options of Listen. Zero fields have defaults.
+// Options configures Listen. Zero fields have defaults.
 type Options struct {
 	Keeper    *pki.Keeper   // the member's certificate; nil: plain text, on loopback addresses only
-	Advertise string        // how others reach this port, host:port; "": as it listens
+	Advertise string        // host:port that others dial; "": the listening address
 	Log       *slog.Logger  // nil: none
-	Handshake time.Duration // until a connection has said what it wants; 0: 10 s
-	HalfOpen  int           // connections that haven't said what they want yet; 0: 512
-	PerHost   int           // of these, from one address that isn't loopback; 0: 64
+	Handshake time.Duration // time allowed for a connection's handshake; 0: 10 s
+	HalfOpen  int           // limit on connections in their handshake; 0: 512
+	PerHost   int           // the same limit for each non-loopback address; 0: 64
 }
 
-// The errors that callers decide on.
+// Callers can test for these errors of Listen and Dial.
 var (
 	ErrPlain     = errors.New("only loopback addresses can do without TLS")
 	ErrAdvertise = errors.New("others can't reach this address")
@@ -33,37 +33,37 @@ type Port struct {
 	opts      Options
 	socket    net.Listener
 	advertise string
-	gate      *gate
+	limiter   *halfOpenLimiter
 	api       *listener
-	live      live
+	tracker   connTracker
 
 	ctx     context.Context // ends with the port
-	end     context.CancelFunc
+	cancel  context.CancelFunc
 	serving sync.WaitGroup
 
-	mu      sync.Mutex
-	members map[string]*listener
-	stats   Stats
-	told    map[string]time.Time // refusals that the log has, by host and reason
+	mu       sync.Mutex
+	members  map[string]*listener
+	stats    Stats
+	loggedAt map[string]time.Time // when each refusal was last logged, by host and reason
 }
 
-// Stats counts what came to the port since it was opened.
+// Stats counts the connections since the port was opened.
 type Stats struct {
-	Accepted uint64 // connections
-	Failed   uint64 // of these, that never said what they want, or weren't let in
-	Refused  uint64 // of these, that were closed at once because too many were half open
-	HalfOpen int    // now
+	Accepted uint64 // all incoming connections
+	Failed   uint64 // those whose handshake failed or timed out
+	Refused  uint64 // those closed at once because too many were half open
+	HalfOpen int    // those in their handshake now
 }
 
-// Listen opens the port, host:port; port 0 is any free one. Errors: ErrPlain without a Keeper on an address
-// that others reach; ErrAdvertise when nobody could dial what it would advertise.
+// Listen opens a port at host:port, where port 0 picks a free one. It returns ErrPlain for a non-loopback address
+// without Options.Certs, and ErrAdvertise if the advertised address couldn't be dialled.
 func Listen(address string, opts Options) (*Port, error) {
-	opts.fill()
+	opts.setDefaults()
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, fmt.Errorf("address %s: %w", address, err)
 	}
-	if opts.Keeper == nil && !loopback(host) {
+	if opts.Keeper == nil && !isLoopback(host) {
 		return nil, fmt.Errorf("address %s: %w: give the server a certificate (novaplan tls), "+
 			"or let it listen on 127.0.0.1", address, ErrPlain)
 	}
@@ -71,20 +71,20 @@ func Listen(address string, opts Options) (*Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Port{opts: opts, socket: socket, members: map[string]*listener{}, gate: newGate(opts.HalfOpen, opts.PerHost)}
-	if p.advertise, err = p.advertised(); err != nil {
+	p := &Port{opts: opts, socket: socket, members: map[string]*listener{}, limiter: newHalfOpenLimiter(opts.HalfOpen, opts.PerHost)}
+	if p.advertise, err = p.resolveAdvertise(); err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}
-	p.ctx, p.end = context.WithCancel(context.Background())
+	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.api = newListener(p, "")
 	if opts.Keeper == nil {
 		opts.Log.Warn("plain text: everybody on this machine can read and take part", "address", socket.Addr().String())
 	}
-	p.serving.Go(p.accept)
+	p.serving.Go(p.acceptLoop)
 	return p, nil
 }
 
-func (o *Options) fill() {
+func (o *Options) setDefaults() {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
@@ -99,8 +99,8 @@ func (o *Options) fill() {
 	}
 }
 
-// advertised returns what others are told, with the port that was really opened.
-func (p *Port) advertised() (string, error) {
+// resolveAdvertise returns the address to advertise, with port 0 replaced by the port that was opened.
+func (p *Port) resolveAdvertise() (string, error) {
 	_, opened, _ := net.SplitHostPort(p.socket.Addr().String())
 	address := p.opts.Advertise
 	if address == "" {
@@ -119,24 +119,24 @@ func (p *Port) advertised() (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// loopback reports whether a host is this machine and nobody else reaches it.
-func loopback(host string) bool {
+// isLoopback reports whether host is a loopback address or "localhost".
+func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// Address is how others dial this port.
+// Address returns the advertised address, which other members dial.
 func (p *Port) Address() string { return p.advertise }
 
-// Local is the address that the port listens at.
+// Local returns the address that the port listens on.
 func (p *Port) Local() net.Addr { return p.socket.Addr() }
 
-// API returns the connections that speak HTTP: *tls.Conn after the handshake, whose negotiated protocol says
-// which version; or plain ones.
+// API returns the listener for HTTP connections. With TLS it yields a *tls.Conn whose handshake is complete and whose
+// negotiated protocol gives the HTTP version.
 func (p *Port) API() net.Listener { return p.api }
 
-// Listen returns the connections of members that speak a protocol. Connections that came before are
-// refused. Closing the listener refuses the protocol again.
+// Listen returns the listener for a member protocol. Connections with that protocol are refused before this call and
+// after the listener is closed.
 func (p *Port) Listen(protocol string) net.Listener {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,18 +145,18 @@ func (p *Port) Listen(protocol string) net.Listener {
 	return l
 }
 
-func (p *Port) member(protocol string) *listener {
+func (p *Port) memberListener(protocol string) *listener {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.members[protocol]
 }
 
-// Stats returns what was counted.
+// Stats returns the current counters.
 func (p *Port) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s := p.stats
-	s.HalfOpen = p.gate.inside()
+	s.HalfOpen = p.limiter.count()
 	return s
 }
 
@@ -166,10 +166,10 @@ func (p *Port) count(field func(*Stats) *uint64) {
 	*field(&p.stats)++
 }
 
-// Close closes the port and every connection that nobody has accepted. Those that were accepted are their
-// users'.
+// Close closes the port and all connections that no listener has returned yet. The others must be closed by their
+// users.
 func (p *Port) Close() error {
-	p.end()
+	p.cancel()
 	err := p.socket.Close()
 	p.serving.Wait()
 	if errors.Is(err, net.ErrClosed) {

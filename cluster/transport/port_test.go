@@ -39,7 +39,7 @@ func newFleet(t *testing.T) *fleet {
 	return &fleet{t, a}
 }
 
-func (f *fleet) keeper(role pki.Role, name string) *pki.Keeper {
+func (f *fleet) issueCerts(role pki.Role, name string) *pki.Keeper {
 	f.t.Helper()
 	req := pki.Request{Role: role, Name: name}
 	if role == pki.Server {
@@ -156,7 +156,7 @@ func get(t *testing.T, client *http.Client, url string) string {
 func TestOnePortForAll(t *testing.T) {
 	f := newFleet(t)
 	for name, keepers := range map[string][2]*pki.Keeper{
-		"tls": {f.keeper(pki.Server, "alpha"), f.keeper(pki.Server, "beta")}, "plain": {},
+		"tls": {f.issueCerts(pki.Server, "alpha"), f.issueCerts(pki.Server, "beta")}, "plain": {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			alpha, beta := open(t, Options{Keeper: keepers[0]}), open(t, Options{Keeper: keepers[1]})
@@ -189,10 +189,10 @@ func TestOnePortForAll(t *testing.T) {
 func TestRevokedCertificates(t *testing.T) {
 	f := newFleet(t)
 	keepers := map[string]*pki.Keeper{
-		"alpha": f.keeper(pki.Server, "alpha"), "beta": f.keeper(pki.Server, "beta"),
-		"renewed": f.keeper(pki.Server, "beta"),
+		"alpha": f.issueCerts(pki.Server, "alpha"), "beta": f.issueCerts(pki.Server, "beta"),
+		"renewed": f.issueCerts(pki.Server, "beta"),
 	}
-	alice := f.keeper(pki.Admin, "alice")
+	alice := f.issueCerts(pki.Admin, "alice")
 	var revoked sync.Map
 	ports := map[string]*Port{}
 	conns := map[string]net.Conn{}
@@ -245,7 +245,7 @@ func TestRevokedCertificates(t *testing.T) {
 	if err := ask(); err == nil {
 		t.Error("alice was let in again")
 	}
-	if n := len(alpha.live.of(keepers["beta"].Certificate().Equal)); n != 0 {
+	if n := len(alpha.tracker.find(keepers["beta"].Certificate().Equal)); n != 0 {
 		t.Errorf("%d closed connections are remembered", n)
 	}
 }
@@ -254,7 +254,7 @@ func TestRevokedCertificates(t *testing.T) {
 // noted among those that a revocation cuts.
 func TestRevokedDuringTheHandshake(t *testing.T) {
 	f := newFleet(t)
-	alpha, beta := f.keeper(pki.Server, "alpha"), f.keeper(pki.Server, "beta")
+	alpha, beta := f.issueCerts(pki.Server, "alpha"), f.issueCerts(pki.Server, "beta")
 	var looks atomic.Int32
 	once := func(of *pki.Keeper) func(string) bool {
 		return func(serial string) bool { return serial == pki.Serial(of.Certificate()) && looks.Add(1) > 1 }
@@ -286,9 +286,9 @@ func TestRevokedDuringTheHandshake(t *testing.T) {
 
 func TestAPIClients(t *testing.T) {
 	f := newFleet(t)
-	p := open(t, Options{Keeper: f.keeper(pki.Server, "alpha")})
+	p := open(t, Options{Keeper: f.issueCerts(pki.Server, "alpha")})
 	serve(t, p)
-	admin := f.keeper(pki.Admin, "alice").Client()
+	admin := f.issueCerts(pki.Admin, "alice").Client()
 	token := admin.Clone()
 	token.Certificates = nil
 	for want, conf := range map[string]*tls.Config{
@@ -306,9 +306,9 @@ func TestAPIClients(t *testing.T) {
 
 func TestDialSaysWhatIsWrong(t *testing.T) {
 	f, stranger := newFleet(t), newFleet(t)
-	alpha := open(t, Options{Keeper: f.keeper(pki.Server, "alpha")})
+	alpha := open(t, Options{Keeper: f.issueCerts(pki.Server, "alpha")})
 	plain := open(t, Options{})
-	beta := open(t, Options{Keeper: f.keeper(pki.Server, "beta")})
+	beta := open(t, Options{Keeper: f.issueCerts(pki.Server, "beta")})
 	echo(t, alpha.Listen(raftProtocol))
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -322,16 +322,16 @@ func TestDialSaysWhatIsWrong(t *testing.T) {
 		want     string
 	}{
 		"an unknown protocol": {beta, alpha.Address(), "novaplan-other/1", "doesn't speak this protocol"},
-		"another authority": {open(t, Options{Keeper: stranger.keeper(pki.Server, "beta")}), alpha.Address(),
+		"another authority": {open(t, Options{Keeper: stranger.issueCerts(pki.Server, "beta")}), alpha.Address(),
 			raftProtocol, "another authority"},
-		"a client's certificate": {open(t, Options{Keeper: f.keeper(pki.Admin, "alice")}), alpha.Address(),
+		"a client's certificate": {open(t, Options{Keeper: f.issueCerts(pki.Admin, "alice")}), alpha.Address(),
 			raftProtocol, "refuses our certificate"},
 		"TLS to plain":         {beta, plain.Address(), raftProtocol, "hung up when it was greeted"},
 		"plain to TLS":         {plain, alpha.Address(), raftProtocol, "wants TLS"},
 		"plain, and not there": {plain, plain.Address(), raftProtocol, "isn't ready for this protocol"},
 		"plain to elsewhere":   {plain, "192.0.2.1:8440", raftProtocol, "can do without TLS"},
 		"nobody listens":       {beta, "127.0.0.1:1", raftProtocol, "connection refused"},
-		"somebody who is silent": {open(t, Options{Keeper: f.keeper(pki.Server, "gamma"),
+		"somebody who is silent": {open(t, Options{Keeper: f.issueCerts(pki.Server, "gamma"),
 			Handshake: 50 * time.Millisecond}), silent.Addr().String(), raftProtocol, "in time"},
 	}
 	for name, test := range tests {
@@ -353,10 +353,10 @@ func TestListenRefuses(t *testing.T) {
 	if _, err := Listen("0.0.0.0:0", Options{}); !errors.Is(err, ErrPlain) {
 		t.Errorf("plain text for everybody: %v", err)
 	}
-	if _, err := Listen("0.0.0.0:0", Options{Keeper: f.keeper(pki.Server, "a")}); !errors.Is(err, ErrAdvertise) {
+	if _, err := Listen("0.0.0.0:0", Options{Keeper: f.issueCerts(pki.Server, "a")}); !errors.Is(err, ErrAdvertise) {
 		t.Errorf("an address that nobody can dial: %v", err)
 	}
-	p, err := Listen("0.0.0.0:0", Options{Keeper: f.keeper(pki.Server, "a"), Advertise: "alpha.example.org:0"})
+	p, err := Listen("0.0.0.0:0", Options{Keeper: f.issueCerts(pki.Server, "a"), Advertise: "alpha.example.org:0"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -372,7 +372,7 @@ func TestSilentConnections(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
 	p := open(t, Options{
-		Keeper: f.keeper(pki.Server, "alpha"), HalfOpen: 4, Handshake: time.Second,
+		Keeper: f.issueCerts(pki.Server, "alpha"), HalfOpen: 4, Handshake: time.Second,
 		Log: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	echo(t, p.Listen(raftProtocol))
@@ -393,7 +393,7 @@ func TestSilentConnections(t *testing.T) {
 	if s := p.Stats(); s.Accepted != 10 || s.Refused == 0 {
 		t.Errorf("%+v: want some refused", s)
 	}
-	beta := open(t, Options{Keeper: f.keeper(pki.Server, "beta")})
+	beta := open(t, Options{Keeper: f.issueCerts(pki.Server, "beta")})
 	c, err := beta.Dial(t.Context(), p.Address(), raftProtocol)
 	if err != nil {
 		t.Fatal(err)
@@ -404,7 +404,7 @@ func TestSilentConnections(t *testing.T) {
 // TestCloseEndsHalfOpen closes a port with connections in every state: nothing of it goes on, see TestMain.
 func TestCloseEndsHalfOpen(t *testing.T) {
 	f := newFleet(t)
-	p, err := Listen("127.0.0.1:0", Options{Keeper: f.keeper(pki.Server, "alpha")})
+	p, err := Listen("127.0.0.1:0", Options{Keeper: f.issueCerts(pki.Server, "alpha")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -414,7 +414,7 @@ func TestCloseEndsHalfOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	beta := open(t, Options{Keeper: f.keeper(pki.Server, "beta")})
+	beta := open(t, Options{Keeper: f.issueCerts(pki.Server, "beta")})
 	waiting, err := beta.Dial(t.Context(), p.Address(), raftProtocol)
 	if err != nil {
 		t.Fatal(err)
@@ -438,24 +438,24 @@ func TestCloseEndsHalfOpen(t *testing.T) {
 }
 
 func TestGateCountsByAddress(t *testing.T) {
-	g := newGate(3, 1)
+	g := newHalfOpenLimiter(3, 1)
 	far := func(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip)} }
-	leave, _ := g.enter(far("192.0.2.1"))
-	if again, first := g.enter(far("192.0.2.1")); again != nil || !first {
+	leave, _ := g.acquire(far("192.0.2.1"))
+	if again, first := g.acquire(far("192.0.2.1")); again != nil || !first {
 		t.Error("a second one from the same address, or it wasn't the first refusal")
 	}
-	if other, _ := g.enter(far("192.0.2.2")); other == nil {
+	if other, _ := g.acquire(far("192.0.2.2")); other == nil {
 		t.Error("another address was refused")
 	}
 	leave()
-	if again, _ := g.enter(far("192.0.2.1")); again == nil {
+	if again, _ := g.acquire(far("192.0.2.1")); again == nil {
 		t.Error("the first one left, and there is still no room")
 	}
 	for range 2 {
-		g.enter(far("127.0.0.1"))
+		g.acquire(far("127.0.0.1"))
 	}
-	if g.inside() != 3 {
-		t.Errorf("%d inside, want 3: loopback counts towards the total only", g.inside())
+	if g.count() != 3 {
+		t.Errorf("%d inside, want 3: loopback counts towards the total only", g.count())
 	}
 }
 
@@ -464,13 +464,13 @@ func TestRefusalsAreToldOnce(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
 	p, err := Listen("127.0.0.1:0", Options{
-		Keeper: f.keeper(pki.Server, "alpha"), Log: slog.New(slog.NewTextHandler(&log, nil)),
+		Keeper: f.issueCerts(pki.Server, "alpha"), Log: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	echo(t, p.Listen(raftProtocol))
-	stranger := open(t, Options{Keeper: newFleet(t).keeper(pki.Server, "beta")})
+	stranger := open(t, Options{Keeper: newFleet(t).issueCerts(pki.Server, "beta")})
 	for range 5 {
 		if c, err := stranger.Dial(t.Context(), p.Address(), raftProtocol); err == nil {
 			c.Close()

@@ -14,21 +14,21 @@ import (
 	"time"
 )
 
-// Disk is a small file system of its own (ext4 on a loop device), in a mount namespace of its own: the machine sees
-// nothing of it.
+// Disk is a small ext4 file system on a loop device. It is mounted in a private mount namespace, so other processes
+// don't see it.
 type Disk struct {
-	Path string // where it is mounted, for those who are Within
+	Path string // the mount point, for commands started with CommandPrefix
 
-	t       testing.TB
-	keeper  *exec.Cmd
-	orders  io.WriteCloser
-	answers chan string // closed when the keeper has ended
+	t        testing.TB
+	script   *exec.Cmd
+	commands io.WriteCloser
+	answers  chan string // closed when the script has exited
 }
 
-// keep mounts a file system, and freezes and thaws it as it is told. It thaws it when nobody is left to tell it:
-// what waits for a frozen disk can't even be killed. The mount goes with the last process that sees it, and with the
-// mount the loop device.
-const keep = `set -eu
+// diskScript mounts a file system, and freezes and thaws it on command. It also thaws it when its input ends, because a
+// process blocked on a frozen disk can't even be killed. The mount and its loop device disappear with the last process
+// in the namespace.
+const diskScript = `set -eu
 truncate -s "$1" "$2"
 mkfs.ext4 -q "$2"
 mkdir -p "$3"
@@ -45,62 +45,62 @@ done
 fsfreeze -u "$3" 2>/dev/null || true
 `
 
-// Disk makes a disk of so many MiB that lasts until the test ends, and somewhat longer where something still uses it.
+// Disk creates a disk of size MiB. It lasts until the test has ended and no process uses it.
 func (l *Lab) Disk(size int) *Disk {
 	l.t.Helper()
 	dir := l.t.TempDir()
 	d := &Disk{Path: dir + "/mnt", t: l.t, answers: make(chan string, 1)}
-	d.keeper = exec.Command("unshare", "-m", "--propagation", "private", "bash", "-c", keep,
+	d.script = exec.Command("unshare", "-m", "--propagation", "private", "bash", "-c", diskScript,
 		"keep", fmt.Sprintf("%dM", size), dir+"/image", d.Path)
-	d.keeper.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // who ends the test doesn't end it
-	var complaints bytes.Buffer
-	d.keeper.Stderr = &complaints
-	orders, err := d.keeper.StdinPipe()
+	d.script.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // signals that end the test must not reach the script
+	var stderr bytes.Buffer
+	d.script.Stderr = &stderr
+	stdin, err := d.script.StdinPipe()
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	d.orders = orders
-	said, err := d.keeper.StdoutPipe()
+	d.commands = stdin
+	stdout, err := d.script.StdoutPipe()
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	if err := d.keeper.Start(); err != nil {
+	if err := d.script.Start(); err != nil {
 		l.t.Fatal(err)
 	}
 	go func() {
 		defer close(d.answers)
-		for lines := bufio.NewScanner(said); lines.Scan(); {
+		for lines := bufio.NewScanner(stdout); lines.Scan(); {
 			d.answers <- lines.Text()
 		}
 	}()
 	l.t.Cleanup(func() {
-		_ = d.orders.Close()
-		for range d.answers { // to its end
+		_ = d.commands.Close()
+		for range d.answers { // drain until the script exits
 		}
-		if err := d.keeper.Wait(); err != nil {
-			l.t.Errorf("disk: %v: %s", err, complaints.String())
+		if err := d.script.Wait(); err != nil {
+			l.t.Errorf("disk: %v: %s", err, stderr.String())
 		}
 	})
 	d.expect("ready")
 	return d
 }
 
-// Within is what a command line begins with to see the disk, and to run on a machine. The process keeps its id; its
-// working folder is the root.
+// Within returns the arguments to put before a command so that it runs on m and sees the disk. The command keeps its
+// process ID, and its working directory is the root.
 func (d *Disk) Within(m Machine) []string {
-	return append(m.Within(), "--mount=/proc/"+strconv.Itoa(d.keeper.Process.Pid)+"/ns/mnt")
+	return append(m.Within(), "--mount=/proc/"+strconv.Itoa(d.script.Process.Pid)+"/ns/mnt")
 }
 
-// Freeze makes every write hang, and whoever writes with it.
-func (d *Disk) Freeze() { d.t.Helper(); d.tell("freeze", "frozen") }
+// Freeze blocks every write to the disk.
+func (d *Disk) Freeze() { d.t.Helper(); d.send("freeze", "frozen") }
 
-// Thaw undoes Freeze: what hung is done.
-func (d *Disk) Thaw() { d.t.Helper(); d.tell("thaw", "thawed") }
+// Thaw undoes Freeze, and the blocked writes complete.
+func (d *Disk) Thaw() { d.t.Helper(); d.send("thaw", "thawed") }
 
-func (d *Disk) tell(order, answer string) {
+func (d *Disk) send(command, answer string) {
 	d.t.Helper()
-	if _, err := io.WriteString(d.orders, order+"\n"); err != nil {
-		d.t.Fatalf("disk: %s: %v", order, err)
+	if _, err := io.WriteString(d.commands, command+"\n"); err != nil {
+		d.t.Fatalf("disk: %s: %v", command, err)
 	}
 	d.expect(answer)
 }

@@ -13,12 +13,12 @@ import (
 	"text/template"
 )
 
-// Guest is a domain that Boot defines and starts: one that novaplan knows nothing of.
+// Guest describes a domain for Boot, which novaplan doesn't manage.
 type Guest struct {
 	Name    string // of the domain and of the guest in it; letters, digits and -
 	Memory  int    // MiB, at least 96; 0 means 128
-	Disk    int    // MiB of its disk; 0 means 256; what the image (24 MiB) leaves becomes /data
-	Number  int    // its address is .NUMBER of the lab's subnet, 100 to 199; 0 means no address
+	Disk    int    // MiB; 0 means 256; the space beyond the image (24 MiB) becomes /data
+	Number  int    // last octet of its address, 100 to 199; 0 means no address
 	Shared  bool   // its disk is on the shared storage, not on the host's own
 	Command string // a line of shell the guest runs once it is up
 }
@@ -62,7 +62,7 @@ func (l *Lab) makeDisks(ctx context.Context, storage Dir, g Guest) error {
 	if err := copyOnce(ctx, image, filepath.Join(storage.Outside, base)); err != nil {
 		return err
 	}
-	// Unsafe: the backing file's path is the hosts', where this process can't look.
+	//   -u skips opening the backing file, whose path is valid only on the hosts.
 	if err := run(ctx, "qemu-img", "create", "-q", "-u", "-f", "qcow2", "-F", "qcow2", "-b",
 		filepath.Join(storage.Inside, base),
 		filepath.Join(storage.Outside, g.Name+".qcow2"), fmt.Sprintf("%dM", g.Disk)); err != nil {
@@ -111,8 +111,8 @@ func (g Guest) MAC() string {
 	return fmt.Sprintf("52:54:00:%02x:%02x:%02x", sum[0], sum[1], sum[2])
 }
 
-// definition is the smallest domain that the lab's guest feels at home in.
-var definition = template.Must(template.New("domain").Parse(`<domain type='qemu'>
+// domainTemplate is the XML of the smallest domain that runs the lab's guest.
+var domainTemplate = template.Must(template.New("domain").Parse(`<domain type='qemu'>
   <name>{{.Name}}</name>
   <memory unit='MiB'>{{.Memory}}</memory>
   <vcpu>1</vcpu>
@@ -139,13 +139,13 @@ func writeDefinition(path, folder string, g Guest) error {
 		return err
 	}
 	defer file.Close()
-	return definition.Execute(file, struct {
+	return domainTemplate.Execute(file, struct {
 		Guest
 		Folder string
 	}{g, folder})
 }
 
-// copyOnce copies a file that never changes.
+// copyOnce copies an immutable file unless the copy exists.
 func copyOnce(ctx context.Context, from, to string) error {
 	if _, err := os.Stat(to); err == nil {
 		return nil

@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// Dir is a folder as the hosts see it and as this machine does.
+// Dir holds the two paths of a folder: on the hosts and on this machine.
 type Dir struct {
 	Inside  string // path for libvirt, such as a pool's
 	Outside string // path for this process
@@ -28,12 +28,12 @@ type Dir struct {
 type Host struct {
 	Name    string // kvm1, kvm2, ...; also its hostname
 	URI     string // qemu+tcp://ADDRESS/system
-	SSHName string // host to name to the stand-in for ssh; see UseSSH
+	SSHName string // host name for the ssh stand-in; see UseSSH
 	Socket  string // path of libvirtd's socket on this machine; works while the network is cut
 	Address string // IPv4, the same network as the guests'
 	Netns   string // network namespace, for ip netns exec
 	UUID    string // libvirt's host_uuid
-	Local   Dir    // storage of its own, at the same path on each host
+	Local   Dir    // local storage, at the same path on each host
 	Logs    Dir    // QEMU's logs and the serial logs
 }
 
@@ -43,7 +43,7 @@ func (h Host) UnixURI() string { return "qemu+unix:///system?socket=" + h.Socket
 // SSHURI returns the host's URI over SSH, for tests that have called UseSSH.
 func (h Host) SSHURI() string { return "qemu+ssh://root@" + h.SSHName + "/system" }
 
-// Lab is a lab that is up, as seen by one test.
+// Lab is a running lab, bound to one test.
 type Lab struct {
 	Name    string
 	Hosts   []Host
@@ -57,11 +57,11 @@ type Lab struct {
 // ErrNoHost means that the lab has no host of that name.
 var ErrNoHost = errors.New("no such host in the lab")
 
-// names counts this process's labs, so that each gets a name of its own.
-var names atomic.Int64
+// labCount counts this process's labs, so that each gets a name of its own.
+var labCount atomic.Int64
 
-// Up brings up a lab of so many hosts (1 to 80) for this test and takes it down when the test ends. A process of
-// the lab's own takes it down should the test be killed.
+// Up starts a lab with 1 to 80 hosts and stops it when the test ends. If the test is killed, a watchdog process stops
+// the lab.
 func Up(t testing.TB, hosts int) *Lab {
 	t.Helper()
 	name := newName()
@@ -79,27 +79,27 @@ func Up(t testing.TB, hosts int) *Lab {
 }
 
 func newName() string {
-	return fmt.Sprintf("t%d-%d", os.Getpid(), names.Add(1))
+	return fmt.Sprintf("t%d-%d", os.Getpid(), labCount.Add(1))
 }
 
 func up(ctx context.Context, name string, hosts int) (*Lab, error) {
-	out, err := script(ctx, "up", "-name", name, "-n", strconv.Itoa(hosts), "-owner", strconv.Itoa(os.Getpid()),
+	out, err := runScript(ctx, "up", "-name", name, "-n", strconv.Itoa(hosts), "-owner", strconv.Itoa(os.Getpid()),
 		"-json")
 	if err != nil {
 		return nil, err
 	}
-	return decode(out)
+	return parseStatus(out)
 }
 
-// down gets a context of its own: a test's context has ended by the time of its cleanup.
+// down stops a lab. It uses its own context, because a test's context ends before its cleanup.
 func down(name string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	_, err := script(ctx, "down", "-name", name)
+	_, err := runScript(ctx, "down", "-name", name)
 	return err
 }
 
-// status is what `lab status -json` prints.
+// status is the output of `lab status -json`.
 type status struct {
 	Name    string `json:"name"`
 	Subnet  string `json:"subnet"`
@@ -118,7 +118,7 @@ type status struct {
 	} `json:"hosts"`
 }
 
-func decode(out string) (*Lab, error) {
+func parseStatus(out string) (*Lab, error) {
 	var s status
 	if err := json.Unmarshal([]byte(out), &s); err != nil {
 		return nil, fmt.Errorf("lab status: %w in %q", err, out)
@@ -138,14 +138,14 @@ func decode(out string) (*Lab, error) {
 // Host returns the host of that name; the test ends when there is none.
 func (l *Lab) Host(name string) Host {
 	l.t.Helper()
-	host, err := l.find(name)
+	host, err := l.findHost(name)
 	if err != nil {
 		l.t.Fatal(err)
 	}
 	return host
 }
 
-func (l *Lab) find(name string) (Host, error) {
+func (l *Lab) findHost(name string) (Host, error) {
 	for _, h := range l.Hosts {
 		if h.Name == name {
 			return h, nil
@@ -157,15 +157,15 @@ func (l *Lab) find(name string) (Host, error) {
 // GuestImage returns the path on this machine of the guest image (qcow2, 24 MiB), building it if need be.
 func (l *Lab) GuestImage() string {
 	l.t.Helper()
-	out, err := script(l.t.Context(), "guest")
+	out, err := runScript(l.t.Context(), "guest")
 	if err != nil {
 		l.t.Fatal(err)
 	}
 	return strings.TrimSpace(out)
 }
 
-// UseSSH makes programs started by this test find the lab's stand-in for ssh, which makes SSHURI work without a
-// login. Not for parallel tests, as it sets PATH.
+// UseSSH makes the programs that this test starts use the lab's stand-in for ssh, so that SSHURI works without a login.
+// It sets PATH, so parallel tests can't use it.
 func (l *Lab) UseSSH() {
 	l.t.Helper()
 	l.t.Setenv("PATH", l.SSHPath())
@@ -181,20 +181,20 @@ func (l *Lab) SSHPath() string {
 	return filepath.Join(filepath.Dir(path), "ssh") + ":" + os.Getenv("PATH")
 }
 
-// Do runs a command of the lab script (see `lab help`) on this lab and returns what it printed. The error holds
-// what it printed on standard error.
+// Do runs a command of the lab script (see `lab help`) on this lab and returns its standard output. An error includes
+// its standard error.
 func (l *Lab) Do(ctx context.Context, command string, args ...string) (string, error) {
-	return script(ctx, command, append([]string{"-name", l.Name}, args...)...)
+	return runScript(ctx, command, append([]string{"-name", l.Name}, args...)...)
 }
 
-func (l *Lab) do(command string, args ...string) {
+func (l *Lab) mustDo(command string, args ...string) {
 	l.t.Helper()
 	if _, err := l.Do(l.t.Context(), command, args...); err != nil {
 		l.t.Fatal(err)
 	}
 }
 
-func script(ctx context.Context, command string, args ...string) (string, error) {
+func runScript(ctx context.Context, command string, args ...string) (string, error) {
 	path, err := scriptPath()
 	if err != nil {
 		return "", err
@@ -202,7 +202,7 @@ func script(ctx context.Context, command string, args ...string) (string, error)
 	cmd := exec.CommandContext(ctx, path, append([]string{command}, args...)...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	// Should the script be killed, don't wait for what it had started.
+	// If the script is killed, don't wait for its children.
 	cmd.WaitDelay = time.Second
 	if err := cmd.Run(); err != nil {
 		return stdout.String(), fmt.Errorf("lab %s %s: %w: %s",

@@ -178,7 +178,7 @@ func TestLabDiesWithItsOwner(t *testing.T) {
 	lab := Up(t, 1)
 	lab.Boot("kvm1", Guest{Name: "orphan"})
 	lab.CrashLibvirtd("kvm1")
-	lab.do("up", "-owner", strconv.Itoa(owner.Process.Pid))
+	lab.mustDo("up", "-owner", strconv.Itoa(owner.Process.Pid))
 	lab.CrashLibvirtd("kvm1")
 	if err := owner.Process.Kill(); err != nil {
 		t.Fatal(err)

@@ -19,77 +19,84 @@ import (
 // dialTimeout bounds how long an address may take to accept a connection.
 const dialTimeout = 5 * time.Second
 
-// Machine is a place on the lab's network that is no host: programs that are started in it have an address of their
-// own there and reach the hosts and the other machines, nothing else. It goes away with the lab, and so does
-// everything that still runs in it.
+// Machine is a node on the lab's network that isn't a libvirt host. Programs started on it have its address and can
+// reach only the hosts and the other machines. It is removed with the lab, together with all its processes.
 type Machine struct {
-	Name    string // letters and digits, not a host's
+	Name    string // letters and digits; must differ from the hosts' names
 	Address string // IPv4, the same network as the hosts'
 	Netns   string // network namespace
 
-	t    testing.TB
-	port string // namespace of the lab's switch, which has the other end of its cable
+	t           testing.TB
+	switchNetns string // namespace of the lab's switch, which holds the other end of the veth pair
 }
 
-// Machine makes a machine with the address .NUMBER of the lab's subnet, 200 to 254.
+// Machine creates a machine whose address ends in the octet number, from 200 to 254.
 func (l *Lab) Machine(name string, number int) Machine {
 	l.t.Helper()
 	m := Machine{
 		Name: name, Address: fmt.Sprintf("%s.%d", strings.TrimSuffix(l.Gateway, ".1"), number),
-		Netns: "npl." + l.Name + "." + name, t: l.t, port: "npl." + l.Name + ".switch",
+		Netns: "npl." + l.Name + "." + name, t: l.t, switchNetns: "npl." + l.Name + ".switch",
 	}
 	for _, line := range [][]string{
 		{"netns", "add", m.Netns},
-		{"-n", m.port, "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", m.Netns},
-		{"-n", m.port, "link", "set", name, "master", "lan", "up"},
+		{"-n", m.switchNetns, "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", m.Netns},
+		{"-n", m.switchNetns, "link", "set", name, "master", "lan", "up"},
 		{"-n", m.Netns, "link", "set", "lo", "up"},
 		{"-n", m.Netns, "addr", "add", m.Address + "/24", "dev", "eth0"},
 		{"-n", m.Netns, "link", "set", "eth0", "up"},
 	} {
-		m.must("ip", line...)
+		m.mustRun("ip", line...)
 	}
 	return m
 }
 
-// In returns the machine for a subtest.
+// In returns the same machine, bound to a subtest.
 func (m Machine) In(t testing.TB) Machine {
 	m.t = t
 	return m
 }
 
-// Within is what a command line begins with to run on the machine. The process keeps its id.
+// Within returns the arguments to put before a command so that it runs on the machine. The command keeps its process
+// ID.
 func (m Machine) Within() []string { return []string{"nsenter", "--net=/run/netns/" + m.Netns} }
 
-// Unplug takes the machine off the network; what is sent to it is lost without a word.
-func (m Machine) Unplug() { m.t.Helper(); m.must("ip", "-n", m.port, "link", "set", m.Name, "down") }
-
-// Plug undoes Unplug.
-func (m Machine) Plug() { m.t.Helper(); m.must("ip", "-n", m.port, "link", "set", m.Name, "up") }
-
-// Deaf loses all that comes from these addresses.
-func (m Machine) Deaf(addresses ...string) { m.t.Helper(); m.lose("INPUT", "-s", addresses) }
-
-// Mute loses all that the machine sends to these addresses.
-func (m Machine) Mute(addresses ...string) { m.t.Helper(); m.lose("OUTPUT", "-d", addresses) }
-
-// Part is Deaf and Mute.
-func (m Machine) Part(addresses ...string) { m.t.Helper(); m.Deaf(addresses...); m.Mute(addresses...) }
-
-// Heal undoes Deaf, Mute and Part.
-func (m Machine) Heal() {
+// Unplug disconnects the machine from the network. Packets sent to it are silently dropped.
+func (m Machine) Unplug() {
 	m.t.Helper()
-	m.must(m.Within()[0], append(m.Within()[1:], "iptables", "-w", "-F")...)
+	m.mustRun("ip", "-n", m.switchNetns, "link", "set", m.Name, "down")
 }
 
-func (m Machine) lose(chain, which string, addresses []string) {
+// Plug undoes Unplug.
+func (m Machine) Plug() {
+	m.t.Helper()
+	m.mustRun("ip", "-n", m.switchNetns, "link", "set", m.Name, "up")
+}
+
+// Deaf drops all packets that come from these addresses.
+func (m Machine) Deaf(addresses ...string) { m.t.Helper(); m.dropPackets("INPUT", "-s", addresses) }
+
+// Mute drops all packets that the machine sends to these addresses.
+func (m Machine) Mute(addresses ...string) { m.t.Helper(); m.dropPackets("OUTPUT", "-d", addresses) }
+
+// Part drops all packets from and to these addresses.
+func (m Machine) Part(addresses ...string) { m.t.Helper(); m.Deaf(addresses...); m.Mute(addresses...) }
+
+// Heal undoes DropFrom, DropTo and Partition.
+func (m Machine) Heal() {
+	m.t.Helper()
+	m.mustRun(m.Within()[0], append(m.Within()[1:], "iptables", "-w", "-F")...)
+}
+
+func (m Machine) dropPackets(chain, which string, addresses []string) {
 	m.t.Helper()
 	for _, a := range addresses {
-		m.must(m.Within()[0], append(m.Within()[1:], "iptables", "-w", "-A", chain, which, a, "-j", "DROP")...)
+		m.mustRun(m.Within()[0], append(m.Within()[1:], "iptables", "-w", "-A", chain, which, a, "-j", "DROP")...)
 	}
 }
 
-// must gets a context of its own: faults are undone in cleanups, when the test's has ended.
-func (m Machine) must(program string, args ...string) {
+// mustRun runs a program and ends the test if it fails. It uses its own context, because faults are undone in cleanups,
+// after the test's context has ended.
+func (m Machine) mustRun(program string, args ...string) {
 	m.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -98,10 +105,11 @@ func (m Machine) must(program string, args ...string) {
 	}
 }
 
-// Dial connects from the machine to an address, which must be a number: names are looked up in another thread.
+// Dial connects from the machine to an address. The address must be numeric, because names would be resolved on another
+// thread, outside the namespace.
 func (m Machine) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
-	failed := elsewhere(func() error {
-		if err := enter(m.Netns); err != nil {
+	failed := onDisposableThread(func() error {
+		if err := enterNetns(m.Netns); err != nil {
 			return err
 		}
 		dialer := net.Dialer{Timeout: dialTimeout}
@@ -111,15 +119,15 @@ func (m Machine) Dial(ctx context.Context, network, address string) (conn net.Co
 	return conn, errors.Join(failed, err)
 }
 
-// elsewhere calls do in a thread that ends with it. That is never the first thread: the process would be taken for one
-// that lives where that has gone, and be ended with all others there.
-func elsewhere(do func() error) error {
+// onDisposableThread calls do on an OS thread that exits afterwards. It avoids the main thread: if that entered a machine's
+// namespace, the whole process would appear to run there and be killed with the lab.
+func onDisposableThread(do func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == unix.Getpid() {
-			defer runtime.UnlockOSThread() // held meanwhile, so that the next try gets another
-			done <- elsewhere(do)
+			defer runtime.UnlockOSThread() // stay locked meanwhile, so that the retry gets another thread
+			done <- onDisposableThread(do)
 			return
 		}
 		done <- do()
@@ -127,8 +135,8 @@ func elsewhere(do func() error) error {
 	return <-done
 }
 
-// enter moves the calling thread into a network namespace.
-func enter(netns string) error {
+// enterNetns moves the calling thread into a network namespace.
+func enterNetns(netns string) error {
 	file, err := os.Open("/run/netns/" + netns)
 	if err != nil {
 		return err

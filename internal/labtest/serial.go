@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// pollInterval is how often a log is looked at for new lines.
+// pollInterval is the interval at which a log is checked for new lines.
 const pollInterval = 50 * time.Millisecond
 
 // Tick is the line that the lab's guest prints each second.
@@ -25,28 +25,27 @@ type Tick struct {
 	Name   string // local-hostname of its config drive
 	Boots  int    // boots counted on its disk, this one included; 1 when it has no room for data
 	Uptime int    // seconds since its kernel started
-	Count  int    // lines like this since it booted; goes on over a live migration
+	Count  int    // ticks since the boot; continues across a live migration
 }
 
 var tickLine = regexp.MustCompile(`novaplan-guest name=(\S+) boots=(\d+) uptime=(\d+) count=(\d+)`)
 
-// Serial reads what a domain writes to its serial port. It keeps its place: each line is seen once. Not for use
-// by several goroutines.
+// Serial reads a domain's serial log and returns each line once. It is not safe for concurrent use.
 type Serial struct {
 	path   string
 	offset int64
 	rest   []byte // a line whose end is not written yet
 }
 
-// SerialLog returns the path on this machine of a domain's serial log on a host. The domain must log to
-// /var/log/libvirt/qemu/DOMAIN-serial0.log, as those do that novaplan defines; after a move the log goes on in
-// the new host's file.
+// SerialLog returns the local path of a domain's serial log on a host. The domain must log to
+// /var/log/libvirt/qemu/DOMAIN-serial0.log, as novaplan's domains do. After a migration the log continues in the new
+// host's file.
 func (l *Lab) SerialLog(host, domain string) string {
 	l.t.Helper()
 	return filepath.Join(l.Host(host).Logs.Outside, domain+"-serial0.log")
 }
 
-// Serial follows a domain's serial log from its beginning. It may be called before there is one.
+// Serial follows a domain's serial log from its beginning. The log need not exist yet.
 func (l *Lab) Serial(host, domain string) *Serial {
 	l.t.Helper()
 	return Follow(l.SerialLog(host, domain))
@@ -55,7 +54,7 @@ func (l *Lab) Serial(host, domain string) *Serial {
 // Follow reads lines of a log file from its beginning; the file need not exist yet.
 func Follow(path string) *Serial { return &Serial{path: path} }
 
-// SkipToEnd moves behind all that is written now.
+// SkipToEnd skips everything that has been written so far.
 func (s *Serial) SkipToEnd() error {
 	info, err := os.Stat(s.path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -68,14 +67,14 @@ func (s *Serial) SkipToEnd() error {
 	return nil
 }
 
-// WaitLine returns the next line that matches, without its line end, passing over others. When the context ends
-// before there is one, the error says which lines came instead.
+// WaitLine skips to the next matching line and returns it without its line ending. If ctx ends first, the error quotes
+// the last lines that were skipped.
 func (s *Serial) WaitLine(ctx context.Context, pattern *regexp.Regexp) (string, error) {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	var passed []string
 	for {
-		line, ok, err := s.next()
+		line, ok, err := s.nextLine()
 		switch {
 		case err != nil:
 			return "", err
@@ -87,13 +86,13 @@ func (s *Serial) WaitLine(ctx context.Context, pattern *regexp.Regexp) (string, 
 		}
 		select {
 		case <-ctx.Done():
-			return "", fmt.Errorf("serial log %s: no line matches %q: %w; %s", s.path, pattern, ctx.Err(), tail(passed))
+			return "", fmt.Errorf("serial log %s: no line matches %q: %w; %s", s.path, pattern, ctx.Err(), describeSkipped(passed))
 		case <-ticker.C:
 		}
 	}
 }
 
-// WaitTick returns the next of the guest's counting lines.
+// WaitTick returns the guest's next Tick.
 func (s *Serial) WaitTick(ctx context.Context) (Tick, error) {
 	line, err := s.WaitLine(ctx, tickLine)
 	if err != nil {
@@ -102,7 +101,8 @@ func (s *Serial) WaitTick(ctx context.Context) (Tick, error) {
 	return parseTick(line), nil
 }
 
-// parseTick reads a line that matches tickLine; its numbers are digits, short of overflow.
+// parseTick parses a line that matches tickLine. The pattern admits only digits, so a conversion can fail only by
+// overflow.
 func parseTick(line string) Tick {
 	m := tickLine.FindStringSubmatch(line)
 	number := func(s string) int {
@@ -112,8 +112,8 @@ func parseTick(line string) Tick {
 	return Tick{Name: m[1], Boots: number(m[2]), Uptime: number(m[3]), Count: number(m[4])}
 }
 
-// next returns the next whole line, or false when none is written yet.
-func (s *Serial) next() (string, bool, error) {
+// nextLine returns the next whole line, or false when none is written yet.
+func (s *Serial) nextLine() (string, bool, error) {
 	if !bytes.ContainsRune(s.rest, '\n') {
 		if err := s.read(); err != nil {
 			return "", false, err
@@ -145,8 +145,8 @@ func (s *Serial) read() error {
 	return nil
 }
 
-// tail names the last few of the lines that were read in vain.
-func tail(lines []string) string {
+// describeSkipped describes the last few skipped lines for an error message.
+func describeSkipped(lines []string) string {
 	if len(lines) == 0 {
 		return "nothing was written"
 	}

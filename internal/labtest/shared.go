@@ -19,7 +19,7 @@ import (
 // What tests leave on the hosts (domains, files, secrets) stays there for the next; tests that can't live with
 // that use Up.
 type Shared struct {
-	Hosts int // how many, 1 to 80
+	Hosts int // number of hosts, 1 to 80
 
 	mu  sync.Mutex
 	lab *Lab
@@ -38,7 +38,7 @@ func (s *Shared) Main(m *testing.M) int {
 	return code
 }
 
-// Get returns the lab, every fault of an earlier test undone.
+// Get returns the lab after undoing the faults of earlier tests.
 func (s *Shared) Get(t testing.TB) *Lab {
 	t.Helper()
 	lab, err := s.up(t.Context())

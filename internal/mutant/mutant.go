@@ -1,23 +1,23 @@
-// Package mutant has the bugs that are planted on purpose, to show that the simulation finds them; see
-// docs/simulation.md. None is in a build. internal/simulation/mutants names one in planted, in a copy of this file, and
-// simulates with that.
+// Package mutant lists the bugs that can be planted on purpose to show that the simulation (internal/simulation) finds
+// them. All the constants are false in a normal build. internal/simulation/mutants sets planted in a copy of this file,
+// and runs the simulation with that copy.
 package mutant
 
 const planted = ""
 
 const (
-	// ActBeforeCommit begins an operation without knowing that its start is in the record.
+	// ActBeforeCommit begins an operation before its start is known to be committed to the record.
 	ActBeforeCommit = planted == "act_before_commit"
-	// DropGeneration takes any definition of a guest for the one that was to be made, whatever its generation.
+	// DropGeneration accepts any existing domain of an instance as the one to be defined, regardless of its generation.
 	DropGeneration = planted == "drop_generation"
-	// ForgetInFlight counts guests on their way nowhere but where they are.
+	// ForgetInFlight counts a moving instance only on its current host, not on its destination.
 	ForgetInFlight = planted == "forget_in_flight"
-	// IgnoreHigher plans for and works on a domain that is ahead of the record as if it weren't.
+	// IgnoreHigher plans and acts on a domain even though its generation is ahead of the record.
 	IgnoreHigher = planted == "ignore_higher"
-	// LoseEvent looks at a host a first time, then only when that tells that something happened there.
+	// LoseEvent observes a host once, and afterwards only when the host sends an event.
 	LoseEvent = planted == "lose_event"
-	// PlaceBeforeRevoke tries what failed on another host before it is undone.
+	// PlaceBeforeRevoke retries a failed attempt on another host before the attempt is undone.
 	PlaceBeforeRevoke = planted == "place_before_revoke"
-	// TrustDeadline takes a host that says nothing until patience ends for one that holds nothing.
+	// TrustDeadline assumes that a host that doesn't answer before the deadline holds nothing.
 	TrustDeadline = planted == "trust_deadline"
 )

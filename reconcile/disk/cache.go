@@ -16,13 +16,13 @@ import (
 // fill one shared pool.
 type Cache struct {
 	opts    CacheOptions
-	flights flights[cacheKey, Image]
+	flights flightGroup[cacheKey, Image]
 }
 
-// CacheOptions tune a Cache. The zero value is right for use.
+// CacheOptions configures a Cache. The zero value selects the defaults.
 type CacheOptions struct {
-	Poll  time.Duration // between looks at somebody else's upload; 0 is 1 s
-	Stall time.Duration // without growth makes a half upload rubbish; 0 is 15 s
+	Poll  time.Duration // interval for polling another process's upload; 0 is 1 s
+	Stall time.Duration // time without growth after which an upload counts as abandoned; 0 is 15 s
 }
 
 // cacheKey is one image in one pool. A shared pool is the same whichever host reaches it.
@@ -34,8 +34,8 @@ type cacheKey struct {
 
 const mib = 1 << 20
 
-// uploadRounds is how often an upload is begun before the pool is given up.
-const uploadRounds = 3
+// maxUploads is how many uploads EnsureImage starts before it fails.
+const maxUploads = 3
 
 // NewCache returns a cache of images in pools.
 func NewCache(opts CacheOptions) *Cache {
@@ -48,30 +48,30 @@ func NewCache(opts CacheOptions) *Cache {
 	return &Cache{opts: opts}
 }
 
-// A place is where an image may be: a volume, and a marker that says what the volume is. Each place is used once, and
-// an image has as many as it needs:
+// A slot is a pair of files that can hold an image in a pool: a volume, and a marker that gives the volume's status.
+// Each slot is used only once, and an image moves on through as many slots as it needs:
 //
-//   - Whoever makes the volume fills the place.
-//   - The marker is made once and stays. Its size decides: sealed when the volume is whole, burnt when the place was
-//     given up. Of two that want different things the first wins.
-//   - A volume is deleted when its place is seen to be burnt, so a deletion that takes effect late finds its volume
-//     gone, and never another one of that name.
-//   - An image that nobody has used for long is burnt too, by making its marker grow: see Evict.
-type place struct {
+//   - The process that creates the volume uploads the image into it.
+//   - The marker is created once and never deleted. Its size marks the slot as complete or retired. If two processes
+//     disagree, the first to create the marker wins.
+//   - A volume is deleted only after its slot is seen to be retired. A delayed deletion therefore never hits a newer
+//     volume of the same name.
+//   - Evict retires the slot of a long-unused image by growing its marker.
+type slot struct {
 	host           hypervisor.Host
 	pool           hypervisor.Pool
 	volume, marker string
 	digest         string
 }
 
-// The sizes of markers in bytes.
+// The size of a marker, in bytes, encodes the status of its slot.
 const (
-	sealed = sector
-	burnt  = 2 * sector
+	markerComplete = sector
+	markerRetired  = 2 * sector
 )
 
-// placeNames returns the names of the volume and the marker of an image's n-th place.
-func placeNames(digest, format string, n int) (volume, marker string) {
+// slotNames returns the names of the volume and the marker of an image's n-th slot.
+func slotNames(digest, format string, n int) (volume, marker string) {
 	base := "np-image-" + strings.TrimPrefix(digest, "sha256:")[:12]
 	if n > 0 {
 		base += "-" + strconv.Itoa(n)
@@ -79,47 +79,47 @@ func placeNames(digest, format string, n int) (volume, marker string) {
 	return base + "." + format, base + ".ok"
 }
 
-func newPlace(host hypervisor.Host, pool hypervisor.Pool, digest, format string, n int) place {
-	p := place{host: host, pool: pool, digest: digest}
-	p.volume, p.marker = placeNames(digest, format, n)
-	return p
+func newSlot(host hypervisor.Host, pool hypervisor.Pool, digest, format string, n int) slot {
+	s := slot{host: host, pool: pool, digest: digest}
+	s.volume, s.marker = slotNames(digest, format, n)
+	return s
 }
 
-// condition is what a place is found to be.
-type condition int
+// slotState is the observed state of a slot.
+type slotState int
 
 const (
-	free    condition = iota // neither volume nor marker
-	begun                    // a volume without marker
-	whole                    // a volume in a sealed place
-	emptied                  // a sealed place whose volume somebody else has deleted
-	givenUp                  // a burnt place, whether or not it still has a volume
+	slotFree      slotState = iota // neither volume nor marker
+	slotUploading                  // a volume without a marker
+	slotComplete                   // a volume that is marked complete
+	slotEmptied                    // marked complete, but the volume was deleted from outside
+	slotRetired                    // marked retired, with or without a volume
 )
 
-// look says what the place is, and returns its volume if there is one.
-func (p place) look(ctx context.Context) (condition, hypervisor.Volume, error) {
-	marker, markerErr := p.host.GetVolume(ctx, p.pool, p.marker)
+// observe returns the slot's state, and its volume if there is one.
+func (s slot) observe(ctx context.Context) (slotState, hypervisor.Volume, error) {
+	marker, markerErr := s.host.GetVolume(ctx, s.pool, s.marker)
 	if markerErr != nil && !errors.Is(markerErr, hypervisor.ErrNotFound) {
-		return free, hypervisor.Volume{}, markerErr
+		return slotFree, hypervisor.Volume{}, markerErr
 	}
-	v, err := p.host.GetVolume(ctx, p.pool, p.volume)
+	v, err := s.host.GetVolume(ctx, s.pool, s.volume)
 	if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
-		return free, v, err
+		return slotFree, v, err
 	}
-	switch marked, there := markerErr == nil, err == nil; {
-	case marked && marker.Bytes == burnt:
-		return givenUp, v, nil
-	case marked && there:
-		return whole, v, nil
+	switch marked, exists := markerErr == nil, err == nil; {
+	case marked && marker.Bytes == markerRetired:
+		return slotRetired, v, nil
+	case marked && exists:
+		return slotComplete, v, nil
 	case marked:
-		return emptied, v, nil
-	case there:
-		return begun, v, nil
+		return slotEmptied, v, nil
+	case exists:
+		return slotUploading, v, nil
 	}
-	return free, v, nil
+	return slotFree, v, nil
 }
 
-// Lookup returns the image if the pool has it, whole, or else an error that wraps hypervisor.ErrNotFound.
+// Lookup returns the image if the pool has a complete copy, or else an error that wraps hypervisor.ErrNotFound.
 func (c *Cache) Lookup(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, digest, format string,
 ) (Image, error) {
@@ -127,25 +127,25 @@ func (c *Cache) Lookup(
 		return Image{}, fmt.Errorf("%w: digest %q", ErrImage, digest)
 	}
 	for n := 0; ; n++ {
-		p := newPlace(host, pool, digest, format, n)
-		found, v, err := p.look(ctx)
+		s := newSlot(host, pool, digest, format, n)
+		state, v, err := s.observe(ctx)
 		switch {
 		case err != nil:
 			return Image{}, err
-		case found == whole:
-			return p.image(v), nil
-		case found == free:
-			return Image{}, fmt.Errorf("volume %s: %w", p.volume, hypervisor.ErrNotFound)
+		case state == slotComplete:
+			return s.image(v), nil
+		case state == slotFree:
+			return Image{}, fmt.Errorf("volume %s: %w", s.volume, hypervisor.ErrNotFound)
 		}
 	}
 }
 
-func (p place) image(v hypervisor.Volume) Image {
-	return Image{Path: v.Path, Format: v.Format, Bytes: v.Bytes, Digest: p.digest}
+func (s slot) image(v hypervisor.Volume) Image {
+	return Image{Path: v.Path, Format: v.Format, Bytes: v.Bytes, Digest: s.digest}
 }
 
-// EnsureImage returns the image's volume in the pool, uploading the file unless it is there. A volume
-// without marker is somebody's upload while it grows, and rubbish when it has stopped growing.
+// EnsureImage returns the image's volume in the pool, and uploads the file if necessary. A volume without a marker
+// counts as another process's upload while it grows, and as abandoned once it stops growing.
 func (c *Cache) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
@@ -158,72 +158,72 @@ func (c *Cache) EnsureImage(
 	})
 }
 
-// ensure goes from place to place until one has the image.
+// ensure tries the image's slots in order until one holds the image.
 func (c *Cache) ensure(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, file File, progress Progress,
 ) (Image, error) {
-	room, err := host.EnsurePool(ctx, pool)
+	space, err := host.EnsurePool(ctx, pool)
 	if err != nil {
 		return Image{}, err
 	}
 	uploads := 0
 	for n := 0; ; {
-		p := newPlace(host, pool, file.Digest, file.Format, n)
-		found, v, err := p.look(ctx)
+		s := newSlot(host, pool, file.Digest, file.Format, n)
+		state, v, err := s.observe(ctx)
 		switch {
 		case err != nil:
 			return Image{}, err
-		case found == whole:
-			return p.image(v), p.check(v, file)
-		case found == emptied:
+		case state == slotComplete:
+			return s.image(v), s.checkVolume(v, file)
+		case state == slotEmptied:
 			n++
 			continue
-		case found == givenUp:
-			if err := p.remove(ctx); err != nil {
+		case state == slotRetired:
+			if err := s.deleteVolume(ctx); err != nil {
 				return Image{}, err
 			}
-			if room, err = host.EnsurePool(ctx, pool); err != nil { // it has more now
+			if space, err = host.EnsurePool(ctx, pool); err != nil { // the deletion freed space
 				return Image{}, err
 			}
 			n++
 			continue
-		case found == begun:
-			if err := c.await(ctx, p); err != nil {
+		case state == slotUploading:
+			if err := c.awaitUpload(ctx, s); err != nil {
 				return Image{}, err
 			}
-			if room, err = host.EnsurePool(ctx, pool); err != nil { // somebody has written since
+			if space, err = host.EnsurePool(ctx, pool); err != nil { // the other upload used space
 				return Image{}, err
 			}
 			continue
-		case file.Size > room.Available:
+		case file.Size > space.Available:
 			return Image{}, fmt.Errorf("pool %s: the image takes %d MiB, and %d are free: %w",
-				pool.Path, (file.Size+mib-1)/mib, room.Available/mib, hypervisor.ErrNoSpace)
+				pool.Path, (file.Size+mib-1)/mib, space.Available/mib, hypervisor.ErrNoSpace)
 		}
-		if uploads++; uploads > uploadRounds {
-			return Image{}, fmt.Errorf("volume %s: others keep changing it: %w", p.volume, hypervisor.ErrExists)
+		if uploads++; uploads > maxUploads {
+			return Image{}, fmt.Errorf("volume %s: others keep changing it: %w", s.volume, hypervisor.ErrExists)
 		}
-		if err := p.upload(ctx, file, progress); err != nil && !errors.Is(err, hypervisor.ErrExists) {
+		if err := s.upload(ctx, file, progress); err != nil && !errors.Is(err, hypervisor.ErrExists) {
 			return Image{}, err
 		}
 	}
 }
 
-// check refuses a volume that has the image's name and is something else.
-func (p place) check(v hypervisor.Volume, file File) error {
+// checkVolume refuses a volume whose format or size doesn't match the image.
+func (s slot) checkVolume(v hypervisor.Volume, file File) error {
 	if v.Format != file.Format || v.Bytes < file.VirtualSize {
 		return fmt.Errorf("volume %s is %s of %d bytes, the image is %s of %d: delete it and its marker %s: %w",
-			p.volume, v.Format, v.Bytes, file.Format, file.VirtualSize, p.marker, hypervisor.ErrExists)
+			s.volume, v.Format, v.Bytes, file.Format, file.VirtualSize, s.marker, hypervisor.ErrExists)
 	}
 	return nil
 }
 
-// await waits while somebody's upload grows, and settles what becomes of one that stands still. What disks stand on
-// was whole once, whatever became of its marker, and is sealed again; other remains are burnt.
-func (c *Cache) await(ctx context.Context, p place) error {
+// awaitUpload waits while another process's upload grows, and marks the slot if the upload stalls. A volume that backs an
+// overlay must have been complete before its marker was lost, so it is marked complete again. Any other is retired.
+func (c *Cache) awaitUpload(ctx context.Context, s slot) error {
 	size, grown := int64(-1), time.Now()
 	for {
-		found, v, err := p.look(ctx)
-		if err != nil || found != begun {
+		state, v, err := s.observe(ctx)
+		if err != nil || state != slotUploading {
 			return err
 		}
 		if v.Allocated != size {
@@ -231,42 +231,42 @@ func (c *Cache) await(ctx context.Context, p place) error {
 		} else if time.Since(grown) >= c.opts.Stall {
 			break
 		}
-		if err := pause(ctx, c.opts.Poll); err != nil {
+		if err := sleep(ctx, c.opts.Poll); err != nil {
 			return err
 		}
 	}
-	user, err := StoodOn(ctx, p.host, p.pool, p.volume)
+	overlay, err := StoodOn(ctx, s.host, s.pool, s.volume)
 	if err != nil {
 		return err
 	}
-	if user != "" {
-		return p.mark(ctx, sealed)
+	if overlay != "" {
+		return s.createMarker(ctx, markerComplete)
 	}
-	return p.mark(ctx, burnt)
+	return s.createMarker(ctx, markerRetired)
 }
 
-// upload makes the volume, fills it and seals the place. Who makes the volume fills it: ErrExists says that somebody
-// else has begun meanwhile, or has given it up.
-func (p place) upload(ctx context.Context, file File, progress Progress) error {
-	spec := hypervisor.VolumeSpec{Name: p.volume, Format: file.Format, Bytes: file.VirtualSize}
-	if _, err := p.host.CreateVolume(ctx, p.pool, spec); err != nil {
+// upload creates the volume, fills it and marks the slot complete. ErrExists means that another process has taken or
+// retired the slot meanwhile.
+func (s slot) upload(ctx context.Context, file File, progress Progress) error {
+	spec := hypervisor.VolumeSpec{Name: s.volume, Format: file.Format, Bytes: file.VirtualSize}
+	if _, err := s.host.CreateVolume(ctx, s.pool, spec); err != nil {
 		if errors.Is(err, hypervisor.ErrNoSpace) {
-			p.giveUp(ctx)
+			s.abandonUpload(ctx)
 		}
 		return err
 	}
-	err := p.fill(ctx, file, progress)
+	err := s.fillVolume(ctx, file, progress)
 	if err == nil {
-		err = file.unchanged()
+		err = file.checkUnchanged()
 	}
 	if err != nil {
-		p.giveUp(ctx)
+		s.abandonUpload(ctx)
 		return err
 	}
-	return p.mark(ctx, sealed)
+	return s.createMarker(ctx, markerComplete)
 }
 
-func (p place) fill(ctx context.Context, file File, progress Progress) error {
+func (s slot) fillVolume(ctx context.Context, file File, progress Progress) error {
 	r, err := file.Open()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrImage, err)
@@ -275,59 +275,59 @@ func (p place) fill(ctx context.Context, file File, progress Progress) error {
 	if _, err := r.Seek(0, io.SeekStart); err != nil {
 		return fmt.Errorf("%w: %w", ErrImage, err)
 	}
-	upload := p.host.UploadVolume
-	if file.last {
-		upload = p.host.UploadCompared
+	upload := s.host.UploadVolume
+	if file.mayBeLastCopy {
+		upload = s.host.UploadCompared
 	}
-	return upload(ctx, p.pool, p.volume, r, file.Size, func(done int64) { progress.report(done, file.Size) })
+	return upload(ctx, s.pool, s.volume, r, file.Size, func(done int64) { progress.report(done, file.Size) })
 }
 
-// mark makes the place's marker, unless it has one: the first decides.
-func (p place) mark(ctx context.Context, size int64) error {
-	_, err := p.host.CreateVolume(ctx, p.pool, hypervisor.VolumeSpec{Name: p.marker, Format: "raw", Bytes: size})
+// createMarker creates the slot's marker. An existing marker wins and is left unchanged.
+func (s slot) createMarker(ctx context.Context, size int64) error {
+	_, err := s.host.CreateVolume(ctx, s.pool, hypervisor.VolumeSpec{Name: s.marker, Format: "raw", Bytes: size})
 	if errors.Is(err, hypervisor.ErrExists) {
 		return nil
 	}
 	if errors.Is(err, hypervisor.ErrUnknown) {
-		if _, lookErr := p.host.GetVolume(ctx, p.pool, p.marker); lookErr == nil {
+		if _, readErr := s.host.GetVolume(ctx, s.pool, s.marker); readErr == nil {
 			return nil
 		}
 	}
 	return err
 }
 
-// remove deletes the volume of a burnt place, if it is there and nothing stands on it: a place that was whole is burnt
-// when its image is evicted, perhaps too late.
-func (p place) remove(ctx context.Context) error {
-	if _, err := p.host.GetVolume(ctx, p.pool, p.volume); err != nil {
+// deleteVolume deletes the volume of a retired slot unless an overlay uses it. An overlay may have been created just as the
+// image was being evicted.
+func (s slot) deleteVolume(ctx context.Context) error {
+	if _, err := s.host.GetVolume(ctx, s.pool, s.volume); err != nil {
 		if errors.Is(err, hypervisor.ErrNotFound) {
 			return nil
 		}
 		return err
 	}
-	if user, err := StoodOn(ctx, p.host, p.pool, p.volume); err != nil || user != "" {
+	if overlay, err := StoodOn(ctx, s.host, s.pool, s.volume); err != nil || overlay != "" {
 		return err
 	}
-	if err := p.host.DeleteVolume(ctx, p.pool, p.volume); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
+	if err := s.host.DeleteVolume(ctx, s.pool, s.volume); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 		return fmt.Errorf("remains of an upload: %w", err)
 	}
 	return nil
 }
 
-// giveUpTimeout bounds the clean-up after a failed upload.
-const giveUpTimeout = 10 * time.Second
+// abandonTimeout bounds the clean-up after a failed upload.
+const abandonTimeout = 10 * time.Second
 
-// giveUp burns the place of an upload of ours that failed. When that fails too, the missing marker still tells
-// the next one what it is. Where no marker has room beside the remains, these go first: nobody else deletes what
-// has no marker.
-func (p place) giveUp(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), giveUpTimeout)
+// abandonUpload retires the slot after this process's upload has failed. If that fails too, the missing marker still shows
+// that the volume is incomplete. If the pool has no space for the marker, the volume is deleted first, which is safe
+// because no other process deletes an unmarked volume.
+func (s slot) abandonUpload(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
-	if err := p.mark(ctx, burnt); errors.Is(err, hypervisor.ErrNoSpace) {
-		_ = p.remove(ctx)
-		_ = p.mark(ctx, burnt)
+	if err := s.createMarker(ctx, markerRetired); errors.Is(err, hypervisor.ErrNoSpace) {
+		_ = s.deleteVolume(ctx)
+		_ = s.createMarker(ctx, markerRetired)
 	}
-	if found, _, err := p.look(ctx); err == nil && found == givenUp { // somebody else may have sealed it
-		_ = p.remove(ctx)
+	if state, _, err := s.observe(ctx); err == nil && state == slotRetired { // another process may have marked it complete
+		_ = s.deleteVolume(ctx)
 	}
 }

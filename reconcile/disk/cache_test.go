@@ -24,14 +24,14 @@ var (
 	debian = spec.Image{Name: "debian", Location: "https://example.org/debian.qcow2", Format: "qcow2"}
 )
 
-// counted counts uploads of images.
-type counted struct {
+// countingHost counts uploads of images.
+type countingHost struct {
 	hypervisor.Host
 	uploads *int
 	mu      *sync.Mutex
 }
 
-func (c counted) UploadVolume(
+func (c countingHost) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	c.mu.Lock()
@@ -40,8 +40,8 @@ func (c counted) UploadVolume(
 	return c.Host.UploadVolume(ctx, pool, name, r, size, progress)
 }
 
-// stage runs f in virtual time, on a world with hosts a1 and b1 whose uploads are counted.
-func stage(t *testing.T, f func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int)) {
+// withSimHosts runs f in virtual time, on a world with hosts a1 and b1 whose uploads are counted.
+func withSimHosts(t *testing.T, f func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Realistic())
 		defer w.Close()
@@ -52,7 +52,7 @@ func stage(t *testing.T, f func(t *testing.T, w *sim.World, a, b hypervisor.Host
 			if err != nil {
 				t.Fatal(err)
 			}
-			hosts[i] = counted{h, &uploads, mu}
+			hosts[i] = countingHost{h, &uploads, mu}
 		}
 		f(t, w, hosts[0], hosts[1], &uploads)
 		if v := w.Truth().Violations; len(v) > 0 {
@@ -78,7 +78,7 @@ func wantCached(t *testing.T, w *sim.World, host string) {
 	t.Helper()
 	var have []string
 	for _, d := range w.Truth().Disks {
-		if d.Host != host || strings.HasSuffix(d.Name, ".ok") && d.Bytes == burnt {
+		if d.Host != host || strings.HasSuffix(d.Name, ".ok") && d.Bytes == markerRetired {
 			continue
 		}
 		have = append(have, d.Name[:9]+d.Name[strings.LastIndex(d.Name, "."):])
@@ -95,7 +95,7 @@ func wantCached(t *testing.T, w *sim.World, host string) {
 func wantNothing(t *testing.T, w *sim.World) {
 	t.Helper()
 	for _, d := range w.Truth().Disks {
-		if !strings.HasSuffix(d.Name, ".ok") || d.Bytes != burnt {
+		if !strings.HasSuffix(d.Name, ".ok") || d.Bytes != markerRetired {
 			t.Errorf("left behind: %+v", d)
 		}
 	}
@@ -106,7 +106,7 @@ func TestImageIsUploadedOncePerPool(t *testing.T) {
 		pool    hypervisor.Pool
 		uploads int
 	}{{local, 2}, {shared, 1}} {
-		stage(t, func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int) {
+		withSimHosts(t, func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int) {
 			images := simulated()
 			for range 2 {
 				var wg sync.WaitGroup
@@ -131,7 +131,7 @@ func TestImageIsUploadedOncePerPool(t *testing.T) {
 // Two processes that share a pool know nothing of each other but what the pool shows.
 func TestTwoProcessesShareAPool(t *testing.T) {
 	for _, ahead := range []time.Duration{0, 100 * time.Millisecond, 10 * time.Second} {
-		stage(t, func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int) {
+		withSimHosts(t, func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int) {
 			second := make(chan error, 1)
 			time.AfterFunc(ahead, func() {
 				_, err := simulated().EnsureImage(t.Context(), b, shared, debian, nil)
@@ -146,13 +146,13 @@ func TestTwoProcessesShareAPool(t *testing.T) {
 	}
 }
 
-// hesitant pauses once, when its first byte is read.
-type hesitant struct {
+// stallingReader pauses once, when its first byte is read.
+type stallingReader struct {
 	io.ReadSeekCloser
 	pause time.Duration
 }
 
-func (h *hesitant) Read(p []byte) (int, error) {
+func (h *stallingReader) Read(p []byte) (int, error) {
 	if h.pause > 0 {
 		<-time.After(h.pause)
 		h.pause = 0
@@ -160,13 +160,13 @@ func (h *hesitant) Read(p []byte) (int, error) {
 	return h.ReadSeekCloser.Read(p)
 }
 
-// fetchHesitant returns an image whose upload does not grow for a while.
-func fetchHesitant(t *testing.T, pause time.Duration) File {
+// fetchStalling returns an image whose upload does not grow for a while.
+func fetchStalling(t *testing.T, pause time.Duration) File {
 	f := fetchSimulated(t)
 	open := f.open
 	f.open = func() (io.ReadSeekCloser, error) {
 		r, err := open()
-		return &hesitant{r, pause}, err
+		return &stallingReader{r, pause}, err
 	}
 	return f
 }
@@ -174,17 +174,17 @@ func fetchHesitant(t *testing.T, pause time.Duration) File {
 // An upload that stands still for so long that another process takes it for rubbish goes into a deleted
 // file. When it ends it must not put its marker beside the other one's half volume.
 func TestUploadThatWasTakenForRubbish(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int) {
 		first := make(chan error, 1)
 		go func() {
-			slow := fetchHesitant(t, 21*time.Second)
+			slow := fetchStalling(t, 21*time.Second)
 			_, err := NewCache(CacheOptions{}).EnsureImage(t.Context(), a, shared, slow, nil)
 			first <- err
 		}()
 		<-time.After(5 * time.Second)
 		second := make(chan error, 1)
 		go func() {
-			other := fetchHesitant(t, 10*time.Second)
+			other := fetchStalling(t, 10*time.Second)
 			_, err := NewCache(CacheOptions{}).EnsureImage(t.Context(), b, shared, other, nil)
 			second <- err
 		}()
@@ -197,7 +197,7 @@ func TestUploadThatWasTakenForRubbish(t *testing.T) {
 				second = nil
 				wantKind(t, "second", err, nil)
 			case <-time.After(50 * time.Millisecond):
-				wantNoHalfImage(t, w)
+				wantNoPartialImage(t, w)
 				continue
 			}
 			done++
@@ -209,24 +209,24 @@ func TestUploadThatWasTakenForRubbish(t *testing.T) {
 	})
 }
 
-// wantNoHalfImage checks that no marker seals an image that isn't whole.
-func wantNoHalfImage(t *testing.T, w *sim.World) {
+// wantNoPartialImage checks that no marker seals an image that isn't whole.
+func wantNoPartialImage(t *testing.T, w *sim.World) {
 	t.Helper()
 	half := map[string]bool{}
 	for _, d := range w.Truth().Disks {
 		half[strings.TrimSuffix(d.Name, ".qcow2")] = d.Incomplete
 	}
 	for _, d := range w.Truth().Disks {
-		if place, ok := strings.CutSuffix(d.Name, ".ok"); ok && d.Bytes == sealed && half[place] {
+		if place, ok := strings.CutSuffix(d.Name, ".ok"); ok && d.Bytes == markerComplete && half[place] {
 			t.Fatal("a marker seals a half image")
 		}
 	}
 }
 
 func TestHalfAnUploadIsDoneAgain(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, uploads *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, uploads *int) {
 		file := fetchSimulated(t)
-		name, _ := placeNames(file.Digest, file.Format, 0)
+		name, _ := slotNames(file.Digest, file.Format, 0)
 		if _, err := a.EnsurePool(t.Context(), local); err != nil {
 			t.Fatal(err)
 		}
@@ -251,7 +251,7 @@ func TestHalfAnUploadIsDoneAgain(t *testing.T) {
 }
 
 func TestMarkerWithoutItsImage(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
 		images := simulated()
 		got, err := images.EnsureImage(t.Context(), a, local, debian, nil)
 		if err != nil {
@@ -264,7 +264,7 @@ func TestMarkerWithoutItsImage(t *testing.T) {
 		if err != nil || again.Path == got.Path {
 			t.Fatalf("the deleted image is made again as %s, %v", again.Path, err)
 		}
-		_, marker := placeNames(got.Digest, got.Format, 0)
+		_, marker := slotNames(got.Digest, got.Format, 0)
 		if err := a.DeleteVolume(t.Context(), local, marker); err != nil { // just to count the rest
 			t.Fatal(err)
 		}
@@ -281,7 +281,7 @@ func TestLostCallsOfAnUpload(t *testing.T) {
 		"late a1 CreateVolume 5s x1", "drop a1 DeleteVolume x1", "fail a1 UploadVolume err=nospace x1",
 	} {
 		t.Run(fault, func(t *testing.T) {
-			stage(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
+			withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
 				if err := w.Do(fault); err != nil {
 					t.Fatal(err)
 				}
@@ -302,7 +302,7 @@ func TestLostCallsOfAnUpload(t *testing.T) {
 }
 
 func TestFullPoolKeepsNothing(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, _, _ hypervisor.Host, _ *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, _, _ hypervisor.Host, _ *int) {
 		small, err := w.Open(t.Context(), hypervisor.Target{URI: "sim://small", DiskMiB: 100})
 		if err != nil {
 			t.Fatal(err)
@@ -322,12 +322,12 @@ func TestFullPoolKeepsNothing(t *testing.T) {
 // TestTheOnlyCopyIsCompared: what comes from a pool is read back where it was copied to, for the pool may delete it
 // then.
 func TestTheOnlyCopyIsCompared(t *testing.T) {
-	stage(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, uploads *int) {
+	withSimHosts(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, uploads *int) {
 		content := bytes.Repeat([]byte("image "), 1<<18)
 		sum := fmt.Sprintf("sha256:%x", sha256.Sum256(content))
 		open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil }
 		compared := 0
-		h := comparing{a, &compared}
+		h := comparingHost{a, &compared}
 		file := Streamed("raw", int64(len(content)), int64(len(content)), sum, open, nil)
 		if _, err := simulated().EnsureFile(t.Context(), h, local, file, nil); err != nil {
 			t.Fatal(err)
@@ -338,13 +338,13 @@ func TestTheOnlyCopyIsCompared(t *testing.T) {
 	})
 }
 
-// comparing counts uploads that are compared.
-type comparing struct {
+// comparingHost counts uploads that are compared.
+type comparingHost struct {
 	hypervisor.Host
 	n *int
 }
 
-func (c comparing) UploadCompared(
+func (c comparingHost) UploadCompared(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
 	*c.n++
@@ -352,7 +352,7 @@ func (c comparing) UploadCompared(
 }
 
 func TestCallersMayLeave(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, uploads *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, uploads *int) {
 		images := simulated()
 		impatient, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 		defer cancel()
@@ -374,9 +374,9 @@ func TestCallersMayLeave(t *testing.T) {
 }
 
 func TestChangedFileIsNotCached(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
 		file := fetchSimulated(t)
-		file.same = func() error { return ErrImage }
+		file.verify = func() error { return ErrImage }
 		_, err := NewCache(CacheOptions{}).EnsureImage(t.Context(), a, local, file, nil)
 		wantKind(t, "a file that changed during its upload", err, ErrImage)
 		wantNothing(t, w)
@@ -384,7 +384,7 @@ func TestChangedFileIsNotCached(t *testing.T) {
 }
 
 func TestKnownImageIsNotFetched(t *testing.T) {
-	stage(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, _ *int) {
+	withSimHosts(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, _ *int) {
 		image := debian
 		image.Checksum = "sha256:" + strings.Repeat("ab", 32)
 		images := simulated()
@@ -401,7 +401,7 @@ func TestKnownImageIsNotFetched(t *testing.T) {
 }
 
 func TestEnsureVolume(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
 		image, err := simulated().EnsureImage(t.Context(), a, local, debian, nil)
 		if err != nil {
 			t.Fatal(err)
@@ -447,7 +447,7 @@ func TestEnsureVolume(t *testing.T) {
 // TestImageInUseIsNotRubbish takes the marker from an image that a disk stands on: the image stays, and is
 // known to be whole again.
 func TestImageInUseIsNotRubbish(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, uploads *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, uploads *int) {
 		images := simulated()
 		base, err := images.EnsureImage(t.Context(), a, local, debian, nil)
 		if err != nil {
@@ -460,7 +460,7 @@ func TestImageInUseIsNotRubbish(t *testing.T) {
 		if _, err := a.CreateVolume(t.Context(), local, overlay); err != nil {
 			t.Fatal(err)
 		}
-		_, marker := placeNames(base.Digest, base.Format, 0)
+		_, marker := slotNames(base.Digest, base.Format, 0)
 		if err := a.DeleteVolume(t.Context(), local, marker); err != nil {
 			t.Fatal(err)
 		}
@@ -477,7 +477,7 @@ func TestImageInUseIsNotRubbish(t *testing.T) {
 // TestLateDeletionOfAnUpload: the remains of an upload are deleted, nobody hears of it, and the deletion takes effect
 // when the image is there and a disk stands on it. It finds only the remains.
 func TestLateDeletionOfAnUpload(t *testing.T) {
-	stage(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
+	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
 		for _, fault := range []string{"fail a1 UploadVolume x1", "late a1 DeleteVolume 10m x2"} {
 			if err := w.Do(fault); err != nil {
 				t.Fatal(err)

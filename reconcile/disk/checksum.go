@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// checksum is what a spec says of an image's content.
+// checksum is the checksum that a spec declares for an image.
 type checksum struct {
 	algorithm string // "sha256" or "sha512"
 	hex       string
@@ -21,7 +21,7 @@ func parseChecksum(s string) (checksum, error) {
 	algorithm, digits, _ := strings.Cut(s, ":")
 	raw, err := hex.DecodeString(digits)
 	c := checksum{algorithm, strings.ToLower(digits)}
-	if h := c.hash(); h == nil || err != nil || len(raw) != h.Size() {
+	if h := c.newHash(); h == nil || err != nil || len(raw) != h.Size() {
 		return checksum{}, fmt.Errorf("%w: checksum %q is neither sha256:<64 hex digits> nor sha512:<128 hex digits>",
 			ErrImage, s)
 	}
@@ -30,8 +30,8 @@ func parseChecksum(s string) (checksum, error) {
 
 func (c checksum) String() string { return c.algorithm + ":" + c.hex }
 
-// hash returns a new hash of the algorithm, nil when it isn't known.
-func (c checksum) hash() hash.Hash {
+// newHash returns a new hash of the algorithm, nil when it isn't known.
+func (c checksum) newHash() hash.Hash {
 	switch c.algorithm {
 	case "sha256":
 		return sha256.New()
@@ -41,16 +41,16 @@ func (c checksum) hash() hash.Hash {
 	return nil
 }
 
-// summer computes the digest that names an image, always sha256, and the declared checksum in one go.
-type summer struct {
+// hasher computes two hashes in one pass: the SHA-256 digest that names an image, and its declared checksum.
+type hasher struct {
 	io.Writer
 	digest   hash.Hash
 	declared hash.Hash // the same as digest for sha256
 	want     checksum  // zero: nothing was declared
 }
 
-func newSummer(want checksum) *summer {
-	s := &summer{digest: sha256.New(), want: want}
+func newHasher(want checksum) *hasher {
+	s := &hasher{digest: sha256.New(), want: want}
 	s.Writer, s.declared = s.digest, s.digest
 	if want.algorithm == "sha512" {
 		s.declared = sha512.New()
@@ -60,7 +60,7 @@ func newSummer(want checksum) *summer {
 }
 
 // verify returns the digest, or ErrChecksum when the content isn't the declared one.
-func (s *summer) verify() (string, error) {
+func (s *hasher) verify() (string, error) {
 	got := checksum{s.want.algorithm, hex.EncodeToString(s.declared.Sum(nil))}
 	if s.want != (checksum{}) && got != s.want {
 		return "", fmt.Errorf("%w: want %s, got %s", ErrChecksum, s.want, got)

@@ -13,14 +13,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// ConfigDrive is what a guest is told at its first boot, by cloud-init or cloudbase-init.
+// ConfigDrive is the configuration that cloud-init or cloudbase-init reads at a guest's first boot.
 type ConfigDrive struct {
-	spec.ConfigDrive                   // how it is told
-	InstanceID       string            // another one makes cloud-init start over
+	spec.ConfigDrive                   // the drive's layout and file system
+	InstanceID       string            // a new ID makes cloud-init start over
 	Hostname         string            // of the guest
-	UserData         []byte            // as the user wrote it; empty: the keys alone
+	UserData         []byte            // as the user wrote it; if empty, only the keys are set up
 	PublicKeys       []string          // in authorized_keys form
-	KeyName          string            // what OpenStack's files call the first key; empty: key0
+	KeyName          string            // the first key's name in OpenStack's files; empty: key0
 	Metadata         map[string]string // shown to the guest under "meta"
 	NICs             []GuestNIC
 }
@@ -30,34 +30,34 @@ type GuestNIC struct {
 	Name    string       // shown to the guest; a bad interface name is replaced by nic<n>
 	MAC     string       // required
 	Address netip.Prefix // zero: DHCP
-	Gateway netip.Addr   // zero: none; see defaultRoutes
+	Gateway netip.Addr   // zero: none; see nicsWithDefaultRoutes
 	DNS     []netip.Addr // name servers
 	MTU     int          // 0: the default
 }
 
-// The labels by which guests find the drive.
+// Guests find the drive by these file system labels.
 const (
 	noCloudLabel      = "cidata"
 	configDrive2Label = "config-2"
 )
 
-// OpenDrive returns the drive: a file system without a partition table. The same drive gives the same bytes. User data
-// over spec.MaxUserData is ErrTooLarge.
+// OpenDrive returns the content of a config drive, which is a file system without a partition table. Equal inputs give
+// equal bytes. It returns ErrTooLarge if the user data exceeds spec.MaxUserData.
 func (i *Images) OpenDrive(c ConfigDrive) (*io.SectionReader, error) {
 	if len(c.UserData) > spec.MaxUserData {
 		return nil, fmt.Errorf("%w: user data has %d bytes, the limit is %d (64 KiB)",
 			ErrTooLarge, len(c.UserData), spec.MaxUserData)
 	}
-	label, content := noCloudLabel, c.noCloud
+	label, content := noCloudLabel, c.noCloudFiles
 	if c.Type == spec.ConfigDrive2 {
-		label, content = configDrive2Label, c.openStack
+		label, content = configDrive2Label, c.openStackFiles
 	}
 	files, err := content()
 	if err != nil {
 		return nil, err
 	}
 	if !c.CDROM() {
-		return i.blanks.fatDrive(files, label)
+		return i.templates.fatDrive(files, label)
 	}
 	iso, err := isoDrive(files, label)
 	if err != nil {
@@ -75,14 +75,14 @@ func (c ConfigDrive) Bytes() ([]byte, error) {
 	return io.ReadAll(drive)
 }
 
-// noCloud returns the files that cloud-init's NoCloud data source reads.
-func (c ConfigDrive) noCloud() ([]driveFile, error) {
-	network, err := c.network()
+// noCloudFiles returns the files that cloud-init's NoCloud data source reads.
+func (c ConfigDrive) noCloudFiles() ([]driveFile, error) {
+	network, err := c.networkConfig()
 	if err != nil {
 		return nil, err
 	}
 	return appendJSON([]driveFile{{name: "user-data", content: c.userData()}}, []jsonFile{
-		{"meta-data", c.meta()}, {"network-config", network},
+		{"meta-data", c.metaData()}, {"network-config", network},
 	})
 }
 
@@ -100,7 +100,7 @@ type jsonFile struct {
 
 func appendJSON(files []driveFile, more []jsonFile) ([]driveFile, error) {
 	for _, f := range more {
-		content, err := encode(f.value)
+		content, err := encodeJSON(f.value)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.name, err)
 		}
@@ -109,8 +109,8 @@ func appendJSON(files []driveFile, more []jsonFile) ([]driveFile, error) {
 	return files, nil
 }
 
-// encode writes JSON, which is YAML too, for people to read.
-func encode(v any) ([]byte, error) {
+// encodeJSON returns indented JSON, which is also valid YAML.
+func encodeJSON(v any) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
 	e.SetEscapeHTML(false)
@@ -127,12 +127,12 @@ type metaData struct {
 	Meta       map[string]string `json:"meta,omitempty"`
 }
 
-func (c ConfigDrive) meta() metaData {
+func (c ConfigDrive) metaData() metaData {
 	return metaData{c.InstanceID, c.Hostname, c.PublicKeys, c.Metadata}
 }
 
-// userData returns the user's own, or a cloud-config with the keys. cloud-init wants the file, even
-// when there is nothing to say.
+// userData returns the user's data, or else a cloud-config with the keys. cloud-init requires the file even if there is
+// nothing to configure.
 func (c ConfigDrive) userData() []byte {
 	if len(c.UserData) > 0 {
 		return c.UserData
@@ -141,7 +141,7 @@ func (c ConfigDrive) userData() []byte {
 	if len(c.PublicKeys) == 0 {
 		return out
 	}
-	keys, err := encode(map[string][]string{"ssh_authorized_keys": c.PublicKeys})
+	keys, err := encodeJSON(map[string][]string{"ssh_authorized_keys": c.PublicKeys})
 	if err != nil {
 		return out // strings always encode
 	}
@@ -181,19 +181,19 @@ type nameservers struct {
 	Addresses []string `json:"addresses"`
 }
 
-// interfaceName is what Linux and netplan take without quoting.
+// interfaceName matches the names that Linux and netplan accept without quoting.
 var interfaceName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,14}$`)
 
-func (c ConfigDrive) network() (networkConfig, error) {
+func (c ConfigDrive) networkConfig() (networkConfig, error) {
 	out := networkConfig{Version: 2, Ethernets: map[string]ethernet{}}
 	names, err := c.interfaceNames()
 	if err != nil {
 		return out, err
 	}
-	nics := c.defaultRoutes()
-	weight := 0 // of the next default route by DHCP; the written ones have none, which goes before
+	nics := c.nicsWithDefaultRoutes()
+	metric := 0 // metric of the next DHCP default route; static routes have none and so take precedence
 	if slices.ContainsFunc(nics, func(n GuestNIC) bool { return n.Gateway.Is4() }) {
-		weight = dhcpMetric
+		metric = dhcpMetric
 	}
 	for i, nic := range nics {
 		e, err := nic.ethernet()
@@ -201,22 +201,22 @@ func (c ConfigDrive) network() (networkConfig, error) {
 			return networkConfig{}, fmt.Errorf("nic %s: %w", nic.Name, err)
 		}
 		if e.DHCP4 {
-			if weight > 0 {
-				e.Overrides = &dhcpOverrides{RouteMetric: weight}
+			if metric > 0 {
+				e.Overrides = &dhcpOverrides{RouteMetric: metric}
 			}
-			weight = max(weight, dhcpMetric) + dhcpMetric
+			metric = max(metric, dhcpMetric) + dhcpMetric
 		}
 		out.Ethernets[names[i]] = e
 	}
 	return out, nil
 }
 
-// defaultRoutes returns the interfaces with the gateways that count: the first one of IPv4 and the first one of IPv6.
-// With a second default route of the same weight, a guest would send some of its packets where nobody knows the way, or
-// none.
-func (c ConfigDrive) defaultRoutes() []GuestNIC {
+// nicsWithDefaultRoutes returns the NICs with all gateways cleared except the first for IPv4 and the first for IPv6. With a
+// second default route of the same metric, a guest would send some or all of its packets to a gateway that can't route
+// them.
+func (c ConfigDrive) nicsWithDefaultRoutes() []GuestNIC {
 	nics := slices.Clone(c.NICs)
-	has := map[int]bool{} // by the length of an address
+	has := map[int]bool{} // by address length in bits
 	for i, nic := range nics {
 		if family := nic.Gateway.BitLen(); has[family] {
 			nics[i].Gateway = netip.Addr{}
@@ -227,10 +227,10 @@ func (c ConfigDrive) defaultRoutes() []GuestNIC {
 	return nics
 }
 
-// dhcpMetric is the weight that Linux's usual services give the routes that they get by DHCP.
+// dhcpMetric is the metric that the common Linux network services give to routes from DHCP.
 const dhcpMetric = 100
 
-// interfaceNames returns a name for each interface, its own where that will do.
+// interfaceNames returns a name for each NIC, using the NIC's own name if that is valid and unique.
 func (c ConfigDrive) interfaceNames() ([]string, error) {
 	var names []string
 	for i, nic := range c.NICs {

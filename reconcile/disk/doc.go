@@ -1,17 +1,38 @@
-// Package disk brings images, overlays and config drives to where domains can use them.
+// Package disk provides the images, overlays and config drives that domains use. Start with Images.EnsureImage,
+// EnsureVolume and Images.OpenDrive.
 //
-// An image goes through two caches. The Store, on the controller's side, fetches it once, verifies
-// its checksum and format, and never shows a file that isn't whole. The Cache, in a pool of a host,
-// gets it uploaded once, beside a marker volume that says that the upload is complete: a volume without
-// its marker is rubbish, or somebody's upload in progress. Overlays stand on the cached volume, which
-// nobody ever writes again.
+// # Images
 //
-// No name is used twice: a deletion may take effect long after it was sent, and must not find what
-// was made since. An upload that is given up leaves its marker behind, with a size that says so, and the
-// next one goes to the image's next place.
+// An image passes through two caches. The Store, on the controller, fetches it once, verifies its checksum and format,
+// and exposes only complete files. The Cache uploads it once into each pool, and then creates a marker volume to show
+// that the upload is complete. A volume without a marker is an upload that is in progress or was abandoned. Overlays
+// use the cached volume as their backing file, so it is never written again.
 //
-// Names of volumes: np-image-<12 digits of the sha256>.<format>, or with -<n> after the digits for the n-th
-// place after the first; the same with .ok for the marker; np-<uuid>-<role>-<n>.<format> for an
-// instance's own, on the n-th host that it was to be built on, and np-<uuid>-<role>-g<generation>-<token>.<format>
-// once it moved from one local pool to another.
+// # File names
+//
+// libvirt deletes and fills files by name, and a call whose reply was lost may take effect minutes later, even after
+// the guest has moved away and back. No name is therefore ever used for two files:
+//
+//   - np-<uuid>-<role>-<n>.qcow2 is a disk as it was built on the n-th host that was tried. Each incarnation of an
+//     instance has its own UUID.
+//   - np-<uuid>-<role>-g<generation>-<token>.qcow2 is a disk that was moved between local pools, or an image that
+//     shelving made of one. The token identifies the attempt and is committed before the file is created.
+//   - np-image-<12 digits of the SHA-256>.<format> is a cached image. Later slots add -<n> after the digits. The marker
+//     has the extension .ok, and is 512 bytes long if the image is complete and 1024 if the slot is retired.
+//   - np-<uuid>-volume.qcow2 is a volume.
+//   - np-<uuid>-snapshot-<token>.qcow2 is a snapshot or backup of a root disk.
+//   - A name with .<digits>.label instead of .qcow2 is the label of that file.
+//
+// The roles are rescue, root, ephemeral, swap and config (the config drive, which ends in .img). The names of an
+// instance's files are stored in the record and in its domain's stamp, and are never derived again. A file that a
+// delayed call creates for an abandoned move stays empty, belongs to no domain, and can be removed by hand.
+//
+// # Labels
+//
+// No domain describes a snapshot, a volume or the first image of a shelved instance. A label holds the record's entry
+// for such a file, as JSON after a checksum line, so that a takeover can rebuild a lost record. The step that creates
+// the file writes the label before the operation ends. The digits in a label's name are a checksum of the entry, so
+// housekeeping can find and rewrite outdated labels (after a rename, for example) from a list of names alone. A file
+// loses its label when it goes to the trash. Before a shelved instance is defined again, its images are labelled
+// "returning"; from then on its domain is authoritative.
 package disk

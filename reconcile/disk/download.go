@@ -17,11 +17,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// download returns the path of the file with that checksum, fetched from url unless it is there. A
-// download in progress is a .partial file, locked by whoever writes it and taken up where it
-// broke off; only a whole and verified one gets its name.
+// download returns the path of the file with the wanted checksum, and fetches it from url if necessary. A download in
+// progress is a .partial file, which its writer locks and a later call resumes. The file gets its final name only when
+// it is complete and verified.
 func (s *Store) download(ctx context.Context, url string, want checksum, progress Progress) (string, error) {
-	path := downloaded(s.dir, want)
+	path := downloadPath(s.dir, want)
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
@@ -33,21 +33,21 @@ func (s *Store) download(ctx context.Context, url string, want checksum, progres
 	if _, err := os.Stat(path); err == nil { // another process was quicker
 		return path, nil
 	}
-	resumed, err := s.fill(ctx, url, partial, true, progress)
+	resumed, err := s.downloadWithRetries(ctx, url, partial, true, progress)
 	if err == nil {
-		err = s.settle(ctx, partial, path, want)
+		err = s.commitDownload(ctx, partial, path, want)
 	}
 	if errors.Is(err, ErrChecksum) && resumed {
-		// What was there from an earlier time may have been of another content: once more from the start.
+		// The resumed part may belong to different content, so download once more from the start.
 		if err = partial.Truncate(0); err == nil {
-			_, err = s.fill(ctx, url, partial, true, progress)
+			_, err = s.downloadWithRetries(ctx, url, partial, true, progress)
 		}
 		if err == nil {
-			err = s.settle(ctx, partial, path, want)
+			err = s.commitDownload(ctx, partial, path, want)
 		}
 	}
 	if errors.Is(err, ErrChecksum) || errors.Is(err, ErrTooLarge) {
-		_ = os.Remove(partial.Name()) // it will never be right
+		_ = os.Remove(partial.Name()) // resuming it can never succeed
 	}
 	if platform.IsErrno(err, syscall.ENOSPC) {
 		err = fmt.Errorf("no space left in %s for the image: %w", s.dir, err)
@@ -55,8 +55,8 @@ func (s *Store) download(ctx context.Context, url string, want checksum, progres
 	return path, err
 }
 
-// lockPartial opens the partial file as its only writer, waiting for another process that is. Who waits
-// and finds it renamed opens a new one.
+// lockPartial opens and locks the partial file, waiting for any other process that holds it. If that process renames
+// the file, a new one is opened.
 func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) {
 	for {
 		f, err := platform.OpenMovable(name)
@@ -64,26 +64,26 @@ func (s *Store) lockPartial(ctx context.Context, name string) (*os.File, error) 
 			return nil, err
 		}
 		err = platform.TryLock(f)
-		if err == nil && sameFile(f, name) {
+		if err == nil && isSameFile(f, name) {
 			return f, nil
 		}
 		f.Close()
 		if err != nil && !errors.Is(err, platform.ErrLocked) {
 			return nil, err
 		}
-		if err := pause(ctx, s.opts.Backoff); err != nil {
+		if err := sleep(ctx, s.opts.Backoff); err != nil {
 			return nil, err
 		}
 	}
 }
 
-func sameFile(f *os.File, name string) bool {
+func isSameFile(f *os.File, name string) bool {
 	mine, err := f.Stat()
 	there, errThere := os.Stat(name)
 	return err == nil && errThere == nil && os.SameFile(mine, there)
 }
 
-func pause(ctx context.Context, d time.Duration) error {
+func sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -94,14 +94,13 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// fill downloads what is missing, going on where a connection broke as long as that brings bytes. It
-// reports whether it took up what an earlier call left. Where no checksum tells whether two parts belong together,
-// piecewise is false and each attempt begins anew.
-func (s *Store) fill(
+// downloadWithRetries downloads url into partial. It retries after transient errors, and resets the count of failures whenever an
+// attempt makes progress. It reports whether it resumed data left by an earlier call.
+func (s *Store) downloadWithRetries(
 	ctx context.Context, url string, partial *os.File, piecewise bool, progress Progress,
 ) (resumed bool, err error) {
 	backoff := s.opts.Backoff
-	failures, most := 0, int64(-1)
+	failures, furthest := 0, int64(-1)
 	for {
 		if !piecewise {
 			if err := partial.Truncate(0); err != nil {
@@ -112,13 +111,13 @@ func (s *Store) fill(
 		if err != nil {
 			return resumed, err
 		}
-		if most < 0 {
+		if furthest < 0 {
 			resumed = have > 0
-		} else if have > most { // a server without ranges may send the same bytes for ever
+		} else if have > furthest { // a server without ranges may send the same bytes for ever
 			failures, backoff = 0, s.opts.Backoff
 		}
-		most = max(most, have)
-		err = s.attempt(ctx, url, partial, have, progress)
+		furthest = max(furthest, have)
+		err = s.downloadRange(ctx, url, partial, have, progress)
 		if err == nil || !isTransient(err) || ctx.Err() != nil {
 			return resumed, err
 		}
@@ -126,22 +125,22 @@ func (s *Store) fill(
 		if failures >= s.opts.Attempts {
 			return resumed, fmt.Errorf("after %d attempts: %w", failures, err)
 		}
-		if err := pause(ctx, backoff); err != nil {
+		if err := sleep(ctx, backoff); err != nil {
 			return resumed, err
 		}
 		backoff *= 2
 	}
 }
 
-// transient marks errors that another attempt may not have.
-type transient struct{ error }
+// transientError marks an error that a retry may not repeat.
+type transientError struct{ error }
 
-func (t transient) Unwrap() error { return t.error }
+func (t transientError) Unwrap() error { return t.error }
 
-func isTransient(err error) bool { return errors.As(err, new(transient)) }
+func isTransient(err error) bool { return errors.As(err, new(transientError)) }
 
-// attempt sends one request for what comes after the first have bytes and appends it.
-func (s *Store) attempt(ctx context.Context, url string, partial *os.File, have int64, progress Progress) error {
+// downloadRange requests the content from the offset have onwards, and appends it to partial.
+func (s *Store) downloadRange(ctx context.Context, url string, partial *os.File, have int64, progress Progress) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(s.opts.Stall, func() { cancel(fmt.Errorf("nothing came for %s", s.opts.Stall)) })
@@ -151,16 +150,16 @@ func (s *Store) attempt(ctx context.Context, url string, partial *os.File, have 
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Accept-Encoding", "identity") // the checksum is of the file, not of what a server makes of it
+	req.Header.Set("Accept-Encoding", "identity") // the checksum covers the file, not a transfer encoding of it
 	if have > 0 {
 		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", have))
 	}
 	resp, err := s.opts.Client.Do(req)
 	if err != nil {
-		return transient{stalled(ctx, err)}
+		return transientError{requestError(ctx, err)}
 	}
 	defer resp.Body.Close()
-	have, total, err := s.begin(resp, partial, have)
+	have, total, err := s.checkResponse(resp, partial, have)
 	if err != nil || resp.StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		return err
 	}
@@ -168,26 +167,26 @@ func (s *Store) attempt(ctx context.Context, url string, partial *os.File, have 
 		stall.Reset(s.opts.Stall)
 		progress.report(done, total)
 	}}
-	body := &source{r: io.LimitReader(resp.Body, s.opts.MaxBytes-have+1)}
+	body := &bodyReader{r: io.LimitReader(resp.Body, s.opts.MaxBytes-have+1)}
 	got, err := io.Copy(io.MultiWriter(partial, meter), body)
 	switch {
 	case body.err != nil:
-		return transient{stalled(ctx, body.err)}
+		return transientError{requestError(ctx, body.err)}
 	case err != nil && context.Cause(ctx) != nil:
-		return transient{context.Cause(ctx)}
+		return transientError{context.Cause(ctx)}
 	case err != nil:
 		return err
 	case have+got > s.opts.MaxBytes:
-		return s.tooLarge(have + got)
+		return s.tooLargeError(have + got)
 	case total > 0 && have+got < total:
-		return transient{io.ErrUnexpectedEOF}
+		return transientError{io.ErrUnexpectedEOF}
 	}
 	return nil
 }
 
-// stalled returns why ctx was cancelled, if that is the cause of err. Else it returns err without the login of
-// its URL, of which net/http only hides the password.
-func stalled(ctx context.Context, err error) error {
+// requestError returns the error to report for a failed request, which is ctx's cause if ctx has ended. Otherwise it is err
+// with the login removed from its URL, since net/http hides only the password.
+func requestError(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}
@@ -197,14 +196,14 @@ func stalled(ctx context.Context, err error) error {
 	return err
 }
 
-// source remembers that reading failed, to tell it from a failing disk.
-type source struct {
+// bodyReader remembers a read error, to distinguish a network failure from a disk failure.
+type bodyReader struct {
 	r   io.Reader
 	err error
 }
 
-// Read reads on.
-func (s *source) Read(p []byte) (int, error) {
+// Read implements io.Reader.
+func (s *bodyReader) Read(p []byte) (int, error) {
 	n, err := s.r.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		s.err = err
@@ -212,20 +211,20 @@ func (s *source) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// begin judges the answer and returns where its body belongs and how large the whole is, 0 when that
-// isn't said. A server that ignores Range starts from the beginning.
-func (s *Store) begin(resp *http.Response, partial *os.File, have int64) (at, total int64, err error) {
+// checkResponse checks a response, and returns the offset of its body and the total size, which is 0 if unknown. If the server
+// ignored the Range header, the partial file is truncated.
+func (s *Store) checkResponse(resp *http.Response, partial *os.File, have int64) (at, total int64, err error) {
 	total = max(resp.ContentLength, 0)
 	switch code := resp.StatusCode; {
 	case code == http.StatusPartialContent:
-		first, size, err := contentRange(resp.Header.Get("Content-Range"))
+		first, size, err := parseContentRange(resp.Header.Get("Content-Range"))
 		if err != nil || first != have {
 			return 0, 0, errors.Join(partial.Truncate(0),
-				transient{fmt.Errorf("asked for bytes from %d, got range %q", have, resp.Header.Get("Content-Range"))})
+				transientError{fmt.Errorf("asked for bytes from %d, got range %q", have, resp.Header.Get("Content-Range"))})
 		}
 		at, total = have, size
 	case code == http.StatusRequestedRangeNotSatisfiable && have > 0:
-		// We have all of it, or too much: the checksum will tell.
+		// The partial file is either complete or too long. The checksum decides.
 		return have, have, nil
 	case code == http.StatusOK:
 		if err := partial.Truncate(0); err != nil {
@@ -235,18 +234,18 @@ func (s *Store) begin(resp *http.Response, partial *os.File, have int64) (at, to
 			return 0, 0, err
 		}
 	case code >= 500 || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout:
-		return 0, 0, transient{fmt.Errorf("server says %s", resp.Status)}
+		return 0, 0, transientError{fmt.Errorf("server says %s", resp.Status)}
 	default:
 		return 0, 0, fmt.Errorf("%w: server says %s", ErrImage, resp.Status)
 	}
 	if total > s.opts.MaxBytes {
-		return 0, 0, s.tooLarge(total)
+		return 0, 0, s.tooLargeError(total)
 	}
 	return at, total, nil
 }
 
-// contentRange reads "bytes FIRST-LAST/SIZE"; an unknown size is 0.
-func contentRange(header string) (first, size int64, err error) {
+// parseContentRange reads "bytes FIRST-LAST/SIZE"; an unknown size is 0.
+func parseContentRange(header string) (first, size int64, err error) {
 	span, whole, _ := strings.Cut(strings.TrimPrefix(header, "bytes "), "/")
 	begin, _, ok := strings.Cut(span, "-")
 	if !ok {
@@ -262,8 +261,8 @@ func contentRange(header string) (first, size int64, err error) {
 	return first, size, err
 }
 
-// settle verifies a partial file and gives it its name.
-func (s *Store) settle(ctx context.Context, partial *os.File, path string, want checksum) error {
+// commitDownload verifies a partial file and durably renames it to path.
+func (s *Store) commitDownload(ctx context.Context, partial *os.File, path string, want checksum) error {
 	size, err := partial.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
@@ -271,7 +270,7 @@ func (s *Store) settle(ctx context.Context, partial *os.File, path string, want 
 	if _, err := partial.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	digest, err := sum(ctx, partial, size, want, nil)
+	digest, err := hashContent(ctx, partial, size, want, nil)
 	if err != nil {
 		return err
 	}
@@ -284,8 +283,8 @@ func (s *Store) settle(ctx context.Context, partial *os.File, path string, want 
 	if err := platform.SyncDir(s.dir); err != nil {
 		return err
 	}
-	if id, err := identify(partial); err == nil {
-		s.remember(id, want, digest)
+	if id, err := readFileVersion(partial); err == nil {
+		s.cacheDigest(id, want, digest)
 	}
 	return nil
 }

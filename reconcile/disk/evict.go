@@ -10,50 +10,49 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// ErrInUse: something stands on the image.
+// ErrInUse means that the image is the backing file of another volume.
 var ErrInUse = errors.New("in use")
 
-// Evict deletes a cached image on which nothing stands; volume is its name. The place is burnt first, which the
-// marker's growing does: whoever looks for the image from then on goes to the next place, so that a deletion that takes
-// effect late hits nothing that somebody has come to stand on. An image that isn't there any more is no error; ErrInUse
-// is.
+// Evict deletes the cached image with the given volume name. It first retires the slot by growing its marker. Later
+// lookups then use the next slot, so a delayed deletion can't remove the backing file of a new overlay. Evict succeeds
+// if the image is already gone, and returns ErrInUse if an overlay uses it.
 func Evict(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, volume string) error {
 	base := strings.TrimSuffix(volume, path.Ext(volume))
 	if !strings.HasPrefix(base, "np-image-") {
 		return fmt.Errorf("%w: %s is no cached image", ErrImage, volume)
 	}
-	p := place{host: host, pool: pool, volume: volume, marker: base + ".ok"}
-	if err := p.idle(ctx); err != nil {
+	s := slot{host: host, pool: pool, volume: volume, marker: base + ".ok"}
+	if err := s.checkUnused(ctx); err != nil {
 		return err
 	}
-	found, _, err := p.look(ctx)
+	state, _, err := s.observe(ctx)
 	switch {
 	case err != nil:
 		return err
-	case found == free, found == emptied:
+	case state == slotFree, state == slotEmptied:
 		return nil
-	case found == begun:
-		err = p.mark(ctx, burnt)
-	case found == whole:
-		err = host.ResizeVolume(ctx, pool, p.marker, burnt)
+	case state == slotUploading:
+		err = s.createMarker(ctx, markerRetired)
+	case state == slotComplete:
+		err = host.ResizeVolume(ctx, pool, s.marker, markerRetired)
 	}
 	if err != nil {
-		return fmt.Errorf("burn %s: %w", p.marker, err)
+		return fmt.Errorf("burn %s: %w", s.marker, err)
 	}
-	if found, _, err = p.look(ctx); err != nil || found != givenUp {
+	if state, _, err = s.observe(ctx); err != nil || state != slotRetired {
 		return errors.Join(err, fmt.Errorf("volume %s: its marker could not be burnt", volume))
 	}
-	if err := p.idle(ctx); err != nil {
+	if err := s.checkUnused(ctx); err != nil {
 		return err
 	}
-	return p.remove(ctx)
+	return s.deleteVolume(ctx)
 }
 
-// idle fails when something stands on the volume.
-func (p place) idle(ctx context.Context) error {
-	user, err := StoodOn(ctx, p.host, p.pool, p.volume)
-	if err == nil && user != "" {
-		err = fmt.Errorf("volume %s: %w: %s stands on it", p.volume, ErrInUse, user)
+// checkUnused returns ErrInUse if the slot's volume backs an overlay.
+func (s slot) checkUnused(ctx context.Context) error {
+	overlay, err := StoodOn(ctx, s.host, s.pool, s.volume)
+	if err == nil && overlay != "" {
+		err = fmt.Errorf("volume %s: %w: %s stands on it", s.volume, ErrInUse, overlay)
 	}
 	return err
 }

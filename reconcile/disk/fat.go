@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	driveUnit = 512 << 10 // drives grow by this
-	driveMeta = 64 << 10  // more than FATs and directories take
-	driveUsed = 16 << 10  // what is written of a drive with little user data
-	dirEntry  = 32        // bytes of an entry in a directory
+	driveUnit    = 512 << 10 // a drive's size is a multiple of this
+	driveMeta    = 64 << 10  // upper bound for the FATs and directories
+	driveUsed    = 16 << 10  // bytes written to a drive with little user data
+	dirEntrySize = 32        // bytes of an entry in a directory
 
 	labelEntry, folderEntry = 0x08, 0x10 // attributes of an entry
 )
@@ -53,14 +53,13 @@ func formatFAT(files []driveFile, label string) (*memDisk, error) {
 			return nil, fmt.Errorf("config drive: %s: %w", f.name, err)
 		}
 	}
-	stopClock(disk.bytes)
+	resetTimestamps(disk.bytes)
 	return disk, nil
 }
 
-// stopClock sets the times of all directory entries to the FAT epoch. They say when the drive was made, which would
-// make every drive different.
-func stopClock(fat []byte) {
-	eachEntry(fat, func(e []byte, _ int) {
+// resetTimestamps sets the times of all directory entries to the FAT epoch, so that equal inputs give equal drives.
+func resetTimestamps(fat []byte) {
+	forEachDirEntry(fat, func(e []byte, _ int) {
 		clear(e[13:16]) // time of creation
 		clear(e[22:24]) // time of change
 		for _, date := range []int{16, 18, 24} {
@@ -69,22 +68,22 @@ func stopClock(fat []byte) {
 	})
 }
 
-// eachEntry visits the entries of all directories, each with the offset at which its content starts.
-func eachEntry(fat []byte, visit func(entry []byte, start int)) {
+// forEachDirEntry visits the entries of all directories, each with the offset at which its content starts.
+func forEachDirEntry(fat []byte, visit func(entry []byte, start int)) {
 	u16 := func(at int) int { return int(binary.LittleEndian.Uint16(fat[at:])) }
 	sectorSize, cluster, reserved, fats, entries, fatSectors := u16(11), int(fat[13])*u16(11), u16(14), int(fat[16]),
 		u16(17), u16(22)
 	root := (reserved + fats*fatSectors) * sectorSize
-	data := root + entries*dirEntry
+	data := root + entries*dirEntrySize
 	var walk func(dir []byte)
 	walk = func(dir []byte) {
-		for e := range slices.Chunk(dir, dirEntry) {
+		for e := range slices.Chunk(dir, dirEntrySize) {
 			if e[0] == 0 || e[11] == 0x0f { // unused, or part of a long name
 				continue
 			}
 			at := data + (int(binary.LittleEndian.Uint16(e[26:]))-2)*cluster
 			visit(e, at)
-			if e[11]&folderEntry != 0 && e[0] != '.' { // the folders of a drive take one cluster
+			if e[11]&folderEntry != 0 && e[0] != '.' { // each folder of a config drive fits in one cluster
 				walk(fat[at:min(at+cluster, len(fat))])
 			}
 		}

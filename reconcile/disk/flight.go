@@ -5,14 +5,14 @@ import (
 	"sync"
 )
 
-// flights lets callers who want the same thing at once share one piece of work. The work goes on
-// until it is done or all who wait for it have left.
-type flights[K comparable, V any] struct {
-	mu sync.Mutex
-	on map[K]*flight[V]
+// flightGroup lets concurrent callers with the same key share one piece of work, as singleflight does. The work continues
+// until it is done or every caller has stopped waiting.
+type flightGroup[K comparable, V any] struct {
+	mu      sync.Mutex
+	running map[K]*flight[V]
 }
 
-// flight is one piece of work under way.
+// flight is one piece of work in progress.
 type flight[V any] struct {
 	cancel  context.CancelFunc
 	done    chan struct{}
@@ -22,8 +22,8 @@ type flight[V any] struct {
 	nextID  int
 }
 
-// do returns what work returns, for this caller and all others with the same key.
-func (f *flights[K, V]) do(
+// do returns the result of work, which runs once for all concurrent callers with the same key.
+func (f *flightGroup[K, V]) do(
 	ctx context.Context, key K, progress Progress, work func(context.Context, Progress) (V, error),
 ) (V, error) {
 	fl, id := f.join(ctx, key, progress, work)
@@ -37,28 +37,28 @@ func (f *flights[K, V]) do(
 	}
 }
 
-func (f *flights[K, V]) join(
+func (f *flightGroup[K, V]) join(
 	ctx context.Context, key K, progress Progress, work func(context.Context, Progress) (V, error),
 ) (*flight[V], int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	fl := f.on[key]
+	fl := f.running[key]
 	if fl == nil {
 		fl = &flight[V]{done: make(chan struct{}), waiting: map[int]Progress{}}
-		if f.on == nil {
-			f.on = map[K]*flight[V]{}
+		if f.running == nil {
+			f.running = map[K]*flight[V]{}
 		}
-		f.on[key] = fl
+		f.running[key] = fl
 		var own context.Context
 		own, fl.cancel = context.WithCancel(context.WithoutCancel(ctx))
-		go f.fly(own, key, fl, work)
+		go f.run(own, key, fl, work)
 	}
 	fl.nextID++
 	fl.waiting[fl.nextID] = progress
 	return fl, fl.nextID
 }
 
-func (f *flights[K, V]) fly(
+func (f *flightGroup[K, V]) run(
 	ctx context.Context, key K, fl *flight[V], work func(context.Context, Progress) (V, error),
 ) {
 	defer fl.cancel()
@@ -76,8 +76,8 @@ func (f *flights[K, V]) fly(
 	close(fl.done)
 }
 
-// leave ends the work when nobody waits for it any more. Who comes then starts anew.
-func (f *flights[K, V]) leave(key K, fl *flight[V], id int) {
+// leave removes a waiter, and cancels the work if it was the last. A later caller starts the work again.
+func (f *flightGroup[K, V]) leave(key K, fl *flight[V], id int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	delete(fl.waiting, id)
@@ -87,8 +87,8 @@ func (f *flights[K, V]) leave(key K, fl *flight[V], id int) {
 	}
 }
 
-func (f *flights[K, V]) forget(key K, fl *flight[V]) {
-	if f.on[key] == fl {
-		delete(f.on, key)
+func (f *flightGroup[K, V]) forget(key K, fl *flight[V]) {
+	if f.running[key] == fl {
+		delete(f.running, key)
 	}
 }

@@ -12,8 +12,8 @@ import (
 // sector is the unit of raw disks: QEMU rounds their size up to it.
 const sector = 512
 
-// Inspect checks that the content of that size is of the format ("qcow2" or "raw") and stands on its
-// own, and returns the size of the disk in it. Its errors wrap ErrFormat.
+// Inspect checks that r, which has size bytes, is a self-contained image in the given format ("qcow2" or "raw"), and
+// returns its virtual size. Its errors wrap ErrFormat.
 func Inspect(r io.ReaderAt, size int64, format string) (virtual int64, err error) {
 	head := make([]byte, 512)
 	n, err := r.ReadAt(head, 0)
@@ -37,7 +37,7 @@ func Inspect(r io.ReaderAt, size int64, format string) (virtual int64, err error
 	return virtual, nil
 }
 
-// The qcow2 header, big endian: docs/interop/qcow2 of QEMU.
+// These are offsets and values of the big-endian qcow2 header; see docs/interop/qcow2 in QEMU.
 const (
 	qcow2Magic       = "QFI\xfb"
 	qcow2Version     = 4
@@ -45,7 +45,7 @@ const (
 	qcow2ClusterBits = 20
 	qcow2Size        = 24
 	qcow2Crypt       = 32
-	qcow2Incompat    = 72 // version 3 on
+	qcow2Incompat    = 72 // since version 3
 
 	qcow2HeadV2 = 72
 	qcow2HeadV3 = 104
@@ -101,7 +101,7 @@ func inspectFeatures(features uint64) error {
 	return nil
 }
 
-// magics are beginnings by which other formats are recognised.
+// magics are the signatures of known file formats.
 var magics = []struct {
 	at    int
 	magic string
@@ -135,8 +135,8 @@ func looksLike(head []byte) string {
 	return ""
 }
 
-// inspectRaw takes any content that isn't recognised as something else. A mislabelled file would
-// boot a guest from its header.
+// inspectRaw accepts any content that isn't recognised as another format. With a mislabelled file, the guest would try
+// to boot from that format's header.
 func inspectRaw(r io.ReaderAt, head []byte, size int64) error {
 	if size == 0 {
 		return errors.New("the file is empty")

@@ -12,20 +12,20 @@ import (
 )
 
 var (
-	// ErrImage: the image itself can't be used or had; trying another host won't help.
+	// ErrImage means that the image itself is unusable or unavailable, so trying another host won't help.
 	ErrImage = errors.New("image unusable")
-	// ErrChecksum: the content is not what the spec's checksum says. It is an ErrImage.
+	// ErrChecksum means that the content doesn't match the spec's checksum. It wraps ErrImage.
 	ErrChecksum = fmt.Errorf("%w: wrong checksum", ErrImage)
-	// ErrFormat: the content is not of the format the spec says, or one that is refused. It is an ErrImage.
+	// ErrFormat means that the content isn't in the declared format, or uses an unsupported one. It wraps ErrImage.
 	ErrFormat = fmt.Errorf("%w: wrong format", ErrImage)
-	// ErrTooLarge: the image, or user data, exceeds a limit. For images it comes with ErrImage.
+	// ErrTooLarge means that an image or user data exceeds a limit. For an image, the error also wraps ErrImage.
 	ErrTooLarge = errors.New("too large")
 )
 
 // Progress is called with bytes done of total; total is 0 when it isn't known. It must not block.
 type Progress func(done, total int64)
 
-// Source gets images onto the controller's side. The Store and Simulated are sources.
+// Source fetches images to the controller. Store and Simulated implement it.
 type Source interface {
 	// Fetch returns the image's verified content. Its errors wrap ErrImage unless ctx ended.
 	Fetch(ctx context.Context, image spec.Image, progress Progress) (File, error)
@@ -33,25 +33,25 @@ type Source interface {
 
 // File is the whole, verified content of an image.
 type File struct {
-	Path        string // "" when it is no file
+	Path        string // "" if the content isn't a local file
 	Format      string // "qcow2" or "raw"
 	Size        int64  // bytes of the content
-	VirtualSize int64  // bytes of the disk in it
+	VirtualSize int64  // size of the disk as the guest sees it
 	Digest      string // "sha256:<hex>" of the content
 
-	open func() (io.ReadSeekCloser, error)
-	same func() error // whether the content can still be the one that was verified
-	last bool         // where it comes from it may be gone once it is copied
+	open          func() (io.ReadSeekCloser, error)
+	verify        func() error // fails if the content may have changed since it was verified
+	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
 }
 
-// Streamed returns a file that is read once, from its beginning, from what open returns. check, when it isn't nil,
-// says afterwards whether what was read is the content of that digest. It comes from a pool, which may delete it once
-// nothing there needs it: so a copy of it is read back before it counts.
+// Streamed returns a File that is read once, sequentially, from the reader that open returns. check, if not nil, is
+// called afterwards to verify that the data matched the digest. The source is another pool, which may delete the image
+// once it is unused there, so every upload of the file is read back and compared.
 func Streamed(
 	format string, size, virtual int64, digest string, open func() (io.ReadCloser, error), check func() error,
 ) File {
 	return File{
-		Format: format, Size: size, VirtualSize: virtual, Digest: digest, same: check, last: true,
+		Format: format, Size: size, VirtualSize: virtual, Digest: digest, verify: check, mayBeLastCopy: true,
 		open: func() (io.ReadSeekCloser, error) {
 			r, err := open()
 			if err != nil {
@@ -62,19 +62,19 @@ func Streamed(
 	}
 }
 
-// stream can be sought to its beginning as long as nothing was read.
+// stream adapts a sequential reader to io.ReadSeekCloser.
 type stream struct {
 	io.ReadCloser
 	read bool
 }
 
-// Read reads on.
+// Read implements io.Reader.
 func (s *stream) Read(p []byte) (int, error) {
 	s.read = true
 	return s.ReadCloser.Read(p)
 }
 
-// Seek refuses everything but the beginning of what wasn't read yet.
+// Seek succeeds only for the start of the stream, and only before the first Read.
 func (s *stream) Seek(offset int64, whence int) (int64, error) {
 	if offset != 0 || whence != io.SeekStart || s.read {
 		return 0, errors.New("a stream can't be sought")
@@ -90,12 +90,12 @@ func (f File) Open() (io.ReadSeekCloser, error) {
 	return os.Open(f.Path)
 }
 
-// unchanged fails when the file was changed since it was verified.
-func (f File) unchanged() error {
-	if f.same == nil {
+// checkUnchanged fails if the file has changed since it was verified.
+func (f File) checkUnchanged() error {
+	if f.verify == nil {
 		return nil
 	}
-	return f.same()
+	return f.verify()
 }
 
 // Image is an image in the cache of a pool: the backing file of root disks.
@@ -111,12 +111,12 @@ type Images struct {
 	Source Source
 	Cache  *Cache
 
-	blanks blanks
+	templates fatTemplates
 }
 
-// EnsureImage makes the image usable as a backing file in the pool, fetching and uploading it only
-// where that is needed. It is idempotent, and callers at once share the work. Errors of the source
-// wrap ErrImage; others are the host's.
+// EnsureImage makes the image available as a backing file in the pool, and fetches and uploads it only if necessary. It
+// is idempotent, and concurrent callers share the work. Errors from the source wrap ErrImage; all others come from the
+// host.
 func (i *Images) EnsureImage(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image spec.Image, progress Progress,
 ) (Image, error) {

@@ -10,12 +10,12 @@ import (
 	"unicode/utf16"
 )
 
-// An ISO 9660 file system has a tree of short names, and with Joliet a second one of long names beside it, in UCS-2,
-// over the same files. Windows and Linux read the second. The first has long names here too, which all others that
-// matter take: so there is no need for Rock Ridge.
+// An ISO 9660 file system has a directory tree with short names. Joliet adds a second tree with long UCS-2 names for
+// the same files, which Windows and Linux read. Here the first tree has long names too. All other relevant systems
+// accept that, so Rock Ridge isn't needed.
 //
-// The sectors, in order: 16 empty ones, the descriptors of both trees and one that ends them, the path tables of both
-// in both byte orders, the folders of the one tree, those of the other, the files, and empty ones.
+// The sectors are, in order: 16 empty ones, the descriptors of both trees and a terminator, the path tables of both
+// trees in both byte orders, the folders of the first tree, those of the second, the files, and padding.
 
 const (
 	isoSector      = 2048
@@ -23,22 +23,22 @@ const (
 	isoTables      = isoDescriptors + 3
 	isoFolders     = isoTables + 4
 
-	// isoPad follows the files, as other writers of this format have it: busybox sees nothing on a CD-ROM of less than
-	// 68 KiB, and Linux may read ahead past the end.
+	// isoPad is the number of empty sectors after the files, as in other ISO writers. busybox doesn't recognise a
+	// CD-ROM smaller than 68 KiB, and Linux may read ahead past the end.
 	isoPad = 150
 )
 
-// isoTree is one of the two trees: how it writes names.
+// isoTree describes how one of the two trees encodes names.
 type isoTree struct {
-	kind    byte // of its descriptor
+	kind    byte // type of the volume descriptor
 	escapes string
-	text    func(string) []byte
+	encode  func(string) []byte
 	pad     []byte
 }
 
 var isoTrees = [2]isoTree{
-	{kind: 1, text: func(s string) []byte { return []byte(s) }, pad: []byte{' '}},
-	{kind: 2, escapes: "%/E", text: ucs2, pad: []byte{0, ' '}},
+	{kind: 1, encode: func(s string) []byte { return []byte(s) }, pad: []byte{' '}},
+	{kind: 2, escapes: "%/E", encode: ucs2, pad: []byte{0, ' '}},
 }
 
 func ucs2(s string) []byte {
@@ -57,10 +57,10 @@ type isoNode struct {
 	number  int // of a folder, from 1
 	parent  *isoNode
 	nodes   []*isoNode // in a folder, in order of name
-	sectors [2]uint32  // where it begins, by tree
+	sectors [2]uint32  // first sector in each tree
 }
 
-// child returns the node of that name, made if need be.
+// child returns the child with the given name, and creates it if necessary.
 func (n *isoNode) child(name string) *isoNode {
 	for _, c := range n.nodes {
 		if c.name == name {
@@ -87,7 +87,7 @@ func isoDrive(files []driveFile, label string) ([]byte, error) {
 		}
 		at.child(path.Base(f.name)).content = f.content
 	}
-	folders, sectors := arrange(root)
+	folders, sectors := assignSectors(root)
 	out := make([]byte, int(sectors)*isoSector)
 	for t, tree := range isoTrees {
 		if err := tree.write(out, t, folders, label); err != nil {
@@ -103,8 +103,8 @@ func isoDrive(files []driveFile, label string) ([]byte, error) {
 	return out, nil
 }
 
-// arrange gives all a place, and returns the folders level by level, and how many sectors there are.
-func arrange(root *isoNode) (folders []*isoNode, sectors uint32) {
+// assignSectors assigns sectors to all nodes. It returns the folders in breadth-first order and the total number of sectors.
+func assignSectors(root *isoNode) (folders []*isoNode, sectors uint32) {
 	folders = []*isoNode{root}
 	var files []*isoNode
 	for i := 0; i < len(folders); i++ {
@@ -135,29 +135,29 @@ func arrange(root *isoNode) (folders []*isoNode, sectors uint32) {
 func (tree isoTree) write(out []byte, t int, folders []*isoNode, label string) error {
 	var little, big []byte
 	for _, f := range folders {
-		name := tree.text(f.name)
+		name := tree.encode(f.name)
 		if f == f.parent {
 			name = []byte{0}
 		}
 		little = append(little, byte(len(name)), 0)
 		little = binary.LittleEndian.AppendUint32(little, f.sectors[t])
-		little = append(binary.LittleEndian.AppendUint16(little, uint16(f.parent.number)), even(name)...)
+		little = append(binary.LittleEndian.AppendUint16(little, uint16(f.parent.number)), padToEven(name)...)
 		big = append(big, byte(len(name)), 0)
 		big = binary.BigEndian.AppendUint32(big, f.sectors[t])
-		big = append(binary.BigEndian.AppendUint16(big, uint16(f.parent.number)), even(name)...)
+		big = append(binary.BigEndian.AppendUint16(big, uint16(f.parent.number)), padToEven(name)...)
 
-		records := slices.Concat(f.record(t, []byte{0}), f.parent.record(t, []byte{1}))
+		entries := slices.Concat(f.dirEntry(t, []byte{0}), f.parent.dirEntry(t, []byte{1}))
 		for _, n := range f.nodes {
 			name := n.name
 			if !n.folder {
-				name += ";1" // its version
+				name += ";1" // the file version
 			}
-			records = append(records, n.record(t, tree.text(name))...)
+			entries = append(entries, n.dirEntry(t, tree.encode(name))...)
 		}
-		if len(records) > isoSector {
+		if len(entries) > isoSector {
 			return fmt.Errorf("%w: a folder has too many files for one sector", ErrTooLarge)
 		}
-		copy(out[int(f.sectors[t])*isoSector:], records)
+		copy(out[int(f.sectors[t])*isoSector:], entries)
 	}
 	if len(little) > isoSector {
 		return fmt.Errorf("%w: it has too many folders", ErrTooLarge)
@@ -166,70 +166,70 @@ func (tree isoTree) write(out []byte, t int, folders []*isoNode, label string) e
 	copy(out[table*isoSector:], little)
 	copy(out[(table+1)*isoSector:], big)
 	copy(out[(isoDescriptors+t)*isoSector:],
-		tree.descriptor(label, len(out)/isoSector, len(little), table, folders[0].record(t, []byte{0})))
+		tree.descriptor(label, len(out)/isoSector, len(little), table, folders[0].dirEntry(t, []byte{0})))
 	return nil
 }
 
-func even(name []byte) []byte {
+func padToEven(name []byte) []byte {
 	if len(name)%2 == 1 {
 		return append(slices.Clip(name), 0)
 	}
 	return name
 }
 
-// record is the entry of a node in a folder of tree number t. All were made on 1 January 1980.
-func (n *isoNode) record(t int, name []byte) []byte {
+// dirEntry returns the node's directory entry for tree number t. Every entry is dated 1 January 1980.
+func (n *isoNode) dirEntry(t int, name []byte) []byte {
 	size, flags := len(n.content), byte(0)
 	if n.folder {
 		size, flags = isoSector, 2
 	}
 	r := []byte{0, 0}
-	r = both32(r, n.sectors[t])
-	r = both32(r, uint32(size))
+	r = appendBothEndian32(r, n.sectors[t])
+	r = appendBothEndian32(r, uint32(size))
 	r = append(r, 80, 1, 1, 0, 0, 0, 0, flags, 0, 0)
-	r = both16(r, 1) // the volume
+	r = appendBothEndian16(r, 1) // volume sequence number
 	r = append(append(r, byte(len(name))), name...)
-	r = even(r)
+	r = padToEven(r)
 	r[0] = byte(len(r))
 	return r
 }
 
-// descriptor says what and where a tree is.
+// descriptor returns the tree's volume descriptor.
 func (tree isoTree) descriptor(label string, sectors, tableSize, table int, root []byte) []byte {
 	d := append([]byte{tree.kind}, "CD001\x01\x00"...)
 	text := func(s string, size int) {
-		b := tree.text(s)
+		b := tree.encode(s)
 		for len(b) < size {
 			b = append(b, tree.pad...)
 		}
 		d = append(d, b[:size]...)
 	}
-	text("", 32) // system
+	text("", 32) // system identifier
 	text(label, 32)
-	d = both32(append(d, make([]byte, 8)...), uint32(sectors))
+	d = appendBothEndian32(append(d, make([]byte, 8)...), uint32(sectors))
 	d = append(append(d, tree.escapes...), make([]byte, 32-len(tree.escapes))...)
-	d = both16(both16(both16(d, 1), 1), isoSector)
-	d = both32(d, uint32(tableSize))
+	d = appendBothEndian16(appendBothEndian16(appendBothEndian16(d, 1), 1), isoSector)
+	d = appendBothEndian32(d, uint32(tableSize))
 	d = binary.LittleEndian.AppendUint32(d, uint32(table))
 	d = binary.LittleEndian.AppendUint32(d, 0)
 	d = binary.BigEndian.AppendUint32(d, uint32(table+1))
 	d = binary.BigEndian.AppendUint32(d, 0)
 	d = append(d, root...)
-	// set, publisher, preparer, application, files that tell of them
+	// The volume set, publisher, preparer, application, and copyright, abstract and bibliography files are blank.
 	for _, size := range []int{128, 128, 128, 128, 37, 37, 37} {
 		text("", size)
 	}
-	for range 4 { // of creation, change, expiry, effect: not said
+	for range 4 { // the creation, modification, expiry and effective dates are unset
 		d = append(append(d, "0000000000000000"...), 0)
 	}
 	return append(d, 1)
 }
 
-// both32 appends a number in both byte orders, as this format likes them.
-func both32(b []byte, n uint32) []byte {
+// appendBothEndian32 appends a number in both byte orders, as ISO 9660 requires.
+func appendBothEndian32(b []byte, n uint32) []byte {
 	return binary.BigEndian.AppendUint32(binary.LittleEndian.AppendUint32(b, n), n)
 }
 
-func both16(b []byte, n uint16) []byte {
+func appendBothEndian16(b []byte, n uint16) []byte {
 	return binary.BigEndian.AppendUint16(binary.LittleEndian.AppendUint16(b, n), n)
 }

@@ -14,20 +14,20 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// A label is a small file beside an image or a volume, which says what that is. Its name has a tag that follows from
-// what it says, so that is never changed: a new label is made, then the old one deleted.
+// A label is a small file that describes the image or volume next to it. Its name includes a tag derived from its
+// content, so a label is never modified: a new one is written and the old one is then deleted.
 
 const (
 	labelSuffix = ".label"
 	labelFormat = "novaplan label 1 sha256:"
 	tagDigits   = 10
-	// unfinished is the tag of a label that only says that another one is being written.
-	unfinished = "unfinished"
-	// maxLabel is more than any label has. An instance's user data is in it.
-	maxLabel = 4 << 20
+	// unfinishedTag is the tag of a placeholder that exists while a file's first label is being written.
+	unfinishedTag = "unfinished"
+	// maxLabelBytes bounds the size of a label, which may include an instance's user data.
+	maxLabelBytes = 4 << 20
 )
 
-// LabelName returns the name of an image's label that says what key stands for.
+// LabelName returns the name of an image's label. key identifies the label's content and determines the tag.
 func LabelName(image string, key []byte) string {
 	return labelName(image, fmt.Sprintf("%x", sha256.Sum256(key))[:tagDigits])
 }
@@ -39,7 +39,8 @@ func labelName(image, tag string) string {
 	return Bare(image) + "." + tag + labelSuffix
 }
 
-// Labelled returns the name of the image that a file is a label of, without its extension.
+// Labelled returns the name, without extension, of the image that a label belongs to. ok is false if name isn't a
+// label's.
 func Labelled(name string) (image string, ok bool) {
 	base, ok := strings.CutSuffix(name, labelSuffix)
 	if !ok || len(base) < tagDigits+2 || base[len(base)-tagDigits-1] != '.' {
@@ -48,13 +49,13 @@ func Labelled(name string) (image string, ok bool) {
 	return base[:len(base)-tagDigits-1], true
 }
 
-// ReadLabel returns what a label says. One that is damaged or of another format is ErrImage.
+// ReadLabel returns a label's text. It returns ErrImage if the label is damaged or has an unknown format.
 func ReadLabel(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) ([]byte, error) {
 	v, err := host.GetVolume(ctx, pool, name)
 	if err != nil {
 		return nil, err
 	}
-	if v.FileBytes > maxLabel {
+	if v.FileBytes > maxLabelBytes {
 		return nil, fmt.Errorf("%w: label %s has %d bytes", ErrImage, name, v.FileBytes)
 	}
 	var content bytes.Buffer
@@ -68,12 +69,13 @@ func ReadLabel(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, 
 	return text, nil
 }
 
-// WriteLabel makes a label of an image in a pool, and deletes what was said of that before. Until it is whole there is
-// another one beside it, and whoever finds several writes anew. Texts for one name have one length.
+// WriteLabel writes a label for an image and deletes its other labels. A second label always exists until the new one
+// is complete, so finding several means that the write must be repeated. All texts written under one name must have the
+// same length.
 func WriteLabel(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, image, name string, text []byte,
 ) error {
-	others, err := labelsOf(ctx, host, pool, image)
+	others, err := listLabels(ctx, host, pool, image)
 	if err != nil {
 		return err
 	}
@@ -83,24 +85,24 @@ func WriteLabel(
 		return nil
 	}
 	if len(others) == 0 {
-		begun := labelName(image, unfinished)
-		if err := makeRaw(ctx, host, pool, begun, sector); err != nil {
+		begun := labelName(image, unfinishedTag)
+		if err := ensureRawVolume(ctx, host, pool, begun, sector); err != nil {
 			return err
 		}
 		others = []string{begun}
 	}
 	content := append(fmt.Appendf(nil, "%s%x\n", labelFormat, sha256.Sum256(text)), text...)
-	if err := makeRaw(ctx, host, pool, name, int64(len(content))); err != nil {
+	if err := ensureRawVolume(ctx, host, pool, name, int64(len(content))); err != nil {
 		return err
 	}
 	if err := host.UploadVolume(ctx, pool, name, bytes.NewReader(content), int64(len(content)), nil); err != nil {
 		return err
 	}
-	return drop(ctx, host, pool, others)
+	return deleteVolumes(ctx, host, pool, others)
 }
 
-// makeRaw makes a raw file unless it is there.
-func makeRaw(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string, size int64) error {
+// ensureRawVolume creates a raw volume unless it exists.
+func ensureRawVolume(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string, size int64) error {
 	_, err := host.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: size})
 	if errors.Is(err, hypervisor.ErrExists) {
 		return nil
@@ -108,22 +110,22 @@ func makeRaw(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, na
 	return err
 }
 
-// DropLabels deletes what is said of images in a pool, before they are deleted or anything can write to them.
+// DropLabels deletes the labels of the given images. Call it before the images are deleted or become writable.
 func DropLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, images ...string) error {
-	labels, err := labelsOf(ctx, host, pool, images...)
+	labels, err := listLabels(ctx, host, pool, images...)
 	if err != nil {
 		return err
 	}
-	if err := drop(ctx, host, pool, labels); err != nil || len(labels) == 0 {
+	if err := deleteVolumes(ctx, host, pool, labels); err != nil || len(labels) == 0 {
 		return err
 	}
-	if labels, err = labelsOf(ctx, host, pool, images...); err == nil && len(labels) > 0 {
+	if labels, err = listLabels(ctx, host, pool, images...); err == nil && len(labels) > 0 {
 		err = fmt.Errorf("label %s is still there after its deletion", labels[0])
 	}
 	return err
 }
 
-func drop(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, names []string) error {
+func deleteVolumes(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, names []string) error {
 	for _, name := range names {
 		if err := host.DeleteVolume(ctx, pool, name); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
 			return err
@@ -132,8 +134,8 @@ func drop(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, names
 	return nil
 }
 
-// labelsOf lists the labels of images in a pool.
-func labelsOf(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, images ...string) ([]string, error) {
+// listLabels lists the labels of images in a pool.
+func listLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, images ...string) ([]string, error) {
 	volumes, err := host.ListVolumes(ctx, pool)
 	if err != nil {
 		return nil, err

@@ -21,7 +21,7 @@ func TestLabels(t *testing.T) {
 	pool := hypervisor.Pool{Path: "/p", Shared: true}
 	labels := func() []string {
 		t.Helper()
-		names, err := labelsOf(t.Context(), host, pool, labelledImage)
+		names, err := listLabels(t.Context(), host, pool, labelledImage)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,23 +10,23 @@ import (
 	"github.com/diskfs/go-diskfs/backend"
 )
 
-// memDisk is a disk image in memory, so that secrets in a config drive touch no file of ours.
+// memDisk is a disk image in memory. It keeps the secrets in a config drive out of the controller's file system.
 type memDisk struct {
-	bytes []byte // as far as something was written
-	zeros int64  // how many follow; most of a drive is empty
-	at    int64
+	bytes  []byte // the content up to the last byte written
+	zeros  int64  // number of zero bytes that follow; most of a drive is empty
+	offset int64
 }
 
 var _ backend.Storage = (*memDisk)(nil)
 
-var errOutside = errors.New("beyond the end of the disk")
+var errOutOfRange = errors.New("beyond the end of the disk")
 
 func (d *memDisk) size() int64 { return int64(len(d.bytes)) + d.zeros }
 
 func (d *memDisk) reader() *io.SectionReader { return io.NewSectionReader(d, 0, d.size()) }
 
-// reach puts everything before end into bytes.
-func (d *memDisk) reach(end int64) {
+// extendTo extends d.bytes with zeros up to the offset end.
+func (d *memDisk) extendTo(end int64) {
 	if more := end - int64(len(d.bytes)); more > 0 {
 		d.bytes, d.zeros = append(d.bytes, make([]byte, more)...), d.zeros-more
 	}
@@ -49,16 +49,16 @@ func (d *memDisk) ReadAt(p []byte, at int64) (int, error) {
 // WriteAt implements io.WriterAt; the disk doesn't grow.
 func (d *memDisk) WriteAt(p []byte, at int64) (int, error) {
 	if at < 0 || at+int64(len(p)) > d.size() {
-		return 0, errOutside
+		return 0, errOutOfRange
 	}
-	d.reach(at + int64(len(p)))
+	d.extendTo(at + int64(len(p)))
 	return copy(d.bytes[at:], p), nil
 }
 
 // Read implements io.Reader.
 func (d *memDisk) Read(p []byte) (int, error) {
-	n, err := d.ReadAt(p, d.at)
-	d.at += int64(n)
+	n, err := d.ReadAt(p, d.offset)
+	d.offset += int64(n)
 	return n, err
 }
 
@@ -66,14 +66,14 @@ func (d *memDisk) Read(p []byte) (int, error) {
 func (d *memDisk) Seek(offset int64, whence int) (int64, error) {
 	switch whence {
 	case io.SeekCurrent:
-		offset += d.at
+		offset += d.offset
 	case io.SeekEnd:
 		offset += d.size()
 	}
 	if offset < 0 {
-		return 0, errOutside
+		return 0, errOutOfRange
 	}
-	d.at = offset
+	d.offset = offset
 	return offset, nil
 }
 

@@ -7,22 +7,22 @@ import (
 	"net/netip"
 )
 
-// latest is where guests look for OpenStack's files when they know none of the dated versions beside it.
-const latest = "openstack/latest/"
+// openStackDir is the folder that guests read if they find no dated version of OpenStack's files that they support.
+const openStackDir = "openstack/latest/"
 
-// openStack returns the files of an OpenStack config drive, version 2, as Nova writes them.
-func (c ConfigDrive) openStack() ([]driveFile, error) {
+// openStackFiles returns the files of an OpenStack config drive, version 2, as Nova writes them.
+func (c ConfigDrive) openStackFiles() ([]driveFile, error) {
 	network, err := c.networkData()
 	if err != nil {
 		return nil, err
 	}
 	var files []driveFile
 	if len(c.UserData) > 0 { // the keys are in meta_data.json
-		files = append(files, driveFile{latest + "user_data", c.UserData})
+		files = append(files, driveFile{openStackDir + "user_data", c.UserData})
 	}
 	return appendJSON(files, []jsonFile{
-		{latest + "meta_data.json", c.openStackMeta()}, {latest + "network_data.json", network},
-		{latest + "vendor_data.json", struct{}{}},
+		{openStackDir + "meta_data.json", c.openStackMeta()}, {openStackDir + "network_data.json", network},
+		{openStackDir + "vendor_data.json", struct{}{}},
 	})
 }
 
@@ -33,7 +33,7 @@ type openStackMeta struct {
 	Name       string            `json:"name"`
 	Launch     int               `json:"launch_index"`
 	PublicKeys map[string]string `json:"public_keys,omitempty"` // by name
-	Keys       []openStackKey    `json:"keys,omitempty"`        // the same
+	Keys       []openStackKey    `json:"keys,omitempty"`        // the same keys as a list
 	Meta       map[string]string `json:"meta,omitempty"`
 }
 
@@ -67,7 +67,7 @@ type networkData struct {
 }
 
 type dataLink struct {
-	ID   string `json:"id"` // Windows calls the interface so
+	ID   string `json:"id"` // Windows uses this as the interface's name
 	Type string `json:"type"`
 	MAC  string `json:"ethernet_mac_address"`
 	MTU  *int   `json:"mtu"` // null: the default
@@ -100,8 +100,8 @@ func (c ConfigDrive) networkData() (networkData, error) {
 	if err != nil {
 		return out, err
 	}
-	told := map[netip.Addr]bool{}
-	for i, nic := range c.defaultRoutes() {
+	seen := map[netip.Addr]bool{}
+	for i, nic := range c.nicsWithDefaultRoutes() {
 		mac, err := net.ParseMAC(nic.MAC)
 		if err != nil {
 			return out, fmt.Errorf("nic %s: %w", nic.Name, err)
@@ -113,8 +113,8 @@ func (c ConfigDrive) networkData() (networkData, error) {
 		out.Links = append(out.Links, link)
 		out.Networks = append(out.Networks, nic.dataNetwork(fmt.Sprintf("network%d", i), names[i]))
 		for _, server := range nic.DNS {
-			if !told[server] {
-				told[server] = true
+			if !seen[server] {
+				seen[server] = true
 				out.Services = append(out.Services, dataService{"dns", server.String()})
 			}
 		}
@@ -142,7 +142,7 @@ func (n GuestNIC) dataNetwork(id, link string) dataNetwork {
 	return out
 }
 
-// netmask writes the length of a prefix as an address of the same kind: "255.255.0.0", "ffff:ffff::".
+// netmask formats a prefix length as a mask in the address's family, such as "255.255.0.0" or "ffff:ffff::".
 func netmask(of netip.Addr, bits int) string {
 	return net.IP(net.CIDRMask(bits, of.BitLen())).String()
 }

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	qcow2BackingLen = 16   // of the backing file's path
-	qcow2MostPath   = 1023 // bytes of such a path
+	qcow2BackingLen = 16   // offset of the length of the backing file's path
+	qcow2MaxPath    = 1023 // maximum length of that path in bytes
 )
 
-// Rebase returns the content of a qcow2 file with another path to its backing file, which must hold the same:
-// qemu-img rebase -u, on the way. Nothing else changes, and no byte moves. It fails when the file doesn't stand on
-// from. Its errors wrap ErrFormat, or are r's.
+// Rebase streams a qcow2 file with its backing path replaced, like qemu-img rebase -u. Both backing files must have the
+// same content. No other byte changes or moves. It fails if the current backing path isn't from. Its errors wrap
+// ErrFormat or come from r.
 func Rebase(r io.Reader, from, to string) (io.Reader, error) {
 	head := make([]byte, qcow2HeadV2)
 	if _, err := io.ReadFull(r, head); err != nil {
@@ -37,18 +37,18 @@ func Rebase(r io.Reader, from, to string) (io.Reader, error) {
 	return io.MultiReader(bytes.NewReader(head), r), nil
 }
 
-// replaceBacking changes the path in a file's first cluster, in which nothing but zeros follows it.
+// replaceBacking replaces the backing path in a file's first cluster. A longer path may overwrite only zeros.
 func replaceBacking(head []byte, from, to string) error {
 	at, length := binary.BigEndian.Uint64(head[qcow2Backing:]), uint64(binary.BigEndian.Uint32(head[qcow2BackingLen:]))
 	size := uint64(len(head))
-	if at < qcow2HeadV2 || length > qcow2MostPath || at > size || length > size-at {
+	if at < qcow2HeadV2 || length > qcow2MaxPath || at > size || length > size-at {
 		return errors.New("it names no backing file")
 	}
 	if have := string(head[at : at+length]); have != from {
 		return fmt.Errorf("it stands on %q, not on %q", have, from)
 	}
 	room := max(length, uint64(len(to)))
-	if len(to) > qcow2MostPath || room > size-at || len(bytes.Trim(head[at+length:at+room], "\x00")) > 0 {
+	if len(to) > qcow2MaxPath || room > size-at || len(bytes.Trim(head[at+length:at+room], "\x00")) > 0 {
 		return fmt.Errorf("there is no room for %q", to)
 	}
 	clear(head[at : at+room])

@@ -71,7 +71,7 @@ func noCloudRoutes(t *testing.T, drive ConfigDrive) []string {
 func openStackRoutes(t *testing.T, drive ConfigDrive) []string {
 	drive.Type = spec.ConfigDrive2
 	var config networkData
-	readJSON(t, drive, configDrive2Label, latest+"network_data.json", &config)
+	readJSON(t, drive, configDrive2Label, openStackDir+"network_data.json", &config)
 	var found []string
 	for _, n := range config.Networks {
 		for _, r := range n.Routes {

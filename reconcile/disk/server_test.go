@@ -61,19 +61,19 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).Flush()
 		<-s.hang
 	case s.cutAfter > 0:
-		http.ServeContent(&cutter{ResponseWriter: w, left: s.cutAfter}, r, "", time.Time{}, bytes.NewReader(s.content))
+		http.ServeContent(&truncatingWriter{ResponseWriter: w, left: s.cutAfter}, r, "", time.Time{}, bytes.NewReader(s.content))
 	default:
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(s.content))
 	}
 }
 
-// cutter ends the connection after some bytes.
-type cutter struct {
+// truncatingWriter ends the connection after some bytes.
+type truncatingWriter struct {
 	http.ResponseWriter
 	left int
 }
 
-func (c *cutter) Write(p []byte) (int, error) {
+func (c *truncatingWriter) Write(p []byte) (int, error) {
 	if len(p) <= c.left {
 		c.left -= len(p)
 		return c.ResponseWriter.Write(p)

@@ -11,11 +11,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Simulated is a Source of images that don't exist: no network, no file. Each is a qcow2 header, or
-// nothing, followed by zeros. The digest is the one that is known, or else a stand-in made of what is written.
+// Simulated is a Source of fake images that needs neither network nor files. An image consists of zeros, after a header
+// if it is qcow2. Its digest is the known one, or else a stand-in derived from the spec.
 type Simulated struct {
 	Size        int64 // bytes of each image; 0 is 200 MiB
-	VirtualSize int64 // bytes of the disk in it; 0 is 256 MiB
+	VirtualSize int64 // virtual size of each image; 0 is 256 MiB
 }
 
 var _ Source = Simulated{}
@@ -43,13 +43,13 @@ func (s Simulated) Fetch(ctx context.Context, image spec.Image, progress Progres
 		head = emptyQcow2(f.VirtualSize)
 	}
 	f.open = func() (io.ReadSeekCloser, error) {
-		return nopCloser{io.NewSectionReader(padded{bytes.NewReader(head)}, 0, f.Size)}, nil
+		return nopCloser{io.NewSectionReader(zeroPaddedReader{bytes.NewReader(head)}, 0, f.Size)}, nil
 	}
 	progress.report(f.Size, f.Size)
 	return f, ctx.Err()
 }
 
-// SizeOf returns the bytes that each image has.
+// SizeOf returns the size in bytes, which is the same for every image.
 func (s Simulated) SizeOf(context.Context, spec.Image) (int64, error) { return s.size(), nil }
 
 func (s Simulated) size() int64 {
@@ -70,11 +70,11 @@ func emptyQcow2(virtual int64) []byte {
 	return head
 }
 
-// padded reads as its content followed by zeros without end.
-type padded struct{ head *bytes.Reader }
+// zeroPaddedReader reads as head followed by an endless run of zeros.
+type zeroPaddedReader struct{ head *bytes.Reader }
 
 // ReadAt fills p.
-func (r padded) ReadAt(p []byte, at int64) (int, error) {
+func (r zeroPaddedReader) ReadAt(p []byte, at int64) (int, error) {
 	clear(p)
 	if at < r.head.Size() {
 		if _, err := r.head.ReadAt(p, at); err != nil && err != io.EOF {

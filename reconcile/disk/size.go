@@ -13,30 +13,29 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Sizer tells how large images are before they are fetched. It writes nothing, and is safe for
-// concurrent use.
+// Sizer determines the size of images without fetching them. It writes nothing and is safe for concurrent use.
 type Sizer struct {
-	// Dir is the folder of the Store whose downloads are looked at first; it need not exist.
+	// Dir is the folder of a Store whose downloads are checked first. It need not exist.
 	Dir    string
 	Client *http.Client  // nil: http.DefaultClient
-	Wait   time.Duration // for a server's answer; 0 is 3 s
-	// Open returns the text of a sealed URL; nil where none is sealed.
+	Wait   time.Duration // timeout for a server's response; 0 is 3 s
+	// Open decrypts a sealed URL. It may be nil if no URL is sealed.
 	Open func(spec.Secret) (string, error)
 
 	mu    sync.Mutex
-	known map[fetchKey]int64 // what servers said: content with a checksum doesn't change
+	known map[fetchKey]int64 // sizes reported by servers; content with a checksum doesn't change
 }
 
-// sizeWait is short: who only looks doesn't wait for a server that is away.
-const sizeWait = 3 * time.Second
+// sizeTimeout is short, so that a plan doesn't wait long for an unavailable server.
+const sizeTimeout = 3 * time.Second
 
-// SizeOf returns the bytes of the image's content as it is fetched, 0 when its server doesn't say.
+// SizeOf returns the size in bytes of the image's file, or 0 if its server doesn't report one.
 func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 	if !spec.IsURL(image.Location) {
 		return sizeOfFile(image.Location)
 	}
 	if want, err := parseChecksum(image.Checksum); err == nil {
-		if size, err := sizeOfFile(downloaded(s.Dir, want)); err == nil {
+		if size, err := sizeOfFile(downloadPath(s.Dir, want)); err == nil {
 			return size, nil
 		}
 	}
@@ -49,7 +48,7 @@ func (s *Sizer) SizeOf(ctx context.Context, image spec.Image) (int64, error) {
 	}
 	url, err := image.URL(s.Open)
 	if err == nil {
-		size, err = s.ask(ctx, url)
+		size, err = s.requestSize(ctx, url)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("size of %s: %w", spec.WithoutLogins(image.Location), err)
@@ -74,11 +73,11 @@ func sizeOfFile(path string) (int64, error) {
 	return info.Size(), nil
 }
 
-// ask sends one HEAD request.
-func (s *Sizer) ask(ctx context.Context, url string) (int64, error) {
+// requestSize sends one HEAD request.
+func (s *Sizer) requestSize(ctx context.Context, url string) (int64, error) {
 	wait, client := s.Wait, s.Client
 	if wait == 0 {
-		wait = sizeWait
+		wait = sizeTimeout
 	}
 	if client == nil {
 		client = http.DefaultClient
@@ -89,10 +88,10 @@ func (s *Sizer) ask(ctx context.Context, url string) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	req.Header.Set("Accept-Encoding", "identity") // the size is of the file, not of what a server makes of it
+	req.Header.Set("Accept-Encoding", "identity") // ask for the file's size, not that of a transfer encoding
 	resp, err := client.Do(req)
 	if err != nil {
-		return 0, stalled(ctx, err)
+		return 0, requestError(ctx, err)
 	}
 	_ = resp.Body.Close() // a HEAD has no body
 	if resp.StatusCode != http.StatusOK {
@@ -101,7 +100,7 @@ func (s *Sizer) ask(ctx context.Context, url string) (int64, error) {
 	return max(resp.ContentLength, 0), nil
 }
 
-// downloaded is where the store in dir keeps the download with that checksum.
-func downloaded(dir string, want checksum) string {
+// downloadPath returns the path at which the store in dir keeps the download with the given checksum.
+func downloadPath(dir string, want checksum) string {
 	return filepath.Join(dir, want.algorithm+"-"+want.hex+".image")
 }

@@ -23,27 +23,27 @@ import (
 type Store struct {
 	dir     string
 	opts    StoreOptions
-	flights flights[fetchKey, File]
+	flights flightGroup[fetchKey, File]
 }
 
-// StoreOptions tune a Store. The zero value is right for use.
+// StoreOptions configures a Store. The zero value selects the defaults.
 type StoreOptions struct {
-	Client   *http.Client  // nil: one without a total timeout
+	Client   *http.Client  // nil: a client without an overall timeout
 	MaxBytes int64         // largest image; 0 is DefaultMaxBytes
-	Attempts int           // to go on with a broken download; 0 is 5
-	Backoff  time.Duration // before the second attempt, doubled each time; 0 is 1 s
-	Stall    time.Duration // without a byte ends an attempt; 0 is 1 min
-	// Open returns the text of a sealed URL; nil where none is sealed.
+	Attempts int           // attempts without progress before a download fails; 0 is 5
+	Backoff  time.Duration // pause before the second attempt, doubled each time; 0 is 1 s
+	Stall    time.Duration // time without data after which an attempt is aborted; 0 is 1 min
+	// Open decrypts a sealed URL. It may be nil if no URL is sealed.
 	Open func(spec.Secret) (string, error)
 }
 
-// DefaultMaxBytes is the largest image a Store takes unless told otherwise.
+// DefaultMaxBytes is the default for StoreOptions.MaxBytes.
 const DefaultMaxBytes = 256 << 30
 
-// fetchKey is what makes two fetches the same.
+// fetchKey identifies fetches that can share their result.
 type fetchKey struct{ location, checksum, digest, format string }
 
-// NewStore returns the store in folder dir, which is made when missing, for its owner only.
+// NewStore returns the store in dir. If the folder is missing, it is created with access for its owner only.
 func NewStore(dir string, opts StoreOptions) (*Store, error) {
 	if opts.Client == nil {
 		opts.Client = &http.Client{}
@@ -66,8 +66,8 @@ func NewStore(dir string, opts StoreOptions) (*Store, error) {
 	return &Store{dir: dir, opts: opts}, nil
 }
 
-// Fetch returns the image's content: a download that is whole and verified, or a local file in
-// place. Callers at once share one download. Errors wrap ErrImage unless ctx ended.
+// Fetch returns the image's content, which is a complete and verified download or the local file itself. Concurrent
+// callers share one download. Errors wrap ErrImage unless ctx ended.
 func (s *Store) Fetch(ctx context.Context, image spec.Image, progress Progress) (File, error) {
 	key := fetchKey{image.Location, image.Checksum, image.Digest, image.Format}
 	file, err := s.flights.do(ctx, key, progress, func(ctx context.Context, progress Progress) (File, error) {
@@ -91,7 +91,7 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 		}
 	}
 	if !spec.IsURL(image.Location) {
-		return s.local(ctx, image, want, progress)
+		return s.verifyLocal(ctx, image, want, progress)
 	}
 	url, err := image.URL(s.opts.Open)
 	if err != nil {
@@ -99,36 +99,36 @@ func (s *Store) fetch(ctx context.Context, image spec.Image, progress Progress) 
 	}
 	image.Location = url
 	if want == (checksum{}) {
-		return s.fetchUnnamed(ctx, image, progress)
+		return s.fetchPinned(ctx, image, progress)
 	}
 	path, err := s.download(ctx, image.Location, want, progress)
 	if err != nil {
 		return File{}, err
 	}
-	return s.file(ctx, path, image.Format, want, nil)
+	return s.verifyFile(ctx, path, image.Format, want, nil)
 }
 
-// local verifies a file in place.
-func (s *Store) local(ctx context.Context, image spec.Image, want checksum, progress Progress) (File, error) {
+// verifyLocal verifies a local image without copying it.
+func (s *Store) verifyLocal(ctx context.Context, image spec.Image, want checksum, progress Progress) (File, error) {
 	if !platform.Rooted(image.Location) {
 		return File{}, fmt.Errorf("%w: neither an http(s) URL nor an absolute path", ErrImage)
 	}
-	return s.file(ctx, image.Location, image.Format, want, progress)
+	return s.verifyFile(ctx, image.Location, image.Format, want, progress)
 }
 
-// file inspects the file at path and computes, or remembers, its digest.
-func (s *Store) file(ctx context.Context, path, format string, want checksum, progress Progress) (File, error) {
+// verifyFile checks the size, format and checksum of the file at path.
+func (s *Store) verifyFile(ctx context.Context, path, format string, want checksum, progress Progress) (File, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return File{}, err
 	}
 	defer f.Close()
-	id, err := identify(f)
+	id, err := readFileVersion(f)
 	if err != nil {
 		return File{}, err
 	}
 	if id.Size > s.opts.MaxBytes {
-		return File{}, s.tooLarge(id.Size)
+		return File{}, s.tooLargeError(id.Size)
 	}
 	virtual, err := Inspect(f, id.Size, format)
 	if err != nil {
@@ -140,35 +140,35 @@ func (s *Store) file(ctx context.Context, path, format string, want checksum, pr
 	}
 	return File{
 		Path: path, Format: format, Size: id.Size, VirtualSize: virtual, Digest: digest,
-		same: func() error { return id.check(path) },
+		verify: func() error { return id.checkUnchanged(path) },
 	}, nil
 }
 
-// digestOf returns the digest of an open file, which is read unless it was before.
+// digestOf returns the digest of an open file. It reads the file only if no digest is cached for it.
 func (s *Store) digestOf(
-	ctx context.Context, f *os.File, id identity, path string, want checksum, progress Progress,
+	ctx context.Context, f *os.File, id fileVersion, path string, want checksum, progress Progress,
 ) (string, error) {
-	if digest, ok := s.remembered(id, want); ok {
+	if digest, ok := s.cachedDigest(id, want); ok {
 		return digest, nil
 	}
-	digest, err := sum(ctx, f, id.Size, want, progress)
+	digest, err := hashContent(ctx, f, id.Size, want, progress)
 	if err == nil {
-		err = id.check(path)
+		err = id.checkUnchanged(path)
 	}
 	if err != nil {
 		return "", err
 	}
-	s.remember(id, want, digest)
+	s.cacheDigest(id, want, digest)
 	return digest, nil
 }
 
-func (s *Store) tooLarge(size int64) error {
+func (s *Store) tooLargeError(size int64) error {
 	return fmt.Errorf("%w: %w: %d bytes, the limit is %d", ErrImage, ErrTooLarge, size, s.opts.MaxBytes)
 }
 
-// sum reads the whole file and returns its digest if the declared checksum fits.
-func sum(ctx context.Context, r io.Reader, size int64, want checksum, progress Progress) (string, error) {
-	hashes := newSummer(want)
+// hashContent reads r to its end, verifies the declared checksum and returns the digest.
+func hashContent(ctx context.Context, r io.Reader, size int64, want checksum, progress Progress) (string, error) {
+	hashes := newHasher(want)
 	meter := &meter{ctx: ctx, total: size, progress: progress}
 	if _, err := io.Copy(io.MultiWriter(hashes, meter), r); err != nil {
 		return "", err
@@ -190,87 +190,87 @@ func (m *meter) Write(p []byte) (int, error) {
 	return len(p), m.ctx.Err()
 }
 
-// identity tells one content of a file from another without reading it.
-type identity struct {
+// fileVersion identifies a version of a file without reading its content.
+type fileVersion struct {
 	Size  int64  `json:"size"`
 	Mtime int64  `json:"mtime_ns"`
 	Inode uint64 `json:"inode"`
 	Dev   uint64 `json:"device"`
 }
 
-func identify(f *os.File) (identity, error) {
+func readFileVersion(f *os.File) (fileVersion, error) {
 	info, err := f.Stat()
 	if err != nil {
-		return identity{}, err
+		return fileVersion{}, err
 	}
 	if !info.Mode().IsRegular() {
-		return identity{}, fmt.Errorf("%w: not a regular file", ErrImage)
+		return fileVersion{}, fmt.Errorf("%w: not a regular file", ErrImage)
 	}
 	id := platform.IdentifyOpen(f)
-	return identity{Size: info.Size(), Mtime: info.ModTime().UnixNano(), Inode: id.Inode, Dev: id.Device}, nil
+	return fileVersion{Size: info.Size(), Mtime: info.ModTime().UnixNano(), Inode: id.Inode, Dev: id.Device}, nil
 }
 
-// check fails when the file at path is not the one that was identified.
-func (id identity) check(path string) error {
+// checkUnchanged fails when the file at path is not the one that was identified.
+func (id fileVersion) checkUnchanged(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrImage, err)
 	}
 	defer f.Close()
-	now, err := identify(f)
+	now, err := readFileVersion(f)
 	if err == nil && now != id {
 		err = fmt.Errorf("%w: the file changed while it was used", ErrImage)
 	}
 	return err
 }
 
-// memory is what the store remembers of a file that it has read, wherever that is by now.
-type memory struct {
-	identity
+// digestEntry is the cached digest of a file. It stays valid if the file is renamed.
+type digestEntry struct {
+	fileVersion
 	Declared string `json:"declared,omitempty"` // the checksum that was verified
 	Digest   string `json:"digest"`
 }
 
-func (s *Store) memoryPath(id identity, want checksum) string {
-	return filepath.Join(s.dir, "digest-"+nameFor(fmt.Sprintf("%v\n%s", id, want))+".json")
+func (s *Store) digestEntryPath(id fileVersion, want checksum) string {
+	return filepath.Join(s.dir, "digest-"+hashedName(fmt.Sprintf("%v\n%s", id, want))+".json")
 }
 
-// nameFor makes part of a file's name of a text of any length.
-func nameFor(text string) string {
+// hashedName hashes text of any length into a string that is safe in a file name.
+func hashedName(text string) string {
 	sum := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(sum[:16])
 }
 
-// remembered returns the digest of a file that was read before and has not changed since.
-func (s *Store) remembered(id identity, want checksum) (string, bool) {
-	raw, err := os.ReadFile(s.memoryPath(id, want))
+// cachedDigest returns the digest of a file that was read before and has not changed since.
+func (s *Store) cachedDigest(id fileVersion, want checksum) (string, bool) {
+	raw, err := os.ReadFile(s.digestEntryPath(id, want))
 	if err != nil {
 		return "", false
 	}
-	var m memory
-	if json.Unmarshal(raw, &m) != nil || m.identity != id || m.Declared != declared(want) {
+	var m digestEntry
+	if json.Unmarshal(raw, &m) != nil || m.fileVersion != id || m.Declared != checksumText(want) {
 		return "", false
 	}
 	return m.Digest, true
 }
 
-// remember saves time later; failing to do so costs only that.
-func (s *Store) remember(id identity, want checksum, digest string) {
-	raw, err := json.Marshal(memory{identity: id, Declared: declared(want), Digest: digest})
+// cacheDigest caches a file's digest. Errors are ignored, because a missing entry only costs time.
+func (s *Store) cacheDigest(id fileVersion, want checksum, digest string) {
+	raw, err := json.Marshal(digestEntry{fileVersion: id, Declared: checksumText(want), Digest: digest})
 	if err == nil {
-		_ = writeWhole(s.memoryPath(id, want), raw)
+		_ = writeAtomically(s.digestEntryPath(id, want), raw)
 	}
 }
 
-func declared(c checksum) string {
+func checksumText(c checksum) string {
 	if c == (checksum{}) {
 		return ""
 	}
 	return c.String()
 }
 
-// writeWhole writes a small file so that it is there whole or not at all.
-func writeWhole(path string, content []byte) error {
+// writeAtomically writes a small file atomically.
+func writeAtomically(path string, content []byte) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
 		return err
@@ -280,7 +280,7 @@ func writeWhole(path string, content []byte) error {
 		err = platform.Rename(f.Name(), path)
 	}
 	if err != nil {
-		_ = os.Remove(f.Name()) // the first error counts
+		_ = os.Remove(f.Name()) // report the first error
 	}
 	return err
 }

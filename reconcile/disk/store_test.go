@@ -47,8 +47,8 @@ func wantKind(t *testing.T, what string, err, kind error) {
 	}
 }
 
-// wantWhole checks that file is exactly the content.
-func wantWhole(t *testing.T, file File, err error, content []byte) {
+// wantComplete checks that file is exactly the content.
+func wantComplete(t *testing.T, file File, err error, content []byte) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -97,12 +97,12 @@ func TestDownloadOnce(t *testing.T) {
 			}
 			last, total = done, all
 		})
-		wantWhole(t, file, err, content)
+		wantComplete(t, file, err, content)
 		if last != file.Size || total != file.Size {
 			t.Errorf("progress ended at %d of %d", last, total)
 		}
 		file, err = s.Fetch(t.Context(), image, nil)
-		wantWhole(t, file, err, content)
+		wantComplete(t, file, err, content)
 		if n := srv.requests(); n != 1 {
 			t.Errorf("%d requests, want 1", n)
 		}
@@ -138,7 +138,7 @@ func TestDownloadGoesOnWhereItBroke(t *testing.T) {
 	srv.cutAfter = 100_000 // bytes of each answer
 	s := newStore(t)
 	file, err := s.Fetch(t.Context(), spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
-	wantWhole(t, file, err, content)
+	wantComplete(t, file, err, content)
 	if n := srv.requests(); n != 4 {
 		t.Errorf("%d requests for 300 kB in pieces of 100 kB, want 4", n)
 	}
@@ -172,7 +172,7 @@ func TestDownloadTakesUpAnEarlierOne(t *testing.T) {
 			}
 			file, err := s.Fetch(t.Context(),
 				spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
-			wantWhole(t, file, err, content)
+			wantComplete(t, file, err, content)
 			if n := srv.requests(); n != tc.requests {
 				t.Errorf("%d requests, want %d", n, tc.requests)
 			}
@@ -233,7 +233,7 @@ func TestServerRecovers(t *testing.T) {
 	srv.status, srv.failures = 503, 2
 	file, err := newStore(t).Fetch(t.Context(),
 		spec.Image{Location: srv.URL, Checksum: sha256Of(content), Format: "qcow2"}, nil)
-	wantWhole(t, file, err, content)
+	wantComplete(t, file, err, content)
 }
 
 func TestCancelledDownloadIsNoImageError(t *testing.T) {
@@ -281,13 +281,13 @@ func TestLocalFilesStayInPlace(t *testing.T) {
 	s := newStore(t)
 	image := spec.Image{Location: path, Format: "qcow2"}
 	file, err := s.Fetch(t.Context(), image, nil)
-	wantWhole(t, file, err, content)
+	wantComplete(t, file, err, content)
 	if file.Path != path {
 		t.Errorf("path is %s", file.Path)
 	}
 	image.Checksum = sha512Of(content)
 	file, err = s.Fetch(t.Context(), image, nil)
-	wantWhole(t, file, err, content)
+	wantComplete(t, file, err, content)
 	image.Checksum = sha256Of([]byte("other"))
 	_, err = s.Fetch(t.Context(), image, nil)
 	wantKind(t, "wrong checksum", err, ErrChecksum)
@@ -310,9 +310,9 @@ func TestLocalFilesStayInPlace(t *testing.T) {
 	if err := os.Chtimes(path, info.ModTime().Add(time.Second), info.ModTime().Add(time.Second)); err != nil {
 		t.Fatal(err)
 	}
-	wantKind(t, "a file that changed under its user", file.unchanged(), ErrImage)
+	wantKind(t, "a file that changed under its user", file.checkUnchanged(), ErrImage)
 	file, err = s.Fetch(t.Context(), image, nil)
-	wantWhole(t, file, err, other)
+	wantComplete(t, file, err, other)
 }
 
 func TestLocalRefusals(t *testing.T) {

@@ -10,12 +10,12 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Volume is a disk of an instance that has to exist.
+// Volume describes a disk of an instance for EnsureVolume.
 type Volume struct {
 	Name   string // see VolumeName
 	Format string // "qcow2" or "raw"
 	Bytes  int64  // virtual size
-	// Backing is what an overlay stands on; the zero Image makes a blank disk.
+	// Backing is the backing file of an overlay. The zero Image makes a blank disk.
 	Backing Image
 }
 
@@ -25,15 +25,15 @@ func VolumeName(uuid string, role hypervisor.DiskRole, n int, format string) str
 	return fmt.Sprintf("np-%s-%s-%d.%s", uuid, role, n, extension(format))
 }
 
-// MovedName returns the name that an instance's disk of a role gets when it is moved to another pool:
-// np-<uuid>-<role>-g<generation>-<token>.<format>. The generation is for people; the token tells the tries to make it
-// apart, so that no two files ever have the same name.
+// MovedName returns the name of an instance's disk after a move to another pool:
+// np-<uuid>-<role>-g<generation>-<token>.<format>. The generation is only informative. The token is unique to the
+// attempt, so no two files ever have the same name.
 func MovedName(uuid string, role hypervisor.DiskRole, generation uint64, token, format string) string {
 	return fmt.Sprintf("np-%s-%s-g%d-%s.%s", uuid, role, generation, token, extension(format))
 }
 
-// SnapshotName returns the name of a copy of an instance's root disk: np-<uuid>-snapshot-<token>.qcow2. Each try to
-// make one has a token of its own.
+// SnapshotName returns the name of a copy of an instance's root disk: np-<uuid>-snapshot-<token>.qcow2. Each attempt
+// has its own token.
 func SnapshotName(uuid, token string) string {
 	return fmt.Sprintf("np-%s-%s%s.qcow2", uuid, snapshotInfix, token)
 }
@@ -52,8 +52,8 @@ func extension(format string) string {
 	return format
 }
 
-// EnsureVolume makes an overlay or a blank disk unless it is there. One of another size, format or
-// backing file is hypervisor.ErrExists, and stays as it is. ErrNoSpace leaves nothing behind.
+// EnsureVolume creates an overlay or a blank disk unless it exists. An existing volume with another size, format or
+// backing file is left alone, and the result is hypervisor.ErrExists. After ErrNoSpace no file remains.
 func EnsureVolume(
 	ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, want Volume,
 ) (hypervisor.Volume, error) {
@@ -70,21 +70,20 @@ func EnsureVolume(
 	})
 	switch {
 	case errors.Is(err, hypervisor.ErrExists), errors.Is(err, hypervisor.ErrUnknown):
-		// An earlier call whose answer was lost: look again.
-		again, lookErr := host.GetVolume(ctx, pool, want.Name)
-		if lookErr != nil {
+		// This call or an earlier one may have succeeded without a reply, so read the volume again.
+		again, readErr := host.GetVolume(ctx, pool, want.Name)
+		if readErr != nil {
 			return hypervisor.Volume{}, err
 		}
 		return again, want.check(again)
 	case errors.Is(err, hypervisor.ErrNoSpace):
-		_ = host.DeleteVolume(ctx, pool, want.Name) // the first error counts
+		_ = host.DeleteVolume(ctx, pool, want.Name) // report the first error
 	}
 	return got, err
 }
 
-// StoodOn returns the name of a volume whose backing file is the named one, "" when there is none.
-// Whoever would delete a backing file asks this first: nothing else keeps libvirt from it, and every
-// guest on it would lose its disk.
+// StoodOn returns the name of a volume whose backing file is the named volume, or "" if there is none. Call it before
+// deleting a backing file: libvirt makes no such check, and every guest using the file would lose its disk.
 func StoodOn(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) (string, error) {
 	volumes, err := host.ListVolumes(ctx, pool)
 	if err != nil {

@@ -5,11 +5,12 @@ import (
 	"net/netip"
 )
 
-// Guests answers what only guests know, or what was seen of them on the wire.
+// Guests reports facts that come from the guests themselves or from their network traffic.
 type Guests interface {
-	// GuestAddresses returns the IP addresses that the running ones of some domains have, by UUID. It asks them all at
-	// once and returns when ctx ends at the latest, with what is known by then: an agent that hangs holds nobody up,
-	// and may have answered by the next time. The error is that of the host.
+	// GuestAddresses returns, by UUID, the IP addresses of those of the given domains that are running. It queries them
+	// concurrently and returns no later than the end of ctx, with the addresses known by then. A hanging guest agent
+	// therefore never blocks the caller, and its answer may appear in the next call. An error concerns the host, never
+	// a single guest.
 	GuestAddresses(ctx context.Context, uuids []string) (map[string][]GuestAddress, error)
 }
 
@@ -17,16 +18,16 @@ type Guests interface {
 type GuestAddress struct {
 	MAC string // of the NIC, lower case
 	IP  netip.Addr
-	// From is who told: the guest itself, which can say anything, or the host.
+	// From is the source of the address: the host, or the guest, whose answers can't be trusted.
 	From AddressSource
 }
 
-// AddressSource says how an address is known.
+// AddressSource identifies how an address was learned.
 type AddressSource string
 
 // The sources, best first.
 const (
 	FromAgent AddressSource = "agent" // QEMU's agent in the guest
-	FromLease AddressSource = "lease" // libvirt's DHCP server gave it
-	FromARP   AddressSource = "arp"   // the host has talked with it
+	FromLease AddressSource = "lease" // a lease from libvirt's DHCP server
+	FromARP   AddressSource = "arp"   // the host's ARP table
 )

@@ -1,11 +1,10 @@
-// Package hypervisor is the port through which novaplan reaches hosts: what a driver must do, the
-// plain data it speaks, and the errors that decide what happens next.
+// Package hypervisor is the port through which novaplan reaches hosts. It defines the interfaces that a driver
+// implements (start with Driver and Host), the plain data they exchange, and the errors that callers act on.
 //
-// Two drivers stand behind it, hypervisor/libvirt (real hosts) and hypervisor/sim (simulated ones);
-// both pass hypervisor/conformance. Every method is safe for concurrent use, takes its deadline from
-// ctx, and is idempotent where its comment says so.
+// There are two drivers, hypervisor/libvirt for real hosts and hypervisor/sim for simulated ones, and both pass the
+// suite in hypervisor/conformance. Every method is safe for concurrent use, takes its deadline from ctx, and is
+// idempotent if its comment says so.
 //
-// The one rule that shapes the errors: a call whose answer is lost may still take effect, any time
-// later. Such a call returns ErrUnknown, never a plain failure, and the caller must look before it
-// does anything else.
+// One rule shapes the errors: a call whose reply is lost may still take effect at any later time. Such a call returns
+// ErrUnknown, never a plain failure, and the caller must observe the host before it does anything else.
 package hypervisor

@@ -5,41 +5,43 @@ import (
 	"strings"
 )
 
-// The closed set of errors that callers decide on. Drivers wrap them with the host's own words.
+// These are all the errors that callers act on. Drivers wrap them together with the host's own message. The outcome of
+// a call is in doubt only after ErrUnknown.
 var (
-	// ErrNotFound: the domain, pool, volume or claim does not exist. Certain.
+	// ErrNotFound means that the domain, pool, volume or claim does not exist.
 	ErrNotFound = errors.New("not found")
-	// ErrExists: something else has this name, UUID or path. Certain, nothing was changed.
+	// ErrExists means that another object has this name, UUID or path. Nothing was changed.
 	ErrExists = errors.New("already exists")
-	// ErrRefused: the hypervisor understood and said no. Certain, nothing was changed.
+	// ErrRefused means that the hypervisor received the call and rejected it. Nothing was changed.
 	ErrRefused = errors.New("refused by the hypervisor")
-	// ErrState: the object is not in a state that allows this (starting what runs, ...). Certain.
+	// ErrState means that the object's state doesn't allow the call, as when starting a running domain.
 	ErrState = errors.New("not possible in this state")
-	// ErrLocked: another guest writes the disk, on whatever host. Certain, nothing was changed.
+	// ErrLocked means that another guest, on any host, has the disk open for writing. Nothing was changed.
 	ErrLocked = errors.New("disk in use by another guest")
-	// ErrNoSpace: the pool is full. What was begun may remain and must be removed by the caller.
+	// ErrNoSpace means that the pool is full. A partial file may remain, which the caller must remove.
 	ErrNoSpace = errors.New("no space left")
-	// ErrUnreachable: the call was never sent. Certain, nothing was changed.
+	// ErrUnreachable means that the call was never sent, or was a read that got no reply. Nothing was changed.
 	ErrUnreachable = errors.New("host unreachable")
-	// ErrUnknown: the call may or may not have taken effect, or may yet.
+	// ErrUnknown means that the call may or may not have taken effect, and may still do so.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrClaimed: another cluster owns the host. Certain, nothing was changed.
+	// ErrClaimed means that another cluster owns the host. Nothing was changed.
 	ErrClaimed = errors.New("claimed by another cluster")
-	// ErrUnsupported: this driver or host cannot do that at all.
+	// ErrUnsupported means that this driver or host doesn't implement the call.
 	ErrUnsupported = errors.New("not supported by this host")
-	// ErrAborted: a migration ended because somebody asked; the guest is where it was.
+	// ErrAborted means that a migration was aborted on request, or that a disk copy ended early. The guest has not
+	// moved.
 	ErrAborted = errors.New("aborted")
 )
 
-// Why returns what is said of an unreachable host beyond its name and that fact, for messages that tell both
-// in their own words. Other errors are returned in full.
+// Why returns the cause of an ErrUnreachable without the leading host name and "host unreachable", for messages that
+// already state both. For any other error it returns the full text.
 func Why(err error) string {
 	text := err.Error()
 	if !errors.Is(err, ErrUnreachable) {
 		return text
 	}
-	if _, why, ok := strings.Cut(text, ErrUnreachable.Error()+": "); ok {
-		return why
+	if _, reason, ok := strings.Cut(text, ErrUnreachable.Error()+": "); ok {
+		return reason
 	}
 	return text
 }

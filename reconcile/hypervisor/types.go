@@ -2,7 +2,7 @@ package hypervisor
 
 import "slices"
 
-// HostInfo is what a host says of itself.
+// HostInfo holds the facts that a host reports about itself.
 type HostInfo struct {
 	Hostname          string            `json:"hostname"`
 	UUID              string            `json:"uuid"`
@@ -20,14 +20,14 @@ type HostInfo struct {
 	Capabilities      map[string]string `json:"capabilities,omitempty"`
 }
 
-// Network is something on the host that a NIC can be plugged into.
+// Network is a bridge or libvirt network that a NIC can be connected to.
 type Network struct {
 	Kind   NetworkKind `json:"kind"`
 	Name   string      `json:"name"`
 	Active bool        `json:"active"`
 }
 
-// NetworkKind tells bridges from libvirt networks.
+// NetworkKind distinguishes bridges from libvirt networks.
 type NetworkKind string
 
 // The kinds of network.
@@ -36,7 +36,7 @@ const (
 	NetworkLibvirt NetworkKind = "libvirt"
 )
 
-// Power is what a domain really does.
+// Power is a domain's actual power state.
 type Power string
 
 // The power states, reduced from libvirt's to those that decisions need.
@@ -49,10 +49,10 @@ const (
 	PowerIncoming Power = "incoming" // being migrated in; not running here yet
 )
 
-// Active reports whether a QEMU process exists: the disk may be written.
+// Active reports whether a QEMU process exists, and may therefore write to the disks.
 func (p Power) Active() bool { return p == PowerRunning || p == PowerPaused || p == PowerIncoming }
 
-// Domain is what exists on a host.
+// Domain is a virtual machine as observed on a host.
 type Domain struct {
 	UUID        string   `json:"uuid"`
 	Name        string   `json:"name"`
@@ -62,22 +62,22 @@ type Domain struct {
 	Autostart   bool     `json:"autostart,omitempty"`
 	VCPUs       int      `json:"vcpus"`
 	MemoryMiB   int64    `json:"memory_mib"`
-	Most        Most     `json:"most,omitzero"`   // what it can be given while it runs
+	Most        Most     `json:"most,omitzero"`   // limits for hot-plugging
 	Disks       []string `json:"disks,omitempty"` // paths, in target order, config drive included
 	MACs        []string `json:"macs,omitempty"`
-	Plugs       []Plug   `json:"plugs,omitempty"`     // what the NICs with these MACs are plugged into
-	NVRAM       string   `json:"nvram,omitempty"`     // path of what its UEFI keeps; "" when it has none
-	Stamp       *Stamp   `json:"stamp,omitempty"`     // nil: not ours
-	Migrating   bool     `json:"migrating,omitempty"` // a migration job runs, as the source
-	// Held: something on the host has the domain's lock and doesn't let go, so that nothing can be done to it and
-	// it isn't known whether it is being migrated. Power is what the host last knew.
+	Plugs       []Plug   `json:"plugs,omitempty"`     // the source of each NIC, parallel to MACs
+	NVRAM       string   `json:"nvram,omitempty"`     // path of the UEFI variable store; "" if there is none
+	Stamp       *Stamp   `json:"stamp,omitempty"`     // nil if novaplan doesn't manage the domain
+	Migrating   bool     `json:"migrating,omitempty"` // an outgoing migration is running
+	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
+	// then, Migrating is unknown, and Power is the last state that the host knew.
 	Held bool `json:"held,omitempty"`
-	// Next is, of an active domain in ListDomains, what it is defined to have from its next start, where that
-	// differs from what runs.
+	// Next is the hardware that an active domain will have after its next start, if that differs from its current
+	// hardware. Only ListDomains sets it.
 	Next *Hardware `json:"next,omitempty"`
 }
 
-// Most is how much a domain can be given while it runs. A value that isn't above what it has gives it no room.
+// Most holds the totals to which a running domain can grow. A value at or below the current amount allows no growth.
 type Most struct {
 	VCPUs     int   `json:"vcpus,omitempty"`
 	MemoryMiB int64 `json:"memory_mib,omitempty"`
@@ -92,34 +92,34 @@ type Hardware struct {
 	Plugs     []Plug   `json:"plugs,omitempty"`
 }
 
-// Plug is what a NIC is plugged into.
+// Plug is the bridge or network that a NIC is connected to.
 type Plug struct {
 	Kind   NetworkKind `json:"kind"` // "" for something that isn't a bridge or libvirt network
 	Source string      `json:"source"`
 }
 
-// Hardware returns what the domain has now.
+// Hardware returns the domain's current hardware.
 func (d *Domain) Hardware() Hardware {
 	return Hardware{VCPUs: d.VCPUs, MemoryMiB: d.MemoryMiB, Disks: d.Disks, MACs: d.MACs, Plugs: d.Plugs}
 }
 
-// Equal reports whether both have the same, in the same order.
+// Equal reports whether h and o have the same sizes, and the same devices in the same order.
 func (h Hardware) Equal(o Hardware) bool {
 	return h.VCPUs == o.VCPUs && h.MemoryMiB == o.MemoryMiB && slices.Equal(h.Disks, o.Disks) &&
 		slices.Equal(h.MACs, o.MACs) && slices.Equal(h.Plugs, o.Plugs)
 }
 
-// Stamp is what novaplan writes into the metadata of each of its domains.
+// Stamp is the ownership mark that novaplan writes into the metadata of each of its domains.
 type Stamp struct {
 	Cluster    string `json:"cluster"`
 	Fleet      string `json:"fleet"`
 	Stack      string `json:"stack"`
 	Address    string `json:"address"`
 	Instance   string `json:"instance"`   // UUID
-	Generation uint64 `json:"generation"` // of the allocation; the higher one is right
+	Generation uint64 `json:"generation"` // of the allocation; the highest is authoritative
 	Request    string `json:"request,omitempty"`
-	// Record is what a lost controller record is rebuilt from (flavor, disks, addresses): opaque here,
-	// at most 16 KiB.
+	// Record holds the data (flavor, disks, addresses) from which a takeover rebuilds a lost record. It is opaque to
+	// drivers and at most 16 KiB long.
 	Record string `json:"record,omitempty"`
 }
 
@@ -133,9 +133,9 @@ type Definition struct {
 	Machine    string // pinned; "" is the host's default
 	CPU        string // opaque definition, or "" for the widest that can still migrate
 	VCPUs      int
-	Topology   Topology // how they appear to the guest
+	Topology   Topology // how the vCPUs appear to the guest
 	MemoryMiB  int64
-	Most       Most // of x86 machines
+	Most       Most // limits for hot-plugging; x86 only
 	Disks      []Disk
 	NICs       []NIC
 	Properties map[string]string // Nova's image properties that shape hardware
@@ -153,12 +153,13 @@ type Disk struct {
 	ReadOnly bool     `json:"read_only,omitempty"`
 	CDROM    bool     `json:"cdrom,omitempty"`
 	Shared   bool     `json:"shared,omitempty"` // on storage that the destination sees too
-	// Of a volume: its place in the guest, from 0, and what the guest finds it by.
+	// Slot and Serial apply to volumes only. Slot is the volume's position among the guest's disks, counted from 0, and
+	// Serial is the serial number by which the guest finds it.
 	Slot   int    `json:"slot,omitempty"`
 	Serial string `json:"serial,omitempty"`
 }
 
-// DiskRole says what a disk is to its instance.
+// DiskRole is the purpose of a disk in its instance.
 type DiskRole string
 
 // The roles of disks, in boot order.
@@ -168,7 +169,7 @@ const (
 	DiskEphemeral DiskRole = "ephemeral"
 	DiskSwap      DiskRole = "swap"
 	DiskConfig    DiskRole = "config" // config drive, read once
-	DiskVolume    DiskRole = "volume" // attached, and not the instance's own
+	DiskVolume    DiskRole = "volume" // an attached volume, which the instance doesn't own
 )
 
 // NIC is one network interface of a domain.
@@ -178,10 +179,10 @@ type NIC struct {
 	Source string      `json:"source"` // bridge or libvirt network
 	Model  string      `json:"model,omitempty"`
 	MTU    int         `json:"mtu,omitempty"`
-	Filter *Filter     `json:"filter,omitempty"` // what may pass; nil: everything
+	Filter *Filter     `json:"filter,omitempty"` // nil lets all traffic pass
 }
 
-// Pool names a place for disks on a host.
+// Pool identifies a directory for disks on a host.
 type Pool struct {
 	Path   string `json:"path"`
 	Shared bool   `json:"shared,omitempty"`
@@ -191,16 +192,16 @@ type Pool struct {
 type PoolInfo struct {
 	Capacity  int64 `json:"capacity"`
 	Available int64 `json:"available"`
-	// Idle is, of a pool that was only looked at, what the host has for its path and hasn't started. The sizes are
-	// those of the file system that its folder is on now, 0 when there is no such folder.
+	// Idle is set if the pool was only inspected, and the host has an inactive pool for its path. The sizes are then
+	// those of the file system that currently holds the directory, or 0 if the directory doesn't exist.
 	Idle *IdlePool `json:"idle,omitempty"`
 }
 
 // IdlePool is a pool that is defined on a host and not started.
 type IdlePool struct {
-	Name string `json:"name"` // by which the host knows it
-	// Mounts: starting it mounts its storage, or fails. Otherwise it is a folder, and something may have to be mounted
-	// there before.
+	Name string `json:"name"` // the pool's name on the host
+	// Mounts is set if starting the pool mounts its storage, and fails if it can't. Otherwise the pool is a plain
+	// directory, on which a file system may have to be mounted first.
 	Mounts bool `json:"mounts,omitempty"`
 }
 
@@ -220,21 +221,21 @@ type Volume struct {
 	Format      string `json:"format"`
 	Bytes       int64  `json:"bytes"`                // virtual size
 	Allocated   int64  `json:"allocated"`            // on disk
-	FileBytes   int64  `json:"file_bytes,omitempty"` // length of the file: what DownloadVolume copies
+	FileBytes   int64  `json:"file_bytes,omitempty"` // length of the file, as DownloadVolume copies it
 	BackingPath string `json:"backing_path,omitempty"`
 }
 
-// MigrateRequest says where and how.
+// MigrateRequest holds the destination and the options of a migration.
 type MigrateRequest struct {
 	Dest           Target
 	Stamp          Stamp    // written into the destination's definition: the next generation
 	CopyDisks      []string // paths whose overlay is copied; empty files for them must exist there
-	Renames        []Rename // disks whose file is another one there; the others have the same path
-	SharedStorage  bool     // the spec's word that the rest is on storage both see
+	Renames        []Rename // disks that have another path at the destination
+	SharedStorage  bool     // the spec declares that both hosts see the disks that aren't copied
 	BandwidthMiBps int
 	MaxDowntimeMs  int
-	NoAutoConverge bool  // the guest's vCPUs aren't slowed when it writes faster than is copied
-	PostCopy       bool  // HurryMigration may ask for it
+	NoAutoConverge bool  // don't throttle a guest that dirties memory faster than it is copied
+	PostCopy       bool  // allow a later switch to post-copy by HurryMigration
 	NICs           []NIC // as plugged at the destination; nil: unchanged
 }
 
@@ -244,7 +245,7 @@ type Rename struct {
 	To   string `json:"to"`   // path at the destination
 }
 
-// Job is the progress of a migration.
+// Job is the progress of a libvirt job, which is a migration or a disk copy.
 type Job struct {
 	BytesTotal     int64 `json:"bytes_total"`
 	BytesDone      int64 `json:"bytes_done"`
@@ -255,12 +256,12 @@ type Job struct {
 	DowntimeMs     int64 `json:"downtime_ms"`
 }
 
-// Claim says which cluster owns a host.
+// Claim identifies the cluster that owns a host.
 type Claim struct {
 	Cluster  string `json:"cluster"` // UUID
 	Fleet    string `json:"fleet"`
 	Epoch    uint64 `json:"epoch"`
-	Endpoint string `json:"endpoint,omitempty"` // where that cluster can be asked
+	Endpoint string `json:"endpoint,omitempty"` // address of that cluster's API
 }
 
 // Event is a hint that something changed.
@@ -269,13 +270,13 @@ type Event struct {
 	UUID string    `json:"uuid,omitempty"`
 }
 
-// EventKind is what changed.
+// EventKind is the type of an Event.
 type EventKind string
 
 // The kinds of event.
 const (
-	EventDomain EventKind = "domain" // this domain's power, definition or job
-	EventReboot EventKind = "reboot" // this domain's guest begins anew, without having been off
-	EventResync EventKind = "resync" // events may have been lost: look at everything
+	EventDomain EventKind = "domain" // the domain's power, definition or job changed
+	EventReboot EventKind = "reboot" // the guest rebooted without powering off
+	EventResync EventKind = "resync" // events may have been lost, so observe the whole host
 	EventLost   EventKind = "lost"   // the connection is gone: no more events until EventResync
 )

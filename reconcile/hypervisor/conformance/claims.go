@@ -11,15 +11,15 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-func claims(t *testing.T, s *suite) {
+func testClaims(t *testing.T, s *suite) {
 	ctx := t.Context()
 	ours := hypervisor.Claim{
 		Cluster: uuid.NewString(), Fleet: "prod <&> ü", Epoch: 1, Endpoint: "https://np.example:8080",
 	}
 	theirs := hypervisor.Claim{Cluster: uuid.NewString(), Fleet: "other"}
 	_, err := s.a.GetClaim(ctx)
-	want(t, "read the claim of an unclaimed host", err, hypervisor.ErrNotFound)
-	want(t, "release an unclaimed host", s.a.ReleaseClaim(ctx, ours.Cluster), hypervisor.ErrNotFound)
+	wantErr(t, "read the claim of an unclaimed host", err, hypervisor.ErrNotFound)
+	wantErr(t, "release an unclaimed host", s.a.ReleaseClaim(ctx, ours.Cluster), hypervisor.ErrNotFound)
 	must(t, s.a.SetClaim(ctx, ours))
 	t.Cleanup(func() { _ = s.a.ReleaseClaim(context.WithoutCancel(ctx), ours.Cluster) })
 	s.wantClaim(t, ours)
@@ -28,11 +28,11 @@ func claims(t *testing.T, s *suite) {
 	s.wantClaim(t, ours)
 
 	err = s.a.SetClaim(ctx, theirs)
-	want(t, "claim a claimed host", err, hypervisor.ErrClaimed)
+	wantErr(t, "claim a claimed host", err, hypervisor.ErrClaimed)
 	if err != nil && (!strings.Contains(err.Error(), ours.Cluster) || !strings.Contains(err.Error(), "prod")) {
 		t.Errorf("the error doesn't say whose claim it is: %v", err)
 	}
-	want(t, "release another's claim", s.a.ReleaseClaim(ctx, theirs.Cluster), hypervisor.ErrClaimed)
+	wantErr(t, "release another's claim", s.a.ReleaseClaim(ctx, theirs.Cluster), hypervisor.ErrClaimed)
 	s.wantClaim(t, ours)
 	must(t, s.a.ReleaseClaim(ctx, ours.Cluster))
 	must(t, s.a.SetClaim(ctx, theirs))

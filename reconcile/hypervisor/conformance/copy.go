@@ -7,29 +7,30 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-func copies(t *testing.T, s *suite) {
+func testCopy(t *testing.T, s *suite) {
 	t.Run("Running", func(t *testing.T) { s.checkCopy(t, hypervisor.PowerRunning) })
 	t.Run("Off", func(t *testing.T) { s.checkCopy(t, hypervisor.PowerOff) })
 }
 
-// checkCopy: a copy stands on its own, holds what the disk's backing file held, and the guest is as it was.
+// checkCopy checks that a copy has no backing file, includes the data of the disk's backing file, and leaves the guest
+// unchanged.
 func (s *suite) checkCopy(t *testing.T, power hypervisor.Power) {
 	ctx := t.Context()
 	const size = 4 * mib
-	base := s.filled(t, size)
-	overlay := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{
+	base := s.createFilledVolume(t, size)
+	overlay := s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{
 		Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: 16 * mib, BackingPath: base.Path, BackingFormat: "raw",
 	})
-	def := s.defined(t, hypervisor.Disk{Path: overlay.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
+	def := s.defineDomain(t, hypervisor.Disk{Path: overlay.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
 	if power == hypervisor.PowerRunning {
 		must(t, s.a.StartDomain(ctx, def.UUID))
 	}
-	must(t, s.a.EndCopy(ctx, def.UUID)) // there is none
-	into := s.volume(t, s.a, s.LocalPool,
+	must(t, s.a.EndCopy(ctx, def.UUID)) // no copy is running
+	into := s.createVolume(t, s.a, s.LocalPool,
 		hypervisor.VolumeSpec{Name: volumeName("copy.qcow2"), Format: "qcow2", Bytes: 16 * mib})
-	still, err := s.a.CopyDisk(ctx, def.UUID, overlay.Path, into.Path, nil)
+	quiesced, err := s.a.CopyDisk(ctx, def.UUID, overlay.Path, into.Path, nil)
 	must(t, err)
-	if still {
+	if quiesced {
 		t.Error("a guest without an agent held its file systems still")
 	}
 	s.wantPower(t, s.a, def.UUID, power)
@@ -42,7 +43,7 @@ func (s *suite) checkCopy(t *testing.T, power hypervisor.Power) {
 		s.Compare(t, overlay.Path, into.Path)
 	}
 	_, err = s.a.CopyDisk(ctx, def.UUID, overlay.Path+"x", into.Path, nil)
-	want(t, "copy a disk that it doesn't have", err, hypervisor.ErrNotFound)
+	wantErr(t, "copy a disk that it doesn't have", err, hypervisor.ErrNotFound)
 	must(t, s.a.EndCopy(ctx, def.UUID))
 	s.wantPower(t, s.a, def.UUID, power)
 	if power == hypervisor.PowerOff {
@@ -50,11 +51,11 @@ func (s *suite) checkCopy(t *testing.T, power hypervisor.Power) {
 	}
 }
 
-// filled is a raw volume with content.
-func (s *suite) filled(t *testing.T, size int) hypervisor.Volume {
+// createFilledVolume creates a raw volume with pseudo-random content.
+func (s *suite) createFilledVolume(t *testing.T, size int) hypervisor.Volume {
 	t.Helper()
-	v := s.volume(t, s.a, s.LocalPool,
+	v := s.createVolume(t, s.a, s.LocalPool,
 		hypervisor.VolumeSpec{Name: volumeName("base.raw"), Format: "raw", Bytes: int64(size)})
-	must(t, s.a.UploadVolume(t.Context(), s.LocalPool, v.Name, bytes.NewReader(content(size)), int64(size), nil))
+	must(t, s.a.UploadVolume(t.Context(), s.LocalPool, v.Name, bytes.NewReader(randomBytes(size)), int64(size), nil))
 	return v
 }

@@ -1,6 +1,7 @@
-// Package conformance is the one suite that every driver of the hypervisor port passes. What it checks is what the
-// port's comments promise, and what callers may therefore rely on with real hosts and simulated ones alike.
+// Package conformance is the test suite that every driver of the hypervisor port must pass. It checks the promises made
+// in the port's comments, so callers can rely on them with real and simulated hosts alike. A driver's test calls Run
+// with a Fixture.
 //
-// It uses guests with blank disks: they never get beyond their firmware, which is enough for all that a
-// hypervisor does to a guest, and quick even without hardware virtualisation.
+// The guests have blank disks and never get past their firmware. That is enough to exercise a hypervisor, and is fast
+// even without hardware virtualisation.
 package conformance

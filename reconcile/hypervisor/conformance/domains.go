@@ -12,18 +12,18 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-func define(t *testing.T, s *suite) {
+func testDefine(t *testing.T, s *suite) {
 	ctx := t.Context()
-	root := s.volume(t, s.a, s.SharedPool,
+	root := s.createVolume(t, s.a, s.SharedPool,
 		hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
-	def := s.definition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true})
+	def := s.newDefinition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true})
 	if s.Bridge != "" {
 		def.NICs = []hypervisor.NIC{
 			{MAC: "02:4e:50:00:00:01", Kind: hypervisor.NetworkBridge, Source: s.Bridge, MTU: 1400},
 		}
 	}
 	must(t, s.a.DefineDomain(ctx, def))
-	must(t, s.a.DefineDomain(ctx, def)) // again
+	must(t, s.a.DefineDomain(ctx, def)) // idempotent
 	domain := s.wantPower(t, s.a, def.UUID, hypervisor.PowerOff)
 	expected := hypervisor.Domain{
 		UUID: def.UUID, Name: def.Name, Power: hypervisor.PowerOff, Persistent: true,
@@ -38,9 +38,9 @@ func define(t *testing.T, s *suite) {
 	}
 	s.checkListed(t, domain)
 
-	thief := s.definition(t)
+	thief := s.newDefinition(t)
 	thief.Name = def.Name
-	want(t, "define with a name that is taken", s.a.DefineDomain(ctx, thief), hypervisor.ErrExists)
+	wantErr(t, "define with a name that is taken", s.a.DefineDomain(ctx, thief), hypervisor.ErrExists)
 
 	bigger := def
 	bigger.MemoryMiB, bigger.VCPUs = 96, 2
@@ -50,18 +50,18 @@ func define(t *testing.T, s *suite) {
 	}
 	broken := def
 	broken.MemoryMiB = 0
-	want(t, "define nonsense", s.a.DefineDomain(ctx, broken), hypervisor.ErrRefused)
+	wantErr(t, "define nonsense", s.a.DefineDomain(ctx, broken), hypervisor.ErrRefused)
 	if got := s.wantPower(t, s.a, def.UUID, hypervisor.PowerOff); got.MemoryMiB != 96 {
 		t.Errorf("a refused definition changed the old one: %d MiB", got.MemoryMiB)
 	}
 	_, err := s.a.GetDomain(ctx, uuid.NewString())
-	want(t, "read what isn't there", err, hypervisor.ErrNotFound)
+	wantErr(t, "read what isn't there", err, hypervisor.ErrNotFound)
 }
 
-// checkListed: the list shows the same as reading one.
+// checkListed checks that ListDomains is sorted and agrees with GetDomain.
 func (s *suite) checkListed(t *testing.T, domain hypervisor.Domain) {
 	t.Helper()
-	s.defined(t) // so that there is an order to check
+	s.defineDomain(t) // so that there is an order to check
 	listed, err := s.a.ListDomains(t.Context())
 	must(t, err)
 	if !slices.IsSortedFunc(listed, func(x, y hypervisor.Domain) int { return strings.Compare(x.Name, y.Name) }) {
@@ -76,24 +76,24 @@ func (s *suite) checkListed(t *testing.T, domain hypervisor.Domain) {
 	}
 }
 
-func power(t *testing.T, s *suite) {
+func testPower(t *testing.T, s *suite) {
 	ctx := t.Context()
-	def := s.defined(t)
+	def := s.defineDomain(t)
 	id := def.UUID
-	want(t, "shut down what is off", s.a.ShutdownDomain(ctx, id), hypervisor.ErrState)
-	want(t, "reboot what is off", s.a.RebootDomain(ctx, id), hypervisor.ErrState)
-	want(t, "destroy what is off", s.a.DestroyDomain(ctx, id), hypervisor.ErrState)
-	want(t, "pause what is off", s.a.PauseDomain(ctx, id), hypervisor.ErrState)
-	want(t, "resume what is off", s.a.ResumeDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "shut down what is off", s.a.ShutdownDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "reboot what is off", s.a.RebootDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "destroy what is off", s.a.DestroyDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "pause what is off", s.a.PauseDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "resume what is off", s.a.ResumeDomain(ctx, id), hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, id))
 	s.checkListed(t, s.wantPower(t, s.a, id, hypervisor.PowerRunning))
-	want(t, "start twice", s.a.StartDomain(ctx, id), hypervisor.ErrState)
-	want(t, "resume what runs", s.a.ResumeDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "start twice", s.a.StartDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "resume what runs", s.a.ResumeDomain(ctx, id), hypervisor.ErrState)
 	must(t, s.a.PauseDomain(ctx, id))
 	if domain := s.wantPower(t, s.a, id, hypervisor.PowerPaused); domain.PauseReason != "user" {
 		t.Errorf("pause reason %q, want user", domain.PauseReason)
 	}
-	want(t, "pause twice", s.a.PauseDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "pause twice", s.a.PauseDomain(ctx, id), hypervisor.ErrState)
 	must(t, s.a.ResumeDomain(ctx, id))
 	s.wantPower(t, s.a, id, hypervisor.PowerRunning)
 
@@ -116,11 +116,11 @@ func power(t *testing.T, s *suite) {
 		"pause":   s.a.PauseDomain, "resume": s.a.ResumeDomain, "save": s.a.SaveDomain, "undefine": s.a.UndefineDomain,
 	}
 	for name, call := range calls {
-		want(t, name+" what isn't there", call(ctx, gone), hypervisor.ErrNotFound)
+		wantErr(t, name+" what isn't there", call(ctx, gone), hypervisor.ErrNotFound)
 	}
 }
 
-// checkNext: the list tells what a running domain is defined to have from its next start, 0 for the same.
+// checkNext checks the memory in Domain.Next. A value of 0 expects no pending change.
 func (s *suite) checkNext(t *testing.T, id string, memory int64) {
 	t.Helper()
 	listed, err := s.a.ListDomains(t.Context())
@@ -138,43 +138,43 @@ func (s *suite) checkNext(t *testing.T, id string, memory int64) {
 	}
 }
 
-func save(t *testing.T, s *suite) {
+func testSave(t *testing.T, s *suite) {
 	ctx := t.Context()
-	id := s.running(t).UUID
+	id := s.startGuest(t).UUID
 	must(t, s.a.SaveDomain(ctx, id))
 	s.checkListed(t, s.wantPower(t, s.a, id, hypervisor.PowerSaved))
-	want(t, "save what is saved", s.a.SaveDomain(ctx, id), hypervisor.ErrState)
+	wantErr(t, "save what is saved", s.a.SaveDomain(ctx, id), hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, id))
 	s.wantPower(t, s.a, id, hypervisor.PowerRunning)
 	must(t, s.a.SaveDomain(ctx, id))
 	must(t, s.a.UndefineDomain(ctx, id)) // the saved memory goes with it
 	_, err := s.a.GetDomain(ctx, id)
-	want(t, "read after undefine", err, hypervisor.ErrNotFound)
+	wantErr(t, "read after undefine", err, hypervisor.ErrNotFound)
 }
 
-// undefine: the fence against late calls is that a start after it fails.
-func undefine(t *testing.T, s *suite) {
+// testUndefine checks that a start fails after an undefine, which is the fence against delayed calls.
+func testUndefine(t *testing.T, s *suite) {
 	ctx := t.Context()
-	root := s.volume(t, s.a, s.LocalPool,
+	root := s.createVolume(t, s.a, s.LocalPool,
 		hypervisor.VolumeSpec{Name: volumeName("kept.qcow2"), Format: "qcow2", Bytes: mib})
-	def := s.running(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
-	want(t, "undefine what runs", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrState)
+	def := s.startGuest(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
+	wantErr(t, "undefine what runs", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrState)
 	if got := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); !got.Persistent {
 		t.Error("a refused undefine took the definition")
 	}
 	must(t, s.a.DestroyDomain(ctx, def.UUID))
 	must(t, s.a.UndefineDomain(ctx, def.UUID))
-	want(t, "undefine twice", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrNotFound)
-	want(t, "late start", s.a.StartDomain(ctx, def.UUID), hypervisor.ErrNotFound)
+	wantErr(t, "undefine twice", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrNotFound)
+	wantErr(t, "late start", s.a.StartDomain(ctx, def.UUID), hypervisor.ErrNotFound)
 	_, err := s.a.GetDomain(ctx, def.UUID)
-	want(t, "read after a late start", err, hypervisor.ErrNotFound)
+	wantErr(t, "read after a late start", err, hypervisor.ErrNotFound)
 	_, err = s.a.GetVolume(ctx, s.LocalPool, root.Name)
 	must(t, err) // disks stay
 }
 
-func stamps(t *testing.T, s *suite) {
+func testStamps(t *testing.T, s *suite) {
 	ctx := t.Context()
-	def := s.defined(t)
+	def := s.defineDomain(t)
 	stamp := def.Stamp
 	stamp.Generation = 1<<64 - 1
 	stamp.Address = `instance.web["größer & <größer>"]`
@@ -192,8 +192,8 @@ func stamps(t *testing.T, s *suite) {
 	must(t, s.a.SetStamp(ctx, def.UUID, stamp))
 	s.wantStamp(t, def.UUID, stamp)
 	stamp.Record += "x"
-	want(t, "record that is too large", s.a.SetStamp(ctx, def.UUID, stamp), hypervisor.ErrRefused)
-	want(t, "stamp what isn't there", s.a.SetStamp(ctx, uuid.NewString(), def.Stamp), hypervisor.ErrNotFound)
+	wantErr(t, "record that is too large", s.a.SetStamp(ctx, def.UUID, stamp), hypervisor.ErrRefused)
+	wantErr(t, "stamp what isn't there", s.a.SetStamp(ctx, uuid.NewString(), def.Stamp), hypervisor.ErrNotFound)
 }
 
 func (s *suite) wantStamp(t *testing.T, id string, stamp hypervisor.Stamp) {

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-func facts(t *testing.T, s *suite) {
+func testFacts(t *testing.T, s *suite) {
 	ctx := t.Context()
 	info, err := s.a.HostInfo(ctx)
 	must(t, err)
@@ -34,7 +34,7 @@ func facts(t *testing.T, s *suite) {
 	if lacks, err := s.a.CompareCPU(ctx, cpu); err != nil || lacks != "" {
 		t.Errorf("a host lacks %q of a baseline with itself: %v", lacks, err)
 	}
-	guest := s.definition(t)
+	guest := s.newDefinition(t)
 	guest.CPU, guest.Machine = cpu, info.Machine
 	must(t, s.a.DefineDomain(ctx, guest))
 	must(t, s.a.StartDomain(ctx, guest.UUID)) // a guest can have that CPU
@@ -44,10 +44,10 @@ func facts(t *testing.T, s *suite) {
 	if s.Bridge != "" && !slices.Contains(networks, wanted) {
 		t.Errorf("networks %+v don't include bridge %s", networks, s.Bridge)
 	}
-	peers(t, s)
+	testPeers(t, s)
 }
 
-func peers(t *testing.T, s *suite) {
+func testPeers(t *testing.T, s *suite) {
 	ctx := t.Context()
 	peer := s.Hosts[1].PeerURI
 	if peer == "" {
@@ -56,7 +56,7 @@ func peers(t *testing.T, s *suite) {
 	before, err := s.a.ListDomains(ctx)
 	must(t, err)
 	must(t, s.a.CheckPeer(ctx, peer))
-	must(t, s.a.CheckPeer(ctx, peer)) // again: the first left nothing in the way
+	must(t, s.a.CheckPeer(ctx, peer)) // the first check must leave nothing in the way
 	if err := s.a.CheckPeer(ctx, s.Nobody.URI); err == nil {
 		t.Error("a peer where nothing answers passes the check")
 	}
@@ -67,30 +67,30 @@ func peers(t *testing.T, s *suite) {
 	}
 }
 
-func unreachable(t *testing.T, s *suite) {
+func testUnreachable(t *testing.T, s *suite) {
 	host := s.open(t, s.Nobody)
 	ctx := t.Context()
 	id := uuid.NewString()
 	_, err := host.HostInfo(ctx)
-	want(t, "host info", err, hypervisor.ErrUnreachable)
+	wantErr(t, "host info", err, hypervisor.ErrUnreachable)
 	_, err = host.ListDomains(ctx)
-	want(t, "list", err, hypervisor.ErrUnreachable)
-	want(t, "start", host.StartDomain(ctx, id), hypervisor.ErrUnreachable)
-	want(t, "define", host.DefineDomain(ctx, s.definition(t)), hypervisor.ErrUnreachable)
-	want(t, "claim", host.SetClaim(ctx, hypervisor.Claim{Cluster: id}), hypervisor.ErrUnreachable)
+	wantErr(t, "list", err, hypervisor.ErrUnreachable)
+	wantErr(t, "start", host.StartDomain(ctx, id), hypervisor.ErrUnreachable)
+	wantErr(t, "define", host.DefineDomain(ctx, s.newDefinition(t)), hypervisor.ErrUnreachable)
+	wantErr(t, "claim", host.SetClaim(ctx, hypervisor.Claim{Cluster: id}), hypervisor.ErrUnreachable)
 	_, err = host.EnsurePool(ctx, s.LocalPool)
-	want(t, "pool", err, hypervisor.ErrUnreachable)
+	wantErr(t, "pool", err, hypervisor.ErrUnreachable)
 	err = host.StartDomain(ctx, id)
 	if errors.Is(err, hypervisor.ErrUnknown) {
 		t.Errorf("a call that was never sent has an unknown outcome: %v", err)
 	}
 }
 
-func events(t *testing.T, s *suite) {
+func testEvents(t *testing.T, s *suite) {
 	ctx := t.Context()
 	changes, err := s.a.Events(ctx)
 	must(t, err)
-	def := s.running(t)
+	def := s.startGuest(t)
 	eventually(t, "event of the start", func() bool {
 		select {
 		case event := <-changes:

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// everyRule has one rule of each protocol and family.
-func everyRule() *hypervisor.Filter {
+// filterWithEveryRule returns a filter with one rule for each protocol and IP family.
+func filterWithEveryRule() *hypervisor.Filter {
 	f := &hypervisor.Filter{
 		Addresses: []string{"10.9.0.5", "fd00::5"}, Closed: true,
 		Rules: []hypervisor.FilterRule{{Out: true}, {Out: true, IPv6: true}},
@@ -30,26 +30,26 @@ func everyRule() *hypervisor.Filter {
 	return f
 }
 
-// filtering: what may pass a NIC comes with the definition, changes under a running guest, and must be at a migration's
-// destination before. What does pass, only a real guest shows.
-func filtering(t *testing.T, s *suite) {
+// testFilters checks that filters are installed with the definition, can change while the guest runs, and must exist at
+// the destination before a migration. Checking which traffic passes would need a guest that boots.
+func testFilters(t *testing.T, s *suite) {
 	if s.Bridge == "" {
 		t.Skip("no bridge to plug a NIC into")
 	}
 	ctx := t.Context()
 	nic := hypervisor.NIC{MAC: "02:4e:50:00:00:03", Kind: hypervisor.NetworkBridge, Source: s.Bridge}
-	def := s.definition(t)
+	def := s.newDefinition(t)
 	def.NICs = []hypervisor.NIC{nic}
 	must(t, s.a.DefineDomain(ctx, def))
-	must(t, s.a.StartDomain(ctx, def.UUID)) // unguarded, as guests of before
-	nic.Filter = everyRule()
+	must(t, s.a.StartDomain(ctx, def.UUID)) // starts without a filter
+	nic.Filter = filterWithEveryRule()
 	def.NICs = []hypervisor.NIC{nic}
 	must(t, s.a.DefineDomain(ctx, def))
-	want(t, "drop the filters of what is there", s.a.DropFilters(ctx, def.UUID), hypervisor.ErrState)
+	wantErr(t, "drop the filters of what is there", s.a.DropFilters(ctx, def.UUID), hypervisor.ErrState)
 
-	req := s.request(def)
+	req := s.migrateRequest(def)
 	req.SharedStorage = true
-	want(t, "migrate to a host without the filters", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
+	wantErr(t, "migrate to a host without the filters", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 	s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
 	nic.Filter = &hypervisor.Filter{}
 	def.NICs = []hypervisor.NIC{nic}
@@ -60,9 +60,9 @@ func filtering(t *testing.T, s *suite) {
 	must(t, s.a.DropFilters(ctx, def.UUID))
 	back := req
 	back.Dest = s.Hosts[0]
-	want(t, "migrate to where the filters were dropped", s.b.Migrate(ctx, def.UUID, back, nil), hypervisor.ErrRefused)
+	wantErr(t, "migrate to where the filters were dropped", s.b.Migrate(ctx, def.UUID, back, nil), hypervisor.ErrRefused)
 
 	nic.Filter = nil
-	must(t, s.b.SetFilters(ctx, def.UUID, []hypervisor.NIC{nic})) // off again
+	must(t, s.b.SetFilters(ctx, def.UUID, []hypervisor.NIC{nic})) // removes the filter
 	must(t, s.b.DropFilters(ctx, uuid.NewString()))
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// firmware: what a guest's UEFI keeps is a file where its domain says, on and off, which can be read like any other, is
-// there at the destination of a live migration, and goes with the definition.
-func firmware(t *testing.T, s *suite) {
+// testFirmware checks that the UEFI variable store is an ordinary readable file at Domain.NVRAM, whether the guest is on or
+// off. The file must follow a live migration and be deleted with the definition.
+func testFirmware(t *testing.T, s *suite) {
 	ctx := t.Context()
-	def := s.definition(t)
+	def := s.newDefinition(t)
 	def.Properties = map[string]string{"hw_firmware_type": "uefi"}
 	must(t, s.a.DefineDomain(ctx, def))
 	file := s.wantPower(t, s.a, def.UUID, hypervisor.PowerOff).NVRAM
@@ -23,14 +23,14 @@ func firmware(t *testing.T, s *suite) {
 	for _, host := range []hypervisor.Host{s.a, s.b} {
 		_, err := host.EnsurePool(ctx, pool)
 		must(t, err)
-		s.removeLater(t, host, pool, name)
+		s.deleteOnCleanup(t, host, pool, name)
 	}
-	kept := func(what string, host hypervisor.Host) {
+	kept := func(label string, host hypervisor.Host) {
 		t.Helper()
 		var content bytes.Buffer
 		must(t, host.DownloadVolume(ctx, pool, name, &content, nil))
 		if content.Len() == 0 {
-			t.Errorf("%s: the file is empty", what)
+			t.Errorf("%s: the file is empty", label)
 		}
 	}
 	must(t, s.a.StartDomain(ctx, def.UUID))
@@ -38,7 +38,7 @@ func firmware(t *testing.T, s *suite) {
 		t.Errorf("it is at %s, and was to be at %s", now, file)
 	}
 	kept("started", s.a)
-	must(t, s.a.Migrate(ctx, def.UUID, s.request(def), nil))
+	must(t, s.a.Migrate(ctx, def.UUID, s.migrateRequest(def), nil))
 	if now := s.wantPower(t, s.b, def.UUID, hypervisor.PowerRunning).NVRAM; now != file {
 		t.Errorf("at the destination it is at %s, and not at %s", now, file)
 	}
@@ -47,5 +47,5 @@ func firmware(t *testing.T, s *suite) {
 	kept("off", s.b)
 	must(t, s.b.UndefineDomain(ctx, def.UUID))
 	_, err := s.b.GetVolume(ctx, pool, name)
-	want(t, "read it when the domain is gone", err, hypervisor.ErrNotFound)
+	wantErr(t, "read it when the domain is gone", err, hypervisor.ErrNotFound)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// request moves a guest to host b with the next generation.
-func (s *suite) request(def hypervisor.Definition) hypervisor.MigrateRequest {
+// migrateRequest returns a request that moves a guest to host b with the next generation.
+func (s *suite) migrateRequest(def hypervisor.Definition) hypervisor.MigrateRequest {
 	stamp := def.Stamp
 	stamp.Generation++
 	stamp.Record = "line one\nline two"
@@ -24,7 +24,7 @@ func (s *suite) request(def hypervisor.Definition) hypervisor.MigrateRequest {
 func (s *suite) wantMoved(t *testing.T, id string, power hypervisor.Power, stamp hypervisor.Stamp) {
 	t.Helper()
 	_, err := s.a.GetDomain(t.Context(), id)
-	want(t, "read it at the source", err, hypervisor.ErrNotFound)
+	wantErr(t, "read it at the source", err, hypervisor.ErrNotFound)
 	domain := s.wantPower(t, s.b, id, power)
 	if !domain.Persistent || domain.Autostart {
 		t.Errorf("at the destination: persistent %t, autostart %t", domain.Persistent, domain.Autostart)
@@ -34,44 +34,44 @@ func (s *suite) wantMoved(t *testing.T, id string, power hypervisor.Power, stamp
 	}
 }
 
-func migrateShared(t *testing.T, s *suite) {
+func testMigrateShared(t *testing.T, s *suite) {
 	ctx := t.Context()
-	root := s.volume(t, s.a, s.SharedPool,
+	root := s.createVolume(t, s.a, s.SharedPool,
 		hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
-	def := s.definition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true})
+	def := s.newDefinition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true})
 	if s.Bridge != "" {
 		def.NICs = []hypervisor.NIC{{MAC: "02:4e:50:00:00:02", Kind: hypervisor.NetworkBridge, Source: s.Bridge}}
 	}
 	must(t, s.a.DefineDomain(ctx, def))
-	want(t, "migrate what is off", s.a.Migrate(ctx, def.UUID, s.request(def), nil), hypervisor.ErrState)
+	wantErr(t, "migrate what is off", s.a.Migrate(ctx, def.UUID, s.migrateRequest(def), nil), hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, def.UUID))
-	want(t, "abort nothing", s.a.AbortMigration(ctx, def.UUID), hypervisor.ErrState)
+	wantErr(t, "abort nothing", s.a.AbortMigration(ctx, def.UUID), hypervisor.ErrState)
 	_, err := s.a.GetJob(ctx, def.UUID)
-	want(t, "job of a guest without one", err, hypervisor.ErrNotFound)
+	wantErr(t, "job of a guest without one", err, hypervisor.ErrNotFound)
 
-	req := s.request(def)
+	req := s.migrateRequest(def)
 	req.SharedStorage, req.MaxDowntimeMs, req.NICs = true, 500, def.NICs
 	must(t, s.a.Migrate(ctx, def.UUID, req, func(hypervisor.Job) {}))
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
 	must(t, s.b.DestroyDomain(ctx, def.UUID))
 	s.wantMoved(t, def.UUID, hypervisor.PowerOff, req.Stamp) // the definition has the stamp too
-	want(t, "late start at the source", s.a.StartDomain(ctx, def.UUID), hypervisor.ErrNotFound)
-	want(t, "migrate what isn't there", s.a.Migrate(ctx, uuid.NewString(), req, nil), hypervisor.ErrNotFound)
+	wantErr(t, "late start at the source", s.a.StartDomain(ctx, def.UUID), hypervisor.ErrNotFound)
+	wantErr(t, "migrate what isn't there", s.a.Migrate(ctx, uuid.NewString(), req, nil), hypervisor.ErrNotFound)
 }
 
-// localGuest is a guest with data on a local disk, whose empty twin exists on host b.
-func (s *suite) localGuest(t *testing.T, size int) (hypervisor.Definition, hypervisor.Volume, []byte) {
+// startLocalGuest starts a guest with data on a local disk, and creates an empty volume of the same name on host b.
+func (s *suite) startLocalGuest(t *testing.T, size int) (hypervisor.Definition, hypervisor.Volume, []byte) {
 	t.Helper()
-	data := content(size)
+	data := randomBytes(size)
 	spec := hypervisor.VolumeSpec{Name: volumeName("root.raw"), Format: "raw", Bytes: int64(size)}
-	root := s.volume(t, s.a, s.LocalPool, spec)
+	root := s.createVolume(t, s.a, s.LocalPool, spec)
 	must(t, s.a.UploadVolume(t.Context(), s.LocalPool, spec.Name, bytes.NewReader(data), int64(size), nil))
-	s.volume(t, s.b, s.LocalPool, spec)
-	def := s.running(t, hypervisor.Disk{Path: root.Path, Format: "raw", Role: hypervisor.DiskRoot})
+	s.createVolume(t, s.b, s.LocalPool, spec)
+	def := s.startGuest(t, hypervisor.Disk{Path: root.Path, Format: "raw", Role: hypervisor.DiskRoot})
 	return def, root, data
 }
 
-func migrateCopy(t *testing.T, s *suite) {
+func testMigrateCopy(t *testing.T, s *suite) {
 	t.Run("Raw", s.checkCopyRaw)
 	t.Run("OverlayAndConfig", s.checkCopyOverlay)
 	t.Run("Renamed", s.checkCopyRenamed)
@@ -80,8 +80,8 @@ func migrateCopy(t *testing.T, s *suite) {
 
 func (s *suite) checkCopyRaw(t *testing.T) {
 	ctx := t.Context()
-	def, root, data := s.localGuest(t, 4*mib)
-	req := s.request(def)
+	def, root, data := s.startLocalGuest(t, 4*mib)
+	req := s.migrateRequest(def)
 	req.CopyDisks = []string{root.Path}
 	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
@@ -93,8 +93,8 @@ func (s *suite) checkCopyRaw(t *testing.T) {
 	}
 }
 
-// checkCopyOverlay: the overlay is copied onto an empty one on the same base; the config drive, which nothing copies,
-// is there beforehand.
+// checkCopyOverlay checks that an overlay is copied into an empty one with the same backing file. The config drive
+// isn't copied, so it is created in advance.
 func (s *suite) checkCopyOverlay(t *testing.T) {
 	ctx := t.Context()
 	base := hypervisor.VolumeSpec{Name: volumeName("base.qcow2"), Format: "qcow2", Bytes: mib}
@@ -104,15 +104,15 @@ func (s *suite) checkCopyOverlay(t *testing.T) {
 	}
 	var disks []hypervisor.Disk
 	for _, host := range []hypervisor.Host{s.a, s.b} {
-		overlay.BackingPath = s.volume(t, host, s.LocalPool, base).Path
+		overlay.BackingPath = s.createVolume(t, host, s.LocalPool, base).Path
 		disks = []hypervisor.Disk{
-			{Path: s.volume(t, host, s.LocalPool, overlay).Path, Format: "qcow2", Role: hypervisor.DiskRoot},
-			{Path: s.volume(t, host, s.LocalPool, config).Path, Format: "raw", Role: hypervisor.DiskConfig,
+			{Path: s.createVolume(t, host, s.LocalPool, overlay).Path, Format: "qcow2", Role: hypervisor.DiskRoot},
+			{Path: s.createVolume(t, host, s.LocalPool, config).Path, Format: "raw", Role: hypervisor.DiskConfig,
 				ReadOnly: true},
 		}
 	}
-	def := s.running(t, disks...)
-	req := s.request(def)
+	def := s.startGuest(t, disks...)
+	req := s.migrateRequest(def)
 	req.CopyDisks = []string{disks[0].Path}
 	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
@@ -123,26 +123,26 @@ func (s *suite) checkCopyOverlay(t *testing.T) {
 	}
 }
 
-// movable is a guest on a, with an overlay and a config drive, and the files for a move of it to b under other names,
-// on another base.
-func (s *suite) movable(t *testing.T) (hypervisor.Definition, hypervisor.MigrateRequest) {
+// prepareRenamingMove starts a guest with an overlay and a config drive on host a. It returns a request that moves the guest into
+// files on host b that have other names and another backing file.
+func (s *suite) prepareRenamingMove(t *testing.T) (hypervisor.Definition, hypervisor.MigrateRequest) {
 	t.Helper()
-	place := func(host hypervisor.Host) (disks []hypervisor.Disk) {
+	createDisks := func(host hypervisor.Host) (disks []hypervisor.Disk) {
 		base := hypervisor.VolumeSpec{Name: volumeName("base.qcow2"), Format: "qcow2", Bytes: mib}
 		overlay := hypervisor.VolumeSpec{
 			Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: 8 * mib,
-			BackingPath: s.volume(t, host, s.LocalPool, base).Path, BackingFormat: "qcow2",
+			BackingPath: s.createVolume(t, host, s.LocalPool, base).Path, BackingFormat: "qcow2",
 		}
 		config := hypervisor.VolumeSpec{Name: volumeName("config.iso"), Format: "raw", Bytes: mib}
 		return []hypervisor.Disk{
-			{Path: s.volume(t, host, s.LocalPool, overlay).Path, Format: "qcow2", Role: hypervisor.DiskRoot},
-			{Path: s.volume(t, host, s.LocalPool, config).Path, Format: "raw", Role: hypervisor.DiskConfig,
+			{Path: s.createVolume(t, host, s.LocalPool, overlay).Path, Format: "qcow2", Role: hypervisor.DiskRoot},
+			{Path: s.createVolume(t, host, s.LocalPool, config).Path, Format: "raw", Role: hypervisor.DiskConfig,
 				ReadOnly: true},
 		}
 	}
-	here, there := place(s.a), place(s.b)
-	def := s.running(t, here...)
-	req := s.request(def)
+	here, there := createDisks(s.a), createDisks(s.b)
+	def := s.startGuest(t, here...)
+	req := s.migrateRequest(def)
 	req.CopyDisks = []string{here[0].Path}
 	for i := range here {
 		req.Renames = append(req.Renames, hypervisor.Rename{From: here[i].Path, To: there[i].Path})
@@ -150,11 +150,11 @@ func (s *suite) movable(t *testing.T) (hypervisor.Definition, hypervisor.Migrate
 	return def, req
 }
 
-// checkCopyRenamed: the guest has the files that were named for it at the destination, from now on and at its next
-// start, and the source's are left.
+// checkCopyRenamed checks that the migrated guest uses the renamed files, even after a restart, and that the source's
+// files remain.
 func (s *suite) checkCopyRenamed(t *testing.T) {
 	ctx := t.Context()
-	def, req := s.movable(t)
+	def, req := s.prepareRenamingMove(t)
 	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
 	files := []string{req.Renames[0].To, req.Renames[1].To}
@@ -172,40 +172,40 @@ func (s *suite) checkCopyRenamed(t *testing.T) {
 		_, err := s.a.GetVolume(ctx, s.LocalPool, path.Base(rename.From))
 		must(t, err)
 		_, err = s.b.GetVolume(ctx, s.LocalPool, path.Base(rename.From))
-		want(t, "the source's name at the destination", err, hypervisor.ErrNotFound)
+		wantErr(t, "the source's name at the destination", err, hypervisor.ErrNotFound)
 	}
 }
 
-// checkLateCopy: once any file that it names is gone from the destination, a migration is refused, and makes none: one
-// that arrives late finds no way into a move that was given up.
+// checkLateCopy checks that a migration is refused, and creates no file, if any of its destination files is missing. A
+// delayed call therefore can't revive an abandoned move.
 func (s *suite) checkLateCopy(t *testing.T) {
 	ctx := t.Context()
-	def, req := s.movable(t)
+	def, req := s.prepareRenamingMove(t)
 	for i := len(req.Renames) - 1; i >= 0; i-- { // the config drive first
 		gone := path.Base(req.Renames[i].To)
 		must(t, s.b.DeleteVolume(ctx, s.LocalPool, gone))
-		want(t, "migrate without "+gone, s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
+		wantErr(t, "migrate without "+gone, s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 		s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
 		_, err := s.b.GetVolume(ctx, s.LocalPool, gone)
-		want(t, "a file that nobody made", err, hypervisor.ErrNotFound)
+		wantErr(t, "a file that nobody made", err, hypervisor.ErrNotFound)
 		_, err = s.b.GetDomain(ctx, def.UUID)
-		want(t, "the destination of a refused migration", err, hypervisor.ErrNotFound)
+		wantErr(t, "the destination of a refused migration", err, hypervisor.ErrNotFound)
 	}
 }
 
-func migratePaused(t *testing.T, s *suite) {
+func testMigratePaused(t *testing.T, s *suite) {
 	ctx := t.Context()
-	def := s.running(t)
+	def := s.startGuest(t)
 	must(t, s.a.PauseDomain(ctx, def.UUID))
-	req := s.request(def)
+	req := s.migrateRequest(def)
 	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
 	s.wantMoved(t, def.UUID, hypervisor.PowerPaused, req.Stamp)
 	must(t, s.b.ResumeDomain(ctx, def.UUID))
 	s.wantPower(t, s.b, def.UUID, hypervisor.PowerRunning)
 }
 
-// underWay begins a migration and returns when it reports progress.
-func (s *suite) underWay(t *testing.T, def hypervisor.Definition, req hypervisor.MigrateRequest) <-chan error {
+// startMigration starts a migration and returns once it reports progress.
+func (s *suite) startMigration(t *testing.T, def hypervisor.Definition, req hypervisor.MigrateRequest) <-chan error {
 	t.Helper()
 	progress := make(chan hypervisor.Job, 1000)
 	done := make(chan error, 1)
@@ -221,55 +221,55 @@ func (s *suite) underWay(t *testing.T, def hypervisor.Definition, req hypervisor
 	case <-progress:
 	case err := <-done:
 		t.Fatalf("it was through before the first progress: %v", err)
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("no progress")
 	}
 	return done
 }
 
-// migrateHurried: a guest that is made to stand still for its migration runs at the destination, and where it was when
-// that fails.
-func migrateHurried(t *testing.T, s *suite) {
+// testMigrateHurried checks that a guest that was paused to finish its migration runs again afterwards: at the destination,
+// or at the source if the migration is aborted.
+func testMigrateHurried(t *testing.T, s *suite) {
 	ctx := t.Context()
-	def, root, _ := s.localGuest(t, 2*mib)
-	want(t, "hurry nothing", s.a.HurryMigration(ctx, def.UUID, false), hypervisor.ErrState)
-	req := s.request(def)
+	def, root, _ := s.startLocalGuest(t, 2*mib)
+	wantErr(t, "hurry nothing", s.a.HurryMigration(ctx, def.UUID, false), hypervisor.ErrState)
+	req := s.migrateRequest(def)
 	req.CopyDisks, req.BandwidthMiBps, req.NoAutoConverge = []string{root.Path}, 1, true
-	done := s.underWay(t, def, req)
-	want(t, "post-copy that wasn't asked for", s.a.HurryMigration(ctx, def.UUID, true), hypervisor.ErrState)
-	s.hurry(t, def.UUID)
-	if s.a.AbortMigration(ctx, def.UUID) == nil { // else it was faster
-		want(t, "aborted migration", <-done, hypervisor.ErrAborted)
+	done := s.startMigration(t, def, req)
+	wantErr(t, "post-copy that wasn't asked for", s.a.HurryMigration(ctx, def.UUID, true), hypervisor.ErrState)
+	s.hurryMigration(t, def.UUID)
+	if s.a.AbortMigration(ctx, def.UUID) == nil { // otherwise the migration has already finished
+		wantErr(t, "aborted migration", <-done, hypervisor.ErrAborted)
 		s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
 		eventually(t, "destination clean after the abort", func() bool {
 			_, err := s.b.GetDomain(ctx, def.UUID)
 			return err != nil
 		})
-		done = s.underWay(t, def, req)
-		s.hurry(t, def.UUID)
+		done = s.startMigration(t, def, req)
+		s.hurryMigration(t, def.UUID)
 	}
 	must(t, <-done)
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
 }
 
-// hurry presses a migration as soon as it has come to the memory.
-func (s *suite) hurry(t *testing.T, id string) {
+// hurryMigration retries HurryMigration until the migration has begun to copy memory.
+func (s *suite) hurryMigration(t *testing.T, id string) {
 	t.Helper()
 	eventually(t, "the migration is hurried", func() bool {
 		err := s.a.HurryMigration(t.Context(), id, false)
 		if err != nil {
-			want(t, "hurry it", err, hypervisor.ErrState)
+			wantErr(t, "hurry it", err, hypervisor.ErrState)
 		}
 		return err == nil
 	})
 }
 
-func migrateAbort(t *testing.T, s *suite) {
+func testMigrateAbort(t *testing.T, s *suite) {
 	ctx := t.Context()
-	def, root, _ := s.localGuest(t, 64*mib)
-	req := s.request(def)
+	def, root, _ := s.startLocalGuest(t, 64*mib)
+	req := s.migrateRequest(def)
 	req.CopyDisks, req.BandwidthMiBps = []string{root.Path}, 1
-	done := s.underWay(t, def, req)
+	done := s.startMigration(t, def, req)
 	if domain := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); !domain.Migrating {
 		t.Error("the source isn't marked as migrating")
 	}
@@ -278,9 +278,9 @@ func migrateAbort(t *testing.T, s *suite) {
 	}
 	_, err := s.a.GetJob(ctx, def.UUID)
 	must(t, err)
-	want(t, "undefine what is being migrated", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrState)
+	wantErr(t, "undefine what is being migrated", s.a.UndefineDomain(ctx, def.UUID), hypervisor.ErrState)
 	must(t, s.a.AbortMigration(ctx, def.UUID))
-	want(t, "aborted migration", <-done, hypervisor.ErrAborted)
+	wantErr(t, "aborted migration", <-done, hypervisor.ErrAborted)
 	if domain := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); domain.Migrating ||
 		domain.Stamp.Generation != def.Stamp.Generation {
 		t.Errorf("after the abort: %+v", domain)
@@ -291,21 +291,21 @@ func migrateAbort(t *testing.T, s *suite) {
 	})
 }
 
-func migrateRefused(t *testing.T, s *suite) {
+func testMigrateRefused(t *testing.T, s *suite) {
 	ctx := t.Context()
-	def := s.running(t)
-	req := s.request(def)
+	def := s.startGuest(t)
+	req := s.migrateRequest(def)
 	req.CopyDisks = []string{"/no/such/disk.qcow2"}
-	want(t, "copy a disk it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
-	req = s.request(def)
+	wantErr(t, "copy a disk it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
+	req = s.migrateRequest(def)
 	req.NICs = []hypervisor.NIC{{MAC: "02:00:00:00:00:99", Kind: hypervisor.NetworkBridge, Source: "br0"}}
-	want(t, "plug in a NIC it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
-	req = s.request(def)
+	wantErr(t, "plug in a NIC it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
+	req = s.migrateRequest(def)
 	req.Renames = []hypervisor.Rename{{From: "/no/such/disk.qcow2", To: "/no/such/other.qcow2"}}
-	want(t, "rename a disk it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
-	req = s.request(def)
+	wantErr(t, "rename a disk it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
+	req = s.migrateRequest(def)
 	req.Dest = s.Nobody
-	want(t, "migrate to nobody", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
+	wantErr(t, "migrate to nobody", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 	s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
 	if domain := s.wantPower(t, s.a, def.UUID,
 		hypervisor.PowerRunning); domain.Stamp.Generation != def.Stamp.Generation {

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Fixture is what a driver's test brings along. The suite cleans up what it makes.
+// Fixture is the environment that a driver's test provides. The suite removes everything that it creates.
 type Fixture struct {
 	Driver hypervisor.Driver
 	// Hosts are two hosts that can migrate to each other.
@@ -20,7 +20,7 @@ type Fixture struct {
 	// Nobody is a target at which nothing answers.
 	Nobody hypervisor.Target
 
-	SharedPool  hypervisor.Pool // both hosts see it
+	SharedPool  hypervisor.Pool // visible to both hosts
 	LocalPool   hypervisor.Pool // each host has its own at that path
 	MissingPool hypervisor.Pool // shared, and its directory doesn't exist
 	Bridge      string          // a bridge that both hosts have; "" skips NICs
@@ -28,10 +28,10 @@ type Fixture struct {
 	VirtType string // of the guests
 	Arch     string
 
-	// Compare fails the test when two qcow2 disks of the first host, by their paths, differ in what a guest reads from
-	// them. nil: the driver's disks hold nothing that could be read.
+	// Compare fails the test if the guest-visible contents of two qcow2 files on the first host differ. It is nil if
+	// the driver's disks have no readable content.
 	Compare func(t *testing.T, a, b string)
-	// StopPool makes the first host's own pool at a path inactive. nil: the suite doesn't look at inactive pools.
+	// StopPool deactivates the first host's local pool at path. If it is nil, inactive pools aren't tested.
 	StopPool func(t *testing.T, path string)
 }
 
@@ -41,42 +41,42 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		name string
 		run  func(*testing.T, *suite)
 	}{
-		{"Facts", facts},
-		{"Unreachable", unreachable},
-		{"Storage", storage},
-		{"Transfers", transfers},
-		{"Define", define},
-		{"Power", power},
-		{"Save", save},
-		{"Copy", copies},
-		{"Plug", plug},
-		{"PlugMany", plugMany},
-		{"PlugNIC", plugNIC},
-		{"IdlePool", idlePool},
-		{"Grow", grow},
-		{"Filters", filtering},
-		{"Undefine", undefine},
-		{"Firmware", firmware},
-		{"Stamps", stamps},
-		{"Claims", claims},
-		{"Console", console},
-		{"Events", events},
-		{"MigrateShared", migrateShared},
-		{"MigrateCopy", migrateCopy},
-		{"MigrateHurried", migrateHurried},
-		{"MigratePaused", migratePaused},
-		{"MigrateAbort", migrateAbort},
-		{"MigrateRefused", migrateRefused},
+		{"Facts", testFacts},
+		{"Unreachable", testUnreachable},
+		{"Storage", testStorage},
+		{"Transfers", testTransfers},
+		{"Define", testDefine},
+		{"Power", testPower},
+		{"Save", testSave},
+		{"Copy", testCopy},
+		{"Plug", testAttachDisk},
+		{"PlugMany", testAttachManyDisks},
+		{"PlugNIC", testPlugNIC},
+		{"IdlePool", testInactivePool},
+		{"Grow", testGrow},
+		{"Filters", testFilters},
+		{"Undefine", testUndefine},
+		{"Firmware", testFirmware},
+		{"Stamps", testStamps},
+		{"Claims", testClaims},
+		{"Console", testConsole},
+		{"Events", testEvents},
+		{"MigrateShared", testMigrateShared},
+		{"MigrateCopy", testMigrateCopy},
+		{"MigrateHurried", testMigrateHurried},
+		{"MigratePaused", testMigratePaused},
+		{"MigrateAbort", testMigrateAbort},
+		{"MigrateRefused", testMigrateRefused},
 	}
 	for _, group := range groups {
 		t.Run(group.name, func(t *testing.T) { group.run(t, newSuite(t, open(t))) })
 	}
 }
 
-// patience is how long the suite waits for what a hypervisor does in its own time.
-const patience = 60 * time.Second
+// waitTimeout is how long the suite waits for an asynchronous action of the hypervisor.
+const waitTimeout = 60 * time.Second
 
-// suite is one group's view: both hosts, opened.
+// suite holds the fixture and both open hosts for one group of checks.
 type suite struct {
 	Fixture
 	a, b hypervisor.Host
@@ -102,11 +102,12 @@ func (s *suite) open(t *testing.T, target hypervisor.Target) hypervisor.Host {
 	return host
 }
 
-// definition is a small guest, with a name and UUID of its own, that vanishes with the test.
-func (s *suite) definition(t *testing.T, disks ...hypervisor.Disk) hypervisor.Definition {
+// newDefinition returns the definition of a small guest with a unique name and UUID. The domain is removed when the test
+// ends.
+func (s *suite) newDefinition(t *testing.T, disks ...hypervisor.Disk) hypervisor.Definition {
 	t.Helper()
 	id := uuid.NewString()
-	t.Cleanup(func() { s.erase(t, id) })
+	t.Cleanup(func() { s.removeDomain(t, id) })
 	return hypervisor.Definition{
 		UUID: id,
 		Name: "np-" + id[:8] + "-conformance",
@@ -118,24 +119,24 @@ func (s *suite) definition(t *testing.T, disks ...hypervisor.Disk) hypervisor.De
 	}
 }
 
-// defined is a guest that is defined on host a.
-func (s *suite) defined(t *testing.T, disks ...hypervisor.Disk) hypervisor.Definition {
+// defineDomain defines a new domain on host a.
+func (s *suite) defineDomain(t *testing.T, disks ...hypervisor.Disk) hypervisor.Definition {
 	t.Helper()
-	def := s.definition(t, disks...)
+	def := s.newDefinition(t, disks...)
 	must(t, s.a.DefineDomain(t.Context(), def))
 	return def
 }
 
-// running is a guest that runs on host a.
-func (s *suite) running(t *testing.T, disks ...hypervisor.Disk) hypervisor.Definition {
+// startGuest defines and starts a new domain on host a.
+func (s *suite) startGuest(t *testing.T, disks ...hypervisor.Disk) hypervisor.Definition {
 	t.Helper()
-	def := s.defined(t, disks...)
+	def := s.defineDomain(t, disks...)
 	must(t, s.a.StartDomain(t.Context(), def.UUID))
 	return def
 }
 
-// erase removes a domain from both hosts, whatever it does there.
-func (s *suite) erase(t *testing.T, id string) {
+// removeDomain removes a domain from both hosts, whatever its state.
+func (s *suite) removeDomain(t *testing.T, id string) {
 	ctx := context.WithoutCancel(t.Context())
 	for _, host := range []hypervisor.Host{s.a, s.b} {
 		if err := host.DestroyDomain(ctx, id); err != nil && !errors.Is(err, hypervisor.ErrState) &&
@@ -148,8 +149,8 @@ func (s *suite) erase(t *testing.T, id string) {
 	}
 }
 
-// volume makes a volume on a host that vanishes with the test.
-func (s *suite) volume(
+// createVolume creates a volume that is deleted when the test ends.
+func (s *suite) createVolume(
 	t *testing.T, host hypervisor.Host, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) hypervisor.Volume {
 	t.Helper()
@@ -157,11 +158,11 @@ func (s *suite) volume(
 	must(t, err)
 	volume, err := host.CreateVolume(t.Context(), pool, spec)
 	must(t, err)
-	s.removeLater(t, host, pool, spec.Name)
+	s.deleteOnCleanup(t, host, pool, spec.Name)
 	return volume
 }
 
-func (s *suite) removeLater(t *testing.T, host hypervisor.Host, pool hypervisor.Pool, name string) {
+func (s *suite) deleteOnCleanup(t *testing.T, host hypervisor.Host, pool hypervisor.Pool, name string) {
 	t.Cleanup(func() {
 		err := host.DeleteVolume(context.WithoutCancel(t.Context()), pool, name)
 		if err != nil && !errors.Is(err, hypervisor.ErrNotFound) {
@@ -170,7 +171,7 @@ func (s *suite) removeLater(t *testing.T, host hypervisor.Host, pool hypervisor.
 	})
 }
 
-// volumeName is a name that no other test uses.
+// volumeName returns a name that no other test uses.
 func volumeName(suffix string) string { return fmt.Sprintf("np-%s-%s", uuid.NewString(), suffix) }
 
 func must(t *testing.T, err error) {
@@ -180,15 +181,15 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// want checks the sentinel that a caller decides on.
-func want(t *testing.T, what string, err, sentinel error) {
+// wantErr checks that err wraps the sentinel.
+func wantErr(t *testing.T, label string, err, sentinel error) {
 	t.Helper()
 	if !errors.Is(err, sentinel) {
-		t.Errorf("%s: got error %v, want %v", what, err, sentinel)
+		t.Errorf("%s: got error %v, want %v", label, err, sentinel)
 	}
 }
 
-// power checks what a domain does.
+// wantPower checks a domain's power state and returns the domain.
 func (s *suite) wantPower(t *testing.T, host hypervisor.Host, id string, power hypervisor.Power) hypervisor.Domain {
 	t.Helper()
 	domain, err := host.GetDomain(t.Context(), id)
@@ -199,10 +200,10 @@ func (s *suite) wantPower(t *testing.T, host hypervisor.Host, id string, power h
 	return domain
 }
 
-// eventually waits until done says yes.
-func eventually(t *testing.T, what string, done func() bool) {
+// eventually waits until done returns true.
+func eventually(t *testing.T, label string, done func() bool) {
 	t.Helper()
-	deadline := time.NewTimer(patience)
+	deadline := time.NewTimer(waitTimeout)
 	defer deadline.Stop()
 	ticker := time.NewTicker(20 * time.Millisecond)
 	defer ticker.Stop()
@@ -210,7 +211,7 @@ func eventually(t *testing.T, what string, done func() bool) {
 		select {
 		case <-ticker.C:
 		case <-deadline.C:
-			t.Fatalf("%s: not within %s", what, patience)
+			t.Fatalf("%s: not within %s", label, waitTimeout)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 const mib = 1 << 20
 
-func storage(t *testing.T, s *suite) {
+func testStorage(t *testing.T, s *suite) {
 	t.Run("Pools", s.checkPools)
 	t.Run("Volumes", s.checkVolumes)
 	t.Run("CDROM", s.checkCDROM)
@@ -25,7 +25,7 @@ func storage(t *testing.T, s *suite) {
 
 func (s *suite) checkPools(t *testing.T) {
 	ctx := t.Context()
-	for range 2 { // making it and finding it
+	for range 2 { // the first round creates the pools and the second finds them
 		for _, pool := range []hypervisor.Pool{s.SharedPool, s.LocalPool} {
 			info, err := s.a.EnsurePool(ctx, pool)
 			must(t, err)
@@ -36,23 +36,23 @@ func (s *suite) checkPools(t *testing.T) {
 	}
 	for range 2 {
 		_, err := s.a.EnsurePool(ctx, s.MissingPool)
-		want(t, "shared pool without its directory", err, hypervisor.ErrNotFound)
+		wantErr(t, "shared pool without its directory", err, hypervisor.ErrNotFound)
 	}
 	_, err := s.a.ListVolumes(ctx, hypervisor.Pool{Path: path.Join(s.LocalPool.Path, "never-made")})
-	want(t, "list an unknown pool", err, hypervisor.ErrNotFound)
+	wantErr(t, "list an unknown pool", err, hypervisor.ErrNotFound)
 }
 
 func (s *suite) checkVolumes(t *testing.T) {
 	ctx := t.Context()
 	name := volumeName("plain.qcow2")
 	spec := hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 8 * mib}
-	made := s.volume(t, s.a, s.LocalPool, spec)
+	made := s.createVolume(t, s.a, s.LocalPool, spec)
 	if made.Name != name || made.Format != "qcow2" || made.Bytes != 8*mib ||
 		made.Path != path.Join(s.LocalPool.Path, name) {
 		t.Errorf("created volume: %+v", made)
 	}
 	_, err := s.a.CreateVolume(ctx, s.LocalPool, spec)
-	want(t, "create again", err, hypervisor.ErrExists)
+	wantErr(t, "create again", err, hypervisor.ErrExists)
 	got, err := s.a.GetVolume(ctx, s.LocalPool, name)
 	must(t, err)
 	if got.Name != name || got.Bytes != 8*mib {
@@ -71,22 +71,22 @@ func (s *suite) checkVolumes(t *testing.T) {
 		t.Errorf("a local volume is seen on the other host (%v)", err)
 	}
 	must(t, s.a.DeleteVolume(ctx, s.LocalPool, name))
-	want(t, "delete again", s.a.DeleteVolume(ctx, s.LocalPool, name), hypervisor.ErrNotFound)
+	wantErr(t, "delete again", s.a.DeleteVolume(ctx, s.LocalPool, name), hypervisor.ErrNotFound)
 	_, err = s.a.GetVolume(ctx, s.LocalPool, name)
-	want(t, "read a deleted one", err, hypervisor.ErrNotFound)
+	wantErr(t, "read a deleted one", err, hypervisor.ErrNotFound)
 	for _, bad := range []string{"", "..", "a/b"} {
 		_, err = s.a.CreateVolume(ctx, s.LocalPool, hypervisor.VolumeSpec{Name: bad, Format: "raw", Bytes: mib})
-		want(t, "create a volume named "+bad, err, hypervisor.ErrRefused)
+		wantErr(t, "create a volume named "+bad, err, hypervisor.ErrRefused)
 	}
 }
 
-// checkCDROM: a raw volume stays one, whatever file system is written to it.
+// checkCDROM checks that a raw volume is still reported as raw when it holds a CD-ROM file system.
 func (s *suite) checkCDROM(t *testing.T) {
 	ctx := t.Context()
 	disc := make([]byte, mib)
 	copy(disc[16*2048:], "\x01CD001\x01")
 	name := volumeName("config.img")
-	s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: mib})
+	s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: mib})
 	must(t, s.a.UploadVolume(ctx, s.LocalPool, name, bytes.NewReader(disc), mib, nil))
 	_, err := s.a.EnsurePool(ctx, s.LocalPool)
 	must(t, err)
@@ -96,9 +96,9 @@ func (s *suite) checkCDROM(t *testing.T) {
 }
 
 func (s *suite) checkOverlay(t *testing.T) {
-	base := s.volume(t, s.a, s.LocalPool,
+	base := s.createVolume(t, s.a, s.LocalPool,
 		hypervisor.VolumeSpec{Name: volumeName("base.qcow2"), Format: "qcow2", Bytes: 4 * mib})
-	overlay := s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{
+	overlay := s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{
 		Name: volumeName("overlay.qcow2"), Format: "qcow2", Bytes: 16 * mib, BackingPath: base.Path,
 		BackingFormat: "qcow2",
 	})
@@ -113,56 +113,56 @@ func (s *suite) checkOverlay(t *testing.T) {
 	_, err := s.a.CreateVolume(t.Context(), s.LocalPool, hypervisor.VolumeSpec{
 		Name: volumeName("guessed.qcow2"), Format: "qcow2", Bytes: mib, BackingPath: base.Path,
 	})
-	want(t, "overlay without the backing format", err, hypervisor.ErrRefused)
+	wantErr(t, "overlay without the backing format", err, hypervisor.ErrRefused)
 }
 
-// checkShared: what one host writes, the other sees at once, and neither overwrites it.
+// checkShared checks that each host sees the other's volumes in a shared pool at once, and doesn't overwrite them.
 func (s *suite) checkShared(t *testing.T) {
 	ctx := t.Context()
 	_, err := s.b.EnsurePool(ctx, s.SharedPool)
 	must(t, err)
 	spec := hypervisor.VolumeSpec{Name: volumeName("shared.qcow2"), Format: "qcow2", Bytes: mib}
-	s.volume(t, s.a, s.SharedPool, spec)
+	s.createVolume(t, s.a, s.SharedPool, spec)
 	_, err = s.b.GetVolume(ctx, s.SharedPool, spec.Name)
 	must(t, err)
 	spec.Name = volumeName("shared.qcow2")
-	s.volume(t, s.a, s.SharedPool, spec)
+	s.createVolume(t, s.a, s.SharedPool, spec)
 	_, err = s.b.CreateVolume(ctx, s.SharedPool, spec)
-	want(t, "create what the other host has made", err, hypervisor.ErrExists)
+	wantErr(t, "create what the other host has made", err, hypervisor.ErrExists)
 	must(t, s.b.DeleteVolume(ctx, s.SharedPool, spec.Name))
-	want(t, "delete what the other host has deleted", s.a.DeleteVolume(ctx, s.SharedPool, spec.Name),
+	wantErr(t, "delete what the other host has deleted", s.a.DeleteVolume(ctx, s.SharedPool, spec.Name),
 		hypervisor.ErrNotFound)
 }
 
 func (s *suite) checkResize(t *testing.T) {
 	ctx := t.Context()
 	name := volumeName("grow.qcow2")
-	s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 2 * mib})
+	s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "qcow2", Bytes: 2 * mib})
 	must(t, s.a.ResizeVolume(ctx, s.LocalPool, name, 4*mib))
 	got, err := s.a.GetVolume(ctx, s.LocalPool, name)
 	must(t, err)
 	if got.Bytes != 4*mib {
 		t.Errorf("size after growing: %d", got.Bytes)
 	}
-	want(t, "shrink", s.a.ResizeVolume(ctx, s.LocalPool, name, mib), hypervisor.ErrRefused)
-	want(t, "resize what isn't there", s.a.ResizeVolume(ctx, s.LocalPool, volumeName("x"), mib), hypervisor.ErrNotFound)
+	wantErr(t, "shrink", s.a.ResizeVolume(ctx, s.LocalPool, name, mib), hypervisor.ErrRefused)
+	wantErr(t, "resize what isn't there", s.a.ResizeVolume(ctx, s.LocalPool, volumeName("x"), mib), hypervisor.ErrNotFound)
 }
 
-func transfers(t *testing.T, s *suite) {
+func testTransfers(t *testing.T, s *suite) {
 	t.Run("RoundTrip", s.checkRoundTrip)
 	t.Run("Compared", s.checkCompared)
 	t.Run("ComparedBroken", s.checkBrokenCompared)
 	t.Run("Broken", s.checkBrokenTransfers)
-	t.Run("Note", s.checkNote)
+	t.Run("Note", s.checkTinyFile)
 }
 
-// checkNote: a few bytes that one host writes to a file of its own, another one that shares the pool lists and reads,
-// to the last byte: what is written beside images.
-func (s *suite) checkNote(t *testing.T) {
+// checkTinyFile checks that a tiny file written by one host, such as a label, is listed and read with its exact length by
+// another host that shares the pool.
+func (s *suite) checkTinyFile(t *testing.T) {
 	ctx := t.Context()
 	text := []byte("of instance.db, and 63 bytes long, which no block size divides\n")
 	name := volumeName("note.label")
-	s.volume(t, s.a, s.SharedPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(text))})
+	s.createVolume(t, s.a, s.SharedPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(text))})
 	for range 2 { // once more, as after a crash
 		must(t, s.a.UploadVolume(ctx, s.SharedPool, name, bytes.NewReader(text), int64(len(text)), nil))
 	}
@@ -180,8 +180,8 @@ func (s *suite) checkNote(t *testing.T) {
 	}
 }
 
-// content is size bytes without a pattern that a sparse file or a block size could hide a mistake behind.
-func content(size int) []byte {
+// randomBytes returns pseudo-random bytes, so that sparse files or block boundaries can't hide a mistake.
+func randomBytes(size int) []byte {
 	data := make([]byte, size)
 	state := uint32(1)
 	for i := range data {
@@ -193,21 +193,21 @@ func content(size int) []byte {
 
 func (s *suite) checkRoundTrip(t *testing.T) {
 	ctx := t.Context()
-	data := content(9*mib + 12345)
+	data := randomBytes(9*mib + 12345)
 	name := volumeName("data.raw")
-	s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(data))})
-	var told int64
+	s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: int64(len(data))})
+	var reported int64
 	must(t, s.a.UploadVolume(ctx, s.LocalPool, name, bytes.NewReader(data), int64(len(data)), func(done int64) {
-		if done < told {
-			t.Errorf("progress goes back from %d to %d", told, done)
+		if done < reported {
+			t.Errorf("progress goes back from %d to %d", reported, done)
 		}
-		told = done
+		reported = done
 	}))
 	if filled, err := s.a.GetVolume(ctx, s.LocalPool, name); err != nil || filled.FileBytes != int64(len(data)) {
 		t.Errorf("the file has %d bytes, want %d (%v)", filled.FileBytes, len(data), err)
 	}
-	if told != int64(len(data)) {
-		t.Errorf("progress ended at %d of %d", told, len(data))
+	if reported != int64(len(data)) {
+		t.Errorf("progress ended at %d of %d", reported, len(data))
 	}
 	var back bytes.Buffer
 	must(t, s.a.DownloadVolume(ctx, s.LocalPool, name, &back, nil))
@@ -215,36 +215,37 @@ func (s *suite) checkRoundTrip(t *testing.T) {
 		t.Errorf("%d bytes came back, not the %d that went", back.Len(), len(data))
 	}
 	missing := volumeName("missing.raw")
-	want(t, "upload to nothing", s.a.UploadVolume(ctx, s.LocalPool, missing, bytes.NewReader(data), 1, nil),
+	wantErr(t, "upload to nothing", s.a.UploadVolume(ctx, s.LocalPool, missing, bytes.NewReader(data), 1, nil),
 		hypervisor.ErrNotFound)
-	want(t, "download nothing", s.a.DownloadVolume(ctx, s.LocalPool, missing, io.Discard, nil), hypervisor.ErrNotFound)
+	wantErr(t, "download nothing", s.a.DownloadVolume(ctx, s.LocalPool, missing, io.Discard, nil), hypervisor.ErrNotFound)
 }
 
-var errOurs = errors.New("our own end failed")
+var errLocalEnd = errors.New("our own end failed")
 
 type failingWriter struct{ left int }
 
 func (w *failingWriter) Write(p []byte) (int, error) {
 	if w.left -= len(p); w.left < 0 {
-		return 0, errOurs
+		return 0, errLocalEnd
 	}
 	return len(p), nil
 }
 
-// checkBrokenTransfers: when our own end fails, the caller hears that, and the host stays usable.
+// checkBrokenTransfers checks that a failure of the local reader or writer is returned to the caller, and that the host
+// stays usable.
 func (s *suite) checkBrokenTransfers(t *testing.T) {
 	ctx := t.Context()
-	data := content(8 * mib)
+	data := randomBytes(8 * mib)
 	size := int64(len(data))
 	name := volumeName("broken.raw")
-	s.volume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: size})
+	s.createVolume(t, s.a, s.LocalPool, hypervisor.VolumeSpec{Name: name, Format: "raw", Bytes: size})
 	short := s.a.UploadVolume(ctx, s.LocalPool, name, bytes.NewReader(data[:mib]), size, nil)
-	want(t, "upload of a source that is too short", short, io.ErrUnexpectedEOF)
+	wantErr(t, "upload of a source that is too short", short, io.ErrUnexpectedEOF)
 	failing := io.MultiReader(bytes.NewReader(data[:mib]), &failingReader{})
-	want(t, "upload of a failing source", s.a.UploadVolume(ctx, s.LocalPool, name, failing, size, nil), errOurs)
+	wantErr(t, "upload of a failing source", s.a.UploadVolume(ctx, s.LocalPool, name, failing, size, nil), errLocalEnd)
 	must(t, s.a.UploadVolume(ctx, s.LocalPool, name, bytes.NewReader(data), size, nil))
-	want(t, "download to a failing target", s.a.DownloadVolume(ctx, s.LocalPool, name, &failingWriter{left: mib}, nil),
-		errOurs)
+	wantErr(t, "download to a failing target", s.a.DownloadVolume(ctx, s.LocalPool, name, &failingWriter{left: mib}, nil),
+		errLocalEnd)
 
 	ended, cancel := context.WithCancel(ctx)
 	err := s.a.UploadVolume(ended, s.LocalPool, name, bytes.NewReader(data), size, func(int64) { cancel() })
@@ -257,4 +258,4 @@ func (s *suite) checkBrokenTransfers(t *testing.T) {
 
 type failingReader struct{}
 
-func (*failingReader) Read([]byte) (int, error) { return 0, errOurs }
+func (*failingReader) Read([]byte) (int, error) { return 0, errLocalEnd }

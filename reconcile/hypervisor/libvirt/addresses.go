@@ -13,107 +13,109 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// restAfter is how long the connection for questions stays open when nobody asks.
-const restAfter = time.Minute
+// addressSessionIdle is how long the connection for address queries stays open after its last use.
+const addressSessionIdle = time.Minute
 
-// mostAddresses bounds what is taken of one guest: its agent can say anything.
-const mostAddresses = 32
+// maxGuestAddresses limits the addresses accepted from one guest, because its agent can't be trusted.
+const maxGuestAddresses = 32
 
-// hearsay is what guests said of their addresses. An agent that hangs keeps one of the requests that libvirtd takes of
-// a client for seconds, so they are asked on a connection of their own.
-type hearsay struct {
-	mu      sync.Mutex
-	session *session
-	heard   map[string]heard // by UUID
-	rest    *time.Timer      // ends the session
+// addressCache queries and remembers the addresses of guests. It has a dedicated connection, because a hanging agent
+// occupies one of the few request slots that libvirtd gives a client for several seconds.
+type addressCache struct {
+	mu        sync.Mutex
+	session   *session
+	entries   map[string]addressEntry // by UUID
+	idleTimer *time.Timer             // closes the session
 }
 
-// heard is the newest answer about one domain.
-type heard struct {
-	addresses []hypervisor.GuestAddress
-	at        time.Time // zero: its agent hasn't answered
-	asking    bool
-	slow      bool // it didn't answer in time when it was last asked
+// addressEntry holds the latest known addresses of one domain.
+type addressEntry struct {
+	addresses  []hypervisor.GuestAddress
+	answeredAt time.Time // when the agent last answered; zero if it never has
+	pending    bool
+	slow       bool // the agent didn't answer the last query in time
 }
 
 // GuestAddresses implements hypervisor.Guests.
 func (h *host) GuestAddresses(ctx context.Context, uuids []string) (map[string][]hypervisor.GuestAddress, error) {
-	s, err := h.hearsay.connect(ctx, h)
+	s, err := h.addresses.connect(ctx, h)
 	if err != nil {
 		return nil, h.fail("ask guests for their addresses", err, false)
 	}
-	all := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(all)
-		h.hearsay.ask(ctx, s, uuids)
+		defer close(done)
+		h.addresses.refresh(ctx, s, uuids)
 	}()
 	select {
-	case <-all:
+	case <-done:
 	case <-ctx.Done():
 	}
-	return h.hearsay.tell(uuids), nil
+	return h.addresses.lookup(uuids), nil
 }
 
-// connect returns the connection for questions, opened when there is none.
-func (g *hearsay) connect(ctx context.Context, h *host) (*session, error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.session != nil && g.session.conn.ended() == nil {
-		g.rest.Reset(restAfter)
-		return g.session, nil
+// connect returns the session for address queries, and opens one if necessary.
+func (c *addressCache) connect(ctx context.Context, h *host) (*session, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.session != nil && c.session.conn.Err() == nil {
+		c.idleTimer.Reset(addressSessionIdle)
+		return c.session, nil
 	}
 	s, err := openSession(ctx, h.endpoint, h.opts)
 	if err != nil {
-		return nil, &notSentError{err}
+		return nil, &NotSentError{err}
 	}
-	forget := context.AfterFunc(h.background, func() { s.close(errClosed) })
-	g.session, g.heard = s, map[string]heard{}
-	g.rest = time.AfterFunc(restAfter, func() {
-		forget()
+	stop := context.AfterFunc(h.background, func() { s.close(errClosed) })
+	c.session, c.entries = s, map[string]addressEntry{}
+	c.idleTimer = time.AfterFunc(addressSessionIdle, func() {
+		stop()
 		s.close(errClosed)
 	})
 	return s, nil
 }
 
-// ask asks the host first, which never hangs, and then the guests, those last whose agent was slow before.
-func (g *hearsay) ask(ctx context.Context, s *session, uuids []string) {
-	g.each(ctx, s, uuids, func(id string, dom golibvirt.Domain) {
+// refresh updates the entries of the given domains. It first reads the host's leases and ARP table, which never hangs, and
+// then queries the guest agents, leaving those that were slow before until last.
+func (c *addressCache) refresh(ctx context.Context, s *session, uuids []string) {
+	c.forEachDomain(ctx, s, uuids, func(id string, dom golibvirt.Domain) {
 		var found []hypervisor.GuestAddress
 		for _, source := range []golibvirt.DomainInterfaceAddressesSource{
 			golibvirt.DomainInterfaceAddressesSrcLease, golibvirt.DomainInterfaceAddressesSrcArp,
 		} {
 			if seen, err := s.rpc.DomainInterfaceAddresses(dom, uint32(source), 0); err == nil {
-				found = append(found, addressesOf(seen, source)...)
+				found = append(found, parseAddresses(seen, source)...)
 			}
 		}
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if was := g.heard[id]; was.at.IsZero() || time.Since(was.at) > agentTrust {
-			was.addresses = found
-			g.heard[id] = was
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if entry := c.entries[id]; entry.answeredAt.IsZero() || time.Since(entry.answeredAt) > agentAnswerTTL {
+			entry.addresses = found
+			c.entries[id] = entry
 		}
 	})
-	g.each(ctx, s, g.quickFirst(uuids), func(id string, dom golibvirt.Domain) {
-		if !g.begin(id) {
+	c.forEachDomain(ctx, s, c.sortSlowLast(uuids), func(id string, dom golibvirt.Domain) {
+		if !c.beginAgentQuery(id) {
 			return
 		}
 		seen, err := s.rpc.DomainInterfaceAddresses(dom, uint32(golibvirt.DomainInterfaceAddressesSrcAgent), 0)
-		g.end(id, addressesOf(seen, golibvirt.DomainInterfaceAddressesSrcAgent), err)
+		c.endAgentQuery(id, parseAddresses(seen, golibvirt.DomainInterfaceAddressesSrcAgent), err)
 	})
 }
 
-// agentTrust is how long an agent's answer counts for more than what the host knows.
-const agentTrust = time.Minute
+// agentAnswerTTL is how long an agent's answer takes precedence over the host's leases and ARP table.
+const agentAnswerTTL = time.Minute
 
-// each calls fn for the domains, as many at once as libvirtd takes, until ctx ends. What was begun then goes on.
-func (g *hearsay) each(ctx context.Context, s *session, uuids []string, fn func(id string, dom golibvirt.Domain)) {
+// forEachDomain calls fn for each domain, with as much concurrency as the session allows. Once ctx ends it starts no more calls,
+// but those in progress continue.
+func (c *addressCache) forEachDomain(ctx context.Context, s *session, uuids []string, fn func(id string, dom golibvirt.Domain)) {
 	var wait sync.WaitGroup
 	for _, id := range uuids {
 		dom, err := domainRef(id)
 		if err != nil {
 			continue
 		}
-		if s.acquire(ctx) != nil {
+		if s.acquireSlot(ctx) != nil {
 			return
 		}
 		wait.Go(func() {
@@ -124,12 +126,12 @@ func (g *hearsay) each(ctx context.Context, s *session, uuids []string, fn func(
 	wait.Wait()
 }
 
-func (g *hearsay) quickFirst(uuids []string) []string {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (c *addressCache) sortSlowLast(uuids []string) []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	ordered := slices.Clone(uuids)
 	slices.SortStableFunc(ordered, func(a, b string) int {
-		switch x, y := g.heard[a].slow, g.heard[b].slow; {
+		switch x, y := c.entries[a].slow, c.entries[b].slow; {
 		case x == y:
 			return 0
 		case y:
@@ -140,44 +142,45 @@ func (g *hearsay) quickFirst(uuids []string) []string {
 	return ordered
 }
 
-// begin notes that a guest is asked, and returns false when it still thinks about the last question.
-func (g *hearsay) begin(id string) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	was := g.heard[id]
-	if was.asking {
+// beginAgentQuery marks a guest's agent as being queried. It returns false if the previous query is still pending.
+func (c *addressCache) beginAgentQuery(id string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entry := c.entries[id]
+	if entry.pending {
 		return false
 	}
-	was.asking, was.slow = true, true
-	g.heard[id] = was
+	entry.pending, entry.slow = true, true
+	c.entries[id] = entry
 	return true
 }
 
-func (g *hearsay) end(id string, found []hypervisor.GuestAddress, err error) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	now := g.heard[id]
-	now.asking, now.slow = false, err != nil && strings.Contains(err.Error(), "not responding")
+func (c *addressCache) endAgentQuery(id string, found []hypervisor.GuestAddress, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entry := c.entries[id]
+	entry.pending, entry.slow = false, err != nil && strings.Contains(err.Error(), "not responding")
 	if err == nil && len(found) > 0 {
-		now.addresses, now.at = found, time.Now()
+		entry.addresses, entry.answeredAt = found, time.Now()
 	}
-	g.heard[id] = now
+	c.entries[id] = entry
 }
 
-func (g *hearsay) tell(uuids []string) map[string][]hypervisor.GuestAddress {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	told := map[string][]hypervisor.GuestAddress{}
+func (c *addressCache) lookup(uuids []string) map[string][]hypervisor.GuestAddress {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	addresses := map[string][]hypervisor.GuestAddress{}
 	for _, id := range uuids {
-		if known := g.heard[id].addresses; len(known) > 0 {
-			told[id] = known
+		if known := c.entries[id].addresses; len(known) > 0 {
+			addresses[id] = known
 		}
 	}
-	return told
+	return addresses
 }
 
-// addressesOf keeps what reads as an address, each once. Who said it may have written anything.
-func addressesOf(
+// parseAddresses returns the distinct valid addresses of the interfaces. The input may come from a guest and can't be
+// trusted.
+func parseAddresses(
 	interfaces []golibvirt.DomainInterface, source golibvirt.DomainInterfaceAddressesSource,
 ) []hypervisor.GuestAddress {
 	from := map[golibvirt.DomainInterfaceAddressesSource]hypervisor.AddressSource{
@@ -186,17 +189,17 @@ func addressesOf(
 		golibvirt.DomainInterfaceAddressesSrcArp:   hypervisor.FromARP,
 	}[source]
 	var found []hypervisor.GuestAddress
-	for _, one := range interfaces {
-		if len(one.Hwaddr) == 0 {
+	for _, iface := range interfaces {
+		if len(iface.Hwaddr) == 0 {
 			continue
 		}
-		for _, a := range one.Addrs {
+		for _, a := range iface.Addrs {
 			ip, err := netip.ParseAddr(a.Addr)
-			if err != nil || len(found) == mostAddresses {
+			if err != nil || len(found) == maxGuestAddresses {
 				continue
 			}
 			address := hypervisor.GuestAddress{
-				MAC: strings.ToLower(one.Hwaddr[0]), IP: ip.Unmap().WithZone(""), From: from,
+				MAC: strings.ToLower(iface.Hwaddr[0]), IP: ip.Unmap().WithZone(""), From: from,
 			}
 			if !slices.Contains(found, address) {
 				found = append(found, address)

@@ -12,11 +12,11 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// A claim is a libvirt secret without a value. libvirt refuses a second secret with the same usage name and
-// another UUID, and that is the compare-and-set: the UUID is the cluster's.
+// A claim is stored as a libvirt secret that has no value and whose UUID is the cluster's. libvirt refuses a second
+// secret with the same usage name and another UUID, which provides the compare-and-set.
 const (
 	claimUsage     = "novaplan-owner"
-	claimUsageType = golibvirt.SecretUsageTypeCeph // the oldest type whose usage is a free name
+	claimUsageType = golibvirt.SecretUsageTypeCeph // the oldest type whose usage is an arbitrary name
 )
 
 type secretXML struct {
@@ -33,104 +33,104 @@ type secretUsage struct {
 	Name string `xml:"name"`
 }
 
-// claimWords is the secret's description.
-type claimWords struct {
+// claimDescription is stored as JSON in the secret's description.
+type claimDescription struct {
 	Fleet    string `json:"fleet"`
 	Epoch    uint64 `json:"epoch"`
 	Endpoint string `json:"endpoint,omitempty"`
 }
 
 func claimXML(claim hypervisor.Claim) (string, error) {
-	words, err := json.Marshal(claimWords{claim.Fleet, claim.Epoch, claim.Endpoint})
+	description, err := json.Marshal(claimDescription{claim.Fleet, claim.Epoch, claim.Endpoint})
 	if err != nil {
 		return "", err
 	}
 	text, err := xml.Marshal(secretXML{
 		Ephemeral: "no", Private: "no",
 		UUID:        claim.Cluster,
-		Description: string(words),
+		Description: string(description),
 		Usage:       secretUsage{Type: "ceph", Name: claimUsage},
 	})
 	return string(text), err
 }
 
-// parseClaim reads a secret. A description that isn't ours still is a claim by that UUID: whoever made
-// it wanted the host to be left alone.
+// parseClaim parses the XML of a secret. A secret with an unreadable description still counts as a claim by its UUID,
+// because its creator wanted the host to be left alone.
 func parseClaim(text string) (hypervisor.Claim, error) {
 	var secret secretXML
 	if err := xml.Unmarshal([]byte(text), &secret); err != nil {
 		return hypervisor.Claim{}, fmt.Errorf("claim: %w", err)
 	}
 	claim := hypervisor.Claim{Cluster: secret.UUID}
-	var words claimWords
-	if err := json.Unmarshal([]byte(secret.Description), &words); err == nil {
-		claim.Fleet, claim.Epoch, claim.Endpoint = words.Fleet, words.Epoch, words.Endpoint
+	var description claimDescription
+	if err := json.Unmarshal([]byte(secret.Description), &description); err == nil {
+		claim.Fleet, claim.Epoch, claim.Endpoint = description.Fleet, description.Epoch, description.Endpoint
 	}
 	return claim, nil
 }
 
 // GetClaim implements hypervisor.Claims.
 func (h *host) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
-	const what = "read the claim"
-	secret, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Secret, error) {
+	const action = "read the claim"
+	secret, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Secret, error) {
 		return rpc.SecretLookupByUsage(int32(claimUsageType), claimUsage)
 	})
 	if err != nil {
-		return hypervisor.Claim{}, h.fail(what, err, false)
+		return hypervisor.Claim{}, h.fail(action, err, false)
 	}
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.SecretGetXMLDesc(secret, 0) })
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.SecretGetXMLDesc(secret, 0) })
 	if err != nil {
-		return hypervisor.Claim{}, h.fail(what, err, false)
+		return hypervisor.Claim{}, h.fail(action, err, false)
 	}
 	claim, err := parseClaim(text)
-	return claim, h.fail(what, err, false)
+	return claim, h.fail(action, err, false)
 }
 
 // SetClaim implements hypervisor.Claims.
 func (h *host) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
-	const what = "claim the host"
+	const action = "claim the host"
 	if _, err := parseUUID(claim.Cluster); err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
 	text, err := claimXML(claim)
 	if err != nil {
-		return h.failAs(what, hypervisor.ErrRefused, "%v", err)
+		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		_, err := rpc.SecretDefineXML(text, 0)
 		return err
 	})
-	if said := new(golibvirt.Error); errors.As(err, said) {
+	if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) {
 		if owner, ownerErr := h.GetClaim(ctx); ownerErr == nil && owner.Cluster != claim.Cluster {
-			return h.claimedBy(what, owner)
+			return h.failClaimed(action, owner)
 		}
 	}
-	return h.fail(what, err, true)
+	return h.fail(action, err, true)
 }
 
 // ReleaseClaim implements hypervisor.Claims.
 func (h *host) ReleaseClaim(ctx context.Context, clusterID string) error {
-	const what = "release the claim"
+	const action = "release the claim"
 	owner, err := h.GetClaim(ctx)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
 	if owner.Cluster != clusterID {
-		return h.claimedBy(what, owner)
+		return h.failClaimed(action, owner)
 	}
 	id, err := parseUUID(clusterID)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	return h.fail(what, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+	return h.fail(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.SecretUndefine(golibvirt.Secret{UUID: id, UsageType: int32(claimUsageType), UsageID: claimUsage})
 	}), true)
 }
 
-func (h *host) claimedBy(what string, owner hypervisor.Claim) error {
+func (h *host) failClaimed(action string, owner hypervisor.Claim) error {
 	at := ""
 	if owner.Endpoint != "" {
 		at = " at " + owner.Endpoint
 	}
-	return h.failAs(what, hypervisor.ErrClaimed, "cluster %s (fleet %q%s) has it", owner.Cluster, owner.Fleet, at)
+	return h.failAs(action, hypervisor.ErrClaimed, "cluster %s (fleet %q%s) has it", owner.Cluster, owner.Fleet, at)
 }

@@ -11,59 +11,58 @@ import (
 	"time"
 )
 
-// guardedConn watches a connection for the RPC library, which tells callers neither why a connection
-// ended nor whether a request left, and allocates whatever length a peer claims.
+// guardedConn wraps a connection to libvirtd for use by the RPC library.
 type guardedConn struct {
 	net.Conn
-	packets *replyFirst // what Read takes from
+	packets *replyFirstReader // the source of Read
 
-	// settled is closed when the login has ended. The RPC library writes a field unguarded at the end of a
-	// login that it reads when the connection ends, so the news of an end is held back until then.
-	settled chan struct{}
+	// loginDone is closed when the login has ended. At the end of a login the RPC library writes a field without a lock,
+	// and it reads that field when the connection ends. To avoid the race, Read withholds its error until then.
+	loginDone chan struct{}
 
-	gone    chan struct{} // closed when the connection has ended, for whatever reason
+	done    chan struct{} // closed when the connection has ended, for whatever reason
 	mu      sync.Mutex
-	cause   error         // why; valid once gone is closed
+	cause   error         // why the connection ended; nil while it is open
 	opening chan struct{} // closed when the call that opens a stream is answered; nil when there is none
-	closing bool          // no more streams are opened
+	closing bool          // no more streams may be opened
 }
 
 func newGuardedConn(conn net.Conn) *guardedConn {
-	checked := bufio.NewReaderSize(&frameReader{r: conn}, readAhead)
-	c := &guardedConn{Conn: conn, settled: make(chan struct{}), gone: make(chan struct{})}
-	c.packets = newReplyFirst(checked, c.opened)
+	checked := bufio.NewReaderSize(&frameReader{r: conn}, readBufferSize)
+	c := &guardedConn{Conn: conn, loginDone: make(chan struct{}), done: make(chan struct{})}
+	c.packets = newReplyFirstReader(checked, c.EndStreamOpen)
 	return c
 }
 
-// readAhead is how many bytes are taken from the network at once, at most.
-const readAhead = 64 << 10
+// readBufferSize is the size of the read buffer in bytes.
+const readBufferSize = 64 << 10
 
-// notSentError marks a request of which at least the last byte never left, so that libvirtd, which
-// waits for whole packets, can't act on it.
-type notSentError struct{ err error }
+// NotSentError marks a request of which at least the last byte was never sent. libvirtd waits for whole packets, so it
+// can't act on such a request.
+type NotSentError struct{ Err error }
 
-func (e *notSentError) Error() string { return e.err.Error() }
-func (e *notSentError) Unwrap() error { return e.err }
+func (e *NotSentError) Error() string { return e.Err.Error() }
+func (e *NotSentError) Unwrap() error { return e.Err }
 
 func (c *guardedConn) Read(p []byte) (int, error) {
 	n, err := c.packets.Read(p)
 	if err != nil {
-		c.end(err)
-		c.awaitSettled()
+		c.CloseWithError(err)
+		c.awaitLogin()
 		return 0, err
 	}
 	return n, nil
 }
 
-// loginGrace is more than the library needs after the last answer of a login. When it passes, the login
-// waits for an answer that will never come, and must hear so.
+// loginGrace is longer than the library needs after the last reply of a login. If it expires, the login is waiting for
+// a reply that will never come, and must receive the error.
 const loginGrace = 100 * time.Millisecond
 
-func (c *guardedConn) awaitSettled() {
+func (c *guardedConn) awaitLogin() {
 	timer := time.NewTimer(loginGrace)
 	defer timer.Stop()
 	select {
-	case <-c.settled:
+	case <-c.loginDone:
 	case <-timer.C:
 	}
 }
@@ -71,46 +70,46 @@ func (c *guardedConn) awaitSettled() {
 func (c *guardedConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	if err != nil {
-		c.end(err)
-		return n, &notSentError{err}
+		c.CloseWithError(err)
+		return n, &NotSentError{err}
 	}
 	return n, nil
 }
 
 // Close ends the connection and every call on it.
 func (c *guardedConn) Close() error {
-	c.end(net.ErrClosed)
+	c.CloseWithError(net.ErrClosed)
 	return nil
 }
 
-// end closes the connection; the first cause is kept.
-func (c *guardedConn) end(cause error) {
+// CloseWithError closes the connection. Err returns the cause given in the first call.
+func (c *guardedConn) CloseWithError(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cause != nil {
 		return
 	}
 	c.cause = cause
-	close(c.gone)
+	close(c.done)
 	c.Conn.Close()
 }
 
-// openGrace is how long the end of a connection waits for the answer to a call that opens a stream.
-const openGrace = 2 * time.Second
+// StreamOpenGrace is how long AwaitStreamOpen waits for the reply to a call that opens a stream.
+const StreamOpenGrace = 2 * time.Second
 
-// opens notes that a call is made which opens a stream, and fails when the connection is about to end.
-func (c *guardedConn) opens() error {
+// BeginStreamOpen must precede each call that opens a stream. It fails if the connection is about to be closed.
+func (c *guardedConn) BeginStreamOpen() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closing {
-		return &notSentError{net.ErrClosed}
+		return &NotSentError{net.ErrClosed}
 	}
 	c.opening = make(chan struct{})
 	return nil
 }
 
-// opened notes that it is answered, or over.
-func (c *guardedConn) opened() {
+// EndStreamOpen marks the call that opens a stream as answered or finished.
+func (c *guardedConn) EndStreamOpen() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.opening != nil {
@@ -119,9 +118,10 @@ func (c *guardedConn) opened() {
 	}
 }
 
-// awaitOpened keeps libvirtd alive. When a connection ends while a worker of libvirtd opens a stream for it, the worker
-// and the main loop both free the stream, and libvirtd crashes (seen with 9.0).
-func (c *guardedConn) awaitOpened() {
+// AwaitStreamOpen refuses new streams and waits for a pending one to open. Call it before closing the connection. If a
+// connection ends while a libvirtd worker is opening a stream for it, the worker and the main loop both free the stream
+// and libvirtd crashes (seen with 9.0).
+func (c *guardedConn) AwaitStreamOpen() {
 	c.mu.Lock()
 	opening := c.opening
 	c.closing = true
@@ -129,30 +129,30 @@ func (c *guardedConn) awaitOpened() {
 	if opening == nil {
 		return
 	}
-	timer := time.NewTimer(openGrace)
+	timer := time.NewTimer(StreamOpenGrace)
 	defer timer.Stop()
 	select {
 	case <-opening:
-	case <-c.gone:
+	case <-c.done:
 	case <-timer.C:
 	}
 }
 
-// ended returns why the connection ended, or nil while it lives.
-func (c *guardedConn) ended() error {
+// Err returns the reason why the connection ended, or nil while it is open.
+func (c *guardedConn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cause
 }
 
 const (
-	packetHeader = 28       // bytes, length word included
-	packetMax    = 64 << 20 // bytes; libvirt's own limit is 32 MiB and a little
+	headerSize    = 28       // bytes, length word included
+	maxPacketSize = 64 << 20 // bytes; libvirt's own limit is 32 MiB and a little
 )
 
 var errNotLibvirt = errors.New("what answers there is not libvirtd")
 
-// frameReader reads a connection and fails when it isn't packets that come.
+// frameReader reads from a connection and fails if the data isn't framed as libvirt packets.
 type frameReader struct {
 	r      io.Reader
 	frames frameGuard
@@ -166,11 +166,11 @@ func (f *frameReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// frameGuard checks the length word of each packet in a stream of bytes that comes in any pieces. A peer
-// that isn't libvirtd (a web server, an ssh port) fails at its first four bytes.
+// frameGuard checks the length word of each packet in a byte stream, however the stream is split into reads. A peer
+// that isn't libvirtd, such as a web or ssh server, fails on its first four bytes.
 type frameGuard struct {
 	word [4]byte
-	have int   // bytes of word
+	have int   // bytes of word received so far
 	left int64 // bytes of the current packet still to come
 }
 
@@ -189,7 +189,7 @@ func (g *frameGuard) check(p []byte) error {
 			return nil
 		}
 		size := binary.BigEndian.Uint32(g.word[:])
-		if size < packetHeader || size > packetMax {
+		if size < headerSize || size > maxPacketSize {
 			return fmt.Errorf("%w: it sent a packet of %d bytes (%q)", errNotLibvirt, size, g.word[:])
 		}
 		g.have, g.left = 0, int64(size)-int64(len(g.word))

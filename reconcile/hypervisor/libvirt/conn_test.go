@@ -12,7 +12,7 @@ import (
 func TestFrameGuardTakesPacketsInAnyPieces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var stream []byte
-		for _, size := range rapid.SliceOf(rapid.IntRange(packetHeader, 200)).Draw(t, "sizes") {
+		for _, size := range rapid.SliceOf(rapid.IntRange(headerSize, 200)).Draw(t, "sizes") {
 			stream = append(stream, append(xdrInts(uint32(size)), make([]byte, size-4)...)...)
 		}
 		var guard frameGuard
@@ -53,19 +53,19 @@ func TestConnKeepsTheFirstCause(t *testing.T) {
 	ours, theirs := net.Pipe()
 	defer theirs.Close()
 	conn := newGuardedConn(ours)
-	close(conn.settled)
+	close(conn.loginDone)
 	first := errors.New("first")
-	conn.end(first)
-	conn.end(errors.New("second"))
+	conn.CloseWithError(first)
+	conn.CloseWithError(errors.New("second"))
 	if err := conn.Close(); err != nil {
 		t.Error(err)
 	}
-	if got := conn.ended(); got != first {
+	if got := conn.Err(); got != first {
 		t.Errorf("cause %v", got)
 	}
-	<-conn.gone
+	<-conn.done
 	_, err := conn.Write([]byte("x"))
-	var notSent *notSentError
+	var notSent *NotSentError
 	if !errors.As(err, &notSent) {
 		t.Errorf("a write to a closed connection fails with %v", err)
 	}

@@ -10,32 +10,32 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// OpenConsole implements hypervisor.Console. It ends without an error when the guest stops, when rw's reading end does,
-// and with ctx's error when ctx ends. A Read of rw that blocks then goes on until it returns: close rw.
+// OpenConsole implements hypervisor.Console. It returns nil when the guest stops or rw reaches EOF, and ctx's error
+// when ctx ends. A blocked Read of rw outlives the call, so the caller should close rw.
 func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, force bool) error {
-	what := "open the console of domain " + id
+	action := "open the console of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
 	flags := golibvirt.DomainConsoleSafe
 	if force {
 		flags |= golibvirt.DomainConsoleForce
 	}
 	screen := &streamWriter{w: rw}
-	err = h.withSession(ctx, true, func(s *session) error {
-		screen.failed = func(err error) { s.close(err) }
+	err = h.withOwnSession(ctx, true, func(s *session) error {
+		screen.onError = func(err error) { s.close(err) }
 		return s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.DomainOpenConsoleBidirectional(dom, nil, rw, screen, uint32(flags))
 		})
 	})
-	switch own := screen.failure(); {
-	case own != nil:
-		return fmt.Errorf("host %s: %s: %w", h.name, what, own)
+	switch localErr := screen.failure(); {
+	case localErr != nil:
+		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	case ctx.Err() != nil:
-		return fmt.Errorf("host %s: %s: %w", h.name, what, ctx.Err())
-	case saidWords(err, "Active console session exists"):
-		return h.failAs(what, hypervisor.ErrState, "somebody else uses it")
+		return fmt.Errorf("host %s: %s: %w", h.name, action, ctx.Err())
+	case hasErrorText(err, "Active console session exists"):
+		return h.failAs(action, hypervisor.ErrState, "somebody else uses it")
 	}
-	return h.fail(what, err, false)
+	return h.fail(action, err, false)
 }

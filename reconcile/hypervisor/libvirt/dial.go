@@ -11,11 +11,11 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// The sockets of a local libvirtd and of its modular successor, in the order they are tried.
+// localSockets are the sockets of a local libvirtd and of its modular successor, in the order they are tried.
 var localSockets = []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"}
 
-// dial opens a connection to a libvirtd. ctx limits the opening only.
-func dial(ctx context.Context, e Endpoint) (net.Conn, error) {
+// Libvirtd opens a connection to the libvirtd at e. ctx applies only to connecting.
+func Libvirtd(ctx context.Context, e Endpoint) (net.Conn, error) {
 	switch e.Transport {
 	case TransportSSH:
 		return dialSSH(ctx, e)
@@ -65,7 +65,7 @@ func explainUnix(err error, path string) error {
 	return err
 }
 
-// explainTCP says in a user's words why there is no connection.
+// explainTCP turns a TCP dial error into advice for the user.
 func explainTCP(err error, e Endpoint) error {
 	var name *net.DNSError
 	var timeout net.Error
@@ -85,14 +85,15 @@ func explainTCP(err error, e Endpoint) error {
 	return err
 }
 
-// dialError tells a failure in our words; the original is for decisions only.
+// dialError is a failure to connect, described for the user. The underlying error is available for errors.Is and
+// errors.As, but isn't printed.
 type dialError struct {
-	text string
-	err  error
+	Message string
+	Err     error
 }
 
-// Error returns our words.
-func (e *dialError) Error() string { return e.text }
+// Error returns the description.
+func (e *dialError) Error() string { return e.Message }
 
-// Unwrap returns what the system said.
-func (e *dialError) Unwrap() error { return e.err }
+// Unwrap returns the underlying error.
+func (e *dialError) Unwrap() error { return e.Err }

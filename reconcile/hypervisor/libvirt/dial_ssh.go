@@ -17,18 +17,18 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// sshArguments are what the user's own ssh is called with. Its configuration, agents and jump hosts
-// count; it must never ask anything, since nobody may be there to answer.
+// sshArguments returns the arguments for the user's ssh. Its configuration, agents and jump hosts apply, but it must
+// never prompt, because novaplan may be running unattended.
 func sshArguments(e Endpoint) []string {
-	return append(sshLogin(e), "--", e.Host, "virt-ssh-helper", e.Remote)
+	return append(sshLoginArguments(e), "--", e.Host, "virt-ssh-helper", e.Remote)
 }
 
-// sshForward is the same login, and the connection is one to an address as the host sees it.
-func sshForward(e Endpoint, to string) []string {
-	return append(sshLogin(e), "-W", to, "--", e.Host)
+// sshForwardArguments returns the arguments that log in likewise and forward the connection to an address as the host sees it.
+func sshForwardArguments(e Endpoint, to string) []string {
+	return append(sshLoginArguments(e), "-W", to, "--", e.Host)
 }
 
-func sshLogin(e Endpoint) []string {
+func sshLoginArguments(e Endpoint) []string {
 	args := []string{"-T", "-e", "none", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10"}
 	if e.Port != "" {
 		args = append(args, "-p", e.Port)
@@ -39,14 +39,14 @@ func sshLogin(e Endpoint) []string {
 	return args
 }
 
-// dialSSH runs ssh and makes its input and output the connection. It returns before the login is
-// through; what goes wrong there comes out of the first Read.
+// dialSSH runs ssh and uses its standard input and output as the connection. It returns before the login completes, so
+// a login failure is returned by the first Read.
 func dialSSH(_ context.Context, e Endpoint) (net.Conn, error) {
 	conn, err := startProcess(exec.Command("ssh", sshArguments(e)...), func(stderr string, err error) error {
 		return explainSSH(e, stderr, err)
 	})
 	if errors.Is(err, exec.ErrNotFound) {
-		return nil, errors.New("ssh is not installed on this machine: " + howToGetSSH())
+		return nil, errors.New("ssh is not installed on this machine: " + sshInstallAdvice())
 	}
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func dialSSH(_ context.Context, e Endpoint) (net.Conn, error) {
 	return conn, nil
 }
 
-func howToGetSSH() string {
+func sshInstallAdvice() string {
 	switch runtime.GOOS {
 	case "windows":
 		return "add the optional feature OpenSSH Client in Settings"
@@ -69,7 +69,7 @@ type processConn struct {
 	in      *os.File // to the process
 	out     *os.File // from it
 	process *exec.Cmd
-	stderr  tail
+	stderr  tailBuffer
 	explain func(stderr string, err error) error
 
 	exited  chan struct{}
@@ -90,7 +90,7 @@ func startProcess(cmd *exec.Cmd, explain func(string, error) error) (*processCon
 	}
 	c := &processConn{in: in, out: out, process: cmd, explain: explain, exited: make(chan struct{})}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = childIn, childOut, &c.stderr
-	// A grandchild (a ControlMaster that stays) may keep stderr open; don't wait for it.
+	// A grandchild, such as a persistent ControlMaster, may keep stderr open. Don't wait for it.
 	cmd.WaitDelay = time.Second
 	err = cmd.Start()
 	childIn.Close()
@@ -107,7 +107,7 @@ func startProcess(cmd *exec.Cmd, explain func(string, error) error) (*processCon
 	return c, nil
 }
 
-// Read ends with the process's own explanation when it ends.
+// Read reads the process's output. At EOF it returns an error that explains why the process exited.
 func (c *processConn) Read(p []byte) (int, error) {
 	n, err := c.out.Read(p)
 	if errors.Is(err, io.EOF) {
@@ -117,7 +117,7 @@ func (c *processConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write fails with the process's explanation when the process ended before it read anything.
+// Write writes to the process. If the process has exited, the error explains why.
 func (c *processConn) Write(p []byte) (int, error) {
 	n, err := c.in.Write(p)
 	if platform.IsErrno(err, syscall.EPIPE) {
@@ -130,13 +130,13 @@ func (c *processConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Close ends the process: politely at once, for this process may end next and an ssh that still waits for
-// its host would stay; by force if it doesn't go.
+// Close terminates the process, and kills it if it hasn't exited after two seconds. The first signal is sent at once,
+// because novaplan may exit next and would leave behind an ssh that is still waiting for its host.
 func (c *processConn) Close() error {
 	c.once.Do(func() {
 		c.in.Close()
 		c.out.Close()
-		_ = platform.Terminate(c.process.Process) // it may be gone
+		_ = platform.Terminate(c.process.Process) // the process may have exited already
 		go func() {
 			select {
 			case <-c.exited:
@@ -162,32 +162,32 @@ type processAddr struct{}
 func (processAddr) Network() string { return "process" }
 func (processAddr) String() string  { return "ssh" }
 
-// explainSSH turns what ssh left behind into what the user can do about it.
+// explainSSH turns ssh's standard error and exit status into advice for the user.
 func explainSSH(e Endpoint, stderr string, err error) error {
 	login := e.Host
 	if e.User != "" {
 		login = e.User + "@" + e.Host
 	}
-	says := func(words string) bool { return strings.Contains(stderr, words) }
+	stderrHas := func(words string) bool { return strings.Contains(stderr, words) }
 	var advice string
 	switch {
-	case says("REMOTE HOST IDENTIFICATION HAS CHANGED"):
+	case stderrHas("REMOTE HOST IDENTIFICATION HAS CHANGED"):
 		advice = "the host key has changed; if that is right, run: ssh-keygen -R " + e.Host
-	case says("Host key verification failed"):
+	case stderrHas("Host key verification failed"):
 		advice = "the host key is not known; check and accept it once with: ssh " + login
-	case says("Permission denied"):
+	case stderrHas("Permission denied"):
 		advice = "no key of yours is accepted; install one with: ssh-copy-id " + login
-	case says("virt-ssh-helper") && says("not found"), exitCode(err) == 127:
+	case stderrHas("virt-ssh-helper") && stderrHas("not found"), exitCode(err) == 127:
 		advice = "virt-ssh-helper is missing; on the host: apt install libvirt-daemon"
-	case says("Could not resolve hostname"):
+	case stderrHas("Could not resolve hostname"):
 		advice = "the name can't be resolved; check it, or give it in ~/.ssh/config"
-	case says("Failed to connect socket"), says("Failed to connect to"):
+	case stderrHas("Failed to connect socket"), stderrHas("Failed to connect to"):
 		advice = "the login works, but libvirtd doesn't answer there or doesn't let this user in (group libvirt)"
-	case says("Connection refused"):
+	case stderrHas("Connection refused"):
 		advice = "no ssh server listens there; check the name and port, or ~/.ssh/config"
-	case says("No route to host"), says("Network is unreachable"):
+	case stderrHas("No route to host"), stderrHas("Network is unreachable"):
 		advice = "no way there: is the host up, and on this network?"
-	case says("timed out"):
+	case stderrHas("timed out"):
 		advice = "no answer: is the host up, and does a firewall let us in?"
 	}
 	last := lastLine(stderr)
@@ -215,15 +215,15 @@ func lastLine(text string) string {
 	return strings.TrimSpace(lines[len(lines)-1])
 }
 
-// tail keeps the last few KiB that are written to it.
-type tail struct {
+// tailBuffer keeps the last few KiB that are written to it.
+type tailBuffer struct {
 	mu   sync.Mutex
 	data []byte
 }
 
 const tailSize = 4 << 10
 
-func (t *tail) Write(p []byte) (int, error) {
+func (t *tailBuffer) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.data = append(t.data, p...)
@@ -233,7 +233,7 @@ func (t *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (t *tail) String() string {
+func (t *tailBuffer) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return string(t.data)

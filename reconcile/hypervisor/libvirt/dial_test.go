@@ -98,7 +98,7 @@ func TestSSHThatHangsIsGivenUp(t *testing.T) {
 }
 
 func TestTailKeepsTheEnd(t *testing.T) {
-	var kept tail
+	var kept tailBuffer
 	for i := range 2000 {
 		fmt.Fprintf(&kept, "line %d\n", i)
 	}
@@ -120,7 +120,7 @@ func TestUnixFailuresSayWhatToDo(t *testing.T) {
 		filepath.Join(dir, "none"): "is it installed and started?",
 		stale:                      "left over",
 	} {
-		_, err := dial(t.Context(), Endpoint{Transport: TransportUnix, Socket: path})
+		_, err := Libvirtd(t.Context(), Endpoint{Transport: TransportUnix, Socket: path})
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got error %v, want one with %q", path, err, want)
 		}
@@ -148,7 +148,7 @@ func TestTCPFailuresSayWhatToDo(t *testing.T) {
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
-			_, err := dial(test.ctx, Endpoint{Transport: TransportTCP, Host: test.host, Port: port})
+			_, err := Libvirtd(test.ctx, Endpoint{Transport: TransportTCP, Host: test.host, Port: port})
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want one with %q", err, test.want)
 			}

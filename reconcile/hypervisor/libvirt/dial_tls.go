@@ -11,18 +11,19 @@ import (
 	"path/filepath"
 )
 
-// certificates are the files that libvirt's clients use for TLS.
-type certificates struct {
+// certificateFiles are the files that libvirt's clients use for TLS.
+type certificateFiles struct {
 	ca, cert, key string
 }
 
-// certificateCandidates lists where libvirt looks: ?pkipath, else the user's folder, else the system's.
-func certificateCandidates(pkiPath, home string) []certificates {
+// certificateCandidates lists the locations that libvirt searches: ?pkipath if it is set, and otherwise the user's
+// folder followed by the system's.
+func certificateCandidates(pkiPath, home string) []certificateFiles {
 	if pkiPath != "" {
-		return []certificates{flatCertificates(pkiPath)}
+		return []certificateFiles{certificateFilesIn(pkiPath)}
 	}
-	return []certificates{
-		flatCertificates(filepath.Join(home, ".pki/libvirt")),
+	return []certificateFiles{
+		certificateFilesIn(filepath.Join(home, ".pki/libvirt")),
 		{
 			ca:   "/etc/pki/CA/cacert.pem",
 			cert: "/etc/pki/libvirt/clientcert.pem",
@@ -31,16 +32,16 @@ func certificateCandidates(pkiPath, home string) []certificates {
 	}
 }
 
-func flatCertificates(dir string) certificates {
-	return certificates{
+func certificateFilesIn(dir string) certificateFiles {
+	return certificateFiles{
 		ca:   filepath.Join(dir, "cacert.pem"),
 		cert: filepath.Join(dir, "clientcert.pem"),
 		key:  filepath.Join(dir, "clientkey.pem"),
 	}
 }
 
-// tlsConfig reads the first set of certificates whose CA exists.
-func tlsConfig(e Endpoint) (*tls.Config, error) {
+// loadTLSConfig reads the first set of certificates whose CA exists.
+func loadTLSConfig(e Endpoint) (*tls.Config, error) {
 	home, err := os.UserHomeDir()
 	if err != nil {
 		home = "/"
@@ -63,7 +64,7 @@ func tlsConfig(e Endpoint) (*tls.Config, error) {
 	}
 }
 
-func (c certificates) config(ca []byte, e Endpoint) (*tls.Config, error) {
+func (c certificateFiles) config(ca []byte, e Endpoint) (*tls.Config, error) {
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(ca) {
 		return nil, fmt.Errorf("%s holds no certificate", c.ca)
@@ -73,16 +74,16 @@ func (c certificates) config(ca []byte, e Endpoint) (*tls.Config, error) {
 	switch {
 	case err == nil:
 		config.Certificates = []tls.Certificate{cert}
-	case !errors.Is(err, os.ErrNotExist): // a server may want none
+	case !errors.Is(err, os.ErrNotExist): // a server may not require a client certificate
 		return nil, fmt.Errorf("client certificate %s: %w", c.cert, err)
 	}
 	return config, nil
 }
 
-// dialTLS opens a TLS connection. After the handshake libvirtd sends one byte 1 once it has accepted
-// our certificate; a server that doesn't want us just closes.
+// dialTLS opens a TLS connection. After the handshake libvirtd sends the byte 1 if it accepts the client certificate,
+// and closes the connection otherwise.
 func dialTLS(ctx context.Context, e Endpoint) (net.Conn, error) {
-	config, err := tlsConfig(e)
+	config, err := loadTLSConfig(e)
 	if err != nil {
 		return nil, err
 	}

@@ -128,7 +128,7 @@ func TestTLSLogin(t *testing.T) {
 				Transport: TransportTLS, Host: "127.0.0.1", Port: tlsServer(t, ca, c.server, c.verdict), PKIPath: c.pki,
 				NoVerify: c.noCheck,
 			}
-			conn, err := dial(t.Context(), e)
+			conn, err := Libvirtd(t.Context(), e)
 			switch {
 			case c.want == "" && err != nil:
 				t.Error(err)

@@ -15,25 +15,25 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// OpenDisplay implements hypervisor.Console. Displays listen on their host's loopback only, for VNC knows no safe
-// login. The way there is that of the host's URI: this machine's own loopback, or a forward through the user's ssh.
+// OpenDisplay implements hypervisor.Console. VNC has no secure login, so displays listen only on their host's loopback
+// interface. They are reached directly on a local host, and through an ssh forward on a remote one.
 func (h *host) OpenDisplay(ctx context.Context, id string, rw io.ReadWriter) error {
-	what := "open the display of domain " + id
+	action := "open the display of domain " + id
 	port, err := h.displayPort(ctx, id)
 	switch {
 	case err != nil:
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	case port <= 0:
-		return h.failAs(what, hypervisor.ErrState, "it has no VNC server now")
+		return h.failAs(action, hypervisor.ErrState, "it has no VNC server now")
 	}
-	conn, err := dialLoopback(ctx, h.endpoint, port)
+	conn, err := Loopback(ctx, h.endpoint, port)
 	if errors.Is(err, hypervisor.ErrUnsupported) {
-		return h.failAs(what, hypervisor.ErrUnsupported,
+		return h.failAs(action, hypervisor.ErrUnsupported,
 			"VNC listens on the host's loopback, and %s leads only to its libvirtd: use a qemu+ssh URI",
 			h.endpoint.Transport)
 	}
 	if err != nil {
-		return fmt.Errorf("host %s: %s: %w: %w", h.name, what, hypervisor.ErrUnreachable, err)
+		return fmt.Errorf("host %s: %s: %w: %w", h.name, action, hypervisor.ErrUnreachable, err)
 	}
 	splice(ctx, conn, rw)
 	return ctx.Err()
@@ -45,21 +45,22 @@ func (h *host) displayPort(ctx context.Context, id string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
 	if err != nil {
 		return 0, err
 	}
 	return domainxml.VNCPort(text)
 }
 
-// dialLoopback connects to a port of the host's own loopback.
-func dialLoopback(ctx context.Context, e Endpoint, port int) (net.Conn, error) {
+// Loopback connects to a TCP port on the loopback interface of the host at e. It returns ErrNoLoopback unless the
+// transport is unix or ssh.
+func Loopback(ctx context.Context, e Endpoint, port int) (net.Conn, error) {
 	to := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 	switch e.Transport {
 	case TransportUnix:
 		return new(net.Dialer).DialContext(ctx, "tcp", to)
 	case TransportSSH:
-		return startProcess(exec.Command("ssh", sshForward(e, to)...), func(stderr string, err error) error {
+		return startProcess(exec.Command("ssh", sshForwardArguments(e, to)...), func(stderr string, err error) error {
 			if stderr == "" {
 				return io.EOF
 			}

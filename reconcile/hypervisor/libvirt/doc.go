@@ -1,18 +1,18 @@
-// Package libvirt is the driver for real hosts: it speaks libvirt's RPC protocol to their libvirtd, by
-// unix socket, TCP, TLS or through the user's own ssh. Nothing of novaplan runs on the hosts.
+// Package libvirt is the driver for real hosts. It speaks libvirt's RPC protocol to their libvirtd over a unix socket,
+// TCP, TLS or the user's ssh, and nothing of novaplan runs on the hosts. Start with Driver.Open.
 //
-// The protocol library knows no context, deadline, keepalive or reconnect, so this package builds them
-// around it. From the bottom up:
+// The RPC library has no contexts, deadlines, keepalives or reconnects, so the driver adds them in layers. From the
+// bottom up:
 //
-//   - dial*.go open a net.Conn to a libvirtd. guardedConn watches it: it remembers why the
-//     connection ended and refuses bytes that can't be libvirt's.
-//   - session is one connection with RPC on it. Its do runs a call under a context and a deadline; a
-//     call that has been given up goes on in the background until its answer comes or the session ends.
-//   - supervisor keeps one session to a host alive: heartbeat, redial with backoff, resync event.
-//   - host implements the port. Reads and changes go over the supervisor's session; every transfer,
-//     migration, managed save and console has a session of its own, since the protocol delivers
-//     replies one after the other and one slow reader would stall all.
+//   - Package dial parses URIs and opens a net.Conn to a libvirtd.
+//   - Package rpcconn guards that connection: it checks and orders packets, and remembers why the connection ended.
+//   - A session is one logged-in connection. session.do runs a call with a context and a deadline. An abandoned call
+//     continues in the background until its reply arrives or the session ends.
+//   - A supervisor keeps one session to a host alive, with heartbeats and redialling.
+//   - A host implements the port, using package domainxml for the XML of domains. Short calls share the supervisor's
+//     session. Each transfer, migration, managed save and console has its own session, because the protocol delivers
+//     replies in sequence and one slow reader would stall all others.
 //
-// What an error means is decided in one place, errors.go: never sent is ErrUnreachable, sent without
-// an answer is ErrUnknown, and libvirt's own words map by their code.
+// errors.go maps every error to a sentinel of the port. A call that was never sent is ErrUnreachable, a change that was
+// sent but not answered is ErrUnknown, and libvirt's own errors are mapped by their code.
 package libvirt

@@ -12,75 +12,75 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// change runs one RPC call that changes a domain.
-func (h *host) change(
-	ctx context.Context, what, id string, fn func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error,
+// changeDomain runs one RPC call that changes a domain, and wraps its error.
+func (h *host) changeDomain(
+	ctx context.Context, action, id string, fn func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error,
 ) error {
-	what = what + " domain " + id
+	action = action + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	return h.fail(what, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return fn(rpc, dom) }), true)
+	return h.fail(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return fn(rpc, dom) }), true)
 }
 
 // DefineDomain implements hypervisor.Domains. A domain that exists keeps its name: libvirt can't rename one
 // that runs, and nothing depends on names.
 func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
-	what := "define domain " + def.UUID
+	action := "define domain " + def.UUID
 	dom, err := domainRef(def.UUID)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	existing, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
+	existing, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
 		return rpc.DomainLookupByUUID(dom.UUID)
 	})
 	exists := err == nil
 	switch {
 	case exists:
 		def.Name = existing.Name
-	case !notFound(err):
-		return h.fail(what, err, false)
+	case !isNotFound(err):
+		return h.fail(action, err, false)
 	}
 	text, err := domainxml.Encode(def)
 	if err != nil {
-		return h.failAs(what, hypervisor.ErrRefused, "%v", err)
+		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	err = h.defineFilters(ctx, def.UUID, def.NICs)
 	if err == nil {
-		err = h.define(ctx, text)
+		err = h.defineXML(ctx, text)
 	}
 	if err != nil {
 		if !exists && errors.As(err, new(golibvirt.Error)) {
-			_ = h.forgetFilters(ctx, def.UUID, nil) // nobody undefines a domain that never was, which would do it
+			_ = h.undefineFilters(ctx, def.UUID, nil) // no UndefineDomain will follow to remove them
 		}
-		if said := new(golibvirt.Error); errors.As(err, said) && h.nameTaken(ctx, def.Name, dom.UUID) {
-			return h.failAs(what, hypervisor.ErrExists, "another domain has the name %s", def.Name)
+		if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) && h.isNameTaken(ctx, def.Name, dom.UUID) {
+			return h.failAs(action, hypervisor.ErrExists, "another domain has the name %s", def.Name)
 		}
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
 	if !exists {
-		return nil // autostart is off in a new one
+		return nil // a new domain has autostart off
 	}
-	if err := h.useFilters(ctx, dom, def.NICs); err != nil {
-		return h.fail(what, err, true)
+	if err := h.bindFilters(ctx, dom, def.NICs); err != nil {
+		return h.fail(action, err, true)
 	}
-	return h.change(ctx, "switch off autostart of", def.UUID, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "switch off autostart of", def.UUID, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainSetAutostart(dom, 0)
 	})
 }
 
-func (h *host) define(ctx context.Context, text string) error {
+func (h *host) defineXML(ctx context.Context, text string) error {
 	return h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		_, err := rpc.DomainDefineXMLFlags(text, 0)
 		return err
 	})
 }
 
-// nameTaken reports whether a domain with another UUID has the name: libvirt's own error for that has no
-// code of its own.
-func (h *host) nameTaken(ctx context.Context, name string, id golibvirt.UUID) bool {
-	other, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
+// isNameTaken reports whether a domain with another UUID has the name. libvirt has no distinct error code for this
+// conflict.
+func (h *host) isNameTaken(ctx context.Context, name string, id golibvirt.UUID) bool {
+	other, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
 		return rpc.DomainLookupByName(name)
 	})
 	return err == nil && other.UUID != id
@@ -93,72 +93,72 @@ func (h *host) SetStamp(ctx context.Context, id string, stamp hypervisor.Stamp) 
 		return h.failAs("stamp domain "+id, hypervisor.ErrRefused, "%v", err)
 	}
 	err = h.setMetadata(ctx, id, text, golibvirt.DomainAffectLive|golibvirt.DomainAffectConfig)
-	if errors.Is(err, hypervisor.ErrState) { // it doesn't run
+	if errors.Is(err, hypervisor.ErrState) { // the domain isn't running
 		err = h.setMetadata(ctx, id, text, golibvirt.DomainAffectConfig)
 	}
-	if errors.Is(err, hypervisor.ErrState) { // it runs without a definition, as after a migration by hand
+	if errors.Is(err, hypervisor.ErrState) { // the domain is transient, as after a manual migration
 		err = h.setMetadata(ctx, id, text, golibvirt.DomainAffectLive)
 	}
 	return err
 }
 
 func (h *host) setMetadata(ctx context.Context, id, text string, flags golibvirt.DomainModificationImpact) error {
-	return h.change(ctx, "stamp", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "stamp", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainSetMetadata(dom, int32(golibvirt.DomainMetadataElement), golibvirt.OptString{text},
 			golibvirt.OptString{domainxml.Prefix}, golibvirt.OptString{domainxml.Namespace}, flags)
 	})
 }
 
-// UndefineDomain implements hypervisor.Domains. libvirt would let a running domain's definition go and
-// leave a transient domain behind, so the state is asked first; a domain that was started in between
-// gets its definition back.
+// UndefineDomain implements hypervisor.Domains. libvirt would undefine a running domain and leave it running as a
+// transient one, so the state is checked first. If the domain is started between the check and the call, its definition
+// is restored.
 func (h *host) UndefineDomain(ctx context.Context, id string) error {
-	what := "undefine domain " + id
+	action := "undefine domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	state, err := h.state(ctx, dom)
+	state, err := h.readState(ctx, dom)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
-	if state.active() {
-		return h.failAs(what, hypervisor.ErrState, "it runs")
+	if state.isActive() {
+		return h.failAs(action, hypervisor.ErrState, "it runs")
 	}
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure)
 	})
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
 	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainUndefineFlags(dom, golibvirt.DomainUndefineManagedSave|golibvirt.DomainUndefineNvram|
 			golibvirt.DomainUndefineSnapshotsMetadata|golibvirt.DomainUndefineCheckpointsMetadata)
 	})
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	if err := h.confirmUndefined(ctx, what, dom, text); err != nil {
+	if err := h.confirmUndefined(ctx, action, dom, text); err != nil {
 		return err
 	}
 	if strings.Contains(text, "<filterref") {
-		_ = h.forgetFilters(ctx, id, nil) // the domain is gone, whatever comes of them
+		_ = h.undefineFilters(ctx, id, nil) // the domain is gone even if this fails
 	}
 	return nil
 }
 
-func (h *host) confirmUndefined(ctx context.Context, what string, dom golibvirt.Domain, text string) error {
-	_, err := h.state(ctx, dom)
+func (h *host) confirmUndefined(ctx context.Context, action string, dom golibvirt.Domain, text string) error {
+	_, err := h.readState(ctx, dom)
 	switch {
 	case err == nil:
-	case notFound(err):
+	case isNotFound(err):
 		return nil
 	default:
-		// Undefined it is, but a start may have come first; only another look can tell.
-		return fmt.Errorf("host %s: %s: %w: %w", h.name, what, hypervisor.ErrUnknown, err)
+		// The domain is undefined, but it may have been started just before. Only another observation can show that.
+		return fmt.Errorf("host %s: %s: %w: %w", h.name, action, hypervisor.ErrUnknown, err)
 	}
-	if err := h.define(ctx, text); err != nil {
-		return h.fail(what+": put back the definition of what was started meanwhile", err, true)
+	if err := h.defineXML(ctx, text); err != nil {
+		return h.fail(action+": put back the definition of what was started meanwhile", err, true)
 	}
-	return h.failAs(what, hypervisor.ErrState, "it was started meanwhile")
+	return h.failAs(action, hypervisor.ErrState, "it was started meanwhile")
 }

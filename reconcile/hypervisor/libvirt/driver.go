@@ -42,13 +42,13 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 		virtType: target.VirtType,
 		endpoint: endpoint,
 		opts:     d.opts,
-		poolTurn: make(chan struct{}, 1),
+		poolLock: make(chan struct{}, 1),
 		pools:    map[string]golibvirt.StoragePool{},
 		vouched:  map[string]bool{},
 	}
 	h.opts.Logger = h.opts.Logger.With("host", target.Name)
 	h.background, h.stop = context.WithCancel(context.Background())
-	h.events = newHub()
+	h.events = newEventHub()
 	h.supervisor = startSupervisor(endpoint, h.opts, h.onSession)
 	return h, nil
 }
@@ -61,19 +61,19 @@ type host struct {
 	opts     Options
 
 	supervisor *supervisor
-	events     *hub
+	events     *eventHub
 
-	// background ends with Close; what outlives the call that began it hangs on it.
+	// background ends with Close. Work that outlives the call that started it runs under this context.
 	background context.Context
 	stop       context.CancelFunc
 
-	asked   jobQuestions
-	hearsay hearsay
+	jobQueries pendingJobQueries
+	addresses  addressCache
 
-	poolTurn chan struct{} // holds a token while somebody looks for or defines a pool
+	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex
-	pools    map[string]golibvirt.StoragePool // known ones, by path
-	vouched  map[string]bool                  // paths of which somebody knows that their storage is there
+	pools    map[string]golibvirt.StoragePool // known pools by path
+	vouched  map[string]bool                  // paths passed to VouchPool
 }
 
 var _ hypervisor.Host = (*host)(nil)
@@ -88,10 +88,10 @@ func (h *host) Close() error {
 
 // do runs one RPC call on the shared connection.
 func (h *host) do(ctx context.Context, fn func(rpc *golibvirt.Libvirt) error) error {
-	return h.doFor(ctx, h.opts.CallTimeout, fn)
+	return h.doWithTimeout(ctx, h.opts.CallTimeout, fn)
 }
 
-func (h *host) doFor(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
+func (h *host) doWithTimeout(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
 	s, err := h.supervisor.session(ctx)
 	if err != nil {
 		return err
@@ -99,8 +99,9 @@ func (h *host) doFor(ctx context.Context, limit time.Duration, fn func(rpc *goli
 	return s.do(ctx, limit, fn)
 }
 
-// ask runs one RPC call that returns something. The answer is dropped when the wait ends before it comes.
-func ask[T any](ctx context.Context, h *host, fn func(rpc *golibvirt.Libvirt) (T, error)) (T, error) {
+// query runs one RPC call on the shared connection and returns its result. A result that arrives after the wait has ended
+// is dropped.
+func query[T any](ctx context.Context, h *host, fn func(rpc *golibvirt.Libvirt) (T, error)) (T, error) {
 	answer := make(chan T, 1)
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		value, err := fn(rpc)
@@ -114,12 +115,12 @@ func ask[T any](ctx context.Context, h *host, fn func(rpc *golibvirt.Libvirt) (T
 	return <-answer, nil
 }
 
-// withSession runs fn, one long RPC call, on a connection of its own. The connection ends when fn returns; when
-// ctx ends first, cut says whether the connection is cut then or fn is left to go on in the background.
-func (h *host) withSession(ctx context.Context, cut bool, fn func(s *session) error) error {
+// withOwnSession runs fn, one long RPC call, on a dedicated connection that is closed when fn returns. If ctx ends first,
+// it returns a lostError at once, and onCancel decides the fate of the call.
+func (h *host) withOwnSession(ctx context.Context, cut bool, fn func(s *session) error) error {
 	own, err := openSession(ctx, h.endpoint, h.opts)
 	if err != nil {
-		return &notSentError{err}
+		return &NotSentError{err}
 	}
 	done := make(chan error, 1)
 	stop := context.AfterFunc(h.background, func() { own.close(errClosed) })

@@ -22,15 +22,16 @@ const (
 type Endpoint struct {
 	Transport Transport
 	Host      string // name or address; empty for unix
-	Port      string // empty: the transport's own
+	Port      string // empty for the transport's default
 	User      string // ssh only
-	Remote    string // the URI that libvirtd itself is asked for, such as qemu:///system
+	Remote    string // the URI to open on libvirtd, such as qemu:///system
 	Socket    string // ?socket=, unix only
 	PKIPath   string // ?pkipath=, the folder of the certificates, tls only
 	NoVerify  bool   // ?no_verify=1, tls only
 }
 
-// The parameters each transport understands. A misspelt one would otherwise silently do nothing.
+// uriParameters lists the query parameters of each transport. Others are refused, so that a misspelt one isn't silently
+// ignored.
 var uriParameters = map[Transport]string{
 	TransportUnix: "socket",
 	TransportTCP:  "",
@@ -71,13 +72,13 @@ func ParseURI(text string) (Endpoint, error) {
 			e.Transport = TransportTLS
 		}
 	}
-	if err := e.check(uri.Query()); err != nil {
+	if err := e.validate(uri.Query()); err != nil {
 		return Endpoint{}, fmt.Errorf("libvirt URI %q: %w", text, err)
 	}
 	return e, nil
 }
 
-func (e Endpoint) check(query url.Values) error {
+func (e Endpoint) validate(query url.Values) error {
 	known, ok := uriParameters[e.Transport]
 	if !ok {
 		return fmt.Errorf("transport %q: want unix, tcp, tls or ssh", e.Transport)
@@ -93,14 +94,14 @@ func (e Endpoint) check(query url.Values) error {
 	if e.Transport != TransportUnix && e.Host == "" {
 		return fmt.Errorf("%s wants a host", e.Transport)
 	}
-	// ssh would take such a name for an option.
+	// ssh would parse such a name as an option.
 	if strings.HasPrefix(e.Host, "-") || strings.HasPrefix(e.User, "-") {
 		return fmt.Errorf("host or user begins with a dash")
 	}
 	return nil
 }
 
-// address is host and port for TCP and TLS.
+// address returns host:port for TCP and TLS.
 func (e Endpoint) address() string {
 	port := e.Port
 	switch {

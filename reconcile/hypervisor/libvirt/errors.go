@@ -11,49 +11,48 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// lostError marks a request that left and whose answer did not come: it may have had its effect, or may
-// yet have it.
+// lostError marks a request that was sent but not answered. It may have taken effect, or may still do so.
 type lostError struct{ err error }
 
 func (e *lostError) Error() string { return e.err.Error() }
 func (e *lostError) Unwrap() error { return e.err }
 
-// classify sorts what the RPC library returns into: libvirt's answer (left as it is), never sent, lost.
+// classify sorts an error of the RPC library into three kinds: a reply from libvirt, which is returned unchanged, an
+// rpcconn.NotSentError, or a lostError.
 func (s *session) classify(err error) error {
-	var said golibvirt.Error
-	var notSent *notSentError
+	var libvirtErr golibvirt.Error
+	var notSent *NotSentError
 	switch {
-	case err == nil, errors.As(err, &said), errors.Is(err, golibvirt.ErrUnsupported):
+	case err == nil, errors.As(err, &libvirtErr), errors.Is(err, golibvirt.ErrUnsupported):
 		return err
 	case errors.As(err, &notSent):
 		return err
-	case errors.Is(err, syscall.EINVAL): // how the library says that it was disconnected before
-		return &notSentError{s.cause(err)}
+	case errors.Is(err, syscall.EINVAL): // the library's error for a connection that was already closed
+		return &NotSentError{s.cause(err)}
 	}
 	return &lostError{s.cause(err)}
 }
 
-// cause prefers why the connection ended over the library's word that it did.
+// cause returns the reason why the connection ended, if it has, in preference to the library's generic error.
 func (s *session) cause(err error) error {
-	if cause := s.conn.ended(); cause != nil {
+	if cause := s.conn.Err(); cause != nil {
 		return cause
 	}
 	return err
 }
 
-// sentinel decides what an error means; one that says it itself keeps its word. change says whether the call changes
-// anything: when the answer to a mere question is lost, nothing is in doubt but the answer.
-func sentinel(err error, change bool) error {
+// sentinelFor returns the port's sentinel for the error of a call. An error that already wraps a sentinel keeps it.
+func sentinelFor(err error, change bool) error {
 	for _, known := range sentinels() {
 		if errors.Is(err, known) {
 			return known
 		}
 	}
-	var said golibvirt.Error
-	var notSent *notSentError
+	var libvirtErr golibvirt.Error
+	var notSent *NotSentError
 	switch {
-	case errors.As(err, &said):
-		return sentinelOf(said)
+	case errors.As(err, &libvirtErr):
+		return sentinelForReply(libvirtErr)
 	case errors.Is(err, golibvirt.ErrUnsupported):
 		return hypervisor.ErrUnsupported
 	case errors.As(err, &notSent), !change:
@@ -62,13 +61,13 @@ func sentinel(err error, change bool) error {
 	return hypervisor.ErrUnknown
 }
 
-// sentinelOf maps libvirt's own errors. They are answers: the call has been dealt with. What isn't listed
-// is a refusal.
-func sentinelOf(said golibvirt.Error) error {
-	if imageLocked(said.Message) {
+// sentinelForReply maps an error reply from libvirt to a sentinel. A reply means that the call was processed, and any code
+// not listed here is a refusal.
+func sentinelForReply(libvirtErr golibvirt.Error) error {
+	if isImageLocked(libvirtErr.Message) {
 		return hypervisor.ErrLocked
 	}
-	switch golibvirt.ErrorNumber(said.Code) {
+	switch golibvirt.ErrorNumber(libvirtErr.Code) {
 	case golibvirt.ErrNoDomain, golibvirt.ErrNoNetwork, golibvirt.ErrNoStoragePool, golibvirt.ErrNoStorageVol,
 		golibvirt.ErrNoSecret, golibvirt.ErrNoDomainMetadata, golibvirt.ErrNoNwfilter:
 		return hypervisor.ErrNotFound
@@ -81,65 +80,65 @@ func sentinelOf(said golibvirt.Error) error {
 	case golibvirt.ErrOperationAborted:
 		return hypervisor.ErrAborted
 	case golibvirt.ErrOperationTimeout:
-		// Waiting for the domain's lock, libvirt has done nothing; in any other wait it has begun.
-		if strings.Contains(said.Message, "state change lock") {
+		// A timeout on the domain's lock means that libvirt has done nothing. After any other timeout it has begun.
+		if strings.Contains(libvirtErr.Message, "state change lock") {
 			return hypervisor.ErrState
 		}
 		return hypervisor.ErrUnknown
 	}
 	for _, words := range []string{"No space left on device", "Disk quota exceeded"} {
-		if strings.Contains(said.Message, words) {
+		if strings.Contains(libvirtErr.Message, words) {
 			return hypervisor.ErrNoSpace
 		}
 	}
 	return hypervisor.ErrRefused
 }
 
-// imageLocked recognises what QEMU, or libvirt's lock manager, says of a disk that another guest has open.
-func imageLocked(message string) bool {
+// isImageLocked reports whether a message from QEMU or libvirt's lock manager means that another guest has the disk open.
+func isImageLocked(message string) bool {
 	return strings.Contains(message, "Failed to get ") && strings.Contains(message, ` lock`) ||
 		strings.Contains(message, "Lockspace resource") && strings.Contains(message, "is locked")
 }
 
-// saidCode reports whether libvirt answered with that error.
-func saidCode(err error, code golibvirt.ErrorNumber) bool {
-	var said golibvirt.Error
-	return errors.As(err, &said) && golibvirt.ErrorNumber(said.Code) == code
+// hasErrorCode reports whether err is a reply from libvirt with the given code.
+func hasErrorCode(err error, code golibvirt.ErrorNumber) bool {
+	var libvirtErr golibvirt.Error
+	return errors.As(err, &libvirtErr) && golibvirt.ErrorNumber(libvirtErr.Code) == code
 }
 
-// saidWords reports whether libvirt answered with an error that contains the words.
-func saidWords(err error, words string) bool {
-	var said golibvirt.Error
-	return errors.As(err, &said) && strings.Contains(said.Message, words)
+// hasErrorText reports whether err is a reply from libvirt whose message contains words.
+func hasErrorText(err error, words string) bool {
+	var libvirtErr golibvirt.Error
+	return errors.As(err, &libvirtErr) && strings.Contains(libvirtErr.Message, words)
 }
 
-// fail wraps err with the host, what was being done and the sentinel. An error that has a sentinel keeps it.
-func (h *host) fail(what string, err error, change bool) error {
+// fail wraps err with the host's name, the action and the matching sentinel. It returns nil if err is nil.
+func (h *host) fail(action string, err error, change bool) error {
 	if err == nil {
 		return nil
 	}
-	means := sentinel(err, change)
-	if said, ok := errors.AsType[golibvirt.Error](err); ok && errors.Is(means, hypervisor.ErrAborted) {
-		// libvirt's words begin with ours, and the sentinel says them.
-		if _, why, more := strings.Cut(said.Message, "operation aborted: "); more {
-			return fmt.Errorf("host %s: %s: %w: %s", h.name, what, means, why)
+	sentinel := sentinelFor(err, change)
+	if libvirtErr, ok := errors.AsType[golibvirt.Error](err); ok && errors.Is(sentinel, hypervisor.ErrAborted) {
+		// libvirt's message starts with "operation aborted", which would repeat the sentinel.
+		if _, reason, more := strings.Cut(libvirtErr.Message, "operation aborted: "); more {
+			return fmt.Errorf("host %s: %s: %w: %s", h.name, action, sentinel, reason)
 		}
-		return fmt.Errorf("host %s: %s: %w", h.name, what, means)
+		return fmt.Errorf("host %s: %s: %w", h.name, action, sentinel)
 	}
-	if errors.Is(err, means) {
-		return fmt.Errorf("host %s: %s: %w", h.name, what, err)
+	if errors.Is(err, sentinel) {
+		return fmt.Errorf("host %s: %s: %w", h.name, action, err)
 	}
-	return fmt.Errorf("host %s: %s: %w: %w", h.name, what, means, err)
+	return fmt.Errorf("host %s: %s: %w: %w", h.name, action, sentinel, err)
 }
 
-// failAs is fail where the caller knows better what the error means.
-func (h *host) failAs(what string, means error, format string, args ...any) error {
-	return fmt.Errorf("host %s: %s: %w: %s", h.name, what, means, fmt.Sprintf(format, args...))
+// failAs returns an error with a sentinel that the caller chooses.
+func (h *host) failAs(action string, sentinel error, format string, args ...any) error {
+	return fmt.Errorf("host %s: %s: %w: %s", h.name, action, sentinel, fmt.Sprintf(format, args...))
 }
 
-// notFound reports whether the error says for certain that something isn't there.
-func notFound(err error) bool {
-	return err != nil && errors.Is(sentinel(err, false), hypervisor.ErrNotFound)
+// isNotFound reports whether err means that an object definitely doesn't exist.
+func isNotFound(err error) bool {
+	return err != nil && errors.Is(sentinelFor(err, false), hypervisor.ErrNotFound)
 }
 
 func sentinels() []error {

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// The libvirt events that say a domain's power, definition or job has changed, or that its guest reboots.
+// watchedEvents are the libvirt events that signal a reboot, or a change of a domain's power, definition or job.
 var watchedEvents = []golibvirt.DomainEventID{
 	golibvirt.DomainEventIDLifecycle,
 	golibvirt.DomainEventIDReboot,
@@ -18,8 +18,8 @@ var watchedEvents = []golibvirt.DomainEventID{
 	golibvirt.DomainEventIDMetadataChange,
 }
 
-// Events implements hypervisor.Facts. Hints about the same domain that the receiver hasn't taken yet are
-// merged, so a slow receiver costs no memory and loses nothing.
+// Events implements hypervisor.Facts. Identical pending events are merged, so a slow receiver needs little memory and
+// misses nothing.
 func (h *host) Events(ctx context.Context) (<-chan hypervisor.Event, error) {
 	events, first := h.events.subscribe(ctx)
 	if !first {
@@ -29,50 +29,50 @@ func (h *host) Events(ctx context.Context) (<-chan hypervisor.Event, error) {
 	live := h.supervisor.live
 	h.supervisor.mu.Unlock()
 	if live != nil {
-		go h.listen(live) // a session that comes later listens by itself
+		go h.forwardEvents(live) // onSession does this for later sessions
 	}
 	return events, nil
 }
 
-// onSession is called for each session the supervisor opens.
-func (h *host) onSession(s *session, again bool) {
-	if h.events.wanted() {
-		go h.listen(s)
+// onSession is called for each session that the supervisor opens. reconnected is false for the first one.
+func (h *host) onSession(s *session, reconnected bool) {
+	if h.events.wasSubscribed() {
+		go h.forwardEvents(s)
 	}
-	if again {
+	if reconnected {
 		h.events.publish(hypervisor.Event{Kind: hypervisor.EventResync})
 	}
 }
 
-// listen registers for the events of a session and passes them on until the session ends. A registration
-// that fails ends with its session, and the next one tries again.
-func (h *host) listen(s *session) {
+// forwardEvents subscribes to a session's events and publishes them until the session ends. A failed subscription is retried
+// only by the next session.
+func (h *host) forwardEvents(s *session) {
 	if !s.listening.CompareAndSwap(false, true) {
 		return
 	}
 	for _, id := range watchedEvents {
-		// The library takes its domain argument and ignores it: these are the events of all domains.
+		// The library ignores its domain argument, so this subscribes to the events of all domains.
 		events, err := s.rpc.SubscribeEvents(context.Background(), id, nil)
 		if err != nil {
 			h.opts.Logger.Debug("events not available", "event", int(id), "error", err)
 			continue
 		}
 		go func() {
-			for event := range events { // drained until closed, or the library leaks its end
-				if dom, kind := eventDomain(event); kind != "" {
+			for event := range events { // drain until closed, or the library leaks its sender
+				if dom, kind := translateEvent(event); kind != "" {
 					h.events.publish(hypervisor.Event{Kind: kind, UUID: uuidText(dom.UUID)})
 				}
 			}
 		}()
 	}
-	// What happened before the registration was through is only known by looking.
+	// Changes made before the subscription completed can only be found by observing the host.
 	h.events.publish(hypervisor.Event{Kind: hypervisor.EventResync})
-	<-s.gone()
+	<-s.done()
 	h.events.publish(hypervisor.Event{Kind: hypervisor.EventLost})
 }
 
-// eventDomain says of which domain an event is, and what it means; "" for others.
-func eventDomain(event any) (golibvirt.Domain, hypervisor.EventKind) {
+// translateEvent returns the domain and the kind of a libvirt event. The kind is "" for events that aren't watched.
+func translateEvent(event any) (golibvirt.Domain, hypervisor.EventKind) {
 	switch e := event.(type) {
 	case *golibvirt.DomainEventCallbackLifecycleMsg:
 		return e.Msg.Dom, hypervisor.EventDomain
@@ -88,26 +88,27 @@ func eventDomain(event any) (golibvirt.Domain, hypervisor.EventKind) {
 	return golibvirt.Domain{}, ""
 }
 
-// hub hands events to any number of subscribers.
-type hub struct {
+// eventHub distributes events to any number of subscribers.
+type eventHub struct {
 	mu          sync.Mutex
 	subscribers map[*subscriber]struct{}
-	everWanted  bool
+	subscribed  bool
 	closed      chan struct{}
 	closeOnce   sync.Once
 }
 
-func newHub() *hub {
-	return &hub{subscribers: map[*subscriber]struct{}{}, closed: make(chan struct{})}
+func newEventHub() *eventHub {
+	return &eventHub{subscribers: map[*subscriber]struct{}{}, closed: make(chan struct{})}
 }
 
-// subscribe returns a channel that is closed after ctx or the hub ends, and whether it is the first one.
-func (b *hub) subscribe(ctx context.Context) (<-chan hypervisor.Event, bool) {
+// subscribe returns a channel that is closed when ctx or the hub ends, and reports whether this is the first
+// subscription.
+func (b *eventHub) subscribe(ctx context.Context) (<-chan hypervisor.Event, bool) {
 	s := &subscriber{wake: make(chan struct{}, 1), out: make(chan hypervisor.Event)}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	first := !b.everWanted
-	b.everWanted = true
+	first := !b.subscribed
+	b.subscribed = true
 	b.subscribers[s] = struct{}{}
 	go func() {
 		s.deliver(ctx, b.closed)
@@ -118,13 +119,13 @@ func (b *hub) subscribe(ctx context.Context) (<-chan hypervisor.Event, bool) {
 	return s.out, first
 }
 
-func (b *hub) wanted() bool {
+func (b *eventHub) wasSubscribed() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.everWanted
+	return b.subscribed
 }
 
-func (b *hub) publish(event hypervisor.Event) {
+func (b *eventHub) publish(event hypervisor.Event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for s := range b.subscribers {
@@ -132,12 +133,12 @@ func (b *hub) publish(event hypervisor.Event) {
 	}
 }
 
-func (b *hub) close() { b.closeOnce.Do(func() { close(b.closed) }) }
+func (b *eventHub) close() { b.closeOnce.Do(func() { close(b.closed) }) }
 
-// subscriber merges the events that its receiver hasn't taken yet.
+// subscriber queues the events for one receiver and merges duplicates.
 type subscriber struct {
 	mu      sync.Mutex
-	waiting []hypervisor.Event // no duplicates, oldest first
+	pending []hypervisor.Event // no duplicates, oldest first
 	wake    chan struct{}
 	out     chan hypervisor.Event
 }
@@ -145,12 +146,12 @@ type subscriber struct {
 func (s *subscriber) add(event hypervisor.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, waiting := range s.waiting {
+	for _, waiting := range s.pending {
 		if waiting == event {
 			return
 		}
 	}
-	s.waiting = append(s.waiting, event)
+	s.pending = append(s.pending, event)
 	select {
 	case s.wake <- struct{}{}:
 	default:
@@ -160,11 +161,11 @@ func (s *subscriber) add(event hypervisor.Event) {
 func (s *subscriber) next() (hypervisor.Event, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.waiting) == 0 {
+	if len(s.pending) == 0 {
 		return hypervisor.Event{}, false
 	}
-	event := s.waiting[0]
-	s.waiting = s.waiting[1:]
+	event := s.pending[0]
+	s.pending = s.pending[1:]
 	return event, true
 }
 

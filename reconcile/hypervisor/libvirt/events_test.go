@@ -90,7 +90,7 @@ func TestARebootIsNoOtherChange(t *testing.T) {
 		hypervisor.EventDomain: &golibvirt.DomainEventCallbackLifecycleMsg{},
 		"":                     "something else",
 	} {
-		if _, kind := eventDomain(event); kind != want {
+		if _, kind := translateEvent(event); kind != want {
 			t.Errorf("%T is %q, want %q", event, kind, want)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// capabilities is what we read of the host's capabilities document.
+// capabilities is the part of the host's capabilities XML that the driver uses.
 type capabilities struct {
 	Host struct {
 		UUID string `xml:"uuid"`
@@ -41,7 +41,7 @@ type machine struct {
 	Name      string `xml:",chardata"`
 }
 
-// domainCapabilities is what we read of what a guest of one type can have.
+// domainCapabilities is the part of libvirt's domain capabilities XML that the driver uses.
 type domainCapabilities struct {
 	Machine string `xml:"machine"`
 	CPU     struct {
@@ -69,14 +69,14 @@ func defaultMachine(arch string) string {
 	return ""
 }
 
-// HostInfo implements hypervisor.Facts. CPU is empty on a host that only emulates. LockManager stays empty: libvirt's
-// protocol doesn't tell it.
+// HostInfo implements hypervisor.Facts. CPU is empty on a host without KVM. LockManager is always empty, because
+// libvirt's protocol doesn't expose it.
 func (h *host) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
-	info, err := h.hostInfo(ctx)
+	info, err := h.readHostInfo(ctx)
 	return info, h.fail("read host information", err, false)
 }
 
-func (h *host) hostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
+func (h *host) readHostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	caps, err := h.readCapabilities(ctx)
 	if err != nil {
 		return hypervisor.HostInfo{}, err
@@ -103,7 +103,7 @@ func (h *host) hostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 
 func (h *host) readCapabilities(ctx context.Context) (capabilities, error) {
 	var caps capabilities
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.ConnectGetCapabilities() })
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.ConnectGetCapabilities() })
 	if err != nil {
 		return caps, err
 	}
@@ -118,7 +118,7 @@ func (h *host) readNode(ctx context.Context, info *hypervisor.HostInfo) error {
 		memoryKiB uint64
 		cpus      int32
 	}
-	seen, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (node, error) {
+	seen, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (node, error) {
 		_, memory, cpus, _, _, _, _, _, err := rpc.NodeGetInfo()
 		return node{memory, cpus}, err
 	})
@@ -126,24 +126,24 @@ func (h *host) readNode(ctx context.Context, info *hypervisor.HostInfo) error {
 		return err
 	}
 	info.CPUs, info.MemoryMiB = int(seen.cpus), int64(seen.memoryKiB>>10)
-	if total, err := h.totalMemory(ctx); err == nil && total > 0 {
+	if total, err := h.readTotalMemory(ctx); err == nil && total > 0 {
 		info.MemoryMiB = total >> 10
 	}
-	info.Hostname, err = ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.ConnectGetHostname() })
+	info.Hostname, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.ConnectGetHostname() })
 	return err
 }
 
-// totalMemory is the kernel's MemTotal in KiB. The node information adds up NUMA cells instead, which leaves out
-// memory that was added to a running host, and changes while it is.
-func (h *host) totalMemory(ctx context.Context) (int64, error) {
-	count, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
+// readTotalMemory returns the kernel's MemTotal in KiB. NodeGetInfo sums the NUMA cells instead, which omits hot-added
+// memory and fluctuates while memory is being added.
+func (h *host) readTotalMemory(ctx context.Context) (int64, error) {
+	count, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
 		_, count, err := rpc.NodeGetMemoryStats(0, int32(golibvirt.NodeMemoryStatsAllCells), 0)
 		return count, err
 	})
 	if err != nil {
 		return 0, err
 	}
-	stats, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.NodeGetMemoryStats, error) {
+	stats, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.NodeGetMemoryStats, error) {
 		stats, _, err := rpc.NodeGetMemoryStats(count, int32(golibvirt.NodeMemoryStatsAllCells), 0)
 		return stats, err
 	})
@@ -156,30 +156,30 @@ func (h *host) totalMemory(ctx context.Context) (int64, error) {
 }
 
 func (h *host) readVersions(ctx context.Context, info *hypervisor.HostInfo) error {
-	lib, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) { return rpc.ConnectGetLibVersion() })
+	lib, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) { return rpc.ConnectGetLibVersion() })
 	if err != nil {
 		return err
 	}
-	qemu, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) { return rpc.ConnectGetVersion() })
+	qemu, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) { return rpc.ConnectGetVersion() })
 	if err != nil {
 		return err
 	}
-	kind, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.ConnectGetType() })
+	kind, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.ConnectGetType() })
 	info.LibvirtVersion, info.HypervisorVersion, info.HypervisorType = int(lib), int(qemu), kind
 	return err
 }
 
-// readVirtTypes finds out which virtualisation types really work. /dev/kvm may be there and fail, so a
-// type counts when libvirt can tell what its guests may have. The target's setting narrows them to one.
+// readVirtTypes determines which virtualisation types work. /dev/kvm may exist and still be unusable, so a type counts
+// only if libvirt can return its domain capabilities. Target.VirtType restricts the result to that type.
 func (h *host) readVirtTypes(ctx context.Context, caps capabilities, info *hypervisor.HostInfo) error {
 	alias := defaultMachine(info.Arch)
 	for _, kind := range []string{"kvm", "qemu"} {
-		if h.virtType != "" && kind != h.virtType || !caps.offers(info.Arch, kind) {
+		if h.virtType != "" && kind != h.virtType || !caps.supports(info.Arch, kind) {
 			continue
 		}
-		dom, err := h.domainCapabilities(ctx, info.Arch, alias, kind)
+		dom, err := h.readDomainCapabilities(ctx, info.Arch, alias, kind)
 		if err != nil {
-			if said := new(golibvirt.Error); !errors.As(err, said) {
+			if libvirtErr := new(golibvirt.Error); !errors.As(err, libvirtErr) {
 				return err
 			}
 			continue
@@ -195,8 +195,8 @@ func (h *host) readVirtTypes(ctx context.Context, caps capabilities, info *hyper
 	return nil
 }
 
-// offers reports whether guests of that architecture and virtualisation type are announced.
-func (c capabilities) offers(arch, kind string) bool {
+// supports reports whether guests of that architecture and virtualisation type are announced.
+func (c capabilities) supports(arch, kind string) bool {
 	for _, guest := range c.Guests {
 		if guest.OSType != "hvm" || guest.Arch.Name != arch {
 			continue
@@ -210,10 +210,10 @@ func (c capabilities) offers(arch, kind string) bool {
 	return false
 }
 
-func (h *host) domainCapabilities(ctx context.Context, arch, machine, kind string) (domainCapabilities, error) {
+func (h *host) readDomainCapabilities(ctx context.Context, arch, machine, kind string) (domainCapabilities, error) {
 	var caps domainCapabilities
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-		return rpc.ConnectGetDomainCapabilities(nil, optional(arch), optional(machine), optional(kind), 0)
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		return rpc.ConnectGetDomainCapabilities(nil, optString(arch), optString(machine), optString(kind), 0)
 	})
 	if err != nil {
 		return caps, err
@@ -224,7 +224,7 @@ func (h *host) domainCapabilities(ctx context.Context, arch, machine, kind strin
 	return caps, nil
 }
 
-func optional(text string) golibvirt.OptString {
+func optString(text string) golibvirt.OptString {
 	if text == "" {
 		return nil
 	}
@@ -244,8 +244,8 @@ func (d domainCapabilities) hostModelName() string {
 	return strings.TrimSpace(mode.Model.Name)
 }
 
-// hostModel is the host-model CPU as a definition that a guest can be given and that a baseline can be
-// computed from; empty when the host has none.
+// hostModel returns the host-model CPU as a definition that is usable for a guest and for BaselineCPU, or "" if the
+// host has none.
 func (d domainCapabilities) hostModel() string {
 	mode, ok := d.hostModelMode()
 	if !ok {
@@ -260,24 +260,24 @@ func (d domainCapabilities) hostModel() string {
 	return `<cpu mode="custom" match="exact">` + strings.Join(lines, "") + `</cpu>`
 }
 
-// BaselineCPU implements hypervisor.Facts. With a host among them that names no CPU, because it emulates one,
-// the answer is empty too: such guests get the most that QEMU emulates, which is the same on every host.
+// BaselineCPU implements hypervisor.Facts. If any of the CPUs is empty because its host emulates, the result is empty
+// too. Guests then get QEMU's maximum emulated CPU, which is the same on every host.
 func (h *host) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
-	const what = "compute a common CPU"
+	const action = "compute a common CPU"
 	if len(cpus) == 0 || slices.Contains(cpus, "") {
 		return "", nil
 	}
-	info, err := h.hostInfo(ctx)
+	info, err := h.readHostInfo(ctx)
 	if err != nil {
-		return "", h.fail(what, err, false)
+		return "", h.fail(action, err, false)
 	}
 	if len(info.VirtTypes) == 0 {
-		return "", h.failAs(what, hypervisor.ErrUnsupported, "the host can run no guests")
+		return "", h.failAs(action, hypervisor.ErrUnsupported, "the host can run no guests")
 	}
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-		return rpc.ConnectBaselineHypervisorCPU(nil, optional(info.Arch), optional(info.Machine),
-			optional(info.VirtTypes[0]),
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		return rpc.ConnectBaselineHypervisorCPU(nil, optString(info.Arch), optString(info.Machine),
+			optString(info.VirtTypes[0]),
 			cpus, uint32(golibvirt.ConnectBaselineCPUMigratable))
 	})
-	return text, h.fail(what, err, false)
+	return text, h.fail(action, err, false)
 }

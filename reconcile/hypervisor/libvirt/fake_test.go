@@ -13,17 +13,17 @@ import (
 
 // The procedures that the tests' libvirtd knows, by libvirt's numbers.
 const (
-	procOpen          = 1
-	procAuthList      = 66
-	procLibVersion    = 157
-	procDefine        = 350
-	procCreate        = 196
-	procRegister      = 316
-	procLifecycle     = 318
-	remoteProgram     = 0x20008086
-	statusOK, statErr = 0, 1
-	typeReply         = 1
-	typeMessage       = 2
+	procOpen              = 1
+	procAuthList          = 66
+	procLibVersion        = 157
+	procDefine            = 350
+	procCreate            = 196
+	procRegister          = 316
+	procLifecycle         = 318
+	remoteProgram         = 0x20008086
+	statusOK, statusError = 0, 1
+	typeReply             = 1
+	typeMessage           = 2
 )
 
 // fakeLibvirtd answers libvirt's RPC protocol over pipes. Tests script it: a handler per procedure.
@@ -138,26 +138,26 @@ func (c *fakeClient) fail(call packet, code uint32, message string) {
 	payload := xdrInts(code, 10, 1)
 	payload = append(payload, xdrString(message)...)
 	payload = append(payload, xdrInts(2, 0, 0, 0, 0, 0, 0, 0, 0)...)
-	c.send(call.proc, typeReply, call.serial, statErr, payload)
+	c.send(call.proc, typeReply, call.serial, statusError, payload)
 }
 
 func (c *fakeClient) send(proc, kind, serial, status uint32, payload []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	head := xdrInts(uint32(packetHeader+len(payload)), remoteProgram, 1, proc, kind, serial, status)
+	head := xdrInts(uint32(headerSize+len(payload)), remoteProgram, 1, proc, kind, serial, status)
 	_, _ = c.conn.Write(append(head, payload...)) // a client that is gone is what some tests are about
 }
 
 func readPacket(r io.Reader) (packet, error) {
-	var head [packetHeader]byte
+	var head [headerSize]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return packet{}, err
 	}
 	size := binary.BigEndian.Uint32(head[:4])
-	payload := make([]byte, size-packetHeader)
+	payload := make([]byte, size-headerSize)
 	_, err := io.ReadFull(r, payload)
 	word := func(at int) uint32 { return binary.BigEndian.Uint32(head[at:]) }
-	return packet{word(atProcedure), word(atType), word(atSerial), word(atStatus), payload}, err
+	return packet{word(offsetProcedure), word(offsetType), word(offsetSerial), word(offsetStatus), payload}, err
 }
 
 func xdrInts(values ...uint32) []byte {

@@ -12,20 +12,20 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// Each NIC that is guarded has a network filter of its own (nwfilter). A changed filter takes effect at once in all
-// guests that have it, and libvirt keeps one that is in use.
+// Each filtered NIC has its own network filter (nwfilter). A change to a filter takes effect at once in every guest
+// that uses it, and libvirt refuses to remove a filter that is in use.
 
 // SetFilters implements hypervisor.Domains.
 func (h *host) SetFilters(ctx context.Context, id string, nics []hypervisor.NIC) error {
-	what := "set the filters of domain " + id
+	action := "set the filters of domain " + id
 	dom, err := domainRef(id)
 	if err == nil {
 		err = h.defineFilters(ctx, id, nics)
 	}
 	if err == nil {
-		err = h.useFilters(ctx, dom, nics)
+		err = h.bindFilters(ctx, dom, nics)
 	}
-	return h.fail(what, err, true)
+	return h.fail(action, err, true)
 }
 
 func (h *host) defineFilters(ctx context.Context, id string, nics []hypervisor.NIC) error {
@@ -41,7 +41,7 @@ func (h *host) defineFilters(ctx context.Context, id string, nics []hypervisor.N
 			_, err := rpc.NwfilterDefineXML(text)
 			return err
 		})
-		if noFilters(err) {
+		if isFilteringUnsupported(err) {
 			return fmt.Errorf("%w: libvirt has no network filters there: install its nwfilter driver, "+
 				"or write port_security = false in the nic blocks of what runs there: %w",
 				hypervisor.ErrUnsupported, err)
@@ -53,23 +53,23 @@ func (h *host) defineFilters(ctx context.Context, id string, nics []hypervisor.N
 	return nil
 }
 
-// noFilters reports whether libvirt said that it can't filter.
-func noFilters(err error) bool {
-	return saidCode(err, golibvirt.ErrNoSupport) || saidCode(err, golibvirt.ErrNoConnect)
+// isFilteringUnsupported reports whether err means that libvirt has no nwfilter driver.
+func isFilteringUnsupported(err error) bool {
+	return hasErrorCode(err, golibvirt.ErrNoSupport) || hasErrorCode(err, golibvirt.ErrNoConnect)
 }
 
-// useFilters gives the NICs of a running domain their filters, where they have others or none, and forgets what no NIC
-// has any more.
-func (h *host) useFilters(ctx context.Context, dom golibvirt.Domain, nics []hypervisor.NIC) error {
-	state, err := h.state(ctx, dom)
-	if notFound(err) {
+// bindFilters binds the NICs of a running domain to their filters where necessary, and removes filters that no NIC uses
+// any more.
+func (h *host) bindFilters(ctx context.Context, dom golibvirt.Domain, nics []hypervisor.NIC) error {
+	state, err := h.readState(ctx, dom)
+	if isNotFound(err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if state.active() {
-		if err := h.updateNICs(ctx, dom, nics); err != nil {
+	if state.isActive() {
+		if err := h.updateNICFilters(ctx, dom, nics); err != nil {
 			return err
 		}
 	}
@@ -80,13 +80,13 @@ func (h *host) useFilters(ctx context.Context, dom golibvirt.Domain, nics []hype
 		}
 	}
 	if len(keep) < len(nics) {
-		return h.forgetFilters(ctx, uuidText(dom.UUID), keep)
+		return h.undefineFilters(ctx, uuidText(dom.UUID), keep)
 	}
 	return nil
 }
 
-func (h *host) updateNICs(ctx context.Context, dom golibvirt.Domain, nics []hypervisor.NIC) error {
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+func (h *host) updateNICFilters(ctx context.Context, dom golibvirt.Domain, nics []hypervisor.NIC) error {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
 	if err != nil {
 		return err
 	}
@@ -107,27 +107,28 @@ func (h *host) updateNICs(ctx context.Context, dom golibvirt.Domain, nics []hype
 
 // DropFilters implements hypervisor.Domains.
 func (h *host) DropFilters(ctx context.Context, id string) error {
-	what := "drop the filters of domain " + id
+	action := "drop the filters of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	switch _, err := h.state(ctx, dom); {
+	switch _, err := h.readState(ctx, dom); {
 	case err == nil:
-		return h.failAs(what, hypervisor.ErrState, "it is there")
-	case !notFound(err):
-		return h.fail(what, err, false)
+		return h.failAs(action, hypervisor.ErrState, "it is there")
+	case !isNotFound(err):
+		return h.fail(action, err, false)
 	}
-	return h.fail(what, h.forgetFilters(ctx, id, nil), true)
+	return h.fail(action, h.undefineFilters(ctx, id, nil), true)
 }
 
-// forgetFilters removes the filters of a domain but for some. A host without the means for them has none.
-func (h *host) forgetFilters(ctx context.Context, id string, keep map[string]bool) error {
-	filters, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Nwfilter, error) {
+// undefineFilters removes a domain's filters except those named in keep. A host without an nwfilter driver has none to
+// remove.
+func (h *host) undefineFilters(ctx context.Context, id string, keep map[string]bool) error {
+	filters, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Nwfilter, error) {
 		filters, _, err := rpc.ConnectListAllNwfilters(1, 0)
 		return filters, err
 	})
-	if noFilters(err) {
+	if isFilteringUnsupported(err) {
 		return nil
 	}
 	for _, f := range filters {
@@ -135,22 +136,23 @@ func (h *host) forgetFilters(ctx context.Context, id string, keep map[string]boo
 			continue
 		}
 		undefine := func(rpc *golibvirt.Libvirt) error { return rpc.NwfilterUndefine(f) }
-		if err := h.do(ctx, undefine); err != nil && !notFound(err) {
+		if err := h.do(ctx, undefine); err != nil && !isNotFound(err) {
 			return err
 		}
 	}
 	return err
 }
 
-var boundTwice = regexp.MustCompile(`binding '([^']+)' already exists`)
+var bindingExistsPattern = regexp.MustCompile(`binding '([^']+)' already exists`)
 
-// forgotBinding ends what a libvirtd that was killed has left of a network filter, and reports whether it was that
-// which kept a guest from starting. The device is one that libvirt has just made for this guest, so nobody else has it.
-func forgotBinding(rpc *golibvirt.Libvirt, err error) bool {
+// deleteStaleBinding checks whether err, the error of a start, was caused by a filter binding left by a killed libvirtd. If
+// so, it deletes the binding and returns true. This is safe because libvirt has just created the tap device for this
+// guest, so no other guest uses it.
+func deleteStaleBinding(rpc *golibvirt.Libvirt, err error) bool {
 	if err == nil {
 		return false
 	}
-	device := boundTwice.FindStringSubmatch(err.Error())
+	device := bindingExistsPattern.FindStringSubmatch(err.Error())
 	if device == nil {
 		return false
 	}

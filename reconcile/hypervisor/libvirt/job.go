@@ -31,7 +31,7 @@ func (p typedParams) integer(name string) int64 {
 	return 0
 }
 
-// text returns a parameter of words, or "".
+// text returns a string parameter, or "".
 func (p typedParams) text(name string) string {
 	for _, param := range p {
 		if value, ok := param.Value.I.(string); ok && param.Field == name {
@@ -41,30 +41,30 @@ func (p typedParams) text(name string) string {
 	return ""
 }
 
-// job is a domain's running job.
-type job struct {
-	operation golibvirt.DomainJobOperation
-	memory    bool // a migration has come to it
-	progress  hypervisor.Job
+// domainJob is the libvirt job that is running on a domain.
+type domainJob struct {
+	operation     golibvirt.DomainJobOperation
+	copyingMemory bool // the migration has begun to copy memory
+	progress      hypervisor.Job
 }
 
-// job returns the domain's running job; its operation is DomainJobOperationStrUnknown when none runs.
-func (h *host) job(ctx context.Context, dom golibvirt.Domain) (job, error) {
-	return ask(ctx, h, func(rpc *golibvirt.Libvirt) (job, error) { return jobOn(rpc, dom) })
+// readJob returns the domain's running job; its operation is DomainJobOperationStrUnknown when none runs.
+func (h *host) readJob(ctx context.Context, dom golibvirt.Domain) (domainJob, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (domainJob, error) { return readJobStats(rpc, dom) })
 }
 
-func jobOn(rpc *golibvirt.Libvirt, dom golibvirt.Domain) (job, error) {
+func readJobStats(rpc *golibvirt.Libvirt, dom golibvirt.Domain) (domainJob, error) {
 	kind, params, err := rpc.DomainGetJobStats(dom, 0)
 	if err != nil || golibvirt.DomainJobType(kind) == golibvirt.DomainJobNone {
-		return job{}, err
+		return domainJob{}, err
 	}
-	return jobOf(params), nil
+	return parseJobStats(params), nil
 }
 
-func jobOf(params typedParams) job {
-	j := job{
-		operation: golibvirt.DomainJobOperation(params.integer(golibvirt.DomainJobOperationStr)),
-		memory:    params.integer(golibvirt.DomainJobMemoryTotal) > 0,
+func parseJobStats(params typedParams) domainJob {
+	j := domainJob{
+		operation:     golibvirt.DomainJobOperation(params.integer(golibvirt.DomainJobOperationStr)),
+		copyingMemory: params.integer(golibvirt.DomainJobMemoryTotal) > 0,
 		progress: hypervisor.Job{
 			BytesTotal:     params.integer(golibvirt.DomainJobDataTotal),
 			BytesDone:      params.integer(golibvirt.DomainJobDataProcessed),
@@ -76,7 +76,7 @@ func jobOf(params typedParams) job {
 			DowntimeMs: params.integer(golibvirt.DomainJobDowntime),
 		},
 	}
-	if copied := &j.progress; copied.BytesTotal == 0 { // a backup has no sums, and no rate
+	if copied := &j.progress; copied.BytesTotal == 0 { // a backup reports neither overall totals nor a rate
 		copied.BytesTotal = params.integer(golibvirt.DomainJobDiskTotal)
 		copied.BytesDone = params.integer(golibvirt.DomainJobDiskProcessed)
 		copied.BytesRemaining = params.integer(golibvirt.DomainJobDiskRemaining)
@@ -87,17 +87,17 @@ func jobOf(params typedParams) job {
 
 // GetJob implements hypervisor.Migration.
 func (h *host) GetJob(ctx context.Context, id string) (hypervisor.Job, error) {
-	what := "read job of domain " + id
+	action := "read job of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return hypervisor.Job{}, h.fail(what, err, false)
+		return hypervisor.Job{}, h.fail(action, err, false)
 	}
-	running, err := h.job(ctx, dom)
+	running, err := h.readJob(ctx, dom)
 	if err != nil {
-		return hypervisor.Job{}, h.fail(what, err, false)
+		return hypervisor.Job{}, h.fail(action, err, false)
 	}
 	if running.operation == golibvirt.DomainJobOperationStrUnknown {
-		return hypervisor.Job{}, h.failAs(what, hypervisor.ErrNotFound, "none runs")
+		return hypervisor.Job{}, h.failAs(action, hypervisor.ErrNotFound, "none runs")
 	}
 	return running.progress, nil
 }

@@ -65,8 +65,8 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// open opens a host of the lab by one of its URIs.
-func open(t testing.TB, name, uri string) hypervisor.Host {
+// openHost opens a host of the lab by one of its URIs.
+func openHost(t testing.TB, name, uri string) hypervisor.Host {
 	t.Helper()
 	host, err := libvirt.New(libvirt.Options{}).Open(t.Context(), hypervisor.Target{Name: name, URI: uri})
 	if err != nil {
@@ -83,14 +83,14 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func wantError(t *testing.T, what string, err, sentinel error) {
+func wantError(t *testing.T, action string, err, sentinel error) {
 	t.Helper()
 	if !errors.Is(err, sentinel) {
-		t.Errorf("%s: got %v, want %v", what, err, sentinel)
+		t.Errorf("%s: got %v, want %v", action, err, sentinel)
 	}
 }
 
-func eventually(t *testing.T, what string, done func() bool) {
+func eventually(t *testing.T, action string, done func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -100,13 +100,13 @@ func eventually(t *testing.T, what string, done func() bool) {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			t.Fatalf("%s: never", what)
+			t.Fatalf("%s: never", action)
 		}
 	}
 }
 
-// small is a guest without disks that vanishes with the test.
-func small(t testing.TB, host hypervisor.Host) hypervisor.Definition {
+// smallDefinition is a guest without disks that vanishes with the test.
+func smallDefinition(t testing.TB, host hypervisor.Host) hypervisor.Definition {
 	id := uuid.NewString()
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
@@ -124,7 +124,7 @@ func small(t testing.TB, host hypervisor.Host) hypervisor.Definition {
 func TestOverSSH(t *testing.T) {
 	lab := shared.Get(t)
 	lab.UseSSH()
-	host := open(t, "kvm1", lab.Hosts[0].SSHURI())
+	host := openHost(t, "kvm1", lab.Hosts[0].SSHURI())
 	ctx := t.Context()
 	info, err := host.HostInfo(ctx)
 	must(t, err)
@@ -150,8 +150,8 @@ func TestOverSSH(t *testing.T) {
 // TestBaselineCPU: what two different CPUs have in common is a CPU that a guest can be given.
 func TestBaselineCPU(t *testing.T) {
 	lab := shared.Get(t)
-	host := open(t, "kvm1", lab.Hosts[0].UnixURI())
-	def := small(t, host)
+	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
+	def := smallDefinition(t, host)
 	const rich = `<cpu mode="custom" match="exact"><model fallback="forbid">Nehalem</model><feature policy="require" name="aes"/></cpu>`
 	const poor = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model></cpu>`
 	cpu, err := host.BaselineCPU(t.Context(), []string{rich, poor})
@@ -170,8 +170,8 @@ func TestBaselineCPU(t *testing.T) {
 // TestLateCreate: a create sent to a hanging libvirtd is unknown, and then it happens after all.
 func TestLateCreate(t *testing.T) {
 	lab := shared.Get(t)
-	host := open(t, "kvm1", lab.Hosts[0].URI)
-	def := small(t, host)
+	host := openHost(t, "kvm1", lab.Hosts[0].URI)
+	def := smallDefinition(t, host)
 	must(t, host.DefineDomain(t.Context(), def))
 	lab.PauseLibvirtd("kvm1")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -189,8 +189,8 @@ func TestLateCreate(t *testing.T) {
 // TestLibvirtdRestart: the driver comes back by itself, says that events may be lost, and the guest has run on.
 func TestLibvirtdRestart(t *testing.T) {
 	lab := shared.Get(t)
-	host := open(t, "kvm1", lab.Hosts[0].UnixURI())
-	def := small(t, host)
+	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
+	def := smallDefinition(t, host)
 	must(t, host.DefineDomain(t.Context(), def))
 	must(t, host.StartDomain(t.Context(), def.UUID))
 	events, err := host.Events(t.Context())
@@ -234,7 +234,7 @@ func TestDefinitionsAreValid(t *testing.T) {
 }
 
 // guest is a guest that really boots, on a root disk and a pool, with its serial log.
-func bootable(t *testing.T, lab *labtest.Lab, host hypervisor.Host, pool hypervisor.Pool) hypervisor.Definition {
+func bootableDefinition(t *testing.T, lab *labtest.Lab, host hypervisor.Host, pool hypervisor.Pool) hypervisor.Definition {
 	t.Helper()
 	ctx := t.Context()
 	image, err := os.Open(lab.GuestImage())
@@ -244,7 +244,7 @@ func bootable(t *testing.T, lab *labtest.Lab, host hypervisor.Host, pool hypervi
 	must(t, err)
 	_, err = host.EnsurePool(ctx, pool)
 	must(t, err)
-	def := small(t, host)
+	def := smallDefinition(t, host)
 	base := hypervisor.VolumeSpec{Name: def.Name + "-base.qcow2", Format: "qcow2", Bytes: 24 << 20}
 	volume, err := host.CreateVolume(ctx, pool, base)
 	must(t, err)
@@ -263,10 +263,10 @@ func bootable(t *testing.T, lab *labtest.Lab, host hypervisor.Host, pool hypervi
 // counts on through a live migration and answers the power button afterwards.
 func TestRealGuestMovesWithoutNoticing(t *testing.T) {
 	lab := shared.Get(t)
-	a, b := open(t, "kvm1", lab.Hosts[0].UnixURI()), open(t, "kvm2", lab.Hosts[1].UnixURI())
+	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
 	dir := lab.Shared.Outside + "/guests"
 	must(t, os.MkdirAll(dir, 0o755))
-	def := bootable(t, lab, a, hypervisor.Pool{Path: lab.Shared.Inside + "/guests", Shared: true})
+	def := bootableDefinition(t, lab, a, hypervisor.Pool{Path: lab.Shared.Inside + "/guests", Shared: true})
 	def.Properties = map[string]string{
 		"hw_disk_bus": "scsi", "hw_watchdog_action": "reset", "hw_input_bus": "virtio", "hw_time_hpet": "true",
 		"hw_video_model": "none",
@@ -299,8 +299,8 @@ func TestRealGuestMovesWithoutNoticing(t *testing.T) {
 	})
 }
 
-// typist types one line at a console and keeps what is shown until a pattern appears.
-type typist struct {
+// consoleUser types one line at a console and keeps what is shown until a pattern appears.
+type consoleUser struct {
 	line   *strings.Reader
 	seen   bytes.Buffer
 	until  *regexp.Regexp
@@ -308,7 +308,7 @@ type typist struct {
 	ctx    context.Context
 }
 
-func (u *typist) Read(p []byte) (int, error) {
+func (u *consoleUser) Read(p []byte) (int, error) {
 	if u.line.Len() > 0 {
 		return u.line.Read(p)
 	}
@@ -316,7 +316,7 @@ func (u *typist) Read(p []byte) (int, error) {
 	return 0, u.ctx.Err()
 }
 
-func (u *typist) Write(p []byte) (int, error) {
+func (u *consoleUser) Write(p []byte) (int, error) {
 	u.seen.Write(p)
 	if u.until.Match(u.seen.Bytes()) {
 		u.hungUp()
@@ -326,8 +326,8 @@ func (u *typist) Write(p []byte) (int, error) {
 
 func TestConsoleTypesAndShows(t *testing.T) {
 	lab := shared.Get(t)
-	host := open(t, "kvm1", lab.Hosts[0].UnixURI())
-	def := bootable(t, lab, host, hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/console"})
+	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
+	def := bootableDefinition(t, lab, host, hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/console"})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	must(t, host.DefineDomain(ctx, def))
@@ -344,7 +344,7 @@ func TestConsoleTypesAndShows(t *testing.T) {
 	}
 	session, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	user := &typist{
+	user := &consoleUser{
 		line: strings.NewReader("echo answer-$((6*7))\n"), until: regexp.MustCompile("answer-42"), ctx: session,
 		hungUp: hangUp,
 	}
@@ -358,15 +358,15 @@ func TestConsoleTypesAndShows(t *testing.T) {
 func TestDisplayOverSSH(t *testing.T) {
 	lab := shared.Get(t)
 	lab.UseSSH()
-	host := open(t, "kvm2", lab.Hosts[1].SSHURI())
-	def := small(t, host)
+	host := openHost(t, "kvm2", lab.Hosts[1].SSHURI())
+	def := smallDefinition(t, host)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	must(t, host.DefineDomain(ctx, def))
 	must(t, host.StartDomain(ctx, def.UUID))
 	session, hangUp := context.WithCancel(ctx)
 	defer hangUp()
-	viewer := &typist{
+	viewer := &consoleUser{
 		line: strings.NewReader(""), until: regexp.MustCompile(`^RFB 003\.008\n`), ctx: session, hungUp: hangUp,
 	}
 	wantError(t, "display that is hung up", host.OpenDisplay(session, def.UUID, viewer), context.Canceled)
@@ -374,16 +374,16 @@ func TestDisplayOverSSH(t *testing.T) {
 		t.Errorf("shown: %q", viewer.seen.String())
 	}
 
-	direct := open(t, "kvm2", lab.Hosts[1].URI)
+	direct := openHost(t, "kvm2", lab.Hosts[1].URI)
 	wantError(t, "display over TCP", direct.OpenDisplay(ctx, def.UUID, viewer), hypervisor.ErrUnsupported)
 }
 
 // BenchmarkListDomains lists a host with 50 domains, defined and off.
 func BenchmarkListDomains(b *testing.B) {
 	lab := shared.Get(b)
-	host := open(b, "kvm1", lab.Hosts[0].URI)
+	host := openHost(b, "kvm1", lab.Hosts[0].URI)
 	for range 50 {
-		must(b, host.DefineDomain(b.Context(), small(b, host)))
+		must(b, host.DefineDomain(b.Context(), smallDefinition(b, host)))
 	}
 	for b.Loop() {
 		if _, err := host.ListDomains(b.Context()); err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestSentinel(t *testing.T) {
-	said := func(code golibvirt.ErrorNumber, words string) error {
+	libvirtErr := func(code golibvirt.ErrorNumber, words string) error {
 		return fmt.Errorf("wrapped: %w", golibvirt.Error{Code: uint32(code), Message: words})
 	}
 	cases := []struct {
@@ -21,26 +21,26 @@ func TestSentinel(t *testing.T) {
 		change bool
 		want   error
 	}{
-		{said(golibvirt.ErrNoDomain, ""), true, hypervisor.ErrNotFound},
-		{said(golibvirt.ErrNoStorageVol, ""), false, hypervisor.ErrNotFound},
-		{said(golibvirt.ErrStorageVolExist, ""), true, hypervisor.ErrExists},
-		{said(golibvirt.ErrOperationInvalid, "domain is already running"), true, hypervisor.ErrState},
-		{said(golibvirt.ErrOperationAborted, ""), true, hypervisor.ErrAborted},
-		{said(golibvirt.ErrNoSupport, ""), true, hypervisor.ErrUnsupported},
-		{said(golibvirt.ErrOperationTimeout, "cannot acquire state change lock (held by x)"), true,
+		{libvirtErr(golibvirt.ErrNoDomain, ""), true, hypervisor.ErrNotFound},
+		{libvirtErr(golibvirt.ErrNoStorageVol, ""), false, hypervisor.ErrNotFound},
+		{libvirtErr(golibvirt.ErrStorageVolExist, ""), true, hypervisor.ErrExists},
+		{libvirtErr(golibvirt.ErrOperationInvalid, "domain is already running"), true, hypervisor.ErrState},
+		{libvirtErr(golibvirt.ErrOperationAborted, ""), true, hypervisor.ErrAborted},
+		{libvirtErr(golibvirt.ErrNoSupport, ""), true, hypervisor.ErrUnsupported},
+		{libvirtErr(golibvirt.ErrOperationTimeout, "cannot acquire state change lock (held by x)"), true,
 			hypervisor.ErrState},
-		{said(golibvirt.ErrOperationTimeout, "waiting for the guest"), true, hypervisor.ErrUnknown},
-		{said(golibvirt.ErrSystemError, "cannot write: No space left on device"), true, hypervisor.ErrNoSpace},
-		{said(golibvirt.ErrInternalError, "qemu unexpectedly closed the monitor"), true, hypervisor.ErrRefused},
+		{libvirtErr(golibvirt.ErrOperationTimeout, "waiting for the guest"), true, hypervisor.ErrUnknown},
+		{libvirtErr(golibvirt.ErrSystemError, "cannot write: No space left on device"), true, hypervisor.ErrNoSpace},
+		{libvirtErr(golibvirt.ErrInternalError, "qemu unexpectedly closed the monitor"), true, hypervisor.ErrRefused},
 		{golibvirt.ErrUnsupported, true, hypervisor.ErrUnsupported},
-		{&notSentError{errors.New("x")}, true, hypervisor.ErrUnreachable},
+		{&NotSentError{errors.New("x")}, true, hypervisor.ErrUnreachable},
 		{&lostError{errors.New("x")}, true, hypervisor.ErrUnknown},
 		{&lostError{errors.New("x")}, false, hypervisor.ErrUnreachable},
 		{errors.New("an answer that can't be decoded"), true, hypervisor.ErrUnknown},
 		{fmt.Errorf("%w: ours", hypervisor.ErrClaimed), true, hypervisor.ErrClaimed},
 	}
 	for _, c := range cases {
-		if got := sentinel(c.err, c.change); got != c.want {
+		if got := sentinelFor(c.err, c.change); got != c.want {
 			t.Errorf("%v (change %t): got %v, want %v", c.err, c.change, got, c.want)
 		}
 	}
@@ -178,27 +178,27 @@ func TestJobOf(t *testing.T) {
 	param := func(name string, value any) golibvirt.TypedParam {
 		return golibvirt.TypedParam{Field: name, Value: golibvirt.TypedParamValue{I: value}}
 	}
-	got := jobOf(typedParams{
+	got := parseJobStats(typedParams{
 		param("operation", int32(5)), param("data_total", uint64(100)), param("data_processed", uint64(60)),
 		param("data_remaining", uint64(40)), param("memory_bps", uint64(7)), param("disk_bps", uint64(3)),
 		param("memory_dirty_rate", uint64(2)), param("memory_page_size", uint64(4096)),
 		param("time_elapsed", uint64(1500)), param("downtime", uint64(24)), param("memory_total", uint64(90)),
 	})
-	want := job{golibvirt.DomainJobOperationStrMigrationOut, true, hypervisor.Job{
+	want := domainJob{golibvirt.DomainJobOperationStrMigrationOut, true, hypervisor.Job{
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 10, DirtyRate: 8192, ElapsedMs: 1500,
 		DowntimeMs: 24,
 	}}
-	if diff := cmp.Diff(want, got, cmp.AllowUnexported(job{})); diff != "" {
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(domainJob{})); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
-	got = jobOf(typedParams{ // as libvirt tells of a backup
+	got = parseJobStats(typedParams{ // as libvirt tells of a backup
 		param("operation", int32(9)), param("time_elapsed", uint64(2000)),
 		param("disk_total", uint64(100)), param("disk_processed", uint64(60)), param("disk_remaining", uint64(40)),
 	})
-	want = job{golibvirt.DomainJobOperationStrBackup, false, hypervisor.Job{
+	want = domainJob{golibvirt.DomainJobOperationStrBackup, false, hypervisor.Job{
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 30, ElapsedMs: 2000,
 	}}
-	if diff := cmp.Diff(want, got, cmp.AllowUnexported(job{})); diff != "" {
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(domainJob{})); diff != "" {
 		t.Errorf("a backup: -want +got:\n%s", diff)
 	}
 }
@@ -229,8 +229,8 @@ func TestPower(t *testing.T) {
 		if power != c.power || why != c.why {
 			t.Errorf("%+v: got %s %q, want %s %q", state, power, why, c.power, c.why)
 		}
-		if state.active() != power.Active() {
-			t.Errorf("%+v: active %t, but %s says %t", state, state.active(), power, power.Active())
+		if state.isActive() != power.Active() {
+			t.Errorf("%+v: active %t, but %s says %t", state, state.isActive(), power, power.Active())
 		}
 	}
 }
@@ -243,8 +243,8 @@ func TestAbortIsSaidOnce(t *testing.T) {
 			"canceled by client",
 		"operation aborted": "host kvm1: migrate: aborted",
 	} {
-		said := golibvirt.Error{Code: uint32(golibvirt.ErrOperationAborted), Message: words}
-		for _, err := range []error{said, fmt.Errorf("%w: %w", hypervisor.ErrAborted, said)} {
+		libvirtErr := golibvirt.Error{Code: uint32(golibvirt.ErrOperationAborted), Message: words}
+		for _, err := range []error{libvirtErr, fmt.Errorf("%w: %w", hypervisor.ErrAborted, libvirtErr)} {
 			if got := h.fail("migrate", err, true); got.Error() != want || !errors.Is(got, hypervisor.ErrAborted) {
 				t.Errorf("got %q, want %q", got, want)
 			}

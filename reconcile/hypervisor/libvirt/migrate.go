@@ -1,6 +1,7 @@
 package libvirt
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,45 +13,45 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// progressEvery is the pause between two looks at a migration's job.
-const progressEvery = 500 * time.Millisecond
+// progressInterval is the interval at which a migration's progress is polled.
+const progressInterval = 500 * time.Millisecond
 
-// Migrate implements hypervisor.Migration. The call has a connection of its own; ending ctx leaves it to run on.
+// Migrate implements hypervisor.Migration. The call uses a dedicated connection and keeps running if ctx ends.
 //
-// libvirt copies no read-only disk. With CopyDisks, the files of config drives must be at the destination beforehand,
-// like the empty overlays. libvirt makes none that is missing, for the copy is one onto a backing file: a migration
-// into files that were deleted is refused.
+// libvirt doesn't copy read-only disks, so with CopyDisks the config drives must already exist at the destination, as
+// must the empty overlays. Because the copy is incremental on a backing file, libvirt creates no missing file, and a
+// migration into deleted files is refused.
 func (h *host) Migrate(
 	ctx context.Context, id string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
 ) error {
-	what := "migrate domain " + id + " to " + req.Dest.Name
+	action := "migrate domain " + id + " to " + req.Dest.Name
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	before, err := h.state(ctx, dom)
+	before, err := h.readState(ctx, dom)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
-	if !before.active() {
-		return h.failAs(what, hypervisor.ErrState, "it is off")
+	if !before.isActive() {
+		return h.failAs(action, hypervisor.ErrState, "it is off")
 	}
-	order, err := h.prepareMigration(ctx, dom, req)
+	args, err := h.prepareMigration(ctx, dom, req)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
-	err = h.followed(ctx, dom, progress, func() error {
-		return h.withSession(ctx, false, func(s *session) error {
-			_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{order.peer}, order.params,
-				nil, order.flags)
+	err = h.withMigrationProgress(ctx, dom, progress, func() error {
+		return h.withOwnSession(ctx, false, func(s *session) error {
+			_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{args.peer}, args.params,
+				nil, args.flags)
 			return err
 		})
 	})
-	return h.fail(what, h.judgeMigration(ctx, dom, before, err), true)
+	return h.fail(action, h.classifyMigrationError(ctx, dom, before, err), true)
 }
 
-// migrationOrder is a migration as libvirt wants it.
-type migrationOrder struct {
+// migrationArgs holds the arguments of libvirt's migration call.
+type migrationArgs struct {
 	peer   string
 	params []golibvirt.TypedParam
 	flags  golibvirt.DomainMigrateFlags
@@ -58,33 +59,33 @@ type migrationOrder struct {
 
 func (h *host) prepareMigration(
 	ctx context.Context, dom golibvirt.Domain, req hypervisor.MigrateRequest,
-) (migrationOrder, error) {
-	order := migrationOrder{peer: firstText(req.Dest.PeerURI, req.Dest.URI)}
-	peer, err := peerEndpoint(order.peer)
+) (migrationArgs, error) {
+	args := migrationArgs{peer: cmp.Or(req.Dest.PeerURI, req.Dest.URI)}
+	peer, err := peerEndpoint(args.peer)
 	if err != nil {
-		return order, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
+		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
-	order.flags = migrateFlags(req, h.opts.MigrateTLS || peer.Transport == TransportTLS)
+	args.flags = migrateFlags(req, h.opts.MigrateTLS || peer.Transport == TransportTLS)
 	live, err := h.migratableXML(ctx, dom, 0)
 	if err != nil {
-		return order, err
+		return args, err
 	}
 	persistent, err := h.migratableXML(ctx, dom, golibvirt.DomainXMLInactive)
 	if err != nil {
-		return order, err
+		return args, err
 	}
-	if order.params, err = migrateParams(req, live, persistent); err != nil {
-		return order, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
+	if args.params, err = migrateParams(req, live, persistent); err != nil {
+		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
 	if req.MaxDowntimeMs <= 0 {
-		return order, nil
+		return args, nil
 	}
-	return order, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+	return args, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainMigrateSetMaxDowntime(dom, uint64(req.MaxDowntimeMs), 0)
 	})
 }
 
-// peerEndpoint refuses a URI that means something else on another host.
+// peerEndpoint parses the URI of a peer. It refuses unix sockets, which another host would resolve to itself.
 func peerEndpoint(uri string) (Endpoint, error) {
 	e, err := ParseURI(uri)
 	if err == nil && e.Transport == TransportUnix {
@@ -93,8 +94,9 @@ func peerEndpoint(uri string) (Endpoint, error) {
 	return e, err
 }
 
-// migrateFlags: peer to peer, so that a controller that dies strands nothing; MigrateUnsafe only on the spec's
-// word that both hosts see the same storage, which libvirt can't know of a plain directory.
+// migrateFlags returns libvirt's flags for a request. Migrations are peer to peer, so that the death of a controller
+// strands no guest. MigrateUnsafe is set only if the spec declares the storage shared, which libvirt can't detect for a
+// plain directory.
 func migrateFlags(req hypervisor.MigrateRequest, tls bool) golibvirt.DomainMigrateFlags {
 	flags := golibvirt.MigratePeer2peer | golibvirt.MigrateLive | golibvirt.MigratePersistDest |
 		golibvirt.MigrateUndefineSource | golibvirt.MigrateChangeProtection | golibvirt.MigrateAbortOnError
@@ -117,17 +119,17 @@ func migrateFlags(req hypervisor.MigrateRequest, tls bool) golibvirt.DomainMigra
 }
 
 func migrateParams(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt.TypedParam, error) {
-	liveThere, err := domainxml.Retarget(live, req.Stamp, req.NICs, req.Renames)
+	destLive, err := domainxml.Retarget(live, req.Stamp, req.NICs, req.Renames)
 	if err != nil {
 		return nil, err
 	}
-	persistentThere, err := domainxml.Retarget(persistent, req.Stamp, req.NICs, req.Renames)
+	destPersistent, err := domainxml.Retarget(persistent, req.Stamp, req.NICs, req.Renames)
 	if err != nil {
 		return nil, err
 	}
 	params := []golibvirt.TypedParam{
-		textParam(golibvirt.MigrateParamDestXML, liveThere),
-		textParam(golibvirt.MigrateParamPersistXML, persistentThere),
+		textParam(golibvirt.MigrateParamDestXML, destLive),
+		textParam(golibvirt.MigrateParamPersistXML, destPersistent),
 	}
 	if req.BandwidthMiBps > 0 {
 		params = append(params, golibvirt.TypedParam{
@@ -145,7 +147,7 @@ func migrateParams(req hypervisor.MigrateRequest, live, persistent string) ([]go
 	return params, err
 }
 
-// diskDevices finds the names by which libvirt knows the disks with those files.
+// diskDevices returns the device names, such as vda, of the disks with the given paths.
 func diskDevices(text string, paths []string) ([]string, error) {
 	decoded, err := domainxml.Decode(text)
 	if err != nil {
@@ -169,7 +171,7 @@ func diskDevices(text string, paths []string) ([]string, error) {
 func (h *host) migratableXML(
 	ctx context.Context, dom golibvirt.Domain, extra golibvirt.DomainXMLFlags,
 ) (string, error) {
-	return ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLMigratable|golibvirt.DomainXMLSecure|extra)
 	})
 }
@@ -178,17 +180,8 @@ func textParam(name, value string) golibvirt.TypedParam {
 	return golibvirt.TypedParam{Field: name, Value: *golibvirt.NewTypedParamValueString(value)}
 }
 
-func firstText(texts ...string) string {
-	for _, text := range texts {
-		if text != "" {
-			return text
-		}
-	}
-	return ""
-}
-
-// followed runs fn and reports the domain's job meanwhile, over the shared connection.
-func (h *host) followed(
+// withMigrationProgress runs fn, and meanwhile polls the migration over the shared connection and reports its progress.
+func (h *host) withMigrationProgress(
 	ctx context.Context, dom golibvirt.Domain, progress func(hypervisor.Job), fn func() error,
 ) error {
 	if progress == nil {
@@ -198,7 +191,7 @@ func (h *host) followed(
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ticker := time.NewTicker(progressEvery)
+		ticker := time.NewTicker(progressInterval)
 		defer ticker.Stop()
 		for {
 			select {
@@ -206,7 +199,7 @@ func (h *host) followed(
 				return
 			case <-ticker.C:
 			}
-			if running, err := h.job(ctx, dom); err == nil &&
+			if running, err := h.readJob(ctx, dom); err == nil &&
 				running.operation == golibvirt.DomainJobOperationStrMigrationOut {
 				progress(running.progress)
 			}
@@ -218,62 +211,63 @@ func (h *host) followed(
 	return err
 }
 
-// judgeMigration decides what a failed migration means. Only a guest seen here as it was makes the failure certain:
-// libvirt's error alone can come from either end and any phase.
-func (h *host) judgeMigration(ctx context.Context, dom golibvirt.Domain, before domainState, err error) error {
-	var said golibvirt.Error
-	if err == nil || !errors.As(err, &said) {
+// classifyMigrationError chooses the sentinel for a failed migration. libvirt's error may come from either host and any phase,
+// so the failure is definite only if the guest is still on this host in its previous state.
+func (h *host) classifyMigrationError(ctx context.Context, dom golibvirt.Domain, before domainState, err error) error {
+	var libvirtErr golibvirt.Error
+	if err == nil || !errors.As(err, &libvirtErr) {
 		return err
 	}
-	after, lookErr := h.state(ctx, dom)
+	after, readErr := h.readState(ctx, dom)
 	switch {
-	case lookErr != nil:
-		return fmt.Errorf("%w: %w (and then: %w)", hypervisor.ErrUnknown, err, lookErr)
+	case readErr != nil:
+		return fmt.Errorf("%w: %w (and then: %w)", hypervisor.ErrUnknown, err, readErr)
 	case after.state != before.state:
 		return fmt.Errorf("%w: %w", hypervisor.ErrUnknown, err)
 	}
-	switch means := sentinelOf(said); {
-	case errors.Is(means, hypervisor.ErrAborted), errors.Is(means, hypervisor.ErrState),
-		errors.Is(means, hypervisor.ErrNoSpace):
-		return fmt.Errorf("%w: %w", means, err)
+	switch sentinel := sentinelForReply(libvirtErr); {
+	case errors.Is(sentinel, hypervisor.ErrAborted), errors.Is(sentinel, hypervisor.ErrState),
+		errors.Is(sentinel, hypervisor.ErrNoSpace):
+		return fmt.Errorf("%w: %w", sentinel, err)
 	}
 	return fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 }
 
-// fullSpeed is no limit, in MiB/s: as much as libvirt takes.
-const fullSpeed = 1<<31 - 1
+// unlimitedBandwidth is the highest bandwidth in MiB/s that libvirt accepts, which amounts to no limit.
+const unlimitedBandwidth = 1<<31 - 1
 
 // HurryMigration implements hypervisor.Migration.
 func (h *host) HurryMigration(ctx context.Context, id string, postCopy bool) error {
-	what := "hurry the migration of domain " + id
+	action := "hurry the migration of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	switch running, err := h.job(ctx, dom); {
+	switch running, err := h.readJob(ctx, dom); {
 	case err != nil:
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	case running.operation != golibvirt.DomainJobOperationStrMigrationOut:
-		return h.failAs(what, hypervisor.ErrState, "none runs")
-	case !running.memory: // libvirt would forget about the speed, and refuse a post-copy
-		return h.failAs(what, hypervisor.ErrState, "it has not come to the memory yet")
+		return h.failAs(action, hypervisor.ErrState, "none runs")
+	case !running.copyingMemory: // libvirt would discard the new speed and refuse a post-copy
+		return h.failAs(action, hypervisor.ErrState, "it has not come to the memory yet")
 	}
 	if postCopy {
-		return h.change(ctx, "begin the post-copy of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		return h.changeDomain(ctx, "begin the post-copy of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 			return rpc.DomainMigrateStartPostCopy(dom, 0)
 		})
 	}
-	return h.change(ctx, "pause, to be migrated,", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		if err := rpc.DomainMigrateSetMaxSpeed(dom, fullSpeed, 0); err != nil {
+	return h.changeDomain(ctx, "pause, to be migrated,", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		if err := rpc.DomainMigrateSetMaxSpeed(dom, unlimitedBandwidth, 0); err != nil {
 			return err
 		}
-		return standStill(rpc, dom)
+		return pauseForMigration(rpc, dom)
 	})
 }
 
-// standStill pauses a guest for its migration. When that fails in the same moment libvirt lets the guest go on first
-// and takes the pause for somebody's own, which nothing would end.
-func standStill(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+// pauseForMigration pauses a guest so that its migration can finish. If the migration fails at the same moment, libvirt
+// resumes the guest first and then treats the pause as a user's, which nothing would ever end. In that case the guest
+// is resumed here.
+func pauseForMigration(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 	state, _, err := rpc.DomainGetState(dom, 0)
 	if err != nil || golibvirt.DomainState(state) == golibvirt.DomainPaused {
 		return err
@@ -283,7 +277,7 @@ func standStill(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 	}
 	state, reason, err := rpc.DomainGetState(dom, 0)
 	switch {
-	case notFound(err): // it has arrived
+	case isNotFound(err): // the migration has completed
 		return nil
 	case err != nil:
 		return err
@@ -296,7 +290,7 @@ func standStill(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 
 // AbortMigration implements hypervisor.Migration.
 func (h *host) AbortMigration(ctx context.Context, id string) error {
-	return h.change(ctx, "abort the job of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "abort the job of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainAbortJob(dom)
 	})
 }

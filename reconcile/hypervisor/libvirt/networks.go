@@ -15,20 +15,20 @@ import (
 
 // Networks implements hypervisor.Facts. A host without libvirt's interface driver shows its libvirt networks only.
 func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
-	const what = "list networks"
-	networks, err := h.bridges(ctx)
+	const action = "list networks"
+	networks, err := h.listBridges(ctx)
 	if err != nil {
-		return nil, h.fail(what, err, false)
+		return nil, h.fail(action, err, false)
 	}
 	for _, flag := range []golibvirt.ConnectListAllNetworksFlags{
 		golibvirt.ConnectListNetworksActive, golibvirt.ConnectListNetworksInactive,
 	} {
-		listed, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Network, error) {
+		listed, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Network, error) {
 			listed, _, err := rpc.ConnectListAllNetworks(1, flag)
 			return listed, err
 		})
 		if err != nil {
-			return nil, h.fail(what, err, false)
+			return nil, h.fail(action, err, false)
 		}
 		for _, net := range listed {
 			networks = append(networks, hypervisor.Network{
@@ -42,17 +42,17 @@ func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 	return networks, nil
 }
 
-// bridges lists the host's interfaces that are bridges.
-func (h *host) bridges(ctx context.Context) ([]hypervisor.Network, error) {
+// listBridges lists the host's interfaces that are bridges.
+func (h *host) listBridges(ctx context.Context) ([]hypervisor.Network, error) {
 	var bridges []hypervisor.Network
 	for _, flag := range []golibvirt.ConnectListAllInterfacesFlags{
 		golibvirt.ConnectListInterfacesActive, golibvirt.ConnectListInterfacesInactive,
 	} {
-		ifaces, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Interface, error) {
+		ifaces, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Interface, error) {
 			ifaces, _, err := rpc.ConnectListAllInterfaces(1, flag)
 			return ifaces, err
 		})
-		if saidCode(err, golibvirt.ErrNoSupport) || saidCode(err, golibvirt.ErrNoConnect) {
+		if hasErrorCode(err, golibvirt.ErrNoSupport) || hasErrorCode(err, golibvirt.ErrNoConnect) {
 			return nil, nil
 		}
 		if err != nil {
@@ -75,9 +75,9 @@ func (h *host) bridges(ctx context.Context) ([]hypervisor.Network, error) {
 }
 
 func (h *host) isBridge(ctx context.Context, iface golibvirt.Interface) (bool, error) {
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.InterfaceGetXMLDesc(iface, 0) })
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.InterfaceGetXMLDesc(iface, 0) })
 	if err != nil {
-		if said := new(golibvirt.Error); errors.As(err, said) {
+		if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) {
 			return false, nil // a guest's tap that is gone by now, or a kind that libvirt can't describe
 		}
 		return false, err

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// Options tune the driver. The zero value is right for real hosts.
+// Options configures the driver. The zero value suits real hosts.
 type Options struct {
 	Logger *slog.Logger // nil: silent
 
-	DialTimeout      time.Duration // to open a connection and log in; 0: 15 s
-	CallTimeout      time.Duration // after which a call's outcome is unknown; 0: 60 s
-	JobTimeout       time.Duration // to hear of a domain's job, else it counts as held; 0: 3 s
-	TransferIdle     time.Duration // after which a transfer without progress is given up; 0: 60 s
-	HeartbeatEvery   time.Duration // pause between heartbeats; 0: 5 s
-	HeartbeatTimeout time.Duration // after which a silent host is given up; 0: 10 s
-	BackoffMin       time.Duration // pause after the first failed dial; 0: 200 ms
-	BackoffMax       time.Duration // longest pause between dials; 0: 15 s
+	DialTimeout       time.Duration // to open a connection and log in; 0: 15 s
+	CallTimeout       time.Duration // after which a call's outcome is unknown; 0: 60 s
+	JobTimeout        time.Duration // wait for a job query before the domain counts as held; 0: 3 s
+	TransferIdle      time.Duration // after which a transfer without progress is aborted; 0: 60 s
+	HeartbeatInterval time.Duration // pause between heartbeats; 0: 5 s
+	HeartbeatTimeout  time.Duration // after which a silent host is disconnected; 0: 10 s
+	BackoffMin        time.Duration // pause after the first failed dial; 0: 200 ms
+	BackoffMax        time.Duration // longest pause between dials; 0: 15 s
 
-	// MigrateTLS makes QEMU encrypt every migration. Without it only those to qemu+tls:// hosts are:
-	// the certificates that TLS needs are known to be there only then.
+	// MigrateTLS makes QEMU encrypt every migration. By default only migrations to qemu+tls:// hosts are encrypted,
+	// because only those hosts are known to have certificates.
 	MigrateTLS bool
 
 	// Dial replaces the driver's own dialling; for tests.
@@ -40,7 +40,7 @@ func (o Options) withDefaults() Options {
 		{&o.CallTimeout, 60 * time.Second},
 		{&o.JobTimeout, 3 * time.Second},
 		{&o.TransferIdle, 60 * time.Second},
-		{&o.HeartbeatEvery, 5 * time.Second},
+		{&o.HeartbeatInterval, 5 * time.Second},
 		{&o.HeartbeatTimeout, 10 * time.Second},
 		{&o.BackoffMin, 200 * time.Millisecond},
 		{&o.BackoffMax, 15 * time.Second},
@@ -50,7 +50,7 @@ func (o Options) withDefaults() Options {
 		}
 	}
 	if o.Dial == nil {
-		o.Dial = dial
+		o.Dial = Libvirtd
 	}
 	return o
 }

@@ -7,49 +7,49 @@ import (
 	"io"
 )
 
-// Parts of a packet's header, in bytes from its length word.
+// These are the byte offsets of the fields in a packet's header, counted from its length word.
 const (
-	atProcedure = 12
-	atType      = 16
-	atSerial    = 20
-	atStatus    = 24
+	offsetProcedure = 12
+	offsetType      = 16
+	offsetSerial    = 20
+	offsetStatus    = 24
 )
 
-// The types of packet that matter here, and the status of a good reply.
+// These are the packet types that matter here, and the status of a successful reply.
 const (
 	packetReply  = 1
 	packetStream = 3
 	statusGood   = 0
 )
 
-// streamProcedures are the calls we make that open a stream: console, upload, download.
+// streamProcedures are the numbers of the driver's calls that open a stream: console, upload and download.
 var streamProcedures = map[uint32]bool{201: true, 208: true, 209: true}
 
-// heldMax bounds what is held back of a stream, in bytes. libvirtd sends packets of 256 KiB, and it has sent the
-// reply long before there is more than a few of them.
-const heldMax = 16 << 20
+// maxHeldBytes limits the bytes of a stream that are held back. libvirtd sends packets of 256 KiB, and its reply follows
+// after a few of them at most.
+const maxHeldBytes = 16 << 20
 
 var errStreamUnopened = errors.New("libvirtd streams without having answered the call")
 
-// replyFirst passes packets on in the order that the RPC library needs: the reply to a call before its stream.
-// libvirtd doesn't promise that. A worker of it opens the stream, its main loop begins to send what the stream
-// holds, and the worker's reply may come out later. The library takes the first packet of a call for the reply;
-// it would drop the data, take the reply for the stream's end, and wait for ever when more comes.
-type replyFirst struct {
+// replyFirstReader reorders packets so that the reply to a call precedes the call's stream, as the RPC library requires.
+// libvirtd doesn't guarantee that order: a worker opens the stream, the main loop starts sending its data, and the
+// worker's reply may follow later. The library treats the first packet as the reply, so it would drop that data,
+// mistake the real reply for the end of the stream, and hang when more data arrives.
+type replyFirstReader struct {
 	r       io.Reader
-	next    []byte            // whole bytes to hand out before anything else is read
+	next    []byte            // bytes to return before reading any more
 	left    int               // bytes of the current packet that are still to be passed on from r
 	release []byte            // held packets, to follow the current one
 	replied map[uint32]bool   // streams, by serial, whose call was answered
-	held    map[uint32][]byte // packets that wait for the answer
-	opened  func()            // told of each answer to a call that opens a stream
+	held    map[uint32][]byte // stream packets that wait for their call's reply, by serial
+	onReply func()            // called for each reply to a call that opens a stream
 }
 
-func newReplyFirst(r io.Reader, opened func()) *replyFirst {
-	return &replyFirst{r: r, replied: map[uint32]bool{}, held: map[uint32][]byte{}, opened: opened}
+func newReplyFirstReader(r io.Reader, opened func()) *replyFirstReader {
+	return &replyFirstReader{r: r, replied: map[uint32]bool{}, held: map[uint32][]byte{}, onReply: opened}
 }
 
-func (o *replyFirst) Read(p []byte) (int, error) {
+func (o *replyFirstReader) Read(p []byte) (int, error) {
 	for len(o.next) == 0 && o.left == 0 {
 		if err := o.advance(); err != nil {
 			return 0, err
@@ -66,34 +66,34 @@ func (o *replyFirst) Read(p []byte) (int, error) {
 }
 
 // advance begins the next packet, or holds it back.
-func (o *replyFirst) advance() error {
+func (o *replyFirstReader) advance() error {
 	if len(o.release) > 0 {
 		o.next, o.release = o.release, nil
 		return nil
 	}
-	header := make([]byte, packetHeader)
+	header := make([]byte, headerSize)
 	if _, err := io.ReadFull(o.r, header); err != nil {
 		return err
 	}
 	size := int(binary.BigEndian.Uint32(header)) // checked by frameGuard
-	serial := binary.BigEndian.Uint32(header[atSerial:])
-	switch binary.BigEndian.Uint32(header[atType:]) {
+	serial := binary.BigEndian.Uint32(header[offsetSerial:])
+	switch binary.BigEndian.Uint32(header[offsetType:]) {
 	case packetStream:
 		if !o.replied[serial] {
-			return o.hold(serial, header, size-packetHeader)
+			return o.hold(serial, header, size-headerSize)
 		}
 	case packetReply:
-		if streamProcedures[binary.BigEndian.Uint32(header[atProcedure:])] {
-			o.answered(serial, binary.BigEndian.Uint32(header[atStatus:]))
+		if streamProcedures[binary.BigEndian.Uint32(header[offsetProcedure:])] {
+			o.handleReply(serial, binary.BigEndian.Uint32(header[offsetStatus:]))
 		}
 	}
-	o.next, o.left = header, size-packetHeader
+	o.next, o.left = header, size-headerSize
 	return nil
 }
 
-func (o *replyFirst) hold(serial uint32, header []byte, size int) error {
-	if len(o.held[serial])+size > heldMax {
-		return fmt.Errorf("%w: more than %d bytes", errStreamUnopened, heldMax)
+func (o *replyFirstReader) hold(serial uint32, header []byte, size int) error {
+	if len(o.held[serial])+size > maxHeldBytes {
+		return fmt.Errorf("%w: more than %d bytes", errStreamUnopened, maxHeldBytes)
 	}
 	payload := make([]byte, size)
 	if _, err := io.ReadFull(o.r, payload); err != nil {
@@ -103,12 +103,13 @@ func (o *replyFirst) hold(serial uint32, header []byte, size int) error {
 	return nil
 }
 
-// answered lets a stream through, once its call has a good answer. After a bad one there is nobody to take it.
-func (o *replyFirst) answered(serial, status uint32) {
+// handleReply releases a stream's held packets after a successful reply. After an error reply they have no reader and are
+// dropped.
+func (o *replyFirstReader) handleReply(serial, status uint32) {
 	if status == statusGood {
 		o.release = o.held[serial]
 	}
 	delete(o.held, serial)
 	o.replied[serial] = true
-	o.opened()
+	o.onReply()
 }

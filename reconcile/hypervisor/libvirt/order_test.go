@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	procDownload = 209
-	more         = 2 // status of a stream's packet
+	procDownload   = 209
+	statusContinue = 2 // status of a stream's packet
 )
 
 // wirePacket is a packet as libvirtd sends it.
 func wirePacket(proc, kind, serial, status uint32, payload string) []byte {
-	return append(xdrInts(uint32(packetHeader+len(payload)), remoteProgram, 1, proc, kind, serial, status), payload...)
+	return append(xdrInts(uint32(headerSize+len(payload)), remoteProgram, 1, proc, kind, serial, status), payload...)
 }
 
 // unpack lists what came through, as "kind serial payload".
@@ -29,8 +29,8 @@ func unpack(t interface{ Fatal(...any) }, stream []byte) (got []string) {
 	for len(stream) > 0 {
 		size := binary.BigEndian.Uint32(stream)
 		kinds := map[uint32]string{packetReply: "reply", packetStream: "data", typeMessage: "event"}
-		got = append(got, kinds[binary.BigEndian.Uint32(stream[atType:])]+" "+
-			string(rune('0'+binary.BigEndian.Uint32(stream[atSerial:])))+" "+string(stream[packetHeader:size]))
+		got = append(got, kinds[binary.BigEndian.Uint32(stream[offsetType:])]+" "+
+			string(rune('0'+binary.BigEndian.Uint32(stream[offsetSerial:])))+" "+string(stream[headerSize:size]))
 		stream = stream[size:]
 	}
 	return got
@@ -38,7 +38,7 @@ func unpack(t interface{ Fatal(...any) }, stream []byte) (got []string) {
 
 func TestRepliesComeBeforeTheirStreams(t *testing.T) {
 	data := func(serial uint32, text string) []byte {
-		return wirePacket(procDownload, packetStream, serial, more, text)
+		return wirePacket(procDownload, packetStream, serial, statusContinue, text)
 	}
 	reply := func(serial, status uint32) []byte {
 		return wirePacket(procDownload, packetReply, serial, status, "")
@@ -59,11 +59,11 @@ func TestRepliesComeBeforeTheirStreams(t *testing.T) {
 			[]string{"event 0 started", "reply 7 defined", "reply 3 ", "data 3 a"}},
 		"two streams": {[][]byte{data(3, "a"), data(4, "x"), reply(4, statusOK), reply(3, statusOK)},
 			[]string{"reply 4 ", "data 4 x", "reply 3 ", "data 3 a"}},
-		"refused call": {[][]byte{data(3, "a"), reply(3, statErr), event}, []string{"reply 3 ", "event 0 started"}},
+		"refused call": {[][]byte{data(3, "a"), reply(3, statusError), event}, []string{"reply 3 ", "event 0 started"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := io.ReadAll(
-				newReplyFirst(iotest.OneByteReader(bytes.NewReader(slices.Concat(c.sent...))), func() {}))
+				newReplyFirstReader(iotest.OneByteReader(bytes.NewReader(slices.Concat(c.sent...))), func() {}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -85,13 +85,13 @@ func TestNothingIsLostInOrder(t *testing.T) {
 			if i == early {
 				sent = append(sent, wirePacket(procDownload, packetReply, 3, statusOK, "")...)
 			}
-			sent = append(sent, wirePacket(procDownload, packetStream, 3, more, text)...)
+			sent = append(sent, wirePacket(procDownload, packetStream, 3, statusContinue, text)...)
 			want = append(want, "data 3 "+text)
 		}
 		if early == len(texts) {
 			sent = append(sent, wirePacket(procDownload, packetReply, 3, statusOK, "")...)
 		}
-		got, err := io.ReadAll(newReplyFirst(bytes.NewReader(sent), func() {}))
+		got, err := io.ReadAll(newReplyFirstReader(bytes.NewReader(sent), func() {}))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,8 +102,8 @@ func TestNothingIsLostInOrder(t *testing.T) {
 }
 
 func TestAStreamThatIsNeverAnsweredEnds(t *testing.T) {
-	packet := wirePacket(procDownload, packetStream, 3, more, string(make([]byte, 1<<20)))
-	_, err := io.ReadAll(newReplyFirst(bytes.NewReader(bytes.Repeat(packet, 17)), func() {}))
+	packet := wirePacket(procDownload, packetStream, 3, statusContinue, string(make([]byte, 1<<20)))
+	_, err := io.ReadAll(newReplyFirstReader(bytes.NewReader(bytes.Repeat(packet, 17)), func() {}))
 	if !errors.Is(err, errStreamUnopened) {
 		t.Errorf("17 MiB of an unanswered stream: %v", err)
 	}
@@ -113,10 +113,10 @@ func TestAStreamThatIsNeverAnsweredEnds(t *testing.T) {
 func TestDownloadWhoseDataComesBeforeTheReply(t *testing.T) {
 	fake := newFake()
 	fake.handle(procDownload, func(c *fakeClient, call packet) {
-		c.send(call.proc, packetStream, call.serial, more, []byte("first "))
+		c.send(call.proc, packetStream, call.serial, statusContinue, []byte("first "))
 		c.reply(call, nil)
-		c.send(call.proc, packetStream, call.serial, more, []byte("second"))
-		c.send(call.proc, packetStream, call.serial, more, nil)
+		c.send(call.proc, packetStream, call.serial, statusContinue, []byte("second"))
+		c.send(call.proc, packetStream, call.serial, statusContinue, nil)
 	})
 	s, err := openSession(t.Context(), Endpoint{}, Options{Dial: fake.dial}.withDefaults())
 	if err != nil {

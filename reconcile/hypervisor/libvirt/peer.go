@@ -12,46 +12,47 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// CheckPeer implements hypervisor.Facts. libvirt has no call for "log in over there", so it is made to by beginning
-// what can't succeed: an offline migration of a domain that is defined for a moment and never started, into a
-// definition that isn't the same domain. libvirtd logs in to the peer, asks what it can do, compares the definitions
-// and stops; nothing is ever sent that could define or start something there.
+// CheckPeer implements hypervisor.Facts. libvirt has no call that only logs in to a peer, so this starts a migration
+// that can't succeed: an offline migration of a temporary probe domain, with a destination XML that describes a
+// different domain. libvirtd logs in to the peer, queries its features, compares the definitions and stops. Nothing is
+// sent that could define or start a domain on the peer.
 //
-// It checks name resolution, port, host key or certificate and login, all as this host's libvirtd does them. It doesn't
-// check QEMU's own migration ports (49152-49215). A probe that is left behind by a crash is invisible to ListDomains
-// and is removed by the next check of the same peer.
+// This checks name resolution, port, host key or certificate, and login as this host's libvirtd performs them. It
+// doesn't check QEMU's migration ports (49152-49215). A probe left behind by a crash is hidden from ListDomains and
+// removed by the next check of the same peer.
 func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
-	what := "log in to " + peerURI
+	action := "log in to " + peerURI
 	if _, err := peerEndpoint(peerURI); err != nil {
-		return h.failAs(what, hypervisor.ErrRefused, "%v", err)
+		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	id := uuid.NewSHA1(poolNamespace, []byte("probe "+peerURI))
 	dom := golibvirt.Domain{Name: "np-probe-" + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
-	if err := h.define(ctx, domainxml.ProbeXML(dom.Name, id.String())); err != nil {
-		return h.fail(what, err, false)
+	if err := h.defineXML(ctx, domainxml.ProbeXML(dom.Name, id.String())); err != nil {
+		return h.fail(action, err, false)
 	}
-	err := h.withSession(ctx, false, func(s *session) error { return knock(s, dom, peerURI) })
+	err := h.withOwnSession(ctx, false, func(s *session) error { return migrateProbe(s, dom, peerURI) })
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.CallTimeout)
 	defer cancel()
 	undefineErr := h.do(cleanup, func(rpc *golibvirt.Libvirt) error { return rpc.DomainUndefineFlags(dom, 0) })
-	if err == nil && undefineErr != nil && !notFound(undefineErr) {
+	if err == nil && undefineErr != nil && !isNotFound(undefineErr) {
 		h.opts.Logger.Warn("a probe domain is left behind", "name", dom.Name, "error", undefineErr)
 	}
-	return h.fail(what, err, false)
+	return h.fail(action, err, false)
 }
 
-// knock returns nil when libvirtd stopped at comparing the definitions, since by then it is logged in.
-func knock(s *session, dom golibvirt.Domain, peerURI string) error {
+// migrateProbe attempts the migration. It returns nil if libvirtd failed on comparing the definitions, which happens only
+// after a successful login.
+func migrateProbe(s *session, dom golibvirt.Domain, peerURI string) error {
 	another := domainxml.ProbeXML(dom.Name, uuid.NewSHA1(uuid.UUID(dom.UUID), []byte("another")).String())
 	_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{peerURI},
 		[]golibvirt.TypedParam{textParam(golibvirt.MigrateParamDestXML, another)}, nil,
 		golibvirt.MigratePeer2peer|golibvirt.MigrateOffline|golibvirt.MigratePersistDest)
 	switch {
-	case saidWords(err, "does not match source"):
+	case hasErrorText(err, "does not match source"):
 		return nil
 	case err == nil:
 		return errors.New("the probe was migrated, which should be impossible")
-	case saidCode(err, golibvirt.ErrOperationFailed), saidCode(err, golibvirt.ErrSystemError):
+	case hasErrorCode(err, golibvirt.ErrOperationFailed), hasErrorCode(err, golibvirt.ErrSystemError):
 		return fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
 	return err

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// poolNamespace is the UUID namespace of the pools that we define: one per path, the same on every host.
+// poolNamespace is the UUID namespace of the pools that the driver defines. A path has the same UUID on every host.
 var poolNamespace = uuid.MustParse("6f8f5d2e-6d8e-5a53-9b1c-6b1f0a3c7f10")
 
 type poolXML struct {
@@ -29,7 +29,7 @@ type poolTarget struct {
 	Path string `xml:"path"`
 }
 
-// poolDefinition is the pool we define for a path that none covers.
+// poolDefinition returns the XML of a new pool for dir.
 func poolDefinition(dir string) (string, error) {
 	id := uuid.NewSHA1(poolNamespace, []byte(dir))
 	text, err := xml.Marshal(poolXML{
@@ -38,44 +38,44 @@ func poolDefinition(dir string) (string, error) {
 	return string(text), err
 }
 
-// EnsurePool implements hypervisor.Storage. A libvirt pool of any name that has the path is used; otherwise one is
-// defined, named np- and eight digits that follow from the path. It isn't autostarted: EnsurePool starts it when
-// needed, and by then the share it may lie on is mounted.
+// EnsurePool implements hypervisor.Storage. It uses any libvirt pool that has the path. Otherwise it defines one, named
+// np- followed by eight digits derived from the path. That pool has no autostart: EnsurePool starts it on demand, by
+// which time any share beneath it is mounted.
 func (h *host) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	what := "pool " + pool.Path
+	action := "pool " + pool.Path
 	ref, err := h.openPool(ctx, pool)
 	if err != nil {
-		return hypervisor.PoolInfo{}, h.fail(what, err, true)
+		return hypervisor.PoolInfo{}, h.fail(action, err, true)
 	}
-	if err := h.refresh(ctx, ref); err != nil {
+	if err := h.refreshPool(ctx, ref); err != nil {
 		h.forgetPool(pool)
-		return hypervisor.PoolInfo{}, h.fail(what, poolError(err), false)
+		return hypervisor.PoolInfo{}, h.fail(action, mapPoolError(err), false)
 	}
-	info, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (hypervisor.PoolInfo, error) {
+	info, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (hypervisor.PoolInfo, error) {
 		_, capacity, _, available, err := rpc.StoragePoolGetInfo(ref)
 		return hypervisor.PoolInfo{Capacity: int64(capacity), Available: int64(available)}, err
 	})
-	return info, h.fail(what, err, false)
+	return info, h.fail(action, err, false)
 }
 
-// poolError knows how libvirt says that the directory isn't there.
-func poolError(err error) error {
-	if saidWords(err, "No such file or directory") {
+// mapPoolError wraps libvirt's error for a missing directory in ErrNotFound.
+func mapPoolError(err error) error {
+	if hasErrorText(err, "No such file or directory") {
 		return fmt.Errorf("%w: %w", hypervisor.ErrNotFound, err)
 	}
 	return err
 }
 
-// pool returns the libvirt pool of a path, which EnsurePool must have made at some time, started if need be.
-func (h *host) pool(ctx context.Context, pool hypervisor.Pool) (golibvirt.StoragePool, error) {
+// lookupPool returns the libvirt pool for a path, and starts it if necessary. Unlike openPool, it never defines one.
+func (h *host) lookupPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.StoragePool, error) {
 	dir := path.Clean(pool.Path)
 	if ref, ok := h.knownPool(dir); ok {
 		return ref, nil
 	}
-	if err := h.takePoolTurn(ctx); err != nil {
+	if err := h.lockPools(ctx); err != nil {
 		return golibvirt.StoragePool{}, err
 	}
-	defer func() { <-h.poolTurn }()
+	defer func() { <-h.poolLock }()
 	ref, err := h.findPool(ctx, dir)
 	if err == nil {
 		h.rememberPool(dir, ref)
@@ -88,28 +88,28 @@ func (h *host) openPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.St
 	if !path.IsAbs(pool.Path) {
 		return golibvirt.StoragePool{}, fmt.Errorf("%w: want an absolute path", hypervisor.ErrRefused)
 	}
-	if err := h.takePoolTurn(ctx); err != nil {
+	if err := h.lockPools(ctx); err != nil {
 		return golibvirt.StoragePool{}, err
 	}
-	defer func() { <-h.poolTurn }()
+	defer func() { <-h.poolLock }()
 	dir := path.Clean(pool.Path)
 	ref, err := h.findPool(ctx, dir)
-	if notFound(err) {
-		ref, err = h.makePool(ctx, dir, pool.Shared)
+	if isNotFound(err) {
+		ref, err = h.createPool(ctx, dir, pool.Shared)
 	}
 	if err == nil {
 		h.rememberPool(dir, ref)
 	}
-	return ref, poolError(err)
+	return ref, mapPoolError(err)
 }
 
-// takePoolTurn waits to be the only one that looks for or defines a pool.
-func (h *host) takePoolTurn(ctx context.Context) error {
+// lockPools acquires poolLock, or fails when ctx ends.
+func (h *host) lockPools(ctx context.Context) error {
 	select {
-	case h.poolTurn <- struct{}{}:
+	case h.poolLock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return &notSentError{ctx.Err()}
+		return &NotSentError{ctx.Err()}
 	}
 }
 
@@ -132,82 +132,83 @@ func (h *host) forgetPool(pool hypervisor.Pool) {
 	delete(h.pools, path.Clean(pool.Path))
 }
 
-// findPool looks for an active pool with that path, then for an inactive one, which it starts when its storage is
-// there.
+// findPool returns the active pool with the given path. Failing that, it starts an inactive one if its storage is
+// present.
 func (h *host) findPool(ctx context.Context, dir string) (golibvirt.StoragePool, error) {
-	ref, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		return rpc.StoragePoolLookupByTargetPath(dir)
 	})
-	if err == nil || !notFound(err) {
+	if err == nil || !isNotFound(err) {
 		return ref, err
 	}
-	inactive, err := h.findInactive(ctx, dir)
+	inactive, err := h.findInactivePool(ctx, dir)
 	if err != nil {
 		return golibvirt.StoragePool{}, err
 	}
 	if inactive != nil {
-		return inactive.ref, h.wake(ctx, inactive, dir)
+		return inactive.ref, h.startInactivePool(ctx, inactive, dir)
 	}
 	return golibvirt.StoragePool{}, fmt.Errorf("%w: no pool has the path %s", hypervisor.ErrNotFound, dir)
 }
 
-// makePool defines and starts a pool; a definition whose start fails goes again.
-func (h *host) makePool(ctx context.Context, dir string, shared bool) (golibvirt.StoragePool, error) {
+// createPool defines and starts a pool, creating the directory of a local one. If libvirt refuses the start, the
+// definition is removed again.
+func (h *host) createPool(ctx context.Context, dir string, shared bool) (golibvirt.StoragePool, error) {
 	text, err := poolDefinition(dir)
 	if err != nil {
 		return golibvirt.StoragePool{}, err
 	}
-	ref, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
 		return rpc.StoragePoolDefineXML(text, 0)
 	})
 	if err != nil {
 		return ref, err
 	}
 	err = h.startPool(ctx, ref, !shared)
-	if said := new(golibvirt.Error); errors.As(err, said) {
-		// the start's failure counts
+	if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) {
+		// The error to report is that of the start.
 		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolUndefine(ref) })
 	}
 	return ref, err
 }
 
-// startPool starts a pool; build makes its directory.
+// startPool starts a pool unless it is already active.
 func (h *host) startPool(ctx context.Context, ref golibvirt.StoragePool, build bool) error {
 	flags := golibvirt.StoragePoolCreateNormal
 	if build {
 		flags = golibvirt.StoragePoolCreateWithBuild
 	}
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolCreate(ref, flags) })
-	if saidCode(err, golibvirt.ErrOperationInvalid) {
-		return nil // another client was faster: it is active
+	if hasErrorCode(err, golibvirt.ErrOperationInvalid) {
+		return nil // another client has just started it
 	}
 	return err
 }
 
-// Waits for a pool that libvirt won't rescan because a volume is being made in it.
+// These are the interval and the time limit for retrying a call that libvirt refuses because a pool or volume is busy.
 const (
-	busyWait = 50 * time.Millisecond
-	busyMax  = 20 * time.Second
+	busyRetryInterval = 50 * time.Millisecond
+	busyTimeout       = 20 * time.Second
 )
 
-// refresh rescans the directory. libvirt only knows what it saw at the last scan, and files come and go
-// behind it: other hosts write to shared pools, and guests' disks grow.
-func (h *host) refresh(ctx context.Context, ref golibvirt.StoragePool) error {
-	deadline := time.Now().Add(busyMax)
+// refreshPool rescans a pool's directory. libvirt knows only the files of its last scan, while other hosts write to shared
+// pools and guests' disks grow.
+func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error {
+	deadline := time.Now().Add(busyTimeout)
 	for {
 		err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolRefresh(ref, 0) })
-		if !saidWords(err, "asynchronous jobs running") {
+		if !hasErrorText(err, "asynchronous jobs running") {
 			return err
 		}
 		if time.Now().After(deadline) {
 			return fmt.Errorf("%w: volumes are being made in it without end: %w", hypervisor.ErrState, err)
 		}
-		timer := time.NewTimer(busyWait)
+		timer := time.NewTimer(busyRetryInterval)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():
 			timer.Stop()
-			return &notSentError{ctx.Err()}
+			return &NotSentError{ctx.Err()}
 		}
 	}
 }

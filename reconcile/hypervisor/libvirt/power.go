@@ -14,20 +14,20 @@ type domainState struct {
 	reason int32
 }
 
-func (h *host) state(ctx context.Context, dom golibvirt.Domain) (domainState, error) {
-	return ask(ctx, h, func(rpc *golibvirt.Libvirt) (domainState, error) {
+func (h *host) readState(ctx context.Context, dom golibvirt.Domain) (domainState, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (domainState, error) {
 		state, reason, err := rpc.DomainGetState(dom, 0)
 		return domainState{golibvirt.DomainState(state), reason}, err
 	})
 }
 
-// active reports whether a QEMU process exists. A domain in state "crashed" has one: libvirt has kept it
+// isActive reports whether a QEMU process exists. A domain in state "crashed" has one: libvirt has kept it
 // for inspection.
-func (s domainState) active() bool {
+func (s domainState) isActive() bool {
 	return s.state != golibvirt.DomainShutoff && s.state != golibvirt.DomainNostate
 }
 
-// power reduces libvirt's states. managedSave only matters to a domain that is off.
+// power maps libvirt's state to the port's power state and pause reason. managedSave matters only if the domain is off.
 func (s domainState) power(managedSave bool) (hypervisor.Power, string) {
 	switch s.state {
 	case golibvirt.DomainPaused:
@@ -75,9 +75,9 @@ func pauseReason(reason golibvirt.DomainPausedReason) string {
 
 // StartDomain implements hypervisor.Domains.
 func (h *host) StartDomain(ctx context.Context, id string) error {
-	return h.change(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		_, err := rpc.DomainCreateWithFlags(dom, 0)
-		if forgotBinding(rpc, err) {
+		if deleteStaleBinding(rpc, err) {
 			_, err = rpc.DomainCreateWithFlags(dom, 0)
 		}
 		return err
@@ -86,71 +86,72 @@ func (h *host) StartDomain(ctx context.Context, id string) error {
 
 // ShutdownDomain implements hypervisor.Domains.
 func (h *host) ShutdownDomain(ctx context.Context, id string) error {
-	return h.change(ctx, "shut down", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "shut down", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainShutdownFlags(dom, golibvirt.DomainShutdownAcpiPowerBtn)
 	})
 }
 
 // RebootDomain implements hypervisor.Domains.
 func (h *host) RebootDomain(ctx context.Context, id string) error {
-	return h.change(ctx, "reboot", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "reboot", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainReboot(dom, golibvirt.DomainRebootDefault)
 	})
 }
 
 // DestroyDomain implements hypervisor.Domains.
 func (h *host) DestroyDomain(ctx context.Context, id string) error {
-	return h.change(ctx, "destroy", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "destroy", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyDefault)
 	})
 }
 
-// PauseDomain implements hypervisor.Domains. libvirt takes a second pause for a success, so the state is asked first.
+// PauseDomain implements hypervisor.Domains. libvirt reports success for pausing a paused domain, so the state is
+// checked first.
 func (h *host) PauseDomain(ctx context.Context, id string) error {
-	if err := h.refuseState(ctx, "pause", id, golibvirt.DomainPaused); err != nil {
+	if err := h.refuseIfInState(ctx, "pause", id, golibvirt.DomainPaused); err != nil {
 		return err
 	}
-	return h.change(ctx, "pause", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "pause", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainSuspend(dom)
 	})
 }
 
 // ResumeDomain implements hypervisor.Domains.
 func (h *host) ResumeDomain(ctx context.Context, id string) error {
-	if err := h.refuseState(ctx, "resume", id, golibvirt.DomainRunning); err != nil {
+	if err := h.refuseIfInState(ctx, "resume", id, golibvirt.DomainRunning); err != nil {
 		return err
 	}
-	return h.change(ctx, "resume", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	return h.changeDomain(ctx, "resume", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainResume(dom)
 	})
 }
 
-// refuseState fails with ErrState when the domain is in that state already.
-func (h *host) refuseState(ctx context.Context, verb, id string, already golibvirt.DomainState) error {
-	what := verb + " domain " + id
+// refuseIfInState fails with ErrState when the domain is in that state already.
+func (h *host) refuseIfInState(ctx context.Context, verb, id string, already golibvirt.DomainState) error {
+	action := verb + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	state, err := h.state(ctx, dom)
+	state, err := h.readState(ctx, dom)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
 	if state.state == already {
-		return h.failAs(what, hypervisor.ErrState, "nothing to do")
+		return h.failAs(action, hypervisor.ErrState, "nothing to do")
 	}
 	return nil
 }
 
-// SaveDomain implements hypervisor.Domains. Writing the memory takes as long as it takes: the call has a connection
-// of its own and no limit but ctx.
+// SaveDomain implements hypervisor.Domains. Writing the memory can take long, so the call uses a dedicated connection
+// and is limited only by ctx.
 func (h *host) SaveDomain(ctx context.Context, id string) error {
-	what := "save domain " + id
+	action := "save domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(what, err, true)
+		return h.fail(action, err, true)
 	}
-	return h.fail(what, h.withSession(ctx, false, func(s *session) error {
+	return h.fail(action, h.withOwnSession(ctx, false, func(s *session) error {
 		return s.rpc.DomainManagedSave(dom, 0)
 	}), true)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// domainRef names a domain to libvirtd, which looks at the UUID alone. Naming instead of looking up
-// first keeps every change to a single request: it was sent or it wasn't.
+// domainRef builds a reference to a domain without a lookup, which works because libvirtd uses only the UUID. Every
+// change is thus a single request that either was sent or wasn't.
 func domainRef(id string) (golibvirt.Domain, error) {
 	parsed, err := parseUUID(id)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 )
 
-// callSlots is how many calls may be under way on one connection. libvirtd takes five requests of a
-// client at a time (max_client_requests) and stops reading beyond that; the fifth is the heartbeat's.
+// callSlots is the number of concurrent calls on one connection. libvirtd serves five requests per client at a time
+// (max_client_requests) and stops reading beyond that. The fifth is reserved for the heartbeat.
 const callSlots = 4
 
 // session is one connection to a libvirtd with RPC on it.
@@ -20,18 +20,18 @@ type session struct {
 	conn  *guardedConn
 	rpc   *golibvirt.Libvirt
 	slots chan struct{}
-	// probe asks for a heartbeat now, because a call has got no answer in time.
-	probe chan struct{}
-	// listening is set once the session's events have been asked for.
+	// heartbeatNow requests an immediate heartbeat after a call has timed out.
+	heartbeatNow chan struct{}
+	// listening is set once the session has subscribed to events.
 	listening atomic.Bool
 }
 
-// fixedConn hands the RPC library the connection that we opened.
-type fixedConn struct{ net.Conn }
+// fixedDialer is a dialer for the RPC library that returns a connection that is already open.
+type fixedDialer struct{ net.Conn }
 
-func (f fixedConn) Dial() (net.Conn, error) { return f.Conn, nil }
+func (f fixedDialer) Dial() (net.Conn, error) { return f.Conn, nil }
 
-// openSession dials and logs in. ctx limits the opening only.
+// openSession dials and logs in. ctx applies only to opening the session.
 func openSession(ctx context.Context, e Endpoint, opts Options) (*session, error) {
 	ctx, cancel := context.WithTimeout(ctx, opts.DialTimeout)
 	defer cancel()
@@ -40,76 +40,78 @@ func openSession(ctx context.Context, e Endpoint, opts Options) (*session, error
 		return nil, err
 	}
 	conn := newGuardedConn(raw)
-	rpc := golibvirt.NewWithDialer(fixedConn{conn})
+	rpc := golibvirt.NewWithDialer(fixedDialer{conn})
 	login := make(chan error, 1)
 	go func() { login <- rpc.ConnectToURI(golibvirt.ConnectURI(e.Remote)) }()
 	select {
 	case err = <-login:
 	case <-ctx.Done():
-		conn.end(fmt.Errorf("no answer from libvirtd: %w", ctx.Err()))
-		err = <-login // the closed socket ends it
+		conn.CloseWithError(fmt.Errorf("no answer from libvirtd: %w", ctx.Err()))
+		err = <-login // closing the connection ends the login
 	}
-	close(conn.settled)
+	close(conn.loginDone)
 	if err != nil {
-		cause := loginCause(conn, err)
+		cause := explainLoginError(conn, err)
 		conn.Close()
 		return nil, cause
 	}
 	return &session{
-		conn:  conn,
-		rpc:   rpc,
-		slots: make(chan struct{}, callSlots),
-		probe: make(chan struct{}, 1),
+		conn:         conn,
+		rpc:          rpc,
+		slots:        make(chan struct{}, callSlots),
+		heartbeatNow: make(chan struct{}, 1),
 	}, nil
 }
 
-// loginCause prefers libvirt's own words, then why the connection ended.
-func loginCause(conn *guardedConn, err error) error {
-	var said golibvirt.Error
-	if errors.As(err, &said) {
-		if golibvirt.ErrorNumber(said.Code) == golibvirt.ErrAuthFailed ||
-			golibvirt.ErrorNumber(said.Code) == golibvirt.ErrRPC {
+// explainLoginError returns the most useful error for a failed login: libvirt's reply, or else the reason why the connection
+// ended.
+func explainLoginError(conn *guardedConn, err error) error {
+	var libvirtErr golibvirt.Error
+	if errors.As(err, &libvirtErr) {
+		if golibvirt.ErrorNumber(libvirtErr.Code) == golibvirt.ErrAuthFailed ||
+			golibvirt.ErrorNumber(libvirtErr.Code) == golibvirt.ErrRPC {
 			return fmt.Errorf("libvirtd wants an authentication that is not supported here (SASL); "+
 				"use qemu+ssh or qemu+tls (%w)", err)
 		}
 		return err
 	}
-	if cause := conn.ended(); cause != nil && !errors.Is(cause, net.ErrClosed) {
+	if cause := conn.Err(); cause != nil && !errors.Is(cause, net.ErrClosed) {
 		return cause
 	}
 	return err
 }
 
-// close ends the session and every call on it; cause is what they are told.
+// close ends the session. Its pending calls fail with cause.
 func (s *session) close(cause error) {
-	s.conn.awaitOpened()
-	s.conn.end(cause)
+	s.conn.AwaitStreamOpen()
+	s.conn.CloseWithError(cause)
 }
 
-// stream makes a call that opens a stream, and returns when that has ended. There is one at a time on a session.
+// stream makes a call that opens a stream, and returns when the stream has ended. A session carries one stream at a
+// time.
 func (s *session) stream(call func(rpc *golibvirt.Libvirt) error) error {
-	if err := s.conn.opens(); err != nil {
+	if err := s.conn.BeginStreamOpen(); err != nil {
 		return err
 	}
-	defer s.conn.opened()
+	defer s.conn.EndStreamOpen()
 	return call(s.rpc)
 }
 
-// gone is closed when the session has ended.
-func (s *session) gone() <-chan struct{} { return s.conn.gone }
+// done returns a channel that is closed when the session has ended.
+func (s *session) done() <-chan struct{} { return s.conn.done }
 
-// do runs fn, which makes one RPC call, and waits for at most limit. When the wait ends first, fn goes on
-// in the background until the answer comes or the session ends: nothing can call a request back.
+// do runs fn, which makes one RPC call, and waits for at most limit. A request can't be cancelled, so if the wait ends
+// first, fn continues in the background until the reply arrives or the session ends.
 func (s *session) do(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
-	if err := s.acquire(ctx); err != nil {
+	if err := s.acquireSlot(ctx); err != nil {
 		return err
 	}
 	defer func() { <-s.slots }()
 	return s.run(ctx, limit, fn)
 }
 
-// acquire waits for one of the connection's slots.
-func (s *session) acquire(ctx context.Context) error {
+// acquireSlot waits for one of the connection's slots.
+func (s *session) acquireSlot(ctx context.Context) error {
 	select {
 	case s.slots <- struct{}{}:
 		return nil
@@ -119,19 +121,19 @@ func (s *session) acquire(ctx context.Context) error {
 	case s.slots <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return &notSentError{ctx.Err()}
-	case <-s.gone():
-		return &notSentError{s.conn.ended()}
+		return &NotSentError{ctx.Err()}
+	case <-s.done():
+		return &NotSentError{s.conn.Err()}
 	}
 }
 
 // run is do without a slot, for the heartbeat.
 func (s *session) run(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
 	if err := ctx.Err(); err != nil {
-		return &notSentError{err}
+		return &NotSentError{err}
 	}
-	if cause := s.conn.ended(); cause != nil {
-		return &notSentError{cause}
+	if cause := s.conn.Err(); cause != nil {
+		return &NotSentError{cause}
 	}
 	done := make(chan error, 1)
 	go func() { done <- fn(s.rpc) }()
@@ -144,7 +146,7 @@ func (s *session) run(ctx context.Context, limit time.Duration, fn func(rpc *gol
 		return &lostError{fmt.Errorf("no answer yet: %w", ctx.Err())}
 	case <-timer.C:
 		select {
-		case s.probe <- struct{}{}:
+		case s.heartbeatNow <- struct{}{}:
 		default:
 		}
 		return &lostError{fmt.Errorf("no answer within %s", limit)}

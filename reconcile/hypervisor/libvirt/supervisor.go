@@ -11,40 +11,40 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 )
 
-// retryAfter is how old the last failed dial must be for a call to have it tried again at once instead
-// of being told the old failure.
+// retryAfter is how long calls fail at once with the error of the last dial. After that time a call triggers a new
+// dial.
 const retryAfter = time.Second
 
-// stable is how long a session must have lived for its end not to count as a failed dial.
-const stable = time.Second
+// minSessionLife is how long a session must last for its end not to count as a failed dial.
+const minSessionLife = time.Second
 
 var errClosed = errors.New("the driver's host is closed")
 
-// supervisor keeps one session to a host: it dials, watches, and dials again.
+// supervisor maintains one session to a host. It dials, sends heartbeats, and redials when the session ends.
 type supervisor struct {
-	endpoint Endpoint
-	opts     Options
-	onUp     func(s *session, again bool) // runs whenever a session has been opened
+	endpoint  Endpoint
+	opts      Options
+	onSession func(s *session, reconnected bool) // runs whenever a session has been opened
 
 	ctx    context.Context // ends with close
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	mu      sync.Mutex
-	live    *session // nil while there is none
-	err     error    // why there is none
-	dialing bool
-	tried   time.Time     // end of the last dial
-	changed chan struct{} // closed and replaced whenever live, err or dialing change
-	kick    chan struct{} // cuts a backoff short
+	mu       sync.Mutex
+	live     *session // nil while disconnected
+	err      error    // why live is nil
+	dialing  bool
+	lastDial time.Time     // end of the last dial
+	changed  chan struct{} // closed and replaced whenever live, err or dialing change
+	dialNow  chan struct{} // cuts a backoff short
 }
 
-func startSupervisor(e Endpoint, opts Options, onUp func(*session, bool)) *supervisor {
+func startSupervisor(e Endpoint, opts Options, onSession func(*session, bool)) *supervisor {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &supervisor{
-		endpoint: e, opts: opts, onUp: onUp,
+		endpoint: e, opts: opts, onSession: onSession,
 		ctx: ctx, cancel: cancel, done: make(chan struct{}),
-		dialing: true, changed: make(chan struct{}), kick: make(chan struct{}, 1),
+		dialing: true, changed: make(chan struct{}), dialNow: make(chan struct{}, 1),
 	}
 	go s.loop()
 	return s
@@ -56,45 +56,45 @@ func (s *supervisor) close() {
 	<-s.done
 }
 
-// session returns the live session. While one is being opened it waits for that; after a failed dial
-// it fails with the cause, unless that is old enough to try again.
+// session returns the live session, and waits if a dial is in progress. Within retryAfter of a failed dial it returns
+// that dial's error.
 func (s *supervisor) session(ctx context.Context) (*session, error) {
 	for {
 		s.mu.Lock()
 		live, err, changed := s.live, s.err, s.changed
-		waiting := s.dialing || time.Since(s.tried) < retryAfter
+		waiting := s.dialing || time.Since(s.lastDial) < retryAfter
 		if live == nil && !waiting {
 			// The wait below is for the loop to begin the dial, then for it to end.
 			s.dialing = true
 			select {
-			case s.kick <- struct{}{}:
+			case s.dialNow <- struct{}{}:
 			default:
 			}
 		}
 		dialing := s.dialing
 		s.mu.Unlock()
-		if live != nil && live.conn.ended() == nil {
+		if live != nil && live.conn.Err() == nil {
 			return live, nil
 		}
 		if live == nil && !dialing {
-			return nil, &notSentError{err}
+			return nil, &NotSentError{err}
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, &notSentError{
+			return nil, &NotSentError{
 				&dialError{
 					"no answer yet: the host is down, a firewall swallows the connection, or libvirtd hangs", ctx.Err(),
 				},
 			}
 		case <-s.ctx.Done():
-			return nil, &notSentError{errClosed}
+			return nil, &NotSentError{errClosed}
 		}
 	}
 }
 
-// set changes the state and wakes who waits for it.
-func (s *supervisor) set(change func()) {
+// update changes the state under the lock and wakes all waiters.
+func (s *supervisor) update(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
@@ -104,38 +104,38 @@ func (s *supervisor) set(change func()) {
 
 func (s *supervisor) loop() {
 	defer close(s.done)
-	again := false
+	reconnected := false
 	for failures := 0; s.ctx.Err() == nil; {
-		s.set(func() { s.dialing = true })
+		s.update(func() { s.dialing = true })
 		opened, err := openSession(s.ctx, s.endpoint, s.opts)
 		if err != nil {
 			failures++
 			s.opts.Logger.Debug("dial failed", "uri_host", s.endpoint.Host, "attempt", failures, "error", err)
-			s.set(func() { s.dialing, s.tried, s.err = false, time.Now(), err })
-			s.pause(failures)
+			s.update(func() { s.dialing, s.lastDial, s.err = false, time.Now(), err })
+			s.backOff(failures)
 			continue
 		}
-		s.set(func() { s.dialing, s.live, s.err = false, opened, nil })
+		s.update(func() { s.dialing, s.live, s.err = false, opened, nil })
 		began := time.Now()
-		s.onUp(opened, again)
-		again = true
-		s.watch(opened)
-		if time.Since(began) >= stable {
+		s.onSession(opened, reconnected)
+		reconnected = true
+		s.sendHeartbeats(opened)
+		if time.Since(began) >= minSessionLife {
 			failures = 0
-			s.set(func() { s.live, s.err, s.dialing = nil, opened.conn.ended(), true })
+			s.update(func() { s.live, s.err, s.dialing = nil, opened.conn.Err(), true })
 			continue
 		}
-		// It lets us in and throws us out: don't hammer it.
+		// The host accepts connections and drops them at once, so back off.
 		failures++
-		s.set(func() { s.live, s.err, s.dialing, s.tried = nil, opened.conn.ended(), false, time.Now() })
-		s.pause(failures)
+		s.update(func() { s.live, s.err, s.dialing, s.lastDial = nil, opened.conn.Err(), false, time.Now() })
+		s.backOff(failures)
 	}
-	s.set(func() { s.dialing, s.err = false, errClosed })
+	s.update(func() { s.dialing, s.err = false, errClosed })
 }
 
-// pause waits before the next dial: longer after each failure, at random so that a hundred hosts behind
-// one broken link don't come back at the same moment. A call that wants the host cuts it short.
-func (s *supervisor) pause(failures int) {
+// backOff waits before the next dial. The wait grows with each failure, and has jitter so that many hosts behind one
+// broken link aren't redialled together. A call that needs the host cuts it short.
+func (s *supervisor) backOff(failures int) {
 	wait := s.opts.BackoffMin << min(failures-1, 16)
 	wait = min(wait, s.opts.BackoffMax)
 	wait = wait/2 + rand.N(wait/2+1)
@@ -143,24 +143,24 @@ func (s *supervisor) pause(failures int) {
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-s.kick:
+	case <-s.dialNow:
 	case <-s.ctx.Done():
 	}
 }
 
-// watch sends heartbeats over a session until it ends.
-func (s *supervisor) watch(live *session) {
-	ticker := time.NewTicker(s.opts.HeartbeatEvery)
+// sendHeartbeats sends heartbeats over a session until it ends.
+func (s *supervisor) sendHeartbeats(live *session) {
+	ticker := time.NewTicker(s.opts.HeartbeatInterval)
 	defer ticker.Stop()
 	for {
 		select {
-		case <-live.gone():
+		case <-live.done():
 			return
 		case <-s.ctx.Done():
 			live.close(errClosed)
 			return
 		case <-ticker.C:
-		case <-live.probe:
+		case <-live.heartbeatNow:
 		}
 		err := live.run(s.ctx, s.opts.HeartbeatTimeout, func(rpc *golibvirt.Libvirt) error {
 			_, err := rpc.ConnectGetLibVersion()

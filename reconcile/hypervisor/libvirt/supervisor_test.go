@@ -17,16 +17,16 @@ const testID = "2f8e7c3a-9d54-4c0e-8a31-7d3c5b1f0a11"
 
 func target(name, uri string) hypervisor.Target { return hypervisor.Target{Name: name, URI: uri} }
 
-func wantError(t *testing.T, what string, err, sentinel error) {
+func wantError(t *testing.T, action string, err, sentinel error) {
 	t.Helper()
 	if !errors.Is(err, sentinel) {
-		t.Errorf("%s: got %v, want %v", what, err, sentinel)
+		t.Errorf("%s: got %v, want %v", action, err, sentinel)
 	}
 }
 
 // heartbeat asks a host the cheapest question.
 func heartbeat(ctx context.Context, h *host) error {
-	_, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) { return rpc.ConnectGetLibVersion() })
+	_, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) { return rpc.ConnectGetLibVersion() })
 	return h.fail("ask", err, false)
 }
 

@@ -15,15 +15,15 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// UploadVolume implements hypervisor.Storage. r must not be used until it has been told to end: a Read that blocks
-// when ctx ends goes on until it returns, and what it read is dropped.
+// UploadVolume implements hypervisor.Storage. A Read of r that is blocked when ctx ends outlives the call and its data
+// is dropped, so the caller must close r rather than reuse it.
 func (h *host) UploadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
-	what := "upload volume " + path.Join(pool.Path, name)
-	ref, err := h.freshVolume(ctx, pool, name)
+	action := "upload volume " + path.Join(pool.Path, name)
+	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
 	source := &uploadReader{r: io.LimitReader(r, size), size: size, meter: meter{progress: progress}}
 	err = h.transfer(ctx, source.done.Load, func(s *session) error {
@@ -35,34 +35,34 @@ func (h *host) UploadVolume(
 		}
 		return err
 	})
-	if own := source.failure(); own != nil {
-		return fmt.Errorf("host %s: %s: %w", h.name, what, own)
+	if localErr := source.failure(); localErr != nil {
+		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
-	return h.fail(what, err, true)
+	return h.fail(action, err, true)
 }
 
 // DownloadVolume implements hypervisor.Storage.
 func (h *host) DownloadVolume(
 	ctx context.Context, pool hypervisor.Pool, name string, w io.Writer, progress func(int64),
 ) error {
-	what := "download volume " + path.Join(pool.Path, name)
-	ref, err := h.freshVolume(ctx, pool, name)
+	action := "download volume " + path.Join(pool.Path, name)
+	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
 	target := &streamWriter{w: w, meter: meter{progress: progress}}
 	err = h.transfer(ctx, target.done.Load, func(s *session) error {
-		target.failed = func(err error) { s.close(err) }
+		target.onError = func(err error) { s.close(err) }
 		return s.stream(func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDownload(ref, target, 0, 0, 0) })
 	})
-	if own := target.failure(); own != nil {
-		return fmt.Errorf("host %s: %s: %w", h.name, what, own)
+	if localErr := target.failure(); localErr != nil {
+		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
-	return h.fail(what, err, false)
+	return h.fail(action, err, false)
 }
 
-// transfer runs a stream on a connection of its own, which is cut when ctx ends or no byte has moved for
-// a while.
+// transfer runs a stream on a dedicated connection, which is closed if ctx ends or no byte moves for
+// Options.TransferIdle.
 func (h *host) transfer(ctx context.Context, moved func() int64, fn func(s *session) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -82,7 +82,7 @@ func (h *host) transfer(ctx context.Context, moved func() int64, fn func(s *sess
 			last = now
 		}
 	}()
-	err := h.withSession(ctx, true, fn)
+	err := h.withOwnSession(ctx, true, fn)
 	if cause := context.Cause(ctx); cause != nil && err != nil {
 		return &lostError{cause}
 	}
@@ -102,30 +102,30 @@ func (m *meter) add(n int) {
 	}
 }
 
-// errorKeeper remembers the first error of our own end of a stream.
-type errorKeeper struct {
+// firstError remembers the first error at the local end of a stream.
+type firstError struct {
 	mu  sync.Mutex
 	err error
 }
 
-func (k *errorKeeper) keep(err error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.err == nil {
-		k.err = err
+func (e *firstError) setFailure(err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.err == nil {
+		e.err = err
 	}
 }
 
-func (k *errorKeeper) failure() error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.err
+func (e *firstError) failure() error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.err
 }
 
-// uploadReader insists on the announced number of bytes.
+// uploadReader reads the source of an upload, and fails if it has fewer bytes than announced.
 type uploadReader struct {
 	meter
-	errorKeeper
+	firstError
 	r    io.Reader
 	size int64
 }
@@ -136,21 +136,21 @@ func (u *uploadReader) Read(p []byte) (int, error) {
 	switch {
 	case err == nil:
 	case !errors.Is(err, io.EOF):
-		u.keep(err)
+		u.setFailure(err)
 	case u.done.Load() < u.size:
 		err = fmt.Errorf("the source ended after %d of %d bytes: %w", u.done.Load(), u.size, io.ErrUnexpectedEOF)
-		u.keep(err)
+		u.setFailure(err)
 	}
 	return n, err
 }
 
-// streamWriter takes what a host sends. It never fails towards the RPC library, which would wait for its own lock
-// for ever: a failed write ends the connection instead, and the rest is dropped.
+// streamWriter receives a stream from a host. It never returns an error, because the RPC library would deadlock on its
+// own lock. A failed write closes the connection instead, and the remaining data is dropped.
 type streamWriter struct {
 	meter
-	errorKeeper
-	w      io.Writer
-	failed func(error)
+	firstError
+	w       io.Writer
+	onError func(error)
 }
 
 func (t *streamWriter) Write(p []byte) (int, error) {
@@ -163,8 +163,8 @@ func (t *streamWriter) Write(p []byte) (int, error) {
 		err = io.ErrShortWrite
 	}
 	if err != nil {
-		t.keep(err)
-		t.failed(err)
+		t.setFailure(err)
+		t.onError(err)
 	}
 	return len(p), nil
 }

@@ -23,7 +23,7 @@ exit 1`
 // TestUploadToFullDisk: a disk that is full half-way is an error that says so.
 func TestUploadToFullDisk(t *testing.T) {
 	lab := shared.Get(t)
-	host, ctx := open(t, "kvm1", lab.Hosts[0].UnixURI()), t.Context()
+	host, ctx := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), t.Context()
 	pool := hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/full"}
 	out, err := exec.CommandContext(ctx, "sh", "-c", mountSmall, "mount", lab.Hosts[0].Netns,
 		pool.Path).CombinedOutput()
@@ -45,7 +45,7 @@ func TestUploadToFullDisk(t *testing.T) {
 
 // BenchmarkTransfer moves half a GiB to and from a host.
 func BenchmarkTransfer(b *testing.B) {
-	host, ctx := open(b, "kvm1", shared.Get(b).Hosts[0].URI), b.Context()
+	host, ctx := openHost(b, "kvm1", shared.Get(b).Hosts[0].URI), b.Context()
 	pool, name := hypervisor.Pool{Path: shared.Get(b).Hosts[0].Local.Inside + "/transfer"}, "data.raw"
 	_, err := host.EnsurePool(ctx, pool)
 	must(b, err)

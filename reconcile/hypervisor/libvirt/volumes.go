@@ -36,9 +36,9 @@ type volumeTarget struct {
 	Format volumeFormat `xml:"format"`
 }
 
-// plain is the format as domains have it. libvirt looks into files, and has a name for a raw one that begins as a
-// CD-ROM does.
-func (f volumeFormat) plain() string {
+// diskFormat returns the format as domain XML names it. libvirt probes the content of volumes, and reports a raw file with a
+// CD-ROM file system as "iso".
+func (f volumeFormat) diskFormat() string {
 	if f.Type == "iso" {
 		return "raw"
 	}
@@ -54,7 +54,7 @@ type volumeBacking struct {
 	Format volumeFormat `xml:"format"`
 }
 
-// volumeDefinition is the XML of a volume to create: sparse, whatever the format.
+// volumeDefinition returns the XML of a new volume, which is sparse in either format.
 func volumeDefinition(spec hypervisor.VolumeSpec) (string, error) {
 	switch {
 	case spec.Format != "qcow2" && spec.Format != "raw":
@@ -86,7 +86,7 @@ func parseVolume(text string) (hypervisor.Volume, error) {
 		return hypervisor.Volume{}, fmt.Errorf("volume XML: %w", err)
 	}
 	volume := hypervisor.Volume{
-		Name: doc.Name, Path: doc.Target.Path, Format: doc.Target.Format.plain(),
+		Name: doc.Name, Path: doc.Target.Path, Format: doc.Target.Format.diskFormat(),
 		Bytes: doc.Capacity.Bytes, Allocated: doc.Allocation.Bytes,
 	}
 	if doc.Physical != nil {
@@ -98,7 +98,7 @@ func parseVolume(text string) (hypervisor.Volume, error) {
 	return volume, nil
 }
 
-// checkVolumeName keeps a name within its pool's directory.
+// checkVolumeName refuses names that would escape the pool's directory.
 func checkVolumeName(name string) error {
 	if name == "" || name == "." || name == ".." || strings.ContainsRune(name, '/') {
 		return fmt.Errorf("%w: volume name %q", hypervisor.ErrRefused, name)
@@ -106,51 +106,51 @@ func checkVolumeName(name string) error {
 	return nil
 }
 
-// freshPool returns the libvirt pool of a path, just rescanned.
-func (h *host) freshPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.StoragePool, error) {
-	ref, err := h.pool(ctx, pool)
+// rescanPool returns the libvirt pool of a path, just rescanned.
+func (h *host) rescanPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.StoragePool, error) {
+	ref, err := h.lookupPool(ctx, pool)
 	if err != nil {
 		return ref, err
 	}
-	err = h.refresh(ctx, ref)
-	if notFound(err) || errors.Is(sentinel(err, false), hypervisor.ErrState) {
-		// Undefined or stopped since we last saw it: look for it anew, once.
+	err = h.refreshPool(ctx, ref)
+	if isNotFound(err) || errors.Is(sentinelFor(err, false), hypervisor.ErrState) {
+		// The cached pool was undefined or stopped. Look it up once more.
 		h.forgetPool(pool)
-		if ref, err = h.pool(ctx, pool); err == nil {
-			err = h.refresh(ctx, ref)
+		if ref, err = h.lookupPool(ctx, pool); err == nil {
+			err = h.refreshPool(ctx, ref)
 		}
 	}
-	return ref, poolError(err)
+	return ref, mapPoolError(err)
 }
 
-// freshVolume returns a volume that is there now.
-func (h *host) freshVolume(ctx context.Context, pool hypervisor.Pool, name string) (golibvirt.StorageVol, error) {
+// lookupVolume rescans the pool and looks up a volume in it.
+func (h *host) lookupVolume(ctx context.Context, pool hypervisor.Pool, name string) (golibvirt.StorageVol, error) {
 	if err := checkVolumeName(name); err != nil {
 		return golibvirt.StorageVol{}, err
 	}
-	ref, err := h.freshPool(ctx, pool)
+	ref, err := h.rescanPool(ctx, pool)
 	if err != nil {
 		return golibvirt.StorageVol{}, err
 	}
-	return ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
 		return rpc.StorageVolLookupByName(ref, name)
 	})
 }
 
 // ListVolumes implements hypervisor.Storage.
 func (h *host) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error) {
-	what := "list volumes of " + pool.Path
-	ref, err := h.freshPool(ctx, pool)
+	action := "list volumes of " + pool.Path
+	ref, err := h.rescanPool(ctx, pool)
 	if err != nil {
-		return nil, h.fail(what, err, false)
+		return nil, h.fail(action, err, false)
 	}
-	volumes, err := h.volumesOf(ctx, ref)
-	return volumes, h.fail(what, err, false)
+	volumes, err := h.describeVolumes(ctx, ref)
+	return volumes, h.fail(action, err, false)
 }
 
-// volumesOf describes the volumes of a pool as they were when it was last scanned, in order of name.
-func (h *host) volumesOf(ctx context.Context, ref golibvirt.StoragePool) ([]hypervisor.Volume, error) {
-	refs, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
+// describeVolumes describes the volumes of a pool as they were when it was last scanned, in order of name.
+func (h *host) describeVolumes(ctx context.Context, ref golibvirt.StoragePool) ([]hypervisor.Volume, error) {
+	refs, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
 		volumes, _, err := rpc.StoragePoolListAllVolumes(ref, 1, 0)
 		return volumes, err
 	})
@@ -158,12 +158,12 @@ func (h *host) volumesOf(ctx context.Context, ref golibvirt.StoragePool) ([]hype
 		return nil, err
 	}
 	found := make([]*hypervisor.Volume, len(refs))
-	err = each(len(refs), callSlots, func(i int) error {
+	err = runConcurrently(len(refs), callSlots, func(i int) error {
 		volume, err := h.describeVolume(ctx, refs[i])
 		switch {
 		case err == nil:
 			found[i] = &volume
-		case notFound(err), saidWords(err, "No such file or directory"):
+		case isNotFound(err), hasErrorText(err, "No such file or directory"):
 			return nil // gone since it was listed
 		}
 		return err
@@ -182,7 +182,7 @@ func (h *host) volumesOf(ctx context.Context, ref golibvirt.StoragePool) ([]hype
 }
 
 func (h *host) describeVolume(ctx context.Context, ref golibvirt.StorageVol) (hypervisor.Volume, error) {
-	text, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
 	if err != nil {
 		return hypervisor.Volume{}, err
 	}
@@ -191,45 +191,45 @@ func (h *host) describeVolume(ctx context.Context, ref golibvirt.StorageVol) (hy
 
 // GetVolume implements hypervisor.Storage.
 func (h *host) GetVolume(ctx context.Context, pool hypervisor.Pool, name string) (hypervisor.Volume, error) {
-	what := "read volume " + path.Join(pool.Path, name)
-	ref, err := h.freshVolume(ctx, pool, name)
+	action := "read volume " + path.Join(pool.Path, name)
+	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return hypervisor.Volume{}, h.fail(what, err, false)
+		return hypervisor.Volume{}, h.fail(action, err, false)
 	}
 	volume, err := h.describeVolume(ctx, ref)
-	return volume, h.fail(what, poolError(err), false)
+	return volume, h.fail(action, mapPoolError(err), false)
 }
 
-// CreateVolume implements hypervisor.Storage. The pool is rescanned first: libvirt overwrites a qcow2 file that came
-// into the directory behind its back.
+// CreateVolume implements hypervisor.Storage. The pool is rescanned first, because libvirt would overwrite a qcow2 file
+// that it doesn't know about.
 func (h *host) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
-	what := "create volume " + path.Join(pool.Path, spec.Name)
+	action := "create volume " + path.Join(pool.Path, spec.Name)
 	if err := checkVolumeName(spec.Name); err != nil {
-		return hypervisor.Volume{}, h.fail(what, err, true)
+		return hypervisor.Volume{}, h.fail(action, err, true)
 	}
 	text, err := volumeDefinition(spec)
 	if err != nil {
-		return hypervisor.Volume{}, h.failAs(what, hypervisor.ErrRefused, "%v", err)
+		return hypervisor.Volume{}, h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
-	ref, err := h.freshPool(ctx, pool)
+	ref, err := h.rescanPool(ctx, pool)
 	if err != nil {
-		return hypervisor.Volume{}, h.fail(what, err, false)
+		return hypervisor.Volume{}, h.fail(action, err, false)
 	}
-	created, err := ask(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
+	created, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
 		return rpc.StorageVolCreateXML(ref, text, 0)
 	})
 	if err != nil {
-		return hypervisor.Volume{}, h.fail(what, createError(err), true)
+		return hypervisor.Volume{}, h.fail(action, mapCreateError(err), true)
 	}
 	volume, err := h.describeVolume(ctx, created)
-	return volume, h.fail(what, err, true)
+	return volume, h.fail(action, err, true)
 }
 
-// createError knows how libvirt says that a file is there which it hadn't seen.
-func createError(err error) error {
-	if saidWords(err, "File exists") {
+// mapCreateError wraps libvirt's error for an existing file that it hadn't scanned in ErrExists.
+func mapCreateError(err error) error {
+	if hasErrorText(err, "File exists") {
 		return fmt.Errorf("%w: %w", hypervisor.ErrExists, err)
 	}
 	return err
@@ -237,22 +237,22 @@ func createError(err error) error {
 
 // ResizeVolume implements hypervisor.Storage.
 func (h *host) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name string, bytes int64) error {
-	what := "resize volume " + path.Join(pool.Path, name)
-	ref, err := h.freshVolume(ctx, pool, name)
+	action := "resize volume " + path.Join(pool.Path, name)
+	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
-	return h.fail(what, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+	return h.fail(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.StorageVolResize(ref, uint64(bytes), 0)
 	}), true)
 }
 
 // DeleteVolume implements hypervisor.Storage.
 func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
-	what := "delete volume " + path.Join(pool.Path, name)
-	ref, err := h.freshVolume(ctx, pool, name)
+	action := "delete volume " + path.Join(pool.Path, name)
+	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(what, err, false)
+		return h.fail(action, err, false)
 	}
-	return h.fail(what, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) }), true)
+	return h.fail(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) }), true)
 }

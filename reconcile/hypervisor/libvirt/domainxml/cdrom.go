@@ -7,9 +7,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// cdromOf returns the bus and the letter of a CD-ROM that has a place among the disks, which are on a bus of their own.
-// It is the first one on its bus, unless theirs is called alike.
-func cdromOf(def hypervisor.Definition, disks string, index int) (bus, letter string) {
+// cdromTarget returns the bus and device letter of the CD-ROM at the given index in the disk list; disks is the bus of the
+// other disks. The CD-ROM gets the letter a, unless both buses use the same device prefix.
+func cdromTarget(def hypervisor.Definition, disks string, index int) (bus, letter string) {
 	bus = cdromBus(def)
 	if busPrefix(bus) != busPrefix(disks) {
 		index = 0
@@ -17,26 +17,26 @@ func cdromOf(def hypervisor.Definition, disks string, index int) (bus, letter st
 	return bus, string(rune('a' + index))
 }
 
-// cdromBus is what the image says, or one that the guest knows for sure: that of its own disks. Those on virtio have
-// none for CD-ROMs; SCSI has, and kernels made for clouds often know neither SATA nor IDE. Windows brings drivers for
-// these alone.
+// cdromBus returns the bus that the image's properties request, or else the bus of the disks, which the guest is sure
+// to support. virtio has no CD-ROMs, so its guests get SCSI, since cloud kernels often lack SATA and IDE. Windows ships
+// drivers only for those two and gets one of them.
 func cdromBus(def hypervisor.Definition) string {
-	p := image(def.Properties)
-	bus := p.or("hw_disk_bus", "virtio")
+	p := imageProperties(def.Properties)
+	bus := p.getOr("hw_disk_bus", "virtio")
 	switch {
 	case bus != "virtio":
-	case !p.windows():
+	case !p.isWindows():
 		bus = "scsi"
 	case strings.Contains(def.Machine, "q35"):
 		bus = "sata"
 	default:
 		bus = "ide"
 	}
-	return p.or("hw_cdrom_bus", bus)
+	return p.getOr("hw_cdrom_bus", bus)
 }
 
-// hasSCSI reports whether anything of a guest is on a SCSI bus.
+// hasSCSI reports whether any of the domain's drives is on a SCSI bus.
 func hasSCSI(def hypervisor.Definition) bool {
 	cdrom := slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool { return d.CDROM })
-	return image(def.Properties).is("hw_disk_bus", "scsi") || cdrom && cdromBus(def) == "scsi"
+	return imageProperties(def.Properties).is("hw_disk_bus", "scsi") || cdrom && cdromBus(def) == "scsi"
 }

@@ -1,13 +1,13 @@
 package domainxml
 
-// CopierDisk is the name by which libvirt knows the disk of a copier.
+// CopierDisk is the device name of the disk in CopierXML.
 const CopierDisk = "vda"
 
-// CopierXML is a domain that is there for a moment and whose guest never runs: through its QEMU a disk that nobody uses
-// is copied. It is marked as a probe, so that lists leave it out.
+// CopierXML returns the XML of a temporary domain whose guest never runs, and whose QEMU copies the disk of a stopped
+// domain. It is marked as a probe, so that domain lists omit it.
 //
-// QEMU takes memory for each MiB that it copies, and the C library would ask the kernel for it and give it back each
-// time. In a virtual machine that takes several times as long as the copying, so it is told to keep what it has.
+// QEMU allocates a buffer for each MiB that it copies, which the C library would map and unmap every time. In a virtual
+// machine that takes several times as long as the copy itself, so the environment makes malloc keep its memory.
 func CopierXML(virtType, uuid, disk string) string {
 	return `<domain type="` + escape(virtType) +
 		`" xmlns:qemu="http://libvirt.org/schemas/domain/qemu/1.0"><name>np-copy-` + escape(uuid[:8]) +

@@ -1,6 +1,7 @@
 package domainxml
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"strings"
@@ -8,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Decoded is what decisions need of an existing domain's XML.
+// Decoded holds the parts of an existing domain's XML that novaplan uses.
 type Decoded struct {
 	UUID      string
 	Name      string
@@ -17,9 +18,9 @@ type Decoded struct {
 	Most      hypervisor.Most
 	Disks     []DiskTarget // in document order
 	MACs      []string
-	Plugs     []hypervisor.Plug // of the same interfaces
+	Plugs     []hypervisor.Plug // parallel to MACs
 	NVRAM     string            // path; "" when it has none
-	Stamp     *hypervisor.Stamp // nil: not ours
+	Stamp     *hypervisor.Stamp // nil if novaplan doesn't manage the domain
 	Probe     bool              // see ProbeXML
 }
 
@@ -70,7 +71,8 @@ type decodedDomain struct {
 	} `xml:"devices"`
 }
 
-// nvram returns the path of what a UEFI keeps. libvirt 9 only names it while the guest runs, and then always so.
+// nvram returns the path of the UEFI variable store. libvirt 9 includes the path only while the guest runs, but always
+// derives it from the domain's name in this way.
 func (d decodedDomain) nvram() string {
 	if path := strings.TrimSpace(d.OS.NVRAM); path != "" || d.OS.Firmware != "efi" {
 		return path
@@ -78,8 +80,8 @@ func (d decodedDomain) nvram() string {
 	return "/var/lib/libvirt/qemu/nvram/" + d.Name + "_VARS.fd"
 }
 
-// Decode reads a domain's XML. A stamp that can't be read counts as none: what novaplan can't prove to
-// be its own, it leaves alone.
+// Decode parses a domain's XML. An unreadable stamp counts as no stamp, because novaplan leaves alone any domain that
+// it can't prove to be its own.
 func Decode(text string) (Decoded, error) {
 	var doc decodedDomain
 	if err := xml.Unmarshal([]byte(text), &doc); err != nil {
@@ -89,8 +91,8 @@ func Decode(text string) (Decoded, error) {
 		UUID:      doc.UUID,
 		Name:      doc.Name,
 		VCPUs:     doc.VCPU.Count,
-		MemoryMiB: inMiB(doc.Memory.Value, doc.Memory.Unit),
-		Most:      hypervisor.Most{MemoryMiB: inMiB(doc.MaxMemory.Value, doc.MaxMemory.Unit)},
+		MemoryMiB: toMiB(doc.Memory.Value, doc.Memory.Unit),
+		Most:      hypervisor.Most{MemoryMiB: toMiB(doc.MaxMemory.Value, doc.MaxMemory.Unit)},
 		NVRAM:     doc.nvram(),
 		Probe:     doc.Metadata.Probe != nil,
 	}
@@ -98,11 +100,11 @@ func Decode(text string) (Decoded, error) {
 		out.VCPUs, out.Most.VCPUs = now, doc.VCPU.Count
 	}
 	for _, d := range doc.Devices.Disks {
-		out.Disks = append(out.Disks, DiskTarget{Path: firstOf(d.Source.File, d.Source.Dev), Dev: d.Target.Dev})
+		out.Disks = append(out.Disks, DiskTarget{Path: cmp.Or(d.Source.File, d.Source.Dev), Dev: d.Target.Dev})
 	}
 	for _, iface := range doc.Devices.Interfaces {
 		out.MACs = append(out.MACs, strings.ToLower(iface.MAC.Address))
-		out.Plugs = append(out.Plugs, plugOf(iface.Type, iface.Source))
+		out.Plugs = append(out.Plugs, decodeNICSource(iface.Type, iface.Source))
 	}
 	if doc.Metadata.Stamp != nil {
 		if stamp, err := stampFromAttributes(doc.Metadata.Stamp.Attrs); err == nil {
@@ -123,8 +125,8 @@ func (d Decoded) Paths() []string {
 	return paths
 }
 
-// inMiB converts libvirt's units (default KiB) and rounds up.
-func inMiB(value int64, unit string) int64 {
+// toMiB converts libvirt's units (default KiB) and rounds up.
+func toMiB(value int64, unit string) int64 {
 	bytes := int64(1 << 10)
 	switch unit {
 	case "b", "bytes":

@@ -1,7 +1,10 @@
-// Package domainxml turns definitions into libvirt's domain XML, reads back the little that decisions
-// need, and edits the XML of existing domains without losing what it does not know. It is pure: no
-// connection, no clock, the same input gives the same bytes.
+// Package domainxml converts definitions to libvirt's domain XML (Encode), parses the parts of that XML that novaplan
+// uses (Decode), and edits the XML of existing domains (Retarget, Replug, Refilter). It is pure: equal inputs give
+// equal bytes.
 //
-// New domains are written from structs. Existing ones are never sent through structs, which would drop
-// every element they don't name; Retarget changes the few bytes that must differ and copies the rest.
+// New domains are marshalled from the structs in schema.go. To pass a new setting to libvirt, add a field to
+// hypervisor.Definition and an element to schema.go, and connect the two in Encode.
+//
+// Existing domains are never round-tripped through structs, which would drop every element that the structs lack. Edits
+// replace only the bytes that must change.
 package domainxml

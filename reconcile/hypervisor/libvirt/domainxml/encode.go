@@ -1,6 +1,7 @@
 package domainxml
 
 import (
+	"cmp"
 	"encoding/xml"
 	"fmt"
 	"path"
@@ -10,20 +11,20 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// serialLogs is where hosts keep what their guests write to the serial port: libvirt's own folder, so
-// that virtlogd may write there and rotates it.
-const serialLogs = "/var/log/libvirt/qemu"
+// serialLogDir is the directory of the serial logs on a host. It is libvirt's own log directory, so virtlogd may write to
+// it and rotates the files.
+const serialLogDir = "/var/log/libvirt/qemu"
 
 // SerialLog returns the path on the host of the log of a domain's serial port.
-func SerialLog(name string) string { return path.Join(serialLogs, name+"-serial0.log") }
+func SerialLog(name string) string { return path.Join(serialLogDir, name+"-serial0.log") }
 
-// Encode returns the domain XML of a definition, or an error that says which part of it can't be
-// expressed. The properties of its image are Nova's; see properties.go.
+// Encode returns the domain XML of a definition, or an error that names the part that can't be expressed. See
+// properties.go for the supported image properties, which are Nova's.
 //
-// The config drive is a read-only virtio disk unless the spec wants a CD-ROM: cloud kernels often come without SATA.
-// libvirt copies no read-only disk in a migration, so its file must be at the destination beforehand.
+// The config drive is a read-only virtio disk unless the spec asks for a CD-ROM, because cloud kernels often lack SATA.
+// libvirt doesn't copy read-only disks in a migration, so the file must already exist at the destination.
 func Encode(def hypervisor.Definition) (string, error) {
-	if err := check(def); err != nil {
+	if err := validateDefinition(def); err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
 	stamp, err := qualifiedStampXML(def.Stamp)
@@ -34,23 +35,23 @@ func Encode(def hypervisor.Definition) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
-	room := roomOf(def)
+	limits := hotplugLimitsFor(def)
 	doc := domain{
 		Type:       def.VirtType,
 		Name:       def.Name,
 		UUID:       def.UUID,
 		Metadata:   &metadata{XML: stamp},
-		MaxMemory:  room.memory(),
+		MaxMemory:  limits.maxMemoryElement(),
 		Memory:     quantity{Unit: "MiB", Value: def.MemoryMiB},
-		VCPU:       room.vcpus(def.VCPUs),
-		OS:         bootOf(def),
-		Features:   featuresOf(def),
+		VCPU:       limits.vcpuElement(def.VCPUs),
+		OS:         osElement(def),
+		Features:   featuresElement(def),
 		CPU:        cpu,
-		Clock:      clockOf(def),
+		Clock:      clockElement(def),
 		OnPoweroff: "destroy",
 		OnReboot:   "restart",
 		OnCrash:    "destroy",
-		Devices:    devicesOf(def),
+		Devices:    devicesElement(def),
 	}
 	text, err := xml.MarshalIndent(doc, "", "  ")
 	if err != nil {
@@ -59,8 +60,8 @@ func Encode(def hypervisor.Definition) (string, error) {
 	return string(text) + "\n", nil
 }
 
-// check refuses what XML would silently change or libvirt would take for something else.
-func check(def hypervisor.Definition) error {
+// validateDefinition refuses values that XML would silently alter or libvirt would misinterpret.
+func validateDefinition(def hypervisor.Definition) error {
 	switch {
 	case def.VirtType != "kvm" && def.VirtType != "qemu":
 		return fmt.Errorf("virtualisation type %q: want kvm or qemu", def.VirtType)
@@ -99,9 +100,9 @@ func check(def hypervisor.Definition) error {
 
 func isX86(arch string) bool { return arch == "" || arch == "x86_64" || arch == "i686" }
 
-func bootOf(def hypervisor.Definition) osBoot {
+func osElement(def hypervisor.Definition) osBoot {
 	boot := osBoot{Type: osType{Arch: def.Arch, Machine: def.Machine, Kind: "hvm"}}
-	p := image(def.Properties)
+	p := imageProperties(def.Properties)
 	if p.is("hw_firmware_type", "uefi") || def.Arch == "aarch64" {
 		boot.Firmware, boot.Features = "efi", p.secureBoot()
 	}
@@ -111,18 +112,18 @@ func bootOf(def hypervisor.Definition) osBoot {
 	return boot
 }
 
-func featuresOf(def hypervisor.Definition) features {
-	f := features{ACPI: &empty{}, HyperV: image(def.Properties).hyperV(def)}
+func featuresElement(def hypervisor.Definition) features {
+	f := features{ACPI: &empty{}, HyperV: imageProperties(def.Properties).hyperV(def)}
 	if isX86(def.Arch) {
 		f.APIC = &empty{}
 	}
 	return f
 }
 
-// cpuElement is the given definition or the widest that survives a migration: host-model leaves out
-// what can't be migrated, and without KVM "maximum" means whatever this QEMU emulates.
+// cpuElement returns def.CPU, or else the richest CPU that can still migrate. With KVM that is host-model, which omits
+// features that can't be migrated. Without KVM it is "maximum", which is everything that this QEMU emulates.
 func cpuElement(def hypervisor.Definition) (*rawXML, error) {
-	topology := roomOf(def).numa(def)
+	topology := hotplugLimitsFor(def).numaXML(def)
 	if t := def.Topology; t != (hypervisor.Topology{}) {
 		topology += fmt.Sprintf(`<topology sockets="%d" cores="%d" threads="%d"/>`, t.Sockets, t.Cores, t.Threads)
 	}
@@ -151,7 +152,7 @@ func cpuElement(def hypervisor.Definition) (*rawXML, error) {
 	return &cpu.rawXML, nil
 }
 
-func clockOf(def hypervisor.Definition) clock {
+func clockElement(def hypervisor.Definition) clock {
 	if !isX86(def.Arch) {
 		return clock{Offset: "utc"}
 	}
@@ -160,14 +161,14 @@ func clockOf(def hypervisor.Definition) clock {
 		{Name: "pit", TickPolicy: "delay"},
 		{Name: "hpet", Present: "no"},
 	}}
-	p := image(def.Properties)
+	p := imageProperties(def.Properties)
 	if p.is("hw_time_hpet", "true") {
 		c.Timers[2].Present = "yes"
 	}
 	if def.VirtType == "kvm" {
 		c.Timers = append(c.Timers, timer{Name: "kvmclock", Present: "yes"})
 	}
-	if p.windows() {
+	if p.isWindows() {
 		c.Offset = "localtime"
 	}
 	if p.hyperV(def) != nil {
@@ -176,29 +177,29 @@ func clockOf(def hypervisor.Definition) clock {
 	return c
 }
 
-func devicesOf(def hypervisor.Definition) devices {
-	p := image(def.Properties)
+func devicesElement(def hypervisor.Definition) devices {
+	p := imageProperties(def.Properties)
 	d := devices{
 		Serial:   serial{Type: "pty", Log: &serialLog{File: SerialLog(def.Name), Append: "on"}},
 		Console:  console{Type: "pty", Target: consoleTarget{Type: "serial"}},
 		Channel:  channel{Type: "unix", Target: channelTarget{Type: "virtio", Name: "org.qemu.guest_agent.0"}},
-		Input:    &input{Type: "tablet", Bus: p.or("hw_input_bus", "usb")},
-		Graphics: graphics{Type: "vnc", AutoPort: "yes", Listen: listenOn{Type: "address", Address: "127.0.0.1"}},
-		Video:    video{Model: typed{Type: p.or("hw_video_model", videoOf(def.Arch))}},
+		Input:    &input{Type: "tablet", Bus: p.getOr("hw_input_bus", "usb")},
+		Graphics: graphics{Type: "vnc", AutoPort: "yes", Listen: graphicsListen{Type: "address", Address: "127.0.0.1"}},
+		Video:    video{Model: typed{Type: p.getOr("hw_video_model", defaultVideoModel(def.Arch))}},
 		Balloon:  balloon{Model: "virtio", Stats: balloonStats{Period: 10}},
 		RNG:      rng{Model: "virtio", Backend: rngBackend{Model: "random", File: "/dev/urandom"}},
 		Watchdog: p.watchdog(),
 	}
-	if isX86(def.Arch) { // there is one for others, on PCI, but Debian 12 has a libvirt that doesn't know it
+	if isX86(def.Arch) { // other architectures have a PCI model, which Debian 12's libvirt doesn't support
 		d.Panic = &panicDevice{Model: "isa"}
 	}
 	d.Controllers = append(append([]controller{{Type: "usb", Model: "qemu-xhci"}}, p.controllers(def)...),
-		portsOf(def)...)
+		pciePorts(def)...)
 	for i, one := range def.Disks {
-		d.Disks = append(d.Disks, diskOf(one, i, def))
+		d.Disks = append(d.Disks, diskElement(one, i, def))
 	}
 	for _, nic := range def.NICs {
-		card := nicOf(nic, p.or("hw_vif_model", ""))
+		card := interfaceElement(nic, p.getOr("hw_vif_model", ""))
 		card.Driver = p.queues(card.Model.Type, def.VCPUs)
 		if nic.Filter != nil {
 			card.Filter = &filterRef{Filter: FilterName(def.UUID, nic.MAC)}
@@ -208,26 +209,26 @@ func devicesOf(def hypervisor.Definition) devices {
 	return d
 }
 
-func videoOf(arch string) string {
+func defaultVideoModel(arch string) string {
 	if isX86(arch) {
 		return "vga"
 	}
 	return "virtio"
 }
 
-// diskOf names disks by their place in the list and gives each a serial number, by which guests find
-// it under /dev/disk/by-id whatever its letter.
-func diskOf(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
-	bus := image(def.Properties).or("hw_disk_bus", "virtio")
-	serial, boots := diskSerial(d.Role, index, def.Disks), index == bootsFrom(def.Disks)
-	device, name := "disk", letter(d, index, def.Disks)
+// diskElement returns the element for a disk. The device name follows from the disk's position in the list. The serial
+// number lets guests find the disk under /dev/disk/by-id regardless of that name.
+func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
+	bus := imageProperties(def.Properties).getOr("hw_disk_bus", "virtio")
+	serial, boots := diskSerial(d.Role, index, def.Disks), index == bootDiskIndex(def.Disks)
+	device, name := "disk", deviceLetter(d, index, def.Disks)
 	switch {
 	case d.CDROM:
 		device = "cdrom"
-		bus, name = cdromOf(def, bus, index)
+		bus, name = cdromTarget(def, bus, index)
 	case d.Role == hypervisor.DiskConfig:
 		bus = "virtio"
-	case d.Role == hypervisor.DiskVolume: // of the buses, the one that disks can be plugged into
+	case d.Role == hypervisor.DiskVolume: // volumes need a bus that supports hot-plugging
 		bus, serial = "virtio", d.Serial
 	}
 	out := disk{
@@ -254,8 +255,8 @@ func diskOf(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 	return out
 }
 
-// bootsFrom is the place of the disk that a guest boots from: its root, unless it is rescued.
-func bootsFrom(disks []hypervisor.Disk) int {
+// bootDiskIndex returns the index of the boot disk, which is the rescue disk if there is one and otherwise the root disk.
+func bootDiskIndex(disks []hypervisor.Disk) int {
 	has := func(role hypervisor.DiskRole) int {
 		return slices.IndexFunc(disks, func(d hypervisor.Disk) bool { return d.Role == role })
 	}
@@ -265,9 +266,9 @@ func bootsFrom(disks []hypervisor.Disk) int {
 	return has(hypervisor.DiskRoot)
 }
 
-// letter is the last one of a disk's name in the guest. A rescued guest may have one disk more of its own than there
-// are letters before its volumes: that one gets the last letter there is.
-func letter(d hypervisor.Disk, index int, all []hypervisor.Disk) string {
+// deviceLetter returns the last letter of a disk's device name. With a rescue disk, one of the instance's own disks may
+// collide with a volume's slot. That disk gets the letter z.
+func deviceLetter(d hypervisor.Disk, index int, all []hypervisor.Disk) string {
 	taken := func(other hypervisor.Disk) bool { return other.Role == hypervisor.DiskVolume && other.Slot == index }
 	if d.Role != hypervisor.DiskVolume && slices.ContainsFunc(all, taken) {
 		return "z"
@@ -289,7 +290,7 @@ func busPrefix(bus string) string {
 	}
 }
 
-// diskSerial is the role, numbered from 0 when a role may come more than once.
+// diskSerial returns a disk's serial number, which is its role. Ephemeral disks are also numbered from 0.
 func diskSerial(role hypervisor.DiskRole, index int, all []hypervisor.Disk) string {
 	if role != hypervisor.DiskEphemeral {
 		return string(role)
@@ -303,12 +304,12 @@ func diskSerial(role hypervisor.DiskRole, index int, all []hypervisor.Disk) stri
 	return fmt.Sprintf("%s%d", role, number)
 }
 
-func nicOf(nic hypervisor.NIC, imageModel string) netIface {
+func interfaceElement(nic hypervisor.NIC, imageModel string) netIface {
 	out := netIface{
 		Type:   ifaceType(nic.Kind),
 		MAC:    address{Address: nic.MAC},
-		Source: sourceOf(nic),
-		Model:  typed{Type: firstOf(nic.Model, imageModel, "virtio")},
+		Source: sourceElement(nic),
+		Model:  typed{Type: cmp.Or(nic.Model, imageModel, "virtio")},
 	}
 	if nic.MTU > 0 {
 		out.MTU = &mtu{Size: nic.MTU}
@@ -316,7 +317,7 @@ func nicOf(nic hypervisor.NIC, imageModel string) netIface {
 	return out
 }
 
-// ifaceType is libvirt's word for a kind of network.
+// ifaceType returns libvirt's interface type for a kind of network.
 func ifaceType(kind hypervisor.NetworkKind) string {
 	if kind == hypervisor.NetworkBridge {
 		return "bridge"
@@ -324,18 +325,9 @@ func ifaceType(kind hypervisor.NetworkKind) string {
 	return "network"
 }
 
-func sourceOf(nic hypervisor.NIC) ifaceSource {
+func sourceElement(nic hypervisor.NIC) ifaceSource {
 	if nic.Kind == hypervisor.NetworkBridge {
 		return ifaceSource{Bridge: nic.Source}
 	}
 	return ifaceSource{Network: nic.Source}
-}
-
-func firstOf(values ...string) string {
-	for _, value := range values {
-		if value != "" {
-			return value
-		}
-	}
-	return ""
 }

@@ -12,17 +12,18 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// FilterPrefix begins the names of all network filters of a domain.
+// FilterPrefix returns the common prefix of the names of a domain's network filters.
 func FilterPrefix(domain string) string { return "np-" + domain + "-" }
 
-// FilterName is that of the network filter of one NIC. It never changes, so that other rules are only another content.
+// FilterName returns the name of a NIC's network filter. The name never changes, so new rules only require redefining
+// the filter.
 func FilterName(domain, mac string) string {
 	return FilterPrefix(domain) + strings.ReplaceAll(strings.ToLower(mac), ":", "")
 }
 
-// networkFilter is libvirt's <filter>. Each rule is of one of two layers, which a packet passes one after the other: by
-// MAC, ARP and IP (ebtables), then with the state of its connection (iptables). Within a layer the lowest priority is
-// first, and what no rule is about passes.
+// networkFilter is libvirt's <filter>. A packet passes two layers of rules in turn: first those on MAC, ARP and IP
+// (ebtables), then those that use connection state (iptables). Within a layer the lowest priority comes first, and a
+// packet that matches no rule passes.
 type networkFilter struct {
 	XMLName xml.Name `xml:"filter"`
 	Name    string   `xml:"name,attr"`
@@ -45,7 +46,7 @@ type filterMatch struct {
 	Attrs   []xml.Attr `xml:",any,attr"`
 }
 
-// Priorities.
+// These are the priorities of the rules. Lower values are evaluated first.
 const (
 	priorityMAC     = -900
 	priorityAddress = -800
@@ -57,18 +58,18 @@ const (
 	priorityRest    = 900
 )
 
-// FilterXML returns the network filter of a NIC that has one. libvirt knows filters by UUID too, so that is made from
-// the name.
+// FilterXML returns the network filter for a NIC whose Filter is set. libvirt also identifies filters by UUID, so the
+// UUID is derived from the name.
 func FilterXML(domain string, nic hypervisor.NIC) (string, error) {
 	name := FilterName(domain, nic.MAC)
 	f := networkFilter{
 		Name: name, Chain: "root", UUID: uuid.NewSHA1(uuid.NameSpaceURL, []byte(Namespace+"#"+name)).String(),
 	}
-	f.ownAddresses(nic)
+	f.addAntiSpoofing(nic)
 	if nic.Filter.Closed {
-		f.network()
+		f.allowInfrastructure()
 		for _, r := range nic.Filter.Rules {
-			if err := f.allow(r); err != nil {
+			if err := f.allowRule(r); err != nil {
 				return "", fmt.Errorf("filter of nic %s: %w", nic.MAC, err)
 			}
 		}
@@ -88,8 +89,8 @@ func (f *networkFilter) add(action, direction string, priority int, protocol str
 	return &f.Rules[len(f.Rules)-1]
 }
 
-// ownAddresses drops what the guest sends in the name of others.
-func (f *networkFilter) ownAddresses(nic hypervisor.NIC) {
+// addAntiSpoofing adds rules that drop packets with a forged source MAC or IP address.
+func (f *networkFilter) addAntiSpoofing(nic hypervisor.NIC) {
 	f.add("drop", "out", priorityMAC, "mac", "match", "no", "srcmacaddr", nic.MAC)
 	f.add("drop", "out", priorityMAC, "arp", "match", "no", "arpsrcmacaddr", nic.MAC)
 	var v4, v6 bool
@@ -106,7 +107,7 @@ func (f *networkFilter) ownAddresses(nic hypervisor.NIC) {
 			f.add("accept", "out", priorityAddress, "ipv6", "srcipaddr", text)
 		}
 	}
-	if v4 { // 0.0.0.0 asks whether an address is free, and for one
+	if v4 { // ARP probes and DHCP requests are sent from 0.0.0.0
 		f.add("accept", "out", priorityAddress, "arp", "arpsrcipaddr", "0.0.0.0")
 		f.add("accept", "out", priorityAddress, "ip", "srcipaddr", "0.0.0.0", "protocol", "udp", "dstportstart", "67",
 			"dstportend", "67")
@@ -120,17 +121,17 @@ func (f *networkFilter) ownAddresses(nic hypervisor.NIC) {
 	}
 }
 
-// What ICMPv6 does for a network itself: multicast listeners, routers, neighbours. Connection tracking doesn't follow
-// it.
+// These are the ICMPv6 types of multicast listener, router and neighbour discovery. Connection tracking doesn't follow
+// them.
 var (
 	neighbourTypesIn  = []int{130, 131, 132, 134, 135, 136, 143}
 	neighbourTypesOut = []int{131, 132, 133, 135, 136, 143}
 )
 
-// network lets pass what a closed NIC needs to have an address and to be found, and errors about its connections. What
-// is neither IP nor about its addresses doesn't pass: no rule could be about it, and frames with a VLAN's tag would get
-// around all rules.
-func (f *networkFilter) network() {
+// allowInfrastructure adds the rules that every closed NIC needs: DHCP, ARP, neighbour discovery, and ICMP errors about its
+// connections. Frames that are neither IP nor ARP are dropped, because no rule could match them and VLAN-tagged frames
+// would bypass all rules.
+func (f *networkFilter) allowInfrastructure() {
 	for _, protocol := range []string{"arp", "rarp", "ip", "ipv6"} {
 		f.add("accept", "inout", priorityIP, protocol)
 	}
@@ -153,8 +154,8 @@ func (f *networkFilter) network() {
 	}
 }
 
-// allow lets connections pass that a rule is about, and with them their answers.
-func (f *networkFilter) allow(r hypervisor.FilterRule) error {
+// allowRule accepts the connections that match r, and their replies.
+func (f *networkFilter) allowRule(r hypervisor.FilterRule) error {
 	protocol, direction, side := r.Protocol, "in", "src"
 	if protocol == "" {
 		protocol = "all"
@@ -183,18 +184,18 @@ func (f *networkFilter) allow(r hypervisor.FilterRule) error {
 	return nil
 }
 
-// Refilter returns the interfaces of a running domain whose filter isn't that of its NIC, each as an element of its own
-// with that filter. One that isn't ours stays where no other is wanted.
+// Refilter returns an updated <interface> element for each interface of a running domain whose filter reference doesn't
+// match its NIC. A foreign filter is kept if the NIC has no filter.
 func Refilter(text, domain string, nics []hypervisor.NIC) ([]string, error) {
-	marks, err := scan(text)
+	spans, err := scanSpans(text)
 	if err != nil {
 		return nil, fmt.Errorf("domain XML: %w", err)
 	}
 	var changed []string
 	for _, nic := range nics {
-		iface, ok := marks.interfaces[strings.ToLower(nic.MAC)]
+		iface, ok := spans.interfaces[strings.ToLower(nic.MAC)]
 		if !ok {
-			continue // from its next start
+			continue // the NIC appears at the domain's next start
 		}
 		name := FilterName(domain, nic.MAC)
 		ref := ""
@@ -205,7 +206,7 @@ func Refilter(text, domain string, nics []hypervisor.NIC) ([]string, error) {
 			ref = `<filterref filter="` + name + `"/>`
 		}
 		at := iface.filter
-		if !at.there() {
+		if !at.isPresent() {
 			at = span{iface.end, iface.end}
 		}
 		changed = append(changed, text[iface.whole.start:at.start]+ref+text[at.end:iface.whole.end])

@@ -1,7 +1,7 @@
 package domainxml
 
-// ProbeXML is a domain that is defined for a moment and never started: the driver tries to migrate it to
-// find out whether one libvirtd can log in to another. Decode marks it, so that lists leave it out.
+// ProbeXML returns the XML of a temporary domain that is never started. The driver tries to migrate it to test whether
+// one libvirtd can log in to another. Decode sets Probe for it, so that domain lists omit it.
 func ProbeXML(name, uuid string) string {
 	return `<domain type="qemu"><name>` + escape(name) + `</name><uuid>` + escape(uuid) + `</uuid>` +
 		`<metadata><` + Prefix + `:probe xmlns:` + Prefix + `="` + Namespace + `"/></metadata>` +

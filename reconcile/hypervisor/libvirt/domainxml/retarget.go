@@ -11,58 +11,57 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Retarget returns a domain's XML with another stamp, with its NICs plugged in elsewhere and with other files for
-// its disks; every other byte stays. NICs are found by MAC, disks by path; what isn't named stays as it is, and
-// what is named and the domain doesn't have is an error. A renamed disk loses what is said of the files that it
-// stands on: those of its new file are read from that.
+// Retarget returns a domain's XML with a new stamp, new NIC sources and new disk paths, and keeps every other byte.
+// NICs are matched by MAC and disks by path; it is an error to name one that the domain lacks. A renamed disk loses its
+// <backingStore>, so that libvirt reads the backing chain from the new file.
 func Retarget(text string, stamp hypervisor.Stamp, nics []hypervisor.NIC, files []hypervisor.Rename) (string, error) {
 	stampText, err := qualifiedStampXML(stamp)
 	if err != nil {
 		return "", err
 	}
-	marks, err := scan(text)
+	spans, err := scanSpans(text)
 	if err != nil {
 		return "", fmt.Errorf("domain XML: %w", err)
 	}
-	edits := []edit{marks.stampEdit(stampText)}
+	edits := []edit{spans.stampEdit(stampText)}
 	for _, nic := range nics {
-		iface, ok := marks.interfaces[strings.ToLower(nic.MAC)]
+		iface, ok := spans.interfaces[strings.ToLower(nic.MAC)]
 		if !ok {
 			return "", fmt.Errorf("the domain has no interface with MAC %s", nic.MAC)
 		}
 		edits = append(edits, iface.edits(nic)...)
 	}
 	for _, file := range files {
-		disk, ok := marks.disks[file.From]
+		disk, ok := spans.disks[file.From]
 		if !ok {
 			return "", fmt.Errorf("the domain has no disk %s", file.From)
 		}
 		edits = append(edits, disk.edits(file.To)...)
 	}
-	return apply(text, edits), nil
+	return applyEdits(text, edits), nil
 }
 
-// span is a range of bytes; a zero span means "not there".
+// span is a range of bytes. The zero span stands for an absent element.
 type span struct{ start, end int64 }
 
-func (s span) there() bool { return s.end > 0 }
+func (s span) isPresent() bool { return s.end > 0 }
 
 type edit struct {
 	span
 	text string
 }
 
-// marks are the places of a document that Retarget changes.
-type marks struct {
+// domainSpans holds the positions of the editable elements in a domain's XML.
+type domainSpans struct {
 	stamp       span  // the whole element
-	metadata    span  // its start tag
+	metadata    span  // the start tag
 	metadataEnd int64 // where its end tag starts, or 0 for an empty-element tag
 	domainEnd   int64 // where </domain> starts
-	interfaces  map[string]*ifaceMarks
-	disks       map[string]*diskMarks // by path
+	interfaces  map[string]*ifaceSpans
+	disks       map[string]*diskSpans // by path
 }
 
-type ifaceMarks struct {
+type ifaceSpans struct {
 	tag    span // the start tag
 	source span // the whole element
 	mac    string
@@ -73,16 +72,16 @@ type ifaceMarks struct {
 	filterName string
 }
 
-type diskMarks struct {
-	source  span // the start tag, an empty-element tag perhaps
-	empty   bool // it is one
+type diskSpans struct {
+	source  span // the start tag
+	empty   bool // source is an empty-element tag
 	attrs   []xml.Attr
 	path    string
 	backing span // the whole element
 }
 
-// edits name another file in the source's tag, and leave out the backing chain of the old one.
-func (d *diskMarks) edits(to string) []edit {
+// edits returns the edits that change the disk's file and remove the old file's backing chain.
+func (d *diskSpans) edits(to string) []edit {
 	var tag strings.Builder
 	tag.WriteString("<source")
 	for _, attr := range d.attrs {
@@ -96,44 +95,44 @@ func (d *diskMarks) edits(to string) []edit {
 	}
 	tag.WriteString(">")
 	edits := []edit{{d.source, tag.String()}}
-	if d.backing.there() {
+	if d.backing.isPresent() {
 		edits = append(edits, edit{d.backing, ""})
 	}
 	return edits
 }
 
-func (m *marks) stampEdit(stamp string) edit {
+func (m *domainSpans) stampEdit(stamp string) edit {
 	switch {
-	case m.stamp.there():
+	case m.stamp.isPresent():
 		return edit{m.stamp, stamp}
 	case m.metadataEnd > 0:
 		return edit{span{m.metadataEnd, m.metadataEnd}, stamp}
-	case m.metadata.there():
+	case m.metadata.isPresent():
 		return edit{m.metadata, "<metadata>" + stamp + "</metadata>"}
 	default:
 		return edit{span{m.domainEnd, m.domainEnd}, "<metadata>" + stamp + "</metadata>"}
 	}
 }
 
-func (i *ifaceMarks) edits(nic hypervisor.NIC) []edit {
+func (i *ifaceSpans) edits(nic hypervisor.NIC) []edit {
 	attr := ifaceType(nic.Kind) // the attribute of <source> has the same name
 	tag := edit{i.tag, `<interface type="` + attr + `">`}
 	source := `<source ` + attr + `="` + escape(nic.Source) + `"/>`
-	if i.source.there() {
+	if i.source.isPresent() {
 		return []edit{tag, {i.source, source}}
 	}
 	tag.text += source
 	return []edit{tag}
 }
 
-// scan walks the tokens of a domain document and notes where the interesting ones are.
-func scan(text string) (*marks, error) {
+// scanSpans tokenises a domain's XML and returns the positions of its editable elements.
+func scanSpans(text string) (*domainSpans, error) {
 	dec := xml.NewDecoder(strings.NewReader(text))
-	found := &marks{interfaces: map[string]*ifaceMarks{}, disks: map[string]*diskMarks{}}
+	found := &domainSpans{interfaces: map[string]*ifaceSpans{}, disks: map[string]*diskSpans{}}
 	var path []string
 	var open []int64 // start offsets of the open elements
-	var iface *ifaceMarks
-	var disk *diskMarks
+	var iface *ifaceSpans
+	var disk *diskSpans
 	for {
 		before := dec.InputOffset()
 		token, err := dec.Token()
@@ -152,20 +151,20 @@ func scan(text string) (*marks, error) {
 			case " domain/ metadata":
 				found.metadata = span{before, after}
 			case " domain/ devices/ interface":
-				iface = &ifaceMarks{tag: span{before, after}}
+				iface = &ifaceSpans{tag: span{before, after}}
 			case " domain/ devices/ interface/ mac":
 				iface.mac = attribute(t, "address")
 			case " domain/ devices/ interface/ filterref":
 				iface.filterName = attribute(t, "filter")
 			case " domain/ devices/ disk":
-				disk = &diskMarks{}
+				disk = &diskSpans{}
 			case " domain/ devices/ disk/ source":
 				disk.source, disk.empty = span{before, after}, text[after-2] == '/'
 				disk.attrs, disk.path = t.Attr, attribute(t, "file")
 			}
 		case xml.EndElement:
 			whole := span{open[len(open)-1], after}
-			found.close(strings.Join(path, "/"), whole, before, iface, disk)
+			found.endElement(strings.Join(path, "/"), whole, before, iface, disk)
 			path, open = path[:len(path)-1], open[:len(open)-1]
 		}
 	}
@@ -175,8 +174,8 @@ func scan(text string) (*marks, error) {
 	return found, nil
 }
 
-// close notes an element that ends; endTag is where its end tag starts.
-func (m *marks) close(at string, whole span, endTag int64, iface *ifaceMarks, disk *diskMarks) {
+// endElement stores the position of an element that has just ended. endTag is the offset of its end tag.
+func (m *domainSpans) endElement(at string, whole span, endTag int64, iface *ifaceSpans, disk *diskSpans) {
 	switch at {
 	case " domain":
 		m.domainEnd = endTag
@@ -211,8 +210,8 @@ func attribute(element xml.StartElement, name string) string {
 	return ""
 }
 
-// apply makes the edits, which must not overlap.
-func apply(text string, edits []edit) string {
+// applyEdits makes the edits, which must not overlap.
+func applyEdits(text string, edits []edit) string {
 	sort.Slice(edits, func(i, j int) bool { return edits[i].start < edits[j].start })
 	var out strings.Builder
 	at := int64(0)

@@ -2,35 +2,35 @@ package domainxml
 
 import "encoding/xml"
 
-// The structs below are what new domains are written from. Pointers to empty are elements that say
-// something by being there.
+// empty is an element whose presence alone carries its meaning. It and the structs below are the schema from which new
+// domains are marshalled.
 
 type empty struct{}
 
 type domain struct {
-	XMLName    xml.Name  `xml:"domain"`
-	Type       string    `xml:"type,attr"`
-	Name       string    `xml:"name"`
-	UUID       string    `xml:"uuid"`
-	Metadata   *metadata `xml:"metadata"`
-	MaxMemory  *slots    `xml:"maxMemory"`
-	Memory     quantity  `xml:"memory"`
-	VCPU       vcpu      `xml:"vcpu"`
-	OS         osBoot    `xml:"os"`
-	Features   features  `xml:"features"`
-	CPU        *rawXML   `xml:"cpu"`
-	Clock      clock     `xml:"clock"`
-	OnPoweroff string    `xml:"on_poweroff"`
-	OnReboot   string    `xml:"on_reboot"`
-	OnCrash    string    `xml:"on_crash"`
-	Devices    devices   `xml:"devices"`
+	XMLName    xml.Name   `xml:"domain"`
+	Type       string     `xml:"type,attr"`
+	Name       string     `xml:"name"`
+	UUID       string     `xml:"uuid"`
+	Metadata   *metadata  `xml:"metadata"`
+	MaxMemory  *maxMemory `xml:"maxMemory"`
+	Memory     quantity   `xml:"memory"`
+	VCPU       vcpu       `xml:"vcpu"`
+	OS         osBoot     `xml:"os"`
+	Features   features   `xml:"features"`
+	CPU        *rawXML    `xml:"cpu"`
+	Clock      clock      `xml:"clock"`
+	OnPoweroff string     `xml:"on_poweroff"`
+	OnReboot   string     `xml:"on_reboot"`
+	OnCrash    string     `xml:"on_crash"`
+	Devices    devices    `xml:"devices"`
 }
 
 type metadata struct {
 	XML string `xml:",innerxml"`
 }
 
-// rawXML is an element whose attributes and content are taken over as they are.
+// rawXML is an element whose attributes and content are copied verbatim.
 type rawXML struct {
 	Attrs []xml.Attr `xml:",any,attr"`
 	Inner string     `xml:",innerxml"`
@@ -47,8 +47,8 @@ type vcpu struct {
 	Count     int    `xml:",chardata"`
 }
 
-// slots is how much memory a machine can have, and in how many more pieces.
-type slots struct {
+// maxMemory is the memory limit of a domain and the number of its DIMM slots.
+type maxMemory struct {
 	Slots int    `xml:"slots,attr"`
 	Unit  string `xml:"unit,attr"`
 	Value int64  `xml:",chardata"`
@@ -86,7 +86,7 @@ type features struct {
 	HyperV *hyperV `xml:"hyperv"`
 }
 
-// hyperV is what Windows asks of a hypervisor, each by its name.
+// hyperV lists the Hyper-V enlightenments for a Windows guest, one element each.
 type hyperV struct {
 	Features []hyperVFeature
 }
@@ -124,7 +124,7 @@ type devices struct {
 	Panic       *panicDevice `xml:"panic"`
 }
 
-// panicDevice is how a guest's kernel says that it has panicked.
+// panicDevice is the device through which a guest's kernel reports a panic.
 type panicDevice struct {
 	Model string `xml:"model,attr"`
 }
@@ -242,12 +242,12 @@ type input struct {
 }
 
 type graphics struct {
-	Type     string   `xml:"type,attr"`
-	AutoPort string   `xml:"autoport,attr"`
-	Listen   listenOn `xml:"listen"`
+	Type     string         `xml:"type,attr"`
+	AutoPort string         `xml:"autoport,attr"`
+	Listen   graphicsListen `xml:"listen"`
 }
 
-type listenOn struct {
+type graphicsListen struct {
 	Type    string `xml:"type,attr"`
 	Address string `xml:"address,attr"`
 }

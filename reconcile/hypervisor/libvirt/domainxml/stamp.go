@@ -13,7 +13,7 @@ import (
 const (
 	// Namespace is the XML namespace of the stamp in a domain's metadata.
 	Namespace = "https://novaplan.dev/xmlns/domain/1"
-	// Prefix is the namespace prefix that libvirt is told to write.
+	// Prefix is the namespace prefix of the stamp.
 	Prefix = "np"
 
 	stampElement = "stamp"
@@ -21,15 +21,15 @@ const (
 	MaxRecord = 16 << 10
 )
 
-// StampXML returns the stamp as an element without namespace, as DomainSetMetadata wants it.
+// StampXML returns the stamp as an element without a namespace, as DomainSetMetadata requires.
 //
-// Everything is an attribute: libvirt indents the lines of a text node anew each time it writes the
-// document, which would change a record of several lines; attributes keep their line breaks.
+// All values are attributes, which keep their line breaks. libvirt re-indents text nodes each time it writes the
+// document, which would alter a multi-line Stamp.Record.
 func StampXML(stamp hypervisor.Stamp) (string, error) {
 	return stampWithTag(stamp, stampElement, "")
 }
 
-// qualifiedStampXML is the stamp as it stands inside <metadata>.
+// qualifiedStampXML returns the stamp with its namespace, as it appears inside <metadata>.
 func qualifiedStampXML(stamp hypervisor.Stamp) (string, error) {
 	return stampWithTag(stamp, Prefix+":"+stampElement, ` xmlns:`+Prefix+`="`+Namespace+`"`)
 }
@@ -91,7 +91,7 @@ func stampFromAttributes(attrs []xml.Attr) (hypervisor.Stamp, error) {
 	return stamp, nil
 }
 
-// checkText refuses what XML 1.0 can't hold; it would come back as something else.
+// checkText refuses text that XML 1.0 can't represent and that wouldn't survive a round trip.
 func checkText(text string) error {
 	if !utf8.ValidString(text) {
 		return fmt.Errorf("%q is not valid UTF-8", text)
@@ -104,7 +104,7 @@ func checkText(text string) error {
 	return nil
 }
 
-// escape makes text fit for an attribute or a text node.
+// escape escapes text for use in an attribute or a text node.
 func escape(text string) string {
 	var out strings.Builder
 	if err := xml.EscapeText(&out, []byte(text)); err != nil {

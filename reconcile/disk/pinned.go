@@ -1,0 +1,160 @@
+package disk
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// An image with a URL but no checksum is pinned to the content of its first download. That digest is kept in the record
+// and in the store, and every later download is verified against it.
+
+// fetchPinned fetches an image from a URL without a checksum.
+func (s *Store) fetchPinned(ctx context.Context, image spec.Image, progress Progress) (File, error) {
+	digest := image.Digest
+	if digest == "" {
+		digest = s.pinnedDigest(image.Location)
+	}
+	if digest == "" {
+		var err error
+		if digest, err = s.downloadAndPin(ctx, image.Location, progress); err != nil {
+			return File{}, err
+		}
+	}
+	want, err := parseChecksum(digest)
+	if err != nil {
+		return File{}, err
+	}
+	path, err := s.download(ctx, image.Location, want, progress)
+	if errors.Is(err, ErrChecksum) {
+		return File{}, fmt.Errorf("%w; its server sends something else than when it was fetched first. "+
+			"To build new instances from that, give it "+
+			"an image block of its own, with its checksum", err)
+	}
+	if err != nil {
+		return File{}, err
+	}
+	return s.verifyFile(ctx, path, image.Format, want, nil)
+}
+
+// downloadAndPin downloads a URL for the first time, stores the file under its digest, and pins the URL to that digest.
+func (s *Store) downloadAndPin(ctx context.Context, url string, progress Progress) (digest string, err error) {
+	partial, err := s.lockPartial(ctx, s.pinPath(url, ".partial"))
+	if err != nil {
+		return "", err
+	}
+	defer partial.Close()
+	if digest = s.pinnedDigest(url); digest != "" { // another process was quicker
+		return digest, nil
+	}
+	if _, err = s.downloadWithRetries(ctx, url, partial, false, progress); err == nil {
+		digest, err = s.commitAndPin(ctx, url, partial)
+	}
+	if err != nil {
+		_ = os.Remove(partial.Name()) // it can't be resumed without a checksum
+	}
+	return digest, err
+}
+
+func (s *Store) commitAndPin(ctx context.Context, url string, partial *os.File) (string, error) {
+	size, err := partial.Seek(0, io.SeekEnd)
+	if err == nil {
+		_, err = partial.Seek(0, io.SeekStart)
+	}
+	if err != nil {
+		return "", err
+	}
+	digest, err := hashContent(ctx, partial, size, checksum{}, nil)
+	if err != nil {
+		return "", err
+	}
+	want, err := parseChecksum(digest)
+	if err != nil {
+		return "", err
+	}
+	if err := s.commitDownload(ctx, partial, downloadPath(s.dir, want), want); err != nil {
+		return "", err
+	}
+	raw, err := json.Marshal(urlPin{spec.WithoutLogins(url), digest})
+	if err != nil {
+		return "", err
+	}
+	return digest, writeAtomically(s.pinPath(url, ".json"), raw)
+}
+
+// urlPin binds a URL to the digest of its first download.
+type urlPin struct {
+	URL    string `json:"url"`
+	Digest string `json:"digest"`
+}
+
+// pinnedDigest returns the digest that a URL is pinned to, or "" if the URL was never downloaded.
+func (s *Store) pinnedDigest(url string) string {
+	url = spec.WithoutLogins(url)
+	var f urlPin
+	if raw, err := os.ReadFile(s.pinPath(url, ".json")); err != nil || json.Unmarshal(raw, &f) != nil ||
+		f.URL != url {
+		return ""
+	}
+	return f.Digest
+}
+
+func (s *Store) pinPath(url, ending string) string {
+	return filepath.Join(s.dir, "first-"+hashedName(spec.WithoutLogins(url))+ending)
+}
+
+// Known returns the SHA-256 of an image if that is known without reading or fetching the image, and "" otherwise.
+func (s *Store) Known(image spec.Image) string {
+	if digest := image.Content(); digest != "" {
+		return digest
+	}
+	want, err := parseChecksum(image.Checksum)
+	if err != nil && image.Checksum != "" {
+		return ""
+	}
+	path := image.Location
+	if spec.IsURL(path) {
+		if want == (checksum{}) {
+			return s.pinnedDigest(path)
+		}
+		path = downloadPath(s.dir, want)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	id, err := readFileVersion(f)
+	if err != nil {
+		return ""
+	}
+	digest, _ := s.cachedDigest(id, want)
+	return digest
+}
+
+// Digest returns the SHA-256 of a local image without checking its format. The result is cached until the file changes.
+func (s *Store) Digest(ctx context.Context, image spec.Image, progress Progress) (string, error) {
+	var want checksum
+	if image.Checksum != "" {
+		var err error
+		if want, err = parseChecksum(image.Checksum); err != nil {
+			return "", err
+		}
+	}
+	f, err := os.Open(image.Location)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	id, err := readFileVersion(f)
+	if err != nil {
+		return "", err
+	}
+	return s.digestOf(ctx, f, id, image.Location, want, progress)
+}

@@ -1,0 +1,234 @@
+package libvirt
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+// ListDomains implements hypervisor.Domains. Four requests fetch the states and flags of all domains. Only the XML is
+// read per domain, plus the job and the persistent XML of each running one.
+func (h *host) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
+	const action = "list domains"
+	stats, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.DomainStatsRecord, error) {
+		return rpc.ConnectGetAllDomainStats(nil, uint32(golibvirt.DomainStatsState),
+			uint32(golibvirt.ConnectGetAllDomainsStatsNowait))
+	})
+	if err != nil {
+		return nil, h.fail(action, err, false)
+	}
+	flags, err := h.listFlags(ctx)
+	if err != nil {
+		return nil, h.fail(action, err, false)
+	}
+	found := make([]*hypervisor.Domain, len(stats))
+	err = runConcurrently(len(stats), callSlots, func(i int) error {
+		domain, err := h.describeDomain(ctx, stats[i].Dom, stateFromStats(stats[i]), flags)
+		if err == nil && domain != nil && domain.Persistent && domain.Power.Active() {
+			err = h.describeNext(ctx, stats[i].Dom, domain)
+		}
+		if isNotFound(err) {
+			return nil // gone since it was listed
+		}
+		found[i] = domain
+		return err
+	})
+	if err != nil {
+		return nil, h.fail(action, err, false)
+	}
+	var domains []hypervisor.Domain
+	for _, domain := range found {
+		if domain != nil {
+			domains = append(domains, *domain)
+		}
+	}
+	slices.SortFunc(domains, func(a, b hypervisor.Domain) int { return cmp.Compare(a.Name, b.Name) })
+	return domains, nil
+}
+
+// GetDomain implements hypervisor.Domains.
+func (h *host) GetDomain(ctx context.Context, id string) (hypervisor.Domain, error) {
+	action := "read domain " + id
+	dom, err := domainRef(id)
+	if err != nil {
+		return hypervisor.Domain{}, h.fail(action, err, false)
+	}
+	state, err := h.readState(ctx, dom)
+	if err != nil {
+		return hypervisor.Domain{}, h.fail(action, err, false)
+	}
+	flags, err := h.readFlags(ctx, dom)
+	if err != nil {
+		return hypervisor.Domain{}, h.fail(action, err, false)
+	}
+	domain, err := h.describeDomain(ctx, dom, state, flags)
+	if err != nil {
+		return hypervisor.Domain{}, h.fail(action, err, false)
+	}
+	if domain == nil {
+		return hypervisor.Domain{}, h.failAs(action, hypervisor.ErrNotFound, "it is a probe")
+	}
+	return *domain, nil
+}
+
+// domainFlags holds, for each flag, the set of domains that have it.
+type domainFlags struct {
+	persistent, managedSave, autostart map[golibvirt.UUID]bool
+}
+
+func (h *host) listFlags(ctx context.Context) (domainFlags, error) {
+	var flags domainFlags
+	for _, list := range []struct {
+		set  *map[golibvirt.UUID]bool
+		flag golibvirt.ConnectListAllDomainsFlags
+	}{
+		{&flags.persistent, golibvirt.ConnectListDomainsPersistent},
+		{&flags.managedSave, golibvirt.ConnectListDomainsManagedsave},
+		{&flags.autostart, golibvirt.ConnectListDomainsAutostart},
+	} {
+		domains, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.Domain, error) {
+			domains, _, err := rpc.ConnectListAllDomains(1, list.flag)
+			return domains, err
+		})
+		if err != nil {
+			return flags, err
+		}
+		*list.set = make(map[golibvirt.UUID]bool, len(domains))
+		for _, dom := range domains {
+			(*list.set)[dom.UUID] = true
+		}
+	}
+	return flags, nil
+}
+
+// readFlags is listFlags for one domain.
+func (h *host) readFlags(ctx context.Context, dom golibvirt.Domain) (domainFlags, error) {
+	queries := []func(rpc *golibvirt.Libvirt) (int32, error){
+		func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainIsPersistent(dom) },
+		func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainHasManagedSaveImage(dom, 0) },
+		func(rpc *golibvirt.Libvirt) (int32, error) { return rpc.DomainGetAutostart(dom) },
+	}
+	answers := make([]map[golibvirt.UUID]bool, len(queries))
+	err := runConcurrently(len(queries), callSlots, func(i int) error {
+		yes, err := query(ctx, h, queries[i])
+		if hasErrorCode(err, golibvirt.ErrOperationInvalid) {
+			err = nil // a transient domain has neither autostart nor a managed save
+		}
+		answers[i] = map[golibvirt.UUID]bool{dom.UUID: yes == 1}
+		return err
+	})
+	return domainFlags{persistent: answers[0], managedSave: answers[1], autostart: answers[2]}, err
+}
+
+func stateFromStats(stats golibvirt.DomainStatsRecord) domainState {
+	params := typedParams(stats.Params)
+	return domainState{
+		state:  golibvirt.DomainState(params.integer(golibvirt.DomainStatsStateState)),
+		reason: int32(params.integer(golibvirt.DomainStatsStateReason)),
+	}
+}
+
+// describeDomain reads the XML of a domain, and its job when it runs. It returns nil for a probe.
+func (h *host) describeDomain(
+	ctx context.Context, dom golibvirt.Domain, state domainState, flags domainFlags,
+) (*hypervisor.Domain, error) {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	if err != nil {
+		return nil, err
+	}
+	decoded, err := domainxml.Decode(text)
+	if err != nil {
+		return nil, err
+	}
+	if decoded.Probe {
+		return nil, nil
+	}
+	domain := &hypervisor.Domain{
+		UUID:       decoded.UUID,
+		Name:       decoded.Name,
+		Persistent: flags.persistent[dom.UUID],
+		Autostart:  flags.autostart[dom.UUID],
+		VCPUs:      decoded.VCPUs,
+		MemoryMiB:  decoded.MemoryMiB,
+		Most:       decoded.Most,
+		Disks:      decoded.Paths(),
+		MACs:       decoded.MACs,
+		Plugs:      decoded.Plugs,
+		NVRAM:      decoded.NVRAM,
+		Stamp:      decoded.Stamp,
+	}
+	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])
+	if !state.isActive() {
+		return domain, nil
+	}
+	return domain, h.describeJob(ctx, dom, state, domain)
+}
+
+// describeNext sets Next if a running domain's persistent definition has other hardware than the live one.
+func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *hypervisor.Domain) error {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLInactive)
+	})
+	if err != nil {
+		return err
+	}
+	decoded, err := domainxml.Decode(text)
+	if err != nil {
+		return err
+	}
+	next := hypervisor.Hardware{
+		VCPUs: decoded.VCPUs, MemoryMiB: decoded.MemoryMiB, Disks: decoded.Paths(), MACs: decoded.MACs,
+		Plugs: decoded.Plugs,
+	}
+	if !next.Equal(domain.Hardware()) {
+		domain.Next = &next
+	}
+	return nil
+}
+
+// describeJob marks a domain that is being migrated or is held. An incoming migration is recognised by libvirt's
+// refusal to report its progress.
+func (h *host) describeJob(ctx context.Context, dom golibvirt.Domain, state domainState, domain *hypervisor.Domain) error {
+	job, err := h.tryReadJob(ctx, dom)
+	waiting := state.state == golibvirt.DomainPaused
+	startingUp := waiting && golibvirt.DomainPausedReason(state.reason) == golibvirt.DomainPausedStartingUp
+	switch {
+	case errors.Is(err, errHeld):
+		domain.Held = true
+	case err == nil:
+		domain.Migrating = job.operation == golibvirt.DomainJobOperationStrMigrationOut
+	case hasErrorCode(err, golibvirt.ErrOperationUnsupported) && waiting, startingUp && !domain.Persistent:
+		domain.Power, domain.PauseReason = hypervisor.PowerIncoming, ""
+	case isNotFound(err), errors.Is(sentinelFor(err, false), hypervisor.ErrUnreachable):
+		return err
+	}
+	return nil // any other refusal means that the domain is busy or has just stopped
+}
+
+// runConcurrently runs fn for 0..n-1, at most limit at a time, and returns the first error by index.
+func runConcurrently(n, limit int, fn func(i int) error) error {
+	errs := make([]error, n)
+	slots := make(chan struct{}, limit)
+	var wait sync.WaitGroup
+	for i := range n {
+		slots <- struct{}{}
+		wait.Go(func() {
+			errs[i] = fn(i)
+			<-slots
+		})
+	}
+	wait.Wait()
+	for _, err := range errs {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

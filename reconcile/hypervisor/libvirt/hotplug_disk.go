@@ -1,0 +1,93 @@
+package libvirt
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+// AttachDisk implements hypervisor.Domains.
+func (h *host) AttachDisk(ctx context.Context, id string, disk hypervisor.Disk) error {
+	action := "attach " + disk.Path + " to domain " + id
+	text, err := domainxml.DiskXML(disk)
+	if err != nil {
+		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
+	}
+	switch dev, err := h.findLiveDisk(ctx, action, id, disk.Path); {
+	case err != nil:
+		return err
+	case dev != "":
+		return h.failAs(action, hypervisor.ErrExists, "it has that disk, as %s", dev)
+	}
+	err = h.changeDomain(ctx, "attach "+disk.Path+" to", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		return rpc.DomainAttachDeviceFlags(dom, text, uint32(golibvirt.DomainAffectLive))
+	})
+	if err != nil && strings.Contains(err.Error(), "No more available PCI slots") {
+		return fmt.Errorf("%w: the guest has no room for another disk before the next `novaplan reboot`", err)
+	}
+	return err
+}
+
+// DetachDisk implements hypervisor.Domains.
+func (h *host) DetachDisk(ctx context.Context, id, file string) error {
+	action := "detach " + file + " from domain " + id
+	dev, err := h.findLiveDisk(ctx, action, id, file)
+	switch {
+	case err != nil:
+		return err
+	case dev == "":
+		return h.failAs(action, hypervisor.ErrNotFound, "it has no such disk")
+	}
+	return h.changeDomain(ctx, "detach "+file+" from", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		return rpc.DomainDetachDeviceFlags(dom, domainxml.DetachXML(file, dev), uint32(golibvirt.DomainAffectLive))
+	})
+}
+
+// ResizeDisk implements hypervisor.Domains.
+func (h *host) ResizeDisk(ctx context.Context, id, file string, bytes int64) error {
+	action := "resize " + file + " of domain " + id
+	dev, err := h.findLiveDisk(ctx, action, id, file)
+	switch {
+	case err != nil:
+		return err
+	case dev == "":
+		return h.failAs(action, hypervisor.ErrNotFound, "it has no such disk")
+	}
+	return h.changeDomain(ctx, "resize "+file+" of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		return rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
+	})
+}
+
+// findLiveDisk returns the device name of a running domain's disk, or "" if the domain has no such disk.
+func (h *host) findLiveDisk(ctx context.Context, action, id, file string) (string, error) {
+	dom, err := domainRef(id)
+	if err != nil {
+		return "", h.fail(action, err, true)
+	}
+	state, err := h.readState(ctx, dom)
+	if err != nil {
+		return "", h.fail(action, err, false)
+	}
+	if !state.isActive() {
+		return "", h.failAs(action, hypervisor.ErrState, "it is off")
+	}
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
+	if err != nil {
+		return "", h.fail(action, err, false)
+	}
+	decoded, err := domainxml.Decode(text)
+	if err != nil {
+		return "", h.fail(action, err, false)
+	}
+	for _, d := range decoded.Disks {
+		if d.Path == file {
+			return d.Dev, nil
+		}
+	}
+	return "", nil
+}

@@ -1,0 +1,153 @@
+package libvirt
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"path"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// inactivePool is a pool that is defined and not started.
+type inactivePool struct {
+	ref golibvirt.StoragePool
+	doc poolXML
+}
+
+// mountsStorage reports whether starting the pool mounts its storage, and so fails if the storage is missing.
+func (p *inactivePool) mountsStorage() bool { return p.doc.Type != "dir" }
+
+func (p *inactivePool) describe() *hypervisor.IdlePool {
+	return &hypervisor.IdlePool{Name: p.doc.Name, Mounts: p.mountsStorage()}
+}
+
+// findInactivePool returns the inactive pool with the given path, or nil if there is none.
+func (h *host) findInactivePool(ctx context.Context, dir string) (*inactivePool, error) {
+	inactive, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StoragePool, error) {
+		pools, _, err := rpc.ConnectListAllStoragePools(1, golibvirt.ConnectListStoragePoolsInactive)
+		return pools, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, ref := range inactive {
+		text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+			return rpc.StoragePoolGetXMLDesc(ref, 0)
+		})
+		if isNotFound(err) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		var doc poolXML
+		if err := xml.Unmarshal([]byte(text), &doc); err == nil && path.Clean(doc.Target.Path) == dir {
+			return &inactivePool{ref, doc}, nil
+		}
+	}
+	return nil, nil
+}
+
+// VouchPool implements hypervisor.Storage.
+func (h *host) VouchPool(pool hypervisor.Pool) {
+	h.poolMu.Lock()
+	defer h.poolMu.Unlock()
+	h.vouched[path.Clean(pool.Path)] = true
+}
+
+func (h *host) isVouched(dir string) bool {
+	h.poolMu.Lock()
+	defer h.poolMu.Unlock()
+	return h.vouched[dir]
+}
+
+// startInactivePool starts an inactive pool. A plain directory must contain files or have been passed to VouchPool, because an empty
+// one may be the mount point of missing storage. The caller must hold poolLock.
+func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir string) error {
+	if !p.mountsStorage() && !h.isVouched(dir) {
+		files := 0
+		err := h.withTransientPool(ctx, aliasPath(dir), func(ref golibvirt.StoragePool) error {
+			volumes, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
+				volumes, _, err := rpc.StoragePoolListAllVolumes(ref, 1, 0)
+				return volumes, err
+			})
+			files = len(volumes)
+			return err
+		})
+		if err != nil {
+			return mapPoolError(err)
+		}
+		if files == 0 {
+			return fmt.Errorf("%w: libvirt's pool %s is inactive and its folder empty, "+
+				"so something may have to be mounted there; if not: virsh pool-start %s",
+				hypervisor.ErrState, p.doc.Name, p.doc.Name)
+		}
+	}
+	h.poolMu.Lock()
+	delete(h.vouched, dir) // the storage may be missing again after the next reboot
+	h.poolMu.Unlock()
+	return h.startPool(ctx, p.ref, false)
+}
+
+// aliasPath returns another spelling of a directory's path. libvirt refuses a second pool with the same path, even a
+// transient one.
+func aliasPath(dir string) string { return path.Clean(dir) + "/." }
+
+// withTransientPool calls fn with a transient pool on dir, and destroys the pool afterwards. The caller must hold poolLock.
+func (h *host) withTransientPool(ctx context.Context, dir string, fn func(golibvirt.StoragePool) error) error {
+	ref, err := h.createTransientPool(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer h.destroyTransientPool(ctx, ref)
+	return fn(ref)
+}
+
+// peekInactivePool describes an inactive pool without starting it. The sizes stay zero for a pool that mounts its storage,
+// because those of its mount point would be misleading.
+func (h *host) peekInactivePool(ctx context.Context, p *inactivePool, dir string) (hypervisor.PoolInfo, error) {
+	info := hypervisor.PoolInfo{Idle: p.describe()}
+	if p.mountsStorage() {
+		return info, nil
+	}
+	seen, err := h.measureDirectory(ctx, aliasPath(dir))
+	if errors.Is(mapPoolError(err), hypervisor.ErrNotFound) {
+		return info, nil
+	}
+	info.Capacity, info.Available = seen.Capacity, seen.Available
+	return info, err
+}
+
+// peekInactiveVolumes lists the files in the folder of an inactive pool, without starting it.
+func (h *host) peekInactiveVolumes(ctx context.Context, dir string) (volumes []hypervisor.Volume, err error) {
+	inactive, err := h.findInactivePool(ctx, dir)
+	if err == nil && inactive == nil {
+		err = fmt.Errorf("%w: no pool has the path %s", hypervisor.ErrNotFound, dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := h.lockPools(ctx); err != nil {
+		return nil, err
+	}
+	defer func() { <-h.poolLock }()
+	err = h.withTransientPool(ctx, aliasPath(dir), func(ref golibvirt.StoragePool) (err error) {
+		volumes, err = h.describeVolumes(ctx, ref)
+		return err
+	})
+	for i := range volumes {
+		volumes[i].Path = path.Join(dir, volumes[i].Name)
+	}
+	return volumes, err
+}
+
+// RootSize returns the size in bytes of the host's root file system. A pool of any other size must be on a separate
+// mount.
+func (h *host) RootSize(ctx context.Context) (int64, error) {
+	info, err := h.measureDirectory(ctx, "/")
+	return info.Capacity, h.fail("look at the root directory", err, false)
+}
