@@ -47,7 +47,7 @@ func TestSecretsAreCountedByKey(t *testing.T) {
 func TestNobodysSecretsAreRefused(t *testing.T) {
 	h := newHouse(t)
 	h.apply(h.as(state.Operator), h.encoded(fleet(1, "first")), "q1")
-	first, err := h.key.Added(false)
+	first, err := h.key.WithNext()
 	if err != nil {
 		t.Fatal(err)
 	}

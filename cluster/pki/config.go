@@ -9,24 +9,32 @@ import (
 
 // AcceptAPIConfig returns the TLS 1.3 configuration for an incoming API connection that speaks one of the protocols.
 // The client may present any certificate of this authority, or none.
-func (r *Keeper) AcceptAPIConfig(member bool, protocols ...string) *tls.Config {
+func (r *Keeper) AcceptAPIConfig(protocols ...string) *tls.Config {
+	return r.acceptConfig(r.current(), protocols...)
+}
+
+// AcceptMemberConfig returns the TLS 1.3 configuration for an incoming member connection. The peer must present a
+// server certificate of this authority.
+func (r *Keeper) AcceptMemberConfig(protocol string) *tls.Config {
 	creds := r.current()
-	conf := &tls.Config{
+	conf := r.acceptConfig(creds, protocol)
+	conf.ClientAuth = tls.RequireAndVerifyClientCert
+	conf.VerifyConnection = func(cs tls.ConnectionState) error {
+		if err := r.CheckRevocation(cs); err != nil {
+			return err
+		}
+		return checkServerRole(cs.PeerCertificates[0], creds.id.Fleet)
+	}
+	return conf
+}
+
+func (r *Keeper) acceptConfig(creds *credentials, protocols ...string) *tls.Config {
+	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Time: r.now, NextProtos: protocols,
 		Certificates: []tls.Certificate{creds.cert}, ClientCAs: creds.roots, ClientAuth: tls.VerifyClientCertIfGiven,
 		SessionTicketsDisabled: true, // a resumed session would outlive its certificate
 		VerifyConnection:       r.CheckRevocation,
 	}
-	if member {
-		conf.ClientAuth = tls.RequireAndVerifyClientCert
-		conf.VerifyConnection = func(cs tls.ConnectionState) error {
-			if err := r.CheckRevocation(cs); err != nil {
-				return err
-			}
-			return checkServerRole(cs.PeerCertificates[0], creds.id.Fleet)
-		}
-	}
-	return conf
 }
 
 // Member returns the TLS configuration for dialling another member. The peer is authenticated by its role, not by its

@@ -32,25 +32,33 @@ const (
 
 // WriteNew writes the certificate, readable by everyone, and the key, readable by its owner only. Each file is written
 // atomically. If either file exists, it is left alone and the result is ErrExists.
-func (p Pair) Write(certFile, keyFile string, replace bool) error {
+func (p Pair) WriteNew(certFile, keyFile string) error {
+	for _, path := range []string{certFile, keyFile} {
+		if _, err := os.Lstat(path); err == nil {
+			return fmt.Errorf("%s: %w", path, ErrExists)
+		}
+	}
+	return p.write(certFile, keyFile, linkNew)
+}
+
+// Overwrite is like WriteNew, but replaces existing files.
+func (p Pair) Overwrite(certFile, keyFile string) error {
+	return p.write(certFile, keyFile, platform.Rename)
+}
+
+// write writes both files under temporary names, and calls publish to give each its final name.
+func (p Pair) write(certFile, keyFile string, publish func(tmp, path string) error) error {
 	key, err := x509.MarshalPKCS8PrivateKey(p.Key)
 	if err != nil {
 		return err
 	}
-	if !replace {
-		for _, path := range []string{certFile, keyFile} {
-			if _, err := os.Lstat(path); err == nil {
-				return fmt.Errorf("%s: %w", path, ErrExists)
-			}
-		}
-	}
-	if err := writeFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: key}), 0o600, replace); err != nil {
+	if err := writeFile(keyFile, pem.EncodeToMemory(&pem.Block{Type: pemKey, Bytes: key}), 0o600, publish); err != nil {
 		return err
 	}
-	return writeFile(certFile, pem.EncodeToMemory(&pem.Block{Type: pemCert, Bytes: p.Cert.Raw}), 0o644, replace)
+	return writeFile(certFile, pem.EncodeToMemory(&pem.Block{Type: pemCert, Bytes: p.Cert.Raw}), 0o644, publish)
 }
 
-func writeFile(path string, data []byte, mode fs.FileMode, replace bool) error {
+func writeFile(path string, data []byte, mode fs.FileMode, publish func(tmp, path string) error) error {
 	tmp, err := platform.CreatePrivate(filepath.Dir(path), ".new-*") // mode 0600
 	if err != nil {
 		return err
@@ -60,10 +68,12 @@ func writeFile(path string, data []byte, mode fs.FileMode, replace bool) error {
 	if err := errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close()); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	if replace {
-		return platform.Rename(tmp.Name(), path)
-	}
-	err = os.Link(tmp.Name(), path) // unlike a rename, a link never replaces a file
+	return publish(tmp.Name(), path)
+}
+
+// linkNew gives tmp the name path. Unlike a rename, it never replaces a file.
+func linkNew(tmp, path string) error {
+	err := os.Link(tmp, path)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s: %w", path, ErrExists)
 	}

@@ -35,14 +35,14 @@ func issueFiles(t *testing.T, a *Authority, dir string, req Request, at time.Tim
 		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, req.Name+".pem"),
 		Key: filepath.Join(dir, req.Name+"-key.pem"),
 	}
-	if err := a.Write(f.CA, filepath.Join(dir, "ca-key.pem"), true); err != nil {
+	if err := a.Overwrite(f.CA, filepath.Join(dir, "ca-key.pem")); err != nil {
 		t.Fatal(err)
 	}
 	pair, err := a.Issue(req, at)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := pair.Write(f.Cert, f.Key, true); err != nil {
+	if err := pair.Overwrite(f.Cert, f.Key); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -129,8 +129,8 @@ func TestHandshakes(t *testing.T) {
 	server := openReloader(t, a, Request{
 		Role: Server, Name: "alpha", DNS: []string{"alpha.example.org"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1)},
 	})
-	api := server.AcceptAPIConfig(false, "h2")
-	member := server.AcceptAPIConfig(true, "novaplan-raft/1")
+	api := server.AcceptAPIConfig("h2")
+	member := server.AcceptMemberConfig("novaplan-raft/1")
 	admin := openReloader(t, a, Request{Role: Admin, Name: "alice"})
 	beta := openReloader(t, a, Request{Role: Server, Name: "beta"})
 
@@ -223,7 +223,7 @@ func TestFilesAreKept(t *testing.T) {
 	dir := t.TempDir()
 	cert, key := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem")
 	a := authority(t, "prod")
-	if err := a.Write(cert, key, false); err != nil {
+	if err := a.WriteNew(cert, key); err != nil {
 		t.Fatal(err)
 	}
 	modes := map[string]os.FileMode{}
@@ -237,14 +237,14 @@ func TestFilesAreKept(t *testing.T) {
 	if diff := cmp.Diff(map[string]os.FileMode{"ca.pem": 0o644, "ca-key.pem": 0o600}, modes); diff != "" {
 		t.Error(diff)
 	}
-	if err := authority(t, "prod").Write(cert, key, false); !errors.Is(err, ErrExists) {
+	if err := authority(t, "prod").WriteNew(cert, key); !errors.Is(err, ErrExists) {
 		t.Errorf("a second authority in its place: %v", err)
 	}
 	again, err := LoadAuthority(cert, key)
 	if err != nil || !again.Cert.Equal(a.Cert) {
 		t.Errorf("read back: %v", err)
 	}
-	if err := authority(t, "prod").Write(cert, key, true); err != nil {
+	if err := authority(t, "prod").Overwrite(cert, key); err != nil {
 		t.Error(err)
 	}
 	if again, err = LoadAuthority(cert, key); err != nil || again.Cert.Equal(a.Cert) {
@@ -362,7 +362,7 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 	meet := func(when string) {
 		t.Helper()
 		for i := range members {
-			if _, serverErr, clientErr := handshake(t, members[i].AcceptAPIConfig(true, "x"),
+			if _, serverErr, clientErr := handshake(t, members[i].AcceptMemberConfig("x"),
 				members[1-i].Member("x")); serverErr != nil || clientErr != nil {
 				t.Errorf("%s: %v, %v", when, serverErr, clientErr)
 			}
@@ -381,7 +381,7 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 		bundle(k, fresh)
 		meet("one has forgotten the old authority")
 	}
-	if _, serverErr, _ := handshake(t, members[0].AcceptAPIConfig(true, "x"), left.Member("x")); serverErr == nil {
+	if _, serverErr, _ := handshake(t, members[0].AcceptMemberConfig("x"), left.Member("x")); serverErr == nil {
 		t.Error("the old authority still counts")
 	}
 }

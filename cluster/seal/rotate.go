@@ -61,15 +61,22 @@ func (k *Key) Keys() []Info {
 // WithNext returns a copy of k with a new next key, which only opens secrets until WithNextActive. Distribute the
 // result first, so that every server can open the secrets that the new key will seal. The comparison key is kept, so no
 // secret appears changed. It returns ErrAdded if k already has a next key.
-func (k *Key) Added(anew bool) (*Key, error) {
+func (k *Key) WithNext() (*Key, error) {
+	next := NewKey()
+	next.compareKey = k.compareKey
+	return k.withNext(next)
+}
+
+// WithIndependentNext is like WithNext, but the next key has its own comparison key. Every secret then appears changed
+// once, and a holder of k can no longer test guesses of a secret's text.
+func (k *Key) WithIndependentNext() (*Key, error) { return k.withNext(NewKey()) }
+
+func (k *Key) withNext(next *Key) (*Key, error) {
 	if k.next != nil {
 		return nil, ErrAdded
 	}
 	changed := *k
-	changed.next = NewKey()
-	if !anew {
-		changed.next.compareKey = k.compareKey
-	}
+	changed.next = next
 	return &changed, nil
 }
 

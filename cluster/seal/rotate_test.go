@@ -53,7 +53,7 @@ func TestMembersChangeTheirFiles(t *testing.T) {
 			}
 		}
 	}
-	added := must(t)(first.Added(false))
+	added := must(t)(first.WithNext())
 	step("add", added)
 	used := must(t)(added.Used())
 	step("use", used)
@@ -70,15 +70,15 @@ func TestChangesInTurn(t *testing.T) {
 	if _, err := k.Used(); !errors.Is(err, ErrNotAdded) {
 		t.Errorf("used without one added: %v", err)
 	}
-	k = must(t)(k.Added(false))
-	if _, err := k.Added(false); !errors.Is(err, ErrAdded) {
+	k = must(t)(k.WithNext())
+	if _, err := k.WithNext(); !errors.Is(err, ErrAdded) {
 		t.Errorf("added twice: %v", err)
 	}
 	if got := k.Alone(); len(got.Keys()) != 2 {
 		t.Errorf("the key that waits went with the older ones: %v", got.Keys())
 	}
 	k = must(t)(k.Used())
-	k = must(t)(k.Added(false))
+	k = must(t)(k.WithNext())
 	var uses []Use
 	ids := map[string]bool{}
 	for _, info := range k.Keys() {
@@ -98,7 +98,7 @@ func TestChangesInTurn(t *testing.T) {
 // TestComparingAnew: who has the old key can't test guesses any more, and everything looks changed once.
 func TestComparingAnew(t *testing.T) {
 	first := NewKey()
-	added := must(t)(first.Added(true))
+	added := must(t)(first.WithIndependentNext())
 	if !added.ComparesAnew() || !bytes.Equal(added.Seal("s").HMAC, first.Seal("s").HMAC) {
 		t.Error("secrets look changed before the key is used")
 	}
@@ -106,7 +106,7 @@ func TestComparingAnew(t *testing.T) {
 	if bytes.Equal(used.Seal("s").HMAC, first.Seal("s").HMAC) || !opens(used, first.Seal("s")) {
 		t.Error("the old key tells what the text is still, or isn't there to open it")
 	}
-	if kept := must(t)(first.Added(false)); kept.ComparesAnew() {
+	if kept := must(t)(first.WithNext()); kept.ComparesAnew() {
 		t.Error("secrets would look changed unasked")
 	}
 }
@@ -114,12 +114,12 @@ func TestComparingAnew(t *testing.T) {
 // TestFilesOfKeys: what is written is read back alike, and no part of it is a key; nor is it with a byte changed.
 func TestFilesOfKeys(t *testing.T) {
 	plain := NewKey()
-	added := must(t)(plain.Added(true))
+	added := must(t)(plain.WithIndependentNext())
 	used := must(t)(added.Used())
-	again := must(t)(used.Added(false))
+	again := must(t)(used.WithNext())
 	for name, k := range map[string]*Key{
 		"one": plain, "added": added, "used": used, "alone": used.Alone(), "all": again,
-		"alone, compared as before": must(t)(must(t)(plain.Added(false)).Used()).Alone(),
+		"alone, compared as before": must(t)(must(t)(plain.WithNext()).Used()).Alone(),
 	} {
 		text := k.formatKeyFile()
 		back, err := parseKeyFile(text)
@@ -216,7 +216,7 @@ func TestReplacedFilesKeepTheirOwner(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := ReplaceFile(link, must(t)(k.Added(false))); err != nil {
+	if err := ReplaceFile(link, must(t)(k.WithNext())); err != nil {
 		t.Fatal(err)
 	}
 	info, err := os.Lstat(path)

@@ -53,10 +53,10 @@ func (f *fleet) issueCerts(role pki.Role, name string) *pki.Keeper {
 	files := pki.Files{
 		CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "c.pem"), Key: filepath.Join(dir, "c-key.pem"),
 	}
-	if err := f.authority.Write(files.CA, filepath.Join(dir, "ca-key.pem"), false); err != nil {
+	if err := f.authority.WriteNew(files.CA, filepath.Join(dir, "ca-key.pem")); err != nil {
 		f.t.Fatal(err)
 	}
-	if err := pair.Write(files.Cert, files.Key, false); err != nil {
+	if err := pair.WriteNew(files.Cert, files.Key); err != nil {
 		f.t.Fatal(err)
 	}
 	k, err := pki.Open(files, nil, nil)

@@ -85,7 +85,11 @@ func (r *rotation) mistake() string {
 // rotate adds a key, or uses it, or both.
 func (c *cli) rotate(file string, key *seal.Key, r *rotation) (err error) {
 	if r.add {
-		if key, err = key.Added(r.compare); errors.Is(err, seal.ErrAdded) {
+		addNext := key.WithNext
+		if r.compare {
+			addNext = key.WithIndependentNext
+		}
+		if key, err = addNext(); errors.Is(err, seal.ErrAdded) {
 			return fmt.Errorf("%s: %w: copy it to all servers, then rotate -use", file, err)
 		}
 	}

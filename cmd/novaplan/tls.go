@@ -77,7 +77,11 @@ func (f *pemFlags) life(cmd *cobra.Command) (time.Duration, error) {
 // write writes a pair and says so.
 func (f *pemFlags) write(c *cli, pair pki.Pair, cert, key string) error {
 	cert, key = filepath.Join(f.dir, cert), filepath.Join(f.dir, key)
-	err := pair.Write(cert, key, f.force)
+	write := pair.WriteNew
+	if f.force {
+		write = pair.Overwrite
+	}
+	err := write(cert, key)
 	if errors.Is(err, pki.ErrExists) {
 		return &wire.Error{Code: "exists", Message: err.Error(), Detail: []string{
 			"Nothing was written. Use another -dir, or -force to replace it: " +

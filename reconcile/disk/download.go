@@ -33,14 +33,14 @@ func (s *Store) download(ctx context.Context, url string, want checksum, progres
 	if _, err := os.Stat(path); err == nil { // another process was quicker
 		return path, nil
 	}
-	resumed, err := s.downloadWithRetries(ctx, url, partial, true, progress)
+	resumed, err := s.downloadWithRetries(ctx, url, partial, resumeOnRetry, progress)
 	if err == nil {
 		err = s.commitDownload(ctx, partial, path, want)
 	}
 	if errors.Is(err, ErrChecksum) && resumed {
 		// The resumed part may belong to different content, so download once more from the start.
 		if err = partial.Truncate(0); err == nil {
-			_, err = s.downloadWithRetries(ctx, url, partial, true, progress)
+			_, err = s.downloadWithRetries(ctx, url, partial, resumeOnRetry, progress)
 		}
 		if err == nil {
 			err = s.commitDownload(ctx, partial, path, want)
@@ -94,15 +94,23 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
+// retryMode determines whether an attempt keeps the bytes of earlier attempts.
+type retryMode int
+
+const (
+	resumeOnRetry  retryMode = iota // a checksum will show whether the parts belong together
+	restartOnRetry                  // there is no checksum, so each attempt starts from the beginning
+)
+
 // downloadWithRetries downloads url into partial. It retries after transient errors, and resets the count of failures whenever an
 // attempt makes progress. It reports whether it resumed data left by an earlier call.
 func (s *Store) downloadWithRetries(
-	ctx context.Context, url string, partial *os.File, piecewise bool, progress Progress,
+	ctx context.Context, url string, partial *os.File, mode retryMode, progress Progress,
 ) (resumed bool, err error) {
 	backoff := s.opts.Backoff
 	failures, furthest := 0, int64(-1)
 	for {
-		if !piecewise {
+		if mode == restartOnRetry {
 			if err := partial.Truncate(0); err != nil {
 				return false, err
 			}

@@ -53,7 +53,7 @@ func (s *Store) downloadAndPin(ctx context.Context, url string, progress Progres
 	if digest = s.pinnedDigest(url); digest != "" { // another process was quicker
 		return digest, nil
 	}
-	if _, err = s.downloadWithRetries(ctx, url, partial, false, progress); err == nil {
+	if _, err = s.downloadWithRetries(ctx, url, partial, restartOnRetry, progress); err == nil {
 		digest, err = s.commitAndPin(ctx, url, partial)
 	}
 	if err != nil {

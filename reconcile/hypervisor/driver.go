@@ -167,7 +167,7 @@ type Migration interface {
 	// HurryMigration forces the running migration to finish soon, at a cost to the guest that depends on mode. It
 	// returns ErrState if no migration is running, if the migration is still copying disks rather than memory, or if
 	// mode is HurryPostCopy and the migration was started without MigrateRequest.PostCopy.
-	HurryMigration(ctx context.Context, uuid string, postCopy bool) error
+	HurryMigration(ctx context.Context, uuid string, mode HurryMode) error
 	// GetJob returns the domain's running job, or ErrNotFound when none runs.
 	GetJob(ctx context.Context, uuid string) (Job, error)
 }

@@ -239,6 +239,17 @@ type MigrateRequest struct {
 	NICs           []NIC // as plugged at the destination; nil: unchanged
 }
 
+// HurryMode is a way to force a migration to finish.
+type HurryMode int
+
+const (
+	// HurryPause pauses the guest and copies the remaining memory at full speed.
+	HurryPause HurryMode = iota
+	// HurryPostCopy runs the guest at the destination at once, where it fetches the remaining memory on demand. The
+	// migration can then no longer be aborted, and the guest is lost if it fails.
+	HurryPostCopy
+)
+
 // Rename is a disk that has another file at a migration's destination.
 type Rename struct {
 	From string `json:"from"` // path at the source

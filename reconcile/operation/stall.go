@@ -111,7 +111,11 @@ func (r *Runner) allowsPostCopy() bool {
 // hurryMigration asks the hypervisor to force the migration to complete, and reports whether it accepted. It refuses
 // until it has begun to copy memory.
 func (r *Runner) hurryMigration(ctx context.Context, h hypervisor.Host) bool {
-	err := h.HurryMigration(ctx, r.inst.UUID, r.allowsPostCopy())
+	mode := hypervisor.HurryPause
+	if r.allowsPostCopy() {
+		mode = hypervisor.HurryPostCopy
+	}
+	err := h.HurryMigration(ctx, r.inst.UUID, mode)
 	if err != nil && !errors.Is(err, hypervisor.ErrState) {
 		r.log.Warn("can't hurry the migration", "error", err)
 	}

@@ -186,9 +186,9 @@ func (t timedHost) AbortMigration(ctx context.Context, uuid string) error {
 	})
 }
 
-func (t timedHost) HurryMigration(ctx context.Context, uuid string, postCopy bool) error {
+func (t timedHost) HurryMigration(ctx context.Context, uuid string, mode hypervisor.HurryMode) error {
 	return t.do(ctx, "HurryMigration", t.call, func(ctx context.Context) error {
-		return t.Host.HurryMigration(ctx, uuid, postCopy)
+		return t.Host.HurryMigration(ctx, uuid, mode)
 	})
 }
 

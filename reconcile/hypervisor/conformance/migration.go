@@ -232,11 +232,11 @@ func (s *suite) startMigration(t *testing.T, def hypervisor.Definition, req hype
 func testMigrateHurried(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def, root, _ := s.startLocalGuest(t, 2*mib)
-	wantErr(t, "hurry nothing", s.a.HurryMigration(ctx, def.UUID, false), hypervisor.ErrState)
+	wantErr(t, "hurry nothing", s.a.HurryMigration(ctx, def.UUID, hypervisor.HurryPause), hypervisor.ErrState)
 	req := s.migrateRequest(def)
 	req.CopyDisks, req.BandwidthMiBps, req.NoAutoConverge = []string{root.Path}, 1, true
 	done := s.startMigration(t, def, req)
-	wantErr(t, "post-copy that wasn't asked for", s.a.HurryMigration(ctx, def.UUID, true), hypervisor.ErrState)
+	wantErr(t, "post-copy that wasn't asked for", s.a.HurryMigration(ctx, def.UUID, hypervisor.HurryPostCopy), hypervisor.ErrState)
 	s.hurryMigration(t, def.UUID)
 	if s.a.AbortMigration(ctx, def.UUID) == nil { // otherwise the migration has already finished
 		wantErr(t, "aborted migration", <-done, hypervisor.ErrAborted)
@@ -256,7 +256,7 @@ func testMigrateHurried(t *testing.T, s *suite) {
 func (s *suite) hurryMigration(t *testing.T, id string) {
 	t.Helper()
 	eventually(t, "the migration is hurried", func() bool {
-		err := s.a.HurryMigration(t.Context(), id, false)
+		err := s.a.HurryMigration(t.Context(), id, hypervisor.HurryPause)
 		if err != nil {
 			wantErr(t, "hurry it", err, hypervisor.ErrState)
 		}

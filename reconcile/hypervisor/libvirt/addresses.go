@@ -40,7 +40,7 @@ type addressEntry struct {
 func (h *host) GuestAddresses(ctx context.Context, uuids []string) (map[string][]hypervisor.GuestAddress, error) {
 	s, err := h.addresses.connect(ctx, h)
 	if err != nil {
-		return nil, h.fail("ask guests for their addresses", err, false)
+		return nil, h.failRead("ask guests for their addresses", err)
 	}
 	done := make(chan struct{})
 	go func() {

@@ -76,21 +76,21 @@ func (h *host) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
 		return rpc.SecretLookupByUsage(int32(claimUsageType), claimUsage)
 	})
 	if err != nil {
-		return hypervisor.Claim{}, h.fail(action, err, false)
+		return hypervisor.Claim{}, h.failRead(action, err)
 	}
 	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.SecretGetXMLDesc(secret, 0) })
 	if err != nil {
-		return hypervisor.Claim{}, h.fail(action, err, false)
+		return hypervisor.Claim{}, h.failRead(action, err)
 	}
 	claim, err := parseClaim(text)
-	return claim, h.fail(action, err, false)
+	return claim, h.failRead(action, err)
 }
 
 // SetClaim implements hypervisor.Claims.
 func (h *host) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
 	const action = "claim the host"
 	if _, err := parseUUID(claim.Cluster); err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	text, err := claimXML(claim)
 	if err != nil {
@@ -105,7 +105,7 @@ func (h *host) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
 			return h.failClaimed(action, owner)
 		}
 	}
-	return h.fail(action, err, true)
+	return h.failChange(action, err)
 }
 
 // ReleaseClaim implements hypervisor.Claims.
@@ -113,18 +113,18 @@ func (h *host) ReleaseClaim(ctx context.Context, clusterID string) error {
 	const action = "release the claim"
 	owner, err := h.GetClaim(ctx)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	if owner.Cluster != clusterID {
 		return h.failClaimed(action, owner)
 	}
 	id, err := parseUUID(clusterID)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
-	return h.fail(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+	return h.failChange(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.SecretUndefine(golibvirt.Secret{UUID: id, UsageType: int32(claimUsageType), UsageID: claimUsage})
-	}), true)
+	}))
 }
 
 func (h *host) failClaimed(action string, owner hypervisor.Claim) error {

@@ -16,14 +16,14 @@ func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, for
 	action := "open the console of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	flags := golibvirt.DomainConsoleSafe
 	if force {
 		flags |= golibvirt.DomainConsoleForce
 	}
 	screen := &streamWriter{w: rw}
-	err = h.withOwnSession(ctx, true, func(s *session) error {
+	err = h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
 		screen.onError = func(err error) { s.close(err) }
 		return s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.DomainOpenConsoleBidirectional(dom, nil, rw, screen, uint32(flags))
@@ -37,5 +37,5 @@ func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, for
 	case hasErrorText(err, "Active console session exists"):
 		return h.failAs(action, hypervisor.ErrState, "somebody else uses it")
 	}
-	return h.fail(action, err, false)
+	return h.failRead(action, err)
 }

@@ -21,7 +21,7 @@ func (h *host) ConsoleLog(ctx context.Context, id string, limit int64) ([]byte, 
 	log := domainxml.SerialLog(d.Name)
 	pool, err := h.createTransientPool(ctx, path.Dir(log))
 	if err != nil {
-		return nil, h.fail(action, err, false)
+		return nil, h.failRead(action, err)
 	}
 	defer h.destroyTransientPool(ctx, pool)
 	file, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
@@ -31,14 +31,14 @@ func (h *host) ConsoleLog(ctx context.Context, id string, limit int64) ([]byte, 
 		return nil, nil
 	}
 	if err != nil {
-		return nil, h.fail(action, err, false)
+		return nil, h.failRead(action, err)
 	}
 	size, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int64, error) {
 		_, capacity, _, err := rpc.StorageVolGetInfo(file)
 		return int64(capacity), err
 	})
 	if err != nil || size == 0 {
-		return nil, h.fail(action, err, false)
+		return nil, h.failRead(action, err)
 	}
 	from := max(0, size-limit)
 	var text bytes.Buffer
@@ -49,5 +49,5 @@ func (h *host) ConsoleLog(ctx context.Context, id string, limit int64) ([]byte, 
 			return rpc.StorageVolDownload(file, target, uint64(from), uint64(size-from), 0)
 		})
 	})
-	return text.Bytes(), h.fail(action, err, false)
+	return text.Bytes(), h.failRead(action, err)
 }

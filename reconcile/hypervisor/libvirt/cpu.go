@@ -20,7 +20,7 @@ func (h *host) CompareCPU(ctx context.Context, cpu string) (string, error) {
 	if libvirtErr := (golibvirt.Error{}); errors.As(err, &libvirtErr) && hasErrorCode(err, golibvirt.ErrCPUIncompatible) {
 		return missingCPUFeatures(libvirtErr.Message), nil
 	}
-	return "", h.fail("compare a CPU", err, false)
+	return "", h.failRead("compare a CPU", err)
 }
 
 // missingCPUFeatures extracts the missing features from libvirt's message about an incompatible CPU.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
 const (
@@ -125,7 +127,7 @@ func TestHurriedInTheMomentItFails(t *testing.T) {
 			f.set(func() { g.paused = false })
 			c.reply(call, nil)
 		})
-		err := h.HurryMigration(t.Context(), guestID, false)
+		err := h.HurryMigration(t.Context(), guestID, hypervisor.HurryPause)
 		f.set(func() {
 			if err != nil || pauses != 1 || g.paused {
 				t.Errorf("paused %d times, and still: %t (%v)", pauses, g.paused, err)

@@ -26,15 +26,15 @@ func (h *host) CopyDisk(
 	action := "copy disk " + disk + " of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return false, h.fail(action, err, true)
+		return false, h.failChange(action, err)
 	}
 	state, err := h.readState(ctx, dom)
 	if err != nil {
-		return false, h.fail(action, err, false)
+		return false, h.failRead(action, err)
 	}
 	decoded, err := h.readDomainXML(ctx, dom)
 	if err != nil {
-		return false, h.fail(action, err, false)
+		return false, h.failRead(action, err)
 	}
 	dev := ""
 	for _, d := range decoded.Disks {
@@ -46,7 +46,7 @@ func (h *host) CopyDisk(
 		return false, h.failAs(action, hypervisor.ErrNotFound, "it has no such disk")
 	}
 	if !state.isActive() {
-		return false, h.fail(action, h.copyStoppedDisk(ctx, id, disk, to, progress), true)
+		return false, h.failChange(action, h.copyStoppedDisk(ctx, id, disk, to, progress))
 	}
 	quiesced = h.quiesceGuest(ctx, dom)
 	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return beginBackup(rpc, dom, dev, to) })
@@ -54,12 +54,12 @@ func (h *host) CopyDisk(
 		err = errors.Join(err, h.thawGuest(ctx, dom))
 	}
 	if err != nil {
-		return false, h.fail(action, err, true)
+		return false, h.failChange(action, err)
 	}
 	poll := func(ctx context.Context) (bool, error) {
 		return query(ctx, h, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
 	}
-	return quiesced, h.fail(action, awaitBackup(ctx, poll), true)
+	return quiesced, h.failChange(action, awaitBackup(ctx, poll))
 }
 
 // readDomainXML reads and decodes the domain's current XML.
@@ -104,7 +104,7 @@ func (h *host) copyStoppedDisk(ctx context.Context, id, disk, to string, progres
 		return fmt.Errorf("%w: the host has no QEMU that works", hypervisor.ErrUnsupported)
 	}
 	text := domainxml.CopierXML(info.VirtTypes[0], copierID(id).String(), disk)
-	return h.withOwnSession(ctx, true, func(s *session) error {
+	return h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
 		dom, err := s.rpc.DomainCreateXML(text, golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
 		if err != nil {
 			return err
@@ -201,30 +201,30 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 	action := "end the copy of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	copier := golibvirt.Domain{UUID: golibvirt.UUID(copierID(id))}
 	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainDestroyFlags(copier, golibvirt.DomainDestroyDefault)
 	})
 	if err != nil && !isNotFound(err) {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	running, err := h.readJob(ctx, dom)
 	if err != nil {
-		if isNotFound(err) || errors.Is(sentinelFor(err, false), hypervisor.ErrState) {
+		if isNotFound(err) || errors.Is(sentinelFor(err, readCall), hypervisor.ErrState) {
 			return nil
 		}
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	if running.operation == golibvirt.DomainJobOperationStrBackup {
 		err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.DomainAbortJob(dom) })
-		if err != nil && !errors.Is(sentinelFor(err, true), hypervisor.ErrState) {
-			return h.fail(action, err, true)
+		if err != nil && !errors.Is(sentinelFor(err, changeCall), hypervisor.ErrState) {
+			return h.failChange(action, err)
 		}
 	}
 	if err := h.thawGuest(ctx, dom); errors.As(err, new(*lostError)) {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	return nil // any other answer: there is no agent, or nothing was frozen
 }

@@ -22,7 +22,7 @@ func (h *host) OpenDisplay(ctx context.Context, id string, rw io.ReadWriter) err
 	port, err := h.displayPort(ctx, id)
 	switch {
 	case err != nil:
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	case port <= 0:
 		return h.failAs(action, hypervisor.ErrState, "it has no VNC server now")
 	}

@@ -19,9 +19,9 @@ func (h *host) changeDomain(
 	action = action + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
-	return h.fail(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return fn(rpc, dom) }), true)
+	return h.failChange(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return fn(rpc, dom) }))
 }
 
 // DefineDomain implements hypervisor.Domains. A domain that exists keeps its name: libvirt can't rename one
@@ -30,7 +30,7 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	action := "define domain " + def.UUID
 	dom, err := domainRef(def.UUID)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	existing, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.Domain, error) {
 		return rpc.DomainLookupByUUID(dom.UUID)
@@ -40,7 +40,7 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	case exists:
 		def.Name = existing.Name
 	case !isNotFound(err):
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	text, err := domainxml.Encode(def)
 	if err != nil {
@@ -57,13 +57,13 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 		if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) && h.isNameTaken(ctx, def.Name, dom.UUID) {
 			return h.failAs(action, hypervisor.ErrExists, "another domain has the name %s", def.Name)
 		}
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	if !exists {
 		return nil // a new domain has autostart off
 	}
 	if err := h.bindFilters(ctx, dom, def.NICs); err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	return h.changeDomain(ctx, "switch off autostart of", def.UUID, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainSetAutostart(dom, 0)
@@ -116,11 +116,11 @@ func (h *host) UndefineDomain(ctx context.Context, id string) error {
 	action := "undefine domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	state, err := h.readState(ctx, dom)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	if state.isActive() {
 		return h.failAs(action, hypervisor.ErrState, "it runs")
@@ -129,14 +129,14 @@ func (h *host) UndefineDomain(ctx context.Context, id string) error {
 		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLInactive|golibvirt.DomainXMLSecure)
 	})
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainUndefineFlags(dom, golibvirt.DomainUndefineManagedSave|golibvirt.DomainUndefineNvram|
 			golibvirt.DomainUndefineSnapshotsMetadata|golibvirt.DomainUndefineCheckpointsMetadata)
 	})
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	if err := h.confirmUndefined(ctx, action, dom, text); err != nil {
 		return err
@@ -158,7 +158,7 @@ func (h *host) confirmUndefined(ctx context.Context, action string, dom golibvir
 		return fmt.Errorf("host %s: %s: %w: %w", h.name, action, hypervisor.ErrUnknown, err)
 	}
 	if err := h.defineXML(ctx, text); err != nil {
-		return h.fail(action+": put back the definition of what was started meanwhile", err, true)
+		return h.failChange(action+": put back the definition of what was started meanwhile", err)
 	}
 	return h.failAs(action, hypervisor.ErrState, "it was started meanwhile")
 }

@@ -22,11 +22,11 @@ func (h *host) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 			uint32(golibvirt.ConnectGetAllDomainsStatsNowait))
 	})
 	if err != nil {
-		return nil, h.fail(action, err, false)
+		return nil, h.failRead(action, err)
 	}
 	flags, err := h.listFlags(ctx)
 	if err != nil {
-		return nil, h.fail(action, err, false)
+		return nil, h.failRead(action, err)
 	}
 	found := make([]*hypervisor.Domain, len(stats))
 	err = runConcurrently(len(stats), callSlots, func(i int) error {
@@ -41,7 +41,7 @@ func (h *host) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 		return err
 	})
 	if err != nil {
-		return nil, h.fail(action, err, false)
+		return nil, h.failRead(action, err)
 	}
 	var domains []hypervisor.Domain
 	for _, domain := range found {
@@ -58,19 +58,19 @@ func (h *host) GetDomain(ctx context.Context, id string) (hypervisor.Domain, err
 	action := "read domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return hypervisor.Domain{}, h.fail(action, err, false)
+		return hypervisor.Domain{}, h.failRead(action, err)
 	}
 	state, err := h.readState(ctx, dom)
 	if err != nil {
-		return hypervisor.Domain{}, h.fail(action, err, false)
+		return hypervisor.Domain{}, h.failRead(action, err)
 	}
 	flags, err := h.readFlags(ctx, dom)
 	if err != nil {
-		return hypervisor.Domain{}, h.fail(action, err, false)
+		return hypervisor.Domain{}, h.failRead(action, err)
 	}
 	domain, err := h.describeDomain(ctx, dom, state, flags)
 	if err != nil {
-		return hypervisor.Domain{}, h.fail(action, err, false)
+		return hypervisor.Domain{}, h.failRead(action, err)
 	}
 	if domain == nil {
 		return hypervisor.Domain{}, h.failAs(action, hypervisor.ErrNotFound, "it is a probe")
@@ -206,7 +206,7 @@ func (h *host) describeJob(ctx context.Context, dom golibvirt.Domain, state doma
 		domain.Migrating = job.operation == golibvirt.DomainJobOperationStrMigrationOut
 	case hasErrorCode(err, golibvirt.ErrOperationUnsupported) && waiting, startingUp && !domain.Persistent:
 		domain.Power, domain.PauseReason = hypervisor.PowerIncoming, ""
-	case isNotFound(err), errors.Is(sentinelFor(err, false), hypervisor.ErrUnreachable):
+	case isNotFound(err), errors.Is(sentinelFor(err, readCall), hypervisor.ErrUnreachable):
 		return err
 	}
 	return nil // any other refusal means that the domain is busy or has just stopped

@@ -115,9 +115,17 @@ func query[T any](ctx context.Context, h *host, fn func(rpc *golibvirt.Libvirt) 
 	return <-answer, nil
 }
 
+// cancelPolicy determines what happens to a long call when its context ends.
+type cancelPolicy int
+
+const (
+	closeOnCancel    cancelPolicy = iota // close the connection, which interrupts the call
+	continueOnCancel                     // let the call finish in the background
+)
+
 // withOwnSession runs fn, one long RPC call, on a dedicated connection that is closed when fn returns. If ctx ends first,
 // it returns a lostError at once, and onCancel decides the fate of the call.
-func (h *host) withOwnSession(ctx context.Context, cut bool, fn func(s *session) error) error {
+func (h *host) withOwnSession(ctx context.Context, onCancel cancelPolicy, fn func(s *session) error) error {
 	own, err := openSession(ctx, h.endpoint, h.opts)
 	if err != nil {
 		return &NotSentError{err}
@@ -134,7 +142,7 @@ func (h *host) withOwnSession(ctx context.Context, cut bool, fn func(s *session)
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		if cut {
+		if onCancel == closeOnCancel {
 			own.close(ctx.Err())
 		}
 		return &lostError{ctx.Err()}

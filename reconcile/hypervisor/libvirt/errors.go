@@ -41,8 +41,16 @@ func (s *session) cause(err error) error {
 	return err
 }
 
+// callKind determines the meaning of a lost reply.
+type callKind int
+
+const (
+	readCall   callKind = iota // changes nothing, so a lost reply is ErrUnreachable
+	changeCall                 // may take effect, so a lost reply is ErrUnknown
+)
+
 // sentinelFor returns the port's sentinel for the error of a call. An error that already wraps a sentinel keeps it.
-func sentinelFor(err error, change bool) error {
+func sentinelFor(err error, kind callKind) error {
 	for _, known := range sentinels() {
 		if errors.Is(err, known) {
 			return known
@@ -55,7 +63,7 @@ func sentinelFor(err error, change bool) error {
 		return sentinelForReply(libvirtErr)
 	case errors.Is(err, golibvirt.ErrUnsupported):
 		return hypervisor.ErrUnsupported
-	case errors.As(err, &notSent), !change:
+	case errors.As(err, &notSent), kind == readCall:
 		return hypervisor.ErrUnreachable
 	}
 	return hypervisor.ErrUnknown
@@ -112,12 +120,18 @@ func hasErrorText(err error, words string) bool {
 	return errors.As(err, &libvirtErr) && strings.Contains(libvirtErr.Message, words)
 }
 
+// failRead wraps the error of a call that changes nothing on the host. It returns nil if err is nil.
+func (h *host) failRead(action string, err error) error { return h.fail(action, err, readCall) }
+
+// failChange wraps the error of a call that may have changed the host. It returns nil if err is nil.
+func (h *host) failChange(action string, err error) error { return h.fail(action, err, changeCall) }
+
 // fail wraps err with the host's name, the action and the matching sentinel. It returns nil if err is nil.
-func (h *host) fail(action string, err error, change bool) error {
+func (h *host) fail(action string, err error, kind callKind) error {
 	if err == nil {
 		return nil
 	}
-	sentinel := sentinelFor(err, change)
+	sentinel := sentinelFor(err, kind)
 	if libvirtErr, ok := errors.AsType[golibvirt.Error](err); ok && errors.Is(sentinel, hypervisor.ErrAborted) {
 		// libvirt's message starts with "operation aborted", which would repeat the sentinel.
 		if _, reason, more := strings.Cut(libvirtErr.Message, "operation aborted: "); more {
@@ -138,7 +152,7 @@ func (h *host) failAs(action string, sentinel error, format string, args ...any)
 
 // isNotFound reports whether err means that an object definitely doesn't exist.
 func isNotFound(err error) bool {
-	return err != nil && errors.Is(sentinelFor(err, false), hypervisor.ErrNotFound)
+	return err != nil && errors.Is(sentinelFor(err, readCall), hypervisor.ErrNotFound)
 }
 
 func sentinels() []error {

@@ -73,7 +73,7 @@ func defaultMachine(arch string) string {
 // libvirt's protocol doesn't expose it.
 func (h *host) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	info, err := h.readHostInfo(ctx)
-	return info, h.fail("read host information", err, false)
+	return info, h.failRead("read host information", err)
 }
 
 func (h *host) readHostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
@@ -269,7 +269,7 @@ func (h *host) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
 	}
 	info, err := h.readHostInfo(ctx)
 	if err != nil {
-		return "", h.fail(action, err, false)
+		return "", h.failRead(action, err)
 	}
 	if len(info.VirtTypes) == 0 {
 		return "", h.failAs(action, hypervisor.ErrUnsupported, "the host can run no guests")
@@ -279,5 +279,5 @@ func (h *host) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
 			optString(info.VirtTypes[0]),
 			cpus, uint32(golibvirt.ConnectBaselineCPUMigratable))
 	})
-	return text, h.fail(action, err, false)
+	return text, h.failRead(action, err)
 }

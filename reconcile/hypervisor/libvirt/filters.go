@@ -25,7 +25,7 @@ func (h *host) SetFilters(ctx context.Context, id string, nics []hypervisor.NIC)
 	if err == nil {
 		err = h.bindFilters(ctx, dom, nics)
 	}
-	return h.fail(action, err, true)
+	return h.failChange(action, err)
 }
 
 func (h *host) defineFilters(ctx context.Context, id string, nics []hypervisor.NIC) error {
@@ -110,15 +110,15 @@ func (h *host) DropFilters(ctx context.Context, id string) error {
 	action := "drop the filters of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	switch _, err := h.readState(ctx, dom); {
 	case err == nil:
 		return h.failAs(action, hypervisor.ErrState, "it is there")
 	case !isNotFound(err):
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
-	return h.fail(action, h.undefineFilters(ctx, id, nil), true)
+	return h.failChange(action, h.undefineFilters(ctx, id, nil))
 }
 
 // undefineFilters removes a domain's filters except those named in keep. A host without an nwfilter driver has none to

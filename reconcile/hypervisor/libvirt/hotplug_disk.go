@@ -67,22 +67,22 @@ func (h *host) ResizeDisk(ctx context.Context, id, file string, bytes int64) err
 func (h *host) findLiveDisk(ctx context.Context, action, id, file string) (string, error) {
 	dom, err := domainRef(id)
 	if err != nil {
-		return "", h.fail(action, err, true)
+		return "", h.failChange(action, err)
 	}
 	state, err := h.readState(ctx, dom)
 	if err != nil {
-		return "", h.fail(action, err, false)
+		return "", h.failRead(action, err)
 	}
 	if !state.isActive() {
 		return "", h.failAs(action, hypervisor.ErrState, "it is off")
 	}
 	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
 	if err != nil {
-		return "", h.fail(action, err, false)
+		return "", h.failRead(action, err)
 	}
 	decoded, err := domainxml.Decode(text)
 	if err != nil {
-		return "", h.fail(action, err, false)
+		return "", h.failRead(action, err)
 	}
 	for _, d := range decoded.Disks {
 		if d.Path == file {

@@ -14,22 +14,22 @@ func (h *host) PlugNIC(ctx context.Context, id string, nic hypervisor.NIC) error
 	action := "plug " + nic.MAC + " of domain " + id + " into " + nic.Source
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	state, err := h.readState(ctx, dom)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	if !state.isActive() {
 		return h.failAs(action, hypervisor.ErrState, "it is off")
 	}
 	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.DomainGetXMLDesc(dom, 0) })
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	iface, err := domainxml.Replug(text, nic)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	if iface == "" {
 		return h.failAs(action, hypervisor.ErrNotFound, "it has no such interface")

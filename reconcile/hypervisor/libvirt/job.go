@@ -90,11 +90,11 @@ func (h *host) GetJob(ctx context.Context, id string) (hypervisor.Job, error) {
 	action := "read job of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return hypervisor.Job{}, h.fail(action, err, false)
+		return hypervisor.Job{}, h.failRead(action, err)
 	}
 	running, err := h.readJob(ctx, dom)
 	if err != nil {
-		return hypervisor.Job{}, h.fail(action, err, false)
+		return hypervisor.Job{}, h.failRead(action, err)
 	}
 	if running.operation == golibvirt.DomainJobOperationStrUnknown {
 		return hypervisor.Job{}, h.failAs(action, hypervisor.ErrNotFound, "none runs")

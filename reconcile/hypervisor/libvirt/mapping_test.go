@@ -13,35 +13,35 @@ import (
 )
 
 func TestSentinel(t *testing.T) {
-	libvirtErr := func(code golibvirt.ErrorNumber, words string) error {
+	reply := func(code golibvirt.ErrorNumber, words string) error {
 		return fmt.Errorf("wrapped: %w", golibvirt.Error{Code: uint32(code), Message: words})
 	}
 	cases := []struct {
-		err    error
-		change bool
-		want   error
+		err  error
+		kind callKind
+		want error
 	}{
-		{libvirtErr(golibvirt.ErrNoDomain, ""), true, hypervisor.ErrNotFound},
-		{libvirtErr(golibvirt.ErrNoStorageVol, ""), false, hypervisor.ErrNotFound},
-		{libvirtErr(golibvirt.ErrStorageVolExist, ""), true, hypervisor.ErrExists},
-		{libvirtErr(golibvirt.ErrOperationInvalid, "domain is already running"), true, hypervisor.ErrState},
-		{libvirtErr(golibvirt.ErrOperationAborted, ""), true, hypervisor.ErrAborted},
-		{libvirtErr(golibvirt.ErrNoSupport, ""), true, hypervisor.ErrUnsupported},
-		{libvirtErr(golibvirt.ErrOperationTimeout, "cannot acquire state change lock (held by x)"), true,
+		{reply(golibvirt.ErrNoDomain, ""), changeCall, hypervisor.ErrNotFound},
+		{reply(golibvirt.ErrNoStorageVol, ""), readCall, hypervisor.ErrNotFound},
+		{reply(golibvirt.ErrStorageVolExist, ""), changeCall, hypervisor.ErrExists},
+		{reply(golibvirt.ErrOperationInvalid, "domain is already running"), changeCall, hypervisor.ErrState},
+		{reply(golibvirt.ErrOperationAborted, ""), changeCall, hypervisor.ErrAborted},
+		{reply(golibvirt.ErrNoSupport, ""), changeCall, hypervisor.ErrUnsupported},
+		{reply(golibvirt.ErrOperationTimeout, "cannot acquire state change lock (held by x)"), changeCall,
 			hypervisor.ErrState},
-		{libvirtErr(golibvirt.ErrOperationTimeout, "waiting for the guest"), true, hypervisor.ErrUnknown},
-		{libvirtErr(golibvirt.ErrSystemError, "cannot write: No space left on device"), true, hypervisor.ErrNoSpace},
-		{libvirtErr(golibvirt.ErrInternalError, "qemu unexpectedly closed the monitor"), true, hypervisor.ErrRefused},
-		{golibvirt.ErrUnsupported, true, hypervisor.ErrUnsupported},
-		{&NotSentError{errors.New("x")}, true, hypervisor.ErrUnreachable},
-		{&lostError{errors.New("x")}, true, hypervisor.ErrUnknown},
-		{&lostError{errors.New("x")}, false, hypervisor.ErrUnreachable},
-		{errors.New("an answer that can't be decoded"), true, hypervisor.ErrUnknown},
-		{fmt.Errorf("%w: ours", hypervisor.ErrClaimed), true, hypervisor.ErrClaimed},
+		{reply(golibvirt.ErrOperationTimeout, "waiting for the guest"), changeCall, hypervisor.ErrUnknown},
+		{reply(golibvirt.ErrSystemError, "cannot write: No space left on device"), changeCall, hypervisor.ErrNoSpace},
+		{reply(golibvirt.ErrInternalError, "qemu unexpectedly closed the monitor"), changeCall, hypervisor.ErrRefused},
+		{golibvirt.ErrUnsupported, changeCall, hypervisor.ErrUnsupported},
+		{&NotSentError{errors.New("x")}, changeCall, hypervisor.ErrUnreachable},
+		{&lostError{errors.New("x")}, changeCall, hypervisor.ErrUnknown},
+		{&lostError{errors.New("x")}, readCall, hypervisor.ErrUnreachable},
+		{errors.New("an answer that can't be decoded"), changeCall, hypervisor.ErrUnknown},
+		{fmt.Errorf("%w: ours", hypervisor.ErrClaimed), changeCall, hypervisor.ErrClaimed},
 	}
 	for _, c := range cases {
-		if got := sentinelFor(c.err, c.change); got != c.want {
-			t.Errorf("%v (change %t): got %v, want %v", c.err, c.change, got, c.want)
+		if got := sentinelFor(c.err, c.kind); got != c.want {
+			t.Errorf("%v (kind %d): got %v, want %v", c.err, c.kind, got, c.want)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func TestAbortIsSaidOnce(t *testing.T) {
 	} {
 		libvirtErr := golibvirt.Error{Code: uint32(golibvirt.ErrOperationAborted), Message: words}
 		for _, err := range []error{libvirtErr, fmt.Errorf("%w: %w", hypervisor.ErrAborted, libvirtErr)} {
-			if got := h.fail("migrate", err, true); got.Error() != want || !errors.Is(got, hypervisor.ErrAborted) {
+			if got := h.failChange("migrate", err); got.Error() != want || !errors.Is(got, hypervisor.ErrAborted) {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		}

@@ -27,27 +27,27 @@ func (h *host) Migrate(
 	action := "migrate domain " + id + " to " + req.Dest.Name
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	before, err := h.readState(ctx, dom)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	if !before.isActive() {
 		return h.failAs(action, hypervisor.ErrState, "it is off")
 	}
 	args, err := h.prepareMigration(ctx, dom, req)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	err = h.withMigrationProgress(ctx, dom, progress, func() error {
-		return h.withOwnSession(ctx, false, func(s *session) error {
+		return h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
 			_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{args.peer}, args.params,
 				nil, args.flags)
 			return err
 		})
 	})
-	return h.fail(action, h.classifyMigrationError(ctx, dom, before, err), true)
+	return h.failChange(action, h.classifyMigrationError(ctx, dom, before, err))
 }
 
 // migrationArgs holds the arguments of libvirt's migration call.
@@ -237,21 +237,21 @@ func (h *host) classifyMigrationError(ctx context.Context, dom golibvirt.Domain,
 const unlimitedBandwidth = 1<<31 - 1
 
 // HurryMigration implements hypervisor.Migration.
-func (h *host) HurryMigration(ctx context.Context, id string, postCopy bool) error {
+func (h *host) HurryMigration(ctx context.Context, id string, mode hypervisor.HurryMode) error {
 	action := "hurry the migration of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	switch running, err := h.readJob(ctx, dom); {
 	case err != nil:
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	case running.operation != golibvirt.DomainJobOperationStrMigrationOut:
 		return h.failAs(action, hypervisor.ErrState, "none runs")
 	case !running.copyingMemory: // libvirt would discard the new speed and refuse a post-copy
 		return h.failAs(action, hypervisor.ErrState, "it has not come to the memory yet")
 	}
-	if postCopy {
+	if mode == hypervisor.HurryPostCopy {
 		return h.changeDomain(ctx, "begin the post-copy of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 			return rpc.DomainMigrateStartPostCopy(dom, 0)
 		})

@@ -18,7 +18,7 @@ func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 	const action = "list networks"
 	networks, err := h.listBridges(ctx)
 	if err != nil {
-		return nil, h.fail(action, err, false)
+		return nil, h.failRead(action, err)
 	}
 	for _, flag := range []golibvirt.ConnectListAllNetworksFlags{
 		golibvirt.ConnectListNetworksActive, golibvirt.ConnectListNetworksInactive,
@@ -28,7 +28,7 @@ func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 			return listed, err
 		})
 		if err != nil {
-			return nil, h.fail(action, err, false)
+			return nil, h.failRead(action, err)
 		}
 		for _, net := range listed {
 			networks = append(networks, hypervisor.Network{

@@ -28,16 +28,16 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	id := uuid.NewSHA1(poolNamespace, []byte("probe "+peerURI))
 	dom := golibvirt.Domain{Name: "np-probe-" + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
 	if err := h.defineXML(ctx, domainxml.ProbeXML(dom.Name, id.String())); err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
-	err := h.withOwnSession(ctx, false, func(s *session) error { return migrateProbe(s, dom, peerURI) })
+	err := h.withOwnSession(ctx, continueOnCancel, func(s *session) error { return migrateProbe(s, dom, peerURI) })
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.opts.CallTimeout)
 	defer cancel()
 	undefineErr := h.do(cleanup, func(rpc *golibvirt.Libvirt) error { return rpc.DomainUndefineFlags(dom, 0) })
 	if err == nil && undefineErr != nil && !isNotFound(undefineErr) {
 		h.opts.Logger.Warn("a probe domain is left behind", "name", dom.Name, "error", undefineErr)
 	}
-	return h.fail(action, err, false)
+	return h.failRead(action, err)
 }
 
 // migrateProbe attempts the migration. It returns nil if libvirtd failed on comparing the definitions, which happens only

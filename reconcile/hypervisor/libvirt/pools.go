@@ -45,17 +45,17 @@ func (h *host) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor
 	action := "pool " + pool.Path
 	ref, err := h.openPool(ctx, pool)
 	if err != nil {
-		return hypervisor.PoolInfo{}, h.fail(action, err, true)
+		return hypervisor.PoolInfo{}, h.failChange(action, err)
 	}
 	if err := h.refreshPool(ctx, ref); err != nil {
 		h.forgetPool(pool)
-		return hypervisor.PoolInfo{}, h.fail(action, mapPoolError(err), false)
+		return hypervisor.PoolInfo{}, h.failRead(action, mapPoolError(err))
 	}
 	info, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (hypervisor.PoolInfo, error) {
 		_, capacity, _, available, err := rpc.StoragePoolGetInfo(ref)
 		return hypervisor.PoolInfo{Capacity: int64(capacity), Available: int64(available)}, err
 	})
-	return info, h.fail(action, err, false)
+	return info, h.failRead(action, err)
 }
 
 // mapPoolError wraps libvirt's error for a missing directory in ErrNotFound.
@@ -95,7 +95,7 @@ func (h *host) openPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.St
 	dir := path.Clean(pool.Path)
 	ref, err := h.findPool(ctx, dir)
 	if isNotFound(err) {
-		ref, err = h.createPool(ctx, dir, pool.Shared)
+		ref, err = h.createPool(ctx, pool)
 	}
 	if err == nil {
 		h.rememberPool(dir, ref)
@@ -153,8 +153,8 @@ func (h *host) findPool(ctx context.Context, dir string) (golibvirt.StoragePool,
 
 // createPool defines and starts a pool, creating the directory of a local one. If libvirt refuses the start, the
 // definition is removed again.
-func (h *host) createPool(ctx context.Context, dir string, shared bool) (golibvirt.StoragePool, error) {
-	text, err := poolDefinition(dir)
+func (h *host) createPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.StoragePool, error) {
+	text, err := poolDefinition(path.Clean(pool.Path))
 	if err != nil {
 		return golibvirt.StoragePool{}, err
 	}
@@ -164,7 +164,11 @@ func (h *host) createPool(ctx context.Context, dir string, shared bool) (golibvi
 	if err != nil {
 		return ref, err
 	}
-	err = h.startPool(ctx, ref, !shared)
+	flags := golibvirt.StoragePoolCreateWithBuild
+	if pool.Shared {
+		flags = golibvirt.StoragePoolCreateNormal
+	}
+	err = h.startPool(ctx, ref, flags)
 	if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) {
 		// The error to report is that of the start.
 		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolUndefine(ref) })
@@ -173,11 +177,7 @@ func (h *host) createPool(ctx context.Context, dir string, shared bool) (golibvi
 }
 
 // startPool starts a pool unless it is already active.
-func (h *host) startPool(ctx context.Context, ref golibvirt.StoragePool, build bool) error {
-	flags := golibvirt.StoragePoolCreateNormal
-	if build {
-		flags = golibvirt.StoragePoolCreateWithBuild
-	}
+func (h *host) startPool(ctx context.Context, ref golibvirt.StoragePool, flags golibvirt.StoragePoolCreateFlags) error {
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolCreate(ref, flags) })
 	if hasErrorCode(err, golibvirt.ErrOperationInvalid) {
 		return nil // another client has just started it

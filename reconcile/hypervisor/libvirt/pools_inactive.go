@@ -90,7 +90,7 @@ func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir strin
 	h.poolMu.Lock()
 	delete(h.vouched, dir) // the storage may be missing again after the next reboot
 	h.poolMu.Unlock()
-	return h.startPool(ctx, p.ref, false)
+	return h.startPool(ctx, p.ref, golibvirt.StoragePoolCreateNormal)
 }
 
 // aliasPath returns another spelling of a directory's path. libvirt refuses a second pool with the same path, even a
@@ -149,5 +149,5 @@ func (h *host) peekInactiveVolumes(ctx context.Context, dir string) (volumes []h
 // mount.
 func (h *host) RootSize(ctx context.Context) (int64, error) {
 	info, err := h.measureDirectory(ctx, "/")
-	return info.Capacity, h.fail("look at the root directory", err, false)
+	return info.Capacity, h.failRead("look at the root directory", err)
 }

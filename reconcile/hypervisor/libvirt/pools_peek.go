@@ -19,7 +19,7 @@ import (
 func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	action := "pool " + pool.Path
 	if !path.IsAbs(pool.Path) {
-		return hypervisor.PoolInfo{}, h.fail(action, fmt.Errorf("%w: want an absolute path", hypervisor.ErrRefused), true)
+		return hypervisor.PoolInfo{}, h.failChange(action, fmt.Errorf("%w: want an absolute path", hypervisor.ErrRefused))
 	}
 	dir := path.Clean(pool.Path)
 	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
@@ -30,21 +30,21 @@ func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 		return h.EnsurePool(ctx, pool)
 	}
 	if !isNotFound(err) {
-		return hypervisor.PoolInfo{}, h.fail(action, err, false)
+		return hypervisor.PoolInfo{}, h.failRead(action, err)
 	}
 	inactive, err := h.findInactivePool(ctx, dir)
 	if err != nil {
-		return hypervisor.PoolInfo{}, h.fail(action, err, false)
+		return hypervisor.PoolInfo{}, h.failRead(action, err)
 	}
 	if inactive != nil {
 		info, err := h.peekInactivePool(ctx, inactive, dir)
-		return info, h.fail(action, err, false)
+		return info, h.failRead(action, err)
 	}
 	info, err := h.measureDirectory(ctx, dir)
 	for ; isNotFound(mapPoolError(err)) && !pool.Shared && dir != "/"; info, err = h.measureDirectory(ctx, dir) {
 		dir = path.Dir(dir)
 	}
-	return info, h.fail(action, mapPoolError(err), false)
+	return info, h.failRead(action, mapPoolError(err))
 }
 
 // PeekVolumes returns the volumes of a pool as PeekPool last scanned them, without defining or starting the pool. It
@@ -56,13 +56,13 @@ func (h *host) PeekVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervi
 	})
 	if isNotFound(err) {
 		volumes, err := h.peekInactiveVolumes(ctx, dir)
-		return volumes, h.fail(action, mapPoolError(err), false)
+		return volumes, h.failRead(action, mapPoolError(err))
 	}
 	if err != nil {
-		return nil, h.fail(action, mapPoolError(err), false)
+		return nil, h.failRead(action, mapPoolError(err))
 	}
 	volumes, err := h.describeVolumes(ctx, ref)
-	return volumes, h.fail(action, mapPoolError(err), false)
+	return volumes, h.failRead(action, mapPoolError(err))
 }
 
 // measureDirectory returns the size of the file system that holds dir, using a transient pool.

@@ -131,11 +131,11 @@ func (h *host) refuseIfInState(ctx context.Context, verb, id string, already gol
 	action := verb + " domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	state, err := h.readState(ctx, dom)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	if state.state == already {
 		return h.failAs(action, hypervisor.ErrState, "nothing to do")
@@ -149,9 +149,9 @@ func (h *host) SaveDomain(ctx context.Context, id string) error {
 	action := "save domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
-	return h.fail(action, h.withOwnSession(ctx, false, func(s *session) error {
+	return h.failChange(action, h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
 		return s.rpc.DomainManagedSave(dom, 0)
-	}), true)
+	}))
 }

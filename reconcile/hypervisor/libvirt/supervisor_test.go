@@ -27,7 +27,7 @@ func wantError(t *testing.T, action string, err, sentinel error) {
 // heartbeat asks a host the cheapest question.
 func heartbeat(ctx context.Context, h *host) error {
 	_, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (uint64, error) { return rpc.ConnectGetLibVersion() })
-	return h.fail("ask", err, false)
+	return h.failRead("ask", err)
 }
 
 // bubble runs a test in virtual time with a fake libvirtd and a host, which it closes.

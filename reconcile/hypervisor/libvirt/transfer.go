@@ -23,7 +23,7 @@ func (h *host) UploadVolume(
 	action := "upload volume " + path.Join(pool.Path, name)
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	source := &uploadReader{r: io.LimitReader(r, size), size: size, meter: meter{progress: progress}}
 	err = h.transfer(ctx, source.done.Load, func(s *session) error {
@@ -38,7 +38,7 @@ func (h *host) UploadVolume(
 	if localErr := source.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
-	return h.fail(action, err, true)
+	return h.failChange(action, err)
 }
 
 // DownloadVolume implements hypervisor.Storage.
@@ -48,7 +48,7 @@ func (h *host) DownloadVolume(
 	action := "download volume " + path.Join(pool.Path, name)
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	target := &streamWriter{w: w, meter: meter{progress: progress}}
 	err = h.transfer(ctx, target.done.Load, func(s *session) error {
@@ -58,7 +58,7 @@ func (h *host) DownloadVolume(
 	if localErr := target.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
-	return h.fail(action, err, false)
+	return h.failRead(action, err)
 }
 
 // transfer runs a stream on a dedicated connection, which is closed if ctx ends or no byte moves for
@@ -82,7 +82,7 @@ func (h *host) transfer(ctx context.Context, moved func() int64, fn func(s *sess
 			last = now
 		}
 	}()
-	err := h.withOwnSession(ctx, true, fn)
+	err := h.withOwnSession(ctx, closeOnCancel, fn)
 	if cause := context.Cause(ctx); cause != nil && err != nil {
 		return &lostError{cause}
 	}

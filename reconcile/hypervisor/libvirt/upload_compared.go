@@ -45,14 +45,14 @@ func (h *host) UploadCompared(
 	action := "upload volume " + path.Join(pool.Path, name)
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
 	u := newComparedUpload(h, ref, r, size, progress)
 	err = u.run(ctx)
 	if localErr := u.source.failure(); localErr != nil {
 		err = localErr
 	} else if !errors.Is(err, errReadBackDiffers) {
-		return h.fail(action, err, true)
+		return h.failChange(action, err)
 	}
 	return fmt.Errorf("host %s: %s: %w", h.name, action, err)
 }

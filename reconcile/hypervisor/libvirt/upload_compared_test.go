@@ -125,7 +125,7 @@ func TestUploadComparedWhenTheHostFails(t *testing.T) {
 				data := bytes.Repeat([]byte("novaplan!"), size/9+1)[:size]
 				err := newComparedUpload(h, golibvirt.StorageVol{}, bytes.NewReader(data), size, nil).run(t.Context())
 				if !errors.Is(err, errReadBackDiffers) {
-					err = h.fail("upload", err, true)
+					err = h.failChange("upload", err)
 				}
 				if test.want == "" && err != nil ||
 					test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {

@@ -113,7 +113,7 @@ func (h *host) rescanPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 		return ref, err
 	}
 	err = h.refreshPool(ctx, ref)
-	if isNotFound(err) || errors.Is(sentinelFor(err, false), hypervisor.ErrState) {
+	if isNotFound(err) || errors.Is(sentinelFor(err, readCall), hypervisor.ErrState) {
 		// The cached pool was undefined or stopped. Look it up once more.
 		h.forgetPool(pool)
 		if ref, err = h.lookupPool(ctx, pool); err == nil {
@@ -142,10 +142,10 @@ func (h *host) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervi
 	action := "list volumes of " + pool.Path
 	ref, err := h.rescanPool(ctx, pool)
 	if err != nil {
-		return nil, h.fail(action, err, false)
+		return nil, h.failRead(action, err)
 	}
 	volumes, err := h.describeVolumes(ctx, ref)
-	return volumes, h.fail(action, err, false)
+	return volumes, h.failRead(action, err)
 }
 
 // describeVolumes describes the volumes of a pool as they were when it was last scanned, in order of name.
@@ -194,10 +194,10 @@ func (h *host) GetVolume(ctx context.Context, pool hypervisor.Pool, name string)
 	action := "read volume " + path.Join(pool.Path, name)
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return hypervisor.Volume{}, h.fail(action, err, false)
+		return hypervisor.Volume{}, h.failRead(action, err)
 	}
 	volume, err := h.describeVolume(ctx, ref)
-	return volume, h.fail(action, mapPoolError(err), false)
+	return volume, h.failRead(action, mapPoolError(err))
 }
 
 // CreateVolume implements hypervisor.Storage. The pool is rescanned first, because libvirt would overwrite a qcow2 file
@@ -207,7 +207,7 @@ func (h *host) CreateVolume(
 ) (hypervisor.Volume, error) {
 	action := "create volume " + path.Join(pool.Path, spec.Name)
 	if err := checkVolumeName(spec.Name); err != nil {
-		return hypervisor.Volume{}, h.fail(action, err, true)
+		return hypervisor.Volume{}, h.failChange(action, err)
 	}
 	text, err := volumeDefinition(spec)
 	if err != nil {
@@ -215,16 +215,16 @@ func (h *host) CreateVolume(
 	}
 	ref, err := h.rescanPool(ctx, pool)
 	if err != nil {
-		return hypervisor.Volume{}, h.fail(action, err, false)
+		return hypervisor.Volume{}, h.failRead(action, err)
 	}
 	created, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
 		return rpc.StorageVolCreateXML(ref, text, 0)
 	})
 	if err != nil {
-		return hypervisor.Volume{}, h.fail(action, mapCreateError(err), true)
+		return hypervisor.Volume{}, h.failChange(action, mapCreateError(err))
 	}
 	volume, err := h.describeVolume(ctx, created)
-	return volume, h.fail(action, err, true)
+	return volume, h.failChange(action, err)
 }
 
 // mapCreateError wraps libvirt's error for an existing file that it hadn't scanned in ErrExists.
@@ -240,11 +240,11 @@ func (h *host) ResizeVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	action := "resize volume " + path.Join(pool.Path, name)
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
-	return h.fail(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
+	return h.failChange(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		return rpc.StorageVolResize(ref, uint64(bytes), 0)
-	}), true)
+	}))
 }
 
 // DeleteVolume implements hypervisor.Storage.
@@ -252,7 +252,7 @@ func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	action := "delete volume " + path.Join(pool.Path, name)
 	ref, err := h.lookupVolume(ctx, pool, name)
 	if err != nil {
-		return h.fail(action, err, false)
+		return h.failRead(action, err)
 	}
-	return h.fail(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) }), true)
+	return h.failChange(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) }))
 }

@@ -20,7 +20,8 @@ const (
 const pausedByMigration = "migration"
 
 // HurryMigration has the running migration end as fast as the hosts can copy, also one that gets nowhere.
-func (c *conn) HurryMigration(ctx context.Context, uuid string, post bool) error {
+func (c *conn) HurryMigration(ctx context.Context, uuid string, mode hypervisor.HurryMode) error {
+	post := mode == hypervisor.HurryPostCopy
 	return c.change(ctx, "HurryMigration", uuid, func(t *turn, d *domain) error {
 		m := d.job
 		switch {
