@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
+	libvirtdial "github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
@@ -35,7 +35,7 @@ func TestLanguageAndDriverAgreeOnURIs(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, diags := lang.Load(context.Background(), dir, lang.Options{})
-		_, err := libvirt.ParseURI(uri)
+		_, err := libvirtdial.ParseURI(uri)
 		if (err != nil) != diags.HasErrors() {
 			t.Errorf("%q: the language says %v, the driver %v", uri, diags, err)
 		}

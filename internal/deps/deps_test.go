@@ -38,9 +38,14 @@ var rooms = map[string][]string{
 	"planner/placement": {"spec", "cluster/state"},
 	"planner":           {"spec", "cluster/state", "planner/placement", "internal/mutant"},
 
+	"reconcile/hypervisor/libvirt/dial":      {},
+	"reconcile/hypervisor/libvirt/rpcconn":   {},
+	"reconcile/hypervisor/libvirt/domainxml": {"reconcile/hypervisor"},
+	"reconcile/hypervisor/libvirt": {"reconcile/hypervisor", "reconcile/hypervisor/libvirt/dial",
+		"reconcile/hypervisor/libvirt/rpcconn", "reconcile/hypervisor/libvirt/domainxml"},
+
 	"reconcile/hypervisor":             {},
 	"reconcile/hypervisor/conformance": {"reconcile/hypervisor"},
-	"reconcile/hypervisor/libvirt":     {"reconcile/hypervisor"},
 	"reconcile/hypervisor/sim":         {"reconcile/hypervisor"},
 	"reconcile/disk":                   {"spec", "reconcile/hypervisor"},
 	"reconcile/operation": {"spec", "cluster/state", "planner", "reconcile/hypervisor", "reconcile/disk",

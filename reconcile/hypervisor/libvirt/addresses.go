@@ -11,6 +11,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
 // addressSessionIdle is how long the connection for address queries stays open after its last use.
@@ -64,7 +65,7 @@ func (c *addressCache) connect(ctx context.Context, h *host) (*session, error) {
 	}
 	s, err := openSession(ctx, h.endpoint, h.opts)
 	if err != nil {
-		return nil, &NotSentError{err}
+		return nil, &rpcconn.NotSentError{Err: err}
 	}
 	stop := context.AfterFunc(h.background, func() { s.close(errClosed) })
 	c.session, c.entries = s, map[string]addressEntry{}

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
-	"strconv"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
@@ -26,8 +25,8 @@ func (h *host) OpenDisplay(ctx context.Context, id string, rw io.ReadWriter) err
 	case port <= 0:
 		return h.failAs(action, hypervisor.ErrState, "it has no VNC server now")
 	}
-	conn, err := Loopback(ctx, h.endpoint, port)
-	if errors.Is(err, hypervisor.ErrUnsupported) {
+	conn, err := dial.Loopback(ctx, h.endpoint, port)
+	if errors.Is(err, dial.ErrNoLoopback) {
 		return h.failAs(action, hypervisor.ErrUnsupported,
 			"VNC listens on the host's loopback, and %s leads only to its libvirtd: use a qemu+ssh URI",
 			h.endpoint.Transport)
@@ -50,24 +49,6 @@ func (h *host) displayPort(ctx context.Context, id string) (int, error) {
 		return 0, err
 	}
 	return domainxml.VNCPort(text)
-}
-
-// Loopback connects to a TCP port on the loopback interface of the host at e. It returns ErrNoLoopback unless the
-// transport is unix or ssh.
-func Loopback(ctx context.Context, e Endpoint, port int) (net.Conn, error) {
-	to := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
-	switch e.Transport {
-	case TransportUnix:
-		return new(net.Dialer).DialContext(ctx, "tcp", to)
-	case TransportSSH:
-		return startProcess(exec.Command("ssh", sshForwardArguments(e, to)...), func(stderr string, err error) error {
-			if stderr == "" {
-				return io.EOF
-			}
-			return explainSSH(e, stderr, err)
-		})
-	}
-	return nil, hypervisor.ErrUnsupported
 }
 
 // splice copies both ways until one end is done, and closes conn.

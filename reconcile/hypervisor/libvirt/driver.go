@@ -9,6 +9,8 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
 // Driver opens libvirt hosts.
@@ -23,12 +25,12 @@ var _ hypervisor.Driver = (*Driver)(nil)
 
 // Open implements hypervisor.Driver. It fails when a URI can't be parsed; the host is dialled in the background.
 func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.Host, error) {
-	endpoint, err := ParseURI(target.URI)
+	endpoint, err := dial.ParseURI(target.URI)
 	if err != nil {
 		return nil, fmt.Errorf("host %s: %w", target.Name, err)
 	}
 	if target.PeerURI != "" {
-		if _, err := ParseURI(target.PeerURI); err != nil {
+		if _, err := dial.ParseURI(target.PeerURI); err != nil {
 			return nil, fmt.Errorf("host %s: peer URI: %w", target.Name, err)
 		}
 	}
@@ -57,7 +59,7 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 type host struct {
 	name     string
 	virtType string
-	endpoint Endpoint
+	endpoint dial.Endpoint
 	opts     Options
 
 	supervisor *supervisor
@@ -128,7 +130,7 @@ const (
 func (h *host) withOwnSession(ctx context.Context, onCancel cancelPolicy, fn func(s *session) error) error {
 	own, err := openSession(ctx, h.endpoint, h.opts)
 	if err != nil {
-		return &NotSentError{err}
+		return &rpcconn.NotSentError{Err: err}
 	}
 	done := make(chan error, 1)
 	stop := context.AfterFunc(h.background, func() { own.close(errClosed) })

@@ -9,6 +9,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
 // lostError marks a request that was sent but not answered. It may have taken effect, or may still do so.
@@ -21,14 +22,14 @@ func (e *lostError) Unwrap() error { return e.err }
 // rpcconn.NotSentError, or a lostError.
 func (s *session) classify(err error) error {
 	var libvirtErr golibvirt.Error
-	var notSent *NotSentError
+	var notSent *rpcconn.NotSentError
 	switch {
 	case err == nil, errors.As(err, &libvirtErr), errors.Is(err, golibvirt.ErrUnsupported):
 		return err
 	case errors.As(err, &notSent):
 		return err
 	case errors.Is(err, syscall.EINVAL): // the library's error for a connection that was already closed
-		return &NotSentError{s.cause(err)}
+		return &rpcconn.NotSentError{Err: s.cause(err)}
 	}
 	return &lostError{s.cause(err)}
 }
@@ -57,7 +58,7 @@ func sentinelFor(err error, kind callKind) error {
 		}
 	}
 	var libvirtErr golibvirt.Error
-	var notSent *NotSentError
+	var notSent *rpcconn.NotSentError
 	switch {
 	case errors.As(err, &libvirtErr):
 		return sentinelForReply(libvirtErr)

@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync"
 	"testing"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 )
 
 // The procedures that the tests' libvirtd knows, by libvirt's numbers.
@@ -16,14 +18,18 @@ const (
 	procOpen              = 1
 	procAuthList          = 66
 	procLibVersion        = 157
+	procDownload          = 209
 	procDefine            = 350
 	procCreate            = 196
 	procRegister          = 316
 	procLifecycle         = 318
 	remoteProgram         = 0x20008086
 	statusOK, statusError = 0, 1
+	statusContinue        = 2
 	typeReply             = 1
 	typeMessage           = 2
+	typeStream            = 3
+	headerSize            = 28
 )
 
 // fakeLibvirtd answers libvirt's RPC protocol over pipes. Tests script it: a handler per procedure.
@@ -70,7 +76,7 @@ func (f *fakeLibvirtd) dialled() int {
 	return f.dials
 }
 
-func (f *fakeLibvirtd) dial(context.Context, Endpoint) (net.Conn, error) {
+func (f *fakeLibvirtd) dial(context.Context, dial.Endpoint) (net.Conn, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.dials++
@@ -96,7 +102,7 @@ func (f *fakeLibvirtd) serve(c *fakeClient) {
 		f.mu.Unlock()
 		switch {
 		case silent:
-		case call.kind == packetStream && streamed != nil:
+		case call.kind == typeStream && streamed != nil:
 			streamed(c, call)
 		case handler == nil:
 			c.fail(call, 3, "no such procedure in the test")
@@ -157,7 +163,7 @@ func readPacket(r io.Reader) (packet, error) {
 	payload := make([]byte, size-headerSize)
 	_, err := io.ReadFull(r, payload)
 	word := func(at int) uint32 { return binary.BigEndian.Uint32(head[at:]) }
-	return packet{word(offsetProcedure), word(offsetType), word(offsetSerial), word(offsetStatus), payload}, err
+	return packet{proc: word(12), kind: word(16), serial: word(20), status: word(24), payload: payload}, err
 }
 
 func xdrInts(values ...uint32) []byte {

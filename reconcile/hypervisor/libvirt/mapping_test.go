@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
 func TestSentinel(t *testing.T) {
@@ -33,7 +34,7 @@ func TestSentinel(t *testing.T) {
 		{reply(golibvirt.ErrSystemError, "cannot write: No space left on device"), changeCall, hypervisor.ErrNoSpace},
 		{reply(golibvirt.ErrInternalError, "qemu unexpectedly closed the monitor"), changeCall, hypervisor.ErrRefused},
 		{golibvirt.ErrUnsupported, changeCall, hypervisor.ErrUnsupported},
-		{&NotSentError{errors.New("x")}, changeCall, hypervisor.ErrUnreachable},
+		{&rpcconn.NotSentError{Err: errors.New("x")}, changeCall, hypervisor.ErrUnreachable},
 		{&lostError{errors.New("x")}, changeCall, hypervisor.ErrUnknown},
 		{&lostError{errors.New("x")}, readCall, hypervisor.ErrUnreachable},
 		{errors.New("an answer that can't be decoded"), changeCall, hypervisor.ErrUnknown},

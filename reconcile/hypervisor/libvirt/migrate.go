@@ -10,6 +10,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
@@ -65,7 +66,7 @@ func (h *host) prepareMigration(
 	if err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
-	args.flags = migrateFlags(req, h.opts.MigrateTLS || peer.Transport == TransportTLS)
+	args.flags = migrateFlags(req, h.opts.MigrateTLS || peer.Transport == dial.TransportTLS)
 	live, err := h.migratableXML(ctx, dom, 0)
 	if err != nil {
 		return args, err
@@ -86,9 +87,9 @@ func (h *host) prepareMigration(
 }
 
 // peerEndpoint parses the URI of a peer. It refuses unix sockets, which another host would resolve to itself.
-func peerEndpoint(uri string) (Endpoint, error) {
-	e, err := ParseURI(uri)
-	if err == nil && e.Transport == TransportUnix {
+func peerEndpoint(uri string) (dial.Endpoint, error) {
+	e, err := dial.ParseURI(uri)
+	if err == nil && e.Transport == dial.TransportUnix {
 		err = fmt.Errorf("%s can't be reached from another host: set the destination's peer_uri", uri)
 	}
 	return e, err

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 )
 
 // Options configures the driver. The zero value suits real hosts.
@@ -25,7 +27,7 @@ type Options struct {
 	MigrateTLS bool
 
 	// Dial replaces the driver's own dialling; for tests.
-	Dial func(ctx context.Context, endpoint Endpoint) (net.Conn, error)
+	Dial func(ctx context.Context, endpoint dial.Endpoint) (net.Conn, error)
 }
 
 func (o Options) withDefaults() Options {
@@ -50,7 +52,7 @@ func (o Options) withDefaults() Options {
 		}
 	}
 	if o.Dial == nil {
-		o.Dial = Libvirtd
+		o.Dial = dial.Libvirtd
 	}
 	return o
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
 // poolNamespace is the UUID namespace of the pools that the driver defines. A path has the same UUID on every host.
@@ -109,7 +110,7 @@ func (h *host) lockPools(ctx context.Context) error {
 	case h.poolLock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return &NotSentError{ctx.Err()}
+		return &rpcconn.NotSentError{Err: ctx.Err()}
 	}
 }
 
@@ -208,7 +209,7 @@ func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error
 		case <-timer.C:
 		case <-ctx.Done():
 			timer.Stop()
-			return &NotSentError{ctx.Err()}
+			return &rpcconn.NotSentError{Err: ctx.Err()}
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
 // callSlots is the number of concurrent calls on one connection. libvirtd serves five requests per client at a time
@@ -17,7 +20,7 @@ const callSlots = 4
 
 // session is one connection to a libvirtd with RPC on it.
 type session struct {
-	conn  *guardedConn
+	conn  *rpcconn.Conn
 	rpc   *golibvirt.Libvirt
 	slots chan struct{}
 	// heartbeatNow requests an immediate heartbeat after a call has timed out.
@@ -32,14 +35,14 @@ type fixedDialer struct{ net.Conn }
 func (f fixedDialer) Dial() (net.Conn, error) { return f.Conn, nil }
 
 // openSession dials and logs in. ctx applies only to opening the session.
-func openSession(ctx context.Context, e Endpoint, opts Options) (*session, error) {
+func openSession(ctx context.Context, e dial.Endpoint, opts Options) (*session, error) {
 	ctx, cancel := context.WithTimeout(ctx, opts.DialTimeout)
 	defer cancel()
 	raw, err := opts.Dial(ctx, e)
 	if err != nil {
 		return nil, err
 	}
-	conn := newGuardedConn(raw)
+	conn := rpcconn.New(raw)
 	rpc := golibvirt.NewWithDialer(fixedDialer{conn})
 	login := make(chan error, 1)
 	go func() { login <- rpc.ConnectToURI(golibvirt.ConnectURI(e.Remote)) }()
@@ -49,7 +52,7 @@ func openSession(ctx context.Context, e Endpoint, opts Options) (*session, error
 		conn.CloseWithError(fmt.Errorf("no answer from libvirtd: %w", ctx.Err()))
 		err = <-login // closing the connection ends the login
 	}
-	close(conn.loginDone)
+	conn.EndLogin()
 	if err != nil {
 		cause := explainLoginError(conn, err)
 		conn.Close()
@@ -65,7 +68,7 @@ func openSession(ctx context.Context, e Endpoint, opts Options) (*session, error
 
 // explainLoginError returns the most useful error for a failed login: libvirt's reply, or else the reason why the connection
 // ended.
-func explainLoginError(conn *guardedConn, err error) error {
+func explainLoginError(conn *rpcconn.Conn, err error) error {
 	var libvirtErr golibvirt.Error
 	if errors.As(err, &libvirtErr) {
 		if golibvirt.ErrorNumber(libvirtErr.Code) == golibvirt.ErrAuthFailed ||
@@ -98,7 +101,7 @@ func (s *session) stream(call func(rpc *golibvirt.Libvirt) error) error {
 }
 
 // done returns a channel that is closed when the session has ended.
-func (s *session) done() <-chan struct{} { return s.conn.done }
+func (s *session) done() <-chan struct{} { return s.conn.Done() }
 
 // do runs fn, which makes one RPC call, and waits for at most limit. A request can't be cancelled, so if the wait ends
 // first, fn continues in the background until the reply arrives or the session ends.
@@ -121,19 +124,19 @@ func (s *session) acquireSlot(ctx context.Context) error {
 	case s.slots <- struct{}{}:
 		return nil
 	case <-ctx.Done():
-		return &NotSentError{ctx.Err()}
+		return &rpcconn.NotSentError{Err: ctx.Err()}
 	case <-s.done():
-		return &NotSentError{s.conn.Err()}
+		return &rpcconn.NotSentError{Err: s.conn.Err()}
 	}
 }
 
 // run is do without a slot, for the heartbeat.
 func (s *session) run(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
 	if err := ctx.Err(); err != nil {
-		return &NotSentError{err}
+		return &rpcconn.NotSentError{Err: err}
 	}
 	if cause := s.conn.Err(); cause != nil {
-		return &NotSentError{cause}
+		return &rpcconn.NotSentError{Err: cause}
 	}
 	done := make(chan error, 1)
 	go func() { done <- fn(s.rpc) }()

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
 // retryAfter is how long calls fail at once with the error of the last dial. After that time a call triggers a new
@@ -22,7 +25,7 @@ var errClosed = errors.New("the driver's host is closed")
 
 // supervisor maintains one session to a host. It dials, sends heartbeats, and redials when the session ends.
 type supervisor struct {
-	endpoint  Endpoint
+	endpoint  dial.Endpoint
 	opts      Options
 	onSession func(s *session, reconnected bool) // runs whenever a session has been opened
 
@@ -39,7 +42,7 @@ type supervisor struct {
 	dialNow  chan struct{} // cuts a backoff short
 }
 
-func startSupervisor(e Endpoint, opts Options, onSession func(*session, bool)) *supervisor {
+func startSupervisor(e dial.Endpoint, opts Options, onSession func(*session, bool)) *supervisor {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &supervisor{
 		endpoint: e, opts: opts, onSession: onSession,
@@ -77,18 +80,17 @@ func (s *supervisor) session(ctx context.Context) (*session, error) {
 			return live, nil
 		}
 		if live == nil && !dialing {
-			return nil, &NotSentError{err}
+			return nil, &rpcconn.NotSentError{Err: err}
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, &NotSentError{
-				&dialError{
-					"no answer yet: the host is down, a firewall swallows the connection, or libvirtd hangs", ctx.Err(),
-				},
-			}
+			return nil, &rpcconn.NotSentError{Err: &dial.Error{
+				Message: "no answer yet: the host is down, a firewall swallows the connection, or libvirtd hangs",
+				Err:     ctx.Err(),
+			}}
 		case <-s.ctx.Done():
-			return nil, &NotSentError{errClosed}
+			return nil, &rpcconn.NotSentError{Err: errClosed}
 		}
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
 const procUpload = 208
@@ -81,10 +83,10 @@ func (v *fakeVolume) send(c *fakeClient, call packet) {
 	c.reply(call, nil)
 	for len(data) > 0 {
 		n := min(len(data), 256<<10)
-		c.send(procDownload, packetStream, call.serial, statusContinue, data[:n])
+		c.send(procDownload, typeStream, call.serial, statusContinue, data[:n])
 		data = data[n:]
 	}
-	c.send(procDownload, packetStream, call.serial, statusContinue, nil)
+	c.send(procDownload, typeStream, call.serial, statusContinue, nil)
 }
 
 // TestUploadComparedWhenTheHostFails: no copy counts that wasn't read back as it was sent, and nothing hangs.
@@ -113,10 +115,10 @@ func TestUploadComparedWhenTheHostFails(t *testing.T) {
 		}, "host kvm1: upload", 0},
 		"silent from the start": {func(v *fakeVolume) {
 			v.read = func(uint64) bool { return false }
-		}, "nothing moved", 2*time.Minute + StreamOpenGrace},
+		}, "nothing moved", 2*time.Minute + rpcconn.StreamOpenGrace},
 		"silent at the end": {func(v *fakeVolume) {
 			v.read = func(at uint64) bool { return at < 8<<20 }
-		}, "nothing moved", 2*time.Minute + StreamOpenGrace},
+		}, "nothing moved", 2*time.Minute + rpcconn.StreamOpenGrace},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
@@ -145,7 +147,7 @@ func TestAConnectionStaysUntilItsStreamIsOpen(t *testing.T) {
 		v := newFakeVolume(f, 10)
 		opened := 0
 		f.handle(procDownload, func(c *fakeClient, call packet) {
-			time.Sleep(StreamOpenGrace / 2)
+			time.Sleep(rpcconn.StreamOpenGrace / 2)
 			if err := c.conn.SetDeadline(time.Time{}); err != nil {
 				t.Errorf("hung up while a stream was being opened: %v", err)
 			}

@@ -1,18 +1,14 @@
-package libvirt
+package rpcconn
 
 import (
 	"bufio"
-	"encoding/binary"
-	"errors"
-	"fmt"
-	"io"
 	"net"
 	"sync"
 	"time"
 )
 
-// guardedConn wraps a connection to libvirtd for use by the RPC library.
-type guardedConn struct {
+// Conn wraps a connection to libvirtd for use by the RPC library.
+type Conn struct {
 	net.Conn
 	packets *replyFirstReader // the source of Read
 
@@ -27,9 +23,10 @@ type guardedConn struct {
 	closing bool          // no more streams may be opened
 }
 
-func newGuardedConn(conn net.Conn) *guardedConn {
+// New wraps conn. The caller must call EndLogin once the login has succeeded or failed.
+func New(conn net.Conn) *Conn {
 	checked := bufio.NewReaderSize(&frameReader{r: conn}, readBufferSize)
-	c := &guardedConn{Conn: conn, loginDone: make(chan struct{}), done: make(chan struct{})}
+	c := &Conn{Conn: conn, loginDone: make(chan struct{}), done: make(chan struct{})}
 	c.packets = newReplyFirstReader(checked, c.EndStreamOpen)
 	return c
 }
@@ -41,10 +38,14 @@ const readBufferSize = 64 << 10
 // can't act on such a request.
 type NotSentError struct{ Err error }
 
+// Error returns the message of the cause.
 func (e *NotSentError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the cause.
 func (e *NotSentError) Unwrap() error { return e.Err }
 
-func (c *guardedConn) Read(p []byte) (int, error) {
+// Read returns checked and ordered packets. An error closes the connection.
+func (c *Conn) Read(p []byte) (int, error) {
 	n, err := c.packets.Read(p)
 	if err != nil {
 		c.CloseWithError(err)
@@ -54,11 +55,14 @@ func (c *guardedConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// EndLogin marks the login as finished, after which Read returns errors without delay. Call it exactly once.
+func (c *Conn) EndLogin() { close(c.loginDone) }
+
 // loginGrace is longer than the library needs after the last reply of a login. If it expires, the login is waiting for
 // a reply that will never come, and must receive the error.
 const loginGrace = 100 * time.Millisecond
 
-func (c *guardedConn) awaitLogin() {
+func (c *Conn) awaitLogin() {
 	timer := time.NewTimer(loginGrace)
 	defer timer.Stop()
 	select {
@@ -67,7 +71,8 @@ func (c *guardedConn) awaitLogin() {
 	}
 }
 
-func (c *guardedConn) Write(p []byte) (int, error) {
+// Write sends p. An error closes the connection and is a *NotSentError.
+func (c *Conn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	if err != nil {
 		c.CloseWithError(err)
@@ -77,13 +82,13 @@ func (c *guardedConn) Write(p []byte) (int, error) {
 }
 
 // Close ends the connection and every call on it.
-func (c *guardedConn) Close() error {
+func (c *Conn) Close() error {
 	c.CloseWithError(net.ErrClosed)
 	return nil
 }
 
 // CloseWithError closes the connection. Err returns the cause given in the first call.
-func (c *guardedConn) CloseWithError(cause error) {
+func (c *Conn) CloseWithError(cause error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cause != nil {
@@ -98,7 +103,7 @@ func (c *guardedConn) CloseWithError(cause error) {
 const StreamOpenGrace = 2 * time.Second
 
 // BeginStreamOpen must precede each call that opens a stream. It fails if the connection is about to be closed.
-func (c *guardedConn) BeginStreamOpen() error {
+func (c *Conn) BeginStreamOpen() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closing {
@@ -109,7 +114,7 @@ func (c *guardedConn) BeginStreamOpen() error {
 }
 
 // EndStreamOpen marks the call that opens a stream as answered or finished.
-func (c *guardedConn) EndStreamOpen() {
+func (c *Conn) EndStreamOpen() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.opening != nil {
@@ -121,7 +126,7 @@ func (c *guardedConn) EndStreamOpen() {
 // AwaitStreamOpen refuses new streams and waits for a pending one to open. Call it before closing the connection. If a
 // connection ends while a libvirtd worker is opening a stream for it, the worker and the main loop both free the stream
 // and libvirtd crashes (seen with 9.0).
-func (c *guardedConn) AwaitStreamOpen() {
+func (c *Conn) AwaitStreamOpen() {
 	c.mu.Lock()
 	opening := c.opening
 	c.closing = true
@@ -139,60 +144,11 @@ func (c *guardedConn) AwaitStreamOpen() {
 }
 
 // Err returns the reason why the connection ended, or nil while it is open.
-func (c *guardedConn) Err() error {
+func (c *Conn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.cause
 }
 
-const (
-	headerSize    = 28       // bytes, length word included
-	maxPacketSize = 64 << 20 // bytes; libvirt's own limit is 32 MiB and a little
-)
-
-var errNotLibvirt = errors.New("what answers there is not libvirtd")
-
-// frameReader reads from a connection and fails if the data isn't framed as libvirt packets.
-type frameReader struct {
-	r      io.Reader
-	frames frameGuard
-}
-
-func (f *frameReader) Read(p []byte) (int, error) {
-	n, err := f.r.Read(p)
-	if wrong := f.frames.check(p[:n]); wrong != nil {
-		return 0, wrong
-	}
-	return n, err
-}
-
-// frameGuard checks the length word of each packet in a byte stream, however the stream is split into reads. A peer
-// that isn't libvirtd, such as a web or ssh server, fails on its first four bytes.
-type frameGuard struct {
-	word [4]byte
-	have int   // bytes of word received so far
-	left int64 // bytes of the current packet still to come
-}
-
-func (g *frameGuard) check(p []byte) error {
-	for len(p) > 0 {
-		if g.left > 0 {
-			skip := min(g.left, int64(len(p)))
-			g.left -= skip
-			p = p[skip:]
-			continue
-		}
-		n := copy(g.word[g.have:], p)
-		g.have += n
-		p = p[n:]
-		if g.have < len(g.word) {
-			return nil
-		}
-		size := binary.BigEndian.Uint32(g.word[:])
-		if size < headerSize || size > maxPacketSize {
-			return fmt.Errorf("%w: it sent a packet of %d bytes (%q)", errNotLibvirt, size, g.word[:])
-		}
-		g.have, g.left = 0, int64(size)-int64(len(g.word))
-	}
-	return nil
-}
+// Done returns a channel that is closed when the connection has ended.
+func (c *Conn) Done() <-chan struct{} { return c.done }

@@ -1,4 +1,4 @@
-package libvirt
+package dial
 
 import (
 	"context"
@@ -71,29 +71,29 @@ func explainTCP(err error, e Endpoint) error {
 	var timeout net.Error
 	switch {
 	case errors.As(err, &name):
-		return &dialError{fmt.Sprintf("the name %s can't be resolved", name.Name), err}
+		return &Error{fmt.Sprintf("the name %s can't be resolved", name.Name), err}
 	case platform.IsErrno(err, syscall.ECONNREFUSED):
-		return &dialError{
+		return &Error{
 			fmt.Sprintf("nothing listens on %s: start libvirtd-tcp.socket or libvirtd-tls.socket on the host, "+
 				"or use qemu+ssh", e.address()), err,
 		}
 	case platform.IsErrno(err, syscall.EHOSTUNREACH), platform.IsErrno(err, syscall.ENETUNREACH):
-		return &dialError{fmt.Sprintf("no way to %s: is the host up, and on this network?", e.address()), err}
+		return &Error{fmt.Sprintf("no way to %s: is the host up, and on this network?", e.address()), err}
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
-		return &dialError{fmt.Sprintf("%s is silent: is the host up, and does a firewall let us in?", e.address()), err}
+		return &Error{fmt.Sprintf("%s is silent: is the host up, and does a firewall let us in?", e.address()), err}
 	}
 	return err
 }
 
-// dialError is a failure to connect, described for the user. The underlying error is available for errors.Is and
+// Error is a failure to connect, described for the user. The underlying error is available for errors.Is and
 // errors.As, but isn't printed.
-type dialError struct {
+type Error struct {
 	Message string
 	Err     error
 }
 
 // Error returns the description.
-func (e *dialError) Error() string { return e.Message }
+func (e *Error) Error() string { return e.Message }
 
 // Unwrap returns the underlying error.
-func (e *dialError) Unwrap() error { return e.Err }
+func (e *Error) Unwrap() error { return e.Err }

@@ -1,4 +1,4 @@
-package libvirt
+package rpcconn
 
 import (
 	"errors"
@@ -52,8 +52,8 @@ func TestFrameGuardRefusesOtherProtocols(t *testing.T) {
 func TestConnKeepsTheFirstCause(t *testing.T) {
 	ours, theirs := net.Pipe()
 	defer theirs.Close()
-	conn := newGuardedConn(ours)
-	close(conn.loginDone)
+	conn := New(ours)
+	conn.EndLogin()
 	first := errors.New("first")
 	conn.CloseWithError(first)
 	conn.CloseWithError(errors.New("second"))
@@ -63,7 +63,7 @@ func TestConnKeepsTheFirstCause(t *testing.T) {
 	if got := conn.Err(); got != first {
 		t.Errorf("cause %v", got)
 	}
-	<-conn.done
+	<-conn.Done()
 	_, err := conn.Write([]byte("x"))
 	var notSent *NotSentError
 	if !errors.As(err, &notSent) {

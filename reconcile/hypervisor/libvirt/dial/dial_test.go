@@ -1,12 +1,10 @@
-package libvirt
+package dial
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -21,47 +19,6 @@ func TestSSHArguments(t *testing.T) {
 	want := "-T -e none -o BatchMode=yes -o ConnectTimeout=10 -p 2222 -l root -- kvm1 virt-ssh-helper qemu:///system"
 	if diff := cmp.Diff(want, strings.Join(sshArguments(e), " ")); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
-	}
-}
-
-// fakeSSH puts a script in place of ssh.
-func fakeSSH(t *testing.T, script string) {
-	t.Helper()
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte("#!/bin/sh\n"+script), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-}
-
-func TestSSHFailuresSayWhatToDo(t *testing.T) {
-	cases := map[string]struct{ script, want string }{
-		"host key": {"echo 'Host key verification failed.' >&2; exit 255", "accept it once with: ssh root@kvm1"},
-		"changed": {"echo '@ WARNING: REMOTE HOST IDENTIFICATION HAS CHANGED! @' >&2; exit 255",
-			"ssh-keygen -R kvm1"},
-		"no key": {"echo 'root@kvm1: Permission denied (publickey).' >&2; exit 255", "ssh-copy-id root@kvm1"},
-		"no helper": {"echo 'bash: line 1: virt-ssh-helper: command not found' >&2; exit 127",
-			"apt install libvirt-daemon"},
-		"refused": {"echo 'ssh: connect to host kvm1 port 22: Connection refused' >&2; exit 255",
-			"no ssh server listens there"},
-		"no name": {"echo 'ssh: Could not resolve hostname kvm1: Name or service not known' >&2; exit 255",
-			"can't be resolved"},
-		"no libvirt": {"echo \"virt-ssh-helper: cannot connect to '/run/libvirt/libvirt-sock': " +
-			"Failed to connect socket to '/run/libvirt/libvirt-sock'\" >&2; exit 1", "libvirtd doesn't answer"},
-		"other":   {"echo one >&2; echo 'something odd' >&2; exit 3", "ssh root@kvm1: something odd"},
-		"mute":    {"exit 3", "exit status 3"},
-		"success": {"exit 0", "connection closed"},
-		"banner":  {"echo 'Welcome to kvm1!'; exec sleep 5", "not libvirtd"},
-	}
-	for name, c := range cases {
-		t.Run(name, func(t *testing.T) {
-			fakeSSH(t, c.script)
-			_, err := openSession(t.Context(), Endpoint{Transport: TransportSSH, Host: "kvm1", User: "root",
-				Remote: "qemu:///system"}, Options{}.withDefaults())
-			if err == nil || !strings.Contains(err.Error(), c.want) {
-				t.Errorf("got error %v, want one with %q", err, c.want)
-			}
-		})
 	}
 }
 
@@ -81,20 +38,6 @@ func TestProcessConnCarriesBytesBothWays(t *testing.T) {
 		t.Error(err)
 	}
 	<-conn.exited // cat ends when its input does
-}
-
-func TestSSHThatHangsIsGivenUp(t *testing.T) {
-	fakeSSH(t, "exec sleep 1000")
-	ctx, cancel := context.WithCancel(t.Context())
-	opts := Options{Dial: func(ctx context.Context, e Endpoint) (net.Conn, error) {
-		defer cancel() // as if the caller's patience ended as soon as ssh runs
-		return dialSSH(ctx, e)
-	}}
-	_, err := openSession(ctx, Endpoint{Transport: TransportSSH, Host: "kvm1", Remote: "qemu:///system"},
-		opts.withDefaults())
-	if !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
-	}
 }
 
 func TestTailKeepsTheEnd(t *testing.T) {

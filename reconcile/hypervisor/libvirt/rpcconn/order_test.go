@@ -1,4 +1,4 @@
-package libvirt
+package rpcconn
 
 import (
 	"bytes"
@@ -9,15 +9,27 @@ import (
 	"testing"
 	"testing/iotest"
 
-	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 )
 
+// These values are from libvirt's RPC protocol.
 const (
+	remoteProgram  = 0x20008086
 	procDownload   = 209
-	statusContinue = 2 // status of a stream's packet
+	procLifecycle  = 318
+	procDefine     = 350
+	typeMessage    = 2
+	statusError    = 1
+	statusContinue = 2 // of a stream's packet
 )
+
+func xdrInts(values ...uint32) (out []byte) {
+	for _, value := range values {
+		out = binary.BigEndian.AppendUint32(out, value)
+	}
+	return out
+}
 
 // wirePacket is a packet as libvirtd sends it.
 func wirePacket(proc, kind, serial, status uint32, payload string) []byte {
@@ -106,28 +118,5 @@ func TestAStreamThatIsNeverAnsweredEnds(t *testing.T) {
 	_, err := io.ReadAll(newReplyFirstReader(bytes.NewReader(bytes.Repeat(packet, 17)), func() {}))
 	if !errors.Is(err, errStreamUnopened) {
 		t.Errorf("17 MiB of an unanswered stream: %v", err)
-	}
-}
-
-// TestDownloadWhoseDataComesBeforeTheReply: the library gets all of it, and ends.
-func TestDownloadWhoseDataComesBeforeTheReply(t *testing.T) {
-	fake := newFake()
-	fake.handle(procDownload, func(c *fakeClient, call packet) {
-		c.send(call.proc, packetStream, call.serial, statusContinue, []byte("first "))
-		c.reply(call, nil)
-		c.send(call.proc, packetStream, call.serial, statusContinue, []byte("second"))
-		c.send(call.proc, packetStream, call.serial, statusContinue, nil)
-	})
-	s, err := openSession(t.Context(), Endpoint{}, Options{Dial: fake.dial}.withDefaults())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.close(errClosed)
-	var got bytes.Buffer
-	if err := s.rpc.StorageVolDownload(golibvirt.StorageVol{Pool: "pool", Name: "volume"}, &got, 0, 0, 0); err != nil {
-		t.Fatal(err)
-	}
-	if got.String() != "first second" {
-		t.Errorf("got %q", got.String())
 	}
 }

@@ -1,4 +1,4 @@
-package libvirt
+package dial
 
 import (
 	"context"
@@ -58,7 +58,7 @@ func loadTLSConfig(e Endpoint) (*tls.Config, error) {
 		}
 		return files.config(ca, e)
 	}
-	return nil, &dialError{
+	return nil, &Error{
 		"there is no CA certificate for TLS: put it where libvirt looks (/etc/pki/CA/cacert.pem), " +
 			"or name its folder with ?pkipath= in the uri", missing,
 	}
@@ -113,7 +113,7 @@ func explainTLS(err error, e Endpoint) error {
 	case errors.As(err, &name):
 		return fmt.Errorf("the certificate of %s is for another name (%w)", e.Host, err)
 	case errors.As(err, &plain):
-		return &dialError{
+		return &Error{
 			e.address() + " doesn't speak TLS: is that libvirtd-tcp? Then the uri begins with qemu+tcp", err,
 		}
 	}

@@ -1,4 +1,4 @@
-package libvirt
+package rpcconn
 
 import (
 	"encoding/binary"
@@ -19,7 +19,7 @@ const (
 const (
 	packetReply  = 1
 	packetStream = 3
-	statusGood   = 0
+	statusOK     = 0
 )
 
 // streamProcedures are the numbers of the driver's calls that open a stream: console, upload and download.
@@ -106,7 +106,7 @@ func (o *replyFirstReader) hold(serial uint32, header []byte, size int) error {
 // handleReply releases a stream's held packets after a successful reply. After an error reply they have no reader and are
 // dropped.
 func (o *replyFirstReader) handleReply(serial, status uint32) {
-	if status == statusGood {
+	if status == statusOK {
 		o.release = o.held[serial]
 	}
 	delete(o.held, serial)

@@ -1,0 +1,8 @@
+// Package rpcconn makes a connection to libvirtd safe for the RPC library. New wraps a net.Conn in a Conn that makes up
+// for these shortcomings:
+//
+//   - The library reports neither why a connection ended nor whether a request was sent. See Conn.Err and NotSentError.
+//   - The library allocates whatever length a peer claims, so each packet's length is checked first (frames.go).
+//   - The library needs a call's reply before the call's stream, which libvirtd doesn't guarantee (order.go).
+//   - libvirtd can crash if a connection ends while it is opening a stream. See Conn.AwaitStreamOpen.
+package rpcconn
