@@ -64,8 +64,8 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 }
 
-// tryRead copies the data that is due into p. If there is none, it returns how long to wait, where 0 means until wake is
-// closed.
+// tryRead copies the data that is due into p. If there is none, it returns how long to wait, where 0 means until wake
+// is closed.
 func (c *conn) tryRead(p []byte, linkUp bool) (n int, wait time.Duration, wake <-chan struct{}, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

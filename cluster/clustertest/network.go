@@ -60,8 +60,8 @@ func (n *Network) update(change func()) {
 	n.changed = make(chan struct{})
 }
 
-// linkState returns whether the link from one address to another is up, its latency, and a channel that is closed when any
-// link changes.
+// linkState returns whether the link from one address to another is up, its latency, and a channel that is closed when
+// any link changes.
 func (n *Network) linkState(from, to string) (bool, time.Duration, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -122,8 +122,8 @@ func (a *Authority) Issue(req Request, now time.Time) (Pair, error) {
 	return sign(template, a)
 }
 
-// checkDNSNames refuses names outside the authority's domains. crypto/x509 would sign them, and the mistake would show only
-// when a client connects.
+// checkDNSNames refuses names outside the authority's domains. crypto/x509 would sign them, and the mistake would show
+// only when a client connects.
 func (a *Authority) checkDNSNames(names []string) error {
 	if len(a.Cert.PermittedDNSDomains) == 0 {
 		return nil

@@ -95,8 +95,8 @@ func (e *RevokedError) Error() string {
 		e.Identity, e.Serial)
 }
 
-// CheckRevocation returns a *RevokedError if the peer's certificate is revoked. A peer without a certificate passes this
-// check.
+// CheckRevocation returns a *RevokedError if the peer's certificate is revoked. A peer without a certificate passes
+// this check.
 func (r *Keeper) CheckRevocation(cs tls.ConnectionState) error {
 	if len(cs.PeerCertificates) == 0 || !r.Revoked(cs.PeerCertificates[0]) {
 		return nil

@@ -109,8 +109,8 @@ const (
 	alertNoProtocol             = 120
 )
 
-// explainAlert explains an alert from the peer. crypto/tls exports the type of alerts only for QUIC, so they are matched by
-// their text.
+// explainAlert explains an alert from the peer. crypto/tls exports the type of alerts only for QUIC, so they are
+// matched by their text.
 func explainAlert(err error) string {
 	is := func(alerts ...tls.AlertError) bool {
 		return slices.ContainsFunc(alerts, func(a tls.AlertError) bool { return a.Error() == err.Error() })

@@ -166,7 +166,8 @@ func TestHandshakes(t *testing.T) {
 		"no certificate as member": {member, &tls.Config{InsecureSkipVerify: true}, Identity{},
 			"wants a certificate"},
 		"a member calls an API only": {api, beta.Member("novaplan-raft/1"), Identity{}, "doesn't speak this protocol"},
-		"a client's cert as a server": {&tls.Config{Certificates: []tls.Certificate{admin.loaded.cert}}, beta.Member("x"),
+		"a client's cert as a server": {&tls.Config{Certificates: []tls.Certificate{admin.loaded.cert}},
+			beta.Member("x"),
 			Identity{}, "isn't meant for this"},
 	}
 	for name, test := range tests {
@@ -356,7 +357,8 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 		}
 	}
 	members := []*Keeper{
-		openReloader(t, old, Request{Role: Server, Name: "alpha"}), openReloader(t, old, Request{Role: Server, Name: "beta"}),
+		openReloader(t, old, Request{Role: Server, Name: "alpha"}),
+		openReloader(t, old, Request{Role: Server, Name: "beta"}),
 	}
 	left := openReloader(t, old, Request{Role: Server, Name: "gamma"})
 	meet := func(when string) {

@@ -65,8 +65,9 @@ func deriveKey(master []byte) (*Key, error) {
 	k := &Key{master: master}
 	var encryption, id []byte
 	for info, to := range map[string]*[]byte{
-		"novaplan seal compare": &k.compareKey, "novaplan seal nonce": &k.nonceKey, "novaplan seal encrypt": &encryption,
-		"novaplan seal id": &id,
+		"novaplan seal compare": &k.compareKey, "novaplan seal nonce": &k.nonceKey,
+		"novaplan seal encrypt": &encryption,
+		"novaplan seal id":      &id,
 	} {
 		derived, err := hkdf.Expand(sha256.New, master, info, KeyBytes)
 		if err != nil {

@@ -84,8 +84,8 @@ func (p *Port) admit(conn net.Conn) {
 	})
 }
 
-// logRefusal logs why a connection was refused. It uses the debug level for peers that simply disconnected, for members that
-// dial before this one is ready, and for repeats.
+// logRefusal logs why a connection was refused. It uses the debug level for peers that simply disconnected, for members
+// that dial before this one is ready, and for repeats.
 func (p *Port) logRefusal(conn net.Conn, err error) {
 	from := conn.RemoteAddr().String()
 	p.mu.Lock()

@@ -76,8 +76,8 @@ func (p *Port) dial(ctx context.Context, address, protocol string) (_ net.Conn, 
 	return conn, nil
 }
 
-// preferContextError returns ctx's error if ctx has ended, because err is then only a consequence of that. Otherwise it returns
-// err.
+// preferContextError returns ctx's error if ctx has ended, because err is then only a consequence of that. Otherwise it
+// returns err.
 func preferContextError(ctx context.Context, err error) error {
 	if cause := ctx.Err(); errors.Is(cause, context.DeadlineExceeded) {
 		return fmt.Errorf("the other side didn't finish the handshake in time: %w", cause)

@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// halfOpenLimiter limits the number of half-open connections, in total and per address, so that a client that connects and stays
-// silent can't lock others out.
+// halfOpenLimiter limits the number of half-open connections, in total and per address, so that a client that connects
+// and stays silent can't lock others out.
 type halfOpenLimiter struct {
 	limit, perHost int
 
@@ -20,8 +20,8 @@ func newHalfOpenLimiter(limit, perHost int) *halfOpenLimiter {
 	return &halfOpenLimiter{limit: limit, perHost: perHost, hosts: map[string]int{}}
 }
 
-// acquire admits a connection and returns the function that releases it, or nil if a limit is reached. first is true for
-// the first refusal since there were no half-open connections.
+// acquire admits a connection and returns the function that releases it, or nil if a limit is reached. first is true
+// for the first refusal since there were no half-open connections.
 func (l *halfOpenLimiter) acquire(from net.Addr) (release func(), first bool) {
 	host := hostOf(from)
 	l.mu.Lock()

@@ -71,7 +71,10 @@ func Listen(address string, opts Options) (*Port, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Port{opts: opts, socket: socket, members: map[string]*listener{}, limiter: newHalfOpenLimiter(opts.HalfOpen, opts.PerHost)}
+	p := &Port{
+		opts: opts, socket: socket, members: map[string]*listener{},
+		limiter: newHalfOpenLimiter(opts.HalfOpen, opts.PerHost),
+	}
 	if p.advertise, err = p.resolveAdvertise(); err != nil {
 		return nil, errors.Join(err, socket.Close())
 	}

@@ -7,8 +7,8 @@ import (
 	"sync"
 )
 
-// connTracker tracks the open connections whose peer presented a certificate, because the certificate may be revoked after the
-// handshake.
+// connTracker tracks the open connections whose peer presented a certificate, because the certificate may be revoked
+// after the handshake.
 type connTracker struct {
 	mu    sync.Mutex
 	certs map[*trackedConn]*x509.Certificate
@@ -42,8 +42,8 @@ func (c *connTracker) add(t *trackedConn, conn *tls.Conn) {
 	c.certs[t] = certs[0]
 }
 
-// trackPeer tracks a connection so that CloseRevoked can find it, and then checks for revocation again. The certificate may
-// have been revoked after the handshake's check, with CloseRevoked running before the connection was tracked.
+// trackPeer tracks a connection so that CloseRevoked can find it, and then checks for revocation again. The certificate
+// may have been revoked after the handshake's check, with CloseRevoked running before the connection was tracked.
 func (p *Port) trackPeer(raw *trackedConn, conn *tls.Conn) error {
 	p.tracker.add(raw, conn)
 	return p.opts.Keeper.CheckRevocation(conn.ConnectionState())

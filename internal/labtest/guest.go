@@ -124,7 +124,8 @@ var domainTemplate = template.Must(template.New("domain").Parse(`<domain type='q
       <driver name='qemu' type='qcow2'/><source file='{{.Folder}}/{{.Name}}.qcow2'/><target dev='vda' bus='virtio'/>
     </disk>
     <disk type='file' device='disk'>
-      <driver name='qemu' type='raw'/><source file='{{.Folder}}/{{.Name}}-config.img'/><target dev='vdb' bus='virtio'/><readonly/>
+      <driver name='qemu' type='raw'/><source file='{{.Folder}}/{{.Name}}-config.img'/>
+      <target dev='vdb' bus='virtio'/><readonly/>
     </disk>
     <interface type='bridge'><mac address='{{.MAC}}'/><source bridge='br0'/><model type='virtio'/></interface>
     <serial type='pty'><log file='/var/log/libvirt/qemu/{{.Name}}-serial0.log' append='on'/></serial>

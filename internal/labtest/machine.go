@@ -119,8 +119,8 @@ func (m Machine) Dial(ctx context.Context, network, address string) (conn net.Co
 	return conn, errors.Join(failed, err)
 }
 
-// onDisposableThread calls do on an OS thread that exits afterwards. It avoids the main thread: if that entered a machine's
-// namespace, the whole process would appear to run there and be killed with the lab.
+// onDisposableThread calls do on an OS thread that exits afterwards. It avoids the main thread: if that entered a
+// machine's namespace, the whole process would appear to run there and be killed with the lab.
 func onDisposableThread(do func() error) error {
 	done := make(chan error, 1)
 	go func() {

@@ -86,7 +86,8 @@ func (s *Serial) WaitLine(ctx context.Context, pattern *regexp.Regexp) (string, 
 		}
 		select {
 		case <-ctx.Done():
-			return "", fmt.Errorf("serial log %s: no line matches %q: %w; %s", s.path, pattern, ctx.Err(), describeSkipped(passed))
+			return "", fmt.Errorf("serial log %s: no line matches %q: %w; %s",
+				s.path, pattern, ctx.Err(), describeSkipped(passed))
 		case <-ticker.C:
 		}
 	}

@@ -217,8 +217,8 @@ func (s slot) checkVolume(v hypervisor.Volume, file File) error {
 	return nil
 }
 
-// awaitUpload waits while another process's upload grows, and marks the slot if the upload stalls. A volume that backs an
-// overlay must have been complete before its marker was lost, so it is marked complete again. Any other is retired.
+// awaitUpload waits while another process's upload grows, and marks the slot if the upload stalls. A volume that backs
+// an overlay must have been complete before its marker was lost, so it is marked complete again. Any other is retired.
 func (c *Cache) awaitUpload(ctx context.Context, s slot) error {
 	size, grown := int64(-1), time.Now()
 	for {
@@ -296,8 +296,8 @@ func (s slot) createMarker(ctx context.Context, size int64) error {
 	return err
 }
 
-// deleteVolume deletes the volume of a retired slot unless an overlay uses it. An overlay may have been created just as the
-// image was being evicted.
+// deleteVolume deletes the volume of a retired slot unless an overlay uses it. An overlay may have been created just as
+// the image was being evicted.
 func (s slot) deleteVolume(ctx context.Context) error {
 	if _, err := s.host.GetVolume(ctx, s.pool, s.volume); err != nil {
 		if errors.Is(err, hypervisor.ErrNotFound) {
@@ -317,9 +317,9 @@ func (s slot) deleteVolume(ctx context.Context) error {
 // abandonTimeout bounds the clean-up after a failed upload.
 const abandonTimeout = 10 * time.Second
 
-// abandonUpload retires the slot after this process's upload has failed. If that fails too, the missing marker still shows
-// that the volume is incomplete. If the pool has no space for the marker, the volume is deleted first, which is safe
-// because no other process deletes an unmarked volume.
+// abandonUpload retires the slot after this process's upload has failed. If that fails too, the missing marker still
+// shows that the volume is incomplete. If the pool has no space for the marker, the volume is deleted first, which is
+// safe because no other process deletes an unmarked volume.
 func (s slot) abandonUpload(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
@@ -327,7 +327,8 @@ func (s slot) abandonUpload(ctx context.Context) {
 		_ = s.deleteVolume(ctx)
 		_ = s.createMarker(ctx, markerRetired)
 	}
-	if state, _, err := s.observe(ctx); err == nil && state == slotRetired { // another process may have marked it complete
+	// Another process may have marked the slot complete first.
+	if state, _, err := s.observe(ctx); err == nil && state == slotRetired {
 		_ = s.deleteVolume(ctx)
 	}
 }

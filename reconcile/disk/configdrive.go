@@ -211,9 +211,9 @@ func (c ConfigDrive) networkConfig() (networkConfig, error) {
 	return out, nil
 }
 
-// nicsWithDefaultRoutes returns the NICs with all gateways cleared except the first for IPv4 and the first for IPv6. With a
-// second default route of the same metric, a guest would send some or all of its packets to a gateway that can't route
-// them.
+// nicsWithDefaultRoutes returns the NICs with all gateways cleared except the first for IPv4 and the first for IPv6.
+// With a second default route of the same metric, a guest would send some or all of its packets to a gateway that can't
+// route them.
 func (c ConfigDrive) nicsWithDefaultRoutes() []GuestNIC {
 	nics := slices.Clone(c.NICs)
 	has := map[int]bool{} // by address length in bits

@@ -102,8 +102,8 @@ const (
 	restartOnRetry                  // there is no checksum, so each attempt starts from the beginning
 )
 
-// downloadWithRetries downloads url into partial. It retries after transient errors, and resets the count of failures whenever an
-// attempt makes progress. It reports whether it resumed data left by an earlier call.
+// downloadWithRetries downloads url into partial. It retries after transient errors, and resets the count of failures
+// whenever an attempt makes progress. It reports whether it resumed data left by an earlier call.
 func (s *Store) downloadWithRetries(
 	ctx context.Context, url string, partial *os.File, mode retryMode, progress Progress,
 ) (resumed bool, err error) {
@@ -192,8 +192,8 @@ func (s *Store) downloadRange(ctx context.Context, url string, partial *os.File,
 	return nil
 }
 
-// requestError returns the error to report for a failed request, which is ctx's cause if ctx has ended. Otherwise it is err
-// with the login removed from its URL, since net/http hides only the password.
+// requestError returns the error to report for a failed request, which is ctx's cause if ctx has ended. Otherwise it is
+// err with the login removed from its URL, since net/http hides only the password.
 func requestError(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
@@ -219,8 +219,8 @@ func (s *bodyReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// checkResponse checks a response, and returns the offset of its body and the total size, which is 0 if unknown. If the server
-// ignored the Range header, the partial file is truncated.
+// checkResponse checks a response, and returns the offset of its body and the total size, which is 0 if unknown. If the
+// server ignored the Range header, the partial file is truncated.
 func (s *Store) checkResponse(resp *http.Response, partial *os.File, have int64) (at, total int64, err error) {
 	total = max(resp.ContentLength, 0)
 	switch code := resp.StatusCode; {
@@ -228,7 +228,9 @@ func (s *Store) checkResponse(resp *http.Response, partial *os.File, have int64)
 		first, size, err := parseContentRange(resp.Header.Get("Content-Range"))
 		if err != nil || first != have {
 			return 0, 0, errors.Join(partial.Truncate(0),
-				transientError{fmt.Errorf("asked for bytes from %d, got range %q", have, resp.Header.Get("Content-Range"))})
+				transientError{
+					fmt.Errorf("asked for bytes from %d, got range %q", have, resp.Header.Get("Content-Range")),
+				})
 		}
 		at, total = have, size
 	case code == http.StatusRequestedRangeNotSatisfiable && have > 0:

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// fatTemplates caches FAT drives with zeroed file contents, keyed by the label and the names and sizes of the files. A fleet
-// has few such layouts, and filling in a template is far cheaper than building a file system.
+// fatTemplates caches FAT drives with zeroed file contents, keyed by the label and the names and sizes of the files. A
+// fleet has few such layouts, and filling in a template is far cheaper than building a file system.
 type fatTemplates struct {
 	mu       sync.Mutex
 	byLayout map[string]*fatTemplate
@@ -46,8 +46,8 @@ func (t *fatTemplates) fatDrive(files []driveFile, label string) (*io.SectionRea
 	return disk.reader(), nil
 }
 
-// newFATTemplate returns a copy of a drive with the file contents zeroed, because they may be secret. It returns nil unless
-// the files are stored in order and unfragmented.
+// newFATTemplate returns a copy of a drive with the file contents zeroed, because they may be secret. It returns nil
+// unless the files are stored in order and unfragmented.
 func newFATTemplate(disk *memDisk, files []driveFile) *fatTemplate {
 	t := &fatTemplate{disk: memDisk{bytes: bytes.Clone(disk.bytes), zeros: disk.zeros}}
 	forEachDirEntry(disk.bytes, func(entry []byte, start int) {

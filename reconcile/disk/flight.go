@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// flightGroup lets concurrent callers with the same key share one piece of work, as singleflight does. The work continues
-// until it is done or every caller has stopped waiting.
+// flightGroup lets concurrent callers with the same key share one piece of work, as singleflight does. The work
+// continues until it is done or every caller has stopped waiting.
 type flightGroup[K comparable, V any] struct {
 	mu      sync.Mutex
 	running map[K]*flight[V]

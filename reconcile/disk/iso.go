@@ -103,7 +103,8 @@ func isoDrive(files []driveFile, label string) ([]byte, error) {
 	return out, nil
 }
 
-// assignSectors assigns sectors to all nodes. It returns the folders in breadth-first order and the total number of sectors.
+// assignSectors assigns sectors to all nodes. It returns the folders in breadth-first order and the total number of
+// sectors.
 func assignSectors(root *isoNode) (folders []*isoNode, sectors uint32) {
 	folders = []*isoNode{root}
 	var files []*isoNode

@@ -61,7 +61,8 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = http.NewResponseController(w).Flush()
 		<-s.hang
 	case s.cutAfter > 0:
-		http.ServeContent(&truncatingWriter{ResponseWriter: w, left: s.cutAfter}, r, "", time.Time{}, bytes.NewReader(s.content))
+		http.ServeContent(&truncatingWriter{ResponseWriter: w, left: s.cutAfter}, r, "", time.Time{},
+			bytes.NewReader(s.content))
 	default:
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(s.content))
 	}

@@ -16,7 +16,9 @@ func testDefine(t *testing.T, s *suite) {
 	ctx := t.Context()
 	root := s.createVolume(t, s.a, s.SharedPool,
 		hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
-	def := s.newDefinition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true})
+	def := s.newDefinition(t, hypervisor.Disk{
+		Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true,
+	})
 	if s.Bridge != "" {
 		def.NICs = []hypervisor.NIC{
 			{MAC: "02:4e:50:00:00:01", Kind: hypervisor.NetworkBridge, Source: s.Bridge, MTU: 1400},

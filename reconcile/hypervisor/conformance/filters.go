@@ -60,7 +60,8 @@ func testFilters(t *testing.T, s *suite) {
 	must(t, s.a.DropFilters(ctx, def.UUID))
 	back := req
 	back.Dest = s.Hosts[0]
-	wantErr(t, "migrate to where the filters were dropped", s.b.Migrate(ctx, def.UUID, back, nil), hypervisor.ErrRefused)
+	wantErr(t, "migrate to where the filters were dropped", s.b.Migrate(ctx, def.UUID, back, nil),
+		hypervisor.ErrRefused)
 
 	nic.Filter = nil
 	must(t, s.b.SetFilters(ctx, def.UUID, []hypervisor.NIC{nic})) // removes the filter

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// testFirmware checks that the UEFI variable store is an ordinary readable file at Domain.NVRAM, whether the guest is on or
-// off. The file must follow a live migration and be deleted with the definition.
+// testFirmware checks that the UEFI variable store is an ordinary readable file at Domain.NVRAM, whether the guest is
+// on or off. The file must follow a live migration and be deleted with the definition.
 func testFirmware(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def := s.newDefinition(t)

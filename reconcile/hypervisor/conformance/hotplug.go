@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// testAttachDisk attaches a disk to a running guest, grows it and requests its removal. The removal itself isn't checked, because
-// only a booted guest can release a disk.
+// testAttachDisk attaches a disk to a running guest, grows it and requests its removal. The removal itself isn't
+// checked, because only a booted guest can release a disk.
 func testAttachDisk(t *testing.T, s *suite) {
 	ctx := t.Context()
 	root := s.createVolume(t, s.a, s.LocalPool,

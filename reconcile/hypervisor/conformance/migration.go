@@ -38,7 +38,9 @@ func testMigrateShared(t *testing.T, s *suite) {
 	ctx := t.Context()
 	root := s.createVolume(t, s.a, s.SharedPool,
 		hypervisor.VolumeSpec{Name: volumeName("root.qcow2"), Format: "qcow2", Bytes: mib})
-	def := s.newDefinition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true})
+	def := s.newDefinition(t, hypervisor.Disk{
+		Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true,
+	})
 	if s.Bridge != "" {
 		def.NICs = []hypervisor.NIC{{MAC: "02:4e:50:00:00:02", Kind: hypervisor.NetworkBridge, Source: s.Bridge}}
 	}
@@ -123,8 +125,8 @@ func (s *suite) checkCopyOverlay(t *testing.T) {
 	}
 }
 
-// prepareRenamingMove starts a guest with an overlay and a config drive on host a. It returns a request that moves the guest into
-// files on host b that have other names and another backing file.
+// prepareRenamingMove starts a guest with an overlay and a config drive on host a. It returns a request that moves the
+// guest into files on host b that have other names and another backing file.
 func (s *suite) prepareRenamingMove(t *testing.T) (hypervisor.Definition, hypervisor.MigrateRequest) {
 	t.Helper()
 	createDisks := func(host hypervisor.Host) (disks []hypervisor.Disk) {
@@ -227,8 +229,8 @@ func (s *suite) startMigration(t *testing.T, def hypervisor.Definition, req hype
 	return done
 }
 
-// testMigrateHurried checks that a guest that was paused to finish its migration runs again afterwards: at the destination,
-// or at the source if the migration is aborted.
+// testMigrateHurried checks that a guest that was paused to finish its migration runs again afterwards: at the
+// destination, or at the source if the migration is aborted.
 func testMigrateHurried(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def, root, _ := s.startLocalGuest(t, 2*mib)
@@ -236,7 +238,8 @@ func testMigrateHurried(t *testing.T, s *suite) {
 	req := s.migrateRequest(def)
 	req.CopyDisks, req.BandwidthMiBps, req.NoAutoConverge = []string{root.Path}, 1, true
 	done := s.startMigration(t, def, req)
-	wantErr(t, "post-copy that wasn't asked for", s.a.HurryMigration(ctx, def.UUID, hypervisor.HurryPostCopy), hypervisor.ErrState)
+	wantErr(t, "post-copy that wasn't asked for", s.a.HurryMigration(ctx, def.UUID, hypervisor.HurryPostCopy),
+		hypervisor.ErrState)
 	s.hurryMigration(t, def.UUID)
 	if s.a.AbortMigration(ctx, def.UUID) == nil { // otherwise the migration has already finished
 		wantErr(t, "aborted migration", <-done, hypervisor.ErrAborted)

@@ -40,27 +40,3 @@ func testPlugNIC(t *testing.T, s *suite) {
 		t.Errorf("a guest that never booted has %v", reported)
 	}
 }
-
-// testInactivePool checks that an inactive pool is started on demand, unless it could be the mount point of missing storage.
-func testInactivePool(t *testing.T, s *suite) {
-	if s.StopPool == nil {
-		t.Skip("nobody can stop a pool")
-	}
-	ctx := t.Context()
-	pool := s.LocalPool
-	pool.Path += "-idle"
-	v := s.createVolume(t, s.a, pool, hypervisor.VolumeSpec{Name: volumeName("data.qcow2"), Format: "qcow2", Bytes: mib})
-	s.StopPool(t, pool.Path)
-	_, err := s.a.GetVolume(ctx, pool, v.Name)
-	must(t, err) // the pool starts because it has files
-	must(t, s.a.DeleteVolume(ctx, pool, v.Name))
-	s.StopPool(t, pool.Path)
-	_, err = s.a.EnsurePool(ctx, pool)
-	wantErr(t, "start a pool whose folder is empty", err, hypervisor.ErrState)
-	s.a.VouchPool(pool)
-	info, err := s.a.EnsurePool(ctx, pool)
-	must(t, err)
-	if info.Idle != nil || info.Capacity == 0 {
-		t.Errorf("once started it is %+v", info)
-	}
-}

@@ -102,8 +102,8 @@ func (s *suite) open(t *testing.T, target hypervisor.Target) hypervisor.Host {
 	return host
 }
 
-// newDefinition returns the definition of a small guest with a unique name and UUID. The domain is removed when the test
-// ends.
+// newDefinition returns the definition of a small guest with a unique name and UUID. The domain is removed when the
+// test ends.
 func (s *suite) newDefinition(t *testing.T, disks ...hypervisor.Disk) hypervisor.Definition {
 	t.Helper()
 	id := uuid.NewString()

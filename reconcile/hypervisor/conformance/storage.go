@@ -145,7 +145,8 @@ func (s *suite) checkResize(t *testing.T) {
 		t.Errorf("size after growing: %d", got.Bytes)
 	}
 	wantErr(t, "shrink", s.a.ResizeVolume(ctx, s.LocalPool, name, mib), hypervisor.ErrRefused)
-	wantErr(t, "resize what isn't there", s.a.ResizeVolume(ctx, s.LocalPool, volumeName("x"), mib), hypervisor.ErrNotFound)
+	wantErr(t, "resize what isn't there", s.a.ResizeVolume(ctx, s.LocalPool, volumeName("x"), mib),
+		hypervisor.ErrNotFound)
 }
 
 func testTransfers(t *testing.T, s *suite) {
@@ -156,8 +157,8 @@ func testTransfers(t *testing.T, s *suite) {
 	t.Run("Note", s.checkTinyFile)
 }
 
-// checkTinyFile checks that a tiny file written by one host, such as a label, is listed and read with its exact length by
-// another host that shares the pool.
+// checkTinyFile checks that a tiny file written by one host, such as a label, is listed and read with its exact length
+// by another host that shares the pool.
 func (s *suite) checkTinyFile(t *testing.T) {
 	ctx := t.Context()
 	text := []byte("of instance.db, and 63 bytes long, which no block size divides\n")
@@ -217,7 +218,8 @@ func (s *suite) checkRoundTrip(t *testing.T) {
 	missing := volumeName("missing.raw")
 	wantErr(t, "upload to nothing", s.a.UploadVolume(ctx, s.LocalPool, missing, bytes.NewReader(data), 1, nil),
 		hypervisor.ErrNotFound)
-	wantErr(t, "download nothing", s.a.DownloadVolume(ctx, s.LocalPool, missing, io.Discard, nil), hypervisor.ErrNotFound)
+	wantErr(t, "download nothing", s.a.DownloadVolume(ctx, s.LocalPool, missing, io.Discard, nil),
+		hypervisor.ErrNotFound)
 }
 
 var errLocalEnd = errors.New("our own end failed")
@@ -244,7 +246,8 @@ func (s *suite) checkBrokenTransfers(t *testing.T) {
 	failing := io.MultiReader(bytes.NewReader(data[:mib]), &failingReader{})
 	wantErr(t, "upload of a failing source", s.a.UploadVolume(ctx, s.LocalPool, name, failing, size, nil), errLocalEnd)
 	must(t, s.a.UploadVolume(ctx, s.LocalPool, name, bytes.NewReader(data), size, nil))
-	wantErr(t, "download to a failing target", s.a.DownloadVolume(ctx, s.LocalPool, name, &failingWriter{left: mib}, nil),
+	wantErr(t, "download to a failing target",
+		s.a.DownloadVolume(ctx, s.LocalPool, name, &failingWriter{left: mib}, nil),
 		errLocalEnd)
 
 	ended, cancel := context.WithCancel(ctx)
@@ -259,3 +262,29 @@ func (s *suite) checkBrokenTransfers(t *testing.T) {
 type failingReader struct{}
 
 func (*failingReader) Read([]byte) (int, error) { return 0, errLocalEnd }
+
+// testInactivePool checks that an inactive pool is started on demand, unless it could be the mount point of missing
+// storage.
+func testInactivePool(t *testing.T, s *suite) {
+	if s.StopPool == nil {
+		t.Skip("nobody can stop a pool")
+	}
+	ctx := t.Context()
+	pool := s.LocalPool
+	pool.Path += "-idle"
+	v := s.createVolume(t, s.a, pool,
+		hypervisor.VolumeSpec{Name: volumeName("data.qcow2"), Format: "qcow2", Bytes: mib})
+	s.StopPool(t, pool.Path)
+	_, err := s.a.GetVolume(ctx, pool, v.Name)
+	must(t, err) // the pool starts because it has files
+	must(t, s.a.DeleteVolume(ctx, pool, v.Name))
+	s.StopPool(t, pool.Path)
+	_, err = s.a.EnsurePool(ctx, pool)
+	wantErr(t, "start a pool whose folder is empty", err, hypervisor.ErrState)
+	s.a.VouchPool(pool)
+	info, err := s.a.EnsurePool(ctx, pool)
+	must(t, err)
+	if info.Idle != nil || info.Capacity == 0 {
+		t.Errorf("once started it is %+v", info)
+	}
+}

@@ -76,8 +76,8 @@ func (c *addressCache) connect(ctx context.Context, h *host) (*session, error) {
 	return s, nil
 }
 
-// refresh updates the entries of the given domains. It first reads the host's leases and ARP table, which never hangs, and
-// then queries the guest agents, leaving those that were slow before until last.
+// refresh updates the entries of the given domains. It first reads the host's leases and ARP table, which never hangs,
+// and then queries the guest agents, leaving those that were slow before until last.
 func (c *addressCache) refresh(ctx context.Context, s *session, uuids []string) {
 	c.forEachDomain(ctx, s, uuids, func(id string, dom golibvirt.Domain) {
 		var found []hypervisor.GuestAddress
@@ -107,9 +107,11 @@ func (c *addressCache) refresh(ctx context.Context, s *session, uuids []string) 
 // agentAnswerTTL is how long an agent's answer takes precedence over the host's leases and ARP table.
 const agentAnswerTTL = time.Minute
 
-// forEachDomain calls fn for each domain, with as much concurrency as the session allows. Once ctx ends it starts no more calls,
-// but those in progress continue.
-func (c *addressCache) forEachDomain(ctx context.Context, s *session, uuids []string, fn func(id string, dom golibvirt.Domain)) {
+// forEachDomain calls fn for each domain, with as much concurrency as the session allows. Once ctx ends it starts no
+// more calls, but those in progress continue.
+func (c *addressCache) forEachDomain(
+	ctx context.Context, s *session, uuids []string, fn func(id string, dom golibvirt.Domain),
+) {
 	var wait sync.WaitGroup
 	for _, id := range uuids {
 		dom, err := domainRef(id)

@@ -17,7 +17,8 @@ func (h *host) CompareCPU(ctx context.Context, cpu string) (string, error) {
 		return rpc.ConnectCompareHypervisorCPU(nil, nil, nil, nil, cpu,
 			uint32(golibvirt.ConnectCompareCPUFailIncompatible))
 	})
-	if libvirtErr := (golibvirt.Error{}); errors.As(err, &libvirtErr) && hasErrorCode(err, golibvirt.ErrCPUIncompatible) {
+	if libvirtErr := (golibvirt.Error{}); errors.As(err, &libvirtErr) &&
+		hasErrorCode(err, golibvirt.ErrCPUIncompatible) {
 		return missingCPUFeatures(libvirtErr.Message), nil
 	}
 	return "", h.failRead("compare a CPU", err)

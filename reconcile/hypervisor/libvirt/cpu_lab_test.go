@@ -11,7 +11,8 @@ import (
 func TestCompareCPU(t *testing.T) {
 	host := openHost(t, "kvm1", shared.Get(t).Hosts[0].UnixURI())
 	const poor = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model></cpu>`
-	const rich = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model><feature policy="require" name="avx512f"/></cpu>`
+	const rich = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model>` +
+		`<feature policy="require" name="avx512f"/></cpu>`
 	for _, cpu := range []string{"", poor} {
 		if lacks, err := host.CompareCPU(t.Context(), cpu); err != nil || lacks != "" {
 			t.Errorf("%q: lacks %q, %v", cpu, lacks, err)

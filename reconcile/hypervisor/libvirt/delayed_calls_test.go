@@ -39,7 +39,8 @@ func runGuest(f *fakeLibvirtd) *guest {
 			c.reply(call,
 				xdrString(
 					fmt.Sprintf(
-						`<domain type="kvm"><name>g</name><uuid>%s</uuid><maxMemory slots="16" unit="MiB">8192</maxMemory>`+
+						`<domain type="kvm"><name>g</name><uuid>%s</uuid>`+
+							`<maxMemory slots="16" unit="MiB">8192</maxMemory>`+
 							`<memory unit="MiB">%d</memory><vcpu>1</vcpu></domain>`, guestID, g.memory)))
 		})
 	})

@@ -65,9 +65,10 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	if err := h.bindFilters(ctx, dom, def.NICs); err != nil {
 		return h.failChange(action, err)
 	}
-	return h.changeDomain(ctx, "switch off autostart of", def.UUID, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-		return rpc.DomainSetAutostart(dom, 0)
-	})
+	return h.changeDomain(ctx, "switch off autostart of", def.UUID,
+		func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+			return rpc.DomainSetAutostart(dom, 0)
+		})
 }
 
 func (h *host) defineXML(ctx context.Context, text string) error {

@@ -195,7 +195,9 @@ func (h *host) describeNext(ctx context.Context, dom golibvirt.Domain, domain *h
 
 // describeJob marks a domain that is being migrated or is held. An incoming migration is recognised by libvirt's
 // refusal to report its progress.
-func (h *host) describeJob(ctx context.Context, dom golibvirt.Domain, state domainState, domain *hypervisor.Domain) error {
+func (h *host) describeJob(
+	ctx context.Context, dom golibvirt.Domain, state domainState, domain *hypervisor.Domain,
+) error {
 	job, err := h.tryReadJob(ctx, dom)
 	waiting := state.state == golibvirt.DomainPaused
 	startingUp := waiting && golibvirt.DomainPausedReason(state.reason) == golibvirt.DomainPausedStartingUp

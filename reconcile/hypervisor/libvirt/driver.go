@@ -101,8 +101,8 @@ func (h *host) doWithTimeout(ctx context.Context, limit time.Duration, fn func(r
 	return s.do(ctx, limit, fn)
 }
 
-// query runs one RPC call on the shared connection and returns its result. A result that arrives after the wait has ended
-// is dropped.
+// query runs one RPC call on the shared connection and returns its result. A result that arrives after the wait has
+// ended is dropped.
 func query[T any](ctx context.Context, h *host, fn func(rpc *golibvirt.Libvirt) (T, error)) (T, error) {
 	answer := make(chan T, 1)
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error {
@@ -125,8 +125,8 @@ const (
 	continueOnCancel                     // let the call finish in the background
 )
 
-// withOwnSession runs fn, one long RPC call, on a dedicated connection that is closed when fn returns. If ctx ends first,
-// it returns a lostError at once, and onCancel decides the fate of the call.
+// withOwnSession runs fn, one long RPC call, on a dedicated connection that is closed when fn returns. If ctx ends
+// first, it returns a lostError at once, and onCancel decides the fate of the call.
 func (h *host) withOwnSession(ctx context.Context, onCancel cancelPolicy, fn func(s *session) error) error {
 	own, err := openSession(ctx, h.endpoint, h.opts)
 	if err != nil {

@@ -70,8 +70,8 @@ func sentinelFor(err error, kind callKind) error {
 	return hypervisor.ErrUnknown
 }
 
-// sentinelForReply maps an error reply from libvirt to a sentinel. A reply means that the call was processed, and any code
-// not listed here is a refusal.
+// sentinelForReply maps an error reply from libvirt to a sentinel. A reply means that the call was processed, and any
+// code not listed here is a refusal.
 func sentinelForReply(libvirtErr golibvirt.Error) error {
 	if isImageLocked(libvirtErr.Message) {
 		return hypervisor.ErrLocked
@@ -103,7 +103,8 @@ func sentinelForReply(libvirtErr golibvirt.Error) error {
 	return hypervisor.ErrRefused
 }
 
-// isImageLocked reports whether a message from QEMU or libvirt's lock manager means that another guest has the disk open.
+// isImageLocked reports whether a message from QEMU or libvirt's lock manager means that another guest has the disk
+// open.
 func isImageLocked(message string) bool {
 	return strings.Contains(message, "Failed to get ") && strings.Contains(message, ` lock`) ||
 		strings.Contains(message, "Lockspace resource") && strings.Contains(message, "is locked")

@@ -44,8 +44,8 @@ func (h *host) onSession(s *session, reconnected bool) {
 	}
 }
 
-// forwardEvents subscribes to a session's events and publishes them until the session ends. A failed subscription is retried
-// only by the next session.
+// forwardEvents subscribes to a session's events and publishes them until the session ends. A failed subscription is
+// retried only by the next session.
 func (h *host) forwardEvents(s *session) {
 	if !s.listening.CompareAndSwap(false, true) {
 		return

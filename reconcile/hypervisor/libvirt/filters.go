@@ -145,9 +145,9 @@ func (h *host) undefineFilters(ctx context.Context, id string, keep map[string]b
 
 var bindingExistsPattern = regexp.MustCompile(`binding '([^']+)' already exists`)
 
-// deleteStaleBinding checks whether err, the error of a start, was caused by a filter binding left by a killed libvirtd. If
-// so, it deletes the binding and returns true. This is safe because libvirt has just created the tap device for this
-// guest, so no other guest uses it.
+// deleteStaleBinding checks whether err, the error of a start, was caused by a filter binding left by a killed
+// libvirtd. If so, it deletes the binding and returns true. This is safe because libvirt has just created the tap
+// device for this guest, so no other guest uses it.
 func deleteStaleBinding(rpc *golibvirt.Libvirt, err error) bool {
 	if err == nil {
 		return false

@@ -12,9 +12,9 @@ import (
 // errHeld means that libvirt could not report a domain's job, because another call holds the domain's lock.
 var errHeld = errors.New("the domain is held")
 
-// pendingJobQueries tracks the unanswered job queries of each domain. libvirt needs the domain's lock to answer one, and
-// waits up to 30 s for it. It serves only five requests per connection at a time, so queries piling up for one domain
-// would block all other calls.
+// pendingJobQueries tracks the unanswered job queries of each domain. libvirt needs the domain's lock to answer one,
+// and waits up to 30 s for it. It serves only five requests per connection at a time, so queries piling up for one
+// domain would block all other calls.
 type pendingJobQueries struct {
 	mu    sync.Mutex
 	since map[golibvirt.UUID]time.Time // when the oldest query was sent

@@ -152,7 +152,8 @@ func TestBaselineCPU(t *testing.T) {
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
 	def := smallDefinition(t, host)
-	const rich = `<cpu mode="custom" match="exact"><model fallback="forbid">Nehalem</model><feature policy="require" name="aes"/></cpu>`
+	const rich = `<cpu mode="custom" match="exact"><model fallback="forbid">Nehalem</model>` +
+		`<feature policy="require" name="aes"/></cpu>`
 	const poor = `<cpu mode="custom" match="exact"><model fallback="forbid">Penryn</model></cpu>`
 	cpu, err := host.BaselineCPU(t.Context(), []string{rich, poor})
 	must(t, err)
@@ -234,7 +235,9 @@ func TestDefinitionsAreValid(t *testing.T) {
 }
 
 // guest is a guest that really boots, on a root disk and a pool, with its serial log.
-func bootableDefinition(t *testing.T, lab *labtest.Lab, host hypervisor.Host, pool hypervisor.Pool) hypervisor.Definition {
+func bootableDefinition(
+	t *testing.T, lab *labtest.Lab, host hypervisor.Host, pool hypervisor.Pool,
+) hypervisor.Definition {
 	t.Helper()
 	ctx := t.Context()
 	image, err := os.Open(lab.GuestImage())

@@ -165,7 +165,8 @@ func TestHostModelBecomesAGuestsCPU(t *testing.T) {
 		{Name: "host-model", Supported: "yes",
 			Inner: "\n      <model fallback='forbid'>EPYC</model>\n      <feature policy='require' name='acpi'/>\n"},
 	}
-	const want = `<cpu mode="custom" match="exact"><model fallback='forbid'>EPYC</model><feature policy='require' name='acpi'/></cpu>`
+	const want = `<cpu mode="custom" match="exact"><model fallback='forbid'>EPYC</model>` +
+		`<feature policy='require' name='acpi'/></cpu>`
 	if got := caps.hostModel(); got != want {
 		t.Errorf("got %s", got)
 	}

@@ -212,8 +212,8 @@ func (h *host) withMigrationProgress(
 	return err
 }
 
-// classifyMigrationError chooses the sentinel for a failed migration. libvirt's error may come from either host and any phase,
-// so the failure is definite only if the guest is still on this host in its previous state.
+// classifyMigrationError chooses the sentinel for a failed migration. libvirt's error may come from either host and any
+// phase, so the failure is definite only if the guest is still on this host in its previous state.
 func (h *host) classifyMigrationError(ctx context.Context, dom golibvirt.Domain, before domainState, err error) error {
 	var libvirtErr golibvirt.Error
 	if err == nil || !errors.As(err, &libvirtErr) {
@@ -253,9 +253,10 @@ func (h *host) HurryMigration(ctx context.Context, id string, mode hypervisor.Hu
 		return h.failAs(action, hypervisor.ErrState, "it has not come to the memory yet")
 	}
 	if mode == hypervisor.HurryPostCopy {
-		return h.changeDomain(ctx, "begin the post-copy of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
-			return rpc.DomainMigrateStartPostCopy(dom, 0)
-		})
+		return h.changeDomain(ctx, "begin the post-copy of", id,
+			func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+				return rpc.DomainMigrateStartPostCopy(dom, 0)
+			})
 	}
 	return h.changeDomain(ctx, "pause, to be migrated,", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		if err := rpc.DomainMigrateSetMaxSpeed(dom, unlimitedBandwidth, 0); err != nil {

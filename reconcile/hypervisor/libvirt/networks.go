@@ -75,7 +75,9 @@ func (h *host) listBridges(ctx context.Context) ([]hypervisor.Network, error) {
 }
 
 func (h *host) isBridge(ctx context.Context, iface golibvirt.Interface) (bool, error) {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.InterfaceGetXMLDesc(iface, 0) })
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		return rpc.InterfaceGetXMLDesc(iface, 0)
+	})
 	if err != nil {
 		if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) {
 			return false, nil // a guest's tap that is gone by now, or a kind that libvirt can't describe

@@ -40,8 +40,8 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	return h.failRead(action, err)
 }
 
-// migrateProbe attempts the migration. It returns nil if libvirtd failed on comparing the definitions, which happens only
-// after a successful login.
+// migrateProbe attempts the migration. It returns nil if libvirtd failed on comparing the definitions, which happens
+// only after a successful login.
 func migrateProbe(s *session, dom golibvirt.Domain, peerURI string) error {
 	another := domainxml.ProbeXML(dom.Name, uuid.NewSHA1(uuid.UUID(dom.UUID), []byte("another")).String())
 	_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{peerURI},

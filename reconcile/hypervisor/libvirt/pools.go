@@ -192,8 +192,8 @@ const (
 	busyTimeout       = 20 * time.Second
 )
 
-// refreshPool rescans a pool's directory. libvirt knows only the files of its last scan, while other hosts write to shared
-// pools and guests' disks grow.
+// refreshPool rescans a pool's directory. libvirt knows only the files of its last scan, while other hosts write to
+// shared pools and guests' disks grow.
 func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error {
 	deadline := time.Now().Add(busyTimeout)
 	for {

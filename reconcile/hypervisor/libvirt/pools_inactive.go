@@ -65,8 +65,8 @@ func (h *host) isVouched(dir string) bool {
 	return h.vouched[dir]
 }
 
-// startInactivePool starts an inactive pool. A plain directory must contain files or have been passed to VouchPool, because an empty
-// one may be the mount point of missing storage. The caller must hold poolLock.
+// startInactivePool starts an inactive pool. A plain directory must contain files or have been passed to VouchPool,
+// because an empty one may be the mount point of missing storage. The caller must hold poolLock.
 func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir string) error {
 	if !p.mountsStorage() && !h.isVouched(dir) {
 		files := 0
@@ -97,7 +97,8 @@ func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir strin
 // transient one.
 func aliasPath(dir string) string { return path.Clean(dir) + "/." }
 
-// withTransientPool calls fn with a transient pool on dir, and destroys the pool afterwards. The caller must hold poolLock.
+// withTransientPool calls fn with a transient pool on dir, and destroys the pool afterwards. The caller must hold
+// poolLock.
 func (h *host) withTransientPool(ctx context.Context, dir string, fn func(golibvirt.StoragePool) error) error {
 	ref, err := h.createTransientPool(ctx, dir)
 	if err != nil {
@@ -107,8 +108,8 @@ func (h *host) withTransientPool(ctx context.Context, dir string, fn func(golibv
 	return fn(ref)
 }
 
-// peekInactivePool describes an inactive pool without starting it. The sizes stay zero for a pool that mounts its storage,
-// because those of its mount point would be misleading.
+// peekInactivePool describes an inactive pool without starting it. The sizes stay zero for a pool that mounts its
+// storage, because those of its mount point would be misleading.
 func (h *host) peekInactivePool(ctx context.Context, p *inactivePool, dir string) (hypervisor.PoolInfo, error) {
 	info := hypervisor.PoolInfo{Idle: p.describe()}
 	if p.mountsStorage() {

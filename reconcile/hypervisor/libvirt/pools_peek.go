@@ -19,7 +19,8 @@ import (
 func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	action := "pool " + pool.Path
 	if !path.IsAbs(pool.Path) {
-		return hypervisor.PoolInfo{}, h.failChange(action, fmt.Errorf("%w: want an absolute path", hypervisor.ErrRefused))
+		return hypervisor.PoolInfo{}, h.failChange(action,
+			fmt.Errorf("%w: want an absolute path", hypervisor.ErrRefused))
 	}
 	dir := path.Clean(pool.Path)
 	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {

@@ -66,8 +66,8 @@ func openSession(ctx context.Context, e dial.Endpoint, opts Options) (*session, 
 	}, nil
 }
 
-// explainLoginError returns the most useful error for a failed login: libvirt's reply, or else the reason why the connection
-// ended.
+// explainLoginError returns the most useful error for a failed login: libvirt's reply, or else the reason why the
+// connection ended.
 func explainLoginError(conn *rpcconn.Conn, err error) error {
 	var libvirtErr golibvirt.Error
 	if errors.As(err, &libvirtErr) {

@@ -72,7 +72,9 @@ func newComparedUpload(
 	h *host, ref golibvirt.StorageVol, r io.Reader, size int64, progress func(int64),
 ) *comparedUpload {
 	source := &uploadReader{r: io.LimitReader(r, size), size: size, meter: meter{progress: progress}}
-	return &comparedUpload{h: h, ref: ref, source: source, unlimited: r, parts: make(chan uploadPart), seed: maphash.MakeSeed()}
+	return &comparedUpload{
+		h: h, ref: ref, source: source, unlimited: r, parts: make(chan uploadPart), seed: maphash.MakeSeed(),
+	}
 }
 
 // run sends and reads back concurrently until both finish. If one fails, the other is cancelled.
@@ -161,8 +163,8 @@ func (u *comparedUpload) readBack(ctx context.Context, s *session) error {
 	return nil
 }
 
-// comparePart reads a part back and checks its size and hash. The last part is read up to the end of the volume, to detect
-// trailing data.
+// comparePart reads a part back and checks its size and hash. The last part is read up to the end of the volume, to
+// detect trailing data.
 func (u *comparedUpload) comparePart(s *session, p uploadPart) error {
 	stored, before, length := countingHash{n: &u.bytesRead}, u.bytesRead.Load(), p.size
 	stored.SetSeed(u.seed)

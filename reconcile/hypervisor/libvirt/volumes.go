@@ -36,8 +36,8 @@ type volumeTarget struct {
 	Format volumeFormat `xml:"format"`
 }
 
-// diskFormat returns the format as domain XML names it. libvirt probes the content of volumes, and reports a raw file with a
-// CD-ROM file system as "iso".
+// diskFormat returns the format as domain XML names it. libvirt probes the content of volumes, and reports a raw file
+// with a CD-ROM file system as "iso".
 func (f volumeFormat) diskFormat() string {
 	if f.Type == "iso" {
 		return "raw"

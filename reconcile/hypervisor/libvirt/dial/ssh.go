@@ -23,7 +23,8 @@ func sshArguments(e Endpoint) []string {
 	return append(sshLoginArguments(e), "--", e.Host, "virt-ssh-helper", e.Remote)
 }
 
-// sshForwardArguments returns the arguments that log in likewise and forward the connection to an address as the host sees it.
+// sshForwardArguments returns the arguments that log in likewise and forward the connection to an address as the host
+// sees it.
 func sshForwardArguments(e Endpoint, to string) []string {
 	return append(sshLoginArguments(e), "-W", to, "--", e.Host)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// cdromTarget returns the bus and device letter of the CD-ROM at the given index in the disk list; disks is the bus of the
-// other disks. The CD-ROM gets the letter a, unless both buses use the same device prefix.
+// cdromTarget returns the bus and device letter of the CD-ROM at the given index in the disk list; disks is the bus of
+// the other disks. The CD-ROM gets the letter a, unless both buses use the same device prefix.
 func cdromTarget(def hypervisor.Definition, disks string, index int) (bus, letter string) {
 	bus = cdromBus(def)
 	if busPrefix(bus) != busPrefix(disks) {

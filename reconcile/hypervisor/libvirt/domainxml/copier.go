@@ -16,5 +16,6 @@ func CopierXML(virtType, uuid, disk string) string {
 		`<memory unit="MiB">16</memory><vcpu>1</vcpu><os><type>hvm</type></os><devices>` +
 		`<disk type="file" device="disk"><driver name="qemu" type="qcow2"/><source file="` + escape(disk) + `"/>` +
 		`<target dev="` + CopierDisk + `" bus="virtio"/></disk></devices>` +
-		`<qemu:commandline><qemu:env name="MALLOC_MMAP_THRESHOLD_" value="33554432"/><qemu:env name="MALLOC_TRIM_THRESHOLD_" value="268435456"/></qemu:commandline></domain>`
+		`<qemu:commandline><qemu:env name="MALLOC_MMAP_THRESHOLD_" value="33554432"/>` +
+		`<qemu:env name="MALLOC_TRIM_THRESHOLD_" value="268435456"/></qemu:commandline></domain>`
 }

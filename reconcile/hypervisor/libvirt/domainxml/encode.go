@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// serialLogDir is the directory of the serial logs on a host. It is libvirt's own log directory, so virtlogd may write to
-// it and rotates the files.
+// serialLogDir is the directory of the serial logs on a host. It is libvirt's own log directory, so virtlogd may write
+// to it and rotates the files.
 const serialLogDir = "/var/log/libvirt/qemu"
 
 // SerialLog returns the path on the host of the log of a domain's serial port.
@@ -255,7 +255,8 @@ func diskElement(d hypervisor.Disk, index int, def hypervisor.Definition) disk {
 	return out
 }
 
-// bootDiskIndex returns the index of the boot disk, which is the rescue disk if there is one and otherwise the root disk.
+// bootDiskIndex returns the index of the boot disk, which is the rescue disk if there is one and otherwise the root
+// disk.
 func bootDiskIndex(disks []hypervisor.Disk) int {
 	has := func(role hypervisor.DiskRole) int {
 		return slices.IndexFunc(disks, func(d hypervisor.Disk) bool { return d.Role == role })

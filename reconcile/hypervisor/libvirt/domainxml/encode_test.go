@@ -19,7 +19,8 @@ const id = "2f8e7c3a-9d54-4c0e-8a31-7d3c5b1f0a11"
 
 func stamp() hypervisor.Stamp {
 	return hypervisor.Stamp{
-		Cluster: "0c9d1fd4-31aa-4f6e-8a0b-3f2f6f1c2b7e", Fleet: "prod", Stack: "web", Address: `instance.web["größer"]`,
+		Cluster: "0c9d1fd4-31aa-4f6e-8a0b-3f2f6f1c2b7e", Fleet: "prod", Stack: "web",
+		Address:  `instance.web["größer"]`,
 		Instance: id, Generation: 3, Request: "req-1", Record: "{\n  \"flavor\": \"m1.small\"\n}",
 	}
 }
@@ -29,7 +30,8 @@ func full() hypervisor.Definition {
 	return hypervisor.Definition{
 		UUID: id, Name: "np-2f8e7c3a-web", Stamp: stamp(),
 		VirtType: "kvm", Arch: "x86_64", Machine: "pc-q35-7.2", VCPUs: 4, MemoryMiB: 4096,
-		CPU: `<cpu mode="custom" match="exact"><model fallback="forbid">Skylake-Client</model><feature policy="require" name="md-clear"/></cpu>`,
+		CPU: `<cpu mode="custom" match="exact"><model fallback="forbid">Skylake-Client</model>` +
+			`<feature policy="require" name="md-clear"/></cpu>`,
 		Disks: []hypervisor.Disk{
 			{Path: "/srv/shared/np-root & <co>.qcow2", Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true},
 			{Path: "/srv/local/eph0.qcow2", Format: "qcow2", Role: hypervisor.DiskEphemeral},

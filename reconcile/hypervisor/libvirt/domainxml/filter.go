@@ -128,9 +128,9 @@ var (
 	neighbourTypesOut = []int{131, 132, 133, 135, 136, 143}
 )
 
-// allowInfrastructure adds the rules that every closed NIC needs: DHCP, ARP, neighbour discovery, and ICMP errors about its
-// connections. Frames that are neither IP nor ARP are dropped, because no rule could match them and VLAN-tagged frames
-// would bypass all rules.
+// allowInfrastructure adds the rules that every closed NIC needs: DHCP, ARP, neighbour discovery, and ICMP errors about
+// its connections. Frames that are neither IP nor ARP are dropped, because no rule could match them and VLAN-tagged
+// frames would bypass all rules.
 func (f *networkFilter) allowInfrastructure() {
 	for _, protocol := range []string{"arp", "rarp", "ip", "ipv6"} {
 		f.add("accept", "inout", priorityIP, protocol)

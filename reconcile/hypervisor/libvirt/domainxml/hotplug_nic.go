@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// decodeNICSource returns the bridge or network of an interface. It goes by the type, because the live XML of an interface on a
-// libvirt network also names that network's bridge.
+// decodeNICSource returns the bridge or network of an interface. It goes by the type, because the live XML of an
+// interface on a libvirt network also names that network's bridge.
 func decodeNICSource(kind string, source ifaceSource) hypervisor.Plug {
 	switch kind {
 	case "network":

@@ -16,7 +16,8 @@ func plugsOf(nics []hypervisor.NIC) (plugs []hypervisor.Plug) {
 
 // TestReplug: libvirt refuses to change anything else of an interface, so nothing else may change.
 func TestReplug(t *testing.T) {
-	const rest = `<target dev="vnet3"/><model type="virtio"/><filterref filter="np-x"/><alias name="net1"/><address type="pci" slot="0x03"/></interface>`
+	const rest = `<target dev="vnet3"/><model type="virtio"/><filterref filter="np-x"/>` +
+		`<alias name="net1"/><address type="pci" slot="0x03"/></interface>`
 	const text = `<domain type="kvm"><devices><interface type="bridge"><mac address="52:54:00:00:00:01"/><source bridge="br9"/></interface>
 	<interface type="network"><mac address="52:54:00:AA:00:02"/><source network="default" portid="p" bridge="virbr0"/>` + rest + `</devices></domain>`
 	for name, c := range map[string]struct {

@@ -9,11 +9,12 @@ import (
 // memorySlots is how many times memory can be hot-plugged between two starts.
 const memorySlots = 16
 
-// hotplugLimits holds the hot-plug limits that a domain is defined with. A zero field means that the resource can't grow.
+// hotplugLimits holds the hot-plug limits that a domain is defined with. A zero field means that the resource can't
+// grow.
 type hotplugLimits struct{ hypervisor.Most }
 
-// hotplugLimitsFor returns the limits that apply to def. Only x86 machines have any, because other architectures differ in their
-// hot-plug support. An explicit topology fixes the number of vCPUs.
+// hotplugLimitsFor returns the limits that apply to def. Only x86 machines have any, because other architectures differ
+// in their hot-plug support. An explicit topology fixes the number of vCPUs.
 func hotplugLimitsFor(def hypervisor.Definition) hotplugLimits {
 	var l hotplugLimits
 	if !isX86(def.Arch) {
@@ -56,5 +57,7 @@ func (l hotplugLimits) numaXML(def hypervisor.Definition) string {
 // once.
 func MemoryXML(mib, currentMiB int64) string {
 	return fmt.Sprintf(
-		`<memory model="dimm"><target><size unit="MiB">%d</size><node>0</node></target><alias name="ua-np-memory-beside-%d"/></memory>`, mib, currentMiB)
+		`<memory model="dimm"><target><size unit="MiB">%d</size><node>0</node></target>`+
+			`<alias name="ua-np-memory-beside-%d"/></memory>`,
+		mib, currentMiB)
 }

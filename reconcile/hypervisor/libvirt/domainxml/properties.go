@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// imageProperties holds the properties of an image that shape the virtual hardware. The names are Nova's, and docs/language.md
-// lists them.
+// imageProperties holds the properties of an image that shape the virtual hardware. The names are Nova's, and
+// docs/language.md lists them.
 type imageProperties map[string]string
 
 // is reports whether a property has the given value, ignoring case.

@@ -94,7 +94,8 @@ func TestRetargetRenamesDisks(t *testing.T) {
 		`<metadata/>`, `<metadata><np:stamp xmlns:np="https://novaplan.dev/xmlns/domain/1" generation="2"/></metadata>`,
 		`<source file='/p/root.qcow2' index='2' startupPolicy="optional">`,
 		`<source file="/p/root&lt;2&gt;.qcow2" index="2" startupPolicy="optional">`,
-		`<backingStore type='file' index='3'><format type='qcow2'/><source file='/p/base.qcow2'/><backingStore/></backingStore><target`, `<target`,
+		`<backingStore type='file' index='3'><format type='qcow2'/><source file='/p/base.qcow2'/>`+
+			`<backingStore/></backingStore><target`, `<target`,
 		`<source file='/p/config &amp; co.img'/><backingStore/>`, `<source file="/p/config2.img"/>`,
 	).Replace(before)
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -12,8 +12,8 @@ type Conn struct {
 	net.Conn
 	packets *replyFirstReader // the source of Read
 
-	// loginDone is closed when the login has ended. At the end of a login the RPC library writes a field without a lock,
-	// and it reads that field when the connection ends. To avoid the race, Read withholds its error until then.
+	// loginDone is closed when the login has ended. At the end of a login the RPC library writes a field without a
+	// lock, and it reads that field when the connection ends. To avoid the race, Read withholds its error until then.
 	loginDone chan struct{}
 
 	done    chan struct{} // closed when the connection has ended, for whatever reason

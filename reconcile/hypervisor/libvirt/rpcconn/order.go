@@ -25,16 +25,16 @@ const (
 // streamProcedures are the numbers of the driver's calls that open a stream: console, upload and download.
 var streamProcedures = map[uint32]bool{201: true, 208: true, 209: true}
 
-// maxHeldBytes limits the bytes of a stream that are held back. libvirtd sends packets of 256 KiB, and its reply follows
-// after a few of them at most.
+// maxHeldBytes limits the bytes of a stream that are held back. libvirtd sends packets of 256 KiB, and its reply
+// follows after a few of them at most.
 const maxHeldBytes = 16 << 20
 
 var errStreamUnopened = errors.New("libvirtd streams without having answered the call")
 
-// replyFirstReader reorders packets so that the reply to a call precedes the call's stream, as the RPC library requires.
-// libvirtd doesn't guarantee that order: a worker opens the stream, the main loop starts sending its data, and the
-// worker's reply may follow later. The library treats the first packet as the reply, so it would drop that data,
-// mistake the real reply for the end of the stream, and hang when more data arrives.
+// replyFirstReader reorders packets so that the reply to a call precedes the call's stream, as the RPC library
+// requires. libvirtd doesn't guarantee that order: a worker opens the stream, the main loop starts sending its data,
+// and the worker's reply may follow later. The library treats the first packet as the reply, so it would drop that
+// data, mistake the real reply for the end of the stream, and hang when more data arrives.
 type replyFirstReader struct {
 	r       io.Reader
 	next    []byte            // bytes to return before reading any more
@@ -103,8 +103,8 @@ func (o *replyFirstReader) hold(serial uint32, header []byte, size int) error {
 	return nil
 }
 
-// handleReply releases a stream's held packets after a successful reply. After an error reply they have no reader and are
-// dropped.
+// handleReply releases a stream's held packets after a successful reply. After an error reply they have no reader and
+// are dropped.
 func (o *replyFirstReader) handleReply(serial, status uint32) {
 	if status == statusOK {
 		o.release = o.held[serial]
