@@ -65,7 +65,8 @@ func deriveKey(master []byte) (*Key, error) {
 	k := &Key{master: master}
 	var encryption, id []byte
 	for info, to := range map[string]*[]byte{
-		"novaplan seal compare": &k.compareKey, "novaplan seal nonce": &k.nonceKey,
+		"novaplan seal compare": &k.compareKey,
+		"novaplan seal nonce":   &k.nonceKey,
 		"novaplan seal encrypt": &encryption,
 		"novaplan seal id":      &id,
 	} {

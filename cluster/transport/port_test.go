@@ -437,7 +437,7 @@ func TestCloseEndsHalfOpen(t *testing.T) {
 	}
 }
 
-func TestGateCountsByAddress(t *testing.T) {
+func TestLimiterCountsByAddress(t *testing.T) {
 	g := newHalfOpenLimiter(3, 1)
 	far := func(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip)} }
 	leave, _ := g.acquire(far("192.0.2.1"))
@@ -459,8 +459,8 @@ func TestGateCountsByAddress(t *testing.T) {
 	}
 }
 
-// TestRefusalsAreToldOnce calls again and again with a certificate of another fleet, as a member would that has it.
-func TestRefusalsAreToldOnce(t *testing.T) {
+// TestRefusalsAreLoggedOnce calls again and again with a certificate of another fleet, as a member would that has it.
+func TestRefusalsAreLoggedOnce(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
 	p, err := Listen("127.0.0.1:0", Options{

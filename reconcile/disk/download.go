@@ -227,10 +227,8 @@ func (s *Store) checkResponse(resp *http.Response, partial *os.File, have int64)
 	case code == http.StatusPartialContent:
 		first, size, err := parseContentRange(resp.Header.Get("Content-Range"))
 		if err != nil || first != have {
-			return 0, 0, errors.Join(partial.Truncate(0),
-				transientError{
-					fmt.Errorf("asked for bytes from %d, got range %q", have, resp.Header.Get("Content-Range")),
-				})
+			wrongRange := fmt.Errorf("asked for bytes from %d, got range %q", have, resp.Header.Get("Content-Range"))
+			return 0, 0, errors.Join(partial.Truncate(0), transientError{wrongRange})
 		}
 		at, total = have, size
 	case code == http.StatusRequestedRangeNotSatisfiable && have > 0:
