@@ -8,30 +8,46 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // applyFlags are the flags of apply and destroy.
 type applyFlags struct {
 	planFlags
-	approve  bool
-	parallel int
-	message  string
-	applied  bool   // of a one-off event: the spec that was applied last counts, not the files
-	purges   bool   // of a destroy: nothing is kept in the trash
-	agreed   bool   // it is the rest of something that a person has confirmed as a whole
-	named    string // the name that confirms it
+	approve     bool
+	parallel    int
+	parallelSet bool // Parallelism was given explicitly
+	message     string
+	applied     bool   // of a one-off event: the spec that was applied last counts, not the files
+	purges      bool   // of a destroy: nothing is kept in the trash
+	agreed      bool   // it is the rest of something that a person has confirmed as a whole
+	named       string // the name that confirms it
 }
 
-func (f *applyFlags) add(cmd *cobra.Command) {
-	f.planFlags.add(cmd)
+// defaultParallelism is the default of -parallelism.
+const defaultParallelism = 10
+
+func addParallelismFlag(cmd *cobra.Command, n *int) {
+	cmd.Flags().IntVar(n, "parallelism", defaultParallelism, "operations at once, within the spec's own limits")
+}
+
+// addSimulationFlag adds -simulate to a command that uses the record but no spec.
+func addSimulationFlag(flags *pflag.FlagSet, simulate *bool) {
+	flags.BoolVar(simulate, "simulate", false, "of the folder's simulation")
+}
+
+// addApprovalFlags adds the flags of every command that carries out a plan.
+func addApprovalFlags(cmd *cobra.Command, f *applyFlags) {
 	cmd.Flags().BoolVar(&f.approve, "auto-approve", false, "don't ask")
-	cmd.Flags().IntVar(&f.parallel, "parallelism", 10, "operations at once, within the spec's own limits")
+	addParallelismFlag(cmd, &f.parallel)
 	cmd.Flags().StringVar(&f.message, "message", "", "why, for the history")
 }
 
@@ -55,20 +71,21 @@ kill -9, is finished or undone by the next apply.`,
 			return c.apply(cmd, folderOf(args), &flags, "apply")
 		},
 	}
-	flags.add(cmd)
+	addPlanFlags(cmd, &flags.planFlags)
+	addApprovalFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&flags.destroy, "destroy", false, "terminate everything in the spec")
 	return cmd
 }
 
 func (c *cli) apply(cmd *cobra.Command, path string, flags *applyFlags, command string) error {
-	if err := flags.check(cmd); err != nil {
+	if err := checkPlanFlags(cmd, &flags.planFlags); err != nil {
 		return err
 	}
 	if flags.parallel < 1 {
 		return usage(cmd, fmt.Sprintf("-parallelism %d: want 1 or more", flags.parallel))
 	}
-	if c.server() != nil && !flags.simulate {
-		c.warnParallelism(cmd, "the server")
+	if c.server() != nil && !flags.simulate && cmd.Flags().Changed("parallelism") {
+		c.warnParallelism("the server")
 	}
 	saved := isFile(path)
 	if saved && command == "destroy" {
@@ -84,15 +101,39 @@ func (c *cli) apply(cmd *cobra.Command, path string, flags *applyFlags, command 
 	if flags.json && !flags.approve && !saved {
 		return usage(cmd, "-json can't ask: it needs -auto-approve or a saved plan")
 	}
-	ctx := cmd.Context()
 	defer limitGarbage(garbageOfApply)()
-	p, err := c.open(ctx, path, saved, flags, command)
+	if saved {
+		return c.applySaved(cmd.Context(), path, flags, command)
+	}
+	return c.applyFolder(cmd.Context(), path, flags, command)
+}
+
+// applyFolder plans the spec in dir, shows the plan, asks for approval and carries it out.
+func (c *cli) applyFolder(ctx context.Context, dir string, flags *applyFlags, command string) error {
+	p, err := c.prepare(ctx, dir, &flags.specFlags, command)
+	if err != nil {
+		return err
+	}
+	p.session, err = take(ctx, p.place, cluster.Options{Fleet: p.spec.Fleet},
+		reconcile.Options{Parallelism: flags.parallel})
+	if err != nil {
+		return err
+	}
+	if err := p.asked(ctx, c, flags.options(), keyToKeep); err != nil {
+		return err // The session is closed already.
+	}
+	defer p.session.close()
+	return (&applying{c: c, p: p, flags: flags, command: command}).run(ctx)
+}
+
+// applySaved carries out the saved plan at path, or nothing if that is stale.
+func (c *cli) applySaved(ctx context.Context, path string, flags *applyFlags, command string) error {
+	p, err := c.openSaved(ctx, path, reconcile.Options{Parallelism: flags.parallel}, command)
 	if err != nil {
 		return err
 	}
 	defer p.session.close()
-	job := &applying{c: c, p: p, flags: flags, saved: saved, command: command}
-	return job.run(ctx)
+	return (&applying{c: c, p: p, flags: flags, command: command}).run(ctx)
 }
 
 // isFile tells a saved plan from a folder.
@@ -101,31 +142,12 @@ func isFile(path string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// open loads a folder or a saved plan, takes the record, and plans.
-func (c *cli) open(ctx context.Context, path string, saved bool, flags *applyFlags, command string) (*planned, error) {
-	opts := reconcile.Options{Parallelism: flags.parallel}
-	if saved {
-		return c.openSaved(ctx, path, opts, command)
-	}
-	p, err := c.prepare(ctx, path, &flags.specFlags, command)
-	if err != nil {
-		return nil, err
-	}
-	if p.session, err = take(ctx, p.place, cluster.Options{Fleet: p.spec.Fleet}, opts); err != nil {
-		return nil, err
-	}
-	return p, c.asked(ctx, p, flags.options(), keyToKeep)
-}
-
 // applying is one apply, from the plan to the outputs.
 type applying struct {
 	c       *cli
 	p       *planned
 	flags   *applyFlags
-	saved   bool
 	command string
-	id      string   // of the request that is under way
-	reads   []string // what the spec was made of besides its own files; nil: the folder knows
 
 	firstBase  uint64           // the revision that the first plan was made against
 	unattended *wire.Unattended // nil: a person has agreed, or nobody else has applied meanwhile
@@ -190,10 +212,10 @@ func (a *applying) once(ctx context.Context) (again bool, err error) {
 func (a *applying) show() error {
 	if a.flags.json {
 		return json.NewEncoder(a.c.Out).Encode(wire.Event{
-			FormatVersion: wire.EventFormat, Type: wire.EventPlan, At: now(), Plan: a.p.plan,
+			FormatVersion: wire.EventFormat, Type: wire.EventPlan, At: time.Now().UTC(), Plan: a.p.plan,
 		})
 	}
-	return a.c.showPlan(a.p.plan, &a.flags.planFlags, a.p.parallel())
+	return a.p.show(a.c, &a.flags.planFlags)
 }
 
 // ask wants a yes to the plan that was shown.
@@ -210,7 +232,7 @@ func (a *applying) ask(ctx context.Context) error {
 
 // stale takes the plan as it is now. A saved plan is refused instead: somebody agreed to it and nothing else.
 func (a *applying) stale(plan *wire.Plan) (again bool, err error) {
-	if a.saved {
+	if a.p.saved {
 		e := &wire.Error{
 			Code: "stale", Message: "the saved plan is stale: the fleet or its record changed since it was made",
 			Detail: []string{"Nothing was changed. Plan again, and look at what is different now."},
@@ -225,15 +247,27 @@ func (a *applying) stale(plan *wire.Plan) (again bool, err error) {
 	return true, nil
 }
 
-func (a *applying) request() wire.ApplyRequest {
+// applyRequest returns a request, with a new ID, that approves the plan. The message and commit go into the history.
+func (p *planned) applyRequest(message, commit string) wire.ApplyRequest {
 	id := make([]byte, 8)
-	_, _ = rand.Read(id) // never fails, see crypto/rand
+	_, _ = rand.Read(id) // crypto/rand never fails.
 	return wire.ApplyRequest{
-		Spec: a.p.request.Spec, From: a.p.request.From, Options: a.p.request.Options, Base: a.p.plan.Base,
-		Digest: a.p.plan.Digest,
-		By:     operator(), Message: a.flags.message, Commit: a.commit(), Request: hex.EncodeToString(id),
-		Unattended: a.unattended,
+		Spec: p.request.Spec, From: p.request.From, Options: p.request.Options,
+		Base: p.plan.Base, Digest: p.plan.Digest,
+		By: operator(), Message: message, Commit: commit, Request: hex.EncodeToString(id),
 	}
+}
+
+// withSpec returns a proposal for another spec in the same session, with the request encoded and no plan yet.
+func (p *planned) withSpec(ctx context.Context, c *cli, s *spec.Spec) (*planned, error) {
+	other := &planned{session: p.session, spec: s, place: p.place}
+	if other.place.simulate {
+		other.place.rewire(s)
+	}
+	if err := c.contents().identifyAll(ctx, s, other.place.mode()); err != nil {
+		return nil, err
+	}
+	return other, other.send(ctx, keyToLook)
 }
 
 // operator names who approves, as the history shows it.

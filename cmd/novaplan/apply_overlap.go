@@ -13,9 +13,9 @@ func (a *applying) agree(ctx context.Context) error {
 	plan, request := a.p.plan, a.p.request
 	a.unattended = nil
 	switch {
-	case a.flags.purges, !plan.Empty() && !a.flags.approve && !a.saved && !a.flags.meant(plan):
+	case a.flags.purges, !plan.Empty() && !a.flags.approve && !a.p.saved && !a.flags.meant(plan):
 		return a.ask(ctx)
-	case a.saved, a.flags.agreed, a.p.session.local != nil:
+	case a.p.saved, a.flags.agreed, a.p.session.local != nil:
 		return nil
 	case request.Spec == nil && request.From == (wire.From{}): // the spec in force stays
 		return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/reconcile"
 )
 
 func newApprove(c *cli) *cobra.Command {
@@ -26,27 +27,28 @@ more than may be done unasked: see auto_apply. Without an ID it lists what waits
 				return usage(cmd, "-drop wants the id of a plan; novaplan approve lists them")
 			}
 			if len(args) == 0 || list {
-				return c.listPending(cmd, folderOf(args), flags.simulate)
+				return c.listPending(cmd.Context(), c.placeWithout(folderOf(args), flags.simulate, "approve"))
 			}
 			if drop {
-				return c.dropPending(cmd, args[0], folderOf(args[1:]), flags.message, flags.simulate)
+				at := c.placeWithout(folderOf(args[1:]), flags.simulate, "approve")
+				return c.dropPending(cmd.Context(), at, args[0], flags.message)
 			}
 			return c.revisit(cmd, folderOf(args[1:]), wire.From{Pending: args[0]}, &flags, "approve")
 		},
 	}
-	flags.addRevisit(cmd)
+	addRevisit(cmd, &flags)
 	cmd.Flags().BoolVar(&list, "list", false, "list what waits; an argument is a folder")
 	cmd.Flags().BoolVar(&drop, "drop", false, "forget the plan instead")
 	return cmd
 }
 
-func (c *cli) listPending(cmd *cobra.Command, dir string, simulate bool) error {
-	s, err := c.visitRecord(cmd.Context(), dir, simulate, "approve")
+func (c *cli) listPending(ctx context.Context, at place) error {
+	s, err := visitRecord(ctx, at)
 	if err != nil {
 		return err
 	}
 	defer s.close()
-	waiting, err := s.PendingPlans(cmd.Context())
+	waiting, err := s.PendingPlans(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,12 +67,15 @@ func (c *cli) listPending(cmd *cobra.Command, dir string, simulate bool) error {
 	return nil
 }
 
-func (c *cli) dropPending(cmd *cobra.Command, id, dir, why string, simulate bool) error {
-	return c.during(cmd.Context(), dir, simulate, "approve", func(ctx context.Context, s *session) error {
-		if err := s.DropPlan(ctx, id, why); err != nil {
-			return err
-		}
-		c.note("Plan %s was dropped.", id)
-		return nil
-	})
+func (c *cli) dropPending(ctx context.Context, at place, id, reason string) error {
+	s, err := share(ctx, at, reconcile.Options{})
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	if err := s.DropPlan(ctx, id, reason); err != nil {
+		return err
+	}
+	c.note("Plan %s was dropped.", id)
+	return nil
 }

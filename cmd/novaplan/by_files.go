@@ -6,8 +6,6 @@ import (
 	"os"
 	"slices"
 
-	"github.com/spf13/cobra"
-
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/planner"
@@ -98,20 +96,14 @@ func (c *cli) agree(ctx context.Context, p *planned, flags *applyFlags) error {
 // filesNow is what the files here say, of the same fleet; nil when they can't be read. Nobody in need of a reboot has
 // to mend them first.
 func (c *cli) filesNow(ctx context.Context, p *planned, flags *applyFlags) *planned {
-	_, files, err := flags.evaluateApart(ctx, c, p.place.dir, flags.evaluation()) // a record is open in this process
+	_, files, err := flags.evaluateApart(ctx, c, p.place.dir) // a record is open in this process
 	if err != nil || files == nil {
 		c.note("The files here have mistakes (novaplan validate shows them): " +
 			"this goes by the spec that was applied last.")
 		return nil
 	}
-	now := &planned{session: p.session, spec: files, place: p.place}
-	if now.place.simulate {
-		now.place.rewire(now.spec)
-	}
-	if c.contents().identifyAll(ctx, now.spec, now.place.simulate) != nil {
-		return nil
-	}
-	if err := now.send(ctx, keyToLook); err != nil {
+	now, err := p.withSpec(ctx, c, files)
+	if err != nil {
 		return nil // a folder of another fleet
 	}
 	return now
@@ -157,11 +149,9 @@ func against(plan *wire.Plan, address string) string {
 }
 
 // warnParallelism says that a number of operations at once has no effect where another process does the work.
-func (c *cli) warnParallelism(cmd *cobra.Command, who string) {
-	if f := cmd.Flags().Lookup("parallelism"); who != "" && f != nil && f.Changed {
-		c.note("Warning: -parallelism has no effect here: %s does the work, as many operations at once as the spec's "+
-			"migration and update blocks allow", who)
-	}
+func (c *cli) warnParallelism(worker string) {
+	c.note("Warning: -parallelism has no effect here: %s does the work, as many operations at once as the spec's "+
+		"migration and update blocks allow", worker)
 }
 
 // workerOf names who carries out what is approved in a session, "" for this process.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,8 +15,6 @@ import (
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
-
-func now() time.Time { return time.Now().UTC() }
 
 // outcome is what became of an approval.
 type outcome struct {
@@ -34,39 +33,36 @@ func (a *applying) carryOut(ctx context.Context) (outcome, error) {
 	signals, unwatched := endings()
 	defer unwatched()
 
-	request := a.request()
-	a.id = request.Request
+	request := a.p.applyRequest(a.flags.message, a.p.gitCommit())
+	request.Unattended = a.unattended
+	stop := interrupter{CLI: a.c, Session: a.p.session, Request: request.Request, Leave: leave}
 	show := a.reporter()
 	defer show.close()
 	done, approved := make(chan error, 1), make(chan struct{}, 1)
 	wanted, giveUp := context.WithCancel(work)
 	defer giveUp()
 	go func() {
-		done <- a.p.session.Apply(client.RetryUntil(work, wanted.Done()), request, func(e wire.Event) error {
-			switch e.Type {
-			case wire.EventApproved:
+		var err error
+		out, err = submit(client.RetryUntil(work, wanted.Done()), a.p.session, request, func(e wire.Event) error {
+			if e.Type == wire.EventApproved {
 				approved <- struct{}{}
-			case wire.EventStale:
-				out.stale = e.Plan
-			case wire.EventSettled:
-				out.result = e.Result
 			}
-			_ = show.event(e) // the work isn't over because nobody can read of it any more
-			return nil
+			return show.event(e)
 		})
+		done <- err
 	}()
 	pressed := presses(0)
 	for {
 		select {
 		case err := <-done:
 			out.interrupted = pressed > 0
-			if err == nil && out.stale == nil && out.result == nil {
-				err = fmt.Errorf("the controller went away before the work was done; the next apply goes on with it")
+			if errors.Is(err, errControllerGone) {
+				err = fmt.Errorf("%w; the next apply goes on with it", err)
 			}
 			return out, err
 		case <-approved:
 			if pressed > 0 && a.p.session.local == nil { // there was nothing to withdraw yet when the signal came
-				a.interruptThere(work, 1, leave)
+				stop.interrupt(work, 1)
 			}
 		case s := <-signals:
 			giveUp()
@@ -74,42 +70,9 @@ func (a *applying) carryOut(ctx context.Context) (outcome, error) {
 				pressed.count(s)
 				leave()
 			} else if pressed.count(s) {
-				a.interrupt(work, int(pressed), leave)
+				stop.interrupt(work, pressed)
 			}
 		}
-	}
-}
-
-func (a *applying) interrupt(ctx context.Context, presses int, leave func()) {
-	if a.p.session.local == nil {
-		a.interruptThere(ctx, presses, leave)
-		return
-	}
-	switch presses {
-	case 1:
-		a.c.note("Interrupted: what runs is finished, nothing else is begun. Ctrl-C again aborts it.")
-	case 2:
-		a.c.note("Aborting what runs. Ctrl-C again leaves at once; the next apply clears up.")
-	default:
-		leave()
-		return
-	}
-	if err := a.p.session.Cancel(ctx, wire.CancelRequest{Abort: presses > 1, Request: a.id}); err != nil {
-		a.c.fail(err)
-	}
-}
-
-// interruptThere withdraws from a server, or from who watches the folder, what it hasn't begun. What runs there goes
-// on: it isn't this command's alone.
-func (a *applying) interruptThere(ctx context.Context, presses int, leave func()) {
-	if presses > 1 {
-		a.c.note("Leaving. What runs goes on there; novaplan events -f shows it.")
-		leave()
-		return
-	}
-	a.c.note("Interrupted: what runs is finished, the rest is withdrawn. Ctrl-C again leaves at once.")
-	if err := a.p.session.Cancel(ctx, wire.CancelRequest{Request: a.id}); err != nil {
-		a.c.fail(err)
 	}
 }
 
@@ -118,10 +81,12 @@ func (a *applying) conclude(ctx context.Context, r outcome) error {
 	ctx = context.WithoutCancel(ctx)
 	if local := a.p.session.local; local != nil && !r.interrupted {
 		if err := local.Housekeeping(ctx); err != nil {
-			a.c.note("%s clearing up: %v", a.c.palette(a.c.Err).Warn("Warning:"), err)
+			a.c.warn("clearing up: %v", err)
 		}
 	}
-	a.summarize(r)
+	if !a.flags.json {
+		r.summarize(a.c, a.p.session, a.p.plan)
+	}
 	a.tellWayBack(r)
 	if err := a.outputs(ctx); err != nil {
 		return err
@@ -133,36 +98,6 @@ func (a *applying) conclude(ctx context.Context, r outcome) error {
 		return exit(exitError)
 	}
 	return nil
-}
-
-func (a *applying) summarize(r outcome) {
-	failed, left := r.result.Failed, r.result.Left
-	if a.flags.json || a.p.plan.Empty() && r.result.Done+len(failed)+len(left) == 0 {
-		return
-	}
-	say := wordsOf(a.p.plan)
-	paint := a.c.palette(a.c.Err)
-	for _, line := range say.failures(append(slices.Clip(failed), withdrawn(r.result)...)) {
-		a.c.note("%s %s", paint.Bad("Error:"), line)
-	}
-	if r.result.Done+len(failed)+len(left) == 0 {
-		a.c.note("\nThe record is up to date; nothing had to be done on a host.")
-		return
-	}
-	text := fmt.Sprintf("%s done", render.Count(r.result.Done, "operation"))
-	if len(failed) > 0 {
-		text += fmt.Sprintf(", %d failed", len(failed))
-	}
-	if len(left) > 0 {
-		text += fmt.Sprintf(", %d not done", len(left))
-	}
-	a.c.note("\n%s.", text)
-	switch {
-	case len(left) > 0 && r.interrupted && a.p.session.local != nil:
-		a.c.note("The rest stays approved: the next apply goes on with it.")
-	case len(failed)+len(left) > 0:
-		a.c.note("novaplan plan shows what is left.")
-	}
 }
 
 // tellWayBack says how to have the root disks back that were just replaced: who misses something notices it now.
@@ -198,7 +133,9 @@ func (a *applying) outputs(ctx context.Context) error {
 		values = a.evaluate(status)
 	}
 	if a.flags.json {
-		e := wire.Event{Type: wire.EventOutputs, At: now(), Status: status, Outputs: map[string]json.RawMessage{}}
+		e := wire.Event{
+			Type: wire.EventOutputs, At: time.Now().UTC(), Status: status, Outputs: map[string]json.RawMessage{},
+		}
 		for _, v := range values {
 			if !v.Sensitive {
 				e.Outputs[v.Name] = v.JSON
@@ -276,4 +213,100 @@ func shown(v lang.OutputValue) string {
 		}
 	}
 	return string(v.JSON)
+}
+
+// errControllerGone means that the stream of events ended without a result.
+var errControllerGone = errors.New("the controller went away before the work was done")
+
+// submit approves a plan and passes each event to report, until the operations have ended or the plan has proved stale.
+// Errors from report are ignored: the work continues even if the terminal is gone.
+func submit(ctx context.Context, s *session, req wire.ApplyRequest, report func(wire.Event) error) (outcome, error) {
+	var out outcome
+	err := s.Apply(ctx, req, func(e wire.Event) error {
+		switch e.Type {
+		case wire.EventStale:
+			out.stale = e.Plan
+		case wire.EventSettled:
+			out.result = e.Result
+		}
+		_ = report(e)
+		return nil
+	})
+	if err == nil && out.stale == nil && out.result == nil {
+		err = errControllerGone
+	}
+	return out, err
+}
+
+// interrupter turns Ctrl-C into cancellations while a plan is being carried out.
+type interrupter struct {
+	CLI     *cli
+	Session *session
+	Request string // the ID of the apply request to cancel, as in wire.CancelRequest
+	Leave   func() // stops following the operations
+}
+
+// interrupt reacts to the count-th signal. With a controller in this process, the first stops starting operations, the
+// second aborts the running ones, and the third leaves.
+func (i interrupter) interrupt(ctx context.Context, count presses) {
+	if i.Session.local == nil {
+		i.interruptThere(ctx, count)
+		return
+	}
+	switch count {
+	case 1:
+		i.CLI.note("Interrupted: what runs is finished, nothing else is begun. Ctrl-C again aborts it.")
+	case 2:
+		i.CLI.note("Aborting what runs. Ctrl-C again leaves at once; the next apply clears up.")
+	default:
+		i.Leave()
+		return
+	}
+	if err := i.Session.Cancel(ctx, wire.CancelRequest{Abort: count > 1, Request: i.Request}); err != nil {
+		i.CLI.fail(err)
+	}
+}
+
+// interruptThere withdraws from a server, or from who watches the folder, what it hasn't begun. What runs there goes
+// on: it isn't this command's alone.
+func (i interrupter) interruptThere(ctx context.Context, count presses) {
+	if count > 1 {
+		i.CLI.note("Leaving. What runs goes on there; novaplan events -f shows it.")
+		i.Leave()
+		return
+	}
+	i.CLI.note("Interrupted: what runs is finished, the rest is withdrawn. Ctrl-C again leaves at once.")
+	if err := i.Session.Cancel(ctx, wire.CancelRequest{Request: i.Request}); err != nil {
+		i.CLI.fail(err)
+	}
+}
+
+// summarize prints the failures and counts the operations. The outcome must have a Result.
+func (r outcome) summarize(c *cli, s *session, plan *wire.Plan) {
+	failed, left := r.result.Failed, r.result.Left
+	if plan.Empty() && r.result.Done+len(failed)+len(left) == 0 {
+		return
+	}
+	paint := c.palette(c.Err)
+	for _, line := range wordsOf(plan).failures(append(slices.Clip(failed), withdrawn(r.result)...)) {
+		c.note("%s %s", paint.Bad("Error:"), line)
+	}
+	if r.result.Done+len(failed)+len(left) == 0 {
+		c.note("\nThe record is up to date; nothing had to be done on a host.")
+		return
+	}
+	text := fmt.Sprintf("%s done", render.Count(r.result.Done, "operation"))
+	if len(failed) > 0 {
+		text += fmt.Sprintf(", %d failed", len(failed))
+	}
+	if len(left) > 0 {
+		text += fmt.Sprintf(", %d not done", len(left))
+	}
+	c.note("\n%s.", text)
+	switch {
+	case len(left) > 0 && r.interrupted && s.local != nil:
+		c.note("The rest stays approved: the next apply goes on with it.")
+	case len(failed)+len(left) > 0:
+		c.note("novaplan plan shows what is left.")
+	}
 }

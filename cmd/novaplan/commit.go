@@ -87,17 +87,17 @@ func shortCommit(commit string) string {
 }
 
 // commit is what the history is told of where the spec comes from.
-func (a *applying) commit() string {
-	if a.p.commit != "" { // the folder may be elsewhere by now, or at another one
-		return a.p.commit
+func (p *planned) gitCommit() string {
+	if p.commit != "" { // the folder may be elsewhere by now, or at another one
+		return p.commit
 	}
-	reads := a.reads
-	if a.p.folder != nil && reads == nil && !a.saved { // a saved plan has of the folder only what its outputs need
-		for path := range a.p.folder.Reads() {
+	var reads []string
+	if p.folder != nil && !p.saved { // a saved plan has of the folder only what its outputs need
+		for path := range p.folder.Reads() {
 			if abs, err := filepath.Abs(path); err == nil {
 				reads = append(reads, abs)
 			}
 		}
 	}
-	return commitOf(a.p.place.dir, reads...)
+	return commitOf(p.place.dir, reads...)
 }

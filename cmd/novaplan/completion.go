@@ -36,25 +36,38 @@ bash-completion.`,
 			return usage(cmd, text)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return complete(cmd.Root(), args[0], !plain, c.Out)
+			if plain {
+				return writePlainCompletion(c.Out, cmd.Root(), args[0])
+			}
+			return writeCompletion(c.Out, cmd.Root(), args[0])
 		},
 	}
 	cmd.Flags().BoolVar(&plain, "no-descriptions", false, "complete names only")
 	return cmd
 }
 
-func complete(root *cobra.Command, shell string, describe bool, w io.Writer) error {
-	switch {
-	case shell == "bash":
-		return root.GenBashCompletionV2(w, describe)
-	case shell == "zsh" && describe:
+// writeCompletion writes a script that shows a description with each name.
+func writeCompletion(w io.Writer, root *cobra.Command, shell string) error {
+	switch shell {
+	case "bash":
+		return root.GenBashCompletionV2(w, true)
+	case "zsh":
 		return root.GenZshCompletion(w)
-	case shell == "zsh":
+	case "fish":
+		return root.GenFishCompletion(w, true)
+	}
+	return root.GenPowerShellCompletionWithDesc(w)
+}
+
+// writePlainCompletion writes a script that completes names only.
+func writePlainCompletion(w io.Writer, root *cobra.Command, shell string) error {
+	switch shell {
+	case "bash":
+		return root.GenBashCompletionV2(w, false)
+	case "zsh":
 		return root.GenZshCompletionNoDesc(w)
-	case shell == "fish":
-		return root.GenFishCompletion(w, describe)
-	case describe:
-		return root.GenPowerShellCompletionWithDesc(w)
+	case "fish":
+		return root.GenFishCompletion(w, false)
 	}
 	return root.GenPowerShellCompletion(w)
 }

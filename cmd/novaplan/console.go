@@ -17,12 +17,17 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
+// consoleFlags are the flags of console.
+type consoleFlags struct {
+	specFlags
+	force, log, vnc bool
+	wait            time.Duration
+	listen          string
+	back            int64
+}
+
 func newConsole(c *cli) *cobra.Command {
-	var flags specFlags
-	var force, log, vnc bool
-	var wait time.Duration
-	var listen string
-	var back int64
+	var flags consoleFlags
 	cmd := &cobra.Command{
 		Use:   "console ADDRESS [DIR]",
 		Short: "Connect to an instance's serial port or display",
@@ -43,63 +48,67 @@ Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on
 			return atMost(2, "an address and a folder")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c.checkConsole(cmd, vnc, log)
+			c.checkConsole(cmd, &flags)
 			address, err := instanceAddress(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			p, err := c.reach(cmd.Context(), folderOf(args[1:]), &flags, "console")
-			if err != nil {
-				return err
-			}
-			defer p.session.close()
-			if vnc {
-				return c.display(cmd.Context(), address, listen,
-					func(ctx context.Context) (io.ReadWriteCloser, string, error) {
-						stream, others, err := p.session.Display(ctx, address)
-						if err != nil {
-							err = nearAddress(err, address, p.spec)
-						}
-						return stream, others, err
-					})
-			}
-			port, err := p.session.Console(cmd.Context(), address, force, back)
-			if err != nil {
-				return nearAddress(err, address, p.spec)
-			}
-			defer port.Close()
-			if log {
-				return c.listen(cmd.Context(), address, port, wait)
-			}
-			return c.attach(address, port)
+			return c.runConsole(cmd.Context(), address, folderOf(args[1:]), &flags)
 		},
 	}
-	flags.addSimulate(cmd)
-	cmd.Flags().BoolVar(&force, "force", false, "disconnect whoever is connected")
-	cmd.Flags().BoolVar(&log, "log", false, "only print what the guest says, and type nothing")
-	cmd.Flags().DurationVar(&wait, "for", 4*time.Second, "with -log: how long to listen")
-	cmd.Flags().Int64Var(&back, "back", 4096, "begin with the last so many `BYTES` that the guest said")
-	cmd.Flags().BoolVar(&vnc, "vnc", false, "lead VNC viewers of this machine to the display")
-	cmd.Flags().StringVar(&listen,
+	addSourceFlags(cmd, &flags.specFlags)
+	cmd.Flags().BoolVar(&flags.force, "force", false, "disconnect whoever is connected")
+	cmd.Flags().BoolVar(&flags.log, "log", false, "only print what the guest says, and type nothing")
+	cmd.Flags().DurationVar(&flags.wait, "for", 4*time.Second, "with -log: how long to listen")
+	cmd.Flags().Int64Var(&flags.back, "back", 4096, "begin with the last so many `BYTES` that the guest said")
+	cmd.Flags().BoolVar(&flags.vnc, "vnc", false, "lead VNC viewers of this machine to the display")
+	cmd.Flags().StringVar(&flags.listen,
 		"listen", "127.0.0.1:0", "with -vnc: the `ADDRESS` for viewers; port 0 is any free one")
 	return cmd
 }
 
+func (c *cli) runConsole(ctx context.Context, address, dir string, flags *consoleFlags) error {
+	p, err := c.reach(ctx, dir, &flags.specFlags, "console")
+	if err != nil {
+		return err
+	}
+	defer p.session.close()
+	if flags.vnc {
+		return c.display(ctx, address, flags.listen,
+			func(ctx context.Context) (io.ReadWriteCloser, string, error) {
+				stream, others, err := p.session.Display(ctx, address)
+				if err != nil {
+					err = nearAddress(err, address, p.spec)
+				}
+				return stream, others, err
+			})
+	}
+	port, err := p.session.Console(ctx, address, flags.force, flags.back)
+	if err != nil {
+		return nearAddress(err, address, p.spec)
+	}
+	defer port.Close()
+	if flags.log {
+		return c.listen(ctx, address, port, flags.wait)
+	}
+	return c.attach(address, port)
+}
+
 // checkConsole names flags that have no effect together with the others.
-func (c *cli) checkConsole(cmd *cobra.Command, vnc, log bool) {
+func (c *cli) checkConsole(cmd *cobra.Command, flags *consoleFlags) {
 	for _, f := range []struct {
 		name  string
 		works bool
 		why   string
 	}{
-		{"listen", vnc, "is about viewers of the display: add -vnc"},
-		{"for", log, "says how long to listen: add -log"},
-		{"log", !vnc, "is about the serial port, -vnc about the display: choose one"},
-		{"force", !vnc, "is about the serial port: several can look at a display"},
-		{"back", !vnc, "is about the serial port, not about the display"},
+		{"listen", flags.vnc, "is about viewers of the display: add -vnc"},
+		{"for", flags.log, "says how long to listen: add -log"},
+		{"log", !flags.vnc, "is about the serial port, -vnc about the display: choose one"},
+		{"force", !flags.vnc, "is about the serial port: several can look at a display"},
+		{"back", !flags.vnc, "is about the serial port, not about the display"},
 	} {
 		if !f.works && cmd.Flags().Changed(f.name) {
-			c.note("%s -%s has no effect here: it %s", c.palette(c.Err).Warn("Warning:"), f.name, f.why)
+			c.warn("-%s has no effect here: it %s", f.name, f.why)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -30,9 +31,10 @@ type contents struct {
 }
 
 func (c *cli) contents() *contents {
-	found := &contents{reading: c.reading, warn: func(about spec.Address, err error) {
-		c.note("%s %s: %v", c.palette(c.Err).Warn("Warning:"), about, err)
-	}}
+	found := &contents{
+		reading: func(label string) (disk.Progress, func()) { return c.reading(label) },
+		warn:    func(image spec.Address, err error) { c.warn("%s: %v", image, err) },
+	}
 	if dir, err := imageFolder(); err == nil {
 		found.store, _ = disk.NewStore(dir, disk.StoreOptions{}) // apply says what is wrong with it
 	}
@@ -42,12 +44,12 @@ func (c *cli) contents() *contents {
 // identify puts the content of the images into s, as far as it can be had without fetching any, and the checksums that
 // are published in lists. What can't be had is left open; only a list that can't be read is a mistake, by the image's
 // address.
-func (f *contents) identify(ctx context.Context, s *spec.Spec, simulate bool) map[spec.Address]error {
+func (f *contents) identify(ctx context.Context, s *spec.Spec, mode state.Mode) map[spec.Address]error {
 	wrong := map[spec.Address]error{}
 	for i := range s.Images {
 		image := &s.Images[i]
 		if spec.IsURL(image.Checksum) {
-			if err := f.publish(ctx, image, simulate); err != nil {
+			if err := f.publish(ctx, image, mode); err != nil {
 				wrong[image.Address] = err
 				continue
 			}
@@ -66,8 +68,8 @@ func (f *contents) identify(ctx context.Context, s *spec.Spec, simulate bool) ma
 }
 
 // identifyAll is identify for who has no files to show.
-func (f *contents) identifyAll(ctx context.Context, s *spec.Spec, simulate bool) error {
-	wrong := f.identify(ctx, s, simulate)
+func (f *contents) identifyAll(ctx context.Context, s *spec.Spec, mode state.Mode) error {
+	wrong := f.identify(ctx, s, mode)
 	for i := range s.Images {
 		if err := wrong[s.Images[i].Address]; err != nil {
 			return fmt.Errorf("%s: %w", s.Images[i].Address, err)
@@ -77,10 +79,10 @@ func (f *contents) identifyAll(ctx context.Context, s *spec.Spec, simulate bool)
 }
 
 // publish takes an image's checksum from a published list. Simulated images have none.
-func (f *contents) publish(ctx context.Context, image *spec.Image, simulate bool) error {
+func (f *contents) publish(ctx context.Context, image *spec.Image, mode state.Mode) error {
 	list := image.Checksum
 	image.Written, image.Checksum = image.Wording(), ""
-	if simulate {
+	if mode == state.Sim {
 		return nil
 	}
 	if f.store == nil {
@@ -127,8 +129,8 @@ func (c *cli) reading(what string) (disk.Progress, func()) {
 }
 
 // identify finds out what the images of a folder are and says at its line which list of checksums can't be used.
-func (c *cli) identify(ctx context.Context, folder *lang.Folder, s *spec.Spec, simulate bool) error {
-	wrong := c.contents().identify(ctx, s, simulate)
+func (c *cli) identify(ctx context.Context, folder *lang.Folder, s *spec.Spec, mode state.Mode) error {
+	wrong := c.contents().identify(ctx, s, mode)
 	var diags hcl.Diagnostics
 	for i := range s.Images {
 		if err := wrong[s.Images[i].Address]; err != nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/spec"
@@ -45,25 +46,25 @@ func TestIdentifyImages(t *testing.T) {
 	list := srv.URL + "/SHA256SUMS"
 	for name, c := range map[string]struct {
 		image            spec.Image
-		simulate         bool
+		mode             state.Mode
 		checksum, digest string
 		wrong            string
 	}{
-		"file":              {spec.Image{Location: file}, false, "", "sha256:" + sum, ""},
-		"file that is gone": {spec.Image{Location: file + "x"}, false, "", "", ""},
-		"with its checksum": {spec.Image{Location: file, Checksum: "sha256:" + strings.Repeat("0", 64)}, false,
+		"file":              {spec.Image{Location: file}, state.Real, "", "sha256:" + sum, ""},
+		"file that is gone": {spec.Image{Location: file + "x"}, state.Real, "", "", ""},
+		"with its checksum": {spec.Image{Location: file, Checksum: "sha256:" + strings.Repeat("0", 64)}, state.Real,
 			"sha256:" + strings.Repeat("0", 64), "", ""},
-		"URL": {spec.Image{Location: srv.URL + "/os.qcow2"}, false, "", "", ""},
-		"published": {spec.Image{Location: srv.URL + "/os.qcow2", Checksum: list}, false,
+		"URL": {spec.Image{Location: srv.URL + "/os.qcow2"}, state.Real, "", "", ""},
+		"published": {spec.Image{Location: srv.URL + "/os.qcow2", Checksum: list}, state.Real,
 			"sha256:" + sum, "", ""},
-		"not in the list": {spec.Image{Location: srv.URL + "/new.qcow2", Checksum: list}, false,
+		"not in the list": {spec.Image{Location: srv.URL + "/new.qcow2", Checksum: list}, state.Real,
 			"", "", "it has no SHA-256 or SHA-512 checksum of new.qcow2"},
 		"simulated": {spec.Image{Location: "https://images.example.org/os.qcow2",
-			Checksum: "https://images.example.org/SHA256SUMS"}, true, "", "", ""},
+			Checksum: "https://images.example.org/SHA256SUMS"}, state.Sim, "", "", ""},
 	} {
 		c.image.Address = "image.i"
 		s := &spec.Spec{Images: []spec.Image{c.image}}
-		wrong := fmt.Sprint(f.identify(t.Context(), s, c.simulate)["image.i"])
+		wrong := fmt.Sprint(f.identify(t.Context(), s, c.mode)["image.i"])
 		if got := s.Images[0]; got.Checksum != c.checksum || got.Digest != c.digest ||
 			c.wrong == "" && wrong != "<nil>" || !strings.Contains(wrong, c.wrong) {
 			t.Errorf("%s: checksum %q, digest %q, %s", name, got.Checksum, got.Digest, wrong)

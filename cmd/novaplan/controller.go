@@ -59,12 +59,11 @@ func newReader(ctx context.Context, p place) (*controller, error) {
 	case st.Mode != p.mode():
 		return nil, fmt.Errorf("%s: %w", p.record(), cluster.ErrMode)
 	}
-	w, err := openWorld(p, st.ClusterID, false)
+	w, err := openWorldReadOnly(p.backendConfig(st.ClusterID))
 	if err != nil {
 		return nil, err
 	}
 	c := newController(reconcile.ReadOnly{At: st}, w, reconcile.Options{}, p)
-	c.closers = append(c.closers, c.Controller.Close, w.close)
 	c.serve(api.Ports{Planner: c.Controller, Inspector: c.Controller, Consoles: c.Controller, ReadOnly: whyReadOnly(p)})
 	return c, nil
 }
@@ -102,26 +101,39 @@ func newWriter(
 	if err != nil {
 		return nil, err
 	}
-	w, err := openWorld(p, node.State().ClusterID, true)
+	w, err := openWorld(p.backendConfig(node.State().ClusterID))
 	if err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
-	opts.Images = w.images
-	c := newController(node, w, opts, p)
-	c.closers = append(c.closers, c.Controller.Close, w.close, node.Close)
-	handler := c.serve(api.Ports{
-		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: node,
-		Folder: p.folder, Standing: c.Standing,
-	})
+	c := newWritingController(node, w, opts, p)
+	c.closers = append(c.closers, node.Close)
 	for _, do := range prepare {
 		do(c)
 	}
-	server, err := listen(p, handler)
+	server, err := listen(p, c.handler)
 	if err != nil {
 		return nil, errors.Join(err, c.close())
 	}
 	c.servers = append(c.servers, server)
 	return c, nil
+}
+
+// writableRecord is a record that both the controller and the API can change.
+type writableRecord interface {
+	reconcile.Record
+	api.Record
+}
+
+// newWritingController returns a controller that carries out plans on an open record. Closing its session closes the
+// backend, but not the record.
+func newWritingController(rec writableRecord, w *world, opts reconcile.Options, p place) *controller {
+	opts.Images = w.images
+	c := newController(rec, w, opts, p)
+	c.serve(api.Ports{
+		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,
+		Folder: p.folder, Standing: c.Standing,
+	})
+	return c
 }
 
 func newController(rec reconcile.Record, w *world, opts reconcile.Options, p place) *controller {
@@ -131,17 +143,17 @@ func newController(rec reconcile.Record, w *world, opts reconcile.Options, p pla
 		Controller: reconcile.New(rec, w.driver, opts), record: rec, world: w, pipe: client.NewPipe(),
 		ended: make(chan error, 1),
 		identity: wire.Identity{
-			Version: version, PID: os.Getpid(), Command: p.command,
+			Version: p.version, PID: os.Getpid(), Command: p.command,
 			Mode: string(st.Mode), Cluster: st.ClusterID, Fleet: st.Fleet,
 			Secrets: st.Desired != nil && hasSecrets(st.Desired.Spec),
 		},
 	}
-	c.run = c.Run
+	c.run, c.closers = c.Run, []func() error{c.Controller.Close, w.close}
 	return c
 }
 
 // serve answers the API on the pipe and returns the handler.
-func (c *controller) serve(ports api.Ports) http.Handler {
+func (c *controller) serve(ports api.Ports) {
 	ports.Identity = c.identity
 	ports.Keys = keyring(func() (*seal.Key, error) { return seal.Load(c.identity.Cluster) })
 	handler := api.New(ports)
@@ -149,7 +161,6 @@ func (c *controller) serve(ports api.Ports) http.Handler {
 	server := &http.Server{Handler: handler, ConnContext: auth.InProcess}
 	c.servers = append(c.servers, server)
 	go func() { _ = server.Serve(c.pipe) }() // ends with close
-	return handler
 }
 
 func (c *controller) session() *session {
@@ -179,6 +190,12 @@ func (c *controller) start() {
 		})
 	})
 }
+
+// Started reports whether the controller has begun to carry out operations.
+func (c *controller) Started() bool { return c.begun.Load() }
+
+// Failed delivers the result of the controller's loop if that ends before the session is closed.
+func (c *controller) Failed() <-chan error { return c.ended }
 
 // Halt starts nothing further: nothing is approved to mend the fleet, either.
 func (c *controller) Halt() {

@@ -43,7 +43,8 @@ and backups go too, and the hosts are given back. Type the fleet's name to confi
 			return c.apply(cmd, folderOf(args), &flags, "destroy")
 		},
 	}
-	flags.add(cmd)
+	addPlanFlags(cmd, &flags.planFlags)
+	addApprovalFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&flags.purges, "purge", false, "delete all of it for good, and give the hosts back at once")
 	cmd.Flags().StringVar(&flags.named, "confirm", "", "with -purge: the fleet's `NAME`, instead of asking for it")
 	return cmd

@@ -31,7 +31,7 @@ changed.`,
 			if err != nil {
 				return err
 			}
-			s, err := c.visitRecord(cmd.Context(), folderOf(args[2:]), simulate, "diff")
+			s, err := visitRecord(cmd.Context(), c.placeWithout(folderOf(args[2:]), simulate, "diff"))
 			if err != nil {
 				return err
 			}
@@ -46,7 +46,7 @@ changed.`,
 			return c.showDifference(d)
 		},
 	}
-	cmd.Flags().BoolVar(&simulate, "simulate", false, "of the folder's simulation")
+	addSimulationFlag(cmd.Flags(), &simulate)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
 }

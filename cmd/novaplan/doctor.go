@@ -45,7 +45,7 @@ shows the command that mends it. Nothing is changed.`,
 			return err
 		},
 	}
-	flags.addSimulate(cmd)
+	addSourceFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
 }

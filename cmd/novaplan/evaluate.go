@@ -68,7 +68,7 @@ func newEvaluate(c *cli) *cobra.Command {
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.evaluate(cmd.Context(), dir)
+			return runEvaluation(cmd.Context(), c.In, c.Out, dir)
 		},
 	}
 	cmd.Flags().StringVar(&dir,
@@ -79,9 +79,11 @@ func newEvaluate(c *cli) *cobra.Command {
 // maxRequest bounds a request in bytes: flags and values of variables.
 const maxRequest = 16 << 20
 
-func (c *cli) evaluate(ctx context.Context, dir string) error {
+// runEvaluation is the main function of the child process: it reads a request from in, imposes the limits on this
+// process, and writes the Result to out.
+func runEvaluation(ctx context.Context, in io.Reader, out io.Writer, dir string) error {
 	var req evaluationRequest
-	if err := json.NewDecoder(io.LimitReader(c.In, maxRequest)).Decode(&req); err != nil {
+	if err := json.NewDecoder(io.LimitReader(in, maxRequest)).Decode(&req); err != nil {
 		return fmt.Errorf("evaluate: request on standard input: %w", err)
 	}
 	if req.Dir != dir {
@@ -94,7 +96,7 @@ func (c *cli) evaluate(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(c.Out).Encode(doc)
+	return json.NewEncoder(out).Encode(doc)
 }
 
 func (r *evaluationRequest) evaluate(ctx context.Context) (*evaluation, error) {

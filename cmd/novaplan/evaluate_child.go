@@ -25,14 +25,12 @@ import (
 // evaluateApart evaluates the folder dir in a child process. What is wrong with the spec is in the evaluation, a
 // limit that it exceeds included; an error says that there was no evaluation at all. The returned spec is nil unless
 // the folder is without mistakes. Its secrets are plain.
-func (f *specFlags) evaluateApart(
-	ctx context.Context, c *cli, dir string, limits evaluationLimits,
-) (*evaluation, *spec.Spec, error) {
+func (f *loader) evaluateApart(ctx context.Context, c *cli, dir string) (*evaluation, *spec.Spec, error) {
 	opts, err := f.options(c)
 	if err != nil {
 		return nil, nil, err
 	}
-	req, err := c.evaluationOf(dir, opts, limits)
+	req, err := c.evaluationOf(dir, opts, f.evaluation())
 	if err != nil {
 		return nil, nil, err
 	}

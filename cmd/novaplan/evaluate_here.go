@@ -2,10 +2,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"io"
 	"os"
-	"runtime/debug"
 	"runtime/metrics"
 	"slices"
 	"strings"
@@ -31,11 +30,9 @@ func (c *cli) loadFolder(
 		if failed := c.tryApart(ctx, dir, opts, limits); failed != nil {
 			end(failed)
 		}
-		debug.SetGCPercent(frugalGC) // What fitted into the child fits here only with as little garbage.
+		collectOften() // What fitted into the child fits here only with as little garbage.
 	}
-	before := debug.SetMemoryLimit(-1)
-	debug.SetMemoryLimit(min(before, int64(limits.MemoryMiB)<<20/10*9)) // before it is hit, try harder to stay below it
-	defer debug.SetMemoryLimit(before)
+	defer stayBelow(int64(limits.MemoryMiB) << 20)()
 	done := make(chan struct{})
 	defer close(done)
 	go endBeyond(limits, done, end)
@@ -62,15 +59,8 @@ func namesDescriptor(path string) bool {
 	return path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/")
 }
 
-// reportText writes the diagnostics of an evaluation for people.
-func (c *cli) reportText(doc *evaluation) { fmt.Fprint(c.Err, escape.Trust(doc.Text)) }
-
-// reportJSON writes them as validate -json does.
-func (c *cli) reportJSON(doc *evaluation) {
-	out := json.NewEncoder(c.Out)
-	out.SetIndent("", "  ")
-	_ = out.Encode(doc.Diagnostics) // The process is about to fail anyway.
-}
+// print writes the diagnostics as text.
+func (e *evaluation) print(w io.Writer) { fmt.Fprint(w, escape.Trust(e.Text)) }
 
 // endBeyond calls end when the process uses more than the limits allow before done is closed.
 func endBeyond(limits evaluationLimits, done <-chan struct{}, end func(*evaluation)) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"runtime/debug"
 	"time"
 
 	"github.com/novaplan/novaplan/internal/platform"
@@ -36,15 +35,11 @@ const (
 	exitCPU    = 98
 )
 
-// frugalGC is the GOGC of an evaluation that is short of memory.
-const frugalGC = 100
-
 // impose limits this process, for good. It ends itself when it has used up its memory or its time; the kernel's
 // limits are a little wider and are there because nothing that runs a stranger's expressions is its own judge.
 func (l evaluationLimits) impose() error {
 	memory := uint64(l.MemoryMiB) << 20
-	debug.SetGCPercent(frugalGC)
-	debug.SetMemoryLimit(int64(memory / 10 * 9)) // before it is hit, try harder to stay below it
+	tuneChild(int64(memory))
 	go endWithin(memory, l.cpu())
 	return platform.Confine(memory+memory/4+64<<20, l.cpu()+2*time.Second)
 }

@@ -40,7 +40,7 @@ func makeFolder(t *testing.T, files map[string]string) string {
 
 func evaluateIt(t *testing.T, c *cli, dir string, limits evaluationLimits) (*evaluation, *spec.Spec) {
 	t.Helper()
-	doc, s, err := (&specFlags{}).evaluateApart(t.Context(), c, dir, limits)
+	doc, s, err := (&loader{limits: limits}).evaluateApart(t.Context(), c, dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +169,7 @@ func TestEvaluationResultIsBounded(t *testing.T) {
 func TestEvaluationEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, _, err := (&specFlags{}).evaluateApart(ctx, &cli{Err: &bytes.Buffer{}}, t.TempDir(), defaultEvaluation)
+	_, _, err := new(loader).evaluateApart(ctx, &cli{Err: &bytes.Buffer{}}, t.TempDir())
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
@@ -212,8 +212,8 @@ func BenchmarkEvaluateApart(b *testing.B) {
 		b.Fatal(err)
 	}
 	for b.Loop() {
-		if _, s, err := (&specFlags{}).evaluateApart(b.Context(), &cli{Err: &bytes.Buffer{}}, dir,
-			defaultEvaluation); err != nil || s == nil {
+		if _, s, err := new(loader).evaluateApart(b.Context(), &cli{Err: &bytes.Buffer{}}, dir); err != nil ||
+			s == nil {
 			b.Fatal(err)
 		}
 	}

@@ -45,7 +45,7 @@ Each event has a number. With -after it goes on where somebody stopped, without 
 			if err != nil {
 				return err
 			}
-			s, err := c.visitRecord(cmd.Context(), folderOf(args), simulate, "events")
+			s, err := visitRecord(cmd.Context(), c.placeWithout(folderOf(args), simulate, "events"))
 			if err != nil {
 				return err
 			}
@@ -53,7 +53,7 @@ Each event has a number. With -after it goes on where somebody stopped, without 
 			return c.events(cmd.Context(), s, about, &flags)
 		},
 	}
-	cmd.Flags().BoolVar(&simulate, "simulate", false, "of the folder's simulation")
+	addSimulationFlag(cmd.Flags(), &simulate)
 	cmd.Flags().BoolVarP(&flags.follow, "follow", "f", false, "go on with what happens, until Ctrl-C")
 	cmd.Flags().Int64Var(&flags.after, "after", -1, "all after the event with this `NUMBER`")
 	cmd.Flags().IntVar(&flags.limit, "limit", 100,

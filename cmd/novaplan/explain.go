@@ -55,7 +55,7 @@ why, which host came closest, and how the others were weighed.`,
 			return render.Explain(c.Out, e, render.Options{Palette: c.palette(c.Out), Wide: format == "wide"})
 		},
 	}
-	flags.addSimulate(cmd)
+	addSourceFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	cmd.Flags().StringVarP(&format, "output", "o", "table", "`FORMAT`: table, wide or json")
 	return cmd

@@ -9,10 +9,10 @@ import (
 	"os"
 	"strings"
 
-	"github.com/charmbracelet/x/term"
 	"github.com/hashicorp/hcl/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/internal/escape"
@@ -20,15 +20,21 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// specFlags are the flags of every command that loads a spec.
-type specFlags struct {
-	vars     []string
+// loader evaluates spec folders with given variables and limits. The zero value is ready to use.
+type loader struct {
+	vars     []string // NAME=VALUE pairs, as given with -var
 	varFiles []string
-	simulate bool
-	limits   evaluationLimits // zero: the default
+	limits   evaluationLimits // zero fields take their defaults
 }
 
-func (f *specFlags) add(cmd *cobra.Command) {
+// specFlags says how to read a spec, and whether to try it on simulated hosts.
+type specFlags struct {
+	loader
+	simulate bool
+}
+
+// addLoaderFlags adds the flags of every command that evaluates a spec.
+func addLoaderFlags(cmd *cobra.Command, f *loader) {
 	cmd.Flags().StringArrayVar(&f.vars, "var", nil,
 		"value of a variable, as `NAME=VALUE`; again for more (also NOVAPLAN_VAR_name)")
 	cmd.Flags().StringArrayVar(&f.varFiles, "var-file", nil,
@@ -45,21 +51,22 @@ func (f *specFlags) add(cmd *cobra.Command) {
 // limitFlags raise the limits of evaluationLimits.
 var limitFlags = []string{"max-memory", "max-cpu"}
 
-func (f *specFlags) evaluation() evaluationLimits {
+func (f *loader) evaluation() evaluationLimits {
 	l := f.limits
 	l.MemoryMiB, l.CPUSeconds = cmp.Or(l.MemoryMiB, defaultEvaluation.MemoryMiB),
 		cmp.Or(l.CPUSeconds, defaultEvaluation.CPUSeconds)
 	return l
 }
 
-func (f *specFlags) addSimulate(cmd *cobra.Command) {
-	f.add(cmd)
+// addSourceFlags adds the flags of commands that evaluate a spec and contact its hosts.
+func addSourceFlags(cmd *cobra.Command, f *specFlags) {
+	addLoaderFlags(cmd, &f.loader)
 	cmd.Flags().BoolVar(&f.simulate, "simulate", false,
 		"on simulated hosts, with a record of their own: nothing real is touched")
 }
 
-func (f *specFlags) options(c *cli) (lang.Options, error) {
-	o := lang.Options{Vars: map[string]string{}, VarFiles: f.varFiles, Env: c.Env, Version: release()}
+func (f *loader) options(c *cli) (lang.Options, error) {
+	o := lang.Options{Vars: map[string]string{}, VarFiles: f.varFiles, Env: c.Env, Version: c.Build.Release}
 	for _, v := range f.vars {
 		name, value, ok := strings.Cut(v, "=")
 		if !ok || name == "" {
@@ -70,20 +77,43 @@ func (f *specFlags) options(c *cli) (lang.Options, error) {
 	return o, nil
 }
 
-// load reads the spec in dir and says everything that is wrong with it.
-func (f *specFlags) load(ctx context.Context, c *cli, dir string) (*lang.Folder, error) {
-	opts, err := f.options(c)
+// load evaluates the spec in dir in this process, and prints all its diagnostics.
+func (f *loader) load(ctx context.Context, c *cli, dir string) (*lang.Folder, error) {
+	folder, diags, err := f.inspect(ctx, c, dir)
+	if err == nil {
+		err = c.diagnose(folder, diags)
+	}
 	if err != nil {
 		return nil, err
 	}
-	if err := noFolder(dir); err != nil {
-		return nil, err
-	}
-	folder, diags := c.loadFolder(ctx, dir, opts, f.evaluation(), c.reportText)
-	if err := c.diagnose(folder, diags); err != nil {
-		return nil, err
-	}
 	return folder, nil
+}
+
+// inspect is like Load, but leaves printing the diagnostics to the caller. If the folder exceeds a limit, it prints
+// that and exits the process.
+func (f *loader) inspect(ctx context.Context, c *cli, dir string) (*lang.Folder, hcl.Diagnostics, error) {
+	opts, err := f.options(c)
+	if err == nil {
+		err = noFolder(dir)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	folder, diags := c.loadFolder(ctx, dir, opts, f.evaluation(), func(doc *evaluation) { doc.print(c.Err) })
+	return folder, diags, nil
+}
+
+// inspectForJSON is like Evaluate, for callers whose output is a JSON document of diagnostics. An exceeded limit is
+// printed in that form, and a path that is not a folder becomes a diagnostic.
+func (f *loader) inspectForJSON(ctx context.Context, c *cli, dir string) (*lang.Folder, hcl.Diagnostics, error) {
+	opts, err := f.options(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	folder, diags := c.loadFolder(ctx, dir, opts, f.evaluation(), func(doc *evaluation) {
+		_ = writeJSON(c.Out, doc.Diagnostics) // The process is about to fail anyway.
+	})
+	return folder, diags, nil
 }
 
 // noFolder says what somebody may have meant who names something else where a folder belongs; nil when there is nothing
@@ -106,7 +136,11 @@ func noFolder(dir string) error {
 }
 
 // neverApplied is what there is to say of a folder without a record.
-func neverApplied(dir string) error {
+func (p place) checkExists() error {
+	if p.server != nil || cluster.Exists(p.record()) {
+		return nil
+	}
+	dir := p.dir
 	if dir == "." {
 		dir = "this folder"
 	}
@@ -125,12 +159,7 @@ func (c *cli) diagnose(folder *lang.Folder, diags hcl.Diagnostics) error {
 	if folder != nil {
 		files = folder.Files
 	}
-	opts := lang.TextOptions{Color: c.palette(c.Err).Enabled()}
-	if f, ok := escape.Raw(c.Err).(*os.File); ok {
-		if w, _, err := term.GetSize(f.Fd()); err == nil {
-			opts.Width = min(w, 120)
-		}
-	}
+	opts := lang.TextOptions{Color: c.palette(c.Err).Enabled(), Width: c.width()}
 	var text strings.Builder
 	_ = lang.WriteText(&text, diags, files, opts) // a Builder takes everything
 	if _, err := fmt.Fprint(c.Err, escape.Trust(text.String())); err != nil {

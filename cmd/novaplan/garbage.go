@@ -43,3 +43,26 @@ func limitGarbage(allowed uint64) (stop func()) {
 	adjust(struct{}{})
 	return func() { stopped.Store(true) }
 }
+
+// frugalGC is the GOGC of a process that must keep little garbage.
+const frugalGC = 100
+
+// collectOften trades CPU time for memory, whatever GOGC is set to in the environment.
+func collectOften() { debug.SetGCPercent(frugalGC) }
+
+// tuneChild tunes a child process that is killed when it uses more than limit bytes.
+func tuneChild(limit int64) {
+	collectOften()
+	debug.SetMemoryLimit(softLimit(limit))
+}
+
+// stayBelow makes the collector work harder as the process approaches limit bytes, until restore is called.
+// A lower limit that is already set stays in effect.
+func stayBelow(limit int64) (restore func()) {
+	before := debug.SetMemoryLimit(-1)
+	debug.SetMemoryLimit(min(before, softLimit(limit)))
+	return func() { debug.SetMemoryLimit(before) }
+}
+
+// softLimit leaves the collector room to react before a hard limit is hit.
+func softLimit(hard int64) int64 { return hard / 10 * 9 }

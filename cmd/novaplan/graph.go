@@ -36,7 +36,7 @@ func newGraph(c *cli) *cobra.Command {
 			return err
 		},
 	}
-	flags.addSimulate(cmd)
+	addSourceFlags(cmd, &flags.specFlags)
 	cmd.Flags().BoolVar(&operations, "plan", false, "the operations of the plan")
 	return cmd
 }

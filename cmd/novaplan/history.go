@@ -14,15 +14,17 @@ import (
 // timeFormat is how the history shows when something was.
 const timeFormat = "2006-01-02 15:04:05"
 
+const historyLong = `History lists the revisions of the spec that are kept, the newest last; with -all every event: operations, hosts,
+logins, tokens. With the address of an instance or host it shows what happened to that: what was done, why, how long it
+took, and who approved it.`
+
 func newHistory(c *cli) *cobra.Command {
 	var simulate, all, asJSON bool
 	var limit int
 	cmd := &cobra.Command{
 		Use:   "history [ADDRESS] [DIR]",
 		Short: "Show who changed what, when, and from which commit",
-		Long: `History lists the revisions of the spec that are kept, the newest last; with -all every event: operations, hosts,
-logins, tokens. With the address of an instance or host it shows what happened to that: what was done, why, how long it
-took, and who approved it.`,
+		Long:  historyLong,
 		Example: `  novaplan history
   novaplan history 'instance.web[0]'
   novaplan history -all -limit 500
@@ -36,7 +38,7 @@ took, and who approved it.`,
 			if err != nil {
 				return err
 			}
-			s, err := c.visitRecord(cmd.Context(), folderOf(args), simulate, "history")
+			s, err := visitRecord(cmd.Context(), c.placeWithout(folderOf(args), simulate, "history"))
 			if err != nil {
 				return err
 			}
@@ -52,27 +54,30 @@ took, and who approved it.`,
 				if len(h.Events) == 0 {
 					c.note("Nothing is known to have happened to %s.", about)
 				}
-				return c.showEvents(h, asJSON)
+				if asJSON {
+					return writeJSON(c.Out, h)
+				}
+				return c.showEvents(h)
 			}
 			revs, err := s.Revisions(cmd.Context())
 			if err != nil {
 				return err
 			}
 			revs.Revisions = revs.Revisions[max(0, len(revs.Revisions)-limit):]
-			return c.showRevisions(revs, asJSON)
+			if asJSON {
+				return writeJSON(c.Out, revs)
+			}
+			return c.showRevisions(revs)
 		},
 	}
-	cmd.Flags().BoolVar(&simulate, "simulate", false, "of the folder's simulation")
+	addSimulationFlag(cmd.Flags(), &simulate)
 	cmd.Flags().BoolVar(&all, "all", false, "every event, not only revisions")
 	cmd.Flags().IntVar(&limit, "limit", 100, "the newest so many")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	return cmd
 }
 
-func (c *cli) showRevisions(revs *wire.Revisions, asJSON bool) error {
-	if asJSON {
-		return writeJSON(c.Out, revs)
-	}
+func (c *cli) showRevisions(revs *wire.Revisions) error {
 	var t render.Table
 	t.Row("REVISION", "WHEN", "BY", "COMMIT", "MESSAGE")
 	for _, r := range revs.Revisions {
@@ -87,10 +92,7 @@ func (c *cli) showRevisions(revs *wire.Revisions, asJSON bool) error {
 	return err
 }
 
-func (c *cli) showEvents(h *wire.History, asJSON bool) error {
-	if asJSON {
-		return writeJSON(c.Out, h)
-	}
+func (c *cli) showEvents(h *wire.History) error {
 	var t render.Table
 	t.Row("EVENT", "WHEN", "KIND", "WHAT", "BY", "FROM")
 	for _, e := range h.Events {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -19,45 +21,45 @@ import (
 
 // checkImages refuses a plan that brings a local image to hosts which can't be used: what apply would find out
 // half-way is said before anybody is asked, where it is written.
-func (c *cli) checkImages(ctx context.Context, p *planned) error {
-	if p.place.simulate {
-		return c.diagnose(p.folder, missingForRebuilds(p))
+func (c *cli) checkImages(ctx context.Context, folder *lang.Folder, plan *wire.Plan, mode state.Mode) error {
+	if mode == state.Sim {
+		return c.diagnose(folder, missingForRebuilds(folder, plan))
 	}
 	uploads := map[spec.Address]bool{}
-	for i := range p.plan.Changes {
-		if ch := &p.plan.Changes[i]; ch.Action == "upload" {
+	for i := range plan.Changes {
+		if ch := &plan.Changes[i]; ch.Action == "upload" {
 			uploads[spec.Address(ch.Address)] = true
 		}
 	}
 	var diags hcl.Diagnostics
-	for i := range p.spec.Images {
-		if image := &p.spec.Images[i]; uploads[image.Address] && isLocal(image) {
-			diags = diags.Extend(wrongImage(p.folder, image, verifyImage(ctx, image)))
+	for i := range folder.Spec.Images {
+		if image := &folder.Spec.Images[i]; uploads[image.Address] && isLocal(image) {
+			diags = diags.Extend(wrongImage(folder, image, verifyImage(ctx, image)))
 		}
 	}
 	if !diags.HasErrors() {
-		diags = diags.Extend(smallFlavors(p))
+		diags = diags.Extend(smallFlavors(folder, plan))
 	}
-	return c.diagnose(p.folder, diags)
+	return c.diagnose(folder, diags)
 }
 
 // missingForRebuilds warns of image files that aren't there and that instances are to be rebuilt from. A simulation
 // needs no file, so a mistyped source looks like another image to it.
-func missingForRebuilds(p *planned) hcl.Diagnostics {
+func missingForRebuilds(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	rebuilt, used := map[string]bool{}, map[spec.Address]bool{}
-	for i := range p.plan.Changes {
-		if ch := &p.plan.Changes[i]; ch.Action == "rebuild" && ch.Reason.Code != planner.ReasonRequested {
+	for i := range plan.Changes {
+		if ch := &plan.Changes[i]; ch.Action == "rebuild" && ch.Reason.Code != planner.ReasonRequested {
 			rebuilt[ch.Address] = true
 		}
 	}
-	for i := range p.spec.Instances {
-		if in := &p.spec.Instances[i]; rebuilt[string(in.Address)] {
+	for i := range folder.Spec.Instances {
+		if in := &folder.Spec.Instances[i]; rebuilt[string(in.Address)] {
 			used[in.Image] = true
 		}
 	}
 	var diags hcl.Diagnostics
-	for i := range p.spec.Images {
-		image := &p.spec.Images[i]
+	for i := range folder.Spec.Images {
+		image := &folder.Spec.Images[i]
 		if !used[image.Address] || !isLocal(image) {
 			continue
 		}
@@ -66,7 +68,7 @@ func missingForRebuilds(p *planned) hcl.Diagnostics {
 				Severity: hcl.DiagWarning, Summary: "Image file is missing",
 				Detail: image.Location +
 					" isn't there. Simulated instances are rebuilt all the same: check the spelling.",
-				Subject: p.folder.Locate(image.Address, "source"),
+				Subject: folder.Locate(image.Address, "source"),
 			})
 		}
 	}
@@ -74,23 +76,23 @@ func missingForRebuilds(p *planned) hcl.Diagnostics {
 }
 
 // smallFlavors finds instances that are to be built from a local image that their flavor's disk can't hold.
-func smallFlavors(p *planned) hcl.Diagnostics {
+func smallFlavors(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	built := map[string]bool{}
-	for i := range p.plan.Changes {
-		if ch := &p.plan.Changes[i]; ch.Action == "create" {
+	for i := range plan.Changes {
+		if ch := &plan.Changes[i]; ch.Action == "create" {
 			built[ch.Address] = true
 		}
 	}
-	flavors, needs := spec.NewIndex(p.spec).Flavors, map[spec.Address]int64{}
-	for i := range p.spec.Images {
-		if image := &p.spec.Images[i]; isLocal(image) {
+	flavors, needs := spec.NewIndex(folder.Spec).Flavors, map[spec.Address]int64{}
+	for i := range folder.Spec.Images {
+		if image := &folder.Spec.Images[i]; isLocal(image) {
 			needs[image.Address], _ = inspectImage(image) // what is wrong with it was said where it counts
 		}
 	}
 	var diags hcl.Diagnostics
 	said := map[[2]spec.Address]bool{}
-	for i := range p.spec.Instances {
-		in := &p.spec.Instances[i]
+	for i := range folder.Spec.Instances {
+		in := &folder.Spec.Instances[i]
 		flavor, need, pair := flavors[in.Flavor], needs[in.Image], [2]spec.Address{in.Image, in.Flavor}
 		if flavor == nil || flavor.Disk == 0 || int64(flavor.Disk)<<20 >= need || said[pair] ||
 			!built[string(in.Address)] {
@@ -101,7 +103,7 @@ func smallFlavors(p *planned) hcl.Diagnostics {
 			Severity: hcl.DiagError, Summary: "Flavor too small",
 			Detail: fmt.Sprintf("%s needs a root disk of %d MiB, %s has %d MiB.",
 				in.Image, (need+1<<20-1)>>20, in.Flavor, flavor.Disk),
-			Subject: p.folder.Locate(in.Address, "flavor"),
+			Subject: folder.Locate(in.Address, "flavor"),
 		})
 	}
 	return diags

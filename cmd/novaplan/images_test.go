@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
@@ -62,11 +63,8 @@ func TestPlanRefusesBadImages(t *testing.T) {
 			}
 			var said bytes.Buffer
 			c := &cli{Err: &said}
-			p := &planned{
-				folder: folder, spec: folder.Spec,
-				plan: &wire.Plan{Changes: []wire.Change{{Address: "image.a", Action: "upload"}}},
-			}
-			err := c.checkImages(t.Context(), p)
+			plan := &wire.Plan{Changes: []wire.Change{{Address: "image.a", Action: "upload"}}}
+			err := c.checkImages(t.Context(), folder, plan, state.Real)
 			if (err != nil) != (tt.want != "") || !strings.Contains(said.String(), tt.want) ||
 				!strings.Contains(said.String(), tt.line) {
 				t.Errorf("%v, said %q; want %q at %q", err, said.String(), tt.want, tt.line)
@@ -74,8 +72,7 @@ func TestPlanRefusesBadImages(t *testing.T) {
 			if found := inspectImages(folder).HasErrors(); found != (tt.want != "" && tt.brief) {
 				t.Errorf("validate finds something: %t", found)
 			}
-			p.place.simulate = true
-			if err := c.checkImages(t.Context(), p); err != nil {
+			if err := c.checkImages(t.Context(), folder, plan, state.Sim); err != nil {
 				t.Errorf("a simulation needs no file: %v", err)
 			}
 		})
@@ -103,14 +100,9 @@ instance "web" {
 		t.Fatal(diags)
 	}
 	for action, want := range map[string]int{"create": 1, "stop": 0} { // what exists has the disk that it has
-		p := &planned{
-			folder: folder, spec: folder.Spec, plan: &wire.Plan{
-				Changes: []wire.Change{
-					{Address: "instance.web[0]", Action: action}, {Address: "instance.web[1]", Action: action},
-				},
-			},
-		}
-		found := smallFlavors(p)
+		found := smallFlavors(folder, &wire.Plan{Changes: []wire.Change{
+			{Address: "instance.web[0]", Action: action}, {Address: "instance.web[1]", Action: action},
+		}})
 		if len(found) != want {
 			t.Fatalf("%s: %v", action, found)
 		}

@@ -38,8 +38,8 @@ func (c *cli) oneOff(use, short string, fill func(*wire.Ask)) *cobra.Command {
 			return c.revisit(cmd, ".", wire.From{}, &flags, name)
 		},
 	}
-	flags.specFlags.add(cmd)
-	flags.addRevisit(cmd)
+	addLoaderFlags(cmd, &flags.loader)
+	addRevisit(cmd, &flags)
 	cmd.Flags().BoolVar(&flags.applied, "as-applied", false,
 		"go by the spec that was applied last, whatever the files here say")
 	return cmd

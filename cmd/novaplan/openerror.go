@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -17,7 +18,7 @@ import (
 )
 
 // explainOpen says what to do about a record that can't be opened. writing: it was to be changed.
-func explainOpen(err error, p place, writing bool) error {
+func explainOpen(err error, p place, intent access) error {
 	e := &wire.Error{Code: api.CodeFailed, Message: err.Error()}
 	record, me := p.record(), user()
 	var locked *cluster.LockedError
@@ -28,7 +29,7 @@ func explainOpen(err error, p place, writing bool) error {
 	case errors.As(err, &locked):
 		e.Message = "another command is running here"
 		e.Detail = []string{"Wait for it to end."}
-	case !writing && errors.Is(err, os.ErrPermission):
+	case intent == forReading && errors.Is(err, os.ErrPermission):
 		e.Message = fmt.Sprintf("%s can't be read by %s", record, me)
 		e.Detail = []string{
 			"It belongs to who applied first. Run novaplan as that user, or give the folder away with chown -R.",
@@ -41,16 +42,16 @@ func explainOpen(err error, p place, writing bool) error {
 	case errors.Is(err, syscall.ENOTDIR):
 		e.Message = filepath.Join(p.dir, ".novaplan") + " isn't a folder"
 		e.Detail = []string{"The record of this fleet is kept there. Move away what is there now."}
-	case !writing && platform.IsErrno(err, syscall.ENOSPC):
+	case intent == forReading && platform.IsErrno(err, syscall.ENOSPC):
 		e.Message = fmt.Sprintf("no room in %s to read the record", os.TempDir())
 		e.Detail = []string{"Make room there, or set TMPDIR to a folder with some 20 MiB."}
-	case !writing && errors.Is(err, os.ErrNotExist) && strings.Contains(err.Error(), os.TempDir()):
+	case intent == forReading && errors.Is(err, os.ErrNotExist) && strings.Contains(err.Error(), os.TempDir()):
 		e.Message = fmt.Sprintf("%s, where temporary files go, isn't there", os.TempDir())
 		e.Detail = []string{"Make it, or set TMPDIR to another folder."}
 	case errors.Is(err, cluster.ErrDiskFull), platform.IsErrno(err, syscall.ENOSPC):
 		e.Detail = []string{"Make room on the disk that holds " + record + ". Nothing was changed."}
 	case errors.Is(err, state.ErrNewer):
-		e.Detail = []string{"This is novaplan " + version + ". Nothing was changed."}
+		e.Detail = []string{"This is novaplan " + p.version + ". Nothing was changed."}
 	case errors.Is(err, cluster.ErrMode):
 		e.Message = fmt.Sprintf("the record in %s is of %s hosts, this spec is for %s ones",
 			record, otherMode(p), p.mode())
@@ -75,4 +76,21 @@ func user() string {
 		return u.Username
 	}
 	return fmt.Sprintf("user %d", os.Getuid())
+}
+
+// access is the purpose for which a record is opened.
+type access int
+
+const (
+	forReading access = iota
+	forWriting
+)
+
+// openNode opens the record itself, without a controller, for this process alone.
+func openNode(ctx context.Context, p place) (*cluster.Node, error) {
+	node, err := cluster.Open(ctx, p.record(), cluster.Options{})
+	if err != nil {
+		return nil, explainOpen(err, p, forWriting)
+	}
+	return node, nil
 }

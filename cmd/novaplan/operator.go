@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -29,12 +30,12 @@ machine through its socket, and needs the role admin for whatever changes someth
 }
 
 // atOperator is atServer for who keeps the servers: on a server's own machine its socket needs no naming.
-func (c *cli) atOperator(cmd *cobra.Command, do func(*session) error) error {
+func (c *cli) atOperator(ctx context.Context, do func(*session) error) error {
 	if c.server() == nil {
 		socket := defaultData + "/sock"
 		if _, err := os.Stat(socket); err == nil {
 			c.Addr = socket
 		}
 	}
-	return c.atServer(cmd, do)
+	return c.atServer(ctx, do)
 }

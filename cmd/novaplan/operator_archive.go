@@ -19,11 +19,16 @@ type archiveFile struct {
 	info cluster.SnapshotInfo // once it is kept
 }
 
-// newArchiveFile begins the file path; force: also over one that exists.
-func newArchiveFile(path string, force bool) (*archiveFile, error) {
-	if _, err := os.Lstat(path); err == nil && !force {
+// newArchiveFile begins a new archive. It fails if path exists.
+func newArchiveFile(path string) (*archiveFile, error) {
+	if _, err := os.Lstat(path); err == nil {
 		return nil, fmt.Errorf("%s exists already: name another file, or use -force", path)
 	}
+	return replaceArchiveFile(path)
+}
+
+// replaceArchiveFile begins an archive that replaces any file at path when it is committed.
+func replaceArchiveFile(path string) (*archiveFile, error) {
 	tmp, err := platform.CreatePrivate(filepath.Dir(path), ".snapshot-*") // mode 0600
 	if err != nil {
 		return nil, err
@@ -47,18 +52,4 @@ func (f *archiveFile) keep() (err error) {
 func (f *archiveFile) discard() {
 	_ = f.Close() // it may be closed already
 	_ = os.Remove(f.Name())
-}
-
-// saveArchive writes an archive to path, whole or not at all.
-func saveArchive(path string, force bool, write func(io.Writer) error) (cluster.SnapshotInfo, error) {
-	file, err := newArchiveFile(path, force)
-	if err != nil {
-		return cluster.SnapshotInfo{}, err
-	}
-	defer file.discard()
-	if err := write(file); err != nil {
-		return cluster.SnapshotInfo{}, err
-	}
-	err = file.keep()
-	return file.info, err
 }

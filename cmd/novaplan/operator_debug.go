@@ -32,12 +32,12 @@ what it knows.`,
 		Example: "  novaplan operator debug -out debug.tar.gz",
 		Args:    atMost(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.atOperator(cmd, func(s *session) error {
+			return c.atOperator(cmd.Context(), func(s *session) error {
 				path := file
 				if path == "" {
 					path = "novaplan-debug-" + time.Now().UTC().Format("20060102-150405") + ".tar.gz"
 				}
-				missing, err := s.bundle(cmd.Context(), path)
+				missing, err := s.bundle(cmd.Context(), c.Build, path)
 				if err != nil {
 					return err
 				}
@@ -55,7 +55,7 @@ what it knows.`,
 }
 
 // bundle writes all that a server tells of itself. It returns what it didn't.
-func (s *session) bundle(ctx context.Context, path string) (missing []string, err error) {
+func (s *session) bundle(ctx context.Context, build buildInfo, path string) (missing []string, err error) {
 	out, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -64,7 +64,7 @@ func (s *session) bundle(ctx context.Context, path string) (missing []string, er
 	packed := gzip.NewWriter(out)
 	archive := tar.NewWriter(packed)
 	member := s.Client
-	for _, part := range parts() {
+	for _, part := range parts(build) {
 		data, failed := part.read(ctx, member)
 		if nobodyLeads(failed) { // when it is wanted most; what is asked for next needn't wait for a leader either
 			member = s.Stale()
@@ -120,10 +120,10 @@ func raw(name, path string) part {
 	}}
 }
 
-func parts() []part {
+func parts(build buildInfo) []part {
 	return []part{
 		{"version.txt", func(context.Context, *client.Client) ([]byte, error) {
-			return fmt.Appendf(nil, "client %s %s\n", version, commit), nil
+			return fmt.Appendf(nil, "client %s %s\n", build.Version, build.Commit), nil
 		}},
 		asked("identity.json", (*client.Client).Identity),
 		asked("members.json", (*client.Client).Members),

@@ -22,7 +22,7 @@ func (d *drill) checkHosts(ctx context.Context) drillCheck {
 	if _, err := os.Stat(d.simDir); st.Mode == state.Sim && err != nil {
 		return drilled(drillFailed, "they are simulated: name the server's sim_dir with -sim-dir")
 	}
-	w, err := openWorld(place{simulate: st.Mode == state.Sim, simulated: d.simDir}, st.ClusterID, false)
+	w, err := openWorldReadOnly(worldConfig{ClusterID: st.ClusterID, Mode: st.Mode, SimDir: d.simDir})
 	if err != nil {
 		return drilled(drillFailed, "%s", err)
 	}

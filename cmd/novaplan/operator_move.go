@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/internal/durable"
 )
@@ -43,18 +42,17 @@ To take it back before a server was started, remove the file "moved" in .novapla
 			if to == "" || file == "" {
 				return usage(cmd, "say where to: -to ADDRESS of the servers, and -out FILE for the record")
 			}
-			p := c.placeWithout(folderOf(args), false, "operator move")
-			node, err := cluster.Open(cmd.Context(), p.record(), cluster.Options{})
-			if err != nil {
-				return explainOpen(err, p, true)
-			}
-			defer node.Close()
-			archive, err := newArchiveFile(file, false)
+			node, err := openNode(cmd.Context(), c.placeWithout(folderOf(args), false, "operator move"))
 			if err != nil {
 				return err
 			}
-			defer archive.discard()
-			info, err := node.Move(cmd.Context(), to, archive, archive.keep)
+			defer node.Close()
+			out, err := newArchiveFile(file)
+			if err != nil {
+				return err
+			}
+			defer out.discard()
+			info, err := node.Move(cmd.Context(), to, out, out.keep)
 			if err != nil {
 				return withdrawArchive(file, err)
 			}

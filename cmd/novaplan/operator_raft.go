@@ -20,7 +20,7 @@ func newListPeers(c *cli) *cobra.Command {
 		Short: "List the members, as the leader knows them, or one of them when nobody leads",
 		Args:  atMost(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.atOperator(cmd, func(s *session) error {
+			return c.atOperator(cmd.Context(), func(s *session) error {
 				known, err := s.Members(cmd.Context())
 				if err != nil {
 					err = c.known(cmd.Context(), err, func(member *client.Client) error {
@@ -86,7 +86,7 @@ bring the machine back, empty that and start the server.`,
 			if id == "" {
 				return usage(cmd, "-id wants the name of a member; novaplan operator raft list-peers has them")
 			}
-			return c.atOperator(cmd, func(s *session) error {
+			return c.atOperator(cmd.Context(), func(s *session) error {
 				if err := s.RemoveMember(cmd.Context(), id); err != nil {
 					return err
 				}
@@ -107,7 +107,7 @@ func newTransferLeader(c *cli) *cobra.Command {
 		Example: "  novaplan operator raft transfer-leader -id beta",
 		Args:    atMost(0, "no arguments: the member is -id"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.atOperator(cmd, func(s *session) error {
+			return c.atOperator(cmd.Context(), func(s *session) error {
 				if err := s.TransferLeadership(cmd.Context(), id); err != nil {
 					return err
 				}

@@ -35,7 +35,7 @@ func newSettingsGet(c *cli) *cobra.Command {
 		Short: "Show the settings",
 		Args:  atMost(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.atOperator(cmd, func(s *session) error {
+			return c.atOperator(cmd.Context(), func(s *session) error {
 				now, err := s.Settings(cmd.Context())
 				if err != nil {
 					return err
@@ -103,7 +103,7 @@ func newSettingsSet(c *cli) *cobra.Command {
 			if err := f.check(cmd); err != nil {
 				return err
 			}
-			return c.atOperator(cmd, func(s *session) error {
+			return c.atOperator(cmd.Context(), func(s *session) error {
 				was, err := s.Settings(cmd.Context())
 				if err != nil {
 					return err

@@ -24,13 +24,23 @@ keep secrets_key elsewhere.`,
 		Example: "  novaplan operator snapshot save fleet.snapshot",
 		Args:    exactly("the file to write"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.atOperator(cmd, func(s *session) error {
-				info, err := saveArchive(args[0], force, func(w io.Writer) error {
-					return s.SaveSnapshot(cmd.Context(), w)
-				})
+			return c.atOperator(cmd.Context(), func(s *session) error {
+				create := newArchiveFile
+				if force {
+					create = replaceArchiveFile
+				}
+				file, err := create(args[0])
 				if err != nil {
 					return err
 				}
+				defer file.discard()
+				if err := s.SaveSnapshot(cmd.Context(), file); err != nil {
+					return err
+				}
+				if err := file.keep(); err != nil {
+					return err
+				}
+				info := file.info
 				_, err = fmt.Fprintf(c.Out, "Saved %s: fleet %s, revision %d, %s, index %d.\n",
 					args[0], info.Fleet, info.Revision, render.Count(info.Instances, "instance"), info.Index)
 				return err
@@ -60,7 +70,7 @@ undeleted. To begin new servers with a saved record, use novaplan server -restor
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			return c.atOperator(cmd, func(s *session) error {
+			return c.atOperator(cmd.Context(), func(s *session) error {
 				if !approve {
 					if err := c.confirm(cmd.Context(), "Replace the record of fleet %s by that of %s, saved %s?",
 						s.identity.Fleet, info.Fleet, info.Created.Format(time.DateTime)); err != nil {

@@ -29,12 +29,18 @@ type planFlags struct {
 	asks            []wire.Ask
 }
 
-func (f *planFlags) add(cmd *cobra.Command) {
-	f.addSimulate(cmd)
+// addPlanFlags adds the flags that plan, apply and destroy have in common.
+func addPlanFlags(cmd *cobra.Command, f *planFlags) {
+	addSourceFlags(cmd, &f.specFlags)
+	addOutputFlags(cmd, f)
 	cmd.Flags().StringArrayVar(&f.target, "target", nil, "only `ADDRESS` and what it needs; again for more")
 	cmd.Flags().StringArrayVar(&f.exclude, "exclude", nil,
 		"everything but `ADDRESS` and what can't be without it; again for more")
 	cmd.Flags().BoolVar(&f.partial, "allow-partial", false, "do what can be done of a drain that can't be completed")
+}
+
+// addOutputFlags adds the flags that choose how a plan is shown.
+func addOutputFlags(cmd *cobra.Command, f *planFlags) {
 	cmd.Flags().BoolVar(&f.concise, "concise", false, "without details and reasons")
 	cmd.Flags().StringVarP(&f.output, "output", "o", "text", "`FORMAT`: text, or wide with one row for each change")
 	cmd.Flags().BoolVar(&f.json, "json", false, "as JSON on standard output, see docs/plan-schema.md")
@@ -45,7 +51,7 @@ func (f *planFlags) options() wire.Options {
 }
 
 // check finds mistakes in the flags before anything is loaded.
-func (f *planFlags) check(cmd *cobra.Command) error {
+func checkPlanFlags(cmd *cobra.Command, f *planFlags) error {
 	if f.output != "text" && f.output != "wide" {
 		return usage(cmd, fmt.Sprintf("-o %s: want text or wide", f.output))
 	}
@@ -62,14 +68,7 @@ func (f *planFlags) check(cmd *cobra.Command) error {
 	return nil
 }
 
-func newPlan(c *cli) *cobra.Command {
-	var flags planFlags
-	var out string
-	var detailed bool
-	cmd := &cobra.Command{
-		Use:   "plan [DIR]",
-		Short: "Show what would be done, and why",
-		Long: `Plan loads the spec, looks at the hosts, and shows what apply would do, in which order of urgency: what is
+const planLong = `Plan loads the spec, looks at the hosts, and shows what apply would do, in which order of urgency: what is
 blocked, terminations, interruptions, moves, creations. Nothing is changed.
 
 Signs:
@@ -80,14 +79,23 @@ Signs:
   ->    live-migrate           !>    cold-migrate         !!>   evacuate: its host is dead
   .     forget: the guest stays as it is, and novaplan lets go of it
 With ! the guest is interrupted. The last line counts it all. "DESTROYS n disks" counts every disk that is replaced
-or goes to the trash: of terminated instances, of rebuilt ones, and volumes.`,
+or goes to the trash: of terminated instances, of rebuilt ones, and volumes.`
+
+func newPlan(c *cli) *cobra.Command {
+	var flags planFlags
+	var out string
+	var detailed bool
+	cmd := &cobra.Command{
+		Use:   "plan [DIR]",
+		Short: "Show what would be done, and why",
+		Long:  planLong,
 		Example: `  novaplan plan
   novaplan plan -out fleet.plan && novaplan apply fleet.plan
   novaplan plan -simulate -var 'drain=["b3"]'   # what if, on simulated hosts
   novaplan plan -detailed-exitcode               # 0 nothing to do, 1 error, 2 changes`,
 		Args: atMost(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := flags.check(cmd); err != nil {
+			if err := checkPlanFlags(cmd, &flags); err != nil {
 				return err
 			}
 			defer limitGarbage(garbageOfPlan)()
@@ -108,31 +116,26 @@ or goes to the trash: of terminated instances, of rebuilt ones, and volumes.`,
 					return err
 				}
 			}
-			if err := c.showPlan(p.plan, &flags, p.parallel()); err != nil {
+			if err := p.show(c, &flags); err != nil {
 				return err
 			}
 			if out != "" {
 				c.note("\nSaved. To carry out exactly this: novaplan apply %s", out)
 			}
-			return planCode(p.plan, detailed)
+			switch {
+			case p.plan.Blocked():
+				return exit(exitError)
+			case detailed && !p.plan.Empty():
+				return exit(exitChanges)
+			}
+			return nil
 		},
 	}
-	flags.add(cmd)
+	addPlanFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&flags.destroy, "destroy", false, "plan to terminate everything in the spec")
 	cmd.Flags().StringVar(&out, "out", "", "save the plan to `FILE`, for apply")
 	cmd.Flags().BoolVar(&detailed, "detailed-exitcode", false, "exit code 0: nothing to do, 1: error, 2: changes")
 	return cmd
-}
-
-// planCode is the exit code of a plan: one that is blocked is an error.
-func planCode(p *wire.Plan, detailed bool) error {
-	switch {
-	case p.Blocked():
-		return exit(exitError)
-	case detailed && !p.Empty():
-		return exit(exitChanges)
-	}
-	return nil
 }
 
 // planned is a plan with all that is needed to apply it.
@@ -143,6 +146,7 @@ type planned struct {
 	request  wire.PlanRequest
 	plan     *wire.Plan
 	place    place
+	saved    bool   // the proposal was read from a plan file
 	unsealed bool   // logins of images go to the server as they are
 	keyLost  bool   // secrets were sealed with a key that isn't here
 	commit   string // of a saved plan: of the spec as it was then
@@ -157,7 +161,7 @@ func (c *cli) makePlan(ctx context.Context, dir string, flags *planFlags, use ke
 	if p.session, err = reach(ctx, p.place); err != nil {
 		return nil, err
 	}
-	return p, c.asked(ctx, p, flags.options(), use)
+	return p, p.asked(ctx, c, flags.options(), use)
 }
 
 // prepare loads the spec of a folder and finds out where its record is.
@@ -166,30 +170,21 @@ func (c *cli) prepare(ctx context.Context, dir string, flags *specFlags, command
 	if err != nil {
 		return nil, err
 	}
-	p := &planned{folder: folder, spec: folder.Spec}
-	if p.place, err = placeOf(dir, folder.Spec, flags.simulate, command); err != nil {
-		return nil, err
-	}
-	if p.place.simulate {
-		p.place.rewire(p.spec)
-	}
-	if !flags.simulate {
-		p.place.server = c.server()
-	}
+	p := &planned{folder: folder, spec: folder.Spec, place: c.placeOf(dir, folder.Spec, flags.simulate, command)}
 	switch command {
 	case "status", "explain", "doctor", "console":
 		return p, nil // they look, and need no image for it
 	case "takeover": // a lost record isn't to wait for a list of checksums
-		if err := c.contents().identifyAll(ctx, p.spec, p.place.simulate); err != nil {
-			c.note("%s %v", c.palette(c.Err).Warn("Warning:"), err)
+		if err := c.contents().identifyAll(ctx, p.spec, p.place.mode()); err != nil {
+			c.warn("%v", err)
 		}
 		return p, ctx.Err()
 	}
-	return p, c.identify(ctx, folder, p.spec, p.place.simulate)
+	return p, c.identify(ctx, folder, p.spec, p.place.mode())
 }
 
 // asked gets the plan and checks what it needs from here. A failure closes the session.
-func (c *cli) asked(ctx context.Context, p *planned, opts wire.Options, use keyUse) error {
+func (p *planned) asked(ctx context.Context, c *cli, opts wire.Options, use keyUse) error {
 	unsealed := p.spec.Images
 	if err := p.ask(ctx, opts, use); err != nil {
 		return err
@@ -200,9 +195,9 @@ func (c *cli) asked(ctx context.Context, p *planned, opts wire.Options, use keyU
 		}
 	}
 	if p.unsealed {
-		c.note("%s %s", c.palette(c.Err).Warn("Warning:"), loginsUnsealed)
+		c.warn("%s", loginsUnsealed)
 	}
-	err := c.checkImages(ctx, p)
+	err := c.checkImages(ctx, p.folder, p.plan, p.place.mode())
 	if err != nil {
 		_ = p.session.close()
 	}
@@ -307,14 +302,14 @@ func (p *planned) parallel() int {
 }
 
 // showPlan writes a plan as it was asked for.
-func (c *cli) showPlan(p *wire.Plan, flags *planFlags, parallel int) error {
+func (p *planned) show(c *cli, flags *planFlags) error {
 	w := bufio.NewWriterSize(c.Out, 64<<10)
 	var err error
 	if flags.json {
-		err = json.NewEncoder(w).Encode(p)
+		err = json.NewEncoder(w).Encode(p.plan)
 	} else {
-		err = render.Plan(w, p, render.Options{
-			Palette: c.palette(c.Out), Wide: flags.output == "wide", Concise: flags.concise, Parallel: parallel,
+		err = render.Plan(w, p.plan, render.Options{
+			Palette: c.palette(c.Out), Wide: flags.output == "wide", Concise: flags.concise, Parallel: p.parallel(),
 			Chosen: len(flags.target)+len(flags.exclude) > 0,
 		})
 	}

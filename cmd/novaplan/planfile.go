@@ -54,7 +54,7 @@ func (p *planned) save(path string) error {
 	machine, _ := os.Hostname() // only said to people
 	data, err := json.Marshal(planFile{
 		Dir: dir, Simulate: p.place.simulate, Served: p.session.remote, Cluster: p.session.identity.Cluster,
-		Fleet: p.session.identity.Fleet, Machine: machine, Commit: (&applying{p: p}).commit(),
+		Fleet: p.session.identity.Fleet, Machine: machine, Commit: p.gitCommit(),
 		Request: p.request, Plan: p.plan, Outputs: p.folder.SaveOutputs(),
 	})
 	if err != nil {
@@ -120,7 +120,8 @@ func (c *cli) openSaved(ctx context.Context, path string, opts reconcile.Options
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	f.Fleet = cmp.Or(f.Fleet, s.Fleet)
-	at := place{dir: f.Dir, fleet: s.Fleet, simulate: f.Simulate, command: command}
+	at := c.newPlace(f.Dir, command)
+	at.fleet, at.simulate = s.Fleet, f.Simulate
 	if f.Served {
 		if at.server = c.server(); at.server == nil {
 			return nil, f.wantsServer(path)
@@ -128,7 +129,7 @@ func (c *cli) openSaved(ctx context.Context, path string, opts reconcile.Options
 	} else if at.dir, err = f.folder(ctx, path); err != nil {
 		return nil, err
 	}
-	p := &planned{spec: s, request: f.Request, plan: f.Plan, place: at, commit: f.Commit}
+	p := &planned{spec: s, request: f.Request, plan: f.Plan, place: at, saved: true, commit: f.Commit}
 	if p.folder, err = lang.RestoreOutputs(ctx, at.dir, s, f.Outputs); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -22,13 +22,19 @@ type reporter interface {
 
 func (a *applying) reporter() reporter {
 	if a.flags.json {
-		return jsonEvents{json.NewEncoder(a.c.Out)}
+		return newJSONEvents(a.c.Out)
 	}
-	l := &lines{
-		w: a.c.Err, words: wordsOf(a.p.plan), begun: map[string]bool{}, started: map[string]time.Time{},
-		paint: a.c.palette(a.c.Err),
-	}
-	if f, ok := escape.Raw(a.c.Err).(*os.File); ok && term.IsTerminal(f.Fd()) && a.c.env("TERM") != "dumb" {
+	return newTextReporter(a.c, a.p.plan)
+}
+
+// newJSONEvents returns a reporter that writes each event as one line of JSON.
+func newJSONEvents(w io.Writer) reporter { return jsonEvents{json.NewEncoder(w)} }
+
+// newTextReporter returns a reporter that writes lines to c.Err, with progress bars if that is a terminal.
+func newTextReporter(c *cli, plan *wire.Plan) reporter {
+	l := newLines(c.Err, c.palette(c.Err))
+	l.SetPlan(plan)
+	if f, ok := escape.Raw(c.Err).(*os.File); ok && term.IsTerminal(f.Fd()) && c.env("TERM") != "dumb" {
 		return newBars(l, f)
 	}
 	return l
@@ -49,6 +55,21 @@ type lines struct {
 	started map[string]time.Time
 }
 
+// newLines returns a reporter that writes plain lines to w.
+func newLines(w io.Writer, paint render.Palette) *lines {
+	return &lines{w: w, paint: paint, begun: map[string]bool{}, started: map[string]time.Time{}}
+}
+
+// SetPlan sets the plan from which host names and the wording of actions are taken.
+func (l *lines) SetPlan(plan *wire.Plan) { l.words = wordsOf(plan) }
+
+// Reset forgets the operations that were reported so far.
+func (l *lines) Reset() {
+	clear(l.begun)
+	clear(l.started)
+}
+
+// close does nothing, because lines are not buffered.
 func (l *lines) close() {}
 
 func (l *lines) event(e wire.Event) error {

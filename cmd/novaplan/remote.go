@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -156,7 +155,9 @@ func (c *cli) inForce(dir string, flags *specFlags, command string) *planned {
 	if err != nil || slices.ContainsFunc(files, func(f os.DirEntry) bool { return isSpecFile(f.Name()) }) {
 		return nil
 	}
-	return &planned{spec: &spec.Spec{}, place: place{dir: dir, command: command, server: server}}
+	p := &planned{spec: &spec.Spec{}, place: c.newPlace(dir, command)}
+	p.place.server = server
+	return p
 }
 
 // visit opens a session with the server of this place, and makes sure that it is about the same kind of hosts.
@@ -197,7 +198,8 @@ func (s *session) sealThere(ctx context.Context, wanted *spec.Spec) error {
 
 // placeWithout finds the record of a folder whose spec isn't needed: the real one, else that of a simulation.
 func (c *cli) placeWithout(dir string, simulate bool, command string) place {
-	p := place{dir: dir, simulate: simulate, command: command}
+	p := c.newPlace(dir, command)
+	p.simulate = simulate
 	if !simulate {
 		p.server = c.server()
 		p.simulate = p.onlySimulated()
@@ -205,11 +207,10 @@ func (c *cli) placeWithout(dir string, simulate bool, command string) place {
 	return p
 }
 
-// visitRecord reaches the record of a folder, or a server's, only to read.
-func (c *cli) visitRecord(ctx context.Context, dir string, simulate bool, command string) (*session, error) {
-	p := c.placeWithout(dir, simulate, command)
-	if p.server == nil && !cluster.Exists(p.record()) {
-		return nil, neverApplied(dir)
+// visitRecord is like OpenReader, but fails if nothing was ever applied at the location.
+func visitRecord(ctx context.Context, p place) (*session, error) {
+	if err := p.checkExists(); err != nil {
+		return nil, err
 	}
 	return reach(ctx, p)
 }

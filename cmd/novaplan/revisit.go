@@ -7,22 +7,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/reconcile"
 )
 
 // addRevisit adds the flags of apply that make sense without a spec.
-func (f *applyFlags) addRevisit(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.simulate, "simulate", false, "of the folder's simulation")
+func addRevisit(cmd *cobra.Command, f *applyFlags) {
+	addSimulationFlag(cmd.Flags(), &f.simulate)
 	cmd.Flags().BoolVar(&f.partial, "allow-partial", false,
 		"do what can be done, also of a drain, without asking because of the rest")
-	cmd.Flags().BoolVar(&f.concise, "concise", false, "without details and reasons")
-	cmd.Flags().StringVarP(&f.output, "output", "o", "text", "`FORMAT`: text, or wide with one row for each change")
-	cmd.Flags().BoolVar(&f.json, "json", false, "as JSON on standard output, see docs/plan-schema.md")
-	cmd.Flags().BoolVar(&f.approve, "auto-approve", false, "don't ask")
-	cmd.Flags().IntVar(&f.parallel, "parallelism", 10, "operations at once, within the spec's own limits")
-	cmd.Flags().StringVar(&f.message, "message", "", "why, for the history")
+	addOutputFlags(cmd, &f.planFlags)
+	addApprovalFlags(cmd, f)
 }
 
 func revisionNumber(cmd *cobra.Command, text string) (uint64, error) {
@@ -35,13 +30,19 @@ func revisionNumber(cmd *cobra.Command, text string) (uint64, error) {
 
 // revisit plans and applies a spec that the record has.
 func (c *cli) revisit(cmd *cobra.Command, dir string, from wire.From, flags *applyFlags, command string) error {
-	if err := flags.check(cmd); err != nil {
+	if err := checkPlanFlags(cmd, &flags.planFlags); err != nil {
 		return err
 	}
 	if flags.json && !flags.approve {
 		return usage(cmd, "-json can't ask: it needs -auto-approve")
 	}
-	ctx := cmd.Context()
+	flags.parallelSet = cmd.Flags().Changed("parallelism")
+	return c.applyRecorded(cmd.Context(), dir, from, flags, command)
+}
+
+// applyRecorded plans and applies a spec that the record holds: an older revision or a pending plan, as selected by
+// from, or else the spec in force with the one-off events in opts.
+func (c *cli) applyRecorded(ctx context.Context, dir string, from wire.From, flags *applyFlags, command string) error {
 	p, err := c.byFiles(ctx, dir, flags, command)
 	if err != nil {
 		return err
@@ -49,23 +50,21 @@ func (c *cli) revisit(cmd *cobra.Command, dir string, from wire.From, flags *app
 	if p == nil {
 		p = &planned{place: c.placeWithout(dir, flags.simulate, command)}
 	}
-	if p.place.server == nil && !cluster.Exists(p.place.record()) {
-		return neverApplied(dir)
-	}
-	if p.session, err = share(ctx, p.place, cluster.Options{},
-		reconcile.Options{Parallelism: flags.parallel}); err != nil {
+	if p.session, err = share(ctx, p.place, reconcile.Options{Parallelism: flags.parallel}); err != nil {
 		return err
 	}
 	defer p.session.close()
-	c.warnParallelism(cmd, p.session.workerOf())
+	if worker := p.session.workerOf(); worker != "" && flags.parallelSet {
+		c.warnParallelism(worker)
+	}
 	if err := c.planOnce(ctx, p, from, flags, command); err != nil {
 		return err
 	}
 	if flags.message == "" && from.Revision > 0 {
 		flags.message = fmt.Sprintf("rollback to revision %d", from.Revision)
 	}
-	job := &applying{c: c, p: p, flags: flags, command: command}
-	if err := job.run(ctx); err != nil {
+	a := &applying{c: c, p: p, flags: flags, command: command}
+	if err := a.run(ctx); err != nil {
 		if len(flags.asks) > 0 {
 			c.tellUnapplied(ctx, p)
 		}
@@ -86,7 +85,7 @@ func (c *cli) planOnce(ctx context.Context, p *planned, from wire.From, flags *a
 		}
 	}
 	if p.folder != nil {
-		err := c.asked(ctx, p, flags.options(), keyToKeep)
+		err := p.asked(ctx, c, flags.options(), keyToKeep)
 		p.folder = nil // its outputs are about more than what was asked for
 		return err
 	}
@@ -116,20 +115,4 @@ func irreversible(p *wire.Plan) []string {
 		lines = append(lines[:most], fmt.Sprintf("... and so are %d more", more))
 	}
 	return lines
-}
-
-// during runs a change of the record that needs no spec.
-func (c *cli) during(
-	ctx context.Context, dir string, simulate bool, command string, do func(context.Context, *session) error,
-) error {
-	p := c.placeWithout(dir, simulate, command)
-	if p.server == nil && !cluster.Exists(p.record()) {
-		return neverApplied(dir)
-	}
-	s, err := share(ctx, p, cluster.Options{}, reconcile.Options{})
-	if err != nil {
-		return err
-	}
-	defer s.close()
-	return do(ctx, s)
 }

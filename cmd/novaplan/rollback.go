@@ -31,6 +31,6 @@ disks. The files stay as they are, so change them too: the next apply of the fol
 			return c.revisit(cmd, folderOf(args[1:]), wire.From{Revision: n}, &flags, "rollback")
 		},
 	}
-	flags.addRevisit(cmd)
+	addRevisit(cmd, &flags)
 	return cmd
 }

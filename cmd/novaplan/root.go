@@ -56,6 +56,14 @@ func newRoot(c *cli) *cobra.Command {
 		"`ADDRESS` of a server, https://HOST:PORT or the path of a socket; several after commas (also NOVAPLAN_ADDR)")
 	root.PersistentFlags().BoolVar(&c.NoColor, "no-color", false, "no colours (also NO_COLOR, TERM=dumb)")
 	root.CompletionOptions.DisableDefaultCmd = true // ours is completion.go
+	addCommands(root, c)
+	root.Version = version // -version, as Terraform's users write it
+	root.SetVersionTemplate("novaplan {{.Version}}\n")
+	return root
+}
+
+// addCommands registers every subcommand, in the groups that the help shows.
+func addCommands(root *cobra.Command, c *cli) {
 	root.AddGroup(
 		&cobra.Group{ID: "spec", Title: "The spec:"},
 		&cobra.Group{ID: "fleet", Title: "The fleet:"},
@@ -77,9 +85,6 @@ func newRoot(c *cli) *cobra.Command {
 	add("server", newServer(c), newOperator(c), newTLS(c), newToken(c))
 	root.AddCommand(newVersion(c), newCompletion(c), newMan(root), newOpenAPI(c), newEvaluate(c))
 	addHelp(root)
-	root.Version = version // -version, as Terraform's users write it
-	root.SetVersionTemplate("novaplan {{.Version}}\n")
-	return root
 }
 
 func unknownCommand(cmd *cobra.Command, name string) error {

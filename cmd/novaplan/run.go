@@ -41,9 +41,11 @@ type cli struct {
 	Err     io.Writer
 	Env     []string
 	NoColor bool
-	Addr    string        // of the server, see remote.go
-	began   time.Time     // of the command
-	typed   *bufio.Reader // In for who answers questions, see question.go
+	Addr    string // of the server, see remote.go
+	Build   buildInfo
+
+	began time.Time     // of the command
+	typed *bufio.Reader // In for who answers questions, see question.go
 }
 
 // exit is an error that only carries an exit code: everything was said already.
@@ -59,19 +61,14 @@ func run(ctx context.Context, args []string, c *cli) (code int) {
 			code = c.bug(v, debug.Stack())
 		}
 	}()
-	c.began = time.Now()
-	ctx, stop := onSignals(ctx)
+	c.began, c.Build = time.Now(), buildInfo{Version: version, Commit: commit, Release: release()}
+	// The first signal cancels ctx. Commands that must finish running operations also watch the signals themselves.
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	root := newRoot(c)
 	root.SetArgs(doubleDashes(args))
 	err := root.ExecuteContext(ctx)
 	return c.conclude(ctx, err)
-}
-
-// onSignals ends the context at the first signal. Commands that have running work to finish watch
-// signals themselves.
-func onSignals(ctx context.Context) (context.Context, context.CancelFunc) {
-	return signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 }
 
 func (c *cli) conclude(ctx context.Context, err error) int {
@@ -145,4 +142,16 @@ func (c *cli) env(name string) string {
 		}
 	}
 	return ""
+}
+
+// buildInfo identifies the running binary.
+type buildInfo struct {
+	Version string
+	Commit  string
+	Release string // the version that a spec's required_version is compared with
+}
+
+// warn writes a warning to Err.
+func (c *cli) warn(format string, args ...any) {
+	c.note("%s %s", c.palette(c.Err).Warn("Warning:"), fmt.Sprintf(format, args...))
 }

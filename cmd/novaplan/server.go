@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/spf13/cobra"
@@ -27,12 +28,11 @@ func newServer(c *cli) *cobra.Command {
 		Args: atMost(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			conf, files, diags := readServerConfig(file)
-			if severity := map[bool]hcl.DiagnosticSeverity{true: hcl.DiagError, false: hcl.DiagWarning}[check]; conf !=
-				nil {
-				diags = append(diags, conf.checkKey(severity)...)
-			}
-			if check && conf != nil {
-				diags = append(diags, conf.checkArchiveDir()...)
+			switch {
+			case conf != nil && check:
+				diags = slices.Concat(diags, conf.checkKey(hcl.DiagError), conf.checkArchiveDir())
+			case conf != nil:
+				diags = append(diags, conf.checkKey(hcl.DiagWarning)...)
 			}
 			if err := c.diagnose(&lang.Folder{Files: files}, diags); err != nil {
 				return err

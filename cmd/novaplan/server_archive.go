@@ -48,6 +48,17 @@ type archiver struct {
 	failures atomic.Uint64
 }
 
+// newArchiver returns a scheduler that saves the record under the name of a member.
+func newArchiver(schedule archiveConfig, record archivedRecord, member string, log *slog.Logger) *archiver {
+	return &archiver{archiveConfig: schedule, record: record, member: member, log: log}
+}
+
+// NewestUnix returns the Unix time of the newest archive, or 0 if there is none.
+func (a *archiver) NewestUnix() int64 { return a.newest.Load() }
+
+// Failures returns how often saving an archive or deleting old ones has failed.
+func (a *archiver) Failures() uint64 { return a.failures.Load() }
+
 // run saves archives until ctx ends.
 func (a *archiver) run(ctx context.Context) {
 	for {

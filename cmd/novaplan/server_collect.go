@@ -6,12 +6,33 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cluster/transport"
+	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // serverCollector reads the record and the cluster for each scrape.
-type serverCollector struct{ s *server }
+type serverCollector struct{ metricSources }
+
+// metricSources are the parts of a server that each scrape reads.
+type metricSources struct {
+	Member, Version, Commit string
+	AllInstances            bool // every instance gets a series, not only those that differ from the spec
+
+	Node        *cluster.Node
+	Port        *transport.Port
+	Certificate *pki.Keeper // nil without TLS
+	Archives    *archiver   // nil if no archives are scheduled
+
+	// Folder returns the status of spec_dir, or nil if there is none.
+	Folder func() *wire.Folder
+	// Leader returns the active controller while this member leads, and nil otherwise.
+	Leader func() *reconcile.Controller
+}
 
 func gauge(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(metricsPrefix+name, help, labels, nil)
@@ -64,9 +85,9 @@ func (c *serverCollector) Collect(out chan<- prometheus.Metric) {
 	set := func(d *prometheus.Desc, v float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
-	set(descBuild, 1, version, commit, c.s.conf.Name)
+	set(descBuild, 1, c.Version, c.Commit, c.Member)
 	c.cluster(set)
-	st := c.s.node.State()
+	st := c.Node.State()
 	set(descRevision, float64(st.Revision))
 	set(descTrash, float64(st.Trash.Len()))
 	set(descPending, float64(st.Plans.Len()))
@@ -77,22 +98,22 @@ func (c *serverCollector) Collect(out chan<- prometheus.Metric) {
 	c.fleet(st, set)
 	c.archives(out, set)
 	collectTokens(st, set)
-	stats := c.s.port.Stats()
+	stats := c.Port.Stats()
 	for result, n := range map[string]uint64{
 		"accepted": stats.Accepted, "failed": stats.Failed, "refused": stats.Refused,
 	} {
 		out <- prometheus.MustNewConstMetric(descConns, prometheus.CounterValue, float64(n), result)
 	}
 	set(descHalfOpen, float64(stats.HalfOpen))
-	if f := c.s.folderState(); f != nil {
+	if f := c.Folder(); f != nil {
 		set(descFolder, truth(f.Problem != ""))
 		out <- prometheus.MustNewConstMetric(descRefusals, prometheus.CounterValue, float64(f.Refused))
 		if !f.Good.IsZero() {
 			set(descFolderGood, float64(f.Good.Unix()))
 		}
 	}
-	if c.s.keeper != nil {
-		set(descCertificate, float64(c.s.keeper.Expires().Unix()))
+	if c.Certificate != nil {
+		set(descCertificate, float64(c.Certificate.Expires().Unix()))
 	}
 }
 
@@ -106,11 +127,11 @@ func truth(b bool) float64 {
 }
 
 func (c *serverCollector) cluster(set setter) {
-	st := c.s.node.State()
-	set(descLeader, truth(c.s.node.Term() != 0))
+	st := c.Node.State()
+	set(descLeader, truth(c.Node.Term() != 0))
 	set(descTerm, float64(st.Term))
 	set(descIndex, float64(st.Index))
-	known, err := c.s.node.Members(context.Background())
+	known, err := c.Node.Members(context.Background())
 	if err != nil {
 		return
 	}
@@ -188,11 +209,11 @@ func (c *serverCollector) operations(st state.State, set setter) {
 
 // drift is what the keeper of a leader has found.
 func (c *serverCollector) drift(set setter) {
-	held, _ := c.s.seats.look()
-	if held == nil {
+	leader := c.Leader()
+	if leader == nil {
 		return
 	}
-	standing, ok := held.Standing()
+	standing, ok := leader.Standing()
 	if !ok {
 		return
 	}

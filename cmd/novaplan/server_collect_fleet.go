@@ -49,11 +49,11 @@ const mostDiffering = 1000
 
 // fleet reports hosts and instances as they were last seen. A scrape never asks a host.
 func (c *serverCollector) fleet(st state.State, set setter) {
-	held, _ := c.s.seats.look()
-	if held == nil || !held.leads {
+	leader := c.Leader()
+	if leader == nil {
 		return
 	}
-	seen := cmp.Or(held.LastLook(), &planner.Observed{})
+	seen := cmp.Or(leader.LastLook(), &planner.Observed{})
 	census := api.NewCensus(st, seen)
 	pools := map[[2]string]bool{}
 	for h := range census.Hosts() {
@@ -61,7 +61,7 @@ func (c *serverCollector) fleet(st state.State, set setter) {
 		collectPools(&h, pools, set)
 	}
 	collectInstances(census, set)
-	if c.s.conf.InstanceMetrics == instancesAll {
+	if c.AllInstances {
 		for in := range census.Instances() {
 			set(descInstanceInfo, 1, in.Address, in.UUID, in.HostName, in.Flavor, in.State)
 		}

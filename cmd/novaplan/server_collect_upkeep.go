@@ -18,13 +18,13 @@ var (
 )
 
 func (c *serverCollector) archives(out chan<- prometheus.Metric, set setter) {
-	a := c.s.archiver
+	a := c.Archives
 	if a == nil {
 		return
 	}
-	set(descArchived, float64(a.newest.Load()))
+	set(descArchived, float64(a.NewestUnix()))
 	set(descArchiveInterval, a.Interval.Seconds())
-	out <- prometheus.MustNewConstMetric(descArchiveFailures, prometheus.CounterValue, float64(a.failures.Load()))
+	out <- prometheus.MustNewConstMetric(descArchiveFailures, prometheus.CounterValue, float64(a.Failures()))
 }
 
 func collectTokens(st state.State, set setter) {

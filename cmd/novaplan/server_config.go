@@ -250,3 +250,6 @@ func (c *configCheck) folders() {
 		c.bad("data_dir", "The folder can't be used", "%s: %s.", c.DataDir, errorOf(err))
 	}
 }
+
+// imageDir returns the folder of the server's image store.
+func (c *serverConfig) imageDir() string { return filepath.Join(c.DataDir, "images") }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -16,13 +17,13 @@ import (
 )
 
 // dropKeys removes the older keys of a file, unless something in force needs them, and keeps what was there beside it.
-func (c *cli) dropKeys(cmd *cobra.Command, file string, key *seal.Key, r *rotation) error {
+func (c *cli) dropKeys(ctx context.Context, file string, key *seal.Key, r *rotation) error {
 	if key.Older() == 0 {
 		return fmt.Errorf("%s: it has no old key to drop", file)
 	}
 	alone := key.Alone()
 	if !r.force {
-		held, members, err := c.sealedBy(cmd, r.dir)
+		held, members, err := c.sealedBy(ctx, r.dir)
 		if err != nil {
 			return err
 		}
@@ -51,21 +52,21 @@ func (c *cli) dropKeys(cmd *cobra.Command, file string, key *seal.Key, r *rotati
 }
 
 // sealedBy asks a record which keys its secrets need, and its members, if it has any, which they seal with.
-func (c *cli) sealedBy(cmd *cobra.Command, dir string) (held *wire.SecretKeys, members []wire.Member, err error) {
+func (c *cli) sealedBy(ctx context.Context, dir string) (held *wire.SecretKeys, members []wire.Member, err error) {
 	ask := func(s *session) error {
-		if held, err = s.SecretKeys(cmd.Context()); err != nil || s.identity.Command != "server" {
+		if held, err = s.SecretKeys(ctx); err != nil || s.identity.Command != "server" {
 			return err
 		}
-		known, err := s.Members(cmd.Context())
+		known, err := s.Members(ctx)
 		if err == nil {
 			members = known.Members
 		}
 		return err
 	}
 	if dir == "" {
-		err = c.atOperator(cmd, ask)
+		err = c.atOperator(ctx, ask)
 	} else {
-		err = c.inFolder(cmd, dir, ask)
+		err = c.inFolder(ctx, dir, ask)
 	}
 	if err != nil {
 		return nil, nil, &wire.Error{
@@ -80,7 +81,7 @@ func (c *cli) sealedBy(cmd *cobra.Command, dir string) (held *wire.SecretKeys, m
 }
 
 // inFolder asks the record of a folder, whatever servers there are.
-func (c *cli) inFolder(cmd *cobra.Command, dir string, ask func(*session) error) error {
+func (c *cli) inFolder(ctx context.Context, dir string, ask func(*session) error) error {
 	p := c.placeWithout(dir, false, "rotate")
 	p.server = nil
 	if !cluster.Exists(p.record()) {
@@ -89,7 +90,7 @@ func (c *cli) inFolder(cmd *cobra.Command, dir string, ask func(*session) error)
 	if at, moved := cluster.Moved(p.record()); moved {
 		return fmt.Errorf("the record of %s went to %s: ask that (-addr)", dir, at)
 	}
-	s, err := reach(cmd.Context(), p)
+	s, err := reach(ctx, p)
 	if err != nil {
 		return err
 	}

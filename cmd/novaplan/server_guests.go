@@ -8,7 +8,7 @@ import (
 
 // GuestAddresses asks guests which addresses they have.
 func (w *works) GuestAddresses(ctx context.Context) (told map[string][]planner.GuestAddress) {
-	_ = w.during(ctx, false, func(ctx context.Context, s *seat) error {
+	_ = w.during(ctx, func(ctx context.Context, s *seat) error {
 		told = s.GuestAddresses(ctx)
 		return nil
 	})

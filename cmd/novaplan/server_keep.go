@@ -45,8 +45,8 @@ func (s *server) watchSpec(ctx context.Context) {
 	if s.conf.SpecDir == "" {
 		return
 	}
-	folder := s.cli.newSpecFolder(s.conf.SpecDir, s.place(), s.log)
-	folder.seal, folder.sealsWith = (*sealer)(s).spec, (*sealer)(s).sealsWith
+	folder := s.cli.newSpecFolder(s.conf, s.log)
+	folder.seal, folder.sealsWith = s.sealer.spec, s.sealer.sealsWith
 	folder.offer = func(o folderOffer) {
 		s.offers.Put(reconcile.Offer{
 			Spec: o.Spec, Seal: folder.seal, Folder: o.Folder, Commit: o.Commit, Saved: o.Saved, Objects: o.Objects,

@@ -24,7 +24,7 @@ func (s *server) work(ctx context.Context) error {
 	if err := s.awaitRecord(ctx); err != nil {
 		return err
 	}
-	s.takeSeat(ctx, false)
+	s.activateFollower()
 	s.serveAPI()
 	aside, stop := context.WithCancel(ctx)
 	var beside sync.WaitGroup
@@ -39,14 +39,14 @@ func (s *server) work(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		s.metrics.elected.Inc()
+		s.metrics.Elected()
 		s.lead(ctx, lost)
 		s.forgetJudgement()
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		s.notify.tell("STATUS=following")
-		s.takeSeat(ctx, false)
+		s.activateFollower()
 	}
 }
 
@@ -77,31 +77,43 @@ func (s *server) awaitRecord(ctx context.Context) error {
 	}
 }
 
-// takeSeat opens the hosts and puts a controller over them. Hosts that can't be had now are tried again until
-// ctx ends; without leading they are not worth waiting for. It returns nil when there is no seat.
-func (s *server) takeSeat(ctx context.Context, leads bool) *seat {
-	if err := s.seats.replace(nil); err != nil {
-		s.log.Warn("close hosts", "error", err)
+// activateFollower replaces the active controller with one that only observes. If the hosts cannot be opened, the
+// member goes without a controller: a follower has no reason to wait for them.
+func (s *server) activateFollower() {
+	s.activate(nil)
+	w, err := openWorldReadOnly(s.backendConfig())
+	if err != nil {
+		s.log.Warn("the hosts can't be opened", "error", err)
+		return
 	}
-	st := s.node.State()
-	for said := false; ; said = true {
-		w, err := openWorld(s.place(), st.ClusterID, leads)
+	s.activate(newSeat(s.node, w, s.options(), roleFollower))
+}
+
+// activateLeader replaces the active controller with one that carries out operations. It retries until the hosts can
+// be opened, and returns nil if ctx ends first.
+func (s *server) activateLeader(ctx context.Context) *seat {
+	s.activate(nil)
+	conf := s.backendConfig()
+	for logged := false; ; logged = true {
+		w, err := openWorld(conf)
 		if err == nil {
-			next := newSeat(s.node, w, s.options(), leads)
-			if err := s.seats.replace(next); err != nil {
-				s.log.Warn("close hosts", "error", err)
-			}
+			next := newSeat(s.node, w, s.options(), roleLeader)
+			s.activate(next)
 			return next
 		}
-		if !said {
+		if !logged {
 			s.log.Warn("the hosts can't be opened", "error", err)
-		}
-		if !leads {
-			return nil
 		}
 		if pause(ctx, worldPause) != nil {
 			return nil
 		}
+	}
+}
+
+// activate installs next, which may be nil, and closes the previous controller.
+func (s *server) activate(next *seat) {
+	if err := s.seats.replace(next); err != nil {
+		s.log.Warn("close hosts", "error", err)
 	}
 }
 
@@ -118,7 +130,7 @@ func (s *server) lead(ctx context.Context, lost <-chan struct{}) {
 		}
 	}()
 	for ctx.Err() == nil {
-		held := s.takeSeat(ctx, true)
+		held := s.activateLeader(ctx)
 		if held == nil {
 			return
 		}
@@ -169,8 +181,8 @@ func (s *server) options() reconcile.Options {
 // finish lets what is under way end, for a while, and then ends the loop. What isn't done by then is left
 // to the next leader, or to this server when it comes back.
 func (s *server) finish(ctx context.Context) {
-	held, _ := s.seats.look()
-	if held == nil || !held.leads {
+	held := s.seats.leading()
+	if held == nil {
 		return
 	}
 	held.Halt()

@@ -8,9 +8,9 @@ import (
 )
 
 // newLog returns the log of a server: time, level, where in the source, message. What is about a request names it.
-func newLog(w io.Writer, asJSON bool, level slog.Leveler) *slog.Logger {
+func newLog(w io.Writer, conf *serverConfig, level slog.Leveler) *slog.Logger {
 	opts := &slog.HandlerOptions{AddSource: true, Level: level, ReplaceAttr: shortSource}
-	if asJSON {
+	if conf.LogJSON {
 		return slog.New(slog.NewJSONHandler(w, opts))
 	}
 	return slog.New(slog.NewTextHandler(w, opts))

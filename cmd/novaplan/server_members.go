@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/seal"
@@ -15,7 +17,11 @@ import (
 )
 
 // members is the cluster as the API knows it.
-type members server
+type members struct {
+	node   *cluster.Node
+	self   string // the name of this member
+	sealer *sealer
+}
 
 // Members lists the members.
 func (m *members) Members(ctx context.Context) ([]wire.Member, error) {
@@ -25,8 +31,8 @@ func (m *members) Members(ctx context.Context) ([]wire.Member, error) {
 	}
 	out := make([]wire.Member, 0, len(known))
 	for _, k := range known {
-		if k.ID == m.conf.Name { // its file may have changed just now
-			k.Keys = (*sealer)(m).names()
+		if k.ID == m.self { // its file may have changed just now
+			k.Keys = m.sealer.names()
 		}
 		out = append(out, wire.Member{
 			ID: k.ID, Address: k.Address, Voter: k.Voter, Leader: k.Leader, Healthy: k.Healthy, Problem: k.Problem,
@@ -60,7 +66,11 @@ func (m *members) Save(ctx context.Context, w io.Writer) (wire.Snapshot, error) 
 func (m *members) Restore(ctx context.Context, r io.Reader) error { return m.node.Restore(ctx, r) }
 
 // sealer seals with the servers' key.
-type sealer server
+type sealer struct {
+	node *cluster.Node
+	conf *serverConfig
+	log  *slog.Logger
+}
 
 // Seal seals a text.
 func (s *sealer) Seal(plain string) (spec.Secret, error) {
@@ -103,7 +113,7 @@ const keyLook = 2 * time.Second
 // may hang.
 func (s *server) lookAtKeys(ctx context.Context) {
 	for {
-		names := (*sealer)(s).names()
+		names := s.sealer.names()
 		s.keyNames.Store(&names)
 		if pause(ctx, keyLook) != nil {
 			return

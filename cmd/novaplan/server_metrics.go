@@ -34,8 +34,8 @@ type serverMetrics struct {
 
 const metricsPrefix = "novaplan_"
 
-func newServerMetrics(s *server) (*serverMetrics, error) {
-	known, err := newRoutes()
+func newServerMetrics(sources metricSources) (*serverMetrics, error) {
+	known, err := newRoutes(sources.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func newServerMetrics(s *server) (*serverMetrics, error) {
 		}, []string{"kind"}),
 	}
 	m.registry.MustRegister(m.elected, m.failed, m.plans, m.calls, m.ended, m.took, m.looks, m.mended,
-		&serverCollector{s},
+		&serverCollector{sources},
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m, nil
 }
@@ -94,6 +94,9 @@ func (m *serverMetrics) Planned(origin reconcile.Origin, took time.Duration, err
 	}
 	m.plans.WithLabelValues(string(origin), result).Observe(took.Seconds())
 }
+
+// Elected counts that this member has become the leader.
+func (m *serverMetrics) Elected() { m.elected.Inc() }
 
 // operated notes the end of an operation.
 func (m *serverMetrics) operated(op *state.Operation) {
@@ -122,7 +125,7 @@ func (m *serverMetrics) requests(next http.Handler) http.Handler {
 type routes struct{ mux *http.ServeMux }
 
 // newRoutes returns the routes of the API, which its document lists, and of the server itself.
-func newRoutes() (routes, error) {
+func newRoutes(version string) (routes, error) {
 	document, err := api.Document(version)
 	if err != nil {
 		return routes{}, err

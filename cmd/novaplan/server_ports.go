@@ -28,10 +28,10 @@ func unavailable(err error) error {
 }
 
 // during runs call on the present seat. An error that came of losing the seat says so.
-func (w *works) during(ctx context.Context, leads bool, call func(context.Context, *seat) error) error {
+func (w *works) during(ctx context.Context, call func(context.Context, *seat) error) error {
 	held, ctx, done := w.seats.hold(ctx)
 	defer done()
-	if held == nil || leads && !held.leads {
+	if held == nil {
 		return unavailable(errSeat)
 	}
 	err := call(ctx, held)
@@ -46,6 +46,16 @@ func (w *works) during(ctx context.Context, leads bool, call func(context.Contex
 	return err
 }
 
+// callLeader is like callOnce, but fails unless this member leads.
+func (w *works) callLeader(ctx context.Context, call func(context.Context, *seat) error) error {
+	return w.during(ctx, func(ctx context.Context, s *seat) error {
+		if s.role != roleLeader {
+			return unavailable(errSeat)
+		}
+		return call(ctx, s)
+	})
+}
+
 // reading runs a call that changes nothing, and runs it again on the next seat when it lost its own: whoever asks just
 // when the leader changes waits for the next one instead of failing.
 func (w *works) reading(ctx context.Context, call func(context.Context, *seat) error) error {
@@ -53,7 +63,7 @@ func (w *works) reading(ctx context.Context, call func(context.Context, *seat) e
 	defer patience.Stop()
 	for {
 		now, changed := w.seats.look()
-		err := w.during(ctx, false, call)
+		err := w.during(ctx, call)
 		if err == nil || now != nil && now.life.Err() == nil {
 			return err
 		}
@@ -105,7 +115,7 @@ func (w *works) Explain(
 
 // Approve commits a plan.
 func (w *works) Approve(ctx context.Context, a planner.Approval) (approved planner.Approved, err error) {
-	err = w.during(ctx, true, func(ctx context.Context, s *seat) error {
+	err = w.callLeader(ctx, func(ctx context.Context, s *seat) error {
 		approved, err = s.Approve(ctx, a)
 		return err
 	})
@@ -114,7 +124,7 @@ func (w *works) Approve(ctx context.Context, a planner.Approval) (approved plann
 
 // Submit keeps a plan for somebody to approve.
 func (w *works) Submit(ctx context.Context, s planner.Submitted) (id string, err error) {
-	err = w.during(ctx, true, func(ctx context.Context, held *seat) error {
+	err = w.callLeader(ctx, func(ctx context.Context, held *seat) error {
 		id, err = held.Submit(ctx, s)
 		return err
 	})
@@ -123,7 +133,7 @@ func (w *works) Submit(ctx context.Context, s planner.Submitted) (id string, err
 
 // Settle waits for operations.
 func (w *works) Settle(ctx context.Context, ids []string) error {
-	return w.during(ctx, true, func(ctx context.Context, s *seat) error { return s.Settle(ctx, ids) })
+	return w.callLeader(ctx, func(ctx context.Context, s *seat) error { return s.Settle(ctx, ids) })
 }
 
 // Follow delivers what happens to operations, from one leadership to the next.
@@ -208,7 +218,7 @@ func (w *works) Abort() {
 	w.Halt()
 	held, _, done := w.seats.hold(context.Background())
 	defer done()
-	if held != nil && held.leads {
+	if held != nil && held.role == roleLeader {
 		held.Abort()
 	}
 }
@@ -224,17 +234,17 @@ func (w *works) Doctor(ctx context.Context, desired *spec.Spec) (checks []planne
 
 // Takeover rebuilds the record from the hosts.
 func (w *works) Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error {
-	return w.during(ctx, true, func(ctx context.Context, s *seat) error { return s.Takeover(ctx, desired, gone, by) })
+	return w.callLeader(ctx, func(ctx context.Context, s *seat) error { return s.Takeover(ctx, desired, gone, by) })
 }
 
 // Console connects to a serial port.
 func (w *works) Console(ctx context.Context, address spec.Address, rw io.ReadWriter, force bool) error {
-	return w.during(ctx, false, func(ctx context.Context, s *seat) error { return s.Console(ctx, address, rw, force) })
+	return w.during(ctx, func(ctx context.Context, s *seat) error { return s.Console(ctx, address, rw, force) })
 }
 
 // ConsoleLog reads what a serial port said.
 func (w *works) ConsoleLog(ctx context.Context, address spec.Address, most int64) (log []byte, err error) {
-	err = w.during(ctx, false, func(ctx context.Context, s *seat) (err error) {
+	err = w.during(ctx, func(ctx context.Context, s *seat) (err error) {
 		log, err = s.ConsoleLog(ctx, address, most)
 		return err
 	})
@@ -243,5 +253,5 @@ func (w *works) ConsoleLog(ctx context.Context, address spec.Address, most int64
 
 // Display connects to a VNC server.
 func (w *works) Display(ctx context.Context, address spec.Address, rw io.ReadWriter) error {
-	return w.during(ctx, false, func(ctx context.Context, s *seat) error { return s.Display(ctx, address, rw) })
+	return w.during(ctx, func(ctx context.Context, s *seat) error { return s.Display(ctx, address, rw) })
 }

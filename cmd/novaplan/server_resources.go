@@ -11,6 +11,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
@@ -20,7 +21,7 @@ const leastRequestMemory = 64 << 20
 // allowedMemory is how many bytes this process may use: the machine's, or less in a container or a systemd unit.
 func allowedMemory() int64 {
 	allowed := uint64(math.MaxInt64)
-	for _, find := range []memlimit.Provider{memlimit.FromSystem, memlimit.FromCgroup} {
+	for _, find := range []memlimit.Provider{platform.TotalMemory, memlimit.FromCgroup} {
 		if limit, err := find(); err == nil && limit > 0 {
 			allowed = min(allowed, limit)
 		}
@@ -32,7 +33,7 @@ func allowedMemory() int64 {
 // before the kernel would end the process. GOGC and GOMEMLIMIT in the environment win.
 func tuneServerMemory() {
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(100)
+		debug.SetGCPercent(frugalGC)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(allowedMemory() / 4 * 3)

@@ -53,7 +53,7 @@ func newServers(t *testing.T) *servers {
 	t.Cleanup(func() { stop(); running.Wait() })
 	for i, name := range serverNames {
 		s.tls("cert create -server " + name)
-		log := &journal{news: make(chan struct{}, 1)}
+		log := newJournal()
 		c := &cli{In: &bytes.Buffer{}, Out: io.Discard, Err: log}
 		path := filepath.Join(t.TempDir(), "server.hcl")
 		text := fmt.Sprintf("name = %q\nmode = \"sim\"\naddress = %q\nbootstrap_expect = 3\nretry_join = [\"%s\"]\n"+
@@ -73,7 +73,7 @@ func newServers(t *testing.T) *servers {
 				t.Errorf("%s: %v", name, err)
 			}
 			if t.Failed() {
-				t.Logf("the log of %s:\n%s", name, log.text.String())
+				t.Logf("the log of %s:\n%s", name, log.String())
 			}
 		})
 	}
@@ -104,8 +104,10 @@ func (s *servers) tls(line string) {
 	s.t.Helper()
 	said := &bytes.Buffer{}
 	args := append(strings.Fields("tls "+line), "-dir", s.certs)
-	if code := run(s.t.Context(), args, &cli{In: &bytes.Buffer{}, Out: said, Err: said}); code != 0 {
-		s.t.Fatalf("novaplan %s: exit %d: %s", strings.Join(args, " "), code, said)
+	cmd := newTLS(&cli{In: &bytes.Buffer{}, Out: said, Err: said})
+	cmd.SetArgs(doubleDashes(args[1:]))
+	if err := cmd.ExecuteContext(s.t.Context()); err != nil {
+		s.t.Fatalf("novaplan %s: %v: %s", strings.Join(args, " "), err, said)
 	}
 }
 

@@ -50,7 +50,7 @@ func newServerRotate(c *cli) *cobra.Command {
 				return err
 			}
 			if r.drop {
-				return c.dropKeys(cmd, args[0], key, &r)
+				return c.dropKeys(cmd.Context(), args[0], key, &r)
 			}
 			return c.rotate(args[0], key, &r)
 		},

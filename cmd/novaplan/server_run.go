@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/pki"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cluster/transport"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/reconcile"
@@ -40,6 +38,7 @@ type server struct {
 	offers  *reconcile.Offers          // of spec_dir
 	folder  atomic.Pointer[specFolder] // spec_dir; nil: not watched, or not yet
 	web     *web
+	sealer  *sealer
 	// keyNames are those of the keys of secrets, as lookAtKeys saw them last.
 	keyNames atomic.Pointer[[]string]
 
@@ -56,12 +55,12 @@ func (c *cli) serve(ctx context.Context, conf *serverConfig, path, restore strin
 		seats: newSeats(), offers: reconcile.NewOffers(),
 	}
 	s.level.Set(conf.LogLevel)
-	s.log = newLog(c.Err, conf.LogJSON, s.level)
+	s.log = newLog(c.Err, conf, s.level)
 	if err := s.open(ctx); err != nil {
 		return errors.Join(err, s.close(context.Background()))
 	}
 	s.notify.tell("READY=1\nSTATUS=ready")
-	s.log.Info("serving", "name", conf.Name, "version", version, "address", s.port.Address(),
+	s.log.Info("serving", "name", conf.Name, "version", c.Build.Version, "address", s.port.Address(),
 		"socket", cluster.Socket(conf.DataDir), "tls", s.keeper != nil)
 	err := s.attend(ctx)
 	s.notify.tell("STOPPING=1\nSTATUS=stopping")
@@ -80,7 +79,7 @@ func (s *server) open(ctx context.Context) error {
 		Membership: &cluster.Membership{
 			ID: s.conf.Name, Network: s.port, Profile: s.conf.Profile, BootstrapExpect: s.conf.Expect,
 			RetryJoin: s.conf.RetryJoin,
-			Restore:   s.restore, Version: version, Keys: s.keys,
+			Restore:   s.restore, Version: s.cli.Build.Version, Keys: s.keys,
 		},
 		Mode: s.conf.Mode, Fleet: s.conf.Fleet, Logger: s.log, Fatal: s.diskHangs,
 	})
@@ -88,12 +87,13 @@ func (s *server) open(ctx context.Context) error {
 		return explainData(err)
 	}
 	s.node = node
+	s.sealer = &sealer{node: node, conf: s.conf, log: s.log}
 	s.uses = newTokenUses(node, s.log)
 	if a := s.conf.Archive; a != nil {
-		s.archiver = &archiver{archiveConfig: *a, record: node, member: s.conf.Name, log: s.log}
+		s.archiver = newArchiver(*a, node, s.conf.Name, s.log)
 	}
 	s.refuseRevoked()
-	if s.metrics, err = newServerMetrics(s); err != nil {
+	if s.metrics, err = newServerMetrics(s.metricSources()); err != nil {
 		return err
 	}
 	s.works = &works{node: node, seats: s.seats, meter: s.metrics}
@@ -140,11 +140,21 @@ func explainData(err error) error {
 	return err
 }
 
-// place is where the world of simulated or real hosts is.
-func (s *server) place() place {
-	return place{
-		fleet: s.conf.Fleet, simulate: s.conf.Mode == state.Sim, command: "server",
-		simulated: s.conf.SimDir, images: filepath.Join(s.conf.DataDir, "images"), key: s.conf.SecretsKey,
+// backendConfig describes the hosts of this server's fleet.
+func (s *server) backendConfig() worldConfig {
+	return worldConfig{
+		ClusterID: s.node.State().ClusterID, Mode: s.conf.Mode, SimDir: s.conf.SimDir,
+		ImageDir: s.conf.imageDir(), KeyFile: s.conf.SecretsKey,
+	}
+}
+
+// metricSources lists the parts of the server that a scrape reads.
+func (s *server) metricSources() metricSources {
+	return metricSources{
+		Member: s.conf.Name, Version: s.cli.Build.Version, Commit: s.cli.Build.Commit,
+		AllInstances: s.conf.InstanceMetrics == instancesAll,
+		Node:         s.node, Port: s.port, Certificate: s.keeper, Archives: s.archiver,
+		Folder: s.folderState, Leader: s.seats.leading,
 	}
 }
 

@@ -12,12 +12,20 @@ import (
 // errSeat ends what is under way when leadership comes or goes.
 var errSeat = errors.New("another member leads now, or nobody yet: try again")
 
+// role is the raft role for which a controller was created.
+type role int
+
+const (
+	roleFollower role = iota
+	roleLeader
+)
+
 // seat is a controller and its hosts for as long as this member leads, or for as long as it doesn't. Calls of
 // the API hold it while they last.
 type seat struct {
 	*reconcile.Controller
 	world *world
-	leads bool
+	role  role
 	life  context.Context
 	end   context.CancelCauseFunc
 	users sync.WaitGroup
@@ -67,6 +75,14 @@ func (s *seats) look() (*seat, <-chan struct{}) {
 	return s.now, s.changed
 }
 
+// leading returns the current controller if this member leads, and nil otherwise.
+func (s *seats) leading() *reconcile.Controller {
+	if active, _ := s.look(); active != nil && active.role == roleLeader {
+		return active.Controller
+	}
+	return nil
+}
+
 // replace puts another seat, or none, in the present one's place and closes that when nobody holds it
 // any more. What holds it is told to end.
 func (s *seats) replace(next *seat) error {
@@ -92,9 +108,9 @@ func (s *seats) put(next *seat) (old *seat) {
 }
 
 // newSeat returns a controller over a node.
-func newSeat(node *cluster.Node, w *world, opts reconcile.Options, leads bool) *seat {
+func newSeat(node *cluster.Node, w *world, opts reconcile.Options, role role) *seat {
 	opts.Images, opts.Sizes, opts.Contents = w.images, w.sizes, w.contents
-	s := &seat{Controller: reconcile.New(node, w.driver, opts), world: w, leads: leads, aborted: make(chan struct{})}
+	s := &seat{Controller: reconcile.New(node, w.driver, opts), world: w, role: role, aborted: make(chan struct{})}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return s
 }

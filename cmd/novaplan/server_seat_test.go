@@ -58,7 +58,7 @@ func TestReadingEnds(t *testing.T) {
 			return w.reading(ctx, c)
 		},
 		"no reading": func(ctx context.Context, w *works, c func(context.Context, *seat) error) error {
-			return w.during(ctx, false, c)
+			return w.during(ctx, c)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -230,7 +230,7 @@ func TestWatchdogBites(t *testing.T) {
 
 func TestLogSaysWhere(t *testing.T) {
 	var b bytes.Buffer
-	newLog(&b, true, slog.LevelInfo).Info("hello", "request", "r1")
+	newLog(&b, &serverConfig{LogJSON: true}, slog.LevelInfo).Info("hello", "request", "r1")
 	if got := b.String(); !strings.Contains(got, `"source":"novaplan/server_test.go:`) ||
 		!strings.Contains(got, `"request":"r1"`) {
 		t.Error(got)
@@ -239,7 +239,7 @@ func TestLogSaysWhere(t *testing.T) {
 
 // Whatever callers make up, and whatever it is answered with, there are no more routes than the API has.
 func TestRoutesAreFew(t *testing.T) {
-	known, err := newRoutes()
+	known, err := newRoutes("dev")
 	if err != nil {
 		t.Fatal(err)
 	}

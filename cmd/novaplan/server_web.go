@@ -191,7 +191,8 @@ func (s *server) serveAPI() {
 	st := s.node.State()
 	s.web.handler.Store(api.New(api.Ports{
 		Planner: s.works, Executor: s.works, Inspector: s.works, Consoles: s.works,
-		Record: s.node, Members: (*members)(s), Sealer: (*sealer)(s), Keys: keyring((*sealer)(s).key), Auth: s.web.auth,
+		Record: s.node, Members: &members{node: s.node, self: s.conf.Name, sealer: s.sealer}, Sealer: s.sealer,
+		Keys: keyring(s.sealer.key), Auth: s.web.auth,
 		Leader: func() (string, bool) {
 			id, address := s.node.Leader()
 			return address, id == s.conf.Name
@@ -200,8 +201,9 @@ func (s *server) serveAPI() {
 		Shared: true, Log: s.log, Folder: s.folderState, Standing: s.works.Standing,
 		Unheeded: s.unheeded, RequestMemory: s.conf.requestMemory(),
 		Identity: wire.Identity{
-			Version: version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode), Cluster: st.ClusterID,
-			Fleet: st.Fleet,
+			Version: s.cli.Build.Version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode),
+			Cluster: st.ClusterID,
+			Fleet:   st.Fleet,
 		},
 	}))
 }

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
@@ -32,13 +31,12 @@ type place struct {
 	simulate bool
 	hostless bool                 // the spec has no host that says whether they are simulated
 	command  string               // for others who ask what is running
+	version  string               // the version of this binary
 	networks []hypervisor.Network // what simulated hosts have
 	folder   func() *wire.Folder  // how the folder stands, while it is watched
 
 	server *client.Remote // nil: the record is beside the spec
 
-	// Of a server; "" is where a command keeps it.
-	simulated, images, key string
 }
 
 // record is the folder of the record: a simulation has its own, so that it can't touch the real one.
@@ -103,7 +101,7 @@ func reach(ctx context.Context, p place) (*session, error) {
 		}
 		var locked *cluster.LockedError
 		if !errors.As(err, &locked) || tries == reachTries || ctx.Err() != nil {
-			return nil, explainOpen(err, p, false)
+			return nil, explainOpen(err, p, forReading)
 		}
 	}
 }
@@ -126,7 +124,7 @@ func take(
 	}
 	local, err := newWriter(ctx, p, begin, opts, prepare...)
 	if err != nil {
-		return nil, explainOpen(err, p, true)
+		return nil, explainOpen(err, p, forWriting)
 	}
 	return local.session(), nil
 }
@@ -202,30 +200,33 @@ func (s *session) sameFleet(fleet string) error {
 	}
 }
 
-// placeOf finds out whether the folder's hosts are simulated. Simulated and real ones don't mix: a plan
-// that can't be carried out as a whole says nothing about the fleet.
-func placeOf(dir string, s *spec.Spec, simulate bool, command string) (place, error) {
-	var sim, real *spec.Host
-	for i := range s.Hosts {
-		if h := &s.Hosts[i]; strings.HasPrefix(h.URI, "sim:") {
-			sim = h
-		} else {
-			real = h
-		}
-	}
-	if sim != nil && real != nil {
-		return place{}, &wire.Error{
-			Code: api.CodeInvalid,
-			Message: fmt.Sprintf("%s is simulated (%s), %s is real (%s): one spec has one kind of hosts",
-				sim.Address, sim.URI, real.Address, real.URI),
-			Detail: []string{"To try a spec for real hosts on simulated ones, use -simulate instead of sim:// URIs."},
-		}
-	}
-	p := place{dir: dir, fleet: s.Fleet, simulate: simulate || sim != nil, command: command}
-	if sim == nil && real == nil && !simulate { // every host is gone: the record says which they were
+// newPlace returns the location of the real record in dir, as used by the named command.
+func (c *cli) newPlace(dir, command string) place {
+	return place{dir: dir, command: command, version: c.Build.Version}
+}
+
+// placeOf finds the record that a spec belongs to; simulate is the value of -simulate. For a simulation it also
+// points the hosts of s at simulated ones. The language has already refused specs that mix both kinds of hosts.
+func (c *cli) placeOf(dir string, s *spec.Spec, simulate bool, command string) place {
+	p := c.newPlace(dir, command)
+	p.fleet, p.simulate = s.Fleet, simulate || s.Simulated()
+	if len(s.Hosts) == 0 && !simulate { // Without hosts, only the record shows which kind they were.
 		p.simulate, p.hostless = p.onlySimulated(), true
 	}
-	return p, nil
+	if p.simulate {
+		p.rewire(s)
+	}
+	if !simulate {
+		p.server = c.server()
+	}
+	return p
+}
+
+// backendConfig describes the hosts that belong to the record.
+func (p place) backendConfig(clusterID string) worldConfig {
+	return worldConfig{
+		ClusterID: clusterID, Mode: p.mode(), SimDir: filepath.Join(p.record(), "hosts"), Networks: p.networks,
+	}
 }
 
 // rewire gives every host a simulated URI, and the hosts whatever the spec plugs NICs into.

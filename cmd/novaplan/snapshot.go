@@ -36,20 +36,19 @@ snapshot that no block keeps stays until -discard. The backups that backup block
 		return args(cmd, given)
 	}
 	cmd.RunE = func(cmd *cobra.Command, given []string) error {
-		simulate, _ := cmd.Flags().GetBool("simulate") // it is one of oneOff's
 		switch {
 		case list:
-			return c.listSnapshots(cmd, simulate)
+			return c.listSnapshots(cmd)
 		case discard:
-			return c.discardSnapshots(cmd, given, simulate)
+			return c.discardSnapshots(cmd, given)
 		}
 		return run(cmd, given)
 	}
 	return cmd
 }
 
-func (c *cli) listSnapshots(cmd *cobra.Command, simulate bool) error {
-	session, err := c.visitRecord(cmd.Context(), ".", simulate, "snapshot")
+func (c *cli) listSnapshots(cmd *cobra.Command) error {
+	session, err := visitRecord(cmd.Context(), c.placeWithout(".", simulateFlag(cmd), "snapshot"))
 	if err != nil {
 		return err
 	}
@@ -61,10 +60,9 @@ func (c *cli) listSnapshots(cmd *cobra.Command, simulate bool) error {
 	return render.Snapshots(c.Out, s)
 }
 
-func (c *cli) discardSnapshots(cmd *cobra.Command, names []string, simulate bool) error {
-	flags := applyFlags{}
-	flags.addRevisit(&cobra.Command{}) // for the defaults
-	flags.simulate, flags.approve = simulate, true
+func (c *cli) discardSnapshots(cmd *cobra.Command, names []string) error {
+	flags := applyFlags{approve: true, parallel: defaultParallelism}
+	flags.output, flags.simulate = "text", simulateFlag(cmd)
 	for _, name := range names {
 		address, err := spec.ParseAddress(requote(name))
 		if err != nil || address.Kind() != "snapshot" {
@@ -73,4 +71,10 @@ func (c *cli) discardSnapshots(cmd *cobra.Command, names []string, simulate bool
 		flags.asks = append(flags.asks, wire.Ask{Action: "discard", Instance: string(address)})
 	}
 	return c.revisit(cmd, ".", wire.From{}, &flags, "snapshot")
+}
+
+// simulateFlag returns the value of -simulate, which newOneOff has added to cmd.
+func simulateFlag(cmd *cobra.Command) bool {
+	simulate, _ := cmd.Flags().GetBool("simulate")
+	return simulate
 }

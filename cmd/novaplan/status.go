@@ -43,7 +43,8 @@ in force counts. When none of its members leads, one of them tells what it knows
 			s, err := c.status(cmd.Context(), folderOf(args), &flags)
 			var refused exit
 			if errors.As(err, &refused) {
-				return c.statusInForce(cmd.Context(), folderOf(args), flags.simulate, format, refused)
+				at := c.placeWithout(folderOf(args), flags.simulate, "status")
+				return c.statusInForce(cmd.Context(), at, format, refused)
 			}
 			if err != nil {
 				err = c.known(cmd.Context(), err, func(member *client.Client) error {
@@ -57,7 +58,7 @@ in force counts. When none of its members leads, one of them tells what it knows
 			return c.showStatus(s, format)
 		},
 	}
-	flags.addSimulate(cmd)
+	addSourceFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	cmd.Flags().StringVarP(&format, "output", "o", "table", "`FORMAT`: table, wide, json or yaml")
 	return cmd
@@ -75,8 +76,8 @@ func (c *cli) status(ctx context.Context, dir string, flags *specFlags) (*wire.S
 
 // statusInForce shows what is there by the spec in force, because the folder's was refused: what is wrong with it
 // was said.
-func (c *cli) statusInForce(ctx context.Context, dir string, simulate bool, format string, refused exit) error {
-	session, err := c.visitRecord(ctx, dir, simulate, "status")
+func (c *cli) statusInForce(ctx context.Context, at place, format string, refused exit) error {
+	session, err := visitRecord(ctx, at)
 	if err != nil {
 		return refused // there is none
 	}

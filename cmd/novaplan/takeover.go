@@ -68,7 +68,7 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 			return c.showStatus(s, "table")
 		},
 	}
-	flags.addSimulate(cmd)
+	addSourceFlags(cmd, &flags)
 	cmd.Flags().StringArrayVar(&gone, "host-gone", nil,
 		"a `host` that doesn't answer is off for good, or holds no guests of this fleet; may be repeated")
 	cmd.Flags().BoolVar(&approve, "auto-approve", false, "don't ask")

@@ -33,7 +33,7 @@ authority then, as docs/server.md says (Changing keys).`,
 			if err != nil {
 				return usage(cmd, err.Error())
 			}
-			return c.atServer(cmd, func(s *session) error {
+			return c.atServer(cmd.Context(), func(s *session) error {
 				if err := s.RevokeCertificate(cmd.Context(), revoked); err != nil {
 					return err
 				}
@@ -80,7 +80,7 @@ func newTLSRevoked(c *cli) *cobra.Command {
 		Short: "List the certificates that were revoked",
 		Args:  atMost(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.atServer(cmd, func(s *session) error {
+			return c.atServer(cmd.Context(), func(s *session) error {
 				list, err := s.RevokedCertificates(cmd.Context())
 				if err != nil {
 					return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"time"
@@ -25,7 +26,7 @@ an operator changes the fleet; an admin makes tokens and keeps the servers. The 
 }
 
 // atServer runs a command that only a server has.
-func (c *cli) atServer(cmd *cobra.Command, do func(*session) error) error {
+func (c *cli) atServer(ctx context.Context, do func(*session) error) error {
 	server := c.server()
 	if server == nil {
 		return &wire.Error{
@@ -36,7 +37,7 @@ func (c *cli) atServer(cmd *cobra.Command, do func(*session) error) error {
 			},
 		}
 	}
-	s, err := connect(cmd.Context(), server)
+	s, err := connect(ctx, server)
 	if err != nil {
 		return err
 	}
@@ -54,12 +55,15 @@ with an admin's certificate.`,
 		Example: "  novaplan token bootstrap -addr /var/lib/novaplan/sock",
 		Args:    atMost(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.atServer(cmd, func(s *session) error {
+			return c.atServer(cmd.Context(), func(s *session) error {
 				t, err := s.Bootstrap(cmd.Context())
 				if err != nil {
 					return err
 				}
-				return c.showSecret(t, asJSON)
+				if asJSON {
+					return writeJSON(c.Out, t)
+				}
+				return c.showSecret(t)
 			})
 		},
 	}
@@ -89,7 +93,7 @@ func newTokenCreate(c *cli) *cobra.Command {
 				return usage(cmd, fmt.Sprintf("-expires %s: want a second or more", expires))
 			}
 			req.Seconds = int64(expires / time.Second)
-			return c.atServer(cmd, func(s *session) error {
+			return c.atServer(cmd.Context(), func(s *session) error {
 				if cmd.Flags().Changed("expires") && expires == 0 {
 					settings, err := s.Settings(cmd.Context())
 					if err != nil {
@@ -102,7 +106,10 @@ func newTokenCreate(c *cli) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return c.showSecret(t, asJSON)
+				if asJSON {
+					return writeJSON(c.Out, t)
+				}
+				return c.showSecret(t)
 			})
 		},
 	}
@@ -116,10 +123,7 @@ func newTokenCreate(c *cli) *cobra.Command {
 }
 
 // showSecret writes the secret alone to standard output, so that it can be kept without being seen.
-func (c *cli) showSecret(t *wire.NewToken, asJSON bool) error {
-	if asJSON {
-		return writeJSON(c.Out, t)
-	}
+func (c *cli) showSecret(t *wire.NewToken) error {
 	until := "until it is revoked"
 	if !t.Expires.IsZero() {
 		until = "until " + t.Expires.Local().Format(timeFormat)
@@ -143,7 +147,7 @@ func newTokenRevoke(c *cli) *cobra.Command {
 		Example: "  novaplan token revoke 3f9a1c2b7d10",
 		Args:    exactly("the id of a token; novaplan token list shows them"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.atServer(cmd, func(s *session) error {
+			return c.atServer(cmd.Context(), func(s *session) error {
 				if err := s.RevokeToken(cmd.Context(), tokenID(args[0])); err != nil {
 					return err
 				}

@@ -30,7 +30,7 @@ never end, and those that nobody has used for 30 days.`,
 			if cmd.Flags().Changed("unused") && unused < 2*tokenUseGrain {
 				return usage(cmd, "-unused wants 2h or more, such as 90d: uses are recorded once an hour")
 			}
-			return c.atServer(cmd, func(s *session) error {
+			return c.atServer(cmd.Context(), func(s *session) error {
 				list, err := s.Tokens(cmd.Context())
 				if err != nil {
 					return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -28,7 +29,7 @@ novaplan trash purge deletes them before their time.`,
   novaplan trash purge instance.db`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			session, err := c.visitRecord(cmd.Context(), ".", simulate, "trash")
+			session, err := visitRecord(cmd.Context(), c.placeWithout(".", simulate, "trash"))
 			if err != nil {
 				return err
 			}
@@ -51,7 +52,7 @@ novaplan trash purge deletes them before their time.`,
 			return render.Trash(c.Out, all)
 		},
 	}
-	cmd.PersistentFlags().BoolVar(&simulate, "simulate", false, "of the folder's simulation")
+	addSimulationFlag(cmd.PersistentFlags(), &simulate)
 	cmd.PersistentFlags().StringVar(&host, "host", "", "only what is on this `HOST`, by its name or address")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
 	cmd.AddCommand(newPurge(c, &simulate, &host))
@@ -83,9 +84,13 @@ What something still stands on is kept. What is on a host that doesn't answer is
 				return usage(cmd,
 					"say what to delete: an address or name that novaplan trash lists, or -host HOST, or -all")
 			}
-			return c.during(cmd.Context(), ".", *simulate, "trash purge", func(ctx context.Context, s *session) error {
-				return c.purge(ctx, s, which{what: strings.Join(args, ""), host: *host}, confirmed)
-			})
+			at := c.placeWithout(".", *simulate, "trash purge")
+			s, err := share(cmd.Context(), at, reconcile.Options{})
+			if err != nil {
+				return err
+			}
+			defer s.close()
+			return c.purge(cmd.Context(), s, which{what: strings.Join(args, ""), host: *host}, confirmed)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "everything in the trash of the fleet")
@@ -175,7 +180,7 @@ func (c *cli) purgeNow(ctx context.Context, s *session, going []wire.Waste, name
 	}
 	c.note("%s deleted, %s are free again.", render.Count(len(done.Deleted), "thing"), render.Bytes(freed))
 	for _, kept := range done.Kept {
-		c.note("%s Still there: %s: %s", c.palette(c.Err).Warn("Warning:"), kept.Address, kept.Why)
+		c.warn("Still there: %s: %s", kept.Address, kept.Why)
 	}
 	if len(done.Kept) > 0 {
 		return exit(exitError)

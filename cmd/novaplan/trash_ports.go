@@ -17,7 +17,7 @@ func (w *works) Trash(ctx context.Context) (all []planner.Waste, err error) {
 
 // EmptyTrash deletes things in the trash now.
 func (w *works) EmptyTrash(ctx context.Context, e planner.Emptying) (done planner.Emptied, err error) {
-	err = w.during(ctx, true, func(ctx context.Context, s *seat) error {
+	err = w.callLeader(ctx, func(ctx context.Context, s *seat) error {
 		done, err = s.EmptyTrash(ctx, e)
 		return err
 	})

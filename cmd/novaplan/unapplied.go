@@ -9,18 +9,12 @@ func (c *cli) tellUnapplied(ctx context.Context, p *planned) {
 		return
 	}
 	// a record is open in this process
-	_, files, err := (&specFlags{}).evaluateApart(ctx, c, p.place.dir, defaultEvaluation)
+	_, files, err := new(loader).evaluateApart(ctx, c, p.place.dir)
 	if err != nil || files == nil {
 		return
 	}
-	now := &planned{session: p.session, spec: files, place: p.place}
-	if now.place.simulate {
-		now.place.rewire(now.spec)
-	}
-	if c.contents().identifyAll(ctx, now.spec, now.place.simulate) != nil {
-		return
-	}
-	if err := now.send(ctx, keyToLook); err != nil {
+	now, err := p.withSpec(ctx, c, files)
+	if err != nil {
 		return
 	}
 	now.request.Options = p.request.Options

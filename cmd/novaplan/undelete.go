@@ -39,7 +39,7 @@ What an instance or a volume is, the spec says: put its block back first. Withou
 			return c.apply(cmd, ".", &flags, "undelete")
 		},
 	}
-	flags.specFlags.add(cmd)
-	flags.addRevisit(cmd)
+	addLoaderFlags(cmd, &flags.loader)
+	addRevisit(cmd, &flags)
 	return cmd
 }

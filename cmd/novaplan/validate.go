@@ -10,7 +10,7 @@ import (
 )
 
 func newValidate(c *cli) *cobra.Command {
-	var flags specFlags
+	var flags loader
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "validate [DIR]",
@@ -21,18 +21,14 @@ func newValidate(c *cli) *cobra.Command {
   novaplan validate -json examples/quickstart   # for editors`,
 		Args: atMost(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			opts, err := flags.options(c)
+			evaluate := flags.inspect
+			if asJSON {
+				evaluate = flags.inspectForJSON
+			}
+			folder, diags, err := evaluate(cmd.Context(), c, folderOf(args))
 			if err != nil {
 				return err
 			}
-			if err := noFolder(folderOf(args)); err != nil && !asJSON {
-				return err
-			}
-			report := c.reportText
-			if asJSON {
-				report = c.reportJSON
-			}
-			folder, diags := c.loadFolder(cmd.Context(), folderOf(args), opts, flags.evaluation(), report)
 			if !diags.HasErrors() {
 				diags = diags.Extend(inspectImages(folder))
 			}
@@ -54,7 +50,7 @@ func newValidate(c *cli) *cobra.Command {
 			return err
 		},
 	}
-	flags.add(cmd)
+	addLoaderFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document on standard output")
 	return cmd
 }

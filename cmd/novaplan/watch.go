@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster"
-	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
@@ -55,26 +54,28 @@ isn't as recorded is said, and mended as far as that goes without a question. Wi
   novaplan watch -simulate               # on simulated hosts`,
 		Args: atMost(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := flags.check(cmd); err != nil {
+			if err := checkWatchFlags(cmd, &flags); err != nil {
 				return err
 			}
 			if !flags.simulate && c.server() != nil {
-				c.warnParallelism(cmd, "the server")
+				if cmd.Flags().Changed("parallelism") {
+					c.warnParallelism("the server")
+				}
 				if cmd.Flags().Changed("look-interval") {
 					c.note("Warning: -look-interval has no effect here: the server looks at the hosts, " +
 						"by the look_interval of its server.hcl")
 				}
 			}
-			return newWatching(c, folderOf(args), &flags).run(cmd.Context())
+			return runWatcher(cmd.Context(), c, folderOf(args), &flags)
 		},
 	}
-	flags.addSimulate(cmd)
+	addSourceFlags(cmd, &flags.specFlags)
 	f := cmd.Flags()
 	f.StringVar(&flags.auto, "auto-apply", string(planner.AutoSafe), "what goes without a question: all, safe or none")
 	f.IntVar(&flags.count, "max-changes", planner.DefaultCapCount, "instances that may be changed without a question")
 	f.Float64Var(&flags.percent, "max-percent", 100*planner.DefaultCapShare,
 		"the same, as a share of all instances; the larger one counts")
-	f.IntVar(&flags.parallel, "parallelism", 10, "operations at once, within the spec's own limits")
+	addParallelismFlag(cmd, &flags.parallel)
 	f.DurationVar(&flags.quiet, "debounce", watch.DefaultQuiet,
 		"how long nothing must happen in the folder before it is read")
 	f.DurationVar(&flags.look, "look-interval", reconcile.DefaultInterval,
@@ -85,7 +86,7 @@ isn't as recorded is said, and mended as far as that goes without a question. Wi
 	return cmd
 }
 
-func (f *watchFlags) check(cmd *cobra.Command) error {
+func checkWatchFlags(cmd *cobra.Command, f *watchFlags) error {
 	switch planner.AutoApply(f.auto) {
 	case planner.AutoAll, planner.AutoSafe, planner.AutoNone:
 	default:
@@ -134,16 +135,16 @@ func newWatching(c *cli, dir string, flags *watchFlags) *watching {
 		c: &own, dir: dir, flags: flags, retry: newBackoff(), answers: newAnswers(c.In), stands: make(latest, 1),
 		decisions: time.NewTicker(decisionLook), looks: time.NewTicker(recordLook),
 	}
-	w.lines = &lines{w: own.Err, paint: c.palette(c.Err), begun: map[string]bool{}, started: map[string]time.Time{}}
+	w.lines = newLines(own.Err, c.palette(c.Err))
 	w.folder = &folderReader{
 		watcher: watch.New(dir, watch.Options{
 			Match: isSpecFile, Quiet: flags.quiet, Notice: func(text string) { own.note("%s", text) },
 		}),
 		evaluate: func(ctx context.Context) (*evaluation, *spec.Spec, error) {
-			return flags.evaluateApart(ctx, &own, dir, flags.evaluation())
+			return flags.evaluateApart(ctx, &own, dir)
 		},
 		say:    own.note,
-		report: func(doc *evaluation) { fmt.Fprint(own.Err, escape.Trust(doc.Text)) },
+		report: func(doc *evaluation) { doc.print(own.Err) },
 	}
 	w.connect = func(ctx context.Context, p place) (*session, error) {
 		return take(ctx, p, cluster.Options{Fleet: p.fleet}, reconcile.Options{Parallelism: flags.parallel}, w.keeps)
@@ -152,7 +153,8 @@ func newWatching(c *cli, dir string, flags *watchFlags) *watching {
 }
 
 // run watches until it is interrupted.
-func (w *watching) run(ctx context.Context) error {
+func runWatcher(ctx context.Context, c *cli, dir string, flags *watchFlags) error {
+	w := newWatching(c, dir, flags)
 	signals, unwatched := endings()
 	defer unwatched()
 	ctx, still := untilHangup(ctx)
@@ -181,11 +183,11 @@ func (w *watching) loop(
 				w.finish(signals, pressed)
 				return w.left()
 			}
-			w.work.job.interrupt(w.base, int(pressed), leave)
+			interrupter{CLI: w.c, Session: w.work.p.session, Leave: leave}.interrupt(w.base, pressed)
 		case folder := <-folders:
 			w.changed(ctx, folder)
 		case <-w.work.finished():
-			w.settled(ctx, pressed > 0)
+			w.settled(ctx, pressed)
 			if pressed > 0 {
 				w.finish(signals, pressed)
 				return w.left()
@@ -206,7 +208,7 @@ func (w *watching) loop(
 			if pressed == 0 {
 				w.look(ctx)
 			}
-		case <-w.retry.timer.C:
+		case <-w.retry.Due():
 			w.again(ctx)
 		}
 	}

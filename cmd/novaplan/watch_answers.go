@@ -33,9 +33,18 @@ func newAnswers(in io.Reader) *answers {
 	return &answers{in: bufio.NewReader(in), file: file, lines: make(chan typedLine)}
 }
 
+// earlyInput says whether input from a pipe or file counts if it was written before the question.
+type earlyInput int
+
+// The ways to treat early input.
+const (
+	discardPiped earlyInput = iota
+	keepPiped
+)
+
 // ask begins a question and returns its number. What was typed before it is thrown away. ahead: a script may have
 // written its answer before there was a question; on a terminal nobody has.
-func (a *answers) ask(ahead bool) int {
+func (a *answers) ask(input earlyInput) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.asked++
@@ -46,7 +55,7 @@ func (a *answers) ask(ahead bool) int {
 		} else {
 			forgetTyped(a.file, bufio.NewReader(strings.NewReader("")))
 		}
-	case !ahead && !a.busy:
+	case input == discardPiped && !a.busy:
 		a.forgetWritten()
 	}
 	return a.asked

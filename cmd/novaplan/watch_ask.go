@@ -27,7 +27,11 @@ func (w *watching) ask(p *planned, verdict planner.Verdict) {
 			w.c.note("It was asked before: %s.", why)
 		}
 	}
-	w.question = w.answers.ask(w.considered == 1)
+	input := discardPiped
+	if w.considered == 1 { // A script may answer the very first plan in advance.
+		input = keepPiped
+	}
+	w.question = w.answers.ask(input)
 	if w.id == "" {
 		w.c.note("Type yes to do it, or save something else.")
 	} else {
@@ -39,7 +43,7 @@ func (w *watching) ask(p *planned, verdict planner.Verdict) {
 // submit keeps the plan in the record, where novaplan approve finds it. It returns "" where that isn't possible: a
 // record of an older version doesn't know such plans.
 func (w *watching) submit(p *planned, verdict planner.Verdict) string {
-	req := w.job(p).request()
+	req := w.request(p, w.folder.readPaths())
 	id, err := w.session.SubmitPlan(w.base, wire.SubmitRequest{
 		Spec: req.Spec, Base: req.Base, Digest: req.Digest, By: req.By, Message: req.Message, Commit: req.Commit,
 		Summary: summarized(p), Why: verdict.Why, Folder: w.dir,
@@ -112,7 +116,7 @@ func (w *watching) looked(ctx context.Context) {
 	default:
 		w.c.note("Plan %s doesn't wait any more: something else was applied.", id)
 	}
-	w.consider(p, true)
+	w.consider(p, recheck)
 }
 
 // answered takes what somebody typed. Only a yes to the plan that is shown last does anything, and only a no takes that
@@ -140,7 +144,10 @@ func (w *watching) answered(a typedLine) {
 }
 
 // share is take, but for what somebody else may do while a folder is watched: then the process that watches does it.
-func share(ctx context.Context, p place, begin cluster.Options, opts reconcile.Options) (*session, error) {
+func share(ctx context.Context, p place, opts reconcile.Options) (*session, error) {
+	if err := p.checkExists(); err != nil {
+		return nil, err
+	}
 	if p.server == nil {
 		if s := dial(ctx, p); s != nil && s.identity.Command == "watch" {
 			return s, nil
@@ -148,5 +155,5 @@ func share(ctx context.Context, p place, begin cluster.Options, opts reconcile.O
 			_ = s.close() // nothing was asked of it
 		}
 	}
-	return take(ctx, p, begin, opts)
+	return take(ctx, p, cluster.Options{}, opts)
 }

@@ -10,10 +10,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
-	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile"
-	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
@@ -71,17 +69,7 @@ func saveToFirstCall(b *testing.B, instances int) {
 	const quiet = 20 * time.Millisecond
 	w := newWatching(c, dir, &watchFlags{auto: "none", parallel: 10, quiet: quiet}) // only plans
 	w.connect = func(_ context.Context, p place) (*session, error) {
-		images := reconcile.Images{
-			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
-		}
-		record := cluster.NewMemory(state.Sim)
-		local := newController(record, &world{driver: driver, sizes: disk.Simulated{}},
-			reconcile.Options{Images: images}, p)
-		local.closers = append(local.closers, local.Controller.Close)
-		local.serve(api.Ports{
-			Planner: local.Controller, Executor: local, Inspector: local.Controller, Consoles: local.Controller,
-			Record: record,
-		})
+		local := newWritingController(cluster.NewMemory(state.Sim), simulatedBackend(driver), reconcile.Options{}, p)
 		w.keeps(local)
 		return local.session(), nil
 	}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster"
-	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -102,16 +101,7 @@ func (b *bench) watch(auto string) {
 		return &evaluation{}, &now, nil
 	}
 	w.connect = func(_ context.Context, p place) (*session, error) {
-		images := reconcile.Images{
-			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
-		}
-		world := &world{driver: b.world, sizes: disk.Simulated{}}
-		local := newController(b.rec, world, reconcile.Options{Images: images, Parallelism: 10}, p)
-		local.closers = append(local.closers, local.Controller.Close)
-		local.serve(api.Ports{
-			Planner: local.Controller, Executor: local, Inspector: local.Controller, Consoles: local.Controller,
-			Record: b.rec,
-		})
+		local := newWritingController(b.rec, simulatedBackend(b.world), reconcile.Options{Parallelism: 10}, p)
 		w.keeps(local)
 		return local.session(), nil
 	}
@@ -292,4 +282,13 @@ func (b *bench) on(host string) int {
 		}
 	}
 	return n
+}
+
+// simulatedBackend wraps a driver that outlives the controller.
+func simulatedBackend(driver hypervisor.Driver) *world {
+	store := &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})}
+	return &world{
+		driver: driver, images: reconcile.Images{Images: store}, sizes: disk.Simulated{},
+		close: func() error { return nil },
+	}
 }

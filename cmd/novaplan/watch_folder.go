@@ -92,24 +92,15 @@ func (w *watching) take(ctx context.Context, s *spec.Spec, err error) {
 		w.trouble(err)
 	case s != nil:
 		w.folder.accept(s)
-		w.plan(ctx, false)
+		w.plan(ctx, newSpec)
 	}
 }
 
 // open reaches the controller of the hosts that s is about.
 func (w *watching) open(ctx context.Context, s *spec.Spec) error {
-	p, err := placeOf(w.dir, s, w.flags.simulate, "watch")
-	if err != nil {
+	p := w.c.placeOf(w.dir, s, w.flags.simulate, "watch")
+	if err := w.c.contents().identifyAll(ctx, s, p.mode()); err != nil {
 		return err
-	}
-	if p.simulate {
-		p.rewire(s)
-	}
-	if err := w.c.contents().identifyAll(ctx, s, p.simulate); err != nil {
-		return err
-	}
-	if !w.flags.simulate {
-		p.server = w.c.server()
 	}
 	p.folder = func() *wire.Folder { return w.folder.good.standing().wire(w.dir) }
 	switch {
@@ -126,6 +117,7 @@ func (w *watching) open(ctx context.Context, s *spec.Spec) error {
 	if err := w.rewrite(p); err != nil {
 		return err
 	}
+	var err error
 	if w.session, err = w.connect(ctx, p); err != nil {
 		return err
 	}
@@ -160,12 +152,12 @@ func (w *watching) again(ctx context.Context) {
 		s, err := w.folder.read(ctx)
 		w.take(ctx, s, err)
 	case w.folder.good.spec != nil && w.session != nil && w.work == nil && w.waiting == nil:
-		w.plan(ctx, true)
+		w.plan(ctx, recheck)
 	}
 }
 
 // plan asks what the good spec needs, and does it, or asks. again: nothing was saved since the last plan.
-func (w *watching) plan(ctx context.Context, again bool) {
+func (w *watching) plan(ctx context.Context, cause trigger) {
 	err := w.astray()
 	var p *planned
 	if err == nil {
@@ -175,7 +167,7 @@ func (w *watching) plan(ctx context.Context, again bool) {
 		w.trouble(err)
 		return
 	}
-	w.consider(p, again)
+	w.consider(p, cause)
 }
 
 func (w *watching) compute(ctx context.Context) (*planned, error) {
@@ -197,15 +189,16 @@ func (w *watching) compute(ctx context.Context) (*planned, error) {
 }
 
 // consider decides what becomes of a plan.
-func (w *watching) consider(p *planned, again bool) {
+func (w *watching) consider(p *planned, cause trigger) {
 	w.considered++
-	if w.work != nil && len(p.plan.Operations)+len(p.plan.Cancel) == 0 && sameSpec(p, w.work.job.p) {
+	if w.work != nil && len(p.plan.Operations)+len(p.plan.Cancel) == 0 && sameSpec(p, w.work.p) {
 		return // it is what is being carried out
 	}
-	if again && w.waiting != nil && w.waiting.plan.Base == p.plan.Base && w.waiting.plan.Digest == p.plan.Digest {
+	if cause == recheck && w.waiting != nil && w.waiting.plan.Base == p.plan.Base &&
+		w.waiting.plan.Digest == p.plan.Digest {
 		return // it was shown, and waits
 	}
-	if again && p.plan.Empty() && !p.plan.Blocked() {
+	if cause == recheck && p.plan.Empty() && !p.plan.Blocked() {
 		w.applied = p.spec
 		w.folder.good.forget() // what was dropped is no difference any more
 		w.retry.reset()
@@ -220,7 +213,7 @@ func (w *watching) consider(p *planned, again bool) {
 		w.withdraw(context.WithoutCancel(w.base), "what was saved since can't be done")
 		w.folder.good.refuse(refusalOf(p.plan))
 		w.c.note("Nothing was done.")
-	case again && w.retry.waits():
+	case cause == recheck && w.retry.waits():
 		w.c.note("Tried again in %v, or at the next save.", w.retry.later())
 	case verdict.Auto:
 		w.carryOut(p)
@@ -256,11 +249,18 @@ func sameSpec(a, b *planned) bool {
 }
 
 func (w *watching) show(p *planned) {
-	flags := planFlags{output: "text"}
-	if err := w.c.showPlan(p.plan, &flags, p.parallel()); err != nil {
+	if err := p.show(w.c, &planFlags{}); err != nil {
 		w.c.fail(err)
 	}
 	if n := len(p.plan.Cancel); n > 0 {
 		w.c.note("Withdrawn: %d of the operations that were approved before and not begun.", n)
 	}
 }
+
+// trigger is the reason why a plan is computed.
+type trigger int
+
+const (
+	newSpec trigger = iota // a spec was saved, or its plan went stale before it was approved
+	recheck                // nothing was saved since the last plan
+)

@@ -110,7 +110,7 @@ func (w *watching) lost() <-chan error {
 	if w.session == nil || w.session.local == nil {
 		return nil
 	}
-	return w.session.local.ended
+	return w.session.local.Failed()
 }
 
 // reopen gives up a controller that has ended. The next try, or the next save, opens the record again.
@@ -130,7 +130,7 @@ func (w *watching) reopen(err error) {
 // finish lets what the keeper began end: an interruption means that nothing else is begun. The second signal aborts it,
 // the third one leaves it to the next command.
 func (w *watching) finish(signals <-chan os.Signal, pressed presses) {
-	if w.session == nil || w.session.local == nil || pressed > 2 || !w.session.local.begun.Load() {
+	if w.session == nil || w.session.local == nil || pressed > 2 || !w.session.local.Started() {
 		return
 	}
 	local := w.session.local

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -223,3 +224,6 @@ func (r *folderReader) same(doc *evaluation) bool {
 	}
 	return true
 }
+
+// readPaths returns the absolute paths of the files that the spec reads besides its own.
+func (r *folderReader) readPaths() []string { return slices.Collect(maps.Keys(r.reads)) }

@@ -45,7 +45,7 @@ func (w *watching) look(ctx context.Context) {
 // missed takes in what was saved while the record was away.
 func (w *watching) missed(ctx context.Context) {
 	if !w.folder.retriable() {
-		w.plan(ctx, true)
+		w.plan(ctx, recheck)
 		return
 	}
 	s, err := w.folder.read(ctx)
@@ -112,7 +112,7 @@ func (w *watching) restore(ctx context.Context) {
 		w.trouble(err)
 		return
 	}
-	w.plan(ctx, true)
+	w.plan(ctx, recheck)
 }
 
 // rewrite makes sure that a record which was open before isn't begun anew, as that of an empty fleet, where it was

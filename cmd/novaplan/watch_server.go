@@ -12,6 +12,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
@@ -25,7 +26,7 @@ import (
 type specFolder struct {
 	*folderReader
 	dir   string
-	place place // of the server: which fleet, and of what kind its hosts are
+	conf  *serverConfig
 	log   *slog.Logger
 	seal  func(*spec.Spec) (*spec.Spec, error) // its secrets, in a copy
 	offer func(folderOffer)
@@ -50,19 +51,19 @@ type folderOffer struct {
 
 // newSpecFolder returns a reader of dir, which wants to be told how to seal what it says and where to offer it. Values
 // of variables come from the folder and from NOVAPLAN_VAR_x in the server's environment.
-func (c *cli) newSpecFolder(dir string, p place, log *slog.Logger) *specFolder {
+func (c *cli) newSpecFolder(conf *serverConfig, log *slog.Logger) *specFolder {
+	dir := conf.SpecDir
 	if abs, err := filepath.Abs(dir); err == nil {
 		dir = abs
 	}
 	log = log.With("folder", dir)
-	f := &specFolder{dir: dir, place: p, log: log}
+	f := &specFolder{dir: dir, conf: conf, log: log}
 	quiet := *c
 	quiet.NoColor, quiet.Err = true, io.Discard
-	flags := &specFlags{}
 	f.folderReader = &folderReader{
 		watcher: watch.New(dir, watch.Options{Match: isSpecFile, Notice: func(text string) { log.Warn(text) }}),
 		evaluate: func(ctx context.Context) (*evaluation, *spec.Spec, error) {
-			return flags.evaluateApart(ctx, &quiet, dir, defaultEvaluation)
+			return new(loader).evaluateApart(ctx, &quiet, dir)
 		},
 		say:    func(format string, args ...any) { log.Warn(fmt.Sprintf(format, args...)) },
 		report: func(doc *evaluation) { logDiagnostics(log, doc) },
@@ -89,7 +90,7 @@ func logDiagnostics(log *slog.Logger, doc *evaluation) {
 func (f *specFolder) run(ctx context.Context) {
 	go func() { _ = f.watcher.Run(ctx) }() // a file system that hangs must not hold us up
 	retry := newBackoff()
-	defer retry.timer.Stop()
+	defer retry.reset()
 	keys := time.NewTicker(keyLook)
 	defer keys.Stop()
 	for {
@@ -101,7 +102,7 @@ func (f *specFolder) run(ctx context.Context) {
 		case folder := <-f.watcher.Folders():
 			retry.reset()
 			s, err = f.settled(ctx, folder)
-		case <-retry.timer.C:
+		case <-retry.Due():
 			if !f.retriable() {
 				continue
 			}
@@ -127,10 +128,7 @@ func (f *specFolder) run(ctx context.Context) {
 
 // contents finds out what the images are that the folder names, where the server keeps its own.
 func (f *specFolder) contents() *contents {
-	if f.place.images == "" {
-		return (&cli{Err: io.Discard}).contents()
-	}
-	store, err := disk.NewStore(f.place.images, disk.StoreOptions{})
+	store, err := disk.NewStore(f.conf.imageDir(), disk.StoreOptions{})
 	if err != nil {
 		f.log.Warn("the content of images can't be remembered", "error", err)
 		return &contents{}
@@ -140,22 +138,23 @@ func (f *specFolder) contents() *contents {
 
 // take offers a spec that is without mistakes, unless it is about something else than this server.
 func (f *specFolder) take(ctx context.Context, s *spec.Spec) error {
-	p, err := placeOf(f.dir, s, false, f.place.command)
+	mode := state.Real
+	if s.Simulated() {
+		mode = state.Sim
+	}
 	switch {
-	case err != nil:
-		return err
-	case s.Fleet != f.place.fleet:
+	case s.Fleet != f.conf.Fleet:
 		return &wire.Error{
 			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, f.place.fleet),
+			Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, f.conf.Fleet),
 		}
-	case len(s.Hosts) > 0 && p.simulate != f.place.simulate:
+	case len(s.Hosts) > 0 && mode != f.conf.Mode:
 		return &wire.Error{
 			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", p.mode(), f.place.mode()),
+			Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", mode, f.conf.Mode),
 		}
 	}
-	if err := f.contents().identifyAll(ctx, s, f.place.simulate); err != nil {
+	if err := f.contents().identifyAll(ctx, s, f.conf.Mode); err != nil {
 		return err
 	}
 	if _, err := f.seal(s); err != nil { // nobody could take it up
@@ -191,7 +190,7 @@ func (f *specFolder) rekeyed() {
 
 func (f *specFolder) put(s *spec.Spec) {
 	f.offer(folderOffer{
-		Spec: s, Folder: f.dir, Commit: commitOf(f.dir, slices.Collect(maps.Keys(f.reads))...), Saved: f.saved(),
+		Spec: s, Folder: f.dir, Commit: commitOf(f.dir, f.readPaths()...), Saved: f.saved(),
 		Objects: objections(f.beside), Judged: f.good.judged(),
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -65,9 +66,9 @@ func TestSpecFolder(t *testing.T) {
 	save(smallFleet)
 	offers := make(chan folderOffer)
 	var fail atomic.Bool
-	log := &journal{news: make(chan struct{}, 1)}
+	log := newJournal()
 	c := &cli{Err: &bytes.Buffer{}}
-	f := c.newSpecFolder(dir, place{fleet: "default", simulate: true, command: "server"},
+	f := c.newSpecFolder(&serverConfig{SpecDir: dir, DataDir: t.TempDir(), Fleet: "default", Mode: state.Sim},
 		slog.New(slog.NewTextHandler(log, nil)))
 	ctx, cancel := context.WithCancel(t.Context())
 	f.seal = func(s *spec.Spec) (*spec.Spec, error) {
@@ -96,7 +97,7 @@ func TestSpecFolder(t *testing.T) {
 			judged = o.Judged
 			return o.Spec
 		case <-time.After(20 * time.Second):
-			t.Fatalf("nothing was offered\n%s", log.text.String())
+			t.Fatalf("nothing was offered\n%s", log.String())
 			return nil
 		}
 	}
@@ -151,4 +152,14 @@ func TestSpecFolder(t *testing.T) {
 	if now := f.good.standing(); now.Problem != "no key" || now.Refused != 7 {
 		t.Errorf("%+v", now)
 	}
+}
+
+// newJournal returns an empty log.
+func newJournal() *journal { return &journal{news: make(chan struct{}, 1)} }
+
+// String returns everything that was written so far.
+func (j *journal) String() string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.text.String()
 }

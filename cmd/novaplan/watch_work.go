@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -17,8 +15,7 @@ import (
 
 // work is a plan that is being carried out, followed from a goroutine of its own.
 type work struct {
-	job    *applying
-	show   reporter
+	p      *planned
 	cancel context.CancelFunc
 	done   chan struct{}
 	out    outcome
@@ -46,8 +43,7 @@ func (w *watching) carryOut(p *planned) {
 		w.work.leave()
 		w.work = nil
 	} else {
-		clear(w.lines.begun)
-		clear(w.lines.started)
+		w.lines.Reset()
 	}
 	why := "something else was saved"
 	if p == w.waiting {
@@ -55,45 +51,28 @@ func (w *watching) carryOut(p *planned) {
 	}
 	w.withdraw(w.base, why)
 	ctx, cancel := context.WithCancel(w.base)
-	job := w.job(p)
-	w.lines.words = wordsOf(p.plan)
-	w.work = &work{job: job, show: w.lines, cancel: cancel, done: make(chan struct{})}
-	go w.work.follow(ctx)
+	w.lines.SetPlan(p.plan)
+	next := &work{p: p, cancel: cancel, done: make(chan struct{})}
+	w.work = next
+	reads := w.folder.readPaths()
+	go func() { next.follow(ctx, w.request(p, reads), w.lines) }() // Building the request runs git, which may be slow.
 }
 
-// job is what carries a plan out.
-func (w *watching) job(p *planned) *applying {
-	job := &applying{
-		c: w.c, p: p, flags: &applyFlags{message: w.message()}, command: "watch",
-		reads: slices.Collect(maps.Keys(w.folder.reads)),
-	}
-	job.flags.output = "text"
-	return job
+// request returns the request that approves p. reads lists the files that the spec reads besides its own.
+func (w *watching) request(p *planned, reads []string) wire.ApplyRequest {
+	return p.applyRequest("saved in "+w.dir, commitOf(w.dir, reads...))
 }
-
-// message is what the history shows of what a save caused.
-func (w *watching) message() string { return "saved in " + w.dir }
 
 // busyWait is how long an apply that is in the way is waited for at a time. The one that was left ends at once.
 const busyWait = 20 * time.Millisecond
 
-func (w *work) follow(ctx context.Context) {
+func (w *work) follow(ctx context.Context, request wire.ApplyRequest, show reporter) {
 	defer close(w.done)
-	request := w.job.request()
 	for {
-		w.err = w.job.p.session.Apply(ctx, request, func(e wire.Event) error {
-			switch e.Type {
-			case wire.EventStale:
-				w.out.stale = e.Plan
-			case wire.EventSettled:
-				w.out.result = e.Result
-			}
-			_ = w.show.event(e)
-			return nil
-		})
+		w.out, w.err = submit(ctx, w.p.session, request, show.event)
 		var failed *wire.Error
 		if !errors.As(w.err, &failed) || failed.Code != api.CodeBusy {
-			break
+			return
 		}
 		select {
 		case <-ctx.Done():
@@ -101,14 +80,11 @@ func (w *work) follow(ctx context.Context) {
 		case <-time.After(busyWait):
 		}
 	}
-	if w.err == nil && w.out.stale == nil && w.out.result == nil {
-		w.err = errors.New("the controller went away before the work was done")
-	}
 }
 
 // settled takes in how the work ended.
-func (w *watching) settled(ctx context.Context, interrupted bool) {
-	work := w.work
+func (w *watching) settled(ctx context.Context, pressed presses) {
+	work, interrupted := w.work, pressed > 0
 	w.work = nil
 	work.out.interrupted = interrupted
 	switch {
@@ -128,16 +104,16 @@ func (w *watching) settled(ctx context.Context, interrupted bool) {
 
 // stale considers the plan as it is now.
 func (w *watching) stale(work *work) {
-	p := *work.job.p
+	p := *work.p
 	p.plan = work.out.stale
 	refuseMisnamed(p.plan, w.folder.beside)
-	w.consider(&p, false)
+	w.consider(&p, newSpec)
 }
 
 // concluded says what was done, clears up, and looks whether the fleet matches now.
 func (w *watching) concluded(ctx context.Context, work *work) {
 	r := work.out
-	work.job.summarize(r)
+	r.summarize(w.c, work.p.session, work.p.plan)
 	undone := len(r.result.Failed)+len(r.result.Left) > 0
 	w.cutOff = r.interrupted && undone
 	if r.interrupted {
@@ -145,13 +121,13 @@ func (w *watching) concluded(ctx context.Context, work *work) {
 	}
 	if !undone {
 		w.retry.reset()
-		if p := work.job.p.plan; p.Empty() && r.result.Done == 0 {
+		if p := work.p.plan; p.Empty() && r.result.Done == 0 {
 			return // nothing was done, so there is nothing to look after
 		}
 	} else {
 		w.retry.failed()
 	}
-	w.plan(ctx, true)
+	w.plan(ctx, recheck)
 }
 
 // backoff spaces the tries after something went wrong.
@@ -205,3 +181,6 @@ func (s *stamped) Write(p []byte) (int, error) {
 	_, _ = fmt.Fprintf(s.w, "%s%s %s", p[:len(p)-len(text)], time.Now().Format("15:04:05"), text)
 	return len(p), nil
 }
+
+// Due delivers the time when a scheduled retry is due.
+func (b *backoff) Due() <-chan time.Time { return b.timer.C }

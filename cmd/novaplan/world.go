@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -33,35 +33,61 @@ type world struct {
 	renew func() error
 }
 
-// openWorld opens the world for a controller that carries plans out, or only looks.
-func openWorld(p place, cluster string, writes bool) (*world, error) {
-	if p.simulate {
-		return openSimulation(p, cluster, writes)
+// worldConfig says which hosts to open and where their local files are.
+type worldConfig struct {
+	ClusterID string
+	Mode      state.Mode
+	SimDir    string               // the folder that holds the simulated hosts
+	Networks  []hypervisor.Network // the networks that simulated hosts have
+	ImageDir  string               // the image store; empty for the user's cache folder
+	KeyFile   string               // the secrets key; empty for the user's key of this cluster
+}
+
+// openWorld opens a backend for a controller that carries out plans.
+func openWorld(conf worldConfig) (*world, error) {
+	if conf.Mode == state.Sim {
+		return openSimulation(conf, sim.Open)
 	}
-	dir, err := p.images, error(nil)
-	if dir == "" {
-		dir, err = imageFolder()
-	}
-	sizes := &disk.Sizer{Dir: dir, Open: p.opener(cluster)}
-	w := &world{driver: libvirt.New(libvirt.Options{}), sizes: sizes, close: func() error { return nil }}
-	if !writes {
-		return w, nil
-	}
+	dir, err := conf.imageDir()
 	if err != nil {
 		return nil, err
 	}
-	store, err := disk.NewStore(dir, disk.StoreOptions{Open: p.opener(cluster)})
+	store, err := disk.NewStore(dir, disk.StoreOptions{Open: conf.unseal})
 	if err != nil {
 		return nil, err
 	}
+	w := newLibvirt(conf, dir)
 	w.contents = func(ctx context.Context, image spec.Image) (string, error) {
 		file, err := store.Fetch(ctx, image, nil)
 		return file.Digest, err
 	}
 	w.images = reconcile.Images{
-		Open: p.opener(cluster), Images: &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})},
+		Open: conf.unseal, Images: &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})},
 	}
 	return w, nil
+}
+
+// openWorldReadOnly opens a backend for a controller that only observes and plans.
+func openWorldReadOnly(conf worldConfig) (*world, error) {
+	if conf.Mode == state.Sim {
+		return openSimulation(conf, copySimulation)
+	}
+	dir, _ := conf.imageDir() // Planning works without an image store.
+	return newLibvirt(conf, dir), nil
+}
+
+func newLibvirt(conf worldConfig, imageDir string) *world {
+	return &world{
+		driver: libvirt.New(libvirt.Options{}), sizes: &disk.Sizer{Dir: imageDir, Open: conf.unseal},
+		close: func() error { return nil },
+	}
+}
+
+func (c worldConfig) imageDir() (string, error) {
+	if c.ImageDir != "" {
+		return c.ImageDir, nil
+	}
+	return imageFolder()
 }
 
 // imageFolder keeps images where a user's other caches are: several folders share them.
@@ -79,13 +105,13 @@ const (
 	envSimFaults = "NOVAPLAN_SIM_FAULTS" // faults, one after each semicolon, in the language of package sim
 )
 
-func openSimulation(p place, cluster string, writes bool) (*world, error) {
+func openSimulation(conf worldConfig, open func(dir string, opts sim.Options) (*sim.World, error)) (*world, error) {
 	opts := sim.Options{}
 	if os.Getenv(envSimTimes) == "real" {
 		opts = sim.Realistic()
 	}
-	opts.Networks = p.networks
-	w, err := simulation(cmp.Or(p.simulated, filepath.Join(p.record(), "hosts")), opts, writes)
+	opts.Networks = conf.Networks
+	w, err := open(conf.SimDir, opts)
 	if err != nil {
 		return nil, err
 	}
@@ -101,15 +127,12 @@ func openSimulation(p place, cluster string, writes bool) (*world, error) {
 	cache := disk.NewCache(disk.CacheOptions{Poll: 10 * time.Millisecond, Stall: 100 * time.Millisecond})
 	return &world{
 		driver: w, close: w.Close, renew: w.Renew, sizes: disk.Simulated{},
-		images: reconcile.Images{Open: p.opener(cluster), Images: &disk.Images{Source: disk.Simulated{}, Cache: cache}},
+		images: reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: disk.Simulated{}, Cache: cache}},
 	}, nil
 }
 
 // simulation opens the simulated hosts in dir, or a copy of them for who only looks.
-func simulation(dir string, opts sim.Options, writes bool) (*sim.World, error) {
-	if writes {
-		return sim.Open(dir, opts)
-	}
+func copySimulation(dir string, opts sim.Options) (*sim.World, error) {
 	w, err := sim.Look(dir, opts)
 	if errors.Is(err, os.ErrNotExist) {
 		return sim.New(opts), nil // nothing was ever done there
@@ -117,19 +140,18 @@ func simulation(dir string, opts sim.Options, writes bool) (*sim.World, error) {
 	return w, err
 }
 
-// opener opens secrets with the cluster's key, which is read each time: it may have been changed since.
-func (p place) opener(cluster string) func(spec.Secret) (string, error) {
-	key := func() (*seal.Key, error) {
-		if p.key != "" {
-			return seal.LoadFile(p.key)
-		}
-		return seal.Load(cluster)
+// unseal returns the text of a secret. It reads the key on every call, because the key may have been rotated.
+func (c worldConfig) unseal(s spec.Secret) (string, error) {
+	key, err := c.loadKey()
+	if err != nil {
+		return "", err
 	}
-	return func(s spec.Secret) (string, error) {
-		k, err := key()
-		if err != nil {
-			return "", err
-		}
-		return k.Open(s)
+	return key.Open(s)
+}
+
+func (c worldConfig) loadKey() (*seal.Key, error) {
+	if c.KeyFile != "" {
+		return seal.LoadFile(c.KeyFile)
 	}
+	return seal.Load(c.ClusterID)
 }

@@ -26,9 +26,9 @@ func (ev *evaluator) checkHosts(s *spec.Spec) {
 			byURI[h.URI] = h
 		}
 		switch {
-		case strings.HasPrefix(h.URI, "sim://"):
+		case h.Simulated():
 			sim = firstHost(sim, h)
-		case strings.HasPrefix(h.URI, "qemu"): // Other schemes were refused during decoding.
+		case strings.HasPrefix(strings.ToLower(h.URI), "qemu"): // Other schemes were refused during decoding.
 			genuine = firstHost(genuine, h)
 		}
 	}

@@ -23,7 +23,7 @@ type groupKey struct {
 }
 
 // groups collapses changes and puts them in the order of a plan.
-func groups(changes []wire.Change, wide bool) []*group {
+func groups(changes []wire.Change, o Options) []*group {
 	var out []*group
 	at := make(map[groupKey]*group, 16)
 	for i := range changes {
@@ -41,7 +41,7 @@ func groups(changes []wire.Change, wide bool) []*group {
 			k.text, alike = oldBlock(c)
 			k.reason = ""
 		}
-		if g := at[k]; g != nil && !wide && alike {
+		if g := at[k]; g != nil && !o.Wide && alike {
 			g.rows = append(g.rows, c)
 			g.details = common(g.details, c.Details)
 			continue

@@ -58,7 +58,7 @@ func (t *planText) row(s sign, label string, width int, text string) {
 const widestLabel = 40
 
 func (t *planText) changes() {
-	all := groups(t.p.Changes, t.o.Wide)
+	all := groups(t.p.Changes, t.o)
 	width := 0
 	for _, g := range all {
 		for _, label := range t.labels(g) {
@@ -105,7 +105,11 @@ func (t *planText) text(g *group) string {
 	if len(g.rows) > 1 {
 		parts = append(parts, fmt.Sprint(len(g.rows)))
 	}
-	if names := which(g.rows, first.Action == "terminate"); names != "" && first.Action != "create" {
+	keys := fewKeys
+	if first.Action == "terminate" {
+		keys = keyRanges
+	}
+	if names := keys(g.rows); names != "" && first.Action != "create" {
 		parts = append(parts, names)
 	}
 	if g.sign.word != "" {
@@ -235,7 +239,7 @@ func (t *planText) hosts(g *group) string {
 	}
 	text := strings.TrimPrefix(attributes(first), "mode ")
 	if len(g.rows) > 1 {
-		if names := which(g.rows, false); names != "" {
+		if names := fewKeys(g.rows); names != "" {
 			text = names + "  " + text
 		}
 		text = fmt.Sprintf("%d  %s", len(g.rows), text)

@@ -119,8 +119,8 @@ func hostTable(s *wire.Status, o Options) string {
 		t.Cells(
 			Cell{Text: h.Name}, Cell{Text: h.Zone}, Cell{state, o.Palette.health(h.State == "up")},
 			Cell{Text: fmt.Sprint(h.Instances)},
-			Cell{Text: use(h.VCPUs, func(n int64) string { return fmt.Sprint(n) }, o.Wide)},
-			Cell{Text: use(h.Memory, MiB, o.Wide)}, Cell{Text: use(h.Disk, MiB, false)},
+			Cell{Text: usageWithForeign(h.VCPUs, func(n int64) string { return fmt.Sprint(n) }, o)},
+			Cell{Text: usageWithForeign(h.Memory, MiB, o)}, Cell{Text: use(h.Disk, MiB)},
 			Cell{Text: only(o.Wide, h.URI)}, Cell{Text: hostNote(h)},
 		)
 	}
@@ -151,7 +151,7 @@ func some(names []string) string {
 }
 
 // use writes what is taken of what may be promised, and the ratio that makes it more than there is.
-func use(u wire.Use, unit func(int64) string, wide bool) string {
+func use(u wire.Use, unit func(int64) string) string {
 	if u.Total == 0 {
 		return "-"
 	}
@@ -159,7 +159,13 @@ func use(u wire.Use, unit func(int64) string, wide bool) string {
 	if u.Ratio != 1 {
 		text += fmt.Sprintf(" (x%s)", ratio(u.Ratio))
 	}
-	if wide && u.Foreign > 0 {
+	return text
+}
+
+// usageWithForeign is like usageText, and in wide output adds the share of guests that novaplan does not manage.
+func usageWithForeign(u wire.Use, unit func(int64) string, o Options) string {
+	text := use(u, unit)
+	if o.Wide && u.Total != 0 && u.Foreign > 0 {
 		text += fmt.Sprintf(", %s not ours", unit(u.Foreign))
 	}
 	return text

@@ -10,10 +10,18 @@ import (
 // fewNamed is how many elements of a block are named before only their number is given.
 const fewNamed = 8
 
-// which names the elements of a block that a row is about: "[3]-[5]", "a, b". It is empty when there are
-// too many; that something is destroyed is worth longer lists, as runs of numbers.
-func which(rows []*wire.Change, destroys bool) string {
-	if len(rows) < 2 || len(rows) > fewNamed && !destroys {
+// fewKeys is like keyRanges, but returns "" for more than maxNamedKeys rows. Only terminations are worth longer lists.
+func fewKeys(rows []*wire.Change) string {
+	if len(rows) > fewNamed {
+		return ""
+	}
+	return keyRanges(rows)
+}
+
+// keyRanges names the elements of a block that rows are about, such as "[3]-[5]" or "a, b". It returns "" for a single
+// row, and if there are too many ranges.
+func keyRanges(rows []*wire.Change) string {
+	if len(rows) < 2 {
 		return ""
 	}
 	var runs []string

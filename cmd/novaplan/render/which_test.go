@@ -38,7 +38,11 @@ func TestWhich(t *testing.T) {
 		"a block without elements":  {rows("instance.a"), true, ""},
 		"numbers with a gap of two": {rows("instance.web[1]", "instance.web[3]"), true, "[1], [3]"},
 	} {
-		if got := which(c.rows, c.destroys); got != c.want {
+		keys := fewKeys
+		if c.destroys {
+			keys = keyRanges
+		}
+		if got := keys(c.rows); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
