@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/client"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
 )
 
 // pausing is an output at whose first write something else happens.
@@ -25,7 +27,7 @@ func (p *pausing) Write(data []byte) (int, error) {
 }
 
 func TestOverlappingApplies(t *testing.T) {
-	base := strings.NewReplacer("SHARED", "true", "count    = 10", "count = 1").Replace(benchFleet)
+	base := strings.NewReplacer("SHARED", "true", "count    = 10", "count = 1").Replace(fixture.FourHostFleet)
 	with := func(name string) string {
 		return "instance \"" + name + "\" {\n flavor = flavor.small\n image = image.debian\n}\n"
 	}
@@ -54,17 +56,17 @@ func TestOverlappingApplies(t *testing.T) {
 			command := oneServer(t)
 			must := func(text string) {
 				var out bytes.Buffer
-				if code := command(text, "apply -auto-approve", &out); code != exitOK {
+				if code := command(text, "apply -auto-approve", &out); code != cli.ExitOK {
 					t.Fatalf("exit code %d:\n%s", code, &out)
 				}
 			}
 			must(base)
 			out := &pausing{meanwhile: func() { must(c.first) }}
 			code := command(c.second, c.args, out)
-			if (code == exitOK) != (c.refusal == "") || !strings.Contains(out.String(), c.refusal) {
+			if (code == cli.ExitOK) != (c.refusal == "") || !strings.Contains(out.String(), c.refusal) {
 				t.Fatalf("exit code %d, want the refusal %q:\n%s", code, c.refusal, out)
 			}
-			if c.refusal != "" && command(c.first, "plan -detailed-exitcode", out) != exitOK {
+			if c.refusal != "" && command(c.first, "plan -detailed-exitcode", out) != cli.ExitOK {
 				t.Errorf("what the first one made isn't there:\n%s", out)
 			}
 		})
@@ -73,7 +75,7 @@ func TestOverlappingApplies(t *testing.T) {
 
 // oneServer starts a server, and returns a function that runs a command against it in a new folder with a spec.
 func oneServer(t *testing.T) func(text, args string, out io.Writer) int {
-	dir := makeFolder(t, map[string]string{
+	dir := fixture.MakeFolder(t, map[string]string{
 		"server.hcl": "mode = \"sim\"\ndata_dir = \"d\"\naddress = \"127.0.0.1:0\"\n",
 	})
 	serve(t, filepath.Join(dir, "server.hcl"))
@@ -85,9 +87,11 @@ func oneServer(t *testing.T) func(text, args string, out io.Writer) int {
 	defer c.Close()
 	awaitLeader(t, c)
 	return func(text, args string, out io.Writer) int {
-		folder := makeFolder(t, map[string]string{"f.np.hcl": text})
+		folder := fixture.MakeFolder(t, map[string]string{"f.np.hcl": text})
 		plain := struct{ io.Writer }{out} // so that everything goes through Write
 		return run(t.Context(), append(strings.Fields(args), folder),
-			&cli{In: strings.NewReader("yes\n"), Out: plain, Err: plain, Env: []string{"NOVAPLAN_ADDR=" + socket}})
+			&cli.Context{
+				In: strings.NewReader("yes\n"), Out: plain, Err: plain, Env: []string{"NOVAPLAN_ADDR=" + socket},
+			})
 	}
 }

@@ -7,11 +7,16 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/reconcile"
 )
 
-func newApprove(c *cli) *cobra.Command {
-	var flags applyFlags
+func newApprove(c *cli.Context) *cobra.Command {
+	var flags apply.Options
 	var list, drop bool
 	cmd := &cobra.Command{
 		Use:   "approve [ID] [DIR]",
@@ -21,61 +26,62 @@ more than may be done unasked: see auto_apply. Without an ID it lists what waits
 		Example: `  novaplan approve
   novaplan approve 3f9a1c2b
   novaplan approve -drop 3f9a1c2b -message "ann still needs it"`,
-		Args: atMost(2, "the id of a plan and a folder"),
+		Args: cli.MaxArgs(2, "the id of a plan and a folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if drop && (list || len(args) == 0) {
-				return usage(cmd, "-drop wants the id of a plan; novaplan approve lists them")
+				return cli.UsageError(cmd, "-drop wants the id of a plan; novaplan approve lists them")
 			}
 			if len(args) == 0 || list {
-				return c.listPending(cmd.Context(), c.placeWithout(folderOf(args), flags.simulate, "approve"))
+				return listPending(cmd.Context(), c, connect.Locate(c, cli.DirArg(args), flags.Simulate, "approve"))
 			}
 			if drop {
-				at := c.placeWithout(folderOf(args[1:]), flags.simulate, "approve")
-				return c.dropPending(cmd.Context(), at, args[0], flags.message)
+				at := connect.Locate(c, cli.DirArg(args[1:]), flags.Simulate, "approve")
+				return dropPending(cmd.Context(), c, at, args[0], flags.Message)
 			}
-			return c.revisit(cmd, folderOf(args[1:]), wire.From{Pending: args[0]}, &flags, "approve")
+			return runRecorded(c, cmd, cli.DirArg(args[1:]), wire.From{Pending: args[0]}, &flags, "approve")
 		},
 	}
-	addRevisit(cmd, &flags)
+	addRecordedFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&list, "list", false, "list what waits; an argument is a folder")
 	cmd.Flags().BoolVar(&drop, "drop", false, "forget the plan instead")
 	return cmd
 }
 
-func (c *cli) listPending(ctx context.Context, at place) error {
-	s, err := visitRecord(ctx, at)
+func listPending(ctx context.Context, c *cli.Context, at connect.Location) error {
+	s, err := connect.OpenExisting(ctx, at)
 	if err != nil {
 		return err
 	}
-	defer s.close()
+	defer s.Close()
 	waiting, err := s.PendingPlans(ctx)
 	if err != nil {
 		return err
 	}
 	if len(waiting.Plans) == 0 {
-		c.note("No plan waits for approval.")
+		c.Notef("No plan waits for approval.")
 	}
 	for _, p := range waiting.Plans {
-		fmt.Fprintf(c.Out, "%s  %s  %s\n", p.ID, p.At.Local().Format(timeFormat), printable(p.Summary))
+		fmt.Fprintf(c.Out, "%s  %s  %s\n", p.ID, p.At.Local().Format(render.TimeFormat), render.Printable(p.Summary))
 		for _, why := range p.Why {
-			fmt.Fprintf(c.Out, "    %s\n", printable(why))
+			fmt.Fprintf(c.Out, "    %s\n", render.Printable(why))
 		}
 		if p.From != "" {
-			fmt.Fprintf(c.Out, "    from %s %s\n", printable(p.From), printable(shortCommit(p.Commit)))
+			fmt.Fprintf(c.Out, "    from %s %s\n",
+				render.Printable(p.From), render.Printable(specdir.ShortCommit(p.Commit)))
 		}
 	}
 	return nil
 }
 
-func (c *cli) dropPending(ctx context.Context, at place, id, reason string) error {
-	s, err := share(ctx, at, reconcile.Options{})
+func dropPending(ctx context.Context, c *cli.Context, at connect.Location, id, reason string) error {
+	s, err := connect.OpenShared(ctx, at, reconcile.Options{})
 	if err != nil {
 		return err
 	}
-	defer s.close()
+	defer s.Close()
 	if err := s.DropPlan(ctx, id, reason); err != nil {
 		return err
 	}
-	c.note("Plan %s was dropped.", id)
+	c.Notef("Plan %s was dropped.", id)
 	return nil
 }

@@ -3,95 +3,87 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/agext/levenshtein"
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
+
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/spec"
 )
 
-// doubleDashes lets long flags be written with one dash, as Terraform's users write them: -out=x
-// becomes --out=x. What stands after -- is left alone, and so is -o, which is a short flag.
-func doubleDashes(args []string) []string {
-	short := shorthands()
-	out := make([]string, len(args))
-	for i, a := range args {
-		if a == "--" {
-			copy(out[i:], args[i:])
-			break
-		}
-		out[i] = a
-		if len(a) < 3 || a[0] != '-' || a[1] == '-' {
-			continue
-		}
-		name, _, _ := strings.Cut(a[1:], "=")
-		if len(name) > 1 && !short[a] {
-			out[i] = "-" + a
-		}
+func parseRevision(cmd *cobra.Command, text string) (uint64, error) {
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err != nil || n == 0 {
+		return 0, cli.UsageError(cmd, fmt.Sprintf("%s is no number of a revision; novaplan history lists them", text))
 	}
-	return out
+	return n, nil
 }
 
-// shorthands returns the short flags that take a value written right behind them: -ojson.
-func shorthands() map[string]bool {
-	known := map[string]bool{}
-	for _, format := range []string{"table", "wide", "json", "yaml", "text"} {
-		known["-o"+format] = true
-	}
-	return known
+// parseInstanceAddress checks an address before anything is loaded. What shells leave of quotes is understood.
+func parseInstanceAddress(cmd *cobra.Command, text string) (string, error) {
+	return parseAddress(cmd, text, "instance")
 }
 
-// suggestFlag adds "did you mean" to an unknown flag, and says it with one dash.
-func suggestFlag(cmd *cobra.Command, err error) error {
-	var unknown *pflag.NotExistError
-	if !errors.As(err, &unknown) {
-		return usage(cmd, wrongFlag(err))
-	}
-	name := unknown.GetSpecifiedName()
-	best, least := "", min(4, 1+len(name)/2)
-	if known := flagElsewhere(name); known != "" && cmd.Flags().Lookup(known) != nil {
-		best, least = known, 0
-	}
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if d := levenshtein.Distance(name, f.Name, nil); d < least && !f.Hidden {
-			best, least = f.Name, d
+// parseAddress reads the address of something of one of these kinds.
+func parseAddress(cmd *cobra.Command, text string, kinds ...string) (string, error) {
+	a, err := spec.ParseAddress(cli.RequoteKey(text))
+	if err != nil {
+		if near, err := spec.ParseAddress(cli.RequoteKey(kinds[0] + "." + text)); err == nil {
+			return "", cli.UsageError(cmd, fmt.Sprintf("%s is no address; did you mean %s?", text, near))
 		}
-	})
-	text := "unknown flag -" + name
-	if (name == "f" || name == "file" || name == "filename") && strings.Contains(cmd.Use, "[DIR") {
-		return usage(cmd, text+"; a spec is a folder, and an argument by itself: novaplan "+cmd.Name()+" DIR")
+		return "", cli.UsageError(cmd, err.Error())
+	}
+	if !slices.Contains(kinds, a.Kind()) {
+		return "", cli.UsageError(cmd,
+			fmt.Sprintf("%s is no %s; want an address such as instance.web[0]", a, strings.Join(kinds, " and no ")))
+	}
+	return string(a), nil
+}
+
+// cutAddressArg takes the address of an instance or host off the arguments; "" when they begin with none.
+func cutAddressArg(cmd *cobra.Command, args []string) (spec.Address, []string, error) {
+	if len(args) == 0 || !strings.HasPrefix(args[0], "instance.") && !strings.HasPrefix(args[0], "instance[") &&
+		!strings.HasPrefix(args[0], "host.") && !strings.HasPrefix(args[0], "host[") {
+		if len(args) > 1 {
+			return "", nil, cli.UsageError(cmd,
+				args[0]+" is no address of an instance or host, such as instance.web[0]")
+		}
+		return "", args, nil
+	}
+	a, err := spec.ParseAddress(cli.RequoteKey(strings.TrimSuffix(args[0], "[*]")))
+	if err != nil {
+		return "", nil, cli.UsageError(cmd, err.Error())
+	}
+	return a, args[1:], nil
+}
+
+// suggestAddress adds to a "not found" what may have been meant.
+func suggestAddress(err error, address string, s *spec.Spec) error {
+	e := new(wire.Error)
+	if !errors.As(err, &e) || e.Code != api.CodeNotFound {
+		return err
+	}
+	best, least := "", 5
+	for i := range s.Instances {
+		a := &s.Instances[i].Address
+		d := levenshtein.Distance(address, string(*a), nil)
+		if a.Block() == spec.Address(address) {
+			d = 1
+		}
+		if d == 0 {
+			return err // it is there; something else about it isn't
+		}
+		if d < least {
+			best, least = string(*a), d
+		}
 	}
 	if best != "" {
-		text += "; did you mean -" + best + "?"
+		e.Detail = append(e.Detail, "Did you mean "+best+"?")
 	}
-	return usage(cmd, text)
-}
-
-// wrongFlag says what is wrong with a flag's value in our words.
-func wrongFlag(err error) string {
-	var value *pflag.InvalidValueError
-	var missing *pflag.ValueRequiredError
-	switch {
-	case errors.As(err, &missing):
-		return fmt.Sprintf("-%s wants a value", missing.GetSpecifiedName())
-	case errors.As(err, &value):
-		f := value.GetFlag()
-		want := map[string]string{"int": "a number", "bool": "true or false",
-			"duration": `a duration such as "10s"`}[f.Value.Type()]
-		if want == "" {
-			want = "another value"
-		}
-		return fmt.Sprintf("-%s %s: want %s", f.Name, value.GetValue(), want)
-	}
-	return err.Error()
-}
-
-// errorOf takes what the message says anyway off a file's error.
-func errorOf(err error) error {
-	var path *fs.PathError
-	if errors.As(err, &path) {
-		return path.Err
-	}
-	return err
+	return e
 }

@@ -7,12 +7,14 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
 // shells are those that a completion script can be written for.
 var shells = []string{"bash", "zsh", "fish", "powershell"}
 
-func newCompletion(c *cli) *cobra.Command {
+func newCompletion(c *cli.Context) *cobra.Command {
 	var plain bool
 	cmd := &cobra.Command{
 		Use:   "completion SHELL",
@@ -33,7 +35,7 @@ bash-completion.`,
 				text = fmt.Sprintf("there is no completion for %q; there is for %s",
 					args[0], strings.Join(shells, ", "))
 			}
-			return usage(cmd, text)
+			return cli.UsageError(cmd, text)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if plain {

@@ -6,9 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-func newDiff(c *cli) *cobra.Command {
+func newDiff(c *cli.Context) *cobra.Command {
 	var simulate, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "diff REVISION REVISION [DIR]",
@@ -18,32 +21,32 @@ changed.`,
 		Example: "  novaplan diff 11 12",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {
-				return usage(cmd, "diff wants two numbers of revisions; novaplan history lists them")
+				return cli.UsageError(cmd, "diff wants two numbers of revisions; novaplan history lists them")
 			}
-			return atMost(3, "two revisions and a folder")(cmd, args)
+			return cli.MaxArgs(3, "two revisions and a folder")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			from, err := revisionNumber(cmd, args[0])
+			from, err := parseRevision(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			to, err := revisionNumber(cmd, args[1])
+			to, err := parseRevision(cmd, args[1])
 			if err != nil {
 				return err
 			}
-			s, err := visitRecord(cmd.Context(), c.placeWithout(folderOf(args[2:]), simulate, "diff"))
+			s, err := connect.OpenExisting(cmd.Context(), connect.Locate(c, cli.DirArg(args[2:]), simulate, "diff"))
 			if err != nil {
 				return err
 			}
-			defer s.close()
+			defer s.Close()
 			d, err := s.Diff(cmd.Context(), from, to)
 			if err != nil {
 				return err
 			}
 			if asJSON {
-				return writeJSON(c.Out, d)
+				return render.WriteJSON(c.Out, d)
 			}
-			return c.showDifference(d)
+			return showDifference(c, d)
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
@@ -51,9 +54,9 @@ changed.`,
 	return cmd
 }
 
-func (c *cli) showDifference(d *wire.Difference) error {
+func showDifference(c *cli.Context, d *wire.Difference) error {
 	if len(d.Blocks) == 0 {
-		c.note("Revisions %d and %d say the same.", d.From, d.To)
+		c.Notef("Revisions %d and %d say the same.", d.From, d.To)
 	}
 	signs := map[string]string{"added": "+", "removed": "-", "changed": "~"}
 	for _, b := range d.Blocks {
@@ -62,7 +65,7 @@ func (c *cli) showDifference(d *wire.Difference) error {
 		}
 		for _, a := range b.Attributes {
 			if _, err := fmt.Fprintf(c.Out, "    %s: %s -> %s\n",
-				a.Name, orNone(printable(a.Old)), orNone(printable(a.New))); err != nil {
+				a.Name, orNone(render.Printable(a.Old)), orNone(render.Printable(a.New))); err != nil {
 				return err
 			}
 		}

@@ -6,11 +6,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-func newDoctor(c *cli) *cobra.Command {
-	var flags specFlags
+func newDoctor(c *cli.Context) *cobra.Command {
+	var flags planning.Source
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "doctor [DIR]",
@@ -19,28 +21,28 @@ func newDoctor(c *cli) *cobra.Command {
 baseline, claim; and between each two hosts the login and ports of a migration. For each failure it
 shows the command that mends it. Nothing is changed.`,
 		Example: "  novaplan doctor\n  novaplan doctor -json",
-		Args:    atMost(1, "one folder"),
+		Args:    cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := c.look(cmd.Context(), folderOf(args), &flags, "doctor")
+			p, err := planning.OpenWithRequest(cmd.Context(), c, cli.DirArg(args), &flags, "doctor")
 			if err != nil {
 				return err
 			}
-			defer p.session.close()
-			r, err := p.session.Doctor(cmd.Context(), wire.DoctorRequest{Spec: p.request.Spec})
+			defer p.Session.Close()
+			r, err := p.Session.Doctor(cmd.Context(), wire.DoctorRequest{Spec: p.Request.Spec})
 			if err != nil {
 				return err
 			}
-			names, err := p.hostNames(cmd.Context())
+			names, err := hostNames(cmd.Context(), p)
 			if err != nil {
 				return err
 			}
 			if asJSON {
-				err = writeJSON(c.Out, r)
+				err = render.WriteJSON(c.Out, r)
 			} else {
-				err = render.Doctor(c.Out, r, names, render.Options{Palette: c.palette(c.Out)})
+				err = render.Doctor(c.Out, r, names, render.Options{Palette: c.Palette(c.Out)})
 			}
 			if err == nil && r.Failed() > 0 {
-				return exit(exitError)
+				return cli.ExitCode(cli.ExitFailure)
 			}
 			return err
 		},
@@ -51,15 +53,15 @@ shows the command that mends it. Nothing is changed.`,
 }
 
 // hostNames returns the names of the hosts by address: of the spec here, else of the one in force.
-func (p *planned) hostNames(ctx context.Context) (map[string]string, error) {
+func hostNames(ctx context.Context, p *planning.Proposal) (map[string]string, error) {
 	names := map[string]string{}
-	for i := range p.spec.Hosts {
-		names[string(p.spec.Hosts[i].Address)] = p.spec.Hosts[i].Name
+	for i := range p.Spec.Hosts {
+		names[string(p.Spec.Hosts[i].Address)] = p.Spec.Hosts[i].Name
 	}
-	if p.folder != nil {
+	if p.Folder != nil {
 		return names, nil
 	}
-	s, err := p.session.Status(ctx, wire.StatusRequest{})
+	s, err := p.Session.Status(ctx, wire.StatusRequest{})
 	if err != nil {
 		return nil, err
 	}

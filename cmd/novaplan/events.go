@@ -11,6 +11,10 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/progress"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -22,7 +26,7 @@ type eventFlags struct {
 	limit                  int
 }
 
-func newEvents(c *cli) *cobra.Command {
+func newEvents(c *cli.Context) *cobra.Command {
 	var flags eventFlags
 	var simulate bool
 	cmd := &cobra.Command{
@@ -36,21 +40,21 @@ Each event has a number. With -after it goes on where somebody stopped, without 
 		Example: `  novaplan events
   novaplan events -f 'instance.web[0]'
   novaplan events -after 812 -json`,
-		Args: atMost(2, "an address and a folder"),
+		Args: cli.MaxArgs(2, "an address and a folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if flags.limit < 0 {
-				return usage(cmd, fmt.Sprintf("-limit %d: want 0 or more", flags.limit))
+				return cli.UsageError(cmd, fmt.Sprintf("-limit %d: want 0 or more", flags.limit))
 			}
-			about, args, err := aboutWhat(cmd, args)
+			about, args, err := cutAddressArg(cmd, args)
 			if err != nil {
 				return err
 			}
-			s, err := visitRecord(cmd.Context(), c.placeWithout(folderOf(args), simulate, "events"))
+			s, err := connect.OpenExisting(cmd.Context(), connect.Locate(c, cli.DirArg(args), simulate, "events"))
 			if err != nil {
 				return err
 			}
-			defer s.close()
-			return c.events(cmd.Context(), s, about, &flags)
+			defer s.Close()
+			return runEvents(cmd.Context(), c, s, about, &flags)
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
@@ -63,10 +67,10 @@ Each event has a number. With -after it goes on where somebody stopped, without 
 	return cmd
 }
 
-// events shows what is kept, and on request what comes after that.
-func (c *cli) events(ctx context.Context, s *session, about spec.Address, flags *eventFlags) error {
+// runEvents shows what is kept, and on request what comes after that.
+func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, about spec.Address, flags *eventFlags) error {
 	follow := flags.follow || flags.progress
-	if follow && s.local != nil {
+	if follow && s.Local != nil {
 		return &wire.Error{
 			Code: api.CodeFailed, Message: "there is nothing to follow: no novaplan works on this folder",
 			Detail: []string{"Without -f, novaplan events shows what happened."},
@@ -76,40 +80,43 @@ func (c *cli) events(ctx context.Context, s *session, about spec.Address, flags 
 	if err != nil {
 		return err
 	}
-	lines := &eventLines{out: c.Out, json: flags.json, about: about, by: signed(h.Events), said: map[string]string{}}
+	lines := &eventPrinter{
+		out: c.Out, json: flags.json, address: about, approvals: attributeEvents(h.Events),
+		lastStep: map[string]string{},
+	}
 	newest := h.Newest
-	if err := c.showKept(h, lines, flags); err != nil || !follow {
+	if err := showPastEvents(c, h, lines, flags); err != nil || !follow {
 		return err
 	}
-	err = s.Events(ctx, newest, flags.progress, lines.event, lines.step)
+	err = s.Events(ctx, newest, flags.progress, lines.printNew, lines.printStep)
 	switch {
 	case ctx.Err() != nil:
 		return nil // that is how it ends
-	case !s.remote &&
+	case !s.Remote &&
 		(errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || platform.IsErrno(err, syscall.ECONNRESET)):
-		c.note("The novaplan that worked here has ended.")
+		c.Notef("The novaplan that worked here has ended.")
 		return nil
 	}
 	return err
 }
 
-// showKept shows the events that were asked for, of those that the record keeps.
-func (c *cli) showKept(h *wire.History, lines *eventLines, flags *eventFlags) error {
+// showPastEvents shows the events that were asked for, of those that the record keeps.
+func showPastEvents(c *cli.Context, h *wire.History, lines *eventPrinter, flags *eventFlags) error {
 	if flags.after >= 0 {
 		if err := api.Resumable(uint64(flags.after), h.Oldest, h.Newest); err != nil {
 			return err
 		}
 	}
-	events := eventsAbout(h, lines.about)
-	if len(events) == 0 && lines.about != "" {
-		c.note("Nothing is known to have happened to %s.", lines.about)
+	events := filterEvents(h, lines.address)
+	if len(events) == 0 && lines.address != "" {
+		c.Notef("Nothing is known to have happened to %s.", lines.address)
 	}
 	if flags.after < 0 {
 		events = events[max(0, len(events)-flags.limit):]
 	}
 	for i := range events {
 		if int64(events[i].Seq) > flags.after {
-			if err := lines.show(&events[i]); err != nil {
+			if err := lines.print(&events[i]); err != nil {
 				return err
 			}
 		}
@@ -117,61 +124,63 @@ func (c *cli) showKept(h *wire.History, lines *eventLines, flags *eventFlags) er
 	return nil
 }
 
-// eventLines writes a line for each event.
-type eventLines struct {
-	out   io.Writer
-	json  bool
-	about spec.Address
-	by    approvals
-	said  map[string]string // last of each operation that is under way
+// eventPrinter writes a line for each event.
+type eventPrinter struct {
+	out       io.Writer
+	json      bool
+	address   spec.Address
+	approvals approvals
+	lastStep  map[string]string // last of each operation that is under way
 }
 
-// event takes in what just happened.
-func (l *eventLines) event(e wire.HistoryEvent) error {
-	l.by.sign(&e)
-	if !isAbout(e.Address, l.about) {
+// printNew takes in what just happened.
+func (l *eventPrinter) printNew(e wire.HistoryEvent) error {
+	l.approvals.attribute(&e)
+	if !matchesAddress(e.Address, l.address) {
 		return nil
 	}
-	return l.show(&e)
+	return l.print(&e)
 }
 
-func (l *eventLines) show(e *wire.HistoryEvent) error {
+func (l *eventPrinter) print(e *wire.HistoryEvent) error {
 	if l.json {
-		return writeLine(l.out, e)
+		return render.WriteJSONLine(l.out, e)
 	}
 	by := ""
 	if e.By != "" {
-		by = "  by " + printable(e.By)
+		by = "  by " + render.Printable(e.By)
 	}
-	_, err := fmt.Fprintf(l.out, "%d  %s  %s  %s%s\n", e.Seq, e.At.Local().Format(timeFormat), e.Kind, eventText(e), by)
+	_, err := fmt.Fprintf(l.out, "%d  %s  %s  %s%s\n", e.Seq, e.At.Local().Format(render.TimeFormat), e.Kind,
+		eventText(e), by)
 	return err
 }
 
-// step says how far an operation is, when that is something new.
-func (l *eventLines) step(e wire.Event) error {
+// printStep says how far an operation is, when that is something new.
+func (l *eventPrinter) printStep(e wire.Event) error {
 	o := e.Operation
 	switch {
-	case o != nil && !isAbout(o.Instance, l.about):
+	case o != nil && !matchesAddress(o.Instance, l.address):
 		return nil
 	case l.json:
-		return writeLine(l.out, e)
+		return render.WriteJSONLine(l.out, e)
 	case o == nil:
 		return nil
 	case e.Step == "": // it has ended, and the history says so
-		delete(l.said, o.ID)
+		delete(l.lastStep, o.ID)
 		return nil
 	}
 	text := e.Step
 	if e.Remaining > 0 {
-		text += ": " + figures(&e)
+		text += ": " + progress.TransferText(&e)
 	}
 	if e.Message != "" {
-		text += ": " + printable(e.Message)
+		text += ": " + render.Printable(e.Message)
 	}
-	if l.said[o.ID] == text {
+	if l.lastStep[o.ID] == text {
 		return nil
 	}
-	l.said[o.ID] = text
-	_, err := fmt.Fprintf(l.out, "-  %s  progress  %s: %s\n", e.At.Local().Format(timeFormat), words{}.subject(o), text)
+	l.lastStep[o.ID] = text
+	_, err := fmt.Fprintf(l.out, "-  %s  progress  %s: %s\n",
+		e.At.Local().Format(render.TimeFormat), progress.Labels{}.Subject(o), text)
 	return err
 }

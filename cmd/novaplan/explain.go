@@ -2,18 +2,17 @@ package main
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
-	"github.com/novaplan/novaplan/spec"
 )
 
-func newExplain(c *cli) *cobra.Command {
-	var flags specFlags
+func newExplain(c *cli.Context) *cobra.Command {
+	var flags planning.Source
 	var format string
 	var asJSON bool
 	cmd := &cobra.Command{
@@ -25,12 +24,12 @@ why, which host came closest, and how the others were weighed.`,
   novaplan explain 'instance.db["standby"]' -o wide`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usage(cmd, "explain wants an address, such as instance.web[0]")
+				return cli.UsageError(cmd, "explain wants an address, such as instance.web[0]")
 			}
-			return atMost(2, "an address and a folder")(cmd, args)
+			return cli.MaxArgs(2, "an address and a folder")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			address, err := instanceAddress(cmd, args[0])
+			address, err := parseInstanceAddress(cmd, args[0])
 			if err != nil {
 				return err
 			}
@@ -38,46 +37,25 @@ why, which host came closest, and how the others were weighed.`,
 				format = "json"
 			}
 			if format != "table" && format != "wide" && format != "json" {
-				return usage(cmd, fmt.Sprintf("-o %s: want table, wide or json", format))
+				return cli.UsageError(cmd, fmt.Sprintf("-o %s: want table, wide or json", format))
 			}
-			p, err := c.look(cmd.Context(), folderOf(args[1:]), &flags, "explain")
+			p, err := planning.OpenWithRequest(cmd.Context(), c, cli.DirArg(args[1:]), &flags, "explain")
 			if err != nil {
 				return err
 			}
-			defer p.session.close()
-			e, err := p.session.Explain(cmd.Context(), wire.ExplainRequest{Spec: p.request.Spec, Address: address})
+			defer p.Session.Close()
+			e, err := p.Session.Explain(cmd.Context(), wire.ExplainRequest{Spec: p.Request.Spec, Address: address})
 			if err != nil {
-				return nearAddress(err, address, p.spec)
+				return suggestAddress(err, address, p.Spec)
 			}
 			if format == "json" {
-				return writeJSON(c.Out, e)
+				return render.WriteJSON(c.Out, e)
 			}
-			return render.Explain(c.Out, e, render.Options{Palette: c.palette(c.Out), Wide: format == "wide"})
+			return render.Explain(c.Out, e, render.Options{Palette: c.Palette(c.Out), Wide: format == "wide"})
 		},
 	}
 	addSourceFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "the same as -o json")
 	cmd.Flags().StringVarP(&format, "output", "o", "table", "`FORMAT`: table, wide or json")
 	return cmd
-}
-
-// instanceAddress checks an address before anything is loaded. What shells leave of quotes is understood.
-func instanceAddress(cmd *cobra.Command, text string) (string, error) {
-	return addressOf(cmd, text, "instance")
-}
-
-// addressOf reads the address of something of one of these kinds.
-func addressOf(cmd *cobra.Command, text string, kinds ...string) (string, error) {
-	a, err := spec.ParseAddress(requote(text))
-	if err != nil {
-		if near, err := spec.ParseAddress(requote(kinds[0] + "." + text)); err == nil {
-			return "", usage(cmd, fmt.Sprintf("%s is no address; did you mean %s?", text, near))
-		}
-		return "", usage(cmd, err.Error())
-	}
-	if !slices.Contains(kinds, a.Kind()) {
-		return "", usage(cmd,
-			fmt.Sprintf("%s is no %s; want an address such as instance.web[0]", a, strings.Join(kinds, " and no ")))
-	}
-	return string(a), nil
 }

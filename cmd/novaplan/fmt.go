@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/internal/textfile"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -19,7 +20,7 @@ type formatFlags struct {
 	lang.FormatOptions
 }
 
-func newFmt(c *cli) *cobra.Command {
+func newFmt(c *cli.Context) *cobra.Command {
 	var f formatFlags
 	cmd := &cobra.Command{
 		Use:   "fmt [DIR|FILE]... | -",
@@ -31,9 +32,9 @@ func newFmt(c *cli) *cobra.Command {
   novaplan fmt - < web.np.hcl`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			if len(args) == 1 && args[0] == "-" {
-				return c.formatStream(f)
+				return formatStream(c, f)
 			}
-			return c.formatFiles(f, args)
+			return formatFiles(c, f, args)
 		},
 	}
 	cmd.Flags().BoolVar(&f.check, "check", false, "write nothing; exit code 3 when something would change")
@@ -44,7 +45,7 @@ func newFmt(c *cli) *cobra.Command {
 	return cmd
 }
 
-func (c *cli) formatFiles(f formatFlags, paths []string) error {
+func formatFiles(c *cli.Context, f formatFlags, paths []string) error {
 	if len(paths) == 0 {
 		paths = []string{"."}
 	}
@@ -55,19 +56,19 @@ func (c *cli) formatFiles(f formatFlags, paths []string) error {
 			fmt.Fprintln(c.Out, filepath.Clean(file.Path))
 		}
 		if f.diff {
-			fmt.Fprint(c.verbatim(), file.Diff())
+			fmt.Fprint(c.Verbatim(), file.Diff())
 		}
 	}
-	if err := c.diagnose(&lang.Folder{Files: files}, diags); err != nil {
+	if err := c.PrintDiagnostics(&lang.Folder{Files: files}, diags); err != nil {
 		return err
 	}
 	if f.check && len(changed) > 0 {
-		return exit(exitUnformatted)
+		return cli.ExitCode(cli.ExitUnformatted)
 	}
 	return nil
 }
 
-func (c *cli) formatStream(f formatFlags) error {
+func formatStream(c *cli.Context, f formatFlags) error {
 	src, err := io.ReadAll(c.In)
 	if err != nil {
 		return fmt.Errorf("standard input: %w", err)
@@ -78,20 +79,20 @@ func (c *cli) formatStream(f formatFlags) error {
 	if text, _, err := textfile.Decode(src); err == nil {
 		shown = text // what the places are in
 	}
-	if err := c.diagnose(&lang.Folder{Files: map[string]*hcl.File{name: {Bytes: shown}}}, diags); err != nil {
+	if err := c.PrintDiagnostics(&lang.Folder{Files: map[string]*hcl.File{name: {Bytes: shown}}}, diags); err != nil {
 		return err
 	}
 	same := bytes.Equal(src, out)
 	switch {
 	case f.diff && !same:
-		fmt.Fprint(c.verbatim(), lang.Formatted{Path: name, Before: src, After: out}.Diff())
+		fmt.Fprint(c.Verbatim(), lang.Formatted{Path: name, Before: src, After: out}.Diff())
 	case !f.check && !f.diff:
-		if _, err := c.verbatim().Write(out); err != nil {
+		if _, err := c.Verbatim().Write(out); err != nil {
 			return err
 		}
 	}
 	if f.check && !same {
-		return exit(exitUnformatted)
+		return cli.ExitCode(cli.ExitUnformatted)
 	}
 	return nil
 }

@@ -5,11 +5,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
 )
 
-func newGraph(c *cli) *cobra.Command {
-	var flags planFlags
+func newGraph(c *cli.Context) *cobra.Command {
+	var flags planning.Options
 	var operations bool
 	cmd := &cobra.Command{
 		Use:   "graph [DIR]",
@@ -18,17 +21,17 @@ func newGraph(c *cli) *cobra.Command {
 			"and their order,\nfor Graphviz.",
 		Example: `  novaplan graph | dot -Tsvg > spec.svg
   novaplan graph -plan -simulate | dot -Tsvg > plan.svg`,
-		Args: atMost(1, "one folder"),
+		Args: cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if operations {
-				p, err := c.makePlan(cmd.Context(), folderOf(args), &flags, keyToLook)
+				p, err := planning.Plan(cmd.Context(), c, cli.DirArg(args), &flags, secrets.ForPreview)
 				if err != nil {
 					return err
 				}
-				defer p.session.close()
-				return render.Graph(c.Out, p.plan)
+				defer p.Session.Close()
+				return render.Graph(c.Out, p.Plan)
 			}
-			folder, err := flags.load(cmd.Context(), c, folderOf(args))
+			folder, err := flags.Load(cmd.Context(), c, cli.DirArg(args))
 			if err != nil {
 				return err
 			}
@@ -36,7 +39,7 @@ func newGraph(c *cli) *cobra.Command {
 			return err
 		},
 	}
-	addSourceFlags(cmd, &flags.specFlags)
+	addSourceFlags(cmd, &flags.Source)
 	cmd.Flags().BoolVar(&operations, "plan", false, "the operations of the plan")
 	return cmd
 }

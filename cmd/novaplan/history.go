@@ -2,23 +2,26 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
-	"unicode"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/spec"
 )
-
-// timeFormat is how the history shows when something was.
-const timeFormat = "2006-01-02 15:04:05"
 
 const historyLong = `History lists the revisions of the spec that are kept, the newest last; with -all every event: operations, hosts,
 logins, tokens. With the address of an instance or host it shows what happened to that: what was done, why, how long it
 took, and who approved it.`
 
-func newHistory(c *cli) *cobra.Command {
+func newHistory(c *cli.Context) *cobra.Command {
 	var simulate, all, asJSON bool
 	var limit int
 	cmd := &cobra.Command{
@@ -29,35 +32,35 @@ func newHistory(c *cli) *cobra.Command {
   novaplan history 'instance.web[0]'
   novaplan history -all -limit 500
   novaplan history -json | jq '.revisions[] | select(.by == "alice")'`,
-		Args: atMost(2, "an address and a folder"),
+		Args: cli.MaxArgs(2, "an address and a folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 {
-				return usage(cmd, fmt.Sprintf("-limit %d: want 1 or more", limit))
+				return cli.UsageError(cmd, fmt.Sprintf("-limit %d: want 1 or more", limit))
 			}
-			about, args, err := aboutWhat(cmd, args)
+			about, args, err := cutAddressArg(cmd, args)
 			if err != nil {
 				return err
 			}
-			s, err := visitRecord(cmd.Context(), c.placeWithout(folderOf(args), simulate, "history"))
+			s, err := connect.OpenExisting(cmd.Context(), connect.Locate(c, cli.DirArg(args), simulate, "history"))
 			if err != nil {
 				return err
 			}
-			defer s.close()
+			defer s.Close()
 			if all || about != "" {
 				h, err := s.History(cmd.Context(), allEvents) // who approved something may have done so long before
 				if err != nil {
 					return err
 				}
-				signed(h.Events)
-				h.Events = eventsAbout(h, about)
+				attributeEvents(h.Events)
+				h.Events = filterEvents(h, about)
 				h.Events = h.Events[max(0, len(h.Events)-limit):]
 				if len(h.Events) == 0 {
-					c.note("Nothing is known to have happened to %s.", about)
+					c.Notef("Nothing is known to have happened to %s.", about)
 				}
 				if asJSON {
-					return writeJSON(c.Out, h)
+					return render.WriteJSON(c.Out, h)
 				}
-				return c.showEvents(h)
+				return showEvents(c, h)
 			}
 			revs, err := s.Revisions(cmd.Context())
 			if err != nil {
@@ -65,9 +68,9 @@ func newHistory(c *cli) *cobra.Command {
 			}
 			revs.Revisions = revs.Revisions[max(0, len(revs.Revisions)-limit):]
 			if asJSON {
-				return writeJSON(c.Out, revs)
+				return render.WriteJSON(c.Out, revs)
 			}
-			return c.showRevisions(revs)
+			return showRevisions(c, revs)
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
@@ -77,7 +80,7 @@ func newHistory(c *cli) *cobra.Command {
 	return cmd
 }
 
-func (c *cli) showRevisions(revs *wire.Revisions) error {
+func showRevisions(c *cli.Context, revs *wire.Revisions) error {
 	var t render.Table
 	t.Row("REVISION", "WHEN", "BY", "COMMIT", "MESSAGE")
 	for _, r := range revs.Revisions {
@@ -85,19 +88,21 @@ func (c *cli) showRevisions(revs *wire.Revisions) error {
 		if r.InForce {
 			number += " *"
 		}
-		t.Row(number, r.At.Local().Format(timeFormat), printable(r.By), printable(shortCommit(r.Commit)),
-			printable(r.Message))
+		t.Row(number, r.At.Local().Format(render.TimeFormat), render.Printable(r.By),
+			render.Printable(specdir.ShortCommit(r.Commit)),
+			render.Printable(r.Message))
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
 	return err
 }
 
-func (c *cli) showEvents(h *wire.History) error {
+func showEvents(c *cli.Context, h *wire.History) error {
 	var t render.Table
 	t.Row("EVENT", "WHEN", "KIND", "WHAT", "BY", "FROM")
 	for _, e := range h.Events {
-		t.Row(fmt.Sprint(e.Seq), e.At.Local().Format(timeFormat), printable(e.Kind), eventText(&e), printable(e.By),
-			printable(e.From))
+		t.Row(fmt.Sprint(e.Seq), e.At.Local().Format(render.TimeFormat), render.Printable(e.Kind), eventText(&e),
+			render.Printable(e.By),
+			render.Printable(e.From))
 	}
 	_, err := fmt.Fprint(c.Out, t.String())
 	return err
@@ -105,17 +110,67 @@ func (c *cli) showEvents(h *wire.History) error {
 
 func eventText(e *wire.HistoryEvent) string {
 	if e.Address != "" && !strings.Contains(e.Message, e.Address) {
-		return printable(e.Address + ": " + e.Message)
+		return render.Printable(e.Address + ": " + e.Message)
 	}
-	return printable(e.Message)
+	return render.Printable(e.Message)
 }
 
-// printable takes out what would control a terminal: others wrote it.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
+// allEvents is as many as the record keeps.
+const allEvents = 10_000
+
+// matchesAddress reports whether an address is the one that was asked for, or of its block. "" asks for all.
+func matchesAddress(address string, about spec.Address) bool {
+	return about == "" || address == string(about) || spec.Address(address).Block() == about
+}
+
+// approvals are the events by which somebody approved something, by request.
+type approvals map[string]wire.HistoryEvent
+
+// attribute fills in who approved what an event came from, where it doesn't say it itself.
+func (a approvals) attribute(e *wire.HistoryEvent) {
+	if e.Request != "" && e.By != "" {
+		a[e.Request] = *e
+	}
+	if by, ok := a[e.Request]; ok && e.By == "" {
+		e.By, e.From = by.By, by.From
+	}
+}
+
+// attributeEvents signs all of them. It returns who approved what, for those that follow.
+func attributeEvents(events []wire.HistoryEvent) approvals {
+	by := approvals{}
+	for i := range events {
+		by.attribute(&events[i])
+	}
+	return by
+}
+
+// pastAddress is an address that something had until it was renamed; without a time it has it still.
+type pastAddress struct {
+	address spec.Address
+	until   time.Time
+}
+
+// addressHistory returns the address that was asked for, and those that it had before.
+func addressHistory(about spec.Address, renames []wire.Rename) []pastAddress {
+	names := []pastAddress{{address: about}}
+	for _, r := range slices.Backward(renames) {
+		rename := state.Rename{From: spec.Address(r.From), To: spec.Address(r.To)}
+		for _, now := range names {
+			if was := rename.Was(now.address); was != "" && (now.until.IsZero() || r.At.Before(now.until)) {
+				names = append(names, pastAddress{was, r.At})
+			}
 		}
-		return '?'
-	}, text)
+	}
+	return names
+}
+
+// filterEvents keeps the events about an address, and about what it was called before.
+func filterEvents(h *wire.History, about spec.Address) []wire.HistoryEvent {
+	names := addressHistory(about, h.Renames)
+	return slices.DeleteFunc(h.Events, func(e wire.HistoryEvent) bool {
+		return !slices.ContainsFunc(names, func(n pastAddress) bool {
+			return matchesAddress(e.Address, n.address) && (n.until.IsZero() || !e.At.After(n.until))
+		})
+	})
 }

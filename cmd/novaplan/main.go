@@ -1,15 +1,27 @@
 // Command novaplan plans and builds fleets of virtual machines from files.
 //
-// Each command is in the file of its name. They load a folder (folder.go), reach a controller (session.go), ask
-// it through the API client, and write what it says (package render). Everything is wired together here;
-// nothing imports this package.
+// Each subcommand is in the file of its name; operator, tls and token, which have many subcommands of their own, are
+// packages. addCommands in root.go registers them all. A subcommand parses its flags and leaves the work to the
+// packages below this one: typically it loads a folder (specdir), opens a session with a controller (connect), obtains
+// a plan (planning), carries it out (apply) and prints the result (render). The long-running commands are in watcher
+// and server.
 package main
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
+	"os/signal"
+	"path/filepath"
 	"runtime/debug"
+	"syscall"
+	"time"
 
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -22,22 +34,59 @@ var (
 func main() { os.Exit(realMain()) }
 
 func realMain() int {
-	tuneMemory()
+	tuning.ForCommand()
 	defer platform.EnableEscapes(os.Stdout)()
 	defer platform.EnableEscapes(os.Stderr)()
 	if version == "dev" {
-		version = builtAs(version, debug.ReadBuildInfo)
+		version = buildVersion(version, debug.ReadBuildInfo)
 	}
-	return run(context.Background(), os.Args[1:], &cli{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()})
+	return run(context.Background(), os.Args[1:],
+		&cli.Context{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()})
 }
 
-// tuneMemory lets a command that lives for a second spend memory instead of time on collecting
-// garbage, up to a quarter of what the machine has. GOGC and GOMEMLIMIT in the environment win.
-func tuneMemory() {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(400)
+// run carries out one command line and returns the exit code. No panic leaves it.
+func run(ctx context.Context, args []string, c *cli.Context) (code int) {
+	c.Out, c.Err = escape.NewWriter(c.Out), escape.NewWriter(c.Err)
+	defer func() {
+		if v := recover(); v != nil {
+			code = reportPanic(c, v, debug.Stack())
+		}
+	}()
+	c.Started, c.Build = time.Now(), cli.Build{Version: version, Commit: commit, Release: release()}
+	// The first signal cancels ctx. Commands that must finish running operations also watch the signals themselves.
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	root := newRoot(c)
+	root.SetArgs(cli.NormalizeFlags(args))
+	err := root.ExecuteContext(ctx)
+	return exitCode(ctx, c, err)
+}
+
+func exitCode(ctx context.Context, c *cli.Context, err error) int {
+	var code cli.ExitCode
+	switch {
+	case err == nil:
+		return cli.ExitOK
+	case errors.As(err, &code):
+		return int(code)
 	}
-	if total, err := platform.TotalMemory(); err == nil && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(max(int64(total)/4, 256<<20))
+	c.PrintError(err)
+	switch {
+	case errors.Is(err, cluster.ErrRemoved):
+		return cli.ExitRemoved
+	case errors.Is(err, context.Canceled) || ctx.Err() != nil:
+		return cli.ExitInterrupted
 	}
+	return cli.ExitFailure
+}
+
+// reportPanic says that novaplan itself failed and keeps the stack in a file instead of on the terminal.
+func reportPanic(c *cli.Context, value any, stack []byte) int {
+	fmt.Fprintf(c.Err, "Error: this is a bug of novaplan %s: %v\n", version, value)
+	path := filepath.Join(os.TempDir(), fmt.Sprintf("novaplan-bug-%d.txt", os.Getpid()))
+	if err := os.WriteFile(path, fmt.Appendf(nil, "novaplan %s %s\n%v\n\n%s", version, commit, value, stack),
+		0o600); err == nil {
+		fmt.Fprintf(c.Err, "  Please report it with %s. What was under way is finished by the next apply.\n", path)
+	}
+	return cli.ExitFailure
 }

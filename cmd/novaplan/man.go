@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
 func newMan(root *cobra.Command) *cobra.Command {
@@ -13,7 +15,7 @@ func newMan(root *cobra.Command) *cobra.Command {
 		Use:    "man DIR",
 		Short:  "Write the manual pages into a folder",
 		Hidden: true,
-		Args:   exactly("the folder to write to"),
+		Args:   cli.OneArg("the folder to write to"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err

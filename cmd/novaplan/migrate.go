@@ -4,14 +4,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-func newMigrate(c *cli) *cobra.Command {
+func newMigrate(c *cli.Context) *cobra.Command {
 	var cold bool
 	var to string
-	cmd := c.oneOff("migrate ADDRESS...", "Move instances to other hosts", func(ask *wire.Ask) {
+	cmd := newOneOff(c, "migrate ADDRESS...", "Move instances to other hosts", func(ask *wire.Ask) {
 		ask.Cold = cold
-		ask.Host = requote(to)
+		ask.Host = cli.RequoteKey(to)
 	})
 	cmd.Long = `Migrate moves instances to another host, though nothing is wrong with theirs: live, or shut down with -cold. The scheduler
 chooses the host unless -to names one; it must be one that takes them. To empty a host, write mode = "drain" in its block instead.`

@@ -4,13 +4,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-func newOpenAPI(c *cli) *cobra.Command {
+func newOpenAPI(c *cli.Context) *cobra.Command {
 	return &cobra.Command{
 		Use:    "openapi",
 		Short:  "Print the description of the HTTP API, OpenAPI 3.1",
-		Args:   atMost(0, "no argument"),
+		Args:   cli.MaxArgs(0, "no argument"),
 		Hidden: true,
 		RunE: func(*cobra.Command, []string) error {
 			doc, err := api.Document(version)

@@ -4,11 +4,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-func newReboot(c *cli) *cobra.Command {
+func newReboot(c *cli.Context) *cobra.Command {
 	var hard bool
-	cmd := c.oneOff("reboot ADDRESS...", "Restart guests", func(ask *wire.Ask) {
+	cmd := newOneOff(c, "reboot ADDRESS...", "Restart guests", func(ask *wire.Ask) {
 		ask.Hard = hard
 	})
 	cmd.Long = `Reboot shuts guests down and boots them again, on the same disks and with their definitions rebuilt. A guest that doesn't

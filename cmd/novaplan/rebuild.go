@@ -4,10 +4,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-func newRebuild(c *cli) *cobra.Command {
-	cmd := c.oneOff("rebuild ADDRESS...", "Replace root disks by new ones from the image", func(*wire.Ask) {})
+func newRebuild(c *cli.Context) *cobra.Command {
+	cmd := newOneOff(c, "rebuild ADDRESS...", "Replace root disks by new ones from the image", func(*wire.Ask) {})
 	cmd.Long = `Rebuild gives instances a new root disk from their image, where they are, and tells their guests anew what the files here say: user
 data, metadata, keys, names. With that it is applied; what else is different in the files waits for novaplan apply. Without files, or with -as-applied,
 the spec counts that was applied last. Addresses, other disks and identity stay.

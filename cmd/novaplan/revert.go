@@ -4,11 +4,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-func newRevert(c *cli) *cobra.Command {
+func newRevert(c *cli.Context) *cobra.Command {
 	var disk string
-	cmd := c.oneOff("revert ADDRESS...", "Take rebuilds and resizes back, with what the disks held before",
+	cmd := newOneOff(c, "revert ADDRESS...", "Take rebuilds and resizes back, with what the disks held before",
 		func(ask *wire.Ask) {
 			ask.Name = disk
 		})

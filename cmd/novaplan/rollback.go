@@ -4,10 +4,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-func newRollback(c *cli) *cobra.Command {
-	var flags applyFlags
+func newRollback(c *cli.Context) *cobra.Command {
+	var flags apply.Options
 	cmd := &cobra.Command{
 		Use:   "rollback REVISION [DIR]",
 		Short: "Plan and apply an older revision of the spec, after asking",
@@ -19,18 +21,18 @@ disks. The files stay as they are, so change them too: the next apply of the fol
   novaplan rollback 11`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usage(cmd, "rollback wants the number of a revision; novaplan history lists them")
+				return cli.UsageError(cmd, "rollback wants the number of a revision; novaplan history lists them")
 			}
-			return atMost(2, "a revision and a folder")(cmd, args)
+			return cli.MaxArgs(2, "a revision and a folder")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			n, err := revisionNumber(cmd, args[0])
+			n, err := parseRevision(cmd, args[0])
 			if err != nil {
 				return err
 			}
-			return c.revisit(cmd, folderOf(args[1:]), wire.From{Revision: n}, &flags, "rollback")
+			return runRecorded(c, cmd, cli.DirArg(args[1:]), wire.From{Revision: n}, &flags, "rollback")
 		},
 	}
-	addRevisit(cmd, &flags)
+	addRecordedFlags(cmd, &flags)
 	return cmd
 }

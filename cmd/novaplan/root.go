@@ -3,11 +3,14 @@ package main
 import (
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/operator"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/tls"
+	"github.com/novaplan/novaplan/cmd/novaplan/token"
 )
 
 const rootLong = `novaplan plans and builds fleets of virtual machines on libvirt hosts.
@@ -20,7 +23,7 @@ const rootExample = `  novaplan plan              # what would be done for the s
   novaplan plan -simulate    # the same on simulated hosts: nothing real is touched
   novaplan status            # what is there`
 
-func newRoot(c *cli) *cobra.Command {
+func newRoot(c *cli.Context) *cobra.Command {
 	var chdir string
 	root := &cobra.Command{
 		Use:                        "novaplan",
@@ -42,7 +45,7 @@ func newRoot(c *cli) *cobra.Command {
 				return nil
 			}
 			if err := os.Chdir(chdir); err != nil {
-				return fmt.Errorf("-chdir %s: %w", chdir, errorOf(err))
+				return fmt.Errorf("-chdir %s: %w", chdir, render.WithoutPath(err))
 			}
 			return nil
 		},
@@ -63,7 +66,7 @@ func newRoot(c *cli) *cobra.Command {
 }
 
 // addCommands registers every subcommand, in the groups that the help shows.
-func addCommands(root *cobra.Command, c *cli) {
+func addCommands(root *cobra.Command, c *cli.Context) {
 	root.AddGroup(
 		&cobra.Group{ID: "spec", Title: "The spec:"},
 		&cobra.Group{ID: "fleet", Title: "The fleet:"},
@@ -82,52 +85,7 @@ func addCommands(root *cobra.Command, c *cli) {
 	add("event", newReboot(c), newMigrate(c), newRebuild(c), newConfirm(c), newRevert(c), newUndelete(c),
 		newSnapshot(c), newTrash(c))
 	add("look", newStatus(c), newExplain(c), newConsole(c), newDoctor(c), newHistory(c), newDiff(c), newEvents(c))
-	add("server", newServer(c), newOperator(c), newTLS(c), newToken(c))
+	add("server", newServer(c), operator.NewCommand(c), tls.NewCommand(c), token.NewCommand(c))
 	root.AddCommand(newVersion(c), newCompletion(c), newMan(root), newOpenAPI(c), newEvaluate(c))
 	addHelp(root)
-}
-
-func unknownCommand(cmd *cobra.Command, name string) error {
-	text := fmt.Sprintf("unknown command %q", name)
-	if hint := elsewhere(name); hint != "" {
-		return usage(cmd, text+": "+hint)
-	}
-	if near := cmd.Root().SuggestionsFor(name); len(near) > 0 {
-		text += "; did you mean " + strings.Join(near, " or ") + "?"
-	}
-	return usage(cmd, text)
-}
-
-// usage is a mistake on the command line: what is wrong, and where the help is.
-func usage(cmd *cobra.Command, text string) error {
-	return &wire.Error{Code: "usage", Message: text, Detail: []string{"See " + cmd.CommandPath() + " -help."}}
-}
-
-// atMost is cobra.MaximumNArgs in our words.
-func atMost(n int, what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) > n {
-			return usage(cmd,
-				fmt.Sprintf("too many arguments: %s takes at most %s; %q is left over", cmd.Name(), what, args[n]))
-		}
-		return nil
-	}
-}
-
-// exactly one argument.
-func exactly(what string) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if len(args) != 1 {
-			return usage(cmd, fmt.Sprintf("%s takes one argument: %s", cmd.Name(), what))
-		}
-		return nil
-	}
-}
-
-// folderOf is the optional argument DIR.
-func folderOf(args []string) string {
-	if len(args) == 0 {
-		return "."
-	}
-	return args[0]
 }

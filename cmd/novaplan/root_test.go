@@ -2,13 +2,21 @@ package main
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-// TestCommandsAreFoundByName: each command is in the file of its name.
+// TestCommandsAreFoundByName: each command is in the file of its name, here or in the package of its name.
 func TestCommandsAreFoundByName(t *testing.T) {
-	for _, cmd := range newRoot(&cli{}).Commands() {
-		if _, err := os.Stat(cmd.Name() + ".go"); err != nil {
+	for _, cmd := range newRoot(&cli.Context{}).Commands() {
+		file := cmd.Name() + ".go"
+		_, err := os.Stat(file)
+		if err != nil {
+			_, err = os.Stat(filepath.Join(cmd.Name(), file))
+		}
+		if err != nil {
 			t.Errorf("%s: %v", cmd.Name(), err)
 		}
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"flag"
 	"fmt"
 	"net"
@@ -20,8 +19,6 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
 func TestMain(m *testing.M) {
@@ -69,6 +66,7 @@ func TestScripts(t *testing.T) {
 			"told":   told,
 
 			"datagrams": datagrams,
+			"serving":   serving,
 		},
 	})
 }
@@ -158,43 +156,48 @@ func absent(ts *testscript.TestScript, _ bool, args []string) {
 	}))
 }
 
-// behind does something on a simulated host behind novaplan's back: behind HOST destroy|pause|undefine|age|deaf ADDRESS
-func behind(ts *testscript.TestScript, _ bool, args []string) {
-	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
-	ts.Check(err)
-	defer w.Close()
-	ctx := context.Background()
-	host := w.Behind(args[0])
-	domains, err := host.ListDomains(ctx)
-	ts.Check(err)
-	for _, d := range domains {
-		if d.Stamp != nil && d.Stamp.Address == args[2] {
-			if args[1] == "deaf" {
-				w.SetDeaf(args[0], d.UUID, true)
-				return
-			}
-			ts.Check(meddle(ctx, host, args[1], d))
-			return
-		}
-	}
-	ts.Fatalf("%s is not on %s", args[2], args[0])
+// logs waits until a background program has written a match after the previous one: logs FILE REGEXP
+func logs(ts *testscript.TestScript, _ bool, args []string) {
+	offset := "OFFSET_" + args[0]
+	seen, _ := strconv.Atoi(ts.Getenv(offset))
+	ts.Setenv(offset, strconv.Itoa(awaitMatch(ts, args[0], args[1], seen, 20*time.Second)))
 }
 
-var createdAt = regexp.MustCompile(`"created_at":"\d+`)
+// serving waits until a server accepts connections: serving LOGFILE. A server logs that before or after it is elected,
+// so the whole file is searched, and the position of logs stays as it is.
+func serving(ts *testscript.TestScript, _ bool, args []string) {
+	awaitMatch(ts, args[0], "msg=serving", 0, time.Minute)
+}
 
-func meddle(ctx context.Context, host hypervisor.Host, verb string, d hypervisor.Domain) error {
-	switch verb {
-	case "pause":
-		return host.PauseDomain(ctx, d.UUID)
-	case "destroy":
-		return host.DestroyDomain(ctx, d.UUID)
-	case "age": // by years, in the stamp that a takeover reads
-		stamp := *d.Stamp
-		stamp.Record = createdAt.ReplaceAllString(stamp.Record, `"created_at":"2020`)
-		return host.SetStamp(ctx, d.UUID, stamp)
+// awaitMatch waits until a file matches pattern after offset, and returns the end of the match.
+func awaitMatch(ts *testscript.TestScript, file, pattern string, offset int, limit time.Duration) int {
+	want := regexp.MustCompile("(?m)" + pattern)
+	poll := time.NewTicker(2 * time.Millisecond)
+	defer poll.Stop()
+	for timeout := time.After(limit); ; {
+		text, _ := os.ReadFile(ts.MkAbs(file)) // The file may not exist yet.
+		if at := want.FindIndex(text[min(offset, len(text)):]); at != nil {
+			return offset + at[1]
+		}
+		select {
+		case <-poll.C:
+		case <-timeout:
+			ts.Fatalf("%s never has %q after byte %d; all of it:\n%s", file, pattern, offset, text)
+		}
 	}
-	if err := host.DestroyDomain(ctx, d.UUID); err != nil {
-		return err
+}
+
+// ports replaces words in a file by ports that nobody has at the moment: ports FILE WORD...
+func ports(ts *testscript.TestScript, _ bool, args []string) {
+	path := ts.MkAbs(args[0])
+	text, err := os.ReadFile(path)
+	ts.Check(err)
+	for _, word := range args[1:] {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		ts.Check(err)
+		defer l.Close()
+		_, port, _ := net.SplitHostPort(l.Addr().String())
+		text = bytes.ReplaceAll(text, []byte(word), []byte(port))
 	}
-	return host.UndefineDomain(ctx, d.UUID)
+	ts.Check(os.WriteFile(path, text, 0o644))
 }

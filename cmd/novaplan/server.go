@@ -7,6 +7,11 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/server"
+	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/serverkey"
+	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
@@ -16,7 +21,7 @@ minority of which may be lost. Commands reach it with -addr or NOVAPLAN_ADDR, on
 Its configuration is a file; an empty one makes a single server on loopback. SIGHUP reads certificates and the log level
 again; SIGTERM hands over to another member, lets what is under way end for a while, and stops.`
 
-func newServer(c *cli) *cobra.Command {
+func newServer(c *cli.Context) *cobra.Command {
 	var file, restore string
 	var check bool
 	cmd := &cobra.Command{
@@ -25,50 +30,33 @@ func newServer(c *cli) *cobra.Command {
 		Long:  serverLong,
 		Example: `  novaplan server -check -config server.hcl   # every mistake in the configuration; nothing is started
   novaplan server -config server.hcl`,
-		Args: atMost(0, "no arguments"),
+		Args: cli.MaxArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			conf, files, diags := readServerConfig(file)
+			conf, files, diags := config.Read(file)
 			switch {
 			case conf != nil && check:
-				diags = slices.Concat(diags, conf.checkKey(hcl.DiagError), conf.checkArchiveDir())
+				diags = slices.Concat(diags, conf.CheckKey(hcl.DiagError), conf.CheckArchiveDir())
 			case conf != nil:
-				diags = append(diags, conf.checkKey(hcl.DiagWarning)...)
+				diags = append(diags, conf.CheckKey(hcl.DiagWarning)...)
 			}
-			if err := c.diagnose(&lang.Folder{Files: files}, diags); err != nil {
+			if err := c.PrintDiagnostics(&lang.Folder{Files: files}, diags); err != nil {
 				return err
 			}
 			if check {
-				_, err := fmt.Fprintf(c.Out, "The configuration is valid: %s.\n", conf.summary())
+				_, err := fmt.Fprintf(c.Out, "The configuration is valid: %s.\n", conf.Summary())
 				return err
 			}
-			tuneServerMemory()
+			tuning.ForServer()
 			if conf.Expect != 1 || len(conf.RetryJoin) > 0 || conf.TLS != nil { // it may have followers
-				keepSpareThreads()
+				tuning.KeepSpareThreads()
 			}
-			return c.serve(cmd.Context(), conf, file, restore)
+			return server.Run(cmd.Context(), c, conf, file, restore)
 		},
 	}
-	cmd.AddCommand(newServerKey(c))
-	cmd.Flags().StringVar(&file, "config", defaultConfig, "configuration `FILE`")
+	cmd.AddCommand(serverkey.NewCommand(c))
+	cmd.Flags().StringVar(&file, "config", config.DefaultPath, "configuration `FILE`")
 	cmd.Flags().StringVar(&restore,
 		"restore", "", "begin the cluster with a saved record, `FILE`; the other members join this one")
 	cmd.Flags().BoolVar(&check, "check", false, "check the configuration and its certificates, start nothing")
 	return cmd
-}
-
-// summary says in a line what the configuration makes of this machine.
-func (c *serverConfig) summary() string {
-	how := "plain text, this machine only"
-	if c.TLS != nil {
-		how = "TLS"
-	}
-	role := fmt.Sprintf("begins with %d members", c.Expect)
-	switch {
-	case c.Expect == 1:
-		role = "begins alone"
-	case c.Expect == 0:
-		role = "joins others"
-	}
-	return fmt.Sprintf("server %s of fleet %s, %s (%s), %s, data in %s",
-		c.Name, c.Fleet, c.Address, how, role, c.DataDir)
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/client"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
+	"github.com/novaplan/novaplan/cmd/novaplan/loop"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
 )
@@ -30,7 +32,7 @@ func BenchmarkSpecEdits(b *testing.B) {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
 			addresses := threeServers(b)
 			dir := b.TempDir()
-			text := strings.ReplaceAll(strings.ReplaceAll(benchFleet, "SHARED", "true"), "count    = 10",
+			text := strings.ReplaceAll(strings.ReplaceAll(fixture.FourHostFleet, "SHARED", "true"), "count    = 10",
 				"count    = 100")
 			if err := os.WriteFile(filepath.Join(dir, "f.np.hcl"), []byte(text), 0o600); err != nil {
 				b.Fatal(err)
@@ -184,7 +186,7 @@ func awaitLeader(b testing.TB, c *client.Client) {
 		if err == nil {
 			return
 		}
-		if pause(ctx, 10*time.Millisecond) != nil {
+		if loop.Sleep(ctx, 10*time.Millisecond) != nil {
 			b.Fatal(err)
 		}
 	}

@@ -4,17 +4,21 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // newSnapshot asks for images of root disks, lists them, and gives them up.
-func newSnapshot(c *cli) *cobra.Command {
+func newSnapshot(c *cli.Context) *cobra.Command {
 	var name string
 	var list, discard bool
-	cmd := c.oneOff("snapshot ADDRESS...", "Make images of root disks while their guests go on", func(ask *wire.Ask) {
-		ask.Name = name
-	})
+	cmd := newOneOff(c, "snapshot ADDRESS...", "Make images of root disks while their guests go on",
+		func(ask *wire.Ask) {
+			ask.Name = name
+		})
 	cmd.Long = `Snapshot copies the root disk of an instance into an image. The guest isn't stopped: with an agent in it, its file systems
 are frozen for a moment; without one the copy is what a power cut would leave.
 
@@ -38,21 +42,21 @@ snapshot that no block keeps stays until -discard. The backups that backup block
 	cmd.RunE = func(cmd *cobra.Command, given []string) error {
 		switch {
 		case list:
-			return c.listSnapshots(cmd)
+			return listSnapshots(c, cmd)
 		case discard:
-			return c.discardSnapshots(cmd, given)
+			return discardSnapshots(c, cmd, given)
 		}
 		return run(cmd, given)
 	}
 	return cmd
 }
 
-func (c *cli) listSnapshots(cmd *cobra.Command) error {
-	session, err := visitRecord(cmd.Context(), c.placeWithout(".", simulateFlag(cmd), "snapshot"))
+func listSnapshots(c *cli.Context, cmd *cobra.Command) error {
+	session, err := connect.OpenExisting(cmd.Context(), connect.Locate(c, ".", simulateFlag(cmd), "snapshot"))
 	if err != nil {
 		return err
 	}
-	defer session.close()
+	defer session.Close()
 	s, err := session.Status(cmd.Context(), wire.StatusRequest{})
 	if err != nil {
 		return err
@@ -60,17 +64,17 @@ func (c *cli) listSnapshots(cmd *cobra.Command) error {
 	return render.Snapshots(c.Out, s)
 }
 
-func (c *cli) discardSnapshots(cmd *cobra.Command, names []string) error {
-	flags := applyFlags{approve: true, parallel: defaultParallelism}
-	flags.output, flags.simulate = "text", simulateFlag(cmd)
+func discardSnapshots(c *cli.Context, cmd *cobra.Command, names []string) error {
+	flags := apply.Options{AutoApprove: true, Parallelism: defaultParallelism}
+	flags.Format, flags.Simulate = "text", simulateFlag(cmd)
 	for _, name := range names {
-		address, err := spec.ParseAddress(requote(name))
+		address, err := spec.ParseAddress(cli.RequoteKey(name))
 		if err != nil || address.Kind() != "snapshot" {
 			address = spec.NewAddress("snapshot", name)
 		}
-		flags.asks = append(flags.asks, wire.Ask{Action: "discard", Instance: string(address)})
+		flags.Asks = append(flags.Asks, wire.Ask{Action: "discard", Instance: string(address)})
 	}
-	return c.revisit(cmd, ".", wire.From{}, &flags, "snapshot")
+	return runRecorded(c, cmd, ".", wire.From{}, &flags, "snapshot")
 }
 
 // simulateFlag returns the value of -simulate, which newOneOff has added to cmd.

@@ -9,13 +9,17 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func newTakeover(c *cli) *cobra.Command {
-	var flags specFlags
+func newTakeover(c *cli.Context) *cobra.Command {
+	var flags planning.Source
 	var approve bool
 	var gone []string
 	cmd := &cobra.Command{
@@ -32,40 +36,40 @@ later takeover that doesn't name it. A host that left the spec is named by its a
 
 Make sure that no other novaplan works on these hosts: it would be locked out.`,
 		Example: "  novaplan takeover\n  novaplan takeover -host-gone kvm2\n  novaplan takeover -host-gone host.kvm3",
-		Args:    atMost(1, "one folder"),
+		Args:    cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx := cmd.Context()
-			p, err := c.prepare(ctx, folderOf(args), &flags, "takeover")
+			p, err := planning.Load(ctx, c, cli.DirArg(args), &flags, "takeover")
 			if err != nil {
 				return err
 			}
-			addresses, err := hostsNamed(p.spec, gone)
+			addresses, err := hostAddresses(p.Spec, gone)
 			if err != nil {
 				return err
 			}
 			if !approve {
-				if err := c.confirmTakeover(ctx, p.spec, gone); err != nil {
+				if err := confirmTakeover(ctx, c, p.Spec, gone); err != nil {
 					return err
 				}
 			}
-			if p.session, err = take(ctx, p.place, cluster.Options{Fleet: p.spec.Fleet},
+			if p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: p.Spec.Fleet},
 				reconcile.Options{}); err != nil {
 				return err
 			}
-			defer p.session.close()
-			if err := p.send(ctx, keyAnew); err != nil {
+			defer p.Session.Close()
+			if err := p.PrepareRequest(ctx, secrets.ForTakeover); err != nil {
 				return err
 			}
-			s, err := p.session.Takeover(ctx,
-				wire.TakeoverRequest{Spec: p.request.Spec, Gone: addresses, By: operator()})
+			s, err := p.Session.Takeover(ctx,
+				wire.TakeoverRequest{Spec: p.Request.Spec, Gone: addresses, By: cli.UserAtHost()})
 			if err != nil {
 				return err
 			}
 			for _, left := range s.LeftAlone {
-				c.note("Warning: %s.", left)
+				c.Notef("Warning: %s.", left)
 			}
-			c.note("Taken over. novaplan plan shows what differs from the spec.\n")
-			return c.showStatus(s, "table")
+			c.Notef("Taken over. novaplan plan shows what differs from the spec.\n")
+			return showStatus(c, s, "table")
 		},
 	}
 	addSourceFlags(cmd, &flags)
@@ -76,21 +80,21 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 }
 
 // confirmTakeover says what a takeover may do harm to, and asks.
-func (c *cli) confirmTakeover(ctx context.Context, s *spec.Spec, gone []string) error {
+func confirmTakeover(ctx context.Context, c *cli.Context, s *spec.Spec, gone []string) error {
 	names := make([]string, len(s.Hosts))
 	for i := range s.Hosts {
 		names[i] = s.Hosts[i].Name
 	}
 	if len(gone) > 0 {
-		c.note("What ran on %s counts as gone: it may be created again elsewhere. If it still runs, "+
+		c.Notef("What ran on %s counts as gone: it may be created again elsewhere. If it still runs, "+
 			"it runs twice then.", strings.Join(gone, ", "))
 	}
-	return c.confirm(ctx, "Take over %s (%s) for fleet %q? Whatever else manages them is locked out.",
+	return c.Confirm(ctx, "Take over %s (%s) for fleet %q? Whatever else manages them is locked out.",
 		render.Count(len(names), "host"), strings.Join(names, " "), s.Fleet)
 }
 
-// hostsNamed returns the addresses of hosts by name. One that left the spec is named by its address.
-func hostsNamed(s *spec.Spec, names []string) ([]string, error) {
+// hostAddresses returns the addresses of hosts by name. One that left the spec is named by its address.
+func hostAddresses(s *spec.Spec, names []string) ([]string, error) {
 	var addresses []string
 	for _, name := range names {
 		address := name

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
 // window is a pseudo-terminal with a novaplan in it, as somebody's window has.
@@ -177,7 +179,7 @@ func TestSecondYes(t *testing.T) {
 	x.wait(`Nothing was changed\.`)
 	x.types("\x03")
 	x.wait(`No longer watching\.`)
-	if code := x.exits(); code != exitOK {
+	if code := x.exits(); code != cli.ExitOK {
 		t.Errorf("exit code %d", code)
 	}
 	if n := strings.Count(x.text.String(), "terminate on a1 done"); n != 1 {
@@ -215,7 +217,7 @@ func TestTypedBeforeTheQuestion(t *testing.T) {
 	x.wait(`Do this\? Type yes to go on`)
 	x.types("no\n")
 	x.wait(`Nothing was changed\.`)
-	if code := x.exits(); code != exitError {
+	if code := x.exits(); code != cli.ExitFailure {
 		t.Errorf("exit code %d", code)
 	}
 }

@@ -9,12 +9,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/reconcile"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func newTrash(c *cli) *cobra.Command {
+func newTrash(c *cli.Context) *cobra.Command {
 	var simulate, asJSON bool
 	var host string
 	cmd := &cobra.Command{
@@ -29,25 +32,25 @@ novaplan trash purge deletes them before their time.`,
   novaplan trash purge instance.db`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			session, err := visitRecord(cmd.Context(), c.placeWithout(".", simulate, "trash"))
+			session, err := connect.OpenExisting(cmd.Context(), connect.Locate(c, ".", simulate, "trash"))
 			if err != nil {
 				return err
 			}
-			defer session.close()
+			defer session.Close()
 			all, err := session.Trash(cmd.Context())
 			if err != nil {
 				return err
 			}
 			if host != "" {
-				others := hostsOf(all.Trash)
-				all.Trash = slices.DeleteFunc(all.Trash, func(w wire.Waste) bool { return !onHost(&w, host) })
+				others := trashHosts(all.Trash)
+				all.Trash = slices.DeleteFunc(all.Trash, func(w wire.Waste) bool { return !isOnHost(&w, host) })
 				if len(all.Trash) == 0 && len(others) > 0 && !asJSON {
-					c.note("Nothing in the trash is on %s. What there is, is on %s.", host, strings.Join(others, ", "))
+					c.Notef("Nothing in the trash is on %s. What there is, is on %s.", host, strings.Join(others, ", "))
 					return nil
 				}
 			}
 			if asJSON {
-				return writeJSON(c.Out, all)
+				return render.WriteJSON(c.Out, all)
 			}
 			return render.Trash(c.Out, all)
 		},
@@ -59,7 +62,7 @@ novaplan trash purge deletes them before their time.`,
 	return cmd
 }
 
-func newPurge(c *cli, simulate *bool, host *string) *cobra.Command {
+func newPurge(c *cli.Context, simulate *bool, host *string) *cobra.Command {
 	var all bool
 	var confirmed string
 	cmd := &cobra.Command{
@@ -72,7 +75,7 @@ What something still stands on is kept. What is on a host that doesn't answer is
 		Example: `  novaplan trash purge instance.db
   novaplan trash purge -host kvm2
   novaplan trash purge -all -confirm shop    # for scripts: the fleet's name`,
-		Args: atMost(1, "an address or a name"),
+		Args: cli.MaxArgs(1, "an address or a name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			chosen := len(args)
 			for _, said := range []bool{all, *host != ""} {
@@ -81,16 +84,16 @@ What something still stands on is kept. What is on a host that doesn't answer is
 				}
 			}
 			if chosen != 1 {
-				return usage(cmd,
+				return cli.UsageError(cmd,
 					"say what to delete: an address or name that novaplan trash lists, or -host HOST, or -all")
 			}
-			at := c.placeWithout(".", *simulate, "trash purge")
-			s, err := share(cmd.Context(), at, reconcile.Options{})
+			at := connect.Locate(c, ".", *simulate, "trash purge")
+			s, err := connect.OpenShared(cmd.Context(), at, reconcile.Options{})
 			if err != nil {
 				return err
 			}
-			defer s.close()
-			return c.purge(cmd.Context(), s, which{what: strings.Join(args, ""), host: *host}, confirmed)
+			defer s.Close()
+			return runPurge(cmd.Context(), c, s, trashSelector{name: strings.Join(args, ""), host: *host}, confirmed)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "everything in the trash of the fleet")
@@ -98,23 +101,23 @@ What something still stands on is kept. What is on a host that doesn't answer is
 	return cmd
 }
 
-// which says what of the trash is meant; nothing: all.
-type which struct{ what, host string }
+// trashSelector says what of the trash is meant; nothing: all.
+type trashSelector struct{ name, host string }
 
-// of returns the things that are meant, and the name that has to be typed for them.
-func (w which) of(fleet string, all []wire.Waste) ([]wire.Waste, string) {
-	if w.what == "" && w.host == "" {
+// match returns the things that are meant, and the name that has to be typed for them.
+func (w trashSelector) match(fleet string, all []wire.Waste) ([]wire.Waste, string) {
+	if w.name == "" && w.host == "" {
 		return all, fleet
 	}
-	name, address := "", requote(strings.TrimSuffix(w.what, "[*]"))
+	name, address := "", cli.RequoteKey(strings.TrimSuffix(w.name, "[*]"))
 	some := slices.DeleteFunc(slices.Clone(all), func(one wire.Waste) bool {
 		switch {
 		case w.host != "":
-			if !onHost(&one, w.host) {
+			if !isOnHost(&one, w.host) {
 				return true
 			}
 			name = one.HostName
-		case one.Name == w.what, one.ID == w.what, one.Address == address:
+		case one.Name == w.name, one.ID == w.name, one.Address == address:
 			name = one.Address
 		case string(spec.Address(one.Address).Block()) == address:
 			name = address
@@ -126,8 +129,8 @@ func (w which) of(fleet string, all []wire.Waste) ([]wire.Waste, string) {
 	return some, name
 }
 
-// hostsOf names the hosts that have something in the trash.
-func hostsOf(all []wire.Waste) []string {
+// trashHosts names the hosts that have something in the trash.
+func trashHosts(all []wire.Waste) []string {
 	var names []string
 	for i := range all {
 		names = append(names, all[i].HostName)
@@ -136,54 +139,30 @@ func hostsOf(all []wire.Waste) []string {
 	return slices.Compact(names)
 }
 
-func onHost(w *wire.Waste, host string) bool { return w.HostName == host || w.Host == requote(host) }
+func isOnHost(w *wire.Waste, host string) bool {
+	return w.HostName == host || w.Host == cli.RequoteKey(host)
+}
 
-// purge deletes what is meant, once its name was typed.
-func (c *cli) purge(ctx context.Context, s *session, w which, confirmed string) error {
+// runPurge deletes what is meant, once its name was typed.
+func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSelector, confirmed string) error {
 	list, err := s.Trash(ctx)
 	if err != nil {
 		return err
 	}
-	going, name := w.of(s.identity.Fleet, list.Trash)
+	going, name := w.match(s.Peer.Fleet, list.Trash)
 	if len(going) == 0 {
-		c.note("The trash has nothing of that. novaplan trash lists what it has.")
-		if w == (which{}) {
+		c.Notef("The trash has nothing of that. novaplan trash lists what it has.")
+		if w == (trashSelector{}) {
 			return nil
 		}
-		return exit(exitError)
+		return cli.ExitCode(cli.ExitFailure)
 	}
 	if err := render.Trash(c.Out, &wire.Wastes{Trash: going}); err != nil {
 		return err
 	}
-	if err := c.confirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",
+	if err := c.ConfirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",
 		render.CountOf(len(going), "thing is", "things are"))); err != nil {
 		return err
 	}
-	return c.purgeNow(ctx, s, going, name)
-}
-
-// purgeNow deletes things whose name was typed.
-func (c *cli) purgeNow(ctx context.Context, s *session, going []wire.Waste, name string) error {
-	request := wire.PurgeRequest{Confirmed: name, By: operator()}
-	bytes := map[string]int64{}
-	for i := range going {
-		request.Trash = append(request.Trash, going[i].ID)
-		bytes[going[i].ID] = going[i].Bytes
-	}
-	done, err := s.Purge(ctx, request)
-	if err != nil {
-		return err
-	}
-	var freed int64
-	for _, id := range done.Deleted {
-		freed += bytes[id]
-	}
-	c.note("%s deleted, %s are free again.", render.Count(len(done.Deleted), "thing"), render.Bytes(freed))
-	for _, kept := range done.Kept {
-		c.warn("Still there: %s: %s", kept.Address, kept.Why)
-	}
-	if len(done.Kept) > 0 {
-		return exit(exitError)
-	}
-	return nil
+	return apply.PurgeTrash(ctx, c, s, going, name)
 }

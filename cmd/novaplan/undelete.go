@@ -6,10 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-func newUndelete(c *cli) *cobra.Command {
-	var flags applyFlags
+func newUndelete(c *cli.Context) *cobra.Command {
+	var flags apply.Options
 	cmd := &cobra.Command{
 		Use:   "undelete ADDRESS...",
 		Short: "Bring terminated instances and deleted volumes back, with what their disks hold",
@@ -22,24 +24,25 @@ What an instance or a volume is, the spec says: put its block back first. Withou
   novaplan undelete 'instance.web[2]' volume.data`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usage(cmd, "undelete wants an address, such as instance.web[0]; -chdir says which folder")
+				return cli.UsageError(cmd,
+					"undelete wants an address, such as instance.web[0]; -chdir says which folder")
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			flags.asks, flags.target = nil, nil
+			flags.Asks, flags.Target = nil, nil
 			for _, arg := range args {
-				address, err := addressOf(cmd, strings.TrimSuffix(arg, "[*]"), "instance", "volume")
+				address, err := parseAddress(cmd, strings.TrimSuffix(arg, "[*]"), "instance", "volume")
 				if err != nil {
 					return err
 				}
-				flags.asks = append(flags.asks, wire.Ask{Action: "undelete", Instance: address})
-				flags.target = append(flags.target, address)
+				flags.Asks = append(flags.Asks, wire.Ask{Action: "undelete", Instance: address})
+				flags.Target = append(flags.Target, address)
 			}
-			return c.apply(cmd, ".", &flags, "undelete")
+			return runApply(c, cmd, ".", &flags, "undelete")
 		},
 	}
-	addLoaderFlags(cmd, &flags.loader)
-	addRevisit(cmd, &flags)
+	addLoaderFlags(cmd, &flags.Loader)
+	addRecordedFlags(cmd, &flags)
 	return cmd
 }

@@ -5,12 +5,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/images"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-func newValidate(c *cli) *cobra.Command {
-	var flags loader
+func newValidate(c *cli.Context) *cobra.Command {
+	var flags specdir.Loader
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "validate [DIR]",
@@ -19,29 +22,29 @@ func newValidate(c *cli) *cobra.Command {
 			"also in the format of local\nimages that are there. No host is asked, nothing is written.",
 		Example: `  novaplan validate
   novaplan validate -json examples/quickstart   # for editors`,
-		Args: atMost(1, "one folder"),
+		Args: cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			evaluate := flags.inspect
+			evaluate := flags.Evaluate
 			if asJSON {
-				evaluate = flags.inspectForJSON
+				evaluate = flags.EvaluateForJSON
 			}
-			folder, diags, err := evaluate(cmd.Context(), c, folderOf(args))
+			folder, diags, err := evaluate(cmd.Context(), c, cli.DirArg(args))
 			if err != nil {
 				return err
 			}
 			if !diags.HasErrors() {
-				diags = diags.Extend(inspectImages(folder))
+				diags = diags.Extend(images.CheckHeaders(folder))
 			}
 			if asJSON {
 				if err := lang.WriteJSON(c.Out, diags, folder.Files); err != nil {
 					return err
 				}
 				if diags.HasErrors() {
-					return exit(exitError)
+					return cli.ExitCode(cli.ExitFailure)
 				}
 				return nil
 			}
-			if err := c.diagnose(folder, diags); err != nil {
+			if err := c.PrintDiagnostics(folder, diags); err != nil {
 				return err
 			}
 			s := folder.Spec

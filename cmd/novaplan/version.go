@@ -12,19 +12,20 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-func newVersion(c *cli) *cobra.Command {
+func newVersion(c *cli.Context) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "version",
 		Short: "Say which version this is",
-		Args:  atMost(0, "no argument"),
+		Args:  cli.MaxArgs(0, "no argument"),
 		RunE: func(*cobra.Command, []string) error {
 			if !asJSON {
 				_, err := fmt.Fprintf(c.Out, "novaplan %s\n", version)
 				if strings.TrimPrefix(version, "v") != release() {
-					c.note("For required_version, this build counts as %s.", release())
+					c.Notef("For required_version, this build counts as %s.", release())
 				}
 				return err
 			}
@@ -39,15 +40,16 @@ func newVersion(c *cli) *cobra.Command {
 	return cmd
 }
 
-// upcoming is the release that this source is on the way to. Raise it after each one.
-const upcoming = "0.1.0"
+// nextRelease is the release that this source is on the way to. Raise it after each one.
+const nextRelease = "0.1.0"
 
 // release is the version that required_version is compared with. A build between releases counts as the one that it is
 // on the way to, as what that brings may be in it already.
-func release() string { return releaseOf(builtAs(version, debug.ReadBuildInfo)) }
+func release() string { return releaseOf(buildVersion(version, debug.ReadBuildInfo)) }
 
-// builtAs is the version that the linker was told, or that of the module when it was told none, as with go install.
-func builtAs(linked string, read func() (*debug.BuildInfo, bool)) string {
+// buildVersion is the version that the linker was told, or that of the module when it was told none, as with go
+// install.
+func buildVersion(linked string, read func() (*debug.BuildInfo, bool)) string {
 	if core, _, _ := strings.Cut(linked, "-"); strings.Contains(core, ".") { // else it is a commit
 		return linked
 	}
@@ -58,15 +60,15 @@ func builtAs(linked string, read func() (*debug.BuildInfo, bool)) string {
 }
 
 func releaseOf(built string) string {
-	next := semver.Must(semver.NewSemver(upcoming))
+	next := semver.Must(semver.NewSemver(nextRelease))
 	v, err := semver.NewSemver(built)
 	switch {
 	case err != nil || !strings.Contains(built, "."): // only a commit is known
-		return upcoming
+		return nextRelease
 	case v.Prerelease() == "" || v.Prerelease() == "dirty":
 		return v.Core().String()
 	case next.GreaterThan(v.Core()):
-		return upcoming
+		return nextRelease
 	}
 	return v.Core().String()
 }

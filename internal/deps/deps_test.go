@@ -15,6 +15,9 @@ import (
 
 const module = "github.com/novaplan/novaplan/"
 
+// cmd is the prefix of the packages below the command.
+const cmd = "cmd/novaplan/"
+
 // rooms lists, per folder, the folders of this module it may import. A folder stands for everything
 // below it that has no entry of its own. What is not listed may import nothing of the house.
 var rooms = map[string][]string{
@@ -64,12 +67,65 @@ var rooms = map[string][]string{
 		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/mutant",
 		"reconcile/doctor", "reconcile/takeover", "reconcile/driftcontrol", "reconcile/internal/commit"},
 
-	"cmd/novaplan": {"internal/escape", "spec", "spec/lang", "spec/watch", "cluster", "cluster/state", "cluster/seal",
-		"cluster/api",
-		"cluster/pki", "cluster/transport", "planner", "planner/placement", "reconcile", "reconcile/hypervisor",
-		"reconcile/hypervisor/libvirt", "reconcile/hypervisor/sim",
-		"reconcile/disk", "reconcile/operation", "reconcile/observe", "reconcile/recovery", "internal/durable",
-		"internal/textfile"},
+	// The command, from the bottom up: each package imports only those listed before it.
+	cmd + "internal/fixture": {},
+	cmd + "loop":             {},
+	cmd + "render":           {"cluster/api", "internal/escape"},
+	cmd + "tuning":           {},
+	cmd + "archive":          {"cluster", "cluster/state", "internal/durable", cmd + "loop", cmd + "render"},
+	cmd + "cli":              {"cluster/api", "internal/escape", "spec/lang", cmd + "render"},
+	cmd + "server/forward":   {cmd + "loop"},
+	cmd + "server/tokenuse":  {"cluster/state", cmd + "loop"},
+	cmd + "console":          {"internal/escape", cmd + "cli", cmd + "render"},
+	cmd + "images": {"cluster/api", "cluster/state", "internal/escape", "planner", "reconcile/disk",
+		"spec", "spec/lang", cmd + "cli", cmd + "render"},
+	cmd + "progress": {"cluster/api", "cluster/state", "internal/escape", cmd + "cli", cmd + "render"},
+	cmd + "secrets":  {"cluster/api", "cluster/seal", "spec", cmd + "cli"},
+	cmd + "server/config": {"cluster", "cluster/api", "cluster/pki", "cluster/seal", "cluster/state",
+		"internal/textfile", "planner", "reconcile", "spec/lang", cmd + "archive", cmd + "render",
+		cmd + "tuning"},
+	cmd + "server/metrics": {"cluster", "cluster/api", "cluster/pki", "cluster/state",
+		"cluster/transport", "planner", "reconcile", "spec", cmd + "archive", cmd + "server/tokenuse"},
+	cmd + "specdir": {"cluster/api", "internal/escape", "planner", "spec", "spec/lang", "spec/watch",
+		cmd + "cli", cmd + "render", cmd + "tuning"},
+	cmd + "backend": {"cluster/seal", "cluster/state", "reconcile", "reconcile/disk",
+		"reconcile/hypervisor", "reconcile/hypervisor/libvirt", "reconcile/hypervisor/sim",
+		"reconcile/operation", "spec", cmd + "images"},
+	cmd + "reload": {"cluster/api", "planner", "spec", "spec/lang", "spec/watch", cmd + "specdir"},
+	cmd + "connect": {"cluster", "cluster/api", "cluster/seal", "cluster/state", "internal/textfile",
+		"planner", "reconcile", "reconcile/hypervisor", "spec", cmd + "backend", cmd + "cli", cmd + "loop",
+		cmd + "secrets", cmd + "server/config"},
+	cmd + "execution": {"cluster/api", "cluster/state", cmd + "cli", cmd + "connect", cmd + "progress",
+		cmd + "render"},
+	cmd + "operator": {"cluster", "cluster/api", "cluster/seal", "cluster/state", "internal/durable",
+		"planner", "reconcile", "spec", cmd + "archive", cmd + "backend", cmd + "cli", cmd + "connect",
+		cmd + "render", cmd + "server/config"},
+	cmd + "planning": {"cluster", "cluster/api", "cluster/state", "internal/durable", "reconcile",
+		"spec", "spec/lang", cmd + "cli", cmd + "connect", cmd + "images", cmd + "render", cmd + "secrets",
+		cmd + "specdir"},
+	cmd + "server": {"cluster", "cluster/api", "cluster/pki", "cluster/seal", "cluster/state",
+		"cluster/transport", "planner", "reconcile", "reconcile/disk", "spec", "spec/watch",
+		cmd + "archive", cmd + "backend", cmd + "cli", cmd + "connect", cmd + "images", cmd + "loop", cmd + "reload",
+		cmd + "secrets", cmd + "server/config", cmd + "server/forward", cmd + "server/metrics",
+		cmd + "server/tokenuse", cmd + "specdir"},
+	cmd + "serverkey": {"cluster", "cluster/api", "cluster/seal", cmd + "cli", cmd + "connect",
+		cmd + "render"},
+	cmd + "tls": {"cluster/api", "cluster/pki", "cluster/state", cmd + "cli", cmd + "connect",
+		cmd + "render"},
+	cmd + "token": {"cluster/api", cmd + "cli", cmd + "connect", cmd + "render", cmd + "server/config",
+		cmd + "server/tokenuse"},
+	cmd + "apply": {"cluster", "cluster/api", "cluster/state", "planner", "reconcile", "spec",
+		"spec/lang", cmd + "cli", cmd + "connect", cmd + "execution", cmd + "planning", cmd + "progress",
+		cmd + "render", cmd + "secrets", cmd + "specdir"},
+	cmd + "watcher": {"cluster", "cluster/api", "cluster/seal", "cluster/state", "planner",
+		"reconcile", "spec", "spec/watch", cmd + "cli", cmd + "connect", cmd + "execution", cmd + "images",
+		cmd + "loop", cmd + "planning", cmd + "progress", cmd + "reload", cmd + "render", cmd + "secrets",
+		cmd + "specdir"},
+	"cmd/novaplan": {"cluster", "cluster/api", "cluster/state", "internal/escape",
+		"internal/textfile", "planner", "reconcile", "spec", "spec/lang", "spec/watch", cmd + "apply",
+		cmd + "cli", cmd + "connect", cmd + "console", cmd + "images", cmd + "operator", cmd + "planning",
+		cmd + "progress", cmd + "render", cmd + "secrets", cmd + "server", cmd + "server/config", cmd + "serverkey",
+		cmd + "specdir", cmd + "tls", cmd + "token", cmd + "tuning", cmd + "watcher"},
 }
 
 // outside is what only some rooms may import of other modules and of the standard library.
@@ -78,14 +134,19 @@ var outside = []struct {
 	rooms []string
 	why   string
 }{
-	{"github.com/hashicorp/hcl", []string{"spec/lang", "cmd/novaplan"}, "only the language knows HCL"},
-	{"github.com/zclconf/go-cty", []string{"spec/lang", "cmd/novaplan"}, "only the language knows cty"},
+	{"github.com/hashicorp/hcl", []string{"spec/lang", "cmd/novaplan", cmd + "cli", cmd + "images",
+		cmd + "server/config", cmd + "specdir"}, "only the language knows HCL"},
+	{"github.com/zclconf/go-cty", []string{"spec/lang", cmd + "server/config"}, "only the language knows cty"},
 	{"github.com/digitalocean/go-libvirt", []string{"reconcile/hypervisor/libvirt"}, "only the driver knows libvirt"},
 	{"github.com/hashicorp/raft", []string{"cluster"}, "only the cluster knows raft"},
 	{"github.com/danielgtaylor/huma", []string{"cluster/api"}, "only the API knows what it is built with"},
-	{"github.com/spf13/cobra", []string{"cmd/novaplan"}, "only the command line knows cobra"},
+	{"github.com/spf13/cobra", []string{"cmd/novaplan", cmd + "cli", cmd + "operator", cmd + "serverkey", cmd + "tls",
+		cmd + "token"}, "only the command line knows cobra"},
 	{"golang.org/x/sys", []string{"spec/watch"}, "what differs between systems is in internal/platform"},
-	{"net/http", []string{"cluster/api", "reconcile/disk", "cmd/novaplan"},
+	{"net/http", []string{
+		"cluster/api", "reconcile/disk", cmd + "connect", cmd + "server", cmd + "server/forward",
+		cmd + "server/metrics",
+	},
 		"only the API and image downloads speak HTTP"},
 }
 

@@ -1,0 +1,150 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/reconcile"
+)
+
+// Folder plans the spec in dir, shows the plan, asks for approval and carries it out.
+func Folder(ctx context.Context, c *cli.Context, dir string, opts *Options, command string) error {
+	p, err := planning.Load(ctx, c, dir, &opts.Source, command)
+	if err != nil {
+		return err
+	}
+	p.Session, err = connect.OpenWriter(ctx, p.Location, cluster.Options{Fleet: p.Spec.Fleet},
+		reconcile.Options{Parallelism: opts.Parallelism})
+	if err != nil {
+		return err
+	}
+	if err := p.PlanAndCheck(ctx, c, opts.ToWire(), secrets.ForApply); err != nil {
+		return err // The session is closed already.
+	}
+	defer p.Session.Close()
+	return (&applier{c: c, p: p, opts: opts, command: command}).run(ctx)
+}
+
+// SavedPlan carries out the saved plan at path, or nothing if that is stale.
+func SavedPlan(ctx context.Context, c *cli.Context, path string, opts *Options, command string) error {
+	p, err := planning.OpenSaved(ctx, c, path, reconcile.Options{Parallelism: opts.Parallelism}, command)
+	if err != nil {
+		return err
+	}
+	defer p.Session.Close()
+	return (&applier{c: c, p: p, opts: opts, command: command}).run(ctx)
+}
+
+// applier is one apply, from the plan to the outputs.
+type applier struct {
+	c       *cli.Context
+	p       *planning.Proposal
+	opts    *Options
+	command string
+
+	firstBase  uint64           // the revision that the first plan was made against
+	unattended *wire.Unattended // nil: a person has agreed, or nobody else has applied meanwhile
+}
+
+// maxAttempts is how often a plan that became stale is shown and asked about again.
+const maxAttempts = 20
+
+func (a *applier) run(ctx context.Context) error {
+	a.firstBase = a.p.Plan.Base
+	for range maxAttempts {
+		again, err := a.attempt(ctx)
+		if !again {
+			return err
+		}
+	}
+	return errors.New("the fleet changes faster than it can be planned; try again when it is quiet")
+}
+
+// attempt shows the plan, asks and carries it out. It reports true when the plan was stale.
+func (a *applier) attempt(ctx context.Context) (again bool, err error) {
+	if a.opts.Purge {
+		a.p.Plan = withoutTrashWarnings(a.p.Plan)
+	}
+	plan := a.p.Plan
+	if err := a.showPlan(); err != nil {
+		return false, err
+	}
+	// A spec of which nothing can be done doesn't come into force either: the last good one stays.
+	if len(plan.Refused()) > 0 || plan.Blocked() && plan.Empty() {
+		a.c.Notef("\nNothing was done.")
+		if plan.Base > a.firstBase {
+			a.c.Notef(
+				"Somebody else applied at the same time (novaplan history). Get that change into your files first.")
+		}
+		return false, cli.ExitCode(cli.ExitFailure)
+	}
+	if a.p.Request.From != (wire.From{}) {
+		for _, line := range irreversibleChanges(plan) {
+			a.c.Notef("! %s", line)
+		}
+	}
+	if err := a.obtainApproval(ctx); err != nil {
+		return false, err
+	}
+	r, err := a.execute(ctx)
+	if err != nil {
+		return false, err
+	}
+	if r.Stale != nil && r.Interrupted {
+		return false, context.Canceled
+	}
+	if r.Stale != nil {
+		return a.handleStale(r.Stale)
+	}
+	if err := a.finish(ctx, r); err != nil || !a.opts.Purge {
+		return false, err
+	}
+	return false, a.purgeAll(ctx)
+}
+
+func (a *applier) showPlan() error {
+	if a.opts.JSON {
+		return json.NewEncoder(a.c.Out).Encode(wire.Event{
+			FormatVersion: wire.EventFormat, Type: wire.EventPlan, At: time.Now().UTC(), Plan: a.p.Plan,
+		})
+	}
+	return a.p.Show(a.c, &a.opts.Options)
+}
+
+// confirm wants a yes to the plan that was shown.
+func (a *applier) confirm(ctx context.Context) error {
+	if a.opts.Purge {
+		return a.confirmPurge(ctx)
+	}
+	question := "Do this?"
+	if a.command == "destroy" || a.opts.Destroy {
+		question = "Really terminate all of this?"
+	}
+	return a.c.Confirm(ctx, "\n%s", question)
+}
+
+// handleStale takes the plan as it is now. A saved plan is refused instead: somebody agreed to it and nothing else.
+func (a *applier) handleStale(plan *wire.Plan) (again bool, err error) {
+	if a.p.Saved {
+		e := &wire.Error{
+			Code: "stale", Message: "the saved plan is stale: the fleet or its record changed since it was made",
+			Detail: []string{"Nothing was changed. Plan again, and look at what is different now."},
+		}
+		return false, e
+	}
+	if a.p.Folder != nil && !a.p.Request.Options.Destroy {
+		specdir.RefuseMisnamed(plan, a.p.Folder.Beside())
+	}
+	a.c.Notef("\nThe fleet changed meanwhile and nothing was done yet. This is the plan now:\n")
+	a.p.Plan = plan
+	return true, nil
+}

@@ -1,0 +1,110 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+// showOutputs ends an apply with where everything is and the spec's outputs.
+func (a *applier) showOutputs(ctx context.Context) error {
+	if plan := a.p.Plan; plan.Empty() && len(plan.Errors) > 0 && !a.opts.JSON {
+		return nil // nothing came of it: what the outputs say would only hide the errors
+	}
+	status, err := a.fetchStatus(ctx)
+	if err != nil {
+		return err
+	}
+	var values []lang.OutputValue
+	if !a.p.Request.Options.Destroy { // nothing is left that they could speak of
+		values = a.evaluateOutputs(status)
+	}
+	if a.opts.JSON {
+		e := wire.Event{
+			Type: wire.EventOutputs, At: time.Now().UTC(), Status: status, Outputs: map[string]json.RawMessage{},
+		}
+		for _, v := range values {
+			if !v.Sensitive {
+				e.Outputs[v.Name] = v.JSON
+			}
+		}
+		return json.NewEncoder(a.c.Out).Encode(e)
+	}
+	if shown := a.opts.filterInstances(status.Instances); len(shown) > 0 && !a.p.Plan.Empty() && !a.opts.Concise {
+		fmt.Fprintln(a.c.Out)
+		if err := render.Addresses(a.c.Out, shown); err != nil {
+			return err
+		}
+	}
+	if len(values) == 0 {
+		return nil
+	}
+	fmt.Fprintln(a.c.Out, "\nOutputs:")
+	for _, v := range values {
+		fmt.Fprintf(a.c.Out, "  %s = %s\n", v.Name, formatOutput(v))
+	}
+	return nil
+}
+
+// fetchStatus asks a controller in this process directly: the end of a large apply is when it needs the most memory.
+func (a *applier) fetchStatus(ctx context.Context) (*wire.Status, error) {
+	if local := a.p.Session.Local; local != nil {
+		return local.Handler.FleetStatus(ctx)
+	}
+	return a.p.Session.Status(ctx, wire.StatusRequest{})
+}
+
+// evaluateOutputs computes the outputs with what is known now. What the record has, and no folder, has none.
+func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
+	if a.p.Folder == nil {
+		return nil
+	}
+	decided := make(map[spec.Address]lang.Decided, len(status.Instances))
+	for i := range status.Instances {
+		in := &status.Instances[i]
+		if in.Host == "" {
+			continue
+		}
+		d := lang.Decided{Host: spec.Address(in.Host), State: in.State, UUID: in.UUID}
+		for _, n := range in.NICs {
+			d.NICs = append(d.NICs, lang.DecidedNIC{FixedIP: n.IP, MAC: n.MAC})
+		}
+		decided[spec.Address(in.Address)] = d
+	}
+	values, diags := a.p.Folder.Outputs(decided)
+	switch {
+	case diags.HasErrors() && slices.ContainsFunc(a.p.Spec.Instances, func(in spec.Instance) bool {
+		return decided[in.Address].Host == ""
+	}):
+		a.c.Notef("\nOutputs that need what isn't there are left out.") // their own errors would hide why it isn't
+	default:
+		_ = a.c.PrintDiagnostics(a.p.Folder, diags) // said; what was done is done
+	}
+	return values
+}
+
+// formatOutput writes a value for people.
+func formatOutput(v lang.OutputValue) string {
+	if v.Sensitive {
+		return "(sensitive)"
+	}
+	var value any
+	if json.Unmarshal(v.JSON, &value) != nil {
+		return string(v.JSON)
+	}
+	switch value.(type) {
+	case map[string]any, []any:
+		text, err := json.MarshalIndent(value, "  ", "  ")
+		if err == nil {
+			return string(text)
+		}
+	}
+	return string(v.JSON)
+}

@@ -1,0 +1,108 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/planner"
+)
+
+// withoutTrashWarnings leaves out of a plan that hosts stay claimed for their trash: that goes next.
+func withoutTrashWarnings(p *wire.Plan) *wire.Plan {
+	shown := *p
+	shown.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool {
+		return m.Code == planner.CodeHostHoldsTrash
+	})
+	return &shown
+}
+
+// confirmPurge has somebody type the fleet's name before all of it is deleted for good.
+func (a *applier) confirmPurge(ctx context.Context) error {
+	// found out later, everything would be terminated by then
+	if level := a.p.Session.Peer.Level; a.p.Session.Local == nil && level < state.LevelContent {
+		return fmt.Errorf("-purge: not every member of the cluster can do that yet (the record is at level %d, "+
+			"this needs level %d): update them first", level, state.LevelContent)
+	}
+	s, err := a.p.Session.Status(ctx, wire.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	what := fmt.Sprintf("All of fleet %s is deleted for good: %s, %s, %s, and %s in the trash. "+
+		"Nothing brings that back.", a.p.Session.Peer.Fleet,
+		render.Count(a.p.Plan.Summary.Existing, "instance"), render.Count(len(s.Volumes), "volume"),
+		render.Count(len(s.Snapshots), "snapshot"),
+		render.Count(len(s.Trash), "thing"))
+	return a.c.ConfirmName(ctx, a.p.Session.Peer.Fleet, a.opts.ConfirmName, what)
+}
+
+// purgeAll deletes what a destroy has left in the trash, with the snapshots that outlive instances, and lets the hosts
+// go.
+func (a *applier) purgeAll(ctx context.Context) error {
+	s, err := a.p.Session.Status(ctx, wire.StatusRequest{})
+	if err != nil {
+		return err
+	}
+	var asks []wire.Ask
+	for i := range s.Snapshots {
+		asks = append(asks, wire.Ask{Action: "discard", Instance: s.Snapshots[i].Address})
+	}
+	if len(asks) > 0 {
+		if err := a.applyFollowUp(ctx, wire.PlanRequest{Options: wire.Options{Asks: asks}}); err != nil {
+			return err
+		}
+	}
+	all, err := a.p.Session.Trash(ctx)
+	if err != nil {
+		return err
+	}
+	if len(all.Trash) > 0 {
+		if err := PurgeTrash(ctx, a.c, a.p.Session, all.Trash, a.p.Session.Peer.Fleet); err != nil {
+			return err
+		}
+	}
+	return a.applyFollowUp(ctx, a.p.Request)
+}
+
+// applyFollowUp plans and carries out what is left of something that was agreed to as a whole.
+func (a *applier) applyFollowUp(ctx context.Context, request wire.PlanRequest) error {
+	p, opts := *a.p, *a.opts
+	opts.Purge, opts.AutoApprove, opts.confirmed = false, true, true
+	var err error
+	if p.Plan, err = p.Session.Plan(ctx, request); err != nil || p.Plan.Empty() && !p.Plan.Blocked() {
+		return err
+	}
+	p.Request = request
+	return (&applier{c: a.c, p: &p, opts: &opts, command: a.command}).run(ctx)
+}
+
+// PurgeTrash deletes things whose name was typed.
+func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, going []wire.Waste, name string) error {
+	request := wire.PurgeRequest{Confirmed: name, By: cli.UserAtHost()}
+	bytes := map[string]int64{}
+	for i := range going {
+		request.Trash = append(request.Trash, going[i].ID)
+		bytes[going[i].ID] = going[i].Bytes
+	}
+	done, err := s.Purge(ctx, request)
+	if err != nil {
+		return err
+	}
+	var freed int64
+	for _, id := range done.Deleted {
+		freed += bytes[id]
+	}
+	c.Notef("%s deleted, %s are free again.", render.Count(len(done.Deleted), "thing"), render.Bytes(freed))
+	for _, kept := range done.Kept {
+		c.Warnf("Still there: %s: %s", kept.Address, kept.Why)
+	}
+	if len(done.Kept) > 0 {
+		return cli.ExitCode(cli.ExitFailure)
+	}
+	return nil
+}

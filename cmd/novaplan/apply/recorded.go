@@ -1,0 +1,94 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
+	"github.com/novaplan/novaplan/reconcile"
+)
+
+// Recorded plans and applies a spec that the record holds: an older revision or a pending plan, as selected by
+// from, or else the spec in force with the one-off events in opts.
+func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, opts *Options, command string) error {
+	p, err := loadForRebuild(ctx, c, dir, opts, command)
+	if err != nil {
+		return err
+	}
+	if p == nil {
+		p = &planning.Proposal{Location: connect.Locate(c, dir, opts.Simulate, command)}
+	}
+	if p.Session, err = connect.OpenShared(ctx, p.Location,
+		reconcile.Options{Parallelism: opts.Parallelism}); err != nil {
+		return err
+	}
+	defer p.Session.Close()
+	if worker := p.Session.Executor(); worker != "" && opts.ParallelismSet {
+		WarnParallelism(c, worker)
+	}
+	if err := planRecorded(ctx, c, p, from, opts, command); err != nil {
+		return err
+	}
+	if opts.Message == "" && from.Revision > 0 {
+		opts.Message = fmt.Sprintf("rollback to revision %d", from.Revision)
+	}
+	a := &applier{c: c, p: p, opts: opts, command: command}
+	if err := a.run(ctx); err != nil {
+		if len(opts.Asks) > 0 {
+			hintUnapplied(ctx, c, p)
+		}
+		return err
+	}
+	if from.Revision > 0 && !p.Plan.Empty() {
+		c.Notef("\nThe files of the spec were not changed. Put them back too: " +
+			"the next apply of the folder would undo " +
+			"the rollback.")
+	}
+	return nil
+}
+
+// planRecorded asks for the plan of what a command wants once, by the spec that counts for it.
+func planRecorded(
+	ctx context.Context, c *cli.Context, p *planning.Proposal, from wire.From, opts *Options, command string,
+) error {
+	if command == "rebuild" {
+		if err := printRebuildSource(ctx, c, p, opts); err != nil {
+			return err
+		}
+	}
+	if p.Folder != nil {
+		err := p.PlanAndCheck(ctx, c, opts.ToWire(), secrets.ForApply)
+		p.Folder = nil // its outputs are about more than what was asked for
+		return err
+	}
+	var err error
+	p.Request = wire.PlanRequest{From: from, Options: opts.ToWire()}
+	if p.Plan, err = p.Session.Plan(ctx, p.Request); err != nil || len(opts.Asks) == 0 || command == "rebuild" {
+		return err
+	}
+	return checkAgainstFiles(ctx, c, p, opts)
+}
+
+// irreversibleChanges says what of a plan no later plan brings back.
+func irreversibleChanges(p *wire.Plan) []string {
+	var lines []string
+	for _, ch := range p.Changes {
+		switch ch.Action {
+		case "terminate":
+			lines = append(lines,
+				fmt.Sprintf("%s is terminated: its disks are in the trash for a while, then they are gone", ch.Address))
+		case "create":
+			lines = append(lines,
+				fmt.Sprintf("%s is made anew: what an earlier one had on its disks doesn't come back", ch.Address))
+		}
+	}
+	const most = 20
+	if more := len(lines) - most; more > 0 {
+		lines = append(lines[:most], fmt.Sprintf("... and so are %d more", more))
+	}
+	return lines
+}

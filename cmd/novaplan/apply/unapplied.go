@@ -1,0 +1,164 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/planner"
+)
+
+// loadForRebuild loads the folder that a rebuild goes by; nil when there is none here, or it isn't to count.
+func loadForRebuild(
+	ctx context.Context, c *cli.Context, dir string, opts *Options, command string,
+) (*planning.Proposal, error) {
+	if command != "rebuild" || opts.AsApplied || !specdir.HasSpec(dir) {
+		return nil, nil
+	}
+	p, err := planning.Load(ctx, c, dir, &opts.Source, command)
+	if err != nil {
+		c.Notef("A rebuild tells its guest what the files say. To go by the spec that was applied last instead: " +
+			"-as-applied.")
+		return nil, err
+	}
+	return p, nil
+}
+
+// printRebuildSource says before anybody is asked whose word the new disks get.
+func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
+	if opts.JSON {
+		return nil
+	}
+	if p.Folder != nil {
+		c.Notef("New disks are built, and their guests told, as the files here say. " +
+			"Whatever else is different in them waits for novaplan apply.")
+		return nil
+	}
+	s, err := p.Session.Status(ctx, wire.StatusRequest{})
+	if err == nil {
+		c.Notef("New disks are built, and their guests told, as it was applied last: revision %d.", s.Revision)
+	}
+	return err
+}
+
+// checkAgainstFiles refuses a one-off event that the files here don't allow, though the spec that was applied last
+// does: the next apply would undo it, or it is exactly what somebody has just forbidden.
+func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
+	if opts.AsApplied || p.Folder != nil || p.Plan.Empty() || !specdir.HasSpec(p.Location.Dir) {
+		return nil
+	}
+	now := loadCurrentFiles(ctx, c, p, opts)
+	if now == nil {
+		return nil
+	}
+	now.Request.Options = p.Request.Options
+	now.Request.Options.Asks = pinDestinations(p.Request.Options.Asks, p.Plan)
+	plan, err := p.Session.Plan(ctx, now.Request)
+	if err != nil {
+		return err
+	}
+	for i := range p.Plan.Changes {
+		address := p.Plan.Changes[i].Address
+		if slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool { return ch.Address == address }) {
+			continue
+		}
+		if why := findObjection(plan, address); why != "" {
+			return &wire.Error{
+				Code:    api.CodeRefused,
+				Message: "the files here are against it, though they were not applied yet: " + why,
+				Detail: []string{
+					"novaplan apply first, or take the change back. -as-applied goes by the spec that was " +
+						"applied last.",
+				},
+			}
+		}
+	}
+	for _, m := range plan.Warnings {
+		if m.Code == planner.CodeUnapplied {
+			c.Notef("This goes by the spec that was applied last: %s. See novaplan plan.", m.Summary)
+		}
+	}
+	return nil
+}
+
+// loadCurrentFiles is what the files here say, of the same fleet; nil when they can't be read. Nobody in need of a
+// reboot has to mend them first.
+func loadCurrentFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) *planning.Proposal {
+	_, files, err := opts.EvaluateInChild(ctx, c, p.Location.Dir) // a record is open in this process
+	if err != nil || files == nil {
+		c.Notef("The files here have mistakes (novaplan validate shows them): " +
+			"this goes by the spec that was applied last.")
+		return nil
+	}
+	now, err := p.WithSpec(ctx, c, files)
+	if err != nil {
+		return nil // a folder of another fleet
+	}
+	return now
+}
+
+// pinDestinations returns what was asked for, with migrations to where the plan takes them.
+func pinDestinations(asks []wire.Ask, plan *wire.Plan) []wire.Ask {
+	var out []wire.Ask
+	for _, ask := range asks {
+		if ask.Action != "migrate" {
+			out = append(out, ask)
+			continue
+		}
+		for i := range plan.Changes {
+			if ch := &plan.Changes[i]; ch.To != "" && askCovers(ch.Address, ask) {
+				one := ask
+				one.Instance, one.Host = ch.Address, ch.To
+				out = append(out, one)
+			}
+		}
+	}
+	return out
+}
+
+// findObjection says what a plan has against something being done to an instance, "" for nothing. That its block is
+// gone doesn't matter to a one-off event.
+func findObjection(plan *wire.Plan, address string) string {
+	for _, m := range plan.Errors {
+		if m.Address == address && m.Code != "no-instance" {
+			return m.Summary
+		}
+	}
+	for _, u := range plan.Unplaced {
+		switch {
+		case u.Address != address:
+		case u.Placement != nil && u.Placement.Nearest != nil:
+			return fmt.Sprintf("%s can't be on %s: %s", address, u.Placement.Nearest.Name, u.Placement.Nearest.Message)
+		default:
+			return fmt.Sprintf("%s %s", address, u.Reason.Message)
+		}
+	}
+	return ""
+}
+
+// hintUnapplied says, when a one-off event was refused, that it wouldn't be by what the folder says now: such events go
+// by the spec in force. A folder that can't be read, or has none, says nothing.
+func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal) {
+	if p.Plan == nil || !p.Plan.Blocked() {
+		return
+	}
+	// a record is open in this process
+	_, files, err := new(specdir.Loader).EvaluateInChild(ctx, c, p.Location.Dir)
+	if err != nil || files == nil {
+		return
+	}
+	now, err := p.WithSpec(ctx, c, files)
+	if err != nil {
+		return
+	}
+	now.Request.Options = p.Request.Options
+	if plan, err := p.Session.Plan(ctx, now.Request); err == nil && !plan.Blocked() {
+		c.Notef("This goes by the spec that was applied last. By what the files say now it can be done: " +
+			"novaplan apply first.")
+	}
+}

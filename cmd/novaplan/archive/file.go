@@ -1,0 +1,93 @@
+package archive
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/internal/durable"
+	"github.com/novaplan/novaplan/internal/platform"
+)
+
+// File is an archive of a record that is being written. It is for its owner only, and gets its name when it is
+// whole and safe on disk.
+type File struct {
+	*os.File
+	path string
+	Info cluster.SnapshotInfo // once it is kept
+}
+
+// Create begins a new archive. It fails if path exists.
+func Create(path string) (*File, error) {
+	if _, err := os.Lstat(path); err == nil {
+		return nil, fmt.Errorf("%s exists already: name another file, or use -force", path)
+	}
+	return Replace(path)
+}
+
+// Replace begins an archive that replaces any file at path when it is committed.
+func Replace(path string) (*File, error) {
+	tmp, err := platform.CreatePrivate(filepath.Dir(path), ".snapshot-*") // mode 0600
+	if err != nil {
+		return nil, err
+	}
+	return &File{File: tmp, path: path}, nil
+}
+
+// Commit checks what was written and gives it its name. Whoever has heard of no error finds the file there, also after
+// the power went off.
+func (f *File) Commit() (err error) {
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	if f.Info, err = cluster.InspectSnapshot(f); err != nil {
+		return fmt.Errorf("what came isn't whole: %w", err)
+	}
+	return durable.Settle(f.File, f.path)
+}
+
+// Discard removes what wasn't kept.
+func (f *File) Discard() {
+	_ = f.Close() // it may be closed already
+	_ = os.Remove(f.Name())
+}
+
+// Newest returns path itself, or of a folder its newest archive. The time in a name counts before that of the
+// file, which a copy doesn't keep.
+func Newest(path string) (string, error) {
+	if info, err := os.Stat(path); err != nil {
+		return "", fmt.Errorf("%s: %w", path, render.WithoutPath(err))
+	} else if !info.IsDir() {
+		return path, nil
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return "", err
+	}
+	var name string
+	var newest time.Time
+	for _, entry := range entries {
+		info, err := entry.Info()
+		if err != nil || info.IsDir() || filepath.Ext(entry.Name()) != extension {
+			continue // after an error: the server has just deleted it
+		}
+		stamp, _, _ := strings.Cut(entry.Name(), "-")
+		at, err := time.Parse(timeLayout, stamp)
+		if err != nil {
+			at = info.ModTime()
+		}
+		if at.After(newest) {
+			name, newest = entry.Name(), at
+		}
+	}
+	if name == "" {
+		return "", fmt.Errorf("%s has no file *%s: name an archive, or the dir of a server's archive block",
+			path, extension)
+	}
+	return filepath.Join(path, name), nil
+}

@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"strconv"
+	"strings"
+)
+
+// NormalizeFlags lets long flags be written with one dash, as Terraform's users write them: -out=x
+// becomes --out=x. What stands after -- is left alone, and so is -o, which is a short flag.
+func NormalizeFlags(args []string) []string {
+	short := shorthands()
+	out := make([]string, len(args))
+	for i, a := range args {
+		if a == "--" {
+			copy(out[i:], args[i:])
+			break
+		}
+		out[i] = a
+		if len(a) < 3 || a[0] != '-' || a[1] == '-' {
+			continue
+		}
+		name, _, _ := strings.Cut(a[1:], "=")
+		if len(name) > 1 && !short[a] {
+			out[i] = "-" + a
+		}
+	}
+	return out
+}
+
+// shorthands returns the short flags that take a value written right behind them: -ojson.
+func shorthands() map[string]bool {
+	known := map[string]bool{}
+	for _, format := range []string{"table", "wide", "json", "yaml", "text"} {
+		known["-o"+format] = true
+	}
+	return known
+}
+
+// DirArg is the optional argument DIR.
+func DirArg(args []string) string {
+	if len(args) == 0 {
+		return "."
+	}
+	return args[0]
+}
+
+// RequoteKey puts the quotes back that a shell took off a key: instance.db[standby].
+func RequoteKey(text string) string {
+	open := strings.LastIndexByte(text, '[')
+	if open < 0 || !strings.HasSuffix(text, "]") {
+		return text
+	}
+	key := text[open+1 : len(text)-1]
+	if _, err := strconv.Atoi(key); err == nil || strings.ContainsAny(key, `"[]`) || key == "" {
+		return text
+	}
+	return text[:open+1] + strconv.Quote(key) + "]"
+}

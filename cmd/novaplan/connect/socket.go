@@ -1,0 +1,58 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/client"
+	"github.com/novaplan/novaplan/internal/platform"
+)
+
+// dialTimeout bounds how long a process that has the record open may take to answer.
+const dialTimeout = 2 * time.Second
+
+// dialOwner connects to the process that has the record open, if there is one.
+func dialOwner(ctx context.Context, p Location) *Session {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	socket := cluster.Socket(p.RecordDir())
+	connect := func(ctx context.Context) (net.Conn, error) { return platform.DialLocal(ctx, socket) }
+	c := client.New(connect)
+	id, err := c.Identity(ctx)
+	if err != nil {
+		c.Close()
+		return nil
+	}
+	return &Session{Client: c, Peer: id, dial: connect}
+}
+
+// ListenLocal opens the socket for who runs the server, and root. One that was left there is nobody's: its
+// folder is locked.
+func ListenLocal(path string) (net.Listener, error) {
+	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("socket: %w", err)
+	}
+	l, err := platform.ListenLocal(path)
+	if err != nil {
+		return nil, fmt.Errorf("socket: %w", err)
+	}
+	return l, nil
+}
+
+// serveSocket serves the handler to other processes, in the record's folder.
+func serveSocket(p Location, handler http.Handler) (*http.Server, error) {
+	l, err := ListenLocal(cluster.Socket(p.RecordDir()))
+	if err != nil {
+		return nil, err
+	}
+	server := &http.Server{Handler: handler, ConnContext: auth.ConnContext}
+	go func() { _ = server.Serve(l) }()
+	return server, nil
+}

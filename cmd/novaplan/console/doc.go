@@ -1,0 +1,2 @@
+// Package console connects the user to a guest. Attach and PrintOutput serve the serial port, ServeVNC the display.
+package console

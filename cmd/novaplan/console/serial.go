@@ -1,0 +1,112 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"github.com/charmbracelet/x/term"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/internal/escape"
+	"github.com/novaplan/novaplan/internal/platform"
+)
+
+// PrintOutput prints what comes until the time is over, and says so when nothing came.
+func PrintOutput(
+	ctx context.Context, c *cli.Context, address string, port io.ReadWriteCloser, wait time.Duration,
+) error {
+	stop := time.AfterFunc(wait, func() { port.Close() })
+	defer stop.Stop()
+	end := context.AfterFunc(ctx, func() { port.Close() })
+	defer end()
+	said, err := io.Copy(escape.Raw(c.Out), port)
+	if err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) &&
+		!errors.Is(err, os.ErrClosed) {
+		return fmt.Errorf("console: %w", err)
+	}
+	if said == 0 && ctx.Err() == nil {
+		c.Notef("%s said nothing on its serial port within %s. -for listens longer; without -log, "+
+			"press Enter to wake a login.", address, wait)
+	}
+	return ctx.Err()
+}
+
+// Attach connects the terminal until somebody leaves.
+func Attach(c *cli.Context, address string, port io.ReadWriteCloser) error {
+	keys := c.In
+	if in, ok := c.In.(*os.File); ok && term.IsTerminal(in.Fd()) {
+		c.Notef("Connected to %s. Leave with Ctrl-] or ~.", address)
+		old, err := term.MakeRaw(in.Fd())
+		if err != nil {
+			return fmt.Errorf("console: %w", err)
+		}
+		defer func() { _ = term.Restore(in.Fd(), old); c.Notef("") }()
+		keys = platform.Keys(in)
+	}
+	done := make(chan error, 2)
+	go func() { _, err := io.Copy(escape.Raw(c.Out), port); done <- err }()
+	go func() { done <- copyInput(port, keys) }()
+	err := <-done
+	port.Close()
+	if err == nil || errors.Is(err, errDetached) || errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return fmt.Errorf("console: %w", err)
+}
+
+var errDetached = errors.New("left")
+
+// detachKey is Ctrl-], as in telnet and virsh.
+const detachKey = 0x1d
+
+// copyInput copies what is typed until the escape: Ctrl-], or ~. at the beginning of a line. ~~ is one ~.
+func copyInput(port io.Writer, in io.Reader) error {
+	buf := make([]byte, 1024)
+	escape := escapeFilter{lineStart: true}
+	for {
+		n, err := in.Read(buf)
+		out, left := escape.filter(buf[:n])
+		if _, err := port.Write(out); err != nil {
+			return err
+		}
+		if left {
+			return errDetached
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// escapeFilter looks for the escape in what is typed.
+type escapeFilter struct {
+	lineStart bool // at the beginning of a line
+	tilde     bool // a ~ at the beginning was held back
+}
+
+func (e *escapeFilter) filter(in []byte) (out []byte, left bool) {
+	var b bytes.Buffer
+	for _, ch := range in {
+		if ch == detachKey || e.tilde && ch == '.' {
+			return b.Bytes(), true
+		}
+		if e.tilde {
+			e.tilde = false
+			if ch != '~' {
+				b.WriteByte('~')
+			}
+		} else if e.lineStart && ch == '~' {
+			e.tilde = true
+			continue
+		}
+		b.WriteByte(ch)
+		e.lineStart = ch == '\r' || ch == '\n'
+	}
+	return b.Bytes(), false
+}

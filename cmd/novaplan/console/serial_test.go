@@ -1,0 +1,69 @@
+package console
+
+import (
+	"bytes"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+)
+
+// TestListenSaysThatNothingCame: a guest that is silent is told from a console that doesn't work.
+func TestListenSaysThatNothingCame(t *testing.T) {
+	for _, tt := range []struct{ name, said, note string }{
+		{"silent", "", "instance.web said nothing on its serial port within 4s"},
+		{"speaking", "login: ", ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ours, guest := net.Pipe()
+				var out, notes bytes.Buffer
+				c := &cli.Context{Out: &out, Err: &notes}
+				go func() { _, _ = guest.Write([]byte(tt.said)) }()
+				if err := PrintOutput(t.Context(), c, "instance.web", ours, 4*time.Second); err != nil {
+					t.Fatal(err)
+				}
+				guest.Close()
+				if out.String() != tt.said {
+					t.Errorf("printed %q, want %q", out.String(), tt.said)
+				}
+				if tt.note == "" && notes.Len() > 0 || !strings.Contains(notes.String(), tt.note) {
+					t.Errorf("said %q, want %q", notes.String(), tt.note)
+				}
+			})
+		})
+	}
+}
+
+func TestEscapesOfTheConsole(t *testing.T) {
+	for typed, want := range map[string]struct {
+		sent string
+		left bool
+	}{
+		"ls\r":          {"ls\r", false},
+		"a\x1db":        {"a", true},
+		"~.":            {"", true},
+		"x~.":           {"x~.", false},
+		"x\r~.":         {"x\r", true},
+		"~~.":           {"~.", false},
+		"~a":            {"~a", false},
+		"\r\n~\r\n~.no": {"\r\n~\r\n", true},
+	} {
+		e := escapeFilter{lineStart: true}
+		var sent strings.Builder
+		left := false
+		for _, ch := range []byte(typed) { // one key at a time
+			out, gone := e.filter([]byte{ch})
+			sent.Write(out)
+			if left = gone; left {
+				break
+			}
+		}
+		if sent.String() != want.sent || left != want.left {
+			t.Errorf("typed %q: sent %q, left %v; want %q, %v", typed, sent.String(), left, want.sent, want.left)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package execution
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/progress"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+)
+
+// Outcome is what became of an approval.
+type Outcome struct {
+	Stale       *wire.Plan
+	Result      *wire.Result
+	Interrupted bool
+}
+
+// Summarize prints the failures and counts the operations. The outcome must have a Result.
+func (r Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) {
+	failed, left := r.Result.Failed, r.Result.Left
+	if plan.Empty() && r.Result.Done+len(failed)+len(left) == 0 {
+		return
+	}
+	paint := c.Palette(c.Err)
+	for _, line := range progress.NewLabels(plan).Failures(
+		append(slices.Clip(failed), cancelledWithCause(r.Result)...)) {
+		c.Notef("%s %s", paint.Bad("Error:"), line)
+	}
+	if r.Result.Done+len(failed)+len(left) == 0 {
+		c.Notef("\nThe record is up to date; nothing had to be done on a host.")
+		return
+	}
+	text := fmt.Sprintf("%s done", render.Count(r.Result.Done, "operation"))
+	if len(failed) > 0 {
+		text += fmt.Sprintf(", %d failed", len(failed))
+	}
+	if len(left) > 0 {
+		text += fmt.Sprintf(", %d not done", len(left))
+	}
+	c.Notef("\n%s.", text)
+	switch {
+	case len(left) > 0 && r.Interrupted && s.Local != nil:
+		c.Notef("The rest stays approved: the next apply goes on with it.")
+	case len(failed)+len(left) > 0:
+		c.Notef("novaplan plan shows what is left.")
+	}
+}
+
+// cancelledWithCause returns the operations that were given up for a reason of their own: not by a person, and not
+// because of another one that wasn't done.
+func cancelledWithCause(r *wire.Result) []wire.Operation {
+	undone := map[string]bool{}
+	for _, o := range slices.Concat(r.Failed, r.Left) {
+		undone[o.ID] = true
+	}
+	return slices.DeleteFunc(slices.Clone(r.Left), func(o wire.Operation) bool {
+		return o.Phase != string(state.Cancelled) || o.Error == "" ||
+			strings.HasPrefix(o.Error, state.CancelledByHand) ||
+			slices.ContainsFunc(o.After, func(id string) bool { return undone[id] })
+	})
+}

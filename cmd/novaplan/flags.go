@@ -1,0 +1,104 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/apply"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/planning"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// addLoaderFlags adds the flags of every command that evaluates a spec.
+func addLoaderFlags(cmd *cobra.Command, f *specdir.Loader) {
+	cmd.Flags().StringArrayVar(&f.Vars, "var", nil,
+		"value of a variable, as `NAME=VALUE`; again for more (also NOVAPLAN_VAR_name)")
+	cmd.Flags().StringArrayVar(&f.VarFiles, "var-file", nil,
+		"`FILE` of values of variables; again for more, the last one wins")
+	cmd.Flags().IntVar(&f.Limits.MemoryMiB, "max-memory", specdir.DefaultLimits.MemoryMiB,
+		"memory for evaluating the spec, in MiB")
+	cmd.Flags().IntVar(&f.Limits.CPUSeconds, "max-cpu", specdir.DefaultLimits.CPUSeconds,
+		"processor time for evaluating the spec, in seconds")
+	for _, name := range limitFlags { // few folders need them, and the message about a limit names them
+		cmd.Flags().Lookup(name).Hidden = true
+	}
+}
+
+// limitFlags raise the limits of evaluationLimits.
+var limitFlags = []string{"max-memory", "max-cpu"}
+
+// addSourceFlags adds the flags of commands that evaluate a spec and contact its hosts.
+func addSourceFlags(cmd *cobra.Command, f *planning.Source) {
+	addLoaderFlags(cmd, &f.Loader)
+	cmd.Flags().BoolVar(&f.Simulate, "simulate", false,
+		"on simulated hosts, with a record of their own: nothing real is touched")
+}
+
+// addPlanFlags adds the flags that plan, apply and destroy have in common.
+func addPlanFlags(cmd *cobra.Command, f *planning.Options) {
+	addSourceFlags(cmd, &f.Source)
+	addOutputFlags(cmd, f)
+	cmd.Flags().StringArrayVar(&f.Target, "target", nil, "only `ADDRESS` and what it needs; again for more")
+	cmd.Flags().StringArrayVar(&f.Exclude, "exclude", nil,
+		"everything but `ADDRESS` and what can't be without it; again for more")
+	cmd.Flags().BoolVar(&f.AllowPartial, "allow-partial", false,
+		"do what can be done of a drain that can't be completed")
+}
+
+// addOutputFlags adds the flags that choose how a plan is shown.
+func addOutputFlags(cmd *cobra.Command, f *planning.Options) {
+	cmd.Flags().BoolVar(&f.Concise, "concise", false, "without details and reasons")
+	cmd.Flags().StringVarP(&f.Format, "output", "o", "text", "`FORMAT`: text, or wide with one row for each change")
+	cmd.Flags().BoolVar(&f.JSON, "json", false, "as JSON on standard output, see docs/plan-schema.md")
+}
+
+// check finds mistakes in the flags before anything is loaded.
+func checkPlanFlags(cmd *cobra.Command, f *planning.Options) error {
+	if f.Format != "text" && f.Format != "wide" {
+		return cli.UsageError(cmd, fmt.Sprintf("-o %s: want text or wide", f.Format))
+	}
+	for _, list := range [][]string{f.Target, f.Exclude} {
+		for i, a := range list {
+			whole := strings.TrimSuffix(a, "[*]") // as plans write all of a block
+			address, err := spec.ParseAddress(cli.RequoteKey(whole))
+			if err != nil {
+				return cli.UsageError(cmd, err.Error())
+			}
+			list[i] = string(address)
+		}
+	}
+	return nil
+}
+
+// defaultParallelism is the default of -parallelism.
+const defaultParallelism = 10
+
+func addParallelismFlag(cmd *cobra.Command, n *int) {
+	cmd.Flags().IntVar(n, "parallelism", defaultParallelism, "operations at once, within the spec's own limits")
+}
+
+// addSimulationFlag adds -simulate to a command that uses the record but no spec.
+func addSimulationFlag(flags *pflag.FlagSet, simulate *bool) {
+	flags.BoolVar(simulate, "simulate", false, "of the folder's simulation")
+}
+
+// addApprovalFlags adds the flags of every command that carries out a plan.
+func addApprovalFlags(cmd *cobra.Command, f *apply.Options) {
+	cmd.Flags().BoolVar(&f.AutoApprove, "auto-approve", false, "don't ask")
+	addParallelismFlag(cmd, &f.Parallelism)
+	cmd.Flags().StringVar(&f.Message, "message", "", "why, for the history")
+}
+
+// addRecordedFlags adds the flags of apply that make sense without a spec.
+func addRecordedFlags(cmd *cobra.Command, f *apply.Options) {
+	addSimulationFlag(cmd.Flags(), &f.Simulate)
+	cmd.Flags().BoolVar(&f.AllowPartial, "allow-partial", false,
+		"do what can be done, also of a drain, without asking because of the rest")
+	addOutputFlags(cmd, &f.Options)
+	addApprovalFlags(cmd, f)
+}

@@ -1,0 +1,5 @@
+// Package images examines a spec's images on the machine that reads the spec. The controller cannot do that: it may run
+// on another machine, without the files and downloads of this one.
+//
+// An Identifier determines digests. CheckPlan and CheckHeaders report unusable files at their line in the spec.
+package images

@@ -1,0 +1,35 @@
+package loop
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+func Sleep(ctx context.Context, d time.Duration) error {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// RunBoth does two things at once until either ends, which ends the other.
+func RunBoth(ctx context.Context, one, other func(context.Context) error) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var errs [2]error
+	var running sync.WaitGroup
+	for i, do := range []func(context.Context) error{one, other} {
+		running.Go(func() {
+			defer stop()
+			errs[i] = do(ctx)
+		})
+	}
+	running.Wait()
+	return errors.Join(errs[0], errs[1])
+}

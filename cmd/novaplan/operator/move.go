@@ -1,0 +1,71 @@
+package operator
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/archive"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/internal/durable"
+)
+
+// withdrawArchive removes the archive of a move that failed, also where it failed after the archive had got its name:
+// the folder goes on, and servers that began with the archive would have a second record of the same hosts. A power cut
+// doesn't bring it back.
+func withdrawArchive(file string, cause error) error {
+	err := os.Remove(file)
+	if err == nil {
+		err = durable.SyncFolder(file)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w; the folder goes on, so %s must not be used: remove it (%w)", cause, file, err)
+	}
+	return fmt.Errorf("%w; nothing moved, the folder goes on", cause)
+}
+
+func newMove(c *cli.Context) *cobra.Command {
+	var to, file string
+	cmd := &cobra.Command{
+		Use:   "move [DIR] -to ADDRESS -out FILE",
+		Short: "Move the record of a folder to servers",
+		Long: `Move saves the record that is kept beside a spec, and closes it for good: commands there name the servers afterwards
+instead of changing anything. Start the first server with novaplan server -restore FILE; guests run on untouched. The key of the
+folder's secrets, if it has any, becomes the servers' secrets_key.
+
+To take it back before a server was started, remove the file "moved" in .novaplan.`,
+		Example: "  novaplan operator move -to https://alpha.example.org:8440 -out fleet.snapshot",
+		Args:    cli.MaxArgs(1, "one folder"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if to == "" || file == "" {
+				return cli.UsageError(cmd, "say where to: -to ADDRESS of the servers, and -out FILE for the record")
+			}
+			node, err := connect.OpenNode(cmd.Context(), connect.Locate(c, cli.DirArg(args), false, "operator move"))
+			if err != nil {
+				return err
+			}
+			defer node.Close()
+			out, err := archive.Create(file)
+			if err != nil {
+				return err
+			}
+			defer out.Discard()
+			info, err := node.Move(cmd.Context(), to, out, out.Commit)
+			if err != nil {
+				return withdrawArchive(file, err)
+			}
+			_, err = fmt.Fprintf(c.Out,
+				"Moved fleet %s, %s, to %s.\nNext: novaplan server -config server.hcl -restore %s\n",
+				info.Fleet, render.Count(info.Instances, "instance"), file, file)
+			return err
+		},
+	}
+	cmd.Flags().StringVar(&to, "to", "", "`ADDRESS` of the servers, for who comes to this folder")
+	cmd.Flags().StringVar(&file, "out", "", "`FILE` for the record")
+	return cmd
+}

@@ -1,0 +1,142 @@
+package progress
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/vbauerster/cupwriter"
+	"github.com/vbauerster/mpb/v8"
+	"github.com/vbauerster/mpb/v8/decor"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/internal/escape"
+)
+
+// bars adds to the lines a bar for each transfer: downloads, uploads, migrations.
+type bars struct {
+	*Lines
+	terminal *terminal
+	progress *mpb.Progress
+	open     map[string]*bar // by operation
+}
+
+type bar struct {
+	*mpb.Bar
+	figures *atomic.Value // the string behind it
+}
+
+func newBars(l *Lines, f *os.File) *bars {
+	t := &terminal{File: f}
+	b := &bars{Lines: l, terminal: t, open: map[string]*bar{}}
+	screen := cupwriter.New(t, false)
+	screen.SetTermFd(int(f.Fd()))
+	b.progress = mpb.New(mpb.WithConsoleWriter(screen), mpb.WithWidth(30), mpb.WithRefreshRate(150*time.Millisecond))
+	l.w = escape.NewWriter(b)
+	return b
+}
+
+// Write puts a line above the bars.
+func (b *bars) Write(line []byte) (int, error) {
+	b.terminal.expect(line)
+	if n, err := b.progress.Write(line); err == nil {
+		return n, nil
+	}
+	b.terminal.flush() // the terminal is too odd for bars
+	return len(line), nil
+}
+
+func (b *bars) Report(e wire.Event) error {
+	if e.Operation != nil {
+		b.updateBar(&e)
+	}
+	return b.Lines.Report(e)
+}
+
+func (b *bars) updateBar(e *wire.Event) {
+	id := e.Operation.ID
+	one := b.open[id]
+	if e.Type == wire.EventFinished || e.Remaining == 0 {
+		if one != nil {
+			one.Abort(true)
+			delete(b.open, id)
+		}
+		return
+	}
+	if one == nil {
+		figures := new(atomic.Value)
+		label := escape.Line(b.labels.Subject(e.Operation) + ": " + e.Step + " ")
+		made, err := b.progress.Add(0, mpb.BarStyle().Lbound("[").Rbound("]").Filler("=").Tip(">").Padding("-").Build(),
+			mpb.PrependDecorators(decor.Name(label, decor.WCSyncSpaceR), decor.Percentage(decor.WCSyncSpace)),
+			mpb.AppendDecorators(decor.Any(func(decor.Statistics) string {
+				text, _ := figures.Load().(string)
+				return text
+			})))
+		if err != nil {
+			return // no bars then; the lines say the same
+		}
+		one = &bar{made, figures}
+		b.open[id] = one
+	}
+	one.figures.Store(" " + TransferText(e))
+	// a migration sends again what its guest writes: more than the total, in the end
+	one.SetTotal(e.Done+e.Remaining, false)
+	one.SetCurrent(e.Done)
+}
+
+// TransferText says how far a transfer is, and how fast the guest makes work for its own migration.
+func TransferText(e *wire.Event) string {
+	text := fmt.Sprintf("% .1f done, % .1f left", decor.SizeB1024(e.Done), decor.SizeB1024(e.Remaining))
+	if e.Rate > 0 {
+		text += fmt.Sprintf(", % .1f/s", decor.SizeB1024(e.Rate))
+	}
+	if e.DirtyRate > 0 {
+		text += fmt.Sprintf("; its guest writes % .1f/s", decor.SizeB1024(e.DirtyRate))
+	}
+	return text
+}
+
+func (b *bars) Close() {
+	for _, bar := range b.open {
+		bar.Abort(true)
+	}
+	b.progress.Wait()
+	b.terminal.flush()
+}
+
+// terminal notices which of the expected lines were written. Bars are redrawn now and then, and the last
+// lines may never be: those are written at the end.
+type terminal struct {
+	*os.File
+	mu       sync.Mutex
+	expected [][]byte
+}
+
+func (t *terminal) expect(line []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expected = append(t.expected, bytes.Clone(line))
+}
+
+// Write passes on what the bars draw.
+func (t *terminal) Write(p []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for len(t.expected) > 0 && bytes.Contains(p, bytes.TrimRight(t.expected[0], "\n")) {
+		t.expected = t.expected[1:]
+	}
+	return t.File.Write(p)
+}
+
+// flush writes what was not written yet.
+func (t *terminal) flush() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, line := range t.expected {
+		_, _ = t.File.Write(line) // there is no other place to say that this one is gone
+	}
+	t.expected = nil
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// hosts has something happen to the simulated hosts, in their fault language: hosts tell kvm-a 192.0.2.7
+func hosts(ts *testscript.TestScript, _ bool, args []string) {
+	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
+	ts.Check(err)
+	defer w.Close()
+	ts.Check(w.Do(strings.Join(args, " ")))
+}
+
+// behind does something on a simulated host behind novaplan's back: behind HOST destroy|pause|undefine|age|deaf ADDRESS
+func behind(ts *testscript.TestScript, _ bool, args []string) {
+	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
+	ts.Check(err)
+	defer w.Close()
+	ctx := context.Background()
+	host := w.Behind(args[0])
+	domains, err := host.ListDomains(ctx)
+	ts.Check(err)
+	for _, d := range domains {
+		if d.Stamp != nil && d.Stamp.Address == args[2] {
+			if args[1] == "deaf" {
+				w.SetDeaf(args[0], d.UUID, true)
+				return
+			}
+			ts.Check(tamper(ctx, host, args[1], d))
+			return
+		}
+	}
+	ts.Fatalf("%s is not on %s", args[2], args[0])
+}
+
+var createdAt = regexp.MustCompile(`"created_at":"\d+`)
+
+func tamper(ctx context.Context, host hypervisor.Host, verb string, d hypervisor.Domain) error {
+	switch verb {
+	case "pause":
+		return host.PauseDomain(ctx, d.UUID)
+	case "destroy":
+		return host.DestroyDomain(ctx, d.UUID)
+	case "age": // by years, in the stamp that a takeover reads
+		stamp := *d.Stamp
+		stamp.Record = createdAt.ReplaceAllString(stamp.Record, `"created_at":"2020`)
+		return host.SetStamp(ctx, d.UUID, stamp)
+	}
+	if err := host.DestroyDomain(ctx, d.UUID); err != nil {
+		return err
+	}
+	return host.UndefineDomain(ctx, d.UUID)
+}
+
+// told looks at the config drive that a simulated guest has now: told ADDRESS REGEXP
+func told(ts *testscript.TestScript, not bool, args []string) {
+	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
+	ts.Check(err)
+	defer w.Close()
+	for _, d := range w.Truth().Domains {
+		if d.Stamp == nil || d.Stamp.Address != args[0] {
+			continue
+		}
+		for _, file := range d.Disks {
+			if !strings.Contains(file, "config") {
+				continue
+			}
+			var drive bytes.Buffer
+			pool := hypervisor.Pool{Path: path.Dir(file), Shared: true}
+			ts.Check(w.Behind(d.Host).DownloadVolume(context.Background(), pool, path.Base(file), &drive, nil))
+			if regexp.MustCompile(args[1]).Match(drive.Bytes()) == not {
+				ts.Fatalf("the config drive of %s matches %q: %t", args[0], args[1], !not)
+			}
+			return
+		}
+	}
+	ts.Fatalf("%s has no config drive", args[0])
+}

@@ -1,0 +1,111 @@
+package secrets
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Purpose says what becomes of what is sealed.
+type Purpose int
+
+const (
+	ForPreview  Purpose = iota // nothing: a key that exists for this command only will do where there is none
+	ForApply                   // it comes into force: the key must be the cluster's, and is made with the first secret
+	ForTakeover                // it is a beginning: where the key is lost, a new one is made
+)
+
+// Seal seals every secret of s, before s leaves the process. It reports whether the cluster's key is
+// lost: secrets were sealed with it, and it isn't here.
+func Seal(s *spec.Spec, id wire.Identity, use Purpose) (lost bool, err error) {
+	if !InSpec(s) {
+		return false, nil
+	}
+	key, err := seal.Load(id.Cluster)
+	if errors.Is(err, seal.ErrNoKey) {
+		lost = id.Secrets
+		switch {
+		case lost && use == ForApply:
+			return true, keyLostError(id.Cluster)
+		case use == ForPreview:
+			key, err = seal.NewKey(), nil
+		default:
+			key, err = seal.LoadOrCreate(id.Cluster)
+		}
+	}
+	if err != nil {
+		return lost, err
+	}
+	seal.Spec(key, s)
+	return lost, nil
+}
+
+func keyLostError(cluster string) error {
+	path, err := seal.Path(cluster)
+	if err != nil {
+		return err
+	}
+	return &wire.Error{
+		Code: api.CodeFailed, Message: "the key of this cluster's secrets is missing: " + path,
+		Detail: []string{
+			"Copy it from where this fleet was applied last (mode 0600). If it is lost, " +
+				"novaplan takeover makes a new one",
+			"and seals the secrets of the spec with it. Nothing was changed.",
+		},
+	}
+}
+
+// WarnKeyLost says why a plan takes secrets for changed that may not be.
+func WarnKeyLost(c *cli.Context, id wire.Identity) {
+	path, err := seal.Path(id.Cluster)
+	if err != nil {
+		return
+	}
+	fmt.Fprintf(c.Err, "%s the key of this cluster's secrets is missing: %s\n", c.Palette(c.Err).Warn("Warning:"), path)
+	fmt.Fprintln(c.Err, "  All secrets in the spec look changed, and apply will refuse. "+
+		"Copy the key from where this fleet was applied last;")
+	fmt.Fprintln(c.Err, "  if it is lost, novaplan takeover makes a new one.")
+	fmt.Fprintln(c.Err)
+}
+
+func InSpec(s *spec.Spec) bool {
+	for i := range s.Instances {
+		if !s.Instances[i].UserData.IsZero() {
+			return true
+		}
+	}
+	for i := range s.Hosts {
+		if f := s.Hosts[i].Fence; f != nil && len(f.Options) > 0 {
+			return true
+		}
+	}
+	return s.HasLogins()
+}
+
+// Keyring tells which key sealed secrets; it reads the keys each time, as they may have been changed since.
+type Keyring func() (*seal.Key, error)
+
+// SealedBy names the key of each secret.
+func (read Keyring) SealedBy(secrets []spec.Secret) ([]string, error) {
+	if len(secrets) == 0 {
+		return nil, nil // there may be no key yet
+	}
+	key, err := read()
+	if err != nil {
+		return nil, err
+	}
+	ids := make([]string, len(secrets))
+	for i := range secrets {
+		ids[i] = key.SealedBy(secrets[i])
+	}
+	return ids, nil
+}
+
+const UnsealedLoginsWarning = "logins in the URLs of images are recorded unsealed until all servers are upgraded " +
+	"and have a " +
+	"secrets_key"

@@ -1,0 +1,85 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// listenProblem says why a server can't listen on HOST:PORT; "" when it might. An empty host is everywhere, port 0 any
+// free one.
+func listenProblem(address string) string {
+	host, port, why := splitAddress(address)
+	if why == "" {
+		why = portProblem(port, 0)
+	}
+	if why == "" && host != "" {
+		why = hostProblem(host)
+	}
+	return why
+}
+
+// dialProblem says why nobody can call HOST:PORT; "" when somebody might.
+func dialProblem(address string) string {
+	host, port, why := splitAddress(address)
+	if why == "" {
+		why = portProblem(port, 1)
+	}
+	if ip, err := netip.ParseAddr(host); why == "" && err == nil && (ip.IsUnspecified() || ip.IsMulticast()) {
+		return host + " isn't the address of one server"
+	}
+	if why == "" {
+		why = hostProblem(host)
+	}
+	return why
+}
+
+func splitAddress(address string) (host, port, why string) {
+	if scheme, _, ok := strings.Cut(address, "://"); ok {
+		return "", "", fmt.Sprintf("it begins with %s://, which an address here doesn't", scheme)
+	}
+	host, port, err := net.SplitHostPort(address)
+	if err == nil {
+		return host, port, ""
+	}
+	if colon := strings.LastIndexByte(address, ':'); strings.Count(address, ":") > 1 && address[0] != '[' {
+		before, beforeErr := netip.ParseAddr(address[:colon])
+		// The end of fd00::1:8440 can be read as either; here a port is wanted, and servers have none below 1024.
+		if n, err := strconv.Atoi(address[colon+1:]); beforeErr == nil && err == nil && n >= 1024 {
+			return "", "", fmt.Sprintf("an IPv6 address stands in brackets: [%s]:%d", before, n)
+		}
+	}
+	if ip, err := netip.ParseAddr(strings.Trim(address, "[]")); err == nil && ip.Is6() {
+		return "", "", fmt.Sprintf("an IPv6 address stands in brackets and a port follows: [%s]:8440", ip)
+	}
+	if strings.Count(address, ":") > 1 {
+		return "", "", "an IPv6 address stands in brackets and a port follows, as in [fd00::1]:8440"
+	}
+	return "", "", "it has no port"
+}
+
+func portProblem(port string, least uint64) string {
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n < least {
+		return fmt.Sprintf("there is no port %q, they are numbers from %d to 65535", port, least)
+	}
+	return ""
+}
+
+var (
+	hostName   = regexp.MustCompile(`^([A-Za-z0-9_]([A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?\.?)+$`)
+	onlyDigits = regexp.MustCompile(`^[0-9.]+$`)
+)
+
+// hostProblem finds what is neither an address nor a name, such as 10.0.0.256.
+func hostProblem(host string) string {
+	if _, err := netip.ParseAddr(host); err == nil {
+		return ""
+	}
+	if onlyDigits.MatchString(host) || len(host) > 253 || !hostName.MatchString(host) {
+		return fmt.Sprintf("%q is neither an address nor a host name", host)
+	}
+	return ""
+}

@@ -1,0 +1,265 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/loop"
+	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
+	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
+	"github.com/novaplan/novaplan/cmd/novaplan/server/forward"
+)
+
+// Limits of connections that speak HTTP.
+const (
+	headerTimeout = 10 * time.Second
+	idleTimeout   = 2 * time.Minute
+	maxHeader     = 64 << 10
+	// for requests that are under way when the server ends, and for lines of the history
+	shutdownTimeout = 5 * time.Second
+)
+
+// httpServers is everything that speaks HTTP: the API, metrics, health, and profiles on the local socket.
+type httpServers struct {
+	servers []*http.Server
+	serving sync.WaitGroup
+	handler atomic.Pointer[api.Handler] // nil until the cluster has a record
+	auth    *auth.Authenticator
+	forward *forward.Transport
+}
+
+// openHTTP serves on the port, on what members pass on, and on the local socket.
+func (s *server) openHTTP() (*httpServers, error) {
+	w := &httpServers{
+		auth: &auth.Authenticator{Tokens: s.node.State, Certificate: s.certificateOf, Await: s.awaitToken},
+	}
+	w.auth.Used = s.tokenUses.Track
+	w.forward = forward.NewTransport(s.port.Dial, func() string {
+		_, address := s.node.Leader()
+		return address
+	})
+	socket, err := connect.ListenLocal(cluster.Socket(s.conf.DataDir))
+	if err != nil {
+		return nil, err
+	}
+	open := s.rootHandler(w)
+	local := http.NewServeMux()
+	local.Handle("/", open)
+	for path, h := range map[string]http.HandlerFunc{
+		"/debug/pprof/": pprof.Index, "/debug/pprof/cmdline": pprof.Cmdline, "/debug/pprof/profile": pprof.Profile,
+		"/debug/pprof/symbol": pprof.Symbol, "/debug/pprof/trace": pprof.Trace,
+	} {
+		local.HandleFunc(path, h)
+	}
+	s.serveOn(w, s.port.API(), open, auth.ConnContext)
+	s.serveOn(w, s.port.Listen(forward.Protocol), open, auth.FromMember)
+	s.serveOn(w, socket, local, auth.ConnContext)
+	return w, nil
+}
+
+// tokenSyncTimeout is more than a follower that is well needs to hear of what the leader has just committed.
+const tokenSyncTimeout = 250 * time.Millisecond
+
+// awaitToken lets a follower hear of a token that was made a moment ago, by the leader.
+func (s *server) awaitToken(ctx context.Context, known func() bool) {
+	if id, _ := s.node.Leader(); id == s.conf.Name {
+		return
+	}
+	late := time.NewTimer(tokenSyncTimeout)
+	defer late.Stop()
+	for {
+		changes := s.node.Changes() // before known: no change is missed
+		if known() {
+			return
+		}
+		select {
+		case <-changes:
+		case <-late.C:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *server) serveOn(
+	w *httpServers, l net.Listener, h http.Handler, who func(context.Context, net.Conn) context.Context,
+) {
+	server := &http.Server{
+		Handler: h, ConnContext: who, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		MaxHeaderBytes: maxHeader,
+		ErrorLog:       slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+	}
+	w.servers = append(w.servers, server)
+	w.serving.Go(func() {
+		if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) && !errors.Is(err, net.ErrClosed) {
+			s.log.Error("not serving any more", "address", l.Addr().String(), "error", err)
+		}
+	})
+}
+
+// rootHandler is what the port answers.
+func (s *server) rootHandler(w *httpServers) http.Handler {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { writeHealth(rw, s.node.Err()) })
+	mux.HandleFunc("GET /readyz", func(rw http.ResponseWriter, _ *http.Request) { writeHealth(rw, s.checkReady(w)) })
+	if s.conf.Metrics != config.MetricsOff {
+		mux.Handle("GET /metrics", s.guardMetrics(w, s.metrics.Handler()))
+	}
+	mux.HandleFunc("/", func(rw http.ResponseWriter, r *http.Request) {
+		h := s.awaitAPI(r.Context(), w)
+		if h == nil {
+			writeNotBootstrapped(rw, s.conf.Expect)
+			return
+		}
+		if r.URL.Path != "/v1/health" && r.URL.Path != "/v1/identity" && r.URL.Query().Get("stale") == "" {
+			s.awaitLeader(r.Context())
+		}
+		h.ServeHTTP(rw, r)
+	})
+	return s.metrics.Instrument(mux)
+}
+
+// writeNotBootstrapped answers while the members haven't found each other.
+func writeNotBootstrapped(w http.ResponseWriter, expect int) {
+	p := wire.ProblemOf(&wire.Error{
+		Code: api.CodeNoLeader, Message: "the cluster hasn't begun: this server waits for the others",
+		Detail: []string{fmt.Sprintf("It begins with %d members; its log says whom it can't reach.", expect)},
+	}, http.StatusServiceUnavailable, "")
+	w.Header().Set("Content-Type", p.ContentType(""))
+	w.WriteHeader(p.Status)
+	_ = json.NewEncoder(w).Encode(p) // the client went away: nobody is left to tell
+}
+
+func writeHealth(w http.ResponseWriter, err error) {
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	_, _ = io.WriteString(w, "ok\n")
+}
+
+// checkReady says why requests had better go to another member; nil when they needn't.
+func (s *server) checkReady(w *httpServers) error {
+	switch _, leader := s.node.Leader(); {
+	case s.stopping.Load():
+		return errors.New("stopping")
+	case s.node.Err() != nil:
+		return s.node.Err()
+	case w.handler.Load() == nil:
+		return errors.New("the cluster hasn't begun")
+	case leader == "":
+		return errors.New("no leader is known")
+	}
+	return nil
+}
+
+// guardMetrics lets in who may look at the fleet, when metrics are for them only.
+func (s *server) guardMetrics(w *httpServers, next http.Handler) http.Handler {
+	if s.conf.Metrics == config.MetricsOpen {
+		return next
+	}
+	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		caller, err := w.auth.Authenticate(r)
+		if (err != nil || caller.Revocable()) && s.node.Behind() {
+			http.Error(rw, "this member was away, and doesn't know yet who is let in now",
+				http.StatusServiceUnavailable)
+			return
+		}
+		if errors.Is(err, auth.ErrTooMany) {
+			api.SetRetryAfter(rw.Header(), err)
+			http.Error(rw, err.Error(), http.StatusTooManyRequests)
+			return
+		}
+		if err != nil || !caller.Role.Includes(state.Viewer) {
+			http.Error(rw, `metrics are for viewers: send a token or a certificate, or set metrics = "open"`,
+				http.StatusUnauthorized)
+			return
+		}
+		next.ServeHTTP(rw, r)
+	})
+}
+
+// serveAPI answers the API from now on: there is a record.
+func (s *server) serveAPI() {
+	st := s.node.State()
+	s.http.handler.Store(api.New(api.Ports{
+		Planner: s.backend, Executor: s.backend, Inspector: s.backend, Consoles: s.backend,
+		Record: s.node, Members: &memberAPI{node: s.node, self: s.conf.Name, sealer: s.sealer}, Sealer: s.sealer,
+		Keys: secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
+		Leader: func() (string, bool) {
+			id, address := s.node.Leader()
+			return address, id == s.conf.Name
+		},
+		Verify: s.node.Verify, LastContact: s.node.LastContact, Behind: s.node.Behind, Forward: s.http.forward,
+		Shared: true, Log: s.log, Folder: s.folderStatus, Standing: s.backend.Standing,
+		Unheeded: s.overriddenSettings, RequestMemory: s.conf.RequestBudget(),
+		Identity: wire.Identity{
+			Version: s.cli.Build.Version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode),
+			Cluster: st.ClusterID,
+			Fleet:   st.Fleet,
+		},
+	}))
+}
+
+// close ends all connections; requests get a moment to end, and after them what they have for the history.
+func (w *httpServers) close(ctx context.Context) error {
+	requests, cancel := context.WithTimeout(ctx, shutdownTimeout)
+	defer cancel()
+	var ending sync.WaitGroup
+	for _, server := range w.servers {
+		ending.Go(func() {
+			if server.Shutdown(requests) != nil {
+				_ = server.Close()
+			}
+		})
+	}
+	ending.Wait()
+	if h := w.handler.Load(); h != nil {
+		notes, cancel := context.WithTimeout(ctx, shutdownTimeout)
+		defer cancel()
+		h.Close(notes)
+	}
+	w.forward.CloseIdleConnections()
+	w.serving.Wait()
+	return nil
+}
+
+// awaitLeader returns when somebody is known to lead, and after a while in any case.
+func (s *server) awaitLeader(ctx context.Context) {
+	until := time.Now().Add(forward.LeaderWait)
+	for {
+		if _, address := s.node.Leader(); address != "" || time.Now().After(until) ||
+			loop.Sleep(ctx, forward.LeaderPollInterval) != nil {
+			return
+		}
+	}
+}
+
+// awaitAPI returns the API; nil when the cluster hasn't begun, after a while.
+func (s *server) awaitAPI(ctx context.Context, w *httpServers) *api.Handler {
+	until := time.Now().Add(forward.LeaderWait)
+	for {
+		if h := w.handler.Load(); h != nil || time.Now().After(until) ||
+			loop.Sleep(ctx, forward.LeaderPollInterval) != nil {
+			return h
+		}
+	}
+}

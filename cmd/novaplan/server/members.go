@@ -1,0 +1,58 @@
+package server
+
+import (
+	"context"
+	"io"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+)
+
+// memberAPI is the cluster as the API knows it.
+type memberAPI struct {
+	node   *cluster.Node
+	self   string // the name of this member
+	sealer *sealer
+}
+
+// Members lists the members.
+func (m *memberAPI) Members(ctx context.Context) ([]wire.Member, error) {
+	known, err := m.node.Members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]wire.Member, 0, len(known))
+	for _, k := range known {
+		if k.ID == m.self { // its file may have changed just now
+			k.Keys = m.sealer.keyIDs()
+		}
+		out = append(out, wire.Member{
+			ID: k.ID, Address: k.Address, Voter: k.Voter, Leader: k.Leader, Healthy: k.Healthy, Problem: k.Problem,
+			LastContact: k.LastContact.Milliseconds(), Applied: k.Applied, Version: k.Version,
+			Level: k.Level, Keys: k.Keys,
+		})
+	}
+	return out, nil
+}
+
+// RemoveMember takes a member out for good.
+func (m *memberAPI) RemoveMember(ctx context.Context, id string) error {
+	return m.node.RemoveMember(ctx, id)
+}
+
+// TransferLeadership makes another member the leader.
+func (m *memberAPI) TransferLeadership(ctx context.Context, id string) error {
+	return m.node.TransferLeadership(ctx, id)
+}
+
+// Save writes an archive of the record.
+func (m *memberAPI) Save(ctx context.Context, w io.Writer) (wire.Snapshot, error) {
+	info, err := m.node.Save(ctx, w)
+	return wire.Snapshot{
+		Cluster: info.ClusterID, Fleet: info.Fleet, Index: info.Index, Term: info.Term, Level: info.Level,
+		Bytes: info.Bytes,
+	}, err
+}
+
+// Restore puts an archive in the record's place.
+func (m *memberAPI) Restore(ctx context.Context, r io.Reader) error { return m.node.Restore(ctx, r) }

@@ -1,0 +1,123 @@
+package metrics
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile"
+)
+
+// Registry counts what a server does. What it knows, the record and the cluster, is looked up when somebody
+// asks (server_collect.go).
+type Registry struct {
+	registry     *prometheus.Registry
+	routes       routes
+	elected      prometheus.Counter
+	failed       prometheus.Counter // apart from ended, whose series begin at 1: an alert would miss the first failure
+	plans        *prometheus.HistogramVec
+	calls        *prometheus.HistogramVec
+	ended        *prometheus.CounterVec
+	durations    *prometheus.HistogramVec
+	observations *prometheus.HistogramVec
+	repaired     *prometheus.CounterVec
+}
+
+const prefix = "novaplan_"
+
+func New(sources Sources) (*Registry, error) {
+	known, err := newRoutes(sources.Version)
+	if err != nil {
+		return nil, err
+	}
+	m := &Registry{
+		registry: prometheus.NewRegistry(), routes: known,
+		elected: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "leaderships_total", Help: "Times that this member became the leader.",
+		}),
+		failed: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "operation_failures_total", Help: "Operations that failed while this member led.",
+		}),
+		plans: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: prefix + "plan_seconds", Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+			Help: "Time to compute a plan, by what for: request, offers (spec_dir), both with a look at the hosts, " +
+				"or drift (what could be mended).",
+		}, []string{"origin", "result"}),
+		calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    prefix + "request_seconds",
+			Help:    "Time to answer requests of the API; streams last as long as their readers want.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+		}, []string{"route", "code"}),
+		ended: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: prefix + "operations_total",
+			Help: "Operations that ended while this member led, by action and phase.",
+		}, []string{"action", "phase"}),
+		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: prefix + "operation_seconds", Help: "From the start of an operation to its end.",
+			Buckets: prometheus.ExponentialBuckets(0.1, 4, 9),
+		}, []string{"action"}),
+		observations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: prefix + "host_look_seconds", Help: "Time to look at a host.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+		}, []string{"result"}),
+		repaired: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: prefix + "drift_mended_total", Help: "Differences that were approved to be mended, by kind.",
+		}, []string{"kind"}),
+	}
+	m.registry.MustRegister(m.elected, m.failed, m.plans, m.calls, m.ended, m.durations, m.observations, m.repaired,
+		&collector{sources},
+		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return m, nil
+}
+
+func (m *Registry) Handler() http.Handler {
+	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{Registry: m.registry})
+}
+
+// OriginRequest are the plans that callers of the API ask for; the others are the keeper's.
+const OriginRequest reconcile.Origin = "request"
+
+// Planned notes how long a plan took.
+func (m *Registry) Planned(origin reconcile.Origin, took time.Duration, err error) {
+	result := "ok"
+	if err != nil {
+		result = "error"
+	}
+	m.plans.WithLabelValues(string(origin), result).Observe(took.Seconds())
+}
+
+// Elected counts that this member has become the leader.
+func (m *Registry) Elected() { m.elected.Inc() }
+
+// OperationEnded notes the end of an operation.
+func (m *Registry) OperationEnded(op *state.Operation) {
+	m.ended.WithLabelValues(string(op.Action), string(op.Phase)).Inc()
+	if op.Phase == state.Failed {
+		m.failed.Inc()
+	}
+	if !op.Started.IsZero() && op.Ended.After(op.Started) {
+		m.durations.WithLabelValues(string(op.Action)).Observe(op.Ended.Sub(op.Started).Seconds())
+	}
+}
+
+// Looked notes a look at a host.
+func (m *Registry) Looked(took time.Duration, reached bool) {
+	result := "ok"
+	if !reached {
+		result = "unreachable"
+	}
+	m.observations.WithLabelValues(result).Observe(took.Seconds())
+}
+
+// Mending notes differences that are mended.
+func (m *Registry) Mending(kind drift.Kind, n int) {
+	m.repaired.WithLabelValues(string(kind)).Add(float64(n))
+}
+
+// Stands is for who is asked how the fleet stands: the collector asks the controller.
+func (m *Registry) Stands(drift.Standing) {}

@@ -1,0 +1,31 @@
+package metrics
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+// Whatever callers make up, and whatever it is answered with, there are no more routes than the API has.
+func TestRoutesAreFew(t *testing.T) {
+	known, err := newRoutes("dev")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for request, want := range map[string]string{
+		"POST /v1/plan": "POST /v1/plan", "DELETE /v1/members/alpha": "DELETE /v1/members/{id}",
+		"GET /healthz":      "GET /healthz",
+		"GET /openapi.json": "GET /openapi.json", "GET /made/up": "other", "GET /v1/made-up": "other",
+		"GET //made//up":           "other",
+		"GET /v1/plans/../made-up": "other", "HACK /v1/plan": "other", "GET /": "other",
+		"CONNECT example.org:443": "other",
+		"GET /v1//status":         "GET /v1/status", // which is where it is sent on to
+	} {
+		method, path, _ := strings.Cut(request, " ")
+		r := httptest.NewRequest("GET", "/", nil)
+		r.Method, r.URL.Path = method, path
+		if got := known.match(r); got != want {
+			t.Errorf("%s counts as %s, want %s", request, got, want)
+		}
+	}
+}

@@ -1,0 +1,49 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+
+	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/pki"
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// refuseRevoked has every handshake look up the record.
+func (s *server) refuseRevoked() {
+	if s.certs != nil {
+		s.certs.Refuse(func(serial string) bool { return s.node.State().CertificateRevoked(serial) })
+	}
+}
+
+// disconnectRevoked ends the connections of certificates as they are revoked, and those that were made before the
+// record was there to ask.
+func (s *server) disconnectRevoked(ctx context.Context) {
+	if s.certs == nil {
+		return
+	}
+	var known state.Map[*state.RevokedCertificate]
+	for {
+		changes := s.node.Changes() // before State: no change is missed
+		if now := s.node.State().RevokedCertificates; now != known {
+			known = now
+			if n := s.port.CutRevoked(); n > 0 {
+				s.log.Warn("connections of revoked certificates were cut", "connections", n)
+			}
+		}
+		select {
+		case <-changes:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// certificateOf says who a client certificate is for, unless it was revoked since the handshake.
+func (s *server) certificateOf(cs tls.ConnectionState) (auth.Holder, bool) {
+	id, err := pki.IdentityOf(cs)
+	if err != nil || s.certs != nil && s.certs.Revoked(cs.PeerCertificates[0]) {
+		return auth.Holder{}, false
+	}
+	return auth.Holder{Name: id.Name, Role: string(id.Role), Serial: pki.Serial(cs.PeerCertificates[0])}, true
+}

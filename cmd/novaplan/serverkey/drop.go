@@ -1,0 +1,161 @@
+package serverkey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/seal"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+)
+
+// dropKeys removes the older keys of a file, unless something in force needs them, and keeps what was there beside it.
+func dropKeys(ctx context.Context, c *cli.Context, file string, key *seal.Key, r *rotateFlags) error {
+	if key.Older() == 0 {
+		return fmt.Errorf("%s: it has no old key to drop", file)
+	}
+	alone := key.Alone()
+	if !r.force {
+		held, members, err := fetchKeyUse(ctx, c, r.dir)
+		if err != nil {
+			return err
+		}
+		if err := checkDrop(alone, held, members); err != nil {
+			return err
+		}
+		if silent := unhealthyMembers(members); len(silent) > 0 {
+			c.Notef("Not heard from: %s. Copy the file there before it is started again.", strings.Join(silent, ", "))
+		}
+		if older := countLostSecrets(alone, held); older > 0 {
+			c.Notef("%s of older revisions can't be read any more: to roll back to those, put the old file back first.",
+				render.Count(older, "secret"))
+		}
+	}
+	kept := file + ".dropped"
+	if err := seal.WriteFile(kept, key); errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%w: it has keys that were dropped before; put it with the backups, and try again", err)
+	} else if err != nil {
+		return err
+	}
+	if err := seal.ReplaceFile(file, alone); err != nil {
+		return err
+	}
+	c.Notef("The old keys are in %s, mode 0600: put it with the backups of the record, off the servers.", kept)
+	return showKeys(c, alone)
+}
+
+// fetchKeyUse asks a record which keys its secrets need, and its members, if it has any, which they seal with.
+func fetchKeyUse(
+	ctx context.Context, c *cli.Context, dir string,
+) (held *wire.SecretKeys, members []wire.Member, err error) {
+	ask := func(s *connect.Session) error {
+		if held, err = s.SecretKeys(ctx); err != nil || s.Peer.Command != "server" {
+			return err
+		}
+		known, err := s.Members(ctx)
+		if err == nil {
+			members = known.Members
+		}
+		return err
+	}
+	if dir == "" {
+		err = connect.WithServerOrSocket(ctx, c, ask)
+	} else {
+		err = withFolderRecord(ctx, c, dir, ask)
+	}
+	if err != nil {
+		return nil, nil, &wire.Error{
+			Code: api.CodeFailed, Message: "nobody says whether the old keys are needed",
+			Detail: []string{
+				err.Error(), "Nothing was changed. Name a server (-addr) or a folder with a record (-dir); " +
+					"-force drops them without asking.",
+			},
+		}
+	}
+	return held, members, nil
+}
+
+// withFolderRecord asks the record of a folder, whatever servers there are.
+func withFolderRecord(ctx context.Context, c *cli.Context, dir string, ask func(*connect.Session) error) error {
+	p := connect.Locate(c, dir, false, "rotate")
+	p.Server = nil
+	if !cluster.Exists(p.RecordDir()) {
+		return fmt.Errorf("there is no record in %s", dir)
+	}
+	if at, moved := cluster.Moved(p.RecordDir()); moved {
+		return fmt.Errorf("the record of %s went to %s: ask that (-addr)", dir, at)
+	}
+	s, err := connect.OpenReader(ctx, p)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	return ask(s)
+}
+
+// unhealthyMembers lists members that don't say what they seal with just now.
+func unhealthyMembers(members []wire.Member) (ids []string) {
+	for i := range members {
+		if !members[i].Healthy {
+			ids = append(ids, members[i].ID)
+		}
+	}
+	return ids
+}
+
+// checkDrop refuses to drop keys that something needs which is in force, or may come into force with a word; or that a
+// member in contact seals with: what it seals next nobody else would open.
+func checkDrop(stays *seal.Key, held *wire.SecretKeys, members []wire.Member) error {
+	left := keyIDs(stays)
+	var needed []string
+	for _, k := range held.Keys {
+		if left[k.ID] || k.InForce == 0 && k.Waiting == 0 {
+			continue
+		}
+		name := "key " + k.ID
+		if k.ID == "" {
+			name = "a key that isn't there where the record is"
+		}
+		needed = append(needed, fmt.Sprintf("Sealed with %s: %s in force, %d in pending plans.",
+			name, render.Count(k.InForce, "secret"), k.Waiting))
+	}
+	advice := "Nothing was changed. novaplan apply seals the spec's secrets anew, also when nothing else changed; " +
+		"approve or drop pending plans."
+	for _, m := range members {
+		if m.Healthy && len(m.Keys) > 0 && !left[m.Keys[0]] {
+			needed = append(needed, fmt.Sprintf("Member %s still seals with key %s.", m.ID, m.Keys[0]))
+			advice = "Nothing was changed. Copy the file to all servers first, and restart those that have it as a " +
+				"credential; then novaplan apply."
+		}
+	}
+	if len(needed) == 0 {
+		return nil
+	}
+	return &wire.Error{Code: api.CodeFailed, Message: "the old keys are needed", Detail: append(needed, advice)}
+}
+
+// countLostSecrets counts the secrets of older revisions that nothing opens any more.
+func countLostSecrets(stays *seal.Key, held *wire.SecretKeys) int {
+	left, lost := keyIDs(stays), 0
+	for _, k := range held.Keys {
+		if !left[k.ID] && k.ID != "" {
+			lost += k.Older
+		}
+	}
+	return lost
+}
+
+func keyIDs(k *seal.Key) map[string]bool {
+	ids := map[string]bool{}
+	for _, info := range k.Keys() {
+		ids[info.ID] = true
+	}
+	return ids
+}

@@ -1,0 +1,132 @@
+package specdir
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path/filepath"
+
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/lang"
+	"github.com/novaplan/novaplan/spec/watch"
+)
+
+// request is what the child has to know. The values of variables are in it and not on the command line
+// or in the environment, which other processes see.
+type request struct {
+	Dir      string            `json:"dir"`
+	Vars     map[string]string `json:"vars,omitempty"`
+	VarFiles []string          `json:"var_files,omitempty"`
+	Env      []string          `json:"env,omitempty"` // NOVAPLAN_VAR_x only
+	Version  string            `json:"version,omitempty"`
+	Color    bool              `json:"color,omitempty"`
+	Width    int               `json:"width,omitempty"`
+	Limits   Limits            `json:"limits"`
+
+	// Trial says that the parent only asks whether it is safe to evaluate the folder itself. The child reads what the
+	// parent would, also outside of the folder and in Home, and sends no spec back.
+	Trial bool   `json:"trial,omitempty"`
+	Home  string `json:"-"`
+}
+
+// maxRequest bounds a request in bytes: flags and values of variables.
+const maxRequest = 16 << 20
+
+// RunChild is the main function of the child process: it reads a request from in, imposes the limits on this
+// process, and writes the Result to out.
+func RunChild(ctx context.Context, in io.Reader, out io.Writer, dir string) error {
+	var req request
+	if err := json.NewDecoder(io.LimitReader(in, maxRequest)).Decode(&req); err != nil {
+		return fmt.Errorf("evaluate: request on standard input: %w", err)
+	}
+	if req.Dir != dir {
+		return errors.New("evaluate is for novaplan itself; novaplan validate checks a spec")
+	}
+	if err := req.Limits.impose(); err != nil {
+		return fmt.Errorf("evaluate: limits: %w", err)
+	}
+	doc, err := req.evaluate(ctx)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(out).Encode(doc)
+}
+
+func (r *request) evaluate(ctx context.Context) (*Result, error) {
+	folder, diags := lang.Load(ctx, r.Dir, lang.Options{
+		Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Trial,
+	})
+	doc := &Result{
+		Format: resultFormat, Diagnostics: lang.ToJSON(diags, folder.Files),
+		Files: map[string]watch.Sum{}, Reads: map[string]watch.Sum{}, Misnamed: folder.Beside(),
+	}
+	var text bytes.Buffer
+	if err := lang.WriteText(&text, diags, folder.Files, lang.TextOptions{Color: r.Color, Width: r.Width}); err != nil {
+		return nil, err
+	}
+	doc.Text = text.String()
+	for name, content := range folder.Saved() {
+		doc.Files[name] = watch.SumOf(content)
+	}
+	for path, content := range folder.Reads() {
+		doc.Reads[path] = watch.SumAt(path)
+		if content != nil {
+			doc.Reads[path] = watch.SumOf(content) // what was evaluated, whatever is there by now
+		}
+	}
+	for _, path := range r.VarFiles {
+		if abs, err := filepath.Abs(path); err == nil {
+			doc.Reads[abs] = watch.SumAt(abs)
+		}
+	}
+	if diags.HasErrors() || r.Trial {
+		return doc, nil
+	}
+	mapSecrets(folder.Spec, exposeSecret)
+	var err error
+	doc.Spec, err = api.EncodeSpec(folder.Spec)
+	return doc, err
+}
+
+// exposeSecret puts a secret's text where a sealed one has the sealed text, so that it goes through the pipe.
+func exposeSecret(s spec.Secret) spec.Secret {
+	plain, set := s.Plain()
+	if !set {
+		return s
+	}
+	id := sha256.Sum256([]byte(plain))
+	return spec.Secret{HMAC: id[:], Sealed: []byte(plain)}
+}
+
+// restoreSecret is the inverse of bare.
+func restoreSecret(s spec.Secret) spec.Secret {
+	if len(s.HMAC) == 0 {
+		return s
+	}
+	return spec.NewSecret(string(s.Sealed))
+}
+
+// mapSecrets replaces every secret of s, in place: instances and hosts are changed, what they share is copied.
+func mapSecrets(s *spec.Spec, f func(spec.Secret) spec.Secret) {
+	for i := range s.Instances {
+		s.Instances[i].UserData = f(s.Instances[i].UserData)
+	}
+	for i := range s.Images {
+		s.Images[i].SecretURL = f(s.Images[i].SecretURL)
+	}
+	for i := range s.Hosts {
+		if old := s.Hosts[i].Fence; old != nil {
+			fresh := &spec.Fence{Agent: old.Agent, Options: maps.Clone(old.Options)}
+			for name, secret := range fresh.Options {
+				fresh.Options[name] = f(secret)
+			}
+			s.Hosts[i].Fence = fresh
+		}
+	}
+}

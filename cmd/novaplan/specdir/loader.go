@@ -1,0 +1,81 @@
+package specdir
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2"
+
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/spec/lang"
+)
+
+// Loader evaluates spec folders with given variables and limits. The zero value is ready to use.
+type Loader struct {
+	Vars     []string // NAME=VALUE pairs, as given with -var
+	VarFiles []string
+	Limits   Limits // zero fields take their defaults
+}
+
+func (f *Loader) effectiveLimits() Limits {
+	l := f.Limits
+	l.MemoryMiB, l.CPUSeconds = cmp.Or(l.MemoryMiB, DefaultLimits.MemoryMiB),
+		cmp.Or(l.CPUSeconds, DefaultLimits.CPUSeconds)
+	return l
+}
+
+func (f *Loader) langOptions(c *cli.Context) (lang.Options, error) {
+	o := lang.Options{Vars: map[string]string{}, VarFiles: f.VarFiles, Env: c.Env, Version: c.Build.Release}
+	for _, v := range f.Vars {
+		name, value, ok := strings.Cut(v, "=")
+		if !ok || name == "" {
+			return o, fmt.Errorf("-var %q: want NAME=VALUE", v)
+		}
+		o.Vars[name] = value
+	}
+	return o, nil
+}
+
+// Load evaluates the spec in dir in this process, and prints all its diagnostics.
+func (f *Loader) Load(ctx context.Context, c *cli.Context, dir string) (*lang.Folder, error) {
+	folder, diags, err := f.Evaluate(ctx, c, dir)
+	if err == nil {
+		err = c.PrintDiagnostics(folder, diags)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return folder, nil
+}
+
+// Evaluate is like Load, but leaves printing the diagnostics to the caller. If the folder exceeds a limit, it prints
+// that and exits the process.
+func (f *Loader) Evaluate(ctx context.Context, c *cli.Context, dir string) (*lang.Folder, hcl.Diagnostics, error) {
+	opts, err := f.langOptions(c)
+	if err == nil {
+		err = CheckPath(dir)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	folder, diags := evaluateInProcess(ctx, c, dir, opts, f.effectiveLimits(), func(doc *Result) { doc.Print(c.Err) })
+	return folder, diags, nil
+}
+
+// EvaluateForJSON is like Evaluate, for callers whose output is a JSON document of diagnostics. An exceeded limit is
+// printed in that form, and a path that is not a folder becomes a diagnostic.
+func (f *Loader) EvaluateForJSON(
+	ctx context.Context, c *cli.Context, dir string,
+) (*lang.Folder, hcl.Diagnostics, error) {
+	opts, err := f.langOptions(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	folder, diags := evaluateInProcess(ctx, c, dir, opts, f.effectiveLimits(), func(doc *Result) {
+		_ = render.WriteJSON(c.Out, doc.Diagnostics) // The process is about to fail anyway.
+	})
+	return folder, diags, nil
+}

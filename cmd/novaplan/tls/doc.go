@@ -1,0 +1,3 @@
+// Package tls implements "novaplan tls": a fleet's certificate authority and its certificates. NewCommand lists the
+// subcommands.
+package tls

@@ -1,0 +1,151 @@
+package watcher
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile"
+)
+
+// enableDriftControl makes a controller that watch has just opened keep the fleet, or says why not yet.
+func (w *watcher) enableDriftControl(c *connect.Controller) {
+	c.EnableDriftControl(reconcile.Keeping{Interval: w.opts.ObserveInterval, Policy: w.opts.policy, Meter: w.drift})
+	if open := c.Record.State().OpenOperations(); open > 0 {
+		w.c.Notef("Not kept yet: %s of an earlier command wait for a yes (novaplan approve, or the next change).",
+			render.Count(open, "operation"))
+	}
+}
+
+// driftUpdates hands on how the fleet stands; only the newest counts. It holds one.
+type driftUpdates chan drift.Standing
+
+// Stands replaces what nobody took yet. Only the keeper calls it.
+func (l driftUpdates) Stands(s drift.Standing) {
+	select {
+	case <-l:
+	default:
+	}
+	l <- s
+}
+
+// Looked counts nothing.
+func (driftUpdates) Looked(time.Duration, bool) {}
+
+// Planned counts nothing.
+func (driftUpdates) Planned(reconcile.Origin, time.Duration, error) {}
+
+// Mending counts nothing.
+func (driftUpdates) Mending(drift.Kind, int) {}
+
+// driftSummary is what was said last of how the fleet stands.
+type driftSummary struct {
+	open   map[drift.Key]bool
+	cutOff string
+	waits  []string
+}
+
+// reportDrift says what is new about how the fleet stands. What an apply left undone was said when it was.
+func (w *watcher) reportDrift(s drift.Standing) {
+	open := map[drift.Key]bool{}
+	for i := range s.Reports {
+		r := &s.Reports[i]
+		if r.Kind == drift.Unfinished {
+			continue
+		}
+		open[r.Key()] = true
+		if !w.reported.open[r.Key()] {
+			w.c.Notef("Not as recorded: %s: %s (%s; %s)", r.Address, r.Message, r.Kind, policyWords[r.Policy])
+		}
+	}
+	for key := range w.reported.open {
+		if !open[key] {
+			w.c.Notef("As it should be again: %s (%s)", key.Address, key.Kind)
+		}
+	}
+	if s.CutOff != w.reported.cutOff && s.CutOff != "" {
+		w.c.Notef("Warning: %s.", s.CutOff)
+	}
+	for _, why := range s.Waits {
+		if why != s.CutOff && !slices.Contains(w.reported.waits, why) {
+			w.c.Notef("Not mended by itself: %s.", why)
+		}
+	}
+	w.reported = driftSummary{open: open, cutOff: s.CutOff, waits: s.Waits}
+}
+
+var policyWords = map[state.DriftPolicy]string{
+	state.DriftMend: "to be mended", state.DriftReport: "only reported", state.DriftIgnore: "ignored",
+}
+
+// controllerFailed is told when the controller in this process has ended by itself; nil, which never tells, when there
+// is none.
+func (w *watcher) controllerFailed() <-chan error {
+	if w.session == nil || w.session.Local == nil {
+		return nil
+	}
+	return w.session.Local.Failed()
+}
+
+// handleControllerFailure gives up a controller that has ended. The next try, or the next save, opens the record again.
+func (w *watcher) handleControllerFailure(err error) {
+	if w.active != nil {
+		w.active.detach()
+		w.active = nil
+	}
+	w.pending, w.pendingID = nil, ""
+	w.closeSession()
+	if err == nil {
+		err = errors.New("it ended")
+	}
+	w.handleError(err)
+}
+
+// finishRepairs lets what the keeper began end: an interruption means that nothing else is begun. The second signal
+// aborts it, the third one leaves it to the next command.
+func (w *watcher) finishRepairs(signals <-chan os.Signal, pressed cli.Interrupts) {
+	if w.session == nil || w.session.Local == nil || pressed > 2 || !w.session.Local.Started() {
+		return
+	}
+	local := w.session.Local
+	local.Halt()
+	ids := connect.RunningOperations(local.Record.State())
+	if len(ids) == 0 {
+		return
+	}
+	next := "aborts it"
+	if pressed > 1 {
+		next = "leaves at once"
+	}
+	w.c.Notef("Finishing what was begun to mend the fleet. Ctrl-C again %s.", next)
+	ctx, cancel := context.WithCancel(w.base)
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() { ended <- local.Settle(ctx, ids) }()
+	for {
+		select {
+		case err := <-ended:
+			w.incomplete = w.incomplete || err != nil
+			return
+		case s := <-signals:
+			if !pressed.Add(s) {
+				continue
+			}
+			if pressed > 2 {
+				w.incomplete = true
+				cancel()
+				<-ended
+				return
+			}
+			w.c.Notef("Aborting what runs. Ctrl-C again leaves at once; the next apply clears up.")
+			local.Abort()
+		}
+	}
+}
