@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// movesTo moves the only instance cold to kvm2, which refuses to start it.
+// movesTo2 moves the only instance cold to kvm2, which refuses to start it.
 func (l *lab) movesTo2() {
 	l.t.Helper()
 	l.wantInstances(1)

@@ -260,7 +260,7 @@ func (l *lab) checkInvariants() {
 		}
 	}
 	for _, d := range truth.Disks {
-		if isFirmware(d) { // see keptFirmware
+		if isFirmware(d) { // see checkFirmwareKept
 			continue
 		}
 		at := d.Host

@@ -71,8 +71,8 @@ func imageUseCommands(used []state.CachedImage) []state.Command {
 }
 
 // evictImages deletes cached images that have been unused for longer than their pool keeps them, or that exceed its
-// limit. It deletes only images recorded as ours, and none while a host is unread or an open operation may need them.
-// Any overlay keeps its image, whether the overlay is ours or not.
+// limit. It deletes only images recorded as ours, and none while a host is unread or an operation is open: either may
+// need them. Any overlay keeps its image, whether the overlay is ours or not.
 func (c *Controller) evictImages(ctx context.Context) error {
 	st := c.rec.State()
 	if st.Images.Len() == 0 || !isSurveyed(st) || len(st.IdleImages()) == 0 && !hasCacheLimit(st) {

@@ -25,9 +25,9 @@ type repairRound struct {
 	policy         planner.Policy
 	settings       state.Settings
 	now            time.Time
-	cutOff         string
-	hold           []spec.Address
-	renamed        []drift.Finding
+	cutOff         string          // why nothing may be repaired, or ""
+	hold           []spec.Address  // instances and hosts that may not be repaired yet
+	renamed        []drift.Finding // domains whose new names are to be recorded
 	inventoryDirty bool
 	notes          []commit.Note
 	seen           *planner.Observed // the observation on which hold is based; anything newer is unconfirmed
@@ -35,12 +35,12 @@ type repairRound struct {
 
 // repairResult is the result of a repairRound.
 type repairResult struct {
-	waits          []string
+	waits          []string // reasons why repairs are postponed, for the status
 	tries          drift.AllTries
 	computing      time.Duration // time spent planning
-	next           time.Time
+	next           time.Time     // when postponed work becomes due
 	approved       map[drift.Kind]int
-	unfinished     []drift.Report
+	unfinished     []drift.Report // unapplied parts of the spec that the round leaves open
 	changed        []spec.Address // hosts that changed during the round and must be observed again
 	unwritten      []commit.Note  // notes that could not be written
 	inventoryDirty bool           // an inventory still has to be recorded

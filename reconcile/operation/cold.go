@@ -26,7 +26,7 @@ func coldSteps() []Step {
 			Undo: deleteDestFiles, Committed: true},
 		{Name: "define", Does: "Define it at the destination with the next generation, and commit that.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeAtDest, Committed: true},
-		firmwareStep(),
+		copyFirmwareStep(),
 		{Name: state.StepMoved, Does: "Remove the source's definition, read back that it is gone, and commit that.",
 			Do: leaveSource, Committed: true, Final: true},
 		{Name: "start", Does: "Verify leadership and start it at the destination, when it ran before. " +

@@ -13,8 +13,7 @@ import (
 // copyFirmwareStep copies a UEFI guest's NVRAM file in a cold migration. The file holds the boot entries, among other
 // variables, and is deleted with the definition. Without it, a guest whose boot loader is not at the default path would
 // not start. A live migration transfers the content itself, but leaves the source's file behind.
-
-func firmwareStep() Step {
+func copyFirmwareStep() Step {
 	return Step{
 		Name: "firmware", Does: "Of a guest with UEFI: copy what its firmware keeps, and compare what both ends read.",
 		Is: isFirmwareCopied, Do: copyFirmware,

@@ -32,8 +32,8 @@ type Runner struct {
 	// wantedImage looks up an image. Unlike desired, it also knows the snapshots in the record.
 	wantedImage func(spec.Address) *spec.Image
 
-	claimChecked map[spec.Address]bool
-	begun        map[string]bool // steps whose work may have reached a host
+	claimChecked map[spec.Address]bool // hosts whose claim was verified in the current step
+	begun        map[string]bool       // steps whose work may have reached a host
 	hosts        map[spec.Address]hypervisor.Host
 
 	observed *hypervisor.Domain    // passed from the check of stampRequestStep to its Do
@@ -60,8 +60,8 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 	r := &Runner{
 		env: env, times: env.Times.WithDefaults(), aborted: aborted,
 		op: op, desired: st.Desired, cluster: st.ClusterID, fleet: st.Fleet, resumed: kind == ResumedRun,
-		wantedImage:  st.WantedImage,
-		claimChecked: map[spec.Address]bool{}, begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{},
+		wantedImage: st.WantedImage, claimChecked: map[spec.Address]bool{},
+		begun: map[string]bool{}, hosts: map[spec.Address]hypervisor.Host{},
 	}
 	r.log = env.Log.With("request", op.Request, "operation", op.ID, "action", string(op.Action),
 		"instance", string(op.Instance))
