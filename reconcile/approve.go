@@ -243,7 +243,7 @@ func isUntouched(before, now state.State, address spec.Address) bool {
 // drift controller runs, it omits backups and precaching, which take long.
 func (c *Controller) operationsToFollow(plan *planner.Plan) []string {
 	var ids []string
-	_, driftRunning := c.Standing()
+	_, driftRunning := c.DriftStatus()
 	known := map[string]bool{}
 	for i := range plan.Operations {
 		known[plan.Operations[i].ID] = true

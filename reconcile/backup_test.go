@@ -90,7 +90,7 @@ func TestBackupThatFails(t *testing.T) {
 		if n := len(l.backups(state.Failed)); n < 4 || n > 6 {
 			t.Errorf("tried %d times in half an hour, want about 5: at once, after 1, 2, 4, 8 and 16 minutes", n)
 		}
-		if s, _ := l.c.Standing(); !strings.Contains(strings.Join(s.Waits, ""), "backup of instance.vm[0] failed") {
+		if s, _ := l.c.DriftStatus(); !strings.Contains(strings.Join(s.Waits, ""), "backup of instance.vm[0] failed") {
 			t.Errorf("it waits for %q", s.Waits)
 		}
 		in, host := l.vm(0)
@@ -103,7 +103,7 @@ func TestBackupThatFails(t *testing.T) {
 		}
 		l.world.ClearFaults("")
 		time.Sleep(time.Hour)
-		if s, _ := l.c.Standing(); l.rec.State().Snapshots.Len() == 0 || len(s.Waits) != 0 {
+		if s, _ := l.c.DriftStatus(); l.rec.State().Snapshots.Len() == 0 || len(s.Waits) != 0 {
 			t.Errorf("still nothing, waits for %q\n%s", s.Waits, l.dump())
 		}
 	})

@@ -144,7 +144,7 @@ func (l *lab) tryToApply(d time.Duration) {
 			return
 		}
 		if !approved.Stale {
-			_ = l.c.Settle(ctx, approved.Operations)
+			_ = l.c.AwaitOperations(ctx, approved.Operations)
 			return
 		}
 	}

@@ -70,7 +70,7 @@ func TestHostsAreGivenBack(t *testing.T) {
 		l.kill()
 		l.startController()
 		defer func() { l.kill() }()
-		if err := l.c.Settle(t.Context(), ids); err != nil {
+		if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
 		l.checkConverged()
@@ -110,7 +110,7 @@ func (l *lab) destroy() {
 	if err != nil || approved.Stale {
 		l.t.Fatalf("approve: stale %v, %v", approved.Stale, err)
 	}
-	if err := l.c.Settle(l.t.Context(), approved.Operations); err != nil {
+	if err := l.c.AwaitOperations(l.t.Context(), approved.Operations); err != nil {
 		l.t.Fatal(err)
 	}
 }

@@ -359,7 +359,7 @@ func killAt(t *testing.T, s scenario, k int, check func(*lab)) bool {
 	defer cancel()
 	settled := make(chan error, 1)
 	c := l.c
-	go func() { settled <- c.Settle(ctx, ids) }()
+	go func() { settled <- c.AwaitOperations(ctx, ids) }()
 	select {
 	case <-bomb.reached:
 		l.stop()

@@ -59,8 +59,9 @@ func (c *Controller) RunDriftController(ctx context.Context, opts driftcontrol.O
 	return driftcontrol.Run(ctx, env, opts)
 }
 
-// Standing returns the current drift and the state of its repair. ok is false unless the drift controller is running.
-func (c *Controller) Standing() (status drift.Standing, ok bool) {
+// DriftStatus returns the current drift and the state of its repair. ok is false unless the drift controller is
+// running.
+func (c *Controller) DriftStatus() (status drift.Standing, ok bool) {
 	if s := c.driftStatus.Load(); s != nil {
 		return *s, true
 	}

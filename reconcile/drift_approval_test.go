@@ -34,7 +34,7 @@ func TestDriftControllerKeepsPoolsOfRunningApproval(t *testing.T) {
 		go func() { kept <- l.c.RunDriftController(ctx, driftcontrol.Options{}) }()
 		defer func() { stop(); <-kept }()
 		l.wantInstances(6)
-		if err := l.c.Settle(ctx, l.approve()); err != nil || l.runningTotal() != 6 {
+		if err := l.c.AwaitOperations(ctx, l.approve()); err != nil || l.runningTotal() != 6 {
 			t.Errorf("%d of 6 guests run: %v\n%s", l.runningTotal(), err, l.dump())
 		}
 	})

@@ -75,7 +75,7 @@ func (l *lab) setSettings(s state.Settings) {
 // reports lists what is told of, as "kind address".
 func (l *lab) reports() []string {
 	l.t.Helper()
-	s, ok := l.c.Standing()
+	s, ok := l.c.DriftStatus()
 	if !ok {
 		l.t.Fatal("nobody keeps the fleet")
 	}
@@ -183,7 +183,7 @@ func TestCrashLoop(t *testing.T) {
 		if n := crash(time.Hour); n > 2 {
 			t.Errorf("the next leader started it %d times in an hour", n)
 		}
-		if s, _ := l.c.Standing(); len(s.Reports) != 1 || s.Reports[0].Tries.N < 3 {
+		if s, _ := l.c.DriftStatus(); len(s.Reports) != 1 || s.Reports[0].Tries.N < 3 {
 			t.Errorf("standing %+v", s)
 		}
 		time.Sleep(3 * time.Hour) // it is left alone now
@@ -221,7 +221,7 @@ func TestCutOff(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Minute)
-		if s, _ := l.c.Standing(); s.CutOff == "" || !l.hasNote("cut off") {
+		if s, _ := l.c.DriftStatus(); s.CutOff == "" || !l.hasNote("cut off") {
 			t.Errorf("standing %+v, history %q", s, l.notes())
 		}
 		if l.powerOf(in.UUID) == hypervisor.PowerRunning {
@@ -233,7 +233,7 @@ func TestCutOff(t *testing.T) {
 			}
 		}
 		time.Sleep(5 * time.Minute)
-		if s, _ := l.c.Standing(); s.CutOff != "" || len(s.Reports) != 0 {
+		if s, _ := l.c.DriftStatus(); s.CutOff != "" || len(s.Reports) != 0 {
 			t.Errorf("standing %+v", s)
 		}
 		l.checkPlanEmpty()
@@ -302,7 +302,7 @@ func TestUnfinishedGoesOn(t *testing.T) {
 		}
 		time.Sleep(10 * time.Minute)
 		if on := l.runningByHost(); on["kvm1"] != 0 || on["kvm2"] != 4 {
-			t.Errorf("guests on %v; waits %+v\n%s", on, func() any { s, _ := l.c.Standing(); return s }(), l.dump())
+			t.Errorf("guests on %v; waits %+v\n%s", on, func() any { s, _ := l.c.DriftStatus(); return s }(), l.dump())
 		}
 		l.checkPlanEmpty()
 	})
@@ -346,7 +346,7 @@ func TestRepairsAreJudged(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(5 * time.Minute)
-		if s, _ := l.c.Standing(); len(s.Waits) == 0 || len(s.Reports) != 1 ||
+		if s, _ := l.c.DriftStatus(); len(s.Waits) == 0 || len(s.Reports) != 1 ||
 			l.powerOf(in.UUID) == hypervisor.PowerRunning {
 			t.Errorf("standing %+v", s)
 		}

@@ -153,7 +153,7 @@ func TestWhatIsLeftOutMakesRoom(t *testing.T) {
 					created = append(created, op.Instance)
 				}
 			}
-			if s, _ := l.c.Standing(); found != slices.Equal(created, []spec.Address{l.spec.Instances[n].Address}) ||
+			if s, _ := l.c.DriftStatus(); found != slices.Equal(created, []spec.Address{l.spec.Instances[n].Address}) ||
 				found != (len(s.Waits) == 0) {
 				t.Errorf("%d were cancelled: approved %v, waits %q", n, created, s.Waits)
 			}
@@ -202,7 +202,7 @@ func TestWhatIsWithdrawnStopsNothingElse(t *testing.T) {
 				approvals := l.rec.State().Approvals
 				defer l.startDriftController(driftcontrol.Options{})()
 				time.Sleep(2 * time.Minute)
-				if s, _ := l.c.Standing(); l.rec.State().Approvals != approvals || len(s.Waits) != 0 {
+				if s, _ := l.c.DriftStatus(); l.rec.State().Approvals != approvals || len(s.Waits) != 0 {
 					t.Fatalf("what was withdrawn isn't left alone: waits %q\n%s", s.Waits, l.dump())
 				}
 				in, host := l.vm(1)
@@ -210,7 +210,7 @@ func TestWhatIsWithdrawnStopsNothingElse(t *testing.T) {
 					t.Fatal(err)
 				}
 				time.Sleep(2 * time.Minute)
-				if s, _ := l.c.Standing(); l.powerOf(in.UUID) != hypervisor.PowerRunning {
+				if s, _ := l.c.DriftStatus(); l.powerOf(in.UUID) != hypervisor.PowerRunning {
 					t.Errorf("a guest elsewhere isn't started: waits %q\n%s", s.Waits, l.dump())
 				}
 			})

@@ -74,7 +74,7 @@ func TestAFencedHostComesBack(t *testing.T) {
 				t.Errorf("%s is still defined on kvm1 (%s) when something is placed there", d.Stamp.Address, d.Power)
 			}
 		}
-		if err := l.c.Settle(t.Context(), ids); err != nil {
+		if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
 		l.checkConverged()
@@ -95,7 +95,7 @@ func TestTheWordIsWrong(t *testing.T) {
 		l.apply()
 		l.world.SetCondition("kvm1", sim.Cut)
 		l.setMode(1, spec.ModeFenced)
-		_ = l.c.Settle(t.Context(), l.approve())
+		_ = l.c.AwaitOperations(t.Context(), l.approve())
 		said := 0
 		for _, op := range l.rec.State().Operations.All() {
 			if op.Kind == state.Evacuate && op.Phase == state.Failed &&
@@ -140,7 +140,7 @@ func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		l.killHost(1)
 		l.approve()
-		_ = l.c.Settle(t.Context(), ids)
+		_ = l.c.AwaitOperations(t.Context(), ids)
 		l.apply()
 		l.checkPlanEmpty()
 		if on := l.runningByHost(); on["kvm2"] != 2 {

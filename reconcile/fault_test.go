@@ -244,7 +244,7 @@ func TestOtherCluster(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		if err := l.c.Settle(t.Context(), ids); err != nil {
+		if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
 		if l.runningTotal() != 4 {
@@ -290,7 +290,7 @@ func TestForeignDomain(t *testing.T) {
 	})
 }
 
-// TestHalt: what runs is finished, nothing else starts, and Settle says so.
+// TestHalt: what runs is finished, nothing else starts, and AwaitOperations says so.
 func TestHalt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -336,7 +336,7 @@ func TestAbort(t *testing.T) {
 			ids := l.approve()
 			time.Sleep(time.Second)
 			l.c.Abort()
-			if err := l.c.Settle(t.Context(), ids); err != nil {
+			if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
 				t.Fatal(err)
 			}
 			l.checkInvariants()
@@ -380,7 +380,7 @@ func TestDoctor(t *testing.T) {
 }
 
 // TestHeldBackIsQuiet: what waits behind an operation whose host says nothing is tried now and then, not
-// all the time, and Settle doesn't wait for it.
+// all the time, and AwaitOperations doesn't wait for it.
 func TestHeldBackIsQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)

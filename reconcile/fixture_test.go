@@ -179,7 +179,7 @@ func (l *lab) apply() {
 	ids := l.approve()
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Hour)
 	defer cancel()
-	if err := l.c.Settle(ctx, ids); err != nil {
+	if err := l.c.AwaitOperations(ctx, ids); err != nil {
 		l.t.Fatalf("settle: %v\n%s", err, l.dump())
 	}
 	l.rememberKept()

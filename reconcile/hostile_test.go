@@ -108,7 +108,7 @@ func drainUndeclared(t *testing.T, power spec.Power, k int) {
 	ctx, cancel := context.WithCancel(t.Context())
 	settled := make(chan error, 1)
 	c := l.c
-	go func() { settled <- c.Settle(ctx, ids) }()
+	go func() { settled <- c.AwaitOperations(ctx, ids) }()
 	select {
 	case <-bomb.reached:
 		l.stop()

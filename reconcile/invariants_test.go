@@ -60,7 +60,7 @@ func TestDeposedBeforeStart(t *testing.T) {
 		}
 		l.startController()
 		ids := l.approve()
-		_ = l.c.Settle(t.Context(), ids)
+		_ = l.c.AwaitOperations(t.Context(), ids)
 		if !deposed || l.runningTotal() != 0 {
 			t.Errorf("deposed %v, then %d guests were started", deposed, l.runningTotal())
 		}
@@ -93,7 +93,7 @@ func TestDefinedIsNotBuiltAgain(t *testing.T) {
 		l.wantInstances(1)
 		ids := l.approve()
 		c := l.c
-		go func() { _ = c.Settle(t.Context(), ids) }()
+		go func() { _ = c.AwaitOperations(t.Context(), ids) }()
 		<-bomb
 		l.stop()
 		close(over)

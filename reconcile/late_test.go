@@ -167,7 +167,7 @@ func killWhileUndoing(t *testing.T, at string) {
 	ids := l.approve()
 	settled := make(chan error, 1)
 	c := l.c
-	go func() { settled <- c.Settle(t.Context(), ids) }()
+	go func() { settled <- c.AwaitOperations(t.Context(), ids) }()
 	<-reached
 	l.stop()
 	close(over)

@@ -28,7 +28,7 @@ type loop struct {
 
 // Run executes the record's operations until ctx ends or this process no longer leads. Operations that an earlier epoch
 // began come first, and are finished or revoked. When ctx ends, running operations are left as a crash would leave
-// them; use Halt and Settle for an orderly stop.
+// them; use Halt and AwaitOperations for an orderly stop.
 func (c *Controller) Run(ctx context.Context) error {
 	if err := c.checkLeader(); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (l *loop) withdraw(ctx context.Context, id, reason string) {
 	delete(l.queue.held, id)
 }
 
-// publishStatus publishes the loop's state for Settle.
+// publishStatus publishes the loop's state for AwaitOperations.
 func (l *loop) publishStatus() {
 	idle := l.queue.running == 0 && (l.queue.ready.Len() == 0 || l.c.isHalted())
 	l.c.loop.set(loopState{running: true, idle: idle, scanned: l.scanned})

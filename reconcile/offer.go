@@ -96,8 +96,8 @@ func (d offerDecider) decide(
 	if err != nil {
 		return driftcontrol.Decision{}, false, err
 	}
-	if o.Objects != nil {
-		p.plan.Errors = append(p.plan.Errors, o.Objects(p.plan)...)
+	if o.Check != nil {
+		p.plan.Errors = append(p.plan.Errors, o.Check(p.plan)...)
 	}
 	same, err := isInForce(p.before, p.proposed.Desired.Spec)
 	switch {
@@ -157,7 +157,7 @@ func (d offerDecider) approveOrSubmit(
 			return driftcontrol.Decision{}, tried, err
 		}
 	}
-	out = driftcontrol.Decision{Plan: p.plan, Revision: p.before.Revision, Why: reasons}
+	out = driftcontrol.Decision{Plan: p.plan, Revision: p.before.Revision, WaitReasons: reasons}
 	id, err := planID(p.before, a)
 	if err != nil {
 		return out, false, err

@@ -28,7 +28,7 @@ func TestOfferGoesAheadInPart(t *testing.T) {
 				l.wantInstances(9 - c.less)
 				l.setMode(1, spec.ModeDrain)
 				out := l.offer(planner.Policy{})
-				if out.Waiting == "" || !strings.Contains(strings.Join(out.Why, "; "), "terminated") {
+				if out.Waiting == "" || !strings.Contains(strings.Join(out.WaitReasons, "; "), "terminated") {
 					t.Errorf("the termination doesn't wait: %+v", out)
 				}
 				st := l.rec.State()

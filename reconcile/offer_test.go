@@ -72,8 +72,8 @@ func TestOffer(t *testing.T) {
 				case out.Revision > revision:
 					got = "approved"
 				}
-				if got != c.want || !strings.Contains(strings.Join(out.Why, "; "), c.why) {
-					t.Errorf("%s, %q; want %s, %q", got, out.Why, c.want, c.why)
+				if got != c.want || !strings.Contains(strings.Join(out.WaitReasons, "; "), c.why) {
+					t.Errorf("%s, %q; want %s, %q", got, out.WaitReasons, c.want, c.why)
 				}
 				if waits := l.rec.State().Plans.Len(); (waits == 1) != (c.want == "waiting") {
 					t.Errorf("%d plans wait", waits)
@@ -154,7 +154,7 @@ func TestApproveWhatWaited(t *testing.T) {
 		if approved, err = l.c.Approve(t.Context(), a); err != nil || approved.Stale {
 			t.Fatalf("%+v, %v", approved, err)
 		}
-		if err := l.c.Settle(t.Context(), approved.Operations); err != nil {
+		if err := l.c.AwaitOperations(t.Context(), approved.Operations); err != nil {
 			t.Fatal(err)
 		}
 		if l.rec.State().Plans.Len() != 0 || l.runningTotal() != 3 {

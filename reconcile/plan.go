@@ -51,7 +51,7 @@ func (c *Controller) computePlan(
 func (c *Controller) withIgnoredDrift(opts planner.Options) planner.Options {
 	settings := c.rec.State().Settings
 	opts.Leave = append(slices.Clip(opts.Leave), drift.Ignored(settings)...)
-	if _, running := c.Standing(); running && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
+	if _, running := c.DriftStatus(); running && drift.PolicyOf(settings, drift.Backup) == state.DriftMend {
 		opts.Leave = append(opts.Leave, planner.ReasonBackup)
 	}
 	return opts

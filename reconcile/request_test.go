@@ -41,7 +41,7 @@ func TestADomainHasTheLastRequest(t *testing.T) {
 		} {
 			change.do(l)
 			ids := l.approve()
-			if err := l.c.Settle(t.Context(), ids); err != nil {
+			if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
 				t.Fatal(err)
 			}
 			op, _ := l.rec.State().Operations.Get(ids[0])

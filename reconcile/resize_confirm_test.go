@@ -204,7 +204,7 @@ func TestCopiesAfterAFailedResize(t *testing.T) {
 				phases := func(want state.Phase) {
 					t.Helper()
 					ids := l.approve()
-					_ = l.c.Settle(t.Context(), ids)
+					_ = l.c.AwaitOperations(t.Context(), ids)
 					for _, id := range ids {
 						if op, _ := l.rec.State().Operations.Get(id); op.Phase != want {
 							t.Errorf("%s is %s, want %s: %s", op.Action, op.Phase, want, op.Error)

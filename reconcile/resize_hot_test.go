@@ -37,7 +37,7 @@ func TestFailedPlugCounts(t *testing.T) {
 				l.spec.Flavors[1].Swap = 0
 				l.world.Inject(sim.Fault{Kind: sim.Fail, Method: c.fails, Times: 1})
 				ids := l.approve()
-				_ = l.c.Settle(t.Context(), ids)
+				_ = l.c.AwaitOperations(t.Context(), ids)
 				if op, _ := l.rec.State().Operations.Get(ids[0]); op.Kind != state.Hot || op.Phase != state.Failed {
 					t.Fatalf("the resize is %s %s: %s", op.Kind, op.Phase, op.Error)
 				}

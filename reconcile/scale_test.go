@@ -70,7 +70,7 @@ func BenchmarkApply(b *testing.B) {
 				ids := l.approve()
 				b.ReportMetric(time.Since(began).Seconds(), "s/approve")
 				ctx, cancel := context.WithTimeout(b.Context(), 10*time.Minute)
-				if err := l.c.Settle(ctx, ids); err != nil {
+				if err := l.c.AwaitOperations(ctx, ids); err != nil {
 					b.Fatal(err)
 				}
 				cancel()

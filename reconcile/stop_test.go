@@ -64,7 +64,7 @@ func TestAbortedReboot(t *testing.T) {
 			ids := l.approve()
 			time.Sleep(after)
 			l.c.Abort()
-			if err := l.c.Settle(t.Context(), ids); err != nil {
+			if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(5 * time.Minute)

@@ -48,7 +48,7 @@ func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 		l.startController()
 	}
 	defer l.kill()
-	if err := l.c.Settle(t.Context(), ids); err != nil {
+	if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
 		t.Fatal(err)
 	}
 	if took := time.Since(began); took < time.Minute || took > 3*time.Minute {
@@ -125,7 +125,7 @@ func TestLateAbortHitsNothing(t *testing.T) {
 				}
 			}
 		}
-		if err := l.c.Settle(t.Context(), ids); err != nil {
+		if err := l.c.AwaitOperations(t.Context(), ids); err != nil {
 			t.Fatal(err)
 		}
 		if op, _ := l.rec.State().Operations.Get(ids[0]); op.Phase != state.Done || len(op.Tried) != 1 {

@@ -50,7 +50,7 @@ func TestSubmittedPlanWaits(t *testing.T) {
 		if err != nil || approved.Stale {
 			t.Fatalf("approve: %+v, %v", approved, err)
 		}
-		if err := l.c.Settle(t.Context(), approved.Operations); err != nil {
+		if err := l.c.AwaitOperations(t.Context(), approved.Operations); err != nil {
 			t.Fatal(err)
 		}
 		if n := l.rec.State().Plans.Len(); n != 0 {

@@ -143,7 +143,7 @@ func loseAt(t *testing.T, s scenario, k int) bool {
 	defer cancel()
 	settled := make(chan error, 1)
 	c := l.c
-	go func() { settled <- c.Settle(ctx, ids) }()
+	go func() { settled <- c.AwaitOperations(ctx, ids) }()
 	select {
 	case <-bomb.reached:
 		l.stop()

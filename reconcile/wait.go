@@ -5,9 +5,9 @@ import (
 	"fmt"
 )
 
-// Settle blocks until none of the operations can make progress: each has ended, is parked, or can't start. It fails if
-// ctx or the loop ends first.
-func (c *Controller) Settle(ctx context.Context, ids []string) error {
+// AwaitOperations blocks until none of the operations can make progress: each has ended, is parked, or can't start. It
+// fails if ctx or the loop ends first.
+func (c *Controller) AwaitOperations(ctx context.Context, ids []string) error {
 	asked := c.rec.State().Index
 	ran := false
 	c.loop.wake()

@@ -59,7 +59,7 @@ func (f *fake) Approve(context.Context, planner.Approval) (planner.Approved, err
 }
 func (f *fake) Submit(context.Context, planner.Submitted) (string, error) { return "", nil }
 func (f *fake) Follow(context.Context) <-chan planner.Progress            { return f.progress }
-func (f *fake) Settle(context.Context, []string) error                    { <-f.settle; return nil }
+func (f *fake) AwaitOperations(context.Context, []string) error           { <-f.settle; return nil }
 func (f *fake) Halt()                                                     { f.calls = append(f.calls, "halt") }
 func (f *fake) Abort()                                                    { f.calls = append(f.calls, "abort") }
 func (f *fake) Console(_ context.Context, a spec.Address, rw io.ReadWriter, _ bool) error {

@@ -163,7 +163,7 @@ func (h *Handler) follow(ctx context.Context, s *stream, ids []string, progress 
 		ours[id] = true
 	}
 	settled := make(chan error, 1)
-	go func() { settled <- h.Executor.Settle(ctx, ids) }()
+	go func() { settled <- h.Executor.AwaitOperations(ctx, ids) }()
 	beat := time.NewTicker(keepAlive)
 	defer beat.Stop()
 	var waiting batch

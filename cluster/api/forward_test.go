@@ -222,7 +222,9 @@ func TestFollowingEndsWithoutAnEnd(t *testing.T) {
 // unsettled is an executor of a member that is deposed.
 type unsettled struct{ api.Executor }
 
-func (unsettled) Settle(context.Context, []string) error { return errors.New("another member leads") }
+func (unsettled) AwaitOperations(context.Context, []string) error {
+	return errors.New("another member leads")
+}
 
 // TestConsolesThroughFollowers carry bytes both ways.
 func TestConsolesThroughFollowers(t *testing.T) {

@@ -25,8 +25,8 @@ type endless struct {
 	waits chan struct{} // somebody began to wait
 }
 
-// Settle waits until ctx ends.
-func (e *endless) Settle(ctx context.Context, _ []string) error {
+// AwaitOperations waits until ctx ends.
+func (e *endless) AwaitOperations(ctx context.Context, _ []string) error {
 	e.waits <- struct{}{}
 	<-ctx.Done()
 	return ctx.Err()

@@ -129,8 +129,8 @@ type Executor interface {
 	Submit(ctx context.Context, s planner.Submitted) (string, error)
 	// Follow delivers what happens to operations until ctx ends. It may drop progress, never the order.
 	Follow(ctx context.Context) <-chan planner.Progress
-	// Settle returns when none of the operations will change any more: each has ended, or can't start.
-	Settle(ctx context.Context, ids []string) error
+	// AwaitOperations returns when none of the operations will change any more: each has ended, or can't start.
+	AwaitOperations(ctx context.Context, ids []string) error
 	// Halt starts no further operation; Abort asks the running ones to end too.
 	Halt()
 	Abort()

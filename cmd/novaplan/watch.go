@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/watcher"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec/watch"
 )
 
@@ -67,7 +67,7 @@ isn't as recorded is said, and mended as far as that goes without a question. Wi
 	addParallelismFlag(cmd, &flags.Parallelism)
 	f.DurationVar(&flags.Debounce, "debounce", watch.DefaultQuiet,
 		"how long nothing must happen in the folder before it is read")
-	f.DurationVar(&flags.ObserveInterval, "look-interval", reconcile.DefaultInterval,
+	f.DurationVar(&flags.ObserveInterval, "look-interval", driftcontrol.DefaultInterval,
 		"time between two full looks at a host, give or take a tenth")
 	for _, name := range limitFlags {
 		f.Lookup(name).Hidden = false

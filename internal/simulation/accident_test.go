@@ -119,7 +119,7 @@ func (s *simulation) neglect() {
 	victims := s.cutPower()
 	s.counts.Neglected += len(victims)
 	time.Sleep(noticed)
-	standing, _ := c.Standing()
+	standing, _ := c.DriftStatus()
 	patient := func(d sim.DomainTruth) bool {
 		return slices.ContainsFunc(standing.Reports, func(r drift.Report) bool {
 			return r.Kind == drift.Stopped && string(r.Address) == d.Stamp.Address && r.Tries.Waits(time.Now())

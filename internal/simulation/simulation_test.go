@@ -231,7 +231,7 @@ func (s *simulation) settle() {
 	if _, c := s.asked(); c != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 		defer cancel()
-		_ = c.Settle(ctx, ids)
+		_ = c.AwaitOperations(ctx, ids)
 	}
 }
 

@@ -104,12 +104,12 @@ func (s station) Submit(ctx context.Context, p planner.Submitted) (string, error
 	return c.Submit(ctx, p)
 }
 
-func (s station) Settle(ctx context.Context, ids []string) error {
+func (s station) AwaitOperations(ctx context.Context, ids []string) error {
 	c, err := s.now()
 	if err != nil {
 		return err
 	}
-	return c.Settle(ctx, ids)
+	return c.AwaitOperations(ctx, ids)
 }
 
 func (s station) Follow(ctx context.Context) <-chan planner.Progress {

@@ -136,5 +136,5 @@ func (c *driftController) publishStatus() {
 	s.Reports = append(s.Reports, c.last.unfinished...)
 	slices.SortFunc(s.Reports, drift.Compare)
 	c.env.Publish(&s)
-	c.opts.Meter.Stands(s)
+	c.opts.Meter.StatusChanged(s)
 }

@@ -187,7 +187,7 @@ func (c *driftController) acceptObservation(obs observation) {
 		h.due = now.Add(c.opts.Debounce)
 	}
 	seen := obs.part.Seen.Hosts[obs.address]
-	c.opts.Meter.Looked(obs.took, seen.Reachable)
+	c.opts.Meter.HostObserved(obs.took, seen.Reachable)
 	c.updateReachability(h, seen)
 	c.schedule.set(h, h.due)
 	c.unmerged = append(c.unmerged, obs)

@@ -21,8 +21,8 @@ type Offer struct {
 	Commit  string    // the folder's git commit, if any
 	Folder  string    // the folder that the spec was read from
 	Saved   time.Time // when the newest file arrived, regardless of its mtime; zero if unknown
-	// Objects, if not nil, returns further errors for the offer's plan, beyond the planner's own.
-	Objects func(*planner.Plan) []planner.Message
+	// Check, if not nil, returns further errors for the offer's plan, beyond the planner's own.
+	Check func(*planner.Plan) []planner.Message
 	// Done, if not nil, is called with each decision about the offer, or with the error that prevented one.
 	Done func(Decision, error)
 }
@@ -30,20 +30,20 @@ type Offer struct {
 // Decision is the decision about an Offer. If none of Same, Refused, Waiting and Dropped is set, the offer was
 // approved.
 type Decision struct {
-	Plan     *planner.Plan     // may be nil
-	Same     bool              // the spec is already in force
-	Refused  []planner.Message // the errors for which no part of the spec can be applied
-	Waiting  string            // ID of the pending plan
-	Why      []string          // the reasons why the plan needs approval, one clause each
-	Dropped  string            // why the pending plan was dropped; usually follows a result with Waiting
-	Revision uint64            // the revision now in force
-	Request  string            // request ID of the approval, by which its operations can be followed
+	Plan        *planner.Plan     // may be nil
+	Same        bool              // the spec is already in force
+	Refused     []planner.Message // the errors for which no part of the spec can be applied
+	Waiting     string            // ID of the pending plan
+	WaitReasons []string          // the reasons why the plan needs approval, one clause each
+	Dropped     string            // why the pending plan was dropped; usually follows a result with Waiting
+	Revision    uint64            // the revision now in force
+	Request     string            // request ID of the approval, by which its operations can be followed
 	// Operations lists the approved operations and those that were already open.
 	Operations []string
 }
 
-// WhyDropped describes a plan that is known to be dropped, with the user and the reason if the history has them.
-func WhyDropped(st state.State, plan string) string {
+// DescribeDrop describes a plan that is known to be dropped, with the user and the reason if the history has them.
+func DescribeDrop(st state.State, plan string) string {
 	text, _ := LastDrop(st, plan)
 	return cmp.Or(text, "plan "+plan+" was dropped")
 }

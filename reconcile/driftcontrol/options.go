@@ -36,14 +36,14 @@ const (
 
 // Meter receives the drift controller's measurements and status. Its methods must not block.
 type Meter interface {
-	// Looked is called after each observation of a host.
-	Looked(took time.Duration, reached bool)
+	// HostObserved is called after each observation of a host.
+	HostObserved(took time.Duration, reached bool)
 	// Planned is called after each attempt to compute a plan, from any goroutine.
 	Planned(origin Origin, took time.Duration, err error)
-	// Mending is called when the repair of n differences of one kind was approved.
-	Mending(kind drift.Kind, n int)
-	// Stands is called with each new status.
-	Stands(drift.Standing)
+	// RepairsApproved is called when the repair of n differences of one kind was approved.
+	RepairsApproved(kind drift.Kind, n int)
+	// StatusChanged is called with each new status.
+	StatusChanged(drift.Standing)
 }
 
 func (o Options) withDefaults(rec Record) Options {
@@ -83,10 +83,10 @@ const (
 
 type noMeter struct{}
 
-func (noMeter) Looked(time.Duration, bool)           {}
+func (noMeter) HostObserved(time.Duration, bool)     {}
 func (noMeter) Planned(Origin, time.Duration, error) {}
-func (noMeter) Mending(drift.Kind, int)              {}
-func (noMeter) Stands(drift.Standing)                {}
+func (noMeter) RepairsApproved(drift.Kind, int)      {}
+func (noMeter) StatusChanged(drift.Standing)         {}
 
 // policyOf returns the policy for automatic approval that the settings define.
 func policyOf(s state.Settings) planner.Policy {

@@ -213,7 +213,7 @@ func (c *driftController) finishRound(done roundResult) {
 	}
 	c.ledger.requeueNotes(result.unwritten)
 	for kind, n := range result.approved {
-		c.opts.Meter.Mending(kind, n)
+		c.opts.Meter.RepairsApproved(kind, n)
 	}
 	for _, address := range result.changed {
 		c.observeSoon(address)

@@ -49,8 +49,8 @@ func (q *SpecQueue) Put(offer Offer) {
 	}
 }
 
-// Again makes a refused offer due again, although the record has not changed.
-func (q *SpecQueue) Again() {
+// RetryRefused makes a refused offer due again, although the record has not changed.
+func (q *SpecQueue) RetryRefused() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.refusedAt = nil
@@ -122,7 +122,7 @@ func (q *SpecQueue) requeueSubmitted(offer Offer, as submission) {
 // because that revision may come from another source.
 func (q *SpecQueue) checkSubmission(st state.State, policy planner.Policy) {
 	if offer, plan := q.updateSubmission(st, policy); plan != "" && offer.Done != nil {
-		offer.Done(Decision{Revision: st.Revision, Dropped: WhyDropped(st, plan)}, nil)
+		offer.Done(Decision{Revision: st.Revision, Dropped: DescribeDrop(st, plan)}, nil)
 	}
 }
 

@@ -27,6 +27,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // Controller is a controller in this process with the API in front of it. The command speaks to it
@@ -136,7 +137,7 @@ func NewController(rec Record, w *backend.Backend, opts reconcile.Options, p Loc
 	c := newBaseController(rec, w, opts, p)
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,
-		Folder: p.FolderStatus, Standing: c.Standing,
+		Folder: p.FolderStatus, Standing: c.DriftStatus,
 	})
 	return c
 }
@@ -182,7 +183,7 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	return approved, err
 }
 
-// start begins to carry out what is approved, once. What it ends with is in Settle's answer too.
+// start begins to carry out what is approved, once. What it ends with is in AwaitOperations's answer too.
 func (c *Controller) start() {
 	c.startOnce.Do(func() {
 		run, stop := context.WithCancel(context.Background())
@@ -244,7 +245,7 @@ func (c *Controller) close() error {
 
 // EnableDriftControl makes the controller keep the fleet as the spec in force says, beside carrying out what is
 // approved. It begins at once, unless an earlier command left operations open: those wait for somebody's word.
-func (c *Controller) EnableDriftControl(how reconcile.Keeping) {
+func (c *Controller) EnableDriftControl(how driftcontrol.Options) {
 	awake, rest := context.WithCancel(context.Background())
 	c.stopRepairs = rest
 	c.run = func(ctx context.Context) error {
@@ -252,7 +253,7 @@ func (c *Controller) EnableDriftControl(how reconcile.Keeping) {
 			keeping, stop := context.WithCancel(ctx)
 			defer stop()
 			defer context.AfterFunc(awake, stop)()
-			err := c.Keep(keeping, how)
+			err := c.RunDriftController(keeping, how)
 			if awake.Err() != nil {
 				<-ctx.Done() // what runs is still to be finished
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/planner/drift"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -22,7 +23,7 @@ import (
 type apiBackend struct {
 	node        *cluster.Node
 	controllers *controllerSlot
-	meter       reconcile.Meter // of plans
+	meter       driftcontrol.Meter // of plans
 }
 
 // unavailable: this member can't answer now, and the cluster may in a moment.
@@ -134,9 +135,11 @@ func (w *apiBackend) Submit(ctx context.Context, s planner.Submitted) (id string
 	return id, err
 }
 
-// Settle waits for operations.
-func (w *apiBackend) Settle(ctx context.Context, ids []string) error {
-	return w.callLeader(ctx, func(ctx context.Context, s *activeController) error { return s.Settle(ctx, ids) })
+// AwaitOperations waits for operations.
+func (w *apiBackend) AwaitOperations(ctx context.Context, ids []string) error {
+	return w.callLeader(ctx, func(ctx context.Context, s *activeController) error {
+		return s.AwaitOperations(ctx, ids)
+	})
 }
 
 // Follow delivers what happens to operations, from one leadership to the next.
@@ -278,7 +281,7 @@ func (w *apiBackend) Standing() (drift.Standing, bool) {
 	if now == nil {
 		return drift.Standing{}, false
 	}
-	return now.Standing()
+	return now.DriftStatus()
 }
 
 // Trash lists what is in the trash.

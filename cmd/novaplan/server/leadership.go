@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/loop"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // Pauses of the leader's loop.
@@ -159,7 +160,7 @@ func (s *server) runController(ctx context.Context, held *activeController) erro
 			wait, done := context.WithTimeout(ctx, abortTimeout)
 			defer done()
 			// what doesn't end is left to the next controller
-			_ = held.Settle(wait, connect.RunningOperations(s.node.State()))
+			_ = held.AwaitOperations(wait, connect.RunningOperations(s.node.State()))
 			stop(errAborted)
 		case <-ctx.Done():
 		}
@@ -187,7 +188,7 @@ func (s *server) finishOperations(ctx context.Context) {
 	s.log.Info("waiting for operations", "operations", len(ids), "grace", s.conf.Grace.String())
 	ctx, cancel := context.WithTimeout(ctx, s.conf.Grace)
 	defer cancel()
-	if err := held.Settle(ctx, ids); err != nil {
+	if err := held.AwaitOperations(ctx, ids); err != nil {
 		s.log.Warn("operations are left to the next leader",
 			"operations", len(connect.RunningOperations(s.node.State())),
 			"error", err)
@@ -201,7 +202,7 @@ func (s *server) runLoops(ctx context.Context, held *activeController) error {
 		if err := s.seedSettings(ctx); err != nil {
 			return err
 		}
-		return held.Keep(ctx, reconcile.Keeping{
+		return held.RunDriftController(ctx, driftcontrol.Options{
 			Interval: s.conf.ObserveInterval, Offers: s.specQueue, Meter: s.metrics,
 		})
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/reload"
 	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // watchSpec reads the folder of the configuration, on every member: whichever leads takes up what it says.
@@ -19,8 +20,8 @@ func (s *server) watchSpec(ctx context.Context) {
 	folder := newSpecFolder(s.cli, s.conf, s.log)
 	folder.seal, folder.activeKeyID = s.sealer.sealSpec, s.sealer.activeKeyID
 	folder.offer = func(o folderOffer) {
-		s.specQueue.Put(reconcile.Offer{
-			Spec: o.Spec, Seal: folder.seal, Folder: o.Folder, Commit: o.Commit, Saved: o.Saved, Objects: o.Check,
+		s.specQueue.Put(driftcontrol.Offer{
+			Spec: o.Spec, Seal: folder.seal, Folder: o.Folder, Commit: o.Commit, Saved: o.Saved, Check: o.Check,
 			By: "spec_dir of " + s.conf.Name, Message: "saved in " + o.Folder, Done: s.offerCallback(o),
 		})
 	}
@@ -31,7 +32,7 @@ func (s *server) watchSpec(ctx context.Context) {
 // resetSpecVerdict drops what this member thought of spec_dir while it led: another one judges now, and it again when
 // it leads again.
 func (s *server) resetSpecVerdict() {
-	s.specQueue.Again()
+	s.specQueue.RetryRefused()
 	if f := s.folder.Load(); f != nil {
 		f.Tracker.ClearVerdict()
 	}
@@ -46,9 +47,9 @@ func (s *server) folderStatus() *wire.Folder {
 }
 
 // offerCallback says what became of what a folder says.
-func (s *server) offerCallback(what folderOffer) func(reconcile.Offered, error) {
+func (s *server) offerCallback(what folderOffer) func(driftcontrol.Decision, error) {
 	log := s.log.With("folder", what.Folder)
-	return func(o reconcile.Offered, err error) {
+	return func(o driftcontrol.Decision, err error) {
 		if !isTransient(err) {
 			what.SetVerdict(offerProblem(o, err))
 		}
@@ -64,7 +65,7 @@ func (s *server) offerCallback(what folderOffer) func(reconcile.Offered, error) 
 				"why", reload.WithSource(o.Refused[0].Summary, o.Refused[0].Source),
 				"detail", strings.Join(o.Refused[0].Detail, "\n"), "more", len(o.Refused)-1)
 		case o.Waiting != "":
-			log.Warn("the spec waits for approval", "plan", o.Waiting, "why", o.Why)
+			log.Warn("the spec waits for approval", "plan", o.Waiting, "why", o.WaitReasons)
 		default:
 			log.Info("the spec is applied", "revision", o.Revision, "operations", len(o.Operations),
 				"request", o.Request)
@@ -79,7 +80,7 @@ func isTransient(err error) bool {
 }
 
 // offerProblem is what keeps a spec that was offered from coming into force; "" when nothing does.
-func offerProblem(o reconcile.Offered, err error) string {
+func offerProblem(o driftcontrol.Decision, err error) string {
 	switch {
 	case err != nil:
 		return "it can't be planned: " + reload.DescribeError(err)

@@ -22,7 +22,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/server/metrics"
 	"github.com/novaplan/novaplan/cmd/novaplan/server/tokenuse"
 	"github.com/novaplan/novaplan/internal/platform"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // server is a running server.
@@ -41,7 +41,7 @@ type server struct {
 	metrics     *metrics.Registry
 	backend     *apiBackend
 	controllers *controllerSlot
-	specQueue   *reconcile.Offers          // of spec_dir
+	specQueue   *driftcontrol.SpecQueue    // of spec_dir
 	folder      atomic.Pointer[specFolder] // spec_dir; nil: not watched, or not yet
 	http        *httpServers
 	sealer      *sealer
@@ -58,7 +58,7 @@ type server struct {
 func Run(ctx context.Context, c *cli.Context, conf *config.Config, path, restore string) error {
 	s := &server{
 		cli: c, conf: conf, path: path, restore: restore, level: new(slog.LevelVar), notify: newNotifier(),
-		controllers: newControllerSlot(), specQueue: reconcile.NewOffers(),
+		controllers: newControllerSlot(), specQueue: driftcontrol.NewSpecQueue(),
 	}
 	s.level.Set(conf.LogLevel)
 	s.log = newLogger(c.Err, conf, s.level)

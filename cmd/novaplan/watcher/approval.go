@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // requestApproval leaves a plan for somebody to agree to: on this terminal, or with novaplan approve.
@@ -24,7 +24,7 @@ func (w *watcher) requestApproval(p *planning.Proposal, verdict planner.Verdict)
 	}
 	w.pendingID = w.submitPending(p, verdict)
 	if w.pendingID != "" && w.session.Local != nil {
-		if why := reconcile.DroppedBefore(w.session.Local.Record.State(), w.pendingID); why != "" {
+		if why, _ := driftcontrol.LastDrop(w.session.Local.Record.State(), w.pendingID); why != "" {
 			w.c.Notef("It was asked before: %s.", why)
 		}
 	}
@@ -107,7 +107,7 @@ func (w *watcher) checkPending(ctx context.Context) {
 	case p.Plan.Base == was.Base && p.Plan.Digest == was.Digest:
 		why := "plan " + id + " was dropped"
 		if w.session.Local != nil {
-			why = reconcile.WhyDropped(w.session.Local.Record.State(), id)
+			why = driftcontrol.DescribeDrop(w.session.Local.Record.State(), id)
 		}
 		w.c.Notef("Plan %s was dropped.%s", id, strings.TrimPrefix(why, "plan "+id+" was dropped"))
 		w.folder.Tracker.VerdictFunc()(why)

@@ -12,12 +12,12 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/planner/drift"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // enableDriftControl makes a controller that watch has just opened keep the fleet, or says why not yet.
 func (w *watcher) enableDriftControl(c *connect.Controller) {
-	c.EnableDriftControl(reconcile.Keeping{Interval: w.opts.ObserveInterval, Policy: w.opts.policy, Meter: w.drift})
+	c.EnableDriftControl(driftcontrol.Options{Interval: w.opts.ObserveInterval, Policy: w.opts.policy, Meter: w.drift})
 	if open := c.Record.State().OpenOperations(); open > 0 {
 		w.c.Notef("Not kept yet: %s of an earlier command wait for a yes (novaplan approve, or the next change).",
 			render.Count(open, "operation"))
@@ -27,8 +27,8 @@ func (w *watcher) enableDriftControl(c *connect.Controller) {
 // driftUpdates hands on how the fleet stands; only the newest counts. It holds one.
 type driftUpdates chan drift.Standing
 
-// Stands replaces what nobody took yet. Only the keeper calls it.
-func (l driftUpdates) Stands(s drift.Standing) {
+// StatusChanged replaces what nobody took yet. Only the keeper calls it.
+func (l driftUpdates) StatusChanged(s drift.Standing) {
 	select {
 	case <-l:
 	default:
@@ -36,14 +36,14 @@ func (l driftUpdates) Stands(s drift.Standing) {
 	l <- s
 }
 
-// Looked counts nothing.
-func (driftUpdates) Looked(time.Duration, bool) {}
+// HostObserved counts nothing.
+func (driftUpdates) HostObserved(time.Duration, bool) {}
 
 // Planned counts nothing.
-func (driftUpdates) Planned(reconcile.Origin, time.Duration, error) {}
+func (driftUpdates) Planned(driftcontrol.Origin, time.Duration, error) {}
 
-// Mending counts nothing.
-func (driftUpdates) Mending(drift.Kind, int) {}
+// RepairsApproved counts nothing.
+func (driftUpdates) RepairsApproved(drift.Kind, int) {}
 
 // driftSummary is what was said last of how the fleet stands.
 type driftSummary struct {
@@ -128,7 +128,7 @@ func (w *watcher) finishRepairs(signals <-chan os.Signal, pressed cli.Interrupts
 	ctx, cancel := context.WithCancel(w.base)
 	defer cancel()
 	ended := make(chan error, 1)
-	go func() { ended <- local.Settle(ctx, ids) }()
+	go func() { ended <- local.AwaitOperations(ctx, ids) }()
 	for {
 		select {
 		case err := <-ended:

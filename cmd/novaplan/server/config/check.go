@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/seal"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // checker collects what is wrong with a configuration: every mistake is a diagnostic.
@@ -70,7 +70,7 @@ func (c *checker) setDefaults() {
 		c.Grace = defaultGrace
 	}
 	if c.ObserveInterval == 0 {
-		c.ObserveInterval = reconcile.DefaultInterval
+		c.ObserveInterval = driftcontrol.DefaultInterval
 	}
 	or(&c.DataDir, os.Getenv("STATE_DIRECTORY")) // of systemd
 	or(&c.DataDir, DefaultDataDir)

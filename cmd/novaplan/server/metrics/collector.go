@@ -214,7 +214,7 @@ func (c *collector) collectDrift(set setter) {
 	if leader == nil {
 		return
 	}
-	standing, ok := leader.Standing()
+	standing, ok := leader.DriftStatus()
 	if !ok {
 		return
 	}

@@ -47,7 +47,7 @@ func (c *collector) collectFleet(st state.State, set setter) {
 	if leader == nil {
 		return
 	}
-	seen := cmp.Or(leader.LastLook(), &planner.Observed{})
+	seen := cmp.Or(leader.LastObservation(), &planner.Observed{})
 	census := api.NewCensus(st, seen)
 	pools := map[[2]string]bool{}
 	for h := range census.Hosts() {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/drift"
-	"github.com/novaplan/novaplan/reconcile"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
 // Registry counts what a server does. What it knows, the record and the cluster, is looked up when somebody
@@ -80,10 +80,10 @@ func (m *Registry) Handler() http.Handler {
 }
 
 // OriginRequest are the plans that callers of the API ask for; the others are the keeper's.
-const OriginRequest reconcile.Origin = "request"
+const OriginRequest driftcontrol.Origin = "request"
 
 // Planned notes how long a plan took.
-func (m *Registry) Planned(origin reconcile.Origin, took time.Duration, err error) {
+func (m *Registry) Planned(origin driftcontrol.Origin, took time.Duration, err error) {
 	result := "ok"
 	if err != nil {
 		result = "error"
@@ -105,8 +105,8 @@ func (m *Registry) OperationEnded(op *state.Operation) {
 	}
 }
 
-// Looked notes a look at a host.
-func (m *Registry) Looked(took time.Duration, reached bool) {
+// HostObserved notes a look at a host.
+func (m *Registry) HostObserved(took time.Duration, reached bool) {
 	result := "ok"
 	if !reached {
 		result = "unreachable"
@@ -114,10 +114,10 @@ func (m *Registry) Looked(took time.Duration, reached bool) {
 	m.observations.WithLabelValues(result).Observe(took.Seconds())
 }
 
-// Mending notes differences that are mended.
-func (m *Registry) Mending(kind drift.Kind, n int) {
+// RepairsApproved notes differences that are mended.
+func (m *Registry) RepairsApproved(kind drift.Kind, n int) {
 	m.repaired.WithLabelValues(string(kind)).Add(float64(n))
 }
 
-// Stands is for who is asked how the fleet stands: the collector asks the controller.
-func (m *Registry) Stands(drift.Standing) {}
+// StatusChanged is for who is asked how the fleet stands: the collector asks the controller.
+func (m *Registry) StatusChanged(drift.Standing) {}
