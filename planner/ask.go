@@ -168,17 +168,16 @@ func (c *computation) reboot(r *record, ask *Ask) {
 		c.impossibleNow(r, "be rebooted", "running")
 		return
 	}
-	ch := c.act(r, state.Reboot, ActReboot, requested(ask))
-	j := c.jobs[len(c.jobs)-1]
+	j := c.act(r, state.Reboot, ActReboot, requested(ask))
 	j.op.Kind = state.Soft
-	ch.Details = []string{
+	j.change.Details = []string{
 		fmt.Sprintf("soft: its power is cut when it doesn't shut down within %s",
 			shortDuration(r.have.ShutdownTimeout)),
 	}
 	if ask.Hard {
-		j.op.Kind, ch.Details = state.Hard, []string{"hard: its power is cut"}
+		j.op.Kind, j.change.Details = state.Hard, []string{"hard: its power is cut"}
 	}
-	ch.Kind = j.op.Kind
+	j.change.Kind = j.op.Kind
 }
 
 // migrate moves an instance though nothing is wrong with its host.

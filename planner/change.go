@@ -37,17 +37,29 @@ func changeOf(base, next *spec.Spec, there, apart func(spec.Address) bool) *chan
 			ch.wanted[r.From] = true
 		}
 	}
-	ch.machines = ch.matched(elementsOf(ch, base.Instances, next.Instances, sameInstance, false))
-	old, fresh := elementsOf(ch, base.Volumes, next.Volumes, sameVolume, len(ch.machines.old) > 0)
+	ch.machines = ch.matched(elementsOf(ch, base.Instances, next.Instances, sameInstance, ifEdited))
+	volumes := ifEdited
+	if len(ch.machines.old) > 0 { // An unedited volume may have to follow its instance.
+		volumes = always
+	}
+	old, fresh := elementsOf(ch, base.Volumes, next.Volumes, sameVolume, volumes)
 	ch.owned(old, fresh)
 	ch.volumes = ch.matched(old, fresh)
 	return ch
 }
 
+// collection selects when the elements of one kind are collected for matching.
+type collection int
+
+const (
+	ifEdited collection = iota // only if an edit could have changed an identity
+	always
+)
+
 // elementsOf returns the things that there are and those that are wanted. It returns none, and costs next to nothing,
 // when none of them could be another thing than before.
 func elementsOf[T any, B spec.Block[T]](
-	ch *change, base, next []T, same func(a, b *T) bool, all bool,
+	ch *change, base, next []T, same func(a, b *T) bool, mode collection,
 ) (old, fresh []element) {
 	was := make(map[spec.Address]*T, len(base))
 	for i := range base {
@@ -55,7 +67,7 @@ func elementsOf[T any, B spec.Block[T]](
 			was[a] = &base[i]
 		}
 	}
-	edited, stay := all, 0
+	edited, stay := mode == always, 0
 	for i := range next {
 		a := B(&next[i]).Head().Address
 		if old := was[a]; old != nil {
@@ -71,7 +83,7 @@ func elementsOf[T any, B spec.Block[T]](
 		switch a := B(&base[i]).Head().Address; {
 		case was[a] != nil:
 			old = append(old, elementOf(&base[i]))
-		case a.Block() != a && !all:
+		case a.Block() != a && mode == ifEdited:
 			uncreated[a] = &base[i]
 		}
 	}
@@ -119,21 +131,21 @@ func holders(s *spec.Spec) map[spec.Address]spec.Address {
 // newcomer marks the owner of a volume that is a new machine.
 const newcomer = "new "
 
-// handed reports whether a volume that another machine had before went along with its own: that has another address
+// followsOwner reports whether a volume that another machine had before went along with its own: that has another address
 // now, or is gone from a list that was cut. Otherwise somebody gives it to another machine, which loses nothing.
-func (ch *change) handed(before, now string, cut bool) bool {
+func (l *suspect) followsOwner(before, now string) bool {
 	if before == now || before == "" || now == "" {
 		return false
 	}
 	was := spec.Address(before)
 	now, isNew := strings.CutPrefix(now, newcomer)
-	switch becomes := ch.machines.becomes(was); {
+	switch becomes := l.change.machines.becomes(was); {
 	case becomes == "":
-		return isNew || cut
+		return isNew || l.shrunk
 	case becomes != was:
 		return true
 	}
-	return !isNew && ch.machines.becomes(spec.Address(now)) != spec.Address(now)
+	return !isNew && l.change.machines.becomes(spec.Address(now)) != spec.Address(now)
 }
 
 // sent reports whether a removed block says that something is to go. One that stood there already while the thing was

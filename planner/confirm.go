@@ -64,8 +64,8 @@ func EndOfWindow(want *spec.Instance, have *state.Instance) (end spec.ResizeEnd,
 
 // confirm makes trash of what was kept from before a resize.
 func (c *computation) confirm(r *record, reason state.Reason) {
-	ch := c.act(r, state.Confirm, ActConfirm, reason)
-	ch.Details = []string{
+	j := c.act(r, state.Confirm, ActConfirm, reason)
+	j.change.Details = []string{
 		fmt.Sprintf("copies of its disks from before go to the trash for %s", shortDuration(r.have.TrashRetention)),
 	}
 }
@@ -77,11 +77,11 @@ func (c *computation) revert(r *record, reason state.Reason) {
 		c.impossibleNow(r, "go back to what it was before its resize", "running or stopped")
 		return
 	}
-	ch := c.act(r, state.Revert, ActRevert, reason)
-	ch.Interrupts = r.domain.Power == PowerRunning
+	j := c.act(r, state.Revert, ActRevert, reason)
+	j.change.Interrupts = r.domain.Power == PowerRunning
 	before := r.have.BeforeResize()
-	ch.Attributes = sizeDifference(r.have.Nominal(), before.Nominal(), r.have.Flavor, before.Flavor)
-	ch.Details = []string{fmt.Sprintf("its disks are again as on %s; what they hold now goes to the trash for %s",
+	j.change.Attributes = sizeDifference(r.have.Nominal(), before.Nominal(), r.have.Flavor, before.Flavor)
+	j.change.Details = []string{fmt.Sprintf("its disks are again as on %s; what they hold now goes to the trash for %s",
 		moment(r.have.Kept.At), shortDuration(r.have.TrashRetention))}
 }
 

@@ -209,7 +209,7 @@ func (c *computation) keep(r *record) {
 }
 
 // act adds a job on an instance where it is, and its line.
-func (c *computation) act(r *record, action state.Action, shown ChangeAction, reason state.Reason) *Change {
+func (c *computation) act(r *record, action state.Action, shown ChangeAction, reason state.Reason) *job {
 	ch := &Change{Address: r.address(), Name: r.address().Short(), Action: shown, From: r.have.Host, Reason: reason}
 	j := &job{
 		op:   state.Operation{Action: action, Instance: r.address(), From: r.have.Host, Reason: reason},
@@ -221,7 +221,7 @@ func (c *computation) act(r *record, action state.Action, shown ChangeAction, re
 	}
 	c.add(j, ch)
 	c.work[r.address()] = append(c.work[r.address()], j)
-	return ch
+	return j
 }
 
 // interrupts reports whether a running guest always notices an action.
@@ -248,8 +248,12 @@ func (c *computation) refuseLocked(r *record, locked, what string) bool {
 	if locked == "" {
 		return false
 	}
-	c.fail(Message{Code: CodeLocked, Address: r.address(), Source: r.source(),
-		Summary: fmt.Sprintf("%s is locked (%s): %s is refused", r.address(), locked, what),
-		Detail:  []string{"Remove `locked`, or take the change back. Recovery and drains go on."}})
+	c.fail(lockedError(r, locked, what))
 	return true
+}
+
+func lockedError(r *record, locked, what string) Message {
+	return Message{Code: CodeLocked, Address: r.address(), Source: r.source(),
+		Summary: fmt.Sprintf("%s is locked (%s): %s is refused", r.address(), locked, what),
+		Detail:  []string{"Remove `locked`, or take the change back. Recovery and drains go on."}}
 }

@@ -49,7 +49,7 @@ func (c *computation) refuseDrain(h *host, guests int) {
 // cantLeave says why r finds no other host.
 func (c *computation) cantLeave(r *record) *Unplaced {
 	if r.inUnit() {
-		return c.unitStays(r, true)
+		return c.unitStays(r, ignoreLocks)
 	}
 	_, u := c.tryMove(r)
 	return u

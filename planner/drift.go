@@ -205,13 +205,13 @@ func (c *computation) redefined(r *record) {
 	diffs := Difference(r.domain, r.have)
 	switch was := r.domain.Address; {
 	case was != "" && was != r.have.Address:
-		ch := c.act(r, state.Redefine, ActMove,
+		j := c.act(r, state.Redefine, ActMove,
 			state.Reason{Code: ReasonMoved, Message: fmt.Sprintf("%s is now %s", was, r.have.Address)})
-		ch.Details = []string{"the guest is not touched, only the stamp on its domain"}
-		ch.Attributes = []AttributeChange{{"address", string(was), string(r.have.Address)}}
+		j.change.Details = []string{"the guest is not touched, only the stamp on its domain"}
+		j.change.Attributes = []AttributeChange{{"address", string(was), string(r.have.Address)}}
 	case len(diffs) > 0 && !c.leaves(ReasonFoundChanged):
-		ch := c.act(r, state.Redefine, ActUpdate,
+		j := c.act(r, state.Redefine, ActUpdate,
 			state.Reason{Code: ReasonFoundChanged, Message: "found changed on the host: " + strings.Join(diffs, "; ")})
-		ch.Details = []string{"no interruption; what differs takes effect at its next start"}
+		j.change.Details = []string{"no interruption; what differs takes effect at its next start"}
 	}
 }

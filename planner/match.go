@@ -115,12 +115,14 @@ func (m *match) lists() map[spec.Address]bool {
 type suspect struct {
 	*match
 	old, fresh []int
+	shrunk     bool // one of its addresses is gone
 	handed     bool // its volumes went with their machines
 }
 
 // edited is a quick look at whether an element may be another one than before.
 func (l *suspect) edited() bool {
-	changed, came, left := false, false, l.left()
+	l.shrunk = l.left()
+	changed, came := false, false
 	kept := true // all are what they were, whoever has which volume
 	for _, j := range l.fresh {
 		e := &l.match.fresh[j]
@@ -130,12 +132,12 @@ func (l *suspect) edited() bool {
 			continue
 		}
 		old := &l.match.old[i]
-		l.handed = l.handed || l.change.handed(old.owner, e.owner, left)
+		l.handed = l.handed || l.followsOwner(old.owner, e.owner)
 		changed = changed || !old.same(e) || old.owner != e.owner || l.change.sent(e.address)
 		kept = kept && old.sameButVolumes(e)
 	}
 	switch _, numbered := numberOf(l.match.fresh[l.fresh[0]].address); {
-	case l.handed, came && left && numbered:
+	case l.handed, came && l.shrunk && numbered:
 		return true
 	case kept && !l.loses():
 		return false // somebody gives its volumes to others, which loses nothing
@@ -175,7 +177,8 @@ func (l *suspect) pair() {
 		l.pairBlind(i0, j0)
 		return
 	}
-	for j, i := range pair(old, fresh, l.loses(), l.handed) {
+	p := &pairing{old: old, fresh: fresh, loses: l.loses(), handed: l.handed}
+	for j, i := range p.pair() {
 		if i != none {
 			l.take(j0[j], i0[i])
 		}

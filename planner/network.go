@@ -145,9 +145,9 @@ func (c *computation) replug(r *record) {
 			return
 		}
 	}
-	ch := c.act(r, state.Redefine, ActUpdate, reason)
-	c.jobs[len(c.jobs)-1].op.Build = build
-	ch.Attributes, ch.Details = diffs, []string{
+	j := c.act(r, state.Redefine, ActUpdate, reason)
+	j.op.Build = build
+	j.change.Attributes, j.change.Details = diffs, []string{
 		"no interruption; what its host can't change while it runs comes with its next start",
 	}
 }

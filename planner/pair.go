@@ -18,6 +18,7 @@ type pairing struct {
 	was        []int  // by new element: the old one that it is, or none
 	taken      []bool // by old element
 	at         map[spec.Address]int
+	loses      bool // data would be lost if every element kept its address, so mere likeness counts too
 	handed     bool // volumes went with their machines
 	named      bool // names tell one from the other
 }
@@ -27,18 +28,16 @@ const none = -1
 // pair returns for each new element the old one that it is, or none. What changed in place stays where it is. loses
 // says that something would be destroyed if every element stayed at its address: then what is merely alike counts too.
 // handed says of volumes that their machines have other addresses now: each belongs to its machine.
-func pair(old, fresh []element, loses, handed bool) []int {
-	p := &pairing{
-		old: old, fresh: fresh, was: make([]int, len(fresh)), taken: make([]bool, len(old)),
-		at: make(map[spec.Address]int, len(old)), handed: handed,
-	}
+func (p *pairing) pair() []int {
+	old, fresh := p.old, p.fresh
+	p.was, p.taken, p.at = make([]int, len(fresh)), make([]bool, len(old)), make(map[spec.Address]int, len(old))
 	for i := range p.was {
 		p.was[i] = none
 	}
 	for i := range old {
 		p.at[old[i].address] = i
 	}
-	marks := p.telling(loses)
+	marks := p.telling()
 	whole := func(e *element) string {
 		parts := []string{e.rest}
 		for _, m := range marks {
@@ -46,7 +45,7 @@ func pair(old, fresh []element, loses, handed bool) []int {
 		}
 		return strings.Join(parts, "\x00")
 	}
-	if len(marks) > 0 || loses {
+	if len(marks) > 0 || p.loses {
 		if allAlike(old, fresh, whole) {
 			p.unmoved()
 		}
@@ -114,9 +113,10 @@ func (p *pairing) ends(whole mark) {
 		p.take(i, i)
 		i++
 	}
-	for a, b := len(p.old)-1, len(p.fresh)-1; a >= i && b >= i && whole(&p.old[a]) == whole(&p.fresh[b]); a, b = a-1,
-		b-1 {
+	a, b := len(p.old)-1, len(p.fresh)-1
+	for a >= i && b >= i && whole(&p.old[a]) == whole(&p.fresh[b]) {
 		p.take(b, a)
+		a, b = a-1, b-1
 	}
 }
 
@@ -165,7 +165,7 @@ func (p *pairing) alike(whole mark) {
 
 // telling returns the marks that tell the elements of this list apart, the best first. A name does, unless it is only
 // the element's number; anything else does when it was seen to wander from one address to another.
-func (p *pairing) telling(loses bool) []mark {
+func (p *pairing) telling() []mark {
 	var marks []mark
 	name := func(e *element) string { return e.name }
 	if offset, numbered := p.numbered(); numbered {
@@ -186,7 +186,7 @@ func (p *pairing) telling(loses bool) []mark {
 	for n := range p.old[0].marks {
 		marks = p.add(marks, func(e *element) string { return e.marks[n] })
 	}
-	if loses {
+	if p.loses {
 		for n := range p.old[0].hints {
 			marks = p.add(marks, func(e *element) string { return e.hints[n] })
 		}

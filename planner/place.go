@@ -91,7 +91,7 @@ func (c *computation) placeOne(in *spec.Instance) {
 // create adds the operations of a new instance: the create, and a pause or suspend when it is wanted so.
 func (c *computation) create(
 	in *spec.Instance, b *state.Instance, h *host, after []*job, explained *placement.Placement,
-) {
+) *job {
 	reason := state.Reason{Code: ReasonNew, Message: "new in the spec" + at(in.Source)}
 	last := c.inTrash(in.Address)
 	if last != nil && last.UUID != b.UUID && last.Wanted && !last.Succeeded {
@@ -125,7 +125,7 @@ func (c *computation) create(
 	case spec.Suspended:
 		then = state.Suspend
 	default:
-		return
+		return j
 	}
 	c.add(&job{
 		op: state.Operation{
@@ -133,6 +133,7 @@ func (c *computation) create(
 		},
 		from: -1, to: -1, occupant: o, after: []*job{j}, change: change,
 	}, nil)
+	return j
 }
 
 func (c *computation) details(in *spec.Instance, b *state.Instance) []string {

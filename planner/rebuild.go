@@ -21,42 +21,41 @@ func (c *computation) reimage(r *record) {
 		return // which is refused: whoever wrote that may not mean the rest either
 	}
 	if was := c.replaced(r); was != nil { // its new config drive says this too
-		for _, name := range c.firstBoot(was, r.want) {
-			diffs = append(diffs, AttributeChange{Name: name, Old: "as it was", New: "changed"})
-		}
+		diffs = append(diffs, opaqueChanges(c.firstBoot(was, r.want))...)
 	}
 	c.rebuild(r, state.Reason{Code: ReasonImageChanged, Message: "its image changed"}, diffs)
 }
 
 // rebuild gives an instance a new root disk from its image, and a new config drive, where it is. All else of it is
 // kept.
-func (c *computation) rebuild(r *record, reason state.Reason, diffs []AttributeChange) {
+func (c *computation) rebuild(r *record, reason state.Reason, diffs []AttributeChange) *job {
 	if c.refuseLocked(r, r.want.Locked, "rebuild") || c.inRescue(r, "be rebuilt") || c.unconfirmed(r, "be rebuilt") ||
 		c.keepsRoot(r) {
-		return
+		return nil
 	}
 	if r.domain == nil ||
 		r.domain.Power != PowerRunning && r.domain.Power != PowerOff && r.domain.Power != PowerCrashed {
 		c.impossibleNow(r, "be rebuilt", "running or stopped")
-		return
+		return nil
 	}
 	build, ok := c.rebuilt(r)
 	if !ok || !c.roomForOld(r) {
-		return
+		return nil
 	}
 	r.anew = true
-	ch := c.act(r, state.Rebuild, ActRebuild, reason)
-	ch.Interrupts = r.domain.Power == PowerRunning
-	ch.Attributes = diffs
+	j := c.act(r, state.Rebuild, ActRebuild, reason)
+	j.change.Interrupts = r.domain.Power == PowerRunning
+	j.change.Attributes = diffs
 	back := ", `novaplan revert` brings it back"
 	if c.st.Level > 0 && c.st.Level < state.LevelContent { // what that needs isn't recorded yet
 		back = ""
 	}
-	ch.Details = []string{
+	j.change.Details = []string{
 		fmt.Sprintf("what is on its root disk goes to the trash for %s%s; name, addresses and other disks stay",
 			shortDuration(r.have.TrashRetention), back),
 	}
-	c.jobs[len(c.jobs)-1].op.Build = build
+	j.op.Build = build
+	return j
 }
 
 // keepsRoot: a rebuild destroys what is on the root disk.

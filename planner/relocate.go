@@ -19,9 +19,9 @@ func (c *computation) relocate() {
 		guests[at] = len(leaving)
 	}
 	for c.evacuate() || c.settle() || c.settleUnits() || c.empty() || c.exchange() ||
-		c.resizeSome(false) || c.follow() {
+		c.resizeStaying() || c.follow() {
 	}
-	c.resizeSome(true)
+	c.resizeRemaining()
 	for _, r := range c.moves {
 		c.stays(r)
 	}
@@ -172,7 +172,7 @@ func (c *computation) leave(r *record, stuck []*record) ([]*moving, bool) {
 	if slices.ContainsFunc(stuck, func(other *record) bool { return other.unit == r.unit }) {
 		return nil, false
 	}
-	found := c.tryUnit(r.unit, true)
+	found := c.tryUnit(r.unit, ignoreLocks)
 	return found, found != nil
 }
 

@@ -98,9 +98,11 @@ func (c *computation) protected(r *record) bool {
 			Detail:  []string{"Set lifecycle.prevent_destroy = false and apply that first, or put the block back."}})
 		return true
 	}
-	if !c.refuseLocked(r, was.Locked, "terminate") {
+	if was.Locked == "" {
 		return false
 	}
-	c.plan.Errors[len(c.plan.Errors)-1].Blocks = true
+	m := lockedError(r, was.Locked, "terminate")
+	m.Blocks = true
+	c.fail(m)
 	return true
 }

@@ -40,7 +40,7 @@ func (c *computation) rescue(r *record) {
 	}
 	c.fleet.Hold(r.host.ordinal, r.have.Pool, need.RescueMiB)
 	interrupts := r.domain.Power.active()
-	c.planRescue(r, image.Address, need).Interrupts = interrupts
+	c.planRescue(r, image.Address, need).change.Interrupts = interrupts
 }
 
 // rescueImage is what an instance boots while it is rescued: what its block says, or what it was built from.
@@ -67,14 +67,14 @@ func (c *computation) lacksSpace(r *record, need state.Size) string {
 }
 
 // planRescue adds the operation and its line.
-func (c *computation) planRescue(r *record, image spec.Address, need state.Size) *Change {
-	ch := c.act(r, state.Rescue, ActRescue, wanted(spec.Rescued))
-	ch.Details = []string{"boots " + string(image) + ", its own root disk is the second one"}
+func (c *computation) planRescue(r *record, image spec.Address, need state.Size) *job {
+	j := c.act(r, state.Rescue, ActRescue, wanted(spec.Rescued))
+	j.change.Details = []string{"boots " + string(image) + ", its own root disk is the second one"}
 	build := *r.have
 	build.Rescue, build.Size.RescueMiB = image, need.RescueMiB
-	op := &c.jobs[len(c.jobs)-1].op
+	op := &j.op
 	op.Build, op.Size = &build, need
-	return ch
+	return j
 }
 
 // rescueAgain has an evacuated instance boot from a rescue disk, unless the one that it had is still there.
@@ -111,16 +111,16 @@ func (c *computation) endRescue(r *record) {
 			state.Reason{Code: ReasonFoundSaved, Message: "its memory was found saved on the host"})
 	}
 	interrupts := r.domain.Power.active()
-	c.planUnrescue(r).Interrupts = interrupts
+	c.planUnrescue(r).change.Interrupts = interrupts
 }
 
-func (c *computation) planUnrescue(r *record) *Change {
-	ch := c.act(r, state.Unrescue, ActUnrescue, wanted(spec.Running))
-	ch.Details = []string{
+func (c *computation) planUnrescue(r *record) *job {
+	j := c.act(r, state.Unrescue, ActUnrescue, wanted(spec.Running))
+	j.change.Details = []string{
 		"boots its own root disk; the rescue disk goes to the trash for " + shortDuration(r.have.TrashRetention),
 	}
-	c.jobs[len(c.jobs)-1].op.Build = r.have.OnItsOwn()
-	return ch
+	j.op.Build = r.have.OnItsOwn()
+	return j
 }
 
 // inRescue refuses what isn't done to an instance that is rescued, or is about to be.

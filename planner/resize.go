@@ -87,38 +87,51 @@ func shrinks(have, want state.Size) string {
 	return strings.Join(parts, ", ")
 }
 
-// resizeSome resizes instances where they will be, and reports whether it moved one whose host lacks the room. Those
-// that may have to leave their hosts anyway wait until that is decided, which last says.
-func (c *computation) resizeSome(last bool) bool {
+// resizeStaying resizes the instances whose final host is known, and reports whether it moved one to find room.
+func (c *computation) resizeStaying() bool {
 	var left []*record
-	moved := false
+	progress := false
 	for _, r := range c.resizes {
-		if !last && c.mayLeave(r) {
+		if c.mayLeave(r) {
 			left = append(left, r)
 			continue
 		}
-		here := c.endsUp(r)
-		lack := c.lacks(r, here)
-		if lack != "" && here == r.host.ordinal && !c.mustLeave(r) {
-			if m, _ := c.tryMove(r); m != nil {
-				c.move(m, state.Reason{Code: ReasonResize,
-					Message: fmt.Sprintf("flavor %s doesn't fit on %s: %s",
-						r.want.Flavor.Short(), r.host.name(), lack)})
-				here, moved = m.to, true
-				lack = c.lacks(r, here)
-			}
-		}
-		switch {
-		case lack == "":
-			c.resizeAt(r, here)
-		case last:
-			c.staysSmall(r, lack)
-		default:
+		lack, moved := c.tryResize(r)
+		if lack != "" {
 			left = append(left, r)
 		}
+		progress = progress || moved
 	}
 	c.resizes = left
-	return moved
+	return progress
+}
+
+// resizeRemaining runs once all other moves are decided. It reports the instances whose new size fits nowhere.
+func (c *computation) resizeRemaining() {
+	for _, r := range c.resizes {
+		if lack, _ := c.tryResize(r); lack != "" {
+			c.staysSmall(r, lack)
+		}
+	}
+}
+
+// tryResize plans a resize, after a move if the host lacks the room. If that fails, lack describes the shortfall.
+func (c *computation) tryResize(r *record) (lack string, moved bool) {
+	here := c.endsUp(r)
+	lack = c.lacks(r, here)
+	if lack != "" && here == r.host.ordinal && !c.mustLeave(r) {
+		if m, _ := c.tryMove(r); m != nil {
+			c.move(m, state.Reason{Code: ReasonResize,
+				Message: fmt.Sprintf("flavor %s doesn't fit on %s: %s",
+					r.want.Flavor.Short(), r.host.name(), lack)})
+			here, moved = m.to, true
+			lack = c.lacks(r, here)
+		}
+	}
+	if lack == "" {
+		c.resizeAt(r, here)
+	}
+	return lack, moved
 }
 
 // endsUp is where an instance is when everything decided so far is done.
@@ -172,28 +185,28 @@ func (c *computation) resizeAt(r *record, at int) {
 	o := c.occupant(r.have)
 	c.fleet.Remove(at, o)
 	c.fleet.Put(at, r.resize.occupant(o))
-	ch := c.act(r, state.Resize, ActUpdate,
+	j := c.act(r, state.Resize, ActUpdate,
 		state.Reason{Code: ReasonResize, Message: "flavor " + r.want.Flavor.Short() + sourceOf(r)})
-	ch.Attributes, ch.From = r.resize.diffs, c.hosts[at].address()
-	op := &c.jobs[len(c.jobs)-1].op
+	j.change.Attributes, j.change.From = r.resize.diffs, c.hosts[at].address()
+	op := &j.op
 	op.Flavor, op.Size, op.Spare = r.want.Flavor, r.resize.size, r.resize.spare
-	ch.Details = []string{"it is off: no interruption"}
+	j.change.Details = []string{"it is off: no interruption"}
 	switch {
 	case c.goesOff(r):
 	case c.growsHot(r):
 		op.Kind = state.Hot
-		ch.Details = []string{"while it runs"}
+		j.change.Details = []string{"while it runs"}
 	default:
-		ch.Action, ch.Interrupts = ActRestart, true
-		ch.Details = []string{"its guest is shut down for that, and started again"}
+		j.change.Action, j.change.Interrupts = ActRestart, true
+		j.change.Details = []string{"its guest is shut down for that, and started again"}
 		if c.refusedHot(r) {
-			ch.Details = append(ch.Details, "it couldn't be done while it runs")
+			j.change.Details = append(j.change.Details, "it couldn't be done while it runs")
 		}
 		op.Block = interruptionBlock(r.want, c.index)
 	}
 	if r.want.KeepsOld() {
 		op.Kind = state.Keeping
-		ch.Details = append(ch.Details, "copies of its disks are kept until you confirm or revert it")
+		j.change.Details = append(j.change.Details, "copies of its disks are kept until you confirm or revert it")
 	}
 }
 

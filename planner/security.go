@@ -80,9 +80,9 @@ func (c *computation) guard(r *record) {
 			return
 		}
 	}
-	ch := c.act(r, state.Redefine, ActUpdate, reason)
-	ch.Attributes, ch.Details = diffs, []string{"no interruption"}
-	c.jobs[len(c.jobs)-1].op.Build = &build
+	j := c.act(r, state.Redefine, ActUpdate, reason)
+	j.change.Attributes, j.change.Details = diffs, []string{"no interruption"}
+	j.op.Build = &build
 }
 
 // securityChange says what passes now and didn't, and the other way round.

@@ -30,9 +30,7 @@ func (c *computation) settings(r *record) {
 	if r.anew { // its new config drive tells it
 		first = nil
 	}
-	for _, name := range first {
-		diffs = append(diffs, AttributeChange{Name: name, Old: "as it was", New: "changed"})
-	}
+	diffs = append(diffs, opaqueChanges(first)...)
 	if len(diffs) == 0 {
 		return
 	}

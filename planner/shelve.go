@@ -29,13 +29,12 @@ func (c *computation) shelve(r *record) {
 	if !ok {
 		return
 	}
-	ch := c.act(r, state.Shelve, ActShelve, wanted(spec.Shelved))
-	ch.Interrupts = r.domain.Power == PowerRunning
-	ch.Details = []string{
+	j := c.act(r, state.Shelve, ActShelve, wanted(spec.Shelved))
+	j.change.Interrupts = r.domain.Power == PowerRunning
+	j.change.Details = []string{
 		fmt.Sprintf("all its disks hold becomes images in %s, at most %s; the disks go to the trash for %s",
 			c.poolOn(pool, r.host), binarySize(total<<20), shortDuration(r.have.TrashRetention)),
 	}
-	j := c.jobs[len(c.jobs)-1]
 	j.op.Pool, j.from = pool, r.host.ordinal
 	for _, d := range r.have.AttachedVolumes() {
 		if v := c.volumes[d.Volume.Address]; v != nil && v.have != nil {
@@ -44,7 +43,7 @@ func (c *computation) shelve(r *record) {
 		}
 	}
 	if len(r.have.AttachedVolumes()) > 0 {
-		ch.Details = append(ch.Details, "its volumes stay as they are, and are attached again when it comes back")
+		j.change.Details = append(j.change.Details, "its volumes stay as they are, and are attached again when it comes back")
 	}
 	c.fleet.Terminate(j.from, j.occupant)
 	c.fleet.Discard(j.from, pool, copies)
@@ -132,9 +131,7 @@ func (c *computation) unshelve(r *record) {
 	b.TrashRetention, b.ShutdownTimeout = in.TrashRetention, in.ShutdownTimeout
 	c.securedAgain(in, &b)
 	c.fleet.Put(at, q.Occupant())
-	first := len(c.jobs)
-	c.create(in, &b, h, after, nil)
-	j := c.jobs[first]
+	j := c.create(in, &b, h, after, nil)
 	j.op.Kind, j.op.Reason = state.Unshelve, wanted(in.State)
 	j.change.Kind, j.change.Reason = j.op.Kind, j.op.Reason
 	how := []string{"from its images", "shelved " + moment(s.At)}

@@ -15,8 +15,8 @@ func blind(old, fresh []element) bool {
 	if len(old) == 0 || len(fresh) == 0 || old[0].in == nil {
 		return false
 	}
-	p := &pairing{old: old, fresh: fresh}
-	if len(p.telling(true)) > 0 {
+	p := &pairing{old: old, fresh: fresh, loses: true}
+	if len(p.telling()) > 0 {
 		return false
 	}
 	userData := func(e *element) string { return string(e.in.UserData.HMAC) }

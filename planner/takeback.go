@@ -46,16 +46,15 @@ func (c *computation) backToRoot(r *record, ask *Ask) {
 		c.impossibleNow(r, "go back to the root disk from before", "running or stopped")
 		return
 	}
-	ch := c.act(r, state.Revert, ActTakeBack, requested(ask))
-	ch.Interrupts = r.domain.Power == PowerRunning
+	j := c.act(r, state.Revert, ActTakeBack, requested(ask))
+	j.change.Interrupts = r.domain.Power == PowerRunning
 	if was := trash.Was.Image; was != r.have.Image {
-		ch.Attributes = []AttributeChange{{"image", r.have.Image.Short(), was.Short()}}
+		j.change.Attributes = []AttributeChange{{"image", r.have.Image.Short(), was.Short()}}
 	}
-	ch.Details = []string{fmt.Sprintf("its root disk is again as on %s; what that holds now goes to the trash for %s",
+	j.change.Details = []string{fmt.Sprintf("its root disk is again as on %s; what that holds now goes to the trash for %s",
 		moment(trash.At), shortDuration(r.have.TrashRetention))}
-	j := c.jobs[len(c.jobs)-1]
 	j.op.Kind, j.op.Trash = state.Rebuilt, trash.ID
-	ch.Kind = j.op.Kind
+	j.change.Kind = j.op.Kind
 }
 
 // askedRoot finds the root disk that somebody wants back: the newest, or the one of that name. It says so when there is
@@ -121,37 +120,52 @@ func (c *computation) wasTakenBack(r *record) bool {
 func (c *computation) rebuildAsked(r *record, ask *Ask) {
 	diffs := c.imageChange(r)
 	if was := c.replaced(r); was != nil {
-		diffs = append(diffs, c.toldChanges(was, r.want, ask.Instance == r.address())...)
+		data := opaqueChanges(c.firstBoot(was, r.want))
+		if ask.Instance == r.address() { // The plan is about this instance alone, so there is room for the values.
+			showValues(data, was, r.want)
+		}
+		diffs = append(append(diffs, data...), c.propertyChanges(r.want)...)
 	}
-	if c.rebuild(r, requested(ask), diffs); !r.anew {
+	j := c.rebuild(r, requested(ask), diffs)
+	if j == nil {
 		return
 	}
-	ch := c.jobs[len(c.jobs)-1].change
-	ch.Details = append(ch.Details, "its guest is told anew "+c.told(r.want))
+	j.change.Details = append(j.change.Details, "its guest is told anew "+c.told(r.want))
 	c.settings(r)
 }
 
-// toldChanges are the differences in what a guest is told since the spec that was applied last. Of one guest they are
-// shown in full, but for its user data, which may be secret.
-func (c *computation) toldChanges(was, want *spec.Instance, full bool) []AttributeChange {
+// opaqueChanges lists the named attributes as changed, without their values.
+func opaqueChanges(names []string) []AttributeChange {
 	var diffs []AttributeChange
-	for _, name := range c.firstBoot(was, want) {
-		d := AttributeChange{Name: name, Old: "as it was", New: "changed"}
-		switch {
-		case full && name == "name":
+	for _, name := range names {
+		diffs = append(diffs, AttributeChange{Name: name, Old: "as it was", New: "changed"})
+	}
+	return diffs
+}
+
+// showValues fills in the old and new name and metadata. User data stays hidden, because it may be secret.
+func showValues(diffs []AttributeChange, was, want *spec.Instance) {
+	for i := range diffs {
+		switch d := &diffs[i]; d.Name {
+		case "name":
 			d.Old, d.New = was.Name, want.Name
-		case full && name == "metadata":
+		case "metadata":
 			d.Old, d.New = pairs(was.Metadata), pairs(want.Metadata)
 		}
-		diffs = append(diffs, d)
 	}
-	if old, now := c.base().Index.Images[c.calledBefore(want.Image)],
-		c.index.Images[want.Image]; old != nil && now != nil {
-		for _, key := range changedKeys(old.Properties, now.Properties) { // its machine is defined anew with them
-			diffs = append(diffs, AttributeChange{
-				Name: key, Old: cmp.Or(old.Properties[key], "none"), New: cmp.Or(now.Properties[key], "none"),
-			})
-		}
+}
+
+// propertyChanges lists the edited properties of an instance's image. A rebuild defines the domain with them.
+func (c *computation) propertyChanges(want *spec.Instance) []AttributeChange {
+	old, now := c.base().Index.Images[c.calledBefore(want.Image)], c.index.Images[want.Image]
+	if old == nil || now == nil {
+		return nil
+	}
+	var diffs []AttributeChange
+	for _, key := range changedKeys(old.Properties, now.Properties) {
+		diffs = append(diffs, AttributeChange{
+			Name: key, Old: cmp.Or(old.Properties[key], "none"), New: cmp.Or(now.Properties[key], "none"),
+		})
 	}
 	return diffs
 }

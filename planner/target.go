@@ -111,6 +111,20 @@ func TargetSpec(base, proposed *spec.Spec, target, exclude []spec.Address) *spec
 		return a.From == b.From && a.To == b.To
 	})...)
 	s.Instances = renamed(s.Instances, s.Moved)
+	takeSupportingBlocks(&s, base, proposed, with, need)
+	s.Removed = keep(proposed.Removed, func(r *spec.Removed) bool { return pick(r.From) })
+	s.Removed = append(s.Removed, done(base.Removed, proposed.Removed, s.Removed, func(a, b spec.Removed) bool {
+		return a.From == b.From && a.Destroy == b.Destroy
+	})...)
+	if len(target) == 0 || len(base.Hosts) == 0 {
+		s.Scheduler, s.Migration = proposed.Scheduler, proposed.Migration
+	}
+	s.Instances = shielded(base, &s, pick)
+	return &s
+}
+
+// takeSupportingBlocks fills s with the blocks other than instances. It adds their zones and pools to need.
+func takeSupportingBlocks(s, base, proposed *spec.Spec, with func(spec.Address) bool, need map[spec.Address]bool) {
 	s.Hosts = take(base.Hosts, proposed.Hosts, with, need)
 	s.Volumes = take(base.Volumes, proposed.Volumes, with, need)
 	for i := range s.Hosts {
@@ -131,15 +145,6 @@ func TargetSpec(base, proposed *spec.Spec, target, exclude []spec.Address) *spec
 	s.Snapshots = take(base.Snapshots, proposed.Snapshots, with, need)
 	s.Keypairs = take(base.Keypairs, proposed.Keypairs, with, need)
 	s.SecurityGroups = take(base.SecurityGroups, proposed.SecurityGroups, with, need)
-	s.Removed = keep(proposed.Removed, func(r *spec.Removed) bool { return pick(r.From) })
-	s.Removed = append(s.Removed, done(base.Removed, proposed.Removed, s.Removed, func(a, b spec.Removed) bool {
-		return a.From == b.From && a.Destroy == b.Destroy
-	})...)
-	if len(target) == 0 || len(base.Hosts) == 0 {
-		s.Scheduler, s.Migration = proposed.Scheduler, proposed.Migration
-	}
-	s.Instances = shielded(base, &s, pick)
-	return &s
 }
 
 // done are the moved or removed blocks that did their work before, are still written, and weren't taken: forgotten,

@@ -42,18 +42,17 @@ func newer(a, b *state.Trash) bool {
 // undelete brings a terminated instance back on the disks that it had. It is in the spec again. When it can't come back
 // now, nothing else is done either: with its block in force, the next apply would make a new one in its place.
 func (c *computation) undelete(in *spec.Instance) {
-	first, said := len(c.jobs), len(c.plan.Errors)
+	said := len(c.plan.Errors)
 	trash := c.inTrash(in.Address)
 	switch {
 	case trash != nil:
-		c.bringBack(in, trash)
+		if c.bringBack(in, trash) {
+			return
+		}
 	case c.askFor(in.Address).Instance != in.Address:
 		return // the others of its block come back
 	default:
 		c.notInTrash(in.Address)
-	}
-	if slices.ContainsFunc(c.jobs[first:], func(j *job) bool { return j.op.Instance == in.Address }) {
-		return
 	}
 	for i := range c.plan.Errors[said:] {
 		c.plan.Errors[said+i].Blocks = true
@@ -74,9 +73,9 @@ func (c *computation) noneComesBack(block spec.Address) {
 	}
 }
 
-func (c *computation) bringBack(in *spec.Instance, trash *state.Trash) {
+func (c *computation) bringBack(in *spec.Instance, trash *state.Trash) bool {
 	if c.doubted(trash, in.Source) || c.inTheWay(in) || c.mayBeElsewhere(in) {
-		return
+		return false
 	}
 	c.undeleteAttached(in)
 	q := c.request(in)
@@ -87,22 +86,21 @@ func (c *computation) bringBack(in *spec.Instance, trash *state.Trash) {
 	at := c.choose(q)
 	if at < 0 {
 		c.unplaced(in.Address, in.Source, CodeNoValidHost, q)
-		return
+		return false
 	}
 	b := *trash.Was
 	b.Host, b.Disks, b.Stopped = c.hosts[at].address(), trash.Disks, in.State == spec.Stopped
 	b.TrashRetention, b.ShutdownTimeout = in.TrashRetention, in.ShutdownTimeout
 	if !c.nameFree(in.Address, in.Source, b.Domain, c.hosts[at]) || !c.sameAddresses(in, &b) {
-		return
+		return false
 	}
 	c.securedAgain(in, &b)
 	c.fleet.Put(at, q.Occupant())
-	first := len(c.jobs)
-	c.create(in, &b, c.hosts[at], nil, nil)
-	j := c.jobs[first]
+	j := c.create(in, &b, c.hosts[at], nil, nil)
 	j.op.Kind, j.op.Reason = state.Undelete, requested(&Ask{Action: AskUndelete})
 	j.change.Kind, j.change.Reason = j.op.Kind, j.op.Reason
 	j.change.Details = append([]string{"from its own disks, terminated " + moment(trash.At)}, j.change.Details...)
+	return true
 }
 
 // doubted refuses to bring back what may be back already.

@@ -102,9 +102,9 @@ func (c *computation) undeleteVolume(v *volume) {
 	mib := last.Volume.MiB()
 	h := c.hostAt[last.Host]
 	if last.Pool.Shared {
-		h = c.hostFor(last.Pool, mib, true)
+		h = c.hostFor(last.Pool, mib, fromTrash)
 	}
-	if h == nil || h.outOfReach() || !c.hasRoom(h, last.Pool, mib, true) {
+	if h == nil || h.outOfReach() || !c.hasRoom(h, last.Pool, mib, fromTrash) {
 		c.fail(Message{Code: CodeVolume, Address: a, Source: v.want.Source, Blocks: true,
 			Summary: fmt.Sprintf("%s can't be undeleted now: no host can be reached that has %d MiB left for it "+
 				"in pool %s", a, mib, last.Pool.Dir()),

@@ -122,7 +122,7 @@ func (c *computation) settleUnits() bool {
 			continue
 		}
 		split := c.fleet.MemberHosts(u.group.Address)
-		found := c.tryUnit(u, false)
+		found := c.tryUnit(u, respectLocks)
 		for _, m := range found {
 			c.move(m, c.unitReason(m, split))
 		}
@@ -215,7 +215,7 @@ func (c *computation) unitsStay() {
 		if !u.moved {
 			for _, r := range u.pulled {
 				if reason, wrong := c.misplaced(r); wrong && c.drains[r.host.ordinal] == nil {
-					x := c.unitStays(r, false)
+					x := c.unitStays(r, respectLocks)
 					x.Reason.Message += " (" + reason.Message + ")"
 					c.plan.Unplaced = append(c.plan.Unplaced, *x)
 				}

@@ -10,10 +10,10 @@ import (
 
 // tryUnit finds one host for the whole group and moves it there in the fleet. It returns nil, and leaves the
 // fleet as it was, when there is none. A drain moves locked instances, too.
-func (c *computation) tryUnit(u *unit, drain bool) []*moving {
+func (c *computation) tryUnit(u *unit, locks lockPolicy) []*moving {
 	loose := c.lift(u)
 	to := -1
-	if drain || !slices.ContainsFunc(loose, func(r *record) bool { return r.want.Locked != "" }) {
+	if locks == ignoreLocks || !slices.ContainsFunc(loose, func(r *record) bool { return r.want.Locked != "" }) {
 		to = c.destination(u, loose)
 	}
 	if to < 0 {
@@ -38,6 +38,14 @@ func (c *computation) tryUnit(u *unit, drain bool) []*moving {
 	}
 	return found
 }
+
+// lockPolicy selects whether a locked instance keeps its group from moving.
+type lockPolicy int
+
+const (
+	respectLocks lockPolicy = iota
+	ignoreLocks             // A drain moves locked instances too.
+)
 
 // lift takes the members that can leave their hosts out of the fleet.
 func (c *computation) lift(u *unit) []*record {
@@ -108,10 +116,10 @@ func (c *computation) destination(u *unit, loose []*record) int {
 	case len(rest) == 1:
 		from = rest
 	case len(from) == 1:
-		if at := c.together(loose, nil, true); at >= 0 {
+		if at := c.pick.Together(c.retryRequests(loose), nil); at >= 0 {
 			return at
 		}
-		return c.together(loose, nil, false)
+		return c.pick.Together(c.unitRequests(loose), nil)
 	}
 	for _, at := range from {
 		if c.takesRest(loose, at) {
@@ -156,31 +164,32 @@ func (c *computation) takesRest(loose []*record, to int) bool {
 		return false
 	}
 	c.putBack(stay)
-	at := c.together(come, []int{to}, false)
+	at := c.pick.Together(c.unitRequests(come), []int{to})
 	for _, r := range stay {
 		c.fleet.Remove(to, c.occupant(r.have))
 	}
 	return at == to
 }
 
-// together picks a host for all of them, leaving out those that failed before when tried is set.
-func (c *computation) together(all []*record, among []int, tried bool) int {
-	return c.pick.Together(c.unitRequests(all, tried), among)
-}
-
-func (c *computation) unitRequests(all []*record, tried bool) []*placement.Request {
+func (c *computation) unitRequests(all []*record) []*placement.Request {
 	rs := make([]*placement.Request, len(all))
 	for k, r := range all {
 		rs[k] = c.moveRequest(r)
-		if tried {
-			rs[k].Tried = append(rs[k].Tried, c.avoided(r)...)
-		}
+	}
+	return rs
+}
+
+// retryRequests returns move requests that exclude the hosts on which earlier migrations failed.
+func (c *computation) retryRequests(all []*record) []*placement.Request {
+	rs := c.unitRequests(all)
+	for k, r := range all {
+		rs[k].Tried = append(rs[k].Tried, c.avoided(r)...)
 	}
 	return rs
 }
 
 // unitStays says why a member of a group can't leave its host.
-func (c *computation) unitStays(r *record, drain bool) *Unplaced {
+func (c *computation) unitStays(r *record, locks lockPolicy) *Unplaced {
 	x := &Unplaced{Address: r.address(), Source: r.source()}
 	if _, stuck := c.kindOf(r); stuck.Code != "" {
 		x.Reason = stuck
@@ -192,7 +201,7 @@ func (c *computation) unitStays(r *record, drain bool) *Unplaced {
 	}
 	x.Reason.Code = CodeGroupTogether
 	g := r.unit.group
-	if why := c.companion(r, drain); why != "" {
+	if why := c.companion(r, locks); why != "" {
 		x.Reason.Message = fmt.Sprintf("goes only with the whole of group %s, and %s", g.Name, why)
 		return x
 	}
@@ -206,7 +215,7 @@ func (c *computation) unitStays(r *record, drain bool) *Unplaced {
 			g.Name, c.hostNames(slices.Compact(where)))
 		return x
 	}
-	x.Placement = c.policy.RankTogether(c.fleet, c.unitRequests(loose, false))
+	x.Placement = c.policy.RankTogether(c.fleet, c.unitRequests(loose))
 	x.Reason = state.Reason{Code: CodeNoValidHost,
 		Message: fmt.Sprintf("goes only with the whole of group %s, %s: %s",
 			g.Name, counted(len(loose), "instance", "instances"), sentence(x.Placement))}
@@ -214,7 +223,7 @@ func (c *computation) unitStays(r *record, drain bool) *Unplaced {
 }
 
 // companion says which other member keeps the group where it is, and why.
-func (c *computation) companion(r *record, drain bool) string {
+func (c *computation) companion(r *record, locks lockPolicy) string {
 	for _, other := range r.unit.members {
 		switch pinned, why := c.pinnedHere(other); {
 		case other == r:
@@ -226,7 +235,7 @@ func (c *computation) companion(r *record, drain bool) string {
 			return fmt.Sprintf("%s %s", other.address(), c.stuck(other))
 		case pinned:
 			return fmt.Sprintf("%s is %s", other.address(), why.Message)
-		case !drain && other.want.Locked != "":
+		case locks == respectLocks && other.want.Locked != "":
 			return fmt.Sprintf("%s is locked (%s)", other.address(), other.want.Locked)
 		}
 	}

@@ -382,7 +382,7 @@ func (c *computation) idle(v *volume) {
 		return
 	}
 	pool := c.volumePool(v.want)
-	if h := c.hostFor(pool, int64(v.want.Size), false); pool.Shared && h != nil {
+	if h := c.hostFor(pool, int64(v.want.Size), newFile); pool.Shared && h != nil {
 		c.ensureVolume(v, h)
 		return
 	}
@@ -396,24 +396,32 @@ func (c *computation) idle(v *volume) {
 
 // hostFor returns the first host through which a pool takes so much more, nil when there is none. What returns is there
 // already.
-func (c *computation) hostFor(pool state.Pool, mib int64, returns bool) *host {
+func (c *computation) hostFor(pool state.Pool, mib int64, origin fileOrigin) *host {
 	for _, h := range c.hosts {
-		if h.spec != nil && h.refusal == "" && c.hasRoom(h, pool, mib, returns) {
+		if h.spec != nil && h.refusal == "" && c.hasRoom(h, pool, mib, origin) {
 			return h
 		}
 	}
 	return nil
 }
 
-func (c *computation) hasRoom(h *host, pool state.Pool, mib int64, returns bool) bool {
+func (c *computation) hasRoom(h *host, pool state.Pool, mib int64, origin fileOrigin) bool {
 	at := c.fleet.Hosts[h.ordinal]
 	p := at.Pool(pool)
 	most := p.AllowedMiB
-	if returns {
+	if origin == fromTrash {
 		most = p.Room.Returning().AllowedMiB(at.Limits.Ratios.Disk)
 	}
 	return p.Used()+mib <= most
 }
+
+// fileOrigin is where the file of a volume comes from.
+type fileOrigin int
+
+const (
+	newFile   fileOrigin = iota
+	fromTrash            // The file takes space in the pool already.
+)
 
 // deleteVolume puts the file of a volume that left the spec into the trash, once no instance has it.
 func (c *computation) deleteVolume(v *volume) {
