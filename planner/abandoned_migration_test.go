@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// story is a record of instance.a on host.h1 with operations on it, one minute after the other.
-func story(generation uint64, ops ...state.Operation) (state.State, *state.Instance) {
+// recordWith is a record of instance.a on host.h1 with operations on it, one minute after the other.
+func recordWith(generation uint64, ops ...state.Operation) (state.State, *state.Instance) {
 	var st state.State
 	in := &state.Instance{Address: "instance.a", Host: "host.h1", Generation: generation, Phase: state.Active}
 	st.Instances = st.Instances.With(string(in.Address), in)
@@ -48,8 +48,8 @@ func TestGivenUpTo(t *testing.T) {
 		"under way":       {migration(state.Running, "host.h1", "host.h3"), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			st, in := story(2, c.op)
-			if got := GivenUpTo(st, in); !slices.Equal(got, c.want) {
+			st, in := recordWith(2, c.op)
+			if got := AbandonedDestinations(st, in); !slices.Equal(got, c.want) {
 				t.Errorf("given up to %v, want %v", got, c.want)
 			}
 		})
@@ -79,9 +79,9 @@ func TestBroughtLate(t *testing.T) {
 		"nothing was given up": {[]state.Operation{redefined}, 5, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			st, in := story(c.record, c.ops...)
+			st, in := recordWith(c.record, c.ops...)
 			for g := range c.record + 3 {
-				if got := BroughtLate(st, in, "host.h2", g); got != slices.Contains(c.late, g) {
+				if got := MigratedLate(st, in, "host.h2", g); got != slices.Contains(c.late, g) {
 					t.Errorf("generation %d: %v", g, got)
 				}
 			}

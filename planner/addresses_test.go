@@ -10,7 +10,7 @@ import (
 func TestAddressThatBecameReservedIsKept(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
 	s.Instances[0].NICs[0].FixedIP = "10.0.0.255"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	narrow := edit(s, func(s *spec.Spec) {
 		s.Networks = []spec.Network{

@@ -3,44 +3,45 @@ package planner
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// AutoApply says what may be carried out without anybody's word.
+// AutoApply selects which plans may be carried out without manual approval.
 type AutoApply string
 
-// What may be carried out by itself: everything, what destroys, rebuilds and restarts nothing, or nothing.
+// The levels of AutoApply: every plan, only plans that destroy, rebuild and interrupt nothing, or none.
 const (
 	AutoAll  AutoApply = "all"
 	AutoSafe AutoApply = "safe" // the default
 	AutoNone AutoApply = "none"
 )
 
-// The default cap: the larger of the two. A fleet of fewer than forty instances may lose the use of one.
+// The default cap is the larger of these two. A fleet of fewer than forty instances may lose the use of one.
 const (
 	DefaultCapCount = state.DefaultCapCount
 	DefaultCapShare = state.DefaultCapPercent / 100.0
 )
 
-// Policy is how far plans may be approved without anybody's word. The zero Policy is the default one.
+// Policy limits automatic approval. The zero Policy is the default.
 type Policy struct {
-	Auto AutoApply // "": AutoSafe
+	Auto AutoApply // "" means AutoSafe
 	Cap  Cap
 }
 
-// Cap bounds how many instances one plan may change: the larger of Count and Share of those that exist. It
-// keeps a half-saved file or a wrong branch from emptying a fleet. Above it, the whole plan waits. One that is 0 leaves
-// the word to the other; when both are, the defaults hold.
+// Cap limits how many instances one plan may change automatically: the larger of Count and Share of the existing ones.
+// It keeps a half-saved file or a wrong branch from emptying a fleet. Above the cap, the whole plan waits. If one of
+// the two is 0 the other applies, and if both are, the defaults do.
 type Cap struct {
 	Count int
 	Share float64 // between 0 and 1
-	Off   bool    // there is no cap
+	Off   bool    // disables the cap
 }
 
-// Of returns how many of existing instances may be changed by one plan.
+// Of returns how many instances one plan may change in a fleet of that size.
 func (c Cap) Of(existing int) int {
 	count, share := c.Count, c.Share
 	if count == 0 && share == 0 {
@@ -49,105 +50,98 @@ func (c Cap) Of(existing int) int {
 	return max(count, int(float64(share*float64(existing))+rounding))
 }
 
-// rounding makes up for shares that no float64 is equal to: 29 % of 100 is 29.
+// rounding compensates for shares that float64 cannot represent, so that 29 % of 100 is 29.
 const rounding = 1e-9
 
-// Verdict says whether a plan may be carried out by itself, and if not, all the reasons why.
+// Verdict states whether a plan may be approved automatically and, if not, all the reasons.
 type Verdict struct {
 	Auto bool
-	Why  []string // each a clause: "2 instances would be terminated"
+	Why  []string // one clause per reason: "2 instances would be terminated"
 }
 
-// Judge decides whether p may be approved without anybody's word. It is pure, and looks at the changes, the
-// errors and the summary of p only.
+// Judge decides whether p may be approved automatically. It is pure, and reads nothing but p.
 //
-// What needs a word under AutoSafe is what can't be taken back or what a guest notices: termination, rebuild,
-// restart, stop, pause, evacuation, forgetting, and the loss of a volume. What the cap counts is what happens to
-// instances that exist; creations, the continuation of what was approved, the mending of what was done behind our back
-// and the moves that a drain needs are not counted, or no host could be emptied by editing its mode.
+// Under AutoSafe, a change needs manual approval if it is irreversible or a guest notices it: termination, rebuild,
+// restart, stop, pause, evacuation, forgetting, and the loss of a volume.
 //
-// A backup that is due, and the end of a resize that nobody has confirmed in time, need nobody's word, whatever the
-// policy: the instance's block has that.
+// The cap counts changes to existing instances. It does not count creations, approved operations, repairs of drift or
+// the moves of a drain; otherwise no host could be emptied by editing its mode.
 //
-// A plan of which something can't be done may still be carried out as far as it goes; one with an error that
-// blocks may not (Plan.Blocked).
+// A due backup and the expiry of an unconfirmed resize never need approval, because the instance's block gives it.
+//
+// A plan with errors may still be carried out as far as it goes, unless an error blocks; see Plan.Blocked.
 func Judge(p *Plan, policy Policy) Verdict {
-	var why []string
+	var reasons []string
 	if m := p.Blocked(); m != nil {
-		why = append(why, m.Summary)
+		reasons = append(reasons, m.Summary)
 	}
 	switch policy.Auto {
 	case AutoAll:
 	case AutoNone:
-		if !p.Empty() && !p.onlyRoutine() {
-			why = append(why, "nothing is applied by itself (auto_apply is none)")
+		if !p.Empty() && !isOnlyRoutine(p) {
+			reasons = append(reasons, "nothing is applied by itself (auto_apply is none)")
 		}
 	default:
-		why = append(why, unsafe(p)...)
+		reasons = append(reasons, describeUnsafe(p)...)
 	}
 	of := p.Summary.Existing
-	if limit, n := policy.Cap.Of(of), capped(p); n > limit && !policy.Cap.Off {
-		why = append(why, fmt.Sprintf("%d of %d instances would change, and the cap is %d", n, of, limit))
+	if limit, n := policy.Cap.Of(of), countCapped(p); n > limit && !policy.Cap.Off {
+		reasons = append(reasons, fmt.Sprintf("%d of %d instances would change, and the cap is %d", n, of, limit))
 	}
-	switch limit, n, changed := policy.Cap.Of(of), volumes(p, ActDeleteVolume), capped(p); {
+	switch limit, n, changed := policy.Cap.Of(of), countActions(p, ActDeleteVolume), countCapped(p); {
 	case policy.Cap.Off:
 	case n > limit:
-		why = append(why, fmt.Sprintf("%d volumes would be deleted, and the cap is %d", n, limit))
+		reasons = append(reasons, fmt.Sprintf("%d volumes would be deleted, and the cap is %d", n, limit))
 	case n > 0 && changed <= limit && n+changed > limit:
-		why = append(why, fmt.Sprintf("%s would change and %s be deleted, and the cap is %d",
-			counted(changed, "instance", "instances"), counted(n, "volume", "volumes"), limit))
+		reasons = append(reasons, fmt.Sprintf("%s would change and %s be deleted, and the cap is %d",
+			phrase.Count(changed, "instance", "instances"), phrase.Count(n, "volume", "volumes"), limit))
 	}
-	if n := ended(p); len(why) == 0 && n > 0 && n >= of {
-		why = append(why, "no instance that there is would be left")
+	if n := countEnded(p); len(reasons) == 0 && n > 0 && n >= of {
+		reasons = append(reasons, "no instance that there is would be left")
 	}
-	return Verdict{Auto: len(why) == 0, Why: why}
+	return Verdict{Auto: len(reasons) == 0, Why: reasons}
 }
 
-func (p *Plan) onlyRoutine() bool {
+func isOnlyRoutine(p *Plan) bool {
 	return len(p.Cancel) == 0 && len(p.Changes) > 0 && !slices.ContainsFunc(p.Changes, func(ch Change) bool {
 		return !ch.Routine()
 	})
 }
 
-// Routine reports whether a change is what the spec asks for again and again, and no sign that anything is amiss.
-func (ch *Change) Routine() bool {
-	return ch.Action == ActBackup || ch.Action == ActPrecache || ch.Reason.Code == ReasonWindow
-}
-
-// ended counts the instances that a plan terminates or forgets. When it is all of them, that may be a slip, however few
+// countEnded counts the instances that a plan terminates or forgets. Ending all of them may be a mistake, however few
 // they are.
-func ended(p *Plan) (n int) {
+func countEnded(p *Plan) (n int) {
 	for i := range p.Changes {
-		if what := deedOf(&p.Changes[i]); what == beTerminated || what == beForgotten {
+		if harm := harmOf(&p.Changes[i]); harm == beTerminated || harm == beForgotten {
 			n++
 		}
 	}
 	return n
 }
 
-// unsafe lists what destroys, rebuilds, restarts or interrupts, one clause for each kind.
-func unsafe(p *Plan) []string {
+// describeUnsafe lists the changes that AutoSafe does not allow, one clause for each kind.
+func describeUnsafe(p *Plan) []string {
 	counts := map[string]int{}
 	for i := range p.Changes {
-		if what := deedOf(&p.Changes[i]); what != "" {
-			counts[what]++
+		if harm := harmOf(&p.Changes[i]); harm != "" {
+			counts[harm]++
 		}
 	}
-	var why []string
-	for _, what := range []string{beTerminated, beForgotten, beRebuilt, beEvacuated, beRestarted, beInterrupted} {
-		if n := counts[what]; n > 0 {
-			why = append(why, fmt.Sprintf("%s would be %s", counted(n, "instance", "instances"), what))
+	var reasons []string
+	for _, harm := range []string{beTerminated, beForgotten, beRebuilt, beEvacuated, beRestarted, beInterrupted} {
+		if n := counts[harm]; n > 0 {
+			reasons = append(reasons, fmt.Sprintf("%s would be %s", phrase.Count(n, "instance", "instances"), harm))
 		}
 	}
-	if n := volumes(p, ActDeleteVolume); n > 0 {
-		why = append(why, counted(n, "volume", "volumes")+" would be deleted")
+	if n := countActions(p, ActDeleteVolume); n > 0 {
+		reasons = append(reasons, phrase.Count(n, "volume", "volumes")+" would be deleted")
 	}
-	if n := volumes(p, ActDetach); n > 0 {
-		why = append(why, counted(n, "volume", "volumes")+" would be detached")
+	if n := countActions(p, ActDetach); n > 0 {
+		reasons = append(reasons, phrase.Count(n, "volume", "volumes")+" would be detached")
 	}
 	if names := successors(p); len(names) > 0 {
-		why = append(why,
-			joinNames(names, 4)+" would begin empty, though the trash has what was there (novaplan undelete)")
+		reasons = append(reasons,
+			phrase.List(names, 4)+" would begin empty, though the trash has what was there (novaplan undelete)")
 	}
 	snapshots := 0
 	for _, a := range p.Discard {
@@ -156,22 +150,23 @@ func unsafe(p *Plan) []string {
 		}
 	}
 	if snapshots > 0 {
-		why = append(why, counted(snapshots, "snapshot", "snapshots")+" would be discarded")
+		reasons = append(reasons, phrase.Count(snapshots, "snapshot", "snapshots")+" would be discarded")
 	}
-	return why
+	return reasons
 }
 
-// volumes counts those to which a plan does something.
-func volumes(p *Plan, what ChangeAction) (n int) {
+// countActions counts the changes with an action.
+func countActions(p *Plan, action ChangeAction) (n int) {
 	for i := range p.Changes {
-		if p.Changes[i].Action == what {
+		if p.Changes[i].Action == action {
 			n++
 		}
 	}
 	return n
 }
 
-// successors are new volumes and instances in whose place somebody may want what is in the trash.
+// successors lists the new volumes and instances that have a predecessor in the trash, which the user may want back
+// instead.
 func successors(p *Plan) (names []string) {
 	for i := range p.Changes {
 		if ch := &p.Changes[i]; ch.Reason.Code == ReasonSuccessor && ch.Action != ActContinue {
@@ -181,6 +176,7 @@ func successors(p *Plan) (names []string) {
 	return names
 }
 
+// The kinds of harm to an instance. Each completes "2 instances would be ...".
 const (
 	beTerminated  = "terminated"
 	beForgotten   = "forgotten"
@@ -190,9 +186,10 @@ const (
 	beInterrupted = "interrupted"
 )
 
-func deedOf(ch *Change) string {
+// harmOf returns the kind of harm that a change does to its instance, or "".
+func harmOf(ch *Change) string {
 	switch {
-	case ch.Routine(), ch.Action == ActContinue: // which somebody has approved
+	case ch.Routine(), ch.Action == ActContinue: // These are approved already.
 		return ""
 	case ch.Action == ActTerminate:
 		return beTerminated
@@ -200,7 +197,7 @@ func deedOf(ch *Change) string {
 		return beForgotten
 	case ch.Action == ActRebuild:
 		return beRebuilt
-	case ch.Action == ActEvacuate, ch.Action == ActAnew:
+	case ch.Action == ActEvacuate, ch.Action == ActRebuildElsewhere:
 		return beEvacuated
 	case ch.Action == ActRestart, ch.Action == ActReboot:
 		return beRestarted
@@ -210,18 +207,18 @@ func deedOf(ch *Change) string {
 	return ""
 }
 
-// capped counts the instances that the cap is about, each once.
-func capped(p *Plan) int {
+// countCapped counts the instances whose changes count against the cap.
+func countCapped(p *Plan) int {
 	touched := map[spec.Address]bool{}
 	for i := range p.Changes {
-		if ch := &p.Changes[i]; ch.Address.Kind() == "instance" && underCap(ch) {
+		if ch := &p.Changes[i]; ch.Address.Kind() == "instance" && countsAgainstCap(ch) {
 			touched[ch.Address] = true
 		}
 	}
 	return len(touched)
 }
 
-func underCap(ch *Change) bool {
+func countsAgainstCap(ch *Change) bool {
 	if ch.Routine() {
 		return false
 	}
@@ -232,8 +229,5 @@ func underCap(ch *Change) bool {
 		serves := ch.Reason.Code == ReasonHostDrain || ch.Reason.Code == ReasonHop
 		return !serves || ch.Interrupts
 	}
-	return ch.Interrupts || !strings.HasPrefix(ch.Reason.Code, foundPrefix)
+	return ch.Interrupts || !plan.IsDrift(ch.Reason.Code)
 }
-
-// foundPrefix begins the codes of what was found behind our back.
-const foundPrefix = "found-"

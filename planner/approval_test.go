@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// judged is a plan of a fleet of existing instances, in which the first n of block web change so.
-func judged(existing, n int, ch Change) *Plan {
+// planWith is a plan of a fleet of existing instances, in which the first n of block web change so.
+func planWith(existing, n int, ch Change) *Plan {
 	p := &Plan{Summary: Summary{Existing: existing}}
 	for i := range n {
 		ch.Address = spec.Address(fmt.Sprintf("instance.web[%d]", i))
@@ -22,71 +22,74 @@ func judged(existing, n int, ch Change) *Plan {
 	return p
 }
 
-func because(code string) state.Reason { return state.Reason{Code: code} }
+func reasonWith(code string) state.Reason { return state.Reason{Code: code} }
 
 func TestJudge(t *testing.T) {
-	drain := Change{Action: ActMigrateLive, Reason: because(ReasonHostDrain)}
-	settings := Change{Action: ActUpdate, Reason: because(ReasonSettings)}
+	drain := Change{Action: ActMigrateLive, Reason: reasonWith(ReasonHostDrain)}
+	settings := Change{Action: ActUpdate, Reason: reasonWith(ReasonSettings)}
 	for name, c := range map[string]struct {
 		plan   *Plan
 		policy Policy
 		why    []string // nil: it goes by itself
 	}{
-		"nothing":       {judged(40, 0, Change{}), Policy{}, nil},
-		"nothing, none": {judged(40, 0, Change{}), Policy{Auto: AutoNone}, nil},
-		"creations":     {judged(0, 40, Change{Action: ActCreate, Reason: because(ReasonNew)}), Policy{}, nil},
-		"creations, none": {judged(40, 40, Change{Action: ActCreate}), Policy{Auto: AutoNone},
+		"nothing":       {planWith(40, 0, Change{}), Policy{}, nil},
+		"nothing, none": {planWith(40, 0, Change{}), Policy{Auto: AutoNone}, nil},
+		"creations":     {planWith(0, 40, Change{Action: ActCreate, Reason: reasonWith(ReasonNew)}), Policy{}, nil},
+		"creations, none": {planWith(40, 40, Change{Action: ActCreate}), Policy{Auto: AutoNone},
 			[]string{"nothing is applied by itself (auto_apply is none)"}},
-		"a drain": {judged(40, 10, drain), Policy{}, nil},
-		"a drain of what is off": {judged(40, 10, Change{Action: ActMigrateCold, Reason: because(ReasonHostDrain)}),
+		"a drain": {planWith(40, 10, drain), Policy{}, nil},
+		"a drain of what is off": {planWith(40, 10,
+			Change{Action: ActMigrateCold, Reason: reasonWith(ReasonHostDrain)}),
 			Policy{}, nil},
-		"a drain that interrupts": {judged(40, 1,
-			Change{Action: ActMigrateCold, Reason: because(ReasonHostDrain), Interrupts: true}), Policy{},
+		"a drain that interrupts": {planWith(40, 1,
+			Change{Action: ActMigrateCold, Reason: reasonWith(ReasonHostDrain), Interrupts: true}), Policy{},
 			[]string{"1 instance would be interrupted"}},
-		"moves by a zone": {judged(40, 3, Change{Action: ActMigrateLive, Reason: because(ReasonZoneChanged)}), Policy{},
+		"moves by a zone": {planWith(40, 3, Change{Action: ActMigrateLive, Reason: reasonWith(ReasonZoneChanged)}),
+			Policy{},
 			[]string{"3 of 40 instances would change, and the cap is 2"}},
-		"settings within the cap": {judged(40, 2, settings), Policy{}, nil},
-		"settings above it": {judged(40, 3, settings), Policy{},
+		"settings within the cap": {planWith(40, 2, settings), Policy{}, nil},
+		"settings above it": {planWith(40, 3, settings), Policy{},
 			[]string{"3 of 40 instances would change, and the cap is 2"}},
-		"a wider cap":    {judged(40, 8, settings), Policy{Cap: Cap{Share: 0.2}}, nil},
-		"a cap by count": {judged(40, 9, settings), Policy{Cap: Cap{Count: 9}}, nil},
-		"a count, and no share": {judged(40, 2, settings), Policy{Cap: Cap{Count: 1}},
+		"a wider cap":    {planWith(40, 8, settings), Policy{Cap: Cap{Share: 0.2}}, nil},
+		"a cap by count": {planWith(40, 9, settings), Policy{Cap: Cap{Count: 9}}, nil},
+		"a count, and no share": {planWith(40, 2, settings), Policy{Cap: Cap{Count: 1}},
 			[]string{"2 of 40 instances would change, and the cap is 1"}},
-		"a share, and no count": {judged(10, 1, settings), Policy{Cap: Cap{Share: 0.05}},
+		"a share, and no count": {planWith(10, 1, settings), Policy{Cap: Cap{Share: 0.05}},
 			[]string{"1 of 10 instances would change, and the cap is 0"}},
-		"a share that isn't even": {judged(100, 29, settings), Policy{Cap: Cap{Share: 0.29}}, nil},
-		"no cap":                  {judged(40, 40, settings), Policy{Cap: Cap{Off: true}}, nil},
-		"one of a small fleet":    {judged(3, 1, settings), Policy{}, nil},
-		"two of a small fleet": {judged(3, 2, settings), Policy{},
+		"a share that isn't even": {planWith(100, 29, settings), Policy{Cap: Cap{Share: 0.29}}, nil},
+		"no cap":                  {planWith(40, 40, settings), Policy{Cap: Cap{Off: true}}, nil},
+		"one of a small fleet":    {planWith(3, 1, settings), Policy{}, nil},
+		"two of a small fleet": {planWith(3, 2, settings), Policy{},
 			[]string{"2 of 3 instances would change, and the cap is 1"}},
-		"mending": {judged(40, 20, Change{Action: ActUpdate, Reason: because(ReasonFoundChanged)}),
+		"mending": {planWith(40, 20, Change{Action: ActUpdate, Reason: reasonWith(ReasonFoundChanged)}),
 			Policy{}, nil},
-		"mending by starting": {judged(40, 20, Change{Action: ActStart, Reason: because(ReasonFoundStopped)}),
+		"mending by starting": {planWith(40, 20, Change{Action: ActStart, Reason: reasonWith(ReasonFoundStopped)}),
 			Policy{}, nil},
-		"restoring": {judged(40, 20, Change{Action: ActRestore, Reason: because(ReasonFoundMissing)}),
+		"restoring": {planWith(40, 20, Change{Action: ActRestore, Reason: reasonWith(ReasonFoundMissing)}),
 			Policy{}, nil},
-		"one termination": {judged(40, 1, Change{Action: ActTerminate, Interrupts: true}), Policy{},
+		"one termination": {planWith(40, 1, Change{Action: ActTerminate, Interrupts: true}), Policy{},
 			[]string{"1 instance would be terminated"}},
-		"an empty fleet": {judged(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{},
+		"an empty fleet": {planWith(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{},
 			[]string{"40 instances would be terminated", "40 of 40 instances would change, and the cap is 2"}},
-		"an empty fleet, all": {judged(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{Auto: AutoAll},
+		"an empty fleet, all": {planWith(40, 40, Change{Action: ActTerminate, Interrupts: true}), Policy{Auto: AutoAll},
 			[]string{"40 of 40 instances would change, and the cap is 2"}},
-		"the only instance, all": {judged(1, 1, Change{Action: ActTerminate, Interrupts: true}), Policy{Auto: AutoAll},
+		"the only instance, all": {planWith(1, 1, Change{Action: ActTerminate, Interrupts: true}),
+			Policy{Auto: AutoAll},
 			[]string{"no instance that there is would be left"}},
-		"every instance, without a cap": {judged(9, 9, Change{Action: ActForget}),
+		"every instance, without a cap": {planWith(9, 9, Change{Action: ActForget}),
 			Policy{Auto: AutoAll, Cap: Cap{Off: true}},
 			[]string{"no instance that there is would be left"}},
-		"all but one, without a cap": {judged(9, 8, Change{Action: ActTerminate}),
+		"all but one, without a cap": {planWith(9, 8, Change{Action: ActTerminate}),
 			Policy{Auto: AutoAll, Cap: Cap{Off: true}}, nil},
-		"one termination, all": {judged(40, 1, Change{Action: ActTerminate, Interrupts: true}),
+		"one termination, all": {planWith(40, 1, Change{Action: ActTerminate, Interrupts: true}),
 			Policy{Auto: AutoAll}, nil},
-		"a restart": {judged(40, 1, Change{Action: ActRestart}), Policy{},
+		"a restart": {planWith(40, 1, Change{Action: ActRestart}), Policy{},
 			[]string{"1 instance would be restarted"}},
-		"a stop": {judged(40, 1, Change{Action: ActStop, Interrupts: true}), Policy{},
+		"a stop": {planWith(40, 1, Change{Action: ActStop, Interrupts: true}), Policy{},
 			[]string{"1 instance would be interrupted"}},
-		"forgetting": {judged(40, 1, Change{Action: ActForget}), Policy{},
+		"forgetting": {planWith(40, 1, Change{Action: ActForget}), Policy{},
 			[]string{"1 instance would be forgotten"}},
-		"an evacuation": {judged(40, 1, Change{Action: ActEvacuate}), Policy{},
+		"an evacuation": {planWith(40, 1, Change{Action: ActEvacuate}), Policy{},
 			[]string{"1 instance would be started elsewhere"}},
 		"a host and an image": {&Plan{
 			Changes: []Change{
@@ -125,7 +128,7 @@ func TestJudgeIsMonotonous(t *testing.T) {
 			p.Changes = append(p.Changes, Change{
 				Address:    spec.Address(fmt.Sprintf("instance.i[%d]", i)),
 				Action:     rapid.SampledFrom(actions).Draw(t, "action"),
-				Reason:     because(rapid.SampledFrom(reasons).Draw(t, "reason")),
+				Reason:     reasonWith(rapid.SampledFrom(reasons).Draw(t, "reason")),
 				Interrupts: rapid.Bool().Draw(t, "interrupts"),
 			})
 		}
@@ -150,7 +153,7 @@ func TestJudgeIsMonotonous(t *testing.T) {
 // What the cap is a share of is what there is: neither what is still to be made, nor what fits nowhere.
 func TestTheCapIsOfWhatExists(t *testing.T) {
 	s := fleetSpec(1, many("web", "small", 4)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		huge := many("huge", "big", 40) // one of which fits

@@ -34,7 +34,7 @@ func TestAsk(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(3, inst("a", "small"), inst("b", "small"))
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.converge(s)
 			a, _ := w.st.Instances.Get("instance.a")
 			b, _ := w.st.Instances.Get("instance.b")
@@ -69,7 +69,7 @@ func TestAsk(t *testing.T) {
 // A record that was rebuilt from its hosts knows an instance before anything is applied. Nothing is done to it then,
 // and that is said.
 func TestAskWithoutASpec(t *testing.T) {
-	w, _, _, _ := one(t)
+	w, _, _, _ := singleInstance(t)
 	w.st.Desired = nil
 	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}})
 	if why := p.Blocked(); len(p.Operations) > 0 || why == nil || why.Code != CodeNoInstance {
@@ -80,7 +80,7 @@ func TestAskWithoutASpec(t *testing.T) {
 // A block of three is rebooted one at a time, as its update limit says.
 func TestAskOfABlockKeepsItsLimit(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 3)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.web"}}})
 	if len(p.Operations) != 3 || p.Summary.Interrupt != 3 {
@@ -102,7 +102,7 @@ func TestMigrateToOneHost(t *testing.T) {
 	for i := range s.Instances {
 		s.Instances[i].Group = "server_group.g"
 	}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := Compute(w.st, w.obs, testTime, Options{
 		Asks: []Ask{{Action: AskMigrate, Instance: "instance.web", Host: "h1"}},
@@ -125,7 +125,7 @@ func TestLocalVolumeKeepsItsInstance(t *testing.T) {
 	s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 100, Pool: "pool.p"}}
 	s.Instances[0].Pool = "pool.p"
 	s.Instances[0].Attach = []spec.Attach{{Volume: "volume.v"}}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskMigrate, Instance: "instance.a"}}})
 	const want = "stays on h1, where volume.v is in a local pool: detach that first (migrate was asked for)"
@@ -138,7 +138,7 @@ func TestLocalVolumeKeepsItsInstance(t *testing.T) {
 // occasion.
 func TestAskOfWhatIsMissing(t *testing.T) {
 	s := fleetSpec(2, many("web", "small", 1)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.web[0]")
 	w.drop(in.Host, in.UUID)
@@ -157,7 +157,7 @@ func TestRebootThatNobodyWantsAnyMore(t *testing.T) {
 	for power, stays := range map[spec.Power]bool{
 		spec.Running: true, spec.Stopped: false, spec.Paused: false, spec.Shelved: false,
 	} {
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.converge(s)
 		reboot := w.approve(s, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.web"}}}).Operations[0].ID
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].State = power }), Options{})

@@ -275,8 +275,8 @@ var attributeEdits = map[string]attributeEdit{
 		"it counts for later changes"),
 }
 
-// elsewhere are attributes whose changes have tests of their own, or that are no part of a fleet.
-var elsewhere = regexp.MustCompile(
+// testedSeparately are attributes whose changes have tests of their own, or that are no part of a fleet.
+var testedSeparately = regexp.MustCompile(
 	`^(variable|output|check|moved|removed|scheduler|migration)\.|\.(count|for_each)$|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
 
 // documentedAttributes reads the tables of docs/language.md, which a test of the language holds against what it takes.
@@ -320,7 +320,7 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 		return f.Spec, len(diags) > 0
 	}
 	base, _ := load(t, everything)
-	w := newWorld(t, base)
+	w := newTestFleet(t, base)
 	w.converge(base)
 	before := w.plan(base, Options{})
 	if !before.Empty() || len(before.Errors) > 0 {
@@ -331,7 +331,7 @@ func TestNothingWrittenIsIgnored(t *testing.T) {
 		t.Fatalf("only %d attributes found", len(attributes))
 	}
 	for _, name := range attributes {
-		if elsewhere.MatchString(name) {
+		if testedSeparately.MatchString(name) {
 			continue
 		}
 		e, ok := attributeEdits[name]

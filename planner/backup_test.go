@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // backedUp is one(t) with a daily backup of instance.a, two of which are kept.
-func backedUp(t *testing.T) (*world, *spec.Spec) {
+func backedUp(t *testing.T) (*testFleet, *spec.Spec) {
 	t.Helper()
-	w, s, _, _ := one(t)
+	w, s, _, _ := singleInstance(t)
 	s = edit(s, func(s *spec.Spec) { s.Instances[0].Backup = &spec.Backup{Interval: 24 * time.Hour, Keep: 2} })
 	w.converge(s)
 	return w, s
@@ -32,19 +33,19 @@ func backups(p *Plan) (all []string) {
 
 func TestBackupIsDue(t *testing.T) {
 	const first, second = "instance.a: the first one", "instance.a: the last one is 24h old"
-	lasting := func(change func(in *spec.Instance)) func(*world, *spec.Spec) {
-		return func(w *world, s *spec.Spec) { change(&s.Instances[0]); w.converge(s) }
+	lasting := func(change func(in *spec.Instance)) func(*testFleet, *spec.Spec) {
+		return func(w *testFleet, s *spec.Spec) { change(&s.Instances[0]); w.converge(s) }
 	}
 	for name, c := range map[string]struct {
-		before func(*world, *spec.Spec) // a first backup was made, if it says so
-		hours  int                      // later
+		before func(*testFleet, *spec.Spec) // a first backup was made, if it says so
+		hours  int                          // later
 		o      Options
 		want   string
 	}{
 		"a new instance":     {nil, 23, Options{}, ""},
 		"for the first time": {nil, 24, Options{}, first},
-		"made lately":        {(*world).firstBackup, 23, Options{}, ""},
-		"made long ago":      {(*world).firstBackup, 24, Options{}, second},
+		"made lately":        {(*testFleet).firstBackup, 23, Options{}, ""},
+		"made long ago":      {(*testFleet).firstBackup, 24, Options{}, second},
 		"of a stopped guest": {lasting(func(in *spec.Instance) { in.State = spec.Stopped }), 24,
 			Options{}, first},
 		"of a shelved one": {lasting(func(in *spec.Instance) { in.State = spec.Shelved }), 24,
@@ -57,13 +58,13 @@ func TestBackupIsDue(t *testing.T) {
 		"on hold":                     {nil, 24, Options{Hold: []spec.Address{"instance.a"}}, ""},
 		"something else was asked for": {nil, 24, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}},
 			""},
-		"its host says nothing": {func(w *world, _ *spec.Spec) {
+		"its host says nothing": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts[w.at("instance.a")].Reachable = false
 		}, 24, Options{}, ""},
-		"frozen": {func(w *world, _ *spec.Spec) {
+		"frozen": {func(w *testFleet, _ *spec.Spec) {
 			w.must(state.Command{Freeze: &state.Freeze{Instance: "instance.a", Why: "test"}})
 		}, 24, Options{}, ""},
-		"of an earlier life": {func(w *world, s *spec.Spec) {
+		"of an earlier life": {func(w *testFleet, s *spec.Spec) {
 			w.firstBackup(s)
 			w.converge(edit(s, func(s *spec.Spec) { s.Instances = nil }))
 			w.converge(s)
@@ -84,7 +85,7 @@ func TestBackupIsDue(t *testing.T) {
 }
 
 // firstBackup has a day pass, and the first backup made.
-func (w *world) firstBackup(s *spec.Spec) {
+func (w *testFleet) firstBackup(s *spec.Spec) {
 	w.t.Helper()
 	w.passed += 24 * time.Hour
 	w.converge(s)
@@ -135,17 +136,17 @@ func TestBackupsAreKept(t *testing.T) {
 // TestBackupComesLast: a host is emptied first, and a disk that is replaced is copied before that.
 func TestBackupComesLast(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(w *world, s *spec.Spec)
+		change func(w *testFleet, s *spec.Spec)
 		want   []state.Action
 	}{
-		"drain": {func(w *world, s *spec.Spec) {
+		"drain": {func(w *testFleet, s *spec.Spec) {
 			for i := range s.Hosts {
 				if s.Hosts[i].Address == w.at("instance.a") {
 					s.Hosts[i].Mode = spec.ModeDrain
 				}
 			}
 		}, []state.Action{state.Migrate, state.TakeSnapshot}},
-		"another image": {func(_ *world, s *spec.Spec) {
+		"another image": {func(_ *testFleet, s *spec.Spec) {
 			s.Images = append(slices.Clone(s.Images),
 				spec.Image{Address: "image.j", Name: "j", Location: "/j", Format: "qcow2"})
 			s.Instances[0].Image = "image.j"
@@ -171,7 +172,7 @@ func TestBackupsNeedNoWord(t *testing.T) {
 	for i := range s.Instances {
 		s.Instances[i].Backup = &spec.Backup{Interval: 24 * time.Hour, Keep: 1}
 	}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	more := edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("new", "small")) })
 	seen := w.plan(more, Options{})
@@ -186,7 +187,8 @@ func TestBackupsNeedNoWord(t *testing.T) {
 		t.Errorf("all are due, and the next is %v", next)
 	}
 	p := Compute(w.st, w.obs, w.now(), Options{Unasked: true})
-	if v := Judge(p, Policy{Auto: AutoNone, Cap: Cap{Count: 1}}); !v.Auto || len(p.Operations) != backupsAtOnce {
+	if v := Judge(p, Policy{Auto: AutoNone, Cap: Cap{Count: 1}}); !v.Auto ||
+		len(p.Operations) != snapshot.BackupsAtOnce {
 		t.Errorf("%d operations, %+v", len(p.Operations), v)
 	}
 }

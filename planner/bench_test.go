@@ -28,7 +28,7 @@ func BenchmarkCompute(b *testing.B) {
 	for _, size := range [][2]int{{1_000, 100}, {10_000, 1_000}, {100_000, 10_000}} {
 		s := benchSpec(size[0], size[1])
 		name := fmt.Sprintf("%don%d", size[0], size[1])
-		w := newWorld(b, s)
+		w := newTestFleet(b, s)
 		b.Run("allnew/"+name, func(b *testing.B) {
 			for b.Loop() {
 				if p := w.plan(s, Options{}); len(p.Operations) != size[0]+size[1] {
@@ -36,7 +36,7 @@ func BenchmarkCompute(b *testing.B) {
 				}
 			}
 		})
-		w.settleAll(s)
+		w.convergeInBulk(s)
 		b.Run("nochange/"+name, func(b *testing.B) {
 			for b.Loop() {
 				if p := w.plan(s, Options{}); !p.Empty() {

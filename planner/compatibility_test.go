@@ -34,7 +34,7 @@ func TestAGuestMovesWhereItCanRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(3, many("web", "small", 3)...)
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			for _, h := range w.obs.Hosts {
 				h.Inventory.Machine, h.Inventory.Capabilities = "pc-q35-8.2", map[string]string{
 					"hypervisor_version": "8002000",
@@ -71,7 +71,7 @@ func TestAGuestMovesWhereItCanRun(t *testing.T) {
 }
 
 // on returns an instance that is on the host.
-func (w *world) on(host spec.Address) spec.Address {
+func (w *testFleet) on(host spec.Address) spec.Address {
 	for a, in := range w.st.Instances.All() {
 		if in.Host == host {
 			return spec.Address(a)

@@ -13,8 +13,8 @@ const testCluster = "6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f"
 
 var testTime = time.Date(2026, 11, 23, 9, 0, 0, 0, time.UTC)
 
-// world is a simulated fleet: the record as Apply keeps it, and hosts that do what operations say.
-type world struct {
+// testFleet is a simulated fleet: the record as Apply keeps it, and hosts that do what operations say.
+type testFleet struct {
 	t   failer
 	st  state.State
 	obs *Observed
@@ -23,7 +23,7 @@ type world struct {
 	passed   time.Duration // since testTime
 }
 
-func (w *world) now() time.Time { return testTime.Add(w.passed) }
+func (w *testFleet) now() time.Time { return testTime.Add(w.passed) }
 
 // failer is what tests, benchmarks and properties have in common.
 type failer interface {
@@ -32,9 +32,9 @@ type failer interface {
 	Fatalf(format string, args ...any)
 }
 
-// newWorld bootstraps a record and shows the hosts of s to it, unclaimed, 8 cores and 16 GiB each.
-func newWorld(t failer, s *spec.Spec) *world {
-	w := &world{t: t, obs: &Observed{At: testTime, Hosts: map[spec.Address]*HostObservation{}}}
+// newTestFleet bootstraps a record and shows the hosts of s to it, unclaimed, 8 cores and 16 GiB each.
+func newTestFleet(t failer, s *spec.Spec) *testFleet {
+	w := &testFleet{t: t, obs: &Observed{At: testTime, Hosts: map[spec.Address]*HostObservation{}}}
 	w.must(state.Command{
 		Bootstrap: &state.Bootstrap{ClusterID: testCluster, Fleet: "default", Mode: state.Sim, Level: state.Level},
 	})
@@ -44,7 +44,7 @@ func newWorld(t failer, s *spec.Spec) *world {
 	return w
 }
 
-func (w *world) addHost(h *spec.Host) {
+func (w *testFleet) addHost(h *spec.Host) {
 	inv := state.Inventory{
 		UUID: string(h.Address), VCPUs: 8, MemoryMiB: 16384, Arch: "x86_64", VirtTypes: []string{"kvm", "qemu"},
 		Pools:   []state.PoolInventory{{Path: "/p", CapacityMiB: 1 << 30, AvailableMiB: 1 << 30}},
@@ -55,28 +55,28 @@ func (w *world) addHost(h *spec.Host) {
 }
 
 // resize gives the pool of every host another size.
-func (w *world) resize(mib int64) {
+func (w *testFleet) resize(mib int64) {
 	for a, o := range w.obs.Hosts {
 		o.Inventory.Pools = []state.PoolInventory{{Path: "/p", CapacityMiB: mib}}
 		w.recordHost(a)
 	}
 }
 
-func (w *world) recordHost(a spec.Address) {
+func (w *testFleet) recordHost(a spec.Address) {
 	o := w.obs.Hosts[a]
 	w.must(state.Command{
 		SetInventory: &state.SetInventory{Host: a, Name: a.Short(), Inventory: o.Inventory, Claimed: o.Claimed},
 	})
 }
 
-func (w *world) apply(c state.Command) *state.Refusal {
+func (w *testFleet) apply(c state.Command) *state.Refusal {
 	w.t.Helper()
 	st, r := state.Apply(w.st, state.Entry{Index: w.st.Index + 1, Term: 1, At: w.now(), Command: c})
 	w.st = st
 	return r.Refused
 }
 
-func (w *world) must(c state.Command) {
+func (w *testFleet) must(c state.Command) {
 	w.t.Helper()
 	if r := w.apply(c); r != nil {
 		w.t.Fatalf("refused: %s: %s", r.Code, r.Message)
@@ -84,15 +84,15 @@ func (w *world) must(c state.Command) {
 }
 
 // plan computes what s would take.
-func (w *world) plan(s *spec.Spec, o Options) *Plan {
+func (w *testFleet) plan(s *spec.Spec, o Options) *Plan {
 	return Compute(Propose(w.st, s, o), w.obs, w.now(), o)
 }
 
 // replan computes what is left to do.
-func (w *world) replan() *Plan { return Compute(w.st, w.obs, w.now(), Options{}) }
+func (w *testFleet) replan() *Plan { return Compute(w.st, w.obs, w.now(), Options{}) }
 
 // approve plans s and commits the plan.
-func (w *world) approve(s *spec.Spec, o Options) *Plan {
+func (w *testFleet) approve(s *spec.Spec, o Options) *Plan {
 	w.t.Helper()
 	proposed := Propose(w.st, s, o)
 	p := Compute(proposed, w.obs, w.now(), o)
@@ -109,9 +109,9 @@ func (w *world) approve(s *spec.Spec, o Options) *Plan {
 }
 
 // pending returns the operations that have not begun, oldest first.
-func (w *world) pending() []string { return w.inPhase(state.Pending) }
+func (w *testFleet) pending() []string { return w.inPhase(state.Pending) }
 
-func (w *world) inPhase(p state.Phase) []string {
+func (w *testFleet) inPhase(p state.Phase) []string {
 	var ids []string
 	for id, op := range w.st.Operations.All() {
 		if op.Phase == p {
@@ -122,12 +122,12 @@ func (w *world) inPhase(p state.Phase) []string {
 }
 
 // start begins an operation if the record lets it.
-func (w *world) start(id string) *state.Refusal {
+func (w *testFleet) start(id string) *state.Refusal {
 	return w.apply(state.Command{Start: &state.Start{Operation: id, Epoch: 1}})
 }
 
 // finish does what a running operation says and reports success.
-func (w *world) finish(id string) {
+func (w *testFleet) finish(id string) {
 	w.t.Helper()
 	op, _ := w.st.Operations.Get(id)
 	before, _ := w.st.Instances.Get(string(op.Instance))
@@ -160,7 +160,7 @@ func (w *world) finish(id string) {
 		}
 	}
 	w.must(state.Command{Finish: finish})
-	w.happen(op, before)
+	w.applyToHosts(op, before)
 	for a := range w.obs.Hosts {
 		if h, ok := w.st.Hosts.Get(string(a)); ok {
 			w.obs.Hosts[a].Inventory.Owner, w.obs.Hosts[a].Claimed = h.Inventory.Owner, h.Claimed
@@ -168,8 +168,8 @@ func (w *world) finish(id string) {
 	}
 }
 
-// happen changes the hosts.
-func (w *world) happen(op *state.Operation, before *state.Instance) {
+// applyToHosts changes the hosts.
+func (w *testFleet) applyToHosts(op *state.Operation, before *state.Instance) {
 	in, ok := w.st.Instances.Get(string(op.Instance))
 	switch op.Action {
 	case state.Terminate, state.Shelve:
@@ -215,7 +215,7 @@ func (w *world) happen(op *state.Operation, before *state.Instance) {
 	}
 }
 
-func (w *world) define(in *state.Instance, power Power) {
+func (w *testFleet) define(in *state.Instance, power Power) {
 	d := Domain{
 		UUID: in.UUID, Name: in.Domain, Power: power, Persistent: true, VCPUs: in.Nominal().VCPUs,
 		MemoryMiB: in.Nominal().MemoryMiB,
@@ -228,7 +228,7 @@ func (w *world) define(in *state.Instance, power Power) {
 	h.Domains = append(h.Domains, d)
 }
 
-func (w *world) drop(host spec.Address, uuid string) {
+func (w *testFleet) drop(host spec.Address, uuid string) {
 	h := w.obs.Hosts[host]
 	var kept []Domain
 	for _, d := range h.Domains {
@@ -239,7 +239,7 @@ func (w *world) drop(host spec.Address, uuid string) {
 	h.Domains = kept
 }
 
-func (w *world) domain(in *state.Instance) *Domain {
+func (w *testFleet) domain(in *state.Instance) *Domain {
 	h := w.obs.Hosts[in.Host]
 	if h == nil {
 		return nil
@@ -253,7 +253,7 @@ func (w *world) domain(in *state.Instance) *Domain {
 }
 
 // run carries out everything that is pending, one after the other.
-func (w *world) run() {
+func (w *testFleet) run() {
 	w.t.Helper()
 	for {
 		progress := false
@@ -274,18 +274,18 @@ func (w *world) run() {
 }
 
 // converge approves s, carries it out, and wants nothing left.
-func (w *world) converge(s *spec.Spec) *Plan {
+func (w *testFleet) converge(s *spec.Spec) *Plan {
 	w.t.Helper()
 	p := w.approve(s, Options{})
 	if len(p.Errors) > 0 || len(p.Unplaced) > 0 {
 		w.t.Fatalf("errors %+v, unplaced %+v", p.Errors, p.Unplaced)
 	}
 	w.run()
-	w.settled()
+	w.checkConverged()
 	return p
 }
 
-func (w *world) settled() {
+func (w *testFleet) checkConverged() {
 	w.t.Helper()
 	if p := w.replan(); !p.Empty() || len(p.Errors) > 0 {
 		w.t.Fatalf("second plan is not empty: %+v %+v", p.Changes, p.Errors)
@@ -293,7 +293,7 @@ func (w *world) settled() {
 }
 
 // at returns the host that an instance is on.
-func (w *world) at(a spec.Address) spec.Address {
+func (w *testFleet) at(a spec.Address) spec.Address {
 	w.t.Helper()
 	in, ok := w.st.Instances.Get(string(a))
 	if !ok {
@@ -360,7 +360,7 @@ func edit(s *spec.Spec, change func(*spec.Spec)) *spec.Spec {
 
 func TestCreateTerminateNoChange(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 5)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	p := w.converge(s)
 	if p.Summary.Create != 5 || len(p.Operations) != 8 {
 		t.Errorf("summary %+v, %d operations", p.Summary, len(p.Operations))
@@ -373,7 +373,7 @@ func TestCreateTerminateNoChange(t *testing.T) {
 
 // Zero is what somebody wrote who wants no trash and no waiting; defaults are the language's to add.
 func TestNoRetentionAndNoPatienceAreKept(t *testing.T) {
-	w := newWorld(t, fleetSpec(1))
+	w := newTestFleet(t, fleetSpec(1))
 	w.approve(fleetSpec(1, inst("web", "small")), Options{})
 	w.run()
 	in, ok := w.st.Instances.Get("instance.web")
@@ -382,8 +382,8 @@ func TestNoRetentionAndNoPatienceAreKept(t *testing.T) {
 	}
 }
 
-// settleAll makes s real at once, without going through the operations one by one.
-func (w *world) settleAll(s *spec.Spec) {
+// convergeInBulk makes s real at once, without going through the operations one by one.
+func (w *testFleet) convergeInBulk(s *spec.Spec) {
 	w.t.Helper()
 	p := Compute(Propose(w.st, s, Options{}), w.obs, testTime, Options{})
 	w.st = Propose(w.st, s, Options{})

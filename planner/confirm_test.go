@@ -9,13 +9,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// waiting is a fleet of two hosts with disks of their own, in which the last resize of instance.a waits for a word.
-func waiting(t *testing.T, end spec.ResizeEnd) (*world, *spec.Spec) {
+// unconfirmedResize is a fleet of two hosts with disks of their own, in which the last resize of instance.a waits for a
+// word.
+func unconfirmedResize(t *testing.T, end spec.ResizeEnd) (*testFleet, *spec.Spec) {
 	t.Helper()
 	s := imageFleet(2, false, inst("a", "small"))
 	s.Instances[0].Host = "host.h1"
 	s.Instances[0].Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour, OnExpiry: end}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	s = edit(s, func(s *spec.Spec) { s.Instances[0].Flavor, s.Instances[0].Host = "flavor.two", "" })
 	w.approve(s, Options{})
@@ -49,7 +50,7 @@ func TestWindowOver(t *testing.T) {
 		"suspended, to resume": {spec.RevertResize, PowerSaved, state(spec.Running), "start"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s := waiting(t, c.end)
+			w, s := unconfirmedResize(t, c.end)
 			w.passed = 2 * time.Hour
 			a, _ := w.st.Instances.Get("instance.a")
 			w.domain(a).Power = c.power
@@ -73,7 +74,7 @@ func TestLeavesAfterTheWindow(t *testing.T) {
 		"pinned":  func(s *spec.Spec) { s.Instances[0].Host = "host.h2" },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s := waiting(t, spec.ConfirmResize)
+			w, s := unconfirmedResize(t, spec.ConfirmResize)
 			w.passed = 2 * time.Hour
 			s = edit(s, change)
 			for range 2 {
@@ -92,7 +93,7 @@ func TestLeavesAfterTheWindow(t *testing.T) {
 // An instance that is left to itself takes along what it runs on. The copies from before its last resize are trash:
 // else nobody would know of them.
 func TestForgetsNoCopies(t *testing.T) {
-	w, s := waiting(t, spec.RevertResize)
+	w, s := unconfirmedResize(t, spec.RevertResize)
 	in, _ := w.st.Instances.Get("instance.a")
 	next := *in
 	kept := *in.Kept

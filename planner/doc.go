@@ -1,10 +1,14 @@
-// Package planner decides what has to be done so that the fleet becomes what the spec says.
+// Package planner decides what has to be done so that the fleet matches the spec.
 //
-// Compute is the whole of it: a pure function of the record, of what was observed on the hosts, and
-// of a time. Preview, apply, simulation and what-if call the same function:
+// [Compute] is a pure function of the record, the observations of the hosts, and a time. Preview, apply, simulation
+// and what-if all call it, and nothing else decides:
 //
-//	preview = Compute(Propose(state, spec, options), observed, now, options)
+//	preview := Compute(Propose(state, spec, options), observed, now, options)
 //
-// and nothing else decides. The result is a Plan: what changes and why, what can't be placed and
-// why, and the graph of operations that Approve commits.
+// The resulting [Plan] lists the changes with their reasons, the instances that cannot be placed, and the graph of
+// operations that an approval commits. [Judge] decides whether a plan may be approved automatically, and [Explain]
+// tells why one instance is on its host.
+//
+// The data types are defined, and their fields documented, in the packages [plan], [observed] and [placement]. This
+// package has aliases for them, so most programs import only this one. DESIGN.md describes the phases of Compute.
 package planner

@@ -25,7 +25,7 @@ func drain(s *spec.Spec, host string, mode spec.Mode) *spec.Spec {
 
 func TestDrainEmptiesTheHostAndNothingElseMoves(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 9)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	var there, others []spec.Address
 	for _, in := range s.Instances {
@@ -67,7 +67,7 @@ func TestDrainThatDoesNotFitMovesNothing(t *testing.T) {
 	pinned := inst("gpu", "small")
 	pinned.Host, pinned.Source = "host.h1", spec.Source{File: "gpu.np.hcl", Line: 7}
 	s.Instances = append(s.Instances, pinned)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	// h3 gets crowded by somebody else: 12 GiB no longer fit there, nor on the other db's host.
 	w.obs.Hosts["host.h3"].Inventory.Foreign = state.Usage{MemoryMiB: 8192, Instances: 1}
@@ -96,7 +96,7 @@ func TestDrainThatDoesNotFitMovesNothing(t *testing.T) {
 func TestAllowPartialMovesWhatFits(t *testing.T) {
 	s := fleetSpec(2, many("web", "small", 4)...)
 	s.Instances[0].Host = "host.h1"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.approve(drain(s, "h1", spec.ModeDrain), Options{AllowPartial: true})
 	if p.Summary.Live != 1 || p.Summary.Unplaced != 1 || len(p.Errors) != 0 || p.Warnings[0].Code != CodeDrainPartial {
@@ -107,7 +107,7 @@ func TestAllowPartialMovesWhatFits(t *testing.T) {
 
 func TestTakingADrainBackWithdrawsWhatIsPending(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 6)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	w.approve(drain(s, "h1", spec.ModeDrain), Options{})
 	ids := w.pending()
@@ -123,7 +123,7 @@ func TestTakingADrainBackWithdrawsWhatIsPending(t *testing.T) {
 	}
 	w.finish(ids[0])
 	w.run()
-	w.settled()
+	w.checkConverged()
 }
 
 func TestHowGuestsLeave(t *testing.T) {
@@ -132,7 +132,7 @@ func TestHowGuestsLeave(t *testing.T) {
 		s.Instances[i].Host = "host.h1"
 	}
 	s.Instances[1].State, s.Instances[2].State = spec.Stopped, spec.Paused
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	free := edit(drain(s, "h1", spec.ModeDrain), func(s *spec.Spec) {
 		for i := range s.Instances {
@@ -165,7 +165,7 @@ func TestLocalDisksAreCopied(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		s := fleetSpec(2, inst("a", "small"))
 		s.Pools[0].Shared = shared
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.converge(s)
 		p := w.plan(drain(s, "h1", spec.ModeDrain), Options{})
 		price[shared] = p.Summary.Bytes
@@ -177,7 +177,7 @@ func TestLocalDisksAreCopied(t *testing.T) {
 
 func TestDrainOfAStoppedButWantedGuestMovesThenStarts(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.a")
 	w.domain(in).Power = PowerOff
@@ -190,7 +190,7 @@ func TestDrainOfAStoppedButWantedGuestMovesThenStarts(t *testing.T) {
 
 func TestAFailedMoveTriesAnotherHost(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	draining := drain(s, "h1", spec.ModeDrain)
 	for _, want := range []spec.Address{"host.h2", "host.h3", "host.h2"} {
@@ -207,13 +207,14 @@ func TestAFailedMoveTriesAnotherHost(t *testing.T) {
 
 func TestSharedPoolIsCountedOnce(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 6)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.resize(4096)
 	p := w.approve(s, Options{})
 	if p.Summary.Create != 4 || len(p.Unplaced) != 2 {
 		t.Fatalf("%+v", p.Summary)
 	}
-	if want := "disk: wants 1024 MiB, 0 of 4096 left at ratio 1 in shared pool /p"; p.Unplaced[0].Placement.Nearest.Message != want {
+	want := "disk: wants 1024 MiB, 0 of 4096 left at ratio 1 in shared pool /p"
+	if p.Unplaced[0].Placement.Nearest.Message != want {
 		t.Errorf("%q, want %q", p.Unplaced[0].Placement.Nearest.Message, want)
 	}
 	w.run()
@@ -234,7 +235,7 @@ func TestEachPoolHasItsOwnSpace(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"), inst("b", "small"))
 	s.Pools = append(s.Pools, spec.Pool{Address: "pool.q", Name: "q", Type: spec.PoolDir, Path: "/q"})
 	s.Instances[0].Pool, s.Instances[1].Pool = "pool.p", "pool.q"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.obs.Hosts["host.h1"].Inventory.Pools = []state.PoolInventory{
 		{Path: "/p", CapacityMiB: 4096}, {Path: "/q", CapacityMiB: 1023},
 	}
@@ -248,7 +249,7 @@ func TestEachPoolHasItsOwnSpace(t *testing.T) {
 
 func TestTargetBringsTheOnlyPool(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"), inst("b", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.approve(s, Options{Target: []spec.Address{"instance.a"}})
 	w.run()
 	if in, _ := w.st.Instances.Get("instance.a"); in.Pool.Path != "/p" {

@@ -8,11 +8,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// one is a fleet of two hosts with instance.a on h1, all settled.
-func one(t *testing.T) (*world, *spec.Spec, *state.Instance, *Domain) {
+// singleInstance is a fleet of two hosts with instance.a on h1, all settled.
+func singleInstance(t *testing.T) (*testFleet, *spec.Spec, *state.Instance, *Domain) {
 	t.Helper()
 	s := fleetSpec(2, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.a")
 	return w, s, in, w.domain(in)
@@ -50,7 +50,7 @@ func TestDriftOfPower(t *testing.T) {
 		"shelve a paused":   {spec.Shelved, PowerPaused, "", "", CodeTransition},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s, _, d := one(t)
+			w, s, _, d := singleInstance(t)
 			d.Power, d.PauseReason = c.found, c.reason
 			p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].State = c.want }), Options{})
 			if c.action == "" {
@@ -69,7 +69,7 @@ func TestDriftOfPower(t *testing.T) {
 			}
 			w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].State = c.want }), Options{})
 			w.run()
-			w.settled()
+			w.checkConverged()
 		})
 	}
 }
@@ -77,7 +77,7 @@ func TestDriftOfPower(t *testing.T) {
 // A domain that something on its host holds is left alone: that is a warning while it does what it should.
 func TestHeldDomainIsLeftAlone(t *testing.T) {
 	for power, isError := range map[Power]bool{PowerRunning: false, PowerPaused: true, PowerOff: true} {
-		w, s, _, d := one(t)
+		w, s, _, d := singleInstance(t)
 		d.Held, d.Power = true, power
 		p := w.plan(s, Options{})
 		found := map[bool][]Message{true: p.Errors, false: p.Warnings}
@@ -89,7 +89,7 @@ func TestHeldDomainIsLeftAlone(t *testing.T) {
 }
 
 func TestLockedRefusesAllButRecovery(t *testing.T) {
-	w, s, _, d := one(t)
+	w, s, _, d := singleInstance(t)
 	locked := edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "audit" })
 	w.converge(locked)
 	p := w.plan(edit(locked, func(s *spec.Spec) { s.Instances[0].State = spec.Stopped }), Options{})
@@ -110,7 +110,7 @@ func TestLockedRefusesAllButRecovery(t *testing.T) {
 }
 
 func TestMissingDomainIsRestored(t *testing.T) {
-	w, s, in, _ := one(t)
+	w, s, in, _ := singleInstance(t)
 	w.drop(in.Host, in.UUID)
 	p := w.replan()
 	if len(p.Operations) != 1 || p.Operations[0].Action != state.RestoreDomain || p.Changes[0].Action != ActRestore {
@@ -146,7 +146,7 @@ func TestTwoPlacesFreeze(t *testing.T) {
 		"old definition":   {true, PowerOff, 0, CodeStaleCopy, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, _, in, d := one(t)
+			w, _, in, d := singleInstance(t)
 			other := *d
 			other.Power, other.Generation = c.power, c.generation
 			w.obs.Hosts["host.h2"].Domains = []Domain{other}
@@ -172,7 +172,7 @@ func TestTwoPlacesFreeze(t *testing.T) {
 }
 
 func TestRedefinedBehindOurBack(t *testing.T) {
-	w, _, _, d := one(t)
+	w, _, _, d := singleInstance(t)
 	d.MemoryMiB, d.MACs = 512, []string{"52:00:00:00:00:01"}
 	p := w.replan()
 	if len(p.Operations) != 1 || p.Operations[0].Action != state.Redefine || p.Changes[0].Interrupts ||
@@ -181,11 +181,11 @@ func TestRedefinedBehindOurBack(t *testing.T) {
 	}
 	w.approve(w.st.Desired.Spec, Options{})
 	w.run()
-	w.settled()
+	w.checkConverged()
 }
 
 func TestMovedBlockTouchesNoGuest(t *testing.T) {
-	w, s, in, _ := one(t)
+	w, s, in, _ := singleInstance(t)
 	renamed := edit(s, func(s *spec.Spec) {
 		s.Instances[0].Address = "instance.b"
 		s.Moved = []spec.Moved{{From: "instance.a", To: "instance.b"}}
@@ -200,7 +200,7 @@ func TestMovedBlockTouchesNoGuest(t *testing.T) {
 }
 
 func TestAddingCountMovesToTheFirst(t *testing.T) {
-	w, s, in, _ := one(t)
+	w, s, in, _ := singleInstance(t)
 	counted := edit(s, func(s *spec.Spec) { s.Instances = many("a", "small", 2) })
 	p := w.converge(counted)
 	if p.Summary.Create != 1 || p.Summary.Terminate != 0 {
@@ -217,7 +217,7 @@ func TestAddingCountMovesToTheFirst(t *testing.T) {
 
 func TestUnreachableHostIsLeftAlone(t *testing.T) {
 	s := fleetSpec(2, many("web", "small", 4)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	w.obs.Hosts["host.h1"].Reachable, w.obs.Hosts["host.h1"].Error = false, "ssh: timed out"
 	more := edit(s, func(s *spec.Spec) { s.Instances = append(many("web", "small", 3), inst("x", "big")) })
@@ -237,7 +237,7 @@ func TestUnreachableHostIsLeftAlone(t *testing.T) {
 
 // TestLateDefinitions: what calls that arrived late have defined stands in nobody's way, as long as it is off.
 func TestLateDefinitions(t *testing.T) {
-	w, s, in, _ := one(t)
+	w, s, in, _ := singleInstance(t)
 	past := Domain{
 		UUID: in.UUID, Name: in.Domain, Power: PowerOff, Persistent: true, Cluster: testCluster, Address: in.Address,
 		Generation: 1,
@@ -261,7 +261,7 @@ func TestLateDefinitions(t *testing.T) {
 // TestDefinitionLeftByMove: a move that was given up can leave the next generation's definition at its
 // destination.
 func TestDefinitionLeftByMove(t *testing.T) {
-	w, _, in, d := one(t)
+	w, _, in, d := singleInstance(t)
 	left := *d
 	left.Power, left.Generation = PowerOff, in.Generation+1
 	w.foreign("host.h2", left)
@@ -282,7 +282,7 @@ func TestDefinitionLeftByMove(t *testing.T) {
 
 // TestMissingUnderATakenName: somebody undefined the domain and gave its name to one of their own.
 func TestMissingUnderATakenName(t *testing.T) {
-	w, s, in, d := one(t)
+	w, s, in, d := singleInstance(t)
 	d.UUID, d.Cluster, d.Stack, d.Address = "33333333-3333-4333-8333-333333333333", "", "", ""
 	p := w.plan(s, Options{})
 	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodeNameTaken}) {
@@ -293,7 +293,7 @@ func TestMissingUnderATakenName(t *testing.T) {
 // TestLateDefinitionOfARenamedLife: it was sent when its block had another name already, and failed before that; no
 // address in it is the one that its UUID was derived from.
 func TestLateDefinitionOfARenamedLife(t *testing.T) {
-	w, s, in, _ := one(t)
+	w, s, in, _ := singleInstance(t)
 	renamed := edit(s, func(s *spec.Spec) {
 		s.Instances[0].Address = "instance.b"
 		s.Moved = []spec.Moved{{From: "instance.a", To: "instance.b"}}

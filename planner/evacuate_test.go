@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// die takes a host's power away and has the spec say so.
-func (w *world) die(s *spec.Spec, host string) *spec.Spec {
+// fenceHost takes a host's power away and has the spec say so.
+func (w *testFleet) fenceHost(s *spec.Spec, host string) *spec.Spec {
 	h := w.obs.Hosts[spec.NewAddress("host", host)]
 	h.Reachable = false
 	for i := range h.Domains {
@@ -21,8 +21,8 @@ func (w *world) die(s *spec.Spec, host string) *spec.Spec {
 	return drain(s, host, spec.ModeFenced)
 }
 
-// back lets a host answer again, and be used.
-func (w *world) back(s *spec.Spec, host string) *spec.Spec {
+// reviveHost lets a host answer again, and be used.
+func (w *testFleet) reviveHost(s *spec.Spec, host string) *spec.Spec {
 	w.obs.Hosts[spec.NewAddress("host", host)].Reachable = true
 	return drain(s, host, spec.ModeActive)
 }
@@ -31,7 +31,7 @@ func (w *world) back(s *spec.Spec, host string) *spec.Spec {
 // nothing when it is back.
 func TestEvacuate(t *testing.T) {
 	s := fleetSpec(3, many("vm", "small", 6)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	s = edit(s, func(s *spec.Spec) {
 		s.Instances[0].State, s.Instances[1].State, s.Instances[0].Locked = spec.Paused, spec.Stopped, "audit"
@@ -46,7 +46,7 @@ func TestEvacuate(t *testing.T) {
 	for _, in := range s.Instances {
 		was[in.Address] = w.at(in.Address)
 	}
-	s = w.die(s, host)
+	s = w.fenceHost(s, host)
 	p := w.converge(s)
 	if p.Summary.Evacuate != 2 || p.Summary.Live+p.Summary.Cold != 0 || p.Summary.Unseen != 0 {
 		t.Errorf("summary %+v", p.Summary)
@@ -61,7 +61,7 @@ func TestEvacuate(t *testing.T) {
 	if d := w.domain(vm); d.Power != PowerPaused {
 		t.Errorf("vm[0] is %s", d.Power)
 	}
-	p = w.plan(w.back(s, host), Options{})
+	p = w.plan(w.reviveHost(s, host), Options{})
 	if len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), CodeStaleCopy) {
 		t.Errorf("when it is back: %+v %+v", p.Operations, p.Warnings)
 	}
@@ -71,41 +71,41 @@ func TestEvacuate(t *testing.T) {
 func TestEvacuatedWithItsNewSize(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
 	s.Instances[0].Host = "host.h1"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	s = edit(s, func(s *spec.Spec) { s.Instances[0].Host, s.Instances[0].Flavor = "", "flavor.big" })
-	if got := resizeStory(w.converge(w.die(s, "h1"))); !strings.HasPrefix(got, "migrate resize ") {
+	if got := describeResize(w.converge(w.fenceHost(s, "h1"))); !strings.HasPrefix(got, "migrate resize ") {
 		t.Errorf("got %q", got)
 	}
-	w.settled()
+	w.checkConverged()
 }
 
 // What isn't evacuated, and why.
 func TestWhatIsNotEvacuated(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(w *world, s *spec.Spec)
+		change func(w *testFleet, s *spec.Spec)
 		code   string
 		says   string
 	}{
-		"it runs there": {func(w *world, _ *spec.Spec) {
+		"it runs there": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h1"].Reachable, w.obs.Hosts["host.h1"].Domains[0].Power = true, PowerRunning
 		}, CodeFencedRuns, "h1 is said to be off"},
-		"local disk": {func(_ *world, s *spec.Spec) {
+		"local disk": {func(_ *testFleet, s *spec.Spec) {
 			s.Pools = slices.Clone(s.Pools)
 			s.Pools[0].Shared = false
 		}, CodeFenced, "instance.a"},
-		"it left the spec": {func(_ *world, s *spec.Spec) { s.Instances = nil }, CodeFenced, "instance.a"},
-		"pinned":           {func(_ *world, s *spec.Spec) { s.Instances[0].Host = "host.h1" }, CodePinned, "h1"},
-		"no room": {func(w *world, _ *spec.Spec) {
+		"it left the spec": {func(_ *testFleet, s *spec.Spec) { s.Instances = nil }, CodeFenced, "instance.a"},
+		"pinned":           {func(_ *testFleet, s *spec.Spec) { s.Instances[0].Host = "host.h1" }, CodePinned, "h1"},
+		"no room": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Inventory.Foreign = state.Usage{MemoryMiB: 16384}
 		}, CodeNoValidHost, "1 ram"},
-		"the others are dead too": {func(w *world, _ *spec.Spec) {
+		"the others are dead too": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Reachable = false
 		}, CodeNoValidHost, "2 compute"},
-		"only silent": {func(_ *world, s *spec.Spec) {
+		"only silent": {func(_ *testFleet, s *spec.Spec) {
 			s.Hosts[0].Mode = spec.ModeActive
 		}, CodeHostUnreachable, "mode = \"fenced\""},
-		"it may have moved late": {func(w *world, _ *spec.Spec) {
+		"it may have moved late": {func(w *testFleet, _ *spec.Spec) {
 			op := &state.Operation{
 				ID: "0-1", Action: state.Migrate, Kind: state.Live, Instance: "instance.a", From: "host.h1",
 				To:    "host.h2",
@@ -117,8 +117,8 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 		}, CodeMissing, "it may be on h2"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s, _, _ := one(t)
-			dead := w.die(s, "h1")
+			w, s, _, _ := singleInstance(t)
+			dead := w.fenceHost(s, "h1")
 			c.change(w, dead)
 			p := w.plan(dead, Options{})
 			var said []string
@@ -143,12 +143,12 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 // An evacuation that hasn't begun is withdrawn when the host is no longer said to be off, and the record lets it begin
 // no more.
 func TestTheWordIsTakenBack(t *testing.T) {
-	w, s, _, _ := one(t)
-	p := w.approve(w.die(s, "h1"), Options{})
+	w, s, _, _ := singleInstance(t)
+	p := w.approve(w.fenceHost(s, "h1"), Options{})
 	if len(p.Operations) != 1 || p.Operations[0].Kind != state.Evacuate {
 		t.Fatalf("%+v", p.Operations)
 	}
-	back := w.back(s, "h1")
+	back := w.reviveHost(s, "h1")
 	if again := w.plan(back, Options{}); !slices.Equal(again.Cancel, []string{p.Operations[0].ID}) {
 		t.Errorf("withdrawn: %v", again.Cancel)
 	}
@@ -164,23 +164,23 @@ func TestDeadHostsAreEvacuatedSafely(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
 		s.Pools[0].Shared = true
-		w := newWorld(r, s)
+		w := newTestFleet(r, s)
 		for round := range rapid.IntRange(1, 2).Draw(r, "rounds") {
 			s = mutate(r, s, round)
 			w.approve(s, Options{AllowPartial: true})
 			w.runAtRandom(r, forever)
 			for _, h := range s.Hosts {
 				if rapid.IntRange(0, 2).Draw(r, "dies") == 0 {
-					s = w.die(s, h.Name)
+					s = w.fenceHost(s, h.Name)
 				}
 			}
 			p := w.approve(s, Options{AllowPartial: true})
-			w.settle(r, s, Options{AllowPartial: true})
+			w.convergeAtRandom(r, s, Options{AllowPartial: true})
 			if again := Compute(w.st, w.obs, testTime, Options{AllowPartial: true}); !again.Empty() {
 				r.Fatalf("second plan: %+v %+v\nfirst: %+v", again.Changes, again.Operations, p.Operations)
 			}
 			for _, h := range s.Hosts {
-				s = w.back(s, h.Name)
+				s = w.reviveHost(s, h.Name)
 				w.sweep()
 			}
 		}
@@ -188,7 +188,7 @@ func TestDeadHostsAreEvacuatedSafely(t *testing.T) {
 }
 
 // sweep removes the definitions that evacuations left behind.
-func (w *world) sweep() {
+func (w *testFleet) sweep() {
 	for a, h := range w.obs.Hosts {
 		h.Domains = slices.DeleteFunc(h.Domains, func(d Domain) bool {
 			in, ok := w.st.Instances.Get(string(d.Address))

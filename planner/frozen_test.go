@@ -11,7 +11,7 @@ import (
 // TestFrozenSaysWhatEndsIt: the operation that is under way does, or a takeover when there is none.
 func TestFrozenSaysWhatEndsIt(t *testing.T) {
 	for _, busy := range []bool{false, true} {
-		w, _, in, _ := one(t)
+		w, _, in, _ := singleInstance(t)
 		if busy {
 			w.must(state.Command{Approve: &state.Approve{Stack: "default", Base: w.st.Revision, Request: "stop",
 				Operations: []state.Operation{{ID: "9-1", Action: state.Stop, Instance: in.Address, From: in.Host}}}})

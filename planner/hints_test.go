@@ -51,7 +51,7 @@ func TestHintsOfExistingInstances(t *testing.T) {
 		}, "h3 h2 h3"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, settled)
+			w := newTestFleet(t, settled)
 			w.converge(settled)
 			w.converge(edit(free, test.change)) // the plan after it is empty
 			var got []string
@@ -68,7 +68,7 @@ func TestHintsOfExistingInstances(t *testing.T) {
 // TestHintsThatCantBeKept: who stays where it shouldn't be is named with the reason.
 func TestHintsThatCantBeKept(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"), inst("b", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	apart := edit(s, func(s *spec.Spec) { s.Instances[1].DifferentHost = []spec.Address{"instance.a"} })
 	p := w.plan(apart, Options{})
@@ -87,7 +87,7 @@ func TestHintsAboutWhoComesLater(t *testing.T) {
 	first := inst("first", "big")
 	first.DifferentHost = []spec.Address{"instance.later"}
 	s := fleetSpec(2, first)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	both := edit(s, func(s *spec.Spec) {
 		s.Instances = append(s.Instances, inst("later", "small"))

@@ -10,35 +10,35 @@ import (
 func TestLeaveWhatWasFound(t *testing.T) {
 	for name, c := range map[string]struct {
 		was  spec.Power
-		harm func(*world, *Domain, *state.Instance)
+		harm func(*testFleet, *Domain, *state.Instance)
 		code string
 	}{
-		"stopped": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) {
+		"stopped": {spec.Running, func(_ *testFleet, d *Domain, _ *state.Instance) {
 			d.Power = PowerOff
 		}, ReasonFoundStopped},
-		"crashed": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) {
+		"crashed": {spec.Running, func(_ *testFleet, d *Domain, _ *state.Instance) {
 			d.Power = PowerCrashed
 		}, ReasonFoundCrashed},
-		"saved": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) {
+		"saved": {spec.Running, func(_ *testFleet, d *Domain, _ *state.Instance) {
 			d.Power = PowerSaved
 		}, ReasonFoundSaved},
-		"paused": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) {
+		"paused": {spec.Running, func(_ *testFleet, d *Domain, _ *state.Instance) {
 			d.Power, d.PauseReason = PowerPaused, "user"
 		}, ReasonFoundPaused},
-		"running": {spec.Stopped, func(_ *world, d *Domain, _ *state.Instance) {
+		"running": {spec.Stopped, func(_ *testFleet, d *Domain, _ *state.Instance) {
 			d.Power = PowerRunning
 		}, ReasonFoundRunning},
-		"changed": {spec.Running, func(_ *world, d *Domain, _ *state.Instance) { d.MemoryMiB *= 2 },
+		"changed": {spec.Running, func(_ *testFleet, d *Domain, _ *state.Instance) { d.MemoryMiB *= 2 },
 			ReasonFoundChanged},
-		"missing": {spec.Running, func(w *world, _ *Domain, in *state.Instance) {
+		"missing": {spec.Running, func(w *testFleet, _ *Domain, in *state.Instance) {
 			w.drop(in.Host, in.UUID)
 		}, ReasonFoundMissing},
-		"unclaimed": {spec.Running, func(w *world, _ *Domain, in *state.Instance) {
+		"unclaimed": {spec.Running, func(w *testFleet, _ *Domain, in *state.Instance) {
 			w.obs.Hosts[in.Host].Claimed, w.obs.Hosts[in.Host].Inventory.Owner = false, ""
 		}, ReasonFoundUnclaimed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s, in, _ := one(t)
+			w, s, in, _ := singleInstance(t)
 			s = edit(s, func(s *spec.Spec) { s.Instances[0].State = c.was })
 			if c.was == spec.Stopped {
 				w.converge(s)
@@ -63,7 +63,7 @@ func TestLeaveWhatWasFound(t *testing.T) {
 
 // What is held is neither made nor taken away, and what was asked for is done though the same would be left.
 func TestHoldAndAsk(t *testing.T) {
-	w, s, in, _ := one(t)
+	w, s, in, _ := singleInstance(t)
 	next := edit(s, func(s *spec.Spec) {
 		s.Instances = []spec.Instance{inst("b", "small")}
 		s.Instances[0].Metadata = map[string]string{"another": "body"}

@@ -34,7 +34,7 @@ func TestImageChoosesTheMachine(t *testing.T) {
 	for want, properties := range map[string]map[string]string{"pc-q35-7.2": nil, "pc": {"hw_machine_type": "pc"}} {
 		s := fleetSpec(1, inst("a", "small"))
 		s.Images[0].Properties = properties
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		for _, h := range w.obs.Hosts {
 			h.Inventory.Machine = "pc-q35-7.2"
 		}
@@ -93,7 +93,7 @@ func TestImageIsShownWhereItIsFirstUsed(t *testing.T) {
 		}), imageSize, []places{{[]string{"422 MiB to 1 host on first use", "about 4 s"}, imageSize}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, imageFleet(4, false))
+			w := newTestFleet(t, imageFleet(4, false))
 			if c.before != nil {
 				w.converge(c.before)
 			}
@@ -139,7 +139,7 @@ func pinned(name string, host spec.Address) spec.Instance {
 func TestMoveBringsTheImage(t *testing.T) {
 	for shared, want := range map[bool]int{false: 1, true: 0} {
 		s := imageFleet(2, shared, pinned("a", "host.h1"))
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.converge(s)
 		w.obs.Images = map[spec.Address]ImageSeen{"image.i": {Bytes: imageSize}}
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].Host = "host.h2" }), Options{})
@@ -156,7 +156,7 @@ func TestImagePlacesAddUp(t *testing.T) {
 		Address: "pool.nfs", Name: "nfs", Type: spec.PoolDir, Path: "/nfs", Shared: true,
 	})
 	s.Instances[2].Pool = "pool.nfs"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	for _, h := range w.obs.Hosts {
 		nfs := h.Inventory.Pools[0]
 		nfs.Path = "/nfs"
@@ -180,7 +180,7 @@ func TestImagePlacesAddUp(t *testing.T) {
 // What is under way brings its own image: only the rest is shown.
 func TestImageOnItsWayIsNotShownAgain(t *testing.T) {
 	s := imageFleet(2, false, pinned("a", "host.h1"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.approve(s, Options{})
 	if got := uploadsOf(w.replan()); len(got) != 0 {
 		t.Errorf("approved already: %+v", got)
@@ -212,7 +212,7 @@ func TestImageThatWasSeenIsNotShown(t *testing.T) {
 	} {
 		s := imageFleet(2, c.shared)
 		s.Images[0].Checksum = c.checksum
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		if c.built != "" {
 			s = edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, pinned("a", "host.h1")) })
 			w.converge(s)
@@ -226,21 +226,6 @@ func TestImageThatWasSeenIsNotShown(t *testing.T) {
 			Options{})
 		if got := uploadsOf(p); len(got) != c.want {
 			t.Errorf("%s: %+v, want %d", name, got, c.want)
-		}
-	}
-}
-
-func TestBinarySizeAndTime(t *testing.T) {
-	for n, want := range map[int64]string{
-		1: "1 KiB", 65536: "64 KiB", 13 << 20: "13 MiB", 1<<30 - 1: "1 GiB", 2577 << 20: "2.5 GiB", 40 << 40: "40 TiB",
-	} {
-		if got := binarySize(n); got != want {
-			t.Errorf("binarySize(%d) = %q, want %q", n, got, want)
-		}
-	}
-	for s, want := range map[float64]string{1: "1 s", 99: "99 s", 180: "3 min", 9000: "2.5 h"} {
-		if got := roughly(s); got != want {
-			t.Errorf("roughly(%v) = %q, want %q", s, got, want)
 		}
 	}
 }

@@ -6,11 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // files says of each machine and volume by its UUID, which never changes, under which address it is.
-func (w *world) owners() map[string]spec.Address {
+func (w *testFleet) owners() map[string]spec.Address {
 	by := map[string]spec.Address{}
 	for _, in := range w.st.Instances.All() {
 		by[in.UUID] = in.Address
@@ -42,7 +43,7 @@ func became(before, after map[string]spec.Address) string {
 
 // withoutVolumes is a list of names alone.
 func withoutVolumes(names ...string) *spec.Spec {
-	s := crew(names...)
+	s := namedList(names...)
 	s.Volumes = nil
 	for i := range s.Instances {
 		s.Instances[i].Attach = nil
@@ -52,14 +53,14 @@ func withoutVolumes(names ...string) *spec.Spec {
 
 // unnamed has volumes that are called by their places.
 func unnamed(names ...string) *spec.Spec {
-	s := crew(names...)
+	s := namedList(names...)
 	for i := range s.Volumes {
-		s.Volumes[i].Name = defaultName(s.Volumes[i].Address)
+		s.Volumes[i].Name = refs.DefaultName(s.Volumes[i].Address)
 	}
 	return s
 }
 
-func called(s *spec.Spec, from, to string) *spec.Spec {
+func renameBlock(s *spec.Spec, from, to string) *spec.Spec {
 	return edit(s, func(s *spec.Spec) {
 		for i := range s.Instances {
 			s.Instances[i].Address = spec.Address(
@@ -73,8 +74,8 @@ func with(s *spec.Spec, more ...spec.Instance) *spec.Spec {
 	return edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, more...) })
 }
 
-// told is an instance with user data of its own.
-func told(name, data string) spec.Instance {
+// withUserData is an instance with user data of its own.
+func withUserData(name, data string) spec.Instance {
 	in := inst(name, "small")
 	in.UserData = spec.Secret{HMAC: []byte(data)}
 	return in
@@ -108,8 +109,8 @@ func TestEverythingStaysWhatItIs(t *testing.T) {
 		"destroyed, then one less of equal ones": {before: fleetSpec(2, many("web", "small", 3)...),
 			destroy: "instance.web[0]", after: fleetSpec(2, many("web", "small", 2)...),
 			became: "web[2]>web[0]"},
-		"renamed, and one left the middle": {before: crew("ann", "bob", "cid"),
-			after:  called(crew("ann", "cid"), "vm", "pc"),
+		"renamed, and one left the middle": {before: namedList("ann", "bob", "cid"),
+			after:  renameBlock(namedList("ann", "cid"), "vm", "pc"),
 			became: "-home[1] -vm[1] home[2]>home[1] vm[0]>pc[0] vm[2]>pc[1]"},
 		"volumes called by their places": {before: unnamed("ann", "bob", "cid"), after: unnamed("ann", "cid"),
 			became: "-home[1] -vm[1] home[2]>home[1] vm[2]>vm[1]"},
@@ -117,9 +118,9 @@ func TestEverythingStaysWhatItIs(t *testing.T) {
 			became: "+home[0] +vm[0] home[0]>home[1] home[1]>home[2] vm[0]>vm[1] vm[1]>vm[2]"},
 		"such volumes, as many of others": {before: unnamed("ann", "bob", "cid"), after: unnamed("bob", "cid", "dan"),
 			became: "+home[2] +vm[2] -home[0] -vm[0] home[1]>home[0] home[2]>home[1] vm[1]>vm[0] vm[2]>vm[1]"},
-		"some left, and one came at the end": {before: crew("ann", "bob", "cid"), after: crew("cid", "eve"),
+		"some left, and one came at the end": {before: namedList("ann", "bob", "cid"), after: namedList("cid", "eve"),
 			became: "+home[1] +vm[1] -home[0] -home[1] -vm[0] -vm[1] home[2]>home[0] vm[2]>vm[0]"},
-		"one left and another has its place": {before: crew("ann", "bob", "cid"), after: crew("ann", "eve"),
+		"one left and another has its place": {before: namedList("ann", "bob", "cid"), after: namedList("ann", "eve"),
 			became: "+home[1] +vm[1] -home[1] -home[2] -vm[1] -vm[2]"},
 		"out of a list, to a block of its own": {before: withoutVolumes("ann", "bob", "cid"),
 			after:  with(withoutVolumes("ann", "cid"), inst("bob", "small")),
@@ -131,20 +132,21 @@ func TestEverythingStaysWhatItIs(t *testing.T) {
 			became: "-a b>c"},
 		"a volume is renamed and grows": {before: disks("a 1024", "b 2048"),
 			after: disks("a 1024", "c 4096"), became: "b>c"},
-		"promoted": {before: fleetSpec(2, told("db", "a"), told("new", "b")),
-			after:  fleetSpec(2, told("old", "a"), told("db", "b")),
+		"promoted": {before: fleetSpec(2, withUserData("db", "a"), withUserData("new", "b")),
+			after:  fleetSpec(2, withUserData("old", "a"), withUserData("db", "b")),
 			became: "db>old new>db"},
-		"each has the next one's name": {before: fleetSpec(2, told("a", "a"), told("b", "b"), told("c", "c")),
-			after:  fleetSpec(2, told("b", "a"), told("c", "b"), told("d", "c")),
+		"each has the next one's name": {before: fleetSpec(2, withUserData("a", "a"), withUserData("b", "b"),
+			withUserData("c", "c")),
+			after:  fleetSpec(2, withUserData("b", "a"), withUserData("c", "b"), withUserData("d", "c")),
 			became: "a>b b>c c>d"},
-		"kept under another name, with a new one from another image": {before: fleetSpec(2, told("db", "a")),
-			after: edit(fleetSpec(2, told("old", "a"), told("db", "b")), func(s *spec.Spec) {
+		"kept under another name, with a new one from another image": {before: fleetSpec(2, withUserData("db", "a")),
+			after: edit(fleetSpec(2, withUserData("old", "a"), withUserData("db", "b")), func(s *spec.Spec) {
 				s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", Location: "/j"})
 				s.Instances[1].Image = "image.j"
 			}), became: "+db db>old"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, c.before)
+			w := newTestFleet(t, c.before)
 			w.converge(c.before)
 			if c.destroy != "" {
 				w.approve(nil, Options{Destroy: true, Target: []spec.Address{c.destroy}})
@@ -178,11 +180,11 @@ func TestDoubtsAreNoGuesses(t *testing.T) {
 		"whole lists": {fleetSpec(2,
 			slices.Concat(many("web", "small", 2), many("new", "small", 2))...),
 			fleetSpec(2, slices.Concat(many("old", "small", 2), many("web", "small", 2))...)},
-		"replaced by another one, or rewritten": {fleetSpec(2, told("a", "a"), told("b", "b")),
-			fleetSpec(2, told("b", "a"))},
+		"replaced by another one, or rewritten": {fleetSpec(2, withUserData("a", "a"), withUserData("b", "b")),
+			fleetSpec(2, withUserData("b", "a"))},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, c.before)
+			w := newTestFleet(t, c.before)
 			w.converge(c.before)
 			p := w.plan(c.after, Options{})
 			if len(p.Errors) != 1 || !p.Errors[0].Blocks ||
@@ -211,7 +213,7 @@ func TestNamesAreHandedOn(t *testing.T) {
 		for _, k := range keys {
 			in := inst("web", "small")
 			in.Address = in.Address.Key(k)
-			in.Name = defaultName(in.Address)
+			in.Name = refs.DefaultName(in.Address)
 			s.Instances = append(s.Instances, in)
 		}
 		return s
@@ -249,7 +251,7 @@ func TestNamesAreHandedOn(t *testing.T) {
 			"", "new[0]>web[0] new[1]>web[1] web[0]>old[0] web[1]>old[1]"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, c.before)
+			w := newTestFleet(t, c.before)
 			w.converge(c.before)
 			before := w.owners()
 			next := edit(c.after, func(s *spec.Spec) {

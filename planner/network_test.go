@@ -8,14 +8,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// plugIn has the domains of a world plugged into a bridge.
-func (w *world) plugIn(bridge string) {
+// plugIn has the domains of a fleet plugged into a bridge.
+func (w *testFleet) plugIn(bridge string) {
 	for _, h := range w.obs.Hosts {
 		for i := range h.Domains {
 			d := &h.Domains[i]
 			d.Plugs = nil
 			for range d.MACs {
-				d.Plugs = append(d.Plugs, Plug{"bridge", bridge})
+				d.Plugs = append(d.Plugs, Plug{Kind: "bridge", Source: bridge})
 			}
 		}
 	}
@@ -28,7 +28,7 @@ func onNetwork(s *spec.Spec, change func(*spec.Network)) *spec.Spec {
 	})
 }
 
-func said(all []Message, code string) string {
+func messageText(all []Message, code string) string {
 	for _, m := range all {
 		if m.Code == code {
 			return m.Summary + "\n" + strings.Join(m.Detail, "\n")
@@ -65,7 +65,7 @@ func TestNetworkChanges(t *testing.T) {
 			CodeOutsideCIDR, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.obs.Hosts["host.h1"].Inventory.Bridges = []string{"br0", "br1"}
 			w.recordHost("host.h1")
 			w.converge(s)
@@ -75,12 +75,12 @@ func TestNetworkChanges(t *testing.T) {
 				len(p.Errors) > 0 {
 				t.Errorf("%s, %d operations, errors %+v\nwant %s", got, len(p.Operations), p.Errors, c.shown)
 			}
-			if got := said(p.Warnings, c.code); !strings.Contains(got, c.says) || c.says == "" && got != "" {
+			if got := messageText(p.Warnings, c.code); !strings.Contains(got, c.says) || c.says == "" && got != "" {
 				t.Errorf("it says %q, want %q", got, c.says)
 			}
 			w.run()
 			w.plugIn(onNetwork(s, c.change).Networks[0].Bridge)
-			w.settled()
+			w.checkConverged()
 		})
 	}
 }
@@ -89,15 +89,15 @@ func TestNetworkChanges(t *testing.T) {
 func TestMissingBridge(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	typo := onNetwork(s, func(n *spec.Network) { n.Bridge = "br9" })
-	begin := func(t *testing.T) *world {
-		w := newWorld(t, s)
+	begin := func(t *testing.T) *testFleet {
+		w := newTestFleet(t, s)
 		w.converge(s)
 		w.plugIn("br0")
 		return w
 	}
 	refused := func(t *testing.T, p *Plan) {
 		t.Helper()
-		if got := said(p.Errors, CodeNetworkMissing); !strings.Contains(got, "on h1 n needs the bridge br9") ||
+		if got := messageText(p.Errors, CodeNetworkMissing); !strings.Contains(got, "on h1 n needs the bridge br9") ||
 			!strings.Contains(got, "a stays as it is") || len(p.Operations) > 0 {
 			t.Errorf("it says %q, and does %+v", got, p.Operations)
 		}
@@ -116,12 +116,12 @@ func TestMissingBridge(t *testing.T) {
 		w := begin(t)
 		w.obs.Hosts["host.h1"].Inventory.Bridges = nil
 		p := w.plan(s, Options{})
-		if got := said(p.Warnings, CodeNetworkMissing); !strings.Contains(got, "needs the bridge br0") ||
+		if got := messageText(p.Warnings, CodeNetworkMissing); !strings.Contains(got, "needs the bridge br0") ||
 			len(p.Errors) > 0 {
 			t.Errorf("a guest that runs: %q, %+v", got, p.Errors)
 		}
 		w.obs.Hosts["host.h1"].Domains[0].Power = PowerOff
-		if p := w.plan(s, Options{}); said(p.Errors, CodeNetworkMissing) == "" || len(p.Operations) > 0 {
+		if p := w.plan(s, Options{}); messageText(p.Errors, CodeNetworkMissing) == "" || len(p.Operations) > 0 {
 			t.Errorf("one that should be started: %+v, %+v", p.Errors, p.Operations)
 		}
 	})
@@ -131,7 +131,7 @@ func TestMissingBridge(t *testing.T) {
 // can't change while the guest runs is said until it starts.
 func TestPluggedInElsewhere(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	w.plugIn("br7")
 	p := w.plan(s, Options{})
@@ -143,8 +143,8 @@ func TestPluggedInElsewhere(t *testing.T) {
 		t.Errorf("though it is to be left: %+v", p.Operations)
 	}
 	w.plugIn("br0")
-	w.obs.Hosts["host.h1"].Domains[0].LivePlugs = []Plug{{"bridge", "br7"}}
-	if p := w.plan(s, Options{}); !strings.Contains(said(p.Warnings, CodeNextStart), "br7, not br0") ||
+	w.obs.Hosts["host.h1"].Domains[0].LivePlugs = []Plug{{Kind: "bridge", Source: "br7"}}
+	if p := w.plan(s, Options{}); !strings.Contains(messageText(p.Warnings, CodeNextStart), "br7, not br0") ||
 		len(p.Operations) > 0 {
 		t.Errorf("until its next start: %+v, %+v", p.Warnings, p.Operations)
 	}
@@ -153,16 +153,16 @@ func TestPluggedInElsewhere(t *testing.T) {
 // TestStrangersOnADrainingHost: nobody is told that a host is empty which isn't.
 func TestStrangersOnADrainingHost(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	w.obs.Hosts["host.h1"].Domains = append(w.obs.Hosts["host.h1"].Domains,
 		Domain{UUID: "1", Name: "old-db", Power: PowerRunning}, Domain{UUID: "2", Name: "x\x1b[2J", Power: PowerOff})
 	drained := edit(s, func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain })
-	if got := said(w.plan(drained, Options{}).Warnings, CodeForeignGuests); !strings.Contains(got,
+	if got := messageText(w.plan(drained, Options{}).Warnings, CodeForeignGuests); !strings.Contains(got,
 		`h1 is draining, and keeps 2 guests that aren't novaplan's: old-db, "x\x1b[2J"`) {
 		t.Errorf("it says %q", got)
 	}
-	if got := said(w.plan(s, Options{}).Warnings, CodeForeignGuests); got != "" {
+	if got := messageText(w.plan(s, Options{}).Warnings, CodeForeignGuests); got != "" {
 		t.Errorf("of a host that stays: %q", got)
 	}
 }
@@ -170,7 +170,7 @@ func TestStrangersOnADrainingHost(t *testing.T) {
 // TestNICModelChanges: the next start brings it, and the record has it from now on.
 func TestNICModelChanges(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	changed := edit(s, func(s *spec.Spec) { s.Instances[0].NICs = []spec.NIC{{Network: "network.n", Model: "e1000e"}} })
 	if p := w.converge(changed); shown(p) != "nic0 model, from its next start: virtio -> e1000e" ||
@@ -178,7 +178,7 @@ func TestNICModelChanges(t *testing.T) {
 		t.Errorf("%s, %+v", shown(p), p.Summary)
 	}
 	locked := edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "by me" })
-	if p := w.plan(locked, Options{}); len(p.Operations) > 0 || said(p.Errors, CodeLocked) == "" {
+	if p := w.plan(locked, Options{}); len(p.Operations) > 0 || messageText(p.Errors, CodeLocked) == "" {
 		t.Errorf("of a locked one: %+v %+v", p.Operations, p.Errors)
 	}
 }
@@ -186,7 +186,7 @@ func TestNICModelChanges(t *testing.T) {
 // TestGatewayIsNobodysAddress: with a guest's own address as the gateway, that guest would lose the network.
 func TestGatewayIsNobodysAddress(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.plan(onNetwork(s, func(n *spec.Network) { n.Gateway = "10.0.0.2" }), Options{})
 	if m := p.Blocked(); m == nil || m.Summary != "network.n: gateway 10.0.0.2 is the address of instance.a" {

@@ -17,7 +17,7 @@ func TestNICsInAnotherOrder(t *testing.T) {
 		s.Instances[0].NICs = nics
 		return s
 	}
-	w := newWorld(t, with(front, back))
+	w := newTestFleet(t, with(front, back))
 	w.converge(with(front, back))
 	if p := w.plan(with(back, front), Options{}); !p.Empty() || len(p.Errors) > 0 {
 		t.Errorf("sorted: %+v %+v", p.Changes, p.Errors)

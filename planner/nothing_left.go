@@ -5,21 +5,21 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// NothingLeftError refuses a proposal that would end every instance and let every host go. It looks the same whether
-// that was meant or the blocks got lost: on a wrong branch, in a half-written file, behind a misspelt field.
+// NothingLeftError refuses a proposal that would terminate every instance and release every host. Such a spec may just
+// as well come from a wrong branch, a half-written file or a misspelt field.
 type NothingLeftError struct {
-	Lacks string // what the spec hasn't
+	Lacks string // completes "the spec has ..."
 }
 
-// Error says how the same thing is done on purpose.
+// Error names the command that does the same on purpose.
 func (e NothingLeftError) Error() string {
 	return "the spec has " + e.Lacks +
 		", so that nothing would be left of the fleet: only novaplan destroy ends everything"
 }
 
-// SomethingLeft returns a NothingLeftError when s has no block, or only such that nothing runs in while st has
-// something to lose. The latter is what a destroy leaves: to go back there would be another one.
-func SomethingLeft(st state.State, s *spec.Spec) error {
+// CheckNotEmpty returns a NothingLeftError if s has no block at all, or if it has no host, instance or volume while st
+// has something to lose. A destroy leaves a spec of the second kind, so rolling back to it would be another destroy.
+func CheckNotEmpty(st state.State, s *spec.Spec) error {
 	if len(s.Hosts)+len(s.Instances)+len(s.Volumes) > 0 {
 		return nil
 	}
@@ -29,7 +29,7 @@ func SomethingLeft(st state.State, s *spec.Spec) error {
 	for range s.Heads() {
 		return nil
 	}
-	if st.Hosts.Len() == 0 { // a fleet that has nothing yet: a folder may begin with its outputs
+	if st.Hosts.Len() == 0 { // The fleet is still empty, and a new folder may have only outputs.
 		return nil
 	}
 	return NothingLeftError{"no block"}

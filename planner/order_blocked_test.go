@@ -11,10 +11,10 @@ import (
 // crossing is a fleet and what is wanted of it next: a and b are to swap their hosts, which no order of steps allows,
 // and a group of two that is on h1 is to have the room on h2 which the swap would leave. One of the group
 // fits there before, and c fits on h1 once that has gone. app is on h3, off.
-func crossing(t *testing.T) (*world, *spec.Spec) {
+func crossing(t *testing.T) (*testFleet, *spec.Spec) {
 	a, b, c, app := pinned("a", "host.h2"), pinned("b", "host.h3"), pinned("c", "host.h1"), pinned("app", "host.h3")
 	a.Flavor, b.Flavor, app.State = "flavor.three", "flavor.two", spec.Stopped
-	w, s := together(t, 3, 2, "small", a, b, app)
+	w, s := affinityFleet(t, 3, 2, "small", a, b, app)
 	for host, free := range map[spec.Address]int64{"host.h1": 2048, "host.h2": 4096, "host.h3": 4096} {
 		w.obs.Hosts[host].Inventory.Foreign = state.Usage{MemoryMiB: 16384 - free}
 		w.recordHost(host)

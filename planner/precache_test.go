@@ -20,7 +20,7 @@ func cached(ops []state.Operation) string {
 }
 
 // addPool gives every host one more pool.
-func (w *world) addPool(path string) {
+func (w *testFleet) addPool(path string) {
 	for a, o := range w.obs.Hosts {
 		o.Inventory.Pools = append(o.Inventory.Pools, state.PoolInventory{Path: path, CapacityMiB: 1 << 30})
 		w.recordHost(a)
@@ -59,7 +59,7 @@ func TestPrecachePlaces(t *testing.T) {
 			s.Pools[0].Path = "/p"
 			s.Images[0].Precache = &spec.Precache{}
 			c.change(s)
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.addPool("/q")
 			p := w.plan(s, c.options)
 			if got := cached(p.Operations); got != c.want {
@@ -79,7 +79,7 @@ func TestPrecacheNeedsThePool(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		s := imageFleet(2, shared)
 		s.Images[0].Precache = &spec.Precache{}
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.obs.Hosts["host.h1"].Inventory.Pools = nil
 		w.recordHost("host.h1")
 		if got := cached(w.plan(s, Options{}).Operations); got != "h2/p" {
@@ -91,7 +91,7 @@ func TestPrecacheNeedsThePool(t *testing.T) {
 // TestPrecacheIsWithdrawn when the block goes before the image came.
 func TestPrecacheIsWithdrawn(t *testing.T) {
 	s := imageFleet(2, false)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	ready := edit(s, func(s *spec.Spec) {
 		s.Images = slices.Clone(s.Images)
@@ -113,7 +113,7 @@ func TestPrecacheCountsHosts(t *testing.T) {
 	s := imageFleet(3, true)
 	s.Pools = append(s.Pools, spec.Pool{Address: "pool.q", Name: "q", Path: "/q"})
 	s.Images[0].Precache = &spec.Precache{}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.addPool("/q")
 	p := w.plan(s, Options{})
 	i := slices.IndexFunc(p.Changes, func(ch Change) bool { return ch.Action == ActPrecache })

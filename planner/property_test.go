@@ -21,14 +21,14 @@ import (
 func TestPlansAreSafeAndConverge(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
-		w := newWorld(r, s)
+		w := newTestFleet(r, s)
 		w.resize(rapid.SampledFrom([]int64{1 << 20, 12 << 10, 6 << 10}).Draw(r, "pool"))
 		for round := range rapid.IntRange(1, 5).Draw(r, "rounds") {
 			s = mutate(r, s, round)
 			w.passed += time.Duration(rapid.IntRange(0, 30).Draw(r, "hours")) * time.Hour // some backups are due
 			o := Options{AllowPartial: rapid.Bool().Draw(r, "partial")}
 			checkDeterminism(r, w, s, o)
-			kept := w.comfortable(s)
+			kept := w.wellPlaced(s)
 			p := w.approve(s, o)
 			for _, op := range p.Operations {
 				if op.Action == state.Migrate && kept[op.Instance] && op.Reason.Code != ReasonHop &&
@@ -36,12 +36,12 @@ func TestPlansAreSafeAndConverge(t *testing.T) {
 					r.Fatalf("%s moves without need: %+v", op.Instance, op)
 				}
 			}
-			w.settle(r, s, o)
+			w.convergeAtRandom(r, s, o)
 			if slices.ContainsFunc(p.Unplaced, func(u Unplaced) bool {
 				return strings.HasPrefix(u.Reason.Message, "keeps its size")
 			}) {
 				w.approve(s, o) // where it went, another one took the room first: it may go on from there
-				w.settle(r, s, o)
+				w.convergeAtRandom(r, s, o)
 			}
 			if again := Compute(w.st, w.obs, w.now(), o); !again.Empty() {
 				r.Fatalf("second plan: %+v %+v\nfirst: %+v", again.Changes, again.Operations, p.Operations)
@@ -50,10 +50,10 @@ func TestPlansAreSafeAndConverge(t *testing.T) {
 	})
 }
 
-// settle carries out what was approved for s. What else the block of an instance says is done by the next apply when it
-// is paused or shelved and wanted running, or when its last resize ends, and one that is evacuated is shelved after
-// that.
-func (w *world) settle(r *rapid.T, s *spec.Spec, o Options) {
+// convergeAtRandom carries out what was approved for s. What else the block of an instance says is done by the next
+// apply when it is paused or shelved and wanted running, or when its last resize ends, and one that is evacuated is
+// shelved after that.
+func (w *testFleet) convergeAtRandom(r *rapid.T, s *spec.Spec, o Options) {
 	later := slices.ContainsFunc(s.Instances, func(in spec.Instance) bool {
 		have, placed := w.st.Instances.Get(string(in.Address))
 		_, shelved := w.st.Shelved.Get(string(in.Address))
@@ -80,7 +80,7 @@ const forever = -1
 func TestReplanningInTheMiddleConverges(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
-		w := newWorld(r, s)
+		w := newTestFleet(r, s)
 		w.resize(rapid.SampledFrom([]int64{1 << 20, 12 << 10, 6 << 10}).Draw(r, "pool"))
 		for round := range rapid.IntRange(1, 5).Draw(r, "rounds") {
 			s = mutate(r, s, round)
@@ -107,7 +107,7 @@ func TestReplanningInTheMiddleConverges(t *testing.T) {
 }
 
 // checkOneAtATime: what has an operation that isn't finished gets no second one.
-func checkOneAtATime(r *rapid.T, w *world, p *Plan) {
+func checkOneAtATime(r *rapid.T, w *testFleet, p *Plan) {
 	planned := map[string]bool{}
 	for _, op := range p.Operations {
 		planned[op.ID] = true
@@ -174,8 +174,8 @@ func mutate(r *rapid.T, s *spec.Spec, round int) *spec.Spec {
 				if in.Flavor == "flavor.small" {
 					in.Flavor = rapid.SampledFrom([]spec.Address{"flavor.three", "flavor.mid", "flavor.big"}).Draw(r,
 						"resize")
-					in.Resize = rapid.SampledFrom([]*spec.Resize{nil, nil, carefully(spec.ConfirmResize),
-						carefully(spec.RevertResize)}).Draw(r, "confirm")
+					in.Resize = rapid.SampledFrom([]*spec.Resize{nil, nil, manualResize(spec.ConfirmResize),
+						manualResize(spec.RevertResize)}).Draw(r, "confirm")
 				}
 			case 5:
 				in.State = rapid.SampledFrom([]spec.Power{spec.Running, spec.Shelved}).Draw(r, "shelve")
@@ -191,12 +191,12 @@ func mutate(r *rapid.T, s *spec.Spec, round int) *spec.Spec {
 	})
 }
 
-func carefully(end spec.ResizeEnd) *spec.Resize {
+func manualResize(end spec.ResizeEnd) *spec.Resize {
 	return &spec.Resize{Confirm: spec.ConfirmManual, Window: 24 * time.Hour, OnExpiry: end}
 }
 
 // checkDeterminism computes the same plan again from inputs in another order.
-func checkDeterminism(r *rapid.T, w *world, s *spec.Spec, o Options) {
+func checkDeterminism(r *rapid.T, w *testFleet, s *spec.Spec, o Options) {
 	want := w.plan(s, o)
 	for _, h := range w.obs.Hosts {
 		slices.Reverse(h.Domains)
@@ -206,8 +206,8 @@ func checkDeterminism(r *rapid.T, w *world, s *spec.Spec, o Options) {
 	}
 }
 
-// comfortable are the instances whose hosts are right for them under s: they must not move.
-func (w *world) comfortable(s *spec.Spec) map[spec.Address]bool {
+// wellPlaced returns the instances whose hosts are right for them under s: they must not move.
+func (w *testFleet) wellPlaced(s *spec.Spec) map[spec.Address]bool {
 	d := state.NewDesired(s)
 	kept := map[spec.Address]bool{}
 	for _, in := range w.st.Instances.All() {
@@ -222,7 +222,7 @@ func (w *world) comfortable(s *spec.Spec) map[spec.Address]bool {
 }
 
 // runAtRandom starts and finishes operations in any order that the record allows.
-func (w *world) runAtRandom(r *rapid.T, steps int) {
+func (w *testFleet) runAtRandom(r *rapid.T, steps int) {
 	breaches := w.breaches()
 	for n := 0; n != steps; n++ {
 		pending, running := w.pending(), w.inPhase(state.Running)
@@ -262,12 +262,12 @@ func (w *world) runAtRandom(r *rapid.T, steps int) {
 
 // newest reports whether an operation is of the last approval. Earlier ones can't wait for what was approved after
 // them, and may be held back.
-func (w *world) newest(id string) bool {
+func (w *testFleet) newest(id string) bool {
 	return strings.HasPrefix(id, fmt.Sprintf("%d-", w.st.Approvals))
 }
 
 // next reports whether everything that an operation waits for is done.
-func (w *world) next(id string) bool {
+func (w *testFleet) next(id string) bool {
 	op, _ := w.st.Operations.Get(id)
 	return !slices.ContainsFunc(op.After, func(before string) bool {
 		b, ok := w.st.Operations.Get(before)
@@ -276,7 +276,7 @@ func (w *world) next(id string) bool {
 }
 
 // end finishes a running operation, or, where failures happen, lets one fail that left no trace.
-func (w *world) end(r *rapid.T, id string) {
+func (w *testFleet) end(r *rapid.T, id string) {
 	op, _ := w.st.Operations.Get(id)
 	if w.failures && (op.Action == state.Create || op.Action == state.Migrate) &&
 		rapid.IntRange(0, 2).Draw(r, "fails") == 0 {
@@ -288,7 +288,7 @@ func (w *world) end(r *rapid.T, id string) {
 
 // checkSafe wants no host overcommitted and no hard group policy broken that the spec's own change did
 // not break.
-func (w *world) checkSafe(r *rapid.T) {
+func (w *testFleet) checkSafe(r *rapid.T) {
 	for a, used := range state.UsageOf(w.st) {
 		h, _ := w.st.Hosts.Get(string(a))
 		limits := state.Limits(w.st.Desired, a, &h.Inventory)
@@ -316,7 +316,7 @@ func (w *world) checkSafe(r *rapid.T) {
 // operation may, but those of a group that moves as a whole: while one of them isn't done, its group may be on
 // the host that it leaves and the one that it goes to, and nowhere else. What is on a host that is said to be off runs
 // nowhere.
-func (w *world) breaches() int {
+func (w *testFleet) breaches() int {
 	type seat struct{ group, host spec.Address }
 	members, hosts := map[seat]int{}, map[spec.Address]map[spec.Address]bool{}
 	n := 0
@@ -345,16 +345,16 @@ func (w *world) breaches() int {
 		}
 	}
 	for g, on := range hosts {
-		if !w.onItsWay(g, on) {
+		if !w.isGroupMoving(g, on) {
 			n += len(on) - 1
 		}
 	}
 	return n
 }
 
-// onItsWay reports whether a group is on the two hosts of a move of its own that isn't done, and may be. The move is
-// done when nobody of the group is to leave the first host any more, be it for the second or to be shelved.
-func (w *world) onItsWay(g spec.Address, on map[spec.Address]bool) bool {
+// isGroupMoving reports whether a group is on the two hosts of a move of its own that isn't done, and may be. The move
+// is done when nobody of the group is to leave the first host any more, be it for the second or to be shelved.
+func (w *testFleet) isGroupMoving(g spec.Address, on map[spec.Address]bool) bool {
 	if len(on) != 2 {
 		return false
 	}
@@ -382,7 +382,7 @@ func (w *world) onItsWay(g spec.Address, on map[spec.Address]bool) bool {
 
 func TestInputOrderOfInstancesDecidesTiesOnly(t *testing.T) {
 	s := fleetSpec(4, many("web", "small", 8)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	p := w.plan(s, Options{})
 	count := map[spec.Address]int{}
 	for _, op := range p.Operations {
@@ -403,7 +403,7 @@ func TestInputOrderOfInstancesDecidesTiesOnly(t *testing.T) {
 func TestSwapOfFullHosts(t *testing.T) {
 	s := fleetSpec(3, inst("a", "big"), inst("b", "big"))
 	s.Instances[0].Host, s.Instances[1].Host = "host.h1", "host.h2"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	swapped := edit(s, func(s *spec.Spec) { s.Instances[0].Host, s.Instances[1].Host = "host.h2", "host.h1" })
 	p := w.plan(swapped, Options{})
@@ -425,7 +425,7 @@ func TestSwapOfFullHosts(t *testing.T) {
 
 func TestRoomIsFreedBeforeItIsUsed(t *testing.T) {
 	s := fleetSpec(1, inst("a", "big"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.converge(edit(s, func(s *spec.Spec) {
 		s.Instances = []spec.Instance{inst("b", "big")}

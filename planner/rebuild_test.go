@@ -57,7 +57,7 @@ func TestRebuild(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.converge(s)
 			a, _ := w.st.Instances.Get("instance.a")
 			next := edit(s, c.edit)
@@ -100,7 +100,7 @@ func TestRebuild(t *testing.T) {
 // TestOneGuestIsInterruptedOnce though it is rebuilt and resized.
 func TestOneGuestIsInterruptedOnce(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		s.Images = append(slices.Clone(s.Images), spec.Image{Address: "image.j", Name: "j", Location: "/j"})
@@ -112,7 +112,7 @@ func TestOneGuestIsInterruptedOnce(t *testing.T) {
 }
 
 // Files that were edited and not applied yet may call another machine what somebody asks for by its address: then it is
-// left alone, and the answer says who is who.
+// withPendingWork alone, and the answer says who is who.
 func TestRebuildOfWhoKnowsWhom(t *testing.T) {
 	asked := func(a spec.Address) Options { return Options{Asks: []Ask{{Action: AskRebuild, Instance: a}}} }
 	for name, tt := range map[string]struct {
@@ -120,29 +120,29 @@ func TestRebuildOfWhoKnowsWhom(t *testing.T) {
 		ask   spec.Address
 		wants string // "" is a rebuild
 	}{
-		"an element left the middle": {func() *spec.Spec { return crew("ann", "cid") },
+		"an element left the middle": {func() *spec.Spec { return namedList("ann", "cid") },
 			"instance.vm[1]", "it is bob, and the files make it cid"},
-		"the last one moves up": {func() *spec.Spec { return crew("ann", "cid") },
+		"the last one moves up": {func() *spec.Spec { return namedList("ann", "cid") },
 			"instance.vm[2]", "the files make it instance.vm[1]"},
-		"the whole block": {func() *spec.Spec { return crew("ann", "cid") },
+		"the whole block": {func() *spec.Spec { return namedList("ann", "cid") },
 			"instance.vm", "it is bob, and the files make it cid"},
-		"a shorter list": {func() *spec.Spec { return crew("ann", "bob") },
+		"a shorter list": {func() *spec.Spec { return namedList("ann", "bob") },
 			"instance.vm", "the files don't have it any more"},
-		"one before the edit": {func() *spec.Spec { return crew("ann", "cid") }, "instance.vm[0]", ""},
+		"one before the edit": {func() *spec.Spec { return namedList("ann", "cid") }, "instance.vm[0]", ""},
 		"moved blocks are there": {func() *spec.Spec {
-			s := crew("ann", "cid")
+			s := namedList("ann", "cid")
 			s.Moved = []spec.Moved{{From: "instance.vm[2]", To: "instance.vm[1]"}}
 			s.Removed = []spec.Removed{{From: "instance.vm[1]", Destroy: true}}
 			return s
 		}, "instance.vm[1]", "it is bob, and the files make it cid"},
-		"a renamed block, by its old name": {renamedCrew, "instance.vm[1]", "the files call it instance.guest[1]"},
-		"a renamed block, by its new name": {renamedCrew, "instance.guest[1]", "it is still instance.vm[1]"},
+		"a renamed block, by its old name": {renamedList, "instance.vm[1]", "the files call it instance.guest[1]"},
+		"a renamed block, by its new name": {renamedList, "instance.guest[1]", "it is still instance.vm[1]"},
 		"one more at the end": {func() *spec.Spec {
-			return crew("ann", "bob", "cid", "dan")
+			return namedList("ann", "bob", "cid", "dan")
 		}, "instance.vm[1]", ""},
 	} {
-		w := newWorld(t, crew("ann", "bob", "cid"))
-		w.converge(crew("ann", "bob", "cid"))
+		w := newTestFleet(t, namedList("ann", "bob", "cid"))
+		w.converge(namedList("ann", "bob", "cid"))
 		p := w.plan(tt.next(), asked(tt.ask))
 		switch m := p.Blocked(); {
 		case tt.wants == "" && (m != nil || len(p.Operations) != 1):
@@ -153,8 +153,8 @@ func TestRebuildOfWhoKnowsWhom(t *testing.T) {
 	}
 }
 
-func renamedCrew() *spec.Spec {
-	s := crew("ann", "bob", "cid")
+func renamedList() *spec.Spec {
+	s := namedList("ann", "bob", "cid")
 	for i := range s.Instances {
 		s.Instances[i].Address = spec.Address("instance.guest").Index(i)
 	}
@@ -168,7 +168,7 @@ func TestRebuildIsForOne(t *testing.T) {
 	s.Images = []spec.Image{
 		{Address: "image.i", Name: "i", Location: "https://a/os.qcow2", Format: "qcow2", Checksum: sum("1")},
 	}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	next := edit(s, func(s *spec.Spec) {
 		s.Images = []spec.Image{

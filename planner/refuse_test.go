@@ -14,96 +14,96 @@ import (
 // of that code and no operation.
 func TestWhatIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(w *world, s *spec.Spec)
+		change func(w *testFleet, s *spec.Spec)
 		code   string
 		says   string
 	}{
-		"smaller disk": {func(_ *world, s *spec.Spec) {
+		"smaller disk": {func(_ *testFleet, s *spec.Spec) {
 			s.Flavors = append(slices.Clone(s.Flavors),
 				spec.Flavor{Address: "flavor.tiny", VCPUs: 1, RAM: 1024, Disk: 512})
 			s.Instances[0].Flavor = "flavor.tiny"
 		}, CodeSmallerDisk, "instance.a can't be resized to tiny: disk 1024 -> 512 MiB, and disks never shrink"},
-		"other pool": {func(_ *world, s *spec.Spec) {
+		"other pool": {func(_ *testFleet, s *spec.Spec) {
 			s.Pools = append(slices.Clone(s.Pools), spec.Pool{Address: "pool.q", Path: "/q"})
 			s.Instances[0].Pool = "pool.q"
 		}, CodeUnsupported, "pool /p -> /q"},
-		"second nic": {func(_ *world, s *spec.Spec) {
+		"second nic": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances[0].NICs = append(slices.Clone(s.Instances[0].NICs), spec.NIC{Network: "network.n"})
 		}, CodeUnsupported, "nics 1 -> 2"},
-		"fixed ip": {func(_ *world, s *spec.Spec) {
+		"fixed ip": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances[0].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.9.9"}}
 		}, CodeUnsupported, "nic0 fixed_ip 10.0.0.2 -> 10.0.9.9"},
-		"renamed block": {func(_ *world, s *spec.Spec) {
+		"renamed block": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances[0].Address = "instance.b"
 		}, CodeLikelyRename, "was it renamed?"},
-		"host with guests removed": {func(_ *world, s *spec.Spec) { s.Hosts = s.Hosts[1:] }, CodeHostHoldsGuests,
+		"host with guests removed": {func(_ *testFleet, s *spec.Spec) { s.Hosts = s.Hosts[1:] }, CodeHostHoldsGuests,
 			"h1 left the spec and still holds 1 instance"},
-		"claimed by another": {func(w *world, _ *spec.Spec) {
+		"claimed by another": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Inventory.Owner, w.obs.Hosts["host.h2"].Claimed = "other", false
 		}, CodeHostForeign, "h2 is claimed by cluster other"},
-		"one machine twice": {func(w *world, _ *spec.Spec) {
+		"one machine twice": {func(w *testFleet, _ *spec.Spec) {
 			w.obs.Hosts["host.h2"].Inventory.UUID = "host.h1"
 		}, CodeHostTwin, "same host UUID"},
-		"fenced": {func(_ *world, s *spec.Spec) { s.Hosts[0].Mode = spec.ModeFenced }, CodeFencedRuns,
+		"fenced": {func(_ *testFleet, s *spec.Spec) { s.Hosts[0].Mode = spec.ModeFenced }, CodeFencedRuns,
 			"but answers, and 1 instance runs there"},
-		"unknown domain of ours": {func(w *world, _ *spec.Spec) {
+		"unknown domain of ours": {func(w *testFleet, _ *spec.Spec) {
 			w.foreign("host.h2", Domain{UUID: "x", Name: "np-x", Cluster: testCluster, Address: "instance.z"})
 		}, CodeUnknownDomain, "novaplan takeover"},
-		"wanted address of another cluster": {func(w *world, s *spec.Spec) {
+		"wanted address of another cluster": {func(w *testFleet, s *spec.Spec) {
 			w.foreign("host.h2", Domain{UUID: "x", Name: "np-x", Cluster: "other", Address: "instance.z"})
 			s.Instances = append(s.Instances, inst("z", "big"))
 		}, CodeOtherCluster, "instance.z exists"},
-		"domain of the same name": {func(w *world, s *spec.Spec) {
+		"domain of the same name": {func(w *testFleet, s *spec.Spec) {
 			name := state.DomainName(state.InstanceUUID(testCluster, "instance.z", 1), "z")
 			w.foreign("host.h2", Domain{UUID: "x", Name: name})
 			s.Instances = append(s.Instances, inst("z", "big"))
 			s.Instances[1].Host = "host.h2"
 		}, CodeNameTaken, "isn't ours"},
-		"address pool exhausted": {func(_ *world, s *spec.Spec) {
+		"address pool exhausted": {func(_ *testFleet, s *spec.Spec) {
 			s.Networks = []spec.Network{
 				{Address: "network.n", Name: "n", Bridge: "br0", CIDR: "10.0.0.0/16", PoolFirst: "10.0.0.2",
 					PoolLast: "10.0.0.2"},
 			}
 			s.Instances = append(s.Instances, inst("z", "big"))
 		}, CodeNoAddress, "no free address left between 10.0.0.2 and 10.0.0.2"},
-		"fixed ip taken": {func(_ *world, s *spec.Spec) {
+		"fixed ip taken": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances = append(s.Instances, inst("z", "big"))
 			s.Instances[1].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.0.2"}}
 		}, CodeAddressTaken, "belongs to instance.a"},
-		"broadcast address": {func(_ *world, s *spec.Spec) {
+		"broadcast address": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances = append(s.Instances, inst("z", "big"))
 			s.Instances[1].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.255.255"}}
 		}, CodeAddressTaken, "10.0.255.255 is the broadcast address of 10.0.0.0/16"},
-		"gateway": {func(_ *world, s *spec.Spec) {
+		"gateway": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances = append(s.Instances, inst("z", "big"))
 			s.Instances[1].NICs = []spec.NIC{{Network: "network.n", FixedIP: "10.0.0.1"}}
 		}, CodeAddressTaken, "10.0.0.1 is the gateway's address"},
-		"flavor too small for the image": {func(_ *world, s *spec.Spec) {
+		"flavor too small for the image": {func(_ *testFleet, s *spec.Spec) {
 			s.Images = append(slices.Clone(s.Images),
 				spec.Image{Address: "image.j", Name: "j", MinRAM: 2048, MinDisk: 4096})
 			s.Instances = append(s.Instances, inst("z", "small"))
 			s.Instances[1].Image = "image.j"
 		}, CodeFlavorTooSmall,
 			"min_ram is 2048 MiB, flavor small has 1024 min_disk is 4096 MiB, flavor small has 1024"},
-		"no host takes it": {func(_ *world, s *spec.Spec) {
+		"no host takes it": {func(_ *testFleet, s *spec.Spec) {
 			s.Flavors = append(slices.Clone(s.Flavors), spec.Flavor{Address: "flavor.huge", VCPUs: 1, RAM: 99999})
 			s.Instances = append(s.Instances, inst("z", "huge"))
 		}, CodeNoValidHost, "2 hosts: 2 ram"},
-		"group that can't be met": {func(_ *world, s *spec.Spec) {
+		"group that can't be met": {func(_ *testFleet, s *spec.Spec) {
 			s.Groups = []spec.ServerGroup{{Address: "server_group.g", Name: "g", Policy: spec.AntiAffinity}}
 			s.Instances = append(s.Instances, many("z", "small", 3)...)
 			for i := 1; i < 4; i++ {
 				s.Instances[i].Group = "server_group.g"
 			}
 		}, CodeNoValidHost, "2 server_group_anti_affinity"},
-		"network missing": {func(w *world, s *spec.Spec) {
+		"network missing": {func(w *testFleet, s *spec.Spec) {
 			s.Networks = append(slices.Clone(s.Networks), spec.Network{Address: "network.m", Name: "m", Bridge: "br9"})
 			s.Instances = append(s.Instances, inst("z", "small"))
 			s.Instances[1].NICs = []spec.NIC{{Network: "network.m"}}
 		}, CodeNoValidHost, "2 network"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s, _, _ := one(t)
+			w, s, _, _ := singleInstance(t)
 			changed := edit(s, func(s *spec.Spec) { c.change(w, s) })
 			p := w.plan(changed, Options{})
 			var said []string
@@ -132,14 +132,14 @@ func TestWhatIsRefused(t *testing.T) {
 }
 
 // foreign shows a domain that the record doesn't know.
-func (w *world) foreign(host spec.Address, d Domain) {
+func (w *testFleet) foreign(host spec.Address, d Domain) {
 	w.obs.Hosts[host].Domains = append(w.obs.Hosts[host].Domains, d)
 }
 
 func TestPreventDestroyHoldsWhenTheBlockIsGone(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	s.Instances[0].Lifecycle.PreventDestroy = true
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	for _, o := range []Options{{}, {Destroy: true}} {
 		p := w.plan(edit(s, func(s *spec.Spec) { s.Instances = nil }), o)
@@ -151,7 +151,7 @@ func TestPreventDestroyHoldsWhenTheBlockIsGone(t *testing.T) {
 }
 
 func TestRemovedBlockForgets(t *testing.T) {
-	w, s, _, _ := one(t)
+	w, s, _, _ := singleInstance(t)
 	p := w.converge(edit(s, func(s *spec.Spec) {
 		s.Instances = nil
 		s.Removed = []spec.Removed{{From: "instance.a"}}
@@ -162,7 +162,7 @@ func TestRemovedBlockForgets(t *testing.T) {
 }
 
 func TestEmptyHostThatLeavesIsUnclaimed(t *testing.T) {
-	w, s, _, _ := one(t)
+	w, s, _, _ := singleInstance(t)
 	p := w.converge(edit(s, func(s *spec.Spec) { s.Hosts = s.Hosts[:1] }))
 	if len(p.Operations) != 1 || p.Operations[0].Action != state.Unclaim || p.Changes[0].Action != ActUnclaim {
 		t.Errorf("%+v", p)
@@ -175,7 +175,7 @@ func TestEmptyHostThatLeavesIsUnclaimed(t *testing.T) {
 func TestAddressOfALeavingInstanceIsPassedOn(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
 	s.Instances[0].NICs[0].FixedIP = "10.0.5.5"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.converge(edit(s, func(s *spec.Spec) {
 		s.Instances = []spec.Instance{inst("z", "big")}
@@ -189,13 +189,13 @@ func TestAddressOfALeavingInstanceIsPassedOn(t *testing.T) {
 
 func TestDestroyAndTarget(t *testing.T) {
 	s := fleetSpec(2, append(many("web", "small", 3), inst("db", "big"))...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	first := w.approve(s, Options{Target: []spec.Address{"instance.web[1]"}})
 	if first.Summary.Create != 1 {
 		t.Fatalf("%+v %+v", first.Summary, first.Errors)
 	}
 	w.run()
-	w.settled()
+	w.checkConverged()
 	p := w.approve(s, Options{Exclude: []spec.Address{"instance.db"}})
 	if p.Summary.Create != 2 {
 		t.Errorf("%+v", p.Summary)
@@ -211,7 +211,7 @@ func TestDestroyAndTarget(t *testing.T) {
 		}
 	}
 	w.run()
-	w.settled()
+	w.checkConverged()
 	if n := w.st.Hosts.Len(); n != 0 {
 		t.Errorf("%d hosts are left in the record", n)
 	}
@@ -222,7 +222,7 @@ func TestDestroyKeepsHostsWithTrash(t *testing.T) {
 	for i := range s.Instances {
 		s.Instances[i].TrashRetention = 24 * time.Hour
 	}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	for _, in := range w.st.Instances.All() {
 		disks := *in
@@ -253,19 +253,19 @@ func TestDestroyKeepsHostsWithTrash(t *testing.T) {
 	if w.st.Trash.Len() != 3 || w.st.Hosts.Len() != 3 {
 		t.Errorf("%d in the trash, %d hosts", w.st.Trash.Len(), w.st.Hosts.Len())
 	}
-	w.settled() // waiting for a retention is nothing to do
+	w.checkConverged() // waiting for a retention is nothing to do
 	w.st.Trash = state.Map[*state.Trash]{}
 	p = w.approve(s, Options{Destroy: true})
 	if len(p.Operations) != 3 || p.Operations[0].Action != state.Unclaim || len(p.Warnings) != 0 {
 		t.Errorf("with the trash empty: %+v", p.Operations)
 	}
 	w.run()
-	w.settled()
+	w.checkConverged()
 }
 
 func TestHostLeavesWithItsGuests(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.approve(edit(s, func(s *spec.Spec) {
 		s.Instances = nil
@@ -276,11 +276,11 @@ func TestHostLeavesWithItsGuests(t *testing.T) {
 		t.Errorf("%+v %+v", p.Operations, p.Errors)
 	}
 	w.run()
-	w.settled()
+	w.checkConverged()
 }
 
 func TestUnusedHostIsForgotten(t *testing.T) {
-	w := newWorld(t, fleetSpec(2))
+	w := newTestFleet(t, fleetSpec(2))
 	p := w.approve(fleetSpec(1), Options{}) // the second one was recorded for a proposal that nobody approved
 	if _, still := w.st.Hosts.Get("host.h2"); still || len(p.Operations) != 1 {
 		t.Errorf("operations %+v", p.Operations)
@@ -288,20 +288,20 @@ func TestUnusedHostIsForgotten(t *testing.T) {
 }
 
 func TestHostThatComesBackIsNotReleased(t *testing.T) {
-	w := newWorld(t, fleetSpec(2))
+	w := newTestFleet(t, fleetSpec(2))
 	w.converge(fleetSpec(2))
 	w.approve(fleetSpec(1), Options{})
 	p := w.approve(fleetSpec(2), Options{})
 	if len(p.Cancel) != 1 || len(p.Operations) != 0 {
 		t.Errorf("withdrawn %v, operations %+v", p.Cancel, p.Operations)
 	}
-	w.settled()
+	w.checkConverged()
 }
 
 func TestWantedPausedFromTheStart(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"), inst("b", "small"), inst("c", "small"))
 	s.Instances[0].State, s.Instances[1].State, s.Instances[2].State = spec.Paused, spec.Suspended, spec.Stopped
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	p := w.converge(s)
 	if p.Summary.Create != 3 || len(p.Operations) != 6 {
 		t.Errorf("%+v", p.Operations)
@@ -311,7 +311,7 @@ func TestWantedPausedFromTheStart(t *testing.T) {
 func TestExplainNamesEveryHost(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
 	s.Hosts[2].Mode = spec.ModeCordon
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	e := Explain(Propose(w.st, s, Options{}), w.obs, testTime, Options{}, "instance.a")
 	if e == nil || e.Change == nil || len(e.Placement.Ranked) != 2 ||
 		e.Placement.Rejections[0].Reasons[0].Message != "compute: is cordoned" {
@@ -329,7 +329,7 @@ func TestExplainNamesEveryHost(t *testing.T) {
 
 func TestNextHostLeavesOutTheTried(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	p := w.approve(s, Options{})
 	var create state.Operation
 	for _, op := range p.Operations {
@@ -362,7 +362,7 @@ func TestNextHostLeavesOutTheTried(t *testing.T) {
 func TestDependsOnOrdersBothWays(t *testing.T) {
 	s := fleetSpec(1, inst("app", "small"), inst("db", "small"))
 	s.Instances[0].DependsOn = []spec.Address{"instance.db"}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	order := func(p *Plan) (all []string) {
 		for _, op := range p.Operations {
 			if op.Instance != "" {
@@ -384,7 +384,7 @@ func TestDependsOnOrdersBothWays(t *testing.T) {
 }
 
 func TestHalfMigratedGuestIsNotResumed(t *testing.T) {
-	w, _, _, d := one(t)
+	w, _, _, d := singleInstance(t)
 	d.Power, d.PauseReason = PowerPaused, "migration"
 	if p := w.replan(); len(p.Operations) != 1 || p.Operations[0].Action != state.Resume {
 		t.Errorf("with every host seen: %+v", p)

@@ -19,7 +19,7 @@ func wrongFlavor(s *spec.Spec) { s.Flavors[1].RAM = 1 << 30 }
 func TestEqualRequestsAreExplainedOnce(t *testing.T) {
 	const zones = 2
 	s := benchSpec(40, 10)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	check := func(what string, p *Plan, unplaced, explained int) {
 		t.Helper()
 		if len(p.Unplaced) != unplaced || explanations(p) != explained {
@@ -29,13 +29,13 @@ func TestEqualRequestsAreExplainedOnce(t *testing.T) {
 	}
 	check("new ones", w.plan(edit(s, wrongFlavor), Options{}), 20, zones)
 	check("asked to explain", w.plan(edit(s, wrongFlavor), Options{Explain: true}), 20, 20)
-	w.settleAll(s)
+	w.convergeInBulk(s)
 	check("resized ones", w.plan(edit(s, wrongFlavor), Options{}), 20, zones)
 }
 
 func BenchmarkWrongFlavor(b *testing.B) {
 	s := edit(benchSpec(30_000, 3_000), wrongFlavor)
-	w := newWorld(b, s)
+	w := newTestFleet(b, s)
 	for b.Loop() {
 		w.plan(s, Options{})
 	}

@@ -10,7 +10,7 @@ import (
 
 // keyed returns the people of a list with their names for keys.
 func keyed(names ...string) *spec.Spec {
-	s := crew(names...)
+	s := namedList(names...)
 	for i, name := range names {
 		s.Volumes[i].Address = spec.Address("volume.home").Key(name)
 		s.Instances[i].Address = spec.Address("instance.vm").Key(name)
@@ -22,7 +22,7 @@ func keyed(names ...string) *spec.Spec {
 // However things are renamed, the plan asks, and what it prints keeps each of them.
 func TestRenamedThingsKeepTheirData(t *testing.T) {
 	volumeCalled := func(label string) *spec.Spec {
-		s := crew("ann")
+		s := namedList("ann")
 		s.Volumes[0].Address, s.Volumes[0].Name = spec.NewAddress("volume", label), label
 		s.Instances[0].Attach[0].Volume = s.Volumes[0].Address
 		return s
@@ -32,15 +32,15 @@ func TestRenamedThingsKeepTheirData(t *testing.T) {
 		"a volume that grows too": {volumeCalled("pgdata"), edit(volumeCalled("pg_data"), func(s *spec.Spec) {
 			s.Volumes[0].Size *= 2
 		})},
-		"count to for_each, in another order": {crew("cid", "ann", "bob"), keyed("ann", "bob", "cid")},
-		"for_each to count":                   {keyed("ann", "bob", "cid"), crew("cid", "ann", "bob")},
+		"count to for_each, in another order": {namedList("cid", "ann", "bob"), keyed("ann", "bob", "cid")},
+		"for_each to count":                   {keyed("ann", "bob", "cid"), namedList("cid", "ann", "bob")},
 		"a key": {keyed("ann", "bob"), edit(keyed("ann", "bob"), func(s *spec.Spec) {
 			s.Instances[0].Address, s.Volumes[0].Address = `instance.vm["anna"]`, `volume.home["anna"]`
 			s.Instances[0].Attach = []spec.Attach{{Volume: s.Volumes[0].Address}}
 		})},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, c.before)
+			w := newTestFleet(t, c.before)
 			w.converge(c.before)
 			before := w.files()
 			if p := w.plan(c.after, Options{}); p.Blocked() == nil || len(p.Operations) > 0 {
@@ -58,7 +58,7 @@ func TestRenamedThingsKeepTheirData(t *testing.T) {
 }
 
 // files are the names of all machines and volumes that never change.
-func (w *world) files() []string {
+func (w *testFleet) files() []string {
 	var all []string
 	for _, in := range w.st.Instances.All() {
 		all = append(all, in.UUID)
@@ -76,7 +76,7 @@ func TestNoGuessAtRenames(t *testing.T) {
 	for i := range s.Instances {
 		s.Instances[i].Name = "web-" + string(rune('0'+i))
 	}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	next := edit(s, func(s *spec.Spec) {
 		for i, key := range []string{"a", "b"} {
@@ -96,10 +96,10 @@ func TestNoGuessAtRenames(t *testing.T) {
 
 // A block that did its work says nothing of what has the address now.
 func TestOldRemovedBlockLetsNothingElseGo(t *testing.T) {
-	s := crew("ann", "bob", "cid")
-	w := newWorld(t, s)
+	s := namedList("ann", "bob", "cid")
+	w := newTestFleet(t, s)
 	w.converge(s)
-	s = crew("ann", "cid")
+	s = namedList("ann", "cid")
 	w.accept(t, s) // its removed blocks name vm[1], which is cid's from now on
 	next := keyed("ann", "cid")
 	next.Removed = s.Removed
@@ -111,10 +111,10 @@ func TestOldRemovedBlockLetsNothingElseGo(t *testing.T) {
 
 // A new machine doesn't get the MAC of one that had its address before.
 func TestMACStaysWithItsMachine(t *testing.T) {
-	s := crew("ann", "bob")
-	w := newWorld(t, s)
+	s := namedList("ann", "bob")
+	w := newTestFleet(t, s)
 	w.converge(s)
-	s = crew("cid", "ann", "bob")
+	s = namedList("cid", "ann", "bob")
 	w.accept(t, s)
 	macs := map[string]bool{}
 	for _, in := range w.st.Instances.All() {
@@ -127,7 +127,7 @@ func TestMACStaysWithItsMachine(t *testing.T) {
 
 // What holds no data is the same again under its new address, and what becomes a list is the element that it is.
 func TestMovesThatNobodyWrites(t *testing.T) {
-	base := crew("ann")
+	base := namedList("ann")
 	base.Instances[0].Address = "instance.vm"
 	base.Instances[0].Attach = []spec.Attach{{Volume: "volume.home"}}
 	base.Volumes[0].Address = "volume.home"
@@ -145,11 +145,11 @@ func TestMovesThatNobodyWrites(t *testing.T) {
 			s.Pools[0].Address, s.Volumes = "pool.q", slices.Clone(s.Volumes)
 			s.Volumes[0].Pool = "pool.q"
 		}),
-		"a list of one":        crew("ann"),
-		"the second of a list": crew("bob", "ann"),
+		"a list of one":        namedList("ann"),
+		"the second of a list": namedList("bob", "ann"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, base)
+			w := newTestFleet(t, base)
 			w.converge(base)
 			was := w.identities()
 			if p := w.plan(next, Options{}); len(p.Errors) > 0 || p.Summary.Terminate > 0 {
@@ -157,7 +157,7 @@ func TestMovesThatNobodyWrites(t *testing.T) {
 			}
 			w.approve(next, Options{})
 			w.run()
-			w.settledAs(t, next, was)
+			w.checkIdentities(t, next, was)
 		})
 	}
 }

@@ -79,7 +79,7 @@ func TestRescue(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
 			s.Instances[0].Host = "host.h1"
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.converge(s)
 			if s.Instances[0].Host = ""; c.rescued {
 				w.converge(withRescue(s, spec.Rescued))
@@ -94,14 +94,14 @@ func TestRescue(t *testing.T) {
 				next = edit(next, c.edit)
 			}
 			p := w.plan(next, Options{Asks: c.asks})
-			if got := rescueStory(p); got != c.expect {
+			if got := describeRescue(p); got != c.expect {
 				t.Errorf("got %q, want %q\n%+v\n%+v", got, c.expect, p.Errors, p.Unplaced)
 			}
 		})
 	}
 }
 
-func rescueStory(p *Plan) string {
+func describeRescue(p *Plan) string {
 	var parts []string
 	for _, op := range p.Operations {
 		parts = append(parts, string(op.Action))
@@ -121,8 +121,8 @@ func rescueStory(p *Plan) string {
 // TestNothingIsBornRescued: there is nothing to rescue yet.
 func TestNothingIsBornRescued(t *testing.T) {
 	s := withRescue(fleetSpec(1, inst("a", "small")), spec.Rescued)
-	p := newWorld(t, s).plan(s, Options{})
-	if got := rescueStory(p); got != "claim "+CodeTransition {
+	p := newTestFleet(t, s).plan(s, Options{})
+	if got := describeRescue(p); got != "claim "+CodeTransition {
 		t.Errorf("got %q", got)
 	}
 }
@@ -132,11 +132,11 @@ func TestRescueNeedsRoom(t *testing.T) {
 	for pool, want := range map[int64]string{2 * 1024: CodeNoValidHost, 3 * 1024: "rescue !"} {
 		t.Run(fmt.Sprint(pool), func(t *testing.T) {
 			s := fleetSpec(1, inst("a", "small"))
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.resize(pool)
 			w.converge(s)
 			next := withRescue(s, spec.Rescued)
-			if got := rescueStory(w.plan(next, Options{})); got != want {
+			if got := describeRescue(w.plan(next, Options{})); got != want {
 				t.Fatalf("got %q, want %q", got, want)
 			}
 			if want == CodeNoValidHost {
@@ -162,11 +162,11 @@ func TestEvacuatedRescue(t *testing.T) {
 		spec.Rescued: {state.Migrate}, spec.Running: {state.Migrate, state.Unrescue},
 	} {
 		s := fleetSpec(2, inst("a", "small"))
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.converge(s)
 		w.converge(withRescue(s, spec.Rescued))
 		host := strings.TrimPrefix(string(w.at("instance.a")), "host.")
-		p := w.converge(w.die(withRescue(s, want), host))
+		p := w.converge(w.fenceHost(withRescue(s, want), host))
 		var got []state.Action
 		for _, op := range p.Operations {
 			got = append(got, op.Action)

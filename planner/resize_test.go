@@ -61,7 +61,7 @@ func TestResize(t *testing.T) {
 				s.Instances = append(s.Instances, inst("b", c.beside))
 				s.Instances[1].Host = "host.h1"
 			}
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.converge(s)
 			a, _ := w.st.Instances.Get("instance.a")
 			w.domain(a).Power = c.power
@@ -75,19 +75,19 @@ func TestResize(t *testing.T) {
 				}
 			})
 			p := w.approve(s, Options{})
-			if got := resizeStory(p); !strings.HasPrefix(got, c.want) || c.want == "" && len(p.Operations) > 0 {
+			if got := describeResize(p); !strings.HasPrefix(got, c.want) || c.want == "" && len(p.Operations) > 0 {
 				t.Errorf("got %q, want %q\n%+v %+v", got, c.want, p.Errors, p.Unplaced)
 			}
 			w.run()
 			if len(p.Errors) == 0 && len(p.Unplaced) == 0 {
-				w.settled()
+				w.checkConverged()
 			}
 		})
 	}
 }
 
-// resizeStory sums up a plan: its operations, then its lines, or the code of what it can't do.
-func resizeStory(p *Plan) string {
+// describeResize sums up a plan: its operations, then its lines, or the code of what it can't do.
+func describeResize(p *Plan) string {
 	for _, m := range p.Errors {
 		return m.Code
 	}
@@ -133,7 +133,7 @@ func TestGrowsWhileItRuns(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c.to.Address = "flavor.to"
 			s := flavored(fleetSpec(1, inst("a", "small")), c.to)
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.converge(s)
 			a, _ := w.st.Instances.Get("instance.a")
 			d := w.domain(a)
@@ -149,7 +149,7 @@ func TestGrowsWhileItRuns(t *testing.T) {
 				t.Errorf("planned %+v %+v", p.Operations, p.Changes)
 			}
 			w.run()
-			w.settled()
+			w.checkConverged()
 		})
 	}
 }
@@ -158,7 +158,7 @@ func TestGrowsWhileItRuns(t *testing.T) {
 func TestResizeCountsBothSizes(t *testing.T) {
 	s := flavored(fleetSpec(1, inst("a", "small"), inst("b", "three")),
 		spec.Flavor{Address: "flavor.ten", VCPUs: 1, RAM: 10240, Disk: 4096})
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.approve(edit(s, func(s *spec.Spec) {
 		s.Instances[0].Flavor, s.Instances[1].Flavor = "flavor.ten", "flavor.small"
@@ -179,13 +179,13 @@ func TestResizeCountsBothSizes(t *testing.T) {
 	if h, _ = w.st.Hosts.Get("host.h1"); h.Used.MemoryMiB != 10240+1024 {
 		t.Errorf("used in the end %+v", h.Used)
 	}
-	w.settled()
+	w.checkConverged()
 }
 
 // Disks don't shrink when a resize fails after it grew them. They count, and the flavor from before is still right.
 func TestFailedResizeKeepsItsDisk(t *testing.T) {
 	s := flavored(fleetSpec(1, inst("a", "small")), spec.Flavor{Address: "flavor.l", VCPUs: 2, RAM: 2048, Disk: 4096})
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.l" }), Options{})
 	id := p.Operations[0].ID
@@ -196,7 +196,7 @@ func TestFailedResizeKeepsItsDisk(t *testing.T) {
 	if in.Size != (state.Size{VCPUs: 1, MemoryMiB: 1024, DiskMiB: 4096}) || in.Flavor != "flavor.small" {
 		t.Errorf("recorded %+v %s", in.Size, in.Flavor)
 	}
-	if got := resizeStory(w.replan()); got != "resize !restart flavor small -> l, vcpus 1 -> 2, ram 1 -> 2 GiB, "+
+	if got := describeResize(w.replan()); got != "resize !restart flavor small -> l, vcpus 1 -> 2, ram 1 -> 2 GiB, "+
 		"disk 1 -> 4 GiB" {
 		t.Errorf("the next try is %q", got)
 	}
@@ -206,7 +206,7 @@ func TestFailedResizeKeepsItsDisk(t *testing.T) {
 // Five of a block are resized one at a time, as its update limit says.
 func TestResizeOfABlockKeepsItsLimit(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 5)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.approve(edit(s, func(s *spec.Spec) {
 		for i := range s.Instances {
@@ -224,13 +224,13 @@ func TestResizeOfABlockKeepsItsLimit(t *testing.T) {
 	}
 	w.finish(p.Operations[0].ID)
 	w.run()
-	w.settled()
+	w.checkConverged()
 }
 
 // When one of a block doesn't come up with its new size the others are left alone, until somebody applies again.
 func TestFailedResizeStopsTheRest(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 3)...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.approve(edit(s, func(s *spec.Spec) {
 		for i := range s.Instances {
@@ -249,14 +249,14 @@ func TestFailedResizeStopsTheRest(t *testing.T) {
 	}
 }
 
-// roomy is a fleet of one host with a guest whose machine has room for more.
-func roomy(t *testing.T, change func(*spec.Spec)) (*world, *spec.Spec) {
+// hotResizeFleet is a fleet of one host with a guest whose machine has room for more.
+func hotResizeFleet(t *testing.T, change func(*spec.Spec)) (*testFleet, *spec.Spec) {
 	t.Helper()
 	s := fleetSpec(1, inst("a", "small"))
 	if change != nil {
 		change(s)
 	}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.a")
 	d := w.domain(in)
@@ -269,7 +269,7 @@ func roomy(t *testing.T, change func(*spec.Spec)) (*world, *spec.Spec) {
 func TestRestartsWhatRefusedToGrow(t *testing.T) {
 	for name, step := range map[string]string{"refused": state.StepPlug, "not asked": ""} {
 		t.Run(name, func(t *testing.T) {
-			w, s := roomy(t, nil)
+			w, s := hotResizeFleet(t, nil)
 			p := w.approve(edit(s, func(s *spec.Spec) { s.Instances[0].Flavor = "flavor.two" }), Options{})
 			id := p.Operations[0].ID
 			w.must(state.Command{Start: &state.Start{Operation: id, Epoch: 1}})
@@ -298,7 +298,7 @@ func TestGrowsBesideOtherWork(t *testing.T) {
 		"a volume less": func(s *spec.Spec) { s.Instances[0].Attach = nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s := roomy(t, func(s *spec.Spec) {
+			w, s := hotResizeFleet(t, func(s *spec.Spec) {
 				s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 10}}
 				s.Instances[0].Attach = []spec.Attach{{Volume: "volume.v"}}
 			})
@@ -307,7 +307,7 @@ func TestGrowsBesideOtherWork(t *testing.T) {
 				t.Errorf("planned %+v %+v", p.Operations, p.Changes)
 			}
 			w.run()
-			w.settled()
+			w.checkConverged()
 		})
 	}
 }

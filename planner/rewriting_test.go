@@ -17,30 +17,32 @@ import (
 )
 
 // A rewriting says the same in other words. These are the words for one thing, of which the first is the plain one.
-type words []string
+type spellings []string
 
 var (
-	oneGiB   = words{`"1GiB"`, `"1024MiB"`, `"1 GiB"`, `1024`}
-	tenGiB   = words{`"10GiB"`, `10`, `"10240MiB"`, `"10 GiB"`}
-	poolPath = words{`"/p"`, `"/p/"`, `"//p"`, `"/srv/../p"`}
-	subnet   = words{`"fd00::/64"`, `"fd00:0::/64"`, `"FD00::/64"`, `"fd00:0:0:0::/64"`}
-	gateway  = words{`"fd00::1"`, `"fd00:0::1"`, `"FD00::0001"`}
-	fixed    = words{`"fd00::1%d"`, `"fd00:0::1%d"`, `"FD00::001%d"`}
-	mac      = words{`"52:54:00:ab:cd:0%d"`, `"52:54:00:AB:CD:0%d"`, `"52-54-00-ab-cd-0%d"`}
-	key      = words{`"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbA ops"`,
+	oneGiB   = spellings{`"1GiB"`, `"1024MiB"`, `"1 GiB"`, `1024`}
+	tenGiB   = spellings{`"10GiB"`, `10`, `"10240MiB"`, `"10 GiB"`}
+	poolPath = spellings{`"/p"`, `"/p/"`, `"//p"`, `"/srv/../p"`}
+	subnet   = spellings{`"fd00::/64"`, `"fd00:0::/64"`, `"FD00::/64"`, `"fd00:0:0:0::/64"`}
+	gateway  = spellings{`"fd00::1"`, `"fd00:0::1"`, `"FD00::0001"`}
+	fixed    = spellings{`"fd00::1%d"`, `"fd00:0::1%d"`, `"FD00::001%d"`}
+	mac      = spellings{`"52:54:00:ab:cd:0%d"`, `"52:54:00:AB:CD:0%d"`, `"52-54-00-ab-cd-0%d"`}
+	key      = spellings{`"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbA ops"`,
 		`"ssh-ed25519  AAAAC3NzaC1lZDI1NTE5AAAAIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbA\n"`,
 		`" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbGxvIGhlbA somebody else"`}
-	localFile = words{`"images/os.qcow2"`, `"./images/os.qcow2"`, `"images//os.qcow2"`, `"images/../images/os.qcow2"`}
-	remote    = words{
+	localFile = spellings{
+		`"images/os.qcow2"`, `"./images/os.qcow2"`, `"images//os.qcow2"`, `"images/../images/os.qcow2"`,
+	}
+	remote = spellings{
 		`"https://images.example.org/os.qcow2"`, `"https://Images.Example.org/os.qcow2"`,
 		`"HTTPS://images.example.org/os.qcow2"`,
 	}
-	checksum = words{
+	checksum = spellings{
 		`"sha256:` + strings.Repeat("ab", 32) + `"`, `"sha256:` + strings.Repeat("AB", 32) + `"`,
 		`"` + strings.Repeat("ab", 32) + `"`,
 	}
-	oneDay = words{`"24h"`, `"1440m"`, `"24h0m"`}
-	yes    = words{`true`, `1 == 1`, `!false`}
+	oneDay = spellings{`"24h"`, `"1440m"`, `"24h0m"`}
+	yes    = spellings{`true`, `1 == 1`, `!false`}
 )
 
 // folder is a random fleet that can be written down in several ways.
@@ -62,31 +64,31 @@ func randomFolder(r *rapid.T) folder {
 	}
 }
 
-// pen writes a folder down: plainly, or with words and an order that it picks.
-type pen struct {
+// specWriter writes a folder down: plainly, or with words and an order that it picks.
+type specWriter struct {
 	r *rapid.T // nil: plainly
 }
 
-func (p pen) say(w words) string {
+func (p specWriter) choose(w spellings) string {
 	if p.r == nil {
 		return w[0]
 	}
 	return rapid.SampledFrom([]string(w)).Draw(p.r, "word")
 }
 
-func (p pen) maybe(what string) bool { return p.r != nil && rapid.Bool().Draw(p.r, what) }
+func (p specWriter) maybe(what string) bool { return p.r != nil && rapid.Bool().Draw(p.r, what) }
 
-func (p pen) blocks(f folder) []string {
-	image := "source = " + p.say(localFile)
+func (p specWriter) blocks(f folder) []string {
+	image := "source = " + p.choose(localFile)
 	if f.url {
-		image = "source = " + p.say(remote) + "\n  checksum = " + p.say(checksum)
+		image = "source = " + p.choose(remote) + "\n  checksum = " + p.choose(checksum)
 	}
 	blocks := []string{
-		fmt.Sprintf("flavor \"s\" {\n  vcpus = 1\n  ram = %s\n  disk = %s\n}", p.say(oneGiB), p.say(tenGiB)),
-		fmt.Sprintf("pool \"p\" {\n  path = %s\n}", p.say(poolPath)),
+		fmt.Sprintf("flavor \"s\" {\n  vcpus = 1\n  ram = %s\n  disk = %s\n}", p.choose(oneGiB), p.choose(tenGiB)),
+		fmt.Sprintf("pool \"p\" {\n  path = %s\n}", p.choose(poolPath)),
 		fmt.Sprintf("network \"n\" {\n  bridge = \"br0\"\n  cidr = %s\n  gateway = %s\n}",
-			p.say(subnet), p.say(gateway)),
-		fmt.Sprintf("keypair \"k\" {\n  public_key = %s\n}", p.say(key)),
+			p.choose(subnet), p.choose(gateway)),
+		fmt.Sprintf("keypair \"k\" {\n  public_key = %s\n}", p.choose(key)),
 	}
 	name := "os"
 	if p.maybe("image renamed") {
@@ -98,20 +100,20 @@ func (p pen) blocks(f folder) []string {
 	}
 	body := []string{
 		"flavor = flavor.s", "image = image." + name, "keypair = keypair.k", "pool = pool.p",
-		"trash_retention = " + p.say(oneDay),
-		"shutdown_timeout = " + p.say(words{`"60s"`, `"1m"`}),
+		"trash_retention = " + p.choose(oneDay),
+		"shutdown_timeout = " + p.choose(spellings{`"60s"`, `"1m"`}),
 	}
 	if f.rescue {
 		body = append(body, "rescue_image = image."+name)
 	}
 	if f.locked {
-		body = append(body, `locked = "audit"`, "lifecycle {\n    prevent_destroy = "+p.say(yes)+"\n  }")
+		body = append(body, `locked = "audit"`, "lifecycle {\n    prevent_destroy = "+p.choose(yes)+"\n  }")
 	}
-	ports, first, second := p.say(words{`[80, 443]`, `[443, 80]`, `["80", 443]`}),
-		p.say(words{`"fd00::7"`, `"fd00:0::7"`}), p.say(words{`"fd00::8"`, `"FD00::8"`})
+	ports, first, second := p.choose(spellings{`[80, 443]`, `[443, 80]`, `["80", 443]`}),
+		p.choose(spellings{`"fd00::7"`, `"fd00:0::7"`}), p.choose(spellings{`"fd00::8"`, `"FD00::8"`})
 	blocks = append(blocks,
 		fmt.Sprintf("security_group \"g\" {\n  ingress {\n    protocol = \"tcp\"\n    ports = %s\n"+
-			"    cidr_blocks = [%s]\n  }\n}", ports, p.say(subnet)))
+			"    cidr_blocks = [%s]\n  }\n}", ports, p.choose(subnet)))
 	body = append(body, "security_groups = [security_group.g]")
 	if f.data {
 		body = append(body, "user_data = <<-EOT\n    #cloud-config\n    packages: [nginx]\n  EOT")
@@ -125,8 +127,8 @@ func (p pen) blocks(f folder) []string {
 	}
 	nic := func(i int) string {
 		return fmt.Sprintf("nic {\n    network = network.n\n    fixed_ip = %s\n    mac = %s\n"+
-			"    allowed_addresses = [%s]\n  }", fmt.Sprintf(p.say(fixed), i), fmt.Sprintf(p.say(mac), i),
-			p.say(words{first + ", " + second, second + ", " + first}))
+			"    allowed_addresses = [%s]\n  }", fmt.Sprintf(p.choose(fixed), i), fmt.Sprintf(p.choose(mac), i),
+			p.choose(spellings{first + ", " + second, second + ", " + first}))
 	}
 	switch {
 	case f.counted && !p.maybe("count written out"):
@@ -147,7 +149,7 @@ func (p pen) blocks(f folder) []string {
 }
 
 // write puts a folder on disk and returns what novaplan reads there.
-func (p pen) write(t *testing.T, r *rapid.T, f folder, k *seal.Key) *spec.Spec {
+func (p specWriter) write(t *testing.T, r *rapid.T, f folder, k *seal.Key) *spec.Spec {
 	blocks, files, ends := p.blocks(f), 1, "\n"
 	if p.r != nil {
 		blocks, files = rapid.Permutation(blocks).Draw(r, "blocks"), rapid.IntRange(1, 3).Draw(r, "files")
@@ -178,11 +180,11 @@ func TestRewritingsPlanNoChange(t *testing.T) {
 	k := seal.NewKey()
 	rapid.Check(t, func(r *rapid.T) {
 		f := randomFolder(r)
-		plain, odd := (pen{}).write(t, r, f, k), (pen{r}).write(t, r, f, k)
+		plain, odd := (specWriter{}).write(t, r, f, k), (specWriter{r}).write(t, r, f, k)
 		if len(odd.Moved) == 0 && rapid.Bool().Draw(r, "odd first") {
 			plain, odd = odd, plain
 		}
-		w := newWorld(r, plain)
+		w := newTestFleet(r, plain)
 		w.converge(plain)
 		p := w.plan(odd, Options{})
 		for _, ch := range p.Changes {

@@ -63,7 +63,7 @@ func TestSecurityGroupsChangeUnderTheGuest(t *testing.T) {
 		}), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, c.from)
+			w := newTestFleet(t, c.from)
 			w.converge(c.from)
 			p := w.converge(c.to)
 			if got := shown(p); got != c.want {
@@ -95,14 +95,14 @@ func TestGuestsOfBeforeStayUnguarded(t *testing.T) {
 		"in a group":      {secure(s), "nic0 port_security: false -> true; passes: everything -> egress any"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.st.Level = state.LevelEpochs // some member is of the version before
 			w.converge(s)
 			if in, _ := w.st.Instances.Get("instance.a"); in.Security != nil {
 				t.Fatalf("guarded too early: %+v", in.Security)
 			}
 			w.must(state.Command{RaiseLevel: &state.RaiseLevel{Level: state.Level}})
-			w.settled()
+			w.checkConverged()
 			if got := shown(w.converge(c.to)); got != c.want {
 				t.Errorf("%s\nwant %s", got, c.want)
 			}
@@ -113,7 +113,7 @@ func TestGuestsOfBeforeStayUnguarded(t *testing.T) {
 // TestSecurityThatFailedIsTriedAgain also when the block says again what it said before: the host may have either.
 func TestSecurityThatFailedIsTriedAgain(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	p := w.approve(secure(s, "ingress tcp/80"), Options{})
 	w.must(state.Command{Start: &state.Start{Operation: p.Operations[0].ID, Epoch: 1}})
@@ -134,7 +134,7 @@ func TestSecurityThatFailedIsTriedAgain(t *testing.T) {
 func TestSavedGuestsKeepTheirGuards(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	s.Instances[0].State = spec.Suspended
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	w.run()
 	if p := w.plan(guarded(s, spec.PortSecurityOff), Options{}); len(p.Operations) > 0 ||

@@ -44,7 +44,7 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 				spec.Flavor{Address: "flavor.same", Name: "same", VCPUs: 1, RAM: 1024, Disk: 1024})
 			s.Instances[0].TrashRetention, s.Instances[0].ShutdownTimeout = 24*time.Hour, time.Minute
 			s.Instances[0].UserData.HMAC = []byte("old")
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			w.converge(s)
 			changed := edit(s, func(s *spec.Spec) { c.change(&s.Instances[0]) })
 			p := w.approve(changed, Options{})
@@ -60,7 +60,7 @@ func TestSettingsAreRecordedOnce(t *testing.T) {
 			if slices.Contains(codes(p.Warnings), CodeFirstBoot) != c.warns {
 				t.Errorf("warnings: %+v", p.Warnings)
 			}
-			w.settled()
+			w.checkConverged()
 			again := w.plan(changed, Options{})
 			if !again.Empty() || len(again.Warnings) > 0 {
 				t.Errorf("planned again: %+v %+v", again.Changes, again.Warnings)

@@ -10,15 +10,15 @@ import (
 )
 
 // shelved has instance.a shelved.
-func shelved(t *testing.T) (*world, *spec.Spec, *state.Instance) {
-	w, s, was, _ := one(t)
+func shelved(t *testing.T) (*testFleet, *spec.Spec, *state.Instance) {
+	w, s, was, _ := singleInstance(t)
 	s = edit(s, func(s *spec.Spec) { s.Instances[0].State = spec.Shelved })
 	w.converge(s)
 	return w, s, was
 }
 
 // keepsImages has the images of instance.a in a pool of one host, and returns that.
-func (w *world) keepsImages() spec.Address {
+func (w *testFleet) keepsImages() spec.Address {
 	had, _ := w.st.Shelved.Get("instance.a")
 	local := *had
 	local.Pool.Shared = false
@@ -45,7 +45,7 @@ func TestShelvedAndBack(t *testing.T) {
 		t.Fatalf("%+v %+v", p.Operations, p.Errors)
 	}
 	w.run()
-	w.settled()
+	w.checkConverged()
 	now, _ := w.st.Instances.Get("instance.a")
 	if now.UUID != was.UUID || now.Generation <= was.Generation || !slices.Equal(now.NICs, was.NICs) ||
 		w.st.Shelved.Len() != 0 {
@@ -55,7 +55,7 @@ func TestShelvedAndBack(t *testing.T) {
 
 // TestShelvedMakesRoom: what takes the room of an instance that is being shelved comes after that.
 func TestShelvedMakesRoom(t *testing.T) {
-	w, s, _, _ := one(t)
+	w, s, _, _ := singleInstance(t)
 	full := edit(s, func(s *spec.Spec) {
 		s.Hosts = s.Hosts[:1]
 		s.Scheduler.MaxInstances = 1
@@ -74,31 +74,31 @@ func TestShelvedMakesRoom(t *testing.T) {
 // TestWhatShelvingRefuses names each case in which something could be lost or can't be.
 func TestWhatShelvingRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
-		change func(*world, *spec.Spec)
+		change func(*testFleet, *spec.Spec)
 		ask    *Ask
 		code   string
 		says   string
 	}{
-		"its images are out of reach": {func(w *world, s *spec.Spec) {
+		"its images are out of reach": {func(w *testFleet, s *spec.Spec) {
 			w.obs.Hosts[w.keepsImages()].Reachable = false
 			s.Instances[0].State = spec.Running
 		}, nil, CodeHostUnreachable, "its images are on"},
-		"its block got another name": {func(_ *world, s *spec.Spec) {
+		"its block got another name": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances[0].Address = "instance.other"
 		}, nil, CodeLikelyRename, "instance.a"},
-		"its host leaves": {func(w *world, s *spec.Spec) {
+		"its host leaves": {func(w *testFleet, s *spec.Spec) {
 			from := w.keepsImages()
 			s.Hosts = slices.DeleteFunc(s.Hosts, func(h spec.Host) bool { return h.Address == from })
 		}, nil, CodeHoldsSnapshots, "still holds images of instance.a"},
-		"it is to be forgotten": {func(_ *world, s *spec.Spec) {
+		"it is to be forgotten": {func(_ *testFleet, s *spec.Spec) {
 			s.Instances, s.Removed = nil, []spec.Removed{{From: "instance.a"}}
 		}, nil, CodeTransition, "can't be forgotten"},
-		"it must not go": {func(w *world, s *spec.Spec) {
+		"it must not go": {func(w *testFleet, s *spec.Spec) {
 			protected := edit(s, func(s *spec.Spec) { s.Instances[0].Lifecycle.PreventDestroy = true })
 			w.converge(protected)
 			s.Instances = nil
 		}, nil, CodePreventDestroy, "prevent_destroy"},
-		"reboot": {func(*world, *spec.Spec) {}, &Ask{Action: AskReboot, Instance: "instance.a"}, CodeTransition,
+		"reboot": {func(*testFleet, *spec.Spec) {}, &Ask{Action: AskReboot, Instance: "instance.a"}, CodeTransition,
 			"it is shelved"},
 	} {
 		t.Run(name, func(t *testing.T) {

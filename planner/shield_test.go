@@ -50,7 +50,7 @@ func TestOnlyWhatIsChosenIsRebuiltOrResized(t *testing.T) {
 		"all but one, on a host to vacate": {drain, Options{Exclude: []spec.Address{"instance.a"}},
 			[]spec.Address{"instance.c"}},
 	} {
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		for a := range w.obs.Hosts {
 			w.obs.Hosts[a].Inventory.Bridges = []string{"br0", "br1"}
 			w.recordHost(a)

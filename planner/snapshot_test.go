@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// taken has the record say that a snapshot was made of instance.a.
-func (w *world) taken(s state.DiskSnapshot) {
+// recordSnapshot has the record say that a snapshot was made of instance.a.
+func (w *testFleet) recordSnapshot(s state.DiskSnapshot) {
 	s.Host, s.Instance = w.at("instance.a"), "instance.a"
 	s.Disk = state.Disk{Path: "/p/" + string(s.Address), Format: "qcow2", Bytes: 3 << 30}
 	w.st.Snapshots = w.st.Snapshots.With(string(s.Address), &s)
@@ -19,7 +19,7 @@ func (w *world) taken(s state.DiskSnapshot) {
 // TestSnapshotComesFirst: what else a plan does to the instance, also its end, waits for the snapshot, and so does what
 // is built from it.
 func TestSnapshotComesFirst(t *testing.T) {
-	w, s, _, _ := one(t)
+	w, s, _, _ := singleInstance(t)
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		s.Snapshots = []spec.Snapshot{{Address: "snapshot.last", Name: "last", Instance: "instance.a"}}
 		copied := inst("b", "small")
@@ -39,14 +39,14 @@ func TestSnapshotComesFirst(t *testing.T) {
 // TestSnapshotIsKept: it outlives its instance, needs a flavor that is large enough, holds its host, and goes with its
 // block.
 func TestSnapshotIsKept(t *testing.T) {
-	w, s, _, _ := one(t)
+	w, s, _, _ := singleInstance(t)
 	with := edit(s, func(s *spec.Spec) {
 		s.Snapshots = []spec.Snapshot{{Address: "snapshot.x", Name: "x", Instance: "instance.gone"}}
 	})
 	if p := w.plan(with, Options{}); !slices.Equal(codes(p.Errors), []string{CodeNoInstance}) {
 		t.Errorf("of an instance that there isn't: %+v", p.Errors)
 	}
-	w.taken(state.DiskSnapshot{Address: "snapshot.x", Asked: true})
+	w.recordSnapshot(state.DiskSnapshot{Address: "snapshot.x", Asked: true})
 	if p := w.plan(s, Options{}); !p.Empty() {
 		t.Errorf("one that a command asked for is given up: %+v", p.Changes)
 	}
@@ -61,7 +61,7 @@ func TestSnapshotIsKept(t *testing.T) {
 	if !slices.Equal(codes(p.Errors), []string{CodeFlavorTooSmall}) {
 		t.Errorf("a disk of 1 GiB takes an image of 3: %+v", p.Errors)
 	}
-	w.taken(state.DiskSnapshot{Address: "snapshot.x"})
+	w.recordSnapshot(state.DiskSnapshot{Address: "snapshot.x"})
 	if p := w.plan(s, Options{}); !slices.Equal(p.Discard, []spec.Address{"snapshot.x"}) || Judge(p, Policy{}).Auto {
 		t.Errorf("without its block it stays, or goes unasked: %+v", p.Discard)
 	}
@@ -72,7 +72,7 @@ func TestSnapshotIsKept(t *testing.T) {
 func TestCopyMakesNoRoom(t *testing.T) {
 	s := fleetSpec(2, inst("a", "big"), inst("leaves", "three"))
 	s.Instances[0].Host, s.Instances[1].Host = "host.h1", "host.h1"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	with := edit(s, func(s *spec.Spec) {
 		s.Snapshots = []spec.Snapshot{{Address: "snapshot.x", Name: "x", Instance: "instance.a"}}
@@ -95,7 +95,7 @@ func TestCopyMakesNoRoom(t *testing.T) {
 func TestSnapshotOfOneInstance(t *testing.T) {
 	const which = "Say which: instance.web[0], instance.web[1]"
 	s := fleetSpec(2, append(many("web", "small", 2), inst("a", "small"))...)
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	for name, c := range map[string]struct {
 		asks []Ask
@@ -129,9 +129,9 @@ func TestSnapshotOfOneInstance(t *testing.T) {
 // TestDestroyLeavesSnapshots that were asked for, with their host, and says so without an error.
 func TestDestroyLeavesSnapshots(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
-	w.taken(state.DiskSnapshot{Address: "snapshot.x", Asked: true})
+	w.recordSnapshot(state.DiskSnapshot{Address: "snapshot.x", Asked: true})
 	p := w.plan(s, Options{Destroy: true})
 	if len(p.Errors) > 0 || !slices.Equal(codes(p.Warnings), []string{CodeHoldsSnapshots}) ||
 		!strings.Contains(p.Warnings[0].Summary, "h1 stays claimed: it has snapshot.x") || p.Summary.Terminate != 1 {

@@ -11,7 +11,7 @@ import (
 )
 
 // fill shows what the pool of every host has besides.
-func (w *world) fill(pool state.PoolInventory) {
+func (w *testFleet) fill(pool state.PoolInventory) {
 	for a, o := range w.obs.Hosts {
 		pool.Path = "/p"
 		o.Inventory.Pools = []state.PoolInventory{pool}
@@ -20,7 +20,7 @@ func (w *world) fill(pool state.PoolInventory) {
 }
 
 // wrote gives each instance disks, and shows them to be written so far.
-func (w *world) wrote(mib int64) {
+func (w *testFleet) wrote(mib int64) {
 	w.obs.Written = map[string]int64{}
 	for _, in := range w.st.Instances.All() {
 		disks := []state.Disk{{Role: "root", Path: "/p/" + in.UUID, Format: "qcow2"}}
@@ -54,7 +54,7 @@ func TestWhatOthersTakeIsNotPromised(t *testing.T) {
 	} {
 		s := fleetSpec(2, many("web", "small", 6)...)
 		s.Scheduler.Ratios.Disk = tc.ratio
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.fill(tc.pool)
 		p := w.approve(s, Options{})
 		says := ""
@@ -79,7 +79,7 @@ func TestTrashKeepsItsSpace(t *testing.T) {
 		creates int
 	}{{0, 3}, {300, 2}, {1024, 0}} {
 		s := fleetSpec(2, many("web", "small", 4)...)
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.resize(4096)
 		w.converge(s)
 		w.wrote(tc.written)
@@ -101,7 +101,7 @@ func TestWhatIsWrittenDecidesNoPlace(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 3)...)
 	s.Pools[0].Shared = false
 	s.Scheduler.Multipliers = map[string]float64{"disk": 1, "ram": 0, "cpu": 0}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	next := edit(s, func(s *spec.Spec) {
 		s.Instances = slices.Concat(s.Instances[:2], many("late", "small", 1))
@@ -135,21 +135,21 @@ func TestNoCoresLeft(t *testing.T) {
 	for reserved, want := range map[int]int{7: 1, 8: 0, 9: 0} {
 		s := fleetSpec(1, inst("a", "small"))
 		s.Hosts[0].ReservedCPUs = reserved
-		if p := newWorld(t, s).plan(s, Options{}); p.Summary.Create != want ||
+		if p := newTestFleet(t, s).plan(s, Options{}); p.Summary.Create != want ||
 			want == 0 && !strings.Contains(p.Unplaced[0].Reason.Message, "1 compute") {
 			t.Errorf("%d of 8 cores are reserved: %+v %+v", reserved, p.Summary, p.Unplaced)
 		}
 	}
 	s := fleetSpec(1, inst("a", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.obs.Hosts["host.h1"].Inventory.VCPUs = 0
 	if p := w.plan(s, Options{}); p.Summary.Create != 1 {
 		t.Errorf("a host that reports no cores: %+v", p.Unplaced)
 	}
 }
 
-// wroteAtHome is wrote for pools that each host has for itself.
-func (w *world) wroteAtHome(mib int64) {
+// wroteLocally is wrote for pools that each host has for itself.
+func (w *testFleet) wroteLocally(mib int64) {
 	w.wrote(mib)
 	for a, o := range w.obs.Hosts {
 		o.Written = w.obs.Written
@@ -166,10 +166,10 @@ func TestSourceKeepsItsSpace(t *testing.T) {
 		s := imageFleet(2, false, inst("a", "small"))
 		s.Instances[0].Host, s.Instances[0].State = "host.h1", spec.Stopped
 		s.Instances[0].Resize = &spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour}
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.resize(1024)
 		w.converge(s)
-		w.wroteAtHome(tc.written)
+		w.wroteLocally(tc.written)
 		p := w.plan(edit(s, func(s *spec.Spec) {
 			b := inst("b", "small")
 			b.Pool, b.Host = "pool.p", "host.h1"
@@ -185,9 +185,9 @@ func TestSourceKeepsItsSpace(t *testing.T) {
 // TestKeptCopiesKeepTheirSpace: when an instance goes whose last resize nobody has confirmed, the copies from before go
 // to the trash too.
 func TestKeptCopiesKeepTheirSpace(t *testing.T) {
-	w, s := waiting(t, spec.RevertResize)
+	w, s := unconfirmedResize(t, spec.RevertResize)
 	w.resize(2048)
-	w.wroteAtHome(1024)
+	w.wroteLocally(1024)
 	w.obs.Hosts["host.h1"].Written["/p/kept.qcow2"] = 1024
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		b := inst("b", "small")

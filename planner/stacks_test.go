@@ -9,7 +9,7 @@ import (
 func TestAnotherStackEndsNothing(t *testing.T) {
 	s := fleetSpec(2, inst("db", "small"), inst("web", "small"))
 	s.Stack = "base"
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	other := fleetSpec(2, inst("prometheus", "small"))
 	other.Stack = "monitoring"

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -23,8 +24,8 @@ func TestTargetSpec(t *testing.T) {
 	proposed.Aggregates = []spec.Aggregate{{Address: "aggregate.g", Hosts: []spec.Address{"host.n", "host.h1"}}}
 
 	recorded := edit(proposed, func(s *spec.Spec) {
-		s.Zones = keep(s.Zones, func(z *spec.Zone) bool { return z.Address != "zone.z" })
-		s.Hosts = keep(s.Hosts, func(h *spec.Host) bool { return h.Address != "host.n" })
+		s.Zones = slices.DeleteFunc(slices.Clone(s.Zones), func(z spec.Zone) bool { return z.Address == "zone.z" })
+		s.Hosts = slices.DeleteFunc(slices.Clone(s.Hosts), func(h spec.Host) bool { return h.Address == "host.n" })
 		s.Instances, s.Aggregates = nil, nil
 	})
 	moved := edit(proposed, func(s *spec.Spec) { // n is there, in the zone of the others
@@ -85,7 +86,7 @@ func TestTargetSpec(t *testing.T) {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 			for _, h := range got.Hosts {
-				if h.Zone != "" && !addressesOf(got)[h.Zone] {
+				if h.Zone != "" && !refs.Declared(got)[h.Zone] {
 					t.Errorf("%s names %s, which isn't there", h.Address, h.Zone)
 				}
 			}
@@ -125,7 +126,7 @@ func TestTargetKeepsSecurityGroups(t *testing.T) {
 		"removed without who it is with": {guarded, plain, Options{Target: []spec.Address{"security_group.web"}}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, c.base)
+			w := newTestFleet(t, c.base)
 			w.converge(c.base)
 			w.approve(c.proposed, c.o)
 			w.run()
@@ -177,7 +178,7 @@ func TestTargetWithRenames(t *testing.T) {
 			"network.lan", "network.home",
 		} {
 			for _, o := range []Options{{Target: []spec.Address{a}}, {Exclude: []spec.Address{a}}} {
-				w := newWorld(t, was)
+				w := newTestFleet(t, was)
 				w.converge(was)
 				p := w.plan(next, o)
 				created := 0
@@ -211,8 +212,8 @@ func TestExcludedKeepsWhatItNeeds(t *testing.T) {
 	with.Networks = append(with.Networks, spec.Network{Address: "network.old"})
 	with.SecurityGroups = append(with.SecurityGroups, spec.SecurityGroup{Address: "security_group.old"})
 	with.Volumes = append(with.Volumes, spec.Volume{Address: "volume.old", Pool: "pool.volumes"})
-	got := addressesOf(TargetSpec(with, fleetSpec(1), nil, []spec.Address{"instance.db"}))
-	for _, a := range append(named(&db), "pool.volumes") {
+	got := refs.Declared(TargetSpec(with, fleetSpec(1), nil, []spec.Address{"instance.db"}))
+	for _, a := range append(refs.Of(&db), "pool.volumes") {
 		if a != "" && !got[a] {
 			t.Errorf("%s is gone", a)
 		}

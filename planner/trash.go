@@ -8,36 +8,37 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Emptying is somebody's word that things in the trash are deleted now and not when their retention is over.
-type Emptying struct {
-	Trash     []string // ids
+// PurgeRequest asks to delete trash entries now, before their retention ends.
+type PurgeRequest struct {
+	Trash     []string // the IDs of the entries
 	Confirmed string   // the name that was typed; see state.EmptyTrash
 	By        string
 	Request   string
 	Origin    string
 }
 
-// Emptied is what became of it.
-type Emptied struct {
+// PurgeResult is the outcome of a PurgeRequest.
+type PurgeResult struct {
 	Deleted []string
-	Kept    map[string]string // why, by id: something stands on it, or it can't be reached now
+	Kept    map[string]string // the reason by ID: another disk is based on it, or it is unreachable
 }
 
-// Waste is something in the trash, as people want to know it.
-type Waste struct {
+// TrashItem is a trash entry, described for the user.
+type TrashItem struct {
 	*state.Trash
-	What  string // that it was
-	Back  string // the command that brings it back, "" for none
-	Why   string // there is none
-	Bytes int64  // that its files take; what they could grow to when nobody can say
+	What  string // a description, such as "deleted volume"
+	Back  string // the command that restores it, or ""
+	Why   string // why Back is empty
+	Bytes int64  // the size of its files, or their capacity if that is unknown
 }
 
-// InTrash lists what is in the trash, by address and then the newest first, with the way back of each.
-func InTrash(st state.State, now time.Time) []Waste {
-	w := waysBack{
+// InTrash lists the trash by address, the newest first, with the command that restores each entry.
+func InTrash(st state.State, now time.Time) []TrashItem {
+	w := restoreAdvisor{
 		st: st, now: now, alive: map[string]spec.Address{}, last: map[spec.Address]*state.Trash{},
 		root: map[string]*state.Trash{},
 	}
@@ -45,29 +46,29 @@ func InTrash(st state.State, now time.Time) []Waste {
 		w.alive[in.UUID] = in.Address
 	}
 	for _, t := range st.Trash.All() {
-		if last := w.last[t.Instance]; t.ID == t.UUID && (last == nil || newer(t, last)) {
+		if last := w.last[t.Instance]; t.ID == t.UUID && (last == nil || input.TrashedLater(t, last)) {
 			w.last[t.Instance] = t
 		}
-		if last := w.root[t.UUID]; t.Replaced() && !t.Over(now) && (last == nil || newer(t, last)) {
+		if last := w.root[t.UUID]; t.Replaced() && !t.Over(now) && (last == nil || input.TrashedLater(t, last)) {
 			w.root[t.UUID] = t
 		}
 	}
-	all := make([]Waste, 0, st.Trash.Len())
+	all := make([]TrashItem, 0, st.Trash.Len())
 	for _, t := range st.Trash.All() {
-		x := Waste{Trash: t, What: whatWas(t)}
+		x := TrashItem{Trash: t, What: describeTrash(t)}
 		for _, d := range t.Disks {
 			x.Bytes += d.Bytes
 		}
-		x.Back, x.Why = w.of(t)
+		x.Back, x.Why = w.commandFor(t)
 		all = append(all, x)
 	}
-	slices.SortFunc(all, func(a, b Waste) int {
-		return cmp.Or(strings.Compare(string(a.Instance), string(b.Instance)), newestFirst(a.Trash, b.Trash))
+	slices.SortFunc(all, func(a, b TrashItem) int {
+		return cmp.Or(strings.Compare(string(a.Instance), string(b.Instance)), input.NewestFirst(a.Trash, b.Trash))
 	})
 	return all
 }
 
-func whatWas(t *state.Trash) string {
+func describeTrash(t *state.Trash) string {
 	switch {
 	case t.Volume != nil:
 		return "deleted volume"
@@ -85,17 +86,18 @@ func whatWas(t *state.Trash) string {
 	return "old " + strings.Join(roles, ", ")
 }
 
-// waysBack knows what is needed to say how something comes back.
-type waysBack struct {
+// restoreAdvisor works out how a trash entry can be restored.
+type restoreAdvisor struct {
 	st    state.State
 	now   time.Time
-	alive map[string]spec.Address       // by UUID
-	last  map[spec.Address]*state.Trash // lives that ended
+	alive map[string]spec.Address       // the existing instances, by UUID
+	last  map[spec.Address]*state.Trash // the last life at each address
 	root  map[string]*state.Trash       // the last root disk that was replaced, by UUID
 }
 
-func (w *waysBack) of(t *state.Trash) (command, why string) {
-	_, there := w.st.Instances.Get(string(t.Instance))
+// commandFor returns the command that restores an entry, or the reason why there is none.
+func (w *restoreAdvisor) commandFor(t *state.Trash) (command, reason string) {
+	_, exists := w.st.Instances.Get(string(t.Instance))
 	_, volume := w.st.Volumes.Get(string(t.Instance))
 	_, shelved := w.st.Shelved.Get(string(t.Instance))
 	switch {
@@ -104,16 +106,16 @@ func (w *waysBack) of(t *state.Trash) (command, why string) {
 	case t.Doubted:
 		return "", "`novaplan takeover` first"
 	case t.Replaced():
-		return w.ofRoot(t)
+		return w.commandForRoot(t)
 	case t.ID != t.UUID || t.Was == nil && t.Volume == nil:
 		return "", "only by hand, from its file"
-	case there || volume || shelved || w.last[t.Instance] != t:
+	case exists || volume || shelved || w.last[t.Instance] != t:
 		return "", fmt.Sprintf("there was another %s since", t.Instance)
 	}
 	return fmt.Sprintf("novaplan undelete '%s'", t.Instance), ""
 }
 
-func (w *waysBack) ofRoot(t *state.Trash) (command, why string) {
+func (w *restoreAdvisor) commandForRoot(t *state.Trash) (command, reason string) {
 	address, lives := w.alive[t.UUID]
 	switch {
 	case !lives:

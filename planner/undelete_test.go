@@ -15,7 +15,7 @@ import (
 func TestUndelete(t *testing.T) {
 	for name, taken := range map[string]bool{"its address is free": false, "its address is taken": true} {
 		t.Run(name, func(t *testing.T) {
-			w, s, was, _ := one(t)
+			w, s, was, _ := singleInstance(t)
 			disks := []state.Disk{{Role: "root", Path: "/p/root.qcow2"}}
 			with := *was
 			with.Disks, with.TrashRetention = disks, 24*time.Hour
@@ -33,7 +33,7 @@ func TestUndelete(t *testing.T) {
 				t.Fatalf("%+v %+v", p.Operations, p.Errors)
 			}
 			w.run()
-			w.settled()
+			w.checkConverged()
 			now, _ := w.st.Instances.Get("instance.a")
 			if now.UUID != was.UUID || now.Generation <= was.Generation || !slices.Equal(now.Disks, disks) ||
 				w.st.Trash.Len() != 0 {
@@ -58,7 +58,7 @@ func TestWhatCanNotBeUndeleted(t *testing.T) {
 		"its disks are being deleted": {block: true, later: 25 * time.Hour, code: CodeNotInTrash, says: "no disks"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, s, was, _ := one(t)
+			w, s, was, _ := singleInstance(t)
 			with := *was
 			with.Disks, with.TrashRetention = []state.Disk{{Role: "root", Path: "/p/root.qcow2"}}, 24*time.Hour
 			w.st.Instances = w.st.Instances.With("instance.a", &with)
@@ -79,14 +79,14 @@ func TestWhatCanNotBeUndeleted(t *testing.T) {
 	}
 }
 
-// terminated returns a world whose instances had disks and are in the trash, and the spec that has them.
-func terminated(t *testing.T, n int) (*world, *spec.Spec) {
+// terminated returns a fleet whose instances had disks and are in the trash, and the spec that has them.
+func terminated(t *testing.T, n int) (*testFleet, *spec.Spec) {
 	t.Helper()
 	s := fleetSpec(2, many("web", "small", n)...)
 	for i := range s.Instances {
 		s.Instances[i].TrashRetention = spec.DefaultTrashRetention
 	}
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	for a, in := range w.st.Instances.All() {
 		built := *in
@@ -108,7 +108,7 @@ func TestUndeleteBlock(t *testing.T) {
 		t.Fatalf("%+v, %v", p.Operations, p.Blocked())
 	}
 	w.run()
-	w.settled()
+	w.checkConverged()
 	if p := w.plan(s, o); p.Blocked() == nil {
 		t.Errorf("nothing is left to undelete, and nobody says so: %+v", p)
 	}

@@ -15,7 +15,7 @@ func TestUndeleteVolume(t *testing.T) {
 				TrashRetention: spec.DefaultTrashRetention},
 		}
 	})
-	w := newWorld(t, with)
+	w := newTestFleet(t, with)
 	gone := edit(with, func(s *spec.Spec) { s.Volumes = nil })
 	undelete := func() *state.Volume {
 		t.Helper()
@@ -25,7 +25,7 @@ func TestUndeleteVolume(t *testing.T) {
 			t.Fatalf("%+v %+v", p.Operations, p.Errors)
 		}
 		w.run()
-		w.settled()
+		w.checkConverged()
 		v, _ := w.st.Volumes.Get("volume.data")
 		return v
 	}
@@ -56,7 +56,7 @@ func TestDeletedVolumeWithASuccessor(t *testing.T) {
 	}
 	none := fleetSpec(2)
 	with := edit(none, func(s *spec.Spec) { s.Volumes = []spec.Volume{data} })
-	w := newWorld(t, with)
+	w := newTestFleet(t, with)
 	w.converge(with)
 	first, _ := w.st.Volumes.Get("volume.data")
 	w.converge(none)
@@ -84,7 +84,7 @@ func TestDeletedVolumeWithASuccessor(t *testing.T) {
 	}))
 	w.approve(edit(none, func(s *spec.Spec) { s.Volumes = []spec.Volume{data, other} }), o)
 	w.run()
-	w.settled()
+	w.checkConverged()
 	if back, ok := w.st.Volumes.Get("volume.data"); !ok || back.UUID != first.UUID || w.st.Volumes.Len() != 2 {
 		t.Errorf("%+v came back, want %+v", back, first)
 	}
@@ -98,7 +98,7 @@ func TestUndeleteVolumeInAFullPool(t *testing.T) {
 				TrashRetention: spec.DefaultTrashRetention},
 		}
 	})
-	w := newWorld(t, with)
+	w := newTestFleet(t, with)
 	w.resize(10000)
 	w.converge(with)
 	w.converge(edit(with, func(s *spec.Spec) { s.Volumes = nil }))
@@ -111,7 +111,7 @@ func TestUndeleteVolumeInAFullPool(t *testing.T) {
 		t.Fatalf("%+v %+v", p.Operations, p.Errors)
 	}
 	w.run()
-	w.settled()
+	w.checkConverged()
 }
 
 // An instance that can't come back brings nothing back: with its block in force a controller would make a new one, with
@@ -125,7 +125,7 @@ func TestUndeleteAllOrNothing(t *testing.T) {
 		s.Instances[0].Attach = []spec.Attach{{Volume: "volume.data"}}
 		s.Instances[0].TrashRetention = spec.DefaultTrashRetention
 	})
-	w := newWorld(t, with)
+	w := newTestFleet(t, with)
 	w.converge(with)
 	in, _ := w.st.Instances.Get("instance.a")
 	built := *in

@@ -34,7 +34,7 @@ func TestNothingNewWhileAHostIsUnread(t *testing.T) {
 		{"it answers, and has somebody's domain", &HostObservation{Reachable: true, Claimed: true,
 			Domains: []Domain{{UUID: "u", Name: "own"}}}, 3, 0},
 	} {
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.converge(s)
 		w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{"host.h3"}}})
 		if tc.seen != nil {
@@ -66,7 +66,7 @@ func TestWhatTheRecordSawEndMayComeAgain(t *testing.T) {
 		web := inst("web", "small")
 		web.NICs[0].FixedIP = tc.ip
 		s := fleetSpec(2, web)
-		w := newWorld(t, s)
+		w := newTestFleet(t, s)
 		w.converge(s)
 		w.converge(fleetSpec(2))
 		w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{"host.h2"}}})
@@ -81,7 +81,7 @@ func TestWhatTheRecordSawEndMayComeAgain(t *testing.T) {
 // TestNothingIsRestoredBesideAnUnreadHost: what is missing may run there.
 func TestNothingIsRestoredBesideAnUnreadHost(t *testing.T) {
 	s := fleetSpec(2, inst("web", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.web")
 	other := spec.Address("host.h1")
@@ -100,13 +100,13 @@ func TestNothingIsRestoredBesideAnUnreadHost(t *testing.T) {
 }
 
 // outdate takes the record up as one from an archive.
-func (w *world) outdate(unread ...spec.Address) {
+func (w *testFleet) outdate(unread ...spec.Address) {
 	w.t.Helper()
 	w.must(state.Command{Outdate: &state.Outdate{Why: "the record was restored", Unread: unread, Incomplete: true}})
 }
 
 // beginCreates does what comes before creates, and begins the first of them.
-func (w *world) beginCreates() {
+func (w *testFleet) beginCreates() {
 	w.t.Helper()
 	for w.st.Instances.Len() == 0 {
 		for _, id := range w.pending() {
@@ -125,13 +125,13 @@ func (w *world) beginCreates() {
 func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
-		before func(*world, *spec.Spec)
+		before func(*testFleet, *spec.Spec)
 	}{
-		{"in flight", func(w *world, s *spec.Spec) {
+		{"in flight", func(w *testFleet, s *spec.Spec) {
 			w.approve(s, Options{})
 			w.beginCreates()
 		}},
-		{"ended and made again", func(w *world, s *spec.Spec) {
+		{"ended and made again", func(w *testFleet, s *spec.Spec) {
 			w.converge(s)
 			w.converge(edit(s, func(s *spec.Spec) { s.Instances = nil }))
 		}},
@@ -140,7 +140,7 @@ func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 			web := inst("web", "small")
 			web.NICs[0].FixedIP = "10.0.0.9" // it needs no address of a pool
 			s := fleetSpec(2, web)
-			w := newWorld(t, s)
+			w := newTestFleet(t, s)
 			tc.before(w, s)
 			w.outdate()
 			for _, h := range w.obs.Hosts {
@@ -157,7 +157,7 @@ func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 // TestGuestOfAnAbandonedCreateIsOurs: it is off where it was being made, and that is no leftover of a former life.
 func TestGuestOfAnAbandonedCreateIsOurs(t *testing.T) {
 	s := fleetSpec(1, inst("web", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.approve(s, Options{})
 	w.beginCreates()
 	in, _ := w.st.Instances.Get("instance.web")
@@ -176,7 +176,7 @@ func TestGuestOfAnAbandonedCreateIsOurs(t *testing.T) {
 func TestMissingIsNotRestoredBesideAnOutdatedHost(t *testing.T) {
 	s := fleetSpec(2, inst("web", "small"))
 	s.Pools[0].Shared = false
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.web")
 	w.drop(in.Host, in.UUID)
@@ -192,7 +192,7 @@ func TestMissingIsNotRestoredBesideAnOutdatedHost(t *testing.T) {
 // TestHostThatTheArchiveDoesNotKnow: it joined later, and holds what was made there since.
 func TestHostThatTheArchiveDoesNotKnow(t *testing.T) {
 	old := fleetSpec(2, inst("web", "small"))
-	w := newWorld(t, old)
+	w := newTestFleet(t, old)
 	w.converge(old)
 	w.outdate()
 	w.must(state.Command{Survey: &state.Survey{Read: []spec.Address{"host.h1", "host.h2"}}})
@@ -215,13 +215,13 @@ func TestHostThatTheArchiveDoesNotKnow(t *testing.T) {
 func TestHostThatAnsweredOnce(t *testing.T) {
 	web, db := inst("web", "small"), inst("db", "small")
 	db.NICs[0].FixedIP = "10.0.0.9" // it needs no address of a pool
-	for name, look := range map[string]func(*world){
-		"looked at": func(w *world) { w.recordHost("host.h3") },
-		"taken over": func(w *world) {
+	for name, look := range map[string]func(*testFleet){
+		"looked at": func(w *testFleet) { w.recordHost("host.h3") },
+		"taken over": func(w *testFleet) {
 			w.must(state.Command{Survey: &state.Survey{Unread: []spec.Address{"host.h3"}}})
 		},
 	} {
-		w := newWorld(t, fleetSpec(2))
+		w := newTestFleet(t, fleetSpec(2))
 		w.converge(fleetSpec(2, web, db))
 		w.converge(fleetSpec(2, web))
 		w.outdate()
@@ -242,7 +242,7 @@ func TestHostThatAnsweredOnce(t *testing.T) {
 // TestMissingIsNotRestoredBesideItsSuccessor: the life that is recorded has ended since the archive was saved.
 func TestMissingIsNotRestoredBesideItsSuccessor(t *testing.T) {
 	s := fleetSpec(2, inst("web", "small"))
-	w := newWorld(t, s)
+	w := newTestFleet(t, s)
 	w.converge(s)
 	in, _ := w.st.Instances.Get("instance.web")
 	w.outdate()

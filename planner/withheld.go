@@ -5,13 +5,16 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Withheld returns the blocks that have to wait for somebody's word, so that the rest of a plan can go ahead without
-// them (Options.Exclude): those that would lose or interrupt something, and whatever belongs together with them. base
-// is the spec in force, proposed the one that p is for. It returns nil when all of p waits: above the cap, when nothing
-// goes by itself, and when it can't be carried out as it is.
+// Withheld returns the blocks that need manual approval, so that the rest of a plan can go ahead with them in
+// Options.Exclude. These are the blocks that would lose or interrupt something, and those tied to them. base is the
+// spec in force, and proposed is the one that p was computed for.
+//
+// It returns nil if the whole plan must wait: it exceeds the cap, the policy approves nothing automatically, or an
+// error blocks it.
 func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address {
 	if policy.Auto != AutoSafe && policy.Auto != "" || base == nil || proposed == nil {
 		return nil
@@ -21,7 +24,7 @@ func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address 
 	}
 	var held []spec.Address
 	for i := range p.Changes {
-		if ch := &p.Changes[i]; needsWord(ch) {
+		if ch := &p.Changes[i]; needsApproval(ch) {
 			held = append(held, ch.Address)
 		}
 	}
@@ -32,20 +35,20 @@ func Withheld(p *Plan, policy Policy, base, proposed *spec.Spec) []spec.Address 
 	t := ties{}
 	changed := changedBlocks(base, proposed)
 	for _, s := range []*spec.Spec{base, proposed} {
-		t.add(s, changed)
+		t.addSpec(s, changed)
 	}
-	return t.reach(held)
+	return t.reachableFrom(held)
 }
 
-// needsWord reports whether a change is one that AutoSafe leaves to somebody; see unsafe.
-func needsWord(ch *Change) bool {
-	return deedOf(ch) != "" || ch.Action == ActDeleteVolume || ch.Action == ActDetach ||
+// needsApproval reports whether AutoSafe requires manual approval of a change; see describeUnsafe.
+func needsApproval(ch *Change) bool {
+	return harmOf(ch) != "" || ch.Action == ActDeleteVolume || ch.Action == ActDetach ||
 		ch.Reason.Code == ReasonSuccessor && ch.Action != ActContinue
 }
 
-// ties say which blocks can't be decided about apart. Instances are tied as whole blocks, to each other by what both
-// have or want: a group, a volume, an address, a name, a flavor or an image that changes. What isn't the address of a
-// block begins with a space.
+// ties is an undirected graph of the blocks that must be approved together. Instance blocks are tied through what they
+// share: a group, volume, IP address or name, or an edited flavor or image. Nodes that are not block addresses begin
+// with a space.
 type ties map[spec.Address]map[spec.Address]bool
 
 func (t ties) tie(a, b spec.Address) {
@@ -57,11 +60,11 @@ func (t ties) tie(a, b spec.Address) {
 	}
 }
 
-func (t ties) add(s *spec.Spec, changed map[spec.Address]bool) {
+func (t ties) addSpec(s *spec.Spec, changed map[spec.Address]bool) {
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		block := in.Address.Block()
-		for _, a := range named(in) {
+		for _, a := range refs.Of(in) {
 			if a != "" && (changed[a] || a.Kind() == "server_group" || a.Kind() == "volume") && a.Kind() != "host" &&
 				a.Kind() != "zone" {
 				t.tie(block, a)
@@ -92,8 +95,8 @@ func (t ties) add(s *spec.Spec, changed map[spec.Address]bool) {
 	}
 }
 
-// reach lists what is tied to any of some blocks, these included.
-func (t ties) reach(from []spec.Address) []spec.Address {
+// reachableFrom lists the given blocks and all that are tied to them, directly or not.
+func (t ties) reachableFrom(from []spec.Address) []spec.Address {
 	found := map[spec.Address]bool{}
 	var next []spec.Address
 	visit := func(a spec.Address) {
@@ -116,22 +119,22 @@ func (t ties) reach(from []spec.Address) []spec.Address {
 	return slices.Sorted(maps.Keys(found))
 }
 
-// changedBlocks are the blocks, instances and hosts aside, that two specs don't say the same of.
+// changedBlocks returns the blocks, other than instances and hosts, that differ between two specs.
 func changedBlocks(one, other *spec.Spec) map[spec.Address]bool {
 	changed := map[spec.Address]bool{}
-	compare(changed, one.Flavors, other.Flavors)
-	compare(changed, one.Images, other.Images)
-	compare(changed, one.Networks, other.Networks)
-	compare(changed, one.Pools, other.Pools)
-	compare(changed, one.Groups, other.Groups)
-	compare(changed, one.Volumes, other.Volumes)
-	compare(changed, one.Snapshots, other.Snapshots)
-	compare(changed, one.Keypairs, other.Keypairs)
-	compare(changed, one.SecurityGroups, other.SecurityGroups)
+	markChanged(changed, one.Flavors, other.Flavors)
+	markChanged(changed, one.Images, other.Images)
+	markChanged(changed, one.Networks, other.Networks)
+	markChanged(changed, one.Pools, other.Pools)
+	markChanged(changed, one.Groups, other.Groups)
+	markChanged(changed, one.Volumes, other.Volumes)
+	markChanged(changed, one.Snapshots, other.Snapshots)
+	markChanged(changed, one.Keypairs, other.Keypairs)
+	markChanged(changed, one.SecurityGroups, other.SecurityGroups)
 	return changed
 }
 
-func compare[T any, B spec.Block[T]](changed map[spec.Address]bool, one, other []T) {
+func markChanged[T any, B spec.Block[T]](changed map[spec.Address]bool, one, other []T) {
 	was := make(map[spec.Address]*T, len(one))
 	for i := range one {
 		a := B(&one[i]).Head().Address
@@ -139,14 +142,14 @@ func compare[T any, B spec.Block[T]](changed map[spec.Address]bool, one, other [
 	}
 	for i := range other {
 		a := B(&other[i]).Head().Address
-		if changed[a] = was[a] == nil || !sameBut(*was[a], other[i]); !changed[a] {
+		if changed[a] = was[a] == nil || !equalExceptSource(*was[a], other[i]); !changed[a] {
 			delete(changed, a)
 		}
 	}
 }
 
-// sameBut compares two blocks without regard to where they are written.
-func sameBut[T any](a, b T) bool {
+// equalExceptSource compares two blocks without regard to where they are written.
+func equalExceptSource[T any](a, b T) bool {
 	for _, v := range []reflect.Value{reflect.ValueOf(&a).Elem(), reflect.ValueOf(&b).Elem()} {
 		if source := v.FieldByName("Source"); source.IsValid() && source.Type() == reflect.TypeFor[spec.Source]() {
 			source.SetZero()

@@ -18,6 +18,9 @@ const module = "github.com/novaplan/novaplan/"
 // cmd is the prefix of the packages below the command.
 const cmd = "cmd/novaplan/"
 
+// inPlanner is the folder of the planner's own packages.
+const inPlanner = "planner/internal/"
+
 // rooms lists, per folder, the folders of this module it may import. A folder stands for everything
 // below it that has no entry of its own. What is not listed may import nothing of the house.
 var rooms = map[string][]string{
@@ -38,8 +41,70 @@ var rooms = map[string][]string{
 	"cluster/pki":       {"internal/textfile"},
 	"cluster/transport": {"cluster/pki"},
 
-	"planner/placement": {"spec", "cluster/state"},
-	"planner":           {"spec", "cluster/state", "planner/placement", "internal/mutant"},
+	inPlanner + "phrase": {"spec"},
+	inPlanner + "refs":   {"spec"},
+	"planner/observed":   {"spec", "cluster/state"},
+	"planner/placement":  {"spec", "cluster/state"},
+	"planner/plan":       {"spec", "cluster/state", "planner/placement"},
+	inPlanner + "input": {"spec", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
+		inPlanner + "refs"},
+	inPlanner + "target": {"spec", "planner/plan", inPlanner + "refs"},
+	inPlanner + "fleet": {"spec", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
+		inPlanner + "input", inPlanner + "phrase"},
+	inPlanner + "draft": {"spec", "cluster/state", "planner/placement", "planner/plan", inPlanner + "fleet",
+		inPlanner + "input"},
+	inPlanner + "edits": {"spec", "cluster/state", "planner/plan", inPlanner + "draft", inPlanner + "fleet",
+		inPlanner + "input", inPlanner + "phrase", inPlanner + "refs"},
+	inPlanner + "estimate": {"cluster/state", "planner/plan", inPlanner + "draft", inPlanner + "fleet",
+		inPlanner + "input"},
+	inPlanner + "guard": {"spec", "cluster/state", "planner/plan", inPlanner + "draft", inPlanner + "fleet",
+		inPlanner + "input", inPlanner + "phrase", inPlanner + "refs"},
+	inPlanner + "identity": {"spec", "cluster/state", "planner/plan", inPlanner + "draft",
+		inPlanner + "input", inPlanner + "phrase", inPlanner + "refs"},
+	inPlanner + "port": {"spec", "cluster/state", "planner/plan", inPlanner + "draft", inPlanner + "input"},
+	inPlanner + "survey": {"spec", "cluster/state", "internal/mutant", "planner/observed", "planner/plan",
+		inPlanner + "draft", inPlanner + "fleet", inPlanner + "input", inPlanner + "phrase"},
+	inPlanner + "finish": {"spec", "cluster/state", "planner/plan", inPlanner + "draft",
+		inPlanner + "estimate", inPlanner + "fleet", inPlanner + "input"},
+	inPlanner + "images": {"spec", "cluster/state", "planner/plan", inPlanner + "draft",
+		inPlanner + "estimate", inPlanner + "fleet", inPlanner + "input", inPlanner + "phrase"},
+	inPlanner + "snapshot": {"spec", "cluster/state", "planner/observed", "planner/plan", inPlanner + "draft",
+		inPlanner + "fleet", inPlanner + "guard", inPlanner + "input", inPlanner + "phrase"},
+	inPlanner + "volume": {"spec", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
+		inPlanner + "draft", inPlanner + "fleet", inPlanner + "guard", inPlanner + "input", inPlanner + "phrase"},
+	inPlanner + "pending": {"spec", "cluster/state", "planner/placement", "planner/plan", inPlanner + "draft",
+		inPlanner + "fleet", inPlanner + "images", inPlanner + "input", inPlanner + "survey"},
+	inPlanner + "remove": {"spec", "cluster/state", "planner/placement", "planner/plan", inPlanner + "draft",
+		inPlanner + "fleet", inPlanner + "guard", inPlanner + "input", inPlanner + "phrase",
+		inPlanner + "snapshot", inPlanner + "volume"},
+	inPlanner + "schedule": {"spec", "cluster/state", "planner/placement", "planner/plan",
+		inPlanner + "draft", inPlanner + "fleet", inPlanner + "input", inPlanner + "phrase",
+		inPlanner + "volume"},
+	inPlanner + "create": {"spec", "cluster/state", "planner/placement", "planner/plan", inPlanner + "draft",
+		inPlanner + "fleet", inPlanner + "guard", inPlanner + "images", inPlanner + "input", inPlanner + "phrase",
+		inPlanner + "port", inPlanner + "schedule", inPlanner + "survey", inPlanner + "volume"},
+	inPlanner + "inplace": {"spec", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
+		inPlanner + "draft", inPlanner + "edits", inPlanner + "fleet", inPlanner + "guard", inPlanner + "images",
+		inPlanner + "input", inPlanner + "phrase", inPlanner + "port", inPlanner + "schedule",
+		inPlanner + "volume"},
+	inPlanner + "order": {"spec", "cluster/state", "planner/placement", "planner/plan", inPlanner + "draft",
+		inPlanner + "fleet", inPlanner + "input", inPlanner + "schedule"},
+	inPlanner + "oneoff": {"spec", "cluster/state", "planner/observed", "planner/plan", inPlanner + "draft",
+		inPlanner + "edits", inPlanner + "fleet", inPlanner + "guard", inPlanner + "inplace", inPlanner + "input",
+		inPlanner + "phrase", inPlanner + "snapshot", inPlanner + "volume"},
+	inPlanner + "diff": {"spec", "cluster/state", "planner/plan", inPlanner + "draft", inPlanner + "fleet",
+		inPlanner + "guard", inPlanner + "inplace", inPlanner + "input", inPlanner + "oneoff",
+		inPlanner + "phrase", inPlanner + "refs", inPlanner + "schedule", inPlanner + "survey"},
+	inPlanner + "relocate": {"spec", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
+		inPlanner + "diff", inPlanner + "draft", inPlanner + "estimate", inPlanner + "fleet", inPlanner + "guard",
+		inPlanner + "inplace", inPlanner + "input", inPlanner + "phrase", inPlanner + "schedule"},
+	"planner": {"spec", "cluster/state", "planner/observed", "planner/placement", "planner/plan",
+		inPlanner + "create", inPlanner + "diff", inPlanner + "draft", inPlanner + "edits", inPlanner + "finish",
+		inPlanner + "fleet", inPlanner + "identity", inPlanner + "images", inPlanner + "inplace",
+		inPlanner + "input", inPlanner + "oneoff", inPlanner + "order", inPlanner + "pending",
+		inPlanner + "phrase", inPlanner + "refs", inPlanner + "relocate", inPlanner + "remove",
+		inPlanner + "schedule", inPlanner + "snapshot", inPlanner + "survey", inPlanner + "target",
+		inPlanner + "volume"},
 
 	"reconcile/hypervisor/libvirt/dial":      {},
 	"reconcile/hypervisor/libvirt/rpcconn":   {},
@@ -166,7 +231,10 @@ var harmless = []string{"net/netip"}
 // clocks are the functions of package time that read the clock or wait for it.
 var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTicker", "NewTimer"}
 
-var pure = []string{"spec", "cluster/state", "planner", "planner/placement"}
+// isPure reports whether a room belongs to the pure core.
+func isPure(room string) bool {
+	return room == "spec" || room == "cluster/state" || under(room, "planner")
+}
 
 func TestImportPolicy(t *testing.T) {
 	files := 0
@@ -210,7 +278,7 @@ func checkFile(t *testing.T, file string) {
 	for _, spec := range parsed.Imports {
 		checkImport(t, file, room, importPath(spec))
 	}
-	if slices.Contains(pure, room) {
+	if isPure(room) {
 		for _, found := range impurities(parsed) {
 			t.Errorf("%s: %s is pure and may not use %s", file, room, found)
 		}
@@ -218,7 +286,7 @@ func checkFile(t *testing.T, file string) {
 }
 
 func checkImport(t *testing.T, file, room, path string) {
-	if path == module+"internal/platform" && !slices.Contains(pure, room) {
+	if path == module+"internal/platform" && !isPure(room) {
 		return // It stands in for package syscall, and is open to the same rooms.
 	}
 	if inside, ok := strings.CutPrefix(path, module); ok {

@@ -1,7 +1,6 @@
-// Package drift says what on a host is not as the record has it though nobody asked for it, and what
-// becomes of that: it is mended, reported or ignored, by kind.
+// Package drift finds the differences between a host and the record that no plan caused, and holds the policy for each
+// kind: repair, report or ignore. Begin at [Look.At] and [PolicyFor].
 //
-// Like the planner it is pure. Finding looks at one host at a time, so that a fleet can be looked at
-// continuously at the price of what changed; what is to be done about a finding only planner.Compute
-// says.
+// Like the planner, it is pure. It compares one host at a time, so that watching a fleet costs only as much as the
+// hosts that changed. How a finding is repaired is decided by planner.Compute alone.
 package drift

@@ -94,8 +94,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// story is a record with operations on one instance, each at a minute.
-func story(ops ...state.Operation) state.State {
+// recordWith is a record with operations on one instance, each at a minute.
+func recordWith(ops ...state.Operation) state.State {
 	var st state.State
 	for i := range ops {
 		op := ops[i]
@@ -157,7 +157,7 @@ func TestTries(t *testing.T) {
 		if len(c.ops) > 0 {
 			like.Reason = c.ops[0].Reason
 		}
-		got := TriesOf(story(c.ops...)).Of(like)
+		got := TriesOf(recordWith(c.ops...)).Of(like)
 		next := time.Time{}
 		if c.n > 0 {
 			next = begin.Add(time.Duration(c.next) * time.Minute)
@@ -172,7 +172,7 @@ func TestTries(t *testing.T) {
 func TestBackupsAreNoWord(t *testing.T) {
 	backup := at(60, state.Done, planner.ReasonBackup, "")
 	backup.Snapshot = &state.DiskSnapshot{BackupOf: "uuid"}
-	st := story(at(0, state.Cancelled, planner.ReasonNew, state.CancelledByHand), backup)
+	st := recordWith(at(0, state.Cancelled, planner.ReasonNew, state.CancelledByHand), backup)
 	if !TriesOf(st).Of(&state.Operation{Action: state.StartUp, Instance: "instance.a",
 		Reason: state.Reason{Code: planner.ReasonNew}}).Withdrawn {
 		t.Error("a backup makes a cancelled operation go on")
@@ -182,7 +182,7 @@ func TestBackupsAreNoWord(t *testing.T) {
 // What comes after something that somebody cancelled was cancelled too; what comes after a failure wasn't.
 func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 	for first, want := range map[string]bool{state.CancelledByHand: true, "no longer planned": false} {
-		st := story(at(0, state.Cancelled, planner.ReasonNew, first))
+		st := recordWith(at(0, state.Cancelled, planner.ReasonNew, first))
 		second := at(0, state.Cancelled, planner.ReasonNew, "1-1, which it comes after, was cancelled")
 		second.ID, second.Instance, second.After = "1-2", "instance.b", []string{"1-1"}
 		st.Operations = st.Operations.With("1-2", &second)
@@ -202,7 +202,8 @@ func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 // One deed's story is not another's.
 func TestTriesAreOfOneDeed(t *testing.T) {
 	tries := TriesOf(
-		story(at(0, state.Done, planner.ReasonFoundStopped, ""), at(1, state.Done, planner.ReasonFoundChanged, "")))
+		recordWith(at(0, state.Done, planner.ReasonFoundStopped, ""),
+			at(1, state.Done, planner.ReasonFoundChanged, "")))
 	for kind, want := range map[Kind]int{Stopped: 1, Redefined: 1, Missing: 0, Disk: 0} {
 		if got := tries.About(Finding{Kind: kind, Address: "instance.a"}).N; got != want {
 			t.Errorf("%s: %d tries, want %d", kind, got, want)

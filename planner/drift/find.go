@@ -12,16 +12,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Finding is one difference.
+// Finding is one difference between a host and the record.
 type Finding struct {
 	Kind    Kind
-	Address spec.Address // of the instance, or of the host when it is about the host
-	What    string       // tells apart several of one kind at one address: a path, a bridge
-	Host    spec.Address // where it was seen
+	Address spec.Address // the instance or host concerned
+	What    string       // distinguishes findings of one kind at one address: a path, a bridge
+	Host    spec.Address // where it was observed
 	Message string
 }
 
-// Key is what is the same about a finding whenever it is found.
+// Key identifies a finding across observations.
 type Key struct {
 	Kind    Kind
 	Address spec.Address
@@ -31,24 +31,24 @@ type Key struct {
 // Key returns the finding's key.
 func (f Finding) Key() Key { return Key{f.Kind, f.Address, f.What} }
 
-// Look is what a host is compared with.
+// Look holds the versions of the record that an observation is compared with.
 type Look struct {
 	State state.State
-	// Before is the record as it was when the host was looked at: what was worked on since was seen half-way, which
-	// says nothing.
+	// Before is the record at the time of the observation. An instance that was worked on since may have been observed
+	// in mid-operation, and is skipped.
 	Before state.State
 	// Files returns the record as it was when the files of a pool were listed, which may be long before.
 	Files func(state.Pool) state.State
-	// Shared are the disks and listed pools that hosts share: planner.Observed, of which only those are read.
+	// Shared provides the files of the shared pools. Only Written and Listed are read.
 	Shared *planner.Observed
-	// Instance returns the address of a recorded instance by its UUID, for domains that lost their stamp or whose stamp
-	// names an address of before.
+	// Instance returns the address of a recorded instance by its UUID, for domains whose stamp is missing or has an old
+	// address.
 	Instance func(uuid string) (spec.Address, bool)
-	// Ended reports whether a UUID is that of a life which the record has seen end: see state.EndedLives.
+	// Ended reports whether the record has seen the instance with this UUID end; see state.EndedLives.
 	Ended func(uuid string) bool
 }
 
-// At returns the differences at one host, in an order that depends on nothing else.
+// At returns the differences on one host, in a deterministic order.
 func (l Look) At(address spec.Address, seen *planner.HostObservation) []Finding {
 	f := &finder{Look: l, host: address, seen: seen}
 	if l.State.Desired != nil {
@@ -62,7 +62,7 @@ func (l Look) At(address spec.Address, seen *planner.HostObservation) []Finding 
 		f.add(Host, address, "", "it answers as another machine")
 		return f.found
 	}
-	if !f.claimed() {
+	if !f.checkClaim() {
 		return f.found
 	}
 	domains := map[string]*planner.Domain{}
@@ -71,31 +71,32 @@ func (l Look) At(address spec.Address, seen *planner.HostObservation) []Finding 
 	}
 	missing := map[string]int{} // guests, by network
 	for _, a := range l.State.Residents(address) {
-		if in, ok := l.State.Instances.Get(string(a)); ok && in.Host == address && f.settled(in) {
-			f.instance(in, domains[in.UUID])
-			f.networks(in, missing)
+		if in, ok := l.State.Instances.Get(string(a)); ok && in.Host == address && f.isStable(in) {
+			f.compareInstance(in, domains[in.UUID])
+			f.countMissingNetworks(in, missing)
 		}
 	}
-	f.lostNetworks(missing)
-	f.strangers()
+	f.reportMissingNetworks(missing)
+	f.findUnexpectedDomains()
 	return f.found
 }
 
 type finder struct {
 	Look
 	host  spec.Address
-	spec  *spec.Host // nil: it left the spec
+	spec  *spec.Host // nil if the host left the spec
 	seen  *planner.HostObservation
 	found []Finding
-	pools map[string]bool // said of
+	pools map[string]bool // the pools reported so far
 }
 
-func (f *finder) add(kind Kind, address spec.Address, what, message string) {
-	f.found = append(f.found, Finding{kind, address, what, f.host, message})
+func (f *finder) add(kind Kind, address spec.Address, object, message string) {
+	f.found = append(f.found, Finding{kind, address, object, f.host, message})
 }
 
-// claimed says whether the host is ours; guests of a host that isn't are nobody's business here.
-func (f *finder) claimed() bool {
+// checkClaim reports whether the host is ours, and adds a finding if its claim is foreign or lost. The guests of other
+// hosts are not compared.
+func (f *finder) checkClaim() bool {
 	owner := f.seen.Inventory.Owner
 	recorded, ok := f.State.Hosts.Get(string(f.host))
 	switch {
@@ -109,23 +110,23 @@ func (f *finder) claimed() bool {
 	return false
 }
 
-// settled reports whether an instance is in the record as it is to be, and nothing was done to it since the look.
-func (f *finder) settled(in *state.Instance) bool {
+// isStable reports whether an instance is active and has not been worked on since the observation.
+func (f *finder) isStable(in *state.Instance) bool {
 	if in.Phase != state.Active {
 		return false
 	}
-	return f.untouched(in.Address)
+	return f.isUntouched(in.Address)
 }
 
-func (f *finder) untouched(a spec.Address) bool {
+func (f *finder) isUntouched(a spec.Address) bool {
 	then, _ := f.Before.Instances.Get(string(a))
 	now, _ := f.State.Instances.Get(string(a))
 	return then == now && f.Before.Busy(a) == nil && f.State.Busy(a) == nil
 }
 
-// instance compares a recorded instance with its domain, nil when there is none.
-func (f *finder) instance(in *state.Instance, d *planner.Domain) {
-	f.disks(in)
+// compareInstance compares a recorded instance with its domain, which is nil if it is missing.
+func (f *finder) compareInstance(in *state.Instance, d *planner.Domain) {
+	f.compareDisks(in)
 	if d == nil {
 		f.add(Missing, in.Address, "", "its domain is gone")
 		return
@@ -146,11 +147,12 @@ func (f *finder) instance(in *state.Instance, d *planner.Domain) {
 	if len(diffs) > 0 {
 		f.add(Redefined, in.Address, "", strings.Join(diffs, "; "))
 	}
-	f.power(in, d)
+	f.comparePower(in, d)
 }
 
-// power compares only what is certain to be drift: an instance that the record has as left running or left off.
-func (f *finder) power(in *state.Instance, d *planner.Domain) {
+// comparePower reports only certain drift: the spec and the record agree that the guest runs, or is off, and the domain
+// contradicts them.
+func (f *finder) comparePower(in *state.Instance, d *planner.Domain) {
 	if f.State.Desired == nil {
 		return
 	}
@@ -179,17 +181,18 @@ func (f *finder) power(in *state.Instance, d *planner.Domain) {
 	}
 }
 
-// disks says which files are gone, of pools whose files were listed. A pool that is gone is said once.
-func (f *finder) disks(in *state.Instance) {
+// compareDisks reports the missing files of an instance, if its pool was listed. A missing pool is reported instead of
+// its files.
+func (f *finder) compareDisks(in *state.Instance) {
 	dir := in.Pool.Dir()
 	for i := range f.seen.Idle {
 		if p := &f.seen.Idle[i]; p.Path == dir && p.Why != "" {
-			f.pool(dir, p.Clause())
+			f.reportPool(dir, p.Clause())
 			return
 		}
 	}
 	if !slices.ContainsFunc(f.seen.Inventory.Pools, func(p state.PoolInventory) bool { return p.Path == dir }) {
-		f.pool(dir, "is not there")
+		f.reportPool(dir, "is not there")
 		return
 	}
 	written, listed := f.seen.Written, f.seen.Listed
@@ -200,7 +203,7 @@ func (f *finder) disks(in *state.Instance) {
 		return
 	}
 	if then, ok := f.Files(in.Pool).Instances.Get(string(in.Address)); !ok || then != in {
-		return // it had other disks then, or none
+		return // The instance changed after the pool was listed.
 	}
 	for _, d := range in.Disks {
 		if _, there := written[d.Path]; !there {
@@ -210,8 +213,8 @@ func (f *finder) disks(in *state.Instance) {
 	}
 }
 
-// pool says what is wrong with a pool, once. Only those of the spec are looked for.
-func (f *finder) pool(dir, what string) {
+// reportPool reports a problem of a pool once. It skips pools outside the spec, which are not observed.
+func (f *finder) reportPool(dir, problem string) {
 	if f.pools[dir] || f.State.Desired == nil {
 		return
 	}
@@ -223,11 +226,11 @@ func (f *finder) pool(dir, what string) {
 		f.pools = map[string]bool{}
 	}
 	f.pools[dir] = true
-	f.add(Pool, f.host, dir, fmt.Sprintf("pool %s, which has disks of ours, %s", dir, what))
+	f.add(Pool, f.host, dir, fmt.Sprintf("pool %s, which has disks of ours, %s", dir, problem))
 }
 
-// networks counts the guests that are plugged into what isn't there.
-func (f *finder) networks(in *state.Instance, missing map[string]int) {
+// countMissingNetworks counts the NICs of an instance under each bridge or libvirt network that is missing.
+func (f *finder) countMissingNetworks(in *state.Instance, missing map[string]int) {
 	if f.State.Desired == nil {
 		return
 	}
@@ -251,15 +254,15 @@ func (f *finder) networks(in *state.Instance, missing map[string]int) {
 	}
 }
 
-func (f *finder) lostNetworks(missing map[string]int) {
-	for _, what := range slices.Sorted(maps.Keys(missing)) {
-		f.add(Network, f.host, what,
-			fmt.Sprintf("%s is gone, with %d of our guests plugged into it", what, missing[what]))
+func (f *finder) reportMissingNetworks(missing map[string]int) {
+	for _, network := range slices.Sorted(maps.Keys(missing)) {
+		f.add(Network, f.host, network,
+			fmt.Sprintf("%s is gone, with %d of our guests plugged into it", network, missing[network]))
 	}
 }
 
-// strangers are domains that the record has elsewhere, or not at all.
-func (f *finder) strangers() {
+// findUnexpectedDomains reports the domains that the record has on another host, or not at all.
+func (f *finder) findUnexpectedDomains() {
 	for i := range f.seen.Domains {
 		d := &f.seen.Domains[i]
 		if d.Cluster != "" && d.Cluster != f.State.ClusterID {
@@ -275,8 +278,8 @@ func (f *finder) strangers() {
 		}
 		switch {
 		case recorded && in.UUID == d.UUID:
-			f.elsewhere(in, d)
-		case recorded, !f.untouched(address):
+			f.reportWrongHost(in, d)
+		case recorded, !f.isUntouched(address):
 		case d.Cluster != "" && !(d.Power == planner.PowerOff && f.Ended(d.UUID)):
 			f.add(Unknown, address, d.Name,
 				fmt.Sprintf("domain %s is stamped as %s, which the record doesn't have", d.Name, address))
@@ -284,13 +287,15 @@ func (f *finder) strangers() {
 	}
 }
 
-// elsewhere: what is off here with an older generation is an old definition, which housekeeping removes.
-func (f *finder) elsewhere(in *state.Instance, d *planner.Domain) {
-	if in.Host == f.host || !f.settled(in) || d.Migrating || d.Power == planner.PowerIncoming {
+// reportWrongHost reports a domain whose instance is recorded on another host. It skips an inactive old definition,
+// which housekeeping removes.
+func (f *finder) reportWrongHost(in *state.Instance, d *planner.Domain) {
+	if in.Host == f.host || !f.isStable(in) || d.Migrating || d.Power == planner.PowerIncoming {
 		return
 	}
 	active := d.Power == planner.PowerRunning || d.Power == planner.PowerPaused
-	if !active && (d.Generation < in.Generation || planner.GivenUp(f.State, in, f.host, d.Generation)) {
+	if !active &&
+		(d.Generation < in.Generation || planner.LeftByAbandonedMigration(f.State, in, f.host, d.Generation)) {
 		return
 	}
 	f.add(Elsewhere, in.Address, string(f.host),

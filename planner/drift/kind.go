@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Kind is a kind of difference. Its word is that of the settings.
+// Kind is a kind of difference. Its value is the word that the settings use.
 type Kind string
 
 // The kinds of difference.
@@ -25,10 +25,10 @@ const (
 	Redefined  Kind = "redefined"  // a domain isn't defined as recorded
 	Renamed    Kind = "renamed"    // a domain has another name
 	Missing    Kind = "missing"    // a domain is gone from its host
-	Claim      Kind = "claim"      // our claim is gone from a host, or another's
-	Unfinished Kind = "unfinished" // what was approved could not be done then
+	Claim      Kind = "claim"      // our claim is gone from a host, or another cluster claims it
+	Unfinished Kind = "unfinished" // approved work could not be completed
 	Backup     Kind = "backup"     // the last backup of an instance is older than its block says
-	Window     Kind = "window"     // nobody has confirmed the resize of an instance in time
+	Window     Kind = "window"     // a resize was not confirmed in time
 	Elsewhere  Kind = "elsewhere"  // a domain is on another host than recorded
 	Unknown    Kind = "unknown"    // a domain with our stamp that the record doesn't know
 	Disk       Kind = "disk"       // a disk's file is gone
@@ -37,39 +37,39 @@ const (
 	Host       Kind = "host"       // a host doesn't answer, or as another machine
 )
 
-// treatment is how a kind of difference is dealt with.
+// treatment describes how a kind of difference is handled.
 type treatment struct {
 	kind Kind
-	// otherwise is what becomes of it when nobody says. What a controller can undo without a guest noticing, and
-	// without undoing what somebody may have done on purpose, is mended.
-	otherwise state.DriftPolicy
-	// codes are the reasons of the changes that mend it; none: it can't be mended, or not by an operation.
-	codes []string
-	fixed bool // it can only be reported
+	// defaultPolicy applies if the settings name no policy. A difference is repaired by default if the guest does not
+	// notice, and if the repair undoes nothing that an operator may have done on purpose.
+	defaultPolicy state.DriftPolicy
+	// codes are the reasons of the changes that repair it. There are none if no operation does.
+	codes      []string
+	reportOnly bool // the settings cannot ask for a repair
 }
 
-// kinds are all of them in the order in which people read them.
+// kinds lists every kind, in the order of display.
 var kinds = []treatment{
-	{kind: Stopped, otherwise: state.DriftMend, codes: []string{planner.ReasonFoundStopped}},
-	{kind: Crashed, otherwise: state.DriftMend, codes: []string{planner.ReasonFoundCrashed}},
-	{kind: Saved, otherwise: state.DriftMend, codes: []string{planner.ReasonFoundSaved}},
-	{kind: Paused, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundPaused}},
-	// but see PolicyFor
-	{kind: IOError, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundIOError}, fixed: true},
-	{kind: Running, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundRunning}},
-	{kind: Redefined, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundChanged}},
-	{kind: Renamed, otherwise: state.DriftMend},
-	{kind: Missing, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundMissing}},
-	{kind: Claim, otherwise: state.DriftReport, codes: []string{planner.ReasonFoundUnclaimed}},
-	{kind: Unfinished, otherwise: state.DriftMend},
-	{kind: Backup, otherwise: state.DriftMend, codes: []string{planner.ReasonBackup}},
-	{kind: Window, otherwise: state.DriftMend, codes: []string{planner.ReasonWindow}},
-	{kind: Elsewhere, otherwise: state.DriftReport, fixed: true},
-	{kind: Unknown, otherwise: state.DriftReport, fixed: true},
-	{kind: Disk, otherwise: state.DriftReport, fixed: true},
-	{kind: Pool, otherwise: state.DriftReport, fixed: true},
-	{kind: Network, otherwise: state.DriftReport, fixed: true},
-	{kind: Host, otherwise: state.DriftReport, fixed: true},
+	{kind: Stopped, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundStopped}},
+	{kind: Crashed, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundCrashed}},
+	{kind: Saved, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonFoundSaved}},
+	{kind: Paused, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundPaused}},
+	// An instance's block can ask for a repair; see PolicyFor.
+	{kind: IOError, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundIOError}, reportOnly: true},
+	{kind: Running, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundRunning}},
+	{kind: Redefined, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundChanged}},
+	{kind: Renamed, defaultPolicy: state.DriftMend},
+	{kind: Missing, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundMissing}},
+	{kind: Claim, defaultPolicy: state.DriftReport, codes: []string{planner.ReasonFoundUnclaimed}},
+	{kind: Unfinished, defaultPolicy: state.DriftMend},
+	{kind: Backup, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonBackup}},
+	{kind: Window, defaultPolicy: state.DriftMend, codes: []string{planner.ReasonWindow}},
+	{kind: Elsewhere, defaultPolicy: state.DriftReport, reportOnly: true},
+	{kind: Unknown, defaultPolicy: state.DriftReport, reportOnly: true},
+	{kind: Disk, defaultPolicy: state.DriftReport, reportOnly: true},
+	{kind: Pool, defaultPolicy: state.DriftReport, reportOnly: true},
+	{kind: Network, defaultPolicy: state.DriftReport, reportOnly: true},
+	{kind: Host, defaultPolicy: state.DriftReport, reportOnly: true},
 }
 
 // Kinds lists all kinds.
@@ -81,27 +81,26 @@ func Kinds() []Kind {
 	return all
 }
 
-// PolicyOf returns what becomes of a kind of difference: what the settings say, else its default. What can't be mended
-// is reported at most.
+// PolicyOf returns the policy for a kind of difference: the one in the settings, or else the default. A kind that
+// cannot be repaired is at most reported.
 func PolicyOf(s state.Settings, kind Kind) state.DriftPolicy {
 	for i := range kinds {
 		if k := &kinds[i]; k.kind == kind {
-			said, ok := s.Drift[string(kind)]
-			if !ok || k.fixed && said == state.DriftMend {
-				return k.otherwise
+			policy, ok := s.Drift[string(kind)]
+			if !ok || k.reportOnly && policy == state.DriftMend {
+				return k.defaultPolicy
 			}
-			return said
+			return policy
 		}
 	}
 	return state.DriftReport
 }
 
-// PolicyFor is PolicyOf for one instance: what its block says of a guest that went off, or couldn't write, counts
-// before the settings.
+// PolicyFor is PolicyOf for one instance. Its on_poweroff, on_crash and on_io_error take precedence over the settings.
 func PolicyFor(st state.State, kind Kind, a spec.Address) state.DriftPolicy {
 	if st.Desired != nil {
 		if in := st.Desired.Index.Instances[a]; in != nil {
-			if policy, said := saidOf(in, kind); said {
+			if policy, ok := instancePolicy(in, kind); ok {
 				return policy
 			}
 		}
@@ -109,40 +108,40 @@ func PolicyFor(st state.State, kind Kind, a spec.Address) state.DriftPolicy {
 	return PolicyOf(st.Settings, kind)
 }
 
-func saidOf(in *spec.Instance, kind Kind) (policy state.DriftPolicy, said bool) {
+func instancePolicy(in *spec.Instance, kind Kind) (policy state.DriftPolicy, ok bool) {
 	switch kind {
 	case Stopped:
-		policy, said = whenOff[in.OnPoweroff]
+		policy, ok = whenOff[in.OnPoweroff]
 	case Crashed:
-		policy, said = whenOff[in.OnCrash]
+		policy, ok = whenOff[in.OnCrash]
 	case IOError:
-		policy, said = state.DriftMend, in.OnIOError == spec.StalledResume
+		policy, ok = state.DriftMend, in.OnIOError == spec.StalledResume
 	}
-	return policy, said
+	return policy, ok
 }
 
 var whenOff = map[spec.WhenOff]state.DriftPolicy{
 	spec.OffRestart: state.DriftMend, spec.OffStop: state.DriftReport, spec.OffLeave: state.DriftIgnore,
 }
 
-// Check says what is wrong with the drift policies of settings: the first thing, in order of kind.
+// Check validates the drift policies of the settings. It returns the first error in order of kind.
 func Check(policies map[string]state.DriftPolicy) error {
 	for _, name := range slices.Sorted(maps.Keys(policies)) {
 		policy := policies[name]
 		i := slices.IndexFunc(kinds, func(k treatment) bool { return string(k.kind) == name })
 		switch {
 		case i < 0:
-			return fmt.Errorf("drift of %q: there is no such kind, but %s", name, names())
+			return fmt.Errorf("drift of %q: there is no such kind, but %s", name, kindNames())
 		case policy != state.DriftMend && policy != state.DriftReport && policy != state.DriftIgnore:
 			return fmt.Errorf("drift of %s: %q: want mend, report or ignore", name, policy)
-		case kinds[i].fixed && policy == state.DriftMend:
+		case kinds[i].reportOnly && policy == state.DriftMend:
 			return fmt.Errorf("drift of %s can't be mended, only reported or ignored", name)
 		}
 	}
 	return nil
 }
 
-func names() string {
+func kindNames() string {
 	all := make([]string, len(kinds))
 	for i := range kinds {
 		all[i] = string(kinds[i].kind)
@@ -150,17 +149,17 @@ func names() string {
 	return strings.Join(all, ", ")
 }
 
-// Unmended returns the reasons of the changes that a controller doesn't make by itself: planner.Options.Leave.
+// Unmended returns the reason codes of the changes that the drift controller does not make, for planner.Options.Leave.
 func Unmended(s state.Settings) []string {
-	return codes(s, func(p state.DriftPolicy) bool { return p != state.DriftMend })
+	return codesWithPolicy(s, func(p state.DriftPolicy) bool { return p != state.DriftMend })
 }
 
-// Ignored returns the reasons of the changes that nobody wants to hear of, not even who applies by hand.
+// Ignored returns the reason codes of the changes that even a manual apply leaves out.
 func Ignored(s state.Settings) []string {
-	return codes(s, func(p state.DriftPolicy) bool { return p == state.DriftIgnore })
+	return codesWithPolicy(s, func(p state.DriftPolicy) bool { return p == state.DriftIgnore })
 }
 
-func codes(s state.Settings, which func(state.DriftPolicy) bool) []string {
+func codesWithPolicy(s state.Settings, which func(state.DriftPolicy) bool) []string {
 	var all []string
 	for i := range kinds {
 		if which(PolicyOf(s, kinds[i].kind)) {
@@ -179,7 +178,7 @@ func codesOf(kind Kind) []string {
 	return nil
 }
 
-// KindOf returns the kind of difference that a change with a reason mends.
+// KindOf returns the kind of difference that a change with this reason code repairs.
 func KindOf(code string) Kind {
 	for i := range kinds {
 		if slices.Contains(kinds[i].codes, code) {

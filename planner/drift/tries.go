@@ -9,126 +9,125 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// How often the same is tried. The first time is at once, then each wait is twice the one before.
+// The backoff between tries. The first try is immediate, and each wait after that is twice the previous one.
 const (
 	FirstWait   = time.Minute
 	LongestWait = time.Hour
-	// Calm is how much longer than the wait everything must have been well for the next time to be a first one.
+	// Calm is how long after the end of a wait the backoff is reset, if no further try was needed.
 	Calm = 10 * time.Minute
 )
 
-// Tries are how often a controller did the same in a row, without lasting success.
+// Tries counts the consecutive attempts at one task that had no lasting success.
 type Tries struct {
-	N    int       // in a row
+	N    int       // the number of attempts
 	Last time.Time // when the last one ended
-	Next time.Time // before which it isn't tried again
-	// Withdrawn: somebody cancelled the last operation on it. It is left alone until something is approved for it
-	// again.
+	Next time.Time // the earliest time for the next one
+	// Withdrawn means that a user cancelled the subject's last operation. The subject is left alone until another one
+	// is approved.
 	Withdrawn bool
 }
 
 // Waits reports whether it is too early for the next try.
 func (t Tries) Waits(now time.Time) bool { return t.Withdrawn || now.Before(t.Next) }
 
-// wait is how long to wait after the n-th try in a row.
-func wait(n int) time.Duration {
+// backoff is how long to wait after the n-th try in a row.
+func backoff(n int) time.Duration {
 	if n < 1 {
 		return 0
 	}
 	return min(FirstWait<<min(n-1, 16), LongestWait)
 }
 
-// Deed is what is done about an instance or host, and why.
-type Deed struct {
-	Subject spec.Address
-	What    string // the reason, of drift; else the action
+// task identifies the operations that count as attempts at the same thing.
+type task struct {
+	subject spec.Address
+	key     string // the reason code of a repair, the image of a precache, or else the action
 }
 
-// DeedOf returns what an operation does.
-func DeedOf(op *state.Operation) Deed {
-	if op.Action == state.CacheImage { // a host may have one and lack another
-		return Deed{op.Subject(), string(op.Image)}
+// taskOf returns the task that an operation attempts.
+func taskOf(op *state.Operation) task {
+	if op.Action == state.CacheImage { // Each image on a host is a task of its own.
+		return task{op.Subject(), string(op.Image)}
 	}
 	if KindOf(op.Reason.Code) == Unfinished {
-		return Deed{op.Subject(), string(op.Action)}
+		return task{op.Subject(), string(op.Action)}
 	}
-	return Deed{op.Subject(), op.Reason.Code}
+	return task{op.Subject(), op.Reason.Code}
 }
 
-// AllTries are the tries of each deed that didn't last, and what somebody withdrew.
+// AllTries holds the unsuccessful attempts at each task, and the subjects whose last operation a user cancelled.
 type AllTries struct {
-	deeds     map[Deed]Tries
+	tasks     map[task]Tries
 	withdrawn map[spec.Address]bool
 }
 
 // Of returns the tries of an operation like op.
 func (a AllTries) Of(op *state.Operation) Tries {
-	t := a.deeds[DeedOf(op)]
+	t := a.tasks[taskOf(op)]
 	t.Withdrawn = KindOf(op.Reason.Code) == Unfinished && a.withdrawn[op.Subject()]
 	return t
 }
 
-// Waiting returns what is done for a reason and went wrong so lately that it isn't tried again yet, in order of
-// address.
+// Waiting returns the subjects, in order of address, whose task with this reason code is still backing off.
 func (a AllTries) Waiting(code string, now time.Time) []spec.Address {
 	var all []spec.Address
-	for deed, t := range a.deeds {
-		if deed.What == code && t.Waits(now) {
-			all = append(all, deed.Subject)
+	for id, t := range a.tasks {
+		if id.key == code && t.Waits(now) {
+			all = append(all, id.subject)
 		}
 	}
 	slices.Sort(all)
 	return all
 }
 
-// About returns the tries to mend what was found.
+// About returns the attempts to repair a finding.
 func (a AllTries) About(f Finding) (most Tries) {
 	for _, code := range codesOf(f.Kind) {
-		if t := a.deeds[Deed{f.Address, code}]; t.N > most.N {
+		if t := a.tasks[task{f.Address, code}]; t.N > most.N {
 			most = t
 		}
 	}
 	return most
 }
 
-// TriesOf reads from the record's operations how often each deed was done in vain. What counts is what failed, and
-// what was mended though it went well: a guest that has to be started again and again crashes. Everything comes from
-// the record, so a new leader is as patient as the one before.
+// TriesOf derives the unsuccessful attempts from the recorded operations. Failures count, and so do successful repairs:
+// a guest that must be started again and again keeps crashing. Since only the record is used, a new leader continues
+// the backoff of the old one.
 func TriesOf(st state.State) AllTries {
-	of := map[Deed][]*state.Operation{}
+	of := map[task][]*state.Operation{}
 	last := map[spec.Address]*state.Operation{}
 	for _, op := range st.Operations.All() {
 		if !op.Phase.Final() {
 			continue
 		}
-		if counts(op) || op.Phase == state.Done {
-			of[DeedOf(op)] = append(of[DeedOf(op)], op)
+		if isAttempt(op) || op.Phase == state.Done {
+			of[taskOf(op)] = append(of[taskOf(op)], op)
 		}
-		if op.Background() { // by the clock, and nobody's word about the rest; to have none, its block goes
+		if op.Background() { // Cancelling scheduled work says nothing about the subject's other operations.
 			continue
 		}
 		if before := last[op.Subject()]; before == nil || state.CompareIDs(before.ID, op.ID) < 0 {
 			last[op.Subject()] = op
 		}
 	}
-	all := AllTries{deeds: map[Deed]Tries{}, withdrawn: map[spec.Address]bool{}}
-	for deed, ops := range of {
+	all := AllTries{tasks: map[task]Tries{}, withdrawn: map[spec.Address]bool{}}
+	for id, ops := range of {
 		slices.SortFunc(ops, func(a, b *state.Operation) int { return state.CompareIDs(a.ID, b.ID) })
-		if t := inRow(ops); t.N > 0 {
-			all.deeds[deed] = t
+		if t := consecutiveTries(ops); t.N > 0 {
+			all.tasks[id] = t
 		}
 	}
 	for subject, op := range last {
-		if withdrawn(st, op) {
+		if wasWithdrawn(st, op) {
 			all.withdrawn[subject] = true
 		}
 	}
 	return all
 }
 
-// counts reports whether an operation was a try. What is done in the background and somebody cancelled is one: to have
-// none, its block goes.
-func counts(op *state.Operation) bool {
+// isAttempt reports whether an operation counts as an attempt. A cancelled background operation does, and so is retried
+// later; only removing its block stops it for good.
+func isAttempt(op *state.Operation) bool {
 	kind := KindOf(op.Reason.Code)
 	switch op.Phase {
 	case state.Failed, state.Revoked:
@@ -142,27 +141,27 @@ func counts(op *state.Operation) bool {
 	return false
 }
 
-// withdrawn reports whether somebody cancelled an operation, or one that it came after.
-func withdrawn(st state.State, op *state.Operation) bool {
+// wasWithdrawn reports whether a user cancelled an operation, or one that it waited for.
+func wasWithdrawn(st state.State, op *state.Operation) bool {
 	if op.Phase != state.Cancelled {
 		return false
 	}
 	if strings.HasPrefix(op.Error, state.CancelledByHand) {
 		return true
 	}
-	return slices.ContainsFunc(op.After, func(id string) bool { // an order of operations has no circle
+	return slices.ContainsFunc(op.After, func(id string) bool { // The graph has no cycles, so this ends.
 		before, ok := st.Operations.Get(id)
-		return ok && withdrawn(st, before)
+		return ok && wasWithdrawn(st, before)
 	})
 }
 
-// inRow counts the tries at the end of ops, oldest first.
-func inRow(ops []*state.Operation) Tries {
+// consecutiveTries counts the consecutive attempts at the end of ops, which is sorted oldest first.
+func consecutiveTries(ops []*state.Operation) Tries {
 	var t Tries
 	for _, op := range ops {
-		if !counts(op) {
+		if !isAttempt(op) {
 			if op.Phase == state.Done {
-				t.N = 0 // something else was done to it: its story begins anew
+				t.N = 0 // A lasting success resets the count.
 			}
 			continue
 		}
@@ -171,7 +170,7 @@ func inRow(ops []*state.Operation) Tries {
 		}
 		t.N++
 		t.Last = op.Ended
-		t.Next = op.Ended.Add(wait(t.N))
+		t.Next = op.Ended.Add(backoff(t.N))
 	}
 	if t.N == 0 {
 		t.Last, t.Next = time.Time{}, time.Time{}

@@ -2,12 +2,12 @@ package placement
 
 import "sort"
 
-// class remembers, for requests that every host answers alike, who passes and how much it weighs.
+// class caches which hosts pass, and their weights, for requests that every host answers alike.
 //
-// Placing an instance changes one host, and what is left of its pool. The class follows the fleet's list of changes and
-// looks at that host alone. A weight depends on the other survivors only through each weigher's bounds, so as long as
-// these stay as they are the best host comes from a tournament tree in O(log hosts); when a bound moves, all weights
-// are made anew from the stored raw values in one pass over plain arrays.
+// Placing an instance changes one host and the free space of its pool. The class follows the fleet's list of changes
+// and re-evaluates that host alone. A weight depends on the other passing hosts only through each weigher's bounds.
+// While these hold, the best host comes from a tournament tree in O(log hosts). When a bound moves, all weights are
+// recomputed from the stored raw values in one pass over plain arrays.
 type class struct {
 	fleet   *Fleet
 	request *Request
@@ -15,13 +15,13 @@ type class struct {
 
 	hosts  []int32 // candidates in spec order; a position is an index into it
 	passes []bool  // by position
-	count  int     // of passing ones
+	count  int     // the number of passing hosts
 	scales []scale
 	weight []float64 // by position
 
-	space space
-	seen  int  // changes of the fleet followed
-	fresh bool // weights are those of the present bounds
+	pool  poolWatch
+	seen  int  // how many of the fleet's changes are applied
+	fresh bool // the weights match the current bounds
 	tree  tournament
 }
 
@@ -46,7 +46,7 @@ func newClass(x *Index, r *Request, hosts []int32) *class {
 	return c
 }
 
-// rebuild looks at every candidate.
+// rebuild evaluates every candidate.
 func (c *class) rebuild() {
 	c.count = 0
 	for p, i := range c.hosts {
@@ -60,16 +60,16 @@ func (c *class) rebuild() {
 		}
 	}
 	for k := range c.scales {
-		c.scales[k].measure(c.passes)
+		c.scales[k].findBounds(c.passes)
 	}
-	c.space.watch(c.fleet, c.request, c.hosts)
+	c.pool.reset(c.fleet, c.request, c.hosts)
 	c.seen, c.fresh = len(c.fleet.changes), false
 }
 
-// follow looks again at the hosts that changed since the last time.
-func (c *class) follow() {
+// catchUp re-evaluates the hosts that changed since the last call.
+func (c *class) catchUp() {
 	changes := c.fleet.changes[c.seen:]
-	if len(changes) > len(c.hosts) || !c.space.holds() {
+	if len(changes) > len(c.hosts) || !c.pool.inBounds() {
 		c.rebuild()
 		return
 	}
@@ -82,7 +82,7 @@ func (c *class) follow() {
 	c.seen = len(c.fleet.changes)
 }
 
-// update looks at one position again.
+// update re-evaluates the host at one position.
 func (c *class) update(p int) {
 	i := int(c.hosts[p])
 	was, is := c.passes[p], passes(c.dynamic, c.fleet, c.request, i)
@@ -94,7 +94,7 @@ func (c *class) update(p int) {
 		if was == is && old == s.raw[p] {
 			continue
 		}
-		s.change(was, old, is, s.raw[p], c.passes)
+		s.replace(was, old, is, s.raw[p], c.passes)
 	}
 	switch {
 	case was && !is:
@@ -105,7 +105,7 @@ func (c *class) update(p int) {
 	if !c.fresh {
 		return
 	}
-	if c.moved() {
+	if c.boundsMoved() {
 		c.fresh = false
 		return
 	}
@@ -115,11 +115,11 @@ func (c *class) update(p int) {
 	}
 }
 
-// moved reports whether a bound isn't the one that the weights were made with.
-func (c *class) moved() bool {
+// boundsMoved reports whether a bound has changed since the weights were computed.
+func (c *class) boundsMoved() bool {
 	for k := range c.scales {
 		s := &c.scales[k]
-		if s.hi != s.whi || s.weigher.bound(s.lo) != s.wlo {
+		if s.hi != s.whi || s.weigher.lowerBound(s.lo) != s.wlo {
 			return true
 		}
 	}
@@ -149,13 +149,13 @@ func (c *class) best() int {
 	return int(c.hosts[c.weighAll()])
 }
 
-// weighAll makes all weights anew and returns the best position. The tree waits until the bounds have
-// held for one more request: where they never do, building it would be for nothing.
+// weighAll recomputes all weights and returns the best position. The tree is built only once the bounds have held for
+// another request, because it is wasted if they never do.
 func (c *class) weighAll() int {
 	clear(c.weight)
 	for k := range c.scales {
 		s := &c.scales[k]
-		s.wlo, s.whi = s.weigher.bound(s.lo), s.hi
+		s.wlo, s.whi = s.weigher.lowerBound(s.lo), s.hi
 		if s.wlo == s.whi {
 			continue // every norm is 0
 		}
@@ -174,8 +174,8 @@ func (c *class) weighAll() int {
 	return best
 }
 
-// measure finds the bounds.
-func (s *scale) measure(passes []bool) {
+// findBounds finds the bounds.
+func (s *scale) findBounds(passes []bool) {
 	s.nlo, s.nhi, s.lo, s.hi = 0, 0, 0, 0
 	for p, ok := range passes {
 		if ok {
@@ -198,8 +198,9 @@ func (s *scale) include(v float64) {
 	}
 }
 
-// change replaces one value. passes and raw are already the new ones.
-func (s *scale) change(was bool, old float64, is bool, v float64, passes []bool) {
+// replace updates the bounds after a host's raw value went from old to v. was and is state whether the host passed
+// before and passes now. passes and s.raw must be up to date.
+func (s *scale) replace(was bool, old float64, is bool, v float64, passes []bool) {
 	if was {
 		if old == s.lo {
 			s.nlo--
@@ -208,11 +209,63 @@ func (s *scale) change(was bool, old float64, is bool, v float64, passes []bool)
 			s.nhi--
 		}
 		if s.nlo == 0 || s.nhi == 0 {
-			s.measure(passes)
+			s.findBounds(passes)
 			return
 		}
 	}
 	if is {
 		s.include(v)
 	}
+}
+
+// tournament is a tree of matches between neighbouring positions: the winner weighs more, and of
+// equals the left one, which comes first in the spec, wins.
+type tournament struct {
+	built bool
+	size  int     // leaves, a power of two
+	node  []int32 // winning position below each node, -1 for none; node[1] is the root
+}
+
+func (t *tournament) winner() int { return int(t.node[1]) }
+
+func (t *tournament) build(passes []bool, weight []float64) {
+	t.size = 1
+	for t.size < len(passes) {
+		t.size *= 2
+	}
+	if len(t.node) != 2*t.size {
+		t.node = make([]int32, 2*t.size)
+	}
+	for p := range t.size {
+		t.node[t.size+p] = -1
+		if p < len(passes) && passes[p] {
+			t.node[t.size+p] = int32(p)
+		}
+	}
+	for n := t.size - 1; n > 0; n-- {
+		t.node[n] = heavier(t.node[2*n], t.node[2*n+1], weight)
+	}
+	t.built = true
+}
+
+// update plays the matches above position p again.
+func (t *tournament) update(p int, passes []bool, weight []float64) {
+	n := t.size + p
+	t.node[n] = -1
+	if passes[p] {
+		t.node[n] = int32(p)
+	}
+	for n /= 2; n > 0; n /= 2 {
+		t.node[n] = heavier(t.node[2*n], t.node[2*n+1], weight)
+	}
+}
+
+func heavier(left, right int32, weight []float64) int32 {
+	switch {
+	case left < 0:
+		return right
+	case right < 0 || weight[left] >= weight[right]:
+		return left
+	}
+	return right
 }

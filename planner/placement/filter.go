@@ -1,20 +1,26 @@
 package placement
 
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
 // Filter removes hosts that can't take a request.
 type Filter struct {
 	Name string
-	// Static: the answer depends on the request's facts and on what the host is, never on what was
-	// placed where.
+	// Static means that the answer depends only on the request and on the host's fixed properties, never on earlier
+	// placements.
 	Static bool
 	// Passes reports whether host i of f can take r.
 	Passes func(f *Fleet, r *Request, i int) bool
-	// Why says in a few words with figures why it can't, without the filter's name. Only called when
-	// Passes is false.
+	// Why describes a rejection in a few words with figures, without the filter's name. It is called only if Passes is
+	// false.
 	Why func(f *Fleet, r *Request, i int) string
-	// Lack is how much is missing, as a share of what is wanted; nil when that has no measure.
+	// Lack returns the shortfall as a share of the request. It is nil if the filter measures no quantity.
 	Lack func(f *Fleet, r *Request, i int) float64
-	// Company: the filter looks at who else is on a host. The nearest miss is then a host that passes it and lacked
-	// only room, if there is one.
+	// Company means that the filter depends on which other instances a host has. The nearest miss is then a host that
+	// passes it and lacks only room, if there is one.
 	Company bool
 }
 
@@ -29,8 +35,8 @@ func FilterNames() []string {
 	return names
 }
 
-// allFilters is novaplan's own preset: what a host is comes first, then what is left of it, then who
-// else is there, so that the nearest miss is a host that only lacks room.
+// allFilters returns novaplan's own preset. Fixed properties come first, then free resources, then other instances, so
+// that the nearest miss is a host that lacks only room.
 func allFilters() []Filter {
 	return []Filter{
 		retry(), pinned(), availabilityZone(), compute(), pool(), network(),
@@ -40,7 +46,7 @@ func allFilters() []Filter {
 	}
 }
 
-// novaFilters is the classic set, followed by what an instance's own block asks for.
+// novaFilters returns Nova's classic set, followed by the filters for the constraints in an instance's own block.
 func novaFilters() []Filter {
 	return []Filter{
 		retry(), availabilityZone(), ram(), disk(), core(), compute(), computeCapabilities(), imageProperties(),
@@ -49,8 +55,8 @@ func novaFilters() []Filter {
 	}
 }
 
-// mandatory reports whether a filter is in force even when a list leaves it out.
-func mandatory(name string) bool {
+// isMandatory reports whether a filter is in force even when a list leaves it out.
+func isMandatory(name string) bool {
 	switch name {
 	case "retry", "host", "availability_zone", "compute", "pool", "network", "compatibility", "ram", "disk",
 		"volume", "core",
@@ -74,9 +80,56 @@ func chosenFilters(names []string) []Filter {
 		}
 	}
 	for _, f := range all {
-		if mandatory(f.Name) && !seen[f.Name] {
+		if isMandatory(f.Name) && !seen[f.Name] {
 			chosen = append(chosen, f)
 		}
 	}
 	return chosen
+}
+
+// amount compares the requested quantity of a resource with a host's supply.
+type amount struct {
+	wanted, total, used int64
+	allowed             int64 // total*ratio, rounded down
+	ratio               float64
+	pool                *Pool // set for disk space
+}
+
+// capacity returns a filter that passes if wanted <= total and total*ratio - used >= wanted.
+func capacity(name, unit string, of func(f *Fleet, r *Request, i int) amount) Filter {
+	return Filter{
+		Name: name,
+		Passes: func(f *Fleet, r *Request, i int) bool {
+			a := of(f, r, i)
+			return a.wanted <= a.total && a.allowed-a.used >= a.wanted
+		},
+		Why:  func(f *Fleet, r *Request, i int) string { return of(f, r, i).describe(unit) },
+		Lack: func(f *Fleet, r *Request, i int) float64 { return of(f, r, i).lack() },
+	}
+}
+
+// describe describes the shortfall: "wants 4096 MiB, 2048 of 6144 left at ratio 1.5".
+func (a amount) describe(unit string) string {
+	has, of, other := "the host", "", ""
+	if a.pool != nil {
+		has = "pool " + a.pool.Path
+		if a.pool.Shared {
+			has = "shared " + has
+		}
+		of, other = " in "+has, state.OtherTakes(a.pool.Room.OtherMiB)
+	}
+	if a.wanted > a.total {
+		return fmt.Sprintf("wants %d %s, %s has %d in all%s", a.wanted, unit, has, a.total, other)
+	}
+	return fmt.Sprintf("wants %d %s, %d of %d left at ratio %g%s%s",
+		a.wanted, unit, max(0, a.allowed-a.used), a.allowed, a.ratio, of, other)
+}
+
+// lack is the missing amount as a share of the wanted one.
+func (a amount) lack() float64 {
+	if a.wanted == 0 {
+		return 0
+	}
+	missing := max(a.wanted-(a.allowed-a.used), a.wanted-a.total)
+	return float64(missing) / float64(a.wanted)
 }

@@ -16,8 +16,8 @@ func aggregateInstanceExtraSpecs() Filter {
 			return ""
 		}
 		for _, key := range slices.Sorted(maps.Keys(r.Flavor.ExtraSpecs)) {
-			if why := aggregateSpec(f.Hosts[i], key, r.Flavor.ExtraSpecs[key]); why != "" {
-				return why
+			if reason := unmetAggregateSpec(f.Hosts[i], key, r.Flavor.ExtraSpecs[key]); reason != "" {
+				return reason
 			}
 		}
 		return ""
@@ -29,7 +29,7 @@ func aggregateInstanceExtraSpecs() Filter {
 	}
 }
 
-func aggregateSpec(h *Host, key, wanted string) string {
+func unmetAggregateSpec(h *Host, key, wanted string) string {
 	name, scoped := strings.CutPrefix(key, "aggregate_instance_extra_specs:")
 	if !scoped && strings.Contains(key, ":") {
 		return ""

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Built is the machine that an instance was made as: it keeps it wherever it goes.
+// Built describes the virtual machine that an instance was created as. It stays the same on every host.
 type Built struct {
 	VirtType string // "kvm" or "qemu"
 	Arch     string
@@ -14,14 +14,14 @@ type Built struct {
 	CPU      string // see hypervisor.Definition
 }
 
-// compatibility passes hosts that can run an instance as it was built. What isn't known of a host is no reason against
-// it: it refuses itself what it can't do, and the guest stays where it was.
+// compatibility passes hosts that can run an instance as it was built. An unknown property does not reject a host: the
+// host itself refuses a guest that it cannot run, and the guest stays where it was.
 func compatibility() Filter {
 	lack := func(f *Fleet, r *Request, i int) string {
 		if r.Built == nil {
 			return ""
 		}
-		return f.Hosts[i].cannot(r.Built)
+		return f.Hosts[i].incompatibility(r.Built)
 	}
 	return Filter{
 		Name: "compatibility", Static: true,
@@ -30,21 +30,21 @@ func compatibility() Filter {
 	}
 }
 
-// Runs reports whether every host can run it. Then a request needs no Built, and is like those of other instances.
+// Runs reports whether every host can run b. A request can then leave Built nil, and share a class with others.
 func (f *Fleet) Runs(b *Built) bool {
-	return !slices.ContainsFunc(f.Hosts, func(h *Host) bool { return h.cannot(b) != "" })
+	return !slices.ContainsFunc(f.Hosts, func(h *Host) bool { return h.incompatibility(b) != "" })
 }
 
-// cannot says what keeps the host from running it, "" when nothing does. Emulation is possible wherever KVM is.
-func (h *Host) cannot(b *Built) string {
+// incompatibility describes why the host cannot run b, or returns "". Emulation is possible wherever KVM is.
+func (h *Host) incompatibility(b *Built) string {
 	switch {
 	case b.VirtType == "kvm" && len(h.VirtTypes) > 0 && !slices.Contains(h.VirtTypes, "kvm"):
 		return "runs with kvm, the host has only " + strings.Join(h.VirtTypes, ", ")
 	case b.Arch != "" && h.Arch != "" && canonicalArch(b.Arch) != canonicalArch(h.Arch):
 		return fmt.Sprintf("is built for %s, the host is %s", b.Arch, h.Arch)
 	}
-	if why := h.noMachine(b.Machine); why != "" {
-		return why
+	if reason := h.unsupportedMachine(b.Machine); reason != "" {
+		return reason
 	}
 	if lacks := h.LacksCPU[b.CPU]; lacks != "" {
 		return "has a CPU that the host can't give it: it lacks " + lacks
@@ -52,10 +52,10 @@ func (h *Host) cannot(b *Built) string {
 	return ""
 }
 
-// noMachine says why the host hasn't a machine type: it is newer than all there. Each release of QEMU adds those of its
-// own version, and keeps the older ones for years, so that guests can move between releases, back too. Those of a
-// distribution have its versions.
-func (h *Host) noMachine(machine string) string {
+// unsupportedMachine describes a machine type that is too new for the host, or returns "". Each QEMU release adds the
+// types of its own version and keeps older ones for years, so that guests can move between releases in both directions.
+// A distribution's types carry the distribution's version.
+func (h *Host) unsupportedMachine(machine string) string {
 	if machine == h.Machine {
 		return ""
 	}
@@ -77,8 +77,8 @@ func (h *Host) noMachine(machine string) string {
 		machine, maker, newest/1_000_000, newest/1_000%1_000)
 }
 
-// releaseOf reads with which release a machine type came: pc-q35-7.2 with 7.2 of QEMU itself, pc-q35-rhel9.2.0 with
-// 9.2.0 of "rhel".
+// releaseOf returns the release that introduced a machine type: QEMU's own 7.2 for pc-q35-7.2, and 9.2.0 of "rhel" for
+// pc-q35-rhel9.2.0.
 func releaseOf(machine string) (maker string, version int, ok bool) {
 	release := machine[strings.LastIndexByte(machine, '-')+1:]
 	number := strings.TrimLeft(release, "abcdefghijklmnopqrstuvwxyz")

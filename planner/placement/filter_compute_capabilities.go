@@ -7,17 +7,16 @@ import (
 	"strings"
 )
 
-// computeCapabilities passes hosts that meet every `capabilities:a:b` extra spec of the flavor: one
-// that the host does not have rejects. A key without a scope counts only when the host has such a
-// capability; other scopes are somebody else's.
+// computeCapabilities passes hosts that meet every `capabilities:a:b` extra spec of the flavor. A host without that
+// capability is rejected. An unscoped key counts only if the host has such a capability, and other scopes are ignored.
 func computeCapabilities() Filter {
 	unmet := func(f *Fleet, r *Request, i int) string {
 		if r.Flavor == nil {
 			return ""
 		}
 		for _, key := range slices.Sorted(maps.Keys(r.Flavor.ExtraSpecs)) {
-			if why := capability(f.Hosts[i], key, r.Flavor.ExtraSpecs[key]); why != "" {
-				return why
+			if reason := unmetCapability(f.Hosts[i], key, r.Flavor.ExtraSpecs[key]); reason != "" {
+				return reason
 			}
 		}
 		return ""
@@ -29,7 +28,7 @@ func computeCapabilities() Filter {
 	}
 }
 
-func capability(h *Host, key, wanted string) string {
+func unmetCapability(h *Host, key, wanted string) string {
 	name, scoped := strings.CutPrefix(key, "capabilities:")
 	if !scoped && strings.Contains(key, ":") {
 		return ""

@@ -7,7 +7,7 @@ func differentHost() Filter {
 	return Filter{
 		Name: "different_host",
 		Passes: func(f *Fleet, r *Request, i int) bool {
-			return !f.Accompanied(r.DifferentHost, i) && !f.Accompanied(f.hints.shunnedBy[r.Instance], i)
+			return !f.Accompanied(r.DifferentHost, i) && !f.Accompanied(f.hints.differentHostOf[r.Instance], i)
 		},
 		Why: func(f *Fleet, r *Request, i int) string {
 			for _, a := range r.DifferentHost {
@@ -15,7 +15,7 @@ func differentHost() Filter {
 					return fmt.Sprintf("wants not to be with %s, which is here", a)
 				}
 			}
-			for _, a := range f.hints.shunnedBy[r.Instance] {
+			for _, a := range f.hints.differentHostOf[r.Instance] {
 				if f.On(a, i) {
 					return fmt.Sprintf("%s, which is here, wants not to be with it", a)
 				}

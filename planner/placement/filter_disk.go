@@ -1,8 +1,7 @@
 package placement
 
-// disk passes hosts with wanted <= total and total*ratio - used >= wanted, in MiB, of the pool that the
-// instance's disks are to be in. wanted is root + ephemeral + swap; what total and used are, state.Room says. A
-// shared pool's space is that of all its hosts together.
+// disk passes hosts whose pool for the instance has wanted <= total and total*ratio - used >= wanted, in MiB. wanted is
+// root + ephemeral + swap, and state.Room defines the rest. All hosts of a shared pool draw on the same space.
 func disk() Filter {
 	return capacity("disk", "MiB", func(f *Fleet, r *Request, i int) amount {
 		p, wanted, ratio := f.Hosts[i].Pool(r.Pool), r.Size.TotalDiskMiB(), f.Hosts[i].Limits.Ratios.Disk

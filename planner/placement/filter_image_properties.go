@@ -25,22 +25,23 @@ func imageProperties() Filter {
 	}
 }
 
-// Unsupported says what an image wants that a host doesn't have, "" when it has all.
+// Unsupported describes a requirement of an image that a host does not meet, or returns "".
 func Unsupported(h *Host, image *spec.Image) string {
 	p := image.Properties
-	if arch := first(p, "hw_architecture", "architecture"); arch != "" && canonicalArch(arch) != canonicalArch(h.Arch) {
+	if arch := firstProperty(p, "hw_architecture", "architecture"); arch != "" &&
+		canonicalArch(arch) != canonicalArch(h.Arch) {
 		return fmt.Sprintf("image wants architecture %s, host is %s", arch, h.Arch)
 	}
-	if hv := strings.ToLower(first(p, "img_hv_type", "hypervisor_type")); hv != "" {
+	if hv := strings.ToLower(firstProperty(p, "img_hv_type", "hypervisor_type")); hv != "" {
 		if have := hypervisors(h); !slices.Contains(have, hv) {
 			return fmt.Sprintf("image wants hypervisor %s, host has %s", hv, strings.Join(have, ", "))
 		}
 	}
 	// libvirt's QEMU and KVM run full virtual machines only.
-	if mode := strings.ToLower(first(p, "hw_vm_mode", "vm_mode")); mode != "" && mode != "hvm" && mode != "hv" {
+	if mode := strings.ToLower(firstProperty(p, "hw_vm_mode", "vm_mode")); mode != "" && mode != "hvm" && mode != "hv" {
 		return fmt.Sprintf("image wants vm mode %s, host has hvm", mode)
 	}
-	if want := first(p, "img_hv_requested_version", "hypervisor_version_requires"); want != "" {
+	if want := firstProperty(p, "img_hv_requested_version", "hypervisor_version_requires"); want != "" {
 		have := h.Capabilities["hypervisor_version"]
 		if !versionSatisfies(have, want) {
 			return fmt.Sprintf("image wants hypervisor version %s, host has %s", want, have)
@@ -49,7 +50,7 @@ func Unsupported(h *Host, image *spec.Image) string {
 	return ""
 }
 
-func first(p map[string]string, names ...string) string {
+func firstProperty(p map[string]string, names ...string) string {
 	for _, n := range names {
 		if p[n] != "" {
 			return p[n]

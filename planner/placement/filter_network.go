@@ -11,8 +11,8 @@ import (
 func network() Filter {
 	missing := func(f *Fleet, r *Request, i int) string {
 		for _, n := range r.Networks {
-			if why := plug(f.Hosts[i], n); why != "" {
-				return why
+			if reason := f.Hosts[i].Lacks(n); reason != "" {
+				return reason
 			}
 		}
 		return ""
@@ -24,8 +24,8 @@ func network() Filter {
 	}
 }
 
-// plug says why n is missing on h, "" when it is there.
-func plug(h *Host, n *spec.Network) string {
+// Lacks describes why NICs cannot be plugged into a network on the host, or returns "" if they can.
+func (h *Host) Lacks(n *spec.Network) string {
 	bridge := n.Bridge
 	switch {
 	case n.LibvirtNetwork != "":

@@ -12,11 +12,11 @@ func pool() Filter {
 	return Filter{
 		Name: "pool", Static: true,
 		Passes: func(f *Fleet, r *Request, i int) bool {
-			return f.Hosts[i].Barred[r.Pool.Dir()] == "" && (r.Pool.Path == "" || f.Hosts[i].has(r.Pool))
+			return f.Hosts[i].Barred[r.Pool.Dir()] == "" && (r.Pool.Path == "" || f.Hosts[i].hasPool(r.Pool))
 		},
 		Why: func(f *Fleet, r *Request, i int) string {
-			if why := f.Hosts[i].Barred[r.Pool.Dir()]; why != "" {
-				return fmt.Sprintf("pool %s %s", r.Pool.Dir(), why)
+			if reason := f.Hosts[i].Barred[r.Pool.Dir()]; reason != "" {
+				return fmt.Sprintf("pool %s %s", r.Pool.Dir(), reason)
 			}
 			if r.Pool.Shared {
 				return fmt.Sprintf("shared pool %s is not mounted", r.Pool.Path)
@@ -26,6 +26,6 @@ func pool() Filter {
 	}
 }
 
-func (h *Host) has(p state.Pool) bool {
+func (h *Host) hasPool(p state.Pool) bool {
 	return slices.ContainsFunc(h.Pools, func(own Pool) bool { return own.Path == p.Dir() })
 }

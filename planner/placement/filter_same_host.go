@@ -12,20 +12,20 @@ func sameHost() Filter {
 	return Filter{
 		Name: "same_host", Company: true,
 		Passes: func(f *Fleet, r *Request, i int) bool {
-			return (len(r.SameHost) == 0 || f.Accompanied(r.SameHost, i)) && f.deserted(r, i) == ""
+			return (len(r.SameHost) == 0 || f.Accompanied(r.SameHost, i)) && f.strandedFollower(r, i) == ""
 		},
 		Why: func(f *Fleet, r *Request, i int) string {
 			if len(r.SameHost) > 0 && !f.Accompanied(r.SameHost, i) {
-				return f.misses(r.SameHost)
+				return f.describeSameHost(r.SameHost)
 			}
-			a := f.deserted(r, i)
+			a := f.strandedFollower(r, i)
 			return fmt.Sprintf("%s, which is on %s, wants to be with it", a, f.Hosts[f.Places(a)[0]].Name)
 		},
 	}
 }
 
-// misses says where the instances are that one wants to be with.
-func (f *Fleet) misses(wanted []spec.Address) string {
+// describeSameHost names the host of the first wanted instance that has one.
+func (f *Fleet) describeSameHost(wanted []spec.Address) string {
 	for _, a := range wanted {
 		if at := f.Places(a); len(at) > 0 {
 			return fmt.Sprintf("wants to be with %s, which is on %s", a, f.Hosts[at[0]].Name)

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// serverGroupAffinity passes the host that has the members of the group, or any while there are none. While
-// they are on several, nobody can join them: wherever it went, it would be apart from some.
+// serverGroupAffinity passes the host that has the group's instances, or any host if there are none yet. While the
+// group is split, no host passes.
 func serverGroupAffinity() Filter {
 	return Filter{
 		Name: "server_group_affinity", Company: true,

@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// able is a host that takes anything of the size of a small instance.
-func able() *Host {
+// capableHost is a host that takes anything of the size of a small instance.
+func capableHost() *Host {
 	return &Host{
 		Address: "host.h", Name: "h", Zone: DefaultZone, Arch: "x86_64", VirtTypes: []string{"kvm", "qemu"},
 		Capabilities: map[string]string{
@@ -187,7 +187,7 @@ func TestFilters(t *testing.T) {
 			h.LacksCPU = map[string]string{"rich": "avx512f", "poor": ""}
 		}, ""},
 	} {
-		h, other := able(), able()
+		h, other := capableHost(), capableHost()
 		other.Address, other.Name = "host.other", "other"
 		f := NewFleet([]*Host{h, other}, make([]state.Usage, 2))
 		if c.change != nil {

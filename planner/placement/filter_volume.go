@@ -7,24 +7,24 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Volume is what a volume that an instance is to have asks of its host.
+// Volume is the constraint that one of an instance's volumes puts on its host.
 type Volume struct {
 	Address spec.Address
-	Host    spec.Address // where it is, when it can be nowhere else; "" for anywhere
+	Host    spec.Address // the host of an existing local volume, or ""
 	Pool    state.Pool
-	MiB     int64 // that its pool must have for it still; 0 when it is there
+	MiB     int64 // the space needed to create it; 0 if it exists
 }
 
 // volumes passes hosts that have the instance's volumes, or room for those that are still to be made.
 func volumes() Filter {
 	return Filter{
 		Name:   "volume",
-		Passes: func(f *Fleet, r *Request, i int) bool { return lackingVolume(f, r, i) == "" },
-		Why:    lackingVolume,
+		Passes: func(f *Fleet, r *Request, i int) bool { return unmetVolume(f, r, i) == "" },
+		Why:    unmetVolume,
 	}
 }
 
-func lackingVolume(f *Fleet, r *Request, i int) string {
+func unmetVolume(f *Fleet, r *Request, i int) string {
 	if len(r.Volumes) == 0 {
 		return ""
 	}
@@ -51,10 +51,4 @@ func (f *Fleet) nameOf(host spec.Address) string {
 		return f.Hosts[i].Name
 	}
 	return host.Short()
-}
-
-// Hold takes space of a pool of host i for a volume.
-func (f *Fleet) Hold(i int, pool state.Pool, mib int64) {
-	*f.Hosts[i].Pool(pool).used += mib
-	f.changes = append(f.changes, int32(i))
 }

@@ -7,20 +7,20 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Fleet is the picture of all hosts that placement works on: candidates in spec order and what is
-// taken of them. Put and Remove change it; nothing else does.
+// Fleet is the picture that placement works on: the hosts in spec order and the resources in use on them. It must be
+// changed only through its methods, so that an Index can follow.
 type Fleet struct {
 	Hosts []*Host
 
 	byAddress map[spec.Address]int
 	members   map[spec.Address]map[int]int // group -> host -> members there
 	places    map[spec.Address][]int       // instance -> hosts that it takes room of
-	changes   []int32                      // hosts changed, in order: what an Index follows
+	changes   []int32                      // the log of changed hosts, which an Index follows
 	hints     hints
 }
 
-// NewFleet returns a fleet of hosts, which must be in spec order, with used[i] taken of hosts[i]; what is
-// taken of their pools is in these.
+// NewFleet returns a fleet of hosts, which must be in spec order. used[i] is the usage of hosts[i]; the usage of a pool
+// is in its UsedMiB.
 func NewFleet(hosts []*Host, used []state.Usage) *Fleet {
 	f := &Fleet{
 		Hosts:     hosts,
@@ -32,7 +32,7 @@ func NewFleet(hosts []*Host, used []state.Usage) *Fleet {
 		f.byAddress[h.Address] = i
 		h.used = used[i]
 	}
-	countPools(hosts)
+	initPoolCounters(hosts)
 	return f
 }
 
@@ -44,26 +44,26 @@ func (f *Fleet) Find(a spec.Address) int {
 	return -1
 }
 
-// Occupant is what takes room on a host.
+// Occupant is an instance with the resources that it takes on a host.
 type Occupant struct {
 	Instance spec.Address
 	Group    spec.Address // "" for none
 	Size     state.Size
 	Pool     state.Pool
-	TrashMiB int64 // of its pool, what its disks still take after it was terminated
+	TrashMiB int64 // the pool space that its disks still take after termination
 }
 
 // Put takes room for o on host i.
 func (f *Fleet) Put(i int, o Occupant) {
-	f.use(i, o, 1)
+	f.account(i, o, 1)
 	f.Join(i, o)
 }
 
-// Remove gives back what o took of host i.
+// Remove frees the room that o takes on host i.
 func (f *Fleet) Remove(i int, o Occupant) {
 	f.changes = append(f.changes, int32(i))
 	f.places[o.Instance] = without(f.places[o.Instance], i)
-	f.use(i, o, -1)
+	f.account(i, o, -1)
 	if o.Group != "" {
 		if f.members[o.Group][i]--; f.members[o.Group][i] <= 0 {
 			delete(f.members[o.Group], i)
@@ -71,19 +71,28 @@ func (f *Fleet) Remove(i int, o Occupant) {
 	}
 }
 
-// Terminate gives back what o took of host i, but for what its disks take of the pool: they go to the trash.
+// Terminate is like Remove, but o's disks go to the trash and keep taking o.TrashMiB of the pool.
 func (f *Fleet) Terminate(i int, o Occupant) {
 	f.Remove(i, o)
 	*f.Hosts[i].Pool(o.Pool).trash += o.TrashMiB
 }
 
-// Discard counts what disks in the pool of host i take that go to the trash while their instance stays.
+// Discard accounts for disks in a pool of host i that go to the trash while their instance stays.
 func (f *Fleet) Discard(i int, p state.Pool, mib int64) {
 	f.changes = append(f.changes, int32(i))
 	*f.Hosts[i].Pool(p).trash += mib
 }
 
-// Join records that o is on host i without taking room: its use is in the host's numbers already.
+// Hold reserves space in a pool of host i, for example for a volume.
+func (f *Fleet) Hold(i int, pool state.Pool, mib int64) {
+	*f.Hosts[i].Pool(pool).used += mib
+	f.changes = append(f.changes, int32(i))
+}
+
+// Version returns a number that grows with every change of the fleet.
+func (f *Fleet) Version() int { return len(f.changes) }
+
+// Join notes that o is on host i without taking room, for an instance that the host's usage already includes.
 func (f *Fleet) Join(i int, o Occupant) {
 	f.changes = append(f.changes, int32(i))
 	f.places[o.Instance] = append(f.places[o.Instance], i)
@@ -98,7 +107,7 @@ func (f *Fleet) Join(i int, o Occupant) {
 	hosts[i]++
 }
 
-// Members returns how many of group are on host i.
+// Members returns the number of a group's instances on host i.
 func (f *Fleet) Members(group spec.Address, i int) int { return f.members[group][i] }
 
 // MemberHosts returns the hosts that have members of group, in spec order.
@@ -111,15 +120,15 @@ func (f *Fleet) MemberHosts(group spec.Address) []int {
 	return hosts
 }
 
-// On reports whether instance takes room of host i.
+// On reports whether an instance takes room on host i.
 func (f *Fleet) On(instance spec.Address, i int) bool { return slices.Contains(f.places[instance], i) }
 
-// Places returns the hosts that instance takes room of.
+// Places returns the hosts on which an instance takes room. A migrating instance has two.
 func (f *Fleet) Places(instance spec.Address) []int { return f.places[instance] }
 
-// use counts what o takes of host i and its pool. In a shared pool it counts once, on however many hosts
-// it is: it is there already, or still.
-func (f *Fleet) use(i int, o Occupant, sign int) {
+// account adds or subtracts o's resources on host i and its pool. In a shared pool the disks count once, however many
+// hosts the instance is on.
+func (f *Fleet) account(i int, o Occupant, sign int) {
 	s, u := o.Size, &f.Hosts[i].used
 	u.VCPUs += sign * s.VCPUs
 	u.MemoryMiB += int64(sign) * s.MemoryMiB
@@ -135,4 +144,60 @@ func without(hosts []int, i int) []int {
 		return slices.Delete(slices.Clone(hosts), at, at+1)
 	}
 	return hosts
+}
+
+// hints indexes same_host and different_host by the instances that they name, so that a hint holds whichever of the two
+// is placed later.
+type hints struct {
+	sameHost        map[spec.Address][]spec.Address // instance -> its same_host
+	sameHostOf      map[spec.Address][]spec.Address // instance -> those whose same_host names it
+	differentHostOf map[spec.Address][]spec.Address // instance -> those whose different_host names it
+}
+
+// Heed indexes the same_host and different_host hints of the instances, so that they also apply when a named instance
+// is placed.
+func (f *Fleet) Heed(instances []spec.Instance) {
+	f.hints = hints{
+		sameHost: map[spec.Address][]spec.Address{}, sameHostOf: map[spec.Address][]spec.Address{},
+		differentHostOf: map[spec.Address][]spec.Address{},
+	}
+	for i := range instances {
+		in := &instances[i]
+		if len(in.SameHost) > 0 {
+			f.hints.sameHost[in.Address] = in.SameHost
+		}
+		for _, a := range in.SameHost {
+			f.hints.sameHostOf[a] = append(f.hints.sameHostOf[a], in.Address)
+		}
+		for _, a := range in.DifferentHost {
+			if a != in.Address {
+				f.hints.differentHostOf[a] = append(f.hints.differentHostOf[a], in.Address)
+			}
+		}
+	}
+}
+
+// mentions reports whether the hint of another instance names this one.
+func (h *hints) mentions(a spec.Address) bool {
+	return len(h.sameHostOf[a])+len(h.differentHostOf[a]) > 0
+}
+
+// Accompanied reports whether one of the others is on host i.
+func (f *Fleet) Accompanied(others []spec.Address, i int) bool {
+	return slices.ContainsFunc(others, func(a spec.Address) bool { return f.On(a, i) })
+}
+
+// strandedFollower returns an instance on another host whose same_host would be unmet if r went to host i, or "". A
+// move is exempt, because such instances follow it.
+func (f *Fleet) strandedFollower(r *Request, i int) spec.Address {
+	if r.Moves {
+		return ""
+	}
+	for _, a := range f.hints.sameHostOf[r.Instance] {
+		at := f.Places(a)
+		if len(at) > 0 && !slices.Contains(at, i) && !f.Accompanied(f.hints.sameHost[a], at[0]) {
+			return a
+		}
+	}
+	return ""
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Index picks hosts for many requests in a row, with the same answers as Scheduler.Rank. What it
-// keeps per class of request is described at class.
+// Index picks hosts for many requests in a row, with the same answers as Scheduler.Rank. It caches its work for each
+// class of equal requests.
 type Index struct {
 	scheduler *Scheduler
 	fleet     *Fleet
 
-	static  []Filter // filters by what they depend on, order kept
+	static  []Filter // the scheduler's filters, split by Filter.Static
 	dynamic []Filter
 	hosts   map[facts][]int32 // static candidates
 	classes map[classKey]*class
@@ -42,7 +42,7 @@ func NewIndex(s *Scheduler, f *Fleet) *Index {
 // Pick returns the ordinal of the best host for r, or -1. The caller puts the instance there.
 func (x *Index) Pick(r *Request) int {
 	key := classKey{facts: r.facts(), group: r.Group}
-	if !indexable(r) || x.fleet.hints.named(r.Instance) {
+	if !isIndexable(r) || x.fleet.hints.mentions(r.Instance) {
 		return x.scan(r, x.narrow(r, x.candidates(key.facts, r)))
 	}
 	c := x.classes[key]
@@ -50,13 +50,13 @@ func (x *Index) Pick(r *Request) int {
 		c = newClass(x, r, x.candidates(key.facts, r))
 		x.classes[key] = c
 	}
-	c.follow()
+	c.catchUp()
 	return c.best()
 }
 
-// indexable: placing something changes the answer of no host but the one it was put on. That isn't so
-// where an instance looks at where others are.
-func indexable(r *Request) bool {
+// isIndexable reports whether a placement changes the answer to r only on the host that received it. That is not so if
+// r depends on where other instances are.
+func isIndexable(r *Request) bool {
 	affine := r.Group != nil && r.Group.Policy == spec.Affinity
 	return !affine && len(r.SameHost) == 0 && len(r.DifferentHost) == 0
 }
@@ -111,14 +111,14 @@ func passes(filters []Filter, f *Fleet, r *Request, i int) bool {
 	return true
 }
 
-// scan is the room that a look at every candidate needs, used again by the next.
+// scan holds the buffers of Index.scan, for reuse.
 type scan struct {
 	hosts   []int32
 	raw     []float64
 	weights []float64
 }
 
-// scan picks among candidates without remembering anything.
+// scan picks the best candidate without caching anything.
 func (x *Index) scan(r *Request, candidates []int32) int {
 	s := &x.scratch
 	s.hosts, s.weights = s.hosts[:0], s.weights[:0]
@@ -129,7 +129,7 @@ func (x *Index) scan(r *Request, candidates []int32) int {
 		}
 	}
 	if len(s.hosts) < 2 {
-		return only(s.hosts)
+		return firstOrNone(s.hosts)
 	}
 	for _, w := range x.scheduler.weighers {
 		if w.Applies(r) {
@@ -154,13 +154,13 @@ func (s *scan) add(f *Fleet, r *Request, w *Weigher) {
 	for _, v := range s.raw {
 		lo, hi = min(lo, v), max(hi, v)
 	}
-	lo = w.bound(lo)
+	lo = w.lowerBound(lo)
 	for k, v := range s.raw {
 		s.weights[k] += float64(w.Multiplier * normalize(v, lo, hi))
 	}
 }
 
-func only(hosts []int32) int {
+func firstOrNone(hosts []int32) int {
 	if len(hosts) == 0 {
 		return -1
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Request is what an instance asks of a host.
+// Request holds the requirements that an instance has of a host.
 type Request struct {
 	Instance spec.Address
 	Size     state.Size
@@ -20,16 +20,16 @@ type Request struct {
 	Networks []*spec.Network
 	Group    *spec.ServerGroup // nil for none
 	Volumes  []Volume
-	Returns  bool   // its disks are there, in the trash
-	Moves    bool   // it has a place, and leaves it
-	Built    *Built // nil: it isn't yet, or every host can run it; equal ones have one address
+	Returns  bool   // it is undeleted, so its disks are in the pool already
+	Moves    bool   // it exists and is leaving its host
+	Built    *Built // nil if it is new or every host can run it; equal values share one pointer
 
 	SameHost      []spec.Address // instances
 	DifferentHost []spec.Address
 	Tried         []spec.Address // hosts that failed for this placement
 }
 
-// Occupant returns what the request takes once placed.
+// Occupant returns the resources that the instance takes once it is placed.
 func (r *Request) Occupant() Occupant {
 	o := Occupant{Instance: r.Instance, Size: r.Size, Pool: r.Pool}
 	if r.Group != nil {
@@ -38,8 +38,8 @@ func (r *Request) Occupant() Occupant {
 	return o
 }
 
-// facts is the part of a request that no placement changes the meaning of: requests with equal facts
-// have the same static candidates.
+// facts is the comparable part of a request. Requests with equal facts have the same static candidates, so every field
+// that a static filter reads must be represented here.
 type facts struct {
 	size     state.Size
 	flavor   *spec.Flavor

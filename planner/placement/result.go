@@ -4,11 +4,11 @@ import "github.com/novaplan/novaplan/spec"
 
 // Placement explains where an instance goes.
 type Placement struct {
-	Host       spec.Address // "" when nowhere
+	Host       spec.Address // "" if no host is left
 	Weight     float64      // 0 when there was only one to choose from
-	Candidates int          // hosts looked at
+	Candidates int          // the number of hosts considered
 	Rejections []Rejection  // per filter, in filter order
-	Nearest    *Nearest     // when nowhere
+	Nearest    *Nearest     // set if no host is left
 	Ranked     []RankedHost // only in explanations
 }
 
@@ -16,7 +16,7 @@ type Placement struct {
 type Rejection struct {
 	Filter  string
 	Hosts   int
-	Example string       // one host and its sentence
+	Example string       // one host and its reason
 	Reasons []HostReason // every host, only in explanations
 }
 
@@ -47,4 +47,33 @@ type WeightPart struct {
 	Raw        float64
 	Normalized float64
 	Multiplier float64
+}
+
+// Rejected caches the explanations of requests that fit on no host. An explanation evaluates every host, and thousands
+// of instances may share one oversized flavor. The caller must start a new Rejected whenever room may have been freed.
+// The zero value is ready for use.
+type Rejected struct {
+	known map[rejectedKey]*Placement
+}
+
+type rejectedKey struct {
+	classKey
+	returns bool
+}
+
+// Explain says why no host takes r. The result must not be changed.
+func (x *Rejected) Explain(s *Scheduler, f *Fleet, r *Request) *Placement {
+	if len(r.SameHost)+len(r.DifferentHost) > 0 || f.hints.mentions(r.Instance) {
+		return s.Best(f, r) // Hints make the request unique.
+	}
+	key := rejectedKey{classKey{facts: r.facts(), group: r.Group}, r.Returns}
+	p := x.known[key]
+	if p == nil {
+		if x.known == nil {
+			x.known = map[rejectedKey]*Placement{}
+		}
+		p = s.Best(f, r)
+		x.known[key] = p
+	}
+	return p
 }

@@ -51,7 +51,7 @@ func (s *Scheduler) Uses(filter string) bool {
 	return slices.ContainsFunc(s.filters, func(f Filter) bool { return f.Name == filter })
 }
 
-// Objection says what of the flavor's extra specs host i doesn't meet, "" when it meets them all.
+// Objection describes an extra spec of the flavor that host i does not meet, or returns "".
 func (s *Scheduler) Objection(f *Fleet, r *Request, i int) string {
 	for k := range s.filters {
 		x := &s.filters[k]
@@ -62,7 +62,7 @@ func (s *Scheduler) Objection(f *Fleet, r *Request, i int) string {
 	return ""
 }
 
-// applicable returns the weighers that have something to say about r.
+// applicable returns the weighers that apply to r.
 func (s *Scheduler) applicable(r *Request) []Weigher {
 	var ws []Weigher
 	for _, w := range s.weighers {
@@ -73,40 +73,51 @@ func (s *Scheduler) applicable(r *Request) []Weigher {
 	return ws
 }
 
-// Rank finds the best host for r and says why: how many hosts each filter removed, the nearest miss
-// when none is left, and with explain every host's reason and every survivor's weight in parts. The
-// fleet is not changed.
+// Rank is Explain if explain is true, and Best otherwise.
 func (s *Scheduler) Rank(f *Fleet, r *Request, explain bool) *Placement {
-	p := &Placement{Candidates: len(f.Hosts)}
-	survivors := s.filter(f, r, explain, p)
-	ranked := s.weigh(f, r, survivors)
-	for k, h := range ranked {
-		if p.Host == "" || h.Weight > p.Weight {
-			p.Host, p.Weight = ranked[k].Host, h.Weight
-		}
-	}
 	if explain {
-		slices.SortStableFunc(ranked, func(a, b RankedHost) int {
-			switch {
-			case a.Weight > b.Weight:
-				return -1
-			case a.Weight < b.Weight:
-				return 1
-			}
-			return 0
-		})
-		p.Ranked = ranked
+		return s.Explain(f, r)
 	}
+	return s.Best(f, r)
+}
+
+// Best evaluates every host and returns the best one for r, with the number of hosts that each filter removed, and the
+// nearest miss if none is left. It does not change the fleet.
+func (s *Scheduler) Best(f *Fleet, r *Request) *Placement {
+	p, _ := s.evaluate(f, r, (*Filter).summarizeRejection)
 	return p
 }
 
-// filter returns the hosts that pass and records in p what removed the others.
-func (s *Scheduler) filter(f *Fleet, r *Request, explain bool, p *Placement) []int {
+// Explain is like Best, but adds the reason of every rejected host and the weight of every other one, in parts.
+func (s *Scheduler) Explain(f *Fleet, r *Request) *Placement {
+	p, ranked := s.evaluate(f, r, (*Filter).explainRejection)
+	slices.SortStableFunc(ranked, func(a, b RankedHost) int { return cmp.Compare(b.Weight, a.Weight) })
+	p.Ranked = ranked
+	return p
+}
+
+// rejectionFunc describes the hosts that a filter removed.
+type rejectionFunc func(x *Filter, f *Fleet, r *Request, removed []int) Rejection
+
+// evaluate filters and weighs all hosts. It also returns those that pass, in spec order.
+func (s *Scheduler) evaluate(f *Fleet, r *Request, describe rejectionFunc) (*Placement, []RankedHost) {
+	p := &Placement{Candidates: len(f.Hosts)}
+	ranked := s.weigh(f, r, s.filter(f, r, describe, p))
+	for _, h := range ranked {
+		if p.Host == "" || h.Weight > p.Weight {
+			p.Host, p.Weight = h.Host, h.Weight
+		}
+	}
+	return p, ranked
+}
+
+// filter returns the hosts that pass, and notes in p why the others do not.
+func (s *Scheduler) filter(f *Fleet, r *Request, describe rejectionFunc, p *Placement) []int {
 	left := make([]int, len(f.Hosts))
 	for i := range left {
 		left[i] = i
 	}
-	var short []shortOf
+	var short []shortfall
 	for k := range s.filters {
 		x := &s.filters[k]
 		kept, removed := left[:0:0], []int(nil)
@@ -119,13 +130,13 @@ func (s *Scheduler) filter(f *Fleet, r *Request, explain bool, p *Placement) []i
 		}
 		left = kept
 		if len(removed) > 0 {
-			p.Rejections = append(p.Rejections, x.rejection(f, r, removed, explain))
+			p.Rejections = append(p.Rejections, describe(x, f, r, removed))
 			p.Nearest = x.nearest(f, r, removed)
 			if x.Lack != nil {
-				short = append(short, shortOf{x, removed})
+				short = append(short, shortfall{x, removed})
 			}
 			if x.Company {
-				p.Nearest = cmp.Or(x.shortInCompany(f, r, short), p.Nearest)
+				p.Nearest = cmp.Or(x.nearestPassing(f, r, short), p.Nearest)
 			}
 		}
 	}
@@ -135,26 +146,28 @@ func (s *Scheduler) filter(f *Fleet, r *Request, explain bool, p *Placement) []i
 	return left
 }
 
-func (x *Filter) rejection(f *Fleet, r *Request, removed []int, explain bool) Rejection {
-	rej := Rejection{Filter: x.Name, Hosts: len(removed)}
-	rej.Example = f.Hosts[removed[0]].Name + ", " + x.message(f, r, removed[0])
-	if explain {
-		for _, i := range removed {
-			rej.Reasons = append(rej.Reasons, HostReason{f.Hosts[i].Address, x.message(f, r, i)})
-		}
+func (x *Filter) summarizeRejection(f *Fleet, r *Request, removed []int) Rejection {
+	example := f.Hosts[removed[0]].Name + ", " + x.message(f, r, removed[0])
+	return Rejection{Filter: x.Name, Hosts: len(removed), Example: example}
+}
+
+func (x *Filter) explainRejection(f *Fleet, r *Request, removed []int) Rejection {
+	rej := x.summarizeRejection(f, r, removed)
+	for _, i := range removed {
+		rej.Reasons = append(rej.Reasons, HostReason{f.Hosts[i].Address, x.message(f, r, i)})
 	}
 	return rej
 }
 
-// shortOf are hosts that a filter removed because they lack something that can be measured.
-type shortOf struct {
+// shortfall lists the hosts that a filter removed for a measurable shortfall.
+type shortfall struct {
 	filter *Filter
 	hosts  []int
 }
 
-// shortInCompany returns the nearest miss among the hosts that pass x and were removed before for lack of room; nil
+// nearestPassing returns the nearest miss among the hosts that pass x and were removed before for lack of room; nil
 // when there is none.
-func (x *Filter) shortInCompany(f *Fleet, r *Request, short []shortOf) *Nearest {
+func (x *Filter) nearestPassing(f *Fleet, r *Request, short []shortfall) *Nearest {
 	for _, s := range slices.Backward(short) {
 		passing := slices.DeleteFunc(slices.Clone(s.hosts), func(i int) bool { return !x.Passes(f, r, i) })
 		if len(passing) > 0 {
@@ -192,10 +205,11 @@ func (s *Scheduler) weigh(f *Fleet, r *Request, survivors []int) []RankedHost {
 		for k, i := range survivors {
 			raws[k] = w.Raw(f, r, i)
 		}
-		lo, hi := w.bound(slices.Min(raws)), slices.Max(raws)
+		lo, hi := w.lowerBound(slices.Min(raws)), slices.Max(raws)
 		for k, raw := range raws {
 			n := normalize(raw, lo, hi)
-			ranked[k].Weight += float64(w.Multiplier * n) // the conversion forbids fusing: equal on every machine
+			// The conversion prevents a fused multiply-add, so that all processors agree.
+			ranked[k].Weight += float64(w.Multiplier * n)
 			ranked[k].Parts = append(ranked[k].Parts, WeightPart{w.Name, raw, n, w.Multiplier})
 		}
 	}

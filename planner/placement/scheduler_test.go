@@ -16,7 +16,7 @@ import (
 func fleetWith(used ...state.Usage) *Fleet {
 	hosts := make([]*Host, len(used))
 	for i := range hosts {
-		hosts[i] = able()
+		hosts[i] = capableHost()
 		hosts[i].Address, hosts[i].Name = spec.NewAddress("host", fmt.Sprint("h", i)), fmt.Sprint("h", i)
 	}
 	return NewFleet(hosts, used)

@@ -2,12 +2,11 @@ package placement
 
 import "slices"
 
-// Together returns the ordinal of the best host that takes all requests at once, -1 when there is none.
-// Hosts come in the order in which the first request likes them; with among, only those in question. None
-// of the instances may be in the fleet, which is afterwards as it was.
+// Together returns the ordinal of the best host that takes all requests at once, or -1. Hosts are ranked by the first
+// request, and limited to among unless that is nil. None of the instances may be in the fleet, which is left unchanged.
 func (x *Index) Together(rs []*Request, among []int) int {
 	first := *rs[0]
-	first.SameHost, first.DifferentHost = nil, nil // they may name one of the others
+	first.SameHost, first.DifferentHost = nil, nil // The hints may name one of the other requests.
 	candidates := x.candidates(first.facts(), &first)
 	if among != nil {
 		candidates = slices.DeleteFunc(slices.Clone(candidates), func(i int32) bool {
@@ -49,13 +48,13 @@ func (s *scan) ranked() []int {
 
 // takesAll reports whether host i takes all requests: each one passes the filters when all others are there.
 func (s *Scheduler) takesAll(f *Fleet, rs []*Request, i int) bool {
-	k, _ := s.refusesAll(f, rs, i, func(*Filter, *Request) {})
+	k, _ := s.firstRejection(f, rs, i, func(*Filter, *Request) {})
 	return k < 0
 }
 
-// refusesAll returns the first filter, by number, that removes host i for one of the requests when all others
-// are there, and the request; -1 and nil when none does. It calls note while they are there.
-func (s *Scheduler) refusesAll(f *Fleet, rs []*Request, i int, note func(*Filter, *Request)) (int, *Request) {
+// firstRejection returns the index of the first filter that rejects one of the requests on host i when all the others
+// are there, and that request. It calls note while they are still there. If all pass, it returns -1 and nil.
+func (s *Scheduler) firstRejection(f *Fleet, rs []*Request, i int, note func(*Filter, *Request)) (int, *Request) {
 	changes := len(f.changes)
 	for _, r := range rs {
 		f.Put(i, r.Occupant())
@@ -64,7 +63,7 @@ func (s *Scheduler) refusesAll(f *Fleet, rs []*Request, i int, note func(*Filter
 		for _, r := range rs {
 			f.Remove(i, r.Occupant())
 		}
-		f.changes = f.changes[:changes] // all is as it was: nobody has to look again
+		f.changes = f.changes[:changes] // The fleet is restored, so an Index has nothing to follow.
 	}()
 	for k := range s.filters {
 		for _, r := range rs {
@@ -91,7 +90,7 @@ func (s *Scheduler) RankTogether(f *Fleet, rs []*Request) *Placement {
 	for i, h := range f.Hosts {
 		var lack float64
 		var message string
-		k, r := s.refusesAll(f, rs, i, func(x *Filter, r *Request) {
+		k, r := s.firstRejection(f, rs, i, func(x *Filter, r *Request) {
 			if x.Lack != nil {
 				lack = x.Lack(f, r, i)
 			}

@@ -4,10 +4,10 @@ package placement
 type Weigher struct {
 	Name       string
 	Multiplier float64 // the default
-	// FromZero: the bounds include 0 below, so that norm = raw/max while nothing is negative.
+	// FromZero extends the lower bound to 0, so that norm = raw/max unless a value is negative.
 	FromZero bool
-	// Applies reports whether the weigher has anything to say about a request: one of a soft policy has only about
-	// members of such groups.
+	// Applies reports whether the weigher is used for a request. That of a soft policy, for example, applies only to
+	// instances in such a group.
 	Applies func(r *Request) bool
 	Raw     func(f *Fleet, r *Request, i int) float64
 }
@@ -22,16 +22,16 @@ func normalize(w, lo, hi float64) float64 {
 	return (w - lo) / (hi - lo)
 }
 
-// bound lowers lo to 0 where the weigher counts from there.
-func (w *Weigher) bound(lo float64) float64 {
+// lowerBound lowers lo to 0 where the weigher counts from there.
+func (w *Weigher) lowerBound(lo float64) float64 {
 	if w.FromZero {
 		return min(0, lo)
 	}
 	return lo
 }
 
-// asNova counts a negative amount as none, which is what Nova's minval does: hosts that are more than full are all
-// alike. By its own preset novaplan prefers the one that is less so.
+// asNova returns the weigher with negative values raised to 0, like Nova's minval, so that all overcommitted hosts
+// weigh the same. novaplan's own preset prefers the less overcommitted one.
 func (w Weigher) asNova() Weigher {
 	if raw := w.Raw; w.FromZero {
 		w.Raw = func(f *Fleet, r *Request, i int) float64 { return max(0, raw(f, r, i)) }

@@ -1,7 +1,7 @@
 package placement
 
-// diskWeigher prefers free MiB in the pool of the instance's disks. Of a shared pool every host has as much, so
-// there it has nothing to say.
+// diskWeigher prefers free MiB in the pool of the instance's disks. It does not apply to a shared pool, where all hosts
+// have the same.
 func diskWeigher() Weigher {
 	return Weigher{
 		Name: "disk", Multiplier: 1, FromZero: true,

@@ -43,7 +43,7 @@ func TestSchemaIsDocumented(t *testing.T) {
 		}
 	}
 	walk(reflect.TypeFor[wire.Plan]())
-	for _, file := range []string{"../../../planner/reasons.go", "../../../planner/plan.go"} {
+	for _, file := range []string{"../../../planner/plan/reasons.go", "../../../planner/plan/plan.go"} {
 		for _, name := range constants(t, file) {
 			documented("code", name)
 		}

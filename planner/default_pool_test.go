@@ -1,0 +1,108 @@
+package planner
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// TestTheFirstPoolIsForNewInstances adds pools to a fleet that had none.
+func TestTheFirstPoolIsForNewInstances(t *testing.T) {
+	s := fleetSpec(2, many("web", "small", 2)...)
+	s.Pools, s.Volumes = nil, []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024}}
+	s.Instances[1].Attach = []spec.Attach{{Volume: "volume.data"}}
+	w := newTestFleet(t, s)
+	for a, o := range w.obs.Hosts {
+		o.Inventory.Pools = []state.PoolInventory{
+			{Path: state.DefaultPool, CapacityMiB: 1 << 20}, {Path: "/ssd", CapacityMiB: 1 << 20},
+			{Path: "/hdd", CapacityMiB: 1 << 20},
+		}
+		w.recordHost(a)
+	}
+	w.converge(s)
+	ssd := spec.Pool{Address: "pool.ssd", Name: "ssd", Type: spec.PoolDir, Path: "/ssd"}
+	one := edit(s, func(s *spec.Spec) {
+		s.Pools = []spec.Pool{ssd}
+		s.Instances = append(s.Instances, inst("db", "small"))
+	})
+	if p := w.converge(one); p.Summary.Create != 1 || len(p.Errors) > 0 {
+		t.Errorf("%+v", p.Changes)
+	}
+	for address, want := range map[string]string{
+		"instance.web[0]": state.DefaultPool, "instance.web[1]": state.DefaultPool, "instance.db": "/ssd",
+	} {
+		if in, _ := w.st.Instances.Get(address); in.Pool.Dir() != want {
+			t.Errorf("%s is in %s, want %s", address, in.Pool.Dir(), want)
+		}
+	}
+	// Who names the pool wants its disks there: that can't be done yet, and is said.
+	named := edit(one, func(s *spec.Spec) {
+		s.Instances[0].Pool, s.Volumes = ssd.Address, []spec.Volume{
+			{Address: "volume.data", Name: "data", Size: 1024, Pool: ssd.Address},
+		}
+	})
+	p := w.plan(named, Options{})
+	if len(p.Errors) != 2 || p.Errors[0].Code != CodeUnsupported || p.Errors[1].Code != CodeVolume {
+		t.Errorf("%+v", p.Errors)
+	}
+	// The lines that the messages print keep them where they are.
+	for _, m := range p.Errors {
+		if text := strings.Join(m.Detail, "\n"); !strings.Contains(text, "pool \"libvirt\" {\n  path = \""+
+			state.DefaultPool+"\"\n}") || !strings.HasSuffix(text, "\npool = pool.libvirt") {
+			t.Errorf("%s", text)
+		}
+	}
+	as := edit(named, func(s *spec.Spec) {
+		s.Pools = append(slices.Clone(s.Pools),
+			spec.Pool{Address: "pool.libvirt", Name: "libvirt", Type: spec.PoolDir, Path: state.DefaultPool})
+		s.Instances[0].Pool, s.Instances[1].Pool, s.Instances[2].Pool = "pool.libvirt", "pool.libvirt", "pool.ssd"
+		s.Volumes = []spec.Volume{{Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.libvirt"}}
+	})
+	if p := w.plan(as, Options{}); !p.Empty() || len(p.Errors) > 0 {
+		t.Errorf("%+v %+v", p.Changes, p.Errors)
+	}
+	// They leave a draining host like others.
+	w.converge(edit(one, func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }))
+}
+
+// TestPoolIsCalledShared: to write that a pool is shared, or isn't any more, moves no disk. What that means for those
+// who have one there is said, and what can't be so is refused.
+func TestPoolIsCalledShared(t *testing.T) {
+	as := func(shared bool, instances ...spec.Instance) *spec.Spec {
+		s := fleetSpec(2, instances...)
+		s.Pools = []spec.Pool{{Address: "pool.p", Name: "p", Type: spec.PoolDir, Path: "/p", Shared: shared}}
+		return s
+	}
+	for _, c := range []struct {
+		shared bool // before
+		first  int64
+		says   string
+		blocks bool
+	}{
+		{false, 1 << 20, "pool.p is called shared now: every host must have what is in it: instance.a", false},
+		{true, 1 << 20, "pool.p isn't called shared any more: what is in it counts as its own host's: instance.a",
+			false},
+		{false, 1 << 19, "pool.p can't be shared: on h1 it has 524288 MiB, and on h2 it has 1048576 MiB", true},
+	} {
+		w := newTestFleet(t, as(c.shared, inst("a", "small")))
+		for a, capacity := range map[spec.Address]int64{"host.h1": c.first, "host.h2": 1 << 20} {
+			w.obs.Hosts[a].Inventory.Pools = []state.PoolInventory{
+				{Path: "/p", CapacityMiB: capacity, AvailableMiB: capacity},
+			}
+			w.recordHost(a)
+		}
+		w.converge(as(c.shared, inst("a", "small")))
+		p := w.plan(as(!c.shared, inst("a", "small")), Options{})
+		if got := messageText(append(p.Errors, p.Warnings...), CodePoolShared); !strings.HasPrefix(got, c.says) ||
+			(p.Blocked() != nil) != c.blocks {
+			t.Errorf("%q, blocked %+v\nwant %q", got, p.Blocked(), c.says)
+		}
+		w.converge(as(c.shared))
+		if p := w.plan(as(!c.shared), Options{}); messageText(append(p.Errors, p.Warnings...), CodePoolShared) != "" {
+			t.Errorf("of an empty pool it says %+v %+v", p.Errors, p.Warnings)
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package drift
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// Standing lists the drift in a fleet and how it is being handled.
+type Standing struct {
+	At time.Time
+	// CutOff explains why the controller assumes that it is itself cut off, and therefore does nothing. It is normally
+	// "".
+	CutOff string
+	// Waits explains why possible repairs are postponed, one clause per reason.
+	Waits   []string
+	Reports []Report // in order of kind and address
+}
+
+// Report is a difference that has lasted long enough to be shown.
+type Report struct {
+	Finding
+	Since  time.Time
+	Policy state.DriftPolicy
+	Tries  Tries
+}
+
+// Count returns how many differences of each kind there are.
+func (s Standing) Count() map[Kind]int {
+	counts := map[Kind]int{}
+	for i := range s.Reports {
+		counts[s.Reports[i].Kind]++
+	}
+	return counts
+}
+
+// rank returns the position of a kind in the order of display.
+func rank(kind Kind) int {
+	for i := range kinds {
+		if kinds[i].kind == kind {
+			return i
+		}
+	}
+	return len(kinds)
+}
+
+// Compare orders reports by Kind, Address and What.
+func Compare(a, b Report) int {
+	return cmp.Or(rank(a.Kind)-rank(b.Kind), strings.Compare(string(a.Address), string(b.Address)),
+		strings.Compare(a.What, b.What))
+}

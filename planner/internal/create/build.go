@@ -1,0 +1,126 @@
+package create
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// buildInstance returns a new instance on h as it will be recorded, and the jobs that its creation must wait for. On
+// failure it adds an error and returns false.
+func (c *Creator) buildInstance(
+	in *spec.Instance, q *placement.Request, h *fleet.Host,
+) (*state.Instance, []*draft.Job, bool) {
+	nics, after, ok := c.ports.Assign(in)
+	if !ok {
+		return nil, nil, false
+	}
+	disks, volumes, ok := c.volumes.AttachAtBoot(in, h)
+	if !ok {
+		return nil, nil, false
+	}
+	after = append(after, volumes...)
+	life, _ := c.given.State.Lives.Get(string(in.Address))
+	b := &state.Instance{
+		Address: in.Address, Stack: c.given.Spec.Stack, Incarnation: life + 1, Generation: 1, Phase: state.Building,
+		Name: in.Name, Host: h.Address(), Size: q.Size, Flavor: in.Flavor, Pool: q.Pool, NICs: nics, Disks: disks,
+		VirtType: virtType(h), Arch: h.Inventory().Arch,
+		Machine:  cmp.Or(q.Image.Properties["hw_machine_type"], h.Inventory().Machine),
+		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,
+		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout,
+	}
+	b.TakeImage(q.Image, c.given.State.Level)
+	if c.given.SupportsSecurity() {
+		port.ApplySecurity(c.given, in, b)
+	}
+	b.UUID = state.InstanceUUID(c.given.ClusterID(), in.Address, b.Incarnation)
+	b.Domain = state.DomainName(b.UUID, in.Name)
+	if !c.locator.CheckNameFree(in.Address, in.Source, b.Domain, h) {
+		return nil, nil, false
+	}
+	return b, after, true
+}
+
+func virtType(h *fleet.Host) string {
+	if h.Spec.VirtType != "" {
+		return h.Spec.VirtType
+	}
+	if types := h.Inventory().VirtTypes; len(types) > 0 {
+		return types[0]
+	}
+	return ""
+}
+
+// planCreate adds and returns the job that creates b. A pause or suspend follows it if the spec wants that state.
+func (c *Creator) planCreate(
+	in *spec.Instance, b *state.Instance, h *fleet.Host, after []*draft.Job, explained *placement.Placement,
+) *draft.Job {
+	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + phrase.At(in.Source)}
+	last := c.given.Undeletable(in.Address)
+	if last != nil && last.UUID != b.UUID && last.Wanted && !last.Succeeded {
+		reason.Code = plan.ReasonSuccessor
+	}
+	o := placement.Occupant{Instance: in.Address, Group: in.Group, Size: b.Size, Pool: b.Pool}
+	if c.draft.Claims[h] != nil {
+		after = append(after, c.draft.Claims[h])
+	}
+	change := &plan.Change{
+		Address: in.Address, Name: in.Address.Short(), Action: plan.ActCreate, To: h.Address(), Reason: reason,
+		Details: c.describe(in, b), Placement: explained,
+	}
+	if f := c.given.Failures(in.Address, state.Create); f.Error != "" {
+		change.Details = append(change.Details,
+			fmt.Sprintf("tried before on %s: %s", c.given.HostName(f.LastHost), f.Error))
+	}
+	if last != nil && last.UUID != b.UUID {
+		if _, shelved := c.given.State.Shelved.Get(string(in.Address)); !shelved {
+			change.Details = append(change.Details,
+				"new disks: novaplan undelete would bring back those that are in the trash until "+
+					phrase.Time(last.Expires))
+		}
+	}
+	j := c.draft.Add(&draft.Job{
+		Op: state.Operation{
+			Action: state.Create, Instance: in.Address, To: h.Address(), Reason: reason, Build: b, Size: b.Size,
+		},
+		From: -1, To: h.Ordinal, Occupant: o, After: after,
+	}, change)
+	var then state.Action
+	switch in.State {
+	case spec.Paused:
+		then = state.Pause
+	case spec.Suspended:
+		then = state.Suspend
+	default:
+		return j
+	}
+	c.draft.Add(&draft.Job{
+		Op: state.Operation{
+			Action: then, Instance: in.Address, Reason: draft.StateReason(in.State),
+			Block: draft.UpdateScope(in, c.given.Index),
+		},
+		From: -1, To: -1, Occupant: o, After: []*draft.Job{j}, Change: change,
+	}, nil)
+	return j
+}
+
+func (c *Creator) describe(in *spec.Instance, b *state.Instance) []string {
+	d := []string{"flavor " + c.given.Index.Flavors[in.Flavor].Name}
+	for _, n := range b.NICs {
+		if n.IP != "" {
+			d = append(d, "address "+n.IP)
+		}
+	}
+	if in.State != spec.Running && in.State != "" {
+		d = append(d, "state "+string(in.State))
+	}
+	return d
+}

@@ -1,0 +1,152 @@
+package create
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/internal/survey"
+	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Creator plans create operations.
+type Creator struct {
+	given   *input.Given
+	holds   input.Holds
+	hosts   *fleet.Hosts
+	locator *survey.Locator
+	picker  *schedule.Picker
+	future  *placement.Fleet
+	volumes *volume.Ledger
+	draft   *draft.Draft
+	ports   *port.Allocator
+
+	// rejected caches the explanations for requests that fit nowhere. Creating only takes room, so they stay valid.
+	rejected placement.Rejected
+}
+
+// New returns a creator that adds its jobs to out and puts their instances into future.
+func New(
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, locator *survey.Locator, picker *schedule.Picker,
+	future *placement.Fleet, volumes *volume.Ledger, out *draft.Draft,
+) *Creator {
+	return &Creator{
+		given: given, holds: holds, hosts: hosts, locator: locator, picker: picker, future: future,
+		volumes: volumes, draft: out,
+		ports: port.NewAllocator(given, out),
+	}
+}
+
+// Admit returns the candidates that may be created, and reports those that may not. It plans requested undeletes at
+// once.
+func (c *Creator) Admit(candidates []*spec.Instance) (admitted []*spec.Instance) {
+	admitted = make([]*spec.Instance, 0, len(candidates))
+	for _, in := range candidates {
+		if ask := c.given.AskFor(in.Address); ask != nil {
+			if ask.Action == plan.AskUndelete {
+				c.undelete(in)
+			}
+			continue
+		}
+		if !c.holds.Has(in.Address) && guard.CheckCreatable(c.given, c.draft, in) &&
+			!c.locator.RefuseStampedDuplicate(in) && !c.locator.RefusePossibleDuplicate(in) {
+			admitted = append(admitted, in)
+		}
+	}
+	return admitted
+}
+
+// Place chooses a host for each instance, the shelved ones first, and plans to create it there.
+func (c *Creator) Place(unshelving []*fleet.Instance, admitted []*spec.Instance) {
+	c.rejected = placement.Rejected{} // Moves and terminations have made room since Admit.
+	for _, inst := range unshelving {
+		c.unshelve(inst)
+	}
+	if len(admitted) == 0 {
+		return
+	}
+	if len(c.given.Spec.Hosts) == 0 {
+		c.draft.Fail(plan.Message{
+			Code:    plan.CodeEmptyFleet,
+			Summary: fmt.Sprintf("there is no host for %s", phrase.Count(len(admitted), "instance", "instances")),
+			Detail:  []string{"Add a host block, for example: host \"kvm1\" { uri = \"qemu+ssh://root@kvm1/system\" }"},
+		})
+	}
+	for _, in := range orderByHints(admitted) {
+		c.placeNew(in)
+	}
+}
+
+// orderByHints moves instances behind those that their same_host and different_host name, and keeps spec order
+// otherwise. A hint can only be honoured once its subject has a host.
+func orderByHints(creates []*spec.Instance) []*spec.Instance {
+	pending := map[spec.Address]*spec.Instance{}
+	for _, in := range creates {
+		if len(in.SameHost) > 0 || len(in.DifferentHost) > 0 {
+			for _, other := range creates {
+				pending[other.Address] = other
+			}
+			break
+		}
+	}
+	if len(pending) == 0 {
+		return creates
+	}
+	ordered := make([]*spec.Instance, 0, len(creates))
+	var visit func(in *spec.Instance)
+	visit = func(in *spec.Instance) {
+		if pending[in.Address] == nil {
+			return
+		}
+		delete(pending, in.Address)
+		for _, hint := range [][]spec.Address{in.SameHost, in.DifferentHost} {
+			for _, a := range hint {
+				if other := pending[a]; other != nil {
+					visit(other)
+				}
+			}
+		}
+		ordered = append(ordered, in)
+	}
+	for _, in := range creates {
+		visit(in)
+	}
+	return ordered
+}
+
+func (c *Creator) placeNew(in *spec.Instance) {
+	q := c.picker.Request(in)
+	q.Tried = c.given.Failures(in.Address, state.Create).Tried
+	at := c.picker.Choose(q)
+	if at < 0 {
+		c.reportUnplaced(in, q)
+		return
+	}
+	h := c.hosts.All[at]
+	build, after, ok := c.buildInstance(in, q, h)
+	if !ok {
+		return
+	}
+	var explained *placement.Placement
+	if c.given.Explains(in.Address) {
+		explained = c.given.Scheduler.Explain(c.future, q)
+	}
+	c.future.Put(at, q.Occupant())
+	c.planCreate(in, build, h, after, explained)
+}
+
+// reportUnplaced reports that an instance fits on no host, and why.
+func (c *Creator) reportUnplaced(in *spec.Instance, q *placement.Request) {
+	p := c.picker.ExplainRejection(&c.rejected, q)
+	reason := state.Reason{Code: plan.CodeNoValidHost, Message: schedule.Summarize(p)}
+	c.draft.AddUnplaced(plan.Unplaced{Address: in.Address, Reason: reason, Placement: p, Source: in.Source})
+}

@@ -1,0 +1,69 @@
+package create
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// undelete restores a terminated instance that is in the spec again. Any failure blocks the plan, because with the
+// block in force the next apply would create an empty instance in its place.
+func (c *Creator) undelete(in *spec.Instance) {
+	earlier := len(c.draft.Errors)
+	trash := c.given.Undeletable(in.Address)
+	switch {
+	case trash != nil:
+		if c.planUndelete(in, trash) {
+			return
+		}
+	case c.given.AskFor(in.Address).Instance != in.Address:
+		return // The command names the whole block, and restores those elements that are in the trash.
+	default:
+		guard.ReportNotInTrash(c.given, c.draft, in.Address)
+	}
+	for i := range c.draft.Errors[earlier:] {
+		c.draft.Errors[earlier+i].Blocks = true
+	}
+	if len(c.draft.Errors) == earlier {
+		c.draft.Fail(plan.Message{Code: plan.CodeNotInTrash, Address: in.Address, Source: in.Source, Blocks: true,
+			Summary: fmt.Sprintf("%s can't be undeleted now; its disks stay in the trash", in.Address)})
+	}
+}
+
+// planUndelete plans to create an instance on its disks from the trash, and reports whether it could.
+func (c *Creator) planUndelete(in *spec.Instance, trash *state.Trash) bool {
+	if guard.RefuseDoubted(c.draft, trash, in.Source) || c.locator.RefuseStampedDuplicate(in) ||
+		c.locator.RefusePossibleDuplicate(in) {
+		return false
+	}
+	c.volumes.UndeleteAttached(in)
+	q := c.picker.Request(in)
+	q.Size, q.Pool, q.Returns, q.Built = trash.Was.Size, trash.Pool, true, c.picker.BuiltAs(trash.Was)
+	if !trash.Pool.Shared {
+		q.Host = trash.Host
+	}
+	at := c.picker.Choose(q)
+	if at < 0 {
+		c.reportUnplaced(in, q)
+		return false
+	}
+	b := *trash.Was
+	b.Host, b.Disks, b.Stopped = c.hosts.All[at].Address(), trash.Disks, in.State == spec.Stopped
+	b.TrashRetention, b.ShutdownTimeout = in.TrashRetention, in.ShutdownTimeout
+	if !c.locator.CheckNameFree(in.Address, in.Source, b.Domain, c.hosts.All[at]) || !c.ports.Reassign(in, &b) {
+		return false
+	}
+	port.ReapplySecurity(c.given, in, &b)
+	c.future.Put(at, q.Occupant())
+	j := c.planCreate(in, &b, c.hosts.All[at], nil, nil)
+	j.Op.Kind, j.Op.Reason = state.Undelete, draft.AskReason(&plan.Ask{Action: plan.AskUndelete})
+	j.Change.Kind, j.Change.Reason = j.Op.Kind, j.Op.Reason
+	j.Change.Details = append([]string{"from its own disks, terminated " + phrase.Time(trash.At)}, j.Change.Details...)
+	return true
+}

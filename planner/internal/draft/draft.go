@@ -1,0 +1,119 @@
+package draft
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Draft is the plan so far. Its lists are in the order of decision, which the finished plan depends on.
+type Draft struct {
+	Jobs    []*Job
+	Changes []*plan.Change
+
+	// These fields are copied into the plan.
+	Errors, Warnings []plan.Message
+	Unplaced         []plan.Unplaced
+	Cancel           []string
+	Discard          []spec.Address
+	Freeze           []state.Freeze
+
+	// Claims holds, for each host, the job on the host itself that arrivals must wait for: usually its claim.
+	Claims map[*fleet.Host]*Job
+	// Terminations holds the job that terminates an instance, by the instance's address.
+	Terminations map[spec.Address]*Job
+
+	given    *input.Given
+	tracked  map[spec.Address][]*Job
+	refusals refusalIndex
+}
+
+// New returns an empty draft.
+func New(given *input.Given) *Draft {
+	return &Draft{
+		Claims: map[*fleet.Host]*Job{}, Terminations: map[spec.Address]*Job{},
+		given: given, tracked: map[spec.Address][]*Job{},
+	}
+}
+
+// Add appends a new job and its line of the plan, and returns the job. change is nil if the job shares the line of
+// another.
+func (d *Draft) Add(j *Job, change *plan.Change) *Job {
+	j.Op.Phase = state.Pending
+	if change != nil {
+		d.AddChange(change)
+		j.Change = change
+	}
+	d.Jobs = append(d.Jobs, j)
+	return j
+}
+
+// Act adds and tracks a job that acts on an instance on its current host. It returns the job, whose Op and Change the
+// caller completes.
+func (d *Draft) Act(inst *fleet.Instance, action state.Action, shown plan.ChangeAction, reason state.Reason) *Job {
+	ch := &plan.Change{
+		Address: inst.Address(), Name: inst.Address().Short(), Action: shown, From: inst.Have.Host, Reason: reason,
+	}
+	j := &Job{
+		Op:   state.Operation{Action: action, Instance: inst.Address(), From: inst.Have.Host, Reason: reason},
+		From: -1, To: -1, Occupant: d.given.Occupant(inst.Have),
+	}
+	if Interrupts(action) {
+		ch.Interrupts = true
+		j.Op.Block = UpdateScope(inst.Want, d.given.Index)
+	}
+	d.Add(j, ch)
+	d.Track(inst.Address(), j)
+	return j
+}
+
+// Track lists a job under its subject; see JobsOf.
+func (d *Draft) Track(a spec.Address, j *Job) { d.tracked[a] = append(d.tracked[a], j) }
+
+// JobsOf returns the tracked jobs of an instance, volume or host: the unfinished approved ones, and the new ones that
+// change an existing instance.
+func (d *Draft) JobsOf(a spec.Address) []*Job { return d.tracked[a] }
+
+// SnapshotJob returns the job that takes a snapshot, or nil.
+func (d *Draft) SnapshotJob(a spec.Address) *Job {
+	for _, j := range d.Jobs {
+		if j.Op.Snapshot != nil && j.Op.Snapshot.Address == a {
+			return j
+		}
+	}
+	return nil
+}
+
+// RemoveJobs takes the unwanted jobs and their lines out of the draft, and returns them. No other job may wait for
+// them.
+func (d *Draft) RemoveJobs(unwanted func(*Job) bool) (removed []*Job) {
+	lines := map[*plan.Change]bool{}
+	d.Jobs = slices.DeleteFunc(d.Jobs, func(j *Job) bool {
+		if !unwanted(j) {
+			return false
+		}
+		lines[j.Change], removed = true, append(removed, j)
+		d.tracked[j.Op.Instance] = slices.DeleteFunc(d.tracked[j.Op.Instance], func(other *Job) bool {
+			return other == j
+		})
+		return true
+	})
+	d.Changes = slices.DeleteFunc(d.Changes, func(ch *plan.Change) bool { return lines[ch] })
+	return removed
+}
+
+// AddChange appends a line to the plan.
+func (d *Draft) AddChange(ch *plan.Change) { d.Changes = append(d.Changes, ch) }
+
+// AddUnplaced reports an instance for which no host was found.
+func (d *Draft) AddUnplaced(u plan.Unplaced) { d.Unplaced = append(d.Unplaced, u) }
+
+// Fail appends an error. The rest of the plan stays valid unless the error blocks.
+func (d *Draft) Fail(m plan.Message) { d.Errors = append(d.Errors, m) }
+
+// Warn appends a warning.
+func (d *Draft) Warn(m plan.Message) { d.Warnings = append(d.Warnings, m) }

@@ -1,0 +1,103 @@
+package draft
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Job is a node of the operation graph: a new operation, or an approved one that has not finished.
+type Job struct {
+	Op        state.Operation
+	Approved  bool         // an earlier plan approved it, so it is not emitted again
+	Change    *plan.Change // its line of the plan, which several jobs may share
+	Occupant  placement.Occupant
+	From, To  int    // the ordinals of the hosts on which it frees and takes room, or -1
+	After     []*Job // the jobs that must finish first
+	Dropped   bool   // it cannot run and is left out of the plan
+	RunsFirst bool   // a backup that must precede the other jobs of its instance
+}
+
+// WaitFor makes the job start only after another has finished.
+func (j *Job) WaitFor(before *Job) {
+	if j != before && !slices.Contains(j.After, before) {
+		j.After = append(j.After, before)
+	}
+}
+
+// Vacates reports whether the job takes an instance off its host without bringing it to another.
+func (j *Job) Vacates() bool { return j.Op.Action == state.Terminate || j.Op.Action == state.Shelve }
+
+// MayBoot reports whether the job may boot the guest. After a boot, its limits for a hot resize are unknown.
+func (j *Job) MayBoot() bool {
+	switch j.Op.Action {
+	case state.Resize, state.Redefine, state.Attach, state.Detach, state.GrowVolume, state.TakeSnapshot, state.Confirm:
+		return false
+	}
+	return j.Op.Action != state.Migrate || j.Op.Kind != state.Live
+}
+
+// Interrupts reports whether a running guest always notices an action.
+func Interrupts(action state.Action) bool {
+	switch action {
+	case state.Stop, state.Pause, state.Suspend, state.Reboot, state.Rebuild, state.Rescue, state.Unrescue,
+		state.Shelve, state.Revert:
+		return true
+	}
+	return false
+}
+
+// UpdateScope returns the block whose update limit an interruption of the instance counts against: its server group if
+// that sets a limit, and its own block otherwise.
+func UpdateScope(in *spec.Instance, index *spec.Index) spec.Address {
+	if g := index.Groups[in.Group]; g != nil && g.Update != nil {
+		return g.Address
+	}
+	return in.Address.Block()
+}
+
+// Fits reports whether a host of f can take the job's instance now, judged by its resources and the group policy.
+func Fits(given *input.Given, f *placement.Fleet, at int, j *Job) bool {
+	occ := j.Occupant
+	h := f.Hosts[at]
+	if lack := h.Limits.Fits(occ.Size, h.Used()); lack != nil &&
+		(lack.Filter != "num_instances" || given.Scheduler.Uses(lack.Filter)) {
+		return false
+	}
+	if !hasSpace(f, at, j) {
+		return false
+	}
+	g := given.Index.Groups[occ.Group]
+	switch {
+	case g == nil:
+		return true
+	case g.Policy == spec.AntiAffinity:
+		return f.Members(g.Address, at) < max(1, g.MaxServerPerHost)
+	case g.Policy == spec.Affinity:
+		for _, other := range f.MemberHosts(g.Address) {
+			if other != at && (other != j.From ||
+				f.Members(g.Address, other) > 1 && j.Op.Unit != g.Address && !j.Op.Kind.FromDead()) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// hasSpace reports whether the pool has room for the job's disks. A move within a shared pool needs none.
+func hasSpace(f *placement.Fleet, at int, j *Job) bool {
+	o := j.Occupant
+	p := f.Hosts[at].Pool(o.Pool)
+	if p.Shared && len(f.Places(o.Instance)) > 0 {
+		return true
+	}
+	room := p.Room
+	if j.Op.Kind == state.Undelete {
+		room = room.Returning()
+	}
+	return f.Hosts[at].Limits.FitsPool(o.Size, o.Pool, room, p.Used()) == nil
+}

@@ -1,0 +1,83 @@
+package edits
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Images warns about edited image properties that existing guests do not have yet, and explains when they take effect.
+func Images(given *input.Given, out *draft.Draft) {
+	if given.Desired.Base == nil || len(given.Options.Asks) > 0 {
+		return
+	}
+	users := map[spec.Address][]spec.Address{}
+	for _, in := range given.State.Instances.All() {
+		users[in.Image] = append(users[in.Image], in.Address)
+	}
+	for i := range given.Spec.Images {
+		image := &given.Spec.Images[i]
+		was, of := given.Desired.Base.Index.Images[given.BaseAddress(image.Address)], users[image.Address]
+		if was == nil || len(of) == 0 {
+			continue
+		}
+		warnFormatEdited(out, was, image)
+		by := map[spec.Reach][]string{}
+		for _, name := range ChangedKeys(was.Properties, image.Properties) {
+			by[spec.PropertyReach(name)] = append(by[spec.PropertyReach(name)], name)
+		}
+		for _, reach := range []spec.Reach{spec.ReachStart, spec.ReachNew, spec.ReachPlacement} {
+			if names := strings.Join(by[reach], ", "); names != "" {
+				out.Warn(plan.Message{Code: plan.CodeProperties, Address: image.Address, Source: image.Source,
+					Summary: fmt.Sprintf("%s: %s changed, and %s as it is: %s",
+						image.Address, names, phrase.Count(len(of), "guest stays", "guests stay"),
+						phrase.Addresses(of)),
+					Detail: []string{reachAdvice[reach]}})
+			}
+		}
+	}
+}
+
+// warnFormatEdited warns if the format of an image was edited while its file stayed the same.
+func warnFormatEdited(out *draft.Draft, was, image *spec.Image) {
+	if was.Format == image.Format || was.Content() != image.Content() ||
+		!spec.SameWording(was.Wording(), image.Wording()) {
+		return
+	}
+	out.Warn(plan.Message{Code: plan.CodeProperties, Address: image.Address, Source: image.Source,
+		Summary: fmt.Sprintf("%s: format changed from %s to %s, but its file didn't",
+			image.Address, was.Format, image.Format),
+		Detail: []string{"format says what the file is, and converts nothing. Existing guests keep their disks; " +
+			"real hosts get no image whose format is wrong."}})
+}
+
+// reachAdvice explains when an edited property takes effect.
+var reachAdvice = map[spec.Reach]string{
+	spec.ReachStart: "A guest gets it at its next start. Once this is applied, `novaplan reboot ADDRESS` is one.",
+	spec.ReachNew: "An instance keeps the machine type that it was created with, also when it is rebuilt. " +
+		"New ones get this one.",
+	spec.ReachPlacement: "It counts when a host is chosen for them again.",
+}
+
+// ChangedKeys returns the keys whose values differ, sorted.
+func ChangedKeys(a, b map[string]string) []string {
+	var keys []string
+	for k, v := range a {
+		if now, ok := b[k]; !ok || now != v {
+			keys = append(keys, k)
+		}
+	}
+	for k := range b {
+		if _, ok := a[k]; !ok {
+			keys = append(keys, k)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}

@@ -1,0 +1,169 @@
+package edits
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Networks adds a line for each edited network, and reports when its guests will notice.
+func Networks(given *input.Given, out *draft.Draft) {
+	if given.Desired.Base == nil {
+		return
+	}
+	var on map[spec.Address][]*state.Instance
+	for i := range given.Spec.Networks {
+		n := &given.Spec.Networks[i]
+		was := given.BaseNetwork(n.Address)
+		if was == nil {
+			continue
+		}
+		diffs, first := diffNetworks(was, n)
+		if len(diffs) == 0 {
+			continue
+		}
+		if on == nil {
+			on = instancesByNetwork(given)
+		}
+		showNetwork(out, n, diffs, first, on[n.Address])
+	}
+}
+
+// instancesByNetwork returns the instances on each network, in order of address.
+func instancesByNetwork(given *input.Given) map[spec.Address][]*state.Instance {
+	on := map[spec.Address][]*state.Instance{}
+	for _, in := range given.State.Instances.All() {
+		for i, nic := range in.NICs {
+			if !slices.ContainsFunc(in.NICs[:i], func(other state.NIC) bool { return other.Network == nic.Network }) {
+				on[nic.Network] = append(on[nic.Network], in)
+			}
+		}
+	}
+	return on
+}
+
+// diffNetworks lists the edited attributes, and names those among them that guests read only at their first boot.
+func diffNetworks(was, n *spec.Network) (diffs []plan.AttributeChange, first []string) {
+	for _, a := range []struct {
+		name, old, now string
+		first          bool
+	}{
+		{"bridge", was.Bridge, n.Bridge, false},
+		{"physical_network", was.PhysicalNetwork, n.PhysicalNetwork, false},
+		{"libvirt_network", was.LibvirtNetwork, n.LibvirtNetwork, false},
+		{"mtu", FormatMTU(was), FormatMTU(n), was.MTU != 0}, // An MTU that was set is on the config drive.
+		{"cidr", spec.CanonicalIP(was.CIDR), spec.CanonicalIP(n.CIDR), true},
+		{"gateway", spec.CanonicalIP(was.Gateway), spec.CanonicalIP(n.Gateway), true},
+		{"dns", formatIPs(was.DNS...), formatIPs(n.DNS...), true},
+		{"allocation_pool", formatAllocationPool(was), formatAllocationPool(n), false},
+	} {
+		if a.old != a.now {
+			diffs = append(diffs, plan.AttributeChange{Name: a.name, Old: a.old, New: a.now})
+			if a.first {
+				first = append(first, a.name)
+			}
+		}
+	}
+	return diffs, first
+}
+
+// FormatMTU returns the MTU of a network as a plan shows it, or "" if it is not set.
+func FormatMTU(n *spec.Network) string {
+	if n.MTU == 0 {
+		return ""
+	}
+	return fmt.Sprint(n.MTU)
+}
+
+func formatAllocationPool(n *spec.Network) string {
+	if n.PoolFirst == "" && n.PoolLast == "" {
+		return ""
+	}
+	return spec.CanonicalIP(n.PoolFirst) + "-" + spec.CanonicalIP(n.PoolLast)
+}
+
+// formatIPs joins IP addresses in canonical form.
+func formatIPs(addresses ...string) string {
+	all := make([]string, len(addresses))
+	for i, a := range addresses {
+		all[i] = spec.CanonicalIP(a)
+	}
+	return strings.Join(all, " ")
+}
+
+func showNetwork(
+	out *draft.Draft, n *spec.Network, diffs []plan.AttributeChange, first []string, guests []*state.Instance,
+) {
+	names := make([]string, len(guests))
+	for i, in := range guests {
+		names[i] = in.Address.Short()
+	}
+	ch := &plan.Change{Address: n.Address, Name: n.Name, Action: plan.ActUpdate, Attributes: diffs,
+		Reason: state.Reason{Code: plan.ReasonNetwork, Message: "the network block changed" + phrase.At(n.Source)}}
+	out.AddChange(ch)
+	if len(guests) == 0 {
+		return
+	}
+	ch.Details = []string{"on it: " + phrase.List(names, phrase.MaxNames)}
+	if len(first) > 0 {
+		out.Warn(plan.Message{Code: plan.CodeFirstBoot, Address: n.Address, Source: n.Source,
+			Summary: fmt.Sprintf("%s: %s changed, which a guest reads at its first boot only",
+				n.Address, strings.Join(first, ", ")),
+			Detail: []string{
+				fmt.Sprintf("%s: as before, until somebody changes it in the guest.",
+					phrase.List(names, phrase.MaxNames)),
+				fmt.Sprintf("`novaplan rebuild '%s'` makes a config drive anew, and the root disk with it.",
+					guests[0].Address),
+			}})
+	}
+	refuseTakenGateway(out, n, guests)
+	warnOutsideCIDR(out, n, guests)
+}
+
+// refuseTakenGateway refuses a gateway that is the address of a guest. That guest would lose its network, and new
+// guests would route everything to it.
+func refuseTakenGateway(out *draft.Draft, n *spec.Network, guests []*state.Instance) {
+	for _, in := range guests {
+		for _, nic := range in.NICs {
+			if nic.Network == n.Address && nic.IP != "" && spec.CanonicalIP(nic.IP) == spec.CanonicalIP(n.Gateway) {
+				out.Fail(plan.Message{Code: plan.CodeAddressTaken, Address: n.Address, Source: n.Source, Blocks: true,
+					Summary: fmt.Sprintf("%s: gateway %s is the address of %s", n.Address, n.Gateway, in.Address),
+					Detail:  []string{"Write the router's own address."}})
+			}
+		}
+	}
+}
+
+// warnOutsideCIDR names the instances whose IP addresses are no longer within their network.
+func warnOutsideCIDR(out *draft.Draft, n *spec.Network, guests []*state.Instance) {
+	prefix, err := netip.ParsePrefix(n.CIDR)
+	if err != nil {
+		return
+	}
+	var names []string
+	for _, in := range guests {
+		for _, nic := range in.NICs {
+			if ip, err := netip.ParseAddr(nic.IP); err == nil && nic.Network == n.Address && !prefix.Contains(ip) {
+				names = append(names, fmt.Sprintf("%s (%s)", in.Address.Short(), ip))
+			}
+		}
+	}
+	if len(names) > 0 {
+		out.Warn(plan.Message{Code: plan.CodeOutsideCIDR, Address: n.Address, Source: n.Source,
+			Summary: fmt.Sprintf("%s has addresses that aren't in %s any more: %s",
+				n.Address, n.CIDR, phrase.List(names, phrase.MaxNames)),
+			Detail: []string{
+				"An instance keeps the address that it was given when it was created, " +
+					"so its guest can't reach others there.",
+				"Take the cidr back, or one that holds them too; new instances get addresses of the new one.",
+			}})
+	}
+}

@@ -1,0 +1,138 @@
+package finish
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"hash"
+	"strconv"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// digest identifies the effect of a plan, without its explanations. An approval names the digest, and is stale if the
+// recomputed plan has another. Backups and precached images do not count.
+func digest(p *plan.Plan) string {
+	w := hasher{sum: sha256.New()}
+	decided := make([]*state.Operation, 0, len(p.Operations))
+	for i := range p.Operations {
+		if op := &p.Operations[i]; !op.Background() {
+			decided = append(decided, op)
+		}
+	}
+	w.count(len(decided))
+	for _, op := range decided {
+		w.operation(op)
+	}
+	w.strings(p.Cancel)
+	for _, a := range p.Discard {
+		w.text(string(a))
+	}
+	return "sha256:" + hex.EncodeToString(w.sum.Sum(nil))
+}
+
+// hasher hashes values together with their lengths, so that different sequences never yield the same bytes.
+type hasher struct {
+	sum hash.Hash
+	buf []byte
+}
+
+func (w *hasher) count(n int) { w.number(int64(n)) }
+
+func (w *hasher) number(n int64) {
+	w.buf = binary.BigEndian.AppendUint64(w.buf[:0], uint64(n))
+	w.sum.Write(w.buf)
+}
+
+func (w *hasher) text(s string) {
+	w.buf = binary.BigEndian.AppendUint64(w.buf[:0], uint64(len(s)))
+	w.buf = append(w.buf, s...)
+	w.sum.Write(w.buf)
+}
+
+func (w *hasher) strings(all []string) {
+	w.count(len(all))
+	for _, s := range all {
+		w.text(s)
+	}
+}
+
+func (w *hasher) operation(op *state.Operation) {
+	w.text(op.ID)
+	w.text(string(op.Action))
+	w.text(string(op.Instance))
+	w.text(string(op.From))
+	w.text(string(op.To))
+	w.text(string(op.Kind))
+	w.text(op.Reason.Code)
+	w.text(string(op.Unit))
+	w.text(string(op.Block))
+	w.strings(op.After)
+	w.size(op.Size)
+	if op.Action == state.Resize {
+		// Only resizes hash these, so that plans from before resizes existed keep their digests.
+		w.text(string(op.Flavor))
+		w.size(op.Spare)
+	}
+	if op.Action == state.Rescue {
+		w.text(string(op.Build.Rescue))
+		w.number(op.Size.RescueMiB)
+	}
+	if op.Snapshot != nil {
+		w.text(string(op.Snapshot.Address))
+	}
+	if v := op.Volume; v != nil {
+		w.strings([]string{"volume", string(v.Address), v.UUID, v.Serial, string(v.Host), v.Path, v.Format})
+		w.number(v.Bytes)
+	}
+	if op.Build == nil {
+		w.count(0)
+		return
+	}
+	w.count(1)
+	w.instance(op.Build)
+}
+
+func (w *hasher) size(s state.Size) {
+	for _, n := range []int64{int64(s.VCPUs), s.MemoryMiB, s.DiskMiB, s.EphemeralMiB, s.SwapMiB} {
+		w.number(n)
+	}
+}
+
+func (w *hasher) instance(in *state.Instance) {
+	for _, s := range []string{
+		string(in.Address), in.Stack, in.UUID, in.Domain, in.Name, string(in.Host), string(in.Flavor), string(in.Image),
+		in.ImageDigest, in.ImageSource, in.ImageChecksum, in.Pool.Path, in.VirtType, in.Arch, in.Machine, in.CPU,
+		string(in.UserData), string(in.Phase),
+	} {
+		w.text(s)
+	}
+	w.number(int64(in.Incarnation))
+	w.number(int64(in.Generation))
+	w.number(int64(in.TrashRetention))
+	w.number(int64(in.ShutdownTimeout))
+	w.size(in.Size)
+	w.count(len(in.NICs))
+	for _, n := range in.NICs {
+		w.strings([]string{n.Name, string(n.Network), n.MAC, n.IP, n.Model})
+	}
+	for _, d := range in.AttachedVolumes() {
+		w.strings([]string{"volume", string(d.Volume.Address), d.Volume.UUID, d.Path})
+		w.number(int64(d.Volume.Slot))
+	}
+	if s := in.Security; s != nil {
+		w.strings(append([]string{"security", strconv.FormatBool(s.Closed)}, s.Rules...))
+		for _, n := range in.NICs {
+			w.strings([]string{strconv.FormatBool(n.Open), n.Allowed})
+		}
+	}
+	flags := 0
+	if in.Stopped {
+		flags |= 1
+	}
+	if in.Pool.Shared {
+		flags |= 2
+	}
+	w.count(flags)
+}

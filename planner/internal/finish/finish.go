@@ -1,0 +1,149 @@
+package finish
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/estimate"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Plan returns the finished plan. The draft must not be used afterwards.
+func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
+	p := &plan.Plan{
+		Base: given.State.Revision, Unplaced: out.Unplaced, Errors: out.Errors, Warnings: out.Warnings,
+		Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze,
+	}
+	p.Summary.Unseen = hosts.Unseen
+	p.Summary.Bytes, p.Summary.Seconds = estimate.Total(given, hosts, out)
+	n := 0
+	p.Operations = slices.Grow(p.Operations, len(out.Jobs))
+	for _, j := range out.Jobs {
+		if j.Approved || j.Dropped {
+			continue
+		}
+		n++
+		j.Op.ID = state.OperationID(given.State, n)
+		j.Op.Revision = given.State.Revision
+		for _, before := range j.After {
+			j.Op.After = append(j.Op.After, before.Op.ID)
+		}
+		slices.SortFunc(j.Op.After, state.CompareIDs)
+		p.Operations = append(p.Operations, j.Op)
+		if j.Change != nil {
+			j.Change.Operations = append(j.Change.Operations, j.Op.ID)
+		}
+	}
+	p.Changes = sortedLines(out)
+	summarize(given, p)
+	p.Digest = digest(p)
+	return p
+}
+
+// sortedLines returns the changes in reading order: hosts and other objects, work under way, terminations,
+// interruptions, other changes, moves, creates. Lines of dropped jobs are left out.
+func sortedLines(out *draft.Draft) []plan.Change {
+	dropped := map[*plan.Change]bool{}
+	for _, j := range out.Jobs {
+		if j.Dropped && j.Change != nil && len(j.Change.Operations) == 0 {
+			dropped[j.Change] = true
+		}
+	}
+	changes := slices.DeleteFunc(out.Changes, func(ch *plan.Change) bool { return dropped[ch] })
+	slices.SortStableFunc(changes, func(a, b *plan.Change) int { return rankOfLine(a) - rankOfLine(b) })
+	lines := make([]plan.Change, len(changes))
+	for i, ch := range changes {
+		lines[i] = *ch
+	}
+	return lines
+}
+
+func rankOfLine(ch *plan.Change) int {
+	switch {
+	case ch.Address.Kind() != "instance":
+		return 0
+	case ch.Action == plan.ActContinue:
+		return 1
+	case ch.Action == plan.ActTerminate, ch.Action == plan.ActForget:
+		return 2
+	case ch.Interrupts:
+		return 3
+	case ch.Action == plan.ActMigrateLive, ch.Action == plan.ActMigrateCold, ch.Action == plan.ActEvacuate,
+		ch.Action == plan.ActRebuildElsewhere:
+		return 5
+	case ch.Action == plan.ActCreate:
+		return 6
+	}
+	return 4
+}
+
+// summarize fills in the counts of the summary.
+func summarize(given *input.Given, p *plan.Plan) {
+	s := &p.Summary
+	s.Hosts, s.Instances, s.Unplaced = len(given.Spec.Hosts), len(given.Spec.Instances), len(p.Unplaced)
+	s.Existing = given.State.Instances.Len()
+	interrupted := map[spec.Address]bool{} // A guest with several interruptions counts once.
+	for i := range p.Changes {
+		ch := &p.Changes[i]
+		s.LostDisks += countLostDisks(given, ch)
+		switch ch.Action {
+		case plan.ActCreate:
+			s.Create++
+		case plan.ActTerminate:
+			s.Terminate++
+		case plan.ActMigrateLive:
+			s.Live++
+		case plan.ActMigrateCold:
+			s.Cold++
+		case plan.ActEvacuate, plan.ActRebuildElsewhere:
+			s.Evacuate++
+		case plan.ActRestart, plan.ActReboot:
+			s.Restart++
+		case plan.ActContinue, plan.ActUpload, plan.ActBackup, plan.ActPrecache:
+		default:
+			s.Change++
+		}
+		switch ch.Action {
+		case plan.ActRebuild:
+			s.Rebuild++
+		case plan.ActDeleteVolume:
+			s.DeleteVolumes++
+		}
+		if ch.Interrupts && ch.Action != plan.ActTerminate {
+			interrupted[ch.Address] = true
+		}
+	}
+	s.Interrupt = len(interrupted)
+}
+
+// countLostDisks counts the disks that a change replaces or moves to the trash.
+func countLostDisks(given *input.Given, ch *plan.Change) int {
+	switch ch.Action {
+	case plan.ActDeleteVolume, plan.ActRebuild, plan.ActRevertRebuild:
+		return 1
+	case plan.ActTerminate, plan.ActRebuildElsewhere:
+		in, _ := given.State.Instances.Get(string(ch.Address))
+		if s, shelved := given.State.Shelved.Get(string(ch.Address)); shelved {
+			return max(len(s.Images), 1)
+		}
+		return max(countDataDisks(in), 1)
+	}
+	return 0
+}
+
+// countDataDisks counts the disks of an instance that hold the guest's data.
+func countDataDisks(in *state.Instance) (n int) {
+	if in == nil {
+		return 0
+	}
+	for _, d := range in.OwnDisks() {
+		if d.Role != "config" && d.Role != "swap" && d.Role != state.DiskRescue {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,124 @@
+package fleet
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// DefinitionDrift lists the differences between a domain and its recorded instance. Facts that the observation lacks
+// are not compared.
+func DefinitionDrift(d *observed.Domain, have *state.Instance) []string {
+	var diffs []string
+	size := have.Nominal()
+	if !d.Persistent {
+		diffs = append(diffs, "its definition is gone, so it is lost when it stops")
+	}
+	if d.VCPUs > 0 && d.VCPUs != size.VCPUs {
+		diffs = append(diffs, fmt.Sprintf("vcpus %d, recorded %d", d.VCPUs, size.VCPUs))
+	}
+	if d.MemoryMiB > 0 && d.MemoryMiB != size.MemoryMiB {
+		diffs = append(diffs, fmt.Sprintf("memory %d MiB, recorded %d MiB", d.MemoryMiB, size.MemoryMiB))
+	}
+	var disks, macs []string
+	for _, x := range have.Disks {
+		disks = append(disks, x.Path)
+	}
+	for _, n := range have.NICs {
+		macs = append(macs, strings.ToLower(n.MAC))
+	}
+	if len(disks) > 0 {
+		diffs = append(diffs, setDifference("disk", d.Disks, disks)...)
+	}
+	seen := make([]string, len(d.MACs))
+	for i, m := range d.MACs {
+		seen[i] = strings.ToLower(m)
+	}
+	if len(macs) > 0 {
+		diffs = append(diffs, setDifference("interface", seen, macs)...)
+	}
+	return diffs
+}
+
+func setDifference(noun string, seen, recorded []string) []string {
+	if len(seen) == 0 {
+		return nil
+	}
+	var diffs []string
+	for _, s := range seen {
+		if !slices.Contains(recorded, s) {
+			diffs = append(diffs, noun+" "+s+" isn't recorded")
+		}
+	}
+	for _, r := range recorded {
+		if !slices.Contains(seen, r) {
+			diffs = append(diffs, noun+" "+r+" is missing")
+		}
+	}
+	return diffs
+}
+
+// PlugDrift lists the NICs of a domain that are not plugged in where their networks specify.
+func PlugDrift(d *observed.Domain, in *state.Instance, networks map[spec.Address]*spec.Network, h *spec.Host) []string {
+	var all []string
+	for _, nic := range in.NICs {
+		want, known := WantedPlug(networks[nic.Network], h)
+		if was, seen := ActualPlug(d.MACs, d.Plugs, nic.MAC); known && seen && was != want {
+			all = append(all, fmt.Sprintf("%s is plugged into %s, not %s",
+				nic.Name, cmp.Or(was.Source, "something else"), want.Source))
+		}
+	}
+	return all
+}
+
+// WantedPlug returns where a NIC of a network is to be plugged in on a host, or false if the spec does not determine
+// that.
+func WantedPlug(n *spec.Network, h *spec.Host) (observed.Plug, bool) {
+	switch {
+	case n == nil:
+		return observed.Plug{}, false
+	case n.LibvirtNetwork != "":
+		return observed.Plug{Kind: "libvirt", Source: n.LibvirtNetwork}, true
+	case n.Bridge != "":
+		return observed.Plug{Kind: "bridge", Source: n.Bridge}, true
+	case h == nil:
+		return observed.Plug{}, false
+	}
+	bridge, ok := h.BridgeMappings[n.PhysicalNetwork]
+	return observed.Plug{Kind: "bridge", Source: bridge}, ok
+}
+
+// ActualPlug returns where the NIC with a MAC address is plugged in, or false if that was not observed.
+func ActualPlug(macs []string, plugs []observed.Plug, mac string) (observed.Plug, bool) {
+	i := slices.IndexFunc(macs, func(m string) bool { return strings.EqualFold(m, mac) })
+	if i < 0 || i >= len(plugs) {
+		return observed.Plug{}, false
+	}
+	return plugs[i], true
+}
+
+// ForeignDomains returns the names of the domains on a host that do not carry this cluster's stamp.
+func ForeignDomains(st state.State, seen *observed.Host) []string {
+	if seen == nil || !seen.Reachable {
+		return nil
+	}
+	var names []string
+	for i := range seen.Domains {
+		d := &seen.Domains[i]
+		if d.Cluster == st.ClusterID && d.Cluster != "" {
+			continue
+		}
+		name := strconv.QuoteToGraphic(d.Name)
+		if name == `"`+d.Name+`"` { // The name is untrusted, so it stays quoted if it needs escapes.
+			name = d.Name
+		}
+		names = append(names, name)
+	}
+	return names
+}

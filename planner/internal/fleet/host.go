@@ -1,0 +1,93 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Host is a host of the spec, or one that left the spec and is still in the record.
+type Host struct {
+	Ordinal   int            // its index in Hosts.All and in a placement.Fleet
+	Spec      *spec.Host     // nil if it left the spec
+	Recorded  *state.Host    // nil if it is new
+	Observed  *observed.Host // nil if it was not observed
+	Reachable bool           // it answers, is the expected machine, and belongs to no other cluster
+	Refusal   string         // why nothing is placed on it, or ""
+	Zone      string
+}
+
+// Address returns the address of the host's block.
+func (h *Host) Address() spec.Address {
+	if h.Spec != nil {
+		return h.Spec.Address
+	}
+	return h.Recorded.Address
+}
+
+// Name returns the name by which messages call the host.
+func (h *Host) Name() string {
+	switch {
+	case h.Spec != nil && h.Spec.Name != "":
+		return h.Spec.Name
+	case h.Recorded != nil && h.Recorded.Name != "":
+		return h.Recorded.Name
+	}
+	return h.Address().Short()
+}
+
+// CommandArgument names the host on a command line. A host that left the spec is known only by its address.
+func (h *Host) CommandArgument() string {
+	if h.Spec != nil {
+		return h.Name()
+	}
+	return "'" + string(h.Address()) + "'"
+}
+
+// Inventory returns the observed inventory, else the recorded one, else an empty one.
+func (h *Host) Inventory() *state.Inventory {
+	switch {
+	case h.Observed != nil && h.Observed.Reachable:
+		return &h.Observed.Inventory
+	case h.Recorded != nil:
+		return &h.Recorded.Inventory
+	}
+	return &state.Inventory{}
+}
+
+// Mode returns the mode that the spec sets, which is active by default.
+func (h *Host) Mode() spec.Mode {
+	if h.Spec == nil || h.Spec.Mode == "" {
+		return spec.ModeActive
+	}
+	return h.Spec.Mode
+}
+
+// IsOutOfReach reports whether nothing can be done to the host's guests. Refusal gives the reason.
+func (h *Host) IsOutOfReach() bool { return !h.Reachable || h.Mode() == spec.ModeFenced }
+
+// Cores returns the cores of a host of the spec, including the reserved ones, or 0 if that is unknown.
+func (h *Host) Cores() int {
+	if h.Spec.Capacity != nil && h.Spec.Capacity.VCPUs > 0 {
+		return h.Spec.Capacity.VCPUs
+	}
+	return h.Inventory().VCPUs
+}
+
+// HasPool reports whether the host has a pool in that directory. Not every host has every pool, even a shared one.
+func (h *Host) HasPool(pool state.Pool) bool {
+	return slices.ContainsFunc(h.Inventory().Pools, func(own state.PoolInventory) bool {
+		return (state.Pool{Path: own.Path}).Dir() == pool.Dir()
+	})
+}
+
+// DescribePool names a pool for a message, together with its host unless it is shared.
+func DescribePool(p state.Pool, h *Host) string {
+	if p.Shared {
+		return p.Dir()
+	}
+	return fmt.Sprintf("%s of %s", p.Dir(), h.Name())
+}

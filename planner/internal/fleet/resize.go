@@ -1,0 +1,57 @@
+package fleet
+
+import (
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// Resize is the new size of an instance whose flavor changed.
+type Resize struct {
+	Size, Spare state.Size
+	Diffs       []plan.AttributeChange
+}
+
+// Occupant returns o with the larger of the old and new size. Resources that a resize gives back are available only to
+// the next plan.
+func (z *Resize) Occupant(o placement.Occupant) placement.Occupant {
+	o.Size = o.Size.Union(z.Size)
+	return o
+}
+
+// FlavorSize returns the size that its flavor gives an existing instance. If the flavor sets no disk size, the root
+// disk keeps its own.
+func FlavorSize(given *input.Given, inst *Instance) state.Size {
+	size := given.SizeOf(inst.Want)
+	if given.Index.Flavors[inst.Want.Flavor].Disk == 0 {
+		size.DiskMiB = inst.Have.Nominal().DiskMiB
+	}
+	return size
+}
+
+// ResizeShortfall returns the resource that a host lacks for the growth of an instance, or nil. The record makes the
+// same check when the resize starts.
+func ResizeShortfall(f *placement.Fleet, inst *Instance, at int) *state.Shortfall {
+	h, was, size := f.Hosts[at], inst.Have.Size, inst.Resize.Size
+	if s := h.Limits.FitsResize(was, size, h.Used()); s != nil {
+		return s
+	}
+	p := h.Pool(inst.Have.Pool)
+	return h.Limits.FitsGrownPool(was, size, inst.Have.Pool, p.Room, p.Used())
+}
+
+// ApplyResize accounts for an approved resize in f, and reports whether there was room for it.
+func ApplyResize(given *input.Given, f *placement.Fleet, op *state.Operation) bool {
+	have, ok := given.State.Instances.Get(string(op.Instance))
+	at := f.Places(op.Instance)
+	if !ok || len(at) == 0 {
+		return true
+	}
+	inst := &Instance{Have: have, Resize: &Resize{Size: op.Size}}
+	here, o := at[len(at)-1], given.Occupant(have)
+	fits := ResizeShortfall(f, inst, here) == nil
+	f.Remove(here, o)
+	f.Put(here, inst.Resize.Occupant(o))
+	return fits
+}

@@ -1,0 +1,67 @@
+package guard
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// RefuseDoubted refuses to restore a trash entry that may have been restored already, after the record was archived.
+func RefuseDoubted(out *draft.Draft, trash *state.Trash, at spec.Source) bool {
+	if trash.Doubted {
+		out.Fail(plan.Message{Code: plan.CodeNotInTrash, Address: trash.Instance, Source: at, Blocks: true,
+			Summary: fmt.Sprintf("%s can't be undeleted yet: the record is from an archive, "+
+				"and it may have come back since", trash.Instance),
+			Detail: []string{"`novaplan takeover` finds out."}})
+	}
+	return trash.Doubted
+}
+
+// ReportNotInTrash reports why an instance or volume cannot be undeleted.
+func ReportNotInTrash(given *input.Given, out *draft.Draft, a spec.Address) {
+	m := plan.Message{
+		Code: plan.CodeNotInTrash, Address: a, Blocks: true,
+		Summary: fmt.Sprintf("%s can't be undeleted: the trash has no disks of it", a),
+		Detail: []string{
+			"`novaplan trash` lists what there is, and until when; the history says when disks were deleted.",
+			fmt.Sprintf("`novaplan apply` makes %s anew, without what was on it.", a),
+		},
+	}
+	if in, exists := given.State.Instances.Get(string(a)); exists {
+		m.Summary, m.Detail = fmt.Sprintf("%s can't be undeleted: it is there", a), nil
+		if len(given.ReplacedRoots(in.UUID)) > 0 {
+			m.Detail = []string{
+				fmt.Sprintf("`novaplan revert '%s'` brings the root disk back that it had before it was rebuilt.", a),
+			}
+		}
+	} else if last := given.LastLife(a); last != nil { // It is in the trash, but cannot be restored.
+		m.Summary = fmt.Sprintf("%s can't be undeleted: it was shelved when it was terminated, "+
+			"and its images are in another pool than its disks were", a)
+		m.Detail = []string{
+			fmt.Sprintf("They are kept until %s. To build a new instance from one, "+
+				"copy it and write an image block for the copy:", phrase.Time(last.Expires)),
+		}
+		for _, d := range last.Disks {
+			m.Detail = append(m.Detail, "  "+given.HostName(last.Host)+" "+d.Path)
+		}
+	}
+	out.Fail(m)
+}
+
+// RelistAdvice returns the lines that explain how an element that is in the trash under its name gets back into a list
+// with count.
+func RelistAdvice(a spec.Address) []string {
+	if _, numbered := refs.Number(a); numbered {
+		return nil
+	}
+	return []string{
+		fmt.Sprintf("With count, put its name at the end of the list and undelete it by its new address, %s[N].",
+			a.Block()),
+	}
+}

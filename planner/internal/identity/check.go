@@ -1,0 +1,263 @@
+package identity
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// checker is one run of Check.
+type checker struct {
+	given *input.Given
+	holds input.Holds
+	draft *draft.Draft
+	held  []spec.Address
+}
+
+// Check refuses a proposal in which instances or volumes would swap identities, or be destroyed by a mere rename. Its
+// errors state which is which, and show the moved and removed blocks that confirm it. Check returns the addresses that
+// must be put on hold. An approved spec is not checked again.
+func Check(given *input.Given, holds input.Holds, out *draft.Draft) []spec.Address {
+	c := &checker{given: given, holds: holds, draft: out}
+	c.checkProposal()
+	return c.held
+}
+
+func (c *checker) checkProposal() {
+	if c.given.Desired.Base == nil || c.given.Options.Destroy {
+		return
+	}
+	base := c.given.Desired.Base.Spec
+	exists := existsIn(c.given.State)
+	ed := newEdit(base, c.given.Spec, exists, func(a spec.Address) bool {
+		return c.holds.Lists(a) || !exists(a) && len(c.draft.JobsOf(a)) > 0
+	})
+	var found []*shuffle
+	var renamed [][]rename
+	all := []*match{ed.instances, ed.volumes, c.matchSnapshots(ed)}
+	for _, m := range all {
+		s, renames := m.shuffles()
+		found, renamed = append(found, s...), append(renamed, m.condense(renames))
+		for _, one := range renames {
+			c.hold(one.from, one.to)
+			c.holdBlock(m, one.from.Block())
+		}
+	}
+	c.refuseRemovedInSpec(ed, found)
+	c.refuseShuffles(found)
+	for i, m := range all {
+		for _, s := range renamed[i] {
+			c.refuseRename(s)
+		}
+		for _, d := range m.ambiguities {
+			c.refuseAmbiguity(m, d)
+		}
+	}
+}
+
+func (c *checker) hold(all ...spec.Address) {
+	c.held = append(c.held, all...)
+}
+
+// holdBlock holds all existing elements of a block with a refused rename, because the rest of that edit may be
+// unintended too.
+func (c *checker) holdBlock(m *match, block spec.Address) {
+	for i := range m.old {
+		if a := m.old[i].address; a.Block() == block {
+			c.hold(a)
+		}
+	}
+}
+
+// matchSnapshots pairs removed and new snapshots by the instance that they were taken of.
+func (c *checker) matchSnapshots(ed *edit) *match {
+	wanted := refs.Declared(&spec.Spec{Snapshots: c.given.Spec.Snapshots})
+	var old, fresh []element
+	for _, s := range ed.base.Snapshots {
+		if _, exists := c.given.State.Snapshots.Get(string(s.Address)); exists && !wanted[s.Address] {
+			old = append(old, element{address: s.Address, name: s.Name, owner: string(s.Instance)})
+		}
+	}
+	for _, s := range c.given.Spec.Snapshots {
+		if _, exists := c.given.State.Snapshots.Get(string(s.Address)); !exists &&
+			c.draft.SnapshotJob(s.Address) == nil {
+			fresh = append(fresh, element{
+				address: s.Address, name: s.Name, source: s.Source, owner: string(ed.instances.oldAddress(s.Instance)),
+			})
+		}
+	}
+	return ed.match(old, fresh)
+}
+
+// refuseShuffles holds the elements of unconfirmed shuffles and reports them in one error.
+func (c *checker) refuseShuffles(found []*shuffle) {
+	if len(found) == 0 {
+		return
+	}
+	lists := map[spec.Address]bool{}
+	for _, s := range found {
+		lists[s.list] = true
+		c.hold(s.vacatedAddresses()...)
+		for _, one := range s.renames {
+			c.hold(one.to)
+		}
+		for i := range s.ended {
+			c.hold(s.ended[i].address)
+		}
+	}
+	for b := range (&spec.Spec{Instances: c.given.Spec.Instances, Volumes: c.given.Spec.Volumes}).Heads() {
+		if lists[b.Address.Block()] {
+			c.hold(b.Address)
+		}
+	}
+	if c.reportDeferred(found) {
+		return
+	}
+	first := found[0]
+	m := plan.Message{Code: plan.CodeListShifted, Address: first.subject(), Source: first.source, Blocks: true}
+	var blocks []string
+	for _, s := range found {
+		m.Detail = append(m.Detail, s.describe()...)
+		blocks = append(blocks, s.confirmingBlocks()...)
+	}
+	advice := "To keep each as it is, add:"
+	if slices.ContainsFunc(found, func(s *shuffle) bool { return len(s.displaced) > 0 && len(s.fresh) > 0 }) {
+		advice = "If some only have new names, change the names in one apply and the list in another. " +
+			"If they are to go, add:"
+	}
+	m.Detail = append(m.Detail, "", advice, "")
+	m.Detail = append(m.Detail, blocks...)
+	if first.list == "" {
+		m.Summary = fmt.Sprintf("%s seems to be %s now: what was made for one block would become another's",
+			first.condensed[0].from, first.condensed[0].to)
+		m.Detail = append(m.Detail,
+			"", "If one of them is to go instead, write a removed block for it, with destroy = true.")
+	} else {
+		m.Summary = fmt.Sprintf("%s is a list that was edited before its end: what was made for one element would "+
+			"become another's", first.list)
+		m.Detail = append(m.Detail,
+			"", "With for_each in place of count, an element's address doesn't depend on its place.")
+	}
+	c.draft.Fail(m)
+}
+
+// reportDeferred explains why confirmed shuffles cannot be applied yet, and reports whether that is the case.
+func (c *checker) reportDeferred(found []*shuffle) bool {
+	for _, s := range found {
+		if !s.isConfirmed(c.given.Spec) {
+			return false
+		}
+	}
+	first := found[0]
+	m := plan.Message{Code: plan.CodeListShifted, Address: first.subject(), Source: first.source, Blocks: true}
+	for _, s := range found {
+		if at := findBusy(c.given.State, s); at != "" {
+			m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: something is being done to %s",
+				s.subject(), at)
+			m.Detail = []string{"Apply again when that has ended; `novaplan status` shows it."}
+		}
+	}
+	if c.given.State.Level < state.LevelContent {
+		m.Summary = fmt.Sprintf("%s can't have its moved blocks carried out yet: "+
+			"not every member of the cluster knows such moves", first.subject())
+		m.Detail = []string{"Update all members first."}
+	}
+	if m.Summary == "" {
+		return false
+	}
+	c.draft.Fail(m)
+	return true
+}
+
+// refuseRemovedInSpec refuses removed blocks for elements that are still in the spec, unless another element takes
+// their address.
+func (c *checker) refuseRemovedInSpec(ed *edit, found []*shuffle) {
+	for _, r := range c.given.Spec.Removed {
+		wanted := c.given.Index.Instances[r.From] != nil || c.given.Index.Volumes[r.From] != nil
+		if !wanted || r.Parked != "" || ed.baseHasRemoved(r) ||
+			slices.ContainsFunc(found, func(s *shuffle) bool { return slices.Contains(s.vacatedAddresses(), r.From) }) {
+			continue
+		}
+		c.draft.Fail(plan.Message{Code: plan.CodeInSpec, Address: r.From, Source: r.Source, Blocks: true,
+			Summary: fmt.Sprintf("%s is still in the spec, and nothing takes its place: it can't be removed", r.From),
+			Detail:  []string{"Take the element out of its list too, or delete the removed block."}})
+	}
+}
+
+// refuseRename refuses an apparent rename without a moved block, so that a new name never costs a disk.
+func (c *checker) refuseRename(s rename) {
+	alike := "with an equal body"
+	if !s.equal {
+		alike = "and much like it"
+	}
+	c.draft.Fail(plan.Message{Code: plan.CodeLikelyRename, Address: s.to, Source: s.source, Blocks: true,
+		Summary: fmt.Sprintf("%s is gone and %s is new, %s: was it renamed?", s.from, s.to, alike),
+		Detail: append(append([]string{"If so, add:", ""}, movedLines(s.from, s.to)...), "",
+			"If the old one is to be destroyed and a new one made, write a removed block in its place, "+
+				"with destroy = true.")})
+}
+
+// refuseAmbiguity refuses renames that cannot be matched, because a guess could give an instance another one's disk.
+func (c *checker) refuseAmbiguity(m *match, d ambiguity) {
+	old, fresh := c.holdAndName(m.old, d.old), c.holdAndName(m.fresh, d.fresh)
+	if d.shortened {
+		c.refuseShortenedList(m, d)
+		return
+	}
+	now := &m.fresh[d.fresh[0]]
+	msg := plan.Message{Code: plan.CodeLikelyRename, Address: now.address, Source: now.source, Blocks: true,
+		Summary: fmt.Sprintf("%s is gone and %s is new, and nothing tells which one is which now",
+			phrase.List(old, 12), phrase.List(fresh, 12)),
+		Detail: []string{"Write a moved block for each that is to be kept, from its old address to its new one,",
+			"and a removed block with destroy = true for each that is to go."}}
+	if len(d.lookalikes) > 0 {
+		kept := c.holdAndName(m.old, d.lookalikes)
+		msg.Summary = fmt.Sprintf("%s is gone, %s is new and %s is like both, and nothing tells which one is which now",
+			old[0], fresh[0], kept[0])
+		msg.Detail = []string{
+			fmt.Sprintf("If only %s has another name, write a moved block from it to %s.", old[0], fresh[0]),
+			fmt.Sprintf("If it is %s now, write one from it to that, and one from %s to %s.",
+				kept[0], kept[0], fresh[0]),
+			fmt.Sprintf("If %s is to go, write a removed block with destroy = true.", old[0]),
+		}
+	}
+	c.draft.Fail(msg)
+}
+
+// refuseShortenedList refuses a shortened list if no removed block states which instances left it.
+func (c *checker) refuseShortenedList(m *match, d ambiguity) {
+	now := &m.fresh[d.fresh[0]]
+	msg := plan.Message{Code: plan.CodeListShifted, Address: now.address.Block(), Source: now.source, Blocks: true,
+		Summary: fmt.Sprintf(
+			"%s is shorter and the user data or metadata of those that stay changed: nothing tells which machine left",
+			now.address.Block()),
+		Detail: []string{"Name each one that is to go by the address that it has now; those behind it close up:", ""}}
+	msg.Detail = append(msg.Detail, removedLines(now.address.Block()+spec.Address("[N]"))...)
+	msg.Detail = append(msg.Detail, "", "Such a block counts once: delete it after the apply. "+
+		"With a name for each machine, none is needed to tell them apart.")
+	c.draft.Fail(msg)
+}
+
+// holdAndName holds some elements and returns their addresses for a message. A complete block is named once.
+func (c *checker) holdAndName(all []element, which []int) []string {
+	var names []string
+	one := true
+	for _, i := range which {
+		c.hold(all[i].address)
+		names = append(names, string(all[i].address))
+		one = one && all[i].address.Block() == all[which[0]].address.Block()
+	}
+	whole := func(e element) bool { return e.address.Block() == all[which[0]].address.Block() }
+	if one && len(which) > 1 &&
+		len(slices.DeleteFunc(slices.Clone(all), func(e element) bool { return !whole(e) })) == len(which) {
+		return []string{string(all[which[0]].address.Block())}
+	}
+	return names
+}

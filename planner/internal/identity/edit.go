@@ -1,0 +1,206 @@
+package identity
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// edit is a base spec and its successor, with their instances and volumes matched.
+type edit struct {
+	base, next *spec.Spec
+	exists     func(spec.Address) bool // whether the record has the address
+	isExempt   func(spec.Address) bool // whether it is being created or is on hold
+	confirmed  map[spec.Address]bool   // the destinations of the moves that this edit applies
+	wanted     map[spec.Address]bool   // the addresses that base declares
+
+	instances, volumes *match
+}
+
+func newEdit(base, next *spec.Spec, exists, isExempt func(spec.Address) bool) *edit {
+	ed := &edit{
+		base: base, next: next, exists: exists, isExempt: isExempt, confirmed: map[spec.Address]bool{},
+		wanted: map[spec.Address]bool{},
+	}
+	if len(next.Removed) > 0 {
+		ed.wanted = refs.Declared(&spec.Spec{Instances: base.Instances, Volumes: base.Volumes})
+	}
+	for _, m := range next.Moved {
+		if m.Shift == spec.ShiftNow { // base has the element under its new address already.
+			ed.confirmed[m.To], ed.wanted[m.From] = true, true
+		}
+	}
+	for _, r := range next.Removed {
+		if r.Parked != "" {
+			ed.wanted[r.From] = true
+		}
+	}
+	ed.instances = ed.match(collectElements(ed, base.Instances, next.Instances, sameInstance, ifEdited))
+	volumes := ifEdited
+	if len(ed.instances.old) > 0 { // An unedited volume may have to follow its instance.
+		volumes = always
+	}
+	old, fresh := collectElements(ed, base.Volumes, next.Volumes, sameVolume, volumes)
+	ed.setOwners(old, fresh)
+	ed.volumes = ed.match(old, fresh)
+	return ed
+}
+
+// collection selects when the elements of one kind are collected for matching.
+type collection int
+
+const (
+	ifEdited collection = iota // only if an edit could have changed an identity
+	always
+)
+
+// collectElements returns the existing and the wanted elements of one kind. In mode ifEdited it returns none, at almost
+// no cost, if no identity can have changed.
+func collectElements[T any, B spec.Block[T]](
+	ed *edit, base, next []T, same func(a, b *T) bool, mode collection,
+) (old, fresh []element) {
+	was := make(map[spec.Address]*T, len(base))
+	for i := range base {
+		if a := B(&base[i]).Head().Address; ed.exists(a) {
+			was[a] = &base[i]
+		}
+	}
+	edited, stay := mode == always, 0
+	for i := range next {
+		a := B(&next[i]).Head().Address
+		if old := was[a]; old != nil {
+			stay++
+			edited = edited || !same(old, &next[i]) || ed.isRemoved(a)
+		}
+	}
+	if !edited && (stay == len(was) || stay == len(next)) { // Nothing is gone, or nothing is new.
+		return nil, nil
+	}
+	uncreated := map[spec.Address]*T{}
+	for i := range base {
+		switch a := B(&base[i]).Head().Address; {
+		case was[a] != nil:
+			old = append(old, elementOf(&base[i]))
+		case a.Block() != a && mode == ifEdited:
+			uncreated[a] = &base[i]
+		}
+	}
+	for i := range next {
+		a := B(&next[i]).Head().Address
+		// An unedited list element that is yet to be created must not be taken for a neighbour that moved.
+		if waiting := uncreated[a]; waiting != nil && same(waiting, &next[i]) {
+			continue
+		}
+		if was[a] != nil || !ed.exists(a) {
+			fresh = append(fresh, elementOf(&next[i]))
+		}
+	}
+	return old, fresh
+}
+
+// setOwners notes for each volume the instance that has it before and after the edit.
+func (ed *edit) setOwners(old, fresh []element) {
+	if len(old) == 0 {
+		return
+	}
+	before, after := volumeOwners(ed.base), volumeOwners(ed.next)
+	for i := range old {
+		old[i].owner = string(before[old[i].address])
+	}
+	for j := range fresh {
+		a := after[fresh[j].address]
+		if fresh[j].owner = string(ed.instances.oldAddress(a)); fresh[j].owner == "" && a != "" {
+			fresh[j].owner = newOwnerPrefix + string(a)
+		}
+	}
+}
+
+// volumeOwners maps each attached volume to its instance.
+func volumeOwners(s *spec.Spec) map[spec.Address]spec.Address {
+	by := map[spec.Address]spec.Address{}
+	for i := range s.Instances {
+		for _, at := range s.Instances[i].Attach {
+			by[at.Volume] = s.Instances[i].Address
+		}
+	}
+	return by
+}
+
+// newOwnerPrefix marks the owner of a volume as a new instance.
+const newOwnerPrefix = "new "
+
+// isRemoved reports whether a removed block applies to an address. A block that was already present while the address
+// was wanted refers to an earlier holder of it.
+func (ed *edit) isRemoved(a spec.Address) bool {
+	return slices.ContainsFunc(ed.next.Removed, func(r spec.Removed) bool {
+		if r.Parked != "" {
+			return r.Parked == a
+		}
+		if r.From != a && r.From != a.Block() {
+			return false
+		}
+		return !ed.wanted[a] || !ed.baseHasRemoved(r)
+	})
+}
+
+// baseHasRemoved reports whether the base spec already had a removed block.
+func (ed *edit) baseHasRemoved(r spec.Removed) bool {
+	return slices.ContainsFunc(ed.base.Removed, func(b spec.Removed) bool {
+		return b.From == r.From && b.Destroy == r.Destroy
+	})
+}
+
+// existsIn returns a test for whether the record has an instance, shelved instance or volume at an address.
+func existsIn(st state.State) func(spec.Address) bool {
+	return func(a spec.Address) bool {
+		if a.Kind() == "volume" {
+			_, exists := st.Volumes.Get(string(a))
+			return exists
+		}
+		_, placed := st.Instances.Get(string(a))
+		_, shelved := st.Shelved.Get(string(a))
+		return placed || shelved
+	}
+}
+
+// existsAfter is existsIn for the record as it will be once the moves are applied.
+func existsAfter(st state.State, now func(spec.Address) spec.Address) func(spec.Address) bool {
+	after := map[spec.Address]bool{}
+	for _, a := range recordedAddresses(st) {
+		after[now(a)] = true
+	}
+	return func(a spec.Address) bool { return after[a] }
+}
+
+func recordedAddresses(st state.State) []spec.Address {
+	all := make([]spec.Address, 0, st.Instances.Len()+st.Shelved.Len()+st.Volumes.Len())
+	for _, in := range st.Instances.All() {
+		all = append(all, in.Address)
+	}
+	for _, s := range st.Shelved.All() {
+		all = append(all, s.Instance.Address)
+	}
+	for _, v := range st.Volumes.All() {
+		all = append(all, v.Address)
+	}
+	return all
+}
+
+// proposedEdit matches a proposal, whose moves must be marked, against the spec in force.
+func proposedEdit(st state.State, base, proposed *spec.Spec) *edit {
+	now := addressMapper(proposed)
+	making := map[spec.Address]bool{}
+	for _, op := range st.Operations.All() {
+		if !op.Phase.Final() && (op.Action == state.Create || op.Action == state.CreateVolume) {
+			making[op.Subject()] = true
+		}
+	}
+	exists := existsIn(st)
+	called := renameSpec(base, now, &spec.Index{})
+	if called != base {
+		exists = existsAfter(st, now)
+	}
+	return newEdit(called, proposed, exists, func(a spec.Address) bool { return making[a] })
+}

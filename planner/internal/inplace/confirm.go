@@ -1,0 +1,130 @@
+package inplace
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// ExpireResize confirms or reverts an unconfirmed resize whose window has ended, as the instance's block specifies. It
+// returns true if nothing more may be planned for the instance.
+func (u *Updater) ExpireResize(inst *fleet.Instance) bool {
+	end, at := EndOfWindow(inst.Want, inst.Have)
+	if inst.Have.Kept == nil || at.After(u.given.Now) || u.given.Leaves(plan.ReasonWindow) {
+		return false
+	}
+	reason := state.Reason{Code: plan.ReasonWindow, Message: "nobody has said anything until " + phrase.Time(at)}
+	if !inst.Want.KeepsOld() {
+		reason.Message = "its block doesn't ask for a word any more"
+	}
+	if obstacle := expiryObstacle(inst, end); obstacle != "" {
+		u.draft.Warn(plan.Message{Code: plan.CodeUnconfirmed, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("the last resize of %s isn't %sed by itself while it is %s",
+				inst.Address(), end, obstacle)})
+		return false
+	}
+	if end == spec.RevertResize {
+		u.revertResize(inst, reason)
+		return true
+	}
+	u.confirmResize(inst, reason)
+	return !inst.Have.Pool.Shared && u.mustLeaveHost(inst) &&
+		guard.RefuseUnconfirmed(u.draft, inst, "leave "+inst.Host.Name())
+}
+
+// EndOfWindow returns how and when an unconfirmed resize ends by itself, or "" if the instance has none.
+func EndOfWindow(want *spec.Instance, have *state.Instance) (end spec.ResizeEnd, at time.Time) {
+	switch {
+	case have.Kept == nil:
+		return "", time.Time{}
+	case !want.KeepsOld():
+		return spec.ConfirmResize, have.Kept.At
+	}
+	return want.Resize.OnExpiry, have.Kept.At.Add(want.Resize.Window)
+}
+
+// mustLeaveHost reports whether an instance is misplaced or on a draining host.
+func (u *Updater) mustLeaveHost(inst *fleet.Instance) bool {
+	_, misplaced := u.picker.Misplaced(inst)
+	return misplaced || u.hosts.IsDraining(inst.Have.Host)
+}
+
+// expiryObstacle names the state that keeps an expired resize from ending, or returns "". Other changes to the instance
+// go ahead, since they may remove the obstacle.
+func expiryObstacle(inst *fleet.Instance, end spec.ResizeEnd) string {
+	switch {
+	case inst.Want.Locked != "":
+		return "locked (" + inst.Want.Locked + ")"
+	case end == spec.RevertResize && inst.Domain != nil &&
+		(inst.Domain.Power == observed.PowerPaused || inst.Domain.Power == observed.PowerSaved):
+		return fleet.PowerName(inst.Domain.Power)
+	}
+	return ""
+}
+
+// ConfirmOrRevert plans a confirm or revert command. A revert applies to a rebuild if it names a disk or no resize is
+// unconfirmed.
+func (u *Updater) ConfirmOrRevert(inst *fleet.Instance, ask *plan.Ask) {
+	switch {
+	case ask.Action == plan.AskRevert && (inst.Have.Kept == nil || ask.Name != ""):
+		u.revertRebuild(inst, ask)
+	case inst.Have.Kept == nil:
+		u.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s has no resize to %s", inst.Address(), ask.Action),
+			Detail:  []string{`Only resizes of an instance with resize { confirm = "manual" } can be confirmed.`}})
+	case guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "to "+string(ask.Action)+" its resize"):
+	case ask.Action == plan.AskConfirm:
+		u.confirmResize(inst, draft.AskReason(ask))
+	default:
+		u.revertResize(inst, draft.AskReason(ask))
+	}
+}
+
+// confirmResize plans to move the disk copies from before a resize to the trash.
+func (u *Updater) confirmResize(inst *fleet.Instance, reason state.Reason) {
+	j := u.draft.Act(inst, state.Confirm, plan.ActConfirm, reason)
+	j.Change.Details = []string{
+		fmt.Sprintf("copies of its disks from before go to the trash for %s",
+			phrase.Duration(inst.Have.TrashRetention)),
+	}
+}
+
+// revertResize plans to return an instance to its size and disks from before a resize.
+func (u *Updater) revertResize(inst *fleet.Instance, reason state.Reason) {
+	if !inst.IsRunningOrStopped() {
+		guard.ReportWrongPower(u.draft, inst, "go back to what it was before its resize", "running or stopped")
+		return
+	}
+	j := u.draft.Act(inst, state.Revert, plan.ActRevert, reason)
+	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
+	before := inst.Have.BeforeResize()
+	j.Change.Attributes = diffSizes(inst.Have.Nominal(), before.Nominal(), inst.Have.Flavor, before.Flavor)
+	j.Change.Details = []string{fmt.Sprintf("its disks are again as on %s; what they hold now goes to the trash for %s",
+		phrase.Time(inst.Have.Kept.At), phrase.Duration(inst.Have.TrashRetention))}
+}
+
+// warnResizeReverted warns and returns true if the wanted size is one whose resize was reverted.
+func (u *Updater) warnResizeReverted(inst *fleet.Instance) bool {
+	if inst.Have.Reverted == nil || !inst.Have.Reverted.IsOf(u.given.Index.Flavors[inst.Want.Flavor]) {
+		return false
+	}
+	write := fmt.Sprintf("Write flavor = %s into its block.", inst.Have.Flavor)
+	if inst.Have.Flavor == inst.Want.Flavor {
+		write = fmt.Sprintf("Take back what was changed of %s.", inst.Want.Flavor)
+	}
+	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s keeps the size of %s: its resize to %s was reverted",
+			inst.Address(), inst.Have.Flavor.Short(), inst.Want.Flavor.Short()),
+		Detail: []string{
+			fmt.Sprintf("%s A resize to %s can be applied again after that.", write, inst.Want.Flavor.Short()),
+		}})
+	return true
+}

@@ -1,0 +1,114 @@
+package inplace
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/edits"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/images"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// updateImage rebuilds an instance whose image changed.
+func (u *Updater) updateImage(inst *fleet.Instance) {
+	diffs := images.Diff(u.given, inst)
+	u.noteImageMismatch(inst)
+	if len(diffs) == 0 || inst.Domain == nil { // A missing domain is restored first.
+		return
+	}
+	if u.warnRebuildReverted(inst) {
+		return
+	}
+	if len(u.sizeChanges(inst)) > 0 && shrinkingDisks(inst.Have.Nominal(), fleet.FlavorSize(u.given, inst)) != "" {
+		return // The resize is refused, and the rest of that edit may be unintended too.
+	}
+	if was := u.baseBlock(inst); was != nil { // The new config drive applies these edits too.
+		diffs = append(diffs, opaqueChanges(edits.FirstBoot(u.given, was, inst.Want))...)
+	}
+	u.planRebuild(inst, state.Reason{Code: plan.ReasonImageChanged, Message: "its image changed"}, diffs)
+}
+
+// warnRebuildReverted warns and returns true if the wanted image is one whose rebuild was reverted. Only an explicit
+// rebuild uses that image again.
+func (u *Updater) warnRebuildReverted(inst *fleet.Instance) bool {
+	if inst.Have.TakenBack == nil || len(images.Diff(u.given, inst)) == 0 {
+		return false
+	}
+	then := *inst
+	if then.Have = inst.Have.From(*inst.Have.TakenBack); len(images.Diff(u.given, &then)) > 0 {
+		return false
+	}
+	kept, undone := inst.Have.Image.Short(), inst.Have.TakenBack.Image.Short()
+	advice := fmt.Sprintf("Write image = %s into its block", inst.Have.Image)
+	if inst.Have.Image == inst.Want.Image { // The image's block was edited, not the instance's.
+		kept, undone = inst.Have.Wording(), then.Have.Wording()
+		advice = fmt.Sprintf("Put the source and checksum of %s back as they were", inst.Have.Image)
+	}
+	u.draft.Warn(plan.Message{Code: plan.CodeReverted, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s keeps its root disk from %s: its rebuild from %s was taken back",
+			inst.Address(), kept, undone),
+		Detail: []string{fmt.Sprintf("%s, or say `novaplan rebuild '%s'` to have it built from %s again.",
+			advice, inst.Address(), inst.Want.Image.Short())}})
+	return true
+}
+
+// imageMismatch lists the instances that keep their root disks although the image's content is newer than theirs, or
+// cannot be compared.
+type imageMismatch struct{ newer, unknown []spec.Address }
+
+// noteImageMismatch remembers an instance whose image may differ from the content that it was built from.
+func (u *Updater) noteImageMismatch(inst *fleet.Instance) {
+	image := u.given.Index.Images[inst.Want.Image]
+	if image == nil || inst.Want.Ignores("image") {
+		return
+	}
+	of := u.imageMismatches[image.Address]
+	switch u.given.State.Compare(inst.Have, image) {
+	case state.NewerImage:
+		of.newer = append(of.newer, inst.Address())
+	case state.UnknownImage:
+		of.unknown = append(of.unknown, inst.Address())
+	default:
+		return
+	}
+	u.imageMismatches[image.Address] = of
+}
+
+// ReportImageMismatches reports, once per image, the instances that Update found to be built from other or unknown
+// content.
+func (u *Updater) ReportImageMismatches() {
+	if len(u.given.Options.Asks) > 0 {
+		return
+	}
+	for i := range u.given.Spec.Images {
+		image := &u.given.Spec.Images[i]
+		of := u.imageMismatches[image.Address]
+		if n := len(of.newer); n > 0 {
+			u.draft.Warn(plan.Message{Code: plan.CodeImageNewer, Address: image.Address, Source: image.Source,
+				Summary: fmt.Sprintf("%s has other content than %s built from: %s",
+					image.Address, phrase.Count(n, "instance was", "instances were"), phrase.Addresses(of.newer)),
+				Detail: []string{
+					"They keep their disks. Once this is applied, `novaplan rebuild ADDRESS` gives one a new root " +
+						"disk from it.",
+				}})
+		}
+		if n := len(of.unknown); n > 0 {
+			u.draft.Fail(plan.Message{Code: plan.CodeImageUnknown, Address: image.Address, Source: image.Source,
+				Summary: fmt.Sprintf("%s: nobody can tell whether it is what %s built from: %s",
+					image.Address, phrase.Count(n, "instance was", "instances were"), phrase.Addresses(of.unknown)),
+				Detail: []string{unknownContentAdvice(image), "Nothing happens to these instances until then."}})
+		}
+	}
+}
+
+// unknownContentAdvice explains how to make the content of an image known.
+func unknownContentAdvice(image *spec.Image) string {
+	if spec.IsURL(image.Location) {
+		return fmt.Sprintf("%s couldn't be fetched to compare it. Write its checksum, or make it reachable.",
+			spec.WithoutLogins(image.Location))
+	}
+	return fmt.Sprintf("%s isn't there to be compared. Put the file there, or write its checksum.", image.Location)
+}

@@ -1,0 +1,141 @@
+package inplace
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/edits"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/port"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// updateNICs plans to redefine NICs whose bridge, MTU or model differs from the spec. A running guest keeps running.
+func (u *Updater) updateNICs(inst *fleet.Instance) {
+	if inst.Domain == nil {
+		return
+	}
+	diffs, edited := u.plugChanges(inst)
+	models, build := u.modelChanges(inst)
+	diffs = append(diffs, models...)
+	if len(diffs) == 0 {
+		u.warnReplugPending(inst)
+		return
+	}
+	if inst.Domain.Power == observed.PowerSaved {
+		guard.ReportWrongPower(u.draft, inst, "have its NICs plugged in elsewhere", "running or stopped")
+		return
+	}
+	reason := state.Reason{Code: plan.ReasonNetwork, Message: "its network changed"}
+	if !edited {
+		if u.given.Leaves(plan.ReasonFoundChanged) {
+			return
+		}
+		reason = state.Reason{Code: plan.ReasonFoundChanged, Message: "found plugged in elsewhere on the host"}
+	}
+	for _, j := range u.draft.JobsOf(inst.Address()) {
+		if j.Op.Action == state.Redefine && !j.Approved { // One redefinition covers all changes.
+			j.Change.Attributes = append(j.Change.Attributes, diffs...)
+			j.Op.Build = mergeModels(j.Op.Build, build)
+			return
+		}
+	}
+	j := u.draft.Act(inst, state.Redefine, plan.ActUpdate, reason)
+	j.Op.Build = build
+	j.Change.Attributes, j.Change.Details = diffs, []string{
+		"no interruption; what its host can't change while it runs comes with its next start",
+	}
+}
+
+// plugChanges lists the differences between the NICs of a domain and their networks. edited is true if the proposal
+// causes all of them, and false if one is drift.
+func (u *Updater) plugChanges(inst *fleet.Instance) (diffs []plan.AttributeChange, edited bool) {
+	edited = true
+	base := u.given.Base().Index
+	for _, nic := range inst.Have.NICs {
+		n, old := u.given.Index.Networks[nic.Network], u.given.BaseNetwork(nic.Network)
+		if old != nil && n != nil && old.MTU != n.MTU {
+			diffs = append(diffs, plan.AttributeChange{
+				Name: nic.Name + " mtu, from its next start", Old: edits.FormatMTU(old), New: edits.FormatMTU(n),
+			})
+		}
+		want, known := fleet.WantedPlug(n, inst.Host.Spec)
+		was, seen := fleet.ActualPlug(inst.Domain.MACs, inst.Domain.Plugs, nic.MAC)
+		if !known || !seen || was == want {
+			continue
+		}
+		diffs = append(diffs, plan.AttributeChange{
+			Name: nic.Name + " " + want.Kind, Old: cmp.Or(was.Source, "something else"), New: want.Source,
+		})
+		before, _ := fleet.WantedPlug(old, base.Hosts[inst.Have.Host])
+		// In an edited list of networks, another one may have had this address.
+		atSameAddress, _ := fleet.WantedPlug(base.Networks[nic.Network], base.Hosts[inst.Have.Host])
+		edited = edited && u.given.Desired.Base != nil && (before != want || atSameAddress != want)
+	}
+	return diffs, edited
+}
+
+// modelChanges lists the NIC models that differ from the spec, and returns the instance with the wanted ones. It
+// returns nil if there is nothing to change.
+func (u *Updater) modelChanges(inst *fleet.Instance) (diffs []plan.AttributeChange, build *state.Instance) {
+	if len(inst.Want.NICs) != len(inst.Have.NICs) || inst.Want.Ignores("nic") ||
+		u.given.State.Level > 0 && u.given.State.Level < state.LevelContent {
+		return nil, nil
+	}
+	usual := "virtio"
+	if image := u.given.Index.Images[inst.Have.Image]; image != nil {
+		usual = cmp.Or(image.Properties["hw_vif_model"], usual)
+	}
+	next := *inst.Have
+	next.NICs = slices.Clone(inst.Have.NICs)
+	for i, n := range port.InRecordedOrder(inst.Want, inst.Have.NICs) {
+		if was, now := cmp.Or(next.NICs[i].Model, usual), cmp.Or(n.Model, usual); was != now {
+			diffs = append(diffs, plan.AttributeChange{
+				Name: next.NICs[i].Name + " model, from its next start", Old: was, New: now,
+			})
+			next.NICs[i].Model = n.Model
+		}
+	}
+	if len(diffs) == 0 || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "another model of its NICs") {
+		return nil, nil
+	}
+	return diffs, &next
+}
+
+// mergeModels returns secured with the NIC models of models. Either may be nil.
+func mergeModels(secured, models *state.Instance) *state.Instance {
+	if secured == nil || models == nil {
+		return cmp.Or(secured, models)
+	}
+	both := *secured
+	both.NICs = slices.Clone(secured.NICs)
+	for i := range both.NICs {
+		both.NICs[i].Model = models.NICs[i].Model
+	}
+	return &both
+}
+
+// warnReplugPending warns that a running guest keeps its old connection until its next start, because the host refused
+// to change it live.
+func (u *Updater) warnReplugPending(inst *fleet.Instance) {
+	if len(inst.Domain.LivePlugs) == 0 || !inst.Domain.Power.Active() ||
+		slices.Equal(inst.Domain.LivePlugs, inst.Domain.Plugs) {
+		return
+	}
+	var still []string
+	for i, was := range inst.Domain.LivePlugs {
+		if i < len(inst.Domain.Plugs) && was != inst.Domain.Plugs[i] {
+			still = append(still,
+				fmt.Sprintf("%s, not %s", cmp.Or(was.Source, "something else"), inst.Domain.Plugs[i].Source))
+		}
+	}
+	u.draft.Warn(plan.Message{Code: plan.CodeNextStart, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s is plugged into %s, until it starts the next time",
+			inst.Address(), strings.Join(still, "; ")),
+		Detail: []string{fmt.Sprintf("`novaplan reboot -hard '%s'` does that now.", inst.Address())}})
+}

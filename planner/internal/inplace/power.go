@@ -1,0 +1,217 @@
+package inplace
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// updatePower plans the transition from the observed power state to the wanted one.
+func (u *Updater) updatePower(inst *fleet.Instance) {
+	if inst.Domain == nil || inst.Domain.Migrating || inst.Domain.Power == observed.PowerIncoming {
+		return
+	}
+	if inst.Have.Rescued() && inst.Want.State != spec.Rescued {
+		u.endRescue(inst)
+		return
+	}
+	switch inst.Want.State {
+	case spec.Running, "":
+		u.ensureRunning(inst)
+	case spec.Stopped:
+		u.ensureStopped(inst)
+	case spec.Paused:
+		u.pauseOrSuspend(inst, observed.PowerPaused, state.Pause, plan.ActPause)
+	case spec.Suspended:
+		u.pauseOrSuspend(inst, observed.PowerSaved, state.Suspend, plan.ActSuspend)
+	case spec.Rescued:
+		u.ensureRescued(inst)
+	}
+}
+
+func (u *Updater) ensureRunning(inst *fleet.Instance) {
+	switch inst.Domain.Power {
+	case observed.PowerOff, observed.PowerCrashed:
+		u.start(inst)
+	case observed.PowerSaved:
+		if u.isStateEdited(inst) && guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "resume") {
+			return
+		}
+		if !u.isStateEdited(inst) && u.given.Leaves(plan.ReasonFoundSaved) {
+			return
+		}
+		u.draft.Act(inst, state.StartUp, plan.ActResume,
+			u.resumeReason(inst, plan.ReasonFoundSaved, "its memory was found saved on the host"))
+	case observed.PowerPaused:
+		u.unpause(inst)
+	}
+}
+
+// start plans to start a guest that is off. That is a repair of drift unless the spec just asked for it.
+func (u *Updater) start(inst *fleet.Instance) {
+	if inst.Have.Stopped || u.isStateEdited(inst) {
+		if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "start") {
+			return
+		}
+		u.draft.Act(inst, state.StartUp, plan.ActStart, draft.StateReason(spec.Running))
+		return
+	}
+	reason := state.Reason{Code: plan.ReasonFoundStopped, Message: "it was found stopped"}
+	if inst.Domain.Power == observed.PowerCrashed {
+		reason = state.Reason{Code: plan.ReasonFoundCrashed, Message: "the guest crashed"}
+	}
+	if !u.staysOff(inst, reason.Code) {
+		u.draft.Act(inst, state.StartUp, plan.ActStart, reason)
+	}
+}
+
+// staysOff reports whether a guest that went off by itself is left off. Its block takes precedence over the cluster's
+// settings.
+func (u *Updater) staysOff(inst *fleet.Instance, code string) bool {
+	when := inst.Want.OnPoweroff
+	if code == plan.ReasonFoundCrashed {
+		when = inst.Want.OnCrash
+	}
+	switch when {
+	case spec.OffRestart:
+		return false
+	case spec.OffStop:
+		return u.given.Options.Unasked
+	case spec.OffLeave:
+		return true
+	}
+	return u.given.Leaves(code)
+}
+
+func (u *Updater) unpause(inst *fleet.Instance) {
+	if u.refuseHalfMigrated(inst) {
+		return
+	}
+	if inst.Domain.PauseReason == observed.PausedByIOError {
+		u.handleIOError(inst)
+		return
+	}
+	if u.isStateEdited(inst) && guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "resume") {
+		return
+	}
+	if !u.isStateEdited(inst) && u.given.Leaves(plan.ReasonFoundPaused) {
+		return
+	}
+	u.draft.Act(inst, state.Resume, plan.ActResume, u.resumeReason(inst, plan.ReasonFoundPaused, "it was found paused"))
+}
+
+// handleIOError resumes or reports a guest that paused because it could not write to its disk. Only its block decides;
+// the cluster's setting for paused guests does not apply.
+func (u *Updater) handleIOError(inst *fleet.Instance) {
+	if inst.Want.OnIOError == spec.StalledResume {
+		u.draft.Act(inst, state.Resume, plan.ActResume,
+			state.Reason{Code: plan.ReasonFoundIOError, Message: "an I/O error of its disk paused it"})
+		return
+	}
+	u.draft.Fail(plan.Message{Code: plan.CodeIOError, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s is paused on %s by an I/O error of its disk", inst.Address(), inst.Host.Name()),
+		Detail: []string{
+			"It stays paused so that nothing is lost: free space in its pool or mend the storage, then resume it",
+			"with `virsh resume " + inst.Domain.Name +
+				"` on the host. With on_io_error = \"resume\" in its block novaplan does that.",
+		}})
+}
+
+// refuseHalfMigrated refuses to resume a guest that a broken migration paused. It may be running at the other end,
+// which must be observed first. After a failed post-copy, neither end has all of its memory.
+func (u *Updater) refuseHalfMigrated(inst *fleet.Instance) bool {
+	reason := inst.Domain.PauseReason
+	unseen := fleet.UnobservedHosts(u.given, u.hosts, inst)
+	if !strings.HasPrefix(reason, "postcopy") && (reason != "migration" || len(unseen) == 0) {
+		return false
+	}
+	m := plan.Message{Code: plan.CodeSplitBrain, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s is paused on %s by a migration that broke off (%s)",
+			inst.Address(), inst.Host.Name(), reason),
+		Detail: []string{"It is not resumed: it may run at the other end."}}
+	if len(unseen) > 0 {
+		m.Detail = append(m.Detail, "Not looked at: "+phrase.List(unseen, 4)+".")
+	}
+	u.draft.Fail(m)
+	return true
+}
+
+func (u *Updater) ensureStopped(inst *fleet.Instance) {
+	switch inst.Domain.Power {
+	case observed.PowerOff, observed.PowerCrashed:
+		return
+	case observed.PowerRunning:
+		if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "stop") {
+			return
+		}
+		reason := draft.StateReason(spec.Stopped)
+		if inst.Have.Stopped {
+			reason = state.Reason{Code: plan.ReasonFoundRunning, Message: "it was found running and is wanted stopped"}
+		}
+		if u.given.Leaves(reason.Code) {
+			return
+		}
+		u.draft.Act(inst, state.Stop, plan.ActStop, reason)
+	default:
+		u.reportBadTransition(inst, "stopped", "running")
+	}
+}
+
+// pauseOrSuspend plans the action that leads to the goal state. Only a running guest can be paused or suspended.
+func (u *Updater) pauseOrSuspend(
+	inst *fleet.Instance, goal observed.Power, action state.Action, shown plan.ChangeAction,
+) {
+	switch inst.Domain.Power {
+	case goal:
+		return
+	case observed.PowerRunning:
+		if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, string(shown)) {
+			return
+		}
+		u.draft.Act(inst, action, shown, draft.StateReason(inst.Want.State))
+	case observed.PowerOff, observed.PowerCrashed:
+		u.reportBadTransition(inst, string(inst.Want.State), "running or stopped")
+	default:
+		u.reportBadTransition(inst, string(inst.Want.State), "running")
+	}
+}
+
+// reportBadTransition reports that the wanted state cannot be reached from the current one, and names the states that
+// can.
+func (u *Updater) reportBadTransition(inst *fleet.Instance, to, allowed string) {
+	u.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s is %s and can't become %s from there", inst.Address(), inst.StateName(), to),
+		Detail:  []string{"Allowed now: state = " + quoteStates(allowed) + ". Apply that first."}})
+}
+
+func quoteStates(s string) string {
+	if s == "running or stopped" {
+		return `"running" or "stopped"`
+	}
+	return `"` + s + `"`
+}
+
+// isStateEdited reports whether the proposal changes the wanted state, in which case a difference is not drift.
+func (u *Updater) isStateEdited(inst *fleet.Instance) bool {
+	if u.given.Desired.Base == nil {
+		return false
+	}
+	was := u.given.Desired.Base.Index.Instances[inst.Have.Address]
+	return was != nil && was.State != inst.Want.State
+}
+
+// resumeReason returns the wanted state as the reason if the proposal changed it, and the given drift otherwise.
+func (u *Updater) resumeReason(inst *fleet.Instance, code, message string) state.Reason {
+	if u.isStateEdited(inst) {
+		return draft.StateReason(spec.Running)
+	}
+	return state.Reason{Code: code, Message: message}
+}

@@ -1,0 +1,193 @@
+package inplace
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/edits"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/images"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// RebuildOnRequest plans the rebuild that a one-off command requests. Its line shows the data that the guest will get,
+// and the other edits of its block that take effect with it.
+func (u *Updater) RebuildOnRequest(inst *fleet.Instance, ask *plan.Ask) {
+	diffs := images.Diff(u.given, inst)
+	if was := u.baseBlock(inst); was != nil {
+		data := opaqueChanges(edits.FirstBoot(u.given, was, inst.Want))
+		if ask.Instance == inst.Address() { // The plan is about this instance alone, so there is room for the values.
+			showValues(data, was, inst.Want)
+		}
+		diffs = append(append(diffs, data...), u.propertyChanges(inst.Want)...)
+	}
+	j := u.planRebuild(inst, draft.AskReason(ask), diffs)
+	if j == nil {
+		return
+	}
+	j.Change.Details = append(j.Change.Details, "its guest is told anew "+describeConfigDrive(inst.Want))
+	u.ShowSettings(inst)
+}
+
+// planRebuild plans a new root disk and config drive for an instance, which keeps everything else. It returns nil if
+// the rebuild is refused.
+func (u *Updater) planRebuild(inst *fleet.Instance, reason state.Reason, diffs []plan.AttributeChange) *draft.Job {
+	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "rebuild") ||
+		guard.RefuseRescued(u.draft, inst, "be rebuilt") || guard.RefuseUnconfirmed(u.draft, inst, "be rebuilt") ||
+		u.refuseProtectedRoot(inst) {
+		return nil
+	}
+	if !inst.IsRunningOrStopped() {
+		guard.ReportWrongPower(u.draft, inst, "be rebuilt", "running or stopped")
+		return nil
+	}
+	build, ok := u.rebuiltInstance(inst)
+	if !ok || !u.reserveOldRoot(inst) {
+		return nil
+	}
+	inst.Rebuilt = true
+	j := u.draft.Act(inst, state.Rebuild, plan.ActRebuild, reason)
+	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
+	j.Change.Attributes = diffs
+	back := ", `novaplan revert` brings it back"
+	if u.given.State.Level > 0 && u.given.State.Level < state.LevelContent {
+		// At this level the record lacks the data for a revert.
+		back = ""
+	}
+	j.Change.Details = []string{
+		fmt.Sprintf("what is on its root disk goes to the trash for %s%s; name, addresses and other disks stay",
+			phrase.Duration(inst.Have.TrashRetention), back),
+	}
+	j.Op.Build = build
+	return j
+}
+
+// refuseProtectedRoot refuses to rebuild an instance with prevent_destroy, because a rebuild destroys the contents of
+// its root disk.
+func (u *Updater) refuseProtectedRoot(inst *fleet.Instance) bool {
+	if !inst.Want.Lifecycle.PreventDestroy {
+		return false
+	}
+	u.draft.Fail(plan.Message{Code: plan.CodePreventDestroy, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s has prevent_destroy: it is not rebuilt", inst.Address()),
+		Detail: []string{
+			"A rebuild replaces its root disk. Set lifecycle.prevent_destroy = false, or take the change back.",
+		}})
+	return true
+}
+
+// rebuiltInstance returns the instance as it will be recorded after a rebuild. On failure it adds an error and returns
+// false.
+func (u *Updater) rebuiltInstance(inst *fleet.Instance) (*state.Instance, bool) {
+	b, want := *inst.Have, *inst.Want
+	if want.Ignores("image") {
+		want.Image = b.Image
+	}
+	image := u.given.Index.Images[want.Image]
+	if image == nil {
+		u.draft.Fail(plan.Message{Code: plan.CodeUnsupported, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s can't be rebuilt: %s is not in the spec", inst.Address(), want.Image)})
+		return nil, false
+	}
+	if u.given.Index.Flavors[want.Flavor] != nil && !guard.CheckFlavor(u.given, u.draft, &want) {
+		return nil, false
+	}
+	if lack := placement.Unsupported(u.future.Hosts[inst.Host.Ordinal], image); lack != "" {
+		u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s can't be rebuilt on %s: %s", inst.Address(), inst.Host.Name(), lack)})
+		return nil, false
+	}
+	b.TakeImage(image, u.given.State.Level)
+	b.UserData = want.UserData.HMAC
+	if !want.Ignores("name") {
+		b.Name = want.Name
+	}
+	return &b, true
+}
+
+// reserveOldRoot reserves space for the old root disk, which stays in the pool while the new one fills. If there is
+// none, it adds an error and returns false.
+func (u *Updater) reserveOldRoot(inst *fleet.Instance) bool {
+	at, pool := inst.Host.Ordinal, inst.Have.Pool
+	written := min(u.given.WrittenMiB(inst.Have), inst.Have.Size.DiskMiB)
+	p := u.future.Hosts[at].Pool(pool)
+	if lack := u.future.Hosts[at].Limits.FitsPool(state.Size{DiskMiB: written}, pool, p.Room, p.Used()); written > 0 &&
+		lack != nil {
+		u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s can't be rebuilt on %s: there is no room to keep its old root disk: %s",
+				inst.Address(), inst.Host.Name(), lack.Error())})
+		return false
+	}
+	u.future.Discard(at, pool, written)
+	return true
+}
+
+// opaqueChanges lists the named attributes as changed, without their values.
+func opaqueChanges(names []string) []plan.AttributeChange {
+	var diffs []plan.AttributeChange
+	for _, name := range names {
+		diffs = append(diffs, plan.AttributeChange{Name: name, Old: "as it was", New: "changed"})
+	}
+	return diffs
+}
+
+// showValues fills in the old and new name and metadata. User data stays hidden, because it may be secret.
+func showValues(diffs []plan.AttributeChange, was, want *spec.Instance) {
+	for i := range diffs {
+		switch d := &diffs[i]; d.Name {
+		case "name":
+			d.Old, d.New = was.Name, want.Name
+		case "metadata":
+			d.Old, d.New = formatMetadata(was.Metadata), formatMetadata(want.Metadata)
+		}
+	}
+}
+
+// propertyChanges lists the edited properties of an instance's image. A rebuild defines the domain with them.
+func (u *Updater) propertyChanges(want *spec.Instance) []plan.AttributeChange {
+	old, now := u.given.Base().Index.Images[u.given.BaseAddress(want.Image)], u.given.Index.Images[want.Image]
+	if old == nil || now == nil {
+		return nil
+	}
+	var diffs []plan.AttributeChange
+	for _, key := range edits.ChangedKeys(old.Properties, now.Properties) {
+		diffs = append(diffs, plan.AttributeChange{
+			Name: key, Old: cmp.Or(old.Properties[key], "none"), New: cmp.Or(now.Properties[key], "none"),
+		})
+	}
+	return diffs
+}
+
+// formatMetadata writes metadata in one line.
+func formatMetadata(metadata map[string]string) string {
+	list := slices.Sorted(maps.Keys(metadata))
+	for i, key := range list {
+		list[i] = key + "=" + metadata[key]
+	}
+	return "{" + phrase.List(list, 8) + "}"
+}
+
+// describeConfigDrive summarizes the contents of an instance's config drive, without the values that differ between
+// instances.
+func describeConfigDrive(in *spec.Instance) string {
+	text := "its name, no user data"
+	if !in.UserData.IsZero() {
+		text = "its name, user data"
+	}
+	if in.Keypair != "" {
+		text += ", the key of " + in.Keypair.Short()
+	}
+	if len(in.Metadata) > 0 {
+		text += ", metadata " + phrase.List(slices.Sorted(maps.Keys(in.Metadata)), 8)
+	}
+	return text
+}

@@ -1,0 +1,80 @@
+package inplace
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Shelve plans to take an instance off its host. Its disks become images, from which it can return on any host.
+func (u *Updater) Shelve(inst *fleet.Instance) {
+	if inst.Domain == nil || inst.Domain.Migrating || inst.Domain.Power == observed.PowerIncoming {
+		return // The domain must first be restored, or finish migrating.
+	}
+	if guard.RefuseRescued(u.draft, inst, "be shelved") {
+		return
+	}
+	if p := inst.Domain.Power; p != observed.PowerRunning && p != observed.PowerOff && p != observed.PowerCrashed {
+		u.reportBadTransition(inst, string(spec.Shelved), "running or stopped")
+		return
+	}
+	if guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "shelve") ||
+		guard.RefuseUnconfirmed(u.draft, inst, "be shelved") {
+		return
+	}
+	const mib = 1 << 20
+	total, image := inst.Have.Size.TotalDiskMiB(), (u.given.Observed.Images[inst.Have.Image].Bytes+mib-1)/mib
+	copies := min(total, u.given.WrittenMiB(inst.Have)+image) // an estimate from the observed sizes
+	pool, ok := u.chooseShelfPool(inst, copies)
+	if !ok {
+		return
+	}
+	j := u.draft.Act(inst, state.Shelve, plan.ActShelve, draft.StateReason(spec.Shelved))
+	j.Change.Interrupts = inst.Domain.Power == observed.PowerRunning
+	j.Change.Details = []string{
+		fmt.Sprintf("all its disks hold becomes images in %s, at most %s; the disks go to the trash for %s",
+			fleet.DescribePool(pool, inst.Host), phrase.Bytes(total<<20), phrase.Duration(inst.Have.TrashRetention)),
+	}
+	j.Op.Pool, j.From = pool, inst.Host.Ordinal
+	u.volumes.Release(inst.Have, j)
+	if len(inst.Have.AttachedVolumes()) > 0 {
+		j.Change.Details = append(j.Change.Details,
+			"its volumes stay as they are, and are attached again when it comes back")
+	}
+	u.future.Terminate(j.From, j.Occupant)
+	u.future.Discard(j.From, pool, copies)
+}
+
+// chooseShelfPool returns the pool for the images of an instance. It prefers a shared pool with room, so that nothing
+// stays on the host, and falls back to the instance's own.
+func (u *Updater) chooseShelfPool(inst *fleet.Instance, imagesMiB int64) (pool state.Pool, ok bool) {
+	at := u.future.Hosts[inst.Host.Ordinal]
+	var pools []state.Pool
+	for i := range u.given.Spec.Pools {
+		if p := &u.given.Spec.Pools[i]; p.Shared && !inst.Have.Pool.Shared {
+			pools = append(pools, state.Pool{Path: p.Path, Shared: true})
+		}
+	}
+	lacks := ""
+	for _, p := range append(pools, inst.Have.Pool) {
+		room := at.Pool(p)
+		lack := at.Limits.FitsPool(state.Size{DiskMiB: imagesMiB}, p, room.Room, room.Used())
+		if lack == nil {
+			return state.Pool{Path: p.Dir(), Shared: p.Shared}, true
+		}
+		lacks = cmp.Or(lacks, lack.Error())
+	}
+	u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s can't be shelved: there is no room for images of its disks: %s",
+			inst.Address(), lacks),
+		Detail: []string{"It stays as it is. Free space there, or add a shared pool to the spec."}})
+	return state.Pool{}, false
+}

@@ -1,0 +1,102 @@
+package inplace
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Updater plans changes to instances on their hosts. It collects the problems that many instances share, so that each
+// is reported once.
+type Updater struct {
+	given   *input.Given
+	hosts   *fleet.Hosts
+	picker  *schedule.Picker
+	future  *placement.Fleet
+	volumes *volume.Ledger
+	draft   *draft.Draft
+
+	imageMismatches map[spec.Address]imageMismatch     // by image; see ReportImageMismatches
+	missingNetworks map[missingNetwork]*affectedGuests // see ReportMissingNetworks
+}
+
+// NewUpdater returns an updater that adds its jobs to out and accounts for the room that they take in future.
+func NewUpdater(
+	given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet, volumes *volume.Ledger,
+	out *draft.Draft,
+) *Updater {
+	return &Updater{
+		given: given, hosts: hosts, picker: picker, future: future, volumes: volumes, draft: out,
+		imageMismatches: map[spec.Address]imageMismatch{},
+	}
+}
+
+// Update compares an instance with its block and plans the differences. For a new size it only sets Resize, because the
+// instance may have to move first.
+func (u *Updater) Update(inst *fleet.Instance) {
+	u.refuseUnsupported(inst)
+	u.updateImage(inst)
+	u.ShowSettings(inst)
+	u.updatePower(inst)
+	u.noteResize(inst)
+	u.updateDefinition(inst)
+	u.updateSecurity(inst)
+	u.updateNICs(inst)
+	u.volumes.DetachUnwanted(inst)
+}
+
+// RestoreState plans the jobs that bring an evacuated instance back into its wanted state. Its memory is lost, so a
+// paused or suspended one boots first. An outstanding resize is noted in Resize.
+func (u *Updater) RestoreState(inst *fleet.Instance) {
+	u.noteResize(inst)
+	switch inst.Want.State {
+	case spec.Paused:
+		u.draft.Act(inst, state.Pause, plan.ActPause, draft.StateReason(spec.Paused))
+	case spec.Suspended:
+		u.draft.Act(inst, state.Suspend, plan.ActSuspend, draft.StateReason(spec.Suspended))
+	case spec.Rescued:
+		u.rescueEvacuated(inst)
+	case spec.Running, "":
+		if inst.Have.Rescued() && inst.Have.Pool.Shared &&
+			!guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "the end of its rescue") {
+			u.planUnrescue(inst)
+		}
+		if inst.Have.Stopped && !guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "start") {
+			u.draft.Act(inst, state.StartUp, plan.ActStart, draft.StateReason(spec.Running))
+		}
+	}
+}
+
+// updateDefinition plans to redefine a domain that differs from the record, or whose stamp has an address that a moved
+// block replaced. The guest is not interrupted.
+func (u *Updater) updateDefinition(inst *fleet.Instance) {
+	if inst.Domain == nil {
+		return
+	}
+	diffs := fleet.DefinitionDrift(inst.Domain, inst.Have)
+	switch was := inst.Domain.Address; {
+	case was != "" && was != inst.Have.Address:
+		j := u.draft.Act(inst, state.Redefine, plan.ActMove,
+			state.Reason{Code: plan.ReasonMoved, Message: fmt.Sprintf("%s is now %s", was, inst.Have.Address)})
+		j.Change.Details = []string{"the guest is not touched, only the stamp on its domain"}
+		j.Change.Attributes = []plan.AttributeChange{
+			{Name: "address", Old: string(was), New: string(inst.Have.Address)},
+		}
+	case len(diffs) > 0 && !u.given.Leaves(plan.ReasonFoundChanged):
+		j := u.draft.Act(inst, state.Redefine, plan.ActUpdate,
+			state.Reason{
+				Code: plan.ReasonFoundChanged, Message: "found changed on the host: " + strings.Join(diffs, "; "),
+			})
+		j.Change.Details = []string{"no interruption; what differs takes effect at its next start"}
+	}
+}

@@ -1,0 +1,123 @@
+package input
+
+import (
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Given is the input of one planning run. It is read-only, and not safe for concurrent use.
+type Given struct {
+	State       state.State
+	Desired     *state.Desired  // never nil; its Base is set if the spec is a proposal
+	Spec        *spec.Spec      // Desired.Spec
+	Index       *spec.Index     // Desired.Index
+	Observed    *observed.Fleet // never nil
+	Now         time.Time
+	Options     plan.Options
+	Scheduler   *placement.Scheduler // the filters and weighers that the spec selects
+	SharedPools map[string]bool      // whether the spec calls a pool shared, by path
+
+	explained spec.Address // the instance whose placement is explained in full, if any
+	cache     cache
+}
+
+// cache holds lookup tables derived from the input. Each is built on first use, because most plans need few of them.
+type cache struct {
+	lastLives     map[spec.Address]*state.Trash
+	replacedRoots map[string][]*state.Trash // by instance UUID
+	failures      map[attempt]Failure
+	baseAddresses map[spec.Address]spec.Address // of keypairs and images, by their address in the proposal
+	baseNetworks  map[spec.Address]spec.Address // likewise, of networks
+	rules         map[string][]string           // by the list of security groups
+	imageContents map[spec.Address]string
+	snapshotNames map[string][]string // instances, by the snapshot name that is requested for them
+}
+
+// New returns the input of a planning run. obs may be nil.
+func New(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *Given {
+	desired := st.Wanted()
+	if desired == nil {
+		desired = state.NewDesired(&spec.Spec{})
+		st.Desired = desired
+	}
+	if obs == nil {
+		obs = &observed.Fleet{}
+	}
+	return &Given{
+		State: st, Desired: desired, Spec: desired.Spec, Index: desired.Index, Observed: obs, Now: now, Options: o,
+		Scheduler: placement.New(desired.Spec.Scheduler), SharedPools: sharedPools(desired.Spec),
+		cache: cache{rules: map[string][]string{}},
+	}
+}
+
+// Explaining returns a copy of the input that asks for the placement of one instance to be explained in full.
+func (g *Given) Explaining(a spec.Address) *Given {
+	with := *g
+	with.explained = a
+	return &with
+}
+
+func sharedPools(s *spec.Spec) map[string]bool {
+	shared := map[string]bool{}
+	for i := range s.Pools {
+		shared[s.Pools[i].Path] = s.Pools[i].Shared
+	}
+	return shared
+}
+
+// Explains reports whether the placement of an instance is to be explained host by host.
+func (g *Given) Explains(a spec.Address) bool { return g.Options.Explain || a == g.explained }
+
+// Leaves reports whether the options leave out the changes with this reason code.
+func (g *Given) Leaves(code string) bool { return slices.Contains(g.Options.Leave, code) }
+
+// AskFor returns the one-off command for an instance, or nil.
+func (g *Given) AskFor(a spec.Address) *plan.Ask {
+	for i := range g.Options.Asks {
+		if ask := &g.Options.Asks[i]; ask.Instance == a || ask.Instance == a.Block() {
+			return ask
+		}
+	}
+	return nil
+}
+
+// SnapshotSources lists the instances for which a one-off command requests a snapshot of that name.
+func (g *Given) SnapshotSources(name string) []string {
+	if g.cache.snapshotNames == nil {
+		g.cache.snapshotNames = map[string][]string{}
+		for _, in := range g.State.Instances.All() {
+			if ask := g.AskFor(in.Address); ask != nil && ask.Action == plan.AskSnapshot {
+				g.cache.snapshotNames[ask.Name] = append(g.cache.snapshotNames[ask.Name], string(in.Address))
+			}
+		}
+	}
+	return g.cache.snapshotNames[name]
+}
+
+// noCluster stands in for the cluster ID in a plan that is made before the record exists.
+const noCluster = "00000000-0000-0000-0000-000000000000"
+
+// ClusterID returns the namespace from which UUIDs and MAC addresses are derived.
+func (g *Given) ClusterID() string {
+	if g.State.ClusterID == "" {
+		return noCluster
+	}
+	return g.State.ClusterID
+}
+
+// HostName returns the name by which messages call a host, whether or not it is still in the spec.
+func (g *Given) HostName(a spec.Address) string {
+	if h := g.Index.Hosts[a]; h != nil && h.Name != "" {
+		return h.Name
+	}
+	if h, ok := g.State.Hosts.Get(string(a)); ok && h.Name != "" {
+		return h.Name
+	}
+	return a.Short()
+}

@@ -1,0 +1,135 @@
+package input
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// SizeOf returns the resources that an instance of the spec needs. If the flavor sets no disk size, the image's
+// min_disk counts: nothing more is known before the image is fetched.
+func (g *Given) SizeOf(in *spec.Instance) state.Size {
+	f := g.Index.Flavors[in.Flavor]
+	if f == nil {
+		return state.Size{}
+	}
+	s := state.Size{
+		VCPUs: f.VCPUs, MemoryMiB: int64(f.RAM), DiskMiB: int64(f.Disk),
+		EphemeralMiB: int64(f.Ephemeral), SwapMiB: int64(f.Swap),
+	}
+	if image := g.Index.Images[in.Image]; s.DiskMiB == 0 && image != nil {
+		s.DiskMiB = int64(image.MinDisk)
+	}
+	return s
+}
+
+// PoolOf returns the pool for an instance's disks: the named one, else the only one in the spec, else the zero Pool,
+// which is the host's default directory.
+func (g *Given) PoolOf(in *spec.Instance) state.Pool {
+	p := g.Index.Pools[in.Pool]
+	if p == nil && in.Pool == "" && len(g.Spec.Pools) == 1 {
+		p = &g.Spec.Pools[0]
+	}
+	if p == nil {
+		return state.Pool{}
+	}
+	return state.Pool{Path: p.Path, Shared: p.Shared}
+}
+
+// PoolAddress returns the address of the block that declares a recorded pool, or "".
+func (g *Given) PoolAddress(p state.Pool) spec.Address {
+	for i := range g.Spec.Pools {
+		if spec.CanonicalPath(g.Spec.Pools[i].Path) == spec.CanonicalPath(p.Dir()) {
+			return g.Spec.Pools[i].Address
+		}
+	}
+	return ""
+}
+
+// KeepsDefaultPool reports whether an instance or volume stays in the default directory, where it was created before
+// the spec had a pool block. If its own block names no pool, a first pool block applies only to later ones.
+func (g *Given) KeepsDefaultPool(named spec.Address, have state.Pool) bool {
+	return named == "" && have.Dir() == state.DefaultPool &&
+		!slices.ContainsFunc(g.Base().Spec.Pools, func(p spec.Pool) bool { return p.Path == state.DefaultPool })
+}
+
+// Occupant returns the resources that a recorded instance takes on a host. Its group is the one in the spec.
+func (g *Given) Occupant(in *state.Instance) placement.Occupant {
+	o := g.Resident(in)
+	o.TrashMiB = g.WrittenMiB(in)
+	return o
+}
+
+// Resident is Occupant without TrashMiB, which is expensive to add up for a whole fleet.
+func (g *Given) Resident(in *state.Instance) placement.Occupant {
+	o := placement.Occupant{Instance: in.Address, Size: in.Size, Pool: in.Pool}
+	if want := g.Index.Instances[in.Address]; want != nil {
+		o.Group = want.Group
+	}
+	return o
+}
+
+// WrittenMiB returns the space that the disks of a recorded instance were observed to take in their pool.
+func (g *Given) WrittenMiB(in *state.Instance) int64 {
+	by := g.Observed.Written
+	if h := g.Observed.Hosts[in.Host]; !in.Pool.Shared && h != nil {
+		by = h.Written
+	}
+	if len(by) == 0 {
+		return 0
+	}
+	total := int64(0)
+	for _, d := range in.Files() {
+		total += by[d.Path]
+	}
+	return min(total, in.Size.TotalDiskMiB())
+}
+
+// ImageContent returns the SHA-256 of an image, from the spec or from an instance that was built from it. If neither
+// has it, the image's address stands in.
+func (g *Given) ImageContent(address spec.Address) string {
+	if g.cache.imageContents == nil {
+		g.cache.imageContents = map[spec.Address]string{}
+		for _, in := range g.State.Instances.All() {
+			if image := g.Index.Images[in.Image]; image != nil && in.ImageDigest != "" &&
+				g.State.Compare(in, image) == state.SameImage {
+				g.cache.imageContents[in.Image] = in.ImageDigest
+			}
+		}
+	}
+	if image := g.Index.Images[address]; image != nil && image.Content() != "" {
+		return image.Content()
+	}
+	return cmp.Or(g.cache.imageContents[address], string(address))
+}
+
+// SupportsSecurity reports whether every member of the cluster understands state.Security.
+func (g *Given) SupportsSecurity() bool {
+	return g.State.Level == 0 || g.State.Level >= state.LevelLifecycle
+}
+
+// SecurityRules returns the rules of all security groups of an instance, sorted and without duplicates.
+func (g *Given) SecurityRules(in *spec.Instance) []string {
+	if len(in.SecurityGroups) == 0 {
+		return nil
+	}
+	key := fmt.Sprint(in.SecurityGroups)
+	if known, ok := g.cache.rules[key]; ok {
+		return known
+	}
+	var rules []string
+	for _, a := range in.SecurityGroups {
+		if group := g.Index.SecurityGroups[a]; group != nil {
+			for _, r := range group.Rules {
+				rules = append(rules, r.String())
+			}
+		}
+	}
+	slices.Sort(rules)
+	g.cache.rules[key] = slices.Compact(rules)
+	return g.cache.rules[key]
+}

@@ -1,0 +1,64 @@
+package input
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// LastLife returns the trash entry of the instance or volume that last had an address, or nil.
+func (g *Given) LastLife(a spec.Address) *state.Trash {
+	if g.cache.lastLives == nil {
+		g.cache.lastLives = map[spec.Address]*state.Trash{}
+		for _, t := range g.State.Trash.All() {
+			if last := g.cache.lastLives[t.Instance]; t.ID == t.UUID && !t.Over(g.Now) &&
+				(last == nil || TrashedLater(t, last)) {
+				g.cache.lastLives[t.Instance] = t
+			}
+		}
+	}
+	return g.cache.lastLives[a]
+}
+
+// Undeletable returns the last life of an instance if it can be undeleted, and nil otherwise. An earlier life is never
+// offered instead, because its data would be mistaken for the newest.
+func (g *Given) Undeletable(a spec.Address) *state.Trash {
+	if last := g.LastLife(a); last != nil && last.Was != nil {
+		return last
+	}
+	return nil
+}
+
+// ReplacedRoots returns the root disks in the trash that an instance can revert to, newest first.
+func (g *Given) ReplacedRoots(uuid string) []*state.Trash {
+	if g.cache.replacedRoots == nil {
+		g.cache.replacedRoots = map[string][]*state.Trash{}
+		for _, t := range g.State.Trash.All() {
+			if t.Replaced() && !t.Over(g.Now) {
+				g.cache.replacedRoots[t.UUID] = append(g.cache.replacedRoots[t.UUID], t)
+			}
+		}
+		for _, roots := range g.cache.replacedRoots {
+			slices.SortFunc(roots, NewestFirst)
+		}
+	}
+	return g.cache.replacedRoots[uuid]
+}
+
+// TrashedLater reports whether a entered the trash after b. The operation ID breaks ties, which occur when the clock
+// was turned back.
+func TrashedLater(a, b *state.Trash) bool {
+	if !a.At.Equal(b.At) {
+		return a.At.After(b.At)
+	}
+	return state.CompareIDs(a.Operation, b.Operation) > 0
+}
+
+// NewestFirst is a comparison function that sorts trash entries from the newest to the oldest.
+func NewestFirst(a, b *state.Trash) int {
+	if TrashedLater(a, b) {
+		return -1
+	}
+	return 1
+}

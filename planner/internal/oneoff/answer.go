@@ -1,0 +1,108 @@
+package oneoff
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/inplace"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/snapshot"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// Answer plans a command for an instance that has a host. For a migration it only sets MoveAsk and MoveReason; package
+// relocate finds the host.
+func Answer(
+	given *input.Given, hosts *fleet.Hosts, updater *inplace.Updater, out *draft.Draft, inst *fleet.Instance,
+	ask *plan.Ask,
+) {
+	if ask.Action != plan.AskUndelete && guard.RefuseRescued(out, inst, string(ask.Action)) {
+		return
+	}
+	switch ask.Action {
+	case plan.AskReboot:
+		planReboot(out, inst, ask)
+	case plan.AskMigrate:
+		requestMigration(hosts, out, inst, ask)
+	case plan.AskRebuild:
+		if len(given.Desired.Unclear) == 0 {
+			updater.RebuildOnRequest(inst, ask)
+		}
+	case plan.AskConfirm, plan.AskRevert:
+		updater.ConfirmOrRevert(inst, ask)
+	case plan.AskUndelete:
+		if ask.Instance == inst.Address() { // A command for a whole block skips the elements that exist.
+			guard.ReportNotInTrash(given, out, inst.Address())
+		}
+	case plan.AskSnapshot:
+		snapshot.TakeOnRequest(given, out, inst, ask)
+	}
+}
+
+// ReportUndecidable refuses the command, if there is one, for an instance about which nothing can be decided now.
+func ReportUndecidable(given *input.Given, holds input.Holds, out *draft.Draft, inst *fleet.Instance) {
+	ask := given.AskFor(inst.Address())
+	if ask == nil || inst.Have.Phase == state.Frozen { // A frozen instance is reported already.
+		return
+	}
+	m := plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s: no %s now, it %s",
+			inst.Address(), ask.Action, guard.DescribeUndecidable(given, holds, out, inst))}
+	if slices.ContainsFunc(out.JobsOf(inst.Address()), func(j *draft.Job) bool { return j.Approved }) {
+		m.Detail = []string{"`novaplan apply` goes on with that, or withdraws what is no longer wanted."}
+	}
+	out.Fail(m)
+}
+
+// planReboot plans to restart a running guest.
+func planReboot(out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
+	if guard.RefuseLocked(out, inst, inst.Want.Locked, "reboot") {
+		return
+	}
+	if inst.Domain.Power != observed.PowerRunning && !(ask.Hard && inst.Domain.Power == observed.PowerPaused) {
+		guard.ReportWrongPower(out, inst, "be rebooted", "running")
+		return
+	}
+	j := out.Act(inst, state.Reboot, plan.ActReboot, draft.AskReason(ask))
+	j.Op.Kind = state.Soft
+	j.Change.Details = []string{
+		fmt.Sprintf("soft: its power is cut when it doesn't shut down within %s",
+			phrase.Duration(inst.Have.ShutdownTimeout)),
+	}
+	if ask.Hard {
+		j.Op.Kind, j.Change.Details = state.Hard, []string{"hard: its power is cut"}
+	}
+	j.Change.Kind = j.Op.Kind
+}
+
+// requestMigration marks an instance for a move although nothing is wrong with its host.
+func requestMigration(hosts *fleet.Hosts, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
+	if ask.Cold && inst.Domain.Power == observed.PowerPaused { // A paused guest cannot react to a shutdown request.
+		guard.ReportWrongPower(out, inst, "be migrated cold", "running or stopped")
+		return
+	}
+	to := hosts.Lookup(ask.Host)
+	if to == inst.Host {
+		out.Warn(plan.Message{
+			Code: plan.CodeTransition, Address: inst.Address(),
+			Summary: fmt.Sprintf("%s is on %s already", inst.Address(), inst.Host.Name()),
+		})
+		return
+	}
+	if ask.Host != "" && to == nil {
+		out.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Blocks: true,
+			Summary: fmt.Sprintf("%s can't migrate to %s: there is no such host", inst.Address(), ask.Host)})
+		return
+	}
+	at := *ask
+	if to != nil {
+		at.Host = to.Address()
+	}
+	inst.MoveAsk, inst.MoveReason = &at, draft.AskReason(ask)
+}

@@ -1,0 +1,127 @@
+package order
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// applyDependsOn creates and starts instances after those that their depends_on names, and terminates them in the
+// opposite order. Instances without a job in this plan are not waited for.
+func applyDependsOn(given *input.Given, out *draft.Draft) {
+	if !anyDependsOn(given) {
+		return
+	}
+	blocks := instancesByBlock(given)
+	ups, downs := jobsByInstance(out, startsGuest), jobsByInstance(out, func(j *draft.Job) bool {
+		return j.Op.Action == state.Terminate
+	})
+	graph := &dependencies{after: map[spec.Address][]spec.Address{}}
+	for i := range given.Spec.Instances {
+		in := &given.Spec.Instances[i]
+		for _, name := range in.DependsOn {
+			for _, on := range expandAddress(given, name, blocks) {
+				if !graph.add(in.Address, on) {
+					reportCircularDependency(out, in, on)
+					continue
+				}
+				link(ups[in.Address], ups[on])
+			}
+		}
+	}
+	// Terminated instances are described only by the base spec.
+	base := given.Base().Spec.Instances
+	for i := range base {
+		for _, on := range base[i].DependsOn {
+			link(downs[on], downs[base[i].Address])
+		}
+	}
+}
+
+func anyDependsOn(given *input.Given) bool {
+	has := func(in spec.Instance) bool { return len(in.DependsOn) > 0 }
+	return slices.ContainsFunc(given.Spec.Instances, has) || slices.ContainsFunc(given.Base().Spec.Instances, has)
+}
+
+func startsGuest(j *draft.Job) bool {
+	return j.Op.Action == state.Create || j.Op.Action == state.StartUp || j.Op.Action == state.RestoreDomain
+}
+
+// jobsByInstance returns the new jobs of a kind, by instance.
+func jobsByInstance(out *draft.Draft, kind func(*draft.Job) bool) map[spec.Address][]*draft.Job {
+	found := map[spec.Address][]*draft.Job{}
+	for _, j := range out.Jobs {
+		if !j.Approved && kind(j) {
+			found[j.Op.Instance] = append(found[j.Op.Instance], j)
+		}
+	}
+	return found
+}
+
+// expandAddress returns the instance with an address, or all instances of the block with it.
+func expandAddress(given *input.Given, a spec.Address, blocks map[spec.Address][]spec.Address) []spec.Address {
+	if given.Index.Instances[a] != nil {
+		return []spec.Address{a}
+	}
+	return blocks[a]
+}
+
+// instancesByBlock returns the instances of each block.
+func instancesByBlock(given *input.Given) map[spec.Address][]spec.Address {
+	all := map[spec.Address][]spec.Address{}
+	for i := range given.Spec.Instances {
+		a := given.Spec.Instances[i].Address
+		all[a.Block()] = append(all[a.Block()], a)
+	}
+	return all
+}
+
+func link(later, earlier []*draft.Job) {
+	for _, j := range later {
+		for _, before := range earlier {
+			if !slices.Contains(j.After, before) {
+				j.After = append(j.After, before)
+			}
+		}
+	}
+}
+
+func reportCircularDependency(out *draft.Draft, in *spec.Instance, on spec.Address) {
+	out.Fail(plan.Message{Code: plan.CodeCircular, Address: in.Address, Source: in.Source,
+		Summary: fmt.Sprintf("%s depends on %s, which depends on it", in.Address, on),
+		Detail:  []string{"This one dependency is left out. Remove one of them."}})
+}
+
+// dependencies is the graph of depends_on, kept free of cycles.
+type dependencies struct {
+	after map[spec.Address][]spec.Address
+}
+
+// add notes that a depends on b, unless b already depends on a.
+func (d *dependencies) add(a, b spec.Address) bool {
+	if a == b || d.reaches(b, a, map[spec.Address]bool{}) {
+		return false
+	}
+	d.after[a] = append(d.after[a], b)
+	return true
+}
+
+func (d *dependencies) reaches(from, to spec.Address, seen map[spec.Address]bool) bool {
+	for _, next := range d.after[from] {
+		if next == to {
+			return true
+		}
+		if !seen[next] {
+			seen[next] = true
+			if d.reaches(next, to, seen) {
+				return true
+			}
+		}
+	}
+	return false
+}

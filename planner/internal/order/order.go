@@ -1,0 +1,112 @@
+package order
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Jobs sets the After of every job and sorts the draft's jobs topologically. It may add hops, and marks the jobs that
+// have no legal order as Dropped.
+func Jobs(given *input.Given, hosts *fleet.Hosts, picker *schedule.Picker, out *draft.Draft) {
+	chainPerInstance(out)
+	startAfterGroupMoves(given, out)
+	applyDependsOn(given, out)
+	s := &simulation{given: given, hosts: hosts, picker: picker, draft: out, tight: map[int]*tightHost{}}
+	if slices.ContainsFunc(out.Jobs, func(j *draft.Job) bool { return j.From >= 0 }) {
+		s.findTightHosts()
+	}
+	s.findFullPools()
+	if len(s.tight) > 0 || len(s.full) > 0 {
+		s.run()
+	}
+	resizeAfterMoves(given, hosts, out)
+	sortTopologically(out)
+}
+
+// chainPerInstance puts the jobs of each instance in sequence: redefine, restore or snapshot, rebuild, move, stop,
+// resize, other power changes, backup.
+func chainPerInstance(out *draft.Draft) {
+	last := map[spec.Address]*draft.Job{}
+	for rank := range 8 {
+		for _, j := range out.Jobs {
+			if j.Approved || j.Op.Instance == "" || rankOf(j) != rank {
+				continue
+			}
+			if before := last[j.Op.Instance]; before != nil && !slices.Contains(j.After, before) {
+				j.After = append(j.After, before)
+				if moves := before.To >= 0 || before.Op.From == ""; moves && j.Op.Action != state.Migrate {
+					j.Op.From = "" // The host is not known yet: the earlier job may be retried on another.
+				}
+			}
+			last[j.Op.Instance] = j
+		}
+	}
+}
+
+func rankOf(j *draft.Job) int {
+	switch {
+	case j.Op.MakesBackup() && !j.RunsFirst:
+		return 7
+	case j.Op.Action == state.Create, j.Op.Action == state.Redefine:
+		return 0
+	case j.Op.Action == state.RestoreDomain, j.Op.Action == state.TakeSnapshot, j.Op.Action == state.Detach:
+		return 1
+	case j.Op.Action == state.Rebuild:
+		return 2
+	case j.Op.Action == state.Migrate:
+		return 3
+	case j.Op.Action == state.Stop:
+		return 4
+	case j.Op.Action == state.Resize:
+		return 5
+	}
+	return 6
+}
+
+// startAfterGroupMoves delays the start of an instance until its group has moved, if the group may be split only
+// because it is off.
+func startAfterGroupMoves(given *input.Given, out *draft.Draft) {
+	for _, j := range out.Jobs {
+		if j.Approved || j.Op.Action != state.StartUp {
+			continue
+		}
+		g := given.Index.Groups[j.Occupant.Group]
+		if g == nil || g.Policy != spec.Affinity || g.SplitWhileMoving {
+			continue
+		}
+		for _, m := range out.Jobs {
+			if m.Op.Unit == g.Address && !slices.Contains(j.After, m) {
+				j.After = append(j.After, m)
+			}
+		}
+	}
+}
+
+// sortTopologically puts each job after those that it waits for, and keeps the order of decision otherwise. A new job
+// that waits for a dropped one is dropped too.
+func sortTopologically(out *draft.Draft) {
+	sorted := make([]*draft.Job, 0, len(out.Jobs))
+	visited := make(map[*draft.Job]bool, len(out.Jobs))
+	var visit func(j *draft.Job)
+	visit = func(j *draft.Job) {
+		if visited[j] {
+			return
+		}
+		visited[j] = true
+		for _, before := range j.After {
+			visit(before)
+			j.Dropped = j.Dropped || before.Dropped && !j.Approved
+		}
+		sorted = append(sorted, j)
+	}
+	for _, j := range out.Jobs {
+		visit(j)
+	}
+	out.Jobs = sorted
+}

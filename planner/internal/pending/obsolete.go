@@ -1,0 +1,138 @@
+package pending
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/images"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// isObsolete reports whether a pending operation no longer serves the spec, or cannot be carried out.
+func isObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *state.Operation) bool {
+	if op.Action == state.ClaimHost || op.Action == state.Unclaim {
+		h := hosts.Get(op.Subject())
+		return h == nil || (op.Action == state.ClaimHost) != (h.Spec != nil)
+	}
+	if op.Volume != nil {
+		return isVolumeOperationObsolete(given, op)
+	}
+	if op.Action == state.CacheImage {
+		return isPrecacheObsolete(given, holds, hosts, op)
+	}
+	if have, ok := given.State.Instances.Get(string(op.Instance)); ok && !have.KeptAllows(op) {
+		return true
+	}
+	want := given.Index.Instances[op.Instance]
+	if want != nil && want.Locked != "" && disturbsGuest(op) && !overridesLock(op) {
+		return true // The instance was locked after the approval.
+	}
+	switch op.Action {
+	case state.Create:
+		return want == nil || isBadDestination(given, hosts, op.To, want) ||
+			op.Kind == state.Unshelve && want.State == spec.Shelved
+	case state.Migrate:
+		return isMigrationObsolete(given, hosts, op, want)
+	case state.Terminate, state.Forget:
+		return want != nil
+	case state.Resize:
+		return isResizeObsolete(given, op, want)
+	case state.TakeSnapshot:
+		if op.MakesBackup() {
+			return want == nil || want.Backup == nil
+		}
+		return !op.Snapshot.Asked && given.Index.Images[op.Snapshot.Address] == nil
+	case state.Rebuild:
+		return want == nil || op.Build == nil ||
+			len(images.Diff(given, &fleet.Instance{Have: op.Build, Want: want})) > 0
+	case state.Rescue:
+		return want == nil || want.State != spec.Rescued ||
+			want.RescueImage != "" && want.RescueImage != op.Build.Rescue
+	case state.Unrescue:
+		return want == nil || want.State != spec.Running && want.State != ""
+	case state.StartUp, state.Resume:
+		return want == nil || want.State != spec.Running && want.State != "" && want.State != spec.Rescued
+	case state.Reboot:
+		return want == nil || want.State != spec.Running && want.State != ""
+	case state.Stop:
+		return want == nil || want.State != spec.Stopped
+	case state.Shelve:
+		return want == nil || want.State != spec.Shelved
+	case state.Pause:
+		return want == nil || want.State != spec.Paused
+	case state.Suspend:
+		return want == nil || want.State != spec.Suspended
+	}
+	return want == nil
+}
+
+// overridesLock reports whether an operation runs even if its instance is locked.
+func overridesLock(op *state.Operation) bool {
+	return op.Reason.Code == plan.ReasonHostDrain || op.Reason.Code == plan.ReasonHop ||
+		op.Reason.Code == plan.ReasonWindow ||
+		plan.IsDrift(op.Reason.Code)
+}
+
+// isMigrationObsolete reports whether a pending migration lost its reason or its destination.
+func isMigrationObsolete(given *input.Given, hosts *fleet.Hosts, op *state.Operation, want *spec.Instance) bool {
+	switch {
+	case want == nil:
+		return true
+	case op.Kind.FromDead() && !hosts.IsFenced(op.From): // The host is no longer fenced.
+		return true
+	case op.Unit != "" && op.Unit != want.Group: // The instance left the group that is moving.
+		return true
+	case op.Reason.Code == plan.ReasonHostDrain && !hosts.IsDraining(op.From):
+		return true
+	case op.Reason.Code == plan.ReasonHop: // The host of a hop need not match the pin or zone.
+		return false
+	}
+	return isBadDestination(given, hosts, op.To, want)
+}
+
+// isBadDestination reports whether a host takes no instances now, or conflicts with the instance's pin or zone.
+func isBadDestination(given *input.Given, hosts *fleet.Hosts, to spec.Address, want *spec.Instance) bool {
+	h := hosts.Get(to)
+	if h == nil || h.Spec == nil || h.Refusal != "" || want.Host != "" && want.Host != to {
+		return true
+	}
+	zone := given.Index.Zones[want.Zone]
+	return zone != nil && zone.Name != h.Zone
+}
+
+// isResizeObsolete reports whether a pending resize leads to a size that is no longer wanted.
+func isResizeObsolete(given *input.Given, op *state.Operation, want *spec.Instance) bool {
+	have, ok := given.State.Instances.Get(string(op.Instance))
+	if !ok || want == nil || want.Flavor != op.Flavor || want.KeepsOld() != (op.Kind == state.Keeping) ||
+		given.Index.Flavors[want.Flavor] == nil {
+		return true
+	}
+	return fleet.FlavorSize(given, &fleet.Instance{Have: have, Want: want}) != op.Size.Minus(op.Spare)
+}
+
+// isVolumeOperationObsolete reports whether a pending operation on a volume no longer serves the spec.
+func isVolumeOperationObsolete(given *input.Given, op *state.Operation) bool {
+	want, in := given.Index.Volumes[op.Volume.Address], given.Index.Instances[op.Instance]
+	if op.Kind == state.Undelete { // An undeleted volume keeps its old size.
+		return want == nil
+	}
+	switch op.Action {
+	case state.DeleteVolume:
+		return want != nil
+	case state.Attach:
+		return want == nil || in == nil || !in.Attaches(op.Volume.Address)
+	case state.Detach:
+		return in == nil || in.Attaches(op.Volume.Address)
+	}
+	return want == nil || int64(want.Size)<<20 != op.Volume.Bytes
+}
+
+// isPrecacheObsolete reports whether an image that is queued for a host is no longer wanted there.
+func isPrecacheObsolete(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op *state.Operation) bool {
+	image, h := given.Index.Images[op.Image], hosts.Get(op.To)
+	return image == nil || image.Precache == nil || h == nil ||
+		!slices.Contains(images.PrecachePools(given, holds, image, h), op.Pool)
+}

@@ -1,0 +1,153 @@
+package pending
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/survey"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Resume adds the unfinished operations to the draft and applies their outcome to the future fleet. Their instances get
+// no second operation. Obsolete pending ones are withdrawn, so that their subjects are decided afresh.
+//
+// Backups that the options leave to the drift controller are skipped, and their instances are returned. Other changes
+// to these are planned as usual; the record starts them after the backup.
+func Resume(
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, future *placement.Fleet, out *draft.Draft,
+) (backingUp map[spec.Address]bool) {
+	backingUp = map[spec.Address]bool{}
+	var open []*state.Operation
+	for _, op := range given.State.Operations.All() {
+		switch {
+		case op.Phase.Final():
+		case op.MakesBackup() && given.Leaves(plan.ReasonBackup):
+			backingUp[op.Instance] = true
+		default:
+			open = append(open, op)
+		}
+	}
+	slices.SortFunc(open, func(a, b *state.Operation) int { return state.CompareIDs(a.ID, b.ID) })
+	withdrawn := findWithdrawn(given, holds, hosts, open)
+	byID := map[string]*draft.Job{}
+	for _, op := range open {
+		if withdrawn[op.ID] {
+			out.Cancel = append(out.Cancel, op.ID)
+			continue
+		}
+		j := resumeOperation(given, hosts, future, out, op)
+		byID[op.ID] = j
+		for _, id := range op.After {
+			if before := byID[id]; before != nil {
+				j.After = append(j.After, before)
+			}
+		}
+	}
+	return backingUp
+}
+
+// resumeOperation adds the job and the line of one approved operation.
+func resumeOperation(
+	given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, out *draft.Draft, op *state.Operation,
+) *draft.Job {
+	j := &draft.Job{Op: *op, Approved: true, From: hosts.Ordinal(op.From), To: hosts.Ordinal(op.To)}
+	address := op.Subject()
+	if op.Action == state.CacheImage {
+		address = op.Image
+	}
+	change := &plan.Change{
+		Address: address, Name: address.Short(), Action: plan.ActContinue, From: op.From, To: op.To, Kind: op.Kind,
+		Reason: state.Reason{
+			Code: plan.ReasonApproved, Message: fmt.Sprintf("%s, %s: %s", op.Action, op.Phase, op.Reason.Message),
+		},
+		Operations: []string{op.ID},
+	}
+	if h := hosts.Get(address); h != nil {
+		change.Name = h.Name()
+		out.Claims[h] = j
+	}
+	j.Change = change
+	out.AddChange(change)
+	out.Jobs = append(out.Jobs, j)
+	out.Track(address, j)
+	applyOutcome(given, future, out, j, address)
+	if op.Instance != "" && op.Action != state.Migrate && !j.Vacates() { // The instance stays, and frees no room.
+		j.From = -1
+	}
+	return j
+}
+
+// applyOutcome changes the future fleet to how it will be once the job is done.
+func applyOutcome(given *input.Given, future *placement.Fleet, out *draft.Draft, j *draft.Job, address spec.Address) {
+	_, recorded := given.State.Instances.Get(string(j.Op.Instance))
+	if !setOccupant(given, j) {
+		return
+	}
+	pending := j.Op.Phase == state.Pending
+	switch j.Op.Action {
+	case state.Create:
+		if pending && !recorded && j.To >= 0 {
+			future.Put(j.To, j.Occupant)
+		}
+	case state.Migrate:
+		if pending && j.To >= 0 {
+			future.Put(j.To, j.Occupant)
+		}
+		if j.From >= 0 {
+			future.Remove(j.From, j.Occupant)
+		}
+	case state.Resize:
+		if pending {
+			fleet.ApplyResize(given, future, &j.Op)
+		}
+	case state.Rescue:
+		if pending && j.From >= 0 {
+			future.Hold(j.From, j.Occupant.Pool, j.Op.Size.RescueMiB)
+		}
+	case state.Terminate:
+		if j.From >= 0 && recorded {
+			future.Terminate(j.From, j.Occupant)
+			out.Terminations[address] = j
+		}
+	case state.Shelve:
+		if j.From >= 0 && recorded {
+			future.Terminate(j.From, j.Occupant)
+		}
+	}
+}
+
+// setOccupant fills in the resources of the job's instance, and reports whether they are known.
+func setOccupant(given *input.Given, j *draft.Job) bool {
+	if in, recorded := given.State.Instances.Get(string(j.Op.Instance)); recorded {
+		j.Occupant = given.Occupant(in)
+		return true
+	}
+	if j.Op.Build != nil {
+		j.Occupant = given.Occupant(j.Op.Build)
+	}
+	return j.Op.Build != nil
+}
+
+// MarkInterruptions flags the resumed operations that will interrupt a running guest, so that the user knows before
+// letting them continue.
+func MarkInterruptions(given *input.Given, locator *survey.Locator, out *draft.Draft) {
+	for _, j := range out.Jobs {
+		in, ok := given.State.Instances.Get(string(j.Op.Instance))
+		if !j.Approved || j.Op.Phase != state.Pending || !ok || !disturbsGuest(&j.Op) {
+			continue
+		}
+		j.Change.Interrupts = locator.IsRunning(in)
+	}
+}
+
+// disturbsGuest reports whether a running guest notices an operation.
+func disturbsGuest(op *state.Operation) bool {
+	return draft.Interrupts(op.Action) || op.Action == state.Resize && op.Kind != state.Hot ||
+		op.Action == state.Migrate && op.Kind == state.Cold
+}

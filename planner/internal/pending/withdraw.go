@@ -1,0 +1,120 @@
+package pending
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// findWithdrawn returns the IDs of the pending operations that are obsolete or infeasible, and of those that wait for
+// them. Withdrawing one may leave no room for another, so it repeats until nothing changes.
+func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, open []*state.Operation) map[string]bool {
+	withdrawn := map[string]bool{}
+	for _, op := range open {
+		withdrawn[op.ID] = op.Phase == state.Pending && isObsolete(given, holds, hosts, op)
+	}
+	for changed := true; changed; {
+		changed = false
+		for _, op := range open {
+			waits := func(id string) bool { return withdrawn[id] || endedUnsuccessfully(given, id) }
+			if op.Phase == state.Pending && !withdrawn[op.ID] &&
+				(slices.ContainsFunc(op.After, waits) || isGroupMoveBroken(given, op, open, withdrawn)) {
+				withdrawn[op.ID], changed = true, true
+			}
+		}
+		if !changed {
+			changed = markInfeasible(given, hosts, open, withdrawn)
+		}
+	}
+	return withdrawn
+}
+
+// markInfeasible withdraws the pending arrivals and resizes that do not fit even after all remaining departures, and
+// reports whether there were any.
+func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operation, withdrawn map[string]bool) bool {
+	var f *placement.Fleet
+	var arrivals []*draft.Job
+	for _, op := range open {
+		if withdrawn[op.ID] {
+			continue
+		}
+		if f == nil {
+			f = fleet.Current(given, hosts)
+		}
+		j := &draft.Job{Op: *op, From: hosts.Ordinal(op.From), To: hosts.Ordinal(op.To)}
+		setOccupant(given, j)
+		leaves := op.Action == state.Migrate || j.Vacates()
+		_, recorded := given.State.Instances.Get(string(op.Instance))
+		switch {
+		case !recorded || !leaves || j.From < 0:
+		case j.Vacates():
+			f.Terminate(j.From, j.Occupant)
+		default:
+			f.Remove(j.From, j.Occupant)
+		}
+		if op.Phase == state.Pending && j.To >= 0 && (op.Action == state.Migrate || op.Action == state.Create) {
+			arrivals = append(arrivals, j)
+		}
+	}
+	found := false
+	for _, op := range open {
+		if op.Action == state.Resize && op.Phase == state.Pending && !withdrawn[op.ID] &&
+			!fleet.ApplyResize(given, f, op) {
+			withdrawn[op.ID], found = true, true
+		}
+	}
+	for _, j := range arrivals {
+		if !draft.Fits(given, f, j.To, j) {
+			withdrawn[j.Op.ID], found = true, true
+			continue
+		}
+		f.Put(j.To, j.Occupant)
+	}
+	return found
+}
+
+// endedUnsuccessfully reports whether an operation ended without success, so that its dependents would wait forever.
+func endedUnsuccessfully(given *input.Given, id string) bool {
+	op, ok := given.State.Operations.Get(id)
+	return ok && op.Phase.Final() && op.Phase != state.Done
+}
+
+// isGroupMoveBroken reports whether a pending operation belongs to a group move that the record will never start:
+// either the group may no longer move as a whole, or the move has not begun and leaves out a member.
+func isGroupMoveBroken(
+	given *input.Given, op *state.Operation, open []*state.Operation, withdrawn map[string]bool,
+) bool {
+	if op.Unit == "" {
+		return false
+	}
+	g := given.Index.Groups[op.Unit]
+	if g == nil || g.Policy != spec.Affinity {
+		return true
+	}
+	going := map[spec.Address]bool{}
+	begun := false
+	for _, other := range open {
+		if other.Unit == op.Unit && other.From == op.From && other.To == op.To && !withdrawn[other.ID] {
+			going[other.Instance] = true
+			begun = begun || other.Phase != state.Pending
+		}
+	}
+	behind := false
+	for _, member := range given.Desired.Members(g.Address) {
+		have, recorded := given.State.Instances.Get(string(member))
+		if !recorded {
+			continue
+		}
+		if !g.SplitWhileMoving && !have.Stopped {
+			return true
+		}
+		begun = begun || have.Host == op.To
+		behind = behind || have.Host == op.From && !going[member]
+	}
+	return behind && !begun
+}

@@ -1,0 +1,3 @@
+// Package port gives the NICs of an instance what Neutron keeps in a port: a MAC address and an IP address, from an
+// [Allocator], and the security settings, through [ApplySecurity].
+package port

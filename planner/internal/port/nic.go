@@ -1,0 +1,78 @@
+package port
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Name returns the name of the i-th NIC of an instance: its label, or one derived from its position.
+func Name(n spec.NIC, i int) string {
+	if n.Name != "" {
+		return n.Name
+	}
+	return "nic" + strconv.Itoa(i)
+}
+
+// InRecordedOrder returns the NICs of a block in the order of the recorded ones. NICs are matched by label, wherever
+// their blocks stand, and the rest in sequence. If the counts differ, the block's order is kept.
+func InRecordedOrder(in *spec.Instance, have []state.NIC) []spec.NIC {
+	inPlace := func(i int) bool { return Name(in.NICs[i], i) == have[i].Name }
+	if len(in.NICs) != len(have) {
+		return in.NICs
+	}
+	first := 0
+	for first < len(have) && inPlace(first) {
+		first++
+	}
+	if first == len(have) {
+		return in.NICs
+	}
+	left := slices.Clone(in.NICs)
+	for i := range left {
+		left[i].Name = Name(left[i], i)
+	}
+	ordered, missing := make([]spec.NIC, len(have)), []int(nil)
+	for i := range have {
+		at := slices.IndexFunc(left, func(n spec.NIC) bool { return n.Name == have[i].Name })
+		if at < 0 {
+			missing = append(missing, i)
+			continue
+		}
+		ordered[i] = left[at]
+		left = slices.Delete(left, at, at+1)
+	}
+	for n, i := range missing {
+		ordered[i] = left[n]
+	}
+	return ordered
+}
+
+// ApplySecurity copies the security groups and port security of a block into the instance b.
+func ApplySecurity(given *input.Given, in *spec.Instance, b *state.Instance) {
+	b.Security = &state.Security{Closed: len(in.SecurityGroups) > 0, Rules: given.SecurityRules(in)}
+	if len(in.NICs) != len(b.NICs) {
+		return
+	}
+	for i, n := range InRecordedOrder(in, b.NICs) {
+		nic := b.NICs[i]
+		nic.Open, nic.Allowed = n.PortSecurity == spec.PortSecurityOff, strings.Join(n.AllowedAddresses, " ")
+		if nic != b.NICs[i] {
+			b.NICs = slices.Clone(b.NICs)
+			b.NICs[i] = nic
+		}
+	}
+}
+
+// ReapplySecurity is ApplySecurity for an existing instance. One that predates security groups stays unfiltered until
+// its block configures filtering.
+func ReapplySecurity(given *input.Given, in *spec.Instance, b *state.Instance) {
+	configured := len(in.SecurityGroups) > 0 || slices.ContainsFunc(in.NICs, spec.NIC.Guarded)
+	if (configured || b.Security != nil) && !in.Ignores("security_groups") {
+		ApplySecurity(given, in, b)
+	}
+}

@@ -1,0 +1,88 @@
+package refs
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Declared returns the address of every block in a spec.
+func Declared(s *spec.Spec) map[spec.Address]bool {
+	known := map[spec.Address]bool{}
+	for b := range s.Heads() {
+		known[b.Address] = true
+	}
+	return known
+}
+
+// Fields returns pointers to the fields in which an instance refers to other blocks. An attribute that holds a
+// reference must be listed here, so that renames and -target follow it.
+func Fields(in *spec.Instance) []*spec.Address {
+	list := []*spec.Address{
+		&in.Flavor, &in.Image, &in.Pool, &in.Zone, &in.Host, &in.Group, &in.Keypair, &in.RescueImage,
+	}
+	for i := range in.SecurityGroups {
+		list = append(list, &in.SecurityGroups[i])
+	}
+	for i := range in.NICs {
+		list = append(list, &in.NICs[i].Network)
+	}
+	for i := range in.Attach {
+		list = append(list, &in.Attach[i].Volume)
+	}
+	return list
+}
+
+// Of returns the addresses of the blocks that an instance needs. Unset references are "".
+func Of(in *spec.Instance) []spec.Address {
+	var list []spec.Address
+	for _, a := range Fields(in) {
+		list = append(list, *a)
+	}
+	return list
+}
+
+// Number returns the position of a list element that is addressed by number: vm[2] or vm["2"].
+func Number(a spec.Address) (int, bool) {
+	key := strings.Trim(strings.TrimPrefix(string(a), string(a.Block())), `[]"`)
+	n, err := strconv.Atoi(key)
+	return n, err == nil
+}
+
+// Key returns the subscript of an address with its brackets, or "" if it has none.
+func Key(a spec.Address) string { return strings.TrimPrefix(string(a), string(a.Block())) }
+
+// DefaultName returns the name of an instance or volume whose block sets none: the label, followed by the index or key.
+func DefaultName(a spec.Address) string {
+	name := a.Label()
+	if key := Key(a); key != "" {
+		key = key[1 : len(key)-1]
+		if plain, err := strconv.Unquote(key); err == nil {
+			key = plain
+		}
+		name += "-" + key
+	}
+	if a.Kind() == "instance" {
+		return spec.GuestName(name)
+	}
+	return name
+}
+
+// Selection is a set of addresses that the user named. It can be as large as the fleet.
+type Selection map[spec.Address]bool
+
+// Select returns the selection of the listed addresses.
+func Select(list []spec.Address) Selection {
+	s := make(Selection, len(list))
+	for _, a := range list {
+		s[a] = true
+	}
+	return s
+}
+
+// HasAny reports whether one of the addresses is selected, by itself or through its block.
+func (s Selection) HasAny(names []spec.Address) bool {
+	return len(s) > 0 && slices.ContainsFunc(names, func(a spec.Address) bool { return s[a] || s[a.Block()] })
+}

@@ -1,0 +1,91 @@
+package relocate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// evacuate finds other hosts for lost instances, and reports whether it found any. None of them is running, so all
+// leave their hosts first and a group is placed as if it were new.
+func (r *relocator) evacuate() bool {
+	for _, inst := range r.todo.lost {
+		r.future.Remove(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+	}
+	before := len(r.todo.lost)
+	r.todo.lost = slices.DeleteFunc(r.todo.lost, r.evacuateInstance)
+	for _, inst := range r.todo.lost {
+		r.future.Put(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+	}
+	return len(r.todo.lost) < before
+}
+
+// evacuateInstance plans to start a lost instance on another host and to restore its state there. It reports whether it
+// found a host.
+func (r *relocator) evacuateInstance(inst *fleet.Instance) bool {
+	if inst.Want.Host == inst.Have.Host {
+		return false
+	}
+	q := r.picker.MoveRequest(inst)
+	q.Tried = r.given.Failures(inst.Address(), state.Migrate).Tried
+	m := &move{inst: inst, kind: state.Evacuate, to: r.picker.Choose(q)}
+	if !inst.Have.Pool.Shared {
+		m.kind = state.RebuildElsewhere
+	}
+	if m.to < 0 {
+		return false
+	}
+	if r.given.Explains(inst.Address()) {
+		m.placement = r.given.Scheduler.Explain(r.future, q)
+	}
+	r.future.Put(m.to, r.given.Occupant(inst.Have))
+	r.planMove(m, fencedReason(inst.Host))
+	r.updater.RestoreState(inst)
+	if inst.Resize != nil {
+		r.todo.resizes = append(r.todo.resizes, inst)
+	}
+	return true
+}
+
+// describeEvacuation states which disks an evacuated instance will have.
+func (r *relocator) describeEvacuation(m *move) string {
+	inst, detail := m.inst, "boots from its own disks"
+	switch {
+	case m.kind == state.RebuildElsewhere:
+		detail = fmt.Sprintf("new disks from its image: what those on %s hold is lost to it", inst.Host.Name())
+	case inst.Have.Stopped:
+		detail = "off, with its own disks"
+	}
+	if f := r.given.Failures(inst.Address(), state.Migrate); f.Error != "" {
+		detail += fmt.Sprintf("; tried before on %s: %s", r.given.HostName(f.LastHost), f.Error)
+	}
+	return detail
+}
+
+func fencedReason(h *fleet.Host) state.Reason {
+	return state.Reason{
+		Code: plan.ReasonHostFenced, Message: fmt.Sprintf("host %s is fenced%s", h.Name(), phrase.At(h.Spec.ModeAt)),
+	}
+}
+
+// reportUnevacuated reports the lost instances that fit on no other host.
+func (r *relocator) reportUnevacuated() {
+	for _, inst := range r.todo.lost {
+		u := plan.Unplaced{Address: inst.Address(), Source: inst.Source()}
+		if inst.Want.Host == inst.Have.Host {
+			_, u.Reason = isPinnedToItsHost(inst)
+		} else {
+			q := r.picker.MoveRequest(inst)
+			r.beginMove(inst)
+			u.Placement = r.abortMove(inst, q)
+			u.Reason = state.Reason{Code: plan.CodeNoValidHost, Message: schedule.Summarize(u.Placement)}
+		}
+		u.Reason.Message += " (" + fencedReason(inst.Host).Message + ")"
+		r.draft.AddUnplaced(u)
+	}
+}

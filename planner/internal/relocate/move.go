@@ -1,0 +1,194 @@
+package relocate
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/estimate"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// move is a move that has been applied to the future fleet, but not yet added to the draft.
+type move struct {
+	inst      *fleet.Instance
+	kind      state.Kind
+	to        int
+	placement *placement.Placement
+}
+
+// migrationKind returns how an instance can leave its host, or the reason why it cannot.
+func (r *relocator) migrationKind(inst *fleet.Instance) (kind state.Kind, stuck state.Reason) {
+	if stuck := r.picker.MoveObstacle(inst); stuck.Code != "" {
+		return "", stuck
+	}
+	power := observed.PowerOff
+	switch {
+	case inst.Domain != nil:
+		power = inst.Domain.Power
+	case inst.Want.State != spec.Stopped: // A missing domain is restored first, and then runs.
+		power = observed.PowerRunning
+	}
+	switch power {
+	case observed.PowerRunning, observed.PowerPaused:
+		if inst.MoveAsk != nil && inst.MoveAsk.Cold {
+			return state.Cold, stuck
+		}
+		return state.Live, stuck
+	case observed.PowerSaved:
+		return "", state.Reason{
+			Code:    plan.CodeSaved,
+			Message: fmt.Sprintf("is suspended: its memory is saved on %s; resume it first", inst.Host.Name()),
+		}
+	}
+	return state.Cold, stuck
+}
+
+func isPinnedToItsHost(inst *fleet.Instance) (bool, state.Reason) {
+	if inst.Want.Host == "" || inst.Want.Host != inst.Have.Host {
+		return false, state.Reason{}
+	}
+	return true, state.Reason{
+		Code: plan.CodePinned, Message: fmt.Sprintf("pinned to %s%s", inst.Want.Host, phrase.At(inst.Want.Source)),
+	}
+}
+
+// failedHosts returns the hosts to which earlier migrations of an instance failed. A requested migration tries them
+// again, because the user may have fixed the cause.
+func (r *relocator) failedHosts(inst *fleet.Instance) []spec.Address {
+	if inst.MoveAsk != nil {
+		return nil
+	}
+	return r.given.Failures(inst.Address(), state.Migrate).Tried
+}
+
+// tryMove moves an instance to another host in the future fleet. If there is none, it leaves the fleet unchanged and
+// returns the reason.
+func (r *relocator) tryMove(inst *fleet.Instance) (*move, *plan.Unplaced) {
+	kind, stuck := r.migrationKind(inst)
+	if stuck.Code != "" {
+		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Reason: stuck}
+	}
+	if inst.Want.Host == inst.Have.Host {
+		_, reason := isPinnedToItsHost(inst)
+		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Reason: reason}
+	}
+	if r.isTiedToGroup(inst) {
+		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Reason: r.tiedReason(inst)}
+	}
+	q := r.picker.MoveRequest(inst)
+	q.Tried = append(q.Tried, r.failedHosts(inst)...)
+	r.beginMove(inst)
+	m := &move{inst: inst, kind: kind, to: r.picker.Choose(q)}
+	if m.to < 0 || m.to == inst.Host.Ordinal {
+		p := r.abortMove(inst, q)
+		return nil, &plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Placement: p,
+			Reason: state.Reason{Code: plan.CodeNoValidHost, Message: schedule.Summarize(p)}}
+	}
+	if r.given.Explains(inst.Address()) {
+		m.placement = r.given.Scheduler.Explain(r.future, q)
+	}
+	r.future.Put(m.to, r.given.Occupant(inst.Have))
+	return m, nil
+}
+
+// beginMove takes an instance off its host in the future fleet, so that another can be chosen.
+func (r *relocator) beginMove(inst *fleet.Instance) {
+	if r.rejectedAt != r.future.Version() {
+		r.rejected = placement.Rejected{}
+	}
+	r.future.Remove(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+}
+
+// abortMove undoes beginMove, and explains why no other host takes the instance.
+func (r *relocator) abortMove(inst *fleet.Instance, q *placement.Request) *placement.Placement {
+	p := r.picker.ExplainRejection(&r.rejected, q)
+	r.future.Put(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+	if p.Host == "" { // Otherwise its own host would take it, which does not carry over to other instances.
+		r.rejectedAt = r.future.Version()
+	}
+	return p
+}
+
+// undoMoves reverses moves in the future fleet, the last one first.
+func (r *relocator) undoMoves(found []*move) {
+	for i := len(found) - 1; i >= 0; i-- {
+		m := found[i]
+		o := r.given.Occupant(m.inst.Have)
+		r.future.Remove(m.to, o)
+		r.future.Put(m.inst.Host.Ordinal, o)
+	}
+}
+
+// planMove adds the job and the line of a move.
+func (r *relocator) planMove(m *move, reason state.Reason) {
+	from, to := m.inst.Host, r.hosts.All[m.to]
+	action := plan.ActMigrateLive
+	switch m.kind {
+	case state.Cold:
+		action = plan.ActMigrateCold
+	case state.Evacuate:
+		action = plan.ActEvacuate
+	case state.RebuildElsewhere:
+		action = plan.ActRebuildElsewhere
+	}
+	j := &draft.Job{
+		Op: state.Operation{Action: state.Migrate, Instance: m.inst.Address(), From: from.Address(), To: to.Address(),
+			Kind: m.kind, Reason: reason, Size: m.inst.Have.Size, Keep: m.sourceRetention()},
+		From: from.Ordinal, To: m.to, Occupant: r.given.Occupant(m.inst.Have),
+	}
+	if r.movesWithGroup(m.inst) && !m.kind.FromDead() {
+		r.joinGroupMove(r.groupOf[m.inst], j)
+	}
+	interrupts := m.kind == state.Cold && m.inst.Domain != nil && m.inst.Domain.Power.Active()
+	if interrupts {
+		j.Op.Block = draft.UpdateScope(m.inst.Want, r.given.Index)
+	}
+	if j.Op.Keep > 0 {
+		r.future.Discard(j.From, j.Occupant.Pool, j.Occupant.TrashMiB)
+	}
+	if r.draft.Claims[to] != nil {
+		j.After = append(j.After, r.draft.Claims[to])
+	}
+	r.draft.Add(j, &plan.Change{
+		Address: m.inst.Address(), Name: m.inst.Address().Short(), Action: action, From: from.Address(),
+		To:   to.Address(),
+		Kind: m.kind, Reason: reason, Interrupts: interrupts, Details: []string{r.describeMove(m)},
+		Bytes: estimate.MoveBytes(m.inst, m.kind), Placement: m.placement,
+	})
+	r.draft.Track(m.inst.Address(), j)
+}
+
+// sourceRetention returns how long the files that a move leaves behind are kept.
+func (m *move) sourceRetention() time.Duration {
+	if want := m.inst.Want; m.kind == state.Cold && !m.inst.Have.Pool.Shared && want != nil && want.KeepsOld() {
+		return want.Resize.Window
+	}
+	return 0
+}
+
+func (r *relocator) describeMove(m *move) string {
+	detail := "live"
+	switch {
+	case m.kind.FromDead():
+		return r.describeEvacuation(m)
+	case m.kind == state.Cold && m.inst.Domain != nil && m.inst.Domain.Power.Active():
+		detail = "cold, it is shut down for that"
+	case m.kind == state.Cold:
+		detail = "cold, already off"
+	}
+	if m.inst.Have.Pool.Shared {
+		return detail + ", shared disk"
+	}
+	if keep := m.sourceRetention(); keep > 0 {
+		return detail + ", local disk is copied, and kept here for " + phrase.Duration(keep)
+	}
+	return detail + ", local disk is copied"
+}

@@ -1,0 +1,194 @@
+package relocate
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/novaplan/novaplan/planner/internal/diff"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/inplace"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/schedule"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// relocator is one run of the phase.
+type relocator struct {
+	given   *input.Given
+	holds   input.Holds
+	hosts   *fleet.Hosts
+	picker  *schedule.Picker
+	future  *placement.Fleet
+	updater *inplace.Updater
+	draft   *draft.Draft
+
+	todo    backlog
+	groups  map[spec.Address]*affinityGroup
+	groupOf map[*fleet.Instance]*affinityGroup // only for groups of several instances
+
+	// rejected caches the explanations for moves that fit nowhere. It is valid while the future fleet has the version
+	// rejectedAt.
+	rejected   placement.Rejected
+	rejectedAt int
+}
+
+// backlog holds the instances that are still to be dealt with; see diff.Result.
+type backlog struct {
+	moves, resizes, lost []*fleet.Instance
+	drains               map[int][]*fleet.Instance
+	kept                 []*fleet.Instance // may have to follow another instance's move
+}
+
+// Run plans the moves and resizes that found calls for, and reports those that are impossible.
+func Run(
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, picker *schedule.Picker, future *placement.Fleet,
+	updater *inplace.Updater, out *draft.Draft, found *diff.Result,
+) {
+	r := &relocator{
+		given: given, holds: holds, hosts: hosts, picker: picker, future: future, updater: updater, draft: out,
+		groupOf: map[*fleet.Instance]*affinityGroup{},
+	}
+	r.todo = backlog{
+		moves: r.withoutLocked(found.Moves), resizes: slices.Clone(found.Resizes), lost: slices.Clone(found.Lost),
+		drains: maps.Clone(found.Drains), kept: found.Kept,
+	}
+	r.formGroups(found.Grouped)
+	r.moveAll()
+}
+
+// moveAll tries every kind of move in turn until nothing more moves, because one move may make room for another or make
+// it unnecessary. Then it reports the instances that stay.
+func (r *relocator) moveAll() {
+	guests := map[int]int{}
+	for at, leaving := range r.todo.drains {
+		guests[at] = len(leaving)
+	}
+	for r.evacuate() || r.moveMisplaced() || r.moveGroups() || r.drainHosts() || r.swapMisplaced() ||
+		r.resizeStaying() || r.queueFollowers() {
+	}
+	r.resizeRemaining()
+	for _, inst := range r.todo.moves {
+		r.reportUnmoved(inst)
+	}
+	r.reportUnevacuated()
+	r.reportGroups()
+	for _, h := range r.hosts.All {
+		if len(r.todo.drains[h.Ordinal]) > 0 {
+			r.reportFailedDrain(h, guests[h.Ordinal])
+		}
+	}
+}
+
+// withoutLocked refuses the moves of locked instances and returns the others.
+func (r *relocator) withoutLocked(moves []*fleet.Instance) []*fleet.Instance {
+	var free []*fleet.Instance
+	for _, inst := range moves {
+		if !guard.RefuseLocked(r.draft, inst, inst.Want.Locked, "a move") {
+			free = append(free, inst)
+		}
+	}
+	return free
+}
+
+// moveMisplaced moves single instances whose host is wrong for them, and reports whether any moved.
+func (r *relocator) moveMisplaced() bool {
+	var left []*fleet.Instance
+	moved := false
+	for _, inst := range r.todo.moves {
+		reason, still := r.picker.Misplaced(inst)
+		if !still {
+			continue
+		}
+		inst.MoveReason = reason
+		if m, _ := r.tryMove(inst); m == nil {
+			left = append(left, inst)
+		} else {
+			r.planMove(m, reason)
+			moved = true
+		}
+	}
+	r.todo.moves = left
+	return moved
+}
+
+// swapMisplaced moves instances that need each other's room, all or none, and reports whether they moved.
+func (r *relocator) swapMisplaced() bool {
+	if len(r.todo.moves) < 2 || slices.ContainsFunc(r.todo.moves, r.isTiedToGroup) {
+		return false
+	}
+	found := r.trySwap(r.todo.moves)
+	for _, m := range found {
+		r.planMove(m, m.inst.MoveReason)
+	}
+	if found == nil {
+		return false
+	}
+	r.todo.moves = nil
+	return true
+}
+
+// trySwap takes all the instances off their hosts and places them again. If one finds no other host, it restores the
+// fleet and returns nil.
+func (r *relocator) trySwap(all []*fleet.Instance) []*move {
+	for _, inst := range all {
+		if _, stuck := r.migrationKind(inst); stuck.Code != "" || inst.Want.Host == inst.Have.Host {
+			return nil
+		}
+	}
+	for _, inst := range all {
+		r.future.Remove(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+	}
+	var found []*move
+	for _, inst := range all {
+		kind, _ := r.migrationKind(inst)
+		m := &move{inst: inst, kind: kind, to: r.picker.Index.Pick(r.picker.MoveRequest(inst))}
+		if m.to < 0 || m.to == inst.Host.Ordinal {
+			break
+		}
+		r.future.Put(m.to, r.given.Occupant(inst.Have))
+		found = append(found, m)
+	}
+	if len(found) == len(all) {
+		return found
+	}
+	for _, m := range found {
+		r.future.Remove(m.to, r.given.Occupant(m.inst.Have))
+	}
+	for _, inst := range all {
+		r.future.Put(inst.Host.Ordinal, r.given.Occupant(inst.Have))
+	}
+	return nil
+}
+
+// reportUnmoved reports an instance that should move and cannot.
+func (r *relocator) reportUnmoved(inst *fleet.Instance) {
+	_, u := r.tryMove(inst)
+	u.Reason.Message += " (" + inst.MoveReason.Message + ")"
+	r.draft.AddUnplaced(*u)
+}
+
+// queueFollowers queues the instances whose same_host or different_host was broken by the moves so far, and reports
+// whether there were any.
+func (r *relocator) queueFollowers() bool {
+	progress := false
+	for _, inst := range r.todo.kept {
+		if len(inst.Want.SameHost)+len(inst.Want.DifferentHost) == 0 || inst.MoveReason.Code != "" ||
+			r.groupOf[inst] != nil ||
+			!r.future.On(inst.Address(), inst.Host.Ordinal) {
+			continue
+		}
+		reason, broken := r.picker.BreaksHint(inst)
+		if !broken || r.hosts.IsDraining(inst.Have.Host) {
+			continue
+		}
+		inst.MoveReason = reason // This also keeps a locked instance from being reported twice.
+		if !guard.RefuseLocked(r.draft, inst, inst.Want.Locked, "a move") {
+			r.todo.moves = append(r.todo.moves, inst)
+			progress = true
+		}
+	}
+	return progress
+}

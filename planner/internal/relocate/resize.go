@@ -1,0 +1,93 @@
+package relocate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// resizeStaying resizes the instances whose final host is known, and reports whether it moved one to find room.
+func (r *relocator) resizeStaying() bool {
+	var left []*fleet.Instance
+	progress := false
+	for _, inst := range r.todo.resizes {
+		if r.mayLeave(inst) {
+			left = append(left, inst)
+			continue
+		}
+		lack, moved := r.tryResize(inst)
+		if lack != "" {
+			left = append(left, inst)
+		}
+		progress = progress || moved
+	}
+	r.todo.resizes = left
+	return progress
+}
+
+// resizeRemaining runs once all other moves are decided. It reports the instances whose new size fits nowhere.
+func (r *relocator) resizeRemaining() {
+	for _, inst := range r.todo.resizes {
+		if lack, _ := r.tryResize(inst); lack != "" {
+			r.reportUnresized(inst, lack)
+		}
+	}
+}
+
+// tryResize plans a resize, after a move if the host lacks the room. If that fails, lack describes the shortfall.
+func (r *relocator) tryResize(inst *fleet.Instance) (lack string, moved bool) {
+	here := r.futureHost(inst)
+	lack = r.resizeObstacle(inst, here)
+	if lack != "" && here == inst.Host.Ordinal && !r.mustLeave(inst) {
+		if m, _ := r.tryMove(inst); m != nil {
+			r.planMove(m, state.Reason{Code: plan.ReasonResize,
+				Message: fmt.Sprintf("flavor %s doesn't fit on %s: %s",
+					inst.Want.Flavor.Short(), inst.Host.Name(), lack)})
+			here, moved = m.to, true
+			lack = r.resizeObstacle(inst, here)
+		}
+	}
+	if lack == "" {
+		r.updater.PlanResize(inst, here)
+	}
+	return lack, moved
+}
+
+// futureHost returns the ordinal of the host that an instance has after the moves so far.
+func (r *relocator) futureHost(inst *fleet.Instance) int {
+	at := r.future.Places(inst.Address())
+	return at[len(at)-1]
+}
+
+func (r *relocator) mustLeave(inst *fleet.Instance) bool {
+	return r.hosts.IsDraining(inst.Have.Host) || slices.Contains(r.todo.moves, inst)
+}
+
+func (r *relocator) mayLeave(inst *fleet.Instance) bool {
+	return r.movesWithGroup(inst) || r.futureHost(inst) == inst.Host.Ordinal && r.mustLeave(inst)
+}
+
+// resizeObstacle describes why a host cannot give an instance its new size, or returns "".
+func (r *relocator) resizeObstacle(inst *fleet.Instance, at int) string {
+	if s := fleet.ResizeShortfall(r.future, inst, at); s != nil {
+		return s.Error()
+	}
+	return r.given.Scheduler.Objection(r.future, r.picker.Request(inst.Want), at)
+}
+
+// reportUnresized reports an instance that keeps its size because there is no room for the new one.
+func (r *relocator) reportUnresized(inst *fleet.Instance, lack string) {
+	u := plan.Unplaced{Address: inst.Address(), Source: inst.Source(), Reason: state.Reason{Code: plan.CodeNoValidHost}}
+	u.Reason.Message = fmt.Sprintf("keeps its size: flavor %s doesn't fit on %s (%s)",
+		inst.Want.Flavor.Short(), inst.Host.Name(), lack)
+	if r.futureHost(inst) == inst.Host.Ordinal && !r.mustLeave(inst) {
+		if _, stuck := r.tryMove(inst); stuck != nil {
+			u.Reason.Code, u.Placement = stuck.Reason.Code, stuck.Placement
+			u.Reason.Message += "; elsewhere: " + stuck.Reason.Message
+		}
+	}
+	r.draft.AddUnplaced(u)
+}

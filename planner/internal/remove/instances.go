@@ -1,0 +1,144 @@
+package remove
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Instances terminates, forgets or discards the instances that left the spec, unless they are protected. Terminations
+// free their room in the future fleet.
+func Instances(
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, future *placement.Fleet, volumes *volume.Ledger,
+	out *draft.Draft, removed []*fleet.Instance,
+) {
+	for _, inst := range removed {
+		removeInstance(given, holds, hosts, future, volumes, out, inst)
+	}
+}
+
+func removeInstance(
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, future *placement.Fleet, volumes *volume.Ledger,
+	out *draft.Draft, inst *fleet.Instance,
+) {
+	if inst.Shelved != nil {
+		if given.Options.Destroy || !guard.RefuseWithSibling(out, inst.Have.Address, "terminated") {
+			discardShelved(given, holds, out, inst)
+		}
+		return
+	}
+	if !guard.CheckDecidable(given, holds, hosts, out, inst) {
+		return
+	}
+	if keep := given.RemovedBlock(inst.Have.Address); keep != nil && !keep.Destroy {
+		forget(given, out, inst, keep)
+		return
+	}
+	if refuseProtected(given, out, inst) || !given.Options.Destroy &&
+		(guard.RefuseWithSibling(out, inst.Have.Address, "terminated") || volumes.RefuseTermination(inst)) {
+		return
+	}
+	reason := state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"}
+	if given.Options.Destroy {
+		reason = state.Reason{Code: plan.ReasonDestroy, Message: "destroy was asked for"}
+	}
+	change := &plan.Change{
+		Address: inst.Have.Address, Name: inst.Have.Address.Short(), Action: plan.ActTerminate, From: inst.Have.Host,
+		Reason:     reason,
+		Interrupts: true,
+		Details:    []string{"disks kept in the trash for " + phrase.Duration(inst.Have.TrashRetention)},
+	}
+	j := out.Add(&draft.Job{
+		Op: state.Operation{
+			Action: state.Terminate, Instance: inst.Have.Address, From: inst.Have.Host, Reason: reason,
+		},
+		From: inst.Host.Ordinal, To: -1, Occupant: given.Occupant(inst.Have),
+	}, change)
+	out.Terminations[inst.Have.Address] = j
+	volumes.Release(inst.Have, j)
+	future.Terminate(j.From, j.Occupant)
+}
+
+func forget(given *input.Given, out *draft.Draft, inst *fleet.Instance, keep *spec.Removed) {
+	if volumes := inst.Have.AttachedVolumes(); len(volumes) > 0 {
+		out.Fail(plan.Message{Code: plan.CodeVolume, Address: inst.Have.Address, Source: keep.Source, Blocks: true,
+			Summary: fmt.Sprintf("%s can't be forgotten while it has %s", inst.Have.Address, volumes[0].Volume.Address),
+			Detail:  []string{"Take its attach blocks away and apply that first."}})
+		return
+	}
+	reason := state.Reason{Code: plan.ReasonForgotten, Message: "removed without destroying" + phrase.At(keep.Source)}
+	details := []string{"the guest stays as it is, and is nobody's"}
+	if inst.Have.Kept != nil {
+		details = append(details,
+			"copies of its disks from before its last resize go to the trash for "+
+				phrase.Duration(inst.Have.TrashRetention))
+	}
+	out.Add(&draft.Job{
+		Op:   state.Operation{Action: state.Forget, Instance: inst.Have.Address, From: inst.Have.Host, Reason: reason},
+		From: -1, To: -1, Occupant: given.Occupant(inst.Have),
+	}, &plan.Change{
+		Address: inst.Have.Address, Name: inst.Have.Address.Short(), Action: plan.ActForget, From: inst.Have.Host,
+		Reason:  reason,
+		Details: details,
+	})
+}
+
+// discardShelved ends a shelved instance that left the spec.
+func discardShelved(given *input.Given, holds input.Holds, out *draft.Draft, inst *fleet.Instance) {
+	a := inst.Have.Address
+	if _, returning := given.State.Instances.Get(string(a)); returning || len(out.JobsOf(a)) > 0 || holds.Has(a) {
+		return // A later plan removes it, in the state that it has by then.
+	}
+	if keep := given.RemovedBlock(a); keep != nil && !keep.Destroy {
+		out.Fail(plan.Message{Code: plan.CodeTransition, Address: a, Source: keep.Source, Blocks: true,
+			Summary: fmt.Sprintf("%s can't be forgotten: it is shelved, so there is no guest to leave alone", a),
+			Detail:  []string{"Put its block back and apply state = \"running\" first, or write destroy = true."}})
+		return
+	}
+	if refuseProtected(given, out, inst) {
+		return
+	}
+	kept := "it is shelved: its images are kept in the trash for " + phrase.Duration(inst.Have.TrashRetention)
+	if !inst.Shelved.InReach(inst.Shelved.Host) {
+		kept += ", and can't be undeleted from there"
+	}
+	out.Discard = append(out.Discard, a)
+	out.AddChange(&plan.Change{
+		Address: a, Name: a.Short(), Action: plan.ActTerminate, From: inst.Shelved.Host, Interrupts: true,
+		Reason:  state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"},
+		Details: []string{kept},
+	})
+}
+
+// refuseProtected refuses to terminate an instance that is locked or has prevent_destroy. The base spec decides,
+// because the protection left the proposal together with the block.
+func refuseProtected(given *input.Given, out *draft.Draft, inst *fleet.Instance) bool {
+	was := given.Base().Index.Instances[inst.Have.Address]
+	if was == nil {
+		return false
+	}
+	if was.Lifecycle.PreventDestroy {
+		out.Fail(plan.Message{
+			Code: plan.CodePreventDestroy, Address: inst.Have.Address, Source: was.Source, Blocks: true,
+			Summary: fmt.Sprintf("%s has prevent_destroy: it is not terminated", inst.Have.Address),
+			Detail:  []string{"Set lifecycle.prevent_destroy = false and apply that first, or put the block back."},
+		})
+		return true
+	}
+	if was.Locked == "" {
+		return false
+	}
+	m := guard.LockedError(inst, was.Locked, "terminate")
+	m.Blocks = true
+	out.Fail(m)
+	return true
+}

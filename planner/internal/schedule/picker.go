@@ -1,0 +1,114 @@
+package schedule
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/volume"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Picker chooses hosts in the future fleet. It only reads that fleet: the caller puts the instance on the chosen host.
+type Picker struct {
+	// Index follows the future fleet. Unlike Choose, it never falls back to hosts that failed before.
+	Index *placement.Index
+
+	given   *input.Given
+	hosts   *fleet.Hosts
+	future  *placement.Fleet
+	volumes *volume.Ledger
+
+	templates map[requestKey]*placement.Request
+	machines  map[placement.Built]*placement.Built // the results of BuiltAs
+}
+
+// NewPicker returns a picker that follows every later change of future and volumes.
+func NewPicker(given *input.Given, hosts *fleet.Hosts, future *placement.Fleet, volumes *volume.Ledger) *Picker {
+	return &Picker{
+		Index: placement.NewIndex(given.Scheduler, future),
+		given: given, hosts: hosts, future: future, volumes: volumes,
+		templates: map[requestKey]*placement.Request{}, machines: map[placement.Built]*placement.Built{},
+	}
+}
+
+// Choose returns the ordinal of the best host, or -1. If only hosts that failed before are left, it clears q.Tried and
+// considers them again, because the cause may have passed.
+func (pk *Picker) Choose(q *placement.Request) int {
+	at := pk.Index.Pick(q)
+	if at < 0 && len(q.Tried) > 0 {
+		q.Tried = nil
+		at = pk.Index.Pick(q)
+	}
+	return at
+}
+
+// ExplainRejection explains why no host takes a request: host by host if the options ask for that, and otherwise with a
+// summary that equal requests share through known.
+func (pk *Picker) ExplainRejection(known *placement.Rejected, q *placement.Request) *placement.Placement {
+	if pk.given.Explains(q.Instance) {
+		return pk.given.Scheduler.Explain(pk.future, q)
+	}
+	return known.Explain(pk.given.Scheduler, pk.future, q)
+}
+
+// Summarize states in one line why no host is left: "11 hosts: 9 availability_zone, 1 ram, 1 core".
+func Summarize(p *placement.Placement) string {
+	if len(p.Rejections) == 0 {
+		return "there is no host"
+	}
+	var parts []string
+	for _, r := range p.Rejections {
+		parts = append(parts, fmt.Sprintf("%d %s", r.Hosts, r.Filter))
+	}
+	return fmt.Sprintf("%s: %s", phrase.Count(p.Candidates, "host", "hosts"), strings.Join(parts, ", "))
+}
+
+// RankAsNew ranks the hosts of the current fleet for a recorded instance as if it had no host.
+func (pk *Picker) RankAsNew(have *state.Instance, want *spec.Instance) *placement.Placement {
+	inst := &fleet.Instance{Have: have, Want: want, Host: pk.hosts.Get(have.Host)}
+	f, o := fleet.Current(pk.given, pk.hosts), pk.given.Occupant(inst.Have)
+	if inst.Host != nil {
+		f.Remove(inst.Host.Ordinal, o)
+	}
+	return pk.given.Scheduler.Explain(f, pk.MoveRequest(inst))
+}
+
+// NextHost returns the best untried host for a failed create or migration, or "" if there is none. It takes the
+// instance out of the future fleet, so the picker is of no further use.
+func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placement) {
+	want := pk.given.Index.Instances[op.Instance]
+	if want == nil || op.Unit != "" || op.Kind == state.Undelete && !op.Build.Pool.Shared {
+		// Part of a group cannot go to another host, and an undeleted instance cannot leave its local disks.
+		return "", &placement.Placement{}
+	}
+	q := pk.Request(want)
+	q.Size = op.Size
+	have, recorded := pk.given.State.Instances.Get(string(op.Instance))
+	if recorded {
+		q.Pool = have.Pool
+	}
+	q.Tried = append(append(q.Tried, op.Tried...), op.To)
+	switch {
+	case op.Action == state.Migrate:
+		q.Tried = append(q.Tried, op.From)
+		if recorded {
+			q.Built = pk.BuiltAs(have)
+		}
+	case op.Kind != "" && op.Build != nil: // The instance returns as it was built.
+		q.Built = pk.BuiltAs(op.Build)
+	}
+	// The future fleet counts the operation's own instance, which must not compete with itself.
+	o := placement.Occupant{Instance: op.Instance, Group: want.Group, Size: op.Size, Pool: q.Pool}
+	for _, at := range []int{pk.hosts.Ordinal(op.To), pk.hosts.Ordinal(op.From)} {
+		if at >= 0 && pk.future.On(op.Instance, at) {
+			pk.future.Remove(at, o)
+		}
+	}
+	p := pk.given.Scheduler.Best(pk.future, q)
+	return p.Host, p
+}

@@ -1,0 +1,67 @@
+package schedule
+
+import (
+	"cmp"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// requestKey holds the attributes that the requests of many instances share.
+type requestKey struct {
+	flavor, image, pool, zone, host, group spec.Address
+}
+
+// Request returns the requirements that an instance of the spec has of a host.
+func (pk *Picker) Request(in *spec.Instance) *placement.Request {
+	key := requestKey{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group}
+	proto := pk.templates[key]
+	if proto == nil {
+		proto = &placement.Request{
+			Flavor: pk.given.Index.Flavors[in.Flavor], Image: pk.given.Index.Images[in.Image],
+			Size: pk.given.SizeOf(in),
+			Host: in.Host, Pool: pk.given.PoolOf(in), Group: pk.given.Index.Groups[in.Group],
+		}
+		if z := pk.given.Index.Zones[in.Zone]; z != nil {
+			proto.Zone = z.Name
+		}
+		pk.templates[key] = proto
+	}
+	r := *proto
+	r.Instance, r.SameHost, r.DifferentHost = in.Address, in.SameHost, in.DifferentHost
+	r.Volumes = pk.volumes.Needs(in)
+	for _, n := range in.NICs {
+		if network := pk.given.Index.Networks[n.Network]; network != nil {
+			r.Networks = append(r.Networks, network)
+		}
+	}
+	return &r
+}
+
+// MoveRequest returns the request of an existing instance, with the size and pool that it was built with.
+func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
+	q := pk.Request(inst.Want)
+	q.Size, q.Pool, q.Built, q.Moves = inst.Have.Size, inst.Have.Pool, pk.BuiltAs(inst.Have), true
+	if inst.Resize != nil { // It will be resized on the new host.
+		q.Size = q.Size.Union(inst.Resize.Size)
+	}
+	if inst.MoveAsk != nil { // A requested migration must leave the current host.
+		q.Host, q.Tried = cmp.Or(inst.MoveAsk.Host, q.Host), []spec.Address{inst.Have.Host}
+	}
+	return q
+}
+
+// BuiltAs returns the machine that an instance was built as, or nil if every host can run it.
+func (pk *Picker) BuiltAs(in *state.Instance) *placement.Built {
+	b := placement.Built{VirtType: in.VirtType, Arch: in.Arch, Machine: in.Machine, CPU: in.CPU}
+	known, cached := pk.machines[b]
+	if !cached {
+		if !pk.future.Runs(&b) {
+			known = &b
+		}
+		pk.machines[b] = known
+	}
+	return known
+}

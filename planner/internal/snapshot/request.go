@@ -1,0 +1,90 @@
+package snapshot
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// TakeOnRequest plans the snapshot that a one-off command requests.
+func TakeOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
+	name := ask.Name
+	if name != "" && len(given.SnapshotSources(name)) > 1 {
+		return // RefuseSharedNames reports this.
+	}
+	for n := 1; name == ""; n++ {
+		free := spec.NewAddress("snapshot", inst.Want.Name+"-"+strconv.Itoa(n))
+		if _, taken := given.State.Snapshots.Get(string(free)); !taken && given.Index.Images[free] == nil &&
+			out.SnapshotJob(free) == nil {
+			name = free.Label()
+		}
+	}
+	address := spec.NewAddress("snapshot", name)
+	if _, taken := given.State.Snapshots.Get(string(address)); taken || given.Index.Images[address] != nil ||
+		out.SnapshotJob(address) != nil {
+		out.Fail(plan.Message{
+			Code: plan.CodeNameTaken, Address: address, Blocks: true,
+			Summary: fmt.Sprintf("there is a %s already", address),
+			Detail:  []string{"Give this one another -name; without any it gets one of its own."},
+		})
+		return
+	}
+	if inst.Domain == nil {
+		guard.ReportWrongPower(out, inst, "be copied", "there")
+		return
+	}
+	planSnapshot(given, out, inst.Address(), inst.Have, &state.DiskSnapshot{Address: address, Asked: true},
+		draft.AskReason(ask))
+}
+
+// RefuseSharedNames refuses to give the snapshots of several instances the same name.
+func RefuseSharedNames(given *input.Given, out *draft.Draft) {
+	reported := map[string]bool{"": true}
+	for i := range given.Options.Asks {
+		ask := &given.Options.Asks[i]
+		if all := given.SnapshotSources(ask.Name); ask.Action == plan.AskSnapshot && !reported[ask.Name] &&
+			len(all) > 1 {
+			reported[ask.Name] = true
+			out.Fail(plan.Message{Code: plan.CodeNameTaken, Address: ask.Instance, Blocks: true,
+				Summary: fmt.Sprintf("%s can be of one instance only, not of %d",
+					spec.NewAddress("snapshot", ask.Name), len(all)),
+				Detail: []string{
+					"Say which: " + phrase.List(all, 8) + ". Or leave out -name: then each gets one of its own.",
+				}})
+		}
+	}
+}
+
+// DiscardOnRequest discards the snapshots that one-off commands name.
+func DiscardOnRequest(given *input.Given, out *draft.Draft) {
+	for i := range given.Options.Asks {
+		ask := &given.Options.Asks[i]
+		if ask.Action != plan.AskDiscard {
+			continue
+		}
+		s, exists := given.State.Snapshots.Get(string(ask.Instance))
+		switch kept := given.Index.Images[ask.Instance]; {
+		case !exists:
+			out.Fail(plan.Message{
+				Code: plan.CodeNoInstance, Address: ask.Instance, Blocks: true,
+				Summary: fmt.Sprintf("there is no %s", ask.Instance),
+				Detail:  []string{"`novaplan snapshot -list` shows what there is."},
+			})
+		case slices.ContainsFunc(given.Spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == ask.Instance }):
+			out.Fail(plan.Message{Code: plan.CodeInSpec, Address: ask.Instance, Source: kept.Source, Blocks: true,
+				Summary: fmt.Sprintf("%s is kept by its block", ask.Instance),
+				Detail:  []string{"Remove the block, then apply."}})
+		default:
+			discard(out, s, draft.AskReason(ask))
+		}
+	}
+}

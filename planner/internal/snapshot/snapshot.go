@@ -1,0 +1,158 @@
+package snapshot
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Reconcile takes the snapshots whose blocks are new and discards those whose blocks are gone. The draft must already
+// hold the creates, because an instance that is built from a snapshot has to wait for it.
+func Reconcile(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft) {
+	if len(given.Options.Asks) > 0 {
+		return
+	}
+	for i := range given.Spec.Snapshots {
+		s := &given.Spec.Snapshots[i]
+		if _, taken := given.State.Snapshots.Get(string(s.Address)); !taken && out.SnapshotJob(s.Address) == nil &&
+			!holds.Has(s.Instance) {
+			takeDeclared(given, hosts, out, s)
+		}
+	}
+	for _, s := range given.State.Snapshots.All() {
+		if !IsWanted(given, s) {
+			discard(out, s, state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"})
+		}
+	}
+	linkDependents(given, out)
+}
+
+// IsWanted reports whether a snapshot is to be kept. Requested snapshots and backups outlive their instance and its
+// block.
+func IsWanted(given *input.Given, s *state.DiskSnapshot) bool {
+	return s.Asked || s.BackupOf != "" ||
+		slices.ContainsFunc(given.Spec.Snapshots, func(b spec.Snapshot) bool { return b.Address == s.Address })
+}
+
+// takeDeclared plans the snapshot of a block, if it can be taken now.
+func takeDeclared(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, s *spec.Snapshot) {
+	in, recorded := given.State.Instances.Get(string(s.Instance))
+	created := slices.ContainsFunc(out.Jobs, func(j *draft.Job) bool {
+		return j.Op.Action == state.Create && j.Op.Instance == s.Instance
+	})
+	_, shelved := given.State.Shelved.Get(string(s.Instance))
+	switch {
+	case shelved && !created:
+		out.Fail(plan.Message{Code: plan.CodeTransition, Address: s.Address, Source: s.Source,
+			Summary: fmt.Sprintf("%s can't be made: %s is shelved", s.Address, s.Instance),
+			Detail:  []string{"It is made when the instance is back."}})
+		return
+	case recorded && !isCopyable(hosts, in), !recorded && !created && given.Index.Instances[s.Instance] != nil:
+		return // The instance's problem is reported already.
+	case !recorded && !created:
+		m := plan.Message{Code: plan.CodeNoInstance, Address: s.Address, Source: s.Source,
+			Summary: fmt.Sprintf("%s can't be made: there is no %s", s.Address, s.Instance),
+			Detail:  []string{"`novaplan status` lists what there is. Once a snapshot is made, its instance may go."}}
+		if all := elementsOf(given, s.Instance); len(all) > 0 {
+			m.Summary = fmt.Sprintf("%s can't be made: it is of one instance, and %s has %d",
+				s.Address, s.Instance, len(all))
+			m.Detail = []string{"Say which: " + phrase.List(all, 8) + "."}
+		}
+		out.Fail(m)
+		return
+	case recorded && in.Rescued():
+		out.Fail(plan.Message{
+			Code: plan.CodeTransition, Address: s.Address, Source: s.Source, Blocks: given.Desired.Base != nil,
+			Summary: fmt.Sprintf("%s can't be made: %s is rescued", s.Address, s.Instance),
+			Detail:  []string{`Apply state = "running" for it first.`},
+		})
+		return
+	}
+	planSnapshot(given, out, s.Instance, in, &state.DiskSnapshot{Address: s.Address},
+		state.Reason{Code: plan.ReasonSnapshot, Message: "its block is new"})
+}
+
+// elementsOf lists the instances of a block with count or for_each. Other blocks have none.
+func elementsOf(given *input.Given, block spec.Address) []string {
+	var all []string
+	for i := range given.Spec.Instances {
+		if a := given.Spec.Instances[i].Address; a != block && a.Block() == block {
+			all = append(all, string(a))
+		}
+	}
+	return all
+}
+
+// isCopyable reports whether an instance's domain was observed on its host, so that its disk can be copied.
+func isCopyable(hosts *fleet.Hosts, in *state.Instance) bool {
+	h := hosts.Get(in.Host)
+	return h != nil && h.Reachable && in.Phase != state.Frozen &&
+		slices.ContainsFunc(h.Observed.Domains, func(d observed.Domain) bool { return d.UUID == in.UUID })
+}
+
+// planSnapshot adds the job that takes a snapshot. in is nil if the instance is yet to be created.
+func planSnapshot(
+	given *input.Given, out *draft.Draft, instance spec.Address, in *state.Instance, s *state.DiskSnapshot,
+	reason state.Reason,
+) {
+	change := &plan.Change{
+		Address: s.Address, Name: s.Address.Short(), Action: plan.ActSnapshot, Reason: reason,
+		Details: []string{"of " + string(instance)},
+	}
+	j := &draft.Job{
+		Op:   state.Operation{Action: state.TakeSnapshot, Instance: instance, Reason: reason, Snapshot: s},
+		From: -1, To: -1,
+	}
+	if in != nil {
+		change.From, j.Op.From, j.Occupant = in.Host, in.Host, given.Occupant(in)
+		change.Details = append(change.Details,
+			fmt.Sprintf("a full copy of its root disk, at most %s", phrase.Bytes(in.Size.DiskMiB<<20)))
+	}
+	for _, before := range out.JobsOf(instance) {
+		if before.Approved { // That job may leave the instance on another host.
+			j.After, j.Op.From = append(j.After, before), ""
+		}
+	}
+	out.Add(j, change)
+}
+
+// discard plans to move a snapshot to the trash.
+func discard(out *draft.Draft, s *state.DiskSnapshot, reason state.Reason) {
+	out.Discard = append(out.Discard, s.Address)
+	out.AddChange(&plan.Change{
+		Address: s.Address, Name: s.Address.Short(), Action: plan.ActDiscard, From: s.Host, Reason: reason,
+		Details: []string{"its file is kept in the trash for 24h"},
+	})
+}
+
+// linkDependents makes each create from a snapshot wait for the job that takes it, and drops the create if there is no
+// such job.
+func linkDependents(given *input.Given, out *draft.Draft) {
+	for _, j := range out.Jobs {
+		if j.Approved || j.Op.Action != state.Create || j.Op.Kind.Returns() || j.Op.Build.Image.Kind() != "snapshot" {
+			continue
+		}
+		image := j.Op.Build.Image
+		if _, taken := given.State.Snapshots.Get(string(image)); taken {
+			continue
+		}
+		before := out.SnapshotJob(image)
+		if before != nil && before.Op.Instance != j.Op.Instance {
+			j.After = append(j.After, before)
+			continue
+		}
+		j.Dropped = true
+		out.Fail(plan.Message{
+			Code: plan.CodeNoImage, Address: j.Op.Instance, Source: given.Index.Instances[j.Op.Instance].Source,
+			Summary: fmt.Sprintf("%s can't be built: there is no %s yet", j.Op.Instance, image),
+		})
+	}
+}

@@ -1,0 +1,218 @@
+package survey
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Hosts lists all hosts, decides whether each can be reached and used, and reports their problems.
+func Hosts(given *input.Given, out *draft.Draft) *fleet.Hosts {
+	refuseBusyHostList(given, out)
+	hosts := fleet.ListHosts(given)
+	byUUID := make(map[string]*fleet.Host, len(hosts.All))
+	for _, h := range hosts.All {
+		if h.Spec == nil {
+			h.Reachable = isStillOurs(given, hosts, h)
+			continue
+		}
+		assessHost(given, hosts, out, h, byUUID)
+		showModeChange(given, out, h)
+	}
+	refuseOldCopy(given, hosts, out)
+	findUnreadHosts(given, hosts, out)
+	return hosts
+}
+
+// assessHost sets Reachable and Refusal of a host of the spec. byUUID collects the hosts assessed so far, to detect two
+// blocks for one machine.
+func assessHost(
+	given *input.Given, hosts *fleet.Hosts, out *draft.Draft, h *fleet.Host, byUUID map[string]*fleet.Host,
+) {
+	switch {
+	case h.Observed == nil:
+		h.Refusal = "was not looked at"
+		hosts.Unseen++
+		out.Warn(plan.Message{Code: plan.CodeHostUnseen, Address: h.Address(), Source: h.Spec.Source,
+			Summary: h.Name() + " was not looked at: nothing is decided about it"})
+		return
+	case !h.Observed.Reachable && h.Mode() == spec.ModeFenced:
+		h.Refusal = "is fenced"
+		return
+	case !h.Observed.Reachable:
+		h.Refusal = "doesn't answer"
+		hosts.Unseen++
+		warnUnreachable(given, out, h)
+		return
+	case h.Observed.Inventory.Owner != "" && h.Observed.Inventory.Owner != given.State.ClusterID:
+		h.Refusal = "is claimed by another cluster"
+		out.Fail(plan.Message{Code: plan.CodeHostForeign, Address: h.Address(), Source: h.Spec.Source,
+			Summary: fmt.Sprintf("%s is claimed by cluster %s, not by this one", h.Name(), h.Observed.Inventory.Owner),
+			Detail: []string{
+				"Nothing is touched there. If this folder is a copy, use the one with the record, " +
+					"or the servers that keep it",
+				"(NOVAPLAN_ADDR). If that cluster is gone, `novaplan takeover` claims the host and rebuilds the " +
+					"record from what runs on it.",
+			}})
+		return
+	}
+	if fleet.IsReplaced(given.State, h.Address(), h.Observed.Inventory) {
+		refuseReplaced(given, out, h)
+		warnSimulatedRename(given, out, h)
+		return
+	}
+	if uuid := h.Observed.Inventory.UUID; uuid != "" {
+		if other := byUUID[uuid]; other != nil {
+			h.Refusal = "is the same machine as " + other.Name()
+			out.Fail(plan.Message{Code: plan.CodeHostTwin, Address: h.Address(), Source: h.Spec.Source,
+				Summary: fmt.Sprintf("%s and %s have the same host UUID %s", other.Name(), h.Name(), uuid),
+				Detail: []string{
+					"Two addresses of one machine would run its guests twice. Remove one block, or give",
+					"one of the hosts its own host_uuid in libvirtd.conf.",
+				}})
+			return
+		}
+		byUUID[uuid] = h
+	}
+	h.Reachable = true
+	assessUsability(given, out, h)
+}
+
+// isStillOurs reports whether a host that left the spec still answers with our claim, so that its instances can be
+// observed and terminated.
+func isStillOurs(given *input.Given, hosts *fleet.Hosts, h *fleet.Host) bool {
+	return h.Observed != nil && h.Observed.Reachable && h.Observed.Claimed &&
+		!fleet.IsReplaced(given.State, h.Address(), h.Observed.Inventory) &&
+		hosts.SameMachine(h) == nil
+}
+
+// assessUsability sets the Refusal of a reachable host that takes no instances.
+func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
+	switch h.Mode() {
+	case spec.ModeCordon:
+		h.Refusal = "is cordoned"
+	case spec.ModeDrain:
+		h.Refusal = "is draining"
+		warnForeignGuests(given, out, h)
+	case spec.ModeFenced:
+		h.Refusal = "is fenced"
+	}
+	// Zero remaining cores would count as unknown, which the core filter lets pass.
+	if all := h.Cores(); all > 0 && h.Spec.ReservedCPUs >= all {
+		h.Refusal = fmt.Sprintf("keeps all of its %d cores for itself", all)
+	}
+	warnIdlePools(out, h)
+	if v := h.Observed.Inventory.Verdict; v != "" {
+		h.Refusal = v
+		out.Warn(plan.Message{Code: plan.CodeHostVerdict, Address: h.Address(), Source: h.Spec.Source,
+			Summary: fmt.Sprintf("nothing is placed on %s: %s", h.Name(), v)})
+	}
+}
+
+func warnUnreachable(given *input.Given, out *draft.Draft, h *fleet.Host) {
+	reason := h.Observed.Error
+	if reason == "" {
+		reason = "no answer"
+	}
+	if !h.Observed.LastSeen.IsZero() {
+		reason += "; last seen " + phrase.Time(h.Observed.LastSeen)
+	}
+	m := plan.Message{Code: plan.CodeHostUnreachable, Address: h.Address(), Source: h.Spec.Source,
+		Summary: fmt.Sprintf("%s doesn't answer (%s)", h.Name(), reason)}
+	if n := countInstances(given, h); n > 0 {
+		m.Detail = []string{
+			fmt.Sprintf("Its %s left alone and may still run. Make sure first; if it is off, say so: "+
+				"mode = \"fenced\".", phrase.Count(n, "guest is", "guests are")),
+		}
+	}
+	out.Warn(m)
+}
+
+// countInstances counts the instances recorded on h.
+func countInstances(given *input.Given, h *fleet.Host) int {
+	n := 0
+	for _, in := range given.State.Instances.All() {
+		if in.Host == h.Address() {
+			n++
+		}
+	}
+	return n
+}
+
+// refuseReplaced reports a host whose URI now leads to another machine than the one its instances are recorded on.
+func refuseReplaced(given *input.Given, out *draft.Draft, h *fleet.Host) {
+	h.Refusal = "answers as another machine"
+	out.Fail(plan.Message{Code: plan.CodeHostReplaced, Address: h.Address(), Source: h.Spec.Source,
+		Summary: fmt.Sprintf("%s answers as another machine: its UUID was %s and is %s",
+			h.Name(), h.Recorded.Inventory.UUID, h.Observed.Inventory.UUID),
+		Detail: []string{
+			fmt.Sprintf("%s recorded on the machine before, and may still run there; nothing is done about them.",
+				phrase.Count(countInstances(given, h), "instance is", "instances are")),
+			"Mend the uri, or, when the machine before is off for good or got a new host_uuid: `novaplan takeover`.",
+		}})
+}
+
+// warnSimulatedRename explains why renaming a simulated host makes it another machine.
+func warnSimulatedRename(given *input.Given, out *draft.Draft, h *fleet.Host) {
+	if given.State.Mode == state.Sim {
+		out.Warn(plan.Message{Code: plan.CodeHostReplaced, Address: h.Address(), Source: h.Spec.Source,
+			Summary: "a simulated host is known by its name, not by its uri",
+			Detail:  []string{fmt.Sprintf("If %s was renamed, give it its former name again.", h.Name())}})
+	}
+}
+
+// warnForeignGuests names the guests of a draining host that novaplan will not move.
+func warnForeignGuests(given *input.Given, out *draft.Draft, h *fleet.Host) {
+	names := fleet.ForeignDomains(given.State, h.Observed)
+	if len(names) == 0 {
+		return
+	}
+	out.Warn(plan.Message{Code: plan.CodeForeignGuests, Address: h.Address(), Source: h.Spec.ModeAt,
+		Summary: fmt.Sprintf("%s is draining, and keeps %s: %s",
+			h.Name(), phrase.Count(len(names), "guest that isn't novaplan's", "guests that aren't novaplan's"),
+			phrase.List(names, phrase.MaxNames)),
+		Detail: []string{
+			"Nothing moves them. Before the host is switched off, move or stop them yourself: virsh -c " + h.Spec.URI +
+				" list --all",
+		}})
+}
+
+// showModeChange adds a line for a mode that the proposal changes. It needs no operation; its consequences are changes
+// of instances.
+func showModeChange(given *input.Given, out *draft.Draft, h *fleet.Host) {
+	if given.Desired.Base == nil {
+		return
+	}
+	was := given.Desired.Base.Index.Hosts[h.Address()]
+	if was == nil || was.Mode == h.Spec.Mode {
+		return
+	}
+	out.AddChange(&plan.Change{
+		Address: h.Address(), Name: h.Name(), Action: plan.ActUpdate,
+		Reason: state.Reason{
+			Code: plan.ReasonStateChanged, Message: "mode " + string(h.Mode()) + phrase.At(h.Spec.ModeAt),
+		},
+		Attributes: []plan.AttributeChange{{Name: "mode", Old: string(was.Mode), New: string(h.Spec.Mode)}},
+	})
+}
+
+// refuseBusyHostList blocks a proposal that renumbers a list of hosts while an operation is running on one of them.
+func refuseBusyHostList(given *input.Given, out *draft.Draft) {
+	if given.Desired.Base == nil {
+		return
+	}
+	before := given.State
+	before.Desired = given.Desired.Base
+	if at := before.HostAtWork(given.Spec); at != "" {
+		out.Fail(plan.Message{Code: plan.CodeListShifted, Address: at.Block(), Blocks: true,
+			Summary: fmt.Sprintf("%s can't be another list yet: something is being done on %s",
+				at.Block(), before.Desired.Index.Hosts[at].Name),
+			Detail: []string{"Apply again when that has ended; `novaplan status` shows it."}})
+	}
+}

@@ -1,0 +1,177 @@
+package survey
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/internal/mutant"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// Locate sets the Domain of an instance, or plans to restore a missing one. It returns false if nothing more may be
+// decided about the instance: it is on another host, runs twice, is busy, or its whereabouts are unknown.
+func (l *Locator) Locate(inst *fleet.Instance) bool {
+	if !l.Find(inst) {
+		return false
+	}
+	if inst.Domain == nil {
+		return !l.refuseAskOfMissing(inst) && l.restoreMissing(inst)
+	}
+	if inst.Domain.Migrating || inst.Domain.Power == observed.PowerIncoming {
+		l.draft.Warn(plan.Message{Code: plan.CodeMigrating, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s is being migrated by somebody else; it is left alone until that ends",
+				inst.Address())})
+		return false
+	}
+	return !l.refuseHeld(inst)
+}
+
+// Find sets the Domain of an instance if it was observed on the recorded host. It returns false if domains on other
+// hosts, or a higher generation, make the record doubtful.
+func (l *Locator) Find(inst *fleet.Instance) (certain bool) {
+	var here *hostedDomain
+	var others []hostedDomain
+	for i, s := range l.byUUID[inst.Have.UUID] {
+		if s.domain.Generation > inst.Have.Generation && !l.isMigrationLeftover(inst, s) && !mutant.IgnoreHigher {
+			l.freeze(inst, plan.CodeBehind,
+				fmt.Sprintf("%s has generation %d of it, the record has %d: the record is behind",
+					s.host.Name(), s.domain.Generation, inst.Have.Generation))
+			return false
+		}
+		if s.host == inst.Host {
+			here = &l.byUUID[inst.Have.UUID][i]
+		} else {
+			others = append(others, s)
+		}
+	}
+	if here != nil {
+		inst.Domain = here.domain
+	}
+	for _, s := range others {
+		if !l.checkOtherCopy(inst, s, here) {
+			return false
+		}
+	}
+	return true
+}
+
+// refuseAskOfMissing refuses a one-off command for an instance whose domain is missing. Such a command does not restore
+// the domain.
+func (l *Locator) refuseAskOfMissing(inst *fleet.Instance) bool {
+	ask := l.given.AskFor(inst.Address())
+	// Undeleting a whole block skips the elements that exist.
+	if ask != nil && (ask.Instance == inst.Address() || ask.Action != plan.AskUndelete) {
+		l.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s can't %s: it is missing on %s", inst.Address(), ask.Action, inst.Host.Name()),
+			Detail:  []string{"`novaplan plan` shows what becomes of it first."}})
+	}
+	return ask != nil
+}
+
+// refuseHeld reports a domain whose libvirt lock is held, so that nothing can be done to it. That is an error if its
+// power state has to change, and a warning otherwise.
+func (l *Locator) refuseHeld(inst *fleet.Instance) bool {
+	if !inst.Domain.Held {
+		return false
+	}
+	name := inst.Domain.Name
+	report := l.draft.Fail
+	if inst.Domain.Power == fleet.PowerFor(inst.Want.State) {
+		report = l.draft.Warn
+	}
+	report(plan.Message{Code: plan.CodeHeld, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("libvirtd on %s doesn't let anything be done to %s: "+
+			"something has the lock of its domain %s", inst.Host.Name(), inst.Address(), name),
+		Detail: []string{
+			"It is left alone. If this lasts, look there for a QEMU process that hangs (`pgrep -af guest=" + name +
+				"`). When there",
+			"is none, libvirtd was killed while it started it: `rm /run/libvirt/qemu/" + name +
+				".xml`, then restart libvirtd.",
+		}})
+	return true
+}
+
+// isMigrationLeftover reports whether s is a definition that reached the destination of an abandoned migration late. It
+// raises no doubt if it is off and the guest is on its recorded host.
+func (l *Locator) isMigrationLeftover(inst *fleet.Instance, s hostedDomain) bool {
+	if s.domain.Power != observed.PowerOff ||
+		!fleet.LeftByAbandonedMigration(l.given.State, inst.Have, s.host.Address(), s.domain.Generation) {
+		return false
+	}
+	for _, other := range l.byUUID[inst.Have.UUID] {
+		if other.host == inst.Host {
+			return other.domain.Generation <= inst.Have.Generation
+		}
+	}
+	return false
+}
+
+// checkOtherCopy reports whether a domain on another host is harmless. Only an old definition that is not running is.
+func (l *Locator) checkOtherCopy(inst *fleet.Instance, s hostedDomain, here *hostedDomain) bool {
+	switch {
+	case s.isActive() && here != nil && here.isActive():
+		if here.domain.Migrating || s.domain.Power == observed.PowerIncoming {
+			l.draft.Warn(plan.Message{Code: plan.CodeMigrating, Address: inst.Address(), Source: inst.Source(),
+				Summary: fmt.Sprintf("%s is being migrated to %s by somebody else; it is left alone until that ends",
+					inst.Address(), s.host.Name())})
+			return false
+		}
+		l.freeze(inst, plan.CodeTwice, fmt.Sprintf("it runs on %s and on %s at once", inst.Host.Name(), s.host.Name()))
+		return false
+	case s.isActive(), here == nil && s.domain.Generation >= inst.Have.Generation:
+		l.freeze(inst, plan.CodeElsewhere,
+			fmt.Sprintf("it is on %s, and recorded on %s", s.host.Name(), inst.Host.Name()))
+		return false
+	}
+	l.draft.Warn(plan.Message{Code: plan.CodeStaleCopy, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("an old definition of %s is left on %s (domain %s, off)",
+			inst.Address(), s.host.Name(), s.domain.Name),
+		Detail: []string{"It is not started by anybody, and removed after the next apply."}})
+	return true
+}
+
+func (l *Locator) freeze(inst *fleet.Instance, code, reason string) {
+	l.draft.Freeze = append(l.draft.Freeze, state.Freeze{Instance: inst.Have.Address, Why: reason})
+	l.draft.Fail(plan.Message{Code: code, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s is frozen: %s", inst.Address(), reason),
+		Detail: []string{
+			"Nothing is done to it, so that it never runs twice. `novaplan takeover` records where it is.",
+		}})
+}
+
+// restoreMissing plans to define a missing domain again from its disks, and reports whether it did. It does not if the
+// guest might be running on an unobserved host, either from the same shared disks or because the record is outdated.
+// Nor does it restore a former life next to its successor.
+func (l *Locator) restoreMissing(inst *fleet.Instance) bool {
+	if inst.Have.Phase == state.Building {
+		return false
+	}
+	if s, ok := l.unrecorded[inst.Address()]; ok {
+		l.draft.Warn(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s is missing on %s, and %s on %s is stamped as it",
+				inst.Address(), inst.Host.Name(), s.domain.Name, s.host.Name()),
+			Detail: []string{"The record is older than the hosts: `novaplan takeover` records what is there."}})
+		return false
+	}
+	if unseen := fleet.UnobservedHosts(l.given, l.hosts, inst); len(unseen) > 0 &&
+		(inst.Have.Pool.Shared || l.hosts.Outdated) {
+		l.draft.Warn(plan.Message{Code: plan.CodeMissing, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s is missing on %s, and may be on %s",
+				inst.Address(), inst.Host.Name(), phrase.List(unseen, 4)),
+			Detail: []string{
+				"It is defined again when these hosts can be looked at: its disks are on shared storage, " +
+					"or the record is older than they are.",
+			}})
+		return false
+	}
+	if l.given.Leaves(plan.ReasonFoundMissing) ||
+		!l.CheckNameFree(inst.Address(), inst.Source(), inst.Have.Domain, inst.Host) {
+		return false
+	}
+	l.draft.Act(inst, state.RestoreDomain, plan.ActRestore,
+		state.Reason{Code: plan.ReasonFoundMissing, Message: "the domain is missing on " + inst.Host.Name()})
+	return true
+}

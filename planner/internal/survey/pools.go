@@ -1,0 +1,40 @@
+package survey
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// ownPoolPrefix begins the names of the pools that the libvirt driver defines.
+const ownPoolPrefix = "np-"
+
+// warnIdlePools reports the pools of a host that are not ready for use. It skips our own inactive pools, because a host
+// never starts those by itself.
+func warnIdlePools(out *draft.Draft, h *fleet.Host) {
+	for i := range h.Observed.Idle {
+		p := &h.Observed.Idle[i]
+		if p.Why == "" && strings.HasPrefix(p.Name, ownPoolPrefix) {
+			continue
+		}
+		m := plan.Message{
+			Code: plan.CodePoolIdle, Address: h.Address(), Source: h.Spec.Source,
+			Summary: fmt.Sprintf("pool %s of %s %s", p.Path, h.Name(), p.Clause()),
+		}
+		if p.Why == "" {
+			m.Detail = []string{"Its storage is there: it is started when something needs it."}
+		} else {
+			m.Detail = []string{
+				"Nothing is put there, so that no disk lands beside the storage that it belongs to.",
+				"Once that is mounted, or when nothing has to be: " + p.Fix(h.Spec.URI),
+			}
+			if p.Lost {
+				m.Detail[1] = "Mount it on the host; all else follows."
+			}
+		}
+		out.Warn(m)
+	}
+}

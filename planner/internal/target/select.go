@@ -1,0 +1,155 @@
+package target
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/planner/internal/refs"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Select returns base with the selected blocks, and those that they need, taken from proposed; see planner.TargetSpec.
+func Select(base, proposed *spec.Spec, target, exclude []spec.Address) *spec.Spec {
+	s := *base
+	if s.Fleet == "" {
+		s.Fleet, s.Stack = proposed.Fleet, proposed.Stack
+	}
+	known := refs.Declared(base)
+	in, not := refs.Select(target), refs.Select(exclude)
+	out := excludedBlocks(proposed, known, not)
+	pick := func(a spec.Address) bool {
+		names := aliasesOf(a, proposed.Moved)
+		return isSelected(names, in, not) && !slices.ContainsFunc(names, func(a spec.Address) bool { return out[a] })
+	}
+	s.Instances = merge(base.Instances, proposed.Instances, pick)
+	need := referencedBy(s.Instances)
+	for i := range proposed.Hosts {
+		h := &proposed.Hosts[i]
+		first := len(base.Hosts) == 0 // The first targeted apply needs hosts.
+		if need[h.Address] = need[h.Address] || first; (need[h.Address] || pick(h.Address)) && !out[h.Address] {
+			need[h.Zone] = true
+		}
+	}
+	for i := range proposed.Volumes {
+		if v := &proposed.Volumes[i]; pick(v.Address) || need[v.Address] && !known[v.Address] {
+			need[v.Pool] = true
+		}
+	}
+	of := componentsOf(proposed, pick, not)
+	with := func(a spec.Address) bool {
+		return pick(a) || of[a] || slices.ContainsFunc(aliasesOf(a, proposed.Moved), func(a spec.Address) bool {
+			return need[a] && !known[a] && !out[a]
+		})
+	}
+	s.Moved = selectedMoves(proposed, with)
+	s.Moved = append(s.Moved, alreadyApplied(base.Moved, proposed.Moved, s.Moved, func(a, b spec.Moved) bool {
+		return a.From == b.From && a.To == b.To
+	})...)
+	s.Instances = followMoves(s.Instances, s.Moved)
+	takeSupportingBlocks(&s, base, proposed, with, need)
+	s.Removed = filter(proposed.Removed, func(r *spec.Removed) bool { return pick(r.From) })
+	s.Removed = append(s.Removed,
+		alreadyApplied(base.Removed, proposed.Removed, s.Removed, func(a, b spec.Removed) bool {
+			return a.From == b.From && a.Destroy == b.Destroy
+		})...)
+	if len(target) == 0 || len(base.Hosts) == 0 {
+		s.Scheduler, s.Migration = proposed.Scheduler, proposed.Migration
+	}
+	s.Instances = shieldUnselected(base, &s, pick)
+	return &s
+}
+
+// takeSupportingBlocks fills s with the blocks other than instances. It adds their zones and pools to need.
+func takeSupportingBlocks(s, base, proposed *spec.Spec, with func(spec.Address) bool, need map[spec.Address]bool) {
+	s.Hosts = mergeKeepingNeeded(base.Hosts, proposed.Hosts, with, need)
+	s.Volumes = mergeKeepingNeeded(base.Volumes, proposed.Volumes, with, need)
+	for i := range s.Hosts {
+		need[s.Hosts[i].Zone] = true
+	}
+	for i := range s.Volumes {
+		need[s.Volumes[i].Pool] = true
+	}
+	s.Aggregates = withoutMissingHosts(merge(base.Aggregates, proposed.Aggregates, with), s.Hosts)
+	// An instance that names no pool uses the only one.
+	withPool := func(a spec.Address) bool { return with(a) || len(base.Pools) == 0 }
+	s.Pools = mergeKeepingNeeded(base.Pools, proposed.Pools, withPool, need)
+	s.Zones = mergeKeepingNeeded(base.Zones, proposed.Zones, with, need)
+	s.Flavors = mergeKeepingNeeded(base.Flavors, proposed.Flavors, with, need)
+	s.Images = mergeKeepingNeeded(base.Images, proposed.Images, with, need)
+	s.Networks = mergeKeepingNeeded(base.Networks, proposed.Networks, with, need)
+	s.Groups = mergeKeepingNeeded(base.Groups, proposed.Groups, with, need)
+	s.Snapshots = mergeKeepingNeeded(base.Snapshots, proposed.Snapshots, with, need)
+	s.Keypairs = mergeKeepingNeeded(base.Keypairs, proposed.Keypairs, with, need)
+	s.SecurityGroups = mergeKeepingNeeded(base.SecurityGroups, proposed.SecurityGroups, with, need)
+}
+
+// isSelected reports whether a block with these addresses is targeted and not excluded. Without targets, every block is
+// targeted.
+func isSelected(names []spec.Address, target, exclude refs.Selection) bool {
+	return (len(target) == 0 || target.HasAny(names)) && !exclude.HasAny(names)
+}
+
+// excludedBlocks returns the hosts and instances of proposed that cannot be taken, because they are or refer to an
+// excluded block that the base spec lacks.
+func excludedBlocks(proposed *spec.Spec, known map[spec.Address]bool, exclude refs.Selection) map[spec.Address]bool {
+	out := map[spec.Address]bool{}
+	if len(exclude) == 0 {
+		return out
+	}
+	lacks := func(a spec.Address) bool {
+		return a != "" && !known[a] && (out[a] || exclude.HasAny([]spec.Address{a}))
+	}
+	for i := range proposed.Hosts {
+		h := &proposed.Hosts[i]
+		out[h.Address] = lacks(h.Address) || lacks(h.Zone)
+	}
+	for i := range proposed.Instances {
+		in := &proposed.Instances[i]
+		out[in.Address] = slices.ContainsFunc(refs.Of(in), lacks)
+	}
+	return out
+}
+
+// withoutMissingHosts removes the hosts that the spec does not have from the aggregates.
+func withoutMissingHosts(aggregates []spec.Aggregate, hosts []spec.Host) []spec.Aggregate {
+	present := make(map[spec.Address]bool, len(hosts))
+	for i := range hosts {
+		present[hosts[i].Address] = true
+	}
+	out := slices.Clone(aggregates)
+	for i := range out {
+		out[i].Hosts = filter(out[i].Hosts, func(a *spec.Address) bool { return present[*a] })
+	}
+	return out
+}
+
+// referencedBy returns the addresses that the instances refer to.
+func referencedBy(instances []spec.Instance) map[spec.Address]bool {
+	need := map[spec.Address]bool{}
+	for i := range instances {
+		for _, a := range refs.Of(&instances[i]) {
+			need[a] = true
+		}
+	}
+	return need
+}
+
+// Destroy returns base without the selected instances, volumes and snapshots. If everything is selected, the hosts go
+// too.
+func Destroy(base *spec.Spec, target, exclude []spec.Address) *spec.Spec {
+	s := *base
+	in, not := refs.Select(target), refs.Select(exclude)
+	s.Instances = filter(base.Instances, func(i *spec.Instance) bool {
+		return !isSelected([]spec.Address{i.Address}, in, not)
+	})
+	s.Snapshots = filter(base.Snapshots, func(b *spec.Snapshot) bool {
+		return !isSelected([]spec.Address{b.Address}, in, not)
+	})
+	s.Volumes = filter(base.Volumes, func(v *spec.Volume) bool {
+		return !isSelected([]spec.Address{v.Address}, in, not)
+	})
+	s.Volumes = append(s.Volumes, missingNeeded(s.Volumes, base.Volumes, referencedBy(s.Instances))...)
+	if len(target) == 0 && len(exclude) == 0 {
+		s.Hosts = nil
+	}
+	return &s
+}

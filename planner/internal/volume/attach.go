@@ -1,0 +1,149 @@
+package volume
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// AttachAtBoot returns the volume disks that a new instance on h boots with, and the jobs that must come first. If a
+// volume is unavailable, it adds an error and returns false.
+func (l *Ledger) AttachAtBoot(in *spec.Instance, h *fleet.Host) (disks []state.Disk, after []*draft.Job, ok bool) {
+	for _, at := range in.Attach {
+		if !l.checkAvailable(in, l.entries[at.Volume], h) {
+			return nil, nil, false
+		}
+	}
+	for _, at := range in.Attach {
+		v := l.entries[at.Volume]
+		l.createOrGrow(v, h)
+		disks = append(disks, v.have.DiskFor(disks))
+		after = append(after, v.wait...)
+		v.busy = true
+	}
+	return disks, after, true
+}
+
+// checkAvailable reports whether an instance on h can have a volume now, and adds an error if not.
+func (l *Ledger) checkAvailable(in *spec.Instance, v *entry, h *fleet.Host) bool {
+	if v == nil || v.want == nil || l.refuseImpossibleEdit(v) {
+		return false
+	}
+	reason := ""
+	switch {
+	case v.have == nil && l.holds.Has(v.want.Address):
+		reason = "that has to be made first"
+	case v.have == nil:
+		return true
+	case v.busy:
+		reason = "something is still being done to it"
+	case v.have.Instance != "" && v.have.Instance != in.Address:
+		reason = "it is still attached to " + string(v.have.Instance)
+	case !v.have.Pool.Shared && v.have.Host != h.Address():
+		reason = fmt.Sprintf("it is in a local pool of %s, and the instance is on %s",
+			l.given.HostName(v.have.Host), h.Name())
+	default:
+		return true
+	}
+	l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: in.Address, Source: in.Source,
+		Summary: fmt.Sprintf("%s can't have %s now: %s", in.Address, v.want.Address, reason)})
+	return false
+}
+
+// attach attaches a volume to an existing instance, or grows it if it is attached already.
+func (l *Ledger) attach(inst *fleet.Instance, v *entry) {
+	if v == nil || v.want == nil || inst.Want.Ignores("attach") || l.holds.Has(v.want.Address) {
+		return
+	}
+	if v.have != nil && v.have.Instance == inst.Have.Address {
+		if !l.refuseImpossibleEdit(v) && needsGrowth(v) && !l.holds.Has(inst.Address()) &&
+			!guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "to grow "+string(v.want.Address)) {
+			l.grow(v, inst.Address(), inst.Host)
+		}
+		return
+	}
+	if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "attach") ||
+		!l.checkPluggable(inst, "get", v.want.Address) ||
+		!l.checkAvailable(inst.Want, v, inst.Host) {
+		return
+	}
+	if !l.wantedPool(v).Shared && l.isMigrating(inst) {
+		l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: inst.Address(), Source: inst.Source(),
+			Summary: fmt.Sprintf("%s gets %s once it has moved: apply again then", inst.Address(), v.want.Address)})
+		return
+	}
+	l.createOrGrow(v, inst.Host)
+	l.addJob(v, state.Operation{Action: state.Attach, Instance: inst.Address(), From: inst.Have.Host, Volume: v.have,
+		Reason: state.Reason{Code: plan.ReasonVolume, Message: "attached" + phrase.At(inst.Source())}}, plan.ActAttach,
+		string(v.have.Address))
+	v.busy = true
+}
+
+func (l *Ledger) isMigrating(inst *fleet.Instance) bool {
+	for _, j := range l.draft.JobsOf(inst.Address()) {
+		if j.Op.Action == state.Migrate {
+			return true
+		}
+	}
+	return false
+}
+
+// DetachUnwanted detaches the volumes that an instance's block no longer lists.
+func (l *Ledger) DetachUnwanted(inst *fleet.Instance) {
+	for _, d := range inst.Have.AttachedVolumes() {
+		v := l.entries[d.Volume.Address]
+		if inst.Want.Attaches(d.Volume.Address) || inst.Want.Ignores("attach") || v == nil || v.have == nil || v.busy ||
+			l.holds.Has(d.Volume.Address) {
+			continue
+		}
+		if guard.RefuseLocked(l.draft, inst, inst.Want.Locked, "detach") ||
+			!l.checkPluggable(inst, "lose", v.have.Address) {
+			v.busy = true
+			continue
+		}
+		l.addJob(v, state.Operation{
+			Action: state.Detach, Instance: inst.Address(), From: inst.Have.Host, Volume: v.have,
+			Reason: state.Reason{Code: plan.ReasonVolume, Message: "no longer attached in the spec"},
+		}, plan.ActDetach,
+			string(v.have.Address))
+		v.markDetached()
+	}
+}
+
+// Release notes that j, a termination or shelving, frees the volumes of an instance. The volumes themselves stay.
+func (l *Ledger) Release(in *state.Instance, j *draft.Job) {
+	for _, d := range in.AttachedVolumes() {
+		if v := l.entries[d.Volume.Address]; v != nil && v.have != nil {
+			v.wait = append(v.wait, j)
+			v.markDetached()
+		}
+	}
+}
+
+// checkPluggable reports whether a guest can "get" or "lose" a volume now. A suspended guest must resume with the disks
+// that it had, and a paused one cannot release any.
+func (l *Ledger) checkPluggable(inst *fleet.Instance, verb string, address spec.Address) bool {
+	if inst.Domain == nil {
+		return false // The domain is restored first.
+	}
+	if guard.RefuseRescued(l.draft, inst, verb+" "+string(address)) {
+		return false
+	}
+	if p := inst.Domain.Power; p != observed.PowerSaved && (p != observed.PowerPaused || verb != "lose") &&
+		!inst.Domain.Migrating &&
+		p != observed.PowerIncoming {
+		return true
+	}
+	l.draft.Fail(plan.Message{Code: plan.CodeTransition, Address: inst.Address(), Source: inst.Source(),
+		Summary: fmt.Sprintf("%s is %s and can't %s %s", inst.Address(), fleet.PowerName(inst.Domain.Power),
+			verb, address),
+		Detail: []string{`It must be running or stopped for that.`}})
+	return false
+}

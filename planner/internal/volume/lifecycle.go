@@ -1,0 +1,127 @@
+package volume
+
+import (
+	"fmt"
+	"path"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// reconcileUnattached creates or grows a volume that no instance has. In a local pool, creation waits until an instance
+// determines the host.
+func (l *Ledger) reconcileUnattached(v *entry) {
+	if v.busy || v.have != nil && v.have.Instance != "" || l.refuseImpossibleEdit(v) || l.holds.Has(v.want.Address) {
+		return
+	}
+	if v.have != nil {
+		l.createOrGrow(v, nil)
+		return
+	}
+	pool := l.declaredPool(v.want)
+	if h := l.firstHostWithRoom(pool, int64(v.want.Size), newFile); pool.Shared && h != nil {
+		l.createOrGrow(v, h)
+		return
+	}
+	reason := "its pool is local to each host, and no instance has it yet"
+	if pool.Shared {
+		reason = fmt.Sprintf("no host has %d MiB left for it in pool %s", v.want.Size, pool.Dir())
+	}
+	l.draft.Warn(plan.Message{Code: plan.CodeVolume, Address: v.want.Address, Source: v.want.Source,
+		Summary: fmt.Sprintf("%s isn't made: %s", v.want.Address, reason)})
+}
+
+// createOrGrow creates a missing volume on h, or grows an existing unattached one.
+func (l *Ledger) createOrGrow(v *entry, h *fleet.Host) {
+	if v.have == nil {
+		l.create(v, h)
+		return
+	}
+	if needsGrowth(v) {
+		l.grow(v, "", l.AccessHost(v.have))
+	}
+}
+
+func (l *Ledger) create(v *entry, h *fleet.Host) {
+	address := v.want.Address
+	lives, _ := l.given.State.Lives.Get(string(address))
+	id := state.InstanceUUID(l.given.ClusterID(), address, lives+1)
+	pool := l.declaredPool(v.want)
+	v.have = &state.Volume{
+		Address: address, Stack: l.given.Spec.Stack, UUID: id, Incarnation: lives + 1,
+		Serial: state.VolumeSerial(v.want.Name, id),
+		Host:   h.Address(), Pool: pool, Path: path.Join(pool.Dir(), "np-"+id+"-volume.qcow2"), Format: "qcow2",
+		Bytes: int64(v.want.Size) << 20, TrashRetention: v.want.TrashRetention,
+	}
+	if l.draft.Claims[h] != nil {
+		v.wait = append(v.wait, l.draft.Claims[h])
+	}
+	reason := state.Reason{Code: plan.ReasonNew, Message: "new in the spec" + phrase.At(v.want.Source)}
+	detail := fmt.Sprintf("%d MiB in %s", v.want.Size, pool.Dir())
+	if last := l.trashOf(v); last != nil && !last.Succeeded {
+		reason.Code = plan.ReasonSuccessor
+		detail += ", empty: novaplan undelete would bring back the one that is in the trash until " +
+			phrase.Time(last.Expires)
+	}
+	l.addJob(v, state.Operation{Action: state.CreateVolume, To: h.Address(), Reason: reason, Volume: v.have},
+		plan.ActCreateVolume, detail)
+	l.future.Hold(h.Ordinal, pool, int64(v.want.Size))
+}
+
+// needsGrowth reports whether a volume is wanted larger than it is.
+func needsGrowth(v *entry) bool {
+	return v.want != nil && v.have != nil && !v.busy && int64(v.want.Size)<<20 > v.have.Bytes
+}
+
+// grow plans to grow a volume through host h. instance is the one that it is attached to, or "".
+func (l *Ledger) grow(v *entry, instance spec.Address, h *fleet.Host) {
+	if h == nil || !h.Reachable {
+		return
+	}
+	next := *v.have
+	next.Bytes = int64(v.want.Size) << 20
+	l.addJob(v, state.Operation{Action: state.GrowVolume, Instance: instance, From: h.Address(), Volume: &next,
+		Reason: state.Reason{Code: plan.ReasonVolume, Message: "size changed" + phrase.At(v.want.Source)}},
+		plan.ActGrowVolume,
+		fmt.Sprintf("%s: %d -> %d MiB", next.Address, v.have.Bytes>>20, v.want.Size))
+	l.future.Hold(h.Ordinal, next.Pool, next.MiB()-v.have.MiB())
+	v.have = &next
+}
+
+// delete moves the file of a volume that left the spec to the trash, once it is detached.
+func (l *Ledger) delete(v *entry) {
+	if v.busy || v.have.Instance != "" || l.holds.Has(v.have.Address) {
+		return
+	}
+	was := l.given.Base().Index.Volumes[v.have.Address]
+	if was != nil && was.Lifecycle.PreventDestroy {
+		l.draft.Fail(plan.Message{
+			Code: plan.CodePreventDestroy, Address: v.have.Address, Source: was.Source, Blocks: true,
+			Summary: fmt.Sprintf("%s has prevent_destroy: it is not deleted", v.have.Address),
+			Detail:  []string{"Set lifecycle.prevent_destroy = false and apply that first, or put the block back."},
+		})
+		return
+	}
+	if r := l.given.RemovedBlock(v.have.Address); r != nil && !r.Destroy {
+		l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: v.have.Address, Source: r.Source, Blocks: true,
+			Summary: fmt.Sprintf("%s can't be forgotten: without its block nobody would know whose its file is",
+				v.have.Address),
+			Detail: []string{"Put its block back, or write destroy = true: its data goes to the trash then."}})
+		return
+	}
+	if !l.given.Options.Destroy && guard.RefuseWithSibling(l.draft, v.have.Address, "deleted") {
+		return
+	}
+	h := l.AccessHost(v.have)
+	if h == nil {
+		return
+	}
+	l.addJob(v, state.Operation{Action: state.DeleteVolume, From: h.Address(), Volume: v.have,
+		Reason: state.Reason{Code: plan.ReasonRemoved, Message: "it is no longer in the spec"}}, plan.ActDeleteVolume,
+		"kept in the trash for "+phrase.Duration(v.have.TrashRetention))
+	v.busy = true
+}

@@ -1,0 +1,87 @@
+package volume
+
+import (
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func (l *Ledger) declaredPool(v *spec.Volume) state.Pool {
+	return l.given.PoolOf(&spec.Instance{Pool: v.Pool})
+}
+
+// wantedPool returns the pool that a volume of the spec belongs in.
+func (l *Ledger) wantedPool(v *entry) state.Pool {
+	pool := l.declaredPool(v.want)
+	if v.have != nil && (pool.Path == "" || l.given.KeepsDefaultPool(v.want.Pool, v.have.Pool)) {
+		return v.have.Pool
+	}
+	return pool
+}
+
+// AccessHost returns a reachable host through which the file of an unattached volume can be changed, or nil. A host
+// that left the spec is the last resort.
+func (l *Ledger) AccessHost(have *state.Volume) *fleet.Host {
+	if !have.Pool.Shared {
+		if h := l.hosts.Get(have.Host); h != nil && h.Reachable {
+			return h
+		}
+		return nil // This is reported once for the host.
+	}
+	if l.accessHosts == nil {
+		l.accessHosts = map[string]*fleet.Host{}
+	}
+	h, known := l.accessHosts[have.Pool.Dir()]
+	if !known {
+		h = l.firstHostWithPool(have.Pool)
+		l.accessHosts[have.Pool.Dir()] = h
+	}
+	// No host reports the pool if its block was removed together with the volume's.
+	if last := l.hosts.Get(have.Host); h == nil && last != nil && last.Reachable {
+		return last
+	}
+	return h
+}
+
+// firstHostWithPool returns the first reachable host that has a shared pool, or nil.
+func (l *Ledger) firstHostWithPool(pool state.Pool) *fleet.Host {
+	var leaving *fleet.Host
+	for _, h := range l.hosts.All {
+		switch {
+		case !h.Reachable || l.future.Hosts[h.Ordinal].Pool(pool).Room.SizeMiB == 0:
+		case h.Spec != nil:
+			return h
+		case leaving == nil:
+			leaving = h
+		}
+	}
+	return leaving
+}
+
+// fileOrigin is where the file of a volume comes from.
+type fileOrigin int
+
+const (
+	newFile   fileOrigin = iota
+	fromTrash            // The file takes space in the pool already.
+)
+
+// firstHostWithRoom returns the first usable host on which a pool has room for a volume, or nil.
+func (l *Ledger) firstHostWithRoom(pool state.Pool, mib int64, origin fileOrigin) *fleet.Host {
+	for _, h := range l.hosts.All {
+		if h.Spec != nil && h.Refusal == "" && l.hasRoom(h, pool, mib, origin) {
+			return h
+		}
+	}
+	return nil
+}
+
+func (l *Ledger) hasRoom(h *fleet.Host, pool state.Pool, mib int64, origin fileOrigin) bool {
+	at := l.future.Hosts[h.Ordinal]
+	p := at.Pool(pool)
+	most := p.AllowedMiB
+	if origin == fromTrash {
+		most = p.Room.Returning().AllowedMiB(at.Limits.Ratios.Disk)
+	}
+	return p.Used()+mib <= most
+}

@@ -1,0 +1,156 @@
+package volume
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Undelete restores a deleted volume, or all those of a block that are in the trash. The next apply attaches them.
+func (l *Ledger) Undelete(asked spec.Address) {
+	restored, existing := 0, 0
+	for i := range l.given.Spec.Volumes {
+		a := l.given.Spec.Volumes[i].Address
+		switch v := l.entries[a]; {
+		case a != asked && a.Block() != asked:
+		case v.undeleted:
+			restored++
+		case v.have != nil:
+			existing++
+		case l.trashOf(v) == nil && a != asked: // A command for a whole block skips elements that are not in the trash.
+		default:
+			restored++
+			l.undelete(v)
+		}
+	}
+	switch last := l.newestTrash(asked); {
+	case restored > 0:
+	case last != nil && !l.exists(last.Instance):
+		l.reportMissingBlock(asked, last)
+	case existing > 0:
+		l.reportExists(asked)
+	default:
+		guard.ReportNotInTrash(l.given, l.draft, asked)
+	}
+}
+
+// UndeleteAttached restores the volumes that were deleted together with an instance that is being undeleted.
+func (l *Ledger) UndeleteAttached(in *spec.Instance) {
+	for _, at := range in.Attach {
+		if v := l.entries[at.Volume]; v != nil && v.want != nil && v.have == nil && l.trashOf(v) != nil {
+			l.undelete(v)
+		}
+	}
+}
+
+func (l *Ledger) undelete(v *entry) {
+	a, last := v.want.Address, l.trashOf(v)
+	if last == nil {
+		guard.ReportNotInTrash(l.given, l.draft, a)
+		return
+	}
+	if guard.RefuseDoubted(l.draft, last, v.want.Source) {
+		return
+	}
+	v.have = last.Volume
+	if l.refuseImpossibleEdit(v) {
+		return
+	}
+	mib := last.Volume.MiB()
+	h := l.hosts.Get(last.Host)
+	if last.Pool.Shared {
+		h = l.firstHostWithRoom(last.Pool, mib, fromTrash)
+	}
+	if h == nil || h.IsOutOfReach() || !l.hasRoom(h, last.Pool, mib, fromTrash) {
+		l.draft.Fail(plan.Message{Code: plan.CodeVolume, Address: a, Source: v.want.Source, Blocks: true,
+			Summary: fmt.Sprintf("%s can't be undeleted now: no host can be reached that has %d MiB left for it "+
+				"in pool %s", a, mib, last.Pool.Dir()),
+			Detail: []string{
+				fmt.Sprintf("Its file is on %s, and is kept until %s.",
+					l.given.HostName(last.Host), phrase.Time(last.Expires)),
+			}})
+		return
+	}
+	back := *last.Volume
+	back.Address, back.Host, back.TrashRetention = a, h.Address(), v.want.TrashRetention
+	v.have, v.undeleted = &back, true
+	l.addJob(v, state.Operation{Action: state.CreateVolume, Kind: state.Undelete, To: h.Address(), Volume: v.have,
+		Reason: draft.AskReason(&plan.Ask{Action: plan.AskUndelete})}, plan.ActCreateVolume,
+		fmt.Sprintf("%d MiB in %s, with what it held when it was deleted %s",
+			mib, last.Pool.Dir(), phrase.Time(last.At)))
+	l.future.Hold(h.Ordinal, last.Pool, mib)
+}
+
+func (l *Ledger) exists(volume spec.Address) bool {
+	v := l.entries[volume]
+	return v != nil && v.want != nil && v.have != nil
+}
+
+// trashOf returns the trash entry of a volume, or nil.
+func (l *Ledger) trashOf(v *entry) *state.Trash {
+	if last := l.given.LastLife(v.want.Address); last != nil && last.Volume != nil {
+		return last
+	}
+	return nil
+}
+
+// newestTrash returns the newest volume in the trash that had an address or belonged to that block, or nil.
+func (l *Ledger) newestTrash(asked spec.Address) (last *state.Trash) {
+	for _, t := range l.given.State.Trash.All() {
+		if t.Volume != nil && (t.Instance == asked || t.Instance.Block() == asked) && !t.Over(l.given.Now) &&
+			(last == nil || input.TrashedLater(t, last)) {
+			last = t
+		}
+	}
+	return last
+}
+
+// reportExists refuses to undelete a volume that exists, and explains how to recover a deleted predecessor.
+func (l *Ledger) reportExists(a spec.Address) {
+	m := plan.Message{
+		Code: plan.CodeNotInTrash, Address: a, Blocks: true,
+		Summary: fmt.Sprintf("%s can't be undeleted: it is there", a),
+	}
+	if last := l.newestTrash(a); last != nil {
+		m.Detail = []string{
+			fmt.Sprintf("The trash has one that was deleted %s, until %s. To have that back, "+
+				"give this one another name with a", phrase.Time(last.At), phrase.Time(last.Expires)),
+			"moved block and apply. Then take the moved block out, write the block of the old one again, " +
+				"and undelete it before you apply.",
+		}
+	}
+	l.draft.Fail(m)
+}
+
+// reportMissingBlock shows the block that a volume needs before it can be undeleted. Without it, the next apply would
+// delete the volume again.
+func (l *Ledger) reportMissingBlock(a spec.Address, last *state.Trash) {
+	m := plan.Message{Code: plan.CodeNotInSpec, Address: a, Blocks: true,
+		Summary: fmt.Sprintf("%s is not in the spec: the next apply would delete it again", a),
+		Detail: []string{
+			fmt.Sprintf("Its file is kept until %s. Put its block back, then undelete it before you apply:",
+				phrase.Time(last.Expires)),
+		}}
+	if of := last.Instance; of.Block() != of {
+		m.Detail[0] = fmt.Sprintf(
+			"The trash has %s until %s. Let %s have it again (count or for_each), then undelete it before you apply.",
+			of, phrase.Time(last.Expires), of.Block())
+		m.Detail = append(m.Detail, guard.RelistAdvice(of)...)
+		l.draft.Fail(m)
+		return
+	}
+	m.Detail = append(m.Detail, fmt.Sprintf("  volume %q {", strings.TrimPrefix(string(a), "volume.")),
+		fmt.Sprintf("    size = \"%dMiB\"", last.Volume.MiB()))
+	if p := l.given.PoolAddress(last.Pool); p != "" {
+		m.Detail = append(m.Detail, "    pool = "+string(p))
+	}
+	m.Detail = append(m.Detail, "  }")
+	l.draft.Fail(m)
+}

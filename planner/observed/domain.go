@@ -1,0 +1,53 @@
+package observed
+
+import "github.com/novaplan/novaplan/spec"
+
+// Domain is a libvirt domain, reduced to the facts that decisions need.
+type Domain struct {
+	UUID        string
+	Name        string
+	Power       Power
+	PauseReason string
+	Persistent  bool
+	Migrating   bool
+	Held        bool // something on the host has its lock; see hypervisor.Domain
+	VCPUs       int
+	MemoryMiB   int64
+	MostVCPUs   int // with MostMiB, the limit for a hot resize
+	MostMiB     int64
+	Disks       []string
+	MACs        []string
+	Plugs       []Plug // the connection of each NIC in MACs, as defined for the next start
+	LivePlugs   []Plug // the connections of the running guest, if they differ from Plugs
+
+	// These fields come from the stamp. They are zero if the domain is not novaplan's.
+	Cluster    string
+	Stack      string
+	Address    spec.Address
+	Generation uint64
+}
+
+// Plug is the bridge or libvirt network that a NIC is plugged into.
+type Plug struct {
+	Kind   string // "bridge" or "libvirt"; "" for anything else
+	Source string
+}
+
+// Power is the actual power state of a domain; see hypervisor.Power.
+type Power string
+
+// The power states.
+const (
+	PowerRunning  Power = "running"
+	PowerPaused   Power = "paused"
+	PowerOff      Power = "off"
+	PowerSaved    Power = "saved"
+	PowerCrashed  Power = "crashed"
+	PowerIncoming Power = "incoming"
+)
+
+// PausedByIOError is the PauseReason of a guest that could not write to its disk, usually because the pool is full.
+const PausedByIOError = "ioerror"
+
+// Active reports whether a QEMU process exists, so that the disks may be written to.
+func (p Power) Active() bool { return p == PowerRunning || p == PowerPaused || p == PowerIncoming }

@@ -1,0 +1,55 @@
+package observed
+
+import (
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Fleet holds the latest observations of the hosts. It is not replicated: each leader rebuilds it before it acts.
+type Fleet struct {
+	At    time.Time
+	Hosts map[spec.Address]*Host // the observed hosts, reachable or not
+	// Written is the space in MiB that each disk of a recorded instance takes in a shared pool, by path.
+	Written map[string]int64
+	// Listed holds the paths of the shared pools whose files were listed. A disk in one of them that Written lacks is
+	// gone.
+	Listed []string
+	// Images describes the images that were queried. A missing entry changes no decision.
+	Images map[spec.Address]Image
+}
+
+// Image holds the facts known about an image before it is fetched.
+type Image struct {
+	Bytes int64 // the size to transfer, or 0 if unknown
+}
+
+// Host is one observation of one host.
+type Host struct {
+	Reachable bool
+	Error     string    // why it is not reachable
+	LastSeen  time.Time // zero if it never answered
+	Inventory state.Inventory
+	Revision  uint64 // the revision whose pools the inventory covers
+	Claimed   bool   // the host carries our claim
+	// ClaimEpoch is the raft term that wrote our claim.
+	ClaimEpoch uint64
+	Domains    []Domain // all of them, in order of name
+	// Written and Listed are like those of Fleet, for the host's local pools.
+	Written map[string]int64
+	Listed  []string
+	// LacksCPU maps the CPU of an instance to the features that the host lacks for it, or to "" if it lacks none. A CPU
+	// without an entry was not checked.
+	LacksCPU map[string]string
+	// Idle lists the pools that are not started or whose storage may be missing, in order of path.
+	Idle []IdlePool
+	// Images lists the complete images in the pools of a claimed host.
+	Images []CachedImage
+}
+
+// CachedImage is an image in a pool of a host.
+type CachedImage struct {
+	Pool   string // path
+	Digest string // the first hex digits of the SHA-256 of its content
+}

@@ -1,0 +1,41 @@
+package observed
+
+import (
+	"fmt"
+	"strings"
+)
+
+// IdlePool is a pool that is not started, or whose storage may be missing.
+type IdlePool struct {
+	Path string
+	Name string // its name in libvirt; "" if it is started or not defined
+	// Why is a clause that explains why the storage may be missing. If it is "", the storage is present and the pool is
+	// started on demand.
+	Why string
+	// Lost means that recorded files are missing, together with the storage that they were on.
+	Lost bool
+}
+
+// Clause describes the problem, to follow the pool's name: "pool /srv/vms CLAUSE".
+func (p *IdlePool) Clause() string {
+	switch {
+	case p.Name == "":
+		return "isn't usable: " + p.Why
+	case p.Why == "":
+		return fmt.Sprintf("is inactive (libvirt calls it %s)", p.Name)
+	}
+	return fmt.Sprintf("is inactive (libvirt calls it %s), and %s", p.Name, p.Why)
+}
+
+// Fix returns the command that makes the pool usable on the host with that URI. The operator has to judge whether
+// something must be mounted first.
+func (p *IdlePool) Fix(uri string) string {
+	if p.Name == "" || p.Lost {
+		return "mount " + p.Path
+	}
+	start := fmt.Sprintf("virsh -c %s pool-start %s", uri, p.Name)
+	if strings.Contains(p.Why, "missing") {
+		return fmt.Sprintf("virsh -c %s pool-build %s && %s", uri, p.Name, start)
+	}
+	return start
+}

@@ -1,0 +1,59 @@
+package plan
+
+import "github.com/novaplan/novaplan/spec"
+
+// Options shape one plan. They are part of what is approved.
+type Options struct {
+	AllowPartial bool           // carry out the possible changes even if others are impossible
+	Target       []spec.Address // take only these blocks, and those that they need, from the proposed spec
+	Exclude      []spec.Address // leave these blocks as they are
+	// EditsOnly limits Exclude to the edits of its blocks. Their guests still leave a draining host.
+	EditsOnly bool
+	Destroy   bool // remove everything in the spec
+	Explain   bool // fill Placement.Ranked and Rejection.Reasons; expensive
+	// Leave lists the reason codes, such as ReasonFoundStopped, of drift that is not to be repaired.
+	Leave []string
+	// Unasked marks a plan of the drift controller, as opposed to one that a user requested.
+	Unasked bool
+	// Hold lists the instances and hosts about which nothing is decided.
+	Hold []spec.Address
+	// NoBackup lists the instances whose backup failed recently and is not to be retried yet.
+	NoBackup []spec.Address
+	// Asks lists one-off commands. If there are any, nothing else is decided.
+	Asks []Ask
+}
+
+// Ask is a one-off command for an instance, such as a reboot. It is not part of the spec, and leaves a trace only in
+// the history.
+type Ask struct {
+	Action   AskAction
+	Instance spec.Address // an instance or its block; a snapshot for discard; also a volume for undelete
+	Hard     bool         // for reboot: cut the power
+	Cold     bool         // for migrate: shut the guest down first
+	// Name is the name of a new snapshot, which is generated if empty. For revert, it selects the root disk in the
+	// trash, by default the newest.
+	Name string
+	Host spec.Address // for migrate: the destination's address or name; "" lets the scheduler choose
+}
+
+// AskAction is the kind of a one-off command.
+type AskAction string
+
+// The one-off commands.
+const (
+	AskReboot  AskAction = "reboot"
+	AskMigrate AskAction = "migrate"
+	AskRebuild AskAction = "rebuild"
+	// AskUndelete restores a terminated instance or a deleted volume that is in the spec again.
+	AskUndelete AskAction = "undelete"
+	// AskConfirm and AskRevert end an unconfirmed resize. If there is none, AskRevert undoes a rebuild.
+	AskConfirm  AskAction = "confirm"
+	AskRevert   AskAction = "revert"
+	AskSnapshot AskAction = "snapshot"
+	AskDiscard  AskAction = "discard"
+)
+
+// AskActions lists all one-off commands.
+var AskActions = []AskAction{
+	AskReboot, AskMigrate, AskRebuild, AskUndelete, AskConfirm, AskRevert, AskSnapshot, AskDiscard,
+}

@@ -1,0 +1,156 @@
+package plan
+
+import (
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Plan describes what would be done, and why. Equal inputs give equal plans, byte for byte.
+type Plan struct {
+	Base    uint64 // the desired revision it starts from
+	Changes []Change
+	// Unplaced are instances that fit nowhere, or that a refused drain leaves where they are.
+	Unplaced []Unplaced
+	Errors   []Message // changes that are impossible; apply asks before it does the rest
+	Warnings []Message
+	Summary  Summary
+
+	Operations []state.Operation // the new operations that an approval commits, in order
+	Cancel     []string          // IDs of obsolete pending operations, which are withdrawn first
+	Discard    []spec.Address    // snapshots and shelved instances that are no longer wanted
+	Freeze     []state.Freeze    // instances whose host is uncertain, to be recorded at once
+	Digest     string            // a hash of Operations, Cancel and Discard without their explanations
+}
+
+// Blocked returns the first error that forbids approving the plan, even in part, or nil.
+func (p *Plan) Blocked() *Message {
+	for i := range p.Errors {
+		if p.Errors[i].Blocks {
+			return &p.Errors[i]
+		}
+	}
+	return nil
+}
+
+// Empty reports whether the plan has no changes, no operations and nothing to withdraw.
+func (p *Plan) Empty() bool {
+	return len(p.Changes) == 0 && len(p.Operations) == 0 && len(p.Cancel) == 0
+}
+
+// Change is one line of a plan: an action on one instance, host, volume or other object.
+type Change struct {
+	Address    spec.Address
+	Name       string // the display name
+	Action     ChangeAction
+	From, To   spec.Address // hosts, for moves and placements
+	Kind       state.Kind   // the variant of the operation, such as a live migration
+	Reason     state.Reason
+	Details    []string // "flavor m1.small", "disk 20 GiB", "address 10.20.1.5", ...
+	Interrupts bool     // the guest notices
+	Attributes []AttributeChange
+	Bytes      int64    // the estimated bytes of a move or upload; 0 if none or unknown
+	Operations []string // ids, in order
+	Placement  *Placement
+}
+
+// Routine reports whether the change is recurring work that the spec asks for, such as a backup, rather than a sign
+// that something is wrong.
+func (ch *Change) Routine() bool {
+	return ch.Action == ActBackup || ch.Action == ActPrecache || ch.Reason.Code == ReasonWindow
+}
+
+// ChangeAction is the verb that a plan prints for a change.
+type ChangeAction string
+
+// The actions of changes. Those on hosts, images and settings affect only the record and the image cache.
+const (
+	ActCreate           ChangeAction = "create"
+	ActTerminate        ChangeAction = "terminate"
+	ActMigrateLive      ChangeAction = "live-migrate"
+	ActMigrateCold      ChangeAction = "cold-migrate"
+	ActEvacuate         ChangeAction = "evacuate"
+	ActRebuildElsewhere ChangeAction = "rebuild-elsewhere" // its disks are lost with its host
+	ActStart            ChangeAction = "start"
+	ActStop             ChangeAction = "stop"
+	ActPause            ChangeAction = "pause"
+	ActResume           ChangeAction = "resume"
+	ActSuspend          ChangeAction = "suspend"
+	ActRestart          ChangeAction = "restart"
+	ActReboot           ChangeAction = "reboot"  // asked for by a command
+	ActRebuild          ChangeAction = "rebuild" // a new root disk
+	ActRescue           ChangeAction = "rescue"  // boot from a rescue disk
+	ActUnrescue         ChangeAction = "unrescue"
+	ActConfirm          ChangeAction = "confirm"        // drop the disk copies from before a resize
+	ActRevert           ChangeAction = "revert"         // return to the disks and size from before a resize
+	ActRevertRebuild    ChangeAction = "revert-rebuild" // return to the root disk from before a rebuild
+	ActUpdate           ChangeAction = "update"         // no interruption
+	ActRestore          ChangeAction = "restore"        // the domain is missing: defined again from its disks
+	ActForget           ChangeAction = "forget"
+	ActMove             ChangeAction = "rename"   // a moved block: only the address changes
+	ActContinue         ChangeAction = "continue" // an approved operation that is not finished yet
+	ActClaim            ChangeAction = "claim"    // of a host
+	ActUnclaim          ChangeAction = "unclaim"  // of a host that left the spec
+	ActSnapshot         ChangeAction = "snapshot" // copy a root disk while its guest keeps running
+	ActBackup           ChangeAction = "backup"   // a scheduled snapshot
+	ActPrecache         ChangeAction = "precache" // copy an image to hosts ahead of use
+	ActDiscard          ChangeAction = "discard"  // of a snapshot
+	ActShelve           ChangeAction = "shelve"   // turn its disks into images and free its host
+	ActUpload           ChangeAction = "upload"   // copy an image on first use, as a step of another operation
+
+	ActCreateVolume ChangeAction = "create-volume"
+	ActDeleteVolume ChangeAction = "delete-volume"
+	ActGrowVolume   ChangeAction = "grow-volume"
+	ActAttach       ChangeAction = "attach" // a volume
+	ActDetach       ChangeAction = "detach"
+)
+
+// AttributeChange is the old and new value of one attribute.
+type AttributeChange struct {
+	Name     string
+	Old, New string
+}
+
+// The explanation of a placement and its parts; see package placement.
+type (
+	Placement  = placement.Placement
+	Rejection  = placement.Rejection
+	HostReason = placement.HostReason
+	Nearest    = placement.Nearest
+	RankedHost = placement.RankedHost
+	WeightPart = placement.WeightPart
+)
+
+// Unplaced is an instance that cannot be placed, moved or resized as the spec wants.
+type Unplaced struct {
+	Address   spec.Address
+	Reason    state.Reason
+	Placement *Placement
+	Source    spec.Source
+}
+
+// Message is an error or warning of a plan.
+type Message struct {
+	Code    string
+	Address spec.Address
+	Summary string   // one line
+	Detail  []string // further lines: reasons, what to do
+	Source  spec.Source
+	// Blocks means that the proposed spec must not be approved, because the protection behind this error would be lost
+	// with the revision that it replaces. See Plan.Blocked.
+	Blocks bool
+}
+
+// Summary holds the totals of a plan.
+type Summary struct {
+	Create, Terminate, Live, Cold, Evacuate, Change, Restart, Interrupt, Unplaced, Hosts, Instances int
+
+	Existing int // the number of instances before the plan is carried out
+	Unseen   int // unobserved hosts; if there are any, "no changes" is not certain
+	Seconds  int // the estimated duration, or 0 if unknown
+	Bytes    int64
+
+	Rebuild       int // instances that get a new root disk
+	DeleteVolumes int
+	LostDisks     int // disks of instances and volumes that are replaced or go to the trash
+}

@@ -1,0 +1,125 @@
+package plan
+
+import "strings"
+
+// Reason codes state why a change is made. A code is for programs and never changes its meaning; the message that comes
+// with it is for people.
+const (
+	ReasonNew            = "new"              // in the spec, not in the record
+	ReasonSuccessor      = "successor"        // new, but the trash has a predecessor that may be wanted
+	ReasonRemoved        = "removed"          // in the record, no longer in the spec
+	ReasonForgotten      = "forgotten"        // removed { destroy = false }
+	ReasonDestroy        = "destroy"          // destroy was asked for
+	ReasonMoved          = "moved"            // a moved block gives it a new address
+	ReasonResize         = "resize"           // its flavor gives it another size
+	ReasonStateChanged   = "state-changed"    // the spec wants another state
+	ReasonHostDrain      = "host-drain"       // its host is draining
+	ReasonHostFenced     = "host-fenced"      // its host is declared to be off
+	ReasonZoneChanged    = "zone-changed"     // its host isn't in the zone that is wanted now
+	ReasonPinChanged     = "pin-changed"      // it is pinned to another host now
+	ReasonGroupPolicy    = "group-policy"     // its host breaks the policy of its group now
+	ReasonHint           = "host-hint"        // its host breaks its same_host or different_host
+	ReasonGroupMove      = "group-move"       // its affinity group moves as a whole
+	ReasonHop            = "hop"              // it makes room for a swap that has no other way
+	ReasonFoundStopped   = "found-stopped"    // drift: the domain is off
+	ReasonFoundCrashed   = "found-crashed"    // drift: the guest crashed
+	ReasonFoundPaused    = "found-paused"     // drift: its vCPUs are stopped
+	ReasonFoundIOError   = "found-io-error"   // drift: it paused because it could not write to its disk
+	ReasonFoundSaved     = "found-saved"      // drift: its memory is saved and it is off
+	ReasonFoundRunning   = "found-running"    // drift: it runs and should not
+	ReasonFoundMissing   = "found-missing"    // drift: the domain is gone
+	ReasonFoundChanged   = "found-changed"    // drift: the domain was redefined
+	ReasonFoundUnclaimed = "found-unclaimed"  // drift: our claim is gone from a host
+	ReasonSettings       = "settings"         // only recorded settings change
+	ReasonUnclaimedHost  = "unclaimed-host"   // a host of the spec has no owner
+	ReasonHostRemoved    = "host-removed"     // an empty host left the spec
+	ReasonApproved       = "approved"         // decided before, not finished yet
+	ReasonFirstUse       = "first-use"        // a pool lacks an image that is needed
+	ReasonSnapshot       = "snapshot"         // the block of a snapshot is new
+	ReasonBackup         = "backup-due"       // the last backup is older than the instance's block says
+	ReasonWindow         = "window-over"      // a resize was not confirmed in time
+	ReasonVolume         = "volume-changed"   // a volume is attached, detached or grown
+	ReasonRequested      = "requested"        // a command asked for it
+	ReasonImageChanged   = "image-changed"    // it is built from another image
+	ReasonSecurity       = "security-changed" // its traffic filters change
+	ReasonNetwork        = "network-changed"  // a network block was edited
+	ReasonPrecache       = "precache"         // a pool lacks an image that is to be kept ready
+)
+
+// Message codes state why something is not done. They appear in Unplaced.Reason, Plan.Errors and Plan.Warnings.
+const (
+	CodeNoValidHost     = "no-valid-host"     // every host was rejected by a filter
+	CodeDrainRefused    = "drain-refused"     // a host can't be emptied, so none of its instances moves
+	CodeDrainPartial    = "drain-partial"     // a host can't be emptied, but some instances move
+	CodePinned          = "pinned"            // it is pinned to the host that it should leave
+	CodeCircular        = "circular"          // depends_on has a cycle
+	CodeSplitBrain      = "split-brain"       // paused by a migration that may have completed on another host
+	CodeSaved           = "saved"             // its memory is saved on its host, so it can't leave
+	CodeRescued         = "rescued"           // it is rescued, so it can't move or change its rescue disk
+	CodeUnconfirmed     = "unconfirmed"       // its last resize awaits confirmation
+	CodeReverted        = "reverted"          // a reverted resize or rebuild is not repeated
+	CodeNoOrder         = "no-order"          // there is no order of steps without overcommitting a host
+	CodeUnsupported     = "unsupported"       // an instance that exists can't get another pool or other networks yet
+	CodeTransition      = "transition"        // its state doesn't allow that
+	CodeLocked          = "locked"            // instance is locked
+	CodePreventDestroy  = "prevent-destroy"   // lifecycle.prevent_destroy
+	CodeMovedTwice      = "moved-twice"       // two instances would get one address
+	CodeLikelyRename    = "likely-rename"     // a removed and a created block with equal bodies
+	CodeBesideRefused   = "beside-refused"    // it isn't destroyed while another change of its block is refused
+	CodeListShifted     = "list-shifted"      // elements of a list would take each other's place
+	CodeHostHoldsGuests = "host-holds-guests" // a host left the spec with instances on it
+	CodeHostUnreachable = "host-unreachable"  // a host doesn't answer
+	CodeHostUnseen      = "host-unseen"       // the host was not observed yet
+	CodeHostVerdict     = "host-verdict"      // a host can't be used
+	CodeHostForeign     = "host-foreign"      // another cluster claimed the host
+	CodeHostTwin        = "host-twin"         // two hosts have one UUID: they are one machine
+	CodeHostReplaced    = "host-replaced"     // a host's address leads to another machine than its guests are on
+	CodeHostRenamed     = "host-renamed"      // a removed and a new host are one machine
+	CodeHostHoldsTrash  = "host-holds-trash"  // a host left the spec with disks in its trash
+	CodeFenced          = "fenced"            // instances have their disks on a fenced host
+	CodeFencedRuns      = "fenced-runs"       // instances are running on a fenced host
+	CodeFrozen          = "frozen"            // it can't be known where it runs
+	CodeElsewhere       = "elsewhere"         // the domain is on another host than recorded
+	CodeTwice           = "twice"             // the domain runs on two hosts
+	CodeBehind          = "behind"            // a host has seen a later record than ours
+	CodeUnknownDomain   = "unknown-domain"    // our stamp, but not in the record
+	CodeHostUnread      = "host-unread"       // a host was not read since the record was restored or rebuilt
+	CodeUnread          = "unread"            // it, or its IP address, may exist on an unread host
+	CodeOtherCluster    = "other-cluster"     // a wanted address is stamped by another cluster
+	CodeNameTaken       = "name-taken"        // a domain that isn't ours has the name
+	CodeStaleCopy       = "stale-copy"        // an old definition is left on another host
+	CodeNoAddress       = "no-address"        // an allocation pool is exhausted
+	CodeAddressTaken    = "address-taken"     // a fixed_ip that something else has
+	CodeFlavorTooSmall  = "flavor-too-small"  // smaller than the image's min_disk or min_ram
+	CodeGroupImpossible = "group-impossible"  // an affinity group is split and can't be reunited
+	CodeGroupTogether   = "group-together"    // its affinity group can't move as a whole, nor it alone
+	CodeIOError         = "io-error"          // paused by an I/O error
+	CodeMigrating       = "migrating"         // a migration that we did not start
+	CodeHeld            = "held"              // something on the host has the domain's lock
+	CodeBackingUp       = "backing-up"        // its operations start after the backup in progress
+	CodeMissing         = "missing"           // the domain is gone, but may be on another host
+	CodeSmallerDisk     = "smaller-disk"      // the flavor would shrink a disk
+	CodeFirstBoot       = "first-boot"        // a change that a guest reads at its first boot only
+	CodePoolShared      = "pool-shared"       // the shared attribute of a pool with disks was edited
+	CodeOtherStack      = "other-stack"       // a folder of another stack would destroy this one's instances
+	CodeEmptyFleet      = "empty-fleet"       // instances, but no host
+	CodeNotInTrash      = "not-in-trash"      // nothing is left of an instance that should come back
+	CodeNotInSpec       = "not-in-spec"       // an instance that should come back has no block
+	CodeNoImage         = "no-image"          // the snapshot that it is to be built from isn't there
+	CodeInSpec          = "in-spec"           // it can't be removed while the spec has its block
+	CodeHoldsSnapshots  = "holds-snapshots"   // a host left the spec with snapshots on it that are wanted
+	CodeVolume          = "volume"            // a volume can't be as it is wanted, or not yet
+	CodeImageNewer      = "image-newer"       // an image has newer content than its instances
+	CodeImageUnknown    = "image-unknown"     // an image can't be compared with that of its instances
+	CodeProperties      = "image-properties"  // edited image properties reach existing guests later
+	CodeForeignGuests   = "foreign-guests"    // a draining host has guests that aren't ours
+	CodeNetworkMissing  = "network-missing"   // a host lacks a bridge or libvirt network of its guests
+	CodeOutsideCIDR     = "outside-cidr"      // an IP address is no longer within its network
+	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
+	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing
+	CodeUnapplied       = "unapplied"         // an instance to reboot or migrate has unapplied edits
+	CodeNoInstance      = "no-instance"       // a command names an instance that doesn't exist
+)
+
+// IsDrift reports whether a reason code stands for drift: a change made on a host outside novaplan.
+func IsDrift(code string) bool { return strings.HasPrefix(code, "found-") }

@@ -1,0 +1,224 @@
+package planner
+
+import (
+	"github.com/novaplan/novaplan/planner/placement"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// Plan describes what would be done, and why. Equal inputs give equal plans, byte for byte. See [plan.Plan].
+type Plan = plan.Plan
+
+// Change is one line of a plan: an action on one instance, host, volume or other object. See [plan.Change].
+type Change = plan.Change
+
+// ChangeAction is the verb that a plan prints for a change. See [plan.ChangeAction].
+type ChangeAction = plan.ChangeAction
+
+// The actions of changes. Those on hosts, images and settings affect only the record and the image cache. Package
+// [plan] describes each.
+const (
+	ActCreate           = plan.ActCreate
+	ActTerminate        = plan.ActTerminate
+	ActMigrateLive      = plan.ActMigrateLive
+	ActMigrateCold      = plan.ActMigrateCold
+	ActEvacuate         = plan.ActEvacuate
+	ActRebuildElsewhere = plan.ActRebuildElsewhere
+	ActStart            = plan.ActStart
+	ActStop             = plan.ActStop
+	ActPause            = plan.ActPause
+	ActResume           = plan.ActResume
+	ActSuspend          = plan.ActSuspend
+	ActRestart          = plan.ActRestart
+	ActReboot           = plan.ActReboot
+	ActRebuild          = plan.ActRebuild
+	ActRescue           = plan.ActRescue
+	ActUnrescue         = plan.ActUnrescue
+	ActConfirm          = plan.ActConfirm
+	ActRevert           = plan.ActRevert
+	ActRevertRebuild    = plan.ActRevertRebuild
+	ActUpdate           = plan.ActUpdate
+	ActRestore          = plan.ActRestore
+	ActForget           = plan.ActForget
+	ActMove             = plan.ActMove
+	ActContinue         = plan.ActContinue
+	ActClaim            = plan.ActClaim
+	ActUnclaim          = plan.ActUnclaim
+	ActSnapshot         = plan.ActSnapshot
+	ActBackup           = plan.ActBackup
+	ActPrecache         = plan.ActPrecache
+	ActDiscard          = plan.ActDiscard
+	ActShelve           = plan.ActShelve
+	ActUpload           = plan.ActUpload
+	ActCreateVolume     = plan.ActCreateVolume
+	ActDeleteVolume     = plan.ActDeleteVolume
+	ActGrowVolume       = plan.ActGrowVolume
+	ActAttach           = plan.ActAttach
+	ActDetach           = plan.ActDetach
+)
+
+// AttributeChange is the old and new value of one attribute. See [plan.AttributeChange].
+type AttributeChange = plan.AttributeChange
+
+// The explanation of a placement and its parts; see package placement.
+type (
+	Placement  = placement.Placement
+	Rejection  = placement.Rejection
+	HostReason = placement.HostReason
+	Nearest    = placement.Nearest
+	RankedHost = placement.RankedHost
+	WeightPart = placement.WeightPart
+)
+
+// Unplaced is an instance that cannot be placed, moved or resized as the spec wants. See [plan.Unplaced].
+type Unplaced = plan.Unplaced
+
+// Message is an error or warning of a plan. See [plan.Message].
+type Message = plan.Message
+
+// Summary holds the totals of a plan. See [plan.Summary].
+type Summary = plan.Summary
+
+// Options shape one plan. They are part of what is approved. See [plan.Options].
+type Options = plan.Options
+
+// Ask is a one-off command for an instance, such as a reboot. It is not part of the spec, and leaves a trace only in
+// the history. See [plan.Ask].
+type Ask = plan.Ask
+
+// AskAction is the kind of a one-off command. See [plan.AskAction].
+type AskAction = plan.AskAction
+
+// The one-off commands. Package [plan] describes each.
+const (
+	AskReboot   = plan.AskReboot
+	AskMigrate  = plan.AskMigrate
+	AskRebuild  = plan.AskRebuild
+	AskUndelete = plan.AskUndelete
+	AskConfirm  = plan.AskConfirm
+	AskRevert   = plan.AskRevert
+	AskSnapshot = plan.AskSnapshot
+	AskDiscard  = plan.AskDiscard
+)
+
+// AskActions lists all one-off commands.
+var AskActions = plan.AskActions
+
+// Reason codes state why a change is made. A code is for programs and never changes its meaning; the message that comes
+// with it is for people. Package [plan] describes each.
+const (
+	ReasonNew            = plan.ReasonNew
+	ReasonSuccessor      = plan.ReasonSuccessor
+	ReasonRemoved        = plan.ReasonRemoved
+	ReasonForgotten      = plan.ReasonForgotten
+	ReasonDestroy        = plan.ReasonDestroy
+	ReasonMoved          = plan.ReasonMoved
+	ReasonResize         = plan.ReasonResize
+	ReasonStateChanged   = plan.ReasonStateChanged
+	ReasonHostDrain      = plan.ReasonHostDrain
+	ReasonHostFenced     = plan.ReasonHostFenced
+	ReasonZoneChanged    = plan.ReasonZoneChanged
+	ReasonPinChanged     = plan.ReasonPinChanged
+	ReasonGroupPolicy    = plan.ReasonGroupPolicy
+	ReasonHint           = plan.ReasonHint
+	ReasonGroupMove      = plan.ReasonGroupMove
+	ReasonHop            = plan.ReasonHop
+	ReasonFoundStopped   = plan.ReasonFoundStopped
+	ReasonFoundCrashed   = plan.ReasonFoundCrashed
+	ReasonFoundPaused    = plan.ReasonFoundPaused
+	ReasonFoundIOError   = plan.ReasonFoundIOError
+	ReasonFoundSaved     = plan.ReasonFoundSaved
+	ReasonFoundRunning   = plan.ReasonFoundRunning
+	ReasonFoundMissing   = plan.ReasonFoundMissing
+	ReasonFoundChanged   = plan.ReasonFoundChanged
+	ReasonFoundUnclaimed = plan.ReasonFoundUnclaimed
+	ReasonSettings       = plan.ReasonSettings
+	ReasonUnclaimedHost  = plan.ReasonUnclaimedHost
+	ReasonHostRemoved    = plan.ReasonHostRemoved
+	ReasonApproved       = plan.ReasonApproved
+	ReasonFirstUse       = plan.ReasonFirstUse
+	ReasonSnapshot       = plan.ReasonSnapshot
+	ReasonBackup         = plan.ReasonBackup
+	ReasonWindow         = plan.ReasonWindow
+	ReasonVolume         = plan.ReasonVolume
+	ReasonRequested      = plan.ReasonRequested
+	ReasonImageChanged   = plan.ReasonImageChanged
+	ReasonSecurity       = plan.ReasonSecurity
+	ReasonNetwork        = plan.ReasonNetwork
+	ReasonPrecache       = plan.ReasonPrecache
+)
+
+// Message codes state why something is not done. They appear in Unplaced.Reason, Plan.Errors and Plan.Warnings. Package
+// [plan] describes each.
+const (
+	CodeNoValidHost     = plan.CodeNoValidHost
+	CodeDrainRefused    = plan.CodeDrainRefused
+	CodeDrainPartial    = plan.CodeDrainPartial
+	CodePinned          = plan.CodePinned
+	CodeCircular        = plan.CodeCircular
+	CodeSplitBrain      = plan.CodeSplitBrain
+	CodeSaved           = plan.CodeSaved
+	CodeRescued         = plan.CodeRescued
+	CodeUnconfirmed     = plan.CodeUnconfirmed
+	CodeReverted        = plan.CodeReverted
+	CodeNoOrder         = plan.CodeNoOrder
+	CodeUnsupported     = plan.CodeUnsupported
+	CodeTransition      = plan.CodeTransition
+	CodeLocked          = plan.CodeLocked
+	CodePreventDestroy  = plan.CodePreventDestroy
+	CodeMovedTwice      = plan.CodeMovedTwice
+	CodeLikelyRename    = plan.CodeLikelyRename
+	CodeBesideRefused   = plan.CodeBesideRefused
+	CodeListShifted     = plan.CodeListShifted
+	CodeHostHoldsGuests = plan.CodeHostHoldsGuests
+	CodeHostUnreachable = plan.CodeHostUnreachable
+	CodeHostUnseen      = plan.CodeHostUnseen
+	CodeHostVerdict     = plan.CodeHostVerdict
+	CodeHostForeign     = plan.CodeHostForeign
+	CodeHostTwin        = plan.CodeHostTwin
+	CodeHostReplaced    = plan.CodeHostReplaced
+	CodeHostRenamed     = plan.CodeHostRenamed
+	CodeHostHoldsTrash  = plan.CodeHostHoldsTrash
+	CodeFenced          = plan.CodeFenced
+	CodeFencedRuns      = plan.CodeFencedRuns
+	CodeFrozen          = plan.CodeFrozen
+	CodeElsewhere       = plan.CodeElsewhere
+	CodeTwice           = plan.CodeTwice
+	CodeBehind          = plan.CodeBehind
+	CodeUnknownDomain   = plan.CodeUnknownDomain
+	CodeHostUnread      = plan.CodeHostUnread
+	CodeUnread          = plan.CodeUnread
+	CodeOtherCluster    = plan.CodeOtherCluster
+	CodeNameTaken       = plan.CodeNameTaken
+	CodeStaleCopy       = plan.CodeStaleCopy
+	CodeNoAddress       = plan.CodeNoAddress
+	CodeAddressTaken    = plan.CodeAddressTaken
+	CodeFlavorTooSmall  = plan.CodeFlavorTooSmall
+	CodeGroupImpossible = plan.CodeGroupImpossible
+	CodeGroupTogether   = plan.CodeGroupTogether
+	CodeIOError         = plan.CodeIOError
+	CodeMigrating       = plan.CodeMigrating
+	CodeHeld            = plan.CodeHeld
+	CodeBackingUp       = plan.CodeBackingUp
+	CodeMissing         = plan.CodeMissing
+	CodeSmallerDisk     = plan.CodeSmallerDisk
+	CodeFirstBoot       = plan.CodeFirstBoot
+	CodePoolShared      = plan.CodePoolShared
+	CodeOtherStack      = plan.CodeOtherStack
+	CodeEmptyFleet      = plan.CodeEmptyFleet
+	CodeNotInTrash      = plan.CodeNotInTrash
+	CodeNotInSpec       = plan.CodeNotInSpec
+	CodeNoImage         = plan.CodeNoImage
+	CodeInSpec          = plan.CodeInSpec
+	CodeHoldsSnapshots  = plan.CodeHoldsSnapshots
+	CodeVolume          = plan.CodeVolume
+	CodeImageNewer      = plan.CodeImageNewer
+	CodeImageUnknown    = plan.CodeImageUnknown
+	CodeProperties      = plan.CodeProperties
+	CodeForeignGuests   = plan.CodeForeignGuests
+	CodeNetworkMissing  = plan.CodeNetworkMissing
+	CodeOutsideCIDR     = plan.CodeOutsideCIDR
+	CodeNextStart       = plan.CodeNextStart
+	CodePoolIdle        = plan.CodePoolIdle
+	CodeUnapplied       = plan.CodeUnapplied
+	CodeNoInstance      = plan.CodeNoInstance
+)

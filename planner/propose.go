@@ -1,0 +1,109 @@
+package planner
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/identity"
+	"github.com/novaplan/novaplan/planner/internal/target"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Propose returns st as if proposed were approved. Compute previews that state, and the leader computes it again before
+// it commits. The spec to approve is Desired.Spec of the result rather than proposed, because it includes the effect of
+// the options and the implied moves.
+func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
+	st = withRenumberedHosts(st, proposed, o)
+	base := st.Desired
+	if base == nil {
+		base = state.NewDesired(&spec.Spec{})
+	}
+	var ambiguous map[spec.Address]string
+	switch {
+	case o.Destroy:
+		proposed = target.Destroy(base.Spec, o.Target, o.Exclude)
+	case len(o.Target) > 0 || len(o.Exclude) > 0:
+		proposed = identity.MarkMoves(st, base.Spec, identity.WithImpliedMoves(st, base.Spec, proposed))
+		expand := identity.ShuffleExpander(st, base.Spec, proposed)
+		proposed = target.Select(base.Spec, proposed, expand(o.Target), expand(o.Exclude))
+	case onlyRebuilds(o.Asks):
+		if ambiguous = identity.AmbiguousRebuilds(st, base.Spec, proposed, o.Asks); len(ambiguous) > 0 {
+			proposed = base.Spec
+		} else {
+			proposed = target.Rebuild(base.Spec, proposed, o.Asks)
+		}
+	}
+	proposed = identity.WithShuffles(st, base.Spec,
+		identity.WithImpliedMoves(st, base.Spec, canonicalize(st, proposed)))
+	proposed = withKnownDigests(st, withIgnoredChanges(st, proposed))
+	st = st.Propose(proposed)
+	st.Desired.Base, st.Desired.Unclear = identity.RenameBase(base, st.Desired), ambiguous
+	return st
+}
+
+// onlyRebuilds reports whether there are one-off commands and all of them are rebuilds.
+func onlyRebuilds(asks []Ask) bool {
+	return len(asks) > 0 && !slices.ContainsFunc(asks, func(a Ask) bool { return a.Action != AskRebuild })
+}
+
+// withRenumberedHosts returns st with the hosts of lists at the addresses that the proposal gives them. A destroy or
+// rebuild does not take hosts from the proposal.
+func withRenumberedHosts(st state.State, proposed *spec.Spec, o Options) state.State {
+	if o.Destroy || onlyRebuilds(o.Asks) {
+		return st
+	}
+	return st.HostsAs(proposed)
+}
+
+// canonicalize returns the proposal in canonical spelling. Pool paths keep the spelling of the record, which names
+// files by them.
+func canonicalize(st state.State, proposed *spec.Spec) *spec.Spec {
+	s := proposed.Canonical()
+	for i := range s.Pools {
+		if path := st.PoolPath(s.Pools[i].Path); path != s.Pools[i].Path {
+			s.Pools = slices.Clone(s.Pools)
+			s.Pools[i].Path = path
+		}
+	}
+	return s
+}
+
+// withKnownDigests fills in the image digests that the record knows and the proposal lacks. A colleague's checkout may
+// not have the image file, and a URL without a checksum stands for the content that was first fetched from it.
+func withKnownDigests(st state.State, proposed *spec.Spec) *spec.Spec {
+	lacks := func(i spec.Image) bool { return i.Content() == "" || spec.IsURL(i.Location) && i.Checksum == "" }
+	if !slices.ContainsFunc(proposed.Images, lacks) {
+		return proposed
+	}
+	known := st.KnownContents()
+	with := *proposed
+	with.Images = slices.Clone(proposed.Images)
+	for i := range with.Images {
+		if image := &with.Images[i]; lacks(*image) {
+			image.Digest = cmp.Or(known.Of(image), image.Digest)
+		}
+	}
+	return &with
+}
+
+// TargetSpec returns base with only the targeted addresses taken from proposed, together with the blocks that they
+// refer to and base lacks. A block that needs an excluded one is excluded too, and the rest of base keeps the blocks
+// that it refers to. A renamed block can be selected by either address. The result is in the order of proposed,
+// followed by the blocks that only base has.
+func TargetSpec(base, proposed *spec.Spec, targets, exclude []spec.Address) *spec.Spec {
+	return target.Select(base, proposed, targets, exclude)
+}
+
+// DestroySpec returns base without the targeted instances, volumes and snapshots. Without targets and exclusions it
+// also drops the hosts, which are released once nothing of ours is left on them.
+func DestroySpec(base *spec.Spec, targets, exclude []spec.Address) *spec.Spec {
+	return target.Destroy(base, targets, exclude)
+}
+
+// RebuildSpec returns base with the image and the config drive data of the asked instances taken from proposed. Locks
+// and prevent_destroy in proposed apply too; its other edits are left for the next plan. An asked instance that
+// proposed lacks is left out, which blocks the plan.
+func RebuildSpec(base, proposed *spec.Spec, asks []Ask) *spec.Spec {
+	return target.Rebuild(base, proposed, asks)
+}
