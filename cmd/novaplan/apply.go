@@ -72,7 +72,7 @@ func runApply(c *cli.Context, cmd *cobra.Command, path string, flags *apply.Opti
 	return apply.Folder(cmd.Context(), c, path, flags, command)
 }
 
-// isFile tells a saved plan from a folder.
+// isFile reports whether path is a regular file, and so a saved plan rather than a folder.
 func isFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.Mode().IsRegular()
@@ -90,7 +90,7 @@ func checkSavedPlanFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// runRecorded plans and applies a spec that the record has.
+// runRecorded checks the flags, and applies a spec that the record holds.
 func runRecorded(
 	c *cli.Context, cmd *cobra.Command, dir string, from wire.From, flags *apply.Options, command string,
 ) error {

@@ -62,8 +62,8 @@ func listPending(ctx context.Context, c *cli.Context, at connect.Location) error
 	}
 	for _, p := range waiting.Plans {
 		fmt.Fprintf(c.Out, "%s  %s  %s\n", p.ID, p.At.Local().Format(render.TimeFormat), render.Printable(p.Summary))
-		for _, why := range p.Why {
-			fmt.Fprintf(c.Out, "    %s\n", render.Printable(why))
+		for _, reason := range p.Why {
+			fmt.Fprintf(c.Out, "    %s\n", render.Printable(reason))
 		}
 		if p.From != "" {
 			fmt.Fprintf(c.Out, "    from %s %s\n",

@@ -24,12 +24,12 @@ func parseRevision(cmd *cobra.Command, text string) (uint64, error) {
 	return n, nil
 }
 
-// parseInstanceAddress checks an address before anything is loaded. What shells leave of quotes is understood.
+// parseInstanceAddress parses an instance address, restoring quotes that the shell has removed.
 func parseInstanceAddress(cmd *cobra.Command, text string) (string, error) {
 	return parseAddress(cmd, text, "instance")
 }
 
-// parseAddress reads the address of something of one of these kinds.
+// parseAddress parses an address of one of the given kinds.
 func parseAddress(cmd *cobra.Command, text string, kinds ...string) (string, error) {
 	a, err := spec.ParseAddress(cli.RequoteKey(text))
 	if err != nil {
@@ -45,7 +45,8 @@ func parseAddress(cmd *cobra.Command, text string, kinds ...string) (string, err
 	return string(a), nil
 }
 
-// cutAddressArg takes the address of an instance or host off the arguments; "" when they begin with none.
+// cutAddressArg removes a leading instance or host address from args. The address is empty if args does not start with
+// one.
 func cutAddressArg(cmd *cobra.Command, args []string) (spec.Address, []string, error) {
 	if len(args) == 0 || !strings.HasPrefix(args[0], "instance.") && !strings.HasPrefix(args[0], "instance[") &&
 		!strings.HasPrefix(args[0], "host.") && !strings.HasPrefix(args[0], "host[") {
@@ -62,7 +63,7 @@ func cutAddressArg(cmd *cobra.Command, args []string) (spec.Address, []string, e
 	return a, args[1:], nil
 }
 
-// suggestAddress adds to a "not found" what may have been meant.
+// suggestAddress adds the most similar instance address to a "not found" error.
 func suggestAddress(err error, address string, s *spec.Spec) error {
 	e := new(wire.Error)
 	if !errors.As(err, &e) || e.Code != api.CodeNotFound {
@@ -76,7 +77,7 @@ func suggestAddress(err error, address string, s *spec.Spec) error {
 			d = 1
 		}
 		if d == 0 {
-			return err // it is there; something else about it isn't
+			return err // The instance exists, so the error is about something else.
 		}
 		if d < least {
 			best, least = string(*a), d

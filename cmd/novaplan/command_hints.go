@@ -23,8 +23,7 @@ func unknownCommand(cmd *cobra.Command, name string) error {
 	return cli.UsageError(cmd, text)
 }
 
-// commandHint says how novaplan does what a command of Terraform, Nova or virsh does; "" when name is
-// none of those.
+// commandHint explains novaplan's equivalent of a Terraform, Nova or virsh command. It returns "" for other names.
 func commandHint(name string) string {
 	switch name {
 	case "init", "get", "providers":
@@ -64,7 +63,7 @@ func commandHint(name string) string {
 	return ""
 }
 
-// flagSynonym names our flag for one that others call differently, without dashes.
+// flagSynonym returns novaplan's name for a flag of other tools, without dashes, or "".
 func flagSynonym(name string) string {
 	switch name {
 	case "y", "yes", "force", "assume-yes", "autoapprove":
@@ -77,7 +76,7 @@ func flagSynonym(name string) string {
 	return ""
 }
 
-// suggestFlag adds "did you mean" to an unknown flag, and says it with one dash.
+// suggestFlag turns a flag error into a usage error, and suggests a similar flag for an unknown one.
 func suggestFlag(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError
 	if !errors.As(err, &unknown) {
@@ -103,7 +102,7 @@ func suggestFlag(cmd *cobra.Command, err error) error {
 	return cli.UsageError(cmd, text)
 }
 
-// describeFlagError says what is wrong with a flag's value in our words.
+// describeFlagError describes a missing or invalid flag value.
 func describeFlagError(err error) string {
 	var value *pflag.InvalidValueError
 	var missing *pflag.ValueRequiredError

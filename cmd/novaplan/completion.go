@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-// shells are those that a completion script can be written for.
+// shells lists the shells that have a completion script.
 var shells = []string{"bash", "zsh", "fish", "powershell"}
 
 func newCompletion(c *cli.Context) *cobra.Command {

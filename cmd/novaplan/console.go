@@ -89,12 +89,12 @@ func runConsole(ctx context.Context, c *cli.Context, address, dir string, flags 
 	return console.Attach(c, address, port)
 }
 
-// warnUnusedConsoleFlags names flags that have no effect together with the others.
+// warnUnusedConsoleFlags warns about flags that have no effect in this combination.
 func warnUnusedConsoleFlags(c *cli.Context, cmd *cobra.Command, flags *consoleFlags) {
 	for _, f := range []struct {
-		name  string
-		works bool
-		why   string
+		name   string
+		works  bool
+		reason string
 	}{
 		{"listen", flags.vnc, "is about viewers of the display: add -vnc"},
 		{"for", flags.log, "says how long to listen: add -log"},
@@ -103,7 +103,7 @@ func warnUnusedConsoleFlags(c *cli.Context, cmd *cobra.Command, flags *consoleFl
 		{"back", !flags.vnc, "is about the serial port, not about the display"},
 	} {
 		if !f.works && cmd.Flags().Changed(f.name) {
-			c.Warnf("-%s has no effect here: it %s", f.name, f.why)
+			c.Warnf("-%s has no effect here: it %s", f.name, f.reason)
 		}
 	}
 }

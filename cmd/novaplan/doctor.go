@@ -52,7 +52,7 @@ shows the command that mends it. Nothing is changed.`,
 	return cmd
 }
 
-// hostNames returns the names of the hosts by address: of the spec here, else of the one in force.
+// hostNames maps host addresses to names, from the local spec or else from the spec in force.
 func hostNames(ctx context.Context, p *planning.Proposal) (map[string]string, error) {
 	names := map[string]string{}
 	for i := range p.Spec.Hosts {

@@ -22,7 +22,7 @@ import (
 // eventFlags are the flags of events.
 type eventFlags struct {
 	follow, progress, json bool
-	after                  int64 // -1: not said
+	after                  int64 // -1 if not given
 	limit                  int
 }
 
@@ -45,7 +45,7 @@ Each event has a number. With -after it goes on where somebody stopped, without 
 			if flags.limit < 0 {
 				return cli.UsageError(cmd, fmt.Sprintf("-limit %d: want 0 or more", flags.limit))
 			}
-			about, args, err := cutAddressArg(cmd, args)
+			filter, args, err := cutAddressArg(cmd, args)
 			if err != nil {
 				return err
 			}
@@ -54,7 +54,7 @@ Each event has a number. With -after it goes on where somebody stopped, without 
 				return err
 			}
 			defer s.Close()
-			return runEvents(cmd.Context(), c, s, about, &flags)
+			return runEvents(cmd.Context(), c, s, filter, &flags)
 		},
 	}
 	addSimulationFlag(cmd.Flags(), &simulate)
@@ -67,8 +67,8 @@ Each event has a number. With -after it goes on where somebody stopped, without 
 	return cmd
 }
 
-// runEvents shows what is kept, and on request what comes after that.
-func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, about spec.Address, flags *eventFlags) error {
+// runEvents prints the recorded events and, if asked, follows new ones.
+func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, filter spec.Address, flags *eventFlags) error {
 	follow := flags.follow || flags.progress
 	if follow && s.Local != nil {
 		return &wire.Error{
@@ -81,7 +81,7 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, about sp
 		return err
 	}
 	lines := &eventPrinter{
-		out: c.Out, json: flags.json, address: about, approvals: attributeEvents(h.Events),
+		out: c.Out, json: flags.json, address: filter, approvals: attributeEvents(h.Events),
 		lastStep: map[string]string{},
 	}
 	newest := h.Newest
@@ -91,7 +91,7 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, about sp
 	err = s.Events(ctx, newest, flags.progress, lines.printNew, lines.printStep)
 	switch {
 	case ctx.Err() != nil:
-		return nil // that is how it ends
+		return nil // Ctrl-C is the normal way to stop.
 	case !s.Remote &&
 		(errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || platform.IsErrno(err, syscall.ECONNRESET)):
 		c.Notef("The novaplan that worked here has ended.")
@@ -100,7 +100,7 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, about sp
 	return err
 }
 
-// showPastEvents shows the events that were asked for, of those that the record keeps.
+// showPastEvents prints the recorded events that the flags select.
 func showPastEvents(c *cli.Context, h *wire.History, lines *eventPrinter, flags *eventFlags) error {
 	if flags.after >= 0 {
 		if err := api.Resumable(uint64(flags.after), h.Oldest, h.Newest); err != nil {
@@ -130,43 +130,43 @@ type eventPrinter struct {
 	json      bool
 	address   spec.Address
 	approvals approvals
-	lastStep  map[string]string // last of each operation that is under way
+	lastStep  map[string]string // the last text printed for each running operation
 }
 
-// printNew takes in what just happened.
-func (l *eventPrinter) printNew(e wire.HistoryEvent) error {
-	l.approvals.attribute(&e)
-	if !matchesAddress(e.Address, l.address) {
+// printNew prints a live event if it matches the address.
+func (p *eventPrinter) printNew(e wire.HistoryEvent) error {
+	p.approvals.attribute(&e)
+	if !matchesAddress(e.Address, p.address) {
 		return nil
 	}
-	return l.print(&e)
+	return p.print(&e)
 }
 
-func (l *eventPrinter) print(e *wire.HistoryEvent) error {
-	if l.json {
-		return render.WriteJSONLine(l.out, e)
+func (p *eventPrinter) print(e *wire.HistoryEvent) error {
+	if p.json {
+		return render.WriteJSONLine(p.out, e)
 	}
 	by := ""
 	if e.By != "" {
 		by = "  by " + render.Printable(e.By)
 	}
-	_, err := fmt.Fprintf(l.out, "%d  %s  %s  %s%s\n", e.Seq, e.At.Local().Format(render.TimeFormat), e.Kind,
+	_, err := fmt.Fprintf(p.out, "%d  %s  %s  %s%s\n", e.Seq, e.At.Local().Format(render.TimeFormat), e.Kind,
 		eventText(e), by)
 	return err
 }
 
-// printStep says how far an operation is, when that is something new.
-func (l *eventPrinter) printStep(e wire.Event) error {
+// printStep prints the progress of an operation if it has changed.
+func (p *eventPrinter) printStep(e wire.Event) error {
 	o := e.Operation
 	switch {
-	case o != nil && !matchesAddress(o.Instance, l.address):
+	case o != nil && !matchesAddress(o.Instance, p.address):
 		return nil
-	case l.json:
-		return render.WriteJSONLine(l.out, e)
+	case p.json:
+		return render.WriteJSONLine(p.out, e)
 	case o == nil:
 		return nil
-	case e.Step == "": // it has ended, and the history says so
-		delete(l.lastStep, o.ID)
+	case e.Step == "": // The operation has ended, which a history event reports.
+		delete(p.lastStep, o.ID)
 		return nil
 	}
 	text := e.Step
@@ -176,11 +176,11 @@ func (l *eventPrinter) printStep(e wire.Event) error {
 	if e.Message != "" {
 		text += ": " + render.Printable(e.Message)
 	}
-	if l.lastStep[o.ID] == text {
+	if p.lastStep[o.ID] == text {
 		return nil
 	}
-	l.lastStep[o.ID] = text
-	_, err := fmt.Fprintf(l.out, "-  %s  progress  %s: %s\n",
+	p.lastStep[o.ID] = text
+	_, err := fmt.Fprintf(p.out, "-  %s  progress  %s: %s\n",
 		e.At.Local().Format(render.TimeFormat), progress.Labels{}.Subject(o), text)
 	return err
 }

@@ -24,12 +24,12 @@ func addLoaderFlags(cmd *cobra.Command, f *specdir.Loader) {
 		"memory for evaluating the spec, in MiB")
 	cmd.Flags().IntVar(&f.Limits.CPUSeconds, "max-cpu", specdir.DefaultLimits.CPUSeconds,
 		"processor time for evaluating the spec, in seconds")
-	for _, name := range limitFlags { // few folders need them, and the message about a limit names them
+	for _, name := range limitFlags { // They are rarely needed, and the error about a limit names them.
 		cmd.Flags().Lookup(name).Hidden = true
 	}
 }
 
-// limitFlags raise the limits of evaluationLimits.
+// limitFlags are the flags that set specdir.Limits.
 var limitFlags = []string{"max-memory", "max-cpu"}
 
 // addSourceFlags adds the flags of commands that evaluate a spec and contact its hosts.
@@ -57,14 +57,14 @@ func addOutputFlags(cmd *cobra.Command, f *planning.Options) {
 	cmd.Flags().BoolVar(&f.JSON, "json", false, "as JSON on standard output, see docs/plan-schema.md")
 }
 
-// check finds mistakes in the flags before anything is loaded.
+// checkPlanFlags validates the flags and normalizes their addresses, before anything is loaded.
 func checkPlanFlags(cmd *cobra.Command, f *planning.Options) error {
 	if f.Format != "text" && f.Format != "wide" {
 		return cli.UsageError(cmd, fmt.Sprintf("-o %s: want text or wide", f.Format))
 	}
 	for _, list := range [][]string{f.Target, f.Exclude} {
 		for i, a := range list {
-			whole := strings.TrimSuffix(a, "[*]") // as plans write all of a block
+			whole := strings.TrimSuffix(a, "[*]") // Plans print a whole block this way.
 			address, err := spec.ParseAddress(cli.RequoteKey(whole))
 			if err != nil {
 				return cli.UsageError(cmd, err.Error())
@@ -94,7 +94,7 @@ func addApprovalFlags(cmd *cobra.Command, f *apply.Options) {
 	cmd.Flags().StringVar(&f.Message, "message", "", "why, for the history")
 }
 
-// addRecordedFlags adds the flags of apply that make sense without a spec.
+// addRecordedFlags adds the flags of apply that need no spec.
 func addRecordedFlags(cmd *cobra.Command, f *apply.Options) {
 	addSimulationFlag(cmd.Flags(), &f.Simulate)
 	cmd.Flags().BoolVar(&f.AllowPartial, "allow-partial", false,

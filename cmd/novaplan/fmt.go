@@ -77,7 +77,7 @@ func formatStream(c *cli.Context, f formatFlags) error {
 	out, diags := lang.Format(name, src)
 	shown := src
 	if text, _, err := textfile.Decode(src); err == nil {
-		shown = text // what the places are in
+		shown = text // The positions in diagnostics refer to the decoded text.
 	}
 	if err := c.PrintDiagnostics(&lang.Folder{Files: map[string]*hcl.File{name: {Bytes: shown}}}, diags); err != nil {
 		return err

@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-// addHelp adds the command help, which says when it has nothing on what was asked for.
+// addHelp adds the help command, and makes it fail for unknown topics.
 func addHelp(root *cobra.Command) {
 	root.InitDefaultHelpCmd()
 	help, _, err := root.Find([]string{"help"})
@@ -10,7 +10,7 @@ func addHelp(root *cobra.Command) {
 		return
 	}
 	help.Args = func(_ *cobra.Command, args []string) error {
-		if about, _, err := root.Find(args); len(args) > 0 && (err != nil || about == root) {
+		if topic, _, err := root.Find(args); len(args) > 0 && (err != nil || topic == root) {
 			return unknownCommand(root, args[0])
 		}
 		return nil

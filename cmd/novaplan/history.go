@@ -37,7 +37,7 @@ func newHistory(c *cli.Context) *cobra.Command {
 			if limit < 1 {
 				return cli.UsageError(cmd, fmt.Sprintf("-limit %d: want 1 or more", limit))
 			}
-			about, args, err := cutAddressArg(cmd, args)
+			filter, args, err := cutAddressArg(cmd, args)
 			if err != nil {
 				return err
 			}
@@ -46,16 +46,16 @@ func newHistory(c *cli.Context) *cobra.Command {
 				return err
 			}
 			defer s.Close()
-			if all || about != "" {
-				h, err := s.History(cmd.Context(), allEvents) // who approved something may have done so long before
+			if all || filter != "" {
+				h, err := s.History(cmd.Context(), allEvents) // An approval may be much older than its events.
 				if err != nil {
 					return err
 				}
 				attributeEvents(h.Events)
-				h.Events = filterEvents(h, about)
+				h.Events = filterEvents(h, filter)
 				h.Events = h.Events[max(0, len(h.Events)-limit):]
 				if len(h.Events) == 0 {
-					c.Notef("Nothing is known to have happened to %s.", about)
+					c.Notef("Nothing is known to have happened to %s.", filter)
 				}
 				if asJSON {
 					return render.WriteJSON(c.Out, h)
@@ -115,18 +115,18 @@ func eventText(e *wire.HistoryEvent) string {
 	return render.Printable(e.Message)
 }
 
-// allEvents is as many as the record keeps.
+// allEvents is a limit large enough for every event that the record keeps.
 const allEvents = 10_000
 
-// matchesAddress reports whether an address is the one that was asked for, or of its block. "" asks for all.
-func matchesAddress(address string, about spec.Address) bool {
-	return about == "" || address == string(about) || spec.Address(address).Block() == about
+// matchesAddress reports whether address equals filter or belongs to its block. An empty filter matches everything.
+func matchesAddress(address string, filter spec.Address) bool {
+	return filter == "" || address == string(filter) || spec.Address(address).Block() == filter
 }
 
-// approvals are the events by which somebody approved something, by request.
+// approvals maps a request ID to the event that names its approver.
 type approvals map[string]wire.HistoryEvent
 
-// attribute fills in who approved what an event came from, where it doesn't say it itself.
+// attribute fills in the approver of an event that lacks one, from an earlier event of the same request.
 func (a approvals) attribute(e *wire.HistoryEvent) {
 	if e.Request != "" && e.By != "" {
 		a[e.Request] = *e
@@ -136,7 +136,7 @@ func (a approvals) attribute(e *wire.HistoryEvent) {
 	}
 }
 
-// attributeEvents signs all of them. It returns who approved what, for those that follow.
+// attributeEvents fills in the approvers of all events, and returns them for use with later events.
 func attributeEvents(events []wire.HistoryEvent) approvals {
 	by := approvals{}
 	for i := range events {
@@ -145,15 +145,15 @@ func attributeEvents(events []wire.HistoryEvent) approvals {
 	return by
 }
 
-// pastAddress is an address that something had until it was renamed; without a time it has it still.
+// pastAddress is an address that an object had until a rename. A zero time marks the current address.
 type pastAddress struct {
 	address spec.Address
 	until   time.Time
 }
 
-// addressHistory returns the address that was asked for, and those that it had before.
-func addressHistory(about spec.Address, renames []wire.Rename) []pastAddress {
-	names := []pastAddress{{address: about}}
+// addressHistory returns an address followed by the addresses that the object had earlier.
+func addressHistory(filter spec.Address, renames []wire.Rename) []pastAddress {
+	names := []pastAddress{{address: filter}}
 	for _, r := range slices.Backward(renames) {
 		rename := state.Rename{From: spec.Address(r.From), To: spec.Address(r.To)}
 		for _, now := range names {
@@ -165,9 +165,9 @@ func addressHistory(about spec.Address, renames []wire.Rename) []pastAddress {
 	return names
 }
 
-// filterEvents keeps the events about an address, and about what it was called before.
-func filterEvents(h *wire.History, about spec.Address) []wire.HistoryEvent {
-	names := addressHistory(about, h.Renames)
+// filterEvents returns the events about an address, including those from before its renames.
+func filterEvents(h *wire.History, filter spec.Address) []wire.HistoryEvent {
+	names := addressHistory(filter, h.Renames)
 	return slices.DeleteFunc(h.Events, func(e wire.HistoryEvent) bool {
 		return !slices.ContainsFunc(names, func(n pastAddress) bool {
 			return matchesAddress(e.Address, n.address) && (n.until.IsZero() || !e.At.After(n.until))

@@ -44,7 +44,7 @@ func realMain() int {
 		&cli.Context{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()})
 }
 
-// run carries out one command line and returns the exit code. No panic leaves it.
+// run executes one command line and returns the exit code. It recovers from panics.
 func run(ctx context.Context, args []string, c *cli.Context) (code int) {
 	c.Out, c.Err = escape.NewWriter(c.Out), escape.NewWriter(c.Err)
 	defer func() {
@@ -80,7 +80,7 @@ func exitCode(ctx context.Context, c *cli.Context, err error) int {
 	return cli.ExitFailure
 }
 
-// reportPanic says that novaplan itself failed and keeps the stack in a file instead of on the terminal.
+// reportPanic reports a panic as a bug, and writes the stack to a file instead of the terminal.
 func reportPanic(c *cli.Context, value any, stack []byte) int {
 	fmt.Fprintf(c.Err, "Error: this is a bug of novaplan %s: %v\n", version, value)
 	path := filepath.Join(os.TempDir(), fmt.Sprintf("novaplan-bug-%d.txt", os.Getpid()))

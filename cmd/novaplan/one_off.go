@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-// newOneOff makes a command that asks for what happens to instances once: no spec says it, and the history keeps it.
-// fill completes each ask.
+// newOneOff returns a command for a one-off event: an action on instances that is in the history but in no spec. fill
+// adds the command's own flags to each ask.
 func newOneOff(c *cli.Context, use, short string, fill func(*wire.Ask)) *cobra.Command {
 	var flags apply.Options
 	name, _, _ := strings.Cut(use, " ")

@@ -40,11 +40,11 @@ func newPlan(c *cli.Context) *cobra.Command {
 				return err
 			}
 			defer tuning.LimitGarbage(tuning.PlanGarbage)()
-			use := secrets.ForPreview
+			purpose := secrets.ForPreview
 			if out != "" {
-				use = secrets.ForApply
+				purpose = secrets.ForApply
 			}
-			p, err := planning.Plan(cmd.Context(), c, cli.DirArg(args), &flags, use)
+			p, err := planning.Plan(cmd.Context(), c, cli.DirArg(args), &flags, purpose)
 			if err != nil {
 				return err
 			}

@@ -58,9 +58,9 @@ func newRoot(c *cli.Context) *cobra.Command {
 	root.PersistentFlags().StringVar(&c.Addr, "addr", "",
 		"`ADDRESS` of a server, https://HOST:PORT or the path of a socket; several after commas (also NOVAPLAN_ADDR)")
 	root.PersistentFlags().BoolVar(&c.NoColor, "no-color", false, "no colours (also NO_COLOR, TERM=dumb)")
-	root.CompletionOptions.DisableDefaultCmd = true // ours is completion.go
+	root.CompletionOptions.DisableDefaultCmd = true // See completion.go.
 	addCommands(root, c)
-	root.Version = version // -version, as Terraform's users write it
+	root.Version = version // This adds -version, as in Terraform.
 	root.SetVersionTemplate("novaplan {{.Version}}\n")
 	return root
 }

@@ -47,7 +47,7 @@ func newServer(c *cli.Context) *cobra.Command {
 				return err
 			}
 			tuning.ForServer()
-			if conf.Expect != 1 || len(conf.RetryJoin) > 0 || conf.TLS != nil { // it may have followers
+			if conf.Expect != 1 || len(conf.RetryJoin) > 0 || conf.TLS != nil { // The server may have followers.
 				tuning.KeepSpareThreads()
 			}
 			return server.Run(cmd.Context(), c, conf, file, restore)

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// newSnapshot asks for images of root disks, lists them, and gives them up.
+// newSnapshot returns the command that creates, lists and discards snapshots.
 func newSnapshot(c *cli.Context) *cobra.Command {
 	var name string
 	var list, discard bool

@@ -63,7 +63,7 @@ in force counts. When none of its members leads, one of them tells what it knows
 	return cmd
 }
 
-// fetchStatus asks what is there, beside what the folder wants.
+// fetchStatus returns the status of the fleet, compared with the spec in dir.
 func fetchStatus(ctx context.Context, c *cli.Context, dir string, flags *planning.Source) (*wire.Status, error) {
 	p, err := planning.OpenWithRequest(ctx, c, dir, flags, "status")
 	if err != nil {
@@ -73,14 +73,13 @@ func fetchStatus(ctx context.Context, c *cli.Context, dir string, flags *plannin
 	return p.Session.Status(ctx, wire.StatusRequest{Spec: p.Request.Spec})
 }
 
-// showAppliedStatus shows what is there by the spec in force, because the folder's was refused: what is wrong with it
-// was said.
+// showAppliedStatus shows the status for the spec in force, after the mistakes in the folder's spec were printed.
 func showAppliedStatus(
 	ctx context.Context, c *cli.Context, at connect.Location, format string, refused cli.ExitCode,
 ) error {
 	session, err := connect.OpenExisting(ctx, at)
 	if err != nil {
-		return refused // there is none
+		return refused // There is no record to fall back on.
 	}
 	defer session.Close()
 	s, err := session.Status(ctx, wire.StatusRequest{})

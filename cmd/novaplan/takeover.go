@@ -79,7 +79,7 @@ Make sure that no other novaplan works on these hosts: it would be locked out.`,
 	return cmd
 }
 
-// confirmTakeover says what a takeover may do harm to, and asks.
+// confirmTakeover states the risks of a takeover and asks for approval.
 func confirmTakeover(ctx context.Context, c *cli.Context, s *spec.Spec, gone []string) error {
 	names := make([]string, len(s.Hosts))
 	for i := range s.Hosts {
@@ -93,7 +93,7 @@ func confirmTakeover(ctx context.Context, c *cli.Context, s *spec.Spec, gone []s
 		render.Count(len(names), "host"), strings.Join(names, " "), s.Fleet)
 }
 
-// hostAddresses returns the addresses of hosts by name. One that left the spec is named by its address.
+// hostAddresses resolves host names to addresses. A host that is no longer in the spec must be given by its address.
 func hostAddresses(s *spec.Spec, names []string) ([]string, error) {
 	var addresses []string
 	for _, name := range names {

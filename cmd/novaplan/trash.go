@@ -78,8 +78,8 @@ What something still stands on is kept. What is on a host that doesn't answer is
 		Args: cli.MaxArgs(1, "an address or a name"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			chosen := len(args)
-			for _, said := range []bool{all, *host != ""} {
-				if said {
+			for _, given := range []bool{all, *host != ""} {
+				if given {
 					chosen++
 				}
 			}
@@ -101,23 +101,23 @@ What something still stands on is kept. What is on a host that doesn't answer is
 	return cmd
 }
 
-// trashSelector says what of the trash is meant; nothing: all.
+// trashSelector selects entries of the trash by name or address, or by host. The zero value selects all.
 type trashSelector struct{ name, host string }
 
-// match returns the things that are meant, and the name that has to be typed for them.
-func (w trashSelector) match(fleet string, all []wire.Waste) ([]wire.Waste, string) {
-	if w.name == "" && w.host == "" {
+// match returns the selected entries, and the name that the user must type to purge them.
+func (s trashSelector) match(fleet string, all []wire.Waste) ([]wire.Waste, string) {
+	if s.name == "" && s.host == "" {
 		return all, fleet
 	}
-	name, address := "", cli.RequoteKey(strings.TrimSuffix(w.name, "[*]"))
+	name, address := "", cli.RequoteKey(strings.TrimSuffix(s.name, "[*]"))
 	some := slices.DeleteFunc(slices.Clone(all), func(one wire.Waste) bool {
 		switch {
-		case w.host != "":
-			if !isOnHost(&one, w.host) {
+		case s.host != "":
+			if !isOnHost(&one, s.host) {
 				return true
 			}
 			name = one.HostName
-		case one.Name == w.name, one.ID == w.name, one.Address == address:
+		case one.Name == s.name, one.ID == s.name, one.Address == address:
 			name = one.Address
 		case string(spec.Address(one.Address).Block()) == address:
 			name = address
@@ -143,26 +143,26 @@ func isOnHost(w *wire.Waste, host string) bool {
 	return w.HostName == host || w.Host == cli.RequoteKey(host)
 }
 
-// runPurge deletes what is meant, once its name was typed.
+// runPurge lists the selected entries, asks for their name and deletes them.
 func runPurge(ctx context.Context, c *cli.Context, s *connect.Session, w trashSelector, confirmed string) error {
 	list, err := s.Trash(ctx)
 	if err != nil {
 		return err
 	}
-	going, name := w.match(s.Peer.Fleet, list.Trash)
-	if len(going) == 0 {
+	entries, name := w.match(s.Peer.Fleet, list.Trash)
+	if len(entries) == 0 {
 		c.Notef("The trash has nothing of that. novaplan trash lists what it has.")
 		if w == (trashSelector{}) {
 			return nil
 		}
 		return cli.ExitCode(cli.ExitFailure)
 	}
-	if err := render.Trash(c.Out, &wire.Wastes{Trash: going}); err != nil {
+	if err := render.Trash(c.Out, &wire.Wastes{Trash: entries}); err != nil {
 		return err
 	}
 	if err := c.ConfirmName(ctx, name, confirmed, fmt.Sprintf("%s deleted now. Nothing brings that back.",
-		render.CountOf(len(going), "thing is", "things are"))); err != nil {
+		render.CountOf(len(entries), "thing is", "things are"))); err != nil {
 		return err
 	}
-	return apply.PurgeTrash(ctx, c, s, going, name)
+	return apply.PurgeTrash(ctx, c, s, entries, name)
 }

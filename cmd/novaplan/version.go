@@ -40,17 +40,16 @@ func newVersion(c *cli.Context) *cobra.Command {
 	return cmd
 }
 
-// nextRelease is the release that this source is on the way to. Raise it after each one.
+// nextRelease is the version of the upcoming release. Raise it after each release.
 const nextRelease = "0.1.0"
 
-// release is the version that required_version is compared with. A build between releases counts as the one that it is
-// on the way to, as what that brings may be in it already.
+// release returns the version that required_version is compared with. A development build counts as the next release,
+// whose features it may already have.
 func release() string { return releaseOf(buildVersion(version, debug.ReadBuildInfo)) }
 
-// buildVersion is the version that the linker was told, or that of the module when it was told none, as with go
-// install.
+// buildVersion returns the version set by the linker, or else the module's version, as with go install.
 func buildVersion(linked string, read func() (*debug.BuildInfo, bool)) string {
-	if core, _, _ := strings.Cut(linked, "-"); strings.Contains(core, ".") { // else it is a commit
+	if core, _, _ := strings.Cut(linked, "-"); strings.Contains(core, ".") { // Without a dot, it is a commit hash.
 		return linked
 	}
 	if info, ok := read(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
@@ -63,7 +62,7 @@ func releaseOf(built string) string {
 	next := semver.Must(semver.NewSemver(nextRelease))
 	v, err := semver.NewSemver(built)
 	switch {
-	case err != nil || !strings.Contains(built, "."): // only a commit is known
+	case err != nil || !strings.Contains(built, "."): // Only a commit hash is known.
 		return nextRelease
 	case v.Prerelease() == "" || v.Prerelease() == "dirty":
 		return v.Core().String()

@@ -1,4 +1,6 @@
-// Package platform holds what Linux, macOS and Windows do differently: locks, renames, private files, local sockets,
-// terminals, limits of processes and the numbers of errors. Each function has one contract, and a file for each system
-// that needs its own way to keep it. Files that end in _unix.go are for both Linux and macOS.
+// Package platform hides the differences between Linux, macOS and Windows: locks, renames, private files, local
+// sockets, terminals, process limits and error numbers.
+//
+// Each function has one contract, and an implementation for each system that needs its own. Files ending in _unix.go
+// serve both Linux and macOS.
 package platform

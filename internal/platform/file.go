@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 )
 
-// FileID tells files apart that come to have the same path. It is zero where the system doesn't say.
+// FileID distinguishes files that have had the same path. It is zero if the system provides no identity.
 type FileID struct{ Device, Inode uint64 }
 
 // Rooted reports whether a path is not relative to a folder. Unlike filepath.IsAbs it holds for /srv/images on Windows

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PathOf returns where an open file is by now.
+// PathOf returns the current path of an open file.
 func PathOf(f *os.File) (string, error) {
 	path := new([unix.PathMax]byte)
 	var pin runtime.Pinner // The buffer is passed as a number, so it must not move.
@@ -18,6 +18,6 @@ func PathOf(f *os.File) (string, error) {
 	return unix.ByteSliceToString(path[:]), err
 }
 
-// Replaceable reports whether a new file could take the place of this one without a loss. That is never sure here:
-// macOS doesn't list access lists among the extended attributes.
+// Replaceable reports whether a new file could replace this one without losing metadata. It is always false, because
+// macOS does not list ACLs among the extended attributes.
 func Replaceable(string) bool { return false }

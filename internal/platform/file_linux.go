@@ -10,13 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PathOf returns where an open file is by now.
+// PathOf returns the current path of an open file.
 func PathOf(f *os.File) (string, error) { return os.Readlink(descriptorPath(f)) }
 
 func descriptorPath(f *os.File) string { return fmt.Sprintf("/proc/self/fd/%d", f.Fd()) }
 
-// Replaceable reports whether a new file, after CopyAccess, could take the place of this one without a loss: it has no
-// second name and no extended attributes, such as access lists. Security labels come from the folder.
+// Replaceable reports whether a new file, after CopyAccess, could replace this one without losing metadata: it has no
+// hard links and no extended attributes, such as ACLs. Security labels are inherited from the folder.
 func Replaceable(path string) bool {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil || st.Nlink != 1 {

@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// OpenToLook opens a file or folder for reading without waiting for a pipe's writer or standing in an editor's way.
-func OpenToLook(path string) (*os.File, error) {
+// OpenNonblocking opens a file or folder for reading, without waiting for a pipe's writer or blocking an editor.
+func OpenNonblocking(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
 }
 
@@ -22,16 +22,16 @@ func OpenMovable(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 }
 
-// Rename gives a file another name, in place of whatever had it.
+// Rename renames a file, replacing any file of the new name.
 func Rename(from, to string) error { return os.Rename(from, to) }
 
-// Swap puts the open file next in the place of the open file old, which is at path, and returns the file to append to
-// from then on. The caller uses neither of the two afterwards.
+// Swap replaces the open file old, at path, with the open file next, and returns the file to append to. The caller must
+// not use old or next afterwards.
 func Swap(old, next *os.File, path string) (*os.File, error) {
 	if err := os.Rename(next.Name(), path); err != nil {
 		return nil, err
 	}
-	_ = old.Close() // Its content doesn't count any more.
+	_ = old.Close() // Its content is obsolete.
 	return next, nil
 }
 
@@ -54,7 +54,7 @@ func FreeSpace(dir string) (int64, error) {
 // Writable reports whether this user may write to a file, or create files in a folder.
 func Writable(path string) bool { return unix.Access(path, unix.W_OK) == nil }
 
-// Identify returns the identity of the file at a path, of which info was just read.
+// Identify returns the identity of the file at path, given its current FileInfo.
 func Identify(_ string, info fs.FileInfo) FileID {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
 		return FileID{uint64(st.Dev), st.Ino}
@@ -62,7 +62,7 @@ func Identify(_ string, info fs.FileInfo) FileID {
 	return FileID{}
 }
 
-// IdentifyOpen returns the identity of an open file, whatever its name is by now.
+// IdentifyOpen returns the identity of an open file, even after a rename.
 func IdentifyOpen(f *os.File) FileID {
 	info, err := f.Stat()
 	if err != nil {
@@ -77,7 +77,7 @@ func Removed(f *os.File) bool {
 	return unix.Fstat(int(f.Fd()), &st) == nil && st.Nlink == 0
 }
 
-// ChangedAt is when the content or the attributes of a file were changed last; zero when it isn't there.
+// ChangedAt returns when a file's content or attributes last changed, or zero if it does not exist.
 func ChangedAt(path string) time.Time {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil {

@@ -36,16 +36,16 @@ func openExisting(path string, access uint32) (*os.File, error) {
 	return createFile(path, access, windows.OPEN_EXISTING, windows.FILE_FLAG_BACKUP_SEMANTICS, nil)
 }
 
-// OpenToLook opens a file or folder for reading without standing in an editor's way.
-func OpenToLook(path string) (*os.File, error) { return openExisting(path, windows.GENERIC_READ) }
+// OpenNonblocking opens a file or folder for reading, without blocking an editor.
+func OpenNonblocking(path string) (*os.File, error) { return openExisting(path, windows.GENERIC_READ) }
 
 // OpenMovable opens or creates a file for reading and writing. It can be renamed and removed while it is open.
 func OpenMovable(path string) (*os.File, error) {
 	return createFile(path, readWrite, windows.OPEN_ALWAYS, windows.FILE_ATTRIBUTE_NORMAL, nil)
 }
 
-// Rename gives a file another name, in place of whatever had it. Virus scanners and indexers hold new files open for a
-// moment, which forbids that, so it is tried for two seconds.
+// Rename renames a file, replacing any file of the new name. It retries for a few seconds, because virus scanners and
+// indexers briefly hold new files open.
 func Rename(from, to string) error {
 	for pause := time.Millisecond; ; pause *= 2 {
 		err := os.Rename(from, to)
@@ -57,8 +57,8 @@ func Rename(from, to string) error {
 	}
 }
 
-// Swap puts the open file next in the place of the open file old, which is at path, and returns the file to append to
-// from then on. The caller uses neither of the two afterwards: Windows replaces no file that is open.
+// Swap replaces the open file old, at path, with the open file next, and returns the file to append to. It closes both,
+// because Windows cannot replace an open file.
 func Swap(old, next *os.File, path string) (*os.File, error) {
 	if err := next.Close(); err != nil {
 		return nil, err
@@ -70,8 +70,8 @@ func Swap(old, next *os.File, path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDWR|os.O_APPEND, 0o600)
 }
 
-// SyncDir makes the names in a folder survive a power loss. Windows flushes only what is open for writing. Network
-// shares can't flush a folder at all, and keep its names as well as their server does.
+// SyncDir makes the names in a folder survive a power loss. Windows only flushes handles that are open for writing.
+// Network shares cannot flush a folder, so durability there depends on the server.
 func SyncDir(path string) error {
 	dir, err := openExisting(path, windows.FILE_WRITE_DATA)
 	if err != nil {
@@ -86,7 +86,7 @@ func SyncDir(path string) error {
 
 // FreeSpace returns how many bytes this user may still write to a folder.
 func FreeSpace(dir string) (int64, error) {
-	name, err := windows.UTF16PtrFromString(dir + `\`) // The name of a share must end so.
+	name, err := windows.UTF16PtrFromString(dir + `\`) // The name of a share needs the trailing backslash.
 	if err != nil {
 		return 0, err
 	}
@@ -104,7 +104,7 @@ func Writable(path string) bool {
 	return f.Close() == nil
 }
 
-// Identify returns the identity of the file at a path, of which info was just read.
+// Identify returns the identity of the file at path, given its current FileInfo.
 func Identify(path string, _ fs.FileInfo) FileID {
 	f, err := openExisting(path, windows.FILE_READ_ATTRIBUTES)
 	if err != nil {
@@ -114,7 +114,7 @@ func Identify(path string, _ fs.FileInfo) FileID {
 	return IdentifyOpen(f)
 }
 
-// IdentifyOpen returns the identity of an open file, whatever its name is by now.
+// IdentifyOpen returns the identity of an open file, even after a rename.
 func IdentifyOpen(f *os.File) FileID {
 	var info windows.ByHandleFileInformation
 	if windows.GetFileInformationByHandle(handle(f), &info) != nil {
@@ -129,7 +129,7 @@ func Removed(f *os.File) bool {
 	return err == nil && (info.DeletePending || info.NumberOfLinks == 0)
 }
 
-// ChangedAt is when the content or the attributes of a file were changed last; zero when it isn't there.
+// ChangedAt returns when a file's content or attributes last changed, or zero if it does not exist.
 func ChangedAt(path string) time.Time {
 	f, err := openExisting(path, windows.FILE_READ_ATTRIBUTES)
 	if err != nil {
@@ -143,7 +143,7 @@ func ChangedAt(path string) time.Time {
 	return time.Unix(0, info.ChangeTime.Nanoseconds())
 }
 
-// PathOf returns where an open file is by now.
+// PathOf returns the current path of an open file.
 func PathOf(f *os.File) (string, error) {
 	name := make([]uint16, windows.MAX_LONG_PATH)
 	if _, err := windows.GetFinalPathNameByHandle(handle(f), &name[0], uint32(len(name)), 0); err != nil {
@@ -152,6 +152,6 @@ func PathOf(f *os.File) (string, error) {
 	return strings.NewReplacer(`\\?\UNC\`, `\\`, `\\?\`, "").Replace(windows.UTF16ToString(name)), nil
 }
 
-// Replaceable reports whether a new file could take the place of this one without a loss. That is never sure here: a
-// file may have further streams, and an owner that we can't give to another.
+// Replaceable reports whether a new file could replace this one without losing metadata. It is always false, because a
+// file may have alternate streams and an owner that cannot be copied.
 func Replaceable(string) bool { return false }

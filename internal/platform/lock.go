@@ -5,12 +5,12 @@ import (
 	"os"
 )
 
-// ErrLocked says that somebody else holds the lock of a file.
+// ErrLocked means that the file is already locked.
 var ErrLocked = errors.New("the file is locked")
 
-// TryLock takes the lock of a file for the caller alone, or returns ErrLocked. The lock keeps nobody from reading or
-// writing, and ends when the file is closed or the process ends.
+// TryLock takes an exclusive advisory lock on a file, or returns ErrLocked. The lock is released when the file is
+// closed or the process ends.
 func TryLock(f *os.File) error { return tryLock(f, lockExclusive) }
 
-// TryLockShared is TryLock for a lock that several may hold at once.
+// TryLockShared is like TryLock for a shared lock.
 func TryLockShared(f *os.File) error { return tryLock(f, lockShared) }

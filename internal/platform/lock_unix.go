@@ -22,5 +22,5 @@ func tryLock(f *os.File, how int) error {
 	return err
 }
 
-// Unlock gives up the lock of a file.
+// Unlock releases the lock on a file.
 func Unlock(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_UN) }

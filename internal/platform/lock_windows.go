@@ -12,7 +12,7 @@ const (
 	lockShared    = 0
 )
 
-// lockedByte lies far behind the end of any file, because Windows lets nobody else read what is locked.
+// lockedByte lies far beyond the end of any file, because Windows forbids other processes to read a locked range.
 func lockedByte() *windows.Overlapped { return &windows.Overlapped{OffsetHigh: 1 << 30} }
 
 func tryLock(f *os.File, how uint32) error {
@@ -23,5 +23,5 @@ func tryLock(f *os.File, how uint32) error {
 	return err
 }
 
-// Unlock gives up the lock of a file.
+// Unlock releases the lock on a file.
 func Unlock(f *os.File) error { return windows.UnlockFileEx(handle(f), 0, 1, 0, lockedByte()) }

@@ -42,7 +42,7 @@ func open(t *testing.T, path, content string) *os.File {
 
 func wantContent(t *testing.T, path, want string) {
 	t.Helper()
-	f, err := OpenToLook(path)
+	f, err := OpenNonblocking(path)
 	check(t, err)
 	defer f.Close()
 	if got, err := io.ReadAll(f); err != nil || string(got) != want {

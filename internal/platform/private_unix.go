@@ -23,7 +23,7 @@ func CreateSpool(dir, pattern string) (*os.File, error) {
 	return f, os.Remove(f.Name())
 }
 
-// MkdirPrivate is os.MkdirAll for folders that only this user can look into. Those that exist stay as they are.
+// MkdirPrivate is like os.MkdirAll, but new folders are accessible only to this user. Existing ones are unchanged.
 func MkdirPrivate(path string) error { return os.MkdirAll(path, 0o700) }
 
 // Exposed reports whether a file has any of the forbidden permissions, and what its owner can do about that.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// currentUser returns the security identifier of who runs this process.
+// currentUser returns the security identifier of the user who runs this process.
 func currentUser() (*windows.SID, error) {
 	user, err := windows.GetCurrentProcessToken().GetTokenUser()
 	if err != nil {
@@ -59,11 +59,11 @@ func createPrivate(dir, pattern string, flags uint32) (*os.File, error) {
 	return createFile(filepath.Join(dir, prefix+rand.Text()+suffix), readWrite, windows.CREATE_NEW, flags, sa)
 }
 
-// MkdirPrivate is os.MkdirAll for folders that only this user can look into. Those that exist stay as they are.
+// MkdirPrivate is like os.MkdirAll, but new folders are accessible only to this user. Existing ones are unchanged.
 func MkdirPrivate(path string) error {
 	path = filepath.Clean(path)
 	if _, err := os.Stat(path); err == nil || filepath.Dir(path) == path {
-		return os.MkdirAll(path, 0o700) // It says what is wrong with a file or a missing drive.
+		return os.MkdirAll(path, 0o700) // MkdirAll reports a file in the way or a missing drive.
 	}
 	if err := MkdirPrivate(filepath.Dir(path)); err != nil {
 		return err
@@ -82,12 +82,12 @@ func MkdirPrivate(path string) error {
 	return nil
 }
 
-// Exposed reports whether every user of the machine may read a file, and what its owner can do about that. A file has
-// no mode here: whoever else its access list names was put there on purpose.
+// Exposed reports whether every user of the machine may read a file, with advice for its owner. Windows has no modes,
+// and individual users in the ACL are assumed to be intended.
 func Exposed(path string, _ fs.FileInfo, _ fs.FileMode) (advice string, exposed bool) {
 	advice = `move it into your profile, or remove Everyone, Users and Authenticated Users under Properties, Security`
 	list, err := accessList(path)
-	if err != nil || list == nil { // Without a list, as on a FAT drive, everybody may do everything.
+	if err != nil || list == nil { // Without an ACL, as on a FAT drive, access is unrestricted.
 		return advice, true
 	}
 	crowds := []windows.WELL_KNOWN_SID_TYPE{

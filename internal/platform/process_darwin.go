@@ -10,8 +10,8 @@ import (
 // TotalMemory returns the bytes of memory that the machine has.
 func TotalMemory() (uint64, error) { return unix.SysctlUint64("hw.memsize") }
 
-// Confine is called by a child of Self. It writes no file, leaves no core dump, and ends with its parent. macOS has no
-// limit of memory that fits Go, and only sends a signal when the time is over, so the caller must watch both.
+// Confine restricts a child of Self: it writes no file, leaves no core dump, and ends with its parent. macOS has no
+// memory limit that suits Go, and only signals an exceeded CPU limit, so the caller must monitor both.
 func Confine(_ uint64, cpu time.Duration) error {
 	go func() {
 		for range time.Tick(100 * time.Millisecond) {

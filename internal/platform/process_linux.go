@@ -28,8 +28,8 @@ func Self(ctx context.Context, args ...string) *exec.Cmd {
 	return child
 }
 
-// Confine is called by a child of Self. It gets no more than memory further bytes and cpu of processor time, leaves no
-// core dump, and ends with its parent.
+// Confine restricts a child of Self to the given additional bytes of memory and CPU time. The child leaves no core
+// dump, and ends with its parent.
 func Confine(memory uint64, cpu time.Duration) error {
 	// Both are precautions that an old kernel may not know.
 	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)
@@ -42,7 +42,7 @@ func Confine(memory uint64, cpu time.Duration) error {
 	return errors.Join(lowerLimit(unix.RLIMIT_DATA, used+memory), limitTimeAndFiles(cpu))
 }
 
-// dataBytes is how much of what RLIMIT_DATA counts the process has already.
+// dataBytes returns the process's current usage of RLIMIT_DATA.
 func dataBytes() (uint64, error) {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {

@@ -21,7 +21,7 @@ func CPUTime() time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// AddressSpaceLimited reports whether somebody has set ulimit -v.
+// AddressSpaceLimited reports whether ulimit -v is set.
 func AddressSpaceLimited() bool {
 	var limit unix.Rlimit
 	return unix.Getrlimit(unix.RLIMIT_AS, &limit) == nil && limit.Cur != unix.RLIM_INFINITY
@@ -30,7 +30,7 @@ func AddressSpaceLimited() bool {
 // Terminate asks a process to end.
 func Terminate(p *os.Process) error { return p.Signal(unix.SIGTERM) }
 
-// Killed reports whether the kernel ended a process for what it used: past the time of Confine, or out of memory.
+// Killed reports whether the kernel killed a process for exceeding the CPU limit of Confine, or for lack of memory.
 func Killed(state *os.ProcessState) bool {
 	status, ok := state.Sys().(syscall.WaitStatus)
 	return ok && status.Signaled() && status.Signal() == unix.SIGKILL
@@ -44,7 +44,7 @@ func limitTimeAndFiles(cpu time.Duration) error {
 		lowerLimit(unix.RLIMIT_CPU, uint64(cpu/time.Second)))
 }
 
-// lowerLimit sets a limit for good. One that is lower already stays: only root may raise it.
+// lowerLimit lowers a limit permanently. A hard limit that is already lower stays, since only root may raise it.
 func lowerLimit(resource int, to uint64) error {
 	var limit unix.Rlimit
 	err := unix.Getrlimit(resource, &limit)

@@ -40,20 +40,20 @@ func CPUTime() time.Duration {
 	return time.Duration(ticks(kernel)+ticks(user)) * tick
 }
 
-// AddressSpaceLimited reports whether somebody has set ulimit -v, which Windows doesn't have.
+// AddressSpaceLimited reports false, because Windows has no ulimit -v.
 func AddressSpaceLimited() bool { return false }
 
-// Terminate ends a process. Windows has no way to ask a single one.
+// Terminate kills a process, because Windows cannot ask a single process to end.
 func Terminate(p *os.Process) error { return p.Kill() }
 
-// Killed reports whether the kernel ended a process because it went past the time of Confine.
+// Killed reports whether the kernel killed a process for exceeding the CPU limit of Confine.
 func Killed(state *os.ProcessState) bool {
 	code := uint32(state.ExitCode())
 	return code == uint32(windows.ERROR_NOT_ENOUGH_QUOTA) || code == uint32(windows.STATUS_QUOTA_EXCEEDED)
 }
 
-// Confine is called by a child of Self. It gets no more than memory bytes and cpu of processor time, leaves no crash
-// report, and ends with its parent.
+// Confine restricts a child of Self to the given bytes of memory and CPU time. The child leaves no crash report, and
+// ends with its parent.
 func Confine(memory uint64, cpu time.Duration) error {
 	job, err := windows.CreateJobObject(nil, nil)
 	if err != nil {

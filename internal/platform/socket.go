@@ -10,14 +10,14 @@ import (
 type Peer struct {
 	User string // for user.LookupId: a number, or a security identifier on Windows
 	PID  int
-	// Trusted says that it is run by the same user as this process, or by root. Both could read our memory anyway.
+	// Trusted means that the peer runs as this process's user or as root. Both could read its memory anyway.
 	Trusted bool
 }
 
 // ErrNotLocal says that a connection didn't come through a local socket.
 var ErrNotLocal = errors.New("not a local connection")
 
-// listener cleans up after itself, once: by a second Close the path may be another process's.
+// listener removes its files on the first Close only, because the path may later belong to another process.
 type listener struct {
 	net.Listener
 	cleanUp func()

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// aliasOf returns a short path of a folder. One through a descriptor leaves nothing behind when the process is killed.
+// aliasOf returns a short path to a folder. It prefers a descriptor path, which leaves nothing behind if the process is
+// killed.
 func aliasOf(dir string) (alias string, release func(), err error) {
 	if _, err := os.Stat("/proc/self/fd"); err != nil {
 		return linkTo(dir)

@@ -26,12 +26,12 @@ func ListenLocal(path string) (net.Listener, error) {
 	return l, nil
 }
 
-// DialLocal connects to ListenLocal. When nobody listens, the error is fs.ErrNotExist or ECONNREFUSED.
+// DialLocal connects to ListenLocal. Without a listener, the error is fs.ErrNotExist or ECONNREFUSED.
 func DialLocal(ctx context.Context, path string) (net.Conn, error) {
 	short, release := ShortSocketPath(path)
 	defer release()
 	if len(short) > maxSocketPath {
-		if _, err := os.Stat(path); err != nil { // Otherwise only the length would be complained about.
+		if _, err := os.Stat(path); err != nil { // Report a missing socket rather than the length of its path.
 			return nil, &net.OpError{Op: "dial", Net: "unix", Err: err}
 		}
 	}
@@ -41,8 +41,8 @@ func DialLocal(ctx context.Context, path string) (net.Conn, error) {
 // maxSocketPath fits into the address of a socket: 104 bytes on macOS, 108 on Linux.
 const maxSocketPath = 100
 
-// ShortSocketPath returns a path of the same file that fits into a socket's address, and holds until release is called.
-// Where there is none, it returns the path as it is.
+// ShortSocketPath returns an equivalent path that fits into a socket address and is valid until release is called. If
+// that fails, it returns path unchanged.
 func ShortSocketPath(path string) (short string, release func()) {
 	if len(path) > maxSocketPath {
 		if dir, release, err := aliasOf(filepath.Dir(path)); err == nil {
@@ -52,8 +52,8 @@ func ShortSocketPath(path string) (short string, release func()) {
 	return path, func() {}
 }
 
-// linkTo makes a symbolic link to a folder where nobody else can replace it. TMPDIR is no place for it: on macOS that
-// takes half of an address.
+// linkTo creates a symbolic link to dir in a private folder. It avoids TMPDIR, which on macOS takes up half of a socket
+// address.
 func linkTo(dir string) (link string, release func(), err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return "", nil, err

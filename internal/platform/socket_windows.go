@@ -33,8 +33,8 @@ func ListenLocal(path string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	// winio reserves the name with an instance that nobody serves. Windows connects nobody to it, but Wine does, and
-	// that client would wait for ever. So we are the first.
+	// winio reserves the name with a pipe instance that it never serves. Windows connects no client to that, but Wine
+	// does, and the client would hang. Use the instance up first.
 	if first, err := openExisting(pipePrefix+name, readWrite); err == nil {
 		_ = first.Close()
 	}
@@ -44,7 +44,7 @@ func ListenLocal(path string) (net.Listener, error) {
 	return &listener{Listener: pipe, cleanUp: func() { _ = os.Remove(path) }}, nil
 }
 
-// DialLocal connects to ListenLocal. When nobody listens, the error is fs.ErrNotExist.
+// DialLocal connects to ListenLocal. Without a listener, the error is fs.ErrNotExist.
 func DialLocal(ctx context.Context, path string) (net.Conn, error) {
 	conn, err := dialPipe(ctx, path)
 	if err != nil {
@@ -65,7 +65,7 @@ func dialPipe(ctx context.Context, path string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Anybody can take the name of a pipe whose process was killed.
+	// Any user can take over the pipe name of a killed process.
 	server, err := pipePeer(conn, windows.GetNamedPipeServerProcessId)
 	if err != nil || !server.Trusted {
 		return nil, errors.Join(fmt.Errorf("%s is served by another user", path), err, conn.Close())

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Hangup is the signal that says that the terminal was closed.
+// Hangup is the signal for a closed terminal.
 const Hangup = syscall.SIGHUP
 
 // EnableEscapes makes a terminal obey escape sequences until restore is called. Here they always do.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// Hangup is the signal that says that the terminal was closed. Go makes it of a logoff and a shutdown too.
+// Hangup is the signal for a closed terminal. Go also sends it for a logoff or shutdown.
 const Hangup = syscall.SIGTERM
 
 // EnableEscapes makes a terminal obey escape sequences until restore is called. Other files are left alone.
@@ -37,10 +37,10 @@ func (k keys) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// InForeground reports whether this process can read a terminal without being stopped for it. Windows stops nobody.
+// InForeground reports true, because Windows never stops a process for reading its terminal.
 func InForeground(*os.File) bool { return true }
 
-// FlushInput throws away what was typed at a terminal and not read yet.
+// FlushInput discards unread terminal input.
 func FlushInput(terminal *os.File) error { return windows.FlushConsoleInputBuffer(handle(terminal)) }
 
 // Readable reports whether a pipe or a file can be read without waiting.

@@ -116,7 +116,7 @@ func (ds *diskScanner) matchingEntries() ([]fs.DirEntry, error) {
 // readPath returns the content of a regular file, or the Sum of anything else. It sets torn if the file changed during
 // the read.
 func readPath(path string) (content []byte, s Sum, torn bool) {
-	f, err := platform.OpenToLook(path)
+	f, err := platform.OpenNonblocking(path)
 	if err != nil {
 		return nil, taggedSum("error", []byte(errorText(err))), false
 	}

@@ -44,7 +44,7 @@ func SavedPlan(ctx context.Context, c *cli.Context, path string, opts *Options, 
 	return (&applier{c: c, p: p, opts: opts, command: command}).run(ctx)
 }
 
-// applier is one apply, from the plan to the outputs.
+// applier holds the state of one apply, from the plan to the outputs.
 type applier struct {
 	c       *cli.Context
 	p       *planning.Proposal
@@ -52,10 +52,10 @@ type applier struct {
 	command string
 
 	firstBase  uint64           // the revision that the first plan was made against
-	unattended *wire.Unattended // nil: a person has agreed, or nobody else has applied meanwhile
+	unattended *wire.Unattended // nil if the user approved, or if no other apply overlapped
 }
 
-// maxAttempts is how often a plan that became stale is shown and asked about again.
+// maxAttempts limits how often a stale plan is replaced and shown again.
 const maxAttempts = 20
 
 func (a *applier) run(ctx context.Context) error {
@@ -69,7 +69,7 @@ func (a *applier) run(ctx context.Context) error {
 	return errors.New("the fleet changes faster than it can be planned; try again when it is quiet")
 }
 
-// attempt shows the plan, asks and carries it out. It reports true when the plan was stale.
+// attempt shows the plan, obtains approval and carries it out. It returns true if the plan was stale.
 func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if a.opts.Purge {
 		a.p.Plan = withoutTrashWarnings(a.p.Plan)
@@ -78,7 +78,7 @@ func (a *applier) attempt(ctx context.Context) (again bool, err error) {
 	if err := a.showPlan(); err != nil {
 		return false, err
 	}
-	// A spec of which nothing can be done doesn't come into force either: the last good one stays.
+	// A spec that is blocked entirely is not recorded either, so the last good one stays in force.
 	if len(plan.Refused()) > 0 || plan.Blocked() && plan.Empty() {
 		a.c.Notef("\nNothing was done.")
 		if plan.Base > a.firstBase {
@@ -120,7 +120,7 @@ func (a *applier) showPlan() error {
 	return a.p.Show(a.c, &a.opts.Options)
 }
 
-// confirm wants a yes to the plan that was shown.
+// confirm asks the user to approve the plan that was shown.
 func (a *applier) confirm(ctx context.Context) error {
 	if a.opts.Purge {
 		return a.confirmPurge(ctx)
@@ -132,7 +132,7 @@ func (a *applier) confirm(ctx context.Context) error {
 	return a.c.Confirm(ctx, "\n%s", question)
 }
 
-// handleStale takes the plan as it is now. A saved plan is refused instead: somebody agreed to it and nothing else.
+// handleStale switches to the current plan. A saved plan fails instead, because the user approved exactly that one.
 func (a *applier) handleStale(plan *wire.Plan) (again bool, err error) {
 	if a.p.Saved {
 		e := &wire.Error{

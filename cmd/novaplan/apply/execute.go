@@ -13,15 +13,14 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// execute approves the plan and follows it to its end. From here on Ctrl-C doesn't end the process: the
-// first one stops starting operations, the second one aborts them, the third one leaves. A closed terminal counts as
-// the first.
+// execute approves the plan and follows it to its end. Meanwhile Ctrl-C does not end the process but goes to an
+// execution.Interrupter. A closed terminal counts as the first Ctrl-C.
 func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 	var out execution.Outcome
 	work, leave := context.WithCancel(context.WithoutCancel(ctx))
 	defer leave()
-	signals, unwatched := cli.NotifyInterrupts()
-	defer unwatched()
+	signals, stopSignals := cli.NotifyInterrupts()
+	defer stopSignals()
 
 	request := a.p.ApplyRequest(a.opts.Message, a.p.GitCommit())
 	request.Unattended = a.unattended
@@ -29,11 +28,11 @@ func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 	show := a.newReporter()
 	defer show.Close()
 	done, approved := make(chan error, 1), make(chan struct{}, 1)
-	wanted, giveUp := context.WithCancel(work)
-	defer giveUp()
+	retrying, stopRetrying := context.WithCancel(work)
+	defer stopRetrying()
 	go func() {
 		var err error
-		out, err = execution.Submit(client.RetryUntil(work, wanted.Done()), a.p.Session, request,
+		out, err = execution.Submit(client.RetryUntil(work, retrying.Done()), a.p.Session, request,
 			func(e wire.Event) error {
 				if e.Type == wire.EventApproved {
 					approved <- struct{}{}
@@ -52,12 +51,13 @@ func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 			}
 			return out, err
 		case <-approved:
-			if pressed > 0 && a.p.Session.Local == nil { // there was nothing to withdraw yet when the signal came
+			if pressed > 0 && a.p.Session.Local == nil { // The signal came before there was anything to withdraw.
 				stop.Interrupt(work, 1)
 			}
 		case s := <-signals:
-			giveUp()
-			if s == platform.Hangup && a.p.Session.Local == nil { // a closed laptop withdraws nothing from a server
+			stopRetrying()
+			// A closed laptop must not withdraw work from a server.
+			if s == platform.Hangup && a.p.Session.Local == nil {
 				pressed.Add(s)
 				leave()
 			} else if pressed.Add(s) {
@@ -67,7 +67,7 @@ func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 	}
 }
 
-// finish says what was done, what failed and why, and shows addresses and outputs.
+// finish runs housekeeping, prints the summary and the outputs, and returns the exit status.
 func (a *applier) finish(ctx context.Context, r execution.Outcome) error {
 	ctx = context.WithoutCancel(ctx)
 	if local := a.p.Session.Local; local != nil && !r.Interrupted {
@@ -91,7 +91,7 @@ func (a *applier) finish(ctx context.Context, r execution.Outcome) error {
 	return nil
 }
 
-// hintRevert says how to have the root disks back that were just replaced: who misses something notices it now.
+// hintRevert prints how to restore root disks that were just replaced, since this is when users notice missing data.
 func (a *applier) hintRevert(r execution.Outcome) {
 	var rebuilt []string
 	for i := range a.p.Plan.Changes {
@@ -102,12 +102,12 @@ func (a *applier) hintRevert(r execution.Outcome) {
 	if len(rebuilt) == 0 || r.Result.Done == 0 || a.opts.JSON {
 		return
 	}
-	which := rebuilt[0]
+	address := rebuilt[0]
 	if len(rebuilt) > 1 {
-		which = "ADDRESS"
+		address = "ADDRESS"
 	}
 	a.c.Notef("What was on replaced root disks is kept for a while: novaplan revert '%s' brings it back, "+
-		"novaplan trash says until when.", which)
+		"novaplan trash says until when.", address)
 }
 
 func (a *applier) newReporter() progress.Reporter {

@@ -10,28 +10,28 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Options are the flags of apply and destroy.
+// Options control how a plan is approved and carried out.
 type Options struct {
 	planning.Options
 	AutoApprove    bool
 	Parallelism    int
 	ParallelismSet bool // Parallelism was given explicitly
 	Message        string
-	AsApplied      bool   // of a one-off event: the spec that was applied last counts, not the files
-	Purge          bool   // of a destroy: nothing is kept in the trash
-	confirmed      bool   // it is the rest of something that a person has confirmed as a whole
-	ConfirmName    string // the name that confirms it
+	AsApplied      bool   // a one-off event uses the last applied spec and ignores the files
+	Purge          bool   // a destroy keeps nothing in the trash
+	confirmed      bool   // this plan is part of a purge that the user has already confirmed
+	ConfirmName    string // the fleet's name, which confirms a purge without a question
 }
 
-// askCovers reports whether something is asked of an instance, or of its whole block.
+// askCovers reports whether ask names the instance or its block.
 func askCovers(address string, ask wire.Ask) bool {
 	return ask.Instance == address || ask.Instance == string(spec.Address(address).Block())
 }
 
-// isImplicitlyApproved reports whether a plan touches no more than the instances that were named one by one: then
-// naming them was the word for it, unless what is on their disks goes, or some of it can't be done.
-func (f *Options) isImplicitlyApproved(plan *wire.Plan) bool {
-	if plan.Blocked() && !f.AllowPartial {
+// isImplicitlyApproved reports whether the plan touches only instances that the user named individually, so that no
+// question is needed. That does not apply if disk contents are lost or part of the plan is blocked.
+func (o *Options) isImplicitlyApproved(plan *wire.Plan) bool {
+	if plan.Blocked() && !o.AllowPartial {
 		return false
 	}
 	touched := map[string]bool{}
@@ -41,25 +41,25 @@ func (f *Options) isImplicitlyApproved(plan *wire.Plan) bool {
 			touched[a] = true
 		}
 	}
-	for _, ask := range f.Asks {
+	for _, ask := range o.Asks {
 		if ask.Action != "rebuild" && ask.Action != "revert" {
 			delete(touched, ask.Instance)
 		}
 	}
-	return len(f.Asks) > 0 && len(touched) == 0
+	return len(o.Asks) > 0 && len(touched) == 0
 }
 
-// filterInstances keeps what a one-off event was asked of; all when there is none.
-func (f *Options) filterInstances(instances []wire.Instance) []wire.Instance {
-	if len(f.Asks) == 0 {
+// filterInstances returns the instances that the one-off events name, or all of them if there are no events.
+func (o *Options) filterInstances(instances []wire.Instance) []wire.Instance {
+	if len(o.Asks) == 0 {
 		return instances
 	}
 	return slices.DeleteFunc(slices.Clone(instances), func(in wire.Instance) bool {
-		return !slices.ContainsFunc(f.Asks, func(ask wire.Ask) bool { return askCovers(in.Address, ask) })
+		return !slices.ContainsFunc(o.Asks, func(ask wire.Ask) bool { return askCovers(in.Address, ask) })
 	})
 }
 
-// WarnParallelism says that a number of operations at once has no effect where another process does the work.
+// WarnParallelism warns that -parallelism has no effect because another process, worker, carries out the plan.
 func WarnParallelism(c *cli.Context, worker string) {
 	c.Notef("Warning: -parallelism has no effect here: %s does the work, as many operations at once as the spec's "+
 		"migration and update blocks allow", worker)

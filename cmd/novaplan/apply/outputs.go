@@ -13,17 +13,17 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// showOutputs ends an apply with where everything is and the spec's outputs.
+// showOutputs prints the hosts and addresses of the instances, and the spec's outputs.
 func (a *applier) showOutputs(ctx context.Context) error {
 	if plan := a.p.Plan; plan.Empty() && len(plan.Errors) > 0 && !a.opts.JSON {
-		return nil // nothing came of it: what the outputs say would only hide the errors
+		return nil // Nothing was done, and outputs would only hide the errors.
 	}
 	status, err := a.fetchStatus(ctx)
 	if err != nil {
 		return err
 	}
 	var values []lang.OutputValue
-	if !a.p.Request.Options.Destroy { // nothing is left that they could speak of
+	if !a.p.Request.Options.Destroy { // After a destroy, outputs have nothing to refer to.
 		values = a.evaluateOutputs(status)
 	}
 	if a.opts.JSON {
@@ -53,7 +53,8 @@ func (a *applier) showOutputs(ctx context.Context) error {
 	return nil
 }
 
-// fetchStatus asks a controller in this process directly: the end of a large apply is when it needs the most memory.
+// fetchStatus returns the fleet's status. It calls a local controller directly, because memory use peaks at the end of
+// a large apply.
 func (a *applier) fetchStatus(ctx context.Context) (*wire.Status, error) {
 	if local := a.p.Session.Local; local != nil {
 		return local.Handler.FleetStatus(ctx)
@@ -61,7 +62,7 @@ func (a *applier) fetchStatus(ctx context.Context) (*wire.Status, error) {
 	return a.p.Session.Status(ctx, wire.StatusRequest{})
 }
 
-// evaluateOutputs computes the outputs with what is known now. What the record has, and no folder, has none.
+// evaluateOutputs computes the outputs from the current status. A spec that comes from the record has none.
 func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
 	if a.p.Folder == nil {
 		return nil
@@ -83,14 +84,14 @@ func (a *applier) evaluateOutputs(status *wire.Status) []lang.OutputValue {
 	case diags.HasErrors() && slices.ContainsFunc(a.p.Spec.Instances, func(in spec.Instance) bool {
 		return decided[in.Address].Host == ""
 	}):
-		a.c.Notef("\nOutputs that need what isn't there are left out.") // their own errors would hide why it isn't
+		a.c.Notef("\nOutputs that need what isn't there are left out.") // Their errors would hide the cause.
 	default:
-		_ = a.c.PrintDiagnostics(a.p.Folder, diags) // said; what was done is done
+		_ = a.c.PrintDiagnostics(a.p.Folder, diags) // Errors in outputs do not fail an apply that is done.
 	}
 	return values
 }
 
-// formatOutput writes a value for people.
+// formatOutput formats an output value as text.
 func formatOutput(v lang.OutputValue) string {
 	if v.Sensitive {
 		return "(sensitive)"

@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// withoutTrashWarnings leaves out of a plan that hosts stay claimed for their trash: that goes next.
+// withoutTrashWarnings returns the plan without warnings about hosts that hold trash, since a purge deletes that next.
 func withoutTrashWarnings(p *wire.Plan) *wire.Plan {
 	shown := *p
 	shown.Warnings = slices.DeleteFunc(slices.Clone(p.Warnings), func(m wire.Message) bool {
@@ -22,9 +22,9 @@ func withoutTrashWarnings(p *wire.Plan) *wire.Plan {
 	return &shown
 }
 
-// confirmPurge has somebody type the fleet's name before all of it is deleted for good.
+// confirmPurge asks for the fleet's name before everything is deleted permanently.
 func (a *applier) confirmPurge(ctx context.Context) error {
-	// found out later, everything would be terminated by then
+	// Check the level now; the purge itself would only fail after everything is terminated.
 	if level := a.p.Session.Peer.Level; a.p.Session.Local == nil && level < state.LevelContent {
 		return fmt.Errorf("-purge: not every member of the cluster can do that yet (the record is at level %d, "+
 			"this needs level %d): update them first", level, state.LevelContent)
@@ -33,16 +33,15 @@ func (a *applier) confirmPurge(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("All of fleet %s is deleted for good: %s, %s, %s, and %s in the trash. "+
+	warning := fmt.Sprintf("All of fleet %s is deleted for good: %s, %s, %s, and %s in the trash. "+
 		"Nothing brings that back.", a.p.Session.Peer.Fleet,
 		render.Count(a.p.Plan.Summary.Existing, "instance"), render.Count(len(s.Volumes), "volume"),
 		render.Count(len(s.Snapshots), "snapshot"),
 		render.Count(len(s.Trash), "thing"))
-	return a.c.ConfirmName(ctx, a.p.Session.Peer.Fleet, a.opts.ConfirmName, what)
+	return a.c.ConfirmName(ctx, a.p.Session.Peer.Fleet, a.opts.ConfirmName, warning)
 }
 
-// purgeAll deletes what a destroy has left in the trash, with the snapshots that outlive instances, and lets the hosts
-// go.
+// purgeAll discards all snapshots, empties the trash and releases the hosts.
 func (a *applier) purgeAll(ctx context.Context) error {
 	s, err := a.p.Session.Status(ctx, wire.StatusRequest{})
 	if err != nil {
@@ -69,7 +68,7 @@ func (a *applier) purgeAll(ctx context.Context) error {
 	return a.applyFollowUp(ctx, a.p.Request)
 }
 
-// applyFollowUp plans and carries out what is left of something that was agreed to as a whole.
+// applyFollowUp plans and carries out a further part of a confirmed purge, without asking again.
 func (a *applier) applyFollowUp(ctx context.Context, request wire.PlanRequest) error {
 	p, opts := *a.p, *a.opts
 	opts.Purge, opts.AutoApprove, opts.confirmed = false, true, true
@@ -81,13 +80,13 @@ func (a *applier) applyFollowUp(ctx context.Context, request wire.PlanRequest) e
 	return (&applier{c: a.c, p: &p, opts: &opts, command: a.command}).run(ctx)
 }
 
-// PurgeTrash deletes things whose name was typed.
-func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, going []wire.Waste, name string) error {
+// PurgeTrash deletes entries of the trash and prints the result. name is the confirmation that the user typed.
+func PurgeTrash(ctx context.Context, c *cli.Context, s *connect.Session, entries []wire.Waste, name string) error {
 	request := wire.PurgeRequest{Confirmed: name, By: cli.UserAtHost()}
 	bytes := map[string]int64{}
-	for i := range going {
-		request.Trash = append(request.Trash, going[i].ID)
-		bytes[going[i].ID] = going[i].Bytes
+	for i := range entries {
+		request.Trash = append(request.Trash, entries[i].ID)
+		bytes[entries[i].ID] = entries[i].Bytes
 	}
 	done, err := s.Purge(ctx, request)
 	if err != nil {

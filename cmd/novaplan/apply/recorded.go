@@ -51,7 +51,8 @@ func Recorded(ctx context.Context, c *cli.Context, dir string, from wire.From, o
 	return nil
 }
 
-// planRecorded asks for the plan of what a command wants once, by the spec that counts for it.
+// planRecorded obtains the plan for Recorded: from the files for a rebuild that has them, and otherwise from the
+// record.
 func planRecorded(
 	ctx context.Context, c *cli.Context, p *planning.Proposal, from wire.From, opts *Options, command string,
 ) error {
@@ -62,7 +63,7 @@ func planRecorded(
 	}
 	if p.Folder != nil {
 		err := p.PlanAndCheck(ctx, c, opts.ToWire(), secrets.ForApply)
-		p.Folder = nil // its outputs are about more than what was asked for
+		p.Folder = nil // Suppress the outputs, which cover more than this event.
 		return err
 	}
 	var err error
@@ -73,7 +74,7 @@ func planRecorded(
 	return checkAgainstFiles(ctx, c, p, opts)
 }
 
-// irreversibleChanges says what of a plan no later plan brings back.
+// irreversibleChanges describes the changes of a plan that no later plan can undo.
 func irreversibleChanges(p *wire.Plan) []string {
 	var lines []string
 	for _, ch := range p.Changes {

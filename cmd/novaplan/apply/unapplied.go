@@ -13,7 +13,8 @@ import (
 	"github.com/novaplan/novaplan/planner"
 )
 
-// loadForRebuild loads the folder that a rebuild goes by; nil when there is none here, or it isn't to count.
+// loadForRebuild loads the folder for a rebuild. It returns nil for other commands, with -as-applied, and if dir has no
+// spec.
 func loadForRebuild(
 	ctx context.Context, c *cli.Context, dir string, opts *Options, command string,
 ) (*planning.Proposal, error) {
@@ -29,7 +30,7 @@ func loadForRebuild(
 	return p, nil
 }
 
-// printRebuildSource says before anybody is asked whose word the new disks get.
+// printRebuildSource prints, before the question, which spec the new disks are built from.
 func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
 	if opts.JSON {
 		return nil
@@ -46,19 +47,19 @@ func printRebuildSource(ctx context.Context, c *cli.Context, p *planning.Proposa
 	return err
 }
 
-// checkAgainstFiles refuses a one-off event that the files here don't allow, though the spec that was applied last
-// does: the next apply would undo it, or it is exactly what somebody has just forbidden.
+// checkAgainstFiles refuses a one-off event that the spec in force allows but the unapplied files do not. Either the
+// next apply would undo the event, or the user has just forbidden it.
 func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) error {
 	if opts.AsApplied || p.Folder != nil || p.Plan.Empty() || !specdir.HasSpec(p.Location.Dir) {
 		return nil
 	}
-	now := loadCurrentFiles(ctx, c, p, opts)
-	if now == nil {
+	current := loadCurrentFiles(ctx, c, p, opts)
+	if current == nil {
 		return nil
 	}
-	now.Request.Options = p.Request.Options
-	now.Request.Options.Asks = pinDestinations(p.Request.Options.Asks, p.Plan)
-	plan, err := p.Session.Plan(ctx, now.Request)
+	current.Request.Options = p.Request.Options
+	current.Request.Options.Asks = pinDestinations(p.Request.Options.Asks, p.Plan)
+	plan, err := p.Session.Plan(ctx, current.Request)
 	if err != nil {
 		return err
 	}
@@ -67,10 +68,10 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 		if slices.ContainsFunc(plan.Changes, func(ch wire.Change) bool { return ch.Address == address }) {
 			continue
 		}
-		if why := findObjection(plan, address); why != "" {
+		if reason := findObjection(plan, address); reason != "" {
 			return &wire.Error{
 				Code:    api.CodeRefused,
-				Message: "the files here are against it, though they were not applied yet: " + why,
+				Message: "the files here are against it, though they were not applied yet: " + reason,
 				Detail: []string{
 					"novaplan apply first, or take the change back. -as-applied goes by the spec that was " +
 						"applied last.",
@@ -86,23 +87,23 @@ func checkAgainstFiles(ctx context.Context, c *cli.Context, p *planning.Proposal
 	return nil
 }
 
-// loadCurrentFiles is what the files here say, of the same fleet; nil when they can't be read. Nobody in need of a
-// reboot has to mend them first.
+// loadCurrentFiles returns a proposal for the files in the folder, or nil if they are unusable. Mistakes in them must
+// not prevent an urgent reboot.
 func loadCurrentFiles(ctx context.Context, c *cli.Context, p *planning.Proposal, opts *Options) *planning.Proposal {
-	_, files, err := opts.EvaluateInChild(ctx, c, p.Location.Dir) // a record is open in this process
+	_, files, err := opts.EvaluateInChild(ctx, c, p.Location.Dir) // This process has a record open.
 	if err != nil || files == nil {
 		c.Notef("The files here have mistakes (novaplan validate shows them): " +
 			"this goes by the spec that was applied last.")
 		return nil
 	}
-	now, err := p.WithSpec(ctx, c, files)
+	current, err := p.WithSpec(ctx, c, files)
 	if err != nil {
-		return nil // a folder of another fleet
+		return nil // The folder may belong to another fleet.
 	}
-	return now
+	return current
 }
 
-// pinDestinations returns what was asked for, with migrations to where the plan takes them.
+// pinDestinations returns the asks with each migration fixed to the host that the plan chose.
 func pinDestinations(asks []wire.Ask, plan *wire.Plan) []wire.Ask {
 	var out []wire.Ask
 	for _, ask := range asks {
@@ -121,8 +122,8 @@ func pinDestinations(asks []wire.Ask, plan *wire.Plan) []wire.Ask {
 	return out
 }
 
-// findObjection says what a plan has against something being done to an instance, "" for nothing. That its block is
-// gone doesn't matter to a one-off event.
+// findObjection returns the plan's reason for not acting on an instance, or "". A missing block is no objection to a
+// one-off event.
 func findObjection(plan *wire.Plan, address string) string {
 	for _, m := range plan.Errors {
 		if m.Address == address && m.Code != "no-instance" {
@@ -141,23 +142,23 @@ func findObjection(plan *wire.Plan, address string) string {
 	return ""
 }
 
-// hintUnapplied says, when a one-off event was refused, that it wouldn't be by what the folder says now: such events go
-// by the spec in force. A folder that can't be read, or has none, says nothing.
+// hintUnapplied prints a hint if a blocked one-off event would be allowed once the files are applied. It prints nothing
+// if the files are missing or unusable.
 func hintUnapplied(ctx context.Context, c *cli.Context, p *planning.Proposal) {
 	if p.Plan == nil || !p.Plan.Blocked() {
 		return
 	}
-	// a record is open in this process
+	// This process has a record open.
 	_, files, err := new(specdir.Loader).EvaluateInChild(ctx, c, p.Location.Dir)
 	if err != nil || files == nil {
 		return
 	}
-	now, err := p.WithSpec(ctx, c, files)
+	current, err := p.WithSpec(ctx, c, files)
 	if err != nil {
 		return
 	}
-	now.Request.Options = p.Request.Options
-	if plan, err := p.Session.Plan(ctx, now.Request); err == nil && !plan.Blocked() {
+	current.Request.Options = p.Request.Options
+	if plan, err := p.Session.Plan(ctx, current.Request); err == nil && !plan.Blocked() {
 		c.Notef("This goes by the spec that was applied last. By what the files say now it can be done: " +
 			"novaplan apply first.")
 	}

@@ -14,12 +14,11 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// File is an archive of a record that is being written. It is for its owner only, and gets its name when it is
-// whole and safe on disk.
+// File is an archive that is being written. Only its owner can read it, and it gets its final name from Commit.
 type File struct {
 	*os.File
 	path string
-	Info cluster.SnapshotInfo // once it is kept
+	Info cluster.SnapshotInfo // set by Commit
 }
 
 // Create begins a new archive. It fails if path exists.
@@ -39,8 +38,7 @@ func Replace(path string) (*File, error) {
 	return &File{File: tmp, path: path}, nil
 }
 
-// Commit checks what was written and gives it its name. Whoever has heard of no error finds the file there, also after
-// the power went off.
+// Commit verifies the archive and renames it to its final name. After success, the file survives a power loss.
 func (f *File) Commit() (err error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
@@ -51,14 +49,14 @@ func (f *File) Commit() (err error) {
 	return durable.Settle(f.File, f.path)
 }
 
-// Discard removes what wasn't kept.
+// Discard removes the file unless it was committed.
 func (f *File) Discard() {
-	_ = f.Close() // it may be closed already
+	_ = f.Close() // Commit may have closed it.
 	_ = os.Remove(f.Name())
 }
 
-// Newest returns path itself, or of a folder its newest archive. The time in a name counts before that of the
-// file, which a copy doesn't keep.
+// Newest returns the newest archive in a folder, or path itself if it is a file. A timestamp in the name takes
+// precedence over the modification time, which copying may lose.
 func Newest(path string) (string, error) {
 	if info, err := os.Stat(path); err != nil {
 		return "", fmt.Errorf("%s: %w", path, render.WithoutPath(err))
@@ -74,7 +72,7 @@ func Newest(path string) (string, error) {
 	for _, entry := range entries {
 		info, err := entry.Info()
 		if err != nil || info.IsDir() || filepath.Ext(entry.Name()) != extension {
-			continue // after an error: the server has just deleted it
+			continue // An error means that the server has just deleted the file.
 		}
 		stamp, _, _ := strings.Cut(entry.Name(), "-")
 		at, err := time.Parse(timeLayout, stamp)

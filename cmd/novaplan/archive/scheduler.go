@@ -22,22 +22,22 @@ import (
 
 const day = 24 * time.Hour
 
-// Schedule is the block archive of server.hcl.
+// Schedule says where and how often to save archives. It is the archive block of server.hcl.
 type Schedule struct {
 	Dir       string
 	Interval  time.Duration
-	Keep      int // so many of the newest archives stay
-	KeepDaily int // and the last one of each of so many days
+	Keep      int // how many of the newest archives to keep
+	KeepDaily int // for how many days to also keep the day's last archive
 }
 
 const (
 	timeLayout      = "20060102T150405Z"
 	extension       = ".snapshot"
-	retryInterval   = time.Minute // after a failure, and between two looks at the folder
-	catchUpInterval = time.Second // between two looks whether this member has caught up
+	retryInterval   = time.Minute // after a failure, and at most between two scans of the folder
+	catchUpInterval = time.Second // between checks whether the record is ready to be saved
 )
 
-// Record is what archives are made of.
+// Record is the part of a cluster node that a Scheduler needs.
 type Record interface {
 	State() state.State
 	Leader() (id, address string)
@@ -45,8 +45,8 @@ type Record interface {
 	Save(context.Context, io.Writer) (cluster.SnapshotInfo, error)
 }
 
-// Scheduler saves the record on a schedule. Every member does so by itself, so that whichever machine is left has a
-// recent archive. The folder keeps the schedule: a restart neither skips an archive nor adds one.
+// Scheduler saves the record at intervals. Every member runs its own, so any surviving machine has a recent archive.
+// The next due time follows from the file names, so a restart neither skips nor adds an archive.
 type Scheduler struct {
 	Schedule
 	record Record
@@ -65,20 +65,20 @@ func NewScheduler(schedule Schedule, record Record, member string, log *slog.Log
 }
 
 // NewestUnix returns the Unix time of the newest archive, or 0 if there is none.
-func (a *Scheduler) NewestUnix() int64 { return a.newest.Load() }
+func (s *Scheduler) NewestUnix() int64 { return s.newest.Load() }
 
 // Failures returns how often saving an archive or deleting old ones has failed.
-func (a *Scheduler) Failures() uint64 { return a.failures.Load() }
+func (s *Scheduler) Failures() uint64 { return s.failures.Load() }
 
 // Run saves archives until ctx ends.
-func (a *Scheduler) Run(ctx context.Context) {
+func (s *Scheduler) Run(ctx context.Context) {
 	for {
-		wait, err := a.saveIfDue(ctx)
+		wait, err := s.saveIfDue(ctx)
 		if err != nil && ctx.Err() == nil {
-			a.failures.Add(1)
-			a.log.Error("archiving failed and is tried again: the server must be able to write to the folder "+
-				"(under systemd, see ReadWritePaths)", "dir", a.Dir, "error", err)
-			wait = a.Interval
+			s.failures.Add(1)
+			s.log.Error("archiving failed and is tried again: the server must be able to write to the folder "+
+				"(under systemd, see ReadWritePaths)", "dir", s.Dir, "error", err)
+			wait = s.Interval
 		}
 		if loop.Sleep(ctx, min(wait, retryInterval)) != nil {
 			return
@@ -86,55 +86,55 @@ func (a *Scheduler) Run(ctx context.Context) {
 	}
 }
 
-// saveIfDue saves an archive if one is due, and returns how long there is nothing to do.
-func (a *Scheduler) saveIfDue(ctx context.Context) (time.Duration, error) {
-	// The name says whose an archive is. A server that has lost its data and begins an empty record has another cluster
-	// id, so it never deletes the archives that are needed just then.
-	suffix := fmt.Sprintf("-%s-%.8s%s", a.member, a.record.State().ClusterID, extension)
+// saveIfDue saves an archive if one is due, and returns how long to wait before the next call.
+func (s *Scheduler) saveIfDue(ctx context.Context) (time.Duration, error) {
+	// The name contains the member and the cluster ID. A server that has lost its data gets a new ID, so it never
+	// deletes the archives needed for its recovery.
+	suffix := fmt.Sprintf("-%s-%.8s%s", s.member, s.record.State().ClusterID, extension)
 	now := time.Now().UTC()
-	have, err := a.list(suffix, now)
+	have, err := s.list(suffix, now)
 	if err != nil {
 		return 0, err
 	}
-	leader, _ := a.record.Leader()
-	current := leader != "" && !a.record.Behind()
-	empty := a.record.State().Desired == nil
-	a.wasEmpty = a.wasEmpty || current && empty
+	leader, _ := s.record.Leader()
+	current := leader != "" && !s.record.Behind()
+	empty := s.record.State().Desired == nil
+	s.wasEmpty = s.wasEmpty || current && empty
 	if len(have) == 0 {
-		a.newest.Store(0)
+		s.newest.Store(0)
 	} else {
-		a.newest.Store(have[0].Unix())
-		// An archive of an empty record brings no fleet back, so the first apply doesn't wait for the schedule.
-		switch wait := have[0].Add(a.Interval).Sub(now); {
+		s.newest.Store(have[0].Unix())
+		// An archive of an empty record is useless, so the first apply triggers a new one ahead of schedule.
+		switch wait := have[0].Add(s.Interval).Sub(now); {
 		case wait <= 0:
-		case empty, a.wasEmpty && have[0].Unix() == now.Unix(): // two archives of one second would have one name
+		case empty, s.wasEmpty && have[0].Unix() == now.Unix(): // Names have a resolution of one second.
 			return min(wait, catchUpInterval), nil
-		case !a.wasEmpty:
+		case !s.wasEmpty:
 			return wait, nil
 		}
 	}
 	if !current {
-		return catchUpInterval, nil // an old record must not pass for a new archive
+		return catchUpInterval, nil // A stale record must not be saved under a new date.
 	}
-	if err := a.save(ctx, now, suffix); err != nil {
+	if err := s.save(ctx, now, suffix); err != nil {
 		return 0, err
 	}
-	a.wasEmpty = empty
-	a.newest.Store(now.Unix())
-	for _, at := range a.expired(slices.Insert(have, 0, now)) {
-		err = errors.Join(err, os.Remove(a.path(at, suffix)))
+	s.wasEmpty = empty
+	s.newest.Store(now.Unix())
+	for _, at := range s.expired(slices.Insert(have, 0, now)) {
+		err = errors.Join(err, os.Remove(s.path(at, suffix)))
 	}
 	return 0, err
 }
 
-func (a *Scheduler) path(at time.Time, suffix string) string {
-	return filepath.Join(a.Dir, at.Format(timeLayout)+suffix)
+func (s *Scheduler) path(at time.Time, suffix string) string {
+	return filepath.Join(s.Dir, at.Format(timeLayout)+suffix)
 }
 
-// list returns the times of our archives, the newest first. Those that a wrong clock has dated ahead are left out: they
-// would hold up the schedule, and push newer ones out.
-func (a *Scheduler) list(suffix string, now time.Time) (times []time.Time, err error) {
-	entries, err := os.ReadDir(a.Dir)
+// list returns the times of this member's archives, newest first. It ignores archives dated in the future, which would
+// delay the schedule and displace newer ones.
+func (s *Scheduler) list(suffix string, now time.Time) (times []time.Time, err error) {
+	entries, err := os.ReadDir(s.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -147,39 +147,39 @@ func (a *Scheduler) list(suffix string, now time.Time) (times []time.Time, err e
 	return times, err
 }
 
-// save writes an archive, and gives it its name when it was read back.
-func (a *Scheduler) save(ctx context.Context, now time.Time, suffix string) error {
-	if err := platform.MkdirPrivate(a.Dir); err != nil {
+// save writes and commits one archive.
+func (s *Scheduler) save(ctx context.Context, now time.Time, suffix string) error {
+	if err := platform.MkdirPrivate(s.Dir); err != nil {
 		return err
 	}
-	partial := filepath.Join(a.Dir, ".next"+suffix+".partial")
-	_ = os.Remove(partial) // a server that was killed may have left it; if it stays, the next line says so
+	partial := filepath.Join(s.Dir, ".next"+suffix+".partial")
+	_ = os.Remove(partial) // A killed server may have left the file. If it remains, OpenFile fails.
 	tmp, err := os.OpenFile(partial, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	file := &File{File: tmp, path: a.path(now, suffix)}
+	file := &File{File: tmp, path: s.path(now, suffix)}
 	defer file.Discard()
-	if _, err := a.record.Save(ctx, file); err != nil {
+	if _, err := s.record.Save(ctx, file); err != nil {
 		return err
 	}
 	if err := file.Commit(); err != nil {
 		return err
 	}
-	a.log.Info("archived", "file", file.path, "revision", file.Info.Revision, "instances", file.Info.Instances)
+	s.log.Info("archived", "file", file.path, "revision", file.Info.Revision, "instances", file.Info.Instances)
 	return nil
 }
 
-// expired returns which of some archives, the newest first, aren't kept. It counts archives and days that have one,
-// never ages, so that neither a long outage nor a clock that jumps ahead empties the folder.
-func (c Schedule) expired(times []time.Time) (old []time.Time) {
+// expired returns the archives to delete, given all of them newest first. It counts archives and days rather than ages,
+// so neither a long outage nor a clock jump empties the folder.
+func (s Schedule) expired(times []time.Time) (old []time.Time) {
 	days := 0
 	for i, at := range times {
 		lastOfDay := i == 0 || !at.Truncate(day).Equal(times[i-1].Truncate(day))
 		if lastOfDay {
 			days++
 		}
-		if i >= c.Keep && (!lastOfDay || days > c.KeepDaily) {
+		if i >= s.Keep && (!lastOfDay || days > s.KeepDaily) {
 			old = append(old, at)
 		}
 	}

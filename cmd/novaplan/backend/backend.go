@@ -15,16 +15,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Backend is the hosts and images that a controller acts on: real ones through libvirt, or simulated
-// ones. A simulation has no libvirt driver at all.
+// Backend gives a controller access to hosts and images, either real ones through libvirt or simulated ones. A
+// simulated backend contains no libvirt driver.
 type Backend struct {
 	Driver hypervisor.Driver
 	Images operation.Images
 	Sizes  reconcile.Sizes
-	// FetchDigest finds out what an image is; nil where nothing is fetched.
+	// FetchDigest fetches an image and returns its digest. It is nil for read-only and simulated backends.
 	FetchDigest func(context.Context, spec.Image) (string, error)
 	Close       func() error
-	// writes simulated hosts down anew where their files were removed; nil: real ones need nothing
+	// RestoreFiles rewrites the files of simulated hosts after they were removed. It is nil for real hosts.
 	RestoreFiles func() error
 }
 
@@ -51,15 +51,15 @@ func Open(conf Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := newLibvirt(conf, dir)
-	w.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
+	b := newLibvirt(conf, dir)
+	b.FetchDigest = func(ctx context.Context, image spec.Image) (string, error) {
 		file, err := store.Fetch(ctx, image, nil)
 		return file.Digest, err
 	}
-	w.Images = reconcile.Images{
+	b.Images = reconcile.Images{
 		Open: conf.unseal, Images: &disk.Images{Source: store, Cache: disk.NewCache(disk.CacheOptions{})},
 	}
-	return w, nil
+	return b, nil
 }
 
 // OpenReadOnly opens a backend for a controller that only observes and plans.

@@ -12,10 +12,10 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// Variables of the environment that shape a simulation, for trying things out and for tests.
+// The environment variables that configure a simulation, for experiments and tests.
 const (
 	envSimTimes  = "NOVAPLAN_SIM_TIMES"  // "real": boots, moves and uploads take as long as on small real hosts
-	envSimFaults = "NOVAPLAN_SIM_FAULTS" // faults, one after each semicolon, in the language of package sim
+	envSimFaults = "NOVAPLAN_SIM_FAULTS" // semicolon-separated faults, in the language of package sim
 )
 
 func openSimulation(conf Config, open func(dir string, opts sim.Options) (*sim.World, error)) (*Backend, error) {
@@ -36,7 +36,7 @@ func openSimulation(conf Config, open func(dir string, opts sim.Options) (*sim.W
 			return nil, errors.Join(fmt.Errorf("%s: %w", envSimFaults, err), w.Close())
 		}
 	}
-	// Nobody else uploads to simulated hosts: what doesn't grow is rubbish at once.
+	// No other process uploads to simulated hosts, so a stalled upload can be replaced at once.
 	cache := disk.NewCache(disk.CacheOptions{Poll: 10 * time.Millisecond, Stall: 100 * time.Millisecond})
 	return &Backend{
 		Driver: w, Close: w.Close, RestoreFiles: w.Renew, Sizes: disk.Simulated{},
@@ -44,11 +44,11 @@ func openSimulation(conf Config, open func(dir string, opts sim.Options) (*sim.W
 	}, nil
 }
 
-// simulation opens the simulated hosts in dir, or a copy of them for who only looks.
+// copySimulation opens a private copy of the simulated hosts in dir.
 func copySimulation(dir string, opts sim.Options) (*sim.World, error) {
 	w, err := sim.Look(dir, opts)
 	if errors.Is(err, os.ErrNotExist) {
-		return sim.New(opts), nil // nothing was ever done there
+		return sim.New(opts), nil // Nothing was applied yet.
 	}
 	return w, err
 }

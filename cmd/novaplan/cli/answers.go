@@ -10,11 +10,11 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Answers are the lines that somebody types, read only when they are wanted: a process in the background that reads
-// its terminal is stopped.
+// Answers reads answers for an event loop, and delivers them on Lines. It reads only on demand, because a background
+// process that reads its terminal is stopped.
 type Answers struct {
 	in    *bufio.Reader
-	file  *os.File // nil: not a file
+	file  *os.File // nil if the input is not a file
 	Lines chan Answer
 
 	mu      sync.Mutex
@@ -22,12 +22,13 @@ type Answers struct {
 	asked   int // questions so far
 }
 
-// Answer is a line with the number of the question that was the last one when it was typed.
+// Answer is an input line, with the number of the question that was current when it was read.
 type Answer struct {
 	Text     string
 	Question int
 }
 
+// NewAnswers returns a reader of answers from in.
 func NewAnswers(in io.Reader) *Answers {
 	file, _ := in.(*os.File)
 	return &Answers{in: bufio.NewReader(in), file: file, Lines: make(chan Answer)}
@@ -42,15 +43,15 @@ const (
 	KeepPiped
 )
 
-// NextQuestion begins a question and returns its number. What was typed before it is thrown away. ahead: a script may
-// have written its answer before there was a question; on a terminal nobody has.
+// NextQuestion starts a question and returns its number. Earlier input from a terminal is always discarded; input
+// decides about pipes and files.
 func (a *Answers) NextQuestion(input EarlyInput) int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.asked++
 	switch {
 	case a.file != nil && terminalOf(a.file) != nil:
-		if !a.reading { // else nothing is buffered: a terminal gives one line at a time
+		if !a.reading { // During a read nothing is buffered, since a terminal delivers single lines.
 			discardTypeahead(a.file, a.in)
 		} else {
 			discardTypeahead(a.file, bufio.NewReader(strings.NewReader("")))
@@ -61,10 +62,10 @@ func (a *Answers) NextQuestion(input EarlyInput) int {
 	return a.asked
 }
 
-// maxDiscard bounds what is thrown away at a time: some files never end.
+// maxDiscard limits the bytes discarded at once, because some files never end.
 const maxDiscard = 1 << 20
 
-// discardPending throws away what lies in a pipe or a file.
+// discardPending discards the input that is waiting in a pipe or file.
 func (a *Answers) discardPending() {
 	_, _ = a.in.Discard(a.in.Buffered())
 	if a.file == nil {
@@ -80,7 +81,7 @@ func (a *Answers) discardPending() {
 	}
 }
 
-// Listen reads one line, if anybody can type one.
+// Listen starts reading one line, unless a read is in progress or the process is in the background.
 func (a *Answers) Listen() {
 	a.mu.Lock()
 	defer a.mu.Unlock()

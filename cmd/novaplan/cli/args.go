@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// NormalizeFlags lets long flags be written with one dash, as Terraform's users write them: -out=x
-// becomes --out=x. What stands after -- is left alone, and so is -o, which is a short flag.
+// NormalizeFlags accepts long flags with one dash, as in Terraform: -out=x becomes --out=x. Short flags and everything
+// after -- are unchanged.
 func NormalizeFlags(args []string) []string {
 	short := shorthands()
 	out := make([]string, len(args))
@@ -27,7 +27,7 @@ func NormalizeFlags(args []string) []string {
 	return out
 }
 
-// shorthands returns the short flags that take a value written right behind them: -ojson.
+// shorthands returns the short flags with an attached value, such as -ojson.
 func shorthands() map[string]bool {
 	known := map[string]bool{}
 	for _, format := range []string{"table", "wide", "json", "yaml", "text"} {
@@ -36,7 +36,7 @@ func shorthands() map[string]bool {
 	return known
 }
 
-// DirArg is the optional argument DIR.
+// DirArg returns the optional DIR argument, or ".".
 func DirArg(args []string) string {
 	if len(args) == 0 {
 		return "."
@@ -44,7 +44,7 @@ func DirArg(args []string) string {
 	return args[0]
 }
 
-// RequoteKey puts the quotes back that a shell took off a key: instance.db[standby].
+// RequoteKey restores the quotes that a shell has removed from a key, as in instance.db[standby].
 func RequoteKey(text string) string {
 	open := strings.LastIndexByte(text, '[')
 	if open < 0 || !strings.HasSuffix(text, "]") {

@@ -18,19 +18,19 @@ import (
 	"github.com/novaplan/novaplan/internal/escape"
 )
 
-// Context is what a command talks to: data goes to Out, everything else to Err. Both escape what would control a
-// terminal; escape.Raw gives the file behind them.
+// Context holds the streams, environment and global flags of one invocation. Data goes to Out, everything else to Err.
+// Both escape terminal control sequences; escape.Raw returns the underlying writer.
 type Context struct {
 	In      io.Reader
 	Out     io.Writer
 	Err     io.Writer
 	Env     []string
 	NoColor bool
-	Addr    string // of the server, see remote.go
+	Addr    string // the value of -addr
 	Build   Build
 
-	Started time.Time     // of the command
-	input   *bufio.Reader // In for who answers questions, see question.go
+	Started time.Time     // when the command started
+	input   *bufio.Reader // buffers In for questions
 }
 
 // Build identifies the running binary.
@@ -40,7 +40,7 @@ type Build struct {
 	Release string // the version that a spec's required_version is compared with
 }
 
-// Notef writes a message beside the data.
+// Notef writes a line to Err.
 func (c *Context) Notef(format string, args ...any) { fmt.Fprintf(c.Err, format+"\n", args...) }
 
 // Warnf writes a warning to Err.
@@ -63,7 +63,7 @@ func (c *Context) PrintError(err error) {
 	}
 }
 
-// Palette has colours when w is a terminal that wants them.
+// Palette returns a coloured palette if w is a terminal that supports colour, and a plain one otherwise.
 func (c *Context) Palette(w io.Writer) render.Palette {
 	if c.NoColor || colorprofile.Detect(escape.Raw(w), c.Env) < colorprofile.ANSI {
 		return render.Palette{}
@@ -71,7 +71,7 @@ func (c *Context) Palette(w io.Writer) render.Palette {
 	return render.TrustedColours()
 }
 
-// Width of the terminal that messages go to; 0 when it is none.
+// Width returns the width at which to wrap messages, or 0 if Err is not a terminal.
 func (c *Context) Width() int {
 	if f, ok := escape.Raw(c.Err).(*os.File); ok {
 		if w, _, err := term.GetSize(f.Fd()); err == nil {
@@ -81,7 +81,7 @@ func (c *Context) Width() int {
 	return 0
 }
 
-// Verbatim is Out for the content of files: a pipe or a file gets every byte as it is, a terminal doesn't.
+// Verbatim returns Out for printing file contents: unescaped for a pipe or file, escaped for a terminal.
 func (c *Context) Verbatim() io.Writer {
 	if f, ok := escape.Raw(c.Out).(*os.File); ok && term.IsTerminal(f.Fd()) {
 		return c.Out
@@ -89,7 +89,7 @@ func (c *Context) Verbatim() io.Writer {
 	return escape.Raw(c.Out)
 }
 
-// Getenv looks a variable up.
+// Getenv returns the value of a variable in Env.
 func (c *Context) Getenv(name string) string {
 	for _, e := range c.Env {
 		if value, ok := strings.CutPrefix(e, name+"="); ok {

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// PrintDiagnostics writes diagnostics with their snippets. It returns an error when one of them is.
+// PrintDiagnostics prints diagnostics with their source snippets. It returns an ExitCode if they contain an error.
 func (c *Context) PrintDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) error {
 	if len(diags) == 0 {
 		return nil
@@ -21,7 +21,7 @@ func (c *Context) PrintDiagnostics(folder *lang.Folder, diags hcl.Diagnostics) e
 	}
 	opts := lang.TextOptions{Color: c.Palette(c.Err).Enabled(), Width: c.Width()}
 	var text strings.Builder
-	_ = lang.WriteText(&text, diags, files, opts) // a Builder takes everything
+	_ = lang.WriteText(&text, diags, files, opts) // Writing to a Builder cannot fail.
 	if _, err := fmt.Fprint(c.Err, escape.Trust(text.String())); err != nil {
 		return err
 	}

@@ -8,11 +8,11 @@ const (
 	ExitFailure     = 1
 	ExitChanges     = 2   // plan -detailed-exitcode
 	ExitUnformatted = 3   // fmt -check
-	ExitRemoved     = 4   // server: an operator took this member out; the service doesn't start it again
+	ExitRemoved     = 4   // server: this member was removed, and systemd must not restart it
 	ExitInterrupted = 130 // Ctrl-C
 )
 
-// ExitCode is an error that only carries an exit code: everything was said already.
+// ExitCode is an error that only sets the exit code, because the reason was already printed.
 type ExitCode int
 
 func (e ExitCode) Error() string { return fmt.Sprintf("exit %d", int(e)) }

@@ -14,8 +14,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Confirm asks before what may not be undone. Only a line that says yes and nothing else agrees; the end of ctx, as by
-// Ctrl-C, ends the wait.
+// Confirm asks a question and fails unless the answer is exactly "yes". Cancelling ctx ends the wait.
 func (c *Context) Confirm(ctx context.Context, question string, args ...any) error {
 	question = fmt.Sprintf(question, args...) + " Type yes to go on; anything else changes nothing: "
 	text, err := c.prompt(ctx, question, "-auto-approve doesn't ask")
@@ -29,13 +28,12 @@ func (c *Context) Confirm(ctx context.Context, question string, args ...any) err
 	return ExitCode(ExitFailure)
 }
 
-// prompt returns the line that somebody answers with, without white space around it. On a terminal, what was typed
-// before the question was there is no answer to it. A script may write its answers ahead, a line for each question;
-// where nobody is there to be asked, it is told what to use instead.
+// prompt asks a question and returns the trimmed answer. On a terminal, input typed before the question is discarded. A
+// script may supply its answers in advance, one per line. At the end of the input, the hint instead is printed.
 func (c *Context) prompt(ctx context.Context, question, instead string) (string, error) {
 	noAnswer := "(no answer: standard input is at its end; " + instead + ")"
 	if c.input == nil {
-		c.input = bufio.NewReader(c.In) // one for all questions: it may have read the next answer already
+		c.input = bufio.NewReader(c.In) // All questions share the reader, which may buffer the next answer.
 	}
 	terminal := terminalOf(c.In)
 	if terminal != nil {
@@ -56,7 +54,7 @@ func (c *Context) prompt(ctx context.Context, question, instead string) (string,
 		return "", ctx.Err()
 	case text := <-answer:
 		if text == noAnswer || terminal == nil {
-			c.Notef("%s", render.Printable(text)) // as if it had been typed
+			c.Notef("%s", render.Printable(text)) // Echo the answer as a terminal would.
 		}
 		return text, nil
 	}
@@ -70,23 +68,23 @@ func terminalOf(in io.Reader) *os.File {
 	return nil
 }
 
-// discardTypeahead throws away what was typed at a terminal and not read yet, a line that was only begun included. In
-// the background it does nothing: the kernel would stop the process for it, as it does for reading.
+// discardTypeahead discards unread terminal input, including an incomplete line. It does nothing in the background,
+// where the kernel would stop the process.
 func discardTypeahead(terminal *os.File, read *bufio.Reader) {
 	if !platform.InForeground(terminal) {
 		return
 	}
-	_ = platform.FlushInput(terminal) // a terminal that is gone has nothing
+	_ = platform.FlushInput(terminal) // A closed terminal has no input.
 	_, _ = read.Discard(read.Buffered())
 }
 
-// ConfirmName has somebody type the name of what is about to go for good: a yes is typed too easily. given is what a
-// script said instead.
-func (c *Context) ConfirmName(ctx context.Context, name, given, what string) error {
+// ConfirmName asks the user to type the name of an object before it is deleted permanently, since "yes" is typed too
+// easily. A script passes the name in given instead.
+func (c *Context) ConfirmName(ctx context.Context, name, given, warning string) error {
 	if given != "" {
 		return c.checkName(given, name)
 	}
-	text, err := c.prompt(ctx, fmt.Sprintf("\n%s Type %s to go on; anything else changes nothing: ", what, name),
+	text, err := c.prompt(ctx, fmt.Sprintf("\n%s Type %s to go on; anything else changes nothing: ", warning, name),
 		"-confirm says the name")
 	if err != nil {
 		return err

@@ -9,19 +9,18 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// NotifyInterrupts delivers what asks a command to end that has work under way: Ctrl-C, SIGTERM, and the end of its
-// terminal (SIGHUP), unless whoever started it had that ignored, as nohup does. From then on neither a closed terminal
-// nor a pipe that nobody reads ends the process by itself: the write fails, and the work goes on. Call stop when the
-// work is over.
+// NotifyInterrupts delivers Ctrl-C, SIGTERM and SIGHUP until stop is called; SIGHUP is left out if it is ignored, as
+// under nohup. From this call on, a closed terminal or pipe no longer kills the process: writes fail and the work
+// continues.
 func NotifyInterrupts() (signals <-chan os.Signal, stop func()) {
 	ended := make(chan os.Signal, 3)
 	signal.Notify(ended, append(hangupSignals(), os.Interrupt, syscall.SIGTERM)...)
-	// for good: what was done is still to be said
+	// This registration is permanent, because the summary is printed after stop.
 	signal.Notify(make(chan os.Signal, 1), append(hangupSignals(), syscall.SIGPIPE)...)
 	return ended, func() { signal.Stop(ended) }
 }
 
-// WithHangup ends a context when the terminal is closed, as run does on other signals.
+// WithHangup returns a context that is cancelled when the terminal is closed.
 func WithHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 	if wanted := hangupSignals(); len(wanted) > 0 {
 		return signal.NotifyContext(ctx, wanted...)
@@ -29,7 +28,7 @@ func WithHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithCancel(ctx)
 }
 
-// hangupSignals is SIGHUP, or nothing where that is ignored.
+// hangupSignals returns the hangup signal, unless the process ignores it.
 func hangupSignals() []os.Signal {
 	if signal.Ignored(platform.Hangup) {
 		return nil
@@ -37,16 +36,16 @@ func hangupSignals() []os.Signal {
 	return []os.Signal{platform.Hangup}
 }
 
-// Interrupts counts how urgently a command is asked to end: the first time it finishes what runs, the second time it
-// aborts that, the third time it leaves.
+// Interrupts counts requests to stop. After the first, a command finishes running operations; after the second, it
+// aborts them; after the third, it exits.
 type Interrupts int
 
-// Add takes in a signal and reports whether it says anything new. A closed terminal asks once, however often: the
-// kernel and the shell each send a SIGHUP, and none of them is somebody's second thought.
-func (p *Interrupts) Add(s os.Signal) bool {
-	if s == platform.Hangup && *p > 0 {
+// Add counts a signal and reports whether the count changed. A hangup only counts as the first request, because both
+// the kernel and the shell send one.
+func (n *Interrupts) Add(s os.Signal) bool {
+	if s == platform.Hangup && *n > 0 {
 		return false
 	}
-	*p++
+	*n++
 	return true
 }

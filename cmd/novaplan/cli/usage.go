@@ -9,33 +9,33 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// UsageError is a mistake on the command line: what is wrong, and where the help is.
+// UsageError returns an error for a mistake on the command line, with a pointer to the help.
 func UsageError(cmd *cobra.Command, text string) error {
 	return &wire.Error{Code: "usage", Message: text, Detail: []string{"See " + cmd.CommandPath() + " -help."}}
 }
 
-// MaxArgs is cobra.MaximumNArgs in our words.
-func MaxArgs(n int, what string) cobra.PositionalArgs {
+// MaxArgs is like cobra.MaximumNArgs, with a usage error that describes the expected arguments.
+func MaxArgs(n int, expected string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > n {
 			return UsageError(cmd,
-				fmt.Sprintf("too many arguments: %s takes at most %s; %q is left over", cmd.Name(), what, args[n]))
+				fmt.Sprintf("too many arguments: %s takes at most %s; %q is left over", cmd.Name(), expected, args[n]))
 		}
 		return nil
 	}
 }
 
-// OneArg one argument.
-func OneArg(what string) cobra.PositionalArgs {
+// OneArg requires exactly one argument, which the usage error describes.
+func OneArg(expected string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 1 {
-			return UsageError(cmd, fmt.Sprintf("%s takes one argument: %s", cmd.Name(), what))
+			return UsageError(cmd, fmt.Sprintf("%s takes one argument: %s", cmd.Name(), expected))
 		}
 		return nil
 	}
 }
 
-// NoSubcommand refuses what a command with subcommands doesn't know.
+// NoSubcommand rejects arguments to a command group, and lists its subcommands.
 func NoSubcommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil

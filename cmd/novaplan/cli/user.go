@@ -6,6 +6,7 @@ import (
 	osuser "os/user"
 )
 
+// UserName returns the name of the user who runs this process.
 func UserName() string {
 	if u, err := osuser.Current(); err == nil {
 		return u.Username
@@ -13,7 +14,7 @@ func UserName() string {
 	return fmt.Sprintf("user %d", os.Getuid())
 }
 
-// UserAtHost names who approves, as the history shows it.
+// UserAtHost returns user@host, the name under which the history shows an approval.
 func UserAtHost() string {
 	host, err := os.Hostname()
 	if err != nil {

@@ -30,9 +30,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
-// Controller is a controller in this process with the API in front of it. The command speaks to it
-// through a pipe, other commands through the socket beside the record, both in the same way. Only plans, which
-// may be large, it gets from the handler directly.
+// Controller is a controller in this process, together with its API. The command reaches the API through a pipe, and
+// other commands through the socket in the record's folder. Large results, such as plans, are taken from Handler
+// directly.
 type Controller struct {
 	*reconcile.Controller
 	Record   reconcile.Record
@@ -41,50 +41,50 @@ type Controller struct {
 	Handler  *api.Handler
 	pipe     *client.Pipe
 	servers  []*http.Server
-	closers  []func() error // in the order in which they must be called
+	closers  []func() error // called in order
 
 	run         func(context.Context) error
 	running     sync.WaitGroup
 	startOnce   sync.Once
 	started     atomic.Bool
-	stop        context.CancelFunc // set before begun
-	stopRepairs context.CancelFunc // ends the keeping of the fleet; nil: nobody keeps it
-	ended       chan error         // tells why run has ended by itself
+	stop        context.CancelFunc // set before started
+	stopRepairs context.CancelFunc // stops the drift controller; nil if there is none
+	ended       chan error         // receives the result of run if that ends unasked
 }
 
-// startReader returns a controller over a replayed record: it plans and explains, and changes nothing.
-func startReader(ctx context.Context, p Location) (*Controller, error) {
-	st, err := cluster.ReadOnly(ctx, p.RecordDir())
+// startReader replays the record and returns a read-only controller for it.
+func startReader(ctx context.Context, loc Location) (*Controller, error) {
+	st, err := cluster.ReadOnly(ctx, loc.RecordDir())
 	switch {
 	case errors.Is(err, cluster.ErrNoRecord):
-		st = p.initialState()
+		st = loc.initialState()
 	case err != nil:
 		return nil, err
-	case st.Mode != p.Mode():
-		return nil, fmt.Errorf("%s: %w", p.RecordDir(), cluster.ErrMode)
+	case st.Mode != loc.Mode():
+		return nil, fmt.Errorf("%s: %w", loc.RecordDir(), cluster.ErrMode)
 	}
-	w, err := backend.OpenReadOnly(p.backendConfig(st.ClusterID))
+	b, err := backend.OpenReadOnly(loc.backendConfig(st.ClusterID))
 	if err != nil {
 		return nil, err
 	}
-	c := newBaseController(reconcile.ReadOnly{At: st}, w, reconcile.Options{}, p)
+	c := newBaseController(reconcile.ReadOnly{At: st}, b, reconcile.Options{}, loc)
 	c.serve(api.Ports{
-		Planner: c.Controller, Inspector: c.Controller, Consoles: c.Controller, ReadOnly: readOnlyReason(p),
+		Planner: c.Controller, Inspector: c.Controller, Consoles: c.Controller, ReadOnly: readOnlyReason(loc),
 	})
 	return c, nil
 }
 
-// initialState is the record that apply would begin with.
-func (p Location) initialState() state.State {
+// initialState returns the empty record that a first apply would create.
+func (l Location) initialState() state.State {
 	st, _ := state.Apply(state.State{}, state.Entry{Index: 1, Term: 1, At: time.Now(), Command: state.Command{
-		Bootstrap: &state.Bootstrap{ClusterID: uuid.NewString(), Fleet: p.Fleet, Mode: p.Mode(), Level: state.Level},
+		Bootstrap: &state.Bootstrap{ClusterID: uuid.NewString(), Fleet: l.Fleet, Mode: l.Mode(), Level: state.Level},
 	}})
 	return st
 }
 
-// readOnlyReason says why what is planned here could not be applied; empty when it could.
-func readOnlyReason(p Location) string {
-	for dir := p.RecordDir(); ; dir = filepath.Dir(dir) {
+// readOnlyReason returns why a plan could not be applied at this location, or "" if it could.
+func readOnlyReason(loc Location) string {
+	for dir := loc.RecordDir(); ; dir = filepath.Dir(dir) {
 		if _, err := os.Stat(dir); err == nil {
 			if !platform.Writable(dir) {
 				return dir + " can't be written to"
@@ -97,26 +97,26 @@ func readOnlyReason(p Location) string {
 	}
 }
 
-// startWriter opens the record for this process alone and returns a controller that can change things. It is handed to
-// prepare before other processes can ask it.
+// startWriter locks the record and returns a controller that can change it. The prepare functions run before other
+// processes can connect.
 func startWriter(
-	ctx context.Context, p Location, begin cluster.Options, opts reconcile.Options, prepare ...func(*Controller),
+	ctx context.Context, loc Location, recordOpts cluster.Options, opts reconcile.Options, prepare ...func(*Controller),
 ) (*Controller, error) {
-	begin.Create, begin.Mode = true, p.Mode()
-	node, err := cluster.Open(ctx, p.RecordDir(), begin)
+	recordOpts.Create, recordOpts.Mode = true, loc.Mode()
+	node, err := cluster.Open(ctx, loc.RecordDir(), recordOpts)
 	if err != nil {
 		return nil, err
 	}
-	w, err := backend.Open(p.backendConfig(node.State().ClusterID))
+	b, err := backend.Open(loc.backendConfig(node.State().ClusterID))
 	if err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
-	c := NewController(node, w, opts, p)
+	c := NewController(node, b, opts, loc)
 	c.closers = append(c.closers, node.Close)
 	for _, do := range prepare {
 		do(c)
 	}
-	server, err := serveSocket(p, c.Handler)
+	server, err := serveSocket(loc, c.Handler)
 	if err != nil {
 		return nil, errors.Join(err, c.close())
 	}
@@ -132,33 +132,33 @@ type Record interface {
 
 // NewController returns a controller that carries out plans on an open record. Closing its session closes the
 // backend, but not the record.
-func NewController(rec Record, w *backend.Backend, opts reconcile.Options, p Location) *Controller {
-	opts.Images = w.Images
-	c := newBaseController(rec, w, opts, p)
+func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
+	opts.Images = b.Images
+	c := newBaseController(rec, b, opts, loc)
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,
-		Folder: p.FolderStatus, Standing: c.DriftStatus,
+		Folder: loc.FolderStatus, Standing: c.DriftStatus,
 	})
 	return c
 }
 
-func newBaseController(rec reconcile.Record, w *backend.Backend, opts reconcile.Options, p Location) *Controller {
-	opts.Log, opts.Sizes = slog.New(slog.DiscardHandler), w.Sizes
+func newBaseController(rec reconcile.Record, b *backend.Backend, opts reconcile.Options, loc Location) *Controller {
+	opts.Log, opts.Sizes = slog.New(slog.DiscardHandler), b.Sizes
 	st := rec.State()
 	c := &Controller{
-		Controller: reconcile.New(rec, w.Driver, opts), Record: rec, Backend: w, pipe: client.NewPipe(),
+		Controller: reconcile.New(rec, b.Driver, opts), Record: rec, Backend: b, pipe: client.NewPipe(),
 		ended: make(chan error, 1),
 		identity: wire.Identity{
-			Version: p.version, PID: os.Getpid(), Command: p.command,
+			Version: loc.version, PID: os.Getpid(), Command: loc.command,
 			Mode: string(st.Mode), Cluster: st.ClusterID, Fleet: st.Fleet,
 			Secrets: st.Desired != nil && secrets.InSpec(st.Desired.Spec),
 		},
 	}
-	c.run, c.closers = c.Run, []func() error{c.Controller.Close, w.Close}
+	c.run, c.closers = c.Run, []func() error{c.Controller.Close, b.Close}
 	return c
 }
 
-// serve answers the API on the pipe and returns the handler.
+// serve creates the API handler and serves it on the pipe.
 func (c *Controller) serve(ports api.Ports) {
 	ports.Identity = c.identity
 	ports.Keys = secrets.Keyring(func() (*seal.Key, error) { return seal.Load(c.identity.Cluster) })
@@ -166,15 +166,16 @@ func (c *Controller) serve(ports api.Ports) {
 	c.Handler = handler
 	server := &http.Server{Handler: handler, ConnContext: auth.InProcess}
 	c.servers = append(c.servers, server)
-	go func() { _ = server.Serve(c.pipe) }() // ends with close
+	go func() { _ = server.Serve(c.pipe) }() // Serve returns when the controller is closed.
 }
 
+// NewSession returns a session with the controller. Closing the session closes the controller.
 func (c *Controller) NewSession() *Session {
 	return &Session{Client: client.New(c.pipe.Dial), Peer: c.identity, Local: c, dial: c.pipe.Dial}
 }
 
-// Approve lets the loop begin with the first approval: what an earlier command left open isn't gone on
-// with before somebody says so.
+// Approve commits a plan. The first approval starts the controller's loop, so operations left by an earlier command do
+// not resume until the user agrees.
 func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.Approved, error) {
 	approved, err := c.Controller.Approve(ctx, a)
 	if err == nil && !approved.Stale {
@@ -183,7 +184,7 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	return approved, err
 }
 
-// start begins to carry out what is approved, once. What it ends with is in AwaitOperations's answer too.
+// start starts the controller's loop unless it has been started. Callers that wait for operations also see its error.
 func (c *Controller) start() {
 	c.startOnce.Do(func() {
 		run, stop := context.WithCancel(context.Background())
@@ -203,7 +204,7 @@ func (c *Controller) Started() bool { return c.started.Load() }
 // Failed delivers the result of the controller's loop if that ends before the session is closed.
 func (c *Controller) Failed() <-chan error { return c.ended }
 
-// Halt starts nothing further: nothing is approved to mend the fleet, either.
+// Halt stops starting operations, and stops approving repairs.
 func (c *Controller) Halt() {
 	if c.stopRepairs != nil {
 		c.stopRepairs()
@@ -211,13 +212,13 @@ func (c *Controller) Halt() {
 	c.Controller.Halt()
 }
 
-// Abort is Halt, and asks what runs to end.
+// Abort is like Halt, and also asks running operations to end.
 func (c *Controller) Abort() {
 	c.Halt()
 	c.Controller.Abort()
 }
 
-// shutdownTimeout bounds how long requests of others may take to end.
+// shutdownTimeout limits how long close waits for the requests of other commands.
 const shutdownTimeout = time.Second
 
 // close ends the loop, the API, the connections and the record, in this order.
@@ -243,19 +244,19 @@ func (c *Controller) close() error {
 	return errors.Join(errs...)
 }
 
-// EnableDriftControl makes the controller keep the fleet as the spec in force says, beside carrying out what is
-// approved. It begins at once, unless an earlier command left operations open: those wait for somebody's word.
-func (c *Controller) EnableDriftControl(how driftcontrol.Options) {
-	awake, rest := context.WithCancel(context.Background())
-	c.stopRepairs = rest
+// EnableDriftControl makes the controller also repair drift. It starts at once, unless an earlier command left
+// operations open; those wait for an approval.
+func (c *Controller) EnableDriftControl(opts driftcontrol.Options) {
+	repairing, stopRepairs := context.WithCancel(context.Background())
+	c.stopRepairs = stopRepairs
 	c.run = func(ctx context.Context) error {
 		return loop.RunBoth(ctx, c.Controller.Run, func(ctx context.Context) error {
-			keeping, stop := context.WithCancel(ctx)
+			driftCtx, stop := context.WithCancel(ctx)
 			defer stop()
-			defer context.AfterFunc(awake, stop)()
-			err := c.RunDriftController(keeping, how)
-			if awake.Err() != nil {
-				<-ctx.Done() // what runs is still to be finished
+			defer context.AfterFunc(repairing, stop)()
+			err := c.RunDriftController(driftCtx, opts)
+			if repairing.Err() != nil {
+				<-ctx.Done() // Let running operations finish.
 			}
 			return err
 		})

@@ -24,10 +24,10 @@ const (
 	forWriting
 )
 
-// explainOpenError says what to do about a record that can't be opened. writing: it was to be changed.
-func explainOpenError(err error, p Location, intent access) error {
+// explainOpenError adds advice to an error from opening a record.
+func explainOpenError(err error, loc Location, intent access) error {
 	e := &wire.Error{Code: api.CodeFailed, Message: err.Error()}
-	record, me := p.RecordDir(), cli.UserName()
+	record, me := loc.RecordDir(), cli.UserName()
 	var locked *cluster.LockedError
 	switch {
 	case errors.As(err, &locked) && locked.PID != 0:
@@ -47,7 +47,7 @@ func explainOpenError(err error, p Location, intent access) error {
 			"novaplan plan and status work all the same. To apply, make the folder writable for " + me + ".",
 		}
 	case errors.Is(err, syscall.ENOTDIR):
-		e.Message = filepath.Join(p.Dir, ".novaplan") + " isn't a folder"
+		e.Message = filepath.Join(loc.Dir, ".novaplan") + " isn't a folder"
 		e.Detail = []string{"The record of this fleet is kept there. Move away what is there now."}
 	case intent == forReading && platform.IsErrno(err, syscall.ENOSPC):
 		e.Message = fmt.Sprintf("no room in %s to read the record", os.TempDir())
@@ -58,10 +58,10 @@ func explainOpenError(err error, p Location, intent access) error {
 	case errors.Is(err, cluster.ErrDiskFull), platform.IsErrno(err, syscall.ENOSPC):
 		e.Detail = []string{"Make room on the disk that holds " + record + ". Nothing was changed."}
 	case errors.Is(err, state.ErrNewer):
-		e.Detail = []string{"This is novaplan " + p.version + ". Nothing was changed."}
+		e.Detail = []string{"This is novaplan " + loc.version + ". Nothing was changed."}
 	case errors.Is(err, cluster.ErrMode):
 		e.Message = fmt.Sprintf("the record in %s is of %s hosts, this spec is for %s ones",
-			record, otherMode(p), p.Mode())
+			record, otherMode(loc), loc.Mode())
 		e.Detail = []string{
 			"Is this the right folder? A simulation is kept apart in .novaplan/sim; don't copy one over the other.",
 		}
@@ -71,8 +71,8 @@ func explainOpenError(err error, p Location, intent access) error {
 	return e
 }
 
-func otherMode(p Location) state.Mode {
-	if p.Simulate {
+func otherMode(loc Location) state.Mode {
+	if loc.Simulate {
 		return state.Real
 	}
 	return state.Sim

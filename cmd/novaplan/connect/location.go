@@ -17,18 +17,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Location says where the record of a folder is and whether it is about real hosts.
+// Location says where the record of a spec is, and whether its hosts are simulated.
 type Location struct {
-	Dir          string // of the spec
-	Fleet        string // as the spec has it
+	Dir          string // the spec's folder
+	Fleet        string // the fleet named in the spec
 	Simulate     bool
-	hostless     bool                 // the spec has no host that says whether they are simulated
-	command      string               // for others who ask what is running
+	hostless     bool                 // the spec has no hosts, so it fits either mode
+	command      string               // the subcommand, as shown to other processes
 	version      string               // the version of this binary
-	Networks     []hypervisor.Network // what simulated hosts have
-	FolderStatus func() *wire.Folder  // how the folder stands, while it is watched
+	Networks     []hypervisor.Network // the networks that simulated hosts have
+	FolderStatus func() *wire.Folder  // set while the folder is watched
 
-	Server *client.Remote // nil: the record is beside the spec
+	Server *client.Remote // nil if the record is in Dir
 
 }
 
@@ -40,59 +40,61 @@ func NewLocation(c *cli.Context, dir, command string) Location {
 // LocateSpec finds the record that a spec belongs to; simulate is the value of -simulate. For a simulation it also
 // points the hosts of s at simulated ones. The language has already refused specs that mix both kinds of hosts.
 func LocateSpec(c *cli.Context, dir string, s *spec.Spec, simulate bool, command string) Location {
-	p := NewLocation(c, dir, command)
-	p.Fleet, p.Simulate = s.Fleet, simulate || s.Simulated()
+	loc := NewLocation(c, dir, command)
+	loc.Fleet, loc.Simulate = s.Fleet, simulate || s.Simulated()
 	if len(s.Hosts) == 0 && !simulate { // Without hosts, only the record shows which kind they were.
-		p.Simulate, p.hostless = p.HasOnlySimulation(), true
+		loc.Simulate, loc.hostless = loc.HasOnlySimulation(), true
 	}
-	if p.Simulate {
-		p.SimulateHosts(s)
+	if loc.Simulate {
+		loc.SimulateHosts(s)
 	}
 	if !simulate {
-		p.Server = Server(c)
+		loc.Server = Server(c)
 	}
-	return p
+	return loc
 }
 
-// Locate finds the record of a folder whose spec isn't needed: the real one, else that of a simulation.
+// Locate finds the record of a folder without reading its spec; simulate is the value of -simulate. It falls back to a
+// simulation's record if there is no real one.
 func Locate(c *cli.Context, dir string, simulate bool, command string) Location {
-	p := NewLocation(c, dir, command)
-	p.Simulate = simulate
+	loc := NewLocation(c, dir, command)
+	loc.Simulate = simulate
 	if !simulate {
-		p.Server = Server(c)
-		p.Simulate = p.HasOnlySimulation()
+		loc.Server = Server(c)
+		loc.Simulate = loc.HasOnlySimulation()
 	}
-	return p
+	return loc
 }
 
-// RecordDir is the folder of the record: a simulation has its own, so that it can't touch the real one.
-func (p Location) RecordDir() string {
-	if p.Simulate {
-		return filepath.Join(p.Dir, ".novaplan", "sim")
+// RecordDir returns the folder of the record. A simulation has its own, so that it cannot affect the real one.
+func (l Location) RecordDir() string {
+	if l.Simulate {
+		return filepath.Join(l.Dir, ".novaplan", "sim")
 	}
-	return filepath.Join(p.Dir, ".novaplan")
+	return filepath.Join(l.Dir, ".novaplan")
 }
 
-// HasOnlySimulation: it is asked about real hosts, and all that was ever applied here was a simulation.
-func (p Location) HasOnlySimulation() bool {
-	simulation := p
+// HasOnlySimulation reports whether the location is for real hosts although only a simulation was ever applied there.
+func (l Location) HasOnlySimulation() bool {
+	simulation := l
 	simulation.Simulate = true
-	return p.Server == nil && !p.Simulate && !cluster.Exists(p.RecordDir()) && cluster.Exists(simulation.RecordDir())
+	return l.Server == nil && !l.Simulate && !cluster.Exists(l.RecordDir()) && cluster.Exists(simulation.RecordDir())
 }
 
-func (p Location) Mode() state.Mode {
-	if p.Simulate {
+// Mode returns whether the hosts are real or simulated.
+func (l Location) Mode() state.Mode {
+	if l.Simulate {
 		return state.Sim
 	}
 	return state.Real
 }
 
-// neverApplied is what there is to say of a folder without a record.
-func (p Location) checkExists() error {
-	if p.Server != nil || cluster.Exists(p.RecordDir()) {
+// CheckExists returns an error if the location has neither a server nor a record.
+func (l Location) checkExists() error {
+	if l.Server != nil || cluster.Exists(l.RecordDir()) {
 		return nil
 	}
-	dir := p.Dir
+	dir := l.Dir
 	if dir == "." {
 		dir = "this folder"
 	}
@@ -103,21 +105,21 @@ func (p Location) checkExists() error {
 }
 
 // backendConfig describes the hosts that belong to the record.
-func (p Location) backendConfig(clusterID string) backend.Config {
+func (l Location) backendConfig(clusterID string) backend.Config {
 	return backend.Config{
-		ClusterID: clusterID, Mode: p.Mode(), SimDir: filepath.Join(p.RecordDir(), "hosts"), Networks: p.Networks,
+		ClusterID: clusterID, Mode: l.Mode(), SimDir: filepath.Join(l.RecordDir(), "hosts"), Networks: l.Networks,
 	}
 }
 
-// SimulateHosts gives every host a simulated URI, and the hosts whatever the spec plugs NICs into.
-func (p *Location) SimulateHosts(s *spec.Spec) {
+// SimulateHosts gives every host of s a simulated URI, and adds the networks that s uses to the location.
+func (l *Location) SimulateHosts(s *spec.Spec) {
 	for i := range s.Hosts {
 		h := &s.Hosts[i]
 		h.URI, h.PeerURI = "sim://"+h.Name, ""
 	}
-	p.Networks = append(p.Networks, reconcile.NetworksOf(s)...)
-	slices.SortFunc(p.Networks, func(a, b hypervisor.Network) int {
+	l.Networks = append(l.Networks, reconcile.NetworksOf(s)...)
+	slices.SortFunc(l.Networks, func(a, b hypervisor.Network) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	})
-	p.Networks = slices.Compact(p.Networks)
+	l.Networks = slices.Compact(l.Networks)
 }

@@ -12,31 +12,31 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// redialer connects a session that only reads to the process that has the record open and, once that has ended, to
-// whoever answers then, as reach finds it: a command that looks is not to fail because an apply ended meanwhile.
+// redialer keeps a read-only session working after the process that held the record has exited, by calling OpenReader
+// again. A status command must not fail because an apply has just ended.
 type redialer struct {
 	location Location
-	first    func(context.Context) (net.Conn, error) // to the process that had the record open
+	first    func(context.Context) (net.Conn, error) // dials the process that held the record at first
 
 	mu   sync.Mutex
-	next *Session // since that process has ended
+	next *Session // the replacement, once that process has exited
 }
 
-// dial is the client's dial.
-func (h *redialer) dial(ctx context.Context) (net.Conn, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.next == nil {
-		conn, err := h.first(ctx)
+// dial is the dial function of the session's client.
+func (r *redialer) dial(ctx context.Context) (net.Conn, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.next == nil {
+		conn, err := r.first(ctx)
 		if err == nil || !isNotListening(err) {
 			return conn, err
 		}
 		// The session lives as long as the command, so no request's context may end it.
-		if h.next, err = OpenReader(context.WithoutCancel(ctx), h.location); err != nil {
+		if r.next, err = OpenReader(context.WithoutCancel(ctx), r.location); err != nil {
 			return nil, err
 		}
 	}
-	return h.next.dial(ctx)
+	return r.next.dial(ctx)
 }
 
 // isNotListening reports whether no process serves the socket that was dialled.
@@ -44,19 +44,19 @@ func isNotListening(err error) bool {
 	return errors.Is(err, os.ErrNotExist) || platform.IsErrno(err, syscall.ECONNREFUSED)
 }
 
-// close ends the session with whoever answered last.
-func (h *redialer) close() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.next == nil {
+// close closes the replacement session, if there is one.
+func (r *redialer) close() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.next == nil {
 		return nil
 	}
-	return h.next.Close()
+	return r.next.Close()
 }
 
-// withRedial returns the session, going on with whoever has the record when the process it is to has ended.
-func (s *Session) withRedial(p Location) *Session {
+// withRedial returns a replacement for s that reconnects when its peer exits.
+func (s *Session) withRedial(loc Location) *Session {
 	s.Client.Close()
-	h := &redialer{location: p, first: s.dial}
+	h := &redialer{location: loc, first: s.dial}
 	return &Session{Client: client.New(h.dial), Peer: s.Peer, dial: h.dial, redialer: h}
 }

@@ -22,18 +22,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Variables of the environment that say where the server is and who we are. A token is never a flag: everybody on the
-// machine sees those.
+// The environment variables that name the server and the credentials. The token has no flag, because all users of a
+// machine can see command lines.
 const (
-	EnvAddr       = "NOVAPLAN_ADDR"        // https://HOST:PORT or the path of a socket; several after commas
+	EnvAddr       = "NOVAPLAN_ADDR"        // https://HOST:PORT or a socket path, comma-separated
 	envToken      = "NOVAPLAN_TOKEN"       //
-	envCACert     = "NOVAPLAN_CACERT"      // file that the server's certificate is signed by
-	envClientCert = "NOVAPLAN_CLIENT_CERT" // files of our own certificate and its key
+	envCACert     = "NOVAPLAN_CACERT"      // the file of the CA that signed the server's certificate
+	envClientCert = "NOVAPLAN_CLIENT_CERT" // the files of the client certificate and its key
 	envClientKey  = "NOVAPLAN_CLIENT_KEY"
 )
 
-// Server returns how to reach the server that -addr or NOVAPLAN_ADDR names; nil when none does: the record is beside
-// the spec then.
+// Server returns the server that -addr or NOVAPLAN_ADDR names, or nil if the record is kept in the spec's folder.
 func Server(c *cli.Context) *client.Remote {
 	addresses := c.Addr
 	if addresses == "" {
@@ -51,12 +50,12 @@ func Server(c *cli.Context) *client.Remote {
 	return &client.Remote{
 		Addresses: list, Token: tokenFromEnv(c), CACert: c.Getenv(envCACert),
 		ClientCert: c.Getenv(envClientCert), ClientKey: c.Getenv(envClientKey),
-		Waiting: func(why error) { c.Notef("Waiting for the server: %v.", why) },
+		Waiting: func(reason error) { c.Notef("Waiting for the server: %v.", reason) },
 	}
 }
 
-// tokenFromEnv is the one in the environment, which often comes out of a file: with the line end of Windows, or a
-// byte-order mark.
+// tokenFromEnv returns NOVAPLAN_TOKEN. The value often comes from a file, so a byte-order mark and line ends are
+// removed.
 func tokenFromEnv(c *cli.Context) string {
 	text, err := textfile.Value(c.Getenv(envToken))
 	if err != nil {
@@ -65,7 +64,7 @@ func tokenFromEnv(c *cli.Context) string {
 	return strings.TrimSpace(text)
 }
 
-// connectTimeout bounds how long a server may take to say who it is.
+// connectTimeout limits how long a server may take to identify itself.
 const connectTimeout = 20 * time.Second
 
 // openRemote opens a session with a server.
@@ -84,7 +83,7 @@ func openRemote(ctx context.Context, server *client.Remote) (*Session, error) {
 	return &Session{Client: c, Peer: id, Remote: true}, nil
 }
 
-// explainDialError says what to do about a server that doesn't answer.
+// explainDialError adds advice to an error from connecting to a server.
 func explainDialError(err error, server *client.Remote) error {
 	var e *wire.Error
 	if errors.As(err, &e) {
@@ -108,7 +107,7 @@ func explainDialError(err error, server *client.Remote) error {
 	return e
 }
 
-// firstWithoutPort returns the first address of a host that has no port, "" when each has one.
+// firstWithoutPort returns the first network address that lacks a port, or "".
 func firstWithoutPort(addresses []string) string {
 	for _, a := range addresses {
 		host := strings.TrimSuffix(strings.TrimPrefix(a, "https://"), "/")
@@ -120,51 +119,51 @@ func firstWithoutPort(addresses []string) string {
 	return ""
 }
 
-// IsNoLeader reports whether a server can't answer because no member leads. What one of them knows is still to be had.
+// IsNoLeader reports whether err means that the cluster has no leader. Stale reads still work then.
 func IsNoLeader(err error) bool {
 	var e *wire.Error
 	return errors.As(err, &e) && e.Code == api.CodeNoLeader
 }
 
-// RetryStale asks any member for what it knows, because nobody leads, and says so. When that fails too, why is
-// returned.
-func RetryStale(ctx context.Context, c *cli.Context, why error, ask func(*client.Client) error) error {
+// RetryStale repeats a read as a stale read, with a warning, if it failed because the cluster has no leader. Otherwise,
+// or if the retry fails, it returns the original error.
+func RetryStale(ctx context.Context, c *cli.Context, reason error, ask func(*client.Client) error) error {
 	server := Server(c)
-	if !IsNoLeader(why) || server == nil {
-		return why
+	if !IsNoLeader(reason) || server == nil {
+		return reason
 	}
 	s, err := openRemote(ctx, server)
 	if err != nil {
-		return why
+		return reason
 	}
 	defer s.Close()
 	if ask(s.Stale()) != nil {
-		return why
+		return reason
 	}
-	c.PrintError(why)
+	c.PrintError(reason)
 	c.Notef("This is what one member knows. It may be old:")
 	return nil
 }
 
-// openServer opens a session with the server of this place, and makes sure that it is about the same kind of hosts.
-func (p Location) openServer(ctx context.Context) (*Session, error) {
-	s, err := openRemote(ctx, p.Server)
+// openServer opens a session with the location's server, and checks that both agree on real or simulated hosts.
+func (l Location) openServer(ctx context.Context) (*Session, error) {
+	s, err := openRemote(ctx, l.Server)
 	if err != nil {
 		return nil, err
 	}
-	if p.Dir != "" && !p.hostless && s.Peer.Mode != string(p.Mode()) && p.Fleet != "" {
+	if l.Dir != "" && !l.hostless && s.Peer.Mode != string(l.Mode()) && l.Fleet != "" {
 		_ = s.Close()
 		return nil, &wire.Error{
 			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("the server is for %s hosts, this spec is for %s ones", s.Peer.Mode, p.Mode()),
+			Message: fmt.Sprintf("the server is for %s hosts, this spec is for %s ones", s.Peer.Mode, l.Mode()),
 			Detail:  []string{"-simulate works on simulated hosts here, without the server."},
 		}
 	}
 	return s, nil
 }
 
-// SealOnServer lets the server seal the secrets of s: its key never leaves the cluster, and what is sealed is all that
-// anybody keeps, saved plans included. The connection is encrypted, or stays on this machine.
+// SealOnServer has the server seal the secrets of a spec. The key never leaves the cluster, and only sealed secrets are
+// stored, in plan files too. The connection is either encrypted or local.
 func (s *Session) SealOnServer(ctx context.Context, wanted *spec.Spec) error {
 	texts := seal.Texts(wanted)
 	if len(texts) == 0 {
@@ -182,7 +181,7 @@ func (s *Session) SealOnServer(ctx context.Context, wanted *spec.Spec) error {
 	return nil
 }
 
-// WithServer runs a command that only a server has.
+// WithServer calls do with a session with the named server. It fails if no server is named.
 func WithServer(ctx context.Context, c *cli.Context, do func(*Session) error) error {
 	server := Server(c)
 	if server == nil {
@@ -202,7 +201,7 @@ func WithServer(ctx context.Context, c *cli.Context, do func(*Session) error) er
 	return do(s)
 }
 
-// WithServerOrSocket is atServer for who keeps the servers: on a server's own machine its socket needs no naming.
+// WithServerOrSocket is like WithServer, but falls back to the default socket of a server on this machine.
 func WithServerOrSocket(ctx context.Context, c *cli.Context, do func(*Session) error) error {
 	if Server(c) == nil {
 		socket := config.DefaultDataDir + "/sock"

@@ -13,16 +13,15 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 )
 
-// Session is a connection to the controller of a folder: one in another process that has the record
-// open, or one in this process.
+// Session is a connection to the controller of a record, in this process or another.
 type Session struct {
 	*client.Client
 	Peer   wire.Identity
-	Local  *Controller // nil when another process is asked
-	Remote bool        // it is a server's
+	Local  *Controller // nil if the controller is in another process
+	Remote bool        // the controller is a server's
 
-	dial     func(context.Context) (net.Conn, error) // to the one of this machine
-	redialer *redialer                               // nil: the session ends with whom it is to
+	dial     func(context.Context) (net.Conn, error) // connects to a controller on this machine
+	redialer *redialer                               // nil if the session ends with its peer
 }
 
 // Close ends the session; a controller in this process ends with it.
@@ -37,46 +36,46 @@ func (s *Session) Close() error {
 	return nil
 }
 
-// OpenReader opens a session that only reads: whoever has the record open is asked, else the record is
-// replayed. Who just took the record serves it in a moment.
-func OpenReader(ctx context.Context, p Location) (*Session, error) {
-	if p.Server != nil {
-		return p.openServer(ctx)
+// OpenReader opens a read-only session with the server or the process that holds the record. If there is neither, it
+// replays the record in this process. It retries when the record is locked, because a new owner needs a moment to start
+// serving.
+func OpenReader(ctx context.Context, loc Location) (*Session, error) {
+	if loc.Server != nil {
+		return loc.openServer(ctx)
 	}
 	for tries := 1; ; tries++ {
-		if s := dialOwner(ctx, p); s != nil {
-			return s.withRedial(p), nil
+		if s := dialOwner(ctx, loc); s != nil {
+			return s.withRedial(loc), nil
 		}
-		local, err := startReader(ctx, p)
+		local, err := startReader(ctx, loc)
 		if err == nil {
 			return local.NewSession(), nil
 		}
 		var locked *cluster.LockedError
 		if !errors.As(err, &locked) || tries == maxLockAttempts || ctx.Err() != nil {
-			return nil, explainOpenError(err, p, forReading)
+			return nil, explainOpenError(err, loc, forReading)
 		}
 	}
 }
 
-// maxLockAttempts is how often a record that is locked but not served is looked at; each try waits a while for
-// the lock.
+// maxLockAttempts limits the attempts on a record that is locked but not served. Each one waits briefly for the lock.
 const maxLockAttempts = 4
 
-// OpenWriter opens a session that may change things: this process has the record to itself, or a server has it.
-// A controller of this process is handed to prepare before anybody else can ask it.
+// OpenWriter opens a session that can make changes, with a server or by locking the record for this process. It fails
+// if another command holds the record. A local controller is passed to prepare before other processes can connect.
 func OpenWriter(
-	ctx context.Context, p Location, begin cluster.Options, opts reconcile.Options, prepare ...func(*Controller),
+	ctx context.Context, loc Location, recordOpts cluster.Options, opts reconcile.Options, prepare ...func(*Controller),
 ) (*Session, error) {
-	if p.Server != nil {
-		return p.openServer(ctx)
+	if loc.Server != nil {
+		return loc.openServer(ctx)
 	}
-	if s := dialOwner(ctx, p); s != nil {
+	if s := dialOwner(ctx, loc); s != nil {
 		defer s.Close()
 		return nil, busyError(s.Peer)
 	}
-	local, err := startWriter(ctx, p, begin, opts, prepare...)
+	local, err := startWriter(ctx, loc, recordOpts, opts, prepare...)
 	if err != nil {
-		return nil, explainOpenError(err, p, forWriting)
+		return nil, explainOpenError(err, loc, forWriting)
 	}
 	return local.NewSession(), nil
 }
@@ -89,7 +88,7 @@ func busyError(id wire.Identity) error {
 	}
 }
 
-// CheckFleet refuses a spec of another fleet: a wrong branch, or a copied folder.
+// CheckFleet refuses a spec of another fleet, which suggests a wrong branch or a copied folder.
 func (s *Session) CheckFleet(fleet string) error {
 	if fleet == s.Peer.Fleet {
 		return nil
@@ -104,39 +103,39 @@ func (s *Session) CheckFleet(fleet string) error {
 }
 
 // OpenExisting is like OpenReader, but fails if nothing was ever applied at the location.
-func OpenExisting(ctx context.Context, p Location) (*Session, error) {
-	if err := p.checkExists(); err != nil {
+func OpenExisting(ctx context.Context, loc Location) (*Session, error) {
+	if err := loc.checkExists(); err != nil {
 		return nil, err
 	}
-	return OpenReader(ctx, p)
+	return OpenReader(ctx, loc)
 }
 
-// OpenShared is take, but for what somebody else may do while a folder is watched: then the process that watches does
-// it.
-func OpenShared(ctx context.Context, p Location, opts reconcile.Options) (*Session, error) {
-	if err := p.checkExists(); err != nil {
+// OpenShared is like OpenWriter for an existing record, but if novaplan watch holds the record, it connects to that
+// process instead of failing.
+func OpenShared(ctx context.Context, loc Location, opts reconcile.Options) (*Session, error) {
+	if err := loc.checkExists(); err != nil {
 		return nil, err
 	}
-	if p.Server == nil {
-		if s := dialOwner(ctx, p); s != nil && s.Peer.Command == "watch" {
+	if loc.Server == nil {
+		if s := dialOwner(ctx, loc); s != nil && s.Peer.Command == "watch" {
 			return s, nil
 		} else if s != nil {
-			_ = s.Close() // nothing was asked of it
+			_ = s.Close() // The session was not used.
 		}
 	}
-	return OpenWriter(ctx, p, cluster.Options{}, opts)
+	return OpenWriter(ctx, loc, cluster.Options{}, opts)
 }
 
 // OpenNode opens the record itself, without a controller, for this process alone.
-func OpenNode(ctx context.Context, p Location) (*cluster.Node, error) {
-	node, err := cluster.Open(ctx, p.RecordDir(), cluster.Options{})
+func OpenNode(ctx context.Context, loc Location) (*cluster.Node, error) {
+	node, err := cluster.Open(ctx, loc.RecordDir(), cluster.Options{})
 	if err != nil {
-		return nil, explainOpenError(err, p, forWriting)
+		return nil, explainOpenError(err, loc, forWriting)
 	}
 	return node, nil
 }
 
-// Executor names who carries out what is approved in a session, "" for this process.
+// Executor names the process that carries out approved plans, or returns "" for this one.
 func (s *Session) Executor() string {
 	switch {
 	case s.Local != nil:

@@ -19,10 +19,10 @@ import (
 const dialTimeout = 2 * time.Second
 
 // dialOwner connects to the process that has the record open, if there is one.
-func dialOwner(ctx context.Context, p Location) *Session {
+func dialOwner(ctx context.Context, loc Location) *Session {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	socket := cluster.Socket(p.RecordDir())
+	socket := cluster.Socket(loc.RecordDir())
 	connect := func(ctx context.Context) (net.Conn, error) { return platform.DialLocal(ctx, socket) }
 	c := client.New(connect)
 	id, err := c.Identity(ctx)
@@ -33,8 +33,8 @@ func dialOwner(ctx context.Context, p Location) *Session {
 	return &Session{Client: c, Peer: id, dial: connect}
 }
 
-// ListenLocal opens the socket for who runs the server, and root. One that was left there is nobody's: its
-// folder is locked.
+// ListenLocal opens a socket for the current user and root. The caller must hold the folder's lock, which proves an
+// existing socket stale.
 func ListenLocal(path string) (net.Listener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("socket: %w", err)
@@ -47,8 +47,8 @@ func ListenLocal(path string) (net.Listener, error) {
 }
 
 // serveSocket serves the handler to other processes, in the record's folder.
-func serveSocket(p Location, handler http.Handler) (*http.Server, error) {
-	l, err := ListenLocal(cluster.Socket(p.RecordDir()))
+func serveSocket(loc Location, handler http.Handler) (*http.Server, error) {
+	l, err := ListenLocal(cluster.Socket(loc.RecordDir()))
 	if err != nil {
 		return nil, err
 	}

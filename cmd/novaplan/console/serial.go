@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// PrintOutput prints what comes until the time is over, and says so when nothing came.
+// PrintOutput prints the output of a serial port for the given time, or a hint if there was none.
 func PrintOutput(
 	ctx context.Context, c *cli.Context, address string, port io.ReadWriteCloser, wait time.Duration,
 ) error {
@@ -25,19 +25,19 @@ func PrintOutput(
 	defer stop.Stop()
 	end := context.AfterFunc(ctx, func() { port.Close() })
 	defer end()
-	said, err := io.Copy(escape.Raw(c.Out), port)
+	written, err := io.Copy(escape.Raw(c.Out), port)
 	if err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) &&
 		!errors.Is(err, os.ErrClosed) {
 		return fmt.Errorf("console: %w", err)
 	}
-	if said == 0 && ctx.Err() == nil {
+	if written == 0 && ctx.Err() == nil {
 		c.Notef("%s said nothing on its serial port within %s. -for listens longer; without -log, "+
 			"press Enter to wake a login.", address, wait)
 	}
 	return ctx.Err()
 }
 
-// Attach connects the terminal until somebody leaves.
+// Attach connects the terminal to a serial port until the user detaches or the port closes.
 func Attach(c *cli.Context, address string, port io.ReadWriteCloser) error {
 	keys := c.In
 	if in, ok := c.In.(*os.File); ok && term.IsTerminal(in.Fd()) {
@@ -65,7 +65,7 @@ var errDetached = errors.New("left")
 // detachKey is Ctrl-], as in telnet and virsh.
 const detachKey = 0x1d
 
-// copyInput copies what is typed until the escape: Ctrl-], or ~. at the beginning of a line. ~~ is one ~.
+// copyInput copies input to the port up to an escape: Ctrl-], or ~. at the start of a line. There, ~~ sends one ~.
 func copyInput(port io.Writer, in io.Reader) error {
 	buf := make([]byte, 1024)
 	escape := escapeFilter{lineStart: true}
@@ -84,10 +84,10 @@ func copyInput(port io.Writer, in io.Reader) error {
 	}
 }
 
-// escapeFilter looks for the escape in what is typed.
+// escapeFilter detects escape sequences in the input.
 type escapeFilter struct {
 	lineStart bool // at the beginning of a line
-	tilde     bool // a ~ at the beginning was held back
+	tilde     bool // a leading ~ was held back
 }
 
 func (e *escapeFilter) filter(in []byte) (out []byte, left bool) {

@@ -13,13 +13,13 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-// Dialer connects to a display, and says who else has it open.
+// Dialer connects to a guest's display. It also returns the names of other users who have it open.
 type Dialer func(context.Context) (stream io.ReadWriteCloser, others string, err error)
 
-// ServeVNC leads whoever connects to a port of this machine to an instance's VNC server, until ctx ends.
+// ServeVNC listens on a local port and proxies each connection to an instance's VNC server, until ctx ends.
 func ServeVNC(ctx context.Context, c *cli.Context, address, listen string, open Dialer) error {
 	others, err := probeDisplay(ctx, open)
-	if err != nil { // told before anybody starts a viewer
+	if err != nil { // Fail before the user starts a viewer.
 		return err
 	}
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", listen)
@@ -39,7 +39,7 @@ func ServeVNC(ctx context.Context, c *cli.Context, address, listen string, open 
 	for {
 		viewer, err := listener.Accept()
 		if ctx.Err() != nil {
-			return nil // that is how it ends
+			return nil // Ctrl-C is the normal way to stop.
 		}
 		if err != nil {
 			return fmt.Errorf("console: %w", err)
@@ -52,7 +52,7 @@ func ServeVNC(ctx context.Context, c *cli.Context, address, listen string, open 
 	}
 }
 
-// probeDisplay connects once and reads what a VNC server says first. Anything else is why there is none.
+// probeDisplay connects once and checks for a VNC greeting. Any other reply is returned as the error.
 func probeDisplay(ctx context.Context, open Dialer) (others string, err error) {
 	stream, others, err := open(ctx)
 	if err != nil {
@@ -61,20 +61,20 @@ func probeDisplay(ctx context.Context, open Dialer) (others string, err error) {
 	defer stream.Close()
 	defer context.AfterFunc(ctx, func() { stream.Close() })()
 	const greeting = "RFB 003.008\n"
-	said := make([]byte, len(greeting))
-	n, err := io.ReadFull(stream, said)
-	if strings.HasPrefix(string(said), "RFB ") {
+	reply := make([]byte, len(greeting))
+	n, err := io.ReadFull(stream, reply)
+	if strings.HasPrefix(string(reply), "RFB ") {
 		return others, nil
 	}
 	rest, _ := io.ReadAll(io.LimitReader(stream, 4096))
-	text := strings.TrimPrefix(strings.TrimSpace(string(said[:n])+string(rest)), "novaplan: ")
+	text := strings.TrimPrefix(strings.TrimSpace(string(reply[:n])+string(rest)), "novaplan: ")
 	if text == "" {
 		return "", fmt.Errorf("the display says nothing: %w", err)
 	}
 	return "", errors.New(render.Printable(text))
 }
 
-// proxyViewer leads one viewer to the display.
+// proxyViewer copies data between one viewer and the display.
 func proxyViewer(ctx context.Context, c *cli.Context, viewer net.Conn, open Dialer) error {
 	defer viewer.Close()
 	stream, _, err := open(ctx)
@@ -86,6 +86,6 @@ func proxyViewer(ctx context.Context, c *cli.Context, viewer net.Conn, open Dial
 	done := make(chan struct{}, 2)
 	go func() { _, _ = io.Copy(stream, viewer); done <- struct{}{} }()
 	go func() { _, _ = io.Copy(viewer, stream); done <- struct{}{} }()
-	<-done // either end may hang up
+	<-done // Either end may disconnect.
 	return nil
 }

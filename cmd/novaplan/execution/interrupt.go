@@ -37,8 +37,8 @@ func (i Interrupter) Interrupt(ctx context.Context, count cli.Interrupts) {
 	}
 }
 
-// interruptRemote withdraws from a server, or from who watches the folder, what it hasn't begun. What runs there goes
-// on: it isn't this command's alone.
+// interruptRemote withdraws pending operations from a server or watcher. Running operations continue, because that
+// controller is shared with other commands.
 func (i Interrupter) interruptRemote(ctx context.Context, count cli.Interrupts) {
 	if count > 1 {
 		i.CLI.Notef("Leaving. What runs goes on there; novaplan events -f shows it.")

@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-// Outcome is what became of an approval.
+// Outcome is the result of Submit. After a successful call, either Stale or Result is set.
 type Outcome struct {
 	Stale       *wire.Plan
 	Result      *wire.Result
@@ -21,21 +21,21 @@ type Outcome struct {
 }
 
 // Summarize prints the failures and counts the operations. The outcome must have a Result.
-func (r Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) {
-	failed, left := r.Result.Failed, r.Result.Left
-	if plan.Empty() && r.Result.Done+len(failed)+len(left) == 0 {
+func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) {
+	failed, left := o.Result.Failed, o.Result.Left
+	if plan.Empty() && o.Result.Done+len(failed)+len(left) == 0 {
 		return
 	}
 	paint := c.Palette(c.Err)
 	for _, line := range progress.NewLabels(plan).Failures(
-		append(slices.Clip(failed), cancelledWithCause(r.Result)...)) {
+		append(slices.Clip(failed), cancelledWithCause(o.Result)...)) {
 		c.Notef("%s %s", paint.Bad("Error:"), line)
 	}
-	if r.Result.Done+len(failed)+len(left) == 0 {
+	if o.Result.Done+len(failed)+len(left) == 0 {
 		c.Notef("\nThe record is up to date; nothing had to be done on a host.")
 		return
 	}
-	text := fmt.Sprintf("%s done", render.Count(r.Result.Done, "operation"))
+	text := fmt.Sprintf("%s done", render.Count(o.Result.Done, "operation"))
 	if len(failed) > 0 {
 		text += fmt.Sprintf(", %d failed", len(failed))
 	}
@@ -44,15 +44,15 @@ func (r Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 	}
 	c.Notef("\n%s.", text)
 	switch {
-	case len(left) > 0 && r.Interrupted && s.Local != nil:
+	case len(left) > 0 && o.Interrupted && s.Local != nil:
 		c.Notef("The rest stays approved: the next apply goes on with it.")
 	case len(failed)+len(left) > 0:
 		c.Notef("novaplan plan shows what is left.")
 	}
 }
 
-// cancelledWithCause returns the operations that were given up for a reason of their own: not by a person, and not
-// because of another one that wasn't done.
+// cancelledWithCause returns the operations that were cancelled for their own reason, rather than by a user or because
+// a predecessor was not done.
 func cancelledWithCause(r *wire.Result) []wire.Operation {
 	undone := map[string]bool{}
 	for _, o := range slices.Concat(r.Failed, r.Left) {

@@ -21,8 +21,8 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// CheckPlan refuses a plan that brings a local image to hosts which can't be used: what apply would find out
-// half-way is said before anybody is asked, where it is written.
+// CheckPlan prints diagnostics for unusable local images that the plan needs, and fails if there are errors. Otherwise
+// the apply would only find them halfway through.
 func CheckPlan(ctx context.Context, c *cli.Context, folder *lang.Folder, plan *wire.Plan, mode state.Mode) error {
 	if mode == state.Sim {
 		return c.PrintDiagnostics(folder, checkRebuildSources(folder, plan))
@@ -45,8 +45,8 @@ func CheckPlan(ctx context.Context, c *cli.Context, folder *lang.Folder, plan *w
 	return c.PrintDiagnostics(folder, diags)
 }
 
-// checkRebuildSources warns of image files that aren't there and that instances are to be rebuilt from. A simulation
-// needs no file, so a mistyped source looks like another image to it.
+// checkRebuildSources warns about missing image files that instances would be rebuilt from. A simulation reads no
+// files, so it takes a mistyped source for a new image.
 func checkRebuildSources(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	rebuilt, used := map[string]bool{}, map[spec.Address]bool{}
 	for i := range plan.Changes {
@@ -77,7 +77,7 @@ func checkRebuildSources(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	return diags
 }
 
-// checkFlavorSizes finds instances that are to be built from a local image that their flavor's disk can't hold.
+// checkFlavorSizes reports new instances whose root disk is too small for their local image.
 func checkFlavorSizes(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	built := map[string]bool{}
 	for i := range plan.Changes {
@@ -88,19 +88,19 @@ func checkFlavorSizes(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	flavors, needs := spec.NewIndex(folder.Spec).Flavors, map[spec.Address]int64{}
 	for i := range folder.Spec.Images {
 		if image := &folder.Spec.Images[i]; IsLocal(image) {
-			needs[image.Address], _ = inspectImage(image) // what is wrong with it was said where it counts
+			needs[image.Address], _ = inspectImage(image) // Errors that matter were reported already.
 		}
 	}
 	var diags hcl.Diagnostics
-	said := map[[2]spec.Address]bool{}
+	reported := map[[2]spec.Address]bool{}
 	for i := range folder.Spec.Instances {
 		in := &folder.Spec.Instances[i]
 		flavor, need, pair := flavors[in.Flavor], needs[in.Image], [2]spec.Address{in.Image, in.Flavor}
-		if flavor == nil || flavor.Disk == 0 || int64(flavor.Disk)<<20 >= need || said[pair] ||
+		if flavor == nil || flavor.Disk == 0 || int64(flavor.Disk)<<20 >= need || reported[pair] ||
 			!built[string(in.Address)] {
 			continue
 		}
-		said[pair] = true
+		reported[pair] = true
 		diags = diags.Append(&hcl.Diagnostic{
 			Severity: hcl.DiagError, Summary: "Flavor too small",
 			Detail: fmt.Sprintf("%s needs a root disk of %d MiB, %s has %d MiB.",
@@ -111,7 +111,7 @@ func checkFlavorSizes(folder *lang.Folder, plan *wire.Plan) hcl.Diagnostics {
 	return diags
 }
 
-// CheckHeaders looks at the headers of the local images that are there. One that is not may be made later.
+// CheckHeaders checks the headers of local images. It skips missing files, which may be built later.
 func CheckHeaders(folder *lang.Folder) hcl.Diagnostics {
 	var diags hcl.Diagnostics
 	for i := range folder.Spec.Images {
@@ -126,10 +126,11 @@ func CheckHeaders(folder *lang.Folder) hcl.Diagnostics {
 	return diags
 }
 
+// IsLocal reports whether an image is a file rather than a URL.
 func IsLocal(image *spec.Image) bool { return platform.Rooted(image.Location) }
 
-// verifyImage inspects an image and compares its checksum. The digest is remembered beside downloads, so that the
-// file is read once. Where the spec says the digest, a host that has the image needs no file any more.
+// verifyImage checks an image's header and checksum. The store remembers the digest, so the file is read only once. An
+// image with a checksum may be missing, because hosts can already have it.
 func verifyImage(ctx context.Context, image *spec.Image) error {
 	_, err := inspectImage(image)
 	switch {
@@ -140,17 +141,17 @@ func verifyImage(ctx context.Context, image *spec.Image) error {
 	}
 	dir, err := CacheDir()
 	if err != nil {
-		return nil // apply says so
+		return nil // Apply reports the missing cache folder.
 	}
 	store, err := disk.NewStore(dir, disk.StoreOptions{})
 	if err != nil {
-		return nil // a folder that only apply needs
+		return nil // Only apply needs the store.
 	}
 	_, err = store.Fetch(ctx, *image, nil)
 	return err
 }
 
-// inspectImage looks at the header only, which is quick, and returns the bytes of the disk in it.
+// inspectImage reads only an image's header, and returns its virtual size in bytes.
 func inspectImage(image *spec.Image) (int64, error) {
 	info, err := os.Stat(image.Location)
 	if err != nil {
@@ -167,7 +168,8 @@ func inspectImage(image *spec.Image) (int64, error) {
 	return disk.Inspect(f, info.Size(), image.Format)
 }
 
-// imageDiagnostic says at its line why an image can't be used; nil when err is.
+// imageDiagnostic turns err into a diagnostic at the image's source or checksum. It returns nil for no error or a
+// cancellation.
 func imageDiagnostic(folder *lang.Folder, image *spec.Image, err error) hcl.Diagnostics {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return nil
@@ -176,11 +178,11 @@ func imageDiagnostic(folder *lang.Folder, image *spec.Image, err error) hcl.Diag
 	if errors.Is(err, disk.ErrChecksum) {
 		attribute = "checksum"
 	}
-	why := strings.TrimPrefix(render.WithoutPath(err).Error(), image.Location+": ")
-	why = strings.TrimPrefix(why, disk.ErrImage.Error()+": ")
+	reason := strings.TrimPrefix(render.WithoutPath(err).Error(), image.Location+": ")
+	reason = strings.TrimPrefix(reason, disk.ErrImage.Error()+": ")
 	return hcl.Diagnostics{{
 		Severity: hcl.DiagError, Summary: "Image can't be used",
-		Detail:  image.Location + ": " + why + ".",
+		Detail:  image.Location + ": " + reason + ".",
 		Subject: folder.Locate(image.Address, attribute),
 	}}
 }

@@ -23,105 +23,105 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// Whoever reads a folder finds out what its images are: a controller may be on another machine, and sees neither the
-// files nor what was downloaded here.
-
-// Identifier finds out the content of images.
+// Identifier determines the digests and checksums of images. The zero value works without a store.
 type Identifier struct {
-	Store *disk.Store // nil: there is no place to remember anything
-	// newProgress returns what is told while a file is read or fetched, and what ends that; nil: nobody looks.
+	Store *disk.Store // remembers digests; may be nil
+	// newProgress returns a progress callback for one file, and a function that ends the display. It may be nil.
 	newProgress func(what string) (disk.Progress, func())
-	warn        func(about spec.Address, err error) // of what couldn't be fetched; nil: nobody wants to know
+	warn        func(about spec.Address, err error) // reports a failed download; may be nil
 }
 
+// NewIdentifier returns an identifier that uses the user's image cache, and prints progress and warnings.
 func NewIdentifier(c *cli.Context) *Identifier {
-	found := &Identifier{
+	result := &Identifier{
 		newProgress: func(label string) (disk.Progress, func()) { return showProgress(c, label) },
 		warn:        func(image spec.Address, err error) { c.Warnf("%s: %v", image, err) },
 	}
 	if dir, err := CacheDir(); err == nil {
-		found.Store, _ = disk.NewStore(dir, disk.StoreOptions{}) // apply says what is wrong with it
+		result.Store, _ = disk.NewStore(dir, disk.StoreOptions{}) // Apply reports a broken store.
 	}
-	return found
+	return result
 }
 
-// identifyEach puts the content of the images into s, as far as it can be had without fetching any, and the checksums
-// that are published in lists. What can't be had is left open; only a list that can't be read is a mistake, by the
-// image's address.
-func (f *Identifier) identifyEach(ctx context.Context, s *spec.Spec, mode state.Mode) map[spec.Address]error {
-	wrong := map[spec.Address]error{}
+// identifyEach fills in the digests that need no image download, and resolves checksums from published lists. An
+// unknown digest stays empty. The only errors are unusable lists, returned by image address.
+func (id *Identifier) identifyEach(ctx context.Context, s *spec.Spec, mode state.Mode) map[spec.Address]error {
+	errs := map[spec.Address]error{}
 	for i := range s.Images {
 		image := &s.Images[i]
 		if spec.IsURL(image.Checksum) {
-			if err := f.resolveChecksum(ctx, image, mode); err != nil {
-				wrong[image.Address] = err
+			if err := id.resolveChecksum(ctx, image, mode); err != nil {
+				errs[image.Address] = err
 				continue
 			}
 		}
-		if f.Store == nil || image.Content() != "" {
+		if id.Store == nil || image.Content() != "" {
 			continue
 		}
-		if image.Digest = f.Store.Known(*image); image.Digest == "" && !spec.IsURL(image.Location) {
-			progress, done := f.startProgress(fmt.Sprintf("Reading %s once, to know it by its content", image.Location))
-			// one that is wrong or missing is said where it is needed
-			image.Digest, _ = f.Store.Digest(ctx, *image, progress)
+		if image.Digest = id.Store.Known(*image); image.Digest == "" && !spec.IsURL(image.Location) {
+			label := fmt.Sprintf("Reading %s once, to know it by its content", image.Location)
+			progress, done := id.startProgress(label)
+			// A broken or missing file is reported when a plan needs it.
+			image.Digest, _ = id.Store.Digest(ctx, *image, progress)
 			done()
 		}
 	}
-	return wrong
+	return errs
 }
 
-// Identify is identify for who has no files to show.
-func (f *Identifier) Identify(ctx context.Context, s *spec.Spec, mode state.Mode) error {
-	wrong := f.identifyEach(ctx, s, mode)
+// Identify fills in the digests and checksums that can be determined without downloading images. It returns the first
+// error; IdentifyFolder reports all of them with their source lines.
+func (id *Identifier) Identify(ctx context.Context, s *spec.Spec, mode state.Mode) error {
+	errs := id.identifyEach(ctx, s, mode)
 	for i := range s.Images {
-		if err := wrong[s.Images[i].Address]; err != nil {
+		if err := errs[s.Images[i].Address]; err != nil {
 			return fmt.Errorf("%s: %w", s.Images[i].Address, err)
 		}
 	}
 	return ctx.Err()
 }
 
-// resolveChecksum takes an image's checksum from a published list. Simulated images have none.
-func (f *Identifier) resolveChecksum(ctx context.Context, image *spec.Image, mode state.Mode) error {
+// resolveChecksum replaces the URL of a checksum list with the image's entry in it. Simulated images get no checksum.
+func (id *Identifier) resolveChecksum(ctx context.Context, image *spec.Image, mode state.Mode) error {
 	list := image.Checksum
 	image.Written, image.Checksum = image.Wording(), ""
 	if mode == state.Sim {
 		return nil
 	}
-	if f.Store == nil {
+	if id.Store == nil {
 		return errors.New("there is no folder to keep checksums in: set HOME or XDG_CACHE_HOME")
 	}
-	sum, err := f.Store.Published(ctx, list, image.Location)
+	sum, err := id.Store.Published(ctx, list, image.Location)
 	image.Checksum = sum
 	return err
 }
 
-func (f *Identifier) startProgress(what string) (disk.Progress, func()) {
-	if f.newProgress == nil {
+func (id *Identifier) startProgress(label string) (disk.Progress, func()) {
+	if id.newProgress == nil {
 		return nil, func() {}
 	}
-	return f.newProgress(what)
+	return id.newProgress(label)
 }
 
-// progressDelay is how long something is read before anybody is told.
+// progressDelay is how long a file is read before progress is shown.
 const progressDelay = time.Second
 
-// showProgress tells on a terminal how far a file was read.
-func showProgress(c *cli.Context, what string) (disk.Progress, func()) {
-	begun, told, width := time.Now(), time.Time{}, 0
+// showProgress returns a callback that shows a percentage on a terminal, or a single message otherwise, and a function
+// that clears it.
+func showProgress(c *cli.Context, label string) (disk.Progress, func()) {
+	begun, shown, width := time.Now(), time.Time{}, 0
 	f, ok := escape.Raw(c.Err).(interface{ Fd() uintptr })
 	tty := ok && term.IsTerminal(f.Fd())
 	return func(done, total int64) {
 			now := time.Now()
 			switch {
-			case now.Sub(begun) < progressDelay || now.Sub(told) < progressDelay/4:
-			case !tty && told.IsZero():
-				told = now
-				c.Notef("%s.", what)
+			case now.Sub(begun) < progressDelay || now.Sub(shown) < progressDelay/4:
+			case !tty && shown.IsZero():
+				shown = now
+				c.Notef("%s.", label)
 			case tty && total > 0:
-				told = now
-				line := fmt.Sprintf("%s: %d %%", escape.Line(what), done*100/total)
+				shown = now
+				line := fmt.Sprintf("%s: %d %%", escape.Line(label), done*100/total)
 				width = max(width, len(line))
 				fmt.Fprintf(escape.Raw(c.Err), "\r%s", line)
 			}
@@ -132,12 +132,12 @@ func showProgress(c *cli.Context, what string) (disk.Progress, func()) {
 		}
 }
 
-// IdentifyFolder finds out what the images of a folder are and says at its line which list of checksums can't be used.
+// IdentifyFolder identifies the images of s, and prints a diagnostic for each unusable checksum list.
 func IdentifyFolder(ctx context.Context, c *cli.Context, folder *lang.Folder, s *spec.Spec, mode state.Mode) error {
-	wrong := NewIdentifier(c).identifyEach(ctx, s, mode)
+	errs := NewIdentifier(c).identifyEach(ctx, s, mode)
 	var diags hcl.Diagnostics
 	for i := range s.Images {
-		if err := wrong[s.Images[i].Address]; err != nil {
+		if err := errs[s.Images[i].Address]; err != nil {
 			diags = diags.Append(&hcl.Diagnostic{Severity: hcl.DiagError, Summary: "No checksum to be had",
 				Detail: render.WithoutPath(err).Error() + ".", Subject: folder.Locate(s.Images[i].Address, "checksum")})
 		}
@@ -145,28 +145,28 @@ func IdentifyFolder(ctx context.Context, c *cli.Context, folder *lang.Folder, s 
 	return errors.Join(ctx.Err(), c.PrintDiagnostics(folder, diags))
 }
 
-// FetchUnknown fetches the images of which a plan couldn't tell whether they are what instances were built from, and
-// reports whether it found out anything. What is fetched stays for the apply. unsealed are the images of s as they were
-// read, with their logins.
-func (f *Identifier) FetchUnknown(ctx context.Context, s *spec.Spec, unsealed []spec.Image, plan *wire.Plan) bool {
-	found := false
+// FetchUnknown downloads the images that the plan could not compare with those of existing instances, and reports
+// whether it learned a digest. Downloads are kept for the apply. unsealed holds the images of s with their logins in
+// plain text.
+func (id *Identifier) FetchUnknown(ctx context.Context, s *spec.Spec, unsealed []spec.Image, plan *wire.Plan) bool {
+	result := false
 	for i := range s.Images {
 		image := &s.Images[i]
-		if f.Store == nil || !spec.IsURL(image.Location) || image.Content() != "" ||
+		if id.Store == nil || !spec.IsURL(image.Location) || image.Content() != "" ||
 			!reportsUnknown(plan, image.Address) {
 			continue
 		}
-		progress, done := f.startProgress("Fetching " + spec.WithoutLogins(image.Location) + " to compare it")
-		file, err := f.Store.Fetch(ctx, unsealed[i], progress)
+		progress, done := id.startProgress("Fetching " + spec.WithoutLogins(image.Location) + " to compare it")
+		file, err := id.Store.Fetch(ctx, unsealed[i], progress)
 		done()
 		switch {
 		case err == nil:
-			image.Digest, found = file.Digest, true
-		case f.warn != nil:
-			f.warn(image.Address, err)
+			image.Digest, result = file.Digest, true
+		case id.warn != nil:
+			id.warn(image.Address, err)
 		}
 	}
-	return found
+	return result
 }
 
 func reportsUnknown(plan *wire.Plan, image spec.Address) bool {
@@ -178,7 +178,7 @@ func reportsUnknown(plan *wire.Plan, image spec.Address) bool {
 	return false
 }
 
-// CacheDir keeps images where a user's other caches are: several folders share them.
+// CacheDir returns the image store in the user's cache folder, which all spec folders share.
 func CacheDir() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

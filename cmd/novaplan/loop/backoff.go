@@ -2,36 +2,39 @@ package loop
 
 import "time"
 
-// Backoff spaces the tries after something went wrong.
+// Backoff schedules retries with a delay that doubles each time. It is not safe for concurrent use.
 type Backoff struct {
 	timer *time.Timer
 	next  time.Duration
 	fails int
 }
 
-// The first and the longest wait before something is tried again.
+// The first and the longest delay.
 const (
 	firstRetry   = 5 * time.Second
 	longestRetry = 5 * time.Minute
 )
 
+// NewBackoff returns a backoff with no retry scheduled.
 func NewBackoff() *Backoff {
 	b := &Backoff{timer: time.NewTimer(time.Hour), next: firstRetry}
 	b.timer.Stop()
 	return b
 }
 
+// Reset cancels the scheduled retry and returns to the shortest delay.
 func (b *Backoff) Reset() {
 	b.timer.Stop()
 	b.next, b.fails = firstRetry, 0
 }
 
+// MarkFailed notes that an attempt has failed, without scheduling a retry yet.
 func (b *Backoff) MarkFailed() { b.fails++ }
 
-// HasFailed reports whether the last try failed, so that the next one has to wait.
+// HasFailed reports whether MarkFailed was called since the last Schedule or Reset.
 func (b *Backoff) HasFailed() bool { return b.fails > 0 }
 
-// Schedule sets the next try and returns when it is.
+// Schedule schedules the next retry and returns its delay.
 func (b *Backoff) Schedule() time.Duration {
 	wait := b.next
 	b.timer.Reset(wait)

@@ -7,6 +7,7 @@ import (
 	"time"
 )
 
+// Sleep waits for d. It returns the error of ctx if that ends first.
 func Sleep(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -18,7 +19,7 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// RunBoth does two things at once until either ends, which ends the other.
+// RunBoth runs two functions concurrently. When one returns, it cancels the other and waits for it.
 func RunBoth(ctx context.Context, one, other func(context.Context) error) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

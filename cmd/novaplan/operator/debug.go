@@ -56,7 +56,7 @@ what it knows.`,
 	return cmd
 }
 
-// writeBundle writes all that a server tells of itself. It returns what it didn't.
+// writeBundle writes a debug bundle to path, and returns the parts that could not be fetched.
 func writeBundle(ctx context.Context, s *connect.Session, build cli.Build, path string) (missing []string, err error) {
 	out, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -68,7 +68,7 @@ func writeBundle(ctx context.Context, s *connect.Session, build cli.Build, path 
 	member := s.Client
 	for _, part := range bundleParts(build) {
 		data, failed := part.read(ctx, member)
-		// when it is wanted most; what is asked for next needn't wait for a leader either
+		// A bundle matters most now. Later parts skip the wait for a leader too.
 		if connect.IsNoLeader(failed) {
 			member = s.Stale()
 			data, failed = part.read(ctx, member)
@@ -103,7 +103,7 @@ type bundlePart struct {
 	read func(context.Context, *client.Client) ([]byte, error)
 }
 
-// jsonPart is a part that the API answers in wire's types: what isn't in them can't get into the bundle.
+// jsonPart is a part fetched through a typed API call, so that only fields of package wire can enter the bundle.
 func jsonPart[T any](name string, call func(*client.Client, context.Context) (T, error)) bundlePart {
 	return bundlePart{name, func(ctx context.Context, member *client.Client) ([]byte, error) {
 		v, err := call(member, ctx)
@@ -114,7 +114,7 @@ func jsonPart[T any](name string, call func(*client.Client, context.Context) (T,
 	}}
 }
 
-// textPart is a part that is text.
+// textPart is a part fetched as plain text.
 func textPart(name, path string) bundlePart {
 	return bundlePart{name, func(ctx context.Context, member *client.Client) ([]byte, error) {
 		var b bytes.Buffer

@@ -12,17 +12,17 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-// drill is one trial of an archive.
+// drill is one trial restore of an archive.
 type drill struct {
 	file, key, simDir string
 	maxAge            time.Duration
 	hosts             bool
 
-	info     *cluster.SnapshotInfo // once the archive was read
-	restored *state.State          // once a cluster has begun with it
+	info     *cluster.SnapshotInfo // set once the archive was read
+	restored *state.State          // set once a cluster has started from it
 }
 
-// drillReport is what a drill found.
+// drillReport is the result of a drill.
 type drillReport struct {
 	File    string                `json:"file"`
 	Passed  bool                  `json:"passed"`
@@ -49,7 +49,7 @@ func newCheck(result, format string, args ...any) drillCheck {
 	return drillCheck{Result: result, Summary: fmt.Sprintf(format, args...)}
 }
 
-// run makes all checks that can be made, also after one has failed.
+// run performs every check whose prerequisites hold, even after a failure.
 func (d *drill) run(ctx context.Context) *drillReport {
 	r := &drillReport{File: d.file, Passed: true}
 	add := func(name string, check drillCheck) {
@@ -109,7 +109,8 @@ func (d *drill) checkRestore(ctx context.Context) drillCheck {
 	return newCheck(drillOK, "a cluster began with it, led and took a write")
 }
 
-// checkSecrets opens the secrets of every revision. Those of older ones are only needed to roll back.
+// checkSecrets checks that the key opens the secrets of every revision. Older revisions only matter for rollbacks, so
+// they cause a warning.
 func (d *drill) checkSecrets() drillCheck {
 	var key *seal.Key
 	advice := "name the copy of secrets_key with -key"

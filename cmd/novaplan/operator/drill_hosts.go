@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// checkHosts looks at the hosts through a controller that can't write, and so claims none of them.
+// checkHosts observes the hosts through a read-only controller, which claims none of them.
 func (d *drill) checkHosts(ctx context.Context) drillCheck {
 	st := *d.restored
 	if !d.hosts {
@@ -23,12 +23,12 @@ func (d *drill) checkHosts(ctx context.Context) drillCheck {
 	if _, err := os.Stat(d.simDir); st.Mode == state.Sim && err != nil {
 		return newCheck(drillFailed, "they are simulated: name the server's sim_dir with -sim-dir")
 	}
-	w, err := backend.OpenReadOnly(backend.Config{ClusterID: st.ClusterID, Mode: st.Mode, SimDir: d.simDir})
+	b, err := backend.OpenReadOnly(backend.Config{ClusterID: st.ClusterID, Mode: st.Mode, SimDir: d.simDir})
 	if err != nil {
 		return newCheck(drillFailed, "%s", err)
 	}
-	defer w.Close()
-	controller := reconcile.New(reconcile.ReadOnly{At: st}, w.Driver, reconcile.Options{})
+	defer b.Close()
+	controller := reconcile.New(reconcile.ReadOnly{At: st}, b.Driver, reconcile.Options{})
 	defer controller.Close()
 	seen, err := controller.Observe(ctx, nil)
 	if err != nil {
@@ -47,7 +47,7 @@ func (d *drill) checkHosts(ctx context.Context) drillCheck {
 	return check
 }
 
-// unusableHosts lists the hosts that don't answer though they should, and those that are another cluster's.
+// unusableHosts lists the hosts that are unexpectedly unreachable or belong to another cluster.
 func unusableHosts(st state.State, seen *planner.Observed) (lines []string) {
 	for address, h := range seen.Hosts {
 		recorded, known := st.Hosts.Get(string(address))

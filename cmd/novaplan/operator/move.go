@@ -15,9 +15,8 @@ import (
 	"github.com/novaplan/novaplan/internal/durable"
 )
 
-// withdrawArchive removes the archive of a move that failed, also where it failed after the archive had got its name:
-// the folder goes on, and servers that began with the archive would have a second record of the same hosts. A power cut
-// doesn't bring it back.
+// withdrawArchive durably removes the archive of a failed move, even if it was already committed. The folder's record
+// stays in use, so servers started from the archive would be a second owner of the same hosts.
 func withdrawArchive(file string, cause error) error {
 	err := os.Remove(file)
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
+// NewCommand returns the operator command with its subcommands.
 func NewCommand(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "operator",

@@ -55,7 +55,7 @@ func newSettingsGet(c *cli.Context) *cobra.Command {
 	return cmd
 }
 
-// settingsTable lists all settings, with the defaults of those that nobody set.
+// settingsTable lists all settings, including those at their defaults.
 func settingsTable(now *wire.Settings) string {
 	policies := state.Settings{Drift: map[string]state.DriftPolicy{}}
 	for kind, policy := range now.Drift {
@@ -81,10 +81,10 @@ func settingsTable(now *wire.Settings) string {
 	return t.String()
 }
 
-// defaultPolicy takes back what was set of a kind of drift.
+// defaultPolicy is the value of -drift that resets a kind of drift.
 const defaultPolicy = "default"
 
-// settingsFlags are what is to be set; only flags that were given count.
+// settingsFlags are the flags of settings set. Only those given on the command line take effect.
 type settingsFlags struct {
 	auto           string
 	count, percent int
@@ -114,7 +114,7 @@ func newSettingsSet(c *cli.Context) *cobra.Command {
 				next := *was
 				next.Drift = maps.Clone(was.Drift)
 				f.applyTo(cmd, &next)
-				if next.CapCount == 0 && next.CapPercent == 0 { // one of them may have been so before
+				if next.CapCount == 0 && next.CapPercent == 0 { // One of them may have been 0 already.
 					return cli.UsageError(cmd, ZeroCapMessage)
 				}
 				if err := s.ReplaceSettings(cmd.Context(), *was, next); err != nil {
@@ -136,7 +136,7 @@ func newSettingsSet(c *cli.Context) *cobra.Command {
 	return cmd
 }
 
-// ZeroCapMessage: what would be a cap of nothing is how the defaults are written.
+// ZeroCapMessage is the usage error for a change cap of zero, which the record would read as the default cap.
 const ZeroCapMessage = "-max-changes 0 -max-percent 0: to have nothing changed without a question, use -auto-apply none"
 
 func (f *settingsFlags) check(cmd *cobra.Command) error {
@@ -160,7 +160,7 @@ func (f *settingsFlags) check(cmd *cobra.Command) error {
 	for _, kind := range slices.Sorted(maps.Keys(f.drift)) {
 		policy := f.drift[kind]
 		if policy == defaultPolicy {
-			policy = string(state.DriftReport) // which every kind can have
+			policy = string(state.DriftReport) // This policy is valid for every kind.
 		}
 		if err := drift.Check(map[string]state.DriftPolicy{kind: state.DriftPolicy(policy)}); err != nil {
 			return cli.UsageError(cmd, "-"+strings.TrimSpace(err.Error()))
@@ -169,7 +169,7 @@ func (f *settingsFlags) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// applyTo puts what was given into the settings of the moment.
+// applyTo copies the flags that were given into s.
 func (f *settingsFlags) applyTo(cmd *cobra.Command, s *wire.Settings) {
 	given := cmd.Flags().Changed
 	if given("auto-apply") {

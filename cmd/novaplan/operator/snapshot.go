@@ -122,7 +122,7 @@ func newSnapshotInspect(c *cli.Context) *cobra.Command {
 
 func showSnapshot(out io.Writer, info cluster.SnapshotInfo) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	line := func(what string, value any) { fmt.Fprintf(w, "%s\t%v\n", what, value) }
+	line := func(label string, value any) { fmt.Fprintf(w, "%s\t%v\n", label, value) }
 	line("fleet", info.Fleet)
 	line("cluster", info.ClusterID)
 	line("mode", info.Mode)

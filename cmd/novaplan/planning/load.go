@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Plan loads, reaches the controller and asks for the plan. The caller closes the session.
-func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, use secrets.Purpose) (*Proposal, error) {
+// Plan loads the spec in dir, opens a read-only session and obtains a plan. On success the caller closes the session.
+func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, purpose secrets.Purpose) (*Proposal, error) {
 	p, err := Load(ctx, c, dir, &opts.Source, "plan")
 	if err != nil {
 		return nil, err
@@ -22,10 +22,10 @@ func Plan(ctx context.Context, c *cli.Context, dir string, opts *Options, use se
 	if p.Session, err = connect.OpenReader(ctx, p.Location); err != nil {
 		return nil, err
 	}
-	return p, p.PlanAndCheck(ctx, c, opts.ToWire(), use)
+	return p, p.PlanAndCheck(ctx, c, opts.ToWire(), purpose)
 }
 
-// Load loads the spec of a folder and finds out where its record is.
+// Load evaluates the spec in dir, locates its record and identifies its images. The proposal has no session yet.
 func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) (*Proposal, error) {
 	folder, err := opts.Load(ctx, c, dir)
 	if err != nil {
@@ -36,8 +36,8 @@ func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	}
 	switch command {
 	case "status", "explain", "doctor", "console":
-		return p, nil // they look, and need no image for it
-	case "takeover": // a lost record isn't to wait for a list of checksums
+		return p, nil // These commands need no image digests.
+	case "takeover": // An unreachable checksum list must not prevent recovering a record.
 		if err := images.NewIdentifier(c).Identify(ctx, p.Spec, p.Location.Mode()); err != nil {
 			c.Warnf("%v", err)
 		}
@@ -46,8 +46,7 @@ func Load(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	return p, images.IdentifyFolder(ctx, c, folder, p.Spec, p.Location.Mode())
 }
 
-// OpenWithRequest loads a folder and reaches its controller, only to read. Without a spec here it is about the one that
-// a server has in force.
+// OpenWithRequest is like Open, and also puts the sealed spec, if there is one, into the request.
 func OpenWithRequest(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) (*Proposal, error) {
 	p, err := Open(ctx, c, dir, opts, command)
 	if err != nil || p.Folder == nil {
@@ -60,7 +59,8 @@ func OpenWithRequest(ctx context.Context, c *cli.Context, dir string, opts *Sour
 	return p, nil
 }
 
-// Open loads a folder, if it has a spec, and reaches its controller.
+// Open loads the spec in dir and opens a read-only session. With a server the spec is optional; the one in force is
+// used instead. The caller closes the session.
 func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command string) (*Proposal, error) {
 	p := withoutSpec(c, dir, opts, command)
 	var err error
@@ -78,8 +78,8 @@ func Open(ctx context.Context, c *cli.Context, dir string, opts *Source, command
 	return p, nil
 }
 
-// withoutSpec is for who looks at a server's fleet without a spec at hand: the one in force there counts. It is nil
-// when there is a spec, or no server.
+// withoutSpec returns a proposal that uses a server's spec in force. It returns nil unless a server is named and dir is
+// the working directory and has no spec.
 func withoutSpec(c *cli.Context, dir string, opts *Source, command string) *Proposal {
 	server := connect.Server(c)
 	if server == nil || opts.Simulate || dir != "." {

@@ -11,7 +11,7 @@ type Source struct {
 	Simulate bool
 }
 
-// Options are the flags that plan, apply and destroy have in common.
+// Options select the scope of a plan and how it is shown.
 type Options struct {
 	Source
 	Target, Exclude []string
@@ -23,8 +23,9 @@ type Options struct {
 	Asks            []wire.Ask
 }
 
-func (f *Options) ToWire() wire.Options {
+// ToWire returns the options that the planner needs.
+func (o *Options) ToWire() wire.Options {
 	return wire.Options{
-		AllowPartial: f.AllowPartial, Target: f.Target, Exclude: f.Exclude, Destroy: f.Destroy, Asks: f.Asks,
+		AllowPartial: o.AllowPartial, Target: o.Target, Exclude: o.Exclude, Destroy: o.Destroy, Asks: o.Asks,
 	}
 }

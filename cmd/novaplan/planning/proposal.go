@@ -21,28 +21,29 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// Proposal is a plan with all that is needed to apply it.
+// Proposal is a plan together with the spec, request and session needed to apply it.
 type Proposal struct {
 	Session  *connect.Session
-	Folder   *lang.Folder // of a saved plan: its outputs only
-	Spec     *spec.Spec   // sealed; nil with a saved plan
+	Folder   *lang.Folder // nil without local files; only the outputs for a saved plan
+	Spec     *spec.Spec   // sealed before it is sent; nil or empty if the record supplies the spec
 	Request  wire.PlanRequest
 	Plan     *wire.Plan
 	Location connect.Location
 	Saved    bool   // the proposal was read from a plan file
-	unsealed bool   // logins of images go to the server as they are
-	KeyLost  bool   // secrets were sealed with a key that isn't here
-	commit   string // of a saved plan: of the spec as it was then
+	unsealed bool   // image logins are sent unsealed
+	KeyLost  bool   // the key that sealed the record's secrets is missing
+	commit   string // the spec's git commit when the plan was saved
 }
 
-// PlanAndCheck gets the plan and checks what it needs from here. A failure closes the session.
-func (p *Proposal) PlanAndCheck(ctx context.Context, c *cli.Context, opts wire.Options, use secrets.Purpose) error {
+// PlanAndCheck obtains the plan, downloading images if it needs their digests, and checks the local images that it
+// uses. It closes the session on failure.
+func (p *Proposal) PlanAndCheck(ctx context.Context, c *cli.Context, opts wire.Options, purpose secrets.Purpose) error {
 	unsealed := p.Spec.Images
-	if err := p.sealAndPlan(ctx, opts, use); err != nil {
+	if err := p.sealAndPlan(ctx, opts, purpose); err != nil {
 		return err
 	}
 	if !p.Location.Simulate && images.NewIdentifier(c).FetchUnknown(ctx, p.Spec, unsealed, p.Plan) {
-		if err := p.sealAndPlan(ctx, opts, use); err != nil {
+		if err := p.sealAndPlan(ctx, opts, purpose); err != nil {
 			return err
 		}
 	}
@@ -56,14 +57,15 @@ func (p *Proposal) PlanAndCheck(ctx context.Context, c *cli.Context, opts wire.O
 	return err
 }
 
-// sealAndPlan seals the spec and gets the plan. A failure closes the session.
-func (p *Proposal) sealAndPlan(ctx context.Context, opts wire.Options, use secrets.Purpose) error {
-	travels := p.Session.Local == nil || use != secrets.ForPreview // to another process, into a file or into the record
+// sealAndPlan seals the spec and obtains the plan. It closes the session on failure.
+func (p *Proposal) sealAndPlan(ctx context.Context, opts wire.Options, purpose secrets.Purpose) error {
+	// The spec goes to another process, a file or the record.
+	needsEncoding := p.Session.Local == nil || purpose != secrets.ForPreview
 	if opts.Destroy {
-		use = secrets.ForPreview // what goes needs no secrets
+		purpose = secrets.ForPreview // A destroy needs no secrets.
 	}
-	err := p.seal(ctx, use)
-	if err == nil && travels {
+	err := p.seal(ctx, purpose)
+	if err == nil && needsEncoding {
 		err = p.encode()
 	}
 	if err == nil {
@@ -79,7 +81,7 @@ func (p *Proposal) sealAndPlan(ctx context.Context, opts wire.Options, use secre
 	return err
 }
 
-// ComputePlan gets the plan of the sealed spec. A controller in this process is handed the spec as it is.
+// ComputePlan requests the plan for the sealed spec. A local controller receives the spec without encoding.
 func (p *Proposal) ComputePlan(ctx context.Context) (*wire.Plan, error) {
 	if p.Session.Local == nil {
 		return p.Session.Plan(ctx, p.Request)
@@ -91,16 +93,16 @@ func (p *Proposal) ComputePlan(ctx context.Context) (*wire.Plan, error) {
 	return plan, err
 }
 
-// PrepareRequest puts the sealed spec into the request.
-func (p *Proposal) PrepareRequest(ctx context.Context, use secrets.Purpose) error {
-	if err := p.seal(ctx, use); err != nil {
+// PrepareRequest seals the spec and encodes it into Request.
+func (p *Proposal) PrepareRequest(ctx context.Context, purpose secrets.Purpose) error {
+	if err := p.seal(ctx, purpose); err != nil {
 		return err
 	}
 	return p.encode()
 }
 
 // seal seals the secrets of the spec with the key of the session's cluster.
-func (p *Proposal) seal(ctx context.Context, use secrets.Purpose) error {
+func (p *Proposal) seal(ctx context.Context, purpose secrets.Purpose) error {
 	if err := p.Session.CheckFleet(p.Spec.Fleet); err != nil {
 		return err
 	}
@@ -115,13 +117,13 @@ func (p *Proposal) seal(ctx context.Context, use secrets.Purpose) error {
 			err = p.Session.SealOnServer(ctx, p.Spec)
 		}
 	} else {
-		p.KeyLost, err = secrets.Seal(p.Spec, p.Session.Peer, use)
+		p.KeyLost, err = secrets.Seal(p.Spec, p.Session.Peer, purpose)
 	}
 	return err
 }
 
-// inlineLogins leaves logins in their URLs for servers that can't seal them: such specs worked before there was a way
-// to.
+// inlineLogins leaves logins in image URLs for servers that cannot seal them, so that specs from before sealed logins
+// keep working.
 func (p *Proposal) inlineLogins() {
 	p.unsealed = p.unsealed || p.Spec.HasLogins()
 	p.Spec.InlineLogins()
@@ -130,7 +132,7 @@ func (p *Proposal) inlineLogins() {
 // encode puts the spec into the request.
 func (p *Proposal) encode() error {
 	s := p.Spec
-	// an older program would refuse what it doesn't know
+	// An older server would reject unknown fields.
 	if p.Session.Local == nil && p.Session.Peer.Level < state.LevelContent {
 		s = s.WithoutContent()
 	}
@@ -139,7 +141,7 @@ func (p *Proposal) encode() error {
 	return err
 }
 
-// ParallelMigrations is how much migrates at once.
+// ParallelMigrations returns how many migrations run at once, or 0 if the spec is not at hand.
 func (p *Proposal) ParallelMigrations() int {
 	if p.Spec == nil {
 		return 0
@@ -150,7 +152,7 @@ func (p *Proposal) ParallelMigrations() int {
 	return state.DefaultParallelTotal
 }
 
-// showPlan writes a plan as it was asked for.
+// Show prints the plan in the format that opts selects.
 func (p *Proposal) Show(c *cli.Context, opts *Options) error {
 	w := bufio.NewWriterSize(c.Out, 64<<10)
 	var err error
@@ -180,13 +182,13 @@ func (p *Proposal) ApplyRequest(message, commit string) wire.ApplyRequest {
 	}
 }
 
-// commit is what the history is told of where the spec comes from.
+// GitCommit returns the commit of the spec, for the history.
 func (p *Proposal) GitCommit() string {
-	if p.commit != "" { // the folder may be elsewhere by now, or at another one
+	if p.commit != "" { // Since the plan was saved, the folder may have moved or changed.
 		return p.commit
 	}
 	var reads []string
-	if p.Folder != nil && !p.Saved { // a saved plan has of the folder only what its outputs need
+	if p.Folder != nil && !p.Saved { // A saved plan keeps only the outputs of its folder.
 		for path := range p.Folder.Reads() {
 			if abs, err := filepath.Abs(path); err == nil {
 				reads = append(reads, abs)

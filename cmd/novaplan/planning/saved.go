@@ -23,36 +23,36 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// A saved plan is one line that says what it is, and JSON. Fields may be added to it; the format changes when one that
-// is there gets another meaning.
+// A plan file is a header line followed by JSON. Fields may be added; the version changes only when an existing field
+// changes its meaning.
 const (
 	planFilePrefix = "novaplan-plan/"
 	planFileFormat = planFilePrefix + "3"
 )
 
-// planFile is a saved plan: what was seen, and the sealed spec that it was made of. With a server it is complete: it
-// may be applied from anywhere. Else it is for one folder, which has the record.
+// planFile holds a plan and its sealed spec. A plan made by a server can be applied from anywhere; any other needs the
+// folder that has its record.
 type planFile struct {
-	Dir      string           `json:"dir"` // of the spec, absolute
+	Dir      string           `json:"dir"` // the absolute path of the spec
 	Simulate bool             `json:"simulate,omitempty"`
 	Served   bool             `json:"served,omitempty"` // made by a server
-	Cluster  string           `json:"cluster"`          // id of the record it was made for
-	Fleet    string           `json:"fleet,omitempty"`  // of that record
+	Cluster  string           `json:"cluster"`          // the ID of the record
+	Fleet    string           `json:"fleet,omitempty"`  // the fleet of the record
 	Machine  string           `json:"machine,omitempty"`
-	Commit   string           `json:"commit,omitempty"` // of the spec
+	Commit   string           `json:"commit,omitempty"` // the git commit of the spec
 	Request  wire.PlanRequest `json:"request"`
 	Plan     *wire.Plan       `json:"plan"`
 
 	Outputs lang.SavedOutputs `json:"outputs"` // shown when it is applied
 }
 
-// Save writes the plan for its owner only: sealed or not, it says a lot about the fleet.
+// Save writes a plan file that only its owner can read: even with sealed secrets it reveals much about the fleet.
 func (p *Proposal) Save(path string) error {
 	dir, err := filepath.Abs(p.Location.Dir)
 	if err != nil {
 		return err
 	}
-	machine, _ := os.Hostname() // only said to people
+	machine, _ := os.Hostname() // The name is only used in messages.
 	data, err := json.Marshal(planFile{
 		Dir: dir, Simulate: p.Location.Simulate, Served: p.Session.Remote, Cluster: p.Session.Peer.Cluster,
 		Fleet: p.Session.Peer.Fleet, Machine: machine, Commit: p.GitCommit(),
@@ -67,7 +67,7 @@ func (p *Proposal) Save(path string) error {
 	return nil
 }
 
-// replaceFile puts a file there whole or not at all, readable for its owner only, whatever file was there before.
+// replaceFile atomically replaces path with a file that only its owner can read.
 func replaceFile(path string, content []byte) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is no file", path)
@@ -80,7 +80,7 @@ func replaceFile(path string, content []byte) error {
 		err = durable.Settle(f, path)
 	}
 	if err != nil {
-		_ = f.Close() // the first error counts
+		_ = f.Close() // The first error is the one to report.
 		_ = os.Remove(f.Name())
 	}
 	return err
@@ -110,7 +110,7 @@ func readPlanFile(path string) (*planFile, error) {
 	return f, nil
 }
 
-// OpenSaved takes the record that a saved plan was made for. What the plan shows is what was seen then.
+// OpenSaved reads a plan file and opens its record for writing. The plan is not recomputed.
 func OpenSaved(
 	ctx context.Context, c *cli.Context, path string, opts reconcile.Options, command string,
 ) (*Proposal, error) {

@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-// noServerError says where a plan goes that was made with a server, when none is named.
+// noServerError is the error for applying a server's plan without naming a server.
 func (f *planFile) noServerError(path string) error {
 	return &wire.Error{
 		Code: api.CodeInvalid,
@@ -30,8 +30,8 @@ func (f *planFile) noServerError(path string) error {
 	}
 }
 
-// findDir finds the folder that a plan without a server is for: where it was made or, when that was renamed or copied,
-// the present one or that of the plan itself, if the same record is there.
+// findDir finds the folder with the plan's record. It tries the original folder and, in case that was renamed or
+// copied, the working directory and the plan file's folder.
 func (f *planFile) findDir(ctx context.Context, path string) (string, error) {
 	candidates := []string{f.Dir}
 	for _, dir := range []string{".", filepath.Dir(path)} {
@@ -55,7 +55,7 @@ func (f *planFile) findDir(ctx context.Context, path string) (string, error) {
 		}
 	}
 	if other != "" {
-		return other, nil // whose cluster it is, is said once it is open
+		return other, nil // OpenSaved reports the cluster mismatch.
 	}
 	_, err := os.Stat(f.Dir)
 	if err == nil {
@@ -80,8 +80,8 @@ func (f *planFile) recordDir(dir string) string {
 	return connect.Location{Dir: dir, Simulate: f.Simulate}.RecordDir()
 }
 
-// matchesDir reports whether a folder has the record of the plan. Before anything was applied there is none, and only
-// the folder where it was made is meant. Who has the record open is asked by whoever takes it.
+// matchesDir reports whether dir has the plan's record. If there is no record yet, or it cannot be read now, only the
+// original folder matches.
 func (f *planFile) matchesDir(ctx context.Context, dir string) (bool, error) {
 	st, err := cluster.ReadOnly(ctx, f.recordDir(dir))
 	var locked *cluster.LockedError
@@ -94,13 +94,13 @@ func (f *planFile) matchesDir(ctx context.Context, dir string) (bool, error) {
 	case ctx.Err() != nil:
 		return false, ctx.Err()
 	case err != nil:
-		return dir == f.Dir, nil // whoever opens it says what is wrong
+		return dir == f.Dir, nil // Opening the record will report the error.
 	}
 	return st.ClusterID == f.Cluster, nil
 }
 
-// checkImagesExist refuses a plan that brings a local image to hosts whose file is gone: what the plan holds of an
-// image is its digest. Where a server works, its members read the file.
+// checkImagesExist fails if a local image that the plan uploads is missing, since a plan file holds only digests. It
+// skips plans for servers, whose members read the files.
 func (p *Proposal) checkImagesExist(path string) error {
 	if p.Location.Simulate || p.Location.Server != nil {
 		return nil

@@ -16,17 +16,17 @@ import (
 	"github.com/novaplan/novaplan/internal/escape"
 )
 
-// bars adds to the lines a bar for each transfer: downloads, uploads, migrations.
+// bars extends Lines with a progress bar for each download, upload and migration.
 type bars struct {
 	*Lines
 	terminal *terminal
 	progress *mpb.Progress
-	open     map[string]*bar // by operation
+	open     map[string]*bar // by operation ID
 }
 
 type bar struct {
 	*mpb.Bar
-	figures *atomic.Value // the string behind it
+	figures *atomic.Value // the string shown after the bar
 }
 
 func newBars(l *Lines, f *os.File) *bars {
@@ -45,10 +45,11 @@ func (b *bars) Write(line []byte) (int, error) {
 	if n, err := b.progress.Write(line); err == nil {
 		return n, nil
 	}
-	b.terminal.flush() // the terminal is too odd for bars
+	b.terminal.flush() // The terminal cannot show bars.
 	return len(line), nil
 }
 
+// Report updates the operation's bar and writes its line, if it has one.
 func (b *bars) Report(e wire.Event) error {
 	if e.Operation != nil {
 		b.updateBar(&e)
@@ -76,18 +77,18 @@ func (b *bars) updateBar(e *wire.Event) {
 				return text
 			})))
 		if err != nil {
-			return // no bars then; the lines say the same
+			return // The lines still report the operation.
 		}
 		one = &bar{made, figures}
 		b.open[id] = one
 	}
 	one.figures.Store(" " + TransferText(e))
-	// a migration sends again what its guest writes: more than the total, in the end
+	// A migration resends memory that its guest writes to, so it can exceed the original total.
 	one.SetTotal(e.Done+e.Remaining, false)
 	one.SetCurrent(e.Done)
 }
 
-// TransferText says how far a transfer is, and how fast the guest makes work for its own migration.
+// TransferText describes the progress of a transfer and, for a migration, the rate at which the guest dirties memory.
 func TransferText(e *wire.Event) string {
 	text := fmt.Sprintf("% .1f done, % .1f left", decor.SizeB1024(e.Done), decor.SizeB1024(e.Remaining))
 	if e.Rate > 0 {
@@ -99,6 +100,7 @@ func TransferText(e *wire.Event) string {
 	return text
 }
 
+// Close removes the bars and writes the remaining lines.
 func (b *bars) Close() {
 	for _, bar := range b.open {
 		bar.Abort(true)
@@ -107,8 +109,8 @@ func (b *bars) Close() {
 	b.terminal.flush()
 }
 
-// terminal notices which of the expected lines were written. Bars are redrawn now and then, and the last
-// lines may never be: those are written at the end.
+// terminal tracks which lines have reached the screen. Lines are only written when the bars are redrawn, so the last
+// ones may need a flush.
 type terminal struct {
 	*os.File
 	mu       sync.Mutex
@@ -121,7 +123,7 @@ func (t *terminal) expect(line []byte) {
 	t.expected = append(t.expected, bytes.Clone(line))
 }
 
-// Write passes on what the bars draw.
+// Write passes the output of the bars through, and ticks off the lines in it.
 func (t *terminal) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -131,12 +133,12 @@ func (t *terminal) Write(p []byte) (int, error) {
 	return t.File.Write(p)
 }
 
-// flush writes what was not written yet.
+// flush writes the lines that have not reached the screen.
 func (t *terminal) flush() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, line := range t.expected {
-		_, _ = t.File.Write(line) // there is no other place to say that this one is gone
+		_, _ = t.File.Write(line) // A failure of the terminal cannot be reported anywhere.
 	}
 	t.expected = nil
 }

@@ -8,12 +8,13 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Labels says what operations are about and do, in the words of the plan that they come from.
+// Labels describes operations with the host names and wording of their plan. The zero value uses addresses.
 type Labels struct {
 	hosts   map[string]string  // names by address
 	changes map[[2]string]bool // the plan's changes: address and action
 }
 
+// NewLabels returns the labels for the operations of a plan.
 func NewLabels(p *wire.Plan) Labels {
 	w := Labels{hosts: make(map[string]string, len(p.Hosts)), changes: make(map[[2]string]bool, len(p.Changes))}
 	for _, h := range p.Hosts {
@@ -25,33 +26,33 @@ func NewLabels(p *wire.Plan) Labels {
 	return w
 }
 
-func (w Labels) host(address string) string {
-	if n := w.hosts[address]; n != "" {
+func (l Labels) host(address string) string {
+	if n := l.hosts[address]; n != "" {
 		return n
 	}
 	return address
 }
 
-// Subject is what an operation is about: an instance, a volume that none has, or a host.
-func (w Labels) Subject(o *wire.Operation) string {
+// Subject names the object of an operation: an instance, an unattached volume or a host.
+func (l Labels) Subject(o *wire.Operation) string {
 	switch {
 	case o.Instance != "":
 		return o.Instance
 	case o.Volume != "":
 		return o.Volume
 	case o.To != "":
-		return w.host(o.To)
+		return l.host(o.To)
 	}
-	return w.host(o.From)
+	return l.host(o.From)
 }
 
-// action says what an operation does: "create on kvm1", "live migrate kvm1 -> kvm2".
-func (w Labels) action(o *wire.Operation) string {
+// action describes an operation, such as "create on kvm1" or "live migrate kvm1 -> kvm2".
+func (l Labels) action(o *wire.Operation) string {
 	text := strings.TrimSpace(o.Kind + " " + o.Action)
 	switch {
-	case o.Action == "redefine" && w.changes[[2]string{o.Instance, "rename"}]:
+	case o.Action == "redefine" && l.changes[[2]string{o.Instance, "rename"}]:
 		text = "rename"
-	case o.Action == "start" && w.changes[[2]string{o.Instance, "resume"}]: // from its saved memory
+	case o.Action == "start" && l.changes[[2]string{o.Instance, "resume"}]: // The guest starts from saved memory.
 		text = "resume"
 	case o.Kind == "keeping", o.Kind == string(state.Rebuilt):
 		text = o.Action
@@ -64,17 +65,17 @@ func (w Labels) action(o *wire.Operation) string {
 	case o.Instance == "" && o.Volume == "":
 		return text
 	case o.From != "" && o.To != "":
-		return text + " " + w.host(o.From) + " -> " + w.host(o.To)
+		return text + " " + l.host(o.From) + " -> " + l.host(o.To)
 	case o.To != "":
-		return text + " on " + w.host(o.To)
+		return text + " on " + l.host(o.To)
 	case o.From != "":
-		return text + " on " + w.host(o.From)
+		return text + " on " + l.host(o.From)
 	}
 	return text
 }
 
-// Failures says what failed and why: one line for each cause, for a mistake in the spec fails everywhere alike.
-func (w Labels) Failures(failed []wire.Operation) []string {
+// Failures returns one line for each distinct cause, since one mistake in a spec makes many operations fail alike.
+func (l Labels) Failures(failed []wire.Operation) []string {
 	type cause struct{ kind, action, err string }
 	alike := make(map[cause][]*wire.Operation, len(failed))
 	var causes []cause
@@ -92,7 +93,7 @@ func (w Labels) Failures(failed []wire.Operation) []string {
 		if n := len(alike[c]) - 1; n > 0 {
 			others = fmt.Sprintf(" (and %d more like it)", n)
 		}
-		lines[i] = w.Subject(first) + ": " + w.action(first) + ": " + c.err + others
+		lines[i] = l.Subject(first) + ": " + l.action(first) + ": " + c.err + others
 	}
 	return lines
 }

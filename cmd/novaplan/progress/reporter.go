@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/internal/escape"
 )
 
-// Reporter shows what happens during an apply.
+// Reporter shows the events of an apply.
 type Reporter interface {
 	Report(wire.Event) error
 	Close()
@@ -41,7 +41,7 @@ func (j jsonReporter) Report(e wire.Event) error { return j.Encode(e) }
 
 func (jsonReporter) Close() {}
 
-// Lines writes a line when an operation begins and one when it ends.
+// Lines is a Reporter that writes one line when an operation starts and one when it ends.
 type Lines struct {
 	w       io.Writer
 	labels  Labels
@@ -67,6 +67,7 @@ func (l *Lines) Reset() {
 // Close does nothing, because lines are not buffered.
 func (l *Lines) Close() {}
 
+// Report writes a line if the event starts or ends an operation.
 func (l *Lines) Report(e wire.Event) error {
 	o := e.Operation
 	switch {
@@ -89,7 +90,7 @@ func (l *Lines) printFinished(o *wire.Operation, at time.Time) error {
 	}
 	verdict := l.paint.Good(o.Phase)
 	if o.Phase != "done" {
-		verdict = l.paint.Bad(o.Phase) // why is said at the end, with all that failed
+		verdict = l.paint.Bad(o.Phase) // The summary gives the reason.
 	}
 	forced := ""
 	if o.Forced && o.Phase == "done" {

@@ -13,10 +13,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Why a watched folder is refused is one text: a summary in the first line, and below it all that the log says too.
-// Who pushes to a server's folder can ask for its status, and seldom read its log.
+// A problem is one text: a summary line, followed by all the details that are logged. Users who push to a server's
+// folder can query its status, but can seldom read its log.
 
-// maxProblems is how many mistakes of a folder its status tells.
+// maxProblems limits the mistakes listed in a folder's status.
 const maxProblems = 20
 
 // withDetails returns a summary with its details below it.
@@ -24,10 +24,10 @@ func withDetails(summary string, details ...string) string {
 	return strings.TrimSpace(summary + "\n" + strings.Join(details, "\n"))
 }
 
-// DescribeError says what an error says, with its advice.
+// DescribeError returns an error's message followed by its advice.
 func DescribeError(err error) string { return withDetails(err.Error(), api.AsError(err).Detail...) }
 
-// DescribeMessages says why nothing of a plan can be done.
+// DescribeMessages describes the planner's reasons for refusing a spec.
 func DescribeMessages(refused []planner.Message) string {
 	var problems []string
 	for _, m := range refused {
@@ -36,10 +36,10 @@ func DescribeMessages(refused []planner.Message) string {
 	return joinProblems(problems)
 }
 
-// describeResult says what the mistakes in a folder's files are.
-func describeResult(doc *specdir.Result) string {
+// describeResult describes the errors of an evaluation.
+func describeResult(result *specdir.Result) string {
 	var problems []string
-	for _, d := range doc.Diagnostics.Diagnostics {
+	for _, d := range result.Diagnostics.Diagnostics {
 		var at spec.Source
 		if d.Range != nil {
 			at = spec.Source{File: d.Range.Filename, Line: d.Range.Start.Line}
@@ -61,7 +61,7 @@ func joinProblems(problems []string) string {
 	return strings.Join(problems, "\n")
 }
 
-// DescribeRefusal is why nothing of a plan can be done.
+// DescribeRefusal describes why a plan is blocked entirely.
 func DescribeRefusal(p *wire.Plan) string {
 	for _, m := range slices.Concat(p.Refused(), p.Errors) {
 		return withDetails(WithSource(m.Summary, spec.Source(m.Source)), m.Detail...)
@@ -69,7 +69,7 @@ func DescribeRefusal(p *wire.Plan) string {
 	return "nothing of it can be done"
 }
 
-// WithSource is what is wrong with a spec, and where.
+// WithSource prefixes a problem with its file and line, as far as they are known.
 func WithSource(problem string, at spec.Source) string {
 	switch {
 	case at.File == "":
@@ -80,7 +80,7 @@ func WithSource(problem string, at spec.Source) string {
 	return fmt.Sprintf("%s:%d: %s", at.File, at.Line, problem)
 }
 
-// IsPermanent: the folder says something that can't be meant for here, however often it is tried.
+// IsPermanent reports whether retrying cannot help, because the folder does not fit this record or server.
 func IsPermanent(err error) bool {
 	var e *wire.Error
 	return errors.As(err, &e) && e.Code == api.CodeInvalid

@@ -12,31 +12,31 @@ import (
 	"github.com/novaplan/novaplan/spec/watch"
 )
 
-// Reader reads a watched folder: it says what is wrong with it, and returns what it says when nothing is. One
-// goroutine uses it; standing is for all.
+// Reader evaluates a watched folder, reports its mistakes, and returns its spec when it is valid. The caller sets the
+// first four fields. A Reader is used by one goroutine, except as documented for Tracker.
 type Reader struct {
 	Watcher  *watch.Watcher
 	Evaluate func(context.Context) (*specdir.Result, *spec.Spec, error)
-	Logf     func(format string, args ...any) // messages
-	Report   func(*specdir.Result)            // its diagnostics
+	Logf     func(format string, args ...any) // prints a message
+	Report   func(*specdir.Result)            // prints the diagnostics of an evaluation
 
 	Tracker   Tracker
-	Last      *watch.Folder        // that settled; nil: none did
-	truncated map[fileVersion]bool // since the last good spec
-	Misnamed  []lang.Beside        // files that were meant and aren't read
-	held      bool                 // last waits for its next save because of them
-	warnings  string               // that were shown
-	reads     map[string]watch.Sum // what the spec was made of besides its own files, by absolute path
+	Last      *watch.Folder        // the folder's latest stable content, if any
+	truncated map[fileVersion]bool // versions seen truncated since the last good spec
+	Misnamed  []lang.Beside        // files that were meant for the spec but are not read
+	held      bool                 // Last looks half-saved and waits for another save
+	warnings  string               // the warnings that were shown last
+	reads     map[string]watch.Sum // other files that the spec reads, by absolute path
 }
 
-// fileVersion is a file that looked half-saved, as it was then.
+// fileVersion identifies a file with a particular content.
 type fileVersion struct {
 	name    string
 	content watch.Sum
 }
 
-// Update takes in a folder that settled on something else, and returns what it says; nil when that is wrong, or
-// when it has to be seen once more.
+// Update takes new stable content of the folder and returns its spec. The spec is nil if the folder has mistakes, looks
+// half-saved or has changed again.
 func (r *Reader) Update(ctx context.Context, folder watch.Folder) (*spec.Spec, error) {
 	r.Last = &folder
 	if r.holdIfTruncated(ctx, &folder) {
@@ -45,9 +45,9 @@ func (r *Reader) Update(ctx context.Context, folder watch.Folder) (*spec.Spec, e
 	return r.Read(ctx)
 }
 
-// holdIfTruncated: a file holds only the beginning of what it held, as one that is being saved does. It may parse, and
-// then it says that everything behind the cut is unwanted. The next save in the folder decides, also one of the same
-// text. What git leaves behind is whole.
+// holdIfTruncated reports whether a file holds only a prefix of its previous content, as during a save. Such a file may
+// parse, and would remove everything after the cut. The next save confirms it, even with the same text. Content from
+// git is trusted.
 func (r *Reader) holdIfTruncated(ctx context.Context, folder *watch.Folder) bool {
 	r.held = false
 	if folder.Git {
@@ -62,13 +62,13 @@ func (r *Reader) holdIfTruncated(ctx context.Context, folder *watch.Folder) bool
 		if !r.truncated[d] && !watch.Committed(ctx, folder.Dir, name, folder.Files[name]) {
 			names = append(names, name)
 		}
-		r.truncated[d] = true // also one that has proved whole: it stays so
+		r.truncated[d] = true // A version that has proved complete stays so.
 	}
 	if len(names) == 0 {
 		return false
 	}
 	r.held = true
-	// A commit touches no file of the folder, so no save tells of it.
+	// A commit changes no file in the folder, so it has to be polled for.
 	uncommitted := func(name string) bool { return !watch.Committed(ctx, folder.Dir, name, folder.Files[name]) }
 	r.Watcher.AgainOr(func() bool { return !slices.ContainsFunc(names, uncommitted) })
 	r.Tracker.Refuse(withDetails(strings.Join(names, ", ")+" looks half-saved",
@@ -79,43 +79,44 @@ func (r *Reader) holdIfTruncated(ctx context.Context, folder *watch.Folder) bool
 	return true
 }
 
-// CanRetry: something else than the folder's content was wrong, so that it is worth another try.
+// CanRetry reports whether the folder has a problem and is not waiting for a half-saved file, so that reading it again
+// may help.
 func (r *Reader) CanRetry() bool {
 	return r.Last != nil && r.Tracker.Status().Problem != "" && !r.held
 }
 
-// Read evaluates the folder as it settled.
+// Read evaluates the content that was last passed to Update. The spec is nil if it has mistakes or has changed since.
 func (r *Reader) Read(ctx context.Context) (*spec.Spec, error) {
-	doc, s, err := r.Evaluate(ctx)
+	result, s, err := r.Evaluate(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !r.isCurrent(doc) {
-		return nil, nil // it was saved meanwhile: it settles again
+	if !r.isCurrent(result) {
+		return nil, nil // The folder was saved meanwhile, and another Update follows.
 	}
-	r.Watcher.Include(doc.Reads)
-	r.reads, r.Misnamed = doc.Reads, doc.Misnamed
-	if doc.Text != "" && (s == nil || doc.Text != r.warnings) {
-		r.Report(doc)
+	r.Watcher.Include(result.Reads)
+	r.reads, r.Misnamed = result.Reads, result.Misnamed
+	if result.Text != "" && (s == nil || result.Text != r.warnings) {
+		r.Report(result)
 	}
 	if s == nil {
-		r.Tracker.Refuse(describeResult(doc))
+		r.Tracker.Refuse(describeResult(result))
 		r.Logf("The spec has mistakes. %s", r.Tracker.UnchangedNote())
 		return nil, nil
 	}
-	r.warnings = doc.Text
+	r.warnings = result.Text
 	return s, nil
 }
 
-// Accept makes a spec that was read the good one.
+// Accept makes s the last good spec.
 func (r *Reader) Accept(s *spec.Spec) {
 	r.Tracker.accept(s, r.Last.Files)
 	r.truncated = nil
 }
 
-// isCurrent reports whether what was evaluated is what the folder settled on.
-func (r *Reader) isCurrent(doc *specdir.Result) bool {
-	for name, sum := range doc.Files {
+// isCurrent reports whether the evaluated files match Last.
+func (r *Reader) isCurrent(result *specdir.Result) bool {
+	for name, sum := range result.Files {
 		if content, ok := r.Last.Files[name]; ok && watch.SumOf(content) != sum {
 			return false
 		}

@@ -9,101 +9,102 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Tracker is the last spec that was without mistakes, and what is wrong with the folder since. It stays in force
-// whatever becomes of the folder.
+// Tracker holds the last valid spec, which stays in force whatever happens to the folder, and the folder's current
+// problem. Its methods are safe for concurrent use, except UnchangedNote, which reads LastGood.
 type Tracker struct {
 	files    map[string][]byte
-	LastGood *spec.Spec // as it was evaluated; nil: there was none yet
+	LastGood *spec.Spec // not sealed; nil until a spec was accepted
 
 	mu      sync.Mutex
 	status  Status
-	version int // how often anything was decided about the folder
+	version int // incremented by each acceptance or refusal
 }
 
-// Status is how a watched folder stands.
+// Status is the state of a watched folder.
 type Status struct {
-	Problem     string    // that keeps what it says from coming into force; "": there is none
-	Since       time.Time // when that began
-	Good        time.Time // when it was without mistakes last; zero: never
+	Problem     string    // why its spec is not in force, or ""
+	Since       time.Time // when the problem began
+	Good        time.Time // when the folder was last valid; zero if never
 	Refused     int       // how often it was refused
-	fromVerdict bool      // Problem is what a judge told of a spec without mistakes
+	fromVerdict bool      // Problem is a verdict on a valid spec
 }
 
-// ToWire is what status shows of the folder at path.
-func (f Status) ToWire(path string) *wire.Folder {
-	lines := strings.Split(f.Problem, "\n")
+// ToWire converts the status of the folder at path for the API.
+func (s Status) ToWire(path string) *wire.Folder {
+	lines := strings.Split(s.Problem, "\n")
 	return &wire.Folder{
-		Path: path, Problem: lines[0], Detail: lines[1:], Since: f.Since, Good: f.Good, Refused: f.Refused,
+		Path: path, Problem: lines[0], Detail: lines[1:], Since: s.Since, Good: s.Good, Refused: s.Refused,
 	}
 }
 
-// Status returns how the folder stands. It may be called from anywhere.
-func (g *Tracker) Status() Status {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.status
+// Status returns the folder's current status.
+func (t *Tracker) Status() Status {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.status
 }
 
-func (g *Tracker) Refuse(problem string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.status.Problem == "" {
-		g.status.Since = time.Now()
+// Refuse notes why the folder's current content cannot come into force.
+func (t *Tracker) Refuse(problem string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.status.Problem == "" {
+		t.status.Since = time.Now()
 	}
-	if g.status.Problem != problem || g.status.fromVerdict { // the same again is only another try
-		g.status.Refused++
+	if t.status.Problem != problem || t.status.fromVerdict { // A retry with the same problem does not count.
+		t.status.Refused++
 	}
-	g.status.Problem, g.status.fromVerdict = problem, false
-	g.version++
+	t.status.Problem, t.status.fromVerdict = problem, false
+	t.version++
 }
 
-// VerdictFunc returns what a judge of the spec that is good now tells how it judges. It may be called from anywhere,
-// any number of times; what comes after something else was decided about the folder is too late.
-func (g *Tracker) VerdictFunc() func(problem string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	about := g.version
+// VerdictFunc returns a function that sets why the current valid spec is not applied, or clears that with "". The
+// function may be called repeatedly from any goroutine. It has no effect after the next acceptance or refusal.
+func (t *Tracker) VerdictFunc() func(problem string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	version := t.version
 	return func(problem string) {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		if g.version != about || problem == g.status.Problem {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.version != version || problem == t.status.Problem {
 			return
 		}
-		g.status.Problem, g.status.Since, g.status.fromVerdict = problem, time.Time{}, problem != ""
+		t.status.Problem, t.status.Since, t.status.fromVerdict = problem, time.Time{}, problem != ""
 		if problem != "" {
-			g.status.Since = time.Now()
-			g.status.Refused++
+			t.status.Since = time.Now()
+			t.status.Refused++
 		}
 	}
 }
 
-// ClearVerdict drops what a judge told: another one judges from now on.
-func (g *Tracker) ClearVerdict() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.status.fromVerdict {
-		g.status.Problem, g.status.Since, g.status.fromVerdict = "", time.Time{}, false
+// ClearVerdict removes a problem that was set through VerdictFunc.
+func (t *Tracker) ClearVerdict() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.status.fromVerdict {
+		t.status.Problem, t.status.Since, t.status.fromVerdict = "", time.Time{}, false
 	}
 }
 
-// IsInvalid: the folder itself is wrong now, whatever a judge told of the spec that was good.
-func (g *Tracker) IsInvalid() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.status.Problem != "" && !g.status.fromVerdict
+// IsInvalid reports whether the folder itself has a problem, as opposed to a verdict on its last valid spec.
+func (t *Tracker) IsInvalid() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.status.Problem != "" && !t.status.fromVerdict
 }
 
-func (g *Tracker) accept(s *spec.Spec, files map[string][]byte) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.version++
-	g.LastGood, g.files = s, files
-	g.status.Problem, g.status.Since, g.status.Good, g.status.fromVerdict = "", time.Time{}, time.Now(), false
+func (t *Tracker) accept(s *spec.Spec, files map[string][]byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.version++
+	t.LastGood, t.files = s, files
+	t.status.Problem, t.status.Since, t.status.Good, t.status.fromVerdict = "", time.Time{}, time.Now(), false
 }
 
-// UnchangedNote says what a folder that was refused leaves in force.
-func (g *Tracker) UnchangedNote() string {
-	if g.LastGood == nil {
+// UnchangedNote returns the sentence that explains to the user what stays in force after a refusal.
+func (t *Tracker) UnchangedNote() string {
+	if t.LastGood == nil {
 		return "Nothing was changed."
 	}
 	return "Nothing was changed; the last good spec stays in force."

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// activity says what another command is doing just now.
-func activity(s *wire.Status) string {
+// activitySection describes the other command that is running, if any.
+func activitySection(s *wire.Status) string {
 	a := s.Activity
 	if a == nil {
 		return ""
@@ -25,8 +25,8 @@ func activity(s *wire.Status) string {
 		article, a.Command, a.PID, a.Since.Local().Format("15:04:05"), flight)
 }
 
-// passing are states that an instance leaves by itself.
-var passing = []string{
+// transientStates lists the states that an instance leaves by itself.
+var transientStates = []string{
 	"building", "creating", "terminating", "migrating", "starting", "stopping", "pausing", "resuming",
 	"suspending", "restoring",
 }

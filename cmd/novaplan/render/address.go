@@ -10,23 +10,23 @@ func kindOf(address string) string {
 	return address
 }
 
-// split returns the block and the key of an address: "instance.web" and "[2]", `flavor["a"]` and "".
-func split(address string) (block, key string) {
+// splitAddress returns the block and the key of an address: "instance.web" and "[2]", `flavor["a"]` and "".
+func splitAddress(address string) (block, key string) {
 	open := strings.LastIndexByte(address, '[')
 	if open <= 0 || !strings.HasSuffix(address, "]") {
 		return address, ""
 	}
 	if strings.HasSuffix(address, `"]`) {
-		open = quotedKey(address)
+		open = lastQuotedKey(address)
 	}
 	if open <= 0 || !strings.ContainsAny(address[:open], ".[") {
-		return address, "" // the bracket is the label
+		return address, "" // The bracket holds the block's label, not a key.
 	}
 	return address[:open], address[open:]
 }
 
-// quotedKey finds the opening bracket of the last quoted key.
-func quotedKey(address string) int {
+// lastQuotedKey finds the opening bracket of the last quoted key.
+func lastQuotedKey(address string) int {
 	last := -1
 	inside := false
 	for i := 0; i < len(address); i++ {
@@ -43,8 +43,8 @@ func quotedKey(address string) int {
 	return last
 }
 
-// bare returns what people call a key: primary for ["primary"], [2] for [2].
-func bare(key string) string {
+// displayKey returns a key for display: primary for ["primary"], but [2] for [2].
+func displayKey(key string) string {
 	if inner, ok := strings.CutPrefix(key, `["`); ok {
 		return strings.TrimSuffix(inner, `"]`)
 	}

@@ -1,5 +1,6 @@
-// Package render turns wire documents into text for people: plans, status, explanations, reports.
+// Package render formats API documents for display: plans, status, explanations and reports. Begin with Plan and
+// Status.
 //
-// Text is ASCII and makes sense without colour: a sign always has its word or figures beside it.
-// Identical rows collapse unless Options.Wide. Nothing here decides or fetches anything.
+// Text is ASCII and readable without colour. Identical rows are merged unless Options.Wide is set. The package neither
+// decides nor fetches anything.
 package render

@@ -5,37 +5,41 @@ import (
 	"io"
 	"strings"
 
+	"cmp"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// Doctor writes a report: one table, then each failure with the command that mends it.
+// Doctor writes a table of checks, followed by the command that fixes each failure.
 func Doctor(w io.Writer, r *wire.Report, names map[string]string, o Options) error {
 	var b strings.Builder
 	var t Table
 	t.Row("HOST", "CHECK", "STATUS", "DETAIL")
 	for _, c := range foldPairs(r.Checks, names) {
-		t.Cells(Cell{Text: c.of}, Cell{Text: c.Name}, Cell{c.Status, o.Palette.status(c.Status)}, Cell{Text: c.Detail})
+		t.Cells(Cell{Text: c.subject}, Cell{Text: c.Name}, Cell{c.Status, o.Palette.status(c.Status)},
+			Cell{Text: c.Detail})
 	}
 	b.WriteString(t.String())
-	for _, m := range mends(r.Checks, names) {
-		fmt.Fprintf(&b, "\n%s: %s\n  %s\n", strings.Join(m.of, ", "), m.name, strings.ReplaceAll(m.fix, "\n", "\n  "))
+	for _, m := range groupRemedies(r.Checks, names) {
+		fmt.Fprintf(&b, "\n%s: %s\n  %s\n",
+			strings.Join(m.hosts, ", "), m.name, strings.ReplaceAll(m.fix, "\n", "\n  "))
 	}
 	b.WriteString("\n" + tally(r.Checks) + ".\n")
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-// fewPairs is how many checks of pairs of hosts are listed one by one: they grow with the square.
-const fewPairs = 12
+// maxPairs limits the checks of host pairs that are listed individually, since their number grows quadratically.
+const maxPairs = 12
 
-// checkRow is a check and what it is about.
+// checkRow is a check with the name of its host or pair.
 type checkRow struct {
 	wire.Check
-	of string
+	subject string
 }
 
-// foldPairs makes one row of the good pairs of a host when there are many. Whatever isn't good keeps
-// its own row.
+// foldPairs merges the passed pair checks of each host into one row if there are many. Other results keep their own
+// rows.
 func foldPairs(checks []wire.Check, names map[string]string) []checkRow {
 	pairs := 0
 	for i := range checks {
@@ -48,45 +52,45 @@ func foldPairs(checks []wire.Check, names map[string]string) []checkRow {
 	at, peers := map[key]int{}, map[key]int{}
 	for _, c := range checks {
 		k := key{c.Host, c.Name}
-		if c.Peer == "" || c.Status != "ok" || pairs <= fewPairs {
-			rows = append(rows, checkRow{c, checked(c, names)})
+		if c.Peer == "" || c.Status != "ok" || pairs <= maxPairs {
+			rows = append(rows, checkRow{c, checkSubject(c, names)})
 			continue
 		}
 		if peers[k]++; peers[k] == 1 {
 			at[k] = len(rows)
-			rows = append(rows, checkRow{c, checked(c, names)})
+			rows = append(rows, checkRow{c, checkSubject(c, names)})
 			continue
 		}
 		row := &rows[at[k]]
-		row.of, row.Detail = fmt.Sprintf("%s -> %d hosts", either(names[c.Host], c.Host), peers[k]), ""
+		row.subject, row.Detail = fmt.Sprintf("%s -> %d hosts", cmp.Or(names[c.Host], c.Host), peers[k]), ""
 	}
 	return rows
 }
 
-// mend is what to do about a check that failed alike on some hosts.
-type mend struct {
-	of        []string
+// remedy is the fix for a check that failed in the same way on one or more hosts.
+type remedy struct {
+	hosts     []string
 	name, fix string
 }
 
-func mends(checks []wire.Check, names map[string]string) []*mend {
-	var out []*mend
-	at := map[[2]string]*mend{}
+func groupRemedies(checks []wire.Check, names map[string]string) []*remedy {
+	var out []*remedy
+	at := map[[2]string]*remedy{}
 	for _, c := range checks {
 		if c.Fix == "" || c.Status == "ok" {
 			continue
 		}
 		k := [2]string{c.Name, c.Fix}
 		if at[k] == nil {
-			at[k] = &mend{name: c.Name, fix: c.Fix}
+			at[k] = &remedy{name: c.Name, fix: c.Fix}
 			out = append(out, at[k])
 		}
-		at[k].of = append(at[k].of, checked(c, names))
+		at[k].hosts = append(at[k].hosts, checkSubject(c, names))
 	}
 	return out
 }
 
-// tally counts the checks by how they ended: "24 checks ok, 3 warnings, 1 failed".
+// tally counts the checks by result: "24 checks ok, 3 warnings, 1 failed".
 func tally(checks []wire.Check) string {
 	ended := map[string]int{}
 	for _, c := range checks {
@@ -105,11 +109,11 @@ func tally(checks []wire.Check) string {
 	return text
 }
 
-func checked(c wire.Check, names map[string]string) string {
+func checkSubject(c wire.Check, names map[string]string) string {
 	if c.Peer != "" {
-		return either(names[c.Host], c.Host) + " -> " + either(names[c.Peer], c.Peer)
+		return cmp.Or(names[c.Host], c.Host) + " -> " + cmp.Or(names[c.Peer], c.Peer)
 	}
-	return either(names[c.Host], c.Host)
+	return cmp.Or(names[c.Host], c.Host)
 }
 
 func (p Palette) status(s string) func(string) string {

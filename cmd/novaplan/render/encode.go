@@ -8,16 +8,17 @@ import (
 	"gopkg.in/yaml.v3"
 )
 
+// WriteJSON writes v as an indented JSON document.
 func WriteJSON(w io.Writer, v any) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	return enc.Encode(v)
 }
 
-// WriteJSONLine writes one JSON object a line.
+// WriteJSONLine writes v as one line of JSON.
 func WriteJSONLine(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
 
-// WriteYAML writes the JSON document in YAML's clothes: names and order are the same.
+// WriteYAML writes v as YAML, with the same names and order as in JSON.
 func WriteYAML(w io.Writer, v any) error {
 	data, err := json.Marshal(v)
 	if err != nil {
@@ -38,7 +39,7 @@ func WriteYAML(w io.Writer, v any) error {
 	return err
 }
 
-// setBlockStyle takes JSON's braces and quotes off; what needs quotes gets them again.
+// setBlockStyle removes JSON's braces and quotes. The encoder adds quotes where they are needed.
 func setBlockStyle(n *yaml.Node) {
 	if len(n.Content) > 0 || n.Kind == yaml.ScalarNode {
 		n.Style = 0

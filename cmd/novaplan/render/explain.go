@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"cmp"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
@@ -14,10 +16,10 @@ import (
 // hosts, and how the rest were weighed.
 func Explain(w io.Writer, e *wire.Explanation, o Options) error {
 	t := &explainText{e: e, o: o}
-	t.place()
-	t.change()
-	t.messages()
-	t.placement()
+	t.writeHost()
+	t.writeChange()
+	t.writeMessages()
+	t.writePlacement()
 	_, err := io.WriteString(w, t.b.String())
 	return err
 }
@@ -32,9 +34,9 @@ func (t *explainText) line(format string, args ...any) {
 	t.b.WriteString(strings.TrimRight(fmt.Sprintf(format, args...), " ") + "\n")
 }
 
-func (t *explainText) name(host string) string { return either(t.e.Names[host], host) }
+func (t *explainText) name(host string) string { return cmp.Or(t.e.Names[host], host) }
 
-func (t *explainText) place() {
+func (t *explainText) writeHost() {
 	where := "is on no host"
 	if t.e.Host != "" {
 		where = "is on " + t.e.HostName
@@ -44,11 +46,11 @@ func (t *explainText) place() {
 		t.line("  put there by %s", t.e.Since)
 	}
 	if t.e.Locked != "" {
-		t.line("  %s", locked(t.e.Locked))
+		t.line("  %s", lockText(t.e.Locked))
 	}
 }
 
-func (t *explainText) change() {
+func (t *explainText) writeChange() {
 	if u := t.e.Unplaced; u != nil {
 		t.line("%s %s", t.o.Palette.Bad("It can't be placed:"), u.Reason.Message)
 	}
@@ -66,14 +68,14 @@ func (t *explainText) change() {
 	if c.To != "" {
 		text += " to " + t.name(c.To)
 	}
-	why, place := c.Reason.Message, position(c.Reason.Message)
-	if place != "" {
-		why = strings.TrimSuffix(why, " "+place) + ", " + strings.Trim(place, "()")
+	reason, source := c.Reason.Message, sourceSuffix(c.Reason.Message)
+	if source != "" {
+		reason = strings.TrimSuffix(reason, " "+source) + ", " + strings.Trim(source, "()")
 	}
-	t.line("The plan: %s   (%s)", text, why)
+	t.line("The plan: %s   (%s)", text, reason)
 }
 
-func (t *explainText) messages() {
+func (t *explainText) writeMessages() {
 	for _, m := range t.e.Messages {
 		t.line("%s", m.Summary)
 		for _, d := range m.Detail {
@@ -82,7 +84,7 @@ func (t *explainText) messages() {
 	}
 }
 
-func (t *explainText) placement() {
+func (t *explainText) writePlacement() {
 	p := t.e.Placement
 	if p == nil {
 		return
@@ -91,22 +93,22 @@ func (t *explainText) placement() {
 	t.line("%s looked at:", Count(p.Candidates, "host"))
 	for _, r := range p.Rejections {
 		t.line("  %-32s removed %d", r.Filter, r.Hosts)
-		t.reasons(&r)
+		t.writeReasons(&r)
 	}
 	t.line("  %-32s %d", "left to choose from", len(p.Ranked))
 	if n := p.Nearest; n != nil {
 		t.line("Nearest miss: %s, %s", t.name(n.Host), n.Message)
 	}
-	t.ranked(p)
+	t.writeRanking(p)
 }
 
-// fewReasons is how many hosts of one filter are listed unless wide.
-const fewReasons = 3
+// maxReasons is how many hosts of one filter are listed unless wide.
+const maxReasons = 3
 
-func (t *explainText) reasons(r *wire.Rejection) {
+func (t *explainText) writeReasons(r *wire.Rejection) {
 	shown := r.Reasons
-	if !t.o.Wide && len(shown) > fewReasons {
-		shown = shown[:fewReasons]
+	if !t.o.Wide && len(shown) > maxReasons {
+		shown = shown[:maxReasons]
 	}
 	for _, h := range shown {
 		t.line("      %s  %s", t.name(h.Host), h.Message)
@@ -119,26 +121,26 @@ func (t *explainText) reasons(r *wire.Rejection) {
 	}
 }
 
-// fewRanked is how many weighed hosts are listed unless wide.
-const fewRanked = 5
+// maxRanked is how many weighed hosts are listed unless wide.
+const maxRanked = 5
 
-func (t *explainText) ranked(p *wire.Placement) {
+func (t *explainText) writeRanking(p *wire.Placement) {
 	if len(p.Ranked) == 0 {
 		return
 	}
 	ranked := p.Ranked
-	if !t.o.Wide && len(ranked) > fewRanked {
-		ranked = ranked[:fewRanked]
+	if !t.o.Wide && len(ranked) > maxRanked {
+		ranked = ranked[:maxRanked]
 	}
 	var table Table
 	head := []string{"HOST", "WEIGHT"}
-	weighers := useful(p.Ranked)
+	weighers := contributingWeighers(p.Ranked)
 	head = append(head, weighers...)
 	table.Row(head...)
 	for _, h := range ranked {
 		row := []string{t.name(h.Host), fmt.Sprintf("%.3f", h.Weight)}
 		for _, name := range weighers {
-			row = append(row, share(h.Parts, name))
+			row = append(row, weightText(h.Parts, name))
 		}
 		table.Row(row...)
 	}
@@ -151,11 +153,11 @@ func (t *explainText) ranked(p *wire.Placement) {
 		"Ties go to the host first in the spec.")
 }
 
-// raw writes what a weigher read off a host: MiB or cores as they are, without an exponent.
-func raw(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+// rawValue formats a weigher's raw value, in MiB or cores, without an exponent.
+func rawValue(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// useful names the weighers that tell hosts apart.
-func useful(ranked []wire.RankedHost) []string {
+// contributingWeighers returns the weighers that contribute to any host's weight.
+func contributingWeighers(ranked []wire.RankedHost) []string {
 	var names []string
 	for _, h := range ranked {
 		for _, p := range h.Parts {
@@ -167,10 +169,10 @@ func useful(ranked []wire.RankedHost) []string {
 	return names
 }
 
-func share(parts []wire.WeightPart, weigher string) string {
+func weightText(parts []wire.WeightPart, weigher string) string {
 	for _, p := range parts {
 		if p.Weigher == weigher {
-			return fmt.Sprintf("%.3f x %s (%s)", p.Normalized, ratio(p.Multiplier), raw(p.Raw))
+			return fmt.Sprintf("%.3f x %s (%s)", p.Normalized, ratio(p.Multiplier), rawValue(p.Raw))
 		}
 	}
 	return "-"

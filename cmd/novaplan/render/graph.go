@@ -5,22 +5,24 @@ import (
 	"io"
 	"strings"
 
+	"cmp"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// Graph writes the operations of a plan and what comes after what, in DOT.
+// Graph writes the operations of a plan and their dependencies in DOT.
 func Graph(w io.Writer, p *wire.Plan) error {
-	fleet := newFleet(p.Hosts)
+	fleet := newHostIndex(p.Hosts)
 	var b strings.Builder
 	b.WriteString("digraph plan {\n  rankdir = \"LR\";\n  node [shape = \"box\", fontname = \"monospace\"];\n")
 	for i := range p.Operations {
 		o := &p.Operations[i]
-		label := strings.TrimSpace(o.Kind+" "+o.Action) + "\n" + either(o.Instance, either(o.To, o.From))
+		label := strings.TrimSpace(o.Kind+" "+o.Action) + "\n" + cmp.Or(o.Instance, cmp.Or(o.To, o.From))
 		switch {
 		case o.Instance != "" && o.From != "" && o.To != "":
 			label += "\n" + fleet.name(o.From) + " -> " + fleet.name(o.To)
 		case o.Instance != "":
-			label += "\non " + fleet.name(either(o.To, o.From))
+			label += "\non " + fleet.name(cmp.Or(o.To, o.From))
 		}
 		fmt.Fprintf(&b, "  %q [label = %q];\n", o.ID, label)
 	}

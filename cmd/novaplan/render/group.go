@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// group is rows of a plan that say the same and are shown as one.
+// group is a set of equivalent changes that are shown as one row.
 type group struct {
 	sign    sign
 	block   string
@@ -15,26 +15,25 @@ type group struct {
 	details []string // common to all rows
 }
 
-// groupKey is what rows must have in common to collapse. Moves collapse by the host that they leave,
-// anything else by block.
+// groupKey is equal for changes that can be merged. Moves are merged by source host, other changes by block.
 type groupKey struct {
-	rank                       int
-	action, what, reason, text string
+	rank                          int
+	action, subject, reason, text string
 }
 
-// groups collapses changes and puts them in the order of a plan.
-func groups(changes []wire.Change, o Options) []*group {
+// groupChanges collapses changes and puts them in the order of a plan.
+func groupChanges(changes []wire.Change, o Options) []*group {
 	var out []*group
 	at := make(map[groupKey]*group, 16)
 	for i := range changes {
 		c := &changes[i]
 		s := signOf(c)
-		block, key := split(c.Address)
-		alike := key != "" && !ofImage(c) || isMove(c) // images have sizes of their own
-		k := groupKey{rank: s.rank, action: c.Action, what: block, reason: c.Reason.Message, text: attributes(c)}
+		block, key := splitAddress(c.Address)
+		alike := key != "" && !isImageChange(c) || isMove(c) // Each image has its own size.
+		k := groupKey{rank: s.rank, action: c.Action, subject: block, reason: c.Reason.Message, text: attributesText(c)}
 		switch {
 		case isMove(c):
-			k.what, k.text = c.From, ""
+			k.subject, k.text = c.From, ""
 		case c.Reason.Code == "new":
 			k.text = flavorOf(c)
 		case renamedFrom(c) != "":
@@ -43,7 +42,7 @@ func groups(changes []wire.Change, o Options) []*group {
 		}
 		if g := at[k]; g != nil && !o.Wide && alike {
 			g.rows = append(g.rows, c)
-			g.details = common(g.details, c.Details)
+			g.details = intersect(g.details, c.Details)
 			continue
 		}
 		g := &group{sign: s, block: block, rows: []*wire.Change{c}, details: c.Details}
@@ -70,8 +69,8 @@ func flavorOf(c *wire.Change) string {
 	return ""
 }
 
-// common keeps what is in both lists.
-func common(a, b []string) []string {
+// intersect returns the elements of a that are also in b.
+func intersect(a, b []string) []string {
 	same := true
 	for _, d := range a {
 		if !slices.Contains(b, d) {
@@ -99,8 +98,8 @@ func (g *group) label() string {
 	return g.block + "[*]"
 }
 
-// attributes writes what differs: "flavor m1.small -> m1.medium, ram 2 -> 4 GiB".
-func attributes(c *wire.Change) string {
+// attributesText formats the changed attributes: "flavor m1.small -> m1.medium, ram 2 -> 4 GiB".
+func attributesText(c *wire.Change) string {
 	if len(c.Attributes) == 0 {
 		return ""
 	}

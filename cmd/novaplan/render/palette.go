@@ -12,7 +12,7 @@ import (
 // Palette decorates text. The zero value leaves it as it is.
 type Palette struct {
 	enabled bool
-	trusted bool // by an escape.Writer
+	trusted bool // an escape.Writer lets the colours through
 }
 
 // Colours returns a palette with ANSI colours. The writer behind it strips them where they don't belong.
@@ -37,7 +37,7 @@ func (p Palette) paint(c color.Color, s string) string {
 	return p.styled(lipgloss.NewStyle().Foreground(c), s)
 }
 
-// Good, Bad, Warn and Move colour a word by what it means.
+// Good is for successes and creations.
 func (p Palette) Good(s string) string { return p.paint(lipgloss.Green, s) }
 
 // Bad is for errors and terminations.
@@ -46,10 +46,10 @@ func (p Palette) Bad(s string) string { return p.paint(lipgloss.Red, s) }
 // Warn is for warnings and interruptions.
 func (p Palette) Warn(s string) string { return p.paint(lipgloss.Yellow, s) }
 
-// Move is for what interrupts nobody.
+// Move is for changes that interrupt no guest.
 func (p Palette) Move(s string) string { return p.paint(lipgloss.Cyan, s) }
 
-// Faint is for what can be skipped.
+// Faint is for secondary information.
 func (p Palette) Faint(s string) string {
 	if !p.enabled || s == "" {
 		return s

@@ -15,17 +15,17 @@ type Options struct {
 	Palette  Palette
 	Wide     bool // one row for each change, with all its details
 	Concise  bool // no details and reasons
-	Chosen   bool // some of the spec was looked at, as -target or -exclude say
-	Parallel int  // how much moves at once, for the summary; 0: not said
+	Chosen   bool // -target or -exclude limited the plan
+	Parallel int  // concurrent migrations, for the summary; 0 if unknown
 }
 
-// Plan writes p for people: what is blocked, what changes and why, and the summary.
+// Plan writes a plan as text: warnings, errors, changes with their reasons, and the summary.
 func Plan(w io.Writer, p *wire.Plan, o Options) error {
-	t := &planText{p: p, o: o, fleet: newFleet(p.Hosts)}
-	t.warnings()
-	t.blocked()
-	t.changes()
-	t.summary()
+	t := &planText{p: p, o: o, fleet: newHostIndex(p.Hosts)}
+	t.writeWarnings()
+	t.writeErrors()
+	t.writeChanges()
+	t.writeSummary()
 	_, err := io.WriteString(w, t.b.String())
 	return err
 }
@@ -34,7 +34,7 @@ type planText struct {
 	b     strings.Builder
 	p     *wire.Plan
 	o     Options
-	fleet *fleet
+	fleet *hostIndex
 }
 
 func (t *planText) line(format string, args ...any) {
@@ -42,8 +42,8 @@ func (t *planText) line(format string, args ...any) {
 	t.b.WriteByte('\n')
 }
 
-// row is one line of the table of changes: sign, label, and text of its own width.
-func (t *planText) row(s sign, label string, width int, text string) {
+// writeRow writes one line of the table of changes, padding the label to width.
+func (t *planText) writeRow(s sign, label string, width int, text string) {
 	t.b.WriteString(t.o.Palette.sign(s))
 	t.b.WriteByte(' ')
 	t.b.WriteString(label)
@@ -54,25 +54,25 @@ func (t *planText) row(s sign, label string, width int, text string) {
 	t.b.WriteByte('\n')
 }
 
-// widestLabel bounds the column of addresses; longer ones push their own row only.
-const widestLabel = 40
+// maxLabelWidth limits the width of the address column. A longer address shifts only its own row.
+const maxLabelWidth = 40
 
-func (t *planText) changes() {
-	all := groups(t.p.Changes, t.o)
+func (t *planText) writeChanges() {
+	all := groupChanges(t.p.Changes, t.o)
 	width := 0
 	for _, g := range all {
 		for _, label := range t.labels(g) {
-			if n := utf8.RuneCountInString(label); n <= widestLabel {
+			if n := utf8.RuneCountInString(label); n <= maxLabelWidth {
 				width = max(width, n)
 			}
 		}
 	}
 	for _, g := range all {
-		t.group(g, width)
+		t.writeGroup(g, width)
 	}
 }
 
-// labels are what a group puts into the column of addresses.
+// labels returns a group's entries in the address column.
 func (t *planText) labels(g *group) []string {
 	if !isMove(g.rows[0]) {
 		return []string{g.label()}
@@ -84,22 +84,22 @@ func (t *planText) labels(g *group) []string {
 	return labels
 }
 
-func (t *planText) group(g *group, width int) {
+func (t *planText) writeGroup(g *group, width int) {
 	first := g.rows[0]
 	switch {
 	case isMove(first):
-		t.moves(g, width)
+		t.writeMoves(g, width)
 	case kindOf(first.Address) == "host":
-		t.row(g.sign, g.label(), width, t.hosts(g))
+		t.writeRow(g.sign, g.label(), width, t.hostsText(g))
 	case renamedFrom(first) != "":
-		t.row(g.sign, g.label(), width, t.renamed(g))
+		t.writeRow(g.sign, g.label(), width, t.renameText(g))
 	default:
-		t.row(g.sign, g.label(), width, t.text(g))
+		t.writeRow(g.sign, g.label(), width, t.groupText(g))
 	}
 }
 
-// text describes a group of instances or anything else that isn't a host or a move.
-func (t *planText) text(g *group) string {
+// groupText describes a group of instances or anything else that isn't a host or a move.
+func (t *planText) groupText(g *group) string {
 	first := g.rows[0]
 	var parts []string
 	if len(g.rows) > 1 {
@@ -115,7 +115,7 @@ func (t *planText) text(g *group) string {
 	if g.sign.word != "" {
 		parts = append(parts, g.sign.word)
 	}
-	if a := attributes(first); a != "" {
+	if a := attributesText(first); a != "" {
 		parts = append(parts, a)
 	}
 	if details := t.details(g); details != "" {
@@ -123,19 +123,19 @@ func (t *planText) text(g *group) string {
 	}
 	switch {
 	case first.Action == "create" && first.To != "":
-		parts = append(parts, t.fleet.places(g.rows))
+		parts = append(parts, t.fleet.destinations(g.rows))
 	case first.From != "":
 		parts = append(parts, "on "+t.origins(g.rows))
 	}
-	return t.because(strings.Join(parts, "  "), first.Reason)
+	return t.withReason(strings.Join(parts, "  "), first.Reason)
 }
 
-// ofImage reports whether a change brings an image to hosts.
-func ofImage(c *wire.Change) bool { return c.Action == "upload" || c.Action == "precache" }
+// isImageChange reports whether a change brings an image to hosts.
+func isImageChange(c *wire.Change) bool { return c.Action == "upload" || c.Action == "precache" }
 
-// details are those that all rows share; a group of many that are new shows only the flavor.
+// details returns the details that all rows share. A group of new instances shows only its flavor.
 func (t *planText) details(g *group) string {
-	if t.o.Concise && !ofImage(g.rows[0]) { // which has nothing else to show
+	if t.o.Concise && !isImageChange(g.rows[0]) { // An image's row consists of its details.
 		return ""
 	}
 	if first := g.rows[0]; len(g.rows) > 1 && first.Action == "create" && first.Reason.Code == "new" {
@@ -144,32 +144,32 @@ func (t *planText) details(g *group) string {
 	return strings.Join(g.details, ", ")
 }
 
-// because puts the reason behind the text. What is new, and what that needs, has no other reason.
-func (t *planText) because(text string, r wire.Reason) string {
+// withReason appends the reason to text, unless it is merely that an object is new or needed by a new one.
+func (t *planText) withReason(text string, r wire.Reason) string {
 	switch {
 	case t.o.Concise, r.Message == "", r.Code == "new", r.Code == "unclaimed-host", r.Code == "first-use":
 		return text
 	}
-	why := r.Message
-	if place := position(why); place != "" {
-		why = strings.TrimSuffix(why, " "+place) + ", " + strings.Trim(place, "()")
+	reason := r.Message
+	if source := sourceSuffix(reason); source != "" {
+		reason = strings.TrimSuffix(reason, " "+source) + ", " + strings.Trim(source, "()")
 	}
-	return text + "   " + t.o.Palette.Faint("("+why+")")
+	return text + "   " + t.o.Palette.Faint("("+reason+")")
 }
 
 // origins names the hosts that a group leaves, or counts them.
 func (t *planText) origins(rows []*wire.Change) string {
-	return t.named(rows, func(c *wire.Change) string { return c.From })
+	return t.hostNames(rows, func(c *wire.Change) string { return c.From })
 }
 
-const fewHosts = 8
+const maxHosts = 8
 
-func (t *planText) named(rows []*wire.Change, host func(*wire.Change) string) string {
+func (t *planText) hostNames(rows []*wire.Change, host func(*wire.Change) string) string {
 	seen := map[string]bool{}
 	for _, c := range rows {
 		seen[host(c)] = true
 	}
-	if len(seen) > fewHosts {
+	if len(seen) > maxHosts {
 		return Count(len(seen), "host")
 	}
 	var names []string
@@ -190,14 +190,14 @@ func (t *planText) named(rows []*wire.Change, host func(*wire.Change) string) st
 
 // shownMoves are the moves that are written in full: the first of several.
 func (t *planText) shownMoves(g *group) []*wire.Change {
-	if len(g.rows) > fewRows-1 && !t.o.Wide {
+	if len(g.rows) > maxListedRows-1 && !t.o.Wide {
 		return g.rows[:1]
 	}
 	return g.rows
 }
 
-// moves writes the first of several in full and counts the others.
-func (t *planText) moves(g *group, width int) {
+// writeMoves writes the first of several in full and counts the others.
+func (t *planText) writeMoves(g *group, width int) {
 	shown := t.shownMoves(g)
 	for _, c := range shown {
 		text := t.fleet.name(c.From) + " -> " + t.fleet.name(c.To) + "  " + g.sign.word
@@ -211,10 +211,10 @@ func (t *planText) moves(g *group, width int) {
 				text += ", " + Bytes(c.Bytes)
 			}
 		}
-		t.row(g.sign, c.Address, width, t.because(text, c.Reason))
+		t.writeRow(g.sign, c.Address, width, t.withReason(text, c.Reason))
 	}
 	if rest := g.rows[len(shown):]; len(rest) > 0 {
-		to := t.named(rest, func(c *wire.Change) string { return c.To })
+		to := t.hostNames(rest, func(c *wire.Change) string { return c.To })
 		t.line("    ... %d more %s, to %s", len(rest), g.sign.word, to)
 	}
 }
@@ -228,41 +228,41 @@ func mentionsBytes(details []string) bool {
 	return false
 }
 
-// hosts describes hosts that are claimed, released, or change their mode.
-func (t *planText) hosts(g *group) string {
+// hostsText describes hosts that are claimed, released, or change their mode.
+func (t *planText) hostsText(g *group) string {
 	first := g.rows[0]
 	switch first.Action {
 	case "claim", "create":
-		return t.claimed(g.rows)
+		return t.claimText(g.rows)
 	case "unclaim", "forget":
-		return t.because(fmt.Sprintf("%d released", len(g.rows)), first.Reason)
+		return t.withReason(fmt.Sprintf("%d released", len(g.rows)), first.Reason)
 	}
-	text := strings.TrimPrefix(attributes(first), "mode ")
+	text := strings.TrimPrefix(attributesText(first), "mode ")
 	if len(g.rows) > 1 {
 		if names := fewKeys(g.rows); names != "" {
 			text = names + "  " + text
 		}
 		text = fmt.Sprintf("%d  %s", len(g.rows), text)
 	}
-	if place := position(first.Reason.Message); place != "" {
-		return text + "   " + t.o.Palette.Faint(place)
+	if source := sourceSuffix(first.Reason.Message); source != "" {
+		return text + "   " + t.o.Palette.Faint(source)
 	}
-	return t.because(text, first.Reason)
+	return t.withReason(text, first.Reason)
 }
 
-// position cuts "(file:line)" or "(-var name)" off the end of a reason.
-func position(message string) string {
+// sourceSuffix returns the trailing "(file:line)" or "(-var name)" of a reason, or "".
+func sourceSuffix(message string) string {
 	i := strings.LastIndex(message, " (")
 	if i < 0 || !strings.HasSuffix(message, ")") {
 		return ""
 	}
-	if place := message[i+1:]; strings.Contains(place, ":") || strings.HasPrefix(place, "(-var ") {
-		return place
+	if source := message[i+1:]; strings.Contains(source, ":") || strings.HasPrefix(source, "(-var ") {
+		return source
 	}
 	return ""
 }
 
-func (t *planText) claimed(rows []*wire.Change) string {
+func (t *planText) claimText(rows []*wire.Change) string {
 	reachable := 0
 	for _, c := range rows {
 		if i, ok := t.fleet.at[c.Address]; ok && t.fleet.hosts[i].Reachable {
@@ -275,8 +275,8 @@ func (t *planText) claimed(rows []*wire.Change) string {
 	return fmt.Sprintf("%d to claim, %d reachable", len(rows), reachable)
 }
 
-// seenAgo is the age of the oldest look at a host.
-func (t *planText) seenAgo() time.Duration {
+// observationAge returns the age of the oldest host observation.
+func (t *planText) observationAge() time.Duration {
 	var oldest int64
 	for i := range t.p.Hosts {
 		oldest = max(oldest, t.p.Hosts[i].SeenAgo)

@@ -23,13 +23,13 @@ func renamedFrom(c *wire.Change) string {
 // oldBlock returns the block that a renamed instance comes from, when it keeps its key there. Only then are
 // several renames of a block one row.
 func oldBlock(c *wire.Change) (string, bool) {
-	was, wasKey := split(renamedFrom(c))
-	_, key := split(c.Address)
+	was, wasKey := splitAddress(renamedFrom(c))
+	_, key := splitAddress(c.Address)
 	return was, key != "" && key == wasKey
 }
 
-// renamed describes renames of one block.
-func (t *planText) renamed(g *group) string {
+// renameText describes renames of one block.
+func (t *planText) renameText(g *group) string {
 	first := g.rows[0]
 	from, untouched := renamedFrom(first), "; the guest is not touched"
 	count := ""

@@ -2,15 +2,15 @@ package render
 
 import "github.com/novaplan/novaplan/cluster/api/wire"
 
-// sign is how an action looks: three columns of ASCII, `!` when the guest is interrupted, and its place
-// in the order of a plan.
+// sign is the presentation of an action: a symbol of up to three characters, with ! if the guest is interrupted, a
+// word, and a sort rank.
 type sign struct {
 	text string
 	word string
 	rank int
 }
 
-// The order of a plan, after what is blocked: what is lost first, what is new last.
+// The order of changes in a plan: losses come first, creations last.
 const (
 	rankSettings = iota
 	rankTerminate

@@ -18,14 +18,14 @@ func Snapshots(w io.Writer, s *wire.Status) error {
 	for i := range s.Snapshots {
 		one := &s.Snapshots[i]
 		t.Row(one.Address, one.Instance, one.At.Local().Format("2006-01-02 15:04"), fmt.Sprintf("%d MiB", one.DiskMiB),
-			one.Host, keptBy(one), one.How)
+			one.Host, retentionText(one), one.How)
 	}
 	_, err := io.WriteString(w, t.String())
 	return err
 }
 
-// keptBy says what has to happen for a snapshot to go.
-func keptBy(s *wire.DiskSnapshot) string {
+// retentionText describes how long a snapshot is retained.
+func retentionText(s *wire.DiskSnapshot) string {
 	switch {
 	case s.Kept:
 		return "by its block"

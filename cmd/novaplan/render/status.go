@@ -6,17 +6,19 @@ import (
 	"slices"
 	"strings"
 
+	"cmp"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// Status writes hosts with their use, instances with where they are, and what is pending.
+// Status writes the hosts with their usage, the instances, and all pending work.
 func Status(w io.Writer, s *wire.Status, o Options) error {
 	var b strings.Builder
 	b.WriteString(statusHead(s, o.Palette))
-	b.WriteString(activity(s))
-	b.WriteString(folder(s))
-	b.WriteString(unheeded(s))
-	b.WriteString(waiting(s))
+	b.WriteString(activitySection(s))
+	b.WriteString(folderSection(s))
+	b.WriteString(overriddenSection(s))
+	b.WriteString(pendingPlansSection(s))
 	if len(s.Hosts) > 0 {
 		b.WriteByte('\n')
 		b.WriteString(hostTable(s, o))
@@ -28,19 +30,19 @@ func Status(w io.Writer, s *wire.Status, o Options) error {
 		b.WriteByte('\n')
 		b.WriteString(instanceTable(s, o))
 	}
-	b.WriteString(volumes(s, o))
+	b.WriteString(volumeSection(s, o))
 	if len(s.Pending) > 0 {
 		b.WriteByte('\n')
 		b.WriteString(pendingTable(s, o))
 	}
-	b.WriteString(keeping(s))
-	b.WriteString(trash(s, o))
+	b.WriteString(driftSection(s))
+	b.WriteString(trashSection(s, o))
 	_, err := io.WriteString(w, b.String())
 	return err
 }
 
-// folder says what is wrong with the folder that is watched.
-func folder(s *wire.Status) string {
+// folderSection describes the problem of the watched folder, if any.
+func folderSection(s *wire.Status) string {
 	if s.Folder == nil || s.Folder.Problem == "" {
 		return ""
 	}
@@ -55,8 +57,8 @@ func folder(s *wire.Status) string {
 		s.Folder.Path, s.Folder.Since.Local().Format("2006-01-02 15:04"), s.Folder.Problem, kept)
 }
 
-// unheeded says which settings of a server's configuration aren't in force.
-func unheeded(s *wire.Status) string {
+// overriddenSection lists the settings in a server's configuration that are not in force.
+func overriddenSection(s *wire.Status) string {
 	if len(s.Unheeded) == 0 {
 		return ""
 	}
@@ -68,8 +70,8 @@ func unheeded(s *wire.Status) string {
 		"set): %s.\n", strings.Join(differences, ", "))
 }
 
-// waiting lists the plans that somebody has to approve.
-func waiting(s *wire.Status) string {
+// pendingPlansSection lists the plans that await approval.
+func pendingPlansSection(s *wire.Status) string {
 	if len(s.Waiting) == 0 {
 		return ""
 	}
@@ -83,7 +85,7 @@ func waiting(s *wire.Status) string {
 }
 
 func statusHead(s *wire.Status, p Palette) string {
-	head := "Fleet " + p.Bold(either(s.Fleet, "default"))
+	head := "Fleet " + p.Bold(cmp.Or(s.Fleet, "default"))
 	if s.Mode == "sim" {
 		head += " (simulated)"
 	}
@@ -100,16 +102,9 @@ func statusHead(s *wire.Status, p Palette) string {
 	return head + ".\n"
 }
 
-func either(a, b string) string {
-	if a != "" {
-		return a
-	}
-	return b
-}
-
 func hostTable(s *wire.Status, o Options) string {
 	var t Table
-	t.Row("HOST", "ZONE", "STATE", "INSTANCES", "VCPUS", "MEMORY", "DISK", only(o.Wide, "URI"), "NOTE")
+	t.Row("HOST", "ZONE", "STATE", "INSTANCES", "VCPUS", "MEMORY", "DISK", textIf(o.Wide, "URI"), "NOTE")
 	for i := range s.Hosts {
 		h := &s.Hosts[i]
 		state := h.State
@@ -120,15 +115,14 @@ func hostTable(s *wire.Status, o Options) string {
 			Cell{Text: h.Name}, Cell{Text: h.Zone}, Cell{state, o.Palette.health(h.State == "up")},
 			Cell{Text: fmt.Sprint(h.Instances)},
 			Cell{Text: usageWithForeign(h.VCPUs, func(n int64) string { return fmt.Sprint(n) }, o)},
-			Cell{Text: usageWithForeign(h.Memory, MiB, o)}, Cell{Text: use(h.Disk, MiB)},
-			Cell{Text: only(o.Wide, h.URI)}, Cell{Text: hostNote(h)},
+			Cell{Text: usageWithForeign(h.Memory, MiB, o)}, Cell{Text: usageText(h.Disk, MiB)},
+			Cell{Text: textIf(o.Wide, h.URI)}, Cell{Text: hostNote(h)},
 		)
 	}
 	return t.String()
 }
 
-// hostNote is why a host doesn't answer, that nobody knows what it holds, what keeps it from being empty, or that its
-// mode isn't what the spec says.
+// hostNote returns a host's note: an unapplied mode, that it is unread, its foreign guests, or its error.
 func hostNote(h *wire.Host) string {
 	if h.Error == "" && h.Wanted != "" && h.Wanted != h.Mode {
 		return fmt.Sprintf("mode = %q is not applied", h.Wanted)
@@ -137,21 +131,21 @@ func hostNote(h *wire.Host) string {
 		return strings.TrimPrefix(h.Error+"; nobody has read it yet", "; ")
 	}
 	if n := len(h.OtherGuests); n > 0 {
-		return fmt.Sprintf("not empty, %s of somebody else: %s", Count(n, "guest"), some(h.OtherGuests))
+		return fmt.Sprintf("not empty, %s of somebody else: %s", Count(n, "guest"), firstNames(h.OtherGuests))
 	}
 	return h.Error
 }
 
-// some names the first of many.
-func some(names []string) string {
-	if len(names) <= mostShown {
+// firstNames joins the first few names.
+func firstNames(names []string) string {
+	if len(names) <= maxPerCell {
 		return strings.Join(names, ", ")
 	}
-	return strings.Join(names[:mostShown], ", ") + ", ..."
+	return strings.Join(names[:maxPerCell], ", ") + ", ..."
 }
 
-// use writes what is taken of what may be promised, and the ratio that makes it more than there is.
-func use(u wire.Use, unit func(int64) string) string {
+// usageText formats the usage and limit of a resource, with its overcommit ratio.
+func usageText(u wire.Use, unit func(int64) string) string {
 	if u.Total == 0 {
 		return "-"
 	}
@@ -164,14 +158,14 @@ func use(u wire.Use, unit func(int64) string) string {
 
 // usageWithForeign is like usageText, and in wide output adds the share of guests that novaplan does not manage.
 func usageWithForeign(u wire.Use, unit func(int64) string, o Options) string {
-	text := use(u, unit)
+	text := usageText(u, unit)
 	if o.Wide && u.Total != 0 && u.Foreign > 0 {
 		text += fmt.Sprintf(", %s not ours", unit(u.Foreign))
 	}
 	return text
 }
 
-// poolTable lists the pools of each host, a shared one once, with what takes their space.
+// poolTable lists the pools of each host with their usage. A shared pool appears once.
 func poolTable(s *wire.Status) string {
 	var t Table
 	t.Row("POOL", "HOST", "SIZE", "PROMISED", "WRITTEN", "OTHER FILES", "FREE", "MAY BE PROMISED")
@@ -195,7 +189,7 @@ func poolTable(s *wire.Status) string {
 	return "\n" + t.String()
 }
 
-func only(yes bool, s string) string {
+func textIf(yes bool, s string) string {
 	if yes {
 		return s
 	}
@@ -211,24 +205,26 @@ func (p Palette) health(good bool) func(string) string {
 
 func instanceTable(s *wire.Status, o Options) string {
 	var t Table
-	t.Row("INSTANCE", "HOST", "STATE", "ADDRESS", only(o.Wide, "FLAVOR"), only(o.Wide, "SIZE"), only(o.Wide, "MAC"),
-		only(o.Wide, "UUID"), only(o.Wide, "DOMAIN"), "NOTE")
+	t.Row("INSTANCE", "HOST", "STATE", "ADDRESS", textIf(o.Wide, "FLAVOR"), textIf(o.Wide, "SIZE"),
+		textIf(o.Wide, "MAC"),
+		textIf(o.Wide, "UUID"), textIf(o.Wide, "DOMAIN"), "NOTE")
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		size := fmt.Sprintf("%d vcpu, %s, %s", in.VCPUs, MiB(in.MemoryMiB), MiB(in.DiskMiB))
 		t.Cells(
-			Cell{Text: in.Address}, Cell{Text: either(in.HostName, "-")},
-			Cell{in.State + only(in.Locked != "", ", locked"), o.Palette.health(asWanted(in))},
-			Cell{Text: addresses(in)},
-			Cell{Text: only(o.Wide, in.Flavor)}, Cell{Text: only(o.Wide, size)}, Cell{Text: only(o.Wide, macs(in))},
-			Cell{Text: only(o.Wide, in.UUID)}, Cell{Text: only(o.Wide, in.Domain)}, Cell{Text: note(in)},
+			Cell{Text: in.Address}, Cell{Text: cmp.Or(in.HostName, "-")},
+			Cell{in.State + textIf(in.Locked != "", ", locked"), o.Palette.health(isAsWanted(in))},
+			Cell{Text: addressesText(in)},
+			Cell{Text: textIf(o.Wide, in.Flavor)}, Cell{Text: textIf(o.Wide, size)},
+			Cell{Text: textIf(o.Wide, macs(in))},
+			Cell{Text: textIf(o.Wide, in.UUID)}, Cell{Text: textIf(o.Wide, in.Domain)}, Cell{Text: instanceNote(in)},
 		)
 	}
 	return t.String()
 }
 
-// addresses are those that an instance was assigned, and what else its guest has.
-func addresses(in *wire.Instance) string {
+// addressesText lists an instance's assigned IP addresses, followed by others that its guest reports.
+func addressesText(in *wire.Instance) string {
 	var others []string
 	for _, a := range in.GuestAddresses {
 		if !slices.Contains(in.Addresses, a.IP) && !slices.Contains(others, a.IP) {
@@ -239,8 +235,8 @@ func addresses(in *wire.Instance) string {
 	switch {
 	case len(others) == 0:
 		return text
-	case len(others) > mostShown:
-		others = append(others[:mostShown:mostShown], "...")
+	case len(others) > maxPerCell:
+		others = append(others[:maxPerCell:maxPerCell], "...")
 	}
 	if text == "" {
 		return strings.Join(others, " ")
@@ -248,8 +244,8 @@ func addresses(in *wire.Instance) string {
 	return text + ", has " + strings.Join(others, " ")
 }
 
-// mostShown is how many addresses of a guest's own a table has room for.
-const mostShown = 4
+// maxPerCell limits the names or addresses in one table cell.
+const maxPerCell = 4
 
 func macs(in *wire.Instance) string {
 	var all []string
@@ -259,33 +255,33 @@ func macs(in *wire.Instance) string {
 	return strings.Join(all, " ")
 }
 
-// asWanted compares what an instance does with what the spec wants of it.
-func asWanted(in *wire.Instance) bool { return in.State == in.Wanted }
+// isAsWanted reports whether an instance is in the state that the spec wants.
+func isAsWanted(in *wire.Instance) bool { return in.State == in.Wanted }
 
-// locked gives the reason of a lock, unless it has none but its attribute.
-func locked(why string) string {
-	if why == "locked = true" {
+// lockText describes a lock, with its reason if the spec gives one.
+func lockText(reason string) string {
+	if reason == "locked = true" {
 		return "locked"
 	}
-	return "locked: " + why
+	return "locked: " + reason
 }
 
-func note(in *wire.Instance) string {
-	text := amiss(in)
-	if why := locked(in.Locked); in.Locked != "" && why != "locked" {
-		return strings.TrimPrefix(text+"; "+why, "; ")
+func instanceNote(in *wire.Instance) string {
+	text := mismatchText(in)
+	if reason := lockText(in.Locked); in.Locked != "" && reason != "locked" {
+		return strings.TrimPrefix(text+"; "+reason, "; ")
 	}
 	return text
 }
 
-// amiss says what isn't as wanted.
-func amiss(in *wire.Instance) string {
+// mismatchText describes how an instance differs from the spec, or returns "".
+func mismatchText(in *wire.Instance) string {
 	switch {
 	case in.Note != "":
 		return in.Note
 	case in.Wanted == "absent":
 		return "not in the spec any more"
-	case !asWanted(in) && in.State != "absent" && !slices.Contains(passing, in.State):
+	case !isAsWanted(in) && in.State != "absent" && !slices.Contains(transientStates, in.State):
 		return "wanted " + in.Wanted
 	}
 	return ""
@@ -300,20 +296,20 @@ func pendingTable(s *wire.Status, o Options) string {
 	}
 	for i := range s.Pending {
 		p := &s.Pending[i]
-		t.Row(p.ID, strings.TrimSpace(p.Kind+" "+p.Action), p.Instance, either(names[p.From], p.From),
-			either(names[p.To], p.To), p.Phase, p.Reason.Message)
+		t.Row(p.ID, strings.TrimSpace(p.Kind+" "+p.Action), p.Instance, cmp.Or(names[p.From], p.From),
+			cmp.Or(names[p.To], p.To), p.Phase, p.Reason.Message)
 	}
 	return t.String()
 }
 
-func trash(s *wire.Status, o Options) string {
+func trashSection(s *wire.Status, o Options) string {
 	if len(s.Trash) == 0 {
 		return ""
 	}
 	if !o.Wide {
 		return fmt.Sprintf(
 			"\nTrash: %s, deleted %s or later. novaplan trash says how to bring them back, or deletes them now.\n",
-			trashOf(s), s.Trash[0].Expires.Local().Format("2006-01-02 15:04"))
+			trashOwners(s), s.Trash[0].Expires.Local().Format("2006-01-02 15:04"))
 	}
 	var t Table
 	t.Row("TRASH", "HOST", "EXPIRES", "DISKS")
@@ -324,8 +320,8 @@ func trash(s *wire.Status, o Options) string {
 	return "\n" + t.String()
 }
 
-// trashOf says whose disks are in the trash. An instance may have put some there more than once.
-func trashOf(s *wire.Status) string {
+// trashOwners counts the owners of the disks in the trash. An instance with several entries counts once.
+func trashOwners(s *wire.Status) string {
 	of, instances := map[string]int{}, map[string]bool{}
 	for i := range s.Trash {
 		switch address := s.Trash[i].Instance; kindOf(address) {
@@ -348,13 +344,13 @@ func trashOf(s *wire.Status) string {
 	return strings.Join(parts, " and ")
 }
 
-// Addresses lists instances with where they are and how they are reached, as apply ends.
+// Addresses lists instances with their hosts and IP addresses, for the end of an apply.
 func Addresses(w io.Writer, instances []wire.Instance) error {
 	var t Table
 	t.Row("INSTANCE", "HOST", "STATE", "ADDRESS")
 	for i := range instances {
 		in := &instances[i]
-		t.Row(in.Address, either(in.HostName, "-"), in.State, strings.Join(in.Addresses, " "))
+		t.Row(in.Address, cmp.Or(in.HostName, "-"), in.State, strings.Join(in.Addresses, " "))
 	}
 	_, err := io.WriteString(w, t.String())
 	return err

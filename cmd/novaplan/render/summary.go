@@ -2,14 +2,16 @@ package render
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
-// summary always says how many guests are interrupted, and never "no changes" with a host unseen.
-func (t *planText) summary() {
+// writeSummary writes the last line. It always counts interrupted guests, and never claims that the fleet matches while
+// a host is unobserved.
+func (t *planText) writeSummary() {
 	s := t.p.Summary
 	if t.p.Empty() {
-		t.nothing()
+		t.writeNoChanges()
 		return
 	}
 	if len(t.p.Changes) > 0 {
@@ -24,23 +26,23 @@ func (t *planText) summary() {
 		}
 	}
 	count(s.Create, Count(s.Create, "instance")+" to create", "")
-	count(s.Migrations(), fmt.Sprintf("%d to migrate%s", s.Migrations(), t.kinds()), "0 to migrate")
+	count(s.Migrations(), fmt.Sprintf("%d to migrate%s", s.Migrations(), t.migrationKinds()), "0 to migrate")
 	count(s.Restart, fmt.Sprintf("%d to restart in place", s.Restart), "")
-	count(t.continued(), fmt.Sprintf("%d to continue", t.continued()), "")
-	count(t.renames(), fmt.Sprintf("%d to rename", t.renames()), "")
-	count(t.backups(), fmt.Sprintf("%d to back up", t.backups()), "")
+	count(t.countContinued(), fmt.Sprintf("%d to continue", t.countContinued()), "")
+	count(t.countRenames(), fmt.Sprintf("%d to rename", t.countRenames()), "")
+	count(t.countBackups(), fmt.Sprintf("%d to back up", t.countBackups()), "")
 	count(s.Rebuild, fmt.Sprintf("%d to rebuild", s.Rebuild), "")
-	count(t.changed(), fmt.Sprintf("%d to change", t.changed()), "")
+	count(t.countChanged(), fmt.Sprintf("%d to change", t.countChanged()), "")
 	count(s.Interrupt, "", "0 to interrupt")
 	count(s.DeleteVolumes, Count(s.DeleteVolumes, "volume")+" to delete", "")
 	none := "0 to terminate"
-	if s.LostDisks > 0 { // it would sound as if nothing were lost
+	if s.LostDisks > 0 { // "0 to terminate" would suggest that nothing is lost.
 		none = ""
 	}
 	count(s.Terminate, fmt.Sprintf("%d to terminate", s.Terminate), none)
-	does = remove(does, "")
+	does = slices.DeleteFunc(does, func(text string) bool { return text == "" })
 	if len(does) == 0 {
-		does = append(does, t.otherwise())
+		does = append(does, t.fallbackSummary())
 	}
 	text := "Plan: " + strings.Join(does, ", ")
 	if len(zero) > 0 {
@@ -57,8 +59,8 @@ func (t *planText) summary() {
 	t.line("%s%s", text, t.estimate())
 }
 
-// renames counts instances that only get another address.
-func (t *planText) renames() int {
+// countRenames counts instances that only get another address.
+func (t *planText) countRenames() int {
 	n := 0
 	for i := range t.p.Changes {
 		if renamedFrom(&t.p.Changes[i]) != "" {
@@ -68,9 +70,9 @@ func (t *planText) renames() int {
 	return n
 }
 
-// changed counts instances that change in place: what happens to hosts has rows of its own.
-func (t *planText) changed() int {
-	n := t.p.Summary.Change - t.renames() - t.p.Summary.Rebuild - t.p.Summary.DeleteVolumes
+// countChanged counts the instances that change in place. Hosts are not included.
+func (t *planText) countChanged() int {
+	n := t.p.Summary.Change - t.countRenames() - t.p.Summary.Rebuild - t.p.Summary.DeleteVolumes
 	for i := range t.p.Changes {
 		if kindOf(t.p.Changes[i].Address) == "host" {
 			n--
@@ -79,13 +81,13 @@ func (t *planText) changed() int {
 	return max(n, 0)
 }
 
-// continued counts what was approved before and isn't finished.
-func (t *planText) continued() int { return t.changesBy("continue") }
+// countContinued counts unfinished changes that were approved earlier.
+func (t *planText) countContinued() int { return t.countAction("continue") }
 
-// backups counts the instances whose backups are due.
-func (t *planText) backups() int { return t.changesBy("backup") }
+// countBackups counts the instances whose backups are due.
+func (t *planText) countBackups() int { return t.countAction("backup") }
 
-func (t *planText) changesBy(action string) int {
+func (t *planText) countAction(action string) int {
 	n := 0
 	for i := range t.p.Changes {
 		if t.p.Changes[i].Action == action {
@@ -95,8 +97,8 @@ func (t *planText) changesBy(action string) int {
 	return n
 }
 
-// otherwise is a plan without changes of instances.
-func (t *planText) otherwise() string {
+// fallbackSummary summarizes a plan that changes no instances.
+func (t *planText) fallbackSummary() string {
 	hosts, others := 0, 0
 	for i := range t.p.Changes {
 		if kindOf(t.p.Changes[i].Address) == "host" {
@@ -114,8 +116,8 @@ func (t *planText) otherwise() string {
 	return Count(len(t.p.Operations)+len(t.p.Cancel), "operation") + " to finish or withdraw"
 }
 
-// kinds tells migrations apart: " (5 live, 1 cold)".
-func (t *planText) kinds() string {
+// migrationKinds counts migrations by kind: " (5 live, 1 cold)".
+func (t *planText) migrationKinds() string {
 	s := t.p.Summary
 	var parts []string
 	for _, k := range []struct {
@@ -141,7 +143,7 @@ func (t *planText) estimate() string {
 	return text + "."
 }
 
-func (t *planText) nothing() {
+func (t *planText) writeNoChanges() {
 	s := t.p.Summary
 	switch {
 	case t.p.Blocked():
@@ -158,21 +160,11 @@ func (t *planText) nothing() {
 		t.line("No changes. Nothing that was applied is left to terminate.")
 	case t.o.Chosen:
 		t.line("No changes to what was chosen with -target or -exclude (seen %s). The rest wasn't looked at.",
-			Ago(t.seenAgo()))
+			Ago(t.observationAge()))
 	default:
 		t.line("No changes. The fleet matches the spec (%s, %s, seen %s).",
-			Count(s.Hosts, "host"), Count(s.Instances, "instance"), Ago(t.seenAgo()))
+			Count(s.Hosts, "host"), Count(s.Instances, "instance"), Ago(t.observationAge()))
 	}
-}
-
-func remove(list []string, what string) []string {
-	var out []string
-	for _, s := range list {
-		if s != what {
-			out = append(out, s)
-		}
-	}
-	return out
 }
 
 func pronoun(n int) string {

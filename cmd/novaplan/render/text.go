@@ -10,10 +10,10 @@ import (
 
 const day = 24 * time.Hour
 
-// TimeFormat is how the history shows when something was.
+// TimeFormat is the layout of timestamps in listings.
 const TimeFormat = "2006-01-02 15:04:05"
 
-// Printable takes out what would control a terminal: others wrote it.
+// Printable replaces unprintable characters, so that untrusted text cannot control the terminal.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -23,7 +23,7 @@ func Printable(text string) string {
 	}, text)
 }
 
-// WithoutPath takes what the message says anyway off a file's error.
+// WithoutPath strips the operation and path from a file error, for messages that already name the file.
 func WithoutPath(err error) error {
 	var path *fs.PathError
 	if errors.As(err, &path) {
@@ -32,7 +32,7 @@ func WithoutPath(err error) error {
 	return err
 }
 
-// Age says for people how long ago something was, in days when it was long.
+// Age formats an elapsed time, in days from two days on.
 func Age(d time.Duration) string {
 	if d >= 2*day {
 		return Count(int(d/day), "day")

@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// Trash lists what is in the trash, and how it comes back.
+// Trash lists the entries of the trash, with the command that restores each.
 func Trash(w io.Writer, all *wire.Wastes) error {
 	if len(all.Trash) == 0 {
 		_, err := fmt.Fprintln(w, "The trash is empty.")
@@ -33,7 +33,7 @@ func Trash(w io.Writer, all *wire.Wastes) error {
 	return err
 }
 
-// CountOf writes a number with the word for one or for several.
+// CountOf is like Count for a noun with an irregular plural.
 func CountOf(n int, one, several string) string {
 	if n == 1 {
 		return "1 " + one

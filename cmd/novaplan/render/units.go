@@ -25,7 +25,7 @@ func Bytes(n int64) string {
 // MiB writes an amount of mebibytes.
 func MiB(n int64) string { return Bytes(n << 20) }
 
-// Duration writes seconds as people say them: "40 s", "4 min", "2 h 10 min".
+// Duration formats seconds in rounded units: "40 s", "4 min", "2 h 10 min".
 func Duration(seconds int) string {
 	switch {
 	case seconds < 100:

@@ -1,21 +1,25 @@
 package render
 
-import "github.com/novaplan/novaplan/cluster/api/wire"
+import (
+	"cmp"
 
-// volumes lists the disks that outlive their instances.
-func volumes(s *wire.Status, o Options) string {
+	"github.com/novaplan/novaplan/cluster/api/wire"
+)
+
+// volumeSection lists the disks that outlive their instances.
+func volumeSection(s *wire.Status, o Options) string {
 	if len(s.Volumes) == 0 {
 		return ""
 	}
 	var t Table
-	t.Row("VOLUME", "SIZE", "ATTACHED TO", "SERIAL", "HOST", only(o.Wide, "FILE"))
+	t.Row("VOLUME", "SIZE", "ATTACHED TO", "SERIAL", "HOST", textIf(o.Wide, "FILE"))
 	for i := range s.Volumes {
 		v := &s.Volumes[i]
 		host := v.HostName
 		if v.Shared {
-			host = "all" // where it was made says nothing
+			host = "all" // The host that created it is irrelevant.
 		}
-		t.Row(v.Address, MiB(v.SizeMiB), either(v.Instance, "-"), v.Serial, host, only(o.Wide, v.Path))
+		t.Row(v.Address, MiB(v.SizeMiB), cmp.Or(v.Instance, "-"), v.Serial, host, textIf(o.Wide, v.Path))
 	}
 	return "\n" + t.String()
 }

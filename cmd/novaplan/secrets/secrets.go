@@ -11,18 +11,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Purpose says what becomes of what is sealed.
+// Purpose is the use of a sealed spec. It decides how a missing key is handled.
 type Purpose int
 
 const (
-	ForPreview  Purpose = iota // nothing: a key that exists for this command only will do where there is none
-	ForApply                   // it comes into force: the key must be the cluster's, and is made with the first secret
-	ForTakeover                // it is a beginning: where the key is lost, a new one is made
+	ForPreview  Purpose = iota // nothing is stored, so a temporary key will do
+	ForApply                   // the cluster's key is required; the first secret creates it
+	ForTakeover                // a lost key is replaced with a new one
 )
 
-// Seal seals every secret of s, before s leaves the process. It reports whether the cluster's key is
-// lost: secrets were sealed with it, and it isn't here.
-func Seal(s *spec.Spec, id wire.Identity, use Purpose) (lost bool, err error) {
+// Seal seals every secret of s in place. It reports whether the cluster's key is lost, meaning that the record has
+// secrets but the key is not on this machine.
+func Seal(s *spec.Spec, id wire.Identity, purpose Purpose) (lost bool, err error) {
 	if !InSpec(s) {
 		return false, nil
 	}
@@ -30,9 +30,9 @@ func Seal(s *spec.Spec, id wire.Identity, use Purpose) (lost bool, err error) {
 	if errors.Is(err, seal.ErrNoKey) {
 		lost = id.Secrets
 		switch {
-		case lost && use == ForApply:
+		case lost && purpose == ForApply:
 			return true, keyLostError(id.Cluster)
-		case use == ForPreview:
+		case purpose == ForPreview:
 			key, err = seal.NewKey(), nil
 		default:
 			key, err = seal.LoadOrCreate(id.Cluster)
@@ -60,7 +60,7 @@ func keyLostError(cluster string) error {
 	}
 }
 
-// WarnKeyLost says why a plan takes secrets for changed that may not be.
+// WarnKeyLost warns that all secrets appear changed because the key is missing.
 func WarnKeyLost(c *cli.Context, id wire.Identity) {
 	path, err := seal.Path(id.Cluster)
 	if err != nil {
@@ -73,6 +73,7 @@ func WarnKeyLost(c *cli.Context, id wire.Identity) {
 	fmt.Fprintln(c.Err)
 }
 
+// InSpec reports whether s has secrets: user data, fence options or image logins.
 func InSpec(s *spec.Spec) bool {
 	for i := range s.Instances {
 		if !s.Instances[i].UserData.IsZero() {
@@ -87,13 +88,13 @@ func InSpec(s *spec.Spec) bool {
 	return s.HasLogins()
 }
 
-// Keyring tells which key sealed secrets; it reads the keys each time, as they may have been changed since.
+// Keyring finds out which keys sealed secrets. It loads the keys on every call, because they may have been rotated.
 type Keyring func() (*seal.Key, error)
 
 // SealedBy names the key of each secret.
 func (read Keyring) SealedBy(secrets []spec.Secret) ([]string, error) {
 	if len(secrets) == 0 {
-		return nil, nil // there may be no key yet
+		return nil, nil // The key may not exist yet.
 	}
 	key, err := read()
 	if err != nil {
@@ -106,6 +107,7 @@ func (read Keyring) SealedBy(secrets []spec.Secret) ([]string, error) {
 	return ids, nil
 }
 
+// UnsealedLoginsWarning is the warning for servers that cannot seal image logins yet.
 const UnsealedLoginsWarning = "logins in the URLs of images are recorded unsealed until all servers are upgraded " +
 	"and have a " +
 	"secrets_key"

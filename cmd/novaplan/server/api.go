@@ -19,26 +19,27 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// apiBackend is what the API asks of a server: each call goes to the controller of the moment.
+// apiBackend implements the ports of the API by passing each call to the active controller.
 type apiBackend struct {
 	node        *cluster.Node
 	controllers *controllerSlot
-	meter       driftcontrol.Meter // of plans
+	meter       driftcontrol.Meter // records the duration of plans
 }
 
-// unavailable: this member can't answer now, and the cluster may in a moment.
+// unavailable returns an error that asks the client to retry, because another member may answer shortly.
 func unavailable(err error) error {
 	return &wire.Error{Code: api.CodeNoLeader, Message: err.Error()}
 }
 
-// callOnce runs call on the present seat. An error that came of losing the seat says so.
-func (w *apiBackend) callOnce(ctx context.Context, call func(context.Context, *activeController) error) error {
-	held, ctx, done := w.controllers.acquire(ctx)
+// callOnce runs call on the active controller. If the call fails because leadership changed, the error is a retryable
+// one.
+func (b *apiBackend) callOnce(ctx context.Context, call func(context.Context, *activeController) error) error {
+	active, ctx, done := b.controllers.acquire(ctx)
 	defer done()
-	if held == nil {
+	if active == nil {
 		return unavailable(errLeadershipChanged)
 	}
-	err := call(ctx, held)
+	err := call(ctx, active)
 	switch {
 	case err == nil:
 		return nil
@@ -51,29 +52,29 @@ func (w *apiBackend) callOnce(ctx context.Context, call func(context.Context, *a
 }
 
 // callLeader is like callOnce, but fails unless this member leads.
-func (w *apiBackend) callLeader(ctx context.Context, call func(context.Context, *activeController) error) error {
-	return w.callOnce(ctx, func(ctx context.Context, s *activeController) error {
-		if s.role != roleLeader {
+func (b *apiBackend) callLeader(ctx context.Context, call func(context.Context, *activeController) error) error {
+	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error {
+		if c.role != roleLeader {
 			return unavailable(errLeadershipChanged)
 		}
-		return call(ctx, s)
+		return call(ctx, c)
 	})
 }
 
-// callRetrying runs a call that changes nothing, and runs it again on the next seat when it lost its own: whoever asks
-// just when the leader changes waits for the next one instead of failing.
-func (w *apiBackend) callRetrying(ctx context.Context, call func(context.Context, *activeController) error) error {
-	patience := time.NewTimer(forward.LeaderWait)
-	defer patience.Stop()
+// callRetrying runs a read-only call, and repeats it on the next controller if the active one is replaced. Reads
+// therefore survive a change of leader.
+func (b *apiBackend) callRetrying(ctx context.Context, call func(context.Context, *activeController) error) error {
+	timeout := time.NewTimer(forward.LeaderWait)
+	defer timeout.Stop()
 	for {
-		now, changed := w.controllers.peek()
-		err := w.callOnce(ctx, call)
-		if err == nil || now != nil && now.life.Err() == nil {
+		active, changed := b.controllers.peek()
+		err := b.callOnce(ctx, call)
+		if err == nil || active != nil && active.life.Err() == nil {
 			return err
 		}
 		select {
 		case <-changed:
-		case <-patience.C:
+		case <-timeout.C:
 			return err
 		case <-ctx.Done():
 			return err
@@ -82,73 +83,73 @@ func (w *apiBackend) callRetrying(ctx context.Context, call func(context.Context
 }
 
 // State returns the record as this member has it.
-func (w *apiBackend) State() state.State { return w.node.State() }
+func (b *apiBackend) State() state.State { return b.node.State() }
 
-// Observe looks at the hosts.
-func (w *apiBackend) Observe(ctx context.Context, desired *spec.Spec) (seen *planner.Observed, err error) {
-	err = w.callRetrying(ctx, func(ctx context.Context, s *activeController) error {
-		seen, err = s.Observe(ctx, desired)
+// Observe observes the hosts.
+func (b *apiBackend) Observe(ctx context.Context, desired *spec.Spec) (seen *planner.Observed, err error) {
+	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
+		seen, err = c.Observe(ctx, desired)
 		return err
 	})
 	return seen, err
 }
 
-// Plan computes what would be done.
-func (w *apiBackend) Plan(
+// Plan computes a plan.
+func (b *apiBackend) Plan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,
 ) (plan *planner.Plan, seen *planner.Observed, err error) {
 	begun := time.Now()
-	err = w.callRetrying(ctx, func(ctx context.Context, s *activeController) error {
-		plan, seen, err = s.Plan(ctx, desired, opts)
+	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
+		plan, seen, err = c.Plan(ctx, desired, opts)
 		return err
 	})
-	w.meter.Planned(metrics.OriginRequest, time.Since(begun), err)
+	b.meter.Planned(metrics.OriginRequest, time.Since(begun), err)
 	return plan, seen, err
 }
 
-// Explain tells everything about one instance.
-func (w *apiBackend) Explain(
+// Explain explains the placement of one instance.
+func (b *apiBackend) Explain(
 	ctx context.Context, desired *spec.Spec, address spec.Address,
 ) (e *planner.Explanation, err error) {
-	err = w.callRetrying(ctx, func(ctx context.Context, s *activeController) error {
-		e, err = s.Explain(ctx, desired, address)
+	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
+		e, err = c.Explain(ctx, desired, address)
 		return err
 	})
 	return e, err
 }
 
 // Approve commits a plan.
-func (w *apiBackend) Approve(ctx context.Context, a planner.Approval) (approved planner.Approved, err error) {
-	err = w.callLeader(ctx, func(ctx context.Context, s *activeController) error {
-		approved, err = s.Approve(ctx, a)
+func (b *apiBackend) Approve(ctx context.Context, a planner.Approval) (approved planner.Approved, err error) {
+	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
+		approved, err = c.Approve(ctx, a)
 		return err
 	})
 	return approved, err
 }
 
-// Submit keeps a plan for somebody to approve.
-func (w *apiBackend) Submit(ctx context.Context, s planner.Submitted) (id string, err error) {
-	err = w.callLeader(ctx, func(ctx context.Context, held *activeController) error {
-		id, err = held.Submit(ctx, s)
+// Submit stores a plan for later approval.
+func (b *apiBackend) Submit(ctx context.Context, s planner.Submitted) (id string, err error) {
+	err = b.callLeader(ctx, func(ctx context.Context, active *activeController) error {
+		id, err = active.Submit(ctx, s)
 		return err
 	})
 	return id, err
 }
 
 // AwaitOperations waits for operations.
-func (w *apiBackend) AwaitOperations(ctx context.Context, ids []string) error {
-	return w.callLeader(ctx, func(ctx context.Context, s *activeController) error {
-		return s.AwaitOperations(ctx, ids)
+func (b *apiBackend) AwaitOperations(ctx context.Context, ids []string) error {
+	return b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
+		return c.AwaitOperations(ctx, ids)
 	})
 }
 
-// Follow delivers what happens to operations, from one leadership to the next.
-func (w *apiBackend) Follow(ctx context.Context) <-chan planner.Progress {
+// Follow delivers the progress of operations, across changes of leadership.
+func (b *apiBackend) Follow(ctx context.Context) <-chan planner.Progress {
 	out := make(chan planner.Progress, 16)
-	first := w.followActive(ctx) // from now on, not from whenever the goroutine begins
+	first := b.followActive(ctx) // Subscribe before returning, so that no event is missed.
 	go func() {
 		defer close(out)
-		for in := first; ; in = w.followActive(ctx) {
+		for in := first; ; in = b.followActive(ctx) {
 			for p := range in {
 				select {
 				case out <- p:
@@ -164,13 +165,13 @@ func (w *apiBackend) Follow(ctx context.Context) <-chan planner.Progress {
 	return out
 }
 
-// followActive delivers what the present seat does until it ends, or there is one.
-func (w *apiBackend) followActive(ctx context.Context) <-chan planner.Progress {
-	now, changed := w.controllers.peek()
+// followActive delivers the progress of the active controller, if any, until the slot changes.
+func (b *apiBackend) followActive(ctx context.Context) <-chan planner.Progress {
+	active, changed := b.controllers.peek()
 	ctx, cancel := context.WithCancel(ctx)
 	var in <-chan planner.Progress
-	if now != nil {
-		in = now.Follow(ctx)
+	if active != nil {
+		in = active.Follow(ctx)
 	}
 	out := make(chan planner.Progress)
 	go func() {
@@ -197,11 +198,10 @@ func (w *apiBackend) followActive(ctx context.Context) <-chan planner.Progress {
 	return out
 }
 
-// Halt withdraws what hasn't begun. A server goes on afterwards, so unlike in a command it isn't the
-// controller that stops.
-func (w *apiBackend) Halt() {
+// Halt withdraws all pending operations. Unlike a command's controller, a server's keeps running.
+func (b *apiBackend) Halt() {
 	var waiting []string
-	for id, op := range w.node.State().Operations.All() {
+	for id, op := range b.node.State().Operations.All() {
 		if op.Phase == state.Pending {
 			waiting = append(waiting, id)
 		}
@@ -211,92 +211,91 @@ func (w *apiBackend) Halt() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), withdrawTimeout)
 	defer cancel()
-	// the caller sees what is left
-	_, _ = w.node.Propose(ctx, state.Command{Cancel: &state.Cancel{Operations: waiting, Reason: state.CancelledByHand}})
+	// After a failure, the caller sees the operations that remain.
+	_, _ = b.node.Propose(ctx, state.Command{Cancel: &state.Cancel{Operations: waiting, Reason: state.CancelledByHand}})
 }
 
 // withdrawTimeout bounds how long a cluster may take to record a cancellation.
 const withdrawTimeout = 10 * time.Second
 
-// Abort is Halt, and undoes what runs. The controller that did it is of no use afterwards: the leader's loop
-// makes another one.
-func (w *apiBackend) Abort() {
-	w.Halt()
-	held, _, done := w.controllers.acquire(context.Background())
+// Abort is like Halt, and also undoes running operations. That uses up the controller, so lead starts a new one.
+func (b *apiBackend) Abort() {
+	b.Halt()
+	active, _, done := b.controllers.acquire(context.Background())
 	defer done()
-	if held != nil && held.role == roleLeader {
-		held.Abort()
+	if active != nil && active.role == roleLeader {
+		active.Abort()
 	}
 }
 
 // Doctor checks the hosts.
-func (w *apiBackend) Doctor(ctx context.Context, desired *spec.Spec) (checks []planner.Check, err error) {
-	err = w.callRetrying(ctx, func(ctx context.Context, s *activeController) error {
-		checks, err = s.Doctor(ctx, desired)
+func (b *apiBackend) Doctor(ctx context.Context, desired *spec.Spec) (checks []planner.Check, err error) {
+	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
+		checks, err = c.Doctor(ctx, desired)
 		return err
 	})
 	return checks, err
 }
 
 // Takeover rebuilds the record from the hosts.
-func (w *apiBackend) Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error {
-	return w.callLeader(ctx, func(ctx context.Context, s *activeController) error {
-		return s.Takeover(ctx, desired, gone, by)
+func (b *apiBackend) Takeover(ctx context.Context, desired *spec.Spec, gone []spec.Address, by string) error {
+	return b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
+		return c.Takeover(ctx, desired, gone, by)
 	})
 }
 
 // Console connects to a serial port.
-func (w *apiBackend) Console(ctx context.Context, address spec.Address, rw io.ReadWriter, force bool) error {
-	return w.callOnce(ctx, func(ctx context.Context, s *activeController) error {
-		return s.Console(ctx, address, rw, force)
+func (b *apiBackend) Console(ctx context.Context, address spec.Address, rw io.ReadWriter, force bool) error {
+	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error {
+		return c.Console(ctx, address, rw, force)
 	})
 }
 
-// ConsoleLog reads what a serial port said.
-func (w *apiBackend) ConsoleLog(ctx context.Context, address spec.Address, most int64) (log []byte, err error) {
-	err = w.callOnce(ctx, func(ctx context.Context, s *activeController) (err error) {
-		log, err = s.ConsoleLog(ctx, address, most)
+// ConsoleLog returns the recent output of a serial port.
+func (b *apiBackend) ConsoleLog(ctx context.Context, address spec.Address, most int64) (log []byte, err error) {
+	err = b.callOnce(ctx, func(ctx context.Context, c *activeController) (err error) {
+		log, err = c.ConsoleLog(ctx, address, most)
 		return err
 	})
 	return log, err
 }
 
 // Display connects to a VNC server.
-func (w *apiBackend) Display(ctx context.Context, address spec.Address, rw io.ReadWriter) error {
-	return w.callOnce(ctx, func(ctx context.Context, s *activeController) error { return s.Display(ctx, address, rw) })
+func (b *apiBackend) Display(ctx context.Context, address spec.Address, rw io.ReadWriter) error {
+	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error { return c.Display(ctx, address, rw) })
 }
 
 // GuestAddresses asks guests which addresses they have.
-func (w *apiBackend) GuestAddresses(ctx context.Context) (told map[string][]planner.GuestAddress) {
-	_ = w.callOnce(ctx, func(ctx context.Context, s *activeController) error {
-		told = s.GuestAddresses(ctx)
+func (b *apiBackend) GuestAddresses(ctx context.Context) (addresses map[string][]planner.GuestAddress) {
+	_ = b.callOnce(ctx, func(ctx context.Context, c *activeController) error {
+		addresses = c.GuestAddresses(ctx)
 		return nil
 	})
-	return told
+	return addresses
 }
 
-// Standing tells what the keeper of the moment has found; false when this member doesn't lead.
-func (w *apiBackend) Standing() (drift.Standing, bool) {
-	now, _ := w.controllers.peek()
-	if now == nil {
+// Standing returns the findings of the drift controller, or false if this member does not lead.
+func (b *apiBackend) Standing() (drift.Standing, bool) {
+	active, _ := b.controllers.peek()
+	if active == nil {
 		return drift.Standing{}, false
 	}
-	return now.DriftStatus()
+	return active.DriftStatus()
 }
 
-// Trash lists what is in the trash.
-func (w *apiBackend) Trash(ctx context.Context) (all []planner.Waste, err error) {
-	err = w.callRetrying(ctx, func(ctx context.Context, s *activeController) error {
-		all, err = s.Trash(ctx)
+// Trash lists the entries of the trash.
+func (b *apiBackend) Trash(ctx context.Context) (all []planner.Waste, err error) {
+	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
+		all, err = c.Trash(ctx)
 		return err
 	})
 	return all, err
 }
 
-// EmptyTrash deletes things in the trash now.
-func (w *apiBackend) EmptyTrash(ctx context.Context, e planner.Emptying) (done planner.Emptied, err error) {
-	err = w.callLeader(ctx, func(ctx context.Context, s *activeController) error {
-		done, err = s.EmptyTrash(ctx, e)
+// EmptyTrash deletes entries of the trash now.
+func (b *apiBackend) EmptyTrash(ctx context.Context, e planner.Emptying) (done planner.Emptied, err error) {
+	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
+		done, err = c.EmptyTrash(ctx, e)
 		return err
 	})
 	return done, err

@@ -17,7 +17,7 @@ func emptyController() *activeController {
 	return s
 }
 
-// untilLost is a call that goes on until its seat is lost; on the last seat it succeeds.
+// untilLost is a call that goes on until its controller is lost; on the last controller it succeeds.
 func untilLost(last *activeController, on *[]*activeController) func(context.Context, *activeController) error {
 	return func(ctx context.Context, s *activeController) error {
 		*on = append(*on, s)
@@ -29,7 +29,7 @@ func untilLost(last *activeController, on *[]*activeController) func(context.Con
 	}
 }
 
-// TestReadIsRetriedOnTheNextController loses the seat in the middle of a look, and for a moment there is none.
+// TestReadIsRetriedOnTheNextController loses the controller during a read, and for a moment there is none.
 func TestReadIsRetriedOnTheNextController(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &apiBackend{controllers: newControllerSlot()}
@@ -51,12 +51,12 @@ func TestReadIsRetriedOnTheNextController(t *testing.T) {
 	})
 }
 
-// TestCallsEndWithoutAController where there is no other seat, and what is no reading is never made twice.
+// TestCallsEndWithoutAController: a read fails if no controller follows, and other calls are never repeated.
 func TestCallsEndWithoutAController(t *testing.T) {
 	for name, call := range map[string]func(context.Context, *apiBackend, func(
 		context.Context, *activeController,
 	) error) error{
-		"no other seat": func(
+		"no other controller": func(
 			ctx context.Context, w *apiBackend, c func(context.Context, *activeController) error,
 		) error {
 			return w.callRetrying(ctx, c)

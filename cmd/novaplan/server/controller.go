@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 )
 
-// errLeadershipChanged ends what is under way when leadership comes or goes.
+// errLeadershipChanged cancels calls in flight when this member gains or loses leadership.
 var errLeadershipChanged = errors.New("another member leads now, or nobody yet: try again")
 
 // role is the raft role for which a controller was created.
@@ -21,8 +21,8 @@ const (
 	roleLeader
 )
 
-// activeController is a controller and its hosts for as long as this member leads, or for as long as it doesn't. Calls
-// of the API hold it while they last.
+// activeController is a controller with its backend, for one period as leader or follower. API calls hold it while they
+// run.
 type activeController struct {
 	*reconcile.Controller
 	backend *backend.Backend
@@ -32,44 +32,44 @@ type activeController struct {
 	users   sync.WaitGroup
 
 	aborting sync.Once
-	aborted  chan struct{} // closed when what runs was told to end: the controller starts nothing any more
+	aborted  chan struct{} // closed by Abort
 }
 
-// Abort asks running operations to end. The controller is of no use afterwards.
-func (s *activeController) Abort() {
-	s.Controller.Abort()
-	s.aborting.Do(func() { close(s.aborted) })
+// Abort asks running operations to end. The controller starts none afterwards.
+func (c *activeController) Abort() {
+	c.Controller.Abort()
+	c.aborting.Do(func() { close(c.aborted) })
 }
 
-// controllerSlot is the place of the present one.
+// controllerSlot holds the active controller, if there is one.
 type controllerSlot struct {
 	mu      sync.Mutex
 	active  *activeController
-	changed chan struct{} // closed and replaced when now is
+	changed chan struct{} // closed and replaced whenever active changes
 }
 
 func newControllerSlot() *controllerSlot { return &controllerSlot{changed: make(chan struct{})} }
 
-// acquire returns the present seat and a context that ends with it; nil when there is none. The caller must
-// call done.
-func (s *controllerSlot) acquire(ctx context.Context) (held *activeController, during context.Context, done func()) {
+// acquire returns the active controller, or nil, and a context that ends when it is replaced. The caller must call
+// done.
+func (s *controllerSlot) acquire(ctx context.Context) (active *activeController, during context.Context, done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	held = s.active
-	if held == nil {
+	active = s.active
+	if active == nil {
 		return nil, ctx, func() {}
 	}
-	held.users.Add(1)
+	active.users.Add(1)
 	during, cancel := context.WithCancelCause(ctx)
-	stop := context.AfterFunc(held.life, func() { cancel(errLeadershipChanged) })
-	return held, during, func() {
+	stop := context.AfterFunc(active.life, func() { cancel(errLeadershipChanged) })
+	return active, during, func() {
 		stop()
 		cancel(nil)
-		held.users.Done()
+		active.users.Done()
 	}
 }
 
-// peek returns the present seat, which may be gone in a moment, and a channel that is closed then.
+// peek returns the active controller without holding it, and a channel that is closed when it is replaced.
 func (s *controllerSlot) peek() (*activeController, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,8 +84,8 @@ func (s *controllerSlot) leading() *reconcile.Controller {
 	return nil
 }
 
-// replace puts another seat, or none, in the present one's place and closes that when nobody holds it
-// any more. What holds it is told to end.
+// replace installs next, which may be nil. It cancels the calls that hold the previous controller, waits for them, and
+// closes it.
 func (s *controllerSlot) replace(next *activeController) error {
 	old := s.swap(next)
 	if old == nil {
@@ -95,7 +95,7 @@ func (s *controllerSlot) replace(next *activeController) error {
 	return errors.Join(old.Controller.Close(), old.backend.Close())
 }
 
-// swap puts another seat in the present one's place, tells what holds that to end, and returns it.
+// swap installs next, cancels the calls that hold the previous controller, and returns that.
 func (s *controllerSlot) swap(next *activeController) (old *activeController) {
 	s.mu.Lock()
 	old, s.active = s.active, next
@@ -109,10 +109,10 @@ func (s *controllerSlot) swap(next *activeController) (old *activeController) {
 }
 
 // newActiveController returns a controller over a node.
-func newActiveController(node *cluster.Node, w *backend.Backend, opts reconcile.Options, role role) *activeController {
-	opts.Images, opts.Sizes, opts.Contents = w.Images, w.Sizes, w.FetchDigest
+func newActiveController(node *cluster.Node, b *backend.Backend, opts reconcile.Options, role role) *activeController {
+	opts.Images, opts.Sizes, opts.Contents = b.Images, b.Sizes, b.FetchDigest
 	s := &activeController{
-		Controller: reconcile.New(node, w.Driver, opts), backend: w, role: role, aborted: make(chan struct{}),
+		Controller: reconcile.New(node, b.Driver, opts), backend: b, role: role, aborted: make(chan struct{}),
 	}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return s

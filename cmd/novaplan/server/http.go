@@ -27,16 +27,16 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/server/forward"
 )
 
-// Limits of connections that speak HTTP.
+// The limits of HTTP connections.
 const (
 	headerTimeout = 10 * time.Second
 	idleTimeout   = 2 * time.Minute
 	maxHeader     = 64 << 10
-	// for requests that are under way when the server ends, and for lines of the history
+	// for requests in flight, and again for their history entries
 	shutdownTimeout = 5 * time.Second
 )
 
-// httpServers is everything that speaks HTTP: the API, metrics, health, and profiles on the local socket.
+// httpServers serve the API, metrics and health checks, and on the local socket also profiles.
 type httpServers struct {
 	servers []*http.Server
 	serving sync.WaitGroup
@@ -45,7 +45,7 @@ type httpServers struct {
 	forward *forward.Transport
 }
 
-// openHTTP serves on the port, on what members pass on, and on the local socket.
+// openHTTP starts serving clients on the port, requests forwarded by members, and the local socket.
 func (s *server) openHTTP() (*httpServers, error) {
 	w := &httpServers{
 		auth: &auth.Authenticator{Tokens: s.node.State, Certificate: s.certificateOf, Await: s.awaitToken},
@@ -74,10 +74,10 @@ func (s *server) openHTTP() (*httpServers, error) {
 	return w, nil
 }
 
-// tokenSyncTimeout is more than a follower that is well needs to hear of what the leader has just committed.
+// tokenSyncTimeout exceeds the time that a healthy follower needs to apply a new commit.
 const tokenSyncTimeout = 250 * time.Millisecond
 
-// awaitToken lets a follower hear of a token that was made a moment ago, by the leader.
+// awaitToken gives a follower a moment to learn of a token that the leader has just created.
 func (s *server) awaitToken(ctx context.Context, known func() bool) {
 	if id, _ := s.node.Leader(); id == s.conf.Name {
 		return
@@ -85,7 +85,7 @@ func (s *server) awaitToken(ctx context.Context, known func() bool) {
 	late := time.NewTimer(tokenSyncTimeout)
 	defer late.Stop()
 	for {
-		changes := s.node.Changes() // before known: no change is missed
+		changes := s.node.Changes() // Subscribe before checking, so that no change is missed.
 		if known() {
 			return
 		}
@@ -100,10 +100,10 @@ func (s *server) awaitToken(ctx context.Context, known func() bool) {
 }
 
 func (s *server) serveOn(
-	w *httpServers, l net.Listener, h http.Handler, who func(context.Context, net.Conn) context.Context,
+	w *httpServers, l net.Listener, h http.Handler, connContext func(context.Context, net.Conn) context.Context,
 ) {
 	server := &http.Server{
-		Handler: h, ConnContext: who, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		Handler: h, ConnContext: connContext, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeader,
 		ErrorLog:       slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
@@ -115,7 +115,7 @@ func (s *server) serveOn(
 	})
 }
 
-// rootHandler is what the port answers.
+// rootHandler returns the handler that all listeners share.
 func (s *server) rootHandler(w *httpServers) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(rw http.ResponseWriter, _ *http.Request) { writeHealth(rw, s.node.Err()) })
@@ -137,7 +137,7 @@ func (s *server) rootHandler(w *httpServers) http.Handler {
 	return s.metrics.Instrument(mux)
 }
 
-// writeNotBootstrapped answers while the members haven't found each other.
+// writeNotBootstrapped answers a request that arrives before the members have found each other.
 func writeNotBootstrapped(w http.ResponseWriter, expect int) {
 	p := wire.ProblemOf(&wire.Error{
 		Code: api.CodeNoLeader, Message: "the cluster hasn't begun: this server waits for the others",
@@ -145,7 +145,7 @@ func writeNotBootstrapped(w http.ResponseWriter, expect int) {
 	}, http.StatusServiceUnavailable, "")
 	w.Header().Set("Content-Type", p.ContentType(""))
 	w.WriteHeader(p.Status)
-	_ = json.NewEncoder(w).Encode(p) // the client went away: nobody is left to tell
+	_ = json.NewEncoder(w).Encode(p) // An error means that the client has gone.
 }
 
 func writeHealth(w http.ResponseWriter, err error) {
@@ -156,7 +156,7 @@ func writeHealth(w http.ResponseWriter, err error) {
 	_, _ = io.WriteString(w, "ok\n")
 }
 
-// checkReady says why requests had better go to another member; nil when they needn't.
+// checkReady returns why requests should go to another member, or nil.
 func (s *server) checkReady(w *httpServers) error {
 	switch _, leader := s.node.Leader(); {
 	case s.stopping.Load():
@@ -171,7 +171,7 @@ func (s *server) checkReady(w *httpServers) error {
 	return nil
 }
 
-// guardMetrics lets in who may look at the fleet, when metrics are for them only.
+// guardMetrics requires the viewer role, unless metrics are configured as open.
 func (s *server) guardMetrics(w *httpServers, next http.Handler) http.Handler {
 	if s.conf.Metrics == config.MetricsOpen {
 		return next
@@ -197,7 +197,7 @@ func (s *server) guardMetrics(w *httpServers, next http.Handler) http.Handler {
 	})
 }
 
-// serveAPI answers the API from now on: there is a record.
+// serveAPI installs the API handler. The record must exist.
 func (s *server) serveAPI() {
 	st := s.node.State()
 	s.http.handler.Store(api.New(api.Ports{
@@ -219,12 +219,12 @@ func (s *server) serveAPI() {
 	}))
 }
 
-// close ends all connections; requests get a moment to end, and after them what they have for the history.
-func (w *httpServers) close(ctx context.Context) error {
+// close closes all connections. It briefly waits for requests to end, and then for their history entries to be written.
+func (hs *httpServers) close(ctx context.Context) error {
 	requests, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	var ending sync.WaitGroup
-	for _, server := range w.servers {
+	for _, server := range hs.servers {
 		ending.Go(func() {
 			if server.Shutdown(requests) != nil {
 				_ = server.Close()
@@ -232,17 +232,17 @@ func (w *httpServers) close(ctx context.Context) error {
 		})
 	}
 	ending.Wait()
-	if h := w.handler.Load(); h != nil {
+	if h := hs.handler.Load(); h != nil {
 		notes, cancel := context.WithTimeout(ctx, shutdownTimeout)
 		defer cancel()
 		h.Close(notes)
 	}
-	w.forward.CloseIdleConnections()
-	w.serving.Wait()
+	hs.forward.CloseIdleConnections()
+	hs.serving.Wait()
 	return nil
 }
 
-// awaitLeader returns when somebody is known to lead, and after a while in any case.
+// awaitLeader waits until a leader is known, for forward.LeaderWait at most.
 func (s *server) awaitLeader(ctx context.Context) {
 	until := time.Now().Add(forward.LeaderWait)
 	for {
@@ -253,7 +253,7 @@ func (s *server) awaitLeader(ctx context.Context) {
 	}
 }
 
-// awaitAPI returns the API; nil when the cluster hasn't begun, after a while.
+// awaitAPI waits for the API handler. It returns nil if the cluster has not bootstrapped within forward.LeaderWait.
 func (s *server) awaitAPI(ctx context.Context, w *httpServers) *api.Handler {
 	until := time.Now().Add(forward.LeaderWait)
 	for {

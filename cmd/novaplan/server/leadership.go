@@ -14,30 +14,30 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
-// Pauses of the leader's loop.
+// The delays of the leader's loop.
 const (
-	// until the hosts are tried again: the leader before us may still hold them
+	// before reopening hosts that the previous leader may still hold
 	backendRetryDelay = 100 * time.Millisecond
-	restartDelay      = 250 * time.Millisecond // after a loop that ended though we still lead
-	abortTimeout      = time.Minute            // until operations that were told to end have
+	restartDelay      = 250 * time.Millisecond // before restarting a controller that ended while this member leads
+	abortTimeout      = time.Minute            // for aborted operations to end
 )
 
-// followLeadership makes this member act whenever it leads, until ctx ends or the node is down. Between two leaderships
-// it only looks.
+// followLeadership runs a leader's controller whenever this member leads, and a read-only one in between. It returns
+// when ctx ends or the node is down.
 func (s *server) followLeadership(ctx context.Context) error {
 	if err := s.awaitRecord(ctx); err != nil {
 		return err
 	}
 	s.activateFollower()
 	s.serveAPI()
-	aside, stop := context.WithCancel(ctx)
-	var beside sync.WaitGroup
-	defer beside.Wait()
+	taskCtx, stop := context.WithCancel(ctx)
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
 	defer stop()
-	beside.Go(func() { s.countOperations(aside) })
-	beside.Go(func() { s.watchSpec(aside) })
-	beside.Go(func() { s.tokenUses.Run(aside) })
-	beside.Go(func() { s.runArchiver(aside) })
+	tasks.Go(func() { s.countOperations(taskCtx) })
+	tasks.Go(func() { s.watchSpec(taskCtx) })
+	tasks.Go(func() { s.tokenUses.Run(taskCtx) })
+	tasks.Go(func() { s.runArchiver(taskCtx) })
 	for {
 		_, lost, err := s.node.Leadership(ctx)
 		if err != nil {
@@ -54,7 +54,7 @@ func (s *server) followLeadership(ctx context.Context) error {
 	}
 }
 
-// countOperations counts what operations come to, until ctx ends.
+// countOperations feeds finished operations into the metrics until ctx ends.
 func (s *server) countOperations(ctx context.Context) {
 	for p := range s.backend.Follow(ctx) {
 		if p.Operation.Phase.Final() {
@@ -63,7 +63,7 @@ func (s *server) countOperations(ctx context.Context) {
 	}
 }
 
-// awaitRecord waits until the cluster has one: a newcomer has to find the others first.
+// awaitRecord waits until this member has a record. A new member must find the others first.
 func (s *server) awaitRecord(ctx context.Context) error {
 	for {
 		changes := s.node.Changes()
@@ -85,12 +85,12 @@ func (s *server) awaitRecord(ctx context.Context) error {
 // member goes without a controller: a follower has no reason to wait for them.
 func (s *server) activateFollower() {
 	s.activate(nil)
-	w, err := backend.OpenReadOnly(s.backendConfig())
+	b, err := backend.OpenReadOnly(s.backendConfig())
 	if err != nil {
 		s.log.Warn("the hosts can't be opened", "error", err)
 		return
 	}
-	s.activate(newActiveController(s.node, w, s.controllerOptions(), roleFollower))
+	s.activate(newActiveController(s.node, b, s.controllerOptions(), roleFollower))
 }
 
 // activateLeader replaces the active controller with one that carries out operations. It retries until the hosts can
@@ -99,9 +99,9 @@ func (s *server) activateLeader(ctx context.Context) *activeController {
 	s.activate(nil)
 	conf := s.backendConfig()
 	for logged := false; ; logged = true {
-		w, err := backend.Open(conf)
+		b, err := backend.Open(conf)
 		if err == nil {
-			next := newActiveController(s.node, w, s.controllerOptions(), roleLeader)
+			next := newActiveController(s.node, b, s.controllerOptions(), roleLeader)
 			s.activate(next)
 			return next
 		}
@@ -121,8 +121,8 @@ func (s *server) activate(next *activeController) {
 	}
 }
 
-// lead carries operations out until the leadership is lost or ctx ends. Each round has a controller of its
-// own: it knows nothing of the hosts but what it has seen itself.
+// lead carries out operations until leadership is lost or ctx ends. Each restart gets a new controller, which relies
+// only on its own observations.
 func (s *server) lead(ctx context.Context, lost <-chan struct{}) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -134,38 +134,38 @@ func (s *server) lead(ctx context.Context, lost <-chan struct{}) {
 		}
 	}()
 	for ctx.Err() == nil {
-		held := s.activateLeader(ctx)
-		if held == nil {
+		active := s.activateLeader(ctx)
+		if active == nil {
 			return
 		}
 		s.notify.send("STATUS=leading")
-		err := s.runController(ctx, held)
+		err := s.runController(ctx, active)
 		if ctx.Err() != nil {
 			return
 		}
 		s.log.Warn("the controller's loop ended, it begins again", "error", err)
-		_ = loop.Sleep(ctx, restartDelay) // the loop looks at ctx
+		_ = loop.Sleep(ctx, restartDelay) // The loop condition checks ctx.
 	}
 }
 
-// errAborted ends a loop whose operations were told to end.
+// errAborted is the cause with which a controller ends after Abort.
 var errAborted = errors.New("operations were aborted")
 
-func (s *server) runController(ctx context.Context, held *activeController) error {
+func (s *server) runController(ctx context.Context, active *activeController) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	go func() {
 		select {
-		case <-held.aborted:
+		case <-active.aborted:
 			wait, done := context.WithTimeout(ctx, abortTimeout)
 			defer done()
-			// what doesn't end is left to the next controller
-			_ = held.AwaitOperations(wait, connect.RunningOperations(s.node.State()))
+			// The next controller takes over any that remain.
+			_ = active.AwaitOperations(wait, connect.RunningOperations(s.node.State()))
 			stop(errAborted)
 		case <-ctx.Done():
 		}
 	}()
-	err := s.runLoops(ctx, held)
+	err := s.runLoops(ctx, active)
 	return cmp.Or(context.Cause(ctx), err)
 }
 
@@ -173,14 +173,14 @@ func (s *server) controllerOptions() reconcile.Options {
 	return reconcile.Options{Log: s.log, Endpoint: s.port.Address()}
 }
 
-// finishOperations lets what is under way end, for a while, and then ends the loop. What isn't done by then is left
-// to the next leader, or to this server when it comes back.
+// finishOperations halts the controller and gives running operations the grace period to end. The rest is left to the
+// next leader, or to this server after a restart.
 func (s *server) finishOperations(ctx context.Context) {
-	held := s.controllers.leading()
-	if held == nil {
+	active := s.controllers.leading()
+	if active == nil {
 		return
 	}
-	held.Halt()
+	active.Halt()
 	ids := connect.RunningOperations(s.node.State())
 	if len(ids) == 0 {
 		return
@@ -188,21 +188,21 @@ func (s *server) finishOperations(ctx context.Context) {
 	s.log.Info("waiting for operations", "operations", len(ids), "grace", s.conf.Grace.String())
 	ctx, cancel := context.WithTimeout(ctx, s.conf.Grace)
 	defer cancel()
-	if err := held.AwaitOperations(ctx, ids); err != nil {
+	if err := active.AwaitOperations(ctx, ids); err != nil {
 		s.log.Warn("operations are left to the next leader",
 			"operations", len(connect.RunningOperations(s.node.State())),
 			"error", err)
 	}
 }
 
-// runLoops carries out what the record holds and keeps the fleet as the spec in force says, both until either ends.
-// What was approved needs no settings, and what nobody asked for waits for them.
-func (s *server) runLoops(ctx context.Context, held *activeController) error {
-	return loop.RunBoth(ctx, held.Run, func(ctx context.Context) error {
+// runLoops carries out operations and runs the drift controller, until either loop ends. Approved operations start at
+// once; automatic changes wait for the initial settings.
+func (s *server) runLoops(ctx context.Context, active *activeController) error {
+	return loop.RunBoth(ctx, active.Run, func(ctx context.Context) error {
 		if err := s.seedSettings(ctx); err != nil {
 			return err
 		}
-		return held.RunDriftController(ctx, driftcontrol.Options{
+		return active.RunDriftController(ctx, driftcontrol.Options{
 			Interval: s.conf.ObserveInterval, Offers: s.specQueue, Meter: s.metrics,
 		})
 	})

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
 )
 
-// newLogger returns the log of a server: time, level, where in the source, message. What is about a request names it.
+// newLogger returns the server's logger, in the configured format and with source locations.
 func newLogger(w io.Writer, conf *config.Config, level slog.Leveler) *slog.Logger {
 	opts := &slog.HandlerOptions{AddSource: true, Level: level, ReplaceAttr: shortSource}
 	if conf.LogJSON {
@@ -18,7 +18,7 @@ func newLogger(w io.Writer, conf *config.Config, level slog.Leveler) *slog.Logge
 	return slog.New(slog.NewTextHandler(w, opts))
 }
 
-// shortSource leaves the folder and file of a source location.
+// shortSource shortens a source location to its last folder, file and line.
 func shortSource(groups []string, a slog.Attr) slog.Attr {
 	source, ok := a.Value.Any().(*slog.Source)
 	if !ok || len(groups) > 0 || a.Key != slog.SourceKey {

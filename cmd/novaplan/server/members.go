@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// memberAPI is the cluster as the API knows it.
+// memberAPI implements the API's calls about members and archives.
 type memberAPI struct {
 	node   *cluster.Node
 	self   string // the name of this member
@@ -23,7 +23,7 @@ func (m *memberAPI) Members(ctx context.Context) ([]wire.Member, error) {
 	}
 	out := make([]wire.Member, 0, len(known))
 	for _, k := range known {
-		if k.ID == m.self { // its file may have changed just now
+		if k.ID == m.self { // The key file may have changed since the last poll.
 			k.Keys = m.sealer.keyIDs()
 		}
 		out = append(out, wire.Member{
@@ -35,7 +35,7 @@ func (m *memberAPI) Members(ctx context.Context) ([]wire.Member, error) {
 	return out, nil
 }
 
-// RemoveMember takes a member out for good.
+// RemoveMember removes a member permanently.
 func (m *memberAPI) RemoveMember(ctx context.Context, id string) error {
 	return m.node.RemoveMember(ctx, id)
 }
@@ -54,5 +54,5 @@ func (m *memberAPI) Save(ctx context.Context, w io.Writer) (wire.Snapshot, error
 	}, err
 }
 
-// Restore puts an archive in the record's place.
+// Restore replaces the record with an archive.
 func (m *memberAPI) Restore(ctx context.Context, r io.Reader) error { return m.node.Restore(ctx, r) }

@@ -12,7 +12,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
-// watchSpec reads the folder of the configuration, on every member: whichever leads takes up what it says.
+// watchSpec watches spec_dir and queues its specs. Every member does so, but only the leader takes specs from its
+// queue.
 func (s *server) watchSpec(ctx context.Context) {
 	if s.conf.SpecDir == "" {
 		return
@@ -29,8 +30,8 @@ func (s *server) watchSpec(ctx context.Context) {
 	folder.run(ctx)
 }
 
-// resetSpecVerdict drops what this member thought of spec_dir while it led: another one judges now, and it again when
-// it leads again.
+// resetSpecVerdict forgets this member's verdict on spec_dir after it has lost leadership, and requeues the spec for
+// its next term.
 func (s *server) resetSpecVerdict() {
 	s.specQueue.RetryRefused()
 	if f := s.folder.Load(); f != nil {
@@ -38,7 +39,7 @@ func (s *server) resetSpecVerdict() {
 	}
 }
 
-// folderStatus is how spec_dir stands on this member, nil when there is none.
+// folderStatus returns the status of spec_dir on this member, or nil if there is none.
 func (s *server) folderStatus() *wire.Folder {
 	if f := s.folder.Load(); f != nil {
 		return f.Tracker.Status().ToWire(f.dir)
@@ -46,12 +47,12 @@ func (s *server) folderStatus() *wire.Folder {
 	return nil
 }
 
-// offerCallback says what became of what a folder says.
-func (s *server) offerCallback(what folderOffer) func(driftcontrol.Decision, error) {
-	log := s.log.With("folder", what.Folder)
+// offerCallback returns a function that logs the result of an offer and updates the folder's status.
+func (s *server) offerCallback(offer folderOffer) func(driftcontrol.Decision, error) {
+	log := s.log.With("folder", offer.Folder)
 	return func(o driftcontrol.Decision, err error) {
 		if !isTransient(err) {
-			what.SetVerdict(offerProblem(o, err))
+			offer.SetVerdict(offerProblem(o, err))
 		}
 		switch {
 		case err != nil:
@@ -73,13 +74,13 @@ func (s *server) offerCallback(what folderOffer) func(driftcontrol.Decision, err
 	}
 }
 
-// isTransient: it says nothing about the spec, and whoever leads next takes the offer up.
+// isTransient reports whether err is unrelated to the spec, so that the next leader will retry the offer.
 func isTransient(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, reconcile.ErrNotLeader) ||
 		errors.Is(err, cluster.ErrNotLeader)
 }
 
-// offerProblem is what keeps a spec that was offered from coming into force; "" when nothing does.
+// offerProblem returns why an offered spec did not come into force, or "".
 func offerProblem(o driftcontrol.Decision, err error) string {
 	switch {
 	case err != nil:

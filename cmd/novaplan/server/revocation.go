@@ -9,22 +9,22 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// refuseRevoked has every handshake look up the record.
+// refuseRevoked makes every TLS handshake check the record's list of revoked certificates.
 func (s *server) refuseRevoked() {
 	if s.certs != nil {
 		s.certs.Refuse(func(serial string) bool { return s.node.State().CertificateRevoked(serial) })
 	}
 }
 
-// disconnectRevoked ends the connections of certificates as they are revoked, and those that were made before the
-// record was there to ask.
+// disconnectRevoked closes the connections of revoked certificates until ctx ends, including connections accepted
+// before the record was available.
 func (s *server) disconnectRevoked(ctx context.Context) {
 	if s.certs == nil {
 		return
 	}
 	var known state.Map[*state.RevokedCertificate]
 	for {
-		changes := s.node.Changes() // before State: no change is missed
+		changes := s.node.Changes() // Subscribe before reading, so that no change is missed.
 		if now := s.node.State().RevokedCertificates; now != known {
 			known = now
 			if n := s.port.CutRevoked(); n > 0 {
@@ -39,7 +39,7 @@ func (s *server) disconnectRevoked(ctx context.Context) {
 	}
 }
 
-// certificateOf says who a client certificate is for, unless it was revoked since the handshake.
+// certificateOf returns the holder of a client certificate, unless it was revoked since the handshake.
 func (s *server) certificateOf(cs tls.ConnectionState) (auth.Holder, bool) {
 	id, err := pki.IdentityOf(cs)
 	if err != nil || s.certs != nil && s.certs.Revoked(cs.PeerCertificates[0]) {

@@ -37,7 +37,7 @@ func (s *sealer) Seal(plain string) (spec.Secret, error) {
 	return key.Seal(plain), nil
 }
 
-// sealSpec returns a spec with its secrets sealed, and leaves the one that it is given as it is.
+// sealSpec returns the spec with its secrets sealed. It does not modify its argument.
 func (s *sealer) sealSpec(plain *spec.Spec) (*spec.Spec, error) {
 	if plain.HasLogins() {
 		level := s.node.State().Level
@@ -59,11 +59,10 @@ func (s *sealer) sealSpec(plain *spec.Spec) (*spec.Spec, error) {
 	return sealed, nil
 }
 
-// keyPollInterval is the time between two looks whether the file of the key has changed.
+// keyPollInterval is the time between two reads of the key file.
 const keyPollInterval = 2 * time.Second
 
-// pollKeys keeps the names of the keys up to date until ctx ends. Who asks for them doesn't read the file: its disk
-// may hang.
+// pollKeys refreshes keyNames until ctx ends, so that callers of keys never wait for a hanging disk.
 func (s *server) pollKeys(ctx context.Context) {
 	for {
 		names := s.sealer.keyIDs()
@@ -74,7 +73,7 @@ func (s *server) pollKeys(ctx context.Context) {
 	}
 }
 
-// keys names the keys of this member as they were seen last, the one that it seals with first.
+// keys returns this member's key IDs as last read, the sealing key first.
 func (s *server) keys() []string {
 	if names := s.keyNames.Load(); names != nil {
 		return *names
@@ -82,7 +81,7 @@ func (s *server) keys() []string {
 	return nil
 }
 
-// keyIDs reads the names of the keys; nil when there are none, or none that can be read.
+// keyIDs reads the IDs in the key file. It returns nil if the file is missing or unreadable.
 func (s *sealer) keyIDs() (names []string) {
 	key, err := seal.LoadFile(s.conf.SecretsKey)
 	if err != nil {
@@ -94,7 +93,7 @@ func (s *sealer) keyIDs() (names []string) {
 	return names
 }
 
-// activeKeyID names the key that this member seals with now; "" when it has none, or none that can be read.
+// activeKeyID returns the ID of the key that this member seals with, or "".
 func (s *sealer) activeKeyID() string {
 	for _, name := range s.keyIDs() {
 		return name
@@ -102,7 +101,7 @@ func (s *sealer) activeKeyID() string {
 	return ""
 }
 
-// loadKey reads the key. A single server makes its own with the first secret; several must be given the same one.
+// loadKey reads the key. A single server creates it on first use; members of a cluster must be given a shared one.
 func (s *sealer) loadKey() (*seal.Key, error) {
 	load := seal.LoadFile
 	if s.conf.Expect == 1 {

@@ -29,23 +29,23 @@ import (
 type server struct {
 	cli     *cli.Context
 	conf    *config.Config
-	path    string // of the configuration
-	restore string // path of the record to begin with; "": none
+	path    string // the configuration file
+	restore string // the archive to bootstrap from, if any
 	log     *slog.Logger
 	level   *slog.LevelVar
 	notify  notifier
 
-	certs       *pki.Keeper // nil: plain text
+	certs       *pki.Keeper // nil without TLS
 	port        *transport.Port
 	node        *cluster.Node
 	metrics     *metrics.Registry
 	backend     *apiBackend
 	controllers *controllerSlot
-	specQueue   *driftcontrol.SpecQueue    // of spec_dir
-	folder      atomic.Pointer[specFolder] // spec_dir; nil: not watched, or not yet
+	specQueue   *driftcontrol.SpecQueue    // specs read from spec_dir
+	folder      atomic.Pointer[specFolder] // nil until spec_dir is watched
 	http        *httpServers
 	sealer      *sealer
-	// keyNames are those of the keys of secrets, as lookAtKeys saw them last.
+	// keyNames holds the IDs of the secrets keys, as last read by pollKeys.
 	keyNames atomic.Pointer[[]string]
 
 	tokenUses *tokenuse.Recorder
@@ -54,7 +54,8 @@ type server struct {
 	stopping atomic.Bool
 }
 
-// Run runs a server until ctx ends, a signal says so, or it can't go on.
+// Run runs a server until ctx ends or it fails. path is the configuration file, which SIGHUP reloads. restore
+// optionally names an archive to bootstrap the cluster from.
 func Run(ctx context.Context, c *cli.Context, conf *config.Config, path, restore string) error {
 	s := &server{
 		cli: c, conf: conf, path: path, restore: restore, level: new(slog.LevelVar), notify: newNotifier(),
@@ -73,7 +74,7 @@ func Run(ctx context.Context, c *cli.Context, conf *config.Config, path, restore
 	return errors.Join(err, s.close(context.Background()))
 }
 
-// open opens the data, the port and the sockets. What was opened is closed by close.
+// open opens the port, the record and the HTTP listeners. The caller must call close even if it fails.
 func (s *server) open(ctx context.Context) error {
 	if err := platform.MkdirPrivate(s.conf.DataDir); err != nil {
 		return fmt.Errorf("data_dir: %w", err)
@@ -109,11 +110,11 @@ func (s *server) open(ctx context.Context) error {
 
 func (s *server) openPort() error {
 	if s.conf.TLS != nil {
-		keeper, err := pki.Open(*s.conf.TLS, nil, s.logRenewal)
+		certs, err := pki.Open(*s.conf.TLS, nil, s.logRenewal)
 		if err != nil {
 			return fmt.Errorf("tls: %w", err)
 		}
-		s.certs = keeper
+		s.certs = certs
 	}
 	port, err := transport.Listen(s.conf.Address,
 		transport.Options{Keeper: s.certs, Advertise: s.conf.Advertise, Log: s.log})
@@ -121,23 +122,23 @@ func (s *server) openPort() error {
 	return err
 }
 
-// logRenewal is told when the files of the certificate have changed.
+// logRenewal logs the result of reloading changed certificate files.
 func (s *server) logRenewal(err error) {
 	if err != nil {
 		s.log.Error("the changed certificate can't be used, the old one stays in use", "error", err)
 		return
 	}
-	s.log.Info("the certificate was renewed") // until when is on /metrics
+	s.log.Info("the certificate was renewed") // The expiry date is on /metrics.
 }
 
-// exitOnDiskHang ends the process at once: a leader that can't write keeps its followers from electing another. A
-// hanging write can't be waited for, so nothing is closed.
+// exitOnDiskHang exits at once, because a leader that cannot write keeps its followers from electing another. It closes
+// nothing, since that would wait for the hanging write.
 func (s *server) exitOnDiskHang(err error) {
 	s.log.Error("the disk hangs: ending, so that another member can lead", "error", err)
 	os.Exit(cli.ExitFailure)
 }
 
-// explainDataDirError says what to do about a data folder that can't be opened.
+// explainDataDirError adds advice to an error from opening the data folder.
 func explainDataDirError(err error) error {
 	var locked *cluster.LockedError
 	if errors.As(err, &locked) {
@@ -164,7 +165,8 @@ func (s *server) metricSources() metrics.Sources {
 	}
 }
 
-// runUntilStopped works until it is to end. A second signal doesn't wait.
+// runUntilStopped runs the background loops until ctx ends or the node fails. A second signal cuts the grace period
+// short.
 func (s *server) runUntilStopped(ctx context.Context) error {
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
@@ -189,9 +191,9 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 		case <-ctx.Done():
 			s.stopping.Store(true)
 			s.log.Info("stopping")
-			impatient, calm := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-			defer calm()
-			s.finishOperations(impatient)
+			graceCtx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+			defer cancel()
+			s.finishOperations(graceCtx)
 			stop()
 			running.Wait()
 			return nil
@@ -199,7 +201,7 @@ func (s *server) runUntilStopped(ctx context.Context) error {
 	}
 }
 
-// exitCause says why a server ended that nobody told to.
+// exitCause logs and returns the reason for an unrequested stop. The node's own error takes precedence.
 func (s *server) exitCause(err error) error {
 	if cause := s.node.Err(); cause != nil {
 		err = cause
@@ -208,9 +210,9 @@ func (s *server) exitCause(err error) error {
 	return err
 }
 
-// isAlive is for systemd's watchdog: the record answers, and it isn't down.
+// isAlive reports to systemd's watchdog whether the node responds and is up.
 func (s *server) isAlive() bool {
-	_ = s.node.State() // returns, or the watchdog bites
+	_ = s.node.State() // If this blocks, the watchdog restarts the server.
 	return s.node.Err() == nil
 }
 
@@ -233,11 +235,11 @@ func (s *server) reload() {
 	s.log.Info("reloaded", "level", conf.LogLevel.String())
 }
 
-// handoverTimeout bounds how long another member may take to be elected when this one leaves.
+// handoverTimeout limits how long a stopping leader waits for its successor.
 const handoverTimeout = 5 * time.Second
 
-// close ends everything: leadership first, so that the others lose no time; then who is connected, the hosts,
-// the record and the port.
+// close hands over leadership first, so that the other members lose no time. It then closes the controller, the HTTP
+// servers, the record and the port.
 func (s *server) close(ctx context.Context) error {
 	var errs []error
 	if s.node != nil && s.node.Term() != 0 {
@@ -260,8 +262,7 @@ func (s *server) close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// runArchiver runs the archiver, if there is one, until ctx ends. A mount that hangs doesn't keep the server from
-// ending.
+// runArchiver runs the archive scheduler, if there is one, until ctx ends. A hanging mount does not block the shutdown.
 func (s *server) runArchiver(ctx context.Context) {
 	if s.archiver == nil {
 		return

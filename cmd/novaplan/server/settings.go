@@ -13,18 +13,18 @@ import (
 	"github.com/novaplan/novaplan/planner/drift"
 )
 
-// settingsRecord is where settings are kept.
+// settingsRecord is the part of a cluster node that a settingsSeeder needs.
 type settingsRecord interface {
 	State() state.State
 	Changes() <-chan struct{}
 	Propose(context.Context, state.Command) (state.Result, error)
 }
 
-// settingsRetryDelay is the time until settings are proposed again that could not be set.
+// settingsRetryDelay is the delay before a failed proposal of settings is repeated.
 const settingsRetryDelay = time.Second
 
-// settingsSeeder brings the settings of a configuration into a record in which nobody has set any. A record that has
-// others keeps them: they are alike on all members, and a file of one member must not undo what an admin has set.
+// settingsSeeder writes the configured settings into a record that has none. Existing settings stay: they apply to all
+// members, and one member's file must not undo an admin's change.
 type settingsSeeder struct {
 	record settingsRecord
 	want   *state.Settings // nil: the configuration has none
@@ -32,36 +32,36 @@ type settingsSeeder struct {
 	log    *slog.Logger
 }
 
-// seed returns when the record has settings to go by, or ctx ends. Before, nothing may be done that wasn't asked for:
-// the defaults may let happen what the configuration forbids.
-func (b *settingsSeeder) seed(ctx context.Context) error {
-	said := ""
-	say := func(text string, about ...any) {
-		if said != text {
-			b.log.Warn(text+"; until then nothing is mended, and nothing of spec_dir applied", about...)
+// seed returns once the record's settings are valid, or ctx ends. No automatic change may happen before, because the
+// defaults may allow more than the configuration does.
+func (s *settingsSeeder) seed(ctx context.Context) error {
+	lastWarning := ""
+	warnOnce := func(text string, attrs ...any) {
+		if lastWarning != text {
+			s.log.Warn(text+"; until then nothing is mended, and nothing of spec_dir applied", attrs...)
 		}
-		said = text
+		lastWarning = text
 	}
 	for {
-		changes := b.record.Changes()
-		st := b.record.State()
+		changes := s.record.Changes()
+		st := s.record.State()
 		switch {
-		case b.want == nil || len(diffSettings(st.Settings, *b.want)) == 0:
+		case s.want == nil || len(diffSettings(st.Settings, *s.want)) == 0:
 			return nil
 		case !isUnset(st.Settings):
-			b.log.Warn("the record has other settings than the configuration, and goes by its own",
-				"in_force", settingsText(st.Settings), "configured", settingsText(*b.want))
+			s.log.Warn("the record has other settings than the configuration, and goes by its own",
+				"in_force", settingsText(st.Settings), "configured", settingsText(*s.want))
 			return nil
-		case st.Level < b.want.Level():
-			say("the settings of the configuration wait for all members to know settings")
+		case st.Level < s.want.Level():
+			warnOnce("the settings of the configuration wait for all members to know settings")
 		default:
-			err := b.propose(ctx, st.Settings)
+			err := s.propose(ctx, st.Settings)
 			if err == nil {
-				b.log.Info("the record begins with the settings of the configuration",
-					"settings", settingsText(*b.want))
+				s.log.Info("the record begins with the settings of the configuration",
+					"settings", settingsText(*s.want))
 				return nil
 			}
-			say("the settings of the configuration can't be set", "error", err)
+			warnOnce("the settings of the configuration can't be set", "error", err)
 		}
 		again := time.NewTimer(settingsRetryDelay)
 		select {
@@ -75,9 +75,9 @@ func (b *settingsSeeder) seed(ctx context.Context) error {
 	}
 }
 
-func (b *settingsSeeder) propose(ctx context.Context, was state.Settings) error {
-	r, err := b.record.Propose(ctx, state.Command{
-		SetSettings: &state.SetSettings{Settings: *b.want, Was: &was, By: b.by},
+func (s *settingsSeeder) propose(ctx context.Context, was state.Settings) error {
+	r, err := s.record.Propose(ctx, state.Command{
+		SetSettings: &state.SetSettings{Settings: *s.want, Was: &was, By: s.by},
 	})
 	if err == nil && r.Refused != nil {
 		err = r.Refused
@@ -85,20 +85,20 @@ func (b *settingsSeeder) propose(ctx context.Context, was state.Settings) error 
 	return err
 }
 
-// isUnset: whoever sets settings, sets auto_apply and a cap with them.
+// isUnset reports whether settings were never set. Setting any of them also stores auto_apply and a cap.
 func isUnset(s state.Settings) bool { return reflect.ValueOf(s).IsZero() }
 
-// seedSettings waits until the record has settings to go by.
+// seedSettings waits until the record has its initial settings.
 func (s *server) seedSettings(ctx context.Context) error {
 	b := settingsSeeder{record: s.node, want: s.conf.Settings, by: "configuration of " + s.conf.Name, log: s.log}
 	return b.seed(ctx)
 }
 
-// overriddenSettings are the settings of this member's configuration that aren't in force.
+// overriddenSettings returns the configured settings that differ from those in force.
 func (s *server) overriddenSettings() []wire.Unheeded {
 	now := s.node.State().Settings
 	if s.conf.Settings == nil || isUnset(now) {
-		return nil // they come into force, or are
+		return nil // There are none, or they are about to be seeded.
 	}
 	return diffSettings(now, *s.conf.Settings)
 }

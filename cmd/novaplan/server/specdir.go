@@ -27,36 +27,36 @@ import (
 	"github.com/novaplan/novaplan/spec/watch"
 )
 
-// specFolder is the folder that a server keeps its fleet by (spec_dir). It reads it as novaplan watch does, on every
-// member, and offers what it says whenever that is without mistakes; what becomes of an offer is the leader's business.
+// specFolder watches a server's spec_dir. Every member reads the folder as novaplan watch does, and offers each valid
+// spec. Only the leader acts on offers.
 type specFolder struct {
 	*reload.Reader
 	dir   string
 	conf  *config.Config
 	log   *slog.Logger
-	seal  func(*spec.Spec) (*spec.Spec, error) // its secrets, in a copy
+	seal  func(*spec.Spec) (*spec.Spec, error) // returns a sealed copy
 	offer func(folderOffer)
-	// activeKeyID names the key that seal uses now, "" when that can't be told; nil: it never changes.
+	// activeKeyID returns the ID of the key that seal uses, or "" if unknown. It may be nil if the key never changes.
 	activeKeyID  func() string
-	offeredKeyID string // by which key, when something was offered last
+	offeredKeyID string // the active key at the last offer
 
-	names   []string  // of its files, when it was offered last
-	renamed time.Time // when these were noticed to be others; zero: never
+	names   []string  // the file names at the last offer
+	renamed time.Time // when the set of names last changed; zero if never
 }
 
-// folderOffer is what a folder says that was saved.
+// folderOffer is a valid spec that was saved in spec_dir.
 type folderOffer struct {
-	Spec   *spec.Spec // not sealed: the key may be another one when it is taken up
+	Spec   *spec.Spec // not sealed, because the key may change before it is planned
 	Folder string     // absolute
-	Commit string     // of git, "" when it is in none
-	Saved  time.Time  // of its newest file
-	// Check says what speaks against a plan for it: files that were meant and aren't read.
+	Commit string     // the git commit, if any
+	Saved  time.Time  // when the folder last changed
+	// Check returns errors for a plan that removes the content of misnamed files.
 	Check      func(*planner.Plan) []planner.Message
-	SetVerdict func(problem string) // takes what keeps the spec from coming into force; "": nothing does any more
+	SetVerdict func(problem string) // sets why the spec is not in force, or clears that with ""
 }
 
-// newSpecFolder returns a reader of dir, which wants to be told how to seal what it says and where to offer it. Values
-// of variables come from the folder and from NOVAPLAN_VAR_x in the server's environment.
+// newSpecFolder returns a watcher of spec_dir. The caller sets seal and offer. Variables come from the folder and from
+// NOVAPLAN_VAR_x in the server's environment.
 func newSpecFolder(c *cli.Context, conf *config.Config, log *slog.Logger) *specFolder {
 	dir := conf.SpecDir
 	if abs, err := filepath.Abs(dir); err == nil {
@@ -72,14 +72,14 @@ func newSpecFolder(c *cli.Context, conf *config.Config, log *slog.Logger) *specF
 			return new(specdir.Loader).EvaluateInChild(ctx, &quiet, dir)
 		},
 		Logf:   func(format string, args ...any) { log.Warn(fmt.Sprintf(format, args...)) },
-		Report: func(doc *specdir.Result) { logDiagnostics(log, doc) },
+		Report: func(result *specdir.Result) { logDiagnostics(log, result) },
 	}
 	return f
 }
 
-// logDiagnostics writes each diagnostic as a record.
-func logDiagnostics(log *slog.Logger, doc *specdir.Result) {
-	for _, d := range doc.Diagnostics.Diagnostics {
+// logDiagnostics writes one log entry for each diagnostic.
+func logDiagnostics(log *slog.Logger, result *specdir.Result) {
+	for _, d := range result.Diagnostics.Diagnostics {
 		level := slog.LevelError
 		if d.Severity == "warning" {
 			level = slog.LevelWarn
@@ -94,7 +94,7 @@ func logDiagnostics(log *slog.Logger, doc *specdir.Result) {
 
 // run reads the folder until ctx ends.
 func (f *specFolder) run(ctx context.Context) {
-	go func() { _ = f.Watcher.Run(ctx) }() // a file system that hangs must not hold us up
+	go func() { _ = f.Watcher.Run(ctx) }() // Do not wait for it: the file system may hang.
 	retry := loop.NewBackoff()
 	defer retry.Reset()
 	keys := time.NewTicker(keyPollInterval)
@@ -132,7 +132,7 @@ func (f *specFolder) run(ctx context.Context) {
 	}
 }
 
-// imageIdentifier finds out what the images are that the folder names, where the server keeps its own.
+// imageIdentifier returns an identifier that uses the server's image store.
 func (f *specFolder) imageIdentifier() *images.Identifier {
 	store, err := disk.NewStore(f.conf.ImageDir(), disk.StoreOptions{})
 	if err != nil {
@@ -142,7 +142,7 @@ func (f *specFolder) imageIdentifier() *images.Identifier {
 	return &images.Identifier{Store: store}
 }
 
-// checkAndOffer offers a spec that is without mistakes, unless it is about something else than this server.
+// checkAndOffer offers a valid spec, unless it is for another fleet or another kind of hosts.
 func (f *specFolder) checkAndOffer(ctx context.Context, s *spec.Spec) error {
 	mode := state.Real
 	if s.Simulated() {
@@ -163,16 +163,16 @@ func (f *specFolder) checkAndOffer(ctx context.Context, s *spec.Spec) error {
 	if err := f.imageIdentifier().Identify(ctx, s, f.conf.Mode); err != nil {
 		return err
 	}
-	if _, err := f.seal(s); err != nil { // nobody could take it up
+	if _, err := f.seal(s); err != nil { // The leader could not seal it either.
 		return err
 	}
-	f.Accept(s) // before the offer: whatever is said of that comes later
+	f.Accept(s) // Accept first, so that the verdict on the offer is not overwritten.
 	f.offeredKeyID = f.keyID()
 	f.sendOffer(s)
 	return nil
 }
 
-// keyID names the key that seals now.
+// keyID returns the ID of the current sealing key, or "".
 func (f *specFolder) keyID() string {
 	if f.activeKeyID == nil {
 		return ""
@@ -180,8 +180,8 @@ func (f *specFolder) keyID() string {
 	return f.activeKeyID()
 }
 
-// reofferIfRekeyed offers what the folder says once more when its secrets are sealed with another key now. What has
-// mistakes is offered when it has none.
+// reofferIfRekeyed offers the spec again after a key rotation, so that its secrets are resealed. An invalid folder is
+// offered once it is corrected.
 func (f *specFolder) reofferIfRekeyed() {
 	s := f.Tracker.LastGood
 	if s == nil || !secrets.InSpec(s) || f.Tracker.IsInvalid() {
@@ -201,8 +201,8 @@ func (f *specFolder) sendOffer(s *spec.Spec) {
 	})
 }
 
-// savedAt is when the folder came to be as it is here. The time that a file bears doesn't tell: cp -p, rsync -a and tar
-// give a new one its old time. A file that was removed has none, so what counts then is when that was noticed.
+// savedAt returns when the folder last changed on this machine. It avoids modification times, which cp -p, rsync -a and
+// tar preserve. For a removed file it uses the time at which that was noticed.
 func (f *specFolder) savedAt() time.Time {
 	names := slices.Sorted(maps.Keys(f.Last.Files))
 	if f.names != nil && !slices.Equal(names, f.names) {

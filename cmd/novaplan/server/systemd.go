@@ -10,10 +10,10 @@ import (
 	"time"
 )
 
-// notifier tells systemd how the service is (sd_notify(3)); without systemd it tells nobody.
+// notifier reports the state of the service to systemd; see sd_notify(3). Without systemd it does nothing.
 type notifier struct {
 	socket   string
-	watchdog time.Duration // 0: systemd doesn't watch
+	watchdog time.Duration // 0 if the watchdog is disabled
 }
 
 func newNotifier() notifier {
@@ -29,7 +29,7 @@ func newNotifier() notifier {
 	return n
 }
 
-// send sends one assignment, such as READY=1. What can't be sent is lost: the service is none the worse.
+// send sends a message such as READY=1. Errors are ignored, because they do not affect the service.
 func (n notifier) send(format string, args ...any) {
 	if n.socket == "" {
 		return
@@ -42,7 +42,7 @@ func (n notifier) send(format string, args ...any) {
 	_, _ = fmt.Fprintf(conn, format, args...)
 }
 
-// feedWatchdog says that the service is alive, as long as it is: twice in each of systemd's intervals.
+// feedWatchdog notifies the watchdog twice per interval while alive returns true, until ctx ends.
 func (n notifier) feedWatchdog(ctx context.Context, alive func() bool) {
 	if n.watchdog == 0 {
 		return

@@ -16,7 +16,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-// dropKeys removes the older keys of a file, unless something in force needs them, and keeps what was there beside it.
+// dropKeys removes the old keys from a file unless they are still needed, and saves the previous content as
+// FILE.dropped.
 func dropKeys(ctx context.Context, c *cli.Context, file string, key *seal.Key, r *rotateFlags) error {
 	if key.Older() == 0 {
 		return fmt.Errorf("%s: it has no old key to drop", file)
@@ -51,7 +52,7 @@ func dropKeys(ctx context.Context, c *cli.Context, file string, key *seal.Key, r
 	return showKeys(c, alone)
 }
 
-// fetchKeyUse asks a record which keys its secrets need, and its members, if it has any, which they seal with.
+// fetchKeyUse asks a record which keys its secrets need and, for a server, which key each member seals with.
 func fetchKeyUse(
 	ctx context.Context, c *cli.Context, dir string,
 ) (held *wire.SecretKeys, members []wire.Member, err error) {
@@ -82,17 +83,17 @@ func fetchKeyUse(
 	return held, members, nil
 }
 
-// withFolderRecord asks the record of a folder, whatever servers there are.
+// withFolderRecord calls ask with a session for the record in dir, even if a server is named.
 func withFolderRecord(ctx context.Context, c *cli.Context, dir string, ask func(*connect.Session) error) error {
-	p := connect.Locate(c, dir, false, "rotate")
-	p.Server = nil
-	if !cluster.Exists(p.RecordDir()) {
+	loc := connect.Locate(c, dir, false, "rotate")
+	loc.Server = nil
+	if !cluster.Exists(loc.RecordDir()) {
 		return fmt.Errorf("there is no record in %s", dir)
 	}
-	if at, moved := cluster.Moved(p.RecordDir()); moved {
+	if at, moved := cluster.Moved(loc.RecordDir()); moved {
 		return fmt.Errorf("the record of %s went to %s: ask that (-addr)", dir, at)
 	}
-	s, err := connect.OpenReader(ctx, p)
+	s, err := connect.OpenReader(ctx, loc)
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func withFolderRecord(ctx context.Context, c *cli.Context, dir string, ask func(
 	return ask(s)
 }
 
-// unhealthyMembers lists members that don't say what they seal with just now.
+// unhealthyMembers lists the members whose current key is unknown.
 func unhealthyMembers(members []wire.Member) (ids []string) {
 	for i := range members {
 		if !members[i].Healthy {
@@ -110,8 +111,8 @@ func unhealthyMembers(members []wire.Member) (ids []string) {
 	return ids
 }
 
-// checkDrop refuses to drop keys that something needs which is in force, or may come into force with a word; or that a
-// member in contact seals with: what it seals next nobody else would open.
+// checkDrop refuses to drop a key that the spec in force or a pending plan needs. It also refuses if a healthy member
+// still seals with the key, because the others could not open its secrets.
 func checkDrop(stays *seal.Key, held *wire.SecretKeys, members []wire.Member) error {
 	left := keyIDs(stays)
 	var needed []string
@@ -141,7 +142,7 @@ func checkDrop(stays *seal.Key, held *wire.SecretKeys, members []wire.Member) er
 	return &wire.Error{Code: api.CodeFailed, Message: "the old keys are needed", Detail: append(needed, advice)}
 }
 
-// countLostSecrets counts the secrets of older revisions that nothing opens any more.
+// countLostSecrets counts the secrets of older revisions that the remaining keys cannot open.
 func countLostSecrets(stays *seal.Key, held *wire.SecretKeys) int {
 	left, lost := keyIDs(stays), 0
 	for _, k := range held.Keys {

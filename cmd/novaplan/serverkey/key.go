@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
+// NewCommand returns the key command with its subcommands.
 func NewCommand(c *cli.Context) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{

@@ -26,7 +26,7 @@ can go on testing guesses of a secret against the record, also after -drop. If t
 all secrets look changed once. Guests are left alone; a plan shows their user data as changed and warns that they read it at
 first boot only. A stolen key opened all that it had sealed: change those secrets too.`
 
-// rotateFlags is what rotate was asked to do.
+// rotateFlags are the flags of rotate.
 type rotateFlags struct {
 	add, use, drop, compare, force bool
 	dir                            string
@@ -43,8 +43,8 @@ func newRotate(c *cli.Context) *cobra.Command {
   novaplan server key rotate -drop secrets.key -addr https://alpha.example.org:8440`,
 		Args: cli.OneArg("the file of the key"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if why := r.problem(); why != "" {
-				return cli.UsageError(cmd, why)
+			if reason := r.problem(); reason != "" {
+				return cli.UsageError(cmd, reason)
 			}
 			key, err := seal.LoadFile(args[0])
 			if err != nil {
@@ -66,7 +66,7 @@ func newRotate(c *cli.Context) *cobra.Command {
 	return cmd
 }
 
-// problem says what is wrong with the flags.
+// problem describes an invalid combination of flags, or returns "".
 func (r *rotateFlags) problem() string {
 	switch {
 	case !r.add && !r.use && !r.drop:
@@ -83,7 +83,7 @@ func (r *rotateFlags) problem() string {
 	return ""
 }
 
-// rotateKey adds a key, or uses it, or both.
+// rotateKey performs the -add step, the -use step, or both.
 func rotateKey(c *cli.Context, file string, key *seal.Key, r *rotateFlags) (err error) {
 	if r.add {
 		addNext := key.WithNext
@@ -94,7 +94,7 @@ func rotateKey(c *cli.Context, file string, key *seal.Key, r *rotateFlags) (err 
 			return fmt.Errorf("%s: %w: copy it to all servers, then rotate -use", file, err)
 		}
 	}
-	anew := key.ComparesAnew()
+	newHMAC := key.ComparesAnew()
 	if r.use {
 		if key, err = key.Used(); errors.Is(err, seal.ErrNotAdded) {
 			return fmt.Errorf("%s: %w: rotate -add, and copy it to all servers first", file, err)
@@ -106,7 +106,7 @@ func rotateKey(c *cli.Context, file string, key *seal.Key, r *rotateFlags) (err 
 	if err := showKeys(c, key); err != nil {
 		return err
 	}
-	if anew && r.use {
+	if newHMAC && r.use {
 		c.Notef("All secrets look changed in the next plan; no guest is touched for it.")
 	}
 	if !r.use {

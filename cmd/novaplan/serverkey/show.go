@@ -27,7 +27,7 @@ and opens; older ones, which open what they sealed. It tells whether two servers
 	}
 }
 
-// showKeys lists keys by what they are for.
+// showKeys lists the keys and their uses.
 func showKeys(c *cli.Context, k *seal.Key) error {
 	var t render.Table
 	t.Row("KEY", "USE")

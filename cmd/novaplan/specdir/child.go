@@ -17,8 +17,8 @@ import (
 	"github.com/novaplan/novaplan/spec/watch"
 )
 
-// request is what the child has to know. The values of variables are in it and not on the command line
-// or in the environment, which other processes see.
+// request is the input of the child. It carries the values of variables, because other processes can see command lines
+// and environments.
 type request struct {
 	Dir      string            `json:"dir"`
 	Vars     map[string]string `json:"vars,omitempty"`
@@ -29,13 +29,13 @@ type request struct {
 	Width    int               `json:"width,omitempty"`
 	Limits   Limits            `json:"limits"`
 
-	// Trial says that the parent only asks whether it is safe to evaluate the folder itself. The child reads what the
-	// parent would, also outside of the folder and in Home, and sends no spec back.
+	// Trial means that the parent only wants to know whether it can safely evaluate the folder itself. The child may
+	// then read outside the folder, including Home, and returns no spec.
 	Trial bool   `json:"trial,omitempty"`
 	Home  string `json:"-"`
 }
 
-// maxRequest bounds a request in bytes: flags and values of variables.
+// maxRequest limits the size of a request, in bytes.
 const maxRequest = 16 << 20
 
 // RunChild is the main function of the child process: it reads a request from in, imposes the limits on this
@@ -51,18 +51,18 @@ func RunChild(ctx context.Context, in io.Reader, out io.Writer, dir string) erro
 	if err := req.Limits.impose(); err != nil {
 		return fmt.Errorf("evaluate: limits: %w", err)
 	}
-	doc, err := req.evaluate(ctx)
+	result, err := req.evaluate(ctx)
 	if err != nil {
 		return err
 	}
-	return json.NewEncoder(out).Encode(doc)
+	return json.NewEncoder(out).Encode(result)
 }
 
 func (r *request) evaluate(ctx context.Context) (*Result, error) {
 	folder, diags := lang.Load(ctx, r.Dir, lang.Options{
 		Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Trial,
 	})
-	doc := &Result{
+	result := &Result{
 		Format: resultFormat, Diagnostics: lang.ToJSON(diags, folder.Files),
 		Files: map[string]watch.Sum{}, Reads: map[string]watch.Sum{}, Misnamed: folder.Beside(),
 	}
@@ -70,31 +70,31 @@ func (r *request) evaluate(ctx context.Context) (*Result, error) {
 	if err := lang.WriteText(&text, diags, folder.Files, lang.TextOptions{Color: r.Color, Width: r.Width}); err != nil {
 		return nil, err
 	}
-	doc.Text = text.String()
+	result.Text = text.String()
 	for name, content := range folder.Saved() {
-		doc.Files[name] = watch.SumOf(content)
+		result.Files[name] = watch.SumOf(content)
 	}
 	for path, content := range folder.Reads() {
-		doc.Reads[path] = watch.SumAt(path)
+		result.Reads[path] = watch.SumAt(path)
 		if content != nil {
-			doc.Reads[path] = watch.SumOf(content) // what was evaluated, whatever is there by now
+			result.Reads[path] = watch.SumOf(content) // The file may have changed since it was evaluated.
 		}
 	}
 	for _, path := range r.VarFiles {
 		if abs, err := filepath.Abs(path); err == nil {
-			doc.Reads[abs] = watch.SumAt(abs)
+			result.Reads[abs] = watch.SumAt(abs)
 		}
 	}
 	if diags.HasErrors() || r.Trial {
-		return doc, nil
+		return result, nil
 	}
 	mapSecrets(folder.Spec, exposeSecret)
 	var err error
-	doc.Spec, err = api.EncodeSpec(folder.Spec)
-	return doc, err
+	result.Spec, err = api.EncodeSpec(folder.Spec)
+	return result, err
 }
 
-// exposeSecret puts a secret's text where a sealed one has the sealed text, so that it goes through the pipe.
+// exposeSecret stores the plain text of a secret in its Sealed field, so that it survives encoding for the pipe.
 func exposeSecret(s spec.Secret) spec.Secret {
 	plain, set := s.Plain()
 	if !set {
@@ -104,7 +104,7 @@ func exposeSecret(s spec.Secret) spec.Secret {
 	return spec.Secret{HMAC: id[:], Sealed: []byte(plain)}
 }
 
-// restoreSecret is the inverse of bare.
+// restoreSecret is the inverse of exposeSecret.
 func restoreSecret(s spec.Secret) spec.Secret {
 	if len(s.HMAC) == 0 {
 		return s
@@ -112,7 +112,7 @@ func restoreSecret(s spec.Secret) spec.Secret {
 	return spec.NewSecret(string(s.Sealed))
 }
 
-// mapSecrets replaces every secret of s, in place: instances and hosts are changed, what they share is copied.
+// mapSecrets replaces every secret of s with the result of f. Fence blocks may be shared, so they are copied.
 func mapSecrets(s *spec.Spec, f func(spec.Secret) spec.Secret) {
 	for i := range s.Instances {
 		s.Instances[i].UserData = f(s.Instances[i].UserData)

@@ -11,21 +11,21 @@ import (
 	"github.com/novaplan/novaplan/spec/watch"
 )
 
-// editedSuffix is what a commit is followed by in the history when the files were not, or not all, as they are in it.
+// editedSuffix follows a commit hash in the history if the files differed from that commit.
 const editedSuffix = "-edited"
 
 // gitTimeout bounds how long git may take to compare the files.
 const gitTimeout = 5 * time.Second
 
-// Commit returns the git commit that the spec in a folder is of, marked as edited when a file that counts isn't that
-// commit's; "" when there is none. reads are the paths of what the spec reads besides its own files.
+// Commit returns the git commit of the spec in dir, or "" if there is none. The hash is marked as edited if any file of
+// the spec differs from it. reads lists the files that the spec reads besides its own.
 func Commit(dir string, reads ...string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), gitTimeout)
 	defer cancel()
 	where, err := watch.Git(ctx, dir, nil, "rev-parse", "--show-toplevel", "HEAD")
 	end := strings.LastIndexByte(where, '\n')
 	if err != nil || end < 0 {
-		return "" // no repository, no commit in it, or a bare one: no file is anybody's
+		return "" // The repository is missing, empty or bare.
 	}
 	root, head := filepath.FromSlash(where[:end]), where[end+1:]
 	if dir, err = filepath.Abs(dir); err == nil {
@@ -40,7 +40,7 @@ func Commit(dir string, reads ...string) string {
 	changes, failed := watch.Git(ctx, dir, nil,
 		append([]string{"status", "--porcelain", "-z", "--no-renames", "--untracked-files=all"}, counts...)...)
 	if err != nil || failed != nil {
-		return head + editedSuffix // nobody can say that they are the same
+		return head + editedSuffix // The files cannot be shown to match.
 	}
 	for change := range strings.SplitSeq(changes, "\x00") {
 		if path := filepath.Join(root, statusPath(change)); path != root && belongsToSpec(path, dir, reads) {
@@ -50,15 +50,13 @@ func Commit(dir string, reads ...string) string {
 	return head
 }
 
-// statusPath takes the letters and spaces off a line of git status. The first line may have lost a space at its
-// beginning.
+// statusPath returns the path in an entry of git status. The first entry may have lost its leading space.
 func statusPath(change string) string {
 	_, path, _ := strings.Cut(strings.TrimLeft(change, " "), " ")
 	return strings.TrimLeft(path, " ")
 }
 
-// belongsToSpec reports whether a file is one of the spec's: in its folder by its name, elsewhere because it is read,
-// or a folder in which it is.
+// belongsToSpec reports whether path is a spec file in dir, or is at or below one of reads.
 func belongsToSpec(path, dir string, reads []string) bool {
 	if filepath.Dir(path) == dir && IsSpecFile(filepath.Base(path)) {
 		return true
@@ -77,7 +75,7 @@ func isWithin(path, dir string) bool {
 	return err == nil && filepath.IsLocal(rel)
 }
 
-// ShortCommit is how people are shown a commit.
+// ShortCommit abbreviates a result of Commit for display.
 func ShortCommit(commit string) string {
 	hash, changed := strings.CutSuffix(commit, editedSuffix)
 	mark := ""

@@ -14,7 +14,8 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// IsSpecFile tells what Load reads in a folder. What has such a name and isn't a file is a mistake, and Load says so.
+// IsSpecFile reports whether lang.Load reads a folder entry of this name. Load itself rejects such entries that are not
+// files.
 func IsSpecFile(name string) bool {
 	for _, suffix := range []string{lang.SpecSuffix, lang.SpecJSONSuffix, lang.VarsSuffix, lang.VarsJSONSuffix} {
 		if strings.HasSuffix(name, suffix) {
@@ -24,10 +25,11 @@ func IsSpecFile(name string) bool {
 	return false
 }
 
-// A one-off event is about the fleet as it was applied. A rebuild is the exception: its new disk is told what the files
-// say, as the plan advises. What the files forbid isn't done either, applied or not, unless somebody says -as-applied.
+// A one-off event acts on the spec in force. A rebuild is the exception: it configures the new disk from the files, as
+// plans advise. An event that the files forbid is refused even if they were not applied yet, unless -as-applied is
+// given.
 
-// HasSpec reports whether a folder has files of a spec.
+// HasSpec reports whether dir contains spec files.
 func HasSpec(dir string) bool {
 	files, err := os.ReadDir(dir)
 	return err == nil && slices.ContainsFunc(files, func(f os.DirEntry) bool {
@@ -35,8 +37,8 @@ func HasSpec(dir string) bool {
 	})
 }
 
-// CheckPath says what somebody may have meant who names something else where a folder belongs; nil when there is
-// nothing to say.
+// CheckPath returns an error with a hint if dir is a file or an instance address. Other problems are left to the
+// evaluation.
 func CheckPath(dir string) error {
 	info, err := os.Stat(dir)
 	if err == nil && !info.IsDir() {

@@ -16,20 +16,20 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// evaluateInProcess evaluates a folder in this process, within the limits that a watched one has. What goes beyond them
-// can't be stopped from outside, so the process ends after a call of report: nothing was begun yet.
+// evaluateInProcess evaluates a folder in this process. An evaluation cannot be stopped from outside, so when it
+// exceeds a limit, the process calls report and exits. That is safe because no record is open yet.
 func evaluateInProcess(
 	ctx context.Context, c *cli.Context, dir string, opts lang.Options, limits Limits, report func(*Result),
 ) (*lang.Folder, hcl.Diagnostics) {
-	end := func(doc *Result) {
-		report(doc)
+	end := func(result *Result) {
+		report(result)
 		os.Exit(cli.ExitFailure)
 	}
-	if platform.AddressSpaceLimited() { // When none is left, Go's runtime ends the process without asking.
+	if platform.AddressSpaceLimited() { // Go's runtime crashes when it runs out of address space.
 		if failed := tryInChild(ctx, c, dir, opts, limits); failed != nil {
 			end(failed)
 		}
-		tuning.CollectOften() // What fitted into the child fits here only with as little garbage.
+		tuning.CollectOften() // The trial only holds for the child's GC setting.
 	}
 	defer tuning.StayBelow(int64(limits.MemoryMiB) << 20)()
 	done := make(chan struct{})
@@ -47,8 +47,8 @@ func tryInChild(ctx context.Context, c *cli.Context, dir string, opts lang.Optio
 	}
 	req.Trial = true
 	req.Home, _ = os.UserHomeDir() // Without one, ~ stays as it is in both processes.
-	if doc, err := req.runChild(ctx); err == nil && doc.Diagnostics.ErrorCount > 0 {
-		return doc
+	if result, err := req.runChild(ctx); err == nil && result.Diagnostics.ErrorCount > 0 {
+		return result
 	}
 	return nil
 }
@@ -58,7 +58,7 @@ func isDescriptorPath(path string) bool {
 	return path == "/dev/stdin" || strings.HasPrefix(path, "/dev/fd/") || strings.HasPrefix(path, "/proc/self/")
 }
 
-// monitorLimits calls end when the process uses more than the limits allow before done is closed.
+// monitorLimits calls end if the process exceeds the limits before done is closed.
 func monitorLimits(limits Limits, done <-chan struct{}, end func(*Result)) {
 	memory := tuning.NewMemoryMeter()
 	began, look := platform.CPUTime(), time.NewTicker(pollInterval)
@@ -69,15 +69,15 @@ func monitorLimits(limits Limits, done <-chan struct{}, end func(*Result)) {
 			return
 		case <-look.C:
 		}
-		why := ""
+		reason := ""
 		switch {
 		case memory.Used() > uint64(limits.MemoryMiB)<<20:
-			why = fmt.Sprintf("%d MiB of memory", limits.MemoryMiB)
+			reason = fmt.Sprintf("%d MiB of memory", limits.MemoryMiB)
 		case platform.CPUTime()-began > limits.cpuTime():
-			why = fmt.Sprintf("%d s of processor time", limits.CPUSeconds)
+			reason = fmt.Sprintf("%d s of processor time", limits.CPUSeconds)
 		}
-		if why != "" {
-			end(limitExceeded("Evaluating a folder is limited to " + why + ", and this one goes beyond. " +
+		if reason != "" {
+			end(limitExceeded("Evaluating a folder is limited to " + reason + ", and this one goes beyond. " +
 				"Look for lists, texts or\nfor expressions that are made of each other. " +
 				"A folder that is as large as that takes -max-memory or -max-cpu."))
 		}

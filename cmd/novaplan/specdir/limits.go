@@ -8,21 +8,21 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Limits bound what the evaluation of a folder may cost.
+// Limits bound the resources for evaluating a folder.
 type Limits struct {
 	MemoryMiB  int `json:"memory_mib"`
 	CPUSeconds int `json:"cpu_seconds"`
-	ResultMiB  int `json:"-"` // of the document that comes back; 0: half of MemoryMiB
+	ResultMiB  int `json:"-"` // the size of the child's result; 0 means half of MemoryMiB
 }
 
-// DefaultLimits suffices for a hundred thousand instances.
+// DefaultLimits suffice for a hundred thousand instances.
 var DefaultLimits = Limits{MemoryMiB: 2048, CPUSeconds: 60}
 
-// wallTime is how long an evaluation may take in all: a file system that hangs uses no CPU, and a machine that is busy
-// with other things gives little.
+// wallTime limits the elapsed time. The CPU limit alone would not catch a hanging file system; the margin is for a busy
+// machine.
 func (l Limits) wallTime() time.Duration { return time.Duration(2*l.CPUSeconds+30) * time.Second }
 
-// resultBytes bounds the document: a spec is never larger than the memory that it was evaluated in.
+// resultBytes limits the child's result. An encoded spec is smaller than the memory it was evaluated in.
 func (l Limits) resultBytes() int64 {
 	if l.ResultMiB > 0 {
 		return int64(l.ResultMiB) << 20
@@ -30,14 +30,14 @@ func (l Limits) resultBytes() int64 {
 	return int64(l.MemoryMiB) << 20 / 2
 }
 
-// The exit codes of a child that used up what it had.
+// The exit codes of a child that has exceeded a limit.
 const (
 	exitMemory = 97
 	exitCPU    = 98
 )
 
-// impose limits this process, for good. It ends itself when it has used up its memory or its time; the kernel's
-// limits are a little wider and are there because nothing that runs a stranger's expressions is its own judge.
+// impose limits this process permanently. The process monitors itself; slightly wider kernel limits back that up,
+// because it runs untrusted expressions.
 func (l Limits) impose() error {
 	memory := uint64(l.MemoryMiB) << 20
 	tuning.ForChild(int64(memory))
@@ -47,11 +47,10 @@ func (l Limits) impose() error {
 
 func (l Limits) cpuTime() time.Duration { return time.Duration(l.CPUSeconds) * time.Second }
 
-// pollInterval is how often a child looks at how much it has: at most some ten MiB come between.
+// pollInterval is the time between two checks of the limits. The heap grows by a few tens of MiB at most in that time.
 const pollInterval = 5 * time.Millisecond
 
-// exitOnExcess ends the process, in a way that the parent recognises, when it has more memory or used more time than
-// this.
+// exitOnExcess exits with exitMemory or exitCPU as soon as the process exceeds the corresponding limit.
 func exitOnExcess(memory uint64, cpu time.Duration) {
 	meter := tuning.NewMemoryMeter()
 	for range time.Tick(pollInterval) {

@@ -20,16 +20,16 @@ type Loader struct {
 	Limits   Limits // zero fields take their defaults
 }
 
-func (f *Loader) effectiveLimits() Limits {
-	l := f.Limits
-	l.MemoryMiB, l.CPUSeconds = cmp.Or(l.MemoryMiB, DefaultLimits.MemoryMiB),
-		cmp.Or(l.CPUSeconds, DefaultLimits.CPUSeconds)
-	return l
+func (l *Loader) effectiveLimits() Limits {
+	limits := l.Limits
+	limits.MemoryMiB = cmp.Or(limits.MemoryMiB, DefaultLimits.MemoryMiB)
+	limits.CPUSeconds = cmp.Or(limits.CPUSeconds, DefaultLimits.CPUSeconds)
+	return limits
 }
 
-func (f *Loader) langOptions(c *cli.Context) (lang.Options, error) {
-	o := lang.Options{Vars: map[string]string{}, VarFiles: f.VarFiles, Env: c.Env, Version: c.Build.Release}
-	for _, v := range f.Vars {
+func (l *Loader) langOptions(c *cli.Context) (lang.Options, error) {
+	o := lang.Options{Vars: map[string]string{}, VarFiles: l.VarFiles, Env: c.Env, Version: c.Build.Release}
+	for _, v := range l.Vars {
 		name, value, ok := strings.Cut(v, "=")
 		if !ok || name == "" {
 			return o, fmt.Errorf("-var %q: want NAME=VALUE", v)
@@ -40,8 +40,8 @@ func (f *Loader) langOptions(c *cli.Context) (lang.Options, error) {
 }
 
 // Load evaluates the spec in dir in this process, and prints all its diagnostics.
-func (f *Loader) Load(ctx context.Context, c *cli.Context, dir string) (*lang.Folder, error) {
-	folder, diags, err := f.Evaluate(ctx, c, dir)
+func (l *Loader) Load(ctx context.Context, c *cli.Context, dir string) (*lang.Folder, error) {
+	folder, diags, err := l.Evaluate(ctx, c, dir)
 	if err == nil {
 		err = c.PrintDiagnostics(folder, diags)
 	}
@@ -53,29 +53,31 @@ func (f *Loader) Load(ctx context.Context, c *cli.Context, dir string) (*lang.Fo
 
 // Evaluate is like Load, but leaves printing the diagnostics to the caller. If the folder exceeds a limit, it prints
 // that and exits the process.
-func (f *Loader) Evaluate(ctx context.Context, c *cli.Context, dir string) (*lang.Folder, hcl.Diagnostics, error) {
-	opts, err := f.langOptions(c)
+func (l *Loader) Evaluate(ctx context.Context, c *cli.Context, dir string) (*lang.Folder, hcl.Diagnostics, error) {
+	opts, err := l.langOptions(c)
 	if err == nil {
 		err = CheckPath(dir)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	folder, diags := evaluateInProcess(ctx, c, dir, opts, f.effectiveLimits(), func(doc *Result) { doc.Print(c.Err) })
+	folder, diags := evaluateInProcess(ctx, c, dir, opts, l.effectiveLimits(), func(result *Result) {
+		result.Print(c.Err)
+	})
 	return folder, diags, nil
 }
 
 // EvaluateForJSON is like Evaluate, for callers whose output is a JSON document of diagnostics. An exceeded limit is
 // printed in that form, and a path that is not a folder becomes a diagnostic.
-func (f *Loader) EvaluateForJSON(
+func (l *Loader) EvaluateForJSON(
 	ctx context.Context, c *cli.Context, dir string,
 ) (*lang.Folder, hcl.Diagnostics, error) {
-	opts, err := f.langOptions(c)
+	opts, err := l.langOptions(c)
 	if err != nil {
 		return nil, nil, err
 	}
-	folder, diags := evaluateInProcess(ctx, c, dir, opts, f.effectiveLimits(), func(doc *Result) {
-		_ = render.WriteJSON(c.Out, doc.Diagnostics) // The process is about to fail anyway.
+	folder, diags := evaluateInProcess(ctx, c, dir, opts, l.effectiveLimits(), func(result *Result) {
+		_ = render.WriteJSON(c.Out, result.Diagnostics) // The process is about to fail anyway.
 	})
 	return folder, diags, nil
 }

@@ -10,11 +10,11 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// codeMisnamed is the code of the error that a file of the spec isn't read, and what it holds would go.
+// codeMisnamed is the code of the error that a plan removes blocks because their file is not read.
 const codeMisnamed = "misnamed-file"
 
-// RefuseMisnamed makes an error of each file that isn't read because of its name, when the plan removes something that
-// the file holds: nobody who saved a file as web.np.hcl.txt wants its machines terminated.
+// RefuseMisnamed adds an error to the plan for each misnamed file that holds something the plan removes. A user who
+// saves a file as web.np.hcl.txt does not want its instances terminated.
 func RefuseMisnamed(p *wire.Plan, files []lang.Beside) {
 	for _, file := range files {
 		held := map[spec.Address]bool{}
@@ -38,7 +38,7 @@ func RefuseMisnamed(p *wire.Plan, files []lang.Beside) {
 	}
 }
 
-// mayLoseDisk reports whether a change takes a disk that the file may speak for.
+// mayLoseDisk reports whether an action destroys a disk that the file might have preserved.
 func mayLoseDisk(file lang.Beside, a spec.Address, action planner.ChangeAction) bool {
 	switch action {
 	case planner.ActTerminate, planner.ActDeleteVolume:
@@ -50,21 +50,21 @@ func mayLoseDisk(file lang.Beside, a spec.Address, action planner.ChangeAction) 
 }
 
 func misnamedSummary(file lang.Beside, lost []string) string {
-	what := lost[0]
+	subject := lost[0]
 	if len(lost) > 1 {
-		what += fmt.Sprintf(" and %d more", len(lost)-1)
+		subject += fmt.Sprintf(" and %d more", len(lost)-1)
 	}
-	why := "because of its name"
+	reason := "because of its name"
 	if file.Below() {
-		why = "because it is in a folder below"
+		reason = "because it is in a folder below"
 	}
 	switch {
 	case file.Unclear:
-		return fmt.Sprintf("%s isn't read, %s, and may hold %s", file.Shown(), why, what)
+		return fmt.Sprintf("%s isn't read, %s, and may hold %s", file.Shown(), reason, subject)
 	case file.Values:
-		return fmt.Sprintf("%s isn't read, %s, and with its values %s would stay", file.Shown(), why, what)
+		return fmt.Sprintf("%s isn't read, %s, and with its values %s would stay", file.Shown(), reason, subject)
 	}
-	return fmt.Sprintf("%s isn't read, %s, and holds %s", file.Shown(), why, what)
+	return fmt.Sprintf("%s isn't read, %s, and holds %s", file.Shown(), reason, subject)
 }
 
 func misnamedDetail(file lang.Beside) []string {
@@ -84,15 +84,15 @@ func misnamedDetail(file lang.Beside) []string {
 	return []string{right, fmt.Sprintf("If that is to go, remove the file, or call it %s.off.", file.Shown())}
 }
 
-// MisnamedCheck is refuseMisnamed for who plans elsewhere.
-func MisnamedCheck(beside []lang.Beside) func(*planner.Plan) []planner.Message {
+// MisnamedCheck returns the check of RefuseMisnamed for the planner's own plan type.
+func MisnamedCheck(files []lang.Beside) func(*planner.Plan) []planner.Message {
 	return func(p *planner.Plan) (found []planner.Message) {
 		var seen wire.Plan
 		for i := range p.Changes {
 			seen.Changes = append(seen.Changes,
 				wire.Change{Address: string(p.Changes[i].Address), Action: string(p.Changes[i].Action)})
 		}
-		RefuseMisnamed(&seen, beside)
+		RefuseMisnamed(&seen, files)
 		for _, m := range seen.Errors {
 			found = append(found, planner.Message{
 				Code: m.Code, Address: spec.Address(m.Address), Blocks: m.Blocks, Source: spec.Source(m.Source),

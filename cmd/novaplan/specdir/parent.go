@@ -19,31 +19,30 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// EvaluateInChild evaluates the folder dir in a child process. What is wrong with the spec is in the evaluation, a
-// limit that it exceeds included; an error says that there was no evaluation at all. The returned spec is nil unless
-// the folder is without mistakes. Its secrets are plain.
-func (f *Loader) EvaluateInChild(ctx context.Context, c *cli.Context, dir string) (*Result, *spec.Spec, error) {
-	opts, err := f.langOptions(c)
+// EvaluateInChild evaluates dir in a child process. Mistakes in the spec and exceeded limits are diagnostics in the
+// Result, and make the spec nil. An error means that no evaluation took place. The spec's secrets are not sealed.
+func (l *Loader) EvaluateInChild(ctx context.Context, c *cli.Context, dir string) (*Result, *spec.Spec, error) {
+	opts, err := l.langOptions(c)
 	if err != nil {
 		return nil, nil, err
 	}
-	req, err := newRequest(c, dir, opts, f.effectiveLimits())
+	req, err := newRequest(c, dir, opts, l.effectiveLimits())
 	if err != nil {
 		return nil, nil, err
 	}
-	doc, err := req.runChild(ctx)
-	if err != nil || doc.Spec == nil {
-		return doc, nil, err
+	result, err := req.runChild(ctx)
+	if err != nil || result.Spec == nil {
+		return result, nil, err
 	}
-	s, err := api.DecodeSpec(doc.Spec)
+	s, err := api.DecodeSpec(result.Spec)
 	if err != nil {
 		return nil, nil, fmt.Errorf("evaluate %s: %w", dir, err)
 	}
 	mapSecrets(s, restoreSecret)
-	return doc, s, nil
+	return result, s, nil
 }
 
-// newRequest is what a child process needs to know.
+// newRequest builds the input for a child process.
 func newRequest(c *cli.Context, dir string, opts lang.Options, limits Limits) (*request, error) {
 	abs, err := filepath.Abs(dir)
 	if err != nil {
@@ -53,7 +52,7 @@ func newRequest(c *cli.Context, dir string, opts lang.Options, limits Limits) (*
 		Dir: abs, Vars: opts.Vars, Version: opts.Version, Limits: limits,
 		Color: c.Palette(c.Err).Enabled(), Width: c.Width(),
 	}
-	for _, path := range opts.VarFiles { // they are relative to where we are, and the child is elsewhere
+	for _, path := range opts.VarFiles { // The child has a different working directory.
 		if path, err = filepath.Abs(path); err != nil {
 			return nil, err
 		}
@@ -67,7 +66,7 @@ func newRequest(c *cli.Context, dir string, opts lang.Options, limits Limits) (*
 	return req, nil
 }
 
-// runChild starts the child, feeds it and takes what it says.
+// runChild starts the child, sends it the request and reads its result.
 func (r *request) runChild(ctx context.Context) (*Result, error) {
 	input, err := json.Marshal(r)
 	if err != nil {
@@ -77,8 +76,8 @@ func (r *request) runChild(ctx context.Context) (*Result, error) {
 	defer cancel()
 	child := r.command(ctx)
 	child.Stdin = bytes.NewReader(input)
-	var said prefixBuffer
-	child.Stderr = &said
+	var stderr prefixBuffer
+	child.Stderr = &stderr
 	out, err := child.StdoutPipe()
 	if err == nil {
 		err = child.Start()
@@ -93,20 +92,20 @@ func (r *request) runChild(ctx context.Context) (*Result, error) {
 		return r.exceededResult("its result is limited to %d MiB", r.Limits.resultBytes()>>20), nil
 	}
 	waitErr := child.Wait()
-	if why := r.limitHit(ctx, waitErr, said.String()); why != "" {
-		return r.exceededResult("%s", why), nil
+	if reason := r.limitHit(ctx, waitErr, stderr.String()); reason != "" {
+		return r.exceededResult("%s", reason), nil
 	}
 	if err := errors.Join(readErr, waitErr); err != nil {
-		return nil, fmt.Errorf("evaluate in a child process: %w: %s", err, said.String())
+		return nil, fmt.Errorf("evaluate in a child process: %w: %s", err, stderr.String())
 	}
-	doc := new(Result)
-	if err := json.Unmarshal(document, doc); err != nil || doc.Format != resultFormat {
+	result := new(Result)
+	if err := json.Unmarshal(document, result); err != nil || result.Format != resultFormat {
 		return nil, fmt.Errorf("evaluate in a child process: it wrote no %s", resultFormat)
 	}
-	return doc, nil
+	return result, nil
 }
 
-// command is the child: this program, with nothing of ours around it, and gone when we are.
+// command returns the child process: this binary with an almost empty environment. It ends with its parent.
 func (r *request) command(ctx context.Context) *exec.Cmd {
 	child := platform.Self(ctx, "evaluate", "-dir", r.Dir)
 	child.Args[0] = "novaplan"
@@ -118,8 +117,8 @@ func (r *request) command(ctx context.Context) *exec.Cmd {
 	return child
 }
 
-// limitHit says which limit ended the child; "" when none did.
-func (r *request) limitHit(ctx context.Context, err error, said string) string {
+// limitHit describes the limit that ended the child, or returns "".
+func (r *request) limitHit(ctx context.Context, err error, stderr string) string {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {
 		return ""
@@ -132,24 +131,25 @@ func (r *request) limitHit(ctx context.Context, err error, said string) string {
 		return ""
 	case exit.ExitCode() == exitCPU, killed && exit.UserTime()+exit.SystemTime() > r.Limits.cpuTime():
 		return fmt.Sprintf("evaluating the folder is limited to %d s of CPU time", r.Limits.CPUSeconds)
-	case exit.ExitCode() == exitMemory, isOutOfMemory(said), killed: // by the kernel, when the machine has no more
+	case exit.ExitCode() == exitMemory, isOutOfMemory(stderr), killed:
+		// The kernel kills when the machine is out of memory.
 		return fmt.Sprintf("evaluating the folder is limited to %d MiB of memory", r.Limits.MemoryMiB)
 	}
 	return ""
 }
 
-// isOutOfMemory reports whether a process ended because the kernel gave it no more memory, in the words of Go's
-// runtime, of the C library, or of the race detector's. Go's garbage collector doesn't look whether it got what it
-// asked for: the runtime itself then breaks off, which reads otherwise than a mistake in our code does.
-func isOutOfMemory(said string) bool {
+// isOutOfMemory reports whether stderr shows a failed allocation in Go's runtime, the C library or the race detector.
+// The garbage collector does not check all its allocations and then dies of a raw SIGSEGV, whose message differs from
+// that of a panic in our code.
+func isOutOfMemory(stderr string) bool {
 	return slices.ContainsFunc([]string{
 		"out of memory", "cannot allocate memory", "failed to allocate",
 		"pthread_create failed", // no room for another thread's stack
 		"SIGSEGV: segmentation violation",
-	}, func(words string) bool { return strings.Contains(said, words) })
+	}, func(words string) bool { return strings.Contains(stderr, words) })
 }
 
-// exceededResult is the evaluation of a folder that goes beyond a limit.
+// exceededResult returns the result for a folder that exceeds the described limit.
 func (r *request) exceededResult(format string, args ...any) *Result {
 	limit := fmt.Sprintf(format, args...)
 	if r.Trial {
@@ -160,13 +160,13 @@ func (r *request) exceededResult(format string, args ...any) *Result {
 	return limitExceeded("To keep a spec from taking the controller down, " + limit + ", and this one goes beyond.")
 }
 
-// prefixBuffer keeps the first few lines of what a child says; the rest is nobody's concern.
+// prefixBuffer keeps the first 4 KiB written to it and discards the rest.
 type prefixBuffer struct{ bytes.Buffer }
 
-func (t *prefixBuffer) Write(p []byte) (int, error) {
+func (b *prefixBuffer) Write(p []byte) (int, error) {
 	const most = 4 << 10
-	if room := most - t.Len(); room > 0 {
-		t.Buffer.Write(p[:min(room, len(p))])
+	if room := most - b.Len(); room > 0 {
+		b.Buffer.Write(p[:min(room, len(p))])
 	}
 	return len(p), nil
 }

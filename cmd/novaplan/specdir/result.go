@@ -10,30 +10,29 @@ import (
 	"github.com/novaplan/novaplan/spec/watch"
 )
 
-// A spec that nobody watches over is evaluated by a child process: no expression in it, however it was meant, may
-// take the memory or the time of what keeps the fleet. The child reads a request on its standard input and writes
-// one document on its standard output. Both are pipes that nobody else has; the secrets in them are plain, and are
-// sealed by the parent, which alone has the key.
+// A process that manages a fleet evaluates specs in a child, so that no expression can exhaust its memory or time. The
+// child reads a request from standard input and writes a Result to standard output. Both are private pipes that carry
+// secrets in plain text; only the parent has the key to seal them.
 
-// resultFormat is the format of an evaluation. Parent and child are one binary, so there is only one.
+// resultFormat identifies a Result. Parent and child are the same binary, so there is only one version.
 const resultFormat = "novaplan-evaluation/1"
 
-// Result is what became of a folder.
+// Result is the outcome of evaluating a folder in a child process.
 type Result struct {
 	Format      string               `json:"format"`
-	Spec        *wire.Spec           `json:"spec,omitempty"` // nil with an error among the diagnostics
+	Spec        *wire.Spec           `json:"spec,omitempty"` // nil if the diagnostics contain an error
 	Diagnostics lang.DiagnosticsJSON `json:"diagnostics"`
-	Text        string               `json:"text,omitempty"` // the diagnostics as people read them
-	// Files are the digests of the spec and values files that were evaluated, by path in the folder; Reads those of
-	// whatever else was read or looked for, by absolute path.
+	Text        string               `json:"text,omitempty"` // the diagnostics, formatted
+	// Files holds the digests of the spec and variable files, by relative path. Reads holds those of all other files
+	// that were read or tested for, by absolute path.
 	Files map[string]watch.Sum `json:"files"`
 	Reads map[string]watch.Sum `json:"reads,omitempty"`
-	// Misnamed are the files that were surely meant and aren't read.
+	// Misnamed lists files that were evidently meant for the spec but are not read.
 	Misnamed []lang.Beside `json:"beside,omitempty"`
 }
 
 // Print writes the diagnostics as text.
-func (e *Result) Print(w io.Writer) { fmt.Fprint(w, escape.Trust(e.Text)) }
+func (r *Result) Print(w io.Writer) { fmt.Fprint(w, escape.Trust(r.Text)) }
 
 func limitExceeded(detail string) *Result {
 	d := lang.DiagnosticJSON{Severity: "error", Summary: "Limit exceeded", Detail: detail}

@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-// certFlags say what a certificate is for.
+// certFlags are the flags of cert create.
 type certFlags struct {
 	pemFlags
 	server, client, role string
@@ -157,7 +157,7 @@ func newCertShow(c *cli.Context) *cobra.Command {
 
 func showCertificate(c *cli.Context, cert *x509.Certificate, now time.Time) error {
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
-	line := func(what, value string) { fmt.Fprintf(w, "%s\t%s\n", what, value) }
+	line := func(label, value string) { fmt.Fprintf(w, "%s\t%s\n", label, value) }
 	switch id, err := pki.FromCertificate(cert); {
 	case cert.IsCA:
 		line("for", "the authority of fleet "+(&pki.Authority{Pair: pki.Pair{Cert: cert}}).Fleet())

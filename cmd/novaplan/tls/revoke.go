@@ -48,29 +48,30 @@ authority then, as docs/server.md says (Changing keys).`,
 	return cmd
 }
 
-// ReadRevocation reads which certificate is meant.
-func ReadRevocation(what, name string) (wire.Revocation, error) {
-	if _, err := os.Stat(what); err == nil {
-		certs, err := pki.ReadCertificates(what)
+// ReadRevocation builds a revocation from a certificate file, or from a serial number and a name.
+func ReadRevocation(fileOrSerial, name string) (wire.Revocation, error) {
+	if _, err := os.Stat(fileOrSerial); err == nil {
+		certs, err := pki.ReadCertificates(fileOrSerial)
 		if err != nil {
 			return wire.Revocation{}, err
 		}
 		if certs[0].IsCA {
 			return wire.Revocation{}, fmt.Errorf("%s is an authority: to replace it, see docs/server.md, Changing keys",
-				what)
+				fileOrSerial)
 		}
 		id, err := pki.FromCertificate(certs[0])
 		if err != nil {
-			return wire.Revocation{}, fmt.Errorf("%s: %w", what, err)
+			return wire.Revocation{}, fmt.Errorf("%s: %w", fileOrSerial, err)
 		}
 		return wire.Revocation{
 			Serial: state.SerialForm(pki.Serial(certs[0])), Name: id.Name, Role: string(id.Role),
 			Expires: certs[0].NotAfter,
 		}, nil
 	}
-	serial := state.SerialForm(what)
+	serial := state.SerialForm(fileOrSerial)
 	if serial == "" {
-		return wire.Revocation{}, fmt.Errorf("%s is neither a file nor a serial number, which is hexadecimal", what)
+		return wire.Revocation{}, fmt.Errorf("%s is neither a file nor a serial number, which is hexadecimal",
+			fileOrSerial)
 	}
 	return wire.Revocation{Serial: serial, Name: name}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
+// NewCommand returns the tls command with its subcommands.
 func NewCommand(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tls",
@@ -39,7 +40,7 @@ programs get ca.pem and a token, or a certificate with a role.`,
 	return cmd
 }
 
-// pemFlags are what both commands that write certificates take.
+// pemFlags are the flags of the commands that write certificates.
 type pemFlags struct {
 	dir   string
 	days  int
@@ -62,7 +63,7 @@ func (f *pemFlags) lifetime(cmd *cobra.Command) (time.Duration, error) {
 	return time.Duration(f.days) * day, nil
 }
 
-// write writes a pair and says so.
+// write writes a certificate and its key, and prints their paths.
 func (f *pemFlags) write(c *cli.Context, pair pki.Pair, cert, key string) error {
 	cert, key = filepath.Join(f.dir, cert), filepath.Join(f.dir, key)
 	write := pair.WriteNew

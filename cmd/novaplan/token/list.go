@@ -94,7 +94,7 @@ func lastUseText(t *wire.Token) string {
 	case t.IdleSince.Equal(t.Created):
 		return "never"
 	}
-	return "unknown" // it was made before the servers kept track
+	return "unknown" // The token predates the tracking of uses.
 }
 
 func expiryText(t *wire.Token) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
 )
 
+// NewCommand returns the token command with its subcommands.
 func NewCommand(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token",
@@ -81,7 +82,7 @@ func newCreate(c *cli.Context) *cobra.Command {
 					if err != nil {
 						return err
 					}
-					// an older server has no default, and would refuse the field
+					// An older server has no default lifetime, and would reject the field.
 					req.Never = settings.TokenSeconds != nil
 				}
 				t, err := s.CreateToken(cmd.Context(), req)
@@ -104,7 +105,7 @@ func newCreate(c *cli.Context) *cobra.Command {
 	return cmd
 }
 
-// showSecret writes the secret alone to standard output, so that it can be kept without being seen.
+// showSecret writes only the secret to standard output, so that it can be redirected without being displayed.
 func showSecret(c *cli.Context, t *wire.NewToken) error {
 	until := "until it is revoked"
 	if !t.Expires.IsZero() {
@@ -115,8 +116,7 @@ func showSecret(c *cli.Context, t *wire.NewToken) error {
 	return err
 }
 
-// tokenID takes the id out of what people have at hand: the name that the history gives a token, or the token itself,
-// whose secret goes nowhere from here.
+// tokenID extracts the ID from a token's name in the history or from a whole token, so that the secret is never sent.
 func tokenID(text string) string {
 	id, _, _ := strings.Cut(strings.TrimPrefix(text, "np_"), "_")
 	return id

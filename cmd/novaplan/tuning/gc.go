@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// ForCommand lets a command that lives for a second spend memory instead of time on collecting
-// garbage, up to a quarter of what the machine has. GOGC and GOMEMLIMIT in the environment win.
+// ForCommand tunes a short-lived command, which spends memory to save collection time, up to a quarter of the
+// machine's. GOGC and GOMEMLIMIT in the environment take precedence.
 func ForCommand() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)
@@ -21,8 +21,8 @@ func ForCommand() {
 	}
 }
 
-// ForServer replaces what tuneMemory chose for short commands: a server keeps little garbage, and collects it
-// before the kernel would end the process. GOGC and GOMEMLIMIT in the environment win.
+// ForServer replaces the settings of ForCommand: a server keeps little garbage, and collects it before the kernel would
+// kill the process. GOGC and GOMEMLIMIT in the environment take precedence.
 func ForServer() {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(frugalGC)
@@ -32,21 +32,22 @@ func ForServer() {
 	}
 }
 
-// How many bytes of garbage a command may keep. An apply makes garbage for minutes, and collects it less often.
+// The bytes of garbage that a command may accumulate. An apply allocates for minutes, so it collects less often.
 const (
 	PlanGarbage  = 48 << 20
 	ApplyGarbage = 384 << 20
 )
 
-// garbagePercent returns GOGC for a heap with so many live bytes. Garbage may grow to what is allowed, or to two thirds
-// of the heap within garbageOfApply, and always to a third: below that, collecting would take most of the time.
+// garbagePercent returns the GOGC for a heap with the given live bytes. Garbage may reach allowed, or two thirds of the
+// heap up to ApplyGarbage. It may always reach a third, because collecting would otherwise take most of the time.
 func garbagePercent(live, allowed uint64) int {
 	garbage := max(allowed, min(live/3*2, ApplyGarbage))
 	return int(min(400, max(33, 100*garbage/max(live, 1))))
 }
 
-// LimitGarbage sets GOGC after each collection, until stop is called. It is for commands that work long enough to fill
-// whatever room tuneMemory gives them. GOGC in the environment wins, and so does what loadFolder chooses.
+// LimitGarbage adjusts GOGC after each collection, until stop is called. It is for commands that run long enough to
+// fill all the room that ForCommand allows. It does nothing if GOGC is set in the environment, or under ulimit -v,
+// where CollectOften applies.
 func LimitGarbage(allowed uint64) (stop func()) {
 	if os.Getenv("GOGC") != "" || platform.AddressSpaceLimited() {
 		return func() {}
@@ -60,7 +61,7 @@ func LimitGarbage(allowed uint64) (stop func()) {
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(live)
 		debug.SetGCPercent(garbagePercent(live[0].Value.Uint64(), allowed))
-		runtime.AddCleanup(new(*byte), adjust, struct{}{}) // the next collection finds it unreachable
+		runtime.AddCleanup(new(*byte), adjust, struct{}{}) // This runs after the next collection.
 	}
 	adjust(struct{}{})
 	return func() { stopped.Store(true) }

@@ -20,13 +20,15 @@ func AllowedMemory() int64 {
 	return int64(allowed)
 }
 
-// MemoryMeter reads how much memory Go has from the system.
+// MemoryMeter measures the memory that Go's runtime holds, without allocating.
 type MemoryMeter []metrics.Sample
 
+// NewMemoryMeter returns a meter for use by one goroutine.
 func NewMemoryMeter() MemoryMeter {
 	return MemoryMeter{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
 }
 
+// Used returns the bytes that the runtime has obtained from the system and not released.
 func (m MemoryMeter) Used() uint64 {
 	metrics.Read(m)
 	return m[0].Value.Uint64() - m[1].Value.Uint64()

@@ -16,16 +16,16 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
-// requestApproval leaves a plan for somebody to agree to: on this terminal, or with novaplan approve.
+// requestApproval leaves a plan pending, to be approved on this terminal or with novaplan approve.
 func (w *watcher) requestApproval(p *planning.Proposal, verdict planner.Verdict) {
 	w.pending = p
-	for _, why := range verdict.Why {
-		w.c.Notef("This waits for an answer: %s.", why)
+	for _, reason := range verdict.Why {
+		w.c.Notef("This waits for an answer: %s.", reason)
 	}
 	w.pendingID = w.submitPending(p, verdict)
 	if w.pendingID != "" && w.session.Local != nil {
-		if why, _ := driftcontrol.LastDrop(w.session.Local.Record.State(), w.pendingID); why != "" {
-			w.c.Notef("It was asked before: %s.", why)
+		if reason, _ := driftcontrol.LastDrop(w.session.Local.Record.State(), w.pendingID); reason != "" {
+			w.c.Notef("It was asked before: %s.", reason)
 		}
 	}
 	input := cli.DiscardPiped
@@ -41,8 +41,8 @@ func (w *watcher) requestApproval(p *planning.Proposal, verdict planner.Verdict)
 	w.answers.Listen()
 }
 
-// submitPending keeps the plan in the record, where novaplan approve finds it. It returns "" where that isn't possible:
-// a record of an older version doesn't know such plans.
+// submitPending stores the plan in the record for novaplan approve, and returns its ID. It returns "" on failure, for
+// example if the record is too old for pending plans.
 func (w *watcher) submitPending(p *planning.Proposal, verdict planner.Verdict) string {
 	req := w.applyRequest(p, w.folder.ReadPaths())
 	id, err := w.session.SubmitPlan(w.base, wire.SubmitRequest{
@@ -55,7 +55,7 @@ func (w *watcher) submitPending(p *planning.Proposal, verdict planner.Verdict) s
 	return id
 }
 
-// summaryLine is the line with which the plan ends where it is shown.
+// summaryLine returns the summary from the plan's text.
 func summaryLine(p *planning.Proposal) string {
 	var text bytes.Buffer
 	if err := render.Plan(&text, p.Plan, render.Options{Concise: true, Parallel: p.ParallelMigrations()}); err != nil {
@@ -69,21 +69,21 @@ func summaryLine(p *planning.Proposal) string {
 	return ""
 }
 
-// withdrawPending forgets the plan that waits, for a reason that the history shows.
-func (w *watcher) withdrawPending(ctx context.Context, why string) {
+// withdrawPending drops the pending plan, with a reason for the history.
+func (w *watcher) withdrawPending(ctx context.Context, reason string) {
 	if w.pending != nil && w.pendingID != "" && w.session != nil {
-		err := w.session.DropPlan(ctx, w.pendingID, why)
-		if err != nil && api.AsError(err).Code != api.CodeNotFound { // it may be gone already
+		err := w.session.DropPlan(ctx, w.pendingID, reason)
+		if err != nil && api.AsError(err).Code != api.CodeNotFound { // The plan may be gone already.
 			w.c.Notef("Warning: %v", err)
 		}
 	}
 	w.pending, w.pendingID = nil, ""
 }
 
-// pendingPollInterval is how often a plan that waits in the record is looked for there.
+// pendingPollInterval is the time between checks whether a plan is still pending.
 const pendingPollInterval = time.Second
 
-// pendingTicks ticks while a plan waits in the record: somebody may have approved or dropped it.
+// pendingTicks ticks while a plan is pending in the record, where another command may approve or drop it.
 func (w *watcher) pendingTicks() <-chan time.Time {
 	if w.pending == nil || w.pendingID == "" || w.session == nil {
 		return nil
@@ -91,11 +91,12 @@ func (w *watcher) pendingTicks() <-chan time.Time {
 	return w.pendingPoll.C
 }
 
-// checkPending takes in that the plan which waited doesn't any more. What is still to be done tells why.
+// checkPending handles a plan that is no longer pending in the record. A new plan shows whether it was approved,
+// dropped or superseded.
 func (w *watcher) checkPending(ctx context.Context) {
 	pending, err := w.session.PendingPlans(ctx)
 	if err != nil || slices.ContainsFunc(pending.Plans, func(p wire.PendingPlan) bool { return p.ID == w.pendingID }) {
-		return // whoever doesn't answer now is asked again
+		return // The next tick checks again.
 	}
 	was, id := w.pending.Plan, w.pendingID
 	w.pending, w.pendingID = nil, ""
@@ -105,12 +106,12 @@ func (w *watcher) checkPending(ctx context.Context) {
 		w.handleError(err)
 		return
 	case p.Plan.Base == was.Base && p.Plan.Digest == was.Digest:
-		why := "plan " + id + " was dropped"
+		reason := "plan " + id + " was dropped"
 		if w.session.Local != nil {
-			why = driftcontrol.DescribeDrop(w.session.Local.Record.State(), id)
+			reason = driftcontrol.DescribeDrop(w.session.Local.Record.State(), id)
 		}
-		w.c.Notef("Plan %s was dropped.%s", id, strings.TrimPrefix(why, "plan "+id+" was dropped"))
-		w.folder.Tracker.VerdictFunc()(why)
+		w.c.Notef("Plan %s was dropped.%s", id, strings.TrimPrefix(reason, "plan "+id+" was dropped"))
+		w.folder.Tracker.VerdictFunc()(reason)
 		return
 	case len(p.Plan.Operations)+len(p.Plan.Cancel) == 0:
 		w.c.Notef("Plan %s was approved.", id)
@@ -120,8 +121,8 @@ func (w *watcher) checkPending(ctx context.Context) {
 	w.handlePlan(p, recheck)
 }
 
-// handleAnswer takes what somebody typed. Only a yes to the plan that is shown last does anything, and only a no takes
-// that away: half of an answer to the plan before may be all that is left of it.
+// handleAnswer handles an input line. Only "yes" approves the current plan, and only "no" drops it. Anything else is
+// ignored, because it may be the tail of an answer to an earlier plan.
 func (w *watcher) handleAnswer(a cli.Answer) {
 	p := w.pending
 	switch {

@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
-// enableDriftControl makes a controller that watch has just opened keep the fleet, or says why not yet.
+// enableDriftControl turns on drift repair in a newly opened controller, and reports if that has to wait.
 func (w *watcher) enableDriftControl(c *connect.Controller) {
 	c.EnableDriftControl(driftcontrol.Options{Interval: w.opts.ObserveInterval, Policy: w.opts.policy, Meter: w.drift})
 	if open := c.Record.State().OpenOperations(); open > 0 {
@@ -24,35 +24,35 @@ func (w *watcher) enableDriftControl(c *connect.Controller) {
 	}
 }
 
-// driftUpdates hands on how the fleet stands; only the newest counts. It holds one.
+// driftUpdates passes the drift controller's findings to the watcher. It has capacity 1 and keeps only the newest.
 type driftUpdates chan drift.Standing
 
-// StatusChanged replaces what nobody took yet. Only the keeper calls it.
-func (l driftUpdates) StatusChanged(s drift.Standing) {
+// StatusChanged replaces any unread findings. Only the drift controller calls it.
+func (d driftUpdates) StatusChanged(s drift.Standing) {
 	select {
-	case <-l:
+	case <-d:
 	default:
 	}
-	l <- s
+	d <- s
 }
 
-// HostObserved counts nothing.
+// HostObserved does nothing, because the watcher has no metrics.
 func (driftUpdates) HostObserved(time.Duration, bool) {}
 
-// Planned counts nothing.
+// Planned does nothing, because the watcher has no metrics.
 func (driftUpdates) Planned(driftcontrol.Origin, time.Duration, error) {}
 
-// RepairsApproved counts nothing.
+// RepairsApproved does nothing, because the watcher has no metrics.
 func (driftUpdates) RepairsApproved(drift.Kind, int) {}
 
-// driftSummary is what was said last of how the fleet stands.
+// driftSummary is the drift that has been reported to the user.
 type driftSummary struct {
 	open   map[drift.Key]bool
 	cutOff string
 	waits  []string
 }
 
-// reportDrift says what is new about how the fleet stands. What an apply left undone was said when it was.
+// reportDrift prints the changes in drift. It skips unfinished work, which the apply has already reported.
 func (w *watcher) reportDrift(s drift.Standing) {
 	open := map[drift.Key]bool{}
 	for i := range s.Reports {
@@ -73,9 +73,9 @@ func (w *watcher) reportDrift(s drift.Standing) {
 	if s.CutOff != w.reported.cutOff && s.CutOff != "" {
 		w.c.Notef("Warning: %s.", s.CutOff)
 	}
-	for _, why := range s.Waits {
-		if why != s.CutOff && !slices.Contains(w.reported.waits, why) {
-			w.c.Notef("Not mended by itself: %s.", why)
+	for _, reason := range s.Waits {
+		if reason != s.CutOff && !slices.Contains(w.reported.waits, reason) {
+			w.c.Notef("Not mended by itself: %s.", reason)
 		}
 	}
 	w.reported = driftSummary{open: open, cutOff: s.CutOff, waits: s.Waits}
@@ -85,8 +85,8 @@ var policyWords = map[state.DriftPolicy]string{
 	state.DriftMend: "to be mended", state.DriftReport: "only reported", state.DriftIgnore: "ignored",
 }
 
-// controllerFailed is told when the controller in this process has ended by itself; nil, which never tells, when there
-// is none.
+// controllerFailed delivers the error of a local controller that has stopped. Without one it returns nil, which blocks
+// forever.
 func (w *watcher) controllerFailed() <-chan error {
 	if w.session == nil || w.session.Local == nil {
 		return nil
@@ -94,7 +94,7 @@ func (w *watcher) controllerFailed() <-chan error {
 	return w.session.Local.Failed()
 }
 
-// handleControllerFailure gives up a controller that has ended. The next try, or the next save, opens the record again.
+// handleControllerFailure closes a controller that has stopped. The next retry or save reopens the record.
 func (w *watcher) handleControllerFailure(err error) {
 	if w.active != nil {
 		w.active.detach()
@@ -108,8 +108,8 @@ func (w *watcher) handleControllerFailure(err error) {
 	w.handleError(err)
 }
 
-// finishRepairs lets what the keeper began end: an interruption means that nothing else is begun. The second signal
-// aborts it, the third one leaves it to the next command.
+// finishRepairs waits for running repairs after an interruption, and starts no new ones. A second signal aborts them,
+// and a third leaves them to the next command.
 func (w *watcher) finishRepairs(signals <-chan os.Signal, pressed cli.Interrupts) {
 	if w.session == nil || w.session.Local == nil || pressed > 2 || !w.session.Local.Started() {
 		return

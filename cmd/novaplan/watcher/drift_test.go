@@ -124,7 +124,7 @@ func TestSavesWhileTheFleetIsMended(t *testing.T) {
 	}
 }
 
-// Ctrl-C while the keeper starts a guest lets that end, and begins nothing else.
+// Ctrl-C while the drift controller starts a guest lets that end, and begins nothing else.
 func TestWatchEndsWhileTheFleetIsMended(t *testing.T) {
 	t.Parallel()
 	s := loadFleet(t, true)
@@ -133,7 +133,7 @@ func TestWatchEndsWhileTheFleetIsMended(t *testing.T) {
 		b.save()
 		b.advance(5 * time.Minute)
 		runs := b.stopByHand("instance.vm[3]")
-		for begun := false; !begun; { // the keeper confirms what it saw first
+		for begun := false; !begun; { // the drift controller confirms what it saw first
 			b.advance(10 * time.Millisecond)
 			for _, op := range b.rec.State().Operations.All() {
 				begun = begun || op.Phase == state.Running

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 )
 
-// activeApply is a plan that is being carried out, followed from a goroutine of its own.
+// activeApply is a plan that is being carried out. Its own goroutine follows the events.
 type activeApply struct {
 	p      *planning.Proposal
 	cancel context.CancelFunc
@@ -23,22 +23,23 @@ type activeApply struct {
 	err    error
 }
 
-// finished is closed when the work is over; nil, which never is, when there is none.
-func (w *activeApply) finished() <-chan struct{} {
-	if w == nil {
+// finished returns a channel that is closed when the apply ends. For a nil receiver it returns nil, which blocks
+// forever.
+func (a *activeApply) finished() <-chan struct{} {
+	if a == nil {
 		return nil
 	}
-	return w.done
+	return a.done
 }
 
-// detach stops following. What was begun goes on: it is the controller's.
-func (w *activeApply) detach() {
-	w.cancel()
-	<-w.done
+// detach stops following the apply. The controller continues its operations.
+func (a *activeApply) detach() {
+	a.cancel()
+	<-a.done
 }
 
-// startApply approves a plan and follows it. What was followed before is part of it: the new plan was made with what
-// runs in view, and takes the place of what doesn't yet.
+// startApply approves a plan and follows it instead of any earlier one. The new plan takes running operations into
+// account and replaces pending ones.
 func (w *watcher) startApply(p *planning.Proposal) {
 	if w.active != nil {
 		w.active.detach()
@@ -46,11 +47,11 @@ func (w *watcher) startApply(p *planning.Proposal) {
 	} else {
 		w.lines.Reset()
 	}
-	why := "something else was saved"
+	reason := "something else was saved"
 	if p == w.pending {
-		why = "it was approved here"
+		reason = "it was approved here"
 	}
-	w.withdrawPending(w.base, why)
+	w.withdrawPending(w.base, reason)
 	ctx, cancel := context.WithCancel(w.base)
 	w.lines.SetPlan(p.Plan)
 	next := &activeApply{p: p, cancel: cancel, done: make(chan struct{})}
@@ -65,15 +66,15 @@ func (w *watcher) applyRequest(p *planning.Proposal, reads []string) wire.ApplyR
 	return p.ApplyRequest("saved in "+w.dir, specdir.Commit(w.dir, reads...))
 }
 
-// busyRetryDelay is how long an apply that is in the way is waited for at a time. The one that was left ends at once.
+// busyRetryDelay is the delay between attempts while another apply is in the way. A detached apply ends at once.
 const busyRetryDelay = 20 * time.Millisecond
 
-func (w *activeApply) follow(ctx context.Context, request wire.ApplyRequest, show progress.Reporter) {
-	defer close(w.done)
+func (a *activeApply) follow(ctx context.Context, request wire.ApplyRequest, show progress.Reporter) {
+	defer close(a.done)
 	for {
-		w.out, w.err = execution.Submit(ctx, w.p.Session, request, show.Report)
+		a.out, a.err = execution.Submit(ctx, a.p.Session, request, show.Report)
 		var failed *wire.Error
-		if !errors.As(w.err, &failed) || failed.Code != api.CodeBusy {
+		if !errors.As(a.err, &failed) || failed.Code != api.CodeBusy {
 			return
 		}
 		select {
@@ -84,38 +85,38 @@ func (w *activeApply) follow(ctx context.Context, request wire.ApplyRequest, sho
 	}
 }
 
-// handleApplyEnd takes in how the work ended.
+// handleApplyEnd handles the end of the active apply.
 func (w *watcher) handleApplyEnd(ctx context.Context, pressed cli.Interrupts) {
-	work, interrupted := w.active, pressed > 0
+	ended, interrupted := w.active, pressed > 0
 	w.active = nil
-	work.out.Interrupted = interrupted
+	ended.out.Interrupted = interrupted
 	switch {
-	case work.err != nil:
+	case ended.err != nil:
 		if !interrupted {
-			w.handleError(work.err)
+			w.handleError(ended.err)
 		}
-	case work.out.Stale != nil:
+	case ended.out.Stale != nil:
 		if !interrupted {
 			w.c.Notef("The fleet changed meanwhile, and nothing was done yet. This is the plan now:")
-			w.handleStale(work)
+			w.handleStale(ended)
 		}
 	default:
-		w.handleResult(ctx, work)
+		w.handleResult(ctx, ended)
 	}
 }
 
-// handleStale considers the plan as it is now.
-func (w *watcher) handleStale(work *activeApply) {
-	p := *work.p
-	p.Plan = work.out.Stale
+// handleStale handles the current plan after the approved one proved stale.
+func (w *watcher) handleStale(ended *activeApply) {
+	p := *ended.p
+	p.Plan = ended.out.Stale
 	specdir.RefuseMisnamed(p.Plan, w.folder.Misnamed)
 	w.handlePlan(&p, newSpec)
 }
 
-// handleResult says what was done, clears up, and looks whether the fleet matches now.
-func (w *watcher) handleResult(ctx context.Context, work *activeApply) {
-	r := work.out
-	r.Summarize(w.c, work.p.Session, work.p.Plan)
+// handleResult prints the summary, and plans again to see whether the fleet now matches.
+func (w *watcher) handleResult(ctx context.Context, ended *activeApply) {
+	r := ended.out
+	r.Summarize(w.c, ended.p.Session, ended.p.Plan)
 	undone := len(r.Result.Failed)+len(r.Result.Left) > 0
 	w.incomplete = r.Interrupted && undone
 	if r.Interrupted {
@@ -123,8 +124,8 @@ func (w *watcher) handleResult(ctx context.Context, work *activeApply) {
 	}
 	if !undone {
 		w.retry.Reset()
-		if p := work.p.Plan; p.Empty() && r.Result.Done == 0 {
-			return // nothing was done, so there is nothing to look after
+		if p := ended.p.Plan; p.Empty() && r.Result.Done == 0 {
+			return // Nothing was done, so there is nothing to recheck.
 		}
 	} else {
 		w.retry.MarkFailed()

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// applySafePart carries out what of a plan needs nobody's word, when that can be told apart from the rest, which waits
-// until it is done. It reports false when nothing goes ahead.
+// applySafePart applies the part of a plan that needs no approval, if it can be separated. The rest is planned again
+// afterwards. It reports whether it started anything.
 func (w *watcher) applySafePart(p *planning.Proposal) bool {
 	whole := toPlannerPlan(p.Plan)
 	held := planner.Withheld(&whole, w.opts.policy(), w.appliedSpec(), p.Spec)
@@ -24,13 +24,13 @@ func (w *watcher) applySafePart(p *planning.Proposal) bool {
 	}
 	var err error
 	if part.Plan, err = w.session.Plan(w.base, part.Request); err != nil {
-		return false // the whole plan can still be agreed to
+		return false // The user can still approve the whole plan.
 	}
 	begun := len(part.Plan.Operations)+len(part.Plan.Cancel) == 0 && w.active != nil
 	if part.Plan.Empty() || begun || len(part.Plan.Refused()) > 0 || !judge(part.Plan, w.opts.policy()).Auto {
 		return false
 	}
-	if len(part.Plan.Operations)+len(part.Plan.Cancel) == 0 { // only the record changes, and that once
+	if len(part.Plan.Operations)+len(part.Plan.Cancel) == 0 { // Only the record changes; avoid repeating that.
 		changes := strings.Join(deferredChanges(part.Plan, &wire.Plan{}), "\n")
 		if changes == w.recordOnlyChanges {
 			return false
@@ -39,12 +39,12 @@ func (w *watcher) applySafePart(p *planning.Proposal) bool {
 	}
 	w.c.Notef("The rest goes ahead; this waits until it is done, and then for an answer: %s.",
 		strings.Join(deferredChanges(p.Plan, part.Plan), ", "))
-	w.showPlan(&part) // without the room that the rest would free, guests may go elsewhere
+	w.showPlan(&part) // Placements may differ without the capacity that the rest would free.
 	w.startApply(&part)
 	return true
 }
 
-// appliedSpec is the spec that the fleet goes by, as far as it is known here; nil when it isn't.
+// appliedSpec returns the spec in force, or nil if this process does not know it.
 func (w *watcher) appliedSpec() *spec.Spec {
 	if w.session.Local == nil {
 		return w.applied
@@ -55,7 +55,7 @@ func (w *watcher) appliedSpec() *spec.Spec {
 	return nil
 }
 
-// deferredChanges names what is in a plan and not in its part, some of it when that is much.
+// deferredChanges names the first few changes that are in whole but not in part.
 func deferredChanges(whole, part *wire.Plan) (names []string) {
 	const most = 5
 	goes := map[string]bool{}
@@ -75,13 +75,13 @@ func deferredChanges(whole, part *wire.Plan) (names []string) {
 	return names
 }
 
-// judge is planner.Judge over what the API says of a plan.
+// judge calls planner.Judge for a plan from the API.
 func judge(p *wire.Plan, policy planner.Policy) planner.Verdict {
 	plan := toPlannerPlan(p)
 	return planner.Judge(&plan, policy)
 }
 
-// toPlannerPlan has what planner.Judge looks at.
+// toPlannerPlan converts the fields that planner.Judge reads.
 func toPlannerPlan(p *wire.Plan) planner.Plan {
 	plan := planner.Plan{Summary: planner.Summary(p.Summary), Cancel: p.Cancel}
 	for i := range p.Changes {

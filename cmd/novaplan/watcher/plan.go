@@ -26,7 +26,7 @@ const (
 	recheck                // nothing was saved since the last plan
 )
 
-// handleSave takes in a folder that settled on something else.
+// handleSave handles new content of the folder.
 func (w *watcher) handleSave(ctx context.Context, folder watch.Folder) {
 	w.retry.Reset()
 	w.recordOnlyChanges = ""
@@ -34,13 +34,13 @@ func (w *watcher) handleSave(ctx context.Context, folder watch.Folder) {
 	w.handleSpec(ctx, s, err)
 }
 
-// handleSpec goes on with what the folder says; nil: nothing new.
+// handleSpec accepts and plans a spec that was read, or reports err. A nil spec means that there is nothing new.
 func (w *watcher) handleSpec(ctx context.Context, s *spec.Spec, err error) {
 	if err == nil && s != nil {
 		was := w.recordFiles
-		w.checkRecordFiles(ctx) // with another folder in the place of this one, that is what was saved
+		w.checkRecordFiles(ctx) // The save may have replaced the whole folder.
 		if err = w.missingRecordError(); err != nil && w.recordFiles != was {
-			return // it was said
+			return // checkRecordFiles has reported it.
 		}
 	}
 	if err == nil && s != nil {
@@ -55,36 +55,37 @@ func (w *watcher) handleSpec(ctx context.Context, s *spec.Spec, err error) {
 	}
 }
 
-// ensureSession reaches the controller of the hosts that s is about.
+// ensureSession identifies the images of s, and opens a session for its record unless a suitable one is open.
 func (w *watcher) ensureSession(ctx context.Context, s *spec.Spec) error {
-	p := connect.LocateSpec(w.c, w.dir, s, w.opts.Simulate, "watch")
-	if err := images.NewIdentifier(w.c).Identify(ctx, s, p.Mode()); err != nil {
+	loc := connect.LocateSpec(w.c, w.dir, s, w.opts.Simulate, "watch")
+	if err := images.NewIdentifier(w.c).Identify(ctx, s, loc.Mode()); err != nil {
 		return err
 	}
-	p.FolderStatus = func() *wire.Folder { return w.folder.Tracker.Status().ToWire(w.dir) }
+	loc.FolderStatus = func() *wire.Folder { return w.folder.Tracker.Status().ToWire(w.dir) }
 	switch {
 	case w.session == nil:
-	case p.Simulate != w.location.Simulate:
+	case loc.Simulate != w.location.Simulate:
 		return fmt.Errorf("the hosts were %s ones and are %s ones now; that is another fleet, "+
 			"with a record of its own: start novaplan watch again",
-			w.location.Mode(), p.Mode())
-	case w.active == nil && !slices.Equal(p.Networks, w.location.Networks): // what simulated hosts have
+			w.location.Mode(), loc.Mode())
+	case w.active == nil && !slices.Equal(loc.Networks, w.location.Networks):
+		// Simulated hosts get their networks when they are opened.
 		w.closeSession()
 	default:
 		return nil
 	}
-	if err := w.rewriteIfRemoved(p); err != nil {
+	if err := w.rewriteIfRemoved(loc); err != nil {
 		return err
 	}
 	var err error
-	if w.session, err = w.openSession(ctx, p); err != nil {
+	if w.session, err = w.openSession(ctx, loc); err != nil {
 		return err
 	}
-	w.location = p
+	w.location = loc
 	return nil
 }
 
-// handleError says what went wrong around the spec, and tries again later.
+// handleError reports an error, and schedules a retry unless it is permanent.
 func (w *watcher) handleError(err error) {
 	if errors.Is(err, context.Canceled) {
 		return // Ctrl-C
@@ -98,7 +99,7 @@ func (w *watcher) handleError(err error) {
 	w.c.Notef("%s The next try is in %v, or at the next save.", w.folder.Tracker.UnchangedNote(), w.retry.Schedule())
 }
 
-// handleRetry is the try after something went wrong.
+// handleRetry reads the folder or plans again after a failure.
 func (w *watcher) handleRetry(ctx context.Context) {
 	switch {
 	case w.folder.CanRetry():
@@ -109,7 +110,7 @@ func (w *watcher) handleRetry(ctx context.Context) {
 	}
 }
 
-// replan asks what the good spec needs, and does it, or asks. again: nothing was saved since the last plan.
+// replan computes and handles a plan for the last good spec.
 func (w *watcher) replan(ctx context.Context, cause trigger) {
 	err := w.missingRecordError()
 	var p *planning.Proposal
@@ -124,7 +125,7 @@ func (w *watcher) replan(ctx context.Context, cause trigger) {
 }
 
 func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
-	// the key may be another one next time
+	// Seal a copy, because the key may have changed by the next plan.
 	p := &planning.Proposal{Session: w.session, Spec: seal.Apart(w.folder.Tracker.LastGood), Location: w.location}
 	err := p.PrepareRequest(ctx, secrets.ForApply)
 	if err == nil {
@@ -142,19 +143,19 @@ func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 	return p, err
 }
 
-// handlePlan decides what becomes of a plan.
+// handlePlan shows a plan, and then applies it, applies its safe part, asks for approval or refuses it.
 func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 	w.planCount++
 	if w.active != nil && len(p.Plan.Operations)+len(p.Plan.Cancel) == 0 && sameSpec(p, w.active.p) {
-		return // it is what is being carried out
+		return // This spec is being applied already.
 	}
 	if cause == recheck && w.pending != nil && w.pending.Plan.Base == p.Plan.Base &&
 		w.pending.Plan.Digest == p.Plan.Digest {
-		return // it was shown, and waits
+		return // This plan was shown and is pending.
 	}
 	if cause == recheck && p.Plan.Empty() && !p.Plan.Blocked() {
 		w.applied = p.Spec
-		w.folder.Tracker.ClearVerdict() // what was dropped is no difference any more
+		w.folder.Tracker.ClearVerdict() // A dropped plan no longer matters.
 		w.retry.Reset()
 		w.c.Notef("The fleet matches the spec.")
 		return
@@ -163,7 +164,7 @@ func (w *watcher) handlePlan(p *planning.Proposal, cause trigger) {
 	verdict := judge(p.Plan, w.opts.policy())
 	switch {
 	case len(p.Plan.Refused()) > 0, p.Plan.Blocked() && p.Plan.Empty():
-		// A spec of which nothing can be done doesn't come into force: the last good one stays.
+		// A spec that is blocked entirely is not recorded, so the last good one stays in force.
 		w.withdrawPending(context.WithoutCancel(w.base), "what was saved since can't be done")
 		w.folder.Tracker.Refuse(reload.DescribeRefusal(p.Plan))
 		w.c.Notef("Nothing was done.")

@@ -12,12 +12,11 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 )
 
-// recordPollInterval is how often watch looks whether the files of its record are still there.
+// recordPollInterval is the time between checks that the record's files still exist.
 const recordPollInterval = time.Second
 
-// checkRecordFiles notices what befell the files of the record while it is open: git clean -x, rsync --delete, a folder
-// that is renamed or replaced. Removed ones are written anew at once, because other commands would take the fleet for
-// empty.
+// checkRecordFiles detects that the open record's files were removed or moved, as by git clean -x, rsync --delete or a
+// rename. It rewrites removed files at once, because other commands would see an empty fleet.
 func (w *watcher) checkRecordFiles(ctx context.Context) {
 	if w.session == nil || w.session.Local == nil {
 		return
@@ -26,25 +25,25 @@ func (w *watcher) checkRecordFiles(ctx context.Context) {
 	if !ok {
 		return
 	}
-	is, dir := node.Whereabouts(), w.location.RecordDir()
-	said := is == w.recordFiles
-	w.recordFiles = is
+	files, dir := node.Whereabouts(), w.location.RecordDir()
+	reported := files == w.recordFiles
+	w.recordFiles = files
 	switch {
-	case is.InPlace():
-		if !said {
+	case files.InPlace():
+		if !reported {
 			w.c.Notef("The record is in %s again.", dir)
 			w.catchUp(ctx)
 		}
-	case is.Removed && !is.Replaced && w.dirExists():
+	case files.Removed && !files.Replaced && w.dirExists():
 		w.c.Notef("The record in %s is gone: somebody removed it, as git clean -x and rsync --delete do. "+
 			"It is written there again.", dir)
 		w.restoreRecord(ctx)
-	case !said:
+	case !reported:
 		w.handleError(w.missingRecordError())
 	}
 }
 
-// catchUp takes in what was saved while the record was away.
+// catchUp handles saves that happened while the record was missing.
 func (w *watcher) catchUp(ctx context.Context) {
 	if !w.folder.CanRetry() {
 		w.replan(ctx, recheck)
@@ -54,14 +53,13 @@ func (w *watcher) catchUp(ctx context.Context) {
 	w.handleSpec(ctx, s, err)
 }
 
-// dirExists reports whether the watched folder is.
+// dirExists reports whether the watched folder exists.
 func (w *watcher) dirExists() bool {
 	info, err := os.Stat(w.dir)
 	return err == nil && info.IsDir()
 }
 
-// missingRecordError is why nothing that is saved can be applied: the record isn't where other commands look for it.
-// nil: it is.
+// missingRecordError returns an error if the record is not where other commands expect it. No save may be applied then.
 func (w *watcher) missingRecordError() error {
 	e := &wire.Error{Code: api.CodeInvalid}
 	switch dir := w.location.RecordDir(); {
@@ -92,7 +90,7 @@ func (w *watcher) missingRecordError() error {
 	return e
 }
 
-// restoreRecord writes the record anew and opens it again.
+// restoreRecord rewrites the record's files and reopens it.
 func (w *watcher) restoreRecord(ctx context.Context) {
 	if renew := w.session.Local.Backend.RestoreFiles; renew != nil {
 		if err := renew(); err != nil {
@@ -109,7 +107,7 @@ func (w *watcher) restoreRecord(ctx context.Context) {
 	w.recordFiles = cluster.Whereabouts{}
 	good := w.folder.Tracker.LastGood
 	if good == nil {
-		return // the next save opens it
+		return // The next save opens it.
 	}
 	if err := w.ensureSession(ctx, good); err != nil {
 		w.handleError(err)
@@ -118,10 +116,11 @@ func (w *watcher) restoreRecord(ctx context.Context) {
 	w.replan(ctx, recheck)
 }
 
-// rewriteIfRemoved makes sure that a record which was open before isn't begun anew, as that of an empty fleet, where it
-// was removed.
-func (w *watcher) rewriteIfRemoved(p connect.Location) error {
-	if w.lastRecord == nil || p.Server != nil || w.lastRecordDir != p.RecordDir() || cluster.Whole(w.lastRecordDir) {
+// rewriteIfRemoved writes the last open record back if its files are gone, so that opening it does not create an empty
+// one.
+func (w *watcher) rewriteIfRemoved(loc connect.Location) error {
+	if w.lastRecord == nil || loc.Server != nil || w.lastRecordDir != loc.RecordDir() ||
+		cluster.Whole(w.lastRecordDir) {
 		return nil
 	}
 	if !w.dirExists() {

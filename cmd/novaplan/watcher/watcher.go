@@ -25,7 +25,7 @@ import (
 	"github.com/novaplan/novaplan/spec/watch"
 )
 
-// Options are the flags of watch.
+// Options are the settings of a watcher. The flags of "novaplan watch" describe them.
 type Options struct {
 	planning.Source
 	AutoApply       string
@@ -36,50 +36,51 @@ type Options struct {
 	ObserveInterval time.Duration
 }
 
-func (f *Options) policy() planner.Policy {
-	p := planner.Policy{Auto: planner.AutoApply(f.AutoApply)}
-	p.Cap.Count, p.Cap.Share = f.MaxChanges, f.MaxPercent/100
+func (o *Options) policy() planner.Policy {
+	p := planner.Policy{Auto: planner.AutoApply(o.AutoApply)}
+	p.Cap.Count, p.Cap.Share = o.MaxChanges, o.MaxPercent/100
 	return p
 }
 
-// watcher keeps a fleet as the spec in a folder says. One goroutine uses it.
+// watcher makes a fleet follow the spec in a folder. Only the goroutine of loop changes it.
 type watcher struct {
 	c           *cli.Context
 	dir         string // absolute
 	opts        *Options
 	folder      *reload.Reader
-	base        context.Context // of what goes on after the first Ctrl-C
+	base        context.Context // outlives the first Ctrl-C
 	openSession func(context.Context, connect.Location) (*connect.Session, error)
 
 	location connect.Location
-	session  *connect.Session // nil: nothing good was there yet, or nobody could be reached
-	// of a part that went ahead: what it changed in the record only, since the last save
+	session  *connect.Session // nil until a valid spec has led to a connection
+	applied  *spec.Spec       // the last spec that the fleet matched, if known
+
+	// recordOnlyChanges identifies the last partial apply since the save, if it changed only the record.
 	recordOnlyChanges string
-	applied           *spec.Spec // that the fleet matched last; nil: not known
 
-	lastRecord    reconcile.Record    // that was open last: what it held, though its files be gone
-	lastRecordDir string              // its folder
-	recordFiles   cluster.Whereabouts // of the record's files, as it was said last
-	recordPoll    *time.Ticker        // at them
+	lastRecord    reconcile.Record    // the last local record, kept in case its files are removed
+	lastRecordDir string              // the folder of lastRecord
+	recordFiles   cluster.Whereabouts // the last reported state of the record's files
+	recordPoll    *time.Ticker        // triggers checkRecordFiles
 
-	active    *activeApply       // what is being carried out; nil: nothing
-	pending   *planning.Proposal // what waits for an answer; nil: nothing
-	pendingID string             // under which it waits in the record; "": it doesn't
-	question  int                // at which an answer to it is typed
-	planCount int                // plans so far
-	// pendingPoll says when to look whether it still does.
-	pendingPoll *time.Ticker
-	incomplete  bool            // something was left undone by an interruption
-	lines       *progress.Lines // what happens to operations
-	drift       driftUpdates    // how the fleet stands
-	reported    driftSummary    // of that
-	answers     *cli.Answers
-	retry       *loop.Backoff
+	active      *activeApply       // the apply in progress, if any
+	pending     *planning.Proposal // the plan that awaits approval, if any
+	pendingID   string             // its ID in the record, if it is stored there
+	question    int                // the number of the question about it
+	planCount   int                // plans so far
+	pendingPoll *time.Ticker       // triggers checkPending
+
+	incomplete bool            // an interruption left work undone
+	lines      *progress.Lines // prints the progress of operations
+	drift      driftUpdates    // findings of the drift controller
+	reported   driftSummary    // the drift that was printed last
+	answers    *cli.Answers
+	retry      *loop.Backoff
 }
 
 func newWatcher(c *cli.Context, dir string, opts *Options) *watcher {
 	if abs, err := filepath.Abs(dir); err == nil {
-		dir = abs // the folder of that name, though ours be moved away
+		dir = abs // Keep watching this path even if the working directory is moved.
 	}
 	own := *c
 	own.Err = &timestampWriter{w: c.Err}
@@ -97,32 +98,32 @@ func newWatcher(c *cli.Context, dir string, opts *Options) *watcher {
 			return opts.EvaluateInChild(ctx, &own, dir)
 		},
 		Logf:   own.Notef,
-		Report: func(doc *specdir.Result) { doc.Print(own.Err) },
+		Report: func(result *specdir.Result) { result.Print(own.Err) },
 	}
-	w.openSession = func(ctx context.Context, p connect.Location) (*connect.Session, error) {
-		return connect.OpenWriter(ctx, p, cluster.Options{Fleet: p.Fleet},
+	w.openSession = func(ctx context.Context, loc connect.Location) (*connect.Session, error) {
+		return connect.OpenWriter(ctx, loc, cluster.Options{Fleet: loc.Fleet},
 			reconcile.Options{Parallelism: opts.Parallelism}, w.enableDriftControl)
 	}
 	return w
 }
 
-// run watches until it is interrupted.
+// Run watches dir until the process is interrupted.
 func Run(ctx context.Context, c *cli.Context, dir string, opts *Options) error {
 	w := newWatcher(c, dir, opts)
-	signals, unwatched := cli.NotifyInterrupts()
-	defer unwatched()
-	ctx, still := cli.WithHangup(ctx)
-	defer still()
+	signals, stopSignals := cli.NotifyInterrupts()
+	defer stopSignals()
+	ctx, stopHangup := cli.WithHangup(ctx)
+	defer stopHangup()
 	base, leave := context.WithCancel(context.WithoutCancel(ctx))
 	defer leave()
 	w.base = base
 	defer w.close()
-	go func() { _ = w.folder.Watcher.Run(base) }() // a file system that hangs must not hold us up
+	go func() { _ = w.folder.Watcher.Run(base) }() // Do not wait for it: the file system may hang.
 	w.c.Notef("Watching %s. Ctrl-C ends it.", w.dir)
 	return w.loop(ctx, w.folder.Watcher.Folders(), signals, leave)
 }
 
-// loop takes in what happens, one thing after the other. The first signal ends ctx, too.
+// loop handles events one at a time. The first signal also cancels ctx.
 func (w *watcher) loop(
 	ctx context.Context, folders <-chan watch.Folder, signals <-chan os.Signal, leave func(),
 ) error {
@@ -168,7 +169,7 @@ func (w *watcher) loop(
 	}
 }
 
-// exitStatus is how watching ends: cleanly, when nothing was cut off.
+// exitStatus returns nil unless the interruption left work incomplete.
 func (w *watcher) exitStatus() error {
 	if w.active != nil || w.incomplete {
 		return cli.ExitCode(cli.ExitInterrupted)
@@ -189,22 +190,22 @@ func (w *watcher) closeSession() {
 		if w.session.Local != nil {
 			w.lastRecord, w.lastRecordDir = w.session.Local.Record, w.location.RecordDir()
 		}
-		_ = w.session.Close() // what was acknowledged is on disk
+		_ = w.session.Close() // Acknowledged writes are on disk already.
 		w.session = nil
 	}
 }
 
-// timestampWriter writes the time before each message. Nothing ends because nobody can read it: of a closed terminal,
-// for one.
+// timestampWriter prefixes each message with the time. It ignores write errors, so that a closed terminal does not stop
+// the watcher.
 type timestampWriter struct {
 	mu sync.Mutex
 	w  io.Writer
 }
 
-func (s *timestampWriter) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (t *timestampWriter) Write(p []byte) (int, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	text := bytes.TrimLeft(p, "\n")
-	_, _ = fmt.Fprintf(s.w, "%s%s %s", p[:len(p)-len(text)], time.Now().Format("15:04:05"), text)
+	_, _ = fmt.Fprintf(t.w, "%s%s %s", p[:len(p)-len(text)], time.Now().Format("15:04:05"), text)
 	return len(p), nil
 }

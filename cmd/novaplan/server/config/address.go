@@ -9,35 +9,35 @@ import (
 	"strings"
 )
 
-// listenProblem says why a server can't listen on HOST:PORT; "" when it might. An empty host is everywhere, port 0 any
-// free one.
+// listenProblem returns why HOST:PORT is invalid for listening, or "". An empty host means all interfaces, and port 0
+// any free port.
 func listenProblem(address string) string {
-	host, port, why := splitAddress(address)
-	if why == "" {
-		why = portProblem(port, 0)
+	host, port, reason := splitAddress(address)
+	if reason == "" {
+		reason = portProblem(port, 0)
 	}
-	if why == "" && host != "" {
-		why = hostProblem(host)
+	if reason == "" && host != "" {
+		reason = hostProblem(host)
 	}
-	return why
+	return reason
 }
 
-// dialProblem says why nobody can call HOST:PORT; "" when somebody might.
+// dialProblem returns why HOST:PORT is invalid as a destination, or "".
 func dialProblem(address string) string {
-	host, port, why := splitAddress(address)
-	if why == "" {
-		why = portProblem(port, 1)
+	host, port, reason := splitAddress(address)
+	if reason == "" {
+		reason = portProblem(port, 1)
 	}
-	if ip, err := netip.ParseAddr(host); why == "" && err == nil && (ip.IsUnspecified() || ip.IsMulticast()) {
+	if ip, err := netip.ParseAddr(host); reason == "" && err == nil && (ip.IsUnspecified() || ip.IsMulticast()) {
 		return host + " isn't the address of one server"
 	}
-	if why == "" {
-		why = hostProblem(host)
+	if reason == "" {
+		reason = hostProblem(host)
 	}
-	return why
+	return reason
 }
 
-func splitAddress(address string) (host, port, why string) {
+func splitAddress(address string) (host, port, reason string) {
 	if scheme, _, ok := strings.Cut(address, "://"); ok {
 		return "", "", fmt.Sprintf("it begins with %s://, which an address here doesn't", scheme)
 	}
@@ -47,7 +47,7 @@ func splitAddress(address string) (host, port, why string) {
 	}
 	if colon := strings.LastIndexByte(address, ':'); strings.Count(address, ":") > 1 && address[0] != '[' {
 		before, beforeErr := netip.ParseAddr(address[:colon])
-		// The end of fd00::1:8440 can be read as either; here a port is wanted, and servers have none below 1024.
+		// The end of fd00::1:8440 is ambiguous. Take it for a port unless it is below 1024, which servers do not use.
 		if n, err := strconv.Atoi(address[colon+1:]); beforeErr == nil && err == nil && n >= 1024 {
 			return "", "", fmt.Sprintf("an IPv6 address stands in brackets: [%s]:%d", before, n)
 		}
@@ -73,7 +73,7 @@ var (
 	onlyDigits = regexp.MustCompile(`^[0-9.]+$`)
 )
 
-// hostProblem finds what is neither an address nor a name, such as 10.0.0.256.
+// hostProblem returns why host is neither an IP address nor a name, as with 10.0.0.256, or "".
 func hostProblem(host string) string {
 	if _, err := netip.ParseAddr(host); err == nil {
 		return ""

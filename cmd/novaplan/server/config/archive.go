@@ -24,7 +24,7 @@ func archiveAttributes() []attribute {
 	}
 }
 
-// setCount is a whole number of at least so much.
+// setCount returns a setter for a whole number with a lower bound.
 func setCount(least int64, field func(*Config) *int) func(*reader, cty.Value) error {
 	const most = 100_000
 	return func(r *reader, v cty.Value) error {
@@ -46,7 +46,8 @@ func (r *reader) readArchive(block *hcl.Block) {
 	}
 }
 
-// CheckArchiveDir is for server -check only. A server that starts doesn't wait for a mount that may hang.
+// CheckArchiveDir checks the archive folder. Only server -check calls it, because a starting server must not wait for a
+// hanging mount.
 func (c *Config) CheckArchiveDir() hcl.Diagnostics {
 	if c.Archive == nil {
 		return nil

@@ -21,13 +21,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
-// checker collects what is wrong with a configuration: every mistake is a diagnostic.
+// checker collects the diagnostics of a configuration.
 type checker struct {
 	*Config
 	diags hcl.Diagnostics
 }
 
-// complete fills in defaults and checks what belongs together.
+// complete fills in defaults and checks the attributes against each other.
 func (c *Config) complete() hcl.Diagnostics {
 	check := &checker{Config: c}
 	check.setDefaults()
@@ -72,7 +72,7 @@ func (c *checker) setDefaults() {
 	if c.ObserveInterval == 0 {
 		c.ObserveInterval = driftcontrol.DefaultInterval
 	}
-	or(&c.DataDir, os.Getenv("STATE_DIRECTORY")) // of systemd
+	or(&c.DataDir, os.Getenv("STATE_DIRECTORY")) // set by systemd
 	or(&c.DataDir, DefaultDataDir)
 	or(&c.SimDir, filepath.Join(c.DataDir, "hosts"))
 	or(&c.SecretsKey, filepath.Join(c.DataDir, "secrets.key"))
@@ -86,26 +86,26 @@ func (c *checker) setDefaults() {
 }
 
 func (c *checker) checkAddresses() {
-	if why := listenProblem(c.Address); why != "" {
+	if reason := listenProblem(c.Address); reason != "" {
 		c.errorf("address", "Not an address", "%q: %s. Want HOST:PORT, such as 10.0.0.1:8440; port 0 is any free one.",
-			c.Address, why)
+			c.Address, reason)
 	} else {
 		c.checkListener()
 	}
 	if c.Advertise != "" {
-		if why := dialProblem(c.Advertise); why != "" {
+		if reason := dialProblem(c.Advertise); reason != "" {
 			c.errorf("advertise", "Not an address", "%q: %s. Want HOST:PORT, as others reach this server.",
-				c.Advertise, why)
+				c.Advertise, reason)
 		}
 	}
 	for _, a := range c.RetryJoin {
-		if why := dialProblem(a); why != "" {
-			c.errorf("retry_join", "Not an address", "%q: %s. Want HOST:PORT of another member.", a, why)
+		if reason := dialProblem(a); reason != "" {
+			c.errorf("retry_join", "Not an address", "%q: %s. Want HOST:PORT of another member.", a, reason)
 		}
 	}
 }
 
-// checkListener checks who reaches the address, which is one.
+// checkListener checks that a well-formed address has TLS unless it is loopback, and that others know where to connect.
 func (c *checker) checkListener() {
 	host, _, _ := net.SplitHostPort(c.Address)
 	ip := net.ParseIP(host)
@@ -125,19 +125,19 @@ func (c *checker) checkListener() {
 	}
 }
 
-// expiryWarning is when people begin to hear of a certificate's end.
+// expiryWarning is how long before a certificate expires the warnings start.
 const expiryWarning = 30 * day
 
 func (c *checker) checkCertificate() {
 	if c.TLS == nil {
 		return
 	}
-	keeper, err := pki.Open(*c.TLS, nil, nil)
+	certs, err := pki.Open(*c.TLS, nil, nil)
 	if err != nil {
 		c.errorf("tls", "The certificate can't be used", "%s.", err)
 		return
 	}
-	id := keeper.Identity()
+	id := certs.Identity()
 	switch {
 	case id.Role != pki.Server:
 		c.errorf("tls", "Not a server's certificate",
@@ -151,13 +151,13 @@ func (c *checker) checkCertificate() {
 			"%s is for %q. Leave the name out here, or make a certificate for %q.", c.TLS.Cert, id.Name, c.Name)
 	}
 	c.Name = id.Name
-	if left := time.Until(keeper.Expires()); left < expiryWarning {
+	if left := time.Until(certs.Expires()); left < expiryWarning {
 		c.warnf("tls", "The certificate ends soon",
 			"%s is good until %s. Renew it with novaplan tls cert create -server %s -force; no restart is needed.",
-			c.TLS.Cert, keeper.Expires().Format(time.DateOnly), id.Name)
+			c.TLS.Cert, certs.Expires().Format(time.DateOnly), id.Name)
 	}
 	host, _, err := net.SplitHostPort(cmp.Or(c.Advertise, c.Address))
-	if err == nil && host != "" && !pki.Covers(keeper.Certificate(), host) {
+	if err == nil && host != "" && !pki.Covers(certs.Certificate(), host) {
 		c.warnf("tls", "Clients can't call the server by its address",
 			"%s isn't in %s. Members don't mind; for people make it again with -ip or -dns %s and -force.",
 			host, c.TLS.Cert, host)
@@ -166,7 +166,7 @@ func (c *checker) checkCertificate() {
 
 var memberName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,62}[A-Za-z0-9])?$`)
 
-// maxMembers is how many members make sense: each write waits for a majority.
+// maxMembers limits the size of a cluster, since each write waits for a majority.
 const maxMembers = 9
 
 func (c *checker) checkMembers() {
@@ -205,12 +205,13 @@ func (c *checker) checkFolders() {
 	}
 }
 
-// CheckKey looks whether secrets can be sealed with the key. A server starts without: guests that are there need none.
+// CheckKey checks that the secrets key is usable, and reports problems with the given severity. A server can start
+// without a key, since existing guests need none.
 func (c *Config) CheckKey(severity hcl.DiagnosticSeverity) hcl.Diagnostics {
 	check := &checker{Config: c}
 	info, err := os.Stat(c.SecretsKey)
 	switch {
-	case c.SecretsKey == "", errors.Is(err, fs.ErrPermission): // who checks may be somebody else than who runs it
+	case c.SecretsKey == "", errors.Is(err, fs.ErrPermission): // The server may run as another user.
 		return nil
 	case err == nil && info.IsDir():
 		check.report(severity, "secrets_key", "Not a key", "%s is a folder. Where a file is missing, "+

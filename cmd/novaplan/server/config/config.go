@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/archive"
 )
 
-// Where a server keeps things when nobody says otherwise.
+// The defaults of a server.
 const (
 	DefaultPath    = "/etc/novaplan/server.hcl"
 	DefaultDataDir = "/var/lib/novaplan"
@@ -22,13 +22,13 @@ const (
 	defaultGrace   = 30 * time.Second
 )
 
-// MinObserveInterval keeps hosts from being asked without a pause.
+// MinObserveInterval is the shortest allowed time between two observations of a host.
 const MinObserveInterval = time.Second
 
-// The ways in which /metrics answers.
+// The values of the metrics attribute: who may read /metrics.
 const (
 	MetricsOpen          = "open"
-	MetricsAuthenticated = "authenticated" // who may look at all, with a token or a certificate
+	MetricsAuthenticated = "authenticated" // viewers with a token or a certificate
 	MetricsOff           = "off"
 )
 
@@ -38,9 +38,9 @@ const (
 	InstancesAll       = "all"
 )
 
-// Config is server.hcl, with defaults for what isn't in it.
+// Config is the content of server.hcl, with defaults filled in.
 type Config struct {
-	Name       string // of this member; with TLS the certificate's
+	Name       string // the member's name; with TLS, the one in the certificate
 	Fleet      string
 	Mode       state.Mode
 	DataDir    string
@@ -49,31 +49,31 @@ type Config struct {
 	Expect     int
 	RetryJoin  []string
 	Profile    cluster.Profile
-	TLS        *pki.Files // nil: plain text
-	SecretsKey string     // path; "": DataDir/secrets.key
+	TLS        *pki.Files // nil without TLS
+	SecretsKey string     // the key file; DataDir/secrets.key by default
 	SpecDir    string
-	SimDir     string // of simulated hosts; members on one machine share it
+	SimDir     string // the folder of simulated hosts, which members on one machine share
 	Metrics    string
 	LogLevel   slog.Level
 	LogJSON    bool
 	Grace      time.Duration
-	// RequestMemory is in bytes; 0: as fits the machine.
+	// RequestMemory is in bytes. If it is 0, RequestBudget derives it from the machine.
 	RequestMemory int64
-	// ObserveInterval is the time between two full looks at a host, give or take a tenth.
+	// ObserveInterval is the time between two full observations of a host, with 10% jitter.
 	ObserveInterval time.Duration
-	Settings        *state.Settings   // of a record in which nobody has set any; nil: the defaults
-	Archive         *archive.Schedule // nil: none are scheduled
-	// InstanceMetrics says which instances have series of their own; "" is instancesDiffering.
+	Settings        *state.Settings   // initial settings for a record that has none; nil for the defaults
+	Archive         *archive.Schedule // nil if no archives are scheduled
+	// InstanceMetrics selects the instances with series of their own. Empty means InstancesDiffering.
 	InstanceMetrics string
 
-	ranges map[string]hcl.Range // where fields are set
+	ranges map[string]hcl.Range // the source range of each attribute that is set
 }
 
-// Summary says in a line what the configuration makes of this machine.
+// Summary describes the configuration in one line.
 func (c *Config) Summary() string {
-	how := "plain text, this machine only"
+	security := "plain text, this machine only"
 	if c.TLS != nil {
-		how = "TLS"
+		security = "TLS"
 	}
 	role := fmt.Sprintf("begins with %d members", c.Expect)
 	switch {
@@ -83,7 +83,7 @@ func (c *Config) Summary() string {
 		role = "joins others"
 	}
 	return fmt.Sprintf("server %s of fleet %s, %s (%s), %s, data in %s",
-		c.Name, c.Fleet, c.Address, how, role, c.DataDir)
+		c.Name, c.Fleet, c.Address, security, role, c.DataDir)
 }
 
 // ImageDir returns the folder of the server's image store.

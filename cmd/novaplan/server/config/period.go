@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// Period is the value of a flag that takes a long time: "720h", "30d", or "never", which is 0.
+// Period is a long duration in a setting or flag: "720h", "30d", or "never", which is 0.
 type Period time.Duration
 
 // Set reads a period.
@@ -21,7 +21,7 @@ func (p *Period) Set(text string) error {
 	return nil
 }
 
-// String is how help shows a default.
+// String formats the period as a default value in the help.
 func (p *Period) String() string {
 	if *p == 0 {
 		return "0"

@@ -23,10 +23,11 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// maxFileSize bounds the configuration's file.
+// maxFileSize limits the size of server.hcl, in bytes.
 const maxFileSize = 1 << 20
 
-// Read reads server.hcl and finds all that is wrong with it. files are for snippets.
+// Read reads server.hcl and returns all its diagnostics, with the files for their snippets. The Config is nil if the
+// file cannot be parsed.
 func Read(path string) (c *Config, files map[string]*hcl.File, diags hcl.Diagnostics) {
 	src, err := textfile.Read(path)
 	if err != nil {
@@ -56,7 +57,7 @@ func Read(path string) (c *Config, files map[string]*hcl.File, diags hcl.Diagnos
 	return r.c, files, r.diags
 }
 
-// lineOf is where a diagnostic is, or 0.
+// lineOf returns the line of a diagnostic, or 0.
 func lineOf(d *hcl.Diagnostic) int {
 	if d.Subject == nil {
 		return 0
@@ -66,12 +67,12 @@ func lineOf(d *hcl.Diagnostic) int {
 
 // reader fills a configuration from HCL.
 type reader struct {
-	dir   string // relative paths begin here
+	dir   string // the base of relative paths
 	c     *Config
 	diags hcl.Diagnostics
 }
 
-// attribute is an attribute and what it does.
+// attribute describes one attribute of server.hcl and how to store its value.
 type attribute struct {
 	name string
 	kind cty.Type
@@ -82,12 +83,12 @@ func setText(field func(*Config) *string) func(*reader, cty.Value) error {
 	return func(r *reader, v cty.Value) error { *field(r.c) = v.AsString(); return nil }
 }
 
-// setPath is a file or folder, relative to the configuration's.
+// setPath returns a setter for a path, which may be relative to the configuration's folder.
 func setPath(field func(*Config) *string) func(*reader, cty.Value) error {
 	return func(r *reader, v cty.Value) error { *field(r.c) = r.resolvePath(v.AsString()); return nil }
 }
 
-// setEnum is a word of a few.
+// setEnum returns a setter that accepts one of the given words.
 func setEnum(field func(*Config) *string, words ...string) func(*reader, cty.Value) error {
 	return func(r *reader, v cty.Value) error {
 		if !slices.Contains(words, v.AsString()) {
@@ -98,7 +99,7 @@ func setEnum(field func(*Config) *string, words ...string) func(*reader, cty.Val
 	}
 }
 
-// setDuration is a duration of at least so much.
+// setDuration returns a setter for a duration with a lower bound.
 func setDuration(
 	least time.Duration, field func(*Config) *time.Duration,
 ) func(*reader, cty.Value) error {
@@ -110,7 +111,7 @@ func setDuration(
 		if d < least {
 			return fmt.Errorf("%q: want %s or more", v.AsString(), least)
 		}
-		*field(r.c) = max(d, time.Nanosecond) // 0 is the default
+		*field(r.c) = max(d, time.Nanosecond) // Zero would select the default.
 		return nil
 	}
 }
@@ -122,7 +123,7 @@ func (r *reader) resolvePath(p string) string {
 	return filepath.Join(r.dir, p)
 }
 
-// serverAttributes are the attributes of server.hcl.
+// serverAttributes returns the top-level attributes of server.hcl.
 func serverAttributes() []attribute {
 	return []attribute{
 		{"name", cty.String, setText(func(c *Config) *string { return &c.Name })},
@@ -278,7 +279,7 @@ func (r *reader) errorf(at hcl.Range, summary, detail string, args ...any) {
 	})
 }
 
-// scope is what expressions can use: the folder of systemd's credentials.
+// scope returns the variables that expressions can use: only the folder of systemd's credentials.
 func (r *reader) scope() *hcl.EvalContext {
 	vars := map[string]cty.Value{}
 	if dir := os.Getenv("CREDENTIALS_DIRECTORY"); dir != "" {

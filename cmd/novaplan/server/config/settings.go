@@ -13,8 +13,7 @@ import (
 
 const day = 24 * time.Hour
 
-// settingsAttributes are the attributes of the block settings: what a record begins with in which nobody has set
-// anything.
+// settingsAttributes returns the attributes of the settings block, which initialize a record that has no settings.
 func settingsAttributes() []attribute {
 	number := func(most int64, field func(*state.Settings) *int) func(*reader, cty.Value) error {
 		return func(r *reader, v cty.Value) error {
@@ -50,7 +49,7 @@ func settingsAttributes() []attribute {
 	}
 }
 
-// completeSettings gives the cap that isn't there its default.
+// completeSettings checks the two change caps, and fills in the default if only one is set.
 func (c *checker) completeSettings() {
 	if c.Settings == nil {
 		return

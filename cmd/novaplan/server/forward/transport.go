@@ -14,21 +14,21 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/loop"
 )
 
-// Waits for a leader. An election takes half a second on a LAN; requests that come in the meantime wait for it
-// instead of failing.
+// How long and how often to check for a leader. An election takes half a second on a LAN; requests wait for it instead
+// of failing.
 const (
 	LeaderWait         = 5 * time.Second
 	LeaderPollInterval = 25 * time.Millisecond
 )
 
-// A request that was sent to a leader that hangs or is cut off may never be answered. It is given up when that hasn't
-// led for the grace: long enough for the last answers of one that hands over.
+// A leader that hangs or is partitioned may never answer. Its requests are abandoned deposedGrace after it has lost
+// leadership, which leaves time for the last answers during a handover.
 const (
 	deposedGrace        = 2 * time.Second
 	deposedPollInterval = 100 * time.Millisecond
 )
 
-// deposedError ends requests to a member that leads no more. They may have been carried out.
+// deposedError ends a request to a former leader. The request may have been carried out.
 type deposedError struct{}
 
 func (deposedError) Error() string { return "the member that was asked leads no more" }
@@ -41,26 +41,27 @@ var (
 	errLeaderMoved       = errors.New("it leads no more, and could not be connected to")
 )
 
-// Protocol is the API as members call each other's, to pass requests on.
+// Protocol names the connections on which members forward API requests.
 const Protocol = "novaplan-api/1"
 
-// Transport passes requests on to whoever leads. A leader that can't be reached has got nothing of a request, so that
-// waits for the next one; once something was sent, nothing is sent twice.
+// Transport is an http.RoundTripper that sends requests to the current leader. If connecting fails, nothing was sent,
+// and the request waits for the next leader. A request is never sent twice.
 type Transport struct {
 	*http.Transport
-	leader func() string // address; "": nobody is known to lead
+	leader func() string // returns the leader's address, or "" if none is known
 
 	mu       sync.Mutex
-	inFlight map[*request]struct{} // requests that may have to be given up
-	watching bool                  // one goroutine looks who leads, for all of them
+	inFlight map[*request]struct{} // requests that may have to be abandoned
+	watching bool                  // watchLeader is running; one goroutine serves all requests
 }
 
-// dialError is a member that couldn't be connected to.
+// dialError means that no connection was made, so a retry is safe.
 type dialError struct{ error }
 
-// Unwrap returns why.
-func (u *dialError) Unwrap() error { return u.error }
+// Unwrap returns the cause.
+func (e *dialError) Unwrap() error { return e.error }
 
+// NewTransport returns a transport that connects with dial to the address that leader returns.
 func NewTransport(
 	dial func(ctx context.Context, address, protocol string) (net.Conn, error), leader func() string,
 ) *Transport {
@@ -75,21 +76,22 @@ func NewTransport(
 	}}
 }
 
-// RoundTrip sends a request to the leader of the moment.
-func (f *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+// RoundTrip sends a request to the current leader.
+func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	until := time.Now().Add(LeaderWait)
 	for {
 		next := r.Clone(r.Context())
 		if r.Body != nil {
-			next.Body = io.NopCloser(r.Body) // a failed attempt would close it
+			next.Body = io.NopCloser(r.Body) // A failed attempt would close the body.
 		}
-		next.URL.Host = f.leader()
+		next.URL.Host = t.leader()
 		if next.URL.Host == "" {
 			next.URL.Host = r.URL.Host
 		}
-		ctx, stop := f.track(r.Context(), next.URL.Host)
-		resp, err := f.Transport.RoundTrip(next.WithContext(ctx))
-		if err == nil && resp.StatusCode != http.StatusSwitchingProtocols { // a console goes on wherever it began
+		ctx, stop := t.track(r.Context(), next.URL.Host)
+		resp, err := t.Transport.RoundTrip(next.WithContext(ctx))
+		// A console stays with the member where it began.
+		if err == nil && resp.StatusCode != http.StatusSwitchingProtocols {
 			resp.Body = &trackedBody{resp.Body, stop}
 			return resp, nil
 		}
@@ -104,93 +106,94 @@ func (f *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// The states of a request to a leader. What was given up before it was connected was sent to nobody.
+// The states of a request. One that is abandoned while dialling was never sent.
 const (
 	dialling int32 = iota
 	connected
 	abandoned
 )
 
-// request is a request to the member at an address.
+// request is a forwarded request in flight.
 type request struct {
 	address   string
 	state     atomic.Int32
-	graceLeft time.Duration // how much longer that member needn't lead; the watcher's own
+	graceLeft time.Duration // the rest of deposedGrace; only watchLeader uses it
 	cancel    context.CancelCauseFunc
 }
 
-// track returns a context that ends when the member at an address hasn't led for a while, or with stop. As long as
-// there is no connection, it ends as soon as another one leads: a machine that lost its power doesn't refuse any.
-func (f *Transport) track(ctx context.Context, address string) (during context.Context, stop func()) {
+// track returns a context that ends with stop, or when the member at address has not led for deposedGrace. Before a
+// connection exists, it ends as soon as another member leads, because a powered-off machine does not refuse
+// connections.
+func (t *Transport) track(ctx context.Context, address string) (during context.Context, stop func()) {
 	during, cancel := context.WithCancelCause(ctx)
 	q := &request{address: address, graceLeft: deposedGrace, cancel: cancel}
 	during = httptrace.WithClientTrace(during, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) {
 		if !q.state.CompareAndSwap(dialling, connected) && q.state.Load() == abandoned {
-			got.Conn.Close() // it is asked elsewhere by now
+			got.Conn.Close() // The request has been retried with another member.
 		}
 	}})
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.inFlight[q] = struct{}{}
-	if !f.watching {
-		f.watching = true
-		go f.watchLeader()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.inFlight[q] = struct{}{}
+	if !t.watching {
+		t.watching = true
+		go t.watchLeader()
 	}
 	return during, func() {
-		f.mu.Lock()
-		delete(f.inFlight, q)
-		f.mu.Unlock()
+		t.mu.Lock()
+		delete(t.inFlight, q)
+		t.mu.Unlock()
 		cancel(nil)
 	}
 }
 
-// watchLeader looks who leads now and then, as long as there are requests, and gives up those to members that don't.
-func (f *Transport) watchLeader() {
+// watchLeader polls the leader while requests are in flight, and abandons those to former leaders.
+func (t *Transport) watchLeader() {
 	for again := true; again; {
-		_ = loop.Sleep(context.Background(), deposedPollInterval) // which never ends early
-		again = f.abandonOverdue(f.leader())
+		_ = loop.Sleep(context.Background(), deposedPollInterval) // This context never ends.
+		again = t.abandonOverdue(t.leader())
 	}
 }
 
-// abandonOverdue gives up the requests to members that lead no more, and reports whether others are left to be watched.
-func (f *Transport) abandonOverdue(leader string) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for q := range f.inFlight {
+// abandonOverdue abandons overdue requests, and reports whether any requests remain.
+func (t *Transport) abandonOverdue(leader string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for q := range t.inFlight {
 		if q.abandonIfOverdue(leader) {
-			delete(f.inFlight, q)
+			delete(t.inFlight, q)
 		}
 	}
-	f.watching = len(f.inFlight) > 0
-	return f.watching
+	t.watching = len(t.inFlight) > 0
+	return t.watching
 }
 
-// abandonIfOverdue gives the request up when its time is over.
-func (q *request) abandonIfOverdue(leader string) bool {
-	if leader == q.address {
-		q.graceLeft = deposedGrace
+// abandonIfOverdue counts down the grace period, and reports whether it has abandoned the request.
+func (r *request) abandonIfOverdue(leader string) bool {
+	if leader == r.address {
+		r.graceLeft = deposedGrace
 		return false
 	}
-	q.graceLeft -= deposedPollInterval
-	switch over := q.graceLeft < 0; {
-	case (over || leader != "") && q.state.CompareAndSwap(dialling, abandoned):
-		q.cancel(&dialError{errLeaderMoved})
+	r.graceLeft -= deposedPollInterval
+	switch over := r.graceLeft < 0; {
+	case (over || leader != "") && r.state.CompareAndSwap(dialling, abandoned):
+		r.cancel(&dialError{errLeaderMoved})
 	case over:
-		q.cancel(errDeposed)
+		r.cancel(errDeposed)
 	default:
 		return false
 	}
 	return true
 }
 
-// trackedBody is the body of an answer, with what lasts as long as that.
+// trackedBody is a response body whose request is tracked until it is closed.
 type trackedBody struct {
 	io.ReadCloser
 	stop func()
 }
 
-// Close ends both.
-func (a *trackedBody) Close() error {
-	defer a.stop()
-	return a.ReadCloser.Close()
+// Close closes the body and stops tracking the request.
+func (b *trackedBody) Close() error {
+	defer b.stop()
+	return b.ReadCloser.Close()
 }

@@ -39,7 +39,7 @@ func gauge(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(prefix+name, help, labels, nil)
 }
 
-// The descriptions of what is looked up; they never change.
+// The metrics that are read on each scrape.
 var (
 	descBuild       = gauge("build_info", "Always 1; what runs here.", "version", "commit", "member")
 	descLeader      = gauge("leader", "Whether this member leads.")
@@ -78,10 +78,10 @@ var (
 		"When this server's certificate ends, as Unix time.")
 )
 
-// Describe is empty: what there is depends on the fleet.
+// Describe sends nothing, because the set of metrics depends on the fleet.
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect looks everything up.
+// Collect reads the current value of every metric.
 func (c *collector) Collect(out chan<- prometheus.Metric) {
 	set := func(d *prometheus.Desc, v float64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
@@ -164,7 +164,7 @@ func (c *collector) collectHostUse(st state.State, set setter) {
 	for _, h := range st.Hosts.All() {
 		name := names[h.Address]
 		if name == "" {
-			continue // it left the spec
+			continue // The host is no longer in the spec.
 		}
 		set(descClaimed, oneIf(h.Claimed), name)
 		set(descFailed, float64(h.FailedBuilds), name)
@@ -208,7 +208,7 @@ func (c *collector) collectOperations(st state.State, set setter) {
 	set(descQueueAge, age)
 }
 
-// collectDrift is what the keeper of a leader has found.
+// collectDrift reports the findings of the leader's drift controller.
 func (c *collector) collectDrift(set setter) {
 	leader := c.Leader()
 	if leader == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The metrics of hosts, pools and instances. Only the leader has them: it alone looks at hosts.
+// The metrics of hosts, pools and instances. Only the leader exports them, because only it observes hosts regularly.
 var (
 	descHostInfo  = gauge("host_info", "Always 1; a host's zone and mode.", "host", "zone", "mode")
 	descReachable = gauge("host_reachable", "Whether a host answered when it was last looked at.", "host")
@@ -41,7 +41,7 @@ var (
 // maxDiffering bounds the instances that are named, so that a large outage doesn't flood Prometheus as well.
 const maxDiffering = 1000
 
-// collectFleet reports hosts and instances as they were last seen. A scrape never asks a host.
+// collectFleet reports hosts and instances from the last observation. A scrape never contacts a host.
 func (c *collector) collectFleet(st state.State, set setter) {
 	leader := c.Leader()
 	if leader == nil {
@@ -74,7 +74,7 @@ func collectHost(h *wire.Host, seen *planner.HostObservation, set setter) {
 	both(descLimit, h.VCPUs.Limit, h.Memory.Limit)
 	both(descPromised, h.VCPUs.Used+h.VCPUs.Foreign, h.Memory.Used+h.Memory.Foreign)
 	if seen == nil {
-		return // a new leader hasn't looked yet, which says nothing against the host
+		return // A new leader has not observed the host yet; that does not make it unreachable.
 	}
 	set(descReachable, oneIf(seen.Reachable), h.Name)
 	if !seen.Reachable {
@@ -91,8 +91,8 @@ func collectHost(h *wire.Host, seen *planner.HostObservation, set setter) {
 	both(descRunning, vcpus, memoryMiB)
 }
 
-// collectPools reports the pools of a host that aren't done yet. A shared pool is reported once and without a host, so
-// that sums are right, and by a host that answers, so that its figures are fresh.
+// collectPools reports the pools of a host that are not in done. A shared pool is reported once and without a host
+// label, so that sums are right, and from a reachable host, so that its figures are fresh.
 func collectPools(h *wire.Host, done map[[2]string]bool, set setter) {
 	for _, p := range h.Pools {
 		labels := [2]string{h.Name, p.Path}

@@ -41,7 +41,7 @@ func collectTokens(st state.State, set setter) {
 		idle := st.IdleSince(t)
 		endless += oneIf(t.Expires.IsZero())
 		unused += oneIf(!idle.IsZero() && now.Sub(idle) >= tokenuse.LongUnused)
-		// The end of a token that was made for a few days surprises nobody.
+		// Short-lived tokens are expected to expire, so they do not count.
 		ending += oneIf(t.Expires.Sub(t.Created) > 2*week && t.Expires.Sub(now) < week && now.Sub(t.Used) < week)
 	}
 	set(descTokens, endless, "endless")

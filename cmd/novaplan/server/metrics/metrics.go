@@ -13,13 +13,14 @@ import (
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
 
-// Registry counts what a server does. What it knows, the record and the cluster, is looked up when somebody
-// asks (server_collect.go).
+// Registry holds a server's metrics. Its methods count events; the state of the record and the cluster is read on each
+// scrape.
 type Registry struct {
-	registry     *prometheus.Registry
-	routes       routes
-	elected      prometheus.Counter
-	failed       prometheus.Counter // apart from ended, whose series begin at 1: an alert would miss the first failure
+	registry *prometheus.Registry
+	routes   routes
+	elected  prometheus.Counter
+	// separate from ended, whose series start at 1, which hides the first failure from alerts
+	failed       prometheus.Counter
 	plans        *prometheus.HistogramVec
 	calls        *prometheus.HistogramVec
 	ended        *prometheus.CounterVec
@@ -30,6 +31,7 @@ type Registry struct {
 
 const prefix = "novaplan_"
 
+// New returns a registry with all metrics of a server.
 func New(sources Sources) (*Registry, error) {
 	known, err := newRoutes(sources.Version)
 	if err != nil {
@@ -75,14 +77,15 @@ func New(sources Sources) (*Registry, error) {
 	return m, nil
 }
 
+// Handler returns the handler of /metrics.
 func (m *Registry) Handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{Registry: m.registry})
 }
 
-// OriginRequest are the plans that callers of the API ask for; the others are the keeper's.
+// OriginRequest labels plans that API callers request. The other origins belong to the drift controller.
 const OriginRequest driftcontrol.Origin = "request"
 
-// Planned notes how long a plan took.
+// Planned records how long a plan took.
 func (m *Registry) Planned(origin driftcontrol.Origin, took time.Duration, err error) {
 	result := "ok"
 	if err != nil {
@@ -94,7 +97,7 @@ func (m *Registry) Planned(origin driftcontrol.Origin, took time.Duration, err e
 // Elected counts that this member has become the leader.
 func (m *Registry) Elected() { m.elected.Inc() }
 
-// OperationEnded notes the end of an operation.
+// OperationEnded counts a finished operation and records its duration.
 func (m *Registry) OperationEnded(op *state.Operation) {
 	m.ended.WithLabelValues(string(op.Action), string(op.Phase)).Inc()
 	if op.Phase == state.Failed {
@@ -105,7 +108,7 @@ func (m *Registry) OperationEnded(op *state.Operation) {
 	}
 }
 
-// HostObserved notes a look at a host.
+// HostObserved records the duration of a host observation.
 func (m *Registry) HostObserved(took time.Duration, reached bool) {
 	result := "ok"
 	if !reached {
@@ -114,10 +117,10 @@ func (m *Registry) HostObserved(took time.Duration, reached bool) {
 	m.observations.WithLabelValues(result).Observe(took.Seconds())
 }
 
-// RepairsApproved notes differences that are mended.
+// RepairsApproved counts differences whose repair was approved.
 func (m *Registry) RepairsApproved(kind drift.Kind, n int) {
 	m.repaired.WithLabelValues(string(kind)).Add(float64(n))
 }
 
-// StatusChanged is for who is asked how the fleet stands: the collector asks the controller.
+// StatusChanged does nothing, because each scrape reads the drift from the controller.
 func (m *Registry) StatusChanged(drift.Standing) {}

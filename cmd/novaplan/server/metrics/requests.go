@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api"
 )
 
-// Instrument times what next answers.
+// Instrument wraps a handler to record the duration and status of its requests.
 func (m *Registry) Instrument(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		begun := time.Now()
@@ -23,7 +23,7 @@ func (m *Registry) Instrument(next http.Handler) http.Handler {
 	})
 }
 
-// routes are the routes that there are: what callers make up doesn't become a series of its own, whatever the answer.
+// routes maps requests to a fixed set of labels, so that arbitrary paths cannot create new series.
 type routes struct{ mux *http.ServeMux }
 
 // newRoutes returns the routes of the API, which its document lists, and of the server itself.
@@ -50,7 +50,7 @@ func newRoutes(version string) (routes, error) {
 	return routes{mux}, nil
 }
 
-// match names the route of a request; "other" when there is none.
+// match returns the route of a request, or "other".
 func (rs routes) match(r *http.Request) string {
 	if _, pattern := rs.mux.Handler(r); pattern != "" {
 		return pattern
@@ -58,13 +58,13 @@ func (rs routes) match(r *http.Request) string {
 	return "other"
 }
 
-// statusWriter notes the status of an answer.
+// statusWriter remembers the status code of a response.
 type statusWriter struct {
 	http.ResponseWriter
 	status int
 }
 
-// WriteHeader notes the status.
+// WriteHeader remembers the status and passes it on.
 func (w *statusWriter) WriteHeader(status int) {
 	w.status = status
 	w.ResponseWriter.WriteHeader(status)

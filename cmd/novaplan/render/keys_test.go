@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-func TestWhich(t *testing.T) {
+func TestKeyRanges(t *testing.T) {
 	rows := func(addresses ...string) []*wire.Change {
 		var out []*wire.Change
 		for _, a := range addresses {

@@ -8,73 +8,73 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// fleet answers questions about the hosts of a plan.
-type fleet struct {
+// hostIndex indexes the hosts of a plan.
+type hostIndex struct {
 	hosts []wire.PlanHost
 	at    map[string]int
 }
 
-func newFleet(hosts []wire.PlanHost) *fleet {
-	f := &fleet{hosts: hosts, at: make(map[string]int, len(hosts))}
+func newHostIndex(hosts []wire.PlanHost) *hostIndex {
+	f := &hostIndex{hosts: hosts, at: make(map[string]int, len(hosts))}
 	for i := range hosts {
 		f.at[hosts[i].Address] = i
 	}
 	return f
 }
 
-// name returns what people call a host.
-func (f *fleet) name(address string) string {
-	if i, ok := f.at[address]; ok && f.hosts[i].Name != "" {
-		return f.hosts[i].Name
+// name returns the display name of a host.
+func (x *hostIndex) name(address string) string {
+	if i, ok := x.at[address]; ok && x.hosts[i].Name != "" {
+		return x.hosts[i].Name
 	}
-	if _, key := split(address); key != "" {
-		return bare(key)
+	if _, key := splitAddress(address); key != "" {
+		return displayKey(key)
 	}
 	return strings.TrimPrefix(address, "host.")
 }
 
-// fewRows is how many instances are placed one by one before their hosts are counted instead.
-const fewRows = 4
+// maxListedRows is the number of instances up to which each one's host is listed.
+const maxListedRows = 4
 
-// places says where a group's instances go: "primary on a2, standby on b2", or counted per zone:
-// "az1 19: a1 x4 a2-a6 x3   az2 19: b1 x4 b2-b6 x3".
-func (f *fleet) places(rows []*wire.Change) string {
+// destinations describes the destinations of a group: "primary on a2, standby on b2", or with counts per zone, "az1 19:
+// a1 x4 a2-a6 x3".
+func (x *hostIndex) destinations(rows []*wire.Change) string {
 	if len(rows) == 1 {
-		return "on " + f.name(rows[0].To)
+		return "on " + x.name(rows[0].To)
 	}
-	if len(rows) <= fewRows {
+	if len(rows) <= maxListedRows {
 		parts := make([]string, len(rows))
 		for i, c := range rows {
-			_, key := split(c.Address)
-			parts[i] = bare(key) + " on " + f.name(c.To)
+			_, key := splitAddress(c.Address)
+			parts[i] = displayKey(key) + " on " + x.name(c.To)
 		}
 		return strings.Join(parts, ", ")
 	}
-	counts := make([]int, len(f.hosts))
+	counts := make([]int, len(x.hosts))
 	for _, c := range rows {
-		if i, ok := f.at[c.To]; ok {
+		if i, ok := x.at[c.To]; ok {
 			counts[i]++
 		}
 	}
-	return f.byZone(counts)
+	return x.byZone(counts)
 }
 
 // byZone writes the zones in the order of their first host.
-func (f *fleet) byZone(counts []int) string {
+func (x *hostIndex) byZone(counts []int) string {
 	var order []string
 	members := map[string][]int{}
 	for i, n := range counts {
 		if n == 0 {
 			continue
 		}
-		zone := f.hosts[i].Zone
+		zone := x.hosts[i].Zone
 		if members[zone] == nil {
 			order = append(order, zone)
 		}
 		members[zone] = append(members[zone], i)
 	}
-	if len(order) > fewZones {
-		return fmt.Sprintf("%s, %s", Count(len(order), "zone"), f.each(counts))
+	if len(order) > maxZones {
+		return fmt.Sprintf("%s, %s", Count(len(order), "zone"), x.perHost(counts))
 	}
 	parts := make([]string, len(order))
 	for i, zone := range order {
@@ -82,7 +82,7 @@ func (f *fleet) byZone(counts []int) string {
 		for _, h := range members[zone] {
 			total += counts[h]
 		}
-		parts[i] = f.spread(members[zone], counts)
+		parts[i] = x.hostRanges(members[zone], counts)
 		if zone != "" && len(order) > 1 {
 			parts[i] = fmt.Sprintf("%s %d: %s", zone, total, parts[i])
 		}
@@ -90,11 +90,11 @@ func (f *fleet) byZone(counts []int) string {
 	return strings.Join(parts, "   ")
 }
 
-// fewZones is how many zones are written one by one before only their number is given.
-const fewZones = 4
+// maxZones is how many zones are written one by one before only their number is given.
+const maxZones = 4
 
-// each writes how many hosts take how many: "100 hosts, 6 to 14 each".
-func (f *fleet) each(counts []int) string {
+// perHost summarizes the instances per host: "100 hosts, 6 to 14 each".
+func (x *hostIndex) perHost(counts []int) string {
 	hosts, least, most := 0, 0, 0
 	for _, n := range counts {
 		if n == 0 {
@@ -111,29 +111,29 @@ func (f *fleet) each(counts []int) string {
 	return fmt.Sprintf("%s, %d to %d each", Count(hosts, "host"), least, most)
 }
 
-// fewRuns is how many runs of hosts are named before only their number is given.
-const fewRuns = 8
+// maxRanges is how many runs of hosts are named before only their number is given.
+const maxRanges = 8
 
-// run is neighbouring hosts that take equally many.
-type run struct {
+// hostRange is a range of consecutively numbered hosts that receive equally many instances.
+type hostRange struct {
 	first, last, hosts, each int
 }
 
-func (f *fleet) spread(hosts, counts []int) string {
-	var runs []run
+func (x *hostIndex) hostRanges(hosts, counts []int) string {
+	var runs []hostRange
 	least, most := counts[hosts[0]], counts[hosts[0]]
 	for _, h := range hosts {
 		n := counts[h]
 		least, most = min(least, n), max(most, n)
 		if last := len(runs) - 1; last >= 0 && runs[last].each == n &&
-			follows(f.hosts[runs[last].last].Name, f.hosts[h].Name) {
+			isNextName(x.hosts[runs[last].last].Name, x.hosts[h].Name) {
 			runs[last].last = h
 			runs[last].hosts++
 			continue
 		}
-		runs = append(runs, run{h, h, 1, n})
+		runs = append(runs, hostRange{h, h, 1, n})
 	}
-	if len(runs) > fewRuns {
+	if len(runs) > maxRanges {
 		if least == most {
 			return fmt.Sprintf("%s, %d each", Count(len(hosts), "host"), most)
 		}
@@ -141,9 +141,9 @@ func (f *fleet) spread(hosts, counts []int) string {
 	}
 	parts := make([]string, len(runs))
 	for i, r := range runs {
-		parts[i] = f.hosts[r.first].Name
+		parts[i] = x.hosts[r.first].Name
 		if r.hosts > 1 {
-			parts[i] += "-" + f.hosts[r.last].Name
+			parts[i] += "-" + x.hosts[r.last].Name
 		}
 		if r.each > 1 {
 			parts[i] += " x" + strconv.Itoa(r.each)
@@ -152,14 +152,14 @@ func (f *fleet) spread(hosts, counts []int) string {
 	return strings.Join(parts, " ")
 }
 
-// follows reports whether b is a's name with the next number: a2 after a1.
-func follows(a, b string) bool {
-	prefixA, n, okA := numbered(a)
-	prefixB, m, okB := numbered(b)
+// isNextName reports whether b is a's name with the next number: a2 after a1.
+func isNextName(a, b string) bool {
+	prefixA, n, okA := splitNumber(a)
+	prefixB, m, okB := splitNumber(b)
 	return okA && okB && prefixA == prefixB && m == n+1
 }
 
-func numbered(name string) (prefix string, n int, ok bool) {
+func splitNumber(name string) (prefix string, n int, ok bool) {
 	digits := len(name)
 	for digits > 0 && name[digits-1] >= '0' && name[digits-1] <= '9' {
 		digits--

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-func (t *planText) warnings() {
-	t.messages(t.o.Palette.Warn("Warning:"), t.p.Warnings)
+func (t *planText) writeWarnings() {
+	t.writeMessages(t.o.Palette.Warn("Warning:"), t.p.Warnings)
 	if t.p.ReadOnly != "" {
 		t.line("%s this plan can't be applied from here: %s", t.o.Palette.Warn("Warning:"), t.p.ReadOnly)
 	}
@@ -20,54 +20,54 @@ func (t *planText) warnings() {
 	}
 }
 
-// blocked shows what can't be done: the errors, each with the instances it is about, then instances
-// that nothing has mentioned yet.
-func (t *planText) blocked() {
+// writeErrors writes the plan's errors, followed by the unplaced instances that they do not mention.
+func (t *planText) writeErrors() {
 	if !t.p.Blocked() {
 		return
 	}
 	rest := t.unmentioned()
 	if len(t.p.Errors)+len(rest) == 0 {
-		return // a warning has said it
+		return // A warning has covered it.
 	}
-	t.messages(t.o.Palette.Bad("Error:"), t.p.Errors)
+	t.writeMessages(t.o.Palette.Bad("Error:"), t.p.Errors)
 	if len(rest) > 0 {
 		where := "fits on no host"
 		if len(rest) > 1 {
 			where = "fit on no host"
 		}
 		t.line("%s %s %s", t.o.Palette.Bad("Error:"), Count(len(rest), "instance"), where)
-		t.unplaced(rest)
+		t.writeUnplaced(rest)
 	}
 	t.b.WriteByte('\n')
 }
 
-// messages writes errors or warnings; what is said alike of several elements of a block is said once.
-func (t *planText) messages(word string, all []wire.Message) {
+// writeMessages writes errors or warnings. Equal messages about elements of one block are merged.
+func (t *planText) writeMessages(word string, all []wire.Message) {
 	for i := 0; i < len(all); {
 		n := 1
-		for !t.o.Wide && i+n < len(all) && t.alike(&all[i], &all[i+n]) {
+		for !t.o.Wide && i+n < len(all) && t.canMerge(&all[i], &all[i+n]) {
 			n++
 		}
 		m := all[i]
 		if n > 1 {
-			m.Summary = strings.ReplaceAll(t.anonymous(&m), "\x00", t.several(all[i:i+n]))
+			m.Summary = strings.ReplaceAll(t.summaryTemplate(&m), "\x00", t.mergedSubject(all[i:i+n]))
 		}
-		t.message(word, &m)
+		t.writeMessage(word, &m)
 		i += n
 	}
 }
 
-// alike reports whether two messages differ only in which element of a block they are about.
-func (t *planText) alike(a, b *wire.Message) bool {
-	blockA, keyA := split(a.Address)
-	blockB, keyB := split(b.Address)
+// canMerge reports whether two messages differ only in which element of a block they are about.
+func (t *planText) canMerge(a, b *wire.Message) bool {
+	blockA, keyA := splitAddress(a.Address)
+	blockB, keyB := splitAddress(b.Address)
 	return a.Code == b.Code && a.Source == b.Source && keyA != "" && keyB != "" && blockA == blockB &&
-		t.anonymous(a) == t.anonymous(b) && slices.Equal(a.Detail, b.Detail)
+		t.summaryTemplate(a) == t.summaryTemplate(b) && slices.Equal(a.Detail, b.Detail)
 }
 
-// anonymous is a message's summary with a zero byte for what it is about: an address, or the name that begins it.
-func (t *planText) anonymous(m *wire.Message) string {
+// summaryTemplate returns a message's summary with its subject, an address or a leading host name, replaced by a zero
+// byte.
+func (t *planText) summaryTemplate(m *wire.Message) string {
 	text := strings.ReplaceAll(m.Summary, m.Address, "\x00")
 	if rest, ok := strings.CutPrefix(text, t.fleet.name(m.Address)+" "); ok && kindOf(m.Address) == "host" {
 		return "\x00 " + rest
@@ -75,17 +75,17 @@ func (t *planText) anonymous(m *wire.Message) string {
 	return text
 }
 
-// mostNamed is how many hosts a message names that is about several.
-const mostNamed = 12
+// maxNamedHosts limits the hosts named in a merged message.
+const maxNamedHosts = 12
 
-// several says which elements of a block messages are about: hosts by name, of others how many.
-func (t *planText) several(all []wire.Message) string {
-	block, _ := split(all[0].Address)
+// mergedSubject describes the subjects of merged messages: hosts by name, anything else by count.
+func (t *planText) mergedSubject(all []wire.Message) string {
+	block, _ := splitAddress(all[0].Address)
 	if kindOf(all[0].Address) != "host" {
 		return fmt.Sprintf("%s[*] (%d of them)", block, len(all))
 	}
 	var names []string
-	for i := range all[:min(len(all), mostNamed)] {
+	for i := range all[:min(len(all), maxNamedHosts)] {
 		names = append(names, t.fleet.name(all[i].Address))
 	}
 	if more := len(all) - len(names); more > 0 {
@@ -94,11 +94,11 @@ func (t *planText) several(all []wire.Message) string {
 	return fmt.Sprintf("each of %s[*] (%s)", block, strings.Join(names, ", "))
 }
 
-// message writes one error or warning: the summary, where it comes from, and its lines.
-func (t *planText) message(word string, m *wire.Message) {
+// writeMessage writes one error or warning with its source position and details.
+func (t *planText) writeMessage(word string, m *wire.Message) {
 	summary := m.Summary
 	if m.Source.File != "" && !strings.Contains(summary, m.Source.File) {
-		summary += " " + written(m.Source)
+		summary += " " + sourceText(m.Source)
 	}
 	t.line("%s %s", word, summary)
 	for _, d := range m.Detail {
@@ -106,8 +106,8 @@ func (t *planText) message(word string, m *wire.Message) {
 	}
 }
 
-// written says where something is written: "(fleet.np.hcl:12)", or "(-var drain)" where there are no lines.
-func written(s wire.Source) string {
+// sourceText formats a source position, such as "(fleet.np.hcl:12)" or "(-var drain)".
+func sourceText(s wire.Source) string {
 	if s.Line == 0 {
 		return "(" + s.File + ")"
 	}
@@ -117,9 +117,9 @@ func written(s wire.Source) string {
 func (t *planText) unmentioned() []wire.Unplaced {
 	var out []wire.Unplaced
 	for _, u := range t.p.Unplaced {
-		told := func(m wire.Message) bool { return mentions(&m, u.Address) }
-		if !slices.ContainsFunc(t.p.Errors, told) && !slices.ContainsFunc(t.p.Warnings, func(m wire.Message) bool {
-			return m.Code == "drain-partial" && told(m)
+		mentioned := func(m wire.Message) bool { return mentions(&m, u.Address) }
+		if !slices.ContainsFunc(t.p.Errors, mentioned) && !slices.ContainsFunc(t.p.Warnings, func(m wire.Message) bool {
+			return m.Code == "drain-partial" && mentioned(m)
 		}) {
 			out = append(out, u)
 		}
@@ -128,12 +128,12 @@ func (t *planText) unmentioned() []wire.Unplaced {
 }
 
 func mentions(m *wire.Message, address string) bool {
-	return m.Address == address || names(m.Summary, address) ||
-		slices.ContainsFunc(m.Detail, func(d string) bool { return names(d, address) })
+	return m.Address == address || containsAddress(m.Summary, address) ||
+		slices.ContainsFunc(m.Detail, func(d string) bool { return containsAddress(d, address) })
 }
 
-// names reports whether text has the address, not only a longer one that begins with it.
-func names(text, address string) bool {
+// containsAddress reports whether text contains the address itself, rather than a longer one that starts with it.
+func containsAddress(text, address string) bool {
 	for {
 		_, rest, ok := strings.Cut(text, address)
 		if !ok {
@@ -153,22 +153,22 @@ type unplacedRow struct {
 	n                    int
 }
 
-// mostUnplaced bounds the rows of unplaced instances: a full fleet says so once, not ten thousand times.
-const mostUnplaced = 20
+// maxUnplacedRows limits the rows of unplaced instances, so that a full fleet does not print thousands.
+const maxUnplacedRows = 20
 
-// unplaced lists instances with the filters that removed the hosts.
-func (t *planText) unplaced(all []wire.Unplaced) {
+// writeUnplaced lists instances with the filters that removed the hosts.
+func (t *planText) writeUnplaced(all []wire.Unplaced) {
 	rows := t.unplacedRows(all)
 	hidden := 0
-	if len(rows) > mostUnplaced && !t.o.Wide {
-		for _, r := range rows[mostUnplaced:] {
+	if len(rows) > maxUnplacedRows && !t.o.Wide {
+		for _, r := range rows[maxUnplacedRows:] {
 			hidden += r.n
 		}
-		rows = rows[:mostUnplaced]
+		rows = rows[:maxUnplacedRows]
 	}
 	width := 0
 	for _, r := range rows {
-		if n := utf8.RuneCountInString(r.label); n <= widestLabel {
+		if n := utf8.RuneCountInString(r.label); n <= maxLabelWidth {
 			width = max(width, n)
 		}
 	}
@@ -195,11 +195,11 @@ func (t *planText) unplacedRows(all []wire.Unplaced) []*unplacedRow {
 	at := map[key]*unplacedRow{}
 	for i := range all {
 		u := &all[i]
-		r := &unplacedRow{label: u.Address, text: t.rejected(u), n: 1}
+		r := &unplacedRow{label: u.Address, text: t.rejectionText(u), n: 1}
 		if u.Placement != nil && u.Placement.Nearest != nil {
 			r.nearest = t.fleet.name(u.Placement.Nearest.Host) + ", " + u.Placement.Nearest.Message
 		}
-		block, element := split(u.Address)
+		block, element := splitAddress(u.Address)
 		same := key{block, r.text}
 		if first := at[same]; first != nil && element != "" && !t.o.Wide {
 			first.label = block + "[*]"
@@ -212,8 +212,8 @@ func (t *planText) unplacedRows(all []wire.Unplaced) []*unplacedRow {
 	return rows
 }
 
-// rejected counts per filter: "11 hosts: 9 availability_zone, 1 ram, 1 server_group_anti_affinity".
-func (t *planText) rejected(u *wire.Unplaced) string {
+// rejectionText counts per filter: "11 hosts: 9 availability_zone, 1 ram, 1 server_group_anti_affinity".
+func (t *planText) rejectionText(u *wire.Unplaced) string {
 	if u.Placement == nil || len(u.Placement.Rejections) == 0 {
 		return u.Reason.Message
 	}

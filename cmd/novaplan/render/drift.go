@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// keeping says what isn't as recorded, and what is done about it.
-func keeping(s *wire.Status) string {
+// driftSection lists the drift and the policy for each difference.
+func driftSection(s *wire.Status) string {
 	k := s.Keeping
 	if k == nil {
 		return ""
@@ -31,9 +31,9 @@ func keeping(s *wire.Status) string {
 		b.WriteByte('\n')
 		b.WriteString(t.String())
 	}
-	for _, why := range k.Waits {
-		if why != k.CutOff {
-			fmt.Fprintf(&b, "Not mended by itself: %s.\n", why)
+	for _, reason := range k.Waits {
+		if reason != k.CutOff {
+			fmt.Fprintf(&b, "Not mended by itself: %s.\n", reason)
 		}
 	}
 	return b.String()

@@ -7,12 +7,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// fewNamed is how many elements of a block are named before only their number is given.
-const fewNamed = 8
+// maxNamedKeys is how many elements of a block are named before only their number is given.
+const maxNamedKeys = 8
 
 // fewKeys is like keyRanges, but returns "" for more than maxNamedKeys rows. Only terminations are worth longer lists.
 func fewKeys(rows []*wire.Change) string {
-	if len(rows) > fewNamed {
+	if len(rows) > maxNamedKeys {
 		return ""
 	}
 	return keyRanges(rows)
@@ -27,10 +27,10 @@ func keyRanges(rows []*wire.Change) string {
 	var runs []string
 	for i := 0; i < len(rows); {
 		last := i
-		for last+1 < len(rows) && isNext(rows[last], rows[last+1]) {
+		for last+1 < len(rows) && isNextIndex(rows[last], rows[last+1]) {
 			last++
 		}
-		if last > i+1 { // two are not worth a dash
+		if last > i+1 { // Two keys are not worth a range.
 			runs = append(runs, keyOf(rows[i])+"-"+keyOf(rows[last]))
 			i = last + 1
 			continue
@@ -38,25 +38,25 @@ func keyRanges(rows []*wire.Change) string {
 		runs = append(runs, keyOf(rows[i]))
 		i++
 	}
-	if len(runs) > fewNamed {
+	if len(runs) > maxNamedKeys {
 		return ""
 	}
 	return strings.Join(runs, ", ")
 }
 
 func keyOf(c *wire.Change) string {
-	_, key := split(c.Address)
-	return bare(key)
+	_, key := splitAddress(c.Address)
+	return displayKey(key)
 }
 
-// isNext reports whether b has the number after a's: web[4] after web[3].
-func isNext(a, b *wire.Change) bool {
-	n, okA := number(a)
-	m, okB := number(b)
+// isNextIndex reports whether b has the number after a's: web[4] after web[3].
+func isNextIndex(a, b *wire.Change) bool {
+	n, okA := indexOf(a)
+	m, okB := indexOf(b)
 	return okA && okB && m == n+1
 }
 
-func number(c *wire.Change) (int, bool) {
+func indexOf(c *wire.Change) (int, bool) {
 	n, err := strconv.Atoi(strings.Trim(keyOf(c), "[]"))
 	return n, err == nil && strings.HasPrefix(keyOf(c), "[")
 }
