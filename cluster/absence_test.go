@@ -17,14 +17,14 @@ func TestMemberIsHealthyWhenItHasCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := inMemory(t)
 		g.dir = dir
-		leader := g.begin("a", "b", "c")
+		leader := g.bootstrap("a", "b", "c")
 		absent := g.others(id(leader))[0]
 		g.kill(absent)
 		propose(t, leader, inventory(1))
 		missed := leader.State().Index
 		time.Sleep(time.Minute)
 		back := g.start(absent)
-		g.until("it is healthy", func() bool {
+		g.waitUntil("it is healthy", func() bool {
 			known, err := leader.Members(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -69,10 +69,10 @@ func TestWhoNeverAnsweredIsNamed(t *testing.T) {
 	var log sharedText
 	g.options = func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) }
 	g.expect = 2
-	silent := g.seat("b")
+	silent := g.member("b")
 	silent.port.stop()
 	g.start("a")
-	g.until("the log names b", func() bool {
+	g.waitUntil("the log names b", func() bool {
 		return log.has(`msg="a member doesn't answer" address=` + silent.address)
 	})
 }

@@ -8,68 +8,68 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// answer answers another member.
-func (m *member) answer(q question, _ net.Conn) answer {
+// handleRequest answers a request from another member.
+func (m *member) handleRequest(req request, _ net.Conn) response {
 	if err := m.node.Err(); err != nil {
-		return answer{Refused: err.Error()} // without a status: who is down is nobody's member
+		return response{Refused: err.Error()} // no status, so that a stopped node does not count as a member
 	}
-	var a answer
-	switch q.Kind {
-	case askStatus:
-	case askPromise:
-		a.Refused = m.promise(q.Group)
-	case askJoin:
-		a.Refused, a.Later = m.admit(q.From)
-	case tellTokens:
-		a.Later = m.acceptTokenUse(q.Tokens)
-	case tellRemove:
-		m.removed(q.Group)
+	var resp response
+	switch req.Kind {
+	case kindStatus:
+	case kindPromise:
+		resp.Refused = m.handlePromise(req.Group)
+	case kindJoin:
+		resp.Refused, resp.Later = m.handleJoin(req.From)
+	case kindTokens:
+		resp.Later = m.handleTokenUse(req.Tokens)
+	case kindRemoved:
+		m.handleRemoval(req.Group)
 	default:
-		a.Refused = fmt.Sprintf("a question %q is not known here", q.Kind)
+		resp.Refused = fmt.Sprintf("a question %q is not known here", req.Kind)
 	}
-	a.Status = m.status()
-	return a
+	resp.Status = m.status()
+	return resp
 }
 
-// promise makes this member one of a cluster that is about to begin.
-func (m *member) promise(group string) (refused string) {
+// handlePromise commits this member to a cluster that is about to be bootstrapped.
+func (m *member) handlePromise(group string) (refused string) {
 	if m.node.raft.LastIndex() > 0 && m.group() != group {
 		return fmt.Sprintf("member %q has a record already", m.ID)
 	}
-	if err := m.belong(group); err != nil {
+	if err := m.bindToGroup(group); err != nil {
 		return err.Error()
 	}
 	return ""
 }
 
-// removed takes this member down because an operator said so to the leader.
-func (m *member) removed(group string) {
+// handleRemoval stops this member after an operator has removed it.
+func (m *member) handleRemoval(group string) {
 	if group != m.group() {
 		return
 	}
-	if err := m.note(func(id *identity) { id.Removed = true }); err != nil {
+	if err := m.updateIdentity(func(id *identity) { id.Removed = true }); err != nil {
 		m.log.Warn("note the removal", "error", err)
 	}
-	m.node.stop(removed(m.node.dir))
+	m.node.stop(explainRemoval(m.node.dir))
 }
 
-// admit lets a newcomer in, or says why not: for good, or for now.
-func (m *member) admit(from status) (refused, later string) {
-	m.joining.Lock()
-	defer m.joining.Unlock()
+// handleJoin admits a new member, or returns the reason for a permanent (refused) or temporary (later) rejection.
+func (m *member) handleJoin(from status) (refused, later string) {
+	m.configMu.Lock()
+	defer m.configMu.Unlock()
 	n := m.node
-	ctx, cancel := context.WithTimeout(m.ctx, 3*m.rpc)
+	ctx, cancel := context.WithTimeout(m.ctx, 3*m.rpcTimeout)
 	defer cancel()
 	if err := n.Verify(ctx); err != nil {
 		return "", fmt.Sprintf("%s doesn't lead: %v", m.ID, err)
 	}
-	if err := n.changed(ctx, n.raft.Barrier(0)); err != nil { // a level that was about to be raised is raised now
+	if err := n.awaitContext(ctx, n.raft.Barrier(0)); err != nil { // applies a pending RaiseLevel first
 		return "", fmt.Sprintf("%s isn't ready: %v", m.ID, err)
 	}
-	if refused = m.judge(from); refused != "" {
+	if refused = m.checkNewcomer(from); refused != "" {
 		return refused, ""
 	}
-	switch here, err := m.ask(ctx, from.Address, question{Kind: askStatus}); {
+	switch here, err := m.callPeer(ctx, from.Address, request{Kind: kindStatus}); {
 	case err != nil:
 		return "", fmt.Sprintf("member %q says its address is %s, but %s doesn't reach it there: %v",
 			from.ID, from.Address, m.ID, err)
@@ -77,15 +77,15 @@ func (m *member) admit(from status) (refused, later string) {
 		return "", fmt.Sprintf("member %q says its address is %s, but %s reaches another one there, %q",
 			from.ID, from.Address, m.ID, here.Status.ID)
 	}
-	refused, err := m.place(ctx, from)
+	refused, err := m.addToConfiguration(ctx, from)
 	if err != nil {
 		return "", fmt.Sprintf("%s can't add member %q now: %v", m.ID, from.ID, err)
 	}
 	return refused, ""
 }
 
-// judge decides whether a newcomer may belong to this cluster at all.
-func (m *member) judge(from status) (refused string) {
+// checkNewcomer returns the reason why a member can never join this cluster, or "".
+func (m *member) checkNewcomer(from status) (refused string) {
 	st := m.node.State()
 	switch {
 	case from.ID == "" || from.Address == "" || from.Boot == "":
@@ -101,9 +101,9 @@ func (m *member) judge(from status) (refused string) {
 	return ""
 }
 
-// place puts a newcomer into the configuration, where it begins without a vote. What is there of it from before
-// goes first: a member that lost its log must not vote on the strength of what it once was.
-func (m *member) place(ctx context.Context, from status) (refused string, err error) {
+// addToConfiguration adds a new member to the raft configuration as a non-voter, or updates a known member's address.
+// Stale entries with its id or address are removed first, because a member that lost its log must not keep its vote.
+func (m *member) addToConfiguration(ctx context.Context, from status) (refused string, err error) {
 	n := m.node
 	id, to := raft.ServerID(from.ID), raft.ServerAddress(from.Address)
 	for _, s := range n.servers() {
@@ -111,24 +111,25 @@ func (m *member) place(ctx context.Context, from status) (refused string, err er
 		case s.ID == from.ID && s.Address == from.Address && from.Group == m.group():
 			return "", nil
 		case s.ID == from.ID && s.Address != from.Address:
-			if at, err := m.ask(ctx, s.Address, question{Kind: askStatus}); err == nil && at.Status.ID == from.ID &&
+			if at, err := m.callPeer(ctx, s.Address, request{Kind: kindStatus}); err == nil &&
+				at.Status.ID == from.ID &&
 				at.Status.Boot != from.Boot {
 				return fmt.Sprintf("the member at %s is called %q already", s.Address, from.ID), nil
 			}
 			if from.Begun && s.Voter {
-				return "", n.changed(ctx, n.raft.AddVoter(id, to, 0, m.rpc))
+				return "", n.awaitContext(ctx, n.raft.AddVoter(id, to, 0, m.rpcTimeout))
 			}
 			if from.Begun {
-				return "", n.changed(ctx, n.raft.AddNonvoter(id, to, 0, m.rpc))
+				return "", n.awaitContext(ctx, n.raft.AddNonvoter(id, to, 0, m.rpcTimeout))
 			}
 		case s.ID != from.ID && s.Address != from.Address:
 			continue
 		}
 		m.log.Info("removing what came before", "member", s.ID, "address", s.Address, "newcomer", from.ID)
-		if err := n.changed(ctx, n.raft.RemoveServer(raft.ServerID(s.ID), 0, m.rpc)); err != nil {
+		if err := n.awaitContext(ctx, n.raft.RemoveServer(raft.ServerID(s.ID), 0, m.rpcTimeout)); err != nil {
 			return "", err
 		}
 	}
 	m.log.Info("adding", "member", from.ID, "address", from.Address)
-	return "", n.changed(ctx, n.raft.AddNonvoter(id, to, 0, m.rpc))
+	return "", n.awaitContext(ctx, n.raft.AddNonvoter(id, to, 0, m.rpcTimeout))
 }

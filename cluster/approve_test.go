@@ -45,7 +45,7 @@ func Approve(
 		}
 		chunks = append(chunks, parts...)
 	}
-	commands := missing(p.State(), chunks)
+	commands := putMissingChunks(p.State(), chunks)
 	commands = append(commands, state.Command{Approve: &a})
 	results, err := p.ProposeAll(ctx, commands...)
 	if err != nil {
@@ -54,8 +54,8 @@ func Approve(
 	return results[len(results)-1], nil
 }
 
-// missing puts the chunks that the record doesn't have yet.
-func missing(st state.State, chunks []state.Chunk) []state.Command {
+// putMissingChunks puts the chunks that the record doesn't have yet.
+func putMissingChunks(st state.State, chunks []state.Chunk) []state.Command {
 	var commands []state.Command
 	for _, c := range chunks {
 		if _, ok := st.Chunks.Get(c.Digest); !ok {

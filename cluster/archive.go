@@ -18,8 +18,8 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// An archive is a tar file of three: info.json (SnapshotInfo), state.bin (state.Snapshot) and SHA256SUMS, which
-// sha256sum -c understands. Restored, it is the record as it was, cluster id and epochs included.
+// An archive is a tar file with three entries: info.json (SnapshotInfo), state.bin (state.Snapshot) and SHA256SUMS, in
+// the format of sha256sum. It holds the whole record, including the cluster id and epochs.
 const (
 	archiveInfo  = "info.json"
 	archiveState = "state.bin"
@@ -27,10 +27,10 @@ const (
 	maxInfo      = 64 << 10
 )
 
-// archiveFormat is of the archive, not of the state in it.
+// archiveFormat is the version of the archive's layout. The state in it has its own version.
 const archiveFormat = 1
 
-// SnapshotInfo says what an archive holds.
+// SnapshotInfo describes the content of an archive.
 type SnapshotInfo struct {
 	Format     int        `json:"format"`
 	Created    time.Time  `json:"created"`
@@ -40,21 +40,21 @@ type SnapshotInfo struct {
 	Mode       state.Mode `json:"mode"`
 	Level      uint32     `json:"level"`
 	Index      uint64     `json:"index"` // of the last command in it
-	Term       uint64     `json:"term"`  // and its term: hosts know it as an epoch
+	Term       uint64     `json:"term"`  // of that command; hosts know it as an epoch
 	Revision   uint64     `json:"revision"`
 	Time       time.Time  `json:"time,omitzero"` // replicated time
 	Hosts      int        `json:"hosts"`
 	Instances  int        `json:"instances"`
 	Operations int        `json:"operations"`
-	// Moved: the record went on in this archive, and nowhere else (see Move). Servers that begin with it go on with
-	// what was under way; any other archive is older than the hosts.
+	// Moved is set if Node.Move wrote the archive, so that no newer record exists. Servers that start from it resume
+	// its open operations. Any other archive is assumed to be older than the hosts' contents.
 	Moved  bool   `json:"moved,omitempty"`
 	Bytes  int64  `json:"bytes"`  // of state.bin
 	SHA256 string `json:"sha256"` // of state.bin
 }
 
-// Save writes the record as this member has it to w, as an archive. It works without a leader too; Verify
-// first for one that lacks nothing.
+// Save writes this member's version of the record to w as an archive. It works without a leader; call Verify first to
+// be sure that the archive is up to date.
 func (n *Node) Save(ctx context.Context, w io.Writer) (SnapshotInfo, error) {
 	return n.save(ctx, w, false)
 }
@@ -68,22 +68,25 @@ func (n *Node) save(ctx context.Context, w io.Writer, moved bool) (SnapshotInfo,
 	if n.member != nil {
 		by = n.member.ID
 	}
-	info, err := save(ctx, st, SnapshotInfo{By: by, Created: n.opts.Now(), Moved: moved}, n.dir.path(), w)
+	info, err := writeArchive(ctx, st, SnapshotInfo{By: by, Created: n.opts.Now(), Moved: moved}, n.dir.path(), w)
 	if err != nil {
 		return SnapshotInfo{}, fmt.Errorf("save: %w", err)
 	}
 	return info, nil
 }
 
-// save adds to info what it saves. It goes by way of a file in dir, because tar wants to know the size before.
-func save(ctx context.Context, st state.State, info SnapshotInfo, dir string, w io.Writer) (SnapshotInfo, error) {
-	file, err := spool(dir)
+// writeArchive writes st to w and returns the completed info. It spools the state to a file in dir, because tar needs
+// the size in advance.
+func writeArchive(
+	ctx context.Context, st state.State, info SnapshotInfo, dir string, w io.Writer,
+) (SnapshotInfo, error) {
+	file, err := createSpool(dir)
 	if err != nil {
 		return SnapshotInfo{}, err
 	}
 	defer file.Close()
 	sum := sha256.New()
-	out := &counter{w: io.MultiWriter(file, sum), ctx: ctx}
+	out := &countingWriter{w: io.MultiWriter(file, sum), ctx: ctx}
 	if err := state.Snapshot(st, out); err != nil {
 		return SnapshotInfo{}, err
 	}
@@ -113,8 +116,8 @@ func save(ctx context.Context, st state.State, info SnapshotInfo, dir string, w 
 	return info, err
 }
 
-// spool makes a file that is gone when it is closed.
-func spool(dir string) (*os.File, error) { return platform.CreateSpool(dir, "archive-*.tmp") }
+// createSpool creates a temporary file that is deleted when it is closed.
+func createSpool(dir string) (*os.File, error) { return platform.CreateSpool(dir, "archive-*.tmp") }
 
 func addFile(archive *tar.Writer, name string, at time.Time, size int64, r io.Reader) error {
 	if err := archive.WriteHeader(
@@ -125,15 +128,15 @@ func addFile(archive *tar.Writer, name string, at time.Time, size int64, r io.Re
 	return err
 }
 
-// counter counts what passes, until ctx is done.
-type counter struct {
+// countingWriter counts the bytes written, and fails once ctx is done.
+type countingWriter struct {
 	w   io.Writer
 	n   int64
 	ctx context.Context
 }
 
-// Write passes p on.
-func (c *counter) Write(p []byte) (int, error) {
+// Write implements io.Writer.
+func (c *countingWriter) Write(p []byte) (int, error) {
 	if err := c.ctx.Err(); err != nil {
 		return 0, err
 	}
@@ -142,16 +145,16 @@ func (c *counter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// InspectSnapshot reads an archive to its end, checks it, and says what it holds. Errors: state.ErrCorrupt,
+// InspectSnapshot reads and verifies a whole archive and returns its description. Errors: state.ErrCorrupt,
 // state.ErrNewer.
 func InspectSnapshot(r io.Reader) (SnapshotInfo, error) {
-	info, _, err := unpack(r, io.Discard)
+	info, _, err := readArchive(r, io.Discard)
 	return info, err
 }
 
-// unpack reads an archive, writes its state.bin to w as well, and returns the state. Nothing of it
-// may be used before unpack returned.
-func unpack(r io.Reader, w io.Writer) (info SnapshotInfo, st state.State, err error) {
+// readArchive decodes an archive and copies its state.bin to w. The copy is unverified until readArchive has returned
+// without an error.
+func readArchive(r io.Reader, w io.Writer) (info SnapshotInfo, st state.State, err error) {
 	archive := tar.NewReader(r)
 	sums := map[string]string{}
 	var head, listed []byte
@@ -192,7 +195,7 @@ func unpack(r io.Reader, w io.Writer) (info SnapshotInfo, st state.State, err er
 	return info, st, nil
 }
 
-// readState decodes state.bin, and passes all of it on even where the decoder stops early.
+// readState decodes state.bin and copies all of it to w, even if the decoder stops early.
 func readState(r io.Reader, w io.Writer) (state.State, error) {
 	tee := io.TeeReader(r, w)
 	st, err := state.Restored(bufio.NewReader(tee))

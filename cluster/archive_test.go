@@ -80,7 +80,7 @@ func TestDamagedArchiveIsRefused(t *testing.T) {
 		}
 	}
 	g := onTCP(t)
-	leader := g.begin("a")
+	leader := g.bootstrap("a")
 	bad := bytes.Clone(data)
 	bad[700] ^= 1
 	if err := leader.Restore(t.Context(), bytes.NewReader(bad)); !errors.Is(err, state.ErrCorrupt) {
@@ -118,7 +118,7 @@ func TestRestoreReplacesTheRecord(t *testing.T) {
 	data, info := archiveOf(t, n)
 
 	g := inMemory(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(100))
 	before, lost, err := leader.Leadership(t.Context())
 	if err != nil || before >= info.Term {
@@ -137,15 +137,15 @@ func TestRestoreReplacesTheRecord(t *testing.T) {
 	if next.Term() <= info.Term {
 		t.Errorf("epoch %d after a restore, hosts know %d", next.Term(), info.Term)
 	}
-	if want, err = outdated(want, &replaced); err != nil || state.Digest(next.State()) != state.Digest(want) {
+	if want, err = prepareRestored(want, &replaced); err != nil || state.Digest(next.State()) != state.Digest(want) {
 		t.Errorf("another state than was saved: %v", err)
 	}
 	propose(t, next, inventory(8))
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 	down := g.others(id(next))[0]
 	g.leave(down)
 	g.start(down)
-	g.same(down)
+	g.awaitSameState(down)
 }
 
 func awaitTerm(t testing.TB, n *Node) {
@@ -162,7 +162,7 @@ func TestRestoreMindsTheMode(t *testing.T) {
 	n := open(t, newDir(t), Options{Mode: state.Real})
 	data, _ := archiveOf(t, n)
 	g := onTCP(t) // of mode sim
-	if err := g.begin("a").Restore(t.Context(), bytes.NewReader(data)); !errors.Is(err, ErrMode) {
+	if err := g.bootstrap("a").Restore(t.Context(), bytes.NewReader(data)); !errors.Is(err, ErrMode) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -251,7 +251,7 @@ func TestFolderMovesToServers(t *testing.T) {
 	}
 	g.expect = 3
 	for _, id := range []string{"a", "b", "c"} {
-		g.seat(id)
+		g.member(id)
 	}
 	for _, id := range []string{"c", "b", "a"} {
 		g.start(id)
@@ -266,15 +266,15 @@ func TestFolderMovesToServers(t *testing.T) {
 		t.Errorf("%d of %d hosts are to be looked at, incomplete %t",
 			len(got.Unread()), got.Hosts.Len(), got.Incomplete)
 	}
-	g.until("all vote", func() bool { return voter(leader, "b") && voter(leader, "c") })
+	g.waitUntil("all vote", func() bool { return isVoter(leader, "b") && isVoter(leader, "c") })
 	propose(t, leader, inventory(3))
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 	g.kill("a")
 	if next := g.leader(); next.Term() <= info.Term {
 		t.Errorf("epoch %d", next.Term())
 	}
 	g.start("a") // the archive is still in its settings
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 }
 
 // saveTo saves a node's record to a file and closes the node.

@@ -10,12 +10,12 @@ import (
 	autopilot "github.com/hashicorp/raft-autopilot"
 )
 
-// minQuorum is how many voters are left at least when dead ones are removed by themselves.
+// minQuorum is the number of voters that must remain when dead ones are removed automatically.
 const minQuorum = 3
 
-// pilot runs the autopilot while this member leads: it gives newcomers a vote once they are stable, and
-// removes who has been dead for long when enough others are left.
-func (m *member) pilot() {
+// runAutopilot runs raft's autopilot while this member leads. It promotes new members to voters once they are stable,
+// and removes long-dead members if enough others remain.
+func (m *member) runAutopilot() {
 	for {
 		_, lost, err := m.node.Leadership(m.ctx)
 		if err != nil {
@@ -24,8 +24,8 @@ func (m *member) pilot() {
 		logger := hclog.New(&hclog.LoggerOptions{
 			Name: "raft", Level: hclog.Info, Output: slogWriter{m.log}, DisableTime: true,
 		})
-		a := autopilot.New(m.node.raft, &delegate{member: m, since: time.Now()}, autopilot.WithLogger(logger),
-			autopilot.WithUpdateInterval(2*m.look), autopilot.WithReconcileInterval(m.stable))
+		a := autopilot.New(m.node.raft, &autopilotDelegate{member: m, since: time.Now()}, autopilot.WithLogger(logger),
+			autopilot.WithUpdateInterval(2*m.pollInterval), autopilot.WithReconcileInterval(m.promoteAfter))
 		a.Start(m.ctx)
 		select {
 		case <-lost:
@@ -36,22 +36,22 @@ func (m *member) pilot() {
 	}
 }
 
-// delegate tells the autopilot what it wants to know.
-type delegate struct {
+// autopilotDelegate implements autopilot.ApplicationIntegration.
+type autopilotDelegate struct {
 	*member
-	since time.Time // when this member began to lead: before, nobody is called dead
+	since time.Time // start of this leadership; earlier silence does not count
 }
 
-// AutopilotConfig is the same on every member.
-func (d *delegate) AutopilotConfig() *autopilot.Config {
+// AutopilotConfig returns the configuration, which is the same on every member.
+func (d *autopilotDelegate) AutopilotConfig() *autopilot.Config {
 	return &autopilot.Config{
-		CleanupDeadServers: true, MinQuorum: minQuorum, LastContactThreshold: d.silent,
-		MaxTrailingLogs: trailingLogs, ServerStabilizationTime: d.stable,
+		CleanupDeadServers: true, MinQuorum: minQuorum, LastContactThreshold: d.unhealthyAfter,
+		MaxTrailingLogs: trailingLogs, ServerStabilizationTime: d.promoteAfter,
 	}
 }
 
-// KnownServers are all of the configuration: who doesn't answer is still a member.
-func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
+// KnownServers returns all members of the raft configuration, including unresponsive ones.
+func (d *autopilotDelegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 	known := map[raft.ServerID]*autopilot.Server{}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -63,11 +63,11 @@ func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 		last := d.since
 		if p := d.peers[s.Address]; p != nil {
 			a.Version = p.status.Version
-			if p.at.After(last) {
-				last = p.at
+			if p.lastSeen.After(last) {
+				last = p.lastSeen
 			}
 		}
-		if s.ID != d.ID && time.Since(last) > d.dead {
+		if s.ID != d.ID && time.Since(last) > d.removeAfter {
 			a.NodeStatus = autopilot.NodeFailed
 		}
 		known[a.ID] = a
@@ -75,48 +75,48 @@ func (d *delegate) KnownServers() map[raft.ServerID]*autopilot.Server {
 	return known
 }
 
-// FetchServerStats asks everybody now. Who doesn't answer was last in contact long ago.
-func (d *delegate) FetchServerStats(
+// FetchServerStats queries all members concurrently. One that does not answer gets an unhealthy LastContact.
+func (d *autopilotDelegate) FetchServerStats(
 	ctx context.Context, servers map[raft.ServerID]*autopilot.Server,
 ) map[raft.ServerID]*autopilot.ServerStats {
 	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	stats := map[raft.ServerID]*autopilot.ServerStats{}
 	for id, s := range servers {
-		asking.Go(func() {
-			got, err := d.statusOf(ctx, s)
+		wg.Go(func() {
+			got, err := d.fetchStatus(ctx, s)
 			one := &autopilot.ServerStats{LastContact: got.Contact, LastTerm: got.LastTerm, LastIndex: got.LastIndex}
 			if err != nil || got.ID != string(id) || got.Contact < 0 {
-				one = &autopilot.ServerStats{LastContact: 2 * d.silent}
+				one = &autopilot.ServerStats{LastContact: 2 * d.unhealthyAfter}
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			stats[id] = one
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	return stats
 }
 
-// statusOf is what a member says of itself now.
-func (d *delegate) statusOf(ctx context.Context, s *autopilot.Server) (status, error) {
+// fetchStatus returns a member's current status.
+func (d *autopilotDelegate) fetchStatus(ctx context.Context, s *autopilot.Server) (status, error) {
 	if s.ID == raft.ServerID(d.ID) {
 		return d.status(), nil
 	}
-	a, err := d.ask(ctx, string(s.Address), question{Kind: askStatus})
+	a, err := d.callPeer(ctx, string(s.Address), request{Kind: kindStatus})
 	return a.Status, err
 }
 
-// NotifyState has nobody to tell: Members looks for itself.
-func (d *delegate) NotifyState(*autopilot.State) {}
+// NotifyState does nothing, because Node.Members determines health independently.
+func (d *autopilotDelegate) NotifyState(*autopilot.State) {}
 
-// RemoveFailedServer removes a dead member. It comes back by itself, should it live again.
-func (d *delegate) RemoveFailedServer(s *autopilot.Server) {
-	d.log.Warn("removing a member that has been silent", "member", s.ID, "address", s.Address, "for", d.dead)
+// RemoveFailedServer removes a dead member. The member rejoins automatically if it recovers.
+func (d *autopilotDelegate) RemoveFailedServer(s *autopilot.Server) {
+	d.log.Warn("removing a member that has been silent", "member", s.ID, "address", s.Address, "for", d.removeAfter)
 	d.running.Go(func() {
-		ctx, cancel := context.WithTimeout(d.ctx, d.rpc)
+		ctx, cancel := context.WithTimeout(d.ctx, d.rpcTimeout)
 		defer cancel()
-		if err := d.node.changed(ctx, d.node.raft.RemoveServer(s.ID, 0, d.rpc)); err != nil {
+		if err := d.node.awaitContext(ctx, d.node.raft.RemoveServer(s.ID, 0, d.rpcTimeout)); err != nil {
 			d.log.Warn("remove a dead member", "member", s.ID, "error", err)
 		}
 	})

@@ -7,41 +7,41 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// unknownGoal is more than any record has: a member that was away doesn't know yet what it missed.
-const unknownGoal = math.MaxUint64
+// unknownCatchUpIndex exceeds every log index. It means that a member does not know yet how much it missed.
+const unknownCatchUpIndex = math.MaxUint64
 
-// Behind reports whether this member was away, has a leader again, and lacks what was committed meanwhile: raft waits
-// longer after each failure, and may send it seconds after the first word of the leader. Until then the record may not
-// know who was revoked. A member that hears no leader isn't behind anybody that it knows of; one that has just begun
-// may hear one in a moment.
+// Behind reports whether this member has reconnected to a leader but still lacks entries committed in its absence. Raft
+// backs off after failures, so they may arrive seconds after the first heartbeat, and until then the record may lack
+// revocations. A member without a leader does not count as behind, unless it has just started and may be about to find
+// one.
 func (n *Node) Behind() bool {
 	m := n.member
-	if m == nil || n.raft.State() == raft.Leader || n.State().Index >= m.goal.Load() {
+	if m == nil || n.raft.State() == raft.Leader || n.State().Index >= m.catchUpIndex.Load() {
 		return false
 	}
-	return time.Since(m.began) <= m.silent || m.hearsLeader()
+	return time.Since(m.startedAt) <= m.unhealthyAfter || m.hasLeaderContact()
 }
 
-// hearsLeader tells whether a leader was heard from lately.
-func (m *member) hearsLeader() bool {
+// hasLeaderContact reports whether this member has heard from a leader recently.
+func (m *member) hasLeaderContact() bool {
 	contact := m.node.LastContact()
-	return contact >= 0 && contact <= m.silent
+	return contact >= 0 && contact <= m.unhealthyAfter
 }
 
-// setGoal notes how far the record has to come after an absence: to where the leader's was when that was heard again.
-// looked is when this was done last: a process that was stopped itself, or its machine, may hear the leader before it
-// notices.
-func (m *member) setGoal(looked time.Time) {
+// updateCatchUpIndex sets the index that the record must reach after an absence: the leader's applied index when
+// contact resumed. lastPoll is the time of the previous call. A long gap also counts as an absence, because a suspended
+// process may hear the leader before it notices any silence.
+func (m *member) updateCatchUpIndex(lastPoll time.Time) {
 	_, leader := m.node.Leader()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.peers[leader]
 	switch {
 	case m.node.Term() != 0:
-		m.goal.Store(0) // it knows all there is
-	case !m.hearsLeader() || time.Since(looked) > 2*m.silent:
-		m.goal.Store(unknownGoal)
-	case m.goal.Load() == unknownGoal && m.fresh(p) && p.status.Leads:
-		m.goal.Store(p.status.Applied)
+		m.catchUpIndex.Store(0) // a leader is never behind
+	case !m.hasLeaderContact() || time.Since(lastPoll) > 2*m.unhealthyAfter:
+		m.catchUpIndex.Store(unknownCatchUpIndex)
+	case m.catchUpIndex.Load() == unknownCatchUpIndex && m.isReachable(p) && p.status.Leads:
+		m.catchUpIndex.Store(p.status.Applied)
 	}
 }

@@ -10,13 +10,13 @@ import (
 // As long as it hears no leader it knows of nobody whom it could be behind.
 func TestWhoWasAwayIsBehind(t *testing.T) {
 	for name, away := range map[string]struct {
-		begin func(g *group, id string)
-		end   func(g *group, id string)
+		begin func(g *testCluster, id string)
+		end   func(g *testCluster, id string)
 	}{
-		"ended": {(*group).kill, func(g *group, id string) { g.start(id) }},
+		"ended": {(*testCluster).kill, func(g *testCluster, id string) { g.start(id) }},
 		"cut off": {
-			func(g *group, id string) { g.network.Isolate(g.members[id].address) },
-			func(g *group, _ string) { g.network.Heal() },
+			func(g *testCluster, id string) { g.network.Isolate(g.members[id].address) },
+			func(g *testCluster, _ string) { g.network.Heal() },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -24,9 +24,9 @@ func TestWhoWasAwayIsBehind(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				g := inMemory(t)
 				g.dir = dir
-				leader := g.begin("a", "b", "c")
+				leader := g.bootstrap("a", "b", "c")
 				absent := g.others(id(leader))[0]
-				g.until("all are abreast", func() bool { return !g.node(absent).Behind() && !leader.Behind() })
+				g.waitUntil("all are abreast", func() bool { return !g.node(absent).Behind() && !leader.Behind() })
 				away.begin(g, absent)
 				propose(t, leader, inventory(1))
 				missed := leader.State().Index
@@ -36,7 +36,7 @@ func TestWhoWasAwayIsBehind(t *testing.T) {
 				}
 				away.end(g, absent)
 				back, seen := g.node(absent), false
-				g.until("it is abreast", func() bool {
+				g.waitUntil("it is abreast", func() bool {
 					_, leader := back.Leader()
 					behind, has := back.Behind(), back.State().Index
 					seen = seen || behind
@@ -59,7 +59,7 @@ func TestWhoComesBackAloneIsBehindNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := inMemory(t)
 		g.dir = dir
-		g.begin("a", "b", "c")
+		g.bootstrap("a", "b", "c")
 		for _, id := range g.order {
 			g.kill(id)
 		}
@@ -67,7 +67,7 @@ func TestWhoComesBackAloneIsBehindNobody(t *testing.T) {
 		if !alone.Behind() {
 			t.Error("a member that has just begun can't know yet")
 		}
-		time.Sleep(2 * alone.member.silent)
+		time.Sleep(2 * alone.member.unhealthyAfter)
 		if alone.Behind() {
 			t.Error("it hears nobody, and is called behind")
 		}
@@ -81,13 +81,13 @@ func TestWhoWasStoppedIsBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := inMemory(t)
 		g.dir = dir
-		leader := g.begin("a", "b", "c")
+		leader := g.bootstrap("a", "b", "c")
 		stopped := g.node(g.others(id(leader))[0])
-		g.until("it is abreast", func() bool { return !stopped.Behind() })
-		stopped.member.setGoal(time.Now().Add(-time.Minute))
+		g.waitUntil("it is abreast", func() bool { return !stopped.Behind() })
+		stopped.member.updateCatchUpIndex(time.Now().Add(-time.Minute))
 		if !stopped.Behind() {
 			t.Error("it did nothing for a minute, and isn't called behind")
 		}
-		g.until("it is abreast again", func() bool { return !stopped.Behind() })
+		g.waitUntil("it is abreast again", func() bool { return !stopped.Behind() })
 	})
 }

@@ -7,13 +7,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// When a member writes a snapshot and drops the log before it. The log may grow to the size of the record
-// before that is worth its while: writing 100,000 instances after every 8,192 entries would do little else.
-// Replaying an entry takes some 20 microseconds, so that a restart stays a matter of seconds.
+// Thresholds for writing a snapshot and truncating the log. They scale with the record, because a member that wrote
+// 100,000 instances after every 8,192 entries would do little else. Replaying an entry takes about 20 microseconds, so
+// a restart still takes only seconds.
 const (
-	minLogBytes  = 32 << 20  // below this the log is never too large
-	entriesPer   = 4         // one entry for so many rows of the record, but
-	compactAfter = time.Hour // what is older than this is in a snapshot
+	minLogBytes     = 32 << 20  // below this the log is never too large
+	rowsPerLogEntry = 4         // the log may hold one entry per this many rows of the record
+	compactAfter    = time.Hour // after this time, a single entry is enough
 )
 
 // compactLog writes snapshots when they are due.
@@ -25,9 +25,9 @@ func (m *member) compactLog() {
 			return
 		case <-m.node.down:
 			return
-		case <-time.After(m.compact):
+		case <-time.After(m.compactInterval):
 		}
-		if !m.node.snapshotDue(time.Since(last)) {
+		if !m.node.isSnapshotDue(time.Since(last)) {
 			continue
 		}
 		written := m.node.store.written.Load()
@@ -51,22 +51,22 @@ func (n *Node) scaleThreshold() {
 		case <-time.After(snapshotInterval / 2):
 		}
 		conf := n.raft.ReloadableConfig()
-		conf.SnapshotThreshold = max(snapshotThreshold, n.rows())
+		conf.SnapshotThreshold = max(snapshotThreshold, n.estimateRows())
 		_ = n.raft.ReloadConfig(conf) // any threshold is valid
 	}
 }
 
-// snapshotDue decides by the number of entries since the last snapshot, their size and its age.
-func (n *Node) snapshotDue(age time.Duration) bool {
-	return due(n.entriesSinceSnapshot(), n.store.written.Load(), n.rows(), age)
+// isSnapshotDue decides by the number and size of the entries since the last snapshot, and by that snapshot's age.
+func (n *Node) isSnapshotDue(age time.Duration) bool {
+	return exceedsLogLimits(n.entriesSinceSnapshot(), n.store.written.Load(), n.estimateRows(), age)
 }
 
-// slowToReplay reports whether the log behind the newest snapshot would cost each later command noticeably more than
-// a new snapshot does. An entry takes several times as long as a row, and a revision is decoded as a whole.
-func (n *Node) slowToReplay() bool {
+// isSlowToReplay reports whether replaying the log after the newest snapshot would cost each later command noticeably
+// more than a new snapshot does. An entry takes several times as long as a row, and a revision is decoded as a whole.
+func (n *Node) isSlowToReplay() bool {
 	const few, rowsPerEntry = 256, 32
 	revised := n.State().Revision != n.restoredRevision
-	entries, rows := n.entriesSinceSnapshot(), n.rows()
+	entries, rows := n.entriesSinceSnapshot(), n.estimateRows()
 	return entries > max(few, rows/rowsPerEntry) || entries > 0 && revised && rows > few
 }
 
@@ -75,18 +75,18 @@ func (n *Node) entriesSinceSnapshot() uint64 {
 	return applied - min(n.snapshotIndex(), applied)
 }
 
-// rows is about how many rows a snapshot of the record has.
-func (n *Node) rows() uint64 {
+// estimateRows returns the approximate number of rows in a snapshot of the record.
+func (n *Node) estimateRows() uint64 {
 	st := n.State()
 	return uint64(st.Instances.Len() + st.Operations.Len() + st.Hosts.Len() + st.Chunks.Len() + st.Trash.Len())
 }
 
-func due(entries, bytes, rows uint64, age time.Duration) bool {
-	const rowBytes = 256 // of an instance in a snapshot, about
+func exceedsLogLimits(entries, bytes, rows uint64, age time.Duration) bool {
+	const rowBytes = 256 // approximate size of an instance in a snapshot
 	switch {
 	case entries == 0:
 		return false
-	case entries >= max(snapshotThreshold, rows/entriesPer):
+	case entries >= max(snapshotThreshold, rows/rowsPerLogEntry):
 		return true
 	case bytes >= max(minLogBytes, rows*rowBytes):
 		return true

@@ -7,57 +7,57 @@ import (
 	"path/filepath"
 )
 
-// The errors that callers decide on. state.ErrNewer and state.ErrCorrupt come through as well.
+// Sentinel errors of this package. Its functions also return state.ErrNewer and state.ErrCorrupt.
 var (
-	ErrNoRecord  = errors.New("there is no record")               // the folder is absent, or empty
-	ErrClosed    = errors.New("the record is closed")             // Close was called
-	ErrNotLeader = error(elsewhere{"another member leads", true}) // the outcome of a proposal may be unknown
-	ErrDisk      = errors.New("the disk under the record failed") // nothing acknowledged is lost
-	// with ErrDisk: while logging; alone: nothing was begun
+	ErrNoRecord  = errors.New("there is no record")                     // the folder is absent, or empty
+	ErrClosed    = errors.New("the record is closed")                   // Close was called
+	ErrNotLeader = error(leadershipError{"another member leads", true}) // the outcome of a proposal may be unknown
+	ErrDisk      = errors.New("the disk under the record failed")       // nothing acknowledged is lost
+	// ErrDiskFull comes with ErrDisk if a log write failed, and alone if no write was attempted.
 	ErrDiskFull = errors.New("the disk under the record is full")
 	ErrReadOnly = errors.New("the record's folder is read-only")        // ReadOnly still works
 	ErrMode     = errors.New("the record is of another mode")           // real or sim
-	ErrUnmarked = errors.New("the folder could not be marked as moved") // it goes on: what was saved must not
-	ErrLevel    = error(tooOld{})                                       // upgrade all members first
+	ErrUnmarked = errors.New("the folder could not be marked as moved") // the folder stays in use; delete the archive
+	ErrLevel    = error(levelError{})                                   // upgrade all members first
 	ErrTooLarge = errors.New("the command is too large for the log")    // use chunks
-	// its error also is ErrNotLeader, and says what is missing
-	ErrNoLeader = error(elsewhere{"the cluster has no leader", false})
+	// ErrNoLeader is returned in an error that also matches ErrNotLeader and names the missing members.
+	ErrNoLeader = error(leadershipError{"the cluster has no leader", false})
 	ErrMember   = errors.New("the folder is somebody else's") // embedded, or of another member
 	ErrRemoved  = errors.New("this member was removed from its cluster by an operator")
-	ErrRefused  = errors.New("the cluster does not let this member in") // its error says why
+	ErrRefused  = errors.New("the cluster does not let this member in") // wrapped with the reason
 )
 
-// elsewhere is an error that another member, or a later try, may not run into.
-type elsewhere struct {
-	text  string
-	known bool
+// leadershipError is an error that a retry, later or on another member, may avoid.
+type leadershipError struct {
+	text        string
+	leaderKnown bool
 }
 
-// Error says what it is.
-func (e elsewhere) Error() string { return e.text }
+// Error implements error.
+func (e leadershipError) Error() string { return e.text }
 
-// LeaderKnown reports whether there is another leader to ask; else nobody leads now.
-func (e elsewhere) LeaderKnown() bool { return e.known }
+// LeaderKnown reports whether there is another leader to ask.
+func (e leadershipError) LeaderKnown() bool { return e.leaderKnown }
 
-// tooOld is an error that goes away when all members are of this version.
-type tooOld struct{}
+// levelError is an error that upgrading all members resolves.
+type levelError struct{}
 
-// Error says what it is.
-func (tooOld) Error() string { return "not every member knows what this needs" }
+// Error implements error.
+func (levelError) Error() string { return "not every member knows what this needs" }
 
-// MemberTooOld is how others tell it from their own ones.
-func (tooOld) MemberTooOld() bool { return true }
+// MemberTooOld lets other packages recognize the error without importing this one.
+func (levelError) MemberTooOld() bool { return true }
 
-// leaderless is ErrNoLeader and ErrNotLeader with what is missing.
-type leaderless struct{ missing string }
+// noLeaderError explains why no leader can be elected.
+type noLeaderError struct{ reason string }
 
-// Error says what is missing.
-func (e *leaderless) Error() string { return fmt.Sprintf("%v: %s", ErrNoLeader, e.missing) }
+// Error includes the explanation.
+func (e *noLeaderError) Error() string { return fmt.Sprintf("%v: %s", ErrNoLeader, e.reason) }
 
-// Unwrap lets callers decide on either.
-func (e *leaderless) Unwrap() []error { return []error{ErrNoLeader, ErrNotLeader} }
+// Unwrap makes the error match both ErrNoLeader and ErrNotLeader.
+func (e *noLeaderError) Unwrap() []error { return []error{ErrNoLeader, ErrNotLeader} }
 
-// MovedError says that the record of a folder went on elsewhere.
+// MovedError means that a folder's record was moved to servers.
 type MovedError struct {
 	Dir      string
 	Endpoint string // of the servers that have it
@@ -69,7 +69,7 @@ func (e *MovedError) Error() string {
 		e.Dir, e.Endpoint, e.Endpoint)
 }
 
-// LockedError says who has the record open.
+// LockedError means that another process has the record open.
 type LockedError struct {
 	Dir string
 	PID int // 0 when it could not be read
@@ -83,16 +83,16 @@ func (e *LockedError) Error() string {
 	return fmt.Sprintf("%s is in use by another novaplan, process %d", e.Dir, e.PID)
 }
 
-// removed adds what a person can do.
-func removed(dir folder) error {
+// explainRemoval returns ErrRemoved with instructions for the operator.
+func explainRemoval(dir folder) error {
 	return fmt.Errorf("%s: %w: disable its service; or have it let in again as a new member: move raft, "+
 		"version and %s out of that folder, and start it",
 		dir, ErrRemoved, filepath.Base(dir.identityPath()))
 }
 
-// damaged adds what a person can do. A member's record is its cluster's: the others have it, and an old copy of it or a
-// new one put in its place would be a second one.
-func damaged(dir string, err error) error {
+// explainDamage adds recovery instructions to err. A member must get the record from its cluster, because an old copy
+// or a new record in its folder would compete with the cluster's.
+func explainDamage(dir string, err error) error {
 	if _, absent := os.Stat(folder(dir).identityPath()); absent == nil {
 		return fmt.Errorf("%s: %w; move that folder away and start this member again: "+
 			"the others let it in as a newcomer and send it the record "+

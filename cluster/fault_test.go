@@ -23,22 +23,22 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// faulty fails or delays writes of the log on demand.
-type faulty struct {
+// faultyStorage fails or delays writes of the log on demand.
+type faultyStorage struct {
 	storage
 	err   atomic.Pointer[error]
 	delay atomic.Pointer[chan struct{}] // a write waits for it
 }
 
 // hang holds all writes of commands until the channel that it returns is closed.
-func (f *faulty) hang() chan struct{} {
+func (f *faultyStorage) hang() chan struct{} {
 	until := make(chan struct{})
 	f.delay.Store(&until)
 	return until
 }
 
 // StoreLogs fails, waits or works.
-func (f *faulty) StoreLogs(logs []*raft.Log) error {
+func (f *faultyStorage) StoreLogs(logs []*raft.Log) error {
 	if err := f.err.Load(); err != nil {
 		return *err
 	}
@@ -49,7 +49,7 @@ func (f *faulty) StoreLogs(logs []*raft.Log) error {
 }
 
 // SetUint64 fails as the log does: it is the same disk.
-func (f *faulty) SetUint64(key []byte, v uint64) error {
+func (f *faultyStorage) SetUint64(key []byte, v uint64) error {
 	if err := f.err.Load(); err != nil {
 		return *err
 	}
@@ -58,9 +58,9 @@ func (f *faulty) SetUint64(key []byte, v uint64) error {
 
 func TestDiskFullWhileLogging(t *testing.T) {
 	dir := newDir(t)
-	var disk *faulty
-	n := open(t, dir, Options{wrap: func(s storage) storage {
-		disk = &faulty{storage: s}
+	var disk *faultyStorage
+	n := open(t, dir, Options{wrapStorage: func(s storage) storage {
+		disk = &faultyStorage{storage: s}
 		return disk
 	}})
 	propose(t, n, inventory(1))
@@ -87,13 +87,13 @@ func TestDiskFullWhileLogging(t *testing.T) {
 
 func TestHangingDiskIsReported(t *testing.T) {
 	hung := make(chan error, 1)
-	disk := &faulty{}
+	disk := &faultyStorage{}
 	n := open(t, newDir(t), Options{DiskLimit: 20 * time.Millisecond, Fatal: func(err error) {
 		select {
 		case hung <- err:
 		default:
 		}
-	}, wrap: func(s storage) storage {
+	}, wrapStorage: func(s storage) storage {
 		disk.storage = s
 		return disk
 	}})
@@ -112,8 +112,8 @@ func TestHangingDiskIsReported(t *testing.T) {
 	}
 }
 
-// written makes a record with n inventories in it and closes it.
-func written(t testing.TB, n int) (dir string, st state.State) {
+// writeRecord makes a record with n inventories in it and closes it.
+func writeRecord(t testing.TB, n int) (dir string, st state.State) {
 	t.Helper()
 	dir = newDir(t)
 	node := open(t, dir, Options{Mode: state.Sim})
@@ -142,7 +142,7 @@ func end(data []byte) int { return len(bytes.TrimRight(data, "\x00")) }
 // TestTornOrGarbledTail damages the end of the log at random: either everything acknowledged is there, or
 // Open and ReadOnly say that the record is damaged; nothing is lost silently, and nothing panics.
 func TestTornOrGarbledTail(t *testing.T) {
-	dir, want := written(t, 12)
+	dir, want := writeRecord(t, 12)
 	path := segment(t, dir)
 	whole, err := os.ReadFile(path)
 	if err != nil {
@@ -198,7 +198,7 @@ func TestTornOrGarbledTail(t *testing.T) {
 
 // TestTornWriteIsForgotten is kill -9 in the middle of a write: entries without the end of their batch.
 func TestTornWriteIsForgotten(t *testing.T) {
-	dir, want := written(t, 3)
+	dir, want := writeRecord(t, 3)
 	path := segment(t, dir)
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -225,7 +225,7 @@ func copyOf(t testing.TB, dir string) string {
 }
 
 func TestLogOfANewerNovaplan(t *testing.T) {
-	dir, _ := written(t, 2)
+	dir, _ := writeRecord(t, 2)
 	log, mark, err := openWAL(filepath.Join(dir, "raft", "wal"), nullLogger())
 	if err != nil {
 		t.Fatal(err)
@@ -237,7 +237,7 @@ func TestLogOfANewerNovaplan(t *testing.T) {
 	body := []byte("from the future")
 	data := binary.BigEndian.AppendUint32([]byte{99}, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
 	entry := &raft.Log{Index: last + 1, Term: 9, Type: raft.LogCommand, Data: append(data, body...)}
-	if err := errors.Join(log.StoreLog(entry), mark.set(last+1), log.Close(), mark.Close()); err != nil {
+	if err := errors.Join(log.StoreLog(entry), mark.setAcknowledged(last+1), log.Close(), mark.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Open(t.Context(), dir, Options{}); !errors.Is(err, state.ErrNewer) {
@@ -249,7 +249,7 @@ func TestLogOfANewerNovaplan(t *testing.T) {
 }
 
 func TestFolderOfANewerNovaplan(t *testing.T) {
-	dir, _ := written(t, 1)
+	dir, _ := writeRecord(t, 1)
 	if err := os.WriteFile(filepath.Join(dir, "version"), []byte("2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -274,7 +274,7 @@ func TestAdviceForDamage(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		err := damaged(dir, state.ErrCorrupt)
+		err := explainDamage(dir, state.ErrCorrupt)
 		if !errors.Is(err, state.ErrCorrupt) || !strings.Contains(err.Error(), tc.advice) ||
 			strings.Contains(err.Error(), tc.harmful) {
 			t.Errorf("%s: %v", name, err)
@@ -293,7 +293,9 @@ func TestCompactionBesideWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	fail := func(err error) { t.Error(err) }
-	g := &guarded{storage: log, mark: mark, limit: time.Minute, hung: fail, fail: fail, halted: make(chan struct{})}
+	g := &guardedStorage{
+		storage: log, mark: mark, limit: time.Minute, onHang: fail, onFailure: fail, halted: make(chan struct{}),
+	}
 	defer mark.Close()
 	defer g.Close()
 	const entries = 64
@@ -323,7 +325,7 @@ func TestCompactionBesideWrites(t *testing.T) {
 }
 
 func TestLostLogIsNoticed(t *testing.T) {
-	dir, _ := written(t, 5)
+	dir, _ := writeRecord(t, 5)
 	if err := os.RemoveAll(filepath.Join(dir, "raft", "wal")); err != nil {
 		t.Fatal(err)
 	}
@@ -347,7 +349,7 @@ func TestDamagedIndexOfTheLog(t *testing.T) {
 	}
 	for name, damage := range damages {
 		t.Run(name, func(t *testing.T) {
-			dir, _ := written(t, 5)
+			dir, _ := writeRecord(t, 5)
 			path := filepath.Join(dir, "raft", "wal", "wal-meta.db")
 			data, err := os.ReadFile(path)
 			if err != nil {
@@ -409,7 +411,7 @@ func TestDamagedSnapshot(t *testing.T) {
 
 // TestReadOnlyWritesNothing compares the folder before and after.
 func TestReadOnlyWritesNothing(t *testing.T) {
-	dir, _ := written(t, 3)
+	dir, _ := writeRecord(t, 3)
 	before := listing(t, dir)
 	if _, err := ReadOnly(t.Context(), dir); err != nil {
 		t.Fatal(err)
@@ -453,7 +455,7 @@ func TestReadOnlyFolder(t *testing.T) {
 		asNobody(t)
 		return
 	}
-	dir, want := written(t, 3)
+	dir, want := writeRecord(t, 3)
 	for _, d := range []string{filepath.Join(dir, "raft", "wal"), filepath.Join(dir, "raft"), dir} {
 		if err := os.Chmod(d, 0o500); err != nil {
 			t.Fatal(err)
@@ -492,7 +494,7 @@ func TestWriteErrorsAreTold(t *testing.T) {
 		&fs.PathError{Op: "write", Path: "v", Err: syscall.ENOSPC}:   ErrDiskFull,
 		&fs.PathError{Op: "write", Path: "v", Err: syscall.EDQUOT}:   ErrDiskFull,
 	} {
-		if got := f.writeError(err); !errors.Is(got, want) || !strings.Contains(got.Error(), "/x/.novaplan") {
+		if got := f.explainWriteError(err); !errors.Is(got, want) || !strings.Contains(got.Error(), "/x/.novaplan") {
 			t.Errorf("%v: %v", err, got)
 		}
 	}

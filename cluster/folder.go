@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// layoutVersion is of the folder, not of the log.
+// layoutVersion is the version of the folder's layout. The log has its own version.
 const layoutVersion = 1
 
 const (
@@ -24,25 +24,25 @@ const (
 	lockWait  = 500 * time.Millisecond // a reader holds the lock only while it copies
 )
 
-// folder is the place of an embedded record.
+// folder is the directory in which a node stores the record.
 type folder string
 
 func (f folder) path(parts ...string) string {
 	return filepath.Join(append([]string{string(f)}, parts...)...)
 }
 
-func (f folder) wal() string { return f.path("raft", "wal") }
+func (f folder) walDir() string { return f.path("raft", "wal") }
 
 // Socket returns the path of the socket that the process with the record open serves.
 func Socket(dir string) string { return folder(dir).path("sock") }
 
-// Exists reports whether dir holds a record, without looking into it.
+// Exists reports whether dir holds a record, without verifying it.
 func Exists(dir string) bool {
 	_, err := os.Stat(folder(dir).path("version"))
 	return err == nil
 }
 
-// checkVersion reads the version file: ErrNoRecord, ErrNewer or fine.
+// checkVersion returns ErrNoRecord if the version file is missing, and state.ErrNewer if the layout is too new.
 func (f folder) checkVersion() error {
 	data, err := os.ReadFile(f.path("version"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +53,7 @@ func (f folder) checkVersion() error {
 	}
 	v, err := strconv.Atoi(strings.TrimSpace(string(data)))
 	if err != nil || v < 1 {
-		return damaged(string(f), fmt.Errorf("version file says %.20q: %w", data, state.ErrCorrupt))
+		return explainDamage(string(f), fmt.Errorf("version file says %.20q: %w", data, state.ErrCorrupt))
 	}
 	if v > layoutVersion {
 		return fmt.Errorf("%s has layout %d, this novaplan knows %d: %w", f, v, layoutVersion, state.ErrNewer)
@@ -61,25 +61,24 @@ func (f folder) checkVersion() error {
 	return nil
 }
 
-// create makes the folder and its version file; what is there already stays. The folder is kept out of git:
-// it belongs to this machine.
+// create makes the folder and its version file, keeping existing files. It adds a .gitignore, because the folder
+// belongs to this machine.
 func (f folder) create() error {
-	if err := platform.MkdirPrivate(f.wal()); err != nil {
-		return f.writeError(err)
+	if err := platform.MkdirPrivate(f.walDir()); err != nil {
+		return f.explainWriteError(err)
 	}
 	for name, content := range map[string]string{".gitignore": "*\n", "version": strconv.Itoa(layoutVersion) + "\n"} {
 		if _, err := os.Stat(f.path(name)); err == nil {
 			continue
 		}
 		if err := writeFile(f.path(name), content); err != nil {
-			return f.writeError(err)
+			return f.explainWriteError(err)
 		}
 	}
 	return nil
 }
 
-// writeFile makes a file whole or not at all. Whoever has heard of no error finds it there, also after the power went
-// off.
+// writeFile writes a file atomically. After a nil result, the file survives a power loss.
 func writeFile(path, content string) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err != nil {
@@ -96,8 +95,8 @@ func writeFile(path, content string) error {
 	return platform.SyncDir(filepath.Dir(path))
 }
 
-// writeError tells read-only and full folders from other failures.
-func (f folder) writeError(err error) error {
+// explainWriteError wraps err in ErrReadOnly or ErrDiskFull where one of them applies.
+func (f folder) explainWriteError(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission), platform.IsErrno(err, syscall.EROFS):
 		return fmt.Errorf("%s: %w: planning works, changing anything does not: %v", f, ErrReadOnly, err)
@@ -111,7 +110,7 @@ func (f folder) writeError(err error) error {
 // process when they can't.
 func (f folder) checkSpace() error {
 	const wanted = 3 * segmentSize
-	free, err := f.free()
+	free, err := f.freeSpace()
 	if err != nil {
 		return fmt.Errorf("record: %w", err)
 	}
@@ -121,13 +120,13 @@ func (f folder) checkSpace() error {
 	return nil
 }
 
-// free returns how many bytes may still be written there.
-func (f folder) free() (int64, error) { return platform.FreeSpace(string(f)) }
+// freeSpace returns the bytes available on the folder's file system.
+func (f folder) freeSpace() (int64, error) { return platform.FreeSpace(string(f)) }
 
-// diskError explains a failed log write. A log that could not begin its next segment only says that the
-// last one is sealed, so the space is looked at too.
-func (f folder) diskError(err error) error {
-	free, freeErr := f.free()
+// explainLogError wraps a failed log write in ErrDisk. It checks the free space too, because a log that cannot create
+// its next segment only reports that the last one is sealed.
+func (f folder) explainLogError(err error) error {
+	free, freeErr := f.freeSpace()
 	if platform.IsErrno(err, syscall.ENOSPC) || platform.IsErrno(err, syscall.EDQUOT) ||
 		freeErr == nil && free < segmentSize {
 		return fmt.Errorf("%s: %w: %w: %w; nothing acknowledged is lost: free some space and run the command again",
@@ -136,11 +135,11 @@ func (f folder) diskError(err error) error {
 	return fmt.Errorf("%s: %w: %w; nothing acknowledged is lost", f, ErrDisk, err)
 }
 
-// lock takes the folder for this process alone; the caller closes the file to let go.
+// lock locks the folder exclusively. Closing the returned file releases the lock.
 func (f folder) lock(ctx context.Context) (*os.File, error) {
 	file, err := os.OpenFile(f.path("lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, f.writeError(err)
+		return nil, f.explainWriteError(err)
 	}
 	if err := f.flock(ctx, file, platform.TryLock); err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -150,12 +149,13 @@ func (f folder) lock(ctx context.Context) (*os.File, error) {
 		_, err = file.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	}
 	if err != nil {
-		return nil, errors.Join(f.writeError(err), file.Close())
+		return nil, errors.Join(f.explainWriteError(err), file.Close())
 	}
 	return file, nil
 }
 
-// lockShared keeps writers out while the folder is read. Where there is no lock file, nobody writes.
+// lockShared keeps writers out while the folder is read. It returns nil if there is no accessible lock file, in which
+// case no writer is expected.
 func (f folder) lockShared(ctx context.Context) (*os.File, error) {
 	file, err := os.Open(f.path("lock"))
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
@@ -185,14 +185,14 @@ func (f folder) flock(ctx context.Context, file *os.File, try func(*os.File) err
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-deadline.C:
-			return &LockedError{Dir: string(f), PID: f.holder()}
+			return &LockedError{Dir: string(f), PID: f.lockHolder()}
 		case <-time.After(lockRetry):
 		}
 	}
 }
 
-// holder reads who wrote the lock file.
-func (f folder) holder() int {
+// lockHolder returns the process id in the lock file, or 0.
+func (f folder) lockHolder() int {
 	data, err := os.ReadFile(f.path("lock"))
 	if err != nil {
 		return 0

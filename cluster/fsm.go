@@ -12,11 +12,11 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// record holds the newest State and tells who waits when there is a newer one.
+// record holds the newest State and notifies waiters when it changes.
 type record struct {
 	current atomic.Pointer[state.State]
 	mu      sync.Mutex
-	changed chan struct{} // nil while nobody waits
+	changed chan struct{} // nil while there are no waiters
 }
 
 func newRecord(st state.State) *record {
@@ -28,8 +28,8 @@ func newRecord(st state.State) *record {
 // State returns the newest version of the record.
 func (r *record) State() state.State { return *r.current.Load() }
 
-// Changes returns a channel that is closed when the record is newer than it was during this call. A record
-// that changes often wakes who is waiting once, not with every change: ask again when you are done.
+// Changes returns a channel that is closed at the next change of the record. It fires once, so call Changes again to
+// wait for further changes.
 func (r *record) Changes() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,36 +49,37 @@ func (r *record) publish(st state.State) {
 	}
 }
 
-// machine is raft's view of the record. Once an entry can't be applied it applies no further one.
-type machine struct {
+// fsm is the record as raft's state machine. It halts at the first entry that it cannot apply.
+type fsm struct {
 	*record
 	paced  bool        // snapshots are written at half speed
-	halt   func(error) // called once, with what stopped it
+	halt   func(error) // called once, with the cause
 	halted error
 }
 
 // Apply carries out one committed entry. It returns a state.Result, or the error that halted it.
-func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
+func (m *fsm) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch carries out committed entries and makes the last version known: who watches the record wakes once.
-func (m *machine) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+// ApplyBatch applies committed entries and publishes only the final State, so that waiters wake once.
+func (m *fsm) ApplyBatch(logs []*raft.Log) []any {
+	results := make([]any, len(logs))
 	st, changed := m.State(), false
 	for i, l := range logs {
-		if l.Type != raft.LogCommand || l.Index <= st.Index { // what was committed is in the record from the start
+		// loadRecord has applied the entries known to be committed
+		if l.Type != raft.LogCommand || l.Index <= st.Index {
 			continue
 		}
-		next, answer := m.apply(st, l)
+		next, result := m.apply(st, l)
 		changed = changed || m.halted == nil
-		st, answers[i] = next, answer
+		st, results[i] = next, result
 	}
 	if changed {
 		m.publish(st)
 	}
-	return answers
+	return results
 }
 
-func (m *machine) apply(st state.State, l *raft.Log) (state.State, any) {
+func (m *fsm) apply(st state.State, l *raft.Log) (state.State, any) {
 	if m.halted != nil {
 		return st, m.halted
 	}
@@ -93,16 +94,16 @@ func (m *machine) apply(st state.State, l *raft.Log) (state.State, any) {
 	return next, result
 }
 
-// Snapshot takes the newest version; it is immutable, so writing it out delays nobody.
-func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+// Snapshot captures the newest State. The State is immutable, so writing it out blocks nothing.
+func (m *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if m.halted != nil {
 		return nil, m.halted
 	}
-	return version{State: m.State(), paced: m.paced}, nil
+	return fsmSnapshot{State: m.State(), paced: m.paced}, nil
 }
 
-// Restore begins again from a snapshot.
-func (m *machine) Restore(r io.ReadCloser) error {
+// Restore replaces the record with a snapshot.
+func (m *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	st, err := state.Restored(r)
 	if err != nil {
@@ -112,17 +113,17 @@ func (m *machine) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// version is one State to be written out.
-type version struct {
+// fsmSnapshot is one State as a raft.FSMSnapshot.
+type fsmSnapshot struct {
 	state.State
 	paced bool
 }
 
 // Persist writes the snapshot.
-func (v version) Persist(sink raft.SnapshotSink) error {
+func (v fsmSnapshot) Persist(sink raft.SnapshotSink) error {
 	var w io.Writer = sink
 	if v.paced {
-		w = &pacer{w: sink, since: time.Now()}
+		w = &pacedWriter{w: sink, since: time.Now()}
 	}
 	if err := state.Snapshot(v.State, w); err != nil {
 		return fmt.Errorf("%w (%v)", err, sink.Cancel())
@@ -130,22 +131,22 @@ func (v version) Persist(sink raft.SnapshotSink) error {
 	return sink.Close()
 }
 
-// pacer rests as long as it took to come up with what is written. A large record takes seconds to encode: on
-// a small machine heartbeats need the other half.
-type pacer struct {
+// pacedWriter sleeps after each write for as long as producing the data took. A large record takes seconds to encode,
+// and on a small machine heartbeats need the other half of the CPU time.
+type pacedWriter struct {
 	w     io.Writer
 	since time.Time
 }
 
-const maxRest = 50 * time.Millisecond
+const maxPause = 50 * time.Millisecond
 
-// Write writes p, then rests.
-func (p *pacer) Write(b []byte) (int, error) {
+// Write writes b and then sleeps.
+func (p *pacedWriter) Write(b []byte) (int, error) {
 	n, err := p.w.Write(b)
-	time.Sleep(min(time.Since(p.since), maxRest))
+	time.Sleep(min(time.Since(p.since), maxPause))
 	p.since = time.Now()
 	return n, err
 }
 
-// Release has nothing to let go.
-func (v version) Release() {}
+// Release does nothing.
+func (v fsmSnapshot) Release() {}

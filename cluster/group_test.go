@@ -23,20 +23,20 @@ func (p memoryPort) stop() { _ = p.Close() }
 
 func (p *tcpPort) stop() { p.Close() }
 
-// group is a cluster under test. Its members are called a, b, c, ...
-type group struct {
+// testCluster is a cluster under test. Its members are called a, b, c, ...
+type testCluster struct {
 	t       testing.TB
 	plug    func(address string) port // opens a member's port; "": any address
 	network *clustertest.Network      // nil on TCP
 	options func(*Options)            // changes what members are opened with; may be nil
 	dir     string
 	expect  int
-	members map[string]*seat
+	members map[string]*testMember
 	order   []string
 }
 
-// seat is the place of one member; its node may be down.
-type seat struct {
+// testMember is the place of one member; its node may be down.
+type testMember struct {
 	id      string
 	address string
 	dir     string
@@ -44,20 +44,20 @@ type seat struct {
 	port    port
 }
 
-func newGroup(t testing.TB, plug func(string) port) *group {
-	g := &group{t: t, plug: plug, dir: t.TempDir(), members: map[string]*seat{}}
+func newTestCluster(t testing.TB, plug func(string) port) *testCluster {
+	g := &testCluster{t: t, plug: plug, dir: t.TempDir(), members: map[string]*testMember{}}
 	t.Cleanup(g.close)
 	return g
 }
 
 // onTCP is a group on real connections; inMemory one on a network that can be cut.
-func onTCP(t testing.TB) *group {
-	return newGroup(t, func(address string) port { return listenTCP(t, address) })
+func onTCP(t testing.TB) *testCluster {
+	return newTestCluster(t, func(address string) port { return listenTCP(t, address) })
 }
 
-func inMemory(t testing.TB) *group {
+func inMemory(t testing.TB) *testCluster {
 	network, next := clustertest.New(), 0
-	g := newGroup(t, func(address string) port {
+	g := newTestCluster(t, func(address string) port {
 		if address == "" {
 			next++
 			address = fmt.Sprintf("10.0.0.%d:7300", next)
@@ -68,7 +68,7 @@ func inMemory(t testing.TB) *group {
 	return g
 }
 
-func (g *group) close() {
+func (g *testCluster) close() {
 	for _, s := range g.members {
 		if s.node != nil {
 			if err := s.node.Kill(); err != nil {
@@ -81,12 +81,12 @@ func (g *group) close() {
 	}
 }
 
-// begin starts members that begin a cluster together, and waits until it has a leader and a record everywhere.
-func (g *group) begin(ids ...string) *Node {
+// bootstrap starts members that begin a cluster together, and waits until it has a leader and a record everywhere.
+func (g *testCluster) bootstrap(ids ...string) *Node {
 	g.t.Helper()
 	g.expect = len(ids)
 	for _, id := range ids {
-		g.seat(id)
+		g.member(id)
 	}
 	for _, id := range ids {
 		g.start(id)
@@ -100,9 +100,9 @@ func (g *group) begin(ids ...string) *Node {
 	return leader
 }
 
-// seat reserves a place: an address and a folder.
-func (g *group) seat(id string) *seat {
-	s := &seat{id: id, dir: filepath.Join(g.dir, id)}
+// member reserves a place: an address and a folder.
+func (g *testCluster) member(id string) *testMember {
+	s := &testMember{id: id, dir: filepath.Join(g.dir, id)}
 	s.port = g.plug("")
 	s.address = s.port.Address()
 	g.members[id] = s
@@ -110,14 +110,15 @@ func (g *group) seat(id string) *seat {
 	return s
 }
 
-// quick looks around often, and has a lease that stands a busy machine: in a test nobody may lose it by accident.
-func quick(t *timing) {
+// fastTiming looks around often, and has a lease that stands a busy machine: in a test nobody may lose it by accident.
+func fastTiming(t *timing) {
 	t.heartbeat, t.election, t.lease = 500*time.Millisecond, 500*time.Millisecond, 450*time.Millisecond
-	t.look, t.silent, t.stable, t.compact = 100*time.Millisecond, time.Second, 500*time.Millisecond, time.Second
+	t.pollInterval, t.unhealthyAfter, t.promoteAfter, t.compactInterval = 100*time.Millisecond, time.Second,
+		500*time.Millisecond, time.Second
 }
 
 // start opens a member in its place.
-func (g *group) start(id string) *Node {
+func (g *testCluster) start(id string) *Node {
 	g.t.Helper()
 	n, err := g.open(id)
 	if err != nil {
@@ -126,10 +127,10 @@ func (g *group) start(id string) *Node {
 	return n
 }
 
-func (g *group) open(id string) (*Node, error) {
+func (g *testCluster) open(id string) (*Node, error) {
 	s := g.members[id]
 	if s == nil {
-		s = g.seat(id)
+		s = g.member(id)
 	}
 	if s.port == nil {
 		s.port = g.plug(s.address)
@@ -139,7 +140,7 @@ func (g *group) open(id string) (*Node, error) {
 		join = append(join, g.members[other].address)
 	}
 	opts := Options{Mode: state.Sim, Membership: &Membership{
-		ID: id, Network: s.port, BootstrapExpect: g.expect, RetryJoin: join, Version: "test", tune: quick,
+		ID: id, Network: s.port, BootstrapExpect: g.expect, RetryJoin: join, Version: "test", tune: fastTiming,
 	}}
 	if g.options != nil {
 		g.options(&opts)
@@ -151,10 +152,10 @@ func (g *group) open(id string) (*Node, error) {
 	return n, err
 }
 
-func (g *group) node(id string) *Node { return g.members[id].node }
+func (g *testCluster) node(id string) *Node { return g.members[id].node }
 
 // kill ends a member as kill -9 would.
-func (g *group) kill(id string) {
+func (g *testCluster) kill(id string) {
 	g.t.Helper()
 	s := g.members[id]
 	if err := s.node.Kill(); err != nil {
@@ -165,7 +166,7 @@ func (g *group) kill(id string) {
 }
 
 // leave ends a member in an orderly way.
-func (g *group) leave(id string) {
+func (g *testCluster) leave(id string) {
 	g.t.Helper()
 	s := g.members[id]
 	if err := s.node.Close(); err != nil {
@@ -176,7 +177,7 @@ func (g *group) leave(id string) {
 }
 
 // leader waits until a member leads.
-func (g *group) leader() *Node {
+func (g *testCluster) leader() *Node {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(g.t.Context(), time.Minute)
 	defer cancel()
@@ -197,7 +198,7 @@ func (g *group) leader() *Node {
 	case <-ctx.Done():
 		for _, s := range g.members {
 			if s.node != nil {
-				g.t.Logf("%s: %s, %v", s.id, s.node.member.missing(), s.node.Err())
+				g.t.Logf("%s: %s, %v", s.id, s.node.member.explainNoLeader(), s.node.Err())
 			}
 		}
 		g.t.Fatal("no leader")
@@ -209,7 +210,7 @@ func (g *group) leader() *Node {
 func id(n *Node) string { return n.member.ID }
 
 // others are the ids of all members but some.
-func (g *group) others(but ...string) (ids []string) {
+func (g *testCluster) others(but ...string) (ids []string) {
 	for _, id := range g.order {
 		found := false
 		for _, b := range but {
@@ -222,8 +223,8 @@ func (g *group) others(but ...string) (ids []string) {
 	return ids
 }
 
-// until waits for a condition that nothing announces.
-func (g *group) until(what string, condition func() bool) {
+// waitUntil waits for a condition that nothing announces.
+func (g *testCluster) waitUntil(what string, condition func() bool) {
 	g.t.Helper()
 	deadline := time.NewTimer(time.Minute)
 	defer deadline.Stop()
@@ -235,7 +236,7 @@ func (g *group) until(what string, condition func() bool) {
 		case <-deadline.C:
 			for _, s := range g.members {
 				if s.node != nil {
-					g.t.Logf("%s: %s, %v, %+v", s.id, s.node.member.missing(), s.node.Err(), s.node.servers())
+					g.t.Logf("%s: %s, %v, %+v", s.id, s.node.member.explainNoLeader(), s.node.Err(), s.node.servers())
 				}
 			}
 			g.t.Fatal("never: " + what)
@@ -243,8 +244,8 @@ func (g *group) until(what string, condition func() bool) {
 	}
 }
 
-// same waits until members have applied what a leader has, and compares them byte for byte.
-func (g *group) same(ids ...string) {
+// awaitSameState waits until members have applied what a leader has, and compares them byte for byte.
+func (g *testCluster) awaitSameState(ids ...string) {
 	g.t.Helper()
 	leader := g.leader()
 	want := leader.State()

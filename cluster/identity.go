@@ -10,14 +10,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// identity is what a member remembers of itself beside its log, in the file "member".
+// identity is a member's persistent state outside the log, stored in the file "member".
 type identity struct {
 	ID string `json:"id"`
-	// Group is the cluster that this member belongs to, "" before it has one: a random name of the set of
-	// members, which stays when the record in it is replaced. Once set it never changes: that is what keeps a
-	// member from voting in two clusters, and a wiped one from voting before it was let in anew.
+	// Group is a random name for the cluster that this member belongs to, or "" before it has joined one. It survives a
+	// restore of the record. It never changes once set, which keeps a member from voting in two clusters, and a wiped
+	// member from voting before it is readmitted.
 	Group string `json:"group,omitempty"`
-	// Begun says that there is a log: when it is gone, what this member had promised is gone with it.
+	// Begun is set once there is a log. If the log is missing later, the member's votes and promises are lost too.
 	Begun bool `json:"begun,omitempty"`
 	// Removed says that an operator took this member out of its cluster.
 	Removed bool `json:"removed,omitempty"`
@@ -25,8 +25,8 @@ type identity struct {
 
 func (f folder) identityPath() string { return f.path("member") }
 
-// identity reads who lives in the folder; nil for an embedded record.
-func (f folder) identity() (*identity, error) {
+// readIdentity returns the identity of the folder's member, or nil for an embedded record.
+func (f folder) readIdentity() (*identity, error) {
 	data, err := os.ReadFile(f.identityPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -36,25 +36,26 @@ func (f folder) identity() (*identity, error) {
 	}
 	id := new(identity)
 	if err := json.Unmarshal(data, id); err != nil || id.ID == "" {
-		return nil, damaged(string(f), fmt.Errorf("%s: %w: %v", f.identityPath(), state.ErrCorrupt, err))
+		return nil, explainDamage(string(f), fmt.Errorf("%s: %w: %v", f.identityPath(), state.ErrCorrupt, err))
 	}
 	return id, nil
 }
 
-func (f folder) setIdentity(id identity) error {
+func (f folder) writeIdentity(id identity) error {
 	data, err := json.Marshal(id)
 	if err != nil {
 		return err
 	}
 	if err := writeFile(f.identityPath(), string(data)+"\n"); err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
 	return nil
 }
 
-// settle makes sure that the folder is what it is opened as: an embedded record, or this member's.
-func (f folder) settle(m *Membership) (identity, error) {
-	id, err := f.identity()
+// ensureIdentity checks that the folder belongs to the member m, or is embedded if m is nil. It writes the identity of
+// a new member.
+func (f folder) ensureIdentity(m *Membership) (identity, error) {
+	id, err := f.readIdentity()
 	if err != nil {
 		return identity{}, err
 	}
@@ -63,22 +64,22 @@ func (f folder) settle(m *Membership) (identity, error) {
 		return identity{}, nil
 	case m == nil:
 		return identity{}, fmt.Errorf("%s: %w: it belongs to the server %q", f, ErrMember, id.ID)
-	case id == nil && f.begun():
+	case id == nil && f.hasLog():
 		return identity{}, fmt.Errorf("%s: %w: it holds the embedded record of a folder; "+
 			"save that to an archive and restore it here into an empty folder", f, ErrMember)
 	case id == nil:
 		next := identity{ID: m.ID}
-		return next, f.setIdentity(next)
+		return next, f.writeIdentity(next)
 	case id.ID != m.ID:
 		return identity{}, fmt.Errorf("%s: %w: it belongs to the member %q, not %q", f, ErrMember, id.ID, m.ID)
 	case id.Removed:
-		return identity{}, removed(f)
+		return identity{}, explainRemoval(f)
 	}
 	return *id, nil
 }
 
-// begun reports whether a log was ever begun in the folder.
-func (f folder) begun() bool {
-	entries, err := os.ReadDir(f.wal())
+// hasLog reports whether the folder contains log files.
+func (f folder) hasLog() bool {
+	entries, err := os.ReadDir(f.walDir())
 	return err == nil && len(entries) > 0
 }

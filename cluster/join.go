@@ -13,18 +13,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tend looks at the other members again and again, and finds a place among them.
-func (m *member) tend() {
-	for looked := m.began; ; {
-		m.measure()
-		m.lookAround()
-		m.setGoal(looked)
-		looked = time.Now()
-		wait := m.look
-		if !m.seek() {
+// runMembershipLoop polls the other members and keeps this one in a cluster, until the node stops.
+func (m *member) runMembershipLoop() {
+	for lastPoll := m.startedAt; ; {
+		m.sampleLog()
+		m.pollPeers()
+		m.updateCatchUpIndex(lastPoll)
+		lastPoll = time.Now()
+		wait := m.pollInterval
+		if !m.advanceMembership() {
 			wait /= 4
 		}
-		m.keepNotes()
+		m.saveProgress()
 		select {
 		case <-m.ctx.Done():
 			return
@@ -35,39 +35,40 @@ func (m *member) tend() {
 	}
 }
 
-// keepNotes writes down what a member can't know from its log alone when it comes back.
-func (m *member) keepNotes() {
+// saveProgress stores the facts that a restarted member cannot derive from its log: that it had one, and the commit
+// index.
+func (m *member) saveProgress() {
 	if m.node.raft.LastIndex() == 0 {
 		return
 	}
-	err := m.note(func(id *identity) { id.Begun = true })
+	err := m.updateIdentity(func(id *identity) { id.Begun = true })
 	if index := m.node.State().Index; index > m.committed {
 		m.committed = index
-		err = errors.Join(err, m.node.store.mark.commit(index))
+		err = errors.Join(err, m.node.store.mark.setCommitted(index))
 	}
 	if err != nil {
 		m.log.Warn("keep notes beside the log", "error", err)
 	}
 }
 
-// lookAround asks everybody for their status.
-func (m *member) lookAround() {
+// pollPeers requests the status of every known member and every RetryJoin address.
+func (m *member) pollPeers() {
 	addresses := slices.Clone(m.RetryJoin)
 	for _, s := range m.node.servers() {
 		addresses = append(addresses, s.Address)
 	}
 	slices.Sort(addresses)
 	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool { return a == m.Network.Address() })
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, a := range addresses {
-		asking.Go(func() {
-			ctx, cancel := context.WithTimeout(m.ctx, m.look)
+		wg.Go(func() {
+			ctx, cancel := context.WithTimeout(m.ctx, m.pollInterval)
 			defer cancel()
-			got, err := m.ask(ctx, a, question{Kind: askStatus})
-			m.heard(a, got.Status, err)
+			got, err := m.callPeer(ctx, a, request{Kind: kindStatus})
+			m.updatePeer(a, got.Status, err)
 		})
 	}
-	asking.Wait()
+	wg.Wait()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for a, p := range m.peers {
@@ -75,62 +76,62 @@ func (m *member) lookAround() {
 			delete(m.peers, a)
 			continue
 		}
-		m.noteSilence(a, p)
+		m.logReachability(a, p)
 	}
 }
 
-// noteSilence logs once that a member isn't heard, any more or at all, and once that it is again; mu is held.
-func (m *member) noteSilence(address string, p *peer) {
-	silent := !m.fresh(p)
+// logReachability logs when a peer becomes unreachable or reachable again. The caller holds m.mu.
+func (m *member) logReachability(address string, p *peer) {
+	silent := !m.isReachable(p)
 	switch {
-	case silent == p.silent:
+	case silent == p.loggedSilent:
 		return
 	case !silent:
 		m.log.Info("a member is heard again", "member", p.status.ID, "address", address)
-	case !p.at.IsZero():
+	case !p.lastSeen.IsZero():
 		m.log.Warn("a member is silent", "member", p.status.ID, "address", address, "error", p.err)
-	case time.Since(p.since) > m.silent:
+	case time.Since(p.firstPolled) > m.unhealthyAfter:
 		m.log.Warn("a member doesn't answer", "address", address, "error", p.err)
 	default:
-		return // it may begin in a moment
+		return // the peer may still be starting
 	}
-	p.silent = silent
+	p.loggedSilent = silent
 }
 
-func (m *member) ask(ctx context.Context, address string, q question) (answer, error) {
-	q.Version, q.From = talkVersion, m.status()
-	a, err := m.talker.ask(ctx, address, q)
+func (m *member) callPeer(ctx context.Context, address string, req request) (response, error) {
+	req.Version, req.From = rpcVersion, m.status()
+	a, err := m.rpc.call(ctx, address, req)
 	if err == nil && a.Refused != "" && a.Status.ID == "" {
 		err = fmt.Errorf("member at %s: %s", address, a.Refused)
 	}
 	return a, err
 }
 
-// heard notes an answer.
-func (m *member) heard(address string, st status, err error) {
-	if err == nil && st.Boot == m.boot {
-		return // one of the addresses to ask is this member's own, by another name
+// updatePeer stores the result of a status request.
+func (m *member) updatePeer(address string, st status, err error) {
+	if err == nil && st.Boot == m.bootID {
+		return // the address is an alias of this member
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.peers[address]
 	if p == nil {
-		p = &peer{since: time.Now()}
+		p = &peer{firstPolled: time.Now()}
 		m.peers[address] = p
 	}
 	p.err = err
 	if err == nil {
-		p.status, p.at = st, time.Now()
+		p.status, p.lastSeen = st, time.Now()
 	}
 }
 
-// heardOf returns what was heard lately, in the order of the addresses.
-func (m *member) heardOf() []status {
+// recentStatuses returns the statuses of the peers that answered recently, in address order.
+func (m *member) recentStatuses() []status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all []status
 	for _, p := range m.peers {
-		if m.fresh(p) {
+		if m.isReachable(p) {
 			all = append(all, p.status)
 		}
 	}
@@ -138,96 +139,97 @@ func (m *member) heardOf() []status {
 	return all
 }
 
-// seek makes the next step towards a place in a cluster. It reports whether this member has one.
-func (m *member) seek() bool {
+// advanceMembership takes the next step towards joining or bootstrapping a cluster. It reports whether this member is
+// in one.
+func (m *member) advanceMembership() bool {
 	n := m.node
-	others := m.heardOf()
+	others := m.recentStatuses()
 	if n.raft.State() == raft.Leader {
 		m.raiseLevel(others)
 		return true
 	}
 	group, begun := m.group(), n.raft.LastIndex() > 0
 	if i := slices.IndexFunc(others, func(o status) bool { return o.Leads && (o.Group == group || !begun) }); i >= 0 {
-		me, in := others[i].serverOf(m.ID)
+		me, in := others[i].findServer(m.ID)
 		if in && others[i].Group == group && me.Address == m.Network.Address() {
-			return begun // if not, the leader is about to send it all
+			return begun // without a log, it waits for the leader to send one
 		}
-		m.join(others[i])
+		m.requestJoin(others[i])
 		return false
 	}
 	if begun {
-		m.amongStrangers(group, others)
+		m.stopIfWrongCluster(group, others)
 		return true
 	}
 	if i := slices.IndexFunc(others, func(o status) bool { return o.Begun }); i >= 0 {
-		m.wait("%s (%s) has a cluster; waiting until that has a leader", others[i].ID, others[i].Address)
+		m.setWaitReason("%s (%s) has a cluster; waiting until that has a leader", others[i].ID, others[i].Address)
 		return false
 	}
 	m.tryBootstrap(others)
 	return false
 }
 
-// amongStrangers ends a member that hears nobody of its own cluster, but members of another.
-func (m *member) amongStrangers(group string, others []status) {
+// stopIfWrongCluster stops this member if it reaches members of another cluster and none of its own.
+func (m *member) stopIfWrongCluster(group string, others []status) {
 	strangers := slices.DeleteFunc(slices.Clone(others), func(o status) bool { return !o.Begun })
 	if len(strangers) == 0 || slices.ContainsFunc(strangers, func(o status) bool { return o.Group == group }) {
 		return
 	}
 	if slices.ContainsFunc(m.node.servers(), func(s server) bool { return s.ID == m.ID }) &&
 		len(m.node.servers()) == 1 {
-		return // it leads itself, or is about to
+		return // a sole member elects itself
 	}
-	m.refused("%s (%s) belongs to another cluster than this member's record; join with an empty folder",
+	m.stopRefused("%s (%s) belongs to another cluster than this member's record; join with an empty folder",
 		strangers[0].ID, strangers[0].Address)
 }
 
-// refused takes this member down: asking again won't help.
-func (m *member) refused(format string, args ...any) {
+// stopRefused stops the node with ErrRefused, for cases in which retrying cannot help.
+func (m *member) stopRefused(format string, args ...any) {
 	m.node.stop(fmt.Errorf("%w: %s", ErrRefused, fmt.Sprintf(format, args...)))
 }
 
-// join asks a leader to be let in.
-func (m *member) join(leader status) {
-	ctx, cancel := context.WithTimeout(m.ctx, 4*m.rpc)
+// requestJoin asks a leader to admit this member.
+func (m *member) requestJoin(leader status) {
+	ctx, cancel := context.WithTimeout(m.ctx, 4*m.rpcTimeout)
 	defer cancel()
-	a, err := m.ask(ctx, leader.Address, question{Kind: askJoin})
+	a, err := m.callPeer(ctx, leader.Address, request{Kind: kindJoin})
 	switch {
 	case err != nil:
-		m.wait("%s can't be asked to let this member in: %v", leader.ID, err)
+		m.setWaitReason("%s can't be asked to let this member in: %v", leader.ID, err)
 	case a.Refused != "":
-		m.refused("%s", a.Refused)
+		m.stopRefused("%s", a.Refused)
 	case a.Later != "":
-		m.wait("%s", a.Later)
+		m.setWaitReason("%s", a.Later)
 	default:
-		if err := m.belong(a.Status.Group); err != nil {
-			m.refused("%v", err)
+		if err := m.bindToGroup(a.Status.Group); err != nil {
+			m.stopRefused("%v", err)
 		}
-		m.wait("%s has let this member in; waiting for the record", leader.ID)
+		m.setWaitReason("%s has let this member in; waiting for the record", leader.ID)
 	}
 }
 
-// tryBootstrap begins the cluster when all who shall begin it see each other. Only the first of them by id
-// acts, and the others promise to follow it: no two clusters ever begin among the same members.
+// tryBootstrap bootstraps the cluster once all expected members see each other. Only the member with the lowest id
+// acts, and the others promise to follow it, so the same members never form two clusters.
 func (m *member) tryBootstrap(others []status) {
 	if m.BootstrapExpect == 0 {
-		m.wait("no member of the cluster answers at %s", strings.Join(m.RetryJoin, ", "))
+		m.setWaitReason("no member of the cluster answers at %s", strings.Join(m.RetryJoin, ", "))
 		return
 	}
 	expected := slices.DeleteFunc(others, func(o status) bool { return o.Expect == 0 })
-	sees := m.sees()
+	sees := m.bootstrapCandidates()
 	for i, o := range expected {
 		switch {
 		case o.ID == m.ID:
-			m.refused("another member, at %s, calls itself %q too", o.Address, o.ID)
+			m.stopRefused("another member, at %s, calls itself %q too", o.Address, o.ID)
 			return
 		case slices.ContainsFunc(expected[:i], func(p status) bool { return p.ID == o.ID }):
-			m.wait("two members call themselves %q, one of them at %s", o.ID, o.Address)
+			m.setWaitReason("two members call themselves %q, one of them at %s", o.ID, o.Address)
 			return
 		case o.Expect != m.BootstrapExpect:
-			m.wait("%s expects %d members to begin with, this one %d", o.ID, o.Expect, m.BootstrapExpect)
+			m.setWaitReason("%s expects %d members to begin with, this one %d", o.ID, o.Expect, m.BootstrapExpect)
 			return
 		case m.BootstrapExpect > 1 && !slices.Equal(o.Sees, sees):
-			m.wait("%s sees %s, this one sees %s", o.ID, strings.Join(o.Sees, ", "), strings.Join(sees, ", "))
+			m.setWaitReason("%s sees %s, this one sees %s", o.ID, strings.Join(o.Sees, ", "), strings.Join(sees, ", "))
 			return
 		}
 	}
@@ -235,51 +237,51 @@ func (m *member) tryBootstrap(others []status) {
 		expected, sees = nil, []string{m.ID}
 	}
 	if len(sees) < m.BootstrapExpect {
-		m.wait("%d members to begin with are expected, %d see each other: %s",
+		m.setWaitReason("%d members to begin with are expected, %d see each other: %s",
 			m.BootstrapExpect, len(sees), strings.Join(sees, ", "))
 		return
 	}
 	if sees[0] != m.ID {
-		m.wait("%s begins the cluster", sees[0])
+		m.setWaitReason("%s begins the cluster", sees[0])
 		return
 	}
 	m.bootstrap(expected)
 }
 
-// bootstrap gets everybody's promise and begins.
+// bootstrap collects the promises of the other members and writes the first raft configuration.
 func (m *member) bootstrap(others []status) {
 	group := m.group()
 	if group == "" {
 		group = uuid.NewString()
 	}
-	if err := m.belong(group); err != nil {
-		m.wait("%v", err)
+	if err := m.bindToGroup(group); err != nil {
+		m.setWaitReason("%v", err)
 		return
 	}
 	servers := []raft.Server{m.node.self}
 	for _, other := range others {
-		ctx, cancel := context.WithTimeout(m.ctx, m.rpc)
-		a, err := m.ask(ctx, other.Address, question{Kind: askPromise, Group: group})
+		ctx, cancel := context.WithTimeout(m.ctx, m.rpcTimeout)
+		a, err := m.callPeer(ctx, other.Address, request{Kind: kindPromise, Group: group})
 		cancel()
 		switch {
 		case err != nil:
-			m.wait("%s can't be asked to begin: %v", other.ID, err)
+			m.setWaitReason("%s can't be asked to begin: %v", other.ID, err)
 			return
 		case a.Refused != "" || a.Status.ID != other.ID:
-			m.wait("%s doesn't begin with this member: %s", other.ID, a.Refused)
+			m.setWaitReason("%s doesn't begin with this member: %s", other.ID, a.Refused)
 			return
 		}
 		servers = append(servers, raft.Server{ID: raft.ServerID(other.ID), Address: raft.ServerAddress(other.Address)})
 	}
-	m.log.Info("beginning the cluster", "members", m.sees())
+	m.log.Info("beginning the cluster", "members", m.bootstrapCandidates())
 	if err := m.node.await(m.node.raft.BootstrapCluster(raft.Configuration{Servers: servers})); err != nil {
-		m.wait("begin the cluster: %v", err)
+		m.setWaitReason("begin the cluster: %v", err)
 	}
 }
 
-// raiseLevel is the leader's: once every member is known to support more, the record may use it.
+// raiseLevel raises the record to the highest level that every member is known to support. Only the leader calls it.
 func (m *member) raiseLevel(others []status) {
-	level := m.node.supports()
+	level := m.node.supportedLevel()
 	for _, s := range m.node.servers() {
 		if s.ID == m.ID {
 			continue
@@ -293,11 +295,11 @@ func (m *member) raiseLevel(others []status) {
 	if m.node.Term() == 0 || level <= m.node.State().Level {
 		return
 	}
-	if !m.joining.TryLock() { // somebody is let in just now, perhaps with a lower level: ask again in a moment
+	if !m.configMu.TryLock() { // a member is joining, perhaps with a lower level; the next poll retries
 		return
 	}
-	defer m.joining.Unlock()
-	ctx, cancel := context.WithTimeout(m.ctx, m.rpc)
+	defer m.configMu.Unlock()
+	ctx, cancel := context.WithTimeout(m.ctx, m.rpcTimeout)
 	defer cancel()
 	if err := m.node.raiseLevel(ctx, level); err != nil {
 		m.log.Warn("raise the level", "to", level, "error", err)

@@ -11,35 +11,35 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// leadership is one time of being the leader.
+// leadership is one uninterrupted period as the leader.
 type leadership struct {
 	term uint64
 	lost chan struct{}
 }
 
-// watchLeadership follows raft: being leader counts from the moment when everything committed before is
-// applied and there is a record to lead.
+// watchLeadership follows raft's leadership notifications. A leadership starts only once all earlier entries are
+// applied and, for a member, the record exists.
 func (n *Node) watchLeadership() {
 	for {
 		select {
 		case <-n.down:
-			n.lead(nil)
+			n.setLeadership(nil)
 			return
 		case leads := <-n.notify:
-			n.lead(nil)
+			n.setLeadership(nil)
 			if !leads || n.await(n.raft.Barrier(0)) != nil {
 				continue
 			}
-			n.assume()
+			n.assumeLeadership()
 		}
 	}
 }
 
-// assume begins a leadership, unless this term may not lead.
-func (n *Node) assume() {
+// assumeLeadership starts a leadership, unless the term must be raised first or the record cannot be bootstrapped.
+func (n *Node) assumeLeadership() {
 	term := n.raft.CurrentTerm()
 	if st := n.State(); st.Term > term {
-		// The record was restored from a cluster whose terms went further. Hosts know those as epochs.
+		// The record was restored from a cluster with higher terms, which hosts know as epochs.
 		if err := n.raiseTerm(st.Term); err != nil {
 			n.opts.Logger.Warn("raise the term", "above", st.Term, "error", err)
 			_ = n.await(n.raft.LeadershipTransfer())
@@ -47,17 +47,17 @@ func (n *Node) assume() {
 		return
 	}
 	if n.member != nil && n.State().Level == 0 {
-		if err := n.beginRecord(); err != nil {
+		if err := n.bootstrapRecord(); err != nil {
 			n.opts.Logger.Warn("begin the record", "error", err)
 		}
 		if n.State().Level == 0 || n.raft.CurrentTerm() != term {
 			return
 		}
 	}
-	n.lead(&leadership{term: term, lost: make(chan struct{})})
+	n.setLeadership(&leadership{term: term, lost: make(chan struct{})})
 }
 
-func (n *Node) lead(next *leadership) {
+func (n *Node) setLeadership(next *leadership) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.leadership != nil {
@@ -71,8 +71,8 @@ func (n *Node) lead(next *leadership) {
 		}
 	}
 	n.leadership = next
-	close(n.led)
-	n.led = make(chan struct{})
+	close(n.leadershipChanged)
+	n.leadershipChanged = make(chan struct{})
 }
 
 // Leadership waits until this node leads. It returns the term, which is the epoch for Start, and a channel
@@ -81,7 +81,7 @@ func (n *Node) lead(next *leadership) {
 func (n *Node) Leadership(ctx context.Context) (term uint64, lost <-chan struct{}, err error) {
 	for {
 		n.mu.Lock()
-		l, led, failed := n.leadership, n.led, n.err
+		l, changed, failed := n.leadership, n.leadershipChanged, n.err
 		n.mu.Unlock()
 		if failed != nil {
 			return 0, nil, failed
@@ -93,16 +93,16 @@ func (n *Node) Leadership(ctx context.Context) (term uint64, lost <-chan struct{
 		case <-ctx.Done():
 			return 0, nil, ctx.Err()
 		case <-n.down:
-		case <-led:
+		case <-changed:
 		}
 	}
 }
 
-// leadingNow is Leadership for a node that raft has elected: it doesn't wait for another election.
-func (n *Node) leadingNow(ctx context.Context) (term uint64, err error) {
+// awaitElectedTerm is like Leadership, but fails instead of waiting if raft has not elected this node.
+func (n *Node) awaitElectedTerm(ctx context.Context) (term uint64, err error) {
 	for {
 		n.mu.Lock()
-		l, led, failed := n.leadership, n.led, n.err
+		l, changed, failed := n.leadership, n.leadershipChanged, n.err
 		n.mu.Unlock()
 		switch {
 		case failed != nil:
@@ -110,13 +110,13 @@ func (n *Node) leadingNow(ctx context.Context) (term uint64, err error) {
 		case l != nil:
 			return l.term, nil
 		case n.raft.State() != raft.Leader:
-			return 0, n.notLeader(raft.ErrNotLeader)
+			return 0, n.explainNotLeader(raft.ErrNotLeader)
 		}
 		select {
 		case <-ctx.Done():
 			return 0, ctx.Err()
 		case <-n.down:
-		case <-led:
+		case <-changed:
 		}
 	}
 }
@@ -131,25 +131,25 @@ func (n *Node) Term() uint64 {
 	return n.leadership.term
 }
 
-// raiseTerm makes the next leader's term higher than a given one and than the present one. It ends the
-// present leadership. Any member may ask for a vote in any term; this one's is asked for by
-// itself, as in a transfer, and as its log there is empty, it gets none: only the term stays.
+// raiseTerm ends the current leadership and makes the next term exceed both above and the current term. The node sends
+// itself a vote request for the higher term, marked as a leadership transfer. The request claims an empty log, so raft
+// denies the vote but adopts the term.
 func (n *Node) raiseTerm(above uint64) error {
-	ask := &raft.RequestVoteRequest{
+	vote := &raft.RequestVoteRequest{
 		RPCHeader: raft.RPCHeader{
 			ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.self.ID),
-			Addr: n.trans.EncodePeer(n.self.ID, n.self.Address),
+			Addr: n.transport.EncodePeer(n.self.ID, n.self.Address),
 		},
 		Term: max(above, n.raft.CurrentTerm()) + 1, LeadershipTransfer: true,
 	}
 	var got raft.RequestVoteResponse
-	if err := n.trans.RequestVote(n.self.ID, n.self.Address, ask, &got); err != nil {
-		return fmt.Errorf("raise the term to %d: %w", ask.Term, err)
+	if err := n.transport.RequestVote(n.self.ID, n.self.Address, vote, &got); err != nil {
+		return fmt.Errorf("raise the term to %d: %w", vote.Term, err)
 	}
 	return nil
 }
 
-// awaitRecord waits for leadership and, in a new folder, begins the record.
+// awaitRecord waits for leadership and, in a new folder, bootstraps the record.
 func (n *Node) awaitRecord(ctx context.Context) error {
 	if _, _, err := n.Leadership(ctx); err != nil {
 		return err
@@ -159,7 +159,7 @@ func (n *Node) awaitRecord(ctx context.Context) error {
 		if !n.opts.Create {
 			return fmt.Errorf("%s: %w", n.dir, ErrNoRecord)
 		}
-		return n.beginRecord()
+		return n.bootstrapRecord()
 	}
 	if n.opts.Mode != "" && st.Mode != n.opts.Mode {
 		return fmt.Errorf("%s: %w: %s, not %s", n.dir, ErrMode, st.Mode, n.opts.Mode)
@@ -167,8 +167,8 @@ func (n *Node) awaitRecord(ctx context.Context) error {
 	return n.raiseLevel(ctx, state.Level)
 }
 
-// beginRecord proposes the first command. Of two leaders that do, the second is refused.
-func (n *Node) beginRecord() error {
+// bootstrapRecord proposes the first command. If two leaders do so, the second is refused harmlessly.
+func (n *Node) bootstrapRecord() error {
 	mode := n.opts.Mode
 	if mode == "" {
 		mode = state.Real
@@ -180,7 +180,7 @@ func (n *Node) beginRecord() error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	result, err := n.Propose(ctx, state.Command{Bootstrap: &state.Bootstrap{
-		ClusterID: id, Fleet: n.opts.Fleet, Mode: mode, Level: n.supports(),
+		ClusterID: id, Fleet: n.opts.Fleet, Mode: mode, Level: n.supportedLevel(),
 	}})
 	if err != nil {
 		return err
@@ -191,7 +191,7 @@ func (n *Node) beginRecord() error {
 	return nil
 }
 
-// raiseLevel lets Apply behave as all members know it.
+// raiseLevel raises the record to level, which all members must support.
 func (n *Node) raiseLevel(ctx context.Context, level uint32) error {
 	if level <= n.State().Level {
 		return nil
@@ -206,16 +206,16 @@ func (n *Node) raiseLevel(ctx context.Context, level uint32) error {
 	return nil
 }
 
-// supports is the highest level that this member knows.
-func (n *Node) supports() uint32 {
+// supportedLevel returns the highest state level that this node supports.
+func (n *Node) supportedLevel() uint32 {
 	if n.member != nil && n.member.level != 0 {
 		return n.member.level
 	}
 	return state.Level
 }
 
-// handOver gives leadership to another member, if there is one.
-func (n *Node) handOver() {
+// handOverLeadership transfers leadership to another member if possible, and only logs a failure.
+func (n *Node) handOverLeadership() {
 	if n.member == nil || n.raft == nil || n.Err() != nil || n.raft.State() != raft.Leader {
 		return
 	}

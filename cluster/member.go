@@ -16,46 +16,46 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// member is what a Node has beyond an embedded one.
+// member is the part of a Node that deals with other members. An embedded node has none.
 type member struct {
 	Membership
 	timing
 	node   *Node
-	boot   string // see status
+	bootID string // see status.Boot
 	log    *slog.Logger
-	level  uint32 // for tests: what this member supports; 0: state.Level
-	talker *talker
-	stream *stream
+	level  uint32 // for tests: the supported level; 0 means state.Level
+	rpc    *memberRPC
+	stream *streamLayer
 
-	ctx     context.Context
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	joining sync.Mutex // one change of the configuration at a time
+	ctx      context.Context
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	configMu sync.Mutex // one change of the configuration at a time
 
-	committed uint64 // what tend has noted last
-	began     time.Time
-	goal      atomic.Uint64 // see setGoal
+	committed    uint64 // the commit index that saveProgress stored last
+	startedAt    time.Time
+	catchUpIndex atomic.Uint64 // see updateCatchUpIndex
 
-	mu      sync.Mutex
-	id      identity
-	lengths [2]length        // of the log some time ago, and lately
-	peers   map[string]*peer // by address
-	waiting string           // why this member is in no cluster yet
+	mu         sync.Mutex
+	identity   identity
+	logSamples [2]logSample     // the previous and the latest sample
+	peers      map[string]*peer // by address
+	waitReason string           // why this member is in no cluster yet
 }
 
-// length is how long this member's log was at some time.
-type length struct {
+// logSample is the last index of this member's log at a point in time.
+type logSample struct {
 	index uint64
 	at    time.Time
 }
 
-// peer is what was last heard of another member.
+// peer is the last known state of another member.
 type peer struct {
-	status status
-	since  time.Time // when it was asked first
-	at     time.Time // zero: never
-	err    error     // of the last question
-	silent bool      // and logged as such
+	status       status
+	firstPolled  time.Time // time of the first request
+	lastSeen     time.Time // time of the last response; zero if none
+	err          error     // result of the last request
+	loggedSilent bool      // the peer was logged as unreachable
 }
 
 func newMember(n *Node, m Membership, id identity) (*member, error) {
@@ -67,19 +67,20 @@ func newMember(n *Node, m Membership, id identity) (*member, error) {
 		m.tune(&t)
 	}
 	if n.opts.DiskLimit == 0 {
-		n.opts.DiskLimit = t.hung
+		n.opts.DiskLimit = t.diskLimit
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	made := &member{
-		Membership: m, timing: t, node: n, boot: uuid.NewString(), log: n.opts.Logger, level: n.opts.level,
-		began: time.Now(),
-		ctx:   ctx, cancel: cancel, id: id, peers: map[string]*peer{}, waiting: "this member has just begun",
+		Membership: m, timing: t, node: n, bootID: uuid.NewString(), log: n.opts.Logger, level: n.opts.level,
+		startedAt: time.Now(),
+		ctx:       ctx, cancel: cancel, identity: id, peers: map[string]*peer{},
+		waitReason: "this member has just begun",
 	}
-	made.goal.Store(unknownGoal)
+	made.catchUpIndex.Store(unknownCatchUpIndex)
 	return made, nil
 }
 
-// prepareMember does what must be done to log and snapshots before raft looks at them.
+// prepareMember handles peers.json, a lost log and Membership.Restore before raft opens the storage.
 func (n *Node) prepareMember(snapshots raft.SnapshotStore, logger hclog.Logger) error {
 	if err := n.recoverPeers(snapshots, logger); err != nil {
 		return err
@@ -88,7 +89,7 @@ func (n *Node) prepareMember(snapshots raft.SnapshotStore, logger hclog.Logger) 
 	if err != nil {
 		return err
 	}
-	if m := n.member; m.id.Begun && !begun {
+	if m := n.member; m.identity.Begun && !begun {
 		if m.Restore != "" {
 			return fmt.Errorf("the log in %s is gone, and beginning with %s would begin a second cluster beside the "+
 				"one that member %q "+
@@ -97,44 +98,44 @@ func (n *Node) prepareMember(snapshots raft.SnapshotStore, logger hclog.Logger) 
 				n.dir, m.Restore, m.ID)
 		}
 		m.log.Warn("the log is gone, though there was one: joining as a newcomer", "folder", n.dir)
-		m.id = identity{ID: m.ID}
-		if err := n.dir.setIdentity(m.id); err != nil {
+		m.identity = identity{ID: m.ID}
+		if err := n.dir.writeIdentity(m.identity); err != nil {
 			return err
 		}
 	}
-	if n.member.Restore == "" || n.member.id.Begun {
+	if n.member.Restore == "" || n.member.identity.Begun {
 		return nil
 	}
-	return n.restoreFirst(snapshots)
+	return n.bootstrapFromArchive(snapshots)
 }
 
-// start begins to talk with the others.
+// start starts the member protocol and the background loops.
 func (m *member) start() {
-	m.talker = newTalker(m.Network, max(10*m.look, m.rpc), m.answer)
-	m.running.Go(m.tend)
-	m.running.Go(m.pilot)
+	m.rpc = newMemberRPC(m.Network, max(10*m.pollInterval, m.rpcTimeout), m.handleRequest)
+	m.running.Go(m.runMembershipLoop)
+	m.running.Go(m.runAutopilot)
 	m.running.Go(m.compactLog)
 }
 
 func (m *member) close() error {
 	m.cancel()
 	var err error
-	if m.talker != nil {
-		err = m.talker.Close()
+	if m.rpc != nil {
+		err = m.rpc.Close()
 	}
 	m.running.Wait()
 	return err
 }
 
-// who is this member, for greetings.
-func (m *member) who() (id, group string) {
+// idAndGroup returns this member's id and group, for the raft handshake.
+func (m *member) idAndGroup() (id, group string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.ID, m.id.Group
+	return m.ID, m.identity.Group
 }
 
-// nameOf returns which member the configuration has at an address.
-func (m *member) nameOf(address string) string {
+// memberIDAt returns the id that the raft configuration has for an address, or "".
+func (m *member) memberIDAt(address string) string {
 	for _, s := range m.node.servers() {
 		if s.Address == address {
 			return s.ID
@@ -143,10 +144,10 @@ func (m *member) nameOf(address string) string {
 	return ""
 }
 
-// belong makes this member one of a group for good, unless it is of another already.
-func (m *member) belong(group string) error {
+// bindToGroup assigns this member to a group permanently. It fails if the member belongs to another.
+func (m *member) bindToGroup(group string) error {
 	var promised error
-	err := m.note(func(id *identity) {
+	err := m.updateIdentity(func(id *identity) {
 		if id.Group != "" && id.Group != group {
 			promised = fmt.Errorf("member %q has promised to begin another cluster; if that never came to be, "+
 				"remove %s there", m.ID, m.node.dir)
@@ -157,28 +158,28 @@ func (m *member) belong(group string) error {
 	return errors.Join(promised, err)
 }
 
-// note remembers something in the identity.
-func (m *member) note(change func(*identity)) error {
+// updateIdentity applies change to the identity and stores the result.
+func (m *member) updateIdentity(change func(*identity)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	next := m.id
+	next := m.identity
 	change(&next)
-	if next == m.id {
+	if next == m.identity {
 		return nil
 	}
-	if err := m.node.dir.setIdentity(next); err != nil {
+	if err := m.node.dir.writeIdentity(next); err != nil {
 		return err
 	}
-	m.id = next
+	m.identity = next
 	return nil
 }
 
 func (m *member) group() string {
-	_, group := m.who()
+	_, group := m.idAndGroup()
 	return group
 }
 
-// servers is the newest configuration that this member knows.
+// servers returns the newest raft configuration that this node knows.
 func (n *Node) servers() []server {
 	n.mu.Lock()
 	r := n.raft
@@ -193,15 +194,15 @@ func (n *Node) servers() []server {
 	return out
 }
 
-// status is what this member says of itself.
+// status returns this member's status, as sent to other members.
 func (m *member) status() status {
 	n := m.node
 	st := n.State()
-	_, group := m.who()
+	_, group := m.idAndGroup()
 	s := status{
-		ID: m.ID, Address: m.Network.Address(), Boot: m.boot, Group: group, Begun: n.raft.LastIndex() > 0,
-		Expect: m.BootstrapExpect, Level: n.supports(), Version: m.Version, ClusterID: st.ClusterID,
-		Leads: n.raft.State() == raft.Leader, LastTerm: n.stat("last_log_term"), LastIndex: n.raft.LastIndex(),
+		ID: m.ID, Address: m.Network.Address(), Boot: m.bootID, Group: group, Begun: n.raft.LastIndex() > 0,
+		Expect: m.BootstrapExpect, Level: n.supportedLevel(), Version: m.Version, ClusterID: st.ClusterID,
+		Leads: n.raft.State() == raft.Leader, LastTerm: n.raftStat("last_log_term"), LastIndex: n.raft.LastIndex(),
 		Applied: st.Index, Contact: n.LastContact(), Servers: n.servers(),
 	}
 	_, s.Leader = n.Leader()
@@ -209,18 +210,18 @@ func (m *member) status() status {
 		s.Keys = m.Keys()
 	}
 	if !s.Begun {
-		s.Sees = m.sees()
+		s.Sees = m.bootstrapCandidates()
 	}
 	return s
 }
 
-// sees lists the members without a log that were heard from lately, this one included.
-func (m *member) sees() []string {
+// bootstrapCandidates returns the sorted ids of this member and of the reachable peers without a log.
+func (m *member) bootstrapCandidates() []string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	ids := []string{m.ID}
 	for _, p := range m.peers {
-		if m.fresh(p) && !p.status.Begun && p.status.ID != m.ID {
+		if m.isReachable(p) && !p.status.Begun && p.status.ID != m.ID {
 			ids = append(ids, p.status.ID)
 		}
 	}
@@ -228,31 +229,31 @@ func (m *member) sees() []string {
 	return slices.Compact(ids)
 }
 
-// fresh tells whether a peer was heard from lately.
-func (m *member) fresh(p *peer) bool {
-	return p != nil && !p.at.IsZero() && time.Since(p.at) <= m.silent
+// isReachable reports whether a peer has answered recently.
+func (m *member) isReachable(p *peer) bool {
+	return p != nil && !p.lastSeen.IsZero() && time.Since(p.lastSeen) <= m.unhealthyAfter
 }
 
-// measure notes how long the log is, now and then.
-func (m *member) measure() {
-	now := length{m.node.raft.LastIndex(), time.Now()}
+// sampleLog samples the log's last index, at most once per unhealthyAfter.
+func (m *member) sampleLog() {
+	now := logSample{m.node.raft.LastIndex(), time.Now()}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now.at.Sub(m.lengths[1].at) > m.silent {
-		m.lengths = [2]length{m.lengths[1], now}
+	if now.at.Sub(m.logSamples[1].at) > m.unhealthyAfter {
+		m.logSamples = [2]logSample{m.logSamples[1], now}
 	}
 }
 
-// overdue is what every member should have of the log by now. After a long absence a member hears the leader at once,
-// but may get what it missed only seconds later.
-func (m *member) overdue() uint64 {
+// expectedIndex returns the log index that every healthy member should have reached by now. After a long absence a
+// member hears the leader at once, but may receive the missed entries only seconds later.
+func (m *member) expectedIndex() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.lengths[0].index
+	return m.logSamples[0].index
 }
 
-// missing says what an election lacks.
-func (m *member) missing() string {
+// explainNoLeader describes why there is no leader, naming the missing voters.
+func (m *member) explainNoLeader() string {
 	voters, there := 0, 0
 	var silent []string
 	m.mu.Lock()
@@ -264,22 +265,23 @@ func (m *member) missing() string {
 		voters++
 		p := m.peers[s.Address]
 		switch {
-		case s.ID != m.ID && m.fresh(p) && p.status.Group != m.id.Group:
+		case s.ID != m.ID && m.isReachable(p) && p.status.Group != m.identity.Group:
 			silent = append(silent,
 				fmt.Sprintf("%s (%s) lost its log and can only be let in anew by a leader", s.ID, s.Address))
-		case s.ID == m.ID || m.fresh(p):
+		case s.ID == m.ID || m.isReachable(p):
 			there++
-		case p == nil || p.at.IsZero():
+		case p == nil || p.lastSeen.IsZero():
 			silent = append(silent, fmt.Sprintf("%s (%s) was never heard from", s.ID, s.Address))
 		default:
 			silent = append(silent,
-				fmt.Sprintf("%s (%s) was last heard from %s ago", s.ID, s.Address, time.Since(p.at).Round(time.Second)))
+				fmt.Sprintf("%s (%s) was last heard from %s ago",
+					s.ID, s.Address, time.Since(p.lastSeen).Round(time.Second)))
 		}
 	}
 	needed := voters/2 + 1
 	switch {
 	case voters == 0:
-		return m.waiting
+		return m.waitReason
 	case there >= needed:
 		return fmt.Sprintf("%d of %d voters are there, an election is under way; try again in a second", there, voters)
 	}
@@ -287,13 +289,13 @@ func (m *member) missing() string {
 		there, voters, needed, strings.Join(silent, ", "))
 }
 
-// wait notes why this member is in no cluster yet.
-func (m *member) wait(format string, args ...any) {
-	why := fmt.Sprintf(format, args...)
+// setWaitReason stores why this member is in no cluster yet, and logs the reason if it changed.
+func (m *member) setWaitReason(format string, args ...any) {
+	reason := fmt.Sprintf(format, args...)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.waiting != why && why != "" {
-		m.log.Info("waiting", "for", why)
+	if m.waitReason != reason && reason != "" {
+		m.log.Info("waiting", "for", reason)
 	}
-	m.waiting = why
+	m.waitReason = reason
 }

@@ -17,7 +17,7 @@ import (
 
 // persist proposes to whoever leads until it is accepted, and counts changes of the leader: on a machine that is
 // busy with other things there are some.
-func (g *group) persist(changes *atomic.Int64, commands ...state.Command) {
+func (g *testCluster) persist(changes *atomic.Int64, commands ...state.Command) {
 	for {
 		leader := g.leader()
 		_, err := leader.ProposeAll(g.t.Context(), commands...)
@@ -32,8 +32,8 @@ func (g *group) persist(changes *atomic.Int64, commands ...state.Command) {
 	}
 }
 
-// asShipped gives the members of a benchmark the LAN profile without a test's changes.
-func asShipped(g *group) *group {
+// withDefaultTiming gives the members of a benchmark the LAN profile without a test's changes.
+func withDefaultTiming(g *testCluster) *testCluster {
 	g.options = func(o *Options) { o.Membership.tune = nil }
 	return g
 }
@@ -41,7 +41,7 @@ func asShipped(g *group) *group {
 // BenchmarkFailover kills the leader of three and proposes to whoever is left until a command is accepted. Its
 // port dies first, as with the process. One iteration is one failover.
 func BenchmarkFailover(b *testing.B) {
-	measureChange(b, func(g *group, leader *Node) {
+	measureChange(b, func(g *testCluster, leader *Node) {
 		g.members[id(leader)].port.stop()
 		g.kill(id(leader))
 	})
@@ -49,14 +49,14 @@ func BenchmarkFailover(b *testing.B) {
 
 // BenchmarkTransfer stops the leader in an orderly way; the time includes its Close.
 func BenchmarkTransfer(b *testing.B) {
-	measureChange(b, func(g *group, leader *Node) { g.leave(id(leader)) })
+	measureChange(b, func(g *testCluster, leader *Node) { g.leave(id(leader)) })
 }
 
 // measureChange measures from the beginning of end to the next command that is accepted, and reports median and
 // maximum.
-func measureChange(b *testing.B, end func(*group, *Node)) {
-	g := asShipped(onTCP(b))
-	g.begin("a", "b", "c")
+func measureChange(b *testing.B, end func(*testCluster, *Node)) {
+	g := withDefaultTiming(onTCP(b))
+	g.bootstrap("a", "b", "c")
 	var spans []time.Duration
 	for i := 0; b.Loop(); i++ {
 		b.StopTimer()
@@ -87,7 +87,7 @@ func measureChange(b *testing.B, end func(*group, *Node)) {
 		b.StopTimer()
 		<-ended
 		g.start(gone)
-		g.same("a", "b", "c")
+		g.awaitSameState("a", "b", "c")
 		b.StartTimer()
 	}
 	slices.Sort(spans)
@@ -99,8 +99,8 @@ func measureChange(b *testing.B, end func(*group, *Node)) {
 func BenchmarkMembersPropose(b *testing.B) {
 	for _, tc := range []struct{ clients, batch int }{{1, 1}, {64, 1}, {1, 256}} {
 		b.Run(fmt.Sprintf("clients-%d/batch-%d", tc.clients, tc.batch), func(b *testing.B) {
-			g := asShipped(onTCP(b))
-			g.begin("a", "b", "c")
+			g := withDefaultTiming(onTCP(b))
+			g.bootstrap("a", "b", "c")
 			var changes atomic.Int64
 			var mu sync.Mutex
 			var spans []time.Duration
@@ -138,7 +138,7 @@ func BenchmarkMembersPropose(b *testing.B) {
 
 // BenchmarkVerify is the price of a consistent read.
 func BenchmarkVerify(b *testing.B) {
-	leader := asShipped(onTCP(b)).begin("a", "b", "c")
+	leader := withDefaultTiming(onTCP(b)).bootstrap("a", "b", "c")
 	for b.Loop() {
 		if err := leader.Verify(b.Context()); err != nil {
 			b.Fatal(err)
@@ -148,8 +148,8 @@ func BenchmarkVerify(b *testing.B) {
 
 // BenchmarkWatchers measures proposals while 100 watchers follow the record.
 func BenchmarkWatchers(b *testing.B) {
-	g := asShipped(onTCP(b))
-	leader := g.begin("a", "b", "c")
+	g := withDefaultTiming(onTCP(b))
+	leader := g.bootstrap("a", "b", "c")
 	var changes atomic.Int64
 	ctx, cancel := context.WithCancel(b.Context())
 	var watchers sync.WaitGroup
@@ -187,7 +187,7 @@ func BenchmarkLargeRecord(b *testing.B) {
 	}
 	path := dir + ".tar"
 	saveTo(b, embedded, path)
-	g := asShipped(onTCP(b))
+	g := withDefaultTiming(onTCP(b))
 	shipped := g.options
 	g.options = func(o *Options) {
 		shipped(o)
@@ -195,19 +195,19 @@ func BenchmarkLargeRecord(b *testing.B) {
 			o.Membership.Restore = path
 		}
 	}
-	g.seat("a")
+	g.member("a")
 	g.start("a")
 	leader := g.leader()
 	from := time.Now()
 	for _, id := range []string{"b", "c"} {
 		g.start(id)
 	}
-	g.until("all are served", func() bool { return g.node("b").State().Level > 0 && g.node("c").State().Level > 0 })
+	g.waitUntil("all are served", func() bool { return g.node("b").State().Level > 0 && g.node("c").State().Level > 0 })
 	joined := time.Since(from)
-	g.until("all vote", func() bool { return voter(leader, "b") && voter(leader, "c") })
+	g.waitUntil("all vote", func() bool { return isVoter(leader, "b") && isVoter(leader, "c") })
 	var changes atomic.Int64
 	for b.Loop() {
-		b.ReportMetric(float64(snapshotBeside(b, g, leader, &changes).Milliseconds()), "slowest-proposal-ms")
+		b.ReportMetric(float64(snapshotConcurrently(b, g, leader, &changes).Milliseconds()), "slowest-proposal-ms")
 		g.kill("b")
 		from, cpu := time.Now(), cpuTime(b)
 		g.start("b")
@@ -226,8 +226,8 @@ func BenchmarkLargeRecord(b *testing.B) {
 	b.ReportMetric(float64(changes.Load()), "lost-leaders")
 }
 
-// snapshotBeside writes a snapshot while commands are proposed, and returns how long the slowest took.
-func snapshotBeside(b *testing.B, g *group, n *Node, changes *atomic.Int64) (slowest time.Duration) {
+// snapshotConcurrently writes a snapshot while commands are proposed, and returns how long the slowest took.
+func snapshotConcurrently(b *testing.B, g *testCluster, n *Node, changes *atomic.Int64) (slowest time.Duration) {
 	g.persist(changes, inventory(0))
 	done := make(chan error, 1)
 	from := time.Now()

@@ -14,11 +14,11 @@ import (
 func TestThreeMembersBeginAndReplicate(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	for i := range 20 {
 		propose(t, leader, inventory(i))
 	}
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 	members, err := leader.Members(t.Context())
 	if err != nil || len(members) != 3 {
 		t.Fatal(members, err)
@@ -47,7 +47,7 @@ func TestThreeMembersBeginAndReplicate(t *testing.T) {
 func TestLeaderDiesAndComesBack(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	first := g.begin("a", "b", "c")
+	first := g.bootstrap("a", "b", "c")
 	propose(t, first, inventory(1))
 	term, dead := first.Term(), id(first)
 	g.kill(dead)
@@ -57,7 +57,7 @@ func TestLeaderDiesAndComesBack(t *testing.T) {
 	}
 	propose(t, second, inventory(2))
 	g.start(dead)
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 	if st := g.node(dead).State(); st.Hosts.Len() != 2 {
 		t.Errorf("%d hosts", st.Hosts.Len())
 	}
@@ -66,7 +66,7 @@ func TestLeaderDiesAndComesBack(t *testing.T) {
 func TestGracefulStopHandsOver(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	first := g.begin("a", "b", "c")
+	first := g.bootstrap("a", "b", "c")
 	propose(t, first, inventory(1))
 	term, gone := first.Term(), id(first)
 	g.leave(gone)
@@ -80,7 +80,7 @@ func TestGracefulStopHandsOver(t *testing.T) {
 func TestTransferLeadership(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	first := g.begin("a", "b", "c")
+	first := g.bootstrap("a", "b", "c")
 	to := g.others(id(first))[0]
 	if err := first.TransferLeadership(t.Context(), to); err != nil {
 		t.Fatal(err)
@@ -96,15 +96,15 @@ func TestTransferLeadership(t *testing.T) {
 func TestLostMajorityRefusesAtOnceAndStillAnswers(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(1))
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 	left := g.node(g.others(id(leader))[0])
 	for _, gone := range g.others(id(left)) {
 		g.kill(gone)
 	}
-	g.until("the leader is known to be gone", func() bool { who, _ := left.Leader(); return who == "" })
-	g.until("the others are known to be gone", func() bool {
+	g.waitUntil("the leader is known to be gone", func() bool { who, _ := left.Leader(); return who == "" })
+	g.waitUntil("the others are known to be gone", func() bool {
 		_, err := left.Propose(t.Context(), inventory(2))
 		return errors.Is(err, ErrNoLeader) && strings.Contains(err.Error(), "1 of 3 voters")
 	})
@@ -121,7 +121,7 @@ func TestLostMajorityRefusesAtOnceAndStillAnswers(t *testing.T) {
 func TestLeaderThatLosesItsMajorityFailsProposals(t *testing.T) {
 	t.Parallel()
 	g := inMemory(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(1))
 	g.network.Isolate(g.members[id(leader)].address)
 	_, err := leader.Propose(t.Context(), inventory(2)) // under way when its lease ends
@@ -131,7 +131,7 @@ func TestLeaderThatLosesItsMajorityFailsProposals(t *testing.T) {
 	if err := leader.Verify(t.Context()); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("verify without a majority: %v", err)
 	}
-	g.until("the rest elects a leader", func() bool {
+	g.waitUntil("the rest elects a leader", func() bool {
 		for _, o := range g.others(id(leader)) {
 			if g.node(o).Term() > 0 {
 				propose(t, g.node(o), inventory(3))
@@ -141,7 +141,7 @@ func TestLeaderThatLosesItsMajorityFailsProposals(t *testing.T) {
 		return false
 	})
 	g.network.Heal()
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 	if _, ok := leader.State().Hosts.Get("host.h3"); !ok {
 		t.Error("the deposed leader lacks what was acknowledged without it")
 	}
@@ -150,7 +150,7 @@ func TestLeaderThatLosesItsMajorityFailsProposals(t *testing.T) {
 func TestWipedMemberRejoins(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(1))
 	wiped := g.others(id(leader))[0]
 	g.kill(wiped)
@@ -158,12 +158,12 @@ func TestWipedMemberRejoins(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.start(wiped)
-	g.until("the wiped member votes again", func() bool { return voter(g.leader(), wiped) })
-	g.same("a", "b", "c")
+	g.waitUntil("the wiped member votes again", func() bool { return isVoter(g.leader(), wiped) })
+	g.awaitSameState("a", "b", "c")
 }
 
-// voter tells whether a member votes, as a node knows it.
-func voter(n *Node, id string) bool {
+// isVoter tells whether a member votes, as a node knows it.
+func isVoter(n *Node, id string) bool {
 	for _, s := range n.servers() {
 		if s.ID == id {
 			return s.Voter
@@ -175,45 +175,45 @@ func voter(n *Node, id string) bool {
 func TestNewNameAtAnOldAddress(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(1))
 	old := g.members[g.others(id(leader))[0]]
 	g.kill(old.id)
-	fresh := &seat{id: "z", address: old.address, dir: old.dir + "-z"}
+	fresh := &testMember{id: "z", address: old.address, dir: old.dir + "-z"}
 	g.members["z"], g.order = fresh, append(g.order, "z")
 	g.start("z")
-	g.until("the new member votes", func() bool { return voter(g.leader(), "z") })
-	if _, in := (&status{Servers: g.leader().servers()}).serverOf(old.id); in {
+	g.waitUntil("the new member votes", func() bool { return isVoter(g.leader(), "z") })
+	if _, in := (&status{Servers: g.leader().servers()}).findServer(old.id); in {
 		t.Errorf("%s is still a member", old.id)
 	}
-	g.same("z")
+	g.awaitSameState("z")
 }
 
 func TestFourthMemberIsPromoted(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(1))
 	g.start("d")
-	g.until("the newcomer is in", func() bool {
-		_, in := (&status{Servers: leader.servers()}).serverOf("d")
+	g.waitUntil("the newcomer is in", func() bool {
+		_, in := (&status{Servers: leader.servers()}).findServer("d")
 		return in
 	})
-	g.until("the newcomer votes", func() bool { return voter(g.leader(), "d") })
-	g.same("a", "b", "c", "d")
+	g.waitUntil("the newcomer votes", func() bool { return isVoter(g.leader(), "d") })
+	g.awaitSameState("a", "b", "c", "d")
 }
 
 func TestTwoMembersOfOneName(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	name := g.others(id(leader))[0]
 	first := g.members[name]
-	g.members["twin"] = &seat{id: name, dir: g.dir + "/twin", port: g.plug("")}
+	g.members["twin"] = &testMember{id: name, dir: g.dir + "/twin", port: g.plug("")}
 	twin := g.members["twin"]
 	twin.address = twin.port.Address()
 	n, err := Open(t.Context(), twin.dir, Options{Membership: &Membership{
-		ID: name, Network: twin.port, RetryJoin: []string{leader.member.Network.Address()}, tune: quick}})
+		ID: name, Network: twin.port, RetryJoin: []string{leader.member.Network.Address()}, tune: fastTiming}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,15 +224,15 @@ func TestTwoMembersOfOneName(t *testing.T) {
 		t.Errorf("the second %s: %v", name, err)
 	}
 	propose(t, g.leader(), inventory(1))
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 }
 
 func TestMemberOfAnotherClusterIsRefused(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	other := onTCP(t)
-	other.begin("x", "y", "z")
+	other.bootstrap("x", "y", "z")
 	for _, id := range []string{"x", "y", "z"} {
 		other.leave(id)
 	}
@@ -247,7 +247,7 @@ func TestMemberOfAnotherClusterIsRefused(t *testing.T) {
 func TestRemovedMemberGoesDown(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	gone := g.others(id(leader))[0]
 	if err := leader.RemoveMember(t.Context(), "nobody"); err == nil {
 		t.Error("nobody was removed")
@@ -270,16 +270,16 @@ func TestRemovedMemberGoesDown(t *testing.T) {
 func TestRemovedMemberDoesntSlipBackIn(t *testing.T) {
 	t.Parallel()
 	g := inMemory(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	gone := g.others(id(leader))[0]
 	asked := g.node(gone).member.status()
 	if err := leader.RemoveMember(t.Context(), gone); err != nil {
 		t.Fatal(err)
 	}
-	if refused, later := leader.member.admit(asked); refused == "" && later == "" {
+	if refused, later := leader.member.handleJoin(asked); refused == "" && later == "" {
 		t.Errorf("%s was let in again", gone)
 	}
-	if _, in := (&status{Servers: leader.servers()}).serverOf(gone); in {
+	if _, in := (&status{Servers: leader.servers()}).findServer(gone); in {
 		t.Errorf("%s is a member: %v", gone, leader.servers())
 	}
 }
@@ -287,11 +287,11 @@ func TestRemovedMemberDoesntSlipBackIn(t *testing.T) {
 func TestLeaderRemovesItselfByHandingOver(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	if err := leader.RemoveMember(t.Context(), id(leader)); !errors.Is(err, ErrNotLeader) {
 		t.Fatalf("got %v", err)
 	}
-	g.until("another leads", func() bool {
+	g.waitUntil("another leads", func() bool {
 		n := g.leader()
 		return n != leader && n.RemoveMember(t.Context(), id(leader)) == nil
 	})
@@ -302,7 +302,7 @@ func TestLeaderRemovesItselfByHandingOver(t *testing.T) {
 func TestSomebodyElseIsToBeAsked(t *testing.T) {
 	for want, err := range map[bool]error{
 		true:  fmt.Errorf("remove: %w: b at 10.0.0.2", ErrNotLeader),
-		false: fmt.Errorf("verify: %w", &leaderless{missing: "1 of 3"}),
+		false: fmt.Errorf("verify: %w", &noLeaderError{reason: "1 of 3"}),
 	} {
 		var says interface{ LeaderKnown() bool }
 		if !errors.As(err, &says) || says.LeaderKnown() != want {
@@ -313,19 +313,19 @@ func TestSomebodyElseIsToBeAsked(t *testing.T) {
 
 func TestFolders(t *testing.T) {
 	t.Parallel()
-	dir, _ := written(t, 1)
+	dir, _ := writeRecord(t, 1)
 	g := onTCP(t)
 	g.expect = 1
-	g.members["a"] = &seat{id: "a", dir: dir}
+	g.members["a"] = &testMember{id: "a", dir: dir}
 	if _, err := g.open("a"); !errors.Is(err, ErrMember) || !strings.Contains(err.Error(), "embedded") {
 		t.Errorf("a member in an embedded folder: %v", err)
 	}
-	g.begin("b")
+	g.bootstrap("b")
 	g.kill("b")
 	if _, err := Open(t.Context(), g.members["b"].dir, Options{}); !errors.Is(err, ErrMember) {
 		t.Errorf("embedded in a member's folder: %v", err)
 	}
-	g.members["c"] = &seat{id: "c", dir: g.members["b"].dir}
+	g.members["c"] = &testMember{id: "c", dir: g.members["b"].dir}
 	if _, err := g.open("c"); !errors.Is(err, ErrMember) || !strings.Contains(err.Error(), `"b"`) {
 		t.Errorf("another member in a member's folder: %v", err)
 	}
@@ -337,7 +337,8 @@ func TestFolders(t *testing.T) {
 func TestProfilesAreSane(t *testing.T) {
 	for _, p := range []Profile{LAN, WAN, ""} {
 		tm := p.timing()
-		if tm.lease > tm.heartbeat || tm.election < tm.heartbeat || tm.silent <= 2*tm.look || tm.dead < time.Minute {
+		if tm.lease > tm.heartbeat || tm.election < tm.heartbeat || tm.unhealthyAfter <= 2*tm.pollInterval ||
+			tm.removeAfter < time.Minute {
 			t.Errorf("%q: %+v", p, tm)
 		}
 	}
@@ -348,14 +349,14 @@ func TestProfilesAreSane(t *testing.T) {
 func TestMemberAloneStillAnswersAfterARestart(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	for i := range 5 {
 		propose(t, leader, inventory(i))
 	}
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 	want := leader.State()
 	left := g.node(g.others(id(leader))[0])
-	g.until("it has noted what is committed", func() bool {
+	g.waitUntil("it has noted what is committed", func() bool {
 		left.store.mark.mu.Lock()
 		defer left.store.mark.mu.Unlock()
 		return left.store.mark.committed >= want.Index
@@ -374,7 +375,7 @@ func TestMemberAloneStillAnswersAfterARestart(t *testing.T) {
 		g.start(id)
 	}
 	propose(t, g.leader(), inventory(6))
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 }
 
 func TestDeadMemberIsRemovedAndComesBack(t *testing.T) {
@@ -382,45 +383,45 @@ func TestDeadMemberIsRemovedAndComesBack(t *testing.T) {
 	g := onTCP(t)
 	g.options = func(o *Options) {
 		o.Membership.tune = func(t *timing) {
-			quick(t)
-			t.dead = 2 * time.Second
+			fastTiming(t)
+			t.removeAfter = 2 * time.Second
 		}
 	}
-	leader := g.begin("a", "b", "c", "d")
+	leader := g.bootstrap("a", "b", "c", "d")
 	propose(t, leader, inventory(1))
 	dead := g.others(id(leader))[0]
 	g.kill(dead)
-	g.until("the dead member is removed", func() bool {
-		_, in := (&status{Servers: g.leader().servers()}).serverOf(dead)
+	g.waitUntil("the dead member is removed", func() bool {
+		_, in := (&status{Servers: g.leader().servers()}).findServer(dead)
 		return !in
 	})
 	propose(t, g.leader(), inventory(2))
 	g.start(dead)
-	g.until("it votes again", func() bool { return voter(g.leader(), dead) })
-	g.same(g.order...)
+	g.waitUntil("it votes again", func() bool { return isVoter(g.leader(), dead) })
+	g.awaitSameState(g.order...)
 }
 
 func TestMemberMovesToAnotherAddress(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	mover := g.members[g.others(id(leader))[0]]
 	g.kill(mover.id)
 	mover.port = g.plug("")
 	mover.address = mover.port.Address()
 	g.start(mover.id)
-	g.until("the new address is known, with its vote", func() bool {
-		s, _ := (&status{Servers: g.leader().servers()}).serverOf(mover.id)
+	g.waitUntil("the new address is known, with its vote", func() bool {
+		s, _ := (&status{Servers: g.leader().servers()}).findServer(mover.id)
 		return s.Address == mover.address && s.Voter
 	})
 	propose(t, g.leader(), inventory(1))
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 }
 
 func TestMajorityThatLostItsLogsIsNamed(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	g.begin("a", "b", "c")
+	g.bootstrap("a", "b", "c")
 	for _, id := range []string{"b", "c"} {
 		g.kill(id)
 		if err := os.RemoveAll(g.members[id].dir); err != nil {
@@ -429,13 +430,15 @@ func TestMajorityThatLostItsLogsIsNamed(t *testing.T) {
 	}
 	g.start("b")
 	g.start("c")
-	g.until("the words are right", func() bool {
+	g.waitUntil("the words are right", func() bool {
 		_, err := g.node("a").Propose(t.Context(), inventory(1))
 		return errors.Is(err, ErrNoLeader) && strings.Count(err.Error(), "lost its log") == 2 &&
 			strings.Contains(err.Error(), "1 of 3")
 	})
 	for _, id := range []string{"b", "c"} { // two empty ones must never begin a cluster beside the old one
-		g.until("it waits", func() bool { return strings.Contains(g.node(id).member.missing(), "has a cluster") })
+		g.waitUntil("it waits", func() bool {
+			return strings.Contains(g.node(id).member.explainNoLeader(), "has a cluster")
+		})
 		if n := len(g.node(id).servers()); n != 0 {
 			t.Errorf("%s is in a cluster of %d", id, n)
 		}

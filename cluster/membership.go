@@ -6,19 +6,18 @@ import (
 	"time"
 )
 
-// Network joins members through one port: both ends of every connection are authenticated as members. A
-// connection that knows whose certificate is at its other end has a method Peer() string, which names that
-// member; then nobody can speak for another.
+// Network connects members through one port and authenticates both ends of every connection. If a connection has a
+// method Peer() string, that names the member in the remote certificate, and is checked to prevent impersonation.
 type Network interface {
 	Address() string                     // of this member, as others dial it
 	Listen(protocol string) net.Listener // incoming connections of members that speak protocol
 	Dial(ctx context.Context, address, protocol string) (net.Conn, error)
 }
 
-// What members speak with each other.
+// The protocols between members.
 const (
 	ProtocolRaft   = "novaplan-raft/1"   // the log: elections, entries, snapshots
-	ProtocolMember = "novaplan-member/1" // who is who: status, bootstrap, joining
+	ProtocolMember = "novaplan-member/1" // membership: status, bootstrap, joining
 )
 
 // Profile names a set of timeouts for the network between the members.
@@ -30,38 +29,38 @@ const (
 	WAN Profile = "wan" // round trips up to 150 ms: within about five seconds
 )
 
-// Membership makes a Node one of several.
+// Membership configures a Node as a member of a cluster.
 type Membership struct {
 	ID      string // of this member; its certificate is bound to it
 	Network Network
 	Profile Profile // "": LAN
-	// BootstrapExpect is how many members without a record begin the cluster together, once they all see each
-	// other; the same on all of them. 0: this member only ever joins. 1: it begins alone, unless one of
-	// RetryJoin has a cluster already.
+	// BootstrapExpect is the number of members without a record that must see each other to bootstrap the cluster. It
+	// must be equal on all of them. With 0 this member only joins. With 1 it bootstraps alone, unless a member in
+	// RetryJoin already has a cluster.
 	BootstrapExpect int
-	RetryJoin       []string // addresses of members to ask, again and again; this one's own may be among them
-	// Restore is the path of an archive (Save) that a cluster of this member alone begins with, when it has no
-	// record yet; the others join it. The leader's first term is above every epoch in the archive.
+	RetryJoin       []string // addresses of members to poll; may include this member's own
+	// Restore is the path of an archive written by Save. If this member has no record yet, it starts a new cluster from
+	// the archive, which the others then join. The first term is above every epoch in the archive.
 	Restore string
 	Version string // of this novaplan, for MemberInfo
-	// Keys names the keys that this member opens secrets with, the one that it seals with first, for MemberInfo. It
-	// must return at once; nil: it has none.
+	// Keys returns the names of this member's keys for secrets, the sealing key first, for MemberInfo. It must not
+	// block, and may be nil.
 	Keys func() []string
 
 	tune func(*timing) // for tests
 }
 
-// timing is what a profile sets.
+// timing holds the timeouts and intervals of a profile.
 type timing struct {
 	heartbeat, election, lease time.Duration // raft's; election and lease count from the last heartbeat
-	commit                     time.Duration // how soon followers learn what is committed when nothing follows
-	rpc                        time.Duration // a call without an answer is given up after it
-	look                       time.Duration // between questions about the others' status
-	silent                     time.Duration // a member that was not heard from for so long is unhealthy
-	stable                     time.Duration // a newcomer is healthy for so long before it votes
-	dead                       time.Duration // a member that was silent for so long is removed, if enough are left
-	hung                       time.Duration // a write to the disk that takes longer ends the process
-	compact                    time.Duration // between looks at whether a snapshot is due
+	commit                     time.Duration // how soon followers of an idle leader learn the commit index
+	rpcTimeout                 time.Duration // limit on one call to another member
+	pollInterval               time.Duration // time between status requests
+	unhealthyAfter             time.Duration // silence after which a member is unhealthy
+	promoteAfter               time.Duration // how long a new member must be healthy before it votes
+	removeAfter                time.Duration // silence after which a member is removed, if enough remain
+	diskLimit                  time.Duration // a write to the disk that takes longer ends the process
+	compactInterval            time.Duration // time between checks whether a snapshot is due
 }
 
 // timing returns a profile's figures. The raft figures of LAN were measured: a new leader after 0.5 s, 0.7 s at most,
@@ -69,17 +68,20 @@ type timing struct {
 func (p Profile) timing() timing {
 	t := timing{
 		heartbeat: 250 * time.Millisecond, election: 250 * time.Millisecond, lease: 250 * time.Millisecond,
-		commit: 50 * time.Millisecond, rpc: 2 * time.Second, look: time.Second, silent: 3 * time.Second,
-		stable: 10 * time.Second, dead: 10 * time.Minute, hung: 5 * time.Second, compact: snapshotInterval,
+		commit: 50 * time.Millisecond, rpcTimeout: 2 * time.Second, pollInterval: time.Second,
+		unhealthyAfter: 3 * time.Second,
+		promoteAfter:   10 * time.Second, removeAfter: 10 * time.Minute, diskLimit: 5 * time.Second,
+		compactInterval: snapshotInterval,
 	}
 	if p == WAN {
 		t.heartbeat, t.election, t.lease = 2*time.Second, 2*time.Second, time.Second
-		t.commit, t.rpc, t.look, t.silent = 200*time.Millisecond, 10*time.Second, 3*time.Second, 10*time.Second
+		t.commit, t.rpcTimeout, t.pollInterval, t.unhealthyAfter = 200*time.Millisecond, 10*time.Second, 3*time.Second,
+			10*time.Second
 	}
 	return t
 }
 
-// MemberInfo is what a member knows of another, or of itself.
+// MemberInfo describes a member as this node sees it.
 type MemberInfo struct {
 	ID      string
 	Address string
@@ -87,10 +89,11 @@ type MemberInfo struct {
 	Leader  bool
 	Healthy bool   // it was heard from lately, hears the leader, and is not far behind
 	Problem string // why it isn't healthy
-	// LastContact is how long ago it was heard from; 0 is this member itself, negative: never.
+	// LastContact is the time since the member last answered. It is 0 for this member, and negative if it never
+	// answered.
 	LastContact time.Duration
 	Applied     uint64 // index of the last command it has applied
 	Version     string
 	Level       uint32   // the highest state.Level it supports; 0: not known
-	Keys        []string // names of its keys of secrets, the one that it seals with first; empty: none, or not known
+	Keys        []string // names of its keys for secrets, the sealing key first; empty if none or unknown
 }

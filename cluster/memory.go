@@ -24,19 +24,19 @@ type Memory struct {
 	err   error
 }
 
-// NewMemory begins a record of its own.
+// NewMemory returns a newly bootstrapped record.
 func NewMemory(mode state.Mode) *Memory {
 	m := MemoryOf(state.State{}, time.Now)
 	_, err := m.Propose(context.Background(), state.Command{Bootstrap: &state.Bootstrap{
 		ClusterID: uuid.NewString(), Fleet: "default", Mode: mode, Level: state.Level,
 	}})
 	if err != nil {
-		panic(err) // a bootstrap can be encoded
+		panic(err) // encoding a Bootstrap cannot fail
 	}
 	return m
 }
 
-// MemoryOf goes on from a state, which may be a real one's: what is proposed here stays here.
+// MemoryOf returns a record that continues from st. Proposals do not affect the record that st came from.
 func MemoryOf(st state.State, now func() time.Time) *Memory {
 	return &Memory{
 		record: newRecord(st), clock: clock{now: now},
@@ -44,7 +44,7 @@ func MemoryOf(st state.State, now func() time.Time) *Memory {
 	}
 }
 
-// Propose is Node's.
+// Propose applies a command, like [Node.Propose].
 func (m *Memory) Propose(ctx context.Context, c state.Command) (state.Result, error) {
 	results, err := m.ProposeAll(ctx, c)
 	if err != nil {
@@ -53,7 +53,7 @@ func (m *Memory) Propose(ctx context.Context, c state.Command) (state.Result, er
 	return results[0], nil
 }
 
-// ProposeAll is Node's.
+// ProposeAll applies commands in order, like [Node.ProposeAll].
 func (m *Memory) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
 	entries, err := m.clock.encode(commands)
 	if err != nil {
@@ -82,12 +82,12 @@ func (m *Memory) ProposeAll(ctx context.Context, commands ...state.Command) ([]s
 	return results, nil
 }
 
-// Wait is Node's.
+// Wait blocks until the record has reached index.
 func (m *Memory) Wait(ctx context.Context, index uint64) error {
 	return m.wait(ctx, index, m.down, m.Err)
 }
 
-// Leadership is Node's.
+// Leadership returns the current term and a channel that Depose or Close closes. It never waits.
 func (m *Memory) Leadership(context.Context) (term uint64, lost <-chan struct{}, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -103,24 +103,24 @@ func (m *Memory) Depose() {
 	m.term += 2
 }
 
-// Term is Node's.
+// Term returns the current term.
 func (m *Memory) Term() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.term
 }
 
-// Down is Node's.
+// Down returns a channel that Close closes.
 func (m *Memory) Down() <-chan struct{} { return m.down }
 
-// Err is Node's.
+// Err returns ErrClosed after Close, and nil before.
 func (m *Memory) Err() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.err
 }
 
-// Close is Node's.
+// Close ends the leadership and makes further proposals fail.
 func (m *Memory) Close() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -90,7 +90,7 @@ func TestClockStepsAreNoticed(t *testing.T) {
 		{"set back", -time.Hour, time.Second, true},
 		{"asleep for the night", 8 * time.Hour, time.Second, true},
 	} {
-		if got := diverged(tc.wall, tc.monotonic); got != tc.want {
+		if got := clocksDiverged(tc.wall, tc.monotonic); got != tc.want {
 			t.Errorf("%s: %v", tc.name, got)
 		}
 	}

@@ -9,43 +9,45 @@ import (
 	"time"
 )
 
-// moved is the content of the file "moved": where the record of this folder went.
-type moved struct {
+// movedMarker is the content of the file "moved", which names the servers that the record was moved to.
+type movedMarker struct {
 	Endpoint string    `json:"endpoint"`
 	At       time.Time `json:"at"`
 }
 
 func (f folder) movedPath() string { return f.path("moved") }
 
-// Moved tells whether the record in dir went on elsewhere, and where. ReadOnly still shows what it was then.
+// Moved reports whether the record in dir was moved to servers, and their endpoint. ReadOnly still returns the record
+// as of the move.
 func Moved(dir string) (endpoint string, ok bool) {
 	data, err := os.ReadFile(folder(dir).movedPath())
 	if err != nil {
 		return "", false
 	}
-	var m moved
+	var m movedMarker
 	if err := json.Unmarshal(data, &m); err != nil {
-		m.Endpoint = "an unknown address" // whatever it says, somebody meant this folder to be left alone
+		m.Endpoint = "an unknown address" // even a damaged marker means that the folder must not be used
 	}
 	return m.Endpoint, true
 }
 
-// markMoved has Open refuse the folder from now on with a *MovedError. Removing the file "moved" in it takes that back.
+// markMoved makes Open refuse the folder with a *MovedError. Removing the file "moved" undoes that.
 func (f folder) markMoved(endpoint string, now time.Time) error {
-	data, err := json.Marshal(moved{Endpoint: endpoint, At: now.UTC()})
+	data, err := json.Marshal(movedMarker{Endpoint: endpoint, At: now.UTC()})
 	if err != nil {
 		return err
 	}
 	if err := writeFile(f.movedPath(), string(data)+"\n"); err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
 	return nil
 }
 
-// Move saves the record to w and marks it as moved: nothing is recorded here any more once the archive is written. In
-// between finish makes the archive safe, on a disk and under its name; when that fails there is no mark, and the next
-// Open goes on as if nothing had been. The node goes down with a *MovedError either way. On ErrUnmarked the archive is
-// safe and the folder goes on too: the caller removes the archive, or there are two records.
+// Move stops the node with a *MovedError, saves the record to w, calls finish and marks the folder as moved.
+//
+// finish must make the archive durable under its final name. If it fails, the folder is not marked and can be opened
+// again. After ErrUnmarked both the archive and the folder are usable, so the caller must remove the archive, or there
+// would be two records.
 func (n *Node) Move(ctx context.Context, endpoint string, w io.Writer, finish func() error) (SnapshotInfo, error) {
 	if n.member != nil {
 		return SnapshotInfo{}, ErrMember
@@ -54,7 +56,7 @@ func (n *Node) Move(ctx context.Context, endpoint string, w io.Writer, finish fu
 		return SnapshotInfo{}, err
 	}
 	n.stop(&MovedError{Dir: string(n.dir), Endpoint: endpoint})
-	<-n.ended // what was acknowledged is applied, and nothing is any more
+	<-n.raftStopped // all acknowledged entries are applied, and no more will be
 	info, err := n.save(ctx, w, true)
 	if err == nil {
 		err = finish()
@@ -63,7 +65,7 @@ func (n *Node) Move(ctx context.Context, endpoint string, w io.Writer, finish fu
 		return SnapshotInfo{}, err
 	}
 	if err := n.dir.markMoved(endpoint, n.opts.Now()); err != nil {
-		_ = os.Remove(n.dir.movedPath()) // it may be there, and not last
+		_ = os.Remove(n.dir.movedPath()) // the marker may exist without being durable
 		return SnapshotInfo{}, fmt.Errorf("%w: %w", ErrUnmarked, err)
 	}
 	return info, nil

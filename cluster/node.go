@@ -16,10 +16,10 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Options of Open. The zero value opens an existing embedded record.
+// Options configure Open. The zero value opens an existing embedded record.
 type Options struct {
-	// Membership makes the node one of several; nil: embedded, the only member. A member needs no Create: the
-	// cluster makes its record.
+	// Membership makes the node a member of a cluster; if it is nil, the node is embedded. A member does not need
+	// Create, because its cluster bootstraps the record.
 	Membership *Membership
 
 	Create bool       // make a record when there is none
@@ -27,15 +27,15 @@ type Options struct {
 	Fleet  string     // of a new record; "" is "default"
 	ID     string     // of a new record's cluster, a UUID; "" is random
 
-	Logger    *slog.Logger     // raft's own words, at debug level; nil: none
-	Now       func() time.Time // stamps entries; nil: time.Now
+	Logger    *slog.Logger     // also receives raft's log, at debug level; nil: none
+	Now       func() time.Time // the clock for entries; nil: time.Now
 	DiskLimit time.Duration    // a log write longer than this calls Fatal; 0: 10 s, of a member 5 s
-	// Fatal is told that the disk hangs, from a goroutine of its own, and is expected to end the process: a
-	// hanging write can't be withdrawn. nil: say so on standard error and exit with code 1.
+	// Fatal is called on its own goroutine when the disk hangs. It should end the process, because a hanging write
+	// cannot be cancelled. The default prints to standard error and exits with code 1.
 	Fatal func(error)
 
-	wrap  func(storage) storage // for tests: faults
-	level uint32                // for tests: the highest level that this member supports; 0: state.Level
+	wrapStorage func(storage) storage // for tests: faults
+	level       uint32                // for tests: the highest level that this member supports; 0: state.Level
 }
 
 const defaultDiskLimit = 10 * time.Second
@@ -43,35 +43,36 @@ const defaultDiskLimit = 10 * time.Second
 // Node is a member of the cluster with the record in a folder. It is safe for concurrent use.
 type Node struct {
 	*record
-	dir    folder
-	opts   Options
-	lock   *os.File
-	store  *guarded
-	raft   *raft.Raft
-	trans  raft.Transport
-	self   raft.Server // its own id and address
-	member *member     // nil: embedded
-	clock  clock
-	notify chan bool
-	ended  chan struct{} // closed when raft has ended: what it didn't answer by then it never will
+	dir         folder
+	opts        Options
+	lock        *os.File
+	store       *guardedStorage
+	raft        *raft.Raft
+	transport   raft.Transport
+	self        raft.Server // its own id and address
+	member      *member     // nil: embedded
+	clock       clock
+	notify      chan bool
+	raftStopped chan struct{} // closed when raft has shut down; open futures never complete after that
 
 	restoredRevision uint64 // of the snapshot that the node began with
 
-	mu         sync.Mutex
-	leadership *leadership
-	led        chan struct{} // closed and replaced when leadership changes
-	err        error         // why the node is down
-	down       chan struct{} // closed when it is
-	ending     raft.Future   // of raft's shutdown
-	closing    sync.Once
-	watching   sync.WaitGroup
+	mu                sync.Mutex
+	leadership        *leadership
+	leadershipChanged chan struct{} // closed and replaced when leadership changes
+	err               error         // why the node is down
+	down              chan struct{} // closed when the node stops
+	raftShutdown      raft.Future   // of raft's shutdown
+	closeOnce         sync.Once
+	watching          sync.WaitGroup
 }
 
-// Open opens the record in dir, which it locks. Embedded, it waits until this node leads and has applied all
-// of its log. A member returns at once and finds the others in the background: Leadership, Wait and
-// Members tell how far it got, Down when it was refused. Errors: ErrNoRecord, *LockedError, *MovedError,
-// ErrReadOnly, ErrDiskFull, ErrMode, ErrMember, ErrRemoved, state.ErrNewer, state.ErrCorrupt; each says
-// what it is about. A failed Open leaves nothing running.
+// Open locks dir and opens the record in it. An embedded node waits until it leads and has applied its whole log. A
+// member returns at once and finds the others in the background; Leadership, Wait and Members show its progress, and
+// Down signals a refusal. A failed Open leaves nothing running.
+//
+// Errors: ErrNoRecord, *LockedError, *MovedError, ErrReadOnly, ErrDiskFull, ErrMode, ErrMember, ErrRemoved,
+// state.ErrNewer, state.ErrCorrupt.
 func Open(ctx context.Context, dir string, opts Options) (_ *Node, err error) {
 	f := folder(dir)
 	if err := f.checkVersion(); err != nil {
@@ -82,22 +83,23 @@ func Open(ctx context.Context, dir string, opts Options) (_ *Node, err error) {
 			return nil, err
 		}
 	}
-	opts.fill()
+	opts.setDefaults()
 	lock, err := f.lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	n := &Node{
 		record: newRecord(state.State{}), dir: f, opts: opts, lock: lock, clock: clock{now: opts.Now},
-		notify: make(chan bool, 16), ended: make(chan struct{}), led: make(chan struct{}), down: make(chan struct{}),
+		notify: make(chan bool, 16), raftStopped: make(chan struct{}), leadershipChanged: make(chan struct{}),
+		down: make(chan struct{}),
 	}
-	if err := n.begin(ctx); err != nil {
+	if err := n.start(ctx); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 	return n, nil
 }
 
-func (o *Options) fill() {
+func (o *Options) setDefaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -118,12 +120,12 @@ func (o *Options) fill() {
 	}
 }
 
-// begin starts raft and, embedded, waits for the first leadership.
-func (n *Node) begin(ctx context.Context) error {
+// start starts raft. An embedded node then waits for its first leadership.
+func (n *Node) start(ctx context.Context) error {
 	if to, moved := Moved(string(n.dir)); moved {
 		return &MovedError{Dir: string(n.dir), Endpoint: to}
 	}
-	who, err := n.dir.settle(n.opts.Membership)
+	id, err := n.dir.ensureIdentity(n.opts.Membership)
 	if err != nil {
 		return err
 	}
@@ -134,7 +136,7 @@ func (n *Node) begin(ctx context.Context) error {
 		Name: "raft", Level: hclog.Info, Output: slogWriter{n.opts.Logger}, DisableTime: true,
 	})
 	if n.opts.Membership != nil {
-		if n.member, err = newMember(n, *n.opts.Membership, who); err != nil {
+		if n.member, err = newMember(n, *n.opts.Membership, id); err != nil {
 			return err
 		}
 	}
@@ -143,7 +145,7 @@ func (n *Node) begin(ctx context.Context) error {
 		return err
 	}
 	if err := n.startRaft(snapshots, restored, logger); err != nil {
-		return n.openError(err)
+		return n.explainOpenError(err)
 	}
 	if n.member != nil {
 		n.member.start()
@@ -152,50 +154,50 @@ func (n *Node) begin(ctx context.Context) error {
 	return n.awaitRecord(ctx)
 }
 
-// openStorage opens log and snapshots. restored: the newest snapshot is in the record already.
+// openStorage opens the log and the snapshots. restored reports whether the newest snapshot is already loaded.
 func (n *Node) openStorage(logger hclog.Logger) (snapshots raft.SnapshotStore, restored bool, err error) {
-	if err := os.MkdirAll(n.dir.wal(), 0o700); err != nil {
-		return nil, false, n.dir.writeError(err)
+	if err := os.MkdirAll(n.dir.walDir(), 0o700); err != nil {
+		return nil, false, n.dir.explainWriteError(err)
 	}
-	log, mark, err := openWAL(n.dir.wal(), logger)
+	log, mark, err := openWAL(n.dir.walDir(), logger)
 	if err != nil {
-		return nil, false, n.openError(err)
+		return nil, false, n.explainOpenError(err)
 	}
 	var inner storage = log
-	if n.opts.wrap != nil {
-		inner = n.opts.wrap(inner)
+	if n.opts.wrapStorage != nil {
+		inner = n.opts.wrapStorage(inner)
 	}
-	n.store = &guarded{
-		storage: inner, dir: n.dir, mark: mark, limit: n.opts.DiskLimit, hung: n.opts.Fatal, fail: n.stop,
+	n.store = &guardedStorage{
+		storage: inner, dir: n.dir, mark: mark, limit: n.opts.DiskLimit, onHang: n.opts.Fatal, onFailure: n.stop,
 		halted: n.down,
 	}
 	snapshots, err = raft.NewFileSnapshotStoreWithLogger(n.dir.path("raft"), keepSnapshots, logger)
 	if err != nil {
-		return nil, false, n.dir.writeError(err)
+		return nil, false, n.dir.explainWriteError(err)
 	}
 	if n.member != nil {
 		if err := n.prepareMember(snapshots, logger); err != nil {
-			return nil, false, n.openError(err)
+			return nil, false, n.explainOpenError(err)
 		}
 	}
-	committed := uint64(0) // embedded, raft knows: all of it
+	committed := uint64(0) // an embedded node's raft commits the whole log by itself
 	if n.member != nil {
 		committed = mark.committed
 	}
-	if restored, err = n.audit(log, snapshots, committed); err != nil {
-		return nil, false, n.openError(err)
+	if restored, err = n.loadRecord(log, snapshots, committed); err != nil {
+		return nil, false, n.explainOpenError(err)
 	}
 	return snapshots, restored, nil
 }
 
-func (n *Node) openError(err error) error {
+func (n *Node) explainOpenError(err error) error {
 	if errors.Is(err, state.ErrCorrupt) {
-		return damaged(string(n.dir), err)
+		return explainDamage(string(n.dir), err)
 	}
 	if errors.Is(err, state.ErrNewer) {
 		return fmt.Errorf("%s: %w", n.dir, err)
 	}
-	return n.dir.writeError(err)
+	return n.dir.explainWriteError(err)
 }
 
 // Down returns a channel that is closed when the node has stopped, by Close or by a failure; Err
@@ -210,7 +212,7 @@ func (n *Node) Err() error {
 	return n.err
 }
 
-// stop takes the node down because of err. What was acknowledged is on disk.
+// stop stops the node with err as the cause. All acknowledged entries are already on disk.
 func (n *Node) stop(err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -219,29 +221,29 @@ func (n *Node) stop(err error) {
 	}
 	n.err = err
 	close(n.down)
-	n.shutdown()
+	n.shutdownRaft()
 }
 
-// shutdown tells raft to end, once; mu is held.
-func (n *Node) shutdown() {
-	if n.raft != nil && n.ending == nil {
-		n.ending = n.raft.Shutdown()
+// shutdownRaft starts raft's shutdown, at most once. The caller holds n.mu.
+func (n *Node) shutdownRaft() {
+	if n.raft != nil && n.raftShutdown == nil {
+		n.raftShutdown = n.raft.Shutdown()
 		go func(ending raft.Future) {
 			if n.member != nil {
-				_ = n.member.stream.Close() // raft would wait for answers
+				_ = n.member.stream.Close() // otherwise raft would wait for responses
 			}
 			_ = ending.Error()
-			close(n.ended)
-		}(n.ending)
+			close(n.raftStopped)
+		}(n.raftShutdown)
 	}
 }
 
-// Close lets go of the folder. A leader hands over to another member first. Embedded, it writes a snapshot
-// when replaying the log would take long.
+// Close stops the node and unlocks the folder. A leader first hands over to another member. An embedded node writes a
+// snapshot if replaying the log would be slow.
 func (n *Node) Close() (err error) {
-	n.closing.Do(func() {
-		n.handOver()
-		if n.member == nil && n.raft != nil && n.Err() == nil && n.slowToReplay() {
+	n.closeOnce.Do(func() {
+		n.handOverLeadership()
+		if n.member == nil && n.raft != nil && n.Err() == nil && n.isSlowToReplay() {
 			err = n.await(n.raft.Snapshot())
 		}
 		err = errors.Join(err, n.close())
@@ -249,9 +251,9 @@ func (n *Node) Close() (err error) {
 	return err
 }
 
-// Kill is Close as kill -9 would be: nothing is handed over and nothing is written. It is for simulations.
+// Kill simulates kill -9. It is Close without the handover and the snapshot.
 func (n *Node) Kill() (err error) {
-	n.closing.Do(func() { err = n.close() })
+	n.closeOnce.Do(func() { err = n.close() })
 	return err
 }
 
@@ -262,11 +264,11 @@ func (n *Node) close() error {
 		errs = append(errs, n.member.close())
 	}
 	n.mu.Lock()
-	n.shutdown() // when it failed while it began
+	n.shutdownRaft() // in case the node was stopped before raft had started
 	running := n.raft != nil
 	n.mu.Unlock()
 	if running {
-		<-n.ended
+		<-n.raftStopped
 		n.watching.Wait()
 	}
 	if n.store != nil {
@@ -276,7 +278,7 @@ func (n *Node) close() error {
 	return errors.Join(errs...)
 }
 
-// slogWriter passes raft's lines on.
+// slogWriter forwards raft's log lines to a slog.Logger.
 type slogWriter struct{ logger *slog.Logger }
 
 // Write logs one line.

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Leader returns who leads as far as this member knows; "" when it knows of nobody.
+// Leader returns the leader as far as this member knows, or empty strings if it knows none.
 func (n *Node) Leader() (id, address string) {
 	a, i := n.raft.LeaderWithID()
 	return string(i), string(a)
@@ -29,11 +29,10 @@ func (n *Node) LastContact() time.Duration {
 	return time.Since(last)
 }
 
-// Verify makes sure that this node leads now and that State holds all that was acknowledged before: the
-// consistent read. It takes a round trip to a majority of the members, and fails with ErrNotLeader,
-// which ErrNoLeader is as well.
+// Verify confirms that this node still leads and that State includes every acknowledged command, for a consistent read.
+// It takes a round trip to a majority of the members. If the node does not lead, the error matches ErrNotLeader.
 func (n *Node) Verify(ctx context.Context) error {
-	term, err := n.leadingNow(ctx) // what was committed before its term is applied from here on
+	term, err := n.awaitElectedTerm(ctx) // entries of earlier terms are applied once this returns
 	if err != nil {
 		return err
 	}
@@ -45,16 +44,16 @@ func (n *Node) Verify(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err != nil {
-		return n.proposalError(err)
+		return n.translateRaftError(err)
 	}
 	if n.Term() != term {
-		return n.notLeader(raft.ErrLeadershipLost)
+		return n.explainNotLeader(raft.ErrLeadershipLost)
 	}
 	return nil
 }
 
-// Members returns all members, in the order in which they came. It doesn't ask them: who was silent for some
-// seconds is unhealthy.
+// Members returns all members in the order in which they joined. It uses the results of the last poll; a member that
+// has been silent for some seconds is unhealthy.
 func (n *Node) Members(context.Context) ([]MemberInfo, error) {
 	if err := n.Err(); err != nil {
 		return nil, err
@@ -64,17 +63,17 @@ func (n *Node) Members(context.Context) ([]MemberInfo, error) {
 	for _, s := range n.servers() {
 		info := MemberInfo{ID: s.ID, Address: s.Address, Voter: s.Voter, Leader: s.ID == leader, Healthy: true}
 		if n.member == nil {
-			info.Applied, info.Level = n.State().Index, n.supports()
+			info.Applied, info.Level = n.State().Index, n.supportedLevel()
 		} else {
-			n.member.describe(&info)
+			n.member.fillMemberInfo(&info)
 		}
 		out = append(out, info)
 	}
 	return out, nil
 }
 
-// describe adds what is known of a member.
-func (m *member) describe(info *MemberInfo) {
+// fillMemberInfo adds a member's last known status and health to info.
+func (m *member) fillMemberInfo(info *MemberInfo) {
 	st := status{}
 	if info.ID == m.ID {
 		st = m.status()
@@ -85,10 +84,10 @@ func (m *member) describe(info *MemberInfo) {
 			st = p.status
 		}
 		info.LastContact = -1
-		if p != nil && !p.at.IsZero() {
-			info.LastContact = time.Since(p.at)
+		if p != nil && !p.lastSeen.IsZero() {
+			info.LastContact = time.Since(p.lastSeen)
 		}
-		if !m.fresh(p) {
+		if !m.isReachable(p) {
 			info.Healthy, info.Problem = false, "not heard from"
 			if p != nil && p.err != nil {
 				info.Problem += ": " + p.err.Error()
@@ -99,21 +98,21 @@ func (m *member) describe(info *MemberInfo) {
 	info.Applied, info.Version, info.Level, info.Keys = st.Applied, st.Version, st.Level, st.Keys
 	switch behind := m.node.raft.LastIndex() - min(st.LastIndex, m.node.raft.LastIndex()); {
 	case !info.Healthy:
-	case st.Contact < 0 || st.Contact > m.silent:
+	case st.Contact < 0 || st.Contact > m.unhealthyAfter:
 		info.Healthy, info.Problem = false, "it doesn't hear a leader"
-	case st.LastIndex < m.overdue():
+	case st.LastIndex < m.expectedIndex():
 		info.Healthy, info.Problem = false, fmt.Sprintf("it is %d entries behind", behind)
 	}
 }
 
-// TransferLeadership makes another voter the leader; "" leaves the choice to the one who knows most. When it
-// returns nil, the other has begun an election that it wins.
+// TransferLeadership makes the voter id the leader, or the most up-to-date voter if id is "". A nil result means that
+// the target has started an election that it will win.
 func (n *Node) TransferLeadership(ctx context.Context, id string) error {
-	if err := n.leads(); err != nil {
+	if err := n.checkLeader(); err != nil {
 		return err
 	}
 	if id == "" {
-		return n.succeed(ctx)
+		return n.transferToAnyVoter(ctx)
 	}
 	for _, s := range n.servers() {
 		if s.ID == id && !s.Voter {
@@ -123,49 +122,51 @@ func (n *Node) TransferLeadership(ctx context.Context, id string) error {
 			return nil
 		}
 		if s.ID == id {
-			return n.changed(ctx, n.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(s.Address)))
+			return n.awaitContext(ctx,
+				n.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(s.Address)))
 		}
 	}
-	return n.unknownMember(id)
+	return n.refuseUnknownMember(id)
 }
 
-// RemoveMember takes a member out for good. One that is alive is told and goes down with ErrRemoved; one
-// that can't be told asks to be let in again when it comes back. The leader removes itself by handing over
-// first: it returns ErrNotLeader then, and the next leader is to be asked.
+// RemoveMember removes a member from the cluster. A reachable member is notified and stops with ErrRemoved; an
+// unreachable one asks to rejoin when it returns. If id is the leader, it hands over and returns ErrNotLeader, and the
+// caller must ask the next leader.
 func (n *Node) RemoveMember(ctx context.Context, id string) error {
-	if err := n.leads(); err != nil {
+	if err := n.checkLeader(); err != nil {
 		return err
 	}
 	if n.member == nil {
 		return fmt.Errorf("%w: an embedded record has one member", ErrMember)
 	}
-	n.member.joining.Lock() // until it is told: it must not be let in again as a newcomer in between
-	defer n.member.joining.Unlock()
+	n.member.configMu.Lock() // keeps the member from rejoining before it is notified
+	defer n.member.configMu.Unlock()
 	for _, s := range n.servers() {
 		if s.ID != id {
 			continue
 		}
 		if id == n.member.ID {
-			if err := n.succeed(ctx); err != nil {
+			if err := n.transferToAnyVoter(ctx); err != nil {
 				return fmt.Errorf("nobody can take over from %s: %w", id, err)
 			}
-			return n.notLeader(raft.ErrNotLeader)
+			return n.explainNotLeader(raft.ErrNotLeader)
 		}
-		if err := n.changed(ctx, n.raft.RemoveServer(raft.ServerID(id), 0, n.member.rpc)); err != nil {
+		if err := n.awaitContext(ctx, n.raft.RemoveServer(raft.ServerID(id), 0, n.member.rpcTimeout)); err != nil {
 			return err
 		}
 		n.opts.Logger.Info("removed", "member", id, "address", s.Address)
-		tell, cancel := context.WithTimeout(ctx, n.member.rpc)
+		notifyCtx, cancel := context.WithTimeout(ctx, n.member.rpcTimeout)
 		defer cancel()
-		if _, err := n.member.ask(tell, s.Address, question{Kind: tellRemove, Group: n.member.group()}); err != nil {
+		if _, err := n.member.callPeer(notifyCtx, s.Address,
+			request{Kind: kindRemoved, Group: n.member.group()}); err != nil {
 			n.opts.Logger.Info("the removed member can't be told", "member", id, "error", err)
 		}
 		return nil
 	}
-	return n.unknownMember(id)
+	return n.refuseUnknownMember(id)
 }
 
-func (n *Node) unknownMember(id string) error {
+func (n *Node) refuseUnknownMember(id string) error {
 	ids := ""
 	for _, s := range n.servers() {
 		ids += " " + s.ID
@@ -173,33 +174,33 @@ func (n *Node) unknownMember(id string) error {
 	return &state.Refusal{Code: state.Unknown, Message: fmt.Sprintf("there is no member %q; there are:%s", id, ids)}
 }
 
-// succeed hands over to whoever knows most.
-func (n *Node) succeed(ctx context.Context) error {
+// transferToAnyVoter transfers leadership to the most up-to-date voter.
+func (n *Node) transferToAnyVoter(ctx context.Context) error {
 	if !slices.ContainsFunc(n.servers(), func(s server) bool { return s.Voter && s.ID != string(n.self.ID) }) {
 		return &state.Refusal{Code: state.WrongPhase, Message: "there is no other member that votes"}
 	}
-	return n.changed(ctx, n.raft.LeadershipTransfer())
+	return n.awaitContext(ctx, n.raft.LeadershipTransfer())
 }
 
-// leads tells whether this node leads, as far as it knows.
-func (n *Node) leads() error {
+// checkLeader returns an error unless this node believes that it leads.
+func (n *Node) checkLeader() error {
 	if err := n.Err(); err != nil {
 		return err
 	}
 	if n.raft.State() != raft.Leader {
-		return n.notLeader(raft.ErrNotLeader)
+		return n.explainNotLeader(raft.ErrNotLeader)
 	}
 	return nil
 }
 
-// changed waits for a future, or for ctx.
-func (n *Node) changed(ctx context.Context, f raft.Future) error {
+// awaitContext waits for a future or for ctx, and translates raft's errors.
+func (n *Node) awaitContext(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- n.await(f) }()
 	select {
 	case err := <-done:
 		if err != nil {
-			err = n.proposalError(err)
+			err = n.translateRaftError(err)
 		}
 		return err
 	case <-ctx.Done():

@@ -10,16 +10,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// outdated returns the record of an archive as it may be acted on, in place of the present one; nil: there is none.
-// Nobody knows how long ago it was saved: see state.Outdate. What the present record knows better is not taken back:
-// hosts that may hold guests of it, and who is not let in any more. Of another cluster's it can't be said which hosts
-// the archive's has got since.
-func outdated(st state.State, now *state.State) (state.State, error) {
+// prepareRestored makes the record st of an archive safe to act on, given that its age is unknown; see state.Outdate.
+// now is the record that it replaces, or nil.
+//
+// The hosts and revocations of now are carried over. If now belongs to another cluster, it does not show which hosts
+// were added since the archive, so the result is Incomplete.
+func prepareRestored(st state.State, now *state.State) (state.State, error) {
 	if now != nil && st.Level < state.LevelServed && now.Level < state.LevelServed {
 		return st, fmt.Errorf("%w: the record is at level %d, and a restore is safe from level %d on",
 			ErrLevel, now.Level, state.LevelServed)
 	}
-	outdate := &state.Outdate{By: "restore", Incomplete: now == nil, Unread: hostsWanted(st),
+	outdate := &state.Outdate{By: "restore", Incomplete: now == nil, Unread: desiredHosts(st),
 		Why: "the record was restored from an archive that was saved while this was under way: " +
 			"see what became of it with `novaplan takeover`"}
 	commands := []state.Command{{Outdate: outdate}}
@@ -27,31 +28,32 @@ func outdated(st state.State, now *state.State) (state.State, error) {
 	if now != nil {
 		level, term = max(level, now.Level), max(term, now.WorkedIn())
 		outdate.Incomplete = now.Incomplete || now.ClusterID != st.ClusterID
-		outdate.Unread = append(outdate.Unread, hostsWanted(*now)...)
+		outdate.Unread = append(outdate.Unread, desiredHosts(*now)...)
 		for address := range now.Hosts.All() {
 			outdate.Unread = append(outdate.Unread, spec.Address(address))
 		}
-		commands = append(commands, revokedSince(st, *now)...)
+		commands = append(commands, revocationsSince(st, *now)...)
 		st = withTokenUse(st, *now)
 		if now.ClusterID == st.ClusterID && level >= state.LevelEpochs {
-			// that is no news to who restores
+			// The user knows that this cluster has worked since the archive, so its epochs must not count as a
+			// conflict.
 			commands = append(commands, state.Command{TakeUp: &state.TakeUp{Epoch: now.WorkedIn()}})
 		}
 	}
-	return takeUp(st, level, term, commands)
+	return applyOffline(st, level, term, commands)
 }
 
-// movedHere returns the record of an archive of a move as it may be acted on. The record was closed before it was
-// saved, so no host is missing from it, and what was under way goes on. An archive that servers have begun with before
-// is an old copy: the hosts, which are looked at first, know their epoch.
-func movedHere(st state.State) (state.State, error) {
-	return takeUp(st, state.LevelEpochs, st.Term+1,
-		[]state.Command{{Outdate: &state.Outdate{By: "move", Unread: hostsWanted(st), GoesOn: true,
+// prepareMoved is prepareRestored for an archive that Move wrote. The record was closed before it was saved, so no host
+// is missing and open operations continue. The hosts are still read first, because their epochs reveal whether other
+// servers have already started from this archive.
+func prepareMoved(st state.State) (state.State, error) {
+	return applyOffline(st, state.LevelEpochs, st.Term+1,
+		[]state.Command{{Outdate: &state.Outdate{By: "move", Unread: desiredHosts(st), GoesOn: true,
 			Why: "the record was moved"}}})
 }
 
-// takeUp changes the record of an archive in a term, after it was raised to a level.
-func takeUp(st state.State, level uint32, term uint64, commands []state.Command) (state.State, error) {
+// applyOffline raises st to level and applies commands to it in the given term, without a log.
+func applyOffline(st state.State, level uint32, term uint64, commands []state.Command) (state.State, error) {
 	if st.Level < level {
 		commands = slices.Insert(commands, 0, state.Command{RaiseLevel: &state.RaiseLevel{Level: level}})
 	}
@@ -66,8 +68,8 @@ func takeUp(st state.State, level uint32, term uint64, commands []state.Command)
 	return st, nil
 }
 
-// hostsWanted are the hosts of the spec in force.
-func hostsWanted(st state.State) []spec.Address {
+// desiredHosts returns the hosts of the spec in force.
+func desiredHosts(st state.State) []spec.Address {
 	if st.Desired == nil {
 		return nil
 	}
@@ -78,15 +80,15 @@ func hostsWanted(st state.State) []spec.Address {
 	return hosts
 }
 
-// revokedSince keeps out of an old record whom the present one keeps out: certificates and tokens that are revoked, and
-// tokens that it has forgotten because they have been for long.
-func revokedSince(st, now state.State) []state.Command {
+// revocationsSince returns the commands that repeat the revocations of now in the older record st. They include tokens
+// that have been dead so long that now has dropped them.
+func revocationsSince(st, now state.State) []state.Command {
 	var commands []state.Command
 	for _, c := range now.RevokedCertificates.All() {
 		commands = append(commands, state.Command{RevokeCertificate: &state.RevokeCertificate{
 			Serial: c.Serial, Name: c.Name, Role: c.Role, Expires: c.Expires, By: c.By}})
 	}
-	wentOn := continues(now, st)
+	wentOn := descendsFrom(now, st)
 	for id, token := range st.Tokens.All() {
 		present, kept := now.Tokens.Get(id)
 		forgotten := !kept && wentOn && token.Created.Before(now.Time.Add(-state.KeepDead))
@@ -101,10 +103,10 @@ func revokedSince(st, now state.State) []state.Command {
 	return commands
 }
 
-// continues reports whether the present record went on from the one of an archive. It did not when it is another
-// cluster's, or was itself restored from an older archive: the last event of this one is missing in it then, or
-// another. Where its history doesn't go back so far, it has had the time to go on.
-func continues(now, st state.State) bool {
+// descendsFrom reports whether now is a later version of the archived record st. It is not if it belongs to another
+// cluster or was restored from an older archive, in which case st's last event is missing or different in now. If the
+// history of now does not reach back that far, descent is assumed.
+func descendsFrom(now, st state.State) bool {
 	if now.ClusterID != st.ClusterID || now.LastEvent < st.LastEvent {
 		return false
 	}
@@ -116,8 +118,8 @@ func continues(now, st state.State) bool {
 	return ok && was != nil && is.Index == was.Index && is.At.Equal(was.At) && is.Message == was.Message
 }
 
-// respool replaces what a spooled archive holds by a record, and returns how long it is.
-func respool(file *os.File, st state.State) (int64, error) {
+// rewriteSpool replaces the content of file with a snapshot of st, rewinds the file and returns its size.
+func rewriteSpool(file *os.File, st state.State) (int64, error) {
 	if err := file.Truncate(0); err != nil {
 		return 0, err
 	}

@@ -43,7 +43,7 @@ func TestOutdated(t *testing.T) {
 	if len(before.Running()) != 1 || before.Instances.Len() != 1 {
 		t.Fatalf("%d operations run: the test tests nothing", len(before.Running()))
 	}
-	st, err := outdated(before, nil)
+	st, err := prepareRestored(before, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,7 +92,7 @@ func TestOutdatedKeepsWhatIsKnownNow(t *testing.T) {
 		RevokeCertificate: &state.RevokeCertificate{Serial: "3f9a", Name: "alice", Role: "admin", By: "ops"},
 	})
 	now := m.State()
-	st, err := outdated(old, &now)
+	st, err := prepareRestored(old, &now)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +140,7 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 	older := apply(state.State{}, 0, bootstrap("00000000-0000-5000-8000-000000000001"), token("t1"))
 	newer := apply(older, day, token("t2"))
 	revoked := apply(newer, 2*day, state.Command{RevokeToken: &state.RevokeToken{ID: "t1"}})
-	back, err := outdated(older, &newer)
+	back, err := prepareRestored(older, &newer)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 			map[string]bool{"t1": true, "t2": true}, false},
 		"it has gone back behind": {newer, older, map[string]bool{"t1": true, "t2": true}, true},
 	} {
-		st, err := outdated(tc.st, &tc.now)
+		st, err := prepareRestored(tc.st, &tc.now)
 		if err != nil {
 			t.Fatal(name, err)
 		}
@@ -202,13 +202,13 @@ func TestOutdatedKnowsThePresentEpoch(t *testing.T) {
 		"another cluster's":    {old, &foreign, old.Epoch},
 		"a fresh one's":        {old, nil, old.Epoch},
 	} {
-		st, err := outdated(tc.st, tc.now)
+		st, err := prepareRestored(tc.st, tc.now)
 		if err != nil || st.WorkedIn() != tc.want || st.Term < st.WorkedIn() {
 			t.Errorf("%s: the record knows of epoch %d in term %d, want %d: %v",
 				name, st.WorkedIn(), st.Term, tc.want, err)
 		}
 	}
-	if st, err := movedHere(old); err != nil || st.WorkedIn() != old.Epoch || st.Incomplete {
+	if st, err := prepareMoved(old); err != nil || st.WorkedIn() != old.Epoch || st.Incomplete {
 		t.Errorf("moved: the record knows of epoch %d, incomplete %t: %v", st.WorkedIn(), st.Incomplete, err)
 	}
 }
@@ -224,10 +224,10 @@ func TestOutdatedNeedsItsLevel(t *testing.T) {
 	if r.Refused != nil {
 		t.Fatal(r.Refused)
 	}
-	if _, err := outdated(old, &old); !errors.Is(err, ErrLevel) {
+	if _, err := prepareRestored(old, &old); !errors.Is(err, ErrLevel) {
 		t.Errorf("beside members that don't know it: %v", err)
 	}
-	if st, err := outdated(old, nil); err != nil || st.Level != state.LevelServed || !st.Incomplete {
+	if st, err := prepareRestored(old, nil); err != nil || st.Level != state.LevelServed || !st.Incomplete {
 		t.Errorf("level %d: %v", st.Level, err)
 	}
 }

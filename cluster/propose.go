@@ -15,9 +15,8 @@ import (
 // maxEntry is the largest log entry: a larger one delays heartbeats.
 const maxEntry = 512 << 10
 
-// Propose writes a command to the log and returns what became of it once it is durable and applied:
-// a refusal is in Result. After an error, ctx's included, the command may or may not have
-// been carried out: look at State.
+// Propose appends a command to the log and returns its result, which may be a refusal, once it is durable and applied.
+// After any error, including one from ctx, the outcome is unknown and the caller must check State.
 func (n *Node) Propose(ctx context.Context, c state.Command) (state.Result, error) {
 	results, err := n.ProposeAll(ctx, c)
 	if err != nil {
@@ -26,8 +25,7 @@ func (n *Node) Propose(ctx context.Context, c state.Command) (state.Result, erro
 	return results[0], nil
 }
 
-// ProposeAll is Propose for several commands in order, at the price of few: they share disk
-// writes. Each is carried out or refused on its own.
+// ProposeAll is Propose for several commands in order, which share disk writes. Each is applied or refused on its own.
 func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error) {
 	entries, err := n.clock.encode(commands)
 	if err != nil {
@@ -42,7 +40,7 @@ func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) ([]sta
 	}
 	done := make(chan outcome, 1)
 	go func() {
-		results, err := n.write(entries)
+		results, err := n.applyEntries(entries)
 		done <- outcome{results, err}
 	}()
 	select {
@@ -53,7 +51,7 @@ func (n *Node) ProposeAll(ctx context.Context, commands ...state.Command) ([]sta
 	}
 }
 
-func (n *Node) write(entries [][]byte) ([]state.Result, error) {
+func (n *Node) applyEntries(entries [][]byte) ([]state.Result, error) {
 	futures := make([]raft.ApplyFuture, len(entries))
 	for i, e := range entries {
 		futures[i] = n.raft.Apply(e, 0)
@@ -61,7 +59,7 @@ func (n *Node) write(entries [][]byte) ([]state.Result, error) {
 	results := make([]state.Result, len(entries))
 	for i, f := range futures {
 		if err := n.await(f); err != nil {
-			return nil, n.proposalError(err)
+			return nil, n.translateRaftError(err)
 		}
 		switch r := f.Response().(type) {
 		case state.Result:
@@ -73,8 +71,8 @@ func (n *Node) write(entries [][]byte) ([]state.Result, error) {
 	return results, nil
 }
 
-// proposalError says why raft did not take a command.
-func (n *Node) proposalError(err error) error {
+// translateRaftError converts an error from raft into one of this package.
+func (n *Node) translateRaftError(err error) error {
 	if failed := n.Err(); failed != nil {
 		return failed
 	}
@@ -82,21 +80,21 @@ func (n *Node) proposalError(err error) error {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost),
 		errors.Is(err, raft.ErrLeadershipTransferInProgress),
 		errors.Is(err, raft.ErrAbortedByRestore):
-		return n.notLeader(err)
+		return n.explainNotLeader(err)
 	case errors.Is(err, raft.ErrRaftShutdown):
 		return ErrClosed
 	}
 	return err
 }
 
-// notLeader says who leads instead, or what is missing.
-func (n *Node) notLeader(cause error) error {
+// explainNotLeader returns an ErrNotLeader that names the leader or explains why there is none.
+func (n *Node) explainNotLeader(cause error) error {
 	id, address := n.Leader()
 	switch {
 	case n.member == nil || id == string(n.self.ID):
 		return fmt.Errorf("%w: %w", ErrNotLeader, cause)
 	case id == "":
-		return &leaderless{missing: n.member.missing()}
+		return &noLeaderError{reason: n.member.explainNoLeader()}
 	}
 	return fmt.Errorf("%w: %s at %s: %w", ErrNotLeader, id, address, cause)
 }
@@ -106,7 +104,7 @@ func (n *Node) Wait(ctx context.Context, index uint64) error {
 	return n.wait(ctx, index, n.down, n.Err)
 }
 
-func (r *record) wait(ctx context.Context, index uint64, down <-chan struct{}, why func() error) error {
+func (r *record) wait(ctx context.Context, index uint64, down <-chan struct{}, cause func() error) error {
 	for {
 		changes := r.Changes()
 		if r.State().Index >= index {
@@ -115,21 +113,21 @@ func (r *record) wait(ctx context.Context, index uint64, down <-chan struct{}, w
 		select {
 		case <-changes:
 		case <-down:
-			return why()
+			return cause()
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// clock stamps entries and notices when the wall clock steps away from the monotonic one.
+// clock timestamps entries and detects when the wall clock steps away from the monotonic one.
 type clock struct {
 	now  func() time.Time
 	mu   sync.Mutex
 	last time.Time
 }
 
-// encode makes log entries of commands.
+// encode turns commands into timestamped log entries.
 func (c *clock) encode(commands []state.Command) ([][]byte, error) {
 	at, stepped := c.read()
 	entries := make([][]byte, len(commands))
@@ -151,13 +149,13 @@ func (c *clock) read() (now time.Time, stepped bool) {
 	defer c.mu.Unlock()
 	now = c.now()
 	if !c.last.IsZero() {
-		stepped = diverged(now.Round(0).Sub(c.last.Round(0)), now.Sub(c.last))
+		stepped = clocksDiverged(now.Round(0).Sub(c.last.Round(0)), now.Sub(c.last))
 	}
 	c.last = now
 	return now, stepped
 }
 
-// diverged tells whether the wall clock went elsewhere than the monotonic one in the same while.
-func diverged(wall, monotonic time.Duration) bool {
+// clocksDiverged reports whether two measurements of one interval differ by more than state.MaxClockJump.
+func clocksDiverged(wall, monotonic time.Duration) bool {
 	return (wall - monotonic).Abs() > state.MaxClockJump
 }

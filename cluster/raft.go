@@ -21,8 +21,8 @@ const (
 	embeddedMember    = raft.ServerID("embedded")
 )
 
-// config is what raft runs with.
-func (n *Node) config(logger hclog.Logger) *raft.Config {
+// raftConfig returns raft's settings for this node.
+func (n *Node) raftConfig(logger hclog.Logger) *raft.Config {
 	conf := raft.DefaultConfig()
 	conf.LocalID = embeddedMember
 	conf.HeartbeatTimeout, conf.ElectionTimeout = embeddedTimeout, embeddedTimeout
@@ -35,44 +35,44 @@ func (n *Node) config(logger hclog.Logger) *raft.Config {
 		conf.LocalID = raft.ServerID(m.ID)
 		conf.HeartbeatTimeout, conf.ElectionTimeout = m.heartbeat, m.election
 		conf.LeaderLeaseTimeout, conf.CommitTimeout = m.lease, m.commit
-		conf.SnapshotThreshold = 1 << 60 // compact decides
-		conf.ShutdownOnRemove = false    // the member is told, and goes down with a reason
+		conf.SnapshotThreshold = 1 << 60 // compactLog triggers snapshots instead
+		conf.ShutdownOnRemove = false    // handleRemoval stops the node, with a reason
 	}
 	return conf
 }
 
-// transport connects raft with the other members, and with itself.
-func (n *Node) transport(logger hclog.Logger) (raft.Transport, raft.Server) {
+// newTransport returns a raft transport that reaches the other members and this node itself, and the node's own entry.
+func (n *Node) newTransport(logger hclog.Logger) (raft.Transport, raft.Server) {
 	m := n.member
 	if m == nil {
 		address, t := raft.NewInmemTransport("")
 		t.Connect(address, t)
 		return t, raft.Server{ID: embeddedMember, Address: address}
 	}
-	m.stream = newStream(m.Network, m.rpc, m.who, m.nameOf)
+	m.stream = newStreamLayer(m.Network, m.rpcTimeout, m.idAndGroup, m.memberIDAt)
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: m.stream, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: m.rpc, Logger: logger,
+		Stream: m.stream, MaxPool: 3, MaxRPCsInFlight: 1, Timeout: m.rpcTimeout, Logger: logger,
 	})
 	return t, raft.Server{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Network.Address())}
 }
 
-// startRaft starts it on what is in the folder; restored: the newest snapshot is applied already.
+// startRaft starts raft on the opened storage.
 func (n *Node) startRaft(snapshots raft.SnapshotStore, restored bool, logger hclog.Logger) error {
-	conf := n.config(logger)
+	conf := n.raftConfig(logger)
 	conf.NoSnapshotRestoreOnStart = restored
-	n.trans, n.self = n.transport(logger)
+	n.transport, n.self = n.newTransport(logger)
 	begun, err := raft.HasExistingState(n.store, n.store, snapshots)
 	if err == nil && !begun && n.member == nil {
 		servers := raft.Configuration{Servers: []raft.Server{n.self}}
-		err = raft.BootstrapCluster(conf, n.store, n.store, snapshots, n.trans, servers)
+		err = raft.BootstrapCluster(conf, n.store, n.store, snapshots, n.transport, servers)
 	}
 	var r *raft.Raft
 	if err == nil {
-		r, err = raft.NewRaft(conf, &machine{record: n.record, halt: n.stop, paced: n.member != nil}, n.store, n.store,
-			snapshots, n.trans)
+		r, err = raft.NewRaft(conf, &fsm{record: n.record, halt: n.stop, paced: n.member != nil}, n.store, n.store,
+			snapshots, n.transport)
 	}
 	if err != nil {
-		if c, ok := n.trans.(raft.WithClose); ok {
+		if c, ok := n.transport.(raft.WithClose); ok {
 			_ = c.Close()
 		}
 		return err
@@ -88,16 +88,16 @@ func (n *Node) startRaft(snapshots raft.SnapshotStore, restored bool, logger hcl
 	return failed
 }
 
-// await is f.Error for a future of raft's. Raft forgets what still waits in its channels when it ends; the
-// library lets each future end with it by a channel that it doesn't always fill in itself.
+// await is f.Error, except that it returns when raft shuts down. Raft drops queued futures at shutdown, and does not
+// always set the channel that would release their waiters.
 func (n *Node) await(f raft.Future) error {
-	endWith(f, n.ended)
+	setShutdownChannel(f, n.raftStopped)
 	return f.Error()
 }
 
-// endWith lets a future end when ended is closed. The channel is exported by raft in a type that isn't, so there is
-// no other way to it; a test notices when that is so no more. It reports whether the future ends with something.
-func endWith(f raft.Future, ended chan struct{}) bool {
+// setShutdownChannel makes a future fail when ended is closed, and reports whether the future has such a channel. It
+// needs reflection, because raft exports the field in an unexported type. A test detects changes to that field.
+func setShutdownChannel(f raft.Future, ended chan struct{}) bool {
 	v := reflect.ValueOf(f)
 	if v.Kind() != reflect.Pointer || v.Elem().Kind() != reflect.Struct {
 		return false
@@ -112,10 +112,10 @@ func endWith(f raft.Future, ended chan struct{}) bool {
 	return true
 }
 
-func (n *Node) snapshotIndex() uint64 { return n.stat("last_snapshot_index") }
+func (n *Node) snapshotIndex() uint64 { return n.raftStat("last_snapshot_index") }
 
-// stat is one of raft's figures.
-func (n *Node) stat(name string) uint64 {
+// raftStat returns a numeric value from raft's Stats.
+func (n *Node) raftStat(name string) uint64 {
 	i, _ := strconv.ParseUint(n.raft.Stats()[name], 10, 64)
 	return i
 }

@@ -15,9 +15,10 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// ReadOnly returns the newest State of the record in dir without an election and without writing
-// anything there: the newest snapshot, and the log behind it. The folder may be read-only. Errors:
-// ErrNoRecord, *LockedError while another process has it open (ask that one, at Socket),
+// ReadOnly returns the newest State of the record in dir by replaying the log after the newest snapshot. It holds no
+// election and writes nothing to dir, which may be read-only.
+//
+// Errors: ErrNoRecord, *LockedError while another process has the record open (query that process at Socket),
 // state.ErrNewer, state.ErrCorrupt.
 func ReadOnly(ctx context.Context, dir string) (state.State, error) {
 	f := folder(dir)
@@ -38,7 +39,7 @@ func ReadOnly(ctx context.Context, dir string) (state.State, error) {
 	defer os.RemoveAll(tmp)
 	st, err := f.replay(tmp)
 	if errors.Is(err, state.ErrCorrupt) {
-		return state.State{}, damaged(dir, err)
+		return state.State{}, explainDamage(dir, err)
 	}
 	if err == nil && st.Level == 0 {
 		err = ErrNoRecord
@@ -60,7 +61,7 @@ func (f folder) replay(tmp string) (state.State, error) {
 		return state.State{}, err
 	}
 	logger := nullLogger()
-	if _, err := os.Stat(f.wal()); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(f.walDir()); errors.Is(err, fs.ErrNotExist) {
 		return state.State{}, fmt.Errorf("%w: the log is gone", state.ErrCorrupt)
 	}
 	log, mark, err := openWAL(filepath.Join(copied, "wal"), logger)
@@ -73,11 +74,11 @@ func (f folder) replay(tmp string) (state.State, error) {
 	if err != nil {
 		return state.State{}, err
 	}
-	st, from, err := newestSnapshot(snapshots)
+	st, from, err := loadNewestSnapshot(snapshots)
 	if err != nil {
 		return state.State{}, err
 	}
-	err = eachEntry(log, from, func(e state.Entry) { st, _ = state.Apply(st, e) })
+	err = forEachEntry(log, from, func(e state.Entry) { st, _ = state.Apply(st, e) })
 	return st, err
 }
 
@@ -111,8 +112,8 @@ func copyFile(to, from string) error {
 	return errors.Join(err, out.Close())
 }
 
-// newestSnapshot restores the newest snapshot that is whole, and returns the index of its last entry.
-func newestSnapshot(store raft.SnapshotStore) (state.State, uint64, error) {
+// loadNewestSnapshot decodes the newest intact snapshot and returns it with the index of its last entry.
+func loadNewestSnapshot(store raft.SnapshotStore) (state.State, uint64, error) {
 	metas, err := store.List()
 	if err != nil {
 		return state.State{}, 0, err
@@ -138,22 +139,24 @@ func newestSnapshot(store raft.SnapshotStore) (state.State, uint64, error) {
 	return state.State{}, 0, first
 }
 
-// audit reads what raft is about to replay, because raft panics where it can't read. It finds entries
-// of a newer novaplan, damage, and a gap between snapshot and log. It reports whether the newest snapshot
-// was whole; then the record holds it, and what is known to be committed behind it.
-func (n *Node) audit(log raft.LogStore, snapshots raft.SnapshotStore, committed uint64) (restored bool, err error) {
+// loadRecord verifies the snapshot and log before raft reads them, because raft panics on unreadable data. It detects
+// entries of a newer novaplan, damage, and a gap between snapshot and log. It reports whether the newest snapshot is
+// intact. If so, or if there are no snapshots, it publishes the record up to the index committed.
+func (n *Node) loadRecord(
+	log raft.LogStore, snapshots raft.SnapshotStore, committed uint64,
+) (restored bool, err error) {
 	metas, err := snapshots.List()
 	if err != nil {
 		return false, err
 	}
-	st, from, err := newestSnapshot(snapshots)
+	st, from, err := loadNewestSnapshot(snapshots)
 	if err != nil {
 		return false, err
 	}
 	n.restoredRevision = st.Revision
 	restored = len(metas) > 0 && metas[0].Index == from
 	whole := restored || len(metas) == 0
-	err = eachEntry(log, from, func(e state.Entry) {
+	err = forEachEntry(log, from, func(e state.Entry) {
 		if whole && e.Index <= committed {
 			st, _ = state.Apply(st, e)
 		}
@@ -164,8 +167,8 @@ func (n *Node) audit(log raft.LogStore, snapshots raft.SnapshotStore, committed 
 	return restored, err
 }
 
-// eachEntry yields the commands of the log behind index from, all of which must be there.
-func eachEntry(log raft.LogStore, from uint64, yield func(state.Entry)) error {
+// forEachEntry calls yield for each command after the index from. A missing entry is an error.
+func forEachEntry(log raft.LogStore, from uint64, yield func(state.Entry)) error {
 	first, err := log.FirstIndex()
 	if err != nil {
 		return err

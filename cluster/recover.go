@@ -13,10 +13,10 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// recoverPeers gives the cluster another configuration when a majority of its members is lost for good: the one
-// in raft/peers.json, a list of {"id", "address", "non_voter"}, which an operator wrote there while every member was
-// down, the same on all that are left. It is read once and then renamed. All that is in the log counts
-// as committed from then on, whether it was or not.
+// recoverPeers replaces the raft configuration after a majority of the members is permanently lost. The new one is in
+// raft/peers.json, a list of {"id", "address", "non_voter"} that an operator writes identically on all surviving
+// members while they are down. The file is read once and then renamed. The whole log counts as committed afterwards,
+// whether it was or not.
 func (n *Node) recoverPeers(snapshots raft.SnapshotStore, logger hclog.Logger) error {
 	path := n.dir.path("raft", "peers.json")
 	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
@@ -33,20 +33,20 @@ func (n *Node) recoverPeers(snapshots raft.SnapshotStore, logger hclog.Logger) e
 	if err != nil {
 		return err
 	}
-	if _, err := n.audit(n.store, snapshots, 0); err != nil { // damage is found here, with words; raft would panic
+	if _, err := n.loadRecord(n.store, snapshots, 0); err != nil { // reports damage on which raft would panic
 		return err
 	}
 	replayed := newRecord(state.State{})
 	var halted error
 	_, trans := raft.NewInmemTransport("")
-	machine := &machine{record: replayed, halt: func(err error) { halted = err }}
-	err = raft.RecoverCluster(n.config(logger), machine, n.store, n.store, snapshots, trans, configuration)
+	machine := &fsm{record: replayed, halt: func(err error) { halted = err }}
+	err = raft.RecoverCluster(n.raftConfig(logger), machine, n.store, n.store, snapshots, trans, configuration)
 	if err = errors.Join(halted, err); err != nil {
 		return fmt.Errorf("recover by %s: %w", path, err)
 	}
 	m.log.Warn("recovered", "entries", before, "index", replayed.State().Index, "cluster", replayed.State().ClusterID)
 	if err := platform.Rename(path, n.dir.path("raft", "peers.recovered.json")); err != nil {
-		return n.dir.writeError(err)
+		return n.dir.explainWriteError(err)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // writePeers is what an operator writes when a majority is lost.
-func (g *group) writePeers(id, content string) {
+func (g *testCluster) writePeers(id, content string) {
 	g.t.Helper()
 	if err := os.WriteFile(filepath.Join(g.members[id].dir, "raft", "peers.json"), []byte(content), 0o600); err != nil {
 		g.t.Fatal(err)
@@ -22,11 +22,11 @@ func (g *group) writePeers(id, content string) {
 func TestRecoverByPeersFile(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	for i := range 10 {
 		propose(t, leader, inventory(i))
 	}
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 	want := leader.State()
 	for _, id := range []string{"a", "b", "c"} {
 		g.kill(id)
@@ -47,17 +47,17 @@ func TestRecoverByPeersFile(t *testing.T) {
 		}
 		g.start(id)
 	}
-	g.until("all vote again", func() bool { return voter(alone, "b") && voter(alone, "c") })
-	g.same("a", "b", "c")
+	g.waitUntil("all vote again", func() bool { return isVoter(alone, "b") && isVoter(alone, "c") })
+	g.awaitSameState("a", "b", "c")
 	g.leave("a")
 	g.start("a")
-	g.same("a", "b", "c")
+	g.awaitSameState("a", "b", "c")
 }
 
 func TestBadPeersFile(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	g.begin("a")
+	g.bootstrap("a")
 	g.kill("a")
 	g.writePeers("a", `["127.0.0.1:1"]`)
 	if _, err := g.open("a"); err == nil || !strings.Contains(err.Error(), "peers.json") {
@@ -72,7 +72,7 @@ func TestBadPeersFile(t *testing.T) {
 func TestNoRecoveryUnderARunningMember(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	n := g.begin("a")
+	n := g.bootstrap("a")
 	g.writePeers("a", fmt.Sprintf(`[{"id": "a", "address": %q}]`, g.members["a"].address))
 	var locked *LockedError
 	if _, err := Open(t.Context(), g.members["a"].dir, n.opts); !errors.As(err, &locked) {
@@ -87,7 +87,7 @@ func TestNoRecoveryUnderARunningMember(t *testing.T) {
 // the log is gone, because the others are still there.
 func TestLostLogIsNoReasonForASecondCluster(t *testing.T) {
 	t.Parallel()
-	dir, _ := written(t, 3)
+	dir, _ := writeRecord(t, 3)
 	n := open(t, dir, Options{})
 	path := filepath.Join(t.TempDir(), "archive")
 	saveTo(t, n, path)
@@ -96,11 +96,11 @@ func TestLostLogIsNoReasonForASecondCluster(t *testing.T) {
 	g.expect = 1
 	g.start("a")
 	g.leader()
-	g.until("it is noted that there is a log", func() bool {
-		who, err := g.node("a").dir.identity()
+	g.waitUntil("it is noted that there is a log", func() bool {
+		who, err := g.node("a").dir.readIdentity()
 		return err == nil && who.Begun
 	})
-	before, err := folder(g.members["a"].dir).identity()
+	before, err := folder(g.members["a"].dir).readIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +111,7 @@ func TestLostLogIsNoReasonForASecondCluster(t *testing.T) {
 	if _, err := g.open("a"); err == nil || !strings.Contains(err.Error(), "second cluster") {
 		t.Errorf("it began again: %v", err)
 	}
-	after, err := folder(g.members["a"].dir).identity()
+	after, err := folder(g.members["a"].dir).readIdentity()
 	if err != nil || *after != *before {
 		t.Errorf("its identity is %+v, %v; was %+v", after, err, before)
 	}

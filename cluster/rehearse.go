@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Rehearse begins a cluster with an archive, as Membership.Restore does, and returns its record once it leads and has
-// taken a write. The cluster has no network and lives in a temporary folder, which is gone afterwards.
+// Rehearse starts a throwaway cluster from an archive, as Membership.Restore does, and returns its record once it leads
+// and has accepted a write. The cluster has no network, and its temporary folder is removed afterwards.
 func Rehearse(ctx context.Context, archive string) (_ state.State, err error) {
 	dir, err := os.MkdirTemp("", "novaplan-drill-")
 	if err != nil {
@@ -36,13 +36,13 @@ func Rehearse(ctx context.Context, archive string) (_ state.State, err error) {
 	return n.State(), err
 }
 
-// noNetwork reaches nobody, and nobody reaches it.
+// noNetwork is a Network that makes and accepts no connections.
 type noNetwork struct{}
 
-// Address is a name that no resolver knows.
+// Address returns a name that cannot be resolved.
 func (noNetwork) Address() string { return "drill.invalid:1" }
 
-// Listen returns a listener to which nobody connects.
+// Listen returns a listener that never receives a connection.
 func (noNetwork) Listen(string) net.Listener { return &idleListener{closed: make(chan struct{})} }
 
 // Dial fails.

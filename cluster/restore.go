@@ -13,20 +13,21 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Restore makes the record of an archive the record of this cluster, on all members; what was there is gone but for who
-// is revoked, and what was under way when the archive was saved is ended (see outdated). The leader does it. Every
-// leadership from then on has a term above the archive's, so that hosts which know its epochs obey the next leader; the
-// present leadership ends. Errors: ErrMode, ErrLevel, state.ErrCorrupt, state.ErrNewer, and those of Propose.
+// Restore replaces the record on all members with that of an archive. It must be called on the leader. Revocations are
+// preserved, and the archive's open operations are ended; see prepareRestored. The current leadership ends, and all
+// later terms are above the archive's, so that hosts which know its epochs obey the next leader.
+//
+// Errors: ErrMode, ErrLevel, state.ErrCorrupt, state.ErrNewer, and those of Propose.
 func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	if err := n.Verify(ctx); err != nil {
 		return err
 	}
-	file, err := spool(n.dir.path())
+	file, err := createSpool(n.dir.path())
 	if err != nil {
-		return n.dir.writeError(err)
+		return n.dir.explainWriteError(err)
 	}
 	defer file.Close()
-	info, st, err := unpack(r, file)
+	info, st, err := readArchive(r, file)
 	if err != nil {
 		return err
 	}
@@ -34,37 +35,37 @@ func (n *Node) Restore(ctx context.Context, r io.Reader) error {
 	if now.Level > 0 && now.Mode != st.Mode {
 		return fmt.Errorf("restore: %w: the archive is %s, this record %s", ErrMode, st.Mode, now.Mode)
 	}
-	if st, err = outdated(st, &now); err != nil {
+	if st, err = prepareRestored(st, &now); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	size, err := respool(file, st)
+	size, err := rewriteSpool(file, st)
 	if err != nil {
-		return n.dir.writeError(err)
+		return n.dir.explainWriteError(err)
 	}
-	n.lead(nil) // nobody may act on either record in the meantime
+	n.setLeadership(nil) // no controller may act on either record in the meantime
 	n.opts.Logger.Warn("restoring", "cluster", info.ClusterID, "index", info.Index, "created", info.Created)
 	meta := &raft.SnapshotMeta{Version: 1, Index: st.Index, Term: st.Term, Size: size}
 	done := make(chan error, 1)
 	go func() { done <- n.raft.Restore(meta, file, 0) }()
 	select {
 	case err = <-done:
-	case <-n.ended:
+	case <-n.raftStopped:
 		err = ErrClosed
 	}
-	// The old epoch must not go on, whatever became of it: an operation of before could finish one of after.
+	// The old epoch must end even if the restore failed, or an operation of the old record could finish one of the new.
 	if raised := n.raiseTerm(st.Term); raised != nil {
 		n.opts.Logger.Warn("raise the term", "above", st.Term, "error", raised)
-		_ = n.await(n.raft.LeadershipTransfer()) // the next leader does it
+		_ = n.await(n.raft.LeadershipTransfer()) // the next leader raises the term
 	}
 	if err != nil {
-		return n.proposalError(fmt.Errorf("restore: %w", err))
+		return n.translateRaftError(fmt.Errorf("restore: %w", err))
 	}
 	return nil
 }
 
-// restoreFirst makes the archive of Membership.Restore the beginning of a cluster of this member alone. It is
-// done before raft starts: its term is set above the archive's.
-func (n *Node) restoreFirst(snapshots raft.SnapshotStore) error {
+// bootstrapFromArchive creates a cluster of this member alone from Membership.Restore. It runs before raft starts, and
+// sets the term above the archive's.
+func (n *Node) bootstrapFromArchive(snapshots raft.SnapshotStore) error {
 	m := n.member
 	if last, err := n.store.LastIndex(); err != nil || last > 0 {
 		return err
@@ -74,12 +75,12 @@ func (n *Node) restoreFirst(snapshots raft.SnapshotStore) error {
 		return fmt.Errorf("restore: %w", err)
 	}
 	defer file.Close()
-	spooled, err := spool(n.dir.path())
+	spooled, err := createSpool(n.dir.path())
 	if err != nil {
 		return err
 	}
 	defer spooled.Close()
-	info, st, err := unpack(file, spooled)
+	info, st, err := readArchive(file, spooled)
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", m.Restore, err)
 	}
@@ -87,15 +88,15 @@ func (n *Node) restoreFirst(snapshots raft.SnapshotStore) error {
 		return fmt.Errorf("restore %s: %w: %s, not %s", m.Restore, ErrMode, st.Mode, n.opts.Mode)
 	}
 	if info.Moved {
-		st, err = movedHere(st)
+		st, err = prepareMoved(st)
 	} else {
-		st, err = outdated(st, nil)
+		st, err = prepareRestored(st, nil)
 	}
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", m.Restore, err)
 	}
-	if m.id.Group == "" {
-		if err := m.belong(uuid.NewString()); err != nil {
+	if m.identity.Group == "" {
+		if err := m.bindToGroup(uuid.NewString()); err != nil {
 			return err
 		}
 	}
@@ -108,18 +109,18 @@ func (n *Node) restoreFirst(snapshots raft.SnapshotStore) error {
 	}
 	m.log.Warn("beginning with an archive", "file", m.Restore, "cluster", info.ClusterID, "index", info.Index,
 		"created", info.Created)
-	if _, err := respool(spooled, st); err != nil {
+	if _, err := rewriteSpool(spooled, st); err != nil {
 		return err
 	}
-	return m.beginWith(snapshots, st, spooled)
+	return m.writeFirstSnapshot(snapshots, st, spooled)
 }
 
-// beginWith writes the first snapshot.
-func (m *member) beginWith(snapshots raft.SnapshotStore, st state.State, r io.Reader) error {
+// writeFirstSnapshot stores r as a raft snapshot whose configuration has only this member.
+func (m *member) writeFirstSnapshot(snapshots raft.SnapshotStore, st state.State, r io.Reader) error {
 	alone := raft.Configuration{
 		Servers: []raft.Server{{ID: raft.ServerID(m.ID), Address: raft.ServerAddress(m.Network.Address())}},
 	}
-	_, trans := raft.NewInmemTransport("") // names the peers of old snapshot formats only
+	_, trans := raft.NewInmemTransport("") // only used to encode peers for old snapshot formats
 	sink, err := snapshots.Create(1, st.Index, st.Term, alone, 1, trans)
 	if err != nil {
 		return err
@@ -130,5 +131,5 @@ func (m *member) beginWith(snapshots raft.SnapshotStore, st state.State, r io.Re
 	if err := sink.Close(); err != nil {
 		return err
 	}
-	return m.note(func(id *identity) { id.Begun = true })
+	return m.updateIdentity(func(id *identity) { id.Begun = true })
 }

@@ -50,7 +50,7 @@ func simLogger(id string) *slog.Logger {
 
 // world is one simulation.
 type world struct {
-	*group
+	*testCluster
 	random *rand.Rand
 	mu     sync.Mutex
 	acked  int               // the highest count acknowledged, +1
@@ -62,7 +62,9 @@ type world struct {
 func simulate(t *testing.T, dir string, seed uint64, span time.Duration) {
 	g := inMemory(t)
 	g.dir = dir
-	w := &world{group: g, random: rand.New(rand.NewPCG(seed, 1)), leads: map[uint64]string{}, faults: map[string]int{}}
+	w := &world{
+		testCluster: g, random: rand.New(rand.NewPCG(seed, 1)), leads: map[uint64]string{}, faults: map[string]int{},
+	}
 	w.disks = faultyDisks(g, func(o *Options) {
 		o.Membership.tune = nil // the LAN profile as it is
 		o.DiskLimit = time.Hour
@@ -70,7 +72,7 @@ func simulate(t *testing.T, dir string, seed uint64, span time.Duration) {
 	})
 	jitter := rand.New(rand.NewPCG(seed, 2))
 	g.network.Delay(func(from, to string) time.Duration { return time.Duration(jitter.IntN(3000)) * time.Microsecond })
-	g.begin("a", "b", "c")
+	g.bootstrap("a", "b", "c")
 	ctx, cancel := context.WithTimeout(t.Context(), span)
 	defer cancel()
 	var clients sync.WaitGroup
@@ -80,7 +82,7 @@ func simulate(t *testing.T, dir string, seed uint64, span time.Duration) {
 		w.pause(ctx, time.Duration(w.random.IntN(20_000))*time.Millisecond)
 	}
 	clients.Wait()
-	w.mend()
+	w.repair()
 	w.verify()
 	t.Logf("%d counts acknowledged, %d leaderships, faults %v", w.acked, len(w.leads), w.faults)
 	if w.acked < 50 || len(w.leads) < 2 {
@@ -141,14 +143,14 @@ func (w *world) count(ctx context.Context) {
 		w.acked = next
 		w.mu.Unlock()
 		if unsure { // the lost answer may come true only after this: wait for whoever leads then
-			w.settleDoubt(ctx, &next)
+			w.resolveUnknownOutcome(ctx, &next)
 		}
 	}
 }
 
-// settleDoubt reads again until a leader answers: a command that was lost by then stays lost, because a later
+// resolveUnknownOutcome reads again until a leader answers: a command that was lost by then stays lost, because a later
 // leader's log doesn't have it.
-func (w *world) settleDoubt(ctx context.Context, next *int) {
+func (w *world) resolveUnknownOutcome(ctx context.Context, next *int) {
 	for ctx.Err() == nil {
 		if n := w.leading(ctx); n != nil {
 			if read := n.State().Hosts.Len(); read == *next+1 {
@@ -201,27 +203,27 @@ func (w *world) fault(ctx context.Context) {
 	span := time.Duration(w.random.IntN(15_000)) * time.Millisecond
 	switch w.random.IntN(9) {
 	case 0:
-		w.note("crash")
+		w.countFault("crash")
 		w.crash(victim)
 		w.pause(ctx, span)
 		w.revive(victim)
 	case 1:
-		w.note("stop")
-		w.stopped(victim)
+		w.countFault("stop")
+		w.stop(victim)
 		w.pause(ctx, span)
 		w.revive(victim)
 	case 2:
-		w.note("isolate")
+		w.countFault("isolate")
 		w.network.Isolate(w.members[victim].address)
 		w.pause(ctx, span)
 		w.network.Heal()
 	case 3:
-		w.note("one way")
+		w.countFault("one way")
 		w.network.Cut(w.members[victim].address, w.members[other].address)
 		w.pause(ctx, span)
 		w.network.Heal()
 	case 4:
-		w.note("all crash")
+		w.countFault("all crash")
 		for _, id := range w.order {
 			w.crash(id)
 		}
@@ -230,7 +232,7 @@ func (w *world) fault(ctx context.Context) {
 			w.revive(id)
 		}
 	case 5:
-		w.note("two cut, one crashes")
+		w.countFault("two cut, one crashes")
 		w.network.Cut(w.members[victim].address, w.members[other].address)
 		w.network.Cut(w.members[other].address, w.members[victim].address)
 		w.crash(victim)
@@ -238,15 +240,15 @@ func (w *world) fault(ctx context.Context) {
 		w.pause(ctx, span)
 		w.network.Heal()
 	case 6:
-		w.note("transfer")
+		w.countFault("transfer")
 		if n := w.leading(ctx); n != nil {
 			_ = n.TransferLeadership(ctx, "")
 		}
 	case 7:
-		w.note("wipe")
+		w.countFault("wipe")
 		w.wipe(ctx, victim)
 	case 8:
-		w.note("slow disk")
+		w.countFault("slow disk")
 		release := w.disks.of(victim).hang()
 		w.pause(ctx, span/5) // below the watchdog's limit
 		close(release)
@@ -262,7 +264,7 @@ func (w *world) wipe(ctx context.Context, victim string) {
 	w.revive(victim)
 	for range 120 {
 		wiped := w.node(victim) // before it is let in, it is a voter only in what the others remember
-		if n := w.leading(ctx); n != nil && voter(n, victim) && voter(wiped, victim) {
+		if n := w.leading(ctx); n != nil && isVoter(n, victim) && isVoter(wiped, victim) {
 			return
 		}
 		w.pause(ctx, time.Second)
@@ -272,11 +274,11 @@ func (w *world) wipe(ctx context.Context, victim string) {
 	}
 }
 
-func (w *world) note(what string) { w.faults[what]++ }
+func (w *world) countFault(what string) { w.faults[what]++ }
 
 func (w *world) crash(id string) { w.end(id, (*Node).Kill) }
 
-func (w *world) stopped(id string) { w.end(id, (*Node).Close) }
+func (w *world) stop(id string) { w.end(id, (*Node).Close) }
 
 func (w *world) end(id string, how func(*Node) error) {
 	w.mu.Lock()
@@ -299,8 +301,8 @@ func (w *world) revive(id string) {
 	}
 }
 
-// mend makes everything whole again.
-func (w *world) mend() {
+// repair makes everything whole again.
+func (w *world) repair() {
 	w.network.Heal()
 	for _, id := range w.order {
 		if w.members[id].node == nil {
@@ -312,7 +314,7 @@ func (w *world) mend() {
 // verify compares all members with each other and with what was acknowledged.
 func (w *world) verify() {
 	leader := w.leader()
-	w.same("a", "b", "c")
+	w.awaitSameState("a", "b", "c")
 	st := leader.State()
 	for i := range w.acked {
 		if _, ok := st.Hosts.Get(fmt.Sprintf("host.h%d", i)); !ok {

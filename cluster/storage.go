@@ -23,10 +23,10 @@ import (
 // keyCurrentTerm is where raft keeps its term in the stable store.
 const keyCurrentTerm = "CurrentTerm"
 
-// segmentSize is what a log segment takes on disk from the start.
+// segmentSize is the preallocated size of a log segment.
 const segmentSize = 8 << 20
 
-// storage is what raft keeps its log and its vote in.
+// storage holds raft's log, term and vote.
 type storage interface {
 	raft.LogStore
 	raft.MonotonicLogStore
@@ -34,9 +34,9 @@ type storage interface {
 	io.Closer
 }
 
-// openWAL opens the log in dir and checks that it holds all that was acknowledged.
-func openWAL(dir string, logger hclog.Logger) (*wal.WAL, *mark, error) {
-	m, err := openMark(dir)
+// openWAL opens the log in dir and checks that it holds every acknowledged entry.
+func openWAL(dir string, logger hclog.Logger) (*wal.WAL, *watermark, error) {
+	m, err := openWatermark(dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -54,8 +54,8 @@ func openWAL(dir string, logger hclog.Logger) (*wal.WAL, *mark, error) {
 	return log, m, nil
 }
 
-// openSegments opens the log itself. The libraries below it take their files for whole: on damaged ones
-// they panic, or read beyond the end of a mapped file.
+// openSegments opens the log files. It turns panics and faults into errors, because the underlying libraries assume
+// intact files and may read beyond the end of a damaged, mapped one.
 func openSegments(dir string, logger hclog.Logger) (log *wal.WAL, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -65,35 +65,34 @@ func openSegments(dir string, logger hclog.Logger) (log *wal.WAL, err error) {
 	}()
 	log, err = openLogFiles(dir, logger)
 	var system syscall.Errno
-	if err != nil && !errors.As(err, &system) { // not the disk said it, so what is on it did
+	if err != nil && !errors.As(err, &system) { // not a system error, so the content is at fault
 		err = fmt.Errorf("%w: %v", state.ErrCorrupt, err)
 	}
 	return log, err
 }
 
-// mark remembers the last entry that was acknowledged, outside the log: a torn write and a lost
-// entry look alike from inside. It also remembers how much of the log was committed, which a member alone can't
-// know otherwise when it comes back. It is not synced, so after a power loss it may name
-// earlier entries, never later ones.
-type mark struct {
-	file *os.File // nil in a folder that is only read
+// watermark stores the index of the last acknowledged entry outside the log, because the log alone cannot distinguish a
+// torn write from a lost entry. It also stores the commit index, which a restarted member could otherwise learn only
+// from a leader. The file is not synced, so after a power loss the indexes may be too low, but never too high.
+type watermark struct {
+	file *os.File
 
 	mu        sync.Mutex
 	index     uint64
 	committed uint64
 }
 
-func openMark(dir string) (*mark, error) {
+func openWatermark(dir string) (*watermark, error) {
 	file, err := os.OpenFile(dir+".mark", os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	m := &mark{file: file}
-	m.index, m.committed, err = readMark(file)
+	m := &watermark{file: file}
+	m.index, m.committed, err = readWatermark(file)
 	return m, err
 }
 
-func readMark(r io.ReaderAt) (index, committed uint64, err error) {
+func readWatermark(r io.ReaderAt) (index, committed uint64, err error) {
 	var b [16]byte
 	if _, err := r.ReadAt(b[:], 0); err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, fs.ErrNotExist) {
 		return 0, 0, err
@@ -101,21 +100,21 @@ func readMark(r io.ReaderAt) (index, committed uint64, err error) {
 	return binary.BigEndian.Uint64(b[:]), binary.BigEndian.Uint64(b[8:]), nil
 }
 
-func (m *mark) set(index uint64) error { return m.write(func() { m.index = index }) }
+func (m *watermark) setAcknowledged(index uint64) error { return m.write(func() { m.index = index }) }
 
-// commit notes that the log was committed up to an entry.
-func (m *mark) commit(index uint64) error {
+// setCommitted raises the stored commit index.
+func (m *watermark) setCommitted(index uint64) error {
 	return m.write(func() { m.committed = max(m.committed, index) })
 }
 
-// acknowledged is the last entry that was.
-func (m *mark) acknowledged() uint64 {
+// acknowledged returns the index of the last acknowledged entry.
+func (m *watermark) acknowledged() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.index
 }
 
-func (m *mark) write(change func()) error {
+func (m *watermark) write(change func()) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change()
@@ -127,17 +126,17 @@ func (m *mark) write(change func()) error {
 }
 
 // Close closes the file.
-func (m *mark) Close() error { return m.file.Close() }
+func (m *watermark) Close() error { return m.file.Close() }
 
-// guarded watches a storage: a write that hangs is reported while it hangs, one that fails stops all
-// later ones.
-type guarded struct {
+// guardedStorage wraps a storage. It reports a hanging write while it hangs, and rejects all writes after one has
+// failed.
+type guardedStorage struct {
 	storage
-	dir   folder
-	mark  *mark
-	limit time.Duration
-	hung  func(error) // a write has taken longer than limit
-	fail  func(error) // a write failed; called once
+	dir       folder
+	mark      *watermark
+	limit     time.Duration
+	onHang    func(error) // called when a write takes longer than limit
+	onFailure func(error) // called for the first failed write
 
 	written atomic.Uint64 // bytes of entries since the node began or made a snapshot
 
@@ -147,10 +146,10 @@ type guarded struct {
 }
 
 // StoreLog writes one entry.
-func (g *guarded) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
+func (g *guardedStorage) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs writes entries and remembers the last.
-func (g *guarded) StoreLogs(logs []*raft.Log) error {
+// StoreLogs writes entries and advances the watermark.
+func (g *guardedStorage) StoreLogs(logs []*raft.Log) error {
 	return g.write(func() error {
 		if err := g.storage.StoreLogs(logs); err != nil {
 			return err
@@ -158,13 +157,13 @@ func (g *guarded) StoreLogs(logs []*raft.Log) error {
 		for _, l := range logs {
 			g.written.Add(uint64(len(l.Data)))
 		}
-		return g.mark.set(logs[len(logs)-1].Index)
+		return g.mark.setAcknowledged(logs[len(logs)-1].Index)
 	})
 }
 
-// DeleteRange drops a prefix after a snapshot, a suffix that another leader overruled, or all, when
-// a snapshot came that replaces it.
-func (g *guarded) DeleteRange(lo, hi uint64) error {
+// DeleteRange drops a prefix after a snapshot, a suffix that another leader overruled, or the whole log when an
+// installed snapshot replaces it.
+func (g *guardedStorage) DeleteRange(lo, hi uint64) error {
 	return g.write(func() error {
 		first, err := g.FirstIndex()
 		if err != nil {
@@ -175,7 +174,7 @@ func (g *guarded) DeleteRange(lo, hi uint64) error {
 			if left < first {
 				left = 0
 			}
-			if err := g.mark.set(left); err != nil {
+			if err := g.mark.setAcknowledged(left); err != nil {
 				return err
 			}
 		}
@@ -184,16 +183,16 @@ func (g *guarded) DeleteRange(lo, hi uint64) error {
 }
 
 // Set writes a value of the stable store.
-func (g *guarded) Set(key, value []byte) error {
+func (g *guardedStorage) Set(key, value []byte) error {
 	return g.writeStable(key, func() error { return g.storage.Set(key, value) })
 }
 
 // SetUint64 writes a number of the stable store.
-func (g *guarded) SetUint64(key []byte, value uint64) error {
+func (g *guardedStorage) SetUint64(key []byte, value uint64) error {
 	return g.writeStable(key, func() error { return g.storage.SetUint64(key, value) })
 }
 
-func (g *guarded) write(do func() error) error {
+func (g *guardedStorage) write(do func() error) error {
 	g.mu.Lock()
 	failed := g.failed
 	g.mu.Unlock()
@@ -201,14 +200,14 @@ func (g *guarded) write(do func() error) error {
 		return failed
 	}
 	watchdog := time.AfterFunc(g.limit, func() {
-		g.hung(fmt.Errorf("%s: %w: a write has been hanging for %s", g.dir, ErrDisk, g.limit))
+		g.onHang(fmt.Errorf("%s: %w: a write has been hanging for %s", g.dir, ErrDisk, g.limit))
 	})
 	err := do()
 	watchdog.Stop()
 	if err == nil {
 		return nil
 	}
-	err = g.dir.diskError(err)
+	err = g.dir.explainLogError(err)
 	g.mu.Lock()
 	first := g.failed == nil
 	if first {
@@ -216,15 +215,15 @@ func (g *guarded) write(do func() error) error {
 	}
 	g.mu.Unlock()
 	if first {
-		g.fail(err)
+		g.onFailure(err)
 	}
 	return err
 }
 
-// writeStable lets a vote that can't be written fail: it is not given then. For the term, on which raft
-// would panic, it waits until the node is down; a node whose log and votes can't be written does no harm in a term
-// that it forgets.
-func (g *guarded) writeStable(key []byte, do func() error) error {
+// writeStable writes to the stable store. A failure to store a vote is returned, so raft withholds the vote. Raft would
+// panic on a failure to store the term, so writeStable then waits until the node is down and returns nil. Forgetting
+// the term is harmless for a node that can write neither entries nor votes.
+func (g *guardedStorage) writeStable(key []byte, do func() error) error {
 	err := g.write(do)
 	if err == nil || string(key) != keyCurrentTerm {
 		return err

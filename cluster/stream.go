@@ -15,44 +15,44 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// greeting begins every connection of raft. Raft itself only knows addresses; the greeting keeps one
-// cluster's words from another's members, and an old member's from whoever has its address now.
-type greeting struct {
+// handshake is the first message of every raft connection. Raft knows only addresses, so the handshake keeps its
+// traffic from reaching another cluster, or a new member at an old member's address.
+type handshake struct {
 	From  string `json:"from"`
 	To    string `json:"to"`
 	Group string `json:"group"`
 }
 
-const maxGreeting = 1024
+const maxHandshakeBytes = 1024
 
-// stream is raft's view of the Network.
-type stream struct {
-	listener net.Listener
-	network  Network
-	timeout  time.Duration
-	self     func() (id, group string)
-	nameOf   func(address string) string // which member the configuration has at an address
-	accepted chan net.Conn
-	ctx      context.Context
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
-	conns    connections
+// streamLayer implements raft.StreamLayer on a Network.
+type streamLayer struct {
+	listener   net.Listener
+	network    Network
+	timeout    time.Duration
+	self       func() (id, group string)
+	memberIDAt func(address string) string // looks up an address in the raft configuration
+	accepted   chan net.Conn
+	ctx        context.Context
+	cancel     context.CancelFunc
+	running    sync.WaitGroup
+	conns      connSet
 }
 
-func newStream(
-	network Network, timeout time.Duration, self func() (string, string), nameOf func(string) string,
-) *stream {
+func newStreamLayer(
+	network Network, timeout time.Duration, self func() (string, string), memberIDAt func(string) string,
+) *streamLayer {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &stream{
-		listener: network.Listen(ProtocolRaft), network: network, timeout: timeout, self: self, nameOf: nameOf,
+	s := &streamLayer{
+		listener: network.Listen(ProtocolRaft), network: network, timeout: timeout, self: self, memberIDAt: memberIDAt,
 		accepted: make(chan net.Conn), ctx: ctx, cancel: cancel,
 	}
-	s.running.Go(s.listen)
+	s.running.Go(s.acceptLoop)
 	return s
 }
 
-// listen greets every incoming connection on its own, so that a slow one holds up no other.
-func (s *stream) listen() {
+// acceptLoop runs each incoming handshake on its own goroutine, so that a slow one blocks no other.
+func (s *streamLayer) acceptLoop() {
 	for {
 		c, err := s.listener.Accept()
 		if err != nil {
@@ -63,7 +63,7 @@ func (s *stream) listen() {
 			if tracked == nil {
 				return
 			}
-			if err := s.welcome(tracked); err != nil {
+			if err := s.acceptHandshake(tracked); err != nil {
 				_ = tracked.Close()
 				return
 			}
@@ -76,8 +76,8 @@ func (s *stream) listen() {
 	}
 }
 
-// welcome reads the greeting of an incoming connection and answers with one line, empty when all is well.
-func (s *stream) welcome(c net.Conn) error {
+// acceptHandshake reads a handshake and answers with one line: the reason for refusing it, or an empty line.
+func (s *streamLayer) acceptHandshake(c net.Conn) error {
 	if err := c.SetDeadline(time.Now().Add(s.timeout)); err != nil {
 		return err
 	}
@@ -85,11 +85,11 @@ func (s *stream) welcome(c net.Conn) error {
 	if err != nil {
 		return err
 	}
-	var g greeting
+	var h handshake
 	refusal := ""
-	if err := json.Unmarshal(line, &g); err != nil {
+	if err := json.Unmarshal(line, &h); err != nil {
 		refusal = "not a greeting"
-	} else if err := s.check(g, c); err != nil {
+	} else if err := s.checkHandshake(h, c); err != nil {
 		refusal = err.Error()
 	}
 	if _, err := c.Write([]byte(refusal + "\n")); err != nil {
@@ -101,21 +101,21 @@ func (s *stream) welcome(c net.Conn) error {
 	return c.SetDeadline(time.Time{})
 }
 
-func (s *stream) check(g greeting, c net.Conn) error {
+func (s *streamLayer) checkHandshake(h handshake, c net.Conn) error {
 	id, group := s.self()
 	switch {
-	case g.To != id:
-		return fmt.Errorf("this is member %q, not %q", id, g.To)
+	case h.To != id:
+		return fmt.Errorf("this is member %q, not %q", id, h.To)
 	case group == "":
 		return fmt.Errorf("member %q has not joined a cluster yet", id)
-	case g.Group != group:
+	case h.Group != group:
 		return fmt.Errorf("member %q is of another cluster", id)
 	}
-	return speaksFor(c, g.From)
+	return verifyPeer(c, h.From)
 }
 
-// Accept returns the next connection that was greeted.
-func (s *stream) Accept() (net.Conn, error) {
+// Accept returns the next connection that passed the handshake.
+func (s *streamLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.accepted:
 		return c, nil
@@ -124,11 +124,11 @@ func (s *stream) Accept() (net.Conn, error) {
 	}
 }
 
-// Addr is this member's.
-func (s *stream) Addr() net.Addr { return address(s.network.Address()) }
+// Addr returns this member's address.
+func (s *streamLayer) Addr() net.Addr { return memberAddr(s.network.Address()) }
 
-// Dial connects to another member and greets it.
-func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+// Dial connects to another member and performs the handshake.
+func (s *streamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if timeout <= 0 || timeout > s.timeout {
 		timeout = s.timeout
 	}
@@ -142,22 +142,22 @@ func (s *stream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, e
 	if tracked == nil {
 		return nil, net.ErrClosed
 	}
-	if err := s.greet(tracked, string(to), timeout); err != nil {
+	if err := s.sendHandshake(tracked, string(to), timeout); err != nil {
 		return nil, errors.Join(fmt.Errorf("member at %s: %w", to, err), tracked.Close())
 	}
 	return tracked, nil
 }
 
-func (s *stream) greet(c net.Conn, to string, timeout time.Duration) error {
+func (s *streamLayer) sendHandshake(c net.Conn, to string, timeout time.Duration) error {
 	if err := c.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
 	id, group := s.self()
-	g := greeting{From: id, To: s.nameOf(to), Group: group}
-	if err := speaksFor(c, g.To); err != nil {
+	h := handshake{From: id, To: s.memberIDAt(to), Group: group}
+	if err := verifyPeer(c, h.To); err != nil {
 		return err
 	}
-	data, err := json.Marshal(g)
+	data, err := json.Marshal(h)
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (s *stream) greet(c net.Conn, to string, timeout time.Duration) error {
 }
 
 // Close ends the listener and every connection.
-func (s *stream) Close() error {
+func (s *streamLayer) Close() error {
 	s.cancel()
 	err := s.listener.Close()
 	s.conns.close()
@@ -183,9 +183,9 @@ func (s *stream) Close() error {
 	return err
 }
 
-// speaksFor checks the certificate at the other end of c, if c knows it.
-func speaksFor(c net.Conn, id string) error {
-	if t, ok := c.(*tracked); ok {
+// verifyPeer checks that the remote certificate belongs to the member id, if c exposes one.
+func verifyPeer(c net.Conn, id string) error {
+	if t, ok := c.(*trackedConn); ok {
 		c = t.Conn
 	}
 	p, ok := c.(interface{ Peer() string })
@@ -195,11 +195,11 @@ func speaksFor(c net.Conn, id string) error {
 	return fmt.Errorf("the certificate there is of %q, not of member %q", p.Peer(), id)
 }
 
-// readLine reads up to a newline and not a byte further: what follows belongs to somebody else.
+// readLine reads up to a newline without buffering, because the following bytes belong to raft.
 func readLine(r io.Reader) ([]byte, error) {
 	var line bytes.Buffer
 	one := make([]byte, 1)
-	for line.Len() < maxGreeting {
+	for line.Len() < maxHandshakeBytes {
 		if _, err := io.ReadFull(r, one); err != nil {
 			return nil, err
 		}
@@ -211,31 +211,31 @@ func readLine(r io.Reader) ([]byte, error) {
 	return nil, bufio.ErrTooLong
 }
 
-// address is a net.Addr as others dial it.
-type address string
+// memberAddr is a member's advertised address as a net.Addr.
+type memberAddr string
 
-// Network names what the address is of.
-func (address) Network() string { return "novaplan" }
+// Network implements net.Addr.
+func (memberAddr) Network() string { return "novaplan" }
 
-// String is the address.
-func (a address) String() string { return string(a) }
+// String implements net.Addr.
+func (a memberAddr) String() string { return string(a) }
 
-// connections are open ones, to be closed together.
-type connections struct {
+// connSet tracks open connections so that they can be closed together.
+type connSet struct {
 	mu     sync.Mutex
 	closed bool
-	open   map[*tracked]struct{}
+	open   map[*trackedConn]struct{}
 }
 
-// tracked is one of them.
-type tracked struct {
+// trackedConn is a connection that leaves its connSet when it is closed.
+type trackedConn struct {
 	net.Conn
-	of *connections
+	set *connSet
 }
 
-// add takes c in; nil when all are closed already, c too then.
-func (cs *connections) add(c net.Conn) *tracked {
-	t := &tracked{Conn: c, of: cs}
+// add tracks c. If the set is already closed, add closes c and returns nil.
+func (cs *connSet) add(c net.Conn) *trackedConn {
+	t := &trackedConn{Conn: c, set: cs}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if cs.closed {
@@ -243,21 +243,21 @@ func (cs *connections) add(c net.Conn) *tracked {
 		return nil
 	}
 	if cs.open == nil {
-		cs.open = map[*tracked]struct{}{}
+		cs.open = map[*trackedConn]struct{}{}
 	}
 	cs.open[t] = struct{}{}
 	return t
 }
 
 // Close closes the connection.
-func (t *tracked) Close() error {
-	t.of.mu.Lock()
-	delete(t.of.open, t)
-	t.of.mu.Unlock()
+func (t *trackedConn) Close() error {
+	t.set.mu.Lock()
+	delete(t.set.open, t)
+	t.set.mu.Unlock()
 	return t.Conn.Close()
 }
 
-func (cs *connections) close() {
+func (cs *connSet) close() {
 	cs.mu.Lock()
 	cs.closed = true
 	open := cs.open

@@ -9,23 +9,23 @@ import (
 	"github.com/novaplan/novaplan/cluster/clustertest"
 )
 
-// certified is a connection that knows whose certificate is at its other end.
-type certified struct {
+// certifiedConn is a connection that knows whose certificate is at its other end.
+type certifiedConn struct {
 	net.Conn
 	name string
 }
 
 // Peer is that name.
-func (c certified) Peer() string { return c.name }
+func (c certifiedConn) Peer() string { return c.name }
 
-// certifying is a network on which everybody who calls has a certificate of one name.
-type certifying struct {
+// certifyingNetwork is a network on which everybody who calls has a certificate of one name.
+type certifyingNetwork struct {
 	*clustertest.Port
 	name string
 }
 
 // Listen wraps what comes in.
-func (n certifying) Listen(protocol string) net.Listener {
+func (n certifyingNetwork) Listen(protocol string) net.Listener {
 	return certifyingListener{n.Port.Listen(protocol), n.name}
 }
 
@@ -37,7 +37,7 @@ type certifyingListener struct {
 // Accept wraps one.
 func (l certifyingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
-	return certified{c, l.name}, err
+	return certifiedConn{c, l.name}, err
 }
 
 // TestGreetings is about who may speak raft with whom.
@@ -58,11 +58,11 @@ func TestGreetings(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			network := clustertest.New()
-			caller := newStream(network.Port("1"), LAN.timing().rpc, func() (string, string) {
+			caller := newStreamLayer(network.Port("1"), LAN.timing().rpcTimeout, func() (string, string) {
 				return tc.me, tc.mine
 			}, func(string) string { return tc.really })
 			defer caller.Close()
-			called := newStream(certifying{network.Port("2"), tc.certificate}, LAN.timing().rpc,
+			called := newStreamLayer(certifyingNetwork{network.Port("2"), tc.certificate}, LAN.timing().rpcTimeout,
 				func() (string, string) { return tc.you, tc.yours }, nil)
 			defer called.Close()
 			c, err := caller.Dial("2", 0)
@@ -79,19 +79,20 @@ func TestGreetings(t *testing.T) {
 // TestNobodyAsksInAnothersName is the same for the questions of members.
 func TestNobodyAsksInAnothersName(t *testing.T) {
 	network := clustertest.New()
-	asked := newTalker(certifying{network.Port("2"), "mallory"}, LAN.timing().rpc, func(question, net.Conn) answer {
-		return answer{Status: status{ID: "b"}}
-	})
+	asked := newMemberRPC(certifyingNetwork{network.Port("2"), "mallory"}, LAN.timing().rpcTimeout,
+		func(request, net.Conn) response {
+			return response{Status: status{ID: "b"}}
+		})
 	defer asked.Close()
-	asks := newTalker(network.Port("1"), LAN.timing().rpc, nil)
+	asks := newMemberRPC(network.Port("1"), LAN.timing().rpcTimeout, nil)
 	defer asks.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), LAN.timing().rpc)
+	ctx, cancel := context.WithTimeout(t.Context(), LAN.timing().rpcTimeout)
 	defer cancel()
-	a, err := asks.ask(ctx, "2", question{Version: talkVersion, Kind: askStatus, From: status{ID: "a"}})
+	a, err := asks.call(ctx, "2", request{Version: rpcVersion, Kind: kindStatus, From: status{ID: "a"}})
 	if err != nil || !strings.Contains(a.Refused, "mallory") {
 		t.Errorf("%+v, %v", a, err)
 	}
-	a, err = asks.ask(ctx, "2", question{Version: 99, From: status{ID: "mallory"}})
+	a, err = asks.call(ctx, "2", request{Version: 99, From: status{ID: "mallory"}})
 	if err != nil || !strings.Contains(a.Refused, "99") {
 		t.Errorf("%+v, %v", a, err)
 	}

@@ -13,53 +13,53 @@ import (
 	"time"
 )
 
-// talkVersion is of the questions and answers of ProtocolMember. Unknown fields are ignored, so that
-// members of neighbouring versions understand each other.
+// rpcVersion is the version of ProtocolMember's messages. Unknown fields are ignored, so that members of neighbouring
+// releases understand each other.
 const (
-	talkVersion = 1
-	maxTalk     = 64 << 10 // bytes of one message: 4 bytes of length, big endian, then JSON
+	rpcVersion      = 1
+	maxMessageBytes = 64 << 10 // bytes of one message: 4 bytes of length, big endian, then JSON
 )
 
-// kind is what a member asks for.
-type kind string
+// requestKind selects the handler of a request.
+type requestKind string
 
 const (
-	askStatus  kind = "status"  // say who you are
-	askPromise kind = "promise" // belong to this group, so that the cluster can begin
-	askJoin    kind = "join"    // let me in; to the leader
-	tellRemove kind = "removed" // an operator took you out
-	tellTokens kind = "tokens"  // these tokens were used here; to the leader
+	kindStatus  requestKind = "status"  // asks for the receiver's status
+	kindPromise requestKind = "promise" // asks the receiver to commit to a group before bootstrap
+	kindJoin    requestKind = "join"    // asks the leader to admit the sender
+	kindRemoved requestKind = "removed" // notifies the receiver that an operator removed it
+	kindTokens  requestKind = "tokens"  // reports used tokens to the leader
 )
 
-// question is sent by one member to another.
-type question struct {
-	Version int      `json:"version"`
-	Kind    kind     `json:"kind"`
-	From    status   `json:"from"`
-	Group   string   `json:"group,omitempty"`  // askPromise
-	Tokens  []string `json:"tokens,omitempty"` // tellTokens: their ids
+// request is a message from one member to another.
+type request struct {
+	Version int         `json:"version"`
+	Kind    requestKind `json:"kind"`
+	From    status      `json:"from"`
+	Group   string      `json:"group,omitempty"`  // for kindPromise and kindRemoved
+	Tokens  []string    `json:"tokens,omitempty"` // token ids, for kindTokens
 }
 
-// answer comes back.
-type answer struct {
+// response is the reply to a request.
+type response struct {
 	Status  status `json:"status"`
-	Refused string `json:"refused,omitempty"` // why not; it will not change by asking again
-	Later   string `json:"later,omitempty"`   // why not now
+	Refused string `json:"refused,omitempty"` // the reason for a permanent rejection
+	Later   string `json:"later,omitempty"`   // the reason for a temporary rejection
 }
 
-// status is what a member says of itself.
+// status is a member's description of itself.
 type status struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
-	Boot    string `json:"boot"`  // random, of this run of the process: two of one id are two members
-	Group   string `json:"group"` // "": of no cluster yet
+	Boot    string `json:"boot"`  // random per run, to distinguish processes with one id
+	Group   string `json:"group"` // "" until it joins a cluster
 	Begun   bool   `json:"begun"` // it has a log
 	Expect  int    `json:"expect,omitempty"`
-	// ids of members without a log that it has heard from, itself included, sorted
+	// Sees is the result of bootstrapCandidates. Only members without a log set it.
 	Sees      []string      `json:"sees,omitempty"`
 	Level     uint32        `json:"level"` // the highest that it supports
 	Version   string        `json:"version,omitempty"`
-	Keys      []string      `json:"keys,omitempty"`       // names of its keys of secrets, never the keys
+	Keys      []string      `json:"keys,omitempty"`       // names of its keys for secrets, never the keys
 	ClusterID string        `json:"cluster_id,omitempty"` // of the record
 	Leads     bool          `json:"leads,omitempty"`
 	Leader    string        `json:"leader,omitempty"` // address
@@ -70,15 +70,15 @@ type status struct {
 	Servers   []server      `json:"servers"` // the configuration as it knows it
 }
 
-// server is one entry of a configuration.
+// server is one entry of a raft configuration.
 type server struct {
 	ID      string `json:"id"`
 	Address string `json:"address"`
 	Voter   bool   `json:"voter"`
 }
 
-// serverOf finds a member in the configuration.
-func (s *status) serverOf(id string) (server, bool) {
+// findServer looks up a member in the reported configuration.
+func (s *status) findServer(id string) (server, bool) {
 	for _, m := range s.Servers {
 		if m.ID == id {
 			return m, true
@@ -87,140 +87,142 @@ func (s *status) serverOf(id string) (server, bool) {
 	return server{}, false
 }
 
-// talker asks other members and answers them.
-type talker struct {
-	network  Network
-	listener net.Listener
-	idle     time.Duration // a connection that is silent for so long is closed
-	handle   func(question, net.Conn) answer
-	running  sync.WaitGroup
-	conns    connections
+// memberRPC is the client and server of ProtocolMember.
+type memberRPC struct {
+	network     Network
+	listener    net.Listener
+	idleTimeout time.Duration // idle time after which an incoming connection is closed
+	handle      func(request, net.Conn) response
+	running     sync.WaitGroup
+	conns       connSet
 
-	mu    sync.Mutex
-	lines map[string]*line // by address
+	mu        sync.Mutex
+	peerConns map[string]*peerConn // by address
 }
 
-// line is a kept connection to a member; one question at a time.
-type line struct {
-	turn chan struct{} // holds one token
+// peerConn is a reusable connection to a member. It carries one request at a time.
+type peerConn struct {
+	turn chan struct{} // a lock that can be awaited in a select
 	conn net.Conn
 }
 
-func newTalker(network Network, idle time.Duration, handle func(question, net.Conn) answer) *talker {
-	t := &talker{
-		network: network, listener: network.Listen(ProtocolMember), idle: idle, handle: handle,
-		lines: map[string]*line{},
+func newMemberRPC(network Network, idle time.Duration, handle func(request, net.Conn) response) *memberRPC {
+	r := &memberRPC{
+		network: network, listener: network.Listen(ProtocolMember), idleTimeout: idle, handle: handle,
+		peerConns: map[string]*peerConn{},
 	}
-	t.running.Go(t.serve)
-	return t
+	r.running.Go(r.serve)
+	return r
 }
 
-func (t *talker) serve() {
+func (r *memberRPC) serve() {
 	for {
-		c, err := t.listener.Accept()
+		c, err := r.listener.Accept()
 		if err != nil {
 			return
 		}
-		t.running.Go(func() {
-			if tracked := t.conns.add(c); tracked != nil {
+		r.running.Go(func() {
+			if tracked := r.conns.add(c); tracked != nil {
 				defer tracked.Close()
-				t.converse(tracked)
+				r.serveConn(tracked)
 			}
 		})
 	}
 }
 
-// converse answers until the other end has no more questions.
-func (t *talker) converse(c net.Conn) {
+// serveConn answers requests until the connection fails, closes or is idle for too long.
+func (r *memberRPC) serveConn(c net.Conn) {
 	for {
-		if c.SetDeadline(time.Now().Add(t.idle)) != nil {
+		if c.SetDeadline(time.Now().Add(r.idleTimeout)) != nil {
 			return
 		}
-		var q question
-		if readMessage(c, &q) != nil {
+		var req request
+		if readMessage(c, &req) != nil {
 			return
 		}
-		a := answer{}
-		if q.Version != talkVersion {
-			a.Refused = fmt.Sprintf("member protocol %d is not known here, %d is", q.Version, talkVersion)
-		} else if err := speaksFor(c, q.From.ID); err != nil {
-			a.Refused = err.Error()
+		resp := response{}
+		if req.Version != rpcVersion {
+			resp.Refused = fmt.Sprintf("member protocol %d is not known here, %d is", req.Version, rpcVersion)
+		} else if err := verifyPeer(c, req.From.ID); err != nil {
+			resp.Refused = err.Error()
 		} else {
-			a = t.handle(q, c)
+			resp = r.handle(req, c)
 		}
-		if c.SetDeadline(time.Now().Add(t.idle)) != nil || writeMessage(c, a) != nil {
+		if c.SetDeadline(time.Now().Add(r.idleTimeout)) != nil || writeMessage(c, resp) != nil {
 			return
 		}
 	}
 }
 
-// ask puts a question to the member at an address, over the connection that is kept to it.
-func (t *talker) ask(ctx context.Context, address string, q question) (answer, error) {
-	l := t.line(address)
+// call sends a request to the member at an address and returns the response, reusing an open connection.
+func (r *memberRPC) call(ctx context.Context, address string, req request) (response, error) {
+	pc := r.connTo(address)
 	select {
-	case <-l.turn:
+	case <-pc.turn:
 	case <-ctx.Done():
-		return answer{}, ctx.Err()
+		return response{}, ctx.Err()
 	}
-	defer func() { l.turn <- struct{}{} }()
-	kept := l.conn != nil
-	a, err := t.over(ctx, l, address, q)
-	if err != nil && kept && ctx.Err() == nil { // the kept connection was of a process that is gone
-		a, err = t.over(ctx, l, address, q)
+	defer func() { pc.turn <- struct{}{} }()
+	reused := pc.conn != nil
+	resp, err := r.roundTrip(ctx, pc, address, req)
+	if err != nil && reused && ctx.Err() == nil { // the peer may have restarted, so retry on a new connection
+		resp, err = r.roundTrip(ctx, pc, address, req)
 	}
 	if err != nil {
-		return answer{}, fmt.Errorf("member at %s: %w", address, err)
+		return response{}, fmt.Errorf("member at %s: %w", address, err)
 	}
-	return a, nil
+	return resp, nil
 }
 
-func (t *talker) line(address string) *line {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	l := t.lines[address]
-	if l == nil {
-		l = &line{turn: make(chan struct{}, 1)}
-		l.turn <- struct{}{}
-		t.lines[address] = l
+func (r *memberRPC) connTo(address string) *peerConn {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	pc := r.peerConns[address]
+	if pc == nil {
+		pc = &peerConn{turn: make(chan struct{}, 1)}
+		pc.turn <- struct{}{}
+		r.peerConns[address] = pc
 	}
-	return l
+	return pc
 }
 
-func (t *talker) over(ctx context.Context, l *line, address string, q question) (a answer, err error) {
-	if l.conn == nil {
-		c, err := t.network.Dial(ctx, address, ProtocolMember)
+func (r *memberRPC) roundTrip(
+	ctx context.Context, pc *peerConn, address string, req request,
+) (resp response, err error) {
+	if pc.conn == nil {
+		c, err := r.network.Dial(ctx, address, ProtocolMember)
 		if err != nil {
-			return a, err
+			return resp, err
 		}
-		tracked := t.conns.add(c)
+		tracked := r.conns.add(c)
 		if tracked == nil {
-			return a, net.ErrClosed
+			return resp, net.ErrClosed
 		}
-		l.conn = tracked
+		pc.conn = tracked
 	}
 	deadline, _ := ctx.Deadline()
-	err = l.conn.SetDeadline(deadline)
+	err = pc.conn.SetDeadline(deadline)
 	if err == nil {
-		err = writeMessage(l.conn, q)
+		err = writeMessage(pc.conn, req)
 	}
 	if err == nil {
-		err = readMessage(l.conn, &a)
+		err = readMessage(pc.conn, &resp)
 	}
-	if err == nil && a.Status.ID != "" {
-		err = speaksFor(l.conn, a.Status.ID)
+	if err == nil && resp.Status.ID != "" {
+		err = verifyPeer(pc.conn, resp.Status.ID)
 	}
 	if err != nil {
-		err = errors.Join(err, l.conn.Close())
-		l.conn = nil
+		err = errors.Join(err, pc.conn.Close())
+		pc.conn = nil
 	}
-	return a, err
+	return resp, err
 }
 
-// Close ends everything; questions under way fail.
-func (t *talker) Close() error {
-	err := t.listener.Close()
-	t.conns.close()
-	t.running.Wait()
+// Close closes the listener and all connections. Calls in flight fail.
+func (r *memberRPC) Close() error {
+	err := r.listener.Close()
+	r.conns.close()
+	r.running.Wait()
 	return err
 }
 
@@ -229,7 +231,7 @@ func writeMessage(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
-	if len(data) > maxTalk {
+	if len(data) > maxMessageBytes {
 		return fmt.Errorf("a message of %d bytes", len(data))
 	}
 	_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(data))), data...))
@@ -242,7 +244,7 @@ func readMessage(r io.Reader, v any) error {
 		return err
 	}
 	n := binary.BigEndian.Uint32(length[:])
-	if n > maxTalk {
+	if n > maxMessageBytes {
 		return fmt.Errorf("a message of %d bytes", n)
 	}
 	data := make([]byte, n)

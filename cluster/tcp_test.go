@@ -12,7 +12,7 @@ type tcpPort struct {
 	listener net.Listener
 	mu       sync.Mutex
 	accept   map[string]*tcpListener
-	conns    connections
+	conns    connSet
 	running  sync.WaitGroup
 }
 

@@ -10,18 +10,18 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// tokensAtOnce is how many ids go into one question, well within maxTalk.
-const tokensAtOnce = 1000
+// maxTokensPerRequest keeps a request well below maxMessageBytes.
+const maxTokensPerRequest = 1000
 
-// UseTokens records that tokens were used. It works on any member, because followers let callers in too, and answer
-// some of them without the leader. Errors: ErrLevel, and those of Propose.
+// UseTokens records that tokens were used. It works on any member, because followers also authenticate callers and
+// answer some of them without the leader. Errors: ErrLevel, and those of Propose.
 func (n *Node) UseTokens(ctx context.Context, ids []string) error {
-	record := n.proposeTokenUse
+	report := n.proposeTokenUse
 	if n.member != nil && n.Term() == 0 {
-		record = n.member.reportTokenUse
+		report = n.member.reportTokenUse
 	}
-	for some := range slices.Chunk(ids, tokensAtOnce) {
-		if err := record(ctx, some); err != nil {
+	for batch := range slices.Chunk(ids, maxTokensPerRequest) {
+		if err := report(ctx, batch); err != nil {
 			return fmt.Errorf("record the use of tokens: %w", err)
 		}
 	}
@@ -45,19 +45,19 @@ func (m *member) reportTokenUse(ctx context.Context, ids []string) error {
 	if leader == "" {
 		return ErrNotLeader
 	}
-	// Questions about the leader's health wait behind this one, so it gets no more time than they do.
-	ctx, cancel := context.WithTimeout(ctx, m.look)
+	// Status requests to the leader queue behind this one, so it gets the same timeout.
+	ctx, cancel := context.WithTimeout(ctx, m.pollInterval)
 	defer cancel()
-	a, err := m.ask(ctx, leader, question{Kind: tellTokens, Tokens: ids})
-	if why := cmp.Or(a.Refused, a.Later); err == nil && why != "" {
-		return errors.New(why)
+	resp, err := m.callPeer(ctx, leader, request{Kind: kindTokens, Tokens: ids})
+	if reason := cmp.Or(resp.Refused, resp.Later); err == nil && reason != "" {
+		return errors.New(reason)
 	}
 	return err
 }
 
-// acceptTokenUse answers reportTokenUse.
-func (m *member) acceptTokenUse(ids []string) (later string) {
-	ctx, cancel := context.WithTimeout(m.ctx, m.rpc)
+// handleTokenUse is the leader's side of reportTokenUse.
+func (m *member) handleTokenUse(ids []string) (later string) {
+	ctx, cancel := context.WithTimeout(m.ctx, m.rpcTimeout)
 	defer cancel()
 	if err := m.node.proposeTokenUse(ctx, ids); err != nil {
 		return err.Error()
@@ -65,7 +65,7 @@ func (m *member) acceptTokenUse(ids []string) (later string) {
 	return ""
 }
 
-// withTokenUse gives the tokens of an archive the later uses that the present record knows of.
+// withTokenUse copies the more recent token uses from now to the archived record st.
 func withTokenUse(st, now state.State) state.State {
 	for id, present := range now.Tokens.All() {
 		if old, ok := st.Tokens.Get(id); ok && present.Used.After(old.Used) {

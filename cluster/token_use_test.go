@@ -12,8 +12,8 @@ func TestAFollowerRecordsTheUseOfTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := inMemory(t)
 		defer g.close()
-		leader := g.begin("a", "b", "c")
-		g.until("the newest level", func() bool { return leader.State().Level == state.Level })
+		leader := g.bootstrap("a", "b", "c")
+		g.waitUntil("the newest level", func() bool { return leader.State().Level == state.Level })
 		create := &state.CreateToken{ID: "ci", Role: state.Viewer, Hash: make([]byte, 32)}
 		if r, err := leader.Propose(t.Context(), state.Command{CreateToken: create}); err != nil || r.Refused != nil {
 			t.Fatal(err, r.Refused)
@@ -31,8 +31,9 @@ func TestAFollowerRecordsTheUseOfTokens(t *testing.T) {
 			return ok && !token.Used.IsZero()
 		}
 		g.kill(id(leader))
-		g.until("the third member knows of the use", func() bool { return used(g.node(followers[1]).State()) })
-		if restored, err := outdated(archived, new(g.node(followers[1]).State())); err != nil || !used(restored) {
+		g.waitUntil("the third member knows of the use", func() bool { return used(g.node(followers[1]).State()) })
+		if restored, err := prepareRestored(archived, new(g.node(followers[1]).State())); err != nil ||
+			!used(restored) {
 			t.Errorf("a restore forgets the use (%v)", err)
 		}
 	})

@@ -20,18 +20,18 @@ import (
 // disks are the faulty disks of a group, by member.
 type disks struct {
 	mu sync.Mutex
-	by map[string]*faulty
+	by map[string]*faultyStorage
 }
 
 // faultyDisks gives every member of g a disk that can fail.
-func faultyDisks(g *group, more func(*Options)) *disks {
-	d := &disks{by: map[string]*faulty{}}
+func faultyDisks(g *testCluster, more func(*Options)) *disks {
+	d := &disks{by: map[string]*faultyStorage{}}
 	g.options = func(o *Options) {
 		id := o.Membership.ID
-		o.wrap = func(s storage) storage {
+		o.wrapStorage = func(s storage) storage {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			d.by[id] = &faulty{storage: s}
+			d.by[id] = &faultyStorage{storage: s}
 			return d.by[id]
 		}
 		if more != nil {
@@ -41,7 +41,7 @@ func faultyDisks(g *group, more func(*Options)) *disks {
 	return d
 }
 
-func (d *disks) of(id string) *faulty {
+func (d *disks) of(id string) *faultyStorage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.by[id]
@@ -57,7 +57,7 @@ func TestHangingDiskOfTheLeader(t *testing.T) {
 		o.DiskLimit = 300 * time.Millisecond
 		o.Fatal = func(err error) { hung <- err }
 	})
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(1))
 	stuck := d.of(id(leader)).hang()
 	outcome := make(chan error, 1)
@@ -70,7 +70,7 @@ func TestHangingDiskOfTheLeader(t *testing.T) {
 	}
 	// What the process would do now: die. Its port goes first, so that nothing more is heard of it.
 	g.members[id(leader)].port.stop()
-	g.until("another leads", func() bool {
+	g.waitUntil("another leads", func() bool {
 		for _, o := range g.others(id(leader)) {
 			if g.node(o).Term() > 0 {
 				return true
@@ -90,7 +90,7 @@ func TestMemberWithAFullDiskTakesItselfOut(t *testing.T) {
 		t.Run(who, func(t *testing.T) {
 			g := onTCP(t)
 			d := faultyDisks(g, nil)
-			leader := g.begin("a", "b", "c")
+			leader := g.bootstrap("a", "b", "c")
 			victim := leader
 			if who == "follower" {
 				victim = g.node(g.others(id(leader))[0])
@@ -108,7 +108,7 @@ func TestMemberWithAFullDiskTakesItselfOut(t *testing.T) {
 			g.kill(id(victim))
 			propose(t, g.leader(), inventory(3))
 			g.start(id(victim))
-			g.same("a", "b", "c")
+			g.awaitSameState("a", "b", "c")
 		})
 	}
 }
@@ -137,7 +137,7 @@ func newerEntry(t *testing.T) []byte {
 func TestUnknownCommandHaltsAMember(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(1))
 	before := leader.State()
 	_ = leader.await(leader.raft.Apply(newerEntry(t), 0))
@@ -153,7 +153,7 @@ func TestUnknownCommandHaltsAMember(t *testing.T) {
 		return n
 	}
 	// then nobody can commit it any more
-	g.until("the leader and the next one halt", func() bool { return halted() >= 2 })
+	g.waitUntil("the leader and the next one halt", func() bool { return halted() >= 2 })
 	for _, id := range []string{"a", "b", "c"} {
 		if st := g.node(id).State(); st.Index > before.Index {
 			t.Errorf("%s went on to entry %d", id, st.Index)
@@ -176,7 +176,7 @@ func TestRollingUpgrade(t *testing.T) {
 			o.level = old
 		}
 	}
-	leader := g.begin("a", "b", "c")
+	leader := g.bootstrap("a", "b", "c")
 	propose(t, leader, inventory(1))
 	if level := leader.State().Level; level != old {
 		t.Fatalf("level %d", level)
@@ -186,13 +186,13 @@ func TestRollingUpgrade(t *testing.T) {
 		newer[id] = true
 		g.start(id)
 		propose(t, g.leader(), inventory(2+i))
-		g.same(id)
+		g.awaitSameState(id)
 		if level := g.leader().State().Level; i < 2 && level != old {
 			t.Errorf("level %d with %d new members", level, i+1)
 		}
 	}
-	g.until("the level is raised", func() bool { return g.leader().State().Level == state.Level })
-	g.same("a", "b", "c")
+	g.waitUntil("the level is raised", func() bool { return g.leader().State().Level == state.Level })
+	g.awaitSameState("a", "b", "c")
 	n, err := g.open("d") // an old novaplan wants to join
 	if err != nil {
 		t.Fatal(err)
@@ -210,25 +210,25 @@ func TestLevelIsNotRaisedBesideANewcomer(t *testing.T) {
 	g := inMemory(t)
 	old := state.Level - 1
 	g.options = func(o *Options) { o.level = old }
-	g.begin("a")
+	g.bootstrap("a")
 	g.kill("a")
 	g.options = nil
 	n := g.start("a")
-	n.member.joining.Lock() // long before it can lead
+	n.member.configMu.Lock() // long before it can lead
 	g.leader()
 	n.member.raiseLevel(nil)
 	if level := n.State().Level; level != old {
 		t.Errorf("the level is %d while somebody is let in", level)
 	}
-	n.member.joining.Unlock()
-	g.until("the level is raised", func() bool { return n.State().Level == state.Level })
+	n.member.configMu.Unlock()
+	g.waitUntil("the level is raised", func() bool { return n.State().Level == state.Level })
 }
 
 // TestFuturesEndWithRaft: raft forgets what waits in its channels when it ends. When this fails, a new version of raft
 // has other futures: find out what ends them.
 func TestFuturesEndWithRaft(t *testing.T) {
 	g := inMemory(t)
-	n := g.begin("a")
+	n := g.bootstrap("a")
 	entries, err := n.clock.encode([]state.Command{inventory(1)})
 	if err != nil {
 		t.Fatal(err)
@@ -242,7 +242,7 @@ func TestFuturesEndWithRaft(t *testing.T) {
 		"transfer": func() raft.Future { return n.raft.LeadershipTransferToServer("x", "10.0.0.9:7300") },
 	} {
 		f := ask()
-		if !endWith(f, n.ended) {
+		if !setShutdownChannel(f, n.raftStopped) {
 			t.Errorf("%s: %T has no ShutdownCh", name, f)
 		}
 		_ = f.Error() // some are refused
@@ -250,11 +250,11 @@ func TestFuturesEndWithRaft(t *testing.T) {
 }
 
 func TestVoteThatCantBeWrittenIsNotGiven(t *testing.T) {
-	f := &faulty{}
+	f := &faultyStorage{}
 	full := error(syscall.ENOSPC)
 	f.err.Store(&full)
-	g := &guarded{
-		storage: f, dir: folder(t.TempDir()), limit: time.Minute, hung: func(error) {}, fail: func(error) {},
+	g := &guardedStorage{
+		storage: f, dir: folder(t.TempDir()), limit: time.Minute, onHang: func(error) {}, onFailure: func(error) {},
 		halted: make(chan struct{}),
 	}
 	if err := g.SetUint64([]byte("LastVoteTerm"), 3); !errors.Is(err, ErrDisk) {
@@ -282,7 +282,7 @@ func TestSnapshotsAreDueBySizeAndTime(t *testing.T) {
 		{"large entries", 100, 33 << 20, 1000, time.Minute, true},
 		{"large entries of a large record", 100, 33 << 20, 200_000, time.Minute, false},
 	} {
-		if got := due(tc.entries, tc.bytes, tc.rows, tc.age); got != tc.want {
+		if got := exceedsLogLimits(tc.entries, tc.bytes, tc.rows, tc.age); got != tc.want {
 			t.Errorf("%s: %v", tc.name, got)
 		}
 	}

@@ -25,7 +25,7 @@ func openLogFiles(dir string, logger hclog.Logger) (*wal.WAL, error) {
 
 type segmentFiles struct{ types.VFS }
 
-// Create makes a segment of its full size, and its name last.
+// Create preallocates a segment and makes its directory entry durable.
 func (segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	f, err := os.OpenFile(filepath.Join(dir, name), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
@@ -37,7 +37,7 @@ func (segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, e
 	return f, nil
 }
 
-// Delete removes a segment for good.
+// Delete removes a segment durably.
 func (segmentFiles) Delete(dir, name string) error {
 	if err := os.Remove(filepath.Join(dir, name)); err != nil {
 		return err

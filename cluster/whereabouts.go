@@ -13,32 +13,32 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Whereabouts says where the files of an open record are. A process that has them open goes on writing to them,
-// wherever they are, and when they are nowhere too.
+// Whereabouts describes changes to the files of an open record. A process keeps writing to its open files even after
+// they were moved or deleted.
 type Whereabouts struct {
-	// Removed: they were deleted, or some of them. Only the open record has what was in them; see Rewrite.
+	// Removed is set if some or all files were deleted. Only the open record has their content; see Rewrite.
 	Removed bool
-	// Elsewhere: the folder was renamed, or one above it, and is there now. "": it is where it was.
+	// Elsewhere is the folder's new path if it or a parent was renamed, and otherwise "".
 	Elsewhere string
-	// Replaced: another record stands in its place.
+	// Replaced is set if another record now exists at the original path.
 	Replaced bool
 }
 
-// InPlace reports whether everything is where it belongs.
+// InPlace reports whether all files are still at their original path.
 func (w Whereabouts) InPlace() bool { return w == Whereabouts{} }
 
-// Whereabouts looks for the record's files. It costs a few calls of stat.
+// Whereabouts checks whether the record's files were moved or deleted. It costs a few stat calls.
 func (n *Node) Whereabouts() Whereabouts {
 	ours, err := n.lock.Stat()
 	if err != nil {
-		return Whereabouts{} // it is closed
+		return Whereabouts{} // the node is closed
 	}
 	there, err := os.Stat(n.dir.path("lock"))
 	switch {
 	case err == nil && os.SameFile(ours, there):
 		return Whereabouts{Removed: !Whole(string(n.dir))}
-	case err != nil && !gone(err):
-		return Whereabouts{} // a mount that hangs or fails says nothing of its files
+	case err != nil && !isNotExist(err):
+		return Whereabouts{} // a failing mount does not mean that the files are gone
 	}
 	w := Whereabouts{Replaced: Exists(string(n.dir))}
 	if platform.Removed(n.lock) {
@@ -52,23 +52,25 @@ func (n *Node) Whereabouts() Whereabouts {
 	return w
 }
 
-// Whole reports whether dir holds a record with its log. One that somebody removed a part of holds none any more. What
-// can't be looked at isn't taken for removed.
+// Whole reports whether dir holds all parts of a record, including its log. Parts that cannot be inspected count as
+// present.
 func Whole(dir string) bool {
 	f := folder(dir)
-	for _, path := range []string{f.path("version"), f.wal(), f.path("raft", "snapshots")} {
-		if _, err := os.Stat(path); gone(err) {
+	for _, path := range []string{f.path("version"), f.walDir(), f.path("raft", "snapshots")} {
+		if _, err := os.Stat(path); isNotExist(err) {
 			return false
 		}
 	}
-	entries, err := os.ReadDir(f.wal())
+	entries, err := os.ReadDir(f.walDir())
 	return err != nil || len(entries) > 0
 }
 
-func gone(err error) bool { return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
+func isNotExist(err error) bool {
+	return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
 
-// Rewrite makes an embedded record anew in dir, from which it was removed while it was open: st is what it held.
-// Whoever opens it goes on in a later epoch. It refuses a folder with a whole record in it.
+// Rewrite recreates an embedded record in dir from st, after its files were removed while it was open. The next Open
+// continues in a later epoch. A folder that holds an intact record is refused.
 func Rewrite(dir string, st state.State) (err error) {
 	f := folder(dir)
 	if Whole(dir) {
@@ -76,35 +78,35 @@ func Rewrite(dir string, st state.State) (err error) {
 	}
 	next := f.path("raft.next")
 	if err := errors.Join(os.RemoveAll(next), os.MkdirAll(filepath.Join(next, "wal"), 0o700)); err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
 	log, mark, err := openWAL(filepath.Join(next, "wal"), nullLogger())
 	if err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
 	err = log.SetUint64([]byte(keyCurrentTerm), st.Term+1)
 	if err := errors.Join(err, log.Close(), mark.Close()); err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
 	snapshots, err := raft.NewFileSnapshotStoreWithLogger(next, keepSnapshots, nullLogger())
 	if err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
 	address, trans := raft.NewInmemTransport("")
 	alone := raft.Configuration{Servers: []raft.Server{{ID: embeddedMember, Address: address}}}
 	sink, err := snapshots.Create(1, st.Index, st.Term, alone, 1, trans)
 	if err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
 	if err := state.Snapshot(st, sink); err != nil {
-		return f.writeError(errors.Join(err, sink.Cancel()))
+		return f.explainWriteError(errors.Join(err, sink.Cancel()))
 	}
 	if err := sink.Close(); err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
-	// What a removal has left goes only now that there is something better.
+	// The remains of the old record are deleted only now that the new one is complete.
 	if err := errors.Join(os.RemoveAll(f.path("raft")), platform.Rename(next, f.path("raft"))); err != nil {
-		return f.writeError(err)
+		return f.explainWriteError(err)
 	}
-	return f.create() // last: from now on there is a record
+	return f.create() // last, because the version file marks the record as existing
 }

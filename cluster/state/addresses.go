@@ -12,19 +12,19 @@ import (
 // ErrNoAddress says that a network's allocation pool has no free address left.
 var ErrNoAddress = errors.New("no free address left")
 
-// AddressPool assigns the addresses of one network, lowest first. It is a scratch pad of one
-// computation, not part of the record.
+// AddressPool assigns the addresses of one network, lowest first. It lives for one computation and is not part of the
+// record.
 type AddressPool struct {
 	prefix      netip.Prefix
 	first, last netip.Addr
 	used        map[netip.Addr]bool
-	dns         []netip.Addr // a guest becomes a name server only by Take
+	dns         []netip.Addr // name servers, which only Take assigns
 	next        netip.Addr   // nothing below it is free
 }
 
-// NewAddressPool returns the pool of n, with the addresses in taken used up; texts that are no
-// address are ignored. Without an allocation_pool it is the whole cidr, less the network, broadcast
-// and gateway addresses. It returns nil when n has no cidr: nothing is assigned there.
+// NewAddressPool returns the pool of n with the addresses in taken marked as used; invalid ones are ignored. Without an
+// allocation_pool, the pool is the whole cidr except the network, broadcast and gateway addresses. The result is nil if
+// n has no cidr, because no addresses are assigned in such a network.
 func NewAddressPool(n *spec.Network, taken ...string) (*AddressPool, error) {
 	if n.CIDR == "" {
 		return nil, nil
@@ -68,8 +68,8 @@ func (p *AddressPool) Next() (string, error) {
 	return "", fmt.Errorf("%w between %s and %s", ErrNoAddress, p.first, p.last)
 }
 
-// Take assigns this very address, which may be outside the allocation pool but not outside the
-// network. It reports whether it was free.
+// Take assigns ip, which may be outside the allocation pool but not outside the network. It reports whether the address
+// was free.
 func (p *AddressPool) Take(ip string) (bool, error) {
 	a, err := netip.ParseAddr(ip)
 	if err != nil {

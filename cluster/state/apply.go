@@ -9,43 +9,43 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What the record keeps of the past.
+// Limits on how much history the record keeps.
 const (
-	MaxRevisions  = 100
-	maxEventsMain = 1000           // at LevelMain
-	maxEvents     = 10_000         // from LevelServed on: followers resume from it
-	keepFinished  = 24 * time.Hour // finished operations, looked at by the next Approve
-	jumpHoldsBack = 24 * time.Hour // purges, after a clock jump
+	MaxRevisions        = 100
+	maxEventsMain       = 1000           // at LevelMain
+	maxEvents           = 10_000         // from LevelServed on; event streams resume from the history
+	keepFinished        = 24 * time.Hour // the next Approve drops operations that ended earlier
+	purgeDelayAfterJump = 24 * time.Hour // how long purges wait after a clock jump
 )
 
-// Apply returns the state after one committed entry, and what became of its command. A refused
-// command changes nothing but Index, Term and Time. Apply never fails: what it can't understand
-// DecodeCommand refuses before.
+// Apply returns the state after one committed entry, and the result of its command. A refused command only advances
+// Index, Term and the clock. Apply never fails, because DecodeCommand has already rejected any entry that this binary
+// does not understand.
 func Apply(st State, e Entry) (State, Result) {
 	before, last := st, st.Term
 	before.advance(e)
-	t := transition{State: before, entry: e, last: last}
-	refused := t.run(e.Command)
+	t := transition{State: before, entry: e, previousTerm: last}
+	refused := t.applyCommand(e.Command)
 	if refused != nil {
 		return before, Result{Index: e.Index, Refused: refused}
 	}
-	return t.State, Result{Index: e.Index, First: t.first}
+	return t.State, Result{Index: e.Index, First: t.original}
 }
 
 // transition is one command being carried out on a private copy of the State.
 type transition struct {
 	State
-	entry Entry
-	last  uint64   // term of the entry before
-	bulk  *bulk    // while everything is indexed afresh
-	first *Request // the command took effect before
+	entry        Entry
+	previousTerm uint64      // term of the previous entry
+	batch        *indexBatch // set during Reindex
+	original     *Request    // set if the command repeats a request that already took effect
 
-	replaced *Desired                      // while another revision takes its place
-	netNames map[spec.Address]spec.Address // and where that has its networks
-	images   map[imagePair]imageOf         // results of imageAs
+	previousSpec   *Desired                      // the previous spec, while a new revision replaces it
+	networkRenames map[spec.Address]spec.Address // new network addresses, by their old ones
+	imageRefs      map[imagePair]imageRef        // cached results of imageRefFor
 }
 
-func (t *transition) run(c Command) *Refusal {
+func (t *transition) applyCommand(c Command) *Refusal {
 	if t.Level == 0 && c.Bootstrap == nil {
 		return refuse(Invalid, "the record was not bootstrapped")
 	}
@@ -119,7 +119,7 @@ func (t *transition) bootstrap(c *Bootstrap) *Refusal {
 		return refuse(Invalid, "mode %q, level %d", c.Mode, c.Level)
 	}
 	t.Level, t.Mode, t.ClusterID, t.Fleet = c.Level, c.Mode, c.ClusterID, c.Fleet
-	t.event(Event{Kind: "record", Message: "the record begins"})
+	t.addEvent(Event{Kind: "record", Message: "the record begins"})
 	return nil
 }
 
@@ -127,15 +127,15 @@ func (t *transition) raiseLevel(c *RaiseLevel) *Refusal {
 	if c.Level <= t.Level {
 		return refuse(Invalid, "level %d is in force, %d is not above it", t.Level, c.Level)
 	}
-	t.beginEpochs(c.Level)
-	t.beginTokenUse(c.Level)
+	t.initEpoch(c.Level)
+	t.initTokenTracking(c.Level)
 	t.Level = c.Level
-	t.event(Event{Kind: "record", Message: fmt.Sprintf("level %d", c.Level)})
+	t.addEvent(Event{Kind: "record", Message: fmt.Sprintf("level %d", c.Level)})
 	return nil
 }
 
-// event appends to the history, which forgets its oldest.
-func (t *transition) event(e Event) {
+// addEvent appends an event to the history, and drops the oldest one if the history is full.
+func (t *transition) addEvent(e Event) {
 	t.LastEvent++
 	e.Seq, e.At, e.Index = t.LastEvent, t.Time, t.Index
 	t.History = t.History.With(eventKey(e.Seq), &e)
@@ -150,7 +150,7 @@ func (t *transition) event(e Event) {
 
 func eventKey(seq uint64) string { return fmt.Sprintf("%020d", seq) }
 
-// setInstance puts an instance into the record, in place of the one with its address.
+// setInstance adds or replaces an instance and updates the lookup tables.
 func (t *transition) setInstance(next *Instance) {
 	old, known := t.Instances.Get(string(next.Address))
 	t.Instances = t.Instances.With(string(next.Address), next)
@@ -172,7 +172,7 @@ func (t *transition) dropInstance(address spec.Address) {
 	t.indexInstance(old, -1)
 }
 
-// setOperation puts a changed operation into the record.
+// setOperation adds or replaces an operation and updates the lookup tables.
 func (t *transition) setOperation(next *Operation) {
 	if old, ok := t.Operations.Get(next.ID); ok {
 		t.indexOperation(old, -1)
@@ -181,9 +181,9 @@ func (t *transition) setOperation(next *Operation) {
 	t.indexOperation(next, 1)
 }
 
-// end moves an operation to a final phase. What depends on anything but success is withdrawn.
-func (t *transition) end(op Operation, phase Phase, why string) {
-	op.Phase, op.Error, op.Ended, op.Build = phase, why, t.Time, nil
+// endOperation moves an operation to a final phase. Unless it succeeded, its dependents are withdrawn.
+func (t *transition) endOperation(op Operation, phase Phase, reason string) {
+	op.Phase, op.Error, op.Ended, op.Build = phase, reason, t.Time, nil
 	t.setOperation(&op)
 	if phase != Done {
 		t.cancelDependents(op.ID, phase)

@@ -55,7 +55,7 @@ func (m *machine) must(c Command) {
 	}
 }
 
-func (m *machine) refused(code RefusalCode, c Command) {
+func (m *machine) mustRefuse(code RefusalCode, c Command) {
 	m.t.Helper()
 	r := m.apply(c)
 	if r == nil || r.Code != code {
@@ -105,7 +105,7 @@ func (m *machine) op(id string) *Operation {
 	return op
 }
 
-func (m *machine) phase(id string, want Phase) {
+func (m *machine) wantPhase(id string, want Phase) {
 	m.t.Helper()
 	if got := m.op(id).Phase; got != want {
 		m.t.Errorf("%s is %s, want %s", id, got, want)
@@ -121,18 +121,18 @@ func finish(id, failure string) Command {
 // small is what test instances take.
 var small = Size{VCPUs: 1, MemoryMiB: 1024, DiskMiB: 1024}
 
-func creates(id string, instance, host spec.Address) Operation {
+func createOp(id string, instance, host spec.Address) Operation {
 	return Operation{ID: id, Action: Create, Instance: instance, To: host, Size: small, Build: &Instance{
 		Address: instance, Name: instance.Short(), Size: small, TrashRetention: time.Hour,
 		Disks: []Disk{{Role: "root", Path: "/p/" + instance.Label(), Format: "qcow2", Bytes: 1 << 30}},
 	}}
 }
 
-func migrates(id string, instance, from, to spec.Address) Operation {
+func migrateOp(id string, instance, from, to spec.Address) Operation {
 	return Operation{ID: id, Action: Migrate, Kind: Live, Instance: instance, From: from, To: to}
 }
 
-func acts(id string, action Action, instance spec.Address) Operation {
+func actionOp(id string, action Action, instance spec.Address) Operation {
 	return Operation{ID: id, Action: action, Instance: instance}
 }
 
@@ -159,8 +159,8 @@ const (
 	web2       = spec.Address("instance.web[2]")
 )
 
-// ready is a machine with n hosts of 4 GiB and the spec approved.
-func ready(t testing.TB, s *spec.Spec) *machine {
+// machineWithSpec is a machine with n hosts of 4 GiB and the spec approved.
+func machineWithSpec(t testing.TB, s *spec.Spec) *machine {
 	m := newMachine(t)
 	m.approve(s)
 	for _, h := range s.Hosts {
@@ -177,16 +177,16 @@ func (m *machine) run(id string) {
 }
 
 func TestLifeOfAnInstance(t *testing.T) {
-	m := ready(t, fleet(2, 1))
-	m.approve(nil, creates("1", web0, h0))
-	m.phase("1", Pending)
+	m := machineWithSpec(t, fleet(2, 1))
+	m.approve(nil, createOp("1", web0, h0))
+	m.wantPhase("1", Pending)
 	m.must(start("1"))
 	in, _ := m.st.Instances.Get(string(web0))
 	if in == nil || in.Phase != Building || in.Host != h0 || in.UUID != InstanceUUID(testCluster, web0, 1) {
 		t.Fatalf("building: %+v", in)
 	}
 	m.must(finish("1", ""))
-	m.approve(nil, migrates("2", web0, h0, h1))
+	m.approve(nil, migrateOp("2", web0, h0, h1))
 	m.must(start("2"))
 	for _, h := range []spec.Address{h0, h1} {
 		if used := hostOf(m.st, h).Used; used.MemoryMiB != 1024 || used.IOOps != 1 {
@@ -198,7 +198,7 @@ func TestLifeOfAnInstance(t *testing.T) {
 	if in.Host != h1 || in.Generation != 2 || in.Phase != Active {
 		t.Fatalf("migrated: %+v", in)
 	}
-	m.approve(fleet(2, 0), acts("3", Terminate, web0))
+	m.approve(fleet(2, 0), actionOp("3", Terminate, web0))
 	m.run("3")
 	trash, ok := m.st.Trash.Get(in.UUID)
 	if !ok || trash.Expires != m.now.Add(time.Hour) || len(trash.Disks) != 1 {
@@ -207,7 +207,7 @@ func TestLifeOfAnInstance(t *testing.T) {
 	if m.st.Instances.Len() != 0 || hostOf(m.st, h1).Used != (Usage{}) {
 		t.Errorf("left over: %d instances, %+v", m.st.Instances.Len(), hostOf(m.st, h1).Used)
 	}
-	m.refused(NotReady, Command{Purge: &Purge{Trash: []string{in.UUID}}})
+	m.mustRefuse(NotReady, Command{Purge: &Purge{Trash: []string{in.UUID}}})
 	m.now = m.now.Add(time.Hour)
 	m.must(Command{Purge: &Purge{Trash: []string{in.UUID}}})
 }
@@ -221,8 +221,8 @@ func hostOf(st State, a spec.Address) *Host {
 }
 
 func TestSnapshotRestoresAndIsDeterministic(t *testing.T) {
-	m := ready(t, fleet(3, 3))
-	m.approve(nil, creates("1", web0, h0), creates("2", web1, h1), creates("3", web2, h2))
+	m := machineWithSpec(t, fleet(3, 3))
+	m.approve(nil, createOp("1", web0, h0), createOp("2", web1, h1), createOp("3", web2, h2))
 	m.run("1")
 	m.must(start("2"))
 	var a, b bytes.Buffer

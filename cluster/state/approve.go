@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// putChunk stores data that is what its digest says.
+// putChunk stores a chunk after checking its size and digest.
 func (t *transition) putChunk(c *PutChunk) *Refusal {
 	if len(c.Data) > MaxChunk {
 		return refuse(Invalid, "chunk %.12s has %d bytes, the most is %d", c.Digest, len(c.Data), MaxChunk)
@@ -25,50 +25,50 @@ func (t *transition) putChunk(c *PutChunk) *Refusal {
 	return nil
 }
 
-// approve is the one command that changes what is wanted.
+// approve commits a plan. It is the only command that changes the desired spec.
 func (t *transition) approve(c *Approve) (refused *Refusal) {
-	if t.first, refused = t.again(c); refused != nil || t.first != nil {
+	if t.original, refused = t.findOriginalRequest(c); refused != nil || t.original != nil {
 		return refused
 	}
 	if c.Base != t.Revision {
 		return refuse(Stale, "the plan was made for revision %d, revision %d is in force", c.Base, t.Revision)
 	}
-	ops, refused := t.gather(c)
+	ops, refused := t.collectOperations(c)
 	if refused != nil {
 		return refused
 	}
-	if refused := t.cancelFor(c); refused != nil {
+	if refused := t.cancelReplaced(c); refused != nil {
 		return refused
 	}
 	if c.Manifest != nil {
-		if refused := t.adopt(c); refused != nil {
+		if refused := t.adoptRevision(c); refused != nil {
 			return refused
 		}
 	}
-	t.discardAll(c)
-	if refused := t.fulfil(c); refused != nil {
+	t.applyDiscards(c)
+	if refused := t.consumePendingPlan(c); refused != nil {
 		return refused
 	}
 	if c.Manifest != nil && t.Level >= LevelServed {
-		t.supersede(c.Stack, fmt.Sprintf("revision %d", t.Revision))
+		t.supersedePlans(c.Stack, fmt.Sprintf("revision %d", t.Revision))
 	}
 	t.Approvals++
-	t.forgetFinished()
+	t.pruneOperations()
 	if refused := t.addPending(c, ops); refused != nil {
 		return refused
 	}
-	t.collectChunks(c)
-	t.remember(c)
-	t.event(Event{Kind: "revision", By: c.By, Request: c.Request, From: c.From,
+	t.pruneChunks(c)
+	t.rememberRequest(c)
+	t.addEvent(Event{Kind: "revision", By: c.By, Request: c.Request, From: c.From,
 		Message: fmt.Sprintf("revision %d, %d operations approved, %d withdrawn", t.Revision, len(ops), len(c.Cancel))})
 	return nil
 }
 
-// gather collects the operations, from chunks too.
-func (t *transition) gather(c *Approve) ([]Operation, *Refusal) {
+// collectOperations returns the operations of an approval: those in chunks, then the inline ones.
+func (t *transition) collectOperations(c *Approve) ([]Operation, *Refusal) {
 	var ops []Operation
 	if len(c.OperationChunks) > 0 {
-		chunks, refused := t.chunks(c.OperationChunks)
+		chunks, refused := t.findChunks(c.OperationChunks)
 		if refused != nil {
 			return nil, refused
 		}
@@ -81,7 +81,7 @@ func (t *transition) gather(c *Approve) ([]Operation, *Refusal) {
 	return append(ops, c.Operations...), nil
 }
 
-func (t *transition) chunks(digests []string) ([]Chunk, *Refusal) {
+func (t *transition) findChunks(digests []string) ([]Chunk, *Refusal) {
 	chunks := make([]Chunk, 0, len(digests))
 	for _, d := range digests {
 		chunk, ok := t.Chunks.Get(d)
@@ -93,8 +93,8 @@ func (t *transition) chunks(digests []string) ([]Chunk, *Refusal) {
 	return chunks, nil
 }
 
-// cancelFor withdraws what the new plan replaces; one that began since makes the plan stale.
-func (t *transition) cancelFor(c *Approve) *Refusal {
+// cancelReplaced withdraws the operations that the new plan replaces. If one has started, the plan is stale.
+func (t *transition) cancelReplaced(c *Approve) *Refusal {
 	for _, id := range c.Cancel {
 		op, ok := t.Operations.Get(id)
 		if !ok || op.Phase != Pending && !op.Phase.Final() {
@@ -102,14 +102,14 @@ func (t *transition) cancelFor(c *Approve) *Refusal {
 		}
 	}
 	for _, id := range c.Cancel {
-		t.withdraw(id, "no longer planned")
+		t.withdrawOperation(id, "no longer planned")
 	}
 	return nil
 }
 
-// adopt puts the new revision in force.
-func (t *transition) adopt(c *Approve) *Refusal {
-	chunks, refused := t.chunks(c.Manifest.Chunks)
+// adoptRevision puts the approved revision in force.
+func (t *transition) adoptRevision(c *Approve) *Refusal {
+	chunks, refused := t.findChunks(c.Manifest.Chunks)
 	if refused != nil {
 		return refused
 	}
@@ -117,7 +117,7 @@ func (t *transition) adopt(c *Approve) *Refusal {
 	if err != nil {
 		return refuse(Invalid, "revision %d: %v", t.Revision+1, err)
 	}
-	if refused := t.shiftable(wanted); refused != nil {
+	if refused := t.checkShifts(wanted); refused != nil {
 		return refused
 	}
 	if at := t.HostAtWork(wanted); at != "" {
@@ -135,7 +135,7 @@ func (t *transition) adopt(c *Approve) *Refusal {
 		t.Fleet = wanted.Fleet
 	}
 	t.State = t.Propose(wanted)
-	t.forgetHosts()
+	t.pruneHosts()
 	return nil
 }
 
@@ -153,7 +153,7 @@ func (t *transition) addPending(c *Approve, ops []Operation) *Refusal {
 			return refuse(Stale, "operation %s is in the record already: the plan was made for an older version of it",
 				op.ID)
 		}
-		if refused := t.complete(&op, c); refused != nil {
+		if refused := t.prepareOperation(&op, c); refused != nil {
 			return refused
 		}
 		fresh[op.ID] = &op
@@ -174,12 +174,12 @@ func (t *transition) addPending(c *Approve, ops []Operation) *Refusal {
 	for i := range ops {
 		t.indexOperation(fresh[ops[i].ID], 1)
 	}
-	t.succeed(ops)
-	return t.addressConflict(ops)
+	t.markTrashSucceeded(ops)
+	return t.checkAddressConflicts(ops)
 }
 
-// complete fills in what the record decides about a new operation.
-func (t *transition) complete(op *Operation, c *Approve) *Refusal {
+// prepareOperation validates a new operation and fills in the fields that the record decides.
+func (t *transition) prepareOperation(op *Operation, c *Approve) *Refusal {
 	if op.ID == "" || op.Action == "" || op.Subject() == "" {
 		return refuse(Invalid, "operation %q: %q of %q", op.ID, op.Action, op.Subject())
 	}
@@ -193,19 +193,19 @@ func (t *transition) complete(op *Operation, c *Approve) *Refusal {
 	case Create:
 		switch op.Kind {
 		case Undelete:
-			return t.completeUndelete(op)
+			return t.prepareUndelete(op)
 		case Unshelve:
-			return t.completeUnshelve(op)
+			return t.prepareUnshelve(op)
 		}
-		return t.completeCreate(op, c)
+		return t.prepareCreate(op, c)
 	case CreateVolume, DeleteVolume, GrowVolume, Attach, Detach:
-		return t.completeVolume(op, c)
+		return t.prepareVolumeOperation(op, c)
 	case Rescue, Unrescue:
-		return t.completeRescue(op)
+		return t.prepareRescue(op)
 	case Shelve:
-		return t.completeShelve(op)
+		return t.prepareShelve(op)
 	case Revert:
-		return t.completeTakeBack(op)
+		return t.prepareRebuildRevert(op)
 	case Migrate:
 		in, ok := t.Instances.Get(string(op.Instance))
 		if !ok {
@@ -219,8 +219,8 @@ func (t *transition) complete(op *Operation, c *Approve) *Refusal {
 	return nil
 }
 
-// completeCreate fixes the identity of an instance to be: the next life of its address.
-func (t *transition) completeCreate(op *Operation, c *Approve) *Refusal {
+// prepareCreate sets the identity of a new instance, which is the next incarnation of its address.
+func (t *transition) prepareCreate(op *Operation, c *Approve) *Refusal {
 	if op.Build == nil || op.To == "" || op.Build.Address != op.Instance {
 		return refuse(Invalid, "operation %s: a create needs a host and the record of %s", op.ID, op.Instance)
 	}
@@ -252,9 +252,9 @@ func (t *transition) completeCreate(op *Operation, c *Approve) *Refusal {
 	return nil
 }
 
-// addressConflict finds an address that two instances would have. One that its owner is about to give up may
-// be promised again.
-func (t *transition) addressConflict(ops []Operation) *Refusal {
+// checkAddressConflicts refuses operations that would give one IP address to two instances. An address may be assigned
+// again if its owner is about to be terminated or forgotten.
+func (t *transition) checkAddressConflicts(ops []Operation) *Refusal {
 	leaving := map[spec.Address]bool{}
 	for _, op := range t.Operations.All() {
 		if !op.Phase.Final() && (op.Action == Terminate || op.Action == Forget) {
@@ -279,16 +279,16 @@ func (t *transition) addressConflict(ops []Operation) *Refusal {
 	return nil
 }
 
-// forgetFinished drops operations that ended a while ago and that nothing waits for.
-func (t *transition) forgetFinished() {
+// pruneOperations drops operations that ended more than keepFinished ago and have no pending dependents.
+func (t *transition) pruneOperations() {
 	before := t.Time.Add(-keepFinished)
 	var old []string
 	for id, op := range t.Operations.All() {
-		if op.Phase.Final() && op.Ended.Before(before) && !t.awaited(id) {
+		if op.Phase.Final() && op.Ended.Before(before) && !t.hasDependents(id) {
 			old = append(old, id)
 		}
 	}
-	old = t.withoutLastWord(old)
+	old = t.exceptManualCancels(old)
 	if len(old) == 0 {
 		return
 	}
@@ -301,9 +301,9 @@ func (t *transition) forgetFinished() {
 	})
 }
 
-// withoutLastWord leaves out what somebody cancelled, as long as nothing else was done to that since: no controller
-// goes on with it by itself.
-func (t *transition) withoutLastWord(old []string) []string {
+// exceptManualCancels removes from old the manually cancelled operations that are still the latest of their subject.
+// They stay in the record so that no controller retries the work automatically.
+func (t *transition) exceptManualCancels(old []string) []string {
 	if t.Level < LevelLifecycle {
 		return old
 	}
@@ -325,21 +325,21 @@ func (t *transition) withoutLastWord(old []string) []string {
 	return slices.DeleteFunc(old, func(id string) bool {
 		op, _ := t.Operations.Get(id)
 		a := op.Subject()
-		return last[a] == id && (t.known(a) ||
+		return last[a] == id && (t.hasInstance(a) ||
 			t.Desired != nil && (t.Desired.Index.Instances[a] != nil || t.Desired.Index.Volumes[a] != nil))
 	})
 }
 
-func (t *transition) awaited(id string) bool {
-	for range t.index.waiting.Prefix(id + keySep) {
+func (t *transition) hasDependents(id string) bool {
+	for range t.index.dependents.Prefix(id + keySep) {
 		return true
 	}
 	return false
 }
 
-// collectChunks drops what no kept revision names. An approval without a new revision leaves the rest
-// alone: another proposer may be about to name it.
-func (t *transition) collectChunks(c *Approve) {
+// pruneChunks drops the chunks that no kept revision or pending plan refers to. An approval without a new revision
+// drops only its own operation chunks, because another proposer may be about to refer to the others.
+func (t *transition) pruneChunks(c *Approve) {
 	used := map[string]bool{}
 	for _, rev := range t.Revisions.All() {
 		for _, d := range rev.Chunks {

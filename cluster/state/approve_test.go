@@ -10,31 +10,31 @@ import (
 )
 
 func TestStalePlansAreRefused(t *testing.T) {
-	m := ready(t, fleet(1, 1))
-	stale := m.approval(nil, creates(OperationID(m.st, 1), web0, h0))
+	m := machineWithSpec(t, fleet(1, 1))
+	stale := m.approval(nil, createOp(OperationID(m.st, 1), web0, h0))
 	m.approve(fleet(1, 2))
-	m.refused(Stale, stale)
+	m.mustRefuse(Stale, stale)
 
-	first := m.approval(nil, creates(OperationID(m.st, 1), web0, h0))
-	second := m.approval(nil, creates(OperationID(m.st, 1), web1, h0))
+	first := m.approval(nil, createOp(OperationID(m.st, 1), web0, h0))
+	second := m.approval(nil, createOp(OperationID(m.st, 1), web1, h0))
 	m.must(first)
-	m.refused(Stale, second)
+	m.mustRefuse(Stale, second)
 }
 
 func TestApproveRefusesWhatIsMalformed(t *testing.T) {
-	m := ready(t, fleet(1, 2))
-	orphan := acts("1", Stop, web0)
+	m := machineWithSpec(t, fleet(1, 2))
+	orphan := actionOp("1", Stop, web0)
 	orphan.After = []string{"no such"}
-	m.refused(Invalid, m.approval(nil, orphan))
-	m.refused(Invalid, m.approval(nil, Operation{ID: "1", Action: Create, Instance: web0, To: h0}))
-	m.refused(Invalid, m.approval(nil, migrates("1", web0, h0, h0)))
-	begun := creates("1", web0, h0)
+	m.mustRefuse(Invalid, m.approval(nil, orphan))
+	m.mustRefuse(Invalid, m.approval(nil, Operation{ID: "1", Action: Create, Instance: web0, To: h0}))
+	m.mustRefuse(Invalid, m.approval(nil, migrateOp("1", web0, h0, h0)))
+	begun := createOp("1", web0, h0)
 	begun.Phase = Running
-	m.refused(Invalid, m.approval(nil, begun))
+	m.mustRefuse(Invalid, m.approval(nil, begun))
 	lost := m.approval(fleet(1, 1))
 	lost.Approve.Manifest.Chunks = []string{"no such"}
-	m.refused(Unknown, lost)
-	m.refused(Invalid, Command{PutChunk: &PutChunk{Digest: "no such", Data: []byte("x")}})
+	m.mustRefuse(Unknown, lost)
+	m.mustRefuse(Invalid, Command{PutChunk: &PutChunk{Digest: "no such", Data: []byte("x")}})
 	if m.st.Operations.Len() != 0 || m.st.Revision != 1 {
 		t.Error("a refused approval changed something")
 	}
@@ -59,10 +59,10 @@ func reserved(st State, network spec.Address) []string {
 }
 
 func TestAddressesAreReserved(t *testing.T) {
-	m := ready(t, fleet(1, 3))
-	m.approve(nil, withIP(creates("1", web0, h0), "10.0.0.1"))
-	m.refused(Invalid, m.approval(nil, withIP(creates("2", web1, h0), "10.0.0.1")))
-	m.approve(nil, withIP(creates("2", web1, h0), "10.0.0.2"))
+	m := machineWithSpec(t, fleet(1, 3))
+	m.approve(nil, withIP(createOp("1", web0, h0), "10.0.0.1"))
+	m.mustRefuse(Invalid, m.approval(nil, withIP(createOp("2", web1, h0), "10.0.0.1")))
+	m.approve(nil, withIP(createOp("2", web1, h0), "10.0.0.2"))
 	if got := reserved(m.st, "network.n"); fmt.Sprint(got) != "[10.0.0.1 10.0.0.2]" {
 		t.Errorf("reserved: %v", got)
 	}
@@ -71,27 +71,27 @@ func TestAddressesAreReserved(t *testing.T) {
 	if got := reserved(m.st, "network.n"); fmt.Sprint(got) != "[10.0.0.1]" {
 		t.Errorf("after a cancel: %v", got)
 	}
-	handover := withIP(creates("4", web2, h0), "10.0.0.1")
-	m.approve(nil, acts("3", Terminate, web0), handover)
-	m.refused(NotReady, start("4"))
+	handover := withIP(createOp("4", web2, h0), "10.0.0.1")
+	m.approve(nil, actionOp("3", Terminate, web0), handover)
+	m.mustRefuse(NotReady, start("4"))
 	m.run("3")
 	m.run("4")
 }
 
 func TestCancelInApprove(t *testing.T) {
-	m := ready(t, fleet(1, 2))
-	m.approve(nil, creates("1", web0, h0), creates("2", web1, h0))
+	m := machineWithSpec(t, fleet(1, 2))
+	m.approve(nil, createOp("1", web0, h0), createOp("2", web1, h0))
 	m.must(start("2"))
-	c := m.approval(nil, creates("3", web0, h0))
+	c := m.approval(nil, createOp("3", web0, h0))
 	c.Approve.Cancel = []string{"1"}
 	m.must(c)
-	m.phase("1", Cancelled)
+	m.wantPhase("1", Cancelled)
 	c = m.approval(nil)
 	c.Approve.Cancel = []string{"2"}
-	m.refused(Stale, c)
+	m.mustRefuse(Stale, c)
 	m.must(Command{Cancel: &Cancel{Reason: "interrupted"}})
-	m.phase("3", Cancelled)
-	m.phase("2", Running)
+	m.wantPhase("3", Cancelled)
+	m.wantPhase("2", Running)
 }
 
 func TestMovedBlocks(t *testing.T) {
@@ -106,10 +106,10 @@ func TestMovedBlocks(t *testing.T) {
 		{"another block of the same beginning", "instance.we", "instance.x", web0, web0},
 	} {
 		s := fleet(1, 1)
-		m := ready(t, s)
-		m.approve(nil, withIP(creates("1", tc.was, h0), "10.0.0.1"))
+		m := machineWithSpec(t, s)
+		m.approve(nil, withIP(createOp("1", tc.was, h0), "10.0.0.1"))
 		m.run("1")
-		m.approve(nil, acts("2", Stop, tc.was))
+		m.approve(nil, actionOp("2", Stop, tc.was))
 		before, _ := m.st.Instances.Get(string(tc.was))
 		s = fleet(1, 0)
 		s.Moved = []spec.Moved{{From: tc.from, To: tc.to}}
@@ -131,19 +131,19 @@ func TestMovedBlocks(t *testing.T) {
 }
 
 func TestVolumesOfAMovedHostTakeItsSpace(t *testing.T) {
-	m := ready(t, fleet(1, 1))
+	m := machineWithSpec(t, fleet(1, 1))
 	m.st.Volumes = m.st.Volumes.With("volume.data", &Volume{Address: "volume.data", Host: h0, Bytes: 1 << 30})
 	m.st.Level = LevelContent
 	tr := transition{State: m.st.Reindex()}
 	tr.renameHosts(map[spec.Address]spec.Address{h0: "host.new"})
-	if mib, _ := tr.index.space.Get(PoolKey("host.new", Pool{})); mib != 1024 {
+	if mib, _ := tr.index.poolUsage.Get(PoolKey("host.new", Pool{})); mib != 1024 {
 		t.Errorf("%d MiB are counted under the new address, want 1024", mib)
 	}
 }
 
 func TestMovedHost(t *testing.T) {
-	m := ready(t, fleet(1, 1))
-	m.approve(nil, creates("1", web0, h0))
+	m := machineWithSpec(t, fleet(1, 1))
+	m.approve(nil, createOp("1", web0, h0))
 	m.run("1")
 	s := fleet(1, 1)
 	s.Hosts[0].Address = "host.new"
@@ -181,12 +181,12 @@ func TestRevisionsAndChunksAreCollected(t *testing.T) {
 }
 
 func TestFinishedOperationsAreForgotten(t *testing.T) {
-	m := ready(t, fleet(1, 2))
-	m.approve(nil, creates("1", web0, h0))
+	m := machineWithSpec(t, fleet(1, 2))
+	m.approve(nil, createOp("1", web0, h0))
 	m.run("1")
 	m.now = m.now.Add(23 * time.Hour)
 	m.approve(nil)
-	m.phase("1", Done)
+	m.wantPhase("1", Done)
 	m.now = m.now.Add(2 * time.Hour)
 	m.approve(nil)
 	if _, ok := m.st.Operations.Get("1"); ok {
@@ -195,8 +195,8 @@ func TestFinishedOperationsAreForgotten(t *testing.T) {
 }
 
 func TestProposeIsWhatApproveDoes(t *testing.T) {
-	m := ready(t, fleet(2, 2))
-	m.approve(nil, creates("1", web0, h0))
+	m := machineWithSpec(t, fleet(2, 2))
+	m.approve(nil, createOp("1", web0, h0))
 	m.run("1")
 	s := fleet(2, 1)
 	s.Moved = []spec.Moved{{From: web0, To: "instance.db"}}
@@ -212,16 +212,16 @@ func TestProposeIsWhatApproveDoes(t *testing.T) {
 // TestCancelledIsRememberedUntilSomethingElseIsDone: finished operations are forgotten after a day, but not that
 // somebody cancelled the last one.
 func TestCancelledIsRememberedUntilSomethingElseIsDone(t *testing.T) {
-	m := ready(t, fleet(1, 2))
+	m := machineWithSpec(t, fleet(1, 2))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
-	m.take(nil, creates("1", web0, h0), creates("2", web1, h0))
+	m.take(nil, createOp("1", web0, h0), createOp("2", web1, h0))
 	m.must(Command{Cancel: &Cancel{Operations: []string{"1"}, Reason: CancelledByHand}})
 	m.must(Command{Cancel: &Cancel{Operations: []string{"2"}, Reason: "no longer planned"}})
 	for _, id := range []string{"3", "4"} {
 		m.now = m.now.Add(2 * keepFinished)
-		m.take(nil, creates(id, web1, h0))
+		m.take(nil, createOp(id, web1, h0))
 		m.run(id)
-		m.take(nil, acts(id+"t", Terminate, web1))
+		m.take(nil, actionOp(id+"t", Terminate, web1))
 		m.run(id + "t")
 	}
 	if _, kept := m.st.Operations.Get("1"); !kept {

@@ -11,8 +11,8 @@ import (
 // MakesBackup reports whether an operation makes a snapshot because of its instance's backup block.
 func (o *Operation) MakesBackup() bool { return o.Snapshot != nil && o.Snapshot.BackupOf != "" }
 
-// backupAllowed lets one backup at a time read the disks of a host.
-func (t *transition) backupAllowed(op *Operation) *Refusal {
+// checkBackupLimit allows one backup at a time on each host.
+func (t *transition) checkBackupLimit(op *Operation) *Refusal {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok || !op.MakesBackup() {
 		return nil
@@ -25,8 +25,8 @@ func (t *transition) backupAllowed(op *Operation) *Refusal {
 	return nil
 }
 
-// Rotates reports whether newer backups take the place of a snapshot: it is of an instance that is there and has a
-// backup block, no block of its own keeps it, and it isn't left to a command to discard.
+// Rotates reports whether newer backups will replace a snapshot. They do if it is a backup of an existing instance with
+// a backup block, has no snapshot block of its own, and is not marked as Asked.
 func (st State) Rotates(s *DiskSnapshot) bool {
 	if s.BackupOf == "" || s.Asked || st.Desired == nil || st.Desired.Index.Images[s.Address] != nil {
 		return false
@@ -36,8 +36,8 @@ func (st State) Rotates(s *DiskSnapshot) bool {
 	return want != nil && want.Backup != nil && ok && have.UUID == s.BackupOf
 }
 
-// rotate discards the oldest backups of an instance, now that there is a newer one: as many stay as its block says.
-func (t *transition) rotate(made *DiskSnapshot) {
+// rotateBackups discards the oldest backups of an instance beyond the number that its backup block keeps.
+func (t *transition) rotateBackups(made *DiskSnapshot) {
 	if !t.Rotates(made) {
 		return
 	}
@@ -52,14 +52,14 @@ func (t *transition) rotate(made *DiskSnapshot) {
 		return cmp.Or(b.At.Compare(a.At), strings.Compare(string(b.Address), string(a.Address)))
 	})
 	for _, old := range all[min(len(all), max(1, backup.Keep)):] {
-		// or the trash would hold more of them than are kept
+		// A longer retention would let discarded backups pile up in the trash.
 		t.discardSnapshot(old.Address, min(snapshotRetention, backup.Interval))
 	}
 }
 
-// outlast keeps the backups of an instance until a command discards them: its root disk is lost, and backups of the new
-// one must not take their place.
-func (t *transition) outlast(instance spec.Address) {
+// pinBackups exempts the backups of an instance from rotation until a command discards them. The instance has lost its
+// root disk, and backups of the new disk must not replace those of the old one.
+func (t *transition) pinBackups(instance spec.Address) {
 	in, ok := t.Instances.Get(string(instance))
 	if !ok {
 		return

@@ -9,18 +9,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// backed is a machine with instances on one host that are backed up daily, two copies kept.
-func backed(t *testing.T, instances int) (*machine, *spec.Spec) {
+// machineWithBackups is a machine with instances on one host that are backed up daily, two copies kept.
+func machineWithBackups(t *testing.T, instances int) (*machine, *spec.Spec) {
 	t.Helper()
 	s := fleet(1, instances)
 	for i := range s.Instances {
 		s.Instances[i].Backup = &spec.Backup{Interval: 24 * time.Hour, Keep: 2}
 	}
-	m := ready(t, s)
+	m := machineWithSpec(t, s)
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	for i := range s.Instances {
 		id := fmt.Sprint("make", i)
-		m.take(nil, creates(id, s.Instances[i].Address, h0))
+		m.take(nil, createOp(id, s.Instances[i].Address, h0))
 		m.run(id)
 	}
 	return m, s
@@ -41,12 +41,12 @@ func (m *machine) backUp(name string, of spec.Address) Operation {
 	if !ok {
 		m.t.Fatalf("no %s", of)
 	}
-	op := acts(name, TakeSnapshot, of)
+	op := actionOp(name, TakeSnapshot, of)
 	op.Snapshot = &DiskSnapshot{Address: spec.NewAddress("snapshot", name), BackupOf: in.UUID}
 	return op
 }
 
-func copied(name string) Command {
+func finishBackup(name string) Command {
 	return Command{
 		Finish: &Finish{
 			Operation: name, Epoch: 1, Snapshot: &DiskSnapshot{
@@ -56,13 +56,13 @@ func copied(name string) Command {
 	}
 }
 
-// day passes, and makes a backup.
-func (m *machine) day(name string, of spec.Address) {
+// runDailyBackup passes, and makes a backup.
+func (m *machine) runDailyBackup(name string, of spec.Address) {
 	m.t.Helper()
 	m.now = m.now.Add(24 * time.Hour)
 	m.take(nil, m.backUp(name, of))
 	m.must(start(name))
-	m.must(copied(name))
+	m.must(finishBackup(name))
 }
 
 func (m *machine) snapshots() (names []string) {
@@ -74,10 +74,10 @@ func (m *machine) snapshots() (names []string) {
 
 // TestBackupsRotate: the oldest goes with the end of a newer one, never before, and not what somebody wants for itself.
 func TestBackupsRotate(t *testing.T) {
-	m, s := backed(t, 2)
-	m.day("a", web0)
-	m.day("other", web1)
-	m.day("b", web0)
+	m, s := machineWithBackups(t, 2)
+	m.runDailyBackup("a", web0)
+	m.runDailyBackup("other", web1)
+	m.runDailyBackup("b", web0)
 	m.now = m.now.Add(24 * time.Hour)
 	m.take(nil, m.backUp("c", web0))
 	m.must(start("c"))
@@ -88,15 +88,15 @@ func TestBackupsRotate(t *testing.T) {
 	if got := m.snapshots(); !slices.Equal(got, []string{"a", "b", "other"}) {
 		t.Errorf("after one that failed there are %v", got)
 	}
-	m.day("d", web0)
+	m.runDailyBackup("d", web0)
 	if got := m.snapshots(); !slices.Equal(got, []string{"b", "d", "other"}) || m.st.Trash.Len() != 1 {
 		t.Errorf("there are %v, and %d in the trash", got, m.st.Trash.Len())
 	}
 
 	s.Snapshots = []spec.Snapshot{{Address: "snapshot.b", Name: "b", Instance: web0}}
 	m.take(s)
-	m.day("e", web0)
-	m.day("f", web0)
+	m.runDailyBackup("e", web0)
+	m.runDailyBackup("f", web0)
 	if got := m.snapshots(); !slices.Equal(got, []string{"b", "e", "f", "other"}) {
 		t.Errorf("with a block for b there are %v", got)
 	}
@@ -106,7 +106,7 @@ func TestBackupsRotate(t *testing.T) {
 	if got := m.snapshots(); len(got) != 4 {
 		t.Errorf("fewer are to be kept, and before there is a newer one there are %v", got)
 	}
-	m.day("g", web0)
+	m.runDailyBackup("g", web0)
 	if got := m.snapshots(); !slices.Equal(got, []string{"g", "other"}) {
 		t.Errorf("one is to be kept, and there are %v", got)
 	}
@@ -122,9 +122,9 @@ func TestBackupsRotate(t *testing.T) {
 func TestBackupsOutlast(t *testing.T) {
 	for name, lose := range map[string]func(m *machine, s *spec.Spec){
 		"terminated, and made again": func(m *machine, _ *spec.Spec) {
-			m.take(nil, acts("end", Terminate, web0))
+			m.take(nil, actionOp("end", Terminate, web0))
 			m.run("end")
-			m.take(nil, creates("again", web0, h0))
+			m.take(nil, createOp("again", web0, h0))
 			m.run("again")
 		},
 		"made anew elsewhere": func(m *machine, s *spec.Spec) {
@@ -132,19 +132,19 @@ func TestBackupsOutlast(t *testing.T) {
 			s.Hosts[0].Mode = spec.ModeFenced
 			m.take(s)
 			m.inventory(h1, 4, 4096, 100_000)
-			anew := migrates("anew", web0, h0, h1)
+			anew := migrateOp("anew", web0, h0, h1)
 			anew.Kind = RebuildElsewhere
 			m.take(nil, anew)
 			m.run("anew")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m, s := backed(t, 1)
-			m.day("a", web0)
-			m.day("b", web0)
+			m, s := machineWithBackups(t, 1)
+			m.runDailyBackup("a", web0)
+			m.runDailyBackup("b", web0)
 			lose(m, s)
 			for _, name := range []string{"c", "d", "e"} {
-				m.day(name, web0)
+				m.runDailyBackup(name, web0)
 			}
 			if got := m.snapshots(); !slices.Equal(got, []string{"a", "b", "d", "e"}) {
 				t.Errorf("there are %v", got)
@@ -155,10 +155,10 @@ func TestBackupsOutlast(t *testing.T) {
 
 // TestBackupsOneAtATime: a host's disks serve its guests first.
 func TestBackupsOneAtATime(t *testing.T) {
-	m, _ := backed(t, 2)
+	m, _ := machineWithBackups(t, 2)
 	m.take(nil, m.backUp("a", web0), m.backUp("b", web1))
 	m.must(start("a"))
-	m.refused(LimitReached, start("b"))
-	m.must(copied("a"))
+	m.mustRefuse(LimitReached, start("b"))
+	m.must(finishBackup("a"))
 	m.must(start("b"))
 }

@@ -6,18 +6,19 @@ import (
 	"strings"
 )
 
-// fanout is the most keys that a node has. A change copies one node of each level, so more would make it dearer.
+// fanout is the maximum number of keys in a node. A change copies one node per level, so larger nodes make changes more
+// expensive.
 const fanout = 24
 
 // node is a node of an immutable B+ tree. It is never empty, and all leaves have the same depth. Nodes share their
 // slices, so nothing is ever written or appended to one of them.
 type node[V any] struct {
 	keys     []string   // in order; an inner node has the smallest key below each child
-	values   []V        // of a leaf
-	children []*node[V] // of an inner node
+	values   []V        // leaves only
+	children []*node[V] // inner nodes only
 }
 
-func (n *node[V]) leaf() bool { return n.children == nil }
+func (n *node[V]) isLeaf() bool { return n.children == nil }
 
 // childFor returns the position of the child below which key is, or would be.
 func (n *node[V]) childFor(key string) int {
@@ -30,7 +31,7 @@ func (n *node[V]) childFor(key string) int {
 
 // with returns n with key set to v, and whether the key is new. The caller splits a result that is too large.
 func (n *node[V]) with(key string, v V) (*node[V], bool) {
-	if !n.leaf() {
+	if !n.isLeaf() {
 		i := n.childFor(key)
 		child, added := n.children[i].with(key, v)
 		return n.replace(i, i+1, child), added
@@ -45,7 +46,7 @@ func (n *node[V]) with(key string, v V) (*node[V], bool) {
 // without returns n without a key that it has. The caller merges a result that is too small with its neighbour.
 func (n *node[V]) without(key string) *node[V] {
 	i := n.childFor(key)
-	if n.leaf() {
+	if n.isLeaf() {
 		return &node[V]{keys: spliced(n.keys, i, i+1), values: spliced(n.values, i, i+1)}
 	}
 	switch child := n.children[i].without(key); {
@@ -75,7 +76,7 @@ func (n *node[V]) replace(i, j int, child *node[V]) *node[V] {
 
 func (n *node[V]) join(right *node[V]) *node[V] {
 	both := &node[V]{keys: slices.Concat(n.keys, right.keys)}
-	if n.leaf() {
+	if n.isLeaf() {
 		both.values = slices.Concat(n.values, right.values)
 	} else {
 		both.children = slices.Concat(n.children, right.children)
@@ -83,14 +84,14 @@ func (n *node[V]) join(right *node[V]) *node[V] {
 	return both
 }
 
-// split deals the content of n out evenly and returns the parent of the parts. The parts are copies, because one
-// that shared the memory of n would keep the old values of all others alive.
+// split divides the content of n evenly and returns the parent of the parts. The parts are copies, because a part that
+// shared the memory of n would keep the old values of all others alive.
 func (n *node[V]) split(parts int) *node[V] {
 	parent := &node[V]{keys: make([]string, parts), children: make([]*node[V], parts)}
 	for p := range parts {
 		i, j := p*len(n.keys)/parts, (p+1)*len(n.keys)/parts
 		part := &node[V]{keys: slices.Clone(n.keys[i:j])}
-		if n.leaf() {
+		if n.isLeaf() {
 			part.values = slices.Clone(n.values[i:j])
 		} else {
 			part.children = slices.Clone(n.children[i:j])
@@ -100,7 +101,7 @@ func (n *node[V]) split(parts int) *node[V] {
 	return parent
 }
 
-// asRoot makes a tree of a node of any size. An empty tree is nil.
+// asRoot turns a node of any size into a valid tree. An empty tree is nil.
 func (n *node[V]) asRoot() *node[V] {
 	for len(n.keys) > fanout {
 		n = n.split((len(n.keys) + fanout - 1) / fanout)
@@ -114,9 +115,9 @@ func (n *node[V]) asRoot() *node[V] {
 	return n
 }
 
-// ascend yields what is below n, from the first key that isn't smaller than start. It reports whether to go on.
+// ascend yields the entries below n whose keys are at least start. It returns false if yield stopped the iteration.
 func (n *node[V]) ascend(start string, yield func(string, V) bool) bool {
-	if n.leaf() {
+	if n.isLeaf() {
 		for i, _ := slices.BinarySearch(n.keys, start); i < len(n.keys); i++ {
 			if !yield(n.keys[i], n.values[i]) {
 				return false
@@ -133,12 +134,12 @@ func (n *node[V]) ascend(start string, yield func(string, V) bool) bool {
 	return true
 }
 
-// ascendUnshared yields what is in those leaves below n that the tree other doesn't have.
+// ascendUnshared yields the entries of the leaves below n that are not shared with the tree other.
 func (n *node[V]) ascendUnshared(other *node[V], yield func(string, V) bool) bool {
 	if other.contains(n) {
 		return true
 	}
-	if n.leaf() {
+	if n.isLeaf() {
 		return n.ascend("", yield)
 	}
 	for _, child := range n.children {
@@ -149,9 +150,9 @@ func (n *node[V]) ascendUnshared(other *node[V], yield func(string, V) bool) boo
 	return true
 }
 
-// contains reports whether that very node is part of the tree n.
+// contains reports whether part is a node of the tree n, by pointer identity.
 func (n *node[V]) contains(part *node[V]) bool {
-	for n != nil && n != part && !n.leaf() {
+	for n != nil && n != part && !n.isLeaf() {
 		n = n.children[n.childFor(part.keys[0])]
 	}
 	return n == part

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// CrowdingImages returns the cached images to delete so that each pool keeps to its limit, the longest unused first.
-// bytes has their sizes, by key. Images that are in use, as used says, or kept ready count too, but stay. Nothing is to
-// be deleted while an operation is open or a clock jump holds deletions back.
+// CrowdingImages returns the cached images to delete so that each pool stays within its cache limit, least recently
+// used first. bytes holds the image sizes by key. Used and precached images count towards the limit but are never
+// returned. The result is empty while an operation is open or a clock jump suspends deletions.
 func (st State) CrowdingImages(bytes map[string]int64, used func(*CachedImage) bool) []*CachedImage {
-	if !st.evicts() {
+	if !st.mayEvict() {
 		return nil
 	}
 	taken := map[string]int64{} // by pool
@@ -25,7 +25,7 @@ func (st State) CrowdingImages(bytes map[string]int64, used func(*CachedImage) b
 		return cmp.Or(a.UsedAt.Compare(b.UsedAt), strings.Compare(a.Key(), b.Key()))
 	})
 	return slices.DeleteFunc(spare, func(image *CachedImage) bool {
-		pool := st.poolOf(image.Pool)
+		pool := st.findPool(image.Pool)
 		key := PoolKey(image.Host, image.Pool)
 		if pool == nil || pool.ImageCacheLimit == 0 || taken[key] <= int64(pool.ImageCacheLimit)<<20 {
 			return true

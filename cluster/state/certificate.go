@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// What the record keeps of revoked certificates.
+// Limits on revoked certificates.
 const (
 	maxRevokedCertificates = 10_000
 	maxCertificateText     = 128 // bytes of a serial number and of a name
 )
 
-// RevokedCertificate lets nobody in any more. It is forgotten when the certificate has ended by itself.
+// RevokedCertificate is a certificate that is no longer accepted. It is dropped some time after it has expired.
 type RevokedCertificate struct {
 	Serial  string    `json:"serial"`         // hexadecimal, lower case
-	Name    string    `json:"name,omitempty"` // whom it was for, as far as that is known
+	Name    string    `json:"name,omitempty"` // the holder, if known
 	Role    string    `json:"role,omitempty"`
-	Expires time.Time `json:"expires,omitzero"` // zero: not known, so it is kept
+	Expires time.Time `json:"expires,omitzero"` // zero if unknown; the entry is then kept forever
 	Revoked time.Time `json:"revoked"`
 	By      string    `json:"by,omitempty"`
 }
 
-// RevokeCertificate ends a certificate at once, on every member that has applied it.
+// RevokeCertificate invalidates a certificate on each member as soon as that member applies the command.
 type RevokeCertificate struct {
 	Serial  string    `json:"serial"`
 	Name    string    `json:"name,omitempty"`
@@ -32,8 +32,8 @@ type RevokeCertificate struct {
 	From    string    `json:"from,omitempty"`
 }
 
-// SerialForm writes the serial number of a certificate as the record does: hexadecimal, lower case, without
-// separators and leading zeros; "" for what is none.
+// SerialForm normalizes a certificate's serial number to lower-case hexadecimal without separators or leading zeros. It
+// returns "" if text is not a serial number.
 func SerialForm(text string) string {
 	text = strings.NewReplacer(":", "", " ", "").Replace(strings.ToLower(text))
 	text = strings.TrimLeft(strings.TrimPrefix(text, "0x"), "0")
@@ -43,14 +43,14 @@ func SerialForm(text string) string {
 	return text
 }
 
-// CertificateRevoked reports whether the certificate with a serial number lets nobody in any more.
+// CertificateRevoked reports whether the certificate with the given serial number is revoked.
 func (st State) CertificateRevoked(serial string) bool {
 	_, revoked := st.RevokedCertificates.Get(SerialForm(serial))
 	return revoked
 }
 
 func (t *transition) revokeCertificate(c *RevokeCertificate) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	if c.Serial == "" || c.Serial != SerialForm(c.Serial) || len(c.Name) > maxCertificateText ||
@@ -60,7 +60,7 @@ func (t *transition) revokeCertificate(c *RevokeCertificate) *Refusal {
 	if _, already := t.RevokedCertificates.Get(c.Serial); already {
 		return nil
 	}
-	t.forgetCertificates()
+	t.pruneCertificates()
 	if t.RevokedCertificates.Len() >= maxRevokedCertificates {
 		return refuse(LimitReached, "%d certificates are revoked: make a new authority instead",
 			t.RevokedCertificates.Len())
@@ -74,13 +74,13 @@ func (t *transition) revokeCertificate(c *RevokeCertificate) *Refusal {
 	if c.Name != "" {
 		message += " of " + strings.TrimSpace(c.Role+" "+c.Name)
 	}
-	t.event(Event{Kind: "certificate", By: c.By, Request: c.Request, From: c.From, Message: message + " revoked"})
+	t.addEvent(Event{Kind: "certificate", By: c.By, Request: c.Request, From: c.From, Message: message + " revoked"})
 	return nil
 }
 
-// forgetCertificates drops those that have ended by themselves. Members' clocks may be behind the record's, so a while
-// passes first.
-func (t *transition) forgetCertificates() {
+// pruneCertificates drops revoked certificates that expired more than KeepDead ago. The margin allows for members whose
+// clocks are behind the record's.
+func (t *transition) pruneCertificates() {
 	before := t.Time.Add(-KeepDead)
 	var ended []string
 	for serial, c := range t.RevokedCertificates.All() {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestCertificatesAreRevokedForGood(t *testing.T) {
-	m := served(t, 1, 1)
+	m := machineAtLevelServed(t, 1, 1)
 	revoke := func(serial string, expires time.Time) Command {
 		return Command{
 			RevokeCertificate: &RevokeCertificate{
@@ -31,7 +31,7 @@ func TestCertificatesAreRevokedForGood(t *testing.T) {
 		}
 	}
 	for _, serial := range []string{"", "3F9A", "alice", "3f 9a"} {
-		m.refused(Invalid, revoke(serial, time.Time{}))
+		m.mustRefuse(Invalid, revoke(serial, time.Time{}))
 	}
 	var snapshot bytes.Buffer
 	if err := Snapshot(m.st, &snapshot); err != nil {
@@ -48,9 +48,9 @@ func TestCertificatesAreRevokedForGood(t *testing.T) {
 }
 
 func TestRevokedCertificatesAreBounded(t *testing.T) {
-	m := served(t, 1, 1)
+	m := machineAtLevelServed(t, 1, 1)
 	for i := range maxRevokedCertificates {
 		m.st.RevokedCertificates = m.st.RevokedCertificates.With(fmt.Sprintf("%x", i+16), &RevokedCertificate{})
 	}
-	m.refused(LimitReached, Command{RevokeCertificate: &RevokeCertificate{Serial: "1"}})
+	m.mustRefuse(LimitReached, Command{RevokeCertificate: &RevokeCertificate{Serial: "1"}})
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// MaxChunk is the most bytes of one chunk, so that no log entry delays heartbeats.
+// MaxChunk is the maximum size of a chunk in bytes. It keeps log entries from delaying heartbeats.
 const MaxChunk = 256 << 10
 
-// Sizes of chunks before compression. A chunk ends after a record whose key's hash ends in cutBits zero
-// bits, so that a change inside one part of a revision moves no boundary elsewhere.
+// Sizes of chunks before compression. A chunk ends after an item whose key's hash ends in cutBits zero bits, so that a
+// change in one part of a revision does not move the boundaries in other parts.
 const (
-	rawChunk    = 240 << 10 // a longer run is cut anywhere: incompressible data stay below MaxChunk
+	maxRawChunk = 240 << 10 // a longer run is cut anywhere: incompressible data stay below MaxChunk
 	minRawChunk = 16 << 10
 	cutBits     = 6
 )
 
-// maxDecoded bounds what the chunks of one revision may grow to.
+// maxDecoded bounds the decompressed size of one revision.
 const maxDecoded = 1 << 30
 
 func digestOf(data []byte) string {
@@ -32,7 +32,7 @@ func digestOf(data []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// chunkWriter cuts a sequence of CBOR records into content-addressed chunks.
+// chunkWriter cuts a sequence of CBOR items into content-addressed chunks.
 type chunkWriter struct {
 	chunks []Chunk
 	buf    []byte
@@ -42,8 +42,8 @@ type chunkWriter struct {
 	compressed []byte
 }
 
-// compressor and decompressor serve everybody: the tables of a new one cost more than a small revision does. They are
-// ready when the program starts, so that the channels in them belong to no test's bubble.
+// compressor and decompressor are shared, because building their tables costs more than encoding a small revision. They
+// are created at program start so that their channels belong to no synctest bubble.
 var (
 	compressor = func() *zstd.Encoder {
 		zw, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedDefault))
@@ -62,43 +62,43 @@ var (
 	}()
 )
 
-// add writes a record that depends on no other one: into a new chunk, when this one is full.
-func (w *chunkWriter) add(key string, record any) error {
-	added, err := w.addInside(key, record)
+// add writes a self-contained item, starting a new chunk if the current one is full.
+func (w *chunkWriter) add(key string, item any) error {
+	added, err := w.tryAdd(key, item)
 	if err == nil && !added {
-		_, err = w.addInside(key, record)
+		_, err = w.tryAdd(key, item)
 	}
 	return err
 }
 
-// addInside writes a record that may depend on what is in the chunk already. When that is full, it ends there and the
-// record isn't added.
-func (w *chunkWriter) addInside(key string, record any) (added bool, err error) {
+// tryAdd writes an item that may depend on earlier items of the current chunk. If the item does not fit, tryAdd ends
+// the chunk and does not add the item.
+func (w *chunkWriter) tryAdd(key string, item any) (added bool, err error) {
 	w.encoded.Reset()
-	if err := encoder.MarshalToBuffer(record, &w.encoded); err != nil {
+	if err := encoder.MarshalToBuffer(item, &w.encoded); err != nil {
 		return false, err
 	}
 	data := w.encoded.Bytes()
-	if !w.begins() && len(w.buf)+len(data) > rawChunk {
+	if !w.atChunkStart() && len(w.buf)+len(data) > maxRawChunk {
 		w.flush()
 		return false, nil
 	}
 	w.buf = append(w.buf, data...)
-	for len(w.buf) > rawChunk {
-		w.emit(w.buf[:rawChunk])
-		w.buf = w.buf[rawChunk:]
+	for len(w.buf) > maxRawChunk {
+		w.emit(w.buf[:maxRawChunk])
+		w.buf = w.buf[maxRawChunk:]
 	}
-	if len(w.buf) >= minRawChunk && boundary(key) {
+	if len(w.buf) >= minRawChunk && isChunkBoundary(key) {
 		w.flush()
 	}
 	return true, nil
 }
 
-// begins reports whether the next record is the first of a chunk.
-func (w *chunkWriter) begins() bool { return len(w.buf) == 0 }
+// atChunkStart reports whether the next item is the first of a chunk.
+func (w *chunkWriter) atChunkStart() bool { return len(w.buf) == 0 }
 
 func (w *chunkWriter) flush() {
-	if !w.begins() {
+	if !w.atChunkStart() {
 		w.emit(w.buf)
 		w.buf = w.buf[:0]
 	}
@@ -111,14 +111,14 @@ func (w *chunkWriter) emit(raw []byte) {
 	w.chunks = append(w.chunks, Chunk{Digest: digestOf(data), Data: data})
 }
 
-func boundary(key string) bool {
+func isChunkBoundary(key string) bool {
 	h := fnv.New64a()
 	_, _ = io.WriteString(h, key)
 	sum := h.Sum64()
 	return (sum^sum>>32)&(1<<cutBits-1) == 0
 }
 
-// digests lists chunks by name, in order.
+// digests returns the digests of chunks, in order.
 func digests(chunks []Chunk) []string {
 	names := make([]string, len(chunks))
 	for i := range chunks {

@@ -6,9 +6,11 @@ import (
 	"time"
 )
 
-// advance moves the replicated clock and notes jumps of the proposers' clocks. It stands still while a clock is a
-// little behind. A proposer that is more than MaxClockJump behind is believed: the one before was wrong then, or this
-// one is, which shows when the time comes again that the clock was turned back from.
+// advance moves Index, Term and the replicated clock to an entry, and records clock jumps.
+//
+// The replicated clock stands still while a proposer's clock is slightly behind. If the proposer is more than
+// MaxClockJump behind, the clock is turned back. Either that proposer or the previous one is wrong; the case that it
+// was this one is handled when the clock returns to the time that it was turned back from.
 func (st *State) advance(e Entry) {
 	st.Index, st.Term = e.Index, e.Term
 	at := e.At.UTC().Round(0)
@@ -16,7 +18,7 @@ func (st *State) advance(e Entry) {
 	turned := back && st.Level >= LevelLifecycle
 	forth := false
 	if !turned {
-		forth = st.reached(at)
+		forth = st.dropReachedTimes(at)
 	}
 	switch {
 	case turned:
@@ -32,19 +34,19 @@ func (st *State) advance(e Entry) {
 	t := transition{State: *st, entry: e}
 	switch {
 	case turned:
-		t.turnBack()
+		t.clampFutureTimes()
 	case forth:
-		t.keepAnew()
+		t.restartAllRetention()
 	}
-	t.event(Event{
+	t.addEvent(Event{
 		Kind: "clock", Message: fmt.Sprintf("a clock jumped by more than %s; nothing in the trash is deleted for %s",
-			MaxClockJump, jumpHoldsBack),
+			MaxClockJump, purgeDelayAfterJump),
 	})
 	*st = t.State
 }
 
-// reached reports whether a time has come again that the clock was turned back from, and forgets that.
-func (st *State) reached(at time.Time) bool {
+// dropReachedTimes removes from TurnedFrom the times that at has reached, and reports whether there were any.
+func (st *State) dropReachedTimes(at time.Time) bool {
 	ahead := slices.DeleteFunc(slices.Clone(st.TurnedFrom), func(from time.Time) bool {
 		return !at.Before(from.Add(-MaxClockJump))
 	})
@@ -57,10 +59,10 @@ func (st *State) reached(at time.Time) bool {
 	return true
 }
 
-// keepAnew has all that is kept for a while be kept for its whole time again, and the revision in force be of now: they
-// were dated back by a clock that was behind.
-func (t *transition) keepAnew() {
-	t.redate(func(*time.Time) bool { return true })
+// restartAllRetention restarts every retention period and sets the time of the revision in force to now, because a
+// clock that was behind has backdated them.
+func (t *transition) restartAllRetention() {
+	t.restartRetention(func(*time.Time) bool { return true })
 	if old, ok := t.RevisionByNumber(t.Revision); ok {
 		rev := *old
 		rev.At = t.Time
@@ -68,10 +70,10 @@ func (t *transition) keepAnew() {
 	}
 }
 
-// turnBack has all that decisions depend on be of now that is recorded as of a time that hasn't come yet.
-func (t *transition) turnBack() {
+// clampFutureTimes resets to now every timestamp that decisions depend on and that lies in the future.
+func (t *transition) clampFutureTimes() {
 	ahead := func(at *time.Time) bool { return at.After(t.Time) }
-	t.redate(ahead)
+	t.restartRetention(ahead)
 	past := func(times ...*time.Time) {
 		for _, at := range times {
 			if ahead(at) {
@@ -79,31 +81,31 @@ func (t *transition) turnBack() {
 			}
 		}
 	}
-	t.Operations = rekeyed(t.Operations, func(op *Operation) string {
+	t.Operations = rebuildMap(t.Operations, func(op *Operation) string {
 		past(&op.Approved, &op.Started, &op.Ended)
 		return op.ID
 	})
-	t.Revisions = rekeyed(t.Revisions, func(r *Revision) string { past(&r.At); return revisionKey(r.Number) })
-	t.Snapshots = rekeyed(t.Snapshots, func(s *DiskSnapshot) string { past(&s.At); return string(s.Address) })
+	t.Revisions = rebuildMap(t.Revisions, func(r *Revision) string { past(&r.At); return revisionKey(r.Number) })
+	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string { past(&s.At); return string(s.Address) })
 	t.State = t.Reindex()
 }
 
-// redate has what is kept for a while begin that now, where which says so of its time: trash, cached images, and the
-// disks from before a resize.
-func (t *transition) redate(which func(*time.Time) bool) {
-	t.Trash = rekeyed(t.Trash, func(trash *Trash) string {
+// restartRetention restarts the retention periods of trash, cached images and disks kept by a resize, if which selects
+// their start time.
+func (t *transition) restartRetention(which func(*time.Time) bool) {
+	t.Trash = rebuildMap(t.Trash, func(trash *Trash) string {
 		if which(&trash.At) {
 			trash.At, trash.Expires = t.Time, t.Time.Add(trash.Expires.Sub(trash.At))
 		}
 		return trash.ID
 	})
-	t.Images = rekeyed(t.Images, func(c *CachedImage) string {
+	t.Images = rebuildMap(t.Images, func(c *CachedImage) string {
 		if which(&c.UsedAt) {
 			c.UsedAt = t.Time
 		}
 		return c.Key()
 	})
-	t.Instances = rekeyed(t.Instances, func(in *Instance) string {
+	t.Instances = rebuildMap(t.Instances, func(in *Instance) string {
 		if in.Kept != nil && which(&in.Kept.At) {
 			kept := *in.Kept
 			kept.At, in.Kept = t.Time, &kept

@@ -11,8 +11,8 @@ type Entry struct {
 	Index uint64
 	Term  uint64
 	At    time.Time // the proposer's clock; see State.Time
-	// ClockStepped is the proposer's word that its wall clock and its monotonic clock went apart by more
-	// than MaxClockJump since its last entry.
+	// ClockStepped is set if the proposer's wall clock and monotonic clock diverged by more than MaxClockJump since its
+	// last entry.
 	ClockStepped bool
 	Command      Command
 }
@@ -38,7 +38,7 @@ type Command struct {
 	Survey       *Survey       `json:"survey,omitempty"`
 	NoteImages   *NoteImages   `json:"note_images,omitempty"`
 	RaiseLevel   *RaiseLevel   `json:"raise_level,omitempty"`
-	// Of LevelServed:
+	// Since LevelServed:
 	CreateToken *CreateToken `json:"create_token,omitempty"`
 	RevokeToken *RevokeToken `json:"revoke_token,omitempty"`
 	SubmitPlan  *SubmitPlan  `json:"submit_plan,omitempty"`
@@ -48,14 +48,14 @@ type Command struct {
 
 	RevokeCertificate *RevokeCertificate `json:"revoke_certificate,omitempty"`
 	Outdate           *Outdate           `json:"outdate,omitempty"`
-	// Of LevelEpochs:
+	// Since LevelEpochs:
 	TakeUp *TakeUp `json:"take_up,omitempty"`
-	// Of LevelContent:
+	// Since LevelContent:
 	EmptyTrash *EmptyTrash `json:"empty_trash,omitempty"`
 	UseTokens  *UseTokens  `json:"use_tokens,omitempty"`
 }
 
-// Bootstrap begins a record. It is the first command and refused afterwards.
+// Bootstrap initializes a record. It must be the first command and is refused afterwards.
 type Bootstrap struct {
 	ClusterID string `json:"cluster_id"`
 	Fleet     string `json:"fleet"`
@@ -76,22 +76,22 @@ type Approve struct {
 	Base       uint64    `json:"base"`
 	Manifest   *Revision `json:"manifest,omitempty"` // nil: the spec did not change, only operations are added
 	PlanDigest string    `json:"plan_digest"`
-	// OperationChunks are digests of chunks that hold the encoded operations, in order; few operations
-	// ride in Operations instead.
+	// A small plan has its operations inline, in Operations. A large one has them encoded in chunks, whose digests
+	// OperationChunks lists in order.
 	Operations      []Operation `json:"operations,omitempty"`
 	OperationChunks []string    `json:"operation_chunks,omitempty"`
-	// Cancel are pending operations that became wrong; they are withdrawn first.
+	// Cancel lists pending operations that the plan makes obsolete. They are withdrawn first.
 	Cancel  []string `json:"cancel,omitempty"`
 	By      string   `json:"by,omitempty"`
 	Request string   `json:"request"`
-	// Of LevelServed: where By was, and the pending plan that this approves.
+	// From is the origin of the request, and Plan the id of the pending plan being approved. Both need LevelServed.
 	From string `json:"from,omitempty"`
 	Plan string `json:"plan,omitempty"`
-	// Of LevelLifecycle: snapshots and shelved instances that nobody wants any more.
+	// Discard lists snapshots and shelved instances to move to the trash. It needs LevelLifecycle.
 	Discard []spec.Address `json:"discard,omitempty"`
 }
 
-// SetInventory records what a host has, because it changed.
+// SetInventory records the changed inventory of a host.
 type SetInventory struct {
 	Host      spec.Address `json:"host"`
 	Name      string       `json:"name"`
@@ -99,20 +99,19 @@ type SetInventory struct {
 	Claimed   bool         `json:"claimed"`
 }
 
-// Start claims a pending operation for an epoch, or takes a running one over for a later epoch. A
-// pending one starts only when what it comes after is done and capacity, groups, limits and the
-// one-operation-per-instance rule allow it now.
+// Start claims a pending operation for an epoch, or hands a running one to a later epoch. A pending operation starts
+// only if its dependencies are done and capacity, groups, limits and the one-operation-per-instance rule allow it.
 type Start struct {
 	Operation string `json:"operation"`
 	Epoch     uint64 `json:"epoch"`
 }
 
-// Step records that a step of a running operation is done, with what it found out.
+// Step records that a step of a running operation is done, with its results.
 type Step struct {
 	Operation string    `json:"operation"`
 	Epoch     uint64    `json:"epoch"`
 	Step      string    `json:"step"`
-	Build     *Instance `json:"build,omitempty"` // the instance record as far as it is known now
+	Build     *Instance `json:"build,omitempty"` // the instance as far as it is known now
 }
 
 // Finish ends a running operation.
@@ -120,19 +119,19 @@ type Finish struct {
 	Operation string    `json:"operation"`
 	Epoch     uint64    `json:"epoch"`
 	Error     string    `json:"error,omitempty"` // "" is success; see StepMoved for a migration that failed
-	Build     *Instance `json:"build,omitempty"` // the instance record afterwards
-	// Of LevelLifecycle: the snapshot that was made.
+	Build     *Instance `json:"build,omitempty"` // the instance after the operation
+	// Snapshot is the snapshot that was taken. This field and the following ones need LevelLifecycle.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
-	// And what a failed one may have left on a host that died.
+	// Left lists the disks that a failed operation may have left on a dead host.
 	Left []Disk `json:"left,omitempty"`
-	// Of a shelving: what its disks are now.
+	// Images are the images that a Shelve made of the instance's disks.
 	Images []DiskImage `json:"images,omitempty"`
-	// And the image that is kept ready now.
+	// Cached is the image that a CacheImage copied into a pool.
 	Cached *CachedImage `json:"cached,omitempty"`
 }
 
-// Retarget sends a create or migrate that failed on its host to another one. What was begun on the
-// old one must have been undone and read back before.
+// Retarget sends a failed create or migrate to another host. The proposer must first undo the work on the old host and
+// verify that it is gone.
 type Retarget struct {
 	Operation string       `json:"operation"`
 	Epoch     uint64       `json:"epoch"`
@@ -145,7 +144,7 @@ type Cancel struct {
 	Operations []string `json:"operations,omitempty"`
 	Reason     string   `json:"reason"`
 	By         string   `json:"by,omitempty"`
-	// Of LevelServed:
+	// Since LevelServed:
 	Request string `json:"request,omitempty"`
 	From    string `json:"from,omitempty"`
 }
@@ -157,36 +156,36 @@ type Revoke struct {
 	Epoch     uint64 `json:"epoch"`
 	Done      bool   `json:"done,omitempty"`
 	Reason    string `json:"reason,omitempty"`
-	// Of LevelLifecycle: what it may have left on a host that died.
+	// Left lists the disks that the operation may have left on a dead host. It needs LevelLifecycle, as does Moved.
 	Left []Disk `json:"left,omitempty"`
-	// And that a migration has arrived all the same, so that the files which it was to keep at its source are trash
-	// now.
+	// Moved is set if a migration reached its target nevertheless. The source files that it was to keep go to the
+	// trash.
 	Moved bool `json:"moved,omitempty"`
 }
 
-// Freeze marks an instance whose place can't be known, or (Thaw) ends that.
+// Freeze marks an instance as frozen because its host cannot be determined. With Thaw it removes the mark.
 type Freeze struct {
 	Instance spec.Address `json:"instance"`
 	Why      string       `json:"why,omitempty"`
 	Thaw     bool         `json:"thaw,omitempty"`
 }
 
-// Purge removes trash whose files are gone. Its retention was over, or somebody had confirmed that; see EmptyTrash.
+// Purge removes trash entries whose files were deleted. Each must have expired or been named by an EmptyTrash.
 type Purge struct {
 	Trash []string `json:"trash"`
 }
 
-// Restore rebuilds instances and snapshots of the record from what was found on hosts (takeover).
+// Restore records the instances, snapshots and volumes that a takeover found on hosts.
 type Restore struct {
 	Instances []Instance `json:"instances"`
 	By        string     `json:"by,omitempty"`
-	// Of LevelServed:
+	// Since LevelServed:
 	Request string `json:"request,omitempty"`
 	From    string `json:"from,omitempty"`
-	// Of LevelLifecycle: only what the record has under this address is put right. A revision may have given it another
-	// one.
+	// Known restricts the command to instances that the record has under the same address and UUID, since a revision
+	// may have renamed them meanwhile. It needs LevelLifecycle.
 	Known bool `json:"known,omitempty"`
-	// And what was found in pools.
+	// Snapshots, Shelved and Volumes were found in pools. They need LevelLifecycle.
 	Snapshots []DiskSnapshot `json:"snapshots,omitempty"`
 	Shelved   []Shelved      `json:"shelved,omitempty"`
 	Volumes   []Volume       `json:"volumes,omitempty"`
@@ -197,20 +196,20 @@ type RaiseLevel struct {
 	Level uint32 `json:"level"`
 }
 
-// Result is what Apply says of one command.
+// Result is the outcome of applying one command.
 type Result struct {
 	Index   uint64   // of the entry
-	Refused *Refusal // nil: it took effect
-	First   *Request // it took effect before, as this request, and changed nothing now
+	Refused *Refusal // nil if the command took effect
+	First   *Request // the original request, if the command was a repeat and changed nothing
 }
 
-// Refusal is why a command changed nothing. Codes are decisions, messages are for people.
+// Refusal explains why a command changed nothing. Programs decide on Code; Message is for people.
 type Refusal struct {
 	Code    RefusalCode
 	Message string
 }
 
-// Error makes a refusal an error.
+// Error returns the message.
 func (r *Refusal) Error() string { return r.Message }
 
 // RefusalCode is the closed set of reasons to refuse.
@@ -220,11 +219,11 @@ type RefusalCode string
 const (
 	Stale        RefusalCode = "stale"        // the base revision is not the one in force
 	WrongEpoch   RefusalCode = "wrong-epoch"  // another leader has the operation
-	NotReady     RefusalCode = "not-ready"    // what it comes after is not done yet
-	NoCapacity   RefusalCode = "no-capacity"  // it would overcommit the host now
-	GroupPolicy  RefusalCode = "group-policy" // it would break the group now
-	LimitReached RefusalCode = "limit"        // per host, in total, or the block's update
-	WrongPhase   RefusalCode = "wrong-phase"  // it is not in a phase that allows this
+	NotReady     RefusalCode = "not-ready"    // a dependency is not done yet
+	NoCapacity   RefusalCode = "no-capacity"  // the operation would overcommit the host
+	GroupPolicy  RefusalCode = "group-policy" // the operation would violate its server group's policy
+	LimitReached RefusalCode = "limit"        // a limit per host, per block or in total is reached
+	WrongPhase   RefusalCode = "wrong-phase"  // the current phase does not allow the command
 	Unknown      RefusalCode = "unknown"      // no such operation, chunk, ...
 	Invalid      RefusalCode = "invalid"      // malformed; a bug of the proposer
 )

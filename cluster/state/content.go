@@ -9,43 +9,43 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Likeness says how the image that an instance was built from stands to an image of the spec.
+// Likeness is the result of comparing the image that an instance was built from with an image of the spec.
 type Likeness int
 
 const (
-	// SameImage: it has the same content. Or nobody can tell, and nobody wrote anything else.
+	// SameImage means that the content is equal, or that it is unknown and the spec's wording is unchanged.
 	SameImage Likeness = iota
-	// OtherImage: somebody wrote an image with other content.
+	// OtherImage means that the spec now names an image with different content.
 	OtherImage
-	// NewerImage: it is written as before, and the file has other content by now.
+	// NewerImage means that the wording is unchanged but the file's content has changed.
 	NewerImage
-	// UnknownImage: something else is written, and nobody knows whether its content is another one.
+	// UnknownImage means that the wording has changed and the contents cannot be compared.
 	UnknownImage
 )
 
-// Compare says whether an image is the one that an instance was built from: by its content, wherever it is and whatever
-// its block is called. Only where that isn't known, what is written counts. On simulated hosts most images don't exist,
-// so there it decides.
+// Compare determines whether an instance was built from image. Content decides, regardless of the image's location or
+// block name. The wording in the spec counts only if the content is unknown, which is usual on simulated hosts, where
+// most images do not exist.
 func (st State) Compare(in *Instance, image *spec.Image) Likeness {
-	same, known := in.builtFrom(image, st.Mode)
+	same, known := in.compareImageContent(image, st.Mode)
 	if same {
 		return SameImage
 	}
 	switch written := spec.SameWording(in.Wording(), image.Wording()); {
-	case known && written && !st.exchanged(in, image):
+	case known && written && !st.isImageSwitched(in, image):
 		return NewerImage
 	case known:
 		return OtherImage
 	case written:
 		return SameImage
-	case st.Mode == Sim, image.Location == spec.SnapshotLocation: // which may have to be taken first
+	case st.Mode == Sim, image.Location == spec.SnapshotLocation: // the snapshot may not exist yet
 		return OtherImage
 	}
 	return UnknownImage
 }
 
-// builtFrom compares what is known of the content. known is false when that can't be compared.
-func (in *Instance) builtFrom(image *spec.Image, mode Mode) (same, known bool) {
+// compareImageContent compares digests and checksums. known is false if the two sides share no algorithm.
+func (in *Instance) compareImageContent(image *spec.Image, mode Mode) (same, known bool) {
 	built := [2]string{in.ImageDigest, in.ImageChecksum}
 	for _, wanted := range [2]string{image.Checksum, image.Digest} {
 		for _, have := range built {
@@ -54,7 +54,7 @@ func (in *Instance) builtFrom(image *spec.Image, mode Mode) (same, known bool) {
 			}
 		}
 	}
-	if mode == Sim && in.standsIn() {
+	if mode == Sim && in.hasStandInDigest() {
 		built[0] = ""
 	}
 	for _, wanted := range [2]string{image.Checksum, image.Digest} {
@@ -65,15 +65,15 @@ func (in *Instance) builtFrom(image *spec.Image, mode Mode) (same, known bool) {
 	return false, false
 }
 
-// exchanged reports whether an instance names another image than before, and not the same one under another name: that
-// block is still there.
-func (st State) exchanged(in *Instance, image *spec.Image) bool {
+// isImageSwitched reports whether image is a different block from the instance's. The old block must still exist;
+// otherwise it may only have been renamed.
+func (st State) isImageSwitched(in *Instance, image *spec.Image) bool {
 	return in.Image != image.Address && st.Desired != nil && st.Desired.Index.Images[in.Image] != nil
 }
 
-// standsIn reports whether the digest of a simulated image is none of any content. Records of before LevelContent have
-// one of its path.
-func (in *Instance) standsIn() bool {
+// hasStandInDigest reports whether the digest of a simulated image is a placeholder rather than a hash of content.
+// Before LevelContent, the placeholder was derived from the image's path.
+func (in *Instance) hasStandInDigest() bool {
 	if in.ImageDigest == "" || spec.IsStandIn(in.ImageDigest) {
 		return true
 	}
@@ -81,8 +81,8 @@ func (in *Instance) standsIn() bool {
 	return in.ImageDigest == "sha256:"+hex.EncodeToString(sum[:])
 }
 
-// Wording returns what was written of the image that an instance was built from, as spec.Image has it. A record of
-// before LevelContent has only its path.
+// Wording returns the spec.Image.Wording of the image that the instance was built from. For an instance recorded before
+// LevelContent, it is derived from the image's path.
 func (in *Instance) Wording() string {
 	if in.ImageWritten != "" {
 		return in.ImageWritten
@@ -90,7 +90,7 @@ func (in *Instance) Wording() string {
 	return (&spec.Image{Address: in.Image, Location: in.ImageSource, Checksum: in.ImageChecksum}).Wording()
 }
 
-// TakeImage notes the image that an instance is built from. Below LevelContent nobody knows what was written.
+// TakeImage sets the image that the instance is built from. The wording is stored only from LevelContent on.
 func (in *Instance) TakeImage(image *spec.Image, level uint32) {
 	in.Image, in.ImageSource, in.ImageChecksum, in.ImageDigest = image.Address, image.Location, image.Checksum,
 		image.Content()
@@ -99,123 +99,121 @@ func (in *Instance) TakeImage(image *spec.Image, level uint32) {
 	}
 }
 
-// imageOf is what the record has of an instance's image.
-type imageOf struct {
+// imageRef holds the fields of an Instance that identify its image.
+type imageRef struct {
 	address                           spec.Address
 	digest, source, checksum, written string
 }
 
-func (in *Instance) image() imageOf {
-	return imageOf{in.Image, in.ImageDigest, in.ImageSource, in.ImageChecksum, in.ImageWritten}
+func (in *Instance) imageRef() imageRef {
+	return imageRef{in.Image, in.ImageDigest, in.ImageSource, in.ImageChecksum, in.ImageWritten}
 }
 
-func (in *Instance) setImage(i imageOf) {
+func (in *Instance) setImageRef(i imageRef) {
 	if in.Image != i.address {
-		in.ImageProperties = nil // the one that it has now is in the spec
+		in.ImageProperties = nil // the spec has the properties of the new image
 	}
 	in.Image, in.ImageDigest, in.ImageSource, in.ImageChecksum, in.ImageWritten = i.address, i.digest, i.source,
 		i.checksum, i.written
 }
 
-// imageNow returns what the record has of an instance's image once that is named as in the spec, when it is the same
-// one: the block may have another name, the file be elsewhere. The guest isn't touched.
-func (t *transition) imageNow(in *Instance, want *spec.Instance) imageOf {
+// updatedImageRef returns an instance's image reference, adjusted to the spec if the same image now has another block
+// name or location. The guest is not affected.
+func (t *transition) updatedImageRef(in *Instance, want *spec.Instance) imageRef {
 	now := t.Desired.Index.Images[want.Image]
 	if want.Ignores("image") {
-		return in.image()
+		return in.imageRef()
 	}
-	return t.imageAs(in, now)
+	return t.imageRefFor(in, now)
 }
 
-// imageAs is imageNow for an instance that is to have an image of the spec, nil for none.
-func (t *transition) imageAs(in *Instance, now *spec.Image) imageOf {
+// imageRefFor is updatedImageRef for a given image of the spec, which may be nil.
+func (t *transition) imageRefFor(in *Instance, now *spec.Image) imageRef {
 	if t.Level < LevelContent || now == nil {
-		return in.image()
+		return in.imageRef()
 	}
-	pair := imagePair{in.image(), now}
-	if i, known := t.images[pair]; known {
+	pair := imagePair{in.imageRef(), now}
+	if i, known := t.imageRefs[pair]; known {
 		return i
 	}
-	if t.images == nil {
-		t.images = map[imagePair]imageOf{}
+	if t.imageRefs == nil {
+		t.imageRefs = map[imagePair]imageRef{}
 	}
-	t.images[pair] = t.renamedImage(in, now)
-	return t.images[pair]
+	t.imageRefs[pair] = t.computeImageRef(in, now)
+	return t.imageRefs[pair]
 }
 
 // imagePair is a recorded image and the wanted one. A fleet has few distinct pairs, and comparing one takes hashing.
 type imagePair struct {
-	recorded imageOf
+	recorded imageRef
 	wanted   *spec.Image
 }
 
-func (t *transition) renamedImage(in *Instance, now *spec.Image) imageOf {
-	i := in.image()
-	switch t.standing(in, now) {
+func (t *transition) computeImageRef(in *Instance, now *spec.Image) imageRef {
+	i := in.imageRef()
+	switch t.compareAcrossRename(in, now) {
 	case NewerImage:
 		i.address, i.written = now.Address, now.Wording()
 	case SameImage:
 		i.address, i.written = now.Address, now.Wording()
-		if same, _ := in.builtFrom(now, t.Mode); !same {
-			break // its digest may be made of the path
+		if same, _ := in.compareImageContent(now, t.Mode); !same {
+			break // the digest may be derived from the path
 		}
 		i.source, i.checksum = now.Location, cmp.Or(now.Checksum, i.checksum)
-		if t.Mode == Sim && in.standsIn() {
+		if t.Mode == Sim && in.hasStandInDigest() {
 			i.digest = cmp.Or(now.Content(), now.StandIn())
 		}
 	}
 	return i
 }
 
-// standing is Compare, but for a file that was exchanged in place and is called otherwise now: what the last revision
-// had in it is what it still has, and nobody wrote another image.
-func (t *transition) standing(in *Instance, image *spec.Image) Likeness {
-	stands := t.Compare(in, image)
-	if stands != OtherImage || t.replaced == nil {
-		return stands
+// compareAcrossRename is Compare with one exception: an image whose file was overwritten and which is now renamed stays
+// a NewerImage, provided that its content is the same as in the previous revision.
+func (t *transition) compareAcrossRename(in *Instance, image *spec.Image) Likeness {
+	likeness := t.Compare(in, image)
+	if likeness != OtherImage || t.previousSpec == nil {
+		return likeness
 	}
-	before := State{Mode: t.Mode, Desired: t.replaced}
-	for i := range t.replaced.Spec.Images {
-		if was := &t.replaced.Spec.Images[i]; was.SameContent(image) && before.Compare(in, was) == NewerImage {
+	before := State{Mode: t.Mode, Desired: t.previousSpec}
+	for i := range t.previousSpec.Spec.Images {
+		if was := &t.previousSpec.Spec.Images[i]; was.SameContent(image) && before.Compare(in, was) == NewerImage {
 			return NewerImage
 		}
 	}
-	return stands
+	return likeness
 }
 
-// takenBackNow is imageNow for the image whose rebuild was taken back.
-func (t *transition) takenBackNow(in *Instance, want *spec.Instance) *BuiltFrom {
+// updatedTakenBack is updatedImageRef for Instance.TakenBack.
+func (t *transition) updatedTakenBack(in *Instance, want *spec.Instance) *BuiltFrom {
 	if in.TakenBack == nil {
 		return nil
 	}
 	then := in.From(*in.TakenBack)
-	then.setImage(t.imageNow(then, want))
+	then.setImageRef(t.updatedImageRef(then, want))
 	if now := then.BuiltFrom(); now != *in.TakenBack {
 		return &now
 	}
 	return in.TakenBack
 }
 
-// keepImage has the record keep the name of an image that it has followed while an operation was under way, which knows
-// the one of before.
-func (t *transition) keepImage(old, found *Instance) {
+// preserveImageRename copies the recorded image name to found if the image was renamed during an operation, which still
+// reports the old name.
+func (t *transition) preserveImageRename(old, found *Instance) {
 	if t.Level < LevelContent || t.Desired == nil || old.Image == found.Image ||
 		old.ImageDigest != found.ImageDigest && old.Phase != Building {
 		return
 	}
 	if images := t.Desired.Index.Images; images[found.Image] == nil && images[old.Image] != nil {
-		i := old.image()
+		i := old.imageRef()
 		i.digest = found.ImageDigest
-		found.setImage(i)
+		found.setImageRef(i)
 	}
 }
 
-// Contents are the digests of images by what is said of them: a URL without a checksum, a path as it was written, or a
-// sha512.
+// Contents holds image digests, keyed by checksum or, for images without one, by URL or by path as written.
 type Contents map[string]string
 
-// KnownContents returns what the record knows of the content of images, from the spec in force and from what instances
-// were built of.
+// KnownContents returns the image digests known from the spec in force and from recorded instances.
 func (st State) KnownContents() Contents {
 	known := Contents{}
 	note := func(source, wording, checksum, digest string) {
@@ -235,7 +233,7 @@ func (st State) KnownContents() Contents {
 		}
 	}
 	for _, in := range st.Instances.All() {
-		if in.ImageDigest != "" && (st.Mode != Sim || !in.standsIn()) {
+		if in.ImageDigest != "" && (st.Mode != Sim || !in.hasStandInDigest()) {
 			note(in.ImageSource, in.ImageWritten, in.ImageChecksum, in.ImageDigest)
 		}
 	}
@@ -252,7 +250,7 @@ func (known Contents) Of(image *spec.Image) string {
 	return ""
 }
 
-// contentKeys are what an image's content is known by. What has a checksum is nothing else, wherever it is.
+// contentKeys returns an image's keys in Contents. A checksum, if present, is the only key.
 func contentKeys(source, wording, checksum string) []string {
 	switch {
 	case checksum != "":
@@ -265,8 +263,8 @@ func contentKeys(source, wording, checksum string) []string {
 	return nil
 }
 
-// FetchedFrom returns the digest of what an instance was built from that has its image from a URL without a checksum,
-// "" when there is none.
+// FetchedFrom returns the image digest of an instance that was built from url without a checksum, or "" if there is no
+// such instance.
 func (st State) FetchedFrom(url string) string {
 	for _, digest := range st.index.fetched.Prefix(spec.WithoutLogins(url) + keySep) {
 		return digest
@@ -274,8 +272,8 @@ func (st State) FetchedFrom(url string) string {
 	return ""
 }
 
-// fetched returns the URL of an instance's image and what came from there, if no checksum said what that had to be.
-func (in *Instance) fetched() (url, digest string) {
+// fetchedImage returns the URL and digest of the instance's image if it was downloaded without a checksum.
+func (in *Instance) fetchedImage() (url, digest string) {
 	if in.ImageChecksum != "" || in.ImageDigest == "" || spec.IsStandIn(in.ImageDigest) || !spec.IsURL(in.ImageSource) {
 		return "", ""
 	}

@@ -10,34 +10,32 @@ import (
 type Desired struct {
 	Spec  *spec.Spec
 	Index *spec.Index
-	// Base is, of a proposal that nobody approved yet, the revision that it would replace. It is nil in
-	// the record itself.
+	// Base is the revision that an unapproved proposal would replace. It is nil in the record itself.
 	Base *Desired
-	// Unclear are, of a proposal too, instances that somebody wants something done to, of which nobody can tell which
-	// machine is meant, and why.
+	// Unclear holds, for a proposal, the requested instances whose addresses are ambiguous, each with the reason.
 	Unclear map[spec.Address]string
 
-	policies map[spec.Address]Effective      // of hosts that differ from the fleet's
-	updates  map[spec.Address]int            // interruptions allowed at once, by block or group
-	healthy  map[spec.Address]time.Duration  // how long one must run before the next is interrupted
-	members  map[spec.Address][]spec.Address // of groups, in spec order
+	policies      map[spec.Address]Effective      // by host, where they differ from the fleet's
+	interruptions map[spec.Address]int            // interruptions allowed at once, by block or group
+	healthyTimes  map[spec.Address]time.Duration  // see HealthyTime
+	members       map[spec.Address][]spec.Address // by server group, in spec order
 }
 
 // NewDesired indexes s, which must not change afterwards.
 func NewDesired(s *spec.Spec) *Desired {
 	d := &Desired{Spec: s, Index: spec.NewIndex(s), policies: hostPolicies(s),
-		updates: map[spec.Address]int{}, healthy: map[spec.Address]time.Duration{},
+		interruptions: map[spec.Address]int{}, healthyTimes: map[spec.Address]time.Duration{},
 		members: map[spec.Address][]spec.Address{}}
 	for i := range s.Groups {
 		if g := &s.Groups[i]; g.Update != nil {
-			d.updates[g.Address], d.healthy[g.Address] = g.Update.Interruptions(), g.Update.MinHealthyTime
+			d.interruptions[g.Address], d.healthyTimes[g.Address] = g.Update.Interruptions(), g.Update.MinHealthyTime
 		}
 	}
 	for i := range s.Instances {
 		in := &s.Instances[i]
 		if in.Update != nil {
 			block := in.Address.Block()
-			d.updates[block], d.healthy[block] = in.Update.Interruptions(), in.Update.MinHealthyTime
+			d.interruptions[block], d.healthyTimes[block] = in.Update.Interruptions(), in.Update.MinHealthyTime
 		}
 		if in.Group != "" {
 			d.members[in.Group] = append(d.members[in.Group], in.Address)
@@ -49,7 +47,7 @@ func NewDesired(s *spec.Spec) *Desired {
 // Interruptions returns how many instances of a block or group may be interrupted at once.
 func (d *Desired) Interruptions(block spec.Address) int {
 	if d != nil {
-		if n, ok := d.updates[block]; ok {
+		if n, ok := d.interruptions[block]; ok {
 			return n
 		}
 	}
@@ -62,7 +60,7 @@ func (d *Desired) HealthyTime(block spec.Address) time.Duration {
 	if d == nil {
 		return 0
 	}
-	return d.healthy[block]
+	return d.healthyTimes[block]
 }
 
 // Parallel returns how many migrations may be under way: with one host at either end, and in total.

@@ -8,27 +8,27 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// snapshotRetention is how long the file of a snapshot is kept that nobody wants any more.
+// snapshotRetention is how long the trash keeps the file of a discarded snapshot.
 const snapshotRetention = 24 * time.Hour
 
-// DiskSnapshot is what the root disk of an instance held at some moment: an image in a file that stands on its own.
-// Other pools get copies of it as of any image; this one stays until the snapshot is discarded.
+// DiskSnapshot is a copy of an instance's root disk in a self-contained image file. Other pools cache it like any
+// image; the original stays until the snapshot is discarded.
 type DiskSnapshot struct {
 	Address    spec.Address      `json:"address"`  // snapshot.NAME
-	Instance   spec.Address      `json:"instance"` // of which it was made
+	Instance   spec.Address      `json:"instance"` // the instance that it was taken from
 	Host       spec.Address      `json:"host"`     // where the file is; any host for a shared pool
 	Pool       Pool              `json:"pool"`
 	Disk       Disk              `json:"disk"`
 	Digest     string            `json:"digest,omitempty"`     // "sha256:..." of the file
 	FileBytes  int64             `json:"file_bytes,omitempty"` // length of the file
-	Still      bool              `json:"still,omitempty"`      // the guest's agent held its file systems still
-	Running    bool              `json:"running,omitempty"`    // the guest ran
+	Still      bool              `json:"still,omitempty"`      // the guest agent quiesced the file systems
+	Running    bool              `json:"running,omitempty"`    // the guest was running
 	At         time.Time         `json:"at,omitzero"`
-	MinRAM     spec.MiB          `json:"min_ram,omitempty"` // as the image said that the instance was built from
+	MinRAM     spec.MiB          `json:"min_ram,omitempty"` // inherited from the instance's image
 	Properties map[string]string `json:"properties,omitempty"`
-	// Asked: a command asked for it, and no block keeps it. It stays until a command discards it.
+	// Asked is set if a command rather than a block requested the snapshot. It then stays until a command discards it.
 	Asked bool `json:"asked,omitempty"`
-	// BackupOf is, of a backup, the UUID of its instance: an address may have several lives. Newer ones take its place.
+	// BackupOf is set for backups, which are rotated. It is the instance's UUID, because addresses are reused.
 	BackupOf string `json:"backup_of,omitempty"`
 }
 
@@ -42,9 +42,9 @@ func (s *DiskSnapshot) Image() *spec.Image {
 	}
 }
 
-// Wanted returns the desired spec with all snapshots among its images, as instances can be built from them: those that
-// were taken with what the record has of them, the others with what their instances will give them. It is nil when
-// nothing is desired.
+// Wanted returns the desired spec with all snapshots added to its images, since instances can be built from them. A
+// snapshot that is not taken yet gets the size and properties of its instance. The result is nil before the first
+// revision.
 func (st State) Wanted() *Desired {
 	if st.Desired == nil || st.Snapshots.Len() == 0 && len(st.Desired.Spec.Snapshots) == 0 {
 		return st.Desired
@@ -70,38 +70,38 @@ func (st State) Wanted() *Desired {
 	return &desired
 }
 
-// snapshotTaken records the snapshot that an operation has made.
-func (t *transition) snapshotTaken(op *Operation, found *DiskSnapshot) {
+// recordSnapshot records the snapshot that an operation has taken.
+func (t *transition) recordSnapshot(op *Operation, found *DiskSnapshot) {
 	if op.Snapshot == nil || found == nil {
 		return
 	}
 	s := op.Took(found, t.Time)
-	s.Host = t.now(s.Host)
+	s.Host = t.currentAddress(s.Host)
 	t.discardSnapshot(s.Address, snapshotRetention)
 	t.Snapshots = t.Snapshots.With(string(s.Address), s)
-	t.rotate(s)
+	t.rotateBackups(s)
 }
 
-// discardSnapshot moves the file of a snapshot to the trash, where it is kept for so long.
+// discardSnapshot moves the file of a snapshot to the trash for the given retention.
 func (t *transition) discardSnapshot(address spec.Address, retention time.Duration) {
 	s, ok := t.Snapshots.Get(string(address))
 	if !ok {
 		return
 	}
-	t.outlive(map[spec.Address]*spec.Image{address: s.Image()})
+	t.copyImageProperties(map[spec.Address]*spec.Image{address: s.Image()})
 	t.Snapshots = t.Snapshots.Without(string(address))
-	id := InstanceUUID(t.ClusterID, spec.Address(s.Disk.Path), 0) // no file has that name again
+	id := InstanceUUID(t.ClusterID, spec.Address(s.Disk.Path), 0) // file names are never reused
 	t.Trash = t.Trash.With(id, &Trash{
 		ID: id, Instance: s.Address, UUID: id, Host: s.Host, Pool: s.Pool, Disks: []Disk{s.Disk},
 		At: t.Time, Expires: t.Time.Add(retention),
 	})
-	t.event(Event{
+	t.addEvent(Event{
 		Kind: "snapshot", Address: s.Address, Message: fmt.Sprintf("discarded; its file is kept for %s", retention),
 	})
 }
 
-// discardAll discards what an approval says, and notes which snapshots have a block now that a command had asked for.
-func (t *transition) discardAll(c *Approve) {
+// applyDiscards discards the addresses in c.Discard, and clears Asked on snapshots that now have a block.
+func (t *transition) applyDiscards(c *Approve) {
 	for _, address := range c.Discard {
 		t.discardSnapshot(address, snapshotRetention)
 		t.discardShelved(address)
@@ -118,12 +118,12 @@ func (t *transition) discardAll(c *Approve) {
 	}
 }
 
-// moveSnapshots gives snapshots, and what they are of, their new addresses and hosts.
+// moveSnapshots applies a moved block to the addresses, instances and hosts of snapshots.
 func (t *transition) moveSnapshots(m spec.Moved) {
 	if t.Snapshots.Len() == 0 {
 		return
 	}
-	t.Snapshots = rekeyed(t.Snapshots, func(s *DiskSnapshot) string {
+	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string {
 		if to := m.Now(s.Address); to != s.Address {
 			if _, taken := t.Snapshots.Get(string(to)); !taken {
 				s.Address = to

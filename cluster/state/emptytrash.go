@@ -7,34 +7,33 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// EmptyTrash has things in the trash deleted now that would be kept for longer. Somebody has typed a name to confirm
-// that: it must cover all of them. It only gives the word: files are deleted after it, and Purge says that they are
-// gone. Of LevelContent.
+// EmptyTrash authorizes the deletion of trash entries before they expire. The user confirms it by typing a name that
+// covers all entries. The files are deleted afterwards, and Purge records that. The command needs LevelContent.
 type EmptyTrash struct {
 	Trash []string `json:"trash"`
-	// the name that was typed: of the fleet, of a host, or the address of what it is about
+	// Confirmed is the name that the user typed: that of the fleet or a host, or the entries' address.
 	Confirmed string `json:"confirmed"`
 	By        string `json:"by,omitempty"`
 	Request   string `json:"request,omitempty"`
 	From      string `json:"from,omitempty"`
 }
 
-// Word is somebody's word that something in the trash is deleted before its time.
+// Word is a user's confirmation that a trash entry may be deleted early.
 type Word struct {
-	Name string    `json:"name"` // that was typed
+	Name string    `json:"name"` // the name that the user typed
 	By   string    `json:"by,omitempty"`
 	At   time.Time `json:"at"`
 }
 
-// Over reports whether something in the trash may be deleted: its retention is over, or somebody confirmed it. Nothing
-// brings it back then.
+// Over reports whether a trash entry may be deleted, because it has expired or a user confirmed its deletion. Such an
+// entry can no longer be restored.
 func (trash *Trash) Over(now time.Time) bool {
 	return trash.Purged != nil || !now.Before(trash.Expires)
 }
 
-// emptyTrash records the word. Nothing that somebody wants back is deleted.
+// emptyTrash records the confirmation. It refuses entries that an open operation is restoring.
 func (t *transition) emptyTrash(c *EmptyTrash) *Refusal {
-	if refused := t.needs(LevelContent); refused != nil {
+	if refused := t.requireLevel(LevelContent); refused != nil {
 		return refused
 	}
 	if len(c.Trash) == 0 {
@@ -49,7 +48,7 @@ func (t *transition) emptyTrash(c *EmptyTrash) *Refusal {
 		if op := returning(trash); op != nil {
 			return refuse(WrongPhase, "%s is coming back: %s is %s", trash.Instance, op.ID, op.Phase)
 		}
-		if !t.covers(c.Confirmed, trash) {
+		if !t.confirmationCovers(c.Confirmed, trash) {
 			return refuse(Invalid, "%q was typed, which is neither the fleet's name, nor that of the host, nor %s",
 				c.Confirmed, trash.Instance)
 		}
@@ -60,13 +59,13 @@ func (t *transition) emptyTrash(c *EmptyTrash) *Refusal {
 		trash.Purged = &Word{Name: c.Confirmed, By: c.By, At: t.Time}
 		t.Trash = t.Trash.With(id, &trash)
 	}
-	t.event(Event{Kind: "trash", By: c.By, Request: c.Request, From: c.From,
-		Message: fmt.Sprintf("%s deleted now, confirmed by typing %q", t.whose(c.Trash), c.Confirmed)})
+	t.addEvent(Event{Kind: "trash", By: c.By, Request: c.Request, From: c.From,
+		Message: fmt.Sprintf("%s deleted now, confirmed by typing %q", t.describeTrash(c.Trash), c.Confirmed)})
 	return nil
 }
 
-// whose says of what these are.
-func (t *transition) whose(ids []string) string {
+// describeTrash returns the subject and verb of an event message about trash entries.
+func (t *transition) describeTrash(ids []string) string {
 	if len(ids) > 1 {
 		return fmt.Sprintf("%d things in the trash are", len(ids))
 	}
@@ -74,8 +73,8 @@ func (t *transition) whose(ids []string) string {
 	return fmt.Sprintf("what the trash has of %s is", trash.Instance)
 }
 
-// covers reports whether a name is that of something in the trash, of its host, or of the fleet.
-func (t *transition) covers(name string, trash *Trash) bool {
+// confirmationCovers reports whether name identifies a trash entry, its block, its host or the fleet.
+func (t *transition) confirmationCovers(name string, trash *Trash) bool {
 	if name == "" {
 		return false
 	}
@@ -86,8 +85,8 @@ func (t *transition) covers(name string, trash *Trash) bool {
 		spec.Address(name) == trash.Instance.Block()
 }
 
-// deleted is what the history says of the end of something in the trash.
-func (trash *Trash) deleted() Event {
+// deletionEvent returns the event that records the deletion of a trash entry.
+func (trash *Trash) deletionEvent() Event {
 	e := Event{Kind: "trash", Address: trash.Instance, Message: fmt.Sprintf("disks of %s deleted", trash.UUID)}
 	if trash.Purged != nil {
 		e.By = trash.Purged.By

@@ -11,10 +11,10 @@ import (
 	"github.com/fxamacker/cbor/v2"
 )
 
-// ErrNewer says that something was written by a newer novaplan, so this one must not go on.
+// ErrNewer means that data was written by a newer novaplan, so this one must not continue.
 var ErrNewer = errors.New("the log was written by a newer novaplan: use that one, or a later")
 
-// ErrCorrupt says that bytes are not what was written.
+// ErrCorrupt means that stored data is damaged.
 var ErrCorrupt = errors.New("damaged data")
 
 // commandVersion is the first byte of an encoded command. Four bytes of CRC-32C of the rest follow,
@@ -40,20 +40,19 @@ func EncodeCommand(e Entry) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode command: %w", err)
 	}
-	return framed(commandVersion, body), nil
+	return frameBody(commandVersion, body), nil
 }
 
-// framed puts version and checksum before a body.
-func framed(version byte, body []byte) []byte {
+// frameBody prefixes body with a version and a checksum.
+func frameBody(version byte, body []byte) []byte {
 	data := make([]byte, 5, 5+len(body))
 	data[0] = version
 	binary.BigEndian.PutUint32(data[1:], crc32.Checksum(body, castagnoli))
 	return append(data, body...)
 }
 
-// DecodeCommand reads what EncodeCommand wrote; Index and Term come from the log. What this binary
-// doesn't know in full (a command, a field, a level) is ErrNewer: to skip it would make members differ.
-// Damage is ErrCorrupt.
+// DecodeCommand is the inverse of EncodeCommand; the caller sets Index and Term from the log. An unknown command, field
+// or level yields ErrNewer, because skipping it would make members diverge. Damage yields ErrCorrupt.
 func DecodeCommand(data []byte) (Entry, error) {
 	if len(data) < 5 {
 		return Entry{}, fmt.Errorf("log entry of %d bytes: %w", len(data), ErrCorrupt)
@@ -81,12 +80,12 @@ func DecodeCommand(data []byte) (Entry, error) {
 	return Entry{At: env.At, ClockStepped: env.ClockStepped, Command: c}, nil
 }
 
-// decode reads CBOR whose checksum was right: an unknown field is a newer writer's.
+// decode unmarshals CBOR whose checksum was verified, so an unknown field means a newer writer.
 func decode(data []byte, v any) error {
 	err := decoder.Unmarshal(data, v)
 	var unknown *cbor.UnknownFieldError
 	if errors.As(err, &unknown) {
-		if e := unknownField(data, reflect.TypeOf(v), ""); e != nil {
+		if e := findUnknownField(data, reflect.TypeOf(v), ""); e != nil {
 			return e
 		}
 		return fmt.Errorf("%w (%v)", ErrNewer, err)

@@ -42,9 +42,9 @@ func TestNewerLogsHalt(t *testing.T) {
 		"command": map[string]any{"start": map[string]any{"operation": "1", "epoch": 1, "gently": true}},
 	})
 	for name, data := range map[string][]byte{
-		"format":  framed(2, unknownCommand),
-		"command": framed(commandVersion, unknownCommand),
-		"field":   framed(commandVersion, unknownField),
+		"format":  frameBody(2, unknownCommand),
+		"command": frameBody(commandVersion, unknownCommand),
+		"field":   frameBody(commandVersion, unknownField),
 		"level":   mustEncode(t, Command{RaiseLevel: &RaiseLevel{Level: Level + 1}}),
 		"birth":   mustEncode(t, Command{Bootstrap: &Bootstrap{Level: Level + 1}}),
 	} {
@@ -80,20 +80,20 @@ func TestDamagedCommands(t *testing.T) {
 func FuzzDecodeCommand(f *testing.F) {
 	f.Add(mustEncode(f, start("1"))[5:])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		e, err := DecodeCommand(framed(commandVersion, body))
+		e, err := DecodeCommand(frameBody(commandVersion, body))
 		if err != nil {
 			return
 		}
 		_, _ = Apply(State{}, e)
-		m := ready(t, fleet(1, 1))
+		m := machineWithSpec(t, fleet(1, 1))
 		e.Term = 1
 		_, _ = Apply(m.st, e)
 	})
 }
 
 func TestSnapshotsNoticeDamage(t *testing.T) {
-	m := ready(t, fleet(2, 2))
-	m.approve(nil, creates("1", web0, h0))
+	m := machineWithSpec(t, fleet(2, 2))
+	m.approve(nil, createOp("1", web0, h0))
 	var b bytes.Buffer
 	if err := Snapshot(m.st, &b); err != nil {
 		t.Fatal(err)
@@ -119,7 +119,8 @@ func TestSnapshotsNoticeDamage(t *testing.T) {
 
 // golden are the lives that the golden logs of each level tell.
 var golden = map[string]func(*testing.T) *machine{
-	"level1.log": liveMain, "level2.log": liveServed, "level3.log": liveEpochs, "level4.log": liveLifecycle,
+	"level1.log": exerciseMain, "level2.log": exerciseServed, "level3.log": exerciseEpochs,
+	"level4.log": exerciseLifecycle,
 }
 
 // TestGoldenLog replays logs that released binaries wrote: I4. Their digests must never change; new behaviour is gated
@@ -174,12 +175,12 @@ type goldenEntry struct {
 	Data []byte `json:"data"`
 }
 
-// liveMain lives through every command of LevelMain, refusals included.
-func liveMain(t *testing.T) *machine {
-	s := grouped(3, 3, spec.AntiAffinity)
+// exerciseMain lives through every command of LevelMain, refusals included.
+func exerciseMain(t *testing.T) *machine {
+	s := specWithGroup(3, 3, spec.AntiAffinity)
 	s.Instances[0].UserData = spec.Secret{HMAC: []byte("mac"), Sealed: []byte("sealed")}
-	m := ready(t, s)
-	for i, op := range []Operation{creates("1-1", web0, h0), creates("1-2", web1, h1), creates("1-3", web2, h0)} {
+	m := machineWithSpec(t, s)
+	for i, op := range []Operation{createOp("1-1", web0, h0), createOp("1-2", web1, h1), createOp("1-3", web2, h0)} {
 		m.approve(nil, withIP(op, []string{"10.0.0.1", "10.0.0.2", "10.0.0.3"}[i]))
 	}
 	m.run("1-1")
@@ -187,9 +188,9 @@ func liveMain(t *testing.T) *machine {
 	m.must(Command{Step: &Step{Operation: "1-2", Epoch: 1, Step: "disks", Build: &Instance{Machine: "pc-q35-7.2"}}})
 	m.must(Command{Retarget: &Retarget{Operation: "1-2", Epoch: 1, To: h2, Error: "no space"}})
 	m.must(finish("1-2", ""))
-	m.refused(GroupPolicy, start("1-3"))
+	m.mustRefuse(GroupPolicy, start("1-3"))
 	m.must(Command{Cancel: &Cancel{Reason: "interrupted", By: "someone"}})
-	m.approve(nil, migrates("2-1", web0, h0, h1), acts("2-2", Terminate, web1),
+	m.approve(nil, migrateOp("2-1", web0, h0, h1), actionOp("2-2", Terminate, web1),
 		Operation{ID: "2-3", Action: ClaimHost, To: h2})
 	m.must(start("2-1"))
 	if r := m.applyTerm(Command{Start: &Start{Operation: "2-1", Epoch: 2}}, 2); r != nil {
@@ -203,7 +204,7 @@ func liveMain(t *testing.T) *machine {
 	m.run("2-3")
 	gone, _ := m.st.Trash.Get(InstanceUUID(testCluster, web1, 1))
 	m.now = m.now.Add(-time.Hour)
-	m.refused(NotReady, Command{Purge: &Purge{Trash: []string{gone.ID}}})
+	m.mustRefuse(NotReady, Command{Purge: &Purge{Trash: []string{gone.ID}}})
 	m.now = m.now.Add(27 * time.Hour)
 	m.must(Command{Purge: &Purge{Trash: []string{gone.ID}}})
 	m.must(Command{
@@ -220,14 +221,14 @@ func liveMain(t *testing.T) *machine {
 	return m
 }
 
-// liveServed begins at LevelMain, as a record from before does, and lives through what LevelServed adds.
-func liveServed(t *testing.T) *machine {
-	m := served(t, 2, 1)
-	first := creating("aa", Admin)
+// exerciseServed begins at LevelMain, as a record from before does, and lives through what LevelServed adds.
+func exerciseServed(t *testing.T) *machine {
+	m := machineAtLevelServed(t, 2, 1)
+	first := createTokenCommand("aa", Admin)
 	first.Bootstrap, first.From = true, "/run/novaplan.sock"
 	m.must(Command{CreateToken: first})
-	m.refused(WrongPhase, Command{CreateToken: first})
-	short := creating("bb", Viewer)
+	m.mustRefuse(WrongPhase, Command{CreateToken: first})
+	short := createTokenCommand("bb", Viewer)
 	short.Expires = m.now.Add(time.Hour)
 	m.must(Command{CreateToken: short})
 	m.must(Command{RevokeToken: &RevokeToken{ID: "bb", By: "token aa", Request: "q0", From: "192.0.2.7"}})
@@ -241,7 +242,7 @@ func liveServed(t *testing.T) *machine {
 	approve := Command{Approve: &Approve{
 		Stack: "default", Base: m.st.Revision, Manifest: rev, Plan: "p2", PlanDigest: "d", Request: "q1",
 		By: "token aa", From: "192.0.2.7",
-		Operations: []Operation{creates("9-1", web0, h0)},
+		Operations: []Operation{createOp("9-1", web0, h0)},
 	}}
 	m.must(approve)
 	m.must(approve)
@@ -257,7 +258,7 @@ func liveServed(t *testing.T) *machine {
 			Serial: "3f9a", Name: "alice", Role: "admin", Expires: m.now.Add(time.Hour), By: "token aa", Request: "q3",
 		},
 	})
-	late := m.approval(fleet(2, 3), creates("10-1", web1, h0))
+	late := m.approval(fleet(2, 3), createOp("10-1", web1, h0))
 	late.Approve.Request, late.Approve.Operations[0].Build.Disks = "q4", nil
 	m.must(late)
 	m.must(start("10-1"))

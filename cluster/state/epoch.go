@@ -1,16 +1,16 @@
 package state
 
-// TakeUp says that an epoch takes up work. It is committed before the first claim of a host carries that epoch, so a
-// record that is whole knows of every epoch that its hosts have seen. Nothing else moves State.Epoch: whatever is
-// written into an old copy of a record (a token, a note, a setting, an approval), it can still be told by its hosts.
+// TakeUp records that an epoch starts working on hosts. It is committed before any host's claim carries that epoch, so
+// an up-to-date record knows every epoch that its hosts have seen. Ordinary commands do not change State.Epoch, so the
+// hosts expose an old copy of a record even after tokens, notes, settings or approvals were written to it.
 //
-// An epoch is the raft term of a leader. One that has not begun is refused as WrongEpoch.
+// An epoch is the raft term of a leader. A future term is refused as WrongEpoch.
 type TakeUp struct {
 	Epoch uint64 `json:"epoch"`
 }
 
 func (t *transition) takeUp(c *TakeUp) *Refusal {
-	if refused := t.needs(LevelEpochs); refused != nil {
+	if refused := t.requireLevel(LevelEpochs); refused != nil {
 		return refused
 	}
 	if c.Epoch > t.entry.Term {
@@ -20,16 +20,16 @@ func (t *transition) takeUp(c *TakeUp) *Refusal {
 	return nil
 }
 
-// beginEpochs assumes that every leader so far took up work, for nobody recorded it. The term of this very entry
-// doesn't count: an old copy of the record may have just been opened by a newer version.
-func (t *transition) beginEpochs(level uint32) {
+// initEpoch sets Epoch when the record is raised to LevelEpochs, assuming that every earlier leader worked on hosts.
+// The term of the current entry does not count, because a newer version may have just opened an old copy of the record.
+func (t *transition) initEpoch(level uint32) {
 	if t.Level < LevelEpochs && level >= LevelEpochs {
-		t.Epoch = t.last
+		t.Epoch = t.previousTerm
 	}
 }
 
-// WorkedIn returns the last epoch that is known to have taken up work. A host on which a later one has worked is ahead
-// of this record. Below LevelEpochs that isn't recorded, and the term of the last entry is taken.
+// WorkedIn returns the last epoch known to have worked on hosts. A host that has seen a later one is ahead of this
+// record. Below LevelEpochs, the result is the term of the last entry.
 func (st State) WorkedIn() uint64 {
 	if st.Level < LevelEpochs {
 		return st.Term

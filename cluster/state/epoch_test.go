@@ -8,9 +8,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// epochs is a machine at the level at which the record says who took up work.
-func epochs(t testing.TB, hosts, instances int) *machine {
-	m := served(t, hosts, instances)
+// machineAtLevelEpochs is a machine at the level at which the record says who took up work.
+func machineAtLevelEpochs(t testing.TB, hosts, instances int) *machine {
+	m := machineAtLevelServed(t, hosts, instances)
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
 	return m
 }
@@ -26,7 +26,7 @@ func (m *machine) inTerm(term uint64, c Command) {
 // TestEpochsBeginWithTheLastTerm: up to there anybody may have worked, and the command that raises the level may be an
 // old copy's.
 func TestEpochsBeginWithTheLastTerm(t *testing.T) {
-	m := served(t, 1, 0)
+	m := machineAtLevelServed(t, 1, 0)
 	m.inTerm(4, Command{Note: &Note{Kind: "login", Message: "refused"}})
 	if got := m.st.WorkedIn(); got != 4 {
 		t.Errorf("before anybody says who worked: epoch %d, want that of the last entry", got)
@@ -44,12 +44,12 @@ func TestEpochsBeginWithTheLastTerm(t *testing.T) {
 // not said again isn't taken back, and no epoch works before it has begun.
 func TestEpochMovesOnlyWithWork(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		m := epochs(t, 2, 1)
-		m.approve(nil, creates("1-1", web0, h0))
+		m := machineAtLevelEpochs(t, 2, 1)
+		m.approve(nil, createOp("1-1", web0, h0))
 		term, want := uint64(1), m.st.WorkedIn()
 		others := []Command{
 			{Note: &Note{Kind: "login", Message: "refused", From: "192.0.2.9"}},
-			{CreateToken: creating("aa", Viewer)},
+			{CreateToken: createTokenCommand("aa", Viewer)},
 			{RevokeToken: &RevokeToken{ID: "aa"}},
 			{SetSettings: &SetSettings{Settings: Settings{AutoApply: ApplyNone}}},
 			{Survey: &Survey{Unread: []spec.Address{h0}}},
@@ -80,10 +80,10 @@ func TestEpochMovesOnlyWithWork(t *testing.T) {
 	})
 }
 
-// liveEpochs begins at LevelServed, as a record from before does, and lives through what LevelEpochs adds.
-func liveEpochs(t *testing.T) *machine {
-	m := served(t, 2, 1)
-	m.inTerm(2, m.approval(nil, creates("1-1", web0, h0)))
+// exerciseEpochs begins at LevelServed, as a record from before does, and lives through what LevelEpochs adds.
+func exerciseEpochs(t *testing.T) *machine {
+	m := machineAtLevelServed(t, 2, 1)
+	m.inTerm(2, m.approval(nil, createOp("1-1", web0, h0)))
 	m.inTerm(4, Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
 	m.inTerm(5, Command{Start: &Start{Operation: "1-1", Epoch: 5}})
 	m.inTerm(5, Command{TakeUp: &TakeUp{Epoch: 5}})

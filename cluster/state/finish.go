@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// claimed returns a running operation that this epoch has.
-func (t *transition) claimed(id string, epoch uint64, phase Phase) (*Operation, *Refusal) {
+// claimedOperation returns an operation if it is in the given phase and claimed by epoch.
+func (t *transition) claimedOperation(id string, epoch uint64, phase Phase) (*Operation, *Refusal) {
 	op, ok := t.Operations.Get(id)
 	switch {
 	case !ok:
@@ -24,11 +24,11 @@ func (t *transition) claimed(id string, epoch uint64, phase Phase) (*Operation, 
 }
 
 func (t *transition) step(c *Step) *Refusal {
-	op, refused := t.claimed(c.Operation, c.Epoch, Running)
+	op, refused := t.claimedOperation(c.Operation, c.Epoch, Running)
 	if refused != nil {
 		return refused
 	}
-	found := t.nowCalled(c.Build)
+	found := t.withCurrentAddresses(c.Build)
 	if !slices.Contains(op.Steps, c.Step) {
 		next := *op
 		next.Steps = append(slices.Clip(op.Steps), c.Step)
@@ -36,105 +36,108 @@ func (t *transition) step(c *Step) *Refusal {
 			build := *found
 			next.Build = &build
 		}
-		if op.Action == Rescue && found != nil { // the size of its disk is known by now
+		if op.Action == Rescue && found != nil { // the size of the rescue disk is known by now
 			next.Size.RescueMiB = max(op.Size.RescueMiB, found.Size.RescueMiB)
 		}
 		t.setOperation(&next)
 	}
 	if c.Step == StepTaken {
-		t.imagesTaken(op.Instance)
+		t.clearShelvedDigests(op.Instance)
 	}
 	if !op.Action.ExchangesDisks() {
-		t.merge(op.Instance, found)
+		t.mergeInstance(op.Instance, found)
 	}
 	return nil
 }
 
-// merge takes over what an operation found out about its instance. Identity, place, size and what only the
-// spec decides are the record's own; the generation only grows. The size of a root disk that is as large as
-// its image is found out with the image.
-func (t *transition) merge(address spec.Address, found *Instance) {
+// mergeInstance records the instance that an operation reports. The recorded identity, host, size and spec settings
+// prevail, and the generation only grows. As an exception, a root disk that is sized by its image gets the reported
+// size.
+func (t *transition) mergeInstance(address spec.Address, found *Instance) {
 	old, ok := t.Instances.Get(string(address))
 	if found == nil || !ok {
 		return
 	}
-	if found.Kept == nil { // lost with its host, or what it goes on with
+	if found.Kept == nil { // the kept disks were lost with the host, or are in use again
 		old = old.Confirmed()
 	}
 	in := *found
 	in.Address, in.Stack, in.UUID, in.Incarnation = old.Address, old.Stack, old.UUID, old.Incarnation
 	in.Host, in.Pool, in.Size, in.Spare, in.Phase, in.Why = old.Host, old.Pool, old.Size, old.Spare, old.Phase, old.Why
-	in.Pool.Path = cmp.Or(old.Pool.Path, found.Pool.Path) // the default one is found out where the disks are made
+	in.Pool.Path = cmp.Or(old.Pool.Path, found.Pool.Path) // the default pool's path is resolved on the host
 	in.Generation = max(old.Generation, found.Generation)
 	in.Size.RescueMiB, in.Reverted = found.Size.RescueMiB, old.Reverted
-	t.keepImage(old, &in)
+	t.preserveImageRename(old, &in)
 	if in.ImageProperties = nil; in.Image == old.Image {
 		in.ImageProperties = old.ImageProperties
 	}
 	if old.Size.DiskMiB == 0 && old.Phase == Building {
 		in.Size.DiskMiB = max(0, found.Size.DiskMiB)
 	}
-	in.set(old.settings())
+	in.setSpecSettings(old.specSettings())
 	in.CreatedAt = old.CreatedAt
 	t.setInstance(&in)
 }
 
 func (t *transition) finish(c *Finish) *Refusal {
-	op, refused := t.claimed(c.Operation, c.Epoch, Running)
+	op, refused := t.claimedOperation(c.Operation, c.Epoch, Running)
 	if refused != nil {
 		return refused
 	}
-	// it is at its target, off
-	halfway := c.Error != "" && op.Action == Migrate && op.did(StepMoved) && t.Level >= LevelLifecycle
+	// A migration that fails after StepMoved leaves the instance at its target, shut off.
+	halfway := c.Error != "" && op.Action == Migrate && op.hasStep(StepMoved) && t.Level >= LevelLifecycle
 	if c.Error != "" && !halfway {
-		t.leftOn(op, c.Left)
-		t.failed(op, c.Error)
+		t.trashStrandedDisks(op, c.Left)
+		t.recordFailure(op, c.Error)
 		return nil
 	}
 	if op.Action == Shelve && len(c.Images) == 0 {
 		return refuse(Invalid, "%s: without images nothing would be left of %s", op.ID, op.Instance)
 	}
-	found := t.nowCalled(c.Build)
+	found := t.withCurrentAddresses(c.Build)
 	if op.Action.ExchangesDisks() {
-		t.replace(op, found)
+		t.trashReplacedDisks(op, found)
 	}
 	before, _ := t.Instances.Get(string(op.Instance))
-	t.keepWayBack(op, before)
-	t.merge(op.Instance, found)
-	t.snapshotTaken(op, c.Snapshot)
+	t.makeRootRestorable(op, before)
+	t.mergeInstance(op.Instance, found)
+	t.recordSnapshot(op, c.Snapshot)
 	if op.Action == Shelve {
-		t.shelve(op, c.Images)
+		t.recordShelve(op, c.Images)
 	}
 	if op.Action == CacheImage && c.Cached != nil {
 		cached := *c.Cached
-		cached.Host, cached.Image = t.now(cached.Host), t.now(cached.Image)
+		cached.Host, cached.Image = t.currentAddress(cached.Host), t.currentAddress(cached.Image)
 		t.noteImages(&NoteImages{Used: []CachedImage{cached}})
 	}
-	phase, ended := Done, " done"+t.how(op)
+	phase, ended := Done, " done"+t.describeSuccess(op)
 	if halfway {
 		phase, ended = Failed, " failed after it moved: "+c.Error
 	}
-	t.end(*op, phase, c.Error)
-	t.succeeded(op)
+	t.endOperation(*op, phase, c.Error)
+	t.recordSuccess(op)
 	if op.Keep > 0 && before != nil {
-		t.keepSource(op, before)
+		t.trashMigrationSource(op, before)
 	}
 	if op.Kind == RebuildElsewhere && before != nil {
-		t.leftBehind(op, before)
-		t.outlast(op.Instance)
-		t.builtAnew(op)
+		t.trashLeftDisks(op, before)
+		t.pinBackups(op.Instance)
+		t.clearTakenBack(op)
 	}
-	t.event(Event{Kind: "operation", Address: op.Subject(), Message: describe(op) + ended, Request: op.Request})
+	t.addEvent(Event{
+		Kind: "operation", Address: op.Subject(), Message: describeOperation(op) + ended, Request: op.Request,
+	})
 	return nil
 }
 
-// how says how long an operation took and why it was done, and what else somebody should know of one that ended well.
-func (t *transition) how(op *Operation) string {
+// describeSuccess returns the details for a successful operation's event: its duration, a forced power-off and its
+// reason.
+func (t *transition) describeSuccess(op *Operation) string {
 	if t.Level < LevelLifecycle {
 		return ""
 	}
 	text := " in " + t.Time.Sub(op.Started).Round(time.Second).String()
-	if op.did(StepForced) {
+	if op.hasStep(StepForced) {
 		text += ", with its power cut because it didn't shut down in time"
 	}
 	if op.Reason.Message != "" {
@@ -143,31 +146,32 @@ func (t *transition) how(op *Operation) string {
 	return text
 }
 
-// failed ends an operation that its executor has undone: a failed create leaves nothing.
-func (t *transition) failed(op *Operation, why string) {
-	t.end(*op, Failed, why)
+// recordFailure ends an operation that failed and was undone on its host.
+func (t *transition) recordFailure(op *Operation, reason string) {
+	t.endOperation(*op, Failed, reason)
 	switch op.Action {
 	case Create:
-		t.halfMade(op)
+		t.trashPartialCreate(op)
 		t.dropInstance(op.Instance)
-		t.release(op.Instance)
+		t.releaseVolumes(op.Instance)
 		t.countBuild(op.To, true)
 	case Terminate:
 		t.setPhase(op.Instance, Active)
 	case Resize:
-		t.keepGrown(op)
+		t.recordPartialResize(op)
 	case Rebuild, Rescue:
-		t.halfExchanged(op)
+		t.trashPartialExchange(op)
 	case CreateVolume, GrowVolume, Attach:
-		t.undoneVolume(op)
+		t.undoVolumeOperation(op)
 	}
-	t.event(Event{
-		Kind: "operation", Address: op.Subject(), Message: describe(op) + " failed: " + why, Request: op.Request,
+	t.addEvent(Event{
+		Kind: "operation", Address: op.Subject(), Message: describeOperation(op) + " failed: " + reason,
+		Request: op.Request,
 	})
-	t.stopRolling(op)
+	t.stopRollout(op)
 }
 
-func (t *transition) succeeded(op *Operation) {
+func (t *transition) recordSuccess(op *Operation) {
 	switch op.Action {
 	case Create:
 		t.setPhase(op.Instance, Active)
@@ -176,18 +180,18 @@ func (t *transition) succeeded(op *Operation) {
 		case Undelete:
 			t.Trash = t.Trash.Without(op.Build.UUID)
 		case Unshelve:
-			t.unshelved(op)
+			t.recordUnshelve(op)
 		}
 	case Terminate:
-		t.discard(op)
+		t.recordTermination(op)
 	case Rebuild:
-		t.builtAnew(op)
+		t.clearTakenBack(op)
 	case Forget:
 		if in, ok := t.Instances.Get(string(op.Instance)); ok {
-			t.dropKept(op, in) // it isn't the guest's that is left alone
+			t.trashKeptDisks(op, in) // the kept disks do not belong to the forgotten guest
 		}
 		t.dropInstance(op.Instance)
-		for _, v := range t.volumesOf(op.Instance) { // they are the guest's that is left alone
+		for _, v := range t.volumesOf(op.Instance) { // the volumes stay with the forgotten guest
 			t.dropVolume(v.Address)
 		}
 	case ClaimHost:
@@ -196,14 +200,14 @@ func (t *transition) succeeded(op *Operation) {
 		t.setClaim(op.From, false)
 		t.forgetHost(op.From)
 	case Migrate, StartUp, Stop, Reboot, Resize, Rescue, Unrescue, Confirm, Revert:
-		t.changed(op)
+		t.recordInstanceChange(op)
 	case CreateVolume, DeleteVolume, GrowVolume, Attach, Detach:
-		t.volumeDone(op)
+		t.recordVolumeChange(op)
 	}
 }
 
-// changed records what a successful operation did to an instance that stays.
-func (t *transition) changed(op *Operation) {
+// recordInstanceChange records the effect of a successful operation on an instance that continues to exist.
+func (t *transition) recordInstanceChange(op *Operation) {
 	old, ok := t.Instances.Get(string(op.Instance))
 	if !ok {
 		return
@@ -213,41 +217,41 @@ func (t *transition) changed(op *Operation) {
 	case Migrate:
 		in.Host = op.To
 		in.Generation++
-		t.followVolumes(&in)
+		t.recordAttachedVolumes(&in)
 		if op.Kind != Live {
-			in.startsAnew()
+			in.releaseHotplugged()
 		}
 	case StartUp, Rescue, Unrescue:
 		in.Stopped = false
 	case Stop:
 		in.Stopped = true
-		in.startsAnew()
+		in.releaseHotplugged()
 	case Reboot:
-		in.startsAnew()
+		in.releaseHotplugged()
 	case Resize:
-		in.resized(op, t.Time)
+		in.applyResize(op, t.Time)
 	case Confirm:
-		in = *t.dropKept(op, old)
+		in = *t.trashKeptDisks(op, old)
 	case Revert:
 		if op.Kind == Rebuilt {
-			t.tookBack(op)
+			t.recordRebuildRevert(op)
 			return
 		}
-		in.reverted(op)
+		in.applyRevert(op)
 	}
 	t.setInstance(&in)
 }
 
-// discard moves the disks of a terminated instance to the trash.
-func (t *transition) discard(op *Operation) {
+// recordTermination drops a terminated instance and moves its disks to the trash.
+func (t *transition) recordTermination(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok {
 		return
 	}
-	t.replace(op, in.OnItsOwn()) // what it was rescued with doesn't come back when it is undeleted
-	in = t.dropKept(op, in.OnItsOwn())
+	t.trashReplacedDisks(op, in.OnItsOwn()) // an undelete must not restore the rescue disk
+	in = t.trashKeptDisks(op, in.OnItsOwn())
 	t.dropInstance(op.Instance)
-	t.release(op.Instance)
+	t.releaseVolumes(op.Instance)
 	disks := in.OwnDisks()
 	if len(disks) == 0 {
 		return
@@ -264,9 +268,9 @@ func (t *transition) discard(op *Operation) {
 	t.Trash = t.Trash.With(in.UUID, trash)
 }
 
-// leftBehind puts the disks into the trash that a dead host has of an instance which was made anew elsewhere. That one
-// has the UUID, so the trash has an id of its own.
-func (t *transition) leftBehind(op *Operation, in *Instance) {
+// trashLeftDisks moves to the trash the disks that an instance leaves behind on a host, as when it is shelved or its
+// host is dead. The UUID may still be in use, so the entry gets an id of its own.
+func (t *transition) trashLeftDisks(op *Operation, in *Instance) {
 	id, disks := fmt.Sprintf("%s@%s-%d", in.UUID, op.ID, len(op.Tried)), in.OwnDisks()
 	if in.Kept != nil {
 		disks = append(disks, in.Kept.Disks...)
@@ -277,16 +281,16 @@ func (t *transition) leftBehind(op *Operation, in *Instance) {
 	})
 }
 
-// keepSource puts the files into the trash that a cold migration has left at its source.
-func (t *transition) keepSource(op *Operation, in *Instance) {
+// trashMigrationSource moves the source files of a cold migration to the trash.
+func (t *transition) trashMigrationSource(op *Operation, in *Instance) {
 	kept := *in
 	kept.TrashRetention = op.Keep
-	t.throwAway(op, &kept, in.OwnDisks())
+	t.trashDisks(op, &kept, in.OwnDisks())
 }
 
-// halfMade puts what a create has made on a host that died into the trash: nobody can delete it now. What it was to
-// bring back stays where it was.
-func (t *transition) halfMade(op *Operation) {
+// trashPartialCreate moves to the trash the disks that an unfinished create made on a fenced host, where they cannot be
+// deleted now. Disks that it was to undelete or unshelve stay where they were.
+func (t *transition) trashPartialCreate(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	h := t.Desired.host(op.To)
 	if !ok || t.Level < LevelLifecycle || h == nil || h.Mode != spec.ModeFenced {
@@ -295,20 +299,22 @@ func (t *transition) halfMade(op *Operation) {
 	made := *in
 	made.Disks = in.OwnDisks()
 	if trash, ok := t.Trash.Get(in.UUID); ok && op.Kind == Undelete {
-		made.Disks = slices.DeleteFunc(made.Disks, func(d Disk) bool { return trash.has(in.Host, in.Pool, []Disk{d}) })
+		made.Disks = slices.DeleteFunc(made.Disks, func(d Disk) bool {
+			return trash.containsAny(in.Host, in.Pool, []Disk{d})
+		})
 	}
 	if s, ok := t.Shelved.Get(string(op.Instance)); ok && op.Kind == Unshelve {
 		made.Disks = slices.DeleteFunc(made.Disks, func(d Disk) bool {
-			return len(s.without([]Disk{d})) < len(s.Images)
+			return len(s.imagesExcept([]Disk{d})) < len(s.Images)
 		})
 	}
 	if len(made.Disks) > 0 {
-		t.leftBehind(op, &made)
+		t.trashLeftDisks(op, &made)
 	}
 }
 
 func (t *transition) retarget(c *Retarget) *Refusal {
-	op, refused := t.claimed(c.Operation, c.Epoch, Running)
+	op, refused := t.claimedOperation(c.Operation, c.Epoch, Running)
 	if refused != nil {
 		return refused
 	}
@@ -320,16 +326,16 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 	}
 	next := *op
 	if in, ok := t.Instances.Get(string(op.Instance)); ok {
-		next.Size = in.Size // it may know its disk by now
+		next.Size = in.Size // the root disk's size may be known by now
 	}
-	if r := t.roomFor(&next, c.To); r != nil {
+	if r := t.checkPlacement(&next, c.To); r != nil {
 		return r
 	}
-	if r := t.volumesReady(&next, c.To); r != nil {
+	if r := t.checkInitialVolumes(&next, c.To); r != nil {
 		return r
 	}
 	if op.Action == Migrate {
-		if r := t.migrationLimits(op, c.To); r != nil {
+		if r := t.checkMigrationLimits(op, c.To); r != nil {
 			return r
 		}
 	}
@@ -337,12 +343,12 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 	next.Tried = append(slices.Clip(op.Tried), op.To)
 	t.setOperation(&next)
 	if op.Action == Create {
-		t.halfMade(op)
+		t.trashPartialCreate(op)
 		t.countBuild(op.To, true)
-		t.begin(&next)
+		t.beginCreate(&next)
 	}
-	t.event(Event{Kind: "operation", Address: op.Subject(), Request: op.Request,
-		Message: fmt.Sprintf("%s failed: %s; trying %s", describe(op), c.Error, c.To)})
+	t.addEvent(Event{Kind: "operation", Address: op.Subject(), Request: op.Request,
+		Message: fmt.Sprintf("%s failed: %s; trying %s", describeOperation(op), c.Error, c.To)})
 	return nil
 }
 
@@ -371,7 +377,7 @@ func (t *transition) countBuild(host spec.Address, failed bool) {
 	t.Hosts = t.Hosts.With(string(host), h)
 }
 
-func describe(op *Operation) string {
+func describeOperation(op *Operation) string {
 	switch {
 	case op.Kind.FromDead():
 		return fmt.Sprintf("%s %s -> %s", op.Kind, op.From, op.To)

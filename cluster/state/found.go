@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Shelving returns the record that an instance has once its disks are images in a pool.
+// Shelving returns the instance as it is recorded once its disks have become images in a pool.
 func (in *Instance) Shelving(pool Pool, images []DiskImage, at time.Time) *Shelved {
 	was := *in
 	was.Disks, was.Stopped = nil, false
 	return &Shelved{Instance: was, Host: in.Host, Pool: pool, Images: images, At: at}
 }
 
-// Took returns the record of the snapshot that the operation made.
+// Took returns the snapshot to record for the operation, given the file that it produced.
 func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 	s := *found
 	s.Address, s.Instance, s.Asked, s.At = op.Snapshot.Address, op.Instance, op.Snapshot.Asked, at
@@ -20,16 +20,16 @@ func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 	return &s
 }
 
-// Found counts what was found in pools.
+// Found returns the number of snapshots, shelved instances and volumes in the command.
 func (c *Restore) Found() int { return len(c.Snapshots) + len(c.Shelved) + len(c.Volumes) }
 
-// restorable checks what a takeover found beside instances: snapshots, volumes, and shelved instances, which the record
-// may still have on a host.
-func (t *transition) restorable(c *Restore) *Refusal {
+// checkRestoredFiles validates the snapshots, volumes and shelved instances that a takeover found. The record may still
+// have a shelved instance on a host.
+func (t *transition) checkRestoredFiles(c *Restore) *Refusal {
 	if c.Found() == 0 {
 		return nil
 	}
-	if refused := t.needs(LevelLifecycle); refused != nil {
+	if refused := t.requireLevel(LevelLifecycle); refused != nil {
 		return refused
 	}
 	for i := range c.Snapshots {
@@ -53,15 +53,15 @@ func (t *transition) restorable(c *Restore) *Refusal {
 		}
 	}
 	for i := range c.Shelved {
-		if refused := t.shelvable(&c.Shelved[i]); refused != nil {
+		if refused := t.checkRestoredShelved(&c.Shelved[i]); refused != nil {
 			return refused
 		}
 	}
 	return nil
 }
 
-// shelvable checks that nothing in the record is newer than images that were found.
-func (t *transition) shelvable(s *Shelved) *Refusal {
+// checkRestoredShelved checks that the record has no newer version of a shelved instance that a takeover found.
+func (t *transition) checkRestoredShelved(s *Shelved) *Refusal {
 	found := &s.Instance
 	if found.Address == "" || found.UUID == "" || s.Host == "" || len(s.Images) == 0 {
 		return refuse(Invalid, "a restored shelved instance needs address, uuid, host and images, not %q, %q, %q, %d",
@@ -76,31 +76,31 @@ func (t *transition) shelvable(s *Shelved) *Refusal {
 			old, ok = &shelved.Instance, true
 		}
 	}
-	if ok && !t.goesOn(old, found) {
+	if ok && !t.isSameOrNewer(old, found) {
 		return refuse(Invalid, "%s is in the record as %s, generation %d", found.Address, old.UUID, old.Generation)
 	}
 	return nil
 }
 
-// restoreFiles records what a takeover found in pools.
+// restoreFiles records the snapshots, shelved instances and volumes that a takeover found in pools.
 func (t *transition) restoreFiles(c *Restore) {
 	for i := range c.Snapshots {
 		s := c.Snapshots[i]
 		t.Snapshots = t.Snapshots.With(string(s.Address), &s)
-		t.untrash(s.Host, s.Pool, []Disk{s.Disk})
+		t.removeFromTrash(s.Host, s.Pool, []Disk{s.Disk})
 	}
 	for i := range c.Shelved {
 		s := c.Shelved[i]
 		t.dropInstance(s.Instance.Address)
-		t.release(s.Instance.Address)
+		t.releaseVolumes(s.Instance.Address)
 		t.setShelved(&s)
-		t.untrash(s.Host, s.Pool, s.without(nil))
-		t.countLives(&s.Instance)
+		t.removeFromTrash(s.Host, s.Pool, s.imagesExcept(nil))
+		t.raiseLives(&s.Instance)
 	}
 	for i := range c.Volumes {
 		v := c.Volumes[i]
 		if _, ok := t.Volumes.Get(string(v.Address)); ok {
-			continue // an instance has it
+			continue // already recorded, for example through its instance
 		}
 		v.Instance, v.CreatedAt = "", t.Time
 		t.setVolume(&v)
@@ -110,27 +110,28 @@ func (t *transition) restoreFiles(c *Restore) {
 		}
 	}
 	if c.Found() > 0 {
-		t.event(Event{Kind: "takeover", By: c.By, Request: c.Request, From: c.From,
+		t.addEvent(Event{Kind: "takeover", By: c.By, Request: c.Request, From: c.From,
 			Message: fmt.Sprintf("taken from what is in the pools: snapshots %d, shelved instances %d, volumes %d",
 				len(c.Snapshots), len(c.Shelved), len(c.Volumes))})
 	}
 }
 
-// countLives notes how many lives an address has had at least.
-func (t *transition) countLives(in *Instance) {
+// raiseLives raises the incarnation count of an instance's address to at least the instance's incarnation.
+func (t *transition) raiseLives(in *Instance) {
 	if lives, _ := t.Lives.Get(string(in.Address)); lives < in.Incarnation {
 		t.Lives = t.Lives.With(string(in.Address), in.Incarnation)
 	}
 }
 
-// cameBack ends the shelving of an instance that was found on a host. Images that aren't its disks go to the trash.
-func (t *transition) cameBack(in *Instance) {
+// dropStaleShelved drops the Shelved entry of an instance that was found on a host. Images that the instance does not
+// use as disks go to the trash.
+func (t *transition) dropStaleShelved(in *Instance) {
 	s, ok := t.Shelved.Get(string(in.Address))
 	if !ok {
 		return
 	}
 	t.dropShelved(in.Address)
-	if unused := s.without(in.Disks); len(unused) > 0 {
-		t.keepImages(s, fmt.Sprintf("%s@g%d", s.Instance.UUID, s.Instance.Generation), "", unused, nil)
+	if unused := s.imagesExcept(in.Disks); len(unused) > 0 {
+		t.trashImages(s, fmt.Sprintf("%s@g%d", s.Instance.UUID, s.Instance.Generation), "", unused, nil)
 	}
 }

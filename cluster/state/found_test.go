@@ -9,7 +9,7 @@ import (
 // TestRestoreOfWhatIsInPools: snapshots and shelved instances that were found are recorded, a shelved one in place of
 // the older instance on a host, and never in place of a newer one.
 func TestRestoreOfWhatIsInPools(t *testing.T) {
-	m := ready(t, fleet(2, 1))
+	m := machineWithSpec(t, fleet(2, 1))
 	image := []DiskImage{{Disk: Disk{Role: "root", Path: "/p/image"}}}
 	shelved := func(uuid string, generation uint64) Command {
 		return Command{
@@ -35,14 +35,14 @@ func TestRestoreOfWhatIsInPools(t *testing.T) {
 			Restore: &Restore{Snapshots: []DiskSnapshot{{Address: "snapshot.s", Host: h0, Disk: Disk{Path: file}}}},
 		}
 	}
-	m.refused(NotReady, shelved("u", 1)) // a member of an older version would halt
+	m.mustRefuse(NotReady, shelved("u", 1)) // a member of an older version would halt
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
-	m.refused(Invalid, Command{
+	m.mustRefuse(Invalid, Command{
 		Restore: &Restore{Shelved: []Shelved{{Instance: Instance{Address: web0, UUID: "u"}, Host: h0}}},
 	})
 	m.must(placed(3))
-	m.refused(Invalid, shelved("u", 2))
-	m.refused(Invalid, shelved("twin", 9))
+	m.mustRefuse(Invalid, shelved("u", 2))
+	m.mustRefuse(Invalid, shelved("twin", 9))
 	m.must(shelved("u", 3))
 	h, _ := m.st.Hosts.Get(string(h0))
 	if lives, _ := m.st.Lives.Get(string(web0)); m.st.Instances.Len() != 0 || m.st.Shelved.Len() != 1 || lives != 1 ||
@@ -56,7 +56,7 @@ func TestRestoreOfWhatIsInPools(t *testing.T) {
 	}
 	m.must(snapshot("/p/s"))
 	m.must(snapshot("/p/s"))
-	m.refused(Invalid, snapshot("/p/other"))
+	m.mustRefuse(Invalid, snapshot("/p/other"))
 	if s, ok := m.st.Snapshots.Get("snapshot.s"); !ok || s.Address != spec.Address("snapshot.s") {
 		t.Errorf("%+v", s)
 	}

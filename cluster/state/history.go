@@ -2,7 +2,7 @@ package state
 
 import "iter"
 
-// OldestEvent returns the number of the oldest event that is kept, the next one's when there is none.
+// OldestEvent returns the sequence number of the oldest kept event, or of the next event if the history is empty.
 func (st State) OldestEvent() uint64 {
 	if st.History.Len() == 0 {
 		return st.LastEvent + 1

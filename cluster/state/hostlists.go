@@ -10,13 +10,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A host is its machine, wherever its block stands in a list of hosts. When elements of such a list wander, the record
-// follows them by itself: it only has to call them otherwise. Instances and volumes hold data, so there somebody has to
-// agree; see shift.go.
+// A host is identified by its machine, not by its index in a list of hosts. When elements of such a list shift, the
+// record renames them automatically. Instances and volumes hold data, so shifting those needs approval; see shift.go.
 
-// HostsAs returns st with the hosts of its lists called as next calls them. One whose address another machine gets is
-// known by its name from then on, which is a key that no list with count has. Nothing changes while HostAtWork names
-// one of them.
+// HostsAs returns st with the hosts of lists renamed to their addresses in next. A departing host whose address goes to
+// another machine is keyed by its name, which cannot collide with a count index. HostsAs changes nothing while
+// HostAtWork returns a host.
 func (st State) HostsAs(next *spec.Spec) State {
 	names := st.HostNames(next)
 	if len(names) == 0 || st.HostAtWork(next) != "" {
@@ -28,8 +27,7 @@ func (st State) HostsAs(next *spec.Spec) State {
 	return t.State
 }
 
-// HostAtWork returns a host on which something is being done, and that next would have at another address: that work
-// knows it by its old one.
+// HostAtWork returns a host that next would rename while a running operation refers to its old address, or "".
 func (st State) HostAtWork(next *spec.Spec) spec.Address {
 	names := st.HostNames(next)
 	if len(names) == 0 {
@@ -48,7 +46,7 @@ func (st State) HostAtWork(next *spec.Spec) spec.Address {
 	return ""
 }
 
-// HostNames returns the hosts of lists that next has at other addresses, by their addresses of now.
+// HostNames maps the current addresses of hosts in lists to their addresses in next, where these differ.
 func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
 	if st.Level < LevelContent || st.Desired == nil || next == nil || next == st.Desired.Spec {
 		return nil
@@ -56,7 +54,7 @@ func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
 	machines, at := map[string]*spec.Host{}, map[spec.Address]*spec.Host{}
 	for i := range next.Hosts {
 		if h := &next.Hosts[i]; h.Address.Block() != h.Address {
-			machines[machineOf(h)], at[h.Address] = h, h
+			machines[machineKey(h)], at[h.Address] = h, h
 		}
 	}
 	names, taken := map[spec.Address]spec.Address{}, map[spec.Address]bool{}
@@ -65,7 +63,7 @@ func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
 		return nil
 	}
 	for _, h := range st.listedHosts() {
-		if is := machines[machineOf(h)]; is != nil && sameHostName(h, is) && !taken[is.Address] {
+		if is := machines[machineKey(h)]; is != nil && sameHostName(h, is) && !taken[is.Address] {
 			taken[is.Address] = true
 			if is.Address != h.Address {
 				names[h.Address] = is.Address
@@ -76,14 +74,13 @@ func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
 	}
 	for _, h := range left {
 		if is := at[h.Address]; is != nil && (taken[h.Address] || is.URI != h.URI && is.Name != h.Name) {
-			names[h.Address] = st.hostParkedAt(h, at, names)
+			names[h.Address] = st.parkingAddress(h, at, names)
 		}
 	}
 	return names
 }
 
-// listedHosts are the elements of lists of hosts: those of the spec in force, and those that left it and are still on
-// record.
+// listedHosts returns the hosts that are list elements, including those that left the spec but are still recorded.
 func (st State) listedHosts() []*spec.Host {
 	var all []*spec.Host
 	for i := range st.Desired.Spec.Hosts {
@@ -99,15 +96,15 @@ func (st State) listedHosts() []*spec.Host {
 	return all
 }
 
-func machineOf(h *spec.Host) string { return string(h.Address.Block()) + " " + h.URI }
+func machineKey(h *spec.Host) string { return string(h.Address.Block()) + " " + h.URI }
 
-// sameHostName reports whether two hosts are called the same, or only by their places in the list: kvm-1 and kvm-2.
+// sameHostName reports whether two hosts' names are equal or differ only by their list indexes, as in kvm-1 and kvm-2.
 func sameHostName(a, b *spec.Host) bool {
 	if a.Name == b.Name {
 		return true
 	}
-	i, one := placeIn(a.Address)
-	j, other := placeIn(b.Address)
+	i, one := countIndex(a.Address)
+	j, other := countIndex(b.Address)
 	if !one || !other {
 		return false
 	}
@@ -125,14 +122,14 @@ func sameHostName(a, b *spec.Host) bool {
 	return false
 }
 
-// placeIn returns the number of an element of a list with count.
-func placeIn(a spec.Address) (int, bool) {
+// countIndex returns the index in the address of an element of a block with count.
+func countIndex(a spec.Address) (int, bool) {
 	n, err := strconv.Atoi(strings.Trim(strings.TrimPrefix(string(a), string(a.Block())), "[]"))
 	return n, err == nil
 }
 
-// hostParkedAt is the address of a host whose own is another's now.
-func (st State) hostParkedAt(
+// parkingAddress returns a free address for a host whose own address goes to another machine.
+func (st State) parkingAddress(
 	h *spec.Host, at map[spec.Address]*spec.Host, names map[spec.Address]spec.Address,
 ) spec.Address {
 	a := h.Address.Block().Key(h.Name)
@@ -146,7 +143,7 @@ func (st State) hostParkedAt(
 	}
 }
 
-// withHostNames returns a spec with its hosts, and whatever names them, under other addresses.
+// withHostNames returns a copy of s in which hosts, and all references to them, are renamed.
 func withHostNames(s *spec.Spec, names map[spec.Address]spec.Address) *spec.Spec {
 	now := func(a spec.Address) spec.Address {
 		if to := names[a]; to != "" {
@@ -192,9 +189,9 @@ func (h *Host) Block() *spec.Host {
 	return &block
 }
 
-// rememberHosts keeps how to reach the hosts that leave a list: another one may get the address under which the
-// revisions have that.
-func (t *transition) rememberHosts() {
+// rememberDepartedHosts stores the block of each host that leaves a list, so that the host stays reachable. Old
+// revisions cannot serve for that, because another host may get the same address.
+func (t *transition) rememberDepartedHosts() {
 	if t.Level < LevelContent {
 		return
 	}
@@ -202,10 +199,10 @@ func (t *transition) rememberHosts() {
 		left := old.Left
 		if t.Desired.Index.Hosts[old.Address] != nil {
 			left = nil
-		} else if t.replaced != nil && old.Address.Block() != old.Address &&
-			t.replaced.Index.Hosts[old.Address] != nil {
-			block := *t.replaced.Index.Hosts[old.Address]
-			block.Fence = nil // it has secrets, and is of no use any more
+		} else if t.previousSpec != nil && old.Address.Block() != old.Address &&
+			t.previousSpec.Index.Hosts[old.Address] != nil {
+			block := *t.previousSpec.Index.Hosts[old.Address]
+			block.Fence = nil // the fence holds secrets and is no longer needed
 			left = &block
 		}
 		if left != old.Left {

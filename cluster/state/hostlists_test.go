@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// listed returns a list of hosts, each with a name and the machine that its URI leads to: "kvm1 a".
-func listed(hosts ...[2]string) *spec.Spec {
+// specWithHostList returns a list of hosts, each with a name and the machine that its URI leads to: "kvm1 a".
+func specWithHostList(hosts ...[2]string) *spec.Spec {
 	s := &spec.Spec{}
 	for i, h := range hosts {
 		s.Hosts = append(s.Hosts, spec.Host{
@@ -25,24 +25,25 @@ func TestHostNames(t *testing.T) {
 		was, is *spec.Spec
 		want    map[spec.Address]spec.Address
 	}{
-		"as it was":           {listed(a, b, c), listed(a, b, c), nil},
-		"the last one leaves": {listed(a, b, c), listed(a, b), nil},
-		"one leaves": {listed(a, b, c), listed(a, c),
+		"as it was":           {specWithHostList(a, b, c), specWithHostList(a, b, c), nil},
+		"the last one leaves": {specWithHostList(a, b, c), specWithHostList(a, b), nil},
+		"one leaves": {specWithHostList(a, b, c), specWithHostList(a, c),
 			map[spec.Address]spec.Address{"host.kvm[2]": "host.kvm[1]", "host.kvm[1]": `host.kvm["kvm2"]`}},
-		"the first one leaves": {listed(a, b), listed(b),
+		"the first one leaves": {specWithHostList(a, b), specWithHostList(b),
 			map[spec.Address]spec.Address{"host.kvm[1]": "host.kvm[0]", "host.kvm[0]": `host.kvm["kvm1"]`}},
-		"one more in front": {listed(a, b), listed(c, a, b),
+		"one more in front": {specWithHostList(a, b), specWithHostList(c, a, b),
 			map[spec.Address]spec.Address{"host.kvm[0]": "host.kvm[1]", "host.kvm[1]": "host.kvm[2]"}},
-		"sorted": {listed(b, a), listed(a, b),
+		"sorted": {specWithHostList(b, a), specWithHostList(a, b),
 			map[spec.Address]spec.Address{"host.kvm[0]": "host.kvm[1]", "host.kvm[1]": "host.kvm[0]"}},
-		"another in its place": {listed(a, b), listed(a, c),
+		"another in its place": {specWithHostList(a, b), specWithHostList(a, c),
 			map[spec.Address]spec.Address{"host.kvm[1]": `host.kvm["kvm2"]`}},
-		"renamed":           {listed(a, b), listed(a, [2]string{"node2", "b"}), nil},
-		"reached otherwise": {listed(a, b), listed(a, [2]string{"kvm2", "b.example.org"}), nil},
-		"addresses exchanged": {listed([2]string{"ann", "a"}, [2]string{"bob", "b"}),
-			listed([2]string{"ann", "b"}, [2]string{"bob", "a"}), nil},
-		"names only count": {listed([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "b"}, [2]string{"kvm-02", "c"}),
-			listed([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "c"}),
+		"renamed":           {specWithHostList(a, b), specWithHostList(a, [2]string{"node2", "b"}), nil},
+		"reached otherwise": {specWithHostList(a, b), specWithHostList(a, [2]string{"kvm2", "b.example.org"}), nil},
+		"addresses exchanged": {specWithHostList([2]string{"ann", "a"}, [2]string{"bob", "b"}),
+			specWithHostList([2]string{"ann", "b"}, [2]string{"bob", "a"}), nil},
+		"names only count": {specWithHostList([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "b"},
+			[2]string{"kvm-02", "c"}),
+			specWithHostList([2]string{"kvm-00", "a"}, [2]string{"kvm-01", "c"}),
 			map[spec.Address]spec.Address{"host.kvm[2]": "host.kvm[1]", "host.kvm[1]": `host.kvm["kvm-01"]`}},
 	} {
 		st := State{Level: LevelContent, Desired: NewDesired(test.was)}

@@ -13,16 +13,15 @@ import (
 // maxDomainSlug keeps domain names, and the file names that libvirt derives from them, short.
 const maxDomainSlug = 40
 
-// InstanceUUID is the UUID of one life of an instance: version 5 of "address#incarnation" in the
-// name space of the cluster, the same on every host. It panics when clusterID is no UUID, which
-// Bootstrap refuses.
+// InstanceUUID returns the UUID of one incarnation of an instance: version 5 of "address#incarnation" in the cluster's
+// namespace. It panics if clusterID is not a UUID, which Bootstrap rules out.
 func InstanceUUID(clusterID string, address spec.Address, incarnation uint32) string {
 	name := fmt.Sprintf("%s#%d", address, incarnation)
 	return uuid.NewSHA1(uuid.MustParse(clusterID), []byte(name)).String()
 }
 
-// DomainName is what libvirt calls the instance: np-<first 8 of the UUID>-<slug of the name>. People
-// read it; nothing parses it.
+// DomainName returns the name of an instance's domain: np-<first 8 of the UUID>-<slug of the name>. The name is for
+// people and is never parsed.
 func DomainName(instanceUUID, name string) string {
 	short := instanceUUID
 	if len(short) > 8 {
@@ -47,7 +46,7 @@ func MAC(clusterID string, address spec.Address, nic string) string {
 	return fmt.Sprintf("52:%02x:%02x:%02x:%02x:%02x", h[0], h[1], h[2], h[3], h[4])
 }
 
-// slugOf reduces a name to what is safe in a domain and file name.
+// slugOf reduces a name to characters that are safe in domain and file names.
 func slugOf(name string) string {
 	var b strings.Builder
 	dash := true // no leading dash

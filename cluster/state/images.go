@@ -8,32 +8,32 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// CachedImage is an image in a pool that disks of recorded instances were seen to stand on, or that was brought there
-// ahead of them: so it is ours, and may be deleted when nothing has stood on it for a while.
+// CachedImage is an image in a pool that was precached or observed backing the disk of a recorded instance. It
+// therefore belongs to this cluster and may be deleted after it has been unused for a while.
 type CachedImage struct {
 	Host   spec.Address `json:"host"` // where it is; any host for a shared pool
 	Pool   Pool         `json:"pool"`
-	Volume string       `json:"volume"`  // its name, never derived
-	UsedAt time.Time    `json:"used_at"` // when something was last seen to stand on it
+	Volume string       `json:"volume"`  // the volume's name, recorded rather than derived
+	UsedAt time.Time    `json:"used_at"` // when it was last observed backing a disk
 
-	// Of one that was brought there ahead: what it was in the spec then.
+	// The remaining fields describe a precached image as the spec had it at the time.
 	Image    spec.Address `json:"image,omitempty"`
 	Source   string       `json:"source,omitempty"`
 	Checksum string       `json:"checksum,omitempty"`
 	Digest   string       `json:"digest,omitempty"` // "sha256:..." of its content, from LevelContent on
 }
 
-// Key names the image in the record.
+// Key returns the image's key in State.Images.
 func (c *CachedImage) Key() string { return PoolKey(c.Host, c.Pool) + keySep + c.Volume }
 
-// NoteImages records what a look at the pools has found.
+// NoteImages records the result of observing the image caches.
 type NoteImages struct {
-	Used []CachedImage `json:"used,omitempty"` // something stands on them now
+	Used []CachedImage `json:"used,omitempty"` // images that currently back a disk
 	Gone []string      `json:"gone,omitempty"` // keys of those that were deleted
 }
 
 func (t *transition) noteImages(c *NoteImages) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	for i := range c.Used {
@@ -51,51 +51,51 @@ func (t *transition) noteImages(c *NoteImages) *Refusal {
 	for _, key := range c.Gone {
 		if image, ok := t.Images.Get(key); ok {
 			t.Images = t.Images.Without(key)
-			what := "deleted, unused since " + image.UsedAt.Format("2006-01-02 15:04:05")
+			detail := "deleted, unused since " + image.UsedAt.Format("2006-01-02 15:04:05")
 			if t.Precached(image) {
-				what = "is gone, though it is to be kept ready"
+				detail = "is gone, though it is to be kept ready"
 			}
-			t.event(Event{
+			t.addEvent(Event{
 				Kind: "image", Address: image.Host,
-				Message: fmt.Sprintf("cached image %s/%s %s", image.Pool.Dir(), image.Volume, what),
+				Message: fmt.Sprintf("cached image %s/%s %s", image.Pool.Dir(), image.Volume, detail),
 			})
 		}
 	}
 	return nil
 }
 
-// IdleImages returns the cached images on which nothing has stood for as long as their pool keeps them, by replicated
-// time, in order of key. What is kept ready is never idle. There are none while an operation isn't finished, which may
-// be about to use one, or a clock jump holds deletions back.
+// IdleImages returns, in key order, the cached images that have been unused for their pool's image retention, by
+// replicated time. Precached images are never idle. The result is empty while a clock jump suspends deletions, or while
+// an operation is open, since it may be about to use an image.
 func (st State) IdleImages() []*CachedImage {
-	if !st.evicts() {
+	if !st.mayEvict() {
 		return nil
 	}
 	var idle []*CachedImage
 	for _, image := range st.Images.All() {
-		if !st.Time.Before(image.UsedAt.Add(st.keepsImages(image.Pool))) && !st.Precached(image) {
+		if !st.Time.Before(image.UsedAt.Add(st.imageRetention(image.Pool))) && !st.Precached(image) {
 			idle = append(idle, image)
 		}
 	}
 	return idle
 }
 
-// Evictable reports whether a cached image may be deleted now, should nothing stand on it.
-func (st State) Evictable(image *CachedImage) bool { return st.evicts() && !st.Precached(image) }
+// Evictable reports whether a cached image may be deleted now, provided that it backs no disk.
+func (st State) Evictable(image *CachedImage) bool { return st.mayEvict() && !st.Precached(image) }
 
-// evicts reports whether images may be deleted now.
-func (st State) evicts() bool { return !st.purgesWait() && st.OpenOperations() == 0 }
+// mayEvict reports whether cached images may be deleted now.
+func (st State) mayEvict() bool { return !st.purgesSuspended() && st.OpenOperations() == 0 }
 
-// keepsImages is how long a pool keeps an image on which nothing stands.
-func (st State) keepsImages(pool Pool) time.Duration {
-	if p := st.poolOf(pool); p != nil && p.ImageRetention > 0 {
+// imageRetention returns how long a pool keeps an unused image.
+func (st State) imageRetention(pool Pool) time.Duration {
+	if p := st.findPool(pool); p != nil && p.ImageRetention > 0 {
 		return p.ImageRetention
 	}
 	return spec.DefaultImageRetention
 }
 
-// keepProperties notes what the images that next doesn't have any more said of the machines of their instances.
-func (t *transition) keepProperties(next *spec.Spec) {
+// preserveRemovedImages saves the properties of the images that next removes in the instances built from them.
+func (t *transition) preserveRemovedImages(next *spec.Spec) {
 	if t.Desired == nil || t.Level < LevelLifecycle {
 		return
 	}
@@ -103,14 +103,15 @@ func (t *transition) keepProperties(next *spec.Spec) {
 	for i := range next.Images {
 		delete(left, next.Images[i].Address)
 	}
-	for _, m := range next.Moved { // they go on under another name
+	for _, m := range next.Moved { // renamed, not removed
 		delete(left, m.From)
 	}
-	t.outlive(left)
+	t.copyImageProperties(left)
 }
 
-// outlive gives instances the properties of their images, which are about to go.
-func (t *transition) outlive(images map[spec.Address]*spec.Image) {
+// copyImageProperties copies the properties of images that are about to be removed to the instances built from them,
+// including shelved and trashed ones.
+func (t *transition) copyImageProperties(images map[spec.Address]*spec.Image) {
 	if len(images) == 0 {
 		return
 	}

@@ -10,11 +10,11 @@ import (
 // TestIdleImages: an image is idle when it was last seen in use so long ago as its pool says, and never while something
 // is under way or a clock jump holds deletions back.
 func TestIdleImages(t *testing.T) {
-	m := served(t, 1, 0)
+	m := machineAtLevelServed(t, 1, 0)
 	image := CachedImage{
 		Host: h0, Pool: Pool{Path: "/p"}, Volume: "np-image-1.qcow2", UsedAt: m.st.Time.Add(-time.Hour),
 	}
-	m.refused(Invalid, Command{NoteImages: &NoteImages{Used: []CachedImage{{Volume: "v"}}}})
+	m.mustRefuse(Invalid, Command{NoteImages: &NoteImages{Used: []CachedImage{{Volume: "v"}}}})
 	m.must(Command{NoteImages: &NoteImages{Used: []CachedImage{image}}})
 	if n := len(m.st.IdleImages()); n != 0 {
 		t.Errorf("%d idle, used just now", n)

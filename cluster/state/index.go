@@ -6,28 +6,28 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// derived is what Apply looks up and could compute from the rest of the State at any time. Keys are
-// joined by a zero byte, which no address holds.
-type derived struct {
-	residents Map[struct{}] // host, instance: it is there, or a migration brings it
-	busy      Map[string]   // instance or host of a running or revoking operation: its id
-	waiting   Map[struct{}] // what it comes after, pending operation
-	addresses Map[int]      // network, ip, instance: held so many times (record, pending create)
-	space     Map[int64]    // pool: MiB taken, see PoolKey
-	requests  Map[string]   // id of a request: its key in Requests
-	attached  Map[struct{}] // instance, volume that it has
-	migrated  Map[struct{}] // instance, id of a migration of it that has ended
-	fetched   Map[string]   // URL without a checksum, instance that was built from it: the digest
-	open      int           // operations that have not ended
+// lookupTables are indexes that can be recomputed from the rest of the State. The comments below give each as "key:
+// value". The parts of a key are joined by keySep, which no address contains.
+type lookupTables struct {
+	residents  Map[struct{}] // (host, instance on it or migrating to it)
+	busy       Map[string]   // subject: id of its running or revoking operation
+	dependents Map[struct{}] // (dependency, pending operation)
+	addresses  Map[int]      // (network, ip, instance): reference count, including pending creates
+	poolUsage  Map[int64]    // PoolKey: MiB allocated
+	requests   Map[string]   // id of a request: its key in Requests
+	attached   Map[struct{}] // (instance, attached volume)
+	migrated   Map[struct{}] // (instance, id of a finished migration)
+	fetched    Map[string]   // (URL without a checksum, instance built from it): image digest
+	open       int           // operations that have not ended
 }
 
 const keySep = "\x00"
 
-// Reindex returns st with everything derived from the rest computed afresh: the lookup tables of
-// Apply and Host.Used. States that were not made by Apply or Restored need it before Apply.
+// Reindex returns st with the lookup tables and Host.Used recomputed. A State that did not come from Apply or Restored
+// must be reindexed before Apply.
 func (st State) Reindex() State {
-	t := transition{State: st, bulk: &bulk{used: UsageOf(st), addresses: map[string]int{}}}
-	t.index = derived{}
+	t := transition{State: st, batch: &indexBatch{used: UsageOf(st), addresses: map[string]int{}}}
+	t.index = lookupTables{}
 	for _, in := range st.Instances.All() {
 		t.indexInstance(in, 1)
 	}
@@ -35,7 +35,7 @@ func (st State) Reindex() State {
 		t.indexOperation(op, 1)
 	}
 	for _, s := range st.Shelved.All() {
-		t.holdAddresses(s.Instance.Address, s.Instance.NICs, 1)
+		t.indexAddresses(s.Instance.Address, s.Instance.NICs, 1)
 	}
 	for _, v := range st.Volumes.All() {
 		t.indexVolume(v, 1)
@@ -43,25 +43,25 @@ func (st State) Reindex() State {
 	for key, r := range st.Requests.All() {
 		t.index.requests = t.index.requests.With(r.ID, key)
 	}
-	t.bulk.settle(&t)
+	t.batch.flush(&t)
 	return t.State
 }
 
-// PoolUsed returns how many MiB of a host's pool, or of a shared pool by whatever host, are taken by our
-// instances and by migrations on their way.
+// PoolUsed returns how many MiB of a pool are allocated to instances, volumes and running operations. The host is
+// ignored for a shared pool.
 func (st State) PoolUsed(host spec.Address, pool Pool) int64 {
-	used, _ := st.index.space.Get(PoolKey(host, pool))
+	used, _ := st.index.poolUsage.Get(PoolKey(host, pool))
 	return used
 }
 
-// bulk gathers what indexing everything would otherwise put in one by one.
-type bulk struct {
+// indexBatch collects index entries during Reindex, so that each table is built in one pass.
+type indexBatch struct {
 	used      map[spec.Address]Usage
 	residents []string
 	addresses map[string]int
 }
 
-func (b *bulk) settle(t *transition) {
+func (b *indexBatch) flush(t *transition) {
 	t.index.residents = t.index.residents.Edit(func(put func(string, struct{}), _ func(string)) {
 		for _, key := range b.residents {
 			put(key, struct{}{})
@@ -72,7 +72,7 @@ func (b *bulk) settle(t *transition) {
 			put(key, n)
 		}
 	})
-	t.index.space = t.index.space.Edit(func(put func(string, int64), _ func(string)) {
+	t.index.poolUsage = t.index.poolUsage.Edit(func(put func(string, int64), _ func(string)) {
 		for key, n := range PoolUsageOf(t.State) {
 			put(key, n)
 		}
@@ -113,7 +113,7 @@ func (st State) Busy(subject spec.Address) *Operation {
 	return op
 }
 
-// Running returns the running and revoking operations, in the order of what they work on.
+// Running returns the running and revoking operations, ordered by subject.
 func (st State) Running() []*Operation {
 	ops := make([]*Operation, 0, st.index.busy.Len())
 	for _, id := range st.index.busy.All() {
@@ -124,7 +124,7 @@ func (st State) Running() []*Operation {
 	return ops
 }
 
-// EndedMigrations returns the migrations of an instance that have ended, well or not, in the order of their keys.
+// EndedMigrations returns an instance's finished migrations, successful or not, in key order.
 func (st State) EndedMigrations(instance spec.Address) []*Operation {
 	prefix := string(instance) + keySep
 	var ops []*Operation
@@ -140,11 +140,11 @@ func (st State) EndedMigrations(instance spec.Address) []*Operation {
 func (st State) OpenOperations() int { return st.index.open }
 
 func (t *transition) indexInstance(in *Instance, sign int) {
-	t.use(in.Host, in.Size.Usage(), sign)
-	t.take(in.Host, in.Pool, in.Size, sign)
-	t.mark(in.Host, in.Address, sign)
-	t.holdAddresses(in.Address, in.NICs, sign)
-	if url, digest := in.fetched(); url != "" {
+	t.addHostUsage(in.Host, in.Size.Usage(), sign)
+	t.addPoolUsage(in.Host, in.Pool, in.Size, sign)
+	t.indexResident(in.Host, in.Address, sign)
+	t.indexAddresses(in.Address, in.NICs, sign)
+	if url, digest := in.fetchedImage(); url != "" {
 		t.index.fetched = t.index.fetched.put(url+keySep+string(in.Address), digest, sign > 0)
 	}
 }
@@ -157,31 +157,31 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 		return
 	}
 	t.index.open += sign
-	for _, u := range inFlight(op) {
-		t.use(u.host, u.Usage, sign)
+	for _, u := range inFlightUsage(op) {
+		t.addHostUsage(u.host, u.Usage, sign)
 	}
 	switch op.Phase {
 	case Pending:
 		for _, after := range op.After {
-			t.index.waiting = t.index.waiting.put(after+keySep+op.ID, struct{}{}, sign > 0)
+			t.index.dependents = t.index.dependents.put(after+keySep+op.ID, struct{}{}, sign > 0)
 		}
 		if op.Action == Create && op.Build != nil {
-			t.holdAddresses(op.Instance, op.Build.NICs, sign)
+			t.indexAddresses(op.Instance, op.Build.NICs, sign)
 		}
 	case Running, Revoking:
 		t.index.busy = t.index.busy.put(string(op.Subject()), op.ID, sign > 0)
 		if op.Action == Migrate {
-			t.mark(op.To, op.Instance, sign)
+			t.indexResident(op.To, op.Instance, sign)
 			if !op.Pool.Shared {
-				t.take(op.To, op.Pool, op.Size, sign)
+				t.addPoolUsage(op.To, op.Pool, op.Size, sign)
 			}
 		}
-		t.take(op.From, op.Pool, op.growth(), sign)
+		t.addPoolUsage(op.From, op.Pool, op.growth(), sign)
 	}
 }
 
 func (t *transition) indexVolume(v *Volume, sign int) {
-	t.takeMiB(v.Host, v.Pool, int64(sign)*v.MiB())
+	t.addPoolMiB(v.Host, v.Pool, int64(sign)*v.MiB())
 	if v.Instance != "" {
 		t.index.attached = t.index.attached.put(string(v.Instance)+keySep+string(v.Address), struct{}{}, sign > 0)
 	}
@@ -189,29 +189,29 @@ func (t *transition) indexVolume(v *Volume, sign int) {
 
 // indexedAlike reports whether indexInstance does the same for two versions of an instance.
 func indexedAlike(a, b *Instance) bool {
-	aURL, aDigest := a.fetched()
-	bURL, bDigest := b.fetched()
+	aURL, aDigest := a.fetchedImage()
+	bURL, bDigest := b.fetchedImage()
 	return aURL == bURL && aDigest == bDigest &&
 		a.Host == b.Host && a.Pool == b.Pool && a.Size == b.Size && slices.Equal(a.NICs, b.NICs)
 }
 
-func (t *transition) mark(host, instance spec.Address, sign int) {
+func (t *transition) indexResident(host, instance spec.Address, sign int) {
 	key := string(host) + keySep + string(instance)
-	if t.bulk != nil {
-		t.bulk.residents = append(t.bulk.residents, key)
+	if t.batch != nil {
+		t.batch.residents = append(t.batch.residents, key)
 		return
 	}
 	t.index.residents = t.index.residents.put(key, struct{}{}, sign > 0)
 }
 
-func (t *transition) holdAddresses(owner spec.Address, nics []NIC, sign int) {
+func (t *transition) indexAddresses(owner spec.Address, nics []NIC, sign int) {
 	for _, nic := range nics {
 		if nic.IP == "" {
 			continue
 		}
 		key := addressKey(nic) + string(owner)
-		if t.bulk != nil {
-			t.bulk.addresses[key]++
+		if t.batch != nil {
+			t.batch.addresses[key]++
 			continue
 		}
 		n, _ := t.index.addresses.Get(key)
@@ -222,7 +222,7 @@ func (t *transition) holdAddresses(owner spec.Address, nics []NIC, sign int) {
 
 func addressKey(nic NIC) string { return string(nic.Network) + keySep + nic.IP + keySep }
 
-// addressOwner returns who else holds an address, leaving out those that skip names.
+// addressOwner returns an instance other than owner that holds the NIC's IP address, ignoring those that skip selects.
 func (t *transition) addressOwner(nic NIC, owner spec.Address, skip func(spec.Address) bool) spec.Address {
 	prefix := addressKey(nic)
 	for key := range t.index.addresses.Prefix(prefix) {
@@ -233,9 +233,9 @@ func (t *transition) addressOwner(nic NIC, owner spec.Address, skip func(spec.Ad
 	return ""
 }
 
-// use adds u to what is used of a host, or takes it away.
-func (t *transition) use(host spec.Address, u Usage, sign int) {
-	if host == "" || u == (Usage{}) || t.bulk != nil {
+// addHostUsage adds u to a host's usage, or subtracts it if sign is negative.
+func (t *transition) addHostUsage(host spec.Address, u Usage, sign int) {
+	if host == "" || u == (Usage{}) || t.batch != nil {
 		return
 	}
 	h := t.hostCopy(host)
@@ -247,22 +247,22 @@ func (t *transition) use(host spec.Address, u Usage, sign int) {
 	t.Hosts = t.Hosts.With(string(host), h)
 }
 
-// take adds a size to what is used of a pool, or takes it away.
-func (t *transition) take(host spec.Address, pool Pool, s Size, sign int) {
-	t.takeMiB(host, pool, int64(sign)*s.TotalDiskMiB())
+// addPoolUsage adds the disks of s to a pool's usage, or subtracts them if sign is negative.
+func (t *transition) addPoolUsage(host spec.Address, pool Pool, s Size, sign int) {
+	t.addPoolMiB(host, pool, int64(sign)*s.TotalDiskMiB())
 }
 
-func (t *transition) takeMiB(host spec.Address, pool Pool, n int64) {
-	if n == 0 || t.bulk != nil {
+func (t *transition) addPoolMiB(host spec.Address, pool Pool, n int64) {
+	if n == 0 || t.batch != nil {
 		return
 	}
 	key := PoolKey(host, pool)
-	was, _ := t.index.space.Get(key)
+	was, _ := t.index.poolUsage.Get(key)
 	was += n
-	t.index.space = t.index.space.put(key, was, was != 0)
+	t.index.poolUsage = t.index.poolUsage.put(key, was, was != 0)
 }
 
-// hostCopy returns the record of a host to change and put back, a new one when there is none.
+// hostCopy returns a copy of a recorded host for the caller to modify and store, or a new Host if there is none.
 func (t *transition) hostCopy(address spec.Address) *Host {
 	if h, ok := t.Hosts.Get(string(address)); ok {
 		fresh := *h

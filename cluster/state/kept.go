@@ -6,9 +6,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Kept is what there is of an instance from before a resize that nobody has confirmed yet: copies of its disks, as they
-// were when its guest had been shut down for it. The instance's size counts them, and of memory and vCPUs the larger of
-// both sizes, so that there is always a way back.
+// Kept is the state of an instance before an unconfirmed resize, with copies of its disks taken after the guest was
+// shut down. The instance's Size includes the copies and the larger of the old and new memory and vCPUs, so a revert
+// always fits.
 type Kept struct {
 	Flavor spec.Address `json:"flavor"`
 	Size   Size         `json:"size"`
@@ -17,7 +17,7 @@ type Kept struct {
 	At     time.Time    `json:"at"` // when the resize was done
 }
 
-// Confirmed returns the record of an instance as it is without what was kept from before its last resize.
+// Confirmed returns the instance as it is after its last resize is confirmed.
 func (in *Instance) Confirmed() *Instance {
 	if in.Kept == nil {
 		return in
@@ -29,10 +29,10 @@ func (in *Instance) Confirmed() *Instance {
 	return &c
 }
 
-// BeforeResize returns the record of an instance as it was before its last resize, on the copies that were kept.
+// BeforeResize returns the instance as it was before its last resize, using the kept disks.
 func (in *Instance) BeforeResize() *Instance {
 	b, was := *in, in.Nominal()
-	b.Kept, b.Disks, b.Reverted = nil, nil, &was // the domain's stamp has it too, for who loses the record
+	b.Kept, b.Disks, b.Reverted = nil, nil, &was // also in the domain's stamp, in case the record is lost
 	b.Flavor, b.Size, b.Spare = in.Kept.Flavor, in.Kept.Size, in.Kept.Spare
 	b.Disks = append(b.Disks, in.Kept.Disks...)
 	for _, d := range in.Disks {
@@ -43,8 +43,8 @@ func (in *Instance) BeforeResize() *Instance {
 	return &b
 }
 
-// KeptAllows reports whether an operation may be done to an instance of which something is kept. What moves or
-// exchanges its disks would leave the copies behind.
+// KeptAllows reports whether op is compatible with the instance's resize state. An unconfirmed resize rules out
+// operations that move or exchange disks, which would leave the copies behind.
 func (in *Instance) KeptAllows(op *Operation) bool {
 	if in.Kept == nil {
 		return op.Action != Confirm && (op.Action != Revert || op.Kind == Rebuilt)
@@ -60,7 +60,7 @@ func (in *Instance) KeptAllows(op *Operation) bool {
 	return true
 }
 
-func (t *transition) keptAllows(op *Operation) *Refusal {
+func (t *transition) checkResizeState(op *Operation) *Refusal {
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && !in.KeptAllows(op) {
 		if in.Kept == nil {
 			return refuse(WrongPhase, "%s has no resize to %s", op.Instance, op.Action)
@@ -71,20 +71,21 @@ func (t *transition) keptAllows(op *Operation) *Refusal {
 	return nil
 }
 
-// beginRevert notes what the instance will be: it may have been moved, or got a volume, since that was planned.
+// beginRevert computes the reverted instance at start time, because the instance may have migrated or gained a volume
+// since planning.
 func (t *transition) beginRevert(op *Operation) {
 	if op.Kind == Rebuilt {
-		t.beginTakeBack(op)
+		t.beginRebuildRevert(op)
 		return
 	}
 	in, _ := t.Instances.Get(string(op.Instance))
 	op.From, op.Pool, op.Build = in.Host, in.Pool, in.BeforeResize()
 }
 
-// dropKept puts what was kept from before a resize into the trash.
-func (t *transition) dropKept(op *Operation, in *Instance) *Instance {
+// trashKeptDisks moves the disks kept by a resize to the trash and returns the instance without them.
+func (t *transition) trashKeptDisks(op *Operation, in *Instance) *Instance {
 	if in.Kept != nil {
-		t.throwAway(op, in, in.Kept.Disks)
+		t.trashDisks(op, in, in.Kept.Disks)
 	}
 	return in.Confirmed()
 }

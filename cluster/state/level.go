@@ -6,44 +6,40 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Level is the highest behaviour of Apply that this binary knows. Every change of what Apply does is
-// gated by State.Level, which a command raises once all members support it. A proposer must not propose
-// what the level in force doesn't have: a member of an older version would halt.
+// Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
+// State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
+// force, because older members would halt.
 const Level uint32 = 5
 
 // The levels.
 const (
 	// LevelMain is the main job: revisions, operations, instances.
 	LevelMain uint32 = 1
-	// LevelServed adds what a server needs: tokens, plans that wait for approval, settings, requests that
-	// are answered again, revoked certificates, and who did what from where in the history. And Operation.Unit:
-	// affinity groups that move as a whole; what nobody has read since a takeover or a restore; and which cached images
-	// are ours.
+	// LevelServed adds server features: tokens, pending plans, settings, idempotent requests, revoked certificates, and
+	// the author and origin of events. It also adds Operation.Unit, Host.Unread and the table of cached images.
 	LevelServed uint32 = 2
-	// LevelEpochs adds which epochs took up work; see TakeUp. And hosts that are said to be gone are remembered as
-	// such.
+	// LevelEpochs adds State.Epoch (see TakeUp) and Host.Gone.
 	LevelEpochs uint32 = 3
-	// LevelLifecycle adds what is done to an instance after it was created, beyond its power and its host: reboots and
-	// what else Nova has a word for. LevelOf says of a spec and of operations whether they need it.
+	// LevelLifecycle adds Nova's instance actions beyond power and migration, such as reboot, resize and shelve.
+	// LevelOf determines whether a spec or operations need it.
 	LevelLifecycle uint32 = 4
-	// LevelContent adds what keeps disks through ordinary edits: images known by their content, disks that come back
-	// from the trash, and purges that somebody asked for. It also records when tokens are used, and how long new ones
-	// last.
+	// LevelContent adds features that preserve disks through ordinary edits: images identified by content, disks
+	// restored from the trash, and EmptyTrash. It also adds token use and the lifetime of new tokens.
 	LevelContent uint32 = 5
 )
 
-// LevelOf is the level that a record must have to take these in. A member of an older version would halt, or take
-// them for something else, so whoever proposes them asks first.
+// LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
+// an older member would halt or misinterpret them.
 func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 	for i := range ops {
 		if ops[i].Kind == Rebuilt {
 			return LevelContent
 		}
 	}
-	if shifts(s) || s.HasLogins() {
+	if hasShifts(s) || s.HasLogins() {
 		return LevelContent
 	}
-	// without them nothing can be attached
+	// Attachments need no check of their own, because they require volumes.
 	if len(s.Snapshots) > 0 || len(s.Volumes) > 0 || len(s.SecurityGroups) > 0 || s.Migration.Hard() {
 		return LevelLifecycle
 	}
@@ -67,25 +63,25 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 		}
 	}
 	for i := range ops {
-		if lifecycle[ops[i].Action] || ops[i].Kind.FromDead() || ops[i].Kind.Returns() {
+		if lifecycleActions[ops[i].Action] || ops[i].Kind.FromDead() || ops[i].Kind.Returns() {
 			return LevelLifecycle
 		}
 	}
 	return LevelMain
 }
 
-// lifecycle are the actions of LevelLifecycle.
-var lifecycle = map[Action]bool{
+// lifecycleActions are the actions that need LevelLifecycle.
+var lifecycleActions = map[Action]bool{
 	Reboot: true, Resize: true, Rebuild: true, Rescue: true, Unrescue: true, TakeSnapshot: true, CreateVolume: true,
 	DeleteVolume: true, GrowVolume: true, Attach: true, Detach: true,
 	Shelve: true, Confirm: true, Revert: true, CacheImage: true,
 }
 
-// served refuses what only LevelServed has.
-func (t *transition) served() *Refusal { return t.needs(LevelServed) }
+// requireServed refuses a command if the record is below LevelServed.
+func (t *transition) requireServed() *Refusal { return t.requireLevel(LevelServed) }
 
-// needs refuses what a record has from a level on.
-func (t *transition) needs(level uint32) *Refusal {
+// requireLevel refuses a command if the record is below level.
+func (t *transition) requireLevel(level uint32) *Refusal {
 	if t.Level < level {
 		return refuse(NotReady,
 			"the record is at level %d: every member must be of a version that knows level %d first", t.Level, level)

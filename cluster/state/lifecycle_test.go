@@ -8,10 +8,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// liveLifecycle begins at LevelMain, as a record from before does, and lives through what LevelLifecycle adds: what is
-// done to instances, volumes and images after they were made, going well and going wrong, and everything renamed
+// exerciseLifecycle begins at LevelMain, as a record from before does, and lives through what LevelLifecycle adds: what
+// is done to instances, volumes and images after they were made, going well and going wrong, and everything renamed
 // meanwhile.
-func liveLifecycle(t *testing.T) *machine {
+func exerciseLifecycle(t *testing.T) *machine {
 	s := fleet(3, 5)
 	s.Images = []spec.Image{
 		{Address: "image.os", Name: "os", Location: "/os.qcow2", Format: "qcow2",
@@ -27,21 +27,21 @@ func liveLifecycle(t *testing.T) *machine {
 		s.Instances[i].Backup = &spec.Backup{Interval: 24 * time.Hour, Keep: 1}
 	}
 	old := fleet(3, 5)
-	m := ready(t, old)
+	m := machineWithSpec(t, old)
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	m.take(s)
 	for i, host := range []spec.Address{h0, h0, h1, h2, h2} {
-		op := creates("c"+string(rune('0'+i)), s.Instances[i].Address, host)
+		op := createOp("c"+string(rune('0'+i)), s.Instances[i].Address, host)
 		op.Build.Image, op.Build.Flavor = "image.os", "flavor.small"
 		m.take(nil, op)
 		m.run(op.ID)
 	}
-	m.liveVolumes()
-	m.liveImages(s)
-	m.liveMachines()
-	m.liveShelving()
-	m.liveLoss(s)
-	m.liveRenames(s)
+	m.exerciseVolumes()
+	m.exerciseImages(s)
+	m.exerciseInstances()
+	m.exerciseShelving()
+	m.exerciseHostLoss(s)
+	m.exerciseRenames(s)
 	return m
 }
 
@@ -52,7 +52,7 @@ func (m *machine) do(op Operation) {
 	m.run(op.ID)
 }
 
-func (m *machine) liveVolumes() {
+func (m *machine) exerciseVolumes() {
 	data := &Volume{
 		Address: "volume.data", UUID: "11111111-1111-4111-8111-111111111111", Incarnation: 1, Serial: "data",
 		Path: "/p/data", Format: "qcow2", Bytes: 1 << 30, TrashRetention: time.Hour,
@@ -74,11 +74,11 @@ func (m *machine) liveVolumes() {
 	m.do(made)
 	m.do(about("v2", Attach, web0))
 	m.take(nil, about("v3", Attach, web1))
-	m.refused(NotReady, start("v3"))
+	m.mustRefuse(NotReady, start("v3"))
 	data.Bytes = 2 << 30
 	m.do(about("v4", GrowVolume, web0))
 	m.take(nil, about("v5", DeleteVolume, ""))
-	m.refused(NotReady, start("v5"))
+	m.mustRefuse(NotReady, start("v5"))
 	m.do(about("v6", Detach, web0))
 	m.run("v5")
 	back := about("v7", CreateVolume, "")
@@ -88,16 +88,16 @@ func (m *machine) liveVolumes() {
 	m.do(about("v8", Attach, web1))
 }
 
-func (m *machine) liveImages(s *spec.Spec) {
+func (m *machine) exerciseImages(s *spec.Spec) {
 	for _, name := range []string{"monday", "tuesday"} {
-		m.day(name, web0)
+		m.runDailyBackup(name, web0)
 	}
 	m.take(nil, m.backUp("wednesday", web0))
 	m.must(start("wednesday"))
 	m.must(finish("wednesday", "no space left"))
 	s.Snapshots = []spec.Snapshot{{Address: "snapshot.golden", Name: "golden", Instance: web2}}
 	m.take(s)
-	taken := acts("golden", TakeSnapshot, web2)
+	taken := actionOp("golden", TakeSnapshot, web2)
 	taken.Snapshot = &DiskSnapshot{Address: "snapshot.golden"}
 	m.take(nil, taken)
 	m.must(start("golden"))
@@ -123,7 +123,7 @@ func (m *machine) liveImages(s *spec.Spec) {
 	m.must(gone)
 }
 
-func (m *machine) liveMachines() {
+func (m *machine) exerciseInstances() {
 	t := m.t
 	t.Helper()
 	record := func(a spec.Address) *Instance {
@@ -135,7 +135,7 @@ func (m *machine) liveMachines() {
 		fresh.Disks = slices.Clone(in.Disks)
 		return &fresh
 	}
-	reboot := acts("reboot", Reboot, web0)
+	reboot := actionOp("reboot", Reboot, web0)
 	reboot.Kind, reboot.Reason = Soft, Reason{Code: "asked", Message: "someone asked for it"}
 	m.take(nil, reboot)
 	m.must(start("reboot"))
@@ -143,7 +143,7 @@ func (m *machine) liveMachines() {
 	m.must(finish("reboot", ""))
 
 	resize := func(id string, kind Kind) Operation {
-		op := acts(id, Resize, web0)
+		op := actionOp(id, Resize, web0)
 		op.Kind, op.Flavor, op.Size, op.Block = kind, "flavor.large", Size{VCPUs: 2, MemoryMiB: 2048, DiskMiB: 2048},
 			"instance.web"
 		return op
@@ -153,11 +153,11 @@ func (m *machine) liveMachines() {
 	m.must(Command{Step: &Step{Operation: "hot", Epoch: 1, Step: StepPlug}})
 	m.must(Command{Step: &Step{Operation: "hot", Epoch: 1, Step: StepPlugRefused}})
 	m.must(Command{Step: &Step{Operation: "hot", Epoch: 1, Step: StepGrow}})
-	later := acts("later", Reboot, web1)
+	later := actionOp("later", Reboot, web1)
 	later.Kind, later.Block = Hard, "instance.web"
 	m.take(nil, later)
 	m.must(finish("hot", "the host refused"))
-	m.phase("later", Cancelled)
+	m.wantPhase("later", Cancelled)
 	for _, end := range []Action{Revert, Confirm} {
 		id := string(end)
 		m.take(nil, resize("resize-"+id, Keeping))
@@ -167,10 +167,10 @@ func (m *machine) liveMachines() {
 			Flavor: "flavor.small", Size: small, Disks: []Disk{{Role: "root", Path: "/p/kept-" + id, Bytes: 1 << 30}},
 		}
 		m.must(Command{Finish: &Finish{Operation: "resize-" + id, Epoch: 1, Build: kept}})
-		m.do(acts(id, end, web0))
+		m.do(actionOp(id, end, web0))
 	}
 
-	rebuild := acts("rebuild", Rebuild, web0)
+	rebuild := actionOp("rebuild", Rebuild, web0)
 	rebuild.Build = record(web0)
 	m.take(nil, rebuild)
 	m.must(start("rebuild"))
@@ -179,7 +179,7 @@ func (m *machine) liveMachines() {
 	m.must(Command{Step: &Step{Operation: "rebuild", Epoch: 1, Step: "disks", Build: anew}})
 	m.must(Command{Finish: &Finish{Operation: "rebuild", Epoch: 1, Build: anew}})
 
-	rescue := acts("rescue", Rescue, web0)
+	rescue := actionOp("rescue", Rescue, web0)
 	rescue.Build = record(web0)
 	rescue.Build.Rescue = "image.os"
 	m.take(nil, rescue)
@@ -188,18 +188,18 @@ func (m *machine) liveMachines() {
 	rescued.Rescue, rescued.Size.RescueMiB = "image.os", 300
 	rescued.Disks = append([]Disk{{Role: DiskRescue, Path: "/p/rescue", Bytes: 300 << 20}}, rescued.Disks...)
 	m.must(Command{Finish: &Finish{Operation: "rescue", Epoch: 1, Build: rescued}})
-	unrescue := acts("unrescue", Unrescue, web0)
+	unrescue := actionOp("unrescue", Unrescue, web0)
 	unrescue.Build = record(web0).OnItsOwn()
 	m.do(unrescue)
 }
 
-func (m *machine) liveShelving() {
+func (m *machine) exerciseShelving() {
 	image := DiskImage{
 		Disk: Disk{Role: "root", Path: "/p/image", Format: "qcow2", Bytes: 1 << 30}, Digest: "sha256:cc", FileBytes: 7,
 	}
-	m.take(nil, acts("shelve", Shelve, web2))
+	m.take(nil, actionOp("shelve", Shelve, web2))
 	m.must(start("shelve"))
-	m.refused(Invalid, finish("shelve", ""))
+	m.mustRefuse(Invalid, finish("shelve", ""))
 	m.must(Command{Finish: &Finish{Operation: "shelve", Epoch: 1, Images: []DiskImage{image}}})
 	shelved, _ := m.st.Shelved.Get(string(web2))
 	had := *shelved
@@ -212,23 +212,23 @@ func (m *machine) liveShelving() {
 	back.ID = "unshelve-2"
 	m.do(back)
 
-	m.do(acts("terminate", Terminate, web2))
+	m.do(actionOp("terminate", Terminate, web2))
 	in, _ := m.st.Trash.Get(had.Instance.UUID)
 	again := Operation{ID: "undelete", Action: Create, Kind: Undelete, Instance: web2, To: h0, Build: in.Was}
 	m.do(again)
 }
 
-func (m *machine) liveLoss(s *spec.Spec) {
-	keep := migrates("cold", web2, h0, h1)
+func (m *machine) exerciseHostLoss(s *spec.Spec) {
+	keep := migrateOp("cold", web2, h0, h1)
 	keep.Kind, keep.Keep = Cold, time.Hour
 	m.do(keep)
-	halfway := migrates("halfway", web2, h1, h0)
+	halfway := migrateOp("halfway", web2, h1, h0)
 	halfway.Kind = Cold
 	m.take(nil, halfway)
 	m.must(start("halfway"))
 	m.must(Command{Step: &Step{Operation: "halfway", Epoch: 1, Step: StepMoved}})
 	m.must(finish("halfway", "the guest doesn't start"))
-	late := migrates("late", web2, h0, h1)
+	late := migrateOp("late", web2, h0, h1)
 	late.Keep = time.Hour
 	m.take(nil, late)
 	m.must(start("late"))
@@ -240,14 +240,14 @@ func (m *machine) liveLoss(s *spec.Spec) {
 	})
 
 	web3, web4 := spec.Address("instance.web[3]"), spec.Address("instance.web[4]")
-	dead := migrates("evacuate-early", web3, h2, h1)
+	dead := migrateOp("evacuate-early", web3, h2, h1)
 	dead.Kind = Evacuate
 	m.take(nil, dead)
-	m.refused(WrongPhase, start(dead.ID))
+	m.mustRefuse(WrongPhase, start(dead.ID))
 	s.Hosts[2].Mode = spec.ModeFenced
 	m.take(s)
 	m.run(dead.ID)
-	anew := migrates("anew", web4, h2, h1)
+	anew := migrateOp("anew", web4, h2, h1)
 	anew.Kind = RebuildElsewhere
 	m.take(nil, anew)
 	m.must(start("anew"))
@@ -256,8 +256,8 @@ func (m *machine) liveLoss(s *spec.Spec) {
 	m.take(s)
 }
 
-func (m *machine) liveRenames(s *spec.Spec) {
-	m.take(nil, migrates("moving", web0, h0, h2))
+func (m *machine) exerciseRenames(s *spec.Spec) {
+	m.take(nil, migrateOp("moving", web0, h0, h2))
 	m.must(start("moving"))
 	s.Moved = []spec.Moved{
 		{From: "instance.web", To: "instance.app"}, {From: h1, To: "host.first"},
@@ -296,7 +296,7 @@ func (m *machine) liveRenames(s *spec.Spec) {
 	}})
 	m.must(Command{Outdate: &Outdate{Why: "an archive", By: "restore"}})
 	m.now = m.now.AddDate(2, 0, 0)
-	m.take(nil, acts("far", Terminate, "instance.app[3]"))
+	m.take(nil, actionOp("far", Terminate, "instance.app[3]"))
 	m.run("far")
 	m.now = m.now.AddDate(-2, 0, 0)
 	m.must(Command{Note: &Note{Kind: "clock", Message: "right again"}})

@@ -19,19 +19,20 @@ const (
 	DefaultParallelTotal   = 8
 )
 
-// Effective is what a host can take, once the spec's overrides, reserved amounts and ratios are
-// applied. The planner and Start use the same one.
+// Effective is a host's capacity and limits after the spec's overrides and reservations. The planner and Start both use
+// it.
 type Effective struct {
 	VCPUs        int   // physical after reserved
 	MemoryMiB    int64 // physical after reserved
-	DiskMiB      int64 // sum of the pools, after reserved: for people; what fits is a matter of one pool, see Room
+	DiskMiB      int64 // sum of the pools after reserved, for display only; placement uses Room
 	Ratios       spec.Ratios
 	MaxIOOps     int
 	MaxInstances int
 }
 
-// Limits returns what host can take, given its recorded inventory (nil: none yet). A ratio or limit
-// comes from the host, else the smallest of its aggregates, else the scheduler block, else Nova.
+// Limits returns the effective capacity of a host, given its inventory, which may be nil. Each ratio or limit comes
+// from the first of these that sets it: the host, its aggregates (the smallest value), the scheduler block, Nova's
+// defaults.
 func Limits(desired *Desired, host spec.Address, inv *Inventory) Effective {
 	e := desired.policy(host)
 	if inv != nil {
@@ -56,17 +57,17 @@ func Limits(desired *Desired, host spec.Address, inv *Inventory) Effective {
 }
 
 // AllowedVCPUs is total*ratio, rounded down: the sum of vCPUs that may be placed.
-func (e Effective) AllowedVCPUs() int64 { return allowed(int64(e.VCPUs), e.Ratios.CPU) }
+func (e Effective) AllowedVCPUs() int64 { return applyRatio(int64(e.VCPUs), e.Ratios.CPU) }
 
 // AllowedMemoryMiB is total*ratio, rounded down.
-func (e Effective) AllowedMemoryMiB() int64 { return allowed(e.MemoryMiB, e.Ratios.RAM) }
+func (e Effective) AllowedMemoryMiB() int64 { return applyRatio(e.MemoryMiB, e.Ratios.RAM) }
 
 // AllowedDiskMiB is total*ratio, rounded down.
-func (e Effective) AllowedDiskMiB() int64 { return allowed(e.DiskMiB, e.Ratios.Disk) }
+func (e Effective) AllowedDiskMiB() int64 { return applyRatio(e.DiskMiB, e.Ratios.Disk) }
 
-// allowed multiplies and rounds in two steps, so that no compiler fuses them with a subtraction and
-// every machine finds the same.
-func allowed(total int64, ratio float64) int64 {
+// applyRatio returns total*ratio, rounded down. The explicit conversion prevents fused multiply-add, so that every
+// architecture gets the same result.
+func applyRatio(total int64, ratio float64) int64 {
 	product := float64(float64(total) * ratio)
 	return int64(math.Floor(product))
 }
@@ -99,8 +100,8 @@ func fleetPolicy(s spec.Scheduler) Effective {
 	return e
 }
 
-// hostPolicies resolves ratios and limits of every host that an aggregate or the host itself gives
-// some; the others have the fleet's.
+// hostPolicies resolves the ratios and limits of the hosts that set their own or are in an aggregate. Other hosts use
+// the fleet's.
 func hostPolicies(s *spec.Spec) map[spec.Address]Effective {
 	fleet := fleetPolicy(s.Scheduler)
 	smallest := map[spec.Address]Effective{}
@@ -108,11 +109,11 @@ func hostPolicies(s *spec.Spec) map[spec.Address]Effective {
 		a := &s.Aggregates[i]
 		for _, h := range a.Hosts {
 			e := smallest[h]
-			lower(&e.Ratios.CPU, a.Ratios.CPU)
-			lower(&e.Ratios.RAM, a.Ratios.RAM)
-			lower(&e.Ratios.Disk, a.Ratios.Disk)
-			lower(&e.MaxIOOps, a.MaxIOOps)
-			lower(&e.MaxInstances, a.MaxInstances)
+			keepSmallest(&e.Ratios.CPU, a.Ratios.CPU)
+			keepSmallest(&e.Ratios.RAM, a.Ratios.RAM)
+			keepSmallest(&e.Ratios.Disk, a.Ratios.Disk)
+			keepSmallest(&e.MaxIOOps, a.MaxIOOps)
+			keepSmallest(&e.MaxInstances, a.MaxInstances)
 			smallest[h] = e
 		}
 	}
@@ -139,15 +140,15 @@ func overrideRatios(r *spec.Ratios, by spec.Ratios) {
 	override(&r.Disk, by.Disk)
 }
 
-// override replaces v by a value that is set.
+// override sets *v to by, unless by is zero.
 func override[T int | int64 | float64](v *T, by T) {
 	if by != 0 {
 		*v = by
 	}
 }
 
-// lower keeps the smallest of the values that are set.
-func lower[T int | float64](v *T, by T) {
+// keepSmallest sets *v to the smaller of *v and by, treating zero as unset.
+func keepSmallest[T int | float64](v *T, by T) {
 	if by != 0 && (*v == 0 || by < *v) {
 		*v = by
 	}

@@ -199,14 +199,14 @@ func TestClock(t *testing.T) {
 	st, _ = Apply(st, Entry{
 		Index: 10, Term: 1, At: idle.Add(time.Hour), ClockStepped: true, Command: Command{Cancel: &Cancel{}},
 	})
-	if !st.ClockJump.Equal(idle.Add(time.Hour)) || !st.purgesWait() {
+	if !st.ClockJump.Equal(idle.Add(time.Hour)) || !st.purgesSuspended() {
 		t.Errorf("a step: jump %s", st.ClockJump)
 	}
 }
 
 func TestHistoryIsBounded(t *testing.T) {
-	m := ready(t, fleet(1, 1))
-	m.approve(nil, creates("1", web0, h0))
+	m := machineWithSpec(t, fleet(1, 1))
+	m.approve(nil, createOp("1", web0, h0))
 	m.run("1")
 	for i := range maxEventsMain {
 		m.must(Command{Freeze: &Freeze{Instance: web0, Why: fmt.Sprint(i)}})
@@ -218,13 +218,13 @@ func TestHistoryIsBounded(t *testing.T) {
 
 // TestWrongClock: a leader whose clock was years ahead leaves nothing behind that waits for these years.
 func TestWrongClock(t *testing.T) {
-	m := ready(t, fleet(1, 2))
+	m := machineWithSpec(t, fleet(1, 2))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
-	m.take(nil, creates("1", web0, h0))
+	m.take(nil, createOp("1", web0, h0))
 	m.run("1")
 	right := m.now
 	m.now = right.AddDate(4, 0, 0)
-	m.take(nil, acts("2", Terminate, web0))
+	m.take(nil, actionOp("2", Terminate, web0))
 	m.run("2")
 	m.take(fleet(1, 1))
 	m.now = right.Add(time.Hour)
@@ -257,7 +257,7 @@ func TestClockBehind(t *testing.T) {
 }
 
 func clockBehind(t *testing.T, ahead bool) {
-	m := ready(t, fleet(1, 2))
+	m := machineWithSpec(t, fleet(1, 2))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	if ahead {
 		now := m.now
@@ -265,16 +265,16 @@ func clockBehind(t *testing.T, ahead bool) {
 		m.must(Command{Cancel: &Cancel{}})
 		m.now = now
 	}
-	m.take(nil, creates("1", web0, h0))
+	m.take(nil, createOp("1", web0, h0))
 	m.run("1")
-	m.take(nil, acts("2", Terminate, web0))
+	m.take(nil, actionOp("2", Terminate, web0))
 	m.run("2")
 	right := m.now
 	m.now = right.Add(-48 * time.Hour)
 	m.must(Command{Cancel: &Cancel{}})
 	m.now = right.Add(time.Minute)
 	m.must(Command{Cancel: &Cancel{}})
-	if !m.st.purgesWait() || len(m.st.TurnedFrom) > 1 {
+	if !m.st.purgesSuspended() || len(m.st.TurnedFrom) > 1 {
 		t.Errorf("purges don't wait: it jumped at %s, is %s", m.st.ClockJump, m.st.Time)
 	}
 	for _, trash := range m.st.Trash.All() {

@@ -2,10 +2,11 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// EndedLives returns the UUIDs of all lives that have begun and are over: of terminated instances, and of those that
-// were never finished. A domain of one that is off came from a call that arrived late, and is nobody's. A life keeps
-// its UUID when its block gets another name, so the address in a domain's stamp doesn't say which one it was derived
-// from: whoever asks of many domains keeps the answer. It takes a hash per life that ever was.
+// EndedLives returns the UUIDs of all incarnations that no longer have a host, such as terminated instances and
+// unfinished creates. A shut-off domain with such a UUID is an orphan left by a late call.
+//
+// An instance keeps its UUID when it is renamed, so the UUID cannot be derived from the address in a domain's stamp.
+// EndedLives therefore hashes every incarnation that ever existed; callers should reuse the result.
 func (st State) EndedLives() map[string]bool {
 	ended := make(map[string]bool, st.Lives.Len())
 	for address, lives := range st.Lives.All() {
@@ -19,9 +20,10 @@ func (st State) EndedLives() map[string]bool {
 	return ended
 }
 
-// beginLife counts the life that an instance begins. An instance that got another address while it was being made has a
-// life of its former one, which may be less than its new one has had: no life may be given twice.
-func (t *transition) beginLife(in *Instance) {
+// recordIncarnation counts the incarnation of a new instance. An instance that was renamed during its creation carries
+// a number from its old address, which may be lower than the new address's count. The count must not decrease, or a
+// UUID would be assigned twice.
+func (t *transition) recordIncarnation(in *Instance) {
 	if lives, _ := t.Lives.Get(string(in.Address)); lives < in.Incarnation || t.Level < LevelServed {
 		t.Lives = t.Lives.With(string(in.Address), in.Incarnation)
 	}

@@ -10,8 +10,8 @@ import (
 
 // TestEndedLives: a life is over when its instance is gone from the record, whatever its address was called meanwhile.
 func TestEndedLives(t *testing.T) {
-	m := ready(t, fleet(2, 2))
-	m.approve(nil, creates("1", web0, h0), creates("2", web1, h0))
+	m := machineWithSpec(t, fleet(2, 2))
+	m.approve(nil, createOp("1", web0, h0), createOp("2", web1, h0))
 	m.run("1")
 	m.must(start("2"))
 	of := func(a spec.Address, n uint32) string { return InstanceUUID(testCluster, a, n) }
@@ -25,7 +25,7 @@ func TestEndedLives(t *testing.T) {
 	if diff := cmp.Diff(map[string]bool{of(web1, 1): true}, m.st.EndedLives()); diff != "" {
 		t.Errorf("after a create failed (-want +got):\n%s", diff)
 	}
-	m.approve(nil, acts("3", Terminate, "instance.www[0]"))
+	m.approve(nil, actionOp("3", Terminate, "instance.www[0]"))
 	m.run("3")
 	if diff := cmp.Diff(map[string]bool{of(web0, 1): true, of(web1, 1): true}, m.st.EndedLives()); diff != "" {
 		t.Errorf("after a terminate (-want +got):\n%s", diff)
@@ -36,13 +36,13 @@ func TestEndedLives(t *testing.T) {
 // former address's count of lives with it. The new address may have had more.
 func TestALifeIsNotGivenTwice(t *testing.T) {
 	const db = spec.Address("instance.db")
-	m := ready(t, fleet(2, 1))
+	m := machineWithSpec(t, fleet(2, 1))
 	for _, id := range []string{"1", "2"} {
-		m.approve(nil, creates("create-"+id, db, h0), acts("terminate-"+id, Terminate, db))
+		m.approve(nil, createOp("create-"+id, db, h0), actionOp("terminate-"+id, Terminate, db))
 		m.run("create-" + id)
 		m.run("terminate-" + id)
 	}
-	m.approve(nil, creates("3", web0, h0))
+	m.approve(nil, createOp("3", web0, h0))
 	m.must(start("3"))
 	s := fleet(2, 0)
 	s.Moved = []spec.Moved{{From: web0, To: db}}
@@ -50,7 +50,7 @@ func TestALifeIsNotGivenTwice(t *testing.T) {
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelServed}})
 	m.must(Command{Retarget: &Retarget{Operation: "3", Epoch: 1, To: h1, Error: "no space"}})
 	m.must(finish("3", "nor there"))
-	m.approve(nil, creates("4", db, h0))
+	m.approve(nil, createOp("4", db, h0))
 	if got := m.op("4").Build; got.Incarnation != 3 {
 		t.Errorf("life %d of %s begins, it has had 2", got.Incarnation, db)
 	}

@@ -6,8 +6,12 @@ import (
 	"strings"
 )
 
-// Map is a persistent map with keys in byte order. The zero value is empty; changing one makes a new
-// one that shares structure with it.
+// Map is a persistent map with keys in byte order. The zero value is empty. A change returns a new Map that shares
+// structure with the old one.
+//
+// Map has its own B+ tree (btree.go) rather than a library's for two reasons. The tree is pure: no node is modified
+// once it is built, so every version can be read and derived from concurrently, without locks. And Changed needs access
+// to the nodes, to skip the subtrees that two versions share.
 type Map[V any] struct {
 	root *node[V]
 	len  int
@@ -16,7 +20,7 @@ type Map[V any] struct {
 // Get returns the value of key and whether there is one.
 func (m Map[V]) Get(key string) (V, bool) {
 	if n := m.root; n != nil {
-		for !n.leaf() {
+		for !n.isLeaf() {
 			n = n.children[n.childFor(key)]
 		}
 		if i, found := slices.BinarySearch(n.keys, key); found {
@@ -88,8 +92,8 @@ func (m Map[V]) Prefix(prefix string) iter.Seq2[string, V] {
 	}
 }
 
-// Changed yields, in key order, what now has and before has not, or with another value. Where one map was made from
-// the other, this costs as much as has changed, whatever their size.
+// Changed yields, in key order, the entries of now that are missing or different in before. If one map was derived from
+// the other, the cost depends on the number of changes, not on the size of the maps.
 func Changed[V comparable](before, now Map[V]) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
 		if now.root == nil {
@@ -102,7 +106,8 @@ func Changed[V comparable](before, now Map[V]) iter.Seq2[string, V] {
 	}
 }
 
-// Edit applies many changes at the price of few: put and remove are only valid inside the call.
+// Edit applies a batch of changes, rebuilding the tree once if there are many. put and remove are valid only during the
+// call.
 func (m Map[V]) Edit(change func(put func(key string, v V), remove func(key string))) Map[V] {
 	var edits []edit[V]
 	change(

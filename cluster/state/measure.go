@@ -8,14 +8,14 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// maxExpanded is several times what any chunk of EncodeSpec holds.
+// maxExpanded is several times the decompressed size of the largest chunk that EncodeSpec writes.
 const maxExpanded = 1 << 20
 
 // ErrChunkTooLarge says that a chunk holds more than novaplan ever puts into one.
 var ErrChunkTooLarge = errors.New("it expands to more than 1 MiB")
 
-// ExpandedSizes yields how many bytes each chunk has when it is decompressed, in constant memory. It is for chunks
-// from outside, before they are decoded. Errors: ErrChunkTooLarge, ErrCorrupt.
+// ExpandedSizes yields the decompressed size of each chunk, in constant memory. Use it on untrusted chunks before
+// decoding them. Errors: ErrChunkTooLarge, ErrCorrupt.
 func ExpandedSizes(chunks []Chunk) iter.Seq2[int64, error] {
 	return func(yield func(int64, error) bool) {
 		zr, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxExpanded))
@@ -38,7 +38,7 @@ func ExpandedSizes(chunks []Chunk) iter.Seq2[int64, error] {
 	}
 }
 
-// SpecCount says how much there is in a spec.
+// SpecCount measures the size of a spec.
 type SpecCount struct {
 	Blocks  int64 // each element of a count or for_each is one
 	Objects int64 // structs and maps, the blocks among them
@@ -52,18 +52,18 @@ func CountSpec(chunks []Chunk) SpecCount {
 	if err != nil {
 		return total
 	}
-	var base SpecCount // a block that is written as a difference has all of its base too
-	for r, err := range items(data) {
+	var base SpecCount // a block stored as a difference inherits the values of its base
+	for it, err := range items(data) {
 		if err != nil {
 			break
 		}
-		if r.Whole != nil {
-			base = countValues(r.Whole)
+		if it.Whole != nil {
+			base = countValues(it.Whole)
 		}
-		if r.Kind != kindSecret {
+		if it.Kind != kindSecret {
 			total.Blocks++
 		}
-		delta := countValues(r.Delta)
+		delta := countValues(it.Delta)
 		total.Objects += max(base.Objects, delta.Objects)
 		total.Values += max(base.Values, delta.Values)
 	}

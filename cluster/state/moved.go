@@ -6,40 +6,40 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Propose returns st as it would be with sp approved: the spec in its place and what it moved
-// under its new address. Revision stays that of the base; nothing is written.
+// Propose returns st as it would be if sp were approved, with sp as the desired spec and its moved blocks applied.
+// Revision is unchanged, and nothing is committed.
 func (st State) Propose(sp *spec.Spec) State {
 	st = st.HostsAs(sp)
-	t := transition{State: st, replaced: st.Desired}
-	t.keepProperties(sp)
+	t := transition{State: st, previousSpec: st.Desired}
+	t.preserveRemovedImages(sp)
 	t.Desired = NewDesired(sp)
 	for _, m := range sp.Moved {
 		if m.Shift == "" {
-			t.move(m)
+			t.applyMoved(m)
 		}
 	}
-	if t.Level >= LevelContent && shifts(sp) {
-		t.shift(sp)
+	if t.Level >= LevelContent && hasShifts(sp) {
+		t.applyShifts(sp)
 	}
 	if t.Level >= LevelContent {
-		t.unpark(sp)
+		t.unparkTrash(sp)
 	}
-	if t.replaced != nil {
-		t.netNames = NetworkNames(t.replaced.Spec, sp)
+	if t.previousSpec != nil {
+		t.networkRenames = NetworkNames(t.previousSpec.Spec, sp)
 	}
-	t.settle()
-	t.rememberHosts()
+	t.syncWithSpec()
+	t.rememberDepartedHosts()
 	return t.State
 }
 
-// move renames what a moved block names, wherever the record says it. Domains keep their old stamp
-// until a redefinition that the planner asks for.
-func (t *transition) move(m spec.Moved) {
+// applyMoved applies a moved block throughout the record. Domains keep their old stamp until the planner has them
+// redefined.
+func (t *transition) applyMoved(m spec.Moved) {
 	if t.Level >= LevelContent && m.From.Kind() == "host" {
 		t.moveHosts(m)
 		return
 	}
-	defer t.moveShelved(m) // after those that have a place, whose addresses it must not take
+	defer t.moveShelved(m) // last, so that instances on hosts get their addresses first
 	switch m.From.Kind() {
 	case "instance":
 		t.moveInstances(m)
@@ -50,15 +50,15 @@ func (t *transition) move(m spec.Moved) {
 	case "volume":
 		t.moveVolumes(m)
 	case "keypair", "pool", "server_group", "zone", "aggregate", "security_group":
-		// nothing that is recorded names them
+		// Recorded instances do not refer to blocks of these kinds.
 		t.moveSnapshots(m)
 	default:
-		t.rewrite(func(in *Instance) { in.rename(m.Now) }, nil, nil)
+		t.rewriteTables(func(in *Instance) { in.renameReferences(m.Now) }, nil, nil)
 		for id, trash := range t.Trash.All() {
 			if trash.Was != nil {
 				fresh, was := *trash, *trash.Was
 				was.NICs = slices.Clone(was.NICs)
-				was.rename(m.Now)
+				was.renameReferences(m.Now)
 				fresh.Was = &was
 				t.Trash = t.Trash.With(id, &fresh)
 			}
@@ -67,8 +67,9 @@ func (t *transition) move(m spec.Moved) {
 	}
 }
 
-// rename gives what an instance names, except hosts and volumes, other addresses. Its NICs must be its own.
-func (in *Instance) rename(now func(spec.Address) spec.Address) {
+// renameReferences renames the flavors, images and networks that an instance refers to. It modifies in.NICs, so the
+// caller must have cloned that slice.
+func (in *Instance) renameReferences(now func(spec.Address) spec.Address) {
 	in.Flavor, in.Image, in.Rescue = now(in.Flavor), now(in.Image), now(in.Rescue)
 	for i := range in.NICs {
 		in.NICs[i].Network = now(in.NICs[i].Network)
@@ -79,8 +80,8 @@ func (in *Instance) rename(now func(spec.Address) spec.Address) {
 	}
 }
 
-// now returns the address of today of what an operation names as it did when it began.
-func (t *transition) now(a spec.Address) spec.Address {
+// currentAddress applies the spec's moved blocks to an address that an operation has held since it started.
+func (t *transition) currentAddress(a spec.Address) spec.Address {
 	if t.Level < LevelLifecycle || t.Desired == nil {
 		return a
 	}
@@ -90,25 +91,25 @@ func (t *transition) now(a spec.Address) spec.Address {
 	return a
 }
 
-// nowCalled returns what an operation found out about its instance, with what that names under its addresses of now:
-// they may have been renamed since the operation began.
-func (t *transition) nowCalled(found *Instance) *Instance {
+// withCurrentAddresses returns the instance that an operation reports with its references updated, since blocks may
+// have been renamed while the operation ran.
+func (t *transition) withCurrentAddresses(found *Instance) *Instance {
 	if found == nil || t.Level < LevelLifecycle || t.Desired == nil {
 		return found
 	}
 	in := *found
 	in.NICs, in.Disks = slices.Clone(found.NICs), slices.Clone(found.Disks)
-	in.rename(t.now)
+	in.renameReferences(t.currentAddress)
 	for i := range in.Disks {
 		if d := &in.Disks[i]; d.IsVolume() {
-			d.Volume.Address = t.volumeNow(d)
+			d.Volume.Address = t.currentVolumeAddress(d)
 		}
 	}
 	return &in
 }
 
-// volumeNow returns the address that an attached volume has in the record.
-func (t *transition) volumeNow(d *Disk) spec.Address {
+// currentVolumeAddress returns the address that an attached volume has in the record.
+func (t *transition) currentVolumeAddress(d *Disk) spec.Address {
 	if v, ok := t.Volumes.Get(string(d.Volume.Address)); ok && v.UUID == d.Volume.UUID {
 		return v.Address
 	}
@@ -132,18 +133,18 @@ func (t *transition) moveInstances(m spec.Moved) {
 	t.renameInstances(names)
 }
 
-// renameInstances gives instances that have a place their new addresses, wherever the record has these.
+// renameInstances renames instances, except shelved ones, and the references to them in volumes and operations.
 func (t *transition) renameInstances(names map[spec.Address]spec.Address) {
 	if len(names) == 0 {
 		return
 	}
-	t.Volumes = rekeyed(t.Volumes, func(v *Volume) string {
+	t.Volumes = rebuildMap(t.Volumes, func(v *Volume) string {
 		if to, ok := names[v.Instance]; ok {
 			v.Instance = to
 		}
 		return string(v.Address)
 	})
-	t.rewrite(func(in *Instance) {
+	t.rewriteTables(func(in *Instance) {
 		if to, ok := names[in.Address]; ok {
 			in.Address = to
 		}
@@ -157,7 +158,7 @@ func (t *transition) renameInstances(names map[spec.Address]spec.Address) {
 	}, nil)
 }
 
-// moveHosts renames hosts in their own record and wherever something is on them.
+// moveHosts renames hosts whose new address is free.
 func (t *transition) moveHosts(m spec.Moved) {
 	names := map[spec.Address]spec.Address{}
 	for _, h := range t.Hosts.All() {
@@ -169,7 +170,7 @@ func (t *transition) moveHosts(m spec.Moved) {
 	t.renameHosts(names)
 }
 
-// renameHosts gives hosts their new addresses all at once, wherever the record has these.
+// renameHosts renames hosts simultaneously throughout the record.
 func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 	if len(names) == 0 {
 		return
@@ -179,16 +180,16 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 			*a = to
 		}
 	}
-	t.rewrite(func(in *Instance) { rename(&in.Host) }, func(op *Operation) {
+	t.rewriteTables(func(in *Instance) { rename(&in.Host) }, func(op *Operation) {
 		rename(&op.From)
 		rename(&op.To)
 		for i := range op.Tried {
 			rename(&op.Tried[i])
 		}
 	}, func(h *Host) { rename(&h.Address) })
-	t.Volumes = rekeyed(t.Volumes, func(v *Volume) string { rename(&v.Host); return string(v.Address) })
+	t.Volumes = rebuildMap(t.Volumes, func(v *Volume) string { rename(&v.Host); return string(v.Address) })
 	if t.Level >= LevelLifecycle {
-		t.Images = rekeyed(t.Images, func(c *CachedImage) string { rename(&c.Host); return c.Key() })
+		t.Images = rebuildMap(t.Images, func(c *CachedImage) string { rename(&c.Host); return c.Key() })
 	}
 	for id, trash := range t.Trash.All() {
 		if to, ok := names[trash.Host]; ok {
@@ -198,8 +199,11 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 		}
 	}
 	if t.Level >= LevelContent {
-		t.Snapshots = rekeyed(t.Snapshots, func(s *DiskSnapshot) string { rename(&s.Host); return string(s.Address) })
-		t.Shelved = rekeyed(t.Shelved, func(s *Shelved) string {
+		t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string {
+			rename(&s.Host)
+			return string(s.Address)
+		})
+		t.Shelved = rebuildMap(t.Shelved, func(s *Shelved) string {
 			rename(&s.Host)
 			rename(&s.Instance.Host)
 			return string(s.Instance.Address)
@@ -208,14 +212,14 @@ func (t *transition) renameHosts(names map[spec.Address]spec.Address) {
 	}
 }
 
-// rewrite edits copies of instances, operations and hosts and puts them back under their new keys.
-func (t *transition) rewrite(instance func(*Instance), operation func(*Operation), host func(*Host)) {
-	t.Instances = rekeyed(t.Instances, func(in *Instance) string {
+// rewriteTables edits copies of all instances, operations and hosts, stores them under their new keys and reindexes.
+func (t *transition) rewriteTables(instance func(*Instance), operation func(*Operation), host func(*Host)) {
+	t.Instances = rebuildMap(t.Instances, func(in *Instance) string {
 		in.NICs = append([]NIC(nil), in.NICs...)
 		instance(in)
 		return string(in.Address)
 	})
-	t.Operations = rekeyed(t.Operations, func(op *Operation) string {
+	t.Operations = rebuildMap(t.Operations, func(op *Operation) string {
 		op.Tried = append([]spec.Address(nil), op.Tried...)
 		if op.Build != nil {
 			in := *op.Build
@@ -229,7 +233,7 @@ func (t *transition) rewrite(instance func(*Instance), operation func(*Operation
 		return op.ID
 	})
 	if host != nil {
-		t.Hosts = rekeyed(t.Hosts, func(h *Host) string {
+		t.Hosts = rebuildMap(t.Hosts, func(h *Host) string {
 			host(h)
 			return string(h.Address)
 		})
@@ -237,7 +241,7 @@ func (t *transition) rewrite(instance func(*Instance), operation func(*Operation
 	t.State = t.State.Reindex()
 }
 
-func rekeyed[V any](m Map[*V], edit func(*V) string) Map[*V] {
+func rebuildMap[V any](m Map[*V], edit func(*V) string) Map[*V] {
 	return Map[*V]{}.Edit(func(put func(string, *V), _ func(string)) {
 		for _, v := range m.All() {
 			fresh := *v

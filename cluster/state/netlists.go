@@ -7,10 +7,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A network is what is plugged into it, whatever the number of its block in a list. So the NICs of the record follow
-// when such a list is edited.
+// A network is identified by spec.Network.SameNet, not by its index in a list. Recorded NICs therefore follow their
+// network when the list is edited.
 
-// NetworkNames returns the networks of lists that another spec has at other addresses, by their old ones.
+// NetworkNames maps the old addresses of networks in lists to their new ones, where the two specs differ.
 func NetworkNames(was, is *spec.Spec) map[spec.Address]spec.Address {
 	now := map[spec.Address]*spec.Network{}
 	for i := range is.Networks {
@@ -41,17 +41,17 @@ func NetworkNames(was, is *spec.Spec) map[spec.Address]spec.Address {
 	return names
 }
 
-// nicsNow returns the NICs of an instance in the networks that they are in, as the spec calls these. Where the instance
-// names a network as before that is another one by now, it goes along.
-func (t *transition) nicsNow(have []NIC, want *spec.Instance) []NIC {
-	if t.Level < LevelContent || t.replaced == nil {
+// updatedNICs returns an instance's NICs with their networks renamed as in the new spec. A NIC for which the spec still
+// gives the old address keeps it, even if that is now a different network.
+func (t *transition) updatedNICs(have []NIC, want *spec.Instance) []NIC {
+	if t.Level < LevelContent || t.previousSpec == nil {
 		return have
 	}
 	next := have
 	for i, n := range have {
-		to := t.netNames[n.Network]
+		to := t.networkRenames[n.Network]
 		if wanted := wantedNetwork(want, n.Name); wanted != "" && !want.Ignores("nic") {
-			was, is := t.replaced.Index.Networks[n.Network], t.Desired.Index.Networks[wanted]
+			was, is := t.previousSpec.Index.Networks[n.Network], t.Desired.Index.Networks[wanted]
 			if wanted == n.Network {
 				continue
 			}
@@ -70,7 +70,7 @@ func (t *transition) nicsNow(have []NIC, want *spec.Instance) []NIC {
 	return next
 }
 
-// wantedNetwork returns what the NIC of that name is to be plugged into, "" when there is none.
+// wantedNetwork returns the network that the spec gives the named NIC, or "" if there is no such NIC.
 func wantedNetwork(in *spec.Instance, name string) spec.Address {
 	if in == nil {
 		return ""

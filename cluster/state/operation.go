@@ -18,29 +18,30 @@ const (
 	Create        Action = "create"    // build and start (or leave off) at To
 	Terminate     Action = "terminate" // stop, undefine, disks to the trash, at From
 	Migrate       Action = "migrate"   // From -> To, Kind says how
-	StartUp       Action = "start"     // boot what is off, XML rebuilt
+	StartUp       Action = "start"     // boot a shut-off guest, with regenerated XML
 	Stop          Action = "stop"      // ACPI, then hard
 	Pause         Action = "pause"
 	Resume        Action = "resume"
 	Suspend       Action = "suspend"  // managed save
-	Redefine      Action = "redefine" // put the definition right; the guest is not interrupted
-	RestoreDomain Action = "restore"  // define and start again from the recorded disks: the domain is missing
-	CacheImage    Action = "cache"    // bring Image into Pool of To before anything is built from it
-	ClaimHost     Action = "claim"    // of a host: To
-	Unclaim       Action = "unclaim"  // of a host that left the spec: From
-	Forget        Action = "forget"   // leave the guest alone, drop the record and the stamp
+	Redefine      Action = "redefine" // correct the definition without interrupting the guest
+	RestoreDomain Action = "restore"  // define and start a missing domain from the recorded disks
+	CacheImage    Action = "cache"    // precache Image in Pool on To
+	ClaimHost     Action = "claim"    // claim the host To
+	Unclaim       Action = "unclaim"  // release the host From, which left the spec
+	Forget        Action = "forget"   // drop the instance and its stamp, but leave the guest alone
 	Reboot        Action = "reboot"   // Kind says how
-	Resize        Action = "resize"   // give it another size where it is
+	Resize        Action = "resize"   // change the size on the same host
 	TakeSnapshot  Action = "snapshot" // make an image of the root disk, where the instance is
 	Rebuild       Action = "rebuild"  // a new root disk from the image, the old one to the trash
 	Rescue        Action = "rescue"   // boot from a fresh disk, its own root disk second
 	Unrescue      Action = "unrescue" // boot from its own root disk again, the fresh one to the trash
-	Shelve        Action = "shelve"   // its disks become images in Pool, and its host is rid of it
-	Confirm       Action = "confirm"  // of a resize: what was kept from before goes to the trash
-	// back to the disks and the size from before a resize, or to the root disk from before a rebuild
+	Shelve        Action = "shelve"   // turn the disks into images in Pool and free the host
+	Confirm       Action = "confirm"  // confirm a resize: the kept disks go to the trash
+	// Revert restores the disks and size from before a resize, or the root disk from before a rebuild.
 	Revert Action = "revert"
 
-	// Of volumes: Volume is the record as it will be, Instance the one that has or gets it.
+	// For volume actions, Operation.Volume is the resulting volume and Operation.Instance the instance that has or gets
+	// it.
 	CreateVolume Action = "create-volume" // at To
 	DeleteVolume Action = "delete-volume" // its file goes to the trash
 	GrowVolume   Action = "grow-volume"
@@ -48,13 +49,13 @@ const (
 	Detach       Action = "detach"
 )
 
-// ExchangesDisks reports whether an action gives an instance other disks. Until it is done, the instance is what it
-// was.
+// ExchangesDisks reports whether an action replaces disks of an instance. The recorded instance keeps its old disks
+// until the operation is done.
 func (a Action) ExchangesDisks() bool {
 	return a == Rebuild || a == Rescue || a == Unrescue || a == Revert
 }
 
-// Redefines reports whether an action gives an instance another definition where it is, and so its next generation.
+// Redefines reports whether an action redefines an instance's domain on the same host, which raises its generation.
 func (a Action) Redefines() bool {
 	switch a {
 	case Redefine, RestoreDomain, Resize, Rebuild, Rescue, Unrescue, Confirm, Revert:
@@ -72,26 +73,26 @@ const (
 	Live             Kind = "live"     // running, by the hypervisor; disks too when the pool is local
 	Cold             Kind = "cold"     // off at both ends
 	Evacuate         Kind = "evacuate" // the source is dead
-	RebuildElsewhere Kind = "rebuild"  // the source is dead, and the disks with it: new ones are made from the image
+	RebuildElsewhere Kind = "rebuild"  // the source and its disks are lost; new disks are built from the image
 )
 
-// FromDead reports whether a migration is one from a host that is said to be off.
+// FromDead reports whether a migration's source is a fenced host.
 func (k Kind) FromDead() bool { return k == Evacuate || k == RebuildElsewhere }
 
-// Undelete is the kind of a create that brings a terminated instance back, on the disks that the trash has of it, or a
-// deleted volume.
+// Undelete is the kind of a create that restores a terminated instance or a deleted volume from the trash.
 const Undelete Kind = "undelete"
 
-// Unshelve is the kind of a create that brings a shelved instance back, with what its images hold.
+// Unshelve is the kind of a create that restores a shelved instance from its images.
 const Unshelve Kind = "unshelve"
 
-// Keeping is the kind of a resize that keeps copies of the disks as they were, until somebody confirms or reverts it.
+// Keeping is the kind of a resize that keeps copies of the old disks until it is confirmed or reverted.
 const Keeping Kind = "keeping"
 
-// Hot is the kind of a resize of a guest that runs on: nothing of it gets less, and its machine has room for more.
+// Hot is the kind of a resize during which the guest keeps running. No resource may shrink, and the domain must have
+// room to grow.
 const Hot Kind = "hot"
 
-// Returns reports whether a create brings back what there was before.
+// Returns reports whether a create restores an earlier instance or volume.
 func (k Kind) Returns() bool { return k == Undelete || k == Unshelve }
 
 // The kinds of reboot, as Nova has them.
@@ -103,22 +104,20 @@ const (
 // StepForced is committed by an operation that cut the power of a guest which didn't shut down in time.
 const StepForced = "forced"
 
-// StepPlug is committed by a resize before it gives a running guest more memory and vCPUs: from then on it may have
-// them.
+// StepPlug is committed before a resize hot-plugs memory and vCPUs. From then on the guest may have them.
 const StepPlug = "plugging"
 
-// StepPlugRefused is committed after StepPlug when the host has refused that clearly and the guest was seen to have no
-// more than before.
+// StepPlugRefused is committed after StepPlug if the host definitely refused and the guest was observed unchanged.
 const StepPlugRefused = "plugging refused"
 
-// StepGrow is committed by a resize before it grows disks: from then on they may be larger, whatever becomes of it.
+// StepGrow is committed before a resize grows disks. From then on they may be larger, even if the resize fails.
 const StepGrow = "growing"
 
-// StepMoved is committed by a migration once the instance is at its target and nowhere else: whatever fails later, that
-// is where it is.
+// StepMoved is committed once a migrating instance exists only at its target. It stays there even if a later step
+// fails.
 const StepMoved = "moved"
 
-// Phase of an operation.
+// Phase is the stage that an operation has reached.
 type Phase string
 
 // The phases: pending -> running -> done | failed | cancelled, running -> revoking -> revoked.
@@ -135,13 +134,13 @@ const (
 // Final reports whether nothing more will happen to the operation.
 func (p Phase) Final() bool { return p == Done || p == Failed || p == Cancelled || p == Revoked }
 
-// Reason is why something happens: an enumerated code and a sentence with figures.
+// Reason is the cause of a change: an enumerated code and a sentence with figures.
 type Reason struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
 }
 
-// Operation is something being done, or about to be.
+// Operation is one action on an instance, volume or host, together with its progress.
 type Operation struct {
 	ID       string       `json:"id"` // see OperationID; assigned by the planner, unique in the record
 	Action   Action       `json:"action"`
@@ -150,35 +149,34 @@ type Operation struct {
 	To       spec.Address `json:"to,omitempty"`
 	Kind     Kind         `json:"kind,omitempty"`
 	Reason   Reason       `json:"reason"`
-	After    []string     `json:"after,omitempty"` // ids that must be done before
-	Block    spec.Address `json:"block,omitempty"` // whose update limit it counts against, "" when it interrupts nobody
+	After    []string     `json:"after,omitempty"` // ids of its dependencies
+	Block    spec.Address `json:"block,omitempty"` // whose update limit applies; "" if no guest is interrupted
 
-	// Of a migrate that is part of moving an affinity group as a whole: the group. Only such a migrate may leave
-	// the others behind, or join those that went before.
+	// Unit is the affinity group that a migration helps to move as a whole. Only such a migration may separate an
+	// instance from its group, or join the members that have already moved.
 	Unit spec.Address `json:"unit,omitempty"`
 
-	// Of a create, a rebuild, and of rescuing and its end: the record it makes. Of others: nil.
+	// Build is the resulting instance, for actions that define one, such as create, rebuild, rescue and unrescue.
 	Build *Instance `json:"build,omitempty"`
-	// Of a create or migrate: what it takes at To, and of a migrate the pool that its disks are in. Of a resize: what
-	// the instance has afterwards. Of a shelving: the pool that its images go to.
+	// Size is the allocation at To for a create or migration, and the new size for a resize. Pool holds the disks of a
+	// migration, or receives the images of a shelve.
 	Size Size `json:"size,omitzero"`
 	Pool Pool `json:"pool,omitzero"`
 
-	// Of a resize: the flavor that it is for, how much larger disks stay than that says, and, once it began, the size
-	// before.
+	// For a resize, Flavor is the new flavor, Spare is the amount by which the instance stays larger than that, and Was
+	// is the previous size, set when the operation starts.
 	Flavor spec.Address `json:"flavor,omitempty"`
 	Spare  Size         `json:"spare,omitzero"`
 	Was    Size         `json:"was,omitzero"`
-	// Of a cold migrate with disks in a local pool: how long the source's files are kept once it is done; 0: they are
-	// deleted at once.
+	// Keep is how long a cold migration between local pools keeps the source files. Zero deletes them at once.
 	Keep time.Duration `json:"keep,omitempty"`
-	// Of an image that is kept ready: which one.
+	// Image is the image that a CacheImage precaches.
 	Image spec.Address `json:"image,omitempty"`
-	// Of a snapshot: what it makes.
+	// Snapshot is the snapshot that a TakeSnapshot creates.
 	Snapshot *DiskSnapshot `json:"snapshot,omitempty"`
-	// Of what is done to a volume: see the actions.
+	// Volume is the resulting volume of a volume action.
 	Volume *Volume `json:"volume,omitempty"`
-	// Of a revert that takes a rebuild back: the id of the root disk in the trash.
+	// Trash is the id of the trash entry whose root disk a revert of a rebuild restores.
 	Trash string `json:"trash,omitempty"`
 
 	Phase    Phase          `json:"phase"`
@@ -194,17 +192,17 @@ type Operation struct {
 	Ended    time.Time      `json:"ended,omitzero"`
 }
 
-// did reports whether a step was committed.
-func (o *Operation) did(step string) bool { return slices.Contains(o.Steps, step) }
+// hasStep reports whether a step was committed.
+func (o *Operation) hasStep(step string) bool { return slices.Contains(o.Steps, step) }
 
-// Moved reports whether a migration has brought its instance to its target. One that failed all the same has done so
-// when the guest doesn't start there.
+// Moved reports whether a migration has brought its instance to the target. That includes a migration that failed
+// because the guest did not start there.
 func (o *Operation) Moved() bool {
-	return o.Action == Migrate && (o.Phase == Done || o.Phase == Failed && o.did(StepMoved))
+	return o.Action == Migrate && (o.Phase == Done || o.Phase == Failed && o.hasStep(StepMoved))
 }
 
-// Subject is what only one operation at a time may work on: the instance, the volume that none has, or the host
-// of a claim.
+// Subject returns the operation's instance, or else its volume, or else its host. Only one operation at a time may run
+// on a subject.
 func (o *Operation) Subject() spec.Address {
 	if o.Instance != "" {
 		return o.Instance

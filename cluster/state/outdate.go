@@ -6,25 +6,25 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Outdate takes a record up of which nobody knows how old it is: it comes from an archive. What was under way has come
-// to some end since, so going on with it would make guests a second time, or take away what has become theirs: open
-// operations are ended, undone by nobody. A guest that was being created may be there or not: it keeps its place in the
-// record, frozen. All hosts count as unread, and what the record says of lives that are over proves nothing while
-// one is.
+// Outdate marks a record restored from an archive as being of unknown age.
+//
+// Its open operations have finished in some way since, so resuming them could create guests twice or destroy their
+// data. They are ended without being undone. An instance that was being created may or may not exist, so it stays in
+// the record, frozen. All hosts become unread, and EndedLives proves nothing while any host is unread.
 type Outdate struct {
-	Why string `json:"why"` // operations ended, and guests are frozen
-	// Unread are hosts beside those on record.
+	Why string `json:"why"` // the reason given to ended operations and frozen instances
+	// Unread lists hosts to mark as unread in addition to the recorded ones.
 	Unread []spec.Address `json:"unread,omitempty"`
-	// Incomplete: there may be hosts that neither the record nor Unread knows; see State.Incomplete.
+	// Incomplete is set if there may be hosts that are neither recorded nor in Unread; see State.Incomplete.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// GoesOn: the record moved, and what was under way goes on. Only the hosts are to be looked at, lest the archive of
-	// the move be taken up again later.
+	// GoesOn is set if the record was moved, so that open operations continue. The hosts must still be read, in case
+	// the archive of the move is restored a second time.
 	GoesOn bool   `json:"goes_on,omitempty"`
 	By     string `json:"by,omitempty"`
 }
 
 func (t *transition) outdate(c *Outdate) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	if c.Why == "" {
@@ -32,7 +32,7 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 	}
 	running, pending := 0, 0
 	if !c.GoesOn {
-		running, pending = t.abandonAll(c.Why)
+		running, pending = t.abandonOperations(c.Why)
 		t.doubtTrash()
 	}
 	hosts := c.Unread
@@ -41,34 +41,34 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 	}
 	for _, address := range hosts {
 		if address != "" {
-			t.setOutdated(address)
+			t.markOutdated(address)
 		}
 	}
 	t.Incomplete = t.Incomplete || c.Incomplete
-	t.event(Event{Kind: "record", By: c.By, Message: fmt.Sprintf(
+	t.addEvent(Event{Kind: "record", By: c.By, Message: fmt.Sprintf(
 		"taken up as of %s: nobody has read yet what is on %d hosts; %d running and %d waiting operations ended",
 		t.Time.Format("2006-01-02 15:04:05"), len(t.Unread()), running, pending)})
 	return nil
 }
 
-// abandonAll ends all open operations, and counts those that ran and those that waited.
-func (t *transition) abandonAll(why string) (running, pending int) {
+// abandonOperations ends all open operations and returns how many were running and pending.
+func (t *transition) abandonOperations(reason string) (running, pending int) {
 	for _, op := range t.Running() {
-		t.abandon(op, why)
+		t.abandonOperation(op, reason)
 		running++
 	}
 	for id := range t.Operations.All() {
-		pending += t.withdraw(id, why)
+		pending += t.withdrawOperation(id, reason)
 	}
 	return running, pending
 }
 
-// abandon ends a running operation that nobody has undone.
-func (t *transition) abandon(op *Operation, why string) {
-	t.end(*op, Failed, why)
+// abandonOperation fails a running operation that was not undone on its host.
+func (t *transition) abandonOperation(op *Operation, reason string) {
+	t.endOperation(*op, Failed, reason)
 	if op.Volume != nil {
-		t.undoneVolume(op)
-		// it may hold data by now: what is made again is the same life, on the same file
+		t.undoVolumeOperation(op)
+		// The volume may hold data by now, so a retry must reuse its incarnation and file.
 		if op.Action == CreateVolume && op.Kind != Undelete {
 			t.Lives = t.Lives.With(string(op.Volume.Address), op.Volume.Incarnation-1)
 		}
@@ -80,14 +80,14 @@ func (t *transition) abandon(op *Operation, why string) {
 	switch op.Action {
 	case Create:
 		next := *in
-		next.Phase, next.Why, next.Abandoned = Frozen, why, true
+		next.Phase, next.Why, next.Abandoned = Frozen, reason, true
 		t.setInstance(&next)
 	case Terminate:
 		t.setPhase(op.Instance, Active)
 	}
 }
 
-func (t *transition) setOutdated(address spec.Address) {
+func (t *transition) markOutdated(address spec.Address) {
 	h := t.hostCopy(address)
 	h.Unread, h.Outdated, h.Gone = true, true, false
 	t.Hosts = t.Hosts.With(string(address), h)

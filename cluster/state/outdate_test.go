@@ -10,9 +10,9 @@ import (
 // TestOutdate: what was being made keeps its place and its addresses, frozen, for nobody knows whether it was made;
 // what else was under way is over; and no host counts as read.
 func TestOutdate(t *testing.T) {
-	m := served(t, 2, 2)
-	m.refused(Invalid, Command{Outdate: &Outdate{}})
-	first, second := creates("9-1", web0, h0), creates("9-2", web1, h1)
+	m := machineAtLevelServed(t, 2, 2)
+	m.mustRefuse(Invalid, Command{Outdate: &Outdate{}})
+	first, second := createOp("9-1", web0, h0), createOp("9-2", web1, h1)
 	m.approve(fleet(2, 2), first, second)
 	m.must(start("9-1"))
 	creating := m.op("9-1")
@@ -54,7 +54,7 @@ func TestOutdate(t *testing.T) {
 
 // TestGoneFromAnIncompleteRecord: what is said of a host that the record doesn't know is kept.
 func TestGoneFromAnIncompleteRecord(t *testing.T) {
-	m := served(t, 1, 0)
+	m := machineAtLevelServed(t, 1, 0)
 	m.must(Command{Outdate: &Outdate{Why: "old", Incomplete: true}})
 	m.must(Command{Survey: &Survey{Gone: []spec.Address{"host.lost"}, By: "ops"}})
 	if h, ok := m.st.Hosts.Get("host.lost"); !ok || h.Unread {
@@ -64,7 +64,7 @@ func TestGoneFromAnIncompleteRecord(t *testing.T) {
 
 // TestSurveyOfManyHosts is one event: thousands of hosts would drive everything else out of the history.
 func TestSurveyOfManyHosts(t *testing.T) {
-	m := served(t, 1, 0)
+	m := machineAtLevelServed(t, 1, 0)
 	var hosts []spec.Address
 	for i := range 50 {
 		hosts = append(hosts, spec.Address(fmt.Sprintf("host.k%d", i)))
@@ -79,8 +79,8 @@ func TestSurveyOfManyHosts(t *testing.T) {
 
 // TestOutdateOfAMove: what was under way goes on, but its hosts are to be looked at.
 func TestOutdateOfAMove(t *testing.T) {
-	m := served(t, 2, 1)
-	m.approve(fleet(2, 1), creates("9-1", web0, h0))
+	m := machineAtLevelServed(t, 2, 1)
+	m.approve(fleet(2, 1), createOp("9-1", web0, h0))
 	m.must(start("9-1"))
 	m.must(Command{Outdate: &Outdate{Why: "moved", GoesOn: true, Incomplete: true}})
 	if op := m.op("9-1"); op.Phase != Running {
@@ -94,7 +94,7 @@ func TestOutdateOfAMove(t *testing.T) {
 
 // TestOnlyAbandonedCreatesAreDropped: what a takeover found stays when it is thawed, whenever it was made.
 func TestOnlyAbandonedCreatesAreDropped(t *testing.T) {
-	m := served(t, 1, 1)
+	m := machineAtLevelServed(t, 1, 1)
 	m.must(Command{
 		Restore: &Restore{
 			Instances: []Instance{{Address: web0, UUID: "u", Host: h0, Phase: Frozen, Why: "it may be elsewhere"}},
@@ -113,7 +113,7 @@ func TestHostsOfAnIncompleteRecord(t *testing.T) {
 		"survey":    {Survey: &Survey{Unread: []spec.Address{"host.new"}}},
 	} {
 		for _, incomplete := range []bool{true, false} {
-			m := served(t, 1, 0)
+			m := machineAtLevelServed(t, 1, 0)
 			m.must(Command{Outdate: &Outdate{Why: "old", Incomplete: incomplete}})
 			m.must(c)
 			if h, _ := m.st.Hosts.Get("host.new"); h.Outdated != incomplete || incomplete && !h.Unread {
@@ -130,7 +130,7 @@ func TestHostsOfAnIncompleteRecord(t *testing.T) {
 
 // TestRestoreOfALaterLife: it takes the place of the recorded one, which has ended unseen; an earlier one doesn't.
 func TestRestoreOfALaterLife(t *testing.T) {
-	m := served(t, 1, 1)
+	m := machineAtLevelServed(t, 1, 1)
 	life := func(uuid string, incarnation uint32, generation uint64) Command {
 		return Command{
 			Restore: &Restore{
@@ -141,9 +141,9 @@ func TestRestoreOfALaterLife(t *testing.T) {
 		}
 	}
 	m.must(life("second", 2, 9))
-	m.refused(Invalid, life("first", 1, 10))
-	m.refused(Invalid, life("twin", 2, 10))
-	m.refused(Invalid, life("second", 2, 8))
+	m.mustRefuse(Invalid, life("first", 1, 10))
+	m.mustRefuse(Invalid, life("twin", 2, 10))
+	m.mustRefuse(Invalid, life("second", 2, 8))
 	m.must(life("third", 3, 1))
 	if in, _ := m.st.Instances.Get(string(web0)); in.UUID != "third" {
 		t.Errorf("it is %s", in.UUID)

@@ -5,30 +5,30 @@ import (
 	"time"
 )
 
-// MaxPendingPlans bounds the plans that wait: one for each stack, which a newer one replaces.
+// MaxPendingPlans bounds the number of pending plans. Each stack has at most one.
 const MaxPendingPlans = 100
 
-// PendingPlan is a spec that somebody has to agree to before it comes into force: more would be done than may be
-// done unasked. Its operations are computed when it is approved.
+// PendingPlan is a spec that waits for approval because its changes exceed the auto-apply settings. Its operations are
+// computed when it is approved.
 type PendingPlan struct {
 	ID       string    `json:"id"`
 	Manifest Revision  `json:"manifest"` // of the spec; Number is 0
 	Base     uint64    `json:"base"`     // revision in force when it was computed
-	Digest   string    `json:"digest"`   // of the plan as it was then
+	Digest   string    `json:"digest"`   // of the plan when it was submitted
 	Summary  string    `json:"summary"`  // for people, such as "2 instances to create, 1 to terminate"
-	Why      []string  `json:"why"`      // it waits, a sentence each
+	Why      []string  `json:"why"`      // the reasons for waiting, a sentence each
 	From     string    `json:"from"`     // folder of the spec, on the machine that read it
 	At       time.Time `json:"at"`
-	By       string    `json:"by,omitempty"` // who watches that folder
+	By       string    `json:"by,omitempty"` // the watcher of that folder
 }
 
-// SubmitPlan keeps a spec until it is approved, in place of what waited for the same stack.
+// SubmitPlan stores a pending plan, replacing any earlier one of the same stack.
 type SubmitPlan struct {
 	Plan    PendingPlan `json:"plan"`
 	Request string      `json:"request,omitempty"`
 }
 
-// DropPlan forgets a plan that waited.
+// DropPlan discards a pending plan.
 type DropPlan struct {
 	ID      string `json:"id"`
 	Reason  string `json:"reason,omitempty"`
@@ -38,7 +38,7 @@ type DropPlan struct {
 }
 
 func (t *transition) submitPlan(c *SubmitPlan) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	plan := c.Plan
@@ -48,22 +48,22 @@ func (t *transition) submitPlan(c *SubmitPlan) *Refusal {
 	case taken:
 		return nil // the proposer tried again
 	}
-	if _, refused := t.chunks(plan.Manifest.Chunks); refused != nil {
+	if _, refused := t.findChunks(plan.Manifest.Chunks); refused != nil {
 		return refused
 	}
-	t.supersede(plan.Manifest.Stack, "plan "+plan.ID)
+	t.supersedePlans(plan.Manifest.Stack, "plan "+plan.ID)
 	if t.Plans.Len() >= MaxPendingPlans {
 		return refuse(LimitReached, "%d plans wait for approval", t.Plans.Len())
 	}
 	plan.At, plan.Manifest.Number = t.Time, 0
 	t.Plans = t.Plans.With(plan.ID, &plan)
-	t.event(Event{Kind: "plan", By: plan.By, Request: c.Request, From: plan.From,
+	t.addEvent(Event{Kind: "plan", By: plan.By, Request: c.Request, From: plan.From,
 		Message: fmt.Sprintf("plan %s waits for approval: %s", plan.ID, plan.Summary)})
 	return nil
 }
 
 func (t *transition) dropPlan(c *DropPlan) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	if _, ok := t.Plans.Get(c.ID); !ok {
@@ -74,12 +74,12 @@ func (t *transition) dropPlan(c *DropPlan) *Refusal {
 	if c.Reason != "" {
 		message += ": " + c.Reason
 	}
-	t.event(Event{Kind: "plan", By: c.By, Request: c.Request, From: c.From, Message: message})
+	t.addEvent(Event{Kind: "plan", By: c.By, Request: c.Request, From: c.From, Message: message})
 	return nil
 }
 
-// supersede drops the plans of a stack that has a newer one.
-func (t *transition) supersede(stack, by string) {
+// supersedePlans drops the pending plans of a stack. by names their replacement in the event.
+func (t *transition) supersedePlans(stack, by string) {
 	var old []string
 	for id, p := range t.Plans.All() {
 		if p.Manifest.Stack == stack {
@@ -88,16 +88,16 @@ func (t *transition) supersede(stack, by string) {
 	}
 	for _, id := range old {
 		t.Plans = t.Plans.Without(id)
-		t.event(Event{Kind: "plan", Message: "plan " + id + " superseded by " + by})
+		t.addEvent(Event{Kind: "plan", Message: "plan " + id + " superseded by " + by})
 	}
 }
 
-// fulfil takes the plan that an approval names off the list. One that isn't there any more was superseded.
-func (t *transition) fulfil(c *Approve) *Refusal {
+// consumePendingPlan removes the pending plan that an approval names. A missing plan was superseded.
+func (t *transition) consumePendingPlan(c *Approve) *Refusal {
 	if c.Plan == "" {
 		return nil
 	}
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	if _, ok := t.Plans.Get(c.Plan); !ok {

@@ -2,15 +2,16 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// cachesAtOnce is how many images are brought to hosts at once before anything is built from them: all of them leave
-// the controller over one link, and so does what somebody waits for.
-const cachesAtOnce = 4
+// maxParallelPrecaches limits concurrent CacheImage operations. They share the controller's network link with the
+// operations that users are waiting for.
+const maxParallelPrecaches = 4
 
-// Background reports whether an operation is done beside what somebody waits for: a plan is no other one because of it.
+// Background reports whether an operation is a backup or a precache. Users do not wait for these, and they do not count
+// when plans are compared.
 func (o *Operation) Background() bool { return o.MakesBackup() || o.Action == CacheImage }
 
-// cacheAllowed limits how many images are brought to hosts at once.
-func (t *transition) cacheAllowed(op *Operation) *Refusal {
+// checkPrecacheLimit enforces maxParallelPrecaches.
+func (t *transition) checkPrecacheLimit(op *Operation) *Refusal {
 	if op.Action != CacheImage {
 		return nil
 	}
@@ -20,13 +21,13 @@ func (t *transition) cacheAllowed(op *Operation) *Refusal {
 			n++
 		}
 	}
-	if n >= cachesAtOnce {
-		return refuse(LimitReached, "%d images are being brought to hosts, the most is %d", n, cachesAtOnce)
+	if n >= maxParallelPrecaches {
+		return refuse(LimitReached, "%d images are being brought to hosts, the most is %d", n, maxParallelPrecaches)
 	}
 	return nil
 }
 
-// Of reports whether this is the image of the spec, as it is now. Several blocks may be of one file.
+// Of reports whether c is a copy of the current content of image. Several image blocks may match one file.
 func (c *CachedImage) Of(image *spec.Image) bool {
 	switch {
 	case image == nil || c.Image == "":
@@ -39,26 +40,26 @@ func (c *CachedImage) Of(image *spec.Image) bool {
 	return c.Source == image.Location && c.Checksum == image.Checksum
 }
 
-// Precached reports whether a cached image is wanted where it is, though nothing stands on it.
+// Precached reports whether the spec keeps a cached image in its pool even while it is unused.
 func (st State) Precached(c *CachedImage) bool {
 	if st.Desired == nil {
 		return false
 	}
 	for i := range st.Desired.Spec.Images {
-		if image := &st.Desired.Spec.Images[i]; image.Precache != nil && c.Of(image) && st.precachedAt(image, c) {
+		if image := &st.Desired.Spec.Images[i]; image.Precache != nil && c.Of(image) && st.isPrecachedAt(image, c) {
 			return true
 		}
 	}
 	return false
 }
 
-// precachedAt reports whether an image is to be kept ready where a cached one is.
-func (st State) precachedAt(image *spec.Image, c *CachedImage) bool {
-	pool := st.poolAt(c.Pool)
+// isPrecachedAt reports whether image is to be precached in the pool that holds c.
+func (st State) isPrecachedAt(image *spec.Image, c *CachedImage) bool {
+	pool := st.poolAddress(c.Pool)
 	if !c.Pool.Shared {
 		return st.Desired.Index.Hosts[c.Host] != nil && image.Precache.Has(c.Host, pool)
 	}
-	for i := range st.Desired.Spec.Hosts { // whichever of them brought it there
+	for i := range st.Desired.Spec.Hosts { // any host may fill a shared pool
 		if image.Precache.Has(st.Desired.Spec.Hosts[i].Address, pool) {
 			return true
 		}
@@ -66,9 +67,9 @@ func (st State) precachedAt(image *spec.Image, c *CachedImage) bool {
 	return false
 }
 
-// poolAt returns the address of the pool that the spec has in a directory, "" for none.
-func (st State) poolAt(pool Pool) spec.Address {
-	if p := st.poolOf(pool); p != nil {
+// poolAddress returns the address of the spec's block for a pool, or "" if there is none.
+func (st State) poolAddress(pool Pool) spec.Address {
+	if p := st.findPool(pool); p != nil {
 		return p.Address
 	}
 	return ""
@@ -87,7 +88,7 @@ func (st State) PoolPath(path string) string {
 	return path
 }
 
-func (st State) poolOf(pool Pool) *spec.Pool {
+func (st State) findPool(pool Pool) *spec.Pool {
 	if st.Desired == nil {
 		return nil
 	}

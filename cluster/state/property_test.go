@@ -19,13 +19,13 @@ import (
 // is replayed (I4) and a snapshot restored.
 func TestRandomCommandsKeepThePromises(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		m := ready(t, randomFleet(r))
+		m := machineWithSpec(t, randomFleet(r))
 		for range rapid.IntRange(5, 150).Draw(r, "commands") {
 			m.now = m.now.Add(time.Duration(rapid.IntRange(0, 3600).Draw(r, "seconds")) * time.Second)
 			epoch := uint64(1 + rapid.IntRange(0, 9).Draw(r, "epoch")/9)
 			before := m.st
 			refused := m.applyTerm(randomCommand(r, m, epoch), epoch)
-			checkPromises(r, m.st, before, refused)
+			checkInvariants(r, m.st, before, refused)
 		}
 		replayed := replay(t, m)
 		if Digest(replayed) != Digest(m.st) {
@@ -133,26 +133,26 @@ func randomOperations(r *rapid.T, m *machine) []Operation {
 		}
 		switch rapid.SampledFrom(actions).Draw(r, "action") {
 		case Create:
-			op = withIP(creates(id, in, randomHost(r)), fmt.Sprintf("10.0.0.%d", rapid.IntRange(1, 8).Draw(r, "ip")))
+			op = withIP(createOp(id, in, randomHost(r)), fmt.Sprintf("10.0.0.%d", rapid.IntRange(1, 8).Draw(r, "ip")))
 			if rapid.Bool().Draw(r, "shared") {
 				op.Build.Pool = Pool{Path: "/shared", Shared: true}
 			}
 		case Migrate:
-			op = migrates(id, in, "", randomHost(r))
+			op = migrateOp(id, in, "", randomHost(r))
 		case Terminate:
-			op = acts(id, Terminate, in)
+			op = actionOp(id, Terminate, in)
 		case Forget:
-			op = acts(id, Forget, in)
+			op = actionOp(id, Forget, in)
 		case Redefine:
-			op = acts(id, Redefine, in)
+			op = actionOp(id, Redefine, in)
 		case Rescue:
-			op = acts(id, Rescue, in)
+			op = actionOp(id, Rescue, in)
 			op.Build, op.Size = &Instance{Rescue: "image.r"}, Size{RescueMiB: 512}
 		case Unrescue:
-			op = acts(id, Unrescue, in)
+			op = actionOp(id, Unrescue, in)
 			op.Build = &Instance{}
 		default:
-			op = acts(id, Stop, in)
+			op = actionOp(id, Stop, in)
 			op.Block = "instance.web"
 		}
 		if n > 0 && rapid.Bool().Draw(r, "after") {
@@ -163,7 +163,7 @@ func randomOperations(r *rapid.T, m *machine) []Operation {
 	return ops
 }
 
-func checkPromises(r *rapid.T, st, before State, refused *Refusal) {
+func checkInvariants(r *rapid.T, st, before State, refused *Refusal) {
 	if refused != nil {
 		same := st
 		same.Index, same.Term, same.Time = before.Index, before.Term, before.Time
@@ -211,13 +211,13 @@ func indexOf(st State) []string {
 	for k, v := range st.index.busy.All() {
 		all = append(all, "busy "+k+" "+v)
 	}
-	for k := range st.index.waiting.All() {
+	for k := range st.index.dependents.All() {
 		all = append(all, "waiting "+k)
 	}
 	for k, v := range st.index.addresses.All() {
 		all = append(all, fmt.Sprint("address ", k, v))
 	}
-	for k, v := range st.index.space.All() {
+	for k, v := range st.index.poolUsage.All() {
 		all = append(all, fmt.Sprint("space ", k, v))
 	}
 	return all

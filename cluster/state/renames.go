@@ -13,13 +13,13 @@ type Rename struct {
 	From, To spec.Address
 }
 
-// Renames returns what the kept revisions moved, oldest first, each moved block once for as long as it stays in the
-// spec. Events keep the address that their instance or host had then.
+// Renames returns the moved blocks of the kept revisions, oldest first. A block that stays in the spec over several
+// revisions appears once. Readers of the history need them, because events keep their original addresses.
 func (st State) Renames() []Rename {
 	var found []Rename
 	var before []spec.Moved
 	for _, rev := range st.Revisions.All() {
-		moved := st.movedBy(rev)
+		moved := st.movedBlocks(rev)
 		for _, m := range moved {
 			same := func(b spec.Moved) bool { return b.From == m.From && b.To == m.To }
 			if !slices.ContainsFunc(before, same) {
@@ -31,14 +31,14 @@ func (st State) Renames() []Rename {
 	return found
 }
 
-// movedBy reads the moved blocks of a revision, which are in its first chunk. One that can't be read has none: it is
-// reported where the revision is used.
-func (st State) movedBy(rev *Revision) []spec.Moved {
+// movedBlocks decodes the moved blocks of a revision from its first chunk. It returns nil for an unreadable revision;
+// that error is reported where the revision is used.
+func (st State) movedBlocks(rev *Revision) []spec.Moved {
 	if len(rev.Chunks) == 0 {
 		return nil
 	}
 	t := transition{State: st}
-	chunks, refused := t.chunks(rev.Chunks[:1])
+	chunks, refused := t.findChunks(rev.Chunks[:1])
 	if refused != nil {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (st State) movedBy(rev *Revision) []spec.Moved {
 	return head.Moved
 }
 
-// Was returns the address that a, or an element of the block a, had before the rename, "" when that isn't about it.
+// Was returns the address that a, or an element of the block a, had before the rename, or "" if it is not affected.
 func (r Rename) Was(a spec.Address) spec.Address {
 	if r.To != a && r.To.Block() == a {
 		return r.From

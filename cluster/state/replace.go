@@ -6,8 +6,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// replace moves the disks to the trash that an operation took from its instance. The config drive is deleted by then.
-func (t *transition) replace(op *Operation, built *Instance) {
+// trashReplacedDisks moves to the trash the instance's disks that built no longer has, except the config drive, which
+// is already deleted.
+func (t *transition) trashReplacedDisks(op *Operation, built *Instance) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok || built == nil {
 		return
@@ -18,11 +19,11 @@ func (t *transition) replace(op *Operation, built *Instance) {
 			old = append(old, d)
 		}
 	}
-	t.throwAway(op, in, old)
+	t.trashDisks(op, in, old)
 }
 
-// throwAway puts disks into the trash whose instance lives on without them.
-func (t *transition) throwAway(op *Operation, in *Instance, disks []Disk) {
+// trashDisks moves disks to the trash while their instance continues to exist.
+func (t *transition) trashDisks(op *Operation, in *Instance, disks []Disk) {
 	if len(disks) == 0 {
 		return
 	}
@@ -33,11 +34,11 @@ func (t *transition) throwAway(op *Operation, in *Instance, disks []Disk) {
 	})
 }
 
-// halfExchanged puts the disks into the trash that an operation has made on a host that died: nobody can delete them
-// now, and the instance doesn't have them.
-func (t *transition) halfExchanged(op *Operation) {
+// trashPartialExchange moves to the trash the new disks that an unfinished rebuild or rescue made on a fenced host. The
+// instance does not use them, and they cannot be deleted now.
+func (t *transition) trashPartialExchange(op *Operation) {
 	in, ok := t.Instances.Get(string(op.Instance))
-	if !ok || op.Build == nil || !op.did("disks") {
+	if !ok || op.Build == nil || !op.hasStep("disks") {
 		return
 	}
 	if h := t.Desired.host(in.Host); h == nil || h.Mode != spec.ModeFenced {
@@ -46,12 +47,12 @@ func (t *transition) halfExchanged(op *Operation) {
 	made := slices.DeleteFunc(slices.Clone(op.Build.Disks), func(d Disk) bool {
 		return d.IsVolume() || slices.ContainsFunc(in.Disks, func(has Disk) bool { return has.Path == d.Path })
 	})
-	t.throwAway(op, in, made)
+	t.trashDisks(op, in, made)
 }
 
-// leftOn puts the disks into the trash that a migration has left at its destination, or another operation where the
-// instance is, on a host that died.
-func (t *transition) leftOn(op *Operation, disks []Disk) {
+// trashStrandedDisks moves to the trash the disks that an operation reports having left on a dead host: the target for
+// a migration, otherwise the instance's host.
+func (t *transition) trashStrandedDisks(op *Operation, disks []Disk) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok || len(disks) == 0 {
 		return
@@ -63,5 +64,5 @@ func (t *transition) leftOn(op *Operation, disks []Disk) {
 	case Shelve: // its images have a pool of their own
 		there.Pool = op.Pool
 	}
-	t.throwAway(op, &there, disks)
+	t.trashDisks(op, &there, disks)
 }

@@ -5,17 +5,16 @@ import (
 	"time"
 )
 
-// What the record remembers of requests.
+// Limits on remembered requests.
 const (
 	maxRequests  = 1000
 	keepRequests = 24 * time.Hour // of replicated time
 )
 
-// Request is a write that took effect. The same request once more, because its answer was lost, is answered
-// with it.
+// Request is a write that took effect. It lets a retry after a lost response get the original result.
 type Request struct {
 	ID       string    `json:"id"`
-	Digest   string    `json:"digest"` // of the approved plan: another one under this id is a mistake
+	Digest   string    `json:"digest"` // of the approved plan; a retry must have the same
 	At       time.Time `json:"at"`
 	Index    uint64    `json:"index"`
 	Revision uint64    `json:"revision"` // in force then
@@ -41,8 +40,8 @@ func (st State) OperationsOf(request string) []string {
 	return ids
 }
 
-// again finds out whether an approval took effect before.
-func (t *transition) again(c *Approve) (*Request, *Refusal) {
+// findOriginalRequest returns the request that an approval repeats, or nil if the approval is new.
+func (t *transition) findOriginalRequest(c *Approve) (*Request, *Refusal) {
 	if t.Level < LevelServed || c.Request == "" {
 		return nil, nil
 	}
@@ -57,8 +56,8 @@ func (t *transition) again(c *Approve) (*Request, *Refusal) {
 	return first, nil
 }
 
-// remember notes that an approval took effect and forgets the oldest ones.
-func (t *transition) remember(c *Approve) {
+// rememberRequest records that an approval took effect and drops the oldest requests.
+func (t *transition) rememberRequest(c *Approve) {
 	if t.Level < LevelServed || c.Request == "" {
 		return
 	}

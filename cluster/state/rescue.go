@@ -6,14 +6,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// DiskRescue is the role of the disk that a rescued instance boots from. It comes first among its disks, so that its
-// own root is the second. The instance's size counts it from the moment on that it is there until it is trash.
+// DiskRescue is the role of the disk that a rescued instance boots from. It is the first disk, and the root disk the
+// second. It counts towards the instance's size from its creation until it goes to the trash.
 const DiskRescue = "rescue"
 
 // Rescued reports whether an instance boots from a rescue disk.
 func (in *Instance) Rescued() bool { return in.Rescue != "" }
 
-// OnItsOwn returns the record of an instance as it is without a rescue disk.
+// OnItsOwn returns a copy of the instance without its rescue disk.
 func (in *Instance) OnItsOwn() *Instance {
 	own := *in
 	own.Rescue, own.Size.RescueMiB = "", 0
@@ -21,8 +21,8 @@ func (in *Instance) OnItsOwn() *Instance {
 	return &own
 }
 
-// completeRescue checks that an operation says what its instance is to boot from.
-func (t *transition) completeRescue(op *Operation) *Refusal {
+// prepareRescue checks that a rescue names an image to boot, and that an unrescue names none.
+func (t *transition) prepareRescue(op *Operation) *Refusal {
 	if op.Build == nil || op.Build.Rescued() != (op.Action == Rescue) {
 		return refuse(Invalid, "operation %s: to %s %s needs its record with the image to boot, or without",
 			op.ID, op.Action, op.Instance)
@@ -30,9 +30,8 @@ func (t *transition) completeRescue(op *Operation) *Refusal {
 	return nil
 }
 
-// rescuable checks that an instance to rescue isn't rescued yet, that one to unrescue is, and that its pool has room
-// for the disk.
-func (t *transition) rescuable(op *Operation) *Refusal {
+// checkRescue checks that only rescued instances are unrescued and vice versa, and that the rescue disk fits the pool.
+func (t *transition) checkRescue(op *Operation) *Refusal {
 	if op.Action != Rescue && op.Action != Unrescue {
 		return nil
 	}
@@ -46,24 +45,24 @@ func (t *transition) rescuable(op *Operation) *Refusal {
 	return t.SpaceFor(in.Host, in.Pool, op.Size.RescueMiB)
 }
 
-// beginRescue notes where the instance is: it may have been moved since that was planned.
+// beginRescue updates the operation's host and pool, because the instance may have migrated since planning.
 func (t *transition) beginRescue(op *Operation) {
 	in, _ := t.Instances.Get(string(op.Instance))
 	op.From, op.Pool = in.Host, in.Pool
 }
 
-// SpaceFor refuses when a pool can't take that much more now; nil when it can.
+// SpaceFor returns a refusal if a pool has no room for mib more MiB, and nil otherwise.
 func (st State) SpaceFor(host spec.Address, pool Pool, mib int64) *Refusal {
-	return st.spaceIn(host, pool, mib, func(r Room) Room { return r })
+	return st.checkPoolSpace(host, pool, mib, func(r Room) Room { return r })
 }
 
-// spaceIn is SpaceFor with the room of the pool as seen changes it: see Room.Returning.
-func (st State) spaceIn(host spec.Address, pool Pool, mib int64, seen func(Room) Room) *Refusal {
+// checkPoolSpace is SpaceFor with the pool's Room adjusted by a function such as Room.Returning.
+func (st State) checkPoolSpace(host spec.Address, pool Pool, mib int64, adjust func(Room) Room) *Refusal {
 	h, ok := st.Hosts.Get(string(host))
 	if !ok || h.Inventory.Version == 0 {
 		return refuse(NoCapacity, "%s was never looked at", host)
 	}
-	room := seen(RoomOf(st.Desired, host, &h.Inventory, pool))
+	room := adjust(RoomOf(st.Desired, host, &h.Inventory, pool))
 	if s := Limits(st.Desired, host, &h.Inventory).FitsPool(Size{DiskMiB: mib}, pool, room,
 		st.PoolUsed(host, pool)); s != nil {
 		return refuse(NoCapacity, "%s: %s", host, s.Error())

@@ -2,8 +2,8 @@ package state
 
 import "time"
 
-// While a resize is under way its instance counts with the larger of both sizes, resource by resource: what it had is
-// in its record until the end, and what it gains belongs to the operation.
+// During a resize an instance counts with the larger of both sizes, resource by resource. The Instance holds the old
+// size until the end, and the growth is charged to the operation.
 
 // Minus takes one size away from another.
 func (s Size) Minus(o Size) Size {
@@ -23,15 +23,14 @@ func (s Size) Union(o Size) Size {
 	}
 }
 
-// Nominal is what an instance has by its flavor: its size without what a failed resize left of larger disks, what is
-// held for going back to the size before, and a rescue disk.
+// Nominal returns the size that an instance has by its flavor, excluding Spare, kept disks and a rescue disk.
 func (in *Instance) Nominal() Size {
 	size := in.Size.Minus(in.Spare)
 	size.RescueMiB, size.KeptMiB = 0, 0
 	return size
 }
 
-// growth is what an operation takes beyond what its instance had.
+// growth returns the resources that an operation needs in addition to those of its instance.
 func (op *Operation) growth() Size {
 	switch op.Action {
 	case Resize:
@@ -42,22 +41,22 @@ func (op *Operation) growth() Size {
 	return Size{}
 }
 
-// FitsResize checks what a size has more of than the one before it, as Fits does. used has the instance with the size
-// before. It returns nil when it fits.
+// FitsResize is Fits for the resources that grow between was and size. used must include the instance at its old size.
+// The result is nil if the new size fits.
 func (e Effective) FitsResize(was, size Size, used Usage) *Shortfall {
 	others := used.Minus(was.Usage())
 	if size.MemoryMiB > was.MemoryMiB {
-		if s := lacks("ram", size.MemoryMiB, e.MemoryMiB, others.MemoryMiB, e.Ratios.RAM); s != nil {
+		if s := checkResource("ram", size.MemoryMiB, e.MemoryMiB, others.MemoryMiB, e.Ratios.RAM); s != nil {
 			return s
 		}
 	}
 	if size.VCPUs > was.VCPUs && e.VCPUs > 0 {
-		return lacks("core", int64(size.VCPUs), int64(e.VCPUs), int64(others.VCPUs), e.Ratios.CPU)
+		return checkResource("core", int64(size.VCPUs), int64(e.VCPUs), int64(others.VCPUs), e.Ratios.CPU)
 	}
 	return nil
 }
 
-// FitsGrownPool is FitsPool for an instance that has disks of another size there; used has them.
+// FitsGrownPool is FitsPool for a resize. used must include the instance's disks at their old size.
 func (e Effective) FitsGrownPool(was, size Size, pool Pool, room Room, used int64) *Shortfall {
 	if size.TotalDiskMiB() <= was.TotalDiskMiB() {
 		return nil
@@ -65,9 +64,8 @@ func (e Effective) FitsGrownPool(was, size Size, pool Pool, room Room, used int6
 	return e.FitsPool(size, pool, room, used-was.TotalDiskMiB())
 }
 
-// roomToGrow checks that the host of an instance that is resized can take its new size now. That the host takes nothing
-// new doesn't matter.
-func (t *transition) roomToGrow(op *Operation) *Refusal {
+// checkResizeCapacity checks that an instance's new size fits its host, even if the host accepts no new instances.
+func (t *transition) checkResizeCapacity(op *Operation) *Refusal {
 	if op.Action != Resize {
 		return nil
 	}
@@ -87,14 +85,14 @@ func (t *transition) roomToGrow(op *Operation) *Refusal {
 	return nil
 }
 
-// beginResize notes where the instance is and what it has: it may have been moved since that was planned.
+// beginResize updates the operation's host, pool and old size, because the instance may have migrated since planning.
 func (t *transition) beginResize(op *Operation) {
 	in, _ := t.Instances.Get(string(op.Instance))
 	op.From, op.Pool, op.Was = in.Host, in.Pool, in.Size
 }
 
-// resized gives an instance the size of a resize that went well.
-func (in *Instance) resized(op *Operation, now time.Time) {
+// applyResize gives an instance the size and flavor of a successful resize.
+func (in *Instance) applyResize(op *Operation, now time.Time) {
 	in.Size, in.Spare, in.Flavor, in.Reverted = op.Size, op.Spare, op.Flavor, nil
 	if in.Kept != nil {
 		kept := *in.Kept
@@ -103,18 +101,19 @@ func (in *Instance) resized(op *Operation, now time.Time) {
 	}
 }
 
-// reverted gives an instance the size back that it had before its last resize, and remembers which one it didn't want.
-func (in *Instance) reverted(op *Operation) {
+// applyRevert restores the size from before the last resize, and remembers the rejected size.
+func (in *Instance) applyRevert(op *Operation) {
 	was := in.Nominal()
 	in.Kept, in.Reverted = nil, &was
 	in.Flavor, in.Size, in.Spare = op.Build.Flavor, op.Build.Size, op.Build.Spare
 }
 
-// keepGrown counts what a failed resize may have given: disks don't shrink, nor what a guest has that runs.
-func (t *transition) keepGrown(op *Operation) {
+// recordPartialResize counts the resources that a failed resize may have added. Neither disks nor a running guest can
+// shrink.
+func (t *transition) recordPartialResize(op *Operation) {
 	old, ok := t.Instances.Get(string(op.Instance))
-	plugged := op.did(StepPlug) && !op.did(StepPlugRefused)
-	if !ok || !op.did(StepGrow) && !plugged {
+	plugged := op.hasStep(StepPlug) && !op.hasStep(StepPlugRefused)
+	if !ok || !op.hasStep(StepGrow) && !plugged {
 		return
 	}
 	in := *old
@@ -123,10 +122,10 @@ func (t *transition) keepGrown(op *Operation) {
 	if !plugged {
 		grown.VCPUs, grown.MemoryMiB = old.Size.VCPUs, old.Size.MemoryMiB
 	}
-	if !op.did(StepGrow) {
+	if !op.hasStep(StepGrow) {
 		grown.DiskMiB, grown.EphemeralMiB, grown.SwapMiB = old.Size.DiskMiB, old.Size.EphemeralMiB, old.Size.SwapMiB
 	}
-	// A disk that wasn't there before was deleted again.
+	// Undoing the resize has deleted any disk that it added.
 	if old.Size.EphemeralMiB == 0 {
 		grown.EphemeralMiB = 0
 	}
@@ -137,9 +136,9 @@ func (t *transition) keepGrown(op *Operation) {
 	t.setInstance(&in)
 }
 
-// startsAnew has an instance count without what a failed resize had plugged into its guest: that is gone with the
-// guest's power. What is held for going back to the size before stays.
-func (in *Instance) startsAnew() {
+// releaseHotplugged stops counting the memory and vCPUs that a failed resize hot-plugged, which the guest loses at
+// power-off. Resources reserved for reverting a resize stay.
+func (in *Instance) releaseHotplugged() {
 	if in.Kept == nil {
 		in.Size.VCPUs, in.Size.MemoryMiB = in.Size.VCPUs-in.Spare.VCPUs, in.Size.MemoryMiB-in.Spare.MemoryMiB
 		in.Spare.VCPUs, in.Spare.MemoryMiB = 0, 0

@@ -31,11 +31,12 @@ const (
 	kindInstance      = "instance"
 )
 
-// EncodeSpec packs a spec into a manifest and the chunks it names. Instances and hosts of one block are
-// written once whole and then as differences; secrets, sealed before, once each. Equal specs give
-// equal bytes, and an edit changes only the chunks around it. The chunks are returned once each; the manifest
-// has them in order, and may name one twice. The caller fills in the manifest's
-// stack, message and commit.
+// EncodeSpec packs a spec into a manifest and its chunks. The first element of each block is written whole and the
+// others as differences. Secrets must already be sealed, and equal user data is written once. Equal specs give equal
+// bytes, and an edit changes only the chunks around it.
+//
+// Each chunk is returned once; the manifest lists them in order and may repeat one. The caller fills in the manifest's
+// message and commit.
 func EncodeSpec(s *spec.Spec) (*Revision, []Chunk, error) {
 	w := &chunkWriter{}
 	e := &specEncoder{w: w, sealed: map[string]bool{}}
@@ -45,7 +46,7 @@ func EncodeSpec(s *spec.Spec) (*Revision, []Chunk, error) {
 	w.flush()
 	names := digests(w.chunks)
 	digest := digestOf([]byte(strings.Join(names, "\n")))
-	return &Revision{Stack: s.Stack, Digest: digest, Chunks: names}, distinct(w.chunks), nil
+	return &Revision{Stack: s.Stack, Digest: digest, Chunks: names}, distinctChunks(w.chunks), nil
 }
 
 type specEncoder struct {
@@ -59,17 +60,17 @@ func (e *specEncoder) encode(s *spec.Spec) error {
 	rest.Images, rest.Networks, rest.Groups, rest.Keypairs, rest.Snapshots, rest.Instances = nil, nil,
 		nil, nil, nil, nil
 	rest.Volumes, rest.SecurityGroups = nil, nil
-	if err := e.whole(kindSpec, "", &rest); err != nil {
+	if err := e.writeWhole(kindSpec, "", &rest); err != nil {
 		return err
 	}
 	e.w.flush()
 	for i := range s.Instances {
-		if err := e.secret(s.Instances[i].Address, s.Instances[i].UserData); err != nil {
+		if err := e.writeSecret(s.Instances[i].Address, s.Instances[i].UserData); err != nil {
 			return err
 		}
 	}
 	e.w.flush()
-	if err := errors.Join(sealedFences(s.Hosts), sealedLogins(s.Images)); err != nil {
+	if err := errors.Join(checkFencesSealed(s.Hosts), checkLoginsSealed(s.Images)); err != nil {
 		return err
 	}
 	return errors.Join(
@@ -89,8 +90,8 @@ func (e *specEncoder) encode(s *spec.Spec) error {
 	)
 }
 
-// secret writes a sealed value once; instances then name it by its HMAC.
-func (e *specEncoder) secret(owner spec.Address, s spec.Secret) error {
+// writeSecret writes a sealed value once. Instances refer to it by its HMAC.
+func (e *specEncoder) writeSecret(owner spec.Address, s spec.Secret) error {
 	if s.IsZero() || e.sealed[string(s.HMAC)] {
 		return nil
 	}
@@ -98,11 +99,11 @@ func (e *specEncoder) secret(owner spec.Address, s spec.Secret) error {
 		return fmt.Errorf("%s: user_data was not sealed", owner)
 	}
 	e.sealed[string(s.HMAC)] = true
-	return e.whole(kindSecret, string(s.HMAC), spec.Secret{HMAC: s.HMAC, Sealed: s.Sealed})
+	return e.writeWhole(kindSecret, string(s.HMAC), spec.Secret{HMAC: s.HMAC, Sealed: s.Sealed})
 }
 
-// sealedFences refuses plain fence options: the encoding would lose them.
-func sealedFences(hosts []spec.Host) error {
+// checkFencesSealed rejects unsealed fence options, which the encoding would lose.
+func checkFencesSealed(hosts []spec.Host) error {
 	for i := range hosts {
 		if hosts[i].Fence == nil {
 			continue
@@ -116,8 +117,8 @@ func sealedFences(hosts []spec.Host) error {
 	return nil
 }
 
-// sealedLogins does the same for the URLs of images.
-func sealedLogins(images []spec.Image) error {
+// checkLoginsSealed rejects unsealed image URLs with credentials, which the encoding would lose.
+func checkLoginsSealed(images []spec.Image) error {
 	for i := range images {
 		if url := images[i].SecretURL; !url.IsZero() && len(url.HMAC) == 0 {
 			return fmt.Errorf("%s: the login of its source was not sealed", images[i].Address)
@@ -126,24 +127,24 @@ func sealedLogins(images []spec.Image) error {
 	return nil
 }
 
-// whole writes a record that depends on no other one.
-func (e *specEncoder) whole(kind, key string, v any) error {
+// writeWhole writes a self-contained item.
+func (e *specEncoder) writeWhole(kind, key string, v any) error {
 	return e.w.add(key, itemOf[any]{Kind: kind, Whole: v})
 }
 
-// encodeBlocks writes the blocks of one kind: the first of each block, and of each chunk, whole, the others as
-// differences from it.
+// encodeBlocks writes the blocks of one kind. The first element of each block and of each chunk is written whole, and
+// the others as differences from it.
 func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, kind string, blocks []T) error {
-	shape := shapeOf[T]()
-	var base, own, written T // they escape, so there is one of each for all blocks
+	layout := layoutOf[T]()
+	var base, own, written T // declared once, because they escape to the heap
 	var block spec.Address   // of base
 	var last spec.Source
 	for i := range blocks {
 		own = blocks[i]
-		strip(&own)
+		stripUserData(&own)
 		address := B(&own).Head().Address
-		if !e.w.begins() && i > 0 && address.Block() == block {
-			added, err := e.difference(shape, kind, string(address), &base, &own)
+		if !e.w.atChunkStart() && i > 0 && address.Block() == block {
+			added, err := e.writeDelta(layout, kind, string(address), &base, &own)
 			if err != nil {
 				return err
 			}
@@ -152,8 +153,8 @@ func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, kind string, blocks []
 			}
 		}
 		written = own
-		last = shape.relative(&written, last)
-		if err := e.whole(kind, string(address), &written); err != nil {
+		last = layout.makeLinesRelative(&written, last)
+		if err := e.writeWhole(kind, string(address), &written); err != nil {
 			return err
 		}
 		base, block = own, address.Block()
@@ -162,72 +163,74 @@ func encodeBlocks[T any, B spec.Block[T]](e *specEncoder, kind string, blocks []
 	return nil
 }
 
-// difference writes what sets a block apart from base, which is in the same chunk. It adds nothing when that is full.
-func (e *specEncoder) difference(shape *shape, kind, key string, base, block any) (added bool, err error) {
-	delta, zero := shape.difference(base, block)
-	return e.w.addInside(key, itemOf[any]{Kind: kind, Delta: delta, Zero: zero})
+// writeDelta writes a block as its difference from base, which must be in the current chunk. It adds nothing if that
+// chunk is full.
+func (e *specEncoder) writeDelta(layout *blockLayout, kind, key string, base, block any) (added bool, err error) {
+	delta, zero := layout.difference(base, block)
+	return e.w.tryAdd(key, itemOf[any]{Kind: kind, Delta: delta, Zero: zero})
 }
 
-// strip leaves the sealed text of an instance to the secret's own record.
-func strip(block any) {
+// stripUserData reduces an instance's user data to its HMAC. The sealed text is an item of its own.
+func stripUserData(block any) {
 	if in, ok := block.(*spec.Instance); ok {
 		in.UserData = spec.Secret{HMAC: in.UserData.HMAC}
 	}
 }
 
-// shape knows the fields of a block type.
-type shape struct {
-	names []string // of the fields, in the encoding
-	lines []int    // fields that say where something was written, the block itself first
+// blockLayout describes the fields of a block type.
+type blockLayout struct {
+	names        []string // encoded field names
+	sourceFields []int    // indexes of the spec.Source fields, the block's own first
 
-	fields []reflect.StructField // each left out when zero
-	delta  reflect.Type          // a struct of them, once there is a difference to write
+	fields []reflect.StructField // all fields, tagged omitzero
+	delta  reflect.Type          // a struct of those fields; built on first use
 }
 
-func shapeOf[T any]() *shape {
+func layoutOf[T any]() *blockLayout {
 	t := reflect.TypeFor[T]()
-	s := &shape{}
+	s := &blockLayout{}
 	for i := range t.NumField() {
 		field := t.Field(i)
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		field.Tag = reflect.StructTag(`json:"` + name + `,omitzero"`)
 		s.fields, s.names = append(s.fields, field), append(s.names, name)
 		if field.Type == reflect.TypeFor[spec.Source]() {
-			s.lines = append(s.lines, i)
+			s.sourceFields = append(s.sourceFields, i)
 		}
 	}
 	return s
 }
 
-// newDelta returns a pointer to an empty difference. Its type costs more to make than most specs to encode.
-func (s *shape) newDelta() reflect.Value {
+// newDelta returns a pointer to an empty difference. The type is built lazily, because building it costs more than
+// encoding most specs.
+func (s *blockLayout) newDelta() reflect.Value {
 	if s.delta == nil {
 		s.delta = reflect.StructOf(s.fields)
 	}
 	return reflect.New(s.delta)
 }
 
-// relative makes the lines of a whole block relative: to the last whole one in the same file, and inside the block
-// to the block. A line put in at the top of a file then changes one record, not all. It returns where
-// this block is, for the next.
-func (s *shape) relative(block any, last spec.Source) (at spec.Source) {
-	return s.shift(block, last, -1)
+// makeLinesRelative makes a block's line number relative to the last whole block in the same file, and the line numbers
+// inside it relative to the block. Inserting a line at the top of a file then changes only one item. It returns the
+// block's position, to be passed as last for the next block.
+func (s *blockLayout) makeLinesRelative(block any, last spec.Source) (at spec.Source) {
+	return s.offsetLines(block, last, -1)
 }
 
-// absolute undoes relative.
-func (s *shape) absolute(block any, last spec.Source) (at spec.Source) {
-	return s.shift(block, last, 1)
+// makeLinesAbsolute undoes makeLinesRelative.
+func (s *blockLayout) makeLinesAbsolute(block any, last spec.Source) (at spec.Source) {
+	return s.offsetLines(block, last, 1)
 }
 
-func (s *shape) shift(block any, last spec.Source, sign int) (at spec.Source) {
-	for n, i := range s.lines {
+func (s *blockLayout) offsetLines(block any, last spec.Source, sign int) (at spec.Source) {
+	for n, i := range s.sourceFields {
 		source := reflect.ValueOf(block).Elem().Field(i).Addr().Interface().(*spec.Source)
 		written := *source
 		if source.File == last.File {
 			source.Line += sign * last.Line
 		}
 		if n == 0 {
-			last = written // what follows is relative to the block as it is in the file
+			last = written // later fields are relative to the block's absolute position
 			if sign > 0 {
 				last = *source
 			}
@@ -239,7 +242,7 @@ func (s *shape) shift(block any, last spec.Source, sign int) (at spec.Source) {
 
 // difference returns a struct of the delta type with the fields of next that differ from base, and
 // the names of those that are zero in next only.
-func (s *shape) difference(base, next any) (delta any, zero []string) {
+func (s *blockLayout) difference(base, next any) (delta any, zero []string) {
 	a, b := reflect.ValueOf(base).Elem(), reflect.ValueOf(next).Elem()
 	d := s.newDelta().Elem()
 	for i := range s.names {
@@ -255,7 +258,7 @@ func (s *shape) difference(base, next any) (delta any, zero []string) {
 	return d.Addr().Interface(), zero
 }
 
-// sameField is DeepEqual with a short way for what blocks share.
+// sameField is reflect.DeepEqual with a fast path for shared maps, slices and pointers.
 func sameField(a, b reflect.Value) bool {
 	switch a.Kind() {
 	case reflect.Map, reflect.Slice:
@@ -276,7 +279,7 @@ func sameField(a, b reflect.Value) bool {
 // SpecOf decodes a kept revision.
 func (st State) SpecOf(rev *Revision) (*spec.Spec, error) {
 	t := transition{State: st}
-	chunks, refused := t.chunks(rev.Chunks)
+	chunks, refused := t.findChunks(rev.Chunks)
 	if refused != nil {
 		return nil, fmt.Errorf("revision %d: %w: %v", rev.Number, ErrCorrupt, refused)
 	}
@@ -297,10 +300,10 @@ func DecodeSpec(chunks ...Chunk) (*spec.Spec, error) {
 	s := &spec.Spec{}
 	secrets := map[string][]byte{}
 	readers := map[string]func(item) error{
-		kindSpec: func(r item) error { return decode(r.Whole, s) },
-		kindSecret: func(r item) error {
+		kindSpec: func(it item) error { return decode(it.Whole, s) },
+		kindSecret: func(it item) error {
 			var sealed spec.Secret
-			err := decode(r.Whole, &sealed)
+			err := decode(it.Whole, &sealed)
 			secrets[string(sealed.HMAC)] = sealed.Sealed
 			return err
 		},
@@ -331,16 +334,16 @@ func DecodeSpec(chunks ...Chunk) (*spec.Spec, error) {
 
 func readItems(data []byte, readers map[string]func(item) error) error {
 	n := 0
-	for r, err := range items(data) {
+	for it, err := range items(data) {
 		n++
 		if err != nil {
 			return fmt.Errorf("record %d: %w", n, err)
 		}
-		read := readers[r.Kind]
+		read := readers[it.Kind]
 		if read == nil {
-			return fmt.Errorf("record %d is a %q: %w", n, r.Kind, ErrNewer)
+			return fmt.Errorf("record %d is a %q: %w", n, it.Kind, ErrNewer)
 		}
-		if err := read(r); err != nil {
+		if err := read(it); err != nil {
 			return fmt.Errorf("record %d: %w", n, err)
 		}
 	}
@@ -351,19 +354,19 @@ func decodeBlock[T any](data []byte, block *T) error { return decode(data, block
 
 // blockReader returns the reader of one block type, which appends to blocks.
 func blockReader[T any](blocks *[]T, decodeWhole func([]byte, *T) error) func(item) error {
-	s := shapeOf[T]()
+	s := layoutOf[T]()
 	base := -1
 	var last spec.Source
-	return func(r item) error {
+	return func(it item) error {
 		n := len(*blocks)
 		if n == cap(*blocks) { // append would grow a long list by quarters, and copy it five times over
 			*blocks = slices.Grow(*blocks, max(1, n))
 		}
 		*blocks = (*blocks)[:n+1]
 		block := &(*blocks)[n]
-		if r.Whole != nil {
-			err := decodeWhole(r.Whole, block)
-			last = s.absolute(block, last)
+		if it.Whole != nil {
+			err := decodeWhole(it.Whole, block)
+			last = s.makeLinesAbsolute(block, last)
 			base = len(*blocks) - 1
 			return err
 		}
@@ -371,17 +374,17 @@ func blockReader[T any](blocks *[]T, decodeWhole func([]byte, *T) error) func(it
 			return fmt.Errorf("a difference from nothing: %w", ErrCorrupt)
 		}
 		delta := s.newDelta()
-		if err := decode(r.Delta, delta.Interface()); err != nil {
+		if err := decode(it.Delta, delta.Interface()); err != nil {
 			return err
 		}
 		*block = (*blocks)[base]
-		s.patch(reflect.ValueOf(block).Elem(), delta.Elem(), r.Zero)
+		s.patch(reflect.ValueOf(block).Elem(), delta.Elem(), it.Zero)
 		return nil
 	}
 }
 
 // patch sets the fields of block that delta has, and empties those in zero.
-func (s *shape) patch(block, delta reflect.Value, zero []string) {
+func (s *blockLayout) patch(block, delta reflect.Value, zero []string) {
 	for i, name := range s.names {
 		if !delta.Field(i).IsZero() {
 			block.Field(i).Set(delta.Field(i))
@@ -394,8 +397,8 @@ func (s *shape) patch(block, delta reflect.Value, zero []string) {
 	}
 }
 
-// distinct drops repeated chunks.
-func distinct(chunks []Chunk) []Chunk {
+// distinctChunks drops repeated chunks.
+func distinctChunks(chunks []Chunk) []Chunk {
 	seen := make(map[string]bool, len(chunks))
 	var kept []Chunk
 	for _, c := range chunks {

@@ -34,7 +34,7 @@ func TestStoredKindsOfBlocks(t *testing.T) {
 }
 
 func TestEqualBodiesAreDecodedOnce(t *testing.T) {
-	_, chunks := encoded(t, large(10))
+	_, chunks := encoded(t, largeSpec(10))
 	s, err := DecodeSpec(chunks...)
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestEqualBodiesAreDecodedOnce(t *testing.T) {
 
 // FuzzItems compares the shortcuts with the library.
 func FuzzItems(f *testing.F) {
-	_, chunks := encoded(f, &spec.Spec{Instances: large(6).Instances})
+	_, chunks := encoded(f, &spec.Spec{Instances: largeSpec(6).Instances})
 	data, _ := revisionData(chunks)
 	f.Add(data)
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -17,8 +17,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// large is a spec of n instances: half of them one block with count, half blocks of their own.
-func large(n int) *spec.Spec {
+// largeSpec is a spec of n instances: half of them one block with count, half blocks of their own.
+func largeSpec(n int) *spec.Spec {
 	s := fleet(max(1, n/10), n/2)
 	s.Flavors = []spec.Flavor{{Address: "flavor.small", Name: "small", VCPUs: 1, RAM: 1024, Disk: 10240}}
 	shared := map[string]string{"role": "web", "tier": "front"}
@@ -55,7 +55,7 @@ func encoded(t testing.TB, s *spec.Spec) (*Revision, []Chunk) {
 var sealedOnly = cmpopts.IgnoreUnexported(spec.Secret{})
 
 func TestSpecSurvivesEncoding(t *testing.T) {
-	s := large(3000)
+	s := largeSpec(3000)
 	s.Instances[3].UserData = spec.Secret{HMAC: []byte("mac"), Sealed: []byte("sealed")}
 	s.Instances[9].UserData = s.Instances[3].UserData
 	s.Instances[7].Metadata = nil
@@ -76,8 +76,8 @@ func TestSpecSurvivesEncoding(t *testing.T) {
 }
 
 func TestEqualSpecsEncodeAlike(t *testing.T) {
-	a, _ := encoded(t, large(1000))
-	b, _ := encoded(t, large(1000))
+	a, _ := encoded(t, largeSpec(1000))
+	b, _ := encoded(t, largeSpec(1000))
 	if a.Digest != b.Digest {
 		t.Error("equal specs have different digests")
 	}
@@ -85,7 +85,7 @@ func TestEqualSpecsEncodeAlike(t *testing.T) {
 
 func TestAnEditChangesFewChunks(t *testing.T) {
 	const n = 20_000
-	base, chunks := encoded(t, large(n))
+	base, chunks := encoded(t, largeSpec(n))
 	if len(chunks) < 20 {
 		t.Fatalf("only %d chunks: the test tests nothing", len(chunks))
 	}
@@ -98,7 +98,7 @@ func TestAnEditChangesFewChunks(t *testing.T) {
 		"a line at the top":    func(s *spec.Spec) { moveDown(s, 1) },
 		"a comment of 9 lines": func(s *spec.Spec) { moveDown(s, 9) },
 	} {
-		s := large(n)
+		s := largeSpec(n)
 		edit(s)
 		rev, _ := encoded(t, s)
 		changed := 0
@@ -126,7 +126,7 @@ func moveDown(s *spec.Spec, lines int) {
 
 func TestChunksAreSmall(t *testing.T) {
 	noise := rand.NewChaCha8([32]byte{1})
-	s := large(100)
+	s := largeSpec(100)
 	for i := range s.Instances {
 		sealed := make([]byte, 64<<10)
 		_, _ = noise.Read(sealed)
@@ -168,7 +168,7 @@ func TestPlainSecretsAreNotLostSilently(t *testing.T) {
 }
 
 func TestDamagedChunksAreErrors(t *testing.T) {
-	_, chunks := encoded(t, large(200))
+	_, chunks := encoded(t, largeSpec(200))
 	rapid.Check(t, func(r *rapid.T) {
 		broken := slices.Clone(chunks)
 		i := rapid.IntRange(0, len(broken)-1).Draw(r, "chunk")
@@ -186,7 +186,7 @@ func TestOperationsSurviveEncoding(t *testing.T) {
 	var ops []Operation
 	for i := range 3000 {
 		ops = append(ops,
-			withIP(creates(fmt.Sprintf("1-%d", i), spec.Address("instance.web").Index(i), h0), "10.0.0.1"))
+			withIP(createOp(fmt.Sprintf("1-%d", i), spec.Address("instance.web").Index(i), h0), "10.0.0.1"))
 	}
 	chunks, err := EncodeOperations(ops)
 	if err != nil {
@@ -204,7 +204,7 @@ func TestOperationsSurviveEncoding(t *testing.T) {
 func BenchmarkEncodeSpec(b *testing.B) {
 	for _, n := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			s := large(n)
+			s := largeSpec(n)
 			bytes := 0
 			for b.Loop() {
 				_, chunks := encoded(b, s)
@@ -221,7 +221,7 @@ func BenchmarkEncodeSpec(b *testing.B) {
 func BenchmarkDecodeSpec(b *testing.B) {
 	for _, n := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			_, chunks := encoded(b, large(n))
+			_, chunks := encoded(b, largeSpec(n))
 			for b.Loop() {
 				if _, err := DecodeSpec(chunks...); err != nil {
 					b.Fatal(err)
@@ -231,9 +231,9 @@ func BenchmarkDecodeSpec(b *testing.B) {
 	}
 }
 
-// populated is a record of n active instances.
-func populated(b testing.TB, n int) State {
-	s := large(n)
+// populatedState is a record of n active instances.
+func populatedState(b testing.TB, n int) State {
+	s := largeSpec(n)
 	st := State{Level: 1, Mode: Sim, ClusterID: testCluster, Index: 1, Desired: NewDesired(s)}
 	rev, chunks := encoded(b, s)
 	st.Revision, rev.Number = 1, 1
@@ -267,7 +267,7 @@ func populated(b testing.TB, n int) State {
 }
 
 func BenchmarkSnapshot(b *testing.B) {
-	st := populated(b, 100_000)
+	st := populatedState(b, 100_000)
 	var buf bytes.Buffer
 	b.Run("write", func(b *testing.B) {
 		for b.Loop() {
@@ -288,7 +288,7 @@ func BenchmarkSnapshot(b *testing.B) {
 }
 
 func BenchmarkStartAndFinish(b *testing.B) {
-	st := populated(b, 100_000)
+	st := populatedState(b, 100_000)
 	i := 0
 	st.Term = 1
 	op := func(c Command) {
@@ -301,7 +301,7 @@ func BenchmarkStartAndFinish(b *testing.B) {
 	}
 	for n := 0; b.Loop(); n++ {
 		id := fmt.Sprint(n)
-		op(Command{Approve: &Approve{Base: 1, Operations: []Operation{acts(id, Stop, web0)}}})
+		op(Command{Approve: &Approve{Base: 1, Operations: []Operation{actionOp(id, Stop, web0)}}})
 		op(start(id))
 		op(finish(id, ""))
 		b.StopTimer()

@@ -6,20 +6,18 @@ import (
 
 // Room is the space of one pool, in MiB, as planning counts it.
 //
-// What instances were promised counts with its virtual size, which is the disk filter's "used". Everything else
-// (trash, cached images, disks of foreign domains, other files of the file system) counts with what it really
-// takes, and can't be overcommitted. reserved_host_disk is set aside for just that, so what is reserved already
-// holds it as far as it goes.
+// Instances' disks count with their virtual size, which is the disk filter's "used". All other files (trash, cached
+// images, disks of foreign domains and the rest of the file system) count with their actual size and cannot be
+// overcommitted. They are charged to reserved_host_disk first, which exists for that purpose.
 type Room struct {
-	SizeMiB    int64 // of the pool, or of the capacity block, less what is reserved
-	TotalMiB   int64 // what of it instances can have: nothing else takes it
-	WrittenMiB int64 // what of it their disks take already
-	OtherMiB   int64 // what else takes space of the pool
+	SizeMiB    int64 // size of the pool or of the capacity block, minus the reservation
+	TotalMiB   int64 // the part of SizeMiB that other files leave for instances
+	WrittenMiB int64 // the part of TotalMiB that instances have written
+	OtherMiB   int64 // space taken by other files
 }
 
-// RoomOf returns the space of a pool for a host: what the host reports of it, less reserved_host_disk and overridden
-// by the capacity block when it is the host's own. A shared pool is as large as it is. A host that doesn't have
-// the pool has no room in it.
+// RoomOf returns the space of a pool as a host reports it. For a local pool, the host's capacity block overrides the
+// size and reserved_host_disk is subtracted. A host that lacks the pool has no room in it.
 func RoomOf(desired *Desired, host spec.Address, inv *Inventory, pool Pool) Room {
 	var seen PoolInventory
 	if inv != nil {
@@ -37,22 +35,21 @@ func RoomOf(desired *Desired, host spec.Address, inv *Inventory, pool Pool) Room
 		reserved = int64(h.ReservedDisk)
 	}
 	r := Room{SizeMiB: max(0, size-reserved), OtherMiB: seen.OtherMiB}
-	// What isn't counted, because it is reserved or beyond the capacity block, is what others fill first.
+	// Other files first fill the space that is reserved or beyond the capacity block.
 	r.TotalMiB = max(0, min(r.SizeMiB, max(size, seen.CapacityMiB)-seen.OtherMiB))
 	r.WrittenMiB = min(seen.WrittenMiB, r.TotalMiB)
 	return r
 }
 
-// Returning is the room for what comes back from the trash: its files are in the pool already, as part of OtherMiB, so
-// only what was promised to instances is in its way.
+// Returning returns the room for disks that are restored from the trash. Their files are already in the pool, as part
+// of OtherMiB, so only the allocations of instances limit them.
 func (r Room) Returning() Room {
 	r.TotalMiB = min(r.SizeMiB, r.TotalMiB+r.OtherMiB)
 	return r
 }
 
-// AllowedMiB is how much may be promised of the pool in all: total*ratio, rounded down, as in Nova, but what is
-// written already can't be promised a second time. So a pool that is nearly full takes nothing more, whatever
-// the ratio.
+// AllowedMiB returns how much of the pool may be allocated in total. That is total*ratio, rounded down, as in Nova,
+// except that written space cannot be overcommitted. A nearly full pool therefore accepts nothing more at any ratio.
 func (r Room) AllowedMiB(ratio float64) int64 {
-	return min(allowed(r.TotalMiB, ratio), r.WrittenMiB+allowed(r.TotalMiB-r.WrittenMiB, ratio))
+	return min(applyRatio(r.TotalMiB, ratio), r.WrittenMiB+applyRatio(r.TotalMiB-r.WrittenMiB, ratio))
 }

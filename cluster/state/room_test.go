@@ -95,7 +95,7 @@ func TestNothingIsPromisedOfAFullPool(t *testing.T) {
 				OtherMiB: other}}}, Pool{Path: "/p"})
 		free := capacity - other - written
 		if most := room.AllowedMiB(ratio); float64(most-written) > max(float64(free)*ratio, 0)+1 ||
-			most > allowed(capacity, ratio) {
+			most > applyRatio(capacity, ratio) {
 			t.Fatalf("%d MiB may be promised of %d, %d written, %d free", most, capacity, written, free)
 		}
 	})

@@ -12,19 +12,19 @@ import (
 // data once, fence options once for each host, URLs with a login once for each image.
 func (st State) SecretsOf(rev *Revision) ([]spec.Secret, error) {
 	t := transition{State: st}
-	chunks, refused := t.chunks(rev.Chunks)
+	chunks, refused := t.findChunks(rev.Chunks)
 	if refused != nil {
 		return nil, fmt.Errorf("revision %d: %w: %v", rev.Number, ErrCorrupt, refused)
 	}
-	secrets, err := secretsIn(chunks)
+	secrets, err := decodeSecrets(chunks)
 	if err != nil {
 		return nil, fmt.Errorf("revision %d: %w", rev.Number, err)
 	}
 	return secrets, nil
 }
 
-// secretsIn decodes no more than it needs: a revision may have a hundred thousand instances.
-func secretsIn(chunks []Chunk) ([]spec.Secret, error) {
+// decodeSecrets decodes only the items that hold secrets, because a revision may have a hundred thousand instances.
+func decodeSecrets(chunks []Chunk) ([]spec.Secret, error) {
 	data, err := revisionData(chunks)
 	if err != nil {
 		return nil, err
@@ -35,18 +35,18 @@ func secretsIn(chunks []Chunk) ([]spec.Secret, error) {
 	readers := map[string]func(item) error{}
 	readers[kindHost] = blockReader(&hosts, decodeBlock)
 	readers[kindImage] = blockReader(&images, decodeBlock)
-	readers[kindSecret] = func(r item) error {
+	readers[kindSecret] = func(it item) error {
 		var one spec.Secret
-		err := decode(r.Whole, &one)
+		err := decode(it.Whole, &one)
 		secrets = append(secrets, one)
 		return err
 	}
-	for r, err := range items(data) {
+	for it, err := range items(data) {
 		if err != nil {
 			return nil, err
 		}
-		if read := readers[r.Kind]; read != nil {
-			if err := read(r); err != nil {
+		if read := readers[it.Kind]; read != nil {
+			if err := read(it); err != nil {
 				return nil, err
 			}
 		}

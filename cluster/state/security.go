@@ -1,18 +1,18 @@
 package state
 
-// Security is what may pass the NICs of an instance.
+// Security is the traffic filter on the NICs of an instance.
 type Security struct {
-	// Closed: only what Rules allow passes. Else everything does that isn't forged.
+	// Closed lets only traffic pass that Rules allow. Otherwise all traffic passes that is not spoofed.
 	Closed bool     `json:"closed,omitempty"`
 	Rules  []string `json:"rules,omitempty"` // see spec.SecurityRule; sorted
-	// Unsure: a change to this was begun and hasn't ended well, so its host may have another one.
+	// Unsure is set while a change to this filter has started but not succeeded, so the host may have a different one.
 	Unsure bool `json:"unsure,omitempty"`
 }
 
-// Guards reports whether a NIC of the instance is guarded.
+// Guards reports whether the instance's traffic filter applies to a NIC.
 func (in *Instance) Guards(n NIC) bool { return in.Security != nil && !n.Open }
 
-// Secured returns the instance with what may pass the NICs of other, and with their models.
+// Secured returns a copy of the instance with the traffic filter and NIC models of other.
 func (in *Instance) Secured(other *Instance) *Instance {
 	next := *in
 	next.Security, next.NICs = other.Security, append([]NIC(nil), in.NICs...)
@@ -26,8 +26,8 @@ func (in *Instance) Secured(other *Instance) *Instance {
 	return &next
 }
 
-// beginSecurity records what may pass an instance's NICs before its host has it, so that whatever defines the guest
-// meanwhile defines it so.
+// beginSecurity records a new traffic filter before the host has it, so that any definition of the domain in the
+// meantime uses it.
 func (t *transition) beginSecurity(op *Operation) {
 	old, ok := t.Instances.Get(string(op.Instance))
 	if !ok || op.Build == nil || op.Build.Security == nil {

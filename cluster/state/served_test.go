@@ -10,9 +10,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// served is a machine at the level of servers, with a fleet.
-func served(t testing.TB, hosts, instances int) *machine {
-	m := ready(t, fleet(hosts, instances))
+// machineAtLevelServed is a machine at the level of servers, with a fleet.
+func machineAtLevelServed(t testing.TB, hosts, instances int) *machine {
+	m := machineWithSpec(t, fleet(hosts, instances))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelServed}})
 	return m
 }
@@ -22,28 +22,28 @@ func secretHash(secret string) []byte {
 	return sum[:]
 }
 
-func creating(id string, role Role) *CreateToken {
+func createTokenCommand(id string, role Role) *CreateToken {
 	return &CreateToken{ID: id, Name: "ci", Role: role, Hash: secretHash(id), By: "token np_root"}
 }
 
 func TestTheFirstTokenIsMadeOnce(t *testing.T) {
-	m := served(t, 1, 0)
-	first := creating("aa", Admin)
+	m := machineAtLevelServed(t, 1, 0)
+	first := createTokenCommand("aa", Admin)
 	first.Bootstrap = true
 	m.must(Command{CreateToken: first})
-	second := creating("bb", Admin)
+	second := createTokenCommand("bb", Admin)
 	second.Bootstrap = true
-	m.refused(WrongPhase, Command{CreateToken: second})
+	m.mustRefuse(WrongPhase, Command{CreateToken: second})
 	m.must(Command{RevokeToken: &RevokeToken{ID: "aa", By: "token np_aa"}})
-	m.refused(WrongPhase, Command{CreateToken: second})
+	m.mustRefuse(WrongPhase, Command{CreateToken: second})
 }
 
 func TestTokensEnd(t *testing.T) {
-	m := served(t, 1, 0)
-	short := creating("aa", Viewer)
+	m := machineAtLevelServed(t, 1, 0)
+	short := createTokenCommand("aa", Viewer)
 	short.Expires = m.now.Add(time.Hour)
 	m.must(Command{CreateToken: short})
-	m.must(Command{CreateToken: creating("bb", Operator)})
+	m.must(Command{CreateToken: createTokenCommand("bb", Operator)})
 	get := func(id string) *Token { token, _ := m.st.Tokens.Get(id); return token }
 	for _, tc := range []struct {
 		name            string
@@ -63,28 +63,29 @@ func TestTokensEnd(t *testing.T) {
 		t.Error("a revoked token lives")
 	}
 	m.now = m.now.Add(KeepDead + 2*time.Hour)
-	m.must(Command{CreateToken: creating("cc", Viewer)})
+	m.must(Command{CreateToken: createTokenCommand("cc", Viewer)})
 	if m.st.Tokens.Len() != 1 {
 		t.Errorf("%d tokens are kept, want the new one", m.st.Tokens.Len())
 	}
 }
 
 func TestBadTokens(t *testing.T) {
-	m := served(t, 1, 0)
-	m.must(Command{CreateToken: creating("aa", Viewer)})
-	past := creating("bb", Viewer)
+	m := machineAtLevelServed(t, 1, 0)
+	m.must(Command{CreateToken: createTokenCommand("aa", Viewer)})
+	past := createTokenCommand("bb", Viewer)
 	past.Expires = m.now
-	plain := creating("cc", Viewer)
+	plain := createTokenCommand("cc", Viewer)
 	plain.Hash = []byte("secret")
 	for name, c := range map[string]*CreateToken{
-		"twice": creating("aa", Viewer), "expired": past, "no hash": plain, "role": creating("dd", "root"),
-		"no id": creating("", Viewer),
+		"twice": createTokenCommand("aa", Viewer), "expired": past, "no hash": plain,
+		"role":  createTokenCommand("dd", "root"),
+		"no id": createTokenCommand("", Viewer),
 	} {
 		if r := m.apply(Command{CreateToken: c}); r == nil || r.Code != Invalid {
 			t.Errorf("%s: %v", name, r)
 		}
 	}
-	m.refused(Unknown, Command{RevokeToken: &RevokeToken{ID: "zz"}})
+	m.mustRefuse(Unknown, Command{RevokeToken: &RevokeToken{ID: "zz"}})
 }
 
 func TestRolesInclude(t *testing.T) {
@@ -102,10 +103,10 @@ func TestRolesInclude(t *testing.T) {
 }
 
 func TestARequestTakesEffectOnce(t *testing.T) {
-	m := served(t, 2, 1)
+	m := machineAtLevelServed(t, 2, 1)
 	approve := Command{Approve: &Approve{
 		Stack: "default", Base: m.st.Revision, PlanDigest: "d1", Request: "q1",
-		Operations: []Operation{creates("9-1", web0, h0)},
+		Operations: []Operation{createOp("9-1", web0, h0)},
 	}}
 	m.must(approve)
 	m.must(start("9-1"))
@@ -131,11 +132,11 @@ func TestARequestTakesEffectOnce(t *testing.T) {
 	}
 	other := *approve.Approve
 	other.PlanDigest = "d2"
-	m.refused(Invalid, Command{Approve: &other})
+	m.mustRefuse(Invalid, Command{Approve: &other})
 }
 
 func TestRequestsAreForgotten(t *testing.T) {
-	m := served(t, 1, 0)
+	m := machineAtLevelServed(t, 1, 0)
 	approve := func(id string) {
 		m.must(Command{Approve: &Approve{Stack: "default", Base: m.st.Revision, PlanDigest: id, Request: id}})
 	}
@@ -191,7 +192,7 @@ func (m *machine) submit(id string, n int) *Revision {
 }
 
 func TestPlansWait(t *testing.T) {
-	m := served(t, 2, 1)
+	m := machineAtLevelServed(t, 2, 1)
 	m.submit("p1", 2)
 	m.submit("p2", 3)
 	if _, ok := m.st.Plans.Get("p1"); ok || m.st.Plans.Len() != 1 {
@@ -202,7 +203,7 @@ func TestPlansWait(t *testing.T) {
 	if _, err := m.st.SpecOf(&waiting.Manifest); err != nil {
 		t.Fatalf("its chunks are gone: %v", err)
 	}
-	m.refused(Stale, Command{
+	m.mustRefuse(Stale, Command{
 		Approve: &Approve{Stack: "default", Base: m.st.Revision, Plan: "p1", PlanDigest: "x", Request: "q1"},
 	})
 	m.must(Command{
@@ -216,11 +217,11 @@ func TestPlansWait(t *testing.T) {
 	}
 	m.submit("p3", 2)
 	m.must(Command{DropPlan: &DropPlan{ID: "p3", Reason: "no", By: "me"}})
-	m.refused(Unknown, Command{DropPlan: &DropPlan{ID: "p3"}})
+	m.mustRefuse(Unknown, Command{DropPlan: &DropPlan{ID: "p3"}})
 }
 
 func TestANewRevisionSupersedesWhatWaits(t *testing.T) {
-	m := served(t, 2, 1)
+	m := machineAtLevelServed(t, 2, 1)
 	m.submit("p1", 2)
 	m.approve(fleet(2, 3))
 	if m.st.Plans.Len() != 0 {
@@ -229,7 +230,7 @@ func TestANewRevisionSupersedesWhatWaits(t *testing.T) {
 }
 
 func TestSettingsAndNotes(t *testing.T) {
-	m := served(t, 1, 0)
+	m := machineAtLevelServed(t, 1, 0)
 	want := Settings{
 		AutoApply: ApplyAll, CapCount: 3, CapPercent: 10, Drift: map[string]DriftPolicy{"power": DriftReport},
 	}
@@ -240,16 +241,16 @@ func TestSettingsAndNotes(t *testing.T) {
 	for _, bad := range []Settings{
 		{AutoApply: "some"}, {CapPercent: 101}, {CapCount: -1}, {Drift: map[string]DriftPolicy{"power": "fix"}},
 	} {
-		m.refused(Invalid, Command{SetSettings: &SetSettings{Settings: bad}})
+		m.mustRefuse(Invalid, Command{SetSettings: &SetSettings{Settings: bad}})
 	}
 	safe := Settings{AutoApply: ApplySafe, CapPercent: DefaultCapPercent, CapCount: DefaultCapCount}
-	m.refused(Stale, Command{SetSettings: &SetSettings{Settings: safe, Was: &safe}})
+	m.mustRefuse(Stale, Command{SetSettings: &SetSettings{Settings: safe, Was: &safe}})
 	for range 2 { // the second is the repetition of one whose answer was lost
 		m.must(Command{SetSettings: &SetSettings{Settings: safe, Was: &want}})
 	}
 	m.must(Command{SetSettings: &SetSettings{Settings: want, Was: &Settings{}}}) // what nobody set has its default
 	m.must(Command{Note: &Note{Kind: "login", Message: "refused", From: "192.0.2.1"}})
-	m.refused(Invalid, Command{Note: &Note{Kind: "login", Message: string(make([]byte, maxNote))}})
+	m.mustRefuse(Invalid, Command{Note: &Note{Kind: "login", Message: string(make([]byte, maxNote))}})
 	last, _ := m.st.History.Get(eventKey(m.st.LastEvent))
 	if last.Kind != "login" || last.From != "192.0.2.1" {
 		t.Errorf("the history ends with %+v", last)
@@ -258,15 +259,15 @@ func TestSettingsAndNotes(t *testing.T) {
 
 // TestTheMainLevelKnowsNoneOfIt keeps a record of level 1 as it was, whoever proposes.
 func TestTheMainLevelKnowsNoneOfIt(t *testing.T) {
-	m := ready(t, fleet(1, 1))
-	first := creating("aa", Admin)
+	m := machineWithSpec(t, fleet(1, 1))
+	first := createTokenCommand("aa", Admin)
 	first.Bootstrap = true
 	for _, c := range []Command{
 		{CreateToken: first}, {RevokeToken: &RevokeToken{ID: "aa"}}, {SubmitPlan: &SubmitPlan{}},
 		{DropPlan: &DropPlan{}},
 		{SetSettings: &SetSettings{}}, {Note: &Note{Kind: "x"}}, {RevokeCertificate: &RevokeCertificate{Serial: "1"}},
 	} {
-		m.refused(NotReady, c)
+		m.mustRefuse(NotReady, c)
 	}
 	again := Command{Approve: &Approve{Stack: "default", Base: m.st.Revision, Request: "q", PlanDigest: "d"}}
 	m.must(again)

@@ -8,36 +8,36 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// AutoApply says what of a watched folder is carried out unasked.
+// AutoApply selects the changes in a watched folder that are applied without approval.
 type AutoApply string
 
-// What is carried out unasked.
+// The auto-apply policies.
 const (
 	ApplyAll  AutoApply = "all"
 	ApplySafe AutoApply = "safe" // nothing is destroyed, rebuilt or restarted
 	ApplyNone AutoApply = "none"
 )
 
-// DriftPolicy says what becomes of a difference that nobody asked for.
+// DriftPolicy selects how the drift controller handles a kind of drift.
 type DriftPolicy string
 
-// What becomes of drift.
+// The drift policies.
 const (
 	DriftMend   DriftPolicy = "mend"
 	DriftReport DriftPolicy = "report"
 	DriftIgnore DriftPolicy = "ignore"
 )
 
-// Settings are how the controllers behave: not what the fleet should be, which the spec says.
+// Settings configure the controllers, whereas the spec describes the fleet.
 type Settings struct {
-	AutoApply AutoApply `json:"auto_apply,omitempty"` // "" is safe
-	// CapCount and CapPercent bound how much one unasked apply may change: the larger of both. When both are 0, the
-	// defaults hold. See planner.Cap.
+	AutoApply AutoApply `json:"auto_apply,omitempty"` // "" means ApplySafe
+	// CapCount and CapPercent limit how much one automatic apply may change; the larger limit applies. If both are 0,
+	// the defaults apply. See planner.Cap.
 	CapCount   int `json:"cap_count,omitempty"`
 	CapPercent int `json:"cap_percent,omitempty"`
-	// by kind of difference; what is absent has its kind's default
+	// Drift holds the policies by kind of drift. Missing kinds use their default.
 	Drift map[string]DriftPolicy `json:"drift,omitempty"`
-	// TokenLifetime is how long a new token lasts unless its maker says otherwise; 0: for ever. From LevelContent on.
+	// TokenLifetime is the default lifetime of new tokens; 0 means unlimited. It needs LevelContent.
 	TokenLifetime time.Duration `json:"token_lifetime,omitempty"`
 }
 
@@ -47,7 +47,7 @@ const (
 	DefaultCapPercent = 5
 )
 
-// Auto returns what is carried out unasked.
+// Auto returns the auto-apply policy, or its default.
 func (s Settings) Auto() AutoApply {
 	if s.AutoApply == "" {
 		return ApplySafe
@@ -55,7 +55,7 @@ func (s Settings) Auto() AutoApply {
 	return s.AutoApply
 }
 
-// Cap returns how much one unasked apply may change, with the defaults when nobody set it.
+// Cap returns the limits on one automatic apply, or their defaults.
 func (s Settings) Cap() (count, percent int) {
 	if s.CapCount == 0 && s.CapPercent == 0 {
 		return DefaultCapCount, DefaultCapPercent
@@ -63,7 +63,7 @@ func (s Settings) Cap() (count, percent int) {
 	return s.CapCount, s.CapPercent
 }
 
-// Same reports whether both mean the same: what is not set has its default.
+// Same reports whether s and o are equal once defaults are applied.
 func (s Settings) Same(o Settings) bool {
 	count, percent := s.Cap()
 	otherCount, otherPercent := o.Cap()
@@ -71,7 +71,7 @@ func (s Settings) Same(o Settings) bool {
 		s.TokenLifetime == o.TokenLifetime
 }
 
-// Level is the level that a record must have to take these settings in.
+// Level returns the level that a record needs to accept these settings.
 func (s Settings) Level() uint32 {
 	if s.TokenLifetime != 0 {
 		return LevelContent
@@ -94,15 +94,14 @@ func LifetimeText(d time.Duration) string {
 // SetSettings replaces the settings.
 type SetSettings struct {
 	Settings Settings `json:"settings"`
-	// Was is what the proposer saw: when others are in force, nothing is set. nil: whatever is in force is replaced.
+	// Was, if not nil, holds the settings that the proposer read. The command is refused if they have changed since.
 	Was     *Settings `json:"was,omitempty"`
 	By      string    `json:"by,omitempty"`
 	Request string    `json:"request,omitempty"`
 	From    string    `json:"from,omitempty"`
 }
 
-// Note adds a line to the history about what changes nothing else in the record: a login that failed, a console that
-// was opened.
+// Note adds an event to the history and changes nothing else. Examples are a failed login and an opened console.
 type Note struct {
 	Kind    string       `json:"kind"`
 	Message string       `json:"message"`
@@ -113,10 +112,10 @@ type Note struct {
 }
 
 func (t *transition) setSettings(c *SetSettings) *Refusal {
-	if refused := t.needs(c.Settings.Level()); refused != nil {
+	if refused := t.requireLevel(c.Settings.Level()); refused != nil {
 		return refused
 	}
-	// an answer that was lost is asked for again
+	// A retry after a lost response finds its own settings in force, and succeeds.
 	if c.Was != nil && !t.Settings.Same(*c.Was) && !t.Settings.Same(c.Settings) {
 		return refuse(Stale, "the settings were changed meanwhile")
 	}
@@ -144,23 +143,23 @@ func (t *transition) setSettings(c *SetSettings) *Refusal {
 		message += ", token_lifetime " + LifetimeText(s.TokenLifetime)
 	}
 	t.Settings = s
-	t.event(Event{Kind: "settings", By: c.By, Request: c.Request, From: c.From, Message: message})
+	t.addEvent(Event{Kind: "settings", By: c.By, Request: c.Request, From: c.From, Message: message})
 	return nil
 }
 
-// NoteLeft is the kind of the notes that a takeover writes of files which it found and left alone.
+// NoteLeft is the kind of a takeover's notes about files that it found and left alone.
 const NoteLeft = "left"
 
 // maxNote bounds the text of a note, in bytes.
 const maxNote = 1024
 
 func (t *transition) note(c *Note) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	if c.Kind == "" || len(c.Kind)+len(c.Message)+len(c.Address)+len(c.By)+len(c.Request)+len(c.From) > maxNote {
 		return refuse(Invalid, "a note of kind %.20q with %d bytes", c.Kind, len(c.Message))
 	}
-	t.event(Event{Kind: c.Kind, Address: c.Address, By: c.By, Request: c.Request, From: c.From, Message: c.Message})
+	t.addEvent(Event{Kind: c.Kind, Address: c.Address, By: c.By, Request: c.Request, From: c.From, Message: c.Message})
 	return nil
 }

@@ -20,8 +20,8 @@ func TestSettingsReachTheRecord(t *testing.T) {
 		in.Flavor = []spec.Address{"flavor.same", "flavor.other"}[i]
 	}
 	s.Instances[1].Lifecycle.IgnoreChanges = []string{"trash_retention"}
-	m := ready(t, fleet(2, 2))
-	m.approve(nil, creates("1", web0, h0), creates("2", web1, h1))
+	m := machineWithSpec(t, fleet(2, 2))
+	m.approve(nil, createOp("1", web0, h0), createOp("2", web1, h1))
 	m.run("1")
 	m.approve(s)
 	for address, want := range map[spec.Address]Instance{
@@ -45,8 +45,8 @@ func TestSettingsReachTheRecord(t *testing.T) {
 }
 
 func TestOperationsDontBringOldSettingsBack(t *testing.T) {
-	m := ready(t, fleet(1, 1))
-	m.approve(nil, creates("1", web0, h0))
+	m := machineWithSpec(t, fleet(1, 1))
+	m.approve(nil, createOp("1", web0, h0))
 	m.must(start("1"))
 	old, _ := m.st.Instances.Get(string(web0))
 	s := fleet(1, 1)
@@ -59,8 +59,8 @@ func TestOperationsDontBringOldSettingsBack(t *testing.T) {
 }
 
 func TestADiskAsLargeAsItsImageCounts(t *testing.T) {
-	m := ready(t, fleet(2, 1))
-	op := creates("1", web0, h0)
+	m := machineWithSpec(t, fleet(2, 1))
+	op := createOp("1", web0, h0)
 	op.Size.DiskMiB = 0
 	m.approve(nil, op)
 	m.must(start("1"))

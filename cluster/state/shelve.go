@@ -8,25 +8,25 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Shelved is an instance that gave its host back: its disks are images, and nothing of it counts against any host. Its
-// name, UUID and addresses stay its own.
+// Shelved is an instance whose disks were turned into images and which counts against no host. It keeps its name, UUID
+// and IP addresses.
 type Shelved struct {
-	Instance Instance     `json:"instance"` // what the record had of it beside its disks
+	Instance Instance     `json:"instance"` // without its disks
 	Host     spec.Address `json:"host"`     // where the images are; any host for a shared pool
 	Pool     Pool         `json:"pool"`
 	Images   []DiskImage  `json:"images"`
 	At       time.Time    `json:"at"`
 }
 
-// DiskImage is a file that holds all that a disk held, and stands on its own.
+// DiskImage is a self-contained file with the full content of a disk.
 type DiskImage struct {
 	Disk      Disk   `json:"disk"`
 	Digest    string `json:"digest,omitempty"`     // "sha256:..." of the file; "" once a guest may have written to it
 	FileBytes int64  `json:"file_bytes,omitempty"` // its length
 }
 
-// StepTaken is committed by an unshelving before the instance gets the images themselves as its disks: what they hold
-// may change from then on, whatever becomes of it.
+// StepTaken is committed before an unshelve uses the images directly as disks. From then on their content may change,
+// even if the operation fails.
 const StepTaken = "images taken"
 
 // InReach reports whether a host sees the images in the instance's own pool, so that they can be its disks as they are.
@@ -37,25 +37,25 @@ func (s *Shelved) InReach(host spec.Address) bool {
 func (t *transition) setShelved(next *Shelved) {
 	t.dropShelved(next.Instance.Address)
 	t.Shelved = t.Shelved.With(string(next.Instance.Address), next)
-	t.holdAddresses(next.Instance.Address, next.Instance.NICs, 1)
+	t.indexAddresses(next.Instance.Address, next.Instance.NICs, 1)
 }
 
 func (t *transition) dropShelved(address spec.Address) {
 	if old, ok := t.Shelved.Get(string(address)); ok {
 		t.Shelved = t.Shelved.Without(string(address))
-		t.holdAddresses(address, old.Instance.NICs, -1)
+		t.indexAddresses(address, old.Instance.NICs, -1)
 	}
 }
 
-// known reports whether an address is that of an instance that has a place, or is shelved.
-func (t *transition) known(address spec.Address) bool {
+// hasInstance reports whether the record has an instance at an address, on a host or shelved.
+func (t *transition) hasInstance(address spec.Address) bool {
 	_, placed := t.Instances.Get(string(address))
 	_, shelved := t.Shelved.Get(string(address))
 	return placed || shelved
 }
 
-// completeShelve notes where the instance is, and where its images go.
-func (t *transition) completeShelve(op *Operation) *Refusal {
+// prepareShelve fills in the instance's host and the pool for its images.
+func (t *transition) prepareShelve(op *Operation) *Refusal {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok {
 		return refuse(Invalid, "operation %s: %s is not in the record", op.ID, op.Instance)
@@ -64,25 +64,25 @@ func (t *transition) completeShelve(op *Operation) *Refusal {
 	return nil
 }
 
-// shelve takes an instance from its host whose disks are images now. The disks that it had go to the trash.
-func (t *transition) shelve(op *Operation, images []DiskImage) {
+// recordShelve replaces an instance with its Shelved entry and moves its disks to the trash.
+func (t *transition) recordShelve(op *Operation, images []DiskImage) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok {
 		return
 	}
 	t.dropInstance(op.Instance)
-	t.release(op.Instance)
-	t.leftBehind(op, in)
+	t.releaseVolumes(op.Instance)
+	t.trashLeftDisks(op, in)
 	t.setShelved(in.Shelving(op.Pool, images, t.Time))
 }
 
-// completeUnshelve fixes what comes back: the life that was shelved. Where it goes, its volumes and its settings are
-// the plan's.
-func (t *transition) completeUnshelve(op *Operation) *Refusal {
+// prepareUnshelve takes the incarnation, size and pool from the shelved instance. The plan decides the host, volumes
+// and settings.
+func (t *transition) prepareUnshelve(op *Operation) *Refusal {
 	if op.Build == nil || op.To == "" || op.Build.Address != op.Instance {
 		return refuse(Invalid, "operation %s: to unshelve needs a host and the record of %s", op.ID, op.Instance)
 	}
-	s, refused := t.unshelvable(op)
+	s, refused := t.findShelved(op)
 	if refused != nil {
 		return refused
 	}
@@ -93,7 +93,7 @@ func (t *transition) completeUnshelve(op *Operation) *Refusal {
 	return nil
 }
 
-func (t *transition) unshelvable(op *Operation) (*Shelved, *Refusal) {
+func (t *transition) findShelved(op *Operation) (*Shelved, *Refusal) {
 	s, ok := t.Shelved.Get(string(op.Instance))
 	if !ok || s.Instance.UUID != op.Build.UUID {
 		return nil, refuse(WrongPhase, "%s is not shelved as %s", op.Instance, op.Build.UUID)
@@ -101,8 +101,8 @@ func (t *transition) unshelvable(op *Operation) (*Shelved, *Refusal) {
 	return s, nil
 }
 
-// imagesTaken notes that a guest may write to the images.
-func (t *transition) imagesTaken(address spec.Address) {
+// clearShelvedDigests forgets the digests and lengths of shelved images, because a guest may now write to them.
+func (t *transition) clearShelvedDigests(address spec.Address) {
 	old, ok := t.Shelved.Get(string(address))
 	if !ok {
 		return
@@ -115,21 +115,22 @@ func (t *transition) imagesTaken(address spec.Address) {
 	t.setShelved(&s)
 }
 
-// unshelved ends the shelving of an instance that has a place again. Images of which it has copies go to the trash.
-func (t *transition) unshelved(op *Operation) {
+// recordUnshelve drops the Shelved entry of an instance that is on a host again. Images that were copied rather than
+// used directly go to the trash.
+func (t *transition) recordUnshelve(op *Operation) {
 	s, ok := t.Shelved.Get(string(op.Instance))
 	in, placed := t.Instances.Get(string(op.Instance))
 	if !ok || !placed {
 		return
 	}
 	t.dropShelved(op.Instance)
-	if unused := s.without(in.Disks); len(unused) > 0 {
-		t.keepImages(s, in.UUID+"-"+op.ID, op.ID, unused, nil)
+	if unused := s.imagesExcept(in.Disks); len(unused) > 0 {
+		t.trashImages(s, in.UUID+"-"+op.ID, op.ID, unused, nil)
 	}
 }
 
-// without returns the images that aren't among these disks.
-func (s *Shelved) without(disks []Disk) []Disk {
+// imagesExcept returns the images that are not among disks.
+func (s *Shelved) imagesExcept(disks []Disk) []Disk {
 	var left []Disk
 	for _, image := range s.Images {
 		if !slices.ContainsFunc(disks, func(d Disk) bool { return d.Path == image.Disk.Path }) {
@@ -139,16 +140,15 @@ func (s *Shelved) without(disks []Disk) []Disk {
 	return left
 }
 
-// keepImages puts images into the trash. With was, the instance can be undeleted from them.
-func (t *transition) keepImages(s *Shelved, id, op string, disks []Disk, was *Instance) {
+// trashImages moves shelved images to the trash. If was is not nil, the instance can be undeleted from them.
+func (t *transition) trashImages(s *Shelved, id, op string, disks []Disk, was *Instance) {
 	t.Trash = t.Trash.With(id, &Trash{
 		ID: id, Instance: s.Instance.Address, UUID: s.Instance.UUID, Host: s.Host, Pool: s.Pool, Disks: disks,
 		Operation: op, At: t.Time, Expires: t.Time.Add(s.Instance.TrashRetention), Was: was,
 	})
 }
 
-// discardShelved ends a shelved instance that nobody wants any more. It can be undeleted when its images are in its own
-// pool.
+// discardShelved terminates a shelved instance. It can be undeleted if its images are in its own pool.
 func (t *transition) discardShelved(address spec.Address) {
 	s, ok := t.Shelved.Get(string(address))
 	if _, returning := t.Instances.Get(string(address)); !ok || returning {
@@ -159,22 +159,22 @@ func (t *transition) discardShelved(address spec.Address) {
 	if s.InReach(s.Host) {
 		was = &s.Instance
 	}
-	t.keepImages(s, s.Instance.UUID, "", s.without(nil), was)
-	t.event(Event{Kind: "operation", Address: address, Message: "terminated while it was shelved"})
+	t.trashImages(s, s.Instance.UUID, "", s.imagesExcept(nil), was)
+	t.addEvent(Event{Kind: "operation", Address: address, Message: "terminated while it was shelved"})
 }
 
-// moveShelved gives shelved instances, and what they name, their new addresses.
+// moveShelved applies a moved block to shelved instances and their references.
 func (t *transition) moveShelved(m spec.Moved) {
 	if t.Shelved.Len() == 0 {
 		return
 	}
-	t.Shelved = rekeyed(t.Shelved, func(s *Shelved) string {
+	t.Shelved = rebuildMap(t.Shelved, func(s *Shelved) string {
 		in := &s.Instance
-		if to := m.Now(in.Address); !t.known(to) {
+		if to := m.Now(in.Address); !t.hasInstance(to) {
 			in.Address = to
 		}
 		s.Host, in.Host, in.NICs = m.Now(s.Host), m.Now(in.Host), slices.Clone(in.NICs)
-		in.rename(m.Now)
+		in.renameReferences(m.Now)
 		return string(in.Address)
 	})
 	t.State = t.Reindex()

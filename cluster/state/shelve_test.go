@@ -11,7 +11,7 @@ import (
 // and their checksums count until a guest may write to them.
 func TestShelving(t *testing.T) {
 	s := fleet(2, 1)
-	m := ready(t, s)
+	m := machineWithSpec(t, s)
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
 	approve := func(s *spec.Spec, ops ...Operation) {
 		t.Helper()
@@ -19,12 +19,12 @@ func TestShelving(t *testing.T) {
 		c.Approve.Request = fmt.Sprint("r", m.st.Index) // the same one again would change nothing
 		m.must(c)
 	}
-	approve(nil, creates("1", web0, h0))
+	approve(nil, createOp("1", web0, h0))
 	m.must(start("1"))
 	m.must(finish("1", ""))
-	approve(nil, acts("2", Shelve, web0))
+	approve(nil, actionOp("2", Shelve, web0))
 	m.must(start("2"))
-	m.refused(Invalid, finish("2", ""))
+	m.mustRefuse(Invalid, finish("2", ""))
 	image := DiskImage{
 		Disk: Disk{Role: "root", Path: "/p/image", Format: "qcow2", Bytes: 1 << 30}, Digest: "sha256:1", FileBytes: 7,
 	}

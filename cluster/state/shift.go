@@ -6,15 +6,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// shifts reports whether a spec says what became of moves inside a list, which only LevelContent knows.
-func shifts(s *spec.Spec) bool {
+// hasShifts reports whether a spec carries decisions about elements that shift within a list, which need LevelContent.
+func hasShifts(s *spec.Spec) bool {
 	return slices.ContainsFunc(s.Moved, func(m spec.Moved) bool { return m.Shift != "" }) ||
 		slices.ContainsFunc(s.Removed, func(r spec.Removed) bool { return r.Parked != "" })
 }
 
-// shift gives elements of lists their new addresses, all at once: the address that one gets may still be another's,
-// which gets one too.
-func (t *transition) shift(sp *spec.Spec) {
+// applyShifts renames list elements simultaneously, because one element's new address may be another's old one.
+func (t *transition) applyShifts(sp *spec.Spec) {
 	instances, volumes := map[spec.Address]spec.Address{}, map[spec.Address]spec.Address{}
 	note := func(from, to spec.Address) {
 		switch {
@@ -35,11 +34,14 @@ func (t *transition) shift(sp *spec.Spec) {
 			note(r.From, r.Parked)
 		}
 	}
-	t.renameElements(t.free(instances, t.known))
-	t.renameVolumes(t.free(volumes, func(a spec.Address) bool { _, there := t.Volumes.Get(string(a)); return there }))
+	t.renameElements(t.dropBlockedRenames(instances, t.hasInstance))
+	t.renameVolumes(t.dropBlockedRenames(volumes, func(a spec.Address) bool {
+		_, exists := t.Volumes.Get(string(a))
+		return exists
+	}))
 }
 
-// renameElements renames instances, shelved ones too, and says so to their snapshots.
+// renameElements renames instances, including shelved ones, and updates their snapshots.
 func (t *transition) renameElements(names map[spec.Address]spec.Address) {
 	if len(names) == 0 {
 		return
@@ -50,27 +52,29 @@ func (t *transition) renameElements(names map[spec.Address]spec.Address) {
 			*a = now
 		}
 	}
-	t.Shelved = rekeyed(t.Shelved, func(s *Shelved) string {
+	t.Shelved = rebuildMap(t.Shelved, func(s *Shelved) string {
 		rename(&s.Instance.Address)
 		return string(s.Instance.Address)
 	})
-	t.Snapshots = rekeyed(t.Snapshots, func(s *DiskSnapshot) string { rename(&s.Instance); return string(s.Address) })
+	t.Snapshots = rebuildMap(t.Snapshots, func(s *DiskSnapshot) string {
+		rename(&s.Instance)
+		return string(s.Address)
+	})
 	t.State = t.Reindex()
 }
 
-// free leaves out the names whose new address belongs to something that keeps it, and with them whatever would then
-// meet it.
-func (t *transition) free(
-	names map[spec.Address]spec.Address, there func(spec.Address) bool,
+// dropBlockedRenames removes from names the renames whose target stays occupied, and those that they block in turn.
+func (t *transition) dropBlockedRenames(
+	names map[spec.Address]spec.Address, exists func(spec.Address) bool,
 ) map[spec.Address]spec.Address {
-	from := map[spec.Address]spec.Address{} // by new address: two can't have one
+	from := map[spec.Address]spec.Address{} // old address by new one, to detect duplicate targets
 	var out []spec.Address
 	for old, now := range names {
 		if other, twice := from[now]; twice {
 			out = append(out, old, other)
 		}
 		from[now] = old
-		if _, leaves := names[now]; !leaves && there(now) || !there(old) {
+		if _, leaves := names[now]; !leaves && exists(now) || !exists(old) {
 			out = append(out, old)
 		}
 	}
@@ -81,7 +85,7 @@ func (t *transition) free(
 			continue
 		}
 		delete(names, old)
-		if follower, ok := from[old]; ok && there(old) { // it stays, so nothing can take its place
+		if follower, ok := from[old]; ok && exists(old) { // old stays occupied, which blocks its follower
 			out = append(out, follower)
 		}
 	}

@@ -2,9 +2,9 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// shiftable refuses moves inside lists that can't be made as they were planned: an operation that began since knows its
-// machine by the old address, and an address that is still taken would leave every element behind it where it was.
-func (t *transition) shiftable(s *spec.Spec) *Refusal {
+// checkShifts refuses shifts within lists that can no longer be applied as planned. Either an operation has started
+// that refers to an old address, or a target is still occupied, which would block every element behind it.
+func (t *transition) checkShifts(s *spec.Spec) *Refusal {
 	leaves := map[spec.Address]bool{}
 	var steps []spec.Moved
 	for _, m := range s.Moved {
@@ -13,7 +13,7 @@ func (t *transition) shiftable(s *spec.Spec) *Refusal {
 		}
 	}
 	for _, r := range s.Removed {
-		if r.Parked != "" && !t.has(r.Parked) { // else it was parked there before
+		if r.Parked != "" && !t.isAddressTaken(r.Parked) { // else it was parked there before
 			steps = append(steps, spec.Moved{From: r.From, To: r.Parked})
 		}
 	}
@@ -37,18 +37,18 @@ func (t *transition) shiftable(s *spec.Spec) *Refusal {
 		}
 	}
 	for _, m := range steps {
-		if !leaves[m.To] && t.has(m.From) && t.has(m.To) {
+		if !leaves[m.To] && t.isAddressTaken(m.From) && t.isAddressTaken(m.To) {
 			return refuse(Stale, "%s can't become %s, which is still there", m.From, m.To)
 		}
 	}
 	return nil
 }
 
-// has reports whether the record has something of an address: an instance, its images, or a volume.
-func (t *transition) has(a spec.Address) bool {
+// isAddressTaken reports whether the record has an instance, a shelved instance or a volume at an address.
+func (t *transition) isAddressTaken(a spec.Address) bool {
 	if a.Kind() == "volume" {
 		_, there := t.Volumes.Get(string(a))
 		return there
 	}
-	return t.known(a)
+	return t.hasInstance(a)
 }

@@ -24,7 +24,7 @@ const (
 	maxRow          = 64 << 20
 )
 
-type head struct {
+type snapshotHead struct {
 	Level     uint32    `json:"level"`
 	Mode      Mode      `json:"mode"`
 	ClusterID string    `json:"cluster_id"`
@@ -36,13 +36,13 @@ type head struct {
 	Approvals uint64    `json:"approvals"`
 	LastEvent uint64    `json:"last_event"`
 	Revision  uint64    `json:"revision"`
-	// Of LevelServed:
+	// Since LevelServed:
 	TokensBegun bool     `json:"tokens_begun,omitempty"`
 	Incomplete  bool     `json:"incomplete,omitempty"`
 	Settings    Settings `json:"settings,omitzero"`
-	// Of LevelEpochs:
+	// Since LevelEpochs:
 	Epoch uint64 `json:"epoch,omitempty"`
-	// Of LevelLifecycle:
+	// Since LevelLifecycle:
 	TurnedFrom []time.Time `json:"turned_from,omitempty"`
 }
 
@@ -75,7 +75,7 @@ func Snapshot(st State, w io.Writer) error {
 	return errors.Join(buffered.Flush(), zw.Close())
 }
 
-// Digest names a state by its content: hex SHA-256 of the rows of its snapshot.
+// Digest identifies a state by its content. It is the hex SHA-256 of the rows of its snapshot.
 func Digest(st State) string {
 	sum := sha256.New()
 	if err := writeRows(st, sum); err != nil {
@@ -86,7 +86,7 @@ func Digest(st State) string {
 
 func writeRows(st State, out io.Writer) error {
 	w := &rowWriter{w: out}
-	h := head{
+	h := snapshotHead{
 		Level: st.Level, Mode: st.Mode, ClusterID: st.ClusterID, Fleet: st.Fleet, Index: st.Index, Term: st.Term,
 		Time: st.Time, ClockJump: st.ClockJump, Approvals: st.Approvals, LastEvent: st.LastEvent, Revision: st.Revision,
 		TokensBegun: st.TokensBegun, Incomplete: st.Incomplete, Settings: st.Settings, Epoch: st.Epoch,
@@ -103,7 +103,7 @@ func writeRows(st State, out io.Writer) error {
 	return nil
 }
 
-// table says how one map of the State is written and read: rows are gathered and put in at once.
+// table writes and reads one Map of the State. read collects the rows, and done builds the Map from them.
 type table struct {
 	name  string
 	write func(State, *rowWriter) error
@@ -111,7 +111,7 @@ type table struct {
 	done  func(*State)
 }
 
-// tables are written in this order, which is part of the format.
+// tables returns the tables in the order in which they are written, which is part of the format.
 func tables() []table {
 	return []table{
 		tableOf("chunk", func(st *State) *Map[*Chunk] { return &st.Chunks }),
@@ -159,8 +159,7 @@ func tableOf[V any](name string, in func(*State) *Map[V]) table {
 	}
 }
 
-// Restored reads what Snapshot wrote. A format or field that this binary doesn't know is ErrNewer; anything
-// else that is wrong is ErrCorrupt.
+// Restored is the inverse of Snapshot. An unknown format or field yields ErrNewer, and any other defect ErrCorrupt.
 func Restored(r io.Reader) (State, error) {
 	start := make([]byte, len(snapshotMagic)+1)
 	if _, err := io.ReadFull(r, start); err != nil || string(start[:len(snapshotMagic)]) != snapshotMagic {
@@ -178,7 +177,7 @@ func Restored(r io.Reader) (State, error) {
 	if err != nil {
 		return State{}, fmt.Errorf("snapshot: %w", err)
 	}
-	return st.decoded()
+	return st.rebuildDerived()
 }
 
 func readRows(r io.Reader) (State, error) {
@@ -219,7 +218,7 @@ func readRows(r io.Reader) (State, error) {
 }
 
 func readHead(st *State, data []byte) error {
-	var h head
+	var h snapshotHead
 	if err := decode(data, &h); err != nil {
 		return err
 	}
@@ -246,8 +245,8 @@ func checkEnd(value []byte, sum hash.Hash) error {
 	return nil
 }
 
-// decoded rebuilds what a snapshot leaves out: the desired spec and the lookup tables.
-func (st State) decoded() (State, error) {
+// rebuildDerived rebuilds the data that a snapshot omits: the desired spec and the lookup tables.
+func (st State) rebuildDerived() (State, error) {
 	if st.Revision > 0 {
 		rev, ok := st.RevisionByNumber(st.Revision)
 		if !ok {

@@ -68,8 +68,8 @@ func (r *rowReader) read() (row, error) {
 	return next, err
 }
 
-// decodeRow takes a row apart. Nearly all rows are a map of a short key, a table and a value, in this order. Those are
-// cut by hand, because the decoder would go through the value twice and copy it before anybody decodes it.
+// decodeRow splits a row into its parts. Nearly all rows are a map of a key, a table and a value, in this order. Those
+// are parsed by hand, because the library would scan the value twice and copy it.
 func decodeRow(data []byte) (row, error) {
 	key, rest := cutText(data, "\xa3\x61k")
 	table, rest := cutText(rest, "\x61t")

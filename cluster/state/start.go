@@ -28,7 +28,7 @@ func (t *transition) start(c *Start) *Refusal {
 	default:
 		return refuse(WrongPhase, "%s is %s", op.ID, op.Phase)
 	}
-	if r := t.mayStart(op); r != nil {
+	if r := t.checkStart(op); r != nil {
 		return r
 	}
 	next.Phase, next.Started, next.Attempt = Running, t.Time, op.Attempt+1
@@ -42,24 +42,24 @@ func (t *transition) start(c *Start) *Refusal {
 	}
 	t.setOperation(&next)
 	if op.Action.Redefines() {
-		t.nextGeneration(op.Instance)
+		t.raiseGeneration(op.Instance)
 	}
 	switch op.Action {
 	case Create:
-		t.begin(&next)
+		t.beginCreate(&next)
 	case Terminate:
 		t.setPhase(op.Instance, Terminating)
 	case Redefine:
 		t.beginSecurity(op)
 	case CreateVolume, GrowVolume, Attach, Detach:
-		t.beginVolume(&next)
+		t.beginVolumeOperation(&next)
 	}
 	return nil
 }
 
-// nextGeneration raises the recorded generation before a definition is stamped with it: a crash in between leaves the
-// record ahead of the host, never behind.
-func (t *transition) nextGeneration(address spec.Address) {
+// raiseGeneration raises the recorded generation before a domain is stamped with it, so that a crash in between leaves
+// the record ahead of the host, never behind.
+func (t *transition) raiseGeneration(address spec.Address) {
 	if old, ok := t.Instances.Get(string(address)); ok {
 		in := *old
 		in.Generation++
@@ -67,40 +67,39 @@ func (t *transition) nextGeneration(address spec.Address) {
 	}
 }
 
-// begin puts the record of an instance being created where it will be.
-func (t *transition) begin(op *Operation) {
+// beginCreate adds the new instance to the record, on its target host and in phase Building.
+func (t *transition) beginCreate(op *Operation) {
 	in := *op.Build
 	in.Phase, in.Host, in.Size = Building, op.To, op.Size
 	t.setInstance(&in)
-	t.beginLife(&in)
-	t.followVolumes(&in)
+	t.recordIncarnation(&in)
+	t.recordAttachedVolumes(&in)
 }
 
-// OverLimit returns the refusal that a start of a pending operation would get because too much else is under way, or
-// nil.
+// OverLimit returns the refusal that starting op would get because a concurrency limit is reached, or nil.
 func (st State) OverLimit(op *Operation) *Refusal {
 	t := transition{State: st}
-	if refused := t.mayStart(op); refused != nil && refused.Code == LimitReached {
+	if refused := t.checkStart(op); refused != nil && refused.Code == LimitReached {
 		return refused
 	}
 	return nil
 }
 
-// mayStart refuses an operation that can't begin now. Whether it waits or fails depends on the code of the first
-// refusal: mind the order.
-func (t *transition) mayStart(op *Operation) *Refusal {
+// checkStart refuses an operation that cannot start now. The order of the checks matters, because the code of the first
+// refusal decides whether the operation waits or fails.
+func (t *transition) checkStart(op *Operation) *Refusal {
 	for _, check := range []func(*Operation) *Refusal{
-		t.isNext,
-		t.inPlace,
-		t.isOff,
-		t.keptAllows,
-		t.diskIsKept,
-		t.targetAllows,
-		t.roomToGrow,
-		t.rescuable,
-		t.backupAllowed,
-		t.cacheAllowed,
-		t.updateLimit,
+		t.checkDependencies,
+		t.checkSubject,
+		t.checkSourceFenced,
+		t.checkResizeState,
+		t.checkReplacedRoot,
+		t.checkTarget,
+		t.checkResizeCapacity,
+		t.checkRescue,
+		t.checkBackupLimit,
+		t.checkPrecacheLimit,
+		t.checkUpdateLimit,
 	} {
 		if refused := check(op); refused != nil {
 			return refused
@@ -109,8 +108,8 @@ func (t *transition) mayStart(op *Operation) *Refusal {
 	return nil
 }
 
-// isNext checks that what comes before an operation is done, and that nothing else is under way with its subject.
-func (t *transition) isNext(op *Operation) *Refusal {
+// checkDependencies checks that an operation's dependencies are done and that its subject is not busy.
+func (t *transition) checkDependencies(op *Operation) *Refusal {
 	for _, id := range op.After {
 		if before, ok := t.Operations.Get(id); ok && before.Phase != Done {
 			return refuse(NotReady, "%s waits for %s, which is %s", op.ID, id, before.Phase)
@@ -122,15 +121,15 @@ func (t *transition) isNext(op *Operation) *Refusal {
 	return nil
 }
 
-// inPlace checks that the instance and the volume of an operation are as that believes them to be.
-func (t *transition) inPlace(op *Operation) *Refusal {
-	if refused := t.instanceInPlace(op); refused != nil || op.Volume == nil {
+// checkSubject checks that an operation's instance and volume are in the state that it expects.
+func (t *transition) checkSubject(op *Operation) *Refusal {
+	if refused := t.checkInstance(op); refused != nil || op.Volume == nil {
 		return refused
 	}
-	return t.volumeInPlace(op)
+	return t.checkVolume(op)
 }
 
-func (t *transition) instanceInPlace(op *Operation) *Refusal {
+func (t *transition) checkInstance(op *Operation) *Refusal {
 	if op.Instance == "" {
 		return nil
 	}
@@ -139,10 +138,10 @@ func (t *transition) instanceInPlace(op *Operation) *Refusal {
 		if exists {
 			return refuse(WrongPhase, "%s is in the record already, %s on %s", op.Instance, in.Phase, in.Host)
 		}
-		if r := t.returnable(op); r != nil {
+		if r := t.checkCreateSource(op); r != nil {
 			return r
 		}
-		return t.addressesFree(op)
+		return t.checkAddressesFree(op)
 	}
 	switch {
 	case !exists:
@@ -155,19 +154,19 @@ func (t *transition) instanceInPlace(op *Operation) *Refusal {
 	return nil
 }
 
-// returnable checks that what a create brings back is still there.
-func (t *transition) returnable(op *Operation) (refused *Refusal) {
+// checkCreateSource checks that the disks to undelete or unshelve are still available.
+func (t *transition) checkCreateSource(op *Operation) (refused *Refusal) {
 	switch op.Kind {
 	case Undelete:
-		_, refused = t.undeletable(op.Build.UUID)
+		_, refused = t.findRestorableTrash(op.Build.UUID)
 	case Unshelve:
-		_, refused = t.unshelvable(op)
+		_, refused = t.findShelved(op)
 	}
 	return refused
 }
 
-// isOff refuses to evacuate from a host that nobody says is off any more.
-func (t *transition) isOff(op *Operation) *Refusal {
+// checkSourceFenced refuses an evacuation from a host that is no longer fenced.
+func (t *transition) checkSourceFenced(op *Operation) *Refusal {
 	if !op.Kind.FromDead() {
 		return nil
 	}
@@ -177,37 +176,39 @@ func (t *transition) isOff(op *Operation) *Refusal {
 	return nil
 }
 
-func (t *transition) addressesFree(op *Operation) *Refusal {
+func (t *transition) checkAddressesFree(op *Operation) *Refusal {
 	for _, nic := range op.Build.NICs {
 		if nic.IP == "" {
 			continue
 		}
-		if owner := t.addressOwner(nic, op.Instance, func(a spec.Address) bool { return !t.known(a) }); owner != "" {
+		if owner := t.addressOwner(nic, op.Instance, func(a spec.Address) bool {
+			return !t.hasInstance(a)
+		}); owner != "" {
 			return refuse(NotReady, "%s still has %s of %s", owner, nic.IP, nic.Network)
 		}
 	}
 	return nil
 }
 
-// targetAllows checks the host that an instance is to go to.
-func (t *transition) targetAllows(op *Operation) *Refusal {
+// checkTarget checks the target host of a create or migration.
+func (t *transition) checkTarget(op *Operation) *Refusal {
 	switch op.Action {
 	case Create:
-		if refused := t.volumesReady(op, op.To); refused != nil {
+		if refused := t.checkInitialVolumes(op, op.To); refused != nil {
 			return refused
 		}
-		return t.roomFor(op, op.To)
+		return t.checkPlacement(op, op.To)
 	case Migrate:
-		if refused := t.roomFor(op, op.To); refused != nil {
+		if refused := t.checkPlacement(op, op.To); refused != nil {
 			return refused
 		}
-		return t.migrationLimits(op, op.To)
+		return t.checkMigrationLimits(op, op.To)
 	}
 	return nil
 }
 
-// roomFor checks that host to can take the instance now: usable, capacity, group.
-func (t *transition) roomFor(op *Operation, to spec.Address) *Refusal {
+// checkPlacement checks that the host to is usable, has capacity and satisfies the instance's server group.
+func (t *transition) checkPlacement(op *Operation, to spec.Address) *Refusal {
 	wanted := t.Desired.host(to)
 	if wanted == nil {
 		return refuse(NoCapacity, "%s is not in the spec", to)
@@ -226,21 +227,21 @@ func (t *transition) roomFor(op *Operation, to spec.Address) *Refusal {
 		return refuse(NoCapacity, "%s is claimed by cluster %s", to, o)
 	}
 	limits := Limits(t.Desired, to, &h.Inventory)
-	if s := limits.Fits(op.Size, h.Used.Plus(h.Inventory.Foreign)); s != nil && t.checked(s.Filter) {
+	if s := limits.Fits(op.Size, h.Used.Plus(h.Inventory.Foreign)); s != nil && t.isFilterEnabled(s.Filter) {
 		return refuse(NoCapacity, "%s: %s", to, s.Error())
 	}
-	if r := t.spaceForDisks(op, to, limits); r != nil {
+	if r := t.checkDiskSpace(op, to, limits); r != nil {
 		return r
 	}
 	if h.Used.IOOps >= limits.MaxIOOps {
 		return refuse(LimitReached, "%s has %d builds and migrations under way", to, h.Used.IOOps)
 	}
-	return t.groupAllows(op, to)
+	return t.checkGroupPolicy(op, to)
 }
 
-// spaceForDisks checks the pool that the disks are to be in. In a shared pool neither a move nor another try of a
-// create takes more than it has.
-func (t *transition) spaceForDisks(op *Operation, to spec.Address, limits Effective) *Refusal {
+// checkDiskSpace checks that the disks fit the target pool. In a shared pool, a migration or a retried create needs no
+// additional space.
+func (t *transition) checkDiskSpace(op *Operation, to spec.Address, limits Effective) *Refusal {
 	pool := op.Pool
 	if op.Build != nil {
 		pool = op.Build.Pool
@@ -259,9 +260,9 @@ func (t *transition) spaceForDisks(op *Operation, to spec.Address, limits Effect
 	return nil
 }
 
-// checked tells whether the spec's scheduler wants this resource looked at. Memory, disk and cores
-// always are; the number of instances only when its filter is on, because Nova's classic preset has none.
-func (t *transition) checked(filter string) bool {
+// isFilterEnabled reports whether a capacity filter applies. Those for memory, disk and cores always do. num_instances
+// depends on the scheduler block, because Nova's classic preset lacks it.
+func (t *transition) isFilterEnabled(filter string) bool {
 	if filter != "num_instances" {
 		return true
 	}
@@ -272,8 +273,8 @@ func (t *transition) checked(filter string) bool {
 	return s.Preset != "nova"
 }
 
-// groupAllows checks the hard policies of server groups against what is on hosts or on its way.
-func (t *transition) groupAllows(op *Operation, to spec.Address) *Refusal {
+// checkGroupPolicy checks the hard policies of server groups, counting running migrations too.
+func (t *transition) checkGroupPolicy(op *Operation, to spec.Address) *Refusal {
 	instance := op.Instance
 	group := t.Desired.Group(instance)
 	if group == nil {
@@ -292,18 +293,18 @@ func (t *transition) groupAllows(op *Operation, to spec.Address) *Refusal {
 		}
 	case spec.Affinity:
 		if op.Unit == group.Address && to == op.To {
-			return t.unitAllows(op, group)
+			return t.checkGroupMove(op, group)
 		}
-		if host, other := t.groupElsewhere(group, op, to); host != "" {
+		if host, other := t.findMemberOffHost(group, op, to); host != "" {
 			return refuse(GroupPolicy, "%s: %s of %s is on %s, not on %s", instance, other, group.Address, host, to)
 		}
 	}
 	return nil
 }
 
-// groupElsewhere finds a member of an affinity group that is not on host to, or is leaving it. Those that are on the
-// dead host which op evacuates run nowhere.
-func (t *transition) groupElsewhere(
+// findMemberOffHost finds an instance of an affinity group that is not on the host to, or is leaving it. Instances on
+// the dead host that op evacuates are ignored.
+func (t *transition) findMemberOffHost(
 	group *spec.ServerGroup, op *Operation, to spec.Address,
 ) (host, other spec.Address) {
 	for _, member := range t.Desired.members[group.Address] {
@@ -321,9 +322,9 @@ func (t *transition) groupElsewhere(
 	return "", ""
 }
 
-// migrationLimits counts what is in flight at either end, and in total. An evacuation copies nothing: like a create, it
-// only counts among what a host begins at once.
-func (t *transition) migrationLimits(op *Operation, to spec.Address) *Refusal {
+// checkMigrationLimits limits the running migrations at either end and in total. An evacuation copies nothing, so like
+// a create it counts only against the host's MaxIOOps.
+func (t *transition) checkMigrationLimits(op *Operation, to spec.Address) *Refusal {
 	if op.Kind.FromDead() {
 		return nil
 	}
@@ -352,8 +353,8 @@ func (t *transition) migrationLimits(op *Operation, to spec.Address) *Refusal {
 	return nil
 }
 
-// updateLimit counts what interrupts instances of the same block or group.
-func (t *transition) updateLimit(op *Operation) *Refusal {
+// checkUpdateLimit limits how many instances of one block or group are interrupted at once.
+func (t *transition) checkUpdateLimit(op *Operation) *Refusal {
 	if op.Block == "" {
 		return nil
 	}

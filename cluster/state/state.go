@@ -23,18 +23,18 @@ type State struct {
 	Fleet     string
 	Index     uint64    // of the last entry applied
 	Term      uint64    // raft term of the last entry applied
-	Epoch     uint64    // the last that took up work on hosts, from LevelEpochs on; see WorkedIn
+	Epoch     uint64    // the last epoch that worked on hosts, from LevelEpochs on; see WorkedIn
 	Time      time.Time // replicated time, in UTC; see advance
-	ClockJump time.Time // when a jump of over 10 minutes was last seen: purges wait for a day; zero: never
+	ClockJump time.Time // time of the last jump over MaxClockJump, if any; purges wait a day after it
 	// TurnedFrom are the times that Time was turned back from, each until it is reached again.
 	TurnedFrom []time.Time
-	Approvals  uint64 // approved so far: the planner numbers operations with it, see OperationID
+	Approvals  uint64 // number of approvals so far; see OperationID
 	LastEvent  uint64 // sequence number of the newest event
 
 	Revision   uint64 // the desired revision in force; 0: none yet
 	Revisions  Map[*Revision]
 	Chunks     Map[*Chunk]        // by digest
-	Hosts      Map[*Host]         // by host address: what is recorded of hosts, in the spec or not
+	Hosts      Map[*Host]         // by host address, including hosts that left the spec
 	Instances  Map[*Instance]     // by instance address
 	Operations Map[*Operation]    // by id; finished ones are kept for a while
 	Trash      Map[*Trash]        // by id
@@ -45,19 +45,19 @@ type State struct {
 	Lives      Map[uint32]        // incarnations used so far, by instance address
 	History    Map[*Event]        // by sequence, bounded
 	Tokens     Map[*Token]        // by id
-	Plans      Map[*PendingPlan]  // by id: what waits for approval
-	Requests   Map[*Request]      // by index: what took effect lately, bounded
+	Plans      Map[*PendingPlan]  // plans that wait for approval, by id
+	Requests   Map[*Request]      // recent requests by log index, bounded
 	Settings   Settings
-	// RevokedCertificates are those that let nobody in any more, by serial number.
+	// RevokedCertificates is keyed by serial number.
 	RevokedCertificates Map[*RevokedCertificate]
-	// TokensBegun says that the first token was made: nobody else makes it.
+	// TokensBegun is set once the first token exists. No bootstrap token can be created after that.
 	TokensBegun bool
-	// Incomplete says that there may be hosts which the record has lost: one that it doesn't know and that doesn't
-	// answer is unread. It was taken up from an archive, and no takeover has seen all hosts since.
+	// Incomplete is set if the record was restored from an archive and no takeover has seen all hosts since. Hosts may
+	// then be missing from it, so an unknown host that does not answer counts as unread.
 	Incomplete bool
 	Desired    *Desired // the revision in force, decoded; never nil after the first
 
-	index derived // kept up by Apply, rebuilt by Reindex, never stored
+	index lookupTables // maintained by Apply, rebuilt by Reindex, never stored
 }
 
 // Revision is one approved version of a stack's spec: a manifest of content-addressed chunks.
@@ -68,8 +68,8 @@ type Revision struct {
 	Digest  string    `json:"digest"` // of the manifest
 	Chunks  []string  `json:"chunks"` // digests, in order
 	At      time.Time `json:"at"`
-	By      string    `json:"by,omitempty"`      // who approved
-	Message string    `json:"message,omitempty"` // why
+	By      string    `json:"by,omitempty"`      // the approver
+	Message string    `json:"message,omitempty"` // the reason for the change
 	Commit  string    `json:"commit,omitempty"`  // of the spec folder, when it is in git
 }
 
@@ -79,26 +79,27 @@ type Chunk struct {
 	Data   []byte `json:"data"`
 }
 
-// Host is what the record knows of a host.
+// Host is the recorded state of a host.
 type Host struct {
 	Address   spec.Address `json:"address"`
 	Name      string       `json:"name"`
 	Inventory Inventory    `json:"inventory"`
-	Claimed   bool         `json:"claimed,omitempty"` // our claim was read back there
-	// nobody has read what is on it since the record was restored or rebuilt
+	Claimed   bool         `json:"claimed,omitempty"` // this cluster's claim was verified on the host
+	// Unread is set if the host's contents have not been read since the record was restored or rebuilt.
 	Unread bool `json:"unread,omitempty"`
-	// of an unread host: the record may be older than what is on it; see Outdate
+	// Outdated is set on an unread host whose contents may be newer than the record; see Outdate.
 	Outdated bool `json:"outdated,omitempty"`
-	// somebody said that it is off for good, or holds nothing of ours, and it wasn't read since
+	// Gone is set if an operator declared the host permanently off or free of this fleet's guests, and it has not been
+	// read since.
 	Gone bool `json:"gone,omitempty"`
 	// FailedBuilds counts failed creates since the last one that worked: the build_failure weigher's raw value.
 	FailedBuilds int   `json:"failed_builds,omitempty"`
 	Used         Usage `json:"used"` // of our instances, in-flight operations counted at both ends
-	// Left is the block of a host that left a list and isn't given back yet; see Block.
+	// Left is the block of a host that left a list and is not released yet; see Block.
 	Left *spec.Host `json:"left,omitempty"`
 }
 
-// Inventory is what a host has, as seen by an observation and recorded because it changed.
+// Inventory holds the observed resources and capabilities of a host. It is recorded when it changes.
 type Inventory struct {
 	Version      uint64            `json:"version"` // counts changes of this host
 	UUID         string            `json:"uuid"`    // of the host; two hosts of one UUID can't migrate
@@ -118,19 +119,19 @@ type Inventory struct {
 	Verdict      string            `json:"verdict,omitempty"`  // why nothing can be placed there, "" if it can
 }
 
-// PoolInventory is the size of one pool on one host, and what takes its space; see Room.
+// PoolInventory is the size and usage of one pool on one host; see Room.
 type PoolInventory struct {
 	Path         string `json:"path"`
 	CapacityMiB  int64  `json:"capacity_mib"`
 	AvailableMiB int64  `json:"available_mib"`
-	// WrittenMiB is what the disks of our instances take of it, as far as they are written.
+	// WrittenMiB is the space that the disks of recorded instances actually occupy.
 	WrittenMiB int64 `json:"written_mib,omitempty"`
-	// OtherMiB is what else takes it: trash, cached images, disks of foreign domains, and whatever there is on
-	// its file system.
+	// OtherMiB is the space occupied by trash, cached images, disks of foreign domains and other files on the file
+	// system.
 	OtherMiB int64 `json:"other_mib,omitempty"`
 }
 
-// Usage is what is taken of a host.
+// Usage is an amount of a host's resources in use.
 type Usage struct {
 	VCPUs     int   `json:"vcpus"`
 	MemoryMiB int64 `json:"memory_mib"`
@@ -148,10 +149,10 @@ const (
 	Building    InstancePhase = "building"
 	Active      InstancePhase = "active"
 	Terminating InstancePhase = "terminating"
-	Frozen      InstancePhase = "frozen" // it can't be known where it runs: nothing is done to it
+	Frozen      InstancePhase = "frozen" // its host is uncertain, so no operation may start on it
 )
 
-// Instance is the record of an instance that has a place: its allocation.
+// Instance is an instance that is allocated on a host.
 type Instance struct {
 	Address     spec.Address  `json:"address"`
 	Stack       string        `json:"stack"`
@@ -159,49 +160,49 @@ type Instance struct {
 	Incarnation uint32        `json:"incarnation"`
 	Generation  uint64        `json:"generation"` // grows with every move, and before every redefinition
 	Phase       InstancePhase `json:"phase"`
-	Why         string        `json:"why,omitempty"` // of Frozen
+	Why         string        `json:"why,omitempty"` // the reason for being Frozen
 	Domain      string        `json:"domain"`        // libvirt name
 	Name        string        `json:"name"`          // host name in the guest
-	Host        spec.Address  `json:"host"`          // where it is; a running migration's source until it is done
+	Host        spec.Address  `json:"host"`          // during a migration, the source
 	Size        Size          `json:"size"`          // as built
-	// the part of Size beyond the flavor: what a failed resize left, or is held for taking one back
+	// Spare is the part of Size beyond the flavor, left by a failed resize or reserved for reverting one.
 	Spare         Size         `json:"spare,omitzero"`
 	Flavor        spec.Address `json:"flavor"`
 	Image         spec.Address `json:"image"`
 	ImageDigest   string       `json:"image_digest,omitempty"`   // "sha256:..." of the image's content
 	ImageSource   string       `json:"image_source,omitempty"`   // where the image came from, as the spec said
-	ImageChecksum string       `json:"image_checksum,omitempty"` // what the spec said of its content, if anything
-	// what was written of it, from LevelContent on; see spec.Image.Wording
+	ImageChecksum string       `json:"image_checksum,omitempty"` // the checksum in the spec, if any
+	// ImageWritten is the image's spec.Image.Wording, from LevelContent on.
 	ImageWritten string `json:"image_written,omitempty"`
-	// ImageProperties are those of its image since that has left the spec: its machine has to stay what it is.
+	// ImageProperties preserves the properties of an image that left the spec, so that the virtual hardware stays the
+	// same.
 	ImageProperties map[string]string `json:"image_properties,omitempty"`
-	// the image that it boots from while it is rescued; "": it isn't
+	// Rescue is the image that a rescued instance boots from, and otherwise empty.
 	Rescue    spec.Address `json:"rescue,omitempty"`
 	Pool      Pool         `json:"pool"`
 	Disks     []Disk       `json:"disks,omitempty"`
 	NICs      []NIC        `json:"nics,omitempty"`
-	Security  *Security    `json:"security,omitempty"` // nil: whatever its guest sends and is sent passes
+	Security  *Security    `json:"security,omitempty"` // nil if traffic is not filtered
 	VirtType  string       `json:"virt_type,omitempty"`
 	Arch      string       `json:"arch,omitempty"`
 	Machine   string       `json:"machine,omitempty"`
 	CPU       string       `json:"cpu,omitempty"`
-	UserData  []byte       `json:"user_data,omitempty"` // HMAC of what the config drive holds
+	UserData  []byte       `json:"user_data,omitempty"` // HMAC of the user data on the config drive
 	CreatedAt time.Time    `json:"created_at"`
-	Stopped   bool         `json:"stopped,omitempty"` // it was last left off, because the spec said so
-	// the operation that was creating it was abandoned, and nobody has seen it since; see Outdate
+	Stopped   bool         `json:"stopped,omitempty"` // last left shut off, as the spec asked
+	// Abandoned is set if the instance's create was abandoned and its domain has not been observed since; see Outdate.
 	Abandoned       bool          `json:"abandoned,omitempty"`
 	TrashRetention  time.Duration `json:"trash_retention"`
 	ShutdownTimeout time.Duration `json:"shutdown_timeout"`
-	// what there is from before a resize that waits to be confirmed
+	// Kept is the state from before a resize that waits to be confirmed.
 	Kept *Kept `json:"kept,omitempty"`
-	// what a resize gave it that was taken back: it isn't done again
+	// Reverted is the size of a reverted resize, which is not planned again.
 	Reverted *Size `json:"reverted,omitempty"`
-	// TakenBack is what a rebuild had built its root disk from that was taken back: it isn't built from that again,
-	// unless somebody asks.
+	// TakenBack is the image of a reverted rebuild. The instance is rebuilt from it again only on request.
 	TakenBack *BuiltFrom `json:"taken_back,omitempty"`
 }
 
-// Size is what an instance takes of a host.
+// Size is the resources that an instance takes on a host.
 type Size struct {
 	VCPUs        int   `json:"vcpus"`
 	MemoryMiB    int64 `json:"memory_mib"`
@@ -212,8 +213,7 @@ type Size struct {
 	KeptMiB      int64 `json:"kept_mib,omitempty"`   // while a resize waits to be confirmed
 }
 
-// TotalDiskMiB is the disk filter's wanted amount: root + ephemeral + swap, and what a rescued or resized instance has
-// beside them.
+// TotalDiskMiB returns the amount that the disk filter checks: root, ephemeral and swap, plus rescue and kept disks.
 func (s Size) TotalDiskMiB() int64 { return s.ownDiskMiB() + s.RescueMiB + s.KeptMiB }
 
 func (s Size) ownDiskMiB() int64 { return s.DiskMiB + s.EphemeralMiB + s.SwapMiB }
@@ -241,23 +241,24 @@ type Disk struct {
 	Path   string   `json:"path"`
 	Format string   `json:"format"`
 	Bytes  int64    `json:"bytes"`           // virtual size
-	CDROM  bool     `json:"cdrom,omitempty"` // it is one, not a disk
-	Volume Attached `json:"volume,omitzero"` // of one that isn't the instance's own
+	CDROM  bool     `json:"cdrom,omitempty"` // attached as a CD-ROM
+	Volume Attached `json:"volume,omitzero"` // set if Role is DiskVolume
 }
 
-// NIC is one network interface with what was assigned to it.
+// NIC is one network interface with its assigned addresses.
 type NIC struct {
 	Name    string       `json:"name"`
 	Network spec.Address `json:"network"`
 	MAC     string       `json:"mac"`
 	IP      string       `json:"ip,omitempty"`
 	Model   string       `json:"model,omitempty"`
-	Open    bool         `json:"open,omitempty"` // it isn't guarded, whatever the instance's Security says
-	// addresses that it may send from beside IP, with blanks between them
+	Open    bool         `json:"open,omitempty"` // exempt from the instance's Security
+	// Allowed lists the permitted source addresses other than IP, separated by spaces.
 	Allowed string `json:"allowed,omitempty"`
 }
 
-// Trash is disks whose instance is gone, or has others now, or a volume that left the spec, kept until they expire.
+// Trash is one entry of the trash: the disks of a terminated instance, replaced disks or a deleted volume, kept until
+// they expire.
 type Trash struct {
 	ID        string       `json:"id"`       // the UUID, unless the instance lives on without these disks
 	Instance  spec.Address `json:"instance"` // or volume
@@ -268,14 +269,14 @@ type Trash struct {
 	Operation string       `json:"operation"` // the approved terminate or rebuild
 	At        time.Time    `json:"at"`
 	Expires   time.Time    `json:"expires"`
-	Wanted    bool         `json:"wanted,omitempty"`    // somebody wanted it back, and it isn't there yet
-	Succeeded bool         `json:"succeeded,omitempty"` // somebody agreed that a new one takes its place
-	// the record is from an archive, and it may have come back since
+	Wanted    bool         `json:"wanted,omitempty"`    // an undelete was approved and has not succeeded yet
+	Succeeded bool         `json:"succeeded,omitempty"` // a new instance or volume was approved at its address
+	// Doubted is set if the record came from an archive, so the disks may have been undeleted since.
 	Doubted bool `json:"doubted,omitempty"`
-	// what the record had of it beside its disks: with that it can come back
+	// Was is the instance without its disks. Restoring the entry needs it.
 	Was    *Instance `json:"was,omitempty"`
-	Volume *Volume   `json:"volume,omitempty"` // the same of a volume
-	Purged *Word     `json:"purged,omitempty"` // it is deleted whatever Expires says: somebody confirmed that
+	Volume *Volume   `json:"volume,omitempty"` // like Was, for a volume
+	Purged *Word     `json:"purged,omitempty"` // a user's confirmation to delete it before Expires
 }
 
 // Event is one line of the history.
@@ -288,5 +289,5 @@ type Event struct {
 	Message string       `json:"message"`
 	By      string       `json:"by,omitempty"`
 	Request string       `json:"request,omitempty"`
-	From    string       `json:"from,omitempty"` // where By was: an address, a socket, a folder
+	From    string       `json:"from,omitempty"` // origin of the request: an address, a socket or a folder
 }

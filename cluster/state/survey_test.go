@@ -16,7 +16,7 @@ func TestSurvey(t *testing.T) {
 		}
 		return names
 	}
-	m := served(t, 3, 0)
+	m := machineAtLevelServed(t, 3, 0)
 	m.must(Command{Survey: &Survey{Unread: []spec.Address{h0, h1, "host.left"}, By: "ops"}})
 	if got := unread(m); got != "h0 h1 left " {
 		t.Errorf("unread: %q", got)
@@ -56,7 +56,7 @@ func TestGoneHolds(t *testing.T) {
 		return *h
 	}
 	claimed := func() *machine {
-		m := ready(t, fleet(2, 0))
+		m := machineWithSpec(t, fleet(2, 0))
 		m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
 		h := host(m)
 		m.must(Command{SetInventory: &SetInventory{Host: h0, Name: h.Name, Inventory: h.Inventory, Claimed: true}})
@@ -91,7 +91,7 @@ func TestGoneHolds(t *testing.T) {
 // TestGoneIsLetGo: a claimed host that is gone and not in the spec is forgotten, but not before what is under way there
 // is over.
 func TestGoneIsLetGo(t *testing.T) {
-	m := ready(t, fleet(2, 0))
+	m := machineWithSpec(t, fleet(2, 0))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
 	h, _ := m.st.Hosts.Get(string(h1))
 	m.must(Command{SetInventory: &SetInventory{Host: h1, Name: h.Name, Inventory: h.Inventory, Claimed: true}})

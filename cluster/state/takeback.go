@@ -7,11 +7,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Rebuilt is the kind of a revert that takes a rebuild back: the instance goes on from the root disk that the trash has
-// of it, and the one that it has now goes there instead.
+// Rebuilt is the kind of a revert that undoes a rebuild. It swaps the instance's root disk with the old one in the
+// trash.
 const Rebuilt Kind = "rebuilt"
 
-// BuiltFrom is what a root disk was built from.
+// BuiltFrom identifies the image that a root disk was built from.
 type BuiltFrom struct {
 	Image    spec.Address `json:"image"`
 	Digest   string       `json:"digest,omitempty"`
@@ -20,12 +20,12 @@ type BuiltFrom struct {
 	Written  string       `json:"written,omitempty"`
 }
 
-// BuiltFrom returns what the root disk of an instance was built from.
+// BuiltFrom returns the image that the instance's root disk was built from.
 func (in *Instance) BuiltFrom() BuiltFrom {
 	return BuiltFrom{in.Image, in.ImageDigest, in.ImageSource, in.ImageChecksum, in.ImageWritten}
 }
 
-// From returns the record of an instance as if its root disk had been built from that.
+// From returns a copy of the instance as if its root disk had been built from b.
 func (in *Instance) From(b BuiltFrom) *Instance {
 	c := *in
 	c.Image, c.ImageDigest, c.ImageSource, c.ImageChecksum, c.ImageWritten = b.Image, b.Digest, b.Source,
@@ -33,14 +33,14 @@ func (in *Instance) From(b BuiltFrom) *Instance {
 	return &c
 }
 
-// Replaced reports whether the trash has a root disk here that an instance can go on from: a rebuild took it, or the
-// end of one that was taken back. It is the instance's of that UUID, whatever that is called by now.
+// Replaced reports whether the entry is a root disk that an instance can revert to, left by a rebuild or by the revert
+// of one. It belongs to the instance with the entry's UUID, which may have been renamed since.
 func (trash *Trash) Replaced() bool {
 	return trash.Was != nil && trash.ID != trash.UUID && len(trash.Disks) == 1 && trash.Disks[0].Role == "root"
 }
 
-// keepWayBack notes of a root disk that an operation has replaced what it was built from: with that it can come back.
-func (t *transition) keepWayBack(op *Operation, in *Instance) {
+// makeRootRestorable stores the old instance in the trash entry of a replaced root disk. A revert needs its image.
+func (t *transition) makeRootRestorable(op *Operation, in *Instance) {
 	if t.Level < LevelContent || in == nil || op.Action != Rebuild && op.Kind != Rebuilt {
 		return
 	}
@@ -54,13 +54,13 @@ func (t *transition) keepWayBack(op *Operation, in *Instance) {
 	t.Trash = t.Trash.With(trash.ID, &trash)
 }
 
-// replacedRoot returns the root disk in the trash that a revert is about, when the instance can go on from it now.
-func (t *transition) replacedRoot(op *Operation) (*Trash, *Refusal) {
+// findReplacedRoot returns the trash entry that a revert restores, or a refusal if the instance cannot use it now.
+func (t *transition) findReplacedRoot(op *Operation) (*Trash, *Refusal) {
 	in, ok := t.Instances.Get(string(op.Instance))
 	if !ok {
 		return nil, refuse(WrongPhase, "%s is not in the record", op.Instance)
 	}
-	trash, refused := t.undeletable(op.Trash)
+	trash, refused := t.findRestorableTrash(op.Trash)
 	switch {
 	case refused != nil:
 		return nil, refused
@@ -73,45 +73,44 @@ func (t *transition) replacedRoot(op *Operation) (*Trash, *Refusal) {
 	return trash, nil
 }
 
-// completeTakeBack has the trash keep the disk that somebody wants back.
-func (t *transition) completeTakeBack(op *Operation) *Refusal {
+// prepareRebuildRevert extends the retention of the root disk that a revert will restore.
+func (t *transition) prepareRebuildRevert(op *Operation) *Refusal {
 	if op.Kind != Rebuilt {
 		return nil
 	}
-	if refused := t.needs(LevelContent); refused != nil {
+	if refused := t.requireLevel(LevelContent); refused != nil {
 		return refused
 	}
-	trash, refused := t.replacedRoot(op)
+	trash, refused := t.findReplacedRoot(op)
 	if refused == nil {
 		wanted := *trash
-		t.keepLonger(&wanted, trash.Was.TrashRetention)
+		t.extendRetention(&wanted, trash.Was.TrashRetention)
 	}
 	return refused
 }
 
-// diskIsKept checks once more that what a revert goes back to is there.
-func (t *transition) diskIsKept(op *Operation) *Refusal {
+// checkReplacedRoot checks at start time that the root disk to revert to is still available.
+func (t *transition) checkReplacedRoot(op *Operation) *Refusal {
 	if op.Kind != Rebuilt {
 		return nil
 	}
-	_, refused := t.replacedRoot(op)
+	_, refused := t.findReplacedRoot(op)
 	return refused
 }
 
-// beginTakeBack notes what the instance will be: it may have got a volume since that was planned.
-func (t *transition) beginTakeBack(op *Operation) {
+// beginRebuildRevert computes the reverted instance at start time, because it may have gained a volume since planning.
+func (t *transition) beginRebuildRevert(op *Operation) {
 	in, _ := t.Instances.Get(string(op.Instance))
 	trash, _ := t.Trash.Get(op.Trash)
-	op.From, op.Pool, op.Build = in.Host, in.Pool, in.onRoot(trash)
+	op.From, op.Pool, op.Build = in.Host, in.Pool, in.withRootDisk(trash)
 }
 
-// onRoot returns the record of an instance as it will be on the root disk that the trash has of it. It is as large as
-// the one that it has.
-func (in *Instance) onRoot(trash *Trash) *Instance {
+// withRootDisk returns a copy of the instance that uses the root disk in trash, grown to the size of the current one.
+func (in *Instance) withRootDisk(trash *Trash) *Instance {
 	b, now := *in.From(trash.Was.BuiltFrom()), in.BuiltFrom()
 	b.ImageProperties = trash.Was.ImageProperties
 	if b.TakenBack = nil; trash.Was.BuiltFrom() != now {
-		b.TakenBack = &now // or the next plan would build it again
+		b.TakenBack = &now // keeps the next plan from repeating the rebuild
 	}
 	root := trash.Disks[0]
 	b.Disks = slices.Clone(in.Disks)
@@ -124,9 +123,9 @@ func (in *Instance) onRoot(trash *Trash) *Instance {
 	return &b
 }
 
-// tookBack takes the disk out of the trash that an instance runs on again. The image of that may have left the spec:
-// its machine has to stay what it was.
-func (t *transition) tookBack(op *Operation) {
+// recordRebuildRevert removes the restored root disk from the trash. It also restores the image properties, because the
+// image may have left the spec and the virtual hardware must stay the same.
+func (t *transition) recordRebuildRevert(op *Operation) {
 	trash, kept := t.Trash.Get(op.Trash)
 	old, there := t.Instances.Get(string(op.Instance))
 	if !kept || !there {
@@ -138,8 +137,8 @@ func (t *transition) tookBack(op *Operation) {
 	t.setInstance(&in)
 }
 
-// builtAnew ends the memory of a rebuild that was taken back.
-func (t *transition) builtAnew(op *Operation) {
+// clearTakenBack forgets a reverted rebuild once the instance has been rebuilt again.
+func (t *transition) clearTakenBack(op *Operation) {
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && in.TakenBack != nil {
 		fresh := *in
 		fresh.TakenBack = nil
@@ -147,8 +146,7 @@ func (t *transition) builtAnew(op *Operation) {
 	}
 }
 
-// ComesBack returns the operation that isn't finished and that something in the trash is to come back by, nil when
-// there is none.
+// ComesBack returns a function that finds the open operation which restores a trash entry, or nil if there is none.
 func (st State) ComesBack() func(*Trash) *Operation {
 	by := map[string]*Operation{}
 	for _, op := range st.Operations.All() {
@@ -167,8 +165,8 @@ func (st State) ComesBack() func(*Trash) *Operation {
 	return func(trash *Trash) *Operation { return by[trash.ID] }
 }
 
-// Name is what people call something in the trash, when its address is that of several: the operation that put it
-// there.
+// Name returns a short name that distinguishes trash entries of one address: the id of the operation that made the
+// entry, or else a prefix of its own id.
 func (trash *Trash) Name() string {
 	return cmp.Or(trash.Operation, trash.ID[:min(8, len(trash.ID))])
 }

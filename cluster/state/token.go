@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Role is what somebody may do. Each one may do what the ones before may.
+// Role is a set of permissions. Each role includes those listed before it.
 type Role string
 
 // The roles.
@@ -15,7 +15,7 @@ const (
 	Admin    Role = "admin"    // tokens, settings, members, snapshots, takeover
 )
 
-// Includes reports whether r may do what least may. An unknown role may nothing.
+// Includes reports whether r has all permissions of least. An unknown role has none.
 func (r Role) Includes(least Role) bool {
 	return r.rank() > 0 && r.rank() >= least.rank() && least.rank() > 0
 }
@@ -32,7 +32,7 @@ func (r Role) rank() int {
 	return 0
 }
 
-// What the record keeps of tokens.
+// Limits on tokens.
 const (
 	maxTokens    = 10_000
 	maxTokenName = 128 // bytes
@@ -40,7 +40,8 @@ const (
 	KeepDead = 30 * 24 * time.Hour
 )
 
-// Token lets a program or a person in. The record has a hash of its secret: who reads the record can't use it.
+// Token authenticates a program or a person. Only a hash of its secret is stored, so reading the record does not reveal
+// it.
 type Token struct {
 	ID        string    `json:"id"`
 	Name      string    `json:"name"`
@@ -51,14 +52,12 @@ type Token struct {
 	Revoked   time.Time `json:"revoked,omitzero"`
 	By        string    `json:"by,omitempty"`         // who made it
 	RevokedBy string    `json:"revoked_by,omitempty"` // who revoked it
-	// From LevelContent on: the last use on record, and for a token from before that level, since when uses are
-	// recorded.
+	// Used is the last recorded use, from LevelContent on. For an older token, Tracked is when recording began.
 	Used    time.Time `json:"used,omitzero"`
 	Tracked time.Time `json:"tracked,omitzero"`
 }
 
-// Live reports whether the token lets anybody in, at replicated time or at now, a clock of one's own, whichever
-// is later.
+// Live reports whether the token is valid at the later of the replicated time and the caller's time, now.
 func (t *Token) Live(replicated, now time.Time) bool {
 	if now.Before(replicated) {
 		now = replicated
@@ -66,7 +65,8 @@ func (t *Token) Live(replicated, now time.Time) bool {
 	return t.Revoked.IsZero() && (t.Expires.IsZero() || now.Before(t.Expires))
 }
 
-// CreateToken adds a token. As Bootstrap it makes the first one, an admin's, and is refused ever after.
+// CreateToken adds a token. With Bootstrap set it creates the first admin token, and is refused if any token was
+// created before.
 type CreateToken struct {
 	ID        string    `json:"id"`
 	Name      string    `json:"name"`
@@ -79,7 +79,7 @@ type CreateToken struct {
 	From      string    `json:"from,omitempty"`
 }
 
-// RevokeToken ends a token at once.
+// RevokeToken invalidates a token immediately.
 type RevokeToken struct {
 	ID      string `json:"id"`
 	By      string `json:"by,omitempty"`
@@ -91,7 +91,7 @@ func (t *transition) createToken(c *CreateToken) *Refusal {
 	if refused := t.checkToken(c); refused != nil {
 		return refused
 	}
-	t.forgetTokens()
+	t.pruneTokens()
 	if t.Tokens.Len() >= maxTokens {
 		return refuse(LimitReached, "there are %d tokens, revoke some", t.Tokens.Len())
 	}
@@ -105,12 +105,12 @@ func (t *transition) createToken(c *CreateToken) *Refusal {
 	if c.Bootstrap {
 		message = "the first token, " + c.ID + ", created"
 	}
-	t.event(Event{Kind: "token", By: c.By, Request: c.Request, From: c.From, Message: message})
+	t.addEvent(Event{Kind: "token", By: c.By, Request: c.Request, From: c.From, Message: message})
 	return nil
 }
 
 func (t *transition) checkToken(c *CreateToken) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	_, taken := t.Tokens.Get(c.ID)
@@ -131,7 +131,7 @@ func (t *transition) checkToken(c *CreateToken) *Refusal {
 }
 
 func (t *transition) revokeToken(c *RevokeToken) *Refusal {
-	if refused := t.served(); refused != nil {
+	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
 	old, ok := t.Tokens.Get(c.ID)
@@ -144,15 +144,15 @@ func (t *transition) revokeToken(c *RevokeToken) *Refusal {
 	token := *old
 	token.Revoked, token.RevokedBy = t.Time, c.By
 	t.Tokens = t.Tokens.With(c.ID, &token)
-	t.event(Event{
+	t.addEvent(Event{
 		Kind: "token", By: c.By, Request: c.Request, From: c.From,
 		Message: "token " + c.ID + " of " + old.Name + " revoked",
 	})
 	return nil
 }
 
-// forgetTokens drops those that have let nobody in for long.
-func (t *transition) forgetTokens() {
+// pruneTokens drops tokens that were revoked or expired more than KeepDead ago.
+func (t *transition) pruneTokens() {
 	before := t.Time.Add(-KeepDead)
 	var dead []string
 	for id, token := range t.Tokens.All() {

@@ -2,14 +2,14 @@ package state
 
 import "time"
 
-// UseTokens says that tokens have let somebody in just now. It leaves no line in the history. Tokens that the record
-// doesn't have are passed over, because a member may report one that was forgotten since.
+// UseTokens records that tokens were just used. It adds no event. Unknown tokens are ignored, because a member may
+// report one that has been dropped since.
 type UseTokens struct {
 	IDs []string `json:"ids"`
 }
 
 func (t *transition) useTokens(c *UseTokens) *Refusal {
-	if refused := t.needs(LevelContent); refused != nil {
+	if refused := t.requireLevel(LevelContent); refused != nil {
 		return refused
 	}
 	for _, id := range c.IDs {
@@ -22,19 +22,19 @@ func (t *transition) useTokens(c *UseTokens) *Refusal {
 	return nil
 }
 
-// beginTokenUse notes when a record that is raised to a level begins to keep track of its tokens. Without that, an old
-// token that was used yesterday would look as if it never had been.
-func (t *transition) beginTokenUse(level uint32) {
+// initTokenTracking sets Token.Tracked when the record is raised to LevelContent. Otherwise an old token that was used
+// yesterday would appear never to have been used.
+func (t *transition) initTokenTracking(level uint32) {
 	if t.Level >= LevelContent || level < LevelContent {
 		return
 	}
-	t.Tokens = rekeyed(t.Tokens, func(token *Token) string {
+	t.Tokens = rebuildMap(t.Tokens, func(token *Token) string {
 		token.Tracked = t.Time
 		return token.ID
 	})
 }
 
-// IdleSince returns since when no use of a token is on record. It is zero while the record keeps no track of uses.
+// IdleSince returns the time since which a token has no recorded use. It is zero below LevelContent.
 func (st State) IdleSince(token *Token) time.Time {
 	switch {
 	case st.Level < LevelContent:

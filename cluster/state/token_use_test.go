@@ -6,8 +6,8 @@ import (
 )
 
 func TestTokensAreIdleOnlySinceUsesAreRecorded(t *testing.T) {
-	m := served(t, 1, 0)
-	m.must(Command{CreateToken: creating("aa", Viewer)})
+	m := machineAtLevelServed(t, 1, 0)
+	m.must(Command{CreateToken: createTokenCommand("aa", Viewer)})
 	idleSince := func(want time.Time) {
 		t.Helper()
 		if token, _ := m.st.Tokens.Get("aa"); !m.st.IdleSince(token).Equal(want) {
@@ -16,8 +16,8 @@ func TestTokensAreIdleOnlySinceUsesAreRecorded(t *testing.T) {
 		m.now = m.now.Add(time.Hour)
 	}
 	use := Command{UseTokens: &UseTokens{IDs: []string{"forgotten", "aa"}}}
-	m.refused(NotReady, use)
-	m.refused(NotReady, Command{SetSettings: &SetSettings{Settings: Settings{TokenLifetime: time.Hour}}})
+	m.mustRefuse(NotReady, use)
+	m.mustRefuse(NotReady, Command{SetSettings: &SetSettings{Settings: Settings{TokenLifetime: time.Hour}}})
 	idleSince(time.Time{})
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})
 	idleSince(m.st.Time)

@@ -6,8 +6,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Holders returns a function that says who has a file again that is in the trash, "" when nobody does: a takeover may
-// have brought it back.
+// Holders returns a function that finds the instance, snapshot or volume which uses a file of a trash entry, or "" if
+// none does. A takeover may have put such a file back into use.
 func (st State) Holders() func(*Trash) spec.Address {
 	by := map[string]spec.Address{}
 	note := func(a, host spec.Address, pool Pool, disks []Disk) {
@@ -20,7 +20,7 @@ func (st State) Holders() func(*Trash) spec.Address {
 		note(in.Address, in.Host, in.Pool, in.Files())
 	}
 	for _, s := range st.Shelved.All() {
-		note(s.Instance.Address, s.Host, s.Pool, s.without(nil))
+		note(s.Instance.Address, s.Host, s.Pool, s.imagesExcept(nil))
 	}
 	for _, s := range st.Snapshots.All() {
 		note(s.Address, s.Host, s.Pool, []Disk{s.Disk})
@@ -28,7 +28,7 @@ func (st State) Holders() func(*Trash) spec.Address {
 	for _, v := range st.Volumes.All() {
 		by[v.UUID] = v.Address
 	}
-	for _, op := range st.Running() { // its guest may run on that already
+	for _, op := range st.Running() { // a reverting guest may already run on the old root disk
 		if op.Kind == Rebuilt && op.Build != nil {
 			note(op.Instance, op.Build.Host, op.Build.Pool, op.Build.OwnDisks())
 		}
@@ -44,60 +44,59 @@ func (st State) Holders() func(*Trash) spec.Address {
 	}
 }
 
-// has reports whether any of these disks, in a pool of a host, is in the trash.
-func (trash *Trash) has(host spec.Address, pool Pool, disks []Disk) bool {
+// containsAny reports whether the entry contains any of the given disks in a host's pool.
+func (trash *Trash) containsAny(host spec.Address, pool Pool, disks []Disk) bool {
 	return PoolKey(host, pool) == PoolKey(trash.Host, trash.Pool) && slices.ContainsFunc(disks, func(d Disk) bool {
 		return slices.ContainsFunc(trash.Disks, func(t Disk) bool { return t.Path == d.Path })
 	})
 }
 
-// untrash takes out of the trash what a takeover has found in use, or labelled as such.
-func (t *transition) untrash(host spec.Address, pool Pool, disks []Disk) {
+// removeFromTrash drops the trash entries with disks that a takeover found in use, or labelled as in use.
+func (t *transition) removeFromTrash(host spec.Address, pool Pool, disks []Disk) {
 	if t.Level < LevelLifecycle {
 		return
 	}
 	for id, trash := range t.Trash.All() {
-		if trash.has(host, pool, disks) {
+		if trash.containsAny(host, pool, disks) {
 			t.Trash = t.Trash.Without(id)
 		}
 	}
 }
 
-// succeed marks the trash whose place a new instance or volume takes, now that somebody approved that: should it fail,
-// the next try needs no second word.
-func (t *transition) succeed(ops []Operation) {
+// markTrashSucceeded marks the trash entries at whose addresses ops create new instances or volumes. If such a create
+// fails, its retry needs no second approval.
+func (t *transition) markTrashSucceeded(ops []Operation) {
 	if t.Trash.Len() == 0 || t.Level < LevelLifecycle {
 		return
 	}
-	anew := map[spec.Address]bool{}
+	created := map[spec.Address]bool{}
 	for i := range ops {
 		if op := &ops[i]; (op.Action == Create || op.Action == CreateVolume) && !op.Kind.Returns() {
-			anew[op.Subject()] = true
+			created[op.Subject()] = true
 		}
 	}
-	t.eachTrash(func(trash *Trash) {
-		trash.Succeeded = trash.Succeeded || trash.ID == trash.UUID && anew[trash.Instance]
+	t.editTrashFlags(func(trash *Trash) {
+		trash.Succeeded = trash.Succeeded || trash.ID == trash.UUID && created[trash.Instance]
 	})
 }
 
-// doubtTrash marks all trash of a record from an archive: it may have come back since, until somebody has looked into
-// its pool.
+// doubtTrash marks all trash of a restored record as possibly in use again, until its pool has been read.
 func (t *transition) doubtTrash() {
 	if t.Level >= LevelLifecycle {
-		t.eachTrash(func(trash *Trash) { trash.Doubted = true })
+		t.editTrashFlags(func(trash *Trash) { trash.Doubted = true })
 	}
 }
 
-// trustTrash ends the doubt about what is in the pools that were read, by PoolKey.
+// trustTrash clears Doubted on the entries in the given pools, which are named by PoolKey.
 func (t *transition) trustTrash(pools []string) {
-	t.eachTrash(func(trash *Trash) {
+	t.editTrashFlags(func(trash *Trash) {
 		if slices.Contains(pools, PoolKey(trash.Host, trash.Pool)) {
 			trash.Doubted = false
 		}
 	})
 }
 
-func (t *transition) eachTrash(edit func(*Trash)) {
+func (t *transition) editTrashFlags(edit func(*Trash)) {
 	for id, old := range t.Trash.All() {
 		next := *old
 		if edit(&next); next.Doubted != old.Doubted || next.Succeeded != old.Succeeded {

@@ -2,13 +2,13 @@ package state
 
 import "time"
 
-// completeUndelete fixes what comes back: the life that ended, with what the record kept of it. Where it goes, its
-// addresses and its settings are the plan's.
-func (t *transition) completeUndelete(op *Operation) *Refusal {
+// prepareUndelete takes the incarnation, size and disks from the trash entry. The plan decides the host, IP addresses
+// and settings.
+func (t *transition) prepareUndelete(op *Operation) *Refusal {
 	if op.Build == nil || op.To == "" || op.Build.Address != op.Instance {
 		return refuse(Invalid, "operation %s: to undelete needs a host and the record of %s", op.ID, op.Instance)
 	}
-	trash, refused := t.undeletable(op.Build.UUID)
+	trash, refused := t.findRestorableTrash(op.Build.UUID)
 	switch {
 	case refused != nil:
 		return refused
@@ -21,14 +21,14 @@ func (t *transition) completeUndelete(op *Operation) *Refusal {
 	op.Size, op.Build = in.Size, &in
 	wanted := *trash
 	wanted.Wanted = true
-	t.keepLonger(&wanted, trash.Was.TrashRetention)
+	t.extendRetention(&wanted, trash.Was.TrashRetention)
 	return nil
 }
 
-// completeUndeletedVolume is completeUndelete for a volume: only through which host its file is reached is the plan's,
-// and how long it is kept when it goes again.
-func (t *transition) completeUndeletedVolume(op *Operation) *Refusal {
-	trash, refused := t.undeletable(op.Volume.UUID)
+// prepareVolumeUndelete is prepareUndelete for a volume. The plan decides only its address, its trash retention and the
+// host through which its file is reached.
+func (t *transition) prepareVolumeUndelete(op *Operation) *Refusal {
+	trash, refused := t.findRestorableTrash(op.Volume.UUID)
 	switch {
 	case refused != nil:
 		return refused
@@ -39,22 +39,21 @@ func (t *transition) completeUndeletedVolume(op *Operation) *Refusal {
 	v.Address, v.Host, v.TrashRetention, v.Making = op.Volume.Address, op.To, op.Volume.TrashRetention, true
 	op.Volume = &v
 	wanted := *trash
-	t.keepLonger(&wanted, v.TrashRetention)
+	t.extendRetention(&wanted, v.TrashRetention)
 	return nil
 }
 
-// keepLonger has the trash keep what somebody wants back as long again: should it not come back at once, it isn't
-// deleted meanwhile.
-func (t *transition) keepLonger(trash *Trash, retention time.Duration) {
+// extendRetention restarts the retention of a trash entry that is to be restored, so that it is not deleted if the
+// operation is delayed.
+func (t *transition) extendRetention(trash *Trash, retention time.Duration) {
 	if until := t.Time.Add(retention); until.After(trash.Expires) {
 		trash.Expires = until
 	}
 	t.Trash = t.Trash.With(trash.ID, trash)
 }
 
-// undeletable returns what the trash has of a life, when that can still be brought back: from the moment on that its
-// files may be deleted, it can't.
-func (t *transition) undeletable(uuid string) (*Trash, *Refusal) {
+// findRestorableTrash returns a trash entry if it can still be restored. It cannot once its files may be deleted.
+func (t *transition) findRestorableTrash(uuid string) (*Trash, *Refusal) {
 	trash, ok := t.Trash.Get(uuid)
 	switch {
 	case !ok:

@@ -2,13 +2,12 @@ package state
 
 import "github.com/novaplan/novaplan/spec"
 
-// unitAllows checks a migrate that is part of moving an affinity group as a whole. While that lasts the group
-// may be on two hosts: the one that it leaves and the one that it goes to. Members move one by one, so
-// there is no other way; for guests that run the spec has to allow it, and of stopped ones nobody notices.
+// checkGroupMove checks a migration that is part of moving an affinity group as a whole. Instances move one by one, so
+// the group is split between source and target meanwhile. The spec must allow that, unless all guests are stopped.
 //
-// A split begins only when the whole group is on its way. One that is there, because an earlier move broke
-// off, is mended by any member that joins the others.
-func (t *transition) unitAllows(op *Operation, group *spec.ServerGroup) *Refusal {
+// A split may begin only if the whole group has migrations pending. If an interrupted move left the group split, any
+// instance may join the others.
+func (t *transition) checkGroupMove(op *Operation, group *spec.ServerGroup) *Refusal {
 	arrived := false
 	var behind []spec.Address
 	for _, member := range t.Desired.members[group.Address] {
@@ -42,7 +41,7 @@ func (t *transition) unitAllows(op *Operation, group *spec.ServerGroup) *Refusal
 	if arrived || len(behind) == 0 {
 		return nil
 	}
-	follows := t.followers(op)
+	follows := t.pendingGroupMoves(op)
 	for _, member := range behind {
 		if !follows[member] {
 			return refuse(GroupPolicy, "%s: %s of %s would stay on %s", op.Instance, member, group.Address, op.From)
@@ -51,8 +50,8 @@ func (t *transition) unitAllows(op *Operation, group *spec.ServerGroup) *Refusal
 	return nil
 }
 
-// followers are the instances that still have to make the same move.
-func (t *transition) followers(op *Operation) map[spec.Address]bool {
+// pendingGroupMoves returns the instances of op's group with a pending migration between the same hosts.
+func (t *transition) pendingGroupMoves(op *Operation) map[spec.Address]bool {
 	follows := map[spec.Address]bool{}
 	for _, other := range t.Operations.All() {
 		if other.Unit == op.Unit && other.Phase == Pending && other.From == op.From && other.To == op.To {

@@ -6,16 +6,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// unpark gives what left the middle of a list, and lies in the trash under its name, the address that this name has
-// in the list again. A list with count has no such keys, so it could never be undeleted otherwise.
-func (t *transition) unpark(sp *spec.Spec) {
+// unparkTrash readdresses trash entries of elements that were removed from the middle of a list and are keyed by name.
+// If the name is back in the list, the entry gets that element's address. It could not be undeleted otherwise, because
+// a list with count has no string keys.
+func (t *transition) unparkTrash(sp *spec.Spec) {
 	if t.Trash.Len() == 0 {
 		return
 	}
 	back := map[spec.Address]spec.Address{}
 	for b := range (&spec.Spec{Instances: sp.Instances, Volumes: sp.Volumes}).Heads() {
 		a := string(b.Address)
-		if !strings.HasSuffix(a, "]") || strings.HasSuffix(a, `"]`) || t.known(b.Address) {
+		if !strings.HasSuffix(a, "]") || strings.HasSuffix(a, `"]`) || t.hasInstance(b.Address) {
 			continue
 		}
 		if _, there := t.Volumes.Get(a); !there {

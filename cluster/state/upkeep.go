@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// setInventory records what a host has. The version is the record's own count of changes. A host that an incomplete
-// record didn't know counts as unread, or who looked at it once would make it one of which all is known.
+// setInventory records a host's inventory and raises its version if it changed. A host that is new to an incomplete
+// record becomes unread, because an inventory does not reveal which guests it holds.
 func (t *transition) setInventory(c *SetInventory) *Refusal {
 	if c.Host == "" {
 		return refuse(Invalid, "an inventory of no host")
@@ -28,7 +28,7 @@ func (t *transition) setInventory(c *SetInventory) *Refusal {
 		if inv.Verdict != "" {
 			message = inv.Verdict
 		}
-		t.event(Event{Kind: "host", Address: c.Host, Message: message})
+		t.addEvent(Event{Kind: "host", Address: c.Host, Message: message})
 	}
 	inv.Version++
 	h.Inventory, h.Claimed, h.Gone = inv, c.Claimed, false
@@ -48,20 +48,19 @@ func (t *transition) setClaim(address spec.Address, claimed bool) {
 	t.Hosts = t.Hosts.With(string(address), h)
 }
 
-// forgetHost drops the record of a host that left the spec and is known to hold nothing.
+// forgetHost drops a host that left the spec and is known to hold nothing.
 func (t *transition) forgetHost(address spec.Address) {
 	if h, ok := t.Hosts.Get(string(address)); ok && h.Unread {
 		return
 	}
-	if t.Desired.host(address) == nil && len(t.Residents(address)) == 0 && !t.localVolumes(address) {
+	if t.Desired.host(address) == nil && len(t.Residents(address)) == 0 && !t.hasLocalVolumes(address) {
 		t.Hosts = t.Hosts.Without(string(address))
 	}
 }
 
-// forgetHosts drops the records of hosts that are not in the spec and that nothing ever came of: they are
-// not claimed or said to be gone, nothing is on them and nothing is about to happen there. What an incomplete record
-// says of a host that is gone stays: there is nothing else that says so.
-func (t *transition) forgetHosts() {
+// pruneHosts drops the empty hosts that left the spec, have no open operation, and are either unclaimed or gone. An
+// incomplete record keeps gone hosts, as the only evidence that they are gone.
+func (t *transition) pruneHosts() {
 	open := map[spec.Address]bool{}
 	for _, op := range t.Operations.All() {
 		if !op.Phase.Final() {
@@ -79,21 +78,21 @@ func (t *transition) forgetHosts() {
 	}
 }
 
-// purgesWait reports whether a clock jumped within the last day: what is due may not be.
-func (st State) purgesWait() bool {
-	return !st.ClockJump.IsZero() && st.Time.Before(st.ClockJump.Add(jumpHoldsBack))
+// purgesSuspended reports whether a clock jumped within the last day, which makes expiry times unreliable.
+func (st State) purgesSuspended() bool {
+	return !st.ClockJump.IsZero() && st.Time.Before(st.ClockJump.Add(purgeDelayAfterJump))
 }
 
-// purge drops trash whose files were deleted. With none it only tells whether what has expired may be deleted now. What
-// somebody confirmed doesn't depend on a clock.
+// purge drops trash entries whose files were deleted. An empty list only tests whether expired entries may be deleted
+// now. Deletions that a user confirmed do not depend on the clock.
 func (t *transition) purge(c *Purge) *Refusal {
 	confirmed := len(c.Trash) > 0 && !slices.ContainsFunc(c.Trash, func(id string) bool {
 		trash, ok := t.Trash.Get(id)
 		return ok && trash.Purged == nil
 	})
-	if t.purgesWait() && !(confirmed && t.Level >= LevelContent) {
+	if t.purgesSuspended() && !(confirmed && t.Level >= LevelContent) {
 		return refuse(NotReady, "a clock jumped at %s: nothing is deleted for %s",
-			t.ClockJump.Format("2006-01-02 15:04:05"), jumpHoldsBack)
+			t.ClockJump.Format("2006-01-02 15:04:05"), purgeDelayAfterJump)
 	}
 	for _, id := range c.Trash {
 		trash, ok := t.Trash.Get(id)
@@ -105,17 +104,17 @@ func (t *transition) purge(c *Purge) *Refusal {
 	for _, id := range c.Trash {
 		if trash, ok := t.Trash.Get(id); ok {
 			t.Trash = t.Trash.Without(id)
-			t.event(trash.deleted())
+			t.addEvent(trash.deletionEvent())
 		}
 	}
 	return nil
 }
 
-// restore takes instances into the record that were found by their stamps, also in place of a former life, which has
-// ended unseen.
+// restore records instances that were found by their stamps. Each may replace an earlier incarnation whose end the
+// record missed.
 func (t *transition) restore(c *Restore) *Refusal {
 	if c.Known {
-		if refused := t.needs(LevelLifecycle); refused != nil {
+		if refused := t.requireLevel(LevelLifecycle); refused != nil {
 			return refused
 		}
 	}
@@ -128,14 +127,14 @@ func (t *transition) restore(c *Restore) *Refusal {
 			return refuse(Invalid, "a restored instance needs address, uuid and host, not %q, %q, %q",
 				in.Address, in.UUID, in.Host)
 		}
-		if old, ok := t.Instances.Get(string(in.Address)); ok && !t.goesOn(old, in) {
+		if old, ok := t.Instances.Get(string(in.Address)); ok && !t.isSameOrNewer(old, in) {
 			return refuse(Invalid, "%s is in the record as %s, generation %d", in.Address, old.UUID, old.Generation)
 		}
 		if op := t.Busy(in.Address); op != nil {
 			return refuse(WrongPhase, "%s of %s is %s", op.Action, in.Address, op.Phase)
 		}
 	}
-	if refused := t.restorable(c); refused != nil {
+	if refused := t.checkRestoredFiles(c); refused != nil {
 		return refused
 	}
 	for i := range c.Instances {
@@ -143,14 +142,14 @@ func (t *transition) restore(c *Restore) *Refusal {
 		if in.Phase == "" {
 			in.Phase = Active
 		}
-		t.cameBack(&in)
+		t.dropStaleShelved(&in)
 		t.setInstance(&in)
-		t.followVolumes(&in)
-		t.untrash(in.Host, in.Pool, in.Files())
-		t.countLives(&in)
+		t.recordAttachedVolumes(&in)
+		t.removeFromTrash(in.Host, in.Pool, in.Files())
+		t.raiseLives(&in)
 	}
 	if len(c.Instances) > 0 {
-		t.event(Event{
+		t.addEvent(Event{
 			Kind: "takeover", By: c.By, Request: c.Request, From: c.From,
 			Message: fmt.Sprintf("%d instances taken from what is on the hosts", len(c.Instances)),
 		})
@@ -159,8 +158,8 @@ func (t *transition) restore(c *Restore) *Refusal {
 	return nil
 }
 
-// goesOn reports whether an instance that was found is the recorded one, or a later life of its address.
-func (t *transition) goesOn(old, found *Instance) bool {
+// isSameOrNewer reports whether found is the recorded instance, or a later generation or incarnation of it.
+func (t *transition) isSameOrNewer(old, found *Instance) bool {
 	if old.UUID == found.UUID {
 		return old.Generation <= found.Generation
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Plus adds two uses of a host.
+// Plus returns the sum of u and v.
 func (u Usage) Plus(v Usage) Usage {
 	return Usage{
 		VCPUs:     u.VCPUs + v.VCPUs,
@@ -19,19 +19,19 @@ func (u Usage) Plus(v Usage) Usage {
 	}
 }
 
-// Minus takes one use of a host away from another.
+// Minus returns u minus v.
 func (u Usage) Minus(v Usage) Usage {
 	return u.Plus(Usage{-v.VCPUs, -v.MemoryMiB, -v.DiskMiB, -v.Instances, -v.IOOps})
 }
 
-// Usage is what one instance of this size takes of its host.
+// Usage returns the host usage of one instance of this size.
 func (s Size) Usage() Usage {
 	return Usage{VCPUs: s.VCPUs, MemoryMiB: s.MemoryMiB, DiskMiB: s.TotalDiskMiB(), Instances: 1}
 }
 
-// UsageOf computes from scratch what is used of each host: every instance of the record where it
-// is, the destination of each migration under way as well, what a resize or rescue under way adds, and one I/O
-// operation at each end of every build and migration under way. Host.Used is the same, kept up by Apply.
+// UsageOf computes the usage of each host from scratch. It counts recorded instances, running migrations at their
+// target, the growth of running resizes and rescues, and one I/O operation at each end of a running build or migration.
+// Apply maintains the same values incrementally in Host.Used.
 func UsageOf(st State) map[spec.Address]Usage {
 	used := map[spec.Address]Usage{}
 	add := func(host spec.Address, u Usage) { used[host] = used[host].Plus(u) }
@@ -39,7 +39,7 @@ func UsageOf(st State) map[spec.Address]Usage {
 		add(in.Host, in.Size.Usage())
 	}
 	for _, op := range st.Operations.All() {
-		for _, u := range inFlight(op) {
+		for _, u := range inFlightUsage(op) {
 			if u.host != "" {
 				add(u.host, u.Usage)
 			}
@@ -48,7 +48,7 @@ func UsageOf(st State) map[spec.Address]Usage {
 	return used
 }
 
-// PoolKey names the space of a pool: a shared one is the same on every host.
+// PoolKey identifies a pool's storage. A shared pool has the same key on every host.
 func PoolKey(host spec.Address, pool Pool) string {
 	if pool.Shared {
 		return keySep + pool.Dir()
@@ -56,12 +56,11 @@ func PoolKey(host spec.Address, pool Pool) string {
 	return string(host) + keySep + pool.Dir()
 }
 
-// PoolsInUse returns the pools in which instances and volumes have their disks, each once: also those whose blocks left
-// the spec.
+// PoolsInUse returns the distinct pools that hold instances or volumes, including pools that left the spec.
 func (st State) PoolsInUse() []Pool {
 	var all []Pool
 	known := map[Pool]bool{}
-	for key := range st.index.space.All() {
+	for key := range st.index.poolUsage.All() {
 		host, dir, _ := strings.Cut(key, keySep)
 		if p := (Pool{Path: dir, Shared: host == ""}); !known[p] {
 			known[p] = true
@@ -71,9 +70,9 @@ func (st State) PoolsInUse() []Pool {
 	return all
 }
 
-// PoolUsageOf computes from scratch how many MiB are taken of each pool, by PoolKey: by every instance and volume,
-// at the destination of each migration under way that copies local disks, and what each resize and rescue adds.
-// State.PoolUsed is the same, kept up by Apply.
+// PoolUsageOf computes the allocated MiB of each pool from scratch, by PoolKey. It counts instances, volumes, the
+// targets of running migrations that copy local disks, and the growth of running resizes and rescues. Apply maintains
+// the same values incrementally for State.PoolUsed.
 func PoolUsageOf(st State) map[string]int64 {
 	used := map[string]int64{}
 	for _, in := range st.Instances.All() {
@@ -93,8 +92,8 @@ func PoolUsageOf(st State) map[string]int64 {
 	return used
 }
 
-// inFlight is what a running operation takes of hosts beyond the instance where it is recorded.
-func inFlight(op *Operation) (added [2]hostUsage) {
+// inFlightUsage returns the host usage that a running operation adds to that of its recorded instance.
+func inFlightUsage(op *Operation) (added [2]hostUsage) {
 	if op.Phase != Running && op.Phase != Revoking {
 		return added
 	}
@@ -119,7 +118,7 @@ func inFlight(op *Operation) (added [2]hostUsage) {
 	return added
 }
 
-// hostUsage is a usage on one host. Without a host it counts nowhere.
+// hostUsage is a usage on one host. It is ignored if host is empty.
 type hostUsage struct {
 	host spec.Address
 	Usage
@@ -128,16 +127,16 @@ type hostUsage struct {
 // Shortfall is the first resource that a host lacks for a size, in Nova's filter order.
 type Shortfall struct {
 	Filter  string // ram, disk, core, num_instances
-	Pool    string // of disk: the directory
+	Pool    string // for disk, the pool's directory
 	Wants   int64
 	Left    int64 // of Allowed; may be negative
-	Total   int64 // physical, after reserved, and of disk after what isn't an instance's
+	Total   int64 // physical minus reserved; for disk, Room.TotalMiB
 	Allowed int64 // Total*Ratio, or less; see Room.AllowedMiB
-	Other   int64 // of disk: what isn't an instance's
+	Other   int64 // for disk, Room.OtherMiB
 	Ratio   float64
 }
 
-// Error says it with figures: "ram: wants 4096 MiB, 2048 of 6144 left at ratio 1.5".
+// Error describes the shortfall, as in "ram: wants 4096 MiB, 2048 of 6144 left at ratio 1.5".
 func (s *Shortfall) Error() string {
 	unit, has, of := " MiB", "the host", ""
 	switch s.Filter {
@@ -157,7 +156,7 @@ func (s *Shortfall) Error() string {
 		s.Filter, s.Wants, unit, s.Left, s.Allowed, s.Ratio, of, other)
 }
 
-// OtherTakes says how much of a pool isn't for instances, in MiB; "" when that is nothing.
+// OtherTakes returns a message suffix about the MiB that other files take in a pool, or "" if mib is 0.
 func OtherTakes(mib int64) string {
 	if mib == 0 {
 		return ""
@@ -165,16 +164,15 @@ func OtherTakes(mib int64) string {
 	return fmt.Sprintf("; trash, images and other files take %d MiB", mib)
 }
 
-// Fits checks Nova's ram and core filters and the number of instances: a size must not exceed the
-// physical total, and total*ratio - used must be enough. used includes foreign domains. It returns nil
-// when the size fits. A host that reports no cores passes the core check, as in Nova. Space is a pool's:
-// see FitsPool.
+// Fits checks Nova's ram and core filters and the number of instances. A size must exceed neither the physical total
+// nor total*ratio - used, where used includes foreign domains. The result is nil if the size fits. A host that reports
+// no cores passes the core check, as in Nova. FitsPool checks disk space.
 func (e Effective) Fits(want Size, used Usage) *Shortfall {
-	if s := lacks("ram", want.MemoryMiB, e.MemoryMiB, used.MemoryMiB, e.Ratios.RAM); s != nil {
+	if s := checkResource("ram", want.MemoryMiB, e.MemoryMiB, used.MemoryMiB, e.Ratios.RAM); s != nil {
 		return s
 	}
 	if e.VCPUs > 0 {
-		if s := lacks("core", int64(want.VCPUs), int64(e.VCPUs), int64(used.VCPUs), e.Ratios.CPU); s != nil {
+		if s := checkResource("core", int64(want.VCPUs), int64(e.VCPUs), int64(used.VCPUs), e.Ratios.CPU); s != nil {
 			return s
 		}
 	}
@@ -187,8 +185,8 @@ func (e Effective) Fits(want Size, used Usage) *Shortfall {
 	return nil
 }
 
-// FitsPool checks Nova's disk filter against the pool that the disks are to be in; used is what is promised of it,
-// as State.PoolUsed gives it. It returns nil when the size fits.
+// FitsPool checks Nova's disk filter against a pool. used is the pool's allocation, from State.PoolUsed. The result is
+// nil if the size fits.
 func (e Effective) FitsPool(want Size, pool Pool, room Room, used int64) *Shortfall {
 	wants, most := want.TotalDiskMiB(), room.AllowedMiB(e.Ratios.Disk)
 	if wants <= room.TotalMiB && most-used >= wants {
@@ -198,12 +196,12 @@ func (e Effective) FitsPool(want Size, pool Pool, room Room, used int64) *Shortf
 		Allowed: most, Other: room.OtherMiB, Ratio: e.Ratios.Disk}
 }
 
-func lacks(filter string, wants, total, used int64, ratio float64) *Shortfall {
-	left := allowed(total, ratio) - used
+func checkResource(filter string, wants, total, used int64, ratio float64) *Shortfall {
+	left := applyRatio(total, ratio) - used
 	if wants <= total && left >= wants {
 		return nil
 	}
 	return &Shortfall{
-		Filter: filter, Wants: wants, Left: left, Total: total, Allowed: allowed(total, ratio), Ratio: ratio,
+		Filter: filter, Wants: wants, Left: left, Total: total, Allowed: applyRatio(total, ratio), Ratio: ratio,
 	}
 }

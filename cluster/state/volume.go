@@ -7,20 +7,20 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Volume is the record of a disk that outlives the instances that it is attached to.
+// Volume is a disk that outlives the instances that it is attached to.
 type Volume struct {
 	Address        spec.Address  `json:"address"`
 	Stack          string        `json:"stack"`
 	UUID           string        `json:"uuid"`
 	Incarnation    uint32        `json:"incarnation"`
-	Serial         string        `json:"serial"` // what the guest sees; see VolumeSerial
+	Serial         string        `json:"serial"` // the serial number in the guest; see VolumeSerial
 	Host           spec.Address  `json:"host"`   // where the file is; any host for a shared pool
 	Pool           Pool          `json:"pool"`
 	Path           string        `json:"path"` // recorded, never derived
 	Format         string        `json:"format"`
 	Bytes          int64         `json:"bytes"`              // virtual size
-	Grows          int64         `json:"grows,omitempty"`    // the size that it is about to have
-	Instance       spec.Address  `json:"instance,omitempty"` // that has it; "" for none
+	Grows          int64         `json:"grows,omitempty"`    // the target size of a running GrowVolume
+	Instance       spec.Address  `json:"instance,omitempty"` // the instance that it is attached to, if any
 	Making         bool          `json:"making,omitempty"`   // its file isn't there yet
 	CreatedAt      time.Time     `json:"created_at,omitzero"`
 	TrashRetention time.Duration `json:"trash_retention"`
@@ -29,27 +29,27 @@ type Volume struct {
 // DiskVolume is the role of a volume among the disks of an instance.
 const DiskVolume = "volume"
 
-// Attached says of a disk which volume it is: all that the volume's record is rebuilt from when it is lost.
+// Attached identifies the volume behind a disk. It holds enough to rebuild the Volume if the record is lost.
 type Attached struct {
 	Address        spec.Address  `json:"address"`
 	Stack          string        `json:"stack,omitempty"`
 	UUID           string        `json:"uuid"`
 	Incarnation    uint32        `json:"incarnation"`
 	Serial         string        `json:"serial"`
-	Slot           int           `json:"slot"` // the disk's place in the guest, from 0: its letter
+	Slot           int           `json:"slot"` // position in the guest, from 0; decides the device letter
 	Pool           Pool          `json:"pool"`
 	TrashRetention time.Duration `json:"trash_retention,omitempty"`
 }
 
-// firstSlot is the first place that volumes have in a guest. Those before belong to the instance's own disks, so that
-// no letter changes when one of these comes or goes.
+// firstSlot is the first slot for volumes. Lower slots are reserved for the instance's own disks, so that adding or
+// removing one of those changes no volume's device letter.
 const firstSlot = 4
 
-// serialLength is what a virtio disk has room for.
+// serialLength is the maximum length of a virtio disk's serial number.
 const serialLength = 20
 
-// VolumeSerial is what a guest finds a volume by, under /dev/disk/by-id: its name, or when that doesn't do as much of
-// it as there is room for with the first 8 digits of its UUID.
+// VolumeSerial returns the serial number under which a guest finds a volume in /dev/disk/by-id. It is the volume's name
+// if that is usable, and otherwise a prefix of the name followed by the first 8 digits of the UUID.
 func VolumeSerial(name, uuid string) string {
 	plain := make([]byte, 0, len(name))
 	for _, r := range name {
@@ -57,7 +57,7 @@ func VolumeSerial(name, uuid string) string {
 			plain = append(plain, byte(r))
 		}
 	}
-	// by an instance's own disks
+	// An instance's own disks use these serial numbers.
 	taken := slices.Contains([]string{"root", "swap", "config", "ephemeral0", DiskRescue}, name)
 	if string(plain) == name && len(plain) <= serialLength && !taken {
 		return name
@@ -73,8 +73,8 @@ func distinctSerial(name, uuid string) string {
 // MiB is the space that the volume takes or is about to take of its pool.
 func (v *Volume) MiB() int64 { return (max(v.Bytes, v.Grows) + 1<<20 - 1) >> 20 }
 
-// DiskFor returns the volume as a disk of an instance that has these: in the first place that is free, and with a
-// serial of its own. A renamed volume keeps the serial that its successor has too.
+// DiskFor returns the volume as a disk to add to others, in the first free slot and with a unique serial number. Serial
+// numbers can collide, because a renamed volume keeps its own while a new volume takes the old name.
 func (v *Volume) DiskFor(others []Disk) Disk {
 	slot := firstSlot
 	for slices.ContainsFunc(others, func(d Disk) bool { return d.IsVolume() && d.Volume.Slot == slot }) {
@@ -91,7 +91,7 @@ func (v *Volume) DiskFor(others []Disk) Disk {
 	}}
 }
 
-// SerialOf returns what the guest that has a volume finds it by, or the next one will.
+// SerialOf returns a volume's serial number in the guest that it is attached to, or else its default one.
 func (st State) SerialOf(v *Volume) string {
 	if in, ok := st.Instances.Get(string(v.Instance)); ok {
 		for _, d := range in.Disks {
@@ -103,15 +103,15 @@ func (st State) SerialOf(v *Volume) string {
 	return v.Serial
 }
 
-// IsVolume tells an attached volume from the instance's own disks.
+// IsVolume reports whether the disk is an attached volume rather than one of the instance's own.
 func (d *Disk) IsVolume() bool { return d.Role == DiskVolume }
 
-// OwnDisks are the disks that belong to the instance and end with it.
+// OwnDisks returns the instance's disks other than volumes.
 func (in *Instance) OwnDisks() []Disk {
 	return slices.DeleteFunc(slices.Clone(in.Disks), func(d Disk) bool { return d.IsVolume() })
 }
 
-// Files are the disks that end with the instance, those included that a resize has kept.
+// Files returns OwnDisks plus the disks kept by an unconfirmed resize.
 func (in *Instance) Files() []Disk {
 	if in.Kept == nil {
 		return in.OwnDisks()
@@ -119,7 +119,7 @@ func (in *Instance) Files() []Disk {
 	return append(in.OwnDisks(), in.Kept.Disks...)
 }
 
-// AttachedVolumes are the disks of the instance that outlive it.
+// AttachedVolumes returns the instance's disks that are volumes.
 func (in *Instance) AttachedVolumes() []Disk {
 	return slices.DeleteFunc(slices.Clone(in.Disks), func(d Disk) bool { return !d.IsVolume() })
 }
@@ -146,9 +146,9 @@ func (t *transition) editVolume(address spec.Address, edit func(*Volume)) {
 	}
 }
 
-// followVolumes records where the volumes of an instance are, and that it has them. One that the record has lost is
-// known again by what the instance says of it.
-func (t *transition) followVolumes(in *Instance) {
+// recordAttachedVolumes records an instance's volumes as attached to it and on its host. A volume that is missing from
+// the record is rebuilt from the instance's disk.
+func (t *transition) recordAttachedVolumes(in *Instance) {
 	for _, d := range in.AttachedVolumes() {
 		next := Volume{
 			Address: d.Volume.Address, Stack: d.Volume.Stack, UUID: d.Volume.UUID, Incarnation: d.Volume.Incarnation,
@@ -160,15 +160,15 @@ func (t *transition) followVolumes(in *Instance) {
 		}
 		next.Host, next.Path, next.Instance = in.Host, d.Path, in.Address
 		t.setVolume(&next)
-		t.Trash = t.Trash.Without(next.UUID) // where an old record has it
+		t.Trash = t.Trash.Without(next.UUID) // an outdated record may have the volume in the trash
 		if lives, _ := t.Lives.Get(string(next.Address)); lives < next.Incarnation {
 			t.Lives = t.Lives.With(string(next.Address), next.Incarnation)
 		}
 	}
 }
 
-// release lets go of the volumes of an instance that is no more.
-func (t *transition) release(instance spec.Address) {
+// releaseVolumes marks all volumes of an instance as detached.
+func (t *transition) releaseVolumes(instance spec.Address) {
 	for _, v := range t.volumesOf(instance) {
 		t.editVolume(v.Address, func(v *Volume) { v.Instance = "" })
 	}
@@ -185,8 +185,8 @@ func (t *transition) volumesOf(instance spec.Address) []*Volume {
 	return list
 }
 
-// localVolumes reports whether a host has volumes that are nowhere else.
-func (t *transition) localVolumes(host spec.Address) bool {
+// hasLocalVolumes reports whether a host has volumes in a pool that is not shared.
+func (t *transition) hasLocalVolumes(host spec.Address) bool {
 	for _, v := range t.Volumes.All() {
 		if v.Host == host && !v.Pool.Shared {
 			return true
@@ -195,18 +195,18 @@ func (t *transition) localVolumes(host spec.Address) bool {
 	return false
 }
 
-// settleVolumes takes over what the spec in force says of volumes, as far as nothing has to be done for it.
-func (t *transition) settleVolumes() {
+// syncVolumes is the part of syncWithSpec for volumes.
+func (t *transition) syncVolumes() {
 	for _, v := range t.Volumes.All() {
 		want := t.Desired.Index.Volumes[v.Address]
-		if shared := t.sharedNow(v.Pool); want != nil &&
+		if shared := t.isPoolShared(v.Pool); want != nil &&
 			(want.TrashRetention != v.TrashRetention || shared != v.Pool.Shared) {
 			t.editVolume(v.Address, func(v *Volume) { v.TrashRetention, v.Pool.Shared = want.TrashRetention, shared })
 		}
 	}
 }
 
-// moveVolumes renames volumes whose new address is free, also where instances have them.
+// moveVolumes renames volumes whose new address is free.
 func (t *transition) moveVolumes(m spec.Moved) {
 	names := map[spec.Address]spec.Address{}
 	for _, v := range t.Volumes.All() {
@@ -218,7 +218,7 @@ func (t *transition) moveVolumes(m spec.Moved) {
 	t.renameVolumes(names)
 }
 
-// renameVolumes gives volumes their new addresses, also where instances have them.
+// renameVolumes renames volumes and the references to them in instances and operations.
 func (t *transition) renameVolumes(names map[spec.Address]spec.Address) {
 	if len(names) == 0 {
 		return
@@ -228,8 +228,8 @@ func (t *transition) renameVolumes(names map[spec.Address]spec.Address) {
 			*a = to
 		}
 	}
-	t.Volumes = rekeyed(t.Volumes, func(v *Volume) string { rename(&v.Address); return string(v.Address) })
-	t.rewrite(func(in *Instance) {
+	t.Volumes = rebuildMap(t.Volumes, func(v *Volume) string { rename(&v.Address); return string(v.Address) })
+	t.rewriteTables(func(in *Instance) {
 		in.Disks = slices.Clone(in.Disks)
 		for i := range in.Disks {
 			rename(&in.Disks[i].Volume.Address)

@@ -9,9 +9,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// completeVolume checks what an operation says of the volume that it is about, and fixes the identity of a new one.
-func (t *transition) completeVolume(op *Operation, c *Approve) *Refusal {
-	if refused := t.needs(LevelLifecycle); refused != nil {
+// prepareVolumeOperation validates an operation's volume and sets the identity of a new one.
+func (t *transition) prepareVolumeOperation(op *Operation, c *Approve) *Refusal {
+	if refused := t.requireLevel(LevelLifecycle); refused != nil {
 		return refused
 	}
 	if op.Volume == nil || op.Volume.Address == "" || op.Volume.Bytes <= 0 {
@@ -21,7 +21,7 @@ func (t *transition) completeVolume(op *Operation, c *Approve) *Refusal {
 	case op.Action != CreateVolume:
 		return nil
 	case op.Kind == Undelete:
-		return t.completeUndeletedVolume(op)
+		return t.prepareVolumeUndelete(op)
 	}
 	v := *op.Volume
 	lives, _ := t.Lives.Get(string(v.Address))
@@ -38,15 +38,15 @@ func (t *transition) completeVolume(op *Operation, c *Approve) *Refusal {
 	return nil
 }
 
-// volumeInPlace checks that the volume of an operation is as that believes it to be.
-func (t *transition) volumeInPlace(op *Operation) *Refusal {
+// checkVolume checks that an operation's volume is in the state that it expects.
+func (t *transition) checkVolume(op *Operation) *Refusal {
 	v, exists := t.Volumes.Get(string(op.Volume.Address))
 	if op.Action == CreateVolume {
 		if exists {
 			return refuse(WrongPhase, "%s is in the record already", v.Address)
 		}
 		if op.Kind == Undelete {
-			if _, refused := t.undeletable(op.Volume.UUID); refused != nil {
+			if _, refused := t.findRestorableTrash(op.Volume.UUID); refused != nil {
 				return refused
 			}
 			for _, other := range t.Volumes.All() {
@@ -55,7 +55,7 @@ func (t *transition) volumeInPlace(op *Operation) *Refusal {
 				}
 			}
 		}
-		return t.spaceForVolume(op, op.Volume.MiB())
+		return t.checkVolumeSpace(op, op.Volume.MiB())
 	}
 	switch {
 	case !exists || v.UUID != op.Volume.UUID:
@@ -72,10 +72,10 @@ func (t *transition) volumeInPlace(op *Operation) *Refusal {
 		if v.Instance != op.Instance {
 			return refuse(WrongPhase, "%s is attached to %q, not to %q", v.Address, v.Instance, op.Instance)
 		}
-		return t.spaceForVolume(op, op.Volume.MiB()-v.MiB())
+		return t.checkVolumeSpace(op, op.Volume.MiB()-v.MiB())
 	case Attach:
 		in, _ := t.Instances.Get(string(op.Instance))
-		return mayAttach(v, op.Instance, in.Host)
+		return checkAttach(v, op.Instance, in.Host)
 	case Detach:
 		if v.Instance != op.Instance {
 			return refuse(WrongPhase, "%s isn't attached to %s", v.Address, op.Instance)
@@ -84,8 +84,8 @@ func (t *transition) volumeInPlace(op *Operation) *Refusal {
 	return nil
 }
 
-// mayAttach: a volume is in one guest at a time, and a local one is where it is.
-func mayAttach(v *Volume, instance, host spec.Address) *Refusal {
+// checkAttach checks that a volume is ready, attached to no other instance and reachable from host.
+func checkAttach(v *Volume, instance, host spec.Address) *Refusal {
 	switch {
 	case v.Making:
 		return refuse(NotReady, "%s is being made", v.Address)
@@ -97,8 +97,8 @@ func mayAttach(v *Volume, instance, host spec.Address) *Refusal {
 	return nil
 }
 
-// volumesReady checks the volumes that a new instance begins with, on host to.
-func (t *transition) volumesReady(op *Operation, to spec.Address) *Refusal {
+// checkInitialVolumes checks that a new instance's volumes can be attached on the host to.
+func (t *transition) checkInitialVolumes(op *Operation, to spec.Address) *Refusal {
 	if op.Build == nil || op.Action != Create {
 		return nil
 	}
@@ -107,27 +107,27 @@ func (t *transition) volumesReady(op *Operation, to spec.Address) *Refusal {
 		if !ok || v.UUID != d.Volume.UUID {
 			return refuse(WrongPhase, "%s is not in the record as %s", d.Volume.Address, d.Volume.UUID)
 		}
-		if refused := mayAttach(v, op.Instance, to); refused != nil {
+		if refused := checkAttach(v, op.Instance, to); refused != nil {
 			return refused
 		}
 	}
 	return nil
 }
 
-func (t *transition) spaceForVolume(op *Operation, mib int64) *Refusal {
+func (t *transition) checkVolumeSpace(op *Operation, mib int64) *Refusal {
 	if op.Kind == Undelete {
-		return t.spaceIn(op.To, op.Volume.Pool, mib, Room.Returning)
+		return t.checkPoolSpace(op.To, op.Volume.Pool, mib, Room.Returning)
 	}
 	return t.SpaceFor(cmp.Or(op.To, op.From), op.Volume.Pool, mib)
 }
 
-// beginVolume records what an operation is about to do to a volume, so that nothing else counts on it.
-func (t *transition) beginVolume(op *Operation) {
+// beginVolumeOperation reserves the space or attachment that an operation needs, so that no other can take it.
+func (t *transition) beginVolumeOperation(op *Operation) {
 	switch op.Action {
 	case CreateVolume:
 		v := *op.Volume
 		t.setVolume(&v)
-		lives, _ := t.Lives.Get(string(v.Address)) // what comes back may have had successors
+		lives, _ := t.Lives.Get(string(v.Address)) // an undeleted volume may have had successors
 		t.Lives = t.Lives.With(string(v.Address), max(lives, v.Incarnation))
 	case GrowVolume:
 		t.editVolume(op.Volume.Address, func(v *Volume) { v.Grows = op.Volume.Bytes })
@@ -135,12 +135,12 @@ func (t *transition) beginVolume(op *Operation) {
 		t.editVolume(op.Volume.Address, func(v *Volume) { v.Instance = op.Instance })
 	}
 	if op.Action == Attach || op.Action == Detach {
-		t.nextGeneration(op.Instance)
+		t.raiseGeneration(op.Instance)
 	}
 }
 
-// undoneVolume records that an operation came to nothing, and that nothing of it is left.
-func (t *transition) undoneVolume(op *Operation) {
+// undoVolumeOperation releases the reservation of beginVolumeOperation.
+func (t *transition) undoVolumeOperation(op *Operation) {
 	switch op.Action {
 	case CreateVolume:
 		t.dropVolume(op.Volume.Address)
@@ -151,8 +151,8 @@ func (t *transition) undoneVolume(op *Operation) {
 	}
 }
 
-// volumeDone records what a successful operation did to a volume, and to the instance that has it.
-func (t *transition) volumeDone(op *Operation) {
+// recordVolumeChange records the effect of a successful operation on a volume and its instance.
+func (t *transition) recordVolumeChange(op *Operation) {
 	address := op.Volume.Address
 	v, ok := t.Volumes.Get(string(address))
 	if !ok {

@@ -2,15 +2,14 @@ package state
 
 import "fmt"
 
-// The words that the reason of a Cancel begins with, by who withdraws: a person, or a controller that could not start
-// the operation. They are in the record, and whoever leads next decides by them what is tried again.
+// Prefixes of Cancel.Reason that show whether a person withdrew an operation or a controller could not start it. They
+// are stored in the record, and the next leader uses them to decide which operations to retry.
 const (
 	CancelledByHand = "cancelled"
 	Unstartable     = "it can't be started"
 )
 
-// cancel withdraws pending operations. Final ones among the named are left alone; a running one
-// refuses the command, because it needs Revoke.
+// cancel withdraws pending operations and ignores finished ones. It is refused if one is running, which needs Revoke.
 func (t *transition) cancel(c *Cancel) *Refusal {
 	ids := c.Operations
 	if len(ids) == 0 {
@@ -31,10 +30,10 @@ func (t *transition) cancel(c *Cancel) *Refusal {
 	}
 	n := 0
 	for _, id := range ids {
-		n += t.withdraw(id, c.Reason)
+		n += t.withdrawOperation(id, c.Reason)
 	}
 	if n > 0 {
-		t.event(Event{
+		t.addEvent(Event{
 			Kind: "cancel", By: c.By, Request: c.Request, From: c.From,
 			Message: fmt.Sprintf("%d pending operations withdrawn: %s", n, c.Reason),
 		})
@@ -42,30 +41,29 @@ func (t *transition) cancel(c *Cancel) *Refusal {
 	return nil
 }
 
-// withdraw cancels one operation if it is pending still, and counts it.
-func (t *transition) withdraw(id, why string) int {
+// withdrawOperation cancels an operation if it is still pending. It returns the number cancelled, 0 or 1.
+func (t *transition) withdrawOperation(id, reason string) int {
 	op, ok := t.Operations.Get(id)
 	if !ok || op.Phase != Pending {
 		return 0
 	}
-	t.end(*op, Cancelled, why)
+	t.endOperation(*op, Cancelled, reason)
 	return 1
 }
 
-// cancelDependents withdraws the pending operations that come after one that won't be done, and what
-// comes after those.
+// cancelDependents withdraws all pending operations that depend, directly or indirectly, on the operation id.
 func (t *transition) cancelDependents(id string, phase Phase) {
 	prefix := id + keySep
 	var dependents []string
-	for key := range t.index.waiting.Prefix(prefix) {
+	for key := range t.index.dependents.Prefix(prefix) {
 		dependents = append(dependents, key[len(prefix):])
 	}
 	for _, other := range dependents {
-		t.withdraw(other, fmt.Sprintf("%s, which it comes after, %s", id, was(phase)))
+		t.withdrawOperation(other, fmt.Sprintf("%s, which it comes after, %s", id, describeEnd(phase)))
 	}
 }
 
-func was(phase Phase) string {
+func describeEnd(phase Phase) string {
 	if phase == Failed {
 		return "failed"
 	}
@@ -77,7 +75,7 @@ func (t *transition) revoke(c *Revoke) *Refusal {
 	if c.Done {
 		phase = Revoking
 	}
-	op, refused := t.claimed(c.Operation, c.Epoch, phase)
+	op, refused := t.claimedOperation(c.Operation, c.Epoch, phase)
 	if refused != nil {
 		return refused
 	}
@@ -87,31 +85,32 @@ func (t *transition) revoke(c *Revoke) *Refusal {
 		t.setOperation(&next)
 		return nil
 	}
-	why := c.Reason
-	if why == "" {
-		why = op.Error
+	reason := c.Reason
+	if reason == "" {
+		reason = op.Error
 	}
-	t.leftOn(op, c.Left)
+	t.trashStrandedDisks(op, c.Left)
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && c.Moved && op.Keep > 0 {
-		t.keepSource(op, in)
+		t.trashMigrationSource(op, in)
 	}
-	t.end(*op, Revoked, why)
+	t.endOperation(*op, Revoked, reason)
 	switch op.Action {
 	case Create:
-		t.halfMade(op)
+		t.trashPartialCreate(op)
 		t.dropInstance(op.Instance)
-		t.release(op.Instance)
+		t.releaseVolumes(op.Instance)
 	case Terminate:
 		t.setPhase(op.Instance, Active)
 	case Resize:
-		t.keepGrown(op)
+		t.recordPartialResize(op)
 	case Rebuild, Rescue:
-		t.halfExchanged(op)
+		t.trashPartialExchange(op)
 	case CreateVolume, GrowVolume, Attach:
-		t.undoneVolume(op)
+		t.undoVolumeOperation(op)
 	}
-	t.event(Event{
-		Kind: "operation", Address: op.Subject(), Message: describe(op) + " revoked: " + why, Request: op.Request,
+	t.addEvent(Event{
+		Kind: "operation", Address: op.Subject(), Message: describeOperation(op) + " revoked: " + reason,
+		Request: op.Request,
 	})
 	return nil
 }
@@ -127,25 +126,25 @@ func (t *transition) freeze(c *Freeze) *Refusal {
 			return refuse(WrongPhase, "%s is not frozen", c.Instance)
 		}
 		if old.Abandoned && t.Busy(c.Instance) == nil {
-			t.release(c.Instance)
-			t.dropInstance(c.Instance) // whatever files it got as far as making stay: nobody approved that they go
-			t.event(Event{Kind: "instance", Address: c.Instance, Message: "no longer frozen: it was never made"})
+			t.releaseVolumes(c.Instance)
+			t.dropInstance(c.Instance) // any files stay, because their deletion was not approved
+			t.addEvent(Event{Kind: "instance", Address: c.Instance, Message: "no longer frozen: it was never made"})
 			return nil
 		}
-		in.Phase, in.Why = t.thawed(old), ""
-		t.event(Event{Kind: "instance", Address: c.Instance, Message: "no longer frozen"})
+		in.Phase, in.Why = t.phaseAfterThaw(old), ""
+		t.addEvent(Event{Kind: "instance", Address: c.Instance, Message: "no longer frozen"})
 	} else {
 		in.Phase, in.Why = Frozen, c.Why
 		if old.Phase != Frozen || old.Why != c.Why {
-			t.event(Event{Kind: "instance", Address: c.Instance, Message: "frozen: " + c.Why})
+			t.addEvent(Event{Kind: "instance", Address: c.Instance, Message: "frozen: " + c.Why})
 		}
 	}
 	t.setInstance(&in)
 	return nil
 }
 
-// thawed returns the phase of an instance that is frozen no longer: that of the operation under way, else active.
-func (t *transition) thawed(in *Instance) InstancePhase {
+// phaseAfterThaw returns the phase that an instance's running operation implies, or else Active.
+func (t *transition) phaseAfterThaw(in *Instance) InstancePhase {
 	if op := t.Busy(in.Address); op != nil {
 		switch op.Action {
 		case Create:
