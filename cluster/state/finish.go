@@ -148,13 +148,22 @@ func (t *transition) describeSuccess(op *Operation) string {
 
 // recordFailure ends an operation that failed and was undone on its host.
 func (t *transition) recordFailure(op *Operation, reason string) {
-	t.endOperation(*op, Failed, reason)
+	t.undoOperation(op, Failed, reason)
+	if op.Action == Create {
+		t.countBuild(op.To, true)
+	}
+	t.stopRollout(op)
+}
+
+// undoOperation ends an operation as Failed or Revoked, and reverses the changes that its start made to the record.
+// Effects that could not be undone on the host, such as grown disks or files on a dead host, are recorded.
+func (t *transition) undoOperation(op *Operation, phase Phase, reason string) {
+	t.endOperation(*op, phase, reason)
 	switch op.Action {
 	case Create:
 		t.trashPartialCreate(op)
 		t.dropInstance(op.Instance)
 		t.releaseVolumes(op.Instance)
-		t.countBuild(op.To, true)
 	case Terminate:
 		t.setPhase(op.Instance, Active)
 	case Resize:
@@ -164,11 +173,8 @@ func (t *transition) recordFailure(op *Operation, reason string) {
 	case CreateVolume, GrowVolume, Attach:
 		t.undoVolumeOperation(op)
 	}
-	t.addEvent(Event{
-		Kind: "operation", Address: op.Subject(), Message: describeOperation(op) + " failed: " + reason,
-		Request: op.Request,
-	})
-	t.stopRollout(op)
+	message := describeOperation(op) + " " + string(phase) + ": " + reason
+	t.addEvent(Event{Kind: "operation", Address: op.Subject(), Message: message, Request: op.Request})
 }
 
 func (t *transition) recordSuccess(op *Operation) {

@@ -93,25 +93,7 @@ func (t *transition) revoke(c *Revoke) *Refusal {
 	if in, ok := t.Instances.Get(string(op.Instance)); ok && c.Moved && op.Keep > 0 {
 		t.trashMigrationSource(op, in)
 	}
-	t.endOperation(*op, Revoked, reason)
-	switch op.Action {
-	case Create:
-		t.trashPartialCreate(op)
-		t.dropInstance(op.Instance)
-		t.releaseVolumes(op.Instance)
-	case Terminate:
-		t.setPhase(op.Instance, Active)
-	case Resize:
-		t.recordPartialResize(op)
-	case Rebuild, Rescue:
-		t.trashPartialExchange(op)
-	case CreateVolume, GrowVolume, Attach:
-		t.undoVolumeOperation(op)
-	}
-	t.addEvent(Event{
-		Kind: "operation", Address: op.Subject(), Message: describeOperation(op) + " revoked: " + reason,
-		Request: op.Request,
-	})
+	t.undoOperation(op, Revoked, reason)
 	return nil
 }
 
