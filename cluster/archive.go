@@ -56,19 +56,20 @@ type SnapshotInfo struct {
 // Save writes this member's version of the record to w as an archive. It works without a leader; call Verify first to
 // be sure that the archive is up to date.
 func (n *Node) Save(ctx context.Context, w io.Writer) (SnapshotInfo, error) {
-	return n.save(ctx, w, false)
+	return n.save(ctx, w, SnapshotInfo{})
 }
 
-func (n *Node) save(ctx context.Context, w io.Writer, moved bool) (SnapshotInfo, error) {
+// save writes an archive and returns its completed info. Only info.Moved is taken from the caller.
+func (n *Node) save(ctx context.Context, w io.Writer, info SnapshotInfo) (SnapshotInfo, error) {
 	st := n.State()
 	if st.Level == 0 {
 		return SnapshotInfo{}, fmt.Errorf("save: %w", ErrNoRecord)
 	}
-	by := ""
+	info.Created = n.opts.Now()
 	if n.member != nil {
-		by = n.member.ID
+		info.By = n.member.ID
 	}
-	info, err := writeArchive(ctx, st, SnapshotInfo{By: by, Created: n.opts.Now(), Moved: moved}, n.dir.path(), w)
+	info, err := writeArchive(ctx, st, info, n.dir.path(), w)
 	if err != nil {
 		return SnapshotInfo{}, fmt.Errorf("save: %w", err)
 	}

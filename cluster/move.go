@@ -57,7 +57,7 @@ func (n *Node) Move(ctx context.Context, endpoint string, w io.Writer, finish fu
 	}
 	n.stop(&MovedError{Dir: string(n.dir), Endpoint: endpoint})
 	<-n.raftStopped // all acknowledged entries are applied, and no more will be
-	info, err := n.save(ctx, w, true)
+	info, err := n.save(ctx, w, SnapshotInfo{Moved: true})
 	if err == nil {
 		err = finish()
 	}

@@ -144,7 +144,9 @@ func (n *Node) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := n.startRaft(snapshots, restored, logger); err != nil {
+	conf := n.raftConfig(logger)
+	conf.NoSnapshotRestoreOnStart = restored
+	if err := n.startRaft(conf, snapshots); err != nil {
 		return n.explainOpenError(err)
 	}
 	if n.member != nil {

@@ -57,10 +57,8 @@ func (n *Node) newTransport(logger hclog.Logger) (raft.Transport, raft.Server) {
 }
 
 // startRaft starts raft on the opened storage.
-func (n *Node) startRaft(snapshots raft.SnapshotStore, restored bool, logger hclog.Logger) error {
-	conf := n.raftConfig(logger)
-	conf.NoSnapshotRestoreOnStart = restored
-	n.transport, n.self = n.newTransport(logger)
+func (n *Node) startRaft(conf *raft.Config, snapshots raft.SnapshotStore) error {
+	n.transport, n.self = n.newTransport(conf.Logger)
 	begun, err := raft.HasExistingState(n.store, n.store, snapshots)
 	if err == nil && !begun && n.member == nil {
 		servers := raft.Configuration{Servers: []raft.Server{n.self}}

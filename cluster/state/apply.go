@@ -82,6 +82,13 @@ func (t *transition) applyCommand(c Command) *Refusal {
 		return t.noteImages(c.NoteImages)
 	case c.RaiseLevel != nil:
 		return t.raiseLevel(c.RaiseLevel)
+	}
+	return t.applyAdminCommand(c)
+}
+
+// applyAdminCommand dispatches the commands that administer the cluster, such as those for tokens and settings.
+func (t *transition) applyAdminCommand(c Command) *Refusal {
+	switch {
 	case c.CreateToken != nil:
 		return t.createToken(c.CreateToken)
 	case c.RevokeToken != nil:

@@ -150,7 +150,7 @@ func (t *transition) describeSuccess(op *Operation) string {
 func (t *transition) recordFailure(op *Operation, reason string) {
 	t.undoOperation(op, Failed, reason)
 	if op.Action == Create {
-		t.countBuild(op.To, true)
+		t.countFailedBuild(op.To)
 	}
 	t.stopRollout(op)
 }
@@ -181,7 +181,7 @@ func (t *transition) recordSuccess(op *Operation) {
 	switch op.Action {
 	case Create:
 		t.setPhase(op.Instance, Active)
-		t.countBuild(op.To, false)
+		t.resetFailedBuilds(op.To)
 		switch op.Kind {
 		case Undelete:
 			t.Trash = t.Trash.Without(op.Build.UUID)
@@ -201,9 +201,9 @@ func (t *transition) recordSuccess(op *Operation) {
 			t.dropVolume(v.Address)
 		}
 	case ClaimHost:
-		t.setClaim(op.To, true)
+		t.recordClaim(op.To)
 	case Unclaim:
-		t.setClaim(op.From, false)
+		t.recordUnclaim(op.From)
 		t.forgetHost(op.From)
 	case Migrate, StartUp, Stop, Reboot, Resize, Rescue, Unrescue, Confirm, Revert:
 		t.recordInstanceChange(op)
@@ -350,7 +350,7 @@ func (t *transition) retarget(c *Retarget) *Refusal {
 	t.setOperation(&next)
 	if op.Action == Create {
 		t.trashPartialCreate(op)
-		t.countBuild(op.To, true)
+		t.countFailedBuild(op.To)
 		t.beginCreate(&next)
 	}
 	t.addEvent(Event{Kind: "operation", Address: op.Subject(), Request: op.Request,
@@ -372,14 +372,16 @@ func (t *transition) setPhase(address spec.Address, phase InstancePhase) {
 	t.setInstance(&in)
 }
 
-// countBuild keeps the build_failure weigher's raw value.
-func (t *transition) countBuild(host spec.Address, failed bool) {
+// countFailedBuild raises a host's raw value for the build_failure weigher.
+func (t *transition) countFailedBuild(host spec.Address) {
 	h := t.hostCopy(host)
-	if failed {
-		h.FailedBuilds++
-	} else {
-		h.FailedBuilds = 0
-	}
+	h.FailedBuilds++
+	t.Hosts = t.Hosts.With(string(host), h)
+}
+
+func (t *transition) resetFailedBuilds(host spec.Address) {
+	h := t.hostCopy(host)
+	h.FailedBuilds = 0
 	t.Hosts = t.Hosts.With(string(host), h)
 }
 

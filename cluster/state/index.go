@@ -139,20 +139,31 @@ func (st State) EndedMigrations(instance spec.Address) []*Operation {
 // OpenOperations counts the operations that have not ended.
 func (st State) OpenOperations() int { return st.index.open }
 
+// updateIndex sets key to v in a lookup table if sign is positive, and otherwise removes it.
+func updateIndex[V any](table *Map[V], key string, v V, sign int) {
+	if sign > 0 {
+		*table = table.With(key, v)
+	} else {
+		*table = table.Without(key)
+	}
+}
+
+// indexInstance adds an instance to the lookup tables if sign is 1, and removes it if sign is -1. The other index
+// methods follow the same convention, so that adding and removing cannot diverge.
 func (t *transition) indexInstance(in *Instance, sign int) {
 	t.addHostUsage(in.Host, in.Size.Usage(), sign)
 	t.addPoolUsage(in.Host, in.Pool, in.Size, sign)
 	t.indexResident(in.Host, in.Address, sign)
 	t.indexAddresses(in.Address, in.NICs, sign)
 	if url, digest := in.fetchedImage(); url != "" {
-		t.index.fetched = t.index.fetched.put(url+keySep+string(in.Address), digest, sign > 0)
+		updateIndex(&t.index.fetched, url+keySep+string(in.Address), digest, sign)
 	}
 }
 
 func (t *transition) indexOperation(op *Operation, sign int) {
 	if op.Phase.Final() {
 		if op.Action == Migrate {
-			t.index.migrated = t.index.migrated.put(string(op.Instance)+keySep+op.ID, struct{}{}, sign > 0)
+			updateIndex(&t.index.migrated, string(op.Instance)+keySep+op.ID, struct{}{}, sign)
 		}
 		return
 	}
@@ -163,13 +174,13 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 	switch op.Phase {
 	case Pending:
 		for _, after := range op.After {
-			t.index.dependents = t.index.dependents.put(after+keySep+op.ID, struct{}{}, sign > 0)
+			updateIndex(&t.index.dependents, after+keySep+op.ID, struct{}{}, sign)
 		}
 		if op.Action == Create && op.Build != nil {
 			t.indexAddresses(op.Instance, op.Build.NICs, sign)
 		}
 	case Running, Revoking:
-		t.index.busy = t.index.busy.put(string(op.Subject()), op.ID, sign > 0)
+		updateIndex(&t.index.busy, string(op.Subject()), op.ID, sign)
 		if op.Action == Migrate {
 			t.indexResident(op.To, op.Instance, sign)
 			if !op.Pool.Shared {
@@ -183,7 +194,7 @@ func (t *transition) indexOperation(op *Operation, sign int) {
 func (t *transition) indexVolume(v *Volume, sign int) {
 	t.addPoolMiB(v.Host, v.Pool, int64(sign)*v.MiB())
 	if v.Instance != "" {
-		t.index.attached = t.index.attached.put(string(v.Instance)+keySep+string(v.Address), struct{}{}, sign > 0)
+		updateIndex(&t.index.attached, string(v.Instance)+keySep+string(v.Address), struct{}{}, sign)
 	}
 }
 
@@ -201,7 +212,7 @@ func (t *transition) indexResident(host, instance spec.Address, sign int) {
 		t.batch.residents = append(t.batch.residents, key)
 		return
 	}
-	t.index.residents = t.index.residents.put(key, struct{}{}, sign > 0)
+	updateIndex(&t.index.residents, key, struct{}{}, sign)
 }
 
 func (t *transition) indexAddresses(owner spec.Address, nics []NIC, sign int) {
@@ -216,7 +227,7 @@ func (t *transition) indexAddresses(owner spec.Address, nics []NIC, sign int) {
 		}
 		n, _ := t.index.addresses.Get(key)
 		n += sign
-		t.index.addresses = t.index.addresses.put(key, n, n > 0)
+		updateIndex(&t.index.addresses, key, n, n) // the last reference removes the entry
 	}
 }
 
@@ -257,9 +268,11 @@ func (t *transition) addPoolMiB(host spec.Address, pool Pool, n int64) {
 		return
 	}
 	key := PoolKey(host, pool)
-	was, _ := t.index.poolUsage.Get(key)
-	was += n
-	t.index.poolUsage = t.index.poolUsage.put(key, was, was != 0)
+	if used, _ := t.index.poolUsage.Get(key); used+n != 0 {
+		t.index.poolUsage = t.index.poolUsage.With(key, used+n)
+	} else {
+		t.index.poolUsage = t.index.poolUsage.Without(key)
+	}
 }
 
 // hostCopy returns a copy of a recorded host for the caller to modify and store, or a new Host if there is none.

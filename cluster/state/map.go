@@ -54,14 +54,6 @@ func (m Map[V]) Without(key string) Map[V] {
 	return Map[V]{m.root.without(key).asRoot(), m.len - 1}
 }
 
-// put sets key to v, or removes it.
-func (m Map[V]) put(key string, v V, present bool) Map[V] {
-	if present {
-		return m.With(key, v)
-	}
-	return m.Without(key)
-}
-
 // first returns the smallest key and its value; the map must not be empty.
 func (m Map[V]) first() (string, V) {
 	key := m.root.keys[0]
@@ -116,7 +108,11 @@ func (m Map[V]) Edit(change func(put func(key string, v V), remove func(key stri
 	)
 	if len(edits) <= m.len/4 { // too few to be worth a new tree
 		for _, e := range edits {
-			m = m.put(e.key, e.value, e.present)
+			if e.present {
+				m = m.With(e.key, e.value)
+			} else {
+				m = m.Without(e.key)
+			}
 		}
 		return m
 	}

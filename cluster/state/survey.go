@@ -29,8 +29,8 @@ func (t *transition) survey(c *Survey) *Refusal {
 			return refuse(Invalid, "a survey of no host")
 		}
 	}
-	t.addSurveyEvent(c, t.setUnread(c.Unread, true), "nobody has read yet what is on %s")
-	t.addSurveyEvent(c, t.setUnread(c.Read, false), "what is on %s was read")
+	t.addSurveyEvent(c, t.markUnread(c.Unread), "nobody has read yet what is on %s")
+	t.addSurveyEvent(c, t.markRead(c.Read), "what is on %s was read")
 	for _, a := range c.Gone {
 		if _, known := t.Hosts.Get(string(a)); !known && t.Incomplete {
 			t.Hosts = t.Hosts.With(string(a), &Host{Address: a, Name: a.Short(), Unread: true})
@@ -46,7 +46,7 @@ func (t *transition) survey(c *Survey) *Refusal {
 func (t *transition) recordGoneHosts(c *Survey) {
 	const message = "%s is said to be off for good, or to hold none of our guests"
 	if t.Level < LevelEpochs {
-		gone := t.setUnread(c.Gone, false)
+		gone := t.markRead(c.Gone)
 		t.addSurveyEvent(c, gone, message)
 		for _, a := range gone {
 			t.forgetGoneHost(a)
@@ -73,16 +73,31 @@ func (t *transition) addSurveyEvent(c *Survey, hosts []spec.Address, message str
 	}
 }
 
-// setUnread records whether hosts are unread, and returns those that changed. One that an incomplete record didn't have
-// is outdated too: guests may have been made there since the archive was saved.
-func (t *transition) setUnread(hosts []spec.Address, unread bool) (changed []spec.Address) {
+// markUnread marks hosts as unread and returns those that changed. A host that is new to an incomplete record is also
+// outdated, because guests may have been created on it since the archive was saved.
+func (t *transition) markUnread(hosts []spec.Address) (changed []spec.Address) {
 	for _, address := range hosts {
 		old, known := t.Hosts.Get(string(address))
-		if known && old.Unread == unread && !old.Gone || !known && !unread {
+		if known && old.Unread && !old.Gone {
 			continue
 		}
 		h := t.hostCopy(address)
-		h.Unread, h.Outdated, h.Gone = unread, unread && (h.Outdated || !known && t.Incomplete), false
+		h.Unread, h.Outdated, h.Gone = true, h.Outdated || !known && t.Incomplete, false
+		t.Hosts = t.Hosts.With(string(address), h)
+		changed = append(changed, address)
+	}
+	return changed
+}
+
+// markRead marks recorded hosts as read and returns those that changed.
+func (t *transition) markRead(hosts []spec.Address) (changed []spec.Address) {
+	for _, address := range hosts {
+		old, known := t.Hosts.Get(string(address))
+		if !known || !old.Unread && !old.Gone {
+			continue
+		}
+		h := t.hostCopy(address)
+		h.Unread, h.Outdated, h.Gone = false, false, false
 		t.Hosts = t.Hosts.With(string(address), h)
 		changed = append(changed, address)
 	}

@@ -39,12 +39,15 @@ func (t *transition) setInventory(c *SetInventory) *Refusal {
 	return nil
 }
 
-func (t *transition) setClaim(address spec.Address, claimed bool) {
+func (t *transition) recordClaim(address spec.Address) {
 	h := t.hostCopy(address)
-	h.Claimed, h.Inventory.Owner, h.Gone = claimed, "", false
-	if claimed {
-		h.Inventory.Owner = t.ClusterID
-	}
+	h.Claimed, h.Inventory.Owner, h.Gone = true, t.ClusterID, false
+	t.Hosts = t.Hosts.With(string(address), h)
+}
+
+func (t *transition) recordUnclaim(address spec.Address) {
+	h := t.hostCopy(address)
+	h.Claimed, h.Inventory.Owner, h.Gone = false, "", false
 	t.Hosts = t.Hosts.With(string(address), h)
 }
 
