@@ -65,7 +65,7 @@ func (m *fsm) ApplyBatch(logs []*raft.Log) []any {
 	results := make([]any, len(logs))
 	st, changed := m.State(), false
 	for i, l := range logs {
-		// loadRecord has applied the entries known to be committed
+		// loadRecord has applied the entries known to be committed.
 		if l.Type != raft.LogCommand || l.Index <= st.Index {
 			continue
 		}

@@ -23,6 +23,62 @@ func (op *Operation) Took(found *DiskSnapshot, at time.Time) *DiskSnapshot {
 // Found returns the number of snapshots, shelved instances and volumes in the command.
 func (c *Restore) Found() int { return len(c.Snapshots) + len(c.Shelved) + len(c.Volumes) }
 
+// restore records instances that were found by their stamps. Each may replace an earlier incarnation whose end the
+// record missed.
+func (t *transition) restore(c *Restore) *Refusal {
+	if c.Known {
+		if refused := t.requireLevel(LevelLifecycle); refused != nil {
+			return refused
+		}
+	}
+	for i := range c.Instances {
+		in := &c.Instances[i]
+		if old, ok := t.Instances.Get(string(in.Address)); c.Known && (!ok || old.UUID != in.UUID) {
+			return refuse(Unknown, "%s is not %s in the record", in.UUID, in.Address)
+		}
+		if in.Address == "" || in.UUID == "" || in.Host == "" {
+			return refuse(Invalid, "a restored instance needs address, uuid and host, not %q, %q, %q",
+				in.Address, in.UUID, in.Host)
+		}
+		if old, ok := t.Instances.Get(string(in.Address)); ok && !t.isSameOrNewer(old, in) {
+			return refuse(Invalid, "%s is in the record as %s, generation %d", in.Address, old.UUID, old.Generation)
+		}
+		if op := t.Busy(in.Address); op != nil {
+			return refuse(WrongPhase, "%s of %s is %s", op.Action, in.Address, op.Phase)
+		}
+	}
+	if refused := t.checkRestoredFiles(c); refused != nil {
+		return refused
+	}
+	for i := range c.Instances {
+		in := c.Instances[i]
+		if in.Phase == "" {
+			in.Phase = Active
+		}
+		t.dropStaleShelved(&in)
+		t.setInstance(&in)
+		t.recordAttachedVolumes(&in)
+		t.removeFromTrash(in.Host, in.Pool, in.Files())
+		t.raiseLives(&in)
+	}
+	if len(c.Instances) > 0 {
+		t.addEvent(Event{
+			Kind: "takeover", By: c.By, Request: c.Request, From: c.From,
+			Message: fmt.Sprintf("%d instances taken from what is on the hosts", len(c.Instances)),
+		})
+	}
+	t.restoreFiles(c)
+	return nil
+}
+
+// isSameOrNewer reports whether found is the recorded instance, or a later generation or incarnation of it.
+func (t *transition) isSameOrNewer(old, found *Instance) bool {
+	if old.UUID == found.UUID {
+		return old.Generation <= found.Generation
+	}
+	return t.Level >= LevelServed && old.Incarnation < found.Incarnation
+}
+
 // checkRestoredFiles validates the snapshots, volumes and shelved instances that a takeover found. The record may still
 // have a shelved instance on a host.
 func (t *transition) checkRestoredFiles(c *Restore) *Refusal {

@@ -104,3 +104,35 @@ func (t *transition) editTrashFlags(edit func(*Trash)) {
 		}
 	}
 }
+
+// purgesSuspended reports whether a clock jumped within the last day, which makes expiry times unreliable.
+func (st State) purgesSuspended() bool {
+	return !st.ClockJump.IsZero() && st.Time.Before(st.ClockJump.Add(purgeDelayAfterJump))
+}
+
+// purge drops trash entries whose files were deleted. An empty list only tests whether expired entries may be deleted
+// now. Deletions that a user confirmed do not depend on the clock.
+func (t *transition) purge(c *Purge) *Refusal {
+	confirmed := len(c.Trash) > 0 && !slices.ContainsFunc(c.Trash, func(id string) bool {
+		trash, ok := t.Trash.Get(id)
+		return ok && trash.Purged == nil
+	})
+	if t.purgesSuspended() && !(confirmed && t.Level >= LevelContent) {
+		return refuse(NotReady, "a clock jumped at %s: nothing is deleted for %s",
+			t.ClockJump.Format("2006-01-02 15:04:05"), purgeDelayAfterJump)
+	}
+	for _, id := range c.Trash {
+		trash, ok := t.Trash.Get(id)
+		if ok && !trash.Over(t.Time) {
+			return refuse(NotReady, "the disks of %s are kept until %s",
+				trash.Instance, trash.Expires.Format("2006-01-02 15:04:05"))
+		}
+	}
+	for _, id := range c.Trash {
+		if trash, ok := t.Trash.Get(id); ok {
+			t.Trash = t.Trash.Without(id)
+			t.addEvent(trash.deletionEvent())
+		}
+	}
+	return nil
+}
