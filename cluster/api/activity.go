@@ -8,18 +8,18 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// applying counts the applies that are followed, and knows since when there are some.
-type applying struct {
+// activeApplies counts the apply requests that are being served.
+type activeApplies struct {
 	mu    sync.Mutex
 	n     int
-	since time.Time // zero: none is
+	since time.Time // when n last rose from zero; zero while n is
 }
 
-// begin reports false when as many are followed as may be; most 0 is no limit.
-func (a *applying) begin(at time.Time, most int) bool {
+// begin counts one more apply. It reports false if the limit is reached; a limit of 0 means no limit.
+func (a *activeApplies) begin(at time.Time, limit int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if most > 0 && a.n >= most {
+	if limit > 0 && a.n >= limit {
 		return false
 	}
 	if a.n == 0 {
@@ -29,7 +29,7 @@ func (a *applying) begin(at time.Time, most int) bool {
 	return true
 }
 
-func (a *applying) end() {
+func (a *activeApplies) end() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.n--
@@ -38,15 +38,15 @@ func (a *applying) end() {
 	}
 }
 
-func (a *applying) began() time.Time {
+func (a *activeApplies) startedAt() time.Time {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.since
 }
 
-// goingThrough says what an instance goes through during an operation. It isn't what its domain does meanwhile: a
-// guest that is being made is paused for a moment, and nobody paused it.
-var goingThrough = map[state.Action]string{
+// stateDuring is the state that an instance shows during an operation. The state of its domain would mislead: a guest
+// that is being created is paused for a moment, although no user paused it.
+var stateDuring = map[state.Action]string{
 	state.Create: "creating", state.Terminate: "terminating", state.Migrate: "migrating",
 	state.StartUp: "starting", state.Stop: "stopping", state.Pause: "pausing", state.Resume: "resuming",
 	state.Suspend: "suspending", state.RestoreDomain: "restoring", state.Reboot: "rebooting",
@@ -58,7 +58,7 @@ var goingThrough = map[state.Action]string{
 	state.Shelve: "shelving",
 }
 
-// addActivity tells what is under way, when this controller is the one that does it.
+// addActivity adds the work in progress to a status, if this controller is the one that executes it.
 func (h *Handler) addActivity(s *wire.Status, st state.State) {
 	if h.Executor == nil {
 		return
@@ -70,11 +70,11 @@ func (h *Handler) addActivity(s *wire.Status, st state.State) {
 			continue
 		}
 		n++
-		if word := goingThrough[o.Action]; word != "" {
+		if word := stateDuring[o.Action]; word != "" {
 			doing[string(o.Instance)] = word
 		}
 	}
-	since := h.applying.began()
+	since := h.applies.startedAt()
 	if n == 0 && since.IsZero() {
 		return
 	}

@@ -224,10 +224,10 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 	}
 }
 
-// clumsy is an executor with a bug.
-type clumsy struct{ *fake }
+// panickingExecutor is an executor with a bug.
+type panickingExecutor struct{ *fake }
 
-func (clumsy) Approve(context.Context, planner.Approval) (planner.Approved, error) {
+func (panickingExecutor) Approve(context.Context, planner.Approval) (planner.Approved, error) {
 	panic("no approval")
 }
 
@@ -235,7 +235,7 @@ func (clumsy) Approve(context.Context, planner.Approval) (planner.Approved, erro
 func TestABugDuringAnApply(t *testing.T) {
 	panicked := make(chan any, 1)
 	f := &fake{}
-	c := serve(t, f, api.Ports{Executor: clumsy{f}, Panicked: func(v any, _ []byte) { panicked <- v }})
+	c := serve(t, f, api.Ports{Executor: panickingExecutor{f}, Panicked: func(v any, _ []byte) { panicked <- v }})
 	for range 2 {
 		if err := c.Apply(t.Context(), wire.ApplyRequest{}, nil); api.AsError(err).Code != api.CodeBug {
 			t.Fatalf("while approving: %v", err)

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"net/http"
 	"strings"
 	"time"
@@ -12,12 +11,18 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/keyusage"
+	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
+	"github.com/novaplan/novaplan/cluster/api/internal/planopts"
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
+	"github.com/novaplan/novaplan/cluster/api/internal/sse"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 )
 
-func (h *Handler) applyRoutes() {
+func (h *Handler) registerApplyRoutes() {
 	schema := func(v any) *huma.Schema { return schemaOf(h.huma, v) }
 	register(h, operators(), huma.Operation{
 		OperationID: "apply", Method: http.MethodPost, Path: "/v1/apply", Tags: []string{"apply"},
@@ -54,160 +59,160 @@ type applyInput struct {
 	Body   wire.ApplyRequest
 }
 
-// applyPlan approves a plan and tells what becomes of it. The work is the controller's: it goes on
-// when the client goes away.
+// applyPlan approves a plan and reports its outcome. The controller owns the work, so it continues if the client
+// disconnects.
 func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamResponse, error) {
 	if h.Executor == nil {
-		return nil, h.readOnly()
+		return nil, h.readOnlyError()
 	}
-	approval, err := h.approvalOf(ctx, req)
+	approval, err := h.buildApproval(ctx, req)
 	if err == nil {
-		err = h.refuseOverlap(&approval, req.Body.Unattended)
+		err = overlap.Check(h.Planner.State(), &approval, req.Body.Unattended)
 	}
 	if err != nil {
 		return nil, err
 	}
-	most := 0
+	limit := 0
 	if !h.Shared {
-		most = 1
+		limit = 1
 	}
-	if !h.applying.begin(time.Now(), most) {
+	if !h.applies.begin(time.Now(), limit) {
 		return nil, &wire.Error{Code: CodeBusy, Message: "another apply is running"}
 	}
-	streams := strings.Contains(req.Accept, eventStream)
-	handed := false // to what streams the answer
+	streams := strings.Contains(req.Accept, sse.ContentType)
+	handed := false // true once the response body is responsible for ending the apply
 	defer func() {
 		if !handed {
-			h.applying.end()
+			h.applies.end()
 		}
 	}()
-	progress := h.Executor.Follow(ctx) // before Approve: nothing is missed
+	progress := h.Executor.Follow(ctx) // subscribe before Approve, so that no progress is missed
 	approved, err := h.Executor.Approve(context.WithoutCancel(ctx), approval)
 	if err != nil || approved.Stale && !streams {
 		if err == nil {
-			err = h.stale(ctx, approved.Plan, &approval)
+			err = h.stalePlanError(ctx, approved.Plan, &approval)
 		}
 		return nil, err
 	}
-	h.follows.put(approval.Request, approved.Operations)
+	h.requests.put(approval.Request, approved.Operations)
 	handed = true
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
-		defer h.applying.end()
+		defer h.applies.end()
 		_, w := humago.Unwrap(hc)
 		if !streams {
 			writeJSON(w, wire.Applied{
-				Request: approval.Request, Revision: approved.Revision, Operations: h.recorded(approved.Operations),
-				Repeated: approved.Repeated,
+				Request: approval.Request, Revision: approved.Revision,
+				Operations: h.lookUpOperations(approved.Operations),
+				Repeated:   approved.Repeated,
 			})
 			return
 		}
-		h.stream(ctx, newStream(w), &approval, &approved, progress)
+		h.streamApply(ctx, sse.NewStream(w), &approval, &approved, progress)
 	}}, nil
 }
 
-// stream tells what became of an approval until it is settled.
-func (h *Handler) stream(
-	ctx context.Context, s *stream, a *planner.Approval, approved *planner.Approved, progress <-chan planner.Progress,
+// streamApply streams the outcome of an approval, then the progress of its operations until they have ended.
+func (h *Handler) streamApply(
+	ctx context.Context, s *sse.Stream, a *planner.Approval, approved *planner.Approved,
+	progress <-chan planner.Progress,
 ) {
+	endApply := func() {}
 	if !approved.Stale && approved.Revision > a.Base {
-		s.ending = h.spans.begin(h.Planner.State(), approved.Revision)
-		defer s.ending()
+		endApply = h.overlaps.Begin(h.Planner.State(), approved.Revision)
+		defer endApply()
 	}
 	if approved.Stale {
-		s.send(wire.Event{
+		s.Send(wire.Event{
 			FormatVersion: wire.EventFormat, Type: wire.EventStale,
 			Plan: h.wirePlan(approved.Plan, nil, a.Spec, a.Options),
 		})
 		return
 	}
-	s.send(wire.Event{
+	s.Send(wire.Event{
 		FormatVersion: wire.EventFormat, Type: wire.EventApproved,
-		Revision: approved.Revision, Operations: h.recorded(approved.Operations),
+		Revision: approved.Revision, Operations: h.lookUpOperations(approved.Operations),
 	})
 	// The work may take hours, and following it needs neither the spec nor the plan.
 	a.Spec, approved.Plan = nil, nil
-	callOf(ctx).reserved.shrink(0)
-	h.follow(ctx, s, approved.Operations, progress)
+	callOf(ctx).reserved.Release()
+	if h.streamProgress(ctx, s, approved.Operations, progress) {
+		endApply() // before the client gets the result and can start its next command
+		h.sendResult(s, approved.Operations)
+	}
 }
 
-func (h *Handler) stale(ctx context.Context, plan *planner.Plan, a *planner.Approval) error {
-	p := wire.ProblemOf(&wire.Error{
+func (h *Handler) stalePlanError(ctx context.Context, plan *planner.Plan, a *planner.Approval) error {
+	p := problem.From(&wire.Error{
 		Code: CodeStale, Message: "the fleet or its record changed since the plan was made",
 		Detail: []string{"Nothing was changed. The plan as it is now comes with this answer."},
-	}, statusOf(CodeStale), requestOf(ctx))
+	}, requestIDOf(ctx))
 	p.Plan = h.wirePlan(plan, nil, a.Spec, a.Options)
 	return p
 }
 
-func (h *Handler) approvalOf(ctx context.Context, in *applyInput) (planner.Approval, error) {
+func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Approval, error) {
 	req := &in.Body
-	opts, err := Options(req.Options)
+	opts, err := planopts.Parse(req.Options)
 	if err != nil {
 		return planner.Approval{}, err
 	}
 	c := callOf(ctx)
 	a := planner.Approval{
-		Options: opts, Base: req.Base, Digest: req.Digest, By: c.by(req.By), Origin: c.caller.From,
+		Options: opts, Base: req.Base, Digest: req.Digest, By: c.actor(req.By), Origin: c.caller.From,
 		Message: req.Message, Commit: req.Commit, Pending: req.From.Pending,
 	}
-	for _, id := range []string{in.Key, req.Request, c.request} {
+	for _, id := range []string{in.Key, req.Request, c.requestID} {
 		if a.Request == "" {
 			a.Request = id
 		}
 	}
-	if !plainID(a.Request) {
+	if !isValidRequestID(a.Request) {
 		return a, &wire.Error{
 			Code: CodeInvalid, Message: "a request id has up to 64 letters, digits, dots, dashes and underscores",
 		}
 	}
-	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok { // whoever approves it has another folder, if any
+	// A pending plan keeps its own commit, because it didn't come from the approver's folder.
+	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok {
 		a.Message, a.Commit = cmp.Or(a.Message, p.Manifest.Message), p.Manifest.Commit
 	}
-	a.Spec, err = h.wanted(req.Spec, req.From)
+	a.Spec, err = h.resolveSpec(req.Spec, req.From)
 	req.Spec = nil                   // or it would stay in memory for as long as the work is followed
-	if err == nil && !opts.Destroy { // what goes needs no secrets
-		err = h.opened(a.Spec)
+	if err == nil && !opts.Destroy { // destroying needs no secrets
+		err = keyusage.CheckSpec(h.Keys, a.Spec)
 	}
 	return a, err
 }
 
-// by is who acts, for the record. A command may say so for the person at it; everybody else is who they proved to be.
-func (c *call) by(claimed string) string {
-	if c.caller.Kind == auth.Local && claimed != "" {
-		return claimed
-	}
-	return c.caller.String()
-}
-
-func (h *Handler) recorded(ids []string) []wire.Operation {
+func (h *Handler) lookUpOperations(ids []string) []wire.Operation {
 	st := h.Planner.State()
 	out := make([]wire.Operation, 0, len(ids))
 	for _, id := range ids {
 		if o, ok := st.Operations.Get(id); ok {
-			out = append(out, fromOperation(o))
+			out = append(out, convert.FromOperation(o))
 		}
 	}
 	return out
 }
 
-// cancel starts nothing further: of one request in a controller that others use as well, of all in a command's own.
+// cancel keeps further operations from starting: those of one request on a shared controller, and all of them on a
+// controller that runs inside a command.
 func (h *Handler) cancel(ctx context.Context, req *in[wire.CancelRequest]) (*out[struct{}], error) {
 	if h.Executor == nil {
-		return nil, h.readOnly()
+		return nil, h.readOnlyError()
 	}
-	if guest := callOf(ctx).caller.Kind != auth.Local; h.Shared || guest && req.Body.Request != "" {
-		return &out[struct{}]{}, h.withdraw(ctx, req.Body.Request)
+	if external := callOf(ctx).caller.Kind != auth.Local; h.Shared || external && req.Body.Request != "" {
+		return &out[struct{}]{}, h.cancelPending(ctx, req.Body.Request)
 	}
 	if req.Body.Abort {
 		h.Executor.Abort()
 	} else {
 		h.Executor.Halt()
 	}
-	return answer(struct{}{})
+	return respond(struct{}{})
 }
 
-// withdraw takes the operations of a request back that nobody began.
-func (h *Handler) withdraw(ctx context.Context, request string) error {
+// cancelPending cancels the operations of a request that haven't started.
+func (h *Handler) cancelPending(ctx context.Context, request string) error {
 	if h.Record == nil || request == "" {
 		return &wire.Error{Code: CodeInvalid, Message: "whose operations? Name the request"}
 	}
@@ -226,27 +231,7 @@ func (h *Handler) withdraw(ctx context.Context, request string) error {
 		Operations: pending, Reason: state.CancelledByHand + " by " + c.caller.String(), By: c.caller.String(),
 	}
 	if st.Level >= state.LevelServed {
-		command.Request, command.From = c.request, c.caller.From
+		command.Request, command.From = c.requestID, c.caller.From
 	}
 	return h.propose(ctx, state.Command{Cancel: command})
-}
-
-// propose commits a command and makes a refusal an error.
-func (h *Handler) propose(ctx context.Context, c state.Command) error {
-	if h.Record == nil {
-		return h.readOnly()
-	}
-	r, err := h.Record.Propose(ctx, c)
-	if err != nil {
-		return err
-	}
-	if r.Refused != nil {
-		return r.Refused
-	}
-	return nil
-}
-
-func writeJSON(w http.ResponseWriter, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(v) // the client went away: nobody is left to tell
 }

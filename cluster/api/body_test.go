@@ -89,12 +89,14 @@ func (d *document) sample(s *schema, chunks any) any {
 	return 1
 }
 
-// spoilt calls use with every way to spoil a body: for each object in it an unknown field, each field in capitals,
-// twice and, where it is required, missing.
-func (d *document) spoilt(s *schema, value any, at string, whole func(any) string, use func(what, field, body string)) {
+// eachCorruption calls use with every way to spoil a body: for each object in it an unknown field, each field in
+// capitals, twice and, where it is required, missing.
+func (d *document) eachCorruption(
+	s *schema, value any, at string, whole func(any) string, use func(what, field, body string),
+) {
 	s = d.resolve(s)
 	if list, ok := value.([]any); ok {
-		d.spoilt(s.Items, list[0], at+"[0]", func(v any) string { return whole([]any{v}) }, use)
+		d.eachCorruption(s.Items, list[0], at+"[0]", func(v any) string { return whole([]any{v}) }, use)
 		return
 	}
 	object, ok := value.(map[string]any)
@@ -115,7 +117,7 @@ func (d *document) spoilt(s *schema, value any, at string, whole func(any) strin
 		if slices.Contains(s.Required, name) {
 			use("missing", at+"."+name, with(func(o map[string]any) { delete(o, name) }))
 		}
-		d.spoilt(s.Properties[name], object[name], at+"."+name, func(v any) string {
+		d.eachCorruption(s.Properties[name], object[name], at+"."+name, func(v any) string {
 			return with(func(o map[string]any) { o[name] = v })
 		}, use)
 	}
@@ -123,7 +125,7 @@ func (d *document) spoilt(s *schema, value any, at string, whole func(any) strin
 
 // TestNoRouteReadsOverAMistake walks every route of the document.
 func TestNoRouteReadsOverAMistake(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	d := readDocument(t)
 	encoded := h.encoded(fleet(1, ""))
 	var chunks any
@@ -166,7 +168,7 @@ func TestNoRouteReadsOverAMistake(t *testing.T) {
 			}
 			refused(route, at, "with something after it", "body", text(value)+`{}`)
 			refused(route, at, "cut off", "body", strings.TrimSuffix(text(value), "}"))
-			d.spoilt(content.Schema, value, "body", text, func(what, field, body string) {
+			d.eachCorruption(content.Schema, value, "body", text, func(what, field, body string) {
 				refused(route, at, what, field, body)
 			})
 		}
@@ -178,7 +180,7 @@ func TestNoRouteReadsOverAMistake(t *testing.T) {
 
 // TestNearestField: the message names the field that was probably meant.
 func TestNearestField(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	for body, want := range map[string]string{
 		`{"spec":{"instnaces":{}}}`:             `body.spec.instnaces: there is no such field: there is chunks`,
 		`{"spec":{}}`:                           `body.spec.chunks: is missing`,
@@ -203,7 +205,7 @@ func TestNearestField(t *testing.T) {
 
 // TestChunksAreReadAsStrictly changes the records inside a spec's chunks.
 func TestChunksAreReadAsStrictly(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	for name, c := range map[string]struct {
 		change func(block map[string]any)
 		want   string
@@ -276,7 +278,7 @@ func recoded(t *testing.T, c wire.Chunk, change func(map[string]any)) wire.Chunk
 
 // TestASpecWithoutBlocks ends nothing, by whichever way it comes.
 func TestASpecWithoutBlocks(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	operator := h.as(state.Operator)
 	full := h.encoded(fleet(2, ""))
 	h.apply(operator, full, "r1")

@@ -14,7 +14,7 @@ import (
 // TestCanaries plants secrets and looks for them everywhere that is read or kept.
 func TestCanaries(t *testing.T) {
 	const userData, fence, later = "canary-user-data-7f3a", "canary-fence-19bc", "canary-later-55aa"
-	h := newHouse(t)
+	h := newFixture(t)
 	secret := func(text string) *wire.Spec {
 		s := fleet(1, text)
 		s.Hosts[0].Fence = &spec.Fence{

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-func (h *Handler) certificateRoutes() {
+func (h *Handler) registerCertificateRoutes() {
 	register(h, admins(), huma.Operation{
 		OperationID: "revoke-certificate", Method: http.MethodPost, Path: "/v1/certificates/revoked",
 		Tags:    []string{"certificates"},
@@ -22,11 +22,11 @@ func (h *Handler) certificateRoutes() {
 		OperationID: "revoked-certificates", Method: http.MethodGet, Path: "/v1/certificates/revoked",
 		Tags:    []string{"certificates"},
 		Summary: "The certificates that are revoked and haven't ended long ago",
-	}, h.revokedCertificates)
+	}, h.listRevokedCertificates)
 }
 
 func (h *Handler) revokeCertificate(ctx context.Context, req *in[wire.Revocation]) (*out[struct{}], error) {
-	if err := h.served(ctx); err != nil {
+	if err := h.requireServedLevel(ctx); err != nil {
 		return nil, err
 	}
 	serial := state.SerialForm(req.Body.Serial)
@@ -38,16 +38,16 @@ func (h *Handler) revokeCertificate(ctx context.Context, req *in[wire.Revocation
 	c := callOf(ctx)
 	return &out[struct{}]{}, h.propose(ctx, state.Command{RevokeCertificate: &state.RevokeCertificate{
 		Serial: serial, Name: req.Body.Name, Role: req.Body.Role, Expires: req.Body.Expires,
-		By: c.caller.String(), Request: c.request, From: c.caller.From,
+		By: c.caller.String(), Request: c.requestID, From: c.caller.From,
 	}})
 }
 
-func (h *Handler) revokedCertificates(context.Context, *struct{}) (*out[wire.Revocations], error) {
+func (h *Handler) listRevokedCertificates(context.Context, *struct{}) (*out[wire.Revocations], error) {
 	found := wire.Revocations{Certificates: []wire.Revocation{}}
 	for _, c := range h.Planner.State().RevokedCertificates.All() {
 		found.Certificates = append(found.Certificates, wire.Revocation{
 			Serial: c.Serial, Name: c.Name, Role: c.Role, Expires: c.Expires, Revoked: c.Revoked, By: c.By,
 		})
 	}
-	return answer(found)
+	return respond(found)
 }

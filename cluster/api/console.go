@@ -8,11 +8,15 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -21,12 +25,12 @@ import (
 // ConsoleProtocol is the Upgrade token of a console connection.
 const ConsoleProtocol = "novaplan-console/1"
 
-func (h *Handler) consoleRoutes() {
+func (h *Handler) registerConsoleRoutes() {
 	register(h, operators(), huma.Operation{
 		OperationID: "console", Method: http.MethodPost, Path: "/v1/console", Tags: []string{"look"},
 		Summary:   "Connect to a serial port: after 101 the connection is its byte stream (" + ConsoleProtocol + ")",
 		Responses: map[string]*huma.Response{"101": {Description: "The connection is the serial port now"}},
-	}, h.console)
+	}, h.openConsole)
 }
 
 type consoleInput struct {
@@ -36,66 +40,70 @@ type consoleInput struct {
 	Back    int64  `query:"back" minimum:"0" maximum:"1048576" doc:"of a serial port: first the last so many bytes that it said before"`
 }
 
-// console turns the connection into the serial port's byte stream.
-func (h *Handler) console(ctx context.Context, req *consoleInput) (*huma.StreamResponse, error) {
+// openConsole turns the connection into a byte stream to an instance's serial port or VNC server.
+func (h *Handler) openConsole(ctx context.Context, req *consoleInput) (*huma.StreamResponse, error) {
 	address, err := spec.ParseAddress(req.Address)
 	if err != nil {
 		return nil, &wire.Error{Code: CodeInvalid, Message: err.Error()}
 	}
 	if h.Consoles == nil {
-		return nil, h.readOnly()
+		return nil, h.readOnlyError()
 	}
 	if _, ok := h.Planner.State().Instances.Get(string(address)); !ok {
 		return nil, &wire.Error{
 			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
 		}
 	}
-	h.note(ctx, state.Note{Kind: "console", Address: address, Message: "console opened"})
+	h.audit(ctx, state.Note{Kind: "console", Address: address, Message: "console opened"})
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
 		if req.Kind == "vnc" {
-			h.display(ctx, w, address)
+			h.serveDisplay(ctx, w, address)
 			return
 		}
-		h.connect(ctx, w, func(ctx context.Context, stream *consoleStream) error {
-			if err := h.scrollBack(ctx, stream, address, req.Back); err != nil {
+		h.upgradeConnection(ctx, w, func(ctx context.Context, stream *consoleStream) error {
+			if err := h.writeScrollback(ctx, stream, address, req.Back); err != nil {
 				return err
 			}
 			return h.Consoles.Console(ctx, address, stream, req.Force)
-		}, true, "")
+		}, "")
 	}}, nil
 }
 
-// display turns the connection into that to a VNC server, and says who else has one. Who says nothing only asks whether
-// there is one.
-func (h *Handler) display(ctx context.Context, w http.ResponseWriter, address spec.Address) {
+// serveDisplay connects the client to a VNC server and names the other viewers in a header. A client counts as a viewer
+// only once it sends data; until then it may just be probing for a display.
+func (h *Handler) serveDisplay(ctx context.Context, w http.ResponseWriter, address spec.Address) {
 	header := ""
-	if others := h.watching.names(address); others != "" {
+	if others := h.viewers.names(address); others != "" {
 		header = wire.ViewersHeader + ": " + others + "\r\n"
 	}
-	h.connect(ctx, w, func(ctx context.Context, stream *consoleStream) error {
+	h.upgradeConnection(ctx, w, func(ctx context.Context, stream *consoleStream) error {
 		name := callOf(ctx).caller.String()
 		var counted atomic.Bool
-		stream.said = func() {
+		stream.onInput = func() {
 			if counted.CompareAndSwap(false, true) {
-				h.watching.join(address, name)
+				h.viewers.join(address, name)
 			}
 		}
 		defer func() {
 			if counted.Swap(true) {
-				h.watching.leave(address, name)
+				h.viewers.leave(address, name)
 			}
 		}()
-		return h.Consoles.Display(ctx, address, stream)
-	}, false, header)
+		err := h.Consoles.Display(ctx, address, stream)
+		if stream.wrote.Load() {
+			return nil // an error text would corrupt the VNC stream
+		}
+		return err
+	}, header)
 }
 
-// scrollBack shows what a guest said before. A host that doesn't tell keeps nobody from the console.
-func (h *Handler) scrollBack(ctx context.Context, w io.Writer, address spec.Address, most int64) error {
-	if most == 0 {
+// writeScrollback writes the guest's earlier console output. If the host can't supply it, the console opens anyway.
+func (h *Handler) writeScrollback(ctx context.Context, w io.Writer, address spec.Address, limit int64) error {
+	if limit == 0 {
 		return nil
 	}
-	log, err := h.Consoles.ConsoleLog(ctx, address, most)
+	log, err := h.Consoles.ConsoleLog(ctx, address, limit)
 	if err != nil {
 		_, err = fmt.Fprintf(w, "novaplan: what it said before can't be read: %v\r\n", err)
 		return err
@@ -104,18 +112,17 @@ func (h *Handler) scrollBack(ctx context.Context, w io.Writer, address spec.Addr
 	return err
 }
 
-// connect hands the connection over to serve. A stream of text ends with what went wrong, any other one is that when
-// nothing else came.
-func (h *Handler) connect(
-	ctx context.Context, w http.ResponseWriter, serve func(context.Context, *consoleStream) error, text bool,
-	header string,
+// upgradeConnection takes over the connection, answers 101 with the extra header lines, and runs serve. If serve
+// returns an error, it is written to the client as text.
+func (h *Handler) upgradeConnection(
+	ctx context.Context, w http.ResponseWriter, serve func(context.Context, *consoleStream) error, header string,
 ) {
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if errors.Is(err, http.ErrNotSupported) {
 		err = &wire.Error{Code: CodeInvalid, Message: "a console takes over its connection: ask for it over HTTP/1.1"}
 	}
 	if err != nil {
-		fail(w, fmt.Errorf("console: %w", err), requestOf(ctx))
+		problem.Write(w, fmt.Errorf("console: %w", err), requestIDOf(ctx))
 		return
 	}
 	defer conn.Close()
@@ -123,11 +130,10 @@ func (h *Handler) connect(
 		ConsoleProtocol, header); err != nil {
 		return
 	}
-	ctx, cancel := h.whileIn(context.WithoutCancel(ctx))
+	ctx, cancel := h.watchCredentials(context.WithoutCancel(ctx))
 	defer cancel()
-	stream := &consoleStream{Conn: conn, buffered: buffered.Reader, gone: cancel}
-	err = serve(ctx, stream)
-	if err != nil && (text || !stream.wrote.Load()) {
+	stream := &consoleStream{Conn: conn, buffered: buffered.Reader, cancel: cancel}
+	if err := serve(ctx, stream); err != nil {
 		_, _ = fmt.Fprintf(conn, "\r\nnovaplan: %v\r\n", err)
 	}
 }
@@ -136,9 +142,9 @@ func (h *Handler) connect(
 type consoleStream struct {
 	net.Conn
 	buffered *bufio.Reader
-	gone     context.CancelFunc
+	cancel   context.CancelFunc
 	wrote    atomic.Bool
-	said     func() // when the client has said something; nil: nobody wants to know
+	onInput  func() // called when the client has sent data; may be nil
 }
 
 func (c *consoleStream) Write(p []byte) (int, error) {
@@ -149,12 +155,53 @@ func (c *consoleStream) Write(p []byte) (int, error) {
 func (c *consoleStream) Read(p []byte) (int, error) {
 	n, err := c.buffered.Read(p)
 	if err != nil {
-		c.gone()
+		c.cancel()
 	}
-	if n > 0 && c.said != nil {
-		c.said()
+	if n > 0 && c.onInput != nil {
+		c.onInput()
 	}
 	return n, err
 }
 
 var _ io.ReadWriter = (*consoleStream)(nil)
+
+// displayViewers tracks who is connected to VNC displays through this member.
+type displayViewers struct {
+	mu         sync.Mutex
+	byInstance map[spec.Address][]string // callers' names, one for each connection
+}
+
+// names returns the distinct viewers of an instance's display as a header value.
+func (v *displayViewers) names(a spec.Address) string {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	names := slices.Clone(v.byInstance[a])
+	slices.Sort(names)
+	plain := func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return '?'
+		}
+		return r
+	}
+	return strings.Map(plain, strings.Join(slices.Compact(names), ", "))
+}
+
+func (v *displayViewers) join(a spec.Address, name string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.byInstance == nil {
+		v.byInstance = map[spec.Address][]string{}
+	}
+	v.byInstance[a] = append(v.byInstance[a], name)
+}
+
+func (v *displayViewers) leave(a spec.Address, name string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if i := slices.Index(v.byInstance[a], name); i >= 0 {
+		v.byInstance[a] = slices.Delete(v.byInstance[a], i, i+1)
+	}
+	if len(v.byInstance[a]) == 0 {
+		delete(v.byInstance, a)
+	}
+}

@@ -1,9 +1,32 @@
-// Package api is the HTTP interface of a controller: an http.Handler over small ports, the same for a
-// server and for the controller that lives inside a command. Commands speak to it through
-// api/client, in wire's JSON, and know no controller. docs/api.md is for who calls it.
+// Package api is the HTTP interface of a controller: an http.Handler over the small interfaces in Ports. It is the same
+// for a server and for the controller inside a command. Commands call it through package client, with the JSON types
+// of package wire. docs/api.md is the guide for callers.
 //
-// Every route is registered with a policy, which is kept before a request's body is read: policy.go and serve.go. The
-// OpenAPI document comes from the registered routes. A member that doesn't lead passes requests on to the one that does
-// (forward.go), but stale reads and what is about itself. Errors are problems (errors.go), streams are server-sent
-// events (follow.go, events.go), and /v1/console becomes a raw byte stream (HTTP Upgrade).
+// # The path of a request
+//
+// Begin at Handler.ServeHTTP. It identifies the caller (package auth) and enforces the route's policy before it reads
+// the body. A member that doesn't lead then forwards the request to the leader, except for stale reads and routes about
+// the member itself. Otherwise the body is read under a memory budget, validated, and passed to the route.
+//
+// # Adding a route
+//
+//  1. Define the request and the response in package wire.
+//  2. Write a method of Handler in the file of its subject; certificates.go is a short example. It takes *in[T], or a
+//     struct with huma's path, query and header tags, and returns *out[T]. It refuses a request with a *wire.Error.
+//  3. Pass it to register with a policy such as viewers() or admins(), in a function that registerRoutes calls. This
+//     also adds the route to the OpenAPI document.
+//  4. List its role in policy_test.go, add a method to package client, and describe it in docs/api.md.
+//
+// A route gets its caller from callOf. To read the record it embeds ReadParams in its input and calls awaitRecord. To
+// write, it calls requireLevel and propose. It calls audit for an action that leaves no trace in the record, and
+// watchCredentials if it keeps the connection open. Anything else that it needs from the controller becomes a port.
+//
+// # Packages in internal
+//
+// Logic that doesn't need the Handler belongs in one of these:
+//
+//   - HTTP: problem (errors), validate (bodies and queries), budget (memory), transfer (deadlines), sse (streams).
+//   - Responses: convert (wire types), status (the fleet's status), specdiff (differences of specs).
+//   - Checks before a plan or an apply: planopts (options), overlap (simultaneous applies), keyusage (secrets).
+//   - History: audit.
 package api

@@ -10,13 +10,14 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/sse"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
-	"github.com/novaplan/novaplan/spec"
 )
 
-func (h *Handler) eventRoutes() {
+func (h *Handler) registerEventRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "events", Method: http.MethodGet, Path: "/v1/events", Tags: []string{"history"},
 		Summary: "What happens, from any point of the history on",
@@ -26,13 +27,13 @@ func (h *Handler) eventRoutes() {
 			"With progress=true the progress of operations " +
 			"comes between, without an id and without promise.",
 		Responses: map[string]*huma.Response{"200": {Description: "Events", Content: map[string]*huma.MediaType{
-			eventStream: {Schema: schemaOf(h.huma, wire.HistoryEvent{})},
+			sse.ContentType: {Schema: schemaOf(h.huma, wire.HistoryEvent{})},
 		}}},
-	}, h.events)
+	}, h.followEvents)
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "history", Method: http.MethodGet, Path: "/v1/history", Tags: []string{"history"},
 		Summary: "Who did what, when and from where; oldest first",
-	}, h.history)
+	}, h.listHistory)
 }
 
 type eventsInput struct {
@@ -42,8 +43,8 @@ type eventsInput struct {
 	Stale    bool   `query:"stale" doc:"from whichever member answers"`
 }
 
-// after is the number of the last event that was seen.
-func (in *eventsInput) after(st state.State) (uint64, error) {
+// lastSeen returns the number of the last event that the client has, by default that of the newest event.
+func (in *eventsInput) lastSeen(st state.State) (uint64, error) {
 	for _, text := range []string{in.Last, in.Index} {
 		if text == "" {
 			continue
@@ -57,14 +58,14 @@ func (in *eventsInput) after(st state.State) (uint64, error) {
 	return st.LastEvent, nil
 }
 
-// events streams the history, and on request progress, until the client goes away.
-func (h *Handler) events(ctx context.Context, req *eventsInput) (*huma.StreamResponse, error) {
+// followEvents streams the history, and optionally progress, until the client disconnects.
+func (h *Handler) followEvents(ctx context.Context, req *eventsInput) (*huma.StreamResponse, error) {
 	st := h.Planner.State()
-	after, err := req.after(st)
+	after, err := req.lastSeen(st)
 	if err != nil {
 		return nil, err
 	}
-	if after > st.LastEvent && req.Stale { // this member is behind, or the record was replaced: a leader knows
+	if after > st.LastEvent && req.Stale { // this member lags or the record was replaced; only the leader knows which
 		return nil, &wire.Error{
 			Code: CodeUnavailable,
 			Message: fmt.Sprintf("this member knows the events up to %d only: ask another, or without stale",
@@ -80,23 +81,23 @@ func (h *Handler) events(ctx context.Context, req *eventsInput) (*huma.StreamRes
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
-		h.tell(ctx, newStream(w), after, progress)
+		h.streamHistory(ctx, sse.NewStream(w), after, progress)
 	}}, nil
 }
 
-// Resumable says why nobody can go on after an event in a history that has those from oldest to newest; nil: it can be
-// done.
+// Resumable returns an error if a client that has seen the event numbered after can't resume in a history that holds
+// the events from oldest to newest.
 func Resumable(after, oldest, newest uint64) error {
 	switch {
 	case after+1 < oldest:
-		return compacted(after, oldest)
+		return compactedError(after, oldest)
 	case after > newest:
-		return replaced(after, newest)
+		return historyReplacedError(after, newest)
 	}
 	return nil
 }
 
-func compacted(after, oldest uint64) error {
+func compactedError(after, oldest uint64) error {
 	return &wire.Error{
 		Code:    CodeCompacted,
 		Message: fmt.Sprintf("events after %d are gone, the oldest that is kept is %d", after, oldest),
@@ -104,8 +105,9 @@ func compacted(after, oldest uint64) error {
 	}
 }
 
-// replaced says that the history isn't the one that the caller has seen: its numbers are given again.
-func replaced(after, newest uint64) error {
+// historyReplacedError reports that the history isn't the one that the caller has seen, so event numbers are being
+// reused.
+func historyReplacedError(after, newest uint64) error {
 	return &wire.Error{
 		Code: CodeCompacted,
 		Message: fmt.Sprintf("event %d is not in this history, which ends at %d: "+
@@ -114,54 +116,54 @@ func replaced(after, newest uint64) error {
 	}
 }
 
-// tell sends every event after the given one, in order, each once, for as long as the caller is let in.
-func (h *Handler) tell(ctx context.Context, s *stream, after uint64, progress <-chan planner.Progress) {
-	beat := time.NewTicker(keepAlive)
+// streamHistory sends every event after the given one, in order and once, while the caller's credentials stay valid.
+func (h *Handler) streamHistory(ctx context.Context, s *sse.Stream, after uint64, progress <-chan planner.Progress) {
+	beat := time.NewTicker(sse.KeepAlive)
 	defer beat.Stop()
-	s.alive() // so that the client knows that it is heard
+	s.Ping() // shows the client that the stream is open
 	var last *state.Event
 	for {
-		changes := h.changes() // before State: no change is missed
+		changes := h.recordChanges() // before State, so that no change is missed
 		st := h.Planner.State()
-		if err := stillIn(callOf(ctx).caller, st); err != nil {
-			s.fail(err)
+		if err := checkCredentials(callOf(ctx).caller, st); err != nil {
+			s.Fail(err)
 			return
 		}
-		if oldest := st.OldestEvent(); after+1 < oldest { // the client is slower than history is forgotten
-			s.fail(compacted(after, oldest))
+		if oldest := st.OldestEvent(); after+1 < oldest { // history is compacted faster than the client reads
+			s.Fail(compactedError(after, oldest))
 			return
 		}
-		if !sameHistory(st, after, last) {
-			s.fail(replaced(after, st.LastEvent))
+		if !isSameHistory(st, after, last) {
+			s.Fail(historyReplacedError(after, st.LastEvent))
 			return
 		}
 		for e := range st.EventsAfter(after) {
-			s.put("history", e.Seq, fromEvent(e))
+			s.Put("history", e.Seq, convert.FromEvent(e))
 			after, last = e.Seq, e
 			if ctx.Err() != nil {
 				return
 			}
 		}
-		s.flush()
+		s.Flush()
 		select {
 		case <-ctx.Done():
 			return
 		case <-changes:
 		case <-beat.C:
-			s.alive()
+			s.Ping()
 		case p, ok := <-progress:
 			if !ok {
 				progress = nil
 				continue
 			}
-			s.send(fromProgress(&p))
+			s.Send(convert.FromProgress(&p))
 		}
 	}
 }
 
-// sameHistory reports whether a record still goes on from the event with the number after, which was last, nil when
-// that isn't known. A restored archive gives numbers again.
-func sameHistory(st state.State, after uint64, last *state.Event) bool {
+// isSameHistory reports whether the record still continues from the event numbered after. The argument last is that
+// event as it was sent, or nil if none was. Restoring an archive reuses event numbers.
+func isSameHistory(st state.State, after uint64, last *state.Event) bool {
 	if st.LastEvent < after {
 		return false
 	}
@@ -174,22 +176,14 @@ func sameHistory(st state.State, after uint64, last *state.Event) bool {
 	return true
 }
 
-// changes is closed when the record is newer than now; nil, and never, when it can't change.
-func (h *Handler) changes() <-chan struct{} {
-	if h.Record == nil {
-		return nil
-	}
-	return h.Record.Changes()
-}
-
 type historyInput struct {
-	Reading
+	ReadParams
 	After uint64 `query:"after" doc:"only events after this one"`
 	Limit int    `query:"limit" minimum:"0" maximum:"10000" doc:"the newest so many; 0: 100"`
 }
 
-func (h *Handler) history(ctx context.Context, req *historyInput) (*out[wire.History], error) {
-	st, err := h.await(ctx, &req.Reading)
+func (h *Handler) listHistory(ctx context.Context, req *historyInput) (*out[wire.History], error) {
+	st, err := h.awaitRecord(ctx, &req.ReadParams)
 	if err != nil {
 		return nil, err
 	}
@@ -203,18 +197,10 @@ func (h *Handler) history(ctx context.Context, req *historyInput) (*out[wire.His
 	}
 	found := wire.History{Events: []wire.HistoryEvent{}, Oldest: st.OldestEvent(), Newest: st.LastEvent}
 	for e := range st.EventsAfter(after) {
-		found.Events = append(found.Events, fromEvent(e))
+		found.Events = append(found.Events, convert.FromEvent(e))
 	}
 	for _, r := range st.Renames() {
 		found.Renames = append(found.Renames, wire.Rename{At: r.At, From: string(r.From), To: string(r.To)})
 	}
-	return answer(found)
-}
-
-func fromEvent(e *state.Event) wire.HistoryEvent {
-	return wire.HistoryEvent{
-		Seq: e.Seq, At: e.At, Index: e.Index, Kind: e.Kind, Address: string(e.Address),
-		Message: spec.WithoutLogins(e.Message), // older versions recorded them
-		By:      e.By, Request: e.Request, From: e.From,
-	}
+	return respond(found)
 }

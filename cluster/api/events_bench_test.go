@@ -12,7 +12,7 @@ import (
 // their own, each event told to each of them: delivered-events/s, and events/s of the history.
 func BenchmarkWatchers(b *testing.B) {
 	const watchers, burst = 100, 200
-	h := newHouse(b)
+	h := newFixture(b)
 	begin := h.rec.State().LastEvent
 	var heard sync.WaitGroup // what is on its way
 	for range watchers {

@@ -22,7 +22,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 )
 
-func (h *house) note(n int) {
+func (h *fixture) note(n int) {
 	h.t.Helper()
 	h.propose(state.Command{Note: &state.Note{Kind: "test", Message: strconv.Itoa(n)}})
 }
@@ -32,7 +32,7 @@ var errEnough = errors.New("enough")
 // TestEventsResume: whoever loses the connection again and again, while things happen, sees every event once and in
 // order.
 func TestEventsResume(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	c := h.as(state.Viewer)
 	n := 0
 	rapid.Check(t, func(rt *rapid.T) {
@@ -87,7 +87,7 @@ func TestEventsResume(t *testing.T) {
 }
 
 // written reports whether the test has written n notes.
-func (h *house) written(st state.State, n int) bool {
+func (h *fixture) written(st state.State, n int) bool {
 	count := 0
 	for _, e := range st.History.All() {
 		if e.Kind == "test" {
@@ -99,7 +99,7 @@ func (h *house) written(st state.State, n int) bool {
 
 // TestCompactedEvents: what is gone is said to be gone, never left out.
 func TestCompactedEvents(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	for n := 0; h.rec.State().OldestEvent() < 3; n++ {
 		h.note(n)
 	}
@@ -129,7 +129,7 @@ func TestCompactedEvents(t *testing.T) {
 
 // TestEventsGoOnAfterAReset: a connection that is reset is no worse than one that ends.
 func TestEventsGoOnAfterAReset(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	for n := range 3 {
 		h.note(n)
 	}
@@ -164,31 +164,31 @@ func TestEventsGoOnAfterAReset(t *testing.T) {
 	}
 }
 
-// changing is a record that is replaced by another.
-type changing struct {
+// replaceableRecord is a record that is replaced by another.
+type replaceableRecord struct {
 	*reconcile.Controller
 	mu   sync.Mutex
 	now  *cluster.Memory
 	news chan struct{}
 }
 
-func (c *changing) State() state.State {
+func (c *replaceableRecord) State() state.State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now.State()
 }
 
-func (c *changing) Changes() <-chan struct{} {
+func (c *replaceableRecord) Changes() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.news
 }
 
-func (c *changing) Propose(ctx context.Context, command state.Command) (state.Result, error) {
+func (c *replaceableRecord) Propose(ctx context.Context, command state.Command) (state.Result, error) {
 	return c.now.Propose(ctx, command)
 }
 
-func (c *changing) replace(by *cluster.Memory) {
+func (c *replaceableRecord) replace(by *cluster.Memory) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now = by
@@ -201,7 +201,7 @@ func (c *changing) replace(by *cluster.Memory) {
 func TestEventsAfterARestore(t *testing.T) {
 	for name, newer := range map[string]int{"shorter": 0, "longer by then": 20} {
 		t.Run(name, func(t *testing.T) {
-			h := newHouse(t)
+			h := newFixture(t)
 			old := cluster.MemoryOf(h.rec.State(), time.Now)
 			for n := range 5 {
 				h.note(n)
@@ -212,7 +212,7 @@ func TestEventsAfterARestore(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			record := &changing{Controller: h.ctl, now: h.rec, news: make(chan struct{})}
+			record := &replaceableRecord{Controller: h.ctl, now: h.rec, news: make(chan struct{})}
 			h.ports.Planner, h.ports.Record = record, record
 			h.server = h.serve(h.ports)
 			last := h.rec.State().LastEvent
@@ -243,7 +243,7 @@ func TestEventsAfterARestore(t *testing.T) {
 
 // TestBlockingQueries wait for what is newer than what is known, and no longer than they were told.
 func TestBlockingQueries(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	index := h.rec.State().Index
 	ask := func(query string) (uint64, string) {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, h.server.URL+"/v1/history?limit=1&"+query,

@@ -20,7 +20,7 @@ import (
 // TestTwoPeopleApply: whoever comes second gets the plan as it is now, with the revision that it starts from, and
 // nothing is lost.
 func TestTwoPeopleApply(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	one, two := h.encoded(fleet(1, "")), h.encoded(fleet(2, ""))
 	planOne, planTwo := h.plan(one), h.plan(two)
 	request := func(s *wire.Spec, p *wire.Plan, id string) wire.ApplyRequest {
@@ -60,7 +60,7 @@ func TestTwoPeopleApply(t *testing.T) {
 // TestAnApplyOutlivesItsClient: the client goes away as soon as it is approved; the work is done, and somebody else may
 // follow it.
 func TestAnApplyOutlivesItsClient(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	s := h.encoded(fleet(3, ""))
 	p := h.plan(s)
 	ctx, leave := context.WithCancel(t.Context())
@@ -100,7 +100,7 @@ func TestAnApplyOutlivesItsClient(t *testing.T) {
 
 // TestARequestIsAnsweredAgain: its answer was lost, so it is sent once more, and nothing happens twice.
 func TestARequestIsAnsweredAgain(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	s := h.encoded(fleet(1, ""))
 	p := h.plan(s)
 	req := wire.ApplyRequest{Spec: s, Base: p.Base, Digest: p.Digest, Request: "same"}
@@ -141,7 +141,7 @@ func TestARequestIsAnsweredAgain(t *testing.T) {
 
 // TestApplyWithoutAStream answers at once, and a stale one with a problem that holds the plan.
 func TestApplyWithoutAStream(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	s := h.encoded(fleet(1, ""))
 	p := h.plan(s)
 	status, body := h.raw(state.Operator, http.MethodPost,
@@ -160,7 +160,7 @@ func TestApplyWithoutAStream(t *testing.T) {
 
 // TestWhoDidWhat: the history has who acted, as they proved it and not as they say, from where, in which request.
 func TestWhoDidWhat(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	h.apply(h.as(state.Operator), h.encoded(fleet(1, "")), "req-77")
 	list, err := h.as(state.Viewer).History(t.Context(), 100)
 	if err != nil {
@@ -188,7 +188,7 @@ func TestWhoDidWhat(t *testing.T) {
 
 // TestRollback plans and applies a kept revision, which becomes a new one.
 func TestRollback(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	c := h.as(state.Operator)
 	h.apply(c, h.encoded(fleet(1, "")), "q1")
 	h.apply(c, h.encoded(fleet(3, "")), "q2")
@@ -216,7 +216,7 @@ func TestRollback(t *testing.T) {
 
 // TestAPendingPlanIsApproved by its id, and is gone then.
 func TestAPendingPlanIsApproved(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	c := h.as(state.Operator)
 	h.apply(c, h.encoded(fleet(1, "")), "q1")
 	wanted := h.encoded(fleet(2, ""))
@@ -267,14 +267,14 @@ func TestAPendingPlanIsApproved(t *testing.T) {
 
 // TestCancelWithdrawsOnlyOnesOwn in a controller that many use.
 func TestCancelWithdrawsOnlyOnesOwn(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	approve := func(id, request string) {
 		h.propose(state.Command{Approve: &state.Approve{
 			Stack: "default", Base: h.rec.State().Revision, PlanDigest: id, Request: request,
 			Operations: []state.Operation{{ID: id, Action: state.ClaimHost, To: "host.nowhere", After: []string{}}},
 		}})
 	}
-	h2 := &house{t: t, rec: h.rec, tokens: h.tokens}
+	h2 := &fixture{t: t, rec: h.rec, tokens: h.tokens}
 	ports := h.ports
 	h2.server = h2.serve(ports)
 	h.apply(h.as(state.Operator), h.encoded(fleet(0, "")), "q0")
@@ -296,7 +296,7 @@ func TestCancelWithdrawsOnlyOnesOwn(t *testing.T) {
 }
 
 func TestTokensThroughTheAPI(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	admin := h.as(state.Admin)
 	if _, err := admin.Bootstrap(t.Context()); api.AsError(err).Code != api.CodeRefused {
 		t.Errorf("a first token after others: %v", err)
@@ -338,7 +338,7 @@ func TestTokensThroughTheAPI(t *testing.T) {
 
 // TestATokenIsMadeOnce with one key, whoever answers how often.
 func TestATokenIsMadeOnce(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	before := h.rec.State().Tokens.Len()
 	key := http.Header{api.IdempotencyHeader: {"key-1"}}
 	ci := wire.TokenRequest{Name: "ci", Role: "viewer"}
@@ -373,7 +373,7 @@ func TestATokenIsMadeOnce(t *testing.T) {
 
 // TestALostTokenIsReplaced: the client asks again elsewhere, and what nobody has the secret of lets nobody in.
 func TestALostTokenIsReplaced(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	lost := 0
 	deaf := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		lost++
@@ -401,7 +401,7 @@ func TestALostTokenIsReplaced(t *testing.T) {
 }
 
 func TestCertificatesAreRevokedThroughTheAPI(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	admin := h.as(state.Admin)
 	if err := admin.RevokeCertificate(t.Context(),
 		wire.Revocation{Serial: "3F:9A", Name: "alice", Role: "operator"}); err != nil {
@@ -425,7 +425,7 @@ func TestCertificatesAreRevokedThroughTheAPI(t *testing.T) {
 }
 
 func TestSettingsThroughTheAPI(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	want := wire.Settings{AutoApply: "none", CapCount: 3, CapPercent: 10, Drift: map[string]string{"stopped": "report"}}
 	if err := h.as(state.Admin).SetSettings(t.Context(), want); err != nil {
 		t.Fatal(err)

@@ -2,138 +2,33 @@ package api
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"net/http"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
+	"github.com/novaplan/novaplan/cluster/api/internal/sse"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 )
 
-// eventStream is the type of server-sent events.
-const eventStream = "text/event-stream"
-
-// keepAlive is how often a stream says that it is still there, for proxies that cut silent connections.
-const keepAlive = 15 * time.Second
-
-// stream sends events as they happen, each at once.
-type stream struct {
-	w    http.ResponseWriter
-	rc   *http.ResponseController
-	told map[string]bool // operations whose end was told
-
-	ending func() // if set, is called before the client hears the result and may begin its next command
-}
-
-func newStream(w http.ResponseWriter) *stream {
-	w.Header().Set("Content-Type", eventStream)
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(http.StatusOK)
-	return &stream{w: w, rc: http.NewResponseController(w), told: map[string]bool{}}
-}
-
-// put writes one event, which is on its way with the next flush. It ignores a client that went away: the work goes on,
-// and the request's context ends.
-func (s *stream) put(name string, id uint64, v any) {
-	data, err := json.Marshal(v)
-	if err != nil {
-		return // wire types can be encoded
-	}
-	text := "event: " + name + "\n"
-	if id > 0 {
-		text += "id: " + strconv.FormatUint(id, 10) + "\n"
-	}
-	_, _ = fmt.Fprintf(s.w, "%sdata: %s\n\n", text, data)
-}
-
-func (s *stream) flush() { _ = s.rc.Flush() }
-
-// alive sends a comment.
-func (s *stream) alive() {
-	_, _ = fmt.Fprint(s.w, ": \n\n")
-	_ = s.rc.Flush()
-}
-
-func (s *stream) send(e wire.Event) {
-	s.buffer(e)
-	s.flush()
-}
-
-// buffer is send for an event that can wait for the next flush.
-func (s *stream) buffer(e wire.Event) {
-	if e.At.IsZero() {
-		e.At = time.Now().UTC()
-	}
-	s.put(string(e.Type), 0, e)
-}
-
-// fail ends a stream with why.
-func (s *stream) fail(err error) {
-	s.send(wire.Event{Type: wire.EventError, Error: AsError(err)})
-}
-
-func (s *stream) progress(p *planner.Progress) {
-	e := fromProgress(p)
-	if p.Operation.Phase.Final() {
-		s.finished(&e)
-		return
-	}
-	if !s.told[e.Operation.ID] {
-		s.buffer(e)
-	}
-}
-
-func fromProgress(p *planner.Progress) wire.Event {
-	o := fromOperation(&p.Operation)
-	return wire.Event{
-		Type: wire.EventProgress, At: p.At, Operation: &o, Step: p.Step, Message: p.Message,
-		Done: p.Done, Total: p.Total, Remaining: p.Remaining, Rate: p.Rate, DirtyRate: p.DirtyRate,
-	}
-}
-
-func (s *stream) finished(e *wire.Event) {
-	if !s.told[e.Operation.ID] {
-		s.told[e.Operation.ID], e.Type = true, wire.EventFinished
-		s.buffer(*e)
-	}
-}
-
-// drain sends what already arrived.
-func (s *stream) drain(progress <-chan planner.Progress) {
-	for {
-		select {
-		case p, ok := <-progress:
-			if !ok {
-				return
-			}
-			s.progress(&p)
-		default:
-			return
-		}
-	}
-}
-
 type followInput struct {
 	Request string `path:"request"`
 }
 
-// followRequest tells of a request that was approved before: its client lost the connection, or somebody else wants to
-// know. Operations that have ended are told first.
+// followRequest streams the progress of a request that was approved earlier, for a client that reconnects or for
+// another user. Operations that have already ended are sent first.
 func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.StreamResponse, error) {
 	if h.Executor == nil {
-		return nil, h.readOnly()
+		return nil, h.readOnlyError()
 	}
 	progress := h.Executor.Follow(ctx)
 	st := h.Planner.State()
-	ids, ok := h.follows.get(req.Request)
+	ids, ok := h.requests.get(req.Request)
 	if !ok {
 		ids = st.OperationsOf(req.Request)
 		slices.SortFunc(ids, state.CompareIDs)
@@ -144,34 +39,38 @@ func (h *Handler) followRequest(ctx context.Context, req *followInput) (*huma.St
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
-		s := newStream(w)
-		for _, o := range h.recorded(ids) {
+		s := sse.NewStream(w)
+		for _, o := range h.lookUpOperations(ids) {
 			if state.Phase(o.Phase).Final() {
-				s.finished(&wire.Event{Operation: &o})
+				s.PutFinished(&wire.Event{Operation: &o})
 			}
 		}
-		s.flush()
-		h.follow(ctx, s, ids, progress)
+		s.Flush()
+		if h.streamProgress(ctx, s, ids, progress) {
+			h.sendResult(s, ids)
+		}
 	}}, nil
 }
 
-// follow streams progress until the operations are settled, or the caller is let in no more. Progress may be dropped on
-// its way, the end of an operation never: the record knows it.
-func (h *Handler) follow(ctx context.Context, s *stream, ids []string, progress <-chan planner.Progress) {
+// streamProgress streams progress until the operations can't change any more or the caller's credentials become
+// invalid. It reports whether the stream should end with sendResult.
+func (h *Handler) streamProgress(
+	ctx context.Context, s *sse.Stream, ids []string, progress <-chan planner.Progress,
+) bool {
 	ours := make(map[string]bool, len(ids))
 	for _, id := range ids {
 		ours[id] = true
 	}
-	settled := make(chan error, 1)
-	go func() { settled <- h.Executor.AwaitOperations(ctx, ids) }()
-	beat := time.NewTicker(keepAlive)
+	ended := make(chan error, 1)
+	go func() { ended <- h.Executor.AwaitOperations(ctx, ids) }()
+	beat := time.NewTicker(sse.KeepAlive)
 	defer beat.Stop()
-	var waiting batch
+	var waiting sse.Batch
 	for {
-		changes := h.changes() // before State: no change is missed
-		if err := stillIn(callOf(ctx).caller, h.Planner.State()); err != nil {
-			s.fail(err)
-			return
+		changes := h.recordChanges() // before State, so that no change is missed
+		if err := checkCredentials(callOf(ctx).caller, h.Planner.State()); err != nil {
+			s.Fail(err)
+			return false
 		}
 		select {
 		case <-changes:
@@ -181,35 +80,35 @@ func (h *Handler) follow(ctx context.Context, s *stream, ids []string, progress 
 				continue
 			}
 			if ours[p.Operation.ID] {
-				waiting.add(&p)
+				waiting.Add(&p)
 			}
-			if len(ids) < manyOperations {
-				waiting.sendTo(s)
+			if len(ids) < sse.BatchThreshold {
+				waiting.SendTo(s)
 			}
-		case <-waiting.due:
-			waiting.sendTo(s)
+		case <-waiting.Due():
+			waiting.SendTo(s)
 		case <-beat.C:
-			s.alive()
-		case err := <-settled:
-			waiting.sendTo(s)
-			s.drain(progress)
+			s.Ping()
+		case err := <-ended:
+			waiting.SendTo(s)
+			s.Drain(progress)
 			if err != nil && h.Shared {
-				// another member goes on with it: the client asks that one, and isn't told of an end that is none
-				return
+				// Another member continues the work. Without a result the client reconnects and follows it there.
+				return false
 			}
 			if err != nil && ctx.Err() == nil {
-				s.send(wire.Event{Type: wire.EventError, Error: AsError(err)})
+				s.Send(wire.Event{Type: wire.EventError, Error: problem.AsError(err)})
 			}
-			h.settle(s, ids)
-			return
+			return true
 		}
 	}
 }
 
-// settle sends the ends that were not told yet and the result of all.
-func (h *Handler) settle(s *stream, ids []string) {
+// sendResult sends the overall result, preceded by the end of each operation that wasn't reported yet. Progress may be
+// dropped in transit, so the ends are taken from the record.
+func (h *Handler) sendResult(s *sse.Stream, ids []string) {
 	result := wire.Result{Failed: []wire.Operation{}, Left: []wire.Operation{}}
-	for _, o := range h.recorded(ids) {
+	for _, o := range h.lookUpOperations(ids) {
 		switch state.Phase(o.Phase) {
 		case state.Done:
 			result.Done++
@@ -219,44 +118,42 @@ func (h *Handler) settle(s *stream, ids []string) {
 			result.Left = append(result.Left, o)
 		}
 		if state.Phase(o.Phase).Final() {
-			s.finished(&wire.Event{Operation: &o})
+			s.PutFinished(&wire.Event{Operation: &o})
 		}
 	}
-	if s.ending != nil {
-		s.ending()
-	}
-	s.send(wire.Event{Type: wire.EventSettled, Result: &result})
+	s.Send(wire.Event{Type: wire.EventSettled, Result: &result})
 }
 
-// maxFollows is how many requests' operations are remembered beyond what the record knows of them: those that were
-// under way before count too.
-const maxFollows = 1000
+// maxCachedRequests limits the size of requestOperations.
+const maxCachedRequests = 1000
 
-type follows struct {
+// requestOperations remembers the operations that recent requests wait for. Unlike the record's list, this includes
+// operations that were already under way when the request was approved.
+type requestOperations struct {
 	mu    sync.Mutex
 	ids   map[string][]string
 	order []string
 }
 
-func newFollows() *follows { return &follows{ids: map[string][]string{}} }
+func newRequestOperations() *requestOperations { return &requestOperations{ids: map[string][]string{}} }
 
-func (f *follows) put(request string, ids []string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if _, known := f.ids[request]; known {
+func (r *requestOperations) put(request string, ids []string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, known := r.ids[request]; known {
 		return
 	}
-	f.ids[request] = ids
-	f.order = append(f.order, request)
-	if len(f.order) > maxFollows {
-		delete(f.ids, f.order[0])
-		f.order = f.order[1:]
+	r.ids[request] = ids
+	r.order = append(r.order, request)
+	if len(r.order) > maxCachedRequests {
+		delete(r.ids, r.order[0])
+		r.order = r.order[1:]
 	}
 }
 
-func (f *follows) get(request string) ([]string, bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	ids, ok := f.ids[request]
+func (r *requestOperations) get(request string) ([]string, bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ids, ok := r.ids[request]
 	return ids, ok
 }

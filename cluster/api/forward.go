@@ -7,55 +7,56 @@ import (
 	"net/url"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// forward lets the leader answer. It believes who the caller is, because this member's certificate says who we are.
-// Nothing is passed on twice: two members that take each other for the leader would never end.
-func (h *Handler) forward(w http.ResponseWriter, r *http.Request, leader string, c *call) error {
+// forwardToLeader proxies a request to the leader, which trusts the caller's identity because this member's certificate
+// vouches for it. A request is forwarded only once, or two members that each take the other for the leader would loop.
+func (h *Handler) forwardToLeader(w http.ResponseWriter, r *http.Request, leader string, c *call) error {
 	if leader == "" {
-		return noLeader(h.Verify(r.Context())) // it says who is missing
+		return problem.NoLeader(h.Verify(r.Context())) // the error names the unreachable members
 	}
 	if h.Forward == nil || c.caller.Passed {
-		return noLeader(nil)
+		return problem.NoLeader(nil)
 	}
 	failed := make(chan error, 1)
 	proxy := &httputil.ReverseProxy{
 		Transport:     h.Forward,
-		FlushInterval: -1, // events go on at once
+		FlushInterval: -1, // pass events on without buffering
 		Rewrite: func(p *httputil.ProxyRequest) {
 			p.SetURL(&url.URL{Scheme: "https", Host: leader})
 			p.Out.Header.Del("Authorization")
 			p.Out.Header.Del("Expect") // the body follows at once
-			p.Out.Header.Set(RequestHeader, c.request)
+			p.Out.Header.Set(RequestHeader, c.requestID)
 			auth.Vouch(p.Out.Header, c.caller)
 		},
 		ModifyResponse: func(resp *http.Response) error {
-			resp.Header.Del(RequestHeader) // it is there already
+			resp.Header.Del(RequestHeader) // this member has set it already
 			return nil
 		},
 		ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed <- err },
 	}
 	r = r.WithContext(r.Context())
-	r.Body = c.upload // it passes through piece by piece, so only the leader reserves memory for it
+	r.Body = c.upload // the body is streamed, so only the leader reserves memory for it
 	proxy.ServeHTTP(w, r)
 	select {
 	case err := <-failed:
-		if own := c.upload.failure(); own != nil {
+		if own := c.upload.Err(); own != nil {
 			return own
 		}
-		var elsewhere leaderless
-		if errors.As(err, &elsewhere) && elsewhere.LeaderKnown() {
-			return unheard(err)
+		var notLeader problem.NotLeaderError
+		if errors.As(err, &notLeader) && notLeader.LeaderKnown() {
+			return leaderDeposedError(err)
 		}
-		return noLeader(err)
+		return problem.NoLeader(err)
 	default:
 		return nil
 	}
 }
 
-// unheard says that the leader had a request and was deposed before it answered.
-func unheard(err error) error {
+// leaderDeposedError reports that the leader received a request and was deposed before it responded.
+func leaderDeposedError(err error) error {
 	return &wire.Error{
 		Code: CodeUnavailable, Message: "another member leads now, and the one before didn't answer: " +
 			"what was asked may have been carried out",

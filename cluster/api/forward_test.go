@@ -22,15 +22,15 @@ import (
 
 // members is a leader that members call over TLS, and a follower of it.
 type members struct {
-	*house
+	*fixture
 	inner    *httptest.Server
 	follower *httptest.Server
 	leads    atomic.Bool // the leader still does
 }
 
 func newMembers(t *testing.T) *members {
-	h := newHouse(t)
-	m := &members{house: h}
+	h := newFixture(t)
+	m := &members{fixture: h}
 	m.leads.Store(true)
 	leader := h.ports
 	leader.Leader = func() (string, bool) { return "", m.leads.Load() }
@@ -125,7 +125,7 @@ func TestStaleReads(t *testing.T) {
 
 // TestNothingIsPassedOnTwice: two members that take each other for the leader come to an end.
 func TestNothingIsPassedOnTwice(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	asked := 0
 	ports := h.ports
 	ports.Leader = func() (string, bool) { return "other.invalid:1", false }
@@ -191,9 +191,9 @@ func TestAClientTriesEachAddress(t *testing.T) {
 
 // TestFollowingEndsWithoutAnEnd when leadership is lost: work that another member goes on with isn't said to be left.
 func TestFollowingEndsWithoutAnEnd(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	ports := h.ports
-	ports.Executor = unsettled{ports.Executor}
+	ports.Executor = deposedExecutor{ports.Executor}
 	h.server = h.serve(ports)
 	s := h.encoded(fleet(1, ""))
 	p := h.plan(s)
@@ -219,10 +219,10 @@ func TestFollowingEndsWithoutAnEnd(t *testing.T) {
 	}
 }
 
-// unsettled is an executor of a member that is deposed.
-type unsettled struct{ api.Executor }
+// deposedExecutor is an executor of a member that is deposed.
+type deposedExecutor struct{ api.Executor }
 
-func (unsettled) AwaitOperations(context.Context, []string) error {
+func (deposedExecutor) AwaitOperations(context.Context, []string) error {
 	return errors.New("another member leads")
 }
 

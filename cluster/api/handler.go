@@ -2,73 +2,86 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
-	"reflect"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
-	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/cluster/api/internal/audit"
+	"github.com/novaplan/novaplan/cluster/api/internal/budget"
+	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
+	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
+	"github.com/novaplan/novaplan/cluster/api/internal/validate"
+	"github.com/novaplan/novaplan/cluster/state"
 )
 
 // Limits of a request's body, in bytes.
 const (
 	maxSmallBody = 1 << 20
 	maxSpecBody  = 256 << 20 // a spec of a million instances fits
-	streamedBody = -1        // the route reads the upload itself, as it comes
+	streamedBody = -1        // the route reads the upload itself
 )
 
-// Handler answers the API. It is safe for concurrent use.
+// Handler serves the API. It is safe for concurrent use.
 type Handler struct {
 	Ports
 	mux      *http.ServeMux
 	huma     huma.API
-	policies map[string]policy // by pattern: what isn't here isn't served
-	inputs   map[string]input  // by pattern
-	bodies   *bodies
+	policies map[string]policy     // by mux pattern; a pattern without a policy isn't served
+	inputs   map[string]routeInput // by mux pattern
+	decoder  *validate.Decoder
 	limits   *auth.Buckets
-	budget   *budget
-	throttle throttle
-	follows  *follows
-	applying applying
-	spans    applySpans
-	notes    notes
-	watching watching
+	budget   *budget.Budget
+	throttle transfer.Throttle
+	requests *requestOperations
+	applies  activeApplies
+	overlaps overlap.Tracker
+	notes    *audit.Writer
+	viewers  displayViewers
 }
 
-// New returns the handler over ports.
+// New returns a handler that serves the API from the given ports.
 func New(ports Ports) *Handler {
 	h := &Handler{
-		Ports: ports.withDefaults(), mux: http.NewServeMux(), policies: map[string]policy{}, follows: newFollows(),
-		inputs: map[string]input{}, bodies: &bodies{checked: map[reflect.Type]*huma.Schema{}},
-		notes:  notes{closing: make(chan struct{})},
-		limits: &auth.Buckets{Burst: requestBurst, Every: requestEvery},
+		Ports:    ports.withDefaults(),
+		mux:      http.NewServeMux(),
+		policies: map[string]policy{},
+		requests: newRequestOperations(),
+		inputs:   map[string]routeInput{},
+		limits:   &auth.Buckets{Burst: requestBurst, Every: requestEvery},
 	}
-	h.budget = newBudget(h.RequestMemory)
-	h.Auth.OnFailed(h.loginFailed)
-	h.huma = humago.New(h.mux, document(h.Identity.Version, h.bodies))
-	h.routes()
+	h.budget = budget.New(h.RequestMemory)
+	h.notes = audit.NewWriter(h.Log, h.commitNote)
+	h.Auth.OnFailed(h.auditFailedLogins)
+	h.huma = humago.New(h.mux, humaConfig(h.Identity.Version))
+	h.decoder = validate.NewDecoder(h.huma.OpenAPI().Components.Schemas)
+	h.registerRoutes()
 	h.finishDocument()
 	return h
 }
 
-// routes registers all there are.
-func (h *Handler) routes() {
-	h.aboutRoutes()
-	h.planRoutes()
-	h.applyRoutes()
-	h.lookRoutes()
-	h.recordRoutes()
-	h.eventRoutes()
-	h.pendingRoutes()
-	h.tokenRoutes()
-	h.memberRoutes()
-	h.noteRoutes()
-	h.certificateRoutes()
-	h.secretRoutes()
-	h.trashRoutes()
+// registerRoutes registers every route of the API.
+func (h *Handler) registerRoutes() {
+	h.registerAboutRoutes()
+	h.registerPlanRoutes()
+	h.registerApplyRoutes()
+	h.registerStatusRoutes()
+	h.registerFleetReadRoutes()
+	h.registerInspectRoutes()
+	h.registerConsoleRoutes()
+	h.registerOperationRoutes()
+	h.registerRevisionRoutes()
+	h.registerEventRoutes()
+	h.registerPendingRoutes()
+	h.registerSettingsRoutes()
+	h.registerTokenRoutes()
+	h.registerMemberRoutes()
+	h.registerNoteRoutes()
+	h.registerCertificateRoutes()
+	h.registerSecretRoutes()
+	h.registerTrashRoutes()
 }
 
 // in is a request with a JSON body.
@@ -76,58 +89,33 @@ type in[T any] struct {
 	Body T
 }
 
-// out is a JSON answer.
+// out is a response with a JSON body.
 type out[T any] struct {
 	Body T
 }
 
-func answer[T any](v T) (*out[T], error) { return &out[T]{Body: v}, nil }
+func respond[T any](v T) (*out[T], error) { return &out[T]{Body: v}, nil }
 
-// decode returns the spec of a request, nil for the one in force.
-func decode(s *wire.Spec) (*spec.Spec, error) {
-	if s == nil {
-		return nil, nil
+// propose commits a command to the record and returns a refusal as an error.
+func (h *Handler) propose(ctx context.Context, c state.Command) error {
+	if h.Record == nil {
+		return h.readOnlyError()
 	}
-	decoded, err := DecodeSpec(s)
+	r, err := h.Record.Propose(ctx, c)
 	if err != nil {
-		return nil, unfit(misfits{"body.spec: " + err.Error()})
+		return err
 	}
-	return decoded, nil
+	if r.Refused != nil {
+		return r.Refused
+	}
+	return nil
 }
 
-// aboutRoutes are about the API itself and the member that answers.
-func (h *Handler) aboutRoutes() {
-	register(h, anyone(), huma.Operation{
-		OperationID: "openapi", Method: http.MethodGet, Path: "/openapi.json", Tags: []string{"about"},
-		Summary: "This document",
-	}, func(context.Context, *struct{}) (*rawOutput, error) {
-		data, err := h.OpenAPI()
-		return &rawOutput{ContentType: "application/openapi+json", Body: data}, err
-	})
-	register(h, anyone(), huma.Operation{
-		OperationID: "health", Method: http.MethodGet, Path: "/v1/health", Tags: []string{"about"},
-		Summary: "Whether this member works, and whether it knows a leader",
-	}, func(context.Context, *struct{}) (*out[wire.Health], error) {
-		leader, self := h.Leader()
-		return answer(wire.Health{
-			OK: self || leader != "", Leads: self, Leader: leader, Index: h.Planner.State().Index,
-		})
-	})
-	register(h, viewers().here(), huma.Operation{
-		OperationID: "identity", Method: http.MethodGet, Path: "/v1/identity", Tags: []string{"about"},
-		Summary: "Who answers, and which fleet it is about",
-	}, func(context.Context, *struct{}) (*out[wire.Identity], error) {
-		id := h.Identity
-		st := h.Planner.State()
-		id.Level = st.Level
-		if st.ClusterID != "" {
-			id.Cluster, id.Fleet = st.ClusterID, st.Fleet
-		}
-		return answer(id)
-	})
+func writeJSON(w http.ResponseWriter, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
 }
 
-type rawOutput struct {
-	ContentType string `header:"Content-Type"`
-	Body        []byte
+type idInput struct {
+	ID string `path:"id"`
 }

@@ -7,17 +7,19 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/planopts"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func (h *Handler) inspectRoutes() {
+func (h *Handler) registerInspectRoutes() {
 	register(h, viewers(), huma.Operation{
 		OperationID: "doctor", Method: http.MethodPost, Path: "/v1/doctor", Tags: []string{"look"},
 		Summary:      "Check every host; nothing is changed",
 		MaxBodyBytes: maxSpecBody, SkipValidateBody: true,
-	}, h.doctor)
+	}, h.runDoctor)
 	register(h, admins(), huma.Operation{
 		OperationID: "takeover", Method: http.MethodPost, Path: "/v1/takeover", Tags: []string{"look"},
 		Summary:      "Rebuild a lost record from what is stamped on the hosts",
@@ -25,38 +27,38 @@ func (h *Handler) inspectRoutes() {
 	}, h.takeover)
 }
 
-func (h *Handler) doctor(ctx context.Context, req *in[wire.DoctorRequest]) (*out[wire.Report], error) {
-	desired, err := decode(req.Body.Spec)
+func (h *Handler) runDoctor(ctx context.Context, req *in[wire.DoctorRequest]) (*out[wire.Report], error) {
+	desired, err := decodeRequestSpec(req.Body.Spec)
 	if err != nil {
 		return nil, err
 	}
 	if h.Inspector == nil {
-		return nil, h.readOnly()
+		return nil, h.readOnlyError()
 	}
 	checks, err := h.Inspector.Doctor(ctx, desired)
 	if err != nil {
 		return nil, err
 	}
-	return answer(wire.Report{FormatVersion: wire.CheckFormat, Checks: each(checks, fromCheck)})
+	return respond(wire.Report{FormatVersion: wire.CheckFormat, Checks: convert.Each(checks, convert.FromCheck)})
 }
 
 func (h *Handler) takeover(ctx context.Context, req *in[wire.TakeoverRequest]) (*out[*wire.Status], error) {
-	desired, err := decode(req.Body.Spec)
+	desired, err := decodeRequestSpec(req.Body.Spec)
 	if err != nil {
 		return nil, err
 	}
 	if h.Inspector == nil || h.Executor == nil {
-		return nil, h.readOnly()
+		return nil, h.readOnlyError()
 	}
-	gone, err := goneHosts(req.Body.Gone)
+	gone, err := parseGoneHosts(req.Body.Gone)
 	if err != nil {
 		return nil, err
 	}
 	before := h.Planner.State().LastEvent
-	if err := h.Inspector.Takeover(ctx, desired, gone, callOf(ctx).by(req.Body.By)); err != nil {
+	if err := h.Inspector.Takeover(ctx, desired, gone, callOf(ctx).actor(req.Body.By)); err != nil {
 		return nil, err
 	}
-	s, err := h.status(ctx, desired)
+	s, err := h.observeStatus(ctx, desired)
 	if err != nil {
 		return nil, err
 	}
@@ -68,10 +70,10 @@ func (h *Handler) takeover(ctx context.Context, req *in[wire.TakeoverRequest]) (
 	return &out[*wire.Status]{Body: s}, nil
 }
 
-// goneHosts are hosts that somebody says are lost for good. They may have left the spec, and the record may be lost
-// with them, so their addresses are all there is to check.
-func goneHosts(named []string) ([]spec.Address, error) {
-	gone, err := addresses(named)
+// parseGoneHosts parses the addresses of hosts that the user declares permanently lost. They may be in neither the spec
+// nor the record any more, so only the form of the addresses can be checked.
+func parseGoneHosts(named []string) ([]spec.Address, error) {
+	gone, err := planopts.ParseAddresses(named)
 	for _, a := range gone {
 		if a.Kind() != "host" {
 			return nil, &wire.Error{

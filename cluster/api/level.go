@@ -6,38 +6,37 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// tooOld is what the record says when not every member knows what was asked for.
-type tooOld interface {
-	error
-	MemberTooOld() bool
+// requireServedLevel is requireLevel for state.LevelServed, which most commands of the API need.
+func (h *Handler) requireServedLevel(ctx context.Context) error {
+	return h.requireLevel(ctx, state.LevelServed)
 }
 
-// served refuses what the record's level doesn't have yet: to propose it would halt members of older versions.
-func (h *Handler) served(ctx context.Context) error { return h.atLevel(ctx, state.LevelServed) }
-
-// atLevel is served for any level.
-func (h *Handler) atLevel(ctx context.Context, need uint32) error {
+// requireLevel returns an error if the record is below the given level. Proposing a command of a higher level would
+// halt members that run older versions.
+func (h *Handler) requireLevel(ctx context.Context, need uint32) error {
 	if h.Record == nil {
-		return h.readOnly()
+		return h.readOnlyError()
 	}
 	level := h.Record.State().Level
 	if level >= need {
 		return nil
 	}
-	return h.whoIsOld(ctx, &wire.Error{
+	return h.nameOldMembers(ctx, &wire.Error{
 		Code: CodeOldMember,
 		Message: fmt.Sprintf("not every member knows this yet: the record is at level %d, this needs level %d",
 			level, need),
 	})
 }
 
-// whoIsOld adds to an error of that kind which members are too old, and what to do. Others it leaves as they are.
-func (h *Handler) whoIsOld(ctx context.Context, err error) error {
-	e := *AsError(err)
+// nameOldMembers adds the names of the outdated members, and advice, to a CodeOldMember error. Other errors are
+// returned unchanged.
+func (h *Handler) nameOldMembers(ctx context.Context, err error) error {
+	e := *problem.AsError(err)
 	if e.Code != CodeOldMember || h.Members == nil {
 		return err
 	}

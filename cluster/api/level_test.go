@@ -16,20 +16,20 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// mixed are members of several versions.
-type mixed struct {
-	keeping
+// mixedVersionMembers are members of several versions.
+type mixedVersionMembers struct {
+	fakeMembers
 	list []wire.Member
 }
 
-func (m *mixed) Members(context.Context) ([]wire.Member, error) { return m.list, nil }
+func (m *mixedVersionMembers) Members(context.Context) ([]wire.Member, error) { return m.list, nil }
 
 // TestOldMembersAreNamed: what not every member knows has a code of its own, and who asks hears where to install what.
 func TestOldMembersAreNamed(t *testing.T) {
 	member := func(id string, level uint32) wire.Member {
 		return wire.Member{ID: id, Level: level, Version: fmt.Sprintf("0.%d", level)}
 	}
-	h := newHouse(t)
+	h := newFixture(t)
 	st := h.rec.State()
 	st.Level = state.LevelMain
 	h.ports.Record = cluster.MemoryOf(st, time.Now)
@@ -49,8 +49,8 @@ func TestOldMembersAreNamed(t *testing.T) {
 			[]string{"All members know it by now: try again in a moment."}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h.ports.Members = &mixed{
-				list: test.list, keeping: keeping{
+			h.ports.Members = &mixedVersionMembers{
+				list: test.list, fakeMembers: fakeMembers{
 					fails: fmt.Errorf("restore: %w: the record is at level 1", cluster.ErrLevel),
 				},
 			}

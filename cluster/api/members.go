@@ -8,17 +8,19 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/budget"
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-func (h *Handler) memberRoutes() {
+func (h *Handler) registerMemberRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "members", Method: http.MethodGet, Path: "/v1/members", Tags: []string{"members"},
 		Summary: "The members of the cluster, as the leader knows them, or with stale the one that is asked",
 	}, func(ctx context.Context, _ *membersInput) (*out[wire.Members], error) {
 		if h.Members == nil {
-			return nil, h.alone()
+			return nil, h.noMembersError()
 		}
 		list, err := h.Members.Members(ctx)
 		return &out[wire.Members]{Body: wire.Members{Members: list}}, err
@@ -27,13 +29,13 @@ func (h *Handler) memberRoutes() {
 		OperationID: "remove-member", Method: http.MethodDelete, Path: "/v1/members/{id}", Tags: []string{"members"},
 		Summary: "Remove a member for good", DefaultStatus: http.StatusOK,
 	}, func(ctx context.Context, req *idInput) (*out[struct{}], error) {
-		return h.onMember(ctx, "removed", req.ID, func() error { return h.Members.RemoveMember(ctx, req.ID) })
+		return h.changeMember(ctx, "removed", req.ID, func() error { return h.Members.RemoveMember(ctx, req.ID) })
 	})
 	register(h, admins(), huma.Operation{
 		OperationID: "transfer-leader", Method: http.MethodPost, Path: "/v1/members/lead", Tags: []string{"members"},
 		Summary: "Hand leadership over",
 	}, func(ctx context.Context, req *transferInput) (*out[struct{}], error) {
-		return h.onMember(ctx, "asked to lead", req.ID, func() error {
+		return h.changeMember(ctx, "asked to lead", req.ID, func() error {
 			return h.Members.TransferLeadership(ctx, req.ID)
 		})
 	})
@@ -60,50 +62,50 @@ type transferInput struct {
 	ID string `query:"id" doc:"to whom; empty: to whoever is best"`
 }
 
-func (h *Handler) alone() error {
+func (h *Handler) noMembersError() error {
 	return &wire.Error{Code: CodeInvalid, Message: "this controller is a command's own: it has no members"}
 }
 
-func (h *Handler) onMember(ctx context.Context, what, id string, do func() error) (*out[struct{}], error) {
+func (h *Handler) changeMember(ctx context.Context, action, id string, do func() error) (*out[struct{}], error) {
 	if h.Members == nil {
-		return nil, h.alone()
+		return nil, h.noMembersError()
 	}
 	if err := do(); err != nil {
 		return nil, err
 	}
-	h.note(ctx, state.Note{Kind: "member", Message: "member " + cmp.Or(id, "another") + " " + what})
-	return answer(struct{}{})
+	h.audit(ctx, state.Note{Kind: "member", Message: "member " + cmp.Or(id, "another") + " " + action})
+	return respond(struct{}{})
 }
 
 func (h *Handler) saveSnapshot(ctx context.Context, _ *struct{}) (*huma.StreamResponse, error) {
 	if h.Members == nil {
-		return nil, h.alone()
+		return nil, h.noMembersError()
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
 		w.Header().Set("Content-Type", "application/octet-stream")
-		sent := &watched{ResponseWriter: w}
+		sent := &trackingWriter{ResponseWriter: w}
 		_, err := h.Members.Save(ctx, sent)
 		if err != nil {
-			h.Log.Error("snapshot", "error", err, "request", requestOf(ctx))
+			h.Log.Error("snapshot", "error", err, "request", requestIDOf(ctx))
 		}
 		switch {
 		case err == nil:
-			h.note(ctx, state.Note{Kind: "snapshot", Message: "snapshot saved"})
+			h.audit(ctx, state.Note{Kind: "snapshot", Message: "snapshot saved"})
 		case sent.begun:
-			h.note(ctx, state.Note{Kind: "snapshot", Message: "snapshot begun, and cut off"})
-			// the client must not take a part for the whole; the archive's checksum is missing too
+			h.audit(ctx, state.Note{Kind: "snapshot", Message: "snapshot begun, and cut off"})
+			// Abort, so that the client can't mistake the part for a whole archive. Its checksum is missing too.
 			panic(http.ErrAbortHandler)
 		default:
-			fail(w, err, requestOf(ctx))
+			problem.Write(w, err, requestIDOf(ctx))
 		}
 	}}, nil
 }
 
-// restoreSnapshot reads the archive as it comes: it may be larger than a body may be elsewhere.
+// restoreSnapshot streams the archive into the record, because it may exceed the body limit of other routes.
 func (h *Handler) restoreSnapshot(ctx context.Context, _ *struct{}) (*huma.StreamResponse, error) {
 	if h.Members == nil {
-		return nil, h.alone()
+		return nil, h.noMembersError()
 	}
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		r, w := humago.Unwrap(hc)
@@ -111,17 +113,17 @@ func (h *Handler) restoreSnapshot(ctx context.Context, _ *struct{}) (*huma.Strea
 		if length < 0 || length > maxSpecBody {
 			length = maxSpecBody
 		}
-		err := reserveWork(ctx, length*costOfArchiveByte)
+		err := callOf(ctx).reserved.GrowForWork(ctx, length*budget.CostOfArchiveByte)
 		if err == nil {
 			err = h.Members.Restore(ctx, archive)
 		}
 		if err != nil {
-			err = cmp.Or(archive.failure(), err)
-			archive.drain()
-			fail(w, h.whoIsOld(ctx, err), requestOf(ctx))
+			err = cmp.Or(archive.Err(), err)
+			archive.Drain()
+			problem.Write(w, h.nameOldMembers(ctx, err), requestIDOf(ctx))
 			return
 		}
-		h.note(ctx, state.Note{Kind: "snapshot", Message: "record restored from a snapshot"})
+		h.audit(ctx, state.Note{Kind: "snapshot", Message: "record restored from a snapshot"})
 		writeJSON(w, struct{}{})
 	}}, nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/audit"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
@@ -38,7 +39,7 @@ func TestForwardedNoteIsWhole(t *testing.T) {
 	n := &state.Note{
 		Kind: "console", Address: "instance.web", Message: "console opened", By: "ops", Request: "q", From: "192.0.2.1",
 	}
-	if err := h.tryNote(t.Context(), n); err != nil {
+	if err := h.sendNoteToLeader(t.Context(), n); err != nil {
 		t.Fatal(err)
 	}
 	want := wire.Note{
@@ -49,11 +50,11 @@ func TestForwardedNoteIsWhole(t *testing.T) {
 	}
 }
 
-// electing is a handler of a member that leads from some time on.
-func electing(led time.Time) (h *Handler, history func() []string, log *bytes.Buffer) {
+// handlerLeadingFrom is a handler of a member that leads from some time on.
+func handlerLeadingFrom(led time.Time) (h *Handler, history func() []string, log *bytes.Buffer) {
 	rec, log := cluster.NewMemory(state.Sim), &bytes.Buffer{}
 	h = New(Ports{
-		Planner: recorded{Memory: rec}, Record: rec, Log: slog.New(slog.NewTextHandler(log, nil)),
+		Planner: recordOnlyPlanner{Memory: rec}, Record: rec, Log: slog.New(slog.NewTextHandler(log, nil)),
 		Leader: func() (string, bool) { return "", !time.Now().Before(led) },
 	})
 	return h, func() (lines []string) {
@@ -76,15 +77,15 @@ func asAlice(t *testing.T) context.Context {
 func TestNotesOutliveAnElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		h, history, _ := electing(begun.Add(time.Hour))
+		h, history, _ := handlerLeadingFrom(begun.Add(time.Hour))
 		ctx, cancel := context.WithCancel(asAlice(t))
-		h.note(ctx, state.Note{Kind: "member", Message: "member beta removed"})
+		h.audit(ctx, state.Note{Kind: "member", Message: "member beta removed"})
 		cancel() // the caller has an answer, and hangs up
-		if waited := time.Since(begun); waited > noteWait {
+		if waited := time.Since(begun); waited > audit.MaxWait {
 			t.Errorf("the caller waited %v", waited)
 		}
 		at := time.Now()
-		h.note(asAlice(t), state.Note{Kind: "member", Message: "member gamma removed"})
+		h.audit(asAlice(t), state.Note{Kind: "member", Message: "member gamma removed"})
 		h.Close(t.Context())
 		want := []string{
 			"certificate alice: member beta removed, at " + begun.UTC().Format(time.RFC3339),
@@ -96,7 +97,7 @@ func TestNotesOutliveAnElection(t *testing.T) {
 		if took := time.Since(begun); took > time.Hour+time.Minute {
 			t.Errorf("it took %v", took)
 		}
-		h.note(asAlice(t), state.Note{Kind: "member", Message: "member delta removed"})
+		h.audit(asAlice(t), state.Note{Kind: "member", Message: "member delta removed"})
 		if got := history(); got[len(got)-1] != "certificate alice: member delta removed" {
 			t.Errorf("while there is a leader: %q", got)
 		}
@@ -106,8 +107,8 @@ func TestNotesOutliveAnElection(t *testing.T) {
 // TestNotesThatNobodyTakes are given up when the server has no more time, and are in the log then.
 func TestNotesThatNobodyTakes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, history, log := electing(time.Now().Add(time.Hour))
-		h.note(asAlice(t), state.Note{Kind: "member", Message: "member beta removed"})
+		h, history, log := handlerLeadingFrom(time.Now().Add(time.Hour))
+		h.audit(asAlice(t), state.Note{Kind: "member", Message: "member beta removed"})
 		begun := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -125,14 +126,14 @@ func TestNotesThatNobodyTakes(t *testing.T) {
 // TestFailedLoginsPushNothingOut: they have little room, and others theirs beside it.
 func TestFailedLoginsPushNothingOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h, history, _ := electing(time.Now().Add(time.Hour))
-		for i := range 2 * maxLateNotes {
-			h.loginFailed(fmt.Sprint("10.0.0.", i), "wrong", 1)
+		h, history, _ := handlerLeadingFrom(time.Now().Add(time.Hour))
+		for i := range 2 * audit.MaxBackground {
+			h.auditFailedLogins(fmt.Sprint("10.0.0.", i), "wrong", 1)
 		}
-		h.note(asAlice(t), state.Note{Kind: "member", Message: "member beta removed"})
+		h.audit(asAlice(t), state.Note{Kind: "member", Message: "member beta removed"})
 		h.Close(t.Context())
 		got := history()
-		if last := got[len(got)-1]; len(got) != maxLateNotes+1 ||
+		if last := got[len(got)-1]; len(got) != audit.MaxBackground+1 ||
 			!strings.HasPrefix(last, "certificate alice: member beta removed") {
 			t.Errorf("%d lines, the last is %q", len(got), last)
 		}

@@ -19,7 +19,7 @@ import (
 )
 
 // noted returns the lines of a kind in the history.
-func (h *house) noted(kind string) (lines []string) {
+func (h *fixture) noted(kind string) (lines []string) {
 	for _, e := range h.rec.State().History.All() {
 		if e.Kind == kind {
 			lines = append(lines, e.Message)
@@ -54,20 +54,20 @@ func TestFailedLoginsAtAFollower(t *testing.T) {
 	}
 }
 
-// keeping are members that do as they are told, or fail.
-type keeping struct {
+// fakeMembers are members that do as they are told, or fail.
+type fakeMembers struct {
 	fails error
 	sent  int // bytes of an archive before it fails
 }
 
-func (k *keeping) Members(context.Context) ([]wire.Member, error)   { return nil, k.fails }
-func (k *keeping) RemoveMember(context.Context, string) error       { return k.fails }
-func (k *keeping) TransferLeadership(context.Context, string) error { return k.fails }
-func (k *keeping) Restore(_ context.Context, r io.Reader) error {
+func (k *fakeMembers) Members(context.Context) ([]wire.Member, error)   { return nil, k.fails }
+func (k *fakeMembers) RemoveMember(context.Context, string) error       { return k.fails }
+func (k *fakeMembers) TransferLeadership(context.Context, string) error { return k.fails }
+func (k *fakeMembers) Restore(_ context.Context, r io.Reader) error {
 	_, err := io.Copy(io.Discard, r)
 	return errors.Join(err, k.fails)
 }
-func (k *keeping) Save(_ context.Context, w io.Writer) (wire.Snapshot, error) {
+func (k *fakeMembers) Save(_ context.Context, w io.Writer) (wire.Snapshot, error) {
 	if k.sent == 0 {
 		return wire.Snapshot{}, k.fails
 	}
@@ -77,8 +77,8 @@ func (k *keeping) Save(_ context.Context, w io.Writer) (wire.Snapshot, error) {
 
 // TestWhatHappenedToMembersIsNoted, and what didn't happen isn't.
 func TestWhatHappenedToMembersIsNoted(t *testing.T) {
-	h := newHouse(t)
-	keep := &keeping{}
+	h := newFixture(t)
+	keep := &fakeMembers{}
 	h.ports.Members = keep
 	h.server = h.serve(h.ports)
 	c := h.as(state.Admin)
@@ -133,8 +133,8 @@ func TestLostLeadershipIsNobodysFault(t *testing.T) {
 
 // TestALeaderIsRemovedInTwoSteps: it hands over, and the next leader removes it.
 func TestALeaderIsRemovedInTwoSteps(t *testing.T) {
-	h := newHouse(t)
-	steps := &handing{}
+	h := newFixture(t)
+	steps := &resigningLeader{}
 	h.ports.Members = steps
 	h.server = h.serve(h.ports)
 	if err := h.as(state.Admin).RemoveMember(t.Context(), "alpha"); err != nil || steps.asked != 3 {
@@ -144,8 +144,8 @@ func TestALeaderIsRemovedInTwoSteps(t *testing.T) {
 
 // TestRemovingNobodyFails also where another answer than the first one comes to tell so.
 func TestRemovingNobodyFails(t *testing.T) {
-	h := newHouse(t)
-	steps := &handing{}
+	h := newFixture(t)
+	steps := &resigningLeader{}
 	h.ports.Members = steps
 	h.server = h.serve(h.ports)
 	if err := h.as(state.Admin).RemoveMember(t.Context(), "aplha"); err == nil {
@@ -153,21 +153,21 @@ func TestRemovingNobodyFails(t *testing.T) {
 	}
 }
 
-// handing has a leader that hands over, and one whose answer is lost.
-type handing struct {
-	keeping
+// resigningLeader has a leader that hands over, and one whose answer is lost.
+type resigningLeader struct {
+	fakeMembers
 	asked int
 }
 
 // Members returns alpha until it is removed.
-func (k *handing) Members(context.Context) ([]wire.Member, error) {
+func (k *resigningLeader) Members(context.Context) ([]wire.Member, error) {
 	if k.asked >= 2 {
 		return nil, nil
 	}
 	return []wire.Member{{ID: "alpha"}}, nil
 }
 
-func (k *handing) RemoveMember(context.Context, string) error {
+func (k *resigningLeader) RemoveMember(context.Context, string) error {
 	switch k.asked++; k.asked {
 	case 1:
 		return cluster.ErrNotLeader

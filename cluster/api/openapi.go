@@ -7,15 +7,16 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// document begins the description of the API; the routes complete it.
-func document(version string, read *bodies) huma.Config {
+// humaConfig returns huma's configuration, with the head of the OpenAPI document. The routes add the rest.
+func humaConfig(version string) huma.Config {
 	registry := huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
-	read.registry = registry
-	format := huma.Format{Marshal: marshalAnswer, Unmarshal: func([]byte, any) error { return nil }} // see decodeBody
+	// Unmarshal does nothing, because decodeBody decodes requests.
+	format := huma.Format{Marshal: transfer.MarshalResponse, Unmarshal: func([]byte, any) error { return nil }}
 	return huma.Config{
 		OpenAPI: &huma.OpenAPI{
 			OpenAPI: "3.1.0",
@@ -37,11 +38,11 @@ func document(version string, read *bodies) huma.Config {
 		},
 		Formats:       map[string]huma.Format{"application/json": format, "json": format},
 		DefaultFormat: "application/json",
-		Transformers:  []huma.Transformer{inOurWords},
+		Transformers:  []huma.Transformer{transformHumaError},
 	}
 }
 
-// finishDocument says of every route what its errors look like.
+// finishDocument adds the error response to every route in the document, and notes which input each route accepts.
 func (h *Handler) finishDocument() {
 	doc := h.huma.OpenAPI()
 	problem := doc.Components.Schemas.Schema(reflect.TypeFor[wire.Problem](), true, "Problem")
@@ -50,7 +51,7 @@ func (h *Handler) finishDocument() {
 	for _, item := range doc.Paths {
 		for _, op := range []*huma.Operation{item.Get, item.Put, item.Post, item.Delete, item.Patch} {
 			if op != nil {
-				h.inputs[op.Method+" "+op.Path] = inputOf(op)
+				h.inputs[op.Method+" "+op.Path] = routeInputOf(op)
 				op.Responses["default"] = &huma.Response{
 					Description: "What went wrong",
 					Content:     map[string]*huma.MediaType{"application/problem+json": {Schema: problem}},
@@ -71,15 +72,15 @@ func (h *Handler) OpenAPI() ([]byte, error) {
 
 // Document returns the OpenAPI 3.1 document of this version's API, without a controller.
 func Document(version string) ([]byte, error) {
-	return New(Ports{Planner: nobody{}, Identity: wire.Identity{Version: version}}).OpenAPI()
+	return New(Ports{Planner: emptyPlanner{}, Identity: wire.Identity{Version: version}}).OpenAPI()
 }
 
-// nobody answers nothing.
-type nobody struct{ Planner }
+// emptyPlanner is a Planner with an empty record, for a handler that only describes itself.
+type emptyPlanner struct{ Planner }
 
-func (nobody) State() state.State { return state.State{} }
+func (emptyPlanner) State() state.State { return state.State{} }
 
-// schemaOf refers to the schema of v's type, for answers that huma can't see.
+// schemaOf returns a reference to the schema of v's type, for streamed responses whose type huma can't infer.
 func schemaOf(api huma.API, v any) *huma.Schema {
 	t := reflect.TypeOf(v)
 	return api.OpenAPI().Components.Schemas.Schema(t, true, t.Name())

@@ -8,48 +8,49 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// policy says who may use a route. Its zero value is none at all: a route with it can't be registered.
+// policy defines who may use a route and which member serves it. The zero value is invalid.
 type policy struct {
-	least    state.Role // the least role; "" of anyone
-	anyone   bool       // nothing has to be proved
-	anywhere bool       // any member answers, as it knows it
-	stale    bool       // any member answers when asked to
-	member   bool       // only other members may
+	minRole     state.Role // the lowest role that is allowed; empty if anyone is
+	anyone      bool       // no authentication is required
+	anyMember   bool       // requests are never forwarded to the leader
+	stale       bool       // requests with ?stale=true aren't forwarded
+	membersOnly bool       // only other members are allowed
 }
 
-func anyone() policy    { return policy{anyone: true, anywhere: true} }
-func viewers() policy   { return policy{least: state.Viewer} }
-func operators() policy { return policy{least: state.Operator} }
-func admins() policy    { return policy{least: state.Admin} }
-func members() policy   { return policy{least: state.Admin, member: true} }
+func anyone() policy    { return policy{anyone: true, anyMember: true} }
+func viewers() policy   { return policy{minRole: state.Viewer} }
+func operators() policy { return policy{minRole: state.Operator} }
+func admins() policy    { return policy{minRole: state.Admin} }
+func members() policy   { return policy{minRole: state.Admin, membersOnly: true} }
 
-// orStale lets any member answer, from its copy of the record, when the request says stale.
+// orStale lets any member respond from its own copy of the record if the request has ?stale=true.
 func (p policy) orStale() policy { p.stale = true; return p }
 
-// here lets the member that was asked answer: it is about that member.
-func (p policy) here() policy { p.anywhere = true; return p }
+// onAnyMember makes the member that receives a request serve it, for routes that describe that member.
+func (p policy) onAnyMember() policy { p.anyMember = true; return p }
 
-func (p policy) valid() bool { return p.anyone || p.least.Includes(state.Viewer) }
+func (p policy) isValid() bool { return p.anyone || p.minRole.Includes(state.Viewer) }
 
-// name is how the document of the API calls it.
+// name returns the name of the policy in the OpenAPI document.
 func (p policy) name() string {
 	switch {
 	case p.anyone:
 		return "anyone"
-	case p.member:
+	case p.membersOnly:
 		return string(auth.Member)
 	}
-	return string(p.least)
+	return string(p.minRole)
 }
 
-// check returns why the caller may not, nil when they may.
+// check returns an error if the caller isn't allowed to use the route.
 func (p policy) check(c auth.Caller) *wire.Error {
 	switch {
-	case p.anyone || c.Role.Includes(p.least) && (!p.member || c.Kind == auth.Member):
+	case p.anyone || c.Role.Includes(p.minRole) && (!p.membersOnly || c.Kind == auth.Member):
 		return nil
 	case c.Kind == auth.Nobody:
 		return &wire.Error{Code: CodeUnauthorized, Message: "who are you?", Detail: []string{
@@ -65,14 +66,13 @@ func (p policy) check(c auth.Caller) *wire.Error {
 	}
 }
 
-// policyExtension names the policy in the document of the API.
+// policyExtension is the key of a route's policy in the OpenAPI document.
 const policyExtension = "x-novaplan-role"
 
-// register adds a route. It panics when the route has no policy, or one that makes no sense: the tests register
-// all of them.
+// register adds a route. It panics if the policy is missing or invalid, which any test that calls New reveals.
 func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context.Context, *I) (*O, error)) {
 	pattern := op.Method + " " + op.Path
-	if !p.valid() || p.stale && op.Method != http.MethodGet {
+	if !p.isValid() || p.stale && op.Method != http.MethodGet {
 		panic(pattern + " has no policy that can be kept")
 	}
 	h.policies[pattern] = p
@@ -85,18 +85,18 @@ func register[I, O any](h *Handler, p policy, op huma.Operation, do func(context
 		op.MaxBodyBytes = maxSmallBody
 	}
 	checkValues := !op.SkipValidateBody
-	op.SkipValidateBody = true // huma takes fields in any spelling: bodies reads them instead
+	op.SkipValidateBody = true // decodeBody does it, more strictly
 	huma.Register(h.huma, op, func(ctx context.Context, in *I) (out *O, err error) {
 		if err = h.decodeBody(ctx, in); err == nil {
 			out, err = do(ctx, in)
 		}
 		if err != nil {
-			SetRetryAfter(callOf(ctx).header, err)
-			return nil, problemOf(err, requestOf(ctx))
+			problem.SetRetryAfter(callOf(ctx).header, err)
+			return nil, problem.From(err, requestIDOf(ctx))
 		}
 		return out, nil
 	})
 	if body, ok := reflect.TypeFor[I]().FieldByName("Body"); ok && checkValues {
-		h.bodies.checked[body.Type] = h.huma.OpenAPI().Components.Schemas.Schema(body.Type, true, body.Type.Name())
+		h.decoder.AddSchema(body.Type)
 	}
 }

@@ -15,13 +15,13 @@ import (
 
 // TestARouteNeedsAPolicy: without one it can't be registered, and what is on the mux all the same isn't served.
 func TestARouteNeedsAPolicy(t *testing.T) {
-	h := New(Ports{Planner: nobody{}})
+	h := New(Ports{Planner: emptyPlanner{}})
 	none := func(context.Context, *struct{}) (*struct{}, error) { return nil, nil }
 	for name, tc := range map[string]struct {
 		p      policy
 		method string
 	}{
-		"none": {policy{}, http.MethodGet}, "unknown role": {policy{least: "root"}, http.MethodGet},
+		"none": {policy{}, http.MethodGet}, "unknown role": {policy{minRole: "root"}, http.MethodGet},
 		"stale write": {viewers().orStale(), http.MethodPost},
 	} {
 		func() {
@@ -47,7 +47,7 @@ func TestCallersAreLimited(t *testing.T) {
 	id, text, hash := auth.NewToken()
 	st := state.State{}
 	st.Tokens = st.Tokens.With(id, &state.Token{ID: id, Role: state.Viewer, Hash: hash})
-	h := New(Ports{Planner: nobody{}, Auth: &auth.Authenticator{Tokens: func() state.State { return st }}})
+	h := New(Ports{Planner: emptyPlanner{}, Auth: &auth.Authenticator{Tokens: func() state.State { return st }}})
 	h.limits = &auth.Buckets{Burst: 2, Every: time.Hour}
 	var got []int
 	for range 3 {
@@ -69,7 +69,7 @@ func TestRequestIDs(t *testing.T) {
 	for id, plain := range map[string]bool{
 		"a-1_B.2": true, "": false, "a b": false, "x\n": false, "ü": false, string(make([]byte, 65)): false,
 	} {
-		if plainID(id) != plain {
+		if isValidRequestID(id) != plain {
 			t.Errorf("%q: %v", id, !plain)
 		}
 	}
@@ -77,13 +77,13 @@ func TestRequestIDs(t *testing.T) {
 
 func BenchmarkNew(b *testing.B) {
 	for b.Loop() {
-		New(Ports{Planner: nobody{}})
+		New(Ports{Planner: emptyPlanner{}})
 	}
 }
 
 // TestABugInTheMiddleCutsTheAnswerOff: a problem behind half an answer would be taken for a part of it.
 func TestABugInTheMiddleCutsTheAnswerOff(t *testing.T) {
-	h := New(Ports{Planner: nobody{}})
+	h := New(Ports{Planner: emptyPlanner{}})
 	for name, tc := range map[string]struct {
 		path string
 		do   http.HandlerFunc

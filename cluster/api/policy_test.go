@@ -79,7 +79,7 @@ func TestEveryRouteHasItsPolicy(t *testing.T) {
 
 // TestPoliciesAreKept asks every route as nobody and with every role.
 func TestPoliciesAreKept(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	order := []string{"anyone", "viewer", "operator", "admin", "member"}
 	for route, least := range policies {
 		method, path, _ := strings.Cut(route, " ")

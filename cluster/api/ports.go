@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/budget"
+	"github.com/novaplan/novaplan/cluster/api/internal/keyusage"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -15,47 +17,52 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Ports are what a Handler stands on. Planner is required; what is nil answers "read-only".
+// DefaultRequestMemory is the default of Ports.RequestMemory.
+const DefaultRequestMemory = budget.DefaultBytes
+
+// Ports are the dependencies of a Handler. Planner is required. A route that needs a nil port is refused, usually with
+// CodeReadOnly.
 type Ports struct {
 	Planner   Planner
 	Executor  Executor
 	Inspector Inspector
 	Consoles  Consoles
-	Record    Record  // nil: nothing but plans can be written
-	Members   Members // nil: the record is in this process alone
-	Sealer    Sealer  // nil: callers seal for themselves
-	Keys      Keys    // nil: nobody knows what was sealed with which
+	Record    Record  // if nil, only plans can be written
+	Members   Members // nil if the record isn't replicated
+	Sealer    Sealer  // if nil, callers seal their secrets themselves
+	Keys      Keys    // if nil, the keys of secrets aren't checked
 
-	// Auth finds out who asks; nil: only what the connection itself proves counts.
+	// Auth identifies callers. The default accepts the record's tokens and the identity of the connection, but no
+	// certificates.
 	Auth *auth.Authenticator
-	// Leader returns where the leader is and whether it is this member; nil: it is.
+	// Leader returns the leader's address and whether this member is the leader. If nil, this member always leads.
 	Leader func() (address string, self bool)
-	// Verify makes sure that this member leads now and knows all that was acknowledged before; nil: it does.
+	// Verify confirms that this member still leads and has applied every acknowledged write. It may be nil.
 	Verify func(ctx context.Context) error
-	// LastContact is how long the leader was not heard of, -1 when it never was; nil: 0.
+	// LastContact returns the time since the leader was last heard from, or -1 if it never was. It may be nil.
 	LastContact func() time.Duration
-	// Behind reports whether this member was away and lacks what was committed meanwhile, though there is a leader;
-	// nil: it doesn't.
+	// Behind reports whether there is a leader and this member still lacks entries that were committed while it was
+	// offline. It may be nil.
 	Behind func() bool
-	// Forward sends requests to the leader, at https and the address that Leader gave, as this member.
+	// Forward sends HTTPS requests to the address that Leader returns, authenticated as this member.
 	Forward http.RoundTripper
-	// Shared says that many use this controller: what one cancels is that one's alone. Else it lives in a command,
-	// which carries out one apply at a time.
+	// Shared is set if many clients use this controller, so a cancellation affects only one request. Otherwise the
+	// controller runs inside a command and executes one apply at a time.
 	Shared bool
-	// RequestMemory is how many bytes the requests in flight may take together; 0: DefaultRequestMemory.
+	// RequestMemory is how many bytes the requests in flight may use together. Zero means DefaultRequestMemory.
 	RequestMemory int64
 
-	// Folder says how the folder stands that is watched here, nil for none; it may be nil.
+	// Folder returns the status of the watched folder, or nil if none is watched. It may be nil.
 	Folder func() *wire.Folder
-	// Unheeded are the settings of this member's configuration that aren't in force; it may be nil.
+	// Unheeded returns the settings in this member's configuration that the record overrides. It may be nil.
 	Unheeded func() []wire.Unheeded
-	// Standing tells what a keeper has found, false when nobody keeps the fleet here; it may be nil.
+	// Standing returns the findings of the drift controller, or false if none runs here. It may be nil.
 	Standing func() (drift.Standing, bool)
 
-	Log      *slog.Logger // nil: none
+	Log      *slog.Logger // may be nil
 	Identity wire.Identity
 	ReadOnly string // why nothing can be applied; shown in plans
-	// Panicked is told of a bug that a request ran into, with its stack. The request gets an error.
+	// Panicked is called with the value and stack of a panic in a request, which then fails. It may be nil.
 	Panicked func(value any, stack []byte)
 }
 
@@ -84,52 +91,56 @@ func (p Ports) withDefaults() Ports {
 	return p
 }
 
-// Record takes what isn't a plan: tokens, settings, notes. It tells when it changed.
+// Record is the replicated state. Routes use it to wait for changes and to write everything other than plans, such as
+// tokens, settings and notes.
 type Record interface {
 	State() state.State
-	// Changes returns a channel that is closed when the record is newer than it was during this call.
+	// Changes returns a channel that is closed at the next change of the record.
 	Changes() <-chan struct{}
 	Propose(ctx context.Context, c state.Command) (state.Result, error)
 }
 
-// Members keeps the cluster.
+// Members manages the cluster's membership and archives.
 type Members interface {
 	Members(ctx context.Context) ([]wire.Member, error)
 	RemoveMember(ctx context.Context, id string) error
-	// TransferLeadership hands over to id, or to whoever is best when it is "".
+	// TransferLeadership makes the member id the leader, or the most suitable member if id is empty.
 	TransferLeadership(ctx context.Context, id string) error
 	// Save writes a checksummed archive of the record.
 	Save(ctx context.Context, w io.Writer) (wire.Snapshot, error)
-	// Restore replaces the record by an archive's.
+	// Restore replaces the record with the one in an archive.
 	Restore(ctx context.Context, r io.Reader) error
 }
+
+// Keys identifies the keys that secrets were sealed with.
+type Keys = keyusage.Keys
 
 // Sealer seals secrets with the cluster's key.
 type Sealer interface {
 	Seal(plain string) (spec.Secret, error)
 }
 
-// Planner answers what is there and what would be done. A nil spec is the one in force.
+// Planner observes the fleet and computes plans. A nil spec stands for the one in force.
 type Planner interface {
 	// State returns the record.
 	State() state.State
-	// Observe looks at the hosts.
+	// Observe reads the current state of the hosts.
 	Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error)
-	// Plan looks at the hosts and computes; nothing is written.
+	// Plan observes the hosts and computes a plan. It writes nothing.
 	Plan(ctx context.Context, desired *spec.Spec, opts planner.Options) (*planner.Plan, *planner.Observed, error)
-	// Explain tells everything about one instance; nil when nobody knows the address.
+	// Explain explains the placement of one instance. It returns nil for an unknown address.
 	Explain(ctx context.Context, desired *spec.Spec, address spec.Address) (*planner.Explanation, error)
 }
 
 // Executor carries plans out.
 type Executor interface {
-	// Approve commits a plan that was seen, or says that it is stale.
+	// Approve commits a reviewed plan, or reports that it is stale.
 	Approve(ctx context.Context, a planner.Approval) (planner.Approved, error)
-	// Submit keeps a plan that was seen until somebody approves or drops it, and returns its id.
+	// Submit stores a plan until it is approved or dropped, and returns its id.
 	Submit(ctx context.Context, s planner.Submitted) (string, error)
-	// Follow delivers what happens to operations until ctx ends. It may drop progress, never the order.
+	// Follow delivers the progress of operations until ctx ends. It may drop reports but never reorders them.
 	Follow(ctx context.Context) <-chan planner.Progress
-	// AwaitOperations returns when none of the operations will change any more: each has ended, or can't start.
+	// AwaitOperations waits until each of the operations has ended or can't start.
 	AwaitOperations(ctx context.Context, ids []string) error
 	// Halt starts no further operation; Abort asks the running ones to end too.
 	Halt()
@@ -146,8 +157,22 @@ type Inspector interface {
 type Consoles interface {
 	// Console copies between rw and the instance's serial port until either ends.
 	Console(ctx context.Context, address spec.Address, rw io.ReadWriter, force bool) error
-	// ConsoleLog returns the last bytes that the instance wrote to its serial port, at most that many.
-	ConsoleLog(ctx context.Context, address spec.Address, most int64) ([]byte, error)
+	// ConsoleLog returns up to limit bytes from the end of the instance's serial output.
+	ConsoleLog(ctx context.Context, address spec.Address, limit int64) ([]byte, error)
 	// Display copies between rw and the instance's VNC server until either ends.
 	Display(ctx context.Context, address spec.Address, rw io.ReadWriter) error
+}
+
+// Guests is an optional interface of a Planner that can ask guests for their IP addresses. The result is keyed by
+// instance UUID.
+type Guests interface {
+	GuestAddresses(ctx context.Context) map[string][]planner.GuestAddress
+}
+
+// Trash is an optional interface of a Planner that can list and empty the trash.
+type Trash interface {
+	// Trash lists the items in the trash.
+	Trash(ctx context.Context) ([]planner.Waste, error)
+	// EmptyTrash deletes items before they expire, on a user's confirmation.
+	EmptyTrash(ctx context.Context, e planner.Emptying) (planner.Emptied, error)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // raw sends a request as a program without our client would.
-func (h *house) raw(role state.Role, method, path string, body any, header http.Header) (status int, text string) {
+func (h *fixture) raw(role state.Role, method, path string, body any, header http.Header) (status int, text string) {
 	h.t.Helper()
 	var data []byte
 	if s, ok := body.(string); ok {
@@ -48,7 +48,7 @@ func (h *house) raw(role state.Role, method, path string, body any, header http.
 
 // TestProblems is what programs may rely on when something is wrong.
 func TestProblems(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	for name, tc := range map[string]struct {
 		role         state.Role
 		method, path string
@@ -99,7 +99,7 @@ func TestProblems(t *testing.T) {
 
 // TestLargeBodies are refused before they are kept.
 func TestLargeBodies(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	status, body := h.raw(state.Admin,
 		"POST", "/v1/tokens", `{"name":"`+strings.Repeat("x", 1<<20)+`","role":"viewer"}`, nil)
 	if status != http.StatusRequestEntityTooLarge || !strings.Contains(body, `"code":"too-large"`) {

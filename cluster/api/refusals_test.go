@@ -21,8 +21,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// entrances returns the ways to one leader with a budget of 16 MiB: both versions of HTTP, direct and forwarded.
-func entrances(t *testing.T, ports api.Ports) map[string]*httptest.Server {
+// serversByPath returns the ways to one leader with a budget of 16 MiB: both versions of HTTP, direct and forwarded.
+func serversByPath(t *testing.T, ports api.Ports) map[string]*httptest.Server {
 	ports.RequestMemory = 16 << 20
 	leader := api.New(ports)
 	inner := httptest.NewUnstartedServer(leader)
@@ -65,7 +65,7 @@ func planBody(s *wire.Spec) string {
 }
 
 func TestRefusalsAreTheSameEverywhere(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	zw, _ := zstd.NewWriter(nil)
 	defer zw.Close()
 	zeros := func(chunks, size int) string {
@@ -77,7 +77,7 @@ func TestRefusalsAreTheSameEverywhere(t *testing.T) {
 	for i := range shared.Instances {
 		shared.Instances[i].NICs = nics
 	}
-	long, servers := `{"texts":["`+strings.Repeat("x", 3<<20)+`"]}`, entrances(t, h.ports)
+	long, servers := `{"texts":["`+strings.Repeat("x", 3<<20)+`"]}`, serversByPath(t, h.ports)
 	for _, tc := range []struct {
 		name, path, body string
 		status           int
@@ -118,12 +118,12 @@ func (p stuckPlanner) Observe(ctx context.Context, _ *spec.Spec) (*planner.Obser
 }
 
 func TestBusyServerSaysWhenToComeBack(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	id, other, hash := auth.NewToken()
 	h.propose(state.Command{CreateToken: &state.CreateToken{ID: id, Name: "other", Role: state.Viewer, Hash: hash}})
 	stuck := stuckPlanner{h.ctl, make(chan struct{})}
 	h.ports.Planner = stuck
-	servers, body := entrances(t, h.ports), planBody(h.encoded(fleet(1, "")))+strings.Repeat(" ", 1<<20)
+	servers, body := serversByPath(t, h.ports), planBody(h.encoded(fleet(1, "")))+strings.Repeat(" ", 1<<20)
 	go postTo(t, servers["leader over HTTP/2"], h.tokens[state.Viewer], "/v1/status", strings.NewReader(body))
 	<-stuck.begun
 	for way, server := range servers {
@@ -139,10 +139,10 @@ func TestBusyServerSaysWhenToComeBack(t *testing.T) {
 }
 
 func TestStaleTokenLocksNobodyOut(t *testing.T) {
-	h, now := newHouse(t), time.Now()
+	h, now := newFixture(t), time.Now()
 	h.ports.Auth = &auth.Authenticator{Tokens: h.rec.State, Now: func() time.Time { return now }}
 	_, stale, _ := auth.NewToken()
-	for way, server := range entrances(t, h.ports) {
+	for way, server := range serversByPath(t, h.ports) {
 		var resp *http.Response
 		for range 11 {
 			resp, _ = postTo(t, server, stale, "/v1/status", strings.NewReader("{}"))

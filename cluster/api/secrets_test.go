@@ -16,7 +16,7 @@ import (
 
 // TestSecretsAreCountedByKey: fence options count as user data does, and what another key sealed has no name.
 func TestSecretsAreCountedByKey(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	fenced := func(userData string) *spec.Spec {
 		s := fleet(2, userData)
 		s.Hosts[0].Fence = &spec.Fence{
@@ -45,7 +45,7 @@ func TestSecretsAreCountedByKey(t *testing.T) {
 // TestNobodysSecretsAreRefused: what no key opens doesn't come into force, whatever way it comes, and can still be
 // taken away.
 func TestNobodysSecretsAreRefused(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	h.apply(h.as(state.Operator), h.encoded(fleet(1, "first")), "q1")
 	first, err := h.key.WithNext()
 	if err != nil {

@@ -14,38 +14,41 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/budget"
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
+	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// The headers of requests and answers.
+// The headers of requests and responses.
 const (
-	// RequestHeader is the id of a request, from the caller or made here. It is in the log, and in the record with what
-	// the request causes.
+	// RequestHeader carries the id of a request, chosen by the caller or else by the server. The id appears in the log,
+	// and in the record with everything that the request causes.
 	RequestHeader = "X-Request-Id"
-	// IdempotencyHeader names a write, so that a repetition is answered with what became of the first.
+	// IdempotencyHeader identifies a write, so that a repetition gets the outcome of the first attempt.
 	IdempotencyHeader = "Idempotency-Key"
-	IndexHeader       = "X-Novaplan-Index"           // the answer is at least as new as this log entry
-	StaleHeader       = "X-Novaplan-Stale"           // true: the answer may be old
-	ContactHeader     = "X-Novaplan-Last-Contact-Ms" // of the member that answered, with the leader
+	IndexHeader       = "X-Novaplan-Index"           // the response is at least as new as this log entry
+	StaleHeader       = "X-Novaplan-Stale"           // true if the response may be out of date
+	ContactHeader     = "X-Novaplan-Last-Contact-Ms" // time since the responding member heard from the leader
 	LeaderHeader      = "X-Novaplan-Known-Leader"    // true or false
 )
 
-// Requests of one caller: so many at once, and one more each while.
+// Each caller may send requestBurst requests at once, and one more every requestEvery.
 const (
 	requestBurst = 400
 	requestEvery = 5 * time.Millisecond
 )
 
-// call is what a route knows of the request beside its input.
+// call is the state of one request. Routes get it from their context with callOf.
 type call struct {
-	caller  auth.Caller
-	request string
-	stale   bool
-	header  http.Header // of the answer
+	caller    auth.Caller
+	requestID string
+	stale     bool
+	header    http.Header // of the response
 
-	upload   *upload
-	reserved *reservation
-	body     []byte // between readBody and decodeBody
+	upload   *transfer.Upload
+	reserved *budget.Reservation
+	body     []byte // set by routeInput.receive, consumed by decodeBody
 }
 
 type callKey struct{}
@@ -57,36 +60,37 @@ func callOf(ctx context.Context) *call {
 	return &call{caller: auth.Caller{Kind: auth.Nobody}, header: http.Header{}}
 }
 
-func requestOf(ctx context.Context) string { return callOf(ctx).request }
+func requestIDOf(ctx context.Context) string { return callOf(ctx).requestID }
 
-// ServeHTTP answers one request: who it is, whether they may, which member answers, and then the route. A panic becomes
-// an error of that request alone.
+// ServeHTTP authenticates and authorizes a request, then forwards it to the leader or runs its route. A panic fails
+// only that request.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	begun := time.Now()
-	c := &call{request: requestID(r), header: w.Header(), upload: newUpload(w, r, &h.throttle)}
-	defer c.upload.drain()
-	w.Header().Set(RequestHeader, c.request)
-	seen := &watched{ResponseWriter: w, status: http.StatusOK}
+	c := &call{requestID: chooseRequestID(r), header: w.Header(), upload: transfer.NewUpload(w, r, &h.throttle)}
+	defer c.upload.Drain()
+	w.Header().Set(RequestHeader, c.requestID)
+	seen := &trackingWriter{ResponseWriter: w, status: http.StatusOK}
 	defer func() {
 		if v := recover(); v == http.ErrAbortHandler {
-			panic(v) // the answer is cut off on purpose
+			panic(v) // the route aborted its response on purpose
 		} else if v != nil {
-			h.panicked(v, c.request)
+			h.reportPanic(v, c.requestID)
 			if seen.begun {
-				panic(http.ErrAbortHandler) // a problem behind half an answer would be taken for a part of it
+				panic(http.ErrAbortHandler) // a problem appended to a partial response would be read as part of it
 			}
-			fail(seen, &wire.Error{Code: CodeBug, Message: fmt.Sprintf("this is a bug of novaplan: %v", v)}, c.request)
+			problem.Write(seen, &wire.Error{Code: CodeBug, Message: fmt.Sprintf("this is a bug of novaplan: %v", v)},
+				c.requestID)
 		}
 		h.Log.Debug("request", "method", r.Method, "path", r.URL.Path, "status", seen.status, "took", time.Since(begun),
-			"caller", c.caller.String(), "from", c.caller.From, "request", c.request)
+			"caller", c.caller.String(), "from", c.caller.From, "request", c.requestID)
 	}()
-	if err := h.serve(seen, r, c); err != nil {
-		c.upload.drain()
-		fail(seen, err, c.request)
+	if err := h.dispatch(seen, r, c); err != nil {
+		c.upload.Drain()
+		problem.Write(seen, err, c.requestID)
 	}
 }
 
-func (h *Handler) panicked(v any, request string) {
+func (h *Handler) reportPanic(v any, request string) {
 	stack := debug.Stack()
 	h.Log.Error("panic in a request", "value", fmt.Sprint(v), "request", request, "stack", string(stack))
 	if h.Panicked != nil {
@@ -94,8 +98,8 @@ func (h *Handler) panicked(v any, request string) {
 	}
 }
 
-// serve lets the request through to its route, or says why not.
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, c *call) error {
+// dispatch passes the request to its route or to the leader, or returns the error that refuses it.
+func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) error {
 	_, pattern := h.mux.Handler(r)
 	p, ok := h.policies[pattern]
 	if !ok {
@@ -108,40 +112,41 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, c *call) error {
 	}
 	c.stale = p.stale && r.URL.Query().Get("stale") == "true"
 	leader, leads := h.Leader()
-	if !leads && !p.anywhere && !c.stale {
-		return h.forward(w, r, leader, c)
+	if !leads && !p.anyMember && !c.stale {
+		return h.forwardToLeader(w, r, leader, c)
 	}
-	if leads && !p.anywhere && !c.stale {
+	if leads && !p.anyMember && !c.stale {
 		if err := h.Verify(r.Context()); err != nil {
-			return noLeader(err)
+			return problem.NoLeader(err)
 		}
-		if err := stillIn(c.caller, h.Planner.State()); err != nil {
+		if err := checkCredentials(c.caller, h.Planner.State()); err != nil {
 			return err
 		}
 	}
 	if c.stale && c.caller.Revocable() && h.Behind() {
-		return behind()
+		return catchingUpError()
 	}
-	c.reserved = h.budget.reserveFor(c.caller)
-	defer c.reserved.shrink(0)
+	c.reserved = h.budget.Reserve(c.caller)
+	defer c.reserved.Release()
 	r = r.WithContext(context.WithValue(r.Context(), callKey{}, c))
 	if p.anyone {
-		c.upload.drain() // strangers get none of the budget
+		c.upload.Drain() // unauthenticated callers get none of the budget
 	} else if err := h.inputs[pattern].receive(r, c); err != nil {
 		return err
 	}
-	h.mark(c, leader != "" || leads)
+	c.header.Set(LeaderHeader, strconv.FormatBool(leader != "" || leads))
+	h.setFreshnessHeaders(c)
 	r.Body = io.NopCloser(strings.NewReader("{}")) // huma insists on a body; decodeBody has the real one
-	h.mux.ServeHTTP(pacedAnswer{w, c.reserved}, r)
+	h.mux.ServeHTTP(transfer.Paced(w, c.reserved), r)
 	return nil
 }
 
-// admit finds out who asks, whether they may, and whether they ask too often.
+// admit authenticates the caller, then enforces the route's policy and the rate limit.
 func (h *Handler) admit(r *http.Request, p policy, c *call) error {
 	caller, err := h.Auth.Authenticate(r)
 	switch {
-	case err != nil && !p.anyone && h.Behind(): // the token may be newer than what this member knows
-		return behind()
+	case err != nil && !p.anyone && h.Behind(): // the token may be newer than this member's record
+		return catchingUpError()
 	case errors.Is(err, auth.ErrTooMany) && !p.anyone:
 		return errors.Join(&wire.Error{Code: CodeTooMany, Message: err.Error()}, err)
 	case err != nil && !p.anyone:
@@ -157,15 +162,14 @@ func (h *Handler) admit(r *http.Request, p policy, c *call) error {
 		return nil
 	}
 	if wait, ok := h.limits.Take(caller.Key()); !ok {
-		return tryLater(CodeTooMany, wait, "too many requests of "+caller.String())
+		return problem.TryLater(CodeTooMany, wait, "too many requests of "+caller.String())
 	}
 	return nil
 }
 
-// mark says of an answer how new it is.
-func (h *Handler) mark(c *call, leaderKnown bool) {
+// setFreshnessHeaders adds the headers that show how current the response is.
+func (h *Handler) setFreshnessHeaders(c *call) {
 	c.header.Set(IndexHeader, strconv.FormatUint(h.Planner.State().Index, 10))
-	c.header.Set(LeaderHeader, strconv.FormatBool(leaderKnown))
 	if c.stale {
 		c.header.Set(StaleHeader, "true")
 		contact := int64(-1) // never
@@ -176,19 +180,8 @@ func (h *Handler) mark(c *call, leaderKnown bool) {
 	}
 }
 
-func noLeader(err error) error {
-	e := &wire.Error{
-		Code: CodeNoLeader, Message: "no leader answers: an election is under way, or most members can't be reached",
-		Detail: []string{"Try again in a moment. ?stale=true is answered from what this member knows."},
-	}
-	if err != nil {
-		e.Detail = append(e.Detail, err.Error())
-	}
-	return e
-}
-
-// behind is the answer of a member that was away: its record may let in who was revoked meanwhile.
-func behind() error {
+// catchingUpError is the response of a member that is catching up. Its record may still accept revoked credentials.
+func catchingUpError() error {
 	return &wire.Error{
 		Code: CodeUnavailable, Message: "this member was away, and doesn't know yet who is let in now",
 		Detail: []string{
@@ -197,13 +190,13 @@ func behind() error {
 	}
 }
 
-// maxRequestID bounds the ids that callers choose.
+// maxRequestID limits the length of the ids that callers choose.
 const maxRequestID = 64
 
-// requestID takes the caller's id, or makes one.
-func requestID(r *http.Request) string {
+// chooseRequestID returns the id that the caller supplied if it is valid, and otherwise a random one.
+func chooseRequestID(r *http.Request) string {
 	for _, name := range []string{RequestHeader, IdempotencyHeader} {
-		if id := r.Header.Get(name); plainID(id) {
+		if id := r.Header.Get(name); isValidRequestID(id) {
 			return id
 		}
 	}
@@ -212,8 +205,8 @@ func requestID(r *http.Request) string {
 	return hex.EncodeToString(random)
 }
 
-// plainID reports whether an id can stand in a log and a header as it is.
-func plainID(id string) bool {
+// isValidRequestID reports whether an id is safe to put unescaped into logs and headers.
+func isValidRequestID(id string) bool {
 	if id == "" || len(id) > maxRequestID {
 		return false
 	}
@@ -227,25 +220,34 @@ func plainID(id string) bool {
 	return true
 }
 
-// watched notes the status of an answer, and whether some of it is on its way.
-type watched struct {
+// trackingWriter remembers the status of a response and whether any of it has been written.
+type trackingWriter struct {
 	http.ResponseWriter
 	status int
 	begun  bool
 }
 
 // WriteHeader notes the status.
-func (w *watched) WriteHeader(status int) {
-	w.begun = w.begun || status >= http.StatusOK // those below come before the answer
+func (w *trackingWriter) WriteHeader(status int) {
+	w.begun = w.begun || status >= http.StatusOK // 1xx statuses precede the response
 	w.status = status
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// Write notes that the answer has begun.
-func (w *watched) Write(p []byte) (int, error) {
+// Write notes that the response has begun.
+func (w *trackingWriter) Write(p []byte) (int, error) {
 	w.begun = true
 	return w.ResponseWriter.Write(p)
 }
 
 // Unwrap is for http.ResponseController.
-func (w *watched) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *trackingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// actor returns the name under which the record attributes a change. An in-process command may name its user; any other
+// caller is recorded as authenticated.
+func (c *call) actor(claimed string) string {
+	if c.caller.Kind == auth.Local && claimed != "" {
+		return claimed
+	}
+	return c.caller.String()
+}

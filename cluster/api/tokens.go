@@ -13,14 +13,14 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-func (h *Handler) tokenRoutes() {
+func (h *Handler) registerTokenRoutes() {
 	register(h, admins(), huma.Operation{
 		OperationID: "bootstrap", Method: http.MethodPost, Path: "/v1/tokens/bootstrap", Tags: []string{"tokens"},
 		Summary: "Make the first token, an admin's; once, by who has an admin's certificate or is root where a " +
 			"member runs",
 	}, func(ctx context.Context, _ *struct{}) (*out[wire.NewToken], error) {
-		return h.makeToken(ctx, &state.CreateToken{
-			Name: "bootstrap", Role: state.Admin, Bootstrap: true, Expires: h.tokenEnd(wire.TokenRequest{}),
+		return h.issueToken(ctx, &state.CreateToken{
+			Name: "bootstrap", Role: state.Admin, Bootstrap: true, Expires: h.tokenExpiry(wire.TokenRequest{}),
 		})
 	})
 	register(h, admins(), huma.Operation{
@@ -35,7 +35,7 @@ func (h *Handler) tokenRoutes() {
 	register(h, admins(), huma.Operation{
 		OperationID: "tokens", Method: http.MethodGet, Path: "/v1/tokens", Tags: []string{"tokens"},
 		Summary: "The tokens, without their secrets",
-	}, h.tokens)
+	}, h.listTokens)
 	register(h, admins(), huma.Operation{
 		OperationID: "revoke-token", Method: http.MethodDelete, Path: "/v1/tokens/{id}", Tags: []string{"tokens"},
 		Summary: "Revoke a token at once", DefaultStatus: http.StatusOK,
@@ -47,21 +47,21 @@ type tokenInput struct {
 	Body wire.TokenRequest
 }
 
-// createToken makes a token, or finds the one that the same caller made with the same key.
+// createToken creates a token, or returns the one that the same caller created with the same idempotency key.
 func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key string) (*out[wire.NewToken], error) {
 	if req.Never && req.Seconds > 0 {
 		return nil, &wire.Error{
 			Code: CodeInvalid, Message: "a token ends after some seconds or never: send one of both",
 		}
 	}
-	command := &state.CreateToken{Name: req.Name, Role: state.Role(req.Role), Expires: h.tokenEnd(req)}
+	command := &state.CreateToken{Name: req.Name, Role: state.Role(req.Role), Expires: h.tokenExpiry(req)}
 	if key == "" {
-		return h.makeToken(ctx, command)
+		return h.issueToken(ctx, command)
 	}
 	command.ID = auth.TokenID(callOf(ctx).caller, key)
 	before, known := h.Planner.State().Tokens.Get(command.ID)
 	if !known {
-		made, err := h.makeToken(ctx, command)
+		made, err := h.issueToken(ctx, command)
 		if err == nil {
 			return made, nil
 		}
@@ -75,11 +75,11 @@ func (h *Handler) createToken(ctx context.Context, req wire.TokenRequest, key st
 				string(before.Role) + " " + before.Name,
 		}
 	}
-	return answer(wire.NewToken{Token: h.fromToken(before), Repeated: true})
+	return respond(wire.NewToken{Token: h.fromToken(before), Repeated: true})
 }
 
-// tokenEnd returns when a new token ends: as asked, else as the settings say. Zero is never.
-func (h *Handler) tokenEnd(req wire.TokenRequest) time.Time {
+// tokenExpiry returns when a new token expires, by the request or else by the settings. The zero time means never.
+func (h *Handler) tokenExpiry(req wire.TokenRequest) time.Time {
 	lifetime := cmp.Or(time.Duration(req.Seconds)*time.Second, h.Planner.State().Settings.TokenLifetime)
 	if req.Never || lifetime == 0 {
 		return time.Time{}
@@ -87,9 +87,9 @@ func (h *Handler) tokenEnd(req wire.TokenRequest) time.Time {
 	return time.Now().UTC().Add(lifetime)
 }
 
-// makeToken makes a token, with a random id when it has none.
-func (h *Handler) makeToken(ctx context.Context, command *state.CreateToken) (*out[wire.NewToken], error) {
-	if err := h.served(ctx); err != nil {
+// issueToken generates a secret and commits the token. A command without an id gets a random one.
+func (h *Handler) issueToken(ctx context.Context, command *state.CreateToken) (*out[wire.NewToken], error) {
+	if err := h.requireServedLevel(ctx); err != nil {
 		return nil, err
 	}
 	c := callOf(ctx)
@@ -97,9 +97,9 @@ func (h *Handler) makeToken(ctx context.Context, command *state.CreateToken) (*o
 	if command.ID == "" {
 		command.ID, text, command.Hash = auth.NewToken()
 	} else {
-		text, command.Hash = auth.WithID(command.ID)
+		text, command.Hash = auth.NewTokenWithID(command.ID)
 	}
-	command.By, command.Request, command.From = c.caller.String(), c.request, c.caller.From
+	command.By, command.Request, command.From = c.caller.String(), c.requestID, c.caller.From
 	if err := h.propose(ctx, state.Command{CreateToken: command}); err != nil {
 		return nil, err
 	}
@@ -107,19 +107,19 @@ func (h *Handler) makeToken(ctx context.Context, command *state.CreateToken) (*o
 	if !ok {
 		return nil, &wire.Error{Code: CodeFailed, Message: "the token was made and revoked at once"}
 	}
-	return answer(wire.NewToken{Token: h.fromToken(token), Secret: text})
+	return respond(wire.NewToken{Token: h.fromToken(token), Secret: text})
 }
 
-func (h *Handler) tokens(ctx context.Context, _ *struct{}) (*out[wire.Tokens], error) {
+func (h *Handler) listTokens(ctx context.Context, _ *struct{}) (*out[wire.Tokens], error) {
 	found := wire.Tokens{Tokens: []wire.Token{}}
 	for _, t := range h.Planner.State().Tokens.All() {
 		token := *t
 		if caller := callOf(ctx).caller; caller.Kind == auth.ByToken && caller.ID == t.ID {
-			token.Used = time.Now().UTC() // this very use may not be on record yet
+			token.Used = time.Now().UTC() // this request may not be recorded yet
 		}
 		found.Tokens = append(found.Tokens, h.fromToken(&token))
 	}
-	return answer(found)
+	return respond(found)
 }
 
 func (h *Handler) fromToken(t *state.Token) wire.Token {
@@ -131,11 +131,11 @@ func (h *Handler) fromToken(t *state.Token) wire.Token {
 }
 
 func (h *Handler) revokeToken(ctx context.Context, req *idInput) (*out[struct{}], error) {
-	if err := h.served(ctx); err != nil {
+	if err := h.requireServedLevel(ctx); err != nil {
 		return nil, err
 	}
 	c := callOf(ctx)
 	return &out[struct{}]{}, h.propose(ctx, state.Command{RevokeToken: &state.RevokeToken{
-		ID: req.ID, By: c.caller.String(), Request: c.request, From: c.caller.From,
+		ID: req.ID, By: c.caller.String(), Request: c.requestID, From: c.caller.From,
 	}})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestOlderClientsLeaveTheTokenLifetime(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	c, all := h.as(state.Admin), wire.Settings{AutoApply: "all", CapCount: 2}
 	for i, err := range []error{
 		c.SetSettings(t.Context(), wire.Settings{TokenSeconds: new(int64(3600))}),
@@ -28,7 +28,7 @@ func TestOlderClientsLeaveTheTokenLifetime(t *testing.T) {
 }
 
 func TestTheTokenLifetimeWaitsForOlderMembers(t *testing.T) {
-	h := newHouse(t)
+	h := newFixture(t)
 	st := h.rec.State()
 	st.Level = state.LevelLifecycle
 	h.ports.Record = cluster.MemoryOf(st, time.Now)

@@ -6,20 +6,13 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Trash is what a Planner has that also looks into the trash.
-type Trash interface {
-	// Trash lists what is in it.
-	Trash(ctx context.Context) ([]planner.Waste, error)
-	// EmptyTrash deletes things in it now, because somebody confirmed that.
-	EmptyTrash(ctx context.Context, e planner.Emptying) (planner.Emptied, error)
-}
-
-func (h *Handler) trashRoutes() {
+func (h *Handler) registerTrashRoutes() {
 	register(h, viewers(), huma.Operation{
 		OperationID: "trash", Method: http.MethodGet, Path: "/v1/trash", Tags: []string{"trash"},
 		Summary: "What is in the trash, until when, and how it comes back",
@@ -30,19 +23,19 @@ func (h *Handler) trashRoutes() {
 			"or of the fleet",
 		Description: "Nothing brings them back. What something stands on is kept, and the answer says so. " +
 			"What can't be reached now is deleted as soon as it can.",
-	}, h.purge)
+	}, h.purgeTrash)
 }
 
 func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.Wastes], error) {
-	keeper, ok := h.Planner.(Trash)
+	port, ok := h.Planner.(Trash)
 	if !ok {
-		return nil, h.readOnly()
+		return nil, h.readOnlyError()
 	}
-	all, err := keeper.Trash(ctx)
+	all, err := port.Trash(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return answer(wire.Wastes{Trash: each(all, h.fromWaste)})
+	return respond(wire.Wastes{Trash: convert.Each(all, h.fromWaste)})
 }
 
 func (h *Handler) fromWaste(w *planner.Waste) wire.Waste {
@@ -57,7 +50,7 @@ func (h *Handler) fromWaste(w *planner.Waste) wire.Waste {
 	}
 }
 
-// hostName is what people call a host, also one that left the spec.
+// hostName returns the display name of a host, even of one that has left the spec.
 func (h *Handler) hostName(a spec.Address) string {
 	if known, ok := h.Planner.State().Hosts.Get(string(a)); ok && known.Name != "" {
 		return known.Name
@@ -65,28 +58,28 @@ func (h *Handler) hostName(a spec.Address) string {
 	return a.Short()
 }
 
-func (h *Handler) purge(ctx context.Context, req *in[wire.PurgeRequest]) (*out[wire.Purged], error) {
-	keeper, ok := h.Planner.(Trash)
+func (h *Handler) purgeTrash(ctx context.Context, req *in[wire.PurgeRequest]) (*out[wire.Purged], error) {
+	port, ok := h.Planner.(Trash)
 	if !ok || h.Executor == nil {
-		return nil, h.readOnly()
+		return nil, h.readOnlyError()
 	}
 	c, before := callOf(ctx), h.Planner.State().Trash
-	done, err := keeper.EmptyTrash(context.WithoutCancel(ctx), planner.Emptying{
-		Trash: req.Body.Trash, Confirmed: req.Body.Confirmed, By: c.by(req.Body.By), Request: c.request,
+	done, err := port.EmptyTrash(context.WithoutCancel(ctx), planner.Emptying{
+		Trash: req.Body.Trash, Confirmed: req.Body.Confirmed, By: c.actor(req.Body.By), Request: c.requestID,
 		Origin: c.caller.From,
 	})
 	if err != nil {
-		return nil, h.whoIsOld(ctx, err)
+		return nil, h.nameOldMembers(ctx, err)
 	}
 	answered := wire.Purged{Deleted: append([]string{}, done.Deleted...), Kept: []wire.KeptWaste{}}
 	for _, id := range req.Body.Trash {
-		if why := done.Kept[id]; why != "" {
-			kept := wire.KeptWaste{ID: id, Why: why}
+		if reason := done.Kept[id]; reason != "" {
+			kept := wire.KeptWaste{ID: id, Why: reason}
 			if trash, ok := before.Get(id); ok {
 				kept.Address = string(trash.Instance)
 			}
 			answered.Kept = append(answered.Kept, kept)
 		}
 	}
-	return answer(answered)
+	return respond(answered)
 }

@@ -21,6 +21,9 @@ const cmd = "cmd/novaplan/"
 // inPlanner is the folder of the planner's own packages.
 const inPlanner = "planner/internal/"
 
+// api is the prefix of the packages that only the API uses.
+const api = "cluster/api/internal/"
+
 // rooms lists, per folder, the folders of this module it may import. A folder stands for everything
 // below it that has no entry of its own. What is not listed may import nothing of the house.
 var rooms = map[string][]string{
@@ -36,7 +39,23 @@ var rooms = map[string][]string{
 	"cluster/state": {"spec", "internal/mutant"},
 	"cluster/seal":  {"spec", "internal/durable", "internal/textfile"},
 	"cluster":       {"spec", "cluster/state"},
-	"cluster/api":   {"spec", "cluster/state", "cluster/pki", "planner", "cluster/api", "internal/textfile"},
+	"cluster/api": {"spec", "cluster/state", "cluster/pki", "planner", "cluster/api", "internal/textfile",
+		api + "audit", api + "budget", api + "convert", api + "keyusage", api + "overlap", api + "planopts",
+		api + "problem", api + "specdiff", api + "sse", api + "status", api + "transfer", api + "validate"},
+
+	// For these, cluster/api means its packages wire and auth: importing api itself would be a cycle.
+	api + "audit":    {"cluster/api", "cluster/state", api + "problem"},
+	api + "budget":   {"cluster/api", "cluster/state", api + "convert", api + "problem"},
+	api + "convert":  {"cluster/api", "cluster/state", "planner", "spec", api + "validate"},
+	api + "keyusage": {"cluster/api", "cluster/state", "spec"},
+	api + "overlap":  {"cluster/api", "cluster/state", "planner", "spec", api + "convert", api + "specdiff"},
+	api + "planopts": {"cluster/api", "planner", "spec"},
+	api + "problem":  {"cluster/api", "cluster/state", "planner"},
+	api + "specdiff": {"cluster/api", "spec"},
+	api + "sse":      {"cluster/api", "planner", api + "convert", api + "problem"},
+	api + "status":   {"cluster/api", "cluster/state", "planner", "spec", api + "convert"},
+	api + "transfer": {"cluster/api", api + "budget"},
+	api + "validate": {"cluster/api"},
 
 	"cluster/pki":       {"internal/textfile"},
 	"cluster/transport": {"cluster/pki"},
@@ -208,11 +227,13 @@ var outside = []struct {
 	{"github.com/zclconf/go-cty", []string{"spec/lang", cmd + "server/config"}, "only the language knows cty"},
 	{"github.com/digitalocean/go-libvirt", []string{"reconcile/hypervisor/libvirt"}, "only the driver knows libvirt"},
 	{"github.com/hashicorp/raft", []string{"cluster"}, "only the cluster knows raft"},
-	{"github.com/danielgtaylor/huma", []string{"cluster/api"}, "only the API knows what it is built with"},
+	{"github.com/danielgtaylor/huma", []string{"cluster/api", api + "problem", api + "transfer", api + "validate"},
+		"only the API knows what it is built with"},
 	{"github.com/spf13/cobra", []string{"cmd/novaplan", cmd + "cli", cmd + "operator", cmd + "serverkey", cmd + "tls",
 		cmd + "token"}, "only the command line knows cobra"},
 	{"golang.org/x/sys", []string{"spec/watch"}, "what differs between systems is in internal/platform"},
 	{"net/http", []string{
+		api + "problem", api + "sse", api + "transfer", api + "validate",
 		"cluster/api", "reconcile/disk", cmd + "connect", cmd + "server", cmd + "server/forward",
 		cmd + "server/metrics",
 	},

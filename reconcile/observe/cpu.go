@@ -8,15 +8,16 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// cpus finds out which CPUs of instances the host can't give a guest. It is asked once for each, as long as it is the
-// same host with the same software. One that only emulates CPUs isn't asked: nothing that needs one comes there.
-func (l Look) cpus(ctx context.Context, h hypervisor.Host, before, now *planner.HostObservation) error {
-	if now.Inventory.CPU == "" || len(l.CPUs) == 0 {
+// compareCPUs finds the instance CPU models that the host can't provide. Earlier results are reused while the host and
+// its software stay the same. A host that only emulates CPUs is skipped, because no instance that needs a particular
+// model is placed there.
+func (ob Look) compareCPUs(ctx context.Context, h hypervisor.Host, before, now *planner.HostObservation) error {
+	if now.Inventory.CPU == "" || len(ob.CPUs) == 0 {
 		return nil
 	}
-	now.LacksCPU = make(map[string]string, len(l.CPUs))
-	for _, cpu := range l.CPUs {
-		if before != nil && sameCPUs(before, now) {
+	now.LacksCPU = make(map[string]string, len(ob.CPUs))
+	for _, cpu := range ob.CPUs {
+		if before != nil && hasSameCPUs(before, now) {
 			if lacks, known := before.LacksCPU[cpu]; known {
 				now.LacksCPU[cpu] = lacks
 				continue
@@ -37,8 +38,8 @@ func (l Look) cpus(ctx context.Context, h hypervisor.Host, before, now *planner.
 	return nil
 }
 
-// sameCPUs reports whether a host still gives its guests what it did.
-func sameCPUs(a, b *planner.HostObservation) bool {
+// hasSameCPUs reports whether two observations show the same machine, CPU and software.
+func hasSameCPUs(a, b *planner.HostObservation) bool {
 	for _, software := range []string{"hypervisor_version", "libvirt_version"} {
 		if a.Inventory.Capabilities[software] != b.Inventory.Capabilities[software] {
 			return false

@@ -25,7 +25,7 @@ func (a asked) CompareCPU(ctx context.Context, cpu string) (string, error) {
 
 // TestCPUsAreComparedOnce: a host is asked whether it can give a guest a CPU when that isn't known, not at each look.
 func TestCPUsAreComparedOnce(t *testing.T) {
-	l := look(sim.New(sim.Options{}), 1)
+	l := newObserver(sim.New(sim.Options{}), 1)
 	var n atomic.Int32
 	open := l.Open
 	l.Open = func(ctx context.Context, h *spec.Host) (hypervisor.Host, error) {

@@ -14,18 +14,18 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// inventory fills in what the host is. Overrides of the spec are not applied here: state.Limits and
-// the planner do that, once.
-func (l Look) inventory(
-	ctx context.Context, h *spec.Host, open hypervisor.Host, info hypervisor.HostInfo, o *planner.HostObservation,
+// readInventory fills in the host's hardware, capabilities and networks. Overrides from the spec aren't applied here;
+// state.Limits and the planner apply them, once.
+func (ob Look) readInventory(
+	ctx context.Context, h *spec.Host, conn hypervisor.Host, info hypervisor.HostInfo, o *planner.HostObservation,
 ) error {
 	inv := &o.Inventory
 	inv.UUID, inv.Hostname, inv.Arch = info.UUID, info.Hostname, info.Arch
 	inv.VCPUs, inv.MemoryMiB = info.CPUs, info.MemoryMiB
 	inv.VirtTypes, inv.Machine, inv.CPU = info.VirtTypes, info.Machine, info.CPU
-	inv.Capabilities = capabilities(info)
-	inv.Verdict = verdict(h, info)
-	networks, err := open.Networks(ctx)
+	inv.Capabilities = capabilitiesOf(info)
+	inv.Verdict = unusableReason(h, info)
+	networks, err := conn.Networks(ctx)
 	if err != nil {
 		return err
 	}
@@ -39,13 +39,13 @@ func (l Look) inventory(
 	}
 	slices.Sort(inv.Bridges)
 	slices.Sort(inv.Networks)
-	if recorded := l.Recorded(h.Address); recorded != nil {
+	if recorded := ob.Recorded(h.Address); recorded != nil {
 		inv.Version = recorded.Version
 	}
 	return nil
 }
 
-// Peek returns the size of a pool, without making it where the driver can do that.
+// Peek returns the size of a pool. It avoids creating the pool if the driver is a PoolPeeker.
 func Peek(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	if p, ok := h.(PoolPeeker); ok {
 		return p.PeekPool(ctx, pool)
@@ -53,8 +53,8 @@ func Peek(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool) (hypervi
 	return h.EnsurePool(ctx, pool)
 }
 
-// capabilities are what compute_capabilities and image_properties look at: Nova's names.
-func capabilities(info hypervisor.HostInfo) map[string]string {
+// capabilitiesOf returns the values that compute_capabilities and image_properties filter on, under Nova's names.
+func capabilitiesOf(info hypervisor.HostInfo) map[string]string {
 	c := map[string]string{}
 	set := func(key, value string) {
 		if value != "" {
@@ -76,8 +76,8 @@ func capabilities(info hypervisor.HostInfo) map[string]string {
 	return c
 }
 
-// verdict says why no guest can run there at all, "" if one can.
-func verdict(h *spec.Host, info hypervisor.HostInfo) string {
+// unusableReason returns the reason why no guest can run on the host, or "" if guests can.
+func unusableReason(h *spec.Host, info hypervisor.HostInfo) string {
 	switch {
 	case len(info.VirtTypes) == 0:
 		return "neither kvm nor qemu is usable there"
@@ -88,7 +88,7 @@ func verdict(h *spec.Host, info hypervisor.HostInfo) string {
 	return ""
 }
 
-// Changed reports whether an observation says anything new about a reachable host.
+// Changed reports whether the observation of a reachable host differs from the record.
 func Changed(recorded *state.Host, name string, seen *planner.HostObservation) bool {
 	if recorded == nil || recorded.Inventory.Version == 0 {
 		return true

@@ -9,9 +9,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Merge returns last with what later looks at some of its hosts saw, in the order in which they were made. None of
-// the arguments changes. brief looks say nothing about pools and CPUs, and a look that didn't list a shared pool
-// nothing about the files in it: there, what was seen before stays.
+// Merge returns last, updated with later observations of some of its hosts, oldest first. It doesn't modify its
+// arguments. Earlier data is kept where an observation has none: a brief one omits pools and CPUs, and any may omit the
+// files of a shared pool.
 func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 	next := &planner.Observed{}
 	if last != nil {
@@ -26,28 +26,28 @@ func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 			next.At = p.Seen.At
 		}
 		for address, h := range p.Seen.Hosts {
-			next.Hosts[address] = p.merge(h, next.Hosts[address])
+			next.Hosts[address] = p.mergeHost(h, next.Hosts[address])
 		}
 		if len(p.Seen.Listed) > 0 {
-			p.files(next)
+			p.mergeSharedFiles(next)
 		}
 	}
 	return next
 }
 
-// Partial is a look at some hosts.
+// Partial is an observation of some of the hosts.
 type Partial struct {
 	Seen  *planner.Observed
 	Brief bool
 }
 
-// merge returns h with what this look left out of it.
-func (p Partial) merge(h, before *planner.HostObservation) *planner.HostObservation {
+// mergeHost returns h, completed from before with the data that this observation omitted.
+func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObservation {
 	if !h.Reachable {
 		return h
 	}
 	if before == nil || !before.Reachable {
-		before = &planner.HostObservation{} // nobody looked at its pools under any revision
+		before = &planner.HostObservation{} // its pools weren't observed under any revision
 	}
 	with := *h
 	if p.Brief {
@@ -58,15 +58,15 @@ func (p Partial) merge(h, before *planner.HostObservation) *planner.HostObservat
 		return &with
 	}
 	for _, image := range before.Images {
-		if p.unlisted(h, image.Pool) {
+		if p.isUnlisted(h, image.Pool) {
 			with.Images = append(slices.Clip(with.Images), image)
 		}
 	}
 	return &with
 }
 
-// unlisted reports whether a host has a pool of which this look listed no files.
-func (p Partial) unlisted(h *planner.HostObservation, pool string) bool {
+// isUnlisted reports whether the host has the pool but this observation didn't list its files.
+func (p Partial) isUnlisted(h *planner.HostObservation, pool string) bool {
 	if slices.Contains(h.Listed, pool) || slices.Contains(p.Seen.Listed, pool) {
 		return false
 	}
@@ -78,8 +78,8 @@ func (p Partial) unlisted(h *planner.HostObservation, pool string) bool {
 	return false
 }
 
-// files replaces what is known of the shared pools that were listed.
-func (p Partial) files(o *planner.Observed) {
+// mergeSharedFiles replaces the file sizes of the shared pools that this observation listed.
+func (p Partial) mergeSharedFiles(o *planner.Observed) {
 	listed := map[string]bool{}
 	for _, dir := range p.Seen.Listed {
 		listed[dir] = true

@@ -16,69 +16,70 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Defaults of a Look.
+// Defaults of an Observer.
 const (
-	DefaultParallel = 64               // hosts looked at once
-	DefaultConnect  = 5 * time.Second  // for the first answer of a host
-	connectAgain    = time.Second      // for one that didn't answer when it was last looked at
-	DefaultDeadline = 30 * time.Second // for all that is read of it
+	DefaultParallel  = 64               // hosts observed at once
+	DefaultConnect   = 5 * time.Second  // limit for a host's first response
+	reconnectTimeout = time.Second      // the same, for a host that was unreachable last time
+	DefaultDeadline  = 30 * time.Second // limit for reading one host completely
 )
 
-// Look says what to look at, and how.
+// Look holds the parameters of one observation.
 type Look struct {
 	Hosts    []*spec.Host
 	Pools    []spec.Pool
-	Revision uint64 // in force
-	Cluster  string // our id: what is stamped with another is foreign
-	// Open returns the host; it does not wait for it.
+	Revision uint64 // the revision in force
+	Cluster  string // this cluster's id; domains stamped with another are foreign
+	// Open returns a connection to the host without waiting for it to be established.
 	Open func(context.Context, *spec.Host) (hypervisor.Host, error)
-	// Recorded returns the inventory on record, to keep figures that only jitter. It may be nil.
+	// Recorded returns the recorded inventory, whose figures are kept if the observed ones differ only slightly. It may
+	// be nil.
 	Recorded func(spec.Address) *state.Inventory
 	// Disks returns the names of the files in a host's pool that are disks of recorded instances; those in a shared
 	// pool are the same whatever the host. It may be nil.
 	Disks func(spec.Address, spec.Pool) map[string]bool
-	// CPUs are those that instances were made with: each host is asked whether it can give them to a guest.
+	// CPUs are the CPU models of the instances. Each host is asked whether it can provide them.
 	CPUs []string
-	// LastSeen returns when the host last answered; zero is never. It may be nil.
+	// LastSeen returns when the host last responded, or the zero time if it never did. It may be nil.
 	LastSeen func(spec.Address) time.Time
-	// Last is the look before this one, made with the same open hosts; nil when there was none. A host that did not
-	// answer then is waited for only briefly: who opened it has gone on trying since.
+	// Last is the previous observation over the same connections, or nil. A host that was unreachable then gets only a
+	// short timeout, because its connection has been redialling since.
 	Last *planner.Observed
 
-	// Brief leaves the pools alone.
+	// Brief skips the pools.
 	Brief bool
-	// Share reports whether the files of a shared pool are to be listed; nil: those of all are.
+	// Share reports whether to list the files of a shared pool. If it is nil, all shared pools are listed.
 	Share func(path string) bool
 
 	Parallel int           // 0: DefaultParallel
 	Connect  time.Duration // 0: DefaultConnect
 	Deadline time.Duration // 0: DefaultDeadline
 
-	shares *shares
+	listings *sharedListings
 }
 
-// PoolPeeker is implemented by hosts that can tell the size of a pool without making it usable. A pool
-// that is not there yet has the size of the file system that it would be made on; ErrNotFound is for
-// one that EnsurePool would not make either.
+// PoolPeeker is implemented by hosts that can report the size of a pool without creating or starting it. A pool that
+// doesn't exist yet has the size of the file system that would hold it. ErrNotFound means that EnsurePool wouldn't
+// create it either.
 type PoolPeeker interface {
 	PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error)
 }
 
-// At looks at all hosts and returns what was seen at time now. It fails only when ctx ends.
-func (l Look) At(ctx context.Context, now time.Time) (*planner.Observed, error) {
-	l = l.withDefaults()
-	seen := make([]*planner.HostObservation, len(l.Hosts))
-	pools := make([][]seenPool, len(l.Hosts))
+// At observes all hosts and dates the result now. It fails only if ctx ends.
+func (ob Look) At(ctx context.Context, now time.Time) (*planner.Observed, error) {
+	ob = ob.withDefaults()
+	seen := make([]*planner.HostObservation, len(ob.Hosts))
+	pools := make([][]observedPool, len(ob.Hosts))
 	next := make(chan int)
 	var wait sync.WaitGroup
-	for range min(l.Parallel, len(l.Hosts)) {
+	for range min(ob.Parallel, len(ob.Hosts)) {
 		wait.Go(func() {
 			for i := range next {
-				seen[i], pools[i] = l.host(ctx, l.Hosts[i], now)
+				seen[i], pools[i] = ob.observeHost(ctx, ob.Hosts[i], now)
 			}
 		})
 	}
-	for i := range l.Hosts {
+	for i := range ob.Hosts {
 		next <- i
 	}
 	close(next)
@@ -86,64 +87,66 @@ func (l Look) At(ctx context.Context, now time.Time) (*planner.Observed, error) 
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("look at hosts: %w", err)
 	}
-	o := &planner.Observed{At: now, Hosts: make(map[spec.Address]*planner.HostObservation, len(l.Hosts))}
-	for i, h := range l.Hosts {
-		l.account(h.Address, pools[i], seen[i])
+	o := &planner.Observed{At: now, Hosts: make(map[spec.Address]*planner.HostObservation, len(ob.Hosts))}
+	for i, h := range ob.Hosts {
+		ob.accountPools(h.Address, pools[i], seen[i])
 		o.Hosts[h.Address] = seen[i]
 	}
-	o.Written = l.writtenShared()
-	o.Listed = slices.Sorted(maps.Keys(l.shares.files))
+	o.Written = ob.sharedFileSizes()
+	o.Listed = slices.Sorted(maps.Keys(ob.listings.files))
 	return o, nil
 }
 
-func (l Look) withDefaults() Look {
-	if l.Parallel <= 0 {
-		l.Parallel = max(DefaultParallel, 8*runtime.GOMAXPROCS(0))
+func (ob Look) withDefaults() Look {
+	if ob.Parallel <= 0 {
+		ob.Parallel = max(DefaultParallel, 8*runtime.GOMAXPROCS(0))
 	}
-	if l.Connect <= 0 {
-		l.Connect = DefaultConnect
+	if ob.Connect <= 0 {
+		ob.Connect = DefaultConnect
 	}
-	if l.Deadline <= 0 {
-		l.Deadline = DefaultDeadline
+	if ob.Deadline <= 0 {
+		ob.Deadline = DefaultDeadline
 	}
-	if l.Recorded == nil {
-		l.Recorded = func(spec.Address) *state.Inventory { return nil }
+	if ob.Recorded == nil {
+		ob.Recorded = func(spec.Address) *state.Inventory { return nil }
 	}
-	if l.Disks == nil {
-		l.Disks = func(spec.Address, spec.Pool) map[string]bool { return nil }
+	if ob.Disks == nil {
+		ob.Disks = func(spec.Address, spec.Pool) map[string]bool { return nil }
 	}
-	l.shares = &shares{want: l.Share, taken: map[string]bool{}, files: map[string]poolFiles{}}
-	if l.LastSeen == nil {
-		l.LastSeen = func(spec.Address) time.Time { return time.Time{} }
+	ob.listings = &sharedListings{want: ob.Share, taken: map[string]bool{}, files: map[string]poolFiles{}}
+	if ob.LastSeen == nil {
+		ob.LastSeen = func(spec.Address) time.Time { return time.Time{} }
 	}
-	return l
+	return ob
 }
 
-// host looks at one host.
-func (l Look) host(ctx context.Context, h *spec.Host, now time.Time) (*planner.HostObservation, []seenPool) {
-	unreachable := func(err error) (*planner.HostObservation, []seenPool) {
-		return &planner.HostObservation{Error: hypervisor.Why(err), LastSeen: l.LastSeen(h.Address)}, nil
+// observeHost observes one host. Any error marks the host as unreachable.
+func (ob Look) observeHost(
+	ctx context.Context, h *spec.Host, now time.Time,
+) (*planner.HostObservation, []observedPool) {
+	unreachable := func(err error) (*planner.HostObservation, []observedPool) {
+		return &planner.HostObservation{Error: hypervisor.Why(err), LastSeen: ob.LastSeen(h.Address)}, nil
 	}
-	open, err := l.Open(ctx, h)
+	conn, err := ob.Open(ctx, h)
 	if err != nil {
 		return unreachable(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.Deadline)
+	ctx, cancel := context.WithTimeout(ctx, ob.Deadline)
 	defer cancel()
-	info, err := l.knock(ctx, h.Address, open)
+	info, err := ob.probeHost(ctx, h.Address, conn)
 	if err != nil {
 		return unreachable(err)
 	}
-	o := &planner.HostObservation{Reachable: true, LastSeen: now, Revision: l.Revision}
-	var pools []seenPool
+	o := &planner.HostObservation{Reachable: true, LastSeen: now, Revision: ob.Revision}
+	var pools []observedPool
 	for _, part := range []func() error{
-		func() error { return l.claim(ctx, open, o) },
-		func() error { return l.domains(ctx, open, o) },
-		func() error { return l.inventory(ctx, h, open, info, o) },
-		func() error { return l.cpus(ctx, open, l.before(h.Address), o) },
+		func() error { return ob.readClaim(ctx, conn, o) },
+		func() error { return ob.readDomains(ctx, conn, o) },
+		func() error { return ob.readInventory(ctx, h, conn, info, o) },
+		func() error { return ob.compareCPUs(ctx, conn, ob.lastObservation(h.Address), o) },
 		func() (err error) {
-			if !l.Brief {
-				pools, err = l.pools(ctx, h, open, o.Claimed)
+			if !ob.Brief {
+				pools, err = ob.readPools(ctx, h, conn, o)
 			}
 			return err
 		},
@@ -155,26 +158,26 @@ func (l Look) host(ctx context.Context, h *spec.Host, now time.Time) (*planner.H
 	return o, pools
 }
 
-// knock waits a short while for the first answer.
-func (l Look) knock(ctx context.Context, address spec.Address, h hypervisor.Host) (hypervisor.HostInfo, error) {
-	wait := l.Connect
-	if before := l.before(address); before != nil && !before.Reachable {
-		wait = min(wait, connectAgain)
+// probeHost makes the first call to a host, with a short timeout.
+func (ob Look) probeHost(ctx context.Context, address spec.Address, h hypervisor.Host) (hypervisor.HostInfo, error) {
+	wait := ob.Connect
+	if before := ob.lastObservation(address); before != nil && !before.Reachable {
+		wait = min(wait, reconnectTimeout)
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	return h.HostInfo(ctx)
 }
 
-// before is what was last seen of a host, nil when it wasn't looked at.
-func (l Look) before(address spec.Address) *planner.HostObservation {
-	if l.Last == nil {
+// lastObservation returns the previous observation of a host, or nil.
+func (ob Look) lastObservation(address spec.Address) *planner.HostObservation {
+	if ob.Last == nil {
 		return nil
 	}
-	return l.Last.Hosts[address]
+	return ob.Last.Hosts[address]
 }
 
-func (l Look) claim(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
+func (ob Look) readClaim(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
 	claim, err := h.GetClaim(ctx)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil
@@ -183,39 +186,39 @@ func (l Look) claim(ctx context.Context, h hypervisor.Host, o *planner.HostObser
 		return err
 	}
 	o.Inventory.Owner = claim.Cluster
-	o.Claimed = l.Cluster != "" && claim.Cluster == l.Cluster
+	o.Claimed = ob.Cluster != "" && claim.Cluster == ob.Cluster
 	if o.Claimed {
 		o.ClaimEpoch = claim.Epoch
 	}
 	return nil
 }
 
-// domains lists all domains and adds up those that are not ours.
-func (l Look) domains(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
+// readDomains lists all domains and sums the resources of the foreign ones.
+func (ob Look) readDomains(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
 	domains, err := h.ListDomains(ctx)
 	if err != nil {
 		return err
 	}
 	o.Domains = make([]planner.Domain, len(domains))
 	for i := range domains {
-		o.Domains[i] = domain(&domains[i])
-		if s := domains[i].Stamp; s == nil || s.Cluster != l.Cluster || l.Cluster == "" {
-			o.Inventory.Foreign = o.Inventory.Foreign.Plus(use(&domains[i]))
+		o.Domains[i] = convertDomain(&domains[i])
+		if s := domains[i].Stamp; s == nil || s.Cluster != ob.Cluster || ob.Cluster == "" {
+			o.Inventory.Foreign = o.Inventory.Foreign.Plus(foreignUsage(&domains[i]))
 		}
 	}
 	return nil
 }
 
-func domain(d *hypervisor.Domain) planner.Domain {
+func convertDomain(d *hypervisor.Domain) planner.Domain {
 	p := planner.Domain{
 		UUID: d.UUID, Name: d.Name, Power: planner.Power(d.Power), PauseReason: d.PauseReason,
 		Persistent: d.Persistent, Migrating: d.Migrating, Held: d.Held, VCPUs: d.VCPUs, MemoryMiB: d.MemoryMiB,
-		MostVCPUs: d.Most.VCPUs, MostMiB: d.Most.MemoryMiB, Disks: d.Disks, MACs: d.MACs, Plugs: plugs(d.Plugs),
+		MostVCPUs: d.Most.VCPUs, MostMiB: d.Most.MemoryMiB, Disks: d.Disks, MACs: d.MACs, Plugs: convertPlugs(d.Plugs),
 	}
-	if n := d.Next; n != nil { // a redefinition of a running guest is done when it is defined
+	if n := d.Next; n != nil { // the redefinition of a running guest counts as done once it is defined
 		p.VCPUs, p.MemoryMiB, p.Disks, p.MACs = n.VCPUs, n.MemoryMiB, n.Disks, n.MACs
 		if !slices.Equal(n.Plugs, d.Plugs) {
-			p.Plugs, p.LivePlugs = plugs(n.Plugs), p.Plugs
+			p.Plugs, p.LivePlugs = convertPlugs(n.Plugs), p.Plugs
 		}
 	}
 	if s := d.Stamp; s != nil {
@@ -224,7 +227,7 @@ func domain(d *hypervisor.Domain) planner.Domain {
 	return p
 }
 
-func plugs(all []hypervisor.Plug) []planner.Plug {
+func convertPlugs(all []hypervisor.Plug) []planner.Plug {
 	out := make([]planner.Plug, len(all))
 	for i, p := range all {
 		out[i] = planner.Plug{Kind: string(p.Kind), Source: p.Source}
@@ -232,8 +235,9 @@ func plugs(all []hypervisor.Plug) []planner.Plug {
 	return out
 }
 
-// use is what a foreign domain takes: one that is off may be started at any time, so it counts too.
-func use(d *hypervisor.Domain) state.Usage {
+// foreignUsage returns the resources of a foreign domain. A stopped domain counts too, because it may start at any
+// time.
+func foreignUsage(d *hypervisor.Domain) state.Usage {
 	if n := d.Next; n != nil {
 		return state.Usage{
 			VCPUs: max(d.VCPUs, d.Most.VCPUs, n.VCPUs), MemoryMiB: max(d.MemoryMiB, n.MemoryMiB), Instances: 1,

@@ -21,7 +21,7 @@ import (
 
 const ours, theirs = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
 
-func look(w *sim.World, hosts int) observe.Look {
+func newObserver(w *sim.World, hosts int) observe.Look {
 	l := observe.Look{
 		Pools: []spec.Pool{{Path: "/srv/b"}, {Path: "/srv/a", Shared: true}, {Path: "/srv/b"}}, Cluster: ours,
 		Open: func(ctx context.Context, h *spec.Host) (hypervisor.Host, error) {
@@ -40,7 +40,7 @@ func look(w *sim.World, hosts int) observe.Look {
 func TestOneSilentHostCostsTheOthersNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
-		l := look(w, 50)
+		l := newObserver(w, 50)
 		w.SetCondition("h7", sim.Hung)
 		w.SetCondition("h9", sim.Down)
 		began := time.Now()
@@ -64,7 +64,7 @@ func TestOneSilentHostCostsTheOthersNothing(t *testing.T) {
 func TestASilentHostIsNotWaitedForAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
-		l := look(w, 2)
+		l := newObserver(w, 2)
 		w.SetCondition("h1", sim.Hung)
 		for _, longest := range []time.Duration{observe.DefaultConnect, time.Second, time.Second} {
 			began := time.Now()
@@ -89,7 +89,7 @@ func TestASilentHostIsNotWaitedForAgain(t *testing.T) {
 func TestInventory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
-		l := look(w, 1)
+		l := newObserver(w, 1)
 		behind := w.Behind("h0")
 		for i, cluster := range []string{ours, theirs, ""} {
 			def := hypervisor.Definition{
@@ -133,7 +133,7 @@ func TestInventory(t *testing.T) {
 func TestWhatTakesThePool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
-		l := look(w, 3)
+		l := newObserver(w, 3)
 		l.Pools = []spec.Pool{{Path: "/srv/a", Shared: true}, {Path: "/srv/b"}}
 		l.Disks = func(host spec.Address, p spec.Pool) map[string]bool {
 			if p.Shared || host == "host.h0" {
@@ -184,7 +184,7 @@ func TestWhatTakesThePool(t *testing.T) {
 func TestAPoolThatCannotBeLookedAtIsStillThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
-		l := look(w, 1)
+		l := newObserver(w, 1)
 		first, err := l.At(t.Context(), time.Now())
 		if err != nil {
 			t.Fatal(err)
@@ -226,7 +226,7 @@ func put(t *testing.T, h hypervisor.Host, p hypervisor.Pool, name string, mib in
 func TestChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
-		l := look(w, 1)
+		l := newObserver(w, 1)
 		first, err := l.At(t.Context(), time.Now())
 		if err != nil {
 			t.Fatal(err)

@@ -51,10 +51,10 @@ func volumeFiles(st state.State) fileNames {
 }
 
 func (f fileNames) add(host spec.Address, pool state.Pool, file string) {
-	f.of(host, pool)[path.Base(file)] = true
+	f.inPool(host, pool)[path.Base(file)] = true
 }
 
-func (f fileNames) of(host spec.Address, pool state.Pool) map[string]bool {
+func (f fileNames) inPool(host spec.Address, pool state.Pool) map[string]bool {
 	key := state.PoolKey(host, pool)
 	if f[key] == nil {
 		f[key] = map[string]bool{}
@@ -64,7 +64,7 @@ func (f fileNames) of(host spec.Address, pool state.Pool) map[string]bool {
 
 // addDisks adds the files of an instance as they are, or will be, on a host.
 func (f fileNames) addDisks(host spec.Address, in *state.Instance) {
-	names := f.of(host, in.Pool)
+	names := f.inPool(host, in.Pool)
 	for _, d := range in.Files() {
 		names[path.Base(d.Path)] = true
 	}

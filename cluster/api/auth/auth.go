@@ -17,111 +17,109 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// ForwardedHeader carries the caller that a member vouches for, when it passes a request on. It is believed
-// from members only.
+// ForwardedHeader carries the original caller when a member forwards a request. It is trusted only from members.
 const ForwardedHeader = "X-Novaplan-Caller"
 
-// ErrLogin says that a token is none of ours, or was revoked, or has expired. It doesn't say which: that is for
-// who may read the history.
+// ErrLogin means that a token is unknown, revoked or expired. The exact reason goes only into the history.
 var ErrLogin = errors.New("this token doesn't let anybody in")
 
-// ErrTooMany says that somebody tried too often.
+// ErrTooMany means that too many logins have failed from the caller's address.
 var ErrTooMany = errors.New("too many failed logins from here")
 
-// TooManyError is ErrLogin for an address from which many logins have failed. It is an ErrTooMany.
+// TooManyError replaces ErrLogin for an address from which many logins have failed. It wraps ErrTooMany.
 type TooManyError struct {
-	Wait time.Duration // until a failure from there is an ordinary one again
+	Wait time.Duration // time until a failure from that address returns ErrLogin again
 }
 
-// Error says both: the token is wrong, and it was tried too often.
+// Error reports both the invalid token and the number of failures.
 func (e TooManyError) Error() string { return fmt.Sprintf("%v; %v", ErrLogin, ErrTooMany) }
 
-// Unwrap makes it an ErrTooMany.
+// Unwrap returns ErrTooMany.
 func (e TooManyError) Unwrap() error { return ErrTooMany }
 
 // RoleServer is the role in the certificates of members.
 const RoleServer = "server"
 
-// Holder is whom a certificate is for.
+// Holder is the subject of a certificate.
 type Holder struct {
 	Name, Role string
-	Serial     string // by which it is revoked
+	Serial     string // identifies the certificate for revocation
 }
 
-// Authenticator tells callers apart. Only Tokens is required. It is safe for concurrent use.
+// Authenticator identifies callers. Only Tokens is required. It is safe for concurrent use.
 type Authenticator struct {
-	// Tokens returns the record, whose tokens count.
+	// Tokens returns the record, which holds the valid tokens.
 	Tokens func() state.State
-	// Certificate returns whose verified client certificate a connection has shown, false when it has none.
+	// Certificate returns the holder of a connection's verified client certificate, or false if there is none.
 	Certificate func(tls.ConnectionState) (Holder, bool)
-	Now         func() time.Time // nil: time.Now
-	// Await waits a moment for what known asks about: another member made the token, and this one is about to hear of
-	// it. nil: what isn't known now is unknown.
+	Now         func() time.Time // defaults to time.Now
+	// Await waits briefly until known returns true, because a new token may not have been replicated to this member
+	// yet. If Await is nil, unknown tokens are rejected at once.
 	Await func(ctx context.Context, known func() bool)
-	// Used is told of each request that a token lets in, and must return at once. It may be nil.
+	// Used is called for each request that a token authenticates, and must not block. It may be nil.
 	Used func(request context.Context, id string)
 
-	once     sync.Once
-	attempts *Buckets
-	reports  *Buckets
-	mu       sync.Mutex
-	overall  *Buckets       // reports of all addresses together
-	silent   map[string]int // failures since the last report, by address
-	unsaid   int            // failures since the last report of any address that were due, and too many
-	failed   func(from, why string, times int)
+	once       sync.Once
+	attempts   *Buckets
+	reports    *Buckets
+	mu         sync.Mutex
+	overall    *Buckets       // limits the reports of all addresses together
+	unreported map[string]int // failures since the last report, by address
+	suppressed int            // reports that the overall limit has suppressed since the last one
+	onFailed   func(from, reason string, times int)
 }
 
-// OnFailed says who is told of failed logins: at most once a minute for each address, with how many there were since;
-// and however many addresses there are, about once a minute, so that nobody can fill a history with them.
-func (a *Authenticator) OnFailed(tell func(from, why string, times int)) {
+// OnFailed sets the function that reports failed logins, with their number since the last report. It is called at most
+// once a minute for each address and, after a burst, once a minute overall, so that failures can't flood the history.
+func (a *Authenticator) OnFailed(report func(from, reason string, times int)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.failed = tell
+	a.onFailed = report
 }
 
-// Failed logins: so many at once from one address, and one more each while.
+// Each address may fail loginBurst logins at once, and one more every loginEvery.
 const (
-	loginBurst = 10
-	loginEvery = 3 * time.Second
-	reportAt   = time.Minute
-	reportMost = 10 // reports at once, of all addresses; then one each reportAt
-	maxSilent  = 10_000
+	loginBurst  = 10
+	loginEvery  = 3 * time.Second
+	reportEvery = time.Minute
+	reportBurst = 10 // for all addresses together; then one every reportEvery
+	maxSources  = 10_000
 )
 
-func (a *Authenticator) begin() {
+func (a *Authenticator) initLimits() {
 	a.once.Do(func() {
 		a.attempts = &Buckets{Burst: loginBurst, Every: loginEvery, Now: a.Now}
-		a.reports = &Buckets{Burst: 1, Every: reportAt, Now: a.Now}
-		a.overall = &Buckets{Burst: reportMost, Every: reportAt, Now: a.Now}
-		a.silent = map[string]int{}
+		a.reports = &Buckets{Burst: 1, Every: reportEvery, Now: a.Now}
+		a.overall = &Buckets{Burst: reportBurst, Every: reportEvery, Now: a.Now}
+		a.unreported = map[string]int{}
 	})
 }
 
-// Authenticate finds out who sent r: by token, else by certificate, else by the connection. Without any of these
-// the caller is Nobody. Errors: ErrLogin, TooManyError.
+// Authenticate identifies the sender of r by token, else by certificate, else by the connection. Without any of these
+// the caller is Nobody. The error is ErrLogin or a TooManyError.
 func (a *Authenticator) Authenticate(r *http.Request) (Caller, error) {
-	a.begin()
+	a.initLimits()
 	p, _ := r.Context().Value(peerKey{}).(peer)
 	caller := p.caller
 	if caller.Kind == "" {
 		caller = Caller{Kind: Nobody, From: r.RemoteAddr}
 	}
 	if header := r.Header.Get("Authorization"); header != "" {
-		return a.byToken(r.Context(), header, caller.From)
+		return a.identifyByToken(r.Context(), header, caller.From)
 	}
-	if c, ok := a.byCertificate(r, p); ok {
-		return a.vouched(r, c)
+	if c, ok := a.identifyByCertificate(r, p); ok {
+		return a.resolveForwarded(r, c)
 	}
-	return a.vouched(r, caller)
+	return a.resolveForwarded(r, caller)
 }
 
-// byToken checks the token before it looks at the address, which many may share: a valid token always works. Nobody
-// guesses a secret of 256 bits, however fast they may try.
-func (a *Authenticator) byToken(ctx context.Context, header, from string) (Caller, error) {
-	token, why := a.token(ctx, header)
-	if why != "" {
-		source := hostOf(from)
-		a.report(source, why)
+// identifyByToken checks the token before the rate limit of the address, which many clients may share, so a valid token
+// always works. This is safe because a secret of 256 bits can't be guessed at any rate.
+func (a *Authenticator) identifyByToken(ctx context.Context, header, from string) (Caller, error) {
+	token, reason := a.verifyToken(ctx, header)
+	if reason != "" {
+		source := sourceOf(from)
+		a.reportFailure(source, reason)
 		if wait, ok := a.attempts.Take(source); !ok {
 			return Caller{}, TooManyError{Wait: wait}
 		}
@@ -133,10 +131,10 @@ func (a *Authenticator) byToken(ctx context.Context, header, from string) (Calle
 	return Caller{Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from}, nil
 }
 
-// token returns the token that a header has the secret of, or why it has none.
-func (a *Authenticator) token(ctx context.Context, header string) (*state.Token, string) {
+// verifyToken returns the token that an Authorization header proves, or the reason why it proves none.
+func (a *Authenticator) verifyToken(ctx context.Context, header string) (*state.Token, string) {
 	scheme, text, _ := strings.Cut(header, " ")
-	id, secret, ok := parse(strings.TrimSpace(text))
+	id, secret, ok := parseToken(strings.TrimSpace(text))
 	if !strings.EqualFold(scheme, "Bearer") || !ok {
 		return nil, "what was sent is no token"
 	}
@@ -150,23 +148,23 @@ func (a *Authenticator) token(ctx context.Context, header string) (*state.Token,
 		})
 	}
 	if !known {
-		matches(&state.Token{Hash: make([]byte, 32)}, secret) // as long as if it were
-		return nil, "there is no token " + prefix + id
+		secretMatches(&state.Token{Hash: make([]byte, 32)}, secret) // take as long as for a known token
+		return nil, "there is no token " + tokenPrefix + id
 	}
 	now := time.Now
 	if a.Now != nil {
 		now = a.Now
 	}
 	switch {
-	case !matches(token, secret):
-		return nil, "wrong secret for token " + prefix + id
+	case !secretMatches(token, secret):
+		return nil, "wrong secret for token " + tokenPrefix + id
 	case !token.Live(st.Time, now()):
-		return nil, "token " + prefix + id + " has expired or was revoked"
+		return nil, "token " + tokenPrefix + id + " has expired or was revoked"
 	}
 	return token, ""
 }
 
-func (a *Authenticator) byCertificate(r *http.Request, p peer) (Caller, bool) {
+func (a *Authenticator) identifyByCertificate(r *http.Request, p peer) (Caller, bool) {
 	if a.Certificate == nil {
 		return Caller{}, false
 	}
@@ -195,8 +193,8 @@ func (a *Authenticator) byCertificate(r *http.Request, p peer) (Caller, bool) {
 	return c, true
 }
 
-// vouched returns the caller that a member passes a request on for.
-func (a *Authenticator) vouched(r *http.Request, c Caller) (Caller, error) {
+// resolveForwarded returns the original caller if c is a member that forwarded the request, and otherwise c.
+func (a *Authenticator) resolveForwarded(r *http.Request, c Caller) (Caller, error) {
 	header := r.Header.Get(ForwardedHeader)
 	if c.Kind != Member || header == "" {
 		return c, nil
@@ -213,47 +211,51 @@ func (a *Authenticator) vouched(r *http.Request, c Caller) (Caller, error) {
 	return original, nil
 }
 
-// Vouch sets the header by which another member believes who the caller is.
+// Vouch sets ForwardedHeader, from which another member learns the original caller.
 func Vouch(h http.Header, c Caller) {
-	data, _ := json.Marshal(c) // strings can be encoded
+	data, _ := json.Marshal(c) // strings always encode
 	h.Set(ForwardedHeader, base64.StdEncoding.EncodeToString(data))
 }
 
-// report tells of failures, not of each one.
-func (a *Authenticator) report(source, why string) {
-	tell, times, why := a.due(source, why)
-	if tell != nil {
-		tell(source, why, times)
+// reportFailure counts a failed login and reports it if the rate limits allow.
+func (a *Authenticator) reportFailure(source, reason string) {
+	report, times, reason := a.countFailure(source, reason)
+	if report != nil {
+		report(source, reason, times)
 	}
 }
 
-// due counts a failure. It returns whom to tell of it now, nil for nobody.
-func (a *Authenticator) due(source, why string) (tell func(from, why string, times int), times int, text string) {
+// countFailure counts a failed login. If a report is due, it returns the function to call and its arguments; otherwise
+// the function is nil.
+func (a *Authenticator) countFailure(
+	source, reason string,
+) (report func(from, reason string, times int), times int, text string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.silent) >= maxSilent {
-		clear(a.silent)
+	if len(a.unreported) >= maxSources {
+		clear(a.unreported)
 	}
-	a.silent[source]++
+	a.unreported[source]++
 	if _, early := a.reports.Empty(source); early {
 		return nil, 0, ""
 	}
 	if _, ok := a.overall.Take(""); !ok {
-		a.unsaid++
+		a.suppressed++
 		return nil, 0, ""
 	}
 	_, _ = a.reports.Take(source)
-	times = a.silent[source]
-	delete(a.silent, source)
-	if a.unsaid > 0 {
-		why += fmt.Sprintf("; %d more from many addresses weren't told", a.unsaid)
-		a.unsaid = 0
+	times = a.unreported[source]
+	delete(a.unreported, source)
+	if a.suppressed > 0 {
+		reason += fmt.Sprintf("; %d more from many addresses weren't told", a.suppressed)
+		a.suppressed = 0
 	}
-	return a.failed, times, why
+	return a.onFailed, times, reason
 }
 
-// hostOf takes the port off an address, and of IPv6 the part that one network chooses from: who tries often uses many.
-func hostOf(address string) string {
+// sourceOf returns the part of an address that rate limits apply to. It drops the port and reduces IPv6 to its /64,
+// because one client can vary both freely.
+func sourceOf(address string) string {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return address

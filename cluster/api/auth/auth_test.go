@@ -22,8 +22,8 @@ import (
 
 var noon = time.Date(2026, 11, 23, 12, 0, 0, 0, time.UTC)
 
-// door is an authenticator with two tokens and a clock.
-type door struct {
+// fixture is an authenticator with two tokens and a clock.
+type fixture struct {
 	Authenticator
 	now            time.Time
 	good, short    string
@@ -33,9 +33,9 @@ type door struct {
 	certName, role string
 }
 
-func newDoor(t *testing.T) *door {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	d := &door{now: noon}
+	d := &fixture{now: noon}
 	add := func(name string, role state.Role, expires time.Time) (id, text string) {
 		id, text, hash := NewToken()
 		d.st.Tokens = d.st.Tokens.With(id, &state.Token{ID: id, Name: name, Role: role, Hash: hash, Expires: expires})
@@ -64,7 +64,7 @@ func request(token string) *http.Request {
 }
 
 func TestTokensLetIn(t *testing.T) {
-	d := newDoor(t)
+	d := newFixture(t)
 	got, err := d.Authenticate(request(d.good))
 	want := Caller{Kind: ByToken, Name: "ci", ID: d.goodID, Role: state.Operator, From: "192.0.2.7:4711"}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
@@ -84,7 +84,7 @@ func TestTokensLetIn(t *testing.T) {
 
 // A token that another member has just made lets its owner in here as well.
 func TestATokenOnItsWayIsWaitedFor(t *testing.T) {
-	d := newDoor(t)
+	d := newFixture(t)
 	before, waited := d.st, 0
 	d.st = state.State{}
 	d.Await = func(_ context.Context, known func() bool) {
@@ -109,7 +109,7 @@ func TestATokenOnItsWayIsWaitedFor(t *testing.T) {
 }
 
 func TestWhatIsNoTokenLetsNobodyIn(t *testing.T) {
-	d := newDoor(t)
+	d := newFixture(t)
 	_, stranger, _ := NewToken()
 	other := d.good[:len(d.good)-1] + "x"
 	for name, header := range map[string]string{
@@ -132,7 +132,7 @@ func TestWhatIsNoTokenLetsNobodyIn(t *testing.T) {
 }
 
 func TestGuessingIsSlow(t *testing.T) {
-	d := newDoor(t)
+	d := newFixture(t)
 	tries := 0
 	for range 1000 {
 		if _, err := d.Authenticate(request("np_guess")); errors.Is(err, ErrLogin) {
@@ -153,7 +153,7 @@ func TestGuessingIsSlow(t *testing.T) {
 	if diff := cmp.Diff([]string{"192.0.2.7 what 1"}, d.failures); diff != "" {
 		t.Errorf("reports (-want +got):\n%s", diff)
 	}
-	d.now = d.now.Add(reportAt)
+	d.now = d.now.Add(reportEvery)
 	_, _ = d.Authenticate(request("np_guess"))
 	if len(d.failures) != 2 || d.failures[1] != fmt.Sprintf("192.0.2.7 what %d", 1000) {
 		t.Errorf("a minute later: %v", d.failures)
@@ -162,7 +162,7 @@ func TestGuessingIsSlow(t *testing.T) {
 
 // TestManyAddressesFillNoHistory: whoever owns many addresses, or a network of IPv6, is told of as one who owns few.
 func TestManyAddressesFillNoHistory(t *testing.T) {
-	d := newDoor(t)
+	d := newFixture(t)
 	var reports []string
 	d.OnFailed(func(_, why string, _ int) { reports = append(reports, why) })
 	guess := func(from string) {
@@ -173,13 +173,13 @@ func TestManyAddressesFillNoHistory(t *testing.T) {
 	for i := range 1000 {
 		guess(fmt.Sprintf("198.51.%d.%d:1", i/256, i%256))
 	}
-	if len(reports) != reportMost {
-		t.Errorf("%d reports of 1000 addresses at once, want %d", len(reports), reportMost)
+	if len(reports) != reportBurst {
+		t.Errorf("%d reports of 1000 addresses at once, want %d", len(reports), reportBurst)
 	}
-	d.now = d.now.Add(reportAt)
+	d.now = d.now.Add(reportEvery)
 	guess("203.0.113.9:1")
-	if last := reports[len(reports)-1]; len(reports) != reportMost+1 ||
-		!strings.Contains(last, fmt.Sprint(1000-reportMost)) {
+	if last := reports[len(reports)-1]; len(reports) != reportBurst+1 ||
+		!strings.Contains(last, fmt.Sprint(1000-reportBurst)) {
 		t.Errorf("a minute later: %d reports, the last is %q", len(reports), last)
 	}
 	for i := range 100 {
@@ -201,7 +201,7 @@ func TestNobodysKeyIsTheirAddress(t *testing.T) {
 }
 
 func TestCertificates(t *testing.T) {
-	d := newDoor(t)
+	d := newFixture(t)
 	r := request("")
 	r.TLS = &tls.ConnectionState{}
 	d.certName, d.role = "alice", "operator"
@@ -227,7 +227,7 @@ func TestCertificates(t *testing.T) {
 }
 
 func TestNobodyMayNothing(t *testing.T) {
-	d := newDoor(t)
+	d := newFixture(t)
 	c, err := d.Authenticate(request(""))
 	if err != nil || c.Kind != Nobody || c.Role.Includes(state.Viewer) {
 		t.Errorf("%+v, %v", c, err)
@@ -250,7 +250,7 @@ func TestTheKernelSaysWhoIsAtASocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	d := newDoor(t)
+	d := newFixture(t)
 	r := request("").WithContext(ConnContext(context.Background(), conn))
 	c, err := d.Authenticate(r)
 	if err != nil || c.Kind != Unix || c.Role != state.Admin || !strings.HasSuffix(c.From, fmt.Sprint(os.Getpid())) {
@@ -263,7 +263,7 @@ func TestTheKernelSaysWhoIsAtASocket(t *testing.T) {
 
 func TestBucketsStayFew(t *testing.T) {
 	now := noon
-	b := &Buckets{Burst: 1, Every: time.Minute, Most: 10, Now: func() time.Time { return now }}
+	b := &Buckets{Burst: 1, Every: time.Minute, MaxKeys: 10, Now: func() time.Time { return now }}
 	for i := range 100 {
 		if _, ok := b.Take(fmt.Sprint(i)); !ok {
 			t.Fatalf("bucket %d is empty at once", i)
@@ -294,7 +294,7 @@ func FuzzAuthorization(f *testing.F) {
 
 // TestMembersVouch believes a header from a connection that the port knows to be a member's, and from no other.
 func TestMembersVouch(t *testing.T) {
-	d := newDoor(t)
+	d := newFixture(t)
 	near, far := net.Pipe()
 	defer near.Close()
 	defer far.Close()

@@ -5,27 +5,28 @@ import (
 	"time"
 )
 
-// Buckets limit how often each of many may do something: Burst at once, and one more every Every. The oldest are
-// forgotten when there are more than Most. It is safe for concurrent use.
+// Buckets is a token-bucket rate limiter with one bucket for each key: Burst events at once, and one more every Every.
+// When it has MaxKeys buckets, it evicts the fullest. It is safe for concurrent use.
 type Buckets struct {
-	Burst int
-	Every time.Duration
-	Most  int              // buckets kept; 0: 10,000
-	Now   func() time.Time // nil: time.Now
+	Burst   int
+	Every   time.Duration
+	MaxKeys int              // defaults to 10,000
+	Now     func() time.Time // defaults to time.Now
 
 	mu   sync.Mutex
 	full map[string]time.Time // when each bucket is full again
 }
 
-// defaultBuckets is how many callers are told apart.
-const defaultBuckets = 10_000
+// defaultMaxKeys is the default of Buckets.MaxKeys.
+const defaultMaxKeys = 10_000
 
-// Take takes one from the bucket of key. When there is none it returns how long it takes until there is.
+// Take takes a token from the bucket of key. If the bucket is empty, it returns false and the time until the next
+// token.
 func (b *Buckets) Take(key string) (wait time.Duration, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.now()
-	full, missing := b.look(key, now)
+	full, missing := b.refillTimes(key, now)
 	if missing > 0 {
 		return missing, false
 	}
@@ -37,12 +38,12 @@ func (b *Buckets) Take(key string) (wait time.Duration, ok bool) {
 func (b *Buckets) Empty(key string) (wait time.Duration, empty bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	_, missing := b.look(key, b.now())
+	_, missing := b.refillTimes(key, b.now())
 	return missing, missing > 0
 }
 
-// look returns when the bucket of key is full again, and how long it takes until there is one in it.
-func (b *Buckets) look(key string, now time.Time) (full time.Time, missing time.Duration) {
+// refillTimes returns when the bucket of key will be full, and how long it takes until it has a token.
+func (b *Buckets) refillTimes(key string, now time.Time) (full time.Time, missing time.Duration) {
 	full = b.full[key]
 	if full.Before(now) {
 		full = now
@@ -51,21 +52,21 @@ func (b *Buckets) look(key string, now time.Time) (full time.Time, missing time.
 }
 
 func (b *Buckets) put(key string, full, now time.Time) {
-	most := b.Most
-	if most == 0 {
-		most = defaultBuckets
+	limit := b.MaxKeys
+	if limit == 0 {
+		limit = defaultMaxKeys
 	}
 	if b.full == nil {
 		b.full = map[string]time.Time{}
 	}
-	if _, known := b.full[key]; !known && len(b.full) >= most {
-		b.sweep(now)
+	if _, known := b.full[key]; !known && len(b.full) >= limit {
+		b.evict(now)
 	}
 	b.full[key] = full
 }
 
-// sweep forgets buckets that are full, and the fullest one when none is.
-func (b *Buckets) sweep(now time.Time) {
+// evict removes the full buckets and, if that makes no room, the fullest of the others.
+func (b *Buckets) evict(now time.Time) {
 	fullest, at := "", time.Time{}
 	for key, full := range b.full {
 		if !full.After(now) {
@@ -74,11 +75,11 @@ func (b *Buckets) sweep(now time.Time) {
 			fullest, at = key, full
 		}
 	}
-	most := b.Most
-	if most == 0 {
-		most = defaultBuckets
+	limit := b.MaxKeys
+	if limit == 0 {
+		limit = defaultMaxKeys
 	}
-	if len(b.full) >= most {
+	if len(b.full) >= limit {
 		delete(b.full, fullest)
 	}
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// peer is who is at the other end of a connection, as far as the connection itself says.
+// peer is the identity that a connection itself proves.
 type peer struct {
 	caller Caller
-	tls    func() tls.ConnectionState // nil: no TLS
+	tls    func() tls.ConnectionState // nil without TLS
 }
 
 type peerKey struct{}
 
-// ConnContext notes who is at the other end of a connection; it is for http.Server.ConnContext.
+// ConnContext stores the identity of a connection's peer in the context. Use it as http.Server.ConnContext.
 func ConnContext(ctx context.Context, conn net.Conn) context.Context {
 	p := peer{caller: Caller{Kind: Nobody, From: conn.RemoteAddr().String()}}
 	if c, ok := conn.(interface{ ConnectionState() tls.ConnectionState }); ok {
@@ -33,13 +33,13 @@ func ConnContext(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, peerKey{}, p)
 }
 
-// InProcess says that whoever connects is this process; it is for http.Server.ConnContext of a pipe.
+// InProcess marks every connection as coming from this process. Use it as http.Server.ConnContext on a pipe.
 func InProcess(ctx context.Context, _ net.Conn) context.Context {
 	return context.WithValue(ctx, peerKey{}, peer{caller: Caller{Kind: Local, Role: state.Admin, From: "this process"}})
 }
 
-// FromMember says that another member is at the other end, as the port that the connection came through has made sure;
-// it is for http.Server.ConnContext. A connection that knows which member has a method Peer.
+// FromMember marks every connection as coming from another member, which the listener must have verified. Use it as
+// http.Server.ConnContext. The member's name comes from the connection's Peer method, if it has one.
 func FromMember(ctx context.Context, conn net.Conn) context.Context {
 	c := Caller{Kind: Member, Role: state.Admin, From: conn.RemoteAddr().String(), Passed: true}
 	if p, ok := conn.(interface{ Peer() string }); ok {
@@ -48,7 +48,7 @@ func FromMember(ctx context.Context, conn net.Conn) context.Context {
 	return context.WithValue(ctx, peerKey{}, peer{caller: c})
 }
 
-// unixCaller is a process of this machine. Who runs this process, and root, may do everything.
+// unixCaller identifies a local process. Root and the user who runs this process are admins.
 func unixCaller(process platform.Peer) Caller {
 	c := Caller{Kind: Unix, Name: userName(process.User), From: "unix socket, pid " + strconv.Itoa(process.PID)}
 	if process.Trusted {

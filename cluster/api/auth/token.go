@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	prefix      = "np_"
+	tokenPrefix = "np_"
 	idBytes     = 6
 	secretBytes = 32
 )
@@ -22,20 +22,20 @@ func NewToken() (id, text string, hash []byte) {
 	_, _ = rand.Read(random) // never fails, see crypto/rand
 	id = hex.EncodeToString(random[:idBytes])
 	secret := hex.EncodeToString(random[idBytes:])
-	return id, prefix + id + "_" + secret, hashOf(secret)
+	return id, tokenPrefix + id + "_" + secret, hashOf(secret)
 }
 
-// TokenID returns the id of the token that a caller makes with a key: the same for the same, so that it isn't made
-// twice.
+// TokenID derives a token's id from its creator and an idempotency key, so that a repeated request can't create a
+// second token.
 func TokenID(caller Caller, key string) string {
 	sum := sha256.Sum256([]byte(caller.String() + "\x00" + key))
 	return hex.EncodeToString(sum[:idBytes])
 }
 
-// WithID is a token's text and the hash of its secret when its id is another one.
-func WithID(id string) (text string, hash []byte) {
+// NewTokenWithID is NewToken for a given id.
+func NewTokenWithID(id string) (text string, hash []byte) {
 	made, text, hash := NewToken()
-	return prefix + id + strings.TrimPrefix(text, prefix+made), hash
+	return tokenPrefix + id + strings.TrimPrefix(text, tokenPrefix+made), hash
 }
 
 func hashOf(secret string) []byte {
@@ -43,9 +43,9 @@ func hashOf(secret string) []byte {
 	return sum[:]
 }
 
-// parse takes a token's text apart.
-func parse(text string) (id, secret string, ok bool) {
-	rest, ok := strings.CutPrefix(text, prefix)
+// parseToken splits a token's text into its id and secret.
+func parseToken(text string) (id, secret string, ok bool) {
+	rest, ok := strings.CutPrefix(text, tokenPrefix)
 	if !ok {
 		return "", "", false
 	}
@@ -53,7 +53,7 @@ func parse(text string) (id, secret string, ok bool) {
 	return id, secret, ok && len(id) == 2*idBytes && len(secret) == 2*secretBytes
 }
 
-// matches reports whether secret is the token's, in constant time.
-func matches(t *state.Token, secret string) bool {
+// secretMatches reports, in constant time, whether secret belongs to the token.
+func secretMatches(t *state.Token, secret string) bool {
 	return subtle.ConstantTimeCompare(t.Hash, hashOf(secret)) == 1
 }

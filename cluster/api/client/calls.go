@@ -15,41 +15,42 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// Identity says who answers.
+// Identity describes the controller that responds.
 func (c *Client) Identity(ctx context.Context) (wire.Identity, error) {
 	var out wire.Identity
 	err := c.call(ctx, http.MethodGet, "/v1/identity", nil, &out)
 	return out, err
 }
 
-// Plan asks what would be done.
+// Plan computes a plan without changing anything.
 func (c *Client) Plan(ctx context.Context, req wire.PlanRequest) (*wire.Plan, error) {
 	out := new(wire.Plan)
-	return out, c.look(ctx, "/v1/plan", req, out)
+	return out, c.query(ctx, "/v1/plan", req, out)
 }
 
-// Status asks what is there. A stale answer is about the spec in force: a spec is for a leader.
+// Status returns the status of the fleet. A Stale client ignores req and gets the status for the spec in force, because
+// only the leader accepts a spec.
 func (c *Client) Status(ctx context.Context, req wire.StatusRequest) (*wire.Status, error) {
 	out := new(wire.Status)
 	if c.stale {
 		return out, c.call(ctx, http.MethodGet, "/v1/status", nil, out)
 	}
-	return out, c.look(ctx, "/v1/status", req, out)
+	return out, c.query(ctx, "/v1/status", req, out)
 }
 
-// Explain asks why an instance is where it is.
+// Explain explains the placement of an instance.
 func (c *Client) Explain(ctx context.Context, req wire.ExplainRequest) (*wire.Explanation, error) {
 	out := new(wire.Explanation)
-	return out, c.look(ctx, "/v1/explain", req, out)
+	return out, c.query(ctx, "/v1/explain", req, out)
 }
 
-// Doctor asks for all checks.
+// Doctor runs all checks on the hosts.
 func (c *Client) Doctor(ctx context.Context, req wire.DoctorRequest) (*wire.Report, error) {
 	out := new(wire.Report)
-	return out, c.look(ctx, "/v1/doctor", req, out)
+	return out, c.query(ctx, "/v1/doctor", req, out)
 }
 
-// Takeover rebuilds the record from the hosts and returns what is there then.
+// Takeover rebuilds the record from the hosts and returns the resulting status.
 func (c *Client) Takeover(ctx context.Context, req wire.TakeoverRequest) (*wire.Status, error) {
 	out := new(wire.Status)
 	return out, c.call(ctx, http.MethodPost, "/v1/takeover", req, out)
@@ -84,13 +85,13 @@ func (c *Client) History(ctx context.Context, limit int) (*wire.History, error) 
 	return out, c.call(ctx, http.MethodGet, "/v1/history?limit="+strconv.Itoa(limit), nil, out)
 }
 
-// Revisions returns those that are kept.
+// Revisions returns the revisions that the record keeps.
 func (c *Client) Revisions(ctx context.Context) (*wire.Revisions, error) {
 	out := new(wire.Revisions)
 	return out, c.call(ctx, http.MethodGet, "/v1/revisions", nil, out)
 }
 
-// Diff returns what two revisions say differently.
+// Diff returns the differences between two revisions.
 func (c *Client) Diff(ctx context.Context, from, to uint64) (*wire.Difference, error) {
 	out := new(wire.Difference)
 	return out, c.call(ctx, http.MethodGet, fmt.Sprintf("/v1/revisions/%d/diff/%d", from, to), nil, out)
@@ -102,14 +103,14 @@ func (c *Client) PendingPlans(ctx context.Context) (*wire.PendingPlans, error) {
 	return out, c.call(ctx, http.MethodGet, "/v1/plans", nil, out)
 }
 
-// SubmitPlan leaves a plan for somebody to approve and returns its id.
+// SubmitPlan stores a plan for later approval and returns its id.
 func (c *Client) SubmitPlan(ctx context.Context, req wire.SubmitRequest) (string, error) {
 	var out wire.Submitted
 	err := c.call(ctx, http.MethodPost, "/v1/plans", req, &out)
 	return out.ID, err
 }
 
-// DropPlan forgets a plan that waits; the reason is for the history.
+// DropPlan discards a pending plan. The reason goes into the history.
 func (c *Client) DropPlan(ctx context.Context, id, reason string) error {
 	return c.call(ctx, http.MethodDelete, "/v1/plans/"+url.PathEscape(id)+"?reason="+url.QueryEscape(reason),
 		nil, &struct{}{})
@@ -121,12 +122,13 @@ func (c *Client) Bootstrap(ctx context.Context) (*wire.NewToken, error) {
 	return out, c.call(ctx, http.MethodPost, "/v1/tokens/bootstrap", nil, out)
 }
 
-// CreateToken makes a token. When an answer is lost on the way, the token that it was about is revoked, as nobody has
-// its secret, and another one is made.
+// CreateToken creates a token. If a response is lost, and the secret with it, CreateToken revokes that token and
+// creates another.
 func (c *Client) CreateToken(ctx context.Context, req wire.TokenRequest) (*wire.NewToken, error) {
 	for range tokenTries {
 		out := new(wire.NewToken)
-		err := c.callWith(ctx, http.MethodPost, "/v1/tokens", req, http.Header{"Idempotency-Key": {rand.Text()}}, out)
+		header := http.Header{"Idempotency-Key": {rand.Text()}}
+		err := c.callWithHeader(ctx, http.MethodPost, "/v1/tokens", req, header, out)
 		if err != nil || !out.Repeated {
 			return out, err
 		}
@@ -138,7 +140,7 @@ func (c *Client) CreateToken(ctx context.Context, req wire.TokenRequest) (*wire.
 	return nil, errors.New("the answers with the tokens' secrets are lost again and again")
 }
 
-// tokenTries is how many lost answers are too many.
+// tokenTries limits the attempts of CreateToken.
 const tokenTries = 3
 
 // Tokens returns the tokens, without their secrets.
@@ -147,19 +149,19 @@ func (c *Client) Tokens(ctx context.Context) (*wire.Tokens, error) {
 	return out, c.call(ctx, http.MethodGet, "/v1/tokens", nil, out)
 }
 
-// RevokeToken ends a token.
+// RevokeToken revokes a token with immediate effect.
 func (c *Client) RevokeToken(ctx context.Context, id string) error {
 	return c.call(ctx, http.MethodDelete, "/v1/tokens/"+url.PathEscape(id), nil, &struct{}{})
 }
 
-// Settings returns how the controllers behave.
+// Settings returns the cluster's settings.
 func (c *Client) Settings(ctx context.Context) (*wire.Settings, error) {
 	out := new(wire.Settings)
 	return out, c.call(ctx, http.MethodGet, "/v1/settings", nil, out)
 }
 
-// SetSettings replaces the settings when AutoApply and a cap are named; else what isn't named stays. ReplaceSettings
-// minds what others do.
+// SetSettings replaces all settings if s has both AutoApply and a cap; otherwise omitted settings keep their values.
+// Use ReplaceSettings to detect concurrent changes.
 func (c *Client) SetSettings(ctx context.Context, s wire.Settings) error {
 	return c.call(ctx, http.MethodPut, "/v1/settings", s, new(wire.Settings))
 }
@@ -170,13 +172,13 @@ func (c *Client) Members(ctx context.Context) (*wire.Members, error) {
 	return out, c.call(ctx, http.MethodGet, "/v1/members", nil, out)
 }
 
-// RemoveMember removes a member for good. A leader hands over before it is removed, so the next one is asked again.
-// Where an answer was lost on the way, whether a member that was there is there still counts.
+// RemoveMember removes a member permanently. A leader steps down before it is removed, so the request is repeated with
+// the next leader. If a response is lost, the removal counts as done once the member is no longer listed.
 func (c *Client) RemoveMember(ctx context.Context, id string) error {
 	tries := 0
 	before, err := c.Members(ctx)
-	for ; elsewhere(err) && tries < removeTries; tries++ {
-		if err := pause(ctx, resumePause); err != nil {
+	for ; shouldFailOver(err) && tries < removeTries; tries++ {
+		if err := sleep(ctx, resumePause); err != nil {
 			return err
 		}
 		before, err = c.Members(ctx)
@@ -190,20 +192,20 @@ func (c *Client) RemoveMember(ctx context.Context, id string) error {
 		if err == nil {
 			return nil
 		}
-		if there && tries > 0 && !elsewhere(err) && c.isGone(ctx, id) {
+		if there && tries > 0 && !shouldFailOver(err) && c.isGone(ctx, id) {
 			return nil
 		}
-		if tries++; !elsewhere(err) || tries > removeTries {
+		if tries++; !shouldFailOver(err) || tries > removeTries {
 			return err
 		}
-		if err := pause(ctx, resumePause); err != nil {
+		if err := sleep(ctx, resumePause); err != nil {
 			return err
 		}
 	}
 }
 
-// pause waits, unless ctx ends before.
-func pause(ctx context.Context, d time.Duration) error {
+// sleep waits for d or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
@@ -212,7 +214,7 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// removeTries is how often the next leader is looked for.
+// removeTries is how often RemoveMember retries while leadership changes.
 const removeTries = 20
 
 // isGone reports whether the cluster has no member of that name any more.
@@ -225,7 +227,7 @@ func hasMember(list *wire.Members, id string) bool {
 	return slices.ContainsFunc(list.Members, func(m wire.Member) bool { return m.ID == id })
 }
 
-// TransferLeadership hands leadership to a member, "" to whoever is best.
+// TransferLeadership makes the member id the leader, or the most suitable member if id is empty.
 func (c *Client) TransferLeadership(ctx context.Context, id string) error {
 	return c.call(ctx, http.MethodPost, "/v1/members/lead?id="+url.QueryEscape(id), nil, &struct{}{})
 }
@@ -241,12 +243,12 @@ func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// RestoreSnapshot replaces the record by an archive's.
+// RestoreSnapshot replaces the record with the one in an archive.
 func (c *Client) RestoreSnapshot(ctx context.Context, archive []byte) error {
 	header := http.Header{"Content-Type": {"application/octet-stream"}}
-	for _, base := range c.bases.inTurn() {
-		resp, err := c.once(ctx, base, http.MethodPut, "/v1/snapshot", archive, header)
-		if err != nil && elsewhere(err) {
+	for _, base := range c.endpoints.inOrder() {
+		resp, err := c.sendWithRetry(ctx, base, http.MethodPut, "/v1/snapshot", archive, header)
+		if err != nil && shouldFailOver(err) {
 			continue
 		}
 		if err == nil {
@@ -257,25 +259,26 @@ func (c *Client) RestoreSnapshot(ctx context.Context, archive []byte) error {
 	return errors.New("no member takes the snapshot: none leads")
 }
 
-// Console connects to an instance's serial port. Closing the stream ends it.
+// Console connects to an instance's serial port, beginning with up to back bytes of earlier output. With force it
+// disconnects the current user. Closing the stream ends the connection.
 func (c *Client) Console(ctx context.Context, address string, force bool, back int64) (io.ReadWriteCloser, error) {
 	query := url.Values{"address": {address}, "back": {strconv.FormatInt(back, 10)}}
 	if force {
 		query.Set("force", "true")
 	}
-	stream, _, err := c.stream(ctx, query)
+	stream, _, err := c.upgradeToConsole(ctx, query)
 	return stream, err
 }
 
-// Display connects to an instance's VNC server, and says who else has it open through the same member, "" for nobody.
-// The caller closes it.
+// Display connects to an instance's VNC server. It also returns the names of any other viewers that are connected
+// through the same member. The caller closes the stream.
 func (c *Client) Display(ctx context.Context, address string) (stream io.ReadWriteCloser, others string, err error) {
-	stream, header, err := c.stream(ctx, url.Values{"address": {address}, "kind": {"vnc"}})
+	stream, header, err := c.upgradeToConsole(ctx, url.Values{"address": {address}, "kind": {"vnc"}})
 	return stream, header.Get(wire.ViewersHeader), err
 }
 
-// stream turns a request into the connection that it asks for.
-func (c *Client) stream(ctx context.Context, query url.Values) (io.ReadWriteCloser, http.Header, error) {
+// upgradeToConsole sends a console request and returns the upgraded connection.
+func (c *Client) upgradeToConsole(ctx context.Context, query url.Values) (io.ReadWriteCloser, http.Header, error) {
 	resp, err := c.do(ctx, http.MethodPost, "/v1/console?"+query.Encode(), nil, http.Header{
 		"Connection": {"Upgrade"}, "Upgrade": {"novaplan-console/1"},
 	})

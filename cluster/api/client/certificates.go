@@ -7,12 +7,12 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// RevokeCertificate ends a certificate at once, by its serial number.
+// RevokeCertificate revokes a certificate by its serial number, with immediate effect.
 func (c *Client) RevokeCertificate(ctx context.Context, r wire.Revocation) error {
 	return c.call(ctx, http.MethodPost, "/v1/certificates/revoked", r, &struct{}{})
 }
 
-// RevokedCertificates returns those that were.
+// RevokedCertificates lists the revoked certificates.
 func (c *Client) RevokedCertificates(ctx context.Context) (*wire.Revocations, error) {
 	out := new(wire.Revocations)
 	return out, c.call(ctx, http.MethodGet, "/v1/certificates/revoked", nil, out)

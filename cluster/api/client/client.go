@@ -1,5 +1,5 @@
-// Package client speaks to the API of a controller, over any connection: a socket beside the spec, a
-// network, or a pipe to the controller in the same process.
+// Package client calls the API of a controller over a local socket, a network, or a pipe within the process. Get a
+// Client from Remote.Open, or from New for a custom connection.
 package client
 
 import (
@@ -19,13 +19,13 @@ import (
 
 // Client calls one controller, which may have several addresses. It is safe for concurrent use.
 type Client struct {
-	http   *http.Client
-	bases  *bases
-	token  string
-	remote bool
-	stale  bool // GETs are answered by whichever member is asked
+	http      *http.Client
+	endpoints *endpoints
+	token     string
+	remote    bool
+	stale     bool // GETs aren't forwarded to the leader
 
-	waiting func(why error) // see Remote.Waiting
+	waiting func(reason error) // see Remote.Waiting
 }
 
 // New returns a client of the controller that dial connects to.
@@ -36,12 +36,12 @@ func New(dial func(ctx context.Context) (net.Conn, error)) *Client {
 			WriteBufferSize: 64 << 10,
 			ReadBufferSize:  64 << 10,
 		}},
-		bases: newBases("http://novaplan"),
+		endpoints: newEndpoints("http://novaplan"),
 	}
 }
 
-// Stale returns a client that is answered by whichever member it asks, from what that knows: for when nobody leads. It
-// shares its connections with c.
+// Stale returns a client whose reads any member serves from its own copy of the record, so they work without a leader.
+// It shares its connections with c.
 func (c *Client) Stale() *Client {
 	s := *c
 	s.stale = true
@@ -51,30 +51,30 @@ func (c *Client) Stale() *Client {
 // Close drops idle connections.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// call sends in and decodes the answer into out.
+// call sends in as JSON and decodes the response into out.
 func (c *Client) call(ctx context.Context, method, path string, in, out any) error {
-	return c.callWith(ctx, method, path, in, nil, out)
+	return c.callWithHeader(ctx, method, path, in, nil, out)
 }
 
-// callWith is call with a header. A question whose answer breaks off is asked once more: a server that ends cuts what
-// it passes on.
-func (c *Client) callWith(ctx context.Context, method, path string, in any, header http.Header, out any) error {
-	err := c.ask(ctx, method, path, in, header, out)
-	var half *cutAnswer
+// callWithHeader is call with extra headers. A read-only request is repeated once if its response is truncated, which
+// happens when a forwarding member shuts down.
+func (c *Client) callWithHeader(ctx context.Context, method, path string, in any, header http.Header, out any) error {
+	err := c.callOnce(ctx, method, path, in, header, out)
+	var half *truncatedError
 	if _, question := header["X-Idempotency-Key"]; errors.As(err, &half) && (question || method == http.MethodGet) &&
 		ctx.Err() == nil {
-		err = c.ask(ctx, method, path, in, header, out)
+		err = c.callOnce(ctx, method, path, in, header, out)
 	}
 	return err
 }
 
-// cutAnswer is an answer that began well and didn't come to its end.
-type cutAnswer struct{ err error }
+// truncatedError means that a successful response ended early.
+type truncatedError struct{ err error }
 
-func (c *cutAnswer) Error() string { return c.err.Error() }
-func (c *cutAnswer) Unwrap() error { return c.err }
+func (c *truncatedError) Error() string { return c.err.Error() }
+func (c *truncatedError) Unwrap() error { return c.err }
 
-func (c *Client) ask(ctx context.Context, method, path string, in any, header http.Header, out any) error {
+func (c *Client) callOnce(ctx context.Context, method, path string, in any, header http.Header, out any) error {
 	resp, err := c.do(ctx, method, path, in, header)
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (c *Client) ask(ctx context.Context, method, path string, in any, header ht
 		var syntax *json.SyntaxError
 		var kind *json.UnmarshalTypeError
 		if !errors.As(err, &syntax) && !errors.As(err, &kind) {
-			err = &cutAnswer{err}
+			err = &truncatedError{err}
 		}
 		return err
 	}
@@ -93,15 +93,14 @@ func (c *Client) ask(ctx context.Context, method, path string, in any, header ht
 	return nil
 }
 
-// look is call for a question that needs a body: it is asked again when the controller hung up before it answered,
-// which net/http does for requests with such a key; an empty one isn't sent.
-func (c *Client) look(ctx context.Context, path string, in, out any) error {
-	return c.callWith(ctx, http.MethodPost, path, in, http.Header{"X-Idempotency-Key": nil}, out)
+// query is call for a read-only POST. The X-Idempotency-Key entry makes net/http repeat the request if the connection
+// closes before the response; being nil, the header isn't sent.
+func (c *Client) query(ctx context.Context, path string, in, out any) error {
+	return c.callWithHeader(ctx, http.MethodPost, path, in, http.Header{"X-Idempotency-Key": nil}, out)
 }
 
-// do returns a successful response; the caller closes its body. Of several addresses the one that answered last comes
-// first, one that the caller waited for in vain last; the next one is tried when nothing was heard, or when the one
-// asked knows no leader.
+// do returns a successful response, whose body the caller closes. It tries the addresses in order of preference, and
+// moves on when a member doesn't respond or knows no leader.
 func (c *Client) do(ctx context.Context, method, path string, in any, header http.Header) (*http.Response, error) {
 	var data []byte
 	if in != nil {
@@ -111,24 +110,24 @@ func (c *Client) do(ctx context.Context, method, path string, in any, header htt
 		}
 	}
 	var failed error
-	for _, base := range c.bases.inTurn() {
-		resp, err := c.once(ctx, base, method, path, data, header)
+	for _, base := range c.endpoints.inOrder() {
+		resp, err := c.sendWithRetry(ctx, base, method, path, data, header)
 		switch {
 		case err == nil:
-			c.bases.answered(base)
+			c.endpoints.promote(base)
 			return resp, nil
 		case ctx.Err() != nil:
-			c.bases.silent(base)
+			c.endpoints.demote(base)
 			return nil, err
-		case !elsewhere(err):
+		case !shouldFailOver(err):
 			return nil, err
 		}
-		failed = errors.Join(failed, c.named(base, err))
+		failed = errors.Join(failed, c.withAddress(base, err))
 	}
-	return nil, plainer(failed)
+	return nil, preferAPIError(failed)
 }
 
-// send sends a request to one address and returns whatever it answers.
+// send sends a request to one address and returns the response, whatever its status.
 func (c *Client) send(
 	ctx context.Context, base, method, path string, data []byte, header http.Header,
 ) (*http.Response, error) {
@@ -152,32 +151,27 @@ func (c *Client) send(
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, &unheard{plain(err)}
+		return nil, &noResponseError{stripURL(err)}
 	}
 	return resp, nil
 }
 
-// unheard is a request that got no answer: it may have been carried out or not.
-type unheard struct{ err error }
+// noResponseError means that a request got no response, so its outcome is unknown.
+type noResponseError struct{ err error }
 
-func (u *unheard) Error() string { return u.err.Error() }
-func (u *unheard) Unwrap() error { return u.err }
+func (u *noResponseError) Error() string { return u.err.Error() }
+func (u *noResponseError) Unwrap() error { return u.err }
 
-// Codes of package api.
-const (
-	codeNoLeader    = "no-leader"
-	codeUnavailable = "unavailable"
-)
-
-// elsewhere reports whether another member may answer what this one didn't.
-func elsewhere(err error) bool {
-	var silent *unheard
+// shouldFailOver reports whether another member may be able to serve a request that failed with err.
+func shouldFailOver(err error) bool {
+	var silent *noResponseError
 	var e *wire.Error
-	return errors.As(err, &silent) || errors.As(err, &e) && (e.Code == codeNoLeader || e.Code == codeUnavailable)
+	return errors.As(err, &silent) ||
+		errors.As(err, &e) && (e.Code == wire.CodeNoLeader || e.Code == wire.CodeUnavailable)
 }
 
-// named says which of several addresses an error is of; the path of a socket is in it.
-func (c *Client) named(base string, err error) error {
+// withAddress prefixes a network error with the server's address. Errors of a socket contain its path already.
+func (c *Client) withAddress(base string, err error) error {
 	var e *wire.Error
 	if errors.As(err, &e) || !c.remote || strings.HasSuffix(base, socketHost) {
 		return err
@@ -185,8 +179,8 @@ func (c *Client) named(base string, err error) error {
 	return fmt.Errorf("%s: %w", strings.TrimPrefix(base, "https://"), err)
 }
 
-// plainer takes the only error out of a list, so that its details are seen.
-func plainer(err error) error {
+// preferAPIError returns the first wire.Error among joined errors, so that its details are shown, and otherwise err.
+func preferAPIError(err error) error {
 	var e *wire.Error
 	if errors.As(err, &e) {
 		return e
@@ -194,7 +188,7 @@ func plainer(err error) error {
 	return err
 }
 
-func errorOf(resp *http.Response) error {
+func decodeError(resp *http.Response) error {
 	data, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<20)) // a stale plan may come with it
 	p := new(wire.Problem)
 	if err := json.Unmarshal(data, p); err == nil && p.Code != "" {
@@ -206,8 +200,8 @@ func errorOf(resp *http.Response) error {
 	return fmt.Errorf("the controller answered %s: %.500s", resp.Status, bytes.TrimSpace(data))
 }
 
-// plain takes the made-up URL off an error.
-func plain(err error) error {
+// stripURL removes the URL, which may be synthetic, from an error of net/http.
+func stripURL(err error) error {
 	if wrapped := new(url.Error); errors.As(err, &wrapped) {
 		return wrapped.Err
 	}

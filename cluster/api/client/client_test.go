@@ -36,7 +36,7 @@ func TestMessages(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []heard
-			err := messages(strings.NewReader(tc.body), func(m message) error {
+			err := readMessages(strings.NewReader(tc.body), func(m message) error {
 				got = append(got, heard{m.name, m.id, string(m.data)})
 				return nil
 			})
@@ -54,7 +54,7 @@ func TestACutStreamIsHeardUpToTheCut(t *testing.T) {
 		body := strings.Repeat("id: 5\ndata: payload\n\n", n)
 		cut := rapid.IntRange(0, len(body)).Draw(t, "cut")
 		heard := 0
-		_ = messages(strings.NewReader(body[:cut]), func(m message) error {
+		_ = readMessages(strings.NewReader(body[:cut]), func(m message) error {
 			heard++
 			if string(m.data) != "payload" {
 				t.Fatalf("half an event: %q", m.data)
@@ -96,11 +96,11 @@ func TestRemoteRefusesWhatIsNotSafe(t *testing.T) {
 	want := []string{
 		"https://n1:7461", "https://n2:7461", "http://socket-2.invalid", "http://localhost:1", "http://[::1]:2",
 	}
-	if diff := cmp.Diff(want, c.bases.inTurn()); diff != "" {
+	if diff := cmp.Diff(want, c.endpoints.inOrder()); diff != "" {
 		t.Error(diff)
 	}
-	c.bases.answered("https://n2:7461")
-	if got := c.bases.inTurn(); got[0] != "https://n2:7461" || len(got) != len(want) {
+	c.endpoints.promote("https://n2:7461")
+	if got := c.endpoints.inOrder(); got[0] != "https://n2:7461" || len(got) != len(want) {
 		t.Errorf("after n2 answered: %v", got)
 	}
 }
@@ -110,10 +110,11 @@ func TestWhatAnotherMemberMayAnswer(t *testing.T) {
 		err  error
 		want bool
 	}{
-		{&unheard{io.EOF}, true}, {&wire.Error{Code: "no-leader"}, true}, {&wire.Error{Code: "unavailable"}, true},
+		{&noResponseError{io.EOF}, true}, {&wire.Error{Code: "no-leader"}, true},
+		{&wire.Error{Code: "unavailable"}, true},
 		{&wire.Error{Code: "stale"}, false}, {errors.New("x"), false},
 	} {
-		if got := elsewhere(tc.err); got != tc.want {
+		if got := shouldFailOver(tc.err); got != tc.want {
 			t.Errorf("%v: %v", tc.err, got)
 		}
 	}
@@ -154,8 +155,8 @@ func TestASilentStreamIsGivenUp(t *testing.T) {
 			}
 		}()
 		heard := 0
-		err := messages(impatient{body}, func(message) error { heard++; return nil })
-		if want := 3*streamIdle*3/4 + streamIdle; heard != 3 || !elsewhere(err) || time.Since(begun) != want {
+		err := readMessages(idleTimeoutBody{body}, func(message) error { heard++; return nil })
+		if want := 3*streamIdle*3/4 + streamIdle; heard != 3 || !shouldFailOver(err) || time.Since(begun) != want {
 			t.Errorf("heard %d, gave up after %v with %v; want 3, %v and to ask another member",
 				heard, time.Since(begun), err, want)
 		}
@@ -174,7 +175,7 @@ func TestACutAnswerIsAskedForAgain(t *testing.T) {
 		_, _ = io.WriteString(w, answer)
 	}))
 	defer server.Close()
-	c := &Client{http: server.Client(), bases: newBases(server.URL)}
+	c := &Client{http: server.Client(), endpoints: newEndpoints(server.URL)}
 	for method, want := range map[string]int{http.MethodGet: 2, http.MethodPost: 1} {
 		asked = 0
 		var out struct{ Leader string }

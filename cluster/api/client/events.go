@@ -26,14 +26,14 @@ type message struct {
 // maxMessage bounds one event: a plan with its placements may be large.
 const maxMessage = 256 << 20
 
-// messages reads server-sent events until each returns an error, or the stream ends.
-func messages(body io.Reader, each func(message) error) error {
+// readMessages reads server-sent events until each returns an error or the stream ends.
+func readMessages(body io.Reader, each func(message) error) error {
 	lines := bufio.NewReaderSize(body, 64<<10)
 	var m message
 	for {
 		line, err := lines.ReadString('\n')
 		if err != nil {
-			return &unheard{err} // the end, a reset, a timeout: whatever follows, another connection has it
+			return &noResponseError{err} // after EOF, a reset or a timeout, a new connection can resume
 		}
 		line = strings.TrimRight(line, "\r\n")
 		if line == "" {
@@ -61,31 +61,31 @@ func messages(body io.Reader, each func(message) error) error {
 	}
 }
 
-// streamIdle is how long a stream may be silent: a server says every quarter of that that it is still there. One
-// that hangs or is cut off closes no connection.
+// streamIdle is how long a stream may be silent; servers ping four times as often. The limit is needed because a hung
+// or partitioned server doesn't close its connections.
 const streamIdle = time.Minute
 
-// impatient is a body that is closed when nothing comes of it for too long.
-type impatient struct{ io.ReadCloser }
+// idleTimeoutBody is a response body that is closed when a read blocks for streamIdle.
+type idleTimeoutBody struct{ io.ReadCloser }
 
-// Read reads what comes next.
-func (i impatient) Read(p []byte) (int, error) {
-	late := time.AfterFunc(streamIdle, func() { _ = i.Close() }) // the read that waits says so
+// Read implements io.Reader.
+func (i idleTimeoutBody) Read(p []byte) (int, error) {
+	late := time.AfterFunc(streamIdle, func() { _ = i.Close() }) // the blocked read then fails
 	defer late.Stop()
 	return i.ReadCloser.Read(p)
 }
 
-// How a lost stream is taken up again.
+// Limits for resuming a broken stream.
 const (
 	resumeTries = 40
 	resumePause = 250 * time.Millisecond
 )
 
-// Apply approves a plan and calls each with every event until the last one, EventSettled or EventStale.
-// An error of each ends it early; the work goes on, as it does when the connection is lost: then another member is
-// asked about the request, and no end of an operation is told twice.
+// Apply approves a plan and calls each for every event up to the last, which is EventSettled or EventStale. If each
+// returns an error, Apply returns early and the work continues. If the connection is lost, Apply follows the request on
+// another member, and reports the end of each operation only once.
 func (c *Client) Apply(ctx context.Context, req wire.ApplyRequest, each func(wire.Event) error) error {
-	f := &following{c: c, each: each, request: req.Request, told: map[string]bool{}}
+	f := &requestStream{c: c, each: each, request: req.Request, ended: map[string]bool{}}
 	header := http.Header{
 		"Accept": {"text/event-stream"}, "X-Request-Id": {req.Request}, "Idempotency-Key": {req.Request},
 	}
@@ -96,37 +96,37 @@ func (c *Client) Apply(ctx context.Context, req wire.ApplyRequest, each func(wir
 	if err != nil {
 		return err
 	}
-	return f.through(ctx, resp)
+	return f.readToEnd(ctx, resp)
 }
 
-// Follow tells what happens to a request that was approved before, as Apply does.
+// Follow streams the events of a request that was approved earlier, as Apply does.
 func (c *Client) Follow(ctx context.Context, request string, each func(wire.Event) error) error {
-	f := &following{c: c, each: each, request: request, told: map[string]bool{}}
-	resp, err := f.again(ctx)
+	f := &requestStream{c: c, each: each, request: request, ended: map[string]bool{}}
+	resp, err := f.connect(ctx)
 	if err != nil {
 		return err
 	}
-	return f.through(ctx, resp)
+	return f.readToEnd(ctx, resp)
 }
 
-// following is one request being followed over one connection after another.
-type following struct {
+// requestStream follows one request across reconnections.
+type requestStream struct {
 	c       *Client
 	each    func(wire.Event) error
 	request string
-	told    map[string]bool
-	over    bool
+	ended   map[string]bool
+	done    bool
 }
 
-// through reads to the end of the request, over as many connections as it takes.
-func (f *following) through(ctx context.Context, resp *http.Response) error {
+// readToEnd reads events until the request ends, and reconnects as needed.
+func (f *requestStream) readToEnd(ctx context.Context, resp *http.Response) error {
 	for tries := 0; ; {
-		before := len(f.told)
-		err := f.read(resp)
-		if f.over || err == nil || ctx.Err() != nil || !f.c.remote || f.request == "" {
+		before := len(f.ended)
+		err := f.readConnection(resp)
+		if f.done || err == nil || ctx.Err() != nil || !f.c.remote || f.request == "" {
 			return err
 		}
-		if len(f.told) > before {
+		if len(f.ended) > before {
 			tries = 0
 		}
 		for resp = nil; resp == nil; {
@@ -134,11 +134,11 @@ func (f *following) through(ctx context.Context, resp *http.Response) error {
 				return fmt.Errorf("the connection was lost (%w) and can't be made again; the work goes on, request %s",
 					err, f.request)
 			}
-			if err := pause(ctx, resumePause); err != nil {
+			if err := sleep(ctx, resumePause); err != nil {
 				return err
 			}
-			next, failed := f.again(ctx)
-			if failed != nil && !elsewhere(failed) {
+			next, failed := f.connect(ctx)
+			if failed != nil && !shouldFailOver(failed) {
 				return failed
 			}
 			resp = next
@@ -146,91 +146,91 @@ func (f *following) through(ctx context.Context, resp *http.Response) error {
 	}
 }
 
-func (f *following) again(ctx context.Context) (*http.Response, error) {
+func (f *requestStream) connect(ctx context.Context) (*http.Response, error) {
 	return f.c.do(ctx, http.MethodGet, "/v1/requests/"+url.PathEscape(f.request)+"/events", nil,
 		http.Header{"Accept": {"text/event-stream"}})
 }
 
-// errTold ends a stream because everything was told.
-var errTold = errors.New("everything was told")
+// errLastEvent stops reading after the last event of a request.
+var errLastEvent = errors.New("everything was told")
 
-// read reads one connection. An error is the connection's, unless over is set.
-func (f *following) read(resp *http.Response) error {
+// readConnection reads the events of one connection. An error means that the connection failed, unless f.done is set.
+func (f *requestStream) readConnection(resp *http.Response) error {
 	defer resp.Body.Close()
-	err := messages(impatient{resp.Body}, func(m message) error {
+	err := readMessages(idleTimeoutBody{resp.Body}, func(m message) error {
 		var e wire.Event
 		if err := json.Unmarshal(m.data, &e); err != nil {
 			return fmt.Errorf("an event: %w", err)
 		}
 		if e.Type == wire.EventFinished && e.Operation != nil {
-			if f.told[e.Operation.ID] {
+			if f.ended[e.Operation.ID] {
 				return nil
 			}
-			f.told[e.Operation.ID] = true
+			f.ended[e.Operation.ID] = true
 		}
 		if err := f.each(e); err != nil {
-			f.over = true
+			f.done = true
 			return err
 		}
 		if e.Type == wire.EventSettled || e.Type == wire.EventStale {
-			f.over = true
-			return errTold
+			f.done = true
+			return errLastEvent
 		}
 		return nil
 	})
 	switch {
-	case errors.Is(err, errTold), errors.Is(err, io.EOF) && !f.c.remote:
+	case errors.Is(err, errLastEvent), errors.Is(err, io.EOF) && !f.c.remote:
 		return nil
 	}
-	return plain(err)
+	return stripURL(err)
 }
 
-// Events calls each with every event of the history after the given one, in order and once, over as many connections as
-// it takes, until ctx ends; with progress also with how far operations are. An *wire.Error with the code compacted says
-// that events are missing.
+// Events calls event for every history event after the given one, in order and once, until ctx ends. It reconnects as
+// needed. With progress it also calls step with the progress of operations. A *wire.Error with wire.CodeCompacted means
+// that events were missed.
 func (c *Client) Events(
 	ctx context.Context, after uint64, progress bool, event func(wire.HistoryEvent) error, step func(wire.Event) error,
-) error {
-	lost := 0
-	for {
-		err := c.eventsOnce(ctx, &after, progress, func(e wire.HistoryEvent) error { lost = 0; return event(e) }, step)
-		var stop *stopped
-		switch {
-		case errors.As(err, &stop):
-			return stop.err
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case !c.remote || !elsewhere(err):
-			return err
-		}
-		if lost++; lost > resumeTries {
-			return err
-		}
-		if err := pause(ctx, resumePause); err != nil {
-			return err
-		}
-	}
-}
-
-// stopped is an error of the caller's own function.
-type stopped struct{ err error }
-
-func (s *stopped) Error() string { return s.err.Error() }
-
-func (c *Client) eventsOnce(
-	ctx context.Context, after *uint64, progress bool, event func(wire.HistoryEvent) error, step func(wire.Event) error,
 ) error {
 	path := "/v1/events"
 	if progress {
 		path += "?progress=true"
 	}
+	lost := 0
+	for {
+		err := c.readEvents(ctx, path, &after, func(e wire.HistoryEvent) error { lost = 0; return event(e) }, step)
+		var stop *callbackError
+		switch {
+		case errors.As(err, &stop):
+			return stop.err
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case !c.remote || !shouldFailOver(err):
+			return err
+		}
+		if lost++; lost > resumeTries {
+			return err
+		}
+		if err := sleep(ctx, resumePause); err != nil {
+			return err
+		}
+	}
+}
+
+// callbackError wraps an error that the caller's callback returned.
+type callbackError struct{ err error }
+
+func (s *callbackError) Error() string { return s.err.Error() }
+
+func (c *Client) readEvents(
+	ctx context.Context, path string, after *uint64, event func(wire.HistoryEvent) error, step func(wire.Event) error,
+) error {
 	resp, err := c.do(ctx, http.MethodGet, path, nil,
 		http.Header{"Accept": {"text/event-stream"}, "Last-Event-Id": {strconv.FormatUint(*after, 10)}})
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	return messages(impatient{resp.Body}, func(m message) error {
+	return readMessages(idleTimeoutBody{resp.Body}, func(m message) error {
 		if m.name == "history" {
 			var e wire.HistoryEvent
 			if err := json.Unmarshal(m.data, &e); err != nil {
@@ -238,7 +238,7 @@ func (c *Client) eventsOnce(
 			}
 			*after = e.Seq
 			if err := event(e); err != nil {
-				return &stopped{err}
+				return &callbackError{err}
 			}
 			return nil
 		}
@@ -250,7 +250,7 @@ func (c *Client) eventsOnce(
 			return e.Error
 		}
 		if err := step(e); err != nil {
-			return &stopped{err}
+			return &callbackError{err}
 		}
 		return nil
 	})

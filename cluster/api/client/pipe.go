@@ -6,8 +6,8 @@ import (
 	"sync"
 )
 
-// Pipe is a listener without a network: what it accepts is what its own Dial connects. It joins a
-// client to a handler in the same process, so that both paths are one.
+// Pipe is an in-memory listener that accepts the connections made by its Dial. It connects a client to a handler in the
+// same process, so that local and remote commands share one code path.
 type Pipe struct {
 	conns  chan net.Conn
 	closed chan struct{}
@@ -29,7 +29,7 @@ func (p *Pipe) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to whoever accepts.
+// Dial returns a connection once Accept has taken its other end.
 func (p *Pipe) Dial(ctx context.Context) (net.Conn, error) {
 	near, far := net.Pipe()
 	select {

@@ -20,24 +20,24 @@ import (
 // Remote says how to reach a server.
 type Remote struct {
 	Addresses  []string // https://host:port, host:port, or the path of a unix socket; tried in turn
-	Token      string   // "" when a certificate says who we are
-	CACert     string   // file with the certificates that the server's is signed by; "" is the system's
-	ClientCert string   // files of our own certificate and its key
+	Token      string   // empty if a client certificate is used
+	CACert     string   // file of CA certificates; empty means the system's
+	ClientCert string   // files of the client's certificate and key
 	ClientKey  string
 
-	// Dial connects to host:port from elsewhere than this process is; nil: from here.
+	// Dial replaces the default dialer for host:port addresses. It may be nil.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Waiting is told when a request begins to wait for a server that is busy; it may be nil.
-	Waiting func(why error)
+	// Waiting is called when a request begins to wait for a busy server. It may be nil.
+	Waiting func(reason error)
 }
 
-// socketHost ends the made-up names of sockets.
+// socketHost is the suffix of the synthetic host names that stand for sockets.
 const socketHost = ".invalid"
 
 // dialTimeout bounds how long one address may take to accept a connection.
 const dialTimeout = 5 * time.Second
 
-// Open returns a client of a server. Nothing is sent in plain text but over loopback and unix sockets.
+// Open returns a client of a server. It allows plain HTTP only over loopback and unix sockets.
 func (r Remote) Open() (*Client, error) {
 	bases := make([]string, 0, len(r.Addresses))
 	sockets := map[string]string{}
@@ -49,7 +49,7 @@ func (r Remote) Open() (*Client, error) {
 			sockets[host+":80"] = strings.TrimPrefix(strings.TrimPrefix(address, "unix:"), "//")
 			bases = append(bases, "http://"+host)
 		case strings.HasPrefix(address, "http://"):
-			if !loopback(address) {
+			if !isLoopback(address) {
 				return nil, fmt.Errorf("%s is plain text on a network: use https", address)
 			}
 			bases = append(bases, strings.TrimSuffix(address, "/"))
@@ -64,7 +64,7 @@ func (r Remote) Open() (*Client, error) {
 	if len(bases) == 0 {
 		return nil, errors.New("no address of a server")
 	}
-	conf, err := r.tls()
+	conf, err := r.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (r Remote) Open() (*Client, error) {
 		dial = dialer.DialContext
 	}
 	return &Client{
-		bases: newBases(bases...), token: r.Token, remote: true, waiting: r.Waiting,
+		endpoints: newEndpoints(bases...), token: r.Token, remote: true, waiting: r.Waiting,
 		http: &http.Client{Transport: &http.Transport{
 			TLSClientConfig: conf, TLSHandshakeTimeout: dialTimeout,
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -87,8 +87,8 @@ func (r Remote) Open() (*Client, error) {
 	}, nil
 }
 
-// loopback reports whether a plain address stays on this machine.
-func loopback(address string) bool {
+// isLoopback reports whether an http:// address refers to this machine.
+func isLoopback(address string) bool {
 	host := strings.TrimPrefix(address, "http://")
 	if h, _, err := net.SplitHostPort(strings.TrimSuffix(host, "/")); err == nil {
 		host = h
@@ -97,8 +97,8 @@ func loopback(address string) bool {
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// tls speaks HTTP/1.1: a console needs the whole connection.
-func (r Remote) tls() (*tls.Config, error) {
+// tlsConfig loads the certificates. It offers only HTTP/1.1, because a console takes over the whole connection.
+func (r Remote) tlsConfig() (*tls.Config, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{"http/1.1"}}
 	if r.CACert != "" {
 		pem, err := pki.ReadPEM(r.CACert)
@@ -113,7 +113,7 @@ func (r Remote) tls() (*tls.Config, error) {
 	if r.ClientCert == "" && r.ClientKey == "" {
 		return conf, nil
 	}
-	pair, err := clientPair(r.ClientCert, r.ClientKey)
+	pair, err := loadKeyPair(r.ClientCert, r.ClientKey)
 	if err != nil {
 		return nil, fmt.Errorf("client certificate: %w", err)
 	}
@@ -121,8 +121,8 @@ func (r Remote) tls() (*tls.Config, error) {
 	return conf, nil
 }
 
-// clientPair reads a certificate and its key, however they were saved.
-func clientPair(certFile, keyFile string) (tls.Certificate, error) {
+// loadKeyPair reads a certificate and its key in any text encoding that pki.ReadPEM accepts.
+func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := pki.ReadPEM(certFile)
 	if err != nil {
 		return tls.Certificate{}, err
@@ -134,21 +134,21 @@ func clientPair(certFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
-// bases are the addresses, the one that answered last first.
-type bases struct {
+// endpoints are the base URLs of a controller, beginning with the one that responded most recently.
+type endpoints struct {
 	mu   sync.Mutex
 	list []string
 }
 
-func newBases(list ...string) *bases { return &bases{list: list} }
+func newEndpoints(list ...string) *endpoints { return &endpoints{list: list} }
 
-func (b *bases) inTurn() []string {
+func (b *endpoints) inOrder() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.list)
 }
 
-func (b *bases) answered(base string) {
+func (b *endpoints) promote(base string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	i := slices.Index(b.list, base)
@@ -157,9 +157,9 @@ func (b *bases) answered(base string) {
 	}
 }
 
-// silent puts an address last that didn't answer for as long as the caller waited: what hangs takes connections and
-// requests as if nothing were.
-func (b *bases) silent(base string) {
+// demote moves an address to the end after a request to it timed out. A hung server still accepts connections, so it
+// would otherwise be tried first again.
+func (b *endpoints) demote(base string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if i := slices.Index(b.list, base); i >= 0 {

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// busyWait is how long one request is tried again while the server says that it is busy.
+// busyWait is how long a request is retried while the server reports that it is busy.
 const busyWait = 5 * time.Minute
 
-// once asks one address. While that is too busy to take the request, it waits as long as it is told and asks again.
-// Other members aren't tried then: they would pass the request on to the same leader.
-func (c *Client) once(
+// sendWithRetry sends a request to one address and, while the server is busy, repeats it after Retry-After. Trying
+// other members wouldn't help, because they would forward it to the same leader.
+func (c *Client) sendWithRetry(
 	ctx context.Context, base, method, path string, data []byte, header http.Header,
 ) (*http.Response, error) {
 	until := time.Now().Add(busyWait)
@@ -22,7 +22,7 @@ func (c *Client) once(
 		if err != nil || resp.StatusCode < http.StatusBadRequest {
 			return resp, err
 		}
-		refusal := errorOf(resp)
+		refusal := decodeError(resp)
 		resp.Body.Close()
 		wait, ok := retryAfter(resp)
 		if !ok || wait > time.Until(until) {
@@ -31,11 +31,11 @@ func (c *Client) once(
 		if try == 0 && c.waiting != nil {
 			c.waiting(refusal)
 		}
-		// Those who were refused together shouldn't come back together.
+		// Jitter keeps clients that were refused together from retrying together.
 		spread := rand.N(time.Duration(min(try+1, 10)) * time.Second / 2)
-		giveUp, _ := ctx.Value(giveUpKey{}).(<-chan struct{})
+		stop, _ := ctx.Value(stopRetryKey{}).(<-chan struct{})
 		select {
-		case <-giveUp:
+		case <-stop:
 			return nil, refusal
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -44,24 +44,24 @@ func (c *Client) once(
 	}
 }
 
-type giveUpKey struct{}
+type stopRetryKey struct{}
 
-// RetryUntil returns a context whose requests aren't sent to a busy server again once giveUp is closed. Unlike
-// cancelling, that doesn't lose the answer to a request that the server has taken.
-func RetryUntil(ctx context.Context, giveUp <-chan struct{}) context.Context {
-	return context.WithValue(ctx, giveUpKey{}, giveUp)
+// RetryUntil returns a context whose requests aren't retried on a busy server once stop is closed. Unlike cancellation,
+// this doesn't lose the response to a request that the server has accepted.
+func RetryUntil(ctx context.Context, stop <-chan struct{}) context.Context {
+	return context.WithValue(ctx, stopRetryKey{}, stop)
 }
 
-// retryAfter returns the pause that an answer asks for, and false when asking again is of no use.
+// retryAfter returns the pause that a response asks for, or false if retrying is pointless.
 func retryAfter(resp *http.Response) (time.Duration, bool) {
 	busy := resp.StatusCode == http.StatusTooManyRequests || resp.StatusCode == http.StatusServiceUnavailable
 	if !busy || resp.Header.Get("WWW-Authenticate") != "" { // a wrong token stays wrong
 		return 0, false
 	}
-	said := resp.Header.Get("Retry-After")
-	if seconds, err := strconv.ParseUint(said, 10, 31); err == nil {
+	value := resp.Header.Get("Retry-After")
+	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil {
 		return time.Duration(seconds) * time.Second, true
 	}
-	at, err := http.ParseTime(said) // as a proxy may say it
+	at, err := http.ParseTime(value) // a proxy may send a date
 	return max(0, time.Until(at)), err == nil
 }

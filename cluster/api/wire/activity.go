@@ -6,6 +6,6 @@ import "time"
 type Activity struct {
 	Command    string    `json:"command"` // "apply", "destroy", "server", ...
 	PID        int       `json:"pid"`
-	Since      time.Time `json:"since,omitzero"` // when the apply that is followed began; zero: none is
-	Operations int       `json:"operations"`     // begun and not ended
+	Since      time.Time `json:"since,omitzero"` // when the current apply began; zero if no client follows one
+	Operations int       `json:"operations"`     // number of running operations
 }

@@ -2,7 +2,7 @@ package wire
 
 import "time"
 
-// Revocation is a certificate that lets nobody in any more.
+// Revocation is a revoked certificate.
 type Revocation struct {
 	Serial  string    `json:"serial" doc:"hexadecimal"`
 	Name    string    `json:"name,omitempty" doc:"whom it is for, for the history"`
@@ -12,7 +12,7 @@ type Revocation struct {
 	By      string    `json:"by,omitempty"`
 }
 
-// Revocations are all of them.
+// Revocations lists the revoked certificates.
 type Revocations struct {
 	Certificates []Revocation `json:"certificates"`
 }

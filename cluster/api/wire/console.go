@@ -1,5 +1,5 @@
 package wire
 
-// ViewersHeader names, in the answer to a VNC connection, who has that display open already. Most viewers ask to be
-// alone, and a VNC server hangs up on all others then.
+// ViewersHeader, in the response to a VNC connection, names the users who already have that display open. Most VNC
+// clients ask for exclusive access, which disconnects the others.
 const ViewersHeader = "Novaplan-Viewers"

@@ -1,8 +1,7 @@
-// Package wire is the JSON that novaplan speaks: what its API sends and takes, and what plan -json,
-// status -o json and the other machine-readable outputs print. It is plain data: nothing here
-// decides anything.
+// Package wire defines novaplan's JSON: the requests and responses of its API, and the output of plan -json, status -o
+// json and the like. It is plain data without logic. Begin at Plan, Status and Event.
 //
-// The formats are promises. A field keeps its name and meaning for as long as the major number of
-// its document's format_version does; new fields raise the minor number. docs/plan-schema.md
-// describes the plan, and a test compares the two.
+// The formats are stable. A field keeps its name and meaning as long as the major number of its document's
+// format_version stays the same; new fields raise the minor number. Type names are schema names in the OpenAPI
+// document, so they are stable too. docs/plan-schema.md describes the plan, and a test compares the two.
 package wire

@@ -2,18 +2,18 @@ package wire
 
 import "time"
 
-// Keeping is how the fleet stands as the controller sees that keeps it.
+// Keeping is the status of the drift controller.
 type Keeping struct {
 	At time.Time `json:"at"`
-	// CutOff says why the controller takes itself to be the one that is cut off, and does nothing; absent: it isn't.
+	// CutOff is set if the controller considers itself cut off from the hosts and so does nothing. It gives the reason.
 	CutOff string `json:"cut_off,omitempty"`
-	// Waits says why what could be mended isn't, a clause each.
+	// Waits lists the reasons why possible repairs are postponed, one clause each.
 	Waits []string `json:"waits,omitempty"`
-	// Drift is what isn't as recorded, and has lasted.
+	// Drift lists the lasting differences between the hosts and the record.
 	Drift []Drift `json:"drift"`
 }
 
-// Drift is one difference that nobody asked for.
+// Drift is one unplanned difference between a host and the record.
 type Drift struct {
 	Kind    string    `json:"kind"`
 	Address string    `json:"address" doc:"of an instance or host"`

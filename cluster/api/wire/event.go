@@ -18,12 +18,12 @@ const (
 	EventStale    EventType = "stale"    // Plan: something changed since the plan was seen; nothing was committed
 	EventProgress EventType = "progress" // Operation, Step, Done, Total, Remaining, Rate, DirtyRate
 	EventFinished EventType = "finished" // Operation: done, failed, cancelled or revoked
-	EventSettled  EventType = "settled"  // Result: nothing of it is under way any more; the last event
+	EventSettled  EventType = "settled"  // Result: no operation can change any more; the last event
 	EventError    EventType = "error"    // Error: the stream ends early
 	EventOutputs  EventType = "outputs"  // Outputs, Status: written by the command at its end
 )
 
-// Event is one line of what happens during an apply.
+// Event is one message in the stream of an apply.
 type Event struct {
 	FormatVersion string      `json:"format_version,omitempty"`
 	Type          EventType   `json:"type"`
@@ -35,10 +35,10 @@ type Event struct {
 	Step          string      `json:"step,omitempty"`
 	Done          int64       `json:"done,omitempty"`  // bytes
 	Total         int64       `json:"total,omitempty"` // bytes
-	// bytes to go; done and remaining may be more than total: guests write while they are migrated
+	// Remaining is in bytes. Done plus Remaining may exceed Total, because guests write while they are migrated.
 	Remaining int64 `json:"remaining,omitempty"`
 	Rate      int64 `json:"rate,omitempty"` // bytes/s
-	// bytes/s that a guest writes to its memory while it is migrated
+	// DirtyRate is how many bytes per second a migrating guest writes to its memory.
 	DirtyRate int64   `json:"dirty_rate,omitempty"`
 	Message   string  `json:"message,omitempty"`
 	Result    *Result `json:"result,omitempty"`
@@ -48,19 +48,19 @@ type Event struct {
 	Outputs map[string]json.RawMessage `json:"outputs,omitempty"`
 }
 
-// Result is what became of an apply.
+// Result is the outcome of an apply.
 type Result struct {
 	Done      int         `json:"done"`
 	Failed    []Operation `json:"failed"`
-	Left      []Operation `json:"left"` // not done because something before it failed, or because work was stopped
+	Left      []Operation `json:"left"` // not done, because a prerequisite failed or work was stopped
 	Cancelled bool        `json:"cancelled,omitempty"`
 }
 
-// Note is a line for the history that a member has another one write.
+// Note is a history entry that a member asks the leader to write.
 type Note struct {
 	Kind    string `json:"kind"`
 	Message string `json:"message"`
-	Address string `json:"address,omitempty"` // what it is about
+	Address string `json:"address,omitempty"` // the block that the note concerns
 	By      string `json:"by,omitempty"`
 	Request string `json:"request,omitempty"`
 	From    string `json:"from,omitempty"`

@@ -7,33 +7,33 @@ const ExplainFormat = "1.0"
 type Explanation struct {
 	FormatVersion string    `json:"format_version"`
 	Address       string    `json:"address"`
-	Host          string    `json:"host,omitempty"`      // where it is now; empty: nowhere
-	HostName      string    `json:"host_name,omitempty"` // as people call it
-	Since         string    `json:"since,omitempty"`     // what put it there
-	Locked        string    `json:"locked,omitempty"`    // why changes of it are refused; absent: they aren't
-	Change        *Change   `json:"change,omitempty"`    // what the plan does to it
+	Host          string    `json:"host,omitempty"`      // current host, if any
+	HostName      string    `json:"host_name,omitempty"` // display name of Host
+	Since         string    `json:"since,omitempty"`     // the action that put it on Host, with its reason
+	Locked        string    `json:"locked,omitempty"`    // reason for the lock, if it is locked
+	Change        *Change   `json:"change,omitempty"`    // planned change, if any
 	Unplaced      *Unplaced `json:"unplaced,omitempty"`
-	// of an instance that stays: where it would go if it were placed now
+	// Placement shows, for an instance that stays, where it would go if it were placed now.
 	Placement *Placement `json:"placement,omitempty"`
 	Messages  []Message  `json:"messages,omitempty"` // errors and warnings about it
-	// Names gives hosts the names people use, by address.
+	// Names maps the addresses of hosts to their display names.
 	Names map[string]string `json:"names"`
 }
 
 // Check is one line of a doctor's report.
 type Check struct {
 	Host   string `json:"host,omitempty"`
-	Peer   string `json:"peer,omitempty"` // of a check between two hosts
+	Peer   string `json:"peer,omitempty"` // the other host, in a check between two
 	Name   string `json:"name"`
 	Status string `json:"status"` // ok, warning, failed, skipped
 	Detail string `json:"detail,omitempty"`
-	Fix    string `json:"fix,omitempty"` // the command that mends it
+	Fix    string `json:"fix,omitempty"` // a command that fixes the problem
 }
 
 // CheckFormat is the format_version of a report.
 const CheckFormat = "1.0"
 
-// Report is what doctor found.
+// Report holds the results of doctor's checks.
 type Report struct {
 	FormatVersion string  `json:"format_version"`
 	Checks        []Check `json:"checks"`

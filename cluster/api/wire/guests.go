@@ -1,8 +1,8 @@
 package wire
 
-// GuestAddress is an IP address that a guest has on one of its instance's NICs, whoever gave it.
+// GuestAddress is an IP address that a guest has on one of its instance's NICs, however it was assigned.
 type GuestAddress struct {
 	IP   string `json:"ip"`
 	MAC  string `json:"mac"`
-	From string `json:"from"` // who told: "agent" in the guest, libvirt's DHCP "lease", or the host's "arp" table
+	From string `json:"from"` // source: the guest "agent", libvirt's DHCP "lease", or the host's "arp" table
 }

@@ -4,13 +4,13 @@ package wire
 // doesn't know and ignores fields that it doesn't know.
 const PlanFormat = "1.0"
 
-// Plan is what would be done, and why.
+// Plan lists the changes that an apply would make, with their reasons.
 type Plan struct {
 	FormatVersion string `json:"format_version"`
 	Version       string `json:"novaplan_version"` // of the program that computed it
 	Mode          string `json:"mode"`             // "real" or "sim"
 	Base          uint64 `json:"base"`             // number of the revision it starts from; 0: nothing was ever applied
-	Digest        string `json:"digest"`           // of its operations: apply refuses when it computes another one
+	Digest        string `json:"digest"`           // digest of the operations; apply refuses if it computes another
 	Destroy       bool   `json:"destroy,omitempty"`
 	ReadOnly      string `json:"read_only,omitempty"` // why this folder can't apply it; empty when it can
 
@@ -24,23 +24,23 @@ type Plan struct {
 	Summary    Summary     `json:"summary"`
 }
 
-// Change is what happens to one block instance.
+// Change is the planned change of one block instance.
 type Change struct {
 	Address    string      `json:"address"`
-	Name       string      `json:"name,omitempty"` // as people call it
+	Name       string      `json:"name,omitempty"` // display name
 	Action     string      `json:"action"`
 	From       string      `json:"from,omitempty"` // address of the host it leaves
 	To         string      `json:"to,omitempty"`   // address of the host it goes to
 	Reason     Reason      `json:"reason"`
 	Details    []string    `json:"details,omitempty"`
 	Attributes []Attribute `json:"attributes,omitempty"`
-	Interrupts bool        `json:"interrupts"` // the guest notices
+	Interrupts bool        `json:"interrupts"` // the guest is interrupted
 	Bytes      int64       `json:"bytes,omitempty"`
 	Operations []string    `json:"operations,omitempty"` // ids
 	Placement  *Placement  `json:"placement,omitempty"`
 }
 
-// Reason is why: an enumerated code and a sentence for people.
+// Reason explains a decision with an enumerated code and a sentence for people.
 type Reason struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`
@@ -57,7 +57,7 @@ type Attribute struct {
 type Placement struct {
 	Host       string       `json:"host,omitempty"`
 	Weight     float64      `json:"weight,omitempty"`
-	Candidates int          `json:"candidates"` // hosts looked at
+	Candidates int          `json:"candidates"` // number of hosts considered
 	Rejections []Rejection  `json:"rejections,omitempty"`
 	Nearest    *Nearest     `json:"nearest,omitempty"`
 	Ranked     []RankedHost `json:"ranked,omitempty"` // in explanations only
@@ -77,7 +77,7 @@ type HostReason struct {
 	Message string `json:"message"`
 }
 
-// Nearest is the host that lacked least.
+// Nearest is the rejected host that came closest to fitting.
 type Nearest struct {
 	Host    string `json:"host"`
 	Name    string `json:"name,omitempty"`
@@ -100,7 +100,7 @@ type WeightPart struct {
 	Multiplier float64 `json:"multiplier"`
 }
 
-// Unplaced is an instance that can't be where it should be.
+// Unplaced is an instance for which no suitable host was found.
 type Unplaced struct {
 	Address   string     `json:"address"`
 	Reason    Reason     `json:"reason"`
@@ -115,7 +115,7 @@ type Message struct {
 	Summary string   `json:"summary"`
 	Detail  []string `json:"detail,omitempty"`
 	Source  Source   `json:"source,omitzero"`
-	Blocks  bool     `json:"blocks,omitempty"` // an error that lets nothing of the plan be applied
+	Blocks  bool     `json:"blocks,omitempty"` // the error blocks the whole plan
 }
 
 // Source is a line of the spec.
@@ -124,7 +124,7 @@ type Source struct {
 	Line int    `json:"line,omitempty"`
 }
 
-// Operation is one step of carrying the plan out.
+// Operation is one unit of work in a plan.
 type Operation struct {
 	ID       string   `json:"id"`
 	Action   string   `json:"action"`
@@ -132,15 +132,15 @@ type Operation struct {
 	From     string   `json:"from,omitempty"`
 	To       string   `json:"to,omitempty"`
 	Kind     string   `json:"kind,omitempty"`
-	Image    string   `json:"image,omitempty"`  // of one that keeps it ready
-	Volume   string   `json:"volume,omitempty"` // that it is about
-	After    []string `json:"after,omitempty"`  // ids that must be done before
-	Phase    string   `json:"phase,omitempty"`  // empty: not approved yet
+	Image    string   `json:"image,omitempty"`  // the image that the operation caches
+	Volume   string   `json:"volume,omitempty"` // the volume that the operation concerns
+	After    []string `json:"after,omitempty"`  // ids of the operations that must finish first
+	Phase    string   `json:"phase,omitempty"`  // empty until it is approved
 	Error    string   `json:"error,omitempty"`
 	Forced   bool     `json:"forced,omitempty"` // a guest's power was cut, because it didn't shut down in time
 }
 
-// PlanHost is a host that the plan looked at, in spec order.
+// PlanHost is a host that was considered for the plan. Hosts are listed in spec order.
 type PlanHost struct {
 	Address   string `json:"address"`
 	Name      string `json:"name"`
@@ -152,7 +152,7 @@ type PlanHost struct {
 	Error     string `json:"error,omitempty"`
 }
 
-// Summary counts a plan.
+// Summary holds the totals of a plan.
 type Summary struct {
 	Create    int   `json:"create"`
 	Terminate int   `json:"terminate"`
@@ -161,18 +161,18 @@ type Summary struct {
 	Evacuate  int   `json:"evacuate"`
 	Change    int   `json:"change"`
 	Restart   int   `json:"restart"`
-	Interrupt int   `json:"interrupt"` // guests that notice
+	Interrupt int   `json:"interrupt"` // guests that are interrupted
 	Unplaced  int   `json:"unplaced"`
 	Hosts     int   `json:"hosts"`
-	Instances int   `json:"instances"` // that the spec wants
-	Existing  int   `json:"existing"`  // that there are before
+	Instances int   `json:"instances"` // instances in the spec
+	Existing  int   `json:"existing"`  // instances before the apply
 	Unseen    int   `json:"unseen_hosts"`
 	Seconds   int   `json:"estimate_seconds,omitempty"`
 	Bytes     int64 `json:"bytes,omitempty"`
 
 	Rebuild       int `json:"rebuild"` // instances that get a new root disk
 	DeleteVolumes int `json:"delete_volumes"`
-	LostDisks     int `json:"lost_disks"` // that are replaced or go to the trash, with instances and without
+	LostDisks     int `json:"lost_disks"` // disks that are replaced or trashed, with or without their instance
 }
 
 // Migrations counts instances that go to another host.
@@ -183,10 +183,10 @@ func (p *Plan) Empty() bool {
 	return len(p.Changes) == 0 && len(p.Operations) == 0 && len(p.Cancel) == 0
 }
 
-// Blocked reports whether something wanted can't be done.
+// Blocked reports whether the plan has errors or unplaced instances.
 func (p *Plan) Blocked() bool { return len(p.Errors) > 0 || len(p.Unplaced) > 0 }
 
-// Refused returns the errors that let nothing of the plan be applied.
+// Refused returns the errors that block the whole plan.
 func (p *Plan) Refused() []Message {
 	var out []Message
 	for _, m := range p.Errors {

@@ -2,8 +2,8 @@ package wire
 
 import "strings"
 
-// Problem is what a failed request answers with, as application/problem+json (RFC 9457). It says what the command
-// line shows: Title is the message, Details are the lines below it.
+// Problem is the response to a failed request, as application/problem+json (RFC 9457). The command line shows Title as
+// the message and Details as the lines below it.
 type Problem struct {
 	Type    string   `json:"type" doc:"urn:novaplan:problem: and the code"`
 	Title   string   `json:"title" doc:"what went wrong, in one sentence"`
@@ -12,11 +12,11 @@ type Problem struct {
 	Code    string   `json:"code" doc:"an enumerated reason, for programs"`
 	Details []string `json:"details,omitempty" doc:"what to do about it, a line each"`
 	Request string   `json:"request_id,omitempty" doc:"id of the request, also in the server's log"`
-	// Plan is, of a stale approval, the plan as it is now.
+	// Plan is the current plan, if an approval was refused as stale.
 	Plan *Plan `json:"plan,omitempty" doc:"of a stale approval: the plan as it is now, with its base"`
 }
 
-// ProblemOf returns e as the answer with that status.
+// ProblemOf returns e as a response with the given status and request id.
 func ProblemOf(e *Error, status int, request string) *Problem {
 	return &Problem{
 		Type: "urn:novaplan:problem:" + e.Code, Title: e.Message, Status: status, Detail: strings.Join(e.Detail, "\n"),
@@ -24,14 +24,14 @@ func ProblemOf(e *Error, status int, request string) *Problem {
 	}
 }
 
-// Err returns the error that the problem tells of.
+// Err converts the problem to an Error.
 func (p *Problem) Err() *Error { return &Error{Code: p.Code, Message: p.Title, Detail: p.Details} }
 
-// Error makes it an error.
+// Error returns the title.
 func (p *Problem) Error() string { return p.Title }
 
-// GetStatus is the HTTP status.
+// GetStatus returns the HTTP status.
 func (p *Problem) GetStatus() int { return p.Status }
 
-// ContentType is that of problems, whatever was asked for.
+// ContentType returns the media type of problems, regardless of the negotiated type.
 func (p *Problem) ContentType(string) string { return "application/problem+json" }

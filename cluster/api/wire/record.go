@@ -20,7 +20,7 @@ type History struct {
 	Events []HistoryEvent `json:"events"`
 	Oldest uint64         `json:"oldest" doc:"number of the oldest event that is kept; 0: there is none"`
 	Newest uint64         `json:"newest"`
-	// Renames are the moved blocks that came into force, oldest first: events have the address from before.
+	// Renames are the moved blocks that came into force, oldest first. Earlier events keep the old address.
 	Renames []Rename `json:"renames,omitempty"`
 }
 
@@ -45,12 +45,12 @@ type Revision struct {
 	EndedAgo *int64 `json:"ended_ago_ms,omitempty" doc:"since the apply that made it ended; 0 while it runs"`
 }
 
-// Revisions are those that are kept, oldest first.
+// Revisions lists the kept revisions, oldest first.
 type Revisions struct {
 	Revisions []Revision `json:"revisions"`
 }
 
-// Difference is what two revisions say differently.
+// Difference lists the blocks that differ between two revisions.
 type Difference struct {
 	From   uint64      `json:"from"`
 	To     uint64      `json:"to"`
@@ -64,7 +64,7 @@ type BlockDiff struct {
 	Attributes []Attribute `json:"attributes,omitempty"`
 }
 
-// Operations are those that are under way and those that ended lately, in the order in which they were approved.
+// Operations lists the unfinished and the recently finished operations, in order of approval.
 type Operations struct {
 	Operations []OperationDetail `json:"operations"`
 }
@@ -82,7 +82,7 @@ type OperationDetail struct {
 	Ended    time.Time `json:"ended,omitzero"`
 }
 
-// Applied is what became of an approval; its work goes on.
+// Applied is the response to an approval. The work continues after it is sent.
 type Applied struct {
 	Request    string      `json:"request" doc:"follow it with GET /v1/requests/{request}/events"`
 	Revision   uint64      `json:"revision"`
@@ -105,12 +105,12 @@ type PendingPlan struct {
 	At      time.Time `json:"at"`
 }
 
-// PendingPlans are those that wait.
+// PendingPlans lists the plans that wait for approval.
 type PendingPlans struct {
 	Plans []PendingPlan `json:"plans"`
 }
 
-// Token is what may be known of a token.
+// Token describes a token, without its secret.
 type Token struct {
 	ID        string    `json:"id"`
 	Name      string    `json:"name"`
@@ -125,7 +125,7 @@ type Token struct {
 	IdleSince time.Time `json:"idle_since,omitzero" doc:"since when no use is known; absent: uses aren't recorded yet"`
 }
 
-// Tokens are all that are kept.
+// Tokens lists the tokens in the record.
 type Tokens struct {
 	Tokens []Token `json:"tokens"`
 }
@@ -138,35 +138,35 @@ type TokenRequest struct {
 	Never   bool   `json:"never,omitempty" doc:"it never expires, whatever the settings say"`
 }
 
-// NewToken is a token with its secret, which is shown this once.
+// NewToken is a token with its secret, which is shown only once.
 type NewToken struct {
 	Token
 	Secret string `json:"secret" doc:"what to send as a bearer token; it can't be shown again"`
-	// Repeated says that the request was answered before, and the secret with it.
+	// Repeated is set if the request was served before. Only the first response had the secret.
 	Repeated bool `json:"repeated,omitempty" doc:"the key was used before: this is the token of then, and its secret was in that answer only"`
 }
 
-// Settings are how the controllers behave.
+// Settings configure the behaviour of all controllers in a cluster.
 type Settings struct {
 	AutoApply  string            `json:"auto_apply,omitempty" enum:"all,safe,none" doc:"what of a watched folder is carried out unasked"`
 	CapCount   int               `json:"cap_count,omitempty" minimum:"0" doc:"instances that one unasked apply may change"`
 	CapPercent int               `json:"cap_percent,omitempty" minimum:"0" maximum:"100" doc:"the same as a share; the larger one counts"`
 	Drift      map[string]string `json:"drift,omitempty" doc:"mend, report or ignore, by kind of difference"`
-	// TokenSeconds is how long new tokens last; 0: for ever. A request without it leaves it as it is.
+	// TokenSeconds is the lifetime of new tokens; 0 means unlimited. A request that omits it leaves it unchanged.
 	TokenSeconds *int64 `json:"token_seconds,omitempty" minimum:"0" maximum:"315360000" doc:"how long new tokens last"`
 }
 
-// SealRequest asks to seal texts, so that a spec can be sent by somebody who has no key.
+// SealRequest asks to seal texts, so that a client without the key can send a spec.
 type SealRequest struct {
 	Texts []string `json:"texts"`
 }
 
-// Sealed are the texts of a SealRequest, in its order.
+// Sealed holds the sealed texts of a SealRequest, in the same order.
 type Sealed struct {
 	Secrets []SealedText `json:"secrets"`
 }
 
-// SealedText is one sealed text, and by what it is compared.
+// SealedText is one sealed text, with the HMAC by which it is compared.
 type SealedText struct {
 	HMAC   []byte `json:"hmac"`
 	Sealed []byte `json:"sealed"`
@@ -186,7 +186,7 @@ type SecretKey struct {
 	Older   int    `json:"older" doc:"secrets of revisions that are kept to go back to"`
 }
 
-// Health says how the answering member is.
+// Health is the health of the responding member.
 type Health struct {
 	OK     bool   `json:"ok"`
 	Leads  bool   `json:"leads"`
@@ -211,11 +211,11 @@ type Member struct {
 	Applied     uint64 `json:"applied_index"`
 	Version     string `json:"version,omitempty"`
 	Level       uint32 `json:"level,omitempty"`
-	// Keys are those that it opens secrets with, as novaplan server key show names them.
+	// Keys names the keys with which the member opens secrets, as novaplan server key show does.
 	Keys []string `json:"keys,omitempty" doc:"names of its keys of secrets, the one that it seals with first"`
 }
 
-// Snapshot is what an archive of the record says of itself.
+// Snapshot is the metadata of an archive of the record.
 type Snapshot struct {
 	Format     int       `json:"format"`
 	Created    time.Time `json:"created"`

@@ -1,7 +1,7 @@
 package wire
 
-// Spec is an evaluated spec on its way: opaque chunks of the record's own encoding, content-addressed,
-// so that a server that has one need not be sent it again. Secrets in it are sealed.
+// Spec is an evaluated spec in transit, as opaque chunks in the record's own encoding. Chunks are content-addressed, so
+// a server that has one need not be sent it again. Secrets in it are sealed.
 type Spec struct {
 	Chunks []Chunk `json:"chunks"`
 }
@@ -19,11 +19,11 @@ type Options struct {
 	Exclude      []string `json:"exclude,omitempty"`
 	Destroy      bool     `json:"destroy,omitempty"`
 	EditsOnly    bool     `json:"edits_only,omitempty" doc:"exclude holds back only edits: those guests still leave a draining host"`
-	// Asks are one-off events that no spec says. With any, nothing else is planned.
+	// Asks are one-off actions that a spec can't express. If there are any, nothing else is planned.
 	Asks []Ask `json:"asks,omitempty"`
 }
 
-// Ask is a one-off event that somebody wants of an instance.
+// Ask requests a one-off action on an instance, such as a reboot.
 type Ask struct {
 	Action   string `json:"action" enum:"reboot,migrate,rebuild,undelete,confirm,revert,snapshot,discard"`
 	Instance string `json:"instance" doc:"address of an instance, or of a whole block of them; of a discard that of a snapshot"`
@@ -33,43 +33,44 @@ type Ask struct {
 	Host     string `json:"host,omitempty" doc:"of a migration: name or address of the host to go to; without it the scheduler chooses"`
 }
 
-// From says which of the record's specs a request is about, instead of bringing one.
+// From selects a spec that is stored in the record, for a request that carries none.
 type From struct {
 	Revision uint64 `json:"revision,omitempty" doc:"a kept revision, as a rollback wants it"`
 	Pending  string `json:"pending,omitempty" doc:"a plan that waits for approval"`
 }
 
-// PlanRequest asks what would be done.
+// PlanRequest asks for a plan.
 type PlanRequest struct {
-	Spec    *Spec   `json:"spec,omitempty"` // nil: the spec in force, or From's
+	Spec    *Spec   `json:"spec,omitempty"` // if nil, the spec that From selects, or else the one in force
 	From    From    `json:"from,omitzero"`
 	Options Options `json:"options,omitzero"`
 }
 
-// ApplyRequest approves a plan that was seen.
+// ApplyRequest approves a plan, which Base and Digest identify.
 type ApplyRequest struct {
 	Spec    *Spec   `json:"spec,omitempty"`
 	From    From    `json:"from,omitzero"`
 	Options Options `json:"options,omitzero"`
 	Base    uint64  `json:"base"`
 	Digest  string  `json:"digest"`
-	// By counts only from the command that the controller lives in; of others it is known who they are.
+	// By names the user. It is accepted only from an in-process command; other callers are recorded as authenticated.
 	By      string `json:"by,omitempty"`
 	Message string `json:"message,omitempty"`
 	Commit  string `json:"commit,omitempty"`
-	// Request is the id that follows everything this causes; also as the Idempotency-Key. "" makes one.
+	// Request is the id that is recorded with everything this request causes, and acts as its Idempotency-Key. If it is
+	// empty, the server chooses one.
 	Request string `json:"request,omitempty"`
-	// Unattended says that no person has seen the plan. Then the request is refused with the code "conflict"
-	// when it would take back what another apply made at the same time.
+	// Unattended is set if no person has reviewed the plan. The request is then refused with CodeConflict if it would
+	// undo the changes of a simultaneous apply.
 	Unattended *Unattended `json:"unattended,omitempty"`
 }
 
-// Unattended says what a client that asks nobody can't have known of.
+// Unattended lists the revisions that a non-interactive client can't have known about.
 type Unattended struct {
 	Simultaneous []uint64 `json:"simultaneous" doc:"revisions whose applies hadn't ended when the client read its files"`
 }
 
-// SubmitRequest leaves a plan that was seen for somebody to approve.
+// SubmitRequest stores a plan for later approval.
 type SubmitRequest struct {
 	Spec    *Spec    `json:"spec"`
 	Base    uint64   `json:"base"`
@@ -77,13 +78,13 @@ type SubmitRequest struct {
 	Summary string   `json:"summary" doc:"of the plan, for people"`
 	Why     []string `json:"why" doc:"it waits, a clause each"`
 	Folder  string   `json:"folder,omitempty" doc:"that the spec was read from"`
-	// By counts only from the command that the controller lives in; of others it is known who they are.
+	// By names the user. It is accepted only from an in-process command; other callers are recorded as authenticated.
 	By      string `json:"by,omitempty"`
 	Message string `json:"message,omitempty"`
 	Commit  string `json:"commit,omitempty"`
 }
 
-// Submitted says under which id a plan waits.
+// Submitted holds the id of a submitted plan.
 type Submitted struct {
 	ID string `json:"id"`
 }
@@ -99,16 +100,16 @@ type DoctorRequest struct {
 	Spec *Spec `json:"spec,omitempty"`
 }
 
-// StatusRequest asks what is there.
+// StatusRequest asks for the status of the fleet, compared with a spec.
 type StatusRequest struct {
 	Spec *Spec `json:"spec,omitempty"`
 }
 
-// TakeoverRequest asks to rebuild the record from what is stamped on the hosts.
+// TakeoverRequest asks to rebuild the record from the stamps on the hosts.
 type TakeoverRequest struct {
 	Spec *Spec `json:"spec"`
-	// Gone are addresses of hosts that are off for good, or hold no guests of this fleet: the operator's word, which
-	// is recorded.
+	// Gone lists the addresses of hosts that the operator declares permanently off, or free of this fleet's guests. The
+	// declaration is recorded.
 	Gone []string `json:"gone,omitempty"`
 	By   string   `json:"by,omitempty"`
 }
@@ -117,21 +118,21 @@ type TakeoverRequest struct {
 // end too.
 type CancelRequest struct {
 	Abort bool `json:"abort,omitempty"`
-	// Request is whose operations; "": of a command's own controller, all.
+	// Request selects the operations to cancel. On a controller inside a command, an empty id selects all.
 	Request string `json:"request,omitempty"`
 }
 
-// Error is what a failed request answers with.
+// Error describes why a request failed.
 type Error struct {
 	Code    string   `json:"code"`
 	Message string   `json:"message"`
 	Detail  []string `json:"detail,omitempty"`
 }
 
-// Error makes it an error.
+// Error returns the message.
 func (e *Error) Error() string { return e.Message }
 
-// Identity says who serves the API.
+// Identity describes the process that serves the API.
 type Identity struct {
 	Version string `json:"version"`
 	PID     int    `json:"pid"`
@@ -139,6 +140,6 @@ type Identity struct {
 	Mode    string `json:"mode"`
 	Cluster string `json:"cluster"`
 	Fleet   string `json:"fleet"`
-	Secrets bool   `json:"secrets,omitempty"` // some in the record were sealed with the cluster's key
-	Level   uint32 `json:"level,omitempty"`   // of the record: what all members know
+	Secrets bool   `json:"secrets,omitempty"` // the record has secrets that were sealed with the cluster's key
+	Level   uint32 `json:"level,omitempty"`   // the record's feature level, which all members support
 }

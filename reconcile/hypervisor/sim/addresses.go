@@ -8,15 +8,14 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Tell has the agents of a host's guests say that their first NIC has these addresses, and no others. An empty uuid is
-// all of them.
+// Tell sets the addresses that a guest's agent reports for its first NIC. An empty uuid selects all guests of the host.
 func (w *World) Tell(name, uuid string, addresses ...string) {
-	w.turn(func(t *turn) {
+	w.transact(func(t *txn) {
 		h := w.host(name)
 		for id, d := range h.domains {
 			if uuid == "" || uuid == id {
 				d.Addresses = addresses
-				t.changedDomain(h, id)
+				t.logDomain(h, id)
 			}
 		}
 	})
@@ -24,28 +23,28 @@ func (w *World) Tell(name, uuid string, addresses ...string) {
 
 // GuestAddresses implements hypervisor.Guests.
 func (c *conn) GuestAddresses(ctx context.Context, uuids []string) (map[string][]hypervisor.GuestAddress, error) {
-	told, err := call(ctx, c, "GuestAddresses", func(*turn) (map[string][]hypervisor.GuestAddress, error) {
-		told := map[string][]hypervisor.GuestAddress{}
+	reported, err := call(ctx, c, "GuestAddresses", func(*txn) (map[string][]hypervisor.GuestAddress, error) {
+		reported := map[string][]hypervisor.GuestAddress{}
 		for _, id := range uuids {
-			if d := c.host.domains[id]; d != nil && d.Power == hypervisor.PowerRunning && len(d.active().NICs) > 0 {
-				told[id] = d.said()
+			if d := c.host.domains[id]; d != nil && d.Power == hypervisor.PowerRunning && len(d.currentDef().NICs) > 0 {
+				reported[id] = d.agentAddresses()
 			}
 		}
-		return told, nil
+		return reported, nil
 	})
 	if ctx.Err() != nil { // the guests were too slow, not the host
 		return nil, nil
 	}
-	return told, err
+	return reported, err
 }
 
-// said is what the guest's agent tells, as far as it reads as addresses.
-func (d *domain) said() []hypervisor.GuestAddress {
+// agentAddresses returns the addresses that the guest's agent reports, without those that don't parse.
+func (d *domain) agentAddresses() []hypervisor.GuestAddress {
 	var all []hypervisor.GuestAddress
 	for _, text := range d.Addresses {
 		if ip, err := netip.ParseAddr(text); err == nil {
 			all = append(all, hypervisor.GuestAddress{
-				MAC: strings.ToLower(d.active().NICs[0].MAC), IP: ip, From: hypervisor.FromAgent,
+				MAC: strings.ToLower(d.currentDef().NICs[0].MAC), IP: ip, From: hypervisor.FromAgent,
 			})
 		}
 	}

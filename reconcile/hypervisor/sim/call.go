@@ -11,16 +11,16 @@ import (
 
 // conn is one caller's connection to a host. It implements hypervisor.Host.
 type conn struct {
-	world *World
-	host  *host
-	name  string
-	local bool // on the host itself: nothing stands between
-	// decided connections carry the further calls of a method whose fault is decided already.
-	decided bool
+	world  *World
+	host   *host
+	name   string
+	direct bool // bypasses faults and the host's condition; see World.OpenDirect
+	// faultDecided is set for the follow-up calls of a method that has already been matched against the faults.
+	faultDecided bool
 
-	closing sync.Mutex
-	closed  chan struct{}
-	ending  []func() // what Close ends
+	closing  sync.Mutex
+	closed   chan struct{}
+	cleanups []func() // run by Close
 }
 
 var _ hypervisor.Host = (*conn)(nil)
@@ -28,8 +28,8 @@ var _ hypervisor.Host = (*conn)(nil)
 // Close ends the connection; calls that wait on it have an unknown outcome.
 func (c *conn) Close() error {
 	c.closing.Lock()
-	ending := c.ending
-	c.ending = nil
+	ending := c.cleanups
+	c.cleanups = nil
 	select {
 	case <-c.closed:
 	default:
@@ -42,7 +42,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
-// onClose runs end when the connection is closed, at once when it is already.
+// onClose runs end when the connection is closed, or at once if it is closed already.
 func (c *conn) onClose(end func()) {
 	c.closing.Lock()
 	defer c.closing.Unlock()
@@ -50,82 +50,82 @@ func (c *conn) onClose(end func()) {
 	case <-c.closed:
 		go end()
 	default:
-		c.ending = append(c.ending, end)
+		c.cleanups = append(c.cleanups, end)
 	}
 }
 
 // none is the result of calls that only succeed or fail.
 type none struct{}
 
-// reply is what a call came to.
+// reply is the result of a call.
 type reply[T any] struct {
 	value T
 	err   error
 }
 
-// call sends op to the host and waits for its answer. op runs as (part of) one turn, perhaps long
-// after the caller has gone, so it may touch nothing of its caller's but what it captured by value.
-func call[T any](ctx context.Context, c *conn, method string, op func(*turn) (T, error)) (T, error) {
+// call sends op to the host and waits for its result. op runs within one transaction, possibly long after the caller
+// has returned, so it must use only data that it captured by value.
+func call[T any](ctx context.Context, c *conn, method string, op func(*txn) (T, error)) (T, error) {
 	var zero T
 	answers := make(chan reply[T], 1)
-	sent := c.send(ctx, method, func(t *turn) {
-		t.answer = 0
+	sent := c.send(ctx, method, func(t *txn) {
+		t.replyDelay = 0
 		value, err := op(t)
-		delay := t.answer
-		t.then(func() { answerLater(delay, func() { answers <- reply[T]{value, err} }) })
+		delay := t.replyDelay
+		t.afterCommit(func() { answerLater(delay, func() { answers <- reply[T]{value, err} }) })
 	})
 	if sent.err != nil {
 		return zero, sent.err
 	}
 	if sent.lost {
-		return zero, c.unknown(method, "the answer was lost")
+		return zero, c.unknownOutcome(method, "the answer was lost")
 	}
 	select {
 	case r := <-answers:
-		return r.value, c.checked(method, r.err)
+		return r.value, c.wrapError(method, r.err)
 	default:
 	}
 	select {
 	case r := <-answers:
-		return r.value, c.checked(method, r.err)
+		return r.value, c.wrapError(method, r.err)
 	case <-ctx.Done():
-		return zero, c.unknown(method, ctx.Err().Error())
+		return zero, c.unknownOutcome(method, ctx.Err().Error())
 	case <-sent.cut:
-		return zero, c.unknown(method, "the connection was lost")
+		return zero, c.unknownOutcome(method, "the connection was lost")
 	case <-c.closed:
-		return zero, c.unknown(method, "the connection was closed")
+		return zero, c.unknownOutcome(method, "the connection was closed")
 	}
 }
 
-// checked names the host and method in err; a world that can't remember any more answers nothing.
-func (c *conn) checked(method string, err error) error {
+// wrapError adds the host and method to err. While the journal can't be written, every call has an unknown outcome.
+func (c *conn) wrapError(method string, err error) error {
 	c.world.mu.Lock()
 	broken := c.world.broken
 	c.world.mu.Unlock()
 	switch {
 	case broken != nil:
-		return c.unknown(method, broken.Error())
+		return c.unknownOutcome(method, broken.Error())
 	case err != nil:
 		return fmt.Errorf("%s: %s: %w", c.name, method, err)
 	}
 	return nil
 }
 
-func (c *conn) unknown(method, why string) error {
-	return fmt.Errorf("%s: %s: %w: %s", c.name, method, hypervisor.ErrUnknown, why)
+func (c *conn) unknownOutcome(method, reason string) error {
+	return fmt.Errorf("%s: %s: %w: %s", c.name, method, hypervisor.ErrUnknown, reason)
 }
 
-// sent is what became of sending a call.
-type sent struct {
+// sendResult is the outcome of sending a call.
+type sendResult struct {
 	err  error           // not sent, or refused by a fault
 	lost bool            // no answer will come
 	cut  <-chan struct{} // closed when the connection breaks
 }
 
-// send admits a call and lets it travel to the host, where run takes effect now or later.
-func (c *conn) send(ctx context.Context, method string, run func(*turn)) sent {
-	var s sent
-	c.world.turn(func(t *turn) {
+// send admits a call and delivers it to the host, where run takes effect now or later.
+func (c *conn) send(ctx context.Context, method string, run func(*txn)) sendResult {
+	var s sendResult
+	c.world.transact(func(t *txn) {
 		var f Fault
 		f, s = c.admit(ctx, t, method)
 		if s.err != nil || f.Kind == Drop {
@@ -135,15 +135,15 @@ func (c *conn) send(ctx context.Context, method string, run func(*turn)) sent {
 		if f.Kind == Delay || f.Kind == Late {
 			delay += f.After
 		}
-		c.host.arrive(t, t.now.Add(delay), c.local, run)
+		c.deliverAt(t, t.now.Add(delay), run)
 	})
 	return s
 }
 
-// admit says whether a call can be sent at all and which fault befalls it.
-func (c *conn) admit(ctx context.Context, t *turn, method string) (Fault, sent) {
-	unreachable := func(why string) (Fault, sent) {
-		return Fault{}, sent{err: fmt.Errorf("%s: %s: %w: %s", c.name, method, hypervisor.ErrUnreachable, why)}
+// admit checks that a call can be sent and picks the fault that applies to it, if any.
+func (c *conn) admit(ctx context.Context, t *txn, method string) (Fault, sendResult) {
+	unreachable := func(reason string) (Fault, sendResult) {
+		return Fault{}, sendResult{err: fmt.Errorf("%s: %s: %w: %s", c.name, method, hypervisor.ErrUnreachable, reason)}
 	}
 	select {
 	case <-c.closed:
@@ -157,35 +157,35 @@ func (c *conn) admit(ctx context.Context, t *turn, method string) (Fault, sent) 
 		return unreachable("the simulation has ended")
 	case t.w.broken != nil:
 		return unreachable(t.w.broken.Error())
-	case c.local:
-		return Fault{}, sent{} // nothing can cut it
+	case c.direct:
+		return Fault{}, sendResult{} // a direct connection never breaks
 	case c.host.Condition == Down || c.host.Condition == Cut:
 		return unreachable("no answer")
-	case c.decided:
-		return Fault{}, sent{cut: c.host.cut}
+	case c.faultDecided:
+		return Fault{}, sendResult{cut: c.host.cut}
 	}
-	f := t.w.fault(c.name, method)
-	s := sent{cut: c.host.cut, lost: f.Kind == Lose || f.Kind == Late || f.Kind == Drop}
+	f := t.w.callFault(c.name, method)
+	s := sendResult{cut: c.host.cut, lost: f.Kind == Lose || f.Kind == Late || f.Kind == Drop}
 	if f.Kind == Fail {
 		s.err = fmt.Errorf("%s: %s: %w", c.name, method, f.failure())
 	}
 	return f, s
 }
 
-// arrive brings a call to the host's libvirtd at a time.
-func (h *host) arrive(t *turn, at time.Time, local bool, run func(*turn)) {
+// deliverAt delivers a call to the host's libvirtd at the given time.
+func (c *conn) deliverAt(t *txn, at time.Time, run func(*txn)) {
 	if at.After(t.now) {
-		t.w.agenda.add(at, func(t *turn) { h.receive(local, run, t) })
+		t.w.schedule.add(at, func(t *txn) { c.deliver(t, run) })
 		return
 	}
-	h.receive(local, run, t)
+	c.deliver(t, run)
 }
 
-// receive runs a call, or queues it while libvirtd hangs. A host without power loses it.
-func (h *host) receive(local bool, run func(*turn), t *turn) {
-	switch {
-	case h.Condition == Down && !local:
-	case h.Condition == Hung && !local:
+// deliver runs a call, or queues it while libvirtd hangs. A host without power loses it.
+func (c *conn) deliver(t *txn, run func(*txn)) {
+	switch h := c.host; {
+	case h.Condition == Down && !c.direct:
+	case h.Condition == Hung && !c.direct:
 		h.queue = append(h.queue, run)
 	default:
 		run(t)
@@ -201,12 +201,12 @@ func answerLater(d time.Duration, answer func()) {
 	time.AfterFunc(d, answer)
 }
 
-// pause waits for d, or says why it could not.
-func (c *conn) pause(ctx context.Context, method string, cut <-chan struct{}, d time.Duration) error {
+// sleep waits for d. It returns ErrUnknown if ctx or the connection ends first.
+func (c *conn) sleep(ctx context.Context, method string, cut <-chan struct{}, d time.Duration) error {
 	if d <= 0 {
 		select {
 		case <-cut:
-			return c.unknown(method, "the connection was lost")
+			return c.unknownOutcome(method, "the connection was lost")
 		default:
 			return nil
 		}
@@ -217,10 +217,10 @@ func (c *conn) pause(ctx context.Context, method string, cut <-chan struct{}, d 
 	case <-timer.C:
 		return nil
 	case <-ctx.Done():
-		return c.unknown(method, ctx.Err().Error())
+		return c.unknownOutcome(method, ctx.Err().Error())
 	case <-cut:
-		return c.unknown(method, "the connection was lost")
+		return c.unknownOutcome(method, "the connection was lost")
 	case <-c.closed:
-		return c.unknown(method, "the connection was closed")
+		return c.unknownOutcome(method, "the connection was closed")
 	}
 }

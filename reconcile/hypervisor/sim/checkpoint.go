@@ -6,16 +6,16 @@ import (
 	"io"
 )
 
-// checkpointLine begins a journal that was compacted. A gob stream of one part for each host follows, and a last one
-// for what hosts share; then come the lines of later turns. Gob is read several times as fast as JSON. The line is a
-// change of its own kind, so that a version without checkpoints says that a later one wrote the file.
+// checkpointLine begins a compacted journal. It is followed by a gob stream with one part for each host and a last part
+// for shared state, and then by the lines of later transactions. Gob decodes several times faster than JSON. The line
+// is a change of its own kind, so that versions without checkpoints report that a later version wrote the file.
 const checkpointLine = `[{"k":"checkpoint"}]` + "\n"
 
-// part is what a checkpoint holds of one host, or of the world beside its hosts.
+// part is the section of a checkpoint for one host, or for the shared state. Its field names are stored.
 type part struct {
-	Last       bool // it is of no host
+	Last       bool // marks the part with the shared state
 	Host       string
-	Record     hostRecord
+	Record     hostState
 	Domains    map[string]*domain
 	Filters    map[string]filters
 	Pools      []poolPart
@@ -25,21 +25,21 @@ type part struct {
 
 type poolPart struct {
 	Path    string
-	Record  poolRecord
+	Record  poolState
 	Volumes map[string]*volume
 }
 
 func poolParts(pools map[string]*pool) []poolPart {
 	var parts []poolPart
 	for _, p := range pools {
-		parts = append(parts, poolPart{p.path, p.poolRecord, p.volumes})
+		parts = append(parts, poolPart{p.path, p.poolState, p.volumes})
 	}
 	return parts
 }
 
-// snapshot writes the whole world, a large one as a checkpoint.
-func (w *World) snapshot(out io.Writer) error {
-	if w.small() {
+// writeSnapshot writes the whole world: a small one as JSON lines, a large one as a checkpoint.
+func (w *World) writeSnapshot(out io.Writer) error {
+	if w.isSmall() {
 		return w.writeLines(out)
 	}
 	if _, err := io.WriteString(out, checkpointLine); err != nil {
@@ -48,7 +48,7 @@ func (w *World) snapshot(out io.Writer) error {
 	parts := gob.NewEncoder(out)
 	for _, name := range w.hostNames() {
 		h := w.hosts[name]
-		p := part{Host: name, Record: h.hostRecord, Domains: h.domains, Filters: h.filters, Pools: poolParts(h.pools)}
+		p := part{Host: name, Record: h.hostState, Domains: h.domains, Filters: h.filters, Pools: poolParts(h.pools)}
 		if err := parts.Encode(&p); err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func (w *World) snapshot(out io.Writer) error {
 	return parts.Encode(&part{Last: true, Pools: poolParts(w.shared), Deletions: w.deletions, Violations: w.violations})
 }
 
-// readCheckpoint reads the parts of a checkpoint into an empty world, and nothing of what follows them.
+// readCheckpoint reads a checkpoint into an empty world, and leaves the rest of the input unread.
 func (w *World) readCheckpoint(in *bufio.Reader) error {
 	for parts := gob.NewDecoder(in); ; {
 		var p part
@@ -65,14 +65,14 @@ func (w *World) readCheckpoint(in *bufio.Reader) error {
 		}
 		for _, saved := range p.Pools {
 			pool := w.poolOf(p.Host, saved.Path)
-			pool.poolRecord, pool.volumes = saved.Record, orEmpty(saved.Volumes)
+			pool.poolState, pool.volumes = saved.Record, orEmpty(saved.Volumes)
 		}
 		if p.Last {
 			w.deletions, w.violations = p.Deletions, p.Violations
 			return nil
 		}
 		h := w.host(p.Host)
-		h.hostRecord, h.domains, h.filters = p.Record, orEmpty(p.Domains), orEmpty(p.Filters)
+		h.hostState, h.domains, h.filters = p.Record, orEmpty(p.Domains), orEmpty(p.Filters)
 	}
 }
 

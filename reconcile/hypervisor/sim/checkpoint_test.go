@@ -17,7 +17,7 @@ func closedWorld(t testing.TB, hosts int) string {
 	w := openDir(t, dir, Options{})
 	for i := range 10 * hosts {
 		h := w.Behind(fmt.Sprint("kvm", i/10))
-		def := place(t, h, localPool, fmt.Sprint("vm", i))
+		def := defineGuest(t, h, localPool, fmt.Sprint("vm", i))
 		must(t, h.SetStamp(t.Context(), def.UUID, hypervisor.Stamp{Cluster: "c", Record: strings.Repeat("x", 1000)}))
 	}
 	must(t, w.Close())
@@ -61,7 +61,7 @@ func TestASmallWorldStaysText(t *testing.T) {
 // Gob leaves zero values out, but a filter that says nothing is not the same as none.
 func TestACheckpointKeepsAnEmptyFilter(t *testing.T) {
 	w := openDir(t, closedWorld(t, 20), Options{})
-	def := place(t, w.Behind("a1"), localPool, "web")
+	def := defineGuest(t, w.Behind("a1"), localPool, "web")
 	def.NICs = []hypervisor.NIC{{MAC: "52:54:00:00:00:01", Filter: &hypervisor.Filter{}}}
 	must(t, w.Behind("a1").DefineDomain(t.Context(), def))
 	h := reopen(t, reopen(t, w, Options{}), Options{}).hosts["a1"]

@@ -9,18 +9,17 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// OpenConsole greets and then echoes, as a guest with a very simple mind. It may leave a goroutine
-// in rw.Read until that returns.
+// OpenConsole prints a greeting and then echoes its input. It may leave a goroutine blocked in rw.Read.
 func (c *conn) OpenConsole(ctx context.Context, uuid string, rw io.ReadWriter, force bool) error {
 	const method = "OpenConsole"
 	cut := c.cutSignal()
-	taken, err := call(ctx, c, method, func(t *turn) (chan struct{}, error) {
-		return c.host.takeConsole(uuid, force)
+	taken, err := call(ctx, c, method, func(t *txn) (chan struct{}, error) {
+		return c.host.acquireConsole(uuid, force)
 	})
 	if err != nil {
 		return err
 	}
-	defer c.leaveConsole(uuid, taken)
+	defer c.releaseConsole(uuid, taken)
 	if _, err := fmt.Fprintf(rw, "\r\nsimulated console of domain %s on %s\r\nlogin: ", uuid, c.name); err != nil {
 		return fmt.Errorf("%s: %s: %w", c.name, method, err)
 	}
@@ -40,32 +39,32 @@ func (c *conn) OpenConsole(ctx context.Context, uuid string, rw io.ReadWriter, f
 	case <-taken:
 		return fmt.Errorf("%s: %s: %w: the guest ended, or another user took over", c.name, method, hypervisor.ErrState)
 	case <-cut:
-		return c.unknown(method, "the connection was lost")
+		return c.unknownOutcome(method, "the connection was lost")
 	case <-c.closed:
 		return nil
 	}
 }
 
-// ConsoleLog tells how often the guest booted, which is all that it ever said.
-func (c *conn) ConsoleLog(ctx context.Context, uuid string, most int64) ([]byte, error) {
-	return call(ctx, c, "ConsoleLog", func(*turn) ([]byte, error) {
-		d, err := c.host.domain(uuid)
+// ConsoleLog returns one line with the guest's boot count, which is a simulated guest's only output.
+func (c *conn) ConsoleLog(ctx context.Context, uuid string, limit int64) ([]byte, error) {
+	return call(ctx, c, "ConsoleLog", func(*txn) ([]byte, error) {
+		d, err := c.host.findDomain(uuid)
 		if err != nil || d.Starts == 0 {
 			return nil, err
 		}
 		text := fmt.Appendf(nil, "simulated guest %s, boot %d\r\n", d.Def.Name, d.Starts)
-		return text[max(0, int64(len(text))-most):], nil
+		return text[max(0, int64(len(text))-limit):], nil
 	})
 }
 
 // OpenDisplay greets as a VNC server does, and then echoes.
 func (c *conn) OpenDisplay(ctx context.Context, uuid string, rw io.ReadWriter) error {
-	_, err := call(ctx, c, "OpenDisplay", func(*turn) (none, error) {
-		d, err := c.host.domain(uuid)
+	_, err := call(ctx, c, "OpenDisplay", func(*txn) (none, error) {
+		d, err := c.host.findDomain(uuid)
 		if err != nil {
 			return none{}, err
 		}
-		return none{}, d.on()
+		return none{}, d.requireGuest()
 	})
 	if err != nil {
 		return err
@@ -82,19 +81,19 @@ func (c *conn) OpenDisplay(ctx context.Context, uuid string, rw io.ReadWriter) e
 	return ctx.Err()
 }
 
-// takeConsole gives the console to one user.
-func (h *host) takeConsole(uuid string, force bool) (chan struct{}, error) {
-	d, err := h.domain(uuid)
+// acquireConsole gives the console to one user. The returned channel is closed when that user is disconnected.
+func (h *host) acquireConsole(uuid string, force bool) (chan struct{}, error) {
+	d, err := h.findDomain(uuid)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.on(); err != nil {
+	if err := d.requireGuest(); err != nil {
 		return nil, fmt.Errorf("domain %s: %w", d.Def.Name, err)
 	}
 	if h.consoles[uuid] != nil && !force {
 		return nil, fmt.Errorf("domain %s: %w: its console is in use", d.Def.Name, hypervisor.ErrState)
 	}
-	h.hangUp(uuid)
+	h.disconnectConsole(uuid)
 	if h.consoles == nil {
 		h.consoles = map[string]chan struct{}{}
 	}
@@ -102,15 +101,15 @@ func (h *host) takeConsole(uuid string, force bool) (chan struct{}, error) {
 	return h.consoles[uuid], nil
 }
 
-// hangUp ends the console's use.
-func (h *host) hangUp(uuid string) {
+// disconnectConsole disconnects the user of a console, if any.
+func (h *host) disconnectConsole(uuid string) {
 	if user := h.consoles[uuid]; user != nil {
 		delete(h.consoles, uuid)
 		close(user)
 	}
 }
 
-func (c *conn) leaveConsole(uuid string, mine chan struct{}) {
+func (c *conn) releaseConsole(uuid string, mine chan struct{}) {
 	c.world.mu.Lock()
 	defer c.world.mu.Unlock()
 	if c.host.consoles[uuid] == mine {

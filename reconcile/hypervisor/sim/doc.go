@@ -1,24 +1,24 @@
-// Package sim is the simulated driver: a World of hosts reached by sim:// URIs, whose domains, disks
-// and migrations behave as libvirt's do, and whose answers can be delayed, lost or wrong on purpose.
+// Package sim is the simulated driver: a World of hosts with sim:// URIs, whose domains, disks and migrations behave
+// like libvirt's, and whose calls can be made to fail, lag or get lost. Begin at World in world.go; fault.go injects
+// faults, and World.Truth exposes the real state to tests.
 //
-// The world is the truth, apart from whoever controls it. Opened with Open, each change is in its
-// journal before the caller hears of it, so a controller that is killed finds its hosts as it left
-// them; New keeps everything in memory. Work in progress (a guest booting or shutting down, a
-// migration) is kept as the absolute time when it ends, so it also ends while nobody looks.
+// The world is independent of its controller. A world from Open writes each change to its journal before the caller
+// gets a response, so a killed controller finds its hosts as it left them. A world from New stays in memory. Work in
+// progress, such as a boot, a shutdown or a migration, is stored with its absolute end time, so it also completes while
+// no process runs.
 //
 // # Time
 //
-// The world reads package time and nothing else: inside a testing/synctest bubble it runs in
-// virtual time. Options.TimeScale makes work take a fraction of its time; the zero Options make
-// everything instant.
+// The world's only clock is package time, so inside a testing/synctest bubble it runs in virtual time.
+// Options.TimeScale speeds work up, and the zero Options make everything instant.
 //
-// # How a call travels
+// # The path of a call
 //
-// A call is admitted (is the host reachable? does a Fault match?), arrives at the host's libvirtd,
-// now or at a later time, waits there while it hangs, and then runs as one turn: an atomic step
-// whose changes are journalled before answers and events leave. The caller may be gone by then; the
-// call runs all the same, which is the case that a controller must survive.
+// A call is admitted if the host is reachable, and matched against the faults. It arrives at the host's libvirtd now or
+// later, and waits there while libvirtd hangs. Then it runs as one transaction, whose changes are journalled before
+// responses and events are sent. The call runs even if its caller has gone by then, which is the case that a controller
+// must survive.
 //
-// Calls that are on their way or queued at a hung libvirtd live in memory only: they are lost with the
-// process that holds the World, as a real call is when both its ends lose power.
+// Calls in transit or queued at a hung libvirtd exist only in memory. They are lost with the process that holds the
+// World, as a real call is when both ends lose power.
 package sim

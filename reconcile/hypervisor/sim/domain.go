@@ -11,42 +11,42 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// domain is one virtual machine on one host.
+// domain is one virtual machine on one host. The journal stores the names of its exported fields.
 type domain struct {
-	Def        hypervisor.Definition  // of its next start
-	Live       *hypervisor.Definition // what runs, when that differs from Def
+	Def        hypervisor.Definition  // definition for the next start
+	Live       *hypervisor.Definition // running definition, if it differs from Def
 	Persistent bool
 	Power      hypervisor.Power
 	Reason     string    `json:",omitempty"` // why it is paused
-	BootedAt   time.Time // when the guest is, or was, through booting
-	ShutdownAt time.Time // when the power button takes effect; zero: nobody pressed it
-	Pressed    bool      `json:",omitempty"` // the button, while paused
-	Deaf       bool      `json:",omitempty"` // to the button
-	Addresses  []string  `json:",omitempty"` // that its agent tells
-	Starts     int       // how often it booted; a migration carries this along
+	BootedAt   time.Time // when the guest finishes, or finished, booting
+	ShutdownAt time.Time // when the power button takes effect; zero if it wasn't pressed
+	Pressed    bool      `json:",omitempty"` // the power button was pressed while the guest was paused
+	Deaf       bool      `json:",omitempty"` // the guest ignores the power button
+	Addresses  []string  `json:",omitempty"` // reported by the guest agent
+	Starts     int       // boot count, which a migration preserves
 
-	Moving *movingRecord `json:",omitempty"` // a migration away from here
+	Moving *migrationState `json:",omitempty"` // the outgoing migration, if any
 	job    *migration
 }
 
-// active returns the definition that counts now.
-func (d *domain) active() *hypervisor.Definition {
+// currentDef returns the running definition of an active domain, and otherwise the persistent one.
+func (d *domain) currentDef() *hypervisor.Definition {
 	if d.Power.Active() && d.Live != nil {
 		return d.Live
 	}
 	return &d.Def
 }
 
-func (d *domain) public() hypervisor.Domain {
-	def := d.active()
+func (d *domain) describe() hypervisor.Domain {
+	def := d.currentDef()
 	out := hypervisor.Domain{
 		UUID: def.UUID, Name: def.Name, Power: d.Power, PauseReason: d.Reason, Persistent: d.Persistent,
-		VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB, Most: def.Most, NVRAM: nvram(def), Migrating: d.job != nil,
+		VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB, Most: def.Most, NVRAM: nvramPath(def), Migrating: d.job != nil,
 	}
-	now := hardware(def)
+	now := hardwareOf(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs
 	if d.Persistent && def != &d.Def {
-		if next := hardware(&d.Def); !next.Equal(now) {
+		if next := hardwareOf(&d.Def); !next.Equal(now) {
 			out.Next = &next
 		}
 	}
@@ -57,7 +57,7 @@ func (d *domain) public() hypervisor.Domain {
 	return out
 }
 
-func hardware(def *hypervisor.Definition) hypervisor.Hardware {
+func hardwareOf(def *hypervisor.Definition) hypervisor.Hardware {
 	h := hypervisor.Hardware{VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB}
 	h.Disks = slices.Grow(h.Disks, len(def.Disks))
 	for _, disk := range def.Disks {
@@ -70,8 +70,8 @@ func hardware(def *hypervisor.Definition) hypervisor.Hardware {
 	return h
 }
 
-// clone keeps a definition apart from its caller's slices and maps.
-func clone(def hypervisor.Definition) hypervisor.Definition {
+// cloneDefinition copies a definition, so that it shares no slices or maps with the caller's.
+func cloneDefinition(def hypervisor.Definition) hypervisor.Definition {
 	def.Disks = slices.Clone(def.Disks)
 	def.NICs = slices.Clone(def.NICs)
 	if def.Properties != nil {
@@ -86,12 +86,14 @@ func clone(def hypervisor.Definition) hypervisor.Definition {
 
 // ListDomains returns the host's domains in order of name.
 func (c *conn) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
-	return call(ctx, c, "ListDomains", func(*turn) ([]hypervisor.Domain, error) {
+	return call(ctx, c, "ListDomains", func(*txn) ([]hypervisor.Domain, error) {
 		sorted := slices.AppendSeq(make([]*domain, 0, len(c.host.domains)), maps.Values(c.host.domains))
-		slices.SortFunc(sorted, func(a, b *domain) int { return strings.Compare(a.active().Name, b.active().Name) })
+		slices.SortFunc(sorted, func(a, b *domain) int {
+			return strings.Compare(a.currentDef().Name, b.currentDef().Name)
+		})
 		list := make([]hypervisor.Domain, len(sorted))
 		for i, d := range sorted {
-			list[i] = d.public()
+			list[i] = d.describe()
 		}
 		return list, nil
 	})
@@ -99,16 +101,16 @@ func (c *conn) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 
 // GetDomain returns one domain.
 func (c *conn) GetDomain(ctx context.Context, uuid string) (hypervisor.Domain, error) {
-	return call(ctx, c, "GetDomain", func(*turn) (hypervisor.Domain, error) {
-		d, err := c.host.domain(uuid)
+	return call(ctx, c, "GetDomain", func(*txn) (hypervisor.Domain, error) {
+		d, err := c.host.findDomain(uuid)
 		if err != nil {
 			return hypervisor.Domain{}, err
 		}
-		return d.public(), nil
+		return d.describe(), nil
 	})
 }
 
-func (h *host) domain(uuid string) (*domain, error) {
+func (h *host) findDomain(uuid string) (*domain, error) {
 	d := h.domains[uuid]
 	if d == nil {
 		return nil, fmt.Errorf("domain %s: %w", uuid, hypervisor.ErrNotFound)
@@ -116,16 +118,16 @@ func (h *host) domain(uuid string) (*domain, error) {
 	return d, nil
 }
 
-// DefineDomain creates or replaces a definition. A domain that is being migrated is protected.
+// DefineDomain creates or replaces a definition. It is refused while the domain is being migrated.
 func (c *conn) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
-	def = clone(def)
-	_, err := call(ctx, c, "DefineDomain", func(t *turn) (none, error) {
-		return none{}, c.host.define(t, clone(def))
+	def = cloneDefinition(def)
+	_, err := call(ctx, c, "DefineDomain", func(t *txn) (none, error) {
+		return none{}, c.host.define(t, cloneDefinition(def))
 	})
 	return err
 }
 
-func (h *host) define(t *turn, def hypervisor.Definition) error {
+func (h *host) define(t *txn, def hypervisor.Definition) error {
 	if def.UUID == "" || def.Name == "" || strings.Contains(def.Name, "/") {
 		return fmt.Errorf("domain %q: %w: needs a name without slashes and a UUID", def.Name, hypervisor.ErrRefused)
 	}
@@ -146,25 +148,25 @@ func (h *host) define(t *turn, def hypervisor.Definition) error {
 		h.names[def.Name] = def.UUID
 	case d.Def.Name != def.Name:
 		return fmt.Errorf("domain %s: UUID %s %w as %s", def.Name, def.UUID, hypervisor.ErrExists, d.Def.Name)
-	case d.busy():
+	case d.isMigrating():
 		return fmt.Errorf("domain %s: %w: a migration protects it", def.Name, hypervisor.ErrRefused)
 	case d.Power.Active() && d.Live == nil:
 		live := d.Def
 		d.Live = &live
 	}
 	d.Def, d.Persistent = def, true
-	h.guard(t, def.UUID, def.NICs)
-	t.changedDomain(h, def.UUID)
+	h.setFilters(t, def.UUID, def.NICs)
+	t.logDomain(h, def.UUID)
 	return nil
 }
 
-// busy reports whether a migration from or to here is on.
-func (d *domain) busy() bool { return d.job != nil || d.Power == hypervisor.PowerIncoming }
+// isMigrating reports whether the domain is the source or destination of a migration.
+func (d *domain) isMigrating() bool { return d.job != nil || d.Power == hypervisor.PowerIncoming }
 
 // SetStamp replaces the stamp of both definitions.
 func (c *conn) SetStamp(ctx context.Context, uuid string, stamp hypervisor.Stamp) error {
-	return c.change(ctx, "SetStamp", uuid, func(_ *turn, d *domain) error {
-		if d.busy() {
+	return c.updateDomain(ctx, "SetStamp", uuid, func(_ *txn, d *domain) error {
+		if d.isMigrating() {
 			return fmt.Errorf("%w: a migration protects it", hypervisor.ErrRefused)
 		}
 		if err := checkStamp(stamp); err != nil {
@@ -178,28 +180,28 @@ func (c *conn) SetStamp(ctx context.Context, uuid string, stamp hypervisor.Stamp
 	})
 }
 
-// maxRecord is how many bytes a stamp's record may have, by the port.
-const maxRecord = 16 << 10
+// maxStampRecord is the limit that the hypervisor port sets for Stamp.Record, in bytes.
+const maxStampRecord = 16 << 10
 
 func checkStamp(stamp hypervisor.Stamp) error {
-	if len(stamp.Record) > maxRecord {
+	if len(stamp.Record) > maxStampRecord {
 		return fmt.Errorf("%w: the stamp's record has %d bytes, more than %d",
-			hypervisor.ErrRefused, len(stamp.Record), maxRecord)
+			hypervisor.ErrRefused, len(stamp.Record), maxStampRecord)
 	}
 	return nil
 }
 
-// change runs f on a domain and records what it did.
-func (c *conn) change(ctx context.Context, method, uuid string, f func(*turn, *domain) error) error {
-	_, err := call(ctx, c, method, func(t *turn) (none, error) {
-		d, err := c.host.domain(uuid)
+// updateDomain runs f on a domain and journals the result.
+func (c *conn) updateDomain(ctx context.Context, method, uuid string, f func(*txn, *domain) error) error {
+	_, err := call(ctx, c, method, func(t *txn) (none, error) {
+		d, err := c.host.findDomain(uuid)
 		if err != nil {
 			return none{}, err
 		}
 		if err := f(t, d); err != nil {
 			return none{}, fmt.Errorf("domain %s: %w", d.Def.Name, err)
 		}
-		t.changedDomain(c.host, uuid)
+		t.logDomain(c.host, uuid)
 		return none{}, nil
 	})
 	return err
@@ -207,21 +209,21 @@ func (c *conn) change(ctx context.Context, method, uuid string, f func(*turn, *d
 
 // UndefineDomain removes the definition of a domain that is off.
 func (c *conn) UndefineDomain(ctx context.Context, uuid string) error {
-	return c.change(ctx, "UndefineDomain", uuid, func(t *turn, d *domain) error {
+	return c.updateDomain(ctx, "UndefineDomain", uuid, func(t *txn, d *domain) error {
 		if d.Power.Active() {
 			return fmt.Errorf("%w: it is %s", hypervisor.ErrState, d.Power)
 		}
-		c.host.forget(uuid)
-		c.host.guard(t, uuid, nil)
-		if file := nvram(&d.Def); file != "" {
-			t.putFirmware(c.host, file, nil)
+		c.host.removeDomain(uuid)
+		c.host.setFilters(t, uuid, nil)
+		if file := nvramPath(&d.Def); file != "" {
+			t.putNVRAM(c.host, file, nil)
 		}
 		return nil
 	})
 }
 
-// forget removes a domain from the host.
-func (h *host) forget(uuid string) {
+// removeDomain removes a domain from the host.
+func (h *host) removeDomain(uuid string) {
 	if d := h.domains[uuid]; d != nil {
 		delete(h.names, d.Def.Name)
 		delete(h.domains, uuid)

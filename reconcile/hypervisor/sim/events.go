@@ -16,7 +16,7 @@ type subscriber struct {
 
 // Events subscribes to the host until ctx or the connection ends.
 func (c *conn) Events(ctx context.Context) (<-chan hypervisor.Event, error) {
-	s, err := call(ctx, c, "Events", func(*turn) (*subscriber, error) {
+	s, err := call(ctx, c, "Events", func(*txn) (*subscriber, error) {
 		s := &subscriber{ch: make(chan hypervisor.Event, eventBuffer)}
 		if c.host.subscribers == nil {
 			c.host.subscribers = map[*subscriber]struct{}{}
@@ -48,18 +48,18 @@ func (h *host) unsubscribe(s *subscriber) {
 	}
 }
 
-// emit tells the subscribers once the turn is safe. A host that controllers can't reach tells them
-// nothing; it sends a resync when it is back.
-func (h *host) emit(t *turn, e hypervisor.Event) {
-	if len(h.subscribers) == 0 || h.Condition != Up || t.w.fault(h.name, EventDelivery).Kind == Drop {
+// emit sends an event to the subscribers once the transaction is committed. An unreachable host sends nothing, and
+// sends a resync when it returns.
+func (h *host) emit(t *txn, e hypervisor.Event) {
+	if len(h.subscribers) == 0 || h.Condition != Up || t.w.callFault(h.name, EventDelivery).Kind == Drop {
 		return
 	}
-	h.tell(t, e)
+	h.broadcast(t, e)
 }
 
-// tell is emit whatever the host is like.
-func (h *host) tell(t *turn, e hypervisor.Event) {
-	t.then(func() {
+// broadcast is like emit, but ignores faults and the host's condition.
+func (h *host) broadcast(t *txn, e hypervisor.Event) {
+	t.afterCommit(func() {
 		t.w.mu.Lock()
 		defer t.w.mu.Unlock()
 		for s := range h.subscribers {
@@ -68,8 +68,8 @@ func (h *host) tell(t *turn, e hypervisor.Event) {
 	})
 }
 
-// send never blocks: a reader that is too slow gets a resync in place of what it missed. The world's
-// lock makes it the only sender.
+// send never blocks: a slow reader gets a resync instead of the events that it missed. The caller holds the world's
+// lock, so there is only one sender.
 func (s *subscriber) send(e hypervisor.Event) {
 	if len(s.ch) < cap(s.ch)-1 {
 		s.ch <- e
@@ -77,6 +77,6 @@ func (s *subscriber) send(e hypervisor.Event) {
 	}
 	select {
 	case s.ch <- hypervisor.Event{Kind: hypervisor.EventResync}:
-	default: // a resync is the last in the queue already
+	default: // the queue already ends with a resync
 	}
 }

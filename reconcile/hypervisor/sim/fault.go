@@ -9,37 +9,38 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// FaultKind is what goes wrong with a call.
+// FaultKind is the way in which a call goes wrong.
 type FaultKind string
 
 // The kinds of fault.
 const (
 	Fail  FaultKind = "fail"  // nothing happens and the call returns Fault.Err
-	Delay FaultKind = "delay" // takes effect and answers Fault.After later; a caller that leaves changes nothing
+	Delay FaultKind = "delay" // takes effect and responds after Fault.After, even if the caller has gone
 	Drop  FaultKind = "drop"  // never arrives: no effect, ErrUnknown
 	Lose  FaultKind = "lose"  // takes effect now, but the answer is lost: ErrUnknown
 	Late  FaultKind = "late"  // ErrUnknown at once, and takes effect Fault.After later
-	Stick FaultKind = "stick" // Migrate only: runs until somebody aborts it
+	Stick FaultKind = "stick" // Migrate only: runs until it is aborted
 	Break FaultKind = "break" // Migrate only: fails half way, the guest stays where it is
-	// Migrate only: sticks, and when it is hurried with post-copy that fails, with the guest's memory on both ends
+	// Tear applies to Migrate only. The migration sticks, and a switch to post-copy fails with the guest's memory split
+	// between both hosts.
 	Tear FaultKind = "tear"
 )
 
-// EventDelivery is the method of faults that befall events: Drop loses them.
+// EventDelivery is the Fault.Method that matches events. Drop loses them.
 const EventDelivery = "event"
 
-// Fault befalls calls of a host.
+// Fault describes which calls go wrong, and how.
 type Fault struct {
 	Kind   FaultKind
 	Host   string        // name; "" or "*" is any
 	Method string        // of hypervisor.Host, such as "StartDomain", or EventDelivery; "" or "*" is any method
-	After  time.Duration // how much later, real time: TimeScale leaves it alone
-	Err    error         // what Fail returns; nil is ErrRefused
-	Times  int           // how often; 0 is until removed
-	Chance float64       // of befalling a call, by the world's seed; 0 is always
+	After  time.Duration // the delay, which TimeScale doesn't affect
+	Err    error         // the error of Fail; defaults to ErrRefused
+	Times  int           // how often it triggers; 0 means until it is removed
+	Chance float64       // probability for each call, drawn from the world's seed; 0 means always
 }
 
-// failure is the error of a Fail.
+// failure returns the error of a Fail fault.
 func (f Fault) failure() error {
 	if f.Err == nil {
 		return fmt.Errorf("%w: simulated fault", hypervisor.ErrRefused)
@@ -52,57 +53,57 @@ func (f Fault) matches(host, method string) bool {
 		(f.Method == method || (f.Method == "" || f.Method == "*") && method != EventDelivery)
 }
 
-// rule is a Fault in force.
-type rule struct {
+// faultRule is an injected Fault.
+type faultRule struct {
 	Fault
 	left int // how often it may still happen, when Times is set
 }
 
-// Inject puts a fault in force until remove is called or it has happened Times times. When several
-// match a call, the one injected first befalls it.
+// Inject activates a fault until remove is called or it has triggered Times times. If several faults match a call, the
+// one injected first applies.
 func (w *World) Inject(f Fault) (remove func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	r := &rule{Fault: f, left: f.Times}
+	r := &faultRule{Fault: f, left: f.Times}
 	w.rules = append(w.rules, r)
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.rules = slices.DeleteFunc(w.rules, func(x *rule) bool { return x == r })
+		w.rules = slices.DeleteFunc(w.rules, func(x *faultRule) bool { return x == r })
 	}
 }
 
-// ClearFaults removes all faults of a host ("" or "*": of all hosts), not its condition.
+// ClearFaults removes the faults of a host, or of all hosts for "" or "*". It doesn't change their condition.
 func (w *World) ClearFaults(host string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.rules = slices.DeleteFunc(w.rules, func(r *rule) bool {
+	w.rules = slices.DeleteFunc(w.rules, func(r *faultRule) bool {
 		return host == "" || host == "*" || r.Host == host
 	})
 }
 
-// Befell counts the faults that befell a call, by kind: what is in force and never met counts for nothing.
+// Befell returns how often faults have triggered, by kind. A fault that never matched a call isn't counted.
 func (w *World) Befell() map[FaultKind]int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return maps.Clone(w.befell)
+	return maps.Clone(w.triggered)
 }
 
-// fault returns what befalls this call of method at host.
-func (w *World) fault(host, method string) Fault {
-	return w.match(func(f Fault) bool { return !f.Kind.ofMigration() && f.matches(host, method) })
+// callFault returns the fault that applies to this call, or the zero Fault.
+func (w *World) callFault(host, method string) Fault {
+	return w.triggerFault(func(f Fault) bool { return !f.Kind.affectsMigration() && f.matches(host, method) })
 }
 
-// migrationFault returns what befalls a migration from host, once it has begun.
+// migrationFault returns the fault that applies to a migration from host once it has begun.
 func (w *World) migrationFault(host string) Fault {
-	return w.match(func(f Fault) bool { return f.Kind.ofMigration() && f.matches(host, "Migrate") })
+	return w.triggerFault(func(f Fault) bool { return f.Kind.affectsMigration() && f.matches(host, "Migrate") })
 }
 
-// ofMigration tells faults of a migration's course from those of a call.
-func (k FaultKind) ofMigration() bool { return k == Stick || k == Break || k == Tear }
+// affectsMigration reports whether the fault affects a running migration rather than a call.
+func (k FaultKind) affectsMigration() bool { return k == Stick || k == Break || k == Tear }
 
-// match returns the first rule that fits and happens, and counts it.
-func (w *World) match(fits func(Fault) bool) Fault {
+// triggerFault returns the first matching fault that passes its Chance, and counts it.
+func (w *World) triggerFault(fits func(Fault) bool) Fault {
 	for i, r := range w.rules {
 		if !fits(r.Fault) || r.Chance > 0 && w.random.Float64() >= r.Chance {
 			continue
@@ -112,13 +113,13 @@ func (w *World) match(fits func(Fault) bool) Fault {
 				w.rules = slices.Delete(w.rules, i, i+1)
 			}
 		}
-		w.befell[r.Kind]++
+		w.triggered[r.Kind]++
 		return r.Fault
 	}
 	return Fault{}
 }
 
-// Condition is how a host as a whole is.
+// Condition is the health of a host as a whole.
 type Condition string
 
 // The conditions of a host.
@@ -129,25 +130,24 @@ const (
 	Hung Condition = "hung" // libvirtd hangs: calls wait and all take effect once it is Up
 )
 
-// SetCondition changes how a host is. A host that comes back after Down has its definitions, and
-// nothing runs on it.
+// SetCondition changes the condition of a host. After Down a host keeps its definitions, but no guest runs on it.
 func (w *World) SetCondition(name string, c Condition) {
-	w.turn(func(t *turn) {
+	w.transact(func(t *txn) {
 		h := w.host(name)
 		if h.Condition == c {
 			return
 		}
 		h.Condition = c
-		t.changedHost(h)
+		t.logHost(h)
 		switch c {
 		case Down:
 			h.queue = nil
-			h.powerLost(t)
+			h.powerOffAll(t)
 			h.disconnect()
-			h.tell(t, hypervisor.Event{Kind: hypervisor.EventLost})
+			h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})
 		case Cut:
 			h.disconnect()
-			h.tell(t, hypervisor.Event{Kind: hypervisor.EventLost})
+			h.broadcast(t, hypervisor.Event{Kind: hypervisor.EventLost})
 		case Up:
 			queue := h.queue
 			h.queue = nil
@@ -160,31 +160,32 @@ func (w *World) SetCondition(name string, c Condition) {
 	})
 }
 
-// SetDeaf makes guests of a host ignore the power button, or heed it again. An empty uuid is all.
+// SetDeaf sets whether a guest ignores the power button. An empty uuid selects all guests of the host, including future
+// ones.
 func (w *World) SetDeaf(name, uuid string, deaf bool) {
-	w.turn(func(t *turn) {
+	w.transact(func(t *txn) {
 		h := w.host(name)
 		for _, id := range slices.Sorted(maps.Keys(h.domains)) {
 			if uuid == "" || uuid == id {
 				h.domains[id].Deaf = deaf
-				t.changedDomain(h, id)
+				t.logDomain(h, id)
 			}
 		}
 		if uuid == "" {
 			h.Deaf = deaf
-			t.changedHost(h)
+			t.logHost(h)
 		}
 	})
 }
 
-// Fill makes a pool say that it is full, or not. An empty path is every local pool of the host; a
-// shared pool is full for all hosts.
+// Fill sets whether a pool is full. An empty path selects every local pool of the host. A shared pool is full for all
+// hosts.
 func (w *World) Fill(name, path string, full bool) {
-	w.turn(func(t *turn) {
+	w.transact(func(t *txn) {
 		h := w.host(name)
 		if path == "" {
 			h.Full = full
-			t.changedHost(h)
+			t.logHost(h)
 			return
 		}
 		p := h.pools[path]
@@ -195,30 +196,30 @@ func (w *World) Fill(name, path string, full bool) {
 			p = h.pool(path)
 		}
 		p.Full = full
-		t.changedPool(p)
+		t.logPool(p)
 	})
 }
 
-// Unplug takes a bridge or libvirt network away from a host, or brings it back. Guests that are plugged into it stay.
+// Unplug sets whether a bridge or libvirt network is missing from a host. Guests that use it keep running.
 func (w *World) Unplug(name, network string, gone bool) {
-	w.turn(func(t *turn) {
+	w.transact(func(t *txn) {
 		h := w.host(name)
 		h.Unplugged = slices.DeleteFunc(h.Unplugged, func(n string) bool { return n == network })
 		if gone {
 			h.Unplugged = append(h.Unplugged, network)
 		}
-		t.changedHost(h)
+		t.logHost(h)
 	})
 }
 
-// Unmount takes a shared pool away from a host, or brings it back.
+// Unmount sets whether a shared pool is missing from a host.
 func (w *World) Unmount(name, path string, gone bool) {
-	w.turn(func(t *turn) {
+	w.transact(func(t *txn) {
 		h := w.host(name)
 		h.Unmounted = slices.DeleteFunc(h.Unmounted, func(p string) bool { return p == path })
 		if gone {
 			h.Unmounted = append(h.Unmounted, path)
 		}
-		t.changedHost(h)
+		t.logHost(h)
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// filters are those of one domain's NICs, by MAC. A host has them apart from its domains, as libvirt does.
+// filters are the network filters of one domain, by MAC. As in libvirt, a host stores them separately from its domains.
 type filters = map[string]*hypervisor.Filter
 
 func filterValues(f filters) map[string]hypervisor.Filter {
@@ -23,30 +23,30 @@ func filterValues(f filters) map[string]hypervisor.Filter {
 	return values
 }
 
-// SetFilters has the host know what may pass the NICs of a domain, there or not.
+// SetFilters sets the network filters of a domain, which need not exist on the host.
 func (c *conn) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
-	nics = clone(hypervisor.Definition{NICs: nics}).NICs
-	_, err := call(ctx, c, "SetFilters", func(t *turn) (none, error) {
-		c.host.guard(t, uuid, nics)
+	nics = cloneDefinition(hypervisor.Definition{NICs: nics}).NICs
+	_, err := call(ctx, c, "SetFilters", func(t *txn) (none, error) {
+		c.host.setFilters(t, uuid, nics)
 		return none{}, nil
 	})
 	return err
 }
 
-// DropFilters forgets them.
+// DropFilters removes the filters of a domain that isn't on the host.
 func (c *conn) DropFilters(ctx context.Context, uuid string) error {
-	_, err := call(ctx, c, "DropFilters", func(t *turn) (none, error) {
+	_, err := call(ctx, c, "DropFilters", func(t *txn) (none, error) {
 		if c.host.domains[uuid] != nil {
 			return none{}, fmt.Errorf("domain %s: %w: it is there", uuid, hypervisor.ErrState)
 		}
-		c.host.guard(t, uuid, nil)
+		c.host.setFilters(t, uuid, nil)
 		return none{}, nil
 	})
 	return err
 }
 
-// guard replaces the filters of a domain.
-func (h *host) guard(t *turn, uuid string, nics []hypervisor.NIC) {
+// setFilters replaces the filters of a domain.
+func (h *host) setFilters(t *txn, uuid string, nics []hypervisor.NIC) {
 	next := filters{}
 	for _, nic := range nics {
 		if nic.Filter != nil {
@@ -54,22 +54,22 @@ func (h *host) guard(t *turn, uuid string, nics []hypervisor.NIC) {
 		}
 	}
 	if d := h.domains[uuid]; d != nil && d.Power.Active() {
-		d.refilter(nics)
-		t.changedDomain(h, uuid)
+		d.applyFilters(nics)
+		t.logDomain(h, uuid)
 	}
 	switch had := h.filters[uuid]; {
 	case len(next) > 0:
 		h.filters[uuid] = next
-		t.changed("filters", h.name, uuid, next)
+		t.logChange("filters", h.name, uuid, next)
 	case had != nil:
 		delete(h.filters, uuid)
-		t.changed("filters", h.name, uuid, nil)
+		t.logChange("filters", h.name, uuid, nil)
 	}
 }
 
-// refilter gives a running guest's NICs their filters.
-func (d *domain) refilter(nics []hypervisor.NIC) {
-	def := d.active()
+// applyFilters updates the filters on a running guest's NICs.
+func (d *domain) applyFilters(nics []hypervisor.NIC) {
+	def := d.currentDef()
 	def.NICs = slices.Clone(def.NICs)
 	for i := range def.NICs {
 		for _, nic := range nics {
@@ -80,8 +80,8 @@ func (d *domain) refilter(nics []hypervisor.NIC) {
 	}
 }
 
-// guards refuses a guest whose filters the host doesn't have.
-func (h *host) guards(def *hypervisor.Definition) error {
+// checkFilters returns an error if the host lacks a filter that the definition needs.
+func (h *host) checkFilters(def *hypervisor.Definition) error {
 	for _, nic := range def.NICs {
 		if _, has := h.filters[def.UUID][nic.MAC]; nic.Filter != nil && !has {
 			return fmt.Errorf("%w: %s has no filter for NIC %s", hypervisor.ErrRefused, h.name, nic.MAC)

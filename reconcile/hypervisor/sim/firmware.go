@@ -8,54 +8,54 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// firmwareFolder is where a host keeps what the UEFIs of its guests do: in a file for each, made when the guest first
-// starts there, and gone with its definition.
+// firmwareFolder holds one file of UEFI variables for each guest. The file is created when the guest first starts on
+// the host, and deleted with its definition.
 const firmwareFolder = "/var/lib/libvirt/qemu/nvram"
 
-// nvram returns the path of what a guest's UEFI keeps, "" when it has none.
-func nvram(def *hypervisor.Definition) string {
+// nvramPath returns the path of a guest's UEFI variables, or "" if it doesn't use UEFI.
+func nvramPath(def *hypervisor.Definition) string {
 	if def.Properties["hw_firmware_type"] != "uefi" {
 		return ""
 	}
 	return path.Join(firmwareFolder, def.Name+"_VARS.fd")
 }
 
-// keepsFirmware makes the file unless there is one. No two have the same content.
-func (t *turn) keepsFirmware(h *host, def *hypervisor.Definition) error {
-	file := nvram(def)
-	if _, v := t.w.disk(h, file); file == "" || v != nil {
+// ensureNVRAM creates a guest's NVRAM file if it is missing. Each file gets unique content.
+func (t *txn) ensureNVRAM(h *host, def *hypervisor.Definition) error {
+	file := nvramPath(def)
+	if _, v := t.w.findDisk(h, file); file == "" || v != nil {
 		return nil
 	}
 	text := fmt.Sprintf("%s on %s at %s\n", def.UUID, h.name, t.now.UTC())
-	in := &intake{r: strings.NewReader(text), keep: len(text) + 64, whole: int64(len(text))}
-	if err := in.take(in.whole); err != nil {
+	in := &contentBuffer{r: strings.NewReader(text), limit: len(text) + 64, size: int64(len(text))}
+	if err := in.consume(in.size); err != nil {
 		return err
 	}
-	t.putFirmware(h, file, &volume{
-		Format: "raw", Bytes: in.whole, Size: in.whole, Allocated: in.whole, Content: in.content(),
+	t.putNVRAM(h, file, &volume{
+		Format: "raw", Bytes: in.size, Size: in.size, Allocated: in.size, Content: in.finish(),
 	})
 	return nil
 }
 
-// takesFirmware writes at the destination of a live migration what the source has. It stays there, too.
-func (t *turn) takesFirmware(m *migration, def *hypervisor.Definition) {
-	file := nvram(def)
-	if _, v := t.w.disk(m.source, file); file != "" && v != nil {
+// copyNVRAM copies the NVRAM file to the destination of a live migration. The source keeps its copy.
+func (t *txn) copyNVRAM(m *migration, def *hypervisor.Definition) {
+	file := nvramPath(def)
+	if _, v := t.w.findDisk(m.source, file); file != "" && v != nil {
 		same := *v
-		t.putFirmware(m.dest, file, &same)
+		t.putNVRAM(m.dest, file, &same)
 	}
 }
 
-// putFirmware puts a file in place of the one that is there, or takes that away when it is nil.
-func (t *turn) putFirmware(h *host, file string, v *volume) {
+// putNVRAM creates or replaces an NVRAM file, or deletes it if v is nil.
+func (t *txn) putNVRAM(h *host, file string, v *volume) {
 	p, name := h.pool(firmwareFolder), path.Base(file)
 	if had := p.volumes[name]; had != nil {
-		p.resize(had, 0)
+		p.setAllocated(had, 0)
 		delete(p.volumes, name)
 	}
 	if v != nil {
 		p.volumes[name] = v
 		p.used += v.Allocated
 	}
-	t.changedVolume(p, name)
+	t.logVolume(p, name)
 }

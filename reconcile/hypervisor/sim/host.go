@@ -11,9 +11,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// host is one simulated host. The embedded record is what its journal keeps.
+// host is one simulated host.
 type host struct {
-	hostRecord
+	hostState
 	name    string
 	target  hypervisor.Target
 	domains map[string]*domain // by UUID
@@ -22,13 +22,13 @@ type host struct {
 	filters map[string]filters // by UUID of the domain
 
 	cut         chan struct{} // closed when connections break
-	queue       []func(*turn) // calls at a libvirtd that hangs
+	queue       []func(*txn)  // calls that wait for a hung libvirtd
 	subscribers map[*subscriber]struct{}
 	consoles    map[string]chan struct{} // closed when another user takes over, by UUID
 }
 
-// hostRecord is what a host keeps beyond its domains and volumes.
-type hostRecord struct {
+// hostState is the journalled state of a host, other than its domains and volumes.
+type hostState struct {
 	Condition Condition         `json:"condition,omitempty"`
 	Claim     *hypervisor.Claim `json:"claim,omitempty"`
 	Deaf      bool              `json:"deaf,omitempty"`
@@ -46,12 +46,12 @@ func newHost(name string) *host {
 		filters: map[string]filters{},
 		cut:     make(chan struct{}),
 	}
-	h.describe(hypervisor.Target{})
+	h.setTarget(hypervisor.Target{})
 	return h
 }
 
-// describe takes over what target says the host has.
-func (h *host) describe(target hypervisor.Target) {
+// setTarget takes the host's resources from target, with defaults for those that it omits.
+func (h *host) setTarget(target hypervisor.Target) {
 	if target.VCPUs <= 0 {
 		target.VCPUs = DefaultVCPUs
 	}
@@ -70,35 +70,35 @@ func (h *host) disconnect() {
 	h.cut = make(chan struct{})
 }
 
-// HostInfo reads what the host is: what its target's capabilities say, else a small modern QEMU host.
+// HostInfo describes the host by its target's capabilities. The defaults are those of a small modern QEMU host.
 func (c *conn) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
-	return call(ctx, c, "HostInfo", func(*turn) (hypervisor.HostInfo, error) { return c.host.info(), nil })
+	return call(ctx, c, "HostInfo", func(*txn) (hypervisor.HostInfo, error) { return c.host.info(), nil })
 }
 
 func (h *host) info() hypervisor.HostInfo {
 	caps := h.target.Capabilities
-	say := func(key, fallback string) string {
+	capability := func(key, fallback string) string {
 		if v := caps[key]; v != "" {
 			return v
 		}
 		return fallback
 	}
-	model := say("cpu_model", defaultCPU)
+	model := capability("cpu_model", defaultCPU)
 	return hypervisor.HostInfo{
-		Hostname: h.name, UUID: hostUUID(h.name), Arch: say("arch", "x86_64"),
+		Hostname: h.name, UUID: hostUUID(h.name), Arch: capability("arch", "x86_64"),
 		CPUs: h.target.VCPUs, MemoryMiB: h.target.MemoryMiB,
 		CPUModel: model, CPU: model,
 		VirtTypes:         []string{"kvm", "qemu"},
-		HypervisorType:    say("hypervisor_type", "QEMU"),
-		HypervisorVersion: version(say("hypervisor_version", ""), 7_002_000),
-		LibvirtVersion:    version(say("libvirt_version", ""), 9_000_000),
-		Machine:           say("machine", "pc-q35-7.2"),
+		HypervisorType:    capability("hypervisor_type", "QEMU"),
+		HypervisorVersion: parseVersion(capability("hypervisor_version", ""), 7_002_000),
+		LibvirtVersion:    parseVersion(capability("libvirt_version", ""), 9_000_000),
+		Machine:           capability("machine", "pc-q35-7.2"),
 		Capabilities:      maps.Clone(caps),
 	}
 }
 
-// version reads "7.2.0" or "7002000".
-func version(s string, fallback int) int {
+// parseVersion parses "7.2.0" or "7002000".
+func parseVersion(s string, fallback int) int {
 	parts := strings.Split(s, ".")
 	if len(parts) == 1 {
 		if n, err := strconv.Atoi(s); err == nil {
@@ -120,11 +120,11 @@ func version(s string, fallback int) int {
 	return total
 }
 
-// Networks lists Options.Networks, or else br0, default and whatever its domains are plugged into; and what World.Wire
-// added.
+// Networks lists Options.Networks and the networks from World.AddNetworks. If Options.Networks is nil, it stands for
+// br0, default and every network that the host's domains use.
 func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
-	return call(ctx, c, "Networks", func(t *turn) ([]hypervisor.Network, error) {
-		found := maps.Clone(t.w.wiring.there)
+	return call(ctx, c, "Networks", func(t *txn) ([]hypervisor.Network, error) {
+		found := maps.Clone(t.w.networks.present)
 		if found == nil {
 			found = map[hypervisor.Network]bool{}
 		}
@@ -140,17 +140,17 @@ func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 				}
 			}
 		}
-		maps.DeleteFunc(found, func(n hypervisor.Network, _ bool) bool { return c.host.lacks(n) })
+		maps.DeleteFunc(found, func(n hypervisor.Network, _ bool) bool { return c.host.isUnplugged(n) })
 		return slices.SortedFunc(maps.Keys(found), func(a, b hypervisor.Network) int {
 			return strings.Compare(string(a.Kind)+a.Name, string(b.Kind)+b.Name)
 		}), nil
 	})
 }
 
-// lacks reports whether a network of the host was taken away.
-func (h *host) lacks(n hypervisor.Network) bool { return slices.Contains(h.Unplugged, n.Name) }
+// isUnplugged reports whether a network was removed from the host.
+func (h *host) isUnplugged(n hypervisor.Network) bool { return slices.Contains(h.Unplugged, n.Name) }
 
-// CPU models that can be compared are the x86-64 levels: defaultCPU[:len-1] and a digit.
+// Only the x86-64 levels are ordered CPU models. Their names are cpuLevels followed by a digit.
 const (
 	defaultCPU = "x86-64-v3"
 	cpuLevels  = "x86-64-v"
@@ -166,7 +166,7 @@ func cpuLevel(model string) (int, bool) {
 // BaselineCPU returns the lowest x86-64 level among cpus. Other models only match themselves.
 func (c *conn) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
 	cpus = slices.Clone(cpus)
-	return call(ctx, c, "BaselineCPU", func(*turn) (string, error) {
+	return call(ctx, c, "BaselineCPU", func(*txn) (string, error) {
 		if len(cpus) == 0 {
 			return "", fmt.Errorf("%w: no CPUs to compare", hypervisor.ErrRefused)
 		}
@@ -186,18 +186,18 @@ func (c *conn) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
 	})
 }
 
-// CompareCPU names both CPUs when the host can't run the other.
+// CompareCPU returns "" if the host can provide cpu, and otherwise a text that names both models.
 func (c *conn) CompareCPU(ctx context.Context, cpu string) (string, error) {
-	return call(ctx, c, "CompareCPU", func(*turn) (string, error) {
-		if c.host.runsCPU(cpu) {
+	return call(ctx, c, "CompareCPU", func(*txn) (string, error) {
+		if c.host.supportsCPU(cpu) {
 			return "", nil
 		}
 		return fmt.Sprintf("%s, it has %s", cpu, c.host.info().CPU), nil
 	})
 }
 
-// runsCPU reports whether a guest with that CPU definition can run on the host.
-func (h *host) runsCPU(cpu string) bool {
+// supportsCPU reports whether a guest with that CPU definition can run on the host.
+func (h *host) supportsCPU(cpu string) bool {
 	own := h.info().CPU
 	want, ok := cpuLevel(cpu)
 	have, comparable := cpuLevel(own)
@@ -206,16 +206,16 @@ func (h *host) runsCPU(cpu string) bool {
 
 // CheckPeer tests that the peer is a simulated host with power and a live libvirtd.
 func (c *conn) CheckPeer(ctx context.Context, peerURI string) error {
-	_, err := call(ctx, c, "CheckPeer", func(t *turn) (none, error) {
-		_, err := t.w.peer(c.host, peerURI)
+	_, err := call(ctx, c, "CheckPeer", func(t *txn) (none, error) {
+		_, err := t.w.reachPeer(c.host, peerURI)
 		return none{}, err
 	})
 	return err
 }
 
-// peer finds another host as h reaches it. Hosts reach each other also when controllers don't reach
-// them.
-func (w *World) peer(h *host, uri string) (*host, error) {
+// reachPeer returns another host if h can reach it. Hosts reach each other even while they are cut off from
+// controllers.
+func (w *World) reachPeer(h *host, uri string) (*host, error) {
 	name, err := hostName(uri)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
@@ -232,7 +232,7 @@ func (w *World) peer(h *host, uri string) (*host, error) {
 
 // GetClaim returns the host's claim.
 func (c *conn) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
-	return call(ctx, c, "GetClaim", func(*turn) (hypervisor.Claim, error) {
+	return call(ctx, c, "GetClaim", func(*txn) (hypervisor.Claim, error) {
 		if c.host.Claim == nil {
 			return hypervisor.Claim{}, fmt.Errorf("claim: %w", hypervisor.ErrNotFound)
 		}
@@ -242,12 +242,12 @@ func (c *conn) GetClaim(ctx context.Context) (hypervisor.Claim, error) {
 
 // SetClaim claims the host unless another cluster has.
 func (c *conn) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
-	_, err := call(ctx, c, "SetClaim", func(t *turn) (none, error) {
+	_, err := call(ctx, c, "SetClaim", func(t *txn) (none, error) {
 		if err := c.host.claimedByOther(claim.Cluster); err != nil {
 			return none{}, err
 		}
 		c.host.Claim = &claim
-		t.changedHost(c.host)
+		t.logHost(c.host)
 		return none{}, nil
 	})
 	return err
@@ -255,7 +255,7 @@ func (c *conn) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
 
 // ReleaseClaim removes that cluster's claim.
 func (c *conn) ReleaseClaim(ctx context.Context, clusterID string) error {
-	_, err := call(ctx, c, "ReleaseClaim", func(t *turn) (none, error) {
+	_, err := call(ctx, c, "ReleaseClaim", func(t *txn) (none, error) {
 		if c.host.Claim == nil {
 			return none{}, fmt.Errorf("claim: %w", hypervisor.ErrNotFound)
 		}
@@ -263,7 +263,7 @@ func (c *conn) ReleaseClaim(ctx context.Context, clusterID string) error {
 			return none{}, err
 		}
 		c.host.Claim = nil
-		t.changedHost(c.host)
+		t.logHost(c.host)
 		return none{}, nil
 	})
 	return err

@@ -7,22 +7,23 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// hurried is how a migration was made to end.
-type hurried string
+// hurryState is the means by which a migration was forced to converge.
+type hurryState string
 
 const (
-	pausedFor hurried = "paused" // the guest stands still until it is there
-	// it is there already and fetches what is left; that fails only when a fault says so
-	postCopy hurried = "post-copy"
+	guestPaused hurryState = "paused" // the guest is paused until it arrives
+	// With postCopy the guest already runs at the destination and fetches the remaining memory. Only a fault makes that
+	// fail.
+	postCopy hurryState = "post-copy"
 )
 
 // pausedByMigration is the reason of a pause that ends with the migration.
 const pausedByMigration = "migration"
 
-// HurryMigration has the running migration end as fast as the hosts can copy, also one that gets nowhere.
+// HurryMigration makes a running migration finish at full speed, even one that is stuck.
 func (c *conn) HurryMigration(ctx context.Context, uuid string, mode hypervisor.HurryMode) error {
 	post := mode == hypervisor.HurryPostCopy
-	return c.change(ctx, "HurryMigration", uuid, func(t *turn, d *domain) error {
+	return c.updateDomain(ctx, "HurryMigration", uuid, func(t *txn, d *domain) error {
 		m := d.job
 		switch {
 		case m == nil, m.Torn:
@@ -30,37 +31,37 @@ func (c *conn) HurryMigration(ctx context.Context, uuid string, mode hypervisor.
 		case post && !m.PostCopy:
 			return fmt.Errorf("%w: the migration was begun without post-copy", hypervisor.ErrState)
 		case post && m.Tears:
-			t.tear(m, d)
+			t.failPostCopy(m, d)
 			return nil
 		case post:
 			m.Hurried, m.Breaks = postCopy, false
 		case m.Hurried == "" && d.Power == hypervisor.PowerRunning:
-			m.Hurried = pausedFor
+			m.Hurried = guestPaused
 			d.Power, d.Reason = hypervisor.PowerPaused, pausedByMigration
 		}
 		left := m.progress(t.now).BytesRemaining
-		m.Ends = t.now.Add(t.w.transfer(left, t.w.opts.MigrationSpeed))
-		t.w.agenda.add(m.Ends, m.due)
+		m.Ends = t.now.Add(t.w.transferTime(left, t.w.opts.MigrationSpeed))
+		t.w.schedule.add(m.Ends, m.onDue)
 		return nil
 	})
 }
 
-// tear has a post-copy fail as libvirt leaves it from 8.5 on: both ends are there, neither has all of the memory, and
-// the source keeps its job for somebody to recover it.
-func (t *turn) tear(m *migration, d *domain) {
+// failPostCopy leaves a migration as libvirt 8.5 and later do after a failed post-copy: both domains exist, neither has
+// all the memory, and the source keeps its job for recovery.
+func (t *txn) failPostCopy(m *migration, d *domain) {
 	m.Hurried, m.Torn = postCopy, true
 	d.Power, d.Reason = hypervisor.PowerPaused, "postcopy_failed"
 	there := m.dest.domains[m.uuid]
-	there.Def, there.Live, there.Persistent = m.arriving(d), nil, true
+	there.Def, there.Live, there.Persistent = m.destinationDef(d), nil, true
 	there.Power, there.Reason = hypervisor.PowerRunning, ""
-	t.changedDomain(m.dest, m.uuid)
+	t.logDomain(m.dest, m.uuid)
 	m.err = fmt.Errorf("%w: simulated fault: the migration failed in its post-copy phase", hypervisor.ErrUnknown)
-	t.then(func() { close(m.done) })
+	t.afterCommit(func() { close(m.done) })
 }
 
-// goOn lets a guest run again that stood still for its migration.
-func (m *migration) goOn(d *domain) {
-	if m.Hurried == pausedFor && d.Reason == pausedByMigration {
+// unpauseGuest resumes a guest that was paused for its migration.
+func (m *migration) unpauseGuest(d *domain) {
+	if m.Hurried == guestPaused && d.Reason == pausedByMigration {
 		d.Power, d.Reason = hypervisor.PowerRunning, ""
 	}
 }

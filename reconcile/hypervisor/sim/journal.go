@@ -15,42 +15,43 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// journal is an append-only file of turns: one line each, a JSON array of changes. Only the last
-// line can be torn. It is rewritten as a checkpoint when most of it is out of date.
+// journal is an append-only file with one line for each transaction, a JSON array of changes. Only the last line can be
+// torn. The file is compacted when most of it is out of date.
 type journal struct {
 	dir  string
 	lock *os.File
 	sync bool
 
-	file   *os.File
-	size   int64        // of the file
-	dense  int64        // what it was when last compacted
-	good   int64        // where replay found its last whole line
-	ticket atomic.Int64 // bytes ever appended
-	line   bytes.Buffer // of the running turn
+	file          *os.File
+	size          int64        // of the file
+	compactedSize int64        // size after the last compaction
+	replayed      int64        // offset after the last complete line that replay read
+	ticket        atomic.Int64 // bytes ever appended
+	line          bytes.Buffer // the changes of the current transaction
 
 	syncing sync.Mutex
-	synced  int64 // ticket up to which the disk has it
+	synced  int64 // the ticket up to which the file is synced
 }
 
-// changeOf is one object's new state. Without a value it is gone; violations and deletions add up.
+// changeOf is the new state of one object; no value means that it was deleted. Violations and deletions are appended to
+// their lists.
 type changeOf[V any] struct {
 	Kind  string `json:"k"`
-	Place string `json:"h,omitempty"` // host, or "" for what is shared
+	Host  string `json:"h,omitempty"` // name of the host, or "" for shared state
 	ID    string `json:"i,omitempty"`
 	Value V      `json:"v,omitempty"`
 }
 
-// change is a change as it is read.
+// change is a change whose value isn't decoded yet.
 type change = changeOf[json.RawMessage]
 
 const (
 	journalName = "hosts.journal"
-	// slack is how much a journal may grow beyond four times its dense size before it is compacted.
+	// slack is how much a journal may grow beyond four times its compacted size before it is compacted again.
 	slack = 4 << 20
 )
 
-func openJournal(dir string, sync bool) (*journal, error) {
+func openJournal(dir string, opts Options) (*journal, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -67,11 +68,10 @@ func openJournal(dir string, sync bool) (*journal, error) {
 		lock.Close()
 		return nil, err
 	}
-	return &journal{dir: dir, lock: lock, sync: sync, file: file}, nil
+	return &journal{dir: dir, lock: lock, sync: opts.Sync, file: file}, nil
 }
 
-// replay brings an empty world to where the journal ends. A torn last line was never answered to anybody and is
-// dropped.
+// replay applies the journal to an empty world. A torn last line is dropped, because it was never acknowledged.
 func (j *journal) replay(w *World) error {
 	r := bufio.NewReaderSize(j.file, 1<<20)
 	if err := j.replayCheckpoint(w, r); err != nil {
@@ -88,14 +88,14 @@ func (j *journal) replay(w *World) error {
 		var changes []change
 		if err := json.Unmarshal(line, &changes); err != nil {
 			return fmt.Errorf("%s is damaged at byte %d; remove the folder to begin with new hosts",
-				journalName, j.good)
+				journalName, j.replayed)
 		}
 		for _, c := range changes {
-			if err := w.restore(c); err != nil {
-				return fmt.Errorf("%s at byte %d: %s %s: %w", journalName, j.good, c.Kind, c.ID, err)
+			if err := w.applyChange(c); err != nil {
+				return fmt.Errorf("%s at byte %d: %s %s: %w", journalName, j.replayed, c.Kind, c.ID, err)
 			}
 		}
-		j.good += int64(len(line))
+		j.replayed += int64(len(line))
 	}
 }
 
@@ -109,11 +109,11 @@ func (j *journal) replayCheckpoint(w *World, r *bufio.Reader) error {
 		return fmt.Errorf("%s is damaged (%w); remove the folder to begin with new hosts", journalName, err)
 	}
 	read, err := j.file.Seek(0, io.SeekCurrent)
-	j.good = read - int64(r.Buffered())
+	j.replayed = read - int64(r.Buffered())
 	return err
 }
 
-// add puts a change into the line of the running turn.
+// add adds a change to the line of the current transaction.
 func (j *journal) add(c changeOf[any]) error {
 	if j.line.Len() == 0 {
 		j.line.WriteByte('[')
@@ -127,8 +127,8 @@ func (j *journal) add(c changeOf[any]) error {
 	return nil
 }
 
-// append writes the line of one turn and returns the ticket to wait for.
-func (j *journal) append() (int64, error) {
+// appendLine writes the line of one transaction and returns a ticket for awaitSync.
+func (j *journal) appendLine() (int64, error) {
 	j.line.WriteString("]\n")
 	n, err := j.file.Write(j.line.Bytes())
 	j.size += int64(n)
@@ -136,9 +136,9 @@ func (j *journal) append() (int64, error) {
 	return j.ticket.Load(), err
 }
 
-// wait returns when the turn of that ticket is on disk, if that was asked for. Turns that wait
-// together share one sync.
-func (j *journal) wait(ticket int64) error {
+// awaitSync waits until the transaction with that ticket is on disk, if Options.Sync is set. Concurrent transactions
+// share one sync.
+func (j *journal) awaitSync(ticket int64) error {
 	if !j.sync || ticket == 0 {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (j *journal) wait(ticket int64) error {
 	if j.synced >= ticket {
 		return nil
 	}
-	// The sync covers all that was appended before it begins; read from there, not only ours.
+	// The sync covers everything appended before it begins, not only this ticket.
 	covered := j.ticket.Load()
 	if err := j.file.Sync(); err != nil {
 		return err
@@ -156,13 +156,15 @@ func (j *journal) wait(ticket int64) error {
 	return nil
 }
 
-// bloated reports whether compacting pays.
-func (j *journal) bloated() bool { return j.size > 4*j.dense+slack }
+// needsCompaction reports whether most of the file is likely to be out of date.
+func (j *journal) needsCompaction() bool { return j.size > 4*j.compactedSize+slack }
 
-// slowToRead reports whether the lines would take the next reader noticeably longer than a checkpoint.
-func (j *journal) slowToRead() bool { return j.size-j.dense > max(j.dense/32, slack/16) }
+// isSlowToRead reports whether replaying the lines would take noticeably longer than reading a checkpoint.
+func (j *journal) isSlowToRead() bool {
+	return j.size-j.compactedSize > max(j.compactedSize/32, slack/16)
+}
 
-// compact replaces the file by one that holds only what snapshot writes.
+// compact replaces the file with the output of snapshot.
 func (j *journal) compact(snapshot func(io.Writer) error) error {
 	j.syncing.Lock()
 	defer j.syncing.Unlock()
@@ -191,11 +193,11 @@ func (j *journal) compact(snapshot func(io.Writer) error) error {
 		next.Close()
 		return err
 	}
-	j.file, j.size, j.dense, j.synced = file, size, size, j.ticket.Load()
+	j.file, j.size, j.compactedSize, j.synced = file, size, size, j.ticket.Load()
 	return nil
 }
 
-// close lets go of the lock by itself: a process that is being started beside this one has the file open for a moment.
+// close unlocks explicitly, because a child process that is just being started holds the lock file open for a moment.
 func (j *journal) close() error {
 	return errors.Join(j.file.Close(), platform.Unlock(j.lock), j.lock.Close())
 }

@@ -53,7 +53,7 @@ func TestHostsSurviveTheirController(t *testing.T) {
 			opts := Options{Sync: sync, GuestWrites: 1 << 20}
 			w := openDir(t, t.TempDir(), opts)
 			a := open(t, w, "a1")
-			one, two := place(t, a, localPool, "one"), place(t, a, sharedPool, "two")
+			one, two := defineGuest(t, a, localPool, "one"), defineGuest(t, a, sharedPool, "two")
 			must(t, a.StartDomain(t.Context(), one.UUID))
 			must(t, a.StartDomain(t.Context(), two.UUID))
 			must(t, a.Migrate(t.Context(), two.UUID, moveTo("b1", two), nil))
@@ -96,16 +96,18 @@ func TestWorkGoesOnWhileNobodyLooks(t *testing.T) {
 		opts := Options{Shutdown: time.Minute, MigrationSpeed: 16 << 20, UploadSpeed: 1}
 		w := openDir(t, t.TempDir(), opts)
 		a := open(t, w, "a1")
-		stops, moves := place(t, a, sharedPool, "stops"), place(t, a, sharedPool, "moves")
+		stops, moves := defineGuest(t, a, sharedPool, "stops"), defineGuest(t, a, sharedPool, "moves")
 		must(t, a.StartDomain(t.Context(), stops.UUID))
 		must(t, a.StartDomain(t.Context(), moves.UUID))
 		must(t, a.ShutdownDomain(t.Context(), stops.UUID))
-		want(t, "migrate", a.Migrate(soon(t, time.Second), moves.UUID, moveTo("b1", moves), nil), hypervisor.ErrUnknown)
+		want(t, "migrate", a.Migrate(contextWithTimeout(t, time.Second), moves.UUID, moveTo("b1", moves), nil),
+			hypervisor.ErrUnknown)
 		_, err := a.EnsurePool(t.Context(), localPool)
 		must(t, err)
 		_, err = a.CreateVolume(t.Context(), localPool, hypervisor.VolumeSpec{Name: "half", Format: "raw"})
 		must(t, err)
-		err = a.UploadVolume(soon(t, time.Second), localPool, "half", strings.NewReader("0123456789"), 10, nil)
+		err = a.UploadVolume(contextWithTimeout(t, time.Second), localPool, "half", strings.NewReader("0123456789"), 10,
+			nil)
 		want(t, "upload", err, hypervisor.ErrUnknown)
 		w = reopen(t, w, opts)
 		wantPower(t, w, "a1", stops.UUID, hypervisor.PowerRunning)
@@ -119,14 +121,14 @@ func TestWorkGoesOnWhileNobodyLooks(t *testing.T) {
 		if disk := w.Truth().Disks[0]; disk.Name != "half" || !disk.Incomplete {
 			t.Errorf("the upload that broke left %+v", disk)
 		}
-		wantSound(t, w)
+		wantNoViolations(t, w)
 		w.Close()
 	})
 }
 
 func TestTornLastLineIsDropped(t *testing.T) {
 	w := openDir(t, t.TempDir(), Options{})
-	place(t, open(t, w, "a1"), localPool, "web")
+	defineGuest(t, open(t, w, "a1"), localPool, "web")
 	before := w.Truth()
 	kill(w)
 	file := filepath.Join(w.journal.dir, journalName)
@@ -213,7 +215,7 @@ func TestOneOwnerPerFolder(t *testing.T) {
 func TestJournalIsCompacted(t *testing.T) {
 	w := openDir(t, t.TempDir(), Options{})
 	a := open(t, w, "a1")
-	def := place(t, a, localPool, "web")
+	def := defineGuest(t, a, localPool, "web")
 	big := hypervisor.Stamp{Cluster: "c", Record: strings.Repeat("x", 16<<10)}
 	for range 1000 {
 		must(t, a.SetStamp(t.Context(), def.UUID, big))
@@ -232,7 +234,7 @@ func TestAWorldThatCannotWriteAnswersNothing(t *testing.T) {
 	dir := t.TempDir()
 	w := openDir(t, dir, Options{})
 	a := open(t, w, "a1")
-	def := place(t, a, localPool, "web")
+	def := defineGuest(t, a, localPool, "web")
 	must(t, w.journal.file.Close())
 	must(t, os.RemoveAll(dir)) // or it would begin another one
 	want(t, "start", a.StartDomain(t.Context(), def.UUID), hypervisor.ErrUnknown)
@@ -261,7 +263,7 @@ func TestAnyHistoryIsReplayed(t *testing.T) {
 		for _, world := range []*World{w, again} {
 			for _, p := range world.shared {
 				used := p.used
-				if p.sum(); p.used != used {
+				if p.recountUsed(); p.used != used {
 					rt.Fatalf("pool %s accounts for %d bytes of %d", p.path, used, p.used)
 				}
 			}

@@ -10,18 +10,18 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// migration is a guest on its way from one host to another. Only its record outlives the process;
-// whoever waits for it is told through done.
+// migration is a live migration in progress. Only its migrationState is journalled. The channel done is closed when it
+// ends.
 type migration struct {
-	movingRecord
+	migrationState
 	source, dest *host
 	uuid         string
 	done         chan struct{}
 	err          error // set before done is closed
 }
 
-// movingRecord is what the source keeps of a migration.
-type movingRecord struct {
+// migrationState is the state of a migration that is journalled with the source domain. Its field names are stored.
+type migrationState struct {
 	Dest      string
 	Stamp     hypervisor.Stamp
 	NICs      []hypervisor.NIC    `json:",omitempty"`
@@ -29,18 +29,18 @@ type movingRecord struct {
 	Renames   []hypervisor.Rename `json:",omitempty"`
 	Bytes     int64
 	Began     time.Time
-	Ends      time.Time // zero: never, it is stuck
-	Breaks    bool      `json:",omitempty"` // it fails when it ends
-	PostCopy  bool      `json:",omitempty"` // it may be hurried so
-	Tears     bool      `json:",omitempty"` // it fails when it is
-	Torn      bool      `json:",omitempty"` // it has
-	Hurried   hurried   `json:",omitempty"`
+	Ends      time.Time  // zero if it is stuck
+	Breaks    bool       `json:",omitempty"` // it will fail at Ends
+	PostCopy  bool       `json:",omitempty"` // it may be switched to post-copy
+	Tears     bool       `json:",omitempty"` // a switch to post-copy will fail
+	Torn      bool       `json:",omitempty"` // post-copy has failed
+	Hurried   hurryState `json:",omitempty"`
 }
 
-// migratePoll is how often a waiting caller hears of progress.
+// migratePoll is the interval between progress reports.
 const migratePoll = 200 * time.Millisecond
 
-// Migrate moves a guest, peer to peer: the hosts go on when the caller leaves.
+// Migrate moves a guest peer to peer, so the migration continues if the caller disconnects.
 func (c *conn) Migrate(
 	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
 ) error {
@@ -48,8 +48,8 @@ func (c *conn) Migrate(
 	req.CopyDisks, req.NICs, req.Renames = slices.Clone(req.CopyDisks), slices.Clone(req.NICs),
 		slices.Clone(req.Renames)
 	cut := c.cutSignal()
-	m, err := call(ctx, c, method, func(t *turn) (*migration, error) {
-		m, err := c.host.migrate(t, uuid, req)
+	m, err := call(ctx, c, method, func(t *txn) (*migration, error) {
+		m, err := c.host.beginMigration(t, uuid, req)
 		if err != nil {
 			return nil, fmt.Errorf("domain %s: %w", uuid, err)
 		}
@@ -70,22 +70,22 @@ func (c *conn) Migrate(
 		case <-ticker.C:
 			if progress != nil {
 				var job hypervisor.Job
-				c.world.turn(func(t *turn) { job = m.progress(t.now) }) // its end may be changing
+				c.world.transact(func(t *txn) { job = m.progress(t.now) }) // Ends may change concurrently
 				progress(job)
 			}
 		case <-ctx.Done():
-			return c.unknown(method, ctx.Err().Error())
+			return c.unknownOutcome(method, ctx.Err().Error())
 		case <-cut:
-			return c.unknown(method, "the connection was lost")
+			return c.unknownOutcome(method, "the connection was lost")
 		case <-c.closed:
-			return c.unknown(method, "the connection was closed")
+			return c.unknownOutcome(method, "the connection was closed")
 		}
 	}
 }
 
-// cutSignal is closed when the connection breaks; a local one never does.
+// cutSignal returns a channel that is closed when the connection breaks, or nil for a direct connection.
 func (c *conn) cutSignal() <-chan struct{} {
-	if c.local {
+	if c.direct {
 		return nil
 	}
 	c.world.mu.Lock()
@@ -93,13 +93,13 @@ func (c *conn) cutSignal() <-chan struct{} {
 	return c.host.cut
 }
 
-// migrate begins a migration.
-func (h *host) migrate(t *turn, uuid string, req hypervisor.MigrateRequest) (*migration, error) {
-	d, err := h.domain(uuid)
+// beginMigration validates the request and starts a migration.
+func (h *host) beginMigration(t *txn, uuid string, req hypervisor.MigrateRequest) (*migration, error) {
+	d, err := h.findDomain(uuid)
 	if err != nil {
 		return nil, err
 	}
-	if err := d.on(); err != nil {
+	if err := d.requireGuest(); err != nil {
 		return nil, err
 	}
 	if d.job != nil {
@@ -109,23 +109,23 @@ func (h *host) migrate(t *turn, uuid string, req hypervisor.MigrateRequest) (*mi
 	if peer == "" {
 		peer = req.Dest.URI
 	}
-	dest, err := t.w.peer(h, peer)
+	dest, err := t.w.reachPeer(h, peer)
 	if err != nil {
 		return nil, err
 	}
-	bytes, err := t.w.receivable(h, dest, d, req)
+	bytes, err := t.w.checkDestination(h, dest, d, req)
 	if err != nil {
 		return nil, err
 	}
 	m := &migration{
-		movingRecord: movingRecord{
+		migrationState: migrationState{
 			Dest: dest.name, Stamp: req.Stamp, NICs: req.NICs, CopyDisks: req.CopyDisks, Renames: req.Renames,
 			PostCopy: req.PostCopy,
-			Bytes:    bytes + d.active().MemoryMiB<<20, Began: t.now,
+			Bytes:    bytes + d.currentDef().MemoryMiB<<20, Began: t.now,
 		},
 		source: h, dest: dest, uuid: uuid, done: make(chan struct{}),
 	}
-	m.Ends = t.now.Add(t.w.transfer(m.Bytes, t.w.migrationSpeed(req)))
+	m.Ends = t.now.Add(t.w.transferTime(m.Bytes, t.w.migrationSpeed(req)))
 	switch f := t.w.migrationFault(h.name); f.Kind {
 	case Stick:
 		m.Ends = time.Time{}
@@ -134,7 +134,7 @@ func (h *host) migrate(t *turn, uuid string, req hypervisor.MigrateRequest) (*mi
 	case Break:
 		m.Ends, m.Breaks = m.Began.Add(m.Ends.Sub(m.Began)/2), true
 	}
-	t.prepare(m, d)
+	t.prepareDestination(m, d)
 	return m, nil
 }
 
@@ -146,9 +146,9 @@ func (w *World) migrationSpeed(req hypervisor.MigrateRequest) int64 {
 	return speed
 }
 
-// receivable checks what the destination would, and returns the bytes of disk to copy.
-func (w *World) receivable(h, dest *host, d *domain, req hypervisor.MigrateRequest) (int64, error) {
-	def := d.active()
+// checkDestination makes the checks that the destination's libvirtd would, and returns the bytes of disk to copy.
+func (w *World) checkDestination(h, dest *host, d *domain, req hypervisor.MigrateRequest) (int64, error) {
+	def := d.currentDef()
 	there := dest.domains[def.UUID]
 	switch {
 	case there != nil && there.Power.Active():
@@ -156,18 +156,18 @@ func (w *World) receivable(h, dest *host, d *domain, req hypervisor.MigrateReque
 	case there != nil && there.Def.Name != def.Name,
 		there == nil && dest.names[def.Name] != "":
 		return 0, fmt.Errorf("%w: another domain of that name or UUID is on %s", hypervisor.ErrRefused, dest.name)
-	case !dest.runsCPU(def.CPU):
+	case !dest.supportsCPU(def.CPU):
 		return 0, fmt.Errorf("%w: CPU of %s can't run %s", hypervisor.ErrRefused, dest.name, def.CPU)
 	}
-	if err := w.fits(def, req); err != nil {
+	if err := w.checkMigrateRequest(def, req); err != nil {
 		return 0, err
 	}
-	if err := dest.guards(def); err != nil {
+	if err := dest.checkFilters(def); err != nil {
 		return 0, err
 	}
 	var bytes int64
 	for _, disk := range def.Disks {
-		n, err := w.receivableDisk(h, dest, disk, req)
+		n, err := w.checkDestinationDisk(h, dest, disk, req)
 		if err != nil {
 			return 0, err
 		}
@@ -176,8 +176,8 @@ func (w *World) receivable(h, dest *host, d *domain, req hypervisor.MigrateReque
 	return bytes, nil
 }
 
-// fits checks that the request names only what the guest has.
-func (w *World) fits(def *hypervisor.Definition, req hypervisor.MigrateRequest) error {
+// checkMigrateRequest checks that the request names only disks and NICs that the guest has.
+func (w *World) checkMigrateRequest(def *hypervisor.Definition, req hypervisor.MigrateRequest) error {
 	if err := checkStamp(req.Stamp); err != nil {
 		return err
 	}
@@ -195,11 +195,11 @@ func (w *World) fits(def *hypervisor.Definition, req hypervisor.MigrateRequest) 
 			return fmt.Errorf("%w: it has no NIC %s to plug in", hypervisor.ErrRefused, nic.MAC)
 		}
 	}
-	return w.pluggable(req.NICs)
+	return w.checkNetworks(req.NICs)
 }
 
-// renamed returns the path that a disk has at the destination.
-func renamed(renames []hypervisor.Rename, file string) string {
+// destinationPath returns the path that a disk has at the destination.
+func destinationPath(renames []hypervisor.Rename, file string) string {
 	for _, rename := range renames {
 		if rename.From == file {
 			return rename.To
@@ -208,13 +208,15 @@ func renamed(renames []hypervisor.Rename, file string) string {
 	return file
 }
 
-func (w *World) receivableDisk(h, dest *host, disk hypervisor.Disk, req hypervisor.MigrateRequest) (int64, error) {
-	_, v := w.disk(h, disk.Path)
+func (w *World) checkDestinationDisk(
+	h, dest *host, disk hypervisor.Disk, req hypervisor.MigrateRequest,
+) (int64, error) {
+	_, v := w.findDisk(h, disk.Path)
 	if v == nil {
 		return 0, fmt.Errorf("%w: disk %s has vanished", hypervisor.ErrRefused, disk.Path)
 	}
-	file := renamed(req.Renames, disk.Path)
-	to, target := w.disk(dest, file)
+	file := destinationPath(req.Renames, disk.Path)
+	to, target := w.findDisk(dest, file)
 	if target == nil {
 		return 0, fmt.Errorf("%w: no disk %s on %s", hypervisor.ErrRefused, file, dest.name)
 	}
@@ -231,82 +233,82 @@ func (w *World) receivableDisk(h, dest *host, disk hypervisor.Disk, req hypervis
 	case target.Bytes != v.Bytes || (target.BackingPath == "") != (v.BackingPath == ""):
 		return 0, fmt.Errorf("%w: disk %s on %s has another size, or not the same to stand on",
 			hypervisor.ErrRefused, file, dest.name)
-	case v.Allocated-target.Allocated > w.available(dest, to):
+	case v.Allocated-target.Allocated > w.freeBytes(dest, to):
 		return 0, fmt.Errorf("%w: disk %s does not fit on %s", hypervisor.ErrRefused, file, dest.name)
 	}
 	return v.Allocated, nil
 }
 
-// prepare makes the destination's end and schedules the completion.
-func (t *turn) prepare(m *migration, d *domain) {
+// prepareDestination creates the incoming domain and schedules the completion.
+func (t *txn) prepareDestination(m *migration, d *domain) {
 	m.attach(t.w, d)
 	there := m.dest.domains[m.uuid]
 	if there == nil {
-		there = &domain{Def: clone(*d.active()), Deaf: d.Deaf}
+		there = &domain{Def: cloneDefinition(*d.currentDef()), Deaf: d.Deaf}
 		m.dest.domains[m.uuid] = there
 		m.dest.names[there.Def.Name] = m.uuid
 	}
-	incoming := m.arriving(d)
+	incoming := m.destinationDef(d)
 	there.Power, there.Live = hypervisor.PowerIncoming, &incoming
-	t.takesFirmware(m, &incoming)
-	t.changedDomain(m.source, m.uuid)
-	t.changedDomain(m.dest, m.uuid)
+	t.copyNVRAM(m, &incoming)
+	t.logDomain(m.source, m.uuid)
+	t.logDomain(m.dest, m.uuid)
 }
 
 // attach makes m the job of the source's domain.
 func (m *migration) attach(w *World, d *domain) {
-	d.job, d.Moving = m, &m.movingRecord
+	d.job, d.Moving = m, &m.migrationState
 	w.migrations[m] = struct{}{}
 	if !m.Ends.IsZero() {
-		w.agenda.add(m.Ends, m.due)
+		w.schedule.add(m.Ends, m.onDue)
 	}
 }
 
-// hungRetry is how often a migration looks whether the libvirtd that must end it is back.
+// hungRetry is how often a migration that is due checks whether a hung libvirtd has recovered.
 const hungRetry = time.Second
 
-// due ends a migration, once both libvirtd take part.
-func (m *migration) due(t *turn) {
+// onDue completes a migration as soon as neither libvirtd hangs.
+func (m *migration) onDue(t *txn) {
 	if _, on := t.w.migrations[m]; !on {
 		return
 	}
 	if m.source.Condition == Hung || m.dest.Condition == Hung {
-		t.w.agenda.add(t.now.Add(hungRetry), m.due)
+		t.w.schedule.add(t.now.Add(hungRetry), m.onDue)
 		return
 	}
-	t.arrive(m)
+	t.completeMigration(m)
 }
 
-// arriving is the definition at the destination.
-func (m *migration) arriving(d *domain) hypervisor.Definition {
-	def := clone(*d.active())
+// destinationDef returns the definition that the domain gets at the destination.
+func (m *migration) destinationDef(d *domain) hypervisor.Definition {
+	def := cloneDefinition(*d.currentDef())
 	def.Stamp = m.Stamp
 	if m.NICs != nil {
 		def.NICs = slices.Clone(m.NICs)
 	}
 	for i := range def.Disks {
-		def.Disks[i].Path = renamed(m.Renames, def.Disks[i].Path)
+		def.Disks[i].Path = destinationPath(m.Renames, def.Disks[i].Path)
 	}
 	return def
 }
 
-// arrive ends a migration: the guest runs at the destination and is undefined at the source.
-func (t *turn) arrive(m *migration) {
+// completeMigration makes the guest run at the destination and undefines it at the source.
+func (t *txn) completeMigration(m *migration) {
 	d := m.source.domains[m.uuid]
 	if m.Breaks {
 		t.failMigration(m, fmt.Errorf("%w: simulated fault: migration broke", hypervisor.ErrRefused))
 		return
 	}
 	there := m.dest.domains[m.uuid]
-	t.finish(m, nil)
+	t.endMigrationJob(m, nil)
 	t.copyDisks(m)
-	t.w.unlockDisks(m.source, d.active())
-	t.stopped(m.source, m.uuid)
-	m.source.hangUp(m.uuid)
-	m.source.forget(m.uuid)
+	t.w.unlockDisks(m.source, d.currentDef())
+	t.markStopped(m.source, m.uuid)
+	m.source.disconnectConsole(m.uuid)
+	m.source.removeDomain(m.uuid)
 
-	m.goOn(d)
-	there.Def = m.arriving(d)
+	m.unpauseGuest(d)
+	there.Def = m.destinationDef(d)
 	there.Live, there.Persistent = nil, true
 	there.Power, there.Reason = d.Power, d.Reason
 	there.BootedAt, there.Starts, there.Pressed = d.BootedAt, d.Starts, d.Pressed
@@ -316,61 +318,60 @@ func (t *turn) arrive(m *migration) {
 	if err := t.w.lockDisks(t, m.dest, &there.Def); err != nil {
 		there.Power, there.Reason = hypervisor.PowerPaused, "ioerror"
 	}
-	t.wrote(m.dest, &there.Def)
-	t.runs(m.dest, m.uuid)
-	t.changedDomain(m.source, m.uuid)
-	t.changedDomain(m.dest, m.uuid)
+	t.markWritten(m.dest, &there.Def)
+	t.markRunning(m.dest, m.uuid)
+	t.logDomain(m.source, m.uuid)
+	t.logDomain(m.dest, m.uuid)
 }
 
 // copyDisks fills the overlays that were created empty at the destination.
-func (t *turn) copyDisks(m *migration) {
+func (t *txn) copyDisks(m *migration) {
 	for _, file := range m.CopyDisks {
-		_, from := t.w.disk(m.source, file)
-		there := renamed(m.Renames, file)
-		p, to := t.w.disk(m.dest, there)
+		_, from := t.w.findDisk(m.source, file)
+		there := destinationPath(m.Renames, file)
+		p, to := t.w.findDisk(m.dest, there)
 		if from == nil || to == nil || from == to {
 			continue
 		}
-		p.resize(to, from.Allocated)
+		p.setAllocated(to, from.Allocated)
 		to.Booted, to.Content, to.Size, to.Incomplete, to.Written = from.Booted, from.Content, from.Size,
 			from.Incomplete, from.Written
-		t.changedVolume(p, path.Base(there))
+		t.logVolume(p, path.Base(there))
 	}
 }
 
-// finish takes a migration off both ends and tells who waits.
-func (t *turn) finish(m *migration, err error) {
+// endMigrationJob removes the job from the source domain and wakes the waiting caller.
+func (t *txn) endMigrationJob(m *migration, err error) {
 	delete(t.w.migrations, m)
 	if d := m.source.domains[m.uuid]; d != nil && d.job == m {
 		d.job, d.Moving = nil, nil
-		t.changedDomain(m.source, m.uuid)
+		t.logDomain(m.source, m.uuid)
 	}
-	if !m.Torn { // who waited was told then
+	if !m.Torn { // failPostCopy has woken the caller already
 		m.err = err
-		t.then(func() { close(m.done) })
+		t.afterCommit(func() { close(m.done) })
 	}
 }
 
-// failMigration ends a migration with the guest where it was.
-func (t *turn) failMigration(m *migration, err error) {
+// failMigration ends a migration and leaves the guest at the source.
+func (t *txn) failMigration(m *migration, err error) {
 	if d := m.source.domains[m.uuid]; d != nil {
-		m.goOn(d)
+		m.unpauseGuest(d)
 	}
-	t.finish(m, err)
+	t.endMigrationJob(m, err)
 	there := m.dest.domains[m.uuid]
 	if there == nil || there.Power != hypervisor.PowerIncoming {
 		return
 	}
 	there.Power, there.Live = hypervisor.PowerOff, nil
 	if !there.Persistent {
-		m.dest.forget(m.uuid)
+		m.dest.removeDomain(m.uuid)
 	}
-	t.changedDomain(m.dest, m.uuid)
+	t.logDomain(m.dest, m.uuid)
 }
 
-// guestGone ends the migrations that a guest's end ends: at the source nothing is left to move, at the
-// destination nothing receives.
-func (w *World) guestGone(t *turn, h *host, uuid string, d *domain) {
+// failMigrationsOf fails the outgoing or incoming migration of a domain that is being powered off.
+func (w *World) failMigrationsOf(t *txn, h *host, uuid string, d *domain) {
 	if d.job != nil {
 		t.failMigration(d.job, fmt.Errorf("%w: the guest ended during the migration", hypervisor.ErrUnknown))
 	}
@@ -379,14 +380,14 @@ func (w *World) guestGone(t *turn, h *host, uuid string, d *domain) {
 	}
 	for m := range w.migrations {
 		if m.dest == h && m.uuid == uuid {
-			t.finish(m, fmt.Errorf("%w: the destination ended the migration", hypervisor.ErrRefused))
+			t.endMigrationJob(m, fmt.Errorf("%w: the destination ended the migration", hypervisor.ErrRefused))
 		}
 	}
 }
 
-// AbortMigration ends a migration with the guest where it was.
+// AbortMigration ends a migration and leaves the guest at the source.
 func (c *conn) AbortMigration(ctx context.Context, uuid string) error {
-	return c.change(ctx, "AbortMigration", uuid, func(t *turn, d *domain) error {
+	return c.updateDomain(ctx, "AbortMigration", uuid, func(t *txn, d *domain) error {
 		if d.job == nil {
 			return fmt.Errorf("%w: no migration runs", hypervisor.ErrState)
 		}
@@ -398,10 +399,10 @@ func (c *conn) AbortMigration(ctx context.Context, uuid string) error {
 	})
 }
 
-// GetJob returns how far the migration is.
+// GetJob returns the progress of a domain's migration.
 func (c *conn) GetJob(ctx context.Context, uuid string) (hypervisor.Job, error) {
-	return call(ctx, c, "GetJob", func(t *turn) (hypervisor.Job, error) {
-		d, err := c.host.domain(uuid)
+	return call(ctx, c, "GetJob", func(t *txn) (hypervisor.Job, error) {
+		d, err := c.host.findDomain(uuid)
 		if err == nil && d.job == nil {
 			err = fmt.Errorf("domain %s: job: %w", uuid, hypervisor.ErrNotFound)
 		}
@@ -412,7 +413,7 @@ func (c *conn) GetJob(ctx context.Context, uuid string) (hypervisor.Job, error) 
 	})
 }
 
-// progress is linear; a stuck migration comes near its end and stays there.
+// progress interpolates linearly. A stuck migration stays at 95%.
 func (m *migration) progress(now time.Time) hypervisor.Job {
 	elapsed, whole := now.Sub(m.Began), m.Ends.Sub(m.Began)
 	share := 0.95

@@ -23,7 +23,7 @@ func moveTo(dest string, def hypervisor.Definition) hypervisor.MigrateRequest {
 
 func TestMigrateShared(t *testing.T) {
 	bubble(t, Realistic(), func(t *testing.T, w *World, a, b hypervisor.Host) {
-		def := place(t, a, sharedPool, "web")
+		def := defineGuest(t, a, sharedPool, "web")
 		ctx := t.Context()
 		must(t, a.StartDomain(ctx, def.UUID))
 		wait(time.Minute)
@@ -44,14 +44,14 @@ func TestMigrateShared(t *testing.T) {
 			after[0].Starts != before.Starts || !after[0].BootedAt.Equal(before.BootedAt) {
 			t.Errorf("after the move: %+v", after)
 		}
-		wantSound(t, w)
+		wantNoViolations(t, w)
 		must(t, b.DestroyDomain(ctx, def.UUID))
 	})
 }
 
 func TestMigrateLocalCopiesTheOverlay(t *testing.T) {
 	bubble(t, Realistic(), func(t *testing.T, w *World, a, b hypervisor.Host) {
-		def := place(t, a, localPool, "web")
+		def := defineGuest(t, a, localPool, "web")
 		ctx := t.Context()
 		must(t, a.StartDomain(ctx, def.UUID))
 		req := moveTo("b1", def)
@@ -65,14 +65,14 @@ func TestMigrateLocalCopiesTheOverlay(t *testing.T) {
 		if err != nil || to.Allocated != from.Allocated || to.Allocated <= EmptyDisk {
 			t.Errorf("copied %d of %d bytes, %v", to.Allocated, from.Allocated, err)
 		}
-		wantSound(t, w)
+		wantNoViolations(t, w)
 	})
 }
 
 func TestMigrateRefusals(t *testing.T) {
 	w := New(Options{})
 	a, b, ctx := open(t, w, "a1"), open(t, w, "b1"), t.Context()
-	def := place(t, a, sharedPool, "web")
+	def := defineGuest(t, a, sharedPool, "web")
 	req := moveTo("b1", def)
 	want(t, "a domain that is off", a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrState)
 	must(t, a.StartDomain(ctx, def.UUID))
@@ -133,7 +133,7 @@ func TestMigrationsThatGoWrong(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			bubble(t, Options{MigrationSpeed: 128 << 20, Shutdown: time.Second},
 				func(t *testing.T, w *World, a, b hypervisor.Host) {
-					def := place(t, a, sharedPool, "web")
+					def := defineGuest(t, a, sharedPool, "web")
 					must(t, a.StartDomain(t.Context(), def.UUID))
 					time.AfterFunc(time.Second, func() {
 						wantPower(t, w, "b1", def.UUID, hypervisor.PowerIncoming)
@@ -144,7 +144,7 @@ func TestMigrationsThatGoWrong(t *testing.T) {
 					wait(20 * time.Second)
 					wantPower(t, w, "a1", def.UUID, tc.a)
 					wantPower(t, w, "b1", def.UUID, tc.b)
-					wantSound(t, w)
+					wantNoViolations(t, w)
 					if len(w.migrations) != 0 {
 						t.Errorf("%d migrations remain", len(w.migrations))
 					}
@@ -155,13 +155,14 @@ func TestMigrationsThatGoWrong(t *testing.T) {
 
 func TestMigrationFaults(t *testing.T) {
 	bubble(t, Options{MigrationSpeed: 128 << 20}, func(t *testing.T, w *World, a, b hypervisor.Host) {
-		def := place(t, a, sharedPool, "web")
+		def := defineGuest(t, a, sharedPool, "web")
 		must(t, a.StartDomain(t.Context(), def.UUID))
 		must(t, w.Do("break a1 x1"))
 		want(t, "broken", a.Migrate(t.Context(), def.UUID, moveTo("b1", def), nil), hypervisor.ErrRefused)
 
 		must(t, w.Do("stick a1 x1"))
-		want(t, "stuck", a.Migrate(soon(t, time.Hour), def.UUID, moveTo("b1", def), nil), hypervisor.ErrUnknown)
+		want(t, "stuck", a.Migrate(contextWithTimeout(t, time.Hour), def.UUID, moveTo("b1", def), nil),
+			hypervisor.ErrUnknown)
 		if d, _ := a.GetDomain(t.Context(), def.UUID); !d.Migrating {
 			t.Error("a stuck migration is not shown")
 		}
@@ -175,15 +176,15 @@ func TestMigrationFaults(t *testing.T) {
 		_, err = a.GetJob(t.Context(), def.UUID)
 		want(t, "job after abort", err, hypervisor.ErrNotFound)
 		must(t, a.Migrate(t.Context(), def.UUID, moveTo("b1", def), nil))
-		wantSound(t, w)
+		wantNoViolations(t, w)
 	})
 }
 
 func TestMigrationGoesOnWithoutItsCaller(t *testing.T) {
 	bubble(t, Options{MigrationSpeed: 128 << 20}, func(t *testing.T, w *World, a, _ hypervisor.Host) {
-		def := place(t, a, sharedPool, "web")
+		def := defineGuest(t, a, sharedPool, "web")
 		must(t, a.StartDomain(t.Context(), def.UUID))
-		err := a.Migrate(soon(t, time.Second), def.UUID, moveTo("b1", def), nil)
+		err := a.Migrate(contextWithTimeout(t, time.Second), def.UUID, moveTo("b1", def), nil)
 		want(t, "migrate", err, hypervisor.ErrUnknown)
 		wait(10 * time.Second)
 		wantPower(t, w, "a1", def.UUID, "")

@@ -34,7 +34,7 @@ var failures = map[string]error{
 	"unsupported": hypervisor.ErrUnsupported,
 }
 
-// Do carries out one line of the fault language that Usage describes, as scenario scripts have it.
+// Do executes one line of the fault language that Usage describes and scenario scripts use.
 func (w *World) Do(line string) error {
 	words := strings.Fields(line)
 	if len(words) == 0 {
@@ -97,7 +97,7 @@ func (w *World) do(verb string, args []string) error {
 func parseFault(kind FaultKind, args []string) (Fault, error) {
 	f := Fault{Kind: kind}
 	positions := []*string{&f.Host, &f.Method}
-	if kind.ofMigration() {
+	if kind.affectsMigration() {
 		f.Method, positions = "Migrate", positions[:1]
 	}
 	for _, word := range args {
@@ -105,7 +105,7 @@ func parseFault(kind FaultKind, args []string) (Fault, error) {
 			*positions[0], positions = word, positions[1:]
 			continue
 		}
-		if err := f.option(word); err != nil {
+		if err := f.parseOption(word); err != nil {
 			return Fault{}, err
 		}
 	}
@@ -118,8 +118,8 @@ func parseFault(kind FaultKind, args []string) (Fault, error) {
 	return f, nil
 }
 
-// option reads one word behind the positions.
-func (f *Fault) option(word string) error {
+// parseOption parses one word after the positional arguments.
+func (f *Fault) parseOption(word string) error {
 	name, value, named := strings.Cut(word, "=")
 	var err error
 	switch {

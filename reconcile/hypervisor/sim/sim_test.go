@@ -37,8 +37,8 @@ func target(name string) hypervisor.Target {
 // guestID derives a UUID from a guest's name.
 func guestID(name string) string { return uuid.NewSHA1(uuid.Nil, []byte(name)).String() }
 
-// place makes a guest's base image, overlay and definition on a host.
-func place(t testing.TB, h hypervisor.Host, pool hypervisor.Pool, name string) hypervisor.Definition {
+// defineGuest makes a guest's base image, overlay and definition on a host.
+func defineGuest(t testing.TB, h hypervisor.Host, pool hypervisor.Pool, name string) hypervisor.Definition {
 	t.Helper()
 	disk := addDisk(t, h, pool, name)
 	def := hypervisor.Definition{
@@ -103,8 +103,8 @@ func wantPower(t testing.TB, w *World, host, uuid string, p hypervisor.Power) {
 	}
 }
 
-// wantSound fails the test when the world has seen a violation.
-func wantSound(t testing.TB, w *World) {
+// wantNoViolations fails the test when the world has seen a violation.
+func wantNoViolations(t testing.TB, w *World) {
 	t.Helper()
 	if v := w.Truth().Violations; len(v) > 0 {
 		t.Errorf("violations: %+v", v)
@@ -177,7 +177,7 @@ func TestClaimIsCompareAndSet(t *testing.T) {
 func TestDefineKeepsNamesAndUUIDsUnique(t *testing.T) {
 	w := New(Options{})
 	h, ctx := open(t, w, "a1"), t.Context()
-	def := place(t, h, localPool, "web")
+	def := defineGuest(t, h, localPool, "web")
 	other := def
 	other.UUID = guestID("other")
 	want(t, "second domain of a name", h.DefineDomain(ctx, other), hypervisor.ErrExists)
@@ -200,7 +200,7 @@ func TestDefineKeepsNamesAndUUIDsUnique(t *testing.T) {
 
 func TestStateErrors(t *testing.T) {
 	h, ctx := open(t, New(Options{}), "a1"), t.Context()
-	id := place(t, h, localPool, "web").UUID
+	id := defineGuest(t, h, localPool, "web").UUID
 	calls := map[string]func() error{
 		"start":    func() error { return h.StartDomain(ctx, id) },
 		"shutdown": func() error { return h.ShutdownDomain(ctx, id) },
@@ -260,7 +260,7 @@ func TestListIsSortedAndForeignDomainsHaveNoStamp(t *testing.T) {
 
 func TestStartNeedsItsDisks(t *testing.T) {
 	h, ctx := open(t, New(Options{}), "a1"), t.Context()
-	def := place(t, h, localPool, "web")
+	def := defineGuest(t, h, localPool, "web")
 	must(t, h.DeleteVolume(ctx, localPool, "base"))
 	want(t, "without backing file", h.StartDomain(ctx, def.UUID), hypervisor.ErrRefused)
 	must(t, h.DeleteVolume(ctx, localPool, "web.qcow2"))
@@ -271,7 +271,7 @@ func TestStartNeedsItsDisks(t *testing.T) {
 func TestTwoGuestsOnOneSharedDisk(t *testing.T) {
 	w := New(Options{})
 	a, b, ctx := open(t, w, "a1"), open(t, w, "b1"), t.Context()
-	def := place(t, a, sharedPool, "web")
+	def := defineGuest(t, a, sharedPool, "web")
 	must(t, a.StartDomain(ctx, def.UUID))
 	must(t, b.DefineDomain(ctx, def))
 	want(t, "second start", b.StartDomain(ctx, def.UUID), hypervisor.ErrLocked)
@@ -287,7 +287,7 @@ func TestTwoGuestsOfOneUUIDOnLocalDisks(t *testing.T) {
 	w := New(Options{})
 	for _, name := range []string{"a1", "b1"} {
 		h := open(t, w, name)
-		must(t, h.StartDomain(t.Context(), place(t, h, localPool, "web").UUID))
+		must(t, h.StartDomain(t.Context(), defineGuest(t, h, localPool, "web").UUID))
 	}
 	truth := w.Truth()
 	if v := truth.Violations; len(v) != 2 || v[0].Kind != OldDisk || v[1].Kind != DoubleRun {

@@ -7,18 +7,18 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// stalled is the reason of a pause when a guest couldn't write.
-const stalled = "ioerror"
+// pausedByIOError is the pause reason of a guest whose write failed.
+const pausedByIOError = "ioerror"
 
-// Stall has the guests of a host write to their disks. Those whose pool is full stand still from then on.
+// Stall makes the guests of a host write to their disks. Those whose pool is full are paused.
 func (w *World) Stall(name string) {
-	w.turn(func(t *turn) {
+	w.transact(func(t *txn) {
 		h := w.host(name)
 		for _, id := range slices.Sorted(maps.Keys(h.domains)) {
 			d := h.domains[id]
 			if d.Power == hypervisor.PowerRunning && w.cannotWrite(h, d) {
-				d.Power, d.Reason = hypervisor.PowerPaused, stalled
-				t.changedDomain(h, id)
+				d.Power, d.Reason = hypervisor.PowerPaused, pausedByIOError
+				t.logDomain(h, id)
 			}
 		}
 	})
@@ -26,8 +26,8 @@ func (w *World) Stall(name string) {
 
 // cannotWrite reports whether a disk that the guest writes is in a full pool.
 func (w *World) cannotWrite(h *host, d *domain) bool {
-	return slices.ContainsFunc(d.active().Disks, func(disk hypervisor.Disk) bool {
-		p, v := w.disk(h, disk.Path)
-		return v != nil && !disk.ReadOnly && w.available(h, p) == 0
+	return slices.ContainsFunc(d.currentDef().Disks, func(disk hypervisor.Disk) bool {
+		p, v := w.findDisk(h, disk.Path)
+		return v != nil && !disk.ReadOnly && w.freeBytes(h, p) == 0
 	})
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// EmptyDisk is what a qcow2 file that holds nothing takes on disk, as of QEMU, in bytes.
+// EmptyDisk is the allocated size of an empty qcow2 file from QEMU, in bytes.
 const EmptyDisk = 196 << 10
 
 // pool is a folder of disks: a host's own, or one that all hosts share.
 type pool struct {
-	poolRecord
+	poolState
 	host    string // "" when shared
 	path    string
 	volumes map[string]*volume
@@ -23,34 +23,34 @@ type pool struct {
 	vouched bool  // see VouchPool
 }
 
-// poolRecord is what a pool keeps beyond its volumes.
-type poolRecord struct {
+// poolState is the journalled state of a pool, other than its volumes.
+type poolState struct {
 	Full bool `json:"full,omitempty"`
-	Idle bool `json:"idle,omitempty"` // a host's own that it hasn't started
+	Idle bool `json:"idle,omitempty"` // the local pool is inactive
 }
 
 // volume is one file.
 type volume struct {
-	Format        string  `json:"format"`
-	Bytes         int64   `json:"bytes"`
-	Allocated     int64   `json:"allocated"`
-	BackingPath   string  `json:"backing_path,omitempty"`
-	BackingFormat string  `json:"backing_format,omitempty"`
-	Content       []byte  `json:"content,omitempty"`    // deflated; zeros follow it up to Size
-	Size          int64   `json:"size,omitempty"`       // of the uploaded content
-	Incomplete    bool    `json:"incomplete,omitempty"` // an upload did not finish, or not yet
-	Booted        bool    `json:"booted,omitempty"`     // a guest has written to it
-	Written       writing `json:"written,omitzero"`
+	Format        string    `json:"format"`
+	Bytes         int64     `json:"bytes"`
+	Allocated     int64     `json:"allocated"`
+	BackingPath   string    `json:"backing_path,omitempty"`
+	BackingFormat string    `json:"backing_format,omitempty"`
+	Content       []byte    `json:"content,omitempty"`    // deflated; zeros follow it up to Size
+	Size          int64     `json:"size,omitempty"`       // of the uploaded content
+	Incomplete    bool      `json:"incomplete,omitempty"` // an upload did not finish, or not yet
+	Booted        bool      `json:"booted,omitempty"`     // a guest has written to it
+	Written       writeMark `json:"written,omitzero"`
 }
 
-func (v *volume) public(p *pool, name string) hypervisor.Volume {
+func (v *volume) describe(p *pool, name string) hypervisor.Volume {
 	return hypervisor.Volume{
 		Name: name, Path: strings.TrimSuffix(p.path, "/") + "/" + name, Format: v.Format,
 		Bytes: v.Bytes, Allocated: v.Allocated, FileBytes: v.fileBytes(), BackingPath: v.BackingPath,
 	}
 }
 
-// pool returns the host's own pool at a path, made when it is new.
+// pool returns the host's local pool at a path, and creates it if necessary.
 func (h *host) pool(at string) *pool {
 	p := h.pools[at]
 	if p == nil {
@@ -70,9 +70,9 @@ func (w *World) sharedPool(at string) *pool {
 	return p
 }
 
-// find returns the pool as the host sees it. Shared storage is there unless it was unmounted, a
-// local pool once it was ensured.
-func (w *World) find(h *host, want hypervisor.Pool) (*pool, error) {
+// findPool returns a pool as the host sees it. A shared pool exists unless it was unmounted; a local one exists after
+// EnsurePool.
+func (w *World) findPool(h *host, want hypervisor.Pool) (*pool, error) {
 	at := path.Clean(want.Path)
 	switch {
 	case !path.IsAbs(at):
@@ -80,15 +80,15 @@ func (w *World) find(h *host, want hypervisor.Pool) (*pool, error) {
 	case !want.Shared && h.pools[at] == nil:
 		return nil, fmt.Errorf("pool %s: %w", at, hypervisor.ErrNotFound)
 	case !want.Shared:
-		return h.pools[at], h.pools[at].wake()
+		return h.pools[at], h.pools[at].activate()
 	case slices.Contains(h.Unmounted, at):
 		return nil, fmt.Errorf("pool %s: %w: not mounted", at, hypervisor.ErrNotFound)
 	}
 	return w.sharedPool(at), nil
 }
 
-// disk finds the file at a path as the host sees it; nil when there is none.
-func (w *World) disk(h *host, file string) (*pool, *volume) {
+// findDisk returns the file at a path as the host sees it, or nil.
+func (w *World) findDisk(h *host, file string) (*pool, *volume) {
 	dir, name := path.Split(file)
 	dir = path.Clean(dir)
 	if p := h.pools[dir]; p != nil && p.volumes[name] != nil {
@@ -107,38 +107,38 @@ func (w *World) capacity(h *host, p *pool) int64 {
 	return h.target.DiskMiB << 20
 }
 
-// available is what can still be written to the pool.
-func (w *World) available(h *host, p *pool) int64 {
+// freeBytes returns how much can still be written to the pool.
+func (w *World) freeBytes(h *host, p *pool) int64 {
 	if p.Full || p.host != "" && h.Full {
 		return 0
 	}
 	return max(0, w.capacity(h, p)-p.used)
 }
 
-// resize changes what a volume takes on disk.
-func (p *pool) resize(v *volume, allocated int64) {
+// setAllocated changes the allocated size of a volume.
+func (p *pool) setAllocated(v *volume, allocated int64) {
 	p.used += allocated - v.Allocated
 	v.Allocated = allocated
 }
 
 // EnsurePool makes a local pool; a shared one must be mounted.
 func (c *conn) EnsurePool(ctx context.Context, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
-	return call(ctx, c, "EnsurePool", func(t *turn) (hypervisor.PoolInfo, error) {
+	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
 		if at := path.Clean(want.Path); !want.Shared && path.IsAbs(at) && c.host.pools[at] == nil {
-			t.changedPool(c.host.pool(at))
+			t.logPool(c.host.pool(at))
 		}
-		p, err := t.w.find(c.host, want)
+		p, err := t.w.findPool(c.host, want)
 		if err != nil {
 			return hypervisor.PoolInfo{}, err
 		}
-		return hypervisor.PoolInfo{Capacity: t.w.capacity(c.host, p), Available: t.w.available(c.host, p)}, nil
+		return hypervisor.PoolInfo{Capacity: t.w.capacity(c.host, p), Available: t.w.freeBytes(c.host, p)}, nil
 	})
 }
 
 // ListVolumes returns the pool's volumes in order of name.
 func (c *conn) ListVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervisor.Volume, error) {
-	return call(ctx, c, "ListVolumes", func(t *turn) ([]hypervisor.Volume, error) {
-		p, err := t.w.find(c.host, want)
+	return call(ctx, c, "ListVolumes", func(t *txn) ([]hypervisor.Volume, error) {
+		p, err := t.w.findPool(c.host, want)
 		if err != nil {
 			return nil, err
 		}
@@ -149,7 +149,7 @@ func (c *conn) ListVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervi
 func (p *pool) list() []hypervisor.Volume {
 	list := make([]hypervisor.Volume, 0, len(p.volumes))
 	for name, v := range p.volumes {
-		list = append(list, v.public(p, name))
+		list = append(list, v.describe(p, name))
 	}
 	slices.SortFunc(list, func(a, b hypervisor.Volume) int { return strings.Compare(a.Name, b.Name) })
 	return list
@@ -157,17 +157,17 @@ func (p *pool) list() []hypervisor.Volume {
 
 // GetVolume returns one volume.
 func (c *conn) GetVolume(ctx context.Context, want hypervisor.Pool, name string) (hypervisor.Volume, error) {
-	return call(ctx, c, "GetVolume", func(t *turn) (hypervisor.Volume, error) {
-		p, v, err := t.w.volume(c.host, want, name)
+	return call(ctx, c, "GetVolume", func(t *txn) (hypervisor.Volume, error) {
+		p, v, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return hypervisor.Volume{}, err
 		}
-		return v.public(p, name), nil
+		return v.describe(p, name), nil
 	})
 }
 
-func (w *World) volume(h *host, want hypervisor.Pool, name string) (*pool, *volume, error) {
-	p, err := w.find(h, want)
+func (w *World) findVolume(h *host, want hypervisor.Pool, name string) (*pool, *volume, error) {
+	p, err := w.findPool(h, want)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -178,12 +178,12 @@ func (w *World) volume(h *host, want hypervisor.Pool, name string) (*pool, *volu
 	return p, v, nil
 }
 
-// CreateVolume makes an empty volume, thin: it takes next to no space until something is written.
+// CreateVolume creates an empty, thinly provisioned volume.
 func (c *conn) CreateVolume(
 	ctx context.Context, want hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
-	return call(ctx, c, "CreateVolume", func(t *turn) (hypervisor.Volume, error) {
-		p, err := t.w.find(c.host, want)
+	return call(ctx, c, "CreateVolume", func(t *txn) (hypervisor.Volume, error) {
+		p, err := t.w.findPool(c.host, want)
 		if err != nil {
 			return hypervisor.Volume{}, err
 		}
@@ -193,8 +193,8 @@ func (c *conn) CreateVolume(
 		}
 		p.volumes[spec.Name] = v
 		p.used += v.Allocated
-		t.changedVolume(p, spec.Name)
-		return v.public(p, spec.Name), nil
+		t.logVolume(p, spec.Name)
+		return v.describe(p, spec.Name), nil
 	})
 }
 
@@ -217,14 +217,14 @@ func (w *World) newVolume(h *host, p *pool, spec hypervisor.VolumeSpec) (*volume
 		return nil, fmt.Errorf("%w: raw volumes have no backing file", hypervisor.ErrRefused)
 	}
 	if spec.BackingPath != "" {
-		if _, backing := w.disk(h, spec.BackingPath); backing == nil {
+		if _, backing := w.findDisk(h, spec.BackingPath); backing == nil {
 			return nil, fmt.Errorf("%w: no backing file %s", hypervisor.ErrRefused, spec.BackingPath)
 		}
 		if spec.BackingFormat == "" {
 			return nil, fmt.Errorf("%w: no format of the backing file", hypervisor.ErrRefused)
 		}
 	}
-	if free := w.available(h, p); free == 0 || v.Allocated > free {
+	if free := w.freeBytes(h, p); free == 0 || v.Allocated > free {
 		return nil, hypervisor.ErrNoSpace
 	}
 	return v, nil
@@ -232,8 +232,8 @@ func (w *World) newVolume(h *host, p *pool, spec hypervisor.VolumeSpec) (*volume
 
 // ResizeVolume grows a volume that no running domain writes.
 func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name string, bytes int64) error {
-	_, err := call(ctx, c, "ResizeVolume", func(t *turn) (none, error) {
-		p, v, err := t.w.volume(c.host, want, name)
+	_, err := call(ctx, c, "ResizeVolume", func(t *txn) (none, error) {
+		p, v, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return none{}, err
 		}
@@ -246,25 +246,25 @@ func (c *conn) ResizeVolume(ctx context.Context, want hypervisor.Pool, name stri
 				name, hypervisor.ErrRefused, user.uuid, user.host)
 		}
 		v.Bytes = bytes
-		t.changedVolume(p, name)
+		t.logVolume(p, name)
 		return none{}, nil
 	})
 	return err
 }
 
-// DeleteVolume removes the file, also from under a running domain, as libvirt would.
+// DeleteVolume removes the file even if a running domain uses it, as libvirt does.
 func (c *conn) DeleteVolume(ctx context.Context, want hypervisor.Pool, name string) error {
-	_, err := call(ctx, c, "DeleteVolume", func(t *turn) (none, error) {
-		p, v, err := t.w.volume(c.host, want, name)
+	_, err := call(ctx, c, "DeleteVolume", func(t *txn) (none, error) {
+		p, v, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return none{}, err
 		}
 		file := path.Join(p.path, name)
 		user := t.w.locks[diskLock{p.host, file}]
-		t.deleted(Deletion{At: t.now, By: c.name, Host: p.host, Path: file, Bytes: v.Bytes, UsedBy: user.uuid})
-		p.resize(v, 0)
+		t.addDeletion(Deletion{At: t.now, By: c.name, Host: p.host, Path: file, Bytes: v.Bytes, UsedBy: user.uuid})
+		p.setAllocated(v, 0)
 		delete(p.volumes, name)
-		t.changedVolume(p, name)
+		t.logVolume(p, name)
 		return none{}, nil
 	})
 	return err

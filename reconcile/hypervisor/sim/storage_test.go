@@ -73,7 +73,7 @@ func TestCreateVolumeRefusals(t *testing.T) {
 
 func TestResizeGrowsDisksNobodyWrites(t *testing.T) {
 	a, ctx := open(t, New(Options{}), "a1"), t.Context()
-	def := place(t, a, localPool, "web")
+	def := defineGuest(t, a, localPool, "web")
 	must(t, a.ResizeVolume(ctx, localPool, "web.qcow2", 20*gib))
 	want(t, "shrink", a.ResizeVolume(ctx, localPool, "web.qcow2", gib), hypervisor.ErrRefused)
 	must(t, a.StartDomain(ctx, def.UUID))
@@ -86,7 +86,7 @@ func TestResizeGrowsDisksNobodyWrites(t *testing.T) {
 func TestDeletionsAreRemembered(t *testing.T) {
 	w := New(Options{})
 	a, ctx := open(t, w, "a1"), t.Context()
-	def := place(t, a, localPool, "web")
+	def := defineGuest(t, a, localPool, "web")
 	must(t, a.StartDomain(ctx, def.UUID))
 	must(t, a.DeleteVolume(ctx, localPool, "web.qcow2"))
 	truth := w.Truth()
@@ -191,7 +191,7 @@ func TestUploadsThatGoWrong(t *testing.T) {
 func TestBootFromAHalfUploadedImage(t *testing.T) {
 	w := New(Options{})
 	a, ctx := open(t, w, "a1"), t.Context()
-	def := place(t, a, localPool, "web")
+	def := defineGuest(t, a, localPool, "web")
 	if err := a.UploadVolume(ctx, localPool, "base", strings.NewReader("half"), 8, nil); err == nil {
 		t.Fatal("a short upload succeeded")
 	}
@@ -209,7 +209,7 @@ type pipe struct {
 
 func TestConsole(t *testing.T) {
 	a := open(t, New(Options{}), "a1")
-	def := place(t, a, localPool, "web")
+	def := defineGuest(t, a, localPool, "web")
 	var out bytes.Buffer
 	want(t, "off", a.OpenConsole(t.Context(), def.UUID, pipe{strings.NewReader(""), &out}, false), hypervisor.ErrState)
 	must(t, a.StartDomain(t.Context(), def.UUID))
@@ -221,7 +221,7 @@ func TestConsole(t *testing.T) {
 
 func TestConsoleHasOneUser(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, w *World, a, _ hypervisor.Host) {
-		def := place(t, a, localPool, "web")
+		def := defineGuest(t, a, localPool, "web")
 		must(t, a.StartDomain(t.Context(), def.UUID))
 		in, typed := io.Pipe()
 		defer typed.Close()

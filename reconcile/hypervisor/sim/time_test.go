@@ -18,8 +18,8 @@ func bubble(t *testing.T, opts Options, f func(t *testing.T, w *World, a, b hype
 	})
 }
 
-// soon returns a context that ends after d.
-func soon(t *testing.T, d time.Duration) context.Context {
+// contextWithTimeout returns a context that ends after d.
+func contextWithTimeout(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
@@ -27,7 +27,7 @@ func soon(t *testing.T, d time.Duration) context.Context {
 
 func TestWorkTakesItsTime(t *testing.T) {
 	bubble(t, Realistic(), func(t *testing.T, w *World, a, _ hypervisor.Host) {
-		id := place(t, a, localPool, "web").UUID
+		id := defineGuest(t, a, localPool, "web").UUID
 		began := time.Now()
 		must(t, a.StartDomain(t.Context(), id))
 		if d := time.Since(began); d != 300*time.Millisecond {
@@ -49,7 +49,7 @@ func TestTimeScale(t *testing.T) {
 	opts.TimeScale = 100
 	bubble(t, opts, func(t *testing.T, w *World, a, _ hypervisor.Host) {
 		began := time.Now()
-		must(t, a.StartDomain(t.Context(), place(t, a, localPool, "web").UUID))
+		must(t, a.StartDomain(t.Context(), defineGuest(t, a, localPool, "web").UUID))
 		if d := time.Since(began); d != 3*time.Millisecond {
 			t.Errorf("start took %s, want 3ms", d)
 		}
@@ -58,7 +58,7 @@ func TestTimeScale(t *testing.T) {
 
 func TestDeafGuest(t *testing.T) {
 	bubble(t, Realistic(), func(t *testing.T, w *World, a, _ hypervisor.Host) {
-		id := place(t, a, localPool, "web").UUID
+		id := defineGuest(t, a, localPool, "web").UUID
 		must(t, a.StartDomain(t.Context(), id))
 		must(t, w.Do("deaf a1"))
 		must(t, a.ShutdownDomain(t.Context(), id))
@@ -73,7 +73,7 @@ func TestDeafGuest(t *testing.T) {
 
 func TestPausedGuestHeedsTheButtonWhenResumed(t *testing.T) {
 	bubble(t, Realistic(), func(t *testing.T, w *World, a, _ hypervisor.Host) {
-		id := place(t, a, localPool, "web").UUID
+		id := defineGuest(t, a, localPool, "web").UUID
 		must(t, a.StartDomain(t.Context(), id))
 		must(t, a.PauseDomain(t.Context(), id))
 		must(t, a.ShutdownDomain(t.Context(), id))
@@ -103,9 +103,9 @@ func TestLostCallsTakeEffect(t *testing.T) {
 	} {
 		t.Run(tc.fault, func(t *testing.T) {
 			bubble(t, Options{}, func(t *testing.T, w *World, a, _ hypervisor.Host) {
-				id := place(t, a, localPool, "web").UUID
+				id := defineGuest(t, a, localPool, "web").UUID
 				must(t, w.Do(tc.fault))
-				want(t, "start", a.StartDomain(soon(t, time.Minute), id), hypervisor.ErrUnknown)
+				want(t, "start", a.StartDomain(contextWithTimeout(t, time.Minute), id), hypervisor.ErrUnknown)
 				if tc.fence {
 					must(t, a.UndefineDomain(t.Context(), id))
 				}
@@ -119,10 +119,10 @@ func TestLostCallsTakeEffect(t *testing.T) {
 
 func TestHungDaemonRunsItsQueueWhenItWakes(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, w *World, a, _ hypervisor.Host) {
-		one, two := place(t, a, localPool, "one").UUID, place(t, a, localPool, "two").UUID
+		one, two := defineGuest(t, a, localPool, "one").UUID, defineGuest(t, a, localPool, "two").UUID
 		must(t, w.Do("hang a1"))
-		want(t, "start", a.StartDomain(soon(t, time.Minute), one), hypervisor.ErrUnknown)
-		_, err := a.HostInfo(soon(t, time.Minute))
+		want(t, "start", a.StartDomain(contextWithTimeout(t, time.Minute), one), hypervisor.ErrUnknown)
+		_, err := a.HostInfo(contextWithTimeout(t, time.Minute))
 		want(t, "look", err, hypervisor.ErrUnknown)
 		patient := make(chan error, 1)
 		go func() { patient <- a.StartDomain(t.Context(), two) }()
@@ -137,7 +137,7 @@ func TestHungDaemonRunsItsQueueWhenItWakes(t *testing.T) {
 
 func TestCutHostRunsAndDownHostDoesNot(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, w *World, a, b hypervisor.Host) {
-		cut, dead := place(t, a, localPool, "cut").UUID, place(t, b, localPool, "dead").UUID
+		cut, dead := defineGuest(t, a, localPool, "cut").UUID, defineGuest(t, b, localPool, "dead").UUID
 		must(t, a.StartDomain(t.Context(), cut))
 		must(t, b.StartDomain(t.Context(), dead))
 		must(t, w.Do("cut a1"))
@@ -158,7 +158,7 @@ func TestCutHostRunsAndDownHostDoesNot(t *testing.T) {
 
 func TestConnectionLostInMidCall(t *testing.T) {
 	bubble(t, Options{Start: time.Minute}, func(t *testing.T, w *World, a, _ hypervisor.Host) {
-		id := place(t, a, localPool, "web").UUID
+		id := defineGuest(t, a, localPool, "web").UUID
 		time.AfterFunc(time.Second, func() { w.SetCondition("a1", Cut) })
 		want(t, "start", a.StartDomain(t.Context(), id), hypervisor.ErrUnknown)
 		wantPower(t, w, "a1", id, hypervisor.PowerRunning)
@@ -168,7 +168,7 @@ func TestConnectionLostInMidCall(t *testing.T) {
 func TestFailAndClear(t *testing.T) {
 	w := New(Options{})
 	a, ctx := open(t, w, "a1"), t.Context()
-	id := place(t, a, localPool, "web").UUID
+	id := defineGuest(t, a, localPool, "web").UUID
 	must(t, w.Do("fail * StartDomain err=nospace"))
 	want(t, "start", a.StartDomain(ctx, id), hypervisor.ErrNoSpace)
 	must(t, w.Do("clear"))
@@ -217,7 +217,7 @@ func TestEvents(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		events, err := a.Events(ctx)
 		must(t, err)
-		id := place(t, a, localPool, "web").UUID
+		id := defineGuest(t, a, localPool, "web").UUID
 		if e := <-events; e != (hypervisor.Event{Kind: hypervisor.EventDomain, UUID: id}) {
 			t.Errorf("event %+v after define", e)
 		}

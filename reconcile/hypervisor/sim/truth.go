@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Truth is everything that is so, whatever anybody believes: what invariants are checked against.
+// Truth is the actual state of the world, regardless of any controller's view. Tests check invariants against it.
 type Truth struct {
 	At         time.Time
 	Runs       map[string][]string // hosts on which a guest executes (running or paused), by UUID
@@ -20,17 +20,17 @@ type Truth struct {
 	Violations []Violation         // since the world began, in order
 }
 
-// DomainTruth is one domain as it is.
+// DomainTruth is the actual state of one domain.
 type DomainTruth struct {
 	hypervisor.Domain
 	Host       string
-	Definition hypervisor.Definition        // of its next start
-	Passes     map[string]hypervisor.Filter // by MAC, what may pass the NICs that have a filter
+	Definition hypervisor.Definition        // for its next start
+	Passes     map[string]hypervisor.Filter // the NICs' filters, by MAC
 	BootedAt   time.Time                    // when its guest was up; a live migration keeps it
 	Starts     int                          // how often its guest booted; a live migration keeps it
 }
 
-// DiskTruth is one file as it is.
+// DiskTruth is the actual state of one file.
 type DiskTruth struct {
 	hypervisor.Volume
 	Host       string // "" when shared
@@ -48,7 +48,7 @@ type Deletion struct {
 	UsedBy string    `json:"used_by,omitempty"` // UUID of the guest that wrote it at the time
 }
 
-// ViolationKind is what must never happen.
+// ViolationKind identifies a broken invariant.
 type ViolationKind string
 
 // The violations that the world notices by itself.
@@ -57,10 +57,10 @@ const (
 	DiskTwice      ViolationKind = "disk-twice"      // a second guest wanted to write a disk; its lock refused
 	IncompleteDisk ViolationKind = "incomplete-disk" // a guest booted from a half-uploaded file
 	DiskDeleted    ViolationKind = "disk-deleted"    // a disk was deleted under its guest (I2)
-	OldDisk        ViolationKind = "old-disk"        // a guest began to run on another file than it wrote to last (I2)
+	OldDisk        ViolationKind = "old-disk"        // a guest started on a file other than the one it last wrote (I2)
 )
 
-// Violation is something that must never happen, and did.
+// Violation is one breach of an invariant.
 type Violation struct {
 	At    time.Time     `json:"at"`
 	Kind  ViolationKind `json:"kind"`
@@ -69,10 +69,10 @@ type Violation struct {
 	Path  string        `json:"path,omitempty"`
 }
 
-// Truth returns what is so now.
+// Truth returns the current state of the world.
 func (w *World) Truth() Truth {
 	var truth Truth
-	w.turn(func(t *turn) {
+	w.transact(func(t *txn) {
 		truth = Truth{
 			At: t.now, Runs: make(map[string][]string, len(w.runs)),
 			Deletions: slices.Clone(w.deletions), Violations: slices.Clone(w.violations),
@@ -103,7 +103,8 @@ func (h *host) truth() []DomainTruth {
 	list := make([]DomainTruth, 0, len(h.domains))
 	for _, d := range h.domains {
 		list = append(list, DomainTruth{
-			Domain: d.public(), Host: h.name, Definition: clone(d.Def), Passes: filterValues(h.filters[d.Def.UUID]),
+			Domain: d.describe(), Host: h.name, Definition: cloneDefinition(d.Def),
+			Passes:   filterValues(h.filters[d.Def.UUID]),
 			BootedAt: d.BootedAt, Starts: d.Starts,
 		})
 	}
@@ -115,7 +116,7 @@ func (p *pool) truth(w *World) []DiskTruth {
 	list := make([]DiskTruth, 0, len(p.volumes))
 	for _, name := range slices.Sorted(maps.Keys(p.volumes)) {
 		v := p.volumes[name]
-		public := v.public(p, name)
+		public := v.describe(p, name)
 		list = append(list, DiskTruth{
 			Volume: public, Host: p.host, Incomplete: v.Incomplete,
 			Writer: w.locks[diskLock{p.host, public.Path}].uuid,
@@ -124,8 +125,8 @@ func (p *pool) truth(w *World) []DiskTruth {
 	return list
 }
 
-// runs notes that a guest executes on h, and whether it does so elsewhere.
-func (t *turn) runs(h *host, uuid string) {
+// markRunning notes that a guest runs on h. It is a violation if the guest also runs on another host.
+func (t *txn) markRunning(h *host, uuid string) {
 	hosts := t.w.runs[uuid]
 	if slices.Contains(hosts, h.name) {
 		return
@@ -133,12 +134,12 @@ func (t *turn) runs(h *host, uuid string) {
 	hosts = append(hosts, h.name)
 	t.w.runs[uuid] = hosts
 	if len(hosts) > 1 {
-		t.violated(Violation{Kind: DoubleRun, UUID: uuid, Hosts: slices.Clone(hosts)})
+		t.addViolation(Violation{Kind: DoubleRun, UUID: uuid, Hosts: slices.Clone(hosts)})
 	}
 }
 
-// stopped notes that a guest does not execute on h any more.
-func (t *turn) stopped(h *host, uuid string) {
+// markStopped notes that a guest no longer runs on h.
+func (t *txn) markStopped(h *host, uuid string) {
 	hosts := slices.DeleteFunc(t.w.runs[uuid], func(name string) bool { return name == h.name })
 	if len(hosts) == 0 {
 		delete(t.w.runs, uuid)
@@ -147,16 +148,16 @@ func (t *turn) stopped(h *host, uuid string) {
 	t.w.runs[uuid] = hosts
 }
 
-func (t *turn) violated(v Violation) {
+func (t *txn) addViolation(v Violation) {
 	v.At = t.now
 	t.w.violations = append(t.w.violations, v)
-	t.changed("violation", "", "", v)
+	t.logChange("violation", "", "", v)
 }
 
-func (t *turn) deleted(d Deletion) {
+func (t *txn) addDeletion(d Deletion) {
 	t.w.deletions = append(t.w.deletions, d)
-	t.changed("deletion", "", "", d)
+	t.logChange("deletion", "", "", d)
 	if d.UsedBy != "" {
-		t.violated(Violation{Kind: DiskDeleted, UUID: d.UsedBy, Hosts: []string{d.By}, Path: d.Path})
+		t.addViolation(Violation{Kind: DiskDeleted, UUID: d.UsedBy, Hosts: []string{d.By}, Path: d.Path})
 	}
 }

@@ -18,12 +18,10 @@ import (
 // transferSteps is how often a transfer that takes time reports its progress.
 const transferSteps = 20
 
-// skipBeyond is the size in bytes from which uploads are skipped without looking whether they
-// compress well.
+// skipBeyond is the size in bytes above which an upload's content is skipped without testing how well it compresses.
 const skipBeyond = 1 << 20
 
-// UploadVolume fills a volume. What exceeds Options.KeepContent is skipped, when r can seek, and
-// not kept.
+// UploadVolume fills a volume. Content that exceeds Options.KeepContent isn't kept, and isn't even read if r can seek.
 func (c *conn) UploadVolume(
 	ctx context.Context, want hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) error {
@@ -31,77 +29,77 @@ func (c *conn) UploadVolume(
 	return err
 }
 
-// upload is UploadVolume, and returns how many bytes the file had before.
+// upload implements UploadVolume and returns the previous length of the file.
 func (c *conn) upload(
 	ctx context.Context, want hypervisor.Pool, name string, r io.Reader, size int64, progress func(int64),
 ) (int64, error) {
 	const method = "UploadVolume"
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped {
-		return 0, c.refusedTransfer(method, admitted)
+		return 0, c.admissionError(method, admitted)
 	}
-	into, err := call(ctx, c.direct(), method, func(t *turn) (*openVolume, error) {
+	into, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*openVolume, error) {
 		return t.openVolume(c.host, want, name, size)
 	})
 	if err != nil {
 		return 0, err
 	}
-	in := &intake{r: r, keep: c.world.opts.KeepContent, whole: size}
+	in := &contentBuffer{r: r, limit: c.world.opts.KeepContent, size: size}
 	err = c.transfer(ctx, method, admitted.cut, size, progress, func(n int64) (err error) {
-		if err = in.take(n); err == nil {
-			c.world.turn(func(t *turn) { err = into.write(t, n) })
+		if err = in.consume(n); err == nil {
+			c.world.transact(func(t *txn) { err = into.write(t, n) })
 		}
 		return err
 	})
 	if err != nil {
 		return 0, fmt.Errorf("volume %s: %w", name, err)
 	}
-	_, err = call(ctx, c.direct(), method, func(t *turn) (none, error) {
+	_, err = call(ctx, c.withoutFaults(), method, func(t *txn) (none, error) {
 		into.finish(t, size, in)
 		return none{}, nil
 	})
 	if err == nil && admitted.lost {
-		return 0, c.unknown(method, "the answer was lost")
+		return 0, c.unknownOutcome(method, "the answer was lost")
 	}
 	return into.before, err
 }
 
-// admission is what became of a transfer's start.
+// admission is the outcome of starting a transfer.
 type admission struct {
-	sent
+	sendResult
 	dropped bool
 }
 
-// admitTransfer lets a fault befall a transfer once, as a whole.
+// admitTransfer matches a whole transfer against the faults, once.
 func (c *conn) admitTransfer(ctx context.Context, method string) admission {
 	var a admission
 	var f Fault
-	c.world.turn(func(t *turn) { f, a.sent = c.admit(ctx, t, method) })
-	// A stream's late half has nobody to read from: it is as good as dropped.
+	c.world.transact(func(t *txn) { f, a.sendResult = c.admit(ctx, t, method) })
+	// A stream can't take effect after its caller has gone, so Late acts like Drop.
 	a.dropped = f.Kind == Drop || f.Kind == Late
 	if a.err == nil && f.Kind == Delay {
-		a.err = c.pause(ctx, method, a.cut, f.After)
+		a.err = c.sleep(ctx, method, a.cut, f.After)
 	}
 	return a
 }
 
-func (c *conn) refusedTransfer(method string, a admission) error {
+func (c *conn) admissionError(method string, a admission) error {
 	if a.err != nil {
 		return a.err
 	}
-	return c.unknown(method, "the stream broke")
+	return c.unknownOutcome(method, "the stream broke")
 }
 
-// direct is the same connection, for the further calls of a method whose fault is decided.
-func (c *conn) direct() *conn {
-	return &conn{world: c.world, host: c.host, name: c.name, decided: true, local: c.local, closed: c.closed}
+// withoutFaults returns the same connection for the follow-up calls of a method that has been admitted.
+func (c *conn) withoutFaults() *conn {
+	return &conn{world: c.world, host: c.host, name: c.name, faultDecided: true, direct: c.direct, closed: c.closed}
 }
 
-// transfer takes size bytes in steps, at the world's speed.
+// transfer moves size bytes at the world's speed, and calls take for each portion.
 func (c *conn) transfer(
 	ctx context.Context, method string, cut <-chan struct{}, size int64, progress func(int64), take func(int64) error,
 ) error {
-	total := c.world.transfer(size, c.world.opts.UploadSpeed)
+	total := c.world.transferTime(size, c.world.opts.UploadSpeed)
 	steps := int64(transferSteps)
 	if total == 0 {
 		steps = 1
@@ -113,7 +111,7 @@ func (c *conn) transfer(
 			return err
 		}
 		done = next
-		if err := c.pause(ctx, method, cut, total/time.Duration(steps)); err != nil {
+		if err := c.sleep(ctx, method, cut, total/time.Duration(steps)); err != nil {
 			return err
 		}
 		if progress != nil {
@@ -123,8 +121,8 @@ func (c *conn) transfer(
 	return nil
 }
 
-// openVolume is a volume that is being written to. Deleting the volume does not end that: what is
-// written then is lost with it, and a new volume of that name is another one.
+// openVolume is a volume that is open for writing. As with an unlinked file, writes continue after the volume is
+// deleted, but are lost; a new volume with the same name is unaffected.
 type openVolume struct {
 	host *host
 	pool *pool
@@ -136,47 +134,47 @@ type openVolume struct {
 }
 
 // openVolume opens a volume for an upload: from here on its content is incomplete.
-func (t *turn) openVolume(h *host, want hypervisor.Pool, name string, size int64) (*openVolume, error) {
-	p, v, err := t.w.volume(h, want, name)
+func (t *txn) openVolume(h *host, want hypervisor.Pool, name string, size int64) (*openVolume, error) {
+	p, v, err := t.w.findVolume(h, want, name)
 	if err != nil {
 		return nil, err
 	}
 	before := v.fileBytes()
 	v.Incomplete, v.Content, v.Size = true, nil, 0
-	t.changedVolume(p, name)
-	if grow := size - v.Allocated; grow > t.w.available(h, p) {
+	t.logVolume(p, name)
+	if grow := size - v.Allocated; grow > t.w.freeBytes(h, p) {
 		return nil, fmt.Errorf("volume %s: %w", path.Join(p.path, name), hypervisor.ErrNoSpace)
 	}
 	return &openVolume{host: h, pool: p, name: name, file: v, before: before}, nil
 }
 
-// linked reports whether the volume is still there.
-func (o *openVolume) linked() bool { return o.pool.volumes[o.name] == o.file }
+// isLinked reports whether the volume is still in its pool.
+func (o *openVolume) isLinked() bool { return o.pool.volumes[o.name] == o.file }
 
-// write takes n more bytes. The journal hears of them when the upload is finished: one that breaks
-// off with the process leaves rubbish of any size.
-func (o *openVolume) write(t *turn, n int64) error {
+// write accounts for n more bytes. They are journalled only when the upload finishes, so an upload that dies with the
+// process leaves an incomplete file of arbitrary size.
+func (o *openVolume) write(t *txn, n int64) error {
 	o.done += n
-	if grow := o.done - o.file.Allocated; o.linked() && grow > 0 {
-		if grow > t.w.available(o.host, o.pool) {
+	if grow := o.done - o.file.Allocated; o.isLinked() && grow > 0 {
+		if grow > t.w.freeBytes(o.host, o.pool) {
 			return hypervisor.ErrNoSpace
 		}
-		o.pool.resize(o.file, o.done)
+		o.pool.setAllocated(o.file, o.done)
 	}
 	return nil
 }
 
-// finish makes the content complete, with the size its header says.
-func (o *openVolume) finish(t *turn, size int64, in *intake) {
+// finish marks the content as complete. A qcow2 volume takes its virtual size from its header.
+func (o *openVolume) finish(t *txn, size int64, in *contentBuffer) {
 	v := o.file
-	v.Incomplete, v.Size, v.Content = false, size, in.content()
+	v.Incomplete, v.Size, v.Content = false, size, in.finish()
 	if v.Format == "raw" {
 		v.Bytes = max(v.Bytes, size)
 	} else {
 		v.readHeader(in.head)
 	}
-	if o.linked() {
-		t.changedVolume(o.pool, o.name)
+	if o.isLinked() {
+		t.logVolume(o.pool, o.name)
 	}
 }
 
@@ -187,10 +185,10 @@ func (c *conn) DownloadVolume(
 	const method = "DownloadVolume"
 	admitted := c.admitTransfer(ctx, method)
 	if admitted.err != nil || admitted.dropped || admitted.lost {
-		return c.refusedTransfer(method, admitted)
+		return c.admissionError(method, admitted)
 	}
-	content, err := call(ctx, c.direct(), method, func(t *turn) (*volumeReader, error) {
-		_, v, err := t.w.volume(c.host, want, name)
+	content, err := call(ctx, c.withoutFaults(), method, func(t *txn) (*volumeReader, error) {
+		_, v, err := t.w.findVolume(c.host, want, name)
 		if err != nil {
 			return nil, err
 		}
@@ -244,15 +242,15 @@ func (zeros) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// The start of a qcow2 file, big endian: magic, version, at 8 where the backing file's path is and at 16 its length,
-// at 24 the virtual size.
+// The qcow2 header is big-endian. It has the magic and version, then the offset of the backing file's path at byte 8,
+// the path's length at byte 16, and the virtual size at byte 24.
 const (
 	qcow2Magic    = "QFI\xfb"
 	qcow2HeadSize = 1200 // with room for a path
 	qcow2PathAt   = 104
 )
 
-// readHeader takes over what the start of a qcow2 file says; other content says nothing.
+// readHeader sets the volume's size, backing file and last write from a qcow2 header. It ignores other content.
 func (v *volume) readHeader(head []byte) {
 	if len(head) < 32 || string(head[:4]) != qcow2Magic {
 		return
@@ -263,10 +261,11 @@ func (v *volume) readHeader(head []byte) {
 	if v.BackingPath = ""; at > 0 && at <= size && length <= size-at {
 		v.BackingPath = string(head[at : at+length])
 	}
-	v.Written = writingIn(head)
+	v.Written = decodeWriteMark(head)
 }
 
-// qcow2Header is the start of a qcow2 file, and all that the simulation has of one that guests write.
+// qcow2Header builds the header of a qcow2 file. For a disk that guests write, the header is the only content that is
+// simulated.
 func qcow2Header(v *volume) []byte {
 	head := make([]byte, qcow2HeadSize)
 	copy(head, qcow2Magic)
@@ -277,61 +276,61 @@ func qcow2Header(v *volume) []byte {
 		binary.BigEndian.PutUint64(head[8:], qcow2PathAt)
 		binary.BigEndian.PutUint32(head[16:], uint32(copy(head[qcow2PathAt:], v.BackingPath)))
 	}
-	v.Written.put(head)
+	v.Written.encode(head)
 	return head
 }
 
-// intake reads an upload and keeps it, deflated, while it is small.
-type intake struct {
+// contentBuffer reads an upload and keeps it, deflated, as long as it is small.
+type contentBuffer struct {
 	r     io.Reader
-	keep  int   // compressed bytes
-	whole int64 // bytes to come
+	limit int   // limit of the compressed size
+	size  int64 // expected size of the upload
 	head  []byte
 
-	press *press
-	zeros int64 // that came last; they are deflated only if something else follows
-	over  bool  // too much to keep
+	compressor *compressor
+	zeros      int64 // trailing zeros, deflated only if other data follows
+	overflowed bool  // the content is too large to keep
 }
 
-// press is a deflater, and room for what it is to read next.
-type press struct {
+// compressor is a deflater with its input and output buffers.
+type compressor struct {
 	*flate.Writer
-	block    [intakeBlock]byte
+	block    [contentBlock]byte
 	deflated bytes.Buffer
 }
 
-// presses are to be used again: a new one clears more memory than most uploads have.
-var presses = sync.Pool{New: func() any {
+// compressors are reused, because creating one clears more memory than most uploads contain.
+var compressors = sync.Pool{New: func() any {
 	w, _ := flate.NewWriter(nil, flate.BestSpeed) // a valid level never fails
-	return &press{Writer: w}
+	return &compressor{Writer: w}
 }}
 
-// take reads n more bytes.
-func (in *intake) take(n int64) error {
-	if in.press == nil {
-		in.press = presses.Get().(*press)
-		in.press.deflated.Reset()
-		in.press.Reset(&in.press.deflated)
+// consume reads n more bytes.
+func (in *contentBuffer) consume(n int64) error {
+	if in.compressor == nil {
+		in.compressor = compressors.Get().(*compressor)
+		in.compressor.deflated.Reset()
+		in.compressor.Reset(&in.compressor.deflated)
 	}
 	if missing := qcow2HeadSize - int64(len(in.head)); missing > 0 {
-		part := in.press.block[:min(missing, n)]
+		part := in.compressor.block[:min(missing, n)]
 		if _, err := io.ReadFull(in.r, part); err != nil {
-			return whole(err)
+			return unexpectedEOF(err)
 		}
 		in.head = append(in.head, part...)
-		if _, err := in.press.Write(part); err != nil {
+		if _, err := in.compressor.Write(part); err != nil {
 			return err
 		}
 		n -= int64(len(part))
 	}
-	if s, ok := in.r.(io.Seeker); ok && in.whole > max(int64(in.keep), skipBeyond) {
-		in.over = true
+	if s, ok := in.r.(io.Seeker); ok && in.size > max(int64(in.limit), skipBeyond) {
+		in.overflowed = true
 		return skip(s, n)
 	}
-	for ; n > 0; n -= intakeBlock {
-		block := in.press.block[:min(n, intakeBlock)]
+	for ; n > 0; n -= contentBlock {
+		block := in.compressor.block[:min(n, contentBlock)]
 		if _, err := io.ReadFull(in.r, block); err != nil {
-			return whole(err)
+			return unexpectedEOF(err)
 		}
 		if err := in.add(block); err != nil {
 			return err
@@ -340,11 +339,11 @@ func (in *intake) take(n int64) error {
 	return nil
 }
 
-// intakeBlock is how many bytes of an upload are looked at at once.
-const intakeBlock = 4 << 10
+// contentBlock is how many bytes of an upload are processed at once.
+const contentBlock = 4 << 10
 
 // add keeps a block. The zeros at the end of a file, which are most of a config drive, cost nothing.
-func (in *intake) add(block []byte) error {
+func (in *contentBuffer) add(block []byte) error {
 	if block[0] == 0 && bytes.Equal(block[1:], block[:len(block)-1]) {
 		in.zeros += int64(len(block))
 		return nil
@@ -357,35 +356,35 @@ func (in *intake) add(block []byte) error {
 	return err
 }
 
-// whole makes an early end an error: the caller promised more.
-func whole(err error) error {
+// unexpectedEOF turns io.EOF into io.ErrUnexpectedEOF, because the caller announced more data.
+func unexpectedEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
 	return err
 }
 
-// Write keeps p, until there is too much.
-func (in *intake) Write(p []byte) (int, error) {
-	if in.over {
+// Write compresses p, or discards it once the limit is exceeded.
+func (in *contentBuffer) Write(p []byte) (int, error) {
+	if in.overflowed {
 		return len(p), nil
 	}
-	if in.press.deflated.Len() > in.keep {
-		in.over = true
+	if in.compressor.deflated.Len() > in.limit {
+		in.overflowed = true
 		return len(p), nil
 	}
-	return in.press.Write(p)
+	return in.compressor.Write(p)
 }
 
-// content is what was kept, nil when it was too much. It ends the upload.
-func (in *intake) content() []byte {
-	if in.press == nil {
+// finish ends the upload and returns the deflated content, or nil if it was too large.
+func (in *contentBuffer) finish() []byte {
+	if in.compressor == nil {
 		return nil
 	}
-	p := in.press
-	in.press = nil
-	defer presses.Put(p)
-	if err := p.Close(); in.over || err != nil || p.deflated.Len() > in.keep {
+	p := in.compressor
+	in.compressor = nil
+	defer compressors.Put(p)
+	if err := p.Close(); in.overflowed || err != nil || p.deflated.Len() > in.limit {
 		return nil
 	}
 	return bytes.Clone(p.deflated.Bytes())

@@ -20,8 +20,8 @@ import (
 type Options struct {
 	// Times of work, before TimeScale. Zero is instant.
 	Latency  time.Duration // of each call, before it takes effect
-	Start    time.Duration // until StartDomain answers; the domain runs from its beginning
-	Boot     time.Duration // until the guest answers the power button
+	Start    time.Duration // until StartDomain returns; the domain runs from the start of the call
+	Boot     time.Duration // until the guest reacts to the power button
 	Shutdown time.Duration // from the power button to off
 
 	// Speeds in bytes/s, before TimeScale. Zero is instant.
@@ -36,13 +36,14 @@ type Options struct {
 
 	// SharedPoolBytes is the capacity of each shared pool; 0 is 100 TiB.
 	SharedPoolBytes int64
-	// Networks are what every host has, beside what World.Wire adds; nil means that a host has whatever is asked for.
+	// Networks exist on every host, in addition to those from World.AddNetworks. If it is nil, any network that a
+	// domain names exists.
 	Networks []hypervisor.Network
 	// KeepContent is how many compressed bytes of an uploaded volume are kept for download; 0 is
 	// 64 KiB. Larger ones keep their sizes only.
 	KeepContent int
 
-	// Seed of the faults that happen by chance.
+	// Seed seeds the random choices of Fault.Chance.
 	Seed uint64
 	// Sync makes every answer wait until the journal is on disk. Without it the world survives a
 	// killed process but not a power cut.
@@ -57,7 +58,7 @@ func Realistic() Options {
 	}
 }
 
-// What a simulated host has when its target does not say.
+// The resources of a simulated host whose target doesn't specify them.
 const (
 	DefaultVCPUs     = 16
 	DefaultMemoryMiB = 64 << 10
@@ -76,20 +77,20 @@ type World struct {
 	hosts      map[string]*host
 	shared     map[string]*pool // by path
 	migrations map[*migration]struct{}
-	locks      map[diskLock]owner
+	locks      map[diskLock]lockOwner
 	runs       map[string][]string // hosts on which a guest executes, by UUID
-	wiring     wiring
-	written    map[string]uint64 // the last run of each guest in which it wrote, by UUID
-	agenda     agenda
+	networks   addedNetworks
+	written    map[string]uint64 // the latest writeMark.Run of each guest, by UUID
+	schedule   schedule
 	timer      *time.Timer
-	rules      []*rule
-	befell     map[FaultKind]int
+	rules      []*faultRule
+	triggered  map[FaultKind]int
 	random     *rand.Rand
 	deletions  []Deletion
 	violations []Violation
-	journal    *journal  // nil: in memory
+	journal    *journal  // nil for an in-memory world
 	broken     error     // why the journal can't be written
-	tried      time.Time // when that was tried last since
+	lastRepair time.Time // time of the last attempt to repair the journal
 	closed     bool
 }
 
@@ -111,19 +112,19 @@ func New(opts Options) *World {
 		hosts:      map[string]*host{},
 		shared:     map[string]*pool{},
 		migrations: map[*migration]struct{}{},
-		locks:      map[diskLock]owner{},
+		locks:      map[diskLock]lockOwner{},
 		runs:       map[string][]string{},
-		befell:     map[FaultKind]int{},
+		triggered:  map[FaultKind]int{},
 		written:    map[string]uint64{},
 		random:     rand.New(rand.NewPCG(opts.Seed, opts.Seed)),
 	}
 }
 
-// Open returns the world whose journal is in folder dir, which is made when missing. Only one World
-// may have a folder open: others get an error that says so.
+// Open returns the world whose journal is in dir, and creates the folder if necessary. It fails if another World has
+// the folder open.
 func Open(dir string, opts Options) (*World, error) {
 	w := New(opts)
-	j, err := openJournal(dir, opts.Sync)
+	j, err := openJournal(dir, opts)
 	if err != nil {
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
@@ -135,16 +136,16 @@ func Open(dir string, opts Options) (*World, error) {
 	defer w.mu.Unlock()
 	w.reindex()
 	w.journal = j
-	if err := j.compact(w.snapshot); err != nil {
+	if err := j.compact(w.writeSnapshot); err != nil {
 		j.close()
 		return nil, fmt.Errorf("simulated hosts in %s: %w", dir, err)
 	}
-	w.rearm()
+	w.resetTimer()
 	return w, nil
 }
 
-// Look returns a copy of the world whose journal is in folder dir: nothing is written there, and what
-// happens in the copy is forgotten with it. The folder may be read-only, and others may have it open.
+// Look returns an in-memory copy of the world whose journal is in dir. Changes to the copy aren't saved. The folder may
+// be read-only, or open in another process.
 func Look(dir string, opts Options) (*World, error) {
 	file, err := os.Open(filepath.Join(dir, journalName))
 	if err != nil {
@@ -158,7 +159,7 @@ func Look(dir string, opts Options) (*World, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reindex()
-	w.rearm()
+	w.resetTimer()
 	return w, nil
 }
 
@@ -182,14 +183,14 @@ func (w *World) Close() error {
 	if w.journal == nil {
 		return nil
 	}
-	if w.broken == nil && w.journal.slowToRead() {
-		_ = w.journal.compact(w.snapshot) // if this fails the journal is whole all the same
+	if w.broken == nil && w.journal.isSlowToRead() {
+		_ = w.journal.compact(w.writeSnapshot) // a failure leaves the journal intact
 	}
 	return w.journal.close()
 }
 
-// Open returns the simulated host that the target's URI names (sim://NAME). The target's resources
-// replace what an earlier Open said.
+// Open returns the simulated host that the target's URI names (sim://NAME). The target's resources replace those of an
+// earlier Open.
 func (w *World) Open(_ context.Context, target hypervisor.Target) (hypervisor.Host, error) {
 	name, err := hostName(target.URI)
 	if err != nil {
@@ -198,17 +199,16 @@ func (w *World) Open(_ context.Context, target hypervisor.Target) (hypervisor.Ho
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	h := w.host(name)
-	h.describe(target)
+	h.setTarget(target)
 	return &conn{world: w, host: h, name: name, closed: make(chan struct{})}, nil
 }
 
-// Behind returns the host as somebody on its console reaches it: no fault, no cut network and no
-// hung daemon stands between, and a host without power still shows its disks. Tests use it to
-// change things behind the controller's back.
+// Behind returns a connection that bypasses faults, network cuts and a hung libvirtd; even a host without power shows
+// its disks. Tests use it to change a host without the controller's knowledge.
 func (w *World) Behind(name string) hypervisor.Host {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return &conn{world: w, host: w.host(name), name: name, local: true, closed: make(chan struct{})}
+	return &conn{world: w, host: w.host(name), name: name, direct: true, closed: make(chan struct{})}
 }
 
 func hostName(uri string) (string, error) {
@@ -232,34 +232,33 @@ func (w *World) host(name string) *host {
 	return h
 }
 
-// turn is one atomic step of the world: what it changed is journalled before its answers and events
-// leave.
-type turn struct {
-	w      *World
-	now    time.Time
-	after  []func()
-	answer time.Duration // how long the running call's answer takes, set by the call
+// txn is a transaction: one atomic change of the world, which is journalled before its responses and events are sent.
+type txn struct {
+	w          *World
+	now        time.Time
+	after      []func()
+	replyDelay time.Duration // set by the running call to delay its response
 }
 
-// then runs f when the turn's changes are safe.
-func (t *turn) then(f func()) { t.after = append(t.after, f) }
+// afterCommit runs f once the transaction is journalled.
+func (t *txn) afterCommit(f func()) { t.after = append(t.after, f) }
 
-// turn runs f as one step, after everything that was due before it.
-func (w *World) turn(f func(*turn)) {
+// transact runs f as one transaction, after all tasks that are due.
+func (w *World) transact(f func(*txn)) {
 	w.mu.Lock()
-	t := &turn{w: w, now: now()}
-	w.mend(t.now)
-	w.settle(t)
+	t := &txn{w: w, now: now()}
+	w.repairJournal(t.now)
+	w.runDueTasks(t)
 	if f != nil {
 		f(t)
 	}
-	w.settle(t) // what f made due at once
+	w.runDueTasks(t) // tasks that f scheduled for now
 	ticket := w.commit()
-	w.rearm()
+	w.resetTimer()
 	w.mu.Unlock()
 	if w.journal != nil {
-		if err := w.journal.wait(ticket); err != nil {
-			w.fail(err)
+		if err := w.journal.awaitSync(ticket); err != nil {
+			w.markBroken(err)
 		}
 	}
 	for _, f := range t.after {
@@ -267,8 +266,8 @@ func (w *World) turn(f func(*turn)) {
 	}
 }
 
-// commit writes the turn's changes and returns what to wait for. Nothing is written behind a line that was cut off: see
-// mend.
+// commit writes the transaction's changes and returns a ticket for awaitSync. After a failed write, which may have torn
+// a line, nothing is appended; see repairJournal.
 func (w *World) commit() int64 {
 	if w.journal == nil {
 		return 0
@@ -277,9 +276,9 @@ func (w *World) commit() int64 {
 	if w.journal.line.Len() == 0 || w.closed || w.broken != nil {
 		return 0
 	}
-	ticket, err := w.journal.append()
-	if err == nil && w.journal.bloated() {
-		err = w.journal.compact(w.snapshot)
+	ticket, err := w.journal.appendLine()
+	if err == nil && w.journal.needsCompaction() {
+		err = w.journal.compact(w.writeSnapshot)
 	}
 	if err != nil && w.broken == nil {
 		w.broken = err
@@ -287,8 +286,8 @@ func (w *World) commit() int64 {
 	return ticket
 }
 
-// fail ends the world: what it can't write down, it must not answer.
-func (w *World) fail(err error) {
+// markBroken makes all calls fail, because the world must not acknowledge changes that it can't journal.
+func (w *World) markBroken(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.broken == nil && !w.closed {
@@ -296,10 +295,10 @@ func (w *World) fail(err error) {
 	}
 }
 
-// settle runs everything that is due.
-func (w *World) settle(t *turn) {
+// runDueTasks runs all scheduled tasks that are due.
+func (w *World) runDueTasks(t *txn) {
 	for {
-		due, ok := w.agenda.next(t.now)
+		due, ok := w.schedule.popDue(t.now)
 		if !ok {
 			return
 		}
@@ -307,15 +306,15 @@ func (w *World) settle(t *turn) {
 	}
 }
 
-// rearm sets the timer to the next time when something is due.
-func (w *World) rearm() {
-	at, ok := w.agenda.first()
+// resetTimer sets the timer to the time of the next task.
+func (w *World) resetTimer() {
+	at, ok := w.schedule.nextTime()
 	if !ok || w.closed {
 		return
 	}
 	wait := max(at.Sub(now()), 0)
 	if w.timer == nil {
-		w.timer = time.AfterFunc(wait, func() { w.turn(nil) })
+		w.timer = time.AfterFunc(wait, func() { w.transact(nil) })
 		return
 	}
 	w.timer.Reset(wait)
@@ -326,8 +325,8 @@ func (w *World) scaled(d time.Duration) time.Duration {
 	return time.Duration(float64(d) / w.opts.TimeScale)
 }
 
-// transfer returns how long bytes take at speed bytes/s; no speed is instant.
-func (w *World) transfer(bytes, speed int64) time.Duration {
+// transferTime returns how long it takes to move bytes at speed bytes per second. A speed of 0 is instant.
+func (w *World) transferTime(bytes, speed int64) time.Duration {
 	if speed <= 0 {
 		return 0
 	}
@@ -343,10 +342,11 @@ func (w *World) hostNames() []string {
 	return names
 }
 
-// now is the wall clock, which outlives the process: completion times compare across restarts.
+// now returns the wall-clock time without a monotonic reading, so that end times compare across restarts.
 func now() time.Time { return time.Now().UTC().Round(0) }
 
-// hostUUID is the same in every world, as a real host's is across reinstallations of novaplan.
+// hostUUID derives a host's UUID from its name, so it is the same in every world, as a real host's is across
+// reinstallations of novaplan.
 func hostUUID(name string) string {
 	return uuid.NewSHA1(uuid.NameSpaceURL, []byte("sim://"+name)).String()
 }

@@ -1,0 +1,47 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+)
+
+// registerAboutRoutes registers the routes that describe the API and the responding member.
+func (h *Handler) registerAboutRoutes() {
+	register(h, anyone(), huma.Operation{
+		OperationID: "openapi", Method: http.MethodGet, Path: "/openapi.json", Tags: []string{"about"},
+		Summary: "This document",
+	}, func(context.Context, *struct{}) (*rawOutput, error) {
+		data, err := h.OpenAPI()
+		return &rawOutput{ContentType: "application/openapi+json", Body: data}, err
+	})
+	register(h, anyone(), huma.Operation{
+		OperationID: "health", Method: http.MethodGet, Path: "/v1/health", Tags: []string{"about"},
+		Summary: "Whether this member works, and whether it knows a leader",
+	}, func(context.Context, *struct{}) (*out[wire.Health], error) {
+		leader, self := h.Leader()
+		return respond(wire.Health{
+			OK: self || leader != "", Leads: self, Leader: leader, Index: h.Planner.State().Index,
+		})
+	})
+	register(h, viewers().onAnyMember(), huma.Operation{
+		OperationID: "identity", Method: http.MethodGet, Path: "/v1/identity", Tags: []string{"about"},
+		Summary: "Who answers, and which fleet it is about",
+	}, func(context.Context, *struct{}) (*out[wire.Identity], error) {
+		id := h.Identity
+		st := h.Planner.State()
+		id.Level = st.Level
+		if st.ClusterID != "" {
+			id.Cluster, id.Fleet = st.ClusterID, st.Fleet
+		}
+		return respond(id)
+	})
+}
+
+type rawOutput struct {
+	ContentType string `header:"Content-Type"`
+	Body        []byte
+}

@@ -1,0 +1,57 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/sse"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// checkCredentials returns an error if the caller's token or certificate was revoked, or the token has expired. The
+// leader checks every request, because the member that authenticated it may not know of the revocation yet. Streams,
+// consoles and blocking reads check again when the record changes, and periodically.
+func checkCredentials(caller auth.Caller, st state.State) error {
+	switch token, known := st.Tokens.Get(caller.ID); {
+	case caller.Kind == auth.ByToken && !(known && token.Live(st.Time, time.Now())):
+		return &wire.Error{
+			Code: CodeUnauthorized, Message: "this token doesn't let anybody in any more",
+			Detail: []string{"It was revoked, or has expired."},
+		}
+	case caller.Kind != auth.ByToken && caller.Revocable() && st.CertificateRevoked(caller.ID):
+		return &wire.Error{
+			Code: CodeUnauthorized, Message: "this certificate doesn't let anybody in any more",
+			Detail: []string{"It was revoked."},
+		}
+	}
+	return nil
+}
+
+// watchCredentials returns a context that is cancelled when the caller's credentials become invalid, or by end.
+func (h *Handler) watchCredentials(ctx context.Context) (during context.Context, end context.CancelFunc) {
+	during, end = context.WithCancel(ctx)
+	caller := callOf(ctx).caller
+	if !caller.Revocable() {
+		return during, end
+	}
+	go func() {
+		defer end()
+		beat := time.NewTicker(sse.KeepAlive)
+		defer beat.Stop()
+		for {
+			changes := h.recordChanges() // before State, so that no change is missed
+			if checkCredentials(caller, h.Planner.State()) != nil {
+				return
+			}
+			select {
+			case <-changes:
+			case <-beat.C:
+			case <-during.Done():
+				return
+			}
+		}
+	}()
+	return during, end
+}

@@ -1,0 +1,80 @@
+package budget
+
+import (
+	"context"
+	"errors"
+
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// Estimated costs of the parts of a request, in bytes of live memory at the request's peak. The length of a body is a
+// poor guide: a spec of 100,000 instances travels in a megabyte and takes hundreds of megabytes to plan.
+const (
+	CostOfBodyByte    = 4       // held as received, joined, decoded, and in the response
+	CostOfBodyValue   = 256     // a JSON value, however short
+	costOfSpecByte    = 4       // after decompression
+	costOfBlock       = 3 << 10 // a block's placement, operations and share of the response
+	costOfObject      = 1 << 10 // an object in a block, such as a NIC
+	costOfValue       = 32      // a value in a block
+	costOfRecorded    = 8 << 10 // a recorded instance or host: observed, compared and listed
+	CostOfOperation   = 1 << 10 // an entry in a list of operations
+	CostOfArchiveByte = 64      // archives are compressed
+)
+
+// GrowForWork reserves memory for work whose size depends on the record, and waits for a turn. Such work is never
+// refused as too large, or a fleet could outgrow its own status. At worst only small requests can run at the same time.
+func (r *Reservation) GrowForWork(ctx context.Context, bytes int64) error {
+	if r == nil {
+		return nil
+	}
+	limit := max(0, r.share.limit/4*3-r.held)
+	if err := r.Grow(min(bytes, limit)); err != nil {
+		return err
+	}
+	return r.AwaitTurn(ctx)
+}
+
+// costOfFleet estimates the cost of planning or listing the recorded fleet.
+func costOfFleet(st state.State) int64 {
+	s := convert.SpecInForce(st)
+	return int64(max(st.Instances.Len()+st.Hosts.Len(), len(s.Instances)+len(s.Hosts))) * costOfRecorded
+}
+
+// GrowForPlan reserves the memory for decoding a spec and comparing it with the record, before either is done. A nil
+// spec stands for one that is stored in the record.
+func (r *Reservation) GrowForPlan(ctx context.Context, st state.State, s *wire.Spec) error {
+	if r == nil {
+		return nil
+	}
+	before := r.held
+	if s != nil {
+		chunks := convert.Each(s.Chunks, func(c *wire.Chunk) state.Chunk { return state.Chunk(*c) })
+		if err := r.growForSpec(ctx, chunks); err != nil {
+			return err
+		}
+	}
+	// Spec and record are mostly about the same instances, so the larger of them counts.
+	return r.GrowForWork(ctx, max(0, costOfFleet(st)-(r.held-before)))
+}
+
+// growForSpec measures a spec in stages. Each stage reserves the memory that the next one needs.
+func (r *Reservation) growForSpec(ctx context.Context, chunks []state.Chunk) error {
+	for size, err := range state.ExpandedSizes(chunks) {
+		if errors.Is(err, state.ErrChunkTooLarge) {
+			return &wire.Error{Code: wire.CodeTooLarge, Message: "body.spec: " + err.Error()}
+		}
+		if err != nil {
+			return nil // decoding fails at the same chunk and reports the error
+		}
+		if err := r.Grow(size * costOfSpecByte); err != nil {
+			return err
+		}
+		if err := r.AwaitTurn(ctx); err != nil {
+			return err
+		}
+	}
+	count := state.CountSpec(chunks)
+	return r.Grow(count.Blocks*costOfBlock + count.Objects*costOfObject + count.Values*costOfValue)
+}

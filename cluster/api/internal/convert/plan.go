@@ -1,0 +1,138 @@
+package convert
+
+import (
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// FromPlan returns p in wire form. The caller adds the hosts and the identity of the controller.
+func FromPlan(p *planner.Plan) *wire.Plan {
+	return &wire.Plan{
+		FormatVersion: wire.PlanFormat,
+		Base:          p.Base,
+		Digest:        p.Digest,
+		Changes:       Each(p.Changes, FromChange),
+		Unplaced:      Each(p.Unplaced, FromUnplaced),
+		Errors:        Each(p.Errors, FromMessage),
+		Warnings:      Each(p.Warnings, FromMessage),
+		Operations:    Each(p.Operations, FromOperation),
+		Cancel:        p.Cancel,
+		Hosts:         []wire.PlanHost{},
+		Summary:       wire.Summary(p.Summary),
+	}
+}
+
+// Each converts every element with f. It never returns nil, so that an empty list is [] in JSON.
+func Each[T, U any](in []T, f func(*T) U) []U {
+	out := make([]U, len(in))
+	for i := range in {
+		out[i] = f(&in[i])
+	}
+	return out
+}
+
+// FromChange converts a planned change.
+func FromChange(c *planner.Change) wire.Change {
+	w := wire.Change{
+		Address: string(c.Address), Name: c.Name, Action: string(c.Action),
+		From: string(c.From), To: string(c.To), Reason: wire.Reason(c.Reason),
+		Details: c.Details, Interrupts: c.Interrupts, Bytes: c.Bytes, Operations: c.Operations,
+		Placement: FromPlacement(c.Placement),
+	}
+	if len(c.Attributes) > 0 {
+		w.Attributes = Each(c.Attributes, func(a *planner.AttributeChange) wire.Attribute { return wire.Attribute(*a) })
+	}
+	return w
+}
+
+// FromPlacement converts a placement, which may be nil.
+func FromPlacement(p *planner.Placement) *wire.Placement {
+	if p == nil {
+		return nil
+	}
+	w := &wire.Placement{Host: string(p.Host), Weight: p.Weight, Candidates: p.Candidates}
+	if len(p.Rejections) > 0 {
+		w.Rejections = Each(p.Rejections, fromRejection)
+	}
+	if n := p.Nearest; n != nil {
+		w.Nearest = &wire.Nearest{Host: string(n.Host), Name: n.Name, Filter: n.Filter, Message: n.Message}
+	}
+	if len(p.Ranked) > 0 {
+		w.Ranked = Each(p.Ranked, fromRanked)
+	}
+	return w
+}
+
+func fromRejection(r *planner.Rejection) wire.Rejection {
+	w := wire.Rejection{Filter: r.Filter, Hosts: r.Hosts, Example: r.Example}
+	if len(r.Reasons) > 0 {
+		w.Reasons = Each(r.Reasons, func(h *planner.HostReason) wire.HostReason {
+			return wire.HostReason{Host: string(h.Host), Message: h.Message}
+		})
+	}
+	return w
+}
+
+func fromRanked(r *planner.RankedHost) wire.RankedHost {
+	return wire.RankedHost{
+		Host: string(r.Host), Weight: r.Weight,
+		Parts: Each(r.Parts, func(p *planner.WeightPart) wire.WeightPart { return wire.WeightPart(*p) }),
+	}
+}
+
+// FromUnplaced converts the report on an instance that found no host.
+func FromUnplaced(u *planner.Unplaced) wire.Unplaced {
+	return wire.Unplaced{
+		Address: string(u.Address), Reason: wire.Reason(u.Reason),
+		Placement: FromPlacement(u.Placement), Source: wire.Source(u.Source),
+	}
+}
+
+// FromMessage converts an error or a warning of a plan.
+func FromMessage(m *planner.Message) wire.Message {
+	return wire.Message{
+		Code: m.Code, Address: string(m.Address), Summary: m.Summary,
+		Detail: m.Detail, Source: wire.Source(m.Source), Blocks: m.Blocks,
+	}
+}
+
+// PlanHosts lists the hosts of desired, then those that only the record has, each with its observed reachability.
+func PlanHosts(desired *spec.Spec, seen *planner.Observed, st state.State) []wire.PlanHost {
+	zones := ZoneNames(desired)
+	out := make([]wire.PlanHost, 0, len(desired.Hosts))
+	listed := make(map[spec.Address]bool, len(desired.Hosts))
+	for i := range desired.Hosts {
+		h := &desired.Hosts[i]
+		listed[h.Address] = true
+		out = append(out, planHost(wire.PlanHost{
+			Address: string(h.Address), Name: h.Name, Zone: zones[h.Zone], Mode: string(h.Mode),
+		}, seen, st))
+	}
+	for address, h := range st.Hosts.All() {
+		if !listed[spec.Address(address)] {
+			out = append(out, planHost(wire.PlanHost{Address: address, Name: h.Name}, seen, st))
+		}
+	}
+	return out
+}
+
+func planHost(h wire.PlanHost, seen *planner.Observed, st state.State) wire.PlanHost {
+	if recorded, ok := st.Hosts.Get(h.Address); ok {
+		h.Claimed = recorded.Claimed
+	}
+	if seen == nil {
+		return h
+	}
+	o := seen.Hosts[spec.Address(h.Address)]
+	if o == nil {
+		h.Error = "not looked at"
+		return h
+	}
+	h.Reachable, h.Error = o.Reachable, o.Error
+	if !o.LastSeen.IsZero() {
+		h.SeenAgo = seen.At.Sub(o.LastSeen).Milliseconds()
+	}
+	return h
+}

@@ -1,0 +1,81 @@
+package convert
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/internal/validate"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// EncodeSpec returns s in the form that requests carry, which is the record's own chunks. Its secrets must be sealed.
+func EncodeSpec(s *spec.Spec) (*wire.Spec, error) {
+	_, chunks, err := state.EncodeSpec(s)
+	if err != nil {
+		return nil, fmt.Errorf("encode spec: %w", err)
+	}
+	return &wire.Spec{Chunks: Each(chunks, func(c *state.Chunk) wire.Chunk { return wire.Chunk(*c) })}, nil
+}
+
+// DecodeSpec is the inverse of EncodeSpec. It rejects anything that EncodeSpec never writes: no chunks, a chunk that
+// doesn't match its digest, and blocks with a missing or duplicate address. Otherwise blocks lost in transit would
+// count as removed.
+func DecodeSpec(w *wire.Spec) (*spec.Spec, error) {
+	if w == nil || len(w.Chunks) == 0 {
+		return nil, errors.New("it has no chunks: even a spec without blocks has one")
+	}
+	for i := range w.Chunks {
+		c := &w.Chunks[i]
+		if sum := sha256.Sum256(c.Data); hex.EncodeToString(sum[:]) != c.Digest {
+			return nil, fmt.Errorf("chunks[%d] is not what its digest says", i)
+		}
+	}
+	s, err := state.DecodeSpec(Each(w.Chunks, func(c *wire.Chunk) state.Chunk { return state.Chunk(*c) })...)
+	var unknown *state.UnknownFieldError
+	if errors.As(err, &unknown) {
+		name := unknown.Place[strings.LastIndex(unknown.Place, ".")+1:]
+		return nil, fmt.Errorf("there is no field %q%s",
+			unknown.Place, validate.Suggest(name, unknown.Known))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, checkAddresses(s)
+}
+
+// checkAddresses returns an error if a block's address is invalid or not unique.
+func checkAddresses(s *spec.Spec) error {
+	known := make(map[spec.Address]bool, len(s.Instances)+len(s.Hosts))
+	for b := range s.Heads() {
+		if _, err := spec.ParseAddress(string(b.Address)); err != nil {
+			return fmt.Errorf("a block named %q: %w", b.Name, err)
+		}
+		if known[b.Address] {
+			return fmt.Errorf("%s is there twice", b.Address)
+		}
+		known[b.Address] = true
+	}
+	return nil
+}
+
+// SpecInForce returns the spec that a request without one refers to. It is empty if nothing was ever applied.
+func SpecInForce(st state.State) *spec.Spec {
+	if st.Desired == nil || st.Desired.Spec == nil {
+		return &spec.Spec{}
+	}
+	return st.Desired.Spec
+}
+
+// ZoneNames maps the addresses of zones to the names that the wire types show.
+func ZoneNames(s *spec.Spec) map[spec.Address]string {
+	names := make(map[spec.Address]string, len(s.Zones))
+	for i := range s.Zones {
+		names[s.Zones[i].Address] = s.Zones[i].Name
+	}
+	return names
+}

@@ -1,0 +1,85 @@
+package keyusage
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Count counts the record's secrets by key, separately for the revision in force, pending plans and older revisions.
+// Equal secrets count once in each group.
+func Count(ring Keys, st state.State) (wire.SecretKeys, error) {
+	keys := map[string]*wire.SecretKey{}
+	count := func(revisions []*state.Revision, to func(*wire.SecretKey) *int) error {
+		secrets, err := distinctSecrets(st, revisions)
+		if err != nil {
+			return err
+		}
+		ids, err := ring.SealedBy(secrets)
+		if err != nil {
+			return err
+		}
+		for _, id := range ids {
+			if keys[id] == nil {
+				keys[id] = &wire.SecretKey{ID: id}
+			}
+			*to(keys[id])++
+		}
+		return nil
+	}
+	inForce, waiting, older := groupRevisions(st)
+	for _, group := range []struct {
+		revisions []*state.Revision
+		to        func(*wire.SecretKey) *int
+	}{
+		{inForce, func(k *wire.SecretKey) *int { return &k.InForce }},
+		{waiting, func(k *wire.SecretKey) *int { return &k.Waiting }},
+		{older, func(k *wire.SecretKey) *int { return &k.Older }},
+	} {
+		if err := count(group.revisions, group.to); err != nil {
+			return wire.SecretKeys{}, err
+		}
+	}
+	found := wire.SecretKeys{Revision: st.Revision, Keys: []wire.SecretKey{}}
+	for _, id := range slices.Sorted(maps.Keys(keys)) {
+		found.Keys = append(found.Keys, *keys[id])
+	}
+	return found, nil
+}
+
+// groupRevisions returns all specs that the record stores, grouped by their use.
+func groupRevisions(st state.State) (inForce, waiting, older []*state.Revision) {
+	for _, rev := range st.Revisions.All() {
+		if rev.Number == st.Revision {
+			inForce = append(inForce, rev)
+		} else {
+			older = append(older, rev)
+		}
+	}
+	for _, p := range st.Plans.All() {
+		waiting = append(waiting, &p.Manifest)
+	}
+	return inForce, waiting, older
+}
+
+// distinctSecrets returns the sealed secrets of revisions, each once.
+func distinctSecrets(st state.State, revisions []*state.Revision) ([]spec.Secret, error) {
+	known := map[string]bool{}
+	var secrets []spec.Secret
+	for _, rev := range revisions {
+		all, err := st.SecretsOf(rev)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range all {
+			if key := string(s.HMAC) + string(s.Sealed); !known[key] {
+				known[key] = true
+				secrets = append(secrets, s)
+			}
+		}
+	}
+	return secrets, nil
+}

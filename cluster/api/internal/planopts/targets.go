@@ -1,0 +1,78 @@
+package planopts
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/agext/levenshtein"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// CheckTargets rejects -target and -exclude addresses that none of the specs has. Otherwise a typo would select or
+// exclude nothing and appear to have worked.
+func CheckTargets(opts planner.Options, specs ...*spec.Spec) error {
+	if len(opts.Target)+len(opts.Exclude) == 0 {
+		return nil
+	}
+	known := map[spec.Address]bool{}
+	for _, s := range specs {
+		if s != nil {
+			collectAddresses(known, s)
+		}
+	}
+	if err := checkList("-target", opts.Target, known); err != nil {
+		return err
+	}
+	return checkList("-exclude", opts.Exclude, known)
+}
+
+func checkList(flag string, list []spec.Address, known map[spec.Address]bool) error {
+	for _, a := range list {
+		if known[a] {
+			continue
+		}
+		e := &wire.Error{
+			Code:    wire.CodeNotFound,
+			Message: fmt.Sprintf("%s %s: there is no %s, neither in the spec nor in the record", flag, a, a),
+		}
+		if best := nearestAddress(a, known); best != "" {
+			e.Detail = []string{"Did you mean " + string(best) + "?"}
+		}
+		return e
+	}
+	return nil
+}
+
+// nearestAddress returns the known address that is most similar to a, or "" if none is close.
+func nearestAddress(a spec.Address, known map[spec.Address]bool) spec.Address {
+	if known[a.Block()] {
+		return a.Block()
+	}
+	const far = 4
+	best, least := spec.Address(""), far
+	for k := range known {
+		d := levenshtein.Distance(string(a), string(k), nil)
+		if d < least || d == least && strings.Compare(string(k), string(best)) < 0 && best != "" {
+			best, least = k, d
+		}
+	}
+	return best
+}
+
+// collectAddresses adds every address in s to known, both with and without its index.
+func collectAddresses(known map[spec.Address]bool, s *spec.Spec) {
+	note := func(a spec.Address) { known[a], known[a.Block()] = true, true }
+	for b := range s.Heads() {
+		note(b.Address)
+	}
+	for _, m := range s.Moved {
+		note(m.From)
+		note(m.To)
+	}
+	for _, r := range s.Removed {
+		note(r.From)
+	}
+}

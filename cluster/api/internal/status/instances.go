@@ -1,0 +1,147 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// describeInstances lists the instances of the spec in spec order, then those that only the record has.
+func (v *fleetView) describeInstances() []wire.Instance {
+	out := make([]wire.Instance, 0, len(v.desired.Spec.Instances))
+	for i := range v.desired.Spec.Instances {
+		want := &v.desired.Spec.Instances[i]
+		have, placed := v.st.Instances.Get(string(want.Address))
+		if s, shelved := v.st.Shelved.Get(string(want.Address)); shelved && !placed {
+			out = append(out, v.describeShelved(want, s))
+			continue
+		}
+		out = append(out, v.describeInstance(want, have))
+	}
+	for address, have := range v.st.Instances.All() {
+		if v.desired.Index.Instances[spec.Address(address)] == nil {
+			out = append(out, v.describeInstance(nil, have))
+		}
+	}
+	for address, s := range v.st.Shelved.All() {
+		if v.desired.Index.Instances[spec.Address(address)] == nil {
+			out = append(out, v.describeShelved(nil, s))
+		}
+	}
+	return out
+}
+
+// describeShelved describes a shelved instance, which is on no host.
+func (v *fleetView) describeShelved(want *spec.Instance, s *state.Shelved) wire.Instance {
+	out := v.describeInstance(want, &s.Instance)
+	out.Host, out.HostName, out.Domain, out.State = "", "", "", string(spec.Shelved)
+	out.Note = fmt.Sprintf("since %s, images in %s", s.At.UTC().Format("2006-01-02 15:04"), s.Pool.Dir())
+	return out
+}
+
+func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) wire.Instance {
+	out := wire.Instance{State: "absent", Wanted: "absent", Addresses: []string{}, NICs: []wire.NIC{}}
+	if want != nil {
+		out.Address, out.Name, out.Wanted, out.Flavor = string(want.Address), want.Name, string(want.State),
+			string(want.Flavor)
+		if f := v.desired.Index.Flavors[want.Flavor]; f != nil {
+			out.VCPUs, out.MemoryMiB, out.DiskMiB = f.VCPUs, int64(f.RAM), int64(f.Disk)
+		}
+	}
+	if have == nil {
+		return out
+	}
+	out.Address, out.Name, out.Flavor = string(have.Address), have.Name, string(have.Flavor)
+	size := have.Nominal()
+	out.VCPUs, out.MemoryMiB, out.DiskMiB = size.VCPUs, size.MemoryMiB, have.Size.TotalDiskMiB()
+	out.Host, out.HostName, out.UUID, out.Domain, out.Note = string(have.Host), v.hostName(have.Host), have.UUID,
+		have.Domain, have.Why
+	for _, nic := range have.NICs {
+		out.NICs = append(out.NICs, wire.NIC{Name: nic.Name, Network: string(nic.Network), MAC: nic.MAC, IP: nic.IP})
+		if nic.IP != "" {
+			out.Addresses = append(out.Addresses, nic.IP)
+		}
+	}
+	out.State, out.Locked = v.observedState(have), lockReason(v.st, have.Address)
+	v.showActualHost(&out, have)
+	if want != nil && have.Kept != nil && out.Note == "" {
+		action, at := planner.EndOfWindow(want, have)
+		when := "itself at"
+		if !v.opts.Continuous {
+			when = "with the first apply after"
+		}
+		out.Note = fmt.Sprintf("resized from %s: confirm or revert; %ss %s %s",
+			have.Kept.Flavor.Short(), action, when, at.UTC().Format("2006-01-02 15:04"))
+	}
+	return out
+}
+
+// lockReason returns the reason why the spec in force locks an instance, or "" if it doesn't.
+func lockReason(st state.State, address spec.Address) string {
+	if st.Desired == nil {
+		return ""
+	}
+	if in := st.Desired.Index.Instances[address]; in != nil {
+		return in.Locked
+	}
+	return ""
+}
+
+// specStateOf translates a domain's power state into the spec's term, so that actual and wanted state can be compared.
+func specStateOf(p planner.Power) string {
+	switch p {
+	case planner.PowerOff:
+		return string(spec.Stopped)
+	case planner.PowerSaved:
+		return string(spec.Suspended)
+	}
+	return string(p)
+}
+
+// observedState returns the state of an instance, as far as it was observed.
+func (v *fleetView) observedState(have *state.Instance) string {
+	if have.Phase != state.Active {
+		return string(have.Phase)
+	}
+	if p, ok := v.domains[have.UUID]; ok {
+		if p.domain.Migrating {
+			return "migrating"
+		}
+		if have.Rescued() && p.domain.Power == planner.PowerRunning {
+			return string(spec.Rescued)
+		}
+		return specStateOf(p.domain.Power)
+	}
+	if o := v.observed.Hosts[have.Host]; o == nil || !o.Reachable {
+		return "unknown"
+	}
+	return "missing"
+}
+
+// showActualHost corrects the host of an instance that was moved outside novaplan, and warns if it runs on several
+// hosts. While an operation works on the instance, the recorded host is shown.
+func (v *fleetView) showActualHost(out *wire.Instance, have *state.Instance) {
+	seen, ok := v.domains[have.UUID]
+	if !ok || v.st.Busy(have.Address) != nil {
+		return
+	}
+	if hosts := v.duplicates[have.UUID]; len(hosts) > 0 {
+		var names []string
+		for _, h := range hosts {
+			names = append(names, v.hostName(h))
+		}
+		slices.Sort(names)
+		out.Note = fmt.Sprintf("it runs on %s at once: stop all but one of them, then `novaplan takeover`",
+			strings.Join(names, " and on "))
+		return
+	}
+	if seen.host != have.Host && rankDomain(seen.domain) == rankLive && !v.isSameMachine(seen.host, have.Host) {
+		out.Host, out.HostName = string(seen.host), v.hostName(seen.host)
+		out.Note = fmt.Sprintf("recorded on %s: `novaplan takeover` records where it is", v.hostName(have.Host))
+	}
+}

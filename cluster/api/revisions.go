@@ -1,0 +1,80 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/internal/specdiff"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+func (h *Handler) registerRevisionRoutes() {
+	register(h, viewers().orStale(), huma.Operation{
+		OperationID: "revisions", Method: http.MethodGet, Path: "/v1/revisions", Tags: []string{"history"},
+		Summary: "The revisions of the spec that are kept",
+	}, h.listRevisions)
+	register(h, viewers().orStale(), huma.Operation{
+		OperationID: "diff", Method: http.MethodGet, Path: "/v1/revisions/{from}/diff/{to}", Tags: []string{"history"},
+		Summary: "What two revisions say differently; of secrets only that they differ",
+	}, h.diffRevisions)
+}
+
+func (h *Handler) listRevisions(ctx context.Context, req *ReadParams) (*out[wire.Revisions], error) {
+	st, err := h.awaitRecord(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	found := wire.Revisions{Revisions: []wire.Revision{}}
+	for _, r := range st.Revisions.All() {
+		found.Revisions = append(found.Revisions, wire.Revision{
+			Number: r.Number, Base: r.Base, Stack: r.Stack, At: r.At, By: r.By, Message: r.Message, Commit: r.Commit,
+			InForce: r.Number == st.Revision, EndedAgo: h.overlaps.EndedAgo(r),
+		})
+	}
+	return respond(found)
+}
+
+// findRevision returns a kept revision, or an error that names the range of kept ones.
+func (h *Handler) findRevision(n uint64) (*state.Revision, error) {
+	st := h.Planner.State()
+	if rev, ok := st.RevisionByNumber(n); ok {
+		return rev, nil
+	}
+	e := &wire.Error{Code: CodeNotFound, Message: fmt.Sprintf("there is no revision %d", n)}
+	first, last := uint64(0), uint64(0)
+	for _, r := range st.Revisions.All() {
+		if first == 0 {
+			first = r.Number
+		}
+		last = r.Number
+	}
+	if last > 0 {
+		e.Detail = []string{fmt.Sprintf("Those from %d to %d are kept; novaplan history lists them.", first, last)}
+	}
+	return nil, e
+}
+
+type diffInput struct {
+	From  uint64 `path:"from"`
+	To    uint64 `path:"to"`
+	Stale bool   `query:"stale" doc:"whichever member answers, from what it knows"`
+}
+
+func (h *Handler) diffRevisions(ctx context.Context, req *diffInput) (*out[wire.Difference], error) {
+	if err := h.reservePlan(ctx, nil); err != nil {
+		return nil, err
+	}
+	from, err := h.resolveSpec(nil, wire.From{Revision: req.From})
+	if err != nil {
+		return nil, err
+	}
+	to, err := h.resolveSpec(nil, wire.From{Revision: req.To})
+	if err != nil {
+		return nil, err
+	}
+	return respond(wire.Difference{From: req.From, To: req.To, Blocks: specdiff.Compare(from, to)})
+}

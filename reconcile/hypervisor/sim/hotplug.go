@@ -1,0 +1,117 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// AttachDisk plugs a disk into a running domain.
+func (c *conn) AttachDisk(ctx context.Context, uuid string, disk hypervisor.Disk) error {
+	return c.updateDomain(ctx, "AttachDisk", uuid, func(t *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		if d.diskIndex(disk.Path) >= 0 {
+			return fmt.Errorf("%w: disk %s", hypervisor.ErrExists, disk.Path)
+		}
+		one := hypervisor.Definition{UUID: uuid, Disks: []hypervisor.Disk{disk}}
+		if err := t.w.checkBootable(t, c.host, &one); err != nil {
+			return err
+		}
+		if err := t.w.lockDisks(t, c.host, &one); err != nil {
+			return err
+		}
+		d.editLiveDisks(func(disks []hypervisor.Disk) []hypervisor.Disk { return append(disks, disk) })
+		t.markWritten(c.host, &one)
+		return nil
+	})
+}
+
+// DetachDisk removes a disk from a running domain. A guest that is paused or ignores the power button keeps it.
+func (c *conn) DetachDisk(ctx context.Context, uuid, file string) error {
+	return c.updateDomain(ctx, "DetachDisk", uuid, func(t *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		i := d.diskIndex(file)
+		if i < 0 {
+			return fmt.Errorf("%w: no disk %s", hypervisor.ErrNotFound, file)
+		}
+		if d.Deaf || d.Power == hypervisor.PowerPaused {
+			return nil
+		}
+		t.w.unlockDisks(c.host, &hypervisor.Definition{UUID: uuid, Disks: d.currentDef().Disks[i : i+1]})
+		d.editLiveDisks(func(disks []hypervisor.Disk) []hypervisor.Disk { return slices.Delete(disks, i, i+1) })
+		return nil
+	})
+}
+
+// ResizeDisk grows a disk under a running domain.
+func (c *conn) ResizeDisk(ctx context.Context, uuid, file string, bytes int64) error {
+	return c.updateDomain(ctx, "ResizeDisk", uuid, func(t *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		p, v := t.w.findDisk(c.host, file)
+		if d.diskIndex(file) < 0 || v == nil {
+			return fmt.Errorf("%w: no disk %s", hypervisor.ErrNotFound, file)
+		}
+		v.Bytes = bytes
+		t.logVolume(p, path.Base(file))
+		return nil
+	})
+}
+
+// GrowDomain gives a running domain more vCPUs and memory.
+func (c *conn) GrowDomain(ctx context.Context, uuid string, vcpus int, memoryMiB int64) error {
+	return c.updateDomain(ctx, "GrowDomain", uuid, func(_ *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		live := cloneDefinition(*d.currentDef())
+		if vcpus > max(live.VCPUs, live.Most.VCPUs) || memoryMiB > max(live.MemoryMiB, live.Most.MemoryMiB) ||
+			(memoryMiB-live.MemoryMiB)%128 > 0 {
+			return fmt.Errorf("%w: no room for %d vCPUs and %d MiB", hypervisor.ErrRefused, vcpus, memoryMiB)
+		}
+		live.VCPUs, live.MemoryMiB = max(live.VCPUs, vcpus), max(live.MemoryMiB, memoryMiB)
+		d.Live = &live
+		return nil
+	})
+}
+
+// PlugNIC connects a NIC of a running domain to another network.
+func (c *conn) PlugNIC(ctx context.Context, uuid string, nic hypervisor.NIC) error {
+	return c.updateDomain(ctx, "PlugNIC", uuid, func(_ *txn, d *domain) error {
+		if err := d.requireGuest(); err != nil {
+			return err
+		}
+		live := cloneDefinition(*d.currentDef())
+		i := slices.IndexFunc(live.NICs, func(n hypervisor.NIC) bool { return strings.EqualFold(n.MAC, nic.MAC) })
+		if i < 0 {
+			return fmt.Errorf("%w: no interface %s", hypervisor.ErrNotFound, nic.MAC)
+		}
+		if slices.Contains(c.host.Unplugged, nic.Source) {
+			return fmt.Errorf("%w: there is no %s %s", hypervisor.ErrRefused, nic.Kind, nic.Source)
+		}
+		live.NICs[i].Kind, live.NICs[i].Source = nic.Kind, nic.Source
+		d.Live = &live
+		return nil
+	})
+}
+
+// diskIndex returns the index of a file among the domain's current disks, or -1.
+func (d *domain) diskIndex(file string) int {
+	return slices.IndexFunc(d.currentDef().Disks, func(has hypervisor.Disk) bool { return has.Path == file })
+}
+
+// editLiveDisks changes the disks of the running definition, not those of the persistent one.
+func (d *domain) editLiveDisks(edit func([]hypervisor.Disk) []hypervisor.Disk) {
+	live := cloneDefinition(*d.currentDef())
+	live.Disks = edit(live.Disks)
+	d.Live = &live
+}

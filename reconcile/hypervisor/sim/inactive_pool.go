@@ -1,0 +1,68 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"path"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// StopPool sets whether a local pool is inactive, as it is after a reboot of the host. A missing pool is created.
+func (w *World) StopPool(name, at string, stopped bool) {
+	w.transact(func(t *txn) {
+		p := w.host(name).pool(path.Clean(at))
+		p.Idle = stopped
+		t.logPool(p)
+	})
+}
+
+// VouchPool implements hypervisor.Storage. It applies to all connections to the host.
+func (c *conn) VouchPool(want hypervisor.Pool) {
+	c.world.mu.Lock()
+	defer c.world.mu.Unlock()
+	if p := c.host.pools[path.Clean(want.Path)]; p != nil {
+		p.vouched = true
+	}
+}
+
+// PeekPool reports an inactive pool without starting it. For other pools it acts like EnsurePool.
+func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.PoolInfo, error) {
+	c.world.mu.Lock()
+	p := c.host.pools[path.Clean(want.Path)]
+	idle := p != nil && p.Idle && !want.Shared
+	c.world.mu.Unlock()
+	if !idle {
+		return c.EnsurePool(ctx, want)
+	}
+	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
+		return hypervisor.PoolInfo{
+			Capacity: t.w.capacity(c.host, p), Available: t.w.freeBytes(c.host, p),
+			Idle: &hypervisor.IdlePool{Name: path.Base(p.path)},
+		}, nil
+	})
+}
+
+// PeekVolumes lists the files of a pool without starting it.
+func (c *conn) PeekVolumes(ctx context.Context, want hypervisor.Pool) ([]hypervisor.Volume, error) {
+	return call(ctx, c, "ListVolumes", func(t *txn) ([]hypervisor.Volume, error) {
+		if p := c.host.pools[path.Clean(want.Path)]; p != nil && !want.Shared {
+			return p.list(), nil
+		}
+		p, err := t.w.findPool(c.host, want)
+		if err != nil {
+			return nil, err
+		}
+		return p.list(), nil
+	})
+}
+
+// activate starts an inactive pool if it has files or was vouched for.
+func (p *pool) activate() error {
+	if p.Idle && len(p.volumes) == 0 && !p.vouched {
+		return fmt.Errorf("pool %s: %w: it is inactive and its folder empty, so something may have to be mounted there",
+			p.path, hypervisor.ErrState)
+	}
+	p.Idle = false
+	return nil
+}

@@ -1,0 +1,37 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// addedNetworks are the networks that World.AddNetworks gave to all hosts. They aren't journalled.
+type addedNetworks struct {
+	present map[hypervisor.Network]bool
+	keys    []any // the keys of the latest calls
+}
+
+func (w *addedNetworks) has(nic hypervisor.NIC) bool {
+	return w.present[hypervisor.Network{Kind: nic.Kind, Name: nic.Source, Active: true}]
+}
+
+// maxNetworkKeys is how many keys are remembered, enough for the spec in force and a few proposed ones.
+const maxNetworkKeys = 4
+
+// Wire adds networks and bridges to every host. The key identifies the spec that they come from; networks isn't called
+// again for a recently used key.
+func (w *World) Wire(key any, networks func() []hypervisor.Network) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if slices.Contains(w.networks.keys, key) {
+		return
+	}
+	if w.networks.present == nil {
+		w.networks.present = map[hypervisor.Network]bool{}
+	}
+	for _, n := range networks() {
+		w.networks.present[n] = true
+	}
+	w.networks.keys = append(w.networks.keys[max(0, len(w.networks.keys)+1-maxNetworkKeys):], key)
+}

@@ -1,0 +1,106 @@
+package sim
+
+import (
+	"encoding/binary"
+	"path"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// writeMark identifies the guest that last wrote to a file, and in which run; each boot and each live migration begins
+// a new run. It stands in for the guest's data and is copied with the file.
+type writeMark struct {
+	By  string `json:"by,omitempty"`  // UUID
+	Run uint64 `json:"run,omitempty"` // 1 is the guest's first
+}
+
+// rootDisk returns the disk that a guest boots from. The volume is nil if there is none or its file is missing.
+func (w *World) rootDisk(h *host, def *hypervisor.Definition) (file string, p *pool, v *volume) {
+	for _, disk := range def.Disks {
+		if disk.Role == hypervisor.DiskRoot && !disk.ReadOnly && disk.Format == "qcow2" {
+			p, v = w.findDisk(h, disk.Path)
+			return disk.Path, p, v
+		}
+	}
+	return "", nil, nil
+}
+
+// markWritten notes that a guest begins to write to its root disk. It is a violation if the guest has lost data: the
+// disk is an older copy, or it is empty while the latest copy is still in another pool. An empty disk in the same pool
+// as the latest copy comes from a rebuild.
+func (t *txn) markWritten(h *host, def *hypervisor.Definition) {
+	file, p, v := t.w.rootDisk(h, def)
+	if v == nil {
+		return
+	}
+	last := t.w.written[def.UUID]
+	newest := writeMark{def.UUID, last}
+	if last > 0 && v.Written != newest && (v.Written.By == def.UUID || t.w.existsInOtherPool(newest, p)) {
+		t.addViolation(Violation{Kind: OldDisk, UUID: def.UUID, Hosts: []string{h.name}, Path: file})
+	}
+	t.w.written[def.UUID] = last + 1
+	v.Written = writeMark{def.UUID, last + 1}
+	v.Content, v.Size = nil, 0 // the uploaded content is overwritten
+	t.logVolume(p, path.Base(file))
+}
+
+// existsInOtherPool reports whether a reachable pool other than except holds a file with the given mark.
+func (w *World) existsInOtherPool(file writeMark, except *pool) bool {
+	has := func(p *pool) bool {
+		if p == except {
+			return false
+		}
+		for _, v := range p.volumes {
+			if v.Written == file {
+				return true
+			}
+		}
+		return false
+	}
+	for _, p := range w.shared {
+		if has(p) {
+			return true
+		}
+	}
+	for _, h := range w.hosts {
+		if h.Condition == Down { // its files count as lost
+			continue
+		}
+		for _, p := range h.pools {
+			if has(p) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// The offsets of the writeMark in the simulator's qcow2 headers.
+const (
+	writtenRunAt = 40
+	writtenByAt  = 1140
+	uuidLength   = 36
+)
+
+// encode writes the mark into a qcow2 header.
+func (w writeMark) encode(head []byte) {
+	binary.BigEndian.PutUint64(head[writtenRunAt:], w.Run)
+	copy(head[writtenByAt:writtenByAt+uuidLength], w.By)
+}
+
+// decodeWriteMark reads the mark from a qcow2 header. A file that the simulator didn't write has the zero mark.
+func decodeWriteMark(head []byte) writeMark {
+	if len(head) < qcow2HeadSize || head[writtenByAt] == 0 {
+		return writeMark{}
+	}
+	return writeMark{string(head[writtenByAt : writtenByAt+uuidLength]), binary.BigEndian.Uint64(head[writtenRunAt:])}
+}
+
+// restoreRunCounts rebuilds each guest's latest run from the marks in a pool.
+func (w *World) restoreRunCounts(p *pool) {
+	for _, v := range p.volumes {
+		if v.Written.Run > w.written[v.Written.By] {
+			w.written[v.Written.By] = v.Written.Run
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package observe
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// TestEvidence: a pool is used when its storage is known to be there, and never when its folder may be what lies under
+// a missing mount.
+func TestEvidence(t *testing.T) {
+	const system, disk = 250 << 10, 4 << 20 // MiB: the host's own disk, and one that is mounted
+	folder, mounts := &hypervisor.IdlePool{Name: "default"}, &hypervisor.IdlePool{Name: "nfs", Mounts: true}
+	was := func(size int64) *state.PoolInventory { return &state.PoolInventory{CapacityMiB: size} }
+	ours := map[string]bool{"np-1-root-0.qcow2": true, "np-2-root-0.qcow2": true}
+	files := func(names ...string) (all []hypervisor.Volume) {
+		for _, name := range names {
+			all = append(all, hypervisor.Volume{Name: name})
+		}
+		return all
+	}
+	tests := []struct {
+		name  string
+		seen  mountEvidence
+		doubt string // a part of it, "" for none
+	}{
+		{"active and never seen before", mountEvidence{size: system, root: system}, ""},
+		{"active, as always", mountEvidence{size: disk, before: was(disk), recordedFiles: ours}, ""},
+		{"active, its mount gone", mountEvidence{size: system, root: system, before: was(disk), recordedFiles: ours},
+			"none of the 2 files that the record has there is there"},
+		{"active, its disk replaced",
+			mountEvidence{size: 2 * disk, root: system, before: was(disk), recordedFiles: ours}, ""},
+		{"active, and the system disk grew", mountEvidence{
+			size: 2 * system, root: 2 * system, before: was(system), recordedFiles: ours,
+			files: files("np-1-root-0.qcow2"),
+		}, ""},
+		{"active, its files deleted",
+			mountEvidence{size: system, root: system, before: was(system), recordedFiles: ours}, ""},
+		{"active, a size that wanders", mountEvidence{
+			size: system - 100, root: system - 100, before: was(system), recordedFiles: ours,
+			files: files("np-1-root-0.qcow2"),
+		}, ""},
+
+		{"inactive, with our disks", mountEvidence{
+			idle: folder, size: system, root: system, recordedFiles: ours, files: files("np-2-root-0.qcow2"),
+		}, ""},
+		{"inactive, without them", mountEvidence{idle: folder, size: system, root: system, recordedFiles: ours},
+			"none of the 2 files"},
+		{"inactive, without them, somebody's there",
+			mountEvidence{idle: folder, size: system, root: system, recordedFiles: ours,
+				files: files("old.iso")}, "none of the 2 files"},
+		{"inactive and empty, as large as ever",
+			mountEvidence{idle: folder, size: system, root: system, before: was(system)}, ""},
+		{"inactive and empty, smaller than ever",
+			mountEvidence{idle: folder, size: system, root: system, before: was(disk)},
+			"its folder is empty"},
+		{"inactive, and another's files where a disk was", mountEvidence{idle: folder, size: system, root: system,
+			before: was(disk), files: files("old.iso")}, "which it wasn't"},
+		{"inactive and new, with files",
+			mountEvidence{idle: folder, size: system, root: system, files: files("debian.iso")},
+			""},
+		{"inactive and new, empty, on a mount", mountEvidence{idle: folder, size: disk, root: system}, ""},
+		{"inactive and new, empty, on the system disk", mountEvidence{idle: folder, size: system, root: system},
+			"its folder is empty"},
+		{"inactive, its folder gone", mountEvidence{idle: folder, root: system, before: was(disk)},
+			"its folder is missing"},
+		{"inactive, one that mounts", mountEvidence{idle: mounts, before: was(disk)}, ""},
+		{"inactive, one that mounts and nobody knows", mountEvidence{idle: mounts},
+			"its size shows only once it is started"},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			if got := test.seen.reasonForDoubt(); (got == "") != (test.doubt == "") ||
+				!strings.Contains(got, test.doubt) {
+				t.Errorf("in doubt because %q, want %q", got, test.doubt)
+			}
+		})
+	}
+}
