@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/driftcontrol"
 )
@@ -44,7 +45,7 @@ func (w *watcher) requestApproval(p *planning.Proposal, verdict planner.Verdict)
 // submitPending stores the plan in the record for novaplan approve, and returns its ID. It returns "" on failure, for
 // example if the record is too old for pending plans.
 func (w *watcher) submitPending(p *planning.Proposal, verdict planner.Verdict) string {
-	req := w.applyRequest(p, w.folder.ReadPaths())
+	req := p.ApplyRequest(w.message(), specdir.Commit(w.dir, w.folder.ReadPaths()...))
 	id, err := w.session.SubmitPlan(w.base, wire.SubmitRequest{
 		Spec: req.Spec, Base: req.Base, Digest: req.Digest, By: req.By, Message: req.Message, Commit: req.Commit,
 		Summary: summaryLine(p), Why: verdict.Why, Folder: w.dir,

@@ -3,6 +3,7 @@ package watcher
 import (
 	"context"
 	"errors"
+	"os"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api"
@@ -12,11 +13,13 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/progress"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/internal/platform"
 )
 
 // activeApply is a plan that is being carried out. Its own goroutine follows the events.
 type activeApply struct {
 	p      *planning.Proposal
+	id     string // the ID of the apply request
 	cancel context.CancelFunc
 	done   chan struct{}
 	out    execution.Outcome
@@ -54,16 +57,25 @@ func (w *watcher) startApply(p *planning.Proposal) {
 	w.withdrawPending(w.base, reason)
 	ctx, cancel := context.WithCancel(w.base)
 	w.lines.SetPlan(p.Plan)
-	next := &activeApply{p: p, cancel: cancel, done: make(chan struct{})}
+	request, reads := p.ApplyRequest(w.message(), ""), w.folder.ReadPaths()
+	next := &activeApply{p: p, id: request.Request, cancel: cancel, done: make(chan struct{})}
 	w.active = next
-	reads := w.folder.ReadPaths()
-	// Building the request runs git, which may be slow.
-	go func() { next.follow(ctx, w.applyRequest(p, reads), w.lines) }()
+	go func() {
+		request.Commit = specdir.Commit(w.dir, reads...) // Running git may be slow, so it must not block the loop.
+		next.follow(ctx, request, w.lines)
+	}()
 }
 
-// applyRequest returns the request that approves p. reads lists the files that the spec reads besides its own.
-func (w *watcher) applyRequest(p *planning.Proposal, reads []string) wire.ApplyRequest {
-	return p.ApplyRequest("saved in "+w.dir, specdir.Commit(w.dir, reads...))
+// message returns the reason that the history shows for the watcher's changes.
+func (w *watcher) message() string { return "saved in " + w.dir }
+
+// interruptApply passes a signal on to the active apply. A closed terminal withdraws nothing from a server.
+func (w *watcher) interruptApply(s os.Signal, pressed cli.Interrupts, leave func()) {
+	session := w.active.p.Session
+	if s == platform.Hangup && session.Local == nil {
+		return
+	}
+	execution.Interrupter{CLI: w.c, Session: session, Request: w.active.id, Leave: leave}.Interrupt(w.base, pressed)
 }
 
 // busyRetryDelay is the delay between attempts while another apply is in the way. A detached apply ends at once.

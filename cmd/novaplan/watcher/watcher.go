@@ -13,7 +13,6 @@ import (
 	"github.com/novaplan/novaplan/cluster"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
-	"github.com/novaplan/novaplan/cmd/novaplan/execution"
 	"github.com/novaplan/novaplan/cmd/novaplan/loop"
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
 	"github.com/novaplan/novaplan/cmd/novaplan/progress"
@@ -138,7 +137,7 @@ func (w *watcher) loop(
 				w.finishRepairs(signals, pressed)
 				return w.exitStatus()
 			}
-			execution.Interrupter{CLI: w.c, Session: w.active.p.Session, Leave: leave}.Interrupt(w.base, pressed)
+			w.interruptApply(s, pressed, leave)
 		case folder := <-folders:
 			w.handleSave(ctx, folder)
 		case <-w.active.finished():
