@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -63,6 +64,55 @@ func BenchmarkCompute(b *testing.B) {
 					b.Fatalf("%d live, %+v", p.Summary.Live, p.Errors)
 				}
 			}
+		})
+	}
+}
+
+// existingFleet returns a converged fleet whose instances have disks, as real ones do.
+func existingFleet(b *testing.B, s *spec.Spec) *testFleet {
+	w := newTestFleet(b, s)
+	w.convergeInBulk(s)
+	for address, in := range w.st.Instances.All() {
+		built := *in
+		built.Disks = []state.Disk{{Role: "root", Path: "/p/" + in.UUID + ".qcow2"}}
+		w.st.Instances = w.st.Instances.With(address, &built)
+		w.domain(in).Disks = []string{built.Disks[0].Path}
+	}
+	return w
+}
+
+// asList returns s with its instances as the elements of one block with count.
+func asList(s *spec.Spec, label string) *spec.Spec {
+	return edit(s, func(s *spec.Spec) {
+		for i := range s.Instances {
+			s.Instances[i].Address = spec.Address(fmt.Sprintf("instance.%s[%d]", label, i))
+		}
+	})
+}
+
+// BenchmarkWholeFleet plans changes that touch every host or instance. Their cost must grow linearly.
+func BenchmarkWholeFleet(b *testing.B) {
+	for _, hosts := range []int{100, 1_000} {
+		b.Run(fmt.Sprintf("%don%d", 10*hosts, hosts), func(b *testing.B) {
+			s := asList(benchSpec(10*hosts, hosts), "web")
+			w := existingFleet(b, s)
+			run := func(name string, s *spec.Spec, o Options, ok func(*Plan) bool) {
+				b.Run(name, func(b *testing.B) {
+					for b.Loop() {
+						if p := w.plan(s, o); !ok(p) {
+							b.Fatalf("%+v", p.Summary)
+						}
+					}
+				})
+			}
+			run("destroy", s, Options{Destroy: true}, func(p *Plan) bool { return p.Summary.Terminate == 10*hosts })
+			run("renamed", asList(s, "app"), Options{}, func(p *Plan) bool { return p.Blocked() != nil })
+			larger := edit(s, func(s *spec.Spec) { s.Flavors[0].VCPUs++ })
+			run("resized", larger, Options{}, func(p *Plan) bool { return p.Summary.Restart == 5*hosts })
+			for _, h := range w.obs.Hosts {
+				h.Reachable = false
+			}
+			run("unreachable", s, Options{}, func(p *Plan) bool { return p.Summary.Unseen == hosts })
 		})
 	}
 }

@@ -1,6 +1,8 @@
 package fleet
 
 import (
+	"slices"
+
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
 	"github.com/novaplan/novaplan/planner/placement"
@@ -14,7 +16,9 @@ type Hosts struct {
 	Unread   []string // names of the hosts whose contents are unknown; see IsUnread
 	Outdated bool     // one of the unread hosts may be ahead of the record
 
-	byAddress map[spec.Address]*Host
+	byAddress  map[spec.Address]*Host
+	byUUID     map[string]*Host // the hosts of the spec that answer; built on first use
+	unobserved []*Host          // see UnobservedHosts; built on first use
 }
 
 // ListHosts joins the hosts of the spec, the record and the observations. None of them is marked reachable yet.
@@ -90,10 +94,13 @@ func (hs *Hosts) SameMachine(gone *Host) *Host {
 	if uuid == "" {
 		return nil
 	}
-	for _, h := range hs.All {
-		if h.Spec != nil && h.Observed != nil && h.Observed.Reachable && h.Observed.Inventory.UUID == uuid {
-			return h
+	if hs.byUUID == nil {
+		hs.byUUID = map[string]*Host{}
+		for _, h := range slices.Backward(hs.All) { // The first of several blocks for one machine wins.
+			if h.Spec != nil && h.Observed != nil && h.Observed.Reachable {
+				hs.byUUID[h.Observed.Inventory.UUID] = h
+			}
 		}
 	}
-	return nil
+	return hs.byUUID[uuid]
 }

@@ -64,13 +64,21 @@ func IsWrittenOff(st state.State, address spec.Address) bool {
 // UnobservedHosts names the other hosts on which an instance could be without our knowing: those that cannot be
 // observed and are not gone for good. A fenced host counts, because it may come back with the guest on it.
 func UnobservedHosts(given *input.Given, hosts *Hosts, inst *Instance) []string {
-	var names []string
-	for _, h := range hosts.All {
-		if h == inst.Host || h.Reachable || h.Recorded != nil && h.Recorded.Gone {
-			continue
+	if hosts.unobserved == nil {
+		hosts.unobserved = []*Host{}
+		for _, h := range hosts.All {
+			if h.Reachable || h.Recorded != nil && h.Recorded.Gone {
+				continue
+			}
+			if h.Recorded != nil && (h.Recorded.Claimed || h.Recorded.Unread) ||
+				IsUnread(given.State, h.Address(), h.Observed) {
+				hosts.unobserved = append(hosts.unobserved, h)
+			}
 		}
-		if h.Recorded != nil && (h.Recorded.Claimed || h.Recorded.Unread) ||
-			IsUnread(given.State, h.Address(), h.Observed) {
+	}
+	var names []string
+	for _, h := range hosts.unobserved {
+		if h != inst.Host {
 			names = append(names, h.Name())
 		}
 	}

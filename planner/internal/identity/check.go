@@ -45,10 +45,7 @@ func (c *checker) checkProposal() {
 	for _, m := range all {
 		s, renames := m.shuffles()
 		found, renamed = append(found, s...), append(renamed, m.condense(renames))
-		for _, one := range renames {
-			c.hold(one.from, one.to)
-			c.holdBlock(m, one.from.Block())
-		}
+		c.holdRenamed(m, renames)
 	}
 	c.refuseRemovedInSpec(ed, found)
 	c.refuseShuffles(found)
@@ -66,11 +63,19 @@ func (c *checker) hold(all ...spec.Address) {
 	c.held = append(c.held, all...)
 }
 
-// holdBlock holds all existing elements of a block with a refused rename, because the rest of that edit may be
-// unintended too.
-func (c *checker) holdBlock(m *match, block spec.Address) {
+// holdRenamed holds both addresses of each refused rename. It also holds the other existing elements of their blocks,
+// because the rest of that edit may be unintended too.
+func (c *checker) holdRenamed(m *match, renames []rename) {
+	if len(renames) == 0 {
+		return
+	}
+	blocks := map[spec.Address]bool{}
+	for _, one := range renames {
+		c.hold(one.from, one.to)
+		blocks[one.from.Block()] = true
+	}
 	for i := range m.old {
-		if a := m.old[i].address; a.Block() == block {
+		if a := m.old[i].address; blocks[a.Block()] {
 			c.hold(a)
 		}
 	}

@@ -141,11 +141,18 @@ func (m *match) condense(renames []rename) []rename {
 	for _, s := range renames {
 		moves[s.from] = s.to
 	}
+	known := map[spec.Moved]bool{} // Each test reads all elements, and those of one block share its answer.
+	suffices := func(whole spec.Moved) bool {
+		if _, ok := known[whole]; !ok {
+			known[whole] = m.blockMoveSuffices(whole, moves)
+		}
+		return known[whole]
+	}
 	var few []rename
 	covered := map[spec.Address]bool{}
 	for _, s := range renames {
 		whole := spec.Moved{From: s.from.Block(), To: s.to.Block()}
-		if whole.From != whole.To && whole.Now(s.from) == s.to && m.blockMoveSuffices(whole, moves) {
+		if whole.From != whole.To && whole.Now(s.from) == s.to && suffices(whole) {
 			if covered[whole.From] {
 				continue
 			}

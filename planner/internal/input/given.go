@@ -29,6 +29,7 @@ type Given struct {
 
 // cache holds lookup tables derived from the input. Each is built on first use, because most plans need few of them.
 type cache struct {
+	residents     map[spec.Address][]*state.Instance // by host
 	lastLives     map[spec.Address]*state.Trash
 	replacedRoots map[string][]*state.Trash // by instance UUID
 	failures      map[attempt]Failure
@@ -120,4 +121,15 @@ func (g *Given) HostName(a spec.Address) string {
 		return h.Name
 	}
 	return a.Short()
+}
+
+// InstancesOn returns the instances that are recorded on a host, in order of address.
+func (g *Given) InstancesOn(host spec.Address) []*state.Instance {
+	if g.cache.residents == nil {
+		g.cache.residents = map[spec.Address][]*state.Instance{}
+		for _, in := range g.State.Instances.All() {
+			g.cache.residents[in.Host] = append(g.cache.residents[in.Host], in)
+		}
+	}
+	return g.cache.residents[host]
 }

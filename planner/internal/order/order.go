@@ -72,6 +72,12 @@ func rankOf(j *draft.Job) int {
 // startAfterGroupMoves delays the start of an instance until its group has moved, if the group may be split only
 // because it is off.
 func startAfterGroupMoves(given *input.Given, out *draft.Draft) {
+	moves := map[spec.Address][]*draft.Job{} // by group
+	for _, j := range out.Jobs {
+		if j.Op.Unit != "" {
+			moves[j.Op.Unit] = append(moves[j.Op.Unit], j)
+		}
+	}
 	for _, j := range out.Jobs {
 		if j.Approved || j.Op.Action != state.StartUp {
 			continue
@@ -80,10 +86,8 @@ func startAfterGroupMoves(given *input.Given, out *draft.Draft) {
 		if g == nil || g.Policy != spec.Affinity || g.SplitWhileMoving {
 			continue
 		}
-		for _, m := range out.Jobs {
-			if m.Op.Unit == g.Address && !slices.Contains(j.After, m) {
-				j.After = append(j.After, m)
-			}
+		for _, m := range moves[g.Address] {
+			j.WaitFor(m)
 		}
 	}
 }

@@ -14,11 +14,15 @@ import (
 func resizeAfterMoves(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	moves := map[int][]*draft.Job{}
 	leaves := map[int]bool{}
+	vacating := map[string][]*draft.Job{} // by pool
 	for _, j := range out.Jobs {
 		if j.Op.Action != state.Migrate && !j.Vacates() {
 			continue
 		}
 		leaves[j.From] = true
+		if dir := j.Occupant.Pool.Dir(); j.Vacates() {
+			vacating[dir] = append(vacating[dir], j)
+		}
 		for _, at := range []int{j.From, j.To} {
 			if at >= 0 {
 				moves[at] = append(moves[at], j)
@@ -33,9 +37,7 @@ func resizeAfterMoves(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) 
 			waitForAll(j, moves[at])
 		}
 		if dir := j.Occupant.Pool.Dir(); given.SharedPools[dir] { // Jobs on any host can free space in a shared pool.
-			waitForAll(j, slices.DeleteFunc(slices.Clone(out.Jobs), func(m *draft.Job) bool {
-				return !m.Vacates() || m.Occupant.Pool.Dir() != dir
-			}))
+			waitForAll(j, vacating[dir])
 		}
 	}
 }

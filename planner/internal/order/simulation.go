@@ -49,6 +49,9 @@ func (s *simulation) findTightHosts() {
 			departures[j.From] = true
 		}
 	}
+	if len(arrivals) == 0 {
+		return
+	}
 	trial := s.initialFleet()
 	for at := range s.hosts.All {
 		for _, j := range arrivals[at] {

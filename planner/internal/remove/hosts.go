@@ -2,7 +2,6 @@ package remove
 
 import (
 	"fmt"
-	"maps"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -10,7 +9,6 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
-	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/plan"
 	"github.com/novaplan/novaplan/spec"
@@ -19,18 +17,21 @@ import (
 // Hosts releases the hosts that left the spec, and refuses to while they hold instances. The draft must already hold
 // the terminations.
 func Hosts(given *input.Given, holds input.Holds, hosts *fleet.Hosts, volumes *volume.Ledger, out *draft.Draft) {
-	if len(given.Options.Asks) > 0 {
+	if len(given.Options.Asks) > 0 || len(hosts.All) == len(given.Spec.Hosts) {
 		return
 	}
+	contentsOf := listContents(given, hosts, volumes, out)
 	var kept []*fleet.Host
 	trashed, renamed := map[spec.Address]bool{}, renames{}
 	for _, h := range hosts.All {
 		if h.Spec != nil {
 			continue
 		}
-		if left := releaseHost(given, holds, hosts, volumes, out, h, renamed); len(left) > 0 {
+		if c := contentsOf[h.Address()]; releaseHost(given, holds, hosts, out, h, c, renamed) {
 			kept = append(kept, h)
-			maps.Copy(trashed, left)
+			for _, a := range c.trashed {
+				trashed[a] = true
+			}
 		}
 	}
 	refuseRenamed(hosts, out, renamed)
@@ -40,66 +41,42 @@ func Hosts(given *input.Given, holds input.Holds, hosts *fleet.Hosts, volumes *v
 }
 
 // releaseHost plans to unclaim a host after the terminations on it. If disks are or will be in its trash, it returns
-// their owners instead and the host stays claimed, because nothing can be deleted on a released host. A host that seems
+// true instead and the host stays claimed, because nothing can be deleted on a released host. A host that seems
 // to be in the spec under another address is added to renamed.
 func releaseHost(
-	given *input.Given, holds input.Holds, hosts *fleet.Hosts, volumes *volume.Ledger, out *draft.Draft, h *fleet.Host,
+	given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft, h *fleet.Host, c *contents,
 	renamed renames,
-) map[spec.Address]bool {
-	var held []string
-	var leaving []*draft.Job
-	trashed := trashOn(given, h)
-	for _, in := range given.State.Instances.All() {
-		if in.Host != h.Address() {
-			continue
-		}
-		if j := out.Terminations[in.Address]; j == nil {
-			held = append(held, string(in.Address))
-		} else if leaving = append(leaving, j); needsThisHost(given, in.Pool) && len(in.Disks) > 0 {
-			trashed[in.Address] = true
-		}
-	}
-	for _, v := range given.State.Volumes.All() {
-		if v.Host == h.Address() && !v.Pool.Shared && given.Index.Volumes[v.Address] != nil {
-			held = append(held, string(v.Address))
-		} else if (v.Host == h.Address() || v.Pool.Shared && volumes.AccessHost(v) == h) &&
-			needsThisHost(given, v.Pool) {
-			trashed[v.Address] = true // The volume goes to the trash first.
-		}
-	}
+) (keptForTrash bool) {
 	switch {
-	case len(held) > 0 && given.Options.Destroy && h.Reachable:
-		return nil // Each of them already has an error that explains why it stays.
-	case len(held) > 0:
+	case len(c.staying) > 0 && given.Options.Destroy && h.Reachable:
+		return false // Each of them already has an error that explains why it stays.
+	case len(c.staying) > 0:
 		if now := findRenamed(given, hosts, h); now != nil && !given.Options.Destroy {
 			renamed[h] = now
 		} else {
-			refuseRelease(given, out, h, held)
+			refuseRelease(given, out, h, c.staying)
 		}
-		return nil
+		return false
 	}
 	if !h.Recorded.Claimed || h.Recorded.Gone && !h.Reachable || out.Claims[h] != nil || holds.Has(h.Address()) {
-		return nil
+		return false
 	}
 	if now := hosts.SameMachine(h); now != nil {
 		renamed[h] = now
-		return nil
+		return false
 	}
-	if refuseIfHoldsImages(given, out, h) {
-		return nil
+	if refuseIfHoldsImages(given, out, h, c.images) {
+		return false
 	}
-	for _, a := range discardedOn(given, h) {
-		trashed[a] = true
-	}
-	if len(trashed) > 0 {
-		return trashed
+	if len(c.trashed) > 0 {
+		return true
 	}
 	reason := state.Reason{Code: plan.ReasonHostRemoved, Message: "it left the spec and is empty"}
 	out.Add(&draft.Job{
 		Op:   state.Operation{Action: state.Unclaim, From: h.Address(), Reason: reason},
-		From: -1, To: -1, After: leaving,
+		From: -1, To: -1, After: c.terminations,
 	}, &plan.Change{Address: h.Address(), Name: h.Name(), Action: plan.ActUnclaim, From: h.Address(), Reason: reason})
-	return nil
+	return false
 }
 
 // refuseRelease reports a host that left the spec while instances stay on it. This does not block a destroy, which
@@ -115,35 +92,8 @@ func refuseRelease(given *input.Given, out *draft.Draft, h *fleet.Host, held []s
 	})
 }
 
-// needsThisHost reports whether no host that stays in the spec can delete files in this pool of a leaving host.
-func needsThisHost(given *input.Given, p state.Pool) bool {
-	return !p.Shared || len(given.Spec.Hosts) == 0
-}
-
-// trashOn returns the owners of the disks in the trash that only this host can delete.
-func trashOn(given *input.Given, h *fleet.Host) map[spec.Address]bool {
-	trashed := map[spec.Address]bool{}
-	for _, trash := range given.State.Trash.All() {
-		if trash.Host == h.Address() && needsThisHost(given, trash.Pool) {
-			trashed[trash.Instance] = true
-		}
-	}
-	return trashed
-}
-
 // refuseIfHoldsImages refuses to release a host that has the only copy of a wanted snapshot or shelved instance.
-func refuseIfHoldsImages(given *input.Given, out *draft.Draft, h *fleet.Host) bool {
-	var held []string
-	for _, s := range given.State.Snapshots.All() {
-		if s.Host == h.Address() && needsThisHost(given, s.Pool) && snapshot.IsWanted(given, s) {
-			held = append(held, string(s.Address))
-		}
-	}
-	for _, s := range given.State.Shelved.All() {
-		if s.Host == h.Address() && needsThisHost(given, s.Pool) && given.Index.Instances[s.Instance.Address] != nil {
-			held = append(held, string(s.Instance.Address))
-		}
-	}
+func refuseIfHoldsImages(given *input.Given, out *draft.Draft, h *fleet.Host, held []string) bool {
 	switch {
 	case len(held) > 0 && given.Options.Destroy:
 		// A destroy ends instances, but requested snapshots and backups outlive them.
@@ -163,23 +113,6 @@ func refuseIfHoldsImages(given *input.Given, out *draft.Draft, h *fleet.Host) bo
 		})
 	}
 	return len(held) > 0
-}
-
-// discardedOn returns the snapshots and shelved instances that this plan discards and whose files only this host can
-// delete.
-func discardedOn(given *input.Given, h *fleet.Host) []spec.Address {
-	var all []spec.Address
-	for _, s := range given.State.Snapshots.All() {
-		if s.Host == h.Address() && needsThisHost(given, s.Pool) && !snapshot.IsWanted(given, s) {
-			all = append(all, s.Address)
-		}
-	}
-	for _, s := range given.State.Shelved.All() {
-		if s.Host == h.Address() && needsThisHost(given, s.Pool) && given.Index.Instances[s.Instance.Address] == nil {
-			all = append(all, s.Instance.Address)
-		}
-	}
-	return all
 }
 
 // warnTrash reports in one warning which hosts stay claimed because of their trash, and until when.

@@ -24,8 +24,8 @@ func findRenamed(given *input.Given, hosts *fleet.Hosts, gone *fleet.Host) *flee
 	if was == nil || was.URI == "" {
 		return nil
 	}
-	for _, h := range hosts.All {
-		if h.Spec != nil && h.Recorded == nil && h.Spec.URI == was.URI && (h.Observed == nil || !h.Observed.Reachable) {
+	for _, h := range hosts.All[:len(given.Spec.Hosts)] {
+		if h.Recorded == nil && h.Spec.URI == was.URI && (h.Observed == nil || !h.Observed.Reachable) {
 			return h
 		}
 	}

@@ -125,24 +125,13 @@ func warnUnreachable(given *input.Given, out *draft.Draft, h *fleet.Host) {
 	}
 	m := plan.Message{Code: plan.CodeHostUnreachable, Address: h.Address(), Source: h.Spec.Source,
 		Summary: fmt.Sprintf("%s doesn't answer (%s)", h.Name(), reason)}
-	if n := countInstances(given, h); n > 0 {
+	if n := len(given.InstancesOn(h.Address())); n > 0 {
 		m.Detail = []string{
 			fmt.Sprintf("Its %s left alone and may still run. Make sure first; if it is off, say so: "+
 				"mode = \"fenced\".", phrase.Count(n, "guest is", "guests are")),
 		}
 	}
 	out.Warn(m)
-}
-
-// countInstances counts the instances recorded on h.
-func countInstances(given *input.Given, h *fleet.Host) int {
-	n := 0
-	for _, in := range given.State.Instances.All() {
-		if in.Host == h.Address() {
-			n++
-		}
-	}
-	return n
 }
 
 // refuseReplaced reports a host whose URI now leads to another machine than the one its instances are recorded on.
@@ -153,7 +142,7 @@ func refuseReplaced(given *input.Given, out *draft.Draft, h *fleet.Host) {
 			h.Name(), h.Recorded.Inventory.UUID, h.Observed.Inventory.UUID),
 		Detail: []string{
 			fmt.Sprintf("%s recorded on the machine before, and may still run there; nothing is done about them.",
-				phrase.Count(countInstances(given, h), "instance is", "instances are")),
+				phrase.Count(len(given.InstancesOn(h.Address())), "instance is", "instances are")),
 			"Mend the uri, or, when the machine before is off for good or got a new host_uuid: `novaplan takeover`.",
 		}})
 }
