@@ -116,3 +116,33 @@ func BenchmarkWholeFleet(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkSmallEdit plans at most one change to 10,000 existing instances on 1,000 hosts, from a spec that shares no
+// instance with the one in force.
+func BenchmarkSmallEdit(b *testing.B) {
+	edits := []struct {
+		name       string
+		operations int
+		apply      func(*spec.Spec)
+	}{
+		{"none", 0, func(*spec.Spec) {}},
+		{"add", 1, func(s *spec.Spec) { s.Instances = append(s.Instances, inst("one", "small")) }},
+		{"remove", 1, func(s *spec.Spec) { s.Instances = s.Instances[:len(s.Instances)-1] }},
+		{"resize", 1, func(s *spec.Spec) { s.Instances[5_000].Flavor = s.Flavors[1].Address }},
+	}
+	run := func(b *testing.B, s *spec.Spec) {
+		w := existingFleet(b, s)
+		for _, e := range edits {
+			b.Run(e.name, func(b *testing.B) {
+				edited := edit(s, e.apply)
+				for b.Loop() {
+					if p := w.plan(edited, Options{}); len(p.Operations) != e.operations {
+						b.Fatalf("%d operations, %v", len(p.Operations), p.Errors)
+					}
+				}
+			})
+		}
+	}
+	b.Run("blocks", func(b *testing.B) { run(b, benchSpec(10_000, 1_000)) })
+	b.Run("list", func(b *testing.B) { run(b, asList(benchSpec(10_000, 1_000), "web")) })
+}

@@ -16,20 +16,28 @@ type Fleet struct {
 	members   map[spec.Address]map[int]int // group -> host -> members there
 	places    map[spec.Address][]int       // instance -> hosts that it takes room of
 	changes   []int32                      // the log of changed hosts, which an Index follows
+	ordinals  []int                        // 0, 1, 2, ...; see Join
 	hints     hints
 }
 
 // NewFleet returns a fleet of hosts, which must be in spec order. used[i] is the usage of hosts[i]; the usage of a pool
 // is in its UsedMiB.
 func NewFleet(hosts []*Host, used []state.Usage) *Fleet {
+	instances := 0
+	for i := range hosts {
+		instances += max(0, used[i].Instances)
+	}
 	f := &Fleet{
 		Hosts:     hosts,
 		byAddress: make(map[spec.Address]int, len(hosts)),
 		members:   map[spec.Address]map[int]int{},
-		places:    map[spec.Address][]int{},
+		places:    make(map[spec.Address][]int, instances),
+		changes:   make([]int32, 0, instances),
+		ordinals:  make([]int, len(hosts)),
 	}
 	for i, h := range hosts {
 		f.byAddress[h.Address] = i
+		f.ordinals[i] = i
 		h.used = used[i]
 	}
 	initPoolCounters(hosts)
@@ -95,7 +103,11 @@ func (f *Fleet) Version() int { return len(f.changes) }
 // Join notes that o is on host i without taking room, for an instance that the host's usage already includes.
 func (f *Fleet) Join(i int, o Occupant) {
 	f.changes = append(f.changes, int32(i))
-	f.places[o.Instance] = append(f.places[o.Instance], i)
+	if others := f.places[o.Instance]; len(others) > 0 {
+		f.places[o.Instance] = append(others, i)
+	} else {
+		f.places[o.Instance] = f.ordinals[i : i+1 : i+1] // Instances on one host share their list.
+	}
 	if o.Group == "" {
 		return
 	}
@@ -123,7 +135,8 @@ func (f *Fleet) MemberHosts(group spec.Address) []int {
 // On reports whether an instance takes room on host i.
 func (f *Fleet) On(instance spec.Address, i int) bool { return slices.Contains(f.places[instance], i) }
 
-// Places returns the hosts on which an instance takes room. A migrating instance has two.
+// Places returns the hosts on which an instance takes room. A migrating instance has two. The result must not be
+// changed.
 func (f *Fleet) Places(instance spec.Address) []int { return f.places[instance] }
 
 // account adds or subtracts o's resources on host i and its pool. In a shared pool the disks count once, however many

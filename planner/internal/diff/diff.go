@@ -52,6 +52,7 @@ func Compare(
 	updater *inplace.Updater, out *draft.Draft,
 ) *Result {
 	result := &Result{
+		Kept:     make([]*fleet.Instance, 0, given.State.Instances.Len()),
 		Drains:   map[int][]*fleet.Instance{},
 		stranded: map[int][]*fleet.Instance{},
 		alive:    map[int][]*fleet.Instance{},
@@ -94,8 +95,10 @@ func (c *comparison) sortAll() {
 // pairWithSpec returns the recorded instances that the spec still has, by address, and those that left it.
 func (c *comparison) pairWithSpec() (paired map[spec.Address]*fleet.Instance, removed []*fleet.Instance) {
 	paired = make(map[spec.Address]*fleet.Instance, c.given.State.Instances.Len())
+	all := make([]fleet.Instance, 0, c.given.State.Instances.Len())
 	for _, in := range c.given.State.Instances.All() {
-		inst := &fleet.Instance{Have: in, Host: c.hosts.Get(in.Host)}
+		all = append(all, fleet.Instance{Have: in, Host: c.hosts.Get(in.Host)})
+		inst := &all[len(all)-1]
 		switch inst.Want = c.given.Index.Instances[in.Address]; {
 		case inst.Want != nil:
 			paired[in.Address] = inst

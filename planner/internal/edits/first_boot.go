@@ -14,8 +14,9 @@ import (
 func FirstBoot(given *input.Given, was, want *spec.Instance) []string {
 	names := diffFirstBoot(was, want)
 	at := slices.Index(names, "keypair")
-	switch same := spec.SameKey(publicKeyOf(given.Desired.Base, given.BaseAddress(was.Keypair)),
-		publicKeyOf(given.Desired, want.Keypair)); {
+	oldKey := publicKeyOf(given.Desired.Base, given.BaseAddress(was.Keypair))
+	newKey := publicKeyOf(given.Desired, want.Keypair)
+	switch same := oldKey == newKey || spec.SameKey(oldKey, newKey); {
 	case same && at >= 0:
 		return slices.Delete(names, at, at+1)
 	case !same && at < 0 && !want.Ignores("keypair"):

@@ -2,6 +2,7 @@ package edits
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -17,14 +18,18 @@ func Images(given *input.Given, out *draft.Draft) {
 	if given.Desired.Base == nil || len(given.Options.Asks) > 0 {
 		return
 	}
-	users := map[spec.Address][]spec.Address{}
-	for _, in := range given.State.Instances.All() {
-		users[in.Image] = append(users[in.Image], in.Address)
-	}
+	var users map[spec.Address][]spec.Address
 	for i := range given.Spec.Images {
 		image := &given.Spec.Images[i]
-		was, of := given.Desired.Base.Index.Images[given.BaseAddress(image.Address)], users[image.Address]
-		if was == nil || len(of) == 0 {
+		was := given.Desired.Base.Index.Images[given.BaseAddress(image.Address)]
+		if was == nil || was.Format == image.Format && maps.Equal(was.Properties, image.Properties) {
+			continue
+		}
+		if users == nil {
+			users = instancesByImage(given)
+		}
+		of := users[image.Address]
+		if len(of) == 0 {
 			continue
 		}
 		warnFormatEdited(out, was, image)
@@ -42,6 +47,14 @@ func Images(given *input.Given, out *draft.Draft) {
 			}
 		}
 	}
+}
+
+func instancesByImage(given *input.Given) map[spec.Address][]spec.Address {
+	users := map[spec.Address][]spec.Address{}
+	for _, in := range given.State.Instances.All() {
+		users[in.Image] = append(users[in.Image], in.Address)
+	}
+	return users
 }
 
 // warnFormatEdited warns if the format of an image was edited while its file stayed the same.

@@ -21,10 +21,13 @@ func Pools(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	}
 	for i := range given.Spec.Pools {
 		p := &given.Spec.Pools[i]
-		of := poolUsers(given, p)
-		if len(of) == 0 || !slices.ContainsFunc(given.Desired.Base.Spec.Pools, func(was spec.Pool) bool {
+		if !slices.ContainsFunc(given.Desired.Base.Spec.Pools, func(was spec.Pool) bool {
 			return spec.CanonicalPath(was.Path) == spec.CanonicalPath(p.Path) && was.Shared != p.Shared
 		}) {
+			continue
+		}
+		of := poolUsers(given, p)
+		if len(of) == 0 {
 			continue
 		}
 		m := plan.Message{Code: plan.CodePoolShared, Address: p.Address, Source: p.Source,

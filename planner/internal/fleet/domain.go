@@ -26,6 +26,10 @@ func DefinitionDrift(d *observed.Domain, have *state.Instance) []string {
 	if d.MemoryMiB > 0 && d.MemoryMiB != size.MemoryMiB {
 		diffs = append(diffs, fmt.Sprintf("memory %d MiB, recorded %d MiB", d.MemoryMiB, size.MemoryMiB))
 	}
+	sameDisks := slices.EqualFunc(d.Disks, have.Disks, func(path string, x state.Disk) bool { return path == x.Path })
+	if sameDisks && slices.EqualFunc(d.MACs, have.NICs, func(mac string, n state.NIC) bool { return mac == n.MAC }) {
+		return diffs
+	}
 	var disks, macs []string
 	for _, x := range have.Disks {
 		disks = append(disks, x.Path)

@@ -15,7 +15,7 @@ func (m *match) pairRenameChains() {
 	starts, _ := m.unpaired()
 	edited := false
 	for j, i := range m.oldOf {
-		if m.isPairedByAddressOnly(j) && bodyOf(&m.old[i]) != bodyOf(&m.fresh[j]) {
+		if m.isPairedByAddressOnly(j) && !sameBody(&m.old[i], &m.fresh[j]) {
 			if edited = true; m.old[i].losesDataAs(&m.fresh[j]) {
 				starts = append(starts, i)
 			}

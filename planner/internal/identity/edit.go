@@ -61,6 +61,9 @@ const (
 func collectElements[T any, B spec.Block[T]](
 	ed *edit, base, next []T, same func(a, b *T) bool, mode collection,
 ) (old, fresh []element) {
+	if mode == ifEdited && len(ed.next.Removed) == 0 && onlyAdds[T, B](base, next, same) {
+		return nil, nil
+	}
 	was := make(map[spec.Address]*T, len(base))
 	for i := range base {
 		if a := B(&base[i]).Head().Address; ed.exists(a) {
@@ -78,6 +81,7 @@ func collectElements[T any, B spec.Block[T]](
 	if !edited && (stay == len(was) || stay == len(next)) { // Nothing is gone, or nothing is new.
 		return nil, nil
 	}
+	old, fresh = make([]element, 0, len(was)), make([]element, 0, len(next))
 	uncreated := map[spec.Address]*T{}
 	for i := range base {
 		switch a := B(&base[i]).Head().Address; {
@@ -98,6 +102,17 @@ func collectElements[T any, B spec.Block[T]](
 		}
 	}
 	return old, fresh
+}
+
+// onlyAdds reports whether next has every block of base, unedited and in the same order.
+func onlyAdds[T any, B spec.Block[T]](base, next []T, same func(a, b *T) bool) bool {
+	i := 0
+	for j := range next {
+		if i < len(base) && B(&base[i]).Head().Address == B(&next[j]).Head().Address && same(&base[i], &next[j]) {
+			i++
+		}
+	}
+	return i == len(base)
 }
 
 // setOwners notes for each volume the instance that has it before and after the edit.

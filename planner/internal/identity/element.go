@@ -34,6 +34,16 @@ func elementOf(block any) element {
 	return element{address: v.Address, name: v.Name, source: v.Source, volume: v}
 }
 
+// blockFinder is spec.Address.Block for many addresses in a row. It parses only the first element of each list.
+type blockFinder struct{ last spec.Address }
+
+func (f *blockFinder) of(a spec.Address) spec.Address {
+	if key, ok := strings.CutPrefix(string(a), string(f.last)); !ok || !strings.HasPrefix(key, "[") {
+		f.last = a.Block()
+	}
+	return f.last
+}
+
 // withTraits returns the element with its traits and shape filled in.
 func (e element) withTraits() element {
 	if e.volume != nil {
@@ -45,7 +55,7 @@ func (e element) withTraits() element {
 	for _, at := range in.Attach {
 		volumes = append(volumes, string(at.Volume))
 	}
-	e.shape = fmt.Sprint(in.Flavor, in.Image, in.Pool, in.Group)
+	e.shape = string(in.Flavor + in.Image + in.Pool + in.Group)
 	e.traits = []string{
 		strings.Join(fixedAddresses(in), " "), strings.Join(volumes, " "), hex.EncodeToString(in.UserData.HMAC),
 	}
@@ -67,6 +77,9 @@ func fixedAddresses(in *spec.Instance) []string {
 }
 
 func sortedPairs(m map[string]string) []string {
+	if len(m) == 0 {
+		return nil
+	}
 	var all []string
 	for _, k := range slices.Sorted(maps.Keys(m)) {
 		all = append(all, fmt.Sprintf("%q=%q", k, m[k]))
@@ -138,4 +151,14 @@ func bodyOf(e *element) string {
 		fmt.Fprintf(&b, " %q", []string{n.Name, string(n.Network), n.FixedIP, n.MAC, n.Model})
 	}
 	return b.String()
+}
+
+// sameBody reports whether two elements have the same bodyOf. It does not format unedited instances.
+func sameBody(x, y *element) bool {
+	if a, b := x.in, y.in; a != nil && sameInstance(a, b) && a.Pool == b.Pool && a.Group == b.Group &&
+		a.State == b.State &&
+		slices.EqualFunc(a.NICs, b.NICs, func(m, n spec.NIC) bool { return m.Name == n.Name && m.Model == n.Model }) {
+		return true
+	}
+	return bodyOf(x) == bodyOf(y)
 }

@@ -62,6 +62,9 @@ func knownInstances(st state.State, base *spec.Spec) []spec.Instance {
 
 // countMoves returns the moves from a single block to its element in a new list, and the reverse.
 func countMoves[T any, B spec.Block[T]](st state.State, proposed *spec.Spec, before, after []T) []spec.Moved {
+	if !listBecomesSingle[T, B](before, after) && !listBecomesSingle[T, B](after, before) {
+		return nil
+	}
 	exists := existsIn(st)
 	single, lists := map[spec.Address]*T{}, map[spec.Address][]*T{}
 	for i := range after {
@@ -102,6 +105,24 @@ func countMoves[T any, B spec.Block[T]](st state.State, proposed *spec.Spec, bef
 		}
 	}
 	return moves
+}
+
+// listBecomesSingle reports whether a block that is a list in from is a single block in to.
+func listBecomesSingle[T any, B spec.Block[T]](from, to []T) bool {
+	lists := map[spec.Address]bool{}
+	var blocks blockFinder
+	for i := range from {
+		a := B(&from[i]).Head().Address
+		if block := blocks.of(a); block != a {
+			lists[block] = true
+		}
+	}
+	for i := 0; i < len(to) && len(lists) > 0; i++ {
+		if lists[B(&to[i]).Head().Address] {
+			return true
+		}
+	}
+	return false
 }
 
 // indexByName returns the index of the element with the same name as e, or else 0.

@@ -13,8 +13,9 @@ import (
 func (m *match) pairLists() map[spec.Address]bool {
 	by := map[spec.Address]*listMatch{}
 	var all []*listMatch
+	var blocks blockFinder
 	of := func(a spec.Address) *listMatch {
-		block := a.Block()
+		block := blocks.of(a)
 		if block == a {
 			return nil
 		}
@@ -109,7 +110,10 @@ func (l *listMatch) wouldLoseData() bool {
 }
 
 func (l *listMatch) pairElements() {
-	var old, fresh []element
+	if l.pairSingleEdit() {
+		return
+	}
+	old, fresh := make([]element, 0, len(l.old)), make([]element, 0, len(l.fresh))
 	var i0, j0 []int
 	for _, i := range l.old {
 		if l.freshOf[i] == none && !l.edit.isRemoved(l.match.old[i].address) {
@@ -134,6 +138,32 @@ func (l *listMatch) pairElements() {
 			l.link(j0[j], i0[i])
 		}
 	}
+}
+
+// pairSingleEdit pairs a list of instances by address if it keeps all its addresses and only one element was edited.
+// The full pairing would reach the same result from the common ends, at a much higher cost.
+func (l *listMatch) pairSingleEdit() bool {
+	if len(l.old) != len(l.fresh) {
+		return false
+	}
+	edited := 0
+	for n, i := range l.old {
+		j := l.fresh[n]
+		old, now := &l.match.old[i], &l.match.fresh[j]
+		if old.in == nil || old.address != now.address || l.freshOf[i] != none || l.oldOf[j] != none ||
+			l.edit.isRemoved(old.address) {
+			return false
+		}
+		if !old.same(now) || !sameBody(old, now) {
+			if edited++; edited > 1 {
+				return false
+			}
+		}
+	}
+	for n, i := range l.old {
+		l.link(l.fresh[n], i)
+	}
+	return true
 }
 
 // areIndistinguishable reports whether the instances of a list differ only in user data or metadata that has changed.

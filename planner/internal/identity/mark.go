@@ -19,6 +19,9 @@ func WithShuffles(st state.State, base, proposed *spec.Spec) *spec.Spec {
 		next.Moved = filterMoves(next.Moved, func(m *spec.Moved) bool { return m.Shift != spec.ShiftDone })
 		return &next
 	}
+	if len(next.Moved) == 0 && len(next.Removed) == 0 { // No shuffle can be confirmed.
+		return &next
+	}
 	ed := proposedEdit(st, base, proposed)
 	var all []*shuffle
 	for _, m := range []*match{ed.instances, ed.volumes} {

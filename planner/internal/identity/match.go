@@ -66,7 +66,8 @@ func (m *match) pairByName() {
 	old := indexByTrait(m.old, name)
 	for v, j := range indexByTrait(m.fresh, name) {
 		i, exists := old[v]
-		if !exists || i == none || j == none || m.old[i].address.Block() == m.fresh[j].address.Block() {
+		if !exists || i == none || j == none || m.old[i].address == m.fresh[j].address ||
+			m.old[i].address.Block() == m.fresh[j].address.Block() {
 			continue
 		}
 		if a, b := m.old[i].in, m.fresh[j].in; a == nil || a.Image == b.Image {

@@ -2,6 +2,7 @@ package identity
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
@@ -37,6 +38,9 @@ func keyIf(ok bool, key string) string {
 // pairRenamed pairs removed elements with new ones. Without evidence it notes an ambiguity, because a guess could give
 // an instance another one's disk.
 func (m *match) pairRenamed() {
+	if !slices.Contains(m.oldOf, none) || !slices.Contains(m.freshOf, none) {
+		return
+	}
 	gone, fresh := m.wholeBlocks()
 	for _, c := range clues {
 		old, now := m.unpaired()

@@ -56,7 +56,7 @@ func (m *match) shuffles() (found []*shuffle, renamed []rename) {
 			continue
 		}
 		from := m.old[i].address
-		inside := lists[to.Block()] && from.Block() == to.Block()
+		inside := len(lists) > 0 && lists[to.Block()] && from.Block() == to.Block()
 		if inside {
 			s := of(now.source, to)
 			s.keepsOrder = s.keepsOrder && i >= last[to.Block()]
@@ -105,12 +105,15 @@ func (m *match) shiftedLists() map[spec.Address]bool {
 	lists := map[spec.Address]bool{}
 	for i := range m.old {
 		a := m.old[i].address
+		now := m.freshOf[i]
+		if now != none && m.fresh[now].address == a {
+			continue
+		}
 		if _, numbered := refs.Number(a); !numbered {
 			continue
 		}
-		now := m.freshOf[i]
 		if m.isDisplaced(i) ||
-			now != none && m.fresh[now].address != a && inSameNumberedList(&m.old[i], &m.fresh[now]) {
+			now != none && inSameNumberedList(&m.old[i], &m.fresh[now]) {
 			lists[a.Block()] = true
 		}
 	}

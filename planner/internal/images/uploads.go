@@ -35,9 +35,7 @@ func ShowUploads(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) {
 	if len(wanted) == 0 {
 		return
 	}
-	for _, loc := range existingCopies(given, hosts, out) {
-		delete(wanted, loc)
-	}
+	dropExistingCopies(given, hosts, out, wanted)
 	totals := map[spec.Address]*upload{}
 	for loc, image := range wanted {
 		u := totals[image]
@@ -93,24 +91,25 @@ func neededCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) map[
 	return wanted
 }
 
-// existingCopies returns the locations that need no upload: the image was observed there, an instance was built from it
-// there, or another job brings it.
-func existingCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) []location {
-	present := observedCopies(given, hosts)
+// dropExistingCopies removes the locations that need no upload: the image was observed there, an instance was built
+// from it there, or another job brings it.
+func dropExistingCopies(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, wanted map[location]spec.Address) {
+	for _, loc := range observedCopies(given, hosts) {
+		delete(wanted, loc)
+	}
 	for _, in := range given.State.Instances.All() {
 		if h := hosts.Get(in.Host); h != nil && in.Phase != state.Building && in.ImageDigest != "" {
-			present = append(present, locationOf(in.ImageDigest, h.Ordinal, in.Pool))
+			delete(wanted, locationOf(in.ImageDigest, h.Ordinal, in.Pool))
 		}
 	}
 	for loc := range precachedCopies(given, hosts, out) {
-		present = append(present, loc)
+		delete(wanted, loc)
 	}
 	for _, j := range out.Jobs {
 		if j.Approved && j.To >= 0 && j.Op.Action == state.Create && j.Op.Build != nil {
-			present = append(present, locationOf(given.ImageContent(j.Op.Build.Image), j.To, j.Op.Build.Pool))
+			delete(wanted, locationOf(given.ImageContent(j.Op.Build.Image), j.To, j.Op.Build.Pool))
 		}
 	}
-	return present
 }
 
 // fileNameDigits is the number of hex digits of an image's SHA-256 in the name of its file.

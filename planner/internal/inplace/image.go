@@ -14,6 +14,10 @@ import (
 
 // updateImage rebuilds an instance whose image changed.
 func (u *Updater) updateImage(inst *fleet.Instance) {
+	image := u.given.Index.Images[inst.Want.Image]
+	if image != nil && u.given.State.Compare(inst.Have, image) == state.SameImage {
+		return
+	}
 	diffs := images.Diff(u.given, inst)
 	u.noteImageMismatch(inst)
 	if len(diffs) == 0 || inst.Domain == nil { // A missing domain is restored first.

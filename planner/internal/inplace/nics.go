@@ -91,20 +91,23 @@ func (u *Updater) modelChanges(inst *fleet.Instance) (diffs []plan.AttributeChan
 	if image := u.given.Index.Images[inst.Have.Image]; image != nil {
 		usual = cmp.Or(image.Properties["hw_vif_model"], usual)
 	}
-	next := *inst.Have
-	next.NICs = slices.Clone(inst.Have.NICs)
 	for i, n := range port.InRecordedOrder(inst.Want, inst.Have.NICs) {
-		if was, now := cmp.Or(next.NICs[i].Model, usual), cmp.Or(n.Model, usual); was != now {
+		if was, now := cmp.Or(inst.Have.NICs[i].Model, usual), cmp.Or(n.Model, usual); was != now {
 			diffs = append(diffs, plan.AttributeChange{
-				Name: next.NICs[i].Name + " model, from its next start", Old: was, New: now,
+				Name: inst.Have.NICs[i].Name + " model, from its next start", Old: was, New: now,
 			})
-			next.NICs[i].Model = n.Model
+			if build == nil {
+				next := *inst.Have
+				next.NICs = slices.Clone(next.NICs)
+				build = &next
+			}
+			build.NICs[i].Model = n.Model
 		}
 	}
 	if len(diffs) == 0 || guard.RefuseLocked(u.draft, inst, inst.Want.Locked, "another model of its NICs") {
 		return nil, nil
 	}
-	return diffs, &next
+	return diffs, build
 }
 
 // mergeModels returns secured with the NIC models of models. Either may be nil.

@@ -18,6 +18,9 @@ import (
 
 // updateSecurity plans to change the traffic filters of an instance without interrupting its guest.
 func (u *Updater) updateSecurity(inst *fleet.Instance) {
+	if port.IsSecurityCurrent(u.given, inst.Want, inst.Have) {
+		return
+	}
 	build := *inst.Have
 	port.ReapplySecurity(u.given, inst.Want, &build)
 	diffs := diffSecurity(inst.Have, &build)

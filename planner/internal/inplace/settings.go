@@ -89,7 +89,8 @@ func settingChanges(was, want *spec.Instance) []plan.AttributeChange {
 	add("on_io_error", string(was.OnIOError), string(want.OnIOError))
 	add("on_host_loss", string(was.OnHostLoss), string(want.OnHostLoss))
 	add("locked", was.Locked, want.Locked)
-	if want.State != spec.Rescued { // Otherwise ensureRescued applies or reports the edit.
+	// For a rescued instance, ensureRescued applies or reports the edit.
+	if want.State != spec.Rescued && was.RescueImage != want.RescueImage {
 		add("rescue_image", was.RescueImage.Short(), want.RescueImage.Short())
 	}
 	if a, b := was.Update.Interruptions(), want.Update.Interruptions(); a != b {

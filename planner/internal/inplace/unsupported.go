@@ -42,7 +42,7 @@ func (u *Updater) refuseUnsupported(inst *fleet.Instance) {
 
 func (u *Updater) poolChanges(inst *fleet.Instance) []plan.AttributeChange {
 	want := u.given.PoolOf(inst.Want)
-	if inst.Want.Ignores("pool") || want.Path == "" ||
+	if inst.Want.Ignores("pool") || want.Path == "" || want.Path == inst.Have.Pool.Path ||
 		spec.CanonicalPath(want.Path) == spec.CanonicalPath(inst.Have.Pool.Dir()) ||
 		u.given.KeepsDefaultPool(inst.Want.Pool, inst.Have.Pool) {
 		return nil

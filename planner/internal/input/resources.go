@@ -2,7 +2,6 @@ package input
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -92,6 +91,9 @@ func (g *Given) WrittenMiB(in *state.Instance) int64 {
 // ImageContent returns the SHA-256 of an image, from the spec or from an instance that was built from it. If neither
 // has it, the image's address stands in.
 func (g *Given) ImageContent(address spec.Address) string {
+	if image := g.Index.Images[address]; image != nil && image.Content() != "" {
+		return image.Content()
+	}
 	if g.cache.imageContents == nil {
 		g.cache.imageContents = map[spec.Address]string{}
 		for _, in := range g.State.Instances.All() {
@@ -100,9 +102,6 @@ func (g *Given) ImageContent(address spec.Address) string {
 				g.cache.imageContents[in.Image] = in.ImageDigest
 			}
 		}
-	}
-	if image := g.Index.Images[address]; image != nil && image.Content() != "" {
-		return image.Content()
 	}
 	return cmp.Or(g.cache.imageContents[address], string(address))
 }
@@ -117,7 +116,10 @@ func (g *Given) SecurityRules(in *spec.Instance) []string {
 	if len(in.SecurityGroups) == 0 {
 		return nil
 	}
-	key := fmt.Sprint(in.SecurityGroups)
+	key := string(in.SecurityGroups[0])
+	for _, a := range in.SecurityGroups[1:] {
+		key += " " + string(a)
+	}
 	if known, ok := g.cache.rules[key]; ok {
 		return known
 	}

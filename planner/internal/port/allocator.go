@@ -88,7 +88,7 @@ func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
 // MAC that was derived from its former address.
 func (al *Allocator) deriveMAC(a spec.Address, nic string) string {
 	if al.macs == nil {
-		al.macs = map[string]spec.Address{}
+		al.macs = make(map[string]spec.Address, al.given.State.Instances.Len())
 		note := func(in *state.Instance) {
 			for _, n := range in.NICs {
 				al.macs[n.MAC] = in.Address

@@ -15,6 +15,9 @@ func Name(n spec.NIC, i int) string {
 	if n.Name != "" {
 		return n.Name
 	}
+	if i == 0 {
+		return "nic0" // The common case needs no allocation.
+	}
 	return "nic" + strconv.Itoa(i)
 }
 
@@ -59,9 +62,7 @@ func ApplySecurity(given *input.Given, in *spec.Instance, b *state.Instance) {
 		return
 	}
 	for i, n := range InRecordedOrder(in, b.NICs) {
-		nic := b.NICs[i]
-		nic.Open, nic.Allowed = n.PortSecurity == spec.PortSecurityOff, strings.Join(n.AllowedAddresses, " ")
-		if nic != b.NICs[i] {
+		if nic := withPortSecurity(b.NICs[i], n); nic != b.NICs[i] {
 			b.NICs = slices.Clone(b.NICs)
 			b.NICs[i] = nic
 		}
@@ -71,8 +72,29 @@ func ApplySecurity(given *input.Given, in *spec.Instance, b *state.Instance) {
 // ReapplySecurity is ApplySecurity for an existing instance. One that predates security groups stays unfiltered until
 // its block configures filtering.
 func ReapplySecurity(given *input.Given, in *spec.Instance, b *state.Instance) {
-	configured := len(in.SecurityGroups) > 0 || slices.ContainsFunc(in.NICs, spec.NIC.Guarded)
-	if (configured || b.Security != nil) && !in.Ignores("security_groups") {
+	if (configuresSecurity(in) || b.Security != nil) && !in.Ignores("security_groups") {
 		ApplySecurity(given, in, b)
 	}
+}
+
+// IsSecurityCurrent is a quick test that ReapplySecurity would leave an instance as it is. It may return false for
+// settings that differ only in spelling.
+func IsSecurityCurrent(given *input.Given, in *spec.Instance, have *state.Instance) bool {
+	s := have.Security
+	if s == nil {
+		return !configuresSecurity(in)
+	}
+	return !s.Unsure && s.Closed == (len(in.SecurityGroups) > 0) && slices.Equal(s.Rules, given.SecurityRules(in)) &&
+		slices.EqualFunc(have.NICs, InRecordedOrder(in, have.NICs), func(nic state.NIC, n spec.NIC) bool {
+			return withPortSecurity(nic, n) == nic
+		})
+}
+
+func configuresSecurity(in *spec.Instance) bool {
+	return len(in.SecurityGroups) > 0 || slices.ContainsFunc(in.NICs, spec.NIC.Guarded)
+}
+
+func withPortSecurity(nic state.NIC, n spec.NIC) state.NIC {
+	nic.Open, nic.Allowed = n.PortSecurity == spec.PortSecurityOff, strings.Join(n.AllowedAddresses, " ")
+	return nic
 }

@@ -2,6 +2,8 @@ package port
 
 import (
 	"net/netip"
+	"slices"
+	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/spec"
@@ -9,20 +11,22 @@ import (
 
 // subnet tracks the IP addresses of one network.
 type subnet struct {
-	pool     *state.AddressPool      // nil if the network assigns no addresses
-	holders  map[string]spec.Address // the instance that has or will get each IP address
-	recorded map[string]spec.Address // the same for recorded instances and those being built
-	err      error
+	pool    *state.AddressPool      // nil if the network assigns no addresses
+	holders map[string]spec.Address // the instance that has or will get each IP address
+	users   []*state.Instance       // the instances with an address here that are recorded or being built
+	err     error
 }
 
 // take marks an IP address as used. The first holder keeps it.
 func (a *subnet) take(ip string, holder spec.Address) {
-	ip = spec.CanonicalIP(ip)
 	if a == nil || a.pool == nil {
 		return
 	}
 	if free, err := a.pool.Take(ip); err == nil && free {
-		a.holders[spec.CanonicalIP(ip)] = holder
+		if strings.Contains(ip, ":") { // A valid IPv4 address has only one spelling.
+			ip = spec.CanonicalIP(ip)
+		}
+		a.holders[ip] = holder
 	}
 }
 
@@ -30,10 +34,17 @@ func (a *subnet) take(ip string, holder spec.Address) {
 // such an address keeps it.
 func (a *subnet) reservedFor(in *spec.Instance, ip string, network *spec.Network) string {
 	addr, err := netip.ParseAddr(ip)
-	if err != nil || a.recorded[addr.String()] == in.Address {
+	if err != nil {
 		return ""
 	}
-	return network.Reserved(addr)
+	purpose := network.Reserved(addr)
+	hasIP := func(n state.NIC) bool { return n.Network == network.Address && spec.CanonicalIP(n.IP) == addr.String() }
+	if purpose != "" && slices.ContainsFunc(a.users, func(user *state.Instance) bool {
+		return user.Address == in.Address && slices.ContainsFunc(user.NICs, hasIP)
+	}) {
+		return ""
+	}
+	return purpose
 }
 
 func (al *Allocator) subnetOf(n *spec.Network) *subnet {
@@ -51,7 +62,8 @@ func (al *Allocator) subnetOf(n *spec.Network) *subnet {
 func (al *Allocator) loadSubnets() {
 	for i := range al.given.Spec.Networks {
 		n := &al.given.Spec.Networks[i]
-		a := &subnet{holders: map[string]spec.Address{}, recorded: map[string]spec.Address{}}
+		expected := al.given.State.Instances.Len() / len(al.given.Spec.Networks)
+		a := &subnet{holders: make(map[string]spec.Address, expected), users: make([]*state.Instance, 0, expected)}
 		a.pool, a.err = state.NewAddressPool(n)
 		al.subnets[n.Address] = a
 	}
@@ -82,7 +94,7 @@ func (al *Allocator) takeAddressesOf(in *state.Instance) {
 	for _, n := range in.NICs {
 		if a := al.subnets[n.Network]; a != nil && n.IP != "" {
 			a.take(n.IP, in.Address)
-			a.recorded[spec.CanonicalIP(n.IP)] = in.Address
+			a.users = append(a.users, in)
 		}
 	}
 }

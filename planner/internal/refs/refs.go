@@ -46,6 +46,9 @@ func Of(in *spec.Instance) []spec.Address {
 
 // Number returns the position of a list element that is addressed by number: vm[2] or vm["2"].
 func Number(a spec.Address) (int, bool) {
+	if !strings.HasSuffix(string(a), "]") {
+		return 0, false
+	}
 	key := strings.Trim(strings.TrimPrefix(string(a), string(a.Block())), `[]"`)
 	n, err := strconv.Atoi(key)
 	return n, err == nil

@@ -46,26 +46,26 @@ type hostedDomain struct {
 func (s hostedDomain) isActive() bool { return s.domain.Power.Active() }
 
 func (l *Locator) indexDomains() {
-	known := make(map[string]bool, l.given.State.Instances.Len())
+	// Nearly every instance has exactly one domain, so their lists are cut from one array.
+	slots := make([]hostedDomain, l.given.State.Instances.Len())
 	for _, in := range l.given.State.Instances.All() {
-		known[in.UUID] = true
+		l.byUUID[in.UUID], slots = slots[:0:1], slots[1:]
 	}
 	for _, h := range l.hosts.All {
 		if !h.Reachable {
 			continue
 		}
 		for i := range h.Observed.Domains {
-			l.indexDomain(hostedDomain{h, &h.Observed.Domains[i]}, known)
+			l.indexDomain(hostedDomain{h, &h.Observed.Domains[i]})
 		}
 	}
 }
 
-func (l *Locator) indexDomain(s hostedDomain, known map[string]bool) {
+func (l *Locator) indexDomain(s hostedDomain) {
 	d := s.domain
-	switch {
-	case d.Cluster == l.given.State.ClusterID && l.given.State.ClusterID != "" && known[d.UUID],
-		d.Cluster == "" && known[d.UUID]:
-		l.byUUID[d.UUID] = append(l.byUUID[d.UUID], s)
+	switch others, recorded := l.byUUID[d.UUID]; {
+	case recorded && (d.Cluster == "" || d.Cluster == l.given.State.ClusterID):
+		l.byUUID[d.UUID] = append(others, s)
 	case d.Cluster == l.given.State.ClusterID && d.Cluster != "":
 		l.reportUnrecorded(s)
 	case d.Cluster != "":

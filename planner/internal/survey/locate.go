@@ -34,7 +34,8 @@ func (l *Locator) Locate(inst *fleet.Instance) bool {
 func (l *Locator) Find(inst *fleet.Instance) (certain bool) {
 	var here *hostedDomain
 	var others []hostedDomain
-	for i, s := range l.byUUID[inst.Have.UUID] {
+	all := l.byUUID[inst.Have.UUID]
+	for i, s := range all {
 		if s.domain.Generation > inst.Have.Generation && !l.isMigrationLeftover(inst, s) && !mutant.IgnoreHigher {
 			l.freeze(inst, plan.CodeBehind,
 				fmt.Sprintf("%s has generation %d of it, the record has %d: the record is behind",
@@ -42,7 +43,7 @@ func (l *Locator) Find(inst *fleet.Instance) (certain bool) {
 			return false
 		}
 		if s.host == inst.Host {
-			here = &l.byUUID[inst.Have.UUID][i]
+			here = &all[i]
 		} else {
 			others = append(others, s)
 		}

@@ -97,7 +97,10 @@ func (l *Ledger) isMigrating(inst *fleet.Instance) bool {
 
 // DetachUnwanted detaches the volumes that an instance's block no longer lists.
 func (l *Ledger) DetachUnwanted(inst *fleet.Instance) {
-	for _, d := range inst.Have.AttachedVolumes() {
+	for _, d := range inst.Have.Disks {
+		if !d.IsVolume() {
+			continue
+		}
 		v := l.entries[d.Volume.Address]
 		if inst.Want.Attaches(d.Volume.Address) || inst.Want.Ignores("attach") || v == nil || v.have == nil || v.busy ||
 			l.holds.Has(d.Volume.Address) {
