@@ -80,7 +80,10 @@ func BenchmarkWithheld(b *testing.B) {
 		})
 	}
 	p := &Plan{Changes: []Change{{Address: "instance.web[7]", Action: ActTerminate}}}
+	p.Summary.Existing = len(s.Instances)
 	for b.Loop() {
-		Withheld(p, Policy{}, s, s)
+		if len(Withheld(p, Policy{}, s, s)) == 0 {
+			b.Fatal("nothing is withheld")
+		}
 	}
 }
