@@ -33,7 +33,7 @@ func migration(phase state.Phase, from, to spec.Address, tried ...spec.Address) 
 
 // A migration that was never begun brings a guest nowhere, and one that went well has only hosts that it was tried on
 // before.
-func TestGivenUpTo(t *testing.T) {
+func TestAbandonedMigrationTo(t *testing.T) {
 	for name, c := range map[string]struct {
 		op   state.Operation
 		want []spec.Address
@@ -58,7 +58,7 @@ func TestGivenUpTo(t *testing.T) {
 
 // What a migration brings that was given up has the generation after the record's of then. Only what was done since
 // explains that the record's is higher.
-func TestBroughtLate(t *testing.T) {
+func TestMigratedLate(t *testing.T) {
 	failed := migration(state.Failed, "host.h1", "host.h2")
 	redefined := state.Operation{Action: state.Redefine, Phase: state.Done}
 	for name, c := range map[string]struct {

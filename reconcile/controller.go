@@ -36,7 +36,7 @@ type Controller struct {
 	approving chanMutex // serialises approvals and the work that must not overlap with one
 	// frozen is read-locked by each worker on a frozen instance, and write-locked by a takeover.
 	frozen      sync.RWMutex
-	driftStatus atomic.Pointer[drift.Standing] // nil unless the drift controller is running
+	driftStatus atomic.Pointer[drift.Status] // nil unless the drift controller is running
 }
 
 // chanMutex is a mutex that may be held across calls to hosts and the record. It is a channel because the virtual time

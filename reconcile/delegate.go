@@ -61,9 +61,9 @@ func (c *Controller) RunDriftController(ctx context.Context, opts driftcontrol.O
 
 // DriftStatus returns the current drift and the state of its repair. ok is false unless the drift controller is
 // running.
-func (c *Controller) DriftStatus() (status drift.Standing, ok bool) {
+func (c *Controller) DriftStatus() (status drift.Status, ok bool) {
 	if s := c.driftStatus.Load(); s != nil {
 		return *s, true
 	}
-	return drift.Standing{}, false
+	return drift.Status{}, false
 }

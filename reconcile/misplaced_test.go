@@ -359,7 +359,7 @@ func (l *lab) migrateByHand(in *state.Instance, from, to int) {
 
 // TestMovedByHandAfterAMigration: a person moves a guest to where a migration of ours was to bring it just before.
 // Nobody takes that for the migration's late effect, whatever was done before the migration. What was done after it may
-// hide that: see planner.BroughtLate.
+// hide that: see planner.MigratedLate.
 func TestMovedByHandAfterAMigration(t *testing.T) {
 	for _, redefined := range []bool{true, false} {
 		t.Run(fmt.Sprintf("redefined before=%t", redefined), func(t *testing.T) {

@@ -117,7 +117,7 @@ func (d offerDecider) decide(
 // The result is never nil.
 func (d offerDecider) planOffer(ctx context.Context, o driftcontrol.Offer) (p *plannedOffer, err error) {
 	p = &plannedOffer{Offer: o, before: d.c.rec.State()}
-	p.opts = planner.Options{Leave: drift.Unmended(p.before.Settings), Unasked: true}
+	p.opts = planner.Options{Leave: drift.Unrepaired(p.before.Settings), Unasked: true}
 	begun := time.Now()
 	p.plan, _, p.proposed, err = d.c.computePlan(ctx, p.Spec, p.opts)
 	if err == nil {

@@ -39,7 +39,7 @@ func (c *Controller) computePlan(
 		return planner.Compute(st, seen, seen.At, opts), seen, st, nil
 	}
 	proposed := planner.Propose(st, c.specOrCurrent(desired), opts)
-	if err := planner.SomethingLeft(st, proposed.Desired.Spec); err != nil && !opts.Destroy {
+	if err := planner.CheckNotEmpty(st, proposed.Desired.Spec); err != nil && !opts.Destroy {
 		return nil, nil, proposed, err
 	}
 	plan := planner.Compute(proposed, seen, seen.At, opts)

@@ -18,7 +18,7 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	if err := c.checkLeader(); err != nil {
 		return "", err
 	}
-	if err := planner.SomethingLeft(c.rec.State(), s.Spec); err != nil {
+	if err := planner.CheckNotEmpty(c.rec.State(), s.Spec); err != nil {
 		return "", err
 	}
 	if level := c.rec.State().Level; level < state.LevelContent && s.Spec.HasLogins() {

@@ -117,7 +117,7 @@ func (s *domainSweep) isStale(host spec.Address, d *planner.Domain) bool {
 	}
 	if inst := s.recorded[d.UUID]; inst != nil {
 		// A domain of the same generation was left by an abandoned migration that preceded the successful one.
-		given := d.Generation == inst.Generation || planner.GivenUp(s.st, inst, host, d.Generation)
+		given := d.Generation == inst.Generation || planner.LeftByAbandonedMigration(s.st, inst, host, d.Generation)
 		stale := d.Generation < inst.Generation || given && hasDomain(s.seen, inst.Host, inst.UUID)
 		return stale && inst.Host != host && inst.Phase == state.Active
 	}
@@ -173,7 +173,7 @@ func (s *domainSweep) wasMovedLate(host spec.Address, d *planner.Domain) bool {
 		}
 	}
 	source := s.seen.Hosts[inst.Host]
-	return source != nil && source.Reachable && planner.BroughtLate(s.st, inst, host, d.Generation) &&
+	return source != nil && source.Reachable && planner.MigratedLate(s.st, inst, host, d.Generation) &&
 		(d.Generation > inst.Generation || wereAllHostsRead(s.st, s.seen))
 }
 

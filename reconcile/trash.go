@@ -19,7 +19,7 @@ import (
 )
 
 // Trash lists the entries of the trash, with the allocated size of their files where a host reports it.
-func (c *Controller) Trash(ctx context.Context) ([]planner.Waste, error) {
+func (c *Controller) Trash(ctx context.Context) ([]planner.TrashItem, error) {
 	if _, err := c.Observe(ctx, nil); err != nil {
 		return nil, err
 	}
@@ -84,8 +84,8 @@ func (c *Controller) sizesInTrash(ctx context.Context, st state.State) map[strin
 
 // EmptyTrash deletes entries of the trash immediately, after a user has confirmed that by typing a name. Entries that
 // are in use are skipped and not marked as confirmed. Unreachable ones are deleted as soon as they can be reached.
-func (c *Controller) EmptyTrash(ctx context.Context, e planner.Emptying) (planner.Emptied, error) {
-	out := planner.Emptied{Kept: map[string]string{}}
+func (c *Controller) EmptyTrash(ctx context.Context, e planner.PurgeRequest) (planner.PurgeResult, error) {
+	out := planner.PurgeResult{Kept: map[string]string{}}
 	if err := c.checkLeader(); err != nil {
 		return out, err
 	}
@@ -113,7 +113,7 @@ func (c *Controller) EmptyTrash(ctx context.Context, e planner.Emptying) (planne
 // commitConfirmation records the user's confirmation and returns the entries that it covers. They can't be undeleted
 // afterwards.
 func (c *Controller) commitConfirmation(
-	ctx context.Context, e planner.Emptying, kept map[string]string,
+	ctx context.Context, e planner.PurgeRequest, kept map[string]string,
 ) ([]*state.Trash, error) {
 	c.approving.Lock() // No undelete may be approved meanwhile.
 	defer c.approving.Unlock()

@@ -14,9 +14,9 @@ import (
 )
 
 // purge has all that is in the trash deleted now.
-func (l *lab) purge(name string) (planner.Emptied, error) {
+func (l *lab) purge(name string) (planner.PurgeResult, error) {
 	l.t.Helper()
-	e := planner.Emptying{Confirmed: name, By: "joe", Request: "now"}
+	e := planner.PurgeRequest{Confirmed: name, By: "joe", Request: "now"}
 	for id := range l.rec.State().Trash.All() {
 		e.Trash = append(e.Trash, id)
 	}

@@ -57,7 +57,7 @@ type Ports struct {
 	// Unheeded returns the settings in this member's configuration that the record overrides. It may be nil.
 	Unheeded func() []wire.Unheeded
 	// Standing returns the findings of the drift controller, or false if none runs here. It may be nil.
-	Standing func() (drift.Standing, bool)
+	Standing func() (drift.Status, bool)
 
 	Log      *slog.Logger // may be nil
 	Identity wire.Identity
@@ -172,7 +172,7 @@ type Guests interface {
 // Trash is an optional interface of a Planner that can list and empty the trash.
 type Trash interface {
 	// Trash lists the items in the trash.
-	Trash(ctx context.Context) ([]planner.Waste, error)
+	Trash(ctx context.Context) ([]planner.TrashItem, error)
 	// EmptyTrash deletes items before they expire, on a user's confirmation.
-	EmptyTrash(ctx context.Context, e planner.Emptying) (planner.Emptied, error)
+	EmptyTrash(ctx context.Context, e planner.PurgeRequest) (planner.PurgeResult, error)
 }

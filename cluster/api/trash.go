@@ -38,7 +38,7 @@ func (h *Handler) listTrash(ctx context.Context, _ *struct{}) (*out[wire.Wastes]
 	return respond(wire.Wastes{Trash: convert.Each(all, h.fromWaste)})
 }
 
-func (h *Handler) fromWaste(w *planner.Waste) wire.Waste {
+func (h *Handler) fromWaste(w *planner.TrashItem) wire.Waste {
 	files := make([]string, len(w.Disks))
 	for i, d := range w.Disks {
 		files[i] = d.Path
@@ -64,7 +64,7 @@ func (h *Handler) purgeTrash(ctx context.Context, req *in[wire.PurgeRequest]) (*
 		return nil, h.readOnlyError()
 	}
 	c, before := callOf(ctx), h.Planner.State().Trash
-	done, err := port.EmptyTrash(context.WithoutCancel(ctx), planner.Emptying{
+	done, err := port.EmptyTrash(context.WithoutCancel(ctx), planner.PurgeRequest{
 		Trash: req.Body.Trash, Confirmed: req.Body.Confirmed, By: c.actor(req.Body.By), Request: c.requestID,
 		Origin: c.caller.From,
 	})

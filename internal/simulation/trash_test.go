@@ -70,7 +70,7 @@ func (s *simulation) purge() {
 	if one.ID == one.UUID {
 		s.ledger.purged[one.UUID] = true
 	}
-	done, err := c.EmptyTrash(ctx, planner.Emptying{Trash: []string{one.ID}, Confirmed: st.Fleet, By: "simulated"})
+	done, err := c.EmptyTrash(ctx, planner.PurgeRequest{Trash: []string{one.ID}, Confirmed: st.Fleet, By: "simulated"})
 	s.log("%s was asked to purge %s of %s: %+v, %v", m.id, one.ID, one.Instance, done, err)
 }
 

@@ -39,7 +39,7 @@ func TestPolicies(t *testing.T) {
 	if diff := cmp.Diff([]string{planner.ReasonFoundStopped}, Ignored(s)); diff != "" {
 		t.Errorf("ignored: %s", diff)
 	}
-	for _, code := range Unmended(s) {
+	for _, code := range Unrepaired(s) {
 		if PolicyOf(s, KindOf(code)) == state.DriftMend {
 			t.Errorf("%s is left", code)
 		}
@@ -228,13 +228,13 @@ func TestFindNothingHalfWay(t *testing.T) {
 	seen := &planner.HostObservation{Reachable: true, Claimed: true, Domains: []planner.Domain{
 		{UUID: "u", Name: "np-a", Power: planner.PowerOff, Persistent: true, Cluster: "c", Address: "instance.a"},
 	}}
-	look := Look{
+	look := Baseline{
 		State: settled, Before: settled, Shared: &planner.Observed{},
 		Files:    func(state.Pool) state.State { return settled },
 		Instance: func(string) (spec.Address, bool) { return "", false },
 		Ended:    func(string) bool { return false },
 	}
-	kindsAt := func(l Look) (all []Kind) {
+	kindsAt := func(l Baseline) (all []Kind) {
 		for _, f := range l.At("host.h", seen) {
 			all = append(all, f.Kind)
 		}
@@ -257,7 +257,7 @@ func TestFindNothingStrangeInAnAddressOfBefore(t *testing.T) {
 		Address: "instance.now", UUID: "lives", Host: "host.h", Phase: state.Building,
 	})
 	st = st.Reindex()
-	look := Look{
+	look := Baseline{
 		State: st, Before: st, Shared: &planner.Observed{},
 		Files:    func(state.Pool) state.State { return st },
 		Instance: func(uuid string) (spec.Address, bool) { return "instance.now", uuid == "lives" },

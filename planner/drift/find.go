@@ -31,8 +31,8 @@ type Key struct {
 // Key returns the finding's key.
 func (f Finding) Key() Key { return Key{f.Kind, f.Address, f.What} }
 
-// Look holds the versions of the record that an observation is compared with.
-type Look struct {
+// Baseline holds the versions of the record that an observation is compared with.
+type Baseline struct {
 	State state.State
 	// Before is the record at the time of the observation. An instance that was worked on since may have been observed
 	// in mid-operation, and is skipped.
@@ -49,16 +49,16 @@ type Look struct {
 }
 
 // At returns the differences on one host, in a deterministic order.
-func (l Look) At(address spec.Address, seen *planner.HostObservation) []Finding {
-	f := &finder{Look: l, host: address, seen: seen}
-	if l.State.Desired != nil {
-		f.spec = l.State.Desired.Index.Hosts[address]
+func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Finding {
+	f := &finder{Baseline: b, host: address, seen: seen}
+	if b.State.Desired != nil {
+		f.spec = b.State.Desired.Index.Hosts[address]
 	}
 	if !seen.Reachable {
 		f.add(Host, address, "", "it doesn't answer: "+seen.Error)
 		return f.found
 	}
-	if planner.Replaced(l.State, address, seen.Inventory) {
+	if planner.Replaced(b.State, address, seen.Inventory) {
 		f.add(Host, address, "", "it answers as another machine")
 		return f.found
 	}
@@ -70,8 +70,8 @@ func (l Look) At(address spec.Address, seen *planner.HostObservation) []Finding 
 		domains[seen.Domains[i].UUID] = &seen.Domains[i]
 	}
 	missing := map[string]int{} // guests, by network
-	for _, a := range l.State.Residents(address) {
-		if in, ok := l.State.Instances.Get(string(a)); ok && in.Host == address && f.isStable(in) {
+	for _, a := range b.State.Residents(address) {
+		if in, ok := b.State.Instances.Get(string(a)); ok && in.Host == address && f.isStable(in) {
 			f.compareInstance(in, domains[in.UUID])
 			f.countMissingNetworks(in, missing)
 		}
@@ -82,7 +82,7 @@ func (l Look) At(address spec.Address, seen *planner.HostObservation) []Finding 
 }
 
 type finder struct {
-	Look
+	Baseline
 	host  spec.Address
 	spec  *spec.Host // nil if the host left the spec
 	seen  *planner.HostObservation

@@ -149,8 +149,9 @@ func kindNames() string {
 	return strings.Join(all, ", ")
 }
 
-// Unmended returns the reason codes of the changes that the drift controller does not make, for planner.Options.Leave.
-func Unmended(s state.Settings) []string {
+// Unrepaired returns the reason codes of the changes that the drift controller does not make, for
+// planner.Options.Leave.
+func Unrepaired(s state.Settings) []string {
 	return codesWithPolicy(s, func(p state.DriftPolicy) bool { return p != state.DriftMend })
 }
 

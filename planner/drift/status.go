@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Standing lists the drift in a fleet and how it is being handled.
-type Standing struct {
+// Status lists the drift in a fleet and how it is being handled.
+type Status struct {
 	At time.Time
 	// CutOff explains why the controller assumes that it is itself cut off, and therefore does nothing. It is normally
 	// "".
@@ -28,7 +28,7 @@ type Report struct {
 }
 
 // Count returns how many differences of each kind there are.
-func (s Standing) Count() map[Kind]int {
+func (s Status) Count() map[Kind]int {
 	counts := map[Kind]int{}
 	for i := range s.Reports {
 		counts[s.Reports[i].Kind]++

@@ -23,7 +23,7 @@ func (c *driftController) detectDrift(fresh []observation) {
 	for _, obs := range fresh {
 		h := c.hosts[obs.address]
 		o := c.seen.Hosts[obs.address]
-		found := drift.Look{
+		found := drift.Baseline{
 			State: st, Before: obs.before, Files: c.listingBasis(h), Shared: c.seen, Instance: c.addresses.lookup(st),
 			Ended: c.ended.lookup(st),
 		}.At(obs.address, o)
@@ -123,7 +123,7 @@ func (c *driftController) publishStatus() {
 	c.last.statusDirty = false
 	now := time.Now()
 	st := c.env.Record.State()
-	s := drift.Standing{At: now, CutOff: c.cutOff, Waits: c.last.waits}
+	s := drift.Status{At: now, CutOff: c.cutOff, Waits: c.last.waits}
 	for _, e := range c.ledger.open {
 		policy := drift.PolicyFor(st, e.finding.Kind, e.finding.Address)
 		if policy == state.DriftIgnore || !c.isConfirmed(e, now) {

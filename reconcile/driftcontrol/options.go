@@ -43,7 +43,7 @@ type Meter interface {
 	// RepairsApproved is called when the repair of n differences of one kind was approved.
 	RepairsApproved(kind drift.Kind, n int)
 	// StatusChanged is called with each new status.
-	StatusChanged(drift.Standing)
+	StatusChanged(drift.Status)
 }
 
 func (o Options) withDefaults(rec Record) Options {
@@ -86,7 +86,7 @@ type noMeter struct{}
 func (noMeter) HostObserved(time.Duration, bool)     {}
 func (noMeter) Planned(Origin, time.Duration, error) {}
 func (noMeter) RepairsApproved(drift.Kind, int)      {}
-func (noMeter) StatusChanged(drift.Standing)         {}
+func (noMeter) StatusChanged(drift.Status)           {}
 
 // policyOf returns the policy for automatic approval that the settings define.
 func policyOf(s state.Settings) planner.Policy {

@@ -23,7 +23,7 @@ type Env struct {
 	// Approving serialises the drift controller's approvals with those of users.
 	Approving sync.Locker
 	// Publish is called with each new status, and with nil when Run ends.
-	Publish func(*drift.Standing)
+	Publish func(*drift.Status)
 	Log     *slog.Logger
 }
 

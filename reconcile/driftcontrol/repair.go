@@ -185,7 +185,7 @@ func (r *repairRound) planAllowedChanges(
 func (r *repairRound) planAndApprove(ctx context.Context, out *repairResult) error {
 	st := r.env.Record.State()
 	opts := planner.Options{
-		Leave: drift.Unmended(r.settings), Unasked: true, Hold: slices.Compact(r.hold),
+		Leave: drift.Unrepaired(r.settings), Unasked: true, Hold: slices.Compact(r.hold),
 		NoBackup: r.failedBackups(st, out),
 	}
 	out.retryAt(planner.NextBackup(st, r.now))

@@ -23,7 +23,7 @@ func (r *Runner) findMisplacedGuest(ctx context.Context) *state.Instance {
 	for address := range r.env.Record.State().Hosts.All() {
 		hosts[spec.Address(address)] = true
 	}
-	for _, address := range append(planner.GivenUpTo(r.env.Record.State(), r.inst), r.op.Tried...) {
+	for _, address := range append(planner.AbandonedDestinations(r.env.Record.State(), r.inst), r.op.Tried...) {
 		hosts[address] = true
 	}
 	for i := range r.desired.Spec.Hosts {
@@ -66,5 +66,5 @@ func (r *Runner) isFromLateMigration(d *hypervisor.Domain, address spec.Address)
 		return true
 	}
 	return (generation > r.inst.Generation || d.Power == hypervisor.PowerRunning) &&
-		planner.BroughtLate(r.env.Record.State(), r.inst, address, generation) // Otherwise it was moved by hand.
+		planner.MigratedLate(r.env.Record.State(), r.inst, address, generation) // Otherwise it was moved by hand.
 }

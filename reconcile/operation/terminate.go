@@ -35,7 +35,7 @@ func isGone(ctx context.Context, r *Runner) (bool, error) {
 // happen once the source's domain is gone, so one check after its removal is enough. An unresponsive host is skipped
 // only if it is written off: declared off, or released.
 func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
-	for _, address := range planner.GivenUpTo(r.env.Record.State(), r.inst) {
+	for _, address := range planner.AbandonedDestinations(r.env.Record.State(), r.inst) {
 		d, err := r.findDomain(ctx, address, r.inst.Generation+1)
 		if err != nil && isUnanswered(err) {
 			st := r.env.Record.State()

@@ -275,16 +275,16 @@ func (b *apiBackend) GuestAddresses(ctx context.Context) (addresses map[string][
 }
 
 // Standing returns the findings of the drift controller, or false if this member does not lead.
-func (b *apiBackend) Standing() (drift.Standing, bool) {
+func (b *apiBackend) Standing() (drift.Status, bool) {
 	active, _ := b.controllers.peek()
 	if active == nil {
-		return drift.Standing{}, false
+		return drift.Status{}, false
 	}
 	return active.DriftStatus()
 }
 
 // Trash lists the entries of the trash.
-func (b *apiBackend) Trash(ctx context.Context) (all []planner.Waste, err error) {
+func (b *apiBackend) Trash(ctx context.Context) (all []planner.TrashItem, err error) {
 	err = b.callRetrying(ctx, func(ctx context.Context, c *activeController) error {
 		all, err = c.Trash(ctx)
 		return err
@@ -293,7 +293,7 @@ func (b *apiBackend) Trash(ctx context.Context) (all []planner.Waste, err error)
 }
 
 // EmptyTrash deletes entries of the trash now.
-func (b *apiBackend) EmptyTrash(ctx context.Context, e planner.Emptying) (done planner.Emptied, err error) {
+func (b *apiBackend) EmptyTrash(ctx context.Context, e planner.PurgeRequest) (done planner.PurgeResult, err error) {
 	err = b.callLeader(ctx, func(ctx context.Context, c *activeController) error {
 		done, err = c.EmptyTrash(ctx, e)
 		return err

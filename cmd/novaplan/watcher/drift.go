@@ -25,10 +25,10 @@ func (w *watcher) enableDriftControl(c *connect.Controller) {
 }
 
 // driftUpdates passes the drift controller's findings to the watcher. It has capacity 1 and keeps only the newest.
-type driftUpdates chan drift.Standing
+type driftUpdates chan drift.Status
 
 // StatusChanged replaces any unread findings. Only the drift controller calls it.
-func (d driftUpdates) StatusChanged(s drift.Standing) {
+func (d driftUpdates) StatusChanged(s drift.Status) {
 	select {
 	case <-d:
 	default:
@@ -53,7 +53,7 @@ type driftSummary struct {
 }
 
 // reportDrift prints the changes in drift. It skips unfinished work, which the apply has already reported.
-func (w *watcher) reportDrift(s drift.Standing) {
+func (w *watcher) reportDrift(s drift.Status) {
 	open := map[drift.Key]bool{}
 	for i := range s.Reports {
 		r := &s.Reports[i]

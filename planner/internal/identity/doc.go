@@ -1,5 +1,5 @@
 // Package identity works out which instance or volume of an edited spec is which one of the record. Addresses alone do
-// not settle that: removing an element from the middle of a list, or renaming a block, would hand one instance's disks
+// not decide that: removing an element from the middle of a list, or renaming a block, would hand one instance's disks
 // to another or destroy them.
 //
 // A match pairs the old and new elements by name, IP addresses, user data and volumes. A rename is an element whose

@@ -23,7 +23,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 	}
 	out.Unread = planner.Unread(v.st, h.Address, v.observed.Hosts[h.Address])
 	if out.Mode == string(spec.ModeDrain) || out.Wanted == string(spec.ModeDrain) {
-		out.OtherGuests = planner.Strangers(v.st, v.observed.Hosts[h.Address])
+		out.OtherGuests = planner.ForeignDomains(v.st, v.observed.Hosts[h.Address])
 	}
 	if o := v.observed.Hosts[h.Address]; o != nil {
 		out.LastSeen, out.Error = o.LastSeen, o.Error

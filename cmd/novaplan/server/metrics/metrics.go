@@ -123,4 +123,4 @@ func (m *Registry) RepairsApproved(kind drift.Kind, n int) {
 }
 
 // StatusChanged does nothing, because each scrape reads the drift from the controller.
-func (m *Registry) StatusChanged(drift.Standing) {}
+func (m *Registry) StatusChanged(drift.Status) {}
