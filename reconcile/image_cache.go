@@ -24,10 +24,10 @@ const imageUseResolution = time.Hour
 type imageScan struct {
 	c       *Controller
 	st      state.State
-	disks   map[string]bool  // disks of recorded instances and of the trash, by PoolKey plus path
-	backing map[string]bool  // backing files in use, by PoolKey plus path
-	bytes   map[string]int64 // allocated size of each file, by image key
-	listed  map[string]bool  // pools that were listed, by PoolKey
+	disks   map[string][]string // paths of the disks of recorded instances and of the trash, by PoolKey
+	backing map[string]bool     // backing files in use, by PoolKey plus path
+	bytes   map[string]int64    // allocated size of each recorded image, by image key
+	listed  map[string]bool     // pools that were listed, by PoolKey
 	ours    map[string]state.CachedImage
 }
 
@@ -143,7 +143,7 @@ func (c *Controller) evictImageThrough(ctx context.Context, address spec.Address
 // in the other pools are neither recorded nor deleted.
 func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan, error) {
 	scan := &imageScan{
-		c: c, st: st, disks: map[string]bool{}, backing: map[string]bool{}, bytes: map[string]int64{},
+		c: c, st: st, disks: map[string][]string{}, backing: map[string]bool{}, bytes: map[string]int64{},
 		listed: map[string]bool{},
 		ours:   map[string]state.CachedImage{},
 	}
@@ -152,7 +152,7 @@ func (c *Controller) scanImages(ctx context.Context, st state.State) (*imageScan
 		key := state.PoolKey(host, pool)
 		pools[key] = state.CachedImage{Host: host, Pool: pool}
 		for _, d := range disks {
-			scan.disks[key+d.Path] = true
+			scan.disks[key] = append(scan.disks[key], d.Path)
 		}
 	}
 	for _, in := range st.Instances.All() {
@@ -195,14 +195,18 @@ func (s *imageScan) listPool(ctx context.Context, key string, at state.CachedIma
 			continue
 		}
 		s.listed[key] = true
+		slices.Sort(s.disks[key])
 		for _, v := range volumes {
 			image := state.CachedImage{Host: at.Host, Pool: at.Pool, Volume: v.Name}
-			s.bytes[image.Key()] = v.Allocated
+			if _, recorded := s.st.Images.Get(image.Key()); recorded {
+				s.bytes[image.Key()] = v.Allocated
+			}
 			if v.BackingPath == "" {
 				continue
 			}
 			s.backing[key+v.BackingPath] = true
-			if dir, name := path.Split(v.BackingPath); !disk.IsSnapshot(name) && s.disks[key+v.Path] &&
+			_, ours := slices.BinarySearch(s.disks[key], v.Path)
+			if dir, name := path.Split(v.BackingPath); !disk.IsSnapshot(name) && ours &&
 				path.Clean(dir) == path.Clean(at.Pool.Dir()) {
 				image := state.CachedImage{Host: at.Host, Pool: at.Pool, Volume: name}
 				s.ours[image.Key()] = image

@@ -1,6 +1,8 @@
 package reconcile
 
 import (
+	"weak"
+
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -19,7 +21,8 @@ func (c *Controller) simulateNetworks(desired *spec.Spec) {
 	}
 	for _, s := range []*spec.Spec{c.specOrCurrent(nil), desired} {
 		if s != nil {
-			w.Wire(s, func() []hypervisor.Network { return NetworksOf(s) })
+			// The driver remembers the key, which must not keep a whole proposal in memory.
+			w.Wire(weak.Make(s), func() []hypervisor.Network { return NetworksOf(s) })
 		}
 	}
 }

@@ -85,7 +85,7 @@ func TestTCPFailuresSayWhatToDo(t *testing.T) {
 		want string
 	}{
 		"refused":  {t.Context(), "127.0.0.1", "nothing listens on 127.0.0.1:" + port + ": start libvirtd-tcp.socket"},
-		"no name":  {t.Context(), "kvm1.invalid", "the name kvm1.invalid can't be resolved"},
+		"no name":  {t.Context(), "kvm1..invalid", "the name kvm1..invalid can't be resolved"},
 		"no route": {t.Context(), "255.255.255.255", "is the host up, and on this network?"},
 		"silent":   {ended, "127.0.0.1", "127.0.0.1:" + port + " is silent"},
 	}
