@@ -35,6 +35,12 @@ func main() { os.Exit(realMain()) }
 
 func realMain() int {
 	tuning.ForCommand()
+	stopProfile, err := tuning.StartProfile()
+	if err != nil {
+		fmt.Fprintln(escape.NewWriter(os.Stderr), "Error:", err)
+		return cli.ExitFailure
+	}
+	defer stopProfile()
 	defer platform.EnableEscapes(os.Stdout)()
 	defer platform.EnableEscapes(os.Stderr)()
 	if version == "dev" {

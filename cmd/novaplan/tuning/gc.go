@@ -36,12 +36,14 @@ func ForServer() {
 const (
 	PlanGarbage  = 48 << 20
 	ApplyGarbage = 384 << 20
+
+	largeHeapGarbage = 576 << 20
 )
 
 // garbagePercent returns the GOGC for a heap with the given live bytes. Garbage may reach allowed, or two thirds of the
-// heap up to ApplyGarbage. It may always reach a third, because collecting would otherwise take most of the time.
+// heap up to largeHeapGarbage. It may always reach a third, because collecting would otherwise take most of the time.
 func garbagePercent(live, allowed uint64) int {
-	garbage := max(allowed, min(live/3*2, ApplyGarbage))
+	garbage := max(allowed, min(live/3*2, largeHeapGarbage))
 	return int(min(400, max(33, 100*garbage/max(live, 1))))
 }
 
