@@ -137,7 +137,7 @@ func (n *Node) RemoveMember(ctx context.Context, id string) error {
 		return err
 	}
 	if n.member == nil {
-		return fmt.Errorf("%w: an embedded record has one member", ErrMember)
+		return fmt.Errorf("%w: an embedded record has one member", ErrWrongOwner)
 	}
 	n.member.configMu.Lock() // keeps the member from rejoining before it is notified
 	defer n.member.configMu.Unlock()

@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// An archive is a tar file with three entries: info.json (SnapshotInfo), state.bin (state.Snapshot) and SHA256SUMS, in
+// An archive is a tar file with three entries: info.json (ArchiveInfo), state.bin (state.Snapshot) and SHA256SUMS, in
 // the format of sha256sum. It holds the whole record, including the cluster id and epochs.
 const (
 	archiveInfo  = "info.json"
@@ -30,8 +30,8 @@ const (
 // archiveFormat is the version of the archive's layout. The state in it has its own version.
 const archiveFormat = 1
 
-// SnapshotInfo describes the content of an archive.
-type SnapshotInfo struct {
+// ArchiveInfo describes the content of an archive.
+type ArchiveInfo struct {
 	Format     int        `json:"format"`
 	Created    time.Time  `json:"created"`
 	By         string     `json:"by,omitempty"` // id of the member that saved it; "": embedded
@@ -55,15 +55,15 @@ type SnapshotInfo struct {
 
 // Save writes this member's version of the record to w as an archive. It works without a leader; call Verify first to
 // be sure that the archive is up to date.
-func (n *Node) Save(ctx context.Context, w io.Writer) (SnapshotInfo, error) {
-	return n.save(ctx, w, SnapshotInfo{})
+func (n *Node) Save(ctx context.Context, w io.Writer) (ArchiveInfo, error) {
+	return n.save(ctx, w, ArchiveInfo{})
 }
 
 // save writes an archive and returns its completed info. Only info.Moved is taken from the caller.
-func (n *Node) save(ctx context.Context, w io.Writer, info SnapshotInfo) (SnapshotInfo, error) {
+func (n *Node) save(ctx context.Context, w io.Writer, info ArchiveInfo) (ArchiveInfo, error) {
 	st := n.State()
 	if st.Level == 0 {
-		return SnapshotInfo{}, fmt.Errorf("save: %w", ErrNoRecord)
+		return ArchiveInfo{}, fmt.Errorf("save: %w", ErrNoRecord)
 	}
 	info.Created = n.opts.Now()
 	if n.member != nil {
@@ -71,7 +71,7 @@ func (n *Node) save(ctx context.Context, w io.Writer, info SnapshotInfo) (Snapsh
 	}
 	info, err := writeArchive(ctx, st, info, n.dir.path(), w)
 	if err != nil {
-		return SnapshotInfo{}, fmt.Errorf("save: %w", err)
+		return ArchiveInfo{}, fmt.Errorf("save: %w", err)
 	}
 	return info, nil
 }
@@ -79,19 +79,19 @@ func (n *Node) save(ctx context.Context, w io.Writer, info SnapshotInfo) (Snapsh
 // writeArchive writes st to w and returns the completed info. It spools the state to a file in dir, because tar needs
 // the size in advance.
 func writeArchive(
-	ctx context.Context, st state.State, info SnapshotInfo, dir string, w io.Writer,
-) (SnapshotInfo, error) {
+	ctx context.Context, st state.State, info ArchiveInfo, dir string, w io.Writer,
+) (ArchiveInfo, error) {
 	file, err := createSpool(dir)
 	if err != nil {
-		return SnapshotInfo{}, err
+		return ArchiveInfo{}, err
 	}
 	defer file.Close()
 	sum := sha256.New()
 	out := &countingWriter{w: io.MultiWriter(file, sum), ctx: ctx}
 	if err := state.Snapshot(st, out); err != nil {
-		return SnapshotInfo{}, err
+		return ArchiveInfo{}, err
 	}
-	info = SnapshotInfo{
+	info = ArchiveInfo{
 		Format: archiveFormat, Created: info.Created.UTC().Truncate(time.Second), By: info.By, Moved: info.Moved,
 		ClusterID: st.ClusterID, Fleet: st.Fleet, Mode: st.Mode,
 		Level: st.Level, Index: st.Index, Term: st.Term, Revision: st.Revision, Time: st.Time, Hosts: st.Hosts.Len(),
@@ -100,13 +100,13 @@ func writeArchive(
 	}
 	head, err := json.MarshalIndent(info, "", "  ")
 	if err != nil {
-		return SnapshotInfo{}, err
+		return ArchiveInfo{}, err
 	}
 	head = append(head, '\n')
 	headSum := sha256.Sum256(head)
 	sums := fmt.Sprintf("%x  %s\n%s  %s\n", headSum, archiveInfo, info.SHA256, archiveState)
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return SnapshotInfo{}, err
+		return ArchiveInfo{}, err
 	}
 	archive := tar.NewWriter(w)
 	err = errors.Join(
@@ -146,16 +146,16 @@ func (c *countingWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// InspectSnapshot reads and verifies a whole archive and returns its description. Errors: state.ErrCorrupt,
+// InspectArchive reads and verifies a whole archive and returns its description. Errors: state.ErrCorrupt,
 // state.ErrNewer.
-func InspectSnapshot(r io.Reader) (SnapshotInfo, error) {
+func InspectArchive(r io.Reader) (ArchiveInfo, error) {
 	info, _, err := readArchive(r, io.Discard)
 	return info, err
 }
 
 // readArchive decodes an archive and copies its state.bin to w. The copy is unverified until readArchive has returned
 // without an error.
-func readArchive(r io.Reader, w io.Writer) (info SnapshotInfo, st state.State, err error) {
+func readArchive(r io.Reader, w io.Writer) (info ArchiveInfo, st state.State, err error) {
 	archive := tar.NewReader(r)
 	sums := map[string]string{}
 	var head, listed []byte

@@ -16,7 +16,7 @@ import (
 )
 
 // archiveOf saves a node's record.
-func archiveOf(t testing.TB, n *Node) ([]byte, SnapshotInfo) {
+func archiveOf(t testing.TB, n *Node) ([]byte, ArchiveInfo) {
 	t.Helper()
 	var b bytes.Buffer
 	info, err := n.Save(t.Context(), &b)
@@ -32,7 +32,7 @@ func TestArchiveSaysWhatItHolds(t *testing.T) {
 		propose(t, n, inventory(i))
 	}
 	data, saved := archiveOf(t, n)
-	read, err := InspectSnapshot(bytes.NewReader(data))
+	read, err := InspectArchive(bytes.NewReader(data))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,12 +70,12 @@ func TestDamagedArchiveIsRefused(t *testing.T) {
 	for at := 0; at < len(data)-1024; at += 97 { // the end of a tar file is padding
 		bad := bytes.Clone(data)
 		bad[at] ^= 0x40
-		if _, err := InspectSnapshot(bytes.NewReader(bad)); err == nil && !padding(data, at) {
+		if _, err := InspectArchive(bytes.NewReader(bad)); err == nil && !padding(data, at) {
 			t.Errorf("byte %d of %d can be changed", at, len(data))
 		}
 	}
 	for _, size := range []int{0, 100, 512, 2000, len(data) / 2} {
-		if _, err := InspectSnapshot(bytes.NewReader(data[:size])); !errors.Is(err, state.ErrCorrupt) {
+		if _, err := InspectArchive(bytes.NewReader(data[:size])); !errors.Is(err, state.ErrCorrupt) {
 			t.Errorf("cut off at %d: %v", size, err)
 		}
 	}
@@ -191,7 +191,7 @@ func TestMoveThatCannotBeMarked(t *testing.T) {
 	n := open(t, dir, Options{Mode: state.Sim})
 	inTheWay := filepath.Join(dir, "moved", "sub")
 	_, err := n.Move(t.Context(), "https://np1:7300", io.Discard, func() error { return os.MkdirAll(inTheWay, 0o700) })
-	if !errors.Is(err, ErrUnmarked) {
+	if !errors.Is(err, ErrMoveNotMarked) {
 		t.Fatalf("got %v", err)
 	}
 	if err := n.Close(); err != nil {
@@ -219,7 +219,7 @@ func TestFolderMovesToServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	info, err := n.Move(t.Context(), "https://np1:7300", file, func() error {
-		if where, marked := Moved(dir); marked {
+		if where, marked := MovedTo(dir); marked {
 			t.Errorf("the record is marked as moved to %s before its archive is safe", where)
 		}
 		return file.Close()

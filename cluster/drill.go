@@ -10,9 +10,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// Rehearse starts a throwaway cluster from an archive, as Membership.Restore does, and returns its record once it leads
-// and has accepted a write. The cluster has no network, and its temporary folder is removed afterwards.
-func Rehearse(ctx context.Context, archive string) (_ state.State, err error) {
+// DrillRestore starts a throwaway cluster from an archive, as Membership.Restore does, and returns its record once it
+// leads and has accepted a write. The cluster has no network, and its temporary folder is removed afterwards.
+func DrillRestore(ctx context.Context, archive string) (_ state.State, err error) {
 	dir, err := os.MkdirTemp("", "novaplan-drill-")
 	if err != nil {
 		return state.State{}, err

@@ -15,16 +15,17 @@ var (
 	ErrDisk      = errors.New("the disk under the record failed")       // nothing acknowledged is lost
 	// ErrDiskFull comes with ErrDisk if a log write failed, and alone if no write was attempted.
 	ErrDiskFull = errors.New("the disk under the record is full")
-	ErrReadOnly = errors.New("the record's folder is read-only")        // ReadOnly still works
-	ErrMode     = errors.New("the record is of another mode")           // real or sim
-	ErrUnmarked = errors.New("the folder could not be marked as moved") // the folder stays in use; delete the archive
-	ErrLevel    = error(levelError{})                                   // upgrade all members first
-	ErrTooLarge = errors.New("the command is too large for the log")    // use chunks
+	ErrReadOnly = errors.New("the record's folder is read-only") // ReadOnly still works
+	ErrMode     = errors.New("the record is of another mode")    // real or sim
+	// the folder stays in use; delete the archive
+	ErrMoveNotMarked = errors.New("the folder could not be marked as moved")
+	ErrLevel         = error(levelError{})                                // upgrade all members first
+	ErrTooLarge      = errors.New("the command is too large for the log") // use chunks
 	// ErrNoLeader is returned in an error that also matches ErrNotLeader and names the missing members.
-	ErrNoLeader = error(leadershipError{"the cluster has no leader", false})
-	ErrMember   = errors.New("the folder is somebody else's") // embedded, or of another member
-	ErrRemoved  = errors.New("this member was removed from its cluster by an operator")
-	ErrRefused  = errors.New("the cluster does not let this member in") // wrapped with the reason
+	ErrNoLeader   = error(leadershipError{"the cluster has no leader", false})
+	ErrWrongOwner = errors.New("the folder is somebody else's") // embedded, or of another member
+	ErrRemoved    = errors.New("this member was removed from its cluster by an operator")
+	ErrRefused    = errors.New("the cluster does not let this member in") // wrapped with the reason
 )
 
 // leadershipError is an error that a retry, later or on another member, may avoid.

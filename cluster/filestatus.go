@@ -13,48 +13,48 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Whereabouts describes changes to the files of an open record. A process keeps writing to its open files even after
+// FileStatus describes changes to the files of an open record. A process keeps writing to its open files even after
 // they were moved or deleted.
-type Whereabouts struct {
+type FileStatus struct {
 	// Removed is set if some or all files were deleted. Only the open record has their content; see Rewrite.
 	Removed bool
-	// Elsewhere is the folder's new path if it or a parent was renamed, and otherwise "".
-	Elsewhere string
+	// RenamedTo is the folder's new path if it or a parent was renamed, and otherwise "".
+	RenamedTo string
 	// Replaced is set if another record now exists at the original path.
 	Replaced bool
 }
 
-// InPlace reports whether all files are still at their original path.
-func (w Whereabouts) InPlace() bool { return w == Whereabouts{} }
+// IsUnchanged reports whether all files are still at their original path.
+func (w FileStatus) IsUnchanged() bool { return w == FileStatus{} }
 
-// Whereabouts checks whether the record's files were moved or deleted. It costs a few stat calls.
-func (n *Node) Whereabouts() Whereabouts {
+// FileStatus checks whether the record's files were moved or deleted. It costs a few stat calls.
+func (n *Node) FileStatus() FileStatus {
 	ours, err := n.lock.Stat()
 	if err != nil {
-		return Whereabouts{} // the node is closed
+		return FileStatus{} // the node is closed
 	}
 	there, err := os.Stat(n.dir.path("lock"))
 	switch {
 	case err == nil && os.SameFile(ours, there):
-		return Whereabouts{Removed: !Whole(string(n.dir))}
+		return FileStatus{Removed: !IsIntact(string(n.dir))}
 	case err != nil && !isNotExist(err):
-		return Whereabouts{} // a failing mount does not mean that the files are gone
+		return FileStatus{} // a failing mount does not mean that the files are gone
 	}
-	w := Whereabouts{Replaced: Exists(string(n.dir))}
+	w := FileStatus{Replaced: Exists(string(n.dir))}
 	if platform.Removed(n.lock) {
 		w.Removed = true
 		return w
 	}
-	w.Elsewhere = "another folder"
+	w.RenamedTo = "another folder"
 	if path, err := platform.PathOf(n.lock); err == nil {
-		w.Elsewhere = filepath.Dir(path)
+		w.RenamedTo = filepath.Dir(path)
 	}
 	return w
 }
 
-// Whole reports whether dir holds all parts of a record, including its log. Parts that cannot be inspected count as
+// IsIntact reports whether dir holds all parts of a record, including its log. Parts that cannot be inspected count as
 // present.
-func Whole(dir string) bool {
+func IsIntact(dir string) bool {
 	f := folder(dir)
 	for _, path := range []string{f.path("version"), f.walDir(), f.path("raft", "snapshots")} {
 		if _, err := os.Stat(path); isNotExist(err) {
@@ -73,7 +73,7 @@ func isNotExist(err error) bool {
 // continues in a later epoch. A folder that holds an intact record is refused.
 func Rewrite(dir string, st state.State) (err error) {
 	f := folder(dir)
-	if Whole(dir) {
+	if IsIntact(dir) {
 		return fmt.Errorf("%s: there is another record", dir)
 	}
 	next := f.path("raft.next")

@@ -12,21 +12,21 @@ import (
 func TestWhereabouts(t *testing.T) {
 	for name, c := range map[string]struct {
 		befalls func(t *testing.T, parent, dir string)
-		want    func(parent string) Whereabouts
+		want    func(parent string) FileStatus
 	}{
-		"nothing": {func(*testing.T, string, string) {}, func(string) Whereabouts { return Whereabouts{} }},
+		"nothing": {func(*testing.T, string, string) {}, func(string) FileStatus { return FileStatus{} }},
 		"deleted": {
 			func(t *testing.T, _, dir string) { must(t, os.RemoveAll(dir)) },
-			func(string) Whereabouts { return Whereabouts{Removed: true} },
+			func(string) FileStatus { return FileStatus{Removed: true} },
 		},
 		"its log deleted": {
 			func(t *testing.T, _, dir string) { must(t, os.RemoveAll(filepath.Join(dir, "raft"))) },
-			func(string) Whereabouts { return Whereabouts{Removed: true} },
+			func(string) FileStatus { return FileStatus{Removed: true} },
 		},
 		"its parent renamed": {
 			func(t *testing.T, parent, _ string) { must(t, os.Rename(parent, parent+"-prod")) },
-			func(parent string) Whereabouts {
-				return Whereabouts{Elsewhere: filepath.Join(parent+"-prod", "record")}
+			func(parent string) FileStatus {
+				return FileStatus{RenamedTo: filepath.Join(parent+"-prod", "record")}
 			},
 		},
 		"replaced by another record": {
@@ -36,7 +36,7 @@ func TestWhereabouts(t *testing.T) {
 				must(t, err)
 				must(t, n.Close())
 			},
-			func(string) Whereabouts { return Whereabouts{Removed: true, Replaced: true} },
+			func(string) FileStatus { return FileStatus{Removed: true, Replaced: true} },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestWhereabouts(t *testing.T) {
 			must(t, err)
 			defer n.Close()
 			c.befalls(t, parent, dir)
-			if got, want := n.Whereabouts(), c.want(parent); got != want {
+			if got, want := n.FileStatus(), c.want(parent); got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}
 		})

@@ -63,15 +63,15 @@ func (f folder) ensureIdentity(m *Membership) (identity, error) {
 	case m == nil && id == nil:
 		return identity{}, nil
 	case m == nil:
-		return identity{}, fmt.Errorf("%s: %w: it belongs to the server %q", f, ErrMember, id.ID)
+		return identity{}, fmt.Errorf("%s: %w: it belongs to the server %q", f, ErrWrongOwner, id.ID)
 	case id == nil && f.hasLog():
 		return identity{}, fmt.Errorf("%s: %w: it holds the embedded record of a folder; "+
-			"save that to an archive and restore it here into an empty folder", f, ErrMember)
+			"save that to an archive and restore it here into an empty folder", f, ErrWrongOwner)
 	case id == nil:
 		next := identity{ID: m.ID}
 		return next, f.writeIdentity(next)
 	case id.ID != m.ID:
-		return identity{}, fmt.Errorf("%s: %w: it belongs to the member %q, not %q", f, ErrMember, id.ID, m.ID)
+		return identity{}, fmt.Errorf("%s: %w: it belongs to the member %q, not %q", f, ErrWrongOwner, id.ID, m.ID)
 	case id.Removed:
 		return identity{}, explainRemoval(f)
 	}

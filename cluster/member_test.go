@@ -317,16 +317,16 @@ func TestFolders(t *testing.T) {
 	g := onTCP(t)
 	g.expect = 1
 	g.members["a"] = &testMember{id: "a", dir: dir}
-	if _, err := g.open("a"); !errors.Is(err, ErrMember) || !strings.Contains(err.Error(), "embedded") {
+	if _, err := g.open("a"); !errors.Is(err, ErrWrongOwner) || !strings.Contains(err.Error(), "embedded") {
 		t.Errorf("a member in an embedded folder: %v", err)
 	}
 	g.bootstrap("b")
 	g.kill("b")
-	if _, err := Open(t.Context(), g.members["b"].dir, Options{}); !errors.Is(err, ErrMember) {
+	if _, err := Open(t.Context(), g.members["b"].dir, Options{}); !errors.Is(err, ErrWrongOwner) {
 		t.Errorf("embedded in a member's folder: %v", err)
 	}
 	g.members["c"] = &testMember{id: "c", dir: g.members["b"].dir}
-	if _, err := g.open("c"); !errors.Is(err, ErrMember) || !strings.Contains(err.Error(), `"b"`) {
+	if _, err := g.open("c"); !errors.Is(err, ErrWrongOwner) || !strings.Contains(err.Error(), `"b"`) {
 		t.Errorf("another member in a member's folder: %v", err)
 	}
 	if st, err := ReadOnly(t.Context(), g.members["b"].dir); err != nil || st.Level != state.Level {

@@ -26,7 +26,7 @@ type Memory struct {
 
 // NewMemory returns a newly bootstrapped record.
 func NewMemory(mode state.Mode) *Memory {
-	m := MemoryOf(state.State{}, time.Now)
+	m := NewMemoryFrom(state.State{}, time.Now)
 	_, err := m.Propose(context.Background(), state.Command{Bootstrap: &state.Bootstrap{
 		ClusterID: uuid.NewString(), Fleet: "default", Mode: mode, Level: state.Level,
 	}})
@@ -36,8 +36,8 @@ func NewMemory(mode state.Mode) *Memory {
 	return m
 }
 
-// MemoryOf returns a record that continues from st. Proposals do not affect the record that st came from.
-func MemoryOf(st state.State, now func() time.Time) *Memory {
+// NewMemoryFrom returns a record that continues from st. Proposals do not affect the record that st came from.
+func NewMemoryFrom(st state.State, now func() time.Time) *Memory {
 	return &Memory{
 		record: newRecord(st), clock: clock{now: now},
 		term: st.Term + 1, index: st.Index, lost: make(chan struct{}), down: make(chan struct{}),

@@ -13,7 +13,7 @@ import (
 // TestNodeAndMemoryAgree gives both the same commands from the same beginning.
 func TestNodeAndMemoryAgree(t *testing.T) {
 	n := open(t, newDir(t), Options{Mode: state.Sim, Now: func() time.Time { return time.Unix(1_800_000_000, 0) }})
-	m := MemoryOf(n.State(), n.opts.Now)
+	m := NewMemoryFrom(n.State(), n.opts.Now)
 	defer m.Close()
 	for _, p := range []Proposer{n, m} {
 		s := &spec.Spec{

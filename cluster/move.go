@@ -17,9 +17,9 @@ type movedMarker struct {
 
 func (f folder) movedPath() string { return f.path("moved") }
 
-// Moved reports whether the record in dir was moved to servers, and their endpoint. ReadOnly still returns the record
+// MovedTo reports whether the record in dir was moved to servers, and their endpoint. ReadOnly still returns the record
 // as of the move.
-func Moved(dir string) (endpoint string, ok bool) {
+func MovedTo(dir string) (endpoint string, ok bool) {
 	data, err := os.ReadFile(folder(dir).movedPath())
 	if err != nil {
 		return "", false
@@ -46,27 +46,27 @@ func (f folder) markMoved(endpoint string, now time.Time) error {
 // Move stops the node with a *MovedError, saves the record to w, calls finish and marks the folder as moved.
 //
 // finish must make the archive durable under its final name. If it fails, the folder is not marked and can be opened
-// again. After ErrUnmarked both the archive and the folder are usable, so the caller must remove the archive, or there
-// would be two records.
-func (n *Node) Move(ctx context.Context, endpoint string, w io.Writer, finish func() error) (SnapshotInfo, error) {
+// again. After ErrMoveNotMarked both the archive and the folder are usable, so the caller must remove the archive, or
+// there would be two records.
+func (n *Node) Move(ctx context.Context, endpoint string, w io.Writer, finish func() error) (ArchiveInfo, error) {
 	if n.member != nil {
-		return SnapshotInfo{}, ErrMember
+		return ArchiveInfo{}, ErrWrongOwner
 	}
 	if err := n.Err(); err != nil {
-		return SnapshotInfo{}, err
+		return ArchiveInfo{}, err
 	}
 	n.stop(&MovedError{Dir: string(n.dir), Endpoint: endpoint})
 	<-n.raftStopped // all acknowledged entries are applied, and no more will be
-	info, err := n.save(ctx, w, SnapshotInfo{Moved: true})
+	info, err := n.save(ctx, w, ArchiveInfo{Moved: true})
 	if err == nil {
 		err = finish()
 	}
 	if err != nil {
-		return SnapshotInfo{}, err
+		return ArchiveInfo{}, err
 	}
 	if err := n.dir.markMoved(endpoint, n.opts.Now()); err != nil {
 		_ = os.Remove(n.dir.movedPath()) // the marker may exist without being durable
-		return SnapshotInfo{}, fmt.Errorf("%w: %w", ErrUnmarked, err)
+		return ArchiveInfo{}, fmt.Errorf("%w: %w", ErrMoveNotMarked, err)
 	}
 	return info, nil
 }

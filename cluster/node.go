@@ -71,7 +71,7 @@ type Node struct {
 // member returns at once and finds the others in the background; Leadership, Wait and Members show its progress, and
 // Down signals a refusal. A failed Open leaves nothing running.
 //
-// Errors: ErrNoRecord, *LockedError, *MovedError, ErrReadOnly, ErrDiskFull, ErrMode, ErrMember, ErrRemoved,
+// Errors: ErrNoRecord, *LockedError, *MovedError, ErrReadOnly, ErrDiskFull, ErrMode, ErrWrongOwner, ErrRemoved,
 // state.ErrNewer, state.ErrCorrupt.
 func Open(ctx context.Context, dir string, opts Options) (_ *Node, err error) {
 	f := folder(dir)
@@ -122,7 +122,7 @@ func (o *Options) setDefaults() {
 
 // start starts raft. An embedded node then waits for its first leadership.
 func (n *Node) start(ctx context.Context) error {
-	if to, moved := Moved(string(n.dir)); moved {
+	if to, moved := MovedTo(string(n.dir)); moved {
 		return &MovedError{Dir: string(n.dir), Endpoint: to}
 	}
 	id, err := n.dir.ensureIdentity(n.opts.Membership)

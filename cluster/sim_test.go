@@ -71,7 +71,9 @@ func simulate(t *testing.T, dir string, seed uint64, span time.Duration) {
 		o.Logger = simLogger(o.Membership.ID)
 	})
 	jitter := rand.New(rand.NewPCG(seed, 2))
-	g.network.Delay(func(from, to string) time.Duration { return time.Duration(jitter.IntN(3000)) * time.Microsecond })
+	g.network.SetDelay(func(from, to string) time.Duration {
+		return time.Duration(jitter.IntN(3000)) * time.Microsecond
+	})
 	g.bootstrap("a", "b", "c")
 	ctx, cancel := context.WithTimeout(t.Context(), span)
 	defer cancel()

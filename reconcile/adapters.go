@@ -49,7 +49,7 @@ func (a hostsAdapter) Pools(st state.State, desired *spec.Spec) []spec.Pool {
 // observerAdapter implements driftcontrol.Observer.
 type observerAdapter struct{ c *Controller }
 
-func (a observerAdapter) NewRequest(st state.State) observe.Look {
+func (a observerAdapter) NewRequest(st state.State) observe.Observer {
 	return a.c.newObserveRequest(st, nil)
 }
 

@@ -187,7 +187,7 @@ func (c *Controller) recordInventory(ctx context.Context, seen *planner.Observed
 		}
 		ours = append(ours, address)
 		name := c.hostName(proposed, address)
-		if h.Reachable && observe.Changed(recorded, name, h) && !planner.Replaced(st, address, h.Inventory) {
+		if h.Reachable && observe.HostChanged(recorded, name, h) && !planner.Replaced(st, address, h.Inventory) {
 			commands = append(commands, state.Command{SetInventory: &state.SetInventory{
 				Host: address, Name: name, Inventory: h.Inventory, Claimed: h.Claimed,
 			}})

@@ -21,17 +21,17 @@ func TestPoolsOfAnOlderSpecAreNotRecorded(t *testing.T) {
 	st := state.State{Revision: 1}
 	silent := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{"host.a": {}}}
 	for name, before := range map[string]*planner.Observed{"never looked at": nil, "silent": silent} {
-		seen := observe.Merge(before, observe.Partial{Seen: at(1, 200), Brief: true})
+		seen := observe.Merge(before, observe.Partial{Observed: at(1, 200), Brief: true})
 		if since := withoutOutdatedHosts(seen, st); len(since.Hosts) > 0 {
 			t.Errorf("a host that was %s would lose its pools by a brief look: %+v", name, since.Hosts["host.a"])
 		}
 	}
-	seen := observe.Merge(at(0, 100), observe.Partial{Seen: at(1, 200), Brief: true})
+	seen := observe.Merge(at(0, 100), observe.Partial{Observed: at(1, 200), Brief: true})
 	if since := withoutOutdatedHosts(seen, st); len(since.Hosts) > 0 {
 		t.Errorf("pools of no spec would be recorded: %+v", since.Hosts["host.a"])
 	}
-	seen = observe.Merge(seen, observe.Partial{Seen: at(1, 300, state.PoolInventory{Path: "/srv/vms"})},
-		observe.Partial{Seen: at(1, 400), Brief: true})
+	seen = observe.Merge(seen, observe.Partial{Observed: at(1, 300, state.PoolInventory{Path: "/srv/vms"})},
+		observe.Partial{Observed: at(1, 400), Brief: true})
 	if since := withoutOutdatedHosts(seen, st); len(since.Hosts) != 1 ||
 		len(since.Hosts["host.a"].Inventory.Pools) != 1 {
 		t.Errorf("what was looked at since is left out: %+v", since.Hosts)

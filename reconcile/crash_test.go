@@ -279,7 +279,7 @@ func rescued(l *lab) {
 // loseDomains removes all domains behind the controller's back.
 func (l *lab) loseDomains() {
 	for _, d := range l.world.Truth().Domains {
-		h := l.world.Behind(d.Host)
+		h := l.world.OpenDirect(d.Host)
 		_ = h.DestroyDomain(l.t.Context(), d.UUID)
 		if err := h.UndefineDomain(l.t.Context(), d.UUID); err != nil {
 			l.t.Fatal(err)

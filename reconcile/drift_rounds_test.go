@@ -65,7 +65,7 @@ func TestUnconfirmedIsLeft(t *testing.T) {
 func TestOfferThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.rec = cluster.MemoryOf(state.State{}, time.Now)
+		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
 		r, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
 			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim,
 			Level: state.LevelServed - 1,

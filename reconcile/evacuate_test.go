@@ -134,7 +134,7 @@ func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(2)
 		l.apply()
-		l.world.SetDeaf("kvm1", "", true)
+		l.world.SetIgnoresShutdown("kvm1", "", true)
 		l.asks = []planner.Ask{{Action: planner.AskReboot, Instance: "instance.vm[0]"}}
 		ids := l.approve()
 		time.Sleep(10 * time.Second)
@@ -327,7 +327,7 @@ func TestTheWordIsHeardSoon(t *testing.T) {
 				defer l.kill()
 				l.wantInstances(1)
 				l.applyOnFirst()
-				l.world.SetDeaf("kvm1", "", true)
+				l.world.SetIgnoresShutdown("kvm1", "", true)
 				l.asks = []planner.Ask{{Action: planner.AskReboot, Instance: "instance.vm[0]"}}
 				l.approve()
 				time.Sleep(10 * time.Second)

@@ -220,7 +220,7 @@ func TestOtherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		other := hypervisor.Claim{Cluster: "3f0e1f4e-0000-4000-8000-000000000001", Fleet: "other", Epoch: 9}
-		if err := l.world.Behind("kvm1").SetClaim(t.Context(), other); err != nil {
+		if err := l.world.OpenDirect("kvm1").SetClaim(t.Context(), other); err != nil {
 			t.Fatal(err)
 		}
 		l.startController()
@@ -234,13 +234,13 @@ func TestOtherCluster(t *testing.T) {
 			t.Errorf("guests %v\n%s", l.runningByHost(), l.dump())
 		}
 		// And one that is taken between plan and work.
-		if err := l.world.Behind("kvm2").ReleaseClaim(t.Context(), l.rec.State().ClusterID); err != nil {
+		if err := l.world.OpenDirect("kvm2").ReleaseClaim(t.Context(), l.rec.State().ClusterID); err != nil {
 			t.Fatal(err)
 		}
 		l.wantInstances(5)
 		l.opts.Trace = nil
 		ids := l.approveThen(func() {
-			if err := l.world.Behind("kvm2").SetClaim(t.Context(), other); err != nil {
+			if err := l.world.OpenDirect("kvm2").SetClaim(t.Context(), other); err != nil {
 				t.Error(err)
 			}
 		})
@@ -276,7 +276,7 @@ func TestForeignDomain(t *testing.T) {
 		l.wantInstances(1)
 		l.apply()
 		inst, _ := l.rec.State().Instances.Get("instance.vm[0]")
-		behind := l.world.Behind("kvm1")
+		behind := l.world.OpenDirect("kvm1")
 		if err := behind.SetStamp(t.Context(), inst.UUID,
 			hypervisor.Stamp{Cluster: "someone-else", Instance: inst.UUID}); err != nil {
 			t.Fatal(err)
@@ -355,7 +355,7 @@ func TestDoctor(t *testing.T) {
 		l.startController()
 		defer l.kill()
 		l.world.SetCondition("kvm2", sim.Cut)
-		l.world.Unmount("kvm3", "/srv/vms", true)
+		l.world.SetPoolUnmounted("kvm3", "/srv/vms", true)
 		wanted := l.copySpec()
 		checks, err := l.c.Doctor(t.Context(), &wanted)
 		if err != nil {

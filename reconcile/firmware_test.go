@@ -30,7 +30,8 @@ func (l *lab) firmware() map[string]string {
 			continue
 		}
 		var content bytes.Buffer
-		if err := l.world.Behind(d.Host).DownloadVolume(l.t.Context(), hypervisor.Pool{Path: path.Dir(d.Path)}, d.Name,
+		if err := l.world.OpenDirect(d.Host).DownloadVolume(l.t.Context(), hypervisor.Pool{Path: path.Dir(d.Path)},
+			d.Name,
 			&content, nil); err != nil {
 			l.t.Fatal(err)
 		}

@@ -153,7 +153,7 @@ func TestOldCopy(t *testing.T) {
 		l.wantInstances(4)
 		l.apply()
 		l.kill()
-		l.rec = cluster.MemoryOf(old, time.Now)
+		l.rec = cluster.NewMemoryFrom(old, time.Now)
 		l.wantInstances(6)
 		for range 5 {
 			l.startController()
@@ -203,7 +203,7 @@ func TestTakeoverWithSilentHost(t *testing.T) {
 		l.apply()
 		l.kill()
 		guest := l.world.Truth().Domains[0]
-		if err := l.world.Behind("kvm3").DefineDomain(t.Context(), guest.Definition); err != nil {
+		if err := l.world.OpenDirect("kvm3").DefineDomain(t.Context(), guest.Definition); err != nil {
 			t.Fatal(err)
 		}
 		l.world.SetCondition(guest.Host, sim.Cut)
@@ -271,7 +271,7 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 				case "empty":
 					for _, d := range l.world.Truth().Domains {
 						if d.Host == "kvm2" {
-							behind := l.world.Behind("kvm2")
+							behind := l.world.OpenDirect("kvm2")
 							if err := errors.Join(behind.DestroyDomain(t.Context(), d.UUID),
 								behind.UndefineDomain(t.Context(), d.UUID),
 								behind.ReleaseClaim(t.Context(), d.Definition.Stamp.Cluster)); err != nil &&
@@ -344,7 +344,7 @@ func TestTakeoverThaws(t *testing.T) {
 				l.wantInstances(1)
 				l.apply()
 				guest := l.world.Truth().Domains[0]
-				there, other := l.world.Behind(guest.Host), l.world.Behind("kvm3")
+				there, other := l.world.OpenDirect(guest.Host), l.world.OpenDirect("kvm3")
 				check := func(err error) {
 					t.Helper()
 					if err != nil {
@@ -394,7 +394,7 @@ func TestTakeoverEndsAStuckMove(t *testing.T) {
 						return
 					}
 					once.Do(func() {
-						there, third := l.world.Behind(guest.Host), l.world.Behind("kvm3")
+						there, third := l.world.OpenDirect(guest.Host), l.world.OpenDirect("kvm3")
 						err := errors.Join(there.DestroyDomain(t.Context(), guest.UUID),
 							there.UndefineDomain(t.Context(), guest.UUID))
 						if c.survives {
@@ -469,7 +469,7 @@ func TestClaimLostMeanwhile(t *testing.T) {
 					if step == "prepare" || op.Action == state.Create {
 						taken = l.hostName(op.To)
 					}
-					h := l.world.Behind(taken)
+					h := l.world.OpenDirect(taken)
 					if err := h.ReleaseClaim(t.Context(), l.rec.State().ClusterID); err != nil {
 						t.Error(err)
 					}

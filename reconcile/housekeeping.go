@@ -205,7 +205,7 @@ func (c *Controller) deleteFiles(ctx context.Context, st state.State, address sp
 	for _, d := range trash.Disks {
 		name := path.Base(d.Path)
 		if disk.IsSnapshot(name) {
-			user, err := disk.StoodOn(ctx, h, pool, name)
+			user, err := disk.FindOverlay(ctx, h, pool, name)
 			if err == nil && user != "" {
 				err = fmt.Errorf("volume %s: %w: %s stands on it", name, disk.ErrInUse, user)
 			}

@@ -86,7 +86,7 @@ func TestImagesThatAreKept(t *testing.T) {
 				l.wantInstances(1)
 				l.apply()
 				image := l.images()[0]
-				pool, behind := hypervisor.Pool{Path: "/srv/vms"}, l.world.Behind("kvm1")
+				pool, behind := hypervisor.Pool{Path: "/srv/vms"}, l.world.OpenDirect("kvm1")
 				var err error
 				switch use {
 				case "silent":

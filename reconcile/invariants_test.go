@@ -26,7 +26,7 @@ func TestAheadBetweenPlanAndStep(t *testing.T) {
 		stamp.Generation += 5
 		l.opts.Trace = func(_ state.Operation, step string, when operation.TracePoint) {
 			if step == "look" && when == operation.Before {
-				if err := l.world.Behind(guest.Host).SetStamp(t.Context(), guest.UUID, stamp); err != nil {
+				if err := l.world.OpenDirect(guest.Host).SetStamp(t.Context(), guest.UUID, stamp); err != nil {
 					t.Error(err)
 				}
 			}

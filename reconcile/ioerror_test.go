@@ -30,8 +30,8 @@ func TestAFullPoolIsEmptied(t *testing.T) {
 				}
 			}
 		}
-		l.world.Fill("kvm1", "", true)
-		l.world.Stall("kvm1")
+		l.world.SetPoolFull("kvm1", "", true)
+		l.world.StallGuests("kvm1")
 		time.Sleep(time.Hour)
 		does("in a full pool", hypervisor.PowerPaused, hypervisor.PowerPaused)
 		tries := 0
@@ -43,7 +43,7 @@ func TestAFullPoolIsEmptied(t *testing.T) {
 		if tries < 5 || tries > 8 {
 			t.Errorf("resumed %d times in an hour, want about 6: at once, after 1, 2, 4, 8, 16 and 32 minutes", tries)
 		}
-		l.world.Fill("kvm1", "", false)
+		l.world.SetPoolFull("kvm1", "", false)
 		time.Sleep(time.Hour)
 		does("in one with room", hypervisor.PowerPaused, hypervisor.PowerRunning)
 		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) != 1 || p.Errors[0].Code != planner.CodeIOError {

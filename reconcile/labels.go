@@ -102,7 +102,7 @@ func (c *Controller) writeLabels(
 	labels, files := map[string][]string{}, map[string]bool{}
 	for i := range volumes {
 		name := volumes[i].Name
-		if image, ok := disk.Labelled(name); ok {
+		if image, ok := disk.ImageOfLabel(name); ok {
 			labels[image] = append(labels[image], name)
 		} else {
 			files[name] = true
@@ -112,12 +112,12 @@ func (c *Controller) writeLabels(
 	var errs []error
 	for _, l := range p.want {
 		image := l.Files()[0]
-		if has := labels[disk.Bare(image)]; files[image] && (len(has) != 1 || has[0] != l.Name()) {
+		if has := labels[disk.TrimExtension(image)]; files[image] && (len(has) != 1 || has[0] != l.Name()) {
 			errs = append(errs, c.writeLabelIfIdle(l, func() error { return l.Write(ctx, h, pool) }))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.trashed)) {
-		if len(labels[disk.Bare(name)]) > 0 {
+		if len(labels[disk.TrimExtension(name)]) > 0 {
 			errs = append(errs, disk.DropLabels(ctx, h, pool, name))
 		}
 	}

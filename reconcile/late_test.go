@@ -108,7 +108,7 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 			l.apply()
 			l.setPower(power)
 			l.apply()
-			there, pool := l.world.Behind("kvm2"), hypervisor.Pool{Path: "/srv/vms"}
+			there, pool := l.world.OpenDirect("kvm2"), hypervisor.Pool{Path: "/srv/vms"}
 			if _, err := there.EnsurePool(t.Context(), pool); err != nil {
 				t.Fatal(err)
 			}
@@ -251,7 +251,7 @@ func TestOffAtBothEnds(t *testing.T) {
 			time.Sleep(time.Hour)
 		}
 		both(sim.Cut)
-		if err := l.world.Behind("kvm1").DefineDomain(t.Context(), before); err != nil {
+		if err := l.world.OpenDirect("kvm1").DefineDomain(t.Context(), before); err != nil {
 			t.Fatal(err)
 		}
 		both(sim.Down)
@@ -264,7 +264,7 @@ func TestOffAtBothEnds(t *testing.T) {
 			!strings.Contains(err.Error(), "by hand") || l.runningTotal() != 0 {
 			t.Errorf("a takeover chose one of the disks: %v", err)
 		}
-		if err := l.world.Behind("kvm2").StartDomain(t.Context(), in.UUID); err != nil {
+		if err := l.world.OpenDirect("kvm2").StartDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Minute)
@@ -302,7 +302,7 @@ func TestLandedGuestGoesOnThere(t *testing.T) {
 		l.stop()
 		close(over)
 		l.world.SetCondition("kvm2", sim.Down)
-		if err := l.world.Behind("kvm1").DefineDomain(t.Context(), before); err != nil {
+		if err := l.world.OpenDirect("kvm1").DefineDomain(t.Context(), before); err != nil {
 			t.Fatal(err)
 		}
 		l.world.SetCondition("kvm2", sim.Up)

@@ -24,7 +24,7 @@ func (l *lab) configDrive(host string) (name string, content []byte) {
 		}
 	}
 	var b bytes.Buffer
-	if err := l.world.Behind(host).DownloadVolume(context.Background(), hypervisor.Pool{Path: "/srv/vms"}, name, &b,
+	if err := l.world.OpenDirect(host).DownloadVolume(context.Background(), hypervisor.Pool{Path: "/srv/vms"}, name, &b,
 		nil); err != nil {
 		l.t.Error(err)
 	}
@@ -44,7 +44,7 @@ func TestConfigDriveIsWhole(t *testing.T) {
 						once.Do(func() {
 							name, whole := l.configDrive("kvm2")
 							half := bytes.NewReader(make([]byte, len(whole)))
-							if err := l.world.Behind("kvm2").UploadVolume(t.Context(),
+							if err := l.world.OpenDirect("kvm2").UploadVolume(t.Context(),
 								hypervisor.Pool{Path: "/srv/vms"}, name, half, half.Size(), nil); err != nil {
 								t.Error(err)
 							}

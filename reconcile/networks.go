@@ -10,7 +10,7 @@ import (
 // networkSimulator is implemented by the simulated driver, whose hosts get whichever bridges and networks a spec asks
 // for.
 type networkSimulator interface {
-	Wire(of any, networks func() []hypervisor.Network)
+	AddNetworks(of any, networks func() []hypervisor.Network)
 }
 
 // simulateNetworks gives simulated hosts the networks of the spec in force and of desired.
@@ -22,7 +22,7 @@ func (c *Controller) simulateNetworks(desired *spec.Spec) {
 	for _, s := range []*spec.Spec{c.specOrCurrent(nil), desired} {
 		if s != nil {
 			// The driver remembers the key, which must not keep a whole proposal in memory.
-			w.Wire(weak.Make(s), func() []hypervisor.Network { return NetworksOf(s) })
+			w.AddNetworks(weak.Make(s), func() []hypervisor.Network { return NetworksOf(s) })
 		}
 	}
 }

@@ -21,7 +21,7 @@ func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.
 	request := c.newObserveRequest(st, desired)
 	request.Hosts, request.Disks, request.CPUs = c.hostsToObserve(st, desired), observe.RecordedDisks(st),
 		observe.RecordedCPUs(st)
-	seen, err := request.At(ctx, time.Now().UTC())
+	seen, err := request.Observe(ctx, time.Now().UTC())
 	if err != nil {
 		return nil, err
 	}
@@ -48,14 +48,14 @@ func (c *Controller) observeBriefly(ctx context.Context, addresses []spec.Addres
 			request.Hosts = append(request.Hosts, h)
 		}
 	}
-	seen, err := request.At(ctx, time.Now().UTC())
-	return observe.Partial{Seen: seen, Brief: true}, err
+	seen, err := request.Observe(ctx, time.Now().UTC())
+	return observe.Partial{Observed: seen, Brief: true}, err
 }
 
 // newObserveRequest returns a request for an observation. The caller adds the hosts.
-func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) observe.Look {
+func (c *Controller) newObserveRequest(st state.State, desired *spec.Spec) observe.Observer {
 	c.simulateNetworks(desired)
-	return observe.Look{
+	return observe.Observer{
 		Pools: c.poolsToObserve(st, desired), Revision: st.Revision, Cluster: st.ClusterID,
 		Open: c.hosts.connect, LastSeen: c.hosts.lastSeen,
 		Recorded: func(a spec.Address) *state.Inventory {
@@ -79,9 +79,9 @@ func (c *Controller) LastObservation() *planner.Observed {
 // mergeObserved merges observations of some hosts into the last observation.
 func (c *Controller) mergeObserved(parts ...observe.Partial) {
 	for i := range parts {
-		for address, h := range parts[i].Seen.Hosts {
+		for address, h := range parts[i].Observed.Hosts {
 			if h.Reachable {
-				c.hosts.markSeen(address, parts[i].Seen.At)
+				c.hosts.markSeen(address, parts[i].Observed.At)
 			}
 		}
 	}

@@ -18,7 +18,7 @@ import (
 // useOldRecord goes on with an old copy of the record, in a term above all that its hosts have seen.
 func (l *lab) useOldRecord(old state.State) {
 	term := l.rec.Term()
-	l.rec = cluster.MemoryOf(old, time.Now)
+	l.rec = cluster.NewMemoryFrom(old, time.Now)
 	for l.rec.Term() <= term {
 		l.rec.Depose()
 	}
@@ -174,7 +174,7 @@ func TestOldCopyWithWorkUnderWay(t *testing.T) {
 func TestEpochsBesideMembersOfBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
-		l.rec = cluster.MemoryOf(state.State{}, time.Now)
+		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
 		l.mustCommit(state.Command{Bootstrap: &state.Bootstrap{
 			ClusterID: "6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f", Fleet: "default", Mode: state.Sim,
 			Level: state.LevelServed,

@@ -104,7 +104,7 @@ func TestNoWayBackWithoutTheDisk(t *testing.T) {
 		before := l.root("instance.vm[0]")
 		ask(planner.Ask{Action: planner.AskRebuild, Instance: "instance.vm"})(l)
 		l.apply()
-		if err := l.world.Behind("kvm1").DeleteVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
+		if err := l.world.OpenDirect("kvm1").DeleteVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
 			before[strings.LastIndex(before, "/")+1:]); err != nil {
 			t.Fatal(err)
 		}

@@ -81,7 +81,7 @@ func TestTrash(t *testing.T) {
 			t.Fatalf("after 23 h: %d disks, %v", disks(), err)
 		}
 		time.Sleep(2 * time.Hour)
-		l.world.Unmount("kvm1", "/srv/vms", true)
+		l.world.SetPoolUnmounted("kvm1", "/srv/vms", true)
 		l.world.SetCondition("kvm2", sim.Cut)
 		if err := l.c.Housekeeping(t.Context()); err == nil || disks() != 2 || l.rec.State().Trash.Len() != 2 {
 			t.Errorf("no host has the share: %d disks, %d in the trash, %v", disks(), l.rec.State().Trash.Len(), err)

@@ -155,7 +155,7 @@ func (l *lab) wait(most time.Duration) {
 func (l *lab) actByHand(a spec.Address, do func(context.Context, hypervisor.Host, string) error) {
 	for _, d := range l.world.Truth().Domains {
 		if d.Stamp != nil && d.Stamp.Address == string(a) {
-			if err := do(l.t.Context(), l.world.Behind(d.Host), d.UUID); err != nil {
+			if err := do(l.t.Context(), l.world.OpenDirect(d.Host), d.UUID); err != nil {
 				l.t.Error(err)
 			}
 		}

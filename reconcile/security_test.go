@@ -37,13 +37,13 @@ func (l *lab) checkFilters() {
 			want = []int{l.spec.SecurityGroups[0].Rules[0].FirstPort}
 		}
 		for _, nic := range d.Definition.NICs {
-			f, ok := d.Passes[nic.MAC]
+			f, ok := d.Filters[nic.MAC]
 			if got := portsOf(f); !ok || nic.Filter == nil || f.Closed != (want != nil) || !slices.Equal(got, want) {
 				l.t.Errorf("%s on %s lets pass %v, want %v (filter %t)", d.Stamp.Address, d.Host, got, want, ok)
 			}
 		}
 	}
-	for _, left := range truth.Unused {
+	for _, left := range truth.UnusedFilters {
 		if host, _, _ := strings.Cut(left, " "); !l.fenced(host) {
 			l.t.Errorf("network filters are left: %s", left)
 		}

@@ -115,12 +115,12 @@ func TestLateAbortHitsNothing(t *testing.T) {
 		})
 		l.setMode(1, spec.ModeDrain)
 		ids := l.approve()
-		for l.world.Befell()[sim.Delay] == 0 {
+		for l.world.TriggeredFaults()[sim.Delay] == 0 {
 			time.Sleep(time.Second)
 		}
 		for _, d := range l.world.Truth().Domains {
 			if d.Host != "kvm1" {
-				if err := l.world.Behind(d.Host).DestroyDomain(t.Context(), d.UUID); err != nil {
+				if err := l.world.OpenDirect(d.Host).DestroyDomain(t.Context(), d.UUID); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -20,7 +20,7 @@ var vms = hypervisor.Pool{Path: "/srv/vms", Shared: true}
 // inPool returns the files of the shared pool whose names have this in them.
 func (l *lab) inPool(part string) []string {
 	l.t.Helper()
-	volumes, err := l.world.Behind("kvm1").ListVolumes(l.t.Context(), vms)
+	volumes, err := l.world.OpenDirect("kvm1").ListVolumes(l.t.Context(), vms)
 	if err != nil {
 		l.t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func (l *lab) inPool(part string) []string {
 
 func (l *lab) relabel(t *testing.T, label operation.Label) {
 	t.Helper()
-	if err := label.Write(t.Context(), l.world.Behind("kvm1"), vms); err != nil {
+	if err := label.Write(t.Context(), l.world.OpenDirect("kvm1"), vms); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -49,7 +49,7 @@ func (l *lab) staleDomain(t *testing.T, generation uint64) {
 	in.Generation = generation
 	stamp, err := operation.Stamp(st, &in, "")
 	if err == nil {
-		err = l.world.Behind("kvm3").DefineDomain(t.Context(),
+		err = l.world.OpenDirect("kvm3").DefineDomain(t.Context(),
 			hypervisor.Definition{UUID: in.UUID, Name: in.Domain, Stamp: stamp, VCPUs: 1, MemoryMiB: 64})
 	}
 	if err != nil {
@@ -68,15 +68,15 @@ func TestTakeoverLeavesImages(t *testing.T) {
 	}{
 		"nothing changed": {func(*testing.T, *lab) {}, 1, ""},
 		"no label": {func(t *testing.T, l *lab) {
-			if err := disk.DropLabels(t.Context(), l.world.Behind("kvm1"), vms,
+			if err := disk.DropLabels(t.Context(), l.world.OpenDirect("kvm1"), vms,
 				operation.Label{Shelved: shelvedNow(l)}.Files()[0]); err != nil {
 				t.Fatal(err)
 			}
 		}, 0, "in /srv/vms nothing has np-"},
 		"a damaged label": {func(t *testing.T, l *lab) {
 			for _, label := range l.inPool("-root-g") {
-				if _, ok := disk.Labelled(label); ok {
-					if err := l.world.Behind("kvm1").UploadVolume(t.Context(), vms, label,
+				if _, ok := disk.ImageOfLabel(label); ok {
+					if err := l.world.OpenDirect("kvm1").UploadVolume(t.Context(), vms, label,
 						strings.NewReader("novaplan"), 8, nil); err != nil {
 						t.Fatal(err)
 					}
@@ -84,7 +84,7 @@ func TestTakeoverLeavesImages(t *testing.T) {
 			}
 		}, 0, "in /srv/vms nothing has np-"},
 		"an image is gone": {func(t *testing.T, l *lab) {
-			if err := l.world.Behind("kvm1").DeleteVolume(t.Context(), vms,
+			if err := l.world.OpenDirect("kvm1").DeleteVolume(t.Context(), vms,
 				operation.Label{Shelved: shelvedNow(l)}.Files()[0]); err != nil {
 				t.Fatal(err)
 			}
@@ -146,7 +146,7 @@ func TestTakeoverBesideAnOldDefinition(t *testing.T) {
 			st.Shelved.Len()+st.Instances.Len() != 0 {
 			t.Fatalf("%v\n%s", err, l.dump())
 		}
-		if err := l.world.Behind("kvm3").UndefineDomain(t.Context(), s.Instance.UUID); err != nil {
+		if err := l.world.OpenDirect("kvm3").UndefineDomain(t.Context(), s.Instance.UUID); err != nil {
 			t.Fatal(err)
 		}
 		l.takeover()

@@ -101,7 +101,7 @@ func TestInactivePool(t *testing.T) {
 		defer l.kill()
 		l.wantInstances(1)
 		l.apply()
-		l.world.StopPool("kvm1", "/srv/vms", true)
+		l.world.SetPoolInactive("kvm1", "/srv/vms", true)
 		l.wantInstances(2)
 		l.apply()
 		if l.checkPlanEmpty(); l.runningTotal() != 2 {
@@ -112,14 +112,14 @@ func TestInactivePool(t *testing.T) {
 		l := newLab(t, 1, false)
 		l.startController()
 		defer l.kill()
-		l.world.StopPool("kvm1", "/srv/vms", true)
+		l.world.SetPoolInactive("kvm1", "/srv/vms", true)
 		l.wantInstances(1)
 		p := l.plan()
 		if len(p.Unplaced) != 1 || len(p.Warnings) == 0 ||
 			!strings.Contains(p.Warnings[0].Summary, "pool /srv/vms of kvm1 is inactive") {
 			t.Errorf("a pool that may lie under a missing mount: unplaced %+v, warnings %+v", p.Unplaced, p.Warnings)
 		}
-		l.world.StopPool("kvm1", "/srv/vms", false)
+		l.world.SetPoolInactive("kvm1", "/srv/vms", false)
 		l.apply()
 		l.checkPlanEmpty()
 	})

@@ -78,7 +78,7 @@ func TestWhatIsNotPurged(t *testing.T) {
 				l.apply()
 				switch why {
 				case "overlay":
-					_, err := l.world.Behind("kvm1").CreateVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
+					_, err := l.world.OpenDirect("kvm1").CreateVolume(t.Context(), hypervisor.Pool{Path: "/srv/vms"},
 						hypervisor.VolumeSpec{
 							Name: "mine-image.qcow2", Format: "qcow2", Bytes: 20 << 30, BackingPath: root,
 							BackingFormat: "qcow2",
@@ -116,7 +116,7 @@ func TestWhatIsNotPurged(t *testing.T) {
 func TestPurgeWaitsForMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
-		l.rec = cluster.MemoryOf(state.State{}, time.Now)
+		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)
 		if _, err := l.rec.Propose(t.Context(), state.Command{Bootstrap: &state.Bootstrap{
 			ClusterID: "11111111-1111-4111-8111-111111111111", Fleet: "default", Mode: state.Sim,
 			Level: state.LevelLifecycle}}); err != nil {

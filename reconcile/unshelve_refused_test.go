@@ -94,7 +94,7 @@ func TestHostRefusesWhatHasRun(t *testing.T) {
 			}
 			at = l.hostName(op.To)
 			l.world.Inject(sim.Fault{Kind: sim.Fail, Host: at, Method: "StartDomain"})
-			if err := l.world.Behind(at).DestroyDomain(t.Context(), op.Build.UUID); err != nil {
+			if err := l.world.OpenDirect(at).DestroyDomain(t.Context(), op.Build.UUID); err != nil {
 				t.Error(err)
 			}
 		}

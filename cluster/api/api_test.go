@@ -195,7 +195,7 @@ func TestErrorsKeepTheirCode(t *testing.T) {
 	var stack string
 	f := &fake{}
 	c := serve(t, f, api.Ports{
-		ReadOnly: ".novaplan is read-only", Panicked: func(_ any, s []byte) { stack = string(s) },
+		ReadOnly: ".novaplan is read-only", OnPanic: func(_ any, s []byte) { stack = string(s) },
 	})
 	for name, tc := range map[string]struct {
 		call func() error
@@ -235,7 +235,7 @@ func (panickingExecutor) Approve(context.Context, planner.Approval) (planner.App
 func TestABugDuringAnApply(t *testing.T) {
 	panicked := make(chan any, 1)
 	f := &fake{}
-	c := serve(t, f, api.Ports{Executor: panickingExecutor{f}, Panicked: func(v any, _ []byte) { panicked <- v }})
+	c := serve(t, f, api.Ports{Executor: panickingExecutor{f}, OnPanic: func(v any, _ []byte) { panicked <- v }})
 	for range 2 {
 		if err := c.Apply(t.Context(), wire.ApplyRequest{}, nil); api.AsError(err).Code != api.CodeBug {
 			t.Fatalf("while approving: %v", err)

@@ -37,7 +37,7 @@ func newLaggingMember(t *testing.T) *laggingMember {
 	ports := a.ports
 	ports.Planner, ports.Executor, ports.Record = before, nil, readsOnly{a.rec}
 	ports.Leader = func() (string, bool) { return a.inner.Listener.Addr().String(), false }
-	ports.Forward, ports.Behind = a.inner.Client().Transport, a.behind.Load
+	ports.Forward, ports.IsCatchingUp = a.inner.Client().Transport, a.behind.Load
 	ports.Auth = &auth.Authenticator{
 		Tokens: before.State, Certificate: func(tls.ConnectionState) (auth.Holder, bool) {
 			return a.holder, a.holder.Name != ""

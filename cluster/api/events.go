@@ -72,7 +72,7 @@ func (h *Handler) followEvents(ctx context.Context, req *eventsInput) (*huma.Str
 				st.LastEvent),
 		}
 	}
-	if err := Resumable(after, st.OldestEvent(), st.LastEvent); err != nil {
+	if err := CheckResumable(after, st.OldestEvent(), st.LastEvent); err != nil {
 		return nil, err
 	}
 	var progress <-chan planner.Progress
@@ -85,9 +85,9 @@ func (h *Handler) followEvents(ctx context.Context, req *eventsInput) (*huma.Str
 	}}, nil
 }
 
-// Resumable returns an error if a client that has seen the event numbered after can't resume in a history that holds
-// the events from oldest to newest.
-func Resumable(after, oldest, newest uint64) error {
+// CheckResumable returns an error if a client that has seen the event numbered after can't resume in a history that
+// holds the events from oldest to newest.
+func CheckResumable(after, oldest, newest uint64) error {
 	switch {
 	case after+1 < oldest:
 		return compactedError(after, oldest)

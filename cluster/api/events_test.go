@@ -202,7 +202,7 @@ func TestEventsAfterARestore(t *testing.T) {
 	for name, newer := range map[string]int{"shorter": 0, "longer by then": 20} {
 		t.Run(name, func(t *testing.T) {
 			h := newFixture(t)
-			old := cluster.MemoryOf(h.rec.State(), time.Now)
+			old := cluster.NewMemoryFrom(h.rec.State(), time.Now)
 			for n := range 5 {
 				h.note(n)
 			}

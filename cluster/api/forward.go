@@ -17,7 +17,7 @@ func (h *Handler) forwardToLeader(w http.ResponseWriter, r *http.Request, leader
 	if leader == "" {
 		return problem.NoLeader(h.Verify(r.Context())) // the error names the unreachable members
 	}
-	if h.Forward == nil || c.caller.Passed {
+	if h.Forward == nil || c.caller.Forwarded {
 		return problem.NoLeader(nil)
 	}
 	failed := make(chan error, 1)

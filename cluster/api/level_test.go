@@ -32,7 +32,7 @@ func TestOldMembersAreNamed(t *testing.T) {
 	h := newFixture(t)
 	st := h.rec.State()
 	st.Level = state.LevelMain
-	h.ports.Record = cluster.MemoryOf(st, time.Now)
+	h.ports.Record = cluster.NewMemoryFrom(st, time.Now)
 	for name, test := range map[string]struct {
 		list []wire.Member
 		want []string

@@ -123,7 +123,7 @@ func TestLostLeadershipIsNobodysFault(t *testing.T) {
 	for want, err := range map[string]error{
 		api.CodeUnavailable: fmt.Errorf("remove: %w", cluster.ErrNotLeader),
 		api.CodeNoLeader:    fmt.Errorf("%w: 1 of 3 voters", cluster.ErrNoLeader),
-		api.CodeFailed:      cluster.ErrMember,
+		api.CodeFailed:      cluster.ErrWrongOwner,
 	} {
 		if got := api.AsError(err).Code; got != want {
 			t.Errorf("%v: %s, want %s", err, got, want)

@@ -41,9 +41,9 @@ type Ports struct {
 	Verify func(ctx context.Context) error
 	// LastContact returns the time since the leader was last heard from, or -1 if it never was. It may be nil.
 	LastContact func() time.Duration
-	// Behind reports whether there is a leader and this member still lacks entries that were committed while it was
-	// offline. It may be nil.
-	Behind func() bool
+	// IsCatchingUp reports whether there is a leader and this member still lacks entries that were committed while it
+	// was offline. It may be nil.
+	IsCatchingUp func() bool
 	// Forward sends HTTPS requests to the address that Leader returns, authenticated as this member.
 	Forward http.RoundTripper
 	// Shared is set if many clients use this controller, so a cancellation affects only one request. Otherwise the
@@ -54,16 +54,16 @@ type Ports struct {
 
 	// Folder returns the status of the watched folder, or nil if none is watched. It may be nil.
 	Folder func() *wire.Folder
-	// Unheeded returns the settings in this member's configuration that the record overrides. It may be nil.
-	Unheeded func() []wire.Unheeded
-	// Standing returns the findings of the drift controller, or false if none runs here. It may be nil.
-	Standing func() (drift.Status, bool)
+	// OverriddenSettings returns the settings in this member's configuration that the record overrides. It may be nil.
+	OverriddenSettings func() []wire.Unheeded
+	// DriftStatus returns the findings of the drift controller, or false if none runs here. It may be nil.
+	DriftStatus func() (drift.Status, bool)
 
 	Log      *slog.Logger // may be nil
 	Identity wire.Identity
 	ReadOnly string // why nothing can be applied; shown in plans
-	// Panicked is called with the value and stack of a panic in a request, which then fails. It may be nil.
-	Panicked func(value any, stack []byte)
+	// OnPanic is called with the value and stack of a panic in a request, which then fails. It may be nil.
+	OnPanic func(value any, stack []byte)
 }
 
 func (p Ports) withDefaults() Ports {
@@ -76,8 +76,8 @@ func (p Ports) withDefaults() Ports {
 	if p.LastContact == nil {
 		p.LastContact = func() time.Duration { return 0 }
 	}
-	if p.Behind == nil {
-		p.Behind = func() bool { return false }
+	if p.IsCatchingUp == nil {
+		p.IsCatchingUp = func() bool { return false }
 	}
 	if p.Auth == nil {
 		p.Auth = &auth.Authenticator{Tokens: p.Planner.State}

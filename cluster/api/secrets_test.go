@@ -51,7 +51,7 @@ func TestNobodysSecretsAreRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	used, err := first.Used()
+	used, err := first.WithNextActive()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestNobodysSecretsAreRefused(t *testing.T) {
 	h.rekey(used)
 	h.plan(sealedBefore)
 	h.apply(h.as(state.Operator), h.encoded(fleet(1, "first")), "q2")
-	h.rekey(used.Alone())
+	h.rekey(used.WithoutOlder())
 	refused := func(what string, err error) {
 		t.Helper()
 		var e *wire.Error

@@ -93,8 +93,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) reportPanic(v any, request string) {
 	stack := debug.Stack()
 	h.Log.Error("panic in a request", "value", fmt.Sprint(v), "request", request, "stack", string(stack))
-	if h.Panicked != nil {
-		h.Panicked(v, stack)
+	if h.OnPanic != nil {
+		h.OnPanic(v, stack)
 	}
 }
 
@@ -123,7 +123,7 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 			return err
 		}
 	}
-	if c.stale && c.caller.Revocable() && h.Behind() {
+	if c.stale && c.caller.Revocable() && h.IsCatchingUp() {
 		return catchingUpError()
 	}
 	c.reserved = h.budget.Reserve(c.caller)
@@ -145,7 +145,7 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 func (h *Handler) admit(r *http.Request, p policy, c *call) error {
 	caller, err := h.Auth.Authenticate(r)
 	switch {
-	case err != nil && !p.anyone && h.Behind(): // the token may be newer than this member's record
+	case err != nil && !p.anyone && h.IsCatchingUp(): // the token may be newer than this member's record
 		return catchingUpError()
 	case errors.Is(err, auth.ErrTooMany) && !p.anyone:
 		return errors.Join(&wire.Error{Code: CodeTooMany, Message: err.Error()}, err)

@@ -65,8 +65,8 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 	if h.Folder != nil {
 		s.Folder = h.Folder()
 	}
-	if h.Unheeded != nil {
-		s.Unheeded = h.Unheeded()
+	if h.OverriddenSettings != nil {
+		s.Unheeded = h.OverriddenSettings()
 	}
 	return s, nil
 }
@@ -125,10 +125,10 @@ func (h *Handler) queryGuestAddresses(ctx context.Context) (answers func() map[s
 
 // driftStatus returns the findings of the drift controller, or nil if none runs here.
 func (h *Handler) driftStatus() *wire.Keeping {
-	if h.Standing == nil {
+	if h.DriftStatus == nil {
 		return nil
 	}
-	s, ok := h.Standing()
+	s, ok := h.DriftStatus()
 	if !ok {
 		return nil
 	}

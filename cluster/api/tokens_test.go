@@ -31,7 +31,7 @@ func TestTheTokenLifetimeWaitsForOlderMembers(t *testing.T) {
 	h := newFixture(t)
 	st := h.rec.State()
 	st.Level = state.LevelLifecycle
-	h.ports.Record = cluster.MemoryOf(st, time.Now)
+	h.ports.Record = cluster.NewMemoryFrom(st, time.Now)
 	h.server = h.serve(h.ports)
 	err := h.as(state.Admin).SetSettings(t.Context(), wire.Settings{TokenSeconds: new(int64(3600))})
 	if err == nil || api.AsError(err).Code != api.CodeOldMember || h.ports.Record.State().Index != st.Index {

@@ -24,9 +24,9 @@ func New() *Network {
 	return &Network{ports: map[string]*Port{}, cut: map[[2]string]bool{}, changed: make(chan struct{})}
 }
 
-// Delay sets the function that gives the latency from one address to another. It is called for every write; nil means
-// no latency.
-func (n *Network) Delay(delay func(from, to string) time.Duration) {
+// SetDelay sets the function that gives the latency from one address to another. It is called for every write; nil
+// means no latency.
+func (n *Network) SetDelay(delay func(from, to string) time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = delay
@@ -35,8 +35,8 @@ func (n *Network) Delay(delay func(from, to string) time.Duration) {
 // Cut blocks the traffic from one address to another. The opposite direction is unaffected.
 func (n *Network) Cut(from, to string) { n.update(func() { n.cut[[2]string{from, to}] = true }) }
 
-// Mend undoes Cut.
-func (n *Network) Mend(from, to string) { n.update(func() { delete(n.cut, [2]string{from, to}) }) }
+// Restore undoes Cut.
+func (n *Network) Restore(from, to string) { n.update(func() { delete(n.cut, [2]string{from, to}) }) }
 
 // Isolate cuts an address off from all others, both ways. It still reaches itself.
 func (n *Network) Isolate(address string) {

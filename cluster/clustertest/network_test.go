@@ -52,7 +52,7 @@ func TestBytesArriveInOrderAndLate(t *testing.T) {
 		n := New()
 		near, far, _, _ := connected(t, n)
 		delays := []time.Duration{30 * time.Millisecond, time.Millisecond}
-		n.Delay(func(from, to string) time.Duration {
+		n.SetDelay(func(from, to string) time.Duration {
 			if from != "a" || len(delays) == 0 {
 				return 0
 			}

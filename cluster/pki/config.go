@@ -9,13 +9,13 @@ import (
 
 // AcceptAPIConfig returns the TLS 1.3 configuration for an incoming API connection that speaks one of the protocols.
 // The client may present any certificate of this authority, or none.
-func (r *Keeper) AcceptAPIConfig(protocols ...string) *tls.Config {
+func (r *CertReloader) AcceptAPIConfig(protocols ...string) *tls.Config {
 	return r.acceptConfig(r.current(), protocols...)
 }
 
 // AcceptMemberConfig returns the TLS 1.3 configuration for an incoming member connection. The peer must present a
 // server certificate of this authority.
-func (r *Keeper) AcceptMemberConfig(protocol string) *tls.Config {
+func (r *CertReloader) AcceptMemberConfig(protocol string) *tls.Config {
 	creds := r.current()
 	conf := r.acceptConfig(creds, protocol)
 	conf.ClientAuth = tls.RequireAndVerifyClientCert
@@ -28,7 +28,7 @@ func (r *Keeper) AcceptMemberConfig(protocol string) *tls.Config {
 	return conf
 }
 
-func (r *Keeper) acceptConfig(creds *credentials, protocols ...string) *tls.Config {
+func (r *CertReloader) acceptConfig(creds *credentials, protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Time: r.now, NextProtos: protocols,
 		Certificates: []tls.Certificate{creds.cert}, ClientCAs: creds.roots, ClientAuth: tls.VerifyClientCertIfGiven,
@@ -37,9 +37,9 @@ func (r *Keeper) acceptConfig(creds *credentials, protocols ...string) *tls.Conf
 	}
 }
 
-// Member returns the TLS configuration for dialling another member. The peer is authenticated by its role, not by its
-// address.
-func (r *Keeper) Member(protocol string) *tls.Config {
+// DialMemberConfig returns the TLS configuration for dialling another member. The peer is authenticated by its role,
+// not by its address.
+func (r *CertReloader) DialMemberConfig(protocol string) *tls.Config {
 	creds := r.current()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Time: r.now, NextProtos: []string{protocol},
@@ -58,17 +58,17 @@ func (r *Keeper) Member(protocol string) *tls.Config {
 	}
 }
 
-// Client returns the TLS configuration for calling a server's API. The server must be dialled by a name or address in
-// its certificate. Only members know about revocations, so a client trusts a stolen server certificate until it expires
-// or the authority is replaced.
-func (r *Keeper) Client() *tls.Config {
+// ClientConfig returns the TLS configuration for calling a server's API. The server must be dialled by a name or
+// address in its certificate. Only members know about revocations, so a client trusts a stolen server certificate until
+// it expires or the authority is replaced.
+func (r *CertReloader) ClientConfig() *tls.Config {
 	creds := r.current()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, Time: r.now, RootCAs: creds.roots, Certificates: []tls.Certificate{creds.cert},
 	}
 }
 
-func verifyPeer(cs tls.ConnectionState, roots *x509.CertPool, r *Keeper) error {
+func verifyPeer(cs tls.ConnectionState, roots *x509.CertPool, r *CertReloader) error {
 	if len(cs.PeerCertificates) == 0 {
 		return ErrNoIdentity
 	}
@@ -97,8 +97,8 @@ func (e *RevokedError) Error() string {
 
 // CheckRevocation returns a *RevokedError if the peer's certificate is revoked. A peer without a certificate passes
 // this check.
-func (r *Keeper) CheckRevocation(cs tls.ConnectionState) error {
-	if len(cs.PeerCertificates) == 0 || !r.Revoked(cs.PeerCertificates[0]) {
+func (r *CertReloader) CheckRevocation(cs tls.ConnectionState) error {
+	if len(cs.PeerCertificates) == 0 || !r.IsRevoked(cs.PeerCertificates[0]) {
 		return nil
 	}
 	id, _ := FromCertificate(cs.PeerCertificates[0]) // the zero Identity is printable too
@@ -124,8 +124,8 @@ func checkServerRole(cert *x509.Certificate, fleet string) error {
 	return nil
 }
 
-// Covers reports whether a server's certificate is valid for host, which is a DNS name or an IP address.
-func Covers(cert *x509.Certificate, host string) bool {
+// CoversHost reports whether a server's certificate is valid for host, which is a DNS name or an IP address.
+func CoversHost(cert *x509.Certificate, host string) bool {
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		return true // no client dials the wildcard address
 	}

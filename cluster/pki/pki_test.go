@@ -48,7 +48,7 @@ func issueFiles(t *testing.T, a *Authority, dir string, req Request, at time.Tim
 	return f
 }
 
-func openReloader(t *testing.T, a *Authority, req Request) *Keeper {
+func openReloader(t *testing.T, a *Authority, req Request) *CertReloader {
 	t.Helper()
 	k, err := Open(issueFiles(t, a, t.TempDir(), req, today), func() time.Time { return today }, nil)
 	if err != nil {
@@ -134,8 +134,8 @@ func TestHandshakes(t *testing.T) {
 	admin := openReloader(t, a, Request{Role: Admin, Name: "alice"})
 	beta := openReloader(t, a, Request{Role: Server, Name: "beta"})
 
-	named := func(k *Keeper, name string) *tls.Config {
-		c := k.Client()
+	named := func(k *CertReloader, name string) *tls.Config {
+		c := k.ClientConfig()
 		c.ServerName = name
 		return c
 	}
@@ -144,7 +144,7 @@ func TestHandshakes(t *testing.T) {
 		RootCAs: x509.NewCertPool(), ServerName: "alpha.example.org", Time: func() time.Time { return today },
 	}
 	noCert.RootCAs.AddCert(old)
-	sneaky := beta.Member("novaplan-raft/1")
+	sneaky := beta.DialMemberConfig("novaplan-raft/1")
 	sneaky.Certificates = []tls.Certificate{admin.loaded.cert}
 
 	tests := map[string]struct {
@@ -155,19 +155,21 @@ func TestHandshakes(t *testing.T) {
 		"a token's client":       {api, noCert, Identity{}, ""},
 		"a client's certificate": {api, named(admin, "alpha.example.org"), Identity{"prod", Admin, "alice"}, ""},
 		"called by address":      {api, named(admin, "127.0.0.1"), Identity{"prod", Admin, "alice"}, ""},
-		"a member":               {member, beta.Member("novaplan-raft/1"), Identity{"prod", Server, "beta"}, ""},
+		"a member": {member, beta.DialMemberConfig("novaplan-raft/1"), Identity{"prod", Server, "beta"},
+			""},
 		"called by another name": {api, named(admin, "gamma"), Identity{},
 			"alpha.example.org, 127.0.0.1, not for gamma"},
 		"another authority": {api, named(openReloader(t, stranger, Request{Role: Admin, Name: "eve"}),
 			"alpha.example.org"), Identity{}, "another authority"},
 		"another fleet": {member, openReloader(t, other,
-			Request{Role: Server, Name: "beta"}).Member("novaplan-raft/1"), Identity{}, "another authority"},
+			Request{Role: Server, Name: "beta"}).DialMemberConfig("novaplan-raft/1"), Identity{}, "another authority"},
 		"an admin as member": {member, sneaky, Identity{}, "refuses our certificate"},
 		"no certificate as member": {member, &tls.Config{InsecureSkipVerify: true}, Identity{},
 			"wants a certificate"},
-		"a member calls an API only": {api, beta.Member("novaplan-raft/1"), Identity{}, "doesn't speak this protocol"},
+		"a member calls an API only": {api, beta.DialMemberConfig("novaplan-raft/1"), Identity{},
+			"doesn't speak this protocol"},
 		"a client's cert as a server": {&tls.Config{Certificates: []tls.Certificate{admin.loaded.cert}},
-			beta.Member("x"),
+			beta.DialMemberConfig("x"),
 			Identity{}, "isn't meant for this"},
 	}
 	for name, test := range tests {
@@ -335,7 +337,7 @@ func TestRenewalIsSeen(t *testing.T) {
 func TestAuthoritiesChangeOneByOne(t *testing.T) {
 	old, fresh := authority(t, "prod"), authority(t, "prod")
 	both := filepath.Join(t.TempDir(), "both.pem")
-	bundle := func(k *Keeper, authorities ...*Authority) {
+	bundle := func(k *CertReloader, authorities ...*Authority) {
 		var data []byte
 		for _, a := range authorities {
 			data = append(data, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Cert.Raw})...)
@@ -348,7 +350,7 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	renew := func(k *Keeper, a *Authority) {
+	renew := func(k *CertReloader, a *Authority) {
 		f := issueFiles(t, a, t.TempDir(), Request{Role: k.Identity().Role, Name: k.Identity().Name}, today)
 		copyTo(t, k.files.Cert, f.Cert)
 		copyTo(t, k.files.Key, f.Key)
@@ -356,7 +358,7 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	members := []*Keeper{
+	members := []*CertReloader{
 		openReloader(t, old, Request{Role: Server, Name: "alpha"}),
 		openReloader(t, old, Request{Role: Server, Name: "beta"}),
 	}
@@ -365,7 +367,7 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 		t.Helper()
 		for i := range members {
 			if _, serverErr, clientErr := handshake(t, members[i].AcceptMemberConfig("x"),
-				members[1-i].Member("x")); serverErr != nil || clientErr != nil {
+				members[1-i].DialMemberConfig("x")); serverErr != nil || clientErr != nil {
 				t.Errorf("%s: %v, %v", when, serverErr, clientErr)
 			}
 		}
@@ -383,7 +385,8 @@ func TestAuthoritiesChangeOneByOne(t *testing.T) {
 		bundle(k, fresh)
 		meet("one has forgotten the old authority")
 	}
-	if _, serverErr, _ := handshake(t, members[0].AcceptMemberConfig("x"), left.Member("x")); serverErr == nil {
+	if _, serverErr, _ := handshake(t, members[0].AcceptMemberConfig("x"),
+		left.DialMemberConfig("x")); serverErr == nil {
 		t.Error("the old authority still counts")
 	}
 }

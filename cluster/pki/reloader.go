@@ -25,9 +25,9 @@ type fileVersion struct {
 	modTime time.Time
 }
 
-// Keeper holds a certificate, its key and the authority, and rereads the files when they change. While the files are
-// inconsistent, as in the middle of a renewal, the previous content stays in use. It is safe for concurrent use.
-type Keeper struct {
+// CertReloader holds a certificate, its key and the authority, and rereads the files when they change. While the files
+// are inconsistent, as in the middle of a renewal, the previous content stays in use. It is safe for concurrent use.
+type CertReloader struct {
 	files    Files
 	now      func() time.Time
 	onReload func(error) // receives the result of each automatic reload
@@ -41,14 +41,14 @@ type Keeper struct {
 
 // Open reads the files; its errors include advice for the user. onReload, which may be nil, is called whenever the
 // files have changed: with nil if they are now in use, and otherwise with the reason why not.
-func Open(files Files, now func() time.Time, onReload func(error)) (*Keeper, error) {
+func Open(files Files, now func() time.Time, onReload func(error)) (*CertReloader, error) {
 	if now == nil {
 		now = time.Now
 	}
 	if onReload == nil {
 		onReload = func(error) {}
 	}
-	r := &Keeper{files: files, now: now, onReload: onReload}
+	r := &CertReloader{files: files, now: now, onReload: onReload}
 	creds, err := r.load(r.statFiles())
 	if err != nil {
 		return nil, err
@@ -58,20 +58,22 @@ func Open(files Files, now func() time.Time, onReload func(error)) (*Keeper, err
 }
 
 // Identity returns the identity in the current certificate.
-func (r *Keeper) Identity() Identity { return r.current().id }
+func (r *CertReloader) Identity() Identity { return r.current().id }
 
 // Expires returns the expiry time of the current certificate.
-func (r *Keeper) Expires() time.Time { return r.current().cert.Leaf.NotAfter }
+func (r *CertReloader) Expires() time.Time { return r.current().cert.Leaf.NotAfter }
 
 // Certificate returns the certificate that is in use.
-func (r *Keeper) Certificate() *x509.Certificate { return r.current().cert.Leaf }
+func (r *CertReloader) Certificate() *x509.Certificate { return r.current().cert.Leaf }
 
-// Refuse sets the function that later handshakes use to check whether the peer's certificate is revoked. It receives
-// the serial number in hexadecimal. Closing existing connections is up to the caller.
-func (r *Keeper) Refuse(revoked func(serial string) bool) { r.revoked.Store(&revoked) }
+// SetRevocationCheck sets the function that later handshakes use to check whether the peer's certificate is revoked. It
+// receives the serial number in hexadecimal. Closing existing connections is up to the caller.
+func (r *CertReloader) SetRevocationCheck(revoked func(serial string) bool) {
+	r.revoked.Store(&revoked)
+}
 
-// Revoked reports whether a certificate has been revoked.
-func (r *Keeper) Revoked(cert *x509.Certificate) bool {
+// IsRevoked reports whether a certificate has been revoked.
+func (r *CertReloader) IsRevoked(cert *x509.Certificate) bool {
 	revoked := r.revoked.Load()
 	return revoked != nil && (*revoked)(Serial(cert))
 }
@@ -80,7 +82,7 @@ func (r *Keeper) Revoked(cert *x509.Certificate) bool {
 func Serial(cert *x509.Certificate) string { return cert.SerialNumber.Text(16) }
 
 // Reload reads the files whether or not they have changed.
-func (r *Keeper) Reload() error {
+func (r *CertReloader) Reload() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	creds, err := r.load(r.statFiles())
@@ -91,7 +93,7 @@ func (r *Keeper) Reload() error {
 }
 
 // current reloads the files if they have changed, and returns the latest usable credentials.
-func (r *Keeper) current() *credentials {
+func (r *CertReloader) current() *credentials {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	versions := r.statFiles()
@@ -108,7 +110,7 @@ func (r *Keeper) current() *credentials {
 	return r.loaded
 }
 
-func (r *Keeper) statFiles() (s [3]fileVersion) {
+func (r *CertReloader) statFiles() (s [3]fileVersion) {
 	for i, path := range []string{r.files.CA, r.files.Cert, r.files.Key} {
 		if info, err := os.Stat(path); err == nil {
 			s[i] = fileVersion{info.Size(), info.ModTime()}
@@ -117,7 +119,7 @@ func (r *Keeper) statFiles() (s [3]fileVersion) {
 	return s
 }
 
-func (r *Keeper) load(versions [3]fileVersion) (*credentials, error) {
+func (r *CertReloader) load(versions [3]fileVersion) (*credentials, error) {
 	authorities, err := ReadCertificates(r.files.CA)
 	if err != nil {
 		return nil, err
@@ -156,7 +158,7 @@ func (r *Keeper) load(versions [3]fileVersion) (*credentials, error) {
 }
 
 // verify checks that peers will accept the certificate.
-func (r *Keeper) verify(leaf *x509.Certificate, roots *x509.CertPool) error {
+func (r *CertReloader) verify(leaf *x509.Certificate, roots *x509.CertPool) error {
 	_, err := leaf.Verify(x509.VerifyOptions{
 		Roots: roots, CurrentTime: r.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})

@@ -81,7 +81,7 @@ func ReplaceFile(path string, k *Key) error {
 		return fmt.Errorf("key: %w", err)
 	}
 	if err = platform.CopyAccess(tmp, path); err == nil {
-		err = durable.Settle(tmp, path)
+		err = durable.Install(tmp, path)
 	}
 	if err != nil {
 		removeTemp(tmp)
@@ -131,7 +131,7 @@ func writeNew(path string, k *Key) error {
 		return err
 	}
 	defer removeTemp(tmp)
-	return durable.SettleNew(tmp, path)
+	return durable.InstallNew(tmp, path)
 }
 
 // writeTemp writes a key to a temporary file with mode 0600 in the folder of path.

@@ -80,9 +80,9 @@ func (k *Key) withNext(next *Key) (*Key, error) {
 	return &changed, nil
 }
 
-// Used returns a copy of k in which the next key seals and the current one is an older key. It returns ErrNotAdded if
-// there is no next key.
-func (k *Key) Used() (*Key, error) {
+// WithNextActive returns a copy of k in which the next key seals and the current one is an older key. It returns
+// ErrNotAdded if there is no next key.
+func (k *Key) WithNextActive() (*Key, error) {
 	if k.next == nil {
 		return nil, ErrNotAdded
 	}
@@ -92,18 +92,18 @@ func (k *Key) Used() (*Key, error) {
 	return &used, nil
 }
 
-// Alone returns a copy of k without the older keys, which can't open the secrets that those sealed.
-func (k *Key) Alone() *Key {
+// WithoutOlder returns a copy of k without the older keys, which can't open the secrets that those sealed.
+func (k *Key) WithoutOlder() *Key {
 	alone := *k
 	alone.older = nil
 	return &alone
 }
 
-// Older returns the number of older keys.
-func (k *Key) Older() int { return len(k.older) }
+// OlderCount returns the number of older keys.
+func (k *Key) OlderCount() int { return len(k.older) }
 
-// ComparesAnew reports whether the next key has a new comparison key, so that activating it makes every secret appear
-// changed.
-func (k *Key) ComparesAnew() bool {
+// NextChangesComparison reports whether the next key has a new comparison key, so that activating it makes every secret
+// appear changed.
+func (k *Key) NextChangesComparison() bool {
 	return k.next != nil && !slices.Equal(k.next.compareKey, k.compareKey)
 }

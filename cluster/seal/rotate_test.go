@@ -55,9 +55,9 @@ func TestMembersChangeTheirFiles(t *testing.T) {
 	}
 	added := must(t)(first.WithNext())
 	step("add", added)
-	used := must(t)(added.Used())
+	used := must(t)(added.WithNextActive())
 	step("use", used)
-	alone := used.Alone()
+	alone := used.WithoutOlder()
 	if opens(alone, sealed[0]) || !opens(alone, used.Seal("hunter2")) || opens(first, used.Seal("hunter2")) {
 		t.Error("after it was dropped the old key opens something, or the new one doesn't")
 	}
@@ -67,17 +67,17 @@ func TestMembersChangeTheirFiles(t *testing.T) {
 
 func TestChangesInTurn(t *testing.T) {
 	k := NewKey()
-	if _, err := k.Used(); !errors.Is(err, ErrNotAdded) {
+	if _, err := k.WithNextActive(); !errors.Is(err, ErrNotAdded) {
 		t.Errorf("used without one added: %v", err)
 	}
 	k = must(t)(k.WithNext())
 	if _, err := k.WithNext(); !errors.Is(err, ErrAdded) {
 		t.Errorf("added twice: %v", err)
 	}
-	if got := k.Alone(); len(got.Keys()) != 2 {
+	if got := k.WithoutOlder(); len(got.Keys()) != 2 {
 		t.Errorf("the key that waits went with the older ones: %v", got.Keys())
 	}
-	k = must(t)(k.Used())
+	k = must(t)(k.WithNextActive())
 	k = must(t)(k.WithNext())
 	var uses []Use
 	ids := map[string]bool{}
@@ -99,14 +99,14 @@ func TestChangesInTurn(t *testing.T) {
 func TestComparingAnew(t *testing.T) {
 	first := NewKey()
 	added := must(t)(first.WithIndependentNext())
-	if !added.ComparesAnew() || !bytes.Equal(added.Seal("s").HMAC, first.Seal("s").HMAC) {
+	if !added.NextChangesComparison() || !bytes.Equal(added.Seal("s").HMAC, first.Seal("s").HMAC) {
 		t.Error("secrets look changed before the key is used")
 	}
-	used := must(t)(added.Used())
+	used := must(t)(added.WithNextActive())
 	if bytes.Equal(used.Seal("s").HMAC, first.Seal("s").HMAC) || !opens(used, first.Seal("s")) {
 		t.Error("the old key tells what the text is still, or isn't there to open it")
 	}
-	if kept := must(t)(first.WithNext()); kept.ComparesAnew() {
+	if kept := must(t)(first.WithNext()); kept.NextChangesComparison() {
 		t.Error("secrets would look changed unasked")
 	}
 }
@@ -115,11 +115,11 @@ func TestComparingAnew(t *testing.T) {
 func TestFilesOfKeys(t *testing.T) {
 	plain := NewKey()
 	added := must(t)(plain.WithIndependentNext())
-	used := must(t)(added.Used())
+	used := must(t)(added.WithNextActive())
 	again := must(t)(used.WithNext())
 	for name, k := range map[string]*Key{
-		"one": plain, "added": added, "used": used, "alone": used.Alone(), "all": again,
-		"alone, compared as before": must(t)(must(t)(plain.WithNext()).Used()).Alone(),
+		"one": plain, "added": added, "used": used, "alone": used.WithoutOlder(), "all": again,
+		"alone, compared as before": must(t)(must(t)(plain.WithNext()).WithNextActive()).WithoutOlder(),
 	} {
 		text := k.formatKeyFile()
 		back, err := parseKeyFile(text)

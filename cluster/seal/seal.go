@@ -123,7 +123,7 @@ func (k *Key) open(s spec.Secret) (plain, id string, err error) {
 // fences before changing them.
 func Spec(k *Key, s *spec.Spec) {
 	sealed := map[string]spec.Secret{}
-	With(s, func(plain string) spec.Secret {
+	SpecFunc(s, func(plain string) spec.Secret {
 		known, ok := sealed[plain]
 		if !ok {
 			known = k.Seal(plain)
@@ -133,16 +133,16 @@ func Spec(k *Key, s *spec.Spec) {
 	})
 }
 
-// Apart returns a copy of s that Spec and SpecFunc can seal without changing s. The caller can thus seal s again after
-// a key rotation.
-func Apart(s *spec.Spec) *spec.Spec {
+// CloneSpec returns a copy of s that Spec and SpecFunc can seal without changing s. The caller can thus seal s again
+// after a key rotation.
+func CloneSpec(s *spec.Spec) *spec.Spec {
 	clone := *s
 	clone.Instances, clone.Hosts = slices.Clone(s.Instances), slices.Clone(s.Hosts)
 	return &clone
 }
 
-// Texts returns the distinct texts of the unsealed secrets in s.
-func Texts(s *spec.Spec) []string {
+// UnsealedTexts returns the distinct texts of the unsealed secrets in s.
+func UnsealedTexts(s *spec.Spec) []string {
 	var texts []string
 	known := map[string]bool{}
 	note := func(secret spec.Secret) {
@@ -168,8 +168,8 @@ func Texts(s *spec.Spec) []string {
 	return texts
 }
 
-// With is like Spec, but seals each text with sealText.
-func With(s *spec.Spec, sealText func(plain string) spec.Secret) {
+// SpecFunc is like Spec, but seals each text with sealText.
+func SpecFunc(s *spec.Spec, sealText func(plain string) spec.Secret) {
 	seal := func(secret spec.Secret) spec.Secret {
 		plain, set := secret.Plain()
 		if !set || len(secret.HMAC) > 0 {

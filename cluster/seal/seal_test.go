@@ -108,7 +108,7 @@ func TestApart(t *testing.T) {
 		Instances: []spec.Instance{{Address: "instance.a", UserData: spec.NewSecret("u")}},
 	}
 	for _, k := range []*Key{NewKey(), NewKey()} {
-		sealed := Apart(plain)
+		sealed := CloneSpec(plain)
 		Spec(k, sealed)
 		for _, s := range []spec.Secret{
 			sealed.Instances[0].UserData, sealed.Hosts[0].Fence.Options["password"],
@@ -118,8 +118,8 @@ func TestApart(t *testing.T) {
 				t.Errorf("not sealed with the key of the moment: %+v", s)
 			}
 		}
-		if len(Texts(plain)) != 2 || len(Texts(sealed)) != 0 {
-			t.Errorf("plain still: %d, %d texts", len(Texts(plain)), len(Texts(sealed)))
+		if len(UnsealedTexts(plain)) != 2 || len(UnsealedTexts(sealed)) != 0 {
+			t.Errorf("plain still: %d, %d texts", len(UnsealedTexts(plain)), len(UnsealedTexts(sealed)))
 		}
 	}
 }

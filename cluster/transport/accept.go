@@ -135,7 +135,7 @@ func (p *Port) route(ctx context.Context, raw *trackedConn) error {
 		to   *listener
 		err  error
 	)
-	if p.opts.Keeper == nil {
+	if p.opts.Certs == nil {
 		conn, to, err = p.routePlain(raw)
 	} else {
 		conn, to, err = p.routeTLS(ctx, raw)
@@ -182,10 +182,10 @@ func (p *Port) routeTLS(ctx context.Context, raw *trackedConn) (net.Conn, *liste
 func (p *Port) configFor(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	for _, protocol := range hello.SupportedProtos {
 		if p.memberListener(protocol) != nil {
-			return p.opts.Keeper.AcceptMemberConfig(protocol), nil
+			return p.opts.Certs.AcceptMemberConfig(protocol), nil
 		}
 	}
-	return p.opts.Keeper.AcceptAPIConfig(http2, http1), nil
+	return p.opts.Certs.AcceptAPIConfig(http2, http1), nil
 }
 
 // answerPlainHTTP sends a hint to use https to a client that spoke plain HTTP to the TLS port.

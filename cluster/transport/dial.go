@@ -29,7 +29,7 @@ func (p *Port) dial(ctx context.Context, address, protocol string) (_ net.Conn, 
 	if err != nil {
 		return nil, err
 	}
-	if p.opts.Keeper == nil && !isLoopback(host) {
+	if p.opts.Certs == nil && !isLoopback(host) {
 		return nil, ErrPlain
 	}
 	ctx, done := context.WithTimeout(ctx, p.opts.Handshake)
@@ -49,8 +49,8 @@ func (p *Port) dial(ctx context.Context, address, protocol string) (_ net.Conn, 
 	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	conn := net.Conn(raw)
-	if p.opts.Keeper != nil {
-		secure := tls.Client(raw, p.opts.Keeper.Member(protocol))
+	if p.opts.Certs != nil {
+		secure := tls.Client(raw, p.opts.Certs.DialMemberConfig(protocol))
 		if err := secure.HandshakeContext(ctx); isHangUp(err) {
 			return nil, fmt.Errorf(
 				"it hung up when it was greeted: is it a server without a certificate, or another program? (%w)", err)

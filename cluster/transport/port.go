@@ -14,12 +14,12 @@ import (
 
 // Options configures Listen. Zero fields have defaults.
 type Options struct {
-	Keeper    *pki.Keeper   // the member's certificate; nil: plain text, on loopback addresses only
-	Advertise string        // host:port that others dial; "": the listening address
-	Log       *slog.Logger  // nil: none
-	Handshake time.Duration // time allowed for a connection's handshake; 0: 10 s
-	HalfOpen  int           // limit on connections in their handshake; 0: 512
-	PerHost   int           // the same limit for each non-loopback address; 0: 64
+	Certs     *pki.CertReloader // the member's certificate; nil: plain text, on loopback addresses only
+	Advertise string            // host:port that others dial; "": the listening address
+	Log       *slog.Logger      // nil: none
+	Handshake time.Duration     // time allowed for a connection's handshake; 0: 10 s
+	HalfOpen  int               // limit on connections in their handshake; 0: 512
+	PerHost   int               // the same limit for each non-loopback address; 0: 64
 }
 
 // Callers can test for these errors of Listen and Dial.
@@ -63,7 +63,7 @@ func Listen(address string, opts Options) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("address %s: %w", address, err)
 	}
-	if opts.Keeper == nil && !isLoopback(host) {
+	if opts.Certs == nil && !isLoopback(host) {
 		return nil, fmt.Errorf("address %s: %w: give the server a certificate (novaplan tls), "+
 			"or let it listen on 127.0.0.1", address, ErrPlain)
 	}
@@ -80,7 +80,7 @@ func Listen(address string, opts Options) (*Port, error) {
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.api = newListener(p, "")
-	if opts.Keeper == nil {
+	if opts.Certs == nil {
 		opts.Log.Warn("plain text: everybody on this machine can read and take part", "address", socket.Addr().String())
 	}
 	p.serving.Go(p.acceptLoop)
@@ -131,8 +131,8 @@ func isLoopback(host string) bool {
 // Address returns the advertised address, which other members dial.
 func (p *Port) Address() string { return p.advertise }
 
-// Local returns the address that the port listens on.
-func (p *Port) Local() net.Addr { return p.socket.Addr() }
+// LocalAddr returns the address that the port listens on.
+func (p *Port) LocalAddr() net.Addr { return p.socket.Addr() }
 
 // API returns the listener for HTTP connections. With TLS it yields a *tls.Conn whose handshake is complete and whose
 // negotiated protocol gives the HTTP version.

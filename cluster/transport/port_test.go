@@ -39,7 +39,7 @@ func newFleet(t *testing.T) *fleet {
 	return &fleet{t, a}
 }
 
-func (f *fleet) issueCerts(role pki.Role, name string) *pki.Keeper {
+func (f *fleet) issueCerts(role pki.Role, name string) *pki.CertReloader {
 	f.t.Helper()
 	req := pki.Request{Role: role, Name: name}
 	if role == pki.Server {
@@ -155,11 +155,11 @@ func get(t *testing.T, client *http.Client, url string) string {
 
 func TestOnePortForAll(t *testing.T) {
 	f := newFleet(t)
-	for name, keepers := range map[string][2]*pki.Keeper{
+	for name, keepers := range map[string][2]*pki.CertReloader{
 		"tls": {f.issueCerts(pki.Server, "alpha"), f.issueCerts(pki.Server, "beta")}, "plain": {},
 	} {
 		t.Run(name, func(t *testing.T) {
-			alpha, beta := open(t, Options{Keeper: keepers[0]}), open(t, Options{Keeper: keepers[1]})
+			alpha, beta := open(t, Options{Certs: keepers[0]}), open(t, Options{Certs: keepers[1]})
 			echo(t, alpha.Listen(raftProtocol))
 			serve(t, alpha)
 			c, err := beta.Dial(t.Context(), alpha.Address(), raftProtocol)
@@ -177,7 +177,7 @@ func TestOnePortForAll(t *testing.T) {
 				}
 				return
 			}
-			asMember := &http.Client{Transport: &http.Transport{TLSClientConfig: keepers[1].Client()}}
+			asMember := &http.Client{Transport: &http.Transport{TLSClientConfig: keepers[1].ClientConfig()}}
 			if got := get(t, asMember, "https://"+alpha.Address()); got != "HTTP/1.1 server beta of fleet default" {
 				t.Errorf("as a member: %s", got)
 			}
@@ -188,7 +188,7 @@ func TestOnePortForAll(t *testing.T) {
 // TestRevokedCertificates open no connection any more, and lose those that they had; others notice nothing.
 func TestRevokedCertificates(t *testing.T) {
 	f := newFleet(t)
-	keepers := map[string]*pki.Keeper{
+	keepers := map[string]*pki.CertReloader{
 		"alpha": f.issueCerts(pki.Server, "alpha"), "beta": f.issueCerts(pki.Server, "beta"),
 		"renewed": f.issueCerts(pki.Server, "beta"),
 	}
@@ -197,15 +197,17 @@ func TestRevokedCertificates(t *testing.T) {
 	ports := map[string]*Port{}
 	conns := map[string]net.Conn{}
 	for name, k := range keepers {
-		k.Refuse(func(serial string) bool { _, is := revoked.Load(serial); return is })
-		ports[name] = open(t, Options{Keeper: k})
+		k.SetRevocationCheck(func(serial string) bool { _, is := revoked.Load(serial); return is })
+		ports[name] = open(t, Options{Certs: k})
 	}
 	alpha := ports["alpha"]
 	echo(t, alpha.Listen(raftProtocol))
 	echo(t, ports["beta"].Listen(raftProtocol))
 	serve(t, alpha)
 	ask := func() error {
-		client := &http.Client{Transport: &http.Transport{TLSClientConfig: alice.Client(), DisableKeepAlives: true}}
+		client := &http.Client{
+			Transport: &http.Transport{TLSClientConfig: alice.ClientConfig(), DisableKeepAlives: true},
+		}
 		resp, err := client.Get("https://" + alpha.Address())
 		if err == nil {
 			_ = resp.Body.Close()
@@ -225,7 +227,7 @@ func TestRevokedCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	revoked.Store(pki.Serial(keepers["beta"].Certificate()), true)
-	if n := alpha.CutRevoked(); n != 1 {
+	if n := alpha.CloseRevoked(); n != 1 {
 		t.Errorf("%d connections were cut, want that of beta", n)
 	}
 	if _, err := conns["beta"].Read(make([]byte, 1)); err == nil {
@@ -256,10 +258,10 @@ func TestRevokedDuringTheHandshake(t *testing.T) {
 	f := newFleet(t)
 	alpha, beta := f.issueCerts(pki.Server, "alpha"), f.issueCerts(pki.Server, "beta")
 	var looks atomic.Int32
-	once := func(of *pki.Keeper) func(string) bool {
+	once := func(of *pki.CertReloader) func(string) bool {
 		return func(serial string) bool { return serial == pki.Serial(of.Certificate()) && looks.Add(1) > 1 }
 	}
-	called, calling := open(t, Options{Keeper: alpha}), open(t, Options{Keeper: beta})
+	called, calling := open(t, Options{Certs: alpha}), open(t, Options{Certs: beta})
 	echo(t, called.Listen(raftProtocol))
 	dial := func() error {
 		looks.Store(0)
@@ -272,12 +274,12 @@ func TestRevokedDuringTheHandshake(t *testing.T) {
 	if err := dial(); err != nil {
 		t.Fatal(err)
 	}
-	alpha.Refuse(once(beta))
+	alpha.SetRevocationCheck(once(beta))
 	if err := dial(); err == nil || looks.Load() < 2 {
 		t.Errorf("who called was let in after %d looks: %v", looks.Load(), err)
 	}
-	alpha.Refuse(func(string) bool { return false })
-	beta.Refuse(once(alpha))
+	alpha.SetRevocationCheck(func(string) bool { return false })
+	beta.SetRevocationCheck(once(alpha))
 	var refused *pki.RevokedError
 	if err := dial(); !errors.As(err, &refused) || looks.Load() < 2 {
 		t.Errorf("who was called was trusted after %d looks: %v", looks.Load(), err)
@@ -286,9 +288,9 @@ func TestRevokedDuringTheHandshake(t *testing.T) {
 
 func TestAPIClients(t *testing.T) {
 	f := newFleet(t)
-	p := open(t, Options{Keeper: f.issueCerts(pki.Server, "alpha")})
+	p := open(t, Options{Certs: f.issueCerts(pki.Server, "alpha")})
 	serve(t, p)
-	admin := f.issueCerts(pki.Admin, "alice").Client()
+	admin := f.issueCerts(pki.Admin, "alice").ClientConfig()
 	token := admin.Clone()
 	token.Certificates = nil
 	for want, conf := range map[string]*tls.Config{
@@ -306,9 +308,9 @@ func TestAPIClients(t *testing.T) {
 
 func TestDialSaysWhatIsWrong(t *testing.T) {
 	f, stranger := newFleet(t), newFleet(t)
-	alpha := open(t, Options{Keeper: f.issueCerts(pki.Server, "alpha")})
+	alpha := open(t, Options{Certs: f.issueCerts(pki.Server, "alpha")})
 	plain := open(t, Options{})
-	beta := open(t, Options{Keeper: f.issueCerts(pki.Server, "beta")})
+	beta := open(t, Options{Certs: f.issueCerts(pki.Server, "beta")})
 	echo(t, alpha.Listen(raftProtocol))
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -322,16 +324,16 @@ func TestDialSaysWhatIsWrong(t *testing.T) {
 		want     string
 	}{
 		"an unknown protocol": {beta, alpha.Address(), "novaplan-other/1", "doesn't speak this protocol"},
-		"another authority": {open(t, Options{Keeper: stranger.issueCerts(pki.Server, "beta")}), alpha.Address(),
+		"another authority": {open(t, Options{Certs: stranger.issueCerts(pki.Server, "beta")}), alpha.Address(),
 			raftProtocol, "another authority"},
-		"a client's certificate": {open(t, Options{Keeper: f.issueCerts(pki.Admin, "alice")}), alpha.Address(),
+		"a client's certificate": {open(t, Options{Certs: f.issueCerts(pki.Admin, "alice")}), alpha.Address(),
 			raftProtocol, "refuses our certificate"},
 		"TLS to plain":         {beta, plain.Address(), raftProtocol, "hung up when it was greeted"},
 		"plain to TLS":         {plain, alpha.Address(), raftProtocol, "wants TLS"},
 		"plain, and not there": {plain, plain.Address(), raftProtocol, "isn't ready for this protocol"},
 		"plain to elsewhere":   {plain, "192.0.2.1:8440", raftProtocol, "can do without TLS"},
 		"nobody listens":       {beta, "127.0.0.1:1", raftProtocol, "connection refused"},
-		"somebody who is silent": {open(t, Options{Keeper: f.issueCerts(pki.Server, "gamma"),
+		"somebody who is silent": {open(t, Options{Certs: f.issueCerts(pki.Server, "gamma"),
 			Handshake: 50 * time.Millisecond}), silent.Addr().String(), raftProtocol, "in time"},
 	}
 	for name, test := range tests {
@@ -353,15 +355,15 @@ func TestListenRefuses(t *testing.T) {
 	if _, err := Listen("0.0.0.0:0", Options{}); !errors.Is(err, ErrPlain) {
 		t.Errorf("plain text for everybody: %v", err)
 	}
-	if _, err := Listen("0.0.0.0:0", Options{Keeper: f.issueCerts(pki.Server, "a")}); !errors.Is(err, ErrAdvertise) {
+	if _, err := Listen("0.0.0.0:0", Options{Certs: f.issueCerts(pki.Server, "a")}); !errors.Is(err, ErrAdvertise) {
 		t.Errorf("an address that nobody can dial: %v", err)
 	}
-	p, err := Listen("0.0.0.0:0", Options{Keeper: f.issueCerts(pki.Server, "a"), Advertise: "alpha.example.org:0"})
+	p, err := Listen("0.0.0.0:0", Options{Certs: f.issueCerts(pki.Server, "a"), Advertise: "alpha.example.org:0"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	if _, port, _ := net.SplitHostPort(p.Local().String()); p.Address() != "alpha.example.org:"+port {
+	if _, port, _ := net.SplitHostPort(p.LocalAddr().String()); p.Address() != "alpha.example.org:"+port {
 		t.Errorf("advertises %s", p.Address())
 	}
 }
@@ -372,7 +374,7 @@ func TestSilentConnections(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
 	p := open(t, Options{
-		Keeper: f.issueCerts(pki.Server, "alpha"), HalfOpen: 4, Handshake: time.Second,
+		Certs: f.issueCerts(pki.Server, "alpha"), HalfOpen: 4, Handshake: time.Second,
 		Log: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	echo(t, p.Listen(raftProtocol))
@@ -393,7 +395,7 @@ func TestSilentConnections(t *testing.T) {
 	if s := p.Stats(); s.Accepted != 10 || s.Refused == 0 {
 		t.Errorf("%+v: want some refused", s)
 	}
-	beta := open(t, Options{Keeper: f.issueCerts(pki.Server, "beta")})
+	beta := open(t, Options{Certs: f.issueCerts(pki.Server, "beta")})
 	c, err := beta.Dial(t.Context(), p.Address(), raftProtocol)
 	if err != nil {
 		t.Fatal(err)
@@ -404,7 +406,7 @@ func TestSilentConnections(t *testing.T) {
 // TestCloseEndsHalfOpen closes a port with connections in every state: nothing of it goes on, see TestMain.
 func TestCloseEndsHalfOpen(t *testing.T) {
 	f := newFleet(t)
-	p, err := Listen("127.0.0.1:0", Options{Keeper: f.issueCerts(pki.Server, "alpha")})
+	p, err := Listen("127.0.0.1:0", Options{Certs: f.issueCerts(pki.Server, "alpha")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -414,7 +416,7 @@ func TestCloseEndsHalfOpen(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	beta := open(t, Options{Keeper: f.issueCerts(pki.Server, "beta")})
+	beta := open(t, Options{Certs: f.issueCerts(pki.Server, "beta")})
 	waiting, err := beta.Dial(t.Context(), p.Address(), raftProtocol)
 	if err != nil {
 		t.Fatal(err)
@@ -464,13 +466,13 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
 	p, err := Listen("127.0.0.1:0", Options{
-		Keeper: f.issueCerts(pki.Server, "alpha"), Log: slog.New(slog.NewTextHandler(&log, nil)),
+		Certs: f.issueCerts(pki.Server, "alpha"), Log: slog.New(slog.NewTextHandler(&log, nil)),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	echo(t, p.Listen(raftProtocol))
-	stranger := open(t, Options{Keeper: newFleet(t).issueCerts(pki.Server, "beta")})
+	stranger := open(t, Options{Certs: newFleet(t).issueCerts(pki.Server, "beta")})
 	for range 5 {
 		if c, err := stranger.Dial(t.Context(), p.Address(), raftProtocol); err == nil {
 			c.Close()

@@ -46,7 +46,7 @@ func (c *connTracker) add(t *trackedConn, conn *tls.Conn) {
 // may have been revoked after the handshake's check, with CloseRevoked running before the connection was tracked.
 func (p *Port) trackPeer(raw *trackedConn, conn *tls.Conn) error {
 	p.tracker.add(raw, conn)
-	return p.opts.Keeper.CheckRevocation(conn.ConnectionState())
+	return p.opts.Certs.CheckRevocation(conn.ConnectionState())
 }
 
 // find returns the connections whose certificate satisfies the predicate.
@@ -61,12 +61,13 @@ func (c *connTracker) find(match func(*x509.Certificate) bool) (found []*tracked
 	return found
 }
 
-// CutRevoked closes every member and API connection whose peer's certificate is now revoked, and returns their number.
-func (p *Port) CutRevoked() int {
-	if p.opts.Keeper == nil {
+// CloseRevoked closes every member and API connection whose peer's certificate is now revoked, and returns their
+// number.
+func (p *Port) CloseRevoked() int {
+	if p.opts.Certs == nil {
 		return 0
 	}
-	revoked := p.tracker.find(p.opts.Keeper.Revoked)
+	revoked := p.tracker.find(p.opts.Certs.IsRevoked)
 	for _, t := range revoked {
 		_ = t.Close()
 	}

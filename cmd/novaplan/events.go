@@ -103,7 +103,7 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, filter s
 // showPastEvents prints the recorded events that the flags select.
 func showPastEvents(c *cli.Context, h *wire.History, lines *eventPrinter, flags *eventFlags) error {
 	if flags.after >= 0 {
-		if err := api.Resumable(uint64(flags.after), h.Oldest, h.Newest); err != nil {
+		if err := api.CheckResumable(uint64(flags.after), h.Oldest, h.Newest); err != nil {
 			return err
 		}
 	}

@@ -27,13 +27,13 @@ func behind(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	defer w.Close()
 	ctx := context.Background()
-	host := w.Behind(args[0])
+	host := w.OpenDirect(args[0])
 	domains, err := host.ListDomains(ctx)
 	ts.Check(err)
 	for _, d := range domains {
 		if d.Stamp != nil && d.Stamp.Address == args[2] {
 			if args[1] == "deaf" {
-				w.SetDeaf(args[0], d.UUID, true)
+				w.SetIgnoresShutdown(args[0], d.UUID, true)
 				return
 			}
 			ts.Check(tamper(ctx, host, args[1], d))
@@ -77,7 +77,7 @@ func told(ts *testscript.TestScript, not bool, args []string) {
 			}
 			var drive bytes.Buffer
 			pool := hypervisor.Pool{Path: path.Dir(file), Shared: true}
-			ts.Check(w.Behind(d.Host).DownloadVolume(context.Background(), pool, path.Base(file), &drive, nil))
+			ts.Check(w.OpenDirect(d.Host).DownloadVolume(context.Background(), pool, path.Base(file), &drive, nil))
 			if regexp.MustCompile(args[1]).Match(drive.Bytes()) == not {
 				ts.Fatalf("the config drive of %s matches %q: %t", args[0], args[1], !not)
 			}

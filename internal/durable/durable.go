@@ -1,5 +1,5 @@
 // Package durable installs files atomically and durably: after a call succeeds, the complete file is at its path, even
-// following a power failure. Begin with [Settle].
+// following a power failure. Begin with [Install].
 package durable
 
 import (
@@ -10,9 +10,9 @@ import (
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// Settle syncs and closes f and renames it to path, replacing any existing file. The content reaches the disk before
+// Install syncs and closes f and renames it to path, replacing any existing file. The content reaches the disk before
 // the rename, and the rename before the call returns. After an error the file may remain under its old name.
-func Settle(f *os.File, path string) error {
+func Install(f *os.File, path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
@@ -22,9 +22,9 @@ func Settle(f *os.File, path string) error {
 	return SyncFolder(path)
 }
 
-// SettleNew is like Settle but fails with fs.ErrExist if path exists. It makes a hard link, so the file also keeps its
-// old name.
-func SettleNew(f *os.File, path string) error {
+// InstallNew is like Install but fails with fs.ErrExist if path exists. It makes a hard link, so the file also keeps
+// its old name.
+func InstallNew(f *os.File, path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}

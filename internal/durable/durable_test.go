@@ -29,9 +29,9 @@ func TestSettle(t *testing.T) {
 		want   string
 		err    error
 	}{
-		{SettleNew, "one", "one", nil},
-		{SettleNew, "two", "one", fs.ErrExist},
-		{Settle, "three", "three", nil},
+		{InstallNew, "one", "one", nil},
+		{InstallNew, "two", "one", fs.ErrExist},
+		{Install, "three", "three", nil},
 	} {
 		f := writeTemp(t, dir, step.text)
 		if err := step.settle(f, path); !errors.Is(err, step.err) {
@@ -44,7 +44,7 @@ func TestSettle(t *testing.T) {
 			t.Errorf("%s: the file isn't closed: %v", step.text, err)
 		}
 	}
-	if err := Settle(writeTemp(t, dir, "x"), filepath.Join(dir, "no", "file")); !errors.Is(err, fs.ErrNotExist) {
+	if err := Install(writeTemp(t, dir, "x"), filepath.Join(dir, "no", "file")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("into a folder that isn't there: %v", err)
 	}
 }

@@ -96,7 +96,7 @@ func (c *trio) cutOff() {
 		c.drain("1")
 		p := c.begin("apply", "-auto-approve", "-json")
 		revision := c.awaits(p, step(onLocal, "migrating"))
-		old.machine.Part(addresses...) // it reaches the hosts and the desk as before
+		old.machine.Partition(addresses...) // it reaches the hosts and the desk as before
 		defer old.machine.Heal()
 		now := c.replaced(old, others)
 		c.refuses(old)
@@ -128,7 +128,7 @@ func (c *trio) cutOff() {
 		others, _ := c.others(leads)
 		away := others[0]
 		_, addresses := c.others(away)
-		away.machine.Part(addresses...)
+		away.machine.Partition(addresses...)
 		defer away.machine.Heal()
 		c.writable()
 		c.refuses(away)
@@ -140,8 +140,8 @@ func (c *trio) cutOff() {
 		}
 	})
 	for name, lose := range map[string]func(*member, []string){
-		"leader deaf": func(m *member, others []string) { m.machine.Deaf(others...) },
-		"leader mute": func(m *member, others []string) { m.machine.Mute(others...) },
+		"leader deaf": func(m *member, others []string) { m.machine.DropFrom(others...) },
+		"leader mute": func(m *member, others []string) { m.machine.DropTo(others...) },
 	} {
 		c.t.Run(name, func(t *testing.T) {
 			c := c.in(t)
@@ -200,7 +200,7 @@ func (c *trio) staleStatus(ctx context.Context, m *member) error {
 func (c *trio) cutFromHost() {
 	leads := c.leader()
 	host := c.instance(onLocal).HostName
-	leads.machine.Part(c.lab.Host(host).Address)
+	leads.machine.Partition(c.lab.Host(host).Address)
 	defer leads.machine.Heal()
 	state := func(want string) {
 		c.until(host+" is "+want, func(context.Context) error {

@@ -48,7 +48,7 @@ func newTrio(t *testing.T, instances string) *trio {
 	t.Helper()
 	f := newFleet(t, instances)
 	c := &trio{fleet: f, desk: f.lab.Machine("desk", 210)}
-	f.via, f.served = c.desk.Within(), true
+	f.via, f.served = c.desk.CommandPrefix(), true
 	certs := t.TempDir()
 	f.run("tls", "ca", "create", "-fleet", "e2e", "-dir", certs).ok()
 	f.run("tls", "cert", "create", "-client", "alice", "-role", "admin", "-dir", certs).ok()
@@ -130,9 +130,9 @@ func (c *trio) start(m *member) {
 		c.t.Fatal(err)
 	}
 	defer log.Close()
-	line := m.machine.Within()
+	line := m.machine.CommandPrefix()
 	if m.disk != nil {
-		line = m.disk.Within(m.machine)
+		line = m.disk.CommandPrefix(m.machine)
 	}
 	line = append(line, b.path, "server", "-config", m.config)
 	m.process = exec.Command(line[0], line[1:]...)

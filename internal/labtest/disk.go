@@ -85,10 +85,10 @@ func (l *Lab) Disk(size int) *Disk {
 	return d
 }
 
-// Within returns the arguments to put before a command so that it runs on m and sees the disk. The command keeps its
-// process ID, and its working directory is the root.
-func (d *Disk) Within(m Machine) []string {
-	return append(m.Within(), "--mount=/proc/"+strconv.Itoa(d.script.Process.Pid)+"/ns/mnt")
+// CommandPrefix returns the arguments to put before a command so that it runs on m and sees the disk. The command keeps
+// its process ID, and its working directory is the root.
+func (d *Disk) CommandPrefix(m Machine) []string {
+	return append(m.CommandPrefix(), "--mount=/proc/"+strconv.Itoa(d.script.Process.Pid)+"/ns/mnt")
 }
 
 // Freeze blocks every write to the disk.

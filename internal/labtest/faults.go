@@ -27,9 +27,9 @@ func (l *Lab) Cut(host string) { l.t.Helper(); l.mustDo("cut", host) }
 // Join undoes Cut.
 func (l *Lab) Join(host string) { l.t.Helper(); l.mustDo("join", host) }
 
-// Mend undoes every fault, so that all hosts are connected and their libvirtds answer. Guests and storage are left as
+// Heal undoes every fault, so that all hosts are connected and their libvirtds answer. Guests and storage are left as
 // they are.
-func (l *Lab) Mend() {
+func (l *Lab) Heal() {
 	l.t.Helper()
 	for _, h := range l.Hosts {
 		l.mustDo("join", h.Name)

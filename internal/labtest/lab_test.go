@@ -165,7 +165,7 @@ func TestCutAndMend(t *testing.T) {
 	}
 	lab.Virsh("kvm1", "hostname") // the socket needs no network
 	lab.PauseLibvirtd("kvm1")
-	lab.Mend()
+	lab.Heal()
 	dial(t, lab.Host("kvm1").Address+":16509")
 }
 

@@ -50,15 +50,15 @@ func (l *Lab) Machine(name string, number int) Machine {
 	return m
 }
 
-// In returns the same machine, bound to a subtest.
-func (m Machine) In(t testing.TB) Machine {
+// ForTest returns the same machine, bound to a subtest.
+func (m Machine) ForTest(t testing.TB) Machine {
 	m.t = t
 	return m
 }
 
-// Within returns the arguments to put before a command so that it runs on the machine. The command keeps its process
-// ID.
-func (m Machine) Within() []string { return []string{"nsenter", "--net=/run/netns/" + m.Netns} }
+// CommandPrefix returns the arguments to put before a command so that it runs on the machine. The command keeps its
+// process ID.
+func (m Machine) CommandPrefix() []string { return []string{"nsenter", "--net=/run/netns/" + m.Netns} }
 
 // Unplug disconnects the machine from the network. Packets sent to it are silently dropped.
 func (m Machine) Unplug() {
@@ -72,25 +72,30 @@ func (m Machine) Plug() {
 	m.mustRun("ip", "-n", m.switchNetns, "link", "set", m.Name, "up")
 }
 
-// Deaf drops all packets that come from these addresses.
-func (m Machine) Deaf(addresses ...string) { m.t.Helper(); m.dropPackets("INPUT", "-s", addresses) }
+// DropFrom drops all packets that come from these addresses.
+func (m Machine) DropFrom(addresses ...string) { m.t.Helper(); m.dropPackets("INPUT", "-s", addresses) }
 
-// Mute drops all packets that the machine sends to these addresses.
-func (m Machine) Mute(addresses ...string) { m.t.Helper(); m.dropPackets("OUTPUT", "-d", addresses) }
+// DropTo drops all packets that the machine sends to these addresses.
+func (m Machine) DropTo(addresses ...string) { m.t.Helper(); m.dropPackets("OUTPUT", "-d", addresses) }
 
-// Part drops all packets from and to these addresses.
-func (m Machine) Part(addresses ...string) { m.t.Helper(); m.Deaf(addresses...); m.Mute(addresses...) }
+// Partition drops all packets from and to these addresses.
+func (m Machine) Partition(addresses ...string) {
+	m.t.Helper()
+	m.DropFrom(addresses...)
+	m.DropTo(addresses...)
+}
 
 // Heal undoes DropFrom, DropTo and Partition.
 func (m Machine) Heal() {
 	m.t.Helper()
-	m.mustRun(m.Within()[0], append(m.Within()[1:], "iptables", "-w", "-F")...)
+	m.mustRun(m.CommandPrefix()[0], append(m.CommandPrefix()[1:], "iptables", "-w", "-F")...)
 }
 
 func (m Machine) dropPackets(chain, which string, addresses []string) {
 	m.t.Helper()
 	for _, a := range addresses {
-		m.mustRun(m.Within()[0], append(m.Within()[1:], "iptables", "-w", "-A", chain, which, a, "-j", "DROP")...)
+		m.mustRun(m.CommandPrefix()[0],
+			append(m.CommandPrefix()[1:], "iptables", "-w", "-A", chain, which, a, "-j", "DROP")...)
 	}
 }
 

@@ -37,7 +37,7 @@ func TestMachine(t *testing.T) {
 		}
 	}
 	reaches(true, "at first")
-	for name, fault := range map[string]func(...string){"deaf": m.Deaf, "mute": m.Mute, "parted": m.Part} {
+	for name, fault := range map[string]func(...string){"deaf": m.DropFrom, "mute": m.DropTo, "parted": m.Partition} {
 		fault(host.Address)
 		reaches(false, name)
 		m.Heal()
@@ -58,7 +58,8 @@ func TestDisk(t *testing.T) {
 	m := lab.Machine("desk", 210)
 	disk := lab.Disk(16)
 	write := func(ctx context.Context) *exec.Cmd {
-		line := append(disk.Within(m), "dd", "if=/dev/zero", "of="+disk.Path+"/file", "bs=1k", "count=1", "conv=fsync")
+		line := append(disk.CommandPrefix(m), "dd", "if=/dev/zero", "of="+disk.Path+"/file",
+			"bs=1k", "count=1", "conv=fsync")
 		return exec.CommandContext(ctx, line[0], line[1:]...)
 	}
 	if out, err := write(t.Context()).CombinedOutput(); err != nil {

@@ -47,7 +47,7 @@ func (s *Shared) Get(t testing.TB) *Lab {
 	}
 	bound := *lab
 	bound.t = t
-	bound.Mend()
+	bound.Heal()
 	return &bound
 }
 

@@ -85,7 +85,7 @@ func (s *simulation) edited(d sim.DomainTruth) bool {
 		return false
 	}
 	d.Definition.MemoryMiB -= meddledMiB
-	if err := s.world.Behind(d.Host).DefineDomain(context.Background(), d.Definition); err != nil {
+	if err := s.world.OpenDirect(d.Host).DefineDomain(context.Background(), d.Definition); err != nil {
 		s.log("%s on %s can't be edited: %v", d.Name, d.Host, err)
 		return false
 	}
@@ -145,7 +145,7 @@ func (s *simulation) cutPower() (cut []sim.DomainTruth) {
 		if d.Stamp == nil || d.Power != hypervisor.PowerRunning || done[d.Host] {
 			continue
 		}
-		if err := s.world.Behind(d.Host).DestroyDomain(context.Background(), d.UUID); err != nil {
+		if err := s.world.OpenDirect(d.Host).DestroyDomain(context.Background(), d.UUID); err != nil {
 			s.broken("the power of %s can't be cut: %v", d.Name, err)
 		}
 		done[d.Host] = true

@@ -413,7 +413,7 @@ func (s *simulation) checkGuests(st state.State, plan *planner.Plan) {
 func (s *simulation) settleForeigners() {
 	for i := range hostCount {
 		name := hostName(i)
-		h := s.world.Behind(name)
+		h := s.world.OpenDirect(name)
 		id := fmt.Sprintf("00000000-0000-4000-8000-00000000000%d", i)
 		pool := hypervisor.Pool{Path: "/srv/foreign"}
 		ctx := context.Background()

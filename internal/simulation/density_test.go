@@ -96,7 +96,7 @@ func (c *counts) String() string {
 // tally takes over what the hosts and gates counted.
 func (s *simulation) tally(hours float64) {
 	s.counts.Hours = hours
-	befell := s.world.Befell()
+	befell := s.world.TriggeredFaults()
 	for kind, n := range befell {
 		s.counts.Calls += n
 		if kind == sim.Late {

@@ -160,7 +160,7 @@ func (h gated) CreateVolume(
 }
 
 func (h gated) Migrate(
-	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
+	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {
 	return h.do(ctx, "Migrate", func(ctx context.Context) error { return h.Host.Migrate(ctx, uuid, req, progress) })
 }

@@ -77,7 +77,7 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	if os.Getenv("NOVAPLAN_TEST_LOG") != "" {
 		s.verbose = os.Stderr
 	}
-	s.network.Delay(func(from, to string) time.Duration {
+	s.network.SetDelay(func(from, to string) time.Duration {
 		return time.Duration(1+(int(from[len(from)-6])+int(to[len(to)-6]))%5) * time.Millisecond
 	})
 	s.restless = []int{30, 12, 4}[seed%3]

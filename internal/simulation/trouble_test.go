@@ -199,8 +199,8 @@ func (s *simulation) isolate(m *member) {
 func (s *simulation) mend(m *member) {
 	s.log("%s is back on the network", m.id)
 	for _, other := range s.members {
-		s.network.Mend(m.address, other.address)
-		s.network.Mend(other.address, m.address)
+		s.network.Restore(m.address, other.address)
+		s.network.Restore(other.address, m.address)
 	}
 }
 
@@ -214,7 +214,7 @@ func (s *simulation) cutOneWay() {
 	s.counts.Partitions++
 	s.log("%s does not reach %s", a.id, b.id)
 	s.network.Cut(a.address, b.address)
-	s.later(s.some(2*time.Second, 2*time.Minute), func() { s.network.Mend(a.address, b.address) })
+	s.later(s.some(2*time.Second, 2*time.Minute), func() { s.network.Restore(a.address, b.address) })
 }
 
 // pause stops a member: nothing leaves it, neither to the others nor to hosts. When it goes on, it sends what it was
@@ -272,7 +272,7 @@ func (s *simulation) heal() {
 	}
 	for _, d := range s.world.Truth().Domains { // migrations that never end
 		if d.Migrating {
-			_ = s.world.Behind(d.Host).AbortMigration(context.Background(), d.UUID)
+			_ = s.world.OpenDirect(d.Host).AbortMigration(context.Background(), d.UUID)
 		}
 	}
 	s.network.Heal()

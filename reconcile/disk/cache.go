@@ -235,7 +235,7 @@ func (c *Cache) awaitUpload(ctx context.Context, s slot) error {
 			return err
 		}
 	}
-	overlay, err := StoodOn(ctx, s.host, s.pool, s.volume)
+	overlay, err := FindOverlay(ctx, s.host, s.pool, s.volume)
 	if err != nil {
 		return err
 	}
@@ -305,7 +305,7 @@ func (s slot) deleteVolume(ctx context.Context) error {
 		}
 		return err
 	}
-	if overlay, err := StoodOn(ctx, s.host, s.pool, s.volume); err != nil || overlay != "" {
+	if overlay, err := FindOverlay(ctx, s.host, s.pool, s.volume); err != nil || overlay != "" {
 		return err
 	}
 	if err := s.host.DeleteVolume(ctx, s.pool, s.volume); err != nil && !errors.Is(err, hypervisor.ErrNotFound) {

@@ -328,7 +328,7 @@ func TestTheOnlyCopyIsCompared(t *testing.T) {
 		open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil }
 		compared := 0
 		h := comparingHost{a, &compared}
-		file := Streamed("raw", int64(len(content)), int64(len(content)), sum, open, nil)
+		file := NewStreamedFile("raw", int64(len(content)), int64(len(content)), sum, open, nil)
 		if _, err := simulated().EnsureFile(t.Context(), h, local, file, nil); err != nil {
 			t.Fatal(err)
 		}

@@ -24,9 +24,9 @@ const maxListBytes = 4 << 20
 // listTimeout limits the download of a list of checksums.
 const listTimeout = 15 * time.Second
 
-// Published looks up an image in the list of checksums at the URL list, and returns "sha256:<hex>" or "sha512:<hex>".
-// If the server is unavailable, it returns the result of the last successful lookup.
-func (s *Store) Published(ctx context.Context, list, location string) (string, error) {
+// PublishedChecksum looks up an image in the list of checksums at the URL list, and returns "sha256:<hex>" or
+// "sha512:<hex>". If the server is unavailable, it returns the result of the last successful lookup.
+func (s *Store) PublishedChecksum(ctx context.Context, list, location string) (string, error) {
 	shown := spec.WithoutLogins(list)
 	cachePath := filepath.Join(s.dir, "published-"+hashedName(shown+"\n"+location)+".json")
 	text, err := s.fetchChecksumList(ctx, list)

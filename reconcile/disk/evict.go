@@ -50,7 +50,7 @@ func Evict(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, volu
 
 // checkUnused returns ErrInUse if the slot's volume backs an overlay.
 func (s slot) checkUnused(ctx context.Context) error {
-	overlay, err := StoodOn(ctx, s.host, s.pool, s.volume)
+	overlay, err := FindOverlay(ctx, s.host, s.pool, s.volume)
 	if err == nil && overlay != "" {
 		err = fmt.Errorf("volume %s: %w: %s stands on it", s.volume, ErrInUse, overlay)
 	}

@@ -2,11 +2,11 @@ package disk
 
 import "fmt"
 
-// Head is a writer that keeps the first sector written to it, which is enough to identify an image.
-type Head struct{ kept []byte }
+// HeaderWriter is a writer that keeps the first sector written to it, which is enough to identify an image.
+type HeaderWriter struct{ kept []byte }
 
 // Write never fails.
-func (h *Head) Write(p []byte) (int, error) {
+func (h *HeaderWriter) Write(p []byte) (int, error) {
 	if missing := sector - len(h.kept); missing > 0 {
 		h.kept = append(h.kept, p[:min(missing, len(p))]...)
 	}
@@ -14,7 +14,7 @@ func (h *Head) Write(p []byte) (int, error) {
 }
 
 // Inspect returns the virtual size of a qcow2 file, which must have no backing file. Its errors wrap ErrFormat.
-func (h *Head) Inspect() (int64, error) {
+func (h *HeaderWriter) Inspect() (int64, error) {
 	size, err := inspectQcow2(h.kept)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrFormat, err)

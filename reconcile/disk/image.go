@@ -44,10 +44,10 @@ type File struct {
 	mayBeLastCopy bool         // the source may be deleted after the copy, so uploads are read back
 }
 
-// Streamed returns a File that is read once, sequentially, from the reader that open returns. check, if not nil, is
-// called afterwards to verify that the data matched the digest. The source is another pool, which may delete the image
-// once it is unused there, so every upload of the file is read back and compared.
-func Streamed(
+// NewStreamedFile returns a File that is read once, sequentially, from the reader that open returns. check, if not nil,
+// is called afterwards to verify that the data matched the digest. The source is another pool, which may delete the
+// image once it is unused there, so every upload of the file is read back and compared.
+func NewStreamedFile(
 	format string, size, virtual int64, digest string, open func() (io.ReadCloser, error), check func() error,
 ) File {
 	return File{

@@ -32,16 +32,16 @@ func LabelName(image string, key []byte) string {
 	return labelName(image, fmt.Sprintf("%x", sha256.Sum256(key))[:tagDigits])
 }
 
-// Bare returns a name without its extension.
-func Bare(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
+// TrimExtension returns a name without its extension.
+func TrimExtension(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 
 func labelName(image, tag string) string {
-	return Bare(image) + "." + tag + labelSuffix
+	return TrimExtension(image) + "." + tag + labelSuffix
 }
 
-// Labelled returns the name, without extension, of the image that a label belongs to. ok is false if name isn't a
+// ImageOfLabel returns the name, without extension, of the image that a label belongs to. ok is false if name isn't a
 // label's.
-func Labelled(name string) (image string, ok bool) {
+func ImageOfLabel(name string) (image string, ok bool) {
 	base, ok := strings.CutSuffix(name, labelSuffix)
 	if !ok || len(base) < tagDigits+2 || base[len(base)-tagDigits-1] != '.' {
 		return "", false
@@ -142,8 +142,8 @@ func listLabels(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool,
 	}
 	var labels []string
 	for i := range volumes {
-		image, ok := Labelled(volumes[i].Name)
-		if ok && slices.ContainsFunc(images, func(name string) bool { return Bare(name) == image }) {
+		image, ok := ImageOfLabel(volumes[i].Name)
+		if ok && slices.ContainsFunc(images, func(name string) bool { return TrimExtension(name) == image }) {
 			labels = append(labels, volumes[i].Name)
 		}
 	}

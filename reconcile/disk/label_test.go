@@ -62,7 +62,7 @@ func TestNamesOfLabels(t *testing.T) {
 		"np-x-snapshot-abc.0123456789.label": "np-x-snapshot-abc", "np-x.unfinished.label": "np-x",
 		"np-x-snapshot-abc.qcow2": "", "x.label": "", ".0123456789.label": "", "np-x0123456789.label": "",
 	} {
-		if got, ok := Labelled(name); got != image || ok != (image != "") {
+		if got, ok := ImageOfLabel(name); got != image || ok != (image != "") {
 			t.Errorf("%s is of %q (%t)", name, got, ok)
 		}
 	}

@@ -49,7 +49,7 @@ func TestLoginGoesToItsServerAndNowhereElse(t *testing.T) {
 			}
 		}
 	}
-	if _, err := store.Published(t.Context(), withLogin+"/broken", "os"); err == nil ||
+	if _, err := store.PublishedChecksum(t.Context(), withLogin+"/broken", "os"); err == nil ||
 		strings.Contains(err.Error(), "canary") {
 		t.Errorf("a list of checksums: %v", err)
 	}

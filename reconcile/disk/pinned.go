@@ -109,8 +109,8 @@ func (s *Store) pinPath(url, ending string) string {
 	return filepath.Join(s.dir, "first-"+hashedName(spec.WithoutLogins(url))+ending)
 }
 
-// Known returns the SHA-256 of an image if that is known without reading or fetching the image, and "" otherwise.
-func (s *Store) Known(image spec.Image) string {
+// KnownDigest returns the SHA-256 of an image if that is known without reading or fetching the image, and "" otherwise.
+func (s *Store) KnownDigest(image spec.Image) string {
 	if digest := image.Content(); digest != "" {
 		return digest
 	}

@@ -18,7 +18,7 @@ func TestFirstDownloadCounts(t *testing.T) {
 	srv.cutAfter = 0
 	s := newStore(t)
 	image := spec.Image{Location: srv.URL, Format: "qcow2"}
-	if got := s.Known(image); got != "" {
+	if got := s.KnownDigest(image); got != "" {
 		t.Fatalf("known before it was fetched: %s", got)
 	}
 	got, err := s.Fetch(t.Context(), image, nil)
@@ -29,7 +29,7 @@ func TestFirstDownloadCounts(t *testing.T) {
 	if again, err := s.Fetch(t.Context(), image, nil); err != nil || again.Digest != got.Digest || srv.requests() != 1 {
 		t.Errorf("the second time: %+v, %v, after %d requests", again, err, srv.requests())
 	}
-	if known := s.Known(image); known != got.Digest {
+	if known := s.KnownDigest(image); known != got.Digest {
 		t.Errorf("it is known as %q", known)
 	}
 
@@ -119,7 +119,7 @@ func TestPublishedChecksums(t *testing.T) {
 		"nothing":            {"", ""},
 	} {
 		srv := serve(t, []byte(c.list))
-		got, err := newStore(t).Published(t.Context(), srv.URL+"/SUMS",
+		got, err := newStore(t).PublishedChecksum(t.Context(), srv.URL+"/SUMS",
 			"https://images.example.org/13/"+name+"?mirror=1")
 		if got != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("%s: %q, %v, want %q", what, got, err, c.want)
@@ -130,19 +130,19 @@ func TestPublishedChecksums(t *testing.T) {
 // TestPublishedListIsAway: what it said last counts, as long as its server only doesn't answer.
 func TestPublishedListIsAway(t *testing.T) {
 	srv, s := serve(t, []byte(strings.Repeat("a1", 32)+"  i.qcow2\n")), newStore(t)
-	first, err := s.Published(t.Context(), srv.URL, "/i.qcow2")
+	first, err := s.PublishedChecksum(t.Context(), srv.URL, "/i.qcow2")
 	if err != nil {
 		t.Fatal(err)
 	}
 	srv.status = 503
-	if again, err := s.Published(t.Context(), srv.URL, "/i.qcow2"); err != nil || again != first {
+	if again, err := s.PublishedChecksum(t.Context(), srv.URL, "/i.qcow2"); err != nil || again != first {
 		t.Errorf("%q, %v", again, err)
 	}
-	if other, err := s.Published(t.Context(), srv.URL, "/j.qcow2"); err == nil {
+	if other, err := s.PublishedChecksum(t.Context(), srv.URL, "/j.qcow2"); err == nil {
 		t.Errorf("of an image that was never looked up: %q", other)
 	}
 	srv.status = 404
-	if gone, err := s.Published(t.Context(), srv.URL, "/i.qcow2"); err == nil {
+	if gone, err := s.PublishedChecksum(t.Context(), srv.URL, "/i.qcow2"); err == nil {
 		t.Errorf("of a list that isn't there any more: %q", gone)
 	}
 }

@@ -82,9 +82,9 @@ func EnsureVolume(
 	return got, err
 }
 
-// StoodOn returns the name of a volume whose backing file is the named volume, or "" if there is none. Call it before
-// deleting a backing file: libvirt makes no such check, and every guest using the file would lose its disk.
-func StoodOn(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) (string, error) {
+// FindOverlay returns the name of a volume whose backing file is the named volume, or "" if there is none. Call it
+// before deleting a backing file: libvirt makes no such check, and every guest using the file would lose its disk.
+func FindOverlay(ctx context.Context, host hypervisor.Host, pool hypervisor.Pool, name string) (string, error) {
 	volumes, err := host.ListVolumes(ctx, pool)
 	if err != nil {
 		return "", fmt.Errorf("what stands on %s: %w", name, err)

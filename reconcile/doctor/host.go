@@ -26,7 +26,8 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	info, err := h.HostInfo(ctx)
 	if err != nil {
 		return []planner.Check{
-			newCheck(s, "reachable", planner.CheckFailed, hypervisor.Why(err), "virsh -c "+s.URI+" version"),
+			newCheck(s, "reachable", planner.CheckFailed, hypervisor.UnreachableReason(err),
+				"virsh -c "+s.URI+" version"),
 		}
 	}
 	c.mu.Lock()
@@ -98,7 +99,7 @@ func (c *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Hos
 
 func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
 	name := "pool " + p.Path
-	info, err := observe.Peek(ctx, h, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+	info, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound) && p.Shared:
 		return newCheck(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?",

@@ -71,7 +71,7 @@ func (r *endedCache) lookup(st state.State) func(string) bool {
 // requestTemplate caches the part that observation requests have in common. Building it walks all hosts of the record,
 // so without the cache the cost of observing one host would grow with the fleet.
 type requestTemplate struct {
-	request observe.Look
+	request observe.Observer
 	desired *state.Desired
 	expires time.Time
 }
@@ -80,7 +80,7 @@ type requestTemplate struct {
 // an observation may take to reach its host.
 const templatePerHost = 50 * time.Microsecond
 
-func (t *requestTemplate) get(hosts Observer, st state.State) observe.Look {
+func (t *requestTemplate) get(hosts Observer, st state.State) observe.Observer {
 	if now := time.Now(); t.desired != st.Desired || !now.Before(t.expires) {
 		*t = requestTemplate{
 			hosts.NewRequest(st), st.Desired, now.Add(time.Duration(st.Hosts.Len()) * templatePerHost),

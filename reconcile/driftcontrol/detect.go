@@ -106,7 +106,7 @@ func (c *driftController) detectInventoryChange(st state.State, fresh []observat
 		if !o.Reachable || recorded == nil || recorded.Claimed != o.Claimed {
 			continue
 		}
-		if observe.Changed(recorded, c.env.Hosts.Name(st, obs.address), o) ||
+		if observe.HostChanged(recorded, c.env.Hosts.Name(st, obs.address), o) ||
 			recorded.Unread && !planner.Unread(st, obs.address, o) {
 			c.last.inventoryDirty = true
 			return true

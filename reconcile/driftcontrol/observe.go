@@ -123,10 +123,10 @@ func (c *driftController) startObservations(ctx context.Context) {
 		files := c.disks.st
 		c.workers.Go(func() {
 			begun := time.Now()
-			seen, err := request.At(ctx, begun.UTC())
+			seen, err := request.Observe(ctx, begun.UTC())
 			result := observation{
 				address: address, host: h, sharedPools: asked, before: before, filesBasis: files,
-				part: observe.Partial{Seen: seen, Brief: request.Brief}, took: time.Since(begun), err: err,
+				part: observe.Partial{Observed: seen, Brief: request.Brief}, took: time.Since(begun), err: err,
 			}
 			select {
 			case c.observations <- result:
@@ -138,7 +138,7 @@ func (c *driftController) startObservations(ctx context.Context) {
 
 // newRequest returns the request for observing one host, which is brief unless a full observation is due. It also
 // returns the shared pools that the request lists: each is listed by only one host per interval.
-func (c *driftController) newRequest(h *watchedHost, now time.Time) (request observe.Look, asked []string) {
+func (c *driftController) newRequest(h *watchedHost, now time.Time) (request observe.Observer, asked []string) {
 	brief := h.fullDue.After(now)
 	st := c.env.Record.State()
 	request = c.template.get(c.env.Observer, st)
@@ -153,7 +153,7 @@ func (c *driftController) newRequest(h *watchedHost, now time.Time) (request obs
 			c.sharedListedAt[p.Path] = time.Now()
 		}
 	}
-	request.Share = func(path string) bool { return slices.Contains(asked, path) }
+	request.ShouldListShared = func(path string) bool { return slices.Contains(asked, path) }
 	return request, asked
 }
 
@@ -176,7 +176,7 @@ func (c *driftController) acceptObservation(obs observation) {
 	}
 	if !obs.part.Brief {
 		h.fullDue, h.filesBasis = h.due, obs.filesBasis
-		for _, path := range obs.part.Seen.Listed {
+		for _, path := range obs.part.Observed.Listed {
 			c.sharedBasis[path] = obs.filesBasis
 		}
 	} else if h.fullDue.Before(h.due) {
@@ -186,7 +186,7 @@ func (c *driftController) acceptObservation(obs observation) {
 		h.dirty = false
 		h.due = now.Add(c.opts.Debounce)
 	}
-	seen := obs.part.Seen.Hosts[obs.address]
+	seen := obs.part.Observed.Hosts[obs.address]
 	c.opts.Meter.HostObserved(obs.took, seen.Reachable)
 	c.updateReachability(h, seen)
 	c.schedule.set(h, h.due)
@@ -195,7 +195,7 @@ func (c *driftController) acceptObservation(obs observation) {
 		c.mergeAt = now.Add(max(mergeAfter, time.Duration(len(c.hosts))*mergePerHost))
 	}
 	c.releaseSharedPools(slices.DeleteFunc(obs.sharedPools, func(path string) bool {
-		return slices.Contains(obs.part.Seen.Listed, path)
+		return slices.Contains(obs.part.Observed.Listed, path)
 	}))
 }
 

@@ -22,7 +22,7 @@ func TestObservationOfReplacedHost(t *testing.T) {
 		sharedBasis:    map[string]state.State{},
 	}
 	seen := func() observe.Partial {
-		return observe.Partial{Seen: &planner.Observed{
+		return observe.Partial{Observed: &planner.Observed{
 			Hosts: map[spec.Address]*planner.HostObservation{address: {Reachable: true}}, Listed: []string{"/srv/vms"},
 		}}
 	}

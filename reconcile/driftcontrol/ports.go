@@ -51,7 +51,7 @@ type Hosts interface {
 // Observer observes hosts, and holds the last observation that plans and metrics share.
 type Observer interface {
 	// NewRequest returns a request for an observation. The caller adds the hosts.
-	NewRequest(st state.State) observe.Look
+	NewRequest(st state.State) observe.Observer
 	// ObserveBriefly observes some hosts without their pools and CPUs.
 	ObserveBriefly(ctx context.Context, hosts []spec.Address) (observe.Partial, error)
 	// Last returns the shared observation, or nil if there is none yet.

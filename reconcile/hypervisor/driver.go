@@ -118,7 +118,7 @@ type Domains interface {
 	// whose path is to. A running guest keeps running. quiesced reports whether the guest agent quiesced the file
 	// systems for that instant; otherwise the copy is only crash-consistent. If ctx ends, the copy may continue and the
 	// result is ErrUnknown.
-	CopyDisk(ctx context.Context, uuid, disk, to string, progress func(Job)) (quiesced bool, err error)
+	CopyDisk(ctx context.Context, uuid, disk, to string, progress func(JobProgress)) (quiesced bool, err error)
 	// EndCopy aborts an abandoned copy and releases its resources. It succeeds if no copy is running.
 	EndCopy(ctx context.Context, uuid string) error
 }
@@ -161,7 +161,7 @@ type Migration interface {
 	// Migrate moves a running or paused domain, and returns once it is active at the destination and undefined on this
 	// host. progress may be nil. After ErrAborted or ErrRefused the guest is still here, unchanged. After ErrUnknown
 	// the caller must observe both hosts. Ending ctx does not abort the migration, and results in ErrUnknown.
-	Migrate(ctx context.Context, uuid string, req MigrateRequest, progress func(Job)) error
+	Migrate(ctx context.Context, uuid string, req MigrateRequest, progress func(JobProgress)) error
 	// AbortMigration asks the running migration to stop. It returns ErrState if none is running.
 	AbortMigration(ctx context.Context, uuid string) error
 	// HurryMigration forces the running migration to finish soon, at a cost to the guest that depends on mode. It
@@ -169,7 +169,7 @@ type Migration interface {
 	// mode is HurryPostCopy and the migration was started without MigrateRequest.PostCopy.
 	HurryMigration(ctx context.Context, uuid string, mode HurryMode) error
 	// GetJob returns the domain's running job, or ErrNotFound when none runs.
-	GetJob(ctx context.Context, uuid string) (Job, error)
+	GetJob(ctx context.Context, uuid string) (JobProgress, error)
 }
 
 // Console connects to a running domain's serial port and display.

@@ -33,9 +33,9 @@ var (
 	ErrAborted = errors.New("aborted")
 )
 
-// Why returns the cause of an ErrUnreachable without the leading host name and "host unreachable", for messages that
-// already state both. For any other error it returns the full text.
-func Why(err error) string {
+// UnreachableReason returns the cause of an ErrUnreachable without the leading host name and "host unreachable", for
+// messages that already state both. For any other error it returns the full text.
+func UnreachableReason(err error) string {
 	text := err.Error()
 	if !errors.Is(err, ErrUnreachable) {
 		return text

@@ -54,21 +54,21 @@ func (p Power) Active() bool { return p == PowerRunning || p == PowerPaused || p
 
 // Domain is a virtual machine as observed on a host.
 type Domain struct {
-	UUID        string   `json:"uuid"`
-	Name        string   `json:"name"`
-	Power       Power    `json:"power"`
-	PauseReason string   `json:"pause_reason,omitempty"` // "user", "ioerror", "migration", ... when paused
-	Persistent  bool     `json:"persistent"`
-	Autostart   bool     `json:"autostart,omitempty"`
-	VCPUs       int      `json:"vcpus"`
-	MemoryMiB   int64    `json:"memory_mib"`
-	Most        Most     `json:"most,omitzero"`   // limits for hot-plugging
-	Disks       []string `json:"disks,omitempty"` // paths, in target order, config drive included
-	MACs        []string `json:"macs,omitempty"`
-	Plugs       []Plug   `json:"plugs,omitempty"`     // the source of each NIC, parallel to MACs
-	NVRAM       string   `json:"nvram,omitempty"`     // path of the UEFI variable store; "" if there is none
-	Stamp       *Stamp   `json:"stamp,omitempty"`     // nil if novaplan doesn't manage the domain
-	Migrating   bool     `json:"migrating,omitempty"` // an outgoing migration is running
+	UUID        string        `json:"uuid"`
+	Name        string        `json:"name"`
+	Power       Power         `json:"power"`
+	PauseReason string        `json:"pause_reason,omitempty"` // "user", "ioerror", "migration", ... when paused
+	Persistent  bool          `json:"persistent"`
+	Autostart   bool          `json:"autostart,omitempty"`
+	VCPUs       int           `json:"vcpus"`
+	MemoryMiB   int64         `json:"memory_mib"`
+	Most        HotplugLimits `json:"most,omitzero"`   // limits for hot-plugging
+	Disks       []string      `json:"disks,omitempty"` // paths, in target order, config drive included
+	MACs        []string      `json:"macs,omitempty"`
+	Plugs       []NICSource   `json:"plugs,omitempty"`     // the source of each NIC, parallel to MACs
+	NVRAM       string        `json:"nvram,omitempty"`     // path of the UEFI variable store; "" if there is none
+	Stamp       *Stamp        `json:"stamp,omitempty"`     // nil if novaplan doesn't manage the domain
+	Migrating   bool          `json:"migrating,omitempty"` // an outgoing migration is running
 	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
 	// then, Migrating is unknown, and Power is the last state that the host knew.
 	Held bool `json:"held,omitempty"`
@@ -77,23 +77,24 @@ type Domain struct {
 	Next *Hardware `json:"next,omitempty"`
 }
 
-// Most holds the totals to which a running domain can grow. A value at or below the current amount allows no growth.
-type Most struct {
+// HotplugLimits holds the totals to which a running domain can grow. A value at or below the current amount allows no
+// growth.
+type HotplugLimits struct {
 	VCPUs     int   `json:"vcpus,omitempty"`
 	MemoryMiB int64 `json:"memory_mib,omitempty"`
 }
 
 // Hardware is the part of a domain that a redefinition changes at the next start only.
 type Hardware struct {
-	VCPUs     int      `json:"vcpus"`
-	MemoryMiB int64    `json:"memory_mib"`
-	Disks     []string `json:"disks,omitempty"`
-	MACs      []string `json:"macs,omitempty"`
-	Plugs     []Plug   `json:"plugs,omitempty"`
+	VCPUs     int         `json:"vcpus"`
+	MemoryMiB int64       `json:"memory_mib"`
+	Disks     []string    `json:"disks,omitempty"`
+	MACs      []string    `json:"macs,omitempty"`
+	Plugs     []NICSource `json:"plugs,omitempty"`
 }
 
-// Plug is the bridge or network that a NIC is connected to.
-type Plug struct {
+// NICSource is the bridge or network that a NIC is connected to.
+type NICSource struct {
 	Kind   NetworkKind `json:"kind"` // "" for something that isn't a bridge or libvirt network
 	Source string      `json:"source"`
 }
@@ -135,7 +136,7 @@ type Definition struct {
 	VCPUs      int
 	Topology   Topology // how the vCPUs appear to the guest
 	MemoryMiB  int64
-	Most       Most // limits for hot-plugging; x86 only
+	Most       HotplugLimits // limits for hot-plugging; x86 only
 	Disks      []Disk
 	NICs       []NIC
 	Properties map[string]string // Nova's image properties that shape hardware
@@ -194,11 +195,11 @@ type PoolInfo struct {
 	Available int64 `json:"available"`
 	// Idle is set if the pool was only inspected, and the host has an inactive pool for its path. The sizes are then
 	// those of the file system that currently holds the directory, or 0 if the directory doesn't exist.
-	Idle *IdlePool `json:"idle,omitempty"`
+	Idle *InactivePool `json:"idle,omitempty"`
 }
 
-// IdlePool is a pool that is defined on a host and not started.
-type IdlePool struct {
+// InactivePool is a pool that is defined on a host and not started.
+type InactivePool struct {
 	Name string `json:"name"` // the pool's name on the host
 	// Mounts is set if starting the pool mounts its storage, and fails if it can't. Otherwise the pool is a plain
 	// directory, on which a file system may have to be mounted first.
@@ -228,10 +229,10 @@ type Volume struct {
 // MigrateRequest holds the destination and the options of a migration.
 type MigrateRequest struct {
 	Dest           Target
-	Stamp          Stamp    // written into the destination's definition: the next generation
-	CopyDisks      []string // paths whose overlay is copied; empty files for them must exist there
-	Renames        []Rename // disks that have another path at the destination
-	SharedStorage  bool     // the spec declares that both hosts see the disks that aren't copied
+	Stamp          Stamp        // written into the destination's definition: the next generation
+	CopyDisks      []string     // paths whose overlay is copied; empty files for them must exist there
+	Renames        []DiskRename // disks that have another path at the destination
+	SharedStorage  bool         // the spec declares that both hosts see the disks that aren't copied
 	BandwidthMiBps int
 	MaxDowntimeMs  int
 	NoAutoConverge bool  // don't throttle a guest that dirties memory faster than it is copied
@@ -250,14 +251,14 @@ const (
 	HurryPostCopy
 )
 
-// Rename is a disk that has another file at a migration's destination.
-type Rename struct {
+// DiskRename is a disk that has another file at a migration's destination.
+type DiskRename struct {
 	From string `json:"from"` // path at the source
 	To   string `json:"to"`   // path at the destination
 }
 
-// Job is the progress of a libvirt job, which is a migration or a disk copy.
-type Job struct {
+// JobProgress is the progress of a libvirt job, which is a migration or a disk copy.
+type JobProgress struct {
 	BytesTotal     int64 `json:"bytes_total"`
 	BytesDone      int64 `json:"bytes_done"`
 	BytesRemaining int64 `json:"bytes_remaining"`

@@ -11,7 +11,7 @@ import (
 // compareCPUs finds the instance CPU models that the host can't provide. Earlier results are reused while the host and
 // its software stay the same. A host that only emulates CPUs is skipped, because no instance that needs a particular
 // model is placed there.
-func (ob Look) compareCPUs(ctx context.Context, h hypervisor.Host, before, now *planner.HostObservation) error {
+func (ob Observer) compareCPUs(ctx context.Context, h hypervisor.Host, before, now *planner.HostObservation) error {
 	if now.Inventory.CPU == "" || len(ob.CPUs) == 0 {
 		return nil
 	}

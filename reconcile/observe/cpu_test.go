@@ -35,7 +35,7 @@ func TestCPUsAreComparedOnce(t *testing.T) {
 	l.CPUs = []string{"x86-64-v2", "x86-64-v3", "x86-64-v4"}
 	want := map[string]string{"x86-64-v2": "", "x86-64-v3": "", "x86-64-v4": "x86-64-v4, it has x86-64-v3"}
 	for range 3 {
-		seen, err := l.At(t.Context(), time.Now())
+		seen, err := l.Observe(t.Context(), time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,7 @@ import (
 
 // readInventory fills in the host's hardware, capabilities and networks. Overrides from the spec aren't applied here;
 // state.Limits and the planner apply them, once.
-func (ob Look) readInventory(
+func (ob Observer) readInventory(
 	ctx context.Context, h *spec.Host, conn hypervisor.Host, info hypervisor.HostInfo, o *planner.HostObservation,
 ) error {
 	inv := &o.Inventory
@@ -45,8 +45,8 @@ func (ob Look) readInventory(
 	return nil
 }
 
-// Peek returns the size of a pool. It avoids creating the pool if the driver is a PoolPeeker.
-func Peek(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
+// PeekPool returns the size of a pool. It avoids creating the pool if the driver is a PoolPeeker.
+func PeekPool(ctx context.Context, h hypervisor.Host, pool hypervisor.Pool) (hypervisor.PoolInfo, error) {
 	if p, ok := h.(PoolPeeker); ok {
 		return p.PeekPool(ctx, pool)
 	}
@@ -88,8 +88,8 @@ func unusableReason(h *spec.Host, info hypervisor.HostInfo) string {
 	return ""
 }
 
-// Changed reports whether the observation of a reachable host differs from the record.
-func Changed(recorded *state.Host, name string, seen *planner.HostObservation) bool {
+// HostChanged reports whether the observation of a reachable host differs from the record.
+func HostChanged(recorded *state.Host, name string, seen *planner.HostObservation) bool {
 	if recorded == nil || recorded.Inventory.Version == 0 {
 		return true
 	}

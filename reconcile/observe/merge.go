@@ -22,13 +22,13 @@ func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 		next.Hosts = map[spec.Address]*planner.HostObservation{}
 	}
 	for _, p := range later {
-		if next.At.Before(p.Seen.At) {
-			next.At = p.Seen.At
+		if next.At.Before(p.Observed.At) {
+			next.At = p.Observed.At
 		}
-		for address, h := range p.Seen.Hosts {
+		for address, h := range p.Observed.Hosts {
 			next.Hosts[address] = p.mergeHost(h, next.Hosts[address])
 		}
-		if len(p.Seen.Listed) > 0 {
+		if len(p.Observed.Listed) > 0 {
 			p.mergeSharedFiles(next)
 		}
 	}
@@ -37,8 +37,8 @@ func Merge(last *planner.Observed, later ...Partial) *planner.Observed {
 
 // Partial is an observation of some of the hosts.
 type Partial struct {
-	Seen  *planner.Observed
-	Brief bool
+	Observed *planner.Observed
+	Brief    bool
 }
 
 // mergeHost returns h, completed from before with the data that this observation omitted.
@@ -67,7 +67,7 @@ func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObse
 
 // isUnlisted reports whether the host has the pool but this observation didn't list its files.
 func (p Partial) isUnlisted(h *planner.HostObservation, pool string) bool {
-	if slices.Contains(h.Listed, pool) || slices.Contains(p.Seen.Listed, pool) {
+	if slices.Contains(h.Listed, pool) || slices.Contains(p.Observed.Listed, pool) {
 		return false
 	}
 	for i := range h.Inventory.Pools {
@@ -81,7 +81,7 @@ func (p Partial) isUnlisted(h *planner.HostObservation, pool string) bool {
 // mergeSharedFiles replaces the file sizes of the shared pools that this observation listed.
 func (p Partial) mergeSharedFiles(o *planner.Observed) {
 	listed := map[string]bool{}
-	for _, dir := range p.Seen.Listed {
+	for _, dir := range p.Observed.Listed {
 		listed[dir] = true
 	}
 	written := map[string]int64{}
@@ -90,7 +90,7 @@ func (p Partial) mergeSharedFiles(o *planner.Observed) {
 			written[file] = size
 		}
 	}
-	maps.Copy(written, p.Seen.Written)
+	maps.Copy(written, p.Observed.Written)
 	o.Written = written
-	o.Listed = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(o.Listed), p.Seen.Listed...))))
+	o.Listed = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(o.Listed), p.Observed.Listed...))))
 }

@@ -19,7 +19,7 @@ type RootSizer interface {
 
 // checkPoolMounted decides whether the storage of a pool of known size is present. If so, it allows the driver to start
 // an inactive pool. It fails only if the host doesn't respond.
-func (ob Look) checkPoolMounted(
+func (ob Observer) checkPoolMounted(
 	ctx context.Context, address spec.Address, conn hypervisor.Host, s *observedPool,
 ) error {
 	e := mountEvidence{
@@ -62,11 +62,11 @@ func (ob Look) checkPoolMounted(
 
 // mountEvidence holds the facts that distinguish a pool's storage from an empty mount point. Sizes are in MiB.
 type mountEvidence struct {
-	idle          *hypervisor.IdlePool // nil if the pool is active or doesn't exist yet
-	size          int64                // of the file system that holds the pool's folder
-	root          int64                // of the host's root file system; 0 if unknown
-	before        *state.PoolInventory // as recorded; nil if it was never observed
-	recordedFiles map[string]bool      // names of the files that the record has there
+	idle          *hypervisor.InactivePool // nil if the pool is active or doesn't exist yet
+	size          int64                    // of the file system that holds the pool's folder
+	root          int64                    // of the host's root file system; 0 if unknown
+	before        *state.PoolInventory     // as recorded; nil if it was never observed
+	recordedFiles map[string]bool          // names of the files that the record has there
 	files         []hypervisor.Volume
 }
 

@@ -12,7 +12,7 @@ import (
 // a missing mount.
 func TestEvidence(t *testing.T) {
 	const system, disk = 250 << 10, 4 << 20 // MiB: the host's own disk, and one that is mounted
-	folder, mounts := &hypervisor.IdlePool{Name: "default"}, &hypervisor.IdlePool{Name: "nfs", Mounts: true}
+	folder, mounts := &hypervisor.InactivePool{Name: "default"}, &hypervisor.InactivePool{Name: "nfs", Mounts: true}
 	was := func(size int64) *state.PoolInventory { return &state.PoolInventory{CapacityMiB: size} }
 	ours := map[string]bool{"np-1-root-0.qcow2": true, "np-2-root-0.qcow2": true}
 	files := func(names ...string) (all []hypervisor.Volume) {

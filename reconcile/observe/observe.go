@@ -24,8 +24,8 @@ const (
 	DefaultDeadline  = 30 * time.Second // limit for reading one host completely
 )
 
-// Look holds the parameters of one observation.
-type Look struct {
+// Observer holds the parameters of one observation.
+type Observer struct {
 	Hosts    []*spec.Host
 	Pools    []spec.Pool
 	Revision uint64 // the revision in force
@@ -48,8 +48,8 @@ type Look struct {
 
 	// Brief skips the pools.
 	Brief bool
-	// Share reports whether to list the files of a shared pool. If it is nil, all shared pools are listed.
-	Share func(path string) bool
+	// ShouldListShared reports whether to list the files of a shared pool. If it is nil, all shared pools are listed.
+	ShouldListShared func(path string) bool
 
 	Parallel int           // 0: DefaultParallel
 	Connect  time.Duration // 0: DefaultConnect
@@ -65,8 +65,8 @@ type PoolPeeker interface {
 	PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.PoolInfo, error)
 }
 
-// At observes all hosts and dates the result now. It fails only if ctx ends.
-func (ob Look) At(ctx context.Context, now time.Time) (*planner.Observed, error) {
+// Observe observes all hosts and dates the result now. It fails only if ctx ends.
+func (ob Observer) Observe(ctx context.Context, now time.Time) (*planner.Observed, error) {
 	ob = ob.withDefaults()
 	seen := make([]*planner.HostObservation, len(ob.Hosts))
 	pools := make([][]observedPool, len(ob.Hosts))
@@ -97,7 +97,7 @@ func (ob Look) At(ctx context.Context, now time.Time) (*planner.Observed, error)
 	return o, nil
 }
 
-func (ob Look) withDefaults() Look {
+func (ob Observer) withDefaults() Observer {
 	if ob.Parallel <= 0 {
 		ob.Parallel = max(DefaultParallel, 8*runtime.GOMAXPROCS(0))
 	}
@@ -113,7 +113,7 @@ func (ob Look) withDefaults() Look {
 	if ob.Disks == nil {
 		ob.Disks = func(spec.Address, spec.Pool) map[string]bool { return nil }
 	}
-	ob.listings = &sharedListings{want: ob.Share, taken: map[string]bool{}, files: map[string]poolFiles{}}
+	ob.listings = &sharedListings{want: ob.ShouldListShared, taken: map[string]bool{}, files: map[string]poolFiles{}}
 	if ob.LastSeen == nil {
 		ob.LastSeen = func(spec.Address) time.Time { return time.Time{} }
 	}
@@ -121,11 +121,11 @@ func (ob Look) withDefaults() Look {
 }
 
 // observeHost observes one host. Any error marks the host as unreachable.
-func (ob Look) observeHost(
+func (ob Observer) observeHost(
 	ctx context.Context, h *spec.Host, now time.Time,
 ) (*planner.HostObservation, []observedPool) {
 	unreachable := func(err error) (*planner.HostObservation, []observedPool) {
-		return &planner.HostObservation{Error: hypervisor.Why(err), LastSeen: ob.LastSeen(h.Address)}, nil
+		return &planner.HostObservation{Error: hypervisor.UnreachableReason(err), LastSeen: ob.LastSeen(h.Address)}, nil
 	}
 	conn, err := ob.Open(ctx, h)
 	if err != nil {
@@ -159,7 +159,9 @@ func (ob Look) observeHost(
 }
 
 // probeHost makes the first call to a host, with a short timeout.
-func (ob Look) probeHost(ctx context.Context, address spec.Address, h hypervisor.Host) (hypervisor.HostInfo, error) {
+func (ob Observer) probeHost(
+	ctx context.Context, address spec.Address, h hypervisor.Host,
+) (hypervisor.HostInfo, error) {
 	wait := ob.Connect
 	if before := ob.lastObservation(address); before != nil && !before.Reachable {
 		wait = min(wait, reconnectTimeout)
@@ -170,14 +172,14 @@ func (ob Look) probeHost(ctx context.Context, address spec.Address, h hypervisor
 }
 
 // lastObservation returns the previous observation of a host, or nil.
-func (ob Look) lastObservation(address spec.Address) *planner.HostObservation {
+func (ob Observer) lastObservation(address spec.Address) *planner.HostObservation {
 	if ob.Last == nil {
 		return nil
 	}
 	return ob.Last.Hosts[address]
 }
 
-func (ob Look) readClaim(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
+func (ob Observer) readClaim(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
 	claim, err := h.GetClaim(ctx)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return nil
@@ -194,7 +196,7 @@ func (ob Look) readClaim(ctx context.Context, h hypervisor.Host, o *planner.Host
 }
 
 // readDomains lists all domains and sums the resources of the foreign ones.
-func (ob Look) readDomains(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
+func (ob Observer) readDomains(ctx context.Context, h hypervisor.Host, o *planner.HostObservation) error {
 	domains, err := h.ListDomains(ctx)
 	if err != nil {
 		return err
@@ -227,7 +229,7 @@ func convertDomain(d *hypervisor.Domain) planner.Domain {
 	return p
 }
 
-func convertPlugs(all []hypervisor.Plug) []planner.Plug {
+func convertPlugs(all []hypervisor.NICSource) []planner.Plug {
 	out := make([]planner.Plug, len(all))
 	for i, p := range all {
 		out[i] = planner.Plug{Kind: string(p.Kind), Source: p.Source}

@@ -21,8 +21,8 @@ import (
 
 const ours, theirs = "11111111-1111-4111-8111-111111111111", "22222222-2222-4222-8222-222222222222"
 
-func newObserver(w *sim.World, hosts int) observe.Look {
-	l := observe.Look{
+func newObserver(w *sim.World, hosts int) observe.Observer {
+	l := observe.Observer{
 		Pools: []spec.Pool{{Path: "/srv/b"}, {Path: "/srv/a", Shared: true}, {Path: "/srv/b"}}, Cluster: ours,
 		Open: func(ctx context.Context, h *spec.Host) (hypervisor.Host, error) {
 			return w.Open(ctx, hypervisor.Target{Name: h.Name, URI: h.URI, VCPUs: 8, MemoryMiB: 4096, DiskMiB: 10240})
@@ -44,7 +44,7 @@ func TestOneSilentHostCostsTheOthersNothing(t *testing.T) {
 		w.SetCondition("h7", sim.Hung)
 		w.SetCondition("h9", sim.Down)
 		began := time.Now()
-		seen, err := l.At(t.Context(), began)
+		seen, err := l.Observe(t.Context(), began)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,7 +68,7 @@ func TestASilentHostIsNotWaitedForAgain(t *testing.T) {
 		w.SetCondition("h1", sim.Hung)
 		for _, longest := range []time.Duration{observe.DefaultConnect, time.Second, time.Second} {
 			began := time.Now()
-			seen, err := l.At(t.Context(), began)
+			seen, err := l.Observe(t.Context(), began)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -78,7 +78,7 @@ func TestASilentHostIsNotWaitedForAgain(t *testing.T) {
 			l.Last = seen
 		}
 		w.SetCondition("h1", sim.Up)
-		seen, err := l.At(t.Context(), time.Now())
+		seen, err := l.Observe(t.Context(), time.Now())
 		if err != nil || !seen.Hosts["host.h1"].Reachable {
 			t.Errorf("it is back, and looks like %+v (%v)", seen.Hosts["host.h1"], err)
 		}
@@ -90,7 +90,7 @@ func TestInventory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
 		l := newObserver(w, 1)
-		behind := w.Behind("h0")
+		behind := w.OpenDirect("h0")
 		for i, cluster := range []string{ours, theirs, ""} {
 			def := hypervisor.Definition{
 				UUID: fmt.Sprintf("33333333-3333-4333-8333-33333333333%d", i), Name: fmt.Sprint("d", i),
@@ -104,7 +104,7 @@ func TestInventory(t *testing.T) {
 		if err := behind.SetClaim(t.Context(), hypervisor.Claim{Cluster: theirs}); err != nil {
 			t.Fatal(err)
 		}
-		seen, err := l.At(t.Context(), time.Now())
+		seen, err := l.Observe(t.Context(), time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -141,7 +141,7 @@ func TestWhatTakesThePool(t *testing.T) {
 			}
 			return nil
 		}
-		h0 := w.Behind("h0")
+		h0 := w.OpenDirect("h0")
 		for _, p := range []hypervisor.Pool{{Path: "/srv/a", Shared: true}, {Path: "/srv/b"}} {
 			for name, mib := range map[string]int64{
 				"ours": 3, "foreign": 5, "np-image-0123456789ab-1.ok": 0, "np-image-0123456789ab-1.raw": 0,
@@ -153,7 +153,7 @@ func TestWhatTakesThePool(t *testing.T) {
 		if err := h0.SetClaim(t.Context(), hypervisor.Claim{Cluster: ours}); err != nil {
 			t.Fatal(err)
 		}
-		seen, err := l.At(t.Context(), time.Now())
+		seen, err := l.Observe(t.Context(), time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -185,7 +185,7 @@ func TestAPoolThatCannotBeLookedAtIsStillThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
 		l := newObserver(w, 1)
-		first, err := l.At(t.Context(), time.Now())
+		first, err := l.Observe(t.Context(), time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -195,7 +195,7 @@ func TestAPoolThatCannotBeLookedAtIsStillThere(t *testing.T) {
 			if err := w.Do("fail h0 EnsurePool err=" + fault); err != nil {
 				t.Fatal(err)
 			}
-			seen, err := l.At(t.Context(), time.Now())
+			seen, err := l.Observe(t.Context(), time.Now())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -227,7 +227,7 @@ func TestChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
 		l := newObserver(w, 1)
-		first, err := l.At(t.Context(), time.Now())
+		first, err := l.Observe(t.Context(), time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -235,15 +235,15 @@ func TestChanged(t *testing.T) {
 		recorded.Inventory.Version = 1
 		recorded.Inventory.Pools[0].AvailableMiB -= 500
 		l.Recorded = func(spec.Address) *state.Inventory { return &recorded.Inventory }
-		again, err := l.At(t.Context(), time.Now())
+		again, err := l.Observe(t.Context(), time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if observe.Changed(recorded, "h0", again.Hosts["host.h0"]) {
+		if observe.HostChanged(recorded, "h0", again.Hosts["host.h0"]) {
 			t.Error("500 MiB less free space is news")
 		}
 		recorded.Inventory.MemoryMiB++
-		if !observe.Changed(recorded, "h0", again.Hosts["host.h0"]) {
+		if !observe.HostChanged(recorded, "h0", again.Hosts["host.h0"]) {
 			t.Error("another amount of memory is no news")
 		}
 	})

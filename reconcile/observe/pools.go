@@ -82,13 +82,13 @@ func (s *sharedListings) finish(path string, files poolFiles, err error) {
 
 // readPools returns the pools of the spec that the host has or can create, sorted by path. It lists their files only
 // where the fleet may own some: on a claimed host, or in a pool with recorded files.
-func (ob Look) readPools(
+func (ob Observer) readPools(
 	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
 ) ([]observedPool, error) {
 	var pools []observedPool
 	for i := range ob.Pools {
 		p := &ob.Pools[i]
-		info, err := Peek(ctx, conn, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+		info, err := PeekPool(ctx, conn, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
 		switch {
 		case errors.Is(err, hypervisor.ErrUnreachable), errors.Is(err, hypervisor.ErrUnknown):
 			return nil, err
@@ -118,7 +118,7 @@ func (ob Look) readPools(
 }
 
 // listFiles fills in the files of a pool, unless another host lists it. It fails only if the host doesn't respond.
-func (ob Look) listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool) error {
+func (ob Observer) listFiles(ctx context.Context, conn hypervisor.Host, seen *observedPool) error {
 	at := seen.pool.Path
 	if seen.pool.Shared && !ob.listings.begin(at) {
 		return nil
@@ -152,7 +152,7 @@ func peekVolumes(ctx context.Context, conn hypervisor.Host, pool hypervisor.Pool
 
 // accountPools computes the usage of a host's pools. It runs after all hosts were observed, when the shared listings
 // are complete.
-func (ob Look) accountPools(address spec.Address, pools []observedPool, o *planner.HostObservation) {
+func (ob Observer) accountPools(address spec.Address, pools []observedPool, o *planner.HostObservation) {
 	recorded := ob.Recorded(address)
 	o.Written = map[string]int64{}
 	for i := range pools {
@@ -182,7 +182,7 @@ func (ob Look) accountPools(address spec.Address, pools []observedPool, o *plann
 }
 
 // sharedFileSizes returns the MiB allocated by each recorded file in the shared pools that were listed.
-func (ob Look) sharedFileSizes() map[string]int64 {
+func (ob Observer) sharedFileSizes() map[string]int64 {
 	all := map[string]int64{}
 	for _, files := range ob.listings.files {
 		maps.Copy(all, files.written)

@@ -104,7 +104,7 @@ func (r *Runner) sendBase(
 		}{io.TeeReader(d, sent), d}, nil
 	}
 	check := func() error { return compareChecksums(base.Name, sent.Sum(nil), sum) }
-	file := disk.Streamed(base.Format, base.FileBytes, base.Bytes, fmt.Sprintf("sha256:%x", sum), open, check)
+	file := disk.NewStreamedFile(base.Format, base.FileBytes, base.Bytes, fmt.Sprintf("sha256:%x", sum), open, check)
 	return r.env.Images.EnsureFile(ctx, dest, r.pool(), file, r.transferProgress("copying "+base.Name))
 }
 

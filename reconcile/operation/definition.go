@@ -69,11 +69,11 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 }
 
 // hotplugLimits returns the size up to which the flavor lets a running guest grow.
-func (r *Runner) hotplugLimits(inst *state.Instance) hypervisor.Most {
+func (r *Runner) hotplugLimits(inst *state.Instance) hypervisor.HotplugLimits {
 	if f := r.desired.Index.Flavors[inst.Flavor]; f != nil {
-		return hypervisor.Most{VCPUs: f.MaxVCPUs, MemoryMiB: int64(f.MaxRAM)}
+		return hypervisor.HotplugLimits{VCPUs: f.MaxVCPUs, MemoryMiB: int64(f.MaxRAM)}
 	}
-	return hypervisor.Most{}
+	return hypervisor.HotplugLimits{}
 }
 
 func domainDisks(inst *state.Instance) []hypervisor.Disk {

@@ -181,7 +181,7 @@ func (r *Runner) sendMigration(ctx context.Context) error {
 	var watch sync.WaitGroup
 	watch.Go(func() { r.watchMigration(ctx, h, s, done) })
 	defer func() { close(done); watch.Wait() }() // A call of the watcher must not hit the next migration.
-	err = h.Migrate(ctx, r.inst.UUID, req, func(job hypervisor.Job) {
+	err = h.Migrate(ctx, r.inst.UUID, req, func(job hypervisor.JobProgress) {
 		s.update(job)
 		r.reportBytes("migrating", job)
 	})
@@ -239,7 +239,7 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 			if d.IsVolume() {
 				continue
 			}
-			req.Renames = append(req.Renames, hypervisor.Rename{From: r.inst.Disks[i].Path, To: d.Path})
+			req.Renames = append(req.Renames, hypervisor.DiskRename{From: r.inst.Disks[i].Path, To: d.Path})
 		}
 	}
 	return req, nil

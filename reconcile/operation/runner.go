@@ -294,7 +294,7 @@ func (r *Runner) report(p planner.Progress) {
 }
 
 // reportBytes publishes the progress of a hypervisor's copy or migration.
-func (r *Runner) reportBytes(activity string, job hypervisor.Job) {
+func (r *Runner) reportBytes(activity string, job hypervisor.JobProgress) {
 	r.report(planner.Progress{
 		Step: activity, Done: job.BytesDone, Total: job.BytesTotal, Remaining: job.BytesRemaining,
 		Rate:      job.BytesPerSecond,

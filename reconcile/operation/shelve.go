@@ -91,7 +91,7 @@ func createDiskImages(ctx context.Context, r *Runner) error {
 		if err != nil {
 			return err
 		}
-		_, err = h.CopyDisk(ctx, r.inst.UUID, disks[i].Path, into.Path, func(now hypervisor.Job) {
+		_, err = h.CopyDisk(ctx, r.inst.UUID, disks[i].Path, into.Path, func(now hypervisor.JobProgress) {
 			r.reportBytes("copying its "+image.Role+" disk", now)
 		})
 		if err != nil {

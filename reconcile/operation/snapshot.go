@@ -130,7 +130,7 @@ func copyRoot(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, into.Path, func(now hypervisor.Job) {
+	quiesced, err := h.CopyDisk(ctx, r.inst.UUID, root.Path, into.Path, func(now hypervisor.JobProgress) {
 		r.reportBytes("copying its disk", now)
 	})
 	if err != nil {
@@ -220,7 +220,7 @@ func (r *Runner) verifyCopy(ctx context.Context, pool hypervisor.Pool, image sta
 	if err != nil {
 		return state.DiskImage{}, err
 	}
-	sum, head := sha256.New(), &disk.Head{}
+	sum, head := sha256.New(), &disk.HeaderWriter{}
 	read := &countingWriter{Writer: io.MultiWriter(sum, head)}
 	progress := r.transferProgress("verifying the copy")
 	if err := h.DownloadVolume(ctx, pool, name, read, func(n int64) { progress(n, v.FileBytes) }); err != nil {

@@ -43,7 +43,7 @@ func (s *stallDetector) checkInterval() time.Duration {
 }
 
 // update notes the migration's progress.
-func (s *stallDetector) update(job hypervisor.Job) {
+func (s *stallDetector) update(job hypervisor.JobProgress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.elapsed = time.Duration(job.ElapsedMs) * time.Millisecond

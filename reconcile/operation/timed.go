@@ -192,8 +192,8 @@ func (t timedHost) HurryMigration(ctx context.Context, uuid string, mode hypervi
 	})
 }
 
-func (t timedHost) GetJob(ctx context.Context, uuid string) (hypervisor.Job, error) {
-	return callWithin(ctx, t, "GetJob", t.call, func(ctx context.Context) (hypervisor.Job, error) {
+func (t timedHost) GetJob(ctx context.Context, uuid string) (hypervisor.JobProgress, error) {
+	return callWithin(ctx, t, "GetJob", t.call, func(ctx context.Context) (hypervisor.JobProgress, error) {
 		return t.Host.GetJob(ctx, uuid)
 	})
 }

@@ -18,13 +18,13 @@ func (t timedHost) doUnbounded(name string, f func() error) error {
 }
 
 func (t timedHost) Migrate(
-	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
+	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {
 	return t.doUnbounded("Migrate", func() error { return t.Host.Migrate(ctx, uuid, req, progress) })
 }
 
 func (t timedHost) CopyDisk(
-	ctx context.Context, uuid, disk, to string, progress func(hypervisor.Job),
+	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
 ) (still bool, err error) {
 	err = t.doUnbounded("CopyDisk", func() (err error) {
 		still, err = t.Host.CopyDisk(ctx, uuid, disk, to, progress)

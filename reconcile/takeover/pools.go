@@ -101,7 +101,7 @@ func (t *takeover) readLabels(
 	ctx context.Context, h hypervisor.Host, port hypervisor.Pool, found *foundPool, volumes []hypervisor.Volume,
 ) error {
 	for _, v := range volumes {
-		if _, ok := disk.Labelled(v.Name); !ok {
+		if _, ok := disk.ImageOfLabel(v.Name); !ok {
 			continue
 		}
 		l, err := operation.ReadLabel(ctx, h, port, v.Name)

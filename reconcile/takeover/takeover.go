@@ -133,7 +133,7 @@ func (t *takeover) commitFindings(ctx context.Context, by string) error {
 		s := &t.spec.Hosts[i]
 		h := seen.Hosts[s.Address]
 		recorded, _ := t.st.Hosts.Get(string(s.Address))
-		if h != nil && h.Reachable && observe.Changed(recorded, s.Name, h) {
+		if h != nil && h.Reachable && observe.HostChanged(recorded, s.Name, h) {
 			commands = append(commands, state.Command{SetInventory: &state.SetInventory{
 				Host: s.Address, Name: s.Name, Inventory: h.Inventory, Claimed: h.Claimed,
 			}})

@@ -207,7 +207,7 @@ func (a *Authenticator) resolveForwarded(r *http.Request, c Caller) (Caller, err
 	if err != nil {
 		return Caller{}, fmt.Errorf("%w: member %s vouches for somebody unreadable", ErrLogin, c.Name)
 	}
-	original.Passed = true
+	original.Forwarded = true
 	return original, nil
 }
 

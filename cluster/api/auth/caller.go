@@ -25,14 +25,14 @@ type Caller struct {
 	ID   string     `json:"id,omitempty"`
 	Role state.Role `json:"role,omitempty"`
 	From string     `json:"from,omitempty"` // address or socket
-	// Passed is set if another member forwarded the request.
-	Passed bool `json:"-"`
+	// Forwarded is set if another member forwarded the request.
+	Forwarded bool `json:"-"`
 }
 
 // Revocable reports whether the caller's access depends on a token or certificate that the record can revoke, either
 // their own or that of the member that forwarded the request.
 func (c Caller) Revocable() bool {
-	return c.Kind == ByToken || c.Kind == Certificate || c.Kind == Member || c.Passed
+	return c.Kind == ByToken || c.Kind == Certificate || c.Kind == Member || c.Forwarded
 }
 
 // String returns the caller's name in the history: "token ci (np_3f9a1c2b7d10)", "certificate alice", "unix root".

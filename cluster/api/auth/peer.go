@@ -41,7 +41,7 @@ func InProcess(ctx context.Context, _ net.Conn) context.Context {
 // FromMember marks every connection as coming from another member, which the listener must have verified. Use it as
 // http.Server.ConnContext. The member's name comes from the connection's Peer method, if it has one.
 func FromMember(ctx context.Context, conn net.Conn) context.Context {
-	c := Caller{Kind: Member, Role: state.Admin, From: conn.RemoteAddr().String(), Passed: true}
+	c := Caller{Kind: Member, Role: state.Admin, From: conn.RemoteAddr().String(), Forwarded: true}
 	if p, ok := conn.(interface{ Peer() string }); ok {
 		c.Name = p.Peer()
 	}

@@ -18,7 +18,7 @@ import (
 type File struct {
 	*os.File
 	path string
-	Info cluster.SnapshotInfo // set by Commit
+	Info cluster.ArchiveInfo // set by Commit
 }
 
 // Create begins a new archive. It fails if path exists.
@@ -43,10 +43,10 @@ func (f *File) Commit() (err error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	if f.Info, err = cluster.InspectSnapshot(f); err != nil {
+	if f.Info, err = cluster.InspectArchive(f); err != nil {
 		return fmt.Errorf("what came isn't whole: %w", err)
 	}
-	return durable.Settle(f.File, f.path)
+	return durable.Install(f.File, f.path)
 }
 
 // Discard removes the file unless it was committed.

@@ -42,7 +42,7 @@ type Record interface {
 	State() state.State
 	Leader() (id, address string)
 	Behind() bool
-	Save(context.Context, io.Writer) (cluster.SnapshotInfo, error)
+	Save(context.Context, io.Writer) (cluster.ArchiveInfo, error)
 }
 
 // Scheduler saves the record at intervals. Every member runs its own, so any surviving machine has a recent archive.

@@ -33,9 +33,9 @@ func (r *savedRecord) Leader() (string, string) { return r.leader, "" }
 
 func (r *savedRecord) Behind() bool { return r.behind }
 
-func (r *savedRecord) Save(_ context.Context, w io.Writer) (cluster.SnapshotInfo, error) {
+func (r *savedRecord) Save(_ context.Context, w io.Writer) (cluster.ArchiveInfo, error) {
 	_, err := w.Write(r.archive)
-	return cluster.SnapshotInfo{}, err
+	return cluster.ArchiveInfo{}, err
 }
 
 func someArchive(t *testing.T) []byte {

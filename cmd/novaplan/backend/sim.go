@@ -39,14 +39,14 @@ func openSimulation(conf Config, open func(dir string, opts sim.Options) (*sim.W
 	// No other process uploads to simulated hosts, so a stalled upload can be replaced at once.
 	cache := disk.NewCache(disk.CacheOptions{Poll: 10 * time.Millisecond, Stall: 100 * time.Millisecond})
 	return &Backend{
-		Driver: w, Close: w.Close, RestoreFiles: w.Renew, Sizes: disk.Simulated{},
+		Driver: w, Close: w.Close, RestoreFiles: w.RecreateJournal, Sizes: disk.Simulated{},
 		Images: reconcile.Images{Open: conf.unseal, Images: &disk.Images{Source: disk.Simulated{}, Cache: cache}},
 	}, nil
 }
 
 // copySimulation opens a private copy of the simulated hosts in dir.
 func copySimulation(dir string, opts sim.Options) (*sim.World, error) {
-	w, err := sim.Look(dir, opts)
+	w, err := sim.OpenCopy(dir, opts)
 	if errors.Is(err, os.ErrNotExist) {
 		return sim.New(opts), nil // Nothing was applied yet.
 	}

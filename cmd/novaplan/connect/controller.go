@@ -137,7 +137,7 @@ func NewController(rec Record, b *backend.Backend, opts reconcile.Options, loc L
 	c := newBaseController(rec, b, opts, loc)
 	c.serve(api.Ports{
 		Planner: c.Controller, Executor: c, Inspector: c.Controller, Consoles: c.Controller, Record: rec,
-		Folder: loc.FolderStatus, Standing: c.DriftStatus,
+		Folder: loc.FolderStatus, DriftStatus: c.DriftStatus,
 	})
 	return c
 }

@@ -165,7 +165,7 @@ func (l Location) openServer(ctx context.Context) (*Session, error) {
 // SealOnServer has the server seal the secrets of a spec. The key never leaves the cluster, and only sealed secrets are
 // stored, in plan files too. The connection is either encrypted or local.
 func (s *Session) SealOnServer(ctx context.Context, wanted *spec.Spec) error {
-	texts := seal.Texts(wanted)
+	texts := seal.UnsealedTexts(wanted)
 	if len(texts) == 0 {
 		return nil
 	}
@@ -177,7 +177,7 @@ func (s *Session) SealOnServer(ctx context.Context, wanted *spec.Spec) error {
 	for i, text := range texts {
 		known[text] = spec.Secret{HMAC: sealed[i].HMAC, Sealed: sealed[i].Sealed}
 	}
-	seal.With(wanted, func(text string) spec.Secret { return known[text] })
+	seal.SpecFunc(wanted, func(text string) spec.Secret { return known[text] })
 	return nil
 }
 

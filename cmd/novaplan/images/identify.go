@@ -58,7 +58,7 @@ func (id *Identifier) identifyEach(ctx context.Context, s *spec.Spec, mode state
 		if id.Store == nil || image.Content() != "" {
 			continue
 		}
-		if image.Digest = id.Store.Known(*image); image.Digest == "" && !spec.IsURL(image.Location) {
+		if image.Digest = id.Store.KnownDigest(*image); image.Digest == "" && !spec.IsURL(image.Location) {
 			label := fmt.Sprintf("Reading %s once, to know it by its content", image.Location)
 			progress, done := id.startProgress(label)
 			// A broken or missing file is reported when a plan needs it.
@@ -91,7 +91,7 @@ func (id *Identifier) resolveChecksum(ctx context.Context, image *spec.Image, mo
 	if id.Store == nil {
 		return errors.New("there is no folder to keep checksums in: set HOME or XDG_CACHE_HOME")
 	}
-	sum, err := id.Store.Published(ctx, list, image.Location)
+	sum, err := id.Store.PublishedChecksum(ctx, list, image.Location)
 	image.Checksum = sum
 	return err
 }

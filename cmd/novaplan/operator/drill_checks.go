@@ -18,16 +18,16 @@ type drill struct {
 	maxAge            time.Duration
 	hosts             bool
 
-	info     *cluster.SnapshotInfo // set once the archive was read
-	restored *state.State          // set once a cluster has started from it
+	info     *cluster.ArchiveInfo // set once the archive was read
+	restored *state.State         // set once a cluster has started from it
 }
 
 // drillReport is the result of a drill.
 type drillReport struct {
-	File    string                `json:"file"`
-	Passed  bool                  `json:"passed"`
-	Archive *cluster.SnapshotInfo `json:"archive,omitempty"`
-	Checks  []drillCheck          `json:"checks"`
+	File    string               `json:"file"`
+	Passed  bool                 `json:"passed"`
+	Archive *cluster.ArchiveInfo `json:"archive,omitempty"`
+	Checks  []drillCheck         `json:"checks"`
 }
 
 type drillCheck struct {
@@ -75,7 +75,7 @@ func (d *drill) checkArchive() drillCheck {
 		return newCheck(drillFailed, "%s", err)
 	}
 	defer file.Close()
-	info, err := cluster.InspectSnapshot(file)
+	info, err := cluster.InspectArchive(file)
 	if err != nil {
 		return newCheck(drillFailed, "%s", err)
 	}
@@ -101,7 +101,7 @@ func (d *drill) checkAge() drillCheck {
 }
 
 func (d *drill) checkRestore(ctx context.Context) drillCheck {
-	st, err := cluster.Rehearse(ctx, d.file)
+	st, err := cluster.DrillRestore(ctx, d.file)
 	if err != nil {
 		return newCheck(drillFailed, "%s", err)
 	}

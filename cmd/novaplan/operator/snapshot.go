@@ -69,7 +69,7 @@ undeleted. To begin new servers with a saved record, use novaplan server -restor
 			if err != nil {
 				return err
 			}
-			info, err := cluster.InspectSnapshot(strings.NewReader(string(archive)))
+			info, err := cluster.InspectArchive(strings.NewReader(string(archive)))
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
@@ -106,7 +106,7 @@ func newSnapshotInspect(c *cli.Context) *cobra.Command {
 				return err
 			}
 			defer file.Close()
-			info, err := cluster.InspectSnapshot(file)
+			info, err := cluster.InspectArchive(file)
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
@@ -120,7 +120,7 @@ func newSnapshotInspect(c *cli.Context) *cobra.Command {
 	return cmd
 }
 
-func showSnapshot(out io.Writer, info cluster.SnapshotInfo) error {
+func showSnapshot(out io.Writer, info cluster.ArchiveInfo) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	line := func(label string, value any) { fmt.Fprintf(w, "%s\t%v\n", label, value) }
 	line("fleet", info.Fleet)

@@ -77,7 +77,7 @@ func replaceFile(path string, content []byte) error {
 		return fmt.Errorf("%s: %w", path, render.WithoutPath(err))
 	}
 	if _, err = f.Write(content); err == nil {
-		err = durable.Settle(f, path)
+		err = durable.Install(f, path)
 	}
 	if err != nil {
 		_ = f.Close() // The first error is the one to report.

@@ -208,9 +208,9 @@ func (s *server) serveAPI() {
 			id, address := s.node.Leader()
 			return address, id == s.conf.Name
 		},
-		Verify: s.node.Verify, LastContact: s.node.LastContact, Behind: s.node.Behind, Forward: s.http.forward,
-		Shared: true, Log: s.log, Folder: s.folderStatus, Standing: s.backend.Standing,
-		Unheeded: s.overriddenSettings, RequestMemory: s.conf.RequestBudget(),
+		Verify: s.node.Verify, LastContact: s.node.LastContact, IsCatchingUp: s.node.Behind, Forward: s.http.forward,
+		Shared: true, Log: s.log, Folder: s.folderStatus, DriftStatus: s.backend.Standing,
+		OverriddenSettings: s.overriddenSettings, RequestMemory: s.conf.RequestBudget(),
 		Identity: wire.Identity{
 			Version: s.cli.Build.Version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode),
 			Cluster: st.ClusterID,

@@ -12,7 +12,7 @@ import (
 // refuseRevoked makes every TLS handshake check the record's list of revoked certificates.
 func (s *server) refuseRevoked() {
 	if s.certs != nil {
-		s.certs.Refuse(func(serial string) bool { return s.node.State().CertificateRevoked(serial) })
+		s.certs.SetRevocationCheck(func(serial string) bool { return s.node.State().CertificateRevoked(serial) })
 	}
 }
 
@@ -27,7 +27,7 @@ func (s *server) disconnectRevoked(ctx context.Context) {
 		changes := s.node.Changes() // Subscribe before reading, so that no change is missed.
 		if now := s.node.State().RevokedCertificates; now != known {
 			known = now
-			if n := s.port.CutRevoked(); n > 0 {
+			if n := s.port.CloseRevoked(); n > 0 {
 				s.log.Warn("connections of revoked certificates were cut", "connections", n)
 			}
 		}
@@ -42,7 +42,7 @@ func (s *server) disconnectRevoked(ctx context.Context) {
 // certificateOf returns the holder of a client certificate, unless it was revoked since the handshake.
 func (s *server) certificateOf(cs tls.ConnectionState) (auth.Holder, bool) {
 	id, err := pki.IdentityOf(cs)
-	if err != nil || s.certs != nil && s.certs.Revoked(cs.PeerCertificates[0]) {
+	if err != nil || s.certs != nil && s.certs.IsRevoked(cs.PeerCertificates[0]) {
 		return auth.Holder{}, false
 	}
 	return auth.Holder{Name: id.Name, Role: string(id.Role), Serial: pki.Serial(cs.PeerCertificates[0])}, true

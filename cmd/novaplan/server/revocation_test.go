@@ -295,7 +295,7 @@ func (s *servers) revokesMember() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port, err := transport.Listen("127.0.0.1:0", transport.Options{Keeper: stolen})
+	port, err := transport.Listen("127.0.0.1:0", transport.Options{Certs: stolen})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -366,7 +366,7 @@ func TestRequestsOfARevokedCertificate(t *testing.T) {
 	}
 	connection := tls.ConnectionState{PeerCertificates: certs, VerifiedChains: [][]*x509.Certificate{certs}}
 	revoked := false
-	keeper.Refuse(func(serial string) bool { return revoked && serial == pki.Serial(certs[0]) })
+	keeper.SetRevocationCheck(func(serial string) bool { return revoked && serial == pki.Serial(certs[0]) })
 	member := &server{certs: keeper}
 	want := auth.Holder{Name: "mallory", Role: "viewer", Serial: pki.Serial(certs[0])}
 	if got, ok := member.certificateOf(connection); !ok || got != want {

@@ -43,7 +43,7 @@ func (s *sealer) sealSpec(plain *spec.Spec) (*spec.Spec, error) {
 		level := s.node.State().Level
 		if _, err := s.loadKey(); errors.Is(err, seal.ErrNoKey) || level > 0 && level < state.LevelContent {
 			s.log.Warn(secrets.UnsealedLoginsWarning)
-			plain = seal.Apart(plain)
+			plain = seal.CloneSpec(plain)
 			plain.InlineLogins()
 		}
 	}
@@ -54,7 +54,7 @@ func (s *sealer) sealSpec(plain *spec.Spec) (*spec.Spec, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed := seal.Apart(plain)
+	sealed := seal.CloneSpec(plain)
 	seal.Spec(key, sealed)
 	return sealed, nil
 }

@@ -35,7 +35,7 @@ type server struct {
 	level   *slog.LevelVar
 	notify  notifier
 
-	certs       *pki.Keeper // nil without TLS
+	certs       *pki.CertReloader // nil without TLS
 	port        *transport.Port
 	node        *cluster.Node
 	metrics     *metrics.Registry
@@ -117,7 +117,7 @@ func (s *server) openPort() error {
 		s.certs = certs
 	}
 	port, err := transport.Listen(s.conf.Address,
-		transport.Options{Keeper: s.certs, Advertise: s.conf.Advertise, Log: s.log})
+		transport.Options{Certs: s.certs, Advertise: s.conf.Advertise, Log: s.log})
 	s.port = port
 	return err
 }

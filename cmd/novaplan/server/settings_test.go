@@ -46,7 +46,8 @@ func TestSettingsComeBeforeAnythingIsMended(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := &unavailableRecord{
-					Memory: cluster.MemoryOf(state.State{Level: c.level}, time.Now), until: time.Now().Add(c.reject),
+					Memory: cluster.NewMemoryFrom(state.State{Level: c.level}, time.Now),
+					until:  time.Now().Add(c.reject),
 				}
 				begun := time.Now()
 				brought := make(chan error, 1)

@@ -19,10 +19,10 @@ import (
 // dropKeys removes the old keys from a file unless they are still needed, and saves the previous content as
 // FILE.dropped.
 func dropKeys(ctx context.Context, c *cli.Context, file string, key *seal.Key, r *rotateFlags) error {
-	if key.Older() == 0 {
+	if key.OlderCount() == 0 {
 		return fmt.Errorf("%s: it has no old key to drop", file)
 	}
-	alone := key.Alone()
+	alone := key.WithoutOlder()
 	if !r.force {
 		held, members, err := fetchKeyUse(ctx, c, r.dir)
 		if err != nil {
@@ -90,7 +90,7 @@ func withFolderRecord(ctx context.Context, c *cli.Context, dir string, ask func(
 	if !cluster.Exists(loc.RecordDir()) {
 		return fmt.Errorf("there is no record in %s", dir)
 	}
-	if at, moved := cluster.Moved(loc.RecordDir()); moved {
+	if at, moved := cluster.MovedTo(loc.RecordDir()); moved {
 		return fmt.Errorf("the record of %s went to %s: ask that (-addr)", dir, at)
 	}
 	s, err := connect.OpenReader(ctx, loc)

@@ -94,9 +94,9 @@ func rotateKey(c *cli.Context, file string, key *seal.Key, r *rotateFlags) (err 
 			return fmt.Errorf("%s: %w: copy it to all servers, then rotate -use", file, err)
 		}
 	}
-	newHMAC := key.ComparesAnew()
+	newHMAC := key.NextChangesComparison()
 	if r.use {
-		if key, err = key.Used(); errors.Is(err, seal.ErrNotAdded) {
+		if key, err = key.WithNextActive(); errors.Is(err, seal.ErrNotAdded) {
 			return fmt.Errorf("%s: %w: rotate -add, and copy it to all servers first", file, err)
 		}
 	}

@@ -23,7 +23,7 @@ func (b *harness) stopByHand(address string) (runs func() bool) {
 	uuid := in.UUID
 	host := in.Host.Short()
 	host = host[len(`kvm["`) : len(host)-len(`"]`)]
-	if err := b.world.Behind(host).DestroyDomain(b.t.Context(), uuid); err != nil {
+	if err := b.world.OpenDirect(host).DestroyDomain(b.t.Context(), uuid); err != nil {
 		b.t.Fatal(err)
 	}
 	return func() bool {

@@ -126,7 +126,7 @@ func (w *watcher) replan(ctx context.Context, cause trigger) {
 
 func (w *watcher) computePlan(ctx context.Context) (*planning.Proposal, error) {
 	// Seal a copy, because the key may have changed by the next plan.
-	p := &planning.Proposal{Session: w.session, Spec: seal.Apart(w.folder.Tracker.LastGood), Location: w.location}
+	p := &planning.Proposal{Session: w.session, Spec: seal.CloneSpec(w.folder.Tracker.LastGood), Location: w.location}
 	err := p.PrepareRequest(ctx, secrets.ForApply)
 	if err == nil {
 		p.Plan, err = p.ComputePlan(ctx)

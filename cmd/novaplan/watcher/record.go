@@ -25,11 +25,11 @@ func (w *watcher) checkRecordFiles(ctx context.Context) {
 	if !ok {
 		return
 	}
-	files, dir := node.Whereabouts(), w.location.RecordDir()
+	files, dir := node.FileStatus(), w.location.RecordDir()
 	reported := files == w.recordFiles
 	w.recordFiles = files
 	switch {
-	case files.InPlace():
+	case files.IsUnchanged():
 		if !reported {
 			w.c.Notef("The record is in %s again.", dir)
 			w.catchUp(ctx)
@@ -63,7 +63,7 @@ func (w *watcher) dirExists() bool {
 func (w *watcher) missingRecordError() error {
 	e := &wire.Error{Code: api.CodeInvalid}
 	switch dir := w.location.RecordDir(); {
-	case w.recordFiles.InPlace():
+	case w.recordFiles.IsUnchanged():
 		return nil
 	case w.recordFiles.Replaced:
 		e.Message = fmt.Sprintf("the record in %s is gone: another one has taken its place", dir)
@@ -71,11 +71,11 @@ func (w *watcher) missingRecordError() error {
 			"Nothing that is saved is applied until novaplan watch is started again: " +
 				"it goes on with the record that is there then.",
 		}
-		if w.recordFiles.Elsewhere != "" {
-			e.Detail = append(e.Detail, "The one of before is in "+w.recordFiles.Elsewhere+".")
+		if w.recordFiles.RenamedTo != "" {
+			e.Detail = append(e.Detail, "The one of before is in "+w.recordFiles.RenamedTo+".")
 		}
-	case w.recordFiles.Elsewhere != "":
-		e.Message = fmt.Sprintf("the record in %s is gone: it was moved and is in %s now", dir, w.recordFiles.Elsewhere)
+	case w.recordFiles.RenamedTo != "":
+		e.Message = fmt.Sprintf("the record in %s is gone: it was moved and is in %s now", dir, w.recordFiles.RenamedTo)
 		e.Detail = []string{
 			"Nothing that is saved here is applied until it is back. It goes on being kept where it is.",
 			"To go on there, end this and start novaplan watch in the folder above it.",
@@ -104,7 +104,7 @@ func (w *watcher) restoreRecord(ctx context.Context) {
 	}
 	w.pending, w.pendingID = nil, ""
 	w.closeSession()
-	w.recordFiles = cluster.Whereabouts{}
+	w.recordFiles = cluster.FileStatus{}
 	good := w.folder.Tracker.LastGood
 	if good == nil {
 		return // The next save opens it.
@@ -120,7 +120,7 @@ func (w *watcher) restoreRecord(ctx context.Context) {
 // one.
 func (w *watcher) rewriteIfRemoved(loc connect.Location) error {
 	if w.lastRecord == nil || loc.Server != nil || w.lastRecordDir != loc.RecordDir() ||
-		cluster.Whole(w.lastRecordDir) {
+		cluster.IsIntact(w.lastRecordDir) {
 		return nil
 	}
 	if !w.dirExists() {

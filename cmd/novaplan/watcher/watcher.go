@@ -57,10 +57,10 @@ type watcher struct {
 	// recordOnlyChanges identifies the last partial apply since the save, if it changed only the record.
 	recordOnlyChanges string
 
-	lastRecord    reconcile.Record    // the last local record, kept in case its files are removed
-	lastRecordDir string              // the folder of lastRecord
-	recordFiles   cluster.Whereabouts // the last reported state of the record's files
-	recordPoll    *time.Ticker        // triggers checkRecordFiles
+	lastRecord    reconcile.Record   // the last local record, kept in case its files are removed
+	lastRecordDir string             // the folder of lastRecord
+	recordFiles   cluster.FileStatus // the last reported state of the record's files
+	recordPoll    *time.Ticker       // triggers checkRecordFiles
 
 	active      *activeApply       // the apply in progress, if any
 	pending     *planning.Proposal // the plan that awaits approval, if any

@@ -33,7 +33,7 @@ func testDefine(t *testing.T, s *suite) {
 	}
 	for _, nic := range def.NICs {
 		expected.MACs = append(expected.MACs, nic.MAC)
-		expected.Plugs = append(expected.Plugs, hypervisor.Plug{Kind: nic.Kind, Source: nic.Source})
+		expected.Plugs = append(expected.Plugs, hypervisor.NICSource{Kind: nic.Kind, Source: nic.Source})
 	}
 	if diff := cmp.Diff(expected, domain); diff != "" {
 		t.Errorf("domain as read (-want +got):\n%s", diff)

@@ -57,7 +57,7 @@ func testPeers(t *testing.T, s *suite) {
 	must(t, err)
 	must(t, s.a.CheckPeer(ctx, peer))
 	must(t, s.a.CheckPeer(ctx, peer)) // the first check must leave nothing in the way
-	if err := s.a.CheckPeer(ctx, s.Nobody.URI); err == nil {
+	if err := s.a.CheckPeer(ctx, s.Unreachable.URI); err == nil {
 		t.Error("a peer where nothing answers passes the check")
 	}
 	after, err := s.a.ListDomains(ctx)
@@ -68,7 +68,7 @@ func testPeers(t *testing.T, s *suite) {
 }
 
 func testUnreachable(t *testing.T, s *suite) {
-	host := s.open(t, s.Nobody)
+	host := s.open(t, s.Unreachable)
 	ctx := t.Context()
 	id := uuid.NewString()
 	_, err := host.HostInfo(ctx)

@@ -48,7 +48,7 @@ func testGrow(t *testing.T, s *suite) {
 	info, err := s.a.HostInfo(ctx)
 	must(t, err)
 	def := s.newDefinition(t, hypervisor.Disk{Path: root.Path, Format: "qcow2", Role: hypervisor.DiskRoot})
-	def.Machine, def.MemoryMiB, def.Most = info.Machine, 128, hypervisor.Most{VCPUs: 4, MemoryMiB: 512}
+	def.Machine, def.MemoryMiB, def.Most = info.Machine, 128, hypervisor.HotplugLimits{VCPUs: 4, MemoryMiB: 512}
 	must(t, s.a.DefineDomain(ctx, def))
 	wantErr(t, "grow what is off", s.a.GrowDomain(ctx, def.UUID, 2, 256), hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, def.UUID))

@@ -53,7 +53,7 @@ func testMigrateShared(t *testing.T, s *suite) {
 
 	req := s.migrateRequest(def)
 	req.SharedStorage, req.MaxDowntimeMs, req.NICs = true, 500, def.NICs
-	must(t, s.a.Migrate(ctx, def.UUID, req, func(hypervisor.Job) {}))
+	must(t, s.a.Migrate(ctx, def.UUID, req, func(hypervisor.JobProgress) {}))
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
 	must(t, s.b.DestroyDomain(ctx, def.UUID))
 	s.wantMoved(t, def.UUID, hypervisor.PowerOff, req.Stamp) // the definition has the stamp too
@@ -147,7 +147,7 @@ func (s *suite) prepareRenamingMove(t *testing.T) (hypervisor.Definition, hyperv
 	req := s.migrateRequest(def)
 	req.CopyDisks = []string{here[0].Path}
 	for i := range here {
-		req.Renames = append(req.Renames, hypervisor.Rename{From: here[i].Path, To: there[i].Path})
+		req.Renames = append(req.Renames, hypervisor.DiskRename{From: here[i].Path, To: there[i].Path})
 	}
 	return def, req
 }
@@ -209,10 +209,10 @@ func testMigratePaused(t *testing.T, s *suite) {
 // startMigration starts a migration and returns once it reports progress.
 func (s *suite) startMigration(t *testing.T, def hypervisor.Definition, req hypervisor.MigrateRequest) <-chan error {
 	t.Helper()
-	progress := make(chan hypervisor.Job, 1000)
+	progress := make(chan hypervisor.JobProgress, 1000)
 	done := make(chan error, 1)
 	go func() {
-		done <- s.a.Migrate(t.Context(), def.UUID, req, func(job hypervisor.Job) {
+		done <- s.a.Migrate(t.Context(), def.UUID, req, func(job hypervisor.JobProgress) {
 			select {
 			case progress <- job:
 			default:
@@ -304,10 +304,10 @@ func testMigrateRefused(t *testing.T, s *suite) {
 	req.NICs = []hypervisor.NIC{{MAC: "02:00:00:00:00:99", Kind: hypervisor.NetworkBridge, Source: "br0"}}
 	wantErr(t, "plug in a NIC it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 	req = s.migrateRequest(def)
-	req.Renames = []hypervisor.Rename{{From: "/no/such/disk.qcow2", To: "/no/such/other.qcow2"}}
+	req.Renames = []hypervisor.DiskRename{{From: "/no/such/disk.qcow2", To: "/no/such/other.qcow2"}}
 	wantErr(t, "rename a disk it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 	req = s.migrateRequest(def)
-	req.Dest = s.Nobody
+	req.Dest = s.Unreachable
 	wantErr(t, "migrate to nobody", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 	s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
 	if domain := s.wantPower(t, s.a, def.UUID,

@@ -27,7 +27,7 @@ func testPlugNIC(t *testing.T, s *suite) {
 	other.MAC = "52:54:00:0f:0e:0c"
 	wantErr(t, "plug in what it hasn't", s.a.PlugNIC(ctx, def.UUID, other), hypervisor.ErrNotFound)
 	got := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
-	if len(got.Plugs) != 1 || got.Plugs[0] != (hypervisor.Plug{Kind: hypervisor.NetworkBridge, Source: s.Bridge}) {
+	if len(got.Plugs) != 1 || got.Plugs[0] != (hypervisor.NICSource{Kind: hypervisor.NetworkBridge, Source: s.Bridge}) {
 		t.Errorf("it is plugged into %+v, want %s", got.Plugs, s.Bridge)
 	}
 

@@ -17,8 +17,8 @@ type Fixture struct {
 	Driver hypervisor.Driver
 	// Hosts are two hosts that can migrate to each other.
 	Hosts [2]hypervisor.Target
-	// Nobody is a target at which nothing answers.
-	Nobody hypervisor.Target
+	// Unreachable is a target at which nothing answers.
+	Unreachable hypervisor.Target
 
 	SharedPool  hypervisor.Pool // visible to both hosts
 	LocalPool   hypervisor.Pool // each host has its own at that path

@@ -21,7 +21,7 @@ const quiesceTimeout = 20 * time.Second
 // began, regardless of later writes. A stopped domain has no QEMU, so a paused one is started just for its disk, and
 // ends with the connection. libvirt's own volume cloning is avoided because it blocks all other work in the pool.
 func (h *host) CopyDisk(
-	ctx context.Context, id, disk, to string, progress func(hypervisor.Job),
+	ctx context.Context, id, disk, to string, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
 	action := "copy disk " + disk + " of domain " + id
 	dom, err := domainRef(id)
@@ -95,7 +95,7 @@ func (h *host) thawGuest(ctx context.Context, dom golibvirt.Domain) error {
 
 // copyStoppedDisk copies a disk of a stopped domain through a temporary QEMU. QEMU's lock on the file keeps the guest
 // from starting meanwhile.
-func (h *host) copyStoppedDisk(ctx context.Context, id, disk, to string, progress func(hypervisor.Job)) error {
+func (h *host) copyStoppedDisk(ctx context.Context, id, disk, to string, progress func(hypervisor.JobProgress)) error {
 	info, err := h.HostInfo(ctx)
 	if err != nil {
 		return err
@@ -170,7 +170,7 @@ func awaitBackup(ctx context.Context, ended func(context.Context) (bool, error))
 }
 
 // pollBackup reports whether a domain's backup has ended, and why it failed if it did.
-func pollBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hypervisor.Job)) (bool, error) {
+func pollBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hypervisor.JobProgress)) (bool, error) {
 	running, err := readJobStats(rpc, dom)
 	if err != nil {
 		return false, err

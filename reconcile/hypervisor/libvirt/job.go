@@ -45,7 +45,7 @@ func (p typedParams) text(name string) string {
 type domainJob struct {
 	operation     golibvirt.DomainJobOperation
 	copyingMemory bool // the migration has begun to copy memory
-	progress      hypervisor.Job
+	progress      hypervisor.JobProgress
 }
 
 // readJob returns the domain's running job; its operation is DomainJobOperationStrUnknown when none runs.
@@ -65,7 +65,7 @@ func parseJobStats(params typedParams) domainJob {
 	j := domainJob{
 		operation:     golibvirt.DomainJobOperation(params.integer(golibvirt.DomainJobOperationStr)),
 		copyingMemory: params.integer(golibvirt.DomainJobMemoryTotal) > 0,
-		progress: hypervisor.Job{
+		progress: hypervisor.JobProgress{
 			BytesTotal:     params.integer(golibvirt.DomainJobDataTotal),
 			BytesDone:      params.integer(golibvirt.DomainJobDataProcessed),
 			BytesRemaining: params.integer(golibvirt.DomainJobDataRemaining),
@@ -86,18 +86,18 @@ func parseJobStats(params typedParams) domainJob {
 }
 
 // GetJob implements hypervisor.Migration.
-func (h *host) GetJob(ctx context.Context, id string) (hypervisor.Job, error) {
+func (h *host) GetJob(ctx context.Context, id string) (hypervisor.JobProgress, error) {
 	action := "read job of domain " + id
 	dom, err := domainRef(id)
 	if err != nil {
-		return hypervisor.Job{}, h.failRead(action, err)
+		return hypervisor.JobProgress{}, h.failRead(action, err)
 	}
 	running, err := h.readJob(ctx, dom)
 	if err != nil {
-		return hypervisor.Job{}, h.failRead(action, err)
+		return hypervisor.JobProgress{}, h.failRead(action, err)
 	}
 	if running.operation == golibvirt.DomainJobOperationStrUnknown {
-		return hypervisor.Job{}, h.failAs(action, hypervisor.ErrNotFound, "none runs")
+		return hypervisor.JobProgress{}, h.failAs(action, hypervisor.ErrNotFound, "none runs")
 	}
 	return running.progress, nil
 }

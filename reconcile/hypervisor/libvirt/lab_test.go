@@ -42,7 +42,7 @@ func TestConformance(t *testing.T) {
 				{Name: kvm1.Name, URI: kvm1.UnixURI(), PeerURI: kvm1.URI},
 				{Name: kvm2.Name, URI: kvm2.URI},
 			},
-			Nobody:      hypervisor.Target{Name: "nobody", URI: "qemu+tcp://127.0.0.1:9/system"},
+			Unreachable: hypervisor.Target{Name: "nobody", URI: "qemu+tcp://127.0.0.1:9/system"},
 			SharedPool:  hypervisor.Pool{Path: lab.Shared.Inside + pool, Shared: true},
 			LocalPool:   hypervisor.Pool{Path: kvm1.Local.Inside + pool},
 			MissingPool: hypervisor.Pool{Path: lab.Shared.Inside + "/missing", Shared: true},

@@ -186,7 +186,7 @@ func TestJobOf(t *testing.T) {
 		param("memory_dirty_rate", uint64(2)), param("memory_page_size", uint64(4096)),
 		param("time_elapsed", uint64(1500)), param("downtime", uint64(24)), param("memory_total", uint64(90)),
 	})
-	want := domainJob{golibvirt.DomainJobOperationStrMigrationOut, true, hypervisor.Job{
+	want := domainJob{golibvirt.DomainJobOperationStrMigrationOut, true, hypervisor.JobProgress{
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 10, DirtyRate: 8192, ElapsedMs: 1500,
 		DowntimeMs: 24,
 	}}
@@ -197,7 +197,7 @@ func TestJobOf(t *testing.T) {
 		param("operation", int32(9)), param("time_elapsed", uint64(2000)),
 		param("disk_total", uint64(100)), param("disk_processed", uint64(60)), param("disk_remaining", uint64(40)),
 	})
-	want = domainJob{golibvirt.DomainJobOperationStrBackup, false, hypervisor.Job{
+	want = domainJob{golibvirt.DomainJobOperationStrBackup, false, hypervisor.JobProgress{
 		BytesTotal: 100, BytesDone: 60, BytesRemaining: 40, BytesPerSecond: 30, ElapsedMs: 2000,
 	}}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(domainJob{})); diff != "" {

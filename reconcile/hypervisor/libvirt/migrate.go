@@ -23,7 +23,7 @@ const progressInterval = 500 * time.Millisecond
 // must the empty overlays. Because the copy is incremental on a backing file, libvirt creates no missing file, and a
 // migration into deleted files is refused.
 func (h *host) Migrate(
-	ctx context.Context, id string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
+	ctx context.Context, id string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {
 	action := "migrate domain " + id + " to " + req.Dest.Name
 	dom, err := domainRef(id)
@@ -183,7 +183,7 @@ func textParam(name, value string) golibvirt.TypedParam {
 
 // withMigrationProgress runs fn, and meanwhile polls the migration over the shared connection and reports its progress.
 func (h *host) withMigrationProgress(
-	ctx context.Context, dom golibvirt.Domain, progress func(hypervisor.Job), fn func() error,
+	ctx context.Context, dom golibvirt.Domain, progress func(hypervisor.JobProgress), fn func() error,
 ) error {
 	if progress == nil {
 		return fn()

@@ -42,7 +42,7 @@ func slowMigration(t *testing.T, lab *labtest.Lab, a, b, driver hypervisor.Host)
 	moving := make(chan struct{}, 1)
 	done := make(chan error, 1)
 	go func() {
-		done <- driver.Migrate(ctx, def.UUID, req, func(hypervisor.Job) {
+		done <- driver.Migrate(ctx, def.UUID, req, func(hypervisor.JobProgress) {
 			select {
 			case moving <- struct{}{}:
 			default:

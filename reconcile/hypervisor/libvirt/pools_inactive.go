@@ -21,8 +21,8 @@ type inactivePool struct {
 // mountsStorage reports whether starting the pool mounts its storage, and so fails if the storage is missing.
 func (p *inactivePool) mountsStorage() bool { return p.doc.Type != "dir" }
 
-func (p *inactivePool) describe() *hypervisor.IdlePool {
-	return &hypervisor.IdlePool{Name: p.doc.Name, Mounts: p.mountsStorage()}
+func (p *inactivePool) describe() *hypervisor.InactivePool {
+	return &hypervisor.InactivePool{Name: p.doc.Name, Mounts: p.mountsStorage()}
 }
 
 // findInactivePool returns the inactive pool with the given path, or nil if there is none.

@@ -8,8 +8,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// Tell sets the addresses that a guest's agent reports for its first NIC. An empty uuid selects all guests of the host.
-func (w *World) Tell(name, uuid string, addresses ...string) {
+// SetGuestAddresses sets the addresses that a guest's agent reports for its first NIC. An empty uuid selects all guests
+// of the host.
+func (w *World) SetGuestAddresses(name, uuid string, addresses ...string) {
 	w.transact(func(t *txn) {
 		h := w.host(name)
 		for id, d := range h.domains {

@@ -16,7 +16,7 @@ func closedWorld(t testing.TB, hosts int) string {
 	dir := t.TempDir()
 	w := openDir(t, dir, Options{})
 	for i := range 10 * hosts {
-		h := w.Behind(fmt.Sprint("kvm", i/10))
+		h := w.OpenDirect(fmt.Sprint("kvm", i/10))
 		def := defineGuest(t, h, localPool, fmt.Sprint("vm", i))
 		must(t, h.SetStamp(t.Context(), def.UUID, hypervisor.Stamp{Cluster: "c", Record: strings.Repeat("x", 1000)}))
 	}
@@ -32,7 +32,7 @@ func TestALargeWorldIsLeftAsACheckpoint(t *testing.T) {
 	if lines := bytes.Count(whole, []byte(`[{"k":`)); lines != 1 {
 		t.Errorf("the next reader has %d lines of JSON to decode", lines)
 	}
-	w, err := Look(dir, Options{})
+	w, err := OpenCopy(dir, Options{})
 	must(t, err)
 	if n := len(w.Truth().Domains); n != 200 {
 		t.Errorf("%d domains", n)
@@ -42,7 +42,7 @@ func TestALargeWorldIsLeftAsACheckpoint(t *testing.T) {
 		fmt.Sprint("damaged at byte ", len(whole)): append(whole, "rubbish\n"...),
 	} {
 		must(t, os.WriteFile(file, content, 0o600))
-		if _, err := Look(dir, Options{}); err == nil || !strings.Contains(err.Error(), message) {
+		if _, err := OpenCopy(dir, Options{}); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("got %v, want %q", err, message)
 		}
 	}
@@ -61,9 +61,9 @@ func TestASmallWorldStaysText(t *testing.T) {
 // Gob leaves zero values out, but a filter that says nothing is not the same as none.
 func TestACheckpointKeepsAnEmptyFilter(t *testing.T) {
 	w := openDir(t, closedWorld(t, 20), Options{})
-	def := defineGuest(t, w.Behind("a1"), localPool, "web")
+	def := defineGuest(t, w.OpenDirect("a1"), localPool, "web")
 	def.NICs = []hypervisor.NIC{{MAC: "52:54:00:00:00:01", Filter: &hypervisor.Filter{}}}
-	must(t, w.Behind("a1").DefineDomain(t.Context(), def))
+	must(t, w.OpenDirect("a1").DefineDomain(t.Context(), def))
 	h := reopen(t, reopen(t, w, Options{}), Options{}).hosts["a1"]
 	if h.domains[def.UUID].Def.NICs[0].Filter == nil || len(h.filters[def.UUID]) != 1 {
 		t.Error("the filter is gone")
@@ -71,7 +71,7 @@ func TestACheckpointKeepsAnEmptyFilter(t *testing.T) {
 }
 
 func TestZerosOfAnUploadComeBack(t *testing.T) {
-	h := openDir(t, t.TempDir(), Options{}).Behind("a1")
+	h := openDir(t, t.TempDir(), Options{}).OpenDirect("a1")
 	content := make([]byte, 100_001)
 	content[0], content[50_000] = 1, 2
 	_, err := h.CreateVolume(t.Context(), sharedPool, hypervisor.VolumeSpec{Name: "drive", Format: "raw"})
@@ -87,7 +87,7 @@ func TestZerosOfAnUploadComeBack(t *testing.T) {
 func BenchmarkLook(b *testing.B) {
 	dir := closedWorld(b, 1000)
 	for b.Loop() {
-		_, err := Look(dir, Options{})
+		_, err := OpenCopy(dir, Options{})
 		must(b, err)
 	}
 }

@@ -35,9 +35,9 @@ func fixture(t *testing.T, w *World) conformance.Fixture {
 	must(t, w.Do("unmount a1 "+missing.Path))
 	must(t, w.Do("unmount b1 "+missing.Path))
 	return conformance.Fixture{
-		Driver: w, Hosts: [2]hypervisor.Target{target("a1"), target("b1")}, Nobody: target("nobody"),
+		Driver: w, Hosts: [2]hypervisor.Target{target("a1"), target("b1")}, Unreachable: target("nobody"),
 		SharedPool: sharedPool, LocalPool: localPool, MissingPool: missing,
 		Bridge: "br0", VirtType: "kvm", Arch: "x86_64",
-		StopPool: func(_ *testing.T, path string) { w.StopPool("a1", path, true) },
+		StopPool: func(_ *testing.T, path string) { w.SetPoolInactive("a1", path, true) },
 	}
 }

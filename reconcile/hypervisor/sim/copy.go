@@ -19,7 +19,7 @@ type diskCopy struct {
 
 // CopyDisk copies a disk as it is when the call arrives. It never freezes the guest's file systems.
 func (c *conn) CopyDisk(
-	ctx context.Context, uuid, disk, to string, progress func(hypervisor.Job),
+	ctx context.Context, uuid, disk, to string, progress func(hypervisor.JobProgress),
 ) (still bool, err error) {
 	const method = "CopyDisk"
 	admitted := c.admitTransfer(ctx, method)
@@ -38,7 +38,9 @@ func (c *conn) CopyDisk(
 	}
 	report := func(done int64) {
 		if progress != nil {
-			progress(hypervisor.Job{BytesTotal: copying.bytes, BytesDone: done, BytesRemaining: copying.bytes - done})
+			progress(hypervisor.JobProgress{
+				BytesTotal: copying.bytes, BytesDone: done, BytesRemaining: copying.bytes - done,
+			})
 		}
 	}
 	err = c.transfer(ctx, method, admitted.cut, copying.bytes, report, func(n int64) (err error) {

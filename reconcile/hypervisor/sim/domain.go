@@ -65,7 +65,7 @@ func hardwareOf(def *hypervisor.Definition) hypervisor.Hardware {
 	}
 	for _, nic := range def.NICs {
 		h.MACs = append(h.MACs, nic.MAC)
-		h.Plugs = append(h.Plugs, hypervisor.Plug{Kind: nic.Kind, Source: nic.Source})
+		h.Plugs = append(h.Plugs, hypervisor.NICSource{Kind: nic.Kind, Source: nic.Source})
 	}
 	return h
 }

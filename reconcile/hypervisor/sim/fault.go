@@ -82,8 +82,8 @@ func (w *World) ClearFaults(host string) {
 	})
 }
 
-// Befell returns how often faults have triggered, by kind. A fault that never matched a call isn't counted.
-func (w *World) Befell() map[FaultKind]int {
+// TriggeredFaults returns how often faults have triggered, by kind. A fault that never matched a call isn't counted.
+func (w *World) TriggeredFaults() map[FaultKind]int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return maps.Clone(w.triggered)
@@ -160,9 +160,9 @@ func (w *World) SetCondition(name string, c Condition) {
 	})
 }
 
-// SetDeaf sets whether a guest ignores the power button. An empty uuid selects all guests of the host, including future
-// ones.
-func (w *World) SetDeaf(name, uuid string, deaf bool) {
+// SetIgnoresShutdown sets whether a guest ignores the power button. An empty uuid selects all guests of the host,
+// including future ones.
+func (w *World) SetIgnoresShutdown(name, uuid string, deaf bool) {
 	w.transact(func(t *txn) {
 		h := w.host(name)
 		for _, id := range slices.Sorted(maps.Keys(h.domains)) {
@@ -178,9 +178,9 @@ func (w *World) SetDeaf(name, uuid string, deaf bool) {
 	})
 }
 
-// Fill sets whether a pool is full. An empty path selects every local pool of the host. A shared pool is full for all
-// hosts.
-func (w *World) Fill(name, path string, full bool) {
+// SetPoolFull sets whether a pool is full. An empty path selects every local pool of the host. A shared pool is full
+// for all hosts.
+func (w *World) SetPoolFull(name, path string, full bool) {
 	w.transact(func(t *txn) {
 		h := w.host(name)
 		if path == "" {
@@ -200,8 +200,8 @@ func (w *World) Fill(name, path string, full bool) {
 	})
 }
 
-// Unplug sets whether a bridge or libvirt network is missing from a host. Guests that use it keep running.
-func (w *World) Unplug(name, network string, gone bool) {
+// SetNetworkMissing sets whether a bridge or libvirt network is missing from a host. Guests that use it keep running.
+func (w *World) SetNetworkMissing(name, network string, gone bool) {
 	w.transact(func(t *txn) {
 		h := w.host(name)
 		h.Unplugged = slices.DeleteFunc(h.Unplugged, func(n string) bool { return n == network })
@@ -212,8 +212,8 @@ func (w *World) Unplug(name, network string, gone bool) {
 	})
 }
 
-// Unmount sets whether a shared pool is missing from a host.
-func (w *World) Unmount(name, path string, gone bool) {
+// SetPoolUnmounted sets whether a shared pool is missing from a host.
+func (w *World) SetPoolUnmounted(name, path string, gone bool) {
 	w.transact(func(t *txn) {
 		h := w.host(name)
 		h.Unmounted = slices.DeleteFunc(h.Unmounted, func(p string) bool { return p == path })

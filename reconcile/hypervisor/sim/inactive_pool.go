@@ -8,8 +8,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// StopPool sets whether a local pool is inactive, as it is after a reboot of the host. A missing pool is created.
-func (w *World) StopPool(name, at string, stopped bool) {
+// SetPoolInactive sets whether a local pool is inactive, as it is after a reboot of the host. A missing pool is
+// created.
+func (w *World) SetPoolInactive(name, at string, stopped bool) {
 	w.transact(func(t *txn) {
 		p := w.host(name).pool(path.Clean(at))
 		p.Idle = stopped
@@ -38,7 +39,7 @@ func (c *conn) PeekPool(ctx context.Context, want hypervisor.Pool) (hypervisor.P
 	return call(ctx, c, "EnsurePool", func(t *txn) (hypervisor.PoolInfo, error) {
 		return hypervisor.PoolInfo{
 			Capacity: t.w.capacity(c.host, p), Available: t.w.freeBytes(c.host, p),
-			Idle: &hypervisor.IdlePool{Name: path.Base(p.path)},
+			Idle: &hypervisor.InactivePool{Name: path.Base(p.path)},
 		}, nil
 	})
 }

@@ -24,8 +24,8 @@ func (w *World) repairJournal(now time.Time) {
 	}
 }
 
-// Renew writes the journal again after it was removed from the world's folder.
-func (w *World) Renew() error {
+// RecreateJournal writes the journal again after it was removed from the world's folder.
+func (w *World) RecreateJournal() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.journal == nil || w.closed {

@@ -25,9 +25,9 @@ func TestFullDisk(t *testing.T) {
 		fills(t, w)
 		want(t, "a call on a full disk", a.DestroyDomain(t.Context(), def.UUID), hypervisor.ErrUnknown)
 		want(t, "the next one", a.StartDomain(t.Context(), def.UUID), hypervisor.ErrUnreachable)
-		looked, err := Look(dir, Options{})
+		looked, err := OpenCopy(dir, Options{})
 		must(t, err)
-		if d, err := looked.Behind("a1").GetDomain(t.Context(), def.UUID); err != nil ||
+		if d, err := looked.OpenDirect("a1").GetDomain(t.Context(), def.UUID); err != nil ||
 			d.Power != hypervisor.PowerRunning {
 			t.Errorf("after a restart on a full disk: %v, %v", d.Power, err)
 		}
@@ -68,7 +68,7 @@ func TestRenew(t *testing.T) {
 	def := defineGuest(t, a, localPool, "one")
 	must(t, os.RemoveAll(dir))
 	must(t, a.StartDomain(t.Context(), def.UUID)) // written to no disk
-	must(t, w.Renew())
+	must(t, w.RecreateJournal())
 	addDisk(t, a, localPool, "two")
 	if _, err := Open(dir, Options{}); err == nil {
 		t.Error("somebody else could open them")

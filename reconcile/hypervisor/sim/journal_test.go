@@ -71,8 +71,8 @@ func TestHostsSurviveTheirController(t *testing.T) {
 			}
 			_, err := open(t, again, "b1").HostInfo(t.Context())
 			want(t, "a cut host after a restart", err, hypervisor.ErrUnreachable)
-			want(t, "a locked disk after a restart", again.Behind("a1").DefineDomain(t.Context(), two), nil)
-			want(t, "second start after a restart", again.Behind("a1").StartDomain(t.Context(), two.UUID),
+			want(t, "a locked disk after a restart", again.OpenDirect("a1").DefineDomain(t.Context(), two), nil)
+			want(t, "second start after a restart", again.OpenDirect("a1").StartDomain(t.Context(), two.UUID),
 				hypervisor.ErrLocked)
 		})
 	}
@@ -163,7 +163,7 @@ func TestLookWritesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := listed(t, dir)
-	copied, err := Look(dir, Options{})
+	copied, err := OpenCopy(dir, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

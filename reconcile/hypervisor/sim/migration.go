@@ -24,9 +24,9 @@ type migration struct {
 type migrationState struct {
 	Dest      string
 	Stamp     hypervisor.Stamp
-	NICs      []hypervisor.NIC    `json:",omitempty"`
-	CopyDisks []string            `json:",omitempty"`
-	Renames   []hypervisor.Rename `json:",omitempty"`
+	NICs      []hypervisor.NIC        `json:",omitempty"`
+	CopyDisks []string                `json:",omitempty"`
+	Renames   []hypervisor.DiskRename `json:",omitempty"`
 	Bytes     int64
 	Began     time.Time
 	Ends      time.Time  // zero if it is stuck
@@ -42,7 +42,7 @@ const migratePoll = 200 * time.Millisecond
 
 // Migrate moves a guest peer to peer, so the migration continues if the caller disconnects.
 func (c *conn) Migrate(
-	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.Job),
+	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {
 	const method = "Migrate"
 	req.CopyDisks, req.NICs, req.Renames = slices.Clone(req.CopyDisks), slices.Clone(req.NICs),
@@ -69,7 +69,7 @@ func (c *conn) Migrate(
 			return nil
 		case <-ticker.C:
 			if progress != nil {
-				var job hypervisor.Job
+				var job hypervisor.JobProgress
 				c.world.transact(func(t *txn) { job = m.progress(t.now) }) // Ends may change concurrently
 				progress(job)
 			}
@@ -199,7 +199,7 @@ func (w *World) checkMigrateRequest(def *hypervisor.Definition, req hypervisor.M
 }
 
 // destinationPath returns the path that a disk has at the destination.
-func destinationPath(renames []hypervisor.Rename, file string) string {
+func destinationPath(renames []hypervisor.DiskRename, file string) string {
 	for _, rename := range renames {
 		if rename.From == file {
 			return rename.To
@@ -400,28 +400,28 @@ func (c *conn) AbortMigration(ctx context.Context, uuid string) error {
 }
 
 // GetJob returns the progress of a domain's migration.
-func (c *conn) GetJob(ctx context.Context, uuid string) (hypervisor.Job, error) {
-	return call(ctx, c, "GetJob", func(t *txn) (hypervisor.Job, error) {
+func (c *conn) GetJob(ctx context.Context, uuid string) (hypervisor.JobProgress, error) {
+	return call(ctx, c, "GetJob", func(t *txn) (hypervisor.JobProgress, error) {
 		d, err := c.host.findDomain(uuid)
 		if err == nil && d.job == nil {
 			err = fmt.Errorf("domain %s: job: %w", uuid, hypervisor.ErrNotFound)
 		}
 		if err != nil {
-			return hypervisor.Job{}, err
+			return hypervisor.JobProgress{}, err
 		}
 		return d.job.progress(t.now), nil
 	})
 }
 
 // progress interpolates linearly. A stuck migration stays at 95%.
-func (m *migration) progress(now time.Time) hypervisor.Job {
+func (m *migration) progress(now time.Time) hypervisor.JobProgress {
 	elapsed, whole := now.Sub(m.Began), m.Ends.Sub(m.Began)
 	share := 0.95
 	if !m.Ends.IsZero() && whole > 0 {
 		share = min(1, float64(elapsed)/float64(whole))
 	}
 	done := int64(share * float64(m.Bytes))
-	job := hypervisor.Job{
+	job := hypervisor.JobProgress{
 		BytesTotal: m.Bytes, BytesDone: done, BytesRemaining: m.Bytes - done, ElapsedMs: elapsed.Milliseconds(),
 	}
 	if seconds := elapsed.Seconds(); seconds > 0 {

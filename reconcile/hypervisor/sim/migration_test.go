@@ -31,8 +31,8 @@ func TestMigrateShared(t *testing.T) {
 		began := time.Now()
 		req := moveTo("b1", def)
 		req.BandwidthMiBps = 128
-		var seen []hypervisor.Job
-		must(t, a.Migrate(ctx, def.UUID, req, func(j hypervisor.Job) { seen = append(seen, j) }))
+		var seen []hypervisor.JobProgress
+		must(t, a.Migrate(ctx, def.UUID, req, func(j hypervisor.JobProgress) { seen = append(seen, j) }))
 		if d := time.Since(began); d != 8*time.Second {
 			t.Errorf("1 GiB at 128 MiB/s took %s, want 8s", d)
 		}

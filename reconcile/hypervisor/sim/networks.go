@@ -19,9 +19,9 @@ func (w *addedNetworks) has(nic hypervisor.NIC) bool {
 // maxNetworkKeys is how many keys are remembered, enough for the spec in force and a few proposed ones.
 const maxNetworkKeys = 4
 
-// Wire adds networks and bridges to every host. The key identifies the spec that they come from; networks isn't called
-// again for a recently used key.
-func (w *World) Wire(key any, networks func() []hypervisor.Network) {
+// AddNetworks adds networks and bridges to every host. The key identifies the spec that they come from; networks isn't
+// called again for a recently used key.
+func (w *World) AddNetworks(key any, networks func() []hypervisor.Network) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if slices.Contains(w.networks.keys, key) {

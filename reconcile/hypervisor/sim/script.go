@@ -67,26 +67,26 @@ func (w *World) do(verb string, args []string) error {
 		conditions := map[string]Condition{"down": Down, "cut": Cut, "hang": Hung, "up": Up}
 		w.SetCondition(args[0], conditions[verb])
 	case "deaf", "hears":
-		w.SetDeaf(args[0], rest, verb == "deaf")
+		w.SetIgnoresShutdown(args[0], rest, verb == "deaf")
 	case "tell":
-		w.Tell(args[0], "", strings.Split(rest, ",")...)
+		w.SetGuestAddresses(args[0], "", strings.Split(rest, ",")...)
 	case "full", "free":
-		w.Fill(args[0], rest, verb == "full")
+		w.SetPoolFull(args[0], rest, verb == "full")
 	case "unmount", "mount":
 		if rest == "" {
 			return fmt.Errorf("want %s HOST POOL", verb)
 		}
-		w.Unmount(args[0], rest, verb == "unmount")
+		w.SetPoolUnmounted(args[0], rest, verb == "unmount")
 	case "stop", "start":
 		if rest == "" {
 			return fmt.Errorf("want %s HOST POOL", verb)
 		}
-		w.StopPool(args[0], rest, verb == "stop")
+		w.SetPoolInactive(args[0], rest, verb == "stop")
 	case "unplug", "plug":
 		if rest == "" {
 			return fmt.Errorf("want %s HOST NETWORK", verb)
 		}
-		w.Unplug(args[0], rest, verb == "unplug")
+		w.SetNetworkMissing(args[0], rest, verb == "unplug")
 	default:
 		return fmt.Errorf("unknown verb; the language is:\n%s", Usage)
 	}

@@ -88,7 +88,7 @@ func want(t testing.TB, what string, err, kind error) {
 // power returns what a domain does, "" when there is none.
 func power(t testing.TB, w *World, host, uuid string) hypervisor.Power {
 	t.Helper()
-	d, err := w.Behind(host).GetDomain(context.Background(), uuid)
+	d, err := w.OpenDirect(host).GetDomain(context.Background(), uuid)
 	if errors.Is(err, hypervisor.ErrNotFound) {
 		return ""
 	}

@@ -10,8 +10,8 @@ import (
 // pausedByIOError is the pause reason of a guest whose write failed.
 const pausedByIOError = "ioerror"
 
-// Stall makes the guests of a host write to their disks. Those whose pool is full are paused.
-func (w *World) Stall(name string) {
+// StallGuests makes the guests of a host write to their disks. Those whose pool is full are paused.
+func (w *World) StallGuests(name string) {
 	w.transact(func(t *txn) {
 		h := w.host(name)
 		for _, id := range slices.Sorted(maps.Keys(h.domains)) {

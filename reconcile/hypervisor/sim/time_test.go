@@ -227,7 +227,7 @@ func TestEvents(t *testing.T) {
 		if e := <-events; e.Kind != hypervisor.EventLost {
 			t.Errorf("event %+v of a cut", e)
 		}
-		must(t, w.Behind("a1").DestroyDomain(ctx, id)) // unheard
+		must(t, w.OpenDirect("a1").DestroyDomain(ctx, id)) // unheard
 		must(t, w.Do("up a1"))
 		if e := <-events; e.Kind != hypervisor.EventResync {
 			t.Errorf("event %+v after a cut, want a resync", e)

@@ -11,13 +11,13 @@ import (
 
 // Truth is the actual state of the world, regardless of any controller's view. Tests check invariants against it.
 type Truth struct {
-	At         time.Time
-	Runs       map[string][]string // hosts on which a guest executes (running or paused), by UUID
-	Domains    []DomainTruth       // by host, then name
-	Disks      []DiskTruth         // by host, then path; those of shared pools have host ""
-	Unused     []string            // "host UUID" of network filters whose domain isn't there, sorted
-	Deletions  []Deletion          // since the world began, in order
-	Violations []Violation         // since the world began, in order
+	At            time.Time
+	Runs          map[string][]string // hosts on which a guest executes (running or paused), by UUID
+	Domains       []DomainTruth       // by host, then name
+	Disks         []DiskTruth         // by host, then path; those of shared pools have host ""
+	UnusedFilters []string            // "host UUID" of network filters whose domain isn't there, sorted
+	Deletions     []Deletion          // since the world began, in order
+	Violations    []Violation         // since the world began, in order
 }
 
 // DomainTruth is the actual state of one domain.
@@ -25,7 +25,7 @@ type DomainTruth struct {
 	hypervisor.Domain
 	Host       string
 	Definition hypervisor.Definition        // for its next start
-	Passes     map[string]hypervisor.Filter // the NICs' filters, by MAC
+	Filters    map[string]hypervisor.Filter // the NICs' filters, by MAC
 	BootedAt   time.Time                    // when its guest was up; a live migration keeps it
 	Starts     int                          // how often its guest booted; a live migration keeps it
 }
@@ -85,7 +85,7 @@ func (w *World) Truth() Truth {
 			truth.Domains = append(truth.Domains, h.truth()...)
 			for _, uuid := range slices.Sorted(maps.Keys(h.filters)) {
 				if h.domains[uuid] == nil {
-					truth.Unused = append(truth.Unused, name+" "+uuid)
+					truth.UnusedFilters = append(truth.UnusedFilters, name+" "+uuid)
 				}
 			}
 			for _, at := range slices.Sorted(maps.Keys(h.pools)) {
@@ -104,7 +104,7 @@ func (h *host) truth() []DomainTruth {
 	for _, d := range h.domains {
 		list = append(list, DomainTruth{
 			Domain: d.describe(), Host: h.name, Definition: cloneDefinition(d.Def),
-			Passes:   filterValues(h.filters[d.Def.UUID]),
+			Filters:  filterValues(h.filters[d.Def.UUID]),
 			BootedAt: d.BootedAt, Starts: d.Starts,
 		})
 	}

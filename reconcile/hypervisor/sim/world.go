@@ -144,9 +144,9 @@ func Open(dir string, opts Options) (*World, error) {
 	return w, nil
 }
 
-// Look returns an in-memory copy of the world whose journal is in dir. Changes to the copy aren't saved. The folder may
-// be read-only, or open in another process.
-func Look(dir string, opts Options) (*World, error) {
+// OpenCopy returns an in-memory copy of the world whose journal is in dir. Changes to the copy aren't saved. The folder
+// may be read-only, or open in another process.
+func OpenCopy(dir string, opts Options) (*World, error) {
 	file, err := os.Open(filepath.Join(dir, journalName))
 	if err != nil {
 		return nil, fmt.Errorf("simulated hosts: %w", err)
@@ -203,9 +203,9 @@ func (w *World) Open(_ context.Context, target hypervisor.Target) (hypervisor.Ho
 	return &conn{world: w, host: h, name: name, closed: make(chan struct{})}, nil
 }
 
-// Behind returns a connection that bypasses faults, network cuts and a hung libvirtd; even a host without power shows
-// its disks. Tests use it to change a host without the controller's knowledge.
-func (w *World) Behind(name string) hypervisor.Host {
+// OpenDirect returns a connection that bypasses faults, network cuts and a hung libvirtd; even a host without power
+// shows its disks. Tests use it to change a host without the controller's knowledge.
+func (w *World) OpenDirect(name string) hypervisor.Host {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return &conn{world: w, host: w.host(name), name: name, direct: true, closed: make(chan struct{})}

@@ -157,7 +157,7 @@ func (c *checker) checkCertificate() {
 			c.TLS.Cert, certs.Expires().Format(time.DateOnly), id.Name)
 	}
 	host, _, err := net.SplitHostPort(cmp.Or(c.Advertise, c.Address))
-	if err == nil && host != "" && !pki.Covers(certs.Certificate(), host) {
+	if err == nil && host != "" && !pki.CoversHost(certs.Certificate(), host) {
 		c.warnf("tls", "Clients can't call the server by its address",
 			"%s isn't in %s. Members don't mind; for people make it again with -ip or -dns %s and -force.",
 			host, c.TLS.Cert, host)

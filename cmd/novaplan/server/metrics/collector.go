@@ -26,7 +26,7 @@ type Sources struct {
 
 	Node        *cluster.Node
 	Port        *transport.Port
-	Certificate *pki.Keeper        // nil without TLS
+	Certificate *pki.CertReloader  // nil without TLS
 	Archives    *archive.Scheduler // nil if no archives are scheduled
 
 	// Folder returns the status of spec_dir, or nil if there is none.

@@ -15,13 +15,13 @@ type Decoded struct {
 	Name      string
 	VCPUs     int
 	MemoryMiB int64
-	Most      hypervisor.Most
+	Most      hypervisor.HotplugLimits
 	Disks     []DiskTarget // in document order
 	MACs      []string
-	Plugs     []hypervisor.Plug // parallel to MACs
-	NVRAM     string            // path; "" when it has none
-	Stamp     *hypervisor.Stamp // nil if novaplan doesn't manage the domain
-	Probe     bool              // see ProbeXML
+	Plugs     []hypervisor.NICSource // parallel to MACs
+	NVRAM     string                 // path; "" when it has none
+	Stamp     *hypervisor.Stamp      // nil if novaplan doesn't manage the domain
+	Probe     bool                   // see ProbeXML
 }
 
 // DiskTarget is a disk's file and the name the guest's controller gives it.
@@ -92,7 +92,7 @@ func Decode(text string) (Decoded, error) {
 		Name:      doc.Name,
 		VCPUs:     doc.VCPU.Count,
 		MemoryMiB: toMiB(doc.Memory.Value, doc.Memory.Unit),
-		Most:      hypervisor.Most{MemoryMiB: toMiB(doc.MaxMemory.Value, doc.MaxMemory.Unit)},
+		Most:      hypervisor.HotplugLimits{MemoryMiB: toMiB(doc.MaxMemory.Value, doc.MaxMemory.Unit)},
 		NVRAM:     doc.nvram(),
 		Probe:     doc.Metadata.Probe != nil,
 	}

@@ -97,7 +97,7 @@ func TestEncodeGolden(t *testing.T) {
 	arm := minimal()
 	arm.Arch, arm.VirtType, arm.Machine = "aarch64", "kvm", "virt-7.2"
 	roomy := full()
-	roomy.Most = hypervisor.Most{VCPUs: 8, MemoryMiB: 16384}
+	roomy.Most = hypervisor.HotplugLimits{VCPUs: 8, MemoryMiB: 16384}
 	for name, def := range map[string]hypervisor.Definition{
 		"roomy": roomy, "full": full(), "minimal": minimal(), "properties": windows, "aarch64": arm,
 		"rescued": rescued(), "scsi": scsi,
@@ -203,10 +203,10 @@ func TestDecodeForeign(t *testing.T) {
 			 <disk device="cdrom"><target dev="sdb"/></disk>
 			 <interface type="user"><mac address="52:54:00:AA:BB:CC"/></interface></devices></domain>`,
 			domainxml.Decoded{
-				Name: "x", VCPUs: 1, MemoryMiB: 1025, Most: hypervisor.Most{VCPUs: 2},
+				Name: "x", VCPUs: 1, MemoryMiB: 1025, Most: hypervisor.HotplugLimits{VCPUs: 2},
 				Disks: []domainxml.DiskTarget{{Path: "/dev/vg/x", Dev: "sda"}, {Dev: "sdb"}},
 				MACs:  []string{"52:54:00:aa:bb:cc"},
-				Plugs: []hypervisor.Plug{{}},
+				Plugs: []hypervisor.NICSource{{}},
 			},
 		},
 		"UEFI that runs": {

@@ -9,14 +9,14 @@ import (
 
 // decodeNICSource returns the bridge or network of an interface. It goes by the type, because the live XML of an
 // interface on a libvirt network also names that network's bridge.
-func decodeNICSource(kind string, source ifaceSource) hypervisor.Plug {
+func decodeNICSource(kind string, source ifaceSource) hypervisor.NICSource {
 	switch kind {
 	case "network":
-		return hypervisor.Plug{Kind: hypervisor.NetworkLibvirt, Source: source.Network}
+		return hypervisor.NICSource{Kind: hypervisor.NetworkLibvirt, Source: source.Network}
 	case "bridge":
-		return hypervisor.Plug{Kind: hypervisor.NetworkBridge, Source: source.Bridge}
+		return hypervisor.NICSource{Kind: hypervisor.NetworkBridge, Source: source.Bridge}
 	}
-	return hypervisor.Plug{}
+	return hypervisor.NICSource{}
 }
 
 // Replug returns the running domain's <interface> element with nic's MAC, connected to nic's source. The rest of the

@@ -7,9 +7,9 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-func plugsOf(nics []hypervisor.NIC) (plugs []hypervisor.Plug) {
+func plugsOf(nics []hypervisor.NIC) (plugs []hypervisor.NICSource) {
 	for _, nic := range nics {
-		plugs = append(plugs, hypervisor.Plug{Kind: nic.Kind, Source: nic.Source})
+		plugs = append(plugs, hypervisor.NICSource{Kind: nic.Kind, Source: nic.Source})
 	}
 	return plugs
 }

@@ -11,7 +11,7 @@ const memorySlots = 16
 
 // hotplugLimits holds the hot-plug limits that a domain is defined with. A zero field means that the resource can't
 // grow.
-type hotplugLimits struct{ hypervisor.Most }
+type hotplugLimits struct{ hypervisor.HotplugLimits }
 
 // hotplugLimitsFor returns the limits that apply to def. Only x86 machines have any, because other architectures differ
 // in their hot-plug support. An explicit topology fixes the number of vCPUs.

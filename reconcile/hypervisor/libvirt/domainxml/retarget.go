@@ -14,7 +14,9 @@ import (
 // Retarget returns a domain's XML with a new stamp, new NIC sources and new disk paths, and keeps every other byte.
 // NICs are matched by MAC and disks by path; it is an error to name one that the domain lacks. A renamed disk loses its
 // <backingStore>, so that libvirt reads the backing chain from the new file.
-func Retarget(text string, stamp hypervisor.Stamp, nics []hypervisor.NIC, files []hypervisor.Rename) (string, error) {
+func Retarget(
+	text string, stamp hypervisor.Stamp, nics []hypervisor.NIC, files []hypervisor.DiskRename,
+) (string, error) {
 	stampText, err := qualifiedStampXML(stamp)
 	if err != nil {
 		return "", err

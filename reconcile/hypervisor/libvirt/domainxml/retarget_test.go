@@ -84,7 +84,7 @@ func TestRetargetRenamesDisks(t *testing.T) {
   <disk type='file'><source file='/p/kept.img'/><backingStore/><target dev='vdb'/></disk>
   <disk type='network'><source protocol='rbd' name='/p/root.qcow2'/></disk>
 </devices></domain>`
-	got, err := domainxml.Retarget(before, hypervisor.Stamp{Generation: 2}, nil, []hypervisor.Rename{
+	got, err := domainxml.Retarget(before, hypervisor.Stamp{Generation: 2}, nil, []hypervisor.DiskRename{
 		{From: "/p/root.qcow2", To: "/p/root<2>.qcow2"}, {From: "/p/config & co.img", To: "/p/config2.img"},
 	})
 	if err != nil {
@@ -108,11 +108,11 @@ func TestRetargetRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		text  string
 		nics  []hypervisor.NIC
-		files []hypervisor.Rename
+		files []hypervisor.DiskRename
 		want  string
 	}{
 		"unknown nic":  {unusual, nic, nil, "no interface with MAC 02:00:00:00:00:99"},
-		"unknown disk": {unusual, nil, []hypervisor.Rename{{From: "/b", To: "/a"}}, "no disk /b"},
+		"unknown disk": {unusual, nil, []hypervisor.DiskRename{{From: "/b", To: "/a"}}, "no disk /b"},
 		"cut off":      {unusual[:len(unusual)-20], nil, nil, "domain XML"},
 		"not one":      {"<network/>", nil, nil, "no <domain> element"},
 	} {
@@ -158,7 +158,7 @@ func FuzzRetarget(f *testing.F) {
 	f.Add("<domain><metadata/></domain>")
 	f.Fuzz(func(t *testing.T, text string) {
 		moved, err := domainxml.Retarget(text, hypervisor.Stamp{Generation: 2}, nil,
-			[]hypervisor.Rename{{From: "/a", To: "/b&"}})
+			[]hypervisor.DiskRename{{From: "/a", To: "/b&"}})
 		if err != nil {
 			moved, err = domainxml.Retarget(text, hypervisor.Stamp{Generation: 2}, nil, nil)
 		}
