@@ -5,7 +5,7 @@ SHELL   := /bin/bash
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 COMMIT  := $(shell git rev-parse --short HEAD 2>/dev/null)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X main.commit=$(COMMIT)
-SOURCES := $(wildcard $(shell git ls-files -co --exclude-standard "*.go" go.mod go.sum 2>/dev/null))
+SOURCES := $(wildcard $(shell git ls-files -co --exclude-standard "*.go" go.mod go.sum web/static 2>/dev/null))
 # One way to compile for everything but the race detector: what one step has built, the next needn't.
 export CGO_ENABLED := 0
 export GOFLAGS     := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
@@ -70,7 +70,7 @@ test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
 	.ci/retest -tags lab -count 1 -p 2 -parallel 3 -vet=off -timeout 45m -- $$(grep -rl --include='*_test.go' '^//go:build lab' . | xargs -n1 dirname | sort -u)
 
-check: vet lint ## format, vet, staticcheck
+check: vet lint check-web ## format, vet, staticcheck; types and lint of the page's scripts
 
 vet:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt -w on these' >&2; exit 1; }
@@ -79,9 +79,26 @@ vet:
 lint:
 	go tool staticcheck -tags lab ./...
 
+.PHONY: check-web install-node install-browser
+check-web: web/node_modules/.package-lock.json
+	cd web && npm run --silent check
+
+web/node_modules/.package-lock.json: web/package-lock.json | install-node
+	cd web && npm ci
+
+install-node:
+	@hash node npm 2>/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
+	  apt-get install -qy --no-install-recommends nodejs npm; }
+
+# The tests put certificates into the browser as people do, with openssl and the tools of NSS.
+install-browser: web/node_modules/.package-lock.json
+	@hash chromium certutil openssl 2>/dev/null || { apt-get update -q && DEBIAN_FRONTEND=noninteractive \
+	  apt-get install -qy --no-install-recommends chromium fonts-dejavu-core libnss3-tools openssl; }
+
 install: # one after the other: there is one lock on the machine's packages
 	@$(MAKE) --no-print-directory install-lab
 	@$(MAKE) --no-print-directory install-tools
+	@$(MAKE) --no-print-directory install-browser
 
 install-lab:
 	@examples/lab/lab install

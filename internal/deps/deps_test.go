@@ -31,6 +31,8 @@ var rooms = map[string][]string{
 	"spec/lang":  {"spec", "internal/escape", "internal/textfile"},
 	"spec/watch": {},
 
+	"web": {},
+
 	"internal/durable":  {},
 	"internal/escape":   {},
 	"internal/mutant":   {},
@@ -193,7 +195,7 @@ var rooms = map[string][]string{
 		"cluster/transport", "planner", "reconcile", "reconcile/driftcontrol", "reconcile/disk", "spec", "spec/watch",
 		cmd + "archive", cmd + "backend", cmd + "cli", cmd + "connect", cmd + "images", cmd + "loop", cmd + "reload",
 		cmd + "secrets", cmd + "server/config", cmd + "server/forward", cmd + "server/metrics",
-		cmd + "server/tokenuse", cmd + "specdir"},
+		cmd + "server/tokenuse", cmd + "specdir", "web"},
 	cmd + "serverkey": {"cluster", "cluster/api", "cluster/seal", cmd + "cli", cmd + "connect",
 		cmd + "render"},
 	cmd + "tls": {"cluster/api", "cluster/pki", "cluster/state", cmd + "cli", cmd + "connect",
@@ -235,7 +237,7 @@ var outside = []struct {
 	{"net/http", []string{
 		api + "problem", api + "sse", api + "transfer", api + "validate",
 		"cluster/api", "reconcile/disk", cmd + "connect", cmd + "server", cmd + "server/forward",
-		cmd + "server/metrics",
+		cmd + "server/metrics", "web",
 	},
 		"only the API and image downloads speak HTTP"},
 }
@@ -263,7 +265,8 @@ func TestImportPolicy(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if entry.IsDir() && path != "../.." && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "testdata") {
+		ignored := strings.HasPrefix(entry.Name(), ".") || entry.Name() == "testdata" || entry.Name() == "node_modules"
+		if entry.IsDir() && path != "../.." && ignored {
 			return fs.SkipDir
 		}
 		if entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

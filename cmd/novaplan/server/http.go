@@ -25,6 +25,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
 	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
 	"github.com/novaplan/novaplan/cmd/novaplan/server/forward"
+	"github.com/novaplan/novaplan/web"
 )
 
 // The limits of HTTP connections.
@@ -68,10 +69,21 @@ func (s *server) openHTTP() (*httpServers, error) {
 	} {
 		local.HandleFunc(path, h)
 	}
-	s.serveOn(w, s.port.API(), open, auth.ConnContext)
+	s.serveOn(w, s.port.API(), s.withPage(open), auth.ConnContext)
 	s.serveOn(w, s.port.Listen(forward.Protocol), open, auth.FromMember)
 	s.serveOn(w, socket, local, auth.ConnContext)
 	return w, nil
+}
+
+// withPage adds the files of the web page to a handler. Developers set NOVAPLAN_WEB_DIR to web/static to see their
+// edits without building again.
+func (s *server) withPage(next http.Handler) http.Handler {
+	dir := os.Getenv("NOVAPLAN_WEB_DIR")
+	if dir == "" {
+		return web.Handler(next)
+	}
+	s.log.Warn("NOVAPLAN_WEB_DIR is set: every file in this folder is served without a login", "folder", dir)
+	return web.LiveHandler(os.DirFS(dir), next)
 }
 
 // tokenSyncTimeout exceeds the time that a healthy follower needs to apply a new commit.

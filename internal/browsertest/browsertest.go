@@ -1,0 +1,95 @@
+//go:build linux
+
+// Package browsertest runs the scripts of web/test, which drive Chromium, from Go tests that have set up the servers.
+// Begin at Run.
+package browsertest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// scriptTimeout ends a script that hangs.
+const scriptTimeout = 15 * time.Minute
+
+// Require skips the test if Node, Chromium or the tools of web/package.json are missing. Under `make test`, which
+// installs them, it fails the test instead. Call it before an expensive setup; Run calls it too.
+func Require(t testing.TB) {
+	t.Helper()
+	if err := Check(); err != nil && os.Getenv("NOVAPLAN_TEST_ALL") != "" {
+		t.Fatal(err)
+	} else if err != nil {
+		t.Skip(err)
+	}
+}
+
+// Check returns an error if a tool that the scripts need is missing.
+func Check() error {
+	_, node := exec.LookPath("node")
+	_, browser := findChromium()
+	_, modules := os.Stat(filepath.Join(webDir(), "node_modules", "playwright-core"))
+	if err := errors.Join(node, browser, modules); err != nil {
+		return fmt.Errorf("browser tests need `make install-browser`: %w", err)
+	}
+	return nil
+}
+
+// Run runs web/test/SCRIPT with Node, in web/, and fails the test if the script fails. The script gets the variables
+// of env ("NAME=value") in addition to those of this process, and CHROMIUM, the path of the browser. Its output goes
+// to the test's log.
+//
+// If the test process is killed, the kernel kills Node, and Chromium exits because its control pipe is closed.
+func Run(t testing.TB, script string, env ...string) {
+	t.Helper()
+	Require(t)
+	trackScripts()
+	temp, err := os.MkdirTemp("", "browser") // t.TempDir is too long for the path of Chromium's socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(temp)
+	ctx, cancel := context.WithTimeout(t.Context(), scriptTimeout)
+	defer cancel()
+
+	browser, _ := findChromium() // Require has found it
+	cmd := exec.CommandContext(ctx, "node", "--test-reporter=spec", filepath.Join("test", script))
+	cmd.Dir = webDir()
+	cmd.Env = append(append(cmd.Environ(), "CHROMIUM="+browser, "TMPDIR="+temp), env...)
+	cmd.Stdout = t.Output()
+	cmd.Stderr = cmd.Stdout
+	cmd.WaitDelay = 10 * time.Second
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	runtime.LockOSThread() // Pdeathsig fires when the starting thread ends
+	defer runtime.UnlockOSThread()
+	if err := cmd.Run(); err != nil {
+		t.Fatalf("web/test/%s: %v", script, errors.Join(err, ctx.Err()))
+	}
+}
+
+func findChromium() (string, error) { return exec.LookPath(cmp.Or(os.Getenv("CHROMIUM"), "chromium")) }
+
+// webDir returns the folder web/ of the module that contains the working directory.
+func webDir() string {
+	dir, _ := os.Getwd() // on failure, Check reports the missing tools
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			break
+		}
+	}
+	return filepath.Join(dir, "web")
+}
+
+// trackScripts lists the scripts' folders, so that `go test` doesn't reuse a cached result after a script changed.
+func trackScripts() {
+	_ = filepath.WalkDir(filepath.Join(webDir(), "test"), func(string, fs.DirEntry, error) error { return nil })
+}

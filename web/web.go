@@ -1,0 +1,79 @@
+// Package web holds the page for operators and serves its files. Begin at Handler.
+//
+// The files below static/ are embedded and sent as they are written: there is no build step. They contain no data of
+// the fleet and need no login; the page gets everything else from the API. package.json pins the tools that check the
+// scripts, and test/ has the tests that run in a browser.
+package web
+
+import (
+	"embed"
+	"io/fs"
+	"net/http"
+	"strings"
+	"sync"
+)
+
+//go:embed all:static
+var embedded embed.FS
+
+// contentSecurityPolicy allows only this server's own files. The console libraries draw pictures and cursors from
+// data: and blob: URLs, which can't run code.
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; " +
+	"connect-src 'self'; img-src 'self' data: blob:; media-src blob:; " +
+	"base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
+
+// Handler serves the embedded files, with index.html at "/". Every other request goes to next.
+func Handler(next http.Handler) http.Handler {
+	static, _ := fs.Sub(embedded, "static") // fails only for an invalid name
+	var cache sync.Map                      // of existing files only, so it is bounded
+	return serveFiles(next, func(name string) *file {
+		if f, ok := cache.Load(name); ok {
+			return f.(*file)
+		}
+		f := readFile(static, name)
+		if f != nil {
+			cache.Store(name, f)
+		}
+		return f
+	})
+}
+
+// LiveHandler is Handler for files that are being edited: it reads them from static for each request.
+func LiveHandler(static fs.FS, next http.Handler) http.Handler {
+	return serveFiles(next, func(name string) *file { return readFile(static, name) })
+}
+
+func serveFiles(next http.Handler, find func(name string) *file) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		setSecurityHeaders(w.Header())
+		name := strings.TrimPrefix(r.URL.Path, "/")
+		if name == "" {
+			name = "index.html"
+		}
+		if r.Method == http.MethodGet || r.Method == http.MethodHead {
+			if f := find(name); f != nil {
+				setDocumentHeaders(w.Header())
+				f.ServeHTTP(w, r)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// setSecurityHeaders keeps other sites from embedding a response, and browsers from guessing its type. The API's
+// responses need that too, because a browser can now be logged in to it.
+func setSecurityHeaders(h http.Header) {
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+}
+
+// setDocumentHeaders restricts what the page may do. Strict-Transport-Security is left to reverse proxies: it would
+// bind every other port of the host name too.
+func setDocumentHeaders(h http.Header) {
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cross-Origin-Opener-Policy", "same-origin")
+	h.Set("Permissions-Policy", "camera=(), microphone=(), geolocation=()")
+}
