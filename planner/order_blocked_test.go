@@ -56,7 +56,7 @@ func TestAStartThatComesAfterAGivenUpCreationIsSaid(t *testing.T) {
 }
 
 // What only hangs on a swap that can't be made is not said to need room: more of it would change nothing.
-func TestAbandonedMigrationSaysWhatHangsOnWhat(t *testing.T) {
+func TestDroppedSaysWhatHangsOnWhat(t *testing.T) {
 	w, s := crossing(t)
 	p := w.plan(s, Options{})
 	says := map[spec.Address]string{}
