@@ -258,7 +258,13 @@ func isPure(room string) bool {
 }
 
 func TestImportPolicy(t *testing.T) {
-	files := 0
+	for _, file := range sourceFiles(t) {
+		checkFile(t, file)
+	}
+}
+
+// sourceFiles lists the Go files of the module without tests, relative to its root.
+func sourceFiles(t *testing.T) (files []string) {
 	err := filepath.WalkDir("../..", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -269,16 +275,16 @@ func TestImportPolicy(t *testing.T) {
 		if entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
-		files++
-		checkFile(t, strings.TrimPrefix(filepath.ToSlash(path), "../../"))
+		files = append(files, strings.TrimPrefix(filepath.ToSlash(path), "../../"))
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if files < 20 {
-		t.Fatalf("looked at %d files only: the walk is broken", files)
+	if len(files) < 20 {
+		t.Fatalf("looked at %d files only: the walk is broken", len(files))
 	}
+	return files
 }
 
 func checkFile(t *testing.T, file string) {
