@@ -1,0 +1,122 @@
+// The page begins here: it logs in, follows the fleet, and draws the view that the address names.
+
+import { Problem } from './api.js';
+import { blockView } from './block.js';
+import { h, render } from './dom.js';
+import { fleetView } from './fleet.js';
+import { frame } from './frame.js';
+import { historyView } from './history.js';
+import { hostView } from './host.js';
+import { hostsView } from './hosts.js';
+import { instanceView } from './instance.js';
+import { handleKey } from './keyboard.js';
+import { followFleet } from './live.js';
+import { here } from './location.js';
+import { findSession, loginView, redeemLink } from './login.js';
+import { operationsView } from './operations.js';
+import { pendingView, plansView } from './plans.js';
+import { differenceView, rollbackView, specView } from './spec.js';
+import { clearStore, onRedraw, redraw, redrawNow, store } from './store.js';
+import { emptyPage, skeleton } from './widgets.js';
+
+/**
+ * A view lives as long as its address is shown, and keeps its state in its closure.
+ * @typedef {object} View
+ * @property {string} title
+ * @property {string} [section] the entry of the navigation that it belongs to
+ * @property {() => import('./dom.js').Child} render
+ * @property {(key: string) => void} [onKey]
+ */
+
+/** @returns {View} */
+function route() {
+  const { kind, name, parameters } = here();
+  switch (kind) {
+    case '': return fleetView();
+    case 'hosts': return hostsView();
+    case 'host': return hostView(name, parameters);
+    case 'instance': return instanceView(name.replace(/^instance\./, ''), parameters);
+    case 'block': return blockView(name, parameters);
+    case 'operations': return operationsView(name);
+    case 'plans': return name ? pendingView(name) : plansView();
+    case 'history': return name ? differenceView(name, parameters) : historyView(parameters);
+    case 'spec': return specView(name, parameters);
+    case 'rollback': return rollbackView(name);
+  }
+  const title = 'No such view';
+  return { title, render: () => emptyPage(title, h('a.button', { href: '#/' }, 'Go to the fleet')) };
+}
+
+/** @type {View} */
+const loadingView = {
+  title: 'Loading',
+  render: () => [
+    h('h1.unseen', 'Loading'),
+    skeleton(),
+    h('p.none', { role: 'status' }, Date.now() - store.currentAt > 5000 && 'The server hasn’t sent the fleet yet.'),
+  ],
+};
+
+let view = loadingView;
+/** Counts the views that were shown, so that each gets elements of its own. */
+let visits = 0;
+
+function draw() {
+  if (view === loadingView && store.loaded) view = route();
+  const title = [view.title, store.summary.fleet, 'novaplan'].filter(Boolean).join(' · ');
+  if (document.title !== title) document.title = title;
+  render(document.body, frame(view.section, h('div.page', { key: `${visits} ${store.loaded}` }, view.render())));
+}
+
+/** @param {View} next */
+function show(next) {
+  view = next;
+  visits++;
+  document.querySelector('main')?.focus({ preventScroll: true });
+  redrawNow();
+}
+
+/** How far each entry of the browser's history was scrolled. @type {Map<number, number>} */
+const scrolled = new Map();
+let entry = markEntry();
+
+/** Returns the id of the current entry of the browser's history. @returns {number} */
+function markEntry() {
+  history.replaceState(history.state ?? Math.random(), '');
+  return history.state;
+}
+
+function navigate() {
+  if (here().kind === 'login') return location.reload();
+  if (!store.loaded) return;
+  scrolled.set(entry, scrollY);
+  entry = markEntry();
+  scrollTo(0, 0);
+  show(route());
+  scrollTo(0, scrolled.get(entry) ?? scrollY);
+}
+
+async function run() {
+  let problem = await redeemLink();
+  entry = markEntry();
+  for (;;) {
+    store.session = await findSession();
+    if (store.session) {
+      await followFleet();
+      problem = new Problem(401, { title: 'Your session has ended.' });
+    }
+    clearStore();
+    await new Promise((resolve) => show(loginView(() => resolve(undefined), problem)));
+    problem = new Problem(401, { title: 'The browser didn’t keep the session. Allow cookies for this site.' });
+    store.currentAt = Date.now();
+    show(loadingView);
+  }
+}
+
+history.scrollRestoration = 'manual';
+onRedraw(draw);
+addEventListener('hashchange', navigate);
+addEventListener('keydown', (event) => store.loaded && handleKey(event, view));
+setInterval(redraw, 1000); // ages count up
+draw();
+run();

@@ -1,0 +1,70 @@
+// "Needs attention": decisions first, then failures, then work under way. Each line has one link.
+
+import { isFailing } from './capacity.js';
+import { h } from './dom.js';
+import { count, dotted, duration } from './format.js';
+import { href } from './location.js';
+import { isOperator, secondsSince, store } from './store.js';
+import { ago, hrefOf, nameOf, progressBar } from './widgets.js';
+import { describeProgress, recentFailures, requestsUnderWay, subjectOf, verbOf } from './work.js';
+
+/** @typedef {{tone: string, title: string, text: import('./dom.js').Child, href?: string, verb?: string}} Item */
+
+/** @param {wire.PendingPlan} plan @returns {Item} */
+export const planItem = (plan) => ({
+  tone: 'warn', title: 'A plan waits for approval', text: [dotted(plan.summary, plan.by), ' · ', ago(plan.at)],
+  href: href('plans', plan.id), verb: isOperator() ? 'Review' : 'Read',
+});
+
+/** @param {wire.Host} host @returns {Item} */
+export function hostItem({ name, state, last_seen: seen, instances }) {
+  const item = { tone: 'bad', href: href('host', name) };
+  if (state === 'foreign') return { ...item, title: `${name} belongs to another cluster`, text: 'It is left alone.' };
+  const text = [
+    seen && `For ${duration(secondsSince(seen))}. `,
+    instances ? `Its ${count(instances, 'instance')} may still run, and won’t be started elsewhere.` : 'It’s empty.',
+  ];
+  return { ...item, title: `${name} doesn’t answer`, text };
+}
+
+/** @returns {Item[]} */
+function failures() {
+  const { folder, keeping } = store.summary;
+  const hosts = [...store.hosts.values()].filter(isFailing);
+  const items = hosts.map(hostItem);
+  if (keeping?.cut_off) items.unshift({ tone: 'bad', title: 'Nothing is being repaired', text: keeping.cut_off });
+  if (folder?.problem) {
+    items.unshift({ tone: 'bad', title: 'The folder is refused', text: folder.problem, href: '#/spec' });
+  }
+  for (const [first, ...others] of recentFailures()) {
+    items.push({
+      tone: 'bad', title: `Failed: ${verbOf(first)} ${nameOf(subjectOf(first))}`,
+      text: dotted(first.error, others.length && `${others.length} more failed`),
+      href: href('operations', first.request),
+    });
+  }
+  for (const { address, message, since, policy } of keeping?.drift ?? []) {
+    if (hosts.some((host) => host.address === address)) continue;
+    items.push({
+      tone: 'warn', title: `${nameOf(address)} isn’t as recorded`, href: hrefOf(address),
+      text: [dotted(message, policy === 'mend' && 'to be repaired'), ' · ', ago(since)],
+    });
+  }
+  return items;
+}
+
+/** @param {import('./work.js').Request} request @returns {Item} */
+export const workItem = (request) => ({
+  tone: '', title: request.title, text: [progressBar(request.part, request.title), describeProgress(request)],
+  href: href('operations', request.request), verb: 'Follow',
+});
+
+/** @param {Item} item */
+export const attentionLine = ({ tone, title, text, href: to, verb = 'Look' }) =>
+  h('li', { 'data-tone': tone }, h('b', title), h('span', text), to && h('a.button', { href: to }, verb));
+
+/** @param {import('./widgets.js').Folds} folds */
+export const attention = (folds) => h('ul.needs', { 'aria-label': 'Needs attention' },
+  folds.list('plans', store.summary.waiting.map(planItem), attentionLine),
+  folds.list('failures', failures(), attentionLine),
+  folds.list('work', requestsUnderWay().map(workItem), attentionLine));

@@ -1,0 +1,72 @@
+// How full hosts are. The API's `used` is what instances were promised; what they really use is `load`.
+
+import { h } from './dom.js';
+import { dotted, number, size } from './format.js';
+
+/** @typedef {{name: string, of: (host: wire.Host) => wire.Use, format: (n: number) => string}} Resource */
+
+/** @type {Resource} */
+export const memory = { name: 'Memory', of: (host) => host.memory_mib, format: size };
+/** @type {Resource} */
+export const vcpus = { name: 'vCPUs', of: (host) => host.vcpus, format: number };
+/** @type {Resource} */
+export const disk = { name: 'Disk', of: (host) => host.disk_mib, format: size };
+
+/** @param {wire.Use} use */
+export const free = (use) => Math.max(0, use.limit - use.used - use.foreign);
+
+/** @param {wire.Use} use */
+export const fullness = (use) => (use.used + use.foreign) / Math.max(use.limit, 1);
+
+/** @param {wire.Use} use */
+export const isNearlyFull = (use) => fullness(use) > 0.9;
+
+/** Says in a word or two why nothing new goes to a host; empty if it takes instances. @param {wire.Host} host */
+export function obstacle({ mode, state, instances }) {
+  if (mode === 'fenced') return 'fenced';
+  if (state !== 'up') return state === 'unreachable' ? 'no answer' : state;
+  if (mode === 'drain') return instances ? 'draining' : 'drained';
+  return mode === 'cordon' ? 'cordoned' : '';
+}
+
+/** @param {wire.Host} host */
+export const isFailing = ({ mode, state }) => mode !== 'fenced' && (state === 'unreachable' || state === 'foreign');
+
+/** @param {wire.Host} host */
+export const toneOf = (host) => (isFailing(host) ? 'bad' : obstacle(host) && 'warn');
+
+/** Room that can't be used isn't shown as free. @param {wire.Host} host */
+export const freeMemory = (host) =>
+  h('span.num', { class: toneOf(host) }, obstacle(host) || size(free(host.memory_mib)));
+
+/** @param {wire.Host} host @param {Resource} resource */
+export function describeUse(host, { of, format }) {
+  const use = of(host);
+  return dotted(
+    `${format(use.used)} promised of ${format(use.limit)}`,
+    use.load !== undefined && `${format(use.load)} in use`,
+    use.foreign && `${format(use.foreign)} others’`,
+    use.reserved && `${format(use.reserved)} reserved`);
+}
+
+/**
+ * A bar as long as what may be promised: others' use, then promises, then room. A thin line shows the real load, and
+ * a tick where the hardware ends.
+ * @param {wire.Host} host @param {Resource} resource
+ */
+export function bar(host, resource) {
+  const use = resource.of(host);
+  const segment = (/** @type {string} */ kind, amount = 0) =>
+    amount > 0 && h('i', { class: kind, vars: { part: amount / Math.max(use.limit, 1) } });
+  return h('span.use',
+    {
+      role: 'img', title: `${resource.name}: ${describeUse(host, resource)}`,
+      class: obstacle(host) ? 'closed' : isNearlyFull(use) && 'full',
+    },
+    segment('foreign', use.foreign), segment('promised', use.used), segment('load', use.load),
+    use.total < use.limit * 0.98 && segment('tick', use.total));
+}
+
+export const legend = () => h('span.legend',
+  Object.entries({ promised: 'promised', load: 'in use', foreign: 'others’', tick: 'end of the hardware' })
+    .map(([kind, text]) => h('span', h('i', { class: kind }), text)));

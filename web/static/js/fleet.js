@@ -1,0 +1,84 @@
+// The first view: whether all is well, the hosts by zone, and all instances.
+
+import { attention } from './attention.js';
+import { bar, disk, free, freeMemory, fullness, legend, memory, obstacle, toneOf, vcpus } from './capacity.js';
+import { h, memo } from './dom.js';
+import { count, groupBy, number, size } from './format.js';
+import { instanceTable } from './instances.js';
+import { href } from './location.js';
+import { differs } from './search.js';
+import { store } from './store.js';
+import { hclBlock } from './syntax.js';
+import { emptyPage, Folds } from './widgets.js';
+
+/** A larger fleet has a tile for each host instead of a line, so that the instances stay in sight. */
+const maxHostLines = 36;
+
+/** @param {wire.Host[]} hosts */
+const hostLines = (hosts) => [
+  h('div.host-line.heads', { 'aria-hidden': 'true' }, h('span', 'Host'), h('span', 'Memory'), h('span.num', 'free'),
+    h('span', 'vCPUs'), h('span', 'Disk'), h('span.num', 'Inst.')),
+  hosts.map((host) => h('a.host-line', { key: host.address, href: href('host', host.name) },
+    h('b', { title: host.name }, host.name), bar(host, memory), freeMemory(host), bar(host, vcpus), bar(host, disk),
+    h('span.num', host.instances, h('span.unseen', ' instances')))),
+];
+
+/** Tiles are for the pointer. Keyboards and screen readers have the zone's table. @param {wire.Host[]} hosts */
+const hostTiles = (hosts) => h('div.tiles', { 'aria-hidden': 'true' }, hosts.map((host) => h('a', {
+  key: host.address, href: href('host', host.name), tabindex: -1, class: toneOf(host),
+  title: `${host.name}: ${obstacle(host) || `${size(free(host.memory_mib))} free`}`,
+  vars: { part: fullness(host.memory_mib) },
+})));
+
+/** @param {typeof store.hosts} all */
+function zones(all) {
+  const tiled = all.size > maxHostLines;
+  const byZone = groupBy(all.values(), (host) => host.zone ?? '');
+  const sections = [...byZone].map(([zone, hosts]) => {
+    const room = hosts.reduce((sum, host) => sum + (obstacle(host) ? 0 : free(host.memory_mib)), 0);
+    const name = zone || (byZone.size > 1 ? 'No zone' : 'Hosts');
+    return h('section.zone', { key: zone },
+      h('header', h('h2', h('a', { href: href('hosts', '', { q: `zone:"${zone}"` }) }, name)),
+        h('span', `${count(hosts.length, 'host')}, ${size(room)} free`)),
+      tiled ? hostTiles(hosts) : hostLines(hosts));
+  });
+  return [
+    h('div.zones', { class: tiled && 'tiled' }, sections),
+    h('p.meta.caption', tiled ? 'A tile is a host, filled as far as its memory is promised.' : legend(),
+      h('a', { href: '#/hosts' }, 'All hosts in numbers')),
+  ];
+}
+
+/** @param {wire.Instance[]} instances */
+function verdict(instances) {
+  const differing = instances.filter(differs).length;
+  const unseen = instances.filter((i) => i.state === 'unknown').length;
+  return h('p.meta',
+    differing > 0 && h('a', { href: '#/?q=is:differing' }, `${number(differing)} not as wanted`),
+    differing > 0 && unseen > 0 && ', ',
+    unseen > 0 && h('a', { href: '#/?q=state:unknown' }, `${number(unseen)} can’t be seen`),
+    !differing && !unseen && 'All as wanted');
+}
+
+export const firstSteps = () => emptyPage('No hosts yet',
+  h('p', 'Write the first one into a spec and run ', h('code', 'novaplan apply'), '. It appears here at once.'),
+  hclBlock('host "kvm1" {\n  uri = "qemu+ssh://root@kvm1.example.org/system"\n}'));
+
+/** @returns {import('./app.js').View} */
+export function fleetView() {
+  const table = instanceTable();
+  const folds = new Folds(4);
+  const [cachedZones, cachedVerdict] = [memo(zones), memo(verdict)];
+  const render = () => {
+    const { hosts, instances } = store;
+    if (!hosts.size && !instances.size) return [attention(folds), firstSteps()];
+    return [
+      h('div.title', h('h1', `${count(instances.size, 'instance')} on ${count(hosts.size, 'host')}`),
+        cachedVerdict(table.rows())),
+      attention(folds),
+      cachedZones(hosts),
+      table.render(),
+    ];
+  };
+  return { title: 'Fleet', section: 'Fleet', render, onKey: table.onKey };
+}

@@ -1,0 +1,60 @@
+// Who did what, the newest first.
+
+import { h, memo } from './dom.js';
+import { groupBy, number } from './format.js';
+import { href, remember } from './location.js';
+import { get, Query } from './request.js';
+import { store } from './store.js';
+import { answer, bind, button, linkTo, nameOf, searchField } from './widgets.js';
+
+const day = new Intl.DateTimeFormat('en-GB', { dateStyle: 'full' });
+const clock = new Intl.DateTimeFormat('en-GB', { timeStyle: 'medium' });
+const maxEvents = 10_000;
+
+/** Returns the message with hosts by name and revisions as links. @param {wire.HistoryEvent} event */
+export function eventText({ kind, message }) {
+  const revision = kind === 'revision' && /^revision (\d+)(.*)/s.exec(message);
+  if (revision) return [h('a', { href: href('history', revision[1]) }, `revision ${revision[1]}`), revision[2]];
+  if (kind !== 'operation') return message;
+  return message.replace(/\bhost\.[\w-]+(\[[^\]]*\])?/g, (address) => nameOf(address)).replace(' -> ', ' → ');
+}
+
+/** @param {wire.HistoryEvent} event */
+const eventLine = (event) => h('li', { key: event.seq },
+  h('time', { datetime: event.at, title: event.at }, clock.format(new Date(event.at))),
+  h('span.soft', event.kind),
+  h('p', event.address && [h('b', linkTo(event.address)), ' '], eventText(event)),
+  h('small', { title: event.from && `from ${event.from}` }, event.by));
+
+/** @param {wire.HistoryEvent[]} events */
+const days = (events) => [...groupBy(events.toReversed(), (event) => day.format(new Date(event.at)))]
+  .map(([date, own]) => h('section.day', { key: date }, h('h2', date), h('ul', own.map(eventLine))));
+
+/** @param {Record<string, string>} parameters @returns {import('./app.js').View} */
+export function historyView({ q = '', address }) {
+  let limit = 200;
+  let newest = store.summary.last_event;
+  /** @type {Query<wire.History>} */
+  const query = new Query(() => get('history', { q, address, limit, before: newest + 1 }));
+  const cachedDays = memo(days);
+  const search = (/** @type {string} */ text) => {
+    q = text;
+    remember({ q });
+  };
+  const title = address ? `History of ${nameOf(address)}` : 'History';
+  const render = () => {
+    // New events would push away the lines that are being read, so they wait until the reader is at the top.
+    if (scrollY < 40) newest = store.summary.last_event;
+    const held = store.summary.last_event - newest;
+    return h('div.column',
+      h('div.title', h('h1', title), h('span.push'),
+        searchField('Search the history', { ...bind(q, search), placeholder: 'Who, what, address' })),
+      held > 0 && !q && !address && button(`${number(held)} new`, () => scrollTo(0, 0), { class: 'go news' }),
+      answer(query.follow(q, limit, newest), ({ events, more }) => [
+        cachedDays(events),
+        !events.length && h('p.none', q || address ? 'Nothing matches.' : 'Nothing has happened yet.'),
+        more && h('p.none', button('Show older events', () => (limit = Math.min(limit * 2, maxEvents)))),
+      ]));
+  };
+  return { title, section: 'History', render };
+}

@@ -1,0 +1,72 @@
+// One host: its capacity, its instances, and what another mode would do.
+
+import { attentionLine, hostItem, planItem, workItem } from './attention.js';
+import { bar, describeUse, disk, free, isFailing, legend, memory, obstacle, toneOf, vcpus } from './capacity.js';
+import { h } from './dom.js';
+import { dotted, pairs, size } from './format.js';
+import { instanceTable } from './instances.js';
+import { href } from './location.js';
+import { store } from './store.js';
+import { whatIf } from './whatif.js';
+import { gonePage, notice, plainTable } from './widgets.js';
+import { requestsUnderWay } from './work.js';
+
+const modes = [
+  { mode: 'drain', label: 'Plan a drain', outcome: 'is drained' },
+  { mode: 'cordon', label: 'Plan a cordon', outcome: 'takes no new instances' },
+  { mode: 'active', label: 'Plan its return', outcome: 'takes instances again' },
+];
+
+/** @param {wire.Host} host */
+const capacity = (host) => h('section.capacity', { 'aria-label': 'Capacity' },
+  [memory, vcpus, disk].map((resource) => {
+    const use = resource.of(host);
+    return h('div', h('b', resource.name), bar(host, resource),
+      h('span', !obstacle(host) && [h('b', `${resource.format(free(use))} free`), ' · '],
+        dotted(describeUse(host, resource),
+          use.ratio !== 1 && `ratio ${use.ratio} on ${resource.format(use.total)}`)));
+  }),
+  h('p.meta', legend()),
+  host.pools && plainTable(['Pool', 'Size', 'Promised', 'Written', 'Unwritten'], host.pools.map((pool) => [
+    dotted(pool.path, pool.shared && 'shared'),
+    ...[pool.size_mib, pool.promised_mib, pool.written_mib, pool.free_mib].map(size),
+  ])));
+
+/** @param {wire.Host} host */
+function warnings(host) {
+  const { title, text } = hostItem(host);
+  const advice = 'If you have made sure that it is off, write mode = "fenced" in its block.';
+  return [
+    isFailing(host) && notice('bad', title, [text, host.error, host.state === 'unreachable' && advice]),
+    host.other_guests &&
+      notice('warn', 'Guests that aren’t this fleet’s won’t be moved', [host.other_guests.join(', ')]),
+  ];
+}
+
+/** @param {string} name @param {Record<string, string>} parameters @returns {import('./app.js').View} */
+export function hostView(name, parameters) {
+  const table = instanceTable((instance) => instance.host_name === name);
+  const preview = whatIf();
+  const render = () => {
+    const host = [...store.hosts.values()].find((each) => each.name === name);
+    if (!host) return gonePage('host', name);
+    const { address } = host;
+    const others = modes.filter(({ mode }) => mode !== host.mode);
+    const asked = others.find(({ mode }) => mode === parameters.mode);
+    const work = requestsUnderWay().filter((r) => r.operations.some((o) => o.from === address || o.to === address));
+    return [
+      h('div.title', h('h1', name), h('span.tag', { class: toneOf(host) }, obstacle(host) || 'takes instances'),
+        h('span.push'),
+        others.map(({ mode, label }) => h('a.button', { key: mode, href: href('host', name, { mode }) }, label))),
+      h('p.meta', dotted(host.zone, host.uri, ...pairs(host.labels)),
+        ' · ', h('a', { href: href('spec', '', { address }) }, 'its spec'),
+        ' · ', h('a', { href: href('history', '', { address }) }, 'its history')),
+      warnings(host),
+      h('ul.needs', [...(asked ? store.summary.waiting.map(planItem) : []), ...work.map(workItem)].map(attentionLine)),
+      asked && preview(`If ${name} ${asked.outcome}`, { address, mode: asked.mode }, href('host', name)),
+      capacity(host),
+      table.render(),
+    ];
+  };
+  return { title: name, section: 'Fleet', render, onKey: table.onKey };
+}

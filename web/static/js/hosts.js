@@ -1,0 +1,46 @@
+// All hosts in one table, with their memory in numbers.
+
+import { bar, disk, free, freeMemory, fullness, memory, obstacle, vcpus } from './capacity.js';
+import { h, memo } from './dom.js';
+import { size } from './format.js';
+import { hostFields } from './search.js';
+import { store } from './store.js';
+import { Table } from './table.js';
+import { linkTo } from './widgets.js';
+
+/** @typedef {import('./table.js').Layout<wire.Host>['columns'][number]} Column */
+
+/** @param {import('./capacity.js').Resource} resource @returns {Column} */
+const barColumn = (resource) => ({
+  id: resource.name.toLowerCase(), head: resource.name,
+  cell: (host) => bar(host, resource), order: (host) => Math.round(1000 * fullness(resource.of(host))),
+});
+
+/** @param {'used' | 'load' | 'reserved'} id @param {string} head @returns {Column} */
+const memoryColumn = (id, head) => ({
+  id, head,
+  cell: ({ memory_mib: use }) => (use[id] ? size(use[id]) : '–'),
+  order: (host) => Math.round(host.memory_mib[id] ?? 0),
+});
+
+/** @type {Column[]} */
+const columns = [
+  { id: 'name', head: 'Host', cell: (host) => linkTo(host.address), order: (host) => host.name },
+  { id: 'zone', head: 'Zone', cell: (host) => host.zone, order: (host) => host.zone ?? '' },
+  barColumn(memory),
+  { id: 'free', head: 'free', cell: freeMemory, order: (host) => (obstacle(host) ? 0 : free(host.memory_mib)) },
+  memoryColumn('used', 'promised'),
+  memoryColumn('load', 'in use'),
+  memoryColumn('reserved', 'reserved'),
+  barColumn(vcpus),
+  barColumn(disk),
+  { id: 'count', head: 'Instances', cell: (host) => host.instances, order: (host) => host.instances },
+];
+
+/** @returns {import('./app.js').View} */
+export function hostsView() {
+  const table = new Table({ name: 'hosts', hint: 'Name, zone, mode, label', fields: hostFields, columns });
+  const rows = memo((/** @type {typeof store.hosts} */ hosts) => [...hosts.values()]);
+  const render = () => table.render(rows(store.hosts), h('h1', 'Hosts'));
+  return { title: 'Hosts', section: 'Fleet', render, onKey: (key) => table.onKey(key) };
+}

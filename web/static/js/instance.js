@@ -1,0 +1,116 @@
+// One instance: its console, its facts, why it is where it is, and its history.
+
+import { post } from './api.js';
+import { h } from './dom.js';
+import { explanation } from './explain.js';
+import { dotted, number, pairs, position, short, size } from './format.js';
+import { eventText } from './history.js';
+import { hasConsole, stateLabel } from './instances.js';
+import { href } from './location.js';
+import { oneOffEvents } from './oneoff.js';
+import { operationLine } from './operations.js';
+import { get, Query } from './request.js';
+import { isOperator, secondsSince, store } from './store.js';
+import { ago, answer, gonePage, linkTo, notice, plainTable } from './widgets.js';
+import { recentOperations } from './work.js';
+
+/** @import { Child } from './dom.js' */
+
+/** @param {string} address @param {string} [kind] connects at once; empty for the default kind */
+function consoleSlot(address, kind) {
+  const mount = (/** @type {HTMLElement} */ element) => {
+    const options = { address, kind: kind || undefined, connect: kind !== undefined };
+    const panel = import('./console/panel.js').then(
+      ({ mountConsole }) => (element.isConnected ? mountConsole(element, options) : undefined),
+      () => element.append('The console couldn’t be loaded. Load the page again.'));
+    return () => void panel.then((mounted) => mounted?.close());
+  };
+  return h('div.console-slot', { key: 'console', mount });
+}
+
+/** @param {Child} term @param {Child} value @param {Child} [remark] */
+const fact = (term, value, remark) => value && h('div', h('dt', term), h('dd', value, h('small', remark)));
+
+/** @param {wire.InstanceDetail} i */
+const facts = (i) => h('dl.facts',
+  fact('Host', i.host && linkTo(i.host), i.zone),
+  i.nics.map(({ network, mac, ip }) => {
+    const reported = i.guest_addresses?.filter((a) => a.mac === mac).map((a) => a.ip) ?? [];
+    return fact(short(network), [...new Set([ip, ...reported])].filter(Boolean).join(', ') || 'no address known', mac);
+  }),
+  fact('Size', dotted(short(i.flavor), `${i.vcpus} vCPU`, size(i.memory_mib))),
+  fact('Image', short(i.image)),
+  fact('Group', short(i.group)),
+  fact('Labels', i.metadata && pairs(i.metadata).map((pair) => h('p', pair))),
+  fact('Spec', i.source && h('a', { href: href('spec', '', { address: i.address }) }, position(i.source))),
+  fact('Count', i.count !== undefined &&
+    [number(i.count), ' · ', h('a', { href: href('block', short(i.block)) }, 'Plan another count')]),
+  fact('Created', i.created && ago(i.created)),
+  fact('UUID', i.uuid && h('small', i.uuid)));
+
+/** @param {wire.InstanceDetail} instance */
+const storage = ({ disks, snapshots }) => [
+  disks.length > 0 && h('section', h('h2', 'Disks'), plainTable(['Disk', 'Size', 'Written', 'Pool'], disks.map((d) => [
+    d.volume ?? d.role, size(d.size_mib), d.written_mib === undefined ? '–' : size(d.written_mib),
+    h('span', { title: d.path }, dotted(d.pool_name, d.pool, d.shared && 'shared')),
+  ]))),
+  snapshots.length > 0 && h('section', h('h2', 'Snapshots'),
+    plainTable(['Snapshot', 'Made', 'How'], snapshots.map((s) => [short(s.address), ago(s.at), s.how]))),
+];
+
+/** @param {wire.History} history */
+const timeline = ({ events }) => (events.length
+  ? h('ul.timeline', events.toReversed().map((event) => h('li', { key: event.seq },
+    h('p', eventText(event)), h('small', ago(event.at), event.by && ` · ${event.by}`))))
+  : h('p.none', 'The events that are kept don’t mention it.'));
+
+/** Shows what is being done to an instance, or else how the last operation ended. @param {string} address */
+function activity(address) {
+  const own = recentOperations().filter((operation) => operation.instance === address);
+  const shown = own.filter((o) =>
+    !o.ended || (o === own.at(-1) && o.phase === 'failed' && secondsSince(o.ended) < 3600));
+  return shown.length > 0 && h('ul.request.open', { 'aria-label': 'Operations' }, shown.map(operationLine));
+}
+
+/** @param {string} name @param {Record<string, string>} parameters @returns {import('./app.js').View} */
+export function instanceView(name, parameters) {
+  const address = `instance.${name}`;
+  /** @type {Query<wire.InstanceDetail>} */
+  const detail = new Query(() => get('instance', { address }));
+  /** @type {Query<wire.Explanation>} */
+  const explained = new Query(() => post('explain', { address }));
+  /** @type {Query<wire.History>} */
+  const history = new Query(() => get('history', { address, limit: 6 }));
+  const events = oneOffEvents(address);
+  const slot = consoleSlot(address, parameters.console);
+  // Once there, the console stays through reboots and migrations, and connects again by itself.
+  let showConsole = false;
+
+  const render = () => {
+    const instance = store.instances.get(address);
+    if (!instance) return gonePage('instance', name);
+    const { revision, last_event: lastEvent, keeping } = store.summary;
+    showConsole ||= hasConsole(instance);
+    detail.follow(instance, lastEvent);
+    return [
+      h('div.title', h('h1', name), instance.name !== name && h('span.meta', instance.name),
+        h('span.tag', stateLabel(instance)), h('span.push'), instance.host && events.buttons()),
+      events.question(),
+      instance.locked && notice('', 'Locked', [instance.locked]),
+      instance.note && notice('warn', instance.note),
+      keeping?.drift.filter((d) => d.address === address).map((d) => notice('warn', 'Not as recorded', [d.message])),
+      activity(address),
+      h('div.split',
+        h('div.sections',
+          isOperator() && (showConsole ? slot : h('p.no-console', `It has no console while it is ${instance.state}.`,
+            instance.wanted === instance.state && ' To start it, write state = "running" in its block and apply.')),
+          detail.value && storage(detail.value),
+          h('section', h('h2', `Why it is on ${instance.host_name ?? 'no host'}`),
+            answer(explained.follow(instance.host, revision), (value) => explanation(value, instance.host)))),
+        h('div.sections', answer(detail, facts),
+          h('section', h('h2', 'History'), answer(history.follow(lastEvent), timeline),
+            h('p.meta', h('a', { href: href('history', '', { address }) }, 'Its whole history'))))),
+    ];
+  };
+  return { title: name, section: 'Fleet', render };
+}

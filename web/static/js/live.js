@@ -1,0 +1,90 @@
+// Keeps the store current: one request waits for rows that change, and one stream brings the progress of operations.
+
+import { asProblem, call } from './api.js';
+import { applyOverview, redraw, store } from './store.js';
+
+const waitSeconds = 20;
+/** A request that is overdue by this many seconds has lost its connection without a word. */
+const graceSeconds = 10;
+
+/** Waits 1, 2, 4, 8 and then 15 seconds. @param {number} failures in a row before this one */
+export const backOff = (failures) => new Promise((resolve) => setTimeout(resolve, Math.min(2 ** failures, 15) * 1000));
+
+/** Follows the fleet, and returns when the session has ended. */
+export async function followFleet() {
+  let since = '';
+  for (let failures = 0; ; redraw()) {
+    if (document.hidden && store.loaded) await pauseWhileHidden();
+    const timeout = AbortSignal.timeout((waitSeconds + graceSeconds) * 1000);
+    const hidden = watchVisibility();
+    try {
+      const query = { since, wait: since && `${waitSeconds}s` };
+      /** @type {wire.Overview} */
+      const overview = await call('GET', 'overview', { query, signal: AbortSignal.any([timeout, hidden.signal]) });
+      applyOverview(overview);
+      since = overview.cursor;
+      failures = 0;
+      store.connection = 'live';
+      store.currentAt = Date.now();
+      openStream();
+    } catch (error) {
+      const problem = asProblem(error);
+      closeStream();
+      if (problem.status === 401) return;
+      if (hidden.signal.aborted) continue;
+      since = '';
+      await noteFailure(problem);
+      await backOff(failures++);
+    } finally {
+      hidden.abort();
+    }
+  }
+}
+
+/** Returns a controller that aborts when the tab is hidden. */
+function watchVisibility() {
+  const controller = new AbortController();
+  const { signal } = controller;
+  document.addEventListener('visibilitychange', () => document.hidden && controller.abort(), { signal });
+  return controller;
+}
+
+/** A hidden tab holds no connection, because over HTTP/1.1 a browser has only six for all tabs together. */
+function pauseWhileHidden() {
+  closeStream();
+  return new Promise((resolve) => document.addEventListener('visibilitychange', resolve, { once: true }));
+}
+
+/** @param {import('./api.js').Problem} problem */
+async function noteFailure(problem) {
+  store.connection = ['no-leader', 'unavailable'].includes(problem.code) ? 'stale' : 'lost';
+  store.complaint = problem.code === 'unreachable' ? '' : problem.message;
+  // Only a leader observes hosts, so its last answer is better than what another member knows.
+  if (store.connection === 'stale' && !store.loaded) {
+    await call('GET', 'overview', { query: { stale: true } }).then(applyOverview, asProblem);
+  }
+  redraw();
+}
+
+/** @type {EventSource | undefined} */
+let stream;
+
+function openStream() {
+  if (stream) return;
+  stream = new EventSource('v1/events?progress=true');
+  // The next overview opens a new stream. The browser's own retry would resume at an event that may be compacted.
+  stream.onerror = closeStream;
+  stream.addEventListener('progress', (event) => {
+    /** @type {wire.Progress} */
+    const report = JSON.parse(event.data);
+    if (report.operation.phase === 'running') store.progress.set(report.operation.id, report);
+    else store.progress.delete(report.operation.id);
+    redraw();
+  });
+}
+
+function closeStream() {
+  stream?.close();
+  stream = undefined;
+  store.progress.clear();
+}

@@ -1,0 +1,82 @@
+// "Go to": a dialog that finds any view, host or instance.
+
+import { h, memo } from './dom.js';
+import { dotted, short } from './format.js';
+import { href } from './location.js';
+import { hostFields, instanceFields, search } from './search.js';
+import { redrawNow, store } from './store.js';
+import { bind } from './widgets.js';
+
+/** @typedef {{name: string, href: string, hint?: string}} Target */
+
+/** @type {Target[]} */
+export const sections = [
+  { name: 'Fleet', href: '#/' },
+  { name: 'Operations', href: '#/operations' },
+  { name: 'Plans', href: '#/plans' },
+  { name: 'Spec', href: '#/spec' },
+  { name: 'History', href: '#/history' },
+];
+
+const most = 9;
+let open = false;
+let text = '';
+let selected = 0;
+
+export function openPalette() {
+  [open, text, selected] = [true, '', 0];
+  redrawNow();
+}
+
+/** @param {string} words @param {typeof store.hosts} hosts @param {typeof store.instances} instances */
+function findTargets(words, hosts, instances) {
+  const views = [...sections, { name: 'Hosts', href: '#/hosts' }];
+  return [
+    ...views.filter(({ name }) => name.toLowerCase().startsWith(words.toLowerCase())),
+    ...search([...hosts.values()], words, hostFields).slice(0, most)
+      .map(({ name, zone }) => ({ name, href: href('host', name), hint: dotted('host', zone) })),
+    ...search([...instances.values()], words, instanceFields).slice(0, most).map((i) => (
+      { name: short(i.address), href: href('instance', short(i.address)), hint: dotted(i.host_name, i.addresses?.[0]) }
+    )),
+  ].slice(0, most);
+}
+const cachedTargets = memo(findTargets);
+
+/** @param {Target} [target] */
+function close(target) {
+  document.querySelector('dialog')?.close(); // gives the focus back
+  open = false;
+  redrawNow();
+  if (target) location.hash = target.href;
+}
+
+export function palette() {
+  if (!open) return undefined;
+  /** @type {Target[]} */
+  const targets = cachedTargets(text, store.hosts, store.instances);
+  const onkeydown = (/** @type {KeyboardEvent} */ event) => {
+    if (event.key === 'Enter') close(targets[selected]);
+    else if (event.key === 'ArrowDown') selected = Math.min(selected + 1, targets.length - 1);
+    else if (event.key === 'ArrowUp') selected = Math.max(selected - 1, 0);
+    else return;
+    event.preventDefault();
+    redrawNow();
+  };
+  return h('dialog.palette',
+    {
+      'aria-label': 'Go to',
+      mount: (element) => /** @type {HTMLDialogElement} */ (element).showModal(),
+      oncancel: () => close(),
+      onclick: (event) => event.target === event.currentTarget && close(),
+    },
+    h('input', {
+      ...bind(text, (value) => ([text, selected] = [value, 0])),
+      onkeydown, placeholder: 'Host, instance, address or view', role: 'combobox', 'aria-label': 'Go to',
+      'aria-controls': 'targets', 'aria-expanded': 'true',
+      'aria-activedescendant': targets[selected] && `target-${selected}`,
+    }),
+    h('ul', { id: 'targets', role: 'listbox', 'aria-label': 'Matches' }, targets.map((target, n) => h('li',
+      { id: `target-${n}`, role: 'option', 'aria-selected': String(n === selected), onclick: () => close(target) },
+      target.name, h('small', target.hint)))),
+    h('p', targets.length ? 'g then f, o, p, s or h: views · / search · j k rows · c console' : 'Nothing matches.'));
+}

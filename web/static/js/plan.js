@@ -1,0 +1,109 @@
+// Shows a plan: errors and warnings, then the changes with the worst first.
+
+import { h } from './dom.js';
+import { capitalize, count, dotted, duration, groupBy, number, position } from './format.js';
+import { hostName } from './store.js';
+import { Folds, linkTo, nameOf, notice } from './widgets.js';
+
+const destructive = ['terminate', 'rebuild', 'rebuild-elsewhere', 'revert-rebuild', 'delete-volume', 'discard'];
+const additive = ['create', 'create-volume', 'adopt', 'claim', 'upload', 'precache'];
+
+/** @param {wire.Change} change */
+function severity({ action, interrupts }) {
+  if (action === 'continue') return { rank: 5 };
+  if (destructive.includes(action)) return { rank: 0, tone: 'bad' };
+  if (interrupts || action === 'forget') return { rank: 1, tone: 'warn' };
+  return { rank: additive.includes(action) ? 4 : action.endsWith('migrate') ? 3 : 2 };
+}
+
+/** @param {wire.Plan} plan */
+const byAction = (plan) => [...groupBy(plan.changes.toSorted((a, b) => severity(a).rank - severity(b).rank),
+  (change) => change.action.replace('-', ' '))];
+
+/** @param {wire.Plan} plan */
+export const isEmpty = (plan) => !plan.changes.length && !plan.operations.length && !plan.cancel?.length;
+
+/** @param {wire.Plan} plan */
+export const isBlocked = (plan) => plan.errors.length > 0 || plan.unplaced.length > 0;
+
+/** Reports whether `novaplan apply` would refuse the plan without asking. @param {wire.Plan} plan */
+export const isRefused = (plan) =>
+  Boolean(plan.read_only) || plan.errors.some((error) => error.blocks) || (isBlocked(plan) && isEmpty(plan));
+
+/** Says what a plan does: "terminate 2, create 3". @param {wire.Plan} plan */
+export const effect = (plan) =>
+  byAction(plan).map(([action, changes]) => `${action} ${number(changes.length)}`).join(', ') || 'no guest changes';
+
+/** Says who notices and what is lost, like the last line of `novaplan plan`. @param {wire.Plan} plan */
+export function consequences(plan) {
+  if (isRefused(plan)) return 'Nothing can be done until this is put right.';
+  const { interrupt, lost_disks: lost, estimate_seconds: seconds } = plan.summary;
+  return [
+    isBlocked(plan) && h('b.bad', 'Only a part can be done. '),
+    interrupt > 0 && h('b.warn', `Interrupts ${count(interrupt, 'guest')}. `),
+    lost > 0 && [h('b.bad', `Destroys ${count(lost, 'disk')}`), ': the content goes to the trash. '],
+    !interrupt && !lost && 'No guest is interrupted. ',
+    Boolean(seconds) && `About ${duration(seconds ?? 0)}.`,
+  ];
+}
+
+/** @param {'warn' | 'bad'} tone @param {wire.Message} message */
+export function messageNotice(tone, { summary, detail, source }) {
+  const where = source?.file && !summary.includes(source.file) && ` (${position(source)})`;
+  return notice(tone, [tone === 'bad' ? 'Error: ' : 'Warning: ', summary, where], detail);
+}
+
+/** @param {wire.Unplaced} unplaced */
+export const unplacedNotice = ({ address, reason, placement: p }) =>
+  notice('bad', `${nameOf(address)} fits on no host`, [
+    reason.message,
+    p?.rejections && `${count(p.candidates, 'host')}: ${p.rejections.map((r) => `${r.hosts} ${r.filter}`).join(', ')}`,
+    p?.nearest && `Nearest: ${hostName(p.nearest.host)}, ${p.nearest.message}`,
+  ]);
+
+/** @param {wire.Change} change */
+const signature = ({ address, action, from, to, attributes }) =>
+  JSON.stringify([address, action, from, to, attributes]);
+
+/** @param {wire.Change} change @param {wire.Plan} plan @param {Set<string>} [seen] signatures of the plan before */
+function changeLine(change, plan, seen) {
+  const hosts = [...new Set([change.from, change.to])].filter((address) => address && address !== change.address)
+    .map((address) => plan.hosts.find((host) => host.address === address)?.name ?? hostName(address));
+  return h('li.change',
+    h('b', linkTo(change.address), seen && !seen.has(signature(change)) && [' ', h('mark', 'new')]),
+    h('span.soft', hosts.join(' → ')),
+    h('div',
+      change.attributes?.map((a) => h('p', a.name, ' ', h('del', a.old || 'none'), ' → ', h('ins', a.new || 'none'))),
+      h('small', dotted(...change.details ?? [], change.reason.message))));
+}
+
+/** Returns the function that draws a plan, and remembers how far its lists are unfolded. */
+export function planPresenter() {
+  const folds = new Folds(25);
+  const messages = new Folds(5);
+
+  /** @param {wire.Plan} plan @param {wire.Plan} [before] the plan that it replaces; differences are marked */
+  return (plan, before) => {
+    const seen = before && new Set(before.changes.map(signature));
+    const kept = before && new Set(plan.changes.map(signature));
+    const dropped = before?.changes.filter((change) => !kept?.has(signature(change))) ?? [];
+    /** @param {string} title @param {wire.Change[]} changes @param {string} [tone] */
+    const section = (title, changes, tone) => {
+      const newFirst = seen && changes.toSorted((a, b) => +seen.has(signature(a)) - +seen.has(signature(b)));
+      return h('section.changes', { key: title },
+        h('h2', { class: tone }, title, ' ', h('small', number(changes.length))),
+        h('ul', folds.list(title, newFirst ?? changes, (change) => changeLine(change, plan, seen))));
+    };
+    return h('div.plan',
+      plan.read_only && notice('bad', plan.read_only),
+      h('ul',
+        messages.list('errors', plan.errors, (message) => h('li', messageNotice('bad', message))),
+        messages.list('unplaced', plan.unplaced, (unplaced) => h('li', unplacedNotice(unplaced))),
+        messages.list('warnings', plan.warnings, (message) => h('li', messageNotice('warn', message)))),
+      byAction(plan).map(([action, changes]) => section(capitalize(action), changes, severity(changes[0]).tone)),
+      dropped.length > 0 && section('No longer in the plan', dropped, 'soft'),
+      plan.cancel && h('p.none', `Withdraws ${count(plan.cancel.length, 'operation')} approved earlier.`),
+      isEmpty(plan) && !isBlocked(plan) && h('p.none', 'No changes.'),
+      plan.text && h('details', h('summary', 'As novaplan plan prints it'), h('pre.code.printed', plan.text)));
+  };
+}

@@ -1,0 +1,79 @@
+// The state of requests that views make: a Query reads, a Command changes something.
+
+import { asProblem, call } from './api.js';
+import { redraw, redrawNow, store } from './store.js';
+
+/**
+ * Reads from the leader, or from any member while there is none.
+ * @param {string} path @param {import('./location.js').Parameters} [query]
+ */
+export const get = (path, query) => call('GET', path, { query: { ...query, stale: store.connection === 'stale' } });
+
+const retryMs = 5000;
+
+/**
+ * An answer that is fetched while a view asks for it, with one request in flight at most.
+ * @template T
+ */
+export class Query {
+  /** The latest answer, which stays while the next one is fetched. @type {T | undefined} */
+  value;
+  /** @type {import('./api.js').Problem | undefined} */
+  problem;
+  loading = false;
+  #key = '';
+  #retryAt = Infinity;
+  #fetch;
+
+  /** @param {() => Promise<T>} fetch */
+  constructor(fetch) {
+    this.#fetch = fetch;
+  }
+
+  /** Fetches if the inputs have changed, or all of the store has. @param {...unknown} inputs */
+  follow(...inputs) {
+    return this.once(store.generation, inputs);
+  }
+
+  /** Fetches once for these inputs, and again only after a temporary failure. @param {...unknown} inputs */
+  once(...inputs) {
+    const key = JSON.stringify(inputs);
+    if (!this.loading && (key !== this.#key || (Date.now() > this.#retryAt && store.connection !== 'lost'))) {
+      this.#key = key;
+      this.#load();
+    }
+    return this;
+  }
+
+  async #load() {
+    this.loading = true;
+    try {
+      this.value = await this.#fetch();
+      this.problem = undefined;
+    } catch (error) {
+      this.problem = asProblem(error);
+      if (!this.problem.temporary) this.value = undefined;
+    }
+    this.#retryAt = this.problem?.temporary ? Date.now() + retryMs : Infinity;
+    this.loading = false;
+    redraw();
+  }
+}
+
+/** A request that a button sends. It isn't sent twice at once, and never repeated unasked. */
+export class Command {
+  busy = false;
+  /** @type {import('./api.js').Problem | undefined} */
+  problem;
+
+  /** @param {() => Promise<unknown>} send */
+  async run(send) {
+    if (this.busy) return;
+    this.busy = true;
+    this.problem = undefined;
+    redrawNow();
+    this.problem = await send().then(() => undefined, asProblem);
+    this.busy = false;
+    redraw();
+  }
+}

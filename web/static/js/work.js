@@ -1,0 +1,104 @@
+// Operations, grouped by the request that approved them, and how far they are.
+
+import { memo } from './dom.js';
+import { capitalize, count, dotted, duration, groupBy, number } from './format.js';
+import { get, Query } from './request.js';
+import { hostName, secondsSince, store } from './store.js';
+import { nameOf } from './widgets.js';
+
+/** @typedef {wire.Work & {title: string, operations: wire.Operation[], part: number}} Request */
+
+/** @type {Query<wire.Operations>} */
+const recent = new Query(() => get('operations', { limit: 200 }));
+/** @type {wire.Operation[]} */
+const none = [];
+const versionOf = memo((/** @type {wire.Summary} */ { last_event: event, work }) =>
+  [event, ...work.flatMap((each) => [each.pending, each.running])].join());
+
+/** Returns a text that changes whenever an operation begins or ends. */
+export const workVersion = () => versionOf(store.summary);
+
+/** Follows the operations that matter most: running, failed, pending, and the latest ones. */
+export const recentQuery = () => recent.follow(workVersion());
+export const recentOperations = () => recentQuery().value?.operations ?? none;
+
+const runningByInstance = memo((/** @type {wire.Operation[]} */ operations) =>
+  new Map(operations.filter((o) => o.phase === 'running').map((o) => [o.instance, o])));
+
+/** @param {string} address of an instance */
+export const runningOn = (address) => runningByInstance(recentOperations()).get(address);
+
+/** @param {wire.Operation} o */
+export const subjectOf = (o) => o.instance ?? o.volume ?? o.image ?? o.to ?? o.from;
+
+/** @param {wire.Operation} operation */
+export function verbOf({ action, kind = '' }) {
+  if (['evacuate', 'rebuild', 'undelete', 'unshelve'].includes(kind)) return kind;
+  return ['live', 'cold', 'hard'].includes(kind) ? `${kind} ${action}` : action.replace('-', ' ');
+}
+
+/** Returns the failures of the last hour that no later operation has followed, by request. */
+export function recentFailures() {
+  const tried = recentOperations().filter((o) => o.phase !== 'cancelled');
+  const latest = [...new Map(tried.map((o) => [subjectOf(o), o])).values()];
+  const failed = latest.filter((o) => o.phase === 'failed' && secondsSince(o.ended ?? o.approved) < 3600);
+  return [...groupBy(failed, (o) => o.request).values()];
+}
+
+/** Returns how far the copying of an operation is, if it copies anything. @param {wire.Operation} operation */
+export function transferOf({ id, phase }) {
+  const report = store.progress.get(id);
+  if (phase !== 'running' || !report?.total) return undefined;
+  const { done = 0, total, remaining = Math.max(0, total - done), rate = 0, dirty_rate: dirtied = 0 } = report;
+  // A migrating guest writes to its memory meanwhile, and that has to be copied again.
+  const seconds = rate > dirtied ? remaining / (rate - dirtied) : undefined;
+  return { done, total, rate, seconds, part: Math.max(0, 1 - remaining / total) };
+}
+
+/** @param {wire.Work} work @param {wire.Operation[]} operations */
+function titleOf({ total, reason }, operations) {
+  const [first] = operations;
+  if (!first) return count(total, 'operation');
+  if (reason.code.includes('drain') && operations.every((o) => o.from === first.from)) {
+    return `Drain ${hostName(first.from)}`;
+  }
+  if (total === 1) return `${capitalize(verbOf(first))} ${nameOf(subjectOf(first))}`;
+  const counted = [...groupBy(operations, verbOf)]
+    .map(([verb, all]) => (operations.length === total ? `${verb} ${number(all.length)}` : verb));
+  return capitalize(counted.join(', '));
+}
+
+/** @param {wire.Work} work @param {wire.Operation[]} operations @returns {Request} */
+function describe(work, operations) {
+  const ended = work.total - work.pending - work.running;
+  const part = operations.reduce((sum, o) => sum + (transferOf(o)?.part ?? 0), ended) / work.total;
+  return { ...work, operations, title: titleOf(work, operations), part: Math.min(part, 1) };
+}
+
+export const requestsUnderWay = (operations = recentOperations()) =>
+  store.summary.work.map((work) => describe(work, operations.filter((o) => (o.request ?? '') === work.request)));
+
+/** Returns the requests that aren't under way, the newest first. @param {wire.Operation[]} operations */
+export function otherRequests(operations) {
+  const groups = groupBy(operations, (o) => o.request ?? '');
+  for (const { request } of store.summary.work) groups.delete(request);
+  return [...groups].reverse().map(([request, own]) => {
+    const [pending, running, done, failed] = ['pending', 'running', 'done', 'failed']
+      .map((phase) => own.filter((o) => o.phase === phase).length);
+    const { reason, approved } = own[0];
+    return describe({ request, reason, approved, total: own.length, pending, running, done, failed }, own);
+  });
+}
+
+/** Estimates from the rates once all has started, and until then from the pace so far. @param {Request} request */
+function secondsLeft({ operations, pending, running, done, part, approved }) {
+  if (!pending) return Math.max(0, ...operations.map((o) => transferOf(o)?.seconds ?? 0));
+  return running && done && part && secondsSince(approved) * (1 - part) / part;
+}
+
+/** @param {Request} request */
+export function describeProgress(request) {
+  const left = secondsLeft(request);
+  return dotted(`${number(request.done)} of ${number(request.total)} done`,
+    request.failed && `${number(request.failed)} failed`, left >= 1 && `about ${duration(left)} left`);
+}

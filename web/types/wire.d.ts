@@ -1,0 +1,106 @@
+// The parts of the API's answers that the page reads. cluster/api/wire defines them and explains the fields.
+declare namespace wire {
+  type Labels = Record<string, string>;
+  interface Reason { code: string; message: string }
+  interface Source { file?: string; line?: number }
+  interface Session { name: string; role: string; expires?: string }
+
+  interface Use {
+    used: number; foreign: number; total: number; limit: number; ratio: number; reserved?: number; load?: number;
+  }
+  interface Pool {
+    path: string; shared?: boolean; size_mib: number; free_mib: number; promised_mib: number; written_mib: number;
+  }
+  interface Host {
+    address: string; name: string; uri: string; zone?: string; labels?: Labels;
+    mode: string; state: string; error?: string; last_seen?: string; other_guests?: string[];
+    instances: number; vcpus: Use; memory_mib: Use; disk_mib: Use; pools?: Pool[];
+  }
+  interface Instance {
+    address: string; name: string; host?: string; host_name?: string; addresses?: string[];
+    state: string; wanted: string; locked?: string; note?: string;
+    flavor?: string; image?: string; vcpus: number; memory_mib: number; disk_mib: number; metadata?: Labels;
+  }
+  interface Disk {
+    role: string; path: string; pool: string; pool_name?: string; shared?: boolean; volume?: string;
+    size_mib: number; written_mib?: number;
+  }
+  interface InstanceDetail extends Instance {
+    uuid?: string; zone?: string; group?: string; created?: string; source?: Source; block: string; count?: number;
+    nics: { network: string; mac: string; ip?: string }[];
+    guest_addresses?: { ip: string; mac: string }[];
+    disks: Disk[];
+    snapshots: { address: string; at: string; how: string }[];
+  }
+
+  interface PendingPlan {
+    id: string; base: number; summary: string; why: string[] | null;
+    at: string; by?: string; from?: string; commit?: string; message?: string;
+  }
+  interface Work {
+    request: string; by?: string; reason: Reason; approved: string;
+    total: number; pending: number; running: number; done: number; failed: number;
+  }
+  interface Drift { kind: string; address: string; message: string; since: string; policy: string }
+  interface Summary {
+    fleet: string; mode: string; revision: number; last_event: number; drifts: number;
+    waiting: PendingPlan[]; work: Work[];
+    folder?: { path: string; problem?: string; detail?: string[] };
+    keeping?: { cut_off?: string; drift: Drift[] };
+  }
+  interface Overview {
+    cursor: string; full?: boolean; now: string;
+    summary: Summary; hosts: Host[]; instances: Instance[]; removed?: string[];
+  }
+
+  interface Operation {
+    id: string; action: string; kind?: string; instance?: string; volume?: string; image?: string;
+    from?: string; to?: string; phase: string; error?: string; forced?: boolean;
+    reason: Reason; request?: string; approved: string; started?: string; ended?: string;
+  }
+  interface Operations { operations: Operation[]; total: number }
+  interface Progress {
+    operation: { id: string; phase: string }; step?: string; message?: string;
+    done?: number; total?: number; remaining?: number; rate?: number; dirty_rate?: number;
+  }
+  interface HistoryEvent {
+    seq: number; at: string; kind: string; message: string;
+    address?: string; by?: string; from?: string; request?: string;
+  }
+  interface History { events: HistoryEvent[]; newest: number; more?: boolean }
+
+  interface Attribute { name: string; old: string; new: string }
+  interface Change {
+    address: string; action: string; from?: string; to?: string; interrupts: boolean;
+    reason: Reason; details?: string[]; attributes?: Attribute[];
+  }
+  interface Message { summary: string; detail?: string[]; source?: Source; blocks?: boolean }
+  interface RankedHost {
+    host: string; weight: number; parts?: { weigher: string; normalized: number; multiplier: number }[];
+  }
+  interface Placement {
+    candidates: number; ranked?: RankedHost[]; nearest?: { host: string; message: string };
+    rejections?: { filter: string; hosts: number; example?: string; reasons?: { host: string; message: string }[] }[];
+  }
+  interface Unplaced { address: string; reason: Reason; placement?: Placement }
+  interface Plan {
+    base: number; digest: string; text?: string; read_only?: string;
+    changes: Change[]; unplaced: Unplaced[]; errors: Message[]; warnings: Message[];
+    operations: unknown[]; cancel?: string[]; hosts: { address: string; name: string }[];
+    summary: { interrupt: number; lost_disks: number; estimate_seconds?: number };
+  }
+  interface Ask { action: string; instance: string; hard?: boolean; cold?: boolean; name?: string; host?: string }
+  interface PlanRequest { from?: { pending?: string; revision?: number }; options?: { asks: Ask[] } }
+  interface Applied { request: string; revision: number; operations: unknown[] }
+  interface Explanation {
+    since?: string; change?: Change; unplaced?: Unplaced; placement?: Placement; messages?: Message[];
+  }
+  interface WhatIf {
+    certainty: string; plan?: Plan; patch?: string; command?: string; notes: string[];
+    edits: { text: string; instruction: string }[];
+  }
+
+  interface Revision { number: number; base: number; at: string; by?: string; message?: string; commit?: string }
+  interface BlockDiff { address: string; change: string; attributes?: Attribute[] }
+  interface SpecText { text: string; offset: number; lines: number; next?: number }
+}
