@@ -94,6 +94,7 @@ func (h *Handler) applyPlan(ctx context.Context, req *applyInput) (*huma.StreamR
 		}
 		return nil, err
 	}
+	h.auditApproval(&approval, &approved, req.Body.Message)
 	h.requests.put(approval.Request, approved.Operations)
 	handed = true
 	return &huma.StreamResponse{Body: func(hc huma.Context) {

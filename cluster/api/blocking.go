@@ -24,18 +24,24 @@ const (
 	maxWait     = 10 * time.Minute
 )
 
+// parseWait reads the query parameter wait.
+func parseWait(text string) (time.Duration, error) {
+	if text == "" {
+		return defaultWait, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d < 0 {
+		return 0, &wire.Error{Code: CodeInvalid, Message: fmt.Sprintf("wait=%.20s: want a duration such as 30s", text)}
+	}
+	return min(d, maxWait), nil
+}
+
 // awaitRecord returns the record. If the request has an index, it first waits until the record is newer or the wait
 // times out.
 func (h *Handler) awaitRecord(ctx context.Context, r *ReadParams) (state.State, error) {
-	wait := defaultWait
-	if r.Wait != "" {
-		d, err := time.ParseDuration(r.Wait)
-		if err != nil || d < 0 {
-			return state.State{}, &wire.Error{
-				Code: CodeInvalid, Message: fmt.Sprintf("wait=%.20s: want a duration such as 30s", r.Wait),
-			}
-		}
-		wait = min(d, maxWait)
+	wait, err := parseWait(r.Wait)
+	if err != nil {
+		return state.State{}, err
 	}
 	over := time.NewTimer(wait)
 	defer over.Stop()

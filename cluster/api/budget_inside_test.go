@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/hex"
 	"io"
 	"net"
 	"net/http"
@@ -74,7 +76,9 @@ func TestTricklingBodyIsGivenUp(t *testing.T) {
 
 func TestUnreadAnswerIsGivenUp(t *testing.T) {
 	overBothVersions(t, func(t *testing.T, b *budget.Budget, post func(io.Reader) *http.Response) {
-		resp := post(strings.NewReader(`{"texts":["` + strings.Repeat("x", 1<<20) + `"]}`))
+		noise := make([]byte, 1<<20) // stays large when it is compressed
+		_, _ = rand.Read(noise)
+		resp := post(strings.NewReader(`{"texts":["` + hex.EncodeToString(noise) + `"]}`))
 		defer resp.Body.Close()
 		before := inUse(b)
 		<-time.After(2 * transfer.PieceWait)

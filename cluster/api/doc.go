@@ -25,8 +25,10 @@
 //
 // Logic that doesn't need the Handler belongs in one of these:
 //
-//   - HTTP: problem (errors), validate (bodies and queries), budget (memory), transfer (deadlines), sse (streams).
-//   - Responses: convert (wire types), status (the fleet's status), specdiff (differences of specs).
+//   - HTTP: problem (errors), validate (bodies and queries), budget (memory), transfer (deadlines, gzip),
+//     sse (streams).
+//   - Responses: convert (wire types), status (the fleet's status), overview (its changes), search,
+//     specdiff (differences of specs).
 //   - Checks before a plan or an apply: planopts (options), overlap (simultaneous applies), keyusage (secrets).
 //   - History: audit.
 package api

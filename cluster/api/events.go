@@ -1,16 +1,21 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/novaplan/novaplan/cluster/api/history"
+	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/search"
 	"github.com/novaplan/novaplan/cluster/api/internal/sse"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -178,29 +183,58 @@ func isSameHistory(st state.State, after uint64, last *state.Event) bool {
 
 type historyInput struct {
 	ReadParams
-	After uint64 `query:"after" doc:"only events after this one"`
-	Limit int    `query:"limit" minimum:"0" maximum:"10000" doc:"the newest so many; 0: 100"`
+	After   uint64 `query:"after" doc:"only events after this one"`
+	Before  uint64 `query:"before" doc:"only events before this one"`
+	Limit   int    `query:"limit" minimum:"0" maximum:"10000" doc:"the newest so many; 0: 100"`
+	Address string `query:"address" maxLength:"1024" doc:"only events about this instance, host or block"`
+	Words   string `query:"q" maxLength:"256" doc:"only events that contain all these words"`
 }
 
 func (h *Handler) listHistory(ctx context.Context, req *historyInput) (*out[wire.History], error) {
+	address, err := parseOptionalAddress(req.Address)
+	if err != nil {
+		return nil, err
+	}
 	st, err := h.awaitRecord(ctx, &req.ReadParams)
 	if err != nil {
 		return nil, err
 	}
-	limit := uint64(100)
-	if req.Limit > 0 {
-		limit = uint64(req.Limit)
+	limit, last := cmp.Or(req.Limit, 100), st.LastEvent
+	if req.Before > 0 {
+		last = min(last, req.Before-1)
 	}
-	after := req.After
-	if st.LastEvent > limit {
-		after = max(after, st.LastEvent-limit)
+	searching := address != "" || req.Words != ""
+	start := st.OldestEvent() - 1 // A search reads everything, because an approval may be much older than its events.
+	if !searching && last > uint64(limit) {
+		start = max(start, last-uint64(limit)-1) // One extra event shows that there are more.
 	}
+	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(last-min(start, last))*budget.CostOfRow); err != nil {
+		return nil, err
+	}
+	found := readHistory(st, start, last)
+	if searching {
+		history.Attribute(found.Events)
+		found.Events = history.Filter(&found, address)
+	}
+	query := search.Parse(req.Words)
+	found.Events = slices.DeleteFunc(found.Events, func(e wire.HistoryEvent) bool {
+		return e.Seq <= req.After || !query.MatchesEvent(&e)
+	})
+	found.More, found.Events = len(found.Events) > limit, found.Events[max(0, len(found.Events)-limit):]
+	return respond(found)
+}
+
+// readHistory returns the events that follow the one numbered after, up to and including last.
+func readHistory(st state.State, after, last uint64) wire.History {
 	found := wire.History{Events: []wire.HistoryEvent{}, Oldest: st.OldestEvent(), Newest: st.LastEvent}
 	for e := range st.EventsAfter(after) {
+		if e.Seq > last {
+			break
+		}
 		found.Events = append(found.Events, convert.FromEvent(e))
 	}
 	for _, r := range st.Renames() {
 		found.Renames = append(found.Renames, wire.Rename{At: r.At, From: string(r.From), To: string(r.To)})
 	}
-	return respond(found)
+	return found
 }

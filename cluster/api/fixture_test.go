@@ -74,7 +74,7 @@ func newFixture(t testing.TB) *fixture {
 	}
 	h.ports = api.Ports{
 		Planner: h.ctl, Executor: h.ctl, Inspector: h.ctl, Consoles: h.ctl, Record: h.rec, Sealer: sealer{h.key},
-		Keys: sealer{h.key}, Shared: true, Log: log,
+		Keys: sealer{h.key}, Shared: true, Log: log, LastObservation: h.ctl.LastObservation,
 		Identity: wire.Identity{Version: "1.2.3", Mode: "sim", Command: "server"},
 	}
 	h.server = h.serve(h.ports)

@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/audit"
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
+	"github.com/novaplan/novaplan/cluster/api/internal/overview"
 	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -36,6 +37,8 @@ type Handler struct {
 	budget   *budget.Budget
 	throttle transfer.Throttle
 	requests *requestOperations
+	overview *overview.Feed
+	guests   overview.GuestCache
 	applies  activeApplies
 	overlaps overlap.Tracker
 	notes    *audit.Writer
@@ -52,6 +55,7 @@ func New(ports Ports) *Handler {
 		inputs:   map[string]routeInput{},
 		limits:   &auth.Buckets{Burst: requestBurst, Every: requestEvery},
 	}
+	h.overview = overview.NewFeed(h.buildOverview)
 	h.budget = budget.New(h.RequestMemory)
 	h.notes = audit.NewWriter(h.Log, h.commitNote)
 	h.Auth.OnFailed(h.auditFailedLogins)
@@ -69,6 +73,7 @@ func (h *Handler) registerRoutes() {
 	h.registerApplyRoutes()
 	h.registerStatusRoutes()
 	h.registerFleetReadRoutes()
+	h.registerOverviewRoutes()
 	h.registerInspectRoutes()
 	h.registerConsoleRoutes()
 	h.registerOperationRoutes()

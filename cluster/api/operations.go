@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -26,11 +27,17 @@ func (h *Handler) registerOperationRoutes() {
 
 type operationsInput struct {
 	ReadParams
-	Request string `query:"request" doc:"only those of this request"`
-	Phase   string `query:"phase" doc:"only those in this phase"`
+	Request  string `query:"request" doc:"only those of this request"`
+	Phase    string `query:"phase" doc:"only those in this phase"`
+	Instance string `query:"instance" maxLength:"1024" doc:"only those of the instance with this address"`
+	Limit    int    `query:"limit" minimum:"0" doc:"at most so many: running, failed, pending, then the latest; 0: all"`
 }
 
 func (h *Handler) listOperations(ctx context.Context, req *operationsInput) (*out[wire.Operations], error) {
+	instance, err := parseOptionalAddress(req.Instance)
+	if err != nil {
+		return nil, err
+	}
 	st, err := h.awaitRecord(ctx, &req.ReadParams)
 	if err != nil {
 		return nil, err
@@ -38,14 +45,33 @@ func (h *Handler) listOperations(ctx context.Context, req *operationsInput) (*ou
 	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(st.Operations.Len())*budget.CostOfOperation); err != nil {
 		return nil, err
 	}
-	found := wire.Operations{Operations: []wire.OperationDetail{}}
+	var matches []*state.Operation
 	for _, o := range st.Operations.All() {
-		if (req.Request == "" || o.Request == req.Request) && (req.Phase == "" || string(o.Phase) == req.Phase) {
-			found.Operations = append(found.Operations, convert.FromOperationDetail(o))
+		if (req.Request == "" || o.Request == req.Request) && (req.Phase == "" || string(o.Phase) == req.Phase) &&
+			(instance == "" || o.Instance == instance) {
+			matches = append(matches, o)
 		}
 	}
-	slices.SortFunc(found.Operations, func(a, b wire.OperationDetail) int { return state.CompareIDs(a.ID, b.ID) })
+	found := wire.Operations{Operations: []wire.OperationDetail{}, Total: len(matches)}
+	if req.Limit > 0 && req.Limit < len(matches) {
+		slices.SortFunc(matches, compareUrgency)
+		matches = matches[:req.Limit]
+	}
+	slices.SortFunc(matches, func(a, b *state.Operation) int { return state.CompareIDs(a.ID, b.ID) })
+	for _, o := range matches {
+		found.Operations = append(found.Operations, convert.FromOperationDetail(o))
+	}
 	return respond(found)
+}
+
+// urgency ranks the phases for a list that can't hold all operations. Other phases rank lowest.
+var urgency = map[state.Phase]int{state.Running: 3, state.Revoking: 3, state.Failed: 2, state.Pending: 1}
+
+func compareUrgency(a, b *state.Operation) int {
+	if order := cmp.Or(urgency[b.Phase]-urgency[a.Phase], b.Ended.Compare(a.Ended)); order != 0 {
+		return order
+	}
+	return state.CompareIDs(a.ID, b.ID)
 }
 
 type operationInput struct {

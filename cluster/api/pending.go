@@ -100,3 +100,14 @@ func (h *Handler) dropPlan(ctx context.Context, req *dropInput) (*out[struct{}],
 		ID: req.ID, Reason: req.Reason, By: c.caller.String(), Request: c.requestID, From: c.caller.From,
 	}})
 }
+
+// auditApproval adds the approver's message about a pending plan to the history, where the reason for dropping one is.
+func (h *Handler) auditApproval(a *planner.Approval, outcome *planner.Approved, message string) {
+	if a.Pending == "" || message == "" || outcome.Stale || outcome.Repeated {
+		return
+	}
+	h.notes.Write(state.Note{
+		Kind: "plan", Message: fmt.Sprintf("plan %s approved: %.200s", a.Pending, message),
+		By: a.By, From: a.Origin, Request: a.Request,
+	})
+}

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -11,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/planopts"
 	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -34,15 +37,34 @@ func (h *Handler) registerPlanRoutes() {
 }
 
 func (h *Handler) computePlan(ctx context.Context, req *in[wire.PlanRequest]) (*out[*wire.Plan], error) {
+	text, options := req.Body.Text, req.Body.Options
+	if text != "" && text != "normal" && text != "wide" {
+		return nil, &wire.Error{
+			Code: CodeInvalid, Message: fmt.Sprintf("body.text: want normal or wide, not %.20q", text),
+		}
+	}
 	desired, err := h.resolveSpec(req.Body.Spec, req.Body.From)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := h.PlanSpec(ctx, desired, req.Body.Options)
+	plan, err := h.PlanSpec(ctx, desired, options)
 	if err != nil {
 		return nil, err
 	}
+	if text != "" {
+		h.addPlanText(plan, desired,
+			PlanTextOptions{Wide: text == "wide", Chosen: len(options.Target)+len(options.Exclude) > 0})
+	}
 	return respond(plan)
+}
+
+// addPlanText fills in the text of a plan for desired, which is nil for the spec in force.
+func (h *Handler) addPlanText(plan *wire.Plan, desired *spec.Spec, opts PlanTextOptions) {
+	if h.PlanText != nil {
+		desired = cmp.Or(desired, convert.SpecInForce(h.Planner.State()))
+		opts.Parallel = cmp.Or(desired.Migration.ParallelTotal, state.DefaultParallelTotal)
+		plan.Text = h.PlanText(plan, opts)
+	}
 }
 
 // PlanSpec is POST /v1/plan for an in-process caller, without the cost of encoding the spec and the plan. The secrets

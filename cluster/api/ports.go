@@ -58,6 +58,10 @@ type Ports struct {
 	OverriddenSettings func() []wire.Unheeded
 	// DriftStatus returns the findings of the drift controller, or false if none runs here. It may be nil.
 	DriftStatus func() (drift.Status, bool)
+	// LastObservation returns the hosts as last observed, or nil if this member doesn't observe them. It may be nil.
+	LastObservation func() *planner.Observed
+	// PlanText formats a plan as the command line does. If it is nil, plans have no text.
+	PlanText func(*wire.Plan, PlanTextOptions) string
 
 	Log      *slog.Logger // may be nil
 	Identity wire.Identity
@@ -66,7 +70,17 @@ type Ports struct {
 	OnPanic func(value any, stack []byte)
 }
 
+// PlanTextOptions shape the text of a plan.
+type PlanTextOptions struct {
+	Wide     bool // one row for each change, with all its details
+	Chosen   bool // targets or exclusions limited the plan
+	Parallel int  // concurrent migrations
+}
+
 func (p Ports) withDefaults() Ports {
+	if p.LastObservation == nil {
+		p.LastObservation = func() *planner.Observed { return nil }
+	}
 	if p.Leader == nil {
 		p.Leader = func() (string, bool) { return "", true }
 	}

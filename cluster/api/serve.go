@@ -137,7 +137,10 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 	c.header.Set(LeaderHeader, strconv.FormatBool(leader != "" || leads))
 	h.setFreshnessHeaders(c)
 	r.Body = io.NopCloser(strings.NewReader("{}")) // huma insists on a body; decodeBody has the real one
-	h.mux.ServeHTTP(transfer.Paced(w, c.reserved), r)
+	if c.caller.Kind == auth.Local {               // On a pipe or a local socket, compression would only cost time.
+		r.Header.Del("Accept-Encoding")
+	}
+	transfer.ServeCompressed(h.mux, transfer.Paced(w, c.reserved), r)
 	return nil
 }
 

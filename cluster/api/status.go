@@ -3,12 +3,14 @@ package api
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
+	"github.com/novaplan/novaplan/cluster/api/internal/search"
 	"github.com/novaplan/novaplan/cluster/api/internal/status"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -57,6 +59,13 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 	if desired == nil {
 		desired = convert.SpecInForce(st)
 	}
+	return h.buildStatus(st, desired, seen, reported), nil
+}
+
+// buildStatus joins the record, a spec and an observation, and adds the status of this controller.
+func (h *Handler) buildStatus(
+	st state.State, desired *spec.Spec, seen *planner.Observed, reported map[string][]planner.GuestAddress,
+) *wire.Status {
 	drift := h.driftStatus()
 	s := status.Build(st, desired, seen, status.Options{Continuous: h.Shared || drift != nil})
 	status.AddGuestAddresses(s, reported)
@@ -68,7 +77,25 @@ func (h *Handler) observeStatus(ctx context.Context, desired *spec.Spec) (*wire.
 	if h.OverriddenSettings != nil {
 		s.Unheeded = h.OverriddenSettings()
 	}
-	return s, nil
+	return s
+}
+
+type instancesInput struct {
+	ReadParams
+	Words  string `query:"q" maxLength:"256" doc:"words that must all match, such as: web state:stopped -host:kvm1"`
+	Offset int    `query:"offset" minimum:"0" doc:"matches to skip"`
+	Limit  int    `query:"limit" minimum:"0" doc:"matches to return; 0: all"`
+}
+
+// selectFrom returns the instances that the request asks for. It modifies all.
+func (in *instancesInput) selectFrom(all []wire.Instance) wire.Instances {
+	query := search.Parse(in.Words)
+	all = slices.DeleteFunc(all, func(one wire.Instance) bool { return !query.MatchesInstance(&one) })
+	page := all[min(in.Offset, len(all)):]
+	if in.Limit > 0 {
+		page = page[:min(in.Limit, len(page))]
+	}
+	return wire.Instances{Instances: page, Total: len(all)}
 }
 
 // registerFleetReadRoutes registers the GET routes that observe the hosts. Like other reads they can block on an index.
@@ -102,12 +129,12 @@ func (h *Handler) registerFleetReadRoutes() {
 	register(h, viewers().orStale(), huma.Operation{
 		OperationID: "instances", Method: http.MethodGet, Path: "/v1/instances", Tags: []string{"look"},
 		Summary: "Instances: where they are, what they do, their addresses",
-	}, func(ctx context.Context, r *ReadParams) (*out[wire.Instances], error) {
-		s, err := read(ctx, r)
+	}, func(ctx context.Context, r *instancesInput) (*out[wire.Instances], error) {
+		s, err := read(ctx, &r.ReadParams)
 		if err != nil {
 			return nil, err
 		}
-		return respond(wire.Instances{Instances: s.Instances})
+		return respond(r.selectFrom(s.Instances))
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/history"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
@@ -81,7 +82,7 @@ func runEvents(ctx context.Context, c *cli.Context, s *connect.Session, filter s
 		return err
 	}
 	lines := &eventPrinter{
-		out: c.Out, json: flags.json, address: filter, approvals: attributeEvents(h.Events),
+		out: c.Out, json: flags.json, address: filter, approvals: history.Attribute(h.Events),
 		lastStep: map[string]string{},
 	}
 	newest := h.Newest
@@ -107,7 +108,7 @@ func showPastEvents(c *cli.Context, h *wire.History, lines *eventPrinter, flags 
 			return err
 		}
 	}
-	events := filterEvents(h, lines.address)
+	events := history.Filter(h, lines.address)
 	if len(events) == 0 && lines.address != "" {
 		c.Notef("Nothing is known to have happened to %s.", lines.address)
 	}
@@ -129,14 +130,14 @@ type eventPrinter struct {
 	out       io.Writer
 	json      bool
 	address   spec.Address
-	approvals approvals
+	approvals history.Approvals
 	lastStep  map[string]string // the last text printed for each running operation
 }
 
 // printNew prints a live event if it matches the address.
 func (p *eventPrinter) printNew(e wire.HistoryEvent) error {
-	p.approvals.attribute(&e)
-	if !matchesAddress(e.Address, p.address) {
+	p.approvals.Attribute(&e)
+	if !history.MatchesAddress(e.Address, p.address) {
 		return nil
 	}
 	return p.print(&e)
@@ -159,7 +160,7 @@ func (p *eventPrinter) print(e *wire.HistoryEvent) error {
 func (p *eventPrinter) printStep(e wire.Event) error {
 	o := e.Operation
 	switch {
-	case o != nil && !matchesAddress(o.Instance, p.address):
+	case o != nil && !history.MatchesAddress(o.Instance, p.address):
 		return nil
 	case p.json:
 		return render.WriteJSONLine(p.out, e)

@@ -2,19 +2,16 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster/api/history"
 	"github.com/novaplan/novaplan/cluster/api/wire"
-	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
-	"github.com/novaplan/novaplan/spec"
 )
 
 const historyLong = `History lists the revisions of the spec that are kept, the newest last; with -all every event: operations, hosts,
@@ -51,8 +48,8 @@ func newHistory(c *cli.Context) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				attributeEvents(h.Events)
-				h.Events = filterEvents(h, filter)
+				history.Attribute(h.Events)
+				h.Events = history.Filter(h, filter)
 				h.Events = h.Events[max(0, len(h.Events)-limit):]
 				if len(h.Events) == 0 {
 					c.Notef("Nothing is known to have happened to %s.", filter)
@@ -117,60 +114,3 @@ func eventText(e *wire.HistoryEvent) string {
 
 // allEvents is a limit large enough for every event that the record keeps.
 const allEvents = 10_000
-
-// matchesAddress reports whether address equals filter or belongs to its block. An empty filter matches everything.
-func matchesAddress(address string, filter spec.Address) bool {
-	return filter == "" || address == string(filter) || spec.Address(address).Block() == filter
-}
-
-// approvals maps a request ID to the event that names its approver.
-type approvals map[string]wire.HistoryEvent
-
-// attribute fills in the approver of an event that lacks one, from an earlier event of the same request.
-func (a approvals) attribute(e *wire.HistoryEvent) {
-	if e.Request != "" && e.By != "" {
-		a[e.Request] = *e
-	}
-	if by, ok := a[e.Request]; ok && e.By == "" {
-		e.By, e.From = by.By, by.From
-	}
-}
-
-// attributeEvents fills in the approvers of all events, and returns them for use with later events.
-func attributeEvents(events []wire.HistoryEvent) approvals {
-	by := approvals{}
-	for i := range events {
-		by.attribute(&events[i])
-	}
-	return by
-}
-
-// pastAddress is an address that an object had until a rename. A zero time marks the current address.
-type pastAddress struct {
-	address spec.Address
-	until   time.Time
-}
-
-// addressHistory returns an address followed by the addresses that the object had earlier.
-func addressHistory(filter spec.Address, renames []wire.Rename) []pastAddress {
-	names := []pastAddress{{address: filter}}
-	for _, r := range slices.Backward(renames) {
-		rename := state.Rename{From: spec.Address(r.From), To: spec.Address(r.To)}
-		for _, now := range names {
-			if was := rename.Was(now.address); was != "" && (now.until.IsZero() || r.At.Before(now.until)) {
-				names = append(names, pastAddress{was, r.At})
-			}
-		}
-	}
-	return names
-}
-
-// filterEvents returns the events about an address, including those from before its renames.
-func filterEvents(h *wire.History, filter spec.Address) []wire.HistoryEvent {
-	names := addressHistory(filter, h.Renames)
-	return slices.DeleteFunc(h.Events, func(e wire.HistoryEvent) bool {
-		return !slices.ContainsFunc(names, func(n pastAddress) bool {
-			return matchesAddress(e.Address, n.address) && (n.until.IsZero() || !e.At.After(n.until))
-		})
-	})
-}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/novaplan/novaplan/cluster/api/history"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -39,7 +40,7 @@ func TestHistoryFollowsRenames(t *testing.T) {
 		some := h
 		some.Events = append([]wire.HistoryEvent{}, h.Events...)
 		var got []uint64
-		for _, e := range filterEvents(&some, about) {
+		for _, e := range history.Filter(&some, about) {
 			got = append(got, e.Seq)
 		}
 		if !slices.Equal(got, want) {
@@ -53,7 +54,7 @@ func TestHistoryFollowsRenames(t *testing.T) {
 func TestFollowedEventsAreAttributed(t *testing.T) {
 	var out strings.Builder
 	l := &eventPrinter{
-		out: &out, approvals: attributeEvents([]wire.HistoryEvent{{Seq: 1, Request: "r", By: "alice"}}),
+		out: &out, approvals: history.Attribute([]wire.HistoryEvent{{Seq: 1, Request: "r", By: "alice"}}),
 		lastStep: map[string]string{},
 	}
 	step := wire.Event{Operation: &wire.Operation{ID: "1", Instance: "instance.db"}, Step: "reading"}

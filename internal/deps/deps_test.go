@@ -43,6 +43,7 @@ var rooms = map[string][]string{
 	"cluster":       {"spec", "cluster/state"},
 	"cluster/api": {"spec", "cluster/state", "cluster/pki", "planner", "cluster/api", "internal/textfile",
 		api + "audit", api + "budget", api + "convert", api + "keyusage", api + "overlap", api + "planopts",
+		api + "overview", api + "search",
 		api + "problem", api + "specdiff", api + "sse", api + "status", api + "transfer", api + "validate"},
 
 	// For these, cluster/api means its packages wire and auth: importing api itself would be a cycle.
@@ -51,8 +52,10 @@ var rooms = map[string][]string{
 	api + "convert":  {"cluster/api", "cluster/state", "planner", "spec", api + "validate"},
 	api + "keyusage": {"cluster/api", "cluster/state", "spec"},
 	api + "overlap":  {"cluster/api", "cluster/state", "planner", "spec", api + "convert", api + "specdiff"},
+	api + "overview": {"cluster/api", "cluster/state", "planner"},
 	api + "planopts": {"cluster/api", "planner", "spec"},
 	api + "problem":  {"cluster/api", "cluster/state", "planner"},
+	api + "search":   {"cluster/api"},
 	api + "specdiff": {"cluster/api", "spec"},
 	api + "sse":      {"cluster/api", "planner", api + "convert", api + "problem"},
 	api + "status":   {"cluster/api", "cluster/state", "planner", "spec", api + "convert"},
@@ -181,7 +184,7 @@ var rooms = map[string][]string{
 	cmd + "reload": {"cluster/api", "planner", "spec", "spec/lang", "spec/watch", cmd + "specdir"},
 	cmd + "connect": {"cluster", "cluster/api", "cluster/seal", "cluster/state", "internal/textfile",
 		"planner", "reconcile", "reconcile/driftcontrol", "reconcile/hypervisor", "spec", cmd + "backend",
-		cmd + "cli", cmd + "loop",
+		"internal/escape", cmd + "cli", cmd + "loop", cmd + "render",
 		cmd + "secrets", cmd + "server/config"},
 	cmd + "execution": {"cluster/api", "cluster/state", cmd + "cli", cmd + "connect", cmd + "progress",
 		cmd + "render"},

@@ -4,7 +4,7 @@ import "time"
 
 // Keeping is the status of the drift controller.
 type Keeping struct {
-	At time.Time `json:"at"`
+	At time.Time `json:"at,omitzero"`
 	// CutOff is set if the controller considers itself cut off from the hosts and so does nothing. It gives the reason.
 	CutOff string `json:"cut_off,omitempty"`
 	// Waits lists the reasons why possible repairs are postponed, one clause each.

@@ -22,6 +22,8 @@ type Plan struct {
 	Cancel     []string    `json:"cancel,omitempty"` // ids of operations approved earlier that are withdrawn first
 	Hosts      []PlanHost  `json:"hosts"`
 	Summary    Summary     `json:"summary"`
+
+	Text string `json:"text,omitempty" doc:"the plan as novaplan plan prints it, if that was requested"`
 }
 
 // Change is the planned change of one block instance.

@@ -20,6 +20,7 @@ type History struct {
 	Events []HistoryEvent `json:"events"`
 	Oldest uint64         `json:"oldest" doc:"number of the oldest event that is kept; 0: there is none"`
 	Newest uint64         `json:"newest"`
+	More   bool           `json:"more,omitempty" doc:"the limit left out older events; get them with before"`
 	// Renames are the moved blocks that came into force, oldest first. Earlier events keep the old address.
 	Renames []Rename `json:"renames,omitempty"`
 }
@@ -67,6 +68,7 @@ type BlockDiff struct {
 // Operations lists the unfinished and the recently finished operations, in order of approval.
 type Operations struct {
 	Operations []OperationDetail `json:"operations"`
+	Total      int               `json:"total" doc:"number of matches, before the limit"`
 }
 
 // OperationDetail is an operation with all that the record knows of it.

@@ -44,6 +44,7 @@ type PlanRequest struct {
 	Spec    *Spec   `json:"spec,omitempty"` // if nil, the spec that From selects, or else the one in force
 	From    From    `json:"from,omitzero"`
 	Options Options `json:"options,omitzero"`
+	Text    string  `json:"text,omitempty" enum:"normal,wide" doc:"also return the plan as text, in this format"`
 }
 
 // ApplyRequest approves a plan, which Base and Digest identify.

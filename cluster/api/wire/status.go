@@ -72,6 +72,8 @@ type Host struct {
 	Pools     []Pool `json:"pools,omitempty"`
 	URI       string `json:"uri"`
 
+	Labels map[string]string `json:"labels,omitempty"`
+
 	// OtherGuests lists the domains on a draining host that don't belong to this fleet and so won't be moved.
 	OtherGuests []string `json:"other_guests,omitempty"`
 }
@@ -96,6 +98,10 @@ type Use struct {
 	Total   int64   `json:"total"` // excluding the host's reserve
 	Limit   int64   `json:"limit"`
 	Ratio   float64 `json:"ratio"`
+	// Reserved is the amount that the spec keeps for the host itself.
+	Reserved int64 `json:"reserved,omitempty"`
+	// Load is the amount that is really in use, in the unit of Total. It is absent if the host doesn't report it.
+	Load *float64 `json:"load,omitempty"`
 }
 
 // Instance is one instance.
@@ -117,6 +123,9 @@ type Instance struct {
 	Domain    string   `json:"domain,omitempty"`
 	NICs      []NIC    `json:"nics"`
 	Note      string   `json:"note,omitempty"` // why it is frozen, ...
+
+	Image    string            `json:"image,omitempty"`
+	Metadata map[string]string `json:"metadata,omitempty"` // as in the spec
 
 	// GuestAddresses are the addresses that the guest is known to have, whereas Addresses are the assigned ones.
 	// Loopback and link-local addresses appear only if there are no others.
@@ -182,4 +191,5 @@ type Hosts struct {
 // Instances is the response to GET /v1/instances.
 type Instances struct {
 	Instances []Instance `json:"instances"`
+	Total     int        `json:"total" doc:"number of matches, before offset and limit"`
 }

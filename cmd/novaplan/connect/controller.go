@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,7 +24,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/backend"
 	"github.com/novaplan/novaplan/cmd/novaplan/loop"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/cmd/novaplan/secrets"
+	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/internal/platform"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile"
@@ -160,7 +163,7 @@ func newBaseController(rec reconcile.Record, b *backend.Backend, opts reconcile.
 
 // serve creates the API handler and serves it on the pipe.
 func (c *Controller) serve(ports api.Ports) {
-	ports.Identity = c.identity
+	ports.Identity, ports.LastObservation, ports.PlanText = c.identity, c.LastObservation, PlanText
 	ports.Keys = secrets.Keyring(func() (*seal.Key, error) { return seal.Load(c.identity.Cluster) })
 	handler := api.New(ports)
 	c.Handler = handler
@@ -274,4 +277,12 @@ func RunningOperations(st state.State) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// PlanText implements api.Ports.PlanText: it returns the output of novaplan plan, without colours.
+func PlanText(p *wire.Plan, opts api.PlanTextOptions) string {
+	var text strings.Builder
+	// A strings.Builder never fails.
+	_ = render.Plan(&text, p, render.Options{Wide: opts.Wide, Chosen: opts.Chosen, Parallel: opts.Parallel})
+	return escape.Text(text.String())
 }

@@ -94,6 +94,14 @@ func (b *apiBackend) Observe(ctx context.Context, desired *spec.Spec) (seen *pla
 	return seen, err
 }
 
+// LastObservation returns the hosts as last observed, or nil if this member does not lead.
+func (b *apiBackend) LastObservation() *planner.Observed {
+	if leader := b.controllers.leading(); leader != nil {
+		return leader.LastObservation()
+	}
+	return nil
+}
+
 // Plan computes a plan.
 func (b *apiBackend) Plan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,

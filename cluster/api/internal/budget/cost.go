@@ -20,6 +20,7 @@ const (
 	costOfValue       = 32      // a value in a block
 	costOfRecorded    = 8 << 10 // a recorded instance or host: observed, compared and listed
 	CostOfOperation   = 1 << 10 // an entry in a list of operations
+	CostOfRow         = 512     // a host or instance in an overview, or an event in a search
 	CostOfArchiveByte = 64      // archives are compressed
 )
 

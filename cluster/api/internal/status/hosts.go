@@ -10,7 +10,7 @@ import (
 func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 	out := wire.Host{
 		Address: string(h.Address), Name: h.Name, Zone: v.zones[h.Zone], Mode: string(h.Mode), Wanted: string(h.Mode),
-		URI: h.URI, State: "unknown",
+		URI: h.URI, State: "unknown", Labels: withoutLogins(h.Labels),
 	}
 	if mode, ok := v.modes[h.Address]; ok {
 		out.Mode = string(mode)
@@ -44,6 +44,8 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 	}
 	out.Pools = v.describePools(h, &inventory, limits.Ratios.Disk)
 	out.Disk = wire.Use{Used: used.DiskMiB, Total: limits.DiskMiB, Ratio: limits.Ratios.Disk}
+	out.VCPUs.Reserved, out.Memory.Reserved = int64(h.ReservedCPUs), int64(h.ReservedMemory)
+	out.Disk.Reserved = int64(h.ReservedDisk)
 	for _, p := range out.Pools {
 		out.Disk.Foreign += p.Other
 		out.Disk.Limit += p.Limit

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -49,6 +50,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 	if want != nil {
 		out.Address, out.Name, out.Wanted, out.Flavor = string(want.Address), want.Name, string(want.State),
 			string(want.Flavor)
+		out.Image, out.Metadata = string(want.Image), withoutLogins(want.Metadata)
 		if f := v.desired.Index.Flavors[want.Flavor]; f != nil {
 			out.VCPUs, out.MemoryMiB, out.DiskMiB = f.VCPUs, int64(f.RAM), int64(f.Disk)
 		}
@@ -57,6 +59,7 @@ func (v *fleetView) describeInstance(want *spec.Instance, have *state.Instance) 
 		return out
 	}
 	out.Address, out.Name, out.Flavor = string(have.Address), have.Name, string(have.Flavor)
+	out.Image = string(have.Image)
 	size := have.Nominal()
 	out.VCPUs, out.MemoryMiB, out.DiskMiB = size.VCPUs, size.MemoryMiB, have.Size.TotalDiskMiB()
 	out.Host, out.HostName, out.UUID, out.Domain, out.Note = string(have.Host), v.hostName(have.Host), have.UUID,
@@ -144,4 +147,21 @@ func (v *fleetView) showActualHost(out *wire.Instance, have *state.Instance) {
 		out.Host, out.HostName = string(seen.host), v.hostName(seen.host)
 		out.Note = fmt.Sprintf("recorded on %s: `novaplan takeover` records where it is", v.hostName(have.Host))
 	}
+}
+
+// withoutLogins returns labels without the logins of URLs in their values. It copies the map only if there are any.
+func withoutLogins(labels map[string]string) map[string]string {
+	var clean map[string]string
+	for key, value := range labels {
+		if shown := spec.WithoutLogins(value); shown != value {
+			if clean == nil {
+				clean = maps.Clone(labels)
+			}
+			clean[key] = shown
+		}
+	}
+	if clean == nil {
+		return labels
+	}
+	return clean
 }

@@ -1,0 +1,98 @@
+package overview
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// maxDrifts limits the differences in a summary, which is part of every response.
+const maxDrifts = 100
+
+// FromStatus reduces a status to a full overview, and takes ownership of it. It drops the times that advance with every
+// observation, because they would wake all clients.
+func FromStatus(s *wire.Status, st state.State) *wire.Overview {
+	out := &wire.Overview{
+		Summary: wire.FleetSummary{
+			Fleet: s.Fleet, Mode: s.Mode, Revision: s.Revision, AppliedAt: s.AppliedAt, AppliedBy: s.AppliedBy,
+			LastEvent: st.LastEvent, Waiting: append([]wire.PendingPlan{}, s.Waiting...), Folder: s.Folder,
+			Keeping: s.Keeping, Work: summarizeWork(st),
+		},
+		Hosts: s.Hosts, Instances: make([]wire.InstanceRow, len(s.Instances)),
+	}
+	if k := s.Keeping; k != nil {
+		out.Summary.Drifts = len(k.Drift)
+		k.At, k.Drift = time.Time{}, k.Drift[:min(len(k.Drift), maxDrifts)]
+	}
+	for i := range out.Hosts {
+		if h := &out.Hosts[i]; h.State != "unreachable" {
+			h.LastSeen = time.Time{}
+		}
+	}
+	for i := range s.Instances {
+		out.Instances[i] = rowOf(&s.Instances[i])
+	}
+	return out
+}
+
+func rowOf(in *wire.Instance) wire.InstanceRow {
+	row := wire.InstanceRow{
+		Address: in.Address, Name: in.Name, Host: in.Host, HostName: in.HostName, State: in.State, Wanted: in.Wanted,
+		Locked: in.Locked, Note: in.Note, Flavor: in.Flavor, Image: in.Image, VCPUs: in.VCPUs, MemoryMiB: in.MemoryMiB,
+		DiskMiB: in.DiskMiB, Addresses: in.Addresses, Metadata: in.Metadata,
+	}
+	for _, a := range in.GuestAddresses {
+		if !slices.Contains(row.Addresses, a.IP) {
+			row.Addresses = append(row.Addresses, a.IP)
+		}
+	}
+	return row
+}
+
+// summarizeWork counts the operations of each request that has unfinished ones.
+func summarizeWork(st state.State) []wire.Work {
+	open := map[string]*wire.Work{}
+	for _, o := range st.Operations.All() {
+		if !o.Phase.Final() && open[o.Request] == nil {
+			open[o.Request] = &wire.Work{Request: o.Request, Reason: wire.Reason(o.Reason), Approved: o.Approved}
+		}
+	}
+	out := []wire.Work{}
+	if len(open) == 0 {
+		return out
+	}
+	for _, o := range st.Operations.All() {
+		if w := open[o.Request]; w != nil {
+			countPhase(w, o.Phase)
+		}
+	}
+	for e := range st.EventsAfter(0) {
+		if w := open[e.Request]; w != nil && e.Kind == "revision" {
+			w.By = e.By
+		}
+	}
+	for _, w := range open {
+		out = append(out, *w)
+	}
+	slices.SortFunc(out, func(a, b wire.Work) int {
+		return cmp.Or(a.Approved.Compare(b.Approved), cmp.Compare(a.Request, b.Request))
+	})
+	return out
+}
+
+func countPhase(w *wire.Work, phase state.Phase) {
+	w.Total++
+	switch phase {
+	case state.Pending:
+		w.Pending++
+	case state.Running, state.Revoking:
+		w.Running++
+	case state.Done:
+		w.Done++
+	case state.Failed:
+		w.Failed++
+	}
+}

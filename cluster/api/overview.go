@@ -1,0 +1,155 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/internal/budget"
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
+	"github.com/novaplan/novaplan/cluster/api/internal/overview"
+	"github.com/novaplan/novaplan/cluster/api/internal/status"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// registerOverviewRoutes registers the routes that respond from the last observation, without waiting for any host.
+func (h *Handler) registerOverviewRoutes() {
+	register(h, viewers().orStale(), huma.Operation{
+		OperationID: "overview", Method: http.MethodGet, Path: "/v1/overview", Tags: []string{"look"},
+		Summary: "The fleet as last observed; with since, wait for changes and get only those",
+	}, h.getOverview)
+	register(h, viewers().orStale(), huma.Operation{
+		OperationID: "instance", Method: http.MethodGet, Path: "/v1/instance", Tags: []string{"look"},
+		Summary: "One instance as last observed, with its disks and snapshots",
+	}, h.getInstance)
+}
+
+type overviewInput struct {
+	Since string `query:"since" maxLength:"64" doc:"the cursor of the previous response"`
+	Wait  string `query:"wait" doc:"how long to wait with since, such as 30s; at most 10m"`
+	Stale bool   `query:"stale" doc:"whichever member answers, from what it knows"`
+}
+
+// overviewPoll is how often a waiting request checks for a new version.
+const overviewPoll = 100 * time.Millisecond
+
+func (h *Handler) getOverview(ctx context.Context, req *overviewInput) (*out[*wire.Overview], error) {
+	wait, err := parseWait(req.Wait)
+	if err != nil {
+		return nil, err
+	}
+	c, deadline := callOf(ctx), time.Now().Add(wait)
+	for {
+		st := h.Planner.State()
+		if err := checkCredentials(c.caller, st); err != nil {
+			return nil, err
+		}
+		if _, leads := h.Leader(); !leads && !c.stale { // Only the leader observes the hosts.
+			return nil, &wire.Error{Code: CodeUnavailable, Message: "this member doesn't lead any more: ask again"}
+		}
+		if v := h.overview.Current(st.Index, req.Since); v.Cursor() != req.Since || !time.Now().Before(deadline) {
+			if err := c.reserved.GrowForWork(ctx, int64(v.Rows())*budget.CostOfRow); err != nil {
+				return nil, err
+			}
+			h.setFreshnessHeaders(c)
+			c.header.Del(IndexHeader) // A version may be older than the record.
+			return respond(v.Since(req.Since))
+		}
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(overviewPoll):
+		}
+	}
+}
+
+// buildOverview builds a full overview from the record and the last observation.
+func (h *Handler) buildOverview() *wire.Overview {
+	st := h.Planner.State()
+	seen, reported := h.lastObserved()
+	s := h.buildStatus(st, convert.SpecInForce(st), seen, reported)
+	hideObservationLag(s, st, time.Now())
+	return overview.FromStatus(s, st)
+}
+
+// lastObserved returns the last observation of the hosts, which is never nil, and the addresses that guests reported.
+func (h *Handler) lastObserved() (*planner.Observed, map[string][]planner.GuestAddress) {
+	seen := h.LastObservation()
+	guests, ok := h.Planner.(Guests)
+	if seen == nil || !ok {
+		return cmp.Or(seen, &planner.Observed{}), nil
+	}
+	return seen, h.guests.Get(func() map[string][]planner.GuestAddress {
+		return guests.GuestAddresses(context.Background()) // It has its own timeout, and serves all callers.
+	})
+}
+
+// observationLag is how long after an operation the last observation may still show the state before it.
+const observationLag = 10 * time.Second
+
+// hideObservationLag shows an operation that has just ended as still running, if its instance was not yet observed on
+// its recorded host. A new guest would otherwise appear as missing, and a migrated one as moved behind novaplan's back.
+func hideObservationLag(s *wire.Status, st state.State, now time.Time) {
+	recent := map[string]string{}
+	for _, o := range st.Operations.All() {
+		if o.Phase == state.Done && now.Sub(o.Ended) < observationLag {
+			recent[string(o.Instance)] = cmp.Or(stateDuring[o.Action], "unknown")
+		}
+	}
+	for i := range s.Instances {
+		in := &s.Instances[i]
+		if word := recent[in.Address]; word != "" {
+			if have, ok := st.Instances.Get(in.Address); ok &&
+				(in.State == "missing" || in.Host != string(have.Host)) {
+				in.State, in.Note = word, have.Why
+			}
+		}
+	}
+}
+
+type instanceInput struct {
+	Address string `query:"address" required:"true" maxLength:"1024" doc:"such as instance.web[0]"`
+	Stale   bool   `query:"stale" doc:"whichever member answers, from what it knows"`
+}
+
+func (h *Handler) getInstance(ctx context.Context, req *instanceInput) (*out[*wire.InstanceDetail], error) {
+	address, err := parseOptionalAddress(req.Address)
+	if err != nil {
+		return nil, err
+	}
+	st := h.Planner.State()
+	if err := callOf(ctx).reserved.GrowForWork(ctx, int64(st.Instances.Len())*budget.CostOfRow); err != nil {
+		return nil, err
+	}
+	seen, reported := h.lastObserved()
+	detail := status.Detail(st, seen, address, status.Options{Continuous: h.Shared || h.driftStatus() != nil})
+	if detail == nil {
+		return nil, &wire.Error{
+			Code: CodeNotFound, Message: "there is no " + string(address) + ", neither in the spec nor in the record",
+		}
+	}
+	s := &wire.Status{Instances: []wire.Instance{detail.Instance}}
+	status.AddGuestAddresses(s, reported)
+	h.addActivity(s, st)
+	hideObservationLag(s, st, time.Now())
+	detail.Instance = s.Instances[0]
+	return respond(detail)
+}
+
+// parseOptionalAddress returns the canonical form of an address in a request. An empty one stays empty.
+func parseOptionalAddress(text string) (spec.Address, error) {
+	if text == "" {
+		return "", nil
+	}
+	address, err := spec.ParseAddress(text)
+	if err != nil {
+		return "", &wire.Error{Code: CodeInvalid, Message: err.Error()}
+	}
+	return address, nil
+}
