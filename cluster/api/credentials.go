@@ -10,10 +10,15 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// checkCredentials returns an error if the caller's token or certificate was revoked, or the token has expired. The
+// checkCredentials returns an error if the caller's session or token has ended, or the certificate was revoked. The
 // leader checks every request, because the member that authenticated it may not know of the revocation yet. Streams,
 // consoles and blocking reads check again when the record changes, and periodically.
 func checkCredentials(caller auth.Caller, st state.State) error {
+	if caller.Session != "" {
+		if _, live := st.LiveSession(caller.Session, time.Now()); !live {
+			return loginError(auth.ErrSession)
+		}
+	}
 	switch token, known := st.Tokens.Get(caller.ID); {
 	case caller.Kind == auth.ByToken && !(known && token.Live(st.Time, time.Now())):
 		return &wire.Error{

@@ -34,6 +34,7 @@ type Handler struct {
 	inputs   map[string]routeInput // by mux pattern
 	decoder  *validate.Decoder
 	limits   *auth.Buckets
+	logins   *auth.Buckets
 	budget   *budget.Budget
 	throttle transfer.Throttle
 	requests *requestOperations
@@ -54,6 +55,7 @@ func New(ports Ports) *Handler {
 		requests: newRequestOperations(),
 		inputs:   map[string]routeInput{},
 		limits:   &auth.Buckets{Burst: requestBurst, Every: requestEvery},
+		logins:   &auth.Buckets{Burst: viewerLoginBurst, Every: viewerLoginEvery},
 	}
 	h.overview = overview.NewFeed(h.buildOverview)
 	h.budget = budget.New(h.RequestMemory)
@@ -82,6 +84,7 @@ func (h *Handler) registerRoutes() {
 	h.registerPendingRoutes()
 	h.registerSettingsRoutes()
 	h.registerTokenRoutes()
+	h.registerSessionRoutes()
 	h.registerMemberRoutes()
 	h.registerNoteRoutes()
 	h.registerCertificateRoutes()

@@ -20,13 +20,32 @@ type policy struct {
 	anyMember   bool       // requests are never forwarded to the leader
 	stale       bool       // requests with ?stale=true aren't forwarded
 	membersOnly bool       // only other members are allowed
+	links       linkUse    // whether the session of a console link is allowed
 }
+
+// linkUse says when a route accepts the session of a link to the console that the query names.
+type linkUse int
+
+const (
+	linksNever      linkUse = iota
+	linksAsFallback         // if the caller lacks the role, so that the history names those who have it
+	linksFirst              // even if the caller is logged in
+)
 
 func anyone() policy    { return policy{anyone: true, anyMember: true} }
 func viewers() policy   { return policy{minRole: state.Viewer} }
 func operators() policy { return policy{minRole: state.Operator} }
 func admins() policy    { return policy{minRole: state.Admin} }
 func members() policy   { return policy{minRole: state.Admin, membersOnly: true} }
+
+// logins allows anyone, and has the leader serve the request.
+func logins() policy { return policy{anyone: true} }
+
+// consoleUsers allows operators, and the session of a link to the console in the parameters address and kind.
+func consoleUsers() policy { return policy{minRole: state.Operator, links: linksAsFallback} }
+
+// sessionHolders allows every role. With the parameter address, it selects the session of that console's link.
+func sessionHolders() policy { return policy{minRole: state.Viewer, links: linksFirst} }
 
 // orStale lets any member respond from its own copy of the record if the request has ?stale=true.
 func (p policy) orStale() policy { p.stale = true; return p }
@@ -51,6 +70,8 @@ func (p policy) name() string {
 func (p policy) check(c auth.Caller) *wire.Error {
 	switch {
 	case p.anyone || c.Role.Includes(p.minRole) && (!p.membersOnly || c.Kind == auth.Member):
+		return nil
+	case c.IsConsoleOnly() && p.links != linksNever: // authenticate has matched the console to the request
 		return nil
 	case c.Kind == auth.Nobody:
 		return &wire.Error{Code: CodeUnauthorized, Message: "who are you?", Detail: []string{

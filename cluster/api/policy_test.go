@@ -35,6 +35,9 @@ var policies = map[string]string{
 	"GET /v1/certificates/revoked": "admin", "POST /v1/certificates/revoked": "admin",
 	"DELETE /v1/members/{id}": "admin", "POST /v1/members/lead": "admin", "GET /v1/snapshot": "admin",
 	"PUT /v1/snapshot": "admin",
+
+	"POST /v1/session": "anyone", "GET /v1/session": "viewer", "DELETE /v1/session": "viewer",
+	"POST /v1/links": "viewer",
 }
 
 // described reads the policies from the OpenAPI document.
@@ -104,7 +107,7 @@ func TestPoliciesAreKept(t *testing.T) {
 			_ = resp.Body.Close()
 			want := http.StatusForbidden
 			switch {
-			case may:
+			case may && route != "POST /v1/session": // anyone may try to log in, but this request has no credential
 				want = http.StatusOK
 			case role == "anyone":
 				want = http.StatusUnauthorized

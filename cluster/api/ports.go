@@ -51,6 +51,8 @@ type Ports struct {
 	Shared bool
 	// RequestMemory is how many bytes the requests in flight may use together. Zero means DefaultRequestMemory.
 	RequestMemory int64
+	// Page configures the sessions and links of browsers.
+	Page Page
 
 	// Folder returns the status of the watched folder, or nil if none is watched. It may be nil.
 	Folder func() *wire.Folder

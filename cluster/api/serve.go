@@ -4,10 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"runtime/debug"
 	"strconv"
 	"strings"
@@ -18,6 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // The headers of requests and responses.
@@ -43,6 +44,7 @@ const (
 type call struct {
 	caller    auth.Caller
 	requestID string
+	request   *http.Request
 	stale     bool
 	header    http.Header // of the response
 
@@ -67,6 +69,7 @@ func requestIDOf(ctx context.Context) string { return callOf(ctx).requestID }
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	begun := time.Now()
 	c := &call{requestID: chooseRequestID(r), header: w.Header(), upload: transfer.NewUpload(w, r, &h.throttle)}
+	c.request = r
 	defer c.upload.Drain()
 	w.Header().Set(RequestHeader, c.requestID)
 	seen := &trackingWriter{ResponseWriter: w, status: http.StatusOK}
@@ -126,11 +129,16 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 	if c.stale && c.caller.Revocable() && h.IsCatchingUp() {
 		return catchingUpError()
 	}
-	c.reserved = h.budget.Reserve(c.caller)
-	defer c.reserved.Release()
+	if !p.anyone { // unauthenticated callers get none of the budget, and can send at most maxLoginBody
+		c.reserved = h.budget.Reserve(c.caller)
+		defer c.reserved.Release()
+	}
+	if c.caller.Session != "" { // shared caches know to skip requests with Authorization, but not those with cookies
+		c.header.Set("Cache-Control", "no-store")
+	}
 	r = r.WithContext(context.WithValue(r.Context(), callKey{}, c))
-	if p.anyone {
-		c.upload.Drain() // unauthenticated callers get none of the budget
+	if p.anyone && !h.inputs[pattern].hasBody {
+		c.upload.Drain()
 	} else if err := h.inputs[pattern].receive(r, c); err != nil {
 		return err
 	}
@@ -146,18 +154,19 @@ func (h *Handler) dispatch(w http.ResponseWriter, r *http.Request, c *call) erro
 
 // admit authenticates the caller, then enforces the route's policy and the rate limit.
 func (h *Handler) admit(r *http.Request, p policy, c *call) error {
-	caller, err := h.Auth.Authenticate(r)
+	caller, err := h.authenticate(r, p)
 	switch {
 	case err != nil && !p.anyone && h.IsCatchingUp(): // the token may be newer than this member's record
 		return catchingUpError()
-	case errors.Is(err, auth.ErrTooMany) && !p.anyone:
-		return errors.Join(&wire.Error{Code: CodeTooMany, Message: err.Error()}, err)
 	case err != nil && !p.anyone:
-		return &wire.Error{Code: CodeUnauthorized, Message: err.Error()}
+		return loginError(err)
 	case err != nil:
 		caller = auth.Caller{Kind: auth.Nobody, From: r.RemoteAddr}
 	}
-	c.caller = caller
+	c.caller = caller.WithRoute(r)
+	if err := auth.CheckOrigin(r, caller, h.Page.PublicURL); err != nil {
+		return err
+	}
 	if refused := p.check(caller); refused != nil {
 		return refused
 	}
@@ -168,6 +177,26 @@ func (h *Handler) admit(r *http.Request, p policy, c *call) error {
 		return problem.TryLater(CodeTooMany, wait, "too many requests of "+caller.String())
 	}
 	return nil
+}
+
+// authenticate identifies the caller, by the session of a console link if the policy and the request call for that.
+func (h *Handler) authenticate(r *http.Request, p policy) (auth.Caller, error) {
+	caller, err := h.Auth.Authenticate(r)
+	if p.links == linksNever || caller.Forwarded || p.links == linksAsFallback && caller.Role.Includes(p.minRole) {
+		return caller, err
+	}
+	// A link must match the console that the route opens, so the query may leave no room for another reading.
+	query, malformed := url.ParseQuery(r.URL.RawQuery)
+	address, invalid := spec.ParseAddress(query.Get("address"))
+	if malformed != nil || invalid != nil || len(query["address"]) > 1 || len(query["kind"]) > 1 ||
+		query.Get("kind") == "" && r.Header.Get("Upgrade") != "" {
+		return caller, err
+	}
+	if guest, ok := h.Auth.AuthenticateConsole(r, address, query.Get("kind")); ok {
+		r.URL.RawQuery = query.Encode()
+		return guest, nil
+	}
+	return caller, err
 }
 
 // setFreshnessHeaders adds the headers that show how current the response is.

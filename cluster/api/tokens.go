@@ -93,6 +93,9 @@ func (h *Handler) issueToken(ctx context.Context, command *state.CreateToken) (*
 		return nil, err
 	}
 	c := callOf(ctx)
+	if err := refuseSession(c.caller, "a token", "novaplan token create"); err != nil {
+		return nil, err
+	}
 	var text string
 	if command.ID == "" {
 		command.ID, text, command.Hash = auth.NewToken()

@@ -95,6 +95,10 @@ func (t *transition) applyAdminCommand(c Command) *Refusal {
 		return t.revokeToken(c.RevokeToken)
 	case c.UseTokens != nil:
 		return t.useTokens(c.UseTokens)
+	case c.CreateSession != nil:
+		return t.createSession(c.CreateSession)
+	case c.EndSession != nil:
+		return t.endSession(c.EndSession)
 	case c.RevokeCertificate != nil:
 		return t.revokeCertificate(c.RevokeCertificate)
 	case c.SubmitPlan != nil:

@@ -35,6 +35,7 @@ func (st *State) advance(e Entry) {
 	switch {
 	case turned:
 		t.clampFutureTimes()
+		t.Sessions = Map[*Session]{} // they would last too long, and expired ones would be valid again
 	case forth:
 		t.restartAllRetention()
 	}

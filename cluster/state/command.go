@@ -53,6 +53,9 @@ type Command struct {
 	// Since LevelContent:
 	EmptyTrash *EmptyTrash `json:"empty_trash,omitempty"`
 	UseTokens  *UseTokens  `json:"use_tokens,omitempty"`
+
+	CreateSession *CreateSession `json:"create_session,omitempty"`
+	EndSession    *EndSession    `json:"end_session,omitempty"`
 }
 
 // Bootstrap initializes a record. It must be the first command and is refused afterwards.

@@ -24,7 +24,7 @@ const (
 	// LevelOf determines whether a spec or operations need it.
 	LevelLifecycle uint32 = 4
 	// LevelContent adds features that preserve disks through ordinary edits: images identified by content, disks
-	// restored from the trash, and EmptyTrash. It also adds token use and the lifetime of new tokens.
+	// restored from the trash, and EmptyTrash. It also adds token use, sessions and the lifetime of new tokens.
 	LevelContent uint32 = 5
 )
 

@@ -30,6 +30,7 @@ func (t *transition) outdate(c *Outdate) *Refusal {
 	if c.Why == "" {
 		return refuse(Invalid, "a record becomes outdated for no reason")
 	}
+	t.Sessions = Map[*Session]{} // since the archive, links may have been used and sessions logged out
 	running, pending := 0, 0
 	if !c.GoesOn {
 		running, pending = t.abandonOperations(c.Why)

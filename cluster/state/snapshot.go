@@ -130,6 +130,7 @@ func tables() []table {
 		tableOf("revoked_certificate", func(st *State) *Map[*RevokedCertificate] { return &st.RevokedCertificates }),
 		tableOf("volume", func(st *State) *Map[*Volume] { return &st.Volumes }),
 		tableOf("shelved", func(st *State) *Map[*Shelved] { return &st.Shelved }),
+		tableOf("session", func(st *State) *Map[*Session] { return &st.Sessions }),
 	}
 }
 

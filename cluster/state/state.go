@@ -45,6 +45,7 @@ type State struct {
 	Lives      Map[uint32]        // incarnations used so far, by instance address
 	History    Map[*Event]        // by sequence, bounded
 	Tokens     Map[*Token]        // by id
+	Sessions   Map[*Session]      // of browsers, and one-time links, by id
 	Plans      Map[*PendingPlan]  // plans that wait for approval, by id
 	Requests   Map[*Request]      // recent requests by log index, bounded
 	Settings   Settings

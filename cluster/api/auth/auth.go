@@ -44,6 +44,7 @@ const RoleServer = "server"
 type Holder struct {
 	Name, Role string
 	Serial     string // identifies the certificate for revocation
+	Expires    time.Time
 }
 
 // Authenticator identifies callers. Only Tokens is required. It is safe for concurrent use.
@@ -95,8 +96,8 @@ func (a *Authenticator) initLimits() {
 	})
 }
 
-// Authenticate identifies the sender of r by token, else by certificate, else by the connection. Without any of these
-// the caller is Nobody. The error is ErrLogin or a TooManyError.
+// Authenticate identifies the sender of r by token, else by session, else by certificate, else by the connection.
+// Without any of these the caller is Nobody. The error is ErrLogin, ErrSession or a TooManyError.
 func (a *Authenticator) Authenticate(r *http.Request) (Caller, error) {
 	a.initLimits()
 	p, _ := r.Context().Value(peerKey{}).(peer)
@@ -108,9 +109,19 @@ func (a *Authenticator) Authenticate(r *http.Request) (Caller, error) {
 		return a.identifyByToken(r.Context(), header, caller.From)
 	}
 	if c, ok := a.identifyByCertificate(r, p); ok {
-		return a.resolveForwarded(r, c)
+		caller = c
 	}
-	return a.resolveForwarded(r, caller)
+	if caller.Kind == Member {
+		return a.resolveForwarded(r, caller)
+	}
+	return a.identifyBySession(r, caller)
+}
+
+func (a *Authenticator) now() time.Time {
+	if a.Now == nil {
+		return time.Now()
+	}
+	return a.Now()
 }
 
 // identifyByToken checks the token before the rate limit of the address, which many clients may share, so a valid token
@@ -128,7 +139,9 @@ func (a *Authenticator) identifyByToken(ctx context.Context, header, from string
 	if a.Used != nil {
 		a.Used(ctx, token.ID)
 	}
-	return Caller{Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from}, nil
+	return Caller{
+		Kind: ByToken, Name: token.Name, ID: token.ID, Role: token.Role, From: from, Expires: token.Expires,
+	}, nil
 }
 
 // verifyToken returns the token that an Authorization header proves, or the reason why it proves none.
@@ -151,14 +164,10 @@ func (a *Authenticator) verifyToken(ctx context.Context, header string) (*state.
 		secretMatches(&state.Token{Hash: make([]byte, 32)}, secret) // take as long as for a known token
 		return nil, "there is no token " + tokenPrefix + id
 	}
-	now := time.Now
-	if a.Now != nil {
-		now = a.Now
-	}
 	switch {
 	case !secretMatches(token, secret):
 		return nil, "wrong secret for token " + tokenPrefix + id
-	case !token.Live(st.Time, now()):
+	case !token.Live(st.Time, a.now()):
 		return nil, "token " + tokenPrefix + id + " has expired or was revoked"
 	}
 	return token, ""
@@ -183,6 +192,7 @@ func (a *Authenticator) identifyByCertificate(r *http.Request, p peer) (Caller, 
 	}
 	c := Caller{
 		Kind: Certificate, Name: holder.Name, ID: holder.Serial, Role: state.Role(holder.Role), From: p.caller.From,
+		Expires: holder.Expires,
 	}
 	if c.From == "" {
 		c.From = r.RemoteAddr
@@ -193,10 +203,10 @@ func (a *Authenticator) identifyByCertificate(r *http.Request, p peer) (Caller, 
 	return c, true
 }
 
-// resolveForwarded returns the original caller if c is a member that forwarded the request, and otherwise c.
+// resolveForwarded returns the original caller if the member c forwarded the request, and otherwise c.
 func (a *Authenticator) resolveForwarded(r *http.Request, c Caller) (Caller, error) {
 	header := r.Header.Get(ForwardedHeader)
-	if c.Kind != Member || header == "" {
+	if header == "" {
 		return c, nil
 	}
 	var original Caller

@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"time"
+
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
@@ -25,19 +27,34 @@ type Caller struct {
 	ID   string     `json:"id,omitempty"`
 	Role state.Role `json:"role,omitempty"`
 	From string     `json:"from,omitempty"` // address or socket
+	// Expires is when the session or else the credential ends. Zero means never.
+	Expires time.Time `json:"expires,omitzero"`
+	// Session is the id of the browser's session. Kind, Name and ID then describe the credential that it came from.
+	Session string `json:"session,omitempty"`
+	// Console is the only console that the session may open, if it came from a console link.
+	Console state.ConsoleScope `json:"console,omitzero"`
+	// HTTPS is set if the client uses TLS, to a member or to a proxy.
+	HTTPS bool `json:"https,omitempty"`
+	// ProxiedFor is the client's address according to X-Forwarded-For. It is unverified, and only for the history.
+	ProxiedFor string `json:"proxied_for,omitempty"`
 	// Forwarded is set if another member forwarded the request.
 	Forwarded bool `json:"-"`
 }
 
-// Revocable reports whether the caller's access depends on a token or certificate that the record can revoke, either
-// their own or that of the member that forwarded the request.
+// Revocable reports whether the caller's access depends on a session, token or certificate that the record can revoke,
+// either their own or that of the member that forwarded the request.
 func (c Caller) Revocable() bool {
-	return c.Kind == ByToken || c.Kind == Certificate || c.Kind == Member || c.Forwarded
+	return c.Kind == ByToken || c.Kind == Certificate || c.Kind == Member || c.Forwarded || c.Session != ""
 }
+
+// IsConsoleOnly reports whether the caller's session came from a console link.
+func (c Caller) IsConsoleOnly() bool { return c.Console.Address != "" }
 
 // String returns the caller's name in the history: "token ci (np_3f9a1c2b7d10)", "certificate alice", "unix root".
 func (c Caller) String() string {
 	switch {
+	case c.IsConsoleOnly():
+		return "link of " + Caller{Kind: c.Kind, Name: c.Name, ID: c.ID}.String()
 	case c.Kind == ByToken:
 		return string(c.Kind) + " " + c.Name + " (" + tokenPrefix + c.ID + ")"
 	case c.Name == "":
@@ -48,6 +65,9 @@ func (c Caller) String() string {
 
 // Key identifies the caller for rate and memory limits.
 func (c Caller) Key() string {
+	if c.IsConsoleOnly() { // the guest of a link must not use up its maker's share
+		return "session " + c.Session
+	}
 	if c.Kind == Nobody {
 		return string(c.Kind) + " " + sourceOf(c.From)
 	}

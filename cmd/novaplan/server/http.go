@@ -89,7 +89,7 @@ func (s *server) withPage(next http.Handler) http.Handler {
 // tokenSyncTimeout exceeds the time that a healthy follower needs to apply a new commit.
 const tokenSyncTimeout = 250 * time.Millisecond
 
-// awaitToken gives a follower a moment to learn of a token that the leader has just created.
+// awaitToken gives a follower a moment to learn of a token or session that the leader has just created.
 func (s *server) awaitToken(ctx context.Context, known func() bool) {
 	if id, _ := s.node.Leader(); id == s.conf.Name {
 		return
@@ -223,13 +223,23 @@ func (s *server) serveAPI() {
 		},
 		Verify: s.node.Verify, LastContact: s.node.LastContact, IsCatchingUp: s.node.Behind, Forward: s.http.forward,
 		Shared: true, Log: s.log, Folder: s.folderStatus, DriftStatus: s.backend.Standing,
-		OverriddenSettings: s.overriddenSettings, RequestMemory: s.conf.RequestBudget(),
+		OverriddenSettings: s.overriddenSettings, RequestMemory: s.conf.RequestBudget(), Page: s.pageConfig(),
 		Identity: wire.Identity{
 			Version: s.cli.Build.Version, PID: os.Getpid(), Command: "server", Mode: string(st.Mode),
 			Cluster: st.ClusterID,
 			Fleet:   st.Fleet,
 		},
 	}))
+}
+
+// pageConfig returns the configuration of the page with this member's own URL.
+func (s *server) pageConfig() api.Page {
+	page, scheme := s.conf.Page, "https://"
+	if s.conf.TLS == nil {
+		scheme = "http://"
+	}
+	page.URL = scheme + s.port.Address()
+	return page
 }
 
 // close closes all connections. It briefly waits for requests to end, and then for their history entries to be written.

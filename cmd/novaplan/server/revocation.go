@@ -45,5 +45,6 @@ func (s *server) certificateOf(cs tls.ConnectionState) (auth.Holder, bool) {
 	if err != nil || s.certs != nil && s.certs.IsRevoked(cs.PeerCertificates[0]) {
 		return auth.Holder{}, false
 	}
-	return auth.Holder{Name: id.Name, Role: string(id.Role), Serial: pki.Serial(cs.PeerCertificates[0])}, true
+	cert := cs.PeerCertificates[0]
+	return auth.Holder{Name: id.Name, Role: string(id.Role), Serial: pki.Serial(cert), Expires: cert.NotAfter}, true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/novaplan/novaplan/cluster"
+	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/pki"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/archive"
@@ -65,6 +66,8 @@ type Config struct {
 	Archive         *archive.Schedule // nil if no archives are scheduled
 	// InstanceMetrics selects the instances with series of their own. Empty means InstancesDiffering.
 	InstanceMetrics string
+	// Page has public_url, console_ttl and session_lifetime. The API supplies their defaults.
+	Page api.Page
 
 	ranges map[string]hcl.Range // the source range of each attribute that is set
 }

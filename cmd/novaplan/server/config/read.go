@@ -164,6 +164,10 @@ func serverAttributes() []attribute {
 		{"grace", cty.String, setDuration(0, func(c *Config) *time.Duration { return &c.Grace })},
 		{"look_interval", cty.String,
 			setDuration(MinObserveInterval, func(c *Config) *time.Duration { return &c.ObserveInterval })},
+		{"public_url", cty.String, setPublicURL},
+		{"console_ttl", cty.String, setLifetime(day, func(c *Config) *time.Duration { return &c.Page.LinkLifetime })},
+		{"session_lifetime", cty.String,
+			setLifetime(30*day, func(c *Config) *time.Duration { return &c.Page.SessionLifetime })},
 	}
 }
 

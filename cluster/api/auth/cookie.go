@@ -1,0 +1,55 @@
+package auth
+
+import (
+	"encoding/hex"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// maxConsoleCookies keeps the cookies of one browser well below the 8 KiB that proxies allow for a header.
+const maxConsoleCookies = 32
+
+// cookieName includes the cluster, because browsers share cookies among all ports of a host name. Each console has
+// its own cookie; a scope without a kind gives the prefix of all those of its instance.
+func cookieName(clusterID string, console state.ConsoleScope) string {
+	name := "novaplan-" + hex.EncodeToString(hashOf(clusterID)[:4])
+	if console.Address != "" {
+		name += "-" + hex.EncodeToString(hashOf(string(console.Address))[:8]) + "-" + console.Kind
+	}
+	return name
+}
+
+// setCookie sets no Path. Browsers then use the folder of the request, /v1, below whatever prefix a proxy adds.
+func setCookie(h http.Header, to Caller, name, value string, maxAge int) {
+	cookie := http.Cookie{
+		Name: name, Value: value, MaxAge: maxAge, HttpOnly: true, Secure: to.HTTPS, SameSite: http.SameSiteStrictMode,
+	}
+	h.Add("Set-Cookie", cookie.String())
+}
+
+// SetCookie adds the cookie of a new session to the response header h. It also deletes those console cookies of the
+// request that have ended, and the oldest ones beyond maxConsoleCookies.
+func (a *Authenticator) SetCookie(h http.Header, r *http.Request, to Caller, s *state.Session, text string) {
+	st := a.Tokens()
+	name, consolePrefix := cookieName(st.ClusterID, s.Console), cookieName(st.ClusterID, state.ConsoleScope{})+"-"
+	setCookie(h, to, name, text, int(s.Expires.Sub(st.Time).Seconds())+1)
+	kept := 1
+	for _, cookie := range slices.Backward(r.Cookies()) { // browsers send the oldest first
+		if cookie.Name == name || !strings.HasPrefix(cookie.Name, consolePrefix) {
+			continue
+		}
+		if _, live := a.findSession(cookie.Value); live && kept < maxConsoleCookies {
+			kept++
+		} else {
+			setCookie(h, to, cookie.Name, "", -1)
+		}
+	}
+}
+
+// DeleteCookie makes the browser forget the caller's session.
+func (a *Authenticator) DeleteCookie(h http.Header, c Caller) {
+	setCookie(h, c, cookieName(a.Tokens().ClusterID, c.Console), "", -1)
+}

@@ -1,0 +1,90 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// createLink puts the secret into the URL's fragment. Browsers don't send that part, so it reaches no proxy's log, and
+// a chat program's preview doesn't use the link up.
+func (h *Handler) createLink(ctx context.Context, req *in[wire.LinkRequest]) (*out[wire.Link], error) {
+	c := callOf(ctx)
+	link, text := auth.NewSession()
+	link.Link, link.Owner, link.Parent = true, c.caller.Credential(), c.caller.Session
+	var path string
+	var err error
+	if req.Body.Console == nil {
+		path, err = "/#/login/"+text, refuseSession(c.caller, "another login", "novaplan web")
+	} else {
+		path = "/console.html#" + text
+		link.Console, err = h.resolveConsoleScope(c.caller, req.Body.Console)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := h.limitViewerLogins(c.caller); err != nil {
+		return nil, err
+	}
+	made, err := h.commitSession(ctx, &state.CreateSession{
+		Session: link, Lifetime: cmp.Or(h.Page.LinkLifetime, defaultLinkLifetime),
+		Note: c.sessionNote(link.Console, describeLink(&link)+" made"),
+	})
+	if err != nil {
+		return nil, err
+	}
+	result := wire.Link{Secret: text, Path: "." + path, Public: h.Page.PublicURL != "", Expires: made.Expires}
+	if base := cmp.Or(h.Page.PublicURL, h.Page.URL); base != "" {
+		result.URL = base + path
+	}
+	return respond(result)
+}
+
+// resolveConsoleScope checks that the caller may open a console, and that its instance exists.
+func (h *Handler) resolveConsoleScope(caller auth.Caller, console *wire.ConsoleScope) (state.ConsoleScope, error) {
+	if refused := operators().check(caller); refused != nil {
+		return state.ConsoleScope{}, refused
+	}
+	address, err := spec.ParseAddress(console.Address)
+	if err != nil {
+		return state.ConsoleScope{}, &wire.Error{Code: CodeInvalid, Message: err.Error()}
+	}
+	instance, ok := h.Planner.State().Instances.Get(string(address))
+	if !ok {
+		return state.ConsoleScope{}, &wire.Error{
+			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
+		}
+	}
+	return state.ConsoleScope{Address: address, UUID: instance.UUID, Kind: console.Kind}, nil
+}
+
+// redeemLink exchanges a link for a session. The history names the browser's own login or certificate, if it has one.
+func (h *Handler) redeemLink(ctx context.Context, secret string) (*out[wire.Session], error) {
+	c := callOf(ctx)
+	link, err := h.Auth.VerifyLink(secret, c.caller.From)
+	if err != nil {
+		return nil, loginError(err)
+	}
+	s, text := auth.NewSession()
+	message := fmt.Sprintf("%s, made by %s, opened as session %s", describeLink(link), auth.OwnerOf(link), s.ID)
+	command := &state.CreateSession{Session: s, Redeem: link.ID, Note: c.sessionNote(link.Console, message)}
+	if c.caller.Kind == auth.Nobody {
+		command.Note.By = auth.CallerOf(link, "").String()
+	}
+	if link.Console.Address == "" {
+		command.Replace = c.caller.Session
+	}
+	return h.startSession(ctx, command, text)
+}
+
+func describeLink(link *state.Session) string {
+	if link.Console.Address == "" {
+		return "login link " + link.ID
+	}
+	return "link " + link.ID + " to the " + link.Console.Kind + " console"
+}

@@ -1,0 +1,199 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/novaplan/novaplan/cluster/api/auth"
+	"github.com/novaplan/novaplan/cluster/api/internal/problem"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// Page configures the access of browsers.
+type Page struct {
+	URL             string        // this member's own address, without a final slash
+	PublicURL       string        // the address that people use, without a final slash; may be empty
+	LinkLifetime    time.Duration // defaults to 10 minutes, like Nova's console tokens
+	SessionLifetime time.Duration // defaults to 12 hours
+}
+
+const (
+	defaultLinkLifetime    = 10 * time.Minute
+	defaultSessionLifetime = 12 * time.Hour
+	maxLoginBody           = 4 << 10
+)
+
+// A viewer may make viewerLoginBurst sessions and links at once, and one more every viewerLoginEvery. Each is an entry
+// in the bounded history, from which a viewer could otherwise push everything else.
+const (
+	viewerLoginBurst = 100
+	viewerLoginEvery = time.Minute
+)
+
+func (h *Handler) registerSessionRoutes() {
+	register(h, logins(), huma.Operation{
+		OperationID: "log-in", Method: http.MethodPost, Path: "/v1/session", Tags: []string{"sessions"},
+		Summary: "Log a browser in with a token, a link or its client certificate",
+		Description: "The response sets a cookie, which every route accepts in place of the credential. " +
+			"Requests of browsers other than GET need the header " + wire.PageHeader + ": 1.",
+		MaxBodyBytes: maxLoginBody,
+	}, h.logIn)
+	register(h, sessionHolders().orStale(), huma.Operation{
+		OperationID: "session", Method: http.MethodGet, Path: "/v1/session", Tags: []string{"sessions"},
+		Summary: "Who is logged in, with which role, and until when",
+	}, func(ctx context.Context, _ *readSessionInput) (*out[wire.Session], error) {
+		return respond(describeSession(callOf(ctx).caller))
+	})
+	register(h, sessionHolders(), huma.Operation{
+		OperationID: "log-out", Method: http.MethodDelete, Path: "/v1/session", Tags: []string{"sessions"},
+		Summary: "End the session, with its streams, consoles and links", DefaultStatus: http.StatusOK,
+	}, h.logOut)
+	register(h, viewers(), huma.Operation{
+		OperationID: "create-link", Method: http.MethodPost, Path: "/v1/links", Tags: []string{"sessions"},
+		Summary:     "Make a link that works once: a login as the caller, or one console",
+		Description: "A console needs the role operator. A session can make links to consoles only.",
+	}, h.createLink)
+}
+
+type logOutInput struct {
+	Address string `query:"address" doc:"selects the session of a link to a console of this instance"`
+	Kind    string `query:"kind" enum:"serial,vnc,spice" doc:"the kind of that console"`
+}
+
+type readSessionInput struct {
+	Address string `query:"address" doc:"selects the session of a link to a console of this instance"`
+	Kind    string `query:"kind" enum:"serial,vnc,spice" doc:"the kind of that console"`
+	Stale   bool   `query:"stale" doc:"any member responds from its own copy of the record"`
+}
+
+func describeSession(c auth.Caller) wire.Session {
+	s := wire.Session{ID: c.Session, Name: c.Name, Role: string(c.Role), Via: string(c.Kind), Expires: c.Expires}
+	if c.IsConsoleOnly() {
+		s.Console = &wire.ConsoleScope{Address: string(c.Console.Address), Kind: c.Console.Kind}
+	}
+	return s
+}
+
+func (h *Handler) logIn(ctx context.Context, req *in[wire.SessionRequest]) (*out[wire.Session], error) {
+	c := callOf(ctx)
+	owner := c.caller
+	switch token, link := req.Body.Token, req.Body.Link; {
+	case token != "" && link != "":
+		return nil, &wire.Error{Code: CodeInvalid, Message: "send either a token or a link, not both"}
+	case link != "":
+		return h.redeemLink(ctx, link)
+	case token != "":
+		var err error
+		if owner, err = h.Auth.VerifyToken(ctx, token, c.caller.From); err != nil {
+			return nil, loginError(err)
+		}
+	case owner.Session != "": // a session is never extended
+		return respond(describeSession(owner))
+	case !owner.Role.Includes(state.Viewer):
+		return nil, &wire.Error{
+			Code: CodeUnauthorized, Message: "the browser sent no client certificate",
+			Detail: []string{"Log in with a token, or with the link that novaplan web prints."},
+		}
+	}
+	if err := h.limitViewerLogins(owner); err != nil {
+		return nil, err
+	}
+	s, text := auth.NewSession()
+	s.Owner = owner.Credential()
+	note := c.sessionNote(state.ConsoleScope{}, "logged in as "+string(owner.Role)+", session "+s.ID)
+	note.By = owner.String()
+	return h.startSession(ctx, &state.CreateSession{Session: s, Replace: c.caller.Session, Note: note}, text)
+}
+
+// startSession commits a session and sets its cookie.
+func (h *Handler) startSession(
+	ctx context.Context, command *state.CreateSession, text string,
+) (*out[wire.Session], error) {
+	command.Lifetime = cmp.Or(h.Page.SessionLifetime, defaultSessionLifetime)
+	s, err := h.commitSession(ctx, command)
+	if err != nil {
+		return nil, err
+	}
+	c := callOf(ctx)
+	h.Auth.SetCookie(c.header, c.request, c.caller, s, text)
+	return respond(describeSession(auth.CallerOf(s, c.caller.From)))
+}
+
+// commitSession returns the new session or link as the record has it.
+func (h *Handler) commitSession(ctx context.Context, command *state.CreateSession) (*state.Session, error) {
+	if err := h.requireLevel(ctx, state.LevelContent); err != nil {
+		return nil, err
+	}
+	err := h.propose(ctx, state.Command{CreateSession: command})
+	if refused, ok := errors.AsType[*state.Refusal](err); ok && refused.Code == state.Unknown {
+		return nil, loginError(auth.ErrLink) // another request has just redeemed it
+	} else if err != nil {
+		return nil, err
+	}
+	s, ok := h.Record.State().Sessions.Get(command.Session.ID)
+	if !ok {
+		return nil, loginError(auth.ErrSession)
+	}
+	return s, nil
+}
+
+func (h *Handler) logOut(ctx context.Context, req *logOutInput) (*out[struct{}], error) {
+	c := callOf(ctx)
+	if c.caller.Session == "" || req.Address != "" && !c.caller.IsConsoleOnly() {
+		return &out[struct{}]{}, nil
+	}
+	note := c.sessionNote(c.caller.Console, "logged out, session "+c.caller.Session)
+	end := &state.EndSession{ID: c.caller.Session, Note: note}
+	if err := h.propose(ctx, state.Command{EndSession: end}); err != nil {
+		return nil, err
+	}
+	h.Auth.DeleteCookie(c.header, c.caller)
+	return &out[struct{}]{}, nil
+}
+
+func (h *Handler) limitViewerLogins(owner auth.Caller) error {
+	if owner.Role.Includes(state.Operator) {
+		return nil
+	}
+	if wait, ok := h.logins.Take(owner.Key()); !ok {
+		return problem.TryLater(CodeTooMany, wait, "too many logins of "+owner.String()+": try again in a minute")
+	}
+	return nil
+}
+
+// sessionNote returns the caller's entry in the history about a login, or about a console if one is given.
+func (c *call) sessionNote(console state.ConsoleScope, message string) state.Note {
+	n := state.Note{Kind: "login", Message: message, By: c.caller.String(), From: c.caller.From, Request: c.requestID}
+	if console.Address != "" {
+		n.Kind, n.Address = "console", console.Address
+	}
+	if c.caller.ProxiedFor != "" {
+		n.From += ", which claims to forward for " + c.caller.ProxiedFor
+	}
+	return n
+}
+
+// loginError converts an error of package auth.
+func loginError(err error) error {
+	if errors.Is(err, auth.ErrTooMany) {
+		return errors.Join(&wire.Error{Code: CodeTooMany, Message: err.Error()}, err)
+	}
+	return &wire.Error{Code: CodeUnauthorized, Message: err.Error()}
+}
+
+// refuseSession keeps a session from making a credential that would outlast it.
+func refuseSession(c auth.Caller, credential, command string) error {
+	if c.Session == "" {
+		return nil
+	}
+	return &wire.Error{
+		Code: CodeForbidden, Message: "a browser's session can't make " + credential,
+		Detail: []string{"Use " + command + ", with a token or a client certificate."},
+	}
+}

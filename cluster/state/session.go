@@ -1,0 +1,167 @@
+package state
+
+import (
+	"crypto/sha256"
+	"time"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Limits on sessions and links.
+const (
+	maxSessions = 10_000 // including links
+	// maxSessionsPerOwner applies separately to logins, console sessions and the links to each. One more ends the
+	// oldest.
+	maxSessionsPerOwner = 256
+)
+
+// Session lets a browser act with the credential that it was made from. A one-time link is stored as a session that
+// authenticates no request and can only be exchanged for a real one. Only a hash of the secret is stored.
+type Session struct {
+	ID      string       `json:"id"`
+	Hash    []byte       `json:"hash"`
+	Link    bool         `json:"link,omitempty"`
+	Owner   Credential   `json:"owner"`
+	Console ConsoleScope `json:"console,omitzero"` // if set, nothing but this console is allowed
+	Parent  string       `json:"parent,omitempty"` // the session that made the link; this one ends with it
+	Expires time.Time    `json:"expires,omitzero"`
+}
+
+// Credential identifies the token, certificate or local user behind a session.
+type Credential struct {
+	Name    string    `json:"name"`
+	Role    Role      `json:"role"`
+	Token   string    `json:"token,omitempty"`  // the id of a token
+	Serial  string    `json:"serial,omitempty"` // the serial number of a certificate
+	Expires time.Time `json:"expires,omitzero"` // no session lasts longer; zero means no limit
+}
+
+// ConsoleScope names one console of one instance.
+type ConsoleScope struct {
+	Address spec.Address `json:"address"`
+	UUID    string       `json:"uuid"` // excludes later instances at the same address
+	Kind    string       `json:"kind"`
+}
+
+// CreateSession adds a session or a link. It expires after Lifetime, or earlier with its owner.
+type CreateSession struct {
+	Session  Session       `json:"session"`
+	Lifetime time.Duration `json:"lifetime"`
+	// Redeem is the id of a link to use up. The session takes its owner, console and parent from that link.
+	Redeem string `json:"redeem,omitempty"`
+	// Replace is the id of a session to end, because the browser overwrites its cookie.
+	Replace string `json:"replace,omitempty"`
+	Note    Note   `json:"note"` // the entry in the history
+}
+
+// EndSession logs a session out. It does nothing if the session has already ended.
+type EndSession struct {
+	ID   string `json:"id"`
+	Note Note   `json:"note"` // the entry in the history
+}
+
+// LiveSession returns a session or link if it is valid at the later of the replicated time and now, as are its
+// credential, its parent and its instance.
+func (st State) LiveSession(id string, now time.Time) (*Session, bool) {
+	s, ok := st.Sessions.Get(id)
+	if !ok || !st.isSessionLive(s, now) {
+		return nil, false
+	}
+	return s, true
+}
+
+func (st *State) isSessionLive(s *Session, now time.Time) bool {
+	if !s.Expires.After(now) || !s.Expires.After(st.Time) {
+		return false
+	}
+	if s.Parent != "" {
+		if parent, ok := st.Sessions.Get(s.Parent); !ok || !st.isSessionLive(parent, now) {
+			return false
+		}
+	}
+	if s.Console.Address != "" {
+		if in, ok := st.Instances.Get(string(s.Console.Address)); !ok || in.UUID != s.Console.UUID {
+			return false
+		}
+	}
+	if s.Owner.Token != "" {
+		token, ok := st.Tokens.Get(s.Owner.Token)
+		return ok && token.Live(st.Time, now)
+	}
+	_, revoked := st.RevokedCertificates.Get(s.Owner.Serial)
+	return !revoked
+}
+
+func (t *transition) createSession(c *CreateSession) *Refusal {
+	if refused := t.requireLevel(LevelContent); refused != nil {
+		return refused
+	}
+	s := c.Session
+	if c.Redeem != "" {
+		link, ok := t.LiveSession(c.Redeem, t.Time)
+		if !ok || !link.Link {
+			return refuse(Unknown, "link %s was used before, or has expired", c.Redeem)
+		}
+		s.Link, s.Owner, s.Console, s.Parent = false, link.Owner, link.Console, link.Parent
+	}
+	if _, taken := t.Sessions.Get(s.ID); taken || s.ID == "" || len(s.Hash) != sha256.Size || s.Owner.Role.rank() == 0 {
+		return refuse(Invalid, "session %q: role %q, a hash of %d bytes", s.ID, s.Owner.Role, len(s.Hash))
+	}
+	s.Owner.Serial, s.Owner.Expires = SerialForm(s.Owner.Serial), s.Owner.Expires.UTC()
+	s.Expires = t.Time.Add(c.Lifetime)
+	if limit := s.Owner.Expires; !limit.IsZero() && limit.Before(s.Expires) {
+		s.Expires = limit
+	}
+	t.Sessions = t.Sessions.Without(c.Redeem).Without(c.Replace)
+	t.pruneSessions()
+	t.evictOldestSession(&s)
+	switch {
+	case !t.isSessionLive(&s, t.Time):
+		return refuse(WrongPhase, "the credential, session or instance behind this request has just ended")
+	case t.Sessions.Len() >= maxSessions:
+		return refuse(LimitReached, "there are %d sessions and links: wait until some expire, "+
+			"or revoke the tokens that they came from", t.Sessions.Len())
+	}
+	t.Sessions = t.Sessions.With(s.ID, &s)
+	return t.note(&c.Note)
+}
+
+func (t *transition) endSession(c *EndSession) *Refusal {
+	if refused := t.requireLevel(LevelContent); refused != nil {
+		return refused
+	}
+	if _, ok := t.Sessions.Get(c.ID); !ok {
+		return nil
+	}
+	t.Sessions = t.Sessions.Without(c.ID)
+	t.pruneSessions()
+	return t.note(&c.Note)
+}
+
+// pruneSessions drops the sessions and links that are no longer valid.
+func (t *transition) pruneSessions() {
+	for id, s := range t.Sessions.All() {
+		if !t.isSessionLive(s, t.Time) {
+			t.Sessions = t.Sessions.Without(id)
+		}
+	}
+}
+
+// evictOldestSession makes room for next if its owner is at the limit. Refusing instead would lock out a person whose
+// browser forgets cookies.
+func (t *transition) evictOldestSession(next *Session) {
+	var oldest *Session
+	count := 0
+	for _, s := range t.Sessions.All() {
+		a, b := &s.Owner, &next.Owner
+		sameOwner := a.Token == b.Token && a.Serial == b.Serial && a.Name == b.Name
+		if sameOwner && s.Link == next.Link && (s.Console.Address == "") == (next.Console.Address == "") {
+			if count++; oldest == nil || s.Expires.Before(oldest.Expires) {
+				oldest = s
+			}
+		}
+	}
+	if count >= maxSessionsPerOwner {
+		t.Sessions = t.Sessions.Without(oldest.ID)
+	}
+}

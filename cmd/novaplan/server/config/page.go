@@ -1,0 +1,45 @@
+package config
+
+import (
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// setLifetime returns a setter for a duration between a second and longest.
+func setLifetime(longest time.Duration, field func(*Config) *time.Duration) func(*reader, cty.Value) error {
+	return func(r *reader, v cty.Value) error {
+		err := setDuration(time.Second, field)(r, v)
+		if err == nil && *field(r.c) > longest {
+			return fmt.Errorf("%q: want %s or less", v.AsString(), state.LifetimeText(longest))
+		}
+		return err
+	}
+}
+
+// setPublicURL stores the URL as browsers write an origin: in lower case and without the default port.
+func setPublicURL(r *reader, v cty.Value) error {
+	text := v.AsString()
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.User != nil ||
+		strings.ContainsAny(text, "?#") {
+		return fmt.Errorf("%q: want the address that people open, such as https://example.org/novaplan, "+
+			"without a user, ? or #", text)
+	}
+	defaultPort := ":443"
+	if u.Scheme == "http" {
+		if u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
+			return fmt.Errorf("%q would send logins over the network in plain text: use https", text)
+		}
+		defaultPort = ":80"
+	}
+	u.Host = strings.TrimSuffix(strings.ToLower(u.Host), defaultPort)
+	r.c.Page.PublicURL = strings.TrimRight(u.String(), "/")
+	return nil
+}
