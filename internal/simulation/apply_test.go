@@ -12,9 +12,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// asked returns the controller that a client would be led to: mostly the leader's, at times that of a
-// member that still takes itself for it.
-func (s *simulation) asked() (*member, *reconcile.Controller) {
+// pickController returns the controller that a client would reach: usually the leader's, but sometimes that of a
+// deposed member that still believes it leads.
+func (s *simulation) pickController() (*member, *reconcile.Controller) {
 	var leading []*member
 	for _, m := range s.members {
 		if c, _ := m.controller(); c != nil && m.up() {
@@ -29,24 +29,24 @@ func (s *simulation) asked() (*member, *reconcile.Controller) {
 	return m, c
 }
 
-// apply plans and approves what is wanted, as the API does, and notes what was acknowledged. It does
-// not wait for operations.
-func (s *simulation) apply(patience time.Duration, opts planner.Options) (ids []string, done bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+// apply plans and approves the workload, as the API does, and notes the acknowledged revision. It does not wait for
+// operations.
+func (s *simulation) apply(timeout time.Duration, opts planner.Options) (ids []string, done bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	for range 10 {
-		m, c := s.asked()
+		m, c := s.pickController()
 		if c == nil {
 			return nil, false
 		}
-		wanted := s.wishes.spec()
+		wanted := s.workload.spec()
 		plan, _, err := c.Plan(ctx, wanted, opts)
 		if err != nil {
 			s.log("plan on %s: %v", m.id, err)
 			return nil, false
 		}
-		s.asks++
-		request := fmt.Sprintf("ask-%d", s.asks)
+		s.requests++
+		request := fmt.Sprintf("ask-%d", s.requests)
 		approved, err := c.Approve(ctx, planner.Approval{
 			Spec: wanted, Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated", Request: request,
 		})
@@ -55,35 +55,35 @@ func (s *simulation) apply(patience time.Duration, opts planner.Options) (ids []
 			s.log("approve on %s: %v", m.id, err)
 			return nil, false
 		case !approved.Stale:
-			s.acknowledged(m, approved, wanted, plan)
+			s.noteAcknowledged(m, approved, wanted, plan)
 			return approved.Operations, true
 		}
 	}
 	return nil, false
 }
 
-// acknowledged notes a promise: this revision is the record's from now on.
-func (s *simulation) acknowledged(m *member, a planner.Approved, wanted *spec.Spec, plan *planner.Plan) {
+// noteAcknowledged notes an acknowledged revision, which the record must never lose.
+func (s *simulation) noteAcknowledged(m *member, a planner.Approved, wanted *spec.Spec, plan *planner.Plan) {
 	s.counts.Applies++
 	manifest, _, err := state.EncodeSpec(wanted)
 	if err != nil {
-		s.broken("the spec can't be encoded: %v", err)
+		s.failf("the spec can't be encoded: %v", err)
 		return
 	}
-	s.newest() // this member may not live to the next look
+	s.newestRecord() // this member may be killed before the next check
 	s.ledger.acked[a.Revision] = manifest.Digest
 	s.log("%s acknowledged revision %d: %+v, %d errors", m.id, a.Revision, plan.Summary, len(plan.Errors))
 }
 
-// spoil proposes a spec that can't be: nothing may come of it (I9).
-func (s *simulation) spoil() {
-	m, c := s.asked()
+// proposeInvalidSpec proposes an invalid spec, which must have no effect (I9).
+func (s *simulation) proposeInvalidSpec() {
+	m, c := s.pickController()
 	if c == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	wanted := s.wishes.spec()
+	wanted := s.workload.spec()
 	for i := range wanted.Instances {
 		wanted.Instances[i].Flavor = "flavor.none"
 	}
@@ -91,19 +91,19 @@ func (s *simulation) spoil() {
 	if err != nil {
 		return
 	}
-	before := s.newest().Revision
+	before := s.newestRecord().Revision
 	_, err = c.Approve(ctx, planner.Approval{
-		Spec: wanted, Base: plan.Base, Digest: plan.Digest, Request: fmt.Sprintf("spoil-%d", s.asks),
+		Spec: wanted, Base: plan.Base, Digest: plan.Digest, Request: fmt.Sprintf("spoil-%d", s.requests),
 	})
 	s.log("%s was asked for what can't be (%d errors): %v", m.id, len(plan.Errors), err)
-	if plan.Blocked() != nil && (err == nil || s.newest().Revision != before) {
-		s.broken("I9: a spec that can't be made revision %d", s.newest().Revision)
+	if plan.Blocked() != nil && (err == nil || s.newestRecord().Revision != before) {
+		s.failf("I9: a spec that can't be made revision %d", s.newestRecord().Revision)
 	}
 }
 
-// keepHouse deletes what is due, as a server does now and then.
-func (s *simulation) keepHouse() {
-	m, c := s.asked()
+// runHousekeeping deletes expired files, as a server does periodically.
+func (s *simulation) runHousekeeping() {
+	m, c := s.pickController()
 	if c == nil {
 		return
 	}
@@ -114,17 +114,17 @@ func (s *simulation) keepHouse() {
 	}
 }
 
-// takeOver gives the operator's word for what stays frozen: the hosts are all there, and they are right.
-func (s *simulation) takeOver() {
-	_, c := s.asked()
+// takeOverFrozen runs a takeover if any instances are still frozen, as an operator would once all hosts are reachable.
+func (s *simulation) takeOverFrozen() {
+	_, c := s.pickController()
 	if c == nil {
 		return
 	}
 	frozen := 0
-	st := s.newest()
+	st := s.newestRecord()
 	for a, in := range st.Instances.All() {
 		if in.Phase == state.Frozen {
-			s.log("%s is frozen for good: %s; it is %v", a, in.Why, s.whereabouts(in.UUID))
+			s.log("%s is frozen for good: %s; it is %v", a, in.Why, s.describeDomains(in.UUID))
 			frozen++
 		}
 	}

@@ -13,28 +13,28 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// ledger is what the simulation remembers of what it saw and was promised. Nothing in it is the controllers' word for
-// what is on hosts.
+// ledger holds the simulation's own observations and the acknowledgements it received. It never relies on the
+// controllers' view of the hosts.
 type ledger struct {
-	violations int                        // of the world's own, seen so far
+	violations int                        // number of the world's violations already checked
 	acked      map[uint64]string          // digests of revisions whose apply was acknowledged
 	requests   map[string]uint64          // acknowledged requests, by the revision they made
-	digests    map[uint64]digest          // of the record at an index
-	born       map[string]bool            // instances that were once complete, by UUID
-	trashed    map[string]time.Time       // until when their disks are kept, by UUID
-	kept       map[string]waste           // files in the trash at the last check, by their place
-	purged     map[string]bool            // ids in the trash that somebody wanted deleted at once
-	deletions  int                        // of the world's own, seen so far
-	guests     map[string]guest           // that ran at the last check, by UUID
-	busy       map[string]time.Time       // when an operation was last about it, by address
-	foreign    map[string]sim.DomainTruth // guests of nobody, by host
-	crashes    map[string]time.Time       // of hosts
-	beside     map[couple]bool            // guests on one host that weren't of one group when they came together
+	digests    map[uint64]digest          // digests of the record, by log index
+	created    map[string]bool            // instances that were once complete, by UUID
+	trashed    map[string]time.Time       // expiry of trashed disks, by instance UUID
+	kept       map[string]trashedFile     // files in the trash at the last check, by host and path
+	purged     map[string]bool            // IDs of trash entries whose purge was requested
+	deletions  int                        // number of the world's deletions already checked
+	guests     map[string]guest           // guests running at the last check, by UUID
+	busy       map[string]time.Time       // time of each instance's last operation, by address
+	foreign    map[string]sim.DomainTruth // unmanaged guests, by host
+	crashes    map[string]time.Time       // time of each host's last crash
+	colocated  map[guestPair]bool         // guests that came to share a host while not in one group
 }
 
 type digest struct{ member, sum string }
 
-// guest is one that runs.
+// guest describes a running guest.
 type guest struct {
 	host   string
 	booted time.Time
@@ -44,24 +44,24 @@ type guest struct {
 func newLedger() ledger {
 	return ledger{
 		acked: map[uint64]string{}, requests: map[string]uint64{}, digests: map[uint64]digest{},
-		born:    map[string]bool{},
-		trashed: map[string]time.Time{}, kept: map[string]waste{}, purged: map[string]bool{},
+		created: map[string]bool{},
+		trashed: map[string]time.Time{}, kept: map[string]trashedFile{}, purged: map[string]bool{},
 		guests: map[string]guest{}, busy: map[string]time.Time{},
 		foreign: map[string]sim.DomainTruth{}, crashes: map[string]time.Time{},
 	}
 }
 
-// crashed notes that a host lost its power: its guests are off, and nobody but the host is to blame.
-func (l *ledger) crashed(host string) { l.crashes[host] = time.Now() }
+// noteCrash notes that a host lost power, so that the controller isn't blamed for its stopped guests.
+func (l *ledger) noteCrash(host string) { l.crashes[host] = time.Now() }
 
-// check holds the promises against the truth of the hosts, and the members against each other.
+// check verifies the invariants against the true state of the hosts, and compares the members with each other.
 func (s *simulation) check() {
-	before, sure := s.record()
+	before, sure := s.confirmedRecord()
 	truth := s.world.Truth()
-	st := s.newest()
-	s.note(st)
+	st := s.newestRecord()
+	s.updateLedger(st)
 	s.checkWorld(truth)
-	s.checkTwins(truth)
+	s.checkDuplicates(truth)
 	s.checkForeign(truth)
 	s.checkAcknowledged(st)
 	s.checkMembers()
@@ -70,24 +70,25 @@ func (s *simulation) check() {
 	if sure {
 		s.checkKnown(truth, before, st)
 		s.checkDisks(truth, before, st)
-		s.checkRoom(truth, st)
+		s.checkCapacity(truth, st)
 		s.checkSpread(truth, st)
 		s.checkQuiet(truth, st)
 	}
 }
 
-// record returns the newest record, and whether nobody can know a newer one: the leader has just been confirmed.
-func (s *simulation) record() (st state.State, sure bool) {
+// confirmedRecord returns the newest known record. sure is true if the leader has just been confirmed, so no newer
+// record exists.
+func (s *simulation) confirmedRecord() (st state.State, sure bool) {
 	m := s.leader()
 	sure = m != nil && m.up() && s.leads(m)
-	if st = s.newest(); sure && m.node.State().Index < st.Index {
-		s.broken("I3: %s leads at entry %d, entry %d was applied before", m.id, m.node.State().Index, st.Index)
+	if st = s.newestRecord(); sure && m.node.State().Index < st.Index {
+		s.failf("I3: %s leads at entry %d, entry %d was applied before", m.id, m.node.State().Index, st.Index)
 	}
 	return st, sure
 }
 
-// note remembers what the record says of operations and of trash: later it may be gone.
-func (s *simulation) note(st state.State) {
+// updateLedger copies facts about operations and trash into the ledger, because the record may drop them later.
+func (s *simulation) updateLedger(st state.State) {
 	s.mu.Lock()
 	for id, op := range st.Operations.All() {
 		s.kinds[id] = op.Kind
@@ -104,7 +105,7 @@ func (s *simulation) note(st state.State) {
 	}
 	for _, in := range st.Instances.All() {
 		if in.Phase == state.Active {
-			s.ledger.born[in.UUID] = true
+			s.ledger.created[in.UUID] = true
 		}
 	}
 	for _, tr := range st.Trash.All() {
@@ -112,38 +113,38 @@ func (s *simulation) note(st state.State) {
 	}
 }
 
-// checkWorld takes over what the hypervisors noticed themselves: a guest on two hosts (I1), a disk deleted under its
-// guest (I2), a disk that two guests wanted to write, a guest booted from half a disk.
+// checkWorld reports the violations that the simulated hypervisors detected: a guest on two hosts (I1), a disk deleted
+// while in use (I2), a disk with two writers, or a guest booted from an incomplete disk.
 func (s *simulation) checkWorld(truth sim.Truth) {
 	for _, v := range truth.Violations[s.ledger.violations:] {
-		if s.wentBack(v) {
+		if s.isExpectedOldDisk(v) {
 			continue
 		}
-		s.broken("%s of %s on %v %s", v.Kind, v.UUID, v.Hosts, v.Path)
+		s.failf("%s of %s on %v %s", v.Kind, v.UUID, v.Hosts, v.Path)
 	}
 	s.ledger.violations = len(truth.Violations)
 	for uuid, hosts := range truth.Runs {
 		if len(hosts) > 1 {
-			s.broken("I1: %s runs on %v", uuid, hosts)
+			s.failf("I1: %s runs on %v", uuid, hosts)
 		}
 	}
 }
 
-// checkTwins: no two lives of one address run at once (I1).
-func (s *simulation) checkTwins(truth sim.Truth) {
+// checkDuplicates checks that no instance is active on two hosts outside a migration (I1).
+func (s *simulation) checkDuplicates(truth sim.Truth) {
 	runs := map[string]sim.DomainTruth{}
 	for _, d := range truth.Domains {
 		if d.Stamp == nil || d.Power != hypervisor.PowerRunning && d.Power != hypervisor.PowerPaused {
 			continue
 		}
 		if other, twice := runs[d.Stamp.Instance]; twice && other.Host != d.Host && !d.Migrating && !other.Migrating {
-			s.broken("I1: %s is %s on %s and %s on %s", d.Name, other.Power, other.Host, d.Power, d.Host)
+			s.failf("I1: %s is %s on %s and %s on %s", d.Name, other.Power, other.Host, d.Power, d.Host)
 		}
 		runs[d.Stamp.Instance] = d
 	}
 }
 
-// checkKnown: nothing of ours runs that the record doesn't know: the record first, then the host.
+// checkKnown checks that every running managed domain is in the record, which is written before a host is changed.
 func (s *simulation) checkKnown(truth sim.Truth, before, after state.State) {
 	known := map[string]bool{}
 	for _, st := range []state.State{before, after} {
@@ -153,13 +154,13 @@ func (s *simulation) checkKnown(truth sim.Truth, before, after state.State) {
 	}
 	for _, d := range truth.Domains {
 		if d.Stamp != nil && d.Power == hypervisor.PowerRunning && !known[d.UUID] {
-			s.broken("I1: %s runs on %s, and the record doesn't know it", d.Name, d.Host)
+			s.failf("I1: %s runs on %s, and the record doesn't know it", d.Name, d.Host)
 		}
 	}
 }
 
-// checkDisks: the disks of every instance that nothing is done to are where the record says (I2). The record is
-// looked at before and after the hosts. A config drive holds nothing that can't be made again: it may be gone.
+// checkDisks checks that the disks of every idle instance are where the record says (I2). The record is read both
+// before and after the hosts. A config drive may be missing, because it can be regenerated.
 func (s *simulation) checkDisks(truth sim.Truth, before, after state.State) {
 	at := map[string]bool{}
 	for _, d := range truth.Disks {
@@ -171,18 +172,19 @@ func (s *simulation) checkDisks(truth sim.Truth, before, after state.State) {
 			continue
 		}
 		for _, d := range in.Disks {
-			if d.Role != string(hypervisor.DiskConfig) && !at[place(in.Pool, in.Host)+d.Path] {
-				s.broken("I2: the %s disk of %s is not at %s%s", d.Role, in.Address, place(in.Pool, in.Host), d.Path)
+			if d.Role != string(hypervisor.DiskConfig) && !at[diskLocation(in.Pool, in.Host)+d.Path] {
+				s.failf("I2: the %s disk of %s is not at %s%s",
+					d.Role, in.Address, diskLocation(in.Pool, in.Host), d.Path)
 			}
 		}
 	}
 }
 
-// checkCopies: every instance that lives, or whose disks are kept, has a whole root disk somewhere (I2).
+// checkCopies checks that every existing or trashed instance has a complete root disk somewhere (I2).
 func (s *simulation) checkCopies(truth sim.Truth, st state.State) {
 	roots := map[string]int{}
 	for _, d := range truth.Disks {
-		for uuid := range s.ledger.born {
+		for uuid := range s.ledger.created {
 			if strings.Contains(d.Path, uuid+"-root") && !d.Incomplete {
 				roots[uuid]++
 			}
@@ -192,41 +194,41 @@ func (s *simulation) checkCopies(truth sim.Truth, st state.State) {
 	for _, in := range st.Instances.All() {
 		living[in.UUID] = true
 	}
-	for uuid := range s.ledger.born {
+	for uuid := range s.ledger.created {
 		expires, trashed := s.ledger.trashed[uuid]
 		switch {
 		case roots[uuid] > 0, s.ledger.purged[uuid]:
 		case living[uuid] && !trashed:
-			s.broken("I2: no root disk of %s is left, which lives", uuid)
+			s.failf("I2: no root disk of %s is left, which lives", uuid)
 		case trashed && s.elapsed() < expires.Sub(s.began):
-			s.broken("I2: no root disk of %s is left, which is kept until %s", uuid, expires.Sub(s.began))
+			s.failf("I2: no root disk of %s is left, which is kept until %s", uuid, expires.Sub(s.began))
 		case !trashed && !living[uuid]:
-			s.broken("I2: no root disk of %s is left, and nobody terminated it", uuid)
+			s.failf("I2: no root disk of %s is left, and nobody terminated it", uuid)
 		}
 	}
 }
 
-func place(pool state.Pool, host spec.Address) string {
+func diskLocation(pool state.Pool, host spec.Address) string {
 	if pool.Shared {
 		return ":"
 	}
 	return host.Short() + ":"
 }
 
-// checkAcknowledged: what was acknowledged is in the record for good (I3), and revisions never go back.
+// checkAcknowledged checks that acknowledged revisions stay in the record (I3) and that the revision never decreases.
 func (s *simulation) checkAcknowledged(st state.State) {
 	for n, want := range s.ledger.acked {
 		if n > st.Revision {
-			s.broken("I3: revision %d was acknowledged, the newest is %d", n, st.Revision)
+			s.failf("I3: revision %d was acknowledged, the newest is %d", n, st.Revision)
 		}
 		if rev, ok := st.RevisionByNumber(n); ok && rev.Digest != want {
-			s.broken("I3: revision %d is not the one that was acknowledged", n)
+			s.failf("I3: revision %d is not the one that was acknowledged", n)
 		}
 	}
 }
 
-// checkMembers: members that have applied the same entries have the same record, byte for byte, also after they
-// were started again from their logs (I4).
+// checkMembers checks that members that have applied the same entries have byte-identical records, even after
+// restarting from their logs (I4).
 func (s *simulation) checkMembers() {
 	for _, m := range s.members {
 		if !m.up() {
@@ -235,23 +237,23 @@ func (s *simulation) checkMembers() {
 		st := m.node.State()
 		sum := state.Digest(st)
 		if was, ok := s.ledger.digests[st.Index]; ok && was.sum != sum {
-			s.broken("I4: at entry %d member %s has another record than %s had", st.Index, m.id, was.member)
+			s.failf("I4: at entry %d member %s has another record than %s had", st.Index, m.id, was.member)
 		}
 		s.ledger.digests[st.Index] = digest{m.id, sum}
 		select {
 		case <-m.node.Down():
-			s.broken("member %s is down: %v", m.id, m.node.Err())
+			s.failf("member %s is down: %v", m.id, m.node.Err())
 		default:
 		}
 	}
 }
 
-// checkRoom: no host has more on it than it is said to take (I5), guests on their way included. A guest that the
-// record knows elsewhere was moved by a call that came late: nobody planned that.
-func (s *simulation) checkRoom(truth sim.Truth, st state.State) {
+// checkCapacity checks that no host exceeds its capacity (I5), counting incoming migrations. It ignores a guest that is
+// recorded on another host, because a late call moved it, not a plan.
+func (s *simulation) checkCapacity(truth sim.Truth, st state.State) {
 	cpus, ram := map[string]int{}, map[string]int64{}
 	for _, d := range truth.Domains {
-		if !d.Power.Active() || !s.planned(st, d) {
+		if !d.Power.Active() || !s.isPlanned(st, d) {
 			continue
 		}
 		cpus[d.Host] += d.VCPUs
@@ -259,13 +261,13 @@ func (s *simulation) checkRoom(truth sim.Truth, st state.State) {
 	}
 	for host := range cpus {
 		if cpus[host] > hostCPUs || ram[host] > hostRAM {
-			s.broken("I5: %d vCPUs and %d MiB run on %s", cpus[host], ram[host], host)
+			s.failf("I5: %d vCPUs and %d MiB run on %s", cpus[host], ram[host], host)
 		}
 	}
 }
 
-// planned reports whether the record knows a domain where it is, or on its way there.
-func (s *simulation) planned(st state.State, d sim.DomainTruth) bool {
+// isPlanned reports whether a domain is recorded on its host or as migrating there. Unmanaged domains always count.
+func (s *simulation) isPlanned(st state.State, d sim.DomainTruth) bool {
 	if d.Stamp == nil {
 		return true
 	}
@@ -279,7 +281,7 @@ func (s *simulation) planned(st state.State, d sim.DomainTruth) bool {
 	return false
 }
 
-// checkForeign: what novaplan didn't make is as it was (I7).
+// checkForeign checks that unmanaged domains are unchanged (I7).
 func (s *simulation) checkForeign(truth sim.Truth) {
 	found := 0
 	for _, d := range truth.Domains {
@@ -290,22 +292,21 @@ func (s *simulation) checkForeign(truth sim.Truth) {
 		found++
 		if d.Definition.Name != was.Definition.Name || len(d.Disks) != len(was.Disks) || d.Starts != was.Starts ||
 			d.Stamp != nil {
-			s.broken("I7: the foreign guest on %s is not as it was", d.Host)
+			s.failf("I7: the foreign guest on %s is not as it was", d.Host)
 		}
 		if _, crashed := s.ledger.crashes[d.Host]; d.Power != was.Power && !crashed {
-			s.broken("I7: the foreign guest on %s is %s, it was %s", d.Host, d.Power, was.Power)
+			s.failf("I7: the foreign guest on %s is %s, it was %s", d.Host, d.Power, was.Power)
 		}
 	}
 	if found != len(s.ledger.foreign) {
-		s.broken("I7: %d of %d foreign guests are left", found, len(s.ledger.foreign))
+		s.failf("I7: %d of %d foreign guests are left", found, len(s.ledger.foreign))
 	}
 }
 
-// quiet is for how long no operation must have been about an instance until nothing may happen to it: calls that come
-// late come within it.
-const quiet = latest + 4*time.Minute
+// quietPeriod is how long after its last operation an instance may still change. All late calls arrive within it.
+const quietPeriod = maxLateDelay + 4*time.Minute
 
-// checkQuiet: guests that nobody does anything to run on where they are (I8).
+// checkQuiet checks that guests without a recent operation keep running on their hosts (I8).
 func (s *simulation) checkQuiet(truth sim.Truth, st state.State) {
 	now := map[string]guest{}
 	for _, d := range truth.Domains {
@@ -317,61 +318,61 @@ func (s *simulation) checkQuiet(truth sim.Truth, st state.State) {
 	for _, in := range st.Instances.All() {
 		was, ran := s.ledger.guests[in.UUID]
 		last, known := s.ledger.busy[string(in.Address)]
-		if !ran || !known || time.Since(last) < quiet {
+		if !ran || !known || time.Since(last) < quietPeriod {
 			continue
 		}
 		s.counts.Quiet++
-		if crash, ok := s.ledger.crashes[was.host]; ok && time.Since(crash) < quiet {
+		if crash, ok := s.ledger.crashes[was.host]; ok && time.Since(crash) < quietPeriod {
 			continue
 		}
 		if is, runs := now[in.UUID]; !runs || is != was {
-			s.broken("I8: %s was left alone and ran on %s since %s, now it is %+v",
+			s.failf("I8: %s was left alone and ran on %s since %s, now it is %+v",
 				in.Address, was.host, was.booted.Format("15:04:05"), is)
 		}
 	}
 	s.ledger.guests = now
 }
 
-// checkConverged: without trouble everything comes to what is wanted, and there it stays.
+// checkConverged checks that the fleet has reached the desired state once the faults have ended.
 func (s *simulation) checkConverged() {
-	_, c := s.asked()
+	_, c := s.pickController()
 	if c == nil {
-		s.broken("nobody leads in the end")
+		s.failf("nobody leads in the end")
 		return
 	}
-	plan, _, err := c.Plan(context.Background(), s.wishes.spec(), planner.Options{})
+	plan, _, err := c.Plan(context.Background(), s.workload.spec(), planner.Options{})
 	if err != nil {
-		s.broken("I6: the last plan: %v", err)
+		s.failf("I6: the last plan: %v", err)
 		return
 	}
 	for i := range plan.Changes {
-		s.broken("I6: still to do: %s %s %s->%s %s", plan.Changes[i].Action, plan.Changes[i].Address,
+		s.failf("I6: still to do: %s %s %s->%s %s", plan.Changes[i].Action, plan.Changes[i].Address,
 			plan.Changes[i].From, plan.Changes[i].To, plan.Changes[i].Reason.Message)
 	}
 	for _, e := range plan.Errors {
-		s.broken("I6: the last plan: %+v", e)
+		s.failf("I6: the last plan: %+v", e)
 	}
-	st := s.newest()
+	st := s.newestRecord()
 	for id, op := range st.Operations.All() {
 		if !op.Phase.Final() {
-			s.broken("I6: operation %s %s %s is %s: %s", id, op.Action, op.Instance, op.Phase, op.Error)
+			s.failf("I6: operation %s %s %s is %s: %s", id, op.Action, op.Instance, op.Phase, op.Error)
 		}
 	}
 	for a, in := range st.Instances.All() {
 		if in.Phase != state.Active {
-			s.broken("I6: %s is %s on %s: %s; it is %s", a, in.Phase, in.Host, in.Why, s.whereabouts(in.UUID))
+			s.failf("I6: %s is %s on %s: %s; it is %s", a, in.Phase, in.Host, in.Why, s.describeDomains(in.UUID))
 		}
 	}
 	s.checkGuests(st, plan)
 	for _, m := range s.members {
 		if m.up() && m.node.State().Index != st.Index {
-			s.broken("I4: member %s is at entry %d in the end, others at %d", m.id, m.node.State().Index, st.Index)
+			s.failf("I4: member %s is at entry %d in the end, others at %d", m.id, m.node.State().Index, st.Index)
 		}
 	}
 }
 
-// whereabouts says where domains of a UUID really are.
-func (s *simulation) whereabouts(uuid string) (all []string) {
+// describeDomains describes the domains with a UUID and the hosts they are really on.
+func (s *simulation) describeDomains(uuid string) (all []string) {
 	for _, d := range s.world.Truth().Domains {
 		if d.UUID == uuid && d.Stamp != nil {
 			all = append(all, fmt.Sprintf("%s on %s, generation %d", d.Power, d.Host, d.Stamp.Generation))
@@ -380,7 +381,7 @@ func (s *simulation) whereabouts(uuid string) (all []string) {
 	return all
 }
 
-// checkGuests: in the end exactly what is wanted runs, where the record says.
+// checkGuests checks that exactly the desired guests run, each on its recorded host.
 func (s *simulation) checkGuests(st state.State, plan *planner.Plan) {
 	runs := map[string]string{}
 	for _, d := range s.world.Truth().Domains {
@@ -392,25 +393,25 @@ func (s *simulation) checkGuests(st state.State, plan *planner.Plan) {
 	for i := range plan.Unplaced {
 		unplaced[plan.Unplaced[i].Address] = true
 	}
-	wanted := s.wishes.spec().Instances
+	wanted := s.workload.spec().Instances
 	for i := range wanted {
 		if unplaced[wanted[i].Address] {
 			continue
 		}
 		in, ok := st.Instances.Get(string(wanted[i].Address))
 		if !ok || runs[in.UUID] != in.Host.Short() {
-			s.broken("I6: %s is wanted and doesn't run where the record says: %+v", wanted[i].Address, in)
+			s.failf("I6: %s is wanted and doesn't run where the record says: %+v", wanted[i].Address, in)
 			continue
 		}
 		delete(runs, in.UUID)
 	}
 	for uuid, host := range runs {
-		s.broken("I6: %s runs on %s, and nobody wants it", uuid, host)
+		s.failf("I6: %s runs on %s, and nobody wants it", uuid, host)
 	}
 }
 
-// settleForeigners puts a guest on each host that novaplan has nothing to do with.
-func (s *simulation) settleForeigners() {
+// startForeignGuests starts an unmanaged guest on each host.
+func (s *simulation) startForeignGuests() {
 	for i := range hostCount {
 		name := hostName(i)
 		h := s.world.OpenDirect(name)

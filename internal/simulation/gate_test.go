@@ -8,16 +8,16 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// gate is a driver that can be held: what a stopped member was about to send leaves when it goes on, whoever
-// leads by then. Nobody takes back what is in a socket's buffer.
+// gate is a driver that can hold calls back. It models a socket buffer: a paused member's calls are delivered when it
+// resumes, even if another member leads by then.
 type gate struct {
 	driver hypervisor.Driver
-	// done is told of every change that a host made; true: its answer is lost.
+	// done is called after each change on a host. If it returns true, the reply is lost.
 	done func(host, method string) bool
 
 	mu   sync.Mutex
 	open chan struct{} // closed while calls pass
-	held int           // calls that were held and took their way later
+	held int           // calls that were held and delivered later
 }
 
 func newGate(driver hypervisor.Driver, done func(host, method string) bool) *gate {
@@ -32,10 +32,10 @@ func (g *gate) Open(ctx context.Context, target hypervisor.Target) (hypervisor.H
 	if err != nil {
 		return nil, err
 	}
-	return gated{Host: h, gate: g, name: target.Name}, nil
+	return gatedHost{Host: h, gate: g, name: target.Name}, nil
 }
 
-// hold lets nothing pass until release.
+// hold blocks calls until release is called.
 func (g *gate) hold() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -56,7 +56,7 @@ func (g *gate) release() {
 	}
 }
 
-// pass runs a call, now or when the gate opens. A caller that doesn't wait leaves it on its way.
+// pass runs a call now, or when the gate opens. A held call is delivered even if its caller stops waiting.
 func pass[T any](ctx context.Context, g *gate, method string, call func(context.Context) (T, error)) (T, error) {
 	g.mu.Lock()
 	open := g.open
@@ -88,8 +88,8 @@ func pass[T any](ctx context.Context, g *gate, method string, call func(context.
 	}
 }
 
-// do is pass for calls that only succeed or fail. The host may fall silent right after it did what it was asked for.
-func (h gated) do(ctx context.Context, method string, call func(context.Context) error) error {
+// do is pass for calls that return only an error. The host may go silent right after executing the call.
+func (h gatedHost) do(ctx context.Context, method string, call func(context.Context) error) error {
 	_, err := pass(ctx, h.gate, method, func(ctx context.Context) (struct{}, error) { return struct{}{}, call(ctx) })
 	if err == nil && h.gate.done(h.name, method) {
 		return fmt.Errorf("%s: %s: %w: it fell silent", h.name, method, hypervisor.ErrUnknown)
@@ -97,61 +97,61 @@ func (h gated) do(ctx context.Context, method string, call func(context.Context)
 	return err
 }
 
-// late returns how many calls were held and took their way later.
+// late returns how many calls were held and delivered later.
 func (g *gate) late() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.held
 }
 
-// gated is a host behind a gate. What only reads isn't held: its answer is not believed by anybody who left.
-type gated struct {
+// gatedHost is a host behind a gate. Reads aren't held, because a late read has no effect once its caller has left.
+type gatedHost struct {
 	hypervisor.Host
 	gate *gate
 	name string
 }
 
-func (h gated) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
+func (h gatedHost) DefineDomain(ctx context.Context, def hypervisor.Definition) error {
 	return h.do(ctx, "DefineDomain", func(ctx context.Context) error { return h.Host.DefineDomain(ctx, def) })
 }
 
-func (h gated) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
+func (h gatedHost) SetFilters(ctx context.Context, uuid string, nics []hypervisor.NIC) error {
 	return h.do(ctx, "SetFilters", func(ctx context.Context) error { return h.Host.SetFilters(ctx, uuid, nics) })
 }
 
-func (h gated) DropFilters(ctx context.Context, uuid string) error {
+func (h gatedHost) DropFilters(ctx context.Context, uuid string) error {
 	return h.do(ctx, "DropFilters", func(ctx context.Context) error { return h.Host.DropFilters(ctx, uuid) })
 }
 
-func (h gated) SetStamp(ctx context.Context, uuid string, stamp hypervisor.Stamp) error {
+func (h gatedHost) SetStamp(ctx context.Context, uuid string, stamp hypervisor.Stamp) error {
 	return h.do(ctx, "SetStamp", func(ctx context.Context) error { return h.Host.SetStamp(ctx, uuid, stamp) })
 }
 
-func (h gated) StartDomain(ctx context.Context, uuid string) error {
+func (h gatedHost) StartDomain(ctx context.Context, uuid string) error {
 	return h.do(ctx, "StartDomain", func(ctx context.Context) error { return h.Host.StartDomain(ctx, uuid) })
 }
 
-func (h gated) ShutdownDomain(ctx context.Context, uuid string) error {
+func (h gatedHost) ShutdownDomain(ctx context.Context, uuid string) error {
 	return h.do(ctx, "ShutdownDomain", func(ctx context.Context) error { return h.Host.ShutdownDomain(ctx, uuid) })
 }
 
-func (h gated) DestroyDomain(ctx context.Context, uuid string) error {
+func (h gatedHost) DestroyDomain(ctx context.Context, uuid string) error {
 	return h.do(ctx, "DestroyDomain", func(ctx context.Context) error { return h.Host.DestroyDomain(ctx, uuid) })
 }
 
-func (h gated) UndefineDomain(ctx context.Context, uuid string) error {
+func (h gatedHost) UndefineDomain(ctx context.Context, uuid string) error {
 	return h.do(ctx, "UndefineDomain", func(ctx context.Context) error { return h.Host.UndefineDomain(ctx, uuid) })
 }
 
-func (h gated) ResumeDomain(ctx context.Context, uuid string) error {
+func (h gatedHost) ResumeDomain(ctx context.Context, uuid string) error {
 	return h.do(ctx, "ResumeDomain", func(ctx context.Context) error { return h.Host.ResumeDomain(ctx, uuid) })
 }
 
-func (h gated) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
+func (h gatedHost) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name string) error {
 	return h.do(ctx, "DeleteVolume", func(ctx context.Context) error { return h.Host.DeleteVolume(ctx, pool, name) })
 }
 
-func (h gated) CreateVolume(
+func (h gatedHost) CreateVolume(
 	ctx context.Context, pool hypervisor.Pool, spec hypervisor.VolumeSpec,
 ) (hypervisor.Volume, error) {
 	return pass(ctx, h.gate, "CreateVolume", func(ctx context.Context) (hypervisor.Volume, error) {
@@ -159,12 +159,12 @@ func (h gated) CreateVolume(
 	})
 }
 
-func (h gated) Migrate(
+func (h gatedHost) Migrate(
 	ctx context.Context, uuid string, req hypervisor.MigrateRequest, progress func(hypervisor.JobProgress),
 ) error {
 	return h.do(ctx, "Migrate", func(ctx context.Context) error { return h.Host.Migrate(ctx, uuid, req, progress) })
 }
 
-func (h gated) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
+func (h gatedHost) SetClaim(ctx context.Context, claim hypervisor.Claim) error {
 	return h.do(ctx, "SetClaim", func(ctx context.Context) error { return h.Host.SetClaim(ctx, claim) })
 }

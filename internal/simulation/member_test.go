@@ -17,14 +17,14 @@ import (
 	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
-// member is one controller of the cluster: a node with its log on disk, and a loop that works while it leads,
-// as cmd/novaplan's server does. It can be killed, started again, cut off and stopped for a while.
+// member is one server of the cluster: a node with its log on disk, and a controller that runs while it leads, as in
+// cmd/novaplan/server. It can be killed, restarted, partitioned and paused.
 type member struct {
 	sim     *simulation
 	id      string
 	address string
 	dir     string
-	gate    *gate // what it sends to hosts goes through here
+	gate    *gate // carries all its calls to hosts
 
 	node *cluster.Node
 	port *clustertest.Port
@@ -38,19 +38,19 @@ type member struct {
 	term uint64
 }
 
-// begin starts the member's process.
-func (m *member) begin() {
+// start starts the member's process.
+func (m *member) start() {
 	m.port = m.sim.network.Port(m.address)
 	node, err := cluster.Open(context.Background(), m.dir, cluster.Options{
 		Mode: state.Sim, Logger: slog.New(slog.DiscardHandler),
-		Fatal: func(err error) { m.sim.broken("a member's disk hangs: %v", err) },
+		Fatal: func(err error) { m.sim.failf("a member's disk hangs: %v", err) },
 		Membership: &cluster.Membership{
 			ID: m.id, Network: m.port, Profile: m.sim.profile, BootstrapExpect: len(m.sim.members),
 			RetryJoin: m.sim.addresses(), Version: "simulated",
 		},
 	})
 	if err != nil {
-		m.sim.broken("member %s does not start: %v", m.id, err)
+		m.sim.failf("member %s does not start: %v", m.id, err)
 		_ = m.port.Close()
 		return
 	}
@@ -61,12 +61,12 @@ func (m *member) begin() {
 	}
 	go func(done chan struct{}) {
 		defer close(done)
-		m.work(ctx, node)
+		m.followLeadership(ctx, node)
 	}(m.done)
 }
 
-// work makes the member act whenever it leads.
-func (m *member) work(ctx context.Context, node *cluster.Node) {
+// followLeadership runs a controller whenever the member leads.
+func (m *member) followLeadership(ctx context.Context, node *cluster.Node) {
 	for {
 		term, lost, err := node.Leadership(ctx)
 		if err != nil {
@@ -89,9 +89,9 @@ func (m *member) lead(ctx context.Context, node *cluster.Node, term uint64, lost
 	}()
 	for ctx.Err() == nil {
 		c := reconcile.New(node, m.gate, m.sim.options(m))
-		m.set(c, term)
+		m.setController(c, term)
 		err := c.Run(ctx)
-		m.set(nil, 0)
+		m.setController(nil, 0)
 		_ = c.Close()
 		if ctx.Err() == nil {
 			m.sim.log("%s: the loop ended in term %d: %v", m.id, term, err)
@@ -103,10 +103,10 @@ func (m *member) lead(ctx context.Context, node *cluster.Node, term uint64, lost
 	}
 }
 
-// runPause is until a loop that ended though the member leads begins again.
+// runPause is the delay before restarting a controller that stopped while its member still leads.
 const runPause = 250 * time.Millisecond
 
-func (m *member) set(c *reconcile.Controller, term uint64) {
+func (m *member) setController(c *reconcile.Controller, term uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.ctrl, m.term = c, term
@@ -133,22 +133,22 @@ func (m *member) kill() {
 	<-m.done
 	m.node = nil
 	if err != nil && !errors.Is(err, cluster.ErrClosed) {
-		m.sim.broken("member %s: kill: %v", m.id, err)
+		m.sim.failf("member %s: kill: %v", m.id, err)
 	}
 }
 
-// options are those of a controller on this member.
+// options returns the options for a member's controller.
 func (s *simulation) options(m *member) reconcile.Options {
 	return reconcile.Options{
 		Images: reconcile.Images{
 			Images: &disk.Images{Source: disk.Simulated{}, Cache: disk.NewCache(disk.CacheOptions{})},
 		},
 		Endpoint: m.address,
-		Log:      slog.New(&sightings{sim: s, member: m.id}),
+		Log:      slog.New(&logHandler{sim: s, member: m.id}),
 	}
 }
 
-// addresses lists where all members are.
+// addresses returns the addresses of all members.
 func (s *simulation) addresses() (all []string) {
 	for _, m := range s.members {
 		all = append(all, m.address)
@@ -156,18 +156,18 @@ func (s *simulation) addresses() (all []string) {
 	return all
 }
 
-// seat makes the members' places; none is started.
-func (s *simulation) seat(n int) {
+// addMembers adds n members without starting them.
+func (s *simulation) addMembers(n int) {
 	for i := range n {
 		id := string(rune('a' + i))
 		s.members = append(s.members, &member{
 			sim: s, id: id, address: fmt.Sprintf("10.0.0.%d:7300", i+1), dir: filepath.Join(s.dir, id),
-			gate: newGate(s.world, s.fallsSilent), approving: make(chan struct{}, 1),
+			gate: newGate(s.world, s.silenceIfTripped), approving: make(chan struct{}, 1),
 		})
 	}
 }
 
-// fastDir makes a folder in memory where the system has one: a simulated disk needn't be a slow one.
+// fastDir creates a temporary directory, in memory if possible, for speed.
 func fastDir() (string, error) {
 	base := ""
 	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() {

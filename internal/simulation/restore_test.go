@@ -12,17 +12,17 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// archive is the record as somebody saved it.
+// archive is a saved copy of the record.
 type archive struct {
 	data   []byte
 	record state.State
 }
 
-// archiveEvery is how long at least is between two archives.
+// archiveEvery is the minimum interval between archives.
 const archiveEvery = 3 * time.Minute
 
-// archive saves the record now and then, in the middle of operations: that is the worst moment to go back to.
-func (s *simulation) archive() {
+// saveArchive periodically saves the record while operations are running, which is the hardest state to restore.
+func (s *simulation) saveArchive() {
 	m := s.leader()
 	if m == nil || !m.up() || s.elapsed()-s.archived < archiveEvery || len(m.node.State().Running()) == 0 {
 		return
@@ -30,16 +30,16 @@ func (s *simulation) archive() {
 	var b bytes.Buffer
 	st := m.node.State()
 	if _, err := m.node.Save(context.Background(), &b); err != nil {
-		s.broken("the record can't be saved: %v", err)
+		s.failf("the record can't be saved: %v", err)
 		return
 	}
 	s.archived = s.elapsed()
 	s.archives = append(s.archives, archive{b.Bytes(), st})
 }
 
-// ahead returns the guests that run where a record has them and know more than it: by more than a migration of it could
-// have given them, and nothing in it is about them. Nothing but their generation tells that the record is behind.
-func (a archive) ahead(truth sim.Truth) map[string]sim.DomainTruth {
+// guestsAhead returns the guests for which only the generation shows that the archive is outdated. They run on their
+// recorded hosts, have no operation in the archive, and are further ahead than one migration could explain.
+func (a archive) guestsAhead(truth sim.Truth) map[string]sim.DomainTruth {
 	recorded := map[string]*state.Instance{}
 	for _, in := range a.record.Instances.All() {
 		if in.Phase == state.Active && a.record.Busy(in.Address) == nil {
@@ -59,23 +59,23 @@ func (a archive) ahead(truth sim.Truth) map[string]sim.DomainTruth {
 	return ahead
 }
 
-// worst picks the archive of which most guests are far ahead now.
-func (s *simulation) worst(truth sim.Truth) (best archive, ahead map[string]sim.DomainTruth) {
+// mostOutdatedArchive returns the archive that the most guests are ahead of.
+func (s *simulation) mostOutdatedArchive(truth sim.Truth) (best archive, ahead map[string]sim.DomainTruth) {
 	for _, a := range s.archives {
-		if guests := a.ahead(truth); len(guests) > len(ahead) {
+		if guests := a.guestsAhead(truth); len(guests) > len(ahead) {
 			best, ahead = a, guests
 		}
 	}
 	return best, ahead
 }
 
-// goBack restores an archive when all is well, as an operator does who has the wrong file: the hosts are ahead of the
-// record, and of what was under way in it nobody knows what came. What is ahead is left alone until somebody has the
-// record rebuilt from the hosts; a host that is silent then is left alone until it is seen, too. Then everything comes
-// to what is wanted.
-func (s *simulation) goBack() {
-	s.outdate()
-	a, ahead := s.worst(s.world.Truth())
+// checkOldRestore restores an outdated archive into a healthy cluster, like an operator who picks the wrong file. The
+// hosts are then ahead of the record, and the outcome of its running operations is unknown. Guests that are ahead must
+// be left alone until a takeover rebuilds the record, and a host that is unreachable during the takeover until it has
+// been observed. After that the fleet must converge.
+func (s *simulation) checkOldRestore() {
+	s.outdateArchives()
+	a, ahead := s.mostOutdatedArchive(s.world.Truth())
 	m := s.leader()
 	if m == nil || len(ahead) == 0 {
 		s.log("no archive is behind any guest that stayed where it was")
@@ -84,60 +84,60 @@ func (s *simulation) goBack() {
 	s.counts.Restores++
 	s.counts.Ahead += len(ahead)
 	s.restore(m, a, len(ahead))
-	host := s.fullest(ahead)
-	s.wishes.calm()
-	s.wishes.modes[host] = spec.ModeDrain // there is something to do with those that are ahead
-	s.insist(ahead)
+	host := s.fullestHost(ahead)
+	s.workload.activateAll()
+	s.workload.modes[host] = spec.ModeDrain // gives the planner a reason to move the guests that are ahead
+	s.applyWhileBehind(ahead)
 
 	s.world.SetCondition(hostName(host), sim.Cut)
-	s.rebuild()
+	s.rebuildRecord()
 	s.world.SetCondition(hostName(host), sim.Up)
 	for uuid, d := range ahead {
 		if d.Host != hostName(host) {
 			delete(ahead, uuid)
 		}
 	}
-	s.insist(ahead)
+	s.applyWhileBehind(ahead)
 
-	s.wishes.calm()
-	for range recoveries {
+	s.workload.activateAll()
+	for range recoveryRounds {
 		if s.failed() {
 			return
 		}
-		s.letGo()
-		s.rebuild()
-		s.settle()
+		s.removeLostInstances()
+		s.rebuildRecord()
+		s.applyAndWait()
 		s.checkBehind(nil)
 	}
 	time.Sleep(10 * time.Second)
 	s.checkConverged()
 }
 
-// recoveries is how often a record that was restored is rebuilt from the hosts, and what is wanted applied to it.
-const recoveries = 4
+// recoveryRounds is how many rounds of takeover and apply follow a restore.
+const recoveryRounds = 4
 
-// outdate edits all guests by hand and has that put right, twice: so each becomes more than one generation older than
-// every archive, and stays where it is.
-func (s *simulation) outdate() {
+// outdateArchives edits all domains by hand and has them repaired, twice. Each ends up more than one generation ahead
+// of every archive without changing hosts.
+func (s *simulation) outdateArchives() {
 	for range 2 {
 		for _, d := range s.world.Truth().Domains {
-			s.edited(d)
+			s.editDomain(d)
 		}
-		s.settle()
+		s.applyAndWait()
 	}
 }
 
-// restore replaces the record, which takes over the epoch that worked last: no claim of a host tells that it is old.
-// Whoever did it is noted in the record, as the API does.
+// restore replaces the record with an archive. The restored record inherits the last active epoch, so no host's claim
+// reveals that it is old. The restore is noted in the record, as the API would do.
 func (s *simulation) restore(m *member, a archive, ahead int) {
 	s.log("the record of entry %d is restored, %d guests are ahead of it", a.record.Index, ahead)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := m.node.Restore(ctx, bytes.NewReader(a.data)); err != nil {
-		s.broken("the archive can't be restored: %v", err)
+		s.failf("the archive can't be restored: %v", err)
 		return
 	}
-	s.forget()
+	s.resetLedger()
 	s.awaitLeader()
 	if m = s.leader(); m == nil {
 		return
@@ -148,8 +148,8 @@ func (s *simulation) restore(m *member, a archive, ahead int) {
 	}
 }
 
-// fullest is the host that most of some guests are on.
-func (s *simulation) fullest(guests map[string]sim.DomainTruth) (host int) {
+// fullestHost returns the index of the host that has the most of the given guests.
+func (s *simulation) fullestHost(guests map[string]sim.DomainTruth) (host int) {
 	on := map[string]int{}
 	for _, d := range guests {
 		on[d.Host]++
@@ -162,8 +162,8 @@ func (s *simulation) fullest(guests map[string]sim.DomainTruth) (host int) {
 	return host
 }
 
-// insist applies what is wanted again and again, while guests are ahead of the record.
-func (s *simulation) insist(ahead map[string]sim.DomainTruth) {
+// applyWhileBehind applies the workload repeatedly and checks that guests ahead of the record are left alone.
+func (s *simulation) applyWhileBehind(ahead map[string]sim.DomainTruth) {
 	for range 12 {
 		if s.failed() {
 			return
@@ -174,26 +174,27 @@ func (s *simulation) insist(ahead map[string]sim.DomainTruth) {
 	}
 }
 
-// rebuild has the record rebuilt from what is on the hosts.
-func (s *simulation) rebuild() {
-	_, c := s.asked()
+// rebuildRecord rebuilds the record from the hosts with a takeover.
+func (s *simulation) rebuildRecord() {
+	_, c := s.pickController()
 	if c == nil {
 		return
 	}
-	if err := c.Takeover(context.Background(), s.wishes.spec(), nil, "operator"); err != nil {
+	if err := c.Takeover(context.Background(), s.workload.spec(), nil, "operator"); err != nil {
 		s.log("takeover: %v", err)
 	}
 }
 
-// letGo takes what the record has and no host out of the spec, until that is applied: it ended after the archive was
-// saved, and a later life of its address, which a host has, is taken over only when the record has no other.
-func (s *simulation) letGo() {
+// removeLostInstances applies the spec once without the instances that are recorded but on no host. They were
+// terminated after the archive was saved, and a later incarnation of the same address is taken over only when the
+// record has no other.
+func (s *simulation) removeLostInstances() {
 	there := map[string]bool{}
 	for _, d := range s.world.Truth().Domains {
 		there[d.UUID] = true
 	}
 	lost := map[spec.Address]bool{}
-	for _, in := range s.newest().Instances.All() {
+	for _, in := range s.newestRecord().Instances.All() {
 		if !there[in.UUID] {
 			lost[in.Address] = true
 		}
@@ -202,29 +203,29 @@ func (s *simulation) letGo() {
 		return
 	}
 	s.log("%d instances of the record are on no host", len(lost))
-	s.wishes.lost = lost
-	s.settle()
-	s.wishes.lost = nil
+	s.workload.lost = lost
+	s.applyAndWait()
+	s.workload.lost = nil
 }
 
-// checkBehind is what can be held against hosts whose record is behind.
+// checkBehind runs the checks that remain valid while the record is behind the hosts.
 func (s *simulation) checkBehind(ahead map[string]sim.DomainTruth) {
 	now := s.world.Truth()
 	s.checkWorld(now)
-	s.checkTwins(now)
+	s.checkDuplicates(now)
 	s.checkForeign(now)
-	s.checkLeft(now, ahead)
+	s.checkUntouched(now, ahead)
 }
 
-// forget forgets what the members promised: the operator has taken it back.
-func (s *simulation) forget() {
+// resetLedger forgets the members' acknowledgements, which a restore voids.
+func (s *simulation) resetLedger() {
 	fresh := newLedger()
 	fresh.violations, fresh.foreign, fresh.crashes = s.ledger.violations, s.ledger.foreign, s.ledger.crashes
-	s.ledger, s.best = fresh, state.State{}
+	s.ledger, s.newestSeen = fresh, state.State{}
 }
 
-// checkLeft: who is ahead of the record is as it was.
-func (s *simulation) checkLeft(truth sim.Truth, ahead map[string]sim.DomainTruth) {
+// checkUntouched checks that guests ahead of the record are unchanged.
+func (s *simulation) checkUntouched(truth sim.Truth, ahead map[string]sim.DomainTruth) {
 	now := map[string]sim.DomainTruth{}
 	for _, d := range truth.Domains {
 		now[d.Host+d.UUID] = d
@@ -233,7 +234,7 @@ func (s *simulation) checkLeft(truth sim.Truth, ahead map[string]sim.DomainTruth
 		is, there := now[was.Host+uuid]
 		if !there || is.Power != was.Power || is.Starts != was.Starts || is.Migrating || is.Stamp == nil ||
 			is.Stamp.Generation != was.Stamp.Generation {
-			s.broken("I1: the record is behind, and %s on %s was worked on: %s, generation %d",
+			s.failf("I1: the record is behind, and %s on %s was worked on: %s, generation %d",
 				was.Name, was.Host, is.Power, was.Stamp.Generation)
 		}
 	}

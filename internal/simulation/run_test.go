@@ -20,12 +20,11 @@ var (
 	hours     = flag.Float64("hours", 0, "cluster-hours to simulate, a seed for each; 0: half of one")
 )
 
-// watchdog ends the process when a bubble takes too much real time: in one that is busy without ever waiting, time
-// stands still and nothing else would.
+// watchdog is the real time after which a seed ends the process. A busy loop in a synctest bubble stops virtual time,
+// so no timeout inside it would fire.
 const watchdog = 5 * time.Minute
 
-// TestSimulation simulates cluster-hours full of trouble, and fails when a promise was broken in one of them, or
-// when there was less trouble than there is to be.
+// TestSimulation simulates a cluster under faults. It fails if an invariant is violated or too few faults occurred.
 func TestSimulation(t *testing.T) {
 	first, total := seed(t), *hours
 	if total == 0 {
@@ -42,12 +41,12 @@ func TestSimulation(t *testing.T) {
 		}
 	})
 	t.Logf("%s\n%s", &all.counts, all.table())
-	if thin := all.counts.thin(); thin != "" && !t.Failed() {
-		t.Errorf("too little happened: %s", thin)
+	if shortfall := all.counts.shortfall(); shortfall != "" && !t.Failed() {
+		t.Errorf("too little happened: %s", shortfall)
 	}
 }
 
-// seed is the one to begin with.
+// seed returns the first seed to run.
 func seed(t *testing.T) uint64 {
 	if *firstSeed != 0 {
 		return *firstSeed
@@ -77,13 +76,13 @@ func run(t *testing.T, seed uint64, d time.Duration) *simulation {
 	if len(s.failures) > 0 {
 		t.Errorf("seed %d broke:\n%s\nrepeat it with: go test ./internal/simulation -run Simulation -seed %d -hours "+
 			"%g\nwhat happened is in %s",
-			seed, strings.Join(s.failures, "\n"), seed, d.Hours(), s.transcript())
+			seed, strings.Join(s.failures, "\n"), seed, d.Hours(), s.writeTranscript())
 	}
 	return s
 }
 
-// transcript writes what was done to a file and names it.
-func (s *simulation) transcript() string {
+// writeTranscript writes the simulation's log to a file and returns its path.
+func (s *simulation) writeTranscript() string {
 	name := filepath.Join(os.TempDir(), fmt.Sprintf("novaplan-simulation-seed-%d.log", s.seed))
 	if err := os.WriteFile(name, []byte(strings.Join(s.lines, "\n")+"\n"), 0o600); err != nil {
 		return err.Error()
@@ -91,7 +90,7 @@ func (s *simulation) transcript() string {
 	return name
 }
 
-// report is what all seeds came to.
+// report aggregates the results of all seeds.
 type report struct {
 	mu     sync.Mutex
 	counts counts

@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// simulation is one cluster, its hosts, and what was promised to it.
+// simulation holds one cluster, its hosts, and the ledger that they are checked against.
 type simulation struct {
 	t       testing.TB
 	seed    uint64
@@ -27,37 +27,37 @@ type simulation struct {
 	profile cluster.Profile
 	began   time.Time
 
-	network *clustertest.Network
-	members []*member
-	world   *sim.World
-	wishes  *wishes
+	network  *clustertest.Network
+	members  []*member
+	world    *sim.World
+	workload *workload
 
-	ledger ledger
-	counts counts
-	asks   int
-	serves bool // members answer the API
-	// restless is how many of a hundred steps begin with somebody wanting something else.
-	restless int
-	best     state.State // the newest that was ever seen
-	term     uint64      // the highest that led so far
-	midway   bool        // the leader was taken away in the middle of an operation
+	ledger   ledger
+	counts   counts
+	requests int
+	serves   bool // members answer the API
+	// editPercent is the percentage of steps that begin by editing the workload.
+	editPercent int
+	newestSeen  state.State // the newest record seen on any member
+	term        uint64      // the highest term that has had a leader
+	midway      bool        // the leader was taken away in the middle of an operation
 
 	archives []archive
-	archived time.Duration // when the last was made
+	archived time.Duration // when the last archive was saved
 
-	verbose  io.Writer // nil: nobody looks
-	mu       sync.Mutex
-	kinds    map[string]state.Kind // of operations
-	fuses    []*fuse
-	pending  []errand       // what heals by itself
-	spells   map[string]int // how often something befell a host
-	silenced int            // hosts that fell silent right after what they did
-	sights   map[sight]int
-	lines    []string // what was done, with the time
-	failures []string
+	verbose      io.Writer // receives the log; nil unless verbose
+	mu           sync.Mutex
+	kinds        map[string]state.Kind // by operation ID
+	tripwires    []*tripwire
+	pending      []task         // scheduled ends of faults
+	outages      map[string]int // number of outages, by host
+	silenced     int            // hosts silenced by a tripwire
+	observations map[observation]int
+	lines        []string // the timestamped transcript
+	failures     []string
 }
 
-// newSimulation sets the stage. It runs in the bubble.
+// newSimulation creates a simulation. It must be called inside the synctest bubble.
 func newSimulation(t testing.TB, seed uint64) *simulation {
 	dir, err := fastDir()
 	if err != nil {
@@ -66,8 +66,9 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &simulation{
 		t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 3)), dir: dir, profile: cluster.WAN, began: time.Now(),
-		network: clustertest.New(), kinds: map[string]state.Kind{}, sights: map[sight]int{}, spells: map[string]int{},
-		ledger: newLedger(), wishes: newWishes(),
+		network: clustertest.New(), kinds: map[string]state.Kind{}, observations: map[observation]int{},
+		outages: map[string]int{},
+		ledger:  newLedger(), workload: newWorkload(),
 		world: sim.New(sim.Options{
 			Latency: 5 * time.Millisecond, Start: 500 * time.Millisecond, Boot: 10 * time.Second,
 			Shutdown:       4 * time.Second,
@@ -80,22 +81,22 @@ func newSimulation(t testing.TB, seed uint64) *simulation {
 	s.network.SetDelay(func(from, to string) time.Duration {
 		return time.Duration(1+(int(from[len(from)-6])+int(to[len(to)-6]))%5) * time.Millisecond
 	})
-	s.restless = []int{30, 12, 4}[seed%3]
+	s.editPercent = []int{30, 12, 4}[seed%3]
 	members := 3
 	if seed%5 == 4 {
 		members = 5
 	}
-	s.seat(members)
+	s.addMembers(members)
 	return s
 }
 
-// simulate runs a cluster for some virtual time and returns what came of it.
+// simulate runs a cluster for d of virtual time and returns the finished simulation.
 func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 	synctest.Test(t, func(t *testing.T) {
 		s = newSimulation(t, seed)
-		s.settleForeigners()
+		s.startForeignGuests()
 		for _, m := range s.members {
-			m.begin()
+			m.start()
 		}
 		s.awaitLeader()
 		s.apply(time.Minute, planner.Options{AllowPartial: true})
@@ -104,22 +105,22 @@ func simulate(t *testing.T, seed uint64, d time.Duration) (s *simulation) {
 		}
 		s.tally(d.Hours())
 		if !s.failed() {
-			s.finish()
+			s.healAndConverge()
 		}
 		if !s.failed() {
-			s.neglect()
+			s.checkDriftRepair()
 		}
 		if !s.failed() {
-			s.goBack()
+			s.checkOldRestore()
 		}
-		s.end()
+		s.shutDown()
 	})
 	return s
 }
 
-// end kills what is left and waits for what was on its way: the bubble's time stands still once its first goroutine has
-// returned.
-func (s *simulation) end() {
+// shutDown kills the remaining members and waits for calls in flight, because the bubble's clock stops once its first
+// goroutine returns.
+func (s *simulation) shutDown() {
 	for _, m := range s.members {
 		m.gate.release()
 		m.kill()
@@ -136,45 +137,45 @@ func (s *simulation) failed() bool {
 	return len(s.failures) > 0
 }
 
-// step does something, lets time pass, and checks everything.
+// step performs a random action, injects faults, advances time, and checks all invariants.
 func (s *simulation) step() {
-	s.throw(forWishes)
-	s.due()
+	s.reseed(forWorkload)
+	s.runDueTasks()
 	switch n := s.random.IntN(100); {
-	case n < s.restless:
-		s.log("wanted: %s", s.edit())
-		s.apply(s.some(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+	case n < s.editPercent:
+		s.log("wanted: %s", s.editWorkload())
+		s.apply(s.randomDuration(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
 	case n < 45:
-		s.apply(s.some(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
+		s.apply(s.randomDuration(time.Second, 40*time.Second), planner.Options{AllowPartial: true})
 	case n < 48:
-		s.spoil()
+		s.proposeInvalidSpec()
 	case n < 56:
-		s.keepHouse()
+		s.runHousekeeping()
 	case n < 59:
-		s.exchange()
+		s.rebuildOrRevert()
 	case n < 60:
 		s.purge()
 	}
-	s.throw(forTrouble)
-	s.trouble()
-	s.throw(forTime)
-	time.Sleep(s.some(100*time.Millisecond, 14*time.Second))
+	s.reseed(forFaults)
+	s.injectFaults()
+	s.reseed(forTime)
+	time.Sleep(s.randomDuration(100*time.Millisecond, 14*time.Second))
 	s.countLeaders()
 	s.counts.Steps++
 	s.check()
-	s.archive()
+	s.saveArchive()
 }
 
-// What dice are thrown for.
+// These are the purposes of a step's random streams.
 const (
-	forWishes = iota
-	forTrouble
+	forWorkload = iota
+	forFaults
 	forTime
 )
 
-// throw takes new dice. Each step has its own for each purpose, so that how often they were thrown before, which
-// depends on who led at the moment, changes nothing of what is done later: a seed does the same to each of its runs.
-func (s *simulation) throw(purpose uint64) {
+// reseed starts a new random stream for this step and purpose. The number of earlier draws depends on which member led,
+// so a single stream would make runs of the same seed diverge.
+func (s *simulation) reseed(purpose uint64) {
 	s.random = rand.New(rand.NewPCG(s.seed, uint64(s.counts.Steps)<<8|purpose<<4|3))
 }
 
@@ -203,39 +204,39 @@ func (s *simulation) awaitLeader() {
 		}
 		time.Sleep(time.Second)
 	}
-	s.broken("nobody leads after ten minutes without trouble")
+	s.failf("nobody leads after ten minutes without trouble")
 }
 
-// finish ends all trouble: everything that is wanted comes about, a plan made then is empty (I6), and all members
+// healAndConverge heals all faults and checks that the fleet converges, the next plan is empty (I6), and all members
 // have the same record.
-func (s *simulation) finish() {
+func (s *simulation) healAndConverge() {
 	s.heal()
-	s.wishes.calm()
+	s.workload.activateAll()
 	s.awaitLeader()
 	for round := range 8 {
 		if round >= 3 {
-			s.takeOver()
+			s.takeOverFrozen()
 		}
-		s.settle()
+		s.applyAndWait()
 		time.Sleep(time.Minute)
-		s.keepHouse()
+		s.runHousekeeping()
 		s.check()
 	}
 	time.Sleep(10 * time.Second)
 	s.checkConverged()
 }
 
-// settle applies what is wanted and waits for what comes of it.
-func (s *simulation) settle() {
+// applyAndWait applies the workload and waits for its operations.
+func (s *simulation) applyAndWait() {
 	ids, _ := s.apply(time.Minute, planner.Options{AllowPartial: true})
-	if _, c := s.asked(); c != nil {
+	if _, c := s.pickController(); c != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Hour)
 		defer cancel()
 		_ = c.AwaitOperations(ctx, ids)
 	}
 }
 
-// log notes what was done.
+// log adds a line to the transcript.
 func (s *simulation) log(format string, args ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -246,8 +247,8 @@ func (s *simulation) log(format string, args ...any) {
 	}
 }
 
-// broken notes a promise that was not kept.
-func (s *simulation) broken(format string, args ...any) {
+// failf notes a violated invariant.
+func (s *simulation) failf(format string, args ...any) {
 	s.log("BROKEN "+format, args...)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,50 +9,50 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// couple is two guests on a host, by UUID, the smaller one first.
-type couple struct{ host, a, b string }
+// guestPair is two guests on a host, by UUID, the smaller one first.
+type guestPair struct{ host, a, b string }
 
-func coupleOf(a, b sim.DomainTruth) couple {
-	return couple{a.Host, min(a.UUID, b.UUID), max(a.UUID, b.UUID)}
+func newGuestPair(a, b sim.DomainTruth) guestPair {
+	return guestPair{a.Host, min(a.UUID, b.UUID), max(a.UUID, b.UUID)}
 }
 
-// checkSpread: the anti-affinity group is spread (I5). One that left the spec is no member any more, and another may
-// come to where it still is. When it is wanted again before it was terminated, both are on one host by nobody's plan:
-// the next one moves one of them.
+// checkSpread checks that members of the anti-affinity group are on different hosts (I5). There is one exception. An
+// instance removed from the spec leaves the group, so another may be placed on its host. If it is added back before it
+// is terminated, the two share the host until the next plan moves one.
 func (s *simulation) checkSpread(truth sim.Truth, st state.State) {
 	if st.Desired == nil {
 		return
 	}
-	member := map[string]bool{} // false: it is on its way out, or of no such group
+	member := map[string]bool{} // false if being terminated or not in an anti-affinity group
 	for _, in := range st.Instances.All() {
 		g := st.Desired.Group(in.Address)
 		member[in.UUID] = g != nil && g.Policy == spec.AntiAffinity
 	}
 	there := map[string][]sim.DomainTruth{}
-	beside := map[couple]bool{}
+	colocated := map[guestPair]bool{}
 	for _, d := range truth.Domains {
-		if _, recorded := member[d.UUID]; !recorded || d.Power != hypervisor.PowerRunning || !s.planned(st, d) {
+		if _, recorded := member[d.UUID]; !recorded || d.Power != hypervisor.PowerRunning || !s.isPlanned(st, d) {
 			continue
 		}
 		for _, other := range there[d.Host] {
-			c := coupleOf(d, other)
+			c := newGuestPair(d, other)
 			switch {
-			case !member[d.UUID] || !member[other.UUID] || s.ledger.beside[c]:
-				beside[c] = true
+			case !member[d.UUID] || !member[other.UUID] || s.ledger.colocated[c]:
+				colocated[c] = true
 			default:
-				s.broken("I5: %s and %s are both on %s", other.Name, d.Name, d.Host)
+				s.failf("I5: %s and %s are both on %s", other.Name, d.Name, d.Host)
 			}
 		}
 		there[d.Host] = append(there[d.Host], d)
 	}
-	s.ledger.beside = beside
+	s.ledger.colocated = colocated
 }
 
-// TestSpreadIsChecked: two that were members when they came together are found, two that weren't are not, until they
-// were apart.
+// TestSpreadIsChecked checks that two guests on one host are reported only if both were in the group when they last
+// came together.
 func TestSpreadIsChecked(t *testing.T) {
 	wants := func(n int) *state.Desired {
-		w := newWishes()
+		w := newWorkload()
 		w.blocks[0].count = n
 		return state.NewDesired(w.spec())
 	}
@@ -66,15 +66,15 @@ func TestSpreadIsChecked(t *testing.T) {
 		st.Instances = st.Instances.With(string(address), &state.Instance{UUID: uuid, Address: address})
 	}
 	s := &simulation{ledger: newLedger()}
-	for _, look := range []struct {
+	for _, step := range []struct {
 		wanted int
-		b      string // its host; that of a is kvm1
+		b      string // host of guest b; guest a is on kvm1
 		broken bool
 	}{{2, "kvm2", false}, {1, "kvm1", false}, {2, "kvm1", false}, {2, "kvm2", false}, {2, "kvm1", true}} {
-		st.Desired = wants(look.wanted)
-		s.checkSpread(sim.Truth{Domains: []sim.DomainTruth{guest("a", "kvm1"), guest("b", look.b)}}, st)
-		if s.failed() != look.broken {
-			t.Fatalf("%d wanted, on kvm1 and %s: %v", look.wanted, look.b, s.failures)
+		st.Desired = wants(step.wanted)
+		s.checkSpread(sim.Truth{Domains: []sim.DomainTruth{guest("a", "kvm1"), guest("b", step.b)}}, st)
+		if s.failed() != step.broken {
+			t.Fatalf("%d wanted, on kvm1 and %s: %v", step.wanted, step.b, s.failures)
 		}
 	}
 }

@@ -13,21 +13,21 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-// waste is what the simulation remembers of a file that was in the trash at the last check.
-type waste struct {
+// trashedFile describes a file that was in the trash at the last check.
+type trashedFile struct {
 	id    string
 	until time.Time
 }
 
-// exchange has a guest rebuilt, or brings back the root disk from before, as somebody at a terminal would. It doesn't
-// wait for it.
-func (s *simulation) exchange() {
-	m, c := s.asked()
+// rebuildOrRevert requests a rebuild of a random instance, or a revert to its previous root disk, without waiting for
+// the result.
+func (s *simulation) rebuildOrRevert() {
+	m, c := s.pickController()
 	if c == nil {
 		return
 	}
 	var all []*state.Instance
-	for _, in := range s.newest().Instances.All() {
+	for _, in := range s.newestRecord().Instances.All() {
 		all = append(all, in)
 	}
 	if len(all) == 0 {
@@ -42,21 +42,22 @@ func (s *simulation) exchange() {
 	if err != nil || len(plan.Operations) == 0 || plan.Blocked() != nil {
 		return
 	}
-	s.asks++
+	s.requests++
 	approved, err := c.Approve(ctx, planner.Approval{
-		Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated", Request: fmt.Sprintf("once-%d", s.asks),
+		Options: opts, Base: plan.Base, Digest: plan.Digest, By: "simulated",
+		Request: fmt.Sprintf("once-%d", s.requests),
 	})
 	s.log("%s was asked to %s %s: stale %t, %v", m.id, action, in.Address, approved.Stale, err)
 }
 
-// purge has something in the trash deleted at once. Whatever the answer is, it may be gone from now on.
+// purge requests immediate deletion of a random trash entry. Whatever the reply, the entry may be gone from now on.
 func (s *simulation) purge() {
-	m, c := s.asked()
+	m, c := s.pickController()
 	if c == nil {
 		return
 	}
 	var all []*state.Trash
-	st := s.newest()
+	st := s.newestRecord()
 	for _, trash := range st.Trash.All() {
 		all = append(all, trash)
 	}
@@ -74,8 +75,8 @@ func (s *simulation) purge() {
 	s.log("%s was asked to purge %s of %s: %+v, %v", m.id, one.ID, one.Instance, done, err)
 }
 
-// checkDeletions: nothing that was in the trash is deleted before its time, unless somebody said so (I2). What came
-// back since is somebody's disk again, which a migration may leave behind.
+// checkDeletions checks that no trashed file is deleted before it expires, unless it was purged (I2). A file restored
+// from the trash is exempt: it is an ordinary disk again, and a migration may delete its source copy.
 func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	came := map[string]bool{}
 	for _, op := range st.Operations.All() {
@@ -86,28 +87,29 @@ func (s *simulation) checkDeletions(truth sim.Truth, st state.State) {
 	for _, d := range truth.Deletions[s.ledger.deletions:] {
 		kept, was := s.ledger.kept[d.Host+":"+d.Path]
 		if was && d.At.Before(kept.until) && !s.ledger.purged[kept.id] && !came[kept.id] {
-			s.broken("I2: %s of the trash was deleted on %s, which is kept until %s",
+			s.failf("I2: %s of the trash was deleted on %s, which is kept until %s",
 				d.Path, d.By, kept.until.Sub(s.began))
 		}
 	}
 	s.ledger.deletions = len(truth.Deletions)
-	s.ledger.kept = map[string]waste{}
+	s.ledger.kept = map[string]trashedFile{}
 	for _, trash := range st.Trash.All() {
 		for _, d := range trash.Disks {
-			s.ledger.kept[place(trash.Pool, trash.Host)+d.Path] = waste{trash.ID, trash.Expires}
+			s.ledger.kept[diskLocation(trash.Pool, trash.Host)+d.Path] = trashedFile{trash.ID, trash.Expires}
 		}
 	}
 }
 
-// wentBack reports whether a guest runs on an older disk because somebody wanted that, or because that came to nothing.
-func (s *simulation) wentBack(v sim.Violation) bool {
-	return v.Kind == sim.OldDisk && s.exchanged(v.UUID)
+// isExpectedOldDisk reports whether a violation is only a guest running on an older disk after a revert or an undone
+// rebuild.
+func (s *simulation) isExpectedOldDisk(v sim.Violation) bool {
+	return v.Kind == sim.OldDisk && s.wasReverted(v.UUID)
 }
 
-// exchanged reports whether the record has an operation that takes a guest back to an older disk: one that was asked
-// to, or a rebuild that is undone, whose guest may have run on its new disk for as long as its host was silent.
-func (s *simulation) exchanged(uuid string) bool {
-	st := s.newest()
+// wasReverted reports whether the record has an operation that returns a guest to an older disk: a revert, or an undone
+// rebuild, whose guest may have run on the new disk while its host was silent.
+func (s *simulation) wasReverted(uuid string) bool {
+	st := s.newestRecord()
 	for _, op := range st.Operations.All() {
 		in, ok := st.Instances.Get(string(op.Instance))
 		undone := op.Action == state.Rebuild && slices.ContainsFunc(op.Steps, func(step string) bool {

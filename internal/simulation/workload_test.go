@@ -11,47 +11,47 @@ import (
 // retention is how long disks of terminated instances are kept: short, so that some are deleted in the hour.
 const retention = 12 * time.Minute
 
-// hostCount is how many hosts the fleet has. They are small: what is in flight counts.
+// hostCount is the number of hosts. They are small, so that capacity reserved by running operations matters.
 const hostCount = 5
 
-// capacity of each host.
+// Each host has this capacity.
 const (
 	hostCPUs = 8
 	hostRAM  = 16384
 	hostDisk = 200 << 10
 )
 
-// block is instances that are wanted alike. A block may change its name: then it has moved.
+// block is an instance block with a count. Renaming it adds a moved block to the spec.
 type block struct {
-	kind   string
-	name   string // of the block; begins with its kind
-	count  int
-	most   int
-	pool   spec.Address
-	group  spec.Address
-	flavor spec.Address
-	power  spec.Power
-	life   int // counts replacements
-	resize *spec.Resize
+	kind         string
+	name         string // of the block; begins with its kind
+	count        int
+	maxCount     int
+	pool         spec.Address
+	group        spec.Address
+	flavor       spec.Address
+	power        spec.Power
+	replacements int // counts replacements
+	resize       *spec.Resize
 }
 
-// wishes are what the operators of the fleet want at the moment.
-type wishes struct {
-	blocks []*block
-	modes  [hostCount]spec.Mode
-	moved  []spec.Moved
-	edits  int
-	lost   map[spec.Address]bool // not wanted for now
-	stuck  spec.MigrationEnd
+// workload is the fleet's current desired state, which the simulation edits at random.
+type workload struct {
+	blocks    []*block
+	modes     [hostCount]spec.Mode
+	moved     []spec.Moved
+	edits     int
+	lost      map[spec.Address]bool // temporarily omitted from the spec
+	onTimeout spec.MigrationEnd
 }
 
-func newWishes() *wishes {
-	w := &wishes{blocks: []*block{
-		{kind: "web", count: 2, most: 4, pool: "pool.local", group: "group.spread", flavor: "flavor.small",
+func newWorkload() *workload {
+	w := &workload{blocks: []*block{
+		{kind: "web", count: 2, maxCount: 4, pool: "pool.local", group: "group.spread", flavor: "flavor.small",
 			power: spec.Running},
-		{kind: "app", count: 3, most: 6, pool: "pool.share", flavor: "flavor.small", power: spec.Running},
-		{kind: "db", count: 2, most: 4, pool: "pool.local", flavor: "flavor.medium", power: spec.Running},
-		{kind: "pair", count: 2, most: 2, pool: "pool.share", group: "group.pair", flavor: "flavor.small",
+		{kind: "app", count: 3, maxCount: 6, pool: "pool.share", flavor: "flavor.small", power: spec.Running},
+		{kind: "db", count: 2, maxCount: 4, pool: "pool.local", flavor: "flavor.medium", power: spec.Running},
+		{kind: "pair", count: 2, maxCount: 2, pool: "pool.share", group: "group.pair", flavor: "flavor.small",
 			power: spec.Running},
 	}}
 	for _, b := range w.blocks {
@@ -63,8 +63,8 @@ func newWishes() *wishes {
 	return w
 }
 
-// spec is the wishes as a spec. It shares nothing with what was given away before.
-func (w *wishes) spec() *spec.Spec {
+// spec builds a spec from the workload. It shares no memory with earlier specs.
+func (w *workload) spec() *spec.Spec {
 	s := &spec.Spec{
 		Fleet: "default", Stack: "default", Moved: append([]spec.Moved(nil), w.moved...),
 		Pools: []spec.Pool{
@@ -86,7 +86,7 @@ func (w *wishes) spec() *spec.Spec {
 			{Address: "group.pair", Name: "pair", Policy: spec.Affinity, SplitWhileMoving: true},
 		},
 		Scheduler: spec.Scheduler{Ratios: spec.Ratios{CPU: 1, RAM: 1, Disk: 1}},
-		Migration: spec.Migration{OnTimeout: w.stuck},
+		Migration: spec.Migration{OnTimeout: w.onTimeout},
 	}
 	for i := range hostCount {
 		name := hostName(i)
@@ -110,8 +110,8 @@ func (b *block) instance(i int) spec.Instance {
 		Address: spec.NewAddress("instance", b.name).Index(i), Name: fmt.Sprintf("%s-%d", b.name, i),
 		Flavor: b.flavor, Image: "image.debian", Pool: b.pool, Group: b.group, State: b.power,
 		NICs: []spec.NIC{{Network: "network.lan"}},
-		// no two bodies are equal: none looks renamed
-		Metadata:        map[string]string{"n": fmt.Sprint(b.kind, b.life, i)},
+		// Unique metadata keeps the planner from suspecting a rename.
+		Metadata:        map[string]string{"n": fmt.Sprint(b.kind, b.replacements, i)},
 		ShutdownTimeout: 30 * time.Second, TrashRetention: retention,
 		Update: &spec.Update{MaxParallel: 2}, Resize: b.resize,
 	}
@@ -119,17 +119,17 @@ func (b *block) instance(i int) spec.Instance {
 
 func hostName(i int) string { return fmt.Sprintf("kvm%d", i+1) }
 
-// edit changes the wishes at random and says how.
-func (s *simulation) edit() string {
-	w := s.wishes
+// editWorkload makes a random change to the workload and returns its description.
+func (s *simulation) editWorkload() string {
+	w := s.workload
 	w.edits++
 	b := w.blocks[s.random.IntN(len(w.blocks))]
 	switch s.random.IntN(16) {
 	case 0, 1, 2:
-		b.count = s.random.IntN(b.most + 1)
+		b.count = s.random.IntN(b.maxCount + 1)
 		return fmt.Sprintf("%d of %s", b.count, b.name)
 	case 3, 4, 5, 6:
-		return s.drain()
+		return s.toggleDrain()
 	case 7, 8:
 		for i := range w.modes {
 			w.modes[i] = spec.ModeActive
@@ -139,17 +139,17 @@ func (s *simulation) edit() string {
 		b.power = []spec.Power{spec.Running, spec.Running, spec.Stopped, spec.Paused, spec.Suspended,
 			spec.Shelved}[s.random.IntN(6)]
 		return fmt.Sprintf("%s %s", b.name, b.power)
-	case 10: // other guests in place of these, under another name
+	case 10: // replace the block with a new one under another name
 		old := b.name
-		b.life++
+		b.replacements++
 		b.name, b.flavor = fmt.Sprintf("%s-%d", b.kind, w.edits), "flavor.medium"
 		if s.random.IntN(2) == 0 {
 			b.flavor = "flavor.small"
 		}
 		return fmt.Sprintf("%s (%s) in place of %s", b.name, b.flavor, old)
 	case 11:
-		w.stuck = []spec.MigrationEnd{spec.AbortMigration, spec.PauseGuest, spec.PostCopy}[s.random.IntN(3)]
-		return fmt.Sprintf("%s what doesn't get on", w.stuck)
+		w.onTimeout = []spec.MigrationEnd{spec.AbortMigration, spec.PauseGuest, spec.PostCopy}[s.random.IntN(3)]
+		return fmt.Sprintf("%s what doesn't get on", w.onTimeout)
 	case 12:
 		end := []spec.ResizeEnd{spec.ConfirmResize, spec.RevertResize}[s.random.IntN(2)]
 		if b.resize = (&spec.Resize{Confirm: spec.ConfirmManual, Window: time.Hour, OnExpiry: end}); s.random.IntN(
@@ -173,9 +173,9 @@ func (s *simulation) edit() string {
 	}
 }
 
-// drain empties a host, two at most; one that is drained already is wanted back.
-func (s *simulation) drain() string {
-	w := s.wishes
+// toggleDrain toggles the drain mode of a random host. At most two hosts are drained at once.
+func (s *simulation) toggleDrain() string {
+	w := s.workload
 	i := s.random.IntN(hostCount)
 	if w.modes[i] == spec.ModeDrain {
 		w.modes[i] = spec.ModeActive
@@ -194,8 +194,8 @@ func (s *simulation) drain() string {
 	return fmt.Sprintf("%s is drained", hostName(i))
 }
 
-// calm wants what can be had: everything on, every host there.
-func (w *wishes) calm() {
+// activateAll sets every instance to running and every host to active.
+func (w *workload) activateAll() {
 	for i := range w.modes {
 		w.modes[i] = spec.ModeActive
 	}

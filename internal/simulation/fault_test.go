@@ -8,23 +8,23 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// methods are the calls that faults befall.
-var methods = []string{
+// faultMethods lists the calls into which faults are injected.
+var faultMethods = []string{
 	"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "ListDomains",
 	"CreateVolume", "UploadVolume",
 	"DownloadVolume", "DeleteVolume", "GetVolume", "Migrate", "Migrate", "SetClaim", "GetClaim", "SetStamp",
 	"SaveDomain", "ResumeDomain", "*",
 }
 
-// trouble makes one kind of it.
-func (s *simulation) trouble() {
+// injectFaults injects up to two call faults and at most one other fault.
+func (s *simulation) injectFaults() {
 	for range s.random.IntN(3) {
-		s.callFault()
+		s.injectCallFault()
 	}
 	switch n := s.random.IntN(100); {
-	case n < 34 && s.steady():
+	case n < 34 && s.sparesMembers():
 		if n < 10 {
-			s.layFuse()
+			s.armTripwire()
 		}
 	case n < 24:
 		s.depose()
@@ -33,34 +33,36 @@ func (s *simulation) trouble() {
 	case n < 34:
 		s.cutOneWay()
 	case n < 44:
-		s.hostTrouble()
+		s.injectHostFault()
 	case n < 50:
 		kind := []sim.FaultKind{sim.Stick, sim.Break}[s.random.IntN(2)]
 		s.inject(sim.Fault{Kind: kind, Host: "*", Method: "Migrate", Times: 1})
 	case n < 55:
-		s.layFuse()
+		s.armTripwire()
 	case n < 58:
-		s.meddle()
+		s.editRandomDomain()
 	}
 }
 
-// steady reports whether members are let be now: every other ten minutes. Patience with a silent host ends only under a
-// leader that has some.
-func (s *simulation) steady() bool { return (uint64(s.elapsed()/(10*time.Minute))+s.seed)%2 == 1 }
+// sparesMembers reports whether members are currently spared from faults, which is every other ten minutes. The timeout
+// for a silent host expires only under a leader that lasts long enough.
+func (s *simulation) sparesMembers() bool {
+	return (uint64(s.elapsed()/(10*time.Minute))+s.seed)%2 == 1
+}
 
-// latest is how long after its caller was told that nobody knows a call may take effect.
-const latest = 8 * time.Minute
+// maxLateDelay is how long after returning an unknown outcome a call may still take effect.
+const maxLateDelay = 8 * time.Minute
 
-// callFault puts a fault of calls in force.
-func (s *simulation) callFault() {
+// injectCallFault injects a random fault into calls to a host.
+func (s *simulation) injectCallFault() {
 	kinds := []sim.FaultKind{sim.Fail, sim.Drop, sim.Lose, sim.Late, sim.Late, sim.Late, sim.Delay}
-	kind, method := kinds[s.random.IntN(len(kinds))], methods[s.random.IntN(len(methods))]
+	kind, method := kinds[s.random.IntN(len(kinds))], faultMethods[s.random.IntN(len(faultMethods))]
 	if kind == sim.Delay && (method == "DeleteVolume" || method == "CreateVolume" || method == "*") {
-		kind = sim.Late // that is what a delay is to a caller that leaves
+		kind = sim.Late // to a caller that stops waiting, a delayed call is a late one
 	}
 	after := time.Duration(s.random.IntN(90)) * time.Second
 	if kind == sim.Late && s.random.IntN(2) == 0 {
-		after = s.some(2*time.Minute, latest)
+		after = s.randomDuration(2*time.Minute, maxLateDelay)
 	}
 	s.inject(sim.Fault{
 		Kind: kind, Method: method, Host: hostName(s.random.IntN(hostCount)), After: after, Times: 1 + s.random.IntN(3),
@@ -70,33 +72,33 @@ func (s *simulation) callFault() {
 func (s *simulation) inject(f sim.Fault) {
 	s.log("fault %s %s on %s, %s, %d times", f.Kind, f.Method, f.Host, f.After, f.Times)
 	remove := s.world.Inject(f)
-	s.later(4*time.Minute, remove) // what befell nothing by then is forgotten
+	s.schedule(4*time.Minute, remove) // remove the fault if it hasn't triggered by then
 }
 
-// later does something after a while, unless all is healed before.
-func (s *simulation) later(d time.Duration, do func()) {
+// schedule schedules do to run after d, unless heal is called first.
+func (s *simulation) schedule(d time.Duration, do func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.postpone(d, do)
+	s.scheduleLocked(d, do)
 }
 
-// postpone is later for who holds the lock.
-func (s *simulation) postpone(d time.Duration, do func()) {
-	s.pending = append(s.pending, errand{time.Now().Add(d), do})
+// scheduleLocked is schedule for callers that hold s.mu.
+func (s *simulation) scheduleLocked(d time.Duration, do func()) {
+	s.pending = append(s.pending, task{time.Now().Add(d), do})
 }
 
-type errand struct {
+type task struct {
 	at time.Time
 	do func()
 }
 
-// due does what is due by now.
-func (s *simulation) due() {
+// runDueTasks runs the scheduled tasks that are due.
+func (s *simulation) runDueTasks() {
 	s.mu.Lock()
 	pending := s.pending
 	s.pending = nil
 	s.mu.Unlock()
-	var left []errand
+	var left []task
 	for _, e := range pending {
 		if time.Now().Before(e.at) {
 			left = append(left, e)
@@ -109,8 +111,8 @@ func (s *simulation) due() {
 	s.pending = append(s.pending, left...)
 }
 
-// some is a random time between two.
-func (s *simulation) some(least, most time.Duration) time.Duration {
+// randomDuration returns a random duration in [least, most).
+func (s *simulation) randomDuration(least, most time.Duration) time.Duration {
 	return least + time.Duration(s.random.Int64N(int64(most-least)))
 }
 
@@ -125,33 +127,33 @@ func (s *simulation) leader() (best *member) {
 	return best
 }
 
-// leads reports whether a majority takes a member for the leader now.
+// leads reports whether a majority currently accepts m as the leader.
 func (s *simulation) leads(m *member) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	return m.node.Verify(ctx) == nil
 }
 
-// newest returns the newest record that any member ever had: what is applied is committed, and stays.
-func (s *simulation) newest() state.State {
+// newestRecord returns the newest record seen on any member. Applied entries are committed, so it stays valid.
+func (s *simulation) newestRecord() state.State {
 	for _, m := range s.members {
-		if m.up() && m.node.State().Index > s.best.Index {
-			s.best = m.node.State()
+		if m.up() && m.node.State().Index > s.newestSeen.Index {
+			s.newestSeen = m.node.State()
 		}
 	}
-	return s.best
+	return s.newestSeen
 }
 
-// depose takes the lead from whoever has it.
+// depose removes the current leader in a random way.
 func (s *simulation) depose() {
 	m := s.leader()
 	if m == nil {
 		return
 	}
-	if st := s.newest(); len(st.Running()) > 0 {
+	if st := s.newestRecord(); len(st.Running()) > 0 {
 		s.midway = true
 	} else if s.random.IntN(3) > 0 {
-		return // in the middle of an operation is where it hurts
+		return // prefer to depose leaders during an operation
 	}
 	switch s.random.IntN(4) {
 	case 0:
@@ -178,13 +180,13 @@ func (s *simulation) killMember(m *member) {
 	s.log("%s is killed", m.id)
 	m.kill()
 	m.gate.release()
-	s.later(s.some(time.Second, 90*time.Second), func() { s.revive(m) })
+	s.schedule(s.randomDuration(time.Second, 90*time.Second), func() { s.restartMember(m) })
 }
 
-func (s *simulation) revive(m *member) {
+func (s *simulation) restartMember(m *member) {
 	if !m.up() {
 		s.log("%s starts again", m.id)
-		m.begin()
+		m.start()
 	}
 }
 
@@ -193,10 +195,10 @@ func (s *simulation) isolate(m *member) {
 	s.counts.Partitions++
 	s.log("%s is cut off", m.id)
 	s.network.Isolate(m.address)
-	s.later(s.some(2*time.Second, 60*time.Second), func() { s.mend(m) })
+	s.schedule(s.randomDuration(2*time.Second, 60*time.Second), func() { s.reconnect(m) })
 }
 
-func (s *simulation) mend(m *member) {
+func (s *simulation) reconnect(m *member) {
 	s.log("%s is back on the network", m.id)
 	for _, other := range s.members {
 		s.network.Restore(m.address, other.address)
@@ -214,46 +216,46 @@ func (s *simulation) cutOneWay() {
 	s.counts.Partitions++
 	s.log("%s does not reach %s", a.id, b.id)
 	s.network.Cut(a.address, b.address)
-	s.later(s.some(2*time.Second, 2*time.Minute), func() { s.network.Restore(a.address, b.address) })
+	s.schedule(s.randomDuration(2*time.Second, 2*time.Minute), func() { s.network.Restore(a.address, b.address) })
 }
 
-// pause stops a member: nothing leaves it, neither to the others nor to hosts. When it goes on, it sends what it was
-// about to send, and takes itself for the leader until it hears of another.
+// pause suspends a member, so that it sends nothing to members or hosts. On resuming, it delivers its held calls and
+// believes that it leads until it learns otherwise.
 func (s *simulation) pause(m *member) {
 	s.counts.Pauses++
 	s.log("%s stops", m.id)
 	m.gate.hold()
 	s.network.Isolate(m.address)
-	s.later(s.some(3*time.Second, 3*time.Minute), func() {
+	s.schedule(s.randomDuration(3*time.Second, 3*time.Minute), func() {
 		s.log("%s goes on", m.id)
 		m.gate.release()
-		s.mend(m)
+		s.reconnect(m)
 	})
 }
 
-// hostTrouble takes a host away for a while.
-func (s *simulation) hostTrouble() {
+// injectHostFault makes a random host unavailable for a while.
+func (s *simulation) injectHostFault() {
 	name := hostName(s.random.IntN(hostCount))
 	condition := []sim.Condition{sim.Cut, sim.Hung, sim.Hung, sim.Down}[s.random.IntN(4)]
 	if condition == sim.Down {
-		s.ledger.crashed(name)
+		s.ledger.noteCrash(name)
 	}
 	s.counts.Faults++
 	s.counts.Hosts++
 	s.log("%s is %s", name, condition)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.afflict(name, condition, s.some(5*time.Second, 4*time.Minute))
+	s.startOutageLocked(name, condition, s.randomDuration(5*time.Second, 4*time.Minute))
 }
 
-// afflict puts a host in a condition, for a while or until something else befalls it. Its caller holds the lock.
-func (s *simulation) afflict(host string, condition sim.Condition, d time.Duration) {
-	s.spells[host]++
-	spell := s.spells[host]
+// startOutageLocked puts a host in a condition for d, or until its next outage. The caller must hold s.mu.
+func (s *simulation) startOutageLocked(host string, condition sim.Condition, d time.Duration) {
+	s.outages[host]++
+	outage := s.outages[host]
 	s.world.SetCondition(host, condition)
-	s.postpone(d, func() {
+	s.scheduleLocked(d, func() {
 		s.mu.Lock()
-		over := s.spells[host] == spell
+		over := s.outages[host] == outage
 		s.mu.Unlock()
 		if over {
 			s.log("%s is up", host)
@@ -262,11 +264,11 @@ func (s *simulation) afflict(host string, condition sim.Condition, d time.Durati
 	})
 }
 
-// heal ends all trouble.
+// heal ends all faults.
 func (s *simulation) heal() {
 	s.log("all is healed")
 	s.world.ClearFaults("*")
-	s.forgetErrands()
+	s.cancelTasks()
 	for i := range hostCount {
 		s.world.SetCondition(hostName(i), sim.Up)
 	}
@@ -278,13 +280,13 @@ func (s *simulation) heal() {
 	s.network.Heal()
 	for _, m := range s.members {
 		m.gate.release()
-		s.revive(m)
+		s.restartMember(m)
 	}
 }
 
-// forgetErrands cancels all that was to happen later.
-func (s *simulation) forgetErrands() {
+// cancelTasks cancels all scheduled tasks and tripwires.
+func (s *simulation) cancelTasks() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.pending, s.fuses = nil, nil
+	s.pending, s.tripwires = nil, nil
 }

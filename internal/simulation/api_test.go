@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// protocolAPI is what clients speak with members, and members with the leader, on the simulated network.
+// protocolAPI names the API's protocol on the simulated network, for clients and for forwarding to the leader.
 const protocolAPI = "novaplan-api/1"
 
 // serve answers the API at the member's port until the port is closed.
@@ -25,7 +25,7 @@ func (m *member) serve() {
 		return port.Dial(ctx, address, protocolAPI)
 	}}
 	handler := api.New(api.Ports{
-		Planner: station{m, node}, Executor: station{m, node}, Record: node, Shared: true, Forward: to,
+		Planner: apiBackend{m, node}, Executor: apiBackend{m, node}, Record: node, Shared: true, Forward: to,
 		Verify: node.Verify,
 		Leader: func() (string, bool) {
 			id, address := node.Leader()
@@ -41,53 +41,55 @@ func (m *member) serve() {
 	}()
 }
 
-// station leads the API to the member's controller of the moment.
-type station struct {
+// apiBackend routes API calls to the member's current controller.
+type apiBackend struct {
 	*member
 	node interface{ State() state.State }
 }
 
-func (s station) now() (*reconcile.Controller, error) {
+func (s apiBackend) activeController() (*reconcile.Controller, error) {
 	if c, _ := s.controller(); c != nil {
 		return c, nil
 	}
 	return nil, &wire.Error{Code: api.CodeNoLeader, Message: "this member doesn't lead"}
 }
 
-func (s station) State() state.State { return s.node.State() }
+func (s apiBackend) State() state.State { return s.node.State() }
 
-func (s station) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
-	c, err := s.now()
+func (s apiBackend) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
+	c, err := s.activeController()
 	if err != nil {
 		return nil, err
 	}
 	return c.Observe(ctx, desired)
 }
 
-func (s station) Plan(
+func (s apiBackend) Plan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,
 ) (*planner.Plan, *planner.Observed, error) {
-	c, err := s.now()
+	c, err := s.activeController()
 	if err != nil {
 		return nil, nil, err
 	}
 	return c.Plan(ctx, desired, opts)
 }
 
-func (s station) Explain(ctx context.Context, desired *spec.Spec, address spec.Address) (*planner.Explanation, error) {
-	c, err := s.now()
+func (s apiBackend) Explain(
+	ctx context.Context, desired *spec.Spec, address spec.Address,
+) (*planner.Explanation, error) {
+	c, err := s.activeController()
 	if err != nil {
 		return nil, err
 	}
 	return c.Explain(ctx, desired, address)
 }
 
-func (s station) Approve(ctx context.Context, a planner.Approval) (planner.Approved, error) {
-	c, err := s.now()
+func (s apiBackend) Approve(ctx context.Context, a planner.Approval) (planner.Approved, error) {
+	c, err := s.activeController()
 	if err != nil {
 		return planner.Approved{}, err
 	}
-	select { // a mutex, as the controller has, would let the bubble's time stand still
+	select { // blocking on the controller's mutex instead would stop the bubble's clock
 	case s.approving <- struct{}{}:
 	case <-ctx.Done():
 		return planner.Approved{}, ctx.Err()
@@ -96,23 +98,23 @@ func (s station) Approve(ctx context.Context, a planner.Approval) (planner.Appro
 	return c.Approve(ctx, a)
 }
 
-func (s station) Submit(ctx context.Context, p planner.Submitted) (string, error) {
-	c, err := s.now()
+func (s apiBackend) Submit(ctx context.Context, p planner.Submitted) (string, error) {
+	c, err := s.activeController()
 	if err != nil {
 		return "", err
 	}
 	return c.Submit(ctx, p)
 }
 
-func (s station) AwaitOperations(ctx context.Context, ids []string) error {
-	c, err := s.now()
+func (s apiBackend) AwaitOperations(ctx context.Context, ids []string) error {
+	c, err := s.activeController()
 	if err != nil {
 		return err
 	}
 	return c.AwaitOperations(ctx, ids)
 }
 
-func (s station) Follow(ctx context.Context) <-chan planner.Progress {
+func (s apiBackend) Follow(ctx context.Context) <-chan planner.Progress {
 	if c, _ := s.controller(); c != nil {
 		return c.Follow(ctx)
 	}
@@ -121,8 +123,8 @@ func (s station) Follow(ctx context.Context) <-chan planner.Progress {
 	return none
 }
 
-func (station) Halt()  {}
-func (station) Abort() {}
+func (apiBackend) Halt()  {}
+func (apiBackend) Abort() {}
 
-// patience is how long a client waits for an answer.
-const patience = 8 * time.Second
+// clientTimeout is how long a client waits for an answer.
+const clientTimeout = 8 * time.Second

@@ -19,21 +19,21 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// register is the record as clients see it: the newest revision, and what was said when it was made.
+// register is the record as clients see it: the newest revision and its message.
 type register struct {
 	revision uint64
 	message  string
 }
 
-// asked is what a client asks for: to read, or to make a revision on top of another.
-type asked struct {
+// registerInput is a client's request: a read, or a write of a revision on top of a base revision.
+type registerInput struct {
 	write   bool
 	base    uint64
 	message string
 }
 
-// got is what it hears. Of a write that isn't known to have been made: unknown.
-type got struct {
+// registerOutput is the result that a client sees. unknown marks a write that may or may not have taken effect.
+type registerOutput struct {
 	unknown bool
 	stale   bool
 	read    register
@@ -44,7 +44,7 @@ type got struct {
 var model = porcupine.NondeterministicModel{
 	Init: func() []any { return []any{register{}} },
 	Step: func(at, input, output any) []any {
-		now, in, out := at.(register), input.(asked), output.(got)
+		now, in, out := at.(register), input.(registerInput), output.(registerOutput)
 		made := register{in.base + 1, in.message}
 		switch {
 		case !in.write && out.read == now, in.write && out.stale:
@@ -61,7 +61,7 @@ var model = porcupine.NondeterministicModel{
 	DescribeOperation: func(in, out any) string { return fmt.Sprintf("%+v -> %+v", in, out) },
 }
 
-// history is what all clients did.
+// history collects the calls of all clients.
 type history struct {
 	mu    sync.Mutex
 	all   []porcupine.Operation
@@ -70,10 +70,10 @@ type history struct {
 	lost  int
 }
 
-// never is when a call returns that may still take effect.
+// never is the return time of a call that may still take effect.
 const never = int64(1) << 62
 
-func (h *history) add(id int, in asked, out got, call, end int64) {
+func (h *history) add(id int, in registerInput, out registerOutput, call, end int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -88,15 +88,15 @@ func (h *history) add(id int, in asked, out got, call, end int64) {
 	h.all = append(h.all, porcupine.Operation{ClientId: id, Input: in, Call: call, Output: out, Return: end})
 }
 
-// TestLinearizable lets clients read and make revisions through any member while leaders are killed, cut off and made
-// to hand over: there is an order in which each saw what was there. Stale reads are not asked for.
+// TestLinearizable has clients read and write revisions through any member while leaders are killed, partitioned and
+// made to hand over. The history must be linearizable. The clients don't request stale reads.
 func TestLinearizable(t *testing.T) {
 	for i := range uint64(1) {
 		n := seed(t) + i
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
 			var h history
-			synctest.Test(t, func(t *testing.T) { linear(t, n, &h) })
+			synctest.Test(t, func(t *testing.T) { collectHistory(t, n, &h) })
 			t.Logf("%d reads, %d revisions made, %d writes of unknown outcome", h.reads, h.made, h.lost)
 			if h.reads < 20 || h.made < 10 {
 				t.Error("too little happened")
@@ -108,11 +108,11 @@ func TestLinearizable(t *testing.T) {
 	}
 }
 
-func linear(t *testing.T, seed uint64, h *history) {
+func collectHistory(t *testing.T, seed uint64, h *history) {
 	s := newSimulation(t, seed)
 	s.serves = true
 	for _, m := range s.members {
-		m.begin()
+		m.start()
 	}
 	s.awaitLeader()
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -121,8 +121,8 @@ func linear(t *testing.T, seed uint64, h *history) {
 		clients.Go(func() { s.useAPI(ctx, id, h) })
 	}
 	for ctx.Err() == nil {
-		time.Sleep(s.some(2*time.Second, 9*time.Second))
-		s.due()
+		time.Sleep(s.randomDuration(2*time.Second, 9*time.Second))
+		s.runDueTasks()
 		m := s.leader()
 		if m == nil {
 			continue
@@ -134,7 +134,7 @@ func linear(t *testing.T, seed uint64, h *history) {
 			s.killMember(m)
 		case 2:
 			s.network.Isolate(m.address)
-			s.later(s.some(time.Second, 15*time.Second), s.network.Heal)
+			s.schedule(s.randomDuration(time.Second, 15*time.Second), s.network.Heal)
 		case 3:
 			s.cutOneWay()
 		}
@@ -142,10 +142,10 @@ func linear(t *testing.T, seed uint64, h *history) {
 	cancel()
 	clients.Wait()
 	s.heal()
-	s.end()
+	s.shutDown()
 }
 
-// useAPI is one client: it asks any member, one thing after the other.
+// useAPI runs one client, which sends requests to random members one at a time.
 func (s *simulation) useAPI(ctx context.Context, id int, h *history) {
 	random := rand.New(rand.NewPCG(s.seed, uint64(100+id)))
 	port := s.network.Port(fmt.Sprintf("10.0.1.%d:7300", id+1))
@@ -164,12 +164,12 @@ func (s *simulation) useAPI(ctx context.Context, id int, h *history) {
 }
 
 func (s *simulation) readOnce(ctx context.Context, c *client.Client, id int, h *history) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
 	call := int64(s.elapsed())
 	all, err := c.Revisions(ctx)
 	if err != nil {
-		return // a read that nobody answered says nothing
+		return // an unanswered read doesn't constrain the history
 	}
 	var newest register
 	for _, r := range all.Revisions {
@@ -177,44 +177,44 @@ func (s *simulation) readOnce(ctx context.Context, c *client.Client, id int, h *
 			newest = register{r.Number, r.Message}
 		}
 	}
-	h.add(id, asked{}, got{read: newest}, call, int64(s.elapsed()))
+	h.add(id, registerInput{}, registerOutput{read: newest}, call, int64(s.elapsed()))
 }
 
 func (s *simulation) writeOnce(ctx context.Context, c *client.Client, id, n int, h *history) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, clientTimeout)
 	defer cancel()
 	message := fmt.Sprintf("client %d, write %d", id, n)
-	wanted := newWishes().spec()
+	wanted := newWorkload().spec()
 	wanted.Instances, wanted.Keypairs = nil, []spec.Keypair{{Address: "keypair.k", Name: "k", PublicKey: message}}
 	encoded, err := api.EncodeSpec(wanted)
 	if err != nil {
-		s.broken("encode: %v", err)
+		s.failf("encode: %v", err)
 		return
 	}
 	plan, err := c.Plan(ctx, wire.PlanRequest{Spec: encoded})
 	if err != nil {
 		return
 	}
-	in, out := asked{true, plan.Base, message}, got{unknown: true}
+	in, out := registerInput{true, plan.Base, message}, registerOutput{unknown: true}
 	call := int64(s.elapsed())
 	end := call
 	err = c.Apply(ctx, wire.ApplyRequest{Spec: encoded, Base: plan.Base, Digest: plan.Digest, Message: message},
 		func(e wire.Event) error {
 			switch e.Type {
 			case wire.EventApproved:
-				out = got{}
+				out = registerOutput{}
 				end = int64(s.elapsed())
-				return errHeard
+				return errOutcomeKnown
 			case wire.EventStale:
-				out = got{stale: true}
+				out = registerOutput{stale: true}
 				end = int64(s.elapsed())
-				return errHeard
+				return errOutcomeKnown
 			}
 			return nil
 		})
-	_ = err // what was heard before counts; nothing heard is unknown
+	_ = err // only the events count; without one the outcome is unknown
 	h.add(id, in, out, call, end)
 }
 
-// errHeard ends a stream of which enough was heard.
-var errHeard = errors.New("heard")
+// errOutcomeKnown ends an event stream once the outcome is known.
+var errOutcomeKnown = errors.New("heard")

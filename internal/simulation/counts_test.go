@@ -7,26 +7,26 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// counts is how much went wrong, and how much was done all the same.
+// counts holds the statistics of a run: faults injected and work completed.
 type counts struct {
 	Hours      float64
-	Steps      int // after each of which everything was checked
-	Faults     int // of members, networks and hosts as a whole; calls come on top
-	Calls      int // that a fault befell
-	Late       int // calls that took effect after their caller was told that nobody knows
+	Steps      int // simulation steps, each followed by a full check
+	Faults     int // faults of members, networks and hosts, excluding Calls
+	Calls      int // calls hit by a fault
+	Late       int // calls that took effect after returning an unknown outcome
 	Leaders    int // changes of the leader
-	Midway     int // of these in the middle of an operation
+	Midway     int // leader changes during an operation
 	Kills      int
 	Partitions int
 	Pauses     int
 	Hosts      int
-	Applies    int // acknowledged
-	Operations int // that ended
-	Frozen     int // instances that only a takeover made usable again, when all was healed
-	Restores   int // of a record that is older than the hosts
-	Ahead      int // guests that were ahead of a restored record, where it had them
-	Neglected  int // guests whose power was cut, and no event told
-	Quiet      int // looks at a guest that nothing was to happen to
+	Applies    int // acknowledged applies
+	Operations int // finished operations
+	Frozen     int // instances that needed a takeover after all faults were healed
+	Restores   int // restores of an outdated record
+	Ahead      int // guests ahead of a restored record, on their recorded hosts
+	PoweredOff int // guests powered off without an event
+	Quiet      int // checks of a guest that had to stay undisturbed
 }
 
 func (c *counts) add(o counts) {
@@ -38,32 +38,32 @@ func (c *counts) add(o counts) {
 		{&c.Applies, &o.Applies},
 		{&c.Operations, &o.Operations}, {&c.Frozen, &o.Frozen}, {&c.Quiet, &o.Quiet}, {&c.Restores, &o.Restores},
 		{&c.Ahead, &o.Ahead},
-		{&c.Neglected, &o.Neglected},
+		{&c.PoweredOff, &o.PoweredOff},
 	} {
 		*f.to += *f.from
 	}
 }
 
-// What a simulated hour has at least; less would prove little.
+// These are the minimum counts per simulated hour. A run with less would prove little.
 const (
-	leastFaults = 60
-	leastMidway = 10
-	leastLate   = 5
+	minFaults = 60
+	minMidway = 10
+	minLate   = 5
 )
 
-// afterHours is in how many hours at least one record is restored that guests are ahead of, and one guest's power cut
-// in silence.
-const afterHours = 2
+// rareEventHours is the number of simulated hours that must include at least one restore of an outdated record and one
+// silent power-off.
+const rareEventHours = 2
 
-// thin says what there was too little of; "" when it was dense enough.
-func (c *counts) thin() string {
+// shortfall describes the counts that are below their minimum. It returns "" if there are none.
+func (c *counts) shortfall() string {
 	var too []string
 	for _, f := range []struct {
 		name       string
 		got, least int
 	}{
-		{"faults", c.Faults + c.Calls, leastFaults}, {"leader changes in mid-operation", c.Midway, leastMidway},
-		{"late effects", c.Late, leastLate},
+		{"faults", c.Faults + c.Calls, minFaults}, {"leader changes in mid-operation", c.Midway, minMidway},
+		{"late effects", c.Late, minLate},
 	} {
 		if per := float64(f.got) / c.Hours; per < float64(f.least) {
 			too = append(too, fmt.Sprintf("%.1f %s an hour, want %d", per, f.name, f.least))
@@ -72,8 +72,8 @@ func (c *counts) thin() string {
 	for _, f := range []struct {
 		name string
 		got  int
-	}{{"old records restored", c.Restores}, {"guests whose power was cut in silence", c.Neglected}} {
-		if least := int(c.Hours / afterHours); f.got < least {
+	}{{"old records restored", c.Restores}, {"guests whose power was cut in silence", c.PoweredOff}} {
+		if least := int(c.Hours / rareEventHours); f.got < least {
 			too = append(too, fmt.Sprintf("%d %s in %g hours, want %d", f.got, f.name, c.Hours, least))
 		}
 	}
@@ -90,14 +90,14 @@ func (c *counts) String() string {
 		c.Hours, c.Steps, per(c.Faults+c.Calls), per(c.Calls), per(c.Hosts), per(c.Kills), per(c.Partitions),
 		per(c.Pauses),
 		per(c.Late), per(c.Leaders), per(c.Midway), per(c.Applies), per(c.Operations), c.Frozen, c.Quiet, c.Restores,
-		c.Ahead, c.Neglected)
+		c.Ahead, c.PoweredOff)
 }
 
-// tally takes over what the hosts and gates counted.
+// tally adds the counts kept by the hosts and gates.
 func (s *simulation) tally(hours float64) {
 	s.counts.Hours = hours
-	befell := s.world.TriggeredFaults()
-	for kind, n := range befell {
+	triggered := s.world.TriggeredFaults()
+	for kind, n := range triggered {
 		s.counts.Calls += n
 		if kind == sim.Late {
 			s.counts.Late += n
@@ -110,7 +110,7 @@ func (s *simulation) tally(hours float64) {
 	s.counts.Hosts += s.silenced
 	s.counts.Faults += s.silenced
 	s.mu.Unlock()
-	for _, op := range s.newest().Operations.All() {
+	for _, op := range s.newestRecord().Operations.All() {
 		if op.Phase.Final() {
 			s.counts.Operations++
 		}

@@ -1,0 +1,101 @@
+package simulation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/planner/drift"
+	"github.com/novaplan/novaplan/reconcile/driftcontrol"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// editRandomDomain edits the definition of one managed domain by hand.
+func (s *simulation) editRandomDomain() {
+	domains := s.world.Truth().Domains
+	for _, i := range s.random.Perm(len(domains)) {
+		if s.editDomain(domains[i]) {
+			return
+		}
+	}
+}
+
+// editDomain reduces the memory in a managed domain's definition, as virsh edit would, and reports whether it did. The
+// controller must repair the definition without disturbing the guest.
+func (s *simulation) editDomain(d sim.DomainTruth) bool {
+	if d.Stamp == nil || d.Migrating || d.Power == hypervisor.PowerIncoming || d.Definition.MemoryMiB <= editedMiB {
+		return false
+	}
+	d.Definition.MemoryMiB -= editedMiB
+	if err := s.world.OpenDirect(d.Host).DefineDomain(context.Background(), d.Definition); err != nil {
+		s.log("%s on %s can't be edited: %v", d.Name, d.Host, err)
+		return false
+	}
+	s.counts.Faults++
+	s.log("somebody edited %s on %s", d.Name, d.Host)
+	return true
+}
+
+// editedMiB is how much memory editDomain removes.
+const editedMiB = 64
+
+// repairDeadline is how long a repair may take without an apply or an event. Hosts are observed every minute.
+const repairDeadline = 4 * time.Minute
+
+// checkDriftRepair leaves the healthy fleet to the drift controller, powers off a guest on each host, and drops the
+// events. Each guest must be restarted, or reported as backing off after many recent restarts.
+func (s *simulation) checkDriftRepair() {
+	_, c := s.pickController()
+	if c == nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() {
+		ended <- c.RunDriftController(ctx, driftcontrol.Options{
+			Policy: func() planner.Policy { return planner.Policy{Auto: planner.AutoAll} },
+		})
+	}()
+	time.Sleep(2 * time.Minute) // long enough to observe every host
+	victims := s.cutPower()
+	s.counts.PoweredOff += len(victims)
+	time.Sleep(repairDeadline)
+	status, _ := c.DriftStatus()
+	backingOff := func(d sim.DomainTruth) bool {
+		return slices.ContainsFunc(status.Reports, func(r drift.Report) bool {
+			return r.Kind == drift.Stopped && string(r.Address) == d.Stamp.Address && r.Tries.Waits(time.Now())
+		})
+	}
+	for _, cut := range victims {
+		for _, d := range s.world.Truth().Domains {
+			if d.UUID == cut.UUID && d.Host == cut.Host && d.Power != hypervisor.PowerRunning && !backingOff(cut) {
+				s.failf("I6: somebody cut the power of %s on %s, and nobody noticed in %s",
+					d.Name, d.Host, repairDeadline)
+			}
+		}
+	}
+	cancel()
+	<-ended
+	s.check()
+}
+
+// cutPower powers off one guest on each host without delivering an event.
+func (s *simulation) cutPower() (cut []sim.DomainTruth) {
+	defer s.world.Inject(sim.Fault{Kind: sim.Drop, Method: sim.EventDelivery})()
+	done := map[string]bool{}
+	for _, d := range s.world.Truth().Domains {
+		if d.Stamp == nil || d.Power != hypervisor.PowerRunning || done[d.Host] {
+			continue
+		}
+		if err := s.world.OpenDirect(d.Host).DestroyDomain(context.Background(), d.UUID); err != nil {
+			s.failf("the power of %s can't be cut: %v", d.Name, err)
+		}
+		done[d.Host] = true
+		s.ledger.noteCrash(d.Host) // don't blame the controller for guests that stop here for a while
+		s.log("somebody cuts the power of %s on %s", d.Name, d.Host)
+		cut = append(cut, d)
+	}
+	return cut
+}
