@@ -7,13 +7,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Proposer is what an approval needs of a Node or Memory.
+// Proposer is the part of a Node or Memory that Approve needs.
 type Proposer interface {
 	State() state.State
 	ProposeAll(ctx context.Context, commands ...state.Command) ([]state.Result, error)
 }
 
-// fewOperations ride in the approving command itself.
+// fewOperations is the number of operations that fit in the approving command itself.
 const fewOperations = 64
 
 // Approve makes wanted (sealed; nil: unchanged) the desired spec and commits operations as pending:

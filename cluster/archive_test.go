@@ -46,7 +46,7 @@ func TestArchiveSaysWhatItHolds(t *testing.T) {
 	}
 }
 
-// TestArchiveIsOrdinary unpacks it with the tools that everybody has.
+// TestArchiveIsOrdinary unpacks an archive with standard tools.
 func TestArchiveIsOrdinary(t *testing.T) {
 	n := open(t, newDir(t), Options{})
 	data, _ := archiveOf(t, n)
@@ -89,7 +89,7 @@ func TestDamagedArchiveIsRefused(t *testing.T) {
 	propose(t, g.leader(), inventory(1))
 }
 
-// padding tells whether a byte of a tar file means nothing: what is not covered by header or content.
+// padding reports whether a byte of a tar file is outside all headers and contents.
 func padding(data []byte, at int) bool {
 	block := data[at/512*512 : at/512*512+512]
 	return len(bytes.TrimRight(block[at%512:], "\x00")) == 0 || bytes.Contains(block, []byte("ustar"))
@@ -100,7 +100,7 @@ func TestRestoreReplacesTheRecord(t *testing.T) {
 	t.Parallel()
 	dir := newDir(t)
 	n := open(t, dir, Options{Mode: state.Sim})
-	for i := range 5 { // every opening is a term
+	for i := range 5 { // each Open starts a new term
 		propose(t, n, inventory(i))
 		if err := n.Close(); err != nil {
 			t.Fatal(err)
@@ -167,7 +167,7 @@ func TestRestoreMindsTheMode(t *testing.T) {
 	}
 }
 
-// An archive that can't be made safe moves nothing: the folder goes on.
+// If the archive can't be written durably, nothing moves and the folder stays usable.
 func TestMoveThatFails(t *testing.T) {
 	t.Parallel()
 	dir := newDir(t)
@@ -184,7 +184,7 @@ func TestMoveThatFails(t *testing.T) {
 	propose(t, again, inventory(1))
 }
 
-// TestMoveThatCannotBeMarked: the caller is told that the folder goes on beside the archive.
+// TestMoveThatCannotBeMarked: the error says that the folder is still active although the archive exists.
 func TestMoveThatCannotBeMarked(t *testing.T) {
 	t.Parallel()
 	dir := newDir(t)
@@ -200,7 +200,7 @@ func TestMoveThatCannotBeMarked(t *testing.T) {
 	propose(t, open(t, dir, Options{Mode: state.Sim}), inventory(1))
 }
 
-// TestFolderMovesToServers is the way of a fleet that began embedded.
+// TestFolderMovesToServers moves an embedded record to a cluster of servers.
 func TestFolderMovesToServers(t *testing.T) {
 	t.Parallel()
 	dir := newDir(t)

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TestWhoWasAwayIsBehind until it has what was committed meanwhile, whether its process ended or its network was cut.
-// As long as it hears no leader it knows of nobody whom it could be behind.
+// TestWhoWasAwayIsBehind checks that a restarted or partitioned member counts as behind until it has the entries it
+// missed. It can't know that it is behind before it hears from a leader.
 func TestWhoWasAwayIsBehind(t *testing.T) {
 	for name, away := range map[string]struct {
 		begin func(g *testCluster, id string)
@@ -30,7 +30,7 @@ func TestWhoWasAwayIsBehind(t *testing.T) {
 				away.begin(g, absent)
 				propose(t, leader, inventory(1))
 				missed := leader.State().Index
-				time.Sleep(time.Minute) // raft waits longer and longer
+				time.Sleep(time.Minute) // raft backs off
 				if n := g.node(absent); n != nil && n.Behind() {
 					t.Error("it hears nobody, and is called behind")
 				}
@@ -53,7 +53,7 @@ func TestWhoWasAwayIsBehind(t *testing.T) {
 	}
 }
 
-// TestWhoComesBackAloneIsBehindNobody: without a leader a member tells what it knows, once it has listened for a while.
+// TestWhoComesBackAloneIsBehindNobody: a member that hears no leader for a while serves the state it has.
 func TestWhoComesBackAloneIsBehindNobody(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -74,8 +74,8 @@ func TestWhoComesBackAloneIsBehindNobody(t *testing.T) {
 	})
 }
 
-// TestWhoWasStoppedIsBehind: a process that didn't run, or whose machine didn't, may hear the leader again before it
-// knows that it was away.
+// TestWhoWasStoppedIsBehind: a suspended process or machine may hear from the leader before it notices that it was
+// suspended.
 func TestWhoWasStoppedIsBehind(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// A command that did much leaves no log to replay, and one that did little doesn't write the whole record.
+// After many writes, Close takes a snapshot and leaves no log to replay. After few, it skips the snapshot.
 func TestCloseLeavesLittleToReplay(t *testing.T) {
 	for entries, wantSnapshot := range map[int]bool{10: false, 300: true} {
 		dir := newDir(t)

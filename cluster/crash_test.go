@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// childEnv names the record's folder to a copy of the test program that proposes until it is killed.
+// childEnv passes the record's directory to a child test process, which proposes until it is killed.
 const childEnv = "NOVAPLAN_TEST_CHILD"
 
 // child proposes inventories, each one higher than the last in the record, and prints what was
@@ -76,7 +76,7 @@ func TestKillNineLosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// killAfter says when a child dies: after so many proposals, or earlier after a time that is not zero.
+// killAfter specifies when to kill a child: after a number of proposals, or earlier if a nonzero duration elapses.
 type killAfter struct {
 	proposals int
 	time      time.Duration

@@ -136,7 +136,7 @@ func segment(t testing.TB, dir string) string {
 	return files[0]
 }
 
-// end is the offset behind the last byte of the log that is not zero.
+// end returns the offset just past the log's last nonzero byte.
 func end(data []byte) int { return len(bytes.TrimRight(data, "\x00")) }
 
 // TestTornOrGarbledTail damages the end of the log at random: either everything acknowledged is there, or
@@ -258,7 +258,8 @@ func TestFolderOfANewerNovaplan(t *testing.T) {
 	}
 }
 
-// TestAdviceForDamage: a member's record is the cluster's, an embedded one's is nobody else's.
+// TestAdviceForDamage: the advice differs, because a member can recover from its cluster but an embedded record has no
+// other copy.
 func TestAdviceForDamage(t *testing.T) {
 	for name, tc := range map[string]struct {
 		member          string
@@ -339,7 +340,7 @@ func TestLostLogIsNoticed(t *testing.T) {
 	}
 }
 
-// TestDamagedIndexOfTheLog: what the log's own index is read with panics on most of these.
+// TestDamagedIndexOfTheLog: the library that reads the log's index panics on most of these inputs.
 func TestDamagedIndexOfTheLog(t *testing.T) {
 	damages := map[string]func([]byte) []byte{
 		"empty":   func([]byte) []byte { return nil },
@@ -449,7 +450,7 @@ func listing(t *testing.T, dir string) string {
 	return b.String()
 }
 
-// TestReadOnlyFolder needs a user whom file modes stop. Root is none, and runs it again as nobody.
+// TestReadOnlyFolder needs a user to whom file modes apply. Under root it reruns itself as the user nobody.
 func TestReadOnlyFolder(t *testing.T) {
 	if os.Geteuid() == 0 {
 		asNobody(t)

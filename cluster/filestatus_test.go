@@ -53,7 +53,7 @@ func TestWhereabouts(t *testing.T) {
 	}
 }
 
-// TestRewrite: what was removed under an open record is there again, in a later epoch, and goes on from there.
+// TestRewrite: files removed under an open record are rewritten in a later epoch, and the record stays usable.
 func TestRewrite(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "record")
 	n, err := Open(t.Context(), dir, Options{Create: true, Fleet: "shop"})

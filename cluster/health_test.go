@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestMemberIsHealthyWhenItHasCaughtUp: a member that was away for long hears the leader at once, but raft has waited
-// longer after each failure, and sends it what it missed up to ten seconds later.
+// TestMemberIsHealthyWhenItHasCaughtUp: a member that returns after a long absence hears the leader at once, but raft's
+// backoff delays the missed entries by up to ten seconds.
 func TestMemberIsHealthyWhenItHasCaughtUp(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -49,7 +49,7 @@ type sharedText struct {
 	text bytes.Buffer
 }
 
-// Write adds to it.
+// Write appends to the log.
 func (s *sharedText) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +62,7 @@ func (s *sharedText) has(part string) bool {
 	return strings.Contains(s.text.String(), part)
 }
 
-// TestWhoNeverAnsweredIsNamed: a cluster that doesn't begin says whom it waits for.
+// TestWhoNeverAnsweredIsNamed: a cluster that can't bootstrap names the members it is waiting for.
 func TestWhoNeverAnsweredIsNamed(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)

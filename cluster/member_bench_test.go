@@ -15,8 +15,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// persist proposes to whoever leads until it is accepted, and counts changes of the leader: on a machine that is
-// busy with other things there are some.
+// persist proposes to the current leader until it succeeds, and counts leader changes, which do happen on a busy
+// machine.
 func (g *testCluster) persist(changes *atomic.Int64, commands ...state.Command) {
 	for {
 		leader := g.leader()
@@ -52,8 +52,7 @@ func BenchmarkTransfer(b *testing.B) {
 	measureChange(b, func(g *testCluster, leader *Node) { g.leave(id(leader)) })
 }
 
-// measureChange measures from the beginning of end to the next command that is accepted, and reports median and
-// maximum.
+// measureChange measures the time from calling end to the next accepted command, and reports the median and maximum.
 func measureChange(b *testing.B, end func(*testCluster, *Node)) {
 	g := withDefaultTiming(onTCP(b))
 	g.bootstrap("a", "b", "c")
@@ -95,7 +94,7 @@ func measureChange(b *testing.B, end func(*testCluster, *Node)) {
 	b.ReportMetric(float64(spans[len(spans)-1].Microseconds())/1000, "max-ms")
 }
 
-// BenchmarkMembersPropose measures proposals that three members keep: one client, many at once, and in batches.
+// BenchmarkMembersPropose measures proposals replicated to three members: sequential, concurrent and batched.
 func BenchmarkMembersPropose(b *testing.B) {
 	for _, tc := range []struct{ clients, batch int }{{1, 1}, {64, 1}, {1, 256}} {
 		b.Run(fmt.Sprintf("clients-%d/batch-%d", tc.clients, tc.batch), func(b *testing.B) {
@@ -136,7 +135,7 @@ func BenchmarkMembersPropose(b *testing.B) {
 	}
 }
 
-// BenchmarkVerify is the price of a consistent read.
+// BenchmarkVerify measures the cost of a consistent read.
 func BenchmarkVerify(b *testing.B) {
 	leader := withDefaultTiming(onTCP(b)).bootstrap("a", "b", "c")
 	for b.Loop() {
@@ -175,9 +174,9 @@ func BenchmarkWatchers(b *testing.B) {
 	b.ReportMetric(float64(i)/b.Elapsed().Seconds(), "proposals/s")
 }
 
-// BenchmarkLargeRecord is a cluster whose record holds 100,000 instances on 10,000 hosts: how long a snapshot takes
-// beside the work, what the slowest proposal meanwhile waits, whether the leader stays, and how long a member needs
-// to come back, and a wiped one to be served.
+// BenchmarkLargeRecord uses a record of 100,000 instances on 10,000 hosts. It measures a snapshot under load, the
+// slowest proposal and the leader changes during it, and how long a restarted member and a wiped member take to catch
+// up.
 func BenchmarkLargeRecord(b *testing.B) {
 	dir := newDir(b)
 	fill(b, dir, 10_000, 100_000)
@@ -248,8 +247,7 @@ func snapshotConcurrently(b *testing.B, g *testCluster, n *Node, changes *atomic
 	}
 }
 
-// cpuTime is what the process has used so far: on a machine that does other things as well, it says more than the
-// clock.
+// cpuTime returns the process's CPU time, which is more reliable than wall time on a busy machine.
 func cpuTime(b *testing.B) time.Duration {
 	var use syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &use); err != nil {

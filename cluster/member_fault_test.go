@@ -47,8 +47,8 @@ func (d *disks) of(id string) *faultyStorage {
 	return d.by[id]
 }
 
-// TestHangingDiskOfTheLeader is the trap that a leader keeps its lease by heartbeats while it can't write: the
-// watchdog ends it, and the others elect another.
+// TestHangingDiskOfTheLeader covers a leader that keeps its lease through heartbeats although it can't write. The
+// watchdog ends it, and the others elect a new leader.
 func TestHangingDiskOfTheLeader(t *testing.T) {
 	t.Parallel()
 	g := onTCP(t)
@@ -68,7 +68,7 @@ func TestHangingDiskOfTheLeader(t *testing.T) {
 	if err := <-hung; !errors.Is(err, ErrDisk) {
 		t.Errorf("the watchdog says %v", err)
 	}
-	// What the process would do now: die. Its port goes first, so that nothing more is heard of it.
+	// A real process would exit now. Close its port first, so that it sends nothing more.
 	g.members[id(leader)].port.stop()
 	g.waitUntil("another leads", func() bool {
 		for _, o := range g.others(id(leader)) {
@@ -152,7 +152,7 @@ func TestUnknownCommandHaltsAMember(t *testing.T) {
 		}
 		return n
 	}
-	// then nobody can commit it any more
+	// With two members halted, there is no majority left to commit the entry.
 	g.waitUntil("the leader and the next one halt", func() bool { return halted() >= 2 })
 	for _, id := range []string{"a", "b", "c"} {
 		if st := g.node(id).State(); st.Index > before.Index {
@@ -203,8 +203,8 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// TestVoteThatCantBeWrittenIsNotGiven covers a member whose disk failed but that isn't down yet.
-// TestLevelIsNotRaisedBesideANewcomer: what is let in was judged by the level of before.
+// TestLevelIsNotRaisedBesideANewcomer: the level must not rise while a member is joining, because it was admitted
+// against the previous level.
 func TestLevelIsNotRaisedBesideANewcomer(t *testing.T) {
 	t.Parallel()
 	g := inMemory(t)
@@ -224,8 +224,8 @@ func TestLevelIsNotRaisedBesideANewcomer(t *testing.T) {
 	g.waitUntil("the level is raised", func() bool { return n.State().Level == state.Level })
 }
 
-// TestFuturesEndWithRaft: raft forgets what waits in its channels when it ends. When this fails, a new version of raft
-// has other futures: find out what ends them.
+// TestFuturesEndWithRaft: raft abandons the futures queued in its channels when it shuts down. If this test fails, a
+// new raft version has changed its futures; find out what completes them.
 func TestFuturesEndWithRaft(t *testing.T) {
 	g := inMemory(t)
 	n := g.bootstrap("a")

@@ -162,7 +162,7 @@ func TestWipedMemberRejoins(t *testing.T) {
 	g.awaitSameState("a", "b", "c")
 }
 
-// isVoter tells whether a member votes, as a node knows it.
+// isVoter reports whether a member is a voter according to n.
 func isVoter(n *Node, id string) bool {
 	for _, s := range n.servers() {
 		if s.ID == id {
@@ -266,7 +266,7 @@ func TestRemovedMemberGoesDown(t *testing.T) {
 	propose(t, g.leader(), inventory(1))
 }
 
-// TestRemovedMemberDoesntSlipBackIn: it asked to be let in just when it was removed.
+// TestRemovedMemberDoesntSlipBackIn: the member asks to join just as it is being removed.
 func TestRemovedMemberDoesntSlipBackIn(t *testing.T) {
 	t.Parallel()
 	g := inMemory(t)
@@ -298,7 +298,8 @@ func TestLeaderRemovesItselfByHandingOver(t *testing.T) {
 	<-leader.Down()
 }
 
-// TestSomebodyElseIsToBeAsked tells apart what another member may answer from what nobody can now.
+// TestSomebodyElseIsToBeAsked distinguishes errors worth retrying on another member from those that every member would
+// return.
 func TestSomebodyElseIsToBeAsked(t *testing.T) {
 	for want, err := range map[bool]error{
 		true:  fmt.Errorf("remove: %w: b at 10.0.0.2", ErrNotLeader),
@@ -435,7 +436,7 @@ func TestMajorityThatLostItsLogsIsNamed(t *testing.T) {
 		return errors.Is(err, ErrNoLeader) && strings.Count(err.Error(), "lost its log") == 2 &&
 			strings.Contains(err.Error(), "1 of 3")
 	})
-	for _, id := range []string{"b", "c"} { // two empty ones must never begin a cluster beside the old one
+	for _, id := range []string{"b", "c"} { // two empty members must never bootstrap a second cluster
 		g.waitUntil("it waits", func() bool {
 			return strings.Contains(g.node(id).member.explainNoLeader(), "has a cluster")
 		})

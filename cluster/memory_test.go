@@ -41,7 +41,7 @@ func TestNodeAndMemoryAgree(t *testing.T) {
 	if a.Operations.Len() != 200 || a.Revision != 1 {
 		t.Errorf("%d operations, revision %d", a.Operations.Len(), a.Revision)
 	}
-	a.Index, a.Term, b.Index, b.Term = 0, 0, 0, 0 // the memory has no entries of raft's own
+	a.Index, a.Term, b.Index, b.Term = 0, 0, 0, 0 // Memory has no raft-internal entries
 	a.History, b.History = state.Map[*state.Event]{}, state.Map[*state.Event]{}
 	if state.Digest(a) != state.Digest(b) {
 		t.Error("a node and a memory differ")

@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 		child(dir)
 		return
 	}
-	// Members wait for each other more than they work. Whoever gives -parallel overrides this.
+	// These tests mostly wait, so run more of them in parallel. The -parallel flag overrides this.
 	if err := flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}

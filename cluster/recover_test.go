@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// writePeers is what an operator writes when a majority is lost.
+// writePeers writes the peers file, as an operator does after losing a majority.
 func (g *testCluster) writePeers(id, content string) {
 	g.t.Helper()
 	if err := os.WriteFile(filepath.Join(g.members[id].dir, "raft", "peers.json"), []byte(content), 0o600); err != nil {
@@ -83,8 +83,8 @@ func TestNoRecoveryUnderARunningMember(t *testing.T) {
 	}
 }
 
-// TestLostLogIsNoReasonForASecondCluster: a unit that still names the archive it began with must not begin again when
-// the log is gone, because the others are still there.
+// TestLostLogIsNoReasonForASecondCluster: a server still configured with its initial archive must not bootstrap again
+// after losing its log, because the other members still exist.
 func TestLostLogIsNoReasonForASecondCluster(t *testing.T) {
 	t.Parallel()
 	dir, _ := writeRecord(t, 3)

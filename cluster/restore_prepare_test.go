@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestOutdated: what an archive shows as begun or decided is neither gone on with nor undone.
+// TestOutdated: operations that an archive shows as started or approved are neither continued nor undone.
 func TestOutdated(t *testing.T) {
 	m := NewMemory(state.Sim)
 	defer m.Close()
@@ -64,7 +64,8 @@ func TestOutdated(t *testing.T) {
 	}
 }
 
-// TestOutdatedKeepsWhatIsKnownNow: hosts that joined since may hold guests, and who was revoked since stays out.
+// TestOutdatedKeepsWhatIsKnownNow: a restore keeps hosts that joined since the archive, as they may hold guests, and
+// keeps later revocations.
 func TestOutdatedKeepsWhatIsKnownNow(t *testing.T) {
 	m := NewMemory(state.Sim)
 	defer m.Close()
@@ -110,8 +111,8 @@ func TestOutdatedKeepsWhatIsKnownNow(t *testing.T) {
 	}
 }
 
-// TestOutdatedRevokesForgottenTokens: a token that the present record has forgotten was revoked long ago. One that it
-// never had says nothing.
+// TestOutdatedRevokesForgottenTokens: a token that the current record has dropped was revoked long ago. That doesn't
+// follow for a token that it never had.
 func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 	at := time.Date(2026, 1, 1, 9, 0, 0, 0, time.UTC)
 	apply := func(st state.State, later time.Duration, commands ...state.Command) state.State {
@@ -146,7 +147,7 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		st, now state.State
-		want    map[string]bool // who gets in
+		want    map[string]bool // whether each token is accepted
 		whole   bool
 	}{
 		"forgotten": {newer, apply(revoked, 40*day, token("t3")), map[string]bool{"t1": false, "t2": true}, true},
@@ -172,8 +173,8 @@ func TestOutdatedRevokesForgottenTokens(t *testing.T) {
 	}
 }
 
-// TestOutdatedKnowsThePresentEpoch: who restores an archive over the record that went on from it knows that hosts are
-// ahead of it. Of another cluster's hosts that record says nothing, and neither does a fresh one.
+// TestOutdatedKnowsThePresentEpoch: restoring an archive over its own successor shows that the hosts are ahead of the
+// archive. A fresh record, or one of another cluster, gives no such information.
 func TestOutdatedKnowsThePresentEpoch(t *testing.T) {
 	m := NewMemory(state.Sim)
 	defer m.Close()
@@ -213,7 +214,7 @@ func TestOutdatedKnowsThePresentEpoch(t *testing.T) {
 	}
 }
 
-// TestOutdatedNeedsItsLevel: a record that can't say which hosts are unread is raised, or not taken up at all.
+// TestOutdatedNeedsItsLevel: a record whose level can't mark hosts as unread is either upgraded or rejected.
 func TestOutdatedNeedsItsLevel(t *testing.T) {
 	at := time.Date(2026, 11, 24, 9, 0, 0, 0, time.UTC)
 	old, r := state.Apply(state.State{}, state.Entry{

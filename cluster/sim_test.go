@@ -22,8 +22,8 @@ var (
 	simCount = flag.Int("sim.count", 1, "simulations, of different seeds")
 )
 
-// TestMembersUnderFaults crashes, cuts off, slows down and wipes members at random, in virtual time, while
-// clients count. What was acknowledged must be there at the end, in every member, byte for byte the same.
+// TestMembersUnderFaults crashes, partitions, slows and wipes members at random, in virtual time, while clients
+// increment a counter. In the end all members must have byte-identical records with every acknowledged write.
 func TestMembersUnderFaults(t *testing.T) {
 	for i := range *simCount {
 		seed := *simSeed
@@ -40,7 +40,7 @@ func TestMembersUnderFaults(t *testing.T) {
 	}
 }
 
-// simLogger writes what members say, with virtual times, when a seed is replayed.
+// simLogger prints the members' logs, with virtual times, when a seed is replayed.
 func simLogger(id string) *slog.Logger {
 	if *simSeed == 0 {
 		return nil
@@ -99,7 +99,7 @@ func (w *world) pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// up are the members that run.
+// up returns the running members.
 func (w *world) up() (nodes []*Node) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -111,8 +111,8 @@ func (w *world) up() (nodes []*Node) {
 	return nodes
 }
 
-// count is a client that adds one to a counter, again and again, with whoever leads. It reads the counter by a
-// consistent read, and nobody else writes: so what it reads is what it wrote, or one more when an answer was lost.
+// count is a client that keeps incrementing a counter through the current leader. It is the only writer and reads
+// consistently, so it must read the value it last wrote, or one more if a reply was lost.
 func (w *world) count(ctx context.Context) {
 	next, unsure := 0, false
 	for ctx.Err() == nil {
@@ -144,7 +144,7 @@ func (w *world) count(ctx context.Context) {
 		w.mu.Lock()
 		w.acked = next
 		w.mu.Unlock()
-		if unsure { // the lost answer may come true only after this: wait for whoever leads then
+		if unsure { // the unanswered write may still commit, so wait for a leader
 			w.resolveUnknownOutcome(ctx, &next)
 		}
 	}
@@ -191,7 +191,7 @@ func (w *world) leading(ctx context.Context) *Node {
 	return nil
 }
 
-// fault does something bad to the cluster for a while. A majority is there most of the time.
+// fault injects a temporary fault. A majority is available most of the time.
 func (w *world) fault(ctx context.Context) {
 	victim := w.order[w.random.IntN(len(w.order))]
 	other := w.order[w.random.IntN(len(w.order))]
@@ -257,7 +257,7 @@ func (w *world) fault(ctx context.Context) {
 	}
 }
 
-// wipe takes a member's disk away and waits until the rest has let it in again.
+// wipe erases a member's disk and waits until it has rejoined.
 func (w *world) wipe(ctx context.Context, victim string) {
 	w.crash(victim)
 	if err := os.RemoveAll(w.members[victim].dir); err != nil {
@@ -265,7 +265,7 @@ func (w *world) wipe(ctx context.Context, victim string) {
 	}
 	w.revive(victim)
 	for range 120 {
-		wiped := w.node(victim) // before it is let in, it is a voter only in what the others remember
+		wiped := w.node(victim) // until it rejoins, only the other members list it as a voter
 		if n := w.leading(ctx); n != nil && isVoter(n, victim) && isVoter(wiped, victim) {
 			return
 		}
@@ -303,7 +303,7 @@ func (w *world) revive(id string) {
 	}
 }
 
-// repair makes everything whole again.
+// repair ends all faults.
 func (w *world) repair() {
 	w.network.Heal()
 	for _, id := range w.order {

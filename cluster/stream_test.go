@@ -15,16 +15,16 @@ type certifiedConn struct {
 	name string
 }
 
-// Peer is that name.
+// Peer returns the name in the peer's certificate.
 func (c certifiedConn) Peer() string { return c.name }
 
-// certifyingNetwork is a network on which everybody who calls has a certificate of one name.
+// certifyingNetwork is a network on which all callers present a certificate with the same name.
 type certifyingNetwork struct {
 	*clustertest.Port
 	name string
 }
 
-// Listen wraps what comes in.
+// Listen returns a listener whose connections carry that name.
 func (n certifyingNetwork) Listen(protocol string) net.Listener {
 	return certifyingListener{n.Port.Listen(protocol), n.name}
 }
@@ -34,20 +34,20 @@ type certifyingListener struct {
 	name string
 }
 
-// Accept wraps one.
+// Accept wraps the next connection in a certifiedConn.
 func (l certifyingListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	return certifiedConn{c, l.name}, err
 }
 
-// TestGreetings is about who may speak raft with whom.
+// TestGreetings checks which peers may open raft connections to each other.
 func TestGreetings(t *testing.T) {
 	for _, tc := range []struct {
 		name               string
-		me, mine           string // id and group of who calls
-		you, yours, really string // and of who is called, and whom the caller takes it for
+		me, mine           string // the caller's ID and group
+		you, yours, really string // the callee's ID and group, and the ID that the caller expects
 		certificate        string
-		want               string // "": they talk
+		want               string // empty if the connection is accepted
 	}{
 		{"two of a cluster", "a", "g", "b", "g", "b", "a", ""},
 		{"another has the address now", "a", "g", "c", "g", "b", "a", `this is member "c", not "b"`},
@@ -76,7 +76,7 @@ func TestGreetings(t *testing.T) {
 	}
 }
 
-// TestNobodyAsksInAnothersName is the same for the questions of members.
+// TestNobodyAsksInAnothersName checks that a member RPC can't be sent in another member's name.
 func TestNobodyAsksInAnothersName(t *testing.T) {
 	network := clustertest.New()
 	asked := newMemberRPC(certifyingNetwork{network.Port("2"), "mallory"}, LAN.timing().rpcTimeout,

@@ -60,7 +60,7 @@ func (p *tcpPort) serve() {
 	}
 }
 
-// Address is where it listens.
+// Address returns the listening address.
 func (p *tcpPort) Address() string { return p.listener.Addr().String() }
 
 // Listen takes connections of a protocol.
@@ -72,7 +72,7 @@ func (p *tcpPort) Listen(protocol string) net.Listener {
 	return l
 }
 
-// Dial connects.
+// Dial connects to an address with a protocol.
 func (p *tcpPort) Dial(ctx context.Context, address, protocol string) (net.Conn, error) {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -108,7 +108,7 @@ type tcpListener struct {
 	closed chan struct{}
 }
 
-// Accept waits for the next.
+// Accept waits for the next connection.
 func (l *tcpListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.queue:

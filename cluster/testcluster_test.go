@@ -28,14 +28,14 @@ type testCluster struct {
 	t       testing.TB
 	plug    func(address string) port // opens a member's port; "": any address
 	network *clustertest.Network      // nil on TCP
-	options func(*Options)            // changes what members are opened with; may be nil
+	options func(*Options)            // adjusts the members' options; may be nil
 	dir     string
 	expect  int
 	members map[string]*testMember
 	order   []string
 }
 
-// testMember is the place of one member; its node may be down.
+// testMember holds one member's address and directory. Its node may be down.
 type testMember struct {
 	id      string
 	address string
@@ -50,7 +50,7 @@ func newTestCluster(t testing.TB, plug func(string) port) *testCluster {
 	return g
 }
 
-// onTCP is a group on real connections; inMemory one on a network that can be cut.
+// onTCP returns a cluster on real connections. For a network that can be partitioned, use inMemory.
 func onTCP(t testing.TB) *testCluster {
 	return newTestCluster(t, func(address string) port { return listenTCP(t, address) })
 }
@@ -100,7 +100,7 @@ func (g *testCluster) bootstrap(ids ...string) *Node {
 	return leader
 }
 
-// member reserves a place: an address and a folder.
+// member reserves an address and a directory for a member.
 func (g *testCluster) member(id string) *testMember {
 	s := &testMember{id: id, dir: filepath.Join(g.dir, id)}
 	s.port = g.plug("")
@@ -110,14 +110,14 @@ func (g *testCluster) member(id string) *testMember {
 	return s
 }
 
-// fastTiming looks around often, and has a lease that stands a busy machine: in a test nobody may lose it by accident.
+// fastTiming polls often, but keeps the lease long enough that a busy machine doesn't cause spurious elections.
 func fastTiming(t *timing) {
 	t.heartbeat, t.election, t.lease = 500*time.Millisecond, 500*time.Millisecond, 450*time.Millisecond
 	t.pollInterval, t.unhealthyAfter, t.promoteAfter, t.compactInterval = 100*time.Millisecond, time.Second,
 		500*time.Millisecond, time.Second
 }
 
-// start opens a member in its place.
+// start opens a member at its reserved address and directory.
 func (g *testCluster) start(id string) *Node {
 	g.t.Helper()
 	n, err := g.open(id)
@@ -209,7 +209,7 @@ func (g *testCluster) leader() *Node {
 // id is a node's name.
 func id(n *Node) string { return n.member.ID }
 
-// others are the ids of all members but some.
+// others returns the IDs of all members except the given ones.
 func (g *testCluster) others(but ...string) (ids []string) {
 	for _, id := range g.order {
 		found := false
@@ -223,7 +223,7 @@ func (g *testCluster) others(but ...string) (ids []string) {
 	return ids
 }
 
-// waitUntil waits for a condition that nothing announces.
+// waitUntil polls until the condition holds.
 func (g *testCluster) waitUntil(what string, condition func() bool) {
 	g.t.Helper()
 	deadline := time.NewTimer(time.Minute)

@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// run runs a command and returns what it said.
+// run runs a command and returns its output.
 func run(t *testing.T, dir, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(name, args...)
@@ -27,7 +27,8 @@ func run(t *testing.T, dir, name string, args ...string) string {
 	return out.String()
 }
 
-// standIn is a program in novaplan's place: what counts here is where it goes. It writes a manual page.
+// standIn is a script that replaces the novaplan binary, since only its location matters here. It can write a manual
+// page.
 const standIn = "#!/bin/sh\n[ \"$1\" != man ] || echo '.TH NOVAPLAN 1' > \"$2/novaplan.1\"\n"
 
 // build builds the package of a stand-in into dir.
@@ -89,7 +90,7 @@ func TestDebianPackage(t *testing.T) {
 	}
 }
 
-// TestDebianVersions wants what git describes to be as old for dpkg as it is.
+// TestDebianVersions checks that dpkg orders the versions derived from git describe chronologically.
 func TestDebianVersions(t *testing.T) {
 	last := "0~20250101000000+abcdef0"
 	for _, c := range []struct{ described, want string }{
@@ -160,7 +161,7 @@ func TestServiceRunsWhatIsPackaged(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("systemd-analyze isn't here to check the rest")
 	}
-	// it fails where novaplan isn't installed
+	// The command fails where novaplan isn't installed, so only its output is checked.
 	out, _ := exec.Command("systemd-analyze", "verify", "./novaplan.service").CombinedOutput()
 	for line := range strings.Lines(string(out)) {
 		if strings.Contains(line, "novaplan.service") && !strings.Contains(line, "not executable") &&

@@ -31,8 +31,7 @@ func migration(phase state.Phase, from, to spec.Address, tried ...spec.Address) 
 	return state.Operation{Action: state.Migrate, Phase: phase, From: from, To: to, Tried: tried}
 }
 
-// A migration that was never begun brings a guest nowhere, and one that went well has only hosts that it was tried on
-// before.
+// A migration that never started has no abandoned destination. A successful one has only those of its earlier attempts.
 func TestAbandonedMigrationTo(t *testing.T) {
 	for name, c := range map[string]struct {
 		op   state.Operation
@@ -56,8 +55,8 @@ func TestAbandonedMigrationTo(t *testing.T) {
 	}
 }
 
-// What a migration brings that was given up has the generation after the record's of then. Only what was done since
-// explains that the record's is higher.
+// A domain delivered by an abandoned migration is one generation ahead of the record at that time. Only later
+// operations can explain a higher generation in the record.
 func TestMigratedLate(t *testing.T) {
 	failed := migration(state.Failed, "host.h1", "host.h2")
 	redefined := state.Operation{Action: state.Redefine, Phase: state.Done}

@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// An address that was right when it was given stays with its guest when it isn't any more; nobody else gets it.
+// An instance keeps an address that has since become reserved, and no other instance gets it.
 func TestAddressThatBecameReservedIsKept(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
 	s.Instances[0].NICs[0].FixedIP = "10.0.0.255"

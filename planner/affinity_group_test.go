@@ -14,7 +14,7 @@ import (
 
 const db = spec.Address("server_group.db")
 
-// affinityFleet is a settled fleet whose group db is on h1: n instances, of the flavor, and whatever else.
+// affinityFleet returns a converged fleet with n instances of the flavor in group db on h1, plus the others.
 func affinityFleet(t failer, hosts, n int, flavor string, others ...spec.Instance) (*testFleet, *spec.Spec) {
 	s := fleetSpec(hosts, append(many("db", flavor, n), others...)...)
 	s.Groups = []spec.ServerGroup{
@@ -29,7 +29,7 @@ func affinityFleet(t failer, hosts, n int, flavor string, others ...spec.Instanc
 	return w, s
 }
 
-// without takes the word away.
+// without clears the group's split_while_moving.
 func without(s *spec.Spec) *spec.Spec {
 	return edit(s, func(s *spec.Spec) {
 		s.Groups = slices.Clone(s.Groups)
@@ -62,7 +62,7 @@ func (w *testFleet) moves(id string) {
 	w.finish(id)
 }
 
-// places is where the members of the group are.
+// places returns the hosts of the group's instances.
 func (w *testFleet) places(s *spec.Spec) string {
 	var all []string
 	for _, in := range s.Instances {
@@ -204,7 +204,7 @@ func TestAStoppedGroupMovesWithoutTheWord(t *testing.T) {
 		s.Instances[0].State, s.Instances[1].State = spec.Stopped, spec.Stopped
 	})
 	w.converge(off)
-	// They are to run again: only when all of them have arrived.
+	// They are started again only after all of them have arrived.
 	p := w.converge(drain(without(s), "h1", spec.ModeDrain))
 	if len(p.Operations) != 4 || w.places(s) != "h2 h2" {
 		t.Fatalf("%s: %+v", w.places(s), p.Operations)
@@ -380,7 +380,7 @@ func TestTheOldRecordKnowsNoSplit(t *testing.T) {
 	}
 }
 
-// TestNoSwapOfHalfAGroup: full hosts can't swap a group and others, and no part of it is tried.
+// TestNoSwapOfHalfAGroup: full hosts can't swap a group with other instances, and no part of the swap is attempted.
 func TestNoSwapOfHalfAGroup(t *testing.T) {
 	w, s := affinityFleet(t, 2, 2, "small", pinned("a", "host.h2"), pinned("b", "host.h2"))
 	swap := pin(s, "host.h2", "host.h2", "host.h1", "host.h1")
@@ -399,9 +399,8 @@ func TestNoSwapOfHalfAGroup(t *testing.T) {
 	}
 }
 
-// TestGroupsMoveSafely drains and pins groups at random, lets moves fail, and replans. No step leaves a group on
-// more than two hosts or on two that no move of it explains, and as long as there is a host for all of it,
-// the group is together in the end.
+// TestGroupsMoveSafely drains and pins groups at random, fails moves, and replans. A group is never on more than two
+// hosts, and on two only because of its own move. It ends up together if any host can hold it.
 func TestGroupsMoveSafely(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		w, s := affinityFleet(r, rapid.IntRange(2, 4).Draw(r, "hosts"), rapid.IntRange(2, 5).Draw(r, "members"),
@@ -451,7 +450,7 @@ func TestGroupsMoveSafely(t *testing.T) {
 	})
 }
 
-// TestScatteredGroup: what is said of a group that got the policy when it was on several hosts costs it no disk.
+// TestScatteredGroup: the advice for a group that became an affinity group while on several hosts never loses a disk.
 func TestScatteredGroup(t *testing.T) {
 	for hosts, says := range map[int]string{2: "Set split_while_moving = true", 3: "`novaplan migrate -to HOST`"} {
 		s := fleetSpec(hosts, many("web", "small", 2*hosts)...)

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// planWith is a plan of a fleet of existing instances, in which the first n of block web change so.
+// planWith returns a plan for a fleet of existing instances that applies ch to the first n of block web.
 func planWith(existing, n int, ch Change) *Plan {
 	p := &Plan{Summary: Summary{Existing: existing}}
 	for i := range n {
@@ -30,7 +30,7 @@ func TestJudge(t *testing.T) {
 	for name, c := range map[string]struct {
 		plan   *Plan
 		policy Policy
-		why    []string // nil: it goes by itself
+		why    []string // nil if approved automatically
 	}{
 		"nothing":       {planWith(40, 0, Change{}), Policy{}, nil},
 		"nothing, none": {planWith(40, 0, Change{}), Policy{Auto: AutoNone}, nil},
@@ -112,8 +112,8 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Whatever the plan: what goes by itself under a stricter policy goes under a laxer one, a wider cap forbids
-// nothing that a narrower one allows, and no termination goes by itself unless all may.
+// For any plan, a laxer policy or a wider cap never withdraws automatic approval, and terminations are automatic only
+// under AutoAll.
 func TestJudgeIsMonotonous(t *testing.T) {
 	actions := []ChangeAction{
 		ActCreate, ActTerminate, ActMigrateLive, ActMigrateCold, ActEvacuate, ActStart, ActStop, ActRestart,
@@ -150,7 +150,7 @@ func TestJudgeIsMonotonous(t *testing.T) {
 	})
 }
 
-// What the cap is a share of is what there is: neither what is still to be made, nor what fits nowhere.
+// The cap is a share of the existing instances, excluding those that are yet to be created or can't be placed.
 func TestTheCapIsOfWhatExists(t *testing.T) {
 	s := fleetSpec(1, many("web", "small", 4)...)
 	w := newTestFleet(t, s)

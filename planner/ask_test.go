@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What is asked for is planned, and nothing beside it, whatever else there is to do.
+// A plan with an Ask contains only the requested action, even if other changes are due.
 func TestAsk(t *testing.T) {
 	for name, c := range map[string]struct {
 		ask   Ask
@@ -66,8 +66,7 @@ func TestAsk(t *testing.T) {
 	}
 }
 
-// A record that was rebuilt from its hosts knows an instance before anything is applied. Nothing is done to it then,
-// and that is said.
+// After a takeover, the record has instances but no spec. An Ask is then refused with an explanation.
 func TestAskWithoutASpec(t *testing.T) {
 	w, _, _, _ := singleInstance(t)
 	w.st.Desired = nil
@@ -95,7 +94,7 @@ func TestAskOfABlockKeepsItsLimit(t *testing.T) {
 	}
 }
 
-// TestMigrateToOneHost: those who can't go where they are asked to aren't sent elsewhere, in each other's places.
+// TestMigrateToOneHost: instances that can't go to the requested host aren't sent to other hosts instead.
 func TestMigrateToOneHost(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 3)...)
 	s.Groups = []spec.ServerGroup{{Address: "server_group.g", Name: "g", Policy: spec.AntiAffinity}}
@@ -118,7 +117,7 @@ func TestMigrateToOneHost(t *testing.T) {
 	}
 }
 
-// TestLocalVolumeKeepsItsInstance where it is, and is named.
+// TestLocalVolumeKeepsItsInstance checks that a local volume prevents a migration and is named as the reason.
 func TestLocalVolumeKeepsItsInstance(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
 	s.Pools[0].Shared = false
@@ -150,8 +149,8 @@ func TestAskOfWhatIsMissing(t *testing.T) {
 	}
 }
 
-// TestRebootThatNobodyWantsAnyMore: reboots that an interrupted command has left are withdrawn when their instance is
-// to be something else.
+// TestRebootThatNobodyWantsAnyMore: reboots left by an interrupted command are withdrawn when the instance's desired
+// state changes.
 func TestRebootThatNobodyWantsAnyMore(t *testing.T) {
 	s := fleetSpec(1, many("web", "small", 1)...)
 	for power, stays := range map[spec.Power]bool{

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// everything is a fleet in which each kind of block is. A comment in a block is where an attribute is added.
+// everything is a spec with every kind of block. Comments inside blocks mark where tests insert attributes.
 const everything = `
 novaplan {
   fleet = "default"
@@ -114,7 +114,8 @@ instance "b" {
 }
 `
 
-// An edit replaces a text of everything. What is said of one that changes nothing in the plan is why.
+// attributeEdit replaces old with now in everything. quiet gives the reason if the edit is expected not to affect the
+// plan.
 type attributeEdit struct{ old, now, quiet string }
 
 func add(block, line string) attributeEdit {
@@ -279,7 +280,7 @@ var attributeEdits = map[string]attributeEdit{
 var testedSeparately = regexp.MustCompile(
 	`^(variable|output|check|moved|removed|scheduler|migration)\.|\.(count|for_each)$|^network\.|^instance\.(same_host|different_host)$|^instance\.nic\.model$`)
 
-// documentedAttributes reads the tables of docs/language.md, which a test of the language holds against what it takes.
+// documentedAttributes reads the tables of docs/language.md, which a test in spec/lang checks against the language.
 func documentedAttributes(t *testing.T) []string {
 	text, err := os.ReadFile("../docs/language.md")
 	if err != nil {
@@ -303,8 +304,8 @@ func documentedAttributes(t *testing.T) []string {
 	return all
 }
 
-// TestNothingWrittenIsIgnored changes every attribute of the language on a fleet that there is. The plan shows the
-// change, or something is said, or this file says why not.
+// TestNothingWrittenIsIgnored changes every attribute on an existing fleet. Each edit must cause a change or a message
+// in the plan, unless attributeEdits explains why not.
 func TestNothingWrittenIsIgnored(t *testing.T) {
 	k := seal.NewKey()
 	load := func(t *testing.T, text string) (s *spec.Spec, told bool) {

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// backedUp is one(t) with a daily backup of instance.a, two of which are kept.
+// backedUp is singleInstance with a daily backup of instance.a that keeps two copies.
 func backedUp(t *testing.T) (*testFleet, *spec.Spec) {
 	t.Helper()
 	w, s, _, _ := singleInstance(t)
@@ -37,8 +37,8 @@ func TestBackupIsDue(t *testing.T) {
 		return func(w *testFleet, s *spec.Spec) { change(&s.Instances[0]); w.converge(s) }
 	}
 	for name, c := range map[string]struct {
-		before func(*testFleet, *spec.Spec) // a first backup was made, if it says so
-		hours  int                          // later
+		before func(*testFleet, *spec.Spec) // setup, which may take a first backup
+		hours  int                          // time that passes before planning
 		o      Options
 		want   string
 	}{
@@ -84,7 +84,7 @@ func TestBackupIsDue(t *testing.T) {
 	}
 }
 
-// firstBackup has a day pass, and the first backup made.
+// firstBackup advances the clock by a day and takes the first backup.
 func (w *testFleet) firstBackup(s *spec.Spec) {
 	w.t.Helper()
 	w.passed += 24 * time.Hour
@@ -94,8 +94,8 @@ func (w *testFleet) firstBackup(s *spec.Spec) {
 	}
 }
 
-// TestBackupsAreKept: as many as the block says, under names that tell what they are, and when the block or the
-// instance is gone until somebody discards them. Other instances boot from them.
+// TestBackupsAreKept: the configured number of backups is kept, under descriptive names. They outlive the block and the
+// instance until discarded, and other instances can boot from them.
 func TestBackupsAreKept(t *testing.T) {
 	w, s := backedUp(t)
 	for range 3 {
@@ -133,7 +133,7 @@ func TestBackupsAreKept(t *testing.T) {
 	}
 }
 
-// TestBackupComesLast: a host is emptied first, and a disk that is replaced is copied before that.
+// TestBackupComesLast: a backup runs after a drain, but before its disk is replaced.
 func TestBackupComesLast(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(w *testFleet, s *spec.Spec)
@@ -165,8 +165,8 @@ func TestBackupComesLast(t *testing.T) {
 	}
 }
 
-// TestBackupsNeedNoWord: a plan stays the one that was seen when a backup becomes due, and nothing forbids to make it.
-// A controller that keeps the fleet begins a few.
+// TestBackupsNeedNoWord: backups need no approval, and one becoming due doesn't make a plan stale. The drift controller
+// starts a few at a time.
 func TestBackupsNeedNoWord(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 9)...)
 	for i := range s.Instances {

@@ -7,12 +7,12 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestAGuestMovesWhereItCanRun: a host that can't run an instance as it was made takes none that exist, and says what
-// it lacks. New ones are made as it can run them.
+// TestAGuestMovesWhereItCanRun: an existing instance never moves to a host that can't run it as created, and the plan
+// says what the host lacks. New instances are created to suit the host.
 func TestAGuestMovesWhereItCanRun(t *testing.T) {
 	const rich = "rich"
 	for name, test := range map[string]struct {
-		poor func(*HostObservation) // makes h2 less than the others
+		poor func(*HostObservation) // makes h2 less capable than the others
 		why  string
 	}{
 		"an older QEMU": {

@@ -83,7 +83,7 @@ func (w *testFleet) must(c state.Command) {
 	}
 }
 
-// plan computes what s would take.
+// plan computes the plan for s.
 func (w *testFleet) plan(s *spec.Spec, o Options) *Plan {
 	return Compute(Propose(w.st, s, o), w.obs, w.now(), o)
 }
@@ -126,7 +126,7 @@ func (w *testFleet) start(id string) *state.Refusal {
 	return w.apply(state.Command{Start: &state.Start{Operation: id, Epoch: 1}})
 }
 
-// finish does what a running operation says and reports success.
+// finish applies a running operation to the hosts and records its success.
 func (w *testFleet) finish(id string) {
 	w.t.Helper()
 	op, _ := w.st.Operations.Get(id)
@@ -273,7 +273,7 @@ func (w *testFleet) run() {
 	}
 }
 
-// converge approves s, carries it out, and wants nothing left.
+// converge approves s, runs its operations, and checks that nothing is left to do.
 func (w *testFleet) converge(s *spec.Spec) *Plan {
 	w.t.Helper()
 	p := w.approve(s, Options{})
@@ -302,7 +302,7 @@ func (w *testFleet) at(a spec.Address) spec.Address {
 	return in.Host
 }
 
-// fleetSpec is a spec of hosts h1.. and, per name, instances.
+// fleetSpec returns a spec with hosts h1 to hN and the given instances.
 func fleetSpec(hosts int, instances ...spec.Instance) *spec.Spec {
 	s := &spec.Spec{
 		Fleet: "default", Stack: "default",
@@ -371,7 +371,7 @@ func TestCreateTerminateNoChange(t *testing.T) {
 	}
 }
 
-// Zero is what somebody wrote who wants no trash and no waiting; defaults are the language's to add.
+// Zero means no retention and no waiting. Defaults are applied by the language, not the planner.
 func TestNoRetentionAndNoPatienceAreKept(t *testing.T) {
 	w := newTestFleet(t, fleetSpec(1))
 	w.approve(fleetSpec(1, inst("web", "small")), Options{})
@@ -382,7 +382,7 @@ func TestNoRetentionAndNoPatienceAreKept(t *testing.T) {
 	}
 }
 
-// convergeInBulk makes s real at once, without going through the operations one by one.
+// convergeInBulk brings the fleet to s at once, without running the operations one by one.
 func (w *testFleet) convergeInBulk(s *spec.Spec) {
 	w.t.Helper()
 	p := Compute(Propose(w.st, s, Options{}), w.obs, testTime, Options{})

@@ -9,8 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// unconfirmedResize is a fleet of two hosts with disks of their own, in which the last resize of instance.a waits for a
-// word.
+// unconfirmedResize returns a fleet of two hosts with local disks, in which a resize of instance.a awaits confirmation.
 func unconfirmedResize(t *testing.T, end spec.ResizeEnd) (*testFleet, *spec.Spec) {
 	t.Helper()
 	s := imageFleet(2, false, inst("a", "small"))
@@ -27,7 +26,7 @@ func unconfirmedResize(t *testing.T, end spec.ResizeEnd) (*testFleet, *spec.Spec
 	return w, s
 }
 
-// What is planned for an instance when the time is over in which somebody could have said a word about its last resize.
+// TestWindowOver checks the plan for an instance whose resize confirmation window has expired.
 func TestWindowOver(t *testing.T) {
 	in := func(change func(*spec.Instance)) func(*spec.Spec) {
 		return func(s *spec.Spec) { change(&s.Instances[0]) }
@@ -66,8 +65,7 @@ func TestWindowOver(t *testing.T) {
 	}
 }
 
-// A resize that is confirmed because its time is over doesn't speak against emptying its host: the instance leaves
-// after that.
+// A resize that is confirmed on expiry doesn't block a drain. The instance migrates after the confirmation.
 func TestLeavesAfterTheWindow(t *testing.T) {
 	for name, change := range map[string]func(*spec.Spec){
 		"drained": func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain },
@@ -90,8 +88,8 @@ func TestLeavesAfterTheWindow(t *testing.T) {
 	}
 }
 
-// An instance that is left to itself takes along what it runs on. The copies from before its last resize are trash:
-// else nobody would know of them.
+// A forgotten instance keeps its current disks. The copies from before its last resize go to the trash, or they would
+// be untracked.
 func TestForgetsNoCopies(t *testing.T) {
 	w, s := unconfirmedResize(t, spec.RevertResize)
 	in, _ := w.st.Instances.Get("instance.a")

@@ -38,7 +38,7 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 			t.Errorf("%s is in %s, want %s", address, in.Pool.Dir(), want)
 		}
 	}
-	// Who names the pool wants its disks there: that can't be done yet, and is said.
+	// Naming the pool would require moving the disks, which is reported as unsupported.
 	named := edit(one, func(s *spec.Spec) {
 		s.Instances[0].Pool, s.Volumes = ssd.Address, []spec.Volume{
 			{Address: "volume.data", Name: "data", Size: 1024, Pool: ssd.Address},
@@ -48,7 +48,7 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 	if len(p.Errors) != 2 || p.Errors[0].Code != CodeUnsupported || p.Errors[1].Code != CodeVolume {
 		t.Errorf("%+v", p.Errors)
 	}
-	// The lines that the messages print keep them where they are.
+	// The messages suggest lines that keep the disks where they are.
 	for _, m := range p.Errors {
 		if text := strings.Join(m.Detail, "\n"); !strings.Contains(text, "pool \"libvirt\" {\n  path = \""+
 			state.DefaultPool+"\"\n}") || !strings.HasSuffix(text, "\npool = pool.libvirt") {
@@ -68,8 +68,8 @@ func TestTheFirstPoolIsForNewInstances(t *testing.T) {
 	w.converge(edit(one, func(s *spec.Spec) { s.Hosts[0].Mode = spec.ModeDrain }))
 }
 
-// TestPoolIsCalledShared: to write that a pool is shared, or isn't any more, moves no disk. What that means for those
-// who have one there is said, and what can't be so is refused.
+// TestPoolIsCalledShared: changing a pool's shared attribute moves no disk. The plan explains the effect on its
+// instances and refuses impossible cases.
 func TestPoolIsCalledShared(t *testing.T) {
 	as := func(shared bool, instances ...spec.Instance) *spec.Spec {
 		s := fleetSpec(2, instances...)
@@ -77,7 +77,7 @@ func TestPoolIsCalledShared(t *testing.T) {
 		return s
 	}
 	for _, c := range []struct {
-		shared bool // before
+		shared bool // before the edit
 		first  int64
 		says   string
 		blocks bool

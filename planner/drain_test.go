@@ -69,7 +69,7 @@ func TestDrainThatDoesNotFitMovesNothing(t *testing.T) {
 	s.Instances = append(s.Instances, pinned)
 	w := newTestFleet(t, s)
 	w.converge(s)
-	// h3 gets crowded by somebody else: 12 GiB no longer fit there, nor on the other db's host.
+	// Foreign guests fill h3, so 12 GiB fit neither there nor on the other db's host.
 	w.obs.Hosts["host.h3"].Inventory.Foreign = state.Usage{MemoryMiB: 8192, Instances: 1}
 	w.recordHost("host.h3")
 	draining := drain(s, "h1", spec.ModeDrain)

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// singleInstance is a fleet of two hosts with instance.a on h1, all settled.
+// singleInstance returns a converged fleet of two hosts with instance.a on h1.
 func singleInstance(t *testing.T) (*testFleet, *spec.Spec, *state.Instance, *Domain) {
 	t.Helper()
 	s := fleetSpec(2, inst("a", "small"))
@@ -74,7 +74,7 @@ func TestDriftOfPower(t *testing.T) {
 	}
 }
 
-// A domain that something on its host holds is left alone: that is a warning while it does what it should.
+// A domain that is held on its host is left alone. That is only a warning while it is in the desired state.
 func TestHeldDomainIsLeftAlone(t *testing.T) {
 	for power, isError := range map[Power]bool{PowerRunning: false, PowerPaused: true, PowerOff: true} {
 		w, s, _, d := singleInstance(t)
@@ -116,7 +116,7 @@ func TestMissingDomainIsRestored(t *testing.T) {
 	if len(p.Operations) != 1 || p.Operations[0].Action != state.RestoreDomain || p.Changes[0].Action != ActRestore {
 		t.Fatalf("%+v", p)
 	}
-	// With a host that can't be looked at, and disks on shared storage, it may run there.
+	// With disks on shared storage, the guest may be running on the unreachable host.
 	w.obs.Hosts["host.h2"].Reachable = false
 	if p = w.replan(); len(p.Operations) != 0 || !slices.Contains(codes(p.Warnings), CodeMissing) {
 		t.Errorf("%+v", p)
@@ -235,7 +235,7 @@ func TestUnreachableHostIsLeftAlone(t *testing.T) {
 	w.converge(more)
 }
 
-// TestLateDefinitions: what calls that arrived late have defined stands in nobody's way, as long as it is off.
+// TestLateDefinitions: a domain defined by a late call blocks nothing as long as it is off.
 func TestLateDefinitions(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
 	past := Domain{
@@ -258,8 +258,7 @@ func TestLateDefinitions(t *testing.T) {
 	}
 }
 
-// TestDefinitionLeftByMove: a move that was given up can leave the next generation's definition at its
-// destination.
+// TestDefinitionLeftByMove: an abandoned migration can leave the next generation's definition at its destination.
 func TestDefinitionLeftByMove(t *testing.T) {
 	w, _, in, d := singleInstance(t)
 	left := *d
@@ -280,7 +279,7 @@ func TestDefinitionLeftByMove(t *testing.T) {
 	}
 }
 
-// TestMissingUnderATakenName: somebody undefined the domain and gave its name to one of their own.
+// TestMissingUnderATakenName: the domain was undefined by hand, and a foreign domain now has its name.
 func TestMissingUnderATakenName(t *testing.T) {
 	w, s, in, d := singleInstance(t)
 	d.UUID, d.Cluster, d.Stack, d.Address = "33333333-3333-4333-8333-333333333333", "", "", ""
@@ -290,8 +289,8 @@ func TestMissingUnderATakenName(t *testing.T) {
 	}
 }
 
-// TestLateDefinitionOfARenamedLife: it was sent when its block had another name already, and failed before that; no
-// address in it is the one that its UUID was derived from.
+// TestLateDefinitionOfARenamedLife: the late definition was sent after its block was renamed, so it doesn't contain the
+// address from which its UUID was derived.
 func TestLateDefinitionOfARenamedLife(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
 	renamed := edit(s, func(s *spec.Spec) {

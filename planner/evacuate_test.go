@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// fenceHost takes a host's power away and has the spec say so.
+// fenceHost powers off a host and marks it fenced in the spec.
 func (w *testFleet) fenceHost(s *spec.Spec, host string) *spec.Spec {
 	h := w.obs.Hosts[spec.NewAddress("host", host)]
 	h.Reachable = false
@@ -27,8 +27,8 @@ func (w *testFleet) reviveHost(s *spec.Spec, host string) *spec.Spec {
 	return drain(s, host, spec.ModeActive)
 }
 
-// What a dead host had on shared disks comes up elsewhere, in its state; nothing else moves, and the host starts
-// nothing when it is back.
+// A dead host's instances on shared disks are recreated on other hosts in their desired state. Nothing else moves, and
+// the host starts nothing when it returns.
 func TestEvacuate(t *testing.T) {
 	s := fleetSpec(3, many("vm", "small", 6)...)
 	w := newTestFleet(t, s)
@@ -67,7 +67,7 @@ func TestEvacuate(t *testing.T) {
 	}
 }
 
-// What waited for room on the dead host gets its new size with the evacuation, not with the plan after it.
+// An instance whose resize was waiting for room gets its new size in the evacuation itself.
 func TestEvacuatedWithItsNewSize(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
 	s.Instances[0].Host = "host.h1"
@@ -80,7 +80,7 @@ func TestEvacuatedWithItsNewSize(t *testing.T) {
 	w.checkConverged()
 }
 
-// What isn't evacuated, and why.
+// TestWhatIsNotEvacuated covers the reasons for not evacuating an instance.
 func TestWhatIsNotEvacuated(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(w *testFleet, s *spec.Spec)
@@ -140,8 +140,7 @@ func TestWhatIsNotEvacuated(t *testing.T) {
 	}
 }
 
-// An evacuation that hasn't begun is withdrawn when the host is no longer said to be off, and the record lets it begin
-// no more.
+// When a host is unfenced, pending evacuations are withdrawn, and the record refuses to start them.
 func TestTheWordIsTakenBack(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
 	p := w.approve(w.fenceHost(s, "h1"), Options{})

@@ -8,7 +8,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// TestFrozenSaysWhatEndsIt: the operation that is under way does, or a takeover when there is none.
+// TestFrozenSaysWhatEndsIt: the message says that the running operation will thaw the instance, or a takeover if there
+// is none.
 func TestFrozenSaysWhatEndsIt(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		w, _, in, _ := singleInstance(t)

@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestHintsOfExistingInstances edits same_host and different_host of a settled fleet: a on h1, b on h2, c on h1.
+// TestHintsOfExistingInstances edits same_host and different_host in a converged fleet with a and c on h1, and b on h2.
 func TestHintsOfExistingInstances(t *testing.T) {
 	a, b, c := inst("a", "small"), inst("b", "small"), inst("c", "small")
 	a.Host, b.Host, c.Host = "host.h1", "host.h2", "host.h1"
@@ -65,7 +65,7 @@ func TestHintsOfExistingInstances(t *testing.T) {
 	}
 }
 
-// TestHintsThatCantBeKept: who stays where it shouldn't be is named with the reason.
+// TestHintsThatCantBeKept: an instance that stays in violation of a hint is reported with the reason.
 func TestHintsThatCantBeKept(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"), inst("b", "small"))
 	w := newTestFleet(t, s)
@@ -82,7 +82,7 @@ func TestHintsThatCantBeKept(t *testing.T) {
 	}
 }
 
-// TestHintsAboutWhoComesLater: a new instance isn't put where one that exists doesn't want it.
+// TestHintsAboutWhoComesLater: placement of a new instance respects existing instances' hints about it.
 func TestHintsAboutWhoComesLater(t *testing.T) {
 	first := inst("first", "big")
 	first.DifferentHost = []spec.Address{"instance.later"}
@@ -91,7 +91,7 @@ func TestHintsAboutWhoComesLater(t *testing.T) {
 	w.converge(s)
 	both := edit(s, func(s *spec.Spec) {
 		s.Instances = append(s.Instances, inst("later", "small"))
-		s.Scheduler.Multipliers = map[string]float64{"ram": -1000} // it would rather join the first
+		s.Scheduler.Multipliers = map[string]float64{"ram": -1000} // prefer packing onto the first instance's host
 		s.Scheduler.Filters = []string{"ram"}
 	})
 	w.converge(both)

@@ -61,7 +61,7 @@ func TestLeaveWhatWasFound(t *testing.T) {
 	}
 }
 
-// What is held is neither made nor taken away, and what was asked for is done though the same would be left.
+// A held instance is neither created nor terminated, but an explicit Ask is still planned.
 func TestHoldAndAsk(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
 	next := edit(s, func(s *spec.Spec) {

@@ -24,7 +24,7 @@ func rack(w *testFleet, names, guests []string) *spec.Spec {
 		s.Instances = append(s.Instances, inst(guest, "small"))
 	}
 	if w != nil {
-		for _, h := range w.st.HostsAs(s).Desired.Spec.Hosts { // as a controller looks at hosts that leave
+		for _, h := range w.st.HostsAs(s).Desired.Spec.Hosts { // like a controller, also observe hosts that are leaving
 			if seen[h.Address] == nil {
 				seen[h.Address] = w.machine(h.Name)
 			}
@@ -34,7 +34,7 @@ func rack(w *testFleet, names, guests []string) *spec.Spec {
 	return s
 }
 
-// machine returns what is seen of the host that is called so.
+// machine returns the observation of the named host.
 func (w *testFleet) machine(name string) *HostObservation {
 	for _, o := range w.obs.Hosts {
 		if o.Inventory.UUID == name {
@@ -48,8 +48,8 @@ func (w *testFleet) machine(name string) *HostObservation {
 	return &HostObservation{Reachable: true, LastSeen: testTime, Inventory: inv}
 }
 
-// TestHostLeavesTheMiddle: a host is its machine, so guests stay where they are when the list of hosts is edited, and
-// what left is given back.
+// TestHostLeavesTheMiddle: hosts are identified by machine, so editing the list moves no guest, and the removed host is
+// released.
 func TestHostLeavesTheMiddle(t *testing.T) {
 	first := rack(nil, []string{"kvm1", "kvm2", "kvm3"}, []string{"a", "b"})
 	first.Instances[0].Host, first.Instances[1].Host = "host.kvm[0]", "host.kvm[2]"
@@ -77,7 +77,7 @@ func TestHostLeavesTheMiddle(t *testing.T) {
 		t.Errorf("a is on %s and b on %s", a, b)
 	}
 
-	// It comes back at another place, and one more with it.
+	// It returns at another index, along with a new host.
 	gone := w.obs.Hosts[`host.kvm["kvm2"]`]
 	gone.Claimed, gone.Inventory.Owner = false, ""
 	s = rack(w, []string{"kvm0", "kvm1", "kvm2", "kvm3"}, []string{"a", "b"})
@@ -86,7 +86,7 @@ func TestHostLeavesTheMiddle(t *testing.T) {
 	}
 }
 
-// TestHostsWait: work that is under way knows its hosts by the addresses that they had.
+// TestHostsWait: running operations refer to hosts by their old addresses, so renumbering must wait.
 func TestHostsWait(t *testing.T) {
 	first := rack(nil, []string{"kvm1", "kvm2"}, []string{"a"})
 	w := newTestFleet(t, fleetSpec(0))

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestIgnoredChangesStayAsTheyWere: what ignore_changes names is neither done nor recorded, also when a moved block
-// gives the instance another address.
+// TestIgnoredChangesStayAsTheyWere: attributes in ignore_changes are neither applied nor recorded, even when a moved
+// block renames the instance.
 func TestIgnoredChangesStayAsTheyWere(t *testing.T) {
 	change := map[string]func(*spec.Instance){
 		"state":          func(in *spec.Instance) { in.State = spec.Stopped },
@@ -59,7 +59,8 @@ func TestIgnoredChangesStayAsTheyWere(t *testing.T) {
 	}
 }
 
-// TestChangedKeyIsTold: its guest reads it at its first boot only, and a comment is no key.
+// TestChangedKeyIsTold: a changed key is reported, because a guest reads it only at first boot. A changed key comment
+// doesn't count.
 func TestChangedKeyIsTold(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	s.Keypairs = []spec.Keypair{

@@ -13,11 +13,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// sum is a SHA-256 of one digit.
+// sum returns a SHA-256 that repeats one digit.
 func sum(digit string) string { return "sha256:" + strings.Repeat(digit, 64) }
 
-// TestRecordFollowsItsImage: the record names an image as the spec does now, so that the next comparison needs nothing
-// but texts.
+// TestRecordFollowsItsImage: the record adopts the spec's current name for an image, so that the next plan only needs
+// to compare strings.
 func TestRecordFollowsItsImage(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	s.Images[0].Location, s.Images[0].Written, s.Images[0].Digest = "/old/os.qcow2", "os.qcow2", sum("1")
@@ -41,8 +41,8 @@ func TestRecordFollowsItsImage(t *testing.T) {
 	}
 }
 
-// TestExchangedAndRenamed: whoever exchanged a file in place and gives it another name or folder later wrote no other
-// image. A rebuild that is owed stays owed.
+// TestExchangedAndRenamed: replacing an image file in place and later renaming or moving it is not an image change. A
+// rebuild that was already due stays due.
 func TestExchangedAndRenamed(t *testing.T) {
 	at := func(s *spec.Spec, name, written, digest string) *spec.Spec {
 		return edit(s, func(s *spec.Spec) {
@@ -106,7 +106,7 @@ func TestExchangedAndRenamed(t *testing.T) {
 		t.Errorf("%+v came back", now)
 	}
 
-	// What is to be rebuilt all the same isn't spared because its image moves before that is done.
+	// Moving the image doesn't cancel a rebuild that is already due.
 	w = newTestFleet(t, first)
 	w.converge(first)
 	other := at(fleet, "i", "next.qcow2", sum("2"))
@@ -126,7 +126,7 @@ func TestSpellingIsNoChange(t *testing.T) {
 	s.Instances[0].NICs = []spec.NIC{
 		{Name: "nic0", Network: s.Networks[0].Address, FixedIP: "fd00::15", MAC: "52:54:00:ab:cd:ef"},
 	}
-	for _, odd := range []bool{false, true} { // which of them came first
+	for _, odd := range []bool{false, true} { // which spelling is applied first
 		other := edit(s, func(s *spec.Spec) {
 			s.Pools, s.Networks, s.Keypairs = slices.Clone(s.Pools), slices.Clone(s.Networks), slices.Clone(s.Keypairs)
 			s.Pools[0].Path += "/"
@@ -148,8 +148,8 @@ func TestSpellingIsNoChange(t *testing.T) {
 	}
 }
 
-// TestOldSimulatedRecords have a digest of the image's path, which says nothing of its content: their folder may be
-// elsewhere, and what is really edited is rebuilt all the same.
+// TestOldSimulatedRecords covers records with a digest of the image's path instead of its content. Moving the directory
+// changes nothing, but a real edit still causes a rebuild.
 func TestOldSimulatedRecords(t *testing.T) {
 	for name, c := range map[string]struct {
 		image   spec.Image
@@ -192,7 +192,7 @@ func TestOldSimulatedRecords(t *testing.T) {
 	}
 }
 
-// TestOtherSnapshotIsAnotherImage, also when the block of the first one goes with the same edit.
+// TestOtherSnapshotIsAnotherImage holds even if the same edit removes the first snapshot's block.
 func TestOtherSnapshotIsAnotherImage(t *testing.T) {
 	st := state.State{Mode: state.Real, Desired: state.NewDesired(&spec.Spec{})}
 	built := state.Instance{

@@ -28,8 +28,8 @@ func uploadsOf(p *Plan) []Change {
 	return slices.DeleteFunc(slices.Clone(p.Changes), func(ch Change) bool { return ch.Action != ActUpload })
 }
 
-// TestImageChoosesTheMachine: what an image says of its machine counts for more than the host's default, and is
-// recorded, so that it stays.
+// TestImageChoosesTheMachine: an image's machine settings override the host's default, and are recorded so that they
+// don't change.
 func TestImageChoosesTheMachine(t *testing.T) {
 	for want, properties := range map[string]map[string]string{"pc-q35-7.2": nil, "pc": {"hw_machine_type": "pc"}} {
 		s := fleetSpec(1, inst("a", "small"))
@@ -60,7 +60,7 @@ func TestImageIsShownWhereItIsFirstUsed(t *testing.T) {
 	}
 	local, shared := imageFleet(3, false, many("web", "small", 6)...), imageFleet(3, true, many("web", "small", 6)...)
 	for name, c := range map[string]struct {
-		before, after *spec.Spec // before: carried out already; nil: nothing is there
+		before, after *spec.Spec // before is already applied; nil for an empty fleet
 		size          int64
 		want          []places
 	}{
@@ -135,7 +135,7 @@ func pinned(name string, host spec.Address) spec.Instance {
 	return in
 }
 
-// A local disk that moves stands on the image there too; a shared one takes nothing along.
+// Migrating a local disk needs its backing image on the destination. A shared disk needs no copy.
 func TestMoveBringsTheImage(t *testing.T) {
 	for shared, want := range map[bool]int{false: 1, true: 0} {
 		s := imageFleet(2, shared, pinned("a", "host.h1"))
@@ -149,7 +149,7 @@ func TestMoveBringsTheImage(t *testing.T) {
 	}
 }
 
-// Hosts and a shared pool at once; the total is in the summary, and no operation is about it.
+// Copies to hosts and to a shared pool are added up in the summary, and have no operation of their own.
 func TestImagePlacesAddUp(t *testing.T) {
 	s := imageFleet(2, false, pinned("a", "host.h1"), pinned("b", "host.h2"), pinned("c", "host.h1"))
 	s.Pools = append(s.Pools, spec.Pool{
@@ -177,7 +177,7 @@ func TestImagePlacesAddUp(t *testing.T) {
 	}
 }
 
-// What is under way brings its own image: only the rest is shown.
+// The plan omits image copies that running operations are already making.
 func TestImageOnItsWayIsNotShownAgain(t *testing.T) {
 	s := imageFleet(2, false, pinned("a", "host.h1"))
 	w := newTestFleet(t, s)
@@ -193,14 +193,14 @@ func TestImageOnItsWayIsNotShownAgain(t *testing.T) {
 	}
 }
 
-// What a look has found in a pool isn't brought there again, though no instance on record was built from it there.
+// An image observed in a pool isn't copied there again, even if no recorded instance there uses it.
 func TestImageThatWasSeenIsNotShown(t *testing.T) {
 	ones, twos := strings.Repeat("1", 12), strings.Repeat("2", 12)
 	for name, c := range map[string]struct {
 		checksum string
 		built    string // digest that an instance on h1 was built from; "": there is none
 		shared   bool
-		seen     string // digest of what h2 has
+		seen     string // digest of the image on h2
 		want     int
 	}{
 		"by the checksum":                  {"sha256:" + strings.Repeat("1", 64), "", false, ones, 0},

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// files says of each machine and volume by its UUID, which never changes, under which address it is.
+// owners maps the UUID of each instance and volume to its current address.
 func (w *testFleet) owners() map[string]spec.Address {
 	by := map[string]spec.Address{}
 	for _, in := range w.st.Instances.All() {
@@ -41,7 +41,7 @@ func became(before, after map[string]spec.Address) string {
 	return strings.Join(all, " ")
 }
 
-// withoutVolumes is a list of names alone.
+// withoutVolumes is namedList without the volumes.
 func withoutVolumes(names ...string) *spec.Spec {
 	s := namedList(names...)
 	s.Volumes = nil
@@ -51,7 +51,7 @@ func withoutVolumes(names ...string) *spec.Spec {
 	return s
 }
 
-// unnamed has volumes that are called by their places.
+// unnamed returns a list whose volumes are named by index.
 func unnamed(names ...string) *spec.Spec {
 	s := namedList(names...)
 	for i := range s.Volumes {
@@ -69,7 +69,7 @@ func renameBlock(s *spec.Spec, from, to string) *spec.Spec {
 	})
 }
 
-// with adds blocks of their own.
+// with adds standalone instance blocks to s.
 func with(s *spec.Spec, more ...spec.Instance) *spec.Spec {
 	return edit(s, func(s *spec.Spec) { s.Instances = append(s.Instances, more...) })
 }
@@ -81,7 +81,7 @@ func withUserData(name, data string) spec.Instance {
 	return in
 }
 
-// disks is a machine that has volumes, each with its size in MiB: "a 1024".
+// disks returns a spec of one instance with volumes, each given as name and size in MiB: "a 1024".
 func disks(volumes ...string) *spec.Spec {
 	s := fleetSpec(2, inst("db", "small"))
 	for _, v := range volumes {
@@ -94,8 +94,8 @@ func disks(volumes ...string) *spec.Spec {
 	return s
 }
 
-// However somebody edits what there is, the plan asks before a machine or a volume becomes another one or is lost, and
-// the blocks that it prints keep each, all of them at once.
+// The plan refuses any edit that would accidentally swap or lose an instance or volume, and the blocks it suggests
+// preserve all of them in one step.
 func TestEverythingStaysWhatItIs(t *testing.T) {
 	for name, c := range map[string]struct {
 		before  *spec.Spec
@@ -167,7 +167,7 @@ func TestEverythingStaysWhatItIs(t *testing.T) {
 	}
 }
 
-// Where nothing tells which is which, the plan says so: it prints no guess, and does nothing.
+// If the match is ambiguous, the plan says so, suggests nothing and does nothing.
 func TestDoubtsAreNoGuesses(t *testing.T) {
 	for name, c := range map[string]struct{ before, after *spec.Spec }{
 		"one of two volumes is gone, the other renamed": {disks("a 1024", "b 1024"), disks("c 1024")},
@@ -198,8 +198,7 @@ func TestDoubtsAreNoGuesses(t *testing.T) {
 	}
 }
 
-// What somebody writes counts, also where nothing would tell: machines and volumes are given each other's names in one
-// go, once.
+// Explicit moved blocks resolve even ambiguous cases. Instances and volumes swap names in one step, and only once.
 func TestNamesAreHandedOn(t *testing.T) {
 	moves := func(pairs ...string) (all []spec.Moved) {
 		for _, p := range pairs {

@@ -9,8 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// wired returns a fleet with a list of networks, one for each bridge, and an instance on each of some of them, by their
-// places in the list.
+// wired returns a spec with a list of networks, one per bridge, and an instance on the network at each index in on.
 func wired(bridges []int, on ...int) *spec.Spec {
 	s := fleetSpec(1)
 	s.Networks = nil
@@ -28,7 +27,8 @@ func wired(bridges []int, on ...int) *spec.Spec {
 	return s
 }
 
-// TestNetworksInAList: a NIC stays in its network when that gets another number, also of what comes back later.
+// TestNetworksInAList: a NIC stays in its network when the network's index changes, also for instances that are
+// restored later.
 func TestNetworksInAList(t *testing.T) {
 	first := wired([]int{10, 20}, 0, 1, 0)
 	w := newTestFleet(t, first)
@@ -66,7 +66,7 @@ func TestNetworksInAList(t *testing.T) {
 		}
 	}
 
-	// Who names a network by its number gets what has that now, and the plan says so.
+	// A reference by index means the network that now has that index, and the plan says so.
 	w.plugIn("br10")
 	p = w.plan(wired([]int{10, 20}, 1, 1, 0), Options{})
 	if len(p.Errors) > 0 || p.Changes[0].Address != "instance.i0" ||

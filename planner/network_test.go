@@ -85,7 +85,7 @@ func TestNetworkChanges(t *testing.T) {
 	}
 }
 
-// TestMissingBridge: what isn't on a host is found before a guest there is stopped, started or plugged in elsewhere.
+// TestMissingBridge: a missing bridge is detected before a guest on that host is stopped, started or reconnected.
 func TestMissingBridge(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	typo := onNetwork(s, func(n *spec.Network) { n.Bridge = "br9" })
@@ -127,8 +127,8 @@ func TestMissingBridge(t *testing.T) {
 	})
 }
 
-// TestPluggedInElsewhere: a NIC that somebody plugged in elsewhere goes back when that is wanted, and what the host
-// can't change while the guest runs is said until it starts.
+// TestPluggedInElsewhere: a NIC that was reconnected by hand is moved back on request. A change that the host can't
+// make live is reported until the guest's next start.
 func TestPluggedInElsewhere(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)
@@ -150,7 +150,7 @@ func TestPluggedInElsewhere(t *testing.T) {
 	}
 }
 
-// TestStrangersOnADrainingHost: nobody is told that a host is empty which isn't.
+// TestStrangersOnADrainingHost: a drained host that still has foreign guests isn't reported as empty.
 func TestStrangersOnADrainingHost(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"))
 	w := newTestFleet(t, s)
@@ -167,7 +167,7 @@ func TestStrangersOnADrainingHost(t *testing.T) {
 	}
 }
 
-// TestNICModelChanges: the next start brings it, and the record has it from now on.
+// TestNICModelChanges: the new model is recorded at once and takes effect at the next start.
 func TestNICModelChanges(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)

@@ -6,8 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The label names a NIC: in which order the blocks stand says nothing, and what is written in one is never given to
-// another.
+// NICs are identified by label. The order of their blocks doesn't matter, and one NIC never gets another's settings.
 func TestNICsInAnotherOrder(t *testing.T) {
 	front, back := spec.NIC{Name: "front", Network: "network.n"}, spec.NIC{
 		Name: "back", Network: "network.n", PortSecurity: spec.PortSecurityOff, Model: "e1000",

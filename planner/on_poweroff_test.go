@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What a block says of a guest that went off by itself counts before the settings of the cluster.
+// An instance's own policy for a guest that powered off overrides the cluster's settings.
 func TestWhenAGuestWentOff(t *testing.T) {
 	mended, ignored := Options{}, Options{Leave: []string{ReasonFoundStopped, ReasonFoundCrashed}}
 	kept := Options{Unasked: true}

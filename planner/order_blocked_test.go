@@ -8,9 +8,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// crossing is a fleet and what is wanted of it next: a and b are to swap their hosts, which no order of steps allows,
-// and a group of two that is on h1 is to have the room on h2 which the swap would leave. One of the group
-// fits there before, and c fits on h1 once that has gone. app is on h3, off.
+// crossing returns a fleet and its next spec. a and b must swap hosts, which no order of steps allows, and a group of
+// two on h1 needs the room on h2 that the swap would free. One of the group fits there already, and c fits on h1 once
+// that one has left. app is stopped on h3.
 func crossing(t *testing.T) (*testFleet, *spec.Spec) {
 	a, b, c, app := pinned("a", "host.h2"), pinned("b", "host.h3"), pinned("c", "host.h1"), pinned("app", "host.h3")
 	a.Flavor, b.Flavor, app.State = "flavor.three", "flavor.two", spec.Stopped
@@ -55,7 +55,7 @@ func TestAStartThatComesAfterAGivenUpCreationIsSaid(t *testing.T) {
 	}
 }
 
-// What only hangs on a swap that can't be made is not said to need room: more of it would change nothing.
+// A move that only depends on an impossible swap isn't reported as lacking room, because more room wouldn't help.
 func TestDroppedSaysWhatHangsOnWhat(t *testing.T) {
 	w, s := crossing(t)
 	p := w.plan(s, Options{})

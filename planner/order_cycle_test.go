@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestCirclesInAnyOrder pins guests of full hosts to other hosts at random, so that circles have to be broken over
-// third hosts, while new ones come. In whatever order the graph lets operations start, the record has room for them.
+// TestCirclesInAnyOrder pins guests of full hosts to random other hosts while adding new ones, so that cycles must be
+// broken through third hosts. Every start order that the graph allows must pass the record's capacity check.
 func TestCirclesInAnyOrder(t *testing.T) {
 	hops := 0
 	rapid.Check(t, func(r *rapid.T) {
@@ -73,8 +73,8 @@ func randomHost(r *rapid.T, s *spec.Spec) spec.Address {
 	return s.Hosts[rapid.IntRange(0, len(s.Hosts)-1).Draw(r, "host")].Address
 }
 
-// TestTwoHopsOverOneHost: two circles, and one third host with room for one guest. The second waits till the first has
-// withPendingWork it.
+// TestTwoHopsOverOneHost: two cycles share one third host with room for one guest. The second guest waits until the
+// first has left it.
 func TestTwoHopsOverOneHost(t *testing.T) {
 	s := fleetSpec(5, inst("a", "big"), inst("b", "big"), inst("c", "big"), inst("d", "big"))
 	pin := func(s *spec.Spec, hosts ...spec.Address) {

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// withPendingWork is a fleet of which somebody has approved a resize of instance.a, and left before that began.
+// withPendingWork returns a fleet with an approved resize of instance.a that hasn't started.
 func withPendingWork(t *testing.T) (*testFleet, *spec.Spec) {
 	t.Helper()
 	w, s, _, _ := singleInstance(t)
@@ -21,7 +21,7 @@ func withPendingWork(t *testing.T) (*testFleet, *spec.Spec) {
 	return w, s
 }
 
-// Whoever lets it go on is told that it interrupts a guest, and what is asked of that guest meanwhile is refused.
+// The plan warns that the pending work interrupts a guest, and an Ask for that instance is refused meanwhile.
 func TestWorkThatWasLeft(t *testing.T) {
 	w, _ := withPendingWork(t)
 	p := Compute(w.st, w.obs, testTime, Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a"}}})
@@ -33,7 +33,7 @@ func TestWorkThatWasLeft(t *testing.T) {
 	}
 }
 
-// A lock holds back what hasn't begun.
+// A lock holds back pending operations.
 func TestWorkThatWasLeftAndLocked(t *testing.T) {
 	w, s := withPendingWork(t)
 	p := w.plan(edit(s, func(s *spec.Spec) { s.Instances[0].Locked = "stop it" }), Options{})
@@ -42,7 +42,7 @@ func TestWorkThatWasLeftAndLocked(t *testing.T) {
 	}
 }
 
-// What a host doesn't hear is refused, not forgotten.
+// An Ask for an instance on an unreachable host is refused, not silently dropped.
 func TestAskOfASilentHost(t *testing.T) {
 	w, _, in, _ := singleInstance(t)
 	w.obs.Hosts[in.Host].Reachable = false
@@ -64,7 +64,7 @@ func TestAskMovesAGroup(t *testing.T) {
 	}
 }
 
-// Undelete never takes an earlier life for the last one.
+// Undelete never mistakes an earlier incarnation for the last one.
 func TestUndeleteTakesTheLastLife(t *testing.T) {
 	w, s, was, _ := singleInstance(t)
 	w.converge(edit(s, func(s *spec.Spec) { s.Instances = nil }))
@@ -86,7 +86,7 @@ func TestUndeleteTakesTheLastLife(t *testing.T) {
 	}
 }
 
-// Half of an edit is refused: the other half would cost the disk.
+// If an edit's resize is refused, its rebuild, which would replace the disk, isn't planned either.
 func TestNoRebuildBesideARefusedSize(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
 	p := w.plan(edit(s, func(s *spec.Spec) {

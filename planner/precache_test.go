@@ -27,8 +27,8 @@ func (w *testFleet) addPool(path string) {
 	}
 }
 
-// TestPrecachePlaces: an image goes to the hosts and pools that its block names, once to a shared pool, and not where
-// nothing is placed.
+// TestPrecachePlaces: an image is copied to the hosts and pools that its block names, once per shared pool, and not to
+// hosts that accept no instances.
 func TestPrecachePlaces(t *testing.T) {
 	second := func(s *spec.Spec) {
 		s.Pools = append(s.Pools, spec.Pool{Address: "pool.q", Name: "q", Path: "/q"})
@@ -73,8 +73,7 @@ func TestPrecachePlaces(t *testing.T) {
 	}
 }
 
-// TestPrecacheNeedsThePool: an image isn't sent to a host that lacks the pool, be it a shared one that is mounted
-// elsewhere.
+// TestPrecacheNeedsThePool: an image isn't sent to a host that lacks the pool, even if the pool is shared.
 func TestPrecacheNeedsThePool(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		s := imageFleet(2, shared)
@@ -88,7 +87,7 @@ func TestPrecacheNeedsThePool(t *testing.T) {
 	}
 }
 
-// TestPrecacheIsWithdrawn when the block goes before the image came.
+// TestPrecacheIsWithdrawn removes the block before the image has been copied.
 func TestPrecacheIsWithdrawn(t *testing.T) {
 	s := imageFleet(2, false)
 	w := newTestFleet(t, s)

@@ -40,7 +40,7 @@ func TestPlansAreSafeAndConverge(t *testing.T) {
 			if slices.ContainsFunc(p.Unplaced, func(u Unplaced) bool {
 				return strings.HasPrefix(u.Reason.Message, "keeps its size")
 			}) {
-				w.approve(s, o) // where it went, another one took the room first: it may go on from there
+				w.approve(s, o) // another instance took the room first, so a further move may be needed
 				w.convergeAtRandom(r, s, o)
 			}
 			if again := Compute(w.st, w.obs, w.now(), o); !again.Empty() {
@@ -50,9 +50,8 @@ func TestPlansAreSafeAndConverge(t *testing.T) {
 	})
 }
 
-// convergeAtRandom carries out what was approved for s. What else the block of an instance says is done by the next
-// apply when it is paused or shelved and wanted running, or when its last resize ends, and one that is evacuated is
-// shelved after that.
+// convergeAtRandom runs the operations approved for s. Some changes need a second apply: further edits of an instance
+// that is resumed, unshelved or ending a resize, and shelving an evacuated one.
 func (w *testFleet) convergeAtRandom(r *rapid.T, s *spec.Spec, o Options) {
 	later := slices.ContainsFunc(s.Instances, func(in spec.Instance) bool {
 		have, placed := w.st.Instances.Get(string(in.Address))
@@ -75,8 +74,8 @@ func (w *testFleet) convergeAtRandom(r *rapid.T, s *spec.Spec, o Options) {
 // forever lets runAtRandom go on until nothing is left.
 const forever = -1
 
-// TestReplanningInTheMiddleConverges approves new specs while operations are pending and running, and
-// lets some fail. What is under way is never doubled, and in the end the fleet is what the spec says.
+// TestReplanningInTheMiddleConverges approves new specs while operations are pending and running, and fails some. No
+// operation is duplicated, and the fleet converges.
 func TestReplanningInTheMiddleConverges(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		s := randomFleet(r)
@@ -106,7 +105,7 @@ func TestReplanningInTheMiddleConverges(t *testing.T) {
 	})
 }
 
-// checkOneAtATime: what has an operation that isn't finished gets no second one.
+// checkOneAtATime checks that an instance with an unfinished operation gets no second one.
 func checkOneAtATime(r *rapid.T, w *testFleet, p *Plan) {
 	planned := map[string]bool{}
 	for _, op := range p.Operations {
@@ -260,8 +259,8 @@ func (w *testFleet) runAtRandom(r *rapid.T, steps int) {
 	}
 }
 
-// newest reports whether an operation is of the last approval. Earlier ones can't wait for what was approved after
-// them, and may be held back.
+// newest reports whether an operation belongs to the last approval. Earlier operations can't depend on later ones, so
+// they may be held back.
 func (w *testFleet) newest(id string) bool {
 	return strings.HasPrefix(id, fmt.Sprintf("%d-", w.st.Approvals))
 }
@@ -286,8 +285,7 @@ func (w *testFleet) end(r *rapid.T, id string) {
 	w.finish(id)
 }
 
-// checkSafe wants no host overcommitted and no hard group policy broken that the spec's own change did
-// not break.
+// checkSafe checks that no host is overcommitted and no hard group policy is broken, except by the spec change itself.
 func (w *testFleet) checkSafe(r *rapid.T) {
 	for a, used := range state.UsageOf(w.st) {
 		h, _ := w.st.Hosts.Get(string(a))
@@ -312,10 +310,9 @@ func (w *testFleet) checkSafe(r *rapid.T) {
 	}
 }
 
-// breaches counts how far hard group policies are from being met. A change of the spec may break one; no
-// operation may, but those of a group that moves as a whole: while one of them isn't done, its group may be on
-// the host that it leaves and the one that it goes to, and nowhere else. What is on a host that is said to be off runs
-// nowhere.
+// breaches counts violations of hard group policies. A spec change may cause one, but an operation may not. The
+// exception is an unfinished group move, during which the group may span its source and destination. Instances on
+// fenced hosts don't count.
 func (w *testFleet) breaches() int {
 	type seat struct{ group, host spec.Address }
 	members, hosts := map[seat]int{}, map[spec.Address]map[spec.Address]bool{}
@@ -352,8 +349,8 @@ func (w *testFleet) breaches() int {
 	return n
 }
 
-// isGroupMoving reports whether a group is on the two hosts of a move of its own that isn't done, and may be. The move
-// is done when nobody of the group is to leave the first host any more, be it for the second or to be shelved.
+// isGroupMoving reports whether a group is legitimately split over the two hosts of its own unfinished move. The move
+// is finished when none of its instances has yet to leave the source, by migration or by shelving.
 func (w *testFleet) isGroupMoving(g spec.Address, on map[spec.Address]bool) bool {
 	if len(on) != 2 {
 		return false

@@ -74,7 +74,7 @@ func TestRebuild(t *testing.T) {
 			got := ""
 			for _, op := range p.Operations {
 				if op.Action != state.Rebuild {
-					continue // others start and resume it
+					continue // separate operations start and resume it
 				}
 				line := p.Changes[slices.IndexFunc(p.Changes, func(ch Change) bool { return ch.Action == ActRebuild })]
 				got += fmt.Sprint(op.Reason.Code, " ", op.Build.Image, " ", line.Interrupts)
@@ -97,7 +97,7 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
-// TestOneGuestIsInterruptedOnce though it is rebuilt and resized.
+// TestOneGuestIsInterruptedOnce both rebuilds and resizes an instance.
 func TestOneGuestIsInterruptedOnce(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
 	w := newTestFleet(t, s)
@@ -111,8 +111,8 @@ func TestOneGuestIsInterruptedOnce(t *testing.T) {
 	}
 }
 
-// Files that were edited and not applied yet may call another machine what somebody asks for by its address: then it is
-// withPendingWork alone, and the answer says who is who.
+// In edited but unapplied files, the requested address may denote a different instance. The rebuild is then refused,
+// and the error explains which is which.
 func TestRebuildOfWhoKnowsWhom(t *testing.T) {
 	asked := func(a spec.Address) Options { return Options{Asks: []Ask{{Action: AskRebuild, Instance: a}}} }
 	for name, tt := range map[string]struct {
@@ -162,7 +162,7 @@ func renamedList() *spec.Spec {
 	return s
 }
 
-// A changed image comes into force with the rebuild of one guest. The others keep their disks, whoever plans next.
+// Rebuilding one instance puts a changed image in force. The other instances keep their disks in later plans.
 func TestRebuildIsForOne(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"), inst("b", "small"))
 	s.Images = []spec.Image{

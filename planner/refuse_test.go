@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// refused plans what change makes of a settled instance.a on h1 of two hosts, and wants one message
-// of that code and no operation.
+// TestWhatIsRefused edits a converged fleet of two hosts with instance.a on h1. Each edit must yield one message with
+// the given code and no operation.
 func TestWhatIsRefused(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(w *testFleet, s *spec.Spec)
@@ -131,7 +131,7 @@ func TestWhatIsRefused(t *testing.T) {
 	}
 }
 
-// foreign shows a domain that the record doesn't know.
+// foreign adds to the observation a domain that the record doesn't know.
 func (w *testFleet) foreign(host spec.Address, d Domain) {
 	w.obs.Hosts[host].Domains = append(w.obs.Hosts[host].Domains, d)
 }
@@ -253,7 +253,7 @@ func TestDestroyKeepsHostsWithTrash(t *testing.T) {
 	if w.st.Trash.Len() != 3 || w.st.Hosts.Len() != 3 {
 		t.Errorf("%d in the trash, %d hosts", w.st.Trash.Len(), w.st.Hosts.Len())
 	}
-	w.checkConverged() // waiting for a retention is nothing to do
+	w.checkConverged() // waiting for trash to expire isn't pending work
 	w.st.Trash = state.Map[*state.Trash]{}
 	p = w.approve(s, Options{Destroy: true})
 	if len(p.Operations) != 3 || p.Operations[0].Action != state.Unclaim || len(p.Warnings) != 0 {
@@ -281,7 +281,7 @@ func TestHostLeavesWithItsGuests(t *testing.T) {
 
 func TestUnusedHostIsForgotten(t *testing.T) {
 	w := newTestFleet(t, fleetSpec(2))
-	p := w.approve(fleetSpec(1), Options{}) // the second one was recorded for a proposal that nobody approved
+	p := w.approve(fleetSpec(1), Options{}) // the second host was recorded for a spec that was never approved
 	if _, still := w.st.Hosts.Get("host.h2"); still || len(p.Operations) != 1 {
 		t.Errorf("operations %+v", p.Operations)
 	}
@@ -353,7 +353,7 @@ func TestNextHostLeavesOutTheTried(t *testing.T) {
 		}
 	}
 	w.must(state.Command{Finish: &state.Finish{Operation: create.ID, Epoch: 1, Error: "no space"}})
-	// All were tried: the next plan begins again, where builds failed least and then first.
+	// All hosts were tried, so the next plan starts over with the host whose builds failed least often and longest ago.
 	if p := w.replan(); p.Summary.Create != 1 {
 		t.Errorf("%+v %+v", p.Summary, p.Unplaced)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// keyed returns the people of a list with their names for keys.
+// keyed returns the instances of a list, keyed by name instead of index.
 func keyed(names ...string) *spec.Spec {
 	s := namedList(names...)
 	for i, name := range names {
@@ -19,7 +19,7 @@ func keyed(names ...string) *spec.Spec {
 	return s
 }
 
-// However things are renamed, the plan asks, and what it prints keeps each of them.
+// The plan detects every kind of rename, and the blocks it suggests preserve each object.
 func TestRenamedThingsKeepTheirData(t *testing.T) {
 	volumeCalled := func(label string) *spec.Spec {
 		s := namedList("ann")
@@ -57,7 +57,7 @@ func TestRenamedThingsKeepTheirData(t *testing.T) {
 	}
 }
 
-// files are the names of all machines and volumes that never change.
+// files returns the permanent identifiers of all instances and volumes.
 func (w *testFleet) files() []string {
 	var all []string
 	for _, in := range w.st.Instances.All() {
@@ -70,7 +70,7 @@ func (w *testFleet) files() []string {
 	return all
 }
 
-// When nothing tells which is which, no guess is printed, and nothing is done.
+// If a rename is ambiguous, the plan suggests nothing and does nothing.
 func TestNoGuessAtRenames(t *testing.T) {
 	s := fleetSpec(2, many("web", "small", 2)...)
 	for i := range s.Instances {
@@ -94,7 +94,7 @@ func TestNoGuessAtRenames(t *testing.T) {
 	}
 }
 
-// A block that did its work says nothing of what has the address now.
+// A removed block that has taken effect doesn't apply to a later object at the same address.
 func TestOldRemovedBlockLetsNothingElseGo(t *testing.T) {
 	s := namedList("ann", "bob", "cid")
 	w := newTestFleet(t, s)
@@ -125,7 +125,7 @@ func TestMACStaysWithItsMachine(t *testing.T) {
 	}
 }
 
-// What holds no data is the same again under its new address, and what becomes a list is the element that it is.
+// Objects without data are renamed implicitly, and a block that becomes a list is matched to its element.
 func TestMovesThatNobodyWrites(t *testing.T) {
 	base := namedList("ann")
 	base.Instances[0].Address = "instance.vm"

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestAnotherMachineAnswers: the guests of a host whose URI leads to another machine are not missing there, so
-// they are not started a second time on it.
+// TestAnotherMachineAnswers: if a host's URI leads to a different machine, its guests don't count as missing, so they
+// aren't started a second time.
 func TestAnotherMachineAnswers(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
 	seen := w.obs.Hosts[in.Host]
@@ -19,7 +19,7 @@ func TestAnotherMachineAnswers(t *testing.T) {
 	if len(p.Operations) != 0 || !slices.Equal(codes(p.Errors), []string{CodeHostReplaced}) {
 		t.Fatalf("operations %+v, errors %+v", p.Operations, p.Errors)
 	}
-	// Without instances on it, a new machine in an old place is nothing special.
+	// A host without instances may be replaced by another machine.
 	w.obs.Hosts["host.h2"].Inventory.UUID = "new"
 	if p := w.plan(s, Options{}); len(p.Errors) != 1 {
 		t.Errorf("an empty host was replaced: %+v", p.Errors)
@@ -44,7 +44,7 @@ func TestOldCopyApprovesNothing(t *testing.T) {
 	}
 }
 
-// TestRenamedHost: a host whose block got another name is not let go under the old one.
+// TestRenamedHost: a renamed host isn't released under its old name.
 func TestRenamedHost(t *testing.T) {
 	s := fleetSpec(2)
 	w := newTestFleet(t, s)
@@ -62,7 +62,8 @@ func TestRenamedHost(t *testing.T) {
 	}
 }
 
-// TestRenamedHostWithGuests: who renames hosts gets the moved block to paste, guests or not, seen or not.
+// TestRenamedHostWithGuests: renaming a host suggests a moved block, whether or not the host has guests or is
+// reachable.
 func TestRenamedHostWithGuests(t *testing.T) {
 	for _, seen := range []bool{true, false} {
 		s := fleetSpec(2)
@@ -100,8 +101,8 @@ func TestRenamedHostWithGuests(t *testing.T) {
 	}
 }
 
-// TestHostLeavesWithTrash: who gives a host back can't delete anything on it any more, so what is in its trash goes
-// first.
+// TestHostLeavesWithTrash: a host's trash must be deleted before the host is released, because nothing can be deleted
+// there afterwards.
 func TestHostLeavesWithTrash(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
 	without := edit(s, func(s *spec.Spec) { s.Instances = nil })

@@ -22,16 +22,16 @@ func withRescue(s *spec.Spec, is spec.Power, edits ...func(*spec.Spec)) *spec.Sp
 	})
 }
 
-// TestRescue: which states an instance may be rescued from, and what may become of one that is.
+// TestRescue checks the state transitions into and out of rescue.
 func TestRescue(t *testing.T) {
 	image := func(s *spec.Spec) { s.Instances[0].Image = "image.rescue" }
 	for name, c := range map[string]struct {
-		rescued bool // before
+		rescued bool // before the edit
 		power   Power
 		want    spec.Power
 		edit    func(*spec.Spec)
 		asks    []Ask
-		expect  string // actions and what the guest notices, codes of errors and of what stays
+		expect  string // actions and their impact, or codes of errors and of instances that stay
 	}{
 		"running":   {false, PowerRunning, spec.Rescued, nil, nil, "rescue !"},
 		"stopped":   {false, PowerOff, spec.Rescued, nil, nil, "rescue"},
@@ -118,7 +118,7 @@ func describeRescue(p *Plan) string {
 	return strings.Join(parts, " ")
 }
 
-// TestNothingIsBornRescued: there is nothing to rescue yet.
+// TestNothingIsBornRescued: a new instance can't start in the rescued state.
 func TestNothingIsBornRescued(t *testing.T) {
 	s := withRescue(fleetSpec(1, inst("a", "small")), spec.Rescued)
 	p := newTestFleet(t, s).plan(s, Options{})
@@ -155,8 +155,8 @@ func TestRescueNeedsRoom(t *testing.T) {
 	}
 }
 
-// TestEvacuatedRescue: on shared disks it comes up rescued, unless that is over; the operations that follow are planned
-// with it.
+// TestEvacuatedRescue: a rescued instance on shared disks is evacuated as rescued, unless the spec ends the rescue. The
+// same plan has the follow-up operations.
 func TestEvacuatedRescue(t *testing.T) {
 	for want, actions := range map[spec.Power][]state.Action{
 		spec.Rescued: {state.Migrate}, spec.Running: {state.Migrate, state.Unrescue},

@@ -13,11 +13,11 @@ func flavored(s *spec.Spec, flavors ...spec.Flavor) *spec.Spec {
 	return edit(s, func(s *spec.Spec) { s.Flavors = append(append([]spec.Flavor{}, s.Flavors...), flavors...) })
 }
 
-// A changed flavor is one operation where there is room, and two where there is none: away, then larger.
+// A flavor change takes one operation if the host has room, and otherwise two: a migration, then the resize.
 func TestResize(t *testing.T) {
 	larger := spec.Flavor{Address: "flavor.l", Name: "l", VCPUs: 2, RAM: 2048, Disk: 2048, Swap: 1024}
 	for name, c := range map[string]struct {
-		beside string // flavor of what is on the same host
+		beside string // flavor of the other instance on the host
 		to     spec.Flavor
 		power  Power
 		edit   func(*spec.Instance)
@@ -112,7 +112,7 @@ func describeResize(p *Plan) string {
 	return strings.Join(parts, " ")
 }
 
-// A guest whose machine has room for more is given it as it runs, when nothing of it gets less and nothing is new.
+// A guest with hot-plug headroom is resized live, provided that nothing shrinks and no device is added.
 func TestGrowsWhileItRuns(t *testing.T) {
 	for name, c := range map[string]struct {
 		to   spec.Flavor
@@ -154,7 +154,7 @@ func TestGrowsWhileItRuns(t *testing.T) {
 	}
 }
 
-// Both sizes count while a resize is under way, so that neither what comes nor a way back finds the host full.
+// Both sizes count during a resize, so that the host has room both to finish and to undo it.
 func TestResizeCountsBothSizes(t *testing.T) {
 	s := flavored(fleetSpec(1, inst("a", "small"), inst("b", "three")),
 		spec.Flavor{Address: "flavor.ten", VCPUs: 1, RAM: 10240, Disk: 4096})
@@ -182,7 +182,8 @@ func TestResizeCountsBothSizes(t *testing.T) {
 	w.checkConverged()
 }
 
-// Disks don't shrink when a resize fails after it grew them. They count, and the flavor from before is still right.
+// Disks don't shrink when a resize fails after growing them. Their new size counts, and the old flavor is still
+// accepted.
 func TestFailedResizeKeepsItsDisk(t *testing.T) {
 	s := flavored(fleetSpec(1, inst("a", "small")), spec.Flavor{Address: "flavor.l", VCPUs: 2, RAM: 2048, Disk: 4096})
 	w := newTestFleet(t, s)
@@ -227,7 +228,7 @@ func TestResizeOfABlockKeepsItsLimit(t *testing.T) {
 	w.checkConverged()
 }
 
-// When one of a block doesn't come up with its new size the others are left alone, until somebody applies again.
+// If one instance of a block fails to start with its new size, the others are left alone until the next apply.
 func TestFailedResizeStopsTheRest(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 3)...)
 	w := newTestFleet(t, s)
@@ -249,7 +250,7 @@ func TestFailedResizeStopsTheRest(t *testing.T) {
 	}
 }
 
-// hotResizeFleet is a fleet of one host with a guest whose machine has room for more.
+// hotResizeFleet returns a fleet of one host with an instance that has hot-plug headroom.
 func hotResizeFleet(t *testing.T, change func(*spec.Spec)) (*testFleet, *spec.Spec) {
 	t.Helper()
 	s := fleetSpec(1, inst("a", "small"))
@@ -264,8 +265,7 @@ func hotResizeFleet(t *testing.T, change func(*spec.Spec)) (*testFleet, *spec.Sp
 	return w, s
 }
 
-// A guest that couldn't be given more while it runs isn't asked again and again: it is restarted for it, and the plan
-// says so.
+// A failed live resize isn't retried. The next plan restarts the guest instead, and says so.
 func TestRestartsWhatRefusedToGrow(t *testing.T) {
 	for name, step := range map[string]string{"refused": state.StepPlug, "not asked": ""} {
 		t.Run(name, func(t *testing.T) {
@@ -288,7 +288,7 @@ func TestRestartsWhatRefusedToGrow(t *testing.T) {
 	}
 }
 
-// Other rules for its NICs, or a volume less, are no reason to restart a guest that can grow while it runs.
+// Changing NIC rules or detaching a volume doesn't turn a live resize into a restart.
 func TestGrowsBesideOtherWork(t *testing.T) {
 	for name, change := range map[string]func(*spec.Spec){
 		"a security group": func(s *spec.Spec) {

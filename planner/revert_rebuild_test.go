@@ -9,8 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestMigrateAgain: a host where a move failed is left out by the next one that the planner wants, not by one that
-// somebody asks for.
+// TestMigrateAgain: the planner's own migrations avoid a host where one failed, but requested migrations don't.
 func TestMigrateAgain(t *testing.T) {
 	s := fleetSpec(3, inst("a", "small"))
 	w := newTestFleet(t, s)
@@ -34,7 +33,7 @@ func TestMigrateAgain(t *testing.T) {
 	}
 }
 
-// TestRebuildSpec: of the files only what comes with a new disk is taken, of the instances that are asked for.
+// TestRebuildSpec: a rebuild takes from the files only the requested instances' attributes that apply to a new disk.
 func TestRebuildSpec(t *testing.T) {
 	base := fleetSpec(2, inst("a", "small"), inst("b", "small"))
 	base.Keypairs = []spec.Keypair{{Address: "keypair.k", Name: "k", PublicKey: "old"}}
@@ -65,7 +64,7 @@ func TestRebuildSpec(t *testing.T) {
 	}
 }
 
-// TestWaysBack names the command for each thing in the trash, or why there is none.
+// TestWaysBack checks that each trash entry names the command that restores it, or the reason there is none.
 func TestWaysBack(t *testing.T) {
 	in := &state.Instance{Address: "instance.a", UUID: "u1", Image: "image.i"}
 	kept := testTime.Add(time.Hour)

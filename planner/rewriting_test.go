@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// A rewriting says the same in other words. These are the words for one thing, of which the first is the plain one.
+// spellings lists equivalent ways to write one thing. The first is the canonical one.
 type spellings []string
 
 var (
@@ -64,9 +64,9 @@ func randomFolder(r *rapid.T) folder {
 	}
 }
 
-// specWriter writes a folder down: plainly, or with words and an order that it picks.
+// specWriter writes a folder, either canonically or with random spellings and order.
 type specWriter struct {
-	r *rapid.T // nil: plainly
+	r *rapid.T // nil writes the canonical form
 }
 
 func (p specWriter) choose(w spellings) string {
@@ -155,7 +155,7 @@ func (p specWriter) write(t *testing.T, r *rapid.T, f folder, k *seal.Key) *spec
 		blocks, files = rapid.Permutation(blocks).Draw(r, "blocks"), rapid.IntRange(1, 3).Draw(r, "files")
 		ends = rapid.SampledFrom([]string{"\n", "\r\n"}).Draw(r, "line ends")
 	}
-	dir := t.TempDir() // each is another folder
+	dir := t.TempDir() // a different directory each time
 	for i := range files {
 		var text strings.Builder
 		for j := i; j < len(blocks); j += files {
@@ -174,8 +174,8 @@ func (p specWriter) write(t *testing.T, r *rapid.T, f folder, k *seal.Key) *spec
 	return loaded.Spec
 }
 
-// TestRewritingsPlanNoChange writes random fleets down in two ways that mean the same, in two folders: whoever applied
-// the one has nothing to do for the other, whichever came first.
+// TestRewritingsPlanNoChange writes random fleets in two equivalent ways, in two directories. After either is applied,
+// the plan for the other is empty.
 func TestRewritingsPlanNoChange(t *testing.T) {
 	k := seal.NewKey()
 	rapid.Check(t, func(r *rapid.T) {
@@ -193,7 +193,7 @@ func TestRewritingsPlanNoChange(t *testing.T) {
 			}
 		}
 		for _, op := range p.Operations {
-			// which writes the new address to the host
+			// The only operation allowed is the one that writes a new address to the host.
 			if op.Action != state.Redefine || op.Reason.Code != ReasonMoved {
 				r.Errorf("%s of %s: %s", op.Action, op.Subject(), op.Reason.Message)
 			}

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// secure has instance.a in a group with rules; one rule is always there: what it sends.
+// secure puts instance.a in a security group with the given rules, plus an egress rule.
 func secure(s *spec.Spec, rules ...string) *spec.Spec {
 	return edit(s, func(s *spec.Spec) {
 		g := spec.SecurityGroup{
@@ -83,7 +83,8 @@ func guarded(s *spec.Spec, how spec.PortSecurity, addresses ...string) *spec.Spe
 	})
 }
 
-// TestGuestsOfBeforeStayUnguarded: an upgrade changes nothing about a guest, until its block says something of it.
+// TestGuestsOfBeforeStayUnguarded: after an upgrade, an existing guest gets no network filters until its block asks for
+// them.
 func TestGuestsOfBeforeStayUnguarded(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	for name, c := range map[string]struct {
@@ -96,7 +97,7 @@ func TestGuestsOfBeforeStayUnguarded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestFleet(t, s)
-			w.st.Level = state.LevelEpochs // some member is of the version before
+			w.st.Level = state.LevelEpochs // one member still runs the previous version
 			w.converge(s)
 			if in, _ := w.st.Instances.Get("instance.a"); in.Security != nil {
 				t.Fatalf("guarded too early: %+v", in.Security)
@@ -110,7 +111,8 @@ func TestGuestsOfBeforeStayUnguarded(t *testing.T) {
 	}
 }
 
-// TestSecurityThatFailedIsTriedAgain also when the block says again what it said before: the host may have either.
+// TestSecurityThatFailedIsTriedAgain expects a retry even if the edit is reverted, because the host may have either set
+// of rules.
 func TestSecurityThatFailedIsTriedAgain(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)
@@ -130,7 +132,7 @@ func TestSecurityThatFailedIsTriedAgain(t *testing.T) {
 	}
 }
 
-// TestSavedGuestsKeepTheirGuards: the NICs of a guest that wakes up are those that it fell asleep with.
+// TestSavedGuestsKeepTheirGuards: a resumed guest has the NICs that it was suspended with.
 func TestSavedGuestsKeepTheirGuards(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	s.Instances[0].State = spec.Suspended

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// shelved has instance.a shelved.
+// shelved returns a fleet in which instance.a is shelved.
 func shelved(t *testing.T) (*testFleet, *spec.Spec, *state.Instance) {
 	w, s, was, _ := singleInstance(t)
 	s = edit(s, func(s *spec.Spec) { s.Instances[0].State = spec.Shelved })
@@ -17,7 +17,7 @@ func shelved(t *testing.T) (*testFleet, *spec.Spec, *state.Instance) {
 	return w, s, was
 }
 
-// keepsImages has the images of instance.a in a pool of one host, and returns that.
+// keepsImages puts the images of instance.a in one host's pool and returns that host.
 func (w *testFleet) keepsImages() spec.Address {
 	had, _ := w.st.Shelved.Get("instance.a")
 	local := *had
@@ -26,8 +26,7 @@ func (w *testFleet) keepsImages() spec.Address {
 	return local.Host
 }
 
-// TestShelvedAndBack: nothing of it counts against a host, its address is nobody else's, and it comes back as the life
-// that it was.
+// TestShelvedAndBack: a shelved instance uses no host capacity, keeps its address, and returns as the same incarnation.
 func TestShelvedAndBack(t *testing.T) {
 	w, s, was := shelved(t)
 	for _, h := range w.st.Hosts.All() {
@@ -53,7 +52,7 @@ func TestShelvedAndBack(t *testing.T) {
 	}
 }
 
-// TestShelvedMakesRoom: what takes the room of an instance that is being shelved comes after that.
+// TestShelvedMakesRoom: an operation that needs the room of an instance being shelved waits for the shelving.
 func TestShelvedMakesRoom(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
 	full := edit(s, func(s *spec.Spec) {
@@ -71,7 +70,7 @@ func TestShelvedMakesRoom(t *testing.T) {
 	}
 }
 
-// TestWhatShelvingRefuses names each case in which something could be lost or can't be.
+// TestWhatShelvingRefuses covers the cases that are impossible or could lose data.
 func TestWhatShelvingRefuses(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*testFleet, *spec.Spec)

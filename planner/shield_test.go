@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What is chosen brings its image and flavor along. Whoever else has the same ones keeps what it has until all of the
-// folder is applied.
+// Targeting an instance includes its image and flavor. Other instances that use them stay unchanged until the whole
+// spec is applied.
 func TestOnlyWhatIsChosenIsRebuiltOrResized(t *testing.T) {
 	s := fleetSpec(2, inst("a", "small"), inst("b", "small"), inst("c", "small"))
 	s.Images = []spec.Image{

@@ -26,7 +26,7 @@ func namedList(names ...string) *spec.Spec {
 	return s
 }
 
-// paste puts the blocks that messages print into a spec, as somebody does who believes them.
+// paste adds the blocks that messages suggest to a spec, as a user would.
 func paste(s *spec.Spec, messages []Message) {
 	var from, block string
 	for _, m := range messages {
@@ -45,7 +45,7 @@ func paste(s *spec.Spec, messages []Message) {
 	}
 }
 
-// identities says of each name which machine or volume has it, by what never changes.
+// identities maps each name to the permanent identifier of its instance or volume.
 func (w *testFleet) identities() map[string]string {
 	by := map[string]string{}
 	for _, in := range w.st.Instances.All() {
@@ -61,7 +61,7 @@ func (w *testFleet) identities() map[string]string {
 	return by
 }
 
-// accept approves a spec; when the plan is refused, with the blocks that it prints.
+// accept approves a spec, adding the suggested blocks if the plan is refused.
 func (w *testFleet) accept(t failer, s *spec.Spec) *Plan {
 	t.Helper()
 	if p := w.plan(s, Options{}); p.Blocked() != nil && len(p.Operations) > 0 {
@@ -124,7 +124,7 @@ func TestElementLeavesTheMiddle(t *testing.T) {
 	w.checkIdentities(t, last, was)
 }
 
-// checkIdentities checks that everything that has a name of before is what it was, and that nothing is left to do.
+// checkIdentities checks that every surviving name still denotes the same object, and that nothing is left to do.
 func (w *testFleet) checkIdentities(t failer, s *spec.Spec, was map[string]string) {
 	t.Helper()
 	now := w.identities()
@@ -148,8 +148,8 @@ func (w *testFleet) checkIdentities(t failer, s *spec.Spec, was map[string]strin
 	}
 }
 
-// However a list is edited, nobody in it loses a machine or volume, and what is printed keeps everything once it is
-// pasted: again and again, with the blocks of earlier edits still there.
+// No list edit loses a remaining element's instance or volume once the suggested blocks are pasted. This holds for
+// repeated edits, with earlier blocks still present.
 func TestEditedListsKeepWhatTheyName(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		all := []string{"ann", "bea", "cid", "dan", "eve", "fay"}
@@ -172,7 +172,7 @@ func TestEditedListsKeepWhatTheyName(t *testing.T) {
 	})
 }
 
-// Which machine is which is read from whatever tells them apart; what tells nothing is left where it is.
+// Instances are matched by any attribute that distinguishes them. Indistinguishable ones keep their index.
 func TestWhichIsWhich(t *testing.T) {
 	build := func(n int, set func(int, *spec.Instance)) []spec.Instance {
 		all := many("web", "small", n)
@@ -236,7 +236,7 @@ func TestWhichIsWhich(t *testing.T) {
 	}
 }
 
-// Choosing one element of such a list chooses all of it: it alone would be taken for another.
+// Targeting one element of a shifted list selects the whole list, because the element alone would be mismatched.
 func TestTargetInAnEditedList(t *testing.T) {
 	s := namedList("ann", "bob", "cid")
 	w := newTestFleet(t, s)

@@ -16,8 +16,8 @@ func (w *testFleet) recordSnapshot(s state.DiskSnapshot) {
 	w.st.Snapshots = w.st.Snapshots.With(string(s.Address), &s)
 }
 
-// TestSnapshotComesFirst: what else a plan does to the instance, also its end, waits for the snapshot, and so does what
-// is built from it.
+// TestSnapshotComesFirst: the instance's other operations, including termination, wait for the snapshot, and so do
+// instances built from it.
 func TestSnapshotComesFirst(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
 	p := w.plan(edit(s, func(s *spec.Spec) {
@@ -36,8 +36,8 @@ func TestSnapshotComesFirst(t *testing.T) {
 	}
 }
 
-// TestSnapshotIsKept: it outlives its instance, needs a flavor that is large enough, holds its host, and goes with its
-// block.
+// TestSnapshotIsKept: a snapshot outlives its instance, needs a large enough flavor, keeps its host from being
+// released, and is deleted with its block.
 func TestSnapshotIsKept(t *testing.T) {
 	w, s, _, _ := singleInstance(t)
 	with := edit(s, func(s *spec.Spec) {
@@ -67,8 +67,8 @@ func TestSnapshotIsKept(t *testing.T) {
 	}
 }
 
-// TestCopyMakesNoRoom: what is copied stays on its host. Who needs room there waits for those who leave it, not for the
-// copy.
+// TestCopyMakesNoRoom: an instance being snapshotted stays on its host. An operation that needs room there waits for
+// departures, not for the snapshot.
 func TestCopyMakesNoRoom(t *testing.T) {
 	s := fleetSpec(2, inst("a", "big"), inst("leaves", "three"))
 	s.Instances[0].Host, s.Instances[1].Host = "host.h1", "host.h1"
@@ -91,7 +91,8 @@ func TestCopyMakesNoRoom(t *testing.T) {
 	}
 }
 
-// TestSnapshotOfOneInstance: a name, or a block, stands for one. What is of several says which there are.
+// TestSnapshotOfOneInstance: a snapshot's name or block must refer to one instance. Otherwise the error lists the
+// candidates.
 func TestSnapshotOfOneInstance(t *testing.T) {
 	const which = "Say which: instance.web[0], instance.web[1]"
 	s := fleetSpec(2, append(many("web", "small", 2), inst("a", "small"))...)
@@ -126,7 +127,8 @@ func TestSnapshotOfOneInstance(t *testing.T) {
 	}
 }
 
-// TestDestroyLeavesSnapshots that were asked for, with their host, and says so without an error.
+// TestDestroyLeavesSnapshots checks that destroy keeps snapshots taken by command, and their host, and reports this
+// without an error.
 func TestDestroyLeavesSnapshots(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// fill shows what the pool of every host has besides.
+// fill sets the observed use of every host's pool.
 func (w *testFleet) fill(pool state.PoolInventory) {
 	for a, o := range w.obs.Hosts {
 		pool.Path = "/p"
@@ -19,7 +19,7 @@ func (w *testFleet) fill(pool state.PoolInventory) {
 	}
 }
 
-// wrote gives each instance disks, and shows them to be written so far.
+// wrote gives each instance disks that are observed to hold mib of data.
 func (w *testFleet) wrote(mib int64) {
 	w.obs.Written = map[string]int64{}
 	for _, in := range w.st.Instances.All() {
@@ -72,7 +72,7 @@ func TestWhatOthersTakeIsNotPromised(t *testing.T) {
 	}
 }
 
-// TestTrashKeepsItsSpace: what a terminated instance has written stays in the pool, and isn't promised to another.
+// TestTrashKeepsItsSpace: a terminated instance's data stays in the pool, so its space isn't allocated again.
 func TestTrashKeepsItsSpace(t *testing.T) {
 	for _, tc := range []struct {
 		written int64
@@ -86,7 +86,7 @@ func TestTrashKeepsItsSpace(t *testing.T) {
 		next := edit(s, func(s *spec.Spec) {
 			s.Instances = slices.Concat(s.Instances[:1], many("late", "small", 3))
 			for i := range s.Instances[1:] {
-				s.Instances[1+i].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // no rename
+				s.Instances[1+i].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // so that it doesn't look like a rename
 			}
 		})
 		if p := w.plan(next, Options{}); p.Summary.Terminate != 3 || p.Summary.Create != tc.creates {
@@ -105,12 +105,12 @@ func TestWhatIsWrittenDecidesNoPlace(t *testing.T) {
 	w.converge(s)
 	next := edit(s, func(s *spec.Spec) {
 		s.Instances = slices.Concat(s.Instances[:2], many("late", "small", 1))
-		s.Instances[2].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // no rename
+		s.Instances[2].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // so that it doesn't look like a rename
 	})
 	var hosts []string
 	for _, mib := range []int64{0, 1024} {
 		w.wrote(mib)
-		for a, o := range w.obs.Hosts { // local: each host says it
+		for a, o := range w.obs.Hosts { // each host reports its own local pool
 			o.Written = w.obs.Written
 			w.recordHost(a)
 		}
@@ -148,7 +148,7 @@ func TestNoCoresLeft(t *testing.T) {
 	}
 }
 
-// wroteLocally is wrote for pools that each host has for itself.
+// wroteLocally is like wrote, for local pools.
 func (w *testFleet) wroteLocally(mib int64) {
 	w.wrote(mib)
 	for a, o := range w.obs.Hosts {
@@ -157,7 +157,7 @@ func (w *testFleet) wroteLocally(mib int64) {
 	}
 }
 
-// TestSourceKeepsItsSpace: what a cold migration leaves at its source for a while isn't promised to another.
+// TestSourceKeepsItsSpace: the space of files that a cold migration keeps at its source isn't allocated again.
 func TestSourceKeepsItsSpace(t *testing.T) {
 	for _, tc := range []struct {
 		written int64
@@ -182,8 +182,8 @@ func TestSourceKeepsItsSpace(t *testing.T) {
 	}
 }
 
-// TestKeptCopiesKeepTheirSpace: when an instance goes whose last resize nobody has confirmed, the copies from before go
-// to the trash too.
+// TestKeptCopiesKeepTheirSpace: terminating an instance with an unconfirmed resize also moves its pre-resize copies to
+// the trash.
 func TestKeptCopiesKeepTheirSpace(t *testing.T) {
 	w, s := unconfirmedResize(t, spec.RevertResize)
 	w.resize(2048)
@@ -191,7 +191,7 @@ func TestKeptCopiesKeepTheirSpace(t *testing.T) {
 	w.obs.Hosts["host.h1"].Written["/p/kept.qcow2"] = 1024
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		b := inst("b", "small")
-		b.Pool, b.Host, b.NICs[0].Name = "pool.p", "host.h1", "other" // no rename
+		b.Pool, b.Host, b.NICs[0].Name = "pool.p", "host.h1", "other" // so that it doesn't look like a rename
 		s.Instances = []spec.Instance{b}
 	}), Options{})
 	if p.Summary.Terminate != 1 || p.Summary.Create != 0 {

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The folder of another stack knows nothing of what there is: it can add to it, and ends none of it.
+// Another stack's spec can add instances, but terminates none of the existing ones.
 func TestAnotherStackEndsNothing(t *testing.T) {
 	s := fleetSpec(2, inst("db", "small"), inst("web", "small"))
 	s.Stack = "base"

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestTargetSpec says what of a spec is taken when only some of it is chosen.
+// TestTargetSpec checks which parts of a spec a selection of targets includes.
 func TestTargetSpec(t *testing.T) {
 	// a is pinned to the new host n, which is in the new zone z; b asks for that zone; c can go anywhere.
 	proposed := fleetSpec(2, inst("a", "small"), inst("b", "small"), inst("c", "small"))
@@ -114,7 +114,7 @@ func TestTargetKeepsSecurityGroups(t *testing.T) {
 	for name, c := range map[string]struct {
 		base, proposed *spec.Spec
 		o              Options
-		rules          int // of a after that
+		rules          int // expected number of rules on a
 	}{
 		"a new group comes along":    {plain, guarded, Options{Target: []spec.Address{"instance.a"}}, 1},
 		"not excluded":               {plain, guarded, Options{Exclude: []spec.Address{"instance.b"}}, 1},
@@ -141,8 +141,8 @@ func TestTargetKeepsSecurityGroups(t *testing.T) {
 	}
 }
 
-// TestTargetWithRenames: a renamed instance is chosen or left out under either of its names, and is neither ended nor
-// made a second time.
+// TestTargetWithRenames: a renamed instance can be targeted or excluded by either name, and is neither terminated nor
+// duplicated.
 func TestTargetWithRenames(t *testing.T) {
 	was := fleetSpec(2, append(many("web", "small", 2), inst("other", "small"))...)
 	was.Networks = []spec.Network{{Address: "network.lan", Name: "lan", Bridge: "br0"}}
@@ -195,7 +195,7 @@ func TestTargetWithRenames(t *testing.T) {
 	}
 }
 
-// TestExcludedKeepsWhatItNeeds: blocks that left the files stay as long as something names them that was left out.
+// TestExcludedKeepsWhatItNeeds: blocks removed from the files stay in force while an excluded object refers to them.
 func TestExcludedKeepsWhatItNeeds(t *testing.T) {
 	db := inst("db", "tiny")
 	db.Image, db.Pool, db.Zone, db.Group, db.Keypair, db.RescueImage = "image.old", "pool.old", "zone.old",

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A terminated instance comes back as the life that it was: disks, hardware address, and the IP address if nobody took
-// it.
+// A terminated instance returns as the same incarnation, with its disks, its MAC address, and its IP address if still
+// free.
 func TestUndelete(t *testing.T) {
 	for name, taken := range map[string]bool{"its address is free": false, "its address is taken": true} {
 		t.Run(name, func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestUndelete(t *testing.T) {
 	}
 }
 
-// What can't come back, and what the plan says to do.
+// TestWhatCanNotBeUndeleted covers refused undeletes and the plan's advice for each.
 func TestWhatCanNotBeUndeleted(t *testing.T) {
 	for name, c := range map[string]struct {
 		there, block bool
@@ -97,7 +97,7 @@ func terminated(t *testing.T, n int) (*testFleet, *spec.Spec) {
 	return w, s
 }
 
-// Of a block comes back what the trash has.
+// Undeleting a block restores those of its instances that are in the trash.
 func TestUndeleteBlock(t *testing.T) {
 	w, s := terminated(t, 3)
 	o := Options{Asks: []Ask{{Action: AskUndelete, Instance: "instance.web[1]"}}}
@@ -114,7 +114,7 @@ func TestUndeleteBlock(t *testing.T) {
 	}
 }
 
-// When an undelete fails, a controller doesn't make a new instance in its place unasked.
+// After a failed undelete, the controller doesn't create a replacement without approval.
 func TestUndeleteThatFailed(t *testing.T) {
 	w, s := terminated(t, 1)
 	if p := w.plan(s, Options{Unasked: true}); !Judge(p, Policy{Auto: AutoSafe}).Auto {

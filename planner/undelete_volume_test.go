@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A deleted volume comes back as the life that it was, also when it had a successor since; the newest goes first.
+// A deleted volume returns as the same incarnation, even if it had a successor. The newest is restored first.
 func TestUndeleteVolume(t *testing.T) {
 	with := edit(fleetSpec(2), func(s *spec.Spec) {
 		s.Volumes = []spec.Volume{
@@ -48,8 +48,8 @@ func TestUndeleteVolume(t *testing.T) {
 	}
 }
 
-// A controller asks before it replaces a deleted volume by an empty one. Who did it is told how to have the old one's
-// data back.
+// Replacing a deleted volume with an empty one needs approval. Afterwards the plan explains how to recover the old
+// data.
 func TestDeletedVolumeWithASuccessor(t *testing.T) {
 	data := spec.Volume{
 		Address: "volume.data", Name: "data", Size: 1024, Pool: "pool.p", TrashRetention: spec.DefaultTrashRetention,
@@ -90,7 +90,7 @@ func TestDeletedVolumeWithASuccessor(t *testing.T) {
 	}
 }
 
-// The file that is in the trash takes its space already: a pool that is full of it has room for it.
+// A trashed file already occupies its space, so it can be restored in a full pool.
 func TestUndeleteVolumeInAFullPool(t *testing.T) {
 	with := edit(fleetSpec(1), func(s *spec.Spec) {
 		s.Volumes = []spec.Volume{
@@ -114,8 +114,8 @@ func TestUndeleteVolumeInAFullPool(t *testing.T) {
 	w.checkConverged()
 }
 
-// An instance that can't come back brings nothing back: with its block in force a controller would make a new one, with
-// the old volume.
+// If an instance can't be undeleted, its volume isn't either. With its block in force, the controller would create a
+// new instance on the old volume.
 func TestUndeleteAllOrNothing(t *testing.T) {
 	with := edit(fleetSpec(1, inst("a", "small")), func(s *spec.Spec) {
 		s.Volumes = []spec.Volume{

@@ -15,8 +15,8 @@ func countCodes(messages []Message) map[string]int {
 	return n
 }
 
-// TestNothingNewWhileAHostIsUnread: what the record doesn't know may run on a host that no takeover saw, so it isn't
-// made, and no address is given away. What the record knows goes on.
+// TestNothingNewWhileAHostIsUnread: an unrecorded instance may be running on a host that no takeover has read, so it
+// isn't created and no address is allocated. Work on recorded instances continues.
 func TestNothingNewWhileAHostIsUnread(t *testing.T) {
 	s := fleetSpec(3, many("web", "small", 2)...)
 	for _, tc := range []struct {
@@ -57,7 +57,8 @@ func TestNothingNewWhileAHostIsUnread(t *testing.T) {
 	}
 }
 
-// TestWhatTheRecordSawEndMayComeAgain, with the address that the spec gives it.
+// TestWhatTheRecordSawEndMayComeAgain recreates an instance known to be terminated, with the fixed address from the
+// spec.
 func TestWhatTheRecordSawEndMayComeAgain(t *testing.T) {
 	for _, tc := range []struct {
 		ip      string
@@ -78,7 +79,7 @@ func TestWhatTheRecordSawEndMayComeAgain(t *testing.T) {
 	}
 }
 
-// TestNothingIsRestoredBesideAnUnreadHost: what is missing may run there.
+// TestNothingIsRestoredBesideAnUnreadHost: a missing guest may be running on the unread host.
 func TestNothingIsRestoredBesideAnUnreadHost(t *testing.T) {
 	s := fleetSpec(2, inst("web", "small"))
 	w := newTestFleet(t, s)
@@ -99,13 +100,13 @@ func TestNothingIsRestoredBesideAnUnreadHost(t *testing.T) {
 	}
 }
 
-// outdate takes the record up as one from an archive.
+// outdate marks the record as restored from an archive.
 func (w *testFleet) outdate(unread ...spec.Address) {
 	w.t.Helper()
 	w.must(state.Command{Outdate: &state.Outdate{Why: "the record was restored", Unread: unread, Incomplete: true}})
 }
 
-// beginCreates does what comes before creates, and begins the first of them.
+// beginCreates runs the operations that precede creates, and starts the first create.
 func (w *testFleet) beginCreates() {
 	w.t.Helper()
 	for w.st.Instances.Len() == 0 {
@@ -120,8 +121,8 @@ func (w *testFleet) beginCreates() {
 	}
 }
 
-// TestNothingIsMadeAgainAfterARestore: what was being created when the archive was saved may run where it was to be,
-// and an address whose life is over in the archive may have been made again since.
+// TestNothingIsMadeAgainAfterARestore: an instance that was being created when the archive was saved may now be
+// running, and one that was terminated may have been recreated.
 func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -154,7 +155,8 @@ func TestNothingIsMadeAgainAfterARestore(t *testing.T) {
 	}
 }
 
-// TestGuestOfAnAbandonedCreateIsOurs: it is off where it was being made, and that is no leftover of a former life.
+// TestGuestOfAnAbandonedCreateIsOurs: a stopped domain on the create's host isn't mistaken for a leftover of an earlier
+// incarnation.
 func TestGuestOfAnAbandonedCreateIsOurs(t *testing.T) {
 	s := fleetSpec(1, inst("web", "small"))
 	w := newTestFleet(t, s)
@@ -172,7 +174,8 @@ func TestGuestOfAnAbandonedCreateIsOurs(t *testing.T) {
 	}
 }
 
-// TestMissingIsNotRestoredBesideAnOutdatedHost: its next life may run there, though its disks are local.
+// TestMissingIsNotRestoredBesideAnOutdatedHost: the instance's next incarnation may be running on that host, even if
+// its disks are local.
 func TestMissingIsNotRestoredBesideAnOutdatedHost(t *testing.T) {
 	s := fleetSpec(2, inst("web", "small"))
 	s.Pools[0].Shared = false
@@ -189,7 +192,7 @@ func TestMissingIsNotRestoredBesideAnOutdatedHost(t *testing.T) {
 	}
 }
 
-// TestHostThatTheArchiveDoesNotKnow: it joined later, and holds what was made there since.
+// TestHostThatTheArchiveDoesNotKnow: a host that joined after the archive was saved may hold newer instances.
 func TestHostThatTheArchiveDoesNotKnow(t *testing.T) {
 	old := fleetSpec(2, inst("web", "small"))
 	w := newTestFleet(t, old)
@@ -203,15 +206,15 @@ func TestHostThatTheArchiveDoesNotKnow(t *testing.T) {
 			t.Errorf("%d created, want %d: %+v", p.Summary.Create, want, p.Errors)
 		}
 	}
-	create(0) // nobody looked at it
+	create(0) // the host hasn't been observed
 	w.obs.Hosts["host.h3"] = &HostObservation{Error: "no answer"}
 	create(0)
 	w.must(state.Command{Survey: &state.Survey{Gone: []spec.Address{"host.h3"}, By: "ops"}})
 	create(1)
 }
 
-// TestHostThatAnsweredOnce: it was looked at, or was to be taken over, before it fell silent. What it holds is as
-// unknown as before, also of an address whose life the archive has seen end.
+// TestHostThatAnsweredOnce: a host was observed, or named in a takeover, before it became unreachable. Its contents
+// still count as unknown, even for an instance that the archive shows as terminated.
 func TestHostThatAnsweredOnce(t *testing.T) {
 	web, db := inst("web", "small"), inst("db", "small")
 	db.NICs[0].FixedIP = "10.0.0.9" // it needs no address of a pool
@@ -239,7 +242,7 @@ func TestHostThatAnsweredOnce(t *testing.T) {
 	}
 }
 
-// TestMissingIsNotRestoredBesideItsSuccessor: the life that is recorded has ended since the archive was saved.
+// TestMissingIsNotRestoredBesideItsSuccessor: the recorded incarnation ended after the archive was saved.
 func TestMissingIsNotRestoredBesideItsSuccessor(t *testing.T) {
 	s := fleetSpec(2, inst("web", "small"))
 	w := newTestFleet(t, s)
@@ -250,7 +253,7 @@ func TestMissingIsNotRestoredBesideItsSuccessor(t *testing.T) {
 	for _, power := range []Power{PowerRunning, PowerOff} {
 		next := *in
 		next.UUID, next.Incarnation = state.InstanceUUID(testCluster, in.Address, in.Incarnation+1), in.Incarnation+1
-		next.Domain = "np-next-web" // not in the way of the former's
+		next.Domain = "np-next-web" // avoids a clash with the old domain's name
 		w.define(&next, power)
 		if p := w.plan(s, Options{}); len(p.Operations) != 0 || countCodes(p.Warnings)[CodeMissing] != 1 {
 			t.Errorf("%s: %+v, warnings %+v", power, p.Operations, p.Warnings)

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestWithheld: what waits takes with it whatever can't be decided about without it, and nothing else.
+// TestWithheld: a change that awaits approval withholds the changes that depend on it, and no others.
 func TestWithheld(t *testing.T) {
 	vm := func(label string, change func(*spec.Instance)) spec.Instance {
 		in := spec.Instance{
@@ -70,7 +70,7 @@ func TestWithheld(t *testing.T) {
 	}
 }
 
-// BenchmarkWithheld: the price grows with the fleet, not with its square.
+// BenchmarkWithheld: the cost must grow linearly with the fleet.
 func BenchmarkWithheld(b *testing.B) {
 	s := &spec.Spec{}
 	for i := range 10_000 {

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestWrittenOff: a host isn't asked any more when somebody says that it is off or gone, or the record has let it go.
-// Of one that is unread the record says nothing, claimed or not.
+// TestWrittenOff: a host is no longer contacted once it is fenced, declared gone, or released. An unread host is not
+// written off, whether claimed or not.
 func TestWrittenOff(t *testing.T) {
 	st := state.State{Desired: state.NewDesired(&spec.Spec{Hosts: []spec.Host{
 		{Address: "host.active", Name: "active", Mode: spec.ModeActive},

@@ -10,7 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestPoolsOfAnOlderSpecAreNotRecorded: a brief look has the pools of the one before, however late it is.
+// TestPoolsOfAnOlderSpecAreNotRecorded: a brief observation reuses the previous one's pools, however recent it is
+// itself.
 func TestPoolsOfAnOlderSpecAreNotRecorded(t *testing.T) {
 	at := func(revision uint64, when int64, pools ...state.PoolInventory) *planner.Observed {
 		h := &planner.HostObservation{

@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// undelete has the next approval bring back what was deleted.
+// undelete adds an undelete of address to the next approval.
 func undelete(address spec.Address) func(*lab) {
 	return ask(planner.Ask{Action: planner.AskUndelete, Instance: address})
 }
@@ -24,8 +24,8 @@ func (l *lab) exists(path string) bool {
 	return slices.ContainsFunc(l.world.Truth().Disks, func(d sim.DiskTruth) bool { return d.Path == path })
 }
 
-// TestArchiveOlderThanAReturn: an archive has in its trash, or shelved, what came back since and is off. Housekeeping,
-// which may have days for it before anybody takes over, leaves its definition and its disks alone.
+// TestArchiveOlderThanAReturn: an archive shows an instance as trashed or shelved that has since been restored and is
+// off. Housekeeping, which may run for days before a takeover, leaves its definition and disks alone.
 func TestArchiveOlderThanAReturn(t *testing.T) {
 	for name, c := range map[string]struct {
 		leave, comeBack func(*lab)
@@ -56,7 +56,7 @@ func TestArchiveOlderThanAReturn(t *testing.T) {
 				l.restore(old)
 				for range 3 {
 					time.Sleep(25 * time.Hour)
-					_ = l.c.Housekeeping(t.Context()) // says that a guest has what is in the trash
+					_ = l.c.Housekeeping(t.Context()) // fails because a domain uses a trashed disk
 				}
 				truth := l.world.Truth()
 				if len(truth.Domains) != 1 {
@@ -72,8 +72,8 @@ func TestArchiveOlderThanAReturn(t *testing.T) {
 	}
 }
 
-// TestArchiveOlderThanAVolumesReturn: nobody has the volume, so only its label says that it isn't trash any more. A
-// takeover finds that.
+// TestArchiveOlderThanAVolumesReturn: the volume is unattached, so only its label shows that it was undeleted. A
+// takeover detects that.
 func TestArchiveOlderThanAVolumesReturn(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -117,7 +117,7 @@ func TestArchiveOlderThanAVolumesReturn(t *testing.T) {
 	}
 }
 
-// TestTakeoverAfterADiscard: what was discarded just before still has its label. It stays in the trash.
+// TestTakeoverAfterADiscard: a just-discarded image still has its label, but stays in the trash.
 func TestTakeoverAfterADiscard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -140,8 +140,8 @@ func TestTakeoverAfterADiscard(t *testing.T) {
 	})
 }
 
-// TestArchiveOfVolumesAtWork: an archive was saved while something was done to a volume, which came to its end since.
-// The volume is as the spec says after the next apply, with its data.
+// TestArchiveOfVolumesAtWork: an archive was saved during a volume operation that has since finished. After the next
+// apply, the volume matches the spec and has its data.
 func TestArchiveOfVolumesAtWork(t *testing.T) {
 	for _, s := range []struct {
 		name          string
@@ -200,8 +200,8 @@ func TestArchiveOfVolumesAtWork(t *testing.T) {
 	}
 }
 
-// TestArchiveWithTrashOfAHostThatLeft: a takeover reads that host too, so that its trash is deleted in time, and it is
-// given back.
+// TestArchiveWithTrashOfAHostThatLeft: a takeover also reads that host, so that its trash is deleted on time and the
+// host is released.
 func TestArchiveWithTrashOfAHostThatLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

@@ -35,8 +35,8 @@ func (l *lab) backedUp(keep int) time.Time {
 	return in.CreatedAt
 }
 
-// Who keeps the fleet makes backups on time, with nobody's word, and the oldest goes once there is a newer one. A plan
-// has nothing of it.
+// The drift controller takes backups on time without approval, and removes the oldest once a newer one exists. Plans
+// show none of this.
 func TestDriftControllerMakesBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -44,7 +44,7 @@ func TestDriftControllerMakesBackups(t *testing.T) {
 		l.startController()
 		defer l.kill()
 		last := l.backedUp(2)
-		// nothing else wakes it
+		// The long intervals ensure that only a due backup wakes it.
 		defer l.startDriftController(driftcontrol.Options{Interval: 4 * time.Hour, Housekeeping: 3 * time.Hour})()
 		time.Sleep(59 * time.Minute)
 		if n := len(l.backups(state.Done)); n != 0 {
@@ -109,8 +109,7 @@ func TestBackupThatFails(t *testing.T) {
 	})
 }
 
-// Without anybody who keeps the fleet the next apply makes what is due, and the plan says so; after it there is nothing
-// left to do.
+// Without a drift controller, due backups appear in the plan and the next apply takes them.
 func TestApplyMakesBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -138,8 +137,7 @@ func TestApplyMakesBackups(t *testing.T) {
 	})
 }
 
-// Whoever applies something while a backup is made doesn't see it, nor wait for it. What is wanted of the very instance
-// comes after it.
+// An apply neither shows nor waits for a running backup. Only operations on the same instance are ordered after it.
 func TestApplyBesideBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -177,8 +175,7 @@ func TestApplyBesideBackups(t *testing.T) {
 	})
 }
 
-// A backup that waits for its turn at a host holds nothing up: its instance may leave, and is backed up where it is
-// then.
+// A queued backup blocks nothing. Its instance may migrate, and is then backed up on the new host.
 func TestWaitingBackupsAreInNobodysWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

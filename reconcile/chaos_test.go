@@ -17,9 +17,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestChaos changes its mind, kills the controller, loses answers, cuts and hangs hosts, all at random;
-// then everything heals, and the fleet must come to what is wanted. NOVAPLAN_CHAOS is how many seeds
-// are tried.
+// TestChaos randomly edits the spec, kills the controller, loses replies, and disconnects and hangs hosts. Once the
+// faults end, the fleet must converge. NOVAPLAN_CHAOS sets the number of seeds.
 func TestChaos(t *testing.T) {
 	seeds := 40
 	if testing.Short() {
@@ -76,7 +75,7 @@ func chaos(t *testing.T, seed uint64) {
 	}
 }
 
-// disturb puts a few faults in force.
+// disturb injects a few random faults.
 func (l *lab) disturb(random *rand.Rand) {
 	methods := []string{
 		"DefineDomain", "StartDomain", "DestroyDomain", "ShutdownDomain", "UndefineDomain", "GetDomain", "CreateVolume",
@@ -88,7 +87,7 @@ func (l *lab) disturb(random *rand.Rand) {
 	for range random.IntN(4) {
 		kind, method := kinds[random.IntN(len(kinds))], methods[random.IntN(len(methods))]
 		if kind == sim.Delay && (method == "DeleteVolume" || method == "CreateVolume" || method == "*") {
-			kind = sim.Late // that is what a delay is to a caller that leaves
+			kind = sim.Late // to a caller that stops waiting, a delayed call is a late one
 		}
 		f := sim.Fault{
 			Kind: kind, Method: method,
@@ -110,7 +109,7 @@ func (l *lab) disturb(random *rand.Rand) {
 	}
 }
 
-// changeSpec wants something else.
+// changeSpec makes a random edit to the spec.
 func (l *lab) changeSpec(random *rand.Rand) {
 	switch random.IntN(4) {
 	case 0:
@@ -165,7 +164,7 @@ func (l *lab) heal() {
 	l.setPower(spec.Running)
 }
 
-// checkNoViolations fails as soon as something happened that must never happen.
+// checkNoViolations fails the test if the simulator has detected a violation.
 func (l *lab) checkNoViolations() {
 	l.t.Helper()
 	for _, v := range l.world.Truth().Violations {

@@ -20,8 +20,8 @@ func (l *lab) movesTo2() {
 	l.apply()
 }
 
-// TestDestinationRefusesToStart: a guest that was moved cold and that its new host doesn't start is recorded there,
-// off, and the failure is told. The next plans can start it, or move it on.
+// TestDestinationRefusesToStart: if the destination of a cold migration won't start the guest, it is recorded there as
+// stopped and the failure is reported. Later plans can start or move it.
 func TestDestinationRefusesToStart(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for name, next := range map[string]func(*lab){

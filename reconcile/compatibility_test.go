@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestAGuestKeepsItsCPU: a host with a poorer CPU that comes later takes none of the guests that were made for more; a
-// plan says so instead of a migration that fails.
+// TestAGuestKeepsItsCPU: a new host with a weaker CPU gets no guests that need more features. The plan reports this
+// instead of attempting a migration.
 func TestAGuestKeepsItsCPU(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)

@@ -37,8 +37,8 @@ type fixedRecord struct {
 
 func (f *fixedRecord) State() state.State { return f.st }
 
-// TestAPlanTakesNoConnectionAway: a plan that opens a host in another way leaves the connection that work uses
-// alone; the one that nothing needs any more goes with the last look, when the work is done.
+// TestAPlanTakesNoConnectionAway: a plan that connects to a host differently leaves the connection of running
+// operations open. The unused connection is closed with the last observation, once the work is done.
 func TestAPlanTakesNoConnectionAway(t *testing.T) {
 	at := func(uri string) *spec.Host { return &spec.Host{Address: "host.a", Name: "a", URI: uri} }
 	inForce := func(uri string) *state.Desired {

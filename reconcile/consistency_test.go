@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestRecordAndStampAgree: what a redefinition stamps is what the record says, and a controller that is
-// killed in the middle of one goes on with it.
+// TestRecordAndStampAgree: a redefinition writes a stamp that matches the record, and is resumed if the controller is
+// killed during it.
 func TestRecordAndStampAgree(t *testing.T) {
 	for _, killed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestHostsAreGivenBack(t *testing.T) {
 			t.Errorf("%d hosts in the record, %d guests: their disks are in the trash\n%s",
 				n, l.runningTotal(), l.dump())
 		}
-		l.kill() // who gives them back has only the record to know them from
+		l.kill() // the next controller knows the hosts only from the record
 		l.startController()
 		l.passDays(1)
 		l.destroy()
@@ -95,7 +95,7 @@ func TestHostsAreGivenBack(t *testing.T) {
 	})
 }
 
-// destroy terminates everything and waits until all is settled.
+// destroy terminates everything and waits for the operations.
 func (l *lab) destroy() {
 	l.t.Helper()
 	all := planner.Options{Destroy: true}
@@ -115,8 +115,8 @@ func (l *lab) destroy() {
 	}
 }
 
-// TestRedefinedGuestIsPutRightOnce: the guest runs on with what it was started with, which is no reason to define
-// it again in every plan.
+// TestRedefinedGuestIsPutRightOnce: the guest keeps running with its old configuration, which must not cause a
+// redefinition in every plan.
 func TestRedefinedGuestIsPutRightOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)

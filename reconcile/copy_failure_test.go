@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestHostDiesWhileCopying: a host dies for good with copies of disks half-way or whole on shared storage, which nobody
-// will ever use. They don't stay there.
+// TestHostDiesWhileCopying: a host dies permanently and leaves partial or complete disk copies on shared storage. They
+// must be cleaned up.
 func TestHostDiesWhileCopying(t *testing.T) {
 	for _, c := range []struct {
 		name   string

@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// shelving are the scenes in which instances leave their hosts for images, and come back from these.
+// shelving lists the scenarios that shelve and unshelve instances.
 var shelving = []scenario{
 	{"shelve", false, func(l *lab) { l.wantInstances(2); l.grow() }, func(l *lab) { l.setPower(spec.Shelved) }, 0},
 	{"shelve what is off", true, stoppedGuests, func(l *lab) { l.setPower(spec.Shelved) }, 0},
@@ -31,7 +31,7 @@ var shelving = []scenario{
 	}, 2},
 }
 
-// shelvedGuests leaves nothing of two guests on the hosts but images.
+// shelvedGuests sets up two shelved instances.
 func shelvedGuests(l *lab) {
 	l.wantInstances(2)
 	l.grow() // they have more than one disk
@@ -50,9 +50,9 @@ func TestKillWhileShelving(t *testing.T) {
 	}
 }
 
-// TestHostLostWhileUnshelving: the host falls silent when the guest may run there already, on copies of its images or
-// on these. What it has written since is never given up for an older image: when the host is back it goes on there, and
-// when it is dead, on its disk.
+// TestHostLostWhileUnshelving: the host goes silent when the guest may already be running there, on its images or
+// copies of them. Its new data is never discarded for an older image. It continues on that host if the host returns, or
+// from the same disk if the host is dead.
 func TestHostLostWhileUnshelving(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for _, lost := range []sim.Condition{sim.Cut, sim.Down} {
@@ -81,7 +81,7 @@ func loseWhileUnshelving(t *testing.T, shared bool, lost sim.Condition, at strin
 	l.setPower(spec.Shelved)
 	l.apply()
 	if l.setPower(spec.Running); !shared {
-		l.setMode(1, spec.ModeCordon) // where its images are: it gets copies of them
+		l.setMode(1, spec.ModeCordon) // this host has the images, so another must copy them
 	}
 	l.approve()
 	time.Sleep(20 * time.Minute)
@@ -110,8 +110,8 @@ func loseWhileUnshelving(t *testing.T, shared bool, lost sim.Condition, at strin
 	}
 }
 
-// TestRemovedWhileItComesBack: the block of a shelved instance goes while its unshelving waits for a host. It is
-// terminated once that is back.
+// TestRemovedWhileItComesBack: a shelved instance is removed from the spec while its unshelving waits for a host. It is
+// terminated once the host returns.
 func TestRemovedWhileItComesBack(t *testing.T) {
 	for _, at := range []string{"start", "verify"} {
 		synctest.Test(t, func(t *testing.T) {

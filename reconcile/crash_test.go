@@ -17,14 +17,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// scenario is something to be interrupted: what is there before, what is then asked for, and what must be
-// true in the end.
+// scenario describes work to interrupt: the setup, the change, and the expected result.
 type scenario struct {
 	name   string
 	shared bool
 	setup  func(*lab)
 	change func(*lab)
-	guests int // that run in the end
+	guests int // number running at the end
 }
 
 var scenarios = []scenario{
@@ -154,10 +153,10 @@ var scenarios = []scenario{
 	}, 3},
 }
 
-// ask has the next approval ask for something.
+// ask adds a to the next approval.
 func ask(a planner.Ask) func(*lab) { return func(l *lab) { l.asks = []planner.Ask{a} } }
 
-// grow gives all instances a flavor with more of everything, and a disk that they had not.
+// grow gives all instances a larger flavor with an additional disk.
 func (l *lab) grow() {
 	l.spec.Flavors = append(l.spec.Flavors,
 		spec.Flavor{Address: "flavor.large", Name: "large", VCPUs: 2, RAM: 4096, Disk: 20480, Swap: 1024})
@@ -166,7 +165,7 @@ func (l *lab) grow() {
 	}
 }
 
-// allowHotResize has guests made for more than they begin with.
+// allowHotResize gives the flavor hot-plug headroom.
 func (l *lab) allowHotResize() { l.spec.Flavors[0].MaxVCPUs, l.spec.Flavors[0].MaxRAM = 4, 8192 }
 
 // crowded puts two guests on one host, which has no room for either to grow much.
@@ -186,7 +185,7 @@ func (l *lab) outgrow() {
 	l.spec.Instances[0].Host, l.spec.Instances[0].Flavor = "", "flavor.whole"
 }
 
-// volumes sets as many volumes of a size as there are instances given, each attached to that one.
+// volumes declares one volume of the given size for each listed instance, attached to it.
 func (l *lab) volumes(size spec.MiB, to ...int) {
 	l.spec.Volumes = nil
 	for i := range l.spec.Instances {
@@ -202,8 +201,8 @@ func (l *lab) volumes(size spec.MiB, to ...int) {
 	}
 }
 
-// checkVolumes checks that the guests have the volumes of the spec, now and from their next start, and no other one has
-// them.
+// checkVolumes checks that each volume is attached, both live and persistently, to exactly the guest that the spec
+// names.
 func (l *lab) checkVolumes() {
 	l.t.Helper()
 	st := l.rec.State()
@@ -269,7 +268,7 @@ func (l *lab) rescue() {
 	}
 }
 
-// rescued sets up two guests that are.
+// rescued sets up two rescued guests.
 func rescued(l *lab) {
 	l.wantInstances(2)
 	l.apply()
@@ -298,7 +297,7 @@ func TestKillAtEachStep(t *testing.T) {
 	}
 }
 
-// TestEachActionIsKilled: no action that an operation can be is missing in the scenes.
+// TestEachActionIsKilled: the scenarios cover every action.
 func TestEachActionIsKilled(t *testing.T) {
 	left := map[string]bool{}
 	for _, s := range operation.Steps() {
@@ -323,8 +322,8 @@ func TestEachActionIsKilled(t *testing.T) {
 	}
 }
 
-// killAtEach plays a scene once for each end of a step, and kills the controller there; with -short at one in eight. In
-// the end all is as check says.
+// killAtEach runs a scenario once per step boundary (one in eight with -short), kills the controller there, and calls
+// check at the end.
 func killAtEach(t *testing.T, s scenario, check func(*lab)) {
 	apart := 1
 	if testing.Short() {
@@ -340,8 +339,8 @@ func killAtEach(t *testing.T, s scenario, check func(*lab)) {
 	}
 }
 
-// killAt plays a scene and kills the controller at the k-th end of a step. It reports whether there
-// was one.
+// killAt runs a scenario and kills the controller at the k-th step boundary. It reports whether that boundary was
+// reached.
 func killAt(t *testing.T, s scenario, k int, check func(*lab)) bool {
 	l := newLab(t, 3, s.shared)
 	l.startController()
@@ -389,7 +388,7 @@ func killAt(t *testing.T, s scenario, k int, check func(*lab)) bool {
 	return bomb.where != ""
 }
 
-// crashPoint stops every worker at the k-th end of a step until it is defused.
+// crashPoint blocks every worker from the k-th step boundary until it is released.
 type crashPoint struct {
 	mu      sync.Mutex
 	left    int

@@ -21,7 +21,7 @@ func (s slowApproval) Propose(ctx context.Context, c state.Command) (state.Resul
 	return s.Record.Propose(ctx, c)
 }
 
-// An approval records its hosts before its revision. A drift controller that looks at them in between doesn't know
+// An approval records its hosts before its revision. A drift controller that observes them in between doesn't know
 // their pools yet.
 func TestDriftControllerKeepsPoolsOfRunningApproval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// startDriftController keeps the lab's fleet from now on.
+// startDriftController runs a drift controller for the lab until stop is called.
 func (l *lab) startDriftController(opts driftcontrol.Options) (stop func()) {
 	l.t.Helper()
 	ctx, cancel := context.WithCancel(l.t.Context())
@@ -27,7 +27,7 @@ func (l *lab) startDriftController(opts driftcontrol.Options) (stop func()) {
 	}
 }
 
-// openHost opens a host as an operator would, past the controller.
+// openHost connects to a host directly, bypassing the controller.
 func (l *lab) openHost(host int) hypervisor.Host {
 	l.t.Helper()
 	name := fmt.Sprintf("kvm%d", host)
@@ -53,7 +53,7 @@ func (l *lab) vm(n int) (*state.Instance, int) {
 	return in, host
 }
 
-// powerOf is what a guest does, whatever anybody believes; "" when its domain is gone.
+// powerOf returns a domain's true power state, or "" if it doesn't exist.
 func (l *lab) powerOf(uuid string) hypervisor.Power {
 	for _, d := range l.world.Truth().Domains {
 		if d.UUID == uuid {
@@ -63,7 +63,7 @@ func (l *lab) powerOf(uuid string) hypervisor.Power {
 	return ""
 }
 
-// setSettings sets what is done unasked.
+// setSettings writes the settings for automatic actions to the record.
 func (l *lab) setSettings(s state.Settings) {
 	l.t.Helper()
 	r, err := l.rec.Propose(l.t.Context(), state.Command{SetSettings: &state.SetSettings{Settings: s, By: "test"}})
@@ -72,7 +72,7 @@ func (l *lab) setSettings(s state.Settings) {
 	}
 }
 
-// reports lists what is told of, as "kind address".
+// reports lists the drift reports as "kind address".
 func (l *lab) reports() []string {
 	l.t.Helper()
 	s, ok := l.c.DriftStatus()
@@ -86,7 +86,7 @@ func (l *lab) reports() []string {
 	return all
 }
 
-// notes lists what the history says of drift.
+// notes lists the drift events in the history.
 func (l *lab) notes() []string {
 	var all []string
 	for _, e := range l.rec.State().History.All() {
@@ -196,7 +196,7 @@ func TestCrashLoop(t *testing.T) {
 	})
 }
 
-// When most hosts vanish at once it is us who are cut off.
+// When most hosts vanish at once, the controller assumes that it is the one cut off.
 func TestCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 5, true)
@@ -240,7 +240,7 @@ func TestCutOff(t *testing.T) {
 	})
 }
 
-// An event makes a look happen at once, not at the next interval; a lost event costs an interval.
+// An event triggers an immediate observation. A lost event delays it until the next interval.
 func TestEventsAreHints(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -270,7 +270,7 @@ func TestEventsAreHints(t *testing.T) {
 			took := time.Since(begun)
 			most := 10 * time.Second
 			if lost {
-				most = 70 * time.Minute // the next look, and the one that confirms it
+				most = 70 * time.Minute // the next observation and the confirming one
 			}
 			if took > most {
 				t.Errorf("events lost: %v; it took %v", lost, took)
@@ -308,7 +308,7 @@ func TestUnfinishedGoesOn(t *testing.T) {
 	})
 }
 
-// What somebody cancelled stays undone until something is approved for it again.
+// A cancelled operation isn't retried until something new is approved for its instance.
 func TestCancelledStaysCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
@@ -331,7 +331,7 @@ func TestCancelledStaysCancelled(t *testing.T) {
 	})
 }
 
-// With auto_apply none, and for what a guest would notice, somebody has to say so.
+// Repairs need approval if auto_apply is none or if they would disturb a guest.
 func TestRepairsAreJudged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
@@ -358,8 +358,8 @@ func TestRepairsAreJudged(t *testing.T) {
 	})
 }
 
-// A fleet that is made while it is kept is kept from then on, and other events of a host don't put off what is to be
-// confirmed there.
+// The drift controller covers a fleet that is created after it starts, and unrelated events on a host don't delay a
+// confirmation there.
 func TestKeptFromTheBeginning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
@@ -381,7 +381,7 @@ func TestKeptFromTheBeginning(t *testing.T) {
 			time.Sleep(500 * time.Millisecond)
 			d, err := h.GetDomain(t.Context(), other.UUID)
 			if err == nil {
-				err = h.SetStamp(t.Context(), other.UUID, *d.Stamp) // an event, and no difference
+				err = h.SetStamp(t.Context(), other.UUID, *d.Stamp) // causes an event but no drift
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -19,8 +19,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// What only somebody else's look saw, or housekeeping's, is repaired when the drift controller has confirmed it, not
-// before.
+// Drift observed only by another caller or by housekeeping isn't repaired until the drift controller has confirmed it.
 func TestUnconfirmedIsLeft(t *testing.T) {
 	for name, look := range map[string]func(l *lab){
 		"housekeeping": func(*lab) { time.Sleep(10 * time.Minute) },
@@ -61,7 +60,7 @@ func TestUnconfirmedIsLeft(t *testing.T) {
 	}
 }
 
-// An offer that can't be dealt with is tried again less and less often, and nothing else waits for it.
+// A failing offer is retried with backoff and blocks nothing else.
 func TestOfferThatFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
@@ -125,7 +124,7 @@ func TestOfferThatFails(t *testing.T) {
 	})
 }
 
-// What is left out makes room for something else, again and again: that is found, unless it takes too long.
+// Excluding one change can make room for another, repeatedly. The drift controller follows that chain up to a limit.
 func TestWhatIsLeftOutMakesRoom(t *testing.T) {
 	for n, found := range map[int]bool{12: true, 20: false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -161,7 +160,7 @@ func TestWhatIsLeftOutMakesRoom(t *testing.T) {
 	}
 }
 
-// withdrawn approves the lab's spec with nobody to carry it out, withdraws all of it by hand, and begins anew.
+// withdrawn approves the lab's spec without executing it, cancels all its operations, and restarts the controller.
 func (l *lab) withdrawn() {
 	l.t.Helper()
 	l.c.Halt()
@@ -177,8 +176,8 @@ func (l *lab) withdrawn() {
 	l.startController()
 }
 
-// What somebody withdrew stays undone, and nothing else waits for it: a guest that is to be stopped and moved, and a
-// host that is to be let go.
+// Withdrawn work isn't retried and blocks nothing else. The cases are stopping and moving a guest, and releasing a
+// host.
 func TestWhatIsWithdrawnStopsNothingElse(t *testing.T) {
 	for name, edit := range map[string]func(l *lab){
 		"two changes of one guest": func(l *lab) {
@@ -218,7 +217,7 @@ func TestWhatIsWithdrawnStopsNothingElse(t *testing.T) {
 	}
 }
 
-// noteLosingRecord is a record that can't note anything a few times.
+// noteLosingRecord is a record that fails the next few notes.
 type noteLosingRecord struct {
 	reconcile.Record
 	times atomic.Int32
@@ -231,7 +230,7 @@ func (f *noteLosingRecord) ProposeAll(ctx context.Context, commands ...state.Com
 	return f.Record.ProposeAll(ctx, commands...)
 }
 
-// What could not be written into the history is written later.
+// A note that couldn't be written to the history is retried later.
 func TestUnwrittenNotesAreKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
@@ -243,7 +242,7 @@ func TestUnwrittenNotesAreKept(t *testing.T) {
 		l.apply()
 		defer l.startDriftController(driftcontrol.Options{})()
 		time.Sleep(2 * time.Minute)
-		rec.times.Store(1) // the difference
+		rec.times.Store(1) // lose the note about the drift
 		in, host := l.vm(0)
 		if err := l.openHost(host).DestroyDomain(t.Context(), in.UUID); err != nil {
 			t.Fatal(err)

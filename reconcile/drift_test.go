@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Each kind of difference that somebody makes by hand, with each policy: repaired, or told and left.
+// Under each policy, each kind of manual change is either repaired or only reported.
 func TestDriftByHand(t *testing.T) {
 	ctx := context.Background()
 	for name, c := range map[string]struct {
@@ -158,7 +158,7 @@ func TestDriftByHand(t *testing.T) {
 	}
 }
 
-// What is only ever told of: nothing that a controller could do would be right.
+// Some drift is always only reported, because no automatic repair would be right.
 func TestDriftThatIsOnlyTold(t *testing.T) {
 	ctx := context.Background()
 	for name, c := range map[string]struct {

@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// killHost takes a host's power away, and has the spec say that it is off.
+// killHost powers off a host and marks it fenced in the spec.
 func (l *lab) killHost(host int) {
 	l.world.SetCondition(l.spec.Hosts[host-1].Name, sim.Down)
 	l.setMode(host, spec.ModeFenced)
@@ -32,7 +32,7 @@ func (l *lab) killHostAt(action state.Action, at string) {
 	}
 }
 
-// fenceFirstHost has the spec say that kvm1 is off, some time after it died, and carries out what follows.
+// fenceFirstHost marks kvm1 fenced some time after it died, and applies the spec.
 func (l *lab) fenceFirstHost() {
 	time.Sleep(10 * time.Minute)
 	l.setMode(1, spec.ModeFenced)
@@ -41,7 +41,7 @@ func (l *lab) fenceFirstHost() {
 	l.apply()
 }
 
-// fenced reports whether a host is said to be off.
+// fenced reports whether a host is marked fenced.
 func (l *lab) fenced(name string) bool {
 	for _, h := range l.spec.Hosts {
 		if h.Name == name {
@@ -51,7 +51,7 @@ func (l *lab) fenced(name string) bool {
 	return false
 }
 
-// TestAFencedHostComesBack: it starts nothing, and is rid of what it had before anything is brought there.
+// TestAFencedHostComesBack: the host starts nothing, and its stale domains are removed before it gets new ones.
 func TestAFencedHostComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -84,8 +84,8 @@ func TestAFencedHostComesBack(t *testing.T) {
 	})
 }
 
-// TestTheWordIsWrong: the host is only cut off, and its guests run. The lock on their disks stops what would be a
-// second guest on each, nothing is forced, and when the host is back all is as it was.
+// TestTheWordIsWrong: the fenced host is only disconnected and its guests still run. Disk locks prevent duplicate
+// guests, nothing is forced, and everything is unchanged when the host returns.
 func TestTheWordIsWrong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -118,15 +118,15 @@ func TestTheWordIsWrong(t *testing.T) {
 	})
 }
 
-// expendable lets all instances be made anew when their host is lost with their disks.
+// expendable allows all instances to be recreated if their disks are lost with a host.
 func (l *lab) expendable() {
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].OnHostLoss = spec.LossRebuild
 	}
 }
 
-// TestWorkOnADeadHostIsGivenUp: something is being done to a guest when its host dies. Once the host is said to be off
-// that is given up, and the guest is evacuated.
+// TestWorkOnADeadHostIsGivenUp: a host dies during an operation. Once it is fenced, the operation is abandoned and the
+// guest is evacuated.
 func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -149,8 +149,8 @@ func TestWorkOnADeadHostIsGivenUp(t *testing.T) {
 	})
 }
 
-// TestDisksLostWithTheirHost: they go into the trash when their instance is made anew, and are deleted when the host is
-// back, while the instance, which has the same UUID, is there.
+// TestDisksLostWithTheirHost: the lost disks go to the trash when their instance is recreated. They are deleted when
+// the host returns, although an instance with the same UUID exists.
 func TestDisksLostWithTheirHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -176,8 +176,8 @@ func TestDisksLostWithTheirHost(t *testing.T) {
 	})
 }
 
-// TestSourceDiesWhileMigrating: a host dies while it is being emptied. Said to be off, it holds nothing up: what was on
-// its way is evacuated like the rest, or has arrived.
+// TestSourceDiesWhileMigrating: a host dies while being drained. Once fenced it blocks nothing: migrating guests have
+// either arrived or are evacuated with the rest.
 func TestSourceDiesWhileMigrating(t *testing.T) {
 	for _, after := range []time.Duration{time.Second, 10 * time.Second, time.Minute} {
 		for _, stuck := range []bool{true, false} {
@@ -208,8 +208,8 @@ func dieWhileMigrating(t *testing.T, after time.Duration, stuck bool) {
 	}
 }
 
-// TestHostDiesWhileCreating: once it is said to be off, what was being made there is made elsewhere, and what it has of
-// it is deleted when it is back.
+// TestHostDiesWhileCreating: once the host is fenced, the instance is created on another one. The leftovers are deleted
+// when the host returns.
 func TestHostDiesWhileCreating(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for _, at := range []string{"config-drive", "define", "start", "verify"} {
@@ -242,9 +242,8 @@ func dieWhileCreating(t *testing.T, at string, shared bool) {
 	}
 }
 
-// TestDestinationDies: the host dies to which a guest is on its way, by a move or because its own host died before.
-// Said to be off, it holds nothing up: the guest runs on where it was, or is evacuated from the second dead host. Back
-// again, that starts nothing.
+// TestDestinationDies: the destination of a migration or evacuation dies. Once it is fenced, the guest stays on its
+// source or is evacuated again. The destination starts nothing when it returns.
 func TestDestinationDies(t *testing.T) {
 	for name, c := range map[string]struct {
 		shared bool
@@ -316,8 +315,8 @@ func destinationDies(t *testing.T, shared bool, move func(*lab), at string) {
 	}
 }
 
-// TestTheWordIsHeardSoon: work on a host that says nothing is tried again now and then. Once somebody says that the
-// host is off that is given up within seconds, whatever it was doing, so that the next plan can evacuate the guest.
+// TestTheWordIsHeardSoon: an operation on an unresponsive host is retried periodically. Fencing the host abandons it
+// within seconds, at any step, so that the next plan can evacuate the guest.
 func TestTheWordIsHeardSoon(t *testing.T) {
 	for after := time.Duration(0); after < 100*time.Second; after += 9 * time.Second {
 		t.Run(after.String(), func(t *testing.T) {

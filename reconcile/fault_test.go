@@ -17,8 +17,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestLostAnswers loses one answer of each call in turn: the call took effect, or never arrived, and
-// nobody knows.
+// TestLostAnswers loses one reply to each call in turn, so that the controller can't know whether the call took effect.
 func TestLostAnswers(t *testing.T) {
 	methods := map[string][]string{
 		"create":      {"SetClaim", "CreateVolume", "UploadVolume", "DefineDomain", "StartDomain", "GetDomain"},
@@ -108,8 +107,8 @@ func TestFailedMigration(t *testing.T) {
 	}
 }
 
-// TestHungHost sends a start to a libvirtd that hangs. The instance is frozen, not placed elsewhere, and
-// when the host wakes up, with all that was sent to it, it runs once.
+// TestHungHost sends a start to a hung libvirtd. The instance is frozen rather than placed on another host. When the
+// host wakes up and executes its queued calls, exactly one guest runs.
 func TestHungHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -163,7 +162,7 @@ func TestLateStart(t *testing.T) {
 	})
 }
 
-// TestUnreachableHost: the rest is done, and what was there is left alone.
+// TestUnreachableHost: the host's instances are left alone, and all other work is done.
 func TestUnreachableHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -185,7 +184,7 @@ func TestUnreachableHost(t *testing.T) {
 	})
 }
 
-// TestOneFailureStopsNoOther: what doesn't depend on it is done, what does is cancelled with the reason.
+// TestOneFailureStopsNoOther: independent operations finish, and dependent ones are cancelled with the reason.
 func TestOneFailureStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -215,7 +214,7 @@ func TestOneFailureStopsNoOther(t *testing.T) {
 	})
 }
 
-// TestOtherCluster: a host of somebody else's is not touched, at plan and while we work.
+// TestOtherCluster: a host claimed by another cluster isn't touched, either in planning or in execution.
 func TestOtherCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -233,7 +232,7 @@ func TestOtherCluster(t *testing.T) {
 		if l.runningByHost()["kvm1"] != 0 || l.runningByHost()["kvm2"] != 4 {
 			t.Errorf("guests %v\n%s", l.runningByHost(), l.dump())
 		}
-		// And one that is taken between plan and work.
+		// The same holds for a host that is claimed between planning and execution.
 		if err := l.world.OpenDirect("kvm2").ReleaseClaim(t.Context(), l.rec.State().ClusterID); err != nil {
 			t.Fatal(err)
 		}
@@ -290,7 +289,7 @@ func TestForeignDomain(t *testing.T) {
 	})
 }
 
-// TestHalt: what runs is finished, nothing else starts, and AwaitOperations says so.
+// TestHalt: running operations finish, no others start, and AwaitOperations reports the halt.
 func TestHalt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -348,7 +347,7 @@ func TestAbort(t *testing.T) {
 	}
 }
 
-// TestDoctor names what is wrong.
+// TestDoctor checks that the doctor names each problem.
 func TestDoctor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -379,8 +378,8 @@ func TestDoctor(t *testing.T) {
 	})
 }
 
-// TestHeldBackIsQuiet: what waits behind an operation whose host says nothing is tried now and then, not
-// all the time, and AwaitOperations doesn't wait for it.
+// TestHeldBackIsQuiet: an operation queued behind one on an unresponsive host is retried only periodically, and
+// AwaitOperations doesn't wait for it.
 func TestHeldBackIsQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)

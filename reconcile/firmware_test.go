@@ -16,8 +16,8 @@ import (
 // uefi has guests built from an image that boots with UEFI.
 func (l *lab) uefi() { l.spec.Images[0].Properties = map[string]string{"hw_firmware_type": "uefi"} }
 
-// firmware returns what the UEFIs of guests keep, by UUID, on hosts that have power. A file whose guest isn't defined
-// there was left behind.
+// firmware returns the UEFI variable stores on powered hosts, by UUID. A store whose domain isn't defined on its host
+// is a leftover.
 func (l *lab) firmware() map[string]string {
 	l.t.Helper()
 	kept, truth := map[string]string{}, l.world.Truth()
@@ -46,7 +46,7 @@ func (l *lab) firmware() map[string]string {
 
 func isFirmware(d sim.DiskTruth) bool { return path.Base(path.Dir(d.Path)) == "nvram" }
 
-// checkFirmwareKept checks that the UEFIs of guests keep what they had before, unless that was lost with a host.
+// checkFirmwareKept checks that guests still have their UEFI variables, unless those were lost with a host.
 func (l *lab) checkFirmwareKept(before map[string]string) {
 	l.t.Helper()
 	now := l.firmware()
@@ -57,7 +57,7 @@ func (l *lab) checkFirmwareKept(before map[string]string) {
 	}
 }
 
-// TestFirmwareStaysWithItsGuest goes through what may befall a guest with UEFI, one after the other.
+// TestFirmwareStaysWithItsGuest takes a UEFI guest through each kind of operation in turn.
 func TestFirmwareStaysWithItsGuest(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) { firmwareStays(t, shared) })

@@ -27,14 +27,14 @@ type lab struct {
 	rec   *cluster.Memory
 	spec  spec.Spec
 	opts  reconcile.Options
-	drv   hypervisor.Driver // nil: world
+	drv   hypervisor.Driver // overrides world as the driver if not nil
 	// record, if not nil, stands between the controller and rec.
 	record reconcile.Record
 
-	asks []planner.Ask // of the next approval
+	asks []planner.Ask // included in the next approval
 
-	faults []string // that were injected, with their time
-	// lateCreates: some files may be made late, under names that nobody looks for any more. They stay, empty.
+	faults []string // log of injected faults, with times
+	// lateCreates tolerates empty files that late calls create under names no longer in use.
 	lateCreates bool
 
 	c    *reconcile.Controller
@@ -81,7 +81,7 @@ func (l *lab) wantInstances(n int) {
 			Address: spec.NewAddress("instance", "vm").Index(i), Name: fmt.Sprintf("vm-%d", i),
 			Flavor: "flavor.small", Image: "image.debian", Pool: "pool.vms", State: spec.Running,
 			NICs:            []spec.NIC{{Network: "network.lan"}},
-			Metadata:        map[string]string{"n": fmt.Sprint(i)}, // no two bodies are equal: none looks renamed
+			Metadata:        map[string]string{"n": fmt.Sprint(i)}, // unique, so that no instance looks renamed
 			ShutdownTimeout: spec.DefaultShutdownTimeout, TrashRetention: spec.DefaultTrashRetention,
 		})
 	}
@@ -127,7 +127,7 @@ func (l *lab) plan() *planner.Plan {
 	return plan
 }
 
-// copySpec copies the spec: what was given away must not change.
+// copySpec copies the spec, because a spec passed to the controller must not change.
 func (l *lab) copySpec() spec.Spec {
 	s := l.spec
 	s.Hosts = append([]spec.Host(nil), l.spec.Hosts...)
@@ -137,8 +137,8 @@ func (l *lab) copySpec() spec.Spec {
 	return s
 }
 
-// approve approves the plan for the lab's spec and returns what to follow. What an earlier controller
-// left goes on meanwhile, so a plan may be stale: then the new one is approved.
+// approve approves the plan for the lab's spec and returns its operation IDs. An earlier controller's operations may
+// make the plan stale, in which case it plans again.
 func (l *lab) approve() []string {
 	l.t.Helper()
 	for range 20 {
@@ -173,7 +173,7 @@ func (l *lab) applyOnFirst() {
 	l.apply()
 }
 
-// apply approves and waits until all is settled.
+// apply approves the plan and waits for its operations.
 func (l *lab) apply() {
 	l.t.Helper()
 	ids := l.approve()
@@ -185,7 +185,7 @@ func (l *lab) apply() {
 	l.rememberKept()
 }
 
-// passDays lets days of virtual time pass, an hour longer than they are, and keeps house at the end of each.
+// passDays advances virtual time by n days of 25 hours, and runs housekeeping after each.
 func (l *lab) passDays(n int) {
 	l.t.Helper()
 	for range n {
@@ -216,7 +216,7 @@ func (l *lab) checkPlanEmpty() {
 	l.checkInvariants()
 }
 
-// checkInvariants checks the invariants against what is really so.
+// checkInvariants checks the invariants against the true state of the simulated hosts.
 func (l *lab) checkInvariants() {
 	l.t.Helper()
 	truth := l.world.Truth()
@@ -254,7 +254,7 @@ func (l *lab) checkInvariants() {
 		used[l.poolPrefix(v.Pool.Shared, v.Host)+v.Path] = true
 	}
 	for _, d := range truth.Domains {
-		for _, file := range d.Disks { // of nobody's guests
+		for _, file := range d.Disks { // disks of unmanaged domains
 			used[file] = used[file] || d.Stamp == nil
 			used[d.Host+":"+file] = used[d.Host+":"+file] || d.Stamp == nil
 		}
@@ -289,7 +289,7 @@ func (l *lab) checkInvariants() {
 	}
 }
 
-// stampedDomains are the domains that aren't nobody's.
+// stampedDomains returns the domains that novaplan manages.
 func stampedDomains(truth sim.Truth) []sim.DomainTruth {
 	return slices.DeleteFunc(truth.Domains, func(d sim.DomainTruth) bool { return d.Stamp == nil })
 }

@@ -22,8 +22,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// undeclaredShareDriver is a driver whose hosts have mounted one storage at every pool's path, whatever the spec
-// says of it.
+// undeclaredShareDriver is a driver whose pools are all shared between hosts, whatever the spec declares.
 type undeclaredShareDriver struct{ hypervisor.Driver }
 
 func (d undeclaredShareDriver) Open(ctx context.Context, target hypervisor.Target) (hypervisor.Host, error) {
@@ -139,8 +138,7 @@ func drainUndeclared(t *testing.T, power spec.Power, k int) {
 	}
 }
 
-// TestOldCopy goes on from an old copy of the record, many times, while the hosts have been worked on since:
-// nothing happens to them.
+// TestOldCopy repeatedly starts a controller on an outdated copy of the record. The hosts must stay unchanged.
 func TestOldCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -192,9 +190,8 @@ func TestOldCopy(t *testing.T) {
 	})
 }
 
-// TestTakeoverWithSilentHost rebuilds a lost record while a host says nothing, and another has an old
-// definition of the guest that runs there. It must not be started a second time, and comes back when all
-// hosts were looked at.
+// TestTakeoverWithSilentHost rebuilds a lost record while one host is unreachable and another has a stale definition of
+// its guest. The guest must not be started twice, and is recovered once all hosts have been read.
 func TestTakeoverWithSilentHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -237,8 +234,8 @@ func TestTakeoverWithSilentHost(t *testing.T) {
 	})
 }
 
-// TestTakeoverLeavesRoomForWhatItDidNotSee: guests of a silent host aren't made a second time, nor do others get
-// their addresses, whatever the spec asks for, until the host was read, is seen to be empty, or is said to be gone.
+// TestTakeoverLeavesRoomForWhatItDidNotSee: an unreachable host's guests aren't recreated, and their addresses aren't
+// reassigned, until the host is read, observed to be empty, or declared gone.
 func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 	for _, ends := range []string{"seen", "gone", "empty"} {
 		t.Run(ends, func(t *testing.T) {
@@ -267,7 +264,7 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 				most := 9
 				switch ends {
 				case "gone":
-					gone, most = []spec.Address{"host.kvm2"}, 11 // two that nobody will see again
+					gone, most = []spec.Address{"host.kvm2"}, 11 // two are lost with the host
 				case "empty":
 					for _, d := range l.world.Truth().Domains {
 						if d.Host == "kvm2" {
@@ -300,14 +297,14 @@ func TestTakeoverLeavesRoomForWhatItDidNotSee(t *testing.T) {
 	}
 }
 
-// TestGoneHostThatAnswers: a host that left the spec isn't gone because somebody says so, while it answers.
+// TestGoneHostThatAnswers: a host that left the spec can't be declared gone while it still answers.
 func TestGoneHostThatAnswers(t *testing.T) {
 	for _, holds := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t, 2, false)
 			l.startController()
 			defer func() { l.kill() }()
-			l.apply() // claims
+			l.apply() // claims the hosts
 			old := l.rec.State()
 			l.setMode(1, spec.ModeDrain)
 			if holds {
@@ -376,8 +373,8 @@ func TestTakeoverThaws(t *testing.T) {
 	}
 }
 
-// TestTakeoverEndsAStuckMove: somebody takes a guest to a third host while it is being moved, or loses it. The
-// migration can't find out where it is, and would ask for ever; an operator's word ends it.
+// TestTakeoverEndsAStuckMove: a migrating guest is moved to a third host by hand, or removed. The migration would
+// search for it forever, but a takeover ends it.
 func TestTakeoverEndsAStuckMove(t *testing.T) {
 	for _, c := range []struct{ survives, shared bool }{{true, true}, {false, true}, {false, false}} {
 		t.Run(fmt.Sprintf("survives=%t,shared=%t", c.survives, c.shared), func(t *testing.T) {
@@ -494,7 +491,7 @@ func TestClaimLostMeanwhile(t *testing.T) {
 	}
 }
 
-// of writes down what is on one host.
+// of describes the contents of one host.
 func of(truth sim.Truth, host string) string {
 	var b strings.Builder
 	for _, d := range truth.Domains {

@@ -9,7 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestTrashThatAGuestHas: a record from an archive may take for trash what came back since.
+// TestTrashThatAGuestHas: a restored record may list as trash a disk that is in use again.
 func TestTrashThatAGuestHas(t *testing.T) {
 	deleted := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	seen := &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{

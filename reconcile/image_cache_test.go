@@ -24,8 +24,8 @@ func (l *lab) images() []string {
 	return found
 }
 
-// TestUnusedImages: an image goes a day after nothing stood on it any more, disks in the trash included, and comes
-// again when it is wanted.
+// TestUnusedImages: a cached image is evicted a day after it last backed a disk, trashed disks included, and is fetched
+// again when needed.
 func TestUnusedImages(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -46,10 +46,10 @@ func TestUnusedImages(t *testing.T) {
 			l.wantInstances(2)
 			l.apply()
 			tidy(0, most)
-			tidy(48*time.Hour, most) // guests stand on it
+			tidy(48*time.Hour, most) // it backs the guests' disks
 			l.wantInstances(0)
 			l.apply()
-			tidy(23*time.Hour, most) // the trash does
+			tidy(23*time.Hour, most) // it backs trashed disks
 			tidy(2*time.Hour, most)
 			if l.rec.State().Trash.Len() != 0 || l.rec.State().Images.Len() != most {
 				t.Fatalf("%d in the trash, %d images on record", l.rec.State().Trash.Len(), l.rec.State().Images.Len())
@@ -68,8 +68,8 @@ func TestUnusedImages(t *testing.T) {
 	}
 }
 
-// TestImagesThatAreKept: what somebody else's disk stands on or has, and what was never seen to be ours. On shared
-// storage any host may be the one that uses it, also one that doesn't answer.
+// TestImagesThatAreKept: images that foreign disks or domains use are never evicted, nor are files not known to be
+// ours. On shared storage any host may be the user, including an unreachable one.
 func TestImagesThatAreKept(t *testing.T) {
 	for _, use := range []string{"backing", "disk", "never used", "disk elsewhere", "backing elsewhere", "silent"} {
 		t.Run(use, func(t *testing.T) {
@@ -149,7 +149,7 @@ func TestImagesThatAreKept(t *testing.T) {
 	}
 }
 
-// TestImagesBesideAFencedHost: a host that is said to be off, or gone, keeps no image.
+// TestImagesBesideAFencedHost: a fenced or gone host doesn't prevent eviction.
 func TestImagesBesideAFencedHost(t *testing.T) {
 	for name, say := range map[string]func(*lab){
 		"fenced": func(l *lab) { l.setMode(2, spec.ModeFenced) },
@@ -174,7 +174,7 @@ func TestImagesBesideAFencedHost(t *testing.T) {
 	}
 }
 
-// TestImagesBesideWhatNobodyHasRead: guests that an old record doesn't know may stand on them.
+// TestImagesBesideWhatNobodyHasRead: images are kept, because they may back guests that an old record doesn't know.
 func TestImagesBesideWhatNobodyHasRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
@@ -201,7 +201,7 @@ func TestImagesBesideWhatNobodyHasRead(t *testing.T) {
 	})
 }
 
-// TestSilentHostIsToldOf, once the history takes it.
+// TestSilentHostIsToldOf checks that an unreachable host is noted once the history accepts the note.
 func TestSilentHostIsToldOf(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)

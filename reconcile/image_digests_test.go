@@ -43,7 +43,7 @@ func TestUnknownImageIsFetchedFirst(t *testing.T) {
 		t.Errorf("fetched %d times for what is known", asked)
 	}
 	l.spec.Images[0].Location, l.spec.Images[0].Checksum = "https://b.example.org/debian.qcow2", ""
-	// the last one comes into force
+	// The last case is applied.
 	for _, c := range [][2]string{{"", planner.CodeImageUnknown}, {other, string(planner.ActRebuild)}, {same, ""}} {
 		found, want := c[0], c[1]
 		digest = found

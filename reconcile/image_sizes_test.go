@@ -50,7 +50,7 @@ func uploads(p *planner.Plan) []string {
 	return lines
 }
 
-// Only images that new instances need are asked about, and an answer that doesn't come spoils nothing.
+// Sizes are requested only for images that new instances need, and a failed request does no harm.
 func TestSizesOfImagesToBring(t *testing.T) {
 	l := newLab(t, 2, false)
 	sizes := &sizeRecorder{}

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// What many images are used by is recorded in parts, the same ones whatever the order in which it was seen.
+// The use of many images is recorded in batches that don't depend on the order of observation.
 func TestUsedImagesInParts(t *testing.T) {
 	used := make([]state.CachedImage, 2*imagesPerCommand+1)
 	for i := range used {

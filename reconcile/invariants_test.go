@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestAheadBetweenPlanAndStep raises a domain's generation after the plan was approved: somebody with a later
-// record works on it, so it is not terminated.
+// TestAheadBetweenPlanAndStep raises a domain's generation after the plan is approved. That implies a controller with a
+// newer record, so the domain must not be terminated.
 func TestAheadBetweenPlanAndStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -44,7 +44,7 @@ func TestAheadBetweenPlanAndStep(t *testing.T) {
 	})
 }
 
-// TestDeposedBeforeStart takes the leadership away after the define: only who leads may start a guest.
+// TestDeposedBeforeStart deposes the leader after the define step. Only the leader may start a guest.
 func TestDeposedBeforeStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -75,8 +75,8 @@ func TestDeposedBeforeStart(t *testing.T) {
 	})
 }
 
-// TestDefinedIsNotBuiltAgain goes on with a create whose guest runs already: its disks are the guest's, so nothing is
-// made or written any more.
+// TestDefinedIsNotBuiltAgain resumes a create whose guest is already running. Its disks are in use, so nothing may be
+// created or written.
 func TestDefinedIsNotBuiltAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)

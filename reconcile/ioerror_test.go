@@ -11,8 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Guests whose pool is full stand still. Once it has room again, those go on whose block says so, and nothing is done
-// about the others.
+// Guests are paused when their pool is full. Once it has room, only those configured to resume are resumed.
 func TestAFullPoolIsEmptied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)

@@ -18,8 +18,8 @@ import (
 // TestLateCallsOfAMove moves guests on local pools away and back while calls have no answer and take effect ten minutes
 // later: on their old hosts, where the guests are again. Every disk stays, and the guests boot from it.
 //
-// The hosts keep nothing of that out: with the names that moves used to have (disk.VolumeName, the same wherever the
-// guest was) late deletions destroy the disks of "live" and of "cold".
+// The hosts don't guard against late calls. If disks had the same name on every host (disk.VolumeName), late deletions
+// would destroy the disks of "live" and "cold".
 func TestLateCallsOfAMove(t *testing.T) {
 	for _, method := range []string{
 		"DeleteVolume", "CreateVolume", "UploadVolume", "Migrate", "DefineDomain", "UndefineDomain",
@@ -96,7 +96,8 @@ func (l *lab) checkDisksKept() {
 	}
 }
 
-// TestMoveOntoAnotherFile moves guests to a host whose copy of the image has another name: their disks stand on that.
+// TestMoveOntoAnotherFile moves guests to a host that caches their image under another name. Their disks must be backed
+// by that file.
 func TestMoveOntoAnotherFile(t *testing.T) {
 	for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 		synctest.Test(t, func(t *testing.T) {
@@ -112,7 +113,7 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 			if _, err := there.EnsurePool(t.Context(), pool); err != nil {
 				t.Fatal(err)
 			}
-			given := hypervisor.VolumeSpec{Name: "np-image-000000000000.ok", Format: "raw", Bytes: 1024} // up for good
+			given := hypervisor.VolumeSpec{Name: "np-image-000000000000.ok", Format: "raw", Bytes: 1024} // retires this name
 			if _, err := there.CreateVolume(t.Context(), pool, given); err != nil {
 				t.Fatal(err)
 			}
@@ -137,8 +138,8 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 	}
 }
 
-// TestUndoneCreateStaysUndone kills the controller while it undoes a create, with a deletion under way that takes
-// effect ten minutes later. Whoever goes on makes no disk of the same name.
+// TestUndoneCreateStaysUndone kills the controller while it undoes a create, with a deletion in flight that takes
+// effect ten minutes later. The next controller must not reuse the disk's name.
 func TestUndoneCreateStaysUndone(t *testing.T) {
 	for _, at := range []string{"undo config-drive", "undo disks"} {
 		t.Run(at, func(t *testing.T) {
@@ -186,9 +187,8 @@ func killWhileUndoing(t *testing.T, at string) {
 	}
 }
 
-// TestRenamedWhileCreated gives a block another name while it is created. What is defined minutes later, when the
-// create was given up, has a UUID of the former name and a stamp of the present one: it is known as nobody's, and
-// removed.
+// TestRenamedWhileCreated renames a block during its create. A late call defines the domain after the create was
+// abandoned, with the old name's UUID and the new name's stamp. It is recognized as an orphan and removed.
 func TestRenamedWhileCreated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
@@ -208,12 +208,12 @@ func TestRenamedWhileCreated(t *testing.T) {
 		l.approve()
 		l.stop()
 		close(over)
-		l.kill() // whoever goes on stamps it with its new name
+		l.kill() // the next controller stamps it with the new name
 		l.opts.Trace = nil
 		l.world.Inject(sim.Fault{Kind: sim.Late, Method: "DefineDomain", After: 10 * time.Minute, Times: 200})
 		l.startController()
 		defer l.kill()
-		l.apply() // what an earlier controller began fails
+		l.apply() // the earlier controller's operation fails
 		l.world.ClearFaults("*")
 		l.apply()
 		time.Sleep(20 * time.Minute)
@@ -230,9 +230,9 @@ func TestRenamedWhileCreated(t *testing.T) {
 	})
 }
 
-// TestOffAtBothEnds: a guest arrives while nobody can look, a late call defines it at the source again, and both hosts
-// lose their power. Which disk is the newest can't be known, so nothing starts it; started by hand where it is, as the
-// message says, it goes on there.
+// TestOffAtBothEnds: a guest arrives unobserved, a late call defines it at the source again, and both hosts lose power.
+// The newest disk can't be determined, so the guest isn't started. Once started by hand, as the message advises, it
+// stays on that host.
 func TestOffAtBothEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -322,8 +322,8 @@ func TestLandedGuestGoesOnThere(t *testing.T) {
 	})
 }
 
-// TestBothDefinitionsAreRemovedLate: the source's definition of a cold move was to be removed, and nobody knows what
-// came of that. What is at the destination stays then, for the source's may go at any time.
+// TestBothDefinitionsAreRemovedLate: in a cold migration, undefining the source has an unknown outcome. The
+// destination's definition must stay, because the source's may vanish at any time.
 func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -353,7 +353,8 @@ func TestBothDefinitionsAreRemovedLate(t *testing.T) {
 	})
 }
 
-// TestSourceKeepsItsDefinition: a clear no is believed. The guest stays where it was, and nothing of the move is left.
+// TestSourceKeepsItsDefinition: the source definitely refuses to undefine the domain. The guest stays there, and the
+// migration leaves nothing behind.
 func TestSourceKeepsItsDefinition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -373,8 +374,8 @@ func TestSourceKeepsItsDefinition(t *testing.T) {
 	})
 }
 
-// TestMigrationComesLate lets migrations take effect a little later than they were waited for: while they are tried
-// again, while they are undone, and after that. The record follows the guests, and their disks.
+// TestMigrationComesLate lets migrations take effect after their timeout: during the retry, during the undo, and later.
+// The record must follow the guests and their disks.
 func TestMigrationComesLate(t *testing.T) {
 	for _, after := range []time.Duration{
 		time.Millisecond, 5 * time.Millisecond, 15 * time.Millisecond, 50 * time.Millisecond, 200 * time.Millisecond,

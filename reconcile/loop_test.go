@@ -12,8 +12,8 @@ type emptyRecord struct{ Record }
 
 func (emptyRecord) State() state.State { return state.State{} }
 
-// A refusal that is heard of only after what caused it has ended is no reason to give up: six instances
-// that are built one at a time would lose some on the way.
+// A refusal that arrives after its cause has ended must be retried. Otherwise some of six instances built one at a time
+// would be skipped.
 func TestLateRefusalIsTriedAgain(t *testing.T) {
 	l := &loop{c: &Controller{rec: emptyRecord{}}, queue: newQueue()}
 	for _, id := range []string{"first", "second"} {
@@ -31,7 +31,7 @@ func TestLateRefusalIsTriedAgain(t *testing.T) {
 	if !l.resolveStall(t.Context()) || l.queue.next(nil) != second {
 		t.Fatal("the second is not tried again")
 	}
-	// Now it was tried with nothing under way: that is an answer.
+	// This refusal comes with nothing else running, so it is final.
 	conclude(workerResult{second, endHeld, errors.New("the host is gone")})
 	if !l.stalled {
 		t.Error("what is refused with nothing under way would be tried for ever")

@@ -13,9 +13,9 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestLateMigrationWhileAnotherIsTried: a migration is given up and tried to another host; while the source says
-// nothing, the first one takes effect. The guest is at neither end of the second: it is recorded where it is, and work
-// goes on.
+// TestLateMigrationWhileAnotherIsTried: a migration is abandoned and retried to another host. While the source is
+// unresponsive, the first attempt takes effect, so the guest is at neither end of the second. It is recorded where it
+// is, and work continues.
 func TestLateMigrationWhileAnotherIsTried(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -60,9 +60,9 @@ func TestLateMigrationWhileAnotherIsTried(t *testing.T) {
 	}
 }
 
-// TestLateMigrationAfterRedefinition: as before, but the first migration is long over, and the guest's definition was
-// put right since: what the late one brings has no higher generation than the record any more. That the guest is
-// elsewhere shows in the middle of another migration, or in housekeeping.
+// TestLateMigrationAfterRedefinition: an abandoned migration takes effect after the guest was redefined, so the
+// migrated domain's generation is no higher than the record's. The misplaced guest is found by another migration or by
+// housekeeping.
 func TestLateMigrationAfterRedefinition(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for _, another := range []bool{true, false} {
@@ -123,8 +123,8 @@ func (l *lab) edit(host int, uuid string) {
 	}
 }
 
-// TestLateMigrationBeforeTerminate: a migration is given up, and takes effect while the guest is being terminated: it
-// is gone from its host then, and runs where it was to go. That is not its end, and its disks are not rubbish.
+// TestLateMigrationBeforeTerminate: an abandoned migration takes effect during a terminate, so the guest vanishes from
+// its host and runs on the destination. It must not count as terminated, and its disks must not be discarded.
 func TestLateMigrationBeforeTerminate(t *testing.T) {
 	for _, at := range []string{"look", "shutdown", "cut", "undefine"} {
 		for _, shared := range []bool{true, false} {
@@ -161,9 +161,8 @@ func terminateWhileItMoves(t *testing.T, at string, shared bool) {
 	}
 }
 
-// TestColdMoveUndoneTooLate kills the controller when the source's definition of a cold move is gone and that isn't
-// recorded yet. Whoever goes on is refused by the destination once: the guest has arrived all the same, and is recorded
-// there.
+// TestColdMoveUndoneTooLate kills the controller after a cold migration undefines the source but before that is
+// recorded. The destination refuses the next controller once, but the guest has arrived and is recorded there.
 func TestColdMoveUndoneTooLate(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -208,8 +207,8 @@ func TestColdMoveUndoneTooLate(t *testing.T) {
 	}
 }
 
-// TestTerminateBesideADeadHost: a guest that a migration was to bring to a host which is dead now is terminated once
-// somebody says that this host is off, and not before.
+// TestTerminateBesideADeadHost: if the destination of a guest's abandoned migration is dead, the guest isn't terminated
+// until that host is declared off.
 func TestTerminateBesideADeadHost(t *testing.T) {
 	for name, say := range map[string]func(l *lab){
 		"fenced": func(l *lab) {
@@ -255,7 +254,7 @@ func terminateWithDeadHost(t *testing.T, say func(*lab)) {
 	}
 }
 
-// abandonMigration puts a guest on kvm1, and gives up a migration of it to kvm2, which goes wrong in this way.
+// abandonMigration puts a guest on kvm1 and makes its migration to kvm2 fail with the given fault.
 func (l *lab) abandonMigration(how sim.Fault) {
 	l.t.Helper()
 	for n := range l.spec.Hosts[1:] {
@@ -266,7 +265,7 @@ func (l *lab) abandonMigration(how sim.Fault) {
 	l.failMigration(how)
 }
 
-// failMigration drains kvm1 to kvm2, which goes wrong in this way, and wants the guests back where they are.
+// failMigration drains kvm1 to kvm2 with the given fault, and then withdraws the drain.
 func (l *lab) failMigration(how sim.Fault) {
 	l.t.Helper()
 	how.Method, how.Host = "Migrate", "kvm1"
@@ -278,7 +277,7 @@ func (l *lab) failMigration(how sim.Fault) {
 	l.setMode(1, spec.ModeActive)
 }
 
-// lastOperation returns the youngest operation of an action.
+// lastOperation returns the newest operation with an action.
 func (l *lab) lastOperation(action state.Action) *state.Operation {
 	l.t.Helper()
 	var last *state.Operation
@@ -302,8 +301,8 @@ func (l *lab) declareHostGone(host spec.Address) {
 	}
 }
 
-// TestTerminateBesideAnyDeadHost: a guest that was on a host which is dead now, or was to go there and never set out,
-// is terminated without anybody's word.
+// TestTerminateBesideAnyDeadHost: a dead host doesn't block a terminate if it is only a former host, or the destination
+// of a migration that never started.
 func TestTerminateBesideAnyDeadHost(t *testing.T) {
 	for name, before := range map[string]func(l *lab){
 		"it was there": func(l *lab) { l.apply() },
@@ -336,7 +335,7 @@ func TestTerminateBesideAnyDeadHost(t *testing.T) {
 	}
 }
 
-// migrateByHand moves a running guest to another host behind everybody's back, as virsh does it.
+// migrateByHand live-migrates a guest outside the controller, as virsh would.
 func (l *lab) migrateByHand(in *state.Instance, from, to int) {
 	l.t.Helper()
 	ctx := l.t.Context()
@@ -357,9 +356,9 @@ func (l *lab) migrateByHand(in *state.Instance, from, to int) {
 	l.t.Fatalf("it isn't on kvm%d\n%s", from, l.dump())
 }
 
-// TestMovedByHandAfterAMigration: a person moves a guest to where a migration of ours was to bring it just before.
-// Nobody takes that for the migration's late effect, whatever was done before the migration. What was done after it may
-// hide that: see planner.MigratedLate.
+// TestMovedByHandAfterAMigration: a guest is moved by hand to the destination of a recent migration. This isn't
+// mistaken for the migration's late effect, whatever operations preceded it. Later operations can make it ambiguous;
+// see planner.MigratedLate.
 func TestMovedByHandAfterAMigration(t *testing.T) {
 	for _, redefined := range []bool{true, false} {
 		t.Run(fmt.Sprintf("redefined before=%t", redefined), func(t *testing.T) {
@@ -395,7 +394,7 @@ func failedMove(l *lab) {
 	}
 }
 
-// refusesToAdopt fails when housekeeping records a guest elsewhere.
+// refusesToAdopt fails the test if housekeeping records a guest on another host.
 func refusesToAdopt(l *lab) {
 	l.t.Helper()
 	if err := l.c.Housekeeping(l.t.Context()); err != nil {
@@ -406,8 +405,8 @@ func refusesToAdopt(l *lab) {
 	}
 }
 
-// TestDoubtfulIsNotAdopted: what a late migration seems to have brought, with a lower generation than the record's, is
-// left where another host has the guest too, or can't be asked.
+// TestDoubtfulIsNotAdopted: a domain that a late migration seems to have delivered, with a lower generation than the
+// record's, isn't adopted if another host also has it or is unreachable.
 func TestDoubtfulIsNotAdopted(t *testing.T) {
 	for _, doubt := range []string{"none", "another has it", "one is silent"} {
 		t.Run(doubt, func(t *testing.T) {

@@ -31,8 +31,8 @@ func (l *lab) configDrive(host string) (name string, content []byte) {
 	return name, b.Bytes()
 }
 
-// TestConfigDriveIsWhole: a config drive that was written half when a controller died is written again before the
-// source's goes.
+// TestConfigDriveIsWhole: a config drive left half-written by a killed controller is rewritten before the source's copy
+// is deleted.
 func TestConfigDriveIsWhole(t *testing.T) {
 	for _, power := range []spec.Power{spec.Running, spec.Stopped} {
 		t.Run(string(power), func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestConfigDriveIsWhole(t *testing.T) {
 	}
 }
 
-// fetchCounter counts the images that are brought from where the spec says.
+// fetchCounter counts the images fetched from their sources.
 type fetchCounter struct {
 	operation.Images
 	n int
@@ -84,8 +84,8 @@ func (f *fetchCounter) EnsureImage(
 	return f.Images.EnsureImage(ctx, host, pool, image, progress)
 }
 
-// TestAnotherImageIsNotFetched: for a guest whose image the spec doesn't have any more, the disk that it stands on
-// comes from its host, and no image is fetched in vain.
+// TestAnotherImageIsNotFetched: if a guest's image is no longer in the spec, its backing file is copied from the source
+// host and nothing is fetched.
 func TestAnotherImageIsNotFetched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// One's termination waits for a word, another's drain doesn't. Above the cap both do.
+// A termination waits for approval while an unrelated drain proceeds. Above the cap both wait.
 func TestOfferGoesAheadInPart(t *testing.T) {
 	for name, c := range map[string]struct {
 		less   int
@@ -42,7 +42,7 @@ func TestOfferGoesAheadInPart(t *testing.T) {
 	}
 }
 
-// What waits is judged again when more may be done unasked, and whoever offered it is told when somebody drops it.
+// A waiting offer is judged again when the policy is relaxed, and its sender is notified if it is dropped.
 func TestWhatWaitsIsFollowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)

@@ -26,7 +26,7 @@ func (l *lab) offer(policy planner.Policy) driftcontrol.Decision {
 	return out
 }
 
-// What becomes of a saved folder under each policy.
+// TestOffer checks the decision on a saved spec under each policy.
 func TestOffer(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*lab)
@@ -86,7 +86,7 @@ func TestOffer(t *testing.T) {
 	}
 }
 
-// The newest spec counts: what waited is replaced, and dropped when the folder is as before.
+// A newer spec replaces the waiting one, and reverting the edit drops it.
 func TestOfferSupersedes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -111,7 +111,7 @@ func TestOfferSupersedes(t *testing.T) {
 	})
 }
 
-// A pending plan that the fleet has outrun is planned again when it is approved.
+// A waiting plan that has become stale is recomputed when it is approved.
 func TestApproveWhatWaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -124,7 +124,7 @@ func TestApproveWhatWaited(t *testing.T) {
 		out := l.offer(planner.Policy{})
 		l.spec = before
 		l.setMode(1, spec.ModeCordon)
-		l.apply() // somebody else was faster
+		l.apply() // another apply comes first
 		if _, waits := l.rec.State().Plans.Get(out.Waiting); waits {
 			t.Fatal("what waited of the stack still does, though a newer revision is in force")
 		}
@@ -163,7 +163,7 @@ func TestApproveWhatWaited(t *testing.T) {
 	})
 }
 
-// A member whose copy of the folder is older than what was applied since must not take that back.
+// A member with an outdated copy of the spec directory must not undo a newer apply.
 func TestOfferOfAnOldCopyWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -189,8 +189,8 @@ func TestOfferOfAnOldCopyWaits(t *testing.T) {
 	})
 }
 
-// The same spec sealed with another key takes nothing back: it comes into force though its folder is older than what
-// is.
+// The same spec sealed with another key undoes nothing, so it is applied although its files are older than the current
+// revision.
 func TestOfferResealed(t *testing.T) {
 	for name, c := range map[string]struct {
 		hmac  string
@@ -287,7 +287,7 @@ func TestOffersAreOneQueue(t *testing.T) {
 	})
 }
 
-// An offer of which nothing can be done is judged again when something else is in force or done, and not before.
+// A refused offer is judged again only after a new revision or finished work.
 func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -329,7 +329,7 @@ func TestRefusedOfferIsJudgedAgain(t *testing.T) {
 	})
 }
 
-// What waits for approval still does after somebody else's revision took its place, but not after somebody dropped it.
+// An offer waits for approval again after another revision supersedes it, but not after a user drops it.
 func TestSupersededOfferWaitsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -369,7 +369,7 @@ func TestSupersededOfferWaitsAgain(t *testing.T) {
 	})
 }
 
-// Somebody's no holds until the folder is saved again, also after a restart.
+// A rejection holds until the spec is saved again, even across a restart.
 func TestDroppedOfferIsNotAskedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -403,7 +403,7 @@ func TestDroppedOfferIsNotAskedAgain(t *testing.T) {
 	})
 }
 
-// While most hosts don't answer nothing that is saved goes without a word.
+// While most hosts are unreachable, every offer needs approval.
 func TestOfferWhileCutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)

@@ -24,7 +24,7 @@ func (l *lab) useOldRecord(old state.State) {
 	}
 }
 
-// checkBlocked fails unless the record is known to be an old copy, whoever asks.
+// checkBlocked fails unless every entry point recognizes the record as an old copy.
 func (l *lab) checkBlocked(when string) {
 	l.t.Helper()
 	plan, wanted := l.plan(), l.copySpec()
@@ -38,7 +38,7 @@ func (l *lab) checkBlocked(when string) {
 	}
 }
 
-// TestOldCopyIsToldWhateverIsWritten: what people and the API write into an old copy doesn't make it believe in itself.
+// TestOldCopyIsToldWhateverIsWritten: an old copy is still detected after users and the API have written to it.
 func TestOldCopyIsToldWhateverIsWritten(t *testing.T) {
 	for name, c := range map[string]state.Command{
 		"note":    {Note: &state.Note{Kind: "login", Message: "refused", From: "192.0.2.9"}},
@@ -113,13 +113,13 @@ func TestIdleLeadersMakeNoOldCopy(t *testing.T) {
 	})
 }
 
-// TestOldCopyWithWorkUnderWay: the guest that was being created when the record was copied has come to life since, and
-// was moved. The copy doesn't make it a second time.
+// TestOldCopyWithWorkUnderWay: a guest that was being created when the record was copied has since started and
+// migrated. The copy must not create it again.
 func TestOldCopyWithWorkUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.startController()
-		l.apply() // claims
+		l.apply() // claims the hosts
 		l.wantInstances(1)
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "DefineDomain", After: time.Hour})
 		l.approve()
@@ -169,8 +169,8 @@ func TestOldCopyWithWorkUnderWay(t *testing.T) {
 	})
 }
 
-// TestEpochsBesideMembersOfBefore: a record that not all members know to raise is worked with as before. Raised, it
-// knows what worked before; a copy of it that is raised later is still told.
+// TestEpochsBesideMembersOfBefore: the record works as before while old members prevent raising its level. Once raised,
+// it accounts for earlier epochs, and a copy that is raised later is still detected.
 func TestEpochsBesideMembersOfBefore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -209,8 +209,8 @@ func TestEpochsBesideMembersOfBefore(t *testing.T) {
 	})
 }
 
-// TestOldCopyForgetsNoWord: a resize that was confirmed after the record was copied is confirmed when the copy has
-// taken its hosts over. The copies from before are trash: its guest must never go back to them.
+// TestOldCopyForgetsNoWord: a resize confirmed after the record was copied stays confirmed after the copy's takeover.
+// The pre-resize disks are trash, and the guest must never revert to them.
 func TestOldCopyForgetsNoWord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)

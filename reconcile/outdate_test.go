@@ -11,14 +11,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestAbandonedCreateKeepsItsGuest restores an archive that was saved while a guest was being made, beside another
-// host: the guest is neither made a second time nor swept away, and a takeover finds it.
+// TestAbandonedCreateKeepsItsGuest restores an archive saved during a create, in a fleet with a second host. The guest
+// is neither duplicated nor cleaned up, and a takeover finds it.
 func TestAbandonedCreateKeepsItsGuest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.startController()
 		defer func() { l.kill() }()
-		l.apply() // claims
+		l.apply() // claims the hosts
 		l.wantInstances(1)
 		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "StartDomain", After: time.Hour})
 		l.approve()
@@ -65,7 +65,7 @@ func (l *lab) mustCommit(c state.Command) {
 	}
 }
 
-// restore goes on with an older record, taken up as one from an archive.
+// restore switches to an older record as if it were restored from an archive.
 func (l *lab) restore(old state.State) {
 	l.t.Helper()
 	worked := l.rec.State().WorkedIn()
@@ -75,8 +75,8 @@ func (l *lab) restore(old state.State) {
 	l.startController()
 }
 
-// TestHostThatAnsweredOnceAfterARestore: a host joined after the archive was saved, and has a guest. It isn't made
-// elsewhere when the host falls silent, neither after an approval nor after a takeover without it.
+// TestHostThatAnsweredOnceAfterARestore: a host that joined after the archive was saved has a guest and then becomes
+// unreachable. Neither an approval nor a takeover without the host recreates the guest.
 func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 	for name, look := range map[string]func(*lab){
 		"approved": func(l *lab) {
@@ -97,7 +97,7 @@ func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 				hosts := l.spec.Hosts
 				l.spec.Hosts = hosts[:2]
 				l.startController()
-				l.apply() // claims
+				l.apply() // claims the hosts
 				old := l.rec.State()
 				l.spec.Hosts = hosts
 				l.setMode(1, spec.ModeDrain)
@@ -125,8 +125,8 @@ func TestHostThatAnsweredOnceAfterARestore(t *testing.T) {
 	}
 }
 
-// TestTakeoverOfALaterLife: the archive has a life of an address that ended since, and the next one runs. A takeover
-// records that one, unless the former may be somewhere.
+// TestTakeoverOfALaterLife: the archive has an incarnation that has since been replaced. A takeover records the new
+// one, unless the old one may still exist.
 func TestTakeoverOfALaterLife(t *testing.T) {
 	for _, former := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -181,8 +181,8 @@ func TestTakeoverOfALaterLife(t *testing.T) {
 	}
 }
 
-// TestDriftControllerReadsHosts: a host of a restored record that answers and has nothing unknown is read by the first
-// look at it.
+// TestDriftControllerReadsHosts: after a restore, a reachable host with nothing unknown on it is marked read by its
+// first observation.
 func TestDriftControllerReadsHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestPrecache: an image that is kept ready comes to every host before anything is built from it, stays as long as it
-// is wanted, and goes like any other when it isn't.
+// TestPrecache: a precached image is copied to every host before use, stays while the spec requests it, and is then
+// evicted normally.
 func TestPrecache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 6, false)
@@ -62,7 +62,8 @@ func TestPrecache(t *testing.T) {
 	})
 }
 
-// TestDriftControllerPrecaches: who keeps the fleet brings what is missing, a few at a time, and nobody waits for it.
+// TestDriftControllerPrecaches: the drift controller copies missing images a few at a time, without blocking other
+// work.
 func TestDriftControllerPrecaches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 9, false)
@@ -93,7 +94,7 @@ func TestDriftControllerPrecaches(t *testing.T) {
 	})
 }
 
-// TestImageCacheLimit: what nothing stands on goes before its time when cached images take too much.
+// TestImageCacheLimit: unused images are evicted early when the cache exceeds its limit.
 func TestImageCacheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
@@ -136,8 +137,7 @@ func TestImageCacheLimit(t *testing.T) {
 	})
 }
 
-// TestPrecacheTwins: two image blocks of one file, which differ in their properties, are both kept ready by one copy of
-// it.
+// TestPrecacheTwins: two image blocks with the same file but different properties share one cached copy.
 func TestPrecacheTwins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)

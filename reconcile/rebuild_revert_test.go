@@ -41,8 +41,8 @@ func (l *lab) hasFile(file string) bool {
 	return false
 }
 
-// TestRebuildIsTakenBack: the guest runs on its disk from before, and on the newer one when that is taken back too. The
-// image that the old disk stands on stays as long, and the next plan doesn't build it again.
+// TestRebuildIsTakenBack: a revert restores the old disk, and a second revert the newer one. The old disk's backing
+// image is kept meanwhile, and the next plan doesn't repeat the rebuild.
 func TestRebuildIsTakenBack(t *testing.T) {
 	for _, how := range []string{"asked", "off", "new image"} {
 		t.Run(how, func(t *testing.T) {
@@ -92,8 +92,8 @@ func TestRebuildIsTakenBack(t *testing.T) {
 	}
 }
 
-// TestNoWayBackWithoutTheDisk: somebody has deleted the old disk, or the image that it stands on. The guest isn't even
-// shut down for it.
+// TestNoWayBackWithoutTheDisk: if the old disk or its backing image was deleted by hand, the revert fails before
+// shutting the guest down.
 func TestNoWayBackWithoutTheDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)
@@ -119,8 +119,7 @@ func TestNoWayBackWithoutTheDisk(t *testing.T) {
 	})
 }
 
-// disks is what a guest's root disks must come to, whatever is done to it: the one that it has, and those that it had,
-// until when each is kept.
+// disks models a guest's expected root disks: the current one, and the former ones with their expiry times.
 type disks struct {
 	l        *lab
 	has      string
@@ -134,7 +133,7 @@ func (d *disks) goes(file string) {
 	}
 }
 
-// check: no disk is lost before its time.
+// check verifies that no disk is deleted before it expires.
 func (d *disks) check(after string) {
 	d.l.t.Helper()
 	for file, until := range d.kept {
@@ -147,13 +146,13 @@ func (d *disks) check(after string) {
 	}
 }
 
-// alive forgets what can't come back any more.
+// alive returns the files that can still be restored.
 func (d *disks) alive(files []string) []string {
 	return slices.DeleteFunc(files, func(f string) bool { return !time.Now().Before(d.kept[f]) })
 }
 
-// TestNoDiskIsLost terminates, undeletes, rebuilds, reverts and moves a guest in any order, and lets time pass: no disk
-// goes before its time, and each way back works as long as there is one.
+// TestNoDiskIsLost terminates, undeletes, rebuilds, reverts and moves a guest in random order while time passes. No
+// disk is deleted early, and each can be restored until it expires.
 func TestNoDiskIsLost(t *testing.T) {
 	seeds := uint64(20)
 	if testing.Short() {
@@ -174,7 +173,7 @@ func anyOrder(t *testing.T, r *rand.Rand, steps int) {
 	l.wantInstances(1)
 	l.apply()
 	d := &disks{l: l, has: l.root("instance.vm[0]"), kept: map[string]time.Time{}}
-	gone := "" // the root disk of the life that ended last
+	gone := "" // root disk of the last terminated incarnation
 	var did []string
 	for range steps {
 		d.replaced = d.alive(d.replaced)
@@ -201,7 +200,7 @@ func anyOrder(t *testing.T, r *rand.Rand, steps int) {
 				d.has = gone
 				delete(d.kept, gone)
 			} else {
-				d.replaced = nil // a life of its own
+				d.replaced = nil // a new incarnation
 			}
 			l.apply()
 			if d.has == "" {

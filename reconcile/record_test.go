@@ -14,7 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// TestReadOnly: looking and planning work on a record that can't be written, and change nothing.
+// TestReadOnly: observing and planning work on a read-only record and change nothing.
 func TestReadOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -38,7 +38,7 @@ func TestReadOnly(t *testing.T) {
 	})
 }
 
-// TestStale: an approval of something else than what is planned now commits nothing.
+// TestStale: an approval that doesn't match the current plan commits nothing.
 func TestStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -125,7 +125,7 @@ func TestTakeover(t *testing.T) {
 	})
 }
 
-// TestApproveWithoutASpec: a record that has none yet, as after a takeover, refuses an approval that brings none.
+// TestApproveWithoutASpec: an approval without a spec is refused if the record has none either, as after a takeover.
 func TestApproveWithoutASpec(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)

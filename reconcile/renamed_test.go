@@ -14,8 +14,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestRenamedWhileItIsFound: a move is to be undone, and can be, or has arrived all the same. While that is found out,
-// a revision gives the instance another name: it stays one instance, and isn't frozen any more.
+// TestRenamedWhileItIsFound: a revision renames an instance while the controller determines whether its migration can
+// be undone or has completed. It remains one instance and ends up thawed.
 func TestRenamedWhileItIsFound(t *testing.T) {
 	t.Run("undone", func(t *testing.T) { renameWhileFound(t, "migrate", "undo migrate") })
 	t.Run("arrived", func(t *testing.T) { renameWhileFound(t, "moved", "moved") })
@@ -51,9 +51,9 @@ func renameWhileFound(t *testing.T, killed, found string) {
 				once.Do(func() { close(arrived); <-renamed })
 			}
 		}
-		// the look, so that it is undone
+		// Fail the claim check, so that the move is undone.
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetClaim", Host: "kvm1", Times: 1})
-		// and that, so that it stays revoking
+		// Fail the undo too, so that the operation stays revoking.
 		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "GetDomain", Host: "kvm2", Times: 1})
 		l.startController()
 		defer l.kill()
@@ -83,8 +83,8 @@ func renameWhileFound(t *testing.T, killed, found string) {
 	})
 }
 
-// TestRenamedWhileAtWork: networks, images and volumes get other names while operations on an instance run that have
-// them by their old ones.
+// TestRenamedWhileAtWork: networks, images and volumes are renamed while running operations refer to them by their old
+// names.
 func TestRenamedWhileAtWork(t *testing.T) {
 	for name, c := range map[string]struct {
 		step string
@@ -131,7 +131,7 @@ func TestRenamedWhileAtWork(t *testing.T) {
 	}
 }
 
-// oneWithAVolume wants a guest with a volume in a shared pool.
+// oneWithAVolume declares one instance with a volume in a shared pool.
 func (l *lab) oneWithAVolume() {
 	l.wantInstances(1)
 	l.volumes(1024, 0)

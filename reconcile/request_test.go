@@ -9,8 +9,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestADomainHasTheLastRequest: whatever was done to an instance, its domain's stamp has the id of the request that it
-// was done for.
+// TestADomainHasTheLastRequest: after any operation, the domain's stamp has the ID of the request that caused it.
 func TestADomainHasTheLastRequest(t *testing.T) {
 	asked := func(a planner.Ask) func(*lab) { a.Instance = "instance.vm"; return ask(a) }
 	synctest.Test(t, func(t *testing.T) {

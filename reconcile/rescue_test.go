@@ -63,8 +63,7 @@ func rescueUnderFaults(t *testing.T, seed uint64) {
 	}
 }
 
-// checkBootDisks checks that the guests that are wanted rescued have a rescue disk before their own, and that no other
-// one has any.
+// checkBootDisks checks that exactly the rescued guests have a rescue disk, ahead of their own.
 func (l *lab) checkBootDisks() {
 	l.t.Helper()
 	for _, d := range stampedDomains(l.world.Truth()) {
@@ -86,8 +85,8 @@ func (l *lab) checkBootDisks() {
 	}
 }
 
-// TestHostDiesWhileRescuing: once it is said to be off, the rescue is given up there. What is on shared storage is
-// rescued elsewhere, what isn't when the host is back, and no disk of the first try is left then.
+// TestHostDiesWhileRescuing: fencing the host abandons the rescue. A guest on shared storage is rescued on another
+// host, and a local one when its host returns. No disk of the first attempt remains.
 func TestHostDiesWhileRescuing(t *testing.T) {
 	for _, shared := range []bool{true, false} {
 		for _, at := range []string{"cut", "define", "start", "booted"} {

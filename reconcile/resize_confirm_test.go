@@ -17,13 +17,13 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// growRevertibly is grow, with copies kept until somebody says that all is well.
+// growRevertibly is like grow, but keeps copies of the disks until the resize is confirmed.
 func (l *lab) growRevertibly() {
 	l.grow()
 	l.requireResizeConfirmation()
 }
 
-// requireResizeConfirmation has nothing that there was given up without a word.
+// requireResizeConfirmation makes resizes wait for manual confirmation.
 func (l *lab) requireResizeConfirmation() {
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].Resize = &spec.Resize{
@@ -40,7 +40,7 @@ func (l *lab) rememberKept() {
 	for _, trash := range l.rec.State().Trash.All() {
 		if trash.Replaced() {
 			l.kept[trash.Disks[0].Path] = true
-			if in, ok := l.rec.State().Instances.Get(string(trash.Instance)); ok { // should the way back fail
+			if in, ok := l.rec.State().Instances.Get(string(trash.Instance)); ok { // in case the revert fails
 				l.kept[in.Disks[0].Path] = true
 			}
 		}
@@ -55,15 +55,14 @@ func (l *lab) rememberKept() {
 	}
 }
 
-// unconfirmed sets up two guests that were resized so.
+// unconfirmed sets up two guests with unconfirmed resizes.
 func unconfirmed(l *lab) {
 	l.wantInstances(2)
 	l.apply()
 	l.growRevertibly()
 }
 
-// TestRevertBringsBackWhatThereWas looks at what the guests run on before a resize, during its window and when it was
-// reverted.
+// TestRevertBringsBackWhatThereWas checks the guests' disks before a resize, during its window, and after a revert.
 func TestRevertBringsBackWhatThereWas(t *testing.T) {
 	for _, how := range []string{"command", "window"} {
 		t.Run(how, func(t *testing.T) {
@@ -111,7 +110,7 @@ func revertBack(t *testing.T, asked bool) {
 		t.Errorf("warnings: %+v", p.Warnings)
 	}
 
-	for i := range l.spec.Instances { // another flavor, and then the one that was reverted: it is meant now
+	for i := range l.spec.Instances { // switch flavors and back, which requests the reverted size again
 		l.spec.Instances[i].Flavor = in.Kept.Flavor
 	}
 	l.apply()
@@ -124,7 +123,7 @@ func revertBack(t *testing.T, asked bool) {
 	l.checkInvariants()
 }
 
-// TestUnconfirmedStays: what would leave the copies behind is refused until somebody has said a word.
+// TestUnconfirmedStays: operations that would orphan the copies are refused until the resize is confirmed or reverted.
 func TestUnconfirmedStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -145,8 +144,7 @@ func TestUnconfirmedStays(t *testing.T) {
 	})
 }
 
-// TestColdMoveKeepsItsSource: where nothing is given up without a word, the files that a cold migration has copied stay
-// for the window.
+// TestColdMoveKeepsItsSource: with manual confirmation, a cold migration keeps its source files for the window.
 func TestColdMoveKeepsItsSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -226,8 +224,7 @@ func TestCopiesAfterAFailedResize(t *testing.T) {
 	}
 }
 
-// TestTakeoverKeepsTheWayBack: what a resize keeps isn't among the files that nothing has, which people are told to
-// delete.
+// TestTakeoverKeepsTheWayBack: the copies that a resize keeps aren't reported as orphaned files to delete.
 func TestTakeoverKeepsTheWayBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -245,8 +242,8 @@ func TestTakeoverKeepsTheWayBack(t *testing.T) {
 	})
 }
 
-// TestRevertOutlivesTheRecord: a lost record doesn't redo a resize that somebody has taken back, and once another size
-// was wanted it does.
+// TestRevertOutlivesTheRecord: a rebuilt record doesn't repeat a reverted resize, unless another size was requested in
+// between.
 func TestRevertOutlivesTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -286,8 +283,8 @@ func TestRevertOutlivesTheRecord(t *testing.T) {
 	})
 }
 
-// TestColdMoveThatWasToBeUndone: a cold migration is given up after the removal of its source's definition, to which
-// there was no answer. It has arrived, and the source's files are kept like those of any other.
+// TestColdMoveThatWasToBeUndone: a cold migration is abandoned after undefining the source gets no reply. The guest has
+// arrived, and the source's files are kept as usual.
 func TestColdMoveThatWasToBeUndone(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		t.Run(fmt.Sprintf("keep=%t", keep), func(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestFailedPlugCounts: a guest that was refused more memory counts as before. One that got it, though its resize
-// failed after that, counts with it until its guest starts anew.
+// TestFailedPlugCounts: if a memory hot-plug is refused, the old size counts. If it succeeds but the resize then fails,
+// the added memory counts until the guest restarts.
 func TestFailedPlugCounts(t *testing.T) {
 	for _, c := range []struct {
 		fails string

@@ -15,14 +15,14 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// watched gives all instances an update block that wants each to run for an hour before the next is restarted.
+// watched gives all instances an update block that requires each to run for an hour before the next is restarted.
 func (l *lab) watched() {
 	for i := range l.spec.Instances {
 		l.spec.Instances[i].Update = &spec.Update{MaxParallel: 1, MinHealthyTime: time.Hour}
 	}
 }
 
-// Of a block whose flavor changed the next guest is restarted when the last one has run long enough.
+// After a flavor change, each guest of a block is restarted only once the previous one has run long enough.
 func TestRollingRestartWaitsForHealth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -60,7 +60,7 @@ func TestRollingRestartWaitsForHealth(t *testing.T) {
 	})
 }
 
-// A guest that isn't well soon after its restart gets its old size back and runs; the others aren't touched.
+// A guest that fails soon after its restart is started with its old size, and the others aren't touched.
 func TestRollingRestartStopsAtTheFirstFailure(t *testing.T) {
 	for name, happens := range map[string]func(context.Context, hypervisor.Host, string) error{
 		"it goes off": func(ctx context.Context, h hypervisor.Host, id string) error {
@@ -128,7 +128,7 @@ func stopsAtTheFirstFailure(
 	})
 }
 
-// disks lists what the guests run on.
+// disks lists the guests' current disks.
 func (l *lab) disks() []string {
 	var all []string
 	for _, d := range l.world.Truth().Domains {
@@ -138,7 +138,7 @@ func (l *lab) disks() []string {
 	return all
 }
 
-// wait approves and waits until all is settled, for as long as that.
+// wait approves the plan and waits up to most for its operations.
 func (l *lab) wait(most time.Duration) {
 	l.t.Helper()
 	ids := l.approve()
@@ -162,12 +162,11 @@ func (l *lab) actByHand(a spec.Address, do func(context.Context, hypervisor.Host
 	}
 }
 
-// TestOneOfABlockThatCannotStart: its host has lost the room that it had when that was planned. The others are
-// restarted all the same.
+// TestOneOfABlockThatCannotStart: one instance's host has lost capacity since planning. The others are still restarted.
 func TestOneOfABlockThatCannotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
-		for i := range l.spec.Hosts { // what they say counts
+		for i := range l.spec.Hosts { // use the capacity that the hosts report
 			l.spec.Hosts[i].Capacity = nil
 		}
 		l.startController()

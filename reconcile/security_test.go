@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// secure lets one port of all instances be reached.
+// secure opens one port on all instances.
 func (l *lab) secure(port int) {
 	group := spec.SecurityGroup{Address: "security_group.web", Name: "web", Rules: []spec.SecurityRule{
 		{Direction: spec.Ingress, Protocol: "tcp", FirstPort: port, LastPort: port},
@@ -22,8 +22,7 @@ func (l *lab) secure(port int) {
 	}
 }
 
-// checkFilters checks that just what the spec says passes the NICs of all guests, and that no host keeps what it
-// doesn't need.
+// checkFilters checks that every NIC's filters match the spec and that no host keeps unused filters.
 func (l *lab) checkFilters() {
 	l.t.Helper()
 	truth := l.world.Truth()

@@ -11,8 +11,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestStopEndsWithTheGuest: a host's word that a guest is off is heard at once, and one that says nothing is found by
-// looking.
+// TestStopEndsWithTheGuest: a stop finishes as soon as the host sends an event, and falls back to polling if there is
+// none.
 func TestStopEndsWithTheGuest(t *testing.T) {
 	const shutdown = 10 * time.Second
 	for name, late := range map[string]time.Duration{
@@ -49,8 +49,7 @@ func (l *lab) durationOf(action state.Action) (took time.Duration) {
 	return took
 }
 
-// TestAbortedReboot: a guest that was told to shut down for a reboot runs in the end, though somebody ended the command
-// meanwhile.
+// TestAbortedReboot: a guest that was shut down for a reboot is started again even if the command is aborted.
 func TestAbortedReboot(t *testing.T) {
 	for _, after := range []time.Duration{time.Second, 9 * time.Second, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {

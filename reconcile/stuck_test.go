@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestStuckMigration: a guest that writes faster than is copied stays where it is, or is moved at its own cost, as the
-// spec says; also when another controller takes the migration over.
+// TestStuckMigration: a guest that dirties memory faster than it is copied either stays or is forced across, as the
+// spec says. This also holds if another controller resumes the migration.
 func TestStuckMigration(t *testing.T) {
 	for _, end := range []spec.MigrationEnd{"", spec.PauseGuest, spec.PostCopy} {
 		for _, shared := range []bool{true, false} {
@@ -35,7 +35,7 @@ func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 	l.apply()
 	before := l.runningByHost()
 	l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate", Times: 1})
-	// it still copies disks
+	// The call fails while disks are still being copied.
 	l.world.Inject(sim.Fault{
 		Kind: sim.Fail, Host: "kvm1", Method: "HurryMigration", Err: hypervisor.ErrState, Times: 2,
 	})
@@ -56,7 +56,7 @@ func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 	}
 	l.checkInvariants()
 	after := l.runningByHost()
-	// Who takes over tries once more after the abort, and this time it doesn't stick.
+	// The next controller retries after the abort, and that attempt doesn't get stuck.
 	if stays := end == "" && !killed; stays != (after["kvm1"] == before["kvm1"]) {
 		t.Errorf("before %v, after %v\n%s", before, after, l.dump())
 	}
@@ -73,8 +73,8 @@ func moveStuck(t *testing.T, end spec.MigrationEnd, shared, killed bool) {
 	}
 }
 
-// TestTornPostCopyIsFrozen: when post-copy fails, each end has a part of the guest's memory. libvirt keeps the job
-// then, which never ends: somebody must be told.
+// TestTornPostCopyIsFrozen: when post-copy fails, each end has part of the guest's memory. libvirt's job then never
+// ends, so the operator must be alerted.
 func TestTornPostCopyIsFrozen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
@@ -99,8 +99,8 @@ func TestTornPostCopyIsFrozen(t *testing.T) {
 	})
 }
 
-// TestLateAbortHitsNothing: a stuck migration is told to end, and is over before the source does that. The next try
-// isn't ended by it.
+// TestLateAbortHitsNothing: an abort reaches the source after the stuck migration has ended. It must not abort the next
+// attempt.
 func TestLateAbortHitsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -135,8 +135,7 @@ func TestLateAbortHitsNothing(t *testing.T) {
 	})
 }
 
-// TestMigrationSaysWhatIsLeft: whoever follows a live migration hears how much was sent, how much is to go, and how
-// fast.
+// TestMigrationSaysWhatIsLeft: a live migration's progress includes the data sent, the data remaining, and the rate.
 func TestMigrationSaysWhatIsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)

@@ -21,7 +21,7 @@ func (l *lab) loseRecord() {
 	l.startController()
 }
 
-// takeover takes the hosts over and returns what was said of files that were left alone.
+// takeover runs a takeover and returns its messages about files that it left alone.
 func (l *lab) takeover() []string {
 	l.t.Helper()
 	wanted, before := l.copySpec(), l.rec.State().LastEvent
@@ -37,7 +37,7 @@ func (l *lab) takeover() []string {
 	return left
 }
 
-// noPools has everything in the pools that hosts have by default.
+// noPools makes the spec use the hosts' default pools.
 func (l *lab) noPools() {
 	l.spec.Pools = nil
 	for i := range l.spec.Instances {
@@ -48,8 +48,8 @@ func (l *lab) noPools() {
 	}
 }
 
-// TestTakeoverFindsImages: a lost record gets back its snapshots and shelved instances, whose images are in pools; they
-// are what they were, and instances boot from them.
+// TestTakeoverFindsImages: a takeover recovers snapshots and shelved instances unchanged from their images in pools,
+// and instances can boot from them.
 func TestTakeoverFindsImages(t *testing.T) {
 	for name, shared := range map[string]bool{"shared pool": true, "local pools": false, "default pools": false} {
 		t.Run(name, func(t *testing.T) {
@@ -109,9 +109,8 @@ func TestTakeoverFindsImages(t *testing.T) {
 	}
 }
 
-// TestRecordLostWhileShelving kills the controller at each step of shelvings and what brings instances back, and its
-// record is lost with it. What the hosts and pools say is enough to go on: nothing boots an older disk or an empty one,
-// and nothing runs twice.
+// TestRecordLostWhileShelving kills the controller and loses the record at each step of shelving and unshelving. The
+// hosts and pools must suffice to recover: no guest boots from an older or empty disk, and none runs twice.
 func TestRecordLostWhileShelving(t *testing.T) {
 	for _, s := range shelving {
 		t.Run(s.name, func(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 var vms = hypervisor.Pool{Path: "/srv/vms", Shared: true}
 
-// inPool returns the files of the shared pool whose names have this in them.
+// inPool returns the files in the shared pool whose names contain part.
 func (l *lab) inPool(part string) []string {
 	l.t.Helper()
 	volumes, err := l.world.OpenDirect("kvm1").ListVolumes(l.t.Context(), vms)
@@ -57,8 +57,7 @@ func (l *lab) staleDomain(t *testing.T, generation uint64) {
 	}
 }
 
-// TestTakeoverLeavesImages: what may be older than something else, or another's, is left alone and named, and so are
-// files that nothing explains.
+// TestTakeoverLeavesImages: images that may be outdated or foreign, and unexplained files, are reported and left alone.
 func TestTakeoverLeavesImages(t *testing.T) {
 	shelvedNow := func(l *lab) *state.Shelved { s, _ := l.rec.State().Shelved.Get("instance.vm[0]"); return s }
 	for name, c := range map[string]struct {
@@ -124,8 +123,9 @@ func TestTakeoverLeavesImages(t *testing.T) {
 	}
 }
 
-// TestTakeoverBesideAnOldDefinition: a host that was silent while its instance moved on and was shelved still has a
-// definition of it. To start that would boot an older disk, so neither is taken before somebody has removed it.
+// TestTakeoverBesideAnOldDefinition: a host that was unreachable while its instance was moved and shelved still has its
+// definition. Starting that would boot an older disk, so neither it nor the image is taken over until the definition is
+// removed.
 func TestTakeoverBesideAnOldDefinition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -186,7 +186,7 @@ func TestTakeoverWaitsForImages(t *testing.T) {
 	})
 }
 
-// TestTakeoverOfAnOldCopy: the record is older than what became of an instance: it was shelved since, or came back.
+// TestTakeoverOfAnOldCopy: the instance was shelved or unshelved after the record was copied.
 func TestTakeoverOfAnOldCopy(t *testing.T) {
 	for name, c := range map[string]struct{ then, since spec.Power }{
 		"shelved since":   {spec.Running, spec.Shelved},
@@ -224,8 +224,7 @@ func TestTakeoverOfAnOldCopy(t *testing.T) {
 	}
 }
 
-// TestLabelsFollowTheRecord: what is written beside images says what the record says: after a rename, when a snapshot
-// was discarded, and when an instance has come back.
+// TestLabelsFollowTheRecord: image labels match the record after a rename, a discarded snapshot, and an unshelve.
 func TestLabelsFollowTheRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// TestTakeoverRecordsWhatWasMovedByHand: a guest that somebody migrated is recorded where it runs, whether its old
-// definition is still there, as virsh migrate leaves it, and whether somebody tried to apply in between.
+// TestTakeoverRecordsWhatWasMovedByHand: a manually migrated guest is recorded where it runs, even if virsh migrate
+// left its old definition or an apply was attempted in between.
 func TestTakeoverRecordsWhatWasMovedByHand(t *testing.T) {
 	for _, left := range []bool{false, true} {
 		for _, applied := range []bool{false, true} {
@@ -57,7 +57,8 @@ func TestTakeoverRecordsWhatWasMovedByHand(t *testing.T) {
 	}
 }
 
-// TestTakeoverOfWhatRunsTwice: a copy that somebody started beside a guest is frozen with it, and never taken for it.
+// TestTakeoverOfWhatRunsTwice: a manually started duplicate freezes the instance and is never mistaken for the
+// original.
 func TestTakeoverOfWhatRunsTwice(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

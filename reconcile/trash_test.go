@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// purge has all that is in the trash deleted now.
+// purge deletes everything in the trash now.
 func (l *lab) purge(name string) (planner.PurgeResult, error) {
 	l.t.Helper()
 	e := planner.PurgeRequest{Confirmed: name, By: "joe", Request: "now"}
@@ -23,7 +23,7 @@ func (l *lab) purge(name string) (planner.PurgeResult, error) {
 	return l.c.EmptyTrash(l.t.Context(), e)
 }
 
-// TestPurge: what somebody confirms by name is deleted at once, and nothing else.
+// TestPurge: only trash that is confirmed by name is deleted at once.
 func TestPurge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
@@ -55,15 +55,15 @@ func TestPurge(t *testing.T) {
 				who += e.By
 			}
 		}
-		if who != "joejoejoe" { // the word, and what was deleted for it
+		if who != "joejoejoe" { // the confirmation and its deletions
 			t.Errorf("the history names %q", who)
 		}
 		l.checkInvariants()
 	})
 }
 
-// TestWhatIsNotPurged: something stands on it, or somebody wants it back. A silent host does it when it answers, though
-// a clock has jumped.
+// TestWhatIsNotPurged: a file isn't purged if it backs a disk or is being restored. On an unreachable host the purge
+// happens when the host returns, even after a clock jump.
 func TestWhatIsNotPurged(t *testing.T) {
 	for _, why := range []string{"overlay", "silent"} {
 		t.Run(why, func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestWhatIsNotPurged(t *testing.T) {
 					t.Fatalf("%v %+v", err, done)
 				}
 				if why == "overlay" {
-					l.wantInstances(1) // nobody's word was taken for it
+					l.wantInstances(1) // the purge was not accepted
 					ask(planner.Ask{Action: planner.AskUndelete, Instance: "instance.vm"})(l)
 					l.apply()
 					if l.root("instance.vm[0]") != root {
@@ -112,7 +112,7 @@ func TestWhatIsNotPurged(t *testing.T) {
 	}
 }
 
-// TestPurgeWaitsForMembers: a member that doesn't know it would halt.
+// TestPurgeWaitsForMembers: a member too old to know the command would halt.
 func TestPurgeWaitsForMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)

@@ -14,12 +14,11 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestUndeleteAtTheLastMoment: what somebody wants back a minute before it expires is kept, however long it takes to
-// come back.
+// TestUndeleteAtTheLastMoment: an undelete requested a minute before expiry keeps the disks, however long it takes.
 func TestUndeleteAtTheLastMoment(t *testing.T) {
 	for name, c := range map[string]struct {
 		ask spec.Address
-		is  func(state.State) string // the life that there is
+		is  func(state.State) string // returns the current incarnation
 	}{
 		"instance": {"instance.vm", func(st state.State) string {
 			if in, ok := st.Instances.Get("instance.vm[0]"); ok {
@@ -71,8 +70,8 @@ func TestUndeleteAtTheLastMoment(t *testing.T) {
 	}
 }
 
-// TestHostDiesInAnUndelete: what an undelete has left on a host that died is removed when that is back, and so are the
-// disks.
+// TestHostDiesInAnUndelete: an undelete's leftovers on a dead host, including the disks, are removed when the host
+// returns.
 func TestHostDiesInAnUndelete(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
@@ -106,8 +105,8 @@ func TestHostDiesInAnUndelete(t *testing.T) {
 	})
 }
 
-// TestUndeleteStaysWithItsDisks: its host refuses to start it. No other one is asked, which would say that its disks
-// are missing.
+// TestUndeleteStaysWithItsDisks: if the host refuses to start the instance, no other host is tried, because it would
+// report the disks missing.
 func TestUndeleteStaysWithItsDisks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)

@@ -12,8 +12,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// refuseStarts has the first hosts that an unshelving comes to refuse to start its guest, so many of them, and returns
-// their names.
+// refuseStarts makes the first hosts that an unshelving tries, up to most, refuse to start the guest. It returns their
+// names.
 func (l *lab) refuseStarts(most int) *[]string {
 	var refuse []string
 	l.opts.Trace = func(op state.Operation, step string, when operation.TracePoint) {
@@ -27,7 +27,8 @@ func (l *lab) refuseStarts(most int) *[]string {
 	return &refuse
 }
 
-// unshelves shelves a guest and wants it back; away: not on the host that has its images, so that others get copies.
+// unshelves shelves a guest and requests it back. If away is set, the host with its images is excluded, so that they
+// must be copied.
 func (l *lab) unshelves(away bool) {
 	l.t.Helper()
 	l.wantInstances(1)
@@ -42,8 +43,8 @@ func (l *lab) unshelves(away bool) {
 	}
 }
 
-// TestHostRefusesToUnshelve: hosts that say no to a start for good are passed over, and the guest boots elsewhere with
-// all that it had. When all say no it stays shelved, with its images.
+// TestHostRefusesToUnshelve: hosts that definitely refuse the start are skipped, and the guest boots on another with
+// all its data. If all refuse, it stays shelved with its images.
 func TestHostRefusesToUnshelve(t *testing.T) {
 	for name, c := range map[string]struct {
 		shared, away bool

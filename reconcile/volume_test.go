@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestSharedVolumesOutliveTheirHosts: a volume in a shared pool grows, and is deleted, whatever host it was made
-// through and whatever guest had it.
+// TestSharedVolumesOutliveTheirHosts: a volume in a shared pool can be grown and deleted regardless of which host
+// created it or which guest used it.
 func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 3, true)
@@ -53,7 +53,7 @@ func TestSharedVolumesOutliveTheirHosts(t *testing.T) {
 	})
 }
 
-// TestDestroyWithASharedVolume: the host through which a volume was made has left the fleet before. The last ones stay
+// TestDestroyWithASharedVolume: the host that created a volume has left the fleet. The remaining hosts aren't released
 // until its file is deleted.
 func TestDestroyWithASharedVolume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A controller that keeps the fleet starts what went off, unless its block says otherwise; who applies starts the rest,
-// but for what is to be left.
+// The drift controller restarts guests that powered off, unless their block says otherwise. An apply starts the rest,
+// except those configured to stay off.
 func TestWhoStartsWhatWentOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, false)

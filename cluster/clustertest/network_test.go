@@ -82,7 +82,7 @@ func TestWhatIsCutArrivesWhenMended(t *testing.T) {
 		if _, err := far.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("read through a cut cable: %v", err)
 		}
-		send(t, far, "back") // the other way is whole
+		send(t, far, "back") // the other direction still works
 		receive(t, near, "back")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

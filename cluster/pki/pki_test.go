@@ -150,7 +150,7 @@ func TestHandshakes(t *testing.T) {
 	tests := map[string]struct {
 		server, client *tls.Config
 		seen           Identity
-		clientErr      string // "": both are content
+		clientErr      string // empty if both sides succeed
 	}{
 		"a token's client":       {api, noCert, Identity{}, ""},
 		"a client's certificate": {api, named(admin, "alpha.example.org"), Identity{"prod", Admin, "alice"}, ""},
@@ -332,8 +332,8 @@ func TestRenewalIsSeen(t *testing.T) {
 	}
 }
 
-// TestAuthoritiesChangeOneByOne: while servers have certificates of two authorities, and all trust both, nobody is
-// refused; afterwards the old one's are worth nothing.
+// TestAuthoritiesChangeOneByOne: while all servers trust both authorities, certificates from either are accepted.
+// Afterwards the old authority's are rejected.
 func TestAuthoritiesChangeOneByOne(t *testing.T) {
 	old, fresh := authority(t, "prod"), authority(t, "prod")
 	both := filepath.Join(t.TempDir(), "both.pem")

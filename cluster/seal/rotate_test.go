@@ -16,7 +16,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// must returns a key that has to be there.
+// must returns a function that fails the test on an error and otherwise returns the key.
 func must(t *testing.T) func(*Key, error) *Key {
 	return func(k *Key, err error) *Key {
 		t.Helper()
@@ -32,8 +32,8 @@ func opens(k *Key, s spec.Secret) bool {
 	return err == nil
 }
 
-// TestMembersChangeTheirFiles goes through the three steps with one member after the other: whatever file each has,
-// what one seals the others open, and a secret looks the same.
+// TestMembersChangeTheirFiles performs the three rotation steps one member at a time. At every stage, all members can
+// open each other's sealed data, and a secret compares as unchanged.
 func TestMembersChangeTheirFiles(t *testing.T) {
 	first := NewKey()
 	members := []*Key{first, first, first}
@@ -95,7 +95,7 @@ func TestChangesInTurn(t *testing.T) {
 	}
 }
 
-// TestComparingAnew: who has the old key can't test guesses any more, and everything looks changed once.
+// TestComparingAnew: the old key can no longer be used to test guesses, and every secret appears changed once.
 func TestComparingAnew(t *testing.T) {
 	first := NewKey()
 	added := must(t)(first.WithIndependentNext())
@@ -111,7 +111,7 @@ func TestComparingAnew(t *testing.T) {
 	}
 }
 
-// TestFilesOfKeys: what is written is read back alike, and no part of it is a key; nor is it with a byte changed.
+// TestFilesOfKeys: a key file round-trips, and a truncated or altered one is rejected.
 func TestFilesOfKeys(t *testing.T) {
 	plain := NewKey()
 	added := must(t)(plain.WithIndependentNext())
@@ -167,7 +167,7 @@ func TestFilesOfKeys(t *testing.T) {
 	}
 }
 
-// TestDamagedFilesSayWhatToDo: a server's key is never thrown away because a copy of it is under way.
+// TestDamagedFilesSayWhatToDo: a partly copied file must never lead to discarding a server's key.
 func TestDamagedFilesSayWhatToDo(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	if _, err := LoadOrCreate(cluster); err != nil {
@@ -192,7 +192,7 @@ func TestDamagedFilesSayWhatToDo(t *testing.T) {
 	}
 }
 
-// TestReplacedFilesKeepTheirOwner: rotated by root, the server's user reads it still.
+// TestReplacedFilesKeepTheirOwner: the server's user can still read the key after root rotates it.
 func TestReplacedFilesKeepTheirOwner(t *testing.T) {
 	dir := t.TempDir()
 	path, link := filepath.Join(dir, "key"), filepath.Join(dir, "link")
@@ -210,7 +210,7 @@ func TestReplacedFilesKeepTheirOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	uid := uint32(os.Getuid())
-	if uid == 0 { // nobody else may give files away
+	if uid == 0 { // only root may change a file's owner
 		uid = 65534
 		if err := os.Chown(path, int(uid), -1); err != nil {
 			t.Fatal(err)
@@ -237,7 +237,7 @@ func TestReplacedFilesKeepTheirOwner(t *testing.T) {
 	}
 }
 
-// TestKeysAsEditorsSaveThem: a key that went by way of another machine is the same key.
+// TestKeysAsEditorsSaveThem: a key file still holds the same key after another system's editor has saved it.
 func TestKeysAsEditorsSaveThem(t *testing.T) {
 	k := NewKey()
 	saved := map[string]textfile.Form{

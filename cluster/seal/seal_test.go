@@ -100,7 +100,7 @@ func TestKeyFile(t *testing.T) {
 	}
 }
 
-// TestApart: what is sealed apart leaves the spec as it was, so that another key can seal it later.
+// TestApart: sealing a copy leaves the original spec unchanged, so that another key can seal it later.
 func TestApart(t *testing.T) {
 	fence := &spec.Fence{Agent: "f", Options: map[string]spec.Secret{"password": spec.NewSecret("p")}}
 	plain := &spec.Spec{

@@ -118,7 +118,7 @@ func finish(id, failure string) Command {
 	return Command{Finish: &Finish{Operation: id, Epoch: 1, Error: failure}}
 }
 
-// small is what test instances take.
+// small is the size of test instances.
 var small = Size{VCPUs: 1, MemoryMiB: 1024, DiskMiB: 1024}
 
 func createOp(id string, instance, host spec.Address) Operation {
@@ -159,7 +159,7 @@ const (
 	web2       = spec.Address("instance.web[2]")
 )
 
-// machineWithSpec is a machine with n hosts of 4 GiB and the spec approved.
+// machineWithSpec returns a machine with the spec approved and 4 GiB on each host.
 func machineWithSpec(t testing.TB, s *spec.Spec) *machine {
 	m := newMachine(t)
 	m.approve(s)

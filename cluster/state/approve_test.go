@@ -209,8 +209,8 @@ func TestProposeIsWhatApproveDoes(t *testing.T) {
 	}
 }
 
-// TestCancelledIsRememberedUntilSomethingElseIsDone: finished operations are forgotten after a day, but not that
-// somebody cancelled the last one.
+// TestCancelledIsRememberedUntilSomethingElseIsDone: finished operations are dropped after a day, but the record
+// remembers that the last one was cancelled.
 func TestCancelledIsRememberedUntilSomethingElseIsDone(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 2))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})

@@ -26,7 +26,7 @@ func machineWithBackups(t *testing.T, instances int) (*machine, *spec.Spec) {
 	return m, s
 }
 
-// take approves, each time by another request: the same one again would change nothing.
+// take approves with a fresh request ID, because a repeated request is a no-op.
 func (m *machine) take(s *spec.Spec, ops ...Operation) {
 	m.t.Helper()
 	c := m.approval(s, ops...)
@@ -34,7 +34,7 @@ func (m *machine) take(s *spec.Spec, ops ...Operation) {
 	m.must(c)
 }
 
-// backUp is the operation that makes a backup of a name.
+// backUp returns an operation that creates the named backup.
 func (m *machine) backUp(name string, of spec.Address) Operation {
 	m.t.Helper()
 	in, ok := m.st.Instances.Get(string(of))
@@ -56,7 +56,7 @@ func finishBackup(name string) Command {
 	}
 }
 
-// runDailyBackup passes, and makes a backup.
+// runDailyBackup advances the clock to the next daily backup and takes it.
 func (m *machine) runDailyBackup(name string, of spec.Address) {
 	m.t.Helper()
 	m.now = m.now.Add(24 * time.Hour)
@@ -72,7 +72,8 @@ func (m *machine) snapshots() (names []string) {
 	return names
 }
 
-// TestBackupsRotate: the oldest goes with the end of a newer one, never before, and not what somebody wants for itself.
+// TestBackupsRotate: the oldest backup is removed only once a newer one is complete, and never if it is explicitly
+// requested.
 func TestBackupsRotate(t *testing.T) {
 	m, s := machineWithBackups(t, 2)
 	m.runDailyBackup("a", web0)
@@ -117,8 +118,7 @@ func TestBackupsRotate(t *testing.T) {
 	}
 }
 
-// TestBackupsOutlast: those of an instance that is gone, or has lost its disk with its host, stay whatever is made
-// later.
+// TestBackupsOutlast: later backups don't rotate out those of a terminated instance or of a disk lost with its host.
 func TestBackupsOutlast(t *testing.T) {
 	for name, lose := range map[string]func(m *machine, s *spec.Spec){
 		"terminated, and made again": func(m *machine, _ *spec.Spec) {
@@ -153,7 +153,7 @@ func TestBackupsOutlast(t *testing.T) {
 	}
 }
 
-// TestBackupsOneAtATime: a host's disks serve its guests first.
+// TestBackupsOneAtATime: a host runs one backup at a time, to leave disk bandwidth for its guests.
 func TestBackupsOneAtATime(t *testing.T) {
 	m, _ := machineWithBackups(t, 2)
 	m.take(nil, m.backUp("a", web0), m.backUp("b", web1))

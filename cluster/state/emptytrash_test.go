@@ -18,8 +18,8 @@ func machineWithTrash(t *testing.T) (*machine, string) {
 	return m, in.UUID
 }
 
-// TestEmptyTrash: nothing is deleted before its time but what somebody confirmed by a name that covers it, and nothing
-// brings that back.
+// TestEmptyTrash: trash is deleted early only if confirmed with a name that covers it, and can't be restored
+// afterwards.
 func TestEmptyTrash(t *testing.T) {
 	m, id := machineWithTrash(t)
 	empty := func(name string, ids ...string) Command {
@@ -40,7 +40,7 @@ func TestEmptyTrash(t *testing.T) {
 	if _, refused := (&transition{State: m.st}).findRestorableTrash(id); refused == nil {
 		t.Error("what is being deleted can be undeleted")
 	}
-	m.st.ClockJump = m.st.Time // which holds back what depends on a clock only
+	m.st.ClockJump = m.st.Time // a clock jump blocks only time-based deletions
 	m.mustRefuse(NotReady, Command{Purge: &Purge{}})
 	m.must(Command{Purge: &Purge{Trash: []string{id}}})
 	last, _ := m.st.History.Get(eventKey(m.st.LastEvent))
@@ -49,8 +49,7 @@ func TestEmptyTrash(t *testing.T) {
 	}
 }
 
-// TestWhatComesBackIsNotPurged: somebody's word for a thing in the trash is refused while an operation is to bring it
-// back.
+// TestWhatComesBackIsNotPurged: a trash entry can't be purged while an operation is to restore it.
 func TestWhatComesBackIsNotPurged(t *testing.T) {
 	m, id := machineWithTrash(t)
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelContent}})

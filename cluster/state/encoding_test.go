@@ -117,7 +117,7 @@ func TestSnapshotsNoticeDamage(t *testing.T) {
 	}
 }
 
-// golden are the lives that the golden logs of each level tell.
+// golden maps each level's golden log to the scenario that produces it.
 var golden = map[string]func(*testing.T) *machine{
 	"level1.log": exerciseMain, "level2.log": exerciseServed, "level3.log": exerciseEpochs,
 	"level4.log": exerciseLifecycle,
@@ -175,7 +175,7 @@ type goldenEntry struct {
 	Data []byte `json:"data"`
 }
 
-// exerciseMain lives through every command of LevelMain, refusals included.
+// exerciseMain runs every command of LevelMain, including refused ones.
 func exerciseMain(t *testing.T) *machine {
 	s := specWithGroup(3, 3, spec.AntiAffinity)
 	s.Instances[0].UserData = spec.Secret{HMAC: []byte("mac"), Sealed: []byte("sealed")}
@@ -221,7 +221,7 @@ func exerciseMain(t *testing.T) *machine {
 	return m
 }
 
-// exerciseServed begins at LevelMain, as a record from before does, and lives through what LevelServed adds.
+// exerciseServed starts at LevelMain, like an old record, and runs the commands that LevelServed adds.
 func exerciseServed(t *testing.T) *machine {
 	m := machineAtLevelServed(t, 2, 1)
 	first := createTokenCommand("aa", Admin)

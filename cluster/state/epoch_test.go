@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// machineAtLevelEpochs is a machine at the level at which the record says who took up work.
+// machineAtLevelEpochs returns a machine at LevelEpochs, where the record tracks which epochs have acted on hosts.
 func machineAtLevelEpochs(t testing.TB, hosts, instances int) *machine {
 	m := machineAtLevelServed(t, hosts, instances)
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
@@ -23,8 +23,8 @@ func (m *machine) inTerm(term uint64, c Command) {
 	}
 }
 
-// TestEpochsBeginWithTheLastTerm: up to there anybody may have worked, and the command that raises the level may be an
-// old copy's.
+// TestEpochsBeginWithTheLastTerm: any earlier term may have acted on hosts, and the command that raises the level may
+// come from an old copy of the record.
 func TestEpochsBeginWithTheLastTerm(t *testing.T) {
 	m := machineAtLevelServed(t, 1, 0)
 	m.inTerm(4, Command{Note: &Note{Kind: "login", Message: "refused"}})
@@ -40,8 +40,8 @@ func TestEpochsBeginWithTheLastTerm(t *testing.T) {
 	}
 }
 
-// TestEpochMovesOnlyWithWork: whatever else is written, in whichever terms, the record knows of no later work. What is
-// not said again isn't taken back, and no epoch works before it has begun.
+// TestEpochMovesOnlyWithWork: other commands, in any term, never advance the record's epoch. Omitting a value doesn't
+// reset it, and no epoch can act before it has begun.
 func TestEpochMovesOnlyWithWork(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		m := machineAtLevelEpochs(t, 2, 1)
@@ -70,7 +70,7 @@ func TestEpochMovesOnlyWithWork(t *testing.T) {
 					want = max(want, epoch)
 				}
 			} else {
-				// some are refused, which moves nothing either
+				// Some commands are refused, which doesn't advance the epoch either.
 				m.applyTerm(rapid.SampledFrom(others).Draw(r, "other"), term)
 			}
 			if got := m.st.WorkedIn(); got != want {
@@ -80,7 +80,7 @@ func TestEpochMovesOnlyWithWork(t *testing.T) {
 	})
 }
 
-// exerciseEpochs begins at LevelServed, as a record from before does, and lives through what LevelEpochs adds.
+// exerciseEpochs starts at LevelServed, like an old record, and runs the commands that LevelEpochs adds.
 func exerciseEpochs(t *testing.T) *machine {
 	m := machineAtLevelServed(t, 2, 1)
 	m.inTerm(2, m.approval(nil, createOp("1-1", web0, h0)))

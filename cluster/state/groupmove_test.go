@@ -38,7 +38,7 @@ func TestAGroupIsSplitOnlyWhileAllOfItMoves(t *testing.T) {
 	m.must(finish("a", ""))
 	m.must(start("b"))
 	m.must(finish("b", "broke"))
-	m.must(start("d")) // the split is there: who joins the others mends it
+	m.must(start("d")) // the group is already split, and this move reunites it
 	m.must(finish("d", ""))
 	m.approve(nil, groupMoveOp("f", web1, h0, h1))
 	m.run("f")

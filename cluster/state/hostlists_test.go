@@ -18,7 +18,8 @@ func specWithHostList(hosts ...[2]string) *spec.Spec {
 	return s
 }
 
-// TestHostNames edits a list of three hosts: who follows the machines, and who is known by its name from then on.
+// TestHostNames edits a list of three hosts, and checks which entries follow their machine and which are identified by
+// name from then on.
 func TestHostNames(t *testing.T) {
 	a, b, c := [2]string{"kvm1", "a"}, [2]string{"kvm2", "b"}, [2]string{"kvm3", "c"}
 	for name, test := range map[string]struct {

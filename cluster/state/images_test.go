@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestIdleImages: an image is idle when it was last seen in use so long ago as its pool says, and never while something
-// is under way or a clock jump holds deletions back.
+// TestIdleImages: an image is idle once it has been unused for its pool's configured time, but never during an
+// operation or while a clock jump blocks deletions.
 func TestIdleImages(t *testing.T) {
 	m := machineAtLevelServed(t, 1, 0)
 	image := CachedImage{

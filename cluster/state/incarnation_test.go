@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestEndedLives: a life is over when its instance is gone from the record, whatever its address was called meanwhile.
+// TestEndedLives: an incarnation ends when its instance leaves the record, even if it was renamed meanwhile.
 func TestEndedLives(t *testing.T) {
 	m := machineWithSpec(t, fleet(2, 2))
 	m.approve(nil, createOp("1", web0, h0), createOp("2", web1, h0))
@@ -32,8 +32,8 @@ func TestEndedLives(t *testing.T) {
 	}
 }
 
-// TestALifeIsNotGivenTwice: an instance that is renamed while it is made, and tried at another host, takes its
-// former address's count of lives with it. The new address may have had more.
+// TestALifeIsNotGivenTwice: an instance that is renamed during its create and retried on another host carries its old
+// address's incarnation count. The new address may have a higher count.
 func TestALifeIsNotGivenTwice(t *testing.T) {
 	const db = spec.Address("instance.db")
 	m := machineWithSpec(t, fleet(2, 1))

@@ -8,9 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// exerciseLifecycle begins at LevelMain, as a record from before does, and lives through what LevelLifecycle adds: what
-// is done to instances, volumes and images after they were made, going well and going wrong, and everything renamed
-// meanwhile.
+// exerciseLifecycle starts at LevelMain, like an old record, and runs the commands that LevelLifecycle adds: successful
+// and failing operations on existing instances, volumes and images, with renames in between.
 func exerciseLifecycle(t *testing.T) *machine {
 	s := fleet(3, 5)
 	s.Images = []spec.Image{
@@ -273,7 +272,7 @@ func (m *machine) exerciseRenames(s *spec.Spec) {
 	s.Flavors[0].Address, s.Flavors[0].Name = "flavor.tiny", "tiny"
 	m.take(s)
 	m.must(finish("moving", ""))
-	s.Moved, s.Images = nil, nil // what the image said of their machines stays with the instances
+	s.Moved, s.Images = nil, nil // instances keep the machine settings that came from the image
 	m.take(s)
 
 	lost := func(a spec.Address, uuid string) Instance {

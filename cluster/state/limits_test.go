@@ -216,7 +216,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-// TestWrongClock: a leader whose clock was years ahead leaves nothing behind that waits for these years.
+// TestWrongClock: a leader whose clock was years ahead leaves no deadlines that far in the future.
 func TestWrongClock(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 2))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelLifecycle}})
@@ -250,7 +250,7 @@ func TestWrongClock(t *testing.T) {
 	}
 }
 
-// TestClockBehind: a leader whose clock was days behind makes nobody delete anything sooner.
+// TestClockBehind: a leader whose clock was days behind causes no early deletions.
 func TestClockBehind(t *testing.T) {
 	t.Run("once", func(t *testing.T) { clockBehind(t, false) })
 	t.Run("after one that was years ahead", func(t *testing.T) { clockBehind(t, true) })

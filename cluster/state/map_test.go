@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// The map grows to three levels and shrinks to nothing, and each version stays what it was.
+// The map grows to three levels and shrinks to empty, and earlier versions never change.
 func TestMapAgreesWithAPlainOne(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var m Map[int]

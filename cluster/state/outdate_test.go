@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestOutdate: what was being made keeps its place and its addresses, frozen, for nobody knows whether it was made;
-// what else was under way is over; and no host counts as read.
+// TestOutdate: an instance that was being created is frozen and keeps its host and addresses, because it may exist.
+// Other running operations end, and every host is marked unread.
 func TestOutdate(t *testing.T) {
 	m := machineAtLevelServed(t, 2, 2)
 	m.mustRefuse(Invalid, Command{Outdate: &Outdate{}})
@@ -41,7 +41,7 @@ func TestOutdate(t *testing.T) {
 	if n := m.st.LastEvent - events; n != 1 {
 		t.Errorf("%d events, want one summary", n)
 	}
-	// A takeover has seen all hosts, and it is nowhere.
+	// A takeover has read all hosts without finding the instance.
 	m.must(Command{Freeze: &Freeze{Instance: creating.Instance, Thaw: true}})
 	if _, ok := m.st.Instances.Get(string(creating.Instance)); ok {
 		t.Error("what was never made is still on record")
@@ -52,7 +52,7 @@ func TestOutdate(t *testing.T) {
 	}
 }
 
-// TestGoneFromAnIncompleteRecord: what is said of a host that the record doesn't know is kept.
+// TestGoneFromAnIncompleteRecord: a host can be declared gone even if the record doesn't know it.
 func TestGoneFromAnIncompleteRecord(t *testing.T) {
 	m := machineAtLevelServed(t, 1, 0)
 	m.must(Command{Outdate: &Outdate{Why: "old", Incomplete: true}})
@@ -62,7 +62,7 @@ func TestGoneFromAnIncompleteRecord(t *testing.T) {
 	}
 }
 
-// TestSurveyOfManyHosts is one event: thousands of hosts would drive everything else out of the history.
+// TestSurveyOfManyHosts expects a single event, because one per host would flood the history.
 func TestSurveyOfManyHosts(t *testing.T) {
 	m := machineAtLevelServed(t, 1, 0)
 	var hosts []spec.Address
@@ -77,7 +77,7 @@ func TestSurveyOfManyHosts(t *testing.T) {
 	}
 }
 
-// TestOutdateOfAMove: what was under way goes on, but its hosts are to be looked at.
+// TestOutdateOfAMove: running operations continue, but their hosts must be observed again.
 func TestOutdateOfAMove(t *testing.T) {
 	m := machineAtLevelServed(t, 2, 1)
 	m.approve(fleet(2, 1), createOp("9-1", web0, h0))
@@ -92,7 +92,7 @@ func TestOutdateOfAMove(t *testing.T) {
 	m.must(finish("9-1", ""))
 }
 
-// TestOnlyAbandonedCreatesAreDropped: what a takeover found stays when it is thawed, whenever it was made.
+// TestOnlyAbandonedCreatesAreDropped: thawing keeps an instance that a takeover found, whenever it was created.
 func TestOnlyAbandonedCreatesAreDropped(t *testing.T) {
 	m := machineAtLevelServed(t, 1, 1)
 	m.must(Command{
@@ -106,7 +106,8 @@ func TestOnlyAbandonedCreatesAreDropped(t *testing.T) {
 	}
 }
 
-// TestHostsOfAnIncompleteRecord: one that it didn't know may hold what was made since, whoever looks at it first.
+// TestHostsOfAnIncompleteRecord: a host unknown to the record may hold newer instances, no matter which command
+// observes it first.
 func TestHostsOfAnIncompleteRecord(t *testing.T) {
 	for name, c := range map[string]Command{
 		"inventory": {SetInventory: &SetInventory{Host: "host.new", Name: "new", Inventory: Inventory{VCPUs: 8}}},
@@ -128,7 +129,8 @@ func TestHostsOfAnIncompleteRecord(t *testing.T) {
 	}
 }
 
-// TestRestoreOfALaterLife: it takes the place of the recorded one, which has ended unseen; an earlier one doesn't.
+// TestRestoreOfALaterLife: a later incarnation replaces the recorded one, which ended unobserved. An earlier one
+// doesn't.
 func TestRestoreOfALaterLife(t *testing.T) {
 	m := machineAtLevelServed(t, 1, 1)
 	life := func(uuid string, incarnation uint32, generation uint64) Command {

@@ -13,10 +13,10 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestRandomCommandsKeepThePromises drives Apply with commands that are often wrong and checks after
-// each: use is what counting afresh gives (Host.Used, lookups), no host is overcommitted (I5), no
-// group policy is broken (I5), limits hold, and each instance has at most one operation. At the end the log
-// is replayed (I4) and a snapshot restored.
+// TestRandomCommandsKeepThePromises drives Apply with random, often invalid commands. After each it checks that
+// Host.Used and the lookup tables match a recount, no host is overcommitted (I5), no group policy is broken (I5),
+// limits hold, and each instance has at most one operation. At the end the log is replayed (I4) and a snapshot
+// restored.
 func TestRandomCommandsKeepThePromises(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		m := machineWithSpec(t, randomFleet(r))
@@ -53,7 +53,7 @@ func randomFleet(r *rapid.T) *spec.Spec {
 	return s
 }
 
-// commandMix makes the record fill up: more begins and succeeds than fails.
+// commandMix favours starts and successes over failures, so that the record fills up.
 var commandMix = []string{
 	"approve", "approve", "start", "start", "start", "start", "start", "finish", "finish", "finish",
 	"step", "retarget", "revoke", "cancel", "freeze",
@@ -86,7 +86,7 @@ func randomCommand(r *rapid.T, m *machine, epoch uint64) Command {
 		if op, ok := m.st.Operations.Get(finish.Operation); ok && op.Action == Rescue || ok && op.Action == Unrescue {
 			if in, ok := m.st.Instances.Get(string(op.Instance)); ok {
 				finish.Build = in.OnItsOwn()
-				if op.Action == Rescue && op.Build != nil { // an ended one has none
+				if op.Action == Rescue && op.Build != nil { // a finished operation has no Build
 					finish.Build.Rescue, finish.Build.Size.RescueMiB = op.Build.Rescue, op.Size.RescueMiB
 				}
 			}
@@ -121,7 +121,7 @@ func randomOperations(r *rapid.T, m *machine) []Operation {
 	var ops []Operation
 	for n := range rapid.IntRange(1, 4).Draw(r, "operations") {
 		id, in := OperationID(m.st, n+1), randomInstance(r)
-		// On a record with more in it than missing, creates of what exists teach nothing.
+		// Once most instances exist, creating them again would test little.
 		var op Operation
 		_, exists := m.st.Instances.Get(string(in))
 		actions := []Action{Create, Create, Create, Migrate, Terminate}

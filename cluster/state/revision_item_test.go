@@ -44,7 +44,7 @@ func TestEqualBodiesAreDecodedOnce(t *testing.T) {
 	}
 }
 
-// FuzzItems compares the shortcuts with the library.
+// FuzzItems compares the fast paths with the library.
 func FuzzItems(f *testing.F) {
 	_, chunks := encoded(f, &spec.Spec{Instances: largeSpec(6).Instances})
 	data, _ := revisionData(chunks)

@@ -113,7 +113,7 @@ func TestAnEditChangesFewChunks(t *testing.T) {
 	}
 }
 
-// moveDown is what lines put in at the top of each file do.
+// moveDown shifts source positions as if lines had been inserted at the top of each file.
 func moveDown(s *spec.Spec, lines int) {
 	for i := range s.Instances {
 		s.Instances[i].Source.Line += lines

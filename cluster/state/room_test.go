@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestRoom: what others take of a pool isn't promised to instances, what is reserved is set aside for them, and what
-// a capacity block leaves out they may have.
+// TestRoom: foreign use of a pool reduces the space for instances, except where it fits in the reserved space or the
+// space that a capacity block excludes.
 func TestRoom(t *testing.T) {
 	for _, tc := range []struct {
 		name           string
@@ -82,8 +82,8 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// TestNothingIsPromisedOfAFullPool: whatever the ratio, no more than ratio times what is really free can be promised
-// beyond what instances have written, and without overcommitment no more than is free.
+// TestNothingIsPromisedOfAFullPool: allocations beyond the data already written never exceed the free space times the
+// overcommit ratio.
 func TestNothingIsPromisedOfAFullPool(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		capacity := rapid.Int64Range(0, 1<<20).Draw(t, "capacity")

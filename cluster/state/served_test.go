@@ -173,7 +173,7 @@ func restoredFrom(t *testing.T, st State) State {
 	return got
 }
 
-// submit lets a spec of n instances wait.
+// submit submits a spec of n instances for approval.
 func (m *machine) submit(id string, n int) *Revision {
 	m.t.Helper()
 	rev, chunks, err := EncodeSpec(fleet(2, n))
@@ -245,10 +245,10 @@ func TestSettingsAndNotes(t *testing.T) {
 	}
 	safe := Settings{AutoApply: ApplySafe, CapPercent: DefaultCapPercent, CapCount: DefaultCapCount}
 	m.mustRefuse(Stale, Command{SetSettings: &SetSettings{Settings: safe, Was: &safe}})
-	for range 2 { // the second is the repetition of one whose answer was lost
+	for range 2 { // the second is a retry after a lost reply
 		m.must(Command{SetSettings: &SetSettings{Settings: safe, Was: &want}})
 	}
-	m.must(Command{SetSettings: &SetSettings{Settings: want, Was: &Settings{}}}) // what nobody set has its default
+	m.must(Command{SetSettings: &SetSettings{Settings: want, Was: &Settings{}}}) // unset settings have their defaults
 	m.must(Command{Note: &Note{Kind: "login", Message: "refused", From: "192.0.2.1"}})
 	m.mustRefuse(Invalid, Command{Note: &Note{Kind: "login", Message: string(make([]byte, maxNote))}})
 	last, _ := m.st.History.Get(eventKey(m.st.LastEvent))
@@ -257,7 +257,7 @@ func TestSettingsAndNotes(t *testing.T) {
 	}
 }
 
-// TestTheMainLevelKnowsNoneOfIt keeps a record of level 1 as it was, whoever proposes.
+// TestTheMainLevelKnowsNoneOfIt checks that the newer commands leave a level 1 record unchanged.
 func TestTheMainLevelKnowsNoneOfIt(t *testing.T) {
 	m := machineWithSpec(t, fleet(1, 1))
 	first := createTokenCommand("aa", Admin)

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestShelving: an instance is only taken from its host for images that were made of it. They go along with a new name,
-// and their checksums count until a guest may write to them.
+// TestShelving: an instance leaves its host only once images of it exist. The images follow a rename, and their
+// checksums are valid until a guest may write to them.
 func TestShelving(t *testing.T) {
 	s := fleet(2, 1)
 	m := machineWithSpec(t, s)
@@ -16,7 +16,7 @@ func TestShelving(t *testing.T) {
 	approve := func(s *spec.Spec, ops ...Operation) {
 		t.Helper()
 		c := m.approval(s, ops...)
-		c.Approve.Request = fmt.Sprint("r", m.st.Index) // the same one again would change nothing
+		c.Approve.Request = fmt.Sprint("r", m.st.Index) // a repeated request ID would be a no-op
 		m.must(c)
 	}
 	approve(nil, createOp("1", web0, h0))

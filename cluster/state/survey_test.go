@@ -6,8 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestSurvey: a host that nobody could read stays marked, and on record, until it was read or somebody says
-// that it is gone.
+// TestSurvey: an unread host stays marked and recorded until it is read or declared gone.
 func TestSurvey(t *testing.T) {
 	unread := func(m *machine) string {
 		names := ""
@@ -45,7 +44,7 @@ func TestSurvey(t *testing.T) {
 	}
 }
 
-// TestGoneHolds: the word that a host is gone holds until it is read, or nobody knows any more whether it was.
+// TestGoneHolds: a host stays declared gone until it is read, or until the record no longer knows whether it was read.
 func TestGoneHolds(t *testing.T) {
 	gone := Command{Survey: &Survey{Gone: []spec.Address{h0}, By: "ops"}}
 	host := func(m *machine) Host {
@@ -88,8 +87,8 @@ func TestGoneHolds(t *testing.T) {
 	}
 }
 
-// TestGoneIsLetGo: a claimed host that is gone and not in the spec is forgotten, but not before what is under way there
-// is over.
+// TestGoneIsLetGo: a claimed host that is gone and not in the spec is forgotten, but only after its operations have
+// ended.
 func TestGoneIsLetGo(t *testing.T) {
 	m := machineWithSpec(t, fleet(2, 0))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})

@@ -2,8 +2,8 @@ package state
 
 import "testing"
 
-// TestVolumesOfOneSerial: a volume that was renamed keeps the serial that its successor has too. In one guest they
-// differ.
+// TestVolumesOfOneSerial: a renamed volume keeps its serial, which a new volume with the old name also gets. Within one
+// guest the serials must differ.
 func TestVolumesOfOneSerial(t *testing.T) {
 	old := &Volume{Address: "volume.old", UUID: "11111111-aaaa", Serial: VolumeSerial("data", "11111111-aaaa")}
 	next := &Volume{Address: "volume.data", UUID: "22222222-bbbb", Serial: VolumeSerial("data", "22222222-bbbb")}

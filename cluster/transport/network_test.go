@@ -5,8 +5,8 @@ import (
 	"net"
 )
 
-// network is what package cluster wants of a port. It is written down here because this package doesn't know
-// that one.
+// network is the interface that package cluster requires of a port. It is repeated here because this package doesn't
+// import cluster.
 type network interface {
 	Address() string
 	Listen(protocol string) net.Listener

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const raftProtocol = "novaplan-raft/1"
 
-// fleet makes keepers of one authority.
+// fleet issues certificates from one authority.
 type fleet struct {
 	t         *testing.T
 	authority *pki.Authority
@@ -104,7 +104,7 @@ func echo(t *testing.T, l net.Listener) {
 	})
 }
 
-// serve answers the API with who asks.
+// serve answers API requests with the caller's identity.
 func serve(t *testing.T, p *Port) {
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := pki.Identity{}
@@ -185,7 +185,8 @@ func TestOnePortForAll(t *testing.T) {
 	}
 }
 
-// TestRevokedCertificates open no connection any more, and lose those that they had; others notice nothing.
+// TestRevokedCertificates checks that a revoked certificate loses its connections and can't open new ones. Other
+// certificates are unaffected.
 func TestRevokedCertificates(t *testing.T) {
 	f := newFleet(t)
 	keepers := map[string]*pki.CertReloader{
@@ -252,8 +253,8 @@ func TestRevokedCertificates(t *testing.T) {
 	}
 }
 
-// TestRevokedDuringTheHandshake: the certificate was good when the handshake looked, and is not when the connection is
-// noted among those that a revocation cuts.
+// TestRevokedDuringTheHandshake: the certificate is revoked after the handshake checks it but before the connection is
+// registered for revocation.
 func TestRevokedDuringTheHandshake(t *testing.T) {
 	f := newFleet(t)
 	alpha, beta := f.issueCerts(pki.Server, "alpha"), f.issueCerts(pki.Server, "beta")
@@ -368,8 +369,8 @@ func TestListenRefuses(t *testing.T) {
 	}
 }
 
-// TestSilentConnections opens more connections than may be half open: the rest is closed at once, and the
-// silent ones when their time is over. Members get in all the same afterwards.
+// TestSilentConnections exceeds the limit of half-open connections. The excess is closed at once and the rest time out,
+// after which members can still connect.
 func TestSilentConnections(t *testing.T) {
 	f := newFleet(t)
 	var log bytes.Buffer
@@ -403,14 +404,14 @@ func TestSilentConnections(t *testing.T) {
 	speaks(t, c)
 }
 
-// TestCloseEndsHalfOpen closes a port with connections in every state: nothing of it goes on, see TestMain.
+// TestCloseEndsHalfOpen closes a port with connections in every state. TestMain checks that no goroutine leaks.
 func TestCloseEndsHalfOpen(t *testing.T) {
 	f := newFleet(t)
 	p, err := Listen("127.0.0.1:0", Options{Certs: f.issueCerts(pki.Server, "alpha")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	p.Listen(raftProtocol) // and nobody accepts
+	p.Listen(raftProtocol) // never accepted from
 	silent, err := net.Dial("tcp", p.Address())
 	if err != nil {
 		t.Fatal(err)
@@ -479,7 +480,7 @@ func TestRefusalsAreLoggedOnce(t *testing.T) {
 			t.Error("a stranger was let in")
 		}
 	}
-	if err := p.Close(); err != nil { // whatever was to be logged is
+	if err := p.Close(); err != nil { // waits for pending log output
 		t.Error(err)
 	}
 	if n := strings.Count(log.String(), "connection refused"); n != 1 {

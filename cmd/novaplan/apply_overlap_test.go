@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/internal/fixture"
 )
 
-// pausing is an output at whose first write something else happens.
+// pausing is a writer that runs a callback on its first write.
 type pausing struct {
 	bytes.Buffer
 	meanwhile func()
@@ -36,7 +36,7 @@ func TestOverlappingApplies(t *testing.T) {
 	for _, c := range []struct {
 		name, first, second string
 		args                string
-		refusal             string // "": the second one is carried out
+		refusal             string // empty if the second apply succeeds
 	}{
 		{"like a rename", base + with("a"), base + with("b"), "apply -auto-approve",
 			"Somebody else applied at the same time"},

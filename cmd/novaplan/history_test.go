@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestHistoryFollowsRenames: who had an address later, or before, is somebody else.
+// TestHistoryFollowsRenames: the history excludes other instances that had the same address earlier or later.
 func TestHistoryFollowsRenames(t *testing.T) {
 	at := func(hour int) time.Time { return time.Date(2026, 12, 1, hour, 0, 0, 0, time.UTC) }
 	h := wire.History{
@@ -23,9 +23,9 @@ func TestHistoryFollowsRenames(t *testing.T) {
 		},
 		Events: []wire.HistoryEvent{
 			{Seq: 1, At: at(1), Address: "instance.a"},
-			{Seq: 2, At: at(3), Address: "instance.a"}, // another one
+			{Seq: 2, At: at(3), Address: "instance.a"}, // a different instance
 			{Seq: 3, At: at(3), Address: "instance.b"},
-			{Seq: 4, At: at(5), Address: "instance.b"}, // another one
+			{Seq: 4, At: at(5), Address: "instance.b"}, // a different instance
 			{Seq: 5, At: at(5), Address: "instance.c"},
 			{Seq: 6, At: at(5), Address: "instance.one"},
 			{Seq: 7, At: at(7), Address: "instance.many[0]"},
@@ -48,7 +48,7 @@ func TestHistoryFollowsRenames(t *testing.T) {
 	}
 }
 
-// TestFollowedEventsAreAttributed: who approved something is said of what comes of it, and how far an operation is,
+// TestFollowedEventsAreAttributed: events name the user who approved their operation, and progress is printed only
 // once.
 func TestFollowedEventsAreAttributed(t *testing.T) {
 	var out strings.Builder

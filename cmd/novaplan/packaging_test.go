@@ -13,7 +13,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/server/config"
 )
 
-// TestTheServiceLeavesRemovedMembers alone: the package knows the exit code.
+// TestTheServiceLeavesRemovedMembers checks that the packaged service doesn't restart after a removed member's exit
+// code.
 func TestTheServiceLeavesRemovedMembers(t *testing.T) {
 	unit, err := os.ReadFile("../../packaging/novaplan.service")
 	if err != nil {
@@ -24,8 +25,8 @@ func TestTheServiceLeavesRemovedMembers(t *testing.T) {
 	}
 }
 
-// TestPackagedConfiguration checks the configuration that comes with the Debian package: as it is, and with all that it
-// suggests.
+// TestPackagedConfiguration checks the Debian package's configuration, both as shipped and with all its suggested
+// settings enabled.
 func TestPackagedConfiguration(t *testing.T) {
 	const file = "../../packaging/server.hcl"
 	c, _, diags := config.Read(file)

@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// hosts has something happen to the simulated hosts, in their fault language: hosts tell kvm-a 192.0.2.7
+// hosts sends a command in the simulator's fault language: hosts tell kvm-a 192.0.2.7
 func hosts(ts *testscript.TestScript, _ bool, args []string) {
 	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
 	ts.Check(err)
@@ -51,7 +51,7 @@ func tamper(ctx context.Context, host hypervisor.Host, verb string, d hypervisor
 		return host.PauseDomain(ctx, d.UUID)
 	case "destroy":
 		return host.DestroyDomain(ctx, d.UUID)
-	case "age": // by years, in the stamp that a takeover reads
+	case "age": // backdates by years the stamp that a takeover reads
 		stamp := *d.Stamp
 		stamp.Record = createdAt.ReplaceAllString(stamp.Record, `"created_at":"2020`)
 		return host.SetStamp(ctx, d.UUID, stamp)
@@ -62,7 +62,7 @@ func tamper(ctx context.Context, host hypervisor.Host, verb string, d hypervisor
 	return host.UndefineDomain(ctx, d.UUID)
 }
 
-// told looks at the config drive that a simulated guest has now: told ADDRESS REGEXP
+// told matches a simulated guest's current config drive: told ADDRESS REGEXP
 func told(ts *testscript.TestScript, not bool, args []string) {
 	w, err := sim.Open(ts.MkAbs(".novaplan/sim/hosts"), sim.Options{})
 	ts.Check(err)

@@ -22,20 +22,19 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// The scripts wait for their processes more than they work. Whoever gives -parallel overrides this.
+	// The scripts mostly wait, so run more of them in parallel. The -parallel flag overrides this.
 	if err := flag.Set("test.parallel", strconv.Itoa(3*runtime.GOMAXPROCS(0))); err != nil {
 		panic(err)
 	}
-	// Whoever runs the tests under nohup has what they start ignore a closed terminal too, unless somebody listens
-	// here.
+	// Under nohup, child processes would inherit the ignored SIGHUP unless a handler is installed here.
 	if filepath.Base(os.Args[0]) != "novaplan" && signal.Ignored(syscall.SIGHUP) {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
 	}
 	testscript.Main(m, map[string]func(){"novaplan": func() { os.Exit(realMain()) }})
 }
 
-// TestScripts runs testdata/script/*.txtar: what a user types, and what comes of it. All of it happens on
-// simulated hosts, whose truth survives the commands. With -short only what has servers and several commands at once.
+// TestScripts runs the command-line scenarios in testdata/script/*.txtar on simulated hosts, whose state persists
+// between commands. With -short it runs only those with servers or concurrent commands.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Files: scripts(t),
@@ -100,7 +99,7 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 		if want.Match(out) {
 			return
 		}
-		time.Sleep(50 * time.Millisecond) // each try is a process: leave the machine to what is waited for
+		time.Sleep(50 * time.Millisecond) // each try starts a process, so leave CPU for the awaited work
 	}
 	ts.Fatalf("%q never matched; last:\n%s", args[0], out)
 }
@@ -187,7 +186,7 @@ func awaitMatch(ts *testscript.TestScript, file, pattern string, offset int, lim
 	}
 }
 
-// ports replaces words in a file by ports that nobody has at the moment: ports FILE WORD...
+// ports replaces words in a file with free port numbers: ports FILE WORD...
 func ports(ts *testscript.TestScript, _ bool, args []string) {
 	path := ts.MkAbs(args[0])
 	text, err := os.ReadFile(path)

@@ -24,9 +24,9 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// BenchmarkSpecEdits reports how many edits of a spec three servers plan and approve per second, and how long one takes
-// from asking for its plan to the acknowledgement. Each changes an instance, which is carried out beside the next ones.
-// Of two who edit at once the later one plans again: that is in its time.
+// BenchmarkSpecEdits reports how many spec edits three servers plan and approve per second, and the latency from plan
+// request to acknowledgement. Each edit changes one instance and is executed while later edits proceed. The latency
+// includes replanning after a concurrent edit.
 func BenchmarkSpecEdits(b *testing.B) {
 	for _, clients := range []int{1, 8} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
@@ -46,7 +46,7 @@ func BenchmarkSpecEdits(b *testing.B) {
 				editors[i] = newEditor(b, addresses, folder.Spec)
 			}
 			awaitLeader(b, editors[0].api)
-			editors[0].edit(0) // all instances are made
+			editors[0].edit(0) // creates all instances
 			work := make(chan int)
 			var running sync.WaitGroup
 			for _, e := range editors {
@@ -76,7 +76,7 @@ func BenchmarkSpecEdits(b *testing.B) {
 	}
 }
 
-// editor is somebody who applies edits of a spec.
+// editor is a client that applies spec edits.
 type editor struct {
 	b    *testing.B
 	api  *client.Client
@@ -145,7 +145,7 @@ func threeServers(b *testing.B) (sockets []string) {
 		}
 		held[i], addresses[i] = l, l.Addr().String()
 	}
-	for _, l := range held { // together, so that all are different
+	for _, l := range held { // held until now, so that the ports differ
 		_ = l.Close()
 	}
 	for i, address := range addresses {

@@ -18,7 +18,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-// window is a pseudo-terminal with a novaplan in it, as somebody's window has.
+// window is a pseudo-terminal with novaplan running in it.
 type window struct {
 	t      *testing.T
 	cmd    *exec.Cmd
@@ -31,7 +31,7 @@ type window struct {
 	news chan struct{}
 }
 
-// onTerminal begins a command in dir. What it writes is waited for with wait.
+// onTerminal starts a command in dir on a pseudo-terminal. Use wait to match its output.
 func onTerminal(t *testing.T, dir string, args ...string) *window {
 	t.Helper()
 	return onTerminalWith(t, dir, nil, args...)
@@ -39,7 +39,7 @@ func onTerminal(t *testing.T, dir string, args ...string) *window {
 
 func onTerminalWith(t *testing.T, dir string, env []string, args ...string) *window {
 	t.Helper()
-	// closing it ends a read
+	// O_NONBLOCK lets Close interrupt a read.
 	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		t.Skipf("no pseudo-terminal: %v", err)
@@ -79,7 +79,7 @@ func (x *window) read() {
 	for buffer := make([]byte, 4096); ; {
 		n, err := x.master.Read(buffer)
 		if err != nil {
-			return // it was closed, or nobody has the other end any more
+			return // either end was closed
 		}
 		x.mu.Lock()
 		x.text.Write(buffer[:n])
@@ -91,7 +91,7 @@ func (x *window) read() {
 	}
 }
 
-// wait returns when something that matches was written, behind what was waited for before.
+// wait blocks until the output after the previous match matches pattern.
 func (x *window) wait(pattern string) {
 	x.t.Helper()
 	want := regexp.MustCompile(pattern)
@@ -121,7 +121,7 @@ func (x *window) types(text string) {
 	}
 }
 
-// exits returns the exit code; -1 is that of a signal.
+// exits returns the exit code, or -1 after a signal.
 func (x *window) exits() int {
 	x.t.Helper()
 	select {
@@ -133,7 +133,7 @@ func (x *window) exits() int {
 	}
 }
 
-// guestsOn makes a folder with a few guests on a simulated host, and returns what saves another number of them.
+// guestsOn creates a spec directory with instances on a simulated host. save rewrites it with a different count.
 func guestsOn(t *testing.T, guests int) (dir string, save func(guests int)) {
 	t.Helper()
 	dir = t.TempDir()
@@ -161,8 +161,7 @@ instance "web" {
 	return dir, save
 }
 
-// TestSecondYes: an answer counts for the question that it was typed at. One that was typed before there was another
-// question is none to that.
+// TestSecondYes: an answer applies only to the prompt at which it was typed, never to a later one.
 func TestSecondYes(t *testing.T) {
 	t.Parallel()
 	dir, save := guestsOn(t, 3)
@@ -187,7 +186,7 @@ func TestSecondYes(t *testing.T) {
 	}
 }
 
-// TestAnswerToThePlanBefore: the plan changes while somebody types. What is left of the answer isn't one to the new
+// TestAnswerToThePlanBefore: the plan changes while the user types. The rest of the answer must not approve the new
 // plan.
 func TestAnswerToThePlanBefore(t *testing.T) {
 	t.Parallel()
@@ -207,8 +206,7 @@ func TestAnswerToThePlanBefore(t *testing.T) {
 	x.wait(`3 operations done\.`)
 }
 
-// TestTypedBeforeTheQuestion: every question of the program is asked after what was typed before it has been thrown
-// away.
+// TestTypedBeforeTheQuestion: every prompt first discards input that was typed ahead.
 func TestTypedBeforeTheQuestion(t *testing.T) {
 	t.Parallel()
 	dir, _ := guestsOn(t, 1)
@@ -222,7 +220,7 @@ func TestTypedBeforeTheQuestion(t *testing.T) {
 	}
 }
 
-// TestClosedTerminal: what runs is finished when the window is closed, though nobody can be told any more.
+// TestClosedTerminal: running operations finish after the terminal is closed, although output is no longer possible.
 func TestClosedTerminal(t *testing.T) {
 	t.Parallel()
 	for _, command := range [][]string{{"watch"}, {"apply", "-auto-approve"}} {

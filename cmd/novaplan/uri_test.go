@@ -11,8 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-// TestLanguageAndDriverAgreeOnURIs: what validate lets through is never a host that "doesn't answer" because of
-// how its URI is written, and what the driver takes can be written.
+// TestLanguageAndDriverAgreeOnURIs: the driver accepts every URI that validate accepts, and vice versa.
 func TestLanguageAndDriverAgreeOnURIs(t *testing.T) {
 	for _, uri := range []string{
 		"qemu:///system", "qemu:///session", "qemu:///system?socket=/s", "qemu+unix:///system?socket=/s",

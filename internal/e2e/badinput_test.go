@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// one is an instance on a host's own storage.
+// one declares one instance on local storage.
 const one = `
 instance "one" {
   flavor           = flavor.tiny
@@ -25,7 +25,7 @@ instance "one" {
 }
 `
 
-// TestBadInput is what only real hosts can refuse. Each leaves the hosts as they were.
+// TestBadInput covers input that only real hosts can reject. Each case must leave the hosts unchanged.
 func TestBadInput(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, one)
@@ -63,7 +63,7 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// backed returns an image that stands on another one.
+// backed returns an image that has a backing file.
 func backed(t *testing.T, base string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "backed.qcow2")
@@ -74,7 +74,7 @@ func backed(t *testing.T, base string) string {
 	return path
 }
 
-// TestHostsThatAreNotThere: the others are worked on, and each silent one is told with its reason.
+// TestHostsThatAreNotThere: each unreachable host is reported with its reason, and work continues on the others.
 func TestHostsThatAreNotThere(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, one)
@@ -101,7 +101,7 @@ host "hung" { uri = "qemu+tcp://%[1]s.12/system" }
 	}
 }
 
-// TestOneMachineByTwoURIs is refused: its guests would be taken for two.
+// TestOneMachineByTwoURIs checks that two URIs for one machine are rejected, because its guests would be counted twice.
 func TestOneMachineByTwoURIs(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, one)
@@ -110,7 +110,7 @@ func TestOneMachineByTwoURIs(t *testing.T) {
 	f.run("plan").exits(1).says("have the same host UUID "+f.lab.Host("kvm1").UUID, "twin.np.hcl:1", "Remove one block")
 }
 
-// TestHostOfAnotherCluster: whoever comes second touches nothing.
+// TestHostOfAnotherCluster: a second cluster changes nothing on a claimed host.
 func TestHostOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, one)
@@ -126,7 +126,7 @@ func TestHostOfAnotherCluster(t *testing.T) {
 	}
 }
 
-// TestDomainOfTheSameName: somebody put a domain of their own in place of ours. It is never touched.
+// TestDomainOfTheSameName: a foreign domain that replaced ours under the same name is never touched.
 func TestDomainOfTheSameName(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, one)
@@ -143,7 +143,7 @@ func TestDomainOfTheSameName(t *testing.T) {
 	}
 }
 
-// define defines a domain that nobody but its owner knows and returns its UUID.
+// define defines an unmanaged domain and returns its UUID.
 func define(t *testing.T, lab *labtest.Lab, host, name string) string {
 	t.Helper()
 	const definition = `<domain type="qemu"><name>%s</name><memory unit="MiB">16</memory><os><type>hvm</type></os></domain>`

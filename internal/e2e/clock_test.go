@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// timed are a guest that is backed up as often as can be, and one that has a way back from each resize.
+// timed declares one instance that is backed up as often as possible and one whose resizes can be reverted.
 const timed = `
 instance "copied" {
   flavor = flavor.tiny
@@ -40,8 +40,8 @@ instance "sized" {
 }
 `
 
-// TestServerKeepsTime: a server makes backups when they are due, of which the oldest goes, and takes a resize back when
-// nobody has confirmed it in time. The one before that needs another host, and is confirmed.
+// TestServerKeepsTime: a server takes backups on schedule, rotates out the oldest, and reverts a resize that isn't
+// confirmed in time. An earlier resize needs another host and is confirmed.
 func TestServerKeepsTime(t *testing.T) {
 	t.Parallel()
 	const copied, sized = "instance.copied", "instance.sized"
@@ -80,7 +80,7 @@ func TestServerKeepsTime(t *testing.T) {
 	k.until("there is a second backup, and the first one is in the trash", func() bool {
 		s, err := k.api.Status(t.Context(), wire.StatusRequest{})
 		return err == nil && len(s.Snapshots) == 1 && slices.ContainsFunc(s.Trash, func(old wire.Trash) bool {
-			// they are called by their time
+			// Backup names contain their time, so they sort by age.
 			return strings.HasPrefix(old.Instance, "snapshot.copied-backup-") && old.Instance < s.Snapshots[0].Address
 		})
 	})

@@ -19,7 +19,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// pairOn brings the pair to one of two hosts, wherever it was.
+// pairOn moves the pair of instances to the given host.
 func (c *trio) pairOn(number string) {
 	c.t.Helper()
 	c.use("e2e", "12", bystander+pair)
@@ -32,7 +32,7 @@ func (c *trio) note(ctx context.Context, api *client.Client, number int) error {
 	return api.SetSettings(ctx, wire.Settings{AutoApply: "all", CapPercent: 100, CapCount: number})
 }
 
-// writable waits until a write is acknowledged, through the list of addresses that people have.
+// writable waits until a write is acknowledged through the client that knows all members' addresses.
 func (c *trio) writable() {
 	c.t.Helper()
 	c.until("a write is acknowledged", func(ctx context.Context) error { return c.note(ctx, c.api, 1) })
@@ -96,7 +96,7 @@ func (c *trio) cutOff() {
 		c.drain("1")
 		p := c.begin("apply", "-auto-approve", "-json")
 		revision := c.awaits(p, step(onLocal, "migrating"))
-		old.machine.Partition(addresses...) // it reaches the hosts and the desk as before
+		old.machine.Partition(addresses...) // it still reaches the hosts and the client machine
 		defer old.machine.Heal()
 		now := c.replaced(old, others)
 		c.refuses(old)
@@ -161,8 +161,8 @@ func (c *trio) cutOff() {
 	c.sound(counts, onShared, onLocal)
 }
 
-// quiet fails the test when a member that was deposed has gone on with an operation since. It reaches the hosts as
-// before, and names each operation that it ends or gives up in its log.
+// quiet fails the test if a deposed member has continued an operation. The member still reaches the hosts, and logs
+// every operation that it finishes or abandons.
 func (c *trio) quiet(old *member) {
 	c.t.Helper()
 	log, err := os.ReadFile(old.log)
@@ -179,7 +179,7 @@ func (c *trio) quiet(old *member) {
 	}
 }
 
-// staleStatus fails unless a member without a leader answers what it knows, and says that this may be old.
+// staleStatus fails unless a member without a leader returns its status and marks it as possibly stale.
 func (c *trio) staleStatus(ctx context.Context, m *member) error {
 	var text bytes.Buffer
 	if err := m.api.Text(ctx, "/v1/status?stale=true", &text); err != nil {
@@ -195,8 +195,7 @@ func (c *trio) staleStatus(ctx context.Context, m *member) error {
 	return nil
 }
 
-// cutFromHost takes the way to one host from the leader. Nothing happens to the guests there, and everything else goes
-// on.
+// cutFromHost disconnects the leader from one host. That host's guests are unaffected, and other work continues.
 func (c *trio) cutFromHost() {
 	leads := c.leader()
 	host := c.instance(onLocal).HostName
@@ -221,12 +220,12 @@ func (c *trio) cutFromHost() {
 	c.settled()
 }
 
-// fewestAcknowledged is how many writes a flapping cable must let through: as many as there are pauses long enough for
-// an election and a write.
+// fewestAcknowledged is the minimum number of writes during flapping: one per pause that is long enough for an election
+// and a write.
 const fewestAcknowledged = 5
 
-// flapping takes the leader's cable out and puts it back: too shortly for anybody to mind, just long enough for a new
-// leader, and in between. Every write that was acknowledged is in the history afterwards.
+// flapping repeatedly disconnects the leader, for periods ranging from unnoticeable to long enough for an election.
+// Every acknowledged write must be in the history afterwards.
 func (c *trio) flapping() {
 	ctx, stop := context.WithCancel(within(c.t))
 	defer stop()
@@ -257,7 +256,7 @@ func (c *trio) flapping() {
 		pass(time.Duration(50+100*round) * time.Millisecond)
 		leads.machine.Plug()
 		select {
-		case <-acknowledged: // before
+		case <-acknowledged: // discard an earlier acknowledgement
 		default:
 		}
 		select {
@@ -288,5 +287,5 @@ func (c *trio) flapping() {
 	c.writable()
 }
 
-// pass lets a fault last.
+// pass waits while a fault is in effect.
 func pass(d time.Duration) { <-time.After(d) }

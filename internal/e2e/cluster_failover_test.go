@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// failover measures how long it takes from kill -9 of the leader to the next acknowledged write, through the list of
-// addresses that people have: with guests running and nothing to do, and with moves under way. NOVAPLAN_TEST_FAILOVERS
-// says how often, as "100,20"; without it, the first is done twice.
+// failover measures the time from kill -9 of the leader to the next acknowledged write by a client that knows all
+// members, first with an idle fleet and then during migrations. NOVAPLAN_TEST_FAILOVERS sets both round counts, such as
+// "100,20". By default only the idle case runs, twice.
 func (c *trio) failover() {
 	rounds := []int{2, 0}
 	if often := os.Getenv("NOVAPLAN_TEST_FAILOVERS"); often != "" {
@@ -69,7 +69,7 @@ func (c *trio) measure(rounds int, once func() time.Duration) {
 // failOnce kills the leader and waits for the next acknowledged write, and then until the leader is back.
 func (c *trio) failOnce(victim *member) time.Duration {
 	c.t.Helper()
-	c.writable() // over a connection that is there
+	c.writable() // establish the connection first
 	begun := time.Now()
 	c.kill(victim)
 	c.writable()

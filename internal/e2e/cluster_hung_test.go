@@ -33,8 +33,8 @@ func (c *trio) hung() {
 	c.t.Run("disk", func(t *testing.T) { c.in(t).frozen() })
 }
 
-// frozen freezes the disk of the leader. It takes itself out, another one leads, and when the disk works again the
-// first is started as systemd would and follows.
+// frozen freezes the leader's disk. The leader exits and another is elected. Once the disk is thawed, the old leader is
+// restarted, as systemd would do, and becomes a follower.
 func (c *trio) frozen() {
 	old := c.member("gamma")
 	others, _ := c.others(old)
@@ -42,7 +42,7 @@ func (c *trio) frozen() {
 	begun := time.Now()
 	old.disk.Freeze()
 	thaw := sync.OnceFunc(old.disk.Thaw)
-	defer thaw() // or nobody could end it
+	defer thaw() // a process blocked on a frozen disk can't be killed
 	// A leader notices with its next write.
 	c.until("a write is acknowledged", func(ctx context.Context) error { return c.note(ctx, c.api, 1) })
 	c.t.Logf("a write was acknowledged %v after the leader's disk froze", time.Since(begun).Round(10*time.Millisecond))

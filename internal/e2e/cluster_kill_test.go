@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// bystander is an instance that no test means; it has to run on through all of them.
+// bystander declares an instance that no test targets. It must keep running through all of them.
 const bystander = `
 instance "bystander" {
   flavor           = flavor.tiny
@@ -27,19 +27,19 @@ instance "bystander" {
 
 const onlooker = "instance.bystander"
 
-// thorough says whether to take the time for every moment; without it, for those that differ most.
+// thorough reports whether to test every kill point rather than a representative few.
 func thorough() bool { return os.Getenv("NOVAPLAN_TEST_THOROUGH") != "" }
 
 // leaderMoment is when a leader is killed.
 type leaderMoment struct {
 	moment
-	always bool // not only when thorough
+	always bool // tested even if thorough is false
 }
 
-// TestCluster puts three servers on machines of their own in a lab and takes them away, cuts them off and freezes their
-// disk. Guests never run twice, what was acknowledged stays, and work goes on with nobody's help. The subtests share
-// the lab and the servers, and each leaves them whole. Beside another test no leader was ever lost that nobody had
-// taken away.
+// TestCluster runs three servers on separate lab machines, and kills them, partitions them and freezes their disks. No
+// guest may run twice, acknowledged writes must survive, and work must continue unattended. The subtests share the lab
+// and the servers, and each leaves them healthy. Running in parallel with another test has not caused spurious
+// elections.
 //
 //	NOVAPLAN_TEST_THOROUGH=1 go test -tags lab -run TestCluster -timeout 30m ./internal/e2e   # at every step
 func TestCluster(t *testing.T) {
@@ -54,8 +54,8 @@ func TestCluster(t *testing.T) {
 	t.Run("failover", func(t *testing.T) { c.in(t).failover() })
 }
 
-// lose kills the leader at a moment of an apply. Another one finishes what it began, and the command that waits for it
-// doesn't notice; the one that was killed comes back. It returns who was killed.
+// lose kills the leader at a given point of an apply and returns it. The next leader must finish the work without the
+// waiting command noticing. The killed member is then restarted.
 func (c *trio) lose(m moment) *member {
 	c.t.Helper()
 	victim := c.leader()
@@ -73,8 +73,8 @@ func (c *trio) lose(m moment) *member {
 	return victim
 }
 
-// awaits reads the events of an apply until one is as wanted, and returns the revision that was acknowledged before; 0
-// when that event comes first.
+// awaits reads an apply's events until one matches. It returns the revision acknowledged before that event, or 0 if
+// there was none.
 func (c *trio) awaits(p *process, wanted func(wire.Event) bool) (revision uint64) {
 	c.t.Helper()
 	if !p.until(func(e wire.Event) bool {
@@ -87,7 +87,7 @@ func (c *trio) awaits(p *process, wanted func(wire.Event) bool) (revision uint64
 	return revision
 }
 
-// remembers fails the test unless each member has a revision, in force.
+// remembers fails the test unless the revision is in force on every member.
 func (c *trio) remembers(revision uint64) {
 	c.t.Helper()
 	if revision == 0 {
@@ -117,7 +117,7 @@ func (c *trio) sound(counts map[string]labtest.Tick, addresses ...string) {
 
 func (c *trio) killedWhileCreating() {
 	for _, m := range []leaderMoment{
-		{moment{"image", copying}, false}, // to a host that has none yet; the copy that was cut off is waited for
+		{moment{"image", copying}, false}, // to a host without the image; the new leader waits for the interrupted copy
 		{moment{"approved", approved}, false},
 		{moment{"disks", step(onLocal, "disks")}, false},
 		{moment{"define", step(onLocal, "define")}, false},

@@ -14,8 +14,8 @@ import (
 	"testing"
 )
 
-// leftovers begin the names of the folders in which processes of these tests keep all they make: the program, specs,
-// data of servers. The process's id comes behind it.
+// leftovers is the name prefix of each test process's temporary directory, which holds the binary, specs and server
+// data. The process ID follows it.
 const leftovers = "novaplan-e2e-"
 
 // settle makes a folder for all temporary files of this process, and removes those of processes that were killed. Their
@@ -29,12 +29,12 @@ func settle() (dir string, err error) {
 	return dir, errors.Join(os.Mkdir(dir, 0o700), os.Setenv("TMPDIR", dir))
 }
 
-// sweep removes what processes left behind that are no more.
+// sweep removes the directories of processes that no longer exist.
 func sweep(parent string) error {
 	found, err := filepath.Glob(filepath.Join(parent, leftovers+"*"))
 	for _, dir := range found {
 		pid, unknown := strconv.Atoi(strings.TrimPrefix(filepath.Base(dir), leftovers))
-		// nobody else has our id
+		// A directory with our own PID belongs to an earlier process.
 		if unknown == nil && (pid == os.Getpid() || errors.Is(syscall.Kill(pid, 0), syscall.ESRCH)) {
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
@@ -42,7 +42,7 @@ func sweep(parent string) error {
 	return err
 }
 
-// TestSweep removes the folders of processes that were killed, and nobody else's.
+// TestSweep checks that only the directories of dead processes are removed.
 func TestSweep(t *testing.T) {
 	t.Parallel()
 	ended := exec.Command("true")

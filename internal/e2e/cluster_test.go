@@ -24,19 +24,19 @@ import (
 type member struct {
 	name    string
 	machine labtest.Machine
-	disk    *labtest.Disk // of its data; nil: a folder of this machine
+	disk    *labtest.Disk // holds its data; nil for an ordinary directory
 	config  string
 	log     string         // path
-	api     *client.Client // of this member alone
-	process *exec.Cmd      // nil: it doesn't run
+	api     *client.Client // connects only to this member
+	process *exec.Cmd      // nil while stopped
 }
 
-// trio is a fleet that three servers keep. People sit at a machine of their own, which reaches all three.
+// trio is a fleet managed by three servers. Commands run on a separate machine that reaches all three.
 type trio struct {
 	*fleet
 	members []*member
 	desk    labtest.Machine
-	api     *client.Client // of whichever member answers
+	api     *client.Client // connects to any available member
 	witness *witness
 	steady  map[string]labtest.Tick // guests that nothing may ever interrupt
 }
@@ -144,7 +144,7 @@ func (c *trio) start(m *member) {
 	}
 }
 
-// kill takes a member's process away as kill -9 does.
+// kill kills a member's process with SIGKILL.
 func (c *trio) kill(m *member) {
 	c.t.Helper()
 	c.signal(m, syscall.SIGKILL)
@@ -159,7 +159,7 @@ func (c *trio) signal(m *member, s syscall.Signal) {
 	}
 }
 
-// end ends all members, and shows what they said when that matters.
+// end stops all members and prints their logs if needed.
 func (c *trio) end() {
 	for _, m := range c.members {
 		if m.process != nil {
@@ -179,7 +179,7 @@ func (c *trio) in(t *testing.T) *trio {
 	return &sub
 }
 
-// until waits for something that the servers do by themselves.
+// until polls until the servers satisfy a condition.
 func (c *trio) until(what string, so func(context.Context) error) {
 	c.t.Helper()
 	ctx := within(c.t)
@@ -223,7 +223,7 @@ func (c *trio) healthy() {
 
 var errNoLeader = errors.New("nobody leads")
 
-// leaderBy is who leads, as these members say.
+// leaderBy returns the leader according to the members that api reaches.
 func (c *trio) leaderBy(ctx context.Context, api *client.Client) (*member, error) {
 	got, err := api.Members(ctx)
 	if err != nil {
@@ -237,7 +237,7 @@ func (c *trio) leaderBy(ctx context.Context, api *client.Client) (*member, error
 	return nil, errNoLeader
 }
 
-// leader waits until somebody leads.
+// leader waits for a leader and returns it.
 func (c *trio) leader() *member {
 	c.t.Helper()
 	var leads *member
@@ -257,7 +257,7 @@ func (c *trio) member(name string) *member {
 	return c.members[i]
 }
 
-// others are all members but one.
+// others returns all members except one, and their addresses.
 func (c *trio) others(than *member) (others []*member, addresses []string) {
 	for _, m := range c.members {
 		if m != than {

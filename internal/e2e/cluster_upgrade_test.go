@@ -25,8 +25,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// buildOld builds this novaplan as one that knows only the first level of the record: what it would do with the
-// rest, an old one does.
+// buildOld builds a novaplan that supports only the first level of the record, to stand in for an old release.
 func buildOld(t *testing.T) string {
 	t.Helper()
 	const level = "../../cluster/state/level.go"
@@ -63,7 +62,7 @@ func buildOld(t *testing.T) string {
 	return path("novaplan")
 }
 
-// upgrade are three servers of simulated hosts on loopback, and a folder that is applied to them.
+// upgrade holds three servers on loopback with simulated hosts, and a spec directory to apply.
 type upgrade struct {
 	t         *testing.T
 	dir       string
@@ -129,7 +128,7 @@ func (u *upgrade) write(name, text string) {
 	}
 }
 
-// run runs a command of a novaplan to its end.
+// run runs a command of the given binary to completion.
 func (u *upgrade) run(binary string, args ...string) (string, error) {
 	cmd := exec.CommandContext(within(u.t), binary, args...)
 	cmd.Dir, cmd.Env = u.dir, u.env
@@ -144,7 +143,7 @@ func (u *upgrade) must(out string, err error) {
 	}
 }
 
-// serve starts a member with a novaplan.
+// serve starts a member with the given binary.
 func (u *upgrade) serve(binary, name string) {
 	u.t.Helper()
 	p := exec.Command(binary, "server", "-config", name+".hcl")
@@ -209,7 +208,8 @@ func (u *upgrade) until(what string, so func(context.Context) error) {
 	}
 }
 
-// edits applies one edit of the folder after the other until it is told to end, and returns how many there were.
+// edits keeps editing and applying the spec in the background. The returned function stops it and returns the number of
+// edits.
 func (u *upgrade) edits(binary string) (end func() int) {
 	var running sync.WaitGroup
 	stop, edits := make(chan struct{}), 0
@@ -248,9 +248,8 @@ instance "web" {
 }
 `
 
-// TestRollingUpgrade replaces three servers of an old novaplan by this one, one after the other, while the fleet is
-// worked on. What the old ones don't know is refused, and says because of whom, until none is left. There is no way
-// back.
+// TestRollingUpgrade upgrades three servers one at a time while applies continue. Until the last is upgraded, new
+// features are rejected with an error that names the old members. A downgrade is not possible.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	now, err := build()

@@ -63,8 +63,8 @@ func (f *fleet) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// start starts a command that is ended when the tests are killed, which leaves no time for cleaning up. The kernel
-// means the thread that started it, not the process: that thread must not end before the tests do.
+// start starts a command that dies with the test process, even if that is killed before it can clean up. The kernel
+// ties the parent-death signal to the starting thread, so that thread must live as long as the tests.
 func start(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
@@ -72,7 +72,7 @@ func start(cmd *exec.Cmd) error {
 	return <-started
 }
 
-// starter returns the way to a thread that lives as long as the tests.
+// starter returns a channel that runs functions on a thread that lives as long as the tests.
 var starter = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
@@ -131,11 +131,11 @@ type process struct {
 	cmd    *exec.Cmd
 	stdin  io.WriteCloser
 	out    *bufio.Reader
-	lines  bytes.Buffer // of standard output, as far as they were read
+	lines  bytes.Buffer // standard output read so far
 	stderr messages
 }
 
-// messages is what a process wrote to standard error; others can wait for a text in it.
+// messages collects a process's standard error and lets other goroutines wait for text in it.
 type messages struct {
 	mu      sync.Mutex
 	text    bytes.Buffer
@@ -227,8 +227,7 @@ func (p *process) wait() result {
 	}
 }
 
-// until reads the events of a command with -json until one is as wanted. It returns false when the command ends
-// before.
+// until reads the events of a -json command until one matches. It returns false if the command exits first.
 func (p *process) until(wanted func(wire.Event) bool) bool {
 	p.t.Helper()
 	for {

@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// TestDestroy ends a fleet: no domain of it is left, its disks wait in the trash, and a domain that isn't
-// novaplan's runs on.
+// TestDestroy checks that destroy removes all of a fleet's domains, moves their disks to the trash, and leaves a
+// foreign domain running.
 func TestDestroy(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, strings.ReplaceAll(pair, `trash_retention  = "0s"`, `trash_retention  = "1h"`))
@@ -42,7 +42,7 @@ func TestDestroy(t *testing.T) {
 	f.run("plan", "-destroy", "-detailed-exitcode").ok()
 	f.run("plan", "-detailed-exitcode").exits(2).says("2 instances to create")
 
-	// What comes again is something new: it doesn't take up what is in the trash.
+	// A recreated instance is a new one and doesn't reuse the trashed disks.
 	f.apply()
 	if again := f.instance(onShared); again.UUID == shared.UUID {
 		t.Errorf("%s has the UUID of its former life", onShared)

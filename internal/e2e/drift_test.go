@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestDrift lets guests be stopped, paused and undefined behind novaplan's back: the plan says so, apply mends
-// it, and what the guests had written is still there.
+// TestDrift stops, pauses and undefines guests outside novaplan. The plan reports the drift, apply repairs it, and the
+// guests' data survives.
 func TestDrift(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair+`

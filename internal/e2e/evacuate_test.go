@@ -11,7 +11,7 @@ import (
 
 var markerLine = regexp.MustCompile(`data: boots=\d+ marker=(\S+)`)
 
-// marker returns what a guest, once it is up, says of its disk: the random word that it wrote there at its first boot.
+// marker waits for a guest to boot and returns the random word that it wrote to its disk at first boot.
 func (f *fleet) marker(address string) string {
 	f.t.Helper()
 	f.ticks(address)
@@ -27,9 +27,9 @@ func (f *fleet) marker(address string) string {
 	return found[len(found)-1][1]
 }
 
-// TestDeadHost takes a host's power away and says so: its guest boots elsewhere from its own disk, without what its
-// UEFI has kept. The host is back, starts nothing, and is rid of the old definition. Then the guest is terminated and
-// undeleted: that is its own disk, too.
+// TestDeadHost powers off a host and declares it dead. Its guest boots on another host from the same disk, without its
+// UEFI variables. When the host returns, it starts nothing and its stale definition is removed. The guest is then
+// terminated and undeleted, again with the same disk.
 func TestDeadHost(t *testing.T) {
 	t.Parallel()
 	const guest = `
@@ -41,7 +41,7 @@ instance "vm" {
   nic { network = network.lan }
 }
 `
-	// Its disks are lost with the host, which it allows.
+	// This instance allows its disks to be lost with its host.
 	const expendable = `
 instance "web" {
   flavor           = flavor.tiny
@@ -107,7 +107,7 @@ instance "web" {
 	f.settled()
 	f.whole(local, "instance.vm", "instance.web")
 
-	// What powers itself off is left so where its block says that.
+	// A guest that powers off stays off if its block says so.
 	off := f.instance("instance.web")
 	f.lab.Virsh(off.HostName, "destroy", off.Domain)
 	f.settled()

@@ -46,8 +46,8 @@ const (
 // copyRounds is how many rounds of operations there are for each round of copies, which take longer.
 const copyRounds = 7
 
-// TestFiguresOfCopies measures copies against virsh between hosts and qemu-img on one, and the memory that the server
-// takes for them.
+// TestFiguresOfCopies compares disk copies with virsh (between hosts) and qemu-img (on one host), and measures the
+// server's memory use.
 func TestFiguresOfCopies(t *testing.T) {
 	n := (rounds(t) + copyRounds - 1) / copyRounds
 	f := newFigures(t, copied)
@@ -106,7 +106,7 @@ func (f *figures) snapshotLocal() {
 	f.forget()
 }
 
-// by notes how long the same takes without novaplan.
+// by times the equivalent work without novaplan.
 func (f *figures) by(name string, do func()) {
 	f.t.Helper()
 	began := time.Now()
@@ -140,7 +140,7 @@ func (f *figures) localDisk() (file, host string) {
 	return filepath.Join(f.lab.Host(in.HostName).Local.Outside, filepath.Base(root)), in.HostName
 }
 
-// fill writes so many stretches of data to the instance's disk.
+// fill writes the given number of data stretches to the instance's disk.
 func (f *figures) fill(stretches int64) {
 	f.t.Helper()
 	file, err := os.Create(filepath.Join(f.t.TempDir(), "data.raw"))
@@ -159,7 +159,7 @@ func (f *figures) fill(stretches int64) {
 	f.convert(host, "-n", file.Name(), path.Join(f.lab.Hosts[0].Local.Inside, filepath.Base(disk)))
 }
 
-// peak notes the most memory that the server had while do ran.
+// peak notes the server's peak memory use while do runs.
 func (f *figures) peak(name string, do func()) {
 	f.t.Helper()
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", f.pid), []byte("5"), 0); err != nil {

@@ -48,7 +48,7 @@ func TestFigures(t *testing.T) {
 		f.round()
 	}
 	f.print("| operation | novaplan | of that outside libvirt | virsh |\n|---|---|---|---|\n", func(r *row) string {
-		outside := "" // a downtime has no such part
+		outside := "" // doesn't apply to downtimes
 		if len(r.outside) > 0 {
 			outside = shown(median(r.outside))
 		}
@@ -56,7 +56,7 @@ func TestFigures(t *testing.T) {
 	})
 }
 
-// round takes an instance through its life, and beside it a domain like it, to which virsh does the same.
+// round takes an instance through its lifecycle, and a twin domain through the same with virsh.
 func (f *figures) round() {
 	f.t.Helper()
 	const file, address = "instances.np.hcl", "instance.subject"
@@ -133,7 +133,7 @@ func (f *figures) downtimes(address, host string) {
 	r.wall, r.virsh = append(r.wall, down(f.instance(address).Domain)), append(r.virsh, down("twin"))
 }
 
-// twin is a domain like an instance's, in virsh's hands.
+// twin is a copy of an instance's domain that is managed with virsh.
 type twin struct {
 	f           *figures
 	host, there string
@@ -188,7 +188,8 @@ func (f *figures) newTwin(address string) *twin {
 	return w
 }
 
-// does has virsh do what novaplan just did, and waits until it is so. Parts of one operation count together.
+// does repeats novaplan's last operation with virsh and waits for the result. Times of one operation's parts are added
+// up.
 func (w *twin) does(name, commands string, so func() bool) {
 	w.f.t.Helper()
 	began := time.Now()
@@ -209,7 +210,7 @@ func (w *twin) does(name, commands string, so func() bool) {
 	w.done[name] += took
 }
 
-// has returns a check that virsh says a text, or doesn't.
+// has returns a check for the presence or absence of text in a virsh command's output.
 func (w *twin) has(command, text string, wanted bool) func() bool {
 	return func() bool {
 		out, _ := w.f.virsh(w.host, command)

@@ -16,23 +16,22 @@ import (
 	"time"
 )
 
-// figures measures a fleet that one server keeps. The server logs each call of a host, so it is known how much of an
-// operation's time passed outside them. What novaplan does takes turns with the same done by virsh: whatever else the
-// machine does slows both.
+// figures measures a fleet managed by one server. The server logs each call to a host, which shows how much of an
+// operation's time is spent outside calls. novaplan and virsh take turns, so that background load slows both alike.
 type figures struct {
 	*kept
-	ended time.Time // of the newest operation that was measured
+	ended time.Time // end of the last measured operation
 	table map[string]*row
 	order []string
 }
 
-// row is what was measured of one operation, a value for each round.
+// row holds the measurements of one operation, one value per round.
 type row struct {
 	wall    []time.Duration // from its approval to its end
-	outside []time.Duration // of that, while no host was called
-	copying []time.Duration // of that, while disks were copied
+	outside []time.Duration // part of wall outside calls to hosts
+	copying []time.Duration // part of wall spent copying disks
 	virsh   []time.Duration // the same without novaplan
-	memory  int64           // the most that the server had, in bytes
+	memory  int64           // the server's peak, in bytes
 }
 
 // rounds says how often each figure is taken. Without NOVAPLAN_TEST_FIGURES the test is left out: `make bench-hosts`
@@ -63,7 +62,7 @@ func (f *figures) row(name string) *row {
 	return f.table[name]
 }
 
-// measure has novaplan do something that is one operation, and notes from its approval to its end.
+// measure runs a command that causes one operation, and notes the time from its approval to its end.
 func (f *figures) measure(name string, command ...string) {
 	f.t.Helper()
 	f.run(append([]string{command[0], "-auto-approve"}, command[1:]...)...).ok()
@@ -88,7 +87,7 @@ func (f *figures) measure(name string, command ...string) {
 	r.copying = append(r.copying, inCopies(calls))
 }
 
-// forget leaves out of the figures what was done up to now.
+// forget excludes all earlier operations from the figures.
 func (f *figures) forget() { f.ended = time.Now() }
 
 // span is the time of one call.
@@ -97,7 +96,7 @@ type span struct {
 	from, to time.Time
 }
 
-// inCopies is how long disks were copied in some calls.
+// inCopies returns the time that the calls spent copying disks.
 func inCopies(calls []span) (sum time.Duration) {
 	for _, c := range calls {
 		if c.call == "UploadCompared" || c.call == "CopyDisk" {
@@ -136,13 +135,13 @@ func (f *figures) calls(operation string) []span {
 
 var offLine = regexp.MustCompile(`(?m)^(\S+ \S+): shutting down`)
 
-// wentOff reads from QEMU's logs when the first of novaplan's guests went off after a moment: until then it was the
-// guest that took its time.
+// wentOff returns, from QEMU's logs, when a managed guest first powered off after the given time. The time until then
+// is the guest's, not novaplan's.
 func (f *figures) wentOff(after time.Time) time.Time {
 	f.t.Helper()
 	first := after
 	for _, h := range f.lab.Hosts {
-		logs, _ := filepath.Glob(filepath.Join(h.Logs.Outside, "np-*.log")) // the pattern is right
+		logs, _ := filepath.Glob(filepath.Join(h.Logs.Outside, "np-*.log")) // the pattern is valid
 		for _, log := range logs {
 			text, err := os.ReadFile(log)
 			if err != nil {
@@ -197,7 +196,7 @@ func median(values []time.Duration) time.Duration {
 	return sorted[len(sorted)/2]
 }
 
-// shown is a time with as many digits as are worth reading.
+// shown formats a duration with a useful precision.
 func shown(d time.Duration) string {
 	if d < time.Second {
 		return fmt.Sprintf("%d ms", d.Milliseconds())

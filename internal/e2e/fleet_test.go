@@ -16,22 +16,21 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// patience is how long anything may take that ends by itself: a command, a boot. On a quiet machine with two
-// cores boots take 10 s and commands less.
+// patience is the timeout for commands and boots. On an idle two-core machine a boot takes 10 s and a command less.
 const patience = 2 * time.Minute
 
 // fleet is a folder with a spec, and the lab whose hosts are in it.
 type fleet struct {
 	t      *testing.T
 	lab    *labtest.Lab
-	dir    string   // of the spec
+	dir    string   // the spec directory
 	config string   // the user's configuration folder: keys
-	served bool     // by servers, which empty the trash in their own time: it may hold disks of instances that are gone
-	via    []string // what commands are started with; nil: nothing, they run here
-	env    []string // of commands, beside this process's
+	served bool     // managed by servers, which empty the trash later, so disks of terminated instances may remain
+	via    []string // command prefix; nil runs commands directly
+	env    []string // extra environment for commands
 }
 
-// hosts is the part of every test's spec that says what there is. Each test adds its instances.
+// hosts is the infrastructure part of every test's spec. Each test adds its own instances.
 const hosts = `
 novaplan { fleet = "%[1]s" }
 
@@ -73,8 +72,7 @@ flavor "tiny" {
 }
 `
 
-// newFleet brings up a lab of three hosts and writes a spec with them and the instances. With a second fleet on
-// the same lab use f.other.
+// newFleet starts a lab of three hosts and writes a spec with those hosts and the given instances.
 func newFleet(t *testing.T, instances string) *fleet {
 	t.Helper()
 	f := &fleet{t: t, lab: labtest.Up(t, 3), dir: t.TempDir(), config: t.TempDir()}
@@ -100,7 +98,7 @@ func (f *fleet) use(name, numbers, instances string) {
 	f.write("instances.np.hcl", instances)
 }
 
-// uefi is what guests are made of that boot with UEFI. Its loader needs more memory than they have otherwise.
+// uefi declares the blocks for guests that boot with UEFI, whose loader needs extra memory.
 const uefi = `
 image "uefi" {
   source     = "%s"
@@ -114,7 +112,7 @@ flavor "uefi" {
 }
 `
 
-// uefi adds that to the spec. Such a guest takes seconds longer to boot, so few have it.
+// uefi adds the UEFI blocks to the spec. Few tests use them, because such a guest takes seconds longer to boot.
 func (f *fleet) uefi() {
 	f.t.Helper()
 	f.write("uefi.np.hcl", fmt.Sprintf(uefi, f.lab.GuestImage()))
@@ -146,14 +144,14 @@ func (f *fleet) edit(name, old, replacement string) {
 // drain writes which hosts are to be emptied.
 func (f *fleet) drain(numbers ...string) {
 	f.t.Helper()
-	list, err := json.Marshal(append([]string{}, numbers...)) // none is a list, too
+	list, err := json.Marshal(append([]string{}, numbers...)) // encode nil as [], not null
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	f.write("drain.auto.npvars", "drain = "+string(list)+"\n")
 }
 
-// status returns what novaplan says is there.
+// status returns the result of novaplan status.
 func (f *fleet) status() *wire.Status {
 	f.t.Helper()
 	var s wire.Status
@@ -161,7 +159,7 @@ func (f *fleet) status() *wire.Status {
 	return &s
 }
 
-// plan returns what novaplan would do.
+// plan returns the result of novaplan plan.
 func (f *fleet) plan(flags ...string) *wire.Plan {
 	f.t.Helper()
 	var p wire.Plan
@@ -169,13 +167,13 @@ func (f *fleet) plan(flags ...string) *wire.Plan {
 	return &p
 }
 
-// apply carries out what the spec says and fails the test when not all of it could be done.
+// apply applies the spec and fails the test unless everything succeeds.
 func (f *fleet) apply(flags ...string) result {
 	f.t.Helper()
 	return f.run(append([]string{"apply", "-auto-approve"}, flags...)...).ok()
 }
 
-// settled fails the test unless there is nothing to do.
+// settled fails the test unless the plan is empty.
 func (f *fleet) settled() {
 	f.t.Helper()
 	r := f.run("plan", "-detailed-exitcode")
@@ -204,7 +202,7 @@ func decode(t *testing.T, text string, v any) {
 	}
 }
 
-// within returns a context that ends with the test or when patience does.
+// within returns a context that ends with the test or after the patience timeout.
 func within(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// movable is a guest on shared storage that says by its agent which address it gave itself.
+// movable declares a guest on shared storage whose agent reports its self-assigned address.
 const movable = `
 flavor "small" {
   vcpus = 1
@@ -30,7 +30,7 @@ instance "web" {
 }
 `
 
-// stored is one that can only be on kvm3, in a pool of its own.
+// stored declares an instance in a pool that only kvm3 has.
 const stored = `
 instance "db" {
   flavor = flavor.tiny
@@ -40,8 +40,8 @@ instance "db" {
 }
 `
 
-// TestWhatIsOnTheHosts does to one guest what people do by hand, and wants it said and recorded: it migrates it, has it
-// plug into another bridge, and stops a pool.
+// TestWhatIsOnTheHosts checks that manual changes are reported and recorded: a migration, a different bridge, and a
+// stopped pool.
 func TestWhatIsOnTheHosts(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "")
@@ -53,7 +53,7 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 		to = "kvm2"
 	}
 
-	// Migrated by hand, as virsh does it without further words: its definition stays, and it has none where it runs.
+	// A plain virsh migration leaves the definition on the source, and the domain is transient on the destination.
 	f.lab.Virsh(from, "migrate", "--live", "--p2p", "--unsafe", web.Domain, f.lab.Host(to).URI)
 	if in := f.instance("instance.web"); in.HostName != to || in.State != "running" ||
 		!strings.Contains(in.Note, "novaplan takeover") {
@@ -65,13 +65,13 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 	if in := f.instance("instance.web"); in.HostName != to || in.Note != "" {
 		t.Errorf("after the takeover it is on %s: %s", in.HostName, in.Note)
 	}
-	f.apply() // it gets a definition there, and the old one goes
+	f.apply() // defines it on the destination and undefines it on the source
 	f.settled()
 	if left := f.lab.Virsh(from, "list", "--all", "--name"); strings.Contains(left, web.Domain) {
 		t.Errorf("%s still has a definition of it", from)
 	}
 
-	// Another bridge: first one that isn't there, then it is.
+	// Switch to another bridge, which at first doesn't exist.
 	f.edit("hosts.np.hcl", `lan = "br0"`, `lan = "br1"`)
 	f.run("apply", "-auto-approve").exits(1).says("br1", "missing")
 	for _, h := range f.lab.Hosts {
@@ -87,13 +87,13 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 		t.Errorf("its NIC is plugged in here: %s", nics)
 	}
 
-	// Its agent tells an address that nobody assigned.
+	// The agent reports an address that novaplan didn't assign.
 	f.until(func() bool {
 		in := f.instance("instance.web")
 		return len(in.GuestAddresses) > 0 && in.GuestAddresses[0].IP == f.subnet()+".77"
 	})
 
-	// A pool that nobody has started, and where nothing tells that its storage is there.
+	// This pool was never started, and nothing shows that its storage is present.
 	f.lab.Virsh("kvm3", "pool-define-as", "theirs", "dir", "--target", "/var/lib/libvirt/theirs")
 	f.lab.Virsh("kvm3", "pool-build", "theirs")
 	f.edit("hosts.np.hcl", `path = "/var/lib/libvirt/images"`, `path = "/var/lib/libvirt/theirs"`)
@@ -109,7 +109,7 @@ func TestWhatIsOnTheHosts(t *testing.T) {
 	f.settled()
 }
 
-// until waits until something is so.
+// until polls until done returns true.
 func (f *fleet) until(done func() bool) {
 	f.t.Helper()
 	ctx, cancel := context.WithTimeout(f.t.Context(), patience)

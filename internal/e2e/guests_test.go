@@ -41,7 +41,7 @@ func (f *fleet) hears(s *labtest.Serial, pattern string) string {
 	return line
 }
 
-// ticks waits for each guest's next count. Guests that were never seen before have then booted.
+// ticks waits for each guest's next counter value, which also shows that the guest has booted.
 func (f *fleet) ticks(addresses ...string) map[string]labtest.Tick {
 	f.t.Helper()
 	ticks := map[string]labtest.Tick{}
@@ -55,7 +55,7 @@ func (f *fleet) ticks(addresses ...string) map[string]labtest.Tick {
 	return ticks
 }
 
-// ranOn fails the test when a guest's counter began again since before.
+// ranOn fails the test if a guest's counter has restarted since before.
 func (f *fleet) ranOn(before map[string]labtest.Tick) {
 	f.t.Helper()
 	for address, b := range before {
@@ -67,7 +67,7 @@ func (f *fleet) ranOn(before map[string]labtest.Tick) {
 	}
 }
 
-// lastWords is the end of what hosts have kept of an instance: its serial port, and QEMU.
+// lastWords returns the tails of an instance's serial and QEMU logs.
 func (f *fleet) lastWords(address string) string {
 	f.t.Helper()
 	var all strings.Builder
@@ -96,13 +96,13 @@ func (f *fleet) domains() []string {
 	return all
 }
 
-// nvramFolder is where a host keeps what its guests' UEFIs do. The hosts' folders are beside each other; see the lab's
+// nvramFolder returns the directory of a host's UEFI variable stores. A host's directories are siblings; see the lab's
 // README.
 func (f *fleet) nvramFolder(host string) string {
 	return filepath.Join(filepath.Dir(f.lab.Host(host).Local.Outside), "qemu", "nvram")
 }
 
-// strayNVRAM lists what UEFIs have kept on hosts whose guest isn't defined there.
+// strayNVRAM lists the UEFI variable stores whose domain isn't defined on their host.
 func (f *fleet) strayNVRAM() []string {
 	f.t.Helper()
 	var stray []string
@@ -149,11 +149,11 @@ func filesIn(f *fleet, where, folder string) []string {
 	return names
 }
 
-// tryNumber is a part of a disk's name that tells on which try it was made: of a create, or of a move.
+// tryNumber matches the part of a disk's name that identifies the attempt of a create or migration.
 var tryNumber = regexp.MustCompile(`-(?:[0-9]|g[0-9]+-[a-z2-7]+)(\.[a-z0-9]+)$`)
 
-// whole fails the test unless the hosts hold exactly what these instances need: one running domain each, where
-// the record says, and their disks, of which those that aren't on the shared storage are on that host only.
+// whole fails the test unless the hosts hold exactly these instances: one running domain each on its recorded host, and
+// their disks. Local disks must be on that host only.
 func (f *fleet) whole(local func(address string) bool, addresses ...string) {
 	f.t.Helper()
 	var domains, files []string

@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// TestHeldDomain is about a libvirtd that was killed in the middle of a start: libvirt 9 then keeps the domain's lock
-// for good. The domain is named with what to do, everything else goes on, and once that is done apply mends it.
+// TestHeldDomain covers a libvirtd killed during a start, after which libvirt 9 never releases the domain's lock.
+// novaplan names the domain and the remedy and continues other work. After the remedy, apply repairs the domain.
 func TestHeldDomain(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)
@@ -48,7 +48,7 @@ func TestHeldDomain(t *testing.T) {
 	f.whole(func(a string) bool { return a != onShared }, onShared, onLocal, "instance.another")
 }
 
-// halfStarted ends a guest and makes libvirt's note of it what is written before its process is known.
+// halfStarted kills a guest and rewrites libvirt's status file as it is before the process ID is known.
 func halfStarted(t *testing.T, file string) {
 	t.Helper()
 	text, err := os.ReadFile(file)

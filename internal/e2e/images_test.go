@@ -18,8 +18,8 @@ image "another" {
 }
 `
 
-// cachesImages brings an image to all hosts before anything is built from it. When nothing wants it any more it is the
-// one that goes for the pools' limit, and not the larger one that guests stand on.
+// cachesImages caches an image on all hosts before any instance uses it. Once no longer requested, it is evicted to
+// meet the pools' limit, while the larger image that backs guests stays.
 func (f *fleet) cachesImages() {
 	f.t.Helper()
 	used := f.cached()

@@ -35,7 +35,7 @@ func TestInterrupt(t *testing.T) {
 func TestInterruptTwice(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, alone)
-	f.use("e2e", "12", alone+"\nmigration { bandwidth = 16 }\n") // slow enough to be hit
+	f.use("e2e", "12", alone+"\nmigration { bandwidth = 16 }\n") // slow enough to interrupt
 	f.drain("2")
 	f.apply()
 	counts := f.ticks(onLocal)
@@ -60,7 +60,7 @@ func TestInterruptTwice(t *testing.T) {
 	f.ranOn(counts)
 }
 
-// TestOneAtATime: while an apply runs, a second one is told so, and plan and status work.
+// TestOneAtATime: while an apply runs, a second apply is rejected, but plan and status work.
 func TestOneAtATime(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)

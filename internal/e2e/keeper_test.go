@@ -20,11 +20,11 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// kept is a fleet that a server keeps.
+// kept is a fleet managed by a server.
 type kept struct {
 	*fleet
 	api *client.Client
-	log string // path of the server's
+	log string // path of the server's log
 	pid int
 }
 
@@ -76,7 +76,7 @@ func serve(f *fleet, settings string) *kept {
 	return k
 }
 
-// until waits for something that a server does by itself.
+// until polls until the server satisfies a condition.
 func (k *kept) until(what string, so func() bool) {
 	k.t.Helper()
 	ctx, cancel := context.WithTimeout(k.t.Context(), patience)
@@ -94,7 +94,7 @@ func (k *kept) until(what string, so func() bool) {
 	k.t.Logf("%s after %v", what, time.Since(begun).Round(time.Second/10))
 }
 
-// history is what the record says of drift.
+// history returns the record's drift events.
 func (k *kept) history() []string {
 	h, err := k.api.History(context.WithoutCancel(k.t.Context()), 200)
 	if err != nil {
@@ -123,7 +123,7 @@ func (k *kept) policies(drift map[string]string) {
 	}
 }
 
-// virsh asks about an instance's domain.
+// virsh runs a virsh command on an instance's domain.
 func (k *kept) virsh(in wire.Instance, args ...string) string {
 	k.t.Helper()
 	return strings.TrimSpace(
@@ -149,12 +149,12 @@ func (k *kept) definition(in wire.Instance, edit func(string) string) string {
 
 var memory = regexp.MustCompile(`<(memory|currentMemory) unit='KiB'>\d+<`)
 
-// TestServerKeepsFleet does by hand, on real hosts, all that people do to domains behind a controller's back. No
-// command is run: the server notices, mends what it may, and tells of the rest.
+// TestServerKeepsFleet changes domains by hand on real hosts. Without any command being run, the server must detect the
+// drift, repair it where allowed, and report the rest.
 func TestServerKeepsFleet(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)
-	// what sends no event, such as a file that is deleted, is seen at the next full look
+	// Changes without an event, such as a deleted file, are found by the next full observation.
 	k := serve(f, `look_interval = "2s"`)
 	k.apply()
 	shared, local := k.instance(onShared), k.instance(onLocal)
@@ -182,8 +182,8 @@ func TestServerKeepsFleet(t *testing.T) {
 		k.until("it is defined as recorded", func() bool {
 			return strings.Contains(k.virsh(local, "dumpxml", "--inactive"), "<memory unit='KiB'>131072<")
 		})
-		// While it runs: it would be gone with its next stop. It is the other one's turn, as one that was mended a
-		// moment ago is left alone for a while.
+		// Undefine a running domain, which would vanish at its next stop. Use the other instance, because repairs of
+		// the first are backing off.
 		k.virsh(shared, "undefine")
 		k.until("it is defined again", func() bool {
 			return strings.Contains(k.virsh(shared, "dominfo"), "Persistent:     yes")
@@ -256,7 +256,7 @@ func TestServerKeepsFleet(t *testing.T) {
 		k := k.sub(t)
 		in := k.instance(onShared)
 		k.policies(map[string]string{"stopped": "ignore", "missing": "ignore", "elsewhere": "ignore"})
-		// which only its own host has
+		// Remove the network filter, which exists only on the domain's own host.
 		file := k.definition(in, func(xml string) string {
 			return regexp.MustCompile(`<filterref[^>]*/>`).ReplaceAllString(xml, "")
 		})

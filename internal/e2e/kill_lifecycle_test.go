@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// lived is an instance to which everything happens. Nobody waits for its guest to shut down.
+// lived declares the instance that goes through every operation. Operations don't wait for its guest to shut down.
 const lived = `
 flavor "larger" {
   vcpus = 1
@@ -39,9 +39,9 @@ instance "local" {
 }
 `
 
-// TestKilledInEachStage takes one instance through all that can happen to it, and kills novaplan with SIGKILL once in
-// the middle of each. The next apply finishes it: the guest runs once, nothing is left over, and in the end it has what
-// it wrote in the beginning.
+// TestKilledInEachStage takes one instance through every operation and kills novaplan with SIGKILL during each. The
+// next apply must finish the operation with exactly one guest and no leftovers, and the guest's data must survive to
+// the end.
 func TestKilledInEachStage(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, lived)
@@ -83,14 +83,14 @@ func TestKilledInEachStage(t *testing.T) {
 			return
 		}
 	}
-	f.apply() // what is undeleted gets its volumes then
+	f.apply() // reattaches the volumes of an undeleted instance
 	f.settled()
 	if now := f.marker(onLocal); now != written {
 		t.Errorf("its disk was %s and is %s", written, now)
 	}
 }
 
-// killedIn kills a command, apply when there is none, when it comes to a step of an operation on the instance or its
+// killedIn runs a command (apply by default) and kills it at the given step of an operation on the instance or its
 // volume.
 func (f *fleet) killedIn(at string, command ...string) {
 	f.t.Helper()
@@ -106,7 +106,7 @@ func (f *fleet) killedIn(at string, command ...string) {
 	p.wait()
 }
 
-// terminates ends the instance and puts its block back, which is what undelete wants.
+// terminates terminates the instance and puts its block back, as undelete requires.
 func (f *fleet) terminates() {
 	f.t.Helper()
 	f.edit("instances.np.hcl", "instance \"local\" {\n  state            = \"running\"",
@@ -125,8 +125,8 @@ func (f *fleet) terminates() {
 
 var diskFile = regexp.MustCompile(`np-[0-9a-f-]{36}-[a-z0-9-]+\.(qcow2|img)`)
 
-// accounted fails the test unless there is one domain at most, all its disks are there, and nothing else is that isn't
-// on record.
+// accounted fails the test unless there is at most one domain, all its disks exist, and every other file is in the
+// record.
 func (f *fleet) accounted() {
 	f.t.Helper()
 	in, status := f.instance(onLocal), f.status()
@@ -171,7 +171,7 @@ func (f *fleet) accounted() {
 	}
 }
 
-// labelled is what the labels in the shared pool say.
+// labelled returns the contents of the labels in the shared pool.
 func (f *fleet) labelled() string {
 	f.t.Helper()
 	names, err := filepath.Glob(filepath.Join(f.lab.Shared.Outside, "*.label"))

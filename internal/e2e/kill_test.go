@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// pair is one instance on the shared storage and one on a host's own. Their disks are not kept when they go, and
-// nobody waits for a guest that is still booting.
+// pair declares one instance on shared storage and one on local storage. Terminating them neither keeps their disks nor
+// waits for a guest that is still booting.
 const pair = `
 instance "shared" {
   flavor           = flavor.tiny
@@ -39,8 +39,8 @@ const (
 
 func isLocal(address string) bool { return address == onLocal }
 
-// killedAt begins an apply and kills it, as kill -9 does, at the event. It reports false when the apply ended well
-// without it.
+// killedAt starts an apply and sends it SIGKILL at the matching event. It returns false if the apply succeeds without
+// that event.
 func killedAt(f *fleet, at func(wire.Event) bool) bool {
 	f.t.Helper()
 	p := f.begin("apply", "-auto-approve", "-json")
@@ -141,7 +141,7 @@ func TestKilledWhileDraining(t *testing.T) {
 		t.Run(m.name, func(t *testing.T) {
 			f := f.in(t)
 			f.drain(from)
-			// A move of so little memory may be over before anybody asked how far it is.
+			// With so little memory, the migration may finish before its progress is first polled.
 			for tries := 1; !killedAt(f, m.at); tries++ {
 				if tries == 5 {
 					t.Fatalf("apply ended %d times before it could be killed", tries)

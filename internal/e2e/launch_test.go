@@ -20,7 +20,7 @@ instance "local" {
 }
 `
 
-// refuseFiles makes the host's local storage look whole and take no new file.
+// refuseFiles makes a host's local storage appear healthy but reject new files.
 func (f *fleet) refuseFiles(host string) {
 	f.t.Helper()
 	folder := f.lab.Host(host).Local.Outside
@@ -35,10 +35,10 @@ func chattr(f *fleet, mode, folder string) {
 	}
 }
 
-// refuseStarts makes the host define every domain and start none, by a hook of libvirt's.
+// refuseStarts installs a libvirt hook that makes every domain start on the host fail.
 func (f *fleet) refuseStarts(host string) {
 	f.t.Helper()
-	// The hosts' folders are beside each other; see the lab's README.
+	// A host's directories are siblings; see the lab's README.
 	hooks := filepath.Join(filepath.Dir(filepath.Dir(f.lab.Host(host).Local.Outside)), "etc", "hooks")
 	if err := os.MkdirAll(hooks, 0o755); err != nil {
 		f.t.Fatal(err)
@@ -51,8 +51,8 @@ func (f *fleet) refuseStarts(host string) {
 	f.lab.StartLibvirtd(host)
 }
 
-// TestFailedLaunchGoesElsewhere lets the two best hosts fail in ways that nobody could foresee: the third one gets
-// the instance, and nothing is left on the others.
+// TestFailedLaunchGoesElsewhere makes the two best hosts fail in ways the planner can't foresee. The third gets the
+// instance, and nothing is left on the others.
 func TestFailedLaunchGoesElsewhere(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, alone)

@@ -13,7 +13,7 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// TestConsole reads what a guest says and types to it.
+// TestConsole reads from and types into a guest's console.
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, alone)
@@ -33,7 +33,7 @@ func TestConsole(t *testing.T) {
 	f.display(onLocal)
 }
 
-// display reaches the hosts by ssh, and a viewer the guest's display: its VNC server greets.
+// display connects to a guest's display over ssh and expects the VNC server's greeting.
 func (f *fleet) display(address string) {
 	f.t.Helper()
 	f.edit("hosts.np.hcl", "qemu+tcp://"+f.subnet()+".1${each.key}/system",
@@ -71,7 +71,7 @@ func hears(p *process, pattern string) {
 	}
 }
 
-// TestDoctor finds healthy hosts healthy, and says of broken ones what is wrong and how to mend it.
+// TestDoctor checks that doctor passes healthy hosts and reports the cause and remedy for broken ones.
 func TestDoctor(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, alone)
@@ -94,7 +94,7 @@ func TestDoctor(t *testing.T) {
 	}
 }
 
-// TestForeignUseCounts: what isn't novaplan's takes room.
+// TestForeignUseCounts: unmanaged domains count against a host's capacity.
 func TestForeignUseCounts(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, alone)

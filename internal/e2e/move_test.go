@@ -14,10 +14,9 @@ import (
 	"time"
 )
 
-// TestMovesThereAndBack moves a guest with UEFI on local storage away and back, running and then off. What it and its
-// UEFI had written is still there, though its disk stands on an image of another name in between, and no file on its
-// way has a name that one had before: deletions that were sent to the hosts then and arrive only now, which nothing in
-// libvirt keeps out, find nothing.
+// TestMovesThereAndBack migrates a UEFI guest on local storage away and back, first live and then cold. Its data and
+// UEFI variables must survive, although the backing image has another name on the other host. No file name is ever
+// reused, so late deletions, which libvirt can't prevent, find nothing to delete.
 func TestMovesThereAndBack(t *testing.T) {
 	t.Parallel()
 	shared, local, _ := strings.Cut(pair, "instance \"local\" {")
@@ -75,7 +74,7 @@ func TestMovesThereAndBack(t *testing.T) {
 	f.pinned(onShared)
 }
 
-// stuck migrates a guest at a rate at which it isn't done in time: it runs on where it was, and the next plan is empty.
+// stuck migrates a guest too slowly to finish in time. It keeps running on the source, and the next plan is empty.
 func (f *fleet) stuck(address string) {
 	f.t.Helper()
 	before, host := f.ticks(address), f.instance(address).HostName
@@ -90,7 +89,7 @@ func (f *fleet) stuck(address string) {
 	f.settled()
 }
 
-// pinned writes the other host into a guest's block, and it goes there while it runs.
+// pinned pins an instance to the other host, which live-migrates it.
 func (f *fleet) pinned(address string) {
 	f.t.Helper()
 	before, other := f.ticks(address), "1"
@@ -107,8 +106,8 @@ func (f *fleet) pinned(address string) {
 	f.settled()
 }
 
-// hurried moves guests at a rate at which it would take longer than a command may. After 3 seconds the shared one goes
-// on at the destination and fetches the rest, and the local one stands still until it is there.
+// hurried migrates guests too slowly to finish within a command's timeout. After 3 seconds the shared guest switches to
+// post-copy, and the local one is paused until it has moved.
 func (f *fleet) hurried(move func()) {
 	f.t.Helper()
 	file := filepath.Join(f.dir, "migration.np.hcl")
@@ -124,7 +123,7 @@ func (f *fleet) hurried(move func()) {
 	}
 }
 
-// nvram returns what an instance's UEFI keeps.
+// nvram returns an instance's UEFI variable store.
 func (f *fleet) nvram(address string) []byte {
 	f.t.Helper()
 	in := f.instance(address)
@@ -135,7 +134,8 @@ func (f *fleet) nvram(address string) []byte {
 	return kept
 }
 
-// burn makes the host call the guest's image something else than others do: its first name was given up there.
+// burn retires the image's first file name on a host, so that this host caches it under a different name from the
+// others.
 func (f *fleet) burn(host string) {
 	f.t.Helper()
 	image, err := os.ReadFile(f.lab.GuestImage())

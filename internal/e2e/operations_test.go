@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestOperationExamples runs on real hosts the one of examples/operations that does most with them: a host dies and
-// comes back.
+// TestOperationExamples runs the most demanding example in examples/operations on real hosts: a host dies and comes
+// back.
 func TestOperationExamples(t *testing.T) {
 	t.Parallel()
 	b, err := build()

@@ -21,8 +21,8 @@ func (p *process) began(instance, name string) {
 	}
 }
 
-// TestLibvirtdDiesWhileCreating kills the libvirtd of the only host, which comes back at once, in the middle of
-// creates: apply gets over it by itself. In the middle of a start libvirt 9 doesn't; see TestHeldDomain.
+// TestLibvirtdDiesWhileCreating kills and restarts the only host's libvirtd during creates, and apply recovers by
+// itself. libvirt 9 doesn't recover from a kill during a start; see TestHeldDomain.
 func TestLibvirtdDiesWhileCreating(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)
@@ -155,7 +155,8 @@ instance "web" {
 	f.whole(func(string) bool { return true }, "instance.web[0]", "instance.web[1]", "instance.web[2]")
 }
 
-// TestDrainOfAnUnreachableHost changes nothing: nobody knows what its guests do.
+// TestDrainOfAnUnreachableHost checks that the drain changes nothing, because the state of the host's guests is
+// unknown.
 func TestDrainOfAnUnreachableHost(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// TestPanic: a guest whose kernel panics counts as crashed, whatever it would do about that itself, and boots again as
-// its block says.
+// TestPanic: a guest whose kernel panics counts as crashed, regardless of its own panic handling, and is restarted as
+// its block specifies.
 func TestPanic(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)

@@ -80,7 +80,7 @@ func TestQuickstart(t *testing.T) {
 
 func inDB(address string) bool { return strings.HasPrefix(address, "instance.db") }
 
-// neighbours is what a guest says that sees so many guests.
+// neighbours returns the line that a guest prints when it sees n guests.
 func neighbours(f *fleet, n int) string {
 	var b strings.Builder
 	for i := range n {
@@ -93,7 +93,7 @@ func kvm1(mode string) string {
 	return fmt.Sprintf("mode            = %q        # write", mode)
 }
 
-// kvm2 is unique in the example together with the host that follows it.
+// kvm2 returns the example's text for kvm2's mode. It includes the next host to make the match unique.
 func kvm2(mode string) string {
 	return fmt.Sprintf("mode            = %q\n}\n\nhost \"kvm3\"", mode)
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// anew is an instance whose guest says what its user data has, and what it finds on its own root disk when that is the
-// second.
+// anew declares an instance whose guest prints its user data, and the contents of its own root disk when that is
+// attached as the second disk.
 const anew = `
 instance "anew" {
   image     = image.linux
@@ -27,9 +27,9 @@ instance "anew" {
 }
 `
 
-// TestRebuildAndRescue gives a guest a new root disk: what it had written is gone from it and kept in the trash, what
-// the spec says now has reached it, and its name and addresses are what they were. Then the guest is rescued: it boots
-// from a fresh disk, and what it changes on its own one is there when it boots from that again.
+// TestRebuildAndRescue rebuilds a guest: its old data moves to the trash, it picks up the current spec, and it keeps
+// its name and addresses. The guest is then rescued: it boots from a fresh disk, and changes made to its own disk
+// persist after the rescue.
 func TestRebuildAndRescue(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, anew)
@@ -65,7 +65,8 @@ func TestRebuildAndRescue(t *testing.T) {
 	f.rescue(address, marker(fresh))
 }
 
-// rescue has a guest boot from a fresh disk and mend its own one, which has a marker, and ends that.
+// rescue boots a guest from a rescue disk, has it modify its own disk, identified by the marker own, and ends the
+// rescue.
 func (f *fleet) rescue(address, own string) {
 	f.t.Helper()
 	log := f.log(address)
@@ -94,7 +95,7 @@ func (f *fleet) rescue(address, own string) {
 	f.settled()
 }
 
-// marker is what the guest wrote to its disk when it first had it.
+// marker extracts from a line the word that the guest wrote to its disk at first boot.
 func marker(line string) string {
 	_, rest, _ := strings.Cut(line, "marker=")
 	word, _, _ := strings.Cut(rest, " ")

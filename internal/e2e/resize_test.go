@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// sized is a guest that says at each boot what it has, and then takes up what is plugged in and says that.
+// sized declares a guest that prints its size at each boot and after each hot-plug.
 const sized = `
 instance "sized" {
   flavor    = flavor.tiny
@@ -19,8 +19,8 @@ instance "sized" {
 }
 `
 
-// sizes says what a guest has. Then it does what udev's rules do in most guests, for vCPUs and memory are offline when
-// they come.
+// sizes is a script that prints a guest's size. It also brings hot-plugged vCPUs and memory online, as udev rules do in
+// most guests.
 const sizes = `#!/bin/sh
 memory() { echo $(($(grep -l online /sys/devices/system/memory/memory*/state | wc -l) * 128)) MiB; }
 echo has $(nproc) cpus, $(memory), $(cat /sys/block/vda/size) sectors, $(ls -d /sys/block/vd* | wc -l) disks >/dev/console
@@ -34,8 +34,8 @@ while sleep 1; do
 done ) 2>/dev/null &
 `
 
-// TestResize gives a guest that runs more of everything. It boots again, from the disk that it had, and sees what it
-// got. Then that is reverted: it has the size and the disk again that it had, without what it wrote since.
+// TestResize enlarges a running guest, which reboots from the same disk and sees its new size. A revert then restores
+// the old size and disk, discarding later writes.
 func TestResize(t *testing.T) {
 	t.Parallel()
 	const address = "instance.sized"
@@ -69,8 +69,8 @@ func TestResize(t *testing.T) {
 	f.run("plan").says("its resize to tiny was reverted")
 	f.settled()
 
-	// Without a way back, and with room for more in its machine, it goes on meanwhile. Then it migrates with what was
-	// plugged in.
+	// Without manual confirmation and with hot-plug headroom, the resize is live. The guest then migrates with the
+	// hot-plugged devices.
 	f.edit("instances.np.hcl", "  resize { confirm = \"manual\" }\n", "")
 	f.edit("hosts.np.hcl", "  ram   = \"256MiB\"\n", "  ram   = \"512MiB\"\n")
 	f.edit("hosts.np.hcl", "  swap  = \"64MiB\"\n", "")

@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// TestRevertARebuild rebuilds a guest that has written something, and brings its old disk back: it boots with what it
-// had. The newer disk is in the trash then, and comes back likewise. What is purged is gone from the host, and the
-// image that the guest stands on is not.
+// TestRevertARebuild rebuilds a guest and reverts it, so that it boots with its old data. The newer disk is then in the
+// trash and can be restored in the same way. A purge deletes the trashed disk but not the guest's backing image.
 func TestRevertARebuild(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, anew)

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// block is three guests of a kind. The user data has them say at each boot what they have.
+// block declares three identical guests that print their size at each boot.
 const block = `
 instance "web" {
   count           = 3
@@ -25,9 +25,9 @@ instance "web" {
 }
 `
 
-// TestRollingRestart gives a block another flavor: its guests are restarted one after the other. Images come and go on
-// their hosts meanwhile. With the next flavor the second guest dies as soon as it is up: it has what it had again, and
-// the third one isn't touched.
+// TestRollingRestart changes a block's flavor, which restarts its guests one at a time while images are cached and
+// evicted on their hosts. On the next flavor change, the second guest dies right after starting. It is rolled back, and
+// the third isn't touched.
 func TestRollingRestart(t *testing.T) {
 	t.Parallel()
 	web := []string{"instance.web[0]", "instance.web[1]", "instance.web[2]"}

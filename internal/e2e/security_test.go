@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// secured serves two ports, of which its group opens one, and speaks to this machine in its own name and in that of
-// another address.
+// secured declares a guest that listens on two ports, one of which its security group opens. It connects to this
+// machine from both its own address and a spoofed one.
 const secured = `
 security_group "web" {
   ingress {
@@ -47,8 +47,8 @@ instance "web" {
 }
 `
 
-// TestSecurityGroups: what a rule allows gets through and nothing else does, after a live migration too; another rule
-// reaches the guest while it runs.
+// TestSecurityGroups: only traffic that a rule allows gets through, also after a live migration. A changed rule applies
+// to the running guest.
 func TestSecurityGroups(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, "")
@@ -65,7 +65,7 @@ func TestSecurityGroups(t *testing.T) {
 	f.hears(f.log(web), "serving")
 	before := f.ticks(web)
 	f.passes("80", "8080")
-	for range 3 { // with a try in another name before each
+	for range 3 { // each is preceded by an attempt from the spoofed address
 		if from := f.caller(calls); from != f.subnet()+".150" {
 			t.Errorf("it spoke to us as %s", from)
 		}
@@ -99,8 +99,8 @@ func TestSecurityGroups(t *testing.T) {
 	}
 }
 
-// passes fails the test unless one port of the guest can be reached and the other can't: who knocked there first still
-// waits when others were let in at the open one.
+// passes fails the test unless one port is reachable and the other isn't. A connection to the closed port must still be
+// pending after later ones to the open port have succeeded.
 func (f *fleet) passes(open, closed string) {
 	f.t.Helper()
 	ctx, cancel := context.WithCancel(within(f.t))
@@ -127,7 +127,7 @@ func (f *fleet) knock(ctx context.Context, port string) error {
 	return conn.Close()
 }
 
-// caller returns the address of the next one that connects.
+// caller accepts a connection and returns its remote address.
 func (f *fleet) caller(calls net.Listener) string {
 	f.t.Helper()
 	if deadline, ok := within(f.t).Deadline(); ok {

@@ -57,8 +57,8 @@ instance "copy" {
 }
 `
 
-// TestSnapshots makes an image of a guest that goes on, and boots another from it at another host: it counts
-// its boots on from where the first one's disk was.
+// TestSnapshots snapshots a running guest and boots a second guest from the snapshot on another host. The second
+// continues the first one's boot count.
 func TestSnapshots(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pinned)
@@ -87,8 +87,7 @@ func TestSnapshots(t *testing.T) {
 	f.shelves(copied)
 }
 
-// freezes makes a snapshot of a guest with an agent in it: its file systems stand still while the copy begins, and go
-// on.
+// freezes snapshots a guest that has an agent. Its file systems are frozen while the copy starts, then thawed.
 func (f *fleet) freezes(address string) {
 	f.t.Helper()
 	in := f.instance(address)
@@ -132,12 +131,11 @@ func (f *fleet) snapshotsWhatIsOff() {
 	}
 }
 
-// shelves takes a running guest from its host and brings it back on another one: it is who it was, and has all that it
-// had written.
+// shelves shelves a running guest and unshelves it on another host with its identity and data intact.
 func (f *fleet) shelves(address string) {
 	f.t.Helper()
 	before, disk, boots := f.instance(address), f.marker(address), f.ticks(address)[address].Boots
-	f.hears(f.log(address), `firmware: uefi`) // which its snapshot has from the image
+	f.hears(f.log(address), `firmware: uefi`) // the snapshot inherits the image's firmware
 	f.hears(f.log(address), `its scratch disk was blank`)
 	f.edit("snapshots.np.hcl", `"running"`, `"shelved"`)
 	f.run("plan").ok().says("images in "+f.lab.Shared.Inside, "INTERRUPTS 1 guest")

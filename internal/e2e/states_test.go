@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// One guest heeds its power button, the other only says that it was pressed.
+// One guest obeys its power button. The other only prints that it was pressed.
 const listening = `
 instance "vm" {
   state  = "running"
@@ -89,7 +89,7 @@ func TestStates(t *testing.T) {
 	f.locked(vm)
 }
 
-// locked locks a guest: what would change it is refused by name, and a drain moves it all the same.
+// locked locks an instance. Changes to it are rejected with an error that names it, but a drain still moves it.
 func (f *fleet) locked(address string) {
 	f.t.Helper()
 	const why = "the auditors look at it"
@@ -109,14 +109,14 @@ func (f *fleet) locked(address string) {
 	f.settled()
 }
 
-// becomes changes what the only instance that says it shall be doing.
+// becomes changes the state attribute of the only instance that sets one.
 func (f *fleet) becomes(from, to string) {
 	f.t.Helper()
 	f.edit("instances.np.hcl", `state  = "`+from+`"`, `state  = "`+to+`"`)
 	f.apply()
 }
 
-// silent fails the test when a guest says anything while another one counts on.
+// silent fails the test if a guest prints anything while another guest keeps counting.
 func (f *fleet) silent(address, other string) {
 	f.t.Helper()
 	in := f.instance(address)

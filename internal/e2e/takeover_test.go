@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestSecondCluster lets another folder with the same spec, which never had a record, want the same hosts: it is
-// refused with the way out, and changes nothing.
+// TestSecondCluster applies the same spec from a second directory without a record. The apply is rejected with advice
+// and changes nothing.
 func TestSecondCluster(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, pair)
@@ -29,7 +29,7 @@ func TestSecondCluster(t *testing.T) {
 	f.ranOn(counts)
 	f.whole(isLocal, onShared, onLocal)
 
-	// Another fleet is not even to take over.
+	// A fleet with another name can't even take over.
 	second.use("other", "123", pair)
 	second.run("takeover", "-auto-approve").exits(1).says(`fleet "e2e"`)
 	f.settled()

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// withVolumes are guests that say what is on each volume which they find, and write their names there.
+// withVolumes declares guests that print the contents of each volume they find and write their names to it.
 const withVolumes = `
 locals {
   look = <<-EOT
@@ -52,8 +52,8 @@ instance "first" {
 }
 `
 
-// TestVolumes gives a guest a volume for its first boot, and another one while it runs, which it gives back. That one
-// is deleted and had back. What the guest wrote there is what the next instance finds that has them.
+// TestVolumes attaches one volume at first boot, then hot-plugs and detaches a second, which is deleted and undeleted.
+// The next instance to attach the volumes finds the first guest's data.
 func TestVolumes(t *testing.T) {
 	t.Parallel()
 	const first, second = "instance.first", "instance.second"
@@ -114,16 +114,16 @@ instance "local" {
 }
 `
 
-// longest is user data that ends with what it does, at the last byte that there may be.
+// longest returns user data of the maximum length, with its commands at the very end.
 func longest() string {
 	const first, last = "#!/bin/sh\n", "\nwhile sleep 1; do echo has $(ls -d /sys/block/vd* | wc -l) disks " +
 		">/dev/console; done"
 	return first + strings.Repeat("#", spec.MaxUserData-len(first)-len(last)) + last
 }
 
-// TestVolumesMoveAlong gives a running guest more volumes than it has room for, which it gets after a reboot. Then it
-// moves while it runs: its own disks are copied, and its volumes are seen by both hosts. All that is said of it is as
-// long as can be.
+// TestVolumesMoveAlong attaches more volumes than a running guest has slots for, so it gets them after a reboot. A live
+// migration then copies its own disks, while both hosts share the volumes. The instance's attributes have their maximum
+// lengths.
 func TestVolumesMoveAlong(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, roaming)

@@ -17,14 +17,14 @@ import (
 	"github.com/novaplan/novaplan/internal/labtest"
 )
 
-// witness asks every libvirt what runs there, again and again, over sockets that no partition cuts.
+// witness continuously polls every libvirtd for running domains, over sockets that partitions don't affect.
 type witness struct {
 	hosts []*watched
 	stop  chan struct{}
 	ended sync.WaitGroup
 
 	mu      sync.Mutex
-	looks   int // in which every host answered
+	looks   int // rounds in which every host answered
 	guests  int // the most that were seen at once
 	doubled []string
 }
@@ -32,7 +32,7 @@ type witness struct {
 type watched struct {
 	name, socket string
 	wire         net.Conn         // nil: not connected
-	conn         *libvirt.Libvirt // over it
+	conn         *libvirt.Libvirt // uses wire
 }
 
 // watch begins to watch a lab; the test fails when a domain is ever seen to run on two hosts.
@@ -64,7 +64,8 @@ func (w *witness) watch() {
 	again := time.NewTicker(250 * time.Millisecond)
 	defer again.Stop()
 	for {
-		// Two looks at two hosts see a guest twice that moved between them. It doesn't move back as fast.
+		// A guest that migrates between the queries of two hosts is seen twice. It can't migrate back as fast, so a
+		// second round rules that out.
 		if first := w.look(); len(first) > 0 {
 			second := w.look()
 			twice := slices.DeleteFunc(first, func(d string) bool { return !slices.Contains(second, d) })
@@ -106,7 +107,7 @@ func (w *witness) look() (several []string) {
 	return several
 }
 
-// answerWithin is how long a libvirt may take to say what runs there.
+// answerWithin is the timeout for listing a host's running domains.
 const answerWithin = 10 * time.Second
 
 // running lists the domains that run on a host.

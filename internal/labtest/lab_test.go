@@ -40,7 +40,7 @@ func TestHostsAreApart(t *testing.T) {
 	}
 }
 
-// What one test broke is whole for the next.
+// Damage that one test does to the shared lab is repaired before the next.
 func TestSharedLabIsMended(t *testing.T) {
 	lab := shared.Get(t)
 	lab.KillHost("kvm1")
@@ -79,7 +79,7 @@ func TestStorageIsSharedAndLocal(t *testing.T) {
 	}
 }
 
-// The stand-in for ssh takes options and words apart as ssh does, and libvirt is reached through it.
+// The ssh stand-in parses arguments as ssh does, and libvirt is reachable through it.
 func TestSSHStandIn(t *testing.T) {
 	lab := shared.Get(t)
 	lab.UseSSH()
@@ -95,7 +95,7 @@ func TestSSHStandIn(t *testing.T) {
 	}
 }
 
-// Two labs at once, one of them going down, don't touch each other.
+// Two labs are independent, even while one is shutting down.
 func TestLabsAreApart(t *testing.T) {
 	lab := Up(t, 1)
 	t.Run("second", func(t *testing.T) {

@@ -28,7 +28,7 @@ func TestWaitLineKeepsItsPlace(t *testing.T) {
 	}
 }
 
-// The file comes late, and its line in two halves: neither half is a line.
+// The file appears late and its line is written in two halves. Neither half may be returned as a line.
 func TestWaitLineWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newLog(t)

@@ -36,10 +36,10 @@ func TestLineEnds(t *testing.T) {
 		"":                 "",
 		"a":                "a",
 		"a\r\nb":           "a\nb",
-		"a\r\r\nb\r\r\n":   "a\nb\n", // turned into Windows' twice
+		"a\r\r\nb\r\r\n":   "a\nb\n", // converted to CRLF twice
 		"a\r\nb\nc\r\n":    "a\nb\nc\n",
 		"a\rb\r":           "a\nb\n",
-		"10%\r20%\rdone\n": "10%\r20%\rdone\n", // a \r within a line is meant
+		"10%\r20%\rdone\n": "10%\r20%\rdone\n", // a \r within a line is intentional
 	} {
 		if got, _, err := Decode([]byte(src)); err != nil || string(got) != want {
 			t.Errorf("%q: got %q, %v; want %q", src, got, err, want)
@@ -63,7 +63,7 @@ func TestOtherEncodings(t *testing.T) {
 	}
 }
 
-// Bytes that aren't text for sure are never turned into something else.
+// Bytes that may not be text are never converted.
 func TestLeftAlone(t *testing.T) {
 	for _, src := range []string{"a\x00b", "\x00\x00\x00\x00", "ab\x00\x00cd", "\x01\x00\x02\x00", "\x00"} {
 		if got, _, err := Decode([]byte(src)); err != nil || string(got) != src {
@@ -96,7 +96,7 @@ func TestValue(t *testing.T) {
 	}
 }
 
-// Whatever text is saved in whatever way, it is read as it was.
+// Any text reads back unchanged, however it was saved.
 func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		form := Form{Mark: true, Encoding: rapid.SampledFrom([]Encoding{UTF8, UTF16LE, UTF16BE}).Draw(t, "encoding"),

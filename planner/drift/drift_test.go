@@ -49,7 +49,7 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// What an instance's block says of it counts before the settings, and only of a guest that is off.
+// An instance's own policy overrides the settings, but only for a guest that is off.
 func TestPolicyOfAnInstance(t *testing.T) {
 	st := state.State{Settings: state.Settings{Drift: map[string]state.DriftPolicy{"stopped": "report"}},
 		Desired: state.NewDesired(&spec.Spec{Instances: []spec.Instance{
@@ -168,7 +168,7 @@ func TestTries(t *testing.T) {
 	}
 }
 
-// TestBackupsAreNoWord: what somebody cancelled stays undone, though the instance is backed up since.
+// TestBackupsAreNoWord: a cancelled operation stays cancelled even if the instance is backed up later.
 func TestBackupsAreNoWord(t *testing.T) {
 	backup := at(60, state.Done, planner.ReasonBackup, "")
 	backup.Snapshot = &state.DiskSnapshot{BackupOf: "uuid"}
@@ -179,7 +179,8 @@ func TestBackupsAreNoWord(t *testing.T) {
 	}
 }
 
-// What comes after something that somebody cancelled was cancelled too; what comes after a failure wasn't.
+// An operation that depended on one cancelled by a user counts as withdrawn too. One that depended on a failure
+// doesn't.
 func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 	for first, want := range map[string]bool{state.CancelledByHand: true, "no longer planned": false} {
 		st := recordWith(at(0, state.Cancelled, planner.ReasonNew, first))
@@ -199,7 +200,7 @@ func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 	}
 }
 
-// One deed's story is not another's.
+// Attempts are counted separately for each action.
 func TestTriesAreOfOneDeed(t *testing.T) {
 	tries := TriesOf(
 		recordWith(at(0, state.Done, planner.ReasonFoundStopped, ""),
@@ -211,7 +212,7 @@ func TestTriesAreOfOneDeed(t *testing.T) {
 	}
 }
 
-// What was worked on since the host was looked at says nothing.
+// An instance that an operation touched after its host was observed yields no report.
 func TestFindNothingHalfWay(t *testing.T) {
 	in := &state.Instance{Address: "instance.a", UUID: "u", Host: "host.h", Phase: state.Active, Domain: "np-a"}
 	now := *in
@@ -249,8 +250,8 @@ func TestFindNothingHalfWay(t *testing.T) {
 	}
 }
 
-// A domain is known by its UUID, whatever address its stamp has: the record gave it another one since, or has seen its
-// life end.
+// A domain is identified by its UUID, even if the address in its stamp has since been renamed or its incarnation has
+// ended.
 func TestFindNothingStrangeInAnAddressOfBefore(t *testing.T) {
 	st := state.State{ClusterID: "c"}
 	st.Instances = st.Instances.With("instance.now", &state.Instance{

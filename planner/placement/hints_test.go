@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestHintsHoldFromBothSides places instances that others wrote about.
+// TestHintsHoldFromBothSides places instances that other instances' hints refer to.
 func TestHintsHoldFromBothSides(t *testing.T) {
 	wrote := func(same, different []spec.Address) []spec.Instance {
 		return []spec.Instance{{Address: "instance.old", SameHost: same, DifferentHost: different}}
@@ -42,14 +42,14 @@ func TestHintsHoldFromBothSides(t *testing.T) {
 			f.Join(i, Occupant{Instance: a})
 		}
 		c.r.Instance = "instance.new"
-		s := New(spec.Scheduler{Filters: []string{"ram"}}) // what was written holds whichever filters are chosen
+		s := New(spec.Scheduler{Filters: []string{"ram"}}) // hints apply regardless of the chosen filters
 		if p := s.Rank(f, &c.r, false); p.Host != c.want || f.Find(c.want) != NewIndex(s, f).Pick(&c.r) {
 			t.Errorf("%s: %s, want %s (%+v)", name, p.Host, c.want, p.Rejections)
 		}
 	}
 }
 
-// TestChosenFilters: whichever are chosen, an instance goes nowhere that its own block rules out.
+// TestChosenFilters: an instance's own constraints apply regardless of the chosen filters.
 func TestChosenFilters(t *testing.T) {
 	group := &spec.ServerGroup{Address: "server_group.g", Name: "g", Policy: spec.AntiAffinity}
 	for name, r := range map[string]Request{

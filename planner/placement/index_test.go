@@ -42,7 +42,7 @@ func fleetOf(t *rapid.T) *Fleet {
 	return NewFleet(hosts, used)
 }
 
-// poolOf draws what a host may use of a pool; hosts differ in it for a shared one, /s, too.
+// poolOf draws a host's usable share of a pool. It varies between hosts even for the shared pool, /s.
 func poolOf(t *rapid.T, path string, total int64) Pool {
 	ratio := rapid.SampledFrom([]int64{1, 1, 2}).Draw(t, "disk ratio")
 	return Pool{
@@ -74,7 +74,7 @@ func requestOf(t *rapid.T, n int, flavors []*spec.Flavor, groups []*spec.ServerG
 	return r
 }
 
-// hinted draws what instances wrote about others.
+// hinted draws instances with hints about each other.
 func hinted(t *rapid.T) []spec.Instance {
 	address := func(n int) spec.Address { return spec.NewAddress("instance", "i").Index(n) }
 	var instances []spec.Instance

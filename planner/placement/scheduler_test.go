@@ -12,7 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// fleetWith returns hosts like able, each with something taken.
+// fleetWith returns one capableHost for each usage.
 func fleetWith(used ...state.Usage) *Fleet {
 	hosts := make([]*Host, len(used))
 	for i := range hosts {
@@ -43,7 +43,8 @@ func TestWeighersRaw(t *testing.T) {
 	}
 }
 
-// What goes to the trash stays in the pool, but its guest is still writing: it takes space, and weighs nothing.
+// A disk bound for the trash stays in the pool, so it takes space. Its guest is still writing, so it must not affect
+// weights.
 func TestTrashTakesSpaceAndWeighsNothing(t *testing.T) {
 	f := fleetWith(state.Usage{}, state.Usage{})
 	for i, shared := range []bool{false, true} {
@@ -69,7 +70,7 @@ func TestNormalization(t *testing.T) {
 	if diskWeigher().Applies(&Request{Pool: state.Pool{Path: "/s", Shared: true}}) {
 		t.Error("hosts are told apart by the space of a pool that they share")
 	}
-	// Free are 3072, 2048 and -512: what is below zero counts by our own preset, and is zero by Nova's.
+	// The hosts have 3072, 2048 and -512 free. Our preset uses the negative value, and Nova's clamps it to zero.
 	ours := spec.Scheduler{Multipliers: map[string]float64{"cpu": 0, "disk": 0, "io_ops": 0, "build_failure": 0}}
 	for name, c := range map[string]struct {
 		policy spec.Scheduler
@@ -145,7 +146,7 @@ func TestRejectionsAndNearestMiss(t *testing.T) {
 	}
 }
 
-// TestNearestToOthers: an empty host that the group isn't on is no near miss, the full one that it is on is.
+// TestNearestToOthers: the near miss is the full host that the group is on, not an empty host without it.
 func TestNearestToOthers(t *testing.T) {
 	full := state.Usage{MemoryMiB: 6000}
 	for name, c := range map[string]struct {
@@ -169,7 +170,7 @@ func TestNearestToOthers(t *testing.T) {
 	}
 }
 
-// TestNovaPreset compares with a scheduler written down here as plainly as nova.md states it.
+// TestNovaPreset compares the preset with a straightforward reference implementation of Nova's rules.
 func TestNovaPreset(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := fleetOf(t)

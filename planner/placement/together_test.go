@@ -10,8 +10,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestTogetherTakesAllOrNone: a host that is picked takes all requests in whatever order they come, and only
-// when there is none is none picked. The fleet stays as it was.
+// TestTogetherTakesAllOrNone: the chosen host fits all requests in any order, and a host is chosen whenever one fits.
+// The fleet isn't modified.
 func TestTogetherTakesAllOrNone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := fleetOf(t)

@@ -72,8 +72,8 @@ func fetchSimulated(t *testing.T) File {
 	return f
 }
 
-// wantCached checks that the pool has one whole image with its marker, and nothing else but the markers of places that
-// were given up.
+// wantCached checks that the pool holds one complete image with its marker, and otherwise only markers of retired
+// names.
 func wantCached(t *testing.T, w *sim.World, host string) {
 	t.Helper()
 	var have []string
@@ -91,7 +91,7 @@ func wantCached(t *testing.T, w *sim.World, host string) {
 	}
 }
 
-// wantNothing checks that the pools hold nothing but markers of places that were given up.
+// wantNothing checks that the pools hold only markers of retired names.
 func wantNothing(t *testing.T, w *sim.World) {
 	t.Helper()
 	for _, d := range w.Truth().Disks {
@@ -128,7 +128,7 @@ func TestImageIsUploadedOncePerPool(t *testing.T) {
 	}
 }
 
-// Two processes that share a pool know nothing of each other but what the pool shows.
+// Two processes that share a pool coordinate only through its files.
 func TestTwoProcessesShareAPool(t *testing.T) {
 	for _, ahead := range []time.Duration{0, 100 * time.Millisecond, 10 * time.Second} {
 		withSimHosts(t, func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int) {
@@ -171,8 +171,8 @@ func fetchStalling(t *testing.T, pause time.Duration) File {
 	return f
 }
 
-// An upload that stands still for so long that another process takes it for rubbish goes into a deleted
-// file. When it ends it must not put its marker beside the other one's half volume.
+// If an upload stalls until another process deletes it as abandoned, it continues into a deleted file. On finishing, it
+// must not mark the other process's partial volume as complete.
 func TestUploadThatWasTakenForRubbish(t *testing.T) {
 	withSimHosts(t, func(t *testing.T, w *sim.World, a, b hypervisor.Host, uploads *int) {
 		first := make(chan error, 1)
@@ -209,7 +209,7 @@ func TestUploadThatWasTakenForRubbish(t *testing.T) {
 	})
 }
 
-// wantNoPartialImage checks that no marker seals an image that isn't whole.
+// wantNoPartialImage checks that no incomplete image has a completion marker.
 func wantNoPartialImage(t *testing.T, w *sim.World) {
 	t.Helper()
 	half := map[string]bool{}
@@ -319,8 +319,8 @@ func TestFullPoolKeepsNothing(t *testing.T) {
 	})
 }
 
-// TestTheOnlyCopyIsCompared: what comes from a pool is read back where it was copied to, for the pool may delete it
-// then.
+// TestTheOnlyCopyIsCompared: an image copied from a pool is read back at the destination, because the source may be
+// deleted afterwards.
 func TestTheOnlyCopyIsCompared(t *testing.T) {
 	withSimHosts(t, func(t *testing.T, _ *sim.World, a, _ hypervisor.Host, uploads *int) {
 		content := bytes.Repeat([]byte("image "), 1<<18)
@@ -444,8 +444,8 @@ func TestEnsureVolume(t *testing.T) {
 	})
 }
 
-// TestImageInUseIsNotRubbish takes the marker from an image that a disk stands on: the image stays, and is
-// known to be whole again.
+// TestImageInUseIsNotRubbish removes the marker of an image that backs a disk. The image is kept and marked complete
+// again.
 func TestImageInUseIsNotRubbish(t *testing.T) {
 	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, uploads *int) {
 		images := simulated()
@@ -474,8 +474,8 @@ func TestImageInUseIsNotRubbish(t *testing.T) {
 	})
 }
 
-// TestLateDeletionOfAnUpload: the remains of an upload are deleted, nobody hears of it, and the deletion takes effect
-// when the image is there and a disk stands on it. It finds only the remains.
+// TestLateDeletionOfAnUpload: the deletion of a partial upload gets no reply, and takes effect after the image is
+// cached and in use. It must delete only the partial upload.
 func TestLateDeletionOfAnUpload(t *testing.T) {
 	withSimHosts(t, func(t *testing.T, w *sim.World, a, _ hypervisor.Host, _ *int) {
 		for _, fault := range []string{"fail a1 UploadVolume x1", "late a1 DeleteVolume 10m x2"} {

@@ -21,7 +21,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-// driveKind is a kind of config drive, and where it has what.
+// driveKind describes a kind of config drive and its file layout.
 type driveKind struct {
 	spec.ConfigDrive
 	label, userData, network string
@@ -144,7 +144,7 @@ func TestOpenStackDrive(t *testing.T) {
 	}
 }
 
-// cloudInit runs cloud-init and returns what it says.
+// cloudInit runs cloud-init and returns its output.
 func cloudInit(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), "testdata/cloud-init", args...).CombinedOutput()
@@ -154,8 +154,8 @@ func cloudInit(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// TestCloudInitTakesIt has cloud-init's own tools read what is on the drives: its schema the cloud-config, its renderer
-// the network, its data sources the rest.
+// TestCloudInitTakesIt validates the drives with cloud-init's own tools: the schema checks the cloud-config, the
+// renderer the network configuration, and the data sources the rest.
 func TestCloudInitTakesIt(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it starts Python five times")

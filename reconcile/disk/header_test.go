@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// qcow2 returns a header of 1 GiB after changes to it.
+// qcow2 returns the header of a 1 GiB image, modified by change.
 func qcow2(change func(head []byte)) []byte {
 	head := append(emptyQcow2(1<<30), make([]byte, 1024)...)
 	change(head)

@@ -10,8 +10,8 @@ import (
 
 const labelledImage = "np-6f1c9a52-3f8e-4d7a-9c11-5a7b8c9d0e1f-snapshot-abcdefghij.qcow2"
 
-// TestLabels: a label is read as it was written; what says something else takes its place; and one whose writing broke
-// off is written again by whoever looks next.
+// TestLabels: a label round-trips, a changed label replaces it, and a partly written one is rewritten on the next
+// check.
 func TestLabels(t *testing.T) {
 	world := sim.New(sim.Options{})
 	host, err := world.Open(t.Context(), hypervisor.Target{Name: "a", URI: "sim://a", DiskMiB: 1 << 20})

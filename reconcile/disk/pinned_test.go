@@ -10,8 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestFirstDownloadCounts: what a URL without a checksum stands for is what was fetched from it first, whatever its
-// server sends later.
+// TestFirstDownloadCounts: a URL without a checksum is pinned to the content first fetched from it.
 func TestFirstDownloadCounts(t *testing.T) {
 	first, later := testImage(), append(testImage(), make([]byte, 512)...)
 	srv := serve(t, first)
@@ -46,7 +45,7 @@ func TestFirstDownloadCounts(t *testing.T) {
 	}
 }
 
-// TestUnnamedDownloadIsNeverPiecedTogether: without a checksum nobody would notice that two parts are of two files.
+// TestUnnamedDownloadIsNeverPiecedTogether: without a checksum, a resumed download could mix two files undetected.
 func TestUnnamedDownloadIsNeverPiecedTogether(t *testing.T) {
 	srv := serve(t, testImage())
 	srv.status, srv.failures = 503, 2
@@ -62,7 +61,7 @@ func TestUnnamedDownloadIsNeverPiecedTogether(t *testing.T) {
 	}
 }
 
-// TestDigestOfAMovedFile is remembered: a renamed folder isn't read again.
+// TestDigestOfAMovedFile checks that a file isn't hashed again after its directory is renamed.
 func TestDigestOfAMovedFile(t *testing.T) {
 	s, dir := newStore(t), t.TempDir()
 	old, fresh := dir+"/a", dir+"/b"
@@ -127,7 +126,7 @@ func TestPublishedChecksums(t *testing.T) {
 	}
 }
 
-// TestPublishedListIsAway: what it said last counts, as long as its server only doesn't answer.
+// TestPublishedListIsAway: the last fetched checksum list is used while its server is merely unreachable.
 func TestPublishedListIsAway(t *testing.T) {
 	srv, s := serve(t, []byte(strings.Repeat("a1", 32)+"  i.qcow2\n")), newStore(t)
 	first, err := s.PublishedChecksum(t.Context(), srv.URL, "/i.qcow2")

@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 )
 
-// overlayOn returns the start of a qcow2 file with clusters of 512 bytes that stands on a file, and two more clusters.
+// overlayOn returns a qcow2 header with 512-byte clusters and a backing file, followed by two more clusters.
 func overlayOn(backing string, at uint64) []byte {
 	file := bytes.Repeat([]byte{0xab}, 3*512)
 	clear(file[:512])

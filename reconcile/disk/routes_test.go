@@ -16,7 +16,7 @@ import (
 func TestDefaultRoutes(t *testing.T) {
 	for _, tc := range []struct {
 		nics []string
-		// interface, gateway and metric of each default route; those of DHCP are not in OpenStack's files
+		// These list the interface, gateway and metric of each default route. OpenStack's files omit DHCP routes.
 		noCloud, others []string
 	}{
 		{[]string{"10.0.0.1"}, []string{"nic0 10.0.0.1 0"}, []string{"nic0 10.0.0.1"}},

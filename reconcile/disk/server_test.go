@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// server serves one content, in the ways that servers do.
+// server serves one file over HTTP, with configurable quirks and failures.
 type server struct {
 	*httptest.Server
 	content  []byte
 	cutAfter int           // bytes of a body; 0: never
 	noRange  bool          // answers ranges with everything
-	chunked  bool          // doesn't say how much it is
+	chunked  bool          // omits Content-Length
 	status   int           // instead of the content
 	failures int           // how often status is the answer; 0: always
 	hang     chan struct{} // after half the body, until closed

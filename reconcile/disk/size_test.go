@@ -69,7 +69,7 @@ func TestSizeOf(t *testing.T) {
 	}
 }
 
-// What was downloaded is known without its server.
+// The size of a downloaded image is known without asking its server.
 func TestSizeOfDownload(t *testing.T) {
 	content := qcow2(keep)
 	server := serve(t, content)
@@ -90,7 +90,7 @@ func TestSizeOfDownload(t *testing.T) {
 	}
 }
 
-// A server that takes the request and says nothing is given up soon.
+// A request to a server that never replies times out quickly.
 func TestSizeOfSilentServer(t *testing.T) {
 	done := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -62,7 +62,7 @@ func wantComplete(t *testing.T, file File, err error, content []byte) {
 	}
 }
 
-// names lists the store's folder, checking that nobody else may read it.
+// names lists the store's directory and checks that only its owner can read it.
 func names(t *testing.T, s *Store) (list []string) {
 	t.Helper()
 	err := filepath.WalkDir(s.dir, func(path string, e fs.DirEntry, err error) error {
@@ -292,7 +292,7 @@ func TestLocalFilesStayInPlace(t *testing.T) {
 	_, err = s.Fetch(t.Context(), image, nil)
 	wantKind(t, "wrong checksum", err, ErrChecksum)
 
-	// A change that size, time and inode don't show is not looked for: the digest is remembered.
+	// The digest is cached, so a change that keeps the size, time and inode goes undetected.
 	info, err := os.Stat(path)
 	if err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A look that was begun when its host was opened in another way says nothing about the host as it is now.
+// An observation is discarded if the host's connection settings changed after it began.
 func TestObservationOfReplacedHost(t *testing.T) {
 	const address = spec.Address("host.kvm1")
 	was, is := &watchedHost{spec: &spec.Host{Address: address}, observing: true},

@@ -23,7 +23,7 @@ func (a asked) CompareCPU(ctx context.Context, cpu string) (string, error) {
 	return a.Host.CompareCPU(ctx, cpu)
 }
 
-// TestCPUsAreComparedOnce: a host is asked whether it can give a guest a CPU when that isn't known, not at each look.
+// TestCPUsAreComparedOnce: a host's support for a CPU is queried once, not in each observation.
 func TestCPUsAreComparedOnce(t *testing.T) {
 	l := newObserver(sim.New(sim.Options{}), 1)
 	var n atomic.Int32
@@ -44,7 +44,7 @@ func TestCPUsAreComparedOnce(t *testing.T) {
 		}
 		l.Last = seen
 	}
-	if n.Load() != 2 { // its own CPU needs no question
+	if n.Load() != 2 { // the host's own CPU isn't queried
 		t.Errorf("asked %d times, want 2", n.Load())
 	}
 }

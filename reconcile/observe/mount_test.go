@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// TestEvidence: a pool is used when its storage is known to be there, and never when its folder may be what lies under
-// a missing mount.
+// TestEvidence: a pool is used only if its storage is known to be present, never if its directory may be an unmounted
+// mount point.
 func TestEvidence(t *testing.T) {
 	const system, disk = 250 << 10, 4 << 20 // MiB: the host's own disk, and one that is mounted
 	folder, mounts := &hypervisor.InactivePool{Name: "default"}, &hypervisor.InactivePool{Name: "nfs", Mounts: true}
@@ -24,7 +24,7 @@ func TestEvidence(t *testing.T) {
 	tests := []struct {
 		name  string
 		seen  mountEvidence
-		doubt string // a part of it, "" for none
+		doubt string // expected substring; empty for no doubt
 	}{
 		{"active and never seen before", mountEvidence{size: system, root: system}, ""},
 		{"active, as always", mountEvidence{size: disk, before: was(disk), recordedFiles: ours}, ""},

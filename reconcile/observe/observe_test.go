@@ -35,8 +35,8 @@ func newObserver(w *sim.World, hosts int) observe.Observer {
 	return l
 }
 
-// TestOneSilentHostCostsTheOthersNothing: a hung and a dead host are lines in the result, within the
-// time for a first answer.
+// TestOneSilentHostCostsTheOthersNothing: a hung and a dead host are reported in the result within the timeout for a
+// first reply.
 func TestOneSilentHostCostsTheOthersNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
@@ -60,7 +60,8 @@ func TestOneSilentHostCostsTheOthersNothing(t *testing.T) {
 	})
 }
 
-// TestASilentHostIsNotWaitedForAgain: its time for a first answer is spent once, and it is seen when it is back.
+// TestASilentHostIsNotWaitedForAgain: the timeout for a first reply is spent only once, and the host is observed again
+// when it returns.
 func TestASilentHostIsNotWaitedForAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
@@ -85,7 +86,7 @@ func TestASilentHostIsNotWaitedForAgain(t *testing.T) {
 	})
 }
 
-// TestInventory: what a host has, whose it is, and what others use of it.
+// TestInventory checks a host's capacity, owner and foreign usage.
 func TestInventory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
@@ -180,7 +181,7 @@ func TestWhatTakesThePool(t *testing.T) {
 	})
 }
 
-// TestAPoolThatCannotBeLookedAtIsStillThere: only a host's word that it hasn't got a pool takes it out of the record.
+// TestAPoolThatCannotBeLookedAtIsStillThere: a pool leaves the record only if the host reports that it doesn't exist.
 func TestAPoolThatCannotBeLookedAtIsStillThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
@@ -207,7 +208,7 @@ func TestAPoolThatCannotBeLookedAtIsStillThere(t *testing.T) {
 	})
 }
 
-// put makes a raw file of so many MiB.
+// put creates a raw volume of the given size.
 func put(t *testing.T, h hypervisor.Host, p hypervisor.Pool, name string, mib int64) {
 	t.Helper()
 	if _, err := h.EnsurePool(t.Context(), p); err != nil {
@@ -222,7 +223,7 @@ func put(t *testing.T, h hypervisor.Host, p hypervisor.Pool, name string, mib in
 	}
 }
 
-// TestChanged: figures that only jitter are no news.
+// TestChanged: small fluctuations don't count as a change.
 func TestChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})

@@ -7,8 +7,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestRecordedDisks: the copies that a resize keeps are counted with their instance. As files that aren't ours they
-// would take their space twice.
+// TestRecordedDisks: the copies that a resize keeps are counted with their instance. Treating them as foreign files
+// would count them twice.
 func TestRecordedDisks(t *testing.T) {
 	in := &state.Instance{Address: "instance.a", Host: "host.a", Pool: state.Pool{Path: "/p", Shared: true},
 		Disks: []state.Disk{{Role: "root", Path: "/p/now"}},

@@ -10,8 +10,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// TestLabels: what a label says is read as it was written, and its name only changes with what a lost record would
-// need.
+// TestLabels: a label round-trips, and its name changes only with the data needed to rebuild a lost record.
 func TestLabels(t *testing.T) {
 	host, err := sim.New(sim.Options{}).Open(t.Context(),
 		hypervisor.Target{Name: "a", URI: "sim://a", DiskMiB: 1 << 20})

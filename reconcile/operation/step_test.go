@@ -34,7 +34,7 @@ func TestSequencesAreWellFormed(t *testing.T) {
 	}
 }
 
-// TestEveryActionHasASequence: what the planner may ask for can be carried out.
+// TestEveryActionHasASequence: every action that the planner can emit has steps.
 func TestEveryActionHasASequence(t *testing.T) {
 	for _, op := range []state.Operation{
 		{Action: state.Create}, {Action: state.Terminate}, {Action: state.Migrate, Kind: state.Live},

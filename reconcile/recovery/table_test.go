@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-// TestEveryCell asks every pair of sightings, of both kinds, and checks what must hold of the answer
-// whatever the table says in detail.
+// TestEveryCell tries every pair of end states for both kinds of migration, and checks the properties that any verdict
+// must have.
 func TestEveryCell(t *testing.T) {
 	for _, page := range pages {
 		for _, source := range ends {
@@ -80,10 +80,10 @@ func checkCell(t *testing.T, page page, source, dest operation.EndState, verdict
 	}
 }
 
-// documentation has the tables as people read them.
+// documentation is the page that documents the tables.
 const documentation = "../../docs/simulation.md"
 
-// TestCells holds every cell against the documented verdict.
+// TestCells compares every cell with the documented verdict.
 func TestCells(t *testing.T) {
 	text, err := os.ReadFile(documentation)
 	if err != nil {
@@ -126,7 +126,7 @@ func documentedRows(text, name string) map[string][]string {
 	return rows
 }
 
-// TestReasons says why, for the cells that decide about a guest.
+// TestReasons checks the reasons given by the cells that decide where a guest runs.
 func TestReasons(t *testing.T) {
 	live, landed, cold := pages[0], pages[1], pages[2]
 	for _, c := range []struct {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestBinaryFiles: one mistake is one message, and nothing of such a file reaches the terminal as it is.
+// TestBinaryFiles: a binary file causes one diagnostic, and none of its raw bytes reach the terminal.
 func TestBinaryFiles(t *testing.T) {
 	tests := map[string]struct {
 		content string
@@ -43,7 +43,7 @@ func TestBinaryFiles(t *testing.T) {
 	}
 }
 
-// TestFolderWithAFilesName: it would look as if what the file described was to be destroyed.
+// TestFolderWithAFilesName: ignoring a directory named like a spec file would make that file's blocks look removed.
 func TestFolderWithAFilesName(t *testing.T) {
 	for _, name := range []string{"b.np.hcl", "b.np.json", "b.auto.npvars"} {
 		dir := t.TempDir()

@@ -10,7 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A confined spec reads nothing that isn't in its folder, by whatever way; what is in it, it reads through links too.
+// A confined spec can't read outside its directory by any route, but may follow links within it.
 func TestConfined(t *testing.T) {
 	const secret = "hunter2"
 	for name, c := range map[string]struct {
@@ -96,7 +96,7 @@ func link(to, name string) func(dir, outside string) error {
 	return func(dir, _ string) error { return os.Symlink(to, filepath.Join(dir, name)) }
 }
 
-// links makes several, each of a target and a name.
+// links creates symbolic links from pairs of target and name.
 func links(pairs ...string) func(dir, outside string) error {
 	return func(dir, outside string) error {
 		for i := 0; i < len(pairs); i += 2 {
@@ -108,7 +108,7 @@ func links(pairs ...string) func(dir, outside string) error {
 	}
 }
 
-// Whoever watches the folder learns what else to look at, also from a spec with mistakes.
+// The files that a spec reads are reported for watching, even if the spec has errors.
 func TestReads(t *testing.T) {
 	dir := writeFolder(t, map[string]string{
 		"main.np.hcl": `

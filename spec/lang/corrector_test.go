@@ -59,7 +59,7 @@ func TestInvisibleCharacters(t *testing.T) {
 			}
 		})
 	}
-	// Notepad ends no last line.
+	// Notepad writes no final newline.
 	f := mustLoad(t, map[string]string{"a.np.hcl": "variable \"x\" {}\nzone \"a\" { name = trimspace(var.x) }\n",
 		"a.auto.npvars": "x = <<EOT\naz1\nEOT"}, Options{})
 	if f.Spec.Zones[0].Name != "az1" {
@@ -86,7 +86,7 @@ func TestInvisibleInUserData(t *testing.T) {
 	}
 }
 
-// Each of these is one mistake, which is named at its place with what to write.
+// Each case yields one diagnostic, at the right position and with a correction.
 func TestCommonSyntaxMistakes(t *testing.T) {
 	for lines, want := range map[string]string{
 		// Values without quotes.
@@ -128,7 +128,7 @@ func TestCommonSyntaxMistakes(t *testing.T) {
 		"  user_data = <<EOT\n#!/bin/sh\ncat <<EOF\nx\nEOF\n":   "has no end: a line with EOT and nothing else.",
 		"  user_data = trimspace(<<EOT\n#!/bin/sh\nEOT)":        `write EOT, and ")" in the next line.`,
 		"  user_data = <<EOT\n#!/bin/sh\n":                      "has no end: a line with EOT and nothing else.",
-		// What belongs to a shell.
+		// Shell syntax.
 		"  user_data = <<EOT\n#!/bin/sh\necho ${NAME:-x}\necho ${#A} ${B%.*} ${C//a/b}\nEOT": "write $${NAME:-x}",
 		"  user_data = <<EOT\n#!/bin/sh\ncurl -w '%{http_code}' x\nEOT":                      "write %%{http_code}",
 		"  user_data = <<EOT\n#!/bin/sh\necho ${NAME}\nEOT": "write $${NAME}; " +
@@ -159,7 +159,7 @@ func TestCommonSyntaxMistakes(t *testing.T) {
 		`  zone = zone az1`:         "Write zone.az1.",
 		`  group = “front”`:         "write server_group.front.",
 		"  nic { network = 'lan' }": "write network.lan.",
-		// What isn't part of the text.
+		// Stray markup and merge conflicts.
 		"```hcl\n  locked = true\n```":                                          "This line is Markdown's",
 		"<<<<<<< HEAD\n  name = \"a\"\n=======\n  name = \"b\"\n>>>>>>> theirs": "git left this mark",
 	} {

@@ -10,7 +10,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// savedForms are the ways in which people save a text.
+// savedForms lists the encodings and line endings that editors produce.
 var savedForms = map[string]textfile.Form{
 	"Notepad, UTF-8":            {Mark: true, LineEnd: "\r\n"},
 	"a checkout with autocrlf":  {LineEnd: "\r\n"},
@@ -72,7 +72,7 @@ var sameSecrets = cmp.Comparer(func(a, b spec.Secret) bool {
 	return x == y
 })
 
-// What a folder says doesn't depend on how its files are saved: a colleague's checkout changes nothing.
+// A spec doesn't depend on its files' encoding or line endings, so another user's checkout changes nothing.
 func TestFilesSavedInAnyWay(t *testing.T) {
 	want := mustLoad(t, fleet, Options{}).Spec
 	for name, form := range savedForms {

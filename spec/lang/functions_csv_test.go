@@ -40,7 +40,7 @@ func TestCSVOfSpreadsheets(t *testing.T) {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}
-	// what Terraform takes is read as there
+	// Input that Terraform accepts must give the same result here.
 	for _, text := range []string{"a,b\n1,2\n", "a\n", "a,b\n\" 1\", 2\n", "a\n1\n2", "a,,b\n1,2,3\n"} {
 		want, err := stdlib.CSVDecode(cty.StringVal(text))
 		if got, err2 := csvDecodeFunc.Call([]cty.Value{cty.StringVal(text)}); err != nil || err2 != nil ||

@@ -45,7 +45,7 @@ func outputOf(t *testing.T, dir, expr string, opts Options) string {
 	return diagnosticsText(f, diags)
 }
 
-// What a pattern finds decides which machines there are.
+// A pattern's matches decide which instances exist, so they must be exact.
 func TestFileSet(t *testing.T) {
 	base := t.TempDir()
 	dir := filepath.Join(base, "spec")
@@ -94,7 +94,7 @@ func TestFileSet(t *testing.T) {
 
 func many(s string, n int) string { return strings.Repeat(s, n) }
 
-// A confined spec looks nowhere else, and is told so: that nothing was found would say that machines are to go.
+// In a confined spec, a pattern outside the directory is an error. An empty result would terminate instances.
 func TestConfinedFileSet(t *testing.T) {
 	base := t.TempDir()
 	dir := filepath.Join(base, "spec")

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// seeds are the files of testdata and what has broken parsers before.
+// seeds returns the files in testdata and inputs known to break parsers.
 func seeds(f *testing.F) []string {
 	out := []string{
 		"", "\xff", "locals { a = ", "a = <<E\n${", "a = \"${\"${\"", "locals { x = <<-E\n  ${1}\n  E\n}\n",

@@ -28,8 +28,7 @@ instance "db" {
 }
 `
 
-// TestGuardedReferences: what a condition or a function keeps from being asked for may name an element that isn't
-// there.
+// TestGuardedReferences: a reference that a condition or function guards may name a missing element.
 func TestGuardedReferences(t *testing.T) {
 	for _, expr := range []string{
 		`var.db ? network.dmz[0].name : "lan"`,
@@ -66,7 +65,7 @@ output "c" { value = try(instance.db[0].name, "none") }
 	}
 }
 
-// TestUnguardedReferences: what is asked for and isn't there is named, with what there is.
+// TestUnguardedReferences: a reference to a missing element is reported along with the existing ones.
 func TestUnguardedReferences(t *testing.T) {
 	for expr, want := range map[string]string{
 		`network.dmz[0].name`:                         "network.dmz has count = 0, so that it has no elements",

@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Whoever changes a property that counts is told when it does.
+// Every supported image property states when a change to it takes effect.
 func TestEachImagePropertyReachesSomething(t *testing.T) {
 	for name := range imageProperties {
 		if spec.PropertyReach(name) == spec.ReachNothing {

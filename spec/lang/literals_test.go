@@ -34,7 +34,7 @@ func TestShellArguments(t *testing.T) {
 	}
 }
 
-// What is written without quotes where a text is wanted reaches the guest as something else.
+// An unquoted value where a string is expected would reach the guest altered.
 func TestNumbersMeantAsTexts(t *testing.T) {
 	checkCases(t, inInstance, []valueCase{
 		{`metadata = { date = 2026-12-24 }`,
@@ -75,7 +75,7 @@ func TestNumbersMeantAsTexts(t *testing.T) {
 	}
 }
 
-// A file of values has words without quotes as often as a spec.
+// Unquoted words are diagnosed in variable files too.
 func TestWordsInValues(t *testing.T) {
 	for _, c := range []struct{ typ, value, want string }{
 		{"bool", "yes", "Write true."},

@@ -268,7 +268,7 @@ host "a" {
 	}
 }
 
-// What depends on something broken isn't reported again.
+// An error isn't reported again for the blocks that depend on the broken one.
 func TestOneMistakeIsReportedOnce(t *testing.T) {
 	f, diags := load(t, map[string]string{"a.np.hcl": `
 locals {
@@ -309,7 +309,7 @@ output "y" { value = local.size }
 	}
 }
 
-// What a file that doesn't parse may hold isn't reported as missing; other mistakes are.
+// Blocks that an unparsable file might define aren't reported as missing. Other errors are still reported.
 func TestSyntaxErrorHidesNothingElse(t *testing.T) {
 	f, diags := load(t, map[string]string{
 		"a.np.hcl": "zone \"a\" {\n  name = \n}\nflavor \"f\" {",

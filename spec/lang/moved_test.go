@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Machines and volumes may be given each other's names: an address that is in the spec stands for what had it before.
+// Instances and volumes may swap names. A moved block's source address refers to its previous owner, even if it is
+// still in the spec.
 func TestMovesOfNamesThatAreInUse(t *testing.T) {
 	const fleet = `
 flavor "s" {

@@ -57,7 +57,8 @@ output "hidden" {
 output "unhidden" { value = nonsensitive(var.secret) }
 `
 
-// TestSavedOutputs: what a saved plan carries gives the same outputs as the folder, without it and without secrets.
+// TestSavedOutputs: a saved plan yields the same outputs as its directory, without needing the directory or containing
+// secrets.
 func TestSavedOutputs(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
@@ -105,7 +106,7 @@ func TestSavedOutputs(t *testing.T) {
 	}
 }
 
-// shownOutputs is what people see of outputs; those named are taken for sensitive.
+// shownOutputs returns outputs as displayed, treating those in hidden as sensitive.
 func shownOutputs(values []lang.OutputValue, hidden ...string) map[string]string {
 	out := map[string]string{}
 	for _, v := range values {

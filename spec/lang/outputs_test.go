@@ -26,7 +26,7 @@ instance "web" {
 }
 `
 
-// TestOutputsOfWhatIsNotDecidedYet: what is right after apply is no mistake before it.
+// TestOutputsOfWhatIsNotDecidedYet: an output that is valid after apply is not an error before it.
 func TestOutputsOfWhatIsNotDecidedYet(t *testing.T) {
 	const outputs = `
 output "all" { value = alltrue([for i in instance.web : i.state == "running"]) }
@@ -68,7 +68,7 @@ output "key" { value = { a = 1 }[instance.web[0].host.name] }
 	}
 }
 
-// TestOutputsOfManyInstances are checked as far as that costs nothing.
+// TestOutputsOfManyInstances checks that outputs of large fleets are validated only as far as that is cheap.
 func TestOutputsOfManyInstances(t *testing.T) {
 	many := strings.Replace(twoInstances, "count  = 2", fmt.Sprintf("count  = %d", maxCheckedElements+1), 1)
 	f := mustLoad(t, map[string]string{"a.np.hcl": many + `
@@ -90,7 +90,7 @@ output "typo" { value = instance.web[0].nmae }
 	}
 }
 
-// TestFunctionsOfWhatFailed: a mistake in a block isn't followed by others in what uses it.
+// TestFunctionsOfWhatFailed: an error in a block causes no follow-up errors in expressions that use it.
 func TestFunctionsOfWhatFailed(t *testing.T) {
 	f, diags := load(t, map[string]string{"a.np.hcl": `
 host "kvm" {

@@ -55,7 +55,8 @@ func TestPublicKeys(t *testing.T) {
 	})
 }
 
-// TestKeysAsOpenSSHHasThem asks ssh-keygen, where there is one, whether it reads what is taken without a word.
+// TestKeysAsOpenSSHHasThem checks that ssh-keygen, if installed, can read every key that is accepted without a
+// diagnostic.
 func TestKeysAsOpenSSHHasThem(t *testing.T) {
 	if _, err := exec.LookPath("ssh-keygen"); err != nil {
 		t.Skip("there is no ssh-keygen")

@@ -52,7 +52,7 @@ func TestIntendedFileName(t *testing.T) {
 	}
 }
 
-// What these files hold decides what they are.
+// These files are classified by their content.
 func TestClassifyMisnamed(t *testing.T) {
 	for name, want := range map[string]string{
 		"web.hcl": "web.np.hcl", "web.tf": "web.np.hcl", "web-np.hcl": "web.np.hcl", "web.nphcl": "web.np.hcl",
@@ -82,7 +82,7 @@ func TestUnreadFiles(t *testing.T) {
 	const zone = "zone \"a\" {}\n"
 	tests := map[string]struct {
 		files map[string]string
-		want  string // "": not a word
+		want  string // empty for no diagnostic
 	}{
 		"a Windows share": {map[string]string{"a.np.hcl": zone, "web.np.HCL": "zone \"b\" {}\n"},
 			"web.np.HCL isn't read, because of its name. It holds zone.b. If it belongs to the spec, " +
@@ -150,7 +150,7 @@ func TestUserDataBOMIsReported(t *testing.T) {
 	}
 }
 
-// A plan that removes what these files speak for is refused, so it matters what they are said to hold.
+// A plan that removes blocks declared in unread files is refused, so their reported content matters.
 func TestContentOfUnreadFiles(t *testing.T) {
 	const spec = `
 variable "names" {

@@ -19,7 +19,7 @@ const multipart = "Content-Type: multipart/mixed; boundary=\"b\"\nMIME-Version: 
 
 const config = "#cloud-config\npackages: [nginx]\n"
 
-// forCloudInit are user data, and what is said of them.
+// forCloudInit lists user data with the expected diagnostics.
 var forCloudInit = []struct{ text, says string }{
 	{config, ""},
 	{"\n  " + config, ""}, // cloud-init skips what is blank
@@ -85,7 +85,7 @@ instance "web" {
 	}
 }
 
-// The message points to the block, for the line itself may hold a password; so it says which line that is.
+// The diagnostic points to the block and gives only the line's number, because the line may contain a password.
 func TestUserDataWrittenInItsLine(t *testing.T) {
 	for line, want := range map[string]string{
 		`user_data = "echo hello"`: "user_data is in line 18. cloud-init knows",
@@ -100,7 +100,7 @@ func TestUserDataWrittenInItsLine(t *testing.T) {
 	}
 }
 
-// askCloudInit prints for each of the texts that it reads whether cloud-init takes it up.
+// askCloudInit is a script that prints whether cloud-init accepts each input.
 const askCloudInit = `
 import json, sys
 from cloudinit import handlers, safeyaml, user_data, util
@@ -128,7 +128,7 @@ def taken(text):
 json.dump([taken(t) for t in json.load(sys.stdin)], sys.stdout)
 `
 
-// TestUserDataAsCloudInitHasIt asks cloud-init itself, where it is: make install-tools gets it.
+// TestUserDataAsCloudInitHasIt compares with cloud-init itself, if installed (make install-tools).
 func TestUserDataAsCloudInitHasIt(t *testing.T) {
 	packages := filepath.Join(cmp.Or(os.Getenv("NOVAPLAN_LAB_ROOT"), "/var/tmp/novaplan-lab"),
 		"cloud-init/usr/lib/python3/dist-packages")

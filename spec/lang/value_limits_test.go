@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestGrowthIsLimited: what few bytes of a spec would make of the memory is refused with the limit's name, before it is
-// made.
+// TestGrowthIsLimited: a small spec that would expand to a huge value is rejected before allocation, with the limit's
+// name.
 func TestGrowthIsLimited(t *testing.T) {
 	double := func(first, next string) string {
 		var b strings.Builder

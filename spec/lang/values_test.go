@@ -7,7 +7,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 )
 
-// baseSpec are what the blocks of the tests below refer to.
+// baseSpec declares the blocks that the tests below refer to.
 const baseSpec = `
 host "a1" { uri = "sim://a1" }
 flavor "small" {
@@ -27,10 +27,10 @@ network "lan" {
 // valueCase is a fragment of a spec and the diagnostic that it should cause.
 type valueCase struct {
 	text string
-	says string // begins with "error" or "warning" and has a part of the message; "" when there is nothing to say
+	says string // "error" or "warning", then part of the message; empty for no diagnostic
 }
 
-// checkCases loads each text with the surroundings, as the block that wrap makes of it.
+// checkCases wraps each case's text into a block and loads it with baseSpec.
 func checkCases(t *testing.T, wrap func(string) string, cases []valueCase) {
 	t.Helper()
 	for _, tc := range cases {
@@ -187,7 +187,7 @@ func TestImplausibleSizes(t *testing.T) {
 		{"host \"b\" {\nuri = \"sim://b\"\nreserved_host_disk = 20480\n}",
 			"warning reserved_host_disk = 20480 is 20 TiB"},
 		{"host \"b\" {\nuri = \"sim://b\"\ncapacity { ram = 65536 }\n}", ""},
-		// once
+		// The warning appears only once.
 		{"flavor \"a\" {\n for_each = { x = 32, y = 16 }\n vcpus = 1\n ram = each.value\n disk = 200\n}",
 			"warning 32 MiB"},
 	})
@@ -284,7 +284,7 @@ func TestSubnetsWithoutALength(t *testing.T) {
 	})
 }
 
-// What is said of one mistake isn't followed by what only comes of it.
+// One mistake causes no follow-up diagnostics.
 func TestOneMessagePerMistake(t *testing.T) {
 	checkCases(t, inNetwork, []valueCase{{"bridge = br0", `error write it in quotes: "br0"`}})
 	checkCases(t, func(s string) string { return "scheduler {\n filters = [" + s + "]\n}" }, []valueCase{

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestCommitted: a file that is as git has it is whole, in every kind of repository and with no git to ask; any other
-// may be half-saved.
+// TestCommitted: a file that matches git's copy is complete, in every kind of repository and even without a git binary.
+// Any other file may be half-saved.
 func TestCommitted(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("no git")
@@ -119,7 +119,7 @@ func TestCommitted(t *testing.T) {
 	})
 }
 
-// FuzzFindInIndex: whatever is in an index, reading it ends.
+// FuzzFindInIndex: reading terminates on any input.
 func FuzzFindInIndex(f *testing.F) {
 	f.Add([]byte("DIRC\x00\x00\x00\x02\x00\x00\x00\x01"), "a")
 	f.Add(append([]byte("DIRC\x00\x00\x00\x04\x00\x00\x00\x02"), make([]byte, 200)...), "")

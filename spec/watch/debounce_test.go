@@ -13,7 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// fakeFolder is a folder in memory: what is on it, and the hints that changes make.
+// fakeFolder is an in-memory directory with its change notifications.
 type fakeFolder struct {
 	mu     sync.Mutex
 	files  map[string]string
@@ -78,7 +78,7 @@ func (d *fakeFolder) hint() {
 	}
 }
 
-// save writes a file and hints at it; write does it behind the kernel's back.
+// save writes a file and sends a notification.
 func (d *fakeFolder) save(name, content string) {
 	d.write(name, content)
 	d.hint()
@@ -91,8 +91,7 @@ func (d *fakeFolder) write(name, content string) {
 	d.saves++
 }
 
-// script runs a watcher over a fakeFolder in virtual time. did returns what was delivered since, with the time that it
-// took from the begin of the script.
+// script runs a watcher over a fakeFolder in virtual time.
 type script struct {
 	*fakeFolder
 	*Watcher
@@ -118,7 +117,7 @@ func (s *script) advance(d time.Duration) {
 	synctest.Wait()
 }
 
-// expect takes the next folder, which must come within limit, after exactly so long from the begin.
+// expect checks that the next delivery has these files and arrives exactly at the given time since the script began.
 func (s *script) expect(at time.Duration, files map[string]string) Folder {
 	s.t.Helper()
 	select {
@@ -205,7 +204,7 @@ func TestTouchIsNotDelivered(t *testing.T) {
 	})
 }
 
-// While the consumer is away, the newest wins, and what was taken back is no news.
+// While the consumer is busy, only the newest state is kept, and a reverted change isn't delivered.
 func TestChangesAreMerged(t *testing.T) {
 	runScript(t, Options{}, nil, func(s *script) {
 		s.expect(0, contents{})
@@ -284,7 +283,7 @@ func TestIncludedFilesCount(t *testing.T) {
 	})
 }
 
-// What changed between being read by the consumer and being included is news.
+// A change between the consumer reading a file and including it is delivered.
 func TestChangeBeforeIncludeIsSeen(t *testing.T) {
 	runScript(t, Options{}, nil, func(s *script) {
 		s.expect(0, contents{})
@@ -304,14 +303,14 @@ func TestAgainDeliversTheNextSave(t *testing.T) {
 		s.expect(time.Minute+200*ms, contents{"a": "1"})
 		s.save("a", "1")
 		s.expectNothing(time.Minute)
-		s.save("a", "1") // before Again is asked for: counts, too
+		s.save("a", "1") // a save before the call to Again counts too
 		s.advance(time.Second)
 		s.Again()
 		s.expect(121400*ms, contents{"a": "1"})
 	})
 }
 
-// Looks cost: a thousand hints at once make two.
+// Scans are expensive, so a burst of a thousand hints causes only two.
 func TestHintsAreCoalesced(t *testing.T) {
 	runScript(t, Options{}, nil, func(s *script) {
 		s.expect(0, contents{})

@@ -23,7 +23,7 @@ type watchedDir struct {
 	w   *Watcher
 }
 
-// fastOptions finds by notification only: polling would come too late.
+// fastOptions detects changes by notification only, because its poll interval is too long.
 var fastOptions = Options{Quiet: 20 * time.Millisecond, Poll: time.Hour, Match: isSpec}
 
 func isSpec(name string) bool { return strings.HasSuffix(name, ".hcl") }
@@ -77,7 +77,7 @@ func write(t testing.TB, path, text string) {
 	must(t, os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644))
 }
 
-// Each way in which programs save, in the order of calls that strace shows of them.
+// Each case saves a file with the sequence of calls that strace shows for a real program.
 func TestEditors(t *testing.T) {
 	for name, save := range map[string]func(t *testing.T, dir, text string){
 		"in place": func(t *testing.T, dir, text string) {
@@ -210,7 +210,7 @@ func TestFolderIsALink(t *testing.T) {
 	s.waitForContent("a.hcl", "three")
 }
 
-// The parent's parent goes, too: nothing that is watched is left, and polling finds what comes.
+// The grandparent is removed too, so no watch survives and polling must find the new directory.
 func TestEverythingIsRecreated(t *testing.T) {
 	base := t.TempDir()
 	dir := filepath.Join(base, "x", "y", "spec")
@@ -328,7 +328,7 @@ func TestGitIsFoundAtTheRoot(t *testing.T) {
 	}
 }
 
-// Without notifications, because the kernel has no more to give, changes are found all the same.
+// Changes are still found when the kernel has run out of watches.
 func TestPollingAlone(t *testing.T) {
 	dir := t.TempDir()
 	w := New(dir, Options{Quiet: time.Millisecond, Poll: 2 * time.Millisecond, Match: isSpec})
@@ -350,7 +350,7 @@ func TestPollingAlone(t *testing.T) {
 	s.waitForContent("a.hcl", "")
 }
 
-// What the kernel lost is looked for.
+// An overflow of the kernel's event queue triggers a scan.
 func TestOverflowIsAHint(t *testing.T) {
 	n := newNotifier(func(text string) { t.Log(text) })
 	defer n.close()
@@ -393,7 +393,7 @@ func TestIgnoredFiles(t *testing.T) {
 	}
 }
 
-// BenchmarkSave reports what is added to the time of quiet between a save and the delivery.
+// BenchmarkSave reports the latency from save to delivery, beyond the quiet period.
 func BenchmarkSave(b *testing.B) {
 	for _, files := range []int{1, 300} {
 		b.Run(fmt.Sprintf("files=%d", files), func(b *testing.B) {
@@ -432,7 +432,7 @@ func TestSlowWriter(t *testing.T) {
 		t.Fatal(err)
 	}
 	fmt.Fprintln(f, "# by ann\none")
-	time.Sleep(10 * fastOptions.Quiet) // the file system has to be a real one, so has the pause
+	time.Sleep(10 * fastOptions.Quiet) // a real file system needs a real pause
 	fmt.Fprintln(f, "two")
 	if err := f.Close(); err != nil {
 		t.Fatal(err)
@@ -442,7 +442,7 @@ func TestSlowWriter(t *testing.T) {
 	}
 }
 
-// What is read as a list counts also when it is a link, and when the folder that it leads to is elsewhere.
+// A listed directory is included in the sum even if it is a link to a directory outside.
 func TestSumOfLinkedFolder(t *testing.T) {
 	base := t.TempDir()
 	real, link := filepath.Join(base, "real"), filepath.Join(base, "link")

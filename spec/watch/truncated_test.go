@@ -34,7 +34,7 @@ func TestTruncated(t *testing.T) {
 	}
 }
 
-// A file is named whatever it is cut to, as long as text is missing.
+// A truncated file is detected at any cut point that loses text.
 func TestTruncatedFindsEveryCut(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringMatching(`[a-z {}\n]*[a-z}]`).Draw(t, "text")

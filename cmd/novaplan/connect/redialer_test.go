@@ -8,8 +8,8 @@ import (
 	"github.com/novaplan/novaplan/reconcile"
 )
 
-// A command that looks goes on when the apply it asked has ended, asks the next one that has the record open, and sees
-// what was written meanwhile.
+// A read-only command survives the end of the apply it was connected to. It reconnects to the next process that opens
+// the record and sees the writes made meanwhile.
 func TestReaderOutlivesAnApply(t *testing.T) {
 	t.Parallel()
 	p := Location{Dir: t.TempDir(), Fleet: "demo", Simulate: true, command: "status"}
@@ -49,5 +49,5 @@ func TestReaderOutlivesAnApply(t *testing.T) {
 	asked("when nobody has the record open")
 	asked("once more")
 	closed(s)
-	closed(apply()) // nothing of the reader is left that keeps writers out
+	closed(apply()) // the reader holds no lock that blocks writers
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-// TestListenSaysThatNothingCame: a guest that is silent is told from a console that doesn't work.
+// TestListenSaysThatNothingCame: the user can distinguish a silent guest from a broken console.
 func TestListenSaysThatNothingCame(t *testing.T) {
 	for _, tt := range []struct{ name, said, note string }{
 		{"silent", "", "instance.web said nothing on its serial port within 4s"},

@@ -6,7 +6,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// TestCancelledWithCause: what was given up is told with its cause, and only the cause.
+// TestCancelledWithCause: a cancelled operation is reported with its cause and nothing else.
 func TestCancelledWithCause(t *testing.T) {
 	op := func(id, phase, why string, after ...string) wire.Operation {
 		return wire.Operation{ID: id, Phase: phase, Error: why, After: after}

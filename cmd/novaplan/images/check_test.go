@@ -28,7 +28,7 @@ func qcow2Header(backing bool) []byte {
 	return head
 }
 
-// TestPlanRefusesBadImages: what is wrong with a local image that goes to hosts is said at its line.
+// TestPlanRefusesBadImages: a defect in a local image that must be uploaded is reported at the image's line.
 func TestPlanRefusesBadImages(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	good := qcow2Header(false)
@@ -100,7 +100,7 @@ instance "web" {
 	if diags.HasErrors() {
 		t.Fatal(diags)
 	}
-	for action, want := range map[string]int{"create": 1, "stop": 0} { // what exists has the disk that it has
+	for action, want := range map[string]int{"create": 1, "stop": 0} { // existing instances aren't checked
 		found := checkFlavorSizes(folder, &wire.Plan{Changes: []wire.Change{
 			{Address: "instance.web[0]", Action: action}, {Address: "instance.web[1]", Action: action},
 		}})

@@ -17,7 +17,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// TestIdentifyImages finds out what images are: by their files, by lists of checksums, and for as little as possible.
+// TestIdentifyImages identifies images from their files or from checksum lists, with as little I/O as possible.
 func TestIdentifyImages(t *testing.T) {
 	content := make([]byte, 4096)
 	copy(content, "QFI\xfb\x00\x00\x00\x02")
@@ -74,7 +74,7 @@ func TestIdentifyImages(t *testing.T) {
 		t.Errorf("%d images were fetched to look at them", fetched)
 	}
 
-	// What a plan needs to know is fetched, and nothing else.
+	// Only the images that the plan must identify are fetched.
 	s := &spec.Spec{
 		Images: []spec.Image{
 			{Address: "image.a", Location: srv.URL + "/a.raw", Format: "raw"},

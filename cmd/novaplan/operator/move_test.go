@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestWithdrawnArchive: after a move that failed nobody finds its archive, wherever it failed. Where that can't be
-// done, it is said that the archive must not be used.
+// TestWithdrawnArchive: a failed move removes its archive, wherever it failed. If it can't, the error warns not to use
+// the archive.
 func TestWithdrawnArchive(t *testing.T) {
 	cause := errors.New("sync of the folder: input/output error") // after the rename
 	for name, tc := range map[string]struct {

@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// TestBarOfBusyGuest: a guest that writes while it is migrated has more sent than it has memory. Its bar stays as long
-// as something is left, and shows how much of the work is done.
+// TestBarOfBusyGuest: migrating a busy guest transfers more than its memory size. The bar stays while data remains, and
+// shows the fraction done.
 func TestBarOfBusyGuest(t *testing.T) {
 	screen, err := os.Create(filepath.Join(t.TempDir(), "screen"))
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
-// Twelve hosts have 132 pairs: only what is wrong with one deserves a line.
+// Twelve hosts form 132 pairs, so only pairs with a problem are printed.
 func TestDoctorOfManyHosts(t *testing.T) {
 	var r wire.Report
 	for i := range 12 {

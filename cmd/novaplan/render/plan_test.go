@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
-// twelve hosts, a1-a6 in az1 and b1-b6 in az2.
+// twelve returns twelve hosts: a1-a6 in az1 and b1-b6 in az2.
 func twelve() []wire.PlanHost {
 	var hosts []wire.PlanHost
 	for _, rack := range []string{"a", "b"} {
@@ -414,7 +414,7 @@ func TestMovesShareAColumn(t *testing.T) {
 	}
 }
 
-// A full fleet says so once for each block, and not for more blocks than one can read.
+// Unplaced instances are reported once per block, for a limited number of blocks.
 func TestUnplacedCollapse(t *testing.T) {
 	p := &wire.Plan{Hosts: twelve()}
 	add := func(address string, nearest int) {

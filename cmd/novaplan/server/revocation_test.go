@@ -130,7 +130,7 @@ func (s *servers) client(r client.Remote) *client.Client {
 	return c
 }
 
-// until asks again and again until there is no error.
+// until retries until there is no error.
 func (s *servers) until(what string, so func() error) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
@@ -146,7 +146,7 @@ func (s *servers) until(what string, so func() error) {
 	}
 }
 
-// conf is the TLS configuration of who has a certificate; "": of who has none.
+// conf returns the TLS configuration for a client with the named certificate, or with none if the name is empty.
 func (s *servers) conf(certificate string) *tls.Config {
 	s.t.Helper()
 	pem, err := os.ReadFile(s.file("ca.pem"))
@@ -165,7 +165,7 @@ func (s *servers) conf(certificate string) *tls.Config {
 	return conf
 }
 
-// follow opens a stream of events and returns what says that it has ended.
+// follow opens an event stream and returns a channel that signals its end.
 func (s *servers) follow(address, certificate, token string) (ended <-chan struct{}) {
 	s.t.Helper()
 	transport := &http.Transport{TLSClientConfig: s.conf(certificate)}
@@ -178,7 +178,7 @@ func (s *servers) follow(address, certificate, token string) (ended <-chan struc
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	var resp *http.Response
-	s.until("events of "+address, func() error { // which may not have heard of a new token yet
+	s.until("events of "+address, func() error { // the member may not have the new token yet
 		got, err := transport.RoundTrip(req)
 		if err == nil && got.StatusCode != http.StatusOK {
 			got.Body.Close()
@@ -196,17 +196,17 @@ func (s *servers) follow(address, certificate, token string) (ended <-chan struc
 	return over
 }
 
-// ended waits for that, and the test fails when it takes long.
+// ended waits for over and fails the test on timeout.
 func (s *servers) ended(what string, over <-chan struct{}) {
 	s.t.Helper()
 	select {
 	case <-over:
-	case <-time.After(20 * time.Second): // a stream says that it is alive more often than that
+	case <-time.After(20 * time.Second): // longer than a stream's keepalive interval
 		s.t.Errorf("still open: %s", what)
 	}
 }
 
-// hold connects, and returns what says that the other side has cut the connection.
+// hold returns a channel that signals when the peer closes conn.
 func hold(conn net.Conn) <-chan struct{} {
 	cut := make(chan struct{})
 	go func() {
@@ -217,8 +217,8 @@ func hold(conn net.Conn) <-chan struct{} {
 	return cut
 }
 
-// TestRevocation ends what a client's certificate, a token and a member's certificate let in: streams and connections
-// that are open, at every member, and whatever is tried afterwards.
+// TestRevocation revokes a client certificate, a token and a member certificate. Their open streams and connections
+// must end on every member, and new ones must be refused.
 func TestRevocation(t *testing.T) {
 	t.Parallel()
 	s := newServers(t)
@@ -288,7 +288,7 @@ func (s *servers) revokesMember() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// has this one's certificate
+	// This follower's certificate plays the stolen one.
 	thief := list.Members[slices.IndexFunc(list.Members, func(m wire.Member) bool { return !m.Leader })]
 	stolen, err := pki.Open(pki.Files{CA: s.file("ca.pem"), Cert: s.file("server-" + thief.ID + ".pem"),
 		Key: s.file("server-" + thief.ID + "-key.pem")}, nil, nil)
@@ -337,7 +337,7 @@ func (s *servers) revokesMember() {
 	})
 }
 
-// revoke revokes a certificate, and returns when a majority has the news.
+// revoke revokes a certificate and waits until that is committed.
 func (s *servers) revoke(certificate string) {
 	s.t.Helper()
 	r, err := tlscmd.ReadRevocation(s.file(certificate+".pem"), "")
@@ -349,7 +349,8 @@ func (s *servers) revoke(certificate string) {
 	}
 }
 
-// TestRequestsOfARevokedCertificate are refused between its revocation and the end of its connection, too.
+// TestRequestsOfARevokedCertificate checks that requests are refused even between the revocation and the closing of the
+// connection.
 func TestRequestsOfARevokedCertificate(t *testing.T) {
 	s := &servers{t: t, certs: t.TempDir()}
 	s.tls("ca create")

@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 )
 
-// unavailableRecord is a record that takes nothing for a while.
+// unavailableRecord is a record that rejects all proposals for a while.
 type unavailableRecord struct {
 	*cluster.Memory
 	until time.Time
@@ -29,14 +29,14 @@ func (r *unavailableRecord) Propose(ctx context.Context, c state.Command) (state
 	return r.Memory.Propose(ctx, c)
 }
 
-// Nothing may be done unasked before the settings of the configuration are in a fresh record, however long that takes.
+// No automatic action may run until the configured settings are in a fresh record, however long that takes.
 func TestSettingsComeBeforeAnythingIsMended(t *testing.T) {
 	want := &state.Settings{
 		AutoApply: state.ApplyNone, Drift: map[string]state.DriftPolicy{"stopped": state.DriftReport},
 	}
 	for name, c := range map[string]struct {
-		level  uint32        // of the record when it begins
-		reject time.Duration // for which the record takes nothing
+		level  uint32        // the record's initial level
+		reject time.Duration // how long the record rejects proposals
 	}{
 		"at once":                       {state.Level, 0},
 		"the record takes nothing":      {state.Level, time.Minute},
@@ -82,7 +82,7 @@ func TestSettingsComeBeforeAnythingIsMended(t *testing.T) {
 	}
 }
 
-// What somebody has set meanwhile counts, and a server that doesn't lead any more stops trying.
+// Settings written in the meantime take precedence, and a server that loses leadership stops trying.
 func TestSettingsOfTheRecordCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		want := &state.Settings{CapCount: 2}
@@ -118,7 +118,7 @@ func TestDiffSettings(t *testing.T) {
 	if diff := cmp.Diff([]wire.Unheeded{
 		{Name: "auto_apply", InForce: "none", Configured: "safe"},
 		{Name: "drift paused", InForce: "report", Configured: "mend"},
-	}, diffSettings(now, want)); diff != "" { // stopped is mended anyway
+	}, diffSettings(now, want)); diff != "" { // stopped guests are repaired by default
 		t.Error(diff)
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// A server's folder offers what it says whenever that is without mistakes; mistakes, other fleets and half-saved files
-// are logged, counted, and offer nothing.
+// A server's spec directory offers each valid spec. Invalid specs, other fleets' specs and half-saved files are logged
+// and counted, but not offered.
 func TestSpecFolder(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -53,7 +53,7 @@ func TestSpecFolder(t *testing.T) {
 	ended := make(chan struct{})
 	go func() { defer close(ended); f.run(ctx) }()
 	defer func() { cancel(); <-ended }()
-	var judged func(string) // of the last offer
+	var judged func(string) // the last offer's callback
 	expect := func(hosts int) *spec.Spec {
 		t.Helper()
 		select {
@@ -91,14 +91,14 @@ func TestSpecFolder(t *testing.T) {
 		t.Errorf("%+v", now)
 	}
 
-	// What the leader says of an offer counts, until something else is known about the folder.
+	// The leader's verdict on an offer stands until there is newer information about the directory.
 	for _, problem := range []string{"b can't be reached", "b can't be reached"} {
 		judged(problem)
 		if now := f.Tracker.Status(); now.Problem != problem || now.Since.IsZero() || now.Refused != 5 {
 			t.Errorf("%+v", now)
 		}
 	}
-	f.Tracker.ClearVerdict() // the leader is another now, and this one again
+	f.Tracker.ClearVerdict() // leadership was lost and regained
 	if now := f.Tracker.Status(); now.Problem != "" || !now.Since.IsZero() {
 		t.Errorf("%+v", now)
 	}

@@ -29,7 +29,7 @@ func mustEvaluate(t *testing.T, c *cli.Context, dir string, limits Limits) (*Res
 	return doc, s
 }
 
-// What a child makes of a folder is what this process would make of it, secrets included.
+// A child process evaluates a directory to the same spec as this process, secrets included.
 func TestEvaluateInChild(t *testing.T) {
 	dir := fixture.MakeFolder(t, map[string]string{
 		"fleet.np.hcl": fixture.SmallFleet + `
@@ -161,13 +161,13 @@ func TestEvaluationEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// A child has none of our environment: nothing in it could be shown that isn't there.
+// A child inherits no environment, so it can't leak any of it.
 func TestEvaluationHasNoEnvironment(t *testing.T) {
 	t.Setenv("NOVAPLAN_TOKEN", "hunter2")
 	child := (&request{Dir: "/fleet", Limits: DefaultLimits}).command(t.Context())
 	if diff := cmp.Diff([]string{"GOTRACEBACK=none", "PATH=/nonexistent"}, child.Environ(),
 		cmpopts.IgnoreSliceElements(func(v string) bool {
-			return strings.HasPrefix(v, "PWD=") // of Dir
+			return strings.HasPrefix(v, "PWD=") // set from Cmd.Dir
 		})); diff != "" || child.Dir != "/" {
 		t.Errorf("in %s, %s", child.Dir, diff)
 	}

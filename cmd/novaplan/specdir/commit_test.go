@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestCommit: the history names a commit alone only when the spec's files are as in it.
+// TestCommit: the history shows a plain commit ID only if the spec's files match that commit.
 func TestCommit(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("no git")

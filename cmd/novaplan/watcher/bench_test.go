@@ -19,7 +19,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 )
 
-// firstCall notes when a host was first asked for anything since it was armed.
+// firstCall is a driver that notes the time of the first call to a host after it is armed.
 type firstCall struct {
 	hypervisor.Driver
 	calls chan time.Time
@@ -38,7 +38,7 @@ type tracedHost struct {
 	calls chan time.Time
 }
 
-// ListDomains is the first that a look asks a host for.
+// ListDomains is the first call of an observation.
 func (h *tracedHost) ListDomains(ctx context.Context) ([]hypervisor.Domain, error) {
 	select {
 	case h.calls <- time.Now():
@@ -47,8 +47,8 @@ func (h *tracedHost) ListDomains(ctx context.Context) ([]hypervisor.Domain, erro
 	return h.Host.ListDomains(ctx)
 }
 
-// BenchmarkSaveToFirstCall reports what lies between saving a file and the first call of a host that it causes,
-// without the debounce: the notification, the child process that evaluates, and reaching the hosts.
+// BenchmarkSaveToFirstCall reports the time from saving a file to the first resulting call to a host, excluding the
+// debounce. It covers the notification, evaluation in a child process, and reaching the hosts.
 func BenchmarkSaveToFirstCall(b *testing.B) {
 	for _, instances := range []int{10, 10_000} {
 		b.Run(fmt.Sprintf("instances=%d", instances), func(b *testing.B) { saveToFirstCall(b, instances) })
@@ -82,7 +82,7 @@ func saveToFirstCall(b *testing.B, instances int) {
 	ended := make(chan error, 1)
 	go func() { _ = w.folder.Watcher.Run(ctx) }()
 	go func() { ended <- w.loop(ctx, w.folder.Watcher.Folders(), signals, cancel) }()
-	idle := func() { // until it watches again: what it does is done in one goroutine
+	idle := func() { // waits until the watcher's single goroutine is watching again
 		for done := false; !done; {
 			select {
 			case w.answers.Lines <- cli.Answer{}:

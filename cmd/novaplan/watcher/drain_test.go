@@ -33,7 +33,7 @@ type harness struct {
 	t       *testing.T
 	world   *sim.World
 	rec     *cluster.Memory
-	spec    *spec.Spec // what the folder says
+	spec    *spec.Spec // the directory's content
 	folders chan watch.Folder
 	signals chan os.Signal
 	ended   chan error
@@ -63,7 +63,7 @@ func newHarness(t *testing.T, s *spec.Spec) *harness {
 	return b
 }
 
-// watch begins to watch; auto is what goes without a question.
+// watch starts the watcher with the given auto-apply policy.
 func (b *harness) watch(auto string) {
 	c := &cli.Context{In: bytes.NewReader(nil), Out: b.log, Err: b.log}
 	w := newWatcher(c, b.t.TempDir(), &Options{AutoApply: auto, MaxChanges: 1, Parallelism: 10})
@@ -86,7 +86,7 @@ func (b *harness) watch(auto string) {
 	}()
 }
 
-// save lets the folder say what b.spec says.
+// save delivers b.spec as the directory's new content.
 func (b *harness) save() {
 	b.saves++
 	b.folders <- watch.Folder{
@@ -108,7 +108,7 @@ func (b *harness) stop() {
 	}
 }
 
-// checkInvariants checks what must be so at any moment: nothing twice, nobody booted a second time, no disk lost.
+// checkInvariants checks that no guest runs twice, none has rebooted, and no disk is lost.
 func (b *harness) checkInvariants(when string) {
 	b.t.Helper()
 	truth := b.world.Truth()
@@ -122,7 +122,7 @@ func (b *harness) checkInvariants(when string) {
 	}
 }
 
-// checkConverged checks that the record is what is really so, and that nothing is left of what was changed on the way.
+// checkConverged checks that the record matches the hosts and that there are no leftovers.
 func (b *harness) checkConverged(drained map[string]bool) {
 	b.t.Helper()
 	b.checkInvariants("at the end")
@@ -157,8 +157,7 @@ func (b *harness) checkConverged(drained map[string]bool) {
 	}
 }
 
-// Hosts are drained and taken back by saving the folder, at any moment of the moves that this begins, again and again;
-// whatever the moments, all ends well.
+// Drains are repeatedly requested and withdrawn at random points of their migrations. The fleet must always converge.
 func TestDrainsAreChangedAtAnyMoment(t *testing.T) {
 	t.Parallel()
 	rounds := 16
@@ -198,7 +197,7 @@ func toggleDrains(t *testing.T, s *spec.Spec, chance *rand.Rand) {
 			continue
 		}
 		b.save()
-		// From within the planning to long after the last move.
+		// The delay ranges from during planning to long after the last migration.
 		b.advance(time.Duration(chance.ExpFloat64() * float64(4*time.Second)))
 		b.checkInvariants(fmt.Sprintf("after save %d", b.saves))
 	}
@@ -217,7 +216,7 @@ func count(set map[string]bool) int {
 	return n
 }
 
-// A drain that is taken back before it moved much is withdrawn: what was not begun never happens.
+// Undoing a drain early cancels the migrations that haven't started.
 func TestDrainIsWithdrawn(t *testing.T) {
 	s := loadFleet(t, true)
 	synctest.Test(t, func(t *testing.T) {

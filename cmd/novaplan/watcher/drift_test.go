@@ -43,8 +43,7 @@ func (b *harness) expectLog(text string) {
 	}
 }
 
-// A folder that is watched is kept as it says, by the policies of the record and by what may be done without a
-// question, also when nothing had to be approved since it is watched.
+// The watcher repairs drift as the record's policies and the auto-apply policy allow, even before its first approval.
 func TestWatchMendsWhatWasStoppedByHand(t *testing.T) {
 	t.Parallel()
 	s := loadFleet(t, true)
@@ -91,8 +90,7 @@ func TestWatchMendsWhatWasStoppedByHand(t *testing.T) {
 	}
 }
 
-// Whatever the moment at which a folder is saved while the fleet is mended, both are done, and no plan that became
-// stale by it is an error.
+// A save at any point during a repair lets both complete. A plan that becomes stale as a result is not an error.
 func TestSavesWhileTheFleetIsMended(t *testing.T) {
 	t.Parallel()
 	s := loadFleet(t, true)

@@ -13,7 +13,7 @@ command_up() {
   grow_count
   net_up_switch
   write_name_table
-  # On a new machine the first host finds out what QEMU can do, for all.
+  # On a new machine, the first host probes QEMU's capabilities for all hosts.
   if [ ! -d "$(capabilities_cache)" ]; then
     start_hosts kvm1
     keep_capabilities
@@ -72,8 +72,8 @@ command_down() {
     end_process "$pid" KILL
   fi
   net_down
-  # All mounts were in namespaces that are gone; a folder that is a mount point
-  # now was mounted by somebody else.
+  # The lab's own mounts ended with its namespaces, so any remaining mount point
+  # isn't ours.
   rm -rf --one-file-system "$LAB_DIR"
   rm -f "$LAB_ROOT/labs/.$LAB_NAME.lock"
 }
@@ -132,7 +132,8 @@ command_kill_host() {
   mkdir "$LAB_DIR/$1/run"
 }
 
-# command_link up|down HOST: for a moment after its cable is back, the machine still knows no way to the host.
+# command_link up|down HOST: the host stays unreachable for a moment after its link
+# comes back up.
 command_link() {
   need_host "${@:2}"
   net_link "$2" "$1"

@@ -1,7 +1,7 @@
 #!/bin/bash
-# enter.sh LAB HOST CMD...: runs inside fresh mount and UTS namespaces of a host
-# and makes them that host's before it becomes CMD. Nothing here has to be
-# undone: the mounts end with the last process that sees them.
+# enter.sh LAB HOST CMD... runs in fresh mount and UTS namespaces, sets them up for
+# the host, and executes CMD. No cleanup is needed, because the mounts end with the
+# last process that sees them.
 set -euo pipefail
 
 lab=$1 host=$2
@@ -10,7 +10,7 @@ shift 2
 
 hostname "$host"
 
-# The folders libvirt keeps things in are the host's own.
+# Each host has its own libvirt directories.
 mkdir -p /run/lock # consoles are locked here; minimal systems lack it
 mkdir -p /run/libvirt /var/cache/libvirt /var/log/libvirt /var/lib/libvirt /etc/libvirt
 mount --bind "$dir/etc" /etc/libvirt
@@ -35,8 +35,8 @@ mount --bind /dev/pts "$dir/dev/pts"
 mount --bind /dev/shm "$dir/dev/shm"
 mount --rbind "$dir/dev" /dev
 
-# Last, as it may hide the folder the lab is in: the storage all hosts share, at
-# a path that is the same in each lab.
+# Mount the shared storage at the same path in every lab. This comes last, because
+# it may hide the lab's own directory.
 mount --bind "$lab/shared" "$dir/srv/shared"
 mount --rbind "$dir/srv" /srv
 

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
 # One host: its folders, its settings, its libvirtd.
 
-# host_prepare HOST: what the host keeps on disk. Settings are written anew each
-# time, since they hold the address.
+# host_prepare HOST creates the host's files. Settings are rewritten each time,
+# because they contain the address.
 host_prepare() {
   local host=$1 dir
   dir=$LAB_DIR/$host
@@ -44,20 +44,20 @@ migration_address = "0.0.0.0"
 CONF
 }
 
-# capabilities_cache: where libvirt's answers about this QEMU are kept. Asking it
-# anew takes each host five seconds of processor time.
+# capabilities_cache prints where libvirt's probe of this QEMU is cached. Probing
+# takes each host five seconds of CPU time.
 capabilities_cache() {
   echo "$LAB_ROOT/cache/$(stat -L -c %n:%Z "$(command -v libvirtd)" /usr/bin/qemu-system-* 2>/dev/null | md5sum | cut -c1-12)"
 }
 
-# keep_capabilities: what kvm1 found out is kept for the others.
+# keep_capabilities caches kvm1's probe results for the other hosts.
 keep_capabilities() {
   local cache new
   cache=$(capabilities_cache)
   mkdir -p "$LAB_ROOT/cache"
-  new=$(mktemp -d "$LAB_ROOT/cache/new.XXXXXX") # other labs may be at it too
+  new=$(mktemp -d "$LAB_ROOT/cache/new.XXXXXX") # other labs may do this concurrently
   cp -a "$LAB_DIR/kvm1/cache/qemu" "$new/"
-  mv -T "$new" "$cache" 2>/dev/null || rm -rf "$new" # one was faster
+  mv -T "$new" "$cache" 2>/dev/null || rm -rf "$new" # another lab was faster
 }
 
 # write_name_table: /etc/hosts of all hosts of the lab.

@@ -62,7 +62,7 @@ net_up_host() {
   net_reattach "$host"
   netns_exists "$netns" || ip netns add "$netns"
   if ! ip -n "$netns" link show eth0 >/dev/null 2>&1; then
-    ip -n "$switch" link del "$host" 2>/dev/null || true # a cable into nowhere
+    ip -n "$switch" link del "$host" 2>/dev/null || true # remove a dangling link
   fi
   if ! ip -n "$switch" link show "$host" >/dev/null 2>&1; then
     ip -n "$switch" link add "$host" type veth peer name eth0 netns "$netns"
@@ -82,8 +82,8 @@ addr replace $(host_address "$host")/24 dev br0
 BATCH
 }
 
-# net_reattach HOST: gives a host's namespace its name back when somebody deleted
-# that, while the host's libvirtd kept the namespace itself alive.
+# net_reattach HOST restores the name of a host's namespace if it was deleted while
+# libvirtd kept the namespace alive.
 net_reattach() {
   local netns pid
   netns=$LAB_NET.$1
@@ -111,7 +111,8 @@ net_down() {
   local host netns
   for host in $(lab_hosts 2>/dev/null); do net_reattach "$host"; done
   for netns in $(lab_namespaces); do end_namespace "$netns"; done
-  # The kernel takes deleted namespaces apart in its own time, minutes on a busy machine; a new lab may want the subnet now.
+  # The kernel tears down deleted namespaces asynchronously, which can take minutes.
+  # A new lab may need the subnet now.
   [ ! -e "$LAB_DIR/subnet" ] || ip link delete "npl$LAB_X" 2>/dev/null || true
   for netns in $(lab_namespaces); do
     ip netns delete "$netns"

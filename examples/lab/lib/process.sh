@@ -28,8 +28,8 @@ recall() {
   process_start "$pid" && [ "$STARTED" = "$start" ] && echo "$pid"
 }
 
-# wait_for SECONDS CMD...: poll until the command succeeds. Reading from a pipe
-# that nobody writes to waits like sleep, and is no process.
+# wait_for SECONDS CMD... polls until the command succeeds. Reading from an idle
+# pipe waits like sleep without starting a process.
 wait_for() {
   local end=$((SECONDS + $1)) nap
   shift

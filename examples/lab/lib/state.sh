@@ -45,7 +45,7 @@ need_packages() {
 }
 
 need_lab() {
-  need_root # or there is nothing to see
+  need_root # only root can read the lab's files
   [ -d "$LAB_DIR" ] || die "there is no lab '$LAB_NAME' (lab up -name $LAB_NAME)"
 }
 
@@ -57,8 +57,8 @@ need_host() {
     die "lab $LAB_NAME has no host '$1' (kvm1 to kvm$LAB_HAS)"
 }
 
-# know_lab sets what is known of the lab. These are variables, not functions, as a $(...) costs a process and a lab is
-# brought up for each test.
+# know_lab sets the variables that describe the lab. They aren't functions, because
+# each $(...) costs a process and every test brings up a lab.
 know_lab() {
   LAB_DIR=$LAB_ROOT/labs/$LAB_NAME # its folder; what a host keeps is in $LAB_DIR/HOST
   LAB_NET=npl.$LAB_NAME            # a host's network namespace is $LAB_NET.HOST
@@ -80,12 +80,12 @@ lab_hosts() {
 lab_lock() {
   local file=$LAB_ROOT/labs/.$LAB_NAME.lock
   mkdir -p "$LAB_ROOT"
-  # The hosts' sockets ask nobody for a password: keep them to ourselves.
+  # The hosts' sockets have no authentication, so keep their directory private.
   mkdir -p -m 700 "$LAB_ROOT/labs" # several may begin at once
-  # `down` removes the file: who waited for it then holds a lock on nothing.
+  # `down` removes the file, so a waiter may end up locking a deleted file.
   until [ "$file" -ef /proc/self/fd/9 ]; do
     exec 9>"$file"
     flock -w 120 9 || die "lab $LAB_NAME is busy: another lab command holds its lock"
   done
-  know_lab # who had the lock may have changed it
+  know_lab # the previous lock holder may have changed the lab
 }

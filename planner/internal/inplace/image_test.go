@@ -24,7 +24,7 @@ func TestImageIsItsContent(t *testing.T) {
 	built := state.Instance{
 		Image: "image.i", ImageDigest: sum("1"), ImageSource: "/home/a/fleet/os.qcow2", ImageWritten: "os.qcow2",
 	}
-	// of an older record
+	// This instance is from an older record.
 	old := state.Instance{Image: "image.i", ImageDigest: sum("1"), ImageSource: "/home/a/fleet/os.qcow2"}
 	checked := state.Instance{
 		Image: "image.i", ImageDigest: sum("1"), ImageChecksum: sum("1"), ImageSource: "https://a/os.qcow2",
@@ -37,7 +37,7 @@ func TestImageIsItsContent(t *testing.T) {
 	for name, c := range map[string]struct {
 		have state.Instance
 		want spec.Image
-		says string // what changes, or the code of what is told
+		says string // the change, or the code of the message
 	}{
 		"same file": {built,
 			spec.Image{Address: i, Location: "/home/a/fleet/os.qcow2", Written: "os.qcow2", Digest: sum("1")}, ""},

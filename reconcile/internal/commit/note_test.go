@@ -11,7 +11,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// The history takes what is said of an address of any length that a spec may have.
+// The history accepts a note about the longest address that a spec allows.
 func TestNoteOfALongAddress(t *testing.T) {
 	rec := cluster.NewMemory(state.Sim)
 	about := spec.NewAddress("instance", "vm").Key(strings.Repeat("k", 500))
@@ -44,7 +44,7 @@ func (r *refusingRecord) ProposeAll(ctx context.Context, commands ...state.Comma
 	return results, err
 }
 
-// What the history refuses is dropped: it isn't tried for ever, and the rest isn't written twice.
+// A refused note is dropped rather than retried forever, and the other notes aren't written twice.
 func TestRefusedNoteIsDropped(t *testing.T) {
 	rec := &refusingRecord{Record: cluster.NewMemory(state.Sim), text: "b"}
 	unwritten, err := Notes(t.Context(), rec, slog.New(slog.DiscardHandler),

@@ -96,7 +96,7 @@ func TestServerConfigFindsEveryMistake(t *testing.T) {
 	}
 }
 
-// The configuration is typed by the same people as a spec, and is read like one.
+// The configuration is parsed with the same tolerance and diagnostics as a spec.
 func TestServerConfigAsPeopleTypeIt(t *testing.T) {
 	for text, want := range map[string]string{
 		"name\u00a0= \"alpha\"":         "",

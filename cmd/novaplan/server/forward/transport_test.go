@@ -58,15 +58,15 @@ func TestForwardWaitsForTheNextLeader(t *testing.T) {
 		if err != nil || string(body) != "the spec" {
 			t.Errorf("%q, %v", body, err)
 		}
-		time.Sleep(deposedPollInterval) // until nobody watches any more
+		time.Sleep(deposedPollInterval) // until the polling goroutine exits
 		if got := strings.Join(tried, " "); got != "old:1 alpha:1 alpha:1 beta:1" {
 			t.Errorf("tried %s", got)
 		}
 	})
 }
 
-// TestForwardGivesUpOnADeposedLeader asks a leader that takes requests and never answers, or never ends its answer.
-// When another one leads, the caller hears so and can ask that.
+// TestForwardGivesUpOnADeposedLeader forwards to a leader that never answers or never finishes its answer. Once another
+// member leads, the caller gets an error and can retry there.
 func TestForwardGivesUpOnADeposedLeader(t *testing.T) {
 	for name, answer := range map[string]func(http.ResponseWriter){
 		"no answer":   func(http.ResponseWriter) {},
@@ -132,7 +132,7 @@ func TestForwardLeavesADeadLeader(t *testing.T) {
 			if address == "beta:1" {
 				return pipe.Dial(ctx)
 			}
-			<-time.After(30 * time.Second) // whoever waits for it or not
+			<-time.After(30 * time.Second) // ignores cancellation
 			return nil, errors.New("no answer")
 		}, func() string {
 			if time.Since(begun) < time.Second {
@@ -160,13 +160,13 @@ func TestForwardLeavesADeadLeader(t *testing.T) {
 	})
 }
 
-// TestForwardLooksOnceForAll: however many requests hang, who leads is looked up at the same pace, and not at all when
-// there are none.
+// TestForwardLooksOnceForAll: the leader is polled at the same rate however many requests hang, and not at all when
+// none do.
 func TestForwardLooksOnceForAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var looks atomic.Int64
 		f := NewTransport(func(context.Context, string, string) (net.Conn, error) {
-			<-time.After(30 * time.Second) // whoever waits for it or not
+			<-time.After(30 * time.Second) // ignores cancellation
 			return nil, errors.New("no answer")
 		}, func() string { looks.Add(1); return "alpha:1" })
 		const requests = 50
@@ -185,7 +185,7 @@ func TestForwardLooksOnceForAll(t *testing.T) {
 					t.Errorf("%v", err)
 				}
 			})
-			synctest.Wait() // each asks once itself, one after the other
+			synctest.Wait() // each request also looks up the leader once
 		}
 		asking.Wait()
 		if most := requests + int64(10*time.Second/deposedPollInterval) + 1; looks.Load() > most {

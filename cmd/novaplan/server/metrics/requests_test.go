@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// Whatever callers make up, and whatever it is answered with, there are no more routes than the API has.
+// Arbitrary request paths, whatever their status, add no route labels beyond the API's own.
 func TestRoutesAreFew(t *testing.T) {
 	known, err := newRoutes("dev")
 	if err != nil {
@@ -19,7 +19,7 @@ func TestRoutesAreFew(t *testing.T) {
 		"GET //made//up":           "other",
 		"GET /v1/plans/../made-up": "other", "HACK /v1/plan": "other", "GET /": "other",
 		"CONNECT example.org:443": "other",
-		"GET /v1//status":         "GET /v1/status", // which is where it is sent on to
+		"GET /v1//status":         "GET /v1/status", // the redirect's target
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		r := httptest.NewRequest("GET", "/", nil)

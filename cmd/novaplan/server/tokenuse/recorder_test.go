@@ -39,7 +39,7 @@ func TestTokenUseCostsAnEntryAnHour(t *testing.T) {
 			uses.Track(ctx, id)
 			<-ctx.Done()
 			synctest.Wait()
-			uses.Run(ctx) // it writes a last time when it is told to end
+			uses.Run(ctx) // flushes once more when cancelled
 		}
 		request("leaderless")
 		record.err = nil

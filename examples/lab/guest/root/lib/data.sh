@@ -1,6 +1,5 @@
-# /data: what is left of the boot disk behind the image, that is the size the
-# flavor gives. On it the guest counts its boots and keeps a marker, which show
-# whether a disk really is the one it was.
+# /data fills the boot disk beyond the image, up to the flavor's size. It holds a
+# boot count and a marker, which show whether this is still the same disk.
 
 BOOTS=0
 
@@ -12,7 +11,7 @@ open_data() {
     return
   fi
   is_ext "$partition" || format_data "$partition"
-  # Written soon: there is no journal, and hosts here die without warning.
+  # Mount with sync: there is no journal, and lab hosts die without warning.
   if ! mount -t ext4 -o sync,noatime "$partition" /data 2>/dev/null; then
     BOOTS=1
     say "data: $partition can't be mounted"
@@ -28,12 +27,12 @@ count_boot() {
   echo $BOOTS >/data/boots
   [ -s /data/marker ] || head -c 8 /dev/urandom | hexdump -e '8/1 "%02x" "\n"' >/data/marker
   [ ! -e /data/beat ] || read -r beat </data/beat
-  sync # a file that was truncated isn't on the disk yet, for all that -o sync says: what is said here must be
+  sync # -o sync doesn't cover a truncated file, and the values we report must be on disk
   say "data: boots=$BOOTS marker=$(cat /data/marker) beat=${beat:-0} size=$(df -m /data | awk 'NR == 2 { print $2 }')MiB"
 }
 
-# boot_disk: the disk whose first partition the build labelled. A rescued guest may have two of them, and boots from the one that
-# is called so.
+# boot_disk prints the disk whose first partition the build labelled. A rescued
+# guest may have two, and then the serial identifies the rescue disk.
 boot_disk() {
   local partition serial
   for serial in /sys/block/*/serial; do

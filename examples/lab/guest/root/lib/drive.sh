@@ -3,7 +3,7 @@
 
 DRIVE=/run/cidata
 
-# copy_config_drive copies the drive's files to /run/cidata and lets go of it.
+# copy_config_drive copies the drive's files to /run/cidata and unmounts it.
 copy_config_drive() {
   local device
   device=$(findfs LABEL=cidata 2>/dev/null) || device=$(findfs LABEL=CIDATA 2>/dev/null) || device=$(findfs LABEL=config-2 2>/dev/null) || return 1
@@ -18,7 +18,7 @@ copy_config_drive() {
   say "config drive: ${device#/dev/}"
 }
 
-# take_openstack DIR: the same files as NoCloud has.
+# take_openstack DIR converts an OpenStack drive's files to NoCloud's.
 take_openstack() {
   cp "$1/meta_data.json" $DRIVE/meta-data
   [ ! -e "$1/user_data" ] || cp "$1/user_data" $DRIVE/user-data
