@@ -249,6 +249,7 @@ func TestFuturesEndWithRaft(t *testing.T) {
 	}
 }
 
+// TestVoteThatCantBeWrittenIsNotGiven covers a member whose disk has failed but that isn't down yet.
 func TestVoteThatCantBeWrittenIsNotGiven(t *testing.T) {
 	f := &faultyStorage{}
 	full := error(syscall.ENOSPC)

@@ -61,7 +61,8 @@ func TestLeaveWhatWasFound(t *testing.T) {
 	}
 }
 
-// A held instance is neither created nor terminated, but an explicit Ask is still planned.
+// A held instance is neither created nor terminated. A start that the spec requests is planned even if stopped guests
+// are otherwise left alone.
 func TestHoldAndAsk(t *testing.T) {
 	w, s, in, _ := singleInstance(t)
 	next := edit(s, func(s *spec.Spec) {

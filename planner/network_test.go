@@ -127,8 +127,8 @@ func TestMissingBridge(t *testing.T) {
 	})
 }
 
-// TestPluggedInElsewhere: a NIC that was reconnected by hand is moved back on request. A change that the host can't
-// make live is reported until the guest's next start.
+// TestPluggedInElsewhere: a NIC that was reconnected by hand is moved back unless Options.Leave excludes that. A change
+// that the host can't make live is reported until the guest's next start.
 func TestPluggedInElsewhere(t *testing.T) {
 	s := fleetSpec(1, inst("a", "small"))
 	w := newTestFleet(t, s)

@@ -86,7 +86,7 @@ func TestTrashKeepsItsSpace(t *testing.T) {
 		next := edit(s, func(s *spec.Spec) {
 			s.Instances = slices.Concat(s.Instances[:1], many("late", "small", 3))
 			for i := range s.Instances[1:] {
-				s.Instances[1+i].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // so that it doesn't look like a rename
+				s.Instances[1+i].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // not a rename
 			}
 		})
 		if p := w.plan(next, Options{}); p.Summary.Terminate != 3 || p.Summary.Create != tc.creates {
@@ -105,7 +105,7 @@ func TestWhatIsWrittenDecidesNoPlace(t *testing.T) {
 	w.converge(s)
 	next := edit(s, func(s *spec.Spec) {
 		s.Instances = slices.Concat(s.Instances[:2], many("late", "small", 1))
-		s.Instances[2].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // so that it doesn't look like a rename
+		s.Instances[2].NICs = []spec.NIC{{Network: "network.n", Name: "other"}} // not a rename
 	})
 	var hosts []string
 	for _, mib := range []int64{0, 1024} {
@@ -191,7 +191,7 @@ func TestKeptCopiesKeepTheirSpace(t *testing.T) {
 	w.obs.Hosts["host.h1"].Written["/p/kept.qcow2"] = 1024
 	p := w.plan(edit(s, func(s *spec.Spec) {
 		b := inst("b", "small")
-		b.Pool, b.Host, b.NICs[0].Name = "pool.p", "host.h1", "other" // so that it doesn't look like a rename
+		b.Pool, b.Host, b.NICs[0].Name = "pool.p", "host.h1", "other" // not a rename
 		s.Instances = []spec.Instance{b}
 	}), Options{})
 	if p.Summary.Terminate != 1 || p.Summary.Create != 0 {

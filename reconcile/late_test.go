@@ -113,7 +113,7 @@ func TestMoveOntoAnotherFile(t *testing.T) {
 			if _, err := there.EnsurePool(t.Context(), pool); err != nil {
 				t.Fatal(err)
 			}
-			given := hypervisor.VolumeSpec{Name: "np-image-000000000000.ok", Format: "raw", Bytes: 1024} // retires this name
+			given := hypervisor.VolumeSpec{Name: "np-image-000000000000.ok", Format: "raw", Bytes: 1024} // retired
 			if _, err := there.CreateVolume(t.Context(), pool, given); err != nil {
 				t.Fatal(err)
 			}

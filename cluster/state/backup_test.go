@@ -72,8 +72,8 @@ func (m *machine) snapshots() (names []string) {
 	return names
 }
 
-// TestBackupsRotate: the oldest backup is removed only once a newer one is complete, and never if it is explicitly
-// requested.
+// TestBackupsRotate: the oldest backup is removed only once a newer one is complete, and never if a snapshot block has
+// adopted it.
 func TestBackupsRotate(t *testing.T) {
 	m, s := machineWithBackups(t, 2)
 	m.runDailyBackup("a", web0)

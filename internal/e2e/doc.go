@@ -1,9 +1,8 @@
-// Package e2e proves novaplan's whole way on real libvirt hosts with guests that boot: its tests build the
-// program, run it as a person would, and look at what the hosts and the guests' serial ports say.
+// Package e2e tests novaplan end to end on real libvirt hosts with guests that boot. Its tests build the program, run
+// it as a user would, and inspect the hosts and the guests' serial ports. Begin with newFleet in fleet_test.go.
 //
-// Each test has a lab of its own (package labtest): three hosts that nothing was done to. Tests mostly wait, for
-// guests that boot and move, so they run beside each other, as many as there are cores. All of them need root and
-// carry the build tag lab:
+// Each test has its own lab of three fresh hosts (package labtest). The tests mostly wait for guests to boot and
+// migrate, so they run in parallel, one per core. They need root and the build tag lab:
 //
 //	go test -tags lab ./internal/e2e
 package e2e

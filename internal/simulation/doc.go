@@ -1,5 +1,6 @@
-// Package simulation runs a whole cluster in virtual time and looks for a promise that is broken: three or
-// five members with a durable log each, a controller that works wherever one of them leads, and simulated
-// hypervisors that hold the truth. Its tests are all there is; docs/simulation.md says what is simulated,
-// what is checked, and how a seed is repeated.
+// Package simulation runs a whole cluster in virtual time under random faults and checks its invariants. The cluster
+// has three or five members with durable logs, a controller on the leader, and simulated hypervisors.
+//
+// The package contains only tests. Begin with simulate in simulation_test.go. docs/simulation.md describes the faults,
+// the checks, and how to repeat a seed.
 package simulation

@@ -200,7 +200,7 @@ func TestWithdrawnWithWhatItComesAfter(t *testing.T) {
 	}
 }
 
-// Attempts are counted separately for each action.
+// Attempts are counted separately for each kind of drift.
 func TestTriesAreOfOneDeed(t *testing.T) {
 	tries := TriesOf(
 		recordWith(at(0, state.Done, planner.ReasonFoundStopped, ""),

@@ -74,7 +74,7 @@ type Env struct {
 	Times Times
 
 	baselines baselineCache
-	pools     sync.Map // set of the poolKeys for which EnsurePool has succeeded
+	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
 }
 
 // TracePoint says whether Env.Trace is called before or after a step.

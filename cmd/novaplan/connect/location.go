@@ -89,7 +89,7 @@ func (l Location) Mode() state.Mode {
 	return state.Real
 }
 
-// CheckExists returns an error if the location has neither a server nor a record.
+// checkExists returns an error if the location has neither a server nor a record.
 func (l Location) checkExists() error {
 	if l.Server != nil || cluster.Exists(l.RecordDir()) {
 		return nil
