@@ -14,27 +14,30 @@ var (
 	goTest     = regexp.MustCompile("`(Test[A-Za-z0-9]+)`")
 )
 
-// TestAccidents holds docs/accidents.md against the tests that it names: each is there, and says what it is about.
+// TestAccidents checks that every accident in docs/watch.md has a row in the test matrix, and that the tests named
+// there exist.
 func TestAccidents(t *testing.T) {
-	text, err := os.ReadFile(root + "/docs/accidents.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	matrix := textOf(t, "cmd/novaplan/testdata/accidents.md")
+	_, documented, _ := strings.Cut(textOf(t, "docs/watch.md"), "| accident | result |")
+	documented, _, _ = strings.Cut(documented, "\n\n")
 	rows := 0
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(matrix) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), " | ")
-		if !strings.HasPrefix(line, "| ") || len(cells) != 5 || strings.Contains(line, "what happened") {
+		if !strings.HasPrefix(line, "| ") || len(cells) != 4 || strings.HasPrefix(line, "| accident |") {
 			continue
 		}
 		rows++
-		for _, cell := range cells[2:] {
+		if !strings.Contains(documented, cells[0]) {
+			t.Errorf("docs/watch.md lacks the accident %q", cells[0])
+		}
+		for _, cell := range cells[1:] {
 			if !namesATest(t, cell) && !strings.HasPrefix(strings.TrimSpace(cell), "can't happen: ") {
 				t.Errorf("%s: no test in %q", strings.TrimSpace(cells[0]), cell)
 			}
 		}
 	}
-	if rows < 12 {
-		t.Errorf("%d rows only", rows)
+	if want := strings.Count(documented, "\n| "); rows < 12 || rows != want {
+		t.Errorf("the matrix has %d rows, docs/watch.md has %d", rows, want)
 	}
 }
 

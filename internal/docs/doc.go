@@ -1,2 +1,3 @@
-// Package docs tests what the README and the examples say: each command is run as it is written.
+// Package docs tests the documentation. It runs the commands and examples as written, follows links, and checks tables
+// and function names against the code.
 package docs

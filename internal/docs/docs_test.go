@@ -127,15 +127,6 @@ func TestReadmeTargets(t *testing.T) {
 	}
 }
 
-// TestReadmeLinks follows the links into the checkout.
-func TestReadmeLinks(t *testing.T) {
-	for _, link := range regexp.MustCompile(`\]\(([^):#]+)\)`).FindAllStringSubmatch(readme(t), -1) {
-		if _, err := os.Stat(filepath.Join(root, link[1])); err != nil {
-			t.Errorf("the README links to %s: %v", link[1], err)
-		}
-	}
-}
-
 // TestSimulatedExample does what the README says without root: apply, and then nothing is left to do.
 func TestSimulatedExample(t *testing.T) {
 	dir := copyOf(t, "simulated")

@@ -11,7 +11,9 @@ import (
 // cacheSteps precache an image on a host. They have no undo: the next user of the image finds a complete upload, and
 // completes or abandons a partial one.
 func cacheSteps() []Step {
-	return []Step{{Name: "image", Does: "Bring the image into the host's pool, once.", Do: cacheImage}}
+	return []Step{
+		{Name: "image", Does: "Upload the image to the host's pool, unless it is cached there.", Do: cacheImage},
+	}
 }
 
 func cacheImage(ctx context.Context, r *Runner) error {

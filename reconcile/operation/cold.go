@@ -15,24 +15,26 @@ import (
 // the destination's is started. The source's disks are deleted only once the guest is at the destination.
 func coldSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read both hosts' claims and look at both ends.", Is: canMigrateCold, Do: doNothing},
+		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrateCold,
+			Do: doNothing},
 		separateStorageStep(),
 		wasOnStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
+		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+			Is: isOff,
 			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: forceOff},
-		{Name: "copy", Does: "For a local pool: copy the disks under new names, and compare what both ends read.",
+		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
+		{Name: "copy", Does: "For a local pool, copy the disks under new names and verify the copies.",
 			Is: areDisksCopied, Do: copyDisks,
 			Undo: deleteDestFiles, Committed: true},
-		{Name: "define", Does: "Define it at the destination with the next generation, and commit that.",
+		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeAtDest, Committed: true},
 		copyFirmwareStep(),
-		{Name: state.StepMoved, Does: "Remove the source's definition, read back that it is gone, and commit that.",
+		{Name: state.StepMoved, Does: "Undefine the domain on the source and verify that it is gone.",
 			Do: leaveSource, Committed: true, Final: true},
-		{Name: "start", Does: "Verify leadership and start it at the destination, when it ran before. " +
-			"When the host refuses, it stays there, off.",
+		{Name: "start", Does: "Verify leadership and start the guest if it was running. If the destination refuses, " +
+			"the guest stays there, stopped.",
 			Is: isRestartedAtDest, Do: startMigrated},
-		{Name: "clean", Does: "For a local pool: delete the source's copies, unless they are to be kept for a while.",
+		{Name: "clean", Does: "For a local pool, delete the source's disks unless they are to be retained.",
 			Do: cleanSource},
 	}
 }
@@ -55,7 +57,8 @@ func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 
 // wasOnStep precedes a shutdown. It commits that the guest was running, so that a failed operation restarts it.
 func wasOnStep() Step {
-	return Step{Name: "was-on", Does: "Commit that the guest ran, when it did, so that it runs again whatever happens.",
+	return Step{Name: "was-on", Does: "Record whether the guest is running, so that it is restarted even " +
+		"after a failure.",
 		Is: commitIfRunning, Do: doNothing, Undo: restartIfWasOn}
 }
 

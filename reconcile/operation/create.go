@@ -18,19 +18,21 @@ import (
 // createSteps build an instance and start it. A failure leaves nothing behind but the cached image.
 func createSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
+		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
-		{Name: "fit", Does: "Settle virtualisation, machine type and a CPU that the whole fleet can run.",
+		{Name: "fit", Does: "Choose a virtualisation type, machine type and CPU that the whole fleet can run.",
 			Do: choosePlatformOnce},
-		{Name: "image", Does: "Bring the image into the host's pool, once.", Is: wasDefined, Do: ensureImage},
-		{Name: "disks", Does: "Make the root overlay, ephemeral and swap disks.", Is: wasDefined, Do: createDisks,
+		{Name: "image", Does: "Upload the image to the host's pool, unless it is cached there.", Is: wasDefined,
+			Do: ensureImage},
+		{Name: "disks", Does: "Create the root overlay and the ephemeral and swap disks.", Is: wasDefined,
+			Do:   createDisks,
 			Undo: deleteCreatedDisks},
 		{Name: "config-drive", Does: "Write the config drive.", Is: wasDefined, Do: createConfigDrive,
 			Undo: deleteConfigDrive},
-		{Name: "define", Does: "Define the domain with its stamp, and commit that it is defined.",
+		{Name: "define", Does: "Define the domain with its stamp.",
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: isStartedIfWanted, Do: startGuest},
-		{Name: "verify", Does: "Read back that it runs.", Is: isStartedIfWanted,
+		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
+		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted,
 			Do: (func(ctx context.Context, r *Runner) error { return r.checkRunning(ctx) })},
 	}
 }

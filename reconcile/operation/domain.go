@@ -93,7 +93,7 @@ func hasPower(powers ...hypervisor.Power) func(context.Context, *Runner) (bool, 
 // checkDomainStep is the first step of an operation on an existing domain, which must exist and be ours.
 func checkDomainStep() Step {
 	return Step{
-		Name: "look", Does: "Read the domain and its stamp: it must be this instance's, and not ahead of the record.",
+		Name: "look", Does: "Check that the domain's stamp is this instance's and not ahead of the record.",
 		Is: func(ctx context.Context, r *Runner) (bool, error) {
 			_, err := r.requireClaimedDomain(ctx)
 			return err == nil, err

@@ -15,18 +15,18 @@ import (
 // host is in fact running the guest, the start fails with an explanation.
 func evacuateSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the word that the host is off, the destination's claim, and, " +
-			"should the host answer, that the guest is off there.",
+		{Name: "look", Does: "Check that the source is fenced and the destination claimed. If the source answers, " +
+			"check that the guest is off there.",
 			Is: canEvacuate, Do: doNothing},
 		{Name: "disks", Does: "Check that the destination sees every disk.", Is: areDisksVisibleAtDest,
 			Do: failDisksInvisible},
-		{Name: "define", Does: "Define it at the destination with the next generation, and commit that.",
+		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeEvacuated, Committed: true},
-		{Name: "source", Does: "Should the host answer by now, remove the definition there.", Is: hasLeftFencedSource,
+		{Name: "source", Does: "If the source answers by now, undefine the domain there.", Is: hasLeftFencedSource,
 			Do: leaveFencedSource},
-		{Name: "start", Does: "Verify leadership and start it at the destination, unless it is to be off.",
+		{Name: "start", Does: "Verify leadership and start the guest, unless it should stay off.",
 			Is: isEvacuated, Do: startEvacuated},
-		{Name: "verify", Does: "Read back that it runs.", Is: isEvacuated, Do: failNotRunningAtDest},
+		{Name: "verify", Does: "Verify that the guest is running.", Is: isEvacuated, Do: failNotRunningAtDest},
 	}
 }
 

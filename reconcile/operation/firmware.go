@@ -15,7 +15,7 @@ import (
 // not start. A live migration transfers the content itself, but leaves the source's file behind.
 func copyFirmwareStep() Step {
 	return Step{
-		Name: "firmware", Does: "Of a guest with UEFI: copy what its firmware keeps, and compare what both ends read.",
+		Name: "firmware", Does: "For a UEFI guest, copy the firmware variables and verify the copy.",
 		Is: isFirmwareCopied, Do: copyFirmware,
 	}
 }
@@ -55,8 +55,8 @@ func copyFirmware(ctx context.Context, r *Runner) error {
 
 func deleteSourceFirmwareStep() Step {
 	return Step{
-		Name: "firmware", Does: "Of a guest with UEFI: delete what its firmware has kept at the source, " +
-			"if that answers.", Do: deleteSourceFirmware,
+		Name: "firmware", Does: "For a UEFI guest, delete the firmware variables on the source if it answers.",
+		Do: deleteSourceFirmware,
 	}
 }
 

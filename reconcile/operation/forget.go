@@ -10,7 +10,7 @@ import (
 // forgetSteps remove our stamp from the domain, which leaves the guest as it is but unmanaged.
 func forgetSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.",
+		{Name: "look", Does: "Check the domain's stamp, if the domain still exists.",
 			Is: isForgotten, Do: doNothing},
 		{Name: "unstamp", Does: "Remove the stamp.", Is: isForgotten, Do: func(ctx context.Context, r *Runner) error {
 			return r.changeDomain(ctx, r.inst.Host, func(h hypervisor.Host) error {

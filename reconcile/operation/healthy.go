@@ -15,7 +15,7 @@ import (
 // from interrupting the next guest.
 func healthyStep() Step {
 	return Step{
-		Name: "healthy", Does: "Watch it run for the update block's min_healthy_time, without a reboot.",
+		Name: "healthy", Does: "Check that the guest runs for min_healthy_time without rebooting.",
 		Is: needsNoHealthWatch,
 		Do: watchHealth,
 	}

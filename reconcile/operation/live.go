@@ -16,19 +16,19 @@ import (
 // hypervisor copies disks of a local pool into overlays that are created beforehand.
 func liveSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read both hosts' claims and look at both ends.", Is: canMigrate, Do: doNothing},
+		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrate, Do: doNothing},
 		separateStorageStep(),
-		{Name: "prepare", Does: "For a local pool: make the backing image, and under new names empty overlays and " +
-			"the config drive, at the destination.",
+		{Name: "prepare", Does: "For a local pool, upload the backing image to the destination, and create empty " +
+			"overlays and the config drive there under new names.",
 			Is: isDestPrepared, Do: prepareDest, Undo: deleteDestFiles},
 		setDestFiltersStep(),
-		{Name: "migrate", Does: "Move it, with the next generation in the destination's stamp; " +
-			"look at both ends until it is settled.",
+		{Name: "migrate", Does: "Migrate the guest with the next generation in its stamp, and poll both hosts until " +
+			"the outcome is known.",
 			Do: migrateLive, Undo: undoLiveMigration},
 		{Name: state.StepMoved,
-			Does: "Read back that it is at the destination and gone from the source, and commit that.",
+			Does: "Verify that the domain is on the destination and gone from the source.",
 			Do:   verifyArrival, Committed: true, Final: true},
-		{Name: "clean", Does: "For a local pool: delete the source's copies.", Do: cleanSource},
+		{Name: "clean", Does: "For a local pool, delete the source's disks.", Do: cleanSource},
 		deleteSourceFirmwareStep(),
 		deleteSourceFiltersStep(),
 	}

@@ -16,7 +16,7 @@ func pauseSteps() []Step {
 					return h.PauseDomain(ctx, r.inst.UUID)
 				})
 			}},
-		{Name: "verify", Does: "Read back that it is paused.", Is: hasPower(hypervisor.PowerPaused),
+		{Name: "verify", Does: "Verify that the guest is paused.", Is: hasPower(hypervisor.PowerPaused),
 			Do: failWrongPower("paused")},
 	}
 }

@@ -12,21 +12,25 @@ func rebootSteps(end ...Step) []Step {
 	begin := []Step{checkDomainStep(), wasOnStep()}
 	return append(append(begin, end...),
 		Step{
-			Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.",
+			Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.",
 			Is: wasStopped, Do: forceOff, Committed: true,
 		},
-		Step{Name: "redefine", Does: "Rebuild the definition.", Is: mustKeepDefinition, Do: defineDomain},
+		Step{Name: "redefine", Does: "Regenerate the domain's definition.", Is: mustKeepDefinition, Do: defineDomain},
 		Step{
-			Name: "start", Does: "Verify leadership, then start by UUID.", Is: hasPower(hypervisor.PowerRunning),
+			Name: "start", Does: "Verify leadership and start the guest.", Is: hasPower(hypervisor.PowerRunning),
 			Do: startGuest,
 		},
-		Step{Name: "verify", Does: "Read back that it runs.", Is: hasPower(hypervisor.PowerRunning), Do: verifyRunning},
+		Step{
+			Name: "verify", Does: "Verify that the guest is running.", Is: hasPower(hypervisor.PowerRunning),
+			Do: verifyRunning,
+		},
 		healthyStep(),
 	)
 }
 
 func softRebootSteps() []Step {
-	return rebootSteps(Step{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.",
+	return rebootSteps(Step{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is " +
+		"off or times out.",
 		Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }})
 }
 

@@ -16,22 +16,23 @@ import (
 func revertRebuildSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "disk", Does: "Check that the root disk from before is in the pool, whole, " +
-			"with the image that it stands on. The guest runs on.",
+		{Name: "disk", Does: "Check that the previous root disk and its backing image are intact. The " +
+			"guest keeps running.",
 			Is: hasOldRoot, Do: failRootMissing},
 		wasOnStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: wasStopped,
+		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+			Is: wasStopped,
 			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: wasStopped,
+		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
 			Do: forceOff, Committed: true},
-		{Name: "grow", Does: "Make the disk as large as the one that it replaces, should that have grown since.",
+		{Name: "grow", Does: "Grow the previous disk if the current one is larger.",
 			Is: isRootLargeEnough, Do: growRoot},
-		{Name: "define", Does: "Define the domain with the root disk from before, and commit that.", Is: isDefined,
+		{Name: "define", Does: "Define the domain with the previous root disk.", Is: isDefined,
 			Do: defineDomain, Undo: defineAsBefore, Committed: true},
-		{Name: "start", Does: "Verify leadership and start it, when it ran before.", Is: isRestartedOnReplacements,
+		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestartedOnReplacements,
 			Do: startGuest},
 		{Name: "booted",
-			Does: "Read back that it runs on that disk, and commit that: the one that it had is trash now.",
+			Does: "Verify that the guest runs on that disk. The replaced disk goes to the trash.",
 			Do:   verifyRestarted, Committed: true, Final: true},
 	}
 }

@@ -12,7 +12,7 @@ import (
 func redefineSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "define", Does: "Replace the persistent definition; the old one survives a refusal.",
+		{Name: "define", Does: "Replace the persistent definition. If the host refuses, the old one remains.",
 			Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 		replugStep(),

@@ -13,8 +13,8 @@ import (
 // previous definition is gone by then.
 func replugStep() Step {
 	return Step{
-		Name: "replug", Does: "Plug the NICs of a running guest in where its definition has them. " +
-			"What the host refuses comes with the next start.",
+		Name: "replug", Does: "Reconnect a running guest's NICs as defined. A change that the host refuses takes " +
+			"effect at the next start.",
 		Is: isReplugged, Do: replugNICs,
 	}
 }

@@ -13,7 +13,7 @@ import (
 // stampRequestStep is checkDomainStep, and also writes the request ID into the stamp.
 func stampRequestStep() Step {
 	s := checkDomainStep()
-	s.Does += " Write the request's id into the stamp."
+	s.Does += " Write the request ID into the stamp."
 	s.Is = func(ctx context.Context, r *Runner) (bool, error) {
 		d, err := r.requireClaimedDomain(ctx)
 		if err != nil {
@@ -29,7 +29,7 @@ func stampRequestStep() Step {
 // verifyRunningStep is the last step of a start or resume. It also writes the request ID, because a restored guest has
 // the stamp from the time it was saved.
 func verifyRunningStep() Step {
-	return Step{Name: "verify", Does: "Read back that it runs, with the request's id in its stamp.",
+	return Step{Name: "verify", Does: "Verify that the guest is running, with the request ID in its stamp.",
 		Is: func(ctx context.Context, r *Runner) (bool, error) {
 			d, err := r.requireDomain(ctx)
 			return err == nil && d.Power == hypervisor.PowerRunning && d.Stamp.Request == r.op.Request, err

@@ -14,32 +14,33 @@ import (
 func rescueSteps() []Step {
 	return append([]Step{
 		checkDomainStep(),
-		{Name: "image", Does: "Bring the rescue image into the host's pool, once. The guest runs on.",
+		{Name: "image", Does: "Upload the rescue image unless it is cached. The guest keeps running.",
 			Is: hasReplacements, Do: ensureRescueImage},
-		{Name: "disks", Does: "Make the rescue disk, under a name of its own.",
+		{Name: "disks", Does: "Create the rescue disk under a new name.",
 			Is: hasReplacements, Do: createRescueDisk, Undo: deleteReplacements, Committed: true},
-	}, exchangeSteps("Define the domain with the rescue disk before its own, and commit that.",
-		"Read back that it runs on the rescue disk, and commit that.")...)
+	}, exchangeSteps("Define the domain with the rescue disk ahead of its own disks.",
+		"Verify that the guest runs on the rescue disk.")...)
 }
 
 // unrescueSteps boot a rescued instance from its own root disk again. Finishing the operation moves the rescue disk to
 // the trash.
 func unrescueSteps() []Step {
 	return append([]Step{checkDomainStep()},
-		exchangeSteps("Define the domain with its own disks only, and commit that.",
-			"Read back that it runs on its own disks, and commit that: the rescue disk is trash now.")...)
+		exchangeSteps("Define the domain without the rescue disk.",
+			"Verify that the guest runs on its own disks. The rescue disk goes to the trash.")...)
 }
 
 // exchangeSteps stop the guest and boot it from other disks, even if it was off before.
 func exchangeSteps(defines, verifies string) []Step {
 	return []Step{
 		wasOnStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: wasStopped,
+		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+			Is: wasStopped,
 			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: wasStopped,
+		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
 			Do: forceOff, Committed: true},
 		{Name: "define", Does: defines, Is: isDefined, Do: defineDomain, Undo: defineAsBefore, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: isRunningOnReplacements, Do: startGuest},
+		{Name: "start", Does: "Verify leadership and start the guest.", Is: isRunningOnReplacements, Do: startGuest},
 		{Name: "booted", Does: verifies, Do: verifyOnReplacements, Committed: true, Final: true},
 	}
 }

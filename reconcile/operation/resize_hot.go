@@ -15,10 +15,10 @@ func hotResizeSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		{Name: "plug",
-			Does: "Plug in vCPUs and memory, having committed that. A guest that went off has them from its " +
-				"next start.", Is: wasResized, Do: hotplugResources},
-		{Name: "grow", Does: "Grow disks under the guest, having committed that.", Is: wasResized, Do: growDisks},
-		{Name: "define", Does: "Define it with its new size for its next start, and commit that.", Is: wasResized,
+			Does: "Record the change, then hot-plug vCPUs and memory. A guest that has stopped gets them at " +
+				"its next start.", Is: wasResized, Do: hotplugResources},
+		{Name: "grow", Does: "Record the new disk sizes, then grow the disks online.", Is: wasResized, Do: growDisks},
+		{Name: "define", Does: "Define the domain with its new size, for its next start.", Is: wasResized,
 			Do: defineResized, Undo: redefineAsBefore, Committed: true},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restampResized},
 	}

@@ -18,12 +18,12 @@ func revertibleResizeSteps() []Step {
 	grow := slices.IndexFunc(steps, func(s Step) bool { return s.Name == "grow" })
 	return slices.Insert(steps, grow,
 		Step{
-			Name: "copy", Does: "Copy each disk, with all that it stands on, as it is now.", Is: hasRevertCopies,
+			Name: "copy", Does: "Copy each disk, including its backing chain.", Is: hasRevertCopies,
 			Do: createDiskImages, Undo: deleteDiskImages,
 		},
 		Step{
-			Name: "kept", Does: "Read the copies back: whole qcow2 files of those sizes. " +
-				"They are kept until somebody confirms or reverts the resize.",
+			Name: "kept", Does: "Verify that the copies are complete qcow2 files of the right size. They are kept " +
+				"until the resize is confirmed or reverted.",
 			Do: verifyRevertCopies, Committed: true,
 		})
 }
@@ -59,7 +59,7 @@ func (r *Runner) revertPoint() *state.Kept {
 func confirmSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "stamp", Does: "Write a stamp into the domain that names no copies.", Do: restampConfirmed},
+		{Name: "stamp", Does: "Remove the retained copies from the domain's stamp.", Do: restampConfirmed},
 	}
 }
 
@@ -75,16 +75,16 @@ func revertSteps() []Step {
 	return []Step{
 		checkDomainStep(),
 		wasOnStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: wasStopped,
+		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+			Is: wasStopped,
 			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that is still on, and commit that it was ended.", Is: wasStopped,
+		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
 			Do: forceOff, Committed: true},
-		{Name: "define", Does: "Define the domain with the copies and its former size, and commit that.", Is: isDefined,
+		{Name: "define", Does: "Define the domain with the copies and its previous size.", Is: isDefined,
 			Do: defineDomain, Undo: defineAsBefore, Committed: true},
-		{Name: "start", Does: "Verify leadership and start it, when it ran before.", Is: isRestartedOnReplacements,
+		{Name: "start", Does: "Verify leadership and start the guest if it was running.", Is: isRestartedOnReplacements,
 			Do: startGuest},
-		{Name: "booted", Does: "Read back that it runs on the copies, and commit that: " +
-			"the disks that it had since the resize are trash now.",
+		{Name: "booted", Does: "Verify that the guest runs on the copies. The resized disks go to the trash.",
 			Do: verifyRestarted, Committed: true, Final: true},
 	}
 }

@@ -9,13 +9,13 @@ import (
 // missing from its host.
 func restoreSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
+		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
-		{Name: "disks", Does: "Check that every recorded disk is there.", Is: hasAllDisks, Do: failDisksMissing},
-		{Name: "define", Does: "Define the domain with its stamp, and commit that it is defined.",
+		{Name: "disks", Does: "Check that every recorded disk exists.", Is: hasAllDisks, Do: failDisksMissing},
+		{Name: "define", Does: "Define the domain with its stamp.",
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: isStartedIfWanted, Do: startGuest},
-		{Name: "verify", Does: "Read back that it runs.", Is: isStartedIfWanted, Do: verifyRunning},
+		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
+		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted, Do: verifyRunning},
 	}
 }
 

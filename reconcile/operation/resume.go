@@ -11,7 +11,7 @@ import (
 func resumeSteps() []Step {
 	return []Step{
 		stampRequestStep(),
-		{Name: "resume", Does: "Let the vCPUs run; a suspended guest is restored.",
+		{Name: "resume", Does: "Resume the vCPUs, or restore a suspended guest.",
 			Is: hasPower(hypervisor.PowerRunning),
 			Do: resumeGuest},
 		verifyRunningStep(),

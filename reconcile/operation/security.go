@@ -52,14 +52,14 @@ func filterRules(r spec.SecurityRule) []hypervisor.FilterRule {
 // setDestFiltersStep defines the guest's network filters at the destination before a live migration.
 func setDestFiltersStep() Step {
 	return Step{
-		Name: "guard", Does: "Have the destination know what may pass the guest's NICs.", Is: needsNoDestFilters,
+		Name: "guard", Does: "Define the guest's network filters on the destination.", Is: needsNoDestFilters,
 		Do:   setDestFilters,
 		Undo: func(ctx context.Context, r *Runner) error { return r.deleteFilters(ctx, r.op.To) },
 	}
 }
 
 func deleteSourceFiltersStep() Step {
-	return Step{Name: "unguard", Does: "Have the source forget it.",
+	return Step{Name: "unguard", Does: "Remove the guest's network filters from the source.",
 		Do: func(ctx context.Context, r *Runner) error { return r.deleteFilters(ctx, r.op.From) }}
 }
 

@@ -18,8 +18,7 @@ const roleProbe hypervisor.DiskRole = "probe"
 // the migration, would then delete the guest's only disks.
 func separateStorageStep() Step {
 	return Step{
-		Name: "apart", Does: "For a local pool: make sure that the destination's is not the source's own storage, " +
-			"mounted there too.",
+		Name: "apart", Does: "For a local pool, verify that source and destination do not mount the same storage.",
 		Is: isStorageSeparate, Do: probeSeparateStorage, Undo: deleteDestFiles, Committed: true,
 	}
 }

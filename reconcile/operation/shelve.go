@@ -14,22 +14,23 @@ import (
 // operation moves them to the trash, so the instance can continue with them after any failure.
 func shelveSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.",
+		{Name: "look", Does: "Check the domain's stamp, if the domain still exists.",
 			Is: checkNotForeign, Do: doNothing},
-		{Name: "space", Does: "Check that the pool of the images has room for a full copy of each disk.",
+		{Name: "space", Does: "Check that the target pool has room for a full copy of each disk.",
 			Is: withMeasuredDisks(hasDiskImages), Do: checkRoomForImages},
 		wasOnStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
+		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+			Is: isOff,
 			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: forceOff},
-		{Name: "copy", Does: "Copy each disk, with all that it stands on, into an image of its own.", Is: hasDiskImages,
+		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
+		{Name: "copy", Does: "Copy each disk, including its backing chain, into a separate image.", Is: hasDiskImages,
 			Do: createDiskImages, Undo: deleteDiskImages},
-		{Name: "verify", Does: "Read the images back: whole qcow2 files of those sizes, which stand on their own. " +
-			"Their checksums are recorded.", Do: verifyDiskImages},
-		{Name: "label", Does: "Write beside them what they are of, for when the record is lost.", Do: labelShelved},
-		{Name: "undefine", Does: "Remove the definition, and read back that it is gone.", Is: isGone,
+		{Name: "verify", Does: "Verify that the images are complete, standalone qcow2 files of the right size, and " +
+			"record their checksums.", Do: verifyDiskImages},
+		{Name: "label", Does: "Write the label that identifies the images if the record is lost.", Do: labelShelved},
+		{Name: "undefine", Does: "Undefine the domain and verify that it is gone.", Is: isGone,
 			Do: removeOwnDomain},
-		{Name: "astray", Does: "Where a migration that was given up may have brought it late, read back that it isn't.",
+		{Name: "astray", Does: "Verify that no abandoned migration has moved the domain to another host.",
 			Is: checkNotMisplaced, Do: doNothing},
 	}
 }

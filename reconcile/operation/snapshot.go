@@ -29,11 +29,11 @@ func imageSteps() []Step {
 		{Name: "space", Does: "Check that the pool has room for a full copy of the root disk.",
 			Is: withMeasuredDisks(isRootCopied), Do: checkRoomForSnapshot},
 		{Name: "copy",
-			Does: "Copy what the root disk holds at one moment, file systems frozen where the guest has an agent.",
+			Does: "Take a point-in-time copy of the root disk, with file systems frozen if the guest has an agent.",
 			Is:   isRootCopied, Do: copyRoot, Undo: deleteSnapshotFiles},
-		{Name: "verify", Does: "Read the copy back: a whole qcow2 file of that size, which stands on its own. " +
-			"Its checksum is recorded.", Do: verifySnapshot},
-		{Name: "label", Does: "Write beside it what it is, for when the record is lost.", Do: labelSnapshot},
+		{Name: "verify", Does: "Verify that the copy is a complete, standalone qcow2 file of the right size, and " +
+			"record its checksum.", Do: verifySnapshot},
+		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelSnapshot},
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 func startSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "redefine", Does: "Rebuild the definition of a guest that is really off.",
+		{Name: "redefine", Does: "Regenerate the domain's definition if the guest is shut off.",
 			Is: mustKeepDefinition, Do: defineDomain},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: hasPower(hypervisor.PowerRunning),
+		{Name: "start", Does: "Verify leadership and start the guest.", Is: hasPower(hypervisor.PowerRunning),
 			Do: startGuest},
 		verifyRunningStep(),
 	}

@@ -6,8 +6,9 @@ import "context"
 func stopSteps() []Step {
 	return []Step{
 		stampRequestStep(),
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
+		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+			Is: isOff,
 			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: forceOff},
+		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 	}
 }

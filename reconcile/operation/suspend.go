@@ -16,7 +16,7 @@ func suspendSteps() []Step {
 					return h.SaveDomain(ctx, r.inst.UUID)
 				})
 			}},
-		{Name: "verify", Does: "Read back that it is saved.", Is: hasPower(hypervisor.PowerSaved),
+		{Name: "verify", Does: "Verify that the memory is saved.", Is: hasPower(hypervisor.PowerSaved),
 			Do: failWrongPower("suspended")},
 	}
 }

@@ -12,16 +12,17 @@ import (
 // housekeeping deletes them when their retention expires.
 func terminateSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Read the domain's stamp; one that is missing already is fine.",
+		{Name: "look", Does: "Check the domain's stamp, if the domain still exists.",
 			Is: checkNotForeign, Do: doNothing},
-		{Name: "shutdown", Does: "Press the ACPI power button, again until the shutdown timeout.", Is: isOff,
+		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+			Is: isOff,
 			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
-		{Name: "cut", Does: "Cut the power of a guest that did not listen.", Is: isOff, Do: forceOff},
-		{Name: "undefine", Does: "Remove the definition, and read back that it is gone.", Is: isGone,
+		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
+		{Name: "undefine", Does: "Undefine the domain and verify that it is gone.", Is: isGone,
 			Do: removeOwnDomain},
-		{Name: "astray", Does: "Where a migration that was given up may have brought it late, read back that it isn't.",
+		{Name: "astray", Does: "Verify that no abandoned migration has moved the domain to another host.",
 			Is: checkNotMisplaced, Do: doNothing},
-		{Name: "config-drive", Does: "Delete the config drive: it holds nothing of the guest's.",
+		{Name: "config-drive", Does: "Delete the config drive, which holds no guest data.",
 			Do: deleteRecordedConfigDrive},
 	}
 }

@@ -12,8 +12,9 @@ import (
 // unclaimSteps release a host that left the spec.
 func unclaimSteps() []Step {
 	return []Step{
-		{Name: "look", Does: "Check that no domain of ours is left there.", Is: hasNoOwnDomains, Do: doNothing},
-		{Name: "release", Does: "Remove our claim, unless the host is said to be gone.",
+		{Name: "look", Does: "Check that the host has no domain of this cluster left.", Is: hasNoOwnDomains,
+			Do: doNothing},
+		{Name: "release", Does: "Remove the claim, unless the host was declared gone.",
 			Do: func(ctx context.Context, r *Runner) error {
 				h, err := r.host(ctx, r.op.From)
 				if err != nil {

@@ -14,21 +14,22 @@ import (
 // finishes, so a failure leaves them there.
 func undeleteSteps() []Step {
 	return append([]Step{
-		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
+		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
-		{Name: "disks", Does: "Check that every disk of the trash is there.", Is: hasDataDisks, Do: failDisksMissing},
+		{Name: "disks", Does: "Check that all the instance's disks are still in the trash.", Is: hasDataDisks,
+			Do: failDisksMissing},
 	}, bootAgainSteps()...)
 }
 
 // bootAgainSteps define and start an undeleted or unshelved instance on existing disks.
 func bootAgainSteps() []Step {
 	return []Step{
-		{Name: "config-drive", Does: "Write the config drive anew, under a new name.", Is: wasDefined,
+		{Name: "config-drive", Does: "Write a config drive under a new name.", Is: wasDefined,
 			Do: recreateConfigDrive, Undo: deleteRecreatedConfigDrives},
-		{Name: "define", Does: "Define the domain with the next generation, and commit that it is defined.",
+		{Name: "define", Does: "Define the domain with the next generation.",
 			Is: isDefined, Do: defineDomain, Undo: removeOwnDomain, Committed: true},
-		{Name: "start", Does: "Verify leadership, then start by UUID.", Is: isStartedIfWanted, Do: startGuest},
-		{Name: "verify", Does: "Read back that it runs.", Is: isStartedIfWanted,
+		{Name: "start", Does: "Verify leadership and start the guest.", Is: isStartedIfWanted, Do: startGuest},
+		{Name: "verify", Does: "Verify that the guest is running.", Is: isStartedIfWanted,
 			Do: (func(ctx context.Context, r *Runner) error { return r.checkRunning(ctx) })},
 	}
 }

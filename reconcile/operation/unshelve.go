@@ -25,23 +25,22 @@ func unshelveSteps() []Step {
 		case "define":
 			s.Final = true
 		case "start":
-			s.Does = "Verify leadership, then start by UUID. When the host refuses, and nothing was written, " +
-				"give it back: another host may do better."
+			s.Does = "Verify leadership and start the guest. If the host refuses and the disks are unchanged, roll " +
+				"back so that another host can be tried."
 			s.Do = startUnshelved
 		}
 	}
 	return append([]Step{
-		{Name: "look", Does: "Read the host's claim, and that no other domain has the instance's UUID.",
+		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
-		{Name: "disks", Does: "Take the images for its disks where they are in its pool; " +
-			"bring copies there from elsewhere, and compare checksums.",
+		{Name: "disks", Does: "Use the images as disks if they are in the instance's pool. Otherwise copy them there " +
+			"and verify their checksums.",
 			Is: wasDefined, Do: restoreDisksFromImages, Undo: deleteImageCopies},
 		{Name: "label",
-			Does: "Write beside the images that the instance comes back: from here on its domain says where its " +
-				"disks are.",
-			Is: wasDefined, Do: labelReturning},
+			Does: "Mark the label as returning. From now on the domain identifies the current disks.",
+			Is:   wasDefined, Do: labelReturning},
 	}, append(boot, Step{
-		Name: "unlabel", Does: "Delete what is written beside the images.", Do: deleteShelvedLabel,
+		Name: "unlabel", Does: "Delete the label.", Do: deleteShelvedLabel,
 	})...)
 }
 

@@ -18,29 +18,29 @@ import (
 // the record was lost. A failed create leaves at most an empty file, whose name is never used for another.
 func createVolumeSteps() []Step {
 	return []Step{
-		{Name: "make", Does: "Make the file in its pool; one that is there is kept as it is.", Do: createVolume},
-		{Name: "label", Does: "Write beside it what it is, for when the record is lost.", Do: labelVolume},
+		{Name: "make", Does: "Create the volume's file unless it exists.", Do: createVolume},
+		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelVolume},
 	}
 }
 
 // undeleteVolumeSteps restore a volume from the trash. It stays there until the operation finishes.
 func undeleteVolumeSteps() []Step {
 	return []Step{
-		{Name: "file", Does: "Check that its file is there.", Is: volumeExists, Do: failVolumeMissing},
-		{Name: "label", Does: "Write beside it what it is, for when the record is lost.", Do: labelVolume},
+		{Name: "file", Does: "Check that the volume's file exists.", Is: volumeExists, Do: failVolumeMissing},
+		{Name: "label", Does: "Write the label that identifies the file if the record is lost.", Do: labelVolume},
 	}
 }
 
 // deleteVolumeSteps only check that the volume is unused. The record moves it to the trash, and housekeeping deletes
 // it.
 func deleteVolumeSteps() []Step {
-	return []Step{{Name: "unused", Does: "Read back that no domain there has it.", Do: checkVolumeUnused}}
+	return []Step{{Name: "unused", Does: "Verify that no domain on the host uses the volume.", Do: checkVolumeUnused}}
 }
 
 func growVolumeSteps() []Step {
 	return []Step{
-		{Name: "grow", Does: "Grow the file, through the guest's hypervisor when it runs; " +
-			"the stamp of its domain gets the request's id.", Is: hasGrown, Do: growVolume},
+		{Name: "grow", Does: "Grow the file, through the hypervisor if the guest is running. Write the request ID " +
+			"into the domain's stamp.", Is: hasGrown, Do: growVolume},
 	}
 }
 
@@ -49,8 +49,9 @@ func growVolumeSteps() []Step {
 func attachSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "plug", Does: "Plug it into a running guest.", Is: isPlugged, Do: plugVolume, Undo: unplugVolume},
-		{Name: "define", Does: "Replace the definition by one that has it.", Is: hasGeneration, Do: defineDomain},
+		{Name: "plug", Does: "Hot-plug the volume if the guest is running.", Is: isPlugged, Do: plugVolume,
+			Undo: unplugVolume},
+		{Name: "define", Does: "Add the volume to the domain's definition.", Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 	}
 }
@@ -58,9 +59,9 @@ func attachSteps() []Step {
 func detachSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "unplug", Does: "Ask a running guest to let go of it, again until it has.", Is: isUnplugged,
+		{Name: "unplug", Does: "Ask a running guest to release the volume, and repeat until it does.", Is: isUnplugged,
 			Do: unplugVolume},
-		{Name: "define", Does: "Replace the definition by one without it.", Is: hasGeneration, Do: defineDomain},
+		{Name: "define", Does: "Remove the volume from the domain's definition.", Is: hasGeneration, Do: defineDomain},
 		{Name: "stamp", Does: "Write the stamp into the running domain too.", Do: restamp},
 	}
 }

@@ -81,7 +81,7 @@ func checkCell(t *testing.T, page page, source, dest operation.EndState, verdict
 }
 
 // documentation is the page that documents the tables.
-const documentation = "../../docs/simulation.md"
+const documentation = "DESIGN.md"
 
 // TestCells compares every cell with the documented verdict.
 func TestCells(t *testing.T) {

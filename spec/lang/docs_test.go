@@ -102,12 +102,16 @@ func generated(t *testing.T, marker string) string {
 		return b.String()
 	case "limits":
 		l := Limits{}.withDefaults()
-		return fmt.Sprintf("| limit | value |\n|---|---|\n| bytes of a file | %d |\n"+
-			"| bytes of all spec and variable files of a folder | %d |\n| nesting of brackets, "+
-			"templates and blocks | %d |\n| operators in one expression | %d |\n| for expressions in each other | %d "+
-			"|\n| steps of all for expressions and ranges of a folder | %d |\n| elements of one block's `count` or "+
-			"`for_each` | %d |\n| length of a chain of references | %d |\n| characters of a local value, "+
-			"where an element of a list or map counts as 64 | %d |\n",
+		return fmt.Sprintf("| limit | value |\n|---|---|\n"+
+			"| bytes per file | %d |\n"+
+			"| bytes in all spec and variable files of a folder | %d |\n"+
+			"| nesting of brackets, templates and blocks | %d |\n"+
+			"| operators in one expression | %d |\n"+
+			"| nesting of `for` expressions | %d |\n"+
+			"| iterations of all `for` expressions and ranges in a folder | %d |\n"+
+			"| elements of one block's `count` or `for_each` | %d |\n"+
+			"| length of a chain of references | %d |\n"+
+			"| characters in a local value, counting 64 per list or map element | %d |\n",
 			l.FileBytes, l.FolderBytes, l.Nesting, l.Operators, l.ForNesting, l.Iterations, l.Elements,
 			l.References, l.Value)
 	}

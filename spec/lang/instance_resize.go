@@ -10,12 +10,12 @@ var resizeTable = newBodyTable("resize block",
 	enumField("confirm", []spec.Confirmation{spec.ConfirmAuto, spec.ConfirmManual}, nil,
 		func(r *spec.Resize) *spec.Confirmation { return &r.Confirm }).
 		withDefaultDoc(`"auto"`).
-		withDoc("manual: copies of its disks are kept as they were until novaplan confirm or novaplan revert"),
+		withDoc("manual keeps copies of the disks until `novaplan confirm` or `novaplan revert`"),
 	durationField("window", func(r *spec.Resize) *time.Duration { return &r.Window }).
-		withDefaultDoc(`"24h"`).withDoc("how long they are kept without a word"),
+		withDefaultDoc(`"24h"`).withDoc("how long to wait for either command"),
 	enumField("on_expiry", []spec.ResizeEnd{spec.ConfirmResize, spec.RevertResize}, nil,
 		func(r *spec.Resize) *spec.ResizeEnd { return &r.OnExpiry }).
-		withDefaultDoc(`"confirm"`).withDoc("what is done then"),
+		withDefaultDoc(`"confirm"`).withDoc("action when the window expires"),
 )
 
 func newResize() spec.Resize {

@@ -11,7 +11,7 @@ import (
 
 var flavorTable = (&table[spec.Flavor]{
 	kindName: "flavor",
-	doc:      "A size of instance.",
+	doc:      "The size of an instance.",
 	fields: []field[spec.Flavor]{
 		nameField(func(f *spec.Flavor) *string { return &f.Name }),
 		intField("vcpus", 1, 4096, func(f *spec.Flavor) *int { return &f.VCPUs }).mandatory().withDoc("virtual CPUs"),
@@ -23,21 +23,21 @@ var flavorTable = (&table[spec.Flavor]{
 		sizeField("swap", 1, 0, func(f *spec.Flavor) *spec.MiB { return &f.Swap }).
 			withDefaultDoc("0").withDoc("swap disk"),
 		intField("max_vcpus", 1, 4096, func(f *spec.Flavor) *int { return &f.MaxVCPUs }).
-			withDefaultDoc("vcpus").withDoc("how many its instances can be given while they run, by another flavor").
+			withDefaultDoc("vcpus").withDoc("most vCPUs that a resize can give a running instance").
 			withCheck(func(a *arg, f *spec.Flavor) {
 				if f.MaxVCPUs < f.VCPUs {
 					a.invalid("max_vcpus is %d, less than the %d vcpus that the flavor has.", f.MaxVCPUs, f.VCPUs)
 				}
 			}),
 		sizeField("max_ram", 1, 1, func(f *spec.Flavor) *spec.MiB { return &f.MaxRAM }).
-			withDefaultDoc("ram").withDoc("how much memory they can be given while they run").
+			withDefaultDoc("ram").withDoc("most memory that a resize can give a running instance").
 			withCheck(func(a *arg, f *spec.Flavor) {
 				if f.MaxRAM < f.RAM {
 					a.invalid("max_ram is %d MiB, less than the %d of ram that the flavor has.", f.MaxRAM, f.RAM)
 				}
 			}),
 		textMapField("extra_specs", func(f *spec.Flavor) *map[string]string { return &f.ExtraSpecs }).
-			withDoc("what the host must have, in Nova's words and operators").
+			withDoc("requirements on the host, with Nova's keys and operators").
 			withCheck(func(a *arg, f *spec.Flavor) { a.checkExtraSpecs(f.ExtraSpecs) }),
 	},
 	newValue:    func(b *block) spec.Flavor { return spec.Flavor{Source: b.source()} },
@@ -49,7 +49,7 @@ var flavorTable = (&table[spec.Flavor]{
 
 var imageTable = (&table[spec.Image]{
 	kindName: "image",
-	doc:      "A disk image that root disks are overlays of.",
+	doc:      "A disk image. Root disks are overlays backed by it.",
 	fields: []field[spec.Image]{
 		nameField(func(i *spec.Image) *string { return &i.Name }),
 		urlField("source", func(i *spec.Image) *string { return &i.Location }).
@@ -57,21 +57,21 @@ var imageTable = (&table[spec.Image]{
 			withCheck((*arg).readImageSource),
 		urlField("checksum", func(i *spec.Image) *string { return &i.Checksum }).
 			withDefaultDoc("the content that is found first").
-			withDoc("\"sha256:<hex>\", \"sha512:<hex>\", or the address of a published list such as SHA256SUMS").
+			withDoc("`sha256:<hex>`, `sha512:<hex>`, or the URL of a published list such as SHA256SUMS").
 			withCheck((*arg).readChecksum),
 		enumField("format", []string{"qcow2", "raw"}, nil, func(i *spec.Image) *string { return &i.Format }).
-			withDefaultDoc(`"qcow2"`).withDoc("never guessed from the content"),
+			withDefaultDoc(`"qcow2"`).withDoc("file format; never guessed from the content"),
 		sizeField("min_disk", 1024, 0, func(i *spec.Image) *spec.MiB { return &i.MinDisk }).
-			withDefaultDoc("0").withDoc("smallest root disk that it fits on"),
+			withDefaultDoc("0").withDoc("minimum size of the root disk"),
 		sizeField("min_ram", 1, 0, func(i *spec.Image) *spec.MiB { return &i.MinRAM }).
-			withDefaultDoc("0").withDoc("least memory that it runs with"),
+			withDefaultDoc("0").withDoc("minimum memory"),
 		textMapField("properties", func(i *spec.Image) *map[string]string { return &i.Properties }).
-			withDoc("Nova's image properties: what machine its guests get, and which hosts will do").
+			withDoc("Nova's image properties, which select virtual hardware and suitable hosts").
 			withCheck(func(a *arg, i *spec.Image) { a.checkImageProperties(i) }),
 	},
 	nested: []nestedBlock[spec.Image]{
 		nestBlock(blockInfo{name: "precache", max: 1,
-			doc: "where it is kept ready before anything is built from it; an empty block says everywhere"},
+			doc: "copies the image to hosts before it is needed; an empty block means all hosts and pools"},
 			precacheTable, nil,
 			func(i *spec.Image) { i.Precache = nil },
 			func(_ *arg, i *spec.Image, _ string, p spec.Precache) { i.Precache = &p }),
@@ -85,7 +85,7 @@ var imageTable = (&table[spec.Image]{
 
 var networkTable = (&table[spec.Network]{
 	kindName: "network",
-	doc:      "What a NIC is plugged into. Exactly one of bridge, physical_network and libvirt_network is written.",
+	doc:      "A network that NICs connect to. Set exactly one of `bridge`, `physical_network` and `libvirt_network`.",
 	fields: []field[spec.Network]{
 		nameField(func(n *spec.Network) *string { return &n.Name }),
 		textField("bridge", func(n *spec.Network) *string { return &n.Bridge }).
@@ -103,9 +103,9 @@ var networkTable = (&table[spec.Network]{
 		newField("allocation_pool", "list of two addresses", setAllocationPool).
 			withDoc("first and last address to assign"),
 		newField("dns", "list of addresses", setDNS).
-			withDoc("name servers for the guests; a guest gets such an address only by fixed_ip"),
+			withDoc("name servers for the guests; these addresses are never assigned automatically"),
 		intField("mtu", 68, 65535, func(n *spec.Network) *int { return &n.MTU }).
-			withDefaultDoc("the bridge's").withDoc("largest packet"),
+			withDefaultDoc("the bridge's").withDoc("maximum packet size"),
 	},
 	newValue:    func(b *block) spec.Network { return spec.Network{Source: b.source()} },
 	setIdentity: func(n *spec.Network, a spec.Address, name string) { n.Address, n.Name = a, orDefault(n.Name, name) },
@@ -158,10 +158,10 @@ func setDNS(a *arg, n *spec.Network) {
 
 var updateTable = newBodyTable("update block",
 	intField("max_parallel", 1, 1<<20, func(u *spec.Update) *int { return &u.MaxParallel }).
-		withDefaultDoc("1").withDoc("how many may be interrupted at once"),
+		withDefaultDoc("1").withDoc("how many instances may be interrupted at once"),
 	durationField("min_healthy_time", func(u *spec.Update) *time.Duration { return &u.MinHealthyTime }).
 		withDefaultDoc("\"10s\"").
-		withDoc("how long one that was restarted must run, without a reboot or pause, before the next is interrupted"),
+		withDoc("how long a restarted guest must run, without a reboot or pause, before the next is interrupted"),
 )
 
 func newUpdate() spec.Update {
@@ -170,20 +170,20 @@ func newUpdate() spec.Update {
 
 var groupTable = (&table[spec.ServerGroup]{
 	kindName: "server_group",
-	doc:      "Relates instances to each other: together, or apart.",
+	doc:      "Keeps instances on the same host, or on different hosts.",
 	fields: []field[spec.ServerGroup]{
 		nameField(func(g *spec.ServerGroup) *string { return &g.Name }),
 		enumField("policy", []spec.Policy{spec.Affinity, spec.AntiAffinity, spec.SoftAffinity, spec.SoftAntiAffinity},
 			nil, func(g *spec.ServerGroup) *spec.Policy { return &g.Policy }).
 			mandatory().withDoc("affinity: one host; anti-affinity: a host each; soft-: where possible"),
 		intField("max_server_per_host", 1, 1<<20, func(g *spec.ServerGroup) *int { return &g.MaxServerPerHost }).
-			withDefaultDoc("1").withDoc("with anti-affinity: how many may share a host"),
+			withDefaultDoc("1").withDoc("with anti-affinity: how many instances may share a host"),
 		boolField("split_while_moving", func(g *spec.ServerGroup) *bool { return &g.SplitWhileMoving }).
 			withDefaultDoc("false").
-			withDoc("with affinity: while the group moves as a whole, its members may be on the two hosts"),
+			withDoc("with affinity: lets the group span two hosts while it moves"),
 	},
 	nested: []nestedBlock[spec.ServerGroup]{
-		nestBlock(blockInfo{name: "update", max: 1, doc: "how many of the group may be interrupted at once"},
+		nestBlock(blockInfo{name: "update", max: 1, doc: "limits rolling updates of the group"},
 			updateTable, newUpdate,
 			func(g *spec.ServerGroup) { g.Update = nil },
 			func(a *arg, g *spec.ServerGroup, _ string, u spec.Update) { g.Update = &u }),

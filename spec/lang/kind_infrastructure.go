@@ -12,7 +12,7 @@ import (
 // This file describes the blocks that make up the infrastructure: zones, hosts, aggregates and pools.
 
 func nameField[T any](at func(*T) *string) field[T] {
-	return textField("name", at).withDefaultDoc("the label, with the key").withDoc("what people read").
+	return textField("name", at).withDefaultDoc("the label, with the key").withDoc("display name").
 		withCheck(func(a *arg, dst *T) {
 			if *at(dst) == "" {
 				a.invalid("A name can't be empty.")
@@ -21,7 +21,7 @@ func nameField[T any](at func(*T) *string) field[T] {
 }
 
 // unshownNameDoc documents a name that no command displays.
-const unshownNameDoc = "for those who read the spec, and for its expressions"
+const unshownNameDoc = "name for readers of the spec and for expressions"
 
 var zoneTable = (&table[spec.Zone]{
 	kindName:    "zone",
@@ -46,11 +46,11 @@ func orDefault(s, def string) string {
 
 var capacityTable = newBodyTable("capacity block",
 	intField("vcpus", 1, 1<<20, func(c *spec.Capacity) *int { return &c.VCPUs }).
-		withDoc("cores that the host counts with"),
+		withDoc("number of cores"),
 	sizeField("ram", 1, 1, func(c *spec.Capacity) *spec.MiB { return &c.RAM }).
-		withDoc("memory that the host counts with"),
+		withDoc("amount of memory"),
 	sizeField("disk", 1024, 1, func(c *spec.Capacity) *spec.MiB { return &c.Disk }).
-		withDoc("space that the host counts with"),
+		withDoc("amount of disk space"),
 )
 
 var fenceTable = newBodyTable("fence block",
@@ -89,17 +89,17 @@ func setFenceOptions(a *arg, f *spec.Fence) {
 func ratioFields[T any](at func(*T) *spec.Ratios) []field[T] {
 	return []field[T]{
 		ratioField("cpu_allocation_ratio", func(t *T) *float64 { return &at(t).CPU }).
-			withDoc("vCPUs promised per core; written nowhere: 16"),
+			withDoc("overcommit ratio for vCPUs; 16 if no block sets it"),
 		ratioField("ram_allocation_ratio", func(t *T) *float64 { return &at(t).RAM }).
-			withDoc("memory promised per memory; written nowhere: 1.5"),
+			withDoc("overcommit ratio for memory; 1.5 if no block sets it"),
 		ratioField("disk_allocation_ratio", func(t *T) *float64 { return &at(t).Disk }).
-			withDoc("space promised per space; written nowhere: 1"),
+			withDoc("overcommit ratio for disk space; 1 if no block sets it"),
 	}
 }
 
 var hostTable = (&table[spec.Host]{
 	kindName: "host",
-	doc:      "A hypervisor host: where its libvirt answers and what may be put there.",
+	doc:      "A hypervisor host: how to reach its libvirt, and what may be placed on it.",
 	fields: append([]field[spec.Host]{
 		nameField(func(h *spec.Host) *string { return &h.Name }).withDefaultDoc("the key, else the label"),
 		textField("uri", func(h *spec.Host) *string { return &h.URI }).
@@ -113,22 +113,22 @@ var hostTable = (&table[spec.Host]{
 		enumField("mode", []spec.Mode{spec.ModeActive, spec.ModeCordon, spec.ModeDrain, spec.ModeFenced}, nil,
 			func(h *spec.Host) *spec.Mode { return &h.Mode }).
 			withDefaultDoc(`"active"`).
-			withDoc("active takes instances, cordon takes no new ones, drain is emptied, " +
-				"fenced is the operator's word that it is off").
+			withDoc("active accepts instances, cordon accepts no new ones, drain empties the host, fenced " +
+				"declares that it is off").
 			withCheck(func(a *arg, h *spec.Host) { h.ModeAt = a.valueSource() }),
 		textMapField("labels", func(h *spec.Host) *map[string]string { return &h.Labels }).
-			withDoc("free text for people and expressions"),
+			withDoc("free-form labels, available in expressions"),
 		textMapField("bridge_mappings", func(h *spec.Host) *map[string]string { return &h.BridgeMappings }).
-			withDoc("physical network to bridge on this host").
+			withDoc("maps physical networks to bridges on this host").
 			withCheck(checkBridgeMappings),
 		enumField("virt_type", []string{"kvm", "qemu"}, nil, func(h *spec.Host) *string { return &h.VirtType }).
 			withDefaultDoc("the best the host can do").withDoc("hardware virtualisation or emulation"),
 		sizeField("reserved_host_memory", 1, 0, func(h *spec.Host) *spec.MiB { return &h.ReservedMemory }).
-			withDefaultDoc("0").withDoc("memory kept for the host itself"),
+			withDefaultDoc("0").withDoc("memory reserved for the host itself"),
 		intField("reserved_host_cpus", 0, 1<<20, func(h *spec.Host) *int { return &h.ReservedCPUs }).
-			withDefaultDoc("0").withDoc("cores kept for the host itself"),
+			withDefaultDoc("0").withDoc("cores reserved for the host itself"),
 		sizeField("reserved_host_disk", 1024, 0, func(h *spec.Host) *spec.MiB { return &h.ReservedDisk }).
-			withDefaultDoc("0").withDoc("space kept for the host itself in each of its own pools, not in shared ones"),
+			withDefaultDoc("0").withDoc("space reserved for the host itself in each local pool"),
 		textMapField("capabilities", func(h *spec.Host) *map[string]string { return &h.Capabilities }).
 			withDoc("overrides and adds to what the host reports: arch, hypervisor_type, ..."),
 	}, ratioFields(func(h *spec.Host) *spec.Ratios { return &h.Ratios })...),
@@ -137,7 +137,7 @@ var hostTable = (&table[spec.Host]{
 			capacityTable, nil,
 			func(h *spec.Host) { h.Capacity = nil },
 			func(a *arg, h *spec.Host, _ string, c spec.Capacity) { h.Capacity = &c }),
-		nestBlock(blockInfo{name: "fence", max: 1, doc: "how to make sure that the host is off; it has no effect yet"},
+		nestBlock(blockInfo{name: "fence", max: 1, doc: "how to power the host off; has no effect yet"},
 			fenceTable, nil,
 			func(h *spec.Host) { h.Fence = nil },
 			func(a *arg, h *spec.Host, _ string, f spec.Fence) { h.Fence = &f }),
@@ -154,13 +154,14 @@ var aggregateTable = (&table[spec.Aggregate]{
 	doc:      "A named set of hosts with metadata, as in Nova.",
 	fields: append([]field[spec.Aggregate]{
 		nameField(func(g *spec.Aggregate) *string { return &g.Name }).withDoc(unshownNameDoc),
-		refsField("hosts", "host", func(g *spec.Aggregate) *[]spec.Address { return &g.Hosts }).withDoc("its members"),
+		refsField("hosts", "host", func(g *spec.Aggregate) *[]spec.Address { return &g.Hosts }).withDoc("hosts " +
+			"in the aggregate"),
 		textMapField("metadata", func(g *spec.Aggregate) *map[string]string { return &g.Metadata }).
-			withDoc("what flavors ask for with aggregate_instance_extra_specs; a zone is a block of its own"),
+			withDoc("matched against the aggregate_instance_extra_specs of flavors; for zones, use zone blocks"),
 		intField("max_io_ops_per_host", 1, 1<<20, func(g *spec.Aggregate) *int { return &g.MaxIOOps }).
-			withDoc("builds and migrations at once on each member"),
+			withDoc("limit on concurrent builds and migrations per host"),
 		intField("max_instances_per_host", 1, 1<<20, func(g *spec.Aggregate) *int { return &g.MaxInstances }).
-			withDoc("instances on each member"),
+			withDoc("limit on instances per host"),
 	}, ratioFields(func(g *spec.Aggregate) *spec.Ratios { return &g.Ratios })...),
 	newValue: func(b *block) spec.Aggregate { return spec.Aggregate{Source: b.source()} },
 	setIdentity: func(g *spec.Aggregate, a spec.Address, name string) {
@@ -173,7 +174,7 @@ var aggregateTable = (&table[spec.Aggregate]{
 
 var poolTable = (&table[spec.Pool]{
 	kindName: "pool",
-	doc:      "A place for disks, present under the same path on every host.",
+	doc:      "Storage for disks, at the same path on every host.",
 	fields: []field[spec.Pool]{
 		nameField(func(p *spec.Pool) *string { return &p.Name }).withDoc(unshownNameDoc),
 		enumField("type", []spec.PoolType{spec.PoolDir}, plannedPoolTypes,
@@ -187,10 +188,10 @@ var poolTable = (&table[spec.Pool]{
 				}
 			}),
 		boolField("shared", func(p *spec.Pool) *bool { return &p.Shared }).
-			withDefaultDoc("false").withDoc("the same storage on every host"),
+			withDefaultDoc("false").withDoc("whether all hosts see the same storage"),
 		durationField("image_retention", func(p *spec.Pool) *time.Duration { return &p.ImageRetention }).
 			withDefaultDoc(`"24h"`).
-			withDoc("how long a copied image stays when nothing stands on it any more; at least 1h").
+			withDoc("how long an unused cached image is kept; at least 1h").
 			withCheck(func(a *arg, p *spec.Pool) {
 				if p.ImageRetention < time.Hour { // The use of images is recorded once an hour.
 					a.invalid("Images are kept for at least 1h, not %s.", p.ImageRetention)
@@ -198,7 +199,7 @@ var poolTable = (&table[spec.Pool]{
 			}),
 		sizeField("image_cache_limit", 1024, 1, func(p *spec.Pool) *spec.MiB { return &p.ImageCacheLimit }).
 			withDefaultDoc("none").
-			withDoc("how much of it copied images may take, before those that nothing stands on go sooner"),
+			withDoc("total size of cached images above which unused ones are deleted early"),
 	},
 	newValue:    func(b *block) spec.Pool { return spec.Pool{Source: b.source(), Type: spec.PoolDir} },
 	setIdentity: func(p *spec.Pool, a spec.Address, name string) { p.Address, p.Name = a, orDefault(p.Name, name) },

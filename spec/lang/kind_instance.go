@@ -18,14 +18,14 @@ var nicTable = newBodyTable("nic block",
 	refField("network", "network", func(n *spec.NIC) *spec.Address { return &n.Network }).
 		mandatory().withDoc("what it is plugged into"),
 	textField("fixed_ip", func(n *spec.NIC) *string { return &n.FixedIP }).
-		withDefaultDoc("assigned from the network's allocation_pool").withDoc("its address").
+		withDefaultDoc("assigned from the network's allocation_pool").withDoc("IP address").
 		withCheck(func(a *arg, n *spec.NIC) {
 			if _, err := netip.ParseAddr(n.FixedIP); err != nil {
 				a.invalid("%q isn't an address.%s", n.FixedIP, bareAddressHint(n.FixedIP))
 			}
 		}),
 	textField("mac", func(n *spec.NIC) *string { return &n.MAC }).
-		withDefaultDoc("derived from the address and the NIC's name").withDoc("its hardware address").
+		withDefaultDoc("derived from the address and the NIC's name").withDoc("MAC address").
 		withCheck(checkMAC),
 	textField("model", func(n *spec.NIC) *string { return &n.Model }).
 		withDefaultDoc(`"virtio"`).withDoc("the emulated device").
@@ -58,9 +58,9 @@ func isWord(s string) bool {
 
 var lifecycleTable = newBodyTable("lifecycle block",
 	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).
-		withDefaultDoc("false").withDoc("a plan that would destroy it is an error"),
+		withDefaultDoc("false").withDoc("refuses any plan that would destroy the instance"),
 	addressOnly(newField("ignore_changes", "list of attribute names", setIgnoreChanges)).
-		withDoc("changes of these attributes are left alone; all for every one"),
+		withDoc("attributes whose changes are ignored, or `all`"),
 )
 
 // ignorableAttributes lists the instance attributes that ignore_changes may name. Deriving it from instanceTable would
@@ -100,7 +100,7 @@ var backupTable = newBodyTable("backup block",
 		}),
 	intField("keep", 1, 1000, func(b *spec.Backup) *int { return &b.Keep }).
 		withDefaultDoc(strconv.Itoa(spec.DefaultBackupsKept)).
-		withDoc("how many are kept; the oldest goes when a newer one is whole"),
+		withDoc("number of backups to keep; the oldest is discarded when a new one is complete"),
 )
 
 func newBackup() spec.Backup { return spec.Backup{Keep: spec.DefaultBackupsKept} }
@@ -109,7 +109,7 @@ var offPolicies = []spec.WhenOff{spec.OffRestart, spec.OffStop, spec.OffLeave}
 
 var instanceTable = (&table[spec.Instance]{
 	kindName: "instance",
-	doc:      "One wanted virtual machine, or many of a kind.",
+	doc:      "A virtual machine.",
 	fields: []field[spec.Instance]{
 		textField("name", func(i *spec.Instance) *string { return &i.Name }).
 			withDefaultDoc("the label, with the key").withDoc("the guest's host name").
@@ -119,79 +119,80 @@ var instanceTable = (&table[spec.Instance]{
 		refField("image", "image", func(i *spec.Instance) *spec.Address { return &i.Image }).
 			mandatory().withDoc("what it boots"),
 		refField("pool", "pool", func(i *spec.Instance) *spec.Address { return &i.Pool }).
-			withDefaultDoc("the only pool; libvirt's directory when there is none").withDoc("where its disks are"),
+			withDefaultDoc("the only pool; libvirt's directory when there is none").withDoc("pool for the " +
+			"instance's disks"),
 		refField("zone", "zone", func(i *spec.Instance) *spec.Address { return &i.Zone }).
 			withDefaultDoc("any").withDoc("the availability zone"),
 		refField("host", "host", func(i *spec.Instance) *spec.Address { return &i.Host }).
-			withDefaultDoc("the scheduler's choice").withDoc("pins it to one host"),
+			withDefaultDoc("the scheduler's choice").withDoc("pins the instance to a host"),
 		refField("group", "server_group", func(i *spec.Instance) *spec.Address { return &i.Group }).
 			withDoc("the server group"),
 		refField("keypair", "keypair", func(i *spec.Instance) *spec.Address { return &i.Keypair }).
-			withDoc("who may log in"),
+			withDoc("public key for logging in"),
 		enumField("state",
 			[]spec.Power{spec.Running, spec.Stopped, spec.Paused, spec.Suspended, spec.Rescued, spec.Shelved}, nil,
 			func(i *spec.Instance) *spec.Power { return &i.State }).
-			withDefaultDoc(`"running"`).withDoc("what it shall be doing"),
+			withDefaultDoc(`"running"`).withDoc("desired state"),
 		refField("rescue_image", "image", func(i *spec.Instance) *spec.Address { return &i.RescueImage }).
-			withDefaultDoc("the image that it was built from").withDoc("what it boots while it is rescued"),
+			withDefaultDoc("the image that it was built from").withDoc("image to boot while rescued"),
 		newField("security_groups", "list of references to security_groups", setSecurityGroups).
-			withDefaultDoc("everything passes").withDoc("what may reach it, and what it may reach"),
+			withDefaultDoc("everything passes").withDoc("groups that filter the instance's traffic"),
 		secretField("user_data", func(i *spec.Instance) *spec.Secret { return &i.UserData }).
 			withDoc("cloud-init's user data, 64 KiB at most").
 			withCheck(checkUserData),
 		textMapField("metadata", func(i *spec.Instance) *map[string]string { return &i.Metadata }).
-			withDoc("shown to the guest"),
+			withDoc("key-value pairs passed to the guest"),
 		addressesField("same_host", func(i *spec.Instance) *[]spec.Address { return &i.SameHost }).
-			withDoc("placed on the host of one of these"),
+			withDoc("must share a host with one of these instances"),
 		addressesField("different_host", func(i *spec.Instance) *[]spec.Address { return &i.DifferentHost }).
-			withDoc("never on the host of any of these"),
+			withDoc("must not share a host with any of these instances"),
 		addressesField("depends_on", func(i *spec.Instance) *[]spec.Address { return &i.DependsOn }).
-			withDoc("created after these"),
+			withDoc("is created after these instances"),
 		newField("locked", "bool, or the reason as a string", setLocked).
-			withDefaultDoc("false").withDoc("changes are refused, recovery excepted"),
+			withDefaultDoc("false").withDoc("refuses all changes except recovery"),
 		durationField("shutdown_timeout", func(i *spec.Instance) *time.Duration { return &i.ShutdownTimeout }).
-			withDefaultDoc(`"60s"`).withDoc("how long it may take to shut down before it is stopped hard"),
+			withDefaultDoc(`"60s"`).withDoc("how long to wait for a clean shutdown before cutting the power"),
 		durationField("trash_retention", func(i *spec.Instance) *time.Duration { return &i.TrashRetention }).
-			withDefaultDoc(`"24h"`).withDoc("how long its disks are kept after it was terminated"),
+			withDefaultDoc(`"24h"`).withDoc("how long the disks are kept after termination"),
 		enumField("on_poweroff", offPolicies, nil, func(i *spec.Instance) *spec.WhenOff { return &i.OnPoweroff }).
 			withDefaultDoc("the cluster's drift settings: restart").
-			withDoc("when the guest powers itself off: start it again, leave it off until somebody applies, " +
-				"or leave it, also then"),
+			withDoc("when the guest powers itself off: restart it, leave it off until the next apply, or leave it " +
+				"off indefinitely"),
 		enumField("on_crash", offPolicies, nil, func(i *spec.Instance) *spec.WhenOff { return &i.OnCrash }).
-			withDefaultDoc("the cluster's drift settings: restart").withDoc("the same, when it crashes"),
+			withDefaultDoc("the cluster's drift settings: restart").withDoc("the same choices, for a crash"),
 		enumField("on_io_error", []spec.WhenStalled{spec.StalledLeave, spec.StalledResume}, nil,
 			func(i *spec.Instance) *spec.WhenStalled { return &i.OnIOError }).
 			withDefaultDoc(`"leave"`).
-			withDoc("when it is paused because it can't write to its disk, as in a full pool: leave it so, " +
-				"or resume it again and again"),
+			withDoc("when a write error, such as a full pool, pauses the guest: leave it paused, or keep " +
+				"trying to resume it"),
 		enumField("on_host_loss", []spec.HostLoss{spec.LossWait, spec.LossRebuild}, nil,
 			func(i *spec.Instance) *spec.HostLoss { return &i.OnHostLoss }).
 			withDefaultDoc(`"wait"`).
-			withDoc("when its host is fenced and has its disks: wait for it, or be made anew elsewhere, " +
-				"without its data"),
+			withDoc("when the host with its disks is fenced: wait for the host, or rebuild on another host " +
+				"without the data"),
 	},
 	nested: []nestedBlock[spec.Instance]{
 		nestBlock(blockInfo{name: "nic", labelled: true,
-			doc: "a network interface; the label names it, default nic0, nic1, ..."},
+			doc: "a network interface, named by its label or else nic0, nic1 and so on"},
 			nicTable, nil,
 			func(i *spec.Instance) { i.NICs = nil }, addNIC),
-		nestBlock(blockInfo{name: "attach", doc: "a volume that it has beside its own disks"},
+		nestBlock(blockInfo{name: "attach", doc: "attaches a volume"},
 			attachTable, nil,
 			func(i *spec.Instance) { i.Attach = nil }, addAttach),
 		nestBlock(blockInfo{name: "config_drive", max: 1,
-			doc: "the drive that its guest reads name, keys, addresses and user data from"},
+			doc: "the drive from which the guest reads its name, keys, addresses and user data"},
 			configDriveTable, nil,
 			func(i *spec.Instance) { i.ConfigDrive = spec.ConfigDrive{} },
 			func(_ *arg, i *spec.Instance, _ string, d spec.ConfigDrive) { i.ConfigDrive = d }),
-		nestBlock(blockInfo{name: "backup", max: 1, doc: "copies of its root disk, made by the clock"},
+		nestBlock(blockInfo{name: "backup", max: 1, doc: "schedules backups of the root disk"},
 			backupTable, newBackup,
 			func(i *spec.Instance) { i.Backup = nil },
 			func(a *arg, i *spec.Instance, _ string, b spec.Backup) { i.Backup = &b }),
-		nestBlock(blockInfo{name: "resize", max: 1, doc: "whether its next resize wants a word"},
+		nestBlock(blockInfo{name: "resize", max: 1, doc: "sets whether a resize needs confirmation"},
 			resizeTable, newResize,
 			func(i *spec.Instance) { i.Resize = nil },
 			func(a *arg, i *spec.Instance, _ string, r spec.Resize) { i.Resize = &r }),
-		nestBlock(blockInfo{name: "update", max: 1, doc: "how many of this block may be interrupted at once"},
+		nestBlock(blockInfo{name: "update", max: 1, doc: "limits rolling updates of this block's instances"},
 			updateTable, newUpdate,
 			func(i *spec.Instance) { i.Update = nil },
 			func(a *arg, i *spec.Instance, _ string, u spec.Update) { i.Update = &u }),

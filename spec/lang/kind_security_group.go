@@ -17,15 +17,15 @@ var securityGroupType = cty.Object(map[string]cty.Type{
 
 var securityGroupTable = (&table[spec.SecurityGroup]{
 	kindName: "security_group",
-	doc:      "What may reach the instances that have it, and what they may reach.",
+	doc:      "Firewall rules for the traffic to and from instances.",
 	fields: []field[spec.SecurityGroup]{
 		nameField(func(g *spec.SecurityGroup) *string { return &g.Name }).withDoc(unshownNameDoc),
 		textField("description", func(g *spec.SecurityGroup) *string { return &g.Description }).
-			withDoc("what it is for, told to those who read the spec"),
+			withDoc("description for readers of the spec"),
 	},
 	nested: []nestedBlock[spec.SecurityGroup]{
-		ruleBlocks(spec.Ingress, "who may connect to the instance; without one nobody may"),
-		ruleBlocks(spec.Egress, "whom the instance may connect to; without one, everybody"),
+		ruleBlocks(spec.Ingress, "allows incoming connections; without this block none are allowed"),
+		ruleBlocks(spec.Egress, "allows outgoing connections; without this block all are allowed"),
 	},
 	newValue: func(b *block) spec.SecurityGroup {
 		return spec.SecurityGroup{Source: b.source(), Rules: []spec.SecurityRule{{Direction: spec.Egress}}}
@@ -56,11 +56,11 @@ func newRuleBlock() ruleBlock {
 
 var ruleTable = newBodyTable("rule",
 	trackFailure(enumField("protocol", spec.Protocols, nil, func(r *ruleBlock) *string { return &r.protocol })).
-		withDefaultDoc("any").withDoc("what is spoken"),
+		withDefaultDoc("any").withDoc("IP protocol"),
 	trackFailure(newField("ports", `list of ports and ranges: [80, "8000-8099"]`, setPorts)).
-		withDefaultDoc("any").withDoc("the ports that are connected to"),
+		withDefaultDoc("any").withDoc("destination ports"),
 	trackFailure(newField("cidr_blocks", "list of subnets and addresses", setCIDRBlocks)).
-		withDefaultDoc("anywhere, by IPv4 and IPv6").withDoc("where the other side is; an empty list is nowhere"),
+		withDefaultDoc("anywhere, by IPv4 and IPv6").withDoc("remote addresses; an empty list matches nothing"),
 )
 
 // trackFailure makes a field set ruleBlock.failed on an error, which suppresses follow-up errors.
@@ -200,7 +200,7 @@ var portSecurityField = newField("port_security", "bool", func(a *arg, n *spec.N
 		n.PortSecurity = spec.PortSecurityOff
 	}
 }).withDefaultDoc("true").
-	withDoc("it is guarded by the instance's security groups, and sends from its own addresses only")
+	withDoc("applies the instance's security groups and blocks spoofed source addresses")
 
 var allowedAddressesField = newField("allowed_addresses", "list of addresses", func(a *arg, n *spec.NIC) {
 	list, ok := a.textList()
@@ -214,7 +214,7 @@ var allowedAddressesField = newField("allowed_addresses", "list of addresses", f
 		}
 	}
 	n.AllowedAddresses = list
-}).withDoc("addresses that it may send from beside its own, such as one that moves between instances")
+}).withDoc("additional source addresses, such as a virtual IP that moves between instances")
 
 // maxSecurityRules limits the rules of an instance, because they are stored in its domain's metadata.
 const maxSecurityRules = 150

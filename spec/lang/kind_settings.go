@@ -17,17 +17,18 @@ import (
 
 var settingsTable = (&table[spec.Spec]{
 	kindName: "novaplan",
-	doc:      "What this folder is. All of it may be left out for a first try.",
+	doc:      "Identifies the folder. The block and all its arguments are optional.",
 	single:   true,
 	fields: []field[spec.Spec]{
 		textField("fleet", func(s *spec.Spec) *string { return &s.Fleet }).
-			withDefaultDoc(`"default"`).withDoc("claimed on hosts; no other fleet can touch them").
+			withDefaultDoc(`"default"`).withDoc("name under which hosts are claimed, so that no other fleet " +
+			"can change them").
 			withCheck(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Fleet) }),
 		textField("stack", func(s *spec.Spec) *string { return &s.Stack }).
-			withDefaultDoc(`"default"`).withDoc("whose blocks these are: a folder of another stack ends none of them").
+			withDefaultDoc(`"default"`).withDoc("owner of these blocks; a folder of another stack cannot remove them").
 			withCheck(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Stack) }),
 		textField("required_version", func(s *spec.Spec) *string { return &s.RequiredVersion }).
-			withDoc("which versions of novaplan may read this: \">= 0.1\""),
+			withDoc("versions of novaplan that may read the spec, such as \">= 0.1\""),
 	},
 }).build("novaplan block")
 
@@ -94,15 +95,15 @@ var schedulerTable = (&table[spec.Scheduler]{
 		enumField("preset", []string{"nova"}, nil, func(s *spec.Scheduler) *string { return &s.Preset }).
 			withDefaultDoc("novaplan's own").withDoc("\"nova\" is the classic set: eight filters and the ram weigher"),
 		newField("filters", "list of filter names", setFilters).
-			withDefaultDoc("the preset's").withDoc("which filters are in force"),
+			withDefaultDoc("the preset's").withDoc("filters to enable"),
 		intField("max_io_ops_per_host", 1, 1<<20, func(s *spec.Scheduler) *int { return &s.MaxIOOps }).
-			withDefaultDoc("8").withDoc("builds and migrations at once on a host"),
+			withDefaultDoc("8").withDoc("limit on concurrent builds and migrations per host"),
 		intField("max_instances_per_host", 1, 1<<20, func(s *spec.Scheduler) *int { return &s.MaxInstances }).
-			withDefaultDoc("50").withDoc("instances on a host"),
+			withDefaultDoc("50").withDoc("limit on instances per host"),
 	}, ratioFields(func(s *spec.Scheduler) *spec.Ratios { return &s.Ratios })...),
 	nested: []nestedBlock[spec.Scheduler]{
 		nestBlock(blockInfo{name: "weigher", labelled: true, labelRequired: true,
-			doc: "what a weigher counts; the label is its name"},
+			doc: "sets the multiplier of the named weigher"},
 			weigherTable, nil,
 			func(s *spec.Scheduler) { s.Multipliers = nil }, addWeigher),
 	},
@@ -171,23 +172,23 @@ func setAutoConverge(a *arg, m *spec.Migration) {
 
 var migrationTable = (&table[spec.Migration]{
 	kindName: "migration",
-	doc:      "How much moves at once, and how.",
+	doc:      "Concurrency and tuning of migrations.",
 	single:   true,
 	fields: []field[spec.Migration]{
 		intField("parallel_per_host", 1, 1000, func(m *spec.Migration) *int { return &m.ParallelPerHost }).
-			withDefaultDoc("2").withDoc("migrations in flight at either end"),
+			withDefaultDoc("2").withDoc("concurrent migrations per host, incoming and outgoing"),
 		intField("parallel_total", 1, 10000, func(m *spec.Migration) *int { return &m.ParallelTotal }).
-			withDefaultDoc("8").withDoc("migrations in flight in all"),
+			withDefaultDoc("8").withDoc("concurrent migrations in the fleet"),
 		intField("bandwidth", 1, 1<<20, func(m *spec.Migration) *int { return &m.BandwidthMiBps }).
-			withDefaultDoc("no limit").withDoc("MiB/s of each migration"),
+			withDefaultDoc("no limit").withDoc("bandwidth limit per migration, in MiB/s"),
 		intField("max_downtime_ms", 1, 600_000, func(m *spec.Migration) *int { return &m.MaxDowntimeMs }).
-			withDefaultDoc("the hypervisor's").withDoc("how long a guest may stand still at the end, in ms"),
+			withDefaultDoc("the hypervisor's").withDoc("longest pause of a guest at switchover, in milliseconds"),
 		durationField("timeout", func(m *spec.Migration) *time.Duration { return &m.Timeout }).
-			withDefaultDoc("none, as long as it gets on").withDoc("how long a live migration may take"),
+			withDefaultDoc("no limit while it makes progress").withDoc("how long a live migration may take"),
 		enumField("on_timeout", []spec.MigrationEnd{spec.AbortMigration, spec.PauseGuest, spec.PostCopy}, nil,
 			func(m *spec.Migration) *spec.MigrationEnd { return &m.OnTimeout }).
-			withDefaultDoc(`"abort"`).withDoc("what is done then, or when it hasn't got on for 5 minutes"),
+			withDefaultDoc(`"abort"`).withDoc("action at the timeout, or after 5 minutes without progress"),
 		newField("auto_converge", "bool", setAutoConverge).
-			withDefaultDoc("true").withDoc("a guest that writes faster than is copied is slowed"),
+			withDefaultDoc("true").withDoc("throttles a guest that writes memory faster than it can be copied"),
 	},
 }).build("migration block")

@@ -10,8 +10,8 @@ import (
 // snapshotTable describes snapshot blocks. A reference to a snapshot evaluates to an image.
 var snapshotTable = (&table[spec.Snapshot]{
 	kindName: "snapshot",
-	doc: "An image of what an instance's root disk holds when the block is applied first, " +
-		"kept as long as the block is there.",
+	doc: "An image of an instance's root disk, taken when the block is first applied and kept as long as " +
+		"the block exists.",
 	fields: []field[spec.Snapshot]{
 		nameField(func(s *spec.Snapshot) *string { return &s.Name }),
 		addressOnly(newField("instance", "address of an instance", setSnapshotInstance)).

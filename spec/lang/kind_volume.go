@@ -12,7 +12,7 @@ import (
 
 var volumeLifecycleTable = newBodyTable("lifecycle block",
 	boolField("prevent_destroy", func(l *spec.Lifecycle) *bool { return &l.PreventDestroy }).
-		withDefaultDoc("false").withDoc("a plan that would delete it is an error"),
+		withDefaultDoc("false").withDoc("refuses any plan that would delete the volume"),
 )
 
 var volumeTable = (&table[spec.Volume]{
@@ -20,13 +20,14 @@ var volumeTable = (&table[spec.Volume]{
 	doc:      "A disk that outlives the instances that it is attached to.",
 	fields: []field[spec.Volume]{
 		nameField(func(v *spec.Volume) *string { return &v.Name }).
-			withDoc("what people and the guest call it, see below"),
+			withDoc("display name, also visible to the guest; see below"),
 		sizeField("size", 1024, 1, func(v *spec.Volume) *spec.MiB { return &v.Size }).
 			mandatory().withDoc("its size; it can grow, also in use, and never shrinks"),
 		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).
-			withDefaultDoc("the only pool; libvirt's directory when there is none").withDoc("where it is"),
+			withDefaultDoc("the only pool; libvirt's directory when there is none").withDoc("pool that " +
+			"stores the volume"),
 		durationField("trash_retention", func(v *spec.Volume) *time.Duration { return &v.TrashRetention }).
-			withDefaultDoc(`"24h"`).withDoc("how long its content is kept after it left the spec"),
+			withDefaultDoc(`"24h"`).withDoc("how long the data is kept after the block is removed"),
 	},
 	nested: []nestedBlock[spec.Volume]{
 		nestBlock(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's meta-arguments"},

@@ -36,7 +36,7 @@ type removedLifecycle struct{ destroy bool }
 
 var removedLifecycleTable = newBodyTable("lifecycle block",
 	boolField("destroy", func(l *removedLifecycle) *bool { return &l.destroy }).
-		withDefaultDoc("false").withDoc("whether it is destroyed too"),
+		withDefaultDoc("false").withDoc("destroys the object instead of forgetting it"),
 )
 
 var removedTable = (&table[removedBlock]{
@@ -46,10 +46,10 @@ var removedTable = (&table[removedBlock]{
 		rawAddressField("from", func(r *removedBlock) *hcl.Expression { return &r.from }).
 			mandatory().withDoc("what is forgotten"),
 		boolField("destroy", func(r *removedBlock) *bool { return &r.destroy }).
-			withDefaultDoc("false").withDoc("whether it is destroyed too"),
+			withDefaultDoc("false").withDoc("destroys the object instead of forgetting it"),
 	},
 	nested: []nestedBlock[removedBlock]{
-		nestBlock(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's way to write destroy"},
+		nestBlock(blockInfo{name: "lifecycle", max: 1, doc: "Terraform's syntax for `destroy`"},
 			removedLifecycleTable, nil,
 			func(r *removedBlock) {},
 			func(a *arg, r *removedBlock, _ string, l removedLifecycle) { r.destroy = l.destroy }),

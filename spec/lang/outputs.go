@@ -43,16 +43,17 @@ type output struct {
 
 var outputTable = (&table[output]{
 	kindName: "output",
-	doc:      "A value shown after apply. It can read what was decided about instances.",
+	doc:      "A value printed after an apply. It can refer to the planner's decisions about instances.",
 	single:   true,
 	fields: []field[output]{
 		addressOnly(newField("value", "any", func(a *arg, o *output) {})).
 			mandatory().
 			withDoc("what is shown; `instance.web[0].host.name`, `.state`, " +
 				"`.uuid` and `.nic[0].fixed_ip` are known here"),
-		textField("description", func(o *output) *string { return &o.description }).withDoc("for people"),
+		textField("description", func(o *output) *string { return &o.description }).withDoc("description for " +
+			"readers of the spec"),
 		boolField("sensitive", func(o *output) *bool { return &o.sensitive }).
-			withDefaultDoc("false").withDoc("shown as (sensitive); must be true for sensitive values"),
+			withDefaultDoc("false").withDoc("prints (sensitive) instead of the value; required for sensitive values"),
 	},
 }).build("output block")
 

@@ -41,9 +41,9 @@ type blockInfo struct {
 // decoded.
 var repeatFields = []fieldInfo{
 	{name: "count", typ: "number",
-		doc: "makes that many of this block: `[0]`, `[1]`, ...; `count.index` is the number"},
+		doc: "repeats the block as `[0]`, `[1]`, ...; `count.index` is the index"},
 	{name: "for_each", typ: "map, object or set of strings",
-		doc: "makes one of this block per key; `each.key` and `each.value` are the element"},
+		doc: "repeats the block for each element, available as `each.key` and `each.value`"},
 }
 
 func newSchema(title string, fields []fieldInfo, blocks []blockInfo, planned map[string]string) *schema {

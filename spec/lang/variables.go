@@ -53,7 +53,7 @@ var validationTable = newBodyTable("validation block",
 
 var variableTable = (&table[variable]{
 	kindName: "variable",
-	doc:      "A value that comes from outside: -var, -var-file, *.auto.npvars, NOVAPLAN_VAR_name, or the default.",
+	doc:      "An input value, set by `-var`, `-var-file`, `*.auto.npvars`, `NOVAPLAN_VAR_name` or its default.",
 	single:   true,
 	fields: []field[variable]{
 		addressOnly(newField("type", "type", setVariableType)).
@@ -61,16 +61,17 @@ var variableTable = (&table[variable]{
 			withDoc("string, number, bool, any, list(...), " +
 				"set(...), map(...), object({...}), tuple([...]), with optional(type, default)"),
 		newField("default", "as type", func(a *arg, v *variable) { v.def = a.expr }).
-			withDoc("without it the variable must be given"),
-		textField("description", func(v *variable) *string { return &v.description }).withDoc("for people"),
+			withDoc("default value; without one the variable is required"),
+		textField("description", func(v *variable) *string { return &v.description }).withDoc("description for " +
+			"readers of the spec"),
 		boolField("sensitive", func(v *variable) *bool { return &v.sensitive }).
-			withDefaultDoc("false").withDoc("never shown"),
+			withDefaultDoc("false").withDoc("hides the value in all output"),
 		newField("nullable", "bool", func(a *arg, v *variable) {
 			if n, ok := a.boolean(); ok {
 				v.notNull = !n
 			}
 		}).
-			withDefaultDoc("true").withDoc("whether null is a value; otherwise it means the default"),
+			withDefaultDoc("true").withDoc("whether null is a valid value; if false, null selects the default"),
 	},
 	nested: []nestedBlock[variable]{
 		nestBlock(blockInfo{name: "validation", doc: "a condition on the value"}, validationTable, nil,

@@ -12,13 +12,13 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 )
 
-var update = flag.Bool("update", false, "write the steps in docs/operations.md anew")
+var update = flag.Bool("update", false, "regenerate the tables in docs/steps.md")
 
 const stepsBegin = "<!-- What follows is written by: go test ./internal/docs -run OperationSteps -update -->\n"
 
-// TestOperationSteps holds the tables of docs/operations.md against what operations do.
+// TestOperationSteps checks the tables in docs/steps.md against the code.
 func TestOperationSteps(t *testing.T) {
-	const path = "../../docs/operations.md"
+	const path = "../../docs/steps.md"
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func TestOperationSteps(t *testing.T) {
 func stepTables() string {
 	var b strings.Builder
 	for _, seq := range operation.Steps() {
-		fmt.Fprintf(&b, "\n### %s\n\n| step | does | undone | committed |\n|---|---|---|---|\n",
+		fmt.Fprintf(&b, "\n## %s\n\n| step | action | undone | committed |\n|---|---|---|---|\n",
 			strings.TrimSpace(string(seq.Kind)+" "+string(seq.Action)))
 		for _, s := range seq.Steps {
 			fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.Name, s.Does, mark(s.Undo != nil, "yes"), commitment(s))
@@ -53,7 +53,7 @@ func stepTables() string {
 
 func commitment(s operation.Step) string {
 	if s.Final {
-		return "yes: from here on it only goes forward"
+		return "yes, final"
 	}
 	return mark(s.Committed, "yes")
 }

@@ -1,0 +1,93 @@
+package docs
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var (
+	codeBlock    = regexp.MustCompile("(?ms)^```.*?^```")
+	relativeLink = regexp.MustCompile(`\]\(([^):\s]+)\)`)
+	heading      = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	notInAnchor  = regexp.MustCompile(`[^\w -]`)
+)
+
+// findFiles returns the files that have an extension, relative to the root. It skips hidden folders and build output.
+func findFiles(t *testing.T, extension string) (files []string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil || name == ".":
+			return err
+		case entry.IsDir() && (name == "bin" || strings.HasPrefix(entry.Name(), ".")):
+			return fs.SkipDir
+		case path.Ext(name) == extension:
+			files = append(files, name)
+		}
+		return nil
+	})
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found %d %s files: %v", len(files), extension, err)
+	}
+	return files
+}
+
+// readProse returns a page without its code blocks.
+func readProse(t *testing.T, page string) string {
+	t.Helper()
+	return codeBlock.ReplaceAllString(textOf(t, page), "")
+}
+
+// hasAnchor reports whether a page has a heading to which GitHub gives this anchor.
+func hasAnchor(prose, anchor string) bool {
+	for _, match := range heading.FindAllStringSubmatch(prose, -1) {
+		words := notInAnchor.ReplaceAllString(strings.ToLower(match[1]), "")
+		if strings.ReplaceAll(words, " ", "-") == anchor {
+			return true
+		}
+	}
+	return false
+}
+
+// TestLinks follows the relative links of every page, including their anchors.
+func TestLinks(t *testing.T) {
+	for _, page := range findFiles(t, ".md") {
+		for _, link := range relativeLink.FindAllStringSubmatch(readProse(t, page), -1) {
+			file, anchor, _ := strings.Cut(link[1], "#")
+			target := page
+			if file != "" {
+				target = path.Join(path.Dir(page), file)
+			}
+			if _, err := os.Stat(path.Join(root, target)); err != nil {
+				t.Errorf("%s links to %s: %v", page, link[1], err)
+			} else if anchor != "" && !hasAnchor(readProse(t, target), anchor) {
+				t.Errorf("%s links to %s: no such heading", page, link[1])
+			}
+		}
+	}
+}
+
+func TestReadmeLinksEveryPage(t *testing.T) {
+	text := readme(t)
+	for _, page := range findFiles(t, ".md") {
+		if path.Dir(page) == "docs" && !strings.Contains(text, "]("+page+")") {
+			t.Errorf("the README does not link to %s", page)
+		}
+	}
+}
+
+// TestPagesNamedInCode checks that the pages to which messages, help texts and comments refer exist.
+func TestPagesNamedInCode(t *testing.T) {
+	pageName := regexp.MustCompile(`docs/[a-z-]+\.md`)
+	for _, file := range findFiles(t, ".go") {
+		for _, page := range pageName.FindAllString(textOf(t, file), -1) {
+			if _, err := os.Stat(path.Join(root, page)); err != nil {
+				t.Errorf("%s names %s: %v", file, page, err)
+			}
+		}
+	}
+}
