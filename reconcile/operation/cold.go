@@ -20,12 +20,10 @@ func coldSteps() []Step {
 		separateStorageStep(),
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-			Is: isOff,
-			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+			Is: isOff, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on.", Is: isOff, Do: forceOff},
 		{Name: "copy", Does: "For a local pool, copy the disks under new names and verify the copies.",
-			Is: areDisksCopied, Do: copyDisks,
-			Undo: deleteDestFiles, Committed: true},
+			Is: areDisksCopied, Do: copyDisks, Undo: deleteDestFiles, Committed: true},
 		{Name: "define", Does: "Define the domain on the destination with the next generation.",
 			Is: isDefinedAtDest, Do: defineAtDest, Undo: removeAtDest, Committed: true},
 		copyFirmwareStep(),
@@ -57,9 +55,9 @@ func canMigrateCold(ctx context.Context, r *Runner) (bool, error) {
 
 // wasOnStep precedes a shutdown. It commits that the guest was running, so that a failed operation restarts it.
 func wasOnStep() Step {
-	return Step{Name: "was-on", Does: "Record whether the guest is running, so that it is restarted even " +
-		"after a failure.",
-		Is: commitIfRunning, Do: doNothing, Undo: restartIfWasOn}
+	return Step{Name: "was-on",
+		Does: "Record whether the guest is running, so that it is restarted even after a failure.",
+		Is:   commitIfRunning, Do: doNothing, Undo: restartIfWasOn}
 }
 
 // commitIfRunning commits the step "was-on" if the guest is running. It is that step's check, and always reports true

@@ -16,8 +16,7 @@ import (
 func healthyStep() Step {
 	return Step{
 		Name: "healthy", Does: "Check that the guest runs for min_healthy_time without rebooting.",
-		Is: needsNoHealthWatch,
-		Do: watchHealth,
+		Is: needsNoHealthWatch, Do: watchHealth,
 	}
 }
 

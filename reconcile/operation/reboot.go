@@ -29,9 +29,9 @@ func rebootSteps(end ...Step) []Step {
 }
 
 func softRebootSteps() []Step {
-	return rebootSteps(Step{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is " +
-		"off or times out.",
-		Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }})
+	return rebootSteps(Step{Name: "shutdown",
+		Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
+		Is:   wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }})
 }
 
 func hardRebootSteps() []Step { return rebootSteps() }

@@ -16,13 +16,12 @@ import (
 func revertRebuildSteps() []Step {
 	return []Step{
 		checkDomainStep(),
-		{Name: "disk", Does: "Check that the previous root disk and its backing image are intact. The " +
-			"guest keeps running.",
-			Is: hasOldRoot, Do: failRootMissing},
+		{Name: "disk",
+			Does: "Check that the previous root disk and its backing image are intact. The guest keeps running.",
+			Is:   hasOldRoot, Do: failRootMissing},
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-			Is: wasStopped,
-			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
 			Do: forceOff, Committed: true},
 		{Name: "grow", Does: "Grow the previous disk if the current one is larger.",

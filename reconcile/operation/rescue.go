@@ -35,8 +35,7 @@ func exchangeSteps(defines, verifies string) []Step {
 	return []Step{
 		wasOnStep(),
 		{Name: "shutdown", Does: "Press the ACPI power button repeatedly until the guest is off or times out.",
-			Is: wasStopped,
-			Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
+			Is: wasStopped, Do: func(ctx context.Context, r *Runner) error { return r.shutdown(ctx) }},
 		{Name: "cut", Does: "Cut the power if the guest is still on, and record that it stopped.", Is: wasStopped,
 			Do: forceOff, Committed: true},
 		{Name: "define", Does: defines, Is: isDefined, Do: defineDomain, Undo: defineAsBefore, Committed: true},

@@ -154,8 +154,8 @@ var aggregateTable = (&table[spec.Aggregate]{
 	doc:      "A named set of hosts with metadata, as in Nova.",
 	fields: append([]field[spec.Aggregate]{
 		nameField(func(g *spec.Aggregate) *string { return &g.Name }).withDoc(unshownNameDoc),
-		refsField("hosts", "host", func(g *spec.Aggregate) *[]spec.Address { return &g.Hosts }).withDoc("hosts " +
-			"in the aggregate"),
+		refsField("hosts", "host", func(g *spec.Aggregate) *[]spec.Address { return &g.Hosts }).
+			withDoc("hosts in the aggregate"),
 		textMapField("metadata", func(g *spec.Aggregate) *map[string]string { return &g.Metadata }).
 			withDoc("matched against the aggregate_instance_extra_specs of flavors; for zones, use zone blocks"),
 		intField("max_io_ops_per_host", 1, 1<<20, func(g *spec.Aggregate) *int { return &g.MaxIOOps }).

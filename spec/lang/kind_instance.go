@@ -119,8 +119,8 @@ var instanceTable = (&table[spec.Instance]{
 		refField("image", "image", func(i *spec.Instance) *spec.Address { return &i.Image }).
 			mandatory().withDoc("what it boots"),
 		refField("pool", "pool", func(i *spec.Instance) *spec.Address { return &i.Pool }).
-			withDefaultDoc("the only pool; libvirt's directory when there is none").withDoc("pool for the " +
-			"instance's disks"),
+			withDefaultDoc("the only pool; libvirt's directory when there is none").
+			withDoc("pool for the instance's disks"),
 		refField("zone", "zone", func(i *spec.Instance) *spec.Address { return &i.Zone }).
 			withDefaultDoc("any").withDoc("the availability zone"),
 		refField("host", "host", func(i *spec.Instance) *spec.Address { return &i.Host }).

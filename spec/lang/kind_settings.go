@@ -21,8 +21,8 @@ var settingsTable = (&table[spec.Spec]{
 	single:   true,
 	fields: []field[spec.Spec]{
 		textField("fleet", func(s *spec.Spec) *string { return &s.Fleet }).
-			withDefaultDoc(`"default"`).withDoc("name under which hosts are claimed, so that no other fleet " +
-			"can change them").
+			withDefaultDoc(`"default"`).
+			withDoc("name under which hosts are claimed, so that no other fleet can change them").
 			withCheck(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Fleet) }),
 		textField("stack", func(s *spec.Spec) *string { return &s.Stack }).
 			withDefaultDoc(`"default"`).withDoc("owner of these blocks; a folder of another stack cannot remove them").

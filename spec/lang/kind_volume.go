@@ -24,8 +24,8 @@ var volumeTable = (&table[spec.Volume]{
 		sizeField("size", 1024, 1, func(v *spec.Volume) *spec.MiB { return &v.Size }).
 			mandatory().withDoc("its size; it can grow, also in use, and never shrinks"),
 		refField("pool", "pool", func(v *spec.Volume) *spec.Address { return &v.Pool }).
-			withDefaultDoc("the only pool; libvirt's directory when there is none").withDoc("pool that " +
-			"stores the volume"),
+			withDefaultDoc("the only pool; libvirt's directory when there is none").
+			withDoc("pool that stores the volume"),
 		durationField("trash_retention", func(v *spec.Volume) *time.Duration { return &v.TrashRetention }).
 			withDefaultDoc(`"24h"`).withDoc("how long the data is kept after the block is removed"),
 	},

@@ -50,8 +50,8 @@ var outputTable = (&table[output]{
 			mandatory().
 			withDoc("what is shown; `instance.web[0].host.name`, `.state`, " +
 				"`.uuid` and `.nic[0].fixed_ip` are known here"),
-		textField("description", func(o *output) *string { return &o.description }).withDoc("description for " +
-			"readers of the spec"),
+		textField("description", func(o *output) *string { return &o.description }).
+			withDoc("description for readers of the spec"),
 		boolField("sensitive", func(o *output) *bool { return &o.sensitive }).
 			withDefaultDoc("false").withDoc("prints (sensitive) instead of the value; required for sensitive values"),
 	},

@@ -62,8 +62,8 @@ var variableTable = (&table[variable]{
 				"set(...), map(...), object({...}), tuple([...]), with optional(type, default)"),
 		newField("default", "as type", func(a *arg, v *variable) { v.def = a.expr }).
 			withDoc("default value; without one the variable is required"),
-		textField("description", func(v *variable) *string { return &v.description }).withDoc("description for " +
-			"readers of the spec"),
+		textField("description", func(v *variable) *string { return &v.description }).
+			withDoc("description for readers of the spec"),
 		boolField("sensitive", func(v *variable) *bool { return &v.sensitive }).
 			withDefaultDoc("false").withDoc("hides the value in all output"),
 		newField("nullable", "bool", func(a *arg, v *variable) {
