@@ -15,9 +15,8 @@ import (
 // from interrupting the next guest.
 func healthyStep() Step {
 	return Step{
-		Name: "healthy", Does: "Watch it run for the update block's min_healthy_time, without a reboot.",
-		Is: needsNoHealthWatch,
-		Do: watchHealth,
+		Name: "healthy", Does: "Check that the guest runs for min_healthy_time without rebooting.",
+		Is: needsNoHealthWatch, Do: watchHealth,
 	}
 }
 
