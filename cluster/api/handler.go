@@ -72,6 +72,7 @@ func New(ports Ports) *Handler {
 func (h *Handler) registerRoutes() {
 	h.registerAboutRoutes()
 	h.registerPlanRoutes()
+	h.registerWhatIfRoutes()
 	h.registerApplyRoutes()
 	h.registerStatusRoutes()
 	h.registerFleetReadRoutes()

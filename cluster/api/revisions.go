@@ -1,15 +1,19 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/specdiff"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec/hcltext"
 )
 
 func (h *Handler) registerRevisionRoutes() {
@@ -21,6 +25,10 @@ func (h *Handler) registerRevisionRoutes() {
 		OperationID: "diff", Method: http.MethodGet, Path: "/v1/revisions/{from}/diff/{to}", Tags: []string{"history"},
 		Summary: "What two revisions say differently; of secrets only that they differ",
 	}, h.diffRevisions)
+	register(h, viewers().orStale(), huma.Operation{
+		OperationID: "spec", Method: http.MethodGet, Path: "/v1/spec", Tags: []string{"history"},
+		Summary: "A recorded spec as HCL to read: values instead of expressions, and no secrets",
+	}, h.getSpecText)
 }
 
 func (h *Handler) listRevisions(ctx context.Context, req *ReadParams) (*out[wire.Revisions], error) {
@@ -77,4 +85,53 @@ func (h *Handler) diffRevisions(ctx context.Context, req *diffInput) (*out[wire.
 		return nil, err
 	}
 	return respond(wire.Difference{From: req.From, To: req.To, Blocks: specdiff.Compare(from, to)})
+}
+
+type specTextInput struct {
+	Revision uint64 `query:"revision" doc:"a kept revision; by default the one in force"`
+	Pending  string `query:"pending" maxLength:"64" doc:"a plan that waits for approval"`
+	Address  string `query:"address" maxLength:"1024" doc:"only this block, or this element of one"`
+	Offset   int    `query:"offset" minimum:"0" doc:"lines to skip"`
+	Limit    int    `query:"limit" minimum:"0" maximum:"20000" doc:"lines to return; 0: 2000. A part also ends after 1 MiB"`
+	Stale    bool   `query:"stale" doc:"whichever member answers, from what it knows"`
+}
+
+// The size of a part of a spec's text.
+const (
+	defaultSpecLines = 2000
+	maxSpecPart      = 1 << 20 // bytes after which no further line is added
+)
+
+func (h *Handler) getSpecText(ctx context.Context, req *specTextInput) (*out[wire.SpecText], error) {
+	only, err := parseOptionalAddress(req.Address)
+	if err == nil {
+		err = h.reservePlan(ctx, nil)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s, err := h.resolveSpec(nil, wire.From{Revision: req.Revision, Pending: req.Pending})
+	if err != nil {
+		return nil, err
+	}
+	part := wire.SpecText{Revision: req.Revision, Offset: req.Offset}
+	if st := h.Planner.State(); s == nil {
+		s, part.Revision = convert.SpecInForce(st), st.Revision
+	}
+	var text strings.Builder
+	hcltext.Write(s, only, func(line string) {
+		switch taken := part.Lines - req.Offset; {
+		case taken < 0 || part.Next > 0:
+		case taken == cmp.Or(req.Limit, defaultSpecLines) || text.Len() >= maxSpecPart:
+			part.Next = part.Lines
+		default:
+			text.WriteString(line + "\n")
+		}
+		part.Lines++
+	})
+	if only != "" && part.Lines == 0 {
+		return nil, &wire.Error{Code: CodeNotFound, Message: "this spec has no " + string(only)}
+	}
+	part.Text = text.String()
+	return respond(part)
 }

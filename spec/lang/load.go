@@ -37,6 +37,8 @@ type Options struct {
 	Version  string            // the binary's version, for required_version; "" is never refused
 	Limits   Limits
 	Confined bool // refuse paths and links that lead out of the folder, except VarFiles
+	// Overlay replaces the content of spec and variable files that are in the folder, by name.
+	Overlay map[string][]byte
 
 	extraVarFile string // a misnamed file in the folder to read as an automatic variable file
 }
@@ -247,6 +249,9 @@ func (ld *loader) readFile(name, path string) ([]byte, bool) {
 	read := readLimited
 	if ld.opts.Confined && filepath.Dir(path) == ld.dir {
 		read = func(path string, limit int) ([]byte, error) { return readConfined(ld.dir, path, limit) }
+	}
+	if content, ok := ld.opts.Overlay[name]; ok {
+		read = func(string, int) ([]byte, error) { return content, nil }
 	}
 	src, err := read(path, ld.ev.lim.FileBytes)
 	if err != nil {

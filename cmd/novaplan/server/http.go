@@ -216,7 +216,7 @@ func (s *server) serveAPI() {
 		Planner: s.backend, Executor: s.backend, Inspector: s.backend, Consoles: s.backend,
 		Record: s.node, Members: &memberAPI{node: s.node, self: s.conf.Name, sealer: s.sealer}, Sealer: s.sealer,
 		Keys: secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
-		LastObservation: s.backend.LastObservation, PlanText: connect.PlanText,
+		LastObservation: s.backend.LastObservation, PlanText: connect.PlanText, TryInFolder: s.tryInFolder,
 		Leader: func() (string, bool) {
 			id, address := s.node.Leader()
 			return address, id == s.conf.Name

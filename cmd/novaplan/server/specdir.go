@@ -40,6 +40,9 @@ type specFolder struct {
 	activeKeyID  func() string
 	offeredKeyID string // the active key at the last offer
 
+	quiet  *cli.Context  // for evaluations
+	trials chan struct{} // has an element while tryChange runs
+
 	names   []string  // the file names at the last offer
 	renamed time.Time // when the set of names last changed; zero if never
 }
@@ -63,9 +66,9 @@ func newSpecFolder(c *cli.Context, conf *config.Config, log *slog.Logger) *specF
 		dir = abs
 	}
 	log = log.With("folder", dir)
-	f := &specFolder{dir: dir, conf: conf, log: log}
 	quiet := *c
 	quiet.NoColor, quiet.Err = true, io.Discard
+	f := &specFolder{dir: dir, conf: conf, log: log, quiet: &quiet, trials: make(chan struct{}, 1)}
 	f.Reader = &reload.Reader{
 		Watcher: watch.New(dir, watch.Options{Match: specdir.IsSpecFile, Notice: func(text string) { log.Warn(text) }}),
 		Evaluate: func(ctx context.Context) (*specdir.Result, *spec.Spec, error) {
@@ -144,32 +147,37 @@ func (f *specFolder) imageIdentifier() *images.Identifier {
 
 // checkAndOffer offers a valid spec, unless it is for another fleet or another kind of hosts.
 func (f *specFolder) checkAndOffer(ctx context.Context, s *spec.Spec) error {
-	mode := state.Real
-	if s.Simulated() {
-		mode = state.Sim
-	}
-	switch {
-	case s.Fleet != f.conf.Fleet:
-		return &wire.Error{
-			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, f.conf.Fleet),
-		}
-	case len(s.Hosts) > 0 && mode != f.conf.Mode:
-		return &wire.Error{
-			Code:    api.CodeInvalid,
-			Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", mode, f.conf.Mode),
-		}
-	}
-	if err := f.imageIdentifier().Identify(ctx, s, f.conf.Mode); err != nil {
-		return err
-	}
-	if _, err := f.seal(s); err != nil { // The leader could not seal it either.
+	if _, err := f.prepare(ctx, s); err != nil { // If sealing fails here, it would on the leader too.
 		return err
 	}
 	f.Accept(s) // Accept first, so that the verdict on the offer is not overwritten.
 	f.offeredKeyID = f.keyID()
 	f.sendOffer(s)
 	return nil
+}
+
+// prepare checks that s is for this server, fills in the digests of its images, and returns a sealed copy.
+func (f *specFolder) prepare(ctx context.Context, s *spec.Spec) (*spec.Spec, error) {
+	mode := state.Real
+	if s.Simulated() {
+		mode = state.Sim
+	}
+	switch {
+	case s.Fleet != f.conf.Fleet:
+		return nil, &wire.Error{
+			Code:    api.CodeInvalid,
+			Message: fmt.Sprintf("this spec is of fleet %q, this server is for fleet %q", s.Fleet, f.conf.Fleet),
+		}
+	case len(s.Hosts) > 0 && mode != f.conf.Mode:
+		return nil, &wire.Error{
+			Code:    api.CodeInvalid,
+			Message: fmt.Sprintf("this spec is for %s hosts, this server is for %s ones", mode, f.conf.Mode),
+		}
+	}
+	if err := f.imageIdentifier().Identify(ctx, s, f.conf.Mode); err != nil {
+		return nil, err
+	}
+	return f.seal(s)
 }
 
 // keyID returns the ID of the current sealing key, or "".

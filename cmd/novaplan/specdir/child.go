@@ -14,7 +14,9 @@ import (
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/lang"
+	"github.com/novaplan/novaplan/spec/lang/patch"
 	"github.com/novaplan/novaplan/spec/watch"
+	"github.com/novaplan/novaplan/spec/whatif"
 )
 
 // request is the input of the child. It carries the values of variables, because other processes can see command lines
@@ -28,6 +30,7 @@ type request struct {
 	Color    bool              `json:"color,omitempty"`
 	Width    int               `json:"width,omitempty"`
 	Limits   Limits            `json:"limits"`
+	Change   *whatif.Change    `json:"change,omitempty"`
 
 	// Trial means that the parent only wants to know whether it can safely evaluate the folder itself. The child may
 	// then read outside the folder, including Home, and returns no spec.
@@ -59,9 +62,8 @@ func RunChild(ctx context.Context, in io.Reader, out io.Writer, dir string) erro
 }
 
 func (r *request) evaluate(ctx context.Context) (*Result, error) {
-	folder, diags := lang.Load(ctx, r.Dir, lang.Options{
-		Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Trial,
-	})
+	opts := lang.Options{Vars: r.Vars, VarFiles: r.VarFiles, Env: r.Env, Version: r.Version, Confined: !r.Trial}
+	folder, diags := lang.Load(ctx, r.Dir, opts)
 	result := &Result{
 		Format: resultFormat, Diagnostics: lang.ToJSON(diags, folder.Files),
 		Files: map[string]watch.Sum{}, Reads: map[string]watch.Sum{}, Misnamed: folder.Beside(),
@@ -88,9 +90,19 @@ func (r *request) evaluate(ctx context.Context) (*Result, error) {
 	if diags.HasErrors() || r.Trial {
 		return result, nil
 	}
-	mapSecrets(folder.Spec, exposeSecret)
+	s := folder.Spec
 	var err error
-	result.Spec, err = api.EncodeSpec(folder.Spec)
+	if r.Change != nil {
+		if result.Outcome, err = patch.Find(ctx, folder, opts, *r.Change); err != nil {
+			result.Obstacle = err.Error()
+			return result, nil
+		}
+		if s = result.Outcome.Spec; s == nil {
+			return result, nil
+		}
+	}
+	mapSecrets(s, exposeSecret)
+	result.Spec, err = api.EncodeSpec(s)
 	return result, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/spec/lang"
+	"github.com/novaplan/novaplan/spec/whatif"
 )
 
 // Loader evaluates spec folders with given variables and limits. The zero value is ready to use.
@@ -18,6 +19,8 @@ type Loader struct {
 	Vars     []string // NAME=VALUE pairs, as given with -var
 	VarFiles []string
 	Limits   Limits // zero fields take their defaults
+	// Change makes EvaluateInChild return the spec that the folder would have after it, and set Result.Outcome.
+	Change *whatif.Change
 }
 
 func (l *Loader) effectiveLimits() Limits {

@@ -30,6 +30,7 @@ func (l *Loader) EvaluateInChild(ctx context.Context, c *cli.Context, dir string
 	if err != nil {
 		return nil, nil, err
 	}
+	req.Change = l.Change
 	result, err := req.runChild(ctx)
 	if err != nil || result.Spec == nil {
 		return result, nil, err

@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/spec/lang"
 	"github.com/novaplan/novaplan/spec/watch"
+	"github.com/novaplan/novaplan/spec/whatif"
 )
 
 // A process that manages a fleet evaluates specs in a child, so that no expression can exhaust its memory or time. The
@@ -29,6 +30,9 @@ type Result struct {
 	Reads map[string]watch.Sum `json:"reads,omitempty"`
 	// Misnamed lists files that were evidently meant for the spec but are not read.
 	Misnamed []lang.Beside `json:"beside,omitempty"`
+	// Outcome describes the edit for Loader.Change. If a valid folder can't be edited, Obstacle gives the reason.
+	Outcome  *whatif.Outcome `json:"outcome,omitempty"`
+	Obstacle string          `json:"obstacle,omitempty"`
 }
 
 // Print writes the diagnostics as text.

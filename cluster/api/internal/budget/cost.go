@@ -60,6 +60,14 @@ func (r *Reservation) GrowForPlan(ctx context.Context, st state.State, s *wire.S
 	return r.GrowForWork(ctx, max(0, costOfFleet(st)-(r.held-before)))
 }
 
+// GrowForWhatIf reserves the memory for planning the recorded fleet with a block of count instances added to it.
+func (r *Reservation) GrowForWhatIf(ctx context.Context, st state.State, count int) error {
+	if err := r.Grow(int64(count) * (costOfBlock + costOfObject)); err != nil {
+		return err
+	}
+	return r.GrowForPlan(ctx, st, nil)
+}
+
 // growForSpec measures a spec in stages. Each stage reserves the memory that the next one needs.
 func (r *Reservation) growForSpec(ctx context.Context, chunks []state.Chunk) error {
 	for size, err := range state.ExpandedSizes(chunks) {

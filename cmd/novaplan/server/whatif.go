@@ -1,0 +1,44 @@
+package server
+
+import (
+	"context"
+
+	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/whatif"
+)
+
+// tryInFolder implements api.Ports.TryInFolder.
+func (s *server) tryInFolder(ctx context.Context, change whatif.Change) (api.FolderTrial, error) {
+	if f := s.folder.Load(); f != nil {
+		return f.tryChange(ctx, change)
+	}
+	return api.FolderTrial{}, nil
+}
+
+// tryChange evaluates the folder as it would be after a change, and prepares the spec as for an offer. It is safe for
+// concurrent use. Trials run one at a time, because each child process may use all the memory of its limits.
+func (f *specFolder) tryChange(ctx context.Context, change whatif.Change) (api.FolderTrial, error) {
+	select {
+	case f.trials <- struct{}{}:
+		defer func() { <-f.trials }()
+	case <-ctx.Done():
+		return api.FolderTrial{}, ctx.Err()
+	}
+	result, s, err := (&specdir.Loader{Change: &change}).EvaluateInChild(ctx, f.quiet, f.dir)
+	switch {
+	case err != nil:
+		return api.FolderTrial{}, err
+	case result.Diagnostics.ErrorCount > 0:
+		return api.FolderTrial{Obstacle: "they have mistakes, or evaluating them exceeds a limit"}, nil
+	case s == nil:
+		return api.FolderTrial{Outcome: result.Outcome, Obstacle: result.Obstacle}, nil
+	}
+	if result.Outcome.Spec, err = f.prepare(ctx, s); err != nil {
+		return api.FolderTrial{Obstacle: spec.WithoutLogins(err.Error())}, ctx.Err()
+	}
+	check := func(p *wire.Plan) { specdir.RefuseMisnamed(p, result.Misnamed) }
+	return api.FolderTrial{Outcome: result.Outcome, Check: check}, nil
+}

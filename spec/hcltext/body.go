@@ -1,0 +1,201 @@
+package hcltext
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// item is an attribute with its value in HCL, or a nested block with its labels in name.
+type item struct {
+	name, value string
+	body        []item
+}
+
+func (it item) isBlock() bool { return it.value == "" }
+
+// hidden lists the fields, by JSON name, that are in a block's header, are part of another attribute, or are derived.
+var hidden = map[string]bool{
+	"address": true, "name": true, "secret_url": true, "written": true, "digest": true, "shift": true, "parked": true,
+	"allocation_pool_last": true,
+}
+
+// defaults holds the default values that aren't zero. An attribute that has its default is omitted.
+var defaults = map[string]any{
+	"shutdown_timeout": spec.DefaultShutdownTimeout, "trash_retention": spec.DefaultTrashRetention,
+	"min_healthy_time": spec.DefaultMinHealthyTime,
+}
+
+// zeroMatters lists the fields, by Go name, whose zero value must be written.
+var zeroMatters = map[string]bool{
+	"ShutdownTimeout": true, "TrashRetention": true, "MinHealthyTime": true, "Window": true, "Destroy": true,
+	"Rules": true,
+}
+
+// bodyOf converts a struct of package spec. The JSON names of its fields are the language's, except for those that
+// irregularItems handles, so a new attribute usually needs nothing here.
+func bodyOf(block reflect.Value) (body []item) {
+	for field, v := range block.Fields() {
+		if v.IsZero() && !zeroMatters[field.Name] {
+			continue
+		}
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		value := v.Interface()
+		if hidden[name] || value == defaults[name] {
+			continue
+		}
+		if items, ok := irregularItems(block, name, value); ok {
+			body = append(body, items...)
+			continue
+		}
+		switch v = reflect.Indirect(v); {
+		case v.Kind() == reflect.Struct && v.Type() != reflect.TypeFor[spec.Secret]():
+			body = append(body, item{name: name, body: bodyOf(v)})
+		case v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Struct:
+			for _, nested := range v.Seq2() {
+				body = append(body, item{name: name, body: bodyOf(nested)})
+			}
+		default:
+			body = append(body, item{name: name, value: formatValue(v)})
+		}
+	}
+	return body
+}
+
+// irregularItems converts a field whose form in the language differs from that in package spec.
+func irregularItems(block reflect.Value, name string, value any) (items []item, ok bool) {
+	switch {
+	case name == "no_auto_converge":
+		return []item{{name: "auto_converge", value: "false"}}, true
+	case name == "locked" && value == "locked = true":
+		return []item{{name: name, value: "true"}}, true
+	case name == "ignore_changes":
+		return []item{{name: name, value: enclose("[", value.([]string), "]")}}, true
+	case name == "allocation_pool_first":
+		n := block.Interface().(spec.Network)
+		return []item{{name: "allocation_pool", value: "[" + Quote(n.PoolFirst) + ", " + Quote(n.PoolLast) + "]"}}, true
+	}
+	switch v := value.(type) {
+	case spec.Source:
+	case spec.PortSecurity:
+		items = []item{{name: name, value: strconv.FormatBool(v == spec.PortSecurityOn)}}
+	case spec.Ratios:
+		items = bodyOf(reflect.ValueOf(v))
+		for i := range items {
+			items[i].name += "_allocation_ratio"
+		}
+	case []spec.NIC:
+		for i, n := range v {
+			items = append(items, item{name: "nic", body: bodyOf(reflect.ValueOf(n))})
+			if n.Name != "" && n.Name != "nic"+strconv.Itoa(i) {
+				items[i].name += " " + Quote(n.Name)
+			}
+		}
+	case []spec.SecurityRule:
+		items = ruleBlocks(v)
+	case map[string]float64:
+		for _, weigher := range slices.Sorted(maps.Keys(v)) {
+			multiplier := item{name: "multiplier", value: fmt.Sprint(v[weigher])}
+			items = append(items, item{name: "weigher " + Quote(weigher), body: []item{multiplier}})
+		}
+	default:
+		return nil, false
+	}
+	return items, true
+}
+
+func ruleBlocks(rules []spec.SecurityRule) (blocks []item) {
+	for _, r := range rules {
+		var body []item
+		if r.Protocol != "" {
+			body = append(body, item{name: "protocol", value: Quote(r.Protocol)})
+		}
+		if r.LastPort > r.FirstPort {
+			body = append(body, item{name: "ports", value: fmt.Sprintf(`["%d-%d"]`, r.FirstPort, r.LastPort)})
+		} else if r.FirstPort > 0 {
+			body = append(body, item{name: "ports", value: fmt.Sprintf("[%d]", r.FirstPort)})
+		}
+		if r.CIDR != "" {
+			body = append(body, item{name: "cidr_blocks", value: "[" + Quote(r.CIDR) + "]"})
+		}
+		blocks = append(blocks, item{name: string(r.Direction), body: body})
+	}
+	if !slices.ContainsFunc(rules, func(r spec.SecurityRule) bool { return r.Direction == spec.Egress }) {
+		// Without an egress block, a group would allow all outbound traffic.
+		blocks = append(blocks, item{name: "egress", body: []item{{name: "cidr_blocks", value: "[]"}}})
+	}
+	return blocks
+}
+
+// formatValue writes a value as an expression. Secrets, and any kind that it doesn't know, become a placeholder.
+func formatValue(v reflect.Value) string {
+	switch value := v.Interface().(type) {
+	case spec.Address:
+		return strings.Map(printableOrSpace, string(value))
+	case time.Duration:
+		return Quote(strings.Replace(strings.Replace(value.String(), "m0s", "m", 1), "h0m", "h", 1))
+	case spec.MiB:
+		if value%1024 == 0 {
+			return fmt.Sprintf(`"%dGiB"`, value/1024)
+		}
+		return fmt.Sprintf(`"%dMiB"`, value)
+	}
+	var parts []string
+	switch v.Kind() {
+	case reflect.String:
+		return formatText(v.String())
+	case reflect.Bool, reflect.Int, reflect.Int64, reflect.Float64:
+		return fmt.Sprint(v.Interface())
+	case reflect.Slice:
+		for _, e := range v.Seq2() {
+			parts = append(parts, formatValue(e))
+		}
+		return enclose("[", parts, "]")
+	case reflect.Map:
+		for key, e := range v.Seq2() {
+			parts = append(parts, formatText(key.String())+" = "+formatValue(e))
+		}
+		slices.Sort(parts)
+		return enclose("{ ", parts, " }")
+	}
+	return `"(sensitive)"`
+}
+
+func printableOrSpace(r rune) rune {
+	if unicode.IsPrint(r) {
+		return r
+	}
+	return ' '
+}
+
+// formatText quotes a user's text. Revisions written by older versions have logins in their URLs.
+func formatText(text string) string { return Quote(spec.WithoutLogins(text)) }
+
+// Quote returns text as an HCL string on one line.
+func Quote(text string) string {
+	out := append(make([]byte, 0, len(text)+2), '"')
+	for i, r := range text {
+		switch {
+		case r == '"' || r == '\\':
+			out = append(out, '\\', byte(r))
+		case r == '\n':
+			out = append(out, `\n`...)
+		case (r == '$' || r == '%') && strings.HasPrefix(text[i+1:], "{"):
+			out = append(out, byte(r), byte(r))
+		case unicode.IsPrint(r):
+			out = append(out, string(r)...)
+		case r > 0xffff:
+			out = fmt.Appendf(out, `\U%08x`, r)
+		default:
+			out = fmt.Appendf(out, `\u%04x`, r)
+		}
+	}
+	return string(append(out, '"'))
+}

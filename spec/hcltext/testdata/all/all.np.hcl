@@ -1,0 +1,75 @@
+# Everything whose form in the language differs from that in package spec.
+scheduler {
+  cpu_allocation_ratio = 2.5
+  weigher "ram" { multiplier = -1 }
+}
+migration {
+  auto_converge = false
+  timeout       = "1h30m"
+}
+host "a" {
+  uri    = "sim://a"
+  labels = { "odd key" = "\"$${x} %%{y} \\ \n\t ü" }
+  capacity { ram = 1500 }
+  fence {
+    agent   = "fence_ipmilan"
+    options = { password = "canary" }
+  }
+}
+flavor "m1.small" {
+  vcpus = 1
+  ram   = 512
+}
+image "i" {
+  source = "https://ann:canary@images.example/i.qcow2"
+  precache {}
+}
+network "lan" {
+  bridge          = "br0"
+  cidr            = "10.0.0.0/24"
+  allocation_pool = ["10.0.0.10", "10.0.0.99"]
+}
+security_group "web" {
+  ingress {
+    protocol    = "tcp"
+    ports       = [80, "8000-8099"]
+    cidr_blocks = ["10.0.0.0/8"]
+  }
+}
+security_group "closed" {
+  egress { cidr_blocks = [] }
+}
+volume "data" {
+  count = 2
+  size  = 1
+}
+snapshot "s" { instance = instance.web[0] }
+instance "web" {
+  count           = 2
+  name            = "www${count.index}"
+  flavor          = flavor["m1.small"]
+  image           = image.i
+  user_data       = "#!canary"
+  locked          = count.index == 1
+  trash_retention = "0s"
+  security_groups = [security_group.web]
+  nic { network = network.lan }
+  nic "second" {
+    network       = network.lan
+    port_security = false
+  }
+  attach { volume = volume.data[count.index] }
+  backup { interval = "24h" }
+  resize { confirm = "manual" }
+  update { min_healthy_time = "0s" }
+  config_drive { format = "iso9660" }
+  lifecycle { ignore_changes = [image] }
+}
+moved {
+  from = instance.old
+  to   = instance.web
+}
+removed {
+  from = instance.gone
+  lifecycle { destroy = false }
+}

@@ -1,0 +1,171 @@
+package whatif
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/hcltext"
+)
+
+// Estimate applies a change to a copy of s. An evaluated spec has lost its expressions, so the suggested edit replaces
+// the whole attribute, and the notes name the assumptions.
+func Estimate(s *spec.Spec, c Change) (*Outcome, error) {
+	out := &Outcome{Certainty: Estimated, Spec: new(*s)}
+	if c.Mode != "" {
+		return out, estimateMode(out, c)
+	}
+	return out, estimateCount(out, c)
+}
+
+func estimateMode(out *Outcome, c Change) error {
+	at := slices.IndexFunc(out.Spec.Hosts, func(h spec.Host) bool { return h.Address == c.Address })
+	if at < 0 {
+		return fmt.Errorf("%s %w", c.Address, ErrNotFound)
+	}
+	if c.IsMetBy(out.Spec) {
+		out.Notef("The spec in force says so already.")
+		return nil
+	}
+	out.Spec.Hosts = slices.Clone(out.Spec.Hosts)
+	host := &out.Spec.Hosts[at]
+	host.Mode = c.Mode
+	name, value := c.Attribute()
+	if block := c.Address.Block(); block != c.Address {
+		value = modeExpression(out.Spec.Hosts, block)
+		out.Notef("%s makes several hosts. The line keeps the others in the modes that they have now.", block)
+	}
+	out.Edits = []Edit{editInBlock(host.Source, c.Address.Block(), name, value)}
+	switch origin := host.ModeAt; {
+	case origin.File == host.Source.File:
+	case origin.File != "":
+		out.Notef("The mode now comes from a variable (%s), which the line would no longer heed. "+
+			"You may prefer to change that variable.", origin.File)
+		fallthrough
+	default:
+		host.ModeAt = host.Source
+	}
+	out.Notef("This is estimated from the spec in force, which holds values but no expressions. " +
+		"If other blocks refer to this host's mode, novaplan plan will show more.")
+	return nil
+}
+
+// modeExpression returns an expression that gives each host of a repeated block its mode.
+func modeExpression(hosts []spec.Host, block spec.Address) string {
+	var modes []string
+	var iterator, key string
+	for i := range hosts {
+		if h := &hosts[i]; isIn(h.Address, block) && h.Mode != spec.ModeActive {
+			iterator, key = hcltext.KeyOf(h.Address)
+			modes = append(modes, key+" = "+hcltext.Quote(string(h.Mode)))
+		}
+	}
+	if len(modes) == 0 {
+		return `"active"`
+	}
+	return fmt.Sprintf(`lookup({ %s }, %s, "active")`, strings.Join(modes, ", "), iterator)
+}
+
+func editInBlock(at spec.Source, block spec.Address, name, value string) Edit {
+	text := name + " = " + value
+	if strings.HasSuffix(at.File, ".json") {
+		if strings.HasSuffix(value, ")") {
+			value = strconv.Quote("${" + value + "}")
+		}
+		text = strconv.Quote(name) + ": " + value
+	}
+	return Edit{
+		File: at.File, Line: at.Line, Text: text,
+		Instruction: fmt.Sprintf("In %s, in the block %s at line %d, write this in place of any %s that it has:",
+			at.File, block, at.Line, name),
+	}
+}
+
+func estimateCount(out *Outcome, c Change) error {
+	elements := elementsOf(out.Spec, c.Address)
+	if len(elements) == 0 {
+		return fmt.Errorf("%s %w", c.Address, ErrNotFound)
+	}
+	if iterator, _ := hcltext.KeyOf(elements[0].Address); iterator == hcltext.EachKey {
+		return fmt.Errorf("%s has for_each, not count: add or remove keys there", c.Address)
+	}
+	if len(elements) == c.Count {
+		out.Notef("The spec in force says so already.")
+		return nil
+	}
+	name, value := c.Attribute()
+	out.Edits = []Edit{editInBlock(elements[0].Source, c.Address, name, value)}
+	if reason := reasonUnknown(out.Spec, c, elements); reason != "" {
+		out.Certainty, out.Spec = Unknown, nil
+		out.Notef("The plan can't be known without the files: %s. Make the edit and run novaplan plan.", reason)
+		return nil
+	}
+	resized := make([]spec.Instance, c.Count)
+	for i := range resized {
+		if i < len(elements) {
+			resized[i] = *elements[i]
+		} else {
+			resized[i] = copyAt(elements[0], i)
+		}
+	}
+	inBlock := func(in spec.Instance) bool { return isIn(in.Address, c.Address) }
+	first := slices.IndexFunc(out.Spec.Instances, inBlock)
+	out.Spec.Instances = slices.Insert(slices.DeleteFunc(slices.Clone(out.Spec.Instances), inBlock), first, resized...)
+	out.Notef("This is estimated from the spec in force, which holds values but no expressions. If count comes from " +
+		"a variable, the line replaces it here only; changing the variable may change other blocks too.")
+	if c.Count > len(elements) {
+		out.Notef("New instances are taken to be like %s. They may differ if the block uses count.index.",
+			elements[0].Address)
+	}
+	return nil
+}
+
+// copyAt returns the element with the given index of a block whose first element is first.
+func copyAt(first *spec.Instance, index int) spec.Instance {
+	in := *first
+	in.Address, in.Name = first.Address.Block().Index(index), strings.TrimSuffix(first.Name, "0")+strconv.Itoa(index)
+	return in
+}
+
+// reasonUnknown returns why the instances of a block can't be derived for another count, or "".
+func reasonUnknown(s *spec.Spec, c Change, elements []*spec.Instance) string {
+	first, grows := elements[0], c.Count > len(elements)
+	if first.Address == c.Address {
+		return "the block has no count yet, and one changes its address and name"
+	}
+	for i, in := range elements {
+		switch {
+		case in.Address != c.Address.Index(i):
+			return "only a part of the block was applied"
+		case grows && !reflect.DeepEqual(withoutCiphertext(*in), withoutCiphertext(copyAt(first, i))):
+			return "the block gives each instance values of its own, as with count.index"
+		}
+	}
+	isFixed := func(n spec.NIC) bool { return n.FixedIP != "" || n.MAC != "" }
+	if grows && (len(first.Attach) > 0 || slices.ContainsFunc(first.NICs, isFixed)) {
+		return "each new instance needs volumes or addresses of its own"
+	}
+	// A reference to the whole block is recorded as one to each element, so it includes the last.
+	affected := map[spec.Address]bool{}
+	for _, in := range elements[min(c.Count, len(elements)-1):] {
+		affected[in.Address] = true
+	}
+	for i := range s.Instances {
+		in := &s.Instances[i]
+		for _, a := range slices.Concat(in.SameHost, in.DifferentHost, in.DependsOn) {
+			if affected[a] {
+				return fmt.Sprintf("%s refers to %s, or to its whole block", in.Address, a)
+			}
+		}
+	}
+	return ""
+}
+
+// withoutCiphertext returns in with user data that compares by content.
+func withoutCiphertext(in spec.Instance) spec.Instance {
+	in.UserData.Sealed = nil
+	return in
+}
