@@ -104,9 +104,10 @@ install-lab:
 	@examples/lab/lab install
 
 # The race detector needs a C compiler, the benchmarks GNU time, a script that asks a server without our client curl, the test of
-# config drives cloud-init, those of alert rules and the dashboard Prometheus.
+# config drives cloud-init, those of alert rules and the dashboard Prometheus, that of SPICE a real client.
 install-tools:
 	@missing=""; [ -x /usr/bin/python3 ] || missing="python3"; command -v gcc >/dev/null || missing="$$missing gcc libc6-dev"; [ -x /usr/bin/time ] || missing="$$missing time"; command -v curl >/dev/null || missing="$$missing curl"; \
+	command -v spicy-screenshot >/dev/null || missing="$$missing spice-client-gtk"; \
 	if [ -n "$$missing" ]; then apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -qy --no-install-recommends $$missing; fi
 	@reconcile/disk/testdata/cloud-init fetch || echo "cloud-init can't be had: a test of config drives is skipped" >&2
 	@packaging/testdata/prometheus fetch

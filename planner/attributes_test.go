@@ -250,6 +250,7 @@ var attributeEdits = map[string]attributeEdit{
 	"instance.shutdown_timeout":      add("instance", `shutdown_timeout = "90s"`),
 	"instance.trash_retention":       add("instance", `trash_retention = "48h"`),
 	"instance.on_poweroff":           add("instance", `on_poweroff = "leave"`),
+	"instance.display":               add("instance", `display = "spice"`),
 	"instance.on_crash":              add("instance", `on_crash = "leave"`),
 	"instance.on_io_error":           add("instance", `on_io_error = "resume"`),
 	"instance.on_host_loss":          add("instance", `on_host_loss = "rebuild"`),

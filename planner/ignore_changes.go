@@ -17,6 +17,7 @@ var ignorable = []struct {
 }{
 	{"state", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.State = from.State }},
 	{"locked", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.Locked = from.Locked }},
+	{"display", func(to, from *spec.Instance, _ map[spec.Address]bool) { to.Display = from.Display }},
 	{"host", func(to, from *spec.Instance, declared map[spec.Address]bool) { copyRef(&to.Host, from.Host, declared) }},
 	{"zone", func(to, from *spec.Instance, declared map[spec.Address]bool) { copyRef(&to.Zone, from.Zone, declared) }},
 	{"group", func(to, from *spec.Instance, declared map[spec.Address]bool) {

@@ -213,6 +213,7 @@ const (
 	CodeVolume          = plan.CodeVolume
 	CodeImageNewer      = plan.CodeImageNewer
 	CodeImageUnknown    = plan.CodeImageUnknown
+	CodeDisplay         = plan.CodeDisplay
 	CodeProperties      = plan.CodeProperties
 	CodeForeignGuests   = plan.CodeForeignGuests
 	CodeNetworkMissing  = plan.CodeNetworkMissing

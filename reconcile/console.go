@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -37,7 +38,34 @@ func (c *Controller) Display(ctx context.Context, address spec.Address, rw io.Re
 	if err != nil {
 		return err
 	}
-	return h.OpenDisplay(ctx, uuid, rw)
+	return h.OpenDisplay(ctx, uuid, hypervisor.VNC, rw)
+}
+
+// SPICE copies between rw and one channel of the instance's SPICE server until either ends or ctx does.
+func (c *Controller) SPICE(ctx context.Context, address spec.Address, rw io.ReadWriter) error {
+	h, uuid, err := c.hostOf(ctx, address)
+	if err != nil {
+		return err
+	}
+	err = h.OpenDisplay(ctx, uuid, hypervisor.SPICE, rw)
+	if errors.Is(err, hypervisor.ErrState) {
+		if d, readErr := h.GetDomain(ctx, uuid); readErr == nil && d.Power.Active() && !d.SPICE {
+			return fmt.Errorf("%s was started without SPICE: %w: use VNC, or apply display = \"spice\" and reboot it",
+				address, hypervisor.ErrState)
+		}
+	}
+	return err
+}
+
+// HasSPICE reports whether the instance's domain has a SPICE server. It asks the host, because an edit of the spec
+// applies only from the guest's next start.
+func (c *Controller) HasSPICE(ctx context.Context, address spec.Address) (bool, error) {
+	h, uuid, err := c.hostOf(ctx, address)
+	if err != nil {
+		return false, err
+	}
+	d, err := h.GetDomain(ctx, uuid)
+	return d.SPICE, err
 }
 
 // hostOf returns the host of an instance and the UUID of its domain there.

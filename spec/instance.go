@@ -68,6 +68,8 @@ type Instance struct {
 	State   Power   `json:"state"`
 	// RescueImage is the image that the instance boots while it is rescued; "" means Image.
 	RescueImage Address `json:"rescue_image,omitempty"`
+	// Display applies from the guest's next start.
+	Display Display `json:"display,omitempty"`
 
 	UserData    Secret            `json:"user_data,omitzero"`
 	Metadata    map[string]string `json:"metadata,omitempty"`

@@ -76,6 +76,13 @@ func (f *fake) ConsoleLog(_ context.Context, a spec.Address, most int64) ([]byte
 	return []byte(text[max(0, len(text)-int(most)):]), nil
 }
 
+func (f *fake) HasSPICE(context.Context, spec.Address) (bool, error) { return true, nil }
+
+func (f *fake) SPICE(_ context.Context, _ spec.Address, rw io.ReadWriter) error {
+	_, err := io.Copy(rw, rw)
+	return err
+}
+
 func (f *fake) Display(_ context.Context, _ spec.Address, rw io.ReadWriter) error {
 	_, err := io.WriteString(rw, "RFB 003.008\n")
 	if f.viewer == nil {

@@ -36,7 +36,7 @@ func (h *Handler) registerConsoleRoutes() {
 type consoleInput struct {
 	Address string `query:"address" required:"true"`
 	Force   bool   `query:"force" doc:"disconnect whoever is connected"`
-	Kind    string `query:"kind" enum:"serial,vnc" default:"serial" doc:"the serial port, or the VNC server of the display"`
+	Kind    string `query:"kind" enum:"serial,vnc,spice" default:"serial" doc:"the serial port, the VNC server, or one channel of the SPICE server"`
 	Back    int64  `query:"back" minimum:"0" maximum:"1048576" doc:"of a serial port: first the last so many bytes that it said before"`
 }
 
@@ -57,8 +57,8 @@ func (h *Handler) openConsole(ctx context.Context, req *consoleInput) (*huma.Str
 	h.audit(ctx, state.Note{Kind: "console", Address: address, Message: "console opened"})
 	return &huma.StreamResponse{Body: func(hc huma.Context) {
 		_, w := humago.Unwrap(hc)
-		if req.Kind == "vnc" {
-			h.serveDisplay(ctx, w, address)
+		if req.Kind != "serial" {
+			h.serveDisplay(ctx, w, address, req.Kind)
 			return
 		}
 		h.upgradeConnection(ctx, w, func(ctx context.Context, stream *consoleStream) error {
@@ -72,7 +72,11 @@ func (h *Handler) openConsole(ctx context.Context, req *consoleInput) (*huma.Str
 
 // serveDisplay connects the client to a VNC server and names the other viewers in a header. A client counts as a viewer
 // only once it sends data; until then it may just be probing for a display.
-func (h *Handler) serveDisplay(ctx context.Context, w http.ResponseWriter, address spec.Address) {
+func (h *Handler) serveDisplay(ctx context.Context, w http.ResponseWriter, address spec.Address, kind string) {
+	connect := h.Consoles.Display
+	if kind == "spice" {
+		connect = h.Consoles.SPICE
+	}
 	header := ""
 	if others := h.viewers.names(address); others != "" {
 		header = wire.ViewersHeader + ": " + others + "\r\n"
@@ -90,7 +94,7 @@ func (h *Handler) serveDisplay(ctx context.Context, w http.ResponseWriter, addre
 				h.viewers.leave(address, name)
 			}
 		}()
-		err := h.Consoles.Display(ctx, address, stream)
+		err := connect(ctx, address, stream)
 		if stream.wrote.Load() {
 			return nil // an error text would corrupt the VNC stream
 		}

@@ -180,6 +180,10 @@ type Consoles interface {
 	ConsoleLog(ctx context.Context, address spec.Address, limit int64) ([]byte, error)
 	// Display copies between rw and the instance's VNC server until either ends.
 	Display(ctx context.Context, address spec.Address, rw io.ReadWriter) error
+	// SPICE copies between rw and one channel of the instance's SPICE server until either ends.
+	SPICE(ctx context.Context, address spec.Address, rw io.ReadWriter) error
+	// HasSPICE reports whether the instance serves SPICE in addition to VNC.
+	HasSPICE(ctx context.Context, address spec.Address) (bool, error)
 }
 
 // Guests is an optional interface of a Planner that can ask guests for their IP addresses. The result is keyed by

@@ -17,9 +17,13 @@ type consoleFlags struct {
 	planning.Source
 	force, log, vnc bool
 	wait            time.Duration
-	listen          string
+	spice           bool
+	listen, vv      string
 	back            int64
 }
+
+// wantsDisplay reports whether the flags select the display instead of the serial port.
+func (f *consoleFlags) wantsDisplay() bool { return f.vnc || f.spice }
 
 func newConsole(c *cli.Context) *cobra.Command {
 	var flags consoleFlags
@@ -32,10 +36,14 @@ last. Leave with Ctrl-] or, at the beginning of a line, with ~. as in ssh.
 Only one can be connected; -force takes over. With -log it only prints what the guest says, for a while.
 
 With -vnc it listens on a port of this machine and leads any VNC viewer that connects there to the guest's display, until
-Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on its loopback only.`,
+Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on its loopback only.
+
+-spice does the same for SPICE viewers, if the instance has display = "spice". With -vv either writes a connection file
+for virt-viewer's remote-viewer. After a live migration, connect the viewer again to the same port.`,
 		Example: `  novaplan console 'instance.web[0]'
   novaplan console -log 'instance.web[0]'
-  novaplan console -vnc 'instance.web[0]'`,
+  novaplan console -vnc 'instance.web[0]'
+  novaplan console -spice -vv web.vv 'instance.web[0]'`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
 				return cli.UsageError(cmd, "console wants an address, such as instance.web[0]")
@@ -43,6 +51,9 @@ Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on
 			return cli.MaxArgs(2, "an address and a folder")(cmd, args)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if flags.vnc && flags.spice {
+				return cli.UsageError(cmd, "-vnc and -spice are two ways to the same display: choose one")
+			}
 			warnUnusedConsoleFlags(c, cmd, &flags)
 			address, err := parseInstanceAddress(cmd, args[0])
 			if err != nil {
@@ -57,8 +68,10 @@ Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on
 	cmd.Flags().DurationVar(&flags.wait, "for", 4*time.Second, "with -log: how long to listen")
 	cmd.Flags().Int64Var(&flags.back, "back", 4096, "begin with the last so many `BYTES` that the guest said")
 	cmd.Flags().BoolVar(&flags.vnc, "vnc", false, "lead VNC viewers of this machine to the display")
+	cmd.Flags().BoolVar(&flags.spice, "spice", false, "lead SPICE viewers of this machine to the display")
+	cmd.Flags().StringVar(&flags.vv, "vv", "", "with -vnc or -spice: write a `FILE` for remote-viewer, until Ctrl-C")
 	cmd.Flags().StringVar(&flags.listen,
-		"listen", "127.0.0.1:0", "with -vnc: the `ADDRESS` for viewers; port 0 is any free one")
+		"listen", "127.0.0.1:0", "with -vnc or -spice: the `ADDRESS` for viewers; port 0 is any free one")
 	return cmd
 }
 
@@ -68,15 +81,8 @@ func runConsole(ctx context.Context, c *cli.Context, address, dir string, flags 
 		return err
 	}
 	defer p.Session.Close()
-	if flags.vnc {
-		return console.ServeVNC(ctx, c, address, flags.listen,
-			func(ctx context.Context) (io.ReadWriteCloser, string, error) {
-				stream, others, err := p.Session.Display(ctx, address)
-				if err != nil {
-					err = suggestAddress(err, address, p.Spec)
-				}
-				return stream, others, err
-			})
+	if flags.wantsDisplay() {
+		return newDisplayProxy(p, address, flags).Serve(ctx, c)
 	}
 	port, err := p.Session.Console(ctx, address, flags.force, flags.back)
 	if err != nil {
@@ -89,6 +95,23 @@ func runConsole(ctx context.Context, c *cli.Context, address, dir string, flags 
 	return console.Attach(c, address, port)
 }
 
+func newDisplayProxy(p *planning.Proposal, address string, flags *consoleFlags) console.Proxy {
+	protocol, dial := console.VNC(), p.Session.Display
+	if flags.spice {
+		protocol, dial = console.SPICE(), p.Session.SPICE
+	}
+	return console.Proxy{
+		Address: address, Protocol: protocol, Listen: flags.listen, ViewerFile: flags.vv,
+		Dial: func(ctx context.Context) (io.ReadWriteCloser, string, error) {
+			stream, others, err := dial(ctx, address)
+			if err != nil {
+				err = suggestAddress(err, address, p.Spec)
+			}
+			return stream, others, err
+		},
+	}
+}
+
 // warnUnusedConsoleFlags warns about flags that have no effect in this combination.
 func warnUnusedConsoleFlags(c *cli.Context, cmd *cobra.Command, flags *consoleFlags) {
 	for _, f := range []struct {
@@ -96,11 +119,12 @@ func warnUnusedConsoleFlags(c *cli.Context, cmd *cobra.Command, flags *consoleFl
 		works  bool
 		reason string
 	}{
-		{"listen", flags.vnc, "is about viewers of the display: add -vnc"},
+		{"listen", flags.wantsDisplay(), "is about viewers of the display: add -vnc or -spice"},
+		{"vv", flags.wantsDisplay(), "is about viewers of the display: add -vnc or -spice"},
 		{"for", flags.log, "says how long to listen: add -log"},
-		{"log", !flags.vnc, "is about the serial port, -vnc about the display: choose one"},
-		{"force", !flags.vnc, "is about the serial port: several can look at a display"},
-		{"back", !flags.vnc, "is about the serial port, not about the display"},
+		{"log", !flags.wantsDisplay(), "is about the serial port, -vnc and -spice about the display: choose one"},
+		{"force", !flags.wantsDisplay(), "is about the serial port: several can look at a display"},
+		{"back", !flags.wantsDisplay(), "is about the serial port, not about the display"},
 	} {
 		if !f.works && cmd.Flags().Changed(f.name) {
 			c.Warnf("-%s has no effect here: it %s", f.name, f.reason)

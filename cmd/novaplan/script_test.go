@@ -88,6 +88,8 @@ func scripts(t *testing.T) []string {
 }
 
 // until runs a command again and again until its output matches: until REGEXP COMMAND ARG...
+//
+// The command runs in $WORK, even after cd.
 func until(ts *testscript.TestScript, _ bool, args []string) {
 	want := regexp.MustCompile(args[0])
 	const most = 2000

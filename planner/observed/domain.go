@@ -11,6 +11,7 @@ type Domain struct {
 	Persistent  bool
 	Migrating   bool
 	Held        bool // something on the host has its lock; see hypervisor.Domain
+	SPICE       bool // it serves SPICE, or will once it is started
 	VCPUs       int
 	MemoryMiB   int64
 	MostVCPUs   int // with MostMiB, the limit for a hot resize

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Built describes the virtual machine that an instance was created as. It stays the same on every host.
@@ -14,10 +16,13 @@ type Built struct {
 	CPU      string // see hypervisor.Definition
 }
 
-// compatibility passes hosts that can run an instance as it was built. An unknown property does not reject a host: the
-// host itself refuses a guest that it cannot run, and the guest stays where it was.
+// compatibility passes hosts that can run an instance as it was built, and serve its display. An unknown property does
+// not reject a host: the host itself refuses a guest that it cannot run, and the guest stays where it was.
 func compatibility() Filter {
 	lack := func(f *Fleet, r *Request, i int) string {
+		if r.SPICE && f.Hosts[i].LacksSPICE() {
+			return "wants a SPICE display, the host's QEMU has no SPICE"
+		}
 		if r.Built == nil {
 			return ""
 		}
@@ -29,6 +34,9 @@ func compatibility() Filter {
 		Why:    lack,
 	}
 }
+
+// LacksSPICE reports whether the host's QEMU is known to have no SPICE, like that of RHEL 9.
+func (h *Host) LacksSPICE() bool { return h.Capabilities[spec.CapabilitySPICE] == "false" }
 
 // Runs reports whether every host can run b. A request can then leave Built nil, and share a class with others.
 func (f *Fleet) Runs(b *Built) bool {

@@ -22,6 +22,7 @@ type Request struct {
 	Volumes  []Volume
 	Returns  bool   // it is undeleted, so its disks are in the pool already
 	Moves    bool   // it exists and is leaving its host
+	SPICE    bool   // it needs a QEMU that has SPICE
 	Built    *Built // nil if it is new or every host can run it; equal values share one pointer
 
 	SameHost      []spec.Address // instances
@@ -51,10 +52,14 @@ type facts struct {
 	tried    string
 	volumes  string
 	built    *Built
+	spice    bool
 }
 
 func (r *Request) facts() facts {
-	f := facts{size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built}
+	f := facts{
+		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
+		spice: r.SPICE,
+	}
 	switch len(r.Networks) {
 	case 0:
 	case 1:

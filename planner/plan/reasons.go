@@ -111,6 +111,7 @@ const (
 	CodeVolume          = "volume"            // a volume can't be as it is wanted, or not yet
 	CodeImageNewer      = "image-newer"       // an image has newer content than its instances
 	CodeImageUnknown    = "image-unknown"     // an image can't be compared with that of its instances
+	CodeDisplay         = "display"           // a guest doesn't get the display of its block at once
 	CodeProperties      = "image-properties"  // edited image properties reach existing guests later
 	CodeForeignGuests   = "foreign-guests"    // a draining host has guests that aren't ours
 	CodeNetworkMissing  = "network-missing"   // a host lacks a bridge or libvirt network of its guests

@@ -180,9 +180,11 @@ type Console interface {
 	// ConsoleLog returns up to the last limit bytes that the domain wrote to its serial port, or nil if the host has no
 	// log. It returns ErrNotFound if the domain doesn't exist.
 	ConsoleLog(ctx context.Context, uuid string, limit int64) ([]byte, error)
-	// OpenDisplay copies data between rw and the domain's VNC server until either of them or ctx ends. It returns
-	// ErrUnsupported if the host's transport can't reach the address on which that server listens.
-	OpenDisplay(ctx context.Context, uuid string, rw io.ReadWriter) error
+	// OpenDisplay copies data between rw and a new connection to the domain's VNC or SPICE server, until either of them
+	// or ctx ends. A SPICE client needs one call for each channel. A migration ends all connections. It returns
+	// ErrState if the domain runs no such server, and ErrUnsupported if the host's transport can't reach the server's
+	// address.
+	OpenDisplay(ctx context.Context, uuid string, protocol DisplayProtocol, rw io.ReadWriter) error
 }
 
 // Claims is a compare-and-set register on the host that determines which cluster may change it.

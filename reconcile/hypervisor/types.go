@@ -69,6 +69,7 @@ type Domain struct {
 	NVRAM       string        `json:"nvram,omitempty"`     // path of the UEFI variable store; "" if there is none
 	Stamp       *Stamp        `json:"stamp,omitempty"`     // nil if novaplan doesn't manage the domain
 	Migrating   bool          `json:"migrating,omitempty"` // an outgoing migration is running
+	SPICE       bool          `json:"spice,omitempty"`     // it serves SPICE, or will once it is started
 	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
 	// then, Migrating is unknown, and Power is the last state that the host knew.
 	Held bool `json:"held,omitempty"`
@@ -140,7 +141,17 @@ type Definition struct {
 	Disks      []Disk
 	NICs       []NIC
 	Properties map[string]string // Nova's image properties that shape hardware
+	SPICE      bool              `json:",omitempty"` // serve the display by SPICE as well as by VNC
 }
+
+// DisplayProtocol is a protocol by which a domain's screen is served.
+type DisplayProtocol string
+
+// Every domain serves VNC. For SPICE see Definition.SPICE.
+const (
+	VNC   DisplayProtocol = "VNC"
+	SPICE DisplayProtocol = "SPICE"
+)
 
 // Topology spreads vCPUs over sockets, cores of a socket and threads of a core. The zero value leaves it to the
 // hypervisor.

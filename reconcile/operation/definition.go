@@ -44,7 +44,8 @@ func (r *Runner) stamp(inst *state.Instance) (hypervisor.Stamp, error) {
 	return Stamp(state.State{ClusterID: r.cluster, Fleet: r.fleet}, inst, r.op.Request)
 }
 
-// definition returns the domain definition of inst on its host.
+// definition returns the domain definition of inst on its host. Every boot redefines the domain, so the parts that
+// come from the spec instead of inst (image properties, hot-plug limits, the display) apply from the next start.
 func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error) {
 	stamp, err := r.stamp(inst)
 	if err != nil {
@@ -65,7 +66,25 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 		VirtType: inst.VirtType, Arch: inst.Arch, Machine: inst.Machine, CPU: inst.CPU,
 		VCPUs: size.VCPUs, Topology: hypervisor.Topology(topology), MemoryMiB: size.MemoryMiB,
 		Most: r.hotplugLimits(inst), Disks: domainDisks(inst), NICs: nics, Properties: properties,
+		SPICE: r.servesSPICE(inst, properties),
 	}, nil
+}
+
+// servesSPICE reports whether inst asks for SPICE and its host has it. A guest that is already on a host without SPICE
+// must still be able to start; plans warn about it.
+func (r *Runner) servesSPICE(inst *state.Instance, properties map[string]string) bool {
+	want := r.desired.Index.Instances[inst.Address]
+	if want == nil || !want.Display.WantsSPICE(properties) {
+		return false
+	}
+	var capability string
+	if h, ok := r.env.Record.State().Hosts.Get(string(inst.Host)); ok {
+		capability = h.Inventory.Capabilities[spec.CapabilitySPICE]
+	}
+	if h := r.desired.Index.Hosts[inst.Host]; h != nil {
+		capability = cmp.Or(h.Capabilities[spec.CapabilitySPICE], capability)
+	}
+	return capability != "false"
 }
 
 // hotplugLimits returns the size up to which the flavor lets a running guest grow.

@@ -108,7 +108,7 @@ var imageProperties = map[string]propertyRule{
 	"hw_vif_model":              {oneOf: nicModels, doc: "model of network cards, unless a `nic` block sets one"},
 	"hw_vif_multiqueue_enabled": {oneOf: boolValues, doc: "gives virtio network cards one queue per vCPU"},
 	"hw_video_model": {oneOf: []string{"vga", "virtio", "qxl", "cirrus", "vmvga", "bochs", "none"},
-		doc: "video card"},
+		doc: "video card; qxl adds SPICE, unless the instance sets `display`"},
 	"hw_vm_mode": {doc: "must be `hvm`; no host matches any other value"},
 	"hw_watchdog_action": {oneOf: []string{"disabled", "none", "pause", "poweroff", "reset"},
 		doc: "action when the guest's watchdog expires"},

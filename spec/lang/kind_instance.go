@@ -68,7 +68,7 @@ var lifecycleTable = newBodyTable("lifecycle block",
 var ignorableAttributes = []string{
 	"all", "flavor", "image", "pool", "zone", "host", "group", "keypair", "state", "user_data",
 	"metadata", "config_drive", "nic", "attach", "security_groups", "name", "locked", "same_host", "different_host",
-	"shutdown_timeout", "trash_retention",
+	"shutdown_timeout", "trash_retention", "display",
 }
 
 func setIgnoreChanges(a *arg, l *spec.Lifecycle) {
@@ -135,6 +135,10 @@ var instanceTable = (&table[spec.Instance]{
 			withDefaultDoc(`"running"`).withDoc("desired state"),
 		refField("rescue_image", "image", func(i *spec.Instance) *spec.Address { return &i.RescueImage }).
 			withDefaultDoc("the image that it was built from").withDoc("image to boot while rescued"),
+		enumField("display", []spec.Display{spec.DisplayVNC, spec.DisplaySPICE}, nil,
+			func(i *spec.Instance) *spec.Display { return &i.Display }).
+			withDefaultDoc(`"spice" if the image's hw_video_model is qxl, else "vnc"`).
+			withDoc("serves the screen by VNC only, or by SPICE as well; applies from the next start"),
 		newField("security_groups", "list of references to security_groups", setSecurityGroups).
 			withDefaultDoc("everything passes").withDoc("groups that filter the instance's traffic"),
 		secretField("user_data", func(i *spec.Instance) *spec.Secret { return &i.UserData }).

@@ -277,6 +277,12 @@ func (c *Client) Display(ctx context.Context, address string) (stream io.ReadWri
 	return stream, header.Get(wire.ViewersHeader), err
 }
 
+// SPICE is Display for one channel of an instance's SPICE server.
+func (c *Client) SPICE(ctx context.Context, address string) (stream io.ReadWriteCloser, others string, err error) {
+	stream, header, err := c.upgradeToConsole(ctx, url.Values{"address": {address}, "kind": {"spice"}})
+	return stream, header.Get(wire.ViewersHeader), err
+}
+
 // upgradeToConsole sends a console request and returns the upgraded connection.
 func (c *Client) upgradeToConsole(ctx context.Context, query url.Values) (io.ReadWriteCloser, http.Header, error) {
 	resp, err := c.do(ctx, http.MethodPost, "/v1/console?"+query.Encode(), nil, http.Header{

@@ -1,2 +1,2 @@
-// Package console connects the user to a guest. Attach and PrintOutput serve the serial port, ServeVNC the display.
+// Package console connects the user to a guest. Attach and PrintOutput serve the serial port, Proxy the display.
 package console

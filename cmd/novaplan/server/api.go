@@ -273,6 +273,20 @@ func (b *apiBackend) Display(ctx context.Context, address spec.Address, rw io.Re
 	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error { return c.Display(ctx, address, rw) })
 }
 
+// SPICE connects to one channel of a SPICE server.
+func (b *apiBackend) SPICE(ctx context.Context, address spec.Address, rw io.ReadWriter) error {
+	return b.callOnce(ctx, func(ctx context.Context, c *activeController) error { return c.SPICE(ctx, address, rw) })
+}
+
+// HasSPICE reports whether an instance serves SPICE.
+func (b *apiBackend) HasSPICE(ctx context.Context, address spec.Address) (has bool, err error) {
+	err = b.callOnce(ctx, func(ctx context.Context, c *activeController) (err error) {
+		has, err = c.HasSPICE(ctx, address)
+		return err
+	})
+	return has, err
+}
+
 // GuestAddresses asks guests which addresses they have.
 func (b *apiBackend) GuestAddresses(ctx context.Context) (addresses map[string][]planner.GuestAddress) {
 	_ = b.callOnce(ctx, func(ctx context.Context, c *activeController) error {

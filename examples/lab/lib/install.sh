@@ -4,9 +4,14 @@
 LAB_PACKAGES=(libvirt-daemon-system libvirt-clients qemu-system-x86 ovmf qemu-utils iproute2 openssh-client
   util-linux busybox-static cpio dosfstools gzip mtools syslinux xz-utils)
 
+# Debian 12 has SPICE in QEMU's common package; later releases have a package for it.
+spice_package() {
+  apt-cache pkgnames qemu-system-modules-spice 2>/dev/null || true
+}
+
 missing_packages() {
   local package
-  for package in "${LAB_PACKAGES[@]}"; do
+  for package in "${LAB_PACKAGES[@]}" $(spice_package); do
     case $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) in
       'install ok installed') ;;
       *) echo "$package" ;;
@@ -25,6 +30,7 @@ command_install() {
   need_root
   export DEBIAN_FRONTEND=noninteractive
   apt-get -q update
+  missing=$(missing_packages) # spice_package needs the lists
   # shellcheck disable=SC2086 # a list of packages
   apt-get -q -y install --no-install-recommends $missing
 }

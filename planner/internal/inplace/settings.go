@@ -88,6 +88,7 @@ func settingChanges(was, want *spec.Instance) []plan.AttributeChange {
 	add("on_crash", string(was.OnCrash), string(want.OnCrash))
 	add("on_io_error", string(was.OnIOError), string(want.OnIOError))
 	add("on_host_loss", string(was.OnHostLoss), string(want.OnHostLoss))
+	add("display", string(was.Display), string(want.Display))
 	add("locked", was.Locked, want.Locked)
 	// For a rescued instance, ensureRescued applies or reports the edit.
 	if want.State != spec.Rescued && was.RescueImage != want.RescueImage {

@@ -47,6 +47,7 @@ func (u *Updater) Update(inst *fleet.Instance) {
 	u.refuseUnsupported(inst)
 	u.updateImage(inst)
 	u.ShowSettings(inst)
+	u.warnAboutDisplay(inst)
 	u.updatePower(inst)
 	u.noteResize(inst)
 	u.updateDefinition(inst)

@@ -57,6 +57,9 @@ func guestEdits(given *input.Given, was, want *spec.Instance) []string {
 	}) {
 		names = append(names, "nic")
 	}
+	if was.Display != want.Display {
+		names = append(names, "display")
+	}
 	return slices.DeleteFunc(names, want.Ignores)
 }
 

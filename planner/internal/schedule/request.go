@@ -12,11 +12,12 @@ import (
 // requestKey holds the attributes that the requests of many instances share.
 type requestKey struct {
 	flavor, image, pool, zone, host, group spec.Address
+	display                                spec.Display
 }
 
 // Request returns the requirements that an instance of the spec has of a host.
 func (pk *Picker) Request(in *spec.Instance) *placement.Request {
-	key := requestKey{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group}
+	key := requestKey{in.Flavor, in.Image, in.Pool, in.Zone, in.Host, in.Group, in.Display}
 	proto := pk.templates[key]
 	if proto == nil {
 		proto = &placement.Request{
@@ -27,6 +28,11 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 		if z := pk.given.Index.Zones[in.Zone]; z != nil {
 			proto.Zone = z.Name
 		}
+		var properties map[string]string
+		if proto.Image != nil {
+			properties = proto.Image.Properties
+		}
+		proto.SPICE = in.Display.WantsSPICE(properties)
 		pk.templates[key] = proto
 	}
 	r := *proto
@@ -44,6 +50,9 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	q := pk.Request(inst.Want)
 	q.Size, q.Pool, q.Built, q.Moves = inst.Have.Size, inst.Have.Pool, pk.BuiltAs(inst.Have), true
+	if d := inst.Domain; d != nil && d.SPICE && d.Power.Active() { // It keeps SPICE until its next start.
+		q.SPICE = true
+	}
 	if inst.Resize != nil { // It will be resized on the new host.
 		q.Size = q.Size.Union(inst.Resize.Size)
 	}

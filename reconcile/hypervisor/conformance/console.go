@@ -45,10 +45,11 @@ func testConsole(t *testing.T, s *suite) {
 	def := s.defineDomain(t)
 	_, err := s.a.ConsoleLog(ctx, uuid.NewString(), 100)
 	wantErr(t, "console log of what isn't there", err, hypervisor.ErrNotFound)
-	wantErr(t, "display of what isn't there", s.a.OpenDisplay(ctx, uuid.NewString(), newTerminal()),
+	wantErr(t, "display of what isn't there", s.a.OpenDisplay(ctx, uuid.NewString(), hypervisor.VNC, newTerminal()),
 		hypervisor.ErrNotFound)
 	wantErr(t, "console of what is off", s.a.OpenConsole(ctx, def.UUID, newTerminal(), false), hypervisor.ErrState)
-	wantErr(t, "display of what is off", s.a.OpenDisplay(ctx, def.UUID, newTerminal()), hypervisor.ErrState)
+	wantErr(t, "display of what is off", s.a.OpenDisplay(ctx, def.UUID, hypervisor.VNC, newTerminal()),
+		hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, def.UUID))
 
 	first, firstDone := s.openConsole(ctx, def.UUID, true)

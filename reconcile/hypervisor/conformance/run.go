@@ -17,6 +17,8 @@ type Fixture struct {
 	Driver hypervisor.Driver
 	// Hosts are two hosts that can migrate to each other.
 	Hosts [2]hypervisor.Target
+	// DisplayHosts returns the same hosts over a transport that reaches displays. It is nil if that of Hosts does.
+	DisplayHosts func() [2]hypervisor.Target
 	// Unreachable is a target at which nothing answers.
 	Unreachable hypervisor.Target
 
@@ -60,6 +62,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		{"Stamps", testStamps},
 		{"Claims", testClaims},
 		{"Console", testConsole},
+		{"Displays", testDisplays},
 		{"Events", testEvents},
 		{"MigrateShared", testMigrateShared},
 		{"MigrateCopy", testMigrateCopy},

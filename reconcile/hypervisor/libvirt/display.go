@@ -14,22 +14,24 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
-// OpenDisplay implements hypervisor.Console. VNC has no secure login, so displays listen only on their host's loopback
+// OpenDisplay implements hypervisor.Console. Displays have no login, so they listen only on their host's loopback
 // interface. They are reached directly on a local host, and through an ssh forward on a remote one.
-func (h *host) OpenDisplay(ctx context.Context, id string, rw io.ReadWriter) error {
+func (h *host) OpenDisplay(
+	ctx context.Context, id string, protocol hypervisor.DisplayProtocol, rw io.ReadWriter,
+) error {
 	action := "open the display of domain " + id
-	port, err := h.displayPort(ctx, id)
+	port, err := h.displayPort(ctx, id, protocol)
 	switch {
 	case err != nil:
 		return h.failRead(action, err)
 	case port <= 0:
-		return h.failAs(action, hypervisor.ErrState, "it has no VNC server now")
+		return h.failAs(action, hypervisor.ErrState, "it has no %s server now", protocol)
 	}
 	conn, err := dial.Loopback(ctx, h.endpoint, port)
 	if errors.Is(err, dial.ErrNoLoopback) {
 		return h.failAs(action, hypervisor.ErrUnsupported,
-			"VNC listens on the host's loopback, and %s leads only to its libvirtd: use a qemu+ssh URI",
-			h.endpoint.Transport)
+			"%s listens on the host's loopback, and %s leads only to its libvirtd: use a qemu+ssh URI",
+			protocol, h.endpoint.Transport)
 	}
 	if err != nil {
 		return fmt.Errorf("host %s: %s: %w: %w", h.name, action, hypervisor.ErrUnreachable, err)
@@ -38,8 +40,8 @@ func (h *host) OpenDisplay(ctx context.Context, id string, rw io.ReadWriter) err
 	return ctx.Err()
 }
 
-// displayPort returns the port of a running domain's VNC server, 0 or less when it has none.
-func (h *host) displayPort(ctx context.Context, id string) (int, error) {
+// displayPort returns the port of a running domain's server for the protocol, 0 or less when it has none.
+func (h *host) displayPort(ctx context.Context, id string, protocol hypervisor.DisplayProtocol) (int, error) {
 	dom, err := domainRef(id)
 	if err != nil {
 		return 0, err
@@ -48,7 +50,7 @@ func (h *host) displayPort(ctx context.Context, id string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return domainxml.VNCPort(text)
+	return domainxml.DisplayPort(text, protocol)
 }
 
 // splice copies both ways until one end is done, and closes conn.

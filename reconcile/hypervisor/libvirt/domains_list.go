@@ -162,6 +162,7 @@ func (h *host) describeDomain(
 		MACs:       decoded.MACs,
 		Plugs:      decoded.Plugs,
 		NVRAM:      decoded.NVRAM,
+		SPICE:      decoded.SPICE,
 		Stamp:      decoded.Stamp,
 	}
 	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])

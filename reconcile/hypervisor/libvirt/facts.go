@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -47,6 +48,7 @@ type domainCapabilities struct {
 	CPU     struct {
 		Modes []cpuMode `xml:"mode"`
 	} `xml:"cpu"`
+	Graphics []string `xml:"devices>graphics>enum>value"` // the supported types of display
 }
 
 type cpuMode struct {
@@ -88,17 +90,15 @@ func (h *host) readHostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	if err := h.readVersions(ctx, &info); err != nil {
 		return info, err
 	}
-	if err := h.readVirtTypes(ctx, caps, &info); err != nil {
-		return info, err
-	}
 	info.Capabilities = map[string]string{
 		"arch":               info.Arch,
 		"hypervisor_type":    info.HypervisorType,
 		"hypervisor_version": fmt.Sprint(info.HypervisorVersion),
-		"cpu_model":          info.CPUModel,
 		"cpu_vendor":         caps.Host.CPU.Vendor,
 	}
-	return info, nil
+	err = h.readVirtTypes(ctx, caps, &info)
+	info.Capabilities["cpu_model"] = info.CPUModel
+	return info, err
 }
 
 func (h *host) readCapabilities(ctx context.Context) (capabilities, error) {
@@ -170,7 +170,8 @@ func (h *host) readVersions(ctx context.Context, info *hypervisor.HostInfo) erro
 }
 
 // readVirtTypes determines which virtualisation types work. /dev/kvm may exist and still be unusable, so a type counts
-// only if libvirt can return its domain capabilities. Target.VirtType restricts the result to that type.
+// only if libvirt can return its domain capabilities. Target.VirtType restricts the result to that type. The best
+// type also determines the machine type, the CPU and the capability spice.
 func (h *host) readVirtTypes(ctx context.Context, caps capabilities, info *hypervisor.HostInfo) error {
 	alias := defaultMachine(info.Arch)
 	for _, kind := range []string{"kvm", "qemu"} {
@@ -186,6 +187,9 @@ func (h *host) readVirtTypes(ctx context.Context, caps capabilities, info *hyper
 		}
 		if len(info.VirtTypes) == 0 {
 			info.Machine = dom.Machine
+			if len(dom.Graphics) > 0 {
+				info.Capabilities["spice"] = strconv.FormatBool(slices.Contains(dom.Graphics, "spice"))
+			}
 			if kind == "kvm" {
 				info.CPU, info.CPUModel = dom.hostModel(), cmp.Or(dom.hostModelName(), info.CPUModel)
 			}

@@ -42,6 +42,12 @@ func TestConformance(t *testing.T) {
 				{Name: kvm1.Name, URI: kvm1.UnixURI(), PeerURI: kvm1.URI},
 				{Name: kvm2.Name, URI: kvm2.URI},
 			},
+			DisplayHosts: func() [2]hypervisor.Target {
+				t.Setenv("PATH", lab.SSHPath())
+				return [2]hypervisor.Target{
+					{Name: kvm1.Name, URI: kvm1.SSHURI()}, {Name: kvm2.Name, URI: kvm2.SSHURI()},
+				}
+			},
 			Unreachable: hypervisor.Target{Name: "nobody", URI: "qemu+tcp://127.0.0.1:9/system"},
 			SharedPool:  hypervisor.Pool{Path: lab.Shared.Inside + pool, Shared: true},
 			LocalPool:   hypervisor.Pool{Path: kvm1.Local.Inside + pool},
@@ -372,13 +378,15 @@ func TestDisplayOverSSH(t *testing.T) {
 	viewer := &consoleUser{
 		line: strings.NewReader(""), until: regexp.MustCompile(`^RFB 003\.008\n`), ctx: session, hungUp: hangUp,
 	}
-	wantError(t, "display that is hung up", host.OpenDisplay(session, def.UUID, viewer), context.Canceled)
+	wantError(t, "display that is hung up", host.OpenDisplay(session, def.UUID, hypervisor.VNC, viewer),
+		context.Canceled)
 	if !viewer.until.Match(viewer.seen.Bytes()) {
 		t.Errorf("shown: %q", viewer.seen.String())
 	}
 
 	direct := openHost(t, "kvm2", lab.Hosts[1].URI)
-	wantError(t, "display over TCP", direct.OpenDisplay(ctx, def.UUID, viewer), hypervisor.ErrUnsupported)
+	wantError(t, "display over TCP", direct.OpenDisplay(ctx, def.UUID, hypervisor.VNC, viewer),
+		hypervisor.ErrUnsupported)
 }
 
 // BenchmarkListDomains lists a host with 50 domains, defined and off.

@@ -119,6 +119,11 @@ func migrateFlags(req hypervisor.MigrateRequest, tls bool) golibvirt.DomainMigra
 	return flags
 }
 
+// noViewerRelocation is a graphics URI that keeps libvirt from redirecting SPICE viewers, which it does only for the
+// scheme spice (qemuMigrationSrcGraphicsRelocate). It would send them to the destination's listen address, 127.0.0.1.
+// For a tunnelled viewer that is its own machine, where the port may belong to another guest.
+const noViewerRelocation = "vnc://localhost"
+
 func migrateParams(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt.TypedParam, error) {
 	destLive, err := domainxml.Retarget(live, req.Stamp, req.NICs, req.Renames)
 	if err != nil {
@@ -131,6 +136,9 @@ func migrateParams(req hypervisor.MigrateRequest, live, persistent string) ([]go
 	params := []golibvirt.TypedParam{
 		textParam(golibvirt.MigrateParamDestXML, destLive),
 		textParam(golibvirt.MigrateParamPersistXML, destPersistent),
+	}
+	if decoded, err := domainxml.Decode(live); err == nil && decoded.SPICE {
+		params = append(params, textParam(golibvirt.MigrateParamGraphicsURI, noViewerRelocation))
 	}
 	if req.BandwidthMiBps > 0 {
 		params = append(params, golibvirt.TypedParam{

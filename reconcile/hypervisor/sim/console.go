@@ -57,30 +57,6 @@ func (c *conn) ConsoleLog(ctx context.Context, uuid string, limit int64) ([]byte
 	})
 }
 
-// OpenDisplay greets as a VNC server does, and then echoes.
-func (c *conn) OpenDisplay(ctx context.Context, uuid string, rw io.ReadWriter) error {
-	_, err := call(ctx, c, "OpenDisplay", func(*txn) (none, error) {
-		d, err := c.host.findDomain(uuid)
-		if err != nil {
-			return none{}, err
-		}
-		return none{}, d.requireGuest()
-	})
-	if err != nil {
-		return err
-	}
-	if _, err := io.WriteString(rw, "RFB 003.008\n"); err != nil {
-		return fmt.Errorf("%s: OpenDisplay: %w", c.name, err)
-	}
-	ended := make(chan struct{})
-	go func() { _, _ = io.Copy(writerOnly{rw}, readerOnly{rw}); close(ended) }()
-	select {
-	case <-ended:
-	case <-ctx.Done():
-	}
-	return ctx.Err()
-}
-
 // acquireConsole gives the console to one user. The returned channel is closed when that user is disconnected.
 func (h *host) acquireConsole(uuid string, force bool) (chan struct{}, error) {
 	d, err := h.findDomain(uuid)

@@ -42,6 +42,7 @@ func (d *domain) describe() hypervisor.Domain {
 	out := hypervisor.Domain{
 		UUID: def.UUID, Name: def.Name, Power: d.Power, PauseReason: d.Reason, Persistent: d.Persistent,
 		VCPUs: def.VCPUs, MemoryMiB: def.MemoryMiB, Most: def.Most, NVRAM: nvramPath(def), Migrating: d.job != nil,
+		SPICE: def.SPICE,
 	}
 	now := hardwareOf(def)
 	out.Disks, out.MACs, out.Plugs = now.Disks, now.MACs, now.Plugs
@@ -136,6 +137,9 @@ func (h *host) define(t *txn, def hypervisor.Definition) error {
 	}
 	if err := checkStamp(def.Stamp); err != nil {
 		return fmt.Errorf("domain %s: %w", def.Name, err)
+	}
+	if err := h.checkDisplay(&def); err != nil {
+		return err
 	}
 	if other, taken := h.names[def.Name]; taken && other != def.UUID {
 		return fmt.Errorf("domain %s: %w with UUID %s", def.Name, hypervisor.ErrExists, other)

@@ -25,6 +25,7 @@ type host struct {
 	queue       []func(*txn)  // calls that wait for a hung libvirtd
 	subscribers map[*subscriber]struct{}
 	consoles    map[string]chan struct{} // closed when another user takes over, by UUID
+	displays    map[string]chan struct{} // closed when the guest stops or leaves, by UUID
 }
 
 // hostState is the journalled state of a host, other than its domains and volumes.

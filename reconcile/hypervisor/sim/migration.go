@@ -162,6 +162,9 @@ func (w *World) checkDestination(h, dest *host, d *domain, req hypervisor.Migrat
 	if err := w.checkMigrateRequest(def, req); err != nil {
 		return 0, err
 	}
+	if err := dest.checkDisplay(def); err != nil {
+		return 0, err
+	}
 	if err := dest.checkFilters(def); err != nil {
 		return 0, err
 	}
@@ -305,6 +308,7 @@ func (t *txn) completeMigration(m *migration) {
 	t.w.unlockDisks(m.source, d.currentDef())
 	t.markStopped(m.source, m.uuid)
 	m.source.disconnectConsole(m.uuid)
+	m.source.disconnectViewers(m.uuid)
 	m.source.removeDomain(m.uuid)
 
 	m.unpauseGuest(d)

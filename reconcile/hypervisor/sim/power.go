@@ -228,6 +228,7 @@ func (t *txn) powerOff(h *host, uuid string, d *domain, power hypervisor.Power) 
 	t.w.unlockDisks(h, d.currentDef())
 	t.markStopped(h, uuid)
 	h.disconnectConsole(uuid)
+	h.disconnectViewers(uuid)
 	d.Power, d.Reason, d.Live = power, "", nil
 	d.ShutdownAt, d.Pressed = time.Time{}, false
 	if !d.Persistent {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -21,6 +22,7 @@ type Decoded struct {
 	Plugs     []hypervisor.NICSource // parallel to MACs
 	NVRAM     string                 // path; "" when it has none
 	Stamp     *hypervisor.Stamp      // nil if novaplan doesn't manage the domain
+	SPICE     bool                   // it has a SPICE server
 	Probe     bool                   // see ProbeXML
 }
 
@@ -68,6 +70,7 @@ type decodedDomain struct {
 			MAC    address     `xml:"mac"`
 			Source ifaceSource `xml:"source"`
 		} `xml:"interface"`
+		Graphics []typed `xml:"graphics"`
 	} `xml:"devices"`
 }
 
@@ -94,6 +97,7 @@ func Decode(text string) (Decoded, error) {
 		MemoryMiB: toMiB(doc.Memory.Value, doc.Memory.Unit),
 		Most:      hypervisor.HotplugLimits{MemoryMiB: toMiB(doc.MaxMemory.Value, doc.MaxMemory.Unit)},
 		NVRAM:     doc.nvram(),
+		SPICE:     slices.Contains(doc.Devices.Graphics, typed{Type: "spice"}),
 		Probe:     doc.Metadata.Probe != nil,
 	}
 	if now := doc.VCPU.Current; now > 0 {

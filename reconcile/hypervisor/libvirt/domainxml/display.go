@@ -3,10 +3,18 @@ package domainxml
 import (
 	"encoding/xml"
 	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 )
 
-// VNCPort returns the port of the VNC server in the XML of a running domain; 0 or less when it has none.
-func VNCPort(text string) (int, error) {
+// loopbackGraphics returns a display server that can be reached only from the host itself.
+func loopbackGraphics(kind string) graphics {
+	return graphics{Type: kind, AutoPort: "yes", Listen: graphicsListen{Type: "address", Address: "127.0.0.1"}}
+}
+
+// DisplayPort returns the port of a protocol's server in the XML of a running domain; 0 or less when it has none.
+func DisplayPort(text string, protocol hypervisor.DisplayProtocol) (int, error) {
 	var doc struct {
 		Graphics []struct {
 			Type string `xml:"type,attr"`
@@ -17,7 +25,7 @@ func VNCPort(text string) (int, error) {
 		return 0, fmt.Errorf("domain XML: %w", err)
 	}
 	for _, g := range doc.Graphics {
-		if g.Type == "vnc" {
+		if strings.EqualFold(g.Type, string(protocol)) {
 			return g.Port, nil
 		}
 	}

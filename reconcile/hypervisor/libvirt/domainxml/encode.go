@@ -182,13 +182,17 @@ func devicesElement(def hypervisor.Definition) devices {
 	d := devices{
 		Serial:   serial{Type: "pty", Log: &serialLog{File: SerialLog(def.Name), Append: "on"}},
 		Console:  console{Type: "pty", Target: consoleTarget{Type: "serial"}},
-		Channel:  channel{Type: "unix", Target: channelTarget{Type: "virtio", Name: "org.qemu.guest_agent.0"}},
+		Channels: []channel{virtioChannel("unix", "org.qemu.guest_agent.0")},
 		Input:    &input{Type: "tablet", Bus: p.getOr("hw_input_bus", "usb")},
-		Graphics: graphics{Type: "vnc", AutoPort: "yes", Listen: graphicsListen{Type: "address", Address: "127.0.0.1"}},
+		Graphics: []graphics{loopbackGraphics("vnc")},
 		Video:    video{Model: typed{Type: p.getOr("hw_video_model", defaultVideoModel(def.Arch))}},
 		Balloon:  balloon{Model: "virtio", Stats: balloonStats{Period: 10}},
 		RNG:      rng{Model: "virtio", Backend: rngBackend{Model: "random", File: "/dev/urandom"}},
 		Watchdog: p.watchdog(),
+	}
+	if def.SPICE { // The channel is for spice-vdagent, which shares the clipboard and resizes the screen.
+		d.Graphics = append(d.Graphics, loopbackGraphics("spice"))
+		d.Channels = append(d.Channels, virtioChannel("spicevmc", "com.redhat.spice.0"))
 	}
 	if isX86(def.Arch) { // other architectures have a PCI model, which Debian 12's libvirt doesn't support
 		d.Panic = &panicDevice{Model: "isa"}
@@ -207,6 +211,10 @@ func devicesElement(def hypervisor.Definition) devices {
 		d.Interfaces = append(d.Interfaces, card)
 	}
 	return d
+}
+
+func virtioChannel(kind, name string) channel {
+	return channel{Type: kind, Target: channelTarget{Type: "virtio", Name: name}}
 }
 
 func defaultVideoModel(arch string) string {

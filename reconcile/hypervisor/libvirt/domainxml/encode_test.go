@@ -96,11 +96,13 @@ func TestEncodeGolden(t *testing.T) {
 	}
 	arm := minimal()
 	arm.Arch, arm.VirtType, arm.Machine = "aarch64", "kvm", "virt-7.2"
+	spice := minimal()
+	spice.SPICE = true
 	roomy := full()
 	roomy.Most = hypervisor.HotplugLimits{VCPUs: 8, MemoryMiB: 16384}
 	for name, def := range map[string]hypervisor.Definition{
 		"roomy": roomy, "full": full(), "minimal": minimal(), "properties": windows, "aarch64": arm,
-		"rescued": rescued(), "scsi": scsi,
+		"rescued": rescued(), "scsi": scsi, "spice": spice,
 		"cdrom-sata": disc("pc-q35-7.2", "sata", "linux"), "cdrom-ide": disc("pc-i440fx-7.2", "virtio", "windows"),
 		"cdrom-scsi": disc("pc-q35-7.2", "virtio", "linux"),
 	} {

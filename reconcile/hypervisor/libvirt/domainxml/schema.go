@@ -113,9 +113,9 @@ type devices struct {
 	Interfaces  []netIface   `xml:"interface"`
 	Serial      serial       `xml:"serial"`
 	Console     console      `xml:"console"`
-	Channel     channel      `xml:"channel"`
+	Channels    []channel    `xml:"channel"`
 	Input       *input       `xml:"input"`
-	Graphics    graphics     `xml:"graphics"`
+	Graphics    []graphics   `xml:"graphics"`
 	Video       video        `xml:"video"`
 	Balloon     balloon      `xml:"memballoon"`
 	RNG         rng          `xml:"rng"`
