@@ -46,6 +46,15 @@ type Host struct {
 	Idle []IdlePool
 	// Images lists the complete images in the pools of a claimed host.
 	Images []CachedImage
+	// Load is only shown to users. It is never recorded, and no decision may depend on it.
+	Load Load
+}
+
+// Load is the real use of a host, by its guests and everything else on it.
+type Load struct {
+	MemoryMiB int64   // without caches; 0 if unknown
+	CPUs      float64 // the average number of busy logical CPUs since an earlier observation
+	HasCPUs   bool    // false if CPUs is unknown
 }
 
 // CachedImage is an image in a pool of a host.

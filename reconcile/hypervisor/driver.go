@@ -45,6 +45,8 @@ type Host interface {
 type Facts interface {
 	// HostInfo reads the host's hardware, versions and capabilities. It also serves as the reachability check.
 	HostInfo(ctx context.Context) (HostInfo, error)
+	// HostLoad reads how much of the host is really in use. It omits the figures that it can't read.
+	HostLoad(ctx context.Context) Load
 	// Networks lists bridges and libvirt networks that NICs could be plugged into.
 	Networks(ctx context.Context) ([]Network, error)
 	// BaselineCPU returns the richest CPU definition that every one of cpus (HostInfo.CPU values)

@@ -20,6 +20,13 @@ type HostInfo struct {
 	Capabilities      map[string]string `json:"capabilities,omitempty"`
 }
 
+// Load is the real use of a host, by its guests and everything else on it.
+type Load struct {
+	MemoryMiB int64   // without caches; 0 if unknown
+	CPU       float64 // the busy share of all CPUs, from 0 to 1, averaged since an earlier call of HostLoad
+	HasCPU    bool    // false if CPU is unknown, as it may be in the first calls
+}
+
 // Network is a bridge or libvirt network that a NIC can be connected to.
 type Network struct {
 	Kind   NetworkKind `json:"kind"`

@@ -155,6 +155,7 @@ func (ob Observer) observeHost(
 			return unreachable(err)
 		}
 	}
+	readLoad(ctx, conn, o)
 	return o, pools
 }
 

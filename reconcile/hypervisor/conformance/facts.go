@@ -47,6 +47,20 @@ func testFacts(t *testing.T, s *suite) {
 	testPeers(t, s)
 }
 
+func testLoad(t *testing.T, s *suite) {
+	info, err := s.a.HostInfo(t.Context())
+	must(t, err)
+	s.startGuest(t)
+	var load hypervisor.Load
+	eventually(t, "a busy CPU", func() bool {
+		load = s.a.HostLoad(t.Context())
+		return load.HasCPU && load.CPU > 0
+	})
+	if load.CPU > 1 || load.MemoryMiB < 1 || load.MemoryMiB >= info.MemoryMiB {
+		t.Errorf("load %+v of a host with %d MiB", load, info.MemoryMiB)
+	}
+}
+
 func testPeers(t *testing.T, s *suite) {
 	ctx := t.Context()
 	peer := s.Hosts[1].PeerURI

@@ -44,6 +44,7 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		run  func(*testing.T, *suite)
 	}{
 		{"Facts", testFacts},
+		{"Load", testLoad},
 		{"Unreachable", testUnreachable},
 		{"Storage", testStorage},
 		{"Transfers", testTransfers},

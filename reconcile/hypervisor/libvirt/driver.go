@@ -71,6 +71,7 @@ type host struct {
 
 	jobQueries pendingJobQueries
 	addresses  addressCache
+	cpuMeter   cpuMeter
 
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex

@@ -136,23 +136,8 @@ func (h *host) readNode(ctx context.Context, info *hypervisor.HostInfo) error {
 // readTotalMemory returns the kernel's MemTotal in KiB. NodeGetInfo sums the NUMA cells instead, which omits hot-added
 // memory and fluctuates while memory is being added.
 func (h *host) readTotalMemory(ctx context.Context) (int64, error) {
-	count, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (int32, error) {
-		_, count, err := rpc.NodeGetMemoryStats(0, int32(golibvirt.NodeMemoryStatsAllCells), 0)
-		return count, err
-	})
-	if err != nil {
-		return 0, err
-	}
-	stats, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.NodeGetMemoryStats, error) {
-		stats, _, err := rpc.NodeGetMemoryStats(count, int32(golibvirt.NodeMemoryStatsAllCells), 0)
-		return stats, err
-	})
-	for _, stat := range stats {
-		if stat.Field == golibvirt.NodeMemoryStatsTotal {
-			return int64(stat.Value), err
-		}
-	}
-	return 0, err
+	stats, err := h.readMemoryStats(ctx)
+	return int64(stats[golibvirt.NodeMemoryStatsTotal]), err
 }
 
 func (h *host) readVersions(ctx context.Context, info *hypervisor.HostInfo) error {

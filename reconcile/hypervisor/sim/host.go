@@ -98,6 +98,29 @@ func (h *host) info() hypervisor.HostInfo {
 	}
 }
 
+// HostLoad assumes 256 MiB for the host, and that guests use half their memory and an eighth of their running vCPUs.
+// It takes no time and draws no fault, so that it doesn't change the course of a seeded run.
+func (c *conn) HostLoad(context.Context) hypervisor.Load {
+	c.world.mu.Lock()
+	defer c.world.mu.Unlock()
+	h := c.host
+	if h.Condition != Up {
+		return hypervisor.Load{}
+	}
+	memory, vcpus := int64(256), 0
+	for _, d := range h.domains {
+		if d.Power.Active() {
+			memory += d.currentDef().MemoryMiB / 2
+		}
+		if d.Power == hypervisor.PowerRunning {
+			vcpus += d.currentDef().VCPUs
+		}
+	}
+	return hypervisor.Load{
+		MemoryMiB: min(memory, h.target.MemoryMiB), CPU: min(1, float64(vcpus)/float64(8*h.target.VCPUs)), HasCPU: true,
+	}
+}
+
 // parseVersion parses "7.2.0" or "7002000".
 func parseVersion(s string, fallback int) int {
 	parts := strings.Split(s, ".")

@@ -1,6 +1,8 @@
 package status
 
 import (
+	"math"
+
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -42,6 +44,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 		Used: used.MemoryMiB, Foreign: inventory.Foreign.MemoryMiB,
 		Total: limits.MemoryMiB, Limit: limits.AllowedMemoryMiB(), Ratio: limits.Ratios.RAM,
 	}
+	out.VCPUs.Load, out.Memory.Load = describeLoad(v.observed.Hosts[h.Address])
 	out.Pools = v.describePools(h, &inventory, limits.Ratios.Disk)
 	out.Disk = wire.Use{Used: used.DiskMiB, Total: limits.DiskMiB, Ratio: limits.Ratios.Disk}
 	out.VCPUs.Reserved, out.Memory.Reserved = int64(h.ReservedCPUs), int64(h.ReservedMemory)
@@ -55,6 +58,22 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 		out.Disk.Limit = limits.AllowedDiskMiB()
 	}
 	return out
+}
+
+// describeLoad returns the busy CPUs, to two decimals, and the used MiB of a host. Each is nil if it is unknown.
+func describeLoad(o *planner.HostObservation) (cpus, memory *float64) {
+	if o == nil || !o.Reachable {
+		return nil, nil
+	}
+	if o.Load.HasCPUs {
+		busy := math.Round(o.Load.CPUs*100) / 100
+		cpus = &busy
+	}
+	if o.Load.MemoryMiB > 0 {
+		used := float64(o.Load.MemoryMiB)
+		memory = &used
+	}
+	return cpus, memory
 }
 
 // describePools returns the size of each pool of a host and how much of it is allocated.
