@@ -61,9 +61,13 @@ members. To renew one, create it again with -force: servers read it without a re
 	cmd.Flags().StringVar(&flags.role, "role", "", "of a client: viewer, operator or admin")
 	cmd.Flags().StringArrayVar(&flags.dns, "dns", nil, "`NAME` that clients call the server by; again for more")
 	cmd.Flags().StringArrayVar(&flags.ips, "ip", nil, "`ADDRESS` that clients call the server by; again for more")
-	cmd.Flags().StringVar(&flags.ca, "ca", "", "certificate `FILE` of the authority (default DIR/ca.pem)")
-	cmd.Flags().StringVar(&flags.caKey, "ca-key", "", "key `FILE` of the authority (default DIR/ca-key.pem)")
+	flags.addAuthority(cmd)
 	return cmd
+}
+
+func (f *certFlags) addAuthority(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.ca, "ca", "", "certificate `FILE` of the authority (default DIR/ca.pem)")
+	cmd.Flags().StringVar(&f.caKey, "ca-key", "", "key `FILE` of the authority (default DIR/ca-key.pem)")
 }
 
 func (f *certFlags) request(cmd *cobra.Command) (pki.Request, error) {
@@ -159,11 +163,10 @@ func showCertificate(c *cli.Context, cert *x509.Certificate, now time.Time) erro
 	w := tabwriter.NewWriter(c.Out, 0, 0, 2, ' ', 0)
 	line := func(label, value string) { fmt.Fprintf(w, "%s\t%s\n", label, value) }
 	switch id, err := pki.FromCertificate(cert); {
+	case cert.IsCA && len(cert.PermittedURIDomains) == 0:
+		line("for", "the authority "+cert.Subject.CommonName+", not tied to a fleet")
 	case cert.IsCA:
 		line("for", "the authority of fleet "+(&pki.Authority{Pair: pki.Pair{Cert: cert}}).Fleet())
-		if len(cert.PermittedDNSDomains) > 0 {
-			line("domains", strings.Join(cert.PermittedDNSDomains, ", "))
-		}
 	case err != nil:
 		line("for", cert.Subject.String()+" (no certificate of novaplan)")
 	default:
@@ -171,6 +174,9 @@ func showCertificate(c *cli.Context, cert *x509.Certificate, now time.Time) erro
 		line("role", string(id.Role))
 		line("fleet", id.Fleet)
 		line("signed by", cert.Issuer.CommonName)
+	}
+	if len(cert.PermittedDNSDomains) > 0 {
+		line("domains", strings.Join(cert.PermittedDNSDomains, ", "))
 	}
 	names := slices.Clone(cert.DNSNames)
 	for _, ip := range cert.IPAddresses {

@@ -31,7 +31,7 @@ programs get ca.pem and a token, or a certificate with a role.`,
 	authority := &cobra.Command{
 		Use: "ca", Short: "The authority that signs a fleet's certificates", Args: cli.NoSubcommand, RunE: cmd.RunE,
 	}
-	authority.AddCommand(newCACreate(c))
+	authority.AddCommand(newCACreate(c), newCABrowser(c))
 	cert := &cobra.Command{
 		Use: "cert", Short: "Certificates of servers, people and programs", Args: cli.NoSubcommand, RunE: cmd.RunE,
 	}
