@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/console"
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
@@ -15,6 +16,7 @@ import (
 // consoleFlags are the flags of console.
 type consoleFlags struct {
 	planning.Source
+	web             bool
 	force, log, vnc bool
 	wait            time.Duration
 	spice           bool
@@ -35,12 +37,16 @@ last. Leave with Ctrl-] or, at the beginning of a line, with ~. as in ssh.
 
 Only one can be connected; -force takes over. With -log it only prints what the guest says, for a while.
 
+With -web it prints a link that opens the serial port in a browser, or with -vnc or -spice the display. The link needs
+a server, works once, within ten minutes (console_ttl), and allows nothing but that console.
+
 With -vnc it listens on a port of this machine and leads any VNC viewer that connects there to the guest's display, until
 Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on its loopback only.
 
 -spice does the same for SPICE viewers, if the instance has display = "spice". With -vv either writes a connection file
 for virt-viewer's remote-viewer. After a live migration, connect the viewer again to the same port.`,
 		Example: `  novaplan console 'instance.web[0]'
+  novaplan console -web 'instance.web[0]'
   novaplan console -log 'instance.web[0]'
   novaplan console -vnc 'instance.web[0]'
   novaplan console -spice -vv web.vv 'instance.web[0]'`,
@@ -54,6 +60,9 @@ for virt-viewer's remote-viewer. After a live migration, connect the viewer agai
 			if flags.vnc && flags.spice {
 				return cli.UsageError(cmd, "-vnc and -spice are two ways to the same display: choose one")
 			}
+			if flags.web && flags.Simulate {
+				return noPageError("-simulate works without one")
+			}
 			warnUnusedConsoleFlags(c, cmd, &flags)
 			address, err := parseInstanceAddress(cmd, args[0])
 			if err != nil {
@@ -63,6 +72,7 @@ for virt-viewer's remote-viewer. After a live migration, connect the viewer agai
 		},
 	}
 	addSourceFlags(cmd, &flags.Source)
+	cmd.Flags().BoolVar(&flags.web, "web", false, "print a link for a browser that works once")
 	cmd.Flags().BoolVar(&flags.force, "force", false, "disconnect whoever is connected")
 	cmd.Flags().BoolVar(&flags.log, "log", false, "only print what the guest says, and type nothing")
 	cmd.Flags().DurationVar(&flags.wait, "for", 4*time.Second, "with -log: how long to listen")
@@ -76,6 +86,9 @@ for virt-viewer's remote-viewer. After a live migration, connect the viewer agai
 }
 
 func runConsole(ctx context.Context, c *cli.Context, address, dir string, flags *consoleFlags) error {
+	if flags.web {
+		return printLink(ctx, c, wire.LinkRequest{Console: &wire.ConsoleScope{Address: address, Kind: flags.kind()}})
+	}
 	p, err := planning.Open(ctx, c, dir, &flags.Source, "console")
 	if err != nil {
 		return err
@@ -126,8 +139,22 @@ func warnUnusedConsoleFlags(c *cli.Context, cmd *cobra.Command, flags *consoleFl
 		{"force", !flags.wantsDisplay(), "is about the serial port: several can look at a display"},
 		{"back", !flags.wantsDisplay(), "is about the serial port, not about the display"},
 	} {
+		if flags.web {
+			f.works, f.reason = false, "is about this terminal, -web about a browser"
+		}
 		if !f.works && cmd.Flags().Changed(f.name) {
 			c.Warnf("-%s has no effect here: it %s", f.name, f.reason)
 		}
 	}
+}
+
+// kind returns the API's name for the selected console.
+func (f *consoleFlags) kind() string {
+	switch {
+	case f.vnc:
+		return "vnc"
+	case f.spice:
+		return "spice"
+	}
+	return "serial"
 }

@@ -1,0 +1,61 @@
+package web
+
+import (
+	"compress/gzip"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+var teapot = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
+
+func serve(h http.Handler, request string, header http.Header) *httptest.ResponseRecorder {
+	method, path, _ := strings.Cut(request, " ")
+	w, r := httptest.NewRecorder(), httptest.NewRequest(method, path, nil)
+	r.Header = header
+	h.ServeHTTP(w, r)
+	return w
+}
+
+func TestOnlyFilesAreServed(t *testing.T) {
+	h := Handler(teapot)
+	for request, want := range map[string]int{
+		"GET /": 200, "HEAD /icon.svg": 200,
+		"POST /": 418, "GET /js": 418, "GET /js/": 418, "GET /v1/none": 418, "GET /../web.go": 418,
+	} {
+		w := serve(h, request, nil)
+		policy := w.Header().Get("Content-Security-Policy")
+		if w.Code != want || want == 200 && !strings.Contains(policy, "script-src 'self';") {
+			t.Errorf("%s: %d, want %d; policy %q", request, w.Code, want, policy)
+		}
+	}
+}
+
+func TestCompressionAndRevalidation(t *testing.T) {
+	script := &fstest.MapFile{}
+	h := LiveHandler(fstest.MapFS{"a.js": script}, teapot)
+	for accept, want := range map[string]string{"": "", "br, gzip": "gzip", "gzip;q=0.5": "gzip", "gzip; q=0": ""} {
+		script.Data = []byte(strings.Repeat("draw();\n", 100))
+		header := http.Header{"Accept-Encoding": {accept}}
+		w := serve(h, "GET /a.js", header)
+		if got := w.Header().Get("Content-Encoding"); got != want {
+			t.Fatalf("%q: encoding %q", accept, got)
+		}
+		var body io.Reader = w.Body
+		if want == "gzip" {
+			body, _ = gzip.NewReader(body)
+		}
+		if text, err := io.ReadAll(body); err != nil || string(text) != string(script.Data) {
+			t.Errorf("%q: %q, %v", accept, text, err)
+		}
+		header.Set("If-None-Match", w.Header().Get("ETag"))
+		unchanged := serve(h, "GET /a.js", header).Code
+		script.Data[0]++
+		if changed := serve(h, "GET /a.js", header).Code; unchanged != 304 || changed != 200 {
+			t.Errorf("%q: %d before a change, %d after", accept, unchanged, changed)
+		}
+	}
+}
