@@ -41,8 +41,8 @@ func (m *member) compactLog() {
 	}
 }
 
-// scaleThreshold lets the log of an embedded node grow to as many entries as the record has rows before raft writes a
-// snapshot. An entry then pays for writing one row, however large the record is.
+// scaleThreshold lets the log of an embedded node grow to twice as many entries as the record has rows before raft
+// writes a snapshot. An entry then pays for writing half a row, however large the record is.
 func (n *Node) scaleThreshold() {
 	for {
 		select {
@@ -51,7 +51,7 @@ func (n *Node) scaleThreshold() {
 		case <-time.After(snapshotInterval / 2):
 		}
 		conf := n.raft.ReloadableConfig()
-		conf.SnapshotThreshold = max(snapshotThreshold, n.estimateRows())
+		conf.SnapshotThreshold = max(snapshotThreshold, 2*n.estimateRows())
 		_ = n.raft.ReloadConfig(conf) // any threshold is valid
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/internal/sse"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -67,10 +68,14 @@ func (h *Handler) streamProgress(
 	defer beat.Stop()
 	var waiting sse.Batch
 	for {
-		changes := h.recordChanges() // before State, so that no change is missed
-		if err := checkCredentials(callOf(ctx).caller, h.Planner.State()); err != nil {
-			s.Fail(err)
-			return false
+		var changes <-chan struct{}
+		// The command in this process can't be locked out, so it needn't wake up for every entry of the log.
+		if caller := callOf(ctx).caller; caller.Kind != auth.Local || caller.Revocable() {
+			changes = h.recordChanges() // before State, so that no change is missed
+			if err := checkCredentials(caller, h.Planner.State()); err != nil {
+				s.Fail(err)
+				return false
+			}
 		}
 		select {
 		case <-changes:

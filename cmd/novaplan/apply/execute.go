@@ -10,6 +10,7 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/execution"
 	"github.com/novaplan/novaplan/cmd/novaplan/progress"
+	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
@@ -70,6 +71,8 @@ func (a *applier) execute(ctx context.Context) (execution.Outcome, error) {
 // finish runs housekeeping, prints the summary and the outputs, and returns the exit status.
 func (a *applier) finish(ctx context.Context, r execution.Outcome) error {
 	ctx = context.WithoutCancel(ctx)
+	// Housekeeping and the status each list the whole fleet, when the heap is at its largest anyway.
+	defer tuning.StopGrowing()()
 	if local := a.p.Session.Local; local != nil && !r.Interrupted {
 		if err := local.Housekeeping(ctx); err != nil {
 			a.c.Warnf("clearing up: %v", err)

@@ -37,7 +37,7 @@ const (
 	PlanGarbage  = 48 << 20
 	ApplyGarbage = 384 << 20
 
-	largeHeapGarbage = 576 << 20
+	largeHeapGarbage = 544 << 20
 )
 
 // garbagePercent returns the GOGC for a heap with the given live bytes. Garbage may reach allowed, or two thirds of the
@@ -91,3 +91,16 @@ func StayBelow(limit int64) (restore func()) {
 
 // softLimit leaves the collector room to react before a hard limit is hit.
 func softLimit(hard int64) int64 { return hard / 10 * 9 }
+
+// StopGrowing makes a large process collect garbage rather than take more memory, until restore is called. It does
+// nothing if GOMEMLIMIT is set in the environment.
+func StopGrowing() (restore func()) {
+	const large = 1 << 30
+	before := debug.SetMemoryLimit(-1)
+	if os.Getenv("GOMEMLIMIT") == "" {
+		mapped := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
+		metrics.Read(mapped)
+		debug.SetMemoryLimit(min(before, max(large, int64(mapped[0].Value.Uint64()))))
+	}
+	return func() { debug.SetMemoryLimit(before) }
+}
