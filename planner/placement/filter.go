@@ -12,7 +12,7 @@ type Filter struct {
 	// Static means that the answer depends only on the request and on the host's fixed properties, never on earlier
 	// placements.
 	Static bool
-	// Passes reports whether host i of f can take r.
+	// Passes reports whether host i of f can take r. Index caches the answer; see Request.facts and isIndexable.
 	Passes func(f *Fleet, r *Request, i int) bool
 	// Why describes a rejection in a few words with figures, without the filter's name. It is called only if Passes is
 	// false.
@@ -26,7 +26,7 @@ type Filter struct {
 
 func (x *Filter) message(f *Fleet, r *Request, i int) string { return x.Name + ": " + x.Why(f, r, i) }
 
-// FilterNames lists the filters that a scheduler block may name, in the default order.
+// FilterNames lists all filters in the default order. A scheduler block may name only those that spec/lang lists.
 func FilterNames() []string {
 	var names []string
 	for _, f := range allFilters() {

@@ -7,7 +7,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Index picks hosts for many requests in a row, with the same answers as Scheduler.Rank. It caches its work for each
+// Index picks hosts for many requests in a row, with the same answers as Scheduler.Best. It caches its work for each
 // class of equal requests.
 type Index struct {
 	scheduler *Scheduler

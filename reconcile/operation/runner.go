@@ -76,7 +76,8 @@ func NewRunner(env *Env, op state.Operation, kind RunKind, aborted <-chan struct
 	return r, nil
 }
 
-// workingCopy returns a copy of the instance that op works on, with the changes that op is to make.
+// workingCopy returns a copy of the instance that op works on, with the changes that op is to make. A Redefine
+// takes only the traffic filter and the NIC models from op.Build.
 func workingCopy(st state.State, op state.Operation) (*state.Instance, error) {
 	recorded, found := st.Instances.Get(string(op.Instance))
 	switch {

@@ -43,6 +43,9 @@ func NewUpdater(
 
 // Update compares an instance with its block and plans the differences. For a new size it only sets Resize, because the
 // instance may have to move first.
+//
+// The comparisons share one Redefine job. updateSecurity replaces its Build, so others that set Build must come later
+// and merge with it.
 func (u *Updater) Update(inst *fleet.Instance) {
 	u.refuseUnsupported(inst)
 	u.updateImage(inst)

@@ -3,7 +3,8 @@
 // equal bytes.
 //
 // New domains are marshalled from the structs in schema.go. To pass a new setting to libvirt, add a field to
-// hypervisor.Definition and an element to schema.go, and connect the two in Encode.
+// hypervisor.Definition and an element to schema.go, and connect the two in Encode. Check properties.go first: an
+// image property may already set the element.
 //
 // Existing domains are never round-tripped through structs, which would drop every element that the structs lack. Edits
 // replace only the bytes that must change.
