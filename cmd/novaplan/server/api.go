@@ -300,3 +300,11 @@ func (b *apiBackend) EmptyTrash(ctx context.Context, e planner.PurgeRequest) (do
 	})
 	return done, err
 }
+
+// The API finds these ports by type assertion, so a mismatch would otherwise compile.
+var (
+	_ api.Trash  = (*apiBackend)(nil)
+	_ api.Guests = (*apiBackend)(nil)
+	_ api.Trash  = (*reconcile.Controller)(nil)
+	_ api.Guests = (*reconcile.Controller)(nil)
+)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api"
@@ -11,7 +12,6 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/execution"
 	"github.com/novaplan/novaplan/cmd/novaplan/planning"
-	"github.com/novaplan/novaplan/cmd/novaplan/progress"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/internal/platform"
 )
@@ -24,6 +24,8 @@ type activeApply struct {
 	done   chan struct{}
 	out    execution.Outcome
 	err    error
+
+	withdrawn atomic.Bool // the user has asked a server to start nothing more
 }
 
 // finished returns a channel that is closed when the apply ends. For a nil receiver it returns nil, which blocks
@@ -62,7 +64,7 @@ func (w *watcher) startApply(p *planning.Proposal) {
 	w.active = next
 	go func() {
 		request.Commit = specdir.Commit(w.dir, reads...) // Running git may be slow, so it must not block the loop.
-		next.follow(ctx, request, w.lines)
+		next.follow(ctx, w.c, request, w.lines.Report)
 	}()
 }
 
@@ -75,16 +77,28 @@ func (w *watcher) interruptApply(s os.Signal, pressed cli.Interrupts, leave func
 	if s == platform.Hangup && session.Local == nil {
 		return
 	}
+	w.active.withdrawn.Store(session.Local == nil)
 	execution.Interrupter{CLI: w.c, Session: session, Request: w.active.id, Leave: leave}.Interrupt(w.base, pressed)
 }
 
 // busyRetryDelay is the delay between attempts while another apply is in the way. A detached apply ends at once.
 const busyRetryDelay = 20 * time.Millisecond
 
-func (a *activeApply) follow(ctx context.Context, request wire.ApplyRequest, show progress.Reporter) {
+func (a *activeApply) follow(
+	ctx context.Context, c *cli.Context, request wire.ApplyRequest, show func(wire.Event) error,
+) {
 	defer close(a.done)
+	report := func(e wire.Event) error {
+		// A signal that came before the approval found nothing to withdraw.
+		if e.Type == wire.EventApproved && a.withdrawn.Load() {
+			if err := a.p.Session.Cancel(ctx, wire.CancelRequest{Request: a.id}); err != nil {
+				c.PrintError(err)
+			}
+		}
+		return show(e)
+	}
 	for {
-		a.out, a.err = execution.Submit(ctx, a.p.Session, request, show.Report)
+		a.out, a.err = execution.Submit(ctx, a.p.Session, request, report)
 		var failed *wire.Error
 		if !errors.As(a.err, &failed) || failed.Code != api.CodeBusy {
 			return
