@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/presence"
 	"github.com/novaplan/novaplan/cluster/api/internal/problem"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -25,7 +25,15 @@ import (
 // ConsoleProtocol is the Upgrade token of a console connection.
 const ConsoleProtocol = "novaplan-console/1"
 
+// The kinds of consoles.
+const (
+	kindSerial = "serial"
+	kindVNC    = "vnc"
+	kindSPICE  = "spice"
+)
+
 func (h *Handler) registerConsoleRoutes() {
+	h.registerBrowserConsoleRoutes()
 	register(h, operators(), huma.Operation{
 		OperationID: "console", Method: http.MethodPost, Path: "/v1/console", Tags: []string{"look"},
 		Summary:   "Connect to a serial port: after 101 the connection is its byte stream (" + ConsoleProtocol + ")",
@@ -40,66 +48,97 @@ type consoleInput struct {
 	Back    int64  `query:"back" minimum:"0" maximum:"1048576" doc:"of a serial port: first the last so many bytes that it said before"`
 }
 
-// openConsole turns the connection into a byte stream to an instance's serial port or VNC server.
+// openConsole turns the connection into a byte stream to an instance's serial port or display.
 func (h *Handler) openConsole(ctx context.Context, req *consoleInput) (*huma.StreamResponse, error) {
-	address, err := spec.ParseAddress(req.Address)
+	instance, err := h.findConsoleInstance(req.Address)
+	if err != nil {
+		return nil, err
+	}
+	console := presence.Console{Address: string(instance.Address), Kind: req.Kind}
+	visitor := visitorOf(ctx, "")
+	if req.Kind != kindSPICE || h.viewers.Announce(console, visitor) { // SPICE connects once for each channel
+		h.audit(ctx, state.Note{Kind: "console", Address: instance.Address, Message: "console opened"})
+	}
+	return &huma.StreamResponse{Body: func(hc huma.Context) {
+		_, w := humago.Unwrap(hc)
+		if req.Kind != kindSerial {
+			h.serveDisplay(ctx, w, console, req)
+			return
+		}
+		h.upgradeConnection(ctx, w, func(ctx context.Context, stream *consoleStream) error {
+			leave := h.viewers.Join(console, visitor)
+			defer leave(nil)
+			return h.attachConsole(ctx, instance.Address, req, stream)
+		}, "")
+	}}, nil
+}
+
+// findConsoleInstance returns the instance whose console a request names.
+func (h *Handler) findConsoleInstance(text string) (*state.Instance, error) {
+	address, err := spec.ParseAddress(text)
 	if err != nil {
 		return nil, &wire.Error{Code: CodeInvalid, Message: err.Error()}
 	}
 	if h.Consoles == nil {
 		return nil, h.readOnlyError()
 	}
-	if _, ok := h.Planner.State().Instances.Get(string(address)); !ok {
+	instance, ok := h.Planner.State().Instances.Get(string(address))
+	if !ok {
 		return nil, &wire.Error{
 			Code: CodeNotFound, Message: fmt.Sprintf("%s runs nowhere; novaplan status lists what does", address),
 		}
 	}
-	h.audit(ctx, state.Note{Kind: "console", Address: address, Message: "console opened"})
-	return &huma.StreamResponse{Body: func(hc huma.Context) {
-		_, w := humago.Unwrap(hc)
-		if req.Kind != "serial" {
-			h.serveDisplay(ctx, w, address, req.Kind)
-			return
-		}
-		h.upgradeConnection(ctx, w, func(ctx context.Context, stream *consoleStream) error {
-			if err := h.writeScrollback(ctx, stream, address, req.Back); err != nil {
-				return err
-			}
-			return h.Consoles.Console(ctx, address, stream, req.Force)
-		}, "")
-	}}, nil
+	return instance, nil
 }
 
-// serveDisplay connects the client to a VNC server and names the other viewers in a header. A client counts as a viewer
+func visitorOf(ctx context.Context, window string) presence.Visitor {
+	return presence.Visitor{Name: callOf(ctx).caller.String(), Window: window}
+}
+
+// attachConsole copies between rw and the requested console until either ends.
+func (h *Handler) attachConsole(ctx context.Context, address spec.Address, req *consoleInput, rw io.ReadWriter) error {
+	switch req.Kind {
+	case kindVNC:
+		return h.Consoles.Display(ctx, address, rw)
+	case kindSPICE:
+		return h.Consoles.SPICE(ctx, address, rw)
+	}
+	if err := h.writeScrollback(ctx, rw, address, req.Back); err != nil {
+		return err
+	}
+	return h.Consoles.Console(ctx, address, rw, req.Force)
+}
+
+// serveDisplay connects the client to a display and names the other viewers in a header. A client counts as a viewer
 // only once it sends data; until then it may just be probing for a display.
-func (h *Handler) serveDisplay(ctx context.Context, w http.ResponseWriter, address spec.Address, kind string) {
-	connect := h.Consoles.Display
-	if kind == "spice" {
-		connect = h.Consoles.SPICE
-	}
-	header := ""
-	if others := h.viewers.names(address); others != "" {
-		header = wire.ViewersHeader + ": " + others + "\r\n"
-	}
+func (h *Handler) serveDisplay(
+	ctx context.Context, w http.ResponseWriter, console presence.Console, req *consoleInput,
+) {
 	h.upgradeConnection(ctx, w, func(ctx context.Context, stream *consoleStream) error {
-		name := callOf(ctx).caller.String()
-		var counted atomic.Bool
-		stream.onInput = func() {
-			if counted.CompareAndSwap(false, true) {
-				h.viewers.join(address, name)
-			}
-		}
-		defer func() {
-			if counted.Swap(true) {
-				h.viewers.leave(address, name)
-			}
-		}()
-		err := connect(ctx, address, stream)
+		stream.onInput = sync.OnceFunc(func() {
+			leave := h.viewers.Join(console, visitorOf(ctx, ""))
+			context.AfterFunc(ctx, func() { leave(nil) })
+		})
+		err := h.attachConsole(ctx, spec.Address(console.Address), req, stream)
 		if stream.wrote.Load() {
-			return nil // an error text would corrupt the VNC stream
+			return nil // an error text would corrupt the display's stream
 		}
 		return err
-	}, header)
+	}, formatViewersHeader(h.viewers.Status(console, presence.Visitor{}).Others))
+}
+
+// formatViewersHeader returns the header line that names a display's viewers, or "" if there are none.
+func formatViewersHeader(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	plain := func(r rune) rune {
+		if r < ' ' || r > '~' {
+			return '?'
+		}
+		return r
+	}
+	return wire.ViewersHeader + ": " + strings.Map(plain, strings.Join(names, ", ")) + "\r\n"
 }
 
 // writeScrollback writes the guest's earlier console output. If the host can't supply it, the console opens anyway.
@@ -168,44 +207,3 @@ func (c *consoleStream) Read(p []byte) (int, error) {
 }
 
 var _ io.ReadWriter = (*consoleStream)(nil)
-
-// displayViewers tracks who is connected to VNC displays through this member.
-type displayViewers struct {
-	mu         sync.Mutex
-	byInstance map[spec.Address][]string // callers' names, one for each connection
-}
-
-// names returns the distinct viewers of an instance's display as a header value.
-func (v *displayViewers) names(a spec.Address) string {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	names := slices.Clone(v.byInstance[a])
-	slices.Sort(names)
-	plain := func(r rune) rune {
-		if r < ' ' || r > '~' {
-			return '?'
-		}
-		return r
-	}
-	return strings.Map(plain, strings.Join(slices.Compact(names), ", "))
-}
-
-func (v *displayViewers) join(a spec.Address, name string) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.byInstance == nil {
-		v.byInstance = map[spec.Address][]string{}
-	}
-	v.byInstance[a] = append(v.byInstance[a], name)
-}
-
-func (v *displayViewers) leave(a spec.Address, name string) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if i := slices.Index(v.byInstance[a], name); i >= 0 {
-		v.byInstance[a] = slices.Delete(v.byInstance[a], i, i+1)
-	}
-	if len(v.byInstance[a]) == 0 {
-		delete(v.byInstance, a)
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/overlap"
 	"github.com/novaplan/novaplan/cluster/api/internal/overview"
+	"github.com/novaplan/novaplan/cluster/api/internal/presence"
 	"github.com/novaplan/novaplan/cluster/api/internal/transfer"
 	"github.com/novaplan/novaplan/cluster/api/internal/validate"
 	"github.com/novaplan/novaplan/cluster/state"
@@ -43,7 +44,7 @@ type Handler struct {
 	applies  activeApplies
 	overlaps overlap.Tracker
 	notes    *audit.Writer
-	viewers  displayViewers
+	viewers  presence.Tracker
 }
 
 // New returns a handler that serves the API from the given ports.

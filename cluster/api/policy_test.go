@@ -25,6 +25,7 @@ var policies = map[string]string{
 	"GET /v1/revisions/{from}/diff/{to}": "viewer",
 	"GET /v1/plans":                      "viewer", "GET /v1/settings": "viewer", "GET /v1/members": "viewer",
 	"POST /v1/apply": "operator", "POST /v1/cancel": "operator", "POST /v1/console": "operator",
+	"GET /v1/console": "operator", "GET /v1/console/socket": "operator",
 	"DELETE /v1/plans/{id}": "operator", "POST /v1/plans": "operator",
 	"POST /v1/takeover": "admin", "PUT /v1/settings": "admin",
 	"GET /v1/tokens": "admin", "POST /v1/tokens": "admin", "POST /v1/tokens/bootstrap": "admin",

@@ -44,6 +44,7 @@ var rooms = map[string][]string{
 	"cluster/api": {"spec", "cluster/state", "cluster/pki", "planner", "cluster/api", "internal/textfile",
 		api + "audit", api + "budget", api + "convert", api + "keyusage", api + "overlap", api + "planopts",
 		api + "overview", api + "search",
+		api + "presence", api + "socket",
 		api + "problem", api + "specdiff", api + "sse", api + "status", api + "transfer", api + "validate"},
 
 	// For these, cluster/api means its packages wire and auth: importing api itself would be a cycle.
@@ -54,6 +55,8 @@ var rooms = map[string][]string{
 	api + "overlap":  {"cluster/api", "cluster/state", "planner", "spec", api + "convert", api + "specdiff"},
 	api + "overview": {"cluster/api", "cluster/state", "planner"},
 	api + "planopts": {"cluster/api", "planner", "spec"},
+	api + "presence": {},
+	api + "socket":   {"cluster/api", api + "problem"},
 	api + "problem":  {"cluster/api", "cluster/state", "planner"},
 	api + "search":   {"cluster/api"},
 	api + "specdiff": {"cluster/api", "spec"},
@@ -238,7 +241,7 @@ var outside = []struct {
 		cmd + "token"}, "only the command line knows cobra"},
 	{"golang.org/x/sys", []string{"spec/watch"}, "what differs between systems is in internal/platform"},
 	{"net/http", []string{
-		api + "problem", api + "sse", api + "transfer", api + "validate",
+		api + "problem", api + "socket", api + "sse", api + "transfer", api + "validate",
 		"cluster/api", "reconcile/disk", cmd + "connect", cmd + "server", cmd + "server/forward",
 		cmd + "server/metrics", "web",
 	},
