@@ -1,0 +1,73 @@
+// 500 hosts and 10,000 instances. Sizes are asserted; times are only printed.
+
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import test from 'node:test';
+
+import { launch, User } from './browser.js';
+import { Server } from './server.js';
+
+/** Runs in the page, and notes when the first row is drawn. */
+function noteFirstView() {
+  const check = () => (document.querySelector('.tbody .tr') ? performance.mark('view') : requestAnimationFrame(check));
+  check();
+}
+
+/** Runs in the page, and scrolls by three rows in each frame. */
+async function scrollFrames() {
+  const times = [];
+  let elements = 0;
+  for (let before = await new Promise(requestAnimationFrame); times.length < 120;) {
+    scrollBy(0, 90);
+    const now = await new Promise(requestAnimationFrame);
+    times.push(Math.round(now - before));
+    elements = Math.max(elements, document.getElementsByTagName('*').length);
+    before = now;
+  }
+  times.sort((a, b) => a - b);
+  return { median: times[60], p95: times[114], elements };
+}
+
+test('500 hosts and 10,000 instances', async (t) => {
+  const server = await Server.create(t);
+  server.configure();
+  server.spec = readFileSync(new URL('../../../examples/fleet-1000/fleet.np.hcl', import.meta.url));
+  await server.start();
+  await server.run('apply', '-auto-approve', '-var', 'hosts=500', 'spec');
+  const user = await User.open(await launch(t), server);
+  const { page } = user;
+  await page.addInitScript(noteFirstView);
+  await page.goto(await server.run('web'));
+  await user.sees('10,000 instances on 500 hosts');
+  await page.waitForFunction(() => performance.getEntries().some(({ name }) => name.includes('v1/operations')));
+
+  const bytes = await user.bytesLoaded();
+  const { median, p95, elements } = await page.evaluate(scrollFrames);
+  const firstView = await page.evaluate(() => Math.round(performance.getEntriesByName('view')[0].startTime));
+  t.diagnostic(`first view with login and an empty cache: ${firstView} ms, ${bytes} bytes`);
+  t.diagnostic(`frames while scrolling: median ${median} ms, 95th percentile ${p95} ms; ${elements} elements`);
+  assert.ok(bytes > 50_000 && bytes < 300_000, `${bytes} bytes`);
+  assert.ok(elements < 2000, `${elements} elements`);
+
+  await page.evaluate(() => scrollTo(0, document.body.scrollHeight));
+  await user.follow('vm[9999]');
+  await user.sees('Best hosts');
+  await page.goBack();
+  await user.sees('vm[9998]'); // where the list was left
+  await page.getByLabel('Search instances').fill('vm[777');
+  await user.sees('11 matches');
+  await page.evaluate(() => scrollTo(0, 0));
+  await user.audit('large');
+
+  for (const [hash, text] of Object.entries({
+    '#/hosts': 'kvm0001', '#/operations': 'Lately', '#/history': 'Show older', '#/block/vm?count=9000': 'Show 500 more',
+  })) {
+    await user.visit(hash);
+    await user.sees(text);
+    assert.ok(await page.locator('*').count() < 2000, hash);
+  }
+  await user.visit('#/spec');
+  await user.follow('Next');
+  await user.sees('Lines 1,001 to');
+  user.hadNoErrors();
+});
