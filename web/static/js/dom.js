@@ -96,7 +96,7 @@ function create(source) {
 
 /** @param {Drawn} child */
 function unmount(child) {
-  child.unmount?.();
+  if (typeof child.unmount === 'function') child.unmount();
   drawnChildren.get(child.node)?.forEach(unmount);
 }
 

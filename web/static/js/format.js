@@ -30,6 +30,9 @@ export function duration(seconds) {
 /** Drops the kind of block from an address: `web[0]` for `instance.web[0]`. */
 export const short = (address = '') => address.slice(address.indexOf('.') + 1);
 
+/** Names a flavor by its key, if it has one: `small` for `flavor.size["small"]`. */
+export const flavorName = (address = '') => /\["(.+)"\]$/.exec(address)?.[1] ?? short(address);
+
 /** Drops the key from an address. @param {string} address */
 export const blockOf = (address) => address.split('[', 1)[0];
 

@@ -3,7 +3,7 @@
 import { post } from './api.js';
 import { h } from './dom.js';
 import { explanation } from './explain.js';
-import { dotted, number, pairs, position, short, size } from './format.js';
+import { dotted, flavorName, number, pairs, position, short, size } from './format.js';
 import { eventText } from './history.js';
 import { hasConsole, stateLabel } from './instances.js';
 import { href } from './location.js';
@@ -38,7 +38,7 @@ const facts = (i) => h('dl.facts',
     const reported = i.guest_addresses?.filter((a) => a.mac === mac).map((a) => a.ip) ?? [];
     return fact(short(network), [...new Set([ip, ...reported])].filter(Boolean).join(', ') || 'no address known', mac);
   }),
-  fact('Size', dotted(short(i.flavor), `${i.vcpus} vCPU`, size(i.memory_mib))),
+  fact('Size', dotted(flavorName(i.flavor), `${i.vcpus} vCPU`, size(i.memory_mib))),
   fact('Image', short(i.image)),
   fact('Group', short(i.group)),
   fact('Labels', i.metadata && pairs(i.metadata).map((pair) => h('p', pair))),

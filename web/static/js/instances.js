@@ -1,7 +1,7 @@
 // The table of instances, for the fleet, a host and a block.
 
 import { h, memo } from './dom.js';
-import { dotted, groupBy, number, pairs, short, size } from './format.js';
+import { dotted, flavorName, groupBy, number, pairs, short, size } from './format.js';
 import { href } from './location.js';
 import { differs, instanceFields } from './search.js';
 import { hostName, mayChange, store } from './store.js';
@@ -45,7 +45,7 @@ const layout = {
     { id: 'ip', head: 'Address', cell: (i) => i.addresses?.join(', '), order: (i) => i.addresses?.[0] ?? '' },
     {
       id: 'size', head: 'Size', order: (i) => i.memory_mib,
-      cell: (i) => dotted(short(i.flavor), `${i.vcpus} vCPU`, size(i.memory_mib)),
+      cell: (i) => dotted(flavorName(i.flavor), `${i.vcpus} vCPU`, size(i.memory_mib)),
     },
     { id: 'note', head: 'Notes and labels', cell: noteOf, order: (i) => noteOf(i) || '\uffff' },
     {

@@ -61,7 +61,7 @@ export function pendingView(id) {
     const { plan } = proposal;
     return h('div.column',
       h('h1', plan ? capitalize(effect(plan)) : `Plan ${id}`),
-      h('p.meta', dotted(`plan ${id}`, pending.message, pending.by, pending.from, commit(pending.commit)), ' · ',
+      h('p.meta', dotted(`plan ${id}`, pending.message ?? pending.from, pending.by, commit(pending.commit)), ' · ',
         ago(pending.at), ' · ', h('a', { href: href('spec', '', { pending: id }) }, 'its spec')),
       pending.why && notice('warn', 'Why it waits', pending.why),
       proposal.render(),
