@@ -188,11 +188,11 @@ func (h *Handler) authenticate(r *http.Request, p policy) (auth.Caller, error) {
 	// A link must match the console that the route opens, so the query may leave no room for another reading.
 	query, malformed := url.ParseQuery(r.URL.RawQuery)
 	address, invalid := spec.ParseAddress(query.Get("address"))
-	if malformed != nil || invalid != nil || len(query["address"]) > 1 || len(query["kind"]) > 1 ||
-		query.Get("kind") == "" && r.Header.Get("Upgrade") != "" {
+	if malformed != nil || invalid != nil || len(query["address"]) > 1 || len(query["kind"]) > 1 {
 		return caller, err
 	}
 	if guest, ok := h.Auth.AuthenticateConsole(r, address, query.Get("kind")); ok {
+		query.Set("kind", guest.Console.Kind) // the route's default may be another console
 		r.URL.RawQuery = query.Encode()
 		return guest, nil
 	}

@@ -224,6 +224,11 @@ func TestConsoleLinkAllowsNothingElse(t *testing.T) {
 		own + "&kind=serial", own + "&address=instance.vm[1]",
 	} {
 		b.expect(401, "GET /v1/session"+query, nil)
+		b.expect(401, "GET /v1/console/socket"+query, nil)
+	}
+	list := decodeResponse[wire.Consoles](t, b.expect(200, "GET /v1/console?address=instance.vm[0]", nil))
+	if len(list.Consoles) != 1 || list.Consoles[0].Kind != "vnc" {
+		t.Errorf("without a kind, the link reaches %+v", list.Consoles)
 	}
 	for route, role := range policies {
 		if role != "anyone" && !strings.HasSuffix(route, "/session") && !strings.HasPrefix(route, "GET /v1/console") {
