@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -51,6 +52,12 @@ func Check() error {
 // If the test process is killed, the kernel kills Node, and Chromium exits because its control pipe is closed.
 func Run(t testing.TB, script string, env ...string) {
 	t.Helper()
+	RunVia(t, nil, script, env...)
+}
+
+// RunVia is like Run, and starts Node through a command that keeps its process ID, such as nsenter.
+func RunVia(t testing.TB, prefix []string, script string, env ...string) {
+	t.Helper()
 	Require(t)
 	trackScripts()
 	temp, err := os.MkdirTemp("", "browser") // t.TempDir is too long for the path of Chromium's socket
@@ -62,7 +69,8 @@ func Run(t testing.TB, script string, env ...string) {
 	defer cancel()
 
 	browser, _ := findChromium() // Require has found it
-	cmd := exec.CommandContext(ctx, "node", "--test-reporter=spec", filepath.Join("test", script))
+	line := append(slices.Clone(prefix), "node", "--test-reporter=spec", filepath.Join("test", script))
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Dir = webDir()
 	cmd.Env = append(append(cmd.Environ(), "CHROMIUM="+browser, "TMPDIR="+temp), env...)
 	cmd.Stdout = t.Output()

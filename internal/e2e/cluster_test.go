@@ -137,7 +137,8 @@ func (c *trio) start(m *member) {
 	line = append(line, b.path, "server", "-config", m.config)
 	m.process = exec.Command(line[0], line[1:]...)
 	m.process.Dir = c.dir
-	m.process.Env = append(os.Environ(), "XDG_CONFIG_HOME="+c.config, "XDG_CACHE_HOME="+filepath.Join(b.dir, "cache"))
+	m.process.Env = append(os.Environ(), "XDG_CONFIG_HOME="+c.config, "XDG_CACHE_HOME="+filepath.Join(b.dir, "cache"),
+		"PATH="+c.lab.SSHPath())
 	m.process.Stderr = log
 	if err := start(m.process); err != nil {
 		c.t.Fatal(err)
