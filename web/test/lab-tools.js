@@ -55,7 +55,7 @@ export class Console {
 
   async type(text) {
     await this.panel.locator('.console-view textarea').focus();
-    await this.page.keyboard.type(text, { delay: 30 });
+    await this.page.keyboard.type(text, { delay: 80 }); // a busy guest's keyboard buffers only a few keys
   }
 
   async paste(text) {
@@ -80,7 +80,7 @@ export class Console {
     await this.page.waitForFunction((wanted) => {
       const canvas = document.querySelector('.console-screen canvas');
       if (!canvas?.width) return false;
-      const pixel = canvas.getContext('2d').getImageData(canvas.width - 20, canvas.height / 2, 1, 1).data;
+      const pixel = canvas.getContext('2d').getImageData(canvas.width - 20, canvas.height - 4, 1, 1).data;
       return pixel[wanted] > 120 && pixel[1 - wanted] < 50;
     }, channel, { polling: 200 });
   }

@@ -23,7 +23,7 @@ async function newPerson() {
     ignoreHTTPSErrors: true, baseURL: FOLLOWER, viewport: { width: 1280, height: 800 }, reducedMotion: 'reduce',
     permissions: ['clipboard-read', 'clipboard-write'],
   });
-  context.setDefaultTimeout(Number(process.env.PATIENCE_MS ?? 120_000));
+  context.setDefaultTimeout(120_000);
   context.on('weberror', (error) => complaints.push(error.error().stack || error.error().message));
   context.on('console', (line) => /Content.Security.Policy/.test(line.text()) && complaints.push(line.text()));
   return context;
@@ -147,7 +147,7 @@ const steps = {
     }
     const history = await novaplan('history', '-all', '-json');
     assert.equal(history.match(/console opened in a browser \(spice\)/g)?.length, 1, history);
-    if (SCREENSHOTS) await vnc.paste('paint 0\nuname -sr; uptime\nip -4 addr show eth0\nfree -m\ndf -h /data\n');
+    if (SCREENSHOTS) await vnc.paste('paint 0\nuname -sr; uptime\nip -4 addr show eth0\nfree -m\ndf -h /data\nlsmod | grep virtio\n');
     await picture(vnc.page, 'web-console');
   },
 

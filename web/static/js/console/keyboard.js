@@ -6,8 +6,9 @@ import {loadLibrary} from './server.js';
 
 const {default: KeyEvents} = await loadLibrary('novnc/core/input/keyboard.js');
 
-/** QEMU's VNC server passes on one key event every 10 ms, and drops events when its queue is full. */
-const EVENT_PAUSE = 12;
+// Milliseconds after each pasted key event and line. An emulated keyboard buffers only a few keys and drops the rest,
+// and a guest is often busy after Enter.
+const EVENT_PAUSE = 20, LINE_PAUSE = 600;
 const MAX_PASTE = 4096;
 
 /** @typedef {[keysym: number, code: string, down: boolean, numLock?: boolean, capsLock?: boolean]} Key */
@@ -63,7 +64,7 @@ export class Keyboard {
     for (const chord of characters.flatMap((c) => chordsFor(c, layout))) {
       signal.throwIfAborted();
       this.press(chord);
-      await new Promise((done) => setTimeout(done, 2 * chord.length * EVENT_PAUSE));
+      await new Promise((done) => setTimeout(done, chord[0] === 'Enter' ? LINE_PAUSE : 2 * chord.length * EVENT_PAUSE));
     }
   }
 
