@@ -5,12 +5,13 @@ import { duration, number } from './format.js';
 import { logOut } from './login.js';
 import { openPalette, palette, sections } from './palette.js';
 import { Command } from './request.js';
-import { store } from './store.js';
+import { redraw, store } from './store.js';
 import { button, submit } from './widgets.js';
 
 const logout = new Command();
 const root = document.documentElement;
 const systemIsDark = matchMedia('(prefers-color-scheme: dark)');
+systemIsDark.addEventListener('change', redraw);
 
 try {
   root.dataset.theme = localStorage.getItem('theme') ?? '';

@@ -75,7 +75,7 @@ export function operationsView(id) {
 
   /** @param {wire.Operations} found */
   function list({ operations, total }) {
-    const others = otherRequests(operations);
+    const others = otherRequests({ operations, total });
     return [
       requestsUnderWay(operations).filter(({ request }) => !id || request === id).map(card),
       id ? others.map(card) : others.length > 0 && [

@@ -6,7 +6,10 @@ import { get, Query } from './request.js';
 import { hostName, secondsSince, store } from './store.js';
 import { nameOf } from './widgets.js';
 
-/** @typedef {wire.Work & {title: string, operations: wire.Operation[], part: number}} Request */
+/**
+ * @typedef {wire.Work & {partial?: boolean}} Work is partial if its counts may lack operations that weren't sent
+ * @typedef {Work & {title: string, operations: wire.Operation[], part: number}} Request
+ */
 
 /** @type {Query<wire.Operations>} */
 const recent = new Query(() => get('operations', { limit: 200 }));
@@ -55,20 +58,20 @@ export function transferOf({ id, phase }) {
   return { done, total, rate, seconds, part: Math.max(0, 1 - remaining / total) };
 }
 
-/** @param {wire.Work} work @param {wire.Operation[]} operations */
-function titleOf({ total, reason }, operations) {
+/** @param {Work} work @param {wire.Operation[]} operations */
+function titleOf({ total, reason, partial }, operations) {
   const [first] = operations;
   if (!first) return count(total, 'operation');
   if (reason.code.includes('drain') && operations.every((o) => o.from === first.from)) {
     return `Drain ${hostName(first.from)}`;
   }
-  if (total === 1) return `${capitalize(verbOf(first))} ${nameOf(subjectOf(first))}`;
+  if (total === 1 && !partial) return `${capitalize(verbOf(first))} ${nameOf(subjectOf(first))}`;
   const counted = [...groupBy(operations, verbOf)]
-    .map(([verb, all]) => (operations.length === total ? `${verb} ${number(all.length)}` : verb));
+    .map(([verb, all]) => (operations.length === total && !partial ? `${verb} ${number(all.length)}` : verb));
   return capitalize(counted.join(', '));
 }
 
-/** @param {wire.Work} work @param {wire.Operation[]} operations @returns {Request} */
+/** @param {Work} work @param {wire.Operation[]} operations @returns {Request} */
 function describe(work, operations) {
   const ended = work.total - work.pending - work.running;
   const part = operations.reduce((sum, o) => sum + (transferOf(o)?.part ?? 0), ended) / work.total;
@@ -78,27 +81,34 @@ function describe(work, operations) {
 export const requestsUnderWay = (operations = recentOperations()) =>
   store.summary.work.map((work) => describe(work, operations.filter((o) => (o.request ?? '') === work.request)));
 
-/** Returns the requests that aren't under way, the newest first. @param {wire.Operation[]} operations */
-export function otherRequests(operations) {
+/** Returns the requests that aren't under way, the newest first. @param {wire.Operations} found */
+export function otherRequests({ operations, total }) {
+  // The server leaves out those that ended first, so a request that was approved after them is whole.
+  const ends = operations.flatMap((o) => (o.ended && o.phase !== 'failed' ? Date.parse(o.ended) : []));
+  const wholeAfter = total > operations.length ? Math.min(...ends) : -Infinity;
   const groups = groupBy(operations, (o) => o.request ?? '');
   for (const { request } of store.summary.work) groups.delete(request);
   return [...groups].reverse().map(([request, own]) => {
     const [pending, running, done, failed] = ['pending', 'running', 'done', 'failed']
       .map((phase) => own.filter((o) => o.phase === phase).length);
-    const { reason, approved } = own[0];
-    return describe({ request, reason, approved, total: own.length, pending, running, done, failed }, own);
+    const { reason, approved } = own[own.length - 1];
+    const partial = Date.parse(approved) <= wholeAfter;
+    return describe({ request, reason, approved, total: own.length, pending, running, done, failed, partial }, own);
   });
 }
 
 /** Estimates from the rates once all has started, and until then from the pace so far. @param {Request} request */
-function secondsLeft({ operations, pending, running, done, part, approved }) {
+function secondsLeft({ operations, pending, running, part, approved }) {
   if (!pending) return Math.max(0, ...operations.map((o) => transferOf(o)?.seconds ?? 0));
-  return running && done && part && secondsSince(approved) * (1 - part) / part;
+  return running && part > 0.05 ? secondsSince(approved) * (1 - part) / part : 0;
 }
 
 /** @param {Request} request */
 export function describeProgress(request) {
   const left = secondsLeft(request);
-  return dotted(`${number(request.done)} of ${number(request.total)} done`,
-    request.failed && `${number(request.failed)} failed`, left >= 1 && `about ${duration(left)} left`);
+  const { total, pending, running, done, failed, partial } = request;
+  const cancelled = total - pending - running - done - failed;
+  return dotted(partial ? `at least ${number(done)} done` : `${number(done)} of ${number(total)} done`,
+    failed && `${number(failed)} failed`, cancelled && `${number(cancelled)} cancelled`,
+    left >= 1 && `about ${duration(left)} left`);
 }

@@ -102,7 +102,8 @@ export class User {
     for (const [shape, size] of Object.entries(narrow)) {
       await page.setViewportSize(size);
       await this.#photograph(`${name}-${shape}`);
-      if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) findings.push(`wide: ${shape}`);
+      const excess = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+      if (excess > 0) findings.push(`${shape}: ${excess} px too wide`);
     }
     await page.setViewportSize(wide);
     assert.deepEqual(findings, [], `${name}: ${findings.join('\n')}`);
@@ -113,8 +114,9 @@ export class User {
     if (folder) await this.page.screenshot({ path: join(folder, `${name}.png`), caret: 'initial' });
   }
 
-  /** Returns how many bytes have come over the network for this document, the API's answers included. */
+  /** Returns how many bytes have come over the network for this document, the API's too, but no later updates. */
   bytesLoaded() {
-    return this.page.evaluate(() => performance.getEntries().reduce((sum, e) => sum + (e.transferSize ?? 0), 0));
+    return this.page.evaluate(() => performance.getEntries().filter(({ name }) => !name.includes('since='))
+      .reduce((sum, e) => sum + (e.transferSize ?? 0), 0));
   }
 }

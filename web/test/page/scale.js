@@ -60,7 +60,8 @@ test('500 hosts and 10,000 instances', async (t) => {
   await user.audit('large');
 
   for (const [hash, text] of Object.entries({
-    '#/hosts': 'kvm0001', '#/operations': 'Lately', '#/history': 'Show older', '#/block/vm?count=9000': 'Show 500 more',
+    '#/hosts': 'kvm0001', '#/operations': 'at least 200 done', '#/history': 'Show older',
+    '#/block/vm?count=9000': 'Show 500 more',
   })) {
     await user.visit(hash);
     await user.sees(text);

@@ -81,7 +81,8 @@ export class Server {
 
   /** Runs a command as the admin, and returns its output. */
   async run(...args) {
-    const options = { cwd: this.dir, env: { ...this.#env, NOVAPLAN_ADDR: this.path('data/sock') }, maxBuffer: 1 << 26 };
+    const env = { ...this.#env, NOVAPLAN_ADDR: this.path('data/sock') };
+    const options = { cwd: this.dir, env, maxBuffer: 1 << 26 };
     return (await promisify(execFile)('setpriv', [...novaplan, ...args], options)).stdout.trim();
   }
 

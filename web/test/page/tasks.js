@@ -80,7 +80,7 @@ step('the keyboard reaches everything', async () => {
 });
 
 step('a host shows what is promised and reserved, and its guests', async () => {
-  await ann.sees(/promised of 90\sGiB.* 4\sGiB reserved/);
+  await ann.sees(/promised of 90\sGiB · .* in use · 4\sGiB reserved/);
   assert.deepEqual(new Set(await page.locator('.tbody .c-host').allTextContents()), new Set(['kvm-n2']));
   await ann.visit('#/hosts?q=rack=r3');
   assert.deepEqual(await rowNames(ann), ['kvm-n3']);
@@ -182,6 +182,9 @@ step('the spec and its differences have colours, and a rollback is planned and d
   await ann.sees('instance', '.hcl-keyword');
   await ann.sees('(sensitive)', '.hcl-string');
   assert.doesNotMatch(await page.content(), /hunter2/);
+  await page.getByLabel('Only this block').fill('instance.web');
+  await ann.keys('Enter');
+  await page.getByText('"ledger"').first().waitFor({ state: 'detached' });
   await ann.audit('spec');
   await ann.visit('#/history/2');
   await ann.sees('instance.web[4]', 'ins');
@@ -288,7 +291,7 @@ step('a viewer reads everything and sees no buttons', async () => {
 step('the rest of a request is cancelled', async () => {
   await ann.follow('Follow');
   await ann.press('Start no more');
-  await ann.sees('cancelled', '.operation');
+  await ann.sees('0 of 2 done · 1 cancelled');
 });
 
 step('the page outlasts its server, and then shows what is wrong', async () => {
