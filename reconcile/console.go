@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
+	"time"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -34,27 +36,24 @@ func (c *Controller) ConsoleLog(ctx context.Context, address spec.Address, limit
 
 // Display copies between rw and the instance's VNC server until either ends or ctx does.
 func (c *Controller) Display(ctx context.Context, address spec.Address, rw io.ReadWriter) error {
-	h, uuid, err := c.hostOf(ctx, address)
+	h, d, err := c.findDomain(ctx, address)
 	if err != nil {
 		return err
 	}
-	return h.OpenDisplay(ctx, uuid, hypervisor.VNC, rw)
+	return h.OpenDisplay(ctx, d.UUID, hypervisor.VNC, rw)
 }
 
 // SPICE copies between rw and one channel of the instance's SPICE server until either ends or ctx does.
 func (c *Controller) SPICE(ctx context.Context, address spec.Address, rw io.ReadWriter) error {
-	h, uuid, err := c.hostOf(ctx, address)
+	h, d, err := c.findDomain(ctx, address)
 	if err != nil {
 		return err
 	}
-	err = h.OpenDisplay(ctx, uuid, hypervisor.SPICE, rw)
-	if errors.Is(err, hypervisor.ErrState) {
-		if d, readErr := h.GetDomain(ctx, uuid); readErr == nil && d.Power.Active() && !d.SPICE {
-			return fmt.Errorf("%s was started without SPICE: %w: use VNC, or apply display = \"spice\" and reboot it",
-				address, hypervisor.ErrState)
-		}
+	if d.Power.Active() && !d.SPICE {
+		return fmt.Errorf("%s was started without SPICE: %w: use VNC, or apply display = \"spice\" and reboot it",
+			address, hypervisor.ErrState)
 	}
-	return err
+	return h.OpenDisplay(ctx, d.UUID, hypervisor.SPICE, rw)
 }
 
 // HasSPICE reports whether the instance's domain has a SPICE server. It asks the host, because an edit of the spec
@@ -76,4 +75,38 @@ func (c *Controller) hostOf(ctx context.Context, address spec.Address) (hypervis
 	}
 	h, err := c.hosts.Host(ctx, inst.Host)
 	return h, inst.UUID, err
+}
+
+// domainSearchTimeout limits how long findDomain waits for the other hosts.
+const domainSearchTimeout = 10 * time.Second
+
+// findDomain returns an instance's domain and its host. If the recorded host doesn't have it, the other hosts are
+// asked: a command without a server reads the record only once, and the guest may have migrated since.
+func (c *Controller) findDomain(ctx context.Context, address spec.Address) (hypervisor.Host, hypervisor.Domain, error) {
+	h, uuid, err := c.hostOf(ctx, address)
+	if err != nil {
+		return nil, hypervisor.Domain{}, err
+	}
+	d, err := h.GetDomain(ctx, uuid)
+	if !errors.Is(err, hypervisor.ErrNotFound) {
+		return h, d, err
+	}
+	search, cancel := context.WithTimeout(ctx, domainSearchTimeout)
+	defer cancel()
+	var first sync.Once
+	var wait sync.WaitGroup
+	for host := range c.rec.State().Hosts.All() {
+		other, openErr := c.hosts.Host(ctx, spec.Address(host))
+		if openErr != nil {
+			continue
+		}
+		wait.Go(func() {
+			if found, readErr := other.GetDomain(search, uuid); readErr == nil && found.Power.Active() {
+				first.Do(func() { h, d, err = other, found, nil })
+				cancel()
+			}
+		})
+	}
+	wait.Wait()
+	return h, d, err
 }

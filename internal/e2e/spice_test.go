@@ -53,7 +53,6 @@ func TestSPICE(t *testing.T) {
 func spiceClient(t *testing.T, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(within(t), program, args...)
 	cmd.Env = []string{"HOME=" + t.TempDir(), "GST_PLUGIN_SYSTEM_PATH=", "SPICE_DEBUG=1", "G_MESSAGES_DEBUG=all"}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
 
@@ -61,7 +60,12 @@ func spiceClient(t *testing.T, program string, args ...string) *exec.Cmd {
 func wantPicture(t *testing.T, uri string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "screen.ppm")
-	out, runErr := spiceClient(t, "spicy-screenshot", "--uri", uri, "-o", file).CombinedOutput()
+	client, out := spiceClient(t, "spicy-screenshot", "--uri", uri, "-o", file), new(bytes.Buffer)
+	client.Stdout, client.Stderr = out, out
+	if err := start(client); err != nil {
+		t.Fatal(err)
+	}
+	runErr := client.Wait()
 	ppm, err := os.ReadFile(file)
 	parts := bytes.SplitN(ppm, []byte("\n"), 4) // format, size, depth, pixels
 	if len(parts) < 4 || len(parts[3]) == 0 {
@@ -81,7 +85,7 @@ func watchSPICE(t *testing.T, uri string) (awaitHangUp func() string) {
 		t.Fatal(err)
 	}
 	viewer.Stderr = viewer.Stdout
-	if err := viewer.Start(); err != nil {
+	if err := start(viewer); err != nil {
 		t.Fatal(err)
 	}
 	output := bufio.NewReader(pipe)
