@@ -146,7 +146,8 @@ func TestConsoleSocketExplainsFailures(t *testing.T) {
 	if !strings.Contains(closed.Reason, "without SPICE") || !strings.HasSuffix(whole, "reboot it") {
 		t.Errorf("closed with %v; in full: %q", closed, whole)
 	}
-	for query, want := range map[string]string{"vm[0]": "reverse proxy", "gone": "runs nowhere", "vm[0]&kind=rdp": "vnc"} {
+	refusals := map[string]string{"vm[0]": "reverse proxy", "gone": "runs nowhere", "vm[0]&kind=rdp": "vnc"}
+	for query, want := range refusals {
 		if got := f.get("/v1/console/socket?address=instance." + query); !strings.Contains(string(got), want) {
 			t.Errorf("%s: %s", query, got)
 		}

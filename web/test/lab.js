@@ -8,10 +8,11 @@ import { Console, novaplan, startProxy } from './lab-tools.js';
 
 const { CHROMIUM, EXPIRED_LINK, FOLLOWER, LEADER_PID, SCREENSHOTS, SPEC_DIR } = process.env;
 
-/** Typed into the serial port: quiets the guest's ticker, and starts a shell with two commands on its screen. */
+// Typed into the serial port: quiets the guest's ticker, and starts a shell with two commands on its screen. The shell
+// isn't an interactive one, with which keys were lost right after the screen was cleared.
 const prepareGuest = String.raw`killall -STOP ticker; echo 0 >/proc/sys/kernel/ctrl-alt-del
 echo 'say() { expr "$@" >/dev/ttyS0; }; paint() { printf "\033[4$1m\033[2J\033[H"; }' >/tmp/rc
-ENV=/tmp/rc setsid sh -c 'exec sh -i </dev/tty1 >/dev/tty1 2>&1' &
+setsid sh -c '. /tmp/rc; while printf "# "; read -r line; do eval "$line"; done </dev/tty1 >/dev/tty1 2>&1' &
 `;
 
 const browser = await chromium.launch({ executablePath: CHROMIUM });
