@@ -46,7 +46,7 @@ func (e *editor) candidates() []splice {
 		if condition != "" {
 			value = condition + " ? " + value + ` : "active"`
 		}
-		return []splice{e.addAttribute(name + " = " + value)}
+		return []splice{e.addAttribute(name + " = " + value), e.addFirstAttribute(name + " = " + value)}
 	}
 	var found []splice
 	if origin := e.resolve(attribute.Expr); origin != attribute.Expr && isLiteral(origin) {
@@ -152,4 +152,12 @@ func (e *editor) wholeLine(r hcl.Range) hcl.Range {
 func (e *editor) restOfLine(r hcl.Range) string {
 	rest, _, _ := strings.Cut(strings.Replace(e.source(e.wholeLine(r)), e.source(r), "", 1), "#")
 	return strings.TrimSpace(rest)
+}
+
+// addFirstAttribute adds a line right below the block's header, which then identifies the place in a patch.
+func (e *editor) addFirstAttribute(line string) splice {
+	brace := e.block.OpenBraceRange
+	return splice{
+		at: between(brace.Filename, brace.End, brace.End), text: "\n  " + line, verb: "add below", shown: line,
+	}
 }

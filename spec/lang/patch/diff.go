@@ -26,7 +26,8 @@ const (
 	private
 )
 
-// patchOf returns a splice as a unified diff, or the zero Patch if it changes a private line.
+// patchOf returns a splice as a unified diff, or the zero Patch if it changes a private line or could apply in the
+// wrong place.
 func (e *editor) patchOf(s splice) whatif.Patch {
 	src := e.files[s.at.Filename]
 	old, edited := slices.Collect(bytes.Lines(src)), slices.Collect(bytes.Lines(s.applyTo(src)))
@@ -47,6 +48,12 @@ func (e *editor) patchOf(s splice) whatif.Patch {
 	}
 	for to < min(len(old), oldEnd+maxContext) && lines[to] == public {
 		to++
+	}
+	// In a file that has shifted since, git applies a hunk wherever it matches, which must not be another block.
+	for ; bytes.Count(src, bytes.Join(old[from:to], nil)) > 1; from-- {
+		if from == 0 || lines[from-1] != public {
+			return whatif.Patch{}
+		}
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "--- %s\n+++ %s\n@@ -%s +%s @@\n", headerPath("a/"+s.at.Filename),

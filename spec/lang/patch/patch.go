@@ -91,7 +91,7 @@ func (e *editor) outcomeOf(s splice, edited *spec.Spec) *whatif.Outcome {
 		out.Notef("The edit overrides the expression that sets this value now, for %s only.", e.change.Address)
 	}
 	if out.Patch.Text == "" {
-		out.Notef("There is no patch, because the line holds other values, which may be secret.")
+		out.Notef("There is no patch, because it would have to show other values, which may be secret.")
 	}
 	return out
 }
