@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/internal/presence"
 	"github.com/novaplan/novaplan/cluster/api/internal/socket"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -20,6 +22,16 @@ import (
 
 // spiceProbeWait limits how long a host may take to say whether a domain has SPICE.
 const spiceProbeWait = 10 * time.Second
+
+// The holder of a console link may begin linkVisitBurst visits at once, and one more every linkVisitEvery. Each is an
+// entry in the bounded history. A reconnection continues its visit.
+const (
+	linkVisitBurst = 60
+	linkVisitEvery = time.Minute
+)
+
+// maxSessionSockets limits the connections to hosts that one session holds. SPICE takes one for each channel.
+const maxSessionSockets = 64
 
 func (h *Handler) registerBrowserConsoleRoutes() {
 	register(h, consoleUsers(), huma.Operation{
@@ -116,6 +128,11 @@ func (h *Handler) serveConsoleSocket(
 	if req.Kind != kindVNC && !req.Force && len(seen.Others) > 0 {
 		return &wire.Error{Code: CodeBusy, Message: strings.Join(seen.Others, ", ") + " has this console open"}
 	}
+	release, err := h.admitConsoleSocket(callOf(ctx).caller, seen)
+	if err != nil {
+		return err
+	}
+	defer release()
 	leave := h.viewers.Join(console, visitor)
 	defer func() { leave(err) }()
 	if h.viewers.Announce(console, visitor) {
@@ -129,4 +146,23 @@ func (h *Handler) serveConsoleSocket(
 		return err
 	}
 	return nil
+}
+
+// admitConsoleSocket applies the limits of a browser's session. The socket counts until release is called.
+func (h *Handler) admitConsoleSocket(caller auth.Caller, seen presence.Status) (release func(), err error) {
+	if caller.Session == "" {
+		return func() {}, nil
+	}
+	release, ok := h.viewers.AddSocket(caller.Session, maxSessionSockets)
+	if !ok {
+		return nil, &wire.Error{Code: CodeTooMany, Message: fmt.Sprintf(
+			"this session has %d connections to consoles already: close some windows", maxSessionSockets)}
+	}
+	if caller.IsConsoleOnly() && !seen.Announced {
+		if _, ok := h.visits.Take(caller.Session); !ok {
+			release()
+			return nil, &wire.Error{Code: CodeTooMany, Message: "this console was opened too often: wait a minute"}
+		}
+	}
+	return release, nil
 }

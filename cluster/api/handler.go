@@ -36,6 +36,7 @@ type Handler struct {
 	decoder  *validate.Decoder
 	limits   *auth.Buckets
 	logins   *auth.Buckets
+	visits   *auth.Buckets
 	budget   *budget.Budget
 	throttle transfer.Throttle
 	requests *requestOperations
@@ -57,6 +58,7 @@ func New(ports Ports) *Handler {
 		inputs:   map[string]routeInput{},
 		limits:   &auth.Buckets{Burst: requestBurst, Every: requestEvery},
 		logins:   &auth.Buckets{Burst: viewerLoginBurst, Every: viewerLoginEvery},
+		visits:   &auth.Buckets{Burst: linkVisitBurst, Every: linkVisitEvery},
 	}
 	h.overview = overview.NewFeed(h.buildOverview)
 	h.budget = budget.New(h.RequestMemory)

@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coder/websocket"
+
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -324,5 +326,60 @@ func TestOtherSitesCannotUseACertificate(t *testing.T) {
 	s := newCookieClient(t, server).logIn(wire.SessionRequest{})
 	if s.Via != "certificate" || !s.Expires.Equal(expires) {
 		t.Errorf("session %+v, want it to end with the certificate", s)
+	}
+}
+
+// openDisplay connects to the VNC display of vm[0], and returns the error with which the server closes it at once.
+func (b *cookieClient) openDisplay(viewer int) (*websocket.Conn, error) {
+	b.t.Helper()
+	address := fmt.Sprint(b.base, "/v1/console/socket?address=instance.vm[0]&kind=vnc&viewer=", viewer)
+	conn, _, err := websocket.Dial(b.t.Context(), address,
+		&websocket.DialOptions{HTTPClient: &b.client, HTTPHeader: b.header})
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	b.t.Cleanup(func() { _ = conn.CloseNow() })
+	_, _, err = conn.Read(b.t.Context())
+	return conn, err
+}
+
+func TestConsoleLinkCannotFloodTheHistory(t *testing.T) {
+	f := newConsoleFixture(t)
+	b := newCookieClient(t, f.follower)
+	b.logIn(f.newLink(consoleLink(0, "vnc")))
+	var err error
+	for viewer := range 80 {
+		var conn *websocket.Conn
+		if conn, err = b.openDisplay(viewer); err != nil {
+			break
+		}
+		_ = conn.Close(websocket.StatusNormalClosure, "")
+	}
+	if websocket.CloseStatus(err) != 4429 || !strings.Contains(err.Error(), "too often") {
+		t.Fatalf("the last visit: %v", err)
+	}
+	before := strings.Count(f.log.String(), "console opened")
+	for range 10 { // These pass the limit on sockets only if the closed ones no longer count.
+		if _, err := b.openDisplay(59); err != nil {
+			t.Fatalf("a reconnection: %v", err)
+		}
+	}
+	if after := strings.Count(f.log.String(), "console opened"); after != before {
+		t.Errorf("%d notes became %d", before, after)
+	}
+}
+
+func TestSessionHasLimitedSockets(t *testing.T) {
+	f := newConsoleFixture(t)
+	b := newCookieClient(t, f.follower)
+	b.logIn(f.newLink(consoleLink(0, "vnc")))
+	for i := range 65 {
+		if _, err := b.openDisplay(0); (websocket.CloseStatus(err) == 4429) != (i == 64) {
+			t.Fatalf("socket %d: %v", i, err)
+		}
+	}
+	b.logIn(f.newLink(consoleLink(0, "vnc")))
+	if _, err := b.openDisplay(0); err != nil {
+		t.Errorf("another session: %v", err)
 	}
 }

@@ -24,6 +24,7 @@ type Visitor struct {
 type Status struct {
 	Others    []string // the sorted, distinct names of the other connected visitors; never nil
 	Connected bool     // the visitor has a connection
+	Announced bool     // Announce has been called during this visit
 	Err       error    // ended the visitor's latest connection
 }
 
@@ -34,10 +35,33 @@ type visit struct {
 	usedAt      time.Time
 }
 
+func (v *visit) hasEnded(now time.Time) bool { return v.connections == 0 && now.Sub(v.usedAt) > linger }
+
 // Tracker holds the visits. The zero value is ready, and it is safe for concurrent use.
 type Tracker struct {
-	mu     sync.Mutex
-	visits map[Console]map[Visitor]*visit
+	mu      sync.Mutex
+	visits  map[Console]map[Visitor]*visit
+	sockets map[string]int // the number of open ones, by session
+}
+
+// AddSocket counts a socket of a session until remove is called, unless the session has reached the limit.
+func (t *Tracker) AddSocket(session string, limit int) (remove func(), ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sockets[session] >= limit {
+		return nil, false
+	}
+	if t.sockets == nil {
+		t.sockets = map[string]int{}
+	}
+	t.sockets[session]++
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.sockets[session]--; t.sockets[session] == 0 {
+			delete(t.sockets, session)
+		}
+	}, true
 }
 
 // Join counts a connection until leave is called, once, with the error that ended it.
@@ -73,6 +97,7 @@ func (t *Tracker) Status(c Console, v Visitor) Status {
 	for visitor, current := range t.visits[c] {
 		if visitor == v {
 			s.Connected, s.Err = current.connections > 0, current.err
+			s.Announced = current.announced && !current.hasEnded(time.Now())
 		} else if current.connections > 0 {
 			s.Others = append(s.Others, visitor.Name)
 		}
@@ -102,7 +127,7 @@ func (t *Tracker) touch(c Console, v Visitor) *visit {
 func (t *Tracker) forgetEnded(now time.Time) {
 	for c, visits := range t.visits {
 		for v, current := range visits {
-			if current.connections == 0 && now.Sub(current.usedAt) > linger {
+			if current.hasEnded(now) {
 				delete(visits, v)
 			}
 		}
