@@ -72,7 +72,10 @@ func (h *Handler) redeemLink(ctx context.Context, secret string) (*out[wire.Sess
 	}
 	s, text := auth.NewSession()
 	message := fmt.Sprintf("%s, made by %s, opened as session %s", describeLink(link), auth.OwnerOf(link), s.ID)
-	command := &state.CreateSession{Session: s, Redeem: link.ID, Note: c.sessionNote(link.Console, message)}
+	command := &state.CreateSession{
+		Session: s, Lifetime: h.Page.lifetimeOf(link.Console), Redeem: link.ID,
+		Note: c.sessionNote(link.Console, message),
+	}
 	if c.caller.Kind == auth.Nobody {
 		command.Note.By = auth.CallerOf(link, "").String()
 	}

@@ -38,7 +38,7 @@ var policies = map[string]string{
 	"PUT /v1/snapshot": "admin",
 
 	"POST /v1/session": "anyone", "GET /v1/session": "viewer", "DELETE /v1/session": "viewer",
-	"POST /v1/links": "viewer",
+	"POST /v1/links": "viewer", "GET /v1/sessions": "admin", "DELETE /v1/sessions/{id}": "admin",
 }
 
 // described reads the policies from the OpenAPI document.

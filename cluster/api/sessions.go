@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/danielgtaylor/huma/v2"
@@ -26,6 +28,7 @@ type Page struct {
 const (
 	defaultLinkLifetime    = 10 * time.Minute
 	defaultSessionLifetime = 12 * time.Hour
+	maxConsoleLifetime     = 2 * time.Hour // of the session of a console link
 	maxLoginBody           = 4 << 10
 )
 
@@ -35,6 +38,15 @@ const (
 	viewerLoginBurst = 100
 	viewerLoginEvery = time.Minute
 )
+
+// lifetimeOf returns how long a session for a console lasts or, without one, a login.
+func (p Page) lifetimeOf(console state.ConsoleScope) time.Duration {
+	lifetime := cmp.Or(p.SessionLifetime, defaultSessionLifetime)
+	if console.Address != "" {
+		return min(lifetime, maxConsoleLifetime)
+	}
+	return lifetime
+}
 
 func (h *Handler) registerSessionRoutes() {
 	register(h, logins(), huma.Operation{
@@ -59,6 +71,14 @@ func (h *Handler) registerSessionRoutes() {
 		Summary:     "Make a link that works once: a login as the caller, or one console",
 		Description: "A console needs the role operator. A session can make links to consoles only.",
 	}, h.createLink)
+	register(h, admins(), huma.Operation{
+		OperationID: "sessions", Method: http.MethodGet, Path: "/v1/sessions", Tags: []string{"sessions"},
+		Summary: "All sessions and unused links, without their secrets",
+	}, h.listSessions)
+	register(h, admins(), huma.Operation{
+		OperationID: "revoke-session", Method: http.MethodDelete, Path: "/v1/sessions/{id}", Tags: []string{"sessions"},
+		Summary: "End any session or unused link at once", DefaultStatus: http.StatusOK,
+	}, h.revokeSession)
 }
 
 type logOutInput struct {
@@ -108,14 +128,15 @@ func (h *Handler) logIn(ctx context.Context, req *in[wire.SessionRequest]) (*out
 	s.Owner = owner.Credential()
 	note := c.sessionNote(state.ConsoleScope{}, "logged in as "+string(owner.Role)+", session "+s.ID)
 	note.By = owner.String()
-	return h.startSession(ctx, &state.CreateSession{Session: s, Replace: c.caller.Session, Note: note}, text)
+	return h.startSession(ctx, &state.CreateSession{
+		Session: s, Lifetime: h.Page.lifetimeOf(s.Console), Replace: c.caller.Session, Note: note,
+	}, text)
 }
 
 // startSession commits a session and sets its cookie.
 func (h *Handler) startSession(
 	ctx context.Context, command *state.CreateSession, text string,
 ) (*out[wire.Session], error) {
-	command.Lifetime = cmp.Or(h.Page.SessionLifetime, defaultSessionLifetime)
 	s, err := h.commitSession(ctx, command)
 	if err != nil {
 		return nil, err
@@ -155,6 +176,37 @@ func (h *Handler) logOut(ctx context.Context, req *logOutInput) (*out[struct{}],
 	}
 	h.Auth.DeleteCookie(c.header, c.caller)
 	return &out[struct{}]{}, nil
+}
+
+func (h *Handler) listSessions(context.Context, *struct{}) (*out[wire.Sessions], error) {
+	st, now := h.Planner.State(), time.Now()
+	list := []wire.ListedSession{}
+	for id := range st.Sessions.All() {
+		if s, ok := st.LiveSession(id, now); ok {
+			list = append(list, wire.ListedSession{
+				Session: describeSession(auth.CallerOf(s, "")), Link: s.Link, Owner: auth.OwnerOf(s).String(),
+				Parent: s.Parent,
+			})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b wire.ListedSession) int { return a.Expires.Compare(b.Expires) })
+	return respond(wire.Sessions{Sessions: list})
+}
+
+func (h *Handler) revokeSession(ctx context.Context, req *idInput) (*out[struct{}], error) {
+	s, ok := h.Planner.State().LiveSession(req.ID, time.Now())
+	if !ok {
+		return nil, &wire.Error{
+			Code: CodeNotFound, Message: "no session or unused link has this id",
+			Detail: []string{"An opened link becomes a session with another id. novaplan web list shows them all."},
+		}
+	}
+	subject := "session " + s.ID
+	if s.Link {
+		subject = describeLink(s)
+	}
+	note := callOf(ctx).sessionNote(s.Console, fmt.Sprintf("%s, made by %s, revoked", subject, auth.OwnerOf(s)))
+	return &out[struct{}]{}, h.propose(ctx, state.Command{EndSession: &state.EndSession{ID: s.ID, Note: note}})
 }
 
 func (h *Handler) limitViewerLogins(owner auth.Caller) error {

@@ -383,3 +383,35 @@ func TestSessionHasLimitedSockets(t *testing.T) {
 		t.Errorf("another session: %v", err)
 	}
 }
+
+func TestConsoleSessionIsShort(t *testing.T) {
+	h, _ := observedFixture(t, fleet(1, ""))
+	for setting, want := range map[time.Duration]time.Duration{0: 2 * time.Hour, time.Hour: time.Hour} {
+		h.ports.Page.SessionLifetime = setting
+		s := newCookieClient(t, h.serve(h.ports)).logIn(h.newLink(consoleLink(0, "vnc")))
+		if got := s.Expires.Sub(h.rec.State().Time).Round(time.Hour); got != want {
+			t.Errorf("with session_lifetime %s: %s, want %s", setting, got, want)
+		}
+	}
+}
+
+func TestAdminRevokesSessionsAndLinks(t *testing.T) {
+	f := newConsoleFixture(t)
+	b, admin := newCookieClient(t, f.follower), f.as(state.Admin)
+	unused, session := f.newLink(wire.LinkRequest{}), b.logIn(f.newLink(consoleLink(0, "vnc")))
+	display, err := b.openDisplay(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := admin.Sessions(t.Context())
+	if err != nil || len(list.Sessions) != 2 || !list.Sessions[0].Link || list.Sessions[1].ID != session.ID {
+		t.Fatalf("%+v, %v", list, err)
+	}
+	for _, s := range list.Sessions {
+		if err := admin.RevokeSession(t.Context(), s.ID); err != nil {
+			t.Fatal(err)
+		}
+	}
+	f.awaitClose(display)
+	b.expect(401, "POST /v1/session", unused)
+}

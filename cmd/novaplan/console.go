@@ -38,7 +38,8 @@ last. Leave with Ctrl-] or, at the beginning of a line, with ~. as in ssh.
 Only one can be connected; -force takes over. With -log it only prints what the guest says, for a while.
 
 With -web it prints a link that opens the serial port in a browser, or with -vnc or -spice the display. The link needs
-a server, works once, within ten minutes (console_ttl), and allows nothing but that console.
+a server, works once, within ten minutes (console_ttl), and allows nothing but that console, for two hours (or
+session_lifetime, if that is shorter). An admin ends it earlier with novaplan web revoke.
 
 With -vnc it listens on a port of this machine and leads any VNC viewer that connects there to the guest's display, until
 Ctrl-C. The host must be reached by qemu+ssh, or be this machine: VNC listens on its loopback only.

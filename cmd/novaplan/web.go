@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -10,10 +11,11 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/connect"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
 )
 
 func newWeb(c *cli.Context) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "web",
 		Short: "Print a link that logs a browser in to the server's page",
 		Long: `Web prints the address of the server's page with a login that works once, within ten minutes (console_ttl in
@@ -24,20 +26,82 @@ earlier with your token or certificate.`,
 		Args: cli.MaxArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return printLink(cmd.Context(), c, wire.LinkRequest{}) },
 	}
+	cmd.AddCommand(newWebList(c), newWebRevoke(c))
+	return cmd
+}
+
+func newWebList(c *cli.Context) *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List the sessions of browsers and the unused links; for admins",
+		Example: "  novaplan web list",
+		Args:    cli.MaxArgs(0, "no arguments"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withPageServer(cmd.Context(), c, func(s *connect.Session) error {
+				list, err := s.Sessions(cmd.Context())
+				switch {
+				case err != nil:
+					return err
+				case asJSON:
+					return render.WriteJSON(c.Out, list)
+				case len(list.Sessions) == 0:
+					c.Notef("There are no sessions and no unused links.")
+					return nil
+				}
+				_, err = fmt.Fprint(c.Out, formatSessions(list.Sessions))
+				return err
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
+	return cmd
+}
+
+func formatSessions(sessions []wire.ListedSession) string {
+	var table render.Table
+	table.Row("ID", "KIND", "ACCESS", "MADE BY", "EXPIRES")
+	for _, s := range sessions {
+		kind, access := "session", s.Role
+		if s.Link {
+			kind = "unused link"
+		}
+		if s.Console != nil {
+			access = s.Console.Kind + " of " + s.Console.Address
+		}
+		table.Row(s.ID, kind, render.Printable(access), render.Printable(s.Owner),
+			s.Expires.Local().Format(render.TimeFormat))
+	}
+	return table.String()
+}
+
+func newWebRevoke(c *cli.Context) *cobra.Command {
+	return &cobra.Command{
+		Use:   "revoke ID",
+		Short: "End a browser's session or an unused link at once; for admins",
+		Long: `Revoke ends a session, with its open consoles and the console links made in it, or an unused link, which may
+also be given whole. The token or certificate behind it stays valid.`,
+		Example: "  novaplan web revoke 3f9a1c2b7d10",
+		Args:    cli.OneArg("the id of a session or link; novaplan web list shows them"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, _, _ := strings.Cut(args[0][strings.LastIndexAny(args[0], "/#")+1:], "_") // a link ends in ID_SECRET
+			if id == "" {
+				return cli.UsageError(cmd, "this is neither an id nor a whole link; novaplan web list shows the ids")
+			}
+			return withPageServer(cmd.Context(), c, func(s *connect.Session) error {
+				if err := s.RevokeSession(cmd.Context(), id); err != nil {
+					return err
+				}
+				c.Notef("Revoked.")
+				return nil
+			})
+		},
+	}
 }
 
 // printLink has the server make a one-time link. Only the URL goes to standard output.
 func printLink(ctx context.Context, c *cli.Context, req wire.LinkRequest) error {
-	err := connect.WithServerOrSocket(ctx, c, func(s *connect.Session) error {
-		if s.Peer.Command != "server" {
-			return noPageError("this address is of novaplan " + s.Peer.Command)
-		}
-		if s.Peer.Level < state.LevelContent {
-			return &wire.Error{
-				Code: wire.CodeOldMember, Message: "not every server is new enough for the page",
-				Detail: []string{"Upgrade all of them; novaplan operator raft list-peers shows their versions."},
-			}
-		}
+	return withPageServer(ctx, c, func(s *connect.Session) error {
 		link, err := s.CreateLink(ctx, req)
 		if err != nil {
 			return err
@@ -48,6 +112,22 @@ func printLink(ctx context.Context, c *cli.Context, req wire.LinkRequest) error 
 		c.Notef("The link works once, for whoever opens it first, until %s.",
 			link.Expires.Local().Format("2006-01-02 15:04 MST"))
 		return nil
+	})
+}
+
+// withPageServer calls do with a connection to a server that supports browsers.
+func withPageServer(ctx context.Context, c *cli.Context, do func(*connect.Session) error) error {
+	err := connect.WithServerOrSocket(ctx, c, func(s *connect.Session) error {
+		if s.Peer.Command != "server" {
+			return noPageError("this address is of novaplan " + s.Peer.Command)
+		}
+		if s.Peer.Level < state.LevelContent {
+			return &wire.Error{
+				Code: wire.CodeOldMember, Message: "not every server is new enough for the page",
+				Detail: []string{"Upgrade all of them; novaplan operator raft list-peers shows their versions."},
+			}
+		}
+		return do(s)
 	})
 	if connect.Server(c) == nil {
 		return noPageError("none is named")

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -19,4 +20,15 @@ func (c *Client) CreateLink(ctx context.Context, req wire.LinkRequest) (*wire.Li
 		link.URL = base + strings.TrimPrefix(link.Path, ".")
 	}
 	return link, nil
+}
+
+// Sessions lists the sessions of browsers and the unused links.
+func (c *Client) Sessions(ctx context.Context) (*wire.Sessions, error) {
+	out := new(wire.Sessions)
+	return out, c.call(ctx, http.MethodGet, "/v1/sessions", nil, out)
+}
+
+// RevokeSession ends a session or an unused link with immediate effect.
+func (c *Client) RevokeSession(ctx context.Context, id string) error {
+	return c.call(ctx, http.MethodDelete, "/v1/sessions/"+url.PathEscape(id), nil, &struct{}{})
 }

@@ -21,6 +21,19 @@ type Session struct {
 	Console *ConsoleScope `json:"console,omitempty" doc:"the only console that the session may open"`
 }
 
+// Sessions lists the valid sessions and unused links, in the order in which they expire.
+type Sessions struct {
+	Sessions []ListedSession `json:"sessions"`
+}
+
+// ListedSession describes a session or an unused link to an admin.
+type ListedSession struct {
+	Session
+	Link   bool   `json:"link,omitempty" doc:"it is a link that hasn't been opened"`
+	Owner  string `json:"owner" doc:"the credential that it was made with, as the history names it"`
+	Parent string `json:"parent,omitempty" doc:"the session that made the link; this one ends with it"`
+}
+
 // ConsoleScope names one console of an instance.
 type ConsoleScope struct {
 	Address string `json:"address"`
