@@ -182,3 +182,28 @@ func TestLargeResponsesAreCompressed(t *testing.T) {
 		}
 	}
 }
+
+func TestCachedExplanationUsesTheLastObservation(t *testing.T) {
+	t.Parallel()
+	h, last := observedFixture(t, fleet(2, ""))
+	explain := func(req wire.ExplainRequest) string {
+		req.Address = "instance.vm[0]"
+		status, text := h.raw(state.Viewer, "POST", "/v1/explain", req, nil)
+		if status != http.StatusOK {
+			t.Fatal(text)
+		}
+		return text
+	}
+	fresh, cached := explain(wire.ExplainRequest{}), wire.ExplainRequest{Cached: true}
+	if got := explain(cached); got != fresh {
+		t.Errorf("cached: %s\nfresh: %s", got, fresh)
+	}
+	last.Store(&planner.Observed{At: time.Now()})
+	if explain(cached) == fresh || explain(wire.ExplainRequest{}) != fresh {
+		t.Error("the last observation must decide the cached explanation, and only that")
+	}
+	last.Store(nil)
+	if got := explain(cached); got != fresh {
+		t.Errorf("before the first observation: %s", got)
+	}
+}

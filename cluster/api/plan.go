@@ -126,8 +126,10 @@ func (h *Handler) explain(ctx context.Context, req *in[wire.ExplainRequest]) (*o
 	if err != nil {
 		return nil, &wire.Error{Code: CodeInvalid, Message: err.Error()}
 	}
-	found, err := h.Planner.Explain(ctx, desired, address)
-	if err != nil {
+	var found *planner.Explanation
+	if seen := h.LastObservation(); req.Body.Cached && desired == nil && seen != nil {
+		found = planner.Explain(h.Planner.State(), seen, seen.At, planner.Options{Explain: true}, address)
+	} else if found, err = h.Planner.Explain(ctx, desired, address); err != nil {
 		return nil, err
 	}
 	if found == nil {

@@ -94,6 +94,7 @@ type Submitted struct {
 type ExplainRequest struct {
 	Spec    *Spec  `json:"spec,omitempty"`
 	Address string `json:"address"`
+	Cached  bool   `json:"cached,omitempty" doc:"use the last observation of the hosts, if any; ignored with a spec"`
 }
 
 // DoctorRequest asks for all checks of the hosts in a spec.

@@ -78,7 +78,7 @@ export function instanceView(name, parameters) {
   /** @type {Query<wire.InstanceDetail>} */
   const detail = new Query(() => get('instance', { address }));
   /** @type {Query<wire.Explanation>} */
-  const explained = new Query(() => post('explain', { address }));
+  const explained = new Query(() => post('explain', { address, cached: true }));
   /** @type {Query<wire.History>} */
   const history = new Query(() => get('history', { address, limit: 6 }));
   const events = oneOffEvents(address);
@@ -106,7 +106,8 @@ export function instanceView(name, parameters) {
             instance.wanted === instance.state && ' To start it, write state = "running" in its block and apply.')),
           detail.value && storage(detail.value),
           h('section', h('h2', `Why it is on ${instance.host_name ?? 'no host'}`),
-            answer(explained.follow(instance.host, revision), (value) => explanation(value, instance.host)))),
+            answer(explained.follow(instance.host, instance.state, revision),
+              (value) => explanation(value, instance.host)))),
         h('div.sections', answer(detail, facts),
           h('section', h('h2', 'History'), answer(history.follow(lastEvent), timeline),
             h('p.meta', h('a', { href: href('history', '', { address }) }, 'Its whole history'))))),
