@@ -38,6 +38,7 @@ type Handler struct {
 	logins   *auth.Buckets
 	visits   *auth.Buckets
 	budget   *budget.Budget
+	trials   *budget.Queue
 	throttle transfer.Throttle
 	requests *requestOperations
 	overview *overview.Feed
@@ -59,6 +60,7 @@ func New(ports Ports) *Handler {
 		limits:   &auth.Buckets{Burst: requestBurst, Every: requestEvery},
 		logins:   &auth.Buckets{Burst: viewerLoginBurst, Every: viewerLoginEvery},
 		visits:   &auth.Buckets{Burst: linkVisitBurst, Every: linkVisitEvery},
+		trials:   budget.NewQueue("what-if requests"),
 	}
 	h.overview = overview.NewFeed(h.buildOverview)
 	h.budget = budget.New(h.RequestMemory)

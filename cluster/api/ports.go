@@ -63,7 +63,7 @@ type Ports struct {
 	DriftStatus func() (drift.Status, bool)
 	// LastObservation returns the hosts as last observed, or nil if this member doesn't observe them. It may be nil.
 	LastObservation func() *planner.Observed
-	// TryInFolder evaluates the watched folder as it would be after a change. It may be nil.
+	// TryInFolder evaluates the watched folder as it would be after a change. Calls never overlap. It may be nil.
 	TryInFolder func(context.Context, whatif.Change) (FolderTrial, error)
 	// PlanText formats a plan as the command line does. If it is nil, plans have no text.
 	PlanText func(*wire.Plan, PlanTextOptions) string

@@ -9,6 +9,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/novaplan/novaplan/cluster/api/internal/budget"
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/internal/specdiff"
 	"github.com/novaplan/novaplan/cluster/api/wire"
@@ -38,11 +39,11 @@ func (h *Handler) planWhatIf(ctx context.Context, req *in[wire.WhatIfRequest]) (
 		return nil, err
 	}
 	c := callOf(ctx)
-	if err := c.reserved.GrowForWhatIf(ctx, h.Planner.State(), change.Count); err != nil {
+	trial, err := h.tryWithinBudget(ctx, change)
+	if err != nil {
 		return nil, err
 	}
-	trial, err := h.tryChange(ctx, change)
-	if err != nil {
+	if err := c.reserved.GrowForPlan(ctx, h.Planner.State(), nil); err != nil {
 		return nil, err
 	}
 	o := trial.Outcome
@@ -85,6 +86,28 @@ func parseChange(req *wire.WhatIfRequest) (whatif.Change, error) {
 		Code: CodeInvalid, Message: "give either a host with a mode, or a whole instance block with a count",
 		Detail: []string{`{"address": "host.kvm1", "mode": "drain"} or {"address": "instance.web", "count": 5}`},
 	}
+}
+
+// tryWithinBudget tries a change and reserves the memory for the instances that it asks for. Trials run one at a time,
+// because each evaluation of a folder may use all the memory of its limits.
+func (h *Handler) tryWithinBudget(ctx context.Context, change whatif.Change) (FolderTrial, error) {
+	c := callOf(ctx)
+	leave, err := h.trials.Enter(ctx, c.caller.Key())
+	if err != nil {
+		return FolderTrial{}, err
+	}
+	defer leave()
+	expected := budget.CostOfInstances(convert.SpecInForce(h.Planner.State()), change.Address, change.Count)
+	if err := c.reserved.Grow(expected); err != nil {
+		return FolderTrial{}, err
+	}
+	trial, err := h.tryChange(ctx, change)
+	if err != nil {
+		return trial, err
+	}
+	// The folder's instances may be larger than those in force, or the block may have had none.
+	actual := budget.CostOfInstances(trial.Outcome.Spec, change.Address, change.Count)
+	return trial, c.reserved.Grow(max(0, actual-expected))
 }
 
 // tryChange makes a change in the files of the watched folder if possible, and otherwise in the spec in force.

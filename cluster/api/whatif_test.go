@@ -95,3 +95,30 @@ func TestSpecTextInParts(t *testing.T) {
 		t.Errorf("the parts:\n%s\nthe whole:\n%s", joined, whole.Text)
 	}
 }
+
+func TestWhatIfIsChargedForWhatInstancesHold(t *testing.T) {
+	t.Parallel()
+	heavy := fleet(1, "")
+	for i := range 128 {
+		heavy.Instances[0].Metadata[fmt.Sprint("key", i)] = "value"
+	}
+	for name, tc := range map[string]struct {
+		inForce, inFolder *spec.Spec
+		status            int
+	}{
+		"light":               {fleet(1, ""), fleet(1, ""), 200},
+		"heavy in force":      {heavy, nil, 413},
+		"heavy in the folder": {fleet(0, ""), heavy, 413},
+	} {
+		h, _ := observedFixture(t, tc.inForce)
+		h.ports.RequestMemory = 64 << 20
+		h.ports.TryInFolder = func(context.Context, whatif.Change) (api.FolderTrial, error) {
+			return api.FolderTrial{Outcome: &whatif.Outcome{Spec: tc.inFolder}}, nil
+		}
+		h.server = h.serve(h.ports)
+		status, text := h.raw(state.Viewer, "POST", "/v1/whatif", `{"address":"instance.vm","count":2000}`, nil)
+		if status != tc.status {
+			t.Errorf("%s: %d %.200s", name, status, text)
+		}
+	}
+}

@@ -49,7 +49,7 @@ var rooms = map[string][]string{
 
 	// For these, cluster/api means its packages wire and auth: importing api itself would be a cycle.
 	api + "audit":    {"cluster/api", "cluster/state", api + "problem"},
-	api + "budget":   {"cluster/api", "cluster/state", api + "convert", api + "problem"},
+	api + "budget":   {"cluster/api", "cluster/state", "spec", api + "convert", api + "problem"},
 	api + "convert":  {"cluster/api", "cluster/state", "planner", "spec", api + "validate"},
 	api + "keyusage": {"cluster/api", "cluster/state", "spec"},
 	api + "overlap":  {"cluster/api", "cluster/state", "planner", "spec", api + "convert", api + "specdiff"},

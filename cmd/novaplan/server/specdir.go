@@ -40,8 +40,7 @@ type specFolder struct {
 	activeKeyID  func() string
 	offeredKeyID string // the active key at the last offer
 
-	quiet  *cli.Context  // for evaluations
-	trials chan struct{} // has an element while tryChange runs
+	quiet *cli.Context // for evaluations
 
 	names   []string  // the file names at the last offer
 	renamed time.Time // when the set of names last changed; zero if never
@@ -68,7 +67,7 @@ func newSpecFolder(c *cli.Context, conf *config.Config, log *slog.Logger) *specF
 	log = log.With("folder", dir)
 	quiet := *c
 	quiet.NoColor, quiet.Err = true, io.Discard
-	f := &specFolder{dir: dir, conf: conf, log: log, quiet: &quiet, trials: make(chan struct{}, 1)}
+	f := &specFolder{dir: dir, conf: conf, log: log, quiet: &quiet}
 	f.Reader = &reload.Reader{
 		Watcher: watch.New(dir, watch.Options{Match: specdir.IsSpecFile, Notice: func(text string) { log.Warn(text) }}),
 		Evaluate: func(ctx context.Context) (*specdir.Result, *spec.Spec, error) {

@@ -18,15 +18,9 @@ func (s *server) tryInFolder(ctx context.Context, change whatif.Change) (api.Fol
 	return api.FolderTrial{}, nil
 }
 
-// tryChange evaluates the folder as it would be after a change, and prepares the spec as for an offer. It is safe for
-// concurrent use. Trials run one at a time, because each child process may use all the memory of its limits.
+// tryChange evaluates the folder as it would be after a change, and prepares the spec as for an offer. It may run
+// while the folder is being watched.
 func (f *specFolder) tryChange(ctx context.Context, change whatif.Change) (api.FolderTrial, error) {
-	select {
-	case f.trials <- struct{}{}:
-		defer func() { <-f.trials }()
-	case <-ctx.Done():
-		return api.FolderTrial{}, ctx.Err()
-	}
 	result, s, err := (&specdir.Loader{Change: &change}).EvaluateInChild(ctx, f.quiet, f.dir)
 	switch {
 	case err != nil:

@@ -3,10 +3,12 @@ package budget
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/novaplan/novaplan/cluster/api/internal/convert"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/spec"
 )
 
 // Estimated costs of the parts of a request, in bytes of live memory at the request's peak. The length of a body is a
@@ -60,12 +62,23 @@ func (r *Reservation) GrowForPlan(ctx context.Context, st state.State, s *wire.S
 	return r.GrowForWork(ctx, max(0, costOfFleet(st)-(r.held-before)))
 }
 
-// GrowForWhatIf reserves the memory for planning the recorded fleet with a block of count instances added to it.
-func (r *Reservation) GrowForWhatIf(ctx context.Context, st state.State, count int) error {
-	if err := r.Grow(int64(count) * (costOfBlock + costOfObject)); err != nil {
-		return err
+// CostOfInstances estimates the cost of planning count instances like the last one of a block in s, which may be nil.
+func CostOfInstances(s *spec.Spec, block spec.Address, count int) int64 {
+	if s == nil || count == 0 {
+		return 0
 	}
-	return r.GrowForPlan(ctx, st, nil)
+	size := state.SpecCount{Objects: 1}
+	for _, in := range slices.Backward(s.Instances) {
+		if in.Address.Block() != block {
+			continue
+		}
+		in.UserData = spec.Secret{} // A plan never copies it.
+		if _, chunks, err := state.EncodeSpec(&spec.Spec{Instances: []spec.Instance{in}}); err == nil {
+			size = state.CountSpec(chunks)
+		}
+		break
+	}
+	return int64(count) * (costOfBlock + size.Objects*costOfObject + size.Values*costOfValue)
 }
 
 // growForSpec measures a spec in stages. Each stage reserves the memory that the next one needs.
