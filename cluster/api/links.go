@@ -64,11 +64,14 @@ func (h *Handler) resolveConsoleScope(caller auth.Caller, console *wire.ConsoleS
 }
 
 // redeemLink exchanges a link for a session. The history names the browser's own login or certificate, if it has one.
-func (h *Handler) redeemLink(ctx context.Context, secret string) (*out[wire.Session], error) {
+func (h *Handler) redeemLink(ctx context.Context, secret, purpose string) (*out[wire.Session], error) {
 	c := callOf(ctx)
 	link, err := h.Auth.VerifyLink(secret, c.caller.From)
 	if err != nil {
 		return nil, loginError(err)
+	}
+	if err := checkLinkUse(link, purpose, c.caller); err != nil {
+		return nil, err
 	}
 	s, text := auth.NewSession()
 	message := fmt.Sprintf("%s, made by %s, opened as session %s", describeLink(link), auth.OwnerOf(link), s.ID)
@@ -83,6 +86,28 @@ func (h *Handler) redeemLink(ctx context.Context, secret string) (*out[wire.Sess
 		command.Replace = c.caller.Session
 	}
 	return h.startSession(ctx, command, text)
+}
+
+// checkLinkUse refuses a link of another kind than the page expects, and one that would replace another owner's login:
+// any site can send a browser to a link, and its user would then act under a different name without noticing.
+func checkLinkUse(link *state.Session, purpose string, browser auth.Caller) error {
+	kind, owner := "login", auth.OwnerOf(link)
+	if link.Console.Address != "" {
+		kind = "console"
+	}
+	switch {
+	case purpose != "" && purpose != kind:
+		return &wire.Error{
+			Code: CodeInvalid, Message: fmt.Sprintf("this link is for a %s, not for a %s", kind, purpose),
+			Detail: []string{"It is still valid. Open it exactly as novaplan printed it."},
+		}
+	case kind == "login" && browser.Session != "" && browser.Key() != owner.Key():
+		return &wire.Error{
+			Code: CodeRefused, Message: fmt.Sprintf("you are logged in as %s, and this link is for %s", browser, owner),
+			Detail: []string{"It is still valid. Log out and open it again, or open it in a private window."},
+		}
+	}
+	return nil
 }
 
 func describeLink(link *state.Session) string {

@@ -107,7 +107,7 @@ func (h *Handler) logIn(ctx context.Context, req *in[wire.SessionRequest]) (*out
 	case token != "" && link != "":
 		return nil, &wire.Error{Code: CodeInvalid, Message: "send either a token or a link, not both"}
 	case link != "":
-		return h.redeemLink(ctx, link)
+		return h.redeemLink(ctx, link, req.Body.For)
 	case token != "":
 		var err error
 		if owner, err = h.Auth.VerifyToken(ctx, token, c.caller.From); err != nil {

@@ -156,8 +156,10 @@ func TestSessionCannotProlongItself(t *testing.T) {
 
 func TestStreamEndsWithItsSession(t *testing.T) {
 	for name, end := range map[string]func(*members, *cookieClient){
-		"logout":        func(_ *members, b *cookieClient) { b.expect(200, "DELETE /v1/session", nil) },
-		"another login": func(m *members, b *cookieClient) { b.logIn(m.newLink(wire.LinkRequest{})) },
+		"logout": func(_ *members, b *cookieClient) { b.expect(200, "DELETE /v1/session", nil) },
+		"another login": func(m *members, b *cookieClient) {
+			b.logIn(wire.SessionRequest{Token: m.tokens[state.Operator]})
+		},
 		"revocation": func(m *members, _ *cookieClient) {
 			m.propose(state.Command{RevokeToken: &state.RevokeToken{ID: strings.Split(m.tokens[state.Viewer], "_")[1]}})
 		},
@@ -414,4 +416,24 @@ func TestAdminRevokesSessionsAndLinks(t *testing.T) {
 	}
 	f.awaitClose(display)
 	b.expect(401, "POST /v1/session", unused)
+}
+
+func TestRefusedLinkStaysValid(t *testing.T) {
+	f := newConsoleFixture(t)
+	b := newCookieClient(t, f.follower)
+	login, console := f.newLink(wire.LinkRequest{}), f.newLink(consoleLink(0, "vnc"))
+	b.expect(400, "POST /v1/session", wire.SessionRequest{Link: login.Link, For: "console"})
+	b.expect(400, "POST /v1/session", wire.SessionRequest{Link: console.Link, For: "login"})
+	own := b.logIn(wire.SessionRequest{Token: f.tokens[state.Admin]})
+	b.expect(409, "POST /v1/session", login)
+	b.logIn(wire.SessionRequest{Link: console.Link, For: "console"})
+	if got := b.logIn(wire.SessionRequest{}); got != own {
+		t.Errorf("%+v became %+v", own, got)
+	}
+	b.expect(200, "DELETE /v1/session", nil)
+	first := b.logIn(login)
+	b.logIn(f.newLink(wire.LinkRequest{}))
+	if _, kept := f.rec.State().Sessions.Get(first.ID); kept {
+		t.Error("a link of the same owner didn't replace the session")
+	}
 }

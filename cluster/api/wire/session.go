@@ -9,6 +9,7 @@ const PageHeader = "X-Novaplan-Page"
 type SessionRequest struct {
 	Token string `json:"token,omitempty"`
 	Link  string `json:"link,omitempty" doc:"the secret of a one-time link"`
+	For   string `json:"for,omitempty" enum:"login,console" doc:"a link of the other kind is refused and stays valid"`
 }
 
 // Session describes who is logged in.

@@ -17,7 +17,7 @@ import { operationsView } from './operations.js';
 import { pendingView, plansView } from './plans.js';
 import { differenceView, rollbackView, specView } from './spec.js';
 import { clearStore, onRedraw, redraw, redrawNow, store } from './store.js';
-import { emptyPage, skeleton } from './widgets.js';
+import { emptyPage, problemNotice, skeleton } from './widgets.js';
 
 /**
  * A view lives as long as its address is shown, and keeps its state in its closure.
@@ -60,18 +60,22 @@ const loadingView = {
 let view = loadingView;
 /** Counts the views that were shown, so that each gets elements of its own. */
 let visits = 0;
+/** Why the login link was refused. It stays above the first view. @type {Problem | undefined} */
+let linkProblem;
 
 function draw() {
   if (view === loadingView && store.loaded) view = route();
   const title = [view.title, store.summary.fleet, 'novaplan'].filter(Boolean).join(' · ');
   if (document.title !== title) document.title = title;
-  render(document.body, frame(view.section, h('div.page', { key: `${visits} ${store.loaded}` }, view.render())));
+  const page = h('div.page', { key: `${visits} ${store.loaded}` }, problemNotice(linkProblem), view.render());
+  render(document.body, frame(view.section, page));
 }
 
 /** @param {View} next */
 function show(next) {
   view = next;
   visits++;
+  linkProblem = undefined;
   document.querySelector('main')?.focus({ preventScroll: true });
   redrawNow();
 }
@@ -98,6 +102,7 @@ function navigate() {
 
 async function run() {
   let problem = await redeemLink();
+  linkProblem = problem;
   entry = markEntry();
   for (;;) {
     store.session = await findSession();

@@ -13,7 +13,7 @@ export async function redeemLink() {
   const { kind, name: link } = here();
   if (kind !== 'login') return undefined;
   history.replaceState(null, '', '#/');
-  return link ? post('session', { link }).then(() => undefined, asProblem) : undefined;
+  return link ? post('session', { link, for: 'login' }).then(() => undefined, asProblem) : undefined;
 }
 
 /** Asks until the server says whether there is a session. @returns {Promise<wire.Session | undefined>} */

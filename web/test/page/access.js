@@ -69,8 +69,11 @@ test('access', async (t) => {
     await carol.visit('#/');
     await carol.press(/certificate/);
     await carol.sees('carol · operator');
+    await carol.page.goto(new URL(await server.run('web')).hash);
+    await carol.sees('you are logged in as certificate carol', '.notice');
+    await carol.sees('carol · operator');
     await carol.sees('No hosts yet');
-    carol.hadNoErrors(/401.*session/);
+    carol.hadNoErrors(/40[19].*session/);
     await carol.page.close();
   });
 

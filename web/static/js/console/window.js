@@ -13,9 +13,8 @@ async function findConsole() {
   if (!fragment) throw new Error(`This address lacks its end, after “#”.\n${advice}`);
   const session = await request(locate('v1/session'), {
     method: 'POST', headers: {'Content-Type': 'application/json', 'X-Novaplan-Page': '1'},
-    body: JSON.stringify({link: fragment}),
+    body: JSON.stringify({link: fragment, for: 'console'}),
   });
-  if (!session.console) throw new Error(`This link isn’t for a console.\n${advice}`);
   // The secret is spent. With the new address, reloading works for as long as the session does.
   history.replaceState(null, '', '#' + new URLSearchParams(session.console));
   return session.console;
