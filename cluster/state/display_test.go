@@ -17,3 +17,14 @@ func TestDisplayNeedsLevelContent(t *testing.T) {
 		}
 	}
 }
+
+func TestQXLImpliesSPICEFromLevelContent(t *testing.T) {
+	qxl := map[string]string{"hw_video_model": "qxl"}
+	for level, want := range map[uint32]bool{
+		0: true, state.LevelMain: false, state.LevelContent - 1: false, state.LevelContent: true,
+	} {
+		if got := (state.State{Level: level}).WantsSPICE("", qxl); got != want {
+			t.Errorf("level %d: %t", level, got)
+		}
+	}
+}

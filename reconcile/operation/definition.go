@@ -74,7 +74,7 @@ func (r *Runner) definition(inst *state.Instance) (hypervisor.Definition, error)
 // must still be able to start; plans warn about it.
 func (r *Runner) servesSPICE(inst *state.Instance, properties map[string]string) bool {
 	want := r.desired.Index.Instances[inst.Address]
-	if want == nil || !want.Display.WantsSPICE(properties) {
+	if want == nil || !r.env.Record.State().WantsSPICE(want.Display, properties) {
 		return false
 	}
 	var capability string

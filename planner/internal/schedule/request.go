@@ -32,7 +32,7 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 		if proto.Image != nil {
 			properties = proto.Image.Properties
 		}
-		proto.SPICE = in.Display.WantsSPICE(properties)
+		proto.SPICE = pk.given.State.WantsSPICE(in.Display, properties)
 		pk.templates[key] = proto
 	}
 	r := *proto
