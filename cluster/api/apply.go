@@ -174,7 +174,7 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 	}
 	// A pending plan keeps its own commit, because it didn't come from the approver's folder.
 	if p, ok := h.Planner.State().Plans.Get(req.From.Pending); ok {
-		a.Message, a.Commit = cmp.Or(a.Message, p.Manifest.Message), p.Manifest.Commit
+		a.Message, a.Commit = joinMessages(p.Manifest.Message, a.Message), p.Manifest.Commit
 	}
 	a.Spec, err = h.resolveSpec(req.Spec, req.From)
 	req.Spec = nil                   // or it would stay in memory for as long as the work is followed
@@ -182,6 +182,14 @@ func (h *Handler) buildApproval(ctx context.Context, in *applyInput) (planner.Ap
 		err = keyusage.CheckSpec(h.Keys, a.Spec)
 	}
 	return a, err
+}
+
+// joinMessages returns the message of a pending plan's revision: its author's, followed by its approver's.
+func joinMessages(author, approver string) string {
+	if author == "" || approver == "" || author == approver {
+		return cmp.Or(author, approver)
+	}
+	return author + " (approved: " + approver + ")"
 }
 
 func (h *Handler) lookUpOperations(ids []string) []wire.Operation {

@@ -138,7 +138,9 @@ func TestPendingPlanHasTextAndIsApprovedWithAWord(t *testing.T) {
 	h.ports.PlanText = func(p *wire.Plan, o api.PlanTextOptions) string { return fmt.Sprint(p.Summary.Create, o) }
 	h.server = h.serve(h.ports)
 	c, s := h.as(state.Operator), h.encoded(fleet(2, ""))
-	id, err := c.SubmitPlan(t.Context(), wire.SubmitRequest{Spec: s, Digest: h.plan(s).Digest, Why: []string{"large"}})
+	id, err := c.SubmitPlan(t.Context(), wire.SubmitRequest{
+		Spec: s, Digest: h.plan(s).Digest, Why: []string{"large"}, Message: "two more",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -149,6 +151,10 @@ func TestPendingPlanHasTextAndIsApprovedWithAWord(t *testing.T) {
 	}
 	h.raw(state.Operator, "POST", "/v1/apply", wire.ApplyRequest{From: from, Digest: p.Digest, Message: "ann agrees"},
 		nil)
+	_, revisions := h.raw(state.Viewer, "GET", "/v1/revisions", nil, nil)
+	if !strings.Contains(revisions, `"two more (approved: ann agrees)"`) {
+		t.Errorf("a message is lost: %s", revisions)
+	}
 	h.until("the word is in the history", func(st state.State) bool {
 		return slices.ContainsFunc(slices.Collect(st.EventsAfter(0)), func(e *state.Event) bool {
 			return e.Message == "plan "+id+" approved: ann agrees" && strings.Contains(e.By, "the operator")
