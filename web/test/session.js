@@ -46,7 +46,8 @@ async function openLink(page, link) {
 	return response.status();
 }
 
-run(`novaplan tls ca browser -domain example.org && mkdir -p .pki/nssdb && certutil -d .pki/nssdb -N --empty-password &&
+run(`novaplan tls ca browser -domain example.org -network 192.0.2.0/24 &&
+	mkdir -p .pki/nssdb && certutil -d .pki/nssdb -N --empty-password &&
 	certutil -d .pki/nssdb -A -t C,, -n novaplan -i ca-browser.crt`);
 
 test('a link logs in once, for all members', async (t) => {
