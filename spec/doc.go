@@ -8,18 +8,5 @@
 // index), and that order decides placement and breaks ties. Blocks refer to each other by Address, never by pointer, so
 // a Spec can be encoded, compared and stored in parts.
 //
-// # Adding an attribute to instance
-//
-// The compiler finds none of these places. [Instance.Display] is an example that touches them all.
-//
-//   - Here: a field that is omitted when zero, so that existing specs keep their digests.
-//   - spec/lang: a row in instanceTable, and the name in ignorableAttributes.
-//   - cluster/state: LevelOf, because older members can't read the field. Controller.Submit in reconcile checks the
-//     level of pending plans separately.
-//   - planner: ignorable, for ignore_changes; settingChanges in internal/inplace, if an edit needs no operation;
-//     guestEdits in internal/oneoff, if users expect a reboot to apply it; attributeEdits in the tests.
-//   - If it restricts hosts: a filter in planner/placement, Request and its facts, and requestKey in
-//     planner/internal/schedule. The last two are cache keys.
-//   - If it shapes the domain: Runner.definition in reconcile/operation, hypervisor.Definition, both drivers and their
-//     conformance suite.
+// CONTRIBUTING.md lists the steps for adding an attribute to instances.
 package spec
