@@ -148,6 +148,7 @@ func TestNoRouteReadsOverAMistake(t *testing.T) {
 			if op.Role == "anyone" || op.Role == "member" {
 				continue
 			}
+			h.server = h.serve(h.ports) // All routes together would exceed one handler's rate limit.
 			at := strings.NewReplacer("{id}", "x", "{request}", "x", "{from}", "1", "{to}", "1").Replace(path)
 			if op.RequestBody == nil {
 				refused(route, at, "where no body is", "body.id", `{"id":"x"}`)
