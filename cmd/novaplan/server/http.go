@@ -86,15 +86,21 @@ func (s *server) withPage(next http.Handler) http.Handler {
 	return web.LiveHandler(os.DirFS(dir), next)
 }
 
-// tokenSyncTimeout exceeds the time that a healthy follower needs to apply a new commit.
-const tokenSyncTimeout = 250 * time.Millisecond
+// tokenSyncTimeout exceeds the time that a healthy follower needs to apply a new commit. An idle leader announces one
+// after up to twice raft's commit timeout, which makes 400 ms on a WAN.
+func tokenSyncTimeout(profile cluster.Profile) time.Duration {
+	if profile == cluster.WAN {
+		return 1500 * time.Millisecond
+	}
+	return 250 * time.Millisecond
+}
 
 // awaitToken gives a follower a moment to learn of a token or session that the leader has just created.
 func (s *server) awaitToken(ctx context.Context, known func() bool) {
 	if id, _ := s.node.Leader(); id == s.conf.Name {
 		return
 	}
-	late := time.NewTimer(tokenSyncTimeout)
+	late := time.NewTimer(tokenSyncTimeout(s.conf.Profile))
 	defer late.Stop()
 	for {
 		changes := s.node.Changes() // Subscribe before checking, so that no change is missed.
