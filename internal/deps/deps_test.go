@@ -210,7 +210,7 @@ var rooms = map[string][]string{
 		cmd + "server/tokenuse"},
 	cmd + "apply": {"cluster", "cluster/api", "cluster/state", "planner", "reconcile", "spec",
 		"spec/lang", cmd + "cli", cmd + "connect", cmd + "execution", cmd + "planning", cmd + "progress",
-		cmd + "render", cmd + "secrets", cmd + "specdir"},
+		cmd + "render", cmd + "secrets", cmd + "specdir", cmd + "tuning"},
 	cmd + "watcher": {"cluster", "cluster/api", "cluster/seal", "cluster/state", "planner",
 		"reconcile", "reconcile/driftcontrol", "spec", "spec/watch", cmd + "cli", cmd + "connect", cmd + "execution",
 		cmd + "images",
