@@ -16,14 +16,16 @@ var (
 	notInAnchor  = regexp.MustCompile(`[^\w -]`)
 )
 
-// findFiles returns the files that have an extension, relative to the root. It skips hidden folders and build output.
+// findFiles returns the files that have an extension, relative to the root. It skips hidden folders, build output and
+// other projects' files.
 func findFiles(t *testing.T, extension string) (files []string) {
 	t.Helper()
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil || name == ".":
 			return err
-		case entry.IsDir() && (name == "bin" || strings.HasPrefix(entry.Name(), ".")):
+		case entry.IsDir() && (name == "bin" || name == "web/node_modules" || name == "web/static/vendor" ||
+			strings.HasPrefix(entry.Name(), ".")):
 			return fs.SkipDir
 		case path.Ext(name) == extension:
 			files = append(files, name)

@@ -369,7 +369,7 @@ func TestRequestsOfARevokedCertificate(t *testing.T) {
 	revoked := false
 	keeper.SetRevocationCheck(func(serial string) bool { return revoked && serial == pki.Serial(certs[0]) })
 	member := &server{certs: keeper}
-	want := auth.Holder{Name: "mallory", Role: "viewer", Serial: pki.Serial(certs[0])}
+	want := auth.Holder{Name: "mallory", Role: "viewer", Serial: pki.Serial(certs[0]), Expires: certs[0].NotAfter}
 	if got, ok := member.certificateOf(connection); !ok || got != want {
 		t.Errorf("before: %+v, %t", got, ok)
 	}
