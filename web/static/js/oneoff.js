@@ -3,6 +3,7 @@
 import { obstacle } from './capacity.js';
 import { h } from './dom.js';
 import { capitalize, dotted, short } from './format.js';
+import { Objection } from './objection.js';
 import { isEmpty } from './plan.js';
 import { Proposal } from './proposal.js';
 import { mayChange, redrawNow, store } from './store.js';
@@ -38,7 +39,7 @@ const options = {
 
 /** @param {string} instance its address */
 export function oneOffEvents(instance) {
-  /** @type {{ask: wire.Ask, proposal: Proposal} | undefined} */
+  /** @type {{ask: wire.Ask, proposal: Proposal, objection: Objection} | undefined} */
   let open;
 
   function close() {
@@ -50,7 +51,8 @@ export function oneOffEvents(instance) {
   /** @param {string} action */
   function toggle(action) {
     const ask = { action, instance };
-    open = open?.ask.action === action ? undefined : { ask, proposal: new Proposal({ options: { asks: [ask] } }) };
+    open = open?.ask.action === action ? undefined :
+      { ask, proposal: new Proposal({ options: { asks: [ask] } }), objection: new Objection(ask) };
   }
 
   const buttons = () => mayChange() && Object.keys(options).map((action) => button(capitalize(action),
@@ -58,7 +60,8 @@ export function oneOffEvents(instance) {
 
   function question() {
     if (!open) return undefined;
-    const { ask, proposal } = open;
+    const { ask, proposal, objection } = open;
+    const isPossible = proposal.plan && !isEmpty(proposal.plan);
     const { waiting, folder } = store.summary;
     const label = `${capitalize(ask.action)} ${short(instance)}`;
     const onkeydown = (/** @type {KeyboardEvent} */ event) => {
@@ -69,8 +72,9 @@ export function oneOffEvents(instance) {
       (waiting.length > 0 || folder?.problem) &&
         h('p.meta', 'This goes by the spec in force. The files have changes that aren’t applied yet.'),
       proposal.render(),
+      h('div', isPossible && objection.render()),
       proposal.decision(button('Leave it', close),
-        proposal.plan && !isEmpty(proposal.plan) && proposal.button(label, '', close)));
+        isPossible && objection.isClear && proposal.button(label, '', close)));
   }
 
   return { buttons, question };

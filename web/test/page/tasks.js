@@ -133,6 +133,20 @@ step('one-off events ask, and happen', async () => {
   await ann.sees(/rebuild done/, '.timeline');
 });
 
+step('a lock that waits for approval holds a rebuild back', async () => {
+  const before = server.spec;
+  await propose('state  = "stopped"', 'state  = "stopped"\n  locked = "evidence"');
+  await ann.visit('#/instance/spare');
+  await ann.press('Rebuild');
+  await ann.sees('evidence', '.notice');
+  assert.equal(await ann.button('Rebuild spare').count(), 0);
+  await page.getByLabel('Go by the spec').check();
+  await ann.button('Rebuild spare').waitFor();
+  server.spec = before;
+  await ann.visit('#/');
+  await page.locator('.needs').waitFor({ state: 'hidden' });
+});
+
 step('a locked instance is refused in the words of the command line', async () => {
   const printed = await server.run('reboot', 'instance.ledger').then(assert.fail, (error) => error.stdout);
   await ann.visit('#/instance/ledger');

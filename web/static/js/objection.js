@@ -1,0 +1,57 @@
+// A one-off event goes by the spec in force. Like the commands, the page holds it back if an edit that isn't applied
+// yet forbids it: a lock, for example, that was saved together with a change that waits for approval.
+
+import { post } from './api.js';
+import { h } from './dom.js';
+import { Query } from './request.js';
+import { redrawNow, store } from './store.js';
+import { notice, problemNotice } from './widgets.js';
+
+/** Returns why a waiting spec doesn't allow an event. @param {string} pending @param {wire.Ask} ask */
+async function reasonsOf(pending, ask) {
+  /** @type {wire.Plan} */
+  const plan = await post('plan', { from: { pending }, options: { asks: [ask] } });
+  const isAbout = (/** @type {{address?: string}} */ { address }) => address === ask.instance;
+  if (plan.changes.some(isAbout)) return [];
+  return [
+    ...plan.errors.filter((error) => isAbout(error) && error.code !== 'no-instance').map(({ summary }) => summary),
+    ...plan.unplaced.filter(isAbout).map(({ address, reason }) => `${address}: ${reason.message}`),
+  ];
+}
+
+export class Objection {
+  #overruled = false;
+  #ask;
+  #query;
+
+  /** @param {wire.Ask} ask is checked again whenever the caller changes it */
+  constructor(ask) {
+    this.#ask = ask;
+    this.#query = new Query(async () =>
+      (await Promise.all(store.summary.waiting.map(({ id }) => reasonsOf(id, ask)))).flat());
+  }
+
+  get #answer() {
+    return this.#query.once(this.#ask, store.summary.waiting.map(({ id }) => id));
+  }
+
+  /** Whether the event may be approved. */
+  get isClear() {
+    if (this.#overruled || store.summary.waiting.length === 0) return true;
+    const { value, loading, problem } = this.#answer;
+    return !loading && !problem && value?.length === 0;
+  }
+
+  render() {
+    const { value = [], problem } = this.#answer;
+    const onchange = () => {
+      this.#overruled = !this.#overruled;
+      redrawNow();
+    };
+    return (problem || value.length > 0) && [
+      problemNotice(problem) ?? notice('warn', 'A plan that waits for approval is against it.', value),
+      h('div.fields', h('label',
+        h('input', { type: 'checkbox', checked: this.#overruled, onchange }), 'Go by the spec that was applied last')),
+    ];
+  }
+}
