@@ -19,6 +19,7 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 	if base == nil {
 		base = state.NewDesired(&spec.Spec{})
 	}
+	files := proposed
 	var ambiguous map[spec.Address]string
 	switch {
 	case o.Destroy:
@@ -38,7 +39,8 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 		identity.WithImpliedMoves(st, base.Spec, canonicalize(st, proposed)))
 	proposed = withKnownDigests(st, withIgnoredChanges(st, proposed))
 	st = st.Propose(proposed)
-	st.Desired.Base, st.Desired.Unclear = identity.RenameBase(base, st.Desired), ambiguous
+	st.Desired.Base = withUnappliedProtection(identity.RenameBase(base, st.Desired), files, st.Desired.Index)
+	st.Desired.Unclear = ambiguous
 	return st
 }
 
