@@ -43,7 +43,7 @@ func (h *Handler) computePlan(ctx context.Context, req *in[wire.PlanRequest]) (*
 			Code: CodeInvalid, Message: fmt.Sprintf("body.text: want normal or wide, not %.20q", text),
 		}
 	}
-	desired, err := h.resolveSpec(req.Body.Spec, req.Body.From)
+	desired, err := h.resolvePlanSpec(&req.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -56,6 +56,23 @@ func (h *Handler) computePlan(ctx context.Context, req *in[wire.PlanRequest]) (*
 			PlanTextOptions{Wide: text == "wide", Chosen: len(options.Target)+len(options.Exclude) > 0})
 	}
 	return respond(plan)
+}
+
+// resolvePlanSpec is resolveSpec for a plan, which may also be about the watched folder.
+func (h *Handler) resolvePlanSpec(req *wire.PlanRequest) (*spec.Spec, error) {
+	switch {
+	case !req.Folder:
+		return h.resolveSpec(req.Spec, req.From)
+	case req.Spec != nil || req.From != (wire.From{}):
+		return nil, &wire.Error{
+			Code: CodeInvalid, Message: "a request is about one spec: folder excludes spec and from",
+		}
+	case h.FolderSpec != nil:
+		if s, err := h.FolderSpec(); s != nil || err != nil {
+			return s, err
+		}
+	}
+	return nil, &wire.Error{Code: CodeNotFound, Message: "this server has read no valid spec from a spec_dir"}
 }
 
 // addPlanText fills in the text of a plan for desired, which is nil for the spec in force.

@@ -65,6 +65,8 @@ type Ports struct {
 	LastObservation func() *planner.Observed
 	// TryInFolder evaluates the watched folder as it would be after a change. Calls never overlap. It may be nil.
 	TryInFolder func(context.Context, whatif.Change) (FolderTrial, error)
+	// FolderSpec returns the last valid spec of the watched folder, sealed, or nil if there is none. It may be nil.
+	FolderSpec func() (*spec.Spec, error)
 	// PlanText formats a plan as the command line does. If it is nil, plans have no text.
 	PlanText func(*wire.Plan, PlanTextOptions) string
 

@@ -45,6 +45,7 @@ type PlanRequest struct {
 	From    From    `json:"from,omitzero"`
 	Options Options `json:"options,omitzero"`
 	Text    string  `json:"text,omitempty" enum:"normal,wide" doc:"also return the plan as text, in this format"`
+	Folder  bool    `json:"folder,omitempty" doc:"plan the last valid spec of the server's spec_dir"`
 }
 
 // ApplyRequest approves a plan, which Base and Digest identify.

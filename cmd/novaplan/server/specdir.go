@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/api"
@@ -40,7 +41,8 @@ type specFolder struct {
 	activeKeyID  func() string
 	offeredKeyID string // the active key at the last offer
 
-	quiet *cli.Context // for evaluations
+	quiet   *cli.Context              // for evaluations
+	offered atomic.Pointer[spec.Spec] // the last offer, for requests
 
 	names   []string  // the file names at the last offer
 	renamed time.Time // when the set of names last changed; zero if never
@@ -202,6 +204,7 @@ func (f *specFolder) reofferIfRekeyed() {
 }
 
 func (f *specFolder) sendOffer(s *spec.Spec) {
+	f.offered.Store(s)
 	f.offer(folderOffer{
 		Spec: s, Folder: f.dir, Commit: specdir.Commit(f.dir, f.ReadPaths()...), Saved: f.savedAt(),
 		Check: specdir.MisnamedCheck(f.Misnamed), SetVerdict: f.Tracker.VerdictFunc(),

@@ -10,6 +10,14 @@ import (
 	"github.com/novaplan/novaplan/spec/whatif"
 )
 
+// folderSpec implements api.Ports.FolderSpec.
+func (s *server) folderSpec() (*spec.Spec, error) {
+	if f := s.folder.Load(); f != nil && f.offered.Load() != nil {
+		return f.seal(f.offered.Load())
+	}
+	return nil, nil
+}
+
 // tryInFolder implements api.Ports.TryInFolder.
 func (s *server) tryInFolder(ctx context.Context, change whatif.Change) (api.FolderTrial, error) {
 	if f := s.folder.Load(); f != nil {

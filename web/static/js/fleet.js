@@ -57,7 +57,7 @@ function verdict(instances) {
     differing > 0 && h('a', { href: '#/?q=is:differing' }, `${number(differing)} not as wanted`),
     differing > 0 && unseen > 0 && ', ',
     unseen > 0 && h('a', { href: '#/?q=state:unknown' }, `${number(unseen)} can’t be seen`),
-    !differing && !unseen && 'All as wanted');
+    !differing && !unseen && (store.summary.folder?.problem ? 'All as applied last' : 'All as wanted'));
 }
 
 export const firstSteps = () => emptyPage('No hosts yet',

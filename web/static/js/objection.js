@@ -7,10 +7,16 @@ import { Query } from './request.js';
 import { redrawNow, store } from './store.js';
 import { notice, problemNotice } from './widgets.js';
 
-/** Returns why a waiting spec doesn't allow an event. @param {string} pending @param {wire.Ask} ask */
-async function reasonsOf(pending, ask) {
+/** The specs that may come into force next, as a request selects them. */
+const unappliedSpecs = () => [
+  ...store.summary.waiting.map(({ id }) => ({ from: { pending: id } })),
+  ...store.summary.folder?.good ? [{ folder: true }] : [],
+];
+
+/** Returns why a spec doesn't allow an event. @param {object} spec @param {wire.Ask} ask */
+async function reasonsOf(spec, ask) {
   /** @type {wire.Plan} */
-  const plan = await post('plan', { from: { pending }, options: { asks: [ask] } });
+  const plan = await post('plan', { ...spec, options: { asks: [ask] } });
   const isAbout = (/** @type {{address?: string}} */ { address }) => address === ask.instance;
   if (plan.changes.some(isAbout)) return [];
   return [
@@ -28,16 +34,16 @@ export class Objection {
   constructor(ask) {
     this.#ask = ask;
     this.#query = new Query(async () =>
-      (await Promise.all(store.summary.waiting.map(({ id }) => reasonsOf(id, ask)))).flat());
+      [...new Set((await Promise.all(unappliedSpecs().map((spec) => reasonsOf(spec, ask)))).flat())]);
   }
 
   get #answer() {
-    return this.#query.once(this.#ask, store.summary.waiting.map(({ id }) => id));
+    return this.#query.once(this.#ask, unappliedSpecs(), store.summary.folder?.good);
   }
 
   /** Whether the event may be approved. */
   get isClear() {
-    if (this.#overruled || store.summary.waiting.length === 0) return true;
+    if (this.#overruled || unappliedSpecs().length === 0) return true;
     const { value, loading, problem } = this.#answer;
     return !loading && !problem && value?.length === 0;
   }
@@ -49,7 +55,7 @@ export class Objection {
       redrawNow();
     };
     return (problem || value.length > 0) && [
-      problemNotice(problem) ?? notice('warn', 'A plan that waits for approval is against it.', value),
+      problemNotice(problem) ?? notice('warn', 'The files are against it, though they aren’t applied yet.', value),
       h('div.fields', h('label',
         h('input', { type: 'checkbox', checked: this.#overruled, onchange }), 'Go by the spec that was applied last')),
     ];

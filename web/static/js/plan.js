@@ -55,9 +55,8 @@ export function messageNotice(tone, { summary, detail, source }) {
 
 /** @param {wire.Unplaced} unplaced */
 export const unplacedNotice = ({ address, reason, placement: p }) =>
-  notice('bad', `${nameOf(address)} fits on no host`, [
+  notice('bad', `${nameOf(address)} can’t be placed`, [
     reason.message,
-    p?.rejections && `${count(p.candidates, 'host')}: ${p.rejections.map((r) => `${r.hosts} ${r.filter}`).join(', ')}`,
     p?.nearest && `Nearest: ${hostName(p.nearest.host)}, ${p.nearest.message}`,
   ]);
 

@@ -133,9 +133,11 @@ step('one-off events ask, and happen', async () => {
   await ann.sees(/rebuild done/, '.timeline');
 });
 
-step('a lock that waits for approval holds a rebuild back', async () => {
+step('a lock that is saved but not applied holds a rebuild back', async () => {
   const before = server.spec;
   await propose('state  = "stopped"', 'state  = "stopped"\n  locked = "evidence"');
+  await ann.press('Refuse');
+  await ann.sees('dropped');
   await ann.visit('#/instance/spare');
   await ann.press('Rebuild');
   await ann.sees('evidence', '.notice');

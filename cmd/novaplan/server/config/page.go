@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,6 +32,9 @@ func setPublicURL(r *reader, v cty.Value) error {
 		strings.ContainsAny(text, "?#") {
 		return fmt.Errorf("%q: want the address that people open, such as https://example.org/novaplan, "+
 			"without a user, ? or #", text)
+	}
+	if port, err := strconv.ParseUint(u.Port(), 10, 16); u.Port() != "" && (err != nil || port == 0) {
+		return fmt.Errorf("%q: want a port from 1 to 65535", text)
 	}
 	defaultPort := ":443"
 	if u.Scheme == "http" {

@@ -21,6 +21,9 @@ export async function request(url, options) {
   const response = await fetch(url, {cache: 'no-store', signal: AbortSignal.timeout(20_000), ...options})
     .catch(() => { throw new Error('The server doesn’t answer.'); });
   if (response.ok) return response.json();
+  if (response.status === 401 && !options?.method) {
+    throw new Refusal('Your access has ended. Log in again, or ask for a new link.', {cause: response.status});
+  }
   const problem = await response.json().catch(() => ({}));
   const text = [problem.title ?? `The server answers ${response.status}.`, ...problem.details ?? []].join('\n');
   throw response.status < 500 && response.status !== 429 ? new Refusal(text, {cause: response.status}) : new Error(text);
