@@ -75,7 +75,9 @@ func (h *Handler) buildOverview() *wire.Overview {
 	seen, reported := h.lastObserved()
 	s := h.buildStatus(st, convert.SpecInForce(st), seen, reported)
 	hideObservationLag(s, st, time.Now())
-	return overview.FromStatus(s, st)
+	o := overview.FromStatus(s, st)
+	o.Summary.Unapplied = h.FolderDiffers != nil && h.FolderDiffers(st)
+	return o
 }
 
 // lastObserved returns the last observation of the hosts, which is never nil, and the addresses that guests reported.

@@ -67,6 +67,8 @@ type Ports struct {
 	TryInFolder func(context.Context, whatif.Change) (FolderTrial, error)
 	// FolderSpec returns the last valid spec of the watched folder, sealed, or nil if there is none. It may be nil.
 	FolderSpec func() (*spec.Spec, error)
+	// FolderDiffers reports whether that spec differs from the one in force. It is called often, and may be nil.
+	FolderDiffers func(state.State) bool
 	// PlanText formats a plan as the command line does. If it is nil, plans have no text.
 	PlanText func(*wire.Plan, PlanTextOptions) string
 

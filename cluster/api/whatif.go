@@ -131,10 +131,14 @@ func (h *Handler) tryChange(ctx context.Context, change whatif.Change) (trial Fo
 	return trial, nil
 }
 
+// UnappliedBlocks returns the blocks of the spec in force that applying s would change. Its secrets must be sealed.
+func UnappliedBlocks(st state.State, s *spec.Spec) []wire.BlockDiff {
+	return specdiff.Compare(convert.SpecInForce(st), planner.Propose(st, s, planner.Options{}).Desired.Spec)
+}
+
 // noteOtherChanges warns if the edited folder differs from the spec in force in more than the subject of the change.
 func noteOtherChanges(o *whatif.Outcome, st state.State, subject spec.Address) {
-	proposed := planner.Propose(st, o.Spec, planner.Options{}).Desired.Spec
-	others := slices.DeleteFunc(specdiff.Compare(convert.SpecInForce(st), proposed), func(d wire.BlockDiff) bool {
+	others := slices.DeleteFunc(UnappliedBlocks(st, o.Spec), func(d wire.BlockDiff) bool {
 		a := spec.Address(d.Address)
 		return a == subject || a.Block() == subject && d.Change != "changed"
 	})

@@ -174,10 +174,12 @@ const steps = {
     await guest.page.reload();
     await guest.connected();
 
+    const stranger = await newPerson();
     for (const old of [link, viaProxy(EXPIRED_LINK)]) {
-      const { page } = await openTab(person, old);
+      const { page } = await openTab(stranger, old);
       await page.getByText('was used before, or has expired').waitFor();
     }
+    await stranger.close();
     await person.close();
   },
 

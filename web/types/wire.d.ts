@@ -45,7 +45,7 @@ declare namespace wire {
   interface Summary {
     fleet: string; mode: string; revision: number; last_event: number; drifts: number;
     waiting: PendingPlan[]; work: Work[];
-    folder?: { path: string; good?: string; problem?: string; detail?: string[] };
+    folder?: { path: string; good?: string; problem?: string; detail?: string[] }; unapplied?: boolean;
     keeping?: { cut_off?: string; drift: Drift[] };
   }
   interface Overview {

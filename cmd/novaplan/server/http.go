@@ -223,7 +223,7 @@ func (s *server) serveAPI() {
 		Record: s.node, Members: &memberAPI{node: s.node, self: s.conf.Name, sealer: s.sealer}, Sealer: s.sealer,
 		Keys: secrets.Keyring(s.sealer.loadKey), Auth: s.http.auth,
 		LastObservation: s.backend.LastObservation, PlanText: connect.PlanText, TryInFolder: s.tryInFolder,
-		FolderSpec: s.folderSpec,
+		FolderSpec: s.folderSpec, FolderDiffers: s.folderDiffers,
 		Leader: func() (string, bool) {
 			id, address := s.node.Leader()
 			return address, id == s.conf.Name

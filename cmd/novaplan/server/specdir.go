@@ -41,8 +41,9 @@ type specFolder struct {
 	activeKeyID  func() string
 	offeredKeyID string // the active key at the last offer
 
-	quiet   *cli.Context              // for evaluations
-	offered atomic.Pointer[spec.Spec] // the last offer, for requests
+	quiet    *cli.Context              // for evaluations
+	offered  atomic.Pointer[spec.Spec] // the last offer, for requests
+	compared atomic.Pointer[folderComparison]
 
 	names   []string  // the file names at the last offer
 	renamed time.Time // when the set of names last changed; zero if never

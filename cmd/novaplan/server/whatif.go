@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/api"
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/whatif"
@@ -16,6 +17,32 @@ func (s *server) folderSpec() (*spec.Spec, error) {
 		return f.seal(f.offered.Load())
 	}
 	return nil, nil
+}
+
+// folderComparison caches whether an offered spec differs from a revision.
+type folderComparison struct {
+	offered  *spec.Spec
+	revision uint64
+	differs  bool
+}
+
+// folderDiffers implements api.Ports.FolderDiffers.
+func (s *server) folderDiffers(st state.State) bool {
+	f := s.folder.Load()
+	if f == nil || f.offered.Load() == nil {
+		return false
+	}
+	offered := f.offered.Load()
+	if last := f.compared.Load(); last != nil && last.offered == offered && last.revision == st.Revision {
+		return last.differs
+	}
+	sealed, err := f.seal(offered)
+	if err != nil {
+		return false // Secrets can't be compared until the key is back.
+	}
+	differs := len(api.UnappliedBlocks(st, sealed)) > 0
+	f.compared.Store(&folderComparison{offered: offered, revision: st.Revision, differs: differs})
+	return differs
 }
 
 // tryInFolder implements api.Ports.TryInFolder.

@@ -29,12 +29,18 @@ export function hostItem({ name, state, last_seen: seen, instances }) {
 
 /** @returns {Item[]} */
 function failures() {
-  const { folder, keeping } = store.summary;
+  const { folder, keeping, unapplied, waiting, revision } = store.summary;
   const hosts = [...store.hosts.values()].filter(isFailing);
   const items = hosts.map(hostItem);
   if (keeping?.cut_off) items.unshift({ tone: 'bad', title: 'Nothing is being repaired', text: keeping.cut_off });
   if (folder?.problem) {
     items.unshift({ tone: 'bad', title: 'The folder is refused', text: folder.problem, href: '#/spec' });
+  } else if (unapplied && !waiting.length) {
+    items.push({
+      tone: 'warn', title: 'The folder differs from the spec in force', href: '#/spec',
+      text: ['Run ', h('code', 'novaplan apply'), ` in ${folder?.path}`,
+        revision > 0 && `, or put the files back as in revision ${revision}`, '.'],
+    });
   }
   for (const [first, ...others] of recentFailures()) {
     items.push({

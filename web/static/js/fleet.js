@@ -49,15 +49,15 @@ function zones(all) {
   ];
 }
 
-/** @param {wire.Instance[]} instances */
-function verdict(instances) {
+/** @param {wire.Instance[]} instances @param {string} allWell the words if none stands out */
+function verdict(instances, allWell) {
   const differing = instances.filter(differs).length;
   const unseen = instances.filter((i) => i.state === 'unknown').length;
   return h('p.meta',
     differing > 0 && h('a', { href: '#/?q=is:differing' }, `${number(differing)} not as wanted`),
     differing > 0 && unseen > 0 && ', ',
     unseen > 0 && h('a', { href: '#/?q=state:unknown' }, `${number(unseen)} can’t be seen`),
-    !differing && !unseen && (store.summary.folder?.problem ? 'All as applied last' : 'All as wanted'));
+    !differing && !unseen && allWell);
 }
 
 export const firstSteps = () => emptyPage('No hosts yet',
@@ -70,11 +70,11 @@ export function fleetView() {
   const folds = new Folds(4);
   const [cachedZones, cachedVerdict] = [memo(zones), memo(verdict)];
   const render = () => {
-    const { hosts, instances } = store;
+    const { hosts, instances, summary } = store;
     if (!hosts.size && !instances.size) return [attention(folds), firstSteps()];
     return [
       h('div.title', h('h1', `${count(instances.size, 'instance')} on ${count(hosts.size, 'host')}`),
-        cachedVerdict(table.rows())),
+        cachedVerdict(table.rows(), summary.unapplied || summary.folder?.problem ? 'All as applied last' : 'All as wanted')),
       attention(folds),
       cachedZones(hosts),
       table.render(),

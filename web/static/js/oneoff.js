@@ -62,14 +62,14 @@ export function oneOffEvents(instance) {
     if (!open) return undefined;
     const { ask, proposal, objection } = open;
     const isPossible = proposal.plan && !isEmpty(proposal.plan);
-    const { waiting, folder } = store.summary;
+    const { waiting, folder, unapplied } = store.summary;
     const label = `${capitalize(ask.action)} ${short(instance)}`;
     const onkeydown = (/** @type {KeyboardEvent} */ event) => {
       if (event.key === 'Escape') close();
     };
     return h('section.panel', { key: ask.action, 'aria-label': label, tabindex: -1, mount: focus, onkeydown },
       h('div.fields', options[ask.action](ask)),
-      (waiting.length > 0 || folder?.problem) &&
+      (waiting.length > 0 || unapplied || folder?.problem) &&
         h('p.meta', 'This goes by the spec in force. The files have changes that aren’t applied yet.'),
       proposal.render(),
       h('div', isPossible && objection.render()),

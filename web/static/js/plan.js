@@ -34,9 +34,14 @@ export const isRefused = (plan) =>
 export const effect = (plan) =>
   byAction(plan).map(([action, changes]) => `${action} ${number(changes.length)}`).join(', ') || 'no guest changes';
 
+/** Reports whether a plan changes nothing but hosts that can't be emptied. @param {wire.Plan} plan */
+const isStuckDrain = ({ changes, errors }) => changes.length > 0 &&
+  changes.every(({ address }) => errors.some((error) => error.code === 'drain-refused' && error.address === address));
+
 /** Says who notices and what is lost, like the last line of `novaplan plan`. @param {wire.Plan} plan */
 export function consequences(plan) {
   if (isRefused(plan)) return 'Nothing can be done until this is put right.';
+  if (isStuckDrain(plan)) return [h('b.bad', 'No guest moves. '), 'The host only stops taking new ones.'];
   const { interrupt, lost_disks: lost, estimate_seconds: seconds } = plan.summary;
   return [
     isBlocked(plan) && h('b.bad', 'Only a part can be done. '),
@@ -53,12 +58,19 @@ export function messageNotice(tone, { summary, detail, source }) {
   return notice(tone, [tone === 'bad' ? 'Error: ' : 'Warning: ', summary, where], detail);
 }
 
-/** @param {wire.Unplaced} unplaced */
-export const unplacedNotice = ({ address, reason, placement: p }) =>
-  notice('bad', `${nameOf(address)} can’t be placed`, [
-    reason.message,
-    p?.nearest && `Nearest: ${hostName(p.nearest.host)}, ${p.nearest.message}`,
-  ]);
+/** @param {wire.Unplaced} unplaced @param {string} [chosen] the address of the host that the user asked for */
+export function unplacedNotice({ address, reason, placement }, chosen) {
+  const nearest = placement?.nearest;
+  const headline = `${nameOf(address)} can’t ${chosen ? `move to ${hostName(chosen)}` : 'be placed'}`;
+  return notice('bad', headline, nearest && nearest.host === chosen ? [nearest.message] :
+    [reason.message, nearest && `Nearest: ${hostName(nearest.host)}, ${nearest.message}`]);
+}
+
+/** Returns the unplaced instances, except those that the error of a drain lists already. @param {wire.Plan} plan */
+function unexplained({ unplaced, errors }) {
+  const listed = new Set(errors.flatMap((error) => error.detail ?? []));
+  return unplaced.filter(({ address, reason }) => !listed.has(`${address}  ${reason.message}`));
+}
 
 /** @param {wire.Change} change */
 const signature = ({ address, action, from, to, attributes }) =>
@@ -81,8 +93,12 @@ export function planPresenter() {
   const folds = new Folds(25);
   const messages = new Folds(5);
 
-  /** @param {wire.Plan} plan @param {wire.Plan} [before] the plan that it replaces; differences are marked */
-  return (plan, before) => {
+  /**
+   * @param {wire.Plan} plan
+   * @param {wire.Plan} [before] the plan that it replaces; differences are marked
+   * @param {string} [chosen] the address of the host that a migration asks for
+   */
+  return (plan, before, chosen) => {
     const seen = before && new Set(before.changes.map(signature));
     const kept = before && new Set(plan.changes.map(signature));
     const dropped = before?.changes.filter((change) => !kept?.has(signature(change))) ?? [];
@@ -97,7 +113,7 @@ export function planPresenter() {
       plan.read_only && notice('bad', plan.read_only),
       h('ul',
         messages.list('errors', plan.errors, (message) => h('li', messageNotice('bad', message))),
-        messages.list('unplaced', plan.unplaced, (unplaced) => h('li', unplacedNotice(unplaced))),
+        messages.list('unplaced', unexplained(plan), (unplaced) => h('li', unplacedNotice(unplaced, chosen))),
         messages.list('warnings', plan.warnings, (message) => h('li', messageNotice('warn', message)))),
       byAction(plan).map(([action, changes]) => section(capitalize(action), changes, severity(changes[0]).tone)),
       dropped.length > 0 && section('No longer in the plan', dropped, 'soft'),

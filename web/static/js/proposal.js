@@ -41,7 +41,8 @@ export class Proposal {
     return [
       this.#replaced && h('div', { role: 'alert', mount: (element) => element.scrollIntoView({ block: 'center' }) },
         notice('warn', 'The fleet changed meanwhile, and nothing was approved.', ['This is the plan now.'])),
-      answer(this.#query.once(this.#request, this.#attempt), ({ plan }) => this.#present(plan, this.#replaced)),
+      answer(this.#query.once(this.#request, this.#attempt),
+        ({ plan, approval }) => this.#present(plan, this.#replaced, approval.options?.asks?.[0].host)),
     ];
   }
 

@@ -51,7 +51,8 @@ export function whatIf() {
   const show = (result) => h('div.halves',
     result.plan && h('div', h('p', result.certainty === 'estimate' && 'An estimate. ', consequences(result.plan)),
       present(result.plan)),
-    h('div.stack', h('h3', 'To do it, change the files'), instructions(result),
+    h('div.stack',
+      h('h3', 'To do it', Boolean(result.patch || result.edits.length) && ', change the files'), instructions(result),
       result.notes.map((note) => h('p.meta', note))));
 
   /** @param {string} title @param {{address: string, mode?: string, count?: number}} change @param {string} back */

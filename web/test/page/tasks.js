@@ -68,6 +68,15 @@ step('instances are found by what people remember', async () => {
   assert.deepEqual(await rowNames(ann), ['web[2]', 'web[1]', 'web[0]']);
 });
 
+step('on a phone, the headings stand above their cells', async () => {
+  const wide = page.viewportSize();
+  await page.setViewportSize({ width: 360, height: 740 });
+  const edges = (row) => page.locator(row).first().locator('> span:visible')
+    .evaluateAll((cells) => cells.map((cell) => cell.getBoundingClientRect().left));
+  assert.deepEqual(await edges('.th'), await edges('.tbody .tr'));
+  await page.setViewportSize(wide);
+});
+
 step('the keyboard reaches everything', async () => {
   await ann.keys('/', 'Escape', 'd', 'b', 'ArrowDown', 'j', 'j', 'k', 'Enter');
   await ann.sees('db[2]', 'h1');
@@ -102,6 +111,27 @@ step('an instance shows its facts, its placement and its history', async () => {
   await ann.press('Disconnect'); // the console has outlived the redrawing of its page
 });
 
+step('a console link opens again in its own browser only, until it is revoked', async () => {
+  const link = await server.run('console', '-web', 'instance.web[1]');
+  const [guest, stranger] = [await User.open(browser, server), await User.open(browser, server)];
+  const open = async (user, text) => {
+    await user.page.goto('about:blank');
+    await user.page.goto(link);
+    await user.sees(text);
+  };
+  await open(guest, /^Connected/);
+  await open(guest, /^Connected|has this console open/); // the server may not have seen the first visit end yet
+  assert.ok(!(await guest.page.evaluate(() => JSON.stringify(localStorage))).includes(link.split('_').at(-1)));
+  guest.hadNoErrors();
+  if (await guest.button('Take over').isVisible()) await guest.press('Take over');
+  await open(stranger, 'was used before');
+  await server.run('web', 'revoke', (await server.run('web', 'list')).match(/^(\S+) .*serial/m)[1]);
+  await guest.sees('Your access has ended');
+  assert.equal(await guest.button('Try again').count(), 0);
+  await open(guest, 'was used before');
+  await Promise.all([guest.page.close(), stranger.page.close()]);
+});
+
 step('one-off events ask, and happen', async () => {
   await ann.press('Reboot');
   await ann.sees('Interrupts 1 guest');
@@ -113,6 +143,8 @@ step('one-off events ask, and happen', async () => {
   await ann.press('Migrate');
   await page.locator('.panel select').selectOption('kvm-n1'); // of another zone
   await ann.sees('Nothing can be done', '.decide');
+  await ann.sees('web[0] can’t move to kvm-n1');
+  assert.match(await page.innerText('.panel .notice p'), /^zone|^availability/);
   assert.equal(await ann.button('Migrate web[0]').count(), 0);
   await page.locator('.panel select').selectOption(target);
   await ann.sees('No guest is interrupted');
@@ -147,6 +179,14 @@ step('a lock that is saved but not applied holds a rebuild back', async () => {
   server.spec = before;
   await ann.visit('#/');
   await page.locator('.needs').waitFor({ state: 'hidden' });
+});
+
+step('an impossible drain gives its reason once', async () => {
+  const { host_name: host } = await statusOf('ledger');
+  await ann.visit(`#/host/${host}?mode=drain`);
+  await ann.sees(`Nothing on ${host} will move`);
+  await ann.sees('No guest moves');
+  assert.equal(await page.locator('.panel .notice', { hasText: 'ledger' }).count(), 1);
 });
 
 step('a locked instance is refused in the words of the command line', async () => {
@@ -194,6 +234,9 @@ step('a plan that has changed is shown again, and is refused with a word', async
 }, /409.*v1\/apply/);
 
 step('the spec and its differences have colours, and a rollback is planned and done', async () => {
+  server.spec = server.spec.replace('count = 4', 'count = 5');
+  await ann.follow('Fleet');
+  await ann.sees('All as wanted');
   await ann.follow('Spec');
   await ann.sees('instance', '.hcl-keyword');
   await ann.sees('(sensitive)', '.hcl-string');
@@ -210,7 +253,15 @@ step('the spec and its differences have colours, and a rollback is planned and d
   await ann.sees('doesn’t change the files');
   await ann.audit('rollback');
   await approve('Roll back: terminate 2');
-  server.spec = server.spec.replace('count = 4', 'count = 3');
+  await ann.visit('#/block/web?count=5');
+  await ann.sees(/^To do it$/);
+  await ann.sees('run novaplan apply');
+  await ann.follow('Fleet');
+  await ann.sees('The folder differs');
+  await ann.sees('All as applied last');
+  await ann.audit('unapplied');
+  server.spec = server.spec.replace('count = 5', 'count = 3');
+  await ann.sees('All as wanted');
   await ann.visit('#/instance/web[4]');
   await ann.sees('No instance web[4]');
   await ann.follow('Search the history');

@@ -1,7 +1,7 @@
 // An instance's consoles with their toolbar. Begin at mountConsole. A library is loaded when its console is opened.
 import {Connection} from './connection.js';
 import {button, element, recall, remember, setText} from './controls.js';
-import {loadStyles, locate, messageOf, request} from './server.js';
+import {ACCESS_ENDED, loadStyles, locate, messageOf, request} from './server.js';
 import {Tools} from './tools.js';
 
 await loadStyles('console.css');
@@ -157,7 +157,7 @@ class Panel {
     this.#open?.tools.setConnected(state === 'connected');
     for (const tab of this.#kinds.querySelectorAll('button')) tab.ariaPressed = String(tab.value === this.#kind);
     this.#disconnect.hidden = this.#hint.hidden = state === 'idle';
-    this.#connect.hidden = !['idle', 'busy', 'ended'].includes(state);
+    this.#connect.hidden = !['idle', 'busy', 'ended'].includes(state) || [reason, this.#failure].includes(ACCESS_ENDED);
     // A serial port can also be held by virsh on the host, which the server knows only as a failure.
     this.#takeOver.hidden = !(state === 'busy' || state === 'reconnecting' && this.#kind === 'serial' && reason);
     setText(this.#connect, state === 'idle' ? 'Connect' : 'Try again');

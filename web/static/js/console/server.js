@@ -13,6 +13,8 @@ export function locate(path, query) {
   return url.href;
 }
 
+export const ACCESS_ENDED = 'Your access has ended. Log in again, or ask for a new link.';
+
 /** An answer of the server that asking again won't change. */
 export class Refusal extends Error {}
 
@@ -22,7 +24,7 @@ export async function request(url, options) {
     .catch(() => { throw new Error('The server doesn’t answer.'); });
   if (response.ok) return response.json();
   if (response.status === 401 && !options?.method) {
-    throw new Refusal('Your access has ended. Log in again, or ask for a new link.', {cause: response.status});
+    throw new Refusal(ACCESS_ENDED, {cause: response.status});
   }
   const problem = await response.json().catch(() => ({}));
   const text = [problem.title ?? `The server answers ${response.status}.`, ...problem.details ?? []].join('\n');

@@ -1,9 +1,40 @@
 // console.html: one console in its own window. The fragment is a link's secret, or else "address=...&kind=...".
+import {recall, remember} from './controls.js';
 import {mountConsole} from './panel.js';
-import {locate, messageOf, request} from './server.js';
+import {locate, messageOf, Refusal, request} from './server.js';
 
 /** @param {string} selector */
 const find = (selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
+
+/** A browser has the cookies of at most this many consoles. */
+const MAX_LINKS = 32;
+
+/** Returns the part of a link that is no secret: the history shows it too. @param {string} link */
+const idOf = (link) => link.split('_')[0];
+
+/** The links that this browser has opened, each as its id and its console. */
+const openedLinks = () => new URLSearchParams(recall('links'));
+
+/** Exchanges a link for a session, and returns its console. @param {string} link */
+async function redeemLink(link) {
+  const session = await request(locate('v1/session'), {
+    method: 'POST', headers: {'Content-Type': 'application/json', 'X-Novaplan-Page': '1'},
+    body: JSON.stringify({link, for: 'console'}),
+  });
+  const links = [...openedLinks(), [idOf(link), String(new URLSearchParams(session.console))]];
+  remember('links', String(new URLSearchParams(links.slice(-MAX_LINKS))));
+  return session.console;
+}
+
+/** Returns the console of a link that this browser has opened, if it still has access. @param {string} link */
+async function resumeLink(link) {
+  const opened = openedLinks().get(idOf(link));
+  if (!opened) return undefined;
+  const target = Object.fromEntries(new URLSearchParams(opened));
+  return request(locate('v1/console', target)).then(() => target, (error) => {
+    if (!(error instanceof Refusal)) throw error;
+  });
+}
 
 /** @returns {Promise<{address: string, kind: string}>} */
 async function findConsole() {
@@ -11,13 +42,10 @@ async function findConsole() {
   if (address) return {address, kind};
   const advice = 'novaplan console -web ADDRESS prints a link to a console.';
   if (!fragment) throw new Error(`This address lacks its end, after “#”.\n${advice}`);
-  const session = await request(locate('v1/session'), {
-    method: 'POST', headers: {'Content-Type': 'application/json', 'X-Novaplan-Page': '1'},
-    body: JSON.stringify({link: fragment, for: 'console'}),
-  });
+  const target = await resumeLink(fragment) ?? await redeemLink(fragment);
   // The secret is spent. With the new address, reloading works for as long as the session does.
-  history.replaceState(null, '', '#' + new URLSearchParams(session.console));
-  return session.console;
+  history.replaceState(null, '', '#' + new URLSearchParams(target));
+  return target;
 }
 
 addEventListener('hashchange', () => location.reload());
