@@ -92,7 +92,7 @@ func (c *Client) Apply(ctx context.Context, req wire.ApplyRequest, each func(wir
 	if req.Request == "" {
 		header = http.Header{"Accept": {"text/event-stream"}}
 	}
-	resp, err := c.do(ctx, http.MethodPost, "/v1/apply", req, header)
+	resp, err := c.postAcrossHandover(ctx, "/v1/apply", req, header)
 	if err != nil {
 		return err
 	}

@@ -2,10 +2,13 @@ package client
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/novaplan/novaplan/cluster/api/wire"
 )
 
 // busyWait is how long a request is retried while the server reports that it is busy.
@@ -40,6 +43,38 @@ func (c *Client) sendWithRetry(
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-time.After(wait + spread):
+		}
+	}
+}
+
+// A leader refuses writes while it hands leadership over, and every other member forwards to it.
+const (
+	handoverPause = 250 * time.Millisecond
+	handoverTries = 6
+)
+
+// postAcrossHandover repeats a request that has an idempotency key while the members refuse it for lack of a leader.
+// Members that know no leader wait for one before they answer, so only quick refusals are repeated more than once.
+func (c *Client) postAcrossHandover(
+	ctx context.Context, path string, in any, header http.Header,
+) (*http.Response, error) {
+	stop, _ := ctx.Value(stopRetryKey{}).(<-chan struct{})
+	var until time.Time
+	for {
+		resp, err := c.do(ctx, http.MethodPost, path, in, header)
+		if until.IsZero() {
+			until = time.Now().Add(handoverTries * handoverPause)
+		}
+		refusal, answered := errors.AsType[*wire.Error](err)
+		if !answered || !shouldFailOver(refusal) || header.Get("Idempotency-Key") == "" || !time.Now().Before(until) {
+			return resp, err
+		}
+		select {
+		case <-stop:
+			return nil, err
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(handoverPause):
 		}
 	}
 }
