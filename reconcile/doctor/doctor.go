@@ -1,7 +1,7 @@
 // Package doctor checks that hosts are set up to run and migrate guests, and suggests a fix for each problem. It
 // changes nothing.
 //
-// Start with [Run]. Checks of a single host are in host.go and observation.go, and checks across hosts in fleet.go.
+// Start with [Run]. Each subject has its own file, and host.go lists the checks of a single host.
 package doctor
 
 import (
@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -59,6 +60,16 @@ type checker struct {
 	mu    sync.Mutex
 	infos map[spec.Address]hypervisor.HostInfo // only hosts that answered
 }
+
+// info returns the facts of a host, which are empty unless it has answered.
+func (c *checker) info(s *spec.Host) hypervisor.HostInfo {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.infos[s.Address]
+}
+
+// advice returns the wording of fixes for a host.
+func (c *checker) advice(s *spec.Host) distro.Host { return distro.Of(c.info(s)) }
 
 // forEach calls f for 0..n-1, with at most Parallel calls running at once.
 func (c *checker) forEach(n int, f func(int)) {

@@ -5,6 +5,7 @@ import "slices"
 // HostInfo holds the facts that a host reports about itself.
 type HostInfo struct {
 	Hostname          string            `json:"hostname"`
+	System            System            `json:"system,omitzero"`
 	UUID              string            `json:"uuid"`
 	Arch              string            `json:"arch"` // libvirt's names: x86_64, aarch64
 	CPUs              int               `json:"cpus"` // logical

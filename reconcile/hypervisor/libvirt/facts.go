@@ -13,10 +13,12 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 )
 
 // capabilities is the part of the host's capabilities XML that the driver uses.
 type capabilities struct {
+	text string // the whole document
 	Host struct {
 		UUID string `xml:"uuid"`
 		CPU  struct {
@@ -44,6 +46,7 @@ type machine struct {
 
 // domainCapabilities is the part of libvirt's domain capabilities XML that the driver uses.
 type domainCapabilities struct {
+	text    string // the whole document
 	Machine string `xml:"machine"`
 	CPU     struct {
 		Modes []cpuMode `xml:"mode"`
@@ -84,6 +87,7 @@ func (h *host) readHostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 		return hypervisor.HostInfo{}, err
 	}
 	info := hypervisor.HostInfo{UUID: caps.Host.UUID, Arch: caps.Host.CPU.Arch, CPUModel: caps.Host.CPU.Model}
+	info.System = distro.Detect(caps.text, "")
 	if err := h.readNode(ctx, &info); err != nil {
 		return info, err
 	}
@@ -107,6 +111,7 @@ func (h *host) readCapabilities(ctx context.Context) (capabilities, error) {
 	if err != nil {
 		return caps, err
 	}
+	caps.text = text
 	if err := xml.Unmarshal([]byte(text), &caps); err != nil {
 		return caps, fmt.Errorf("capabilities: %w", err)
 	}
@@ -172,6 +177,7 @@ func (h *host) readVirtTypes(ctx context.Context, caps capabilities, info *hyper
 		}
 		if len(info.VirtTypes) == 0 {
 			info.Machine = dom.Machine
+			info.System = distro.Detect(caps.text, dom.text)
 			if len(dom.Graphics) > 0 {
 				info.Capabilities["spice"] = strconv.FormatBool(slices.Contains(dom.Graphics, "spice"))
 			}
@@ -207,6 +213,7 @@ func (h *host) readDomainCapabilities(ctx context.Context, arch, machine, kind s
 	if err != nil {
 		return caps, err
 	}
+	caps.text = text
 	if err := xml.Unmarshal([]byte(text), &caps); err != nil {
 		return caps, fmt.Errorf("domain capabilities: %w", err)
 	}

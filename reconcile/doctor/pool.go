@@ -1,0 +1,29 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/observe"
+	"github.com/novaplan/novaplan/spec"
+)
+
+func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host, p *spec.Pool) planner.Check {
+	name := "pool " + p.Path
+	info, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+	switch {
+	case errors.Is(err, hypervisor.ErrNotFound) && p.Shared:
+		return newCheck(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?",
+			"mount "+p.Path)
+	case err != nil:
+		return newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+p.Path)
+	case info.Available < info.Capacity/20:
+		return newCheck(s, name, planner.CheckWarning,
+			fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "df -h "+p.Path)
+	}
+	return newCheck(s, name, planner.CheckOK, fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30),
+		"")
+}

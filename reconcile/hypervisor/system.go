@@ -1,0 +1,49 @@
+package hypervisor
+
+// System describes how a host's distribution has set up libvirt. The zero value of a field means that it is unknown.
+// Package distro turns it into advice.
+type System struct {
+	// Family is inferred from traces that packagers leave. It may choose the words of advice, but never an action.
+	Family   Family        `json:"family,omitempty"`
+	Daemons  Daemons       `json:"daemons,omitempty"`
+	Security SecurityModel `json:"security,omitempty"`
+	QEMUUser *User         `json:"qemu_user,omitempty"`
+}
+
+// Family is a group of distributions that package libvirt alike.
+type Family string
+
+// The families.
+const (
+	FamilyDebian Family = "Debian"
+	FamilyUbuntu Family = "Ubuntu"
+	FamilyRHEL   Family = "RHEL" // also Rocky, AlmaLinux and CentOS Stream
+	FamilyFedora Family = "Fedora"
+	FamilySUSE   Family = "SUSE"
+	FamilyArch   Family = "Arch"
+)
+
+// Daemons says how libvirt's drivers are spread over processes.
+type Daemons string
+
+// The two layouts.
+const (
+	DaemonsMonolithic Daemons = "monolithic" // libvirtd
+	DaemonsModular    Daemons = "modular"    // virtqemud, virtstoraged and so on
+)
+
+// SecurityModel is the mandatory access control with which libvirt confines QEMU.
+type SecurityModel string
+
+// The security models, by libvirt's names.
+const (
+	SecurityNone     SecurityModel = "none"
+	SecuritySELinux  SecurityModel = "selinux"
+	SecurityAppArmor SecurityModel = "apparmor"
+)
+
+// User is a user and group of a host.
+type User struct {
+	UID int `json:"uid"`
+	GID int `json:"gid"`
+}
