@@ -56,7 +56,7 @@ func (r *Runner) checkSourceFenced(ctx context.Context) error {
 	}
 	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
 	switch {
-	case err != nil && isUnanswered(err):
+	case err != nil && isSilent(err):
 		return nil // A host that is off doesn't answer.
 	case err != nil:
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -91,7 +91,7 @@ func removeEvacuated(ctx context.Context, r *Runner) error {
 // remains is removed when the host comes back, before the host is used again.
 func hasLeftFencedSource(ctx context.Context, r *Runner) (bool, error) {
 	d, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil && isUnanswered(err) {
+	if err != nil && isSilent(err) {
 		return true, nil
 	}
 	return err == nil && d == nil, err

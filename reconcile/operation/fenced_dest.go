@@ -40,11 +40,11 @@ func (r *Runner) endIfDestFenced(ctx context.Context) (Outcome, bool) {
 		return Outcome{}, false
 	}
 	_, destErr := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
-	if destErr == nil || !isUnanswered(destErr) {
+	if destErr == nil || !isSilent(destErr) {
 		return Outcome{}, false
 	}
 	source, err := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if err != nil && !(isUnanswered(err) && r.isFenced(r.op.From)) {
+	if err != nil && !(isSilent(err) && r.isFenced(r.op.From)) {
 		return Outcome{}, false
 	}
 	if r.op.Kind == state.RebuildElsewhere || source != nil && r.hasNeverLeft(source) {

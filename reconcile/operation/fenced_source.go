@@ -28,7 +28,7 @@ func (r *Runner) endIfFenced(ctx context.Context, seq Sequence) (Outcome, bool) 
 func (r *Runner) endOnFencedHost(ctx context.Context, seq Sequence) (Outcome, bool) {
 	_, err := r.findDomain(ctx, r.inst.Host, r.inst.Generation)
 	switch {
-	case err == nil || !isUnanswered(err):
+	case err == nil || !isSilent(err):
 		return Outcome{}, false
 	case r.isPastFinalStep(seq.Steps):
 		return Outcome{End: Complete, Build: r.result()}, true
@@ -51,7 +51,7 @@ func (r *Runner) endIfSourceFenced(ctx context.Context) (Outcome, bool) {
 		return Outcome{}, false
 	}
 	_, sourceErr := r.findDomain(ctx, r.op.From, r.inst.Generation)
-	if sourceErr == nil || !isUnanswered(sourceErr) {
+	if sourceErr == nil || !isSilent(sourceErr) {
 		return Outcome{}, false
 	}
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
@@ -80,7 +80,7 @@ func (r *Runner) isCreateOnDeadHost(ctx context.Context) bool {
 		return false
 	}
 	_, err := r.findDomain(ctx, r.op.To, r.inst.Generation)
-	return err != nil && isUnanswered(err)
+	return err != nil && isSilent(err)
 }
 
 // leftoverFiles returns the files that a resize, shelve or snapshot may have created through the instance's dead host.

@@ -32,7 +32,7 @@ func (r *Runner) findMisplacedGuest(ctx context.Context) *state.Instance {
 	var found *state.Instance
 	for _, address := range slices.Sorted(maps.Keys(hosts)) {
 		d, err := r.findDomain(ctx, address, r.inst.Generation+1)
-		if err != nil && isUnanswered(err) && address != r.op.From && address != r.op.To &&
+		if err != nil && isSilent(err) && address != r.op.From && address != r.op.To &&
 			planner.WrittenOff(r.env.Record.State(), address) {
 			continue
 		}

@@ -220,7 +220,7 @@ func (r *Runner) handleFailure(ctx context.Context, seq Sequence, n int, cause e
 		return Outcome{End: Parked, Err: cause, Frozen: true, Revoking: r.findMisplacedGuest(ctx) != nil}
 	case r.isPastFinalStep(reached) && r.undoCause() == nil:
 		return Outcome{End: Parked, Err: cause}
-	case isUnanswered(cause) && r.isOnFencedHost():
+	case isSilent(cause) && r.isOnFencedHost():
 		return Outcome{
 			End: Undone, Err: fmt.Errorf("%s is said to be off: %w", r.hostName(r.inst.Host), cause),
 			Left: r.leftoverFiles(),

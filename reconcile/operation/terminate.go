@@ -37,7 +37,7 @@ func isGone(ctx context.Context, r *Runner) (bool, error) {
 func checkNotMisplaced(ctx context.Context, r *Runner) (bool, error) {
 	for _, address := range planner.AbandonedDestinations(r.env.Record.State(), r.inst) {
 		d, err := r.findDomain(ctx, address, r.inst.Generation+1)
-		if err != nil && isUnanswered(err) {
+		if err != nil && isSilent(err) {
 			st := r.env.Record.State()
 			if planner.WrittenOff(st, address) {
 				continue

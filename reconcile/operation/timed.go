@@ -52,6 +52,18 @@ func (t timedHost) HostInfo(ctx context.Context) (hypervisor.HostInfo, error) {
 	return callWithin(ctx, t, "HostInfo", t.call, t.Host.HostInfo)
 }
 
+func (t timedHost) CheckSubdriver(ctx context.Context, subdriver hypervisor.Subdriver) error {
+	return t.do(ctx, "CheckSubdriver", t.call, func(ctx context.Context) error {
+		return hypervisor.CheckSubdriver(ctx, t.Host, subdriver)
+	})
+}
+
+func (t timedHost) SurveyNetworks(ctx context.Context) (hypervisor.NetworkSurvey, error) {
+	return callWithin(ctx, t, "SurveyNetworks", t.call, func(ctx context.Context) (hypervisor.NetworkSurvey, error) {
+		return hypervisor.SurveyNetworks(ctx, t.Host)
+	})
+}
+
 func (t timedHost) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 	return callWithin(ctx, t, "Networks", t.call, t.Host.Networks)
 }

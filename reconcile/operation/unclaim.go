@@ -31,7 +31,7 @@ func unclaimSteps() []Step {
 
 // isHostGone reports whether the host being released gave no answer and is written off.
 func (r *Runner) isHostGone(err error) bool {
-	return isUnanswered(err) && planner.WrittenOff(r.env.Record.State(), r.op.From)
+	return isSilent(err) && planner.WrittenOff(r.env.Record.State(), r.op.From)
 }
 
 func hasNoOwnDomains(ctx context.Context, r *Runner) (bool, error) {

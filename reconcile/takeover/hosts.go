@@ -44,7 +44,8 @@ func (t *takeover) takeHosts(ctx context.Context, gone []spec.Address) {
 		switch {
 		case err == nil, errors.Is(err, hypervisor.ErrClaimed): // The host was read, or belongs to another fleet.
 			t.survey.Read = append(t.survey.Read, h.Address)
-		case slices.Contains(gone, h.Address) && errors.Is(err, hypervisor.ErrUnreachable):
+		case slices.Contains(gone, h.Address) && errors.Is(err, hypervisor.ErrUnreachable) &&
+			hypervisor.FailedSubdriver(err) == "":
 			t.survey.Gone = append(t.survey.Gone, h.Address)
 			t.Log.Warn("taken as gone", "host", h.Name, "why", err)
 			continue

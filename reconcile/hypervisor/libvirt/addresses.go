@@ -11,6 +11,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
@@ -101,6 +102,9 @@ func (c *addressCache) refresh(ctx context.Context, s *session, uuids []string) 
 		}
 		seen, err := s.rpc.DomainInterfaceAddresses(dom, uint32(golibvirt.DomainInterfaceAddressesSrcAgent), 0)
 		c.endAgentQuery(id, parseAddresses(seen, golibvirt.DomainInterfaceAddressesSrcAgent), err)
+		if hypervisor.FailedSubdriver(s.classify(err)) != "" {
+			s.close(err) // It has no heartbeat that would find it stale.
+		}
 	})
 }
 
@@ -162,7 +166,8 @@ func (c *addressCache) endAgentQuery(id string, found []hypervisor.GuestAddress,
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	entry := c.entries[id]
-	entry.pending, entry.slow = false, err != nil && strings.Contains(err.Error(), "not responding")
+	entry.pending = false
+	entry.slow = reply.HasCode(err, golibvirt.ErrAgentUnresponsive, golibvirt.ErrAgentCommandTimeout)
 	if err == nil && len(found) > 0 {
 		entry.addresses, entry.answeredAt = found, time.Now()
 	}

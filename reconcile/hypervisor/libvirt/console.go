@@ -8,6 +8,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // OpenConsole implements hypervisor.Console. It returns nil when the guest stops or rw reaches EOF, and ctx's error
@@ -34,7 +35,7 @@ func (h *host) OpenConsole(ctx context.Context, id string, rw io.ReadWriter, for
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	case ctx.Err() != nil:
 		return fmt.Errorf("host %s: %s: %w", h.name, action, ctx.Err())
-	case hasErrorText(err, "Active console session exists"):
+	case reply.Matches(err, golibvirt.ErrOperationFailed, reply.FromQEMU): // libvirt has no other use for it here
 		return h.failAs(action, hypervisor.ErrState, "somebody else uses it")
 	}
 	return h.failRead(action, err)

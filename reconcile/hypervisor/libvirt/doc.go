@@ -8,11 +8,12 @@
 //   - Package rpcconn guards that connection: it checks and orders packets, and remembers why the connection ended.
 //   - A session is one logged-in connection. session.do runs a call with a context and a deadline. An abandoned call
 //     continues in the background until its reply arrives or the session ends.
-//   - A supervisor keeps one session to a host alive, with heartbeats and redialling.
+//   - A supervisor keeps one session to a host alive, with heartbeats and redialling. It also replaces a session that
+//     has lost one of the host's modular daemons (subdrivers.go).
 //   - A host implements the port, using package domainxml for the XML of domains. Short calls share the supervisor's
 //     session. Each transfer, migration, managed save and console has its own session, because the protocol delivers
 //     replies in sequence and one slow reader would stall all others.
 //
 // errors.go maps every error to a sentinel of the port. A call that was never sent is ErrUnreachable, a change that was
-// sent but not answered is ErrUnknown, and libvirt's own errors are mapped by their code.
+// sent but not answered is ErrUnknown, and package reply interprets libvirt's own errors.
 package libvirt

@@ -2,6 +2,7 @@ package libvirt
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -72,6 +73,7 @@ type host struct {
 	jobQueries pendingJobQueries
 	addresses  addressCache
 	cpuMeter   cpuMeter
+	bindingsMu sync.Mutex // held while deleting stale filter bindings
 
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex
@@ -89,17 +91,28 @@ func (h *host) Close() error {
 	return nil
 }
 
-// do runs one RPC call on the shared connection.
+// do runs one RPC call on the shared connection. If the call only reads and finds the session stale, fn runs again on a
+// new one.
 func (h *host) do(ctx context.Context, fn func(rpc *golibvirt.Libvirt) error) error {
 	return h.doWithTimeout(ctx, h.opts.CallTimeout, fn)
 }
 
 func (h *host) doWithTimeout(ctx context.Context, limit time.Duration, fn func(rpc *golibvirt.Libvirt) error) error {
-	s, err := h.supervisor.session(ctx)
-	if err != nil {
-		return err
+	for repeats := 0; ; {
+		s, err := h.supervisor.session(ctx)
+		if err != nil {
+			return err
+		}
+		err = s.do(ctx, limit, fn)
+		if notSent, ok := errors.AsType[*rpcconn.NotSentError](err); ok && errors.Is(notSent, errReplaced) {
+			continue
+		}
+		stale, ok := errors.AsType[*staleError](err)
+		if !ok || repeats > 0 || !s.renew(ctx, stale.cause.Subdriver) || !stale.repeatable {
+			return err
+		}
+		repeats++
 	}
-	return s.do(ctx, limit, fn)
 }
 
 // query runs one RPC call on the shared connection and returns its result. A result that arrives after the wait has
@@ -108,7 +121,9 @@ func query[T any](ctx context.Context, h *host, fn func(rpc *golibvirt.Libvirt) 
 	answer := make(chan T, 1)
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error {
 		value, err := fn(rpc)
-		answer <- value
+		if err == nil {
+			answer <- value
+		}
 		return err
 	})
 	if err != nil {

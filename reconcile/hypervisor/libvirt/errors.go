@@ -9,6 +9,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
@@ -18,16 +19,16 @@ type lostError struct{ err error }
 func (e *lostError) Error() string { return e.err.Error() }
 func (e *lostError) Unwrap() error { return e.err }
 
-// classify sorts an error of the RPC library into three kinds: a reply from libvirt, which is returned unchanged, an
-// rpcconn.NotSentError, or a lostError.
+// classify sorts an error of the RPC library into four kinds: a reply from the subdriver that executed the call, which
+// is returned unchanged, a hypervisor.SubdriverError, an rpcconn.NotSentError, or a lostError.
 func (s *session) classify(err error) error {
-	var libvirtErr golibvirt.Error
 	var notSent *rpcconn.NotSentError
 	switch {
-	case err == nil, errors.As(err, &libvirtErr), errors.Is(err, golibvirt.ErrUnsupported):
+	case err == nil, errors.Is(err, golibvirt.ErrUnsupported), errors.As(err, &notSent),
+		hypervisor.FailedSubdriver(err) != "":
 		return err
-	case errors.As(err, &notSent):
-		return err
+	case reply.Is(err):
+		return s.classifyReply(err)
 	case errors.Is(err, syscall.EINVAL): // the library's error for a connection that was already closed
 		return &rpcconn.NotSentError{Err: s.cause(err)}
 	}
@@ -57,70 +58,39 @@ func sentinelFor(err error, kind callKind) error {
 			return known
 		}
 	}
-	var libvirtErr golibvirt.Error
 	var notSent *rpcconn.NotSentError
-	switch {
-	case errors.As(err, &libvirtErr):
-		return sentinelForReply(libvirtErr)
-	case errors.Is(err, golibvirt.ErrUnsupported):
+	switch answer, answered := reply.From(err); {
+	case answered && kind == readCall && errors.Is(answer.Sentinel(), hypervisor.ErrUnknown):
+		return hypervisor.ErrState // The host answers, and a read that timed out there has no outcome to doubt.
+	case answered:
+		return answer.Sentinel()
+	case errors.As(err, &notSent):
+		return hypervisor.ErrUnreachable
+	case errors.Is(err, golibvirt.ErrUnsupported), isSubdriverMissing(err):
 		return hypervisor.ErrUnsupported
-	case errors.As(err, &notSent), kind == readCall:
+	case kind == readCall:
 		return hypervisor.ErrUnreachable
 	}
 	return hypervisor.ErrUnknown
 }
 
-// sentinelForReply maps an error reply from libvirt to a sentinel. A reply means that the call was processed, and any
-// code not listed here is a refusal.
-func sentinelForReply(libvirtErr golibvirt.Error) error {
-	if isImageLocked(libvirtErr.Message) {
-		return hypervisor.ErrLocked
-	}
-	switch golibvirt.ErrorNumber(libvirtErr.Code) {
-	case golibvirt.ErrNoDomain, golibvirt.ErrNoNetwork, golibvirt.ErrNoStoragePool, golibvirt.ErrNoStorageVol,
-		golibvirt.ErrNoSecret, golibvirt.ErrNoDomainMetadata, golibvirt.ErrNoNwfilter:
-		return hypervisor.ErrNotFound
-	case golibvirt.ErrDomExist, golibvirt.ErrNetworkExist, golibvirt.ErrStorageVolExist:
-		return hypervisor.ErrExists
-	case golibvirt.ErrOperationInvalid, golibvirt.ErrResourceBusy, golibvirt.ErrBlockCopyActive:
-		return hypervisor.ErrState
-	case golibvirt.ErrNoSupport, golibvirt.ErrOperationUnsupported:
-		return hypervisor.ErrUnsupported
-	case golibvirt.ErrOperationAborted:
-		return hypervisor.ErrAborted
-	case golibvirt.ErrOperationTimeout:
-		// A timeout on the domain's lock means that libvirt has done nothing. After any other timeout it has begun.
-		if strings.Contains(libvirtErr.Message, "state change lock") {
-			return hypervisor.ErrState
-		}
-		return hypervisor.ErrUnknown
-	}
-	for _, words := range []string{"No space left on device", "Disk quota exceeded"} {
-		if strings.Contains(libvirtErr.Message, words) {
-			return hypervisor.ErrNoSpace
-		}
-	}
-	return hypervisor.ErrRefused
-}
-
-// isImageLocked reports whether a message from QEMU or libvirt's lock manager means that another guest has the disk
-// open.
-func isImageLocked(message string) bool {
-	return strings.Contains(message, "Failed to get ") && strings.Contains(message, ` lock`) ||
-		strings.Contains(message, "Lockspace resource") && strings.Contains(message, "is locked")
-}
+// sentinelForReply maps an error reply from libvirt to a sentinel.
+func sentinelForReply(libvirtErr golibvirt.Error) error { return sentinelFor(libvirtErr, changeCall) }
 
 // hasErrorCode reports whether err is a reply from libvirt with the given code.
-func hasErrorCode(err error, code golibvirt.ErrorNumber) bool {
-	var libvirtErr golibvirt.Error
-	return errors.As(err, &libvirtErr) && golibvirt.ErrorNumber(libvirtErr.Code) == code
-}
+func hasErrorCode(err error, code golibvirt.ErrorNumber) bool { return reply.HasCode(err, code) }
 
 // hasErrorText reports whether err is a reply from libvirt whose message contains words.
 func hasErrorText(err error, words string) bool {
-	var libvirtErr golibvirt.Error
-	return errors.As(err, &libvirtErr) && strings.Contains(libvirtErr.Message, words)
+	answer, ok := reply.From(err)
+	return ok && strings.Contains(answer.Message, words)
 }
+
+// abortedError is libvirt's message about an aborted job. It says so itself, and isn't preceded by the sentinel's text.
+type abortedError string
+
+func (e abortedError) Error() string { return string(e) }
+func (e abortedError) Unwrap() error { return hypervisor.ErrAborted }
 
 // failRead wraps the error of a call that changes nothing on the host. It returns nil if err is nil.
 func (h *host) failRead(action string, err error) error { return h.fail(action, err, readCall) }
@@ -134,12 +104,8 @@ func (h *host) fail(action string, err error, kind callKind) error {
 		return nil
 	}
 	sentinel := sentinelFor(err, kind)
-	if libvirtErr, ok := errors.AsType[golibvirt.Error](err); ok && errors.Is(sentinel, hypervisor.ErrAborted) {
-		// libvirt's message starts with "operation aborted", which would repeat the sentinel.
-		if _, reason, more := strings.Cut(libvirtErr.Message, "operation aborted: "); more {
-			return fmt.Errorf("host %s: %s: %w: %s", h.name, action, sentinel, reason)
-		}
-		return fmt.Errorf("host %s: %s: %w", h.name, action, sentinel)
+	if answer, ok := reply.From(err); ok && errors.Is(sentinel, hypervisor.ErrAborted) {
+		err = abortedError(answer.Message)
 	}
 	if errors.Is(err, sentinel) {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, err)

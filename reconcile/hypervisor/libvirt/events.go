@@ -68,7 +68,9 @@ func (h *host) forwardEvents(s *session) {
 	// Changes made before the subscription completed can only be found by observing the host.
 	h.events.publish(hypervisor.Event{Kind: hypervisor.EventResync})
 	<-s.done()
-	h.events.publish(hypervisor.Event{Kind: hypervisor.EventLost})
+	if !s.isReplaced() { // otherwise its successor delivers the events already
+		h.events.publish(hypervisor.Event{Kind: hypervisor.EventLost})
+	}
 }
 
 // translateEvent returns the domain and the kind of a libvirt event. The kind is "" for events that aren't watched.

@@ -2,14 +2,15 @@ package libvirt
 
 import (
 	"context"
+	"encoding/xml"
 	"fmt"
-	"regexp"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // Each filtered NIC has its own network filter (nwfilter). A change to a filter takes effect at once in every guest
@@ -41,7 +42,7 @@ func (h *host) defineFilters(ctx context.Context, id string, nics []hypervisor.N
 			_, err := rpc.NwfilterDefineXML(text)
 			return err
 		})
-		if isFilteringUnsupported(err) {
+		if isSubdriverMissing(err) {
 			return fmt.Errorf("%w: libvirt has no network filters there: install its nwfilter driver, "+
 				"or write port_security = false in the nic blocks of what runs there: %w",
 				hypervisor.ErrUnsupported, err)
@@ -51,11 +52,6 @@ func (h *host) defineFilters(ctx context.Context, id string, nics []hypervisor.N
 		}
 	}
 	return nil
-}
-
-// isFilteringUnsupported reports whether err means that libvirt has no nwfilter driver.
-func isFilteringUnsupported(err error) bool {
-	return hasErrorCode(err, golibvirt.ErrNoSupport) || hasErrorCode(err, golibvirt.ErrNoConnect)
 }
 
 // bindFilters binds the NICs of a running domain to their filters where necessary, and removes filters that no NIC uses
@@ -128,7 +124,7 @@ func (h *host) undefineFilters(ctx context.Context, id string, keep map[string]b
 		filters, _, err := rpc.ConnectListAllNwfilters(1, 0)
 		return filters, err
 	})
-	if isFilteringUnsupported(err) {
+	if isSubdriverMissing(err) {
 		return nil
 	}
 	for _, f := range filters {
@@ -143,19 +139,38 @@ func (h *host) undefineFilters(ctx context.Context, id string, keep map[string]b
 	return err
 }
 
-var bindingExistsPattern = regexp.MustCompile(`binding '([^']+)' already exists`)
+// isBindingTaken reports whether a start failed because the name of the guest's new tap device is still bound to a
+// filter. A killed libvirtd leaves such bindings behind.
+func isBindingTaken(err error) bool {
+	return reply.Matches(err, golibvirt.ErrOperationFailed, reply.FromNWFilter)
+}
 
-// deleteStaleBinding checks whether err, the error of a start, was caused by a filter binding left by a killed
-// libvirtd. If so, it deletes the binding and returns true. This is safe because libvirt has just created the tap
-// device for this guest, so no other guest uses it.
-func deleteStaleBinding(rpc *golibvirt.Libvirt, err error) bool {
-	if err == nil {
+// deleteStaleBindings deletes the bindings of our filters that no guest uses. The lock keeps a second caller from
+// deleting a binding that a guest has made since the first one freed its name.
+func (h *host) deleteStaleBindings(rpc *golibvirt.Libvirt) {
+	h.bindingsMu.Lock()
+	defer h.bindingsMu.Unlock()
+	bindings, _, _ := rpc.ConnectListAllNwfilterBindings(1, 0) // the next start reports what remains wrong
+	for _, binding := range bindings {
+		if isBindingStale(rpc, binding) {
+			_ = rpc.NwfilterBindingDelete(binding)
+		}
+	}
+}
+
+// isBindingStale reports whether a binding is ours and its owner certainly doesn't have the device.
+func isBindingStale(rpc *golibvirt.Libvirt, binding golibvirt.NwfilterBinding) bool {
+	var doc struct {
+		Owner string `xml:"owner>uuid"`
+	}
+	text, err := rpc.NwfilterBindingGetXMLDesc(binding, 0)
+	if err != nil || xml.Unmarshal([]byte(text), &doc) != nil {
 		return false
 	}
-	device := bindingExistsPattern.FindStringSubmatch(err.Error())
-	if device == nil {
+	owner, err := domainRef(doc.Owner)
+	if err != nil || !strings.HasPrefix(binding.Filtername, domainxml.FilterPrefix(doc.Owner)) {
 		return false
 	}
-	binding, err := rpc.NwfilterBindingLookupByPortDev(device[1])
-	return err == nil && rpc.NwfilterBindingDelete(binding) == nil
+	text, err = rpc.DomainGetXMLDesc(owner, 0)
+	return isNotFound(err) || err == nil && !strings.Contains(text, "'"+binding.Portdev+"'")
 }

@@ -3,12 +3,12 @@ package libvirt
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // AttachDisk implements hypervisor.Domains.
@@ -27,7 +27,7 @@ func (h *host) AttachDisk(ctx context.Context, id string, disk hypervisor.Disk) 
 	err = h.changeDomain(ctx, "attach "+disk.Path+" to", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		return rpc.DomainAttachDeviceFlags(dom, text, uint32(golibvirt.DomainAffectLive))
 	})
-	if err != nil && strings.Contains(err.Error(), "No more available PCI slots") {
+	if reply.Matches(err, golibvirt.ErrInternalError, reply.FromDomain) { // no PCI address could be assigned
 		return fmt.Errorf("%w: the guest has no room for another disk before the next `novaplan reboot`", err)
 	}
 	return err

@@ -28,10 +28,6 @@ func TestSentinel(t *testing.T) {
 		{reply(golibvirt.ErrOperationInvalid, "domain is already running"), changeCall, hypervisor.ErrState},
 		{reply(golibvirt.ErrOperationAborted, ""), changeCall, hypervisor.ErrAborted},
 		{reply(golibvirt.ErrNoSupport, ""), changeCall, hypervisor.ErrUnsupported},
-		{reply(golibvirt.ErrOperationTimeout, "cannot acquire state change lock (held by x)"), changeCall,
-			hypervisor.ErrState},
-		{reply(golibvirt.ErrOperationTimeout, "waiting for the guest"), changeCall, hypervisor.ErrUnknown},
-		{reply(golibvirt.ErrSystemError, "cannot write: No space left on device"), changeCall, hypervisor.ErrNoSpace},
 		{reply(golibvirt.ErrInternalError, "qemu unexpectedly closed the monitor"), changeCall, hypervisor.ErrRefused},
 		{golibvirt.ErrUnsupported, changeCall, hypervisor.ErrUnsupported},
 		{&rpcconn.NotSentError{Err: errors.New("x")}, changeCall, hypervisor.ErrUnreachable},
@@ -241,9 +237,8 @@ func TestPower(t *testing.T) {
 func TestAbortIsSaidOnce(t *testing.T) {
 	h := &host{name: "kvm1"}
 	for words, want := range map[string]string{
-		"operation aborted: migration out: canceled by client": "host kvm1: migrate: aborted: migration out: " +
-			"canceled by client",
-		"operation aborted": "host kvm1: migrate: aborted",
+		"operation aborted: canceled by client": "host kvm1: migrate: operation aborted: canceled by client",
+		"abgebrochen":                           "host kvm1: migrate: abgebrochen",
 	} {
 		libvirtErr := golibvirt.Error{Code: uint32(golibvirt.ErrOperationAborted), Message: words}
 		for _, err := range []error{libvirtErr, fmt.Errorf("%w: %w", hypervisor.ErrAborted, libvirtErr)} {

@@ -4,22 +4,43 @@ import (
 	"cmp"
 	"context"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"slices"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
-// Networks implements hypervisor.Facts. A host without libvirt's interface driver shows its libvirt networks only.
+// Networks implements hypervisor.Facts. It omits what the host has no subdriver for.
 func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
-	const action = "list networks"
-	networks, err := h.listBridges(ctx)
-	if err != nil {
-		return nil, h.failRead(action, err)
+	survey, err := h.SurveyNetworks(ctx)
+	return survey.Networks, err
+}
+
+// SurveyNetworks implements hypervisor.Modular.
+func (h *host) SurveyNetworks(ctx context.Context) (hypervisor.NetworkSurvey, error) {
+	survey := hypervisor.NetworkSurvey{UnlistedBridges: true}
+	for _, part := range []func() error{
+		func() error { return h.listBridges(ctx, &survey) },
+		func() error { return h.listLibvirtNetworks(ctx, &survey) },
+		func() error { return h.pingSubdriver(ctx, hypervisor.SubdriverNWFilter) },
+	} {
+		err := part()
+		if failed := hypervisor.FailedSubdriver(err); failed != "" && failed != hypervisor.SubdriverQEMU {
+			survey.Unavailable = append(survey.Unavailable, failed)
+		} else if err != nil {
+			return hypervisor.NetworkSurvey{}, h.failRead("list networks", err)
+		}
 	}
+	slices.SortFunc(survey.Networks, func(a, b hypervisor.Network) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+	})
+	return survey, nil
+}
+
+func (h *host) listLibvirtNetworks(ctx context.Context, survey *hypervisor.NetworkSurvey) error {
 	for _, flag := range []golibvirt.ConnectListAllNetworksFlags{
 		golibvirt.ConnectListNetworksActive, golibvirt.ConnectListNetworksInactive,
 	} {
@@ -28,23 +49,20 @@ func (h *host) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 			return listed, err
 		})
 		if err != nil {
-			return nil, h.failRead(action, err)
+			return err
 		}
 		for _, net := range listed {
-			networks = append(networks, hypervisor.Network{
+			survey.Networks = append(survey.Networks, hypervisor.Network{
 				Kind: hypervisor.NetworkLibvirt, Name: net.Name, Active: flag == golibvirt.ConnectListNetworksActive,
 			})
 		}
 	}
-	slices.SortFunc(networks, func(a, b hypervisor.Network) int {
-		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
-	})
-	return networks, nil
+	return nil
 }
 
-// listBridges lists the host's interfaces that are bridges.
-func (h *host) listBridges(ctx context.Context) ([]hypervisor.Network, error) {
-	var bridges []hypervisor.Network
+// listBridges adds the host's bridges to survey, and clears UnlistedBridges if there can be no others.
+func (h *host) listBridges(ctx context.Context, survey *hypervisor.NetworkSurvey) error {
+	listed := 0
 	for _, flag := range []golibvirt.ConnectListAllInterfacesFlags{
 		golibvirt.ConnectListInterfacesActive, golibvirt.ConnectListInterfacesInactive,
 	} {
@@ -52,36 +70,65 @@ func (h *host) listBridges(ctx context.Context) ([]hypervisor.Network, error) {
 			ifaces, _, err := rpc.ConnectListAllInterfaces(1, flag)
 			return ifaces, err
 		})
-		if hasErrorCode(err, golibvirt.ErrNoSupport) || hasErrorCode(err, golibvirt.ErrNoConnect) {
-			return nil, nil
+		if reply.Is(err) {
+			return nil // netcf fails on configuration files that it doesn't understand
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
+		listed += len(ifaces)
 		for _, iface := range ifaces {
 			is, err := h.isBridge(ctx, iface)
 			if err != nil {
-				return nil, err
+				return err
 			}
 			if is {
-				bridges = append(bridges, hypervisor.Network{
+				survey.Networks = append(survey.Networks, hypervisor.Network{
 					Kind: hypervisor.NetworkBridge, Name: iface.Name,
 					Active: flag == golibvirt.ConnectListInterfacesActive,
 				})
 			}
 		}
 	}
-	return bridges, nil
+	survey.UnlistedBridges = listed == 0 || !h.listsAllBridges(ctx) // every host has a loopback interface
+	return nil
 }
 
+// listsAllBridges reports whether the interface driver asks the kernel, through udev. Its other backend, netcf, knows
+// only the interfaces of certain configuration files. Only netcf can define interfaces, so the way in which the driver
+// refuses a document that is no definition tells them apart.
+func (h *host) listsAllBridges(ctx context.Context) bool {
+	s, err := h.supervisor.session(ctx)
+	if err != nil {
+		return false
+	}
+	if known := s.listsAllBridges.Load(); known != nil {
+		return *known
+	}
+	err = s.do(ctx, h.opts.CallTimeout, func(rpc *golibvirt.Libvirt) error {
+		_, err := rpc.InterfaceDefineXML("<novaplan-probe/>", 0)
+		return err
+	})
+	usesUdev := isSubdriverMissing(err) // that is, it doesn't support the call
+	if usesUdev || reply.Is(err) {
+		s.listsAllBridges.Store(&usesUdev)
+	}
+	return usesUdev
+}
+
+// isBridge reports whether an interface is a bridge, or may be one. libvirt fails to describe a bridge whose port
+// vanishes meanwhile.
 func (h *host) isBridge(ctx context.Context, iface golibvirt.Interface) (bool, error) {
+	if iface.Name == "lo" {
+		return false, nil
+	}
 	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		return rpc.InterfaceGetXMLDesc(iface, 0)
 	})
+	if reply.Is(err) {
+		return !hasErrorCode(err, golibvirt.ErrNoInterface), nil
+	}
 	if err != nil {
-		if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) {
-			return false, nil // a guest's tap that is gone by now, or a kind that libvirt can't describe
-		}
 		return false, err
 	}
 	var doc struct {

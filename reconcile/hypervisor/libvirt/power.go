@@ -77,7 +77,8 @@ func pauseReason(reason golibvirt.DomainPausedReason) string {
 func (h *host) StartDomain(ctx context.Context, id string) error {
 	return h.changeDomain(ctx, "start", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
 		_, err := rpc.DomainCreateWithFlags(dom, 0)
-		if deleteStaleBinding(rpc, err) {
+		if isBindingTaken(err) {
+			h.deleteStaleBindings(rpc)
 			_, err = rpc.DomainCreateWithFlags(dom, 0)
 		}
 		return err

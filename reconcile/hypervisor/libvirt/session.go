@@ -10,7 +10,9 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
@@ -27,6 +29,14 @@ type session struct {
 	heartbeatNow chan struct{}
 	// listening is set once the session has subscribed to events.
 	listening atomic.Bool
+	// renewNow asks the supervisor for a new session, and replaced is closed once there is one.
+	renewNow chan renewal
+	replaced chan struct{}
+	// listsAllBridges caches the answer of host.listsAllBridges.
+	listsAllBridges atomic.Pointer[bool]
+
+	pingTimeout  time.Duration
+	unprivileged bool // the daemon is that of a user's session
 }
 
 // fixedDialer is a dialer for the RPC library that returns a connection that is already open.
@@ -38,6 +48,15 @@ func (f fixedDialer) Dial() (net.Conn, error) { return f.Conn, nil }
 func openSession(ctx context.Context, e dial.Endpoint, opts Options) (*session, error) {
 	ctx, cancel := context.WithTimeout(ctx, opts.DialTimeout)
 	defer cancel()
+	s, err := logIn(ctx, e, opts)
+	if errors.Is(err, dial.ErrNoHelper) {
+		e.Netcat = true
+		return logIn(ctx, e, opts)
+	}
+	return s, err
+}
+
+func logIn(ctx context.Context, e dial.Endpoint, opts Options) (*session, error) {
 	raw, err := opts.Dial(ctx, e)
 	if err != nil {
 		return nil, err
@@ -54,7 +73,7 @@ func openSession(ctx context.Context, e dial.Endpoint, opts Options) (*session, 
 	}
 	conn.EndLogin()
 	if err != nil {
-		cause := explainLoginError(conn, err)
+		cause := explainLoginError(e, conn, err)
 		conn.Close()
 		return nil, cause
 	}
@@ -63,19 +82,28 @@ func openSession(ctx context.Context, e dial.Endpoint, opts Options) (*session, 
 		rpc:          rpc,
 		slots:        make(chan struct{}, callSlots),
 		heartbeatNow: make(chan struct{}, 1),
+		renewNow:     make(chan renewal),
+		replaced:     make(chan struct{}),
+		pingTimeout:  opts.HeartbeatTimeout,
+		unprivileged: e.Remote == "qemu:///session",
 	}, nil
 }
 
 // explainLoginError returns the most useful error for a failed login: libvirt's reply, or else the reason why the
 // connection ended.
-func explainLoginError(conn *rpcconn.Conn, err error) error {
-	var libvirtErr golibvirt.Error
-	if errors.As(err, &libvirtErr) {
-		if golibvirt.ErrorNumber(libvirtErr.Code) == golibvirt.ErrAuthFailed ||
-			golibvirt.ErrorNumber(libvirtErr.Code) == golibvirt.ErrRPC {
-			return fmt.Errorf("libvirtd wants an authentication that is not supported here (SASL); "+
-				"use qemu+ssh or qemu+tls (%w)", err)
+func explainLoginError(e dial.Endpoint, conn *rpcconn.Conn, err error) error {
+	overSocket := e.Transport == dial.TransportUnix || e.Transport == dial.TransportSSH
+	switch answer, answered := reply.From(err); {
+	case overSocket && reply.HasCode(err, golibvirt.ErrAuthFailed, golibvirt.ErrAuthUnavailable):
+		return fmt.Errorf("polkit doesn't let this user manage libvirt; on the host: usermod -aG libvirt USER (%w)", err)
+	case reply.HasCode(err, golibvirt.ErrAuthFailed, golibvirt.ErrRPC):
+		return fmt.Errorf("libvirtd wants an authentication that is not supported here (SASL); "+
+			"use qemu+ssh or qemu+tls (%w)", err)
+	case answer.Code == golibvirt.ErrNoConnect, answer.IsSocketDead(), answer.IsConnectionBroken():
+		return &hypervisor.SubdriverError{
+			Subdriver: hypervisor.SubdriverQEMU, Missing: !answer.IsConnectionBroken(), Detail: answer.Message,
 		}
+	case answered:
 		return err
 	}
 	if cause := conn.Err(); cause != nil && !errors.Is(cause, net.ErrClosed) {
@@ -125,6 +153,8 @@ func (s *session) acquireSlot(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		return &rpcconn.NotSentError{Err: ctx.Err()}
+	case <-s.replaced:
+		return &rpcconn.NotSentError{Err: errReplaced}
 	case <-s.done():
 		return &rpcconn.NotSentError{Err: s.conn.Err()}
 	}
@@ -139,12 +169,12 @@ func (s *session) run(ctx context.Context, limit time.Duration, fn func(rpc *gol
 		return &rpcconn.NotSentError{Err: cause}
 	}
 	done := make(chan error, 1)
-	go func() { done <- fn(s.rpc) }()
+	go func() { done <- s.classify(fn(s.rpc)) }()
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
 	case err := <-done:
-		return s.classify(err)
+		return err
 	case <-ctx.Done():
 		return &lostError{fmt.Errorf("no answer yet: %w", ctx.Err())}
 	case <-timer.C:

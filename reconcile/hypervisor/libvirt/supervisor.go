@@ -10,6 +10,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
@@ -33,6 +34,8 @@ type supervisor struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
+	renewals renewalLimiter // used only by loop
+
 	mu       sync.Mutex
 	live     *session // nil while disconnected
 	err      error    // why live is nil
@@ -46,7 +49,7 @@ func startSupervisor(e dial.Endpoint, opts Options, onSession func(*session, boo
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &supervisor{
 		endpoint: e, opts: opts, onSession: onSession,
-		ctx: ctx, cancel: cancel, done: make(chan struct{}),
+		ctx: ctx, cancel: cancel, done: make(chan struct{}), renewals: renewalLimiter{},
 		dialing: true, changed: make(chan struct{}), dialNow: make(chan struct{}, 1),
 	}
 	go s.loop()
@@ -121,7 +124,7 @@ func (s *supervisor) loop() {
 		began := time.Now()
 		s.onSession(opened, reconnected)
 		reconnected = true
-		s.sendHeartbeats(opened)
+		opened = s.keepAlive(opened)
 		if time.Since(began) >= minSessionLife {
 			failures = 0
 			s.update(func() { s.live, s.err, s.dialing = nil, opened.conn.Err(), true })
@@ -150,27 +153,37 @@ func (s *supervisor) backOff(failures int) {
 	}
 }
 
-// sendHeartbeats sends heartbeats over a session until it ends.
-func (s *supervisor) sendHeartbeats(live *session) {
+// keepAlive sends heartbeats over a session, and replaces it when it is stale. It returns the last session once that
+// has ended.
+func (s *supervisor) keepAlive(live *session) *session {
 	ticker := time.NewTicker(s.opts.HeartbeatInterval)
 	defer ticker.Stop()
 	for {
 		select {
 		case <-live.done():
-			return
+			return live
 		case <-s.ctx.Done():
 			live.close(errClosed)
-			return
+			return live
+		case request := <-live.renewNow:
+			live = s.replace(live, request.subdriver)
+			close(request.done)
+			continue
 		case <-ticker.C:
 		case <-live.heartbeatNow:
 		}
-		err := live.run(s.ctx, s.opts.HeartbeatTimeout, func(rpc *golibvirt.Libvirt) error {
-			_, err := rpc.ConnectGetLibVersion()
-			return err
-		})
 		var lost *lostError
-		if errors.As(err, &lost) && s.ctx.Err() == nil {
+		switch err := live.run(s.ctx, s.opts.HeartbeatTimeout, ping); {
+		case hypervisor.FailedSubdriver(err) != "": // virtproxyd has lost virtqemud, and with it all calls and events
+			live.close(err)
+		case errors.As(err, &lost) && s.ctx.Err() == nil:
 			live.close(fmt.Errorf("libvirtd doesn't answer: %w", err))
 		}
 	}
+}
+
+// ping makes the cheapest call that the QEMU driver's daemon answers itself.
+func ping(rpc *golibvirt.Libvirt) error {
+	_, err := rpc.ConnectGetLibVersion()
+	return err
 }

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"strings"
 	"syscall"
 
 	"github.com/novaplan/novaplan/internal/platform"
 )
 
-// localSockets are the sockets of a local libvirtd and of its modular successor, in the order they are tried.
-var localSockets = []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"}
+// systemSockets are the sockets of libvirtd or virtproxyd, and of virtqemud, in the order they are tried.
+var systemSockets = []string{"/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock"}
 
 // Libvirtd opens a connection to the libvirtd at e. ctx applies only to connecting.
 func Libvirtd(ctx context.Context, e Endpoint) (net.Conn, error) {
@@ -28,29 +29,36 @@ func Libvirtd(ctx context.Context, e Endpoint) (net.Conn, error) {
 		}
 		return conn, nil
 	default:
-		return dialUnix(ctx, e)
+		return dialUnix(ctx, e.sockets())
 	}
 }
 
-func dialUnix(ctx context.Context, e Endpoint) (net.Conn, error) {
-	sockets := localSockets
+// sockets returns the paths at which the host's daemon may listen.
+func (e Endpoint) sockets() []string {
 	if e.Socket != "" {
-		sockets = []string{e.Socket}
+		return []string{e.Socket}
 	}
-	var first error
+	return systemSockets
+}
+
+// dialUnix connects to the first socket that accepts. A host that has switched to modular daemons may still have
+// libvirtd's dead socket. If none accepts, the error is that of the last socket that exists.
+func dialUnix(ctx context.Context, sockets []string) (net.Conn, error) {
+	var failure error
 	for _, path := range sockets {
 		conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
-		if err == nil {
+		switch {
+		case err == nil:
 			return conn, nil
-		}
-		if first == nil {
-			first = err
-		}
-		if !errors.Is(err, fs.ErrNotExist) {
+		case platform.IsErrno(err, syscall.ECONNREFUSED):
+			failure = explainUnix(err, path)
+		case !errors.Is(err, fs.ErrNotExist):
 			return nil, explainUnix(err, path)
+		case failure == nil:
+			failure = explainUnix(err, strings.Join(sockets, " or "))
 		}
 	}
-	return nil, explainUnix(first, sockets[0])
+	return nil, failure
 }
 
 func explainUnix(err error, path string) error {
@@ -74,8 +82,8 @@ func explainTCP(err error, e Endpoint) error {
 		return &Error{fmt.Sprintf("the name %s can't be resolved", name.Name), err}
 	case platform.IsErrno(err, syscall.ECONNREFUSED):
 		return &Error{
-			fmt.Sprintf("nothing listens on %s: start libvirtd-tcp.socket or libvirtd-tls.socket on the host, "+
-				"or use qemu+ssh", e.address()), err,
+			fmt.Sprintf("nothing listens on %s: start libvirtd-tcp.socket or libvirtd-tls.socket on the host "+
+				"(with modular daemons, virtproxyd-tcp.socket or virtproxyd-tls.socket), or use qemu+ssh", e.address()), err,
 		}
 	case platform.IsErrno(err, syscall.EHOSTUNREACH), platform.IsErrno(err, syscall.ENETUNREACH):
 		return &Error{fmt.Sprintf("no way to %s: is the host up, and on this network?", e.address()), err}

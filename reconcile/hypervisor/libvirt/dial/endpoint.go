@@ -28,6 +28,7 @@ type Endpoint struct {
 	Socket    string // ?socket=, unix only
 	PKIPath   string // ?pkipath=, the folder of the certificates, tls only
 	NoVerify  bool   // ?no_verify=1, tls only
+	Netcat    bool   // ssh only: relay with netcat, after ErrNoHelper
 }
 
 // uriParameters lists the query parameters of each transport. Others are refused, so that a misspelt one isn't silently

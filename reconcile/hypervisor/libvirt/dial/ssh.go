@@ -20,7 +20,23 @@ import (
 // sshArguments returns the arguments for the user's ssh. Its configuration, agents and jump hosts apply, but it must
 // never prompt, because novaplan may be running unattended.
 func sshArguments(e Endpoint) []string {
+	if e.Netcat {
+		return append(sshLoginArguments(e), "--", e.Host, netcatCommand(e.sockets()))
+	}
 	return append(sshLoginArguments(e), "--", e.Host, "virt-ssh-helper", e.Remote)
+}
+
+// ErrNoHelper means that the login works, but the host has no virt-ssh-helper. Endpoint.Netcat may then help. It is a
+// second attempt because a key may be restricted to the helper's exact command.
+var ErrNoHelper = errors.New("virt-ssh-helper is missing")
+
+// netcatCommand returns a command for any login shell that relays to the last of the sockets that exists, which is the
+// one that virt-ssh-helper would choose. Some netcats lack unix sockets, and Debian's outlives its input without -q.
+func netcatCommand(sockets []string) string {
+	return `sh -c 's=` + sockets[0] + `; for p in ` + strings.Join(sockets, " ") + `; do test -S $p && s=$p; done; ` +
+		`command -v ncat >/dev/null && exec ncat -U $s; ` +
+		`command -v socat >/dev/null && exec socat - UNIX-CONNECT:$s; ` +
+		`case $(nc -h 2>&1) in *"-q "*-U*) exec nc -q 0 -U $s;; *-U*) exec nc -U $s;; esac; exit 127'`
 }
 
 // sshForwardArguments returns the arguments that log in likewise and forward the connection to an address as the host
@@ -169,27 +185,20 @@ func explainSSH(e Endpoint, stderr string, err error) error {
 	if e.User != "" {
 		login = e.User + "@" + e.Host
 	}
-	stderrHas := func(words string) bool { return strings.Contains(stderr, words) }
+	// The remote shell and its commands speak the host's language, so only their exit status counts.
 	var advice string
-	switch {
-	case stderrHas("REMOTE HOST IDENTIFICATION HAS CHANGED"):
-		advice = "the host key has changed; if that is right, run: ssh-keygen -R " + e.Host
-	case stderrHas("Host key verification failed"):
-		advice = "the host key is not known; check and accept it once with: ssh " + login
-	case stderrHas("Permission denied"):
-		advice = "no key of yours is accepted; install one with: ssh-copy-id " + login
-	case stderrHas("virt-ssh-helper") && stderrHas("not found"), exitCode(err) == 127:
-		advice = "virt-ssh-helper is missing; on the host: apt install libvirt-daemon"
-	case stderrHas("Could not resolve hostname"):
-		advice = "the name can't be resolved; check it, or give it in ~/.ssh/config"
-	case stderrHas("Failed to connect socket"), stderrHas("Failed to connect to"):
-		advice = "the login works, but libvirtd doesn't answer there or doesn't let this user in (group libvirt)"
-	case stderrHas("Connection refused"):
-		advice = "no ssh server listens there; check the name and port, or ~/.ssh/config"
-	case stderrHas("No route to host"), stderrHas("Network is unreachable"):
-		advice = "no way there: is the host up, and on this network?"
-	case stderrHas("timed out"):
-		advice = "no answer: is the host up, and does a firewall let us in?"
+	switch exitCode(err) {
+	case exitNotFound:
+		if !e.Netcat && e.Remote == "qemu:///system" {
+			return fmt.Errorf("ssh %s: %w", login, ErrNoHelper)
+		}
+		return fmt.Errorf("ssh %s: virt-ssh-helper is missing; on the host: apt install libvirt-daemon-system, "+
+			"or the package libvirt-daemon-common", login)
+	case exitFailure:
+		advice = "the login works, but libvirtd doesn't answer there or doesn't let this user in (group libvirt); " +
+			"start libvirtd.socket or, with modular daemons, virtqemud.socket"
+	case exitSSH:
+		advice = adviseOnLogin(e.Host, login, stderr)
 	}
 	last := lastLine(stderr)
 	switch {
@@ -201,6 +210,36 @@ func explainSSH(e Endpoint, stderr string, err error) error {
 		return fmt.Errorf("ssh %s: %w", login, err)
 	}
 	return fmt.Errorf("ssh %s: connection closed: %w", login, io.EOF)
+}
+
+// The exit statuses of a remote command that failed, of one that the shell didn't find, and of ssh itself.
+const (
+	exitFailure  = 1
+	exitNotFound = 127
+	exitSSH      = 255
+)
+
+// adviseOnLogin returns advice for a failure of the local ssh, or "". OpenSSH has one exit status for all of them, and
+// no translations.
+func adviseOnLogin(host, login, stderr string) string {
+	stderrHas := func(words string) bool { return strings.Contains(stderr, words) }
+	switch {
+	case stderrHas("REMOTE HOST IDENTIFICATION HAS CHANGED"):
+		return "the host key has changed; if that is right, run: ssh-keygen -R " + host
+	case stderrHas("Host key verification failed"):
+		return "the host key is not known; check and accept it once with: ssh " + login
+	case stderrHas("Permission denied"):
+		return "no key of yours is accepted; install one with: ssh-copy-id " + login
+	case stderrHas("Could not resolve hostname"):
+		return "the name can't be resolved; check it, or give it in ~/.ssh/config"
+	case stderrHas("Connection refused"):
+		return "no ssh server listens there; check the name and port, or ~/.ssh/config"
+	case stderrHas("No route to host"), stderrHas("Network is unreachable"):
+		return "no way there: is the host up, and on this network?"
+	case stderrHas("timed out"):
+		return "no answer: is the host up, and does a firewall let us in?"
+	}
+	return ""
 }
 
 func exitCode(err error) int {

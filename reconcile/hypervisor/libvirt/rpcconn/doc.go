@@ -4,5 +4,6 @@
 //   - The library reports neither why a connection ended nor whether a request was sent. See Conn.Err and NotSentError.
 //   - The library allocates whatever length a peer claims, so each packet's length is checked first (frames.go).
 //   - The library needs a call's reply before the call's stream, which libvirtd doesn't guarantee (order.go).
+//   - The library drops an error's domain and errno, so error packets pass through reply.Annotate.
 //   - libvirtd can crash if a connection ends while it is opening a stream. See Conn.AwaitStreamOpen.
 package rpcconn

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // These are the byte offsets of the fields in a packet's header, counted from its length word.
@@ -15,11 +17,12 @@ const (
 	offsetStatus    = 24
 )
 
-// These are the packet types that matter here, and the status of a successful reply.
+// These are the packet types that matter here, and the statuses.
 const (
 	packetReply  = 1
 	packetStream = 3
 	statusOK     = 0
+	statusError  = 1
 )
 
 // streamProcedures are the numbers of the driver's calls that open a stream: console, upload and download.
@@ -87,20 +90,38 @@ func (o *replyFirstReader) advance() error {
 			o.handleReply(serial, binary.BigEndian.Uint32(header[offsetStatus:]))
 		}
 	}
+	if isError(header) {
+		var err error
+		o.next, err = o.readPacket(header, size-headerSize)
+		return err
+	}
 	o.next, o.left = header, size-headerSize
 	return nil
+}
+
+func isError(header []byte) bool {
+	return binary.BigEndian.Uint32(header[offsetStatus:]) == statusError
+}
+
+// readPacket reads a payload of that size and returns the whole packet. It annotates the payload of an error.
+func (o *replyFirstReader) readPacket(header []byte, size int) ([]byte, error) {
+	packet := append(header, make([]byte, size)...)
+	if _, err := io.ReadFull(o.r, packet[headerSize:]); err != nil {
+		return nil, err
+	}
+	if isError(header) {
+		reply.Annotate(binary.BigEndian.Uint32(header[offsetProcedure:]), packet[headerSize:])
+	}
+	return packet, nil
 }
 
 func (o *replyFirstReader) hold(serial uint32, header []byte, size int) error {
 	if len(o.held[serial])+size > maxHeldBytes {
 		return fmt.Errorf("%w: more than %d bytes", errStreamUnopened, maxHeldBytes)
 	}
-	payload := make([]byte, size)
-	if _, err := io.ReadFull(o.r, payload); err != nil {
-		return err
-	}
-	o.held[serial] = append(append(o.held[serial], header...), payload...)
-	return nil
+	packet, err := o.readPacket(header, size)
+	o.held[serial] = append(o.held[serial], packet...)
+	return err
 }
 
 // handleReply releases a stream's held packets after a successful reply. After an error reply they have no reader and

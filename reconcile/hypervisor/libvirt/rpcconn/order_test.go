@@ -20,7 +20,6 @@ const (
 	procLifecycle  = 318
 	procDefine     = 350
 	typeMessage    = 2
-	statusError    = 1
 	statusContinue = 2 // of a stream's packet
 )
 

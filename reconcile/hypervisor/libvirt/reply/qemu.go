@@ -1,0 +1,21 @@
+package reply
+
+import (
+	"strings"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// refusalByQEMU returns the kind of refusal for a message in which libvirt may quote QEMU or qemu-img. This is the only
+// place that reads a message. QEMU has no error codes, and no call shows who holds an image's lock. QEMU's words are
+// never translated, and each result is a definite failure, so they can't make an unknown outcome look certain.
+func refusalByQEMU(message string) error {
+	_, permission, _ := strings.Cut(message, "Failed to get ")
+	switch {
+	case strings.Contains(permission, `" lock`):
+		return hypervisor.ErrLocked
+	case strings.Contains(message, "No space left on device"), strings.Contains(message, "Disk quota exceeded"):
+		return hypervisor.ErrNoSpace
+	}
+	return hypervisor.ErrRefused
+}
