@@ -10,6 +10,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
@@ -114,6 +115,27 @@ func TestTheWordIsWrong(t *testing.T) {
 		l.setMode(1, spec.ModeActive)
 		if p := l.plan(); len(p.Operations) > 0 || len(p.Errors) > 0 {
 			t.Errorf("afterwards: %+v %+v", p.Operations, p.Errors)
+		}
+	})
+}
+
+// A fenced host that names a failed driver is on. Its guests have local disks here, so no lock would stop a second
+// copy.
+func TestFencedHostWithAFailedDriverIsNotEvacuated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, false)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(2)
+		l.expendable()
+		l.apply()
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Host: "kvm1", Err: fmt.Errorf("%w: %w",
+			hypervisor.ErrUnreachable, &hypervisor.SubdriverError{Subdriver: hypervisor.SubdriverQEMU})})
+		l.setMode(1, spec.ModeFenced)
+		l.approve()
+		time.Sleep(time.Hour)
+		if on := l.runningByHost(); on["kvm1"] != 1 || on["kvm2"] != 1 {
+			t.Errorf("guests run on %v\n%s", on, l.dump())
 		}
 	})
 }

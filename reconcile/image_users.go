@@ -59,6 +59,10 @@ func (c *Controller) findImageUsers(ctx context.Context, st state.State, images 
 			switch o := seen.Hosts[a]; {
 			case o != nil && o.Reachable:
 				ask[a] = true
+			case o != nil && o.FailedDriver != "":
+				u.unreachable[a] = &hypervisor.SubdriverError{
+					Subdriver: hypervisor.Subdriver(o.FailedDriver), Detail: o.Error,
+				}
 			case !planner.WrittenOff(st, a):
 				u.unreachable[a] = hypervisor.ErrUnreachable
 			}
@@ -141,10 +145,13 @@ func (c *Controller) reportUnreachableUsers(ctx context.Context, st state.State,
 		reported[a] = u.unreachable[a]
 		c.log.Warn("unused images are kept: a host can't be asked whether it uses them", "host", c.hostName(st, a),
 			"why", u.unreachable[a])
+		advice := `make it answer, or if it is off, say so (mode = "fenced")`
+		if failed := hypervisor.FailedSubdriver(u.unreachable[a]); failed != "" {
+			advice = "libvirt's " + string(failed) + " driver doesn't work there; see `novaplan doctor`"
+		}
 		notes = append(notes, commit.Note{
 			Address: a,
-			Text: "images: unused ones are kept, for it can't be asked whether it uses them: make it answer, " +
-				"or if it is off, say so (mode = \"fenced\")",
+			Text:    "images: unused ones are kept, for it can't be asked whether it uses them: " + advice,
 		})
 	}
 	if _, err := commit.Notes(ctx, c.rec, c.log, notes); err != nil {

@@ -54,6 +54,10 @@ func (b Baseline) At(address spec.Address, seen *planner.HostObservation) []Find
 	if b.State.Desired != nil {
 		f.spec = b.State.Desired.Index.Hosts[address]
 	}
+	if seen.FailedDriver != "" {
+		f.add(Host, address, "", "it is on, but "+seen.Error)
+		return f.found
+	}
 	if !seen.Reachable {
 		f.add(Host, address, "", "it doesn't answer: "+seen.Error)
 		return f.found
@@ -238,6 +242,8 @@ func (f *finder) countMissingNetworks(in *state.Instance, missing map[string]int
 		n := f.State.Desired.Index.Networks[nic.Network]
 		switch {
 		case n == nil:
+		case n.LibvirtNetwork != "" && f.seen.Gaps.NoNetworks:
+			missing["libvirt's network driver"]++
 		case n.LibvirtNetwork != "":
 			if !slices.Contains(f.seen.Inventory.Networks, n.LibvirtNetwork) {
 				missing["libvirt network "+n.LibvirtNetwork]++
@@ -247,7 +253,7 @@ func (f *finder) countMissingNetworks(in *state.Instance, missing map[string]int
 			if bridge == "" && f.spec != nil {
 				bridge = f.spec.BridgeMappings[n.PhysicalNetwork]
 			}
-			if bridge != "" && !slices.Contains(f.seen.Inventory.Bridges, bridge) {
+			if bridge != "" && !f.seen.Gaps.UnlistedBridges && !slices.Contains(f.seen.Inventory.Bridges, bridge) {
 				missing["bridge "+bridge]++
 			}
 		}

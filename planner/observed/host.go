@@ -33,6 +33,11 @@ type Host struct {
 	Inventory state.Inventory
 	Revision  uint64 // the revision whose pools the inventory covers
 	Claimed   bool   // the host carries our claim
+	// FailedDriver names the driver of libvirt without which the host can't be read. If it is set, the host is not
+	// Reachable but is certainly on.
+	FailedDriver string
+	// Gaps lists what a reachable host can't do or tell.
+	Gaps Gaps
 	// ClaimEpoch is the raft term that wrote our claim.
 	ClaimEpoch uint64
 	Domains    []Domain // all of them, in order of name
@@ -48,6 +53,14 @@ type Host struct {
 	Images []CachedImage
 	// Load is only shown to users. It is never recorded, and no decision may depend on it.
 	Load Load
+}
+
+// Gaps are the consequences of libvirt drivers that are missing or don't answer. They are never recorded.
+type Gaps struct {
+	UnlistedBridges bool // the inventory may lack bridges that the host has
+	NoNetworks      bool // it can't provide libvirt networks
+	NoFilters       bool // it can't filter a guest's traffic
+	NoStorage       bool // it can't read or change pools; the inventory has the recorded ones
 }
 
 // Load is the real use of a host, by its guests and everything else on it.

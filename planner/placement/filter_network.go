@@ -7,13 +7,16 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// network passes hosts on which every NIC can be plugged in.
+// network passes hosts on which every NIC can be plugged in and, if it has port security, filtered.
 func network() Filter {
 	missing := func(f *Fleet, r *Request, i int) string {
 		for _, n := range r.Networks {
 			if reason := f.Hosts[i].Lacks(n); reason != "" {
 				return reason
 			}
+		}
+		if r.Filtered && f.Hosts[i].NoFilters {
+			return "port security needs libvirt's nwfilter driver, which is missing"
 		}
 		return ""
 	}
@@ -28,6 +31,8 @@ func network() Filter {
 func (h *Host) Lacks(n *spec.Network) string {
 	bridge := n.Bridge
 	switch {
+	case n.LibvirtNetwork != "" && h.NoNetworks:
+		return n.Name + " needs libvirt's network driver, which is missing"
 	case n.LibvirtNetwork != "":
 		if !slices.Contains(h.Networks, n.LibvirtNetwork) {
 			return fmt.Sprintf("%s needs the libvirt network %s, which is not active", n.Name, n.LibvirtNetwork)
@@ -41,7 +46,7 @@ func (h *Host) Lacks(n *spec.Network) string {
 		}
 		bridge = mapped
 	}
-	if bridge != "" && !slices.Contains(h.Bridges, bridge) {
+	if bridge != "" && !h.UnlistedBridges && !slices.Contains(h.Bridges, bridge) {
 		return fmt.Sprintf("%s needs the bridge %s, which is missing", n.Name, bridge)
 	}
 	return ""

@@ -25,6 +25,10 @@ type Host struct {
 	Mappings     map[string]string // physical network -> bridge
 	Aggregates   []*spec.Aggregate // in spec order
 
+	UnlistedBridges bool // it may have any bridge, whatever Bridges says
+	NoNetworks      bool // it lacks libvirt's network driver
+	NoFilters       bool // it lacks libvirt's nwfilter driver
+
 	Limits       state.Effective // its capacity and allocation ratios
 	FailedBuilds int
 

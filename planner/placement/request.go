@@ -20,6 +20,7 @@ type Request struct {
 	Networks []*spec.Network
 	Group    *spec.ServerGroup // nil for none
 	Volumes  []Volume
+	Filtered bool   // one of its NICs has port security
 	Returns  bool   // it is undeleted, so its disks are in the pool already
 	Moves    bool   // it exists and is leaving its host
 	SPICE    bool   // it needs a QEMU that has SPICE
@@ -49,6 +50,7 @@ type facts struct {
 	host     spec.Address
 	pool     state.Pool
 	networks string
+	filtered bool
 	tried    string
 	volumes  string
 	built    *Built
@@ -58,7 +60,7 @@ type facts struct {
 func (r *Request) facts() facts {
 	f := facts{
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
-		spice: r.SPICE,
+		spice: r.SPICE, filtered: r.Filtered,
 	}
 	switch len(r.Networks) {
 	case 0:

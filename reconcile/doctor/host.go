@@ -22,6 +22,9 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	}
 	h = operation.Timed(h, operation.Times{Call: c.Timeout})
 	info, err := h.HostInfo(ctx)
+	if hypervisor.FailedSubdriver(err) != "" {
+		return []planner.Check{c.describeDriver(s, err, planner.CheckFailed, "no guest can be managed")}
+	}
 	if err != nil {
 		return []planner.Check{
 			newCheck(s, "reachable", planner.CheckFailed, hypervisor.UnreachableReason(err),
@@ -31,6 +34,10 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	c.mu.Lock()
 	c.infos[s.Address] = info
 	c.mu.Unlock()
+	drivers, usable := c.checkDrivers(ctx, s, h)
+	if !usable { // The other checks would only repeat the cause.
+		return drivers
+	}
 	checks := []planner.Check{
 		newCheck(s, "reachable", planner.CheckOK, s.URI, ""),
 		newCheck(s, "libvirt", planner.CheckOK, fmt.Sprintf("libvirt %s, %s %s",
@@ -43,6 +50,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 		}
 	}
 	checks = append(checks, c.checkObservation(s)...)
+	checks = append(checks, drivers...)
 	return append(checks, c.checkNetworks(ctx, s, h)...)
 }
 

@@ -2,17 +2,21 @@ package doctor
 
 import (
 	"context"
+	"errors"
+	"path"
 	"slices"
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
+	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
 
 // checkNetworks checks that the host has a bridge or libvirt network for every network of the spec.
 func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.Host) []planner.Check {
-	have, err := h.Networks(ctx)
+	survey, err := hypervisor.SurveyNetworks(ctx, h)
 	if err != nil {
 		return []planner.Check{newCheck(s, "networks", planner.CheckFailed, err.Error(), "")}
 	}
@@ -24,17 +28,38 @@ func (c *checker) checkNetworks(ctx context.Context, s *spec.Host, h hypervisor.
 		switch {
 		case err != nil:
 			checks = append(checks, newCheck(s, name, planner.CheckWarning, err.Error(), "add it to bridge_mappings"))
-		case hasNetwork(have, kind, source):
+		case hasNetwork(survey.Networks, kind, source):
 			checks = append(checks, newCheck(s, name, planner.CheckOK, string(kind)+" "+source, ""))
-		case kind == hypervisor.NetworkLibvirt:
+		case kind == hypervisor.NetworkBridge && survey.UnlistedBridges:
+			checks = append(checks, checkUnlistedBridge(ctx, s, h, name, source))
+		case kind == hypervisor.NetworkBridge:
+			checks = append(checks, missingBridge(s, name, source))
+		case !slices.Contains(survey.Unavailable, hypervisor.SubdriverNetwork): // checkDrivers reports that
 			checks = append(checks, newCheck(s, name, planner.CheckFailed,
-				"libvirt network "+source+" is missing or not started", "virsh -c "+s.URI+" net-start "+source))
-		default:
-			checks = append(checks, newCheck(s, name, planner.CheckFailed, "bridge "+source+" is missing",
-				"ip link add "+source+" type bridge"))
+				"libvirt network "+source+" is missing or not started",
+				"virsh -c "+distro.Quote(s.URI)+" net-start "+distro.Quote(source)))
 		}
 	}
 	return checks
+}
+
+func missingBridge(s *spec.Host, name, bridge string) planner.Check {
+	return newCheck(s, name, planner.CheckFailed, "bridge "+bridge+" is missing",
+		"ip link add "+distro.Quote(bridge)+" type bridge")
+}
+
+// checkUnlistedBridge looks for a bridge that libvirt can't list. The kernel has a directory for the ports of each
+// bridge, and a peek at it as a shared pool shows whether it exists.
+func checkUnlistedBridge(ctx context.Context, s *spec.Host, h hypervisor.Host, name, bridge string) planner.Check {
+	_, err := observe.PeekPool(ctx, h, hypervisor.Pool{Path: path.Join("/sys/class/net", bridge, "brif"), Shared: true})
+	switch {
+	case err == nil:
+		return newCheck(s, name, planner.CheckOK, "bridge "+bridge, "")
+	case errors.Is(err, hypervisor.ErrNotFound):
+		return missingBridge(s, name, bridge)
+	}
+	return newCheck(s, name, planner.CheckWarning, "libvirt can't tell whether there is a bridge "+bridge,
+		"ip link show "+distro.Quote(bridge))
 }
 
 func hasNetwork(have []hypervisor.Network, kind hypervisor.NetworkKind, source string) bool {

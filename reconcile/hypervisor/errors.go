@@ -34,8 +34,11 @@ var (
 )
 
 // UnreachableReason returns the cause of an ErrUnreachable without the leading host name and "host unreachable", for
-// messages that already state both. For any other error it returns the full text.
+// messages that already state both. It shortens a SubdriverError likewise, and no other error.
 func UnreachableReason(err error) string {
+	if failure, ok := errors.AsType[*SubdriverError](err); ok {
+		return failure.Error()
+	}
 	text := err.Error()
 	if !errors.Is(err, ErrUnreachable) {
 		return text

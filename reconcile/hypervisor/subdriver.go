@@ -30,7 +30,7 @@ type SubdriverError struct {
 
 // Error names the subdriver and what is wrong with it.
 func (e *SubdriverError) Error() string {
-	problem := "has dropped its connection"
+	problem := "is unavailable"
 	if e.Missing {
 		problem = "is not installed or not started"
 	}

@@ -25,11 +25,14 @@ func (ob Observer) readInventory(
 	inv.VirtTypes, inv.Machine, inv.CPU = info.VirtTypes, info.Machine, info.CPU
 	inv.Capabilities = capabilitiesOf(info)
 	inv.Verdict = unusableReason(h, info)
-	networks, err := conn.Networks(ctx)
+	survey, err := hypervisor.SurveyNetworks(ctx, conn)
 	if err != nil {
 		return err
 	}
-	for _, n := range networks {
+	o.Gaps.UnlistedBridges = survey.UnlistedBridges
+	o.Gaps.NoNetworks = slices.Contains(survey.Unavailable, hypervisor.SubdriverNetwork)
+	o.Gaps.NoFilters = slices.Contains(survey.Unavailable, hypervisor.SubdriverNWFilter)
+	for _, n := range survey.Networks {
 		switch {
 		case n.Kind == hypervisor.NetworkBridge:
 			inv.Bridges = append(inv.Bridges, n.Name)

@@ -51,6 +51,7 @@ func (p Partial) mergeHost(h, before *planner.HostObservation) *planner.HostObse
 	}
 	with := *h
 	if p.Brief {
+		with.Gaps.NoStorage = before.Gaps.NoStorage
 		with.Revision, with.LacksCPU = before.Revision, before.LacksCPU
 		with.Inventory.Pools, with.Written, with.Listed, with.Images = before.Inventory.Pools, before.Written,
 			before.Listed, before.Images

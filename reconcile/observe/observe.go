@@ -125,7 +125,10 @@ func (ob Observer) observeHost(
 	ctx context.Context, h *spec.Host, now time.Time,
 ) (*planner.HostObservation, []observedPool) {
 	unreachable := func(err error) (*planner.HostObservation, []observedPool) {
-		return &planner.HostObservation{Error: hypervisor.UnreachableReason(err), LastSeen: ob.LastSeen(h.Address)}, nil
+		return &planner.HostObservation{
+			Error: hypervisor.UnreachableReason(err), LastSeen: ob.LastSeen(h.Address),
+			FailedDriver: string(hypervisor.FailedSubdriver(err)),
+		}, nil
 	}
 	conn, err := ob.Open(ctx, h)
 	if err != nil {
@@ -148,6 +151,10 @@ func (ob Observer) observeHost(
 			if !ob.Brief {
 				pools, err = ob.readPools(ctx, h, conn, o)
 			}
+			if hypervisor.FailedSubdriver(err) == hypervisor.SubdriverStorage {
+				ob.noteMissingStorage(h.Address, o)
+				return nil
+			}
 			return err
 		},
 	} {
@@ -157,6 +164,15 @@ func (ob Observer) observeHost(
 	}
 	readLoad(ctx, conn, o)
 	return o, pools
+}
+
+// noteMissingStorage completes the observation of a host whose storage driver doesn't answer. Its pools and their files
+// aren't gone, so they keep their recorded figures.
+func (ob Observer) noteMissingStorage(address spec.Address, o *planner.HostObservation) {
+	o.Gaps.NoStorage = true
+	if recorded := ob.Recorded(address); recorded != nil {
+		o.Inventory.Pools = slices.Clone(recorded.Pools)
+	}
 }
 
 // probeHost makes the first call to a host, with a short timeout.

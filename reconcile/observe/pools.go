@@ -90,7 +90,7 @@ func (ob Observer) readPools(
 		p := &ob.Pools[i]
 		info, err := PeekPool(ctx, conn, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
 		switch {
-		case errors.Is(err, hypervisor.ErrUnreachable), errors.Is(err, hypervisor.ErrUnknown):
+		case isUnresponsive(err):
 			return nil, err
 		case errors.Is(err, hypervisor.ErrNotFound), errors.Is(err, hypervisor.ErrRefused),
 			errors.Is(err, hypervisor.ErrUnsupported):
@@ -138,9 +138,10 @@ func (ob Observer) listFiles(ctx context.Context, conn hypervisor.Host, seen *ob
 	return nil
 }
 
-// isUnresponsive reports whether an error means that the host doesn't respond.
+// isUnresponsive reports whether an error means that the host, or its storage driver, doesn't respond.
 func isUnresponsive(err error) bool {
-	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown)
+	return errors.Is(err, hypervisor.ErrUnreachable) || errors.Is(err, hypervisor.ErrUnknown) ||
+		hypervisor.FailedSubdriver(err) != ""
 }
 
 func peekVolumes(ctx context.Context, conn hypervisor.Host, pool hypervisor.Pool) ([]hypervisor.Volume, error) {

@@ -13,7 +13,7 @@ declare namespace wire {
   }
   interface Host {
     address: string; name: string; uri: string; zone?: string; labels?: Labels;
-    mode: string; state: string; error?: string; last_seen?: string; other_guests?: string[];
+    mode: string; state: string; error?: string; last_seen?: string; failed_driver?: string; other_guests?: string[];
     instances: number; vcpus: Use; memory_mib: Use; disk_mib: Use; pools?: Pool[];
   }
   interface Instance {

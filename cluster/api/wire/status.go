@@ -63,6 +63,8 @@ type Host struct {
 	State    string    `json:"state"`  // up, unreachable, unclaimed, foreign, unknown
 	Error    string    `json:"error,omitempty"`
 	LastSeen time.Time `json:"last_seen,omitzero"`
+	// FailedDriver names the driver of libvirt that makes the host unreachable although it is on.
+	FailedDriver string `json:"failed_driver,omitempty"`
 	// Unread is set if the host's contents haven't been read since the record was restored or rebuilt.
 	Unread    bool   `json:"unread,omitempty"`
 	Instances int    `json:"instances"`

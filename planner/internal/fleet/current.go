@@ -62,6 +62,8 @@ func newCandidate(given *input.Given, h *Host, aggregates []*spec.Aggregate, use
 	} else {
 		p.Refusal = "left the spec"
 	}
+	gaps := h.Gaps()
+	p.UnlistedBridges, p.NoNetworks, p.NoFilters = gaps.UnlistedBridges, gaps.NoNetworks, gaps.NoFilters
 	if a := p.Capabilities["arch"]; a != "" {
 		p.Arch = a
 	}

@@ -58,6 +58,17 @@ func (h *Host) Inventory() *state.Inventory {
 	return &state.Inventory{}
 }
 
+// Gaps returns what the host was seen to be unable to do or tell.
+func (h *Host) Gaps() observed.Gaps {
+	if h.Observed == nil {
+		return observed.Gaps{}
+	}
+	return h.Observed.Gaps
+}
+
+// HasFailedDriver reports whether the host is on, but can't be read because a driver of libvirt doesn't work.
+func (h *Host) HasFailedDriver() bool { return h.Observed != nil && h.Observed.FailedDriver != "" }
+
 // Mode returns the mode that the spec sets, which is active by default.
 func (h *Host) Mode() spec.Mode {
 	if h.Spec == nil || h.Spec.Mode == "" {

@@ -85,7 +85,8 @@ func warnFrozen(given *input.Given, hosts *fleet.Hosts, out *draft.Draft, inst *
 // silentHost returns a host of the operation that does not answer and is not fenced, or nil.
 func silentHost(hosts *fleet.Hosts, op *state.Operation) *fleet.Host {
 	for _, a := range []spec.Address{op.From, op.To} {
-		if h := hosts.Get(a); h != nil && h.Spec != nil && !h.Reachable && h.Mode() != spec.ModeFenced {
+		if h := hosts.Get(a); h != nil && h.Spec != nil && !h.Reachable && h.Mode() != spec.ModeFenced &&
+			!h.HasFailedDriver() {
 			return h
 		}
 	}

@@ -26,8 +26,9 @@ type Updater struct {
 	volumes *volume.Ledger
 	draft   *draft.Draft
 
-	imageMismatches map[spec.Address]imageMismatch     // by image; see ReportImageMismatches
-	missingNetworks map[missingNetwork]*affectedGuests // see ReportMissingNetworks
+	imageMismatches   map[spec.Address]imageMismatch     // by image; see ReportImageMismatches
+	missingNetworks   map[missingNetwork]*affectedGuests // see ReportMissingNetworks
+	unverifiedBridges map[*fleet.Host][]string           // likewise
 }
 
 // NewUpdater returns an updater that adds its jobs to out and accounts for the room that they take in future.

@@ -90,6 +90,17 @@ func IsSecurityCurrent(given *input.Given, in *spec.Instance, have *state.Instan
 		})
 }
 
+// IsFiltered reports whether one of an instance's NICs has port security.
+func IsFiltered(in *state.Instance) bool { return slices.ContainsFunc(in.NICs, in.Guards) }
+
+// WantsFilters reports whether a block gives one of its NICs port security. have is nil for a new instance.
+func WantsFilters(in *spec.Instance, have *state.Instance) bool {
+	if have != nil && (have.Security == nil && !configuresSecurity(in) || in.Ignores("security_groups")) {
+		return IsFiltered(have) // ReapplySecurity leaves it as it is.
+	}
+	return slices.ContainsFunc(in.NICs, func(n spec.NIC) bool { return n.PortSecurity != spec.PortSecurityOff })
+}
+
 func configuresSecurity(in *spec.Instance) bool {
 	return len(in.SecurityGroups) > 0 || slices.ContainsFunc(in.NICs, spec.NIC.Guarded)
 }

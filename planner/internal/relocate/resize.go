@@ -75,7 +75,9 @@ func (r *relocator) resizeObstacle(inst *fleet.Instance, at int) string {
 	if s := fleet.ResizeShortfall(r.future, inst, at); s != nil {
 		return s.Error()
 	}
-	return r.given.Scheduler.Objection(r.future, r.picker.Request(inst.Want), at)
+	q := r.picker.Request(inst.Want)
+	q.Filtered = false // A resize leaves its filters as they are.
+	return r.given.Scheduler.Objection(r.future, q, at)
 }
 
 // reportUnresized reports an instance that keeps its size because there is no room for the new one.

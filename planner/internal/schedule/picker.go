@@ -8,6 +8,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/input"
 	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/spec"
@@ -90,7 +91,7 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 	q.Size = op.Size
 	have, recorded := pk.given.State.Instances.Get(string(op.Instance))
 	if recorded {
-		q.Pool = have.Pool
+		q.Pool, q.Filtered = have.Pool, port.IsFiltered(have) || port.WantsFilters(want, have)
 	}
 	q.Tried = append(append(q.Tried, op.Tried...), op.To)
 	switch {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/placement"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -37,7 +38,7 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 	}
 	r := *proto
 	r.Instance, r.SameHost, r.DifferentHost = in.Address, in.SameHost, in.DifferentHost
-	r.Volumes = pk.volumes.Needs(in)
+	r.Volumes, r.Filtered = pk.volumes.Needs(in), pk.given.SupportsSecurity() && port.WantsFilters(in, nil)
 	for _, n := range in.NICs {
 		if network := pk.given.Index.Networks[n.Network]; network != nil {
 			r.Networks = append(r.Networks, network)
@@ -53,6 +54,7 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 	if d := inst.Domain; d != nil && d.SPICE && d.Power.Active() { // It keeps SPICE until its next start.
 		q.SPICE = true
 	}
+	q.Filtered = port.IsFiltered(inst.Have) || port.WantsFilters(inst.Want, inst.Have)
 	if inst.Resize != nil { // It will be resized on the new host.
 		q.Size = q.Size.Union(inst.Resize.Size)
 	}

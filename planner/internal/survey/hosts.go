@@ -45,6 +45,10 @@ func assessHost(
 	case !h.Observed.Reachable && h.Mode() == spec.ModeFenced:
 		h.Refusal = "is fenced"
 		return
+	case h.HasFailedDriver():
+		hosts.Unseen++
+		refuseFailedDriver(out, h)
+		return
 	case !h.Observed.Reachable:
 		h.Refusal = "doesn't answer"
 		hosts.Unseen++
@@ -102,6 +106,9 @@ func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
 		warnForeignGuests(given, out, h)
 	case spec.ModeFenced:
 		h.Refusal = "is fenced"
+	}
+	if h.Gaps().NoStorage {
+		refuseMissingStorage(out, h)
 	}
 	// Zero remaining cores would count as unknown, which the core filter lets pass.
 	if all := h.Cores(); all > 0 && h.Spec.ReservedCPUs >= all {

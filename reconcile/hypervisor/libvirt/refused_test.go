@@ -14,8 +14,6 @@ const (
 	procFilterDefine   = 180
 	procFilterUndefine = 181
 	procFiltersListed  = 286
-	procBindingLookup  = 397
-	procBindingDelete  = 400
 )
 
 // TestRefusedGuestLeavesNoFilter: a host that refuses to define a new guest is rid of the network filters that were
@@ -51,30 +49,5 @@ func TestRefusedGuestLeavesNoFilter(t *testing.T) {
 				t.Errorf("%d filters were made and %d are left: %v", made, left, err)
 			}
 		})
-	})
-}
-
-// TestLeftBinding: what a killed libvirtd has left of a network filter doesn't keep a guest from starting.
-func TestLeftBinding(t *testing.T) {
-	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
-		left := true
-		f.handle(procCreate, func(c *fakeClient, call packet) {
-			bound := false
-			f.set(func() { bound = left })
-			if bound {
-				c.fail(call, uint32(golibvirt.ErrOperationFailed), "operation failed: binding 'vnet1' already exists")
-				return
-			}
-			c.reply(call, append(xdrString("g"), make([]byte, 20)...))
-		})
-		binding := append(xdrString("vnet1"), xdrString("np-filter")...)
-		f.handle(procBindingLookup, func(c *fakeClient, call packet) { c.reply(call, binding) })
-		f.handle(procBindingDelete, func(c *fakeClient, call packet) {
-			f.set(func() { left = false })
-			c.reply(call, nil)
-		})
-		if err := h.StartDomain(t.Context(), guestID); err != nil {
-			t.Error(err)
-		}
 	})
 }

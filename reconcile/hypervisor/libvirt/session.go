@@ -95,7 +95,8 @@ func explainLoginError(e dial.Endpoint, conn *rpcconn.Conn, err error) error {
 	overSocket := e.Transport == dial.TransportUnix || e.Transport == dial.TransportSSH
 	switch answer, answered := reply.From(err); {
 	case overSocket && reply.HasCode(err, golibvirt.ErrAuthFailed, golibvirt.ErrAuthUnavailable):
-		return fmt.Errorf("polkit doesn't let this user manage libvirt; on the host: usermod -aG libvirt USER (%w)", err)
+		return fmt.Errorf("polkit doesn't let this user manage libvirt; on the host: usermod -aG libvirt USER (%w)",
+			err)
 	case reply.HasCode(err, golibvirt.ErrAuthFailed, golibvirt.ErrRPC):
 		return fmt.Errorf("libvirtd wants an authentication that is not supported here (SASL); "+
 			"use qemu+ssh or qemu+tls (%w)", err)

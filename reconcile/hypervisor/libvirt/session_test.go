@@ -42,11 +42,12 @@ func TestSSHFailuresSayWhatToDo(t *testing.T) {
 		"no helper, in German":  {"echo 'virt-ssh-helper: unbekannter Befehl' >&2; exit 127", "is missing"},
 		"no libvirt, in German": {"echo 'keine Verbindung' >&2; exit 1", "virtqemud.socket"},
 		"socket forbidden":      {"echo 'virtqemud-sock: Permission denied' >&2; exit 1", "(group libvirt)"},
-		"netcat is tried":       {`case "$*" in *virt-ssh-helper*) exit 127;; esac; echo relayed >&2; exit 3`, "relayed"},
-		"other":                 {"echo one >&2; echo 'something odd' >&2; exit 3", "ssh root@kvm1: something odd"},
-		"mute":                  {"exit 3", "exit status 3"},
-		"success":               {"exit 0", "connection closed"},
-		"banner":                {"echo 'Welcome to kvm1!'; exec sleep 5", "not libvirtd"},
+		"netcat is tried": {`case "$*" in *virt-ssh-helper*) exit 127;; esac; echo relayed >&2; exit 3`,
+			"relayed"},
+		"other":   {"echo one >&2; echo 'something odd' >&2; exit 3", "ssh root@kvm1: something odd"},
+		"mute":    {"exit 3", "exit status 3"},
+		"success": {"exit 0", "connection closed"},
+		"banner":  {"echo 'Welcome to kvm1!'; exec sleep 5", "not libvirtd"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -17,14 +17,14 @@ export const planItem = (plan) => ({
 });
 
 /** @param {wire.Host} host @returns {Item} */
-export function hostItem({ name, state, last_seen: seen, instances }) {
+export function hostItem({ name, state, last_seen: seen, failed_driver: driver, instances }) {
   const item = { tone: 'bad', href: href('host', name) };
   if (state === 'foreign') return { ...item, title: `${name} belongs to another cluster`, text: 'It is left alone.' };
   const text = [
     seen && `For ${duration(secondsSince(seen))}. `,
     instances ? `Its ${count(instances, 'instance')} may still run, and won’t be started elsewhere.` : 'It’s empty.',
   ];
-  return { ...item, title: `${name} doesn’t answer`, text };
+  return { ...item, title: driver ? `${name} lacks libvirt’s ${driver} driver` : `${name} doesn’t answer`, text };
 }
 
 /** @returns {Item[]} */

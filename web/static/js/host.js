@@ -35,7 +35,8 @@ const capacity = (host) => h('section.capacity', { 'aria-label': 'Capacity' },
 /** @param {wire.Host} host */
 function warnings(host) {
   const { title, text } = hostItem(host);
-  const advice = 'If you have made sure that it is off, write mode = "fenced" in its block.';
+  const advice = host.failed_driver ? 'The host is on. novaplan doctor shows how to mend it.' :
+    'If you have made sure that it is off, write mode = "fenced" in its block.';
   return [
     isFailing(host) && notice('bad', title, [text, host.error, host.state === 'unreachable' && advice]),
     host.other_guests &&

@@ -28,7 +28,7 @@ func (v *fleetView) describeHost(h *spec.Host) wire.Host {
 		out.OtherGuests = planner.ForeignDomains(v.st, v.observed.Hosts[h.Address])
 	}
 	if o := v.observed.Hosts[h.Address]; o != nil {
-		out.LastSeen, out.Error = o.LastSeen, o.Error
+		out.LastSeen, out.Error, out.FailedDriver = o.LastSeen, o.Error, o.FailedDriver
 		out.State = hostState(o, v.st.ClusterID)
 		if o.Reachable {
 			inventory = o.Inventory

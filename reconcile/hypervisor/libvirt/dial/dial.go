@@ -83,7 +83,8 @@ func explainTCP(err error, e Endpoint) error {
 	case platform.IsErrno(err, syscall.ECONNREFUSED):
 		return &Error{
 			fmt.Sprintf("nothing listens on %s: start libvirtd-tcp.socket or libvirtd-tls.socket on the host "+
-				"(with modular daemons, virtproxyd-tcp.socket or virtproxyd-tls.socket), or use qemu+ssh", e.address()), err,
+				"(with modular daemons, virtproxyd-tcp.socket or virtproxyd-tls.socket), or use qemu+ssh", e.address()),
+			err,
 		}
 	case platform.IsErrno(err, syscall.EHOSTUNREACH), platform.IsErrno(err, syscall.ENETUNREACH):
 		return &Error{fmt.Sprintf("no way to %s: is the host up, and on this network?", e.address()), err}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -107,5 +108,56 @@ func TestMissingSSHSaysWhatToInstall(t *testing.T) {
 	_, err := dialSSH(t.Context(), Endpoint{Transport: TransportSSH, Host: "kvm1"})
 	if err == nil || !strings.Contains(err.Error(), "apt install openssh-client") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func listenUnix(t *testing.T, path string) *net.UnixListener {
+	t.Helper()
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: path})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	return listener
+}
+
+func TestDeadSocketDoesNotHideTheModularOne(t *testing.T) {
+	dir := t.TempDir()
+	dead := listenUnix(t, dir+"/dead")
+	dead.SetUnlinkOnClose(false)
+	dead.Close()
+	listenUnix(t, dir+"/live")
+	conn, err := dialUnix(t.Context(), []string{dir + "/none", dir + "/dead", dir + "/live"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn.Close()
+}
+
+// The relays are scripts that print their arguments, and a list of options when asked for help.
+func TestNetcatCommand(t *testing.T) {
+	for _, c := range []struct{ relay, help, want string }{
+		{"ncat", "", "-U SOCKET"},
+		{"socat", "", "- UNIX-CONNECT:SOCKET"},
+		{"nc", "-q secs -U", "-q 0 -U SOCKET"},
+		{"nc", "-U", "-U SOCKET"},
+		{"nc", "-q secs", ""},
+	} {
+		dir := t.TempDir()
+		listenUnix(t, dir+"/modular")
+		script := fmt.Sprintf("#!/bin/sh\n[ $1 = -h ] && echo %q >&2 || printf %%s \"$*\"\n", c.help)
+		if err := os.WriteFile(filepath.Join(dir, c.relay), []byte(script), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Symlink("/bin/sh", dir+"/sh"); err != nil {
+			t.Fatal(err)
+		}
+		cmd := exec.Command("/bin/sh", "-c", netcatCommand([]string{dir + "/none", dir + "/modular"}))
+		cmd.Env = []string{"PATH=" + dir}
+		out, err := cmd.Output()
+		if got := strings.ReplaceAll(string(out), dir+"/modular", "SOCKET"); got != c.want ||
+			(exitCode(err) == exitNotFound) != (c.want == "") {
+			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
 	}
 }

@@ -13,8 +13,7 @@ type procedureSet struct {
 }
 
 // procedures begins with the QEMU driver, which also serves all procedures that aren't listed. Its one listed read is
-// the first call of an observation. A download counts as a change, because its receiver can't start again. A test
-// compares the table with the RPC library's names.
+// the first call of an observation. A download counts as a change, because its receiver can't start again.
 var procedures = [...]procedureSet{
 	{hypervisor.SubdriverQEMU, []uint32{7}, nil},
 	{

@@ -52,6 +52,7 @@ const (
 	EACCES       Errno = 13
 	EEXIST       Errno = 17
 	ENOTDIR      Errno = 20
+	EINVAL       Errno = 22
 	ENOSPC       Errno = 28
 	EROFS        Errno = 30
 	ECONNRESET   Errno = 104

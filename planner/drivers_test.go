@@ -1,0 +1,84 @@
+package planner
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+func withoutPortSecurity(s *spec.Spec) *spec.Spec {
+	return edit(s, func(s *spec.Spec) {
+		s.Instances[0].NICs = []spec.NIC{{Network: "network.n", PortSecurity: spec.PortSecurityOff}}
+	})
+}
+
+func wantRefusedFor(t *testing.T, p *Plan, cause string) {
+	t.Helper()
+	if got := fmt.Sprint(p.Errors); !strings.Contains(got, cause) || len(p.Operations) > 0 {
+		t.Errorf("want a refusal for %q, got %s and %d operations", cause, got, len(p.Operations))
+	}
+}
+
+func TestHostWithoutFilters(t *testing.T) {
+	filtered := fleetSpec(1, inst("a", "small"))
+	open := withoutPortSecurity(filtered)
+	w := newTestFleet(t, filtered)
+	gaps := &w.obs.Hosts["host.h1"].Gaps
+	gaps.NoFilters = true
+	wantRefusedFor(t, w.plan(filtered, Options{}), "nwfilter driver")
+	w.converge(open)
+	wantRefusedFor(t, w.plan(filtered, Options{}), "nwfilter driver")
+
+	gaps.NoFilters = false
+	w.converge(filtered)
+	gaps.NoFilters = true
+	if p := w.replan(); len(p.Errors)+len(p.Operations) > 0 || messageText(p.Warnings, CodeNetworkMissing) == "" {
+		t.Errorf("a filtered guest that runs there: %+v", p)
+	}
+	reboot := Options{Asks: []Ask{{Action: AskReboot, Instance: "instance.a", Hard: true}}}
+	wantRefusedFor(t, w.plan(filtered, reboot), "nwfilter driver")
+	w.converge(open)
+}
+
+func TestFilteredGuestsAvoidHostsWithoutFilters(t *testing.T) {
+	s := withoutPortSecurity(fleetSpec(2, inst("open", "small"), inst("a", "small"), inst("b", "small")))
+	w := newTestFleet(t, s)
+	w.obs.Hosts["host.h1"].Gaps.NoFilters = true
+	w.converge(s)
+	if w.at("instance.a") != "host.h2" || w.at("instance.b") != "host.h2" {
+		t.Errorf("they are on %s and %s", w.at("instance.a"), w.at("instance.b"))
+	}
+	wantRefusedFor(t, w.plan(drain(s, "h2", spec.ModeDrain), Options{}), "nwfilter driver")
+}
+
+func TestUnlistedBridgesAreAssumed(t *testing.T) {
+	s := fleetSpec(1, inst("a", "small"))
+	w := newTestFleet(t, s)
+	h := w.obs.Hosts["host.h1"]
+	h.Inventory.Bridges, h.Gaps.UnlistedBridges, h.Gaps.NoNetworks = nil, true, true
+	w.recordHost("host.h1")
+	nat := onNetwork(s, func(n *spec.Network) { n.Bridge, n.LibvirtNetwork = "", "default" })
+	wantRefusedFor(t, w.plan(nat, Options{}), "network driver")
+	w.converge(s)
+	w.plugIn("br0")
+	if p := w.replan(); len(p.Warnings) > 0 {
+		t.Errorf("warnings: %+v", p.Warnings)
+	}
+	p := w.plan(onNetwork(s, func(n *spec.Network) { n.Bridge = "br9" }), Options{})
+	if got := messageText(p.Warnings, CodeNetworkMissing); !strings.Contains(got, "the new bridge of a is unchecked") {
+		t.Errorf("another bridge: %q", got)
+	}
+}
+
+func TestHostThatIsOnIsNotToBeFenced(t *testing.T) {
+	s := fleetSpec(1, inst("a", "small"))
+	w := newTestFleet(t, s)
+	w.converge(s)
+	w.obs.Hosts["host.h1"] = &HostObservation{FailedDriver: "secret", Error: "libvirt's secret driver is unavailable"}
+	got := fmt.Sprint(w.replan().Warnings)
+	if !strings.Contains(got, "secret driver") || strings.Contains(got, "fenced") || strings.Contains(got, "answer") {
+		t.Error(got)
+	}
+}
