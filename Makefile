@@ -68,6 +68,7 @@ test-fast: ## what needs no root, in a few minutes
 # The tests of the hypervisor's driver mostly wait, those of the whole program keep both cores busy: two packages at a time.
 test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@if [ "$$(id -u)" -ne 0 ]; then echo "make test-lab: needs root for network namespaces (sudo make test-lab)" >&2; exit 1; fi
+	@$(MAKE) --no-print-directory install-releases
 	.ci/retest -tags lab -count 1 -p 2 -parallel 3 -vet=off -timeout 45m -- $$(grep -rl --include='*_test.go' '^//go:build lab' . | xargs -n1 dirname | sort -u)
 
 check: vet lint check-web ## format, vet, staticcheck; types and lint of the page's scripts
@@ -96,12 +97,16 @@ install-browser: web/node_modules/.package-lock.json
 	  apt-get install -qy --no-install-recommends chromium fonts-dejavu-core libnss3-tools openssl; }
 
 install: # one after the other: there is one lock on the machine's packages
-	@$(MAKE) --no-print-directory install-lab
+	@$(MAKE) --no-print-directory install-releases
 	@$(MAKE) --no-print-directory install-tools
 	@$(MAKE) --no-print-directory install-browser
 
 install-lab:
 	@examples/lab/lab install
+
+.PHONY: install-releases
+install-releases: install-lab
+	@examples/lab/lab release
 
 # The race detector needs a C compiler, the benchmarks GNU time, a script that asks a server without our client curl, the test of
 # config drives cloud-init, those of alert rules and the dashboard Prometheus, that of SPICE a real client.

@@ -83,7 +83,7 @@ func newFleet(t *testing.T, instances string) *fleet {
 // in returns the fleet for a subtest.
 func (f *fleet) in(t *testing.T) *fleet {
 	sub := *f
-	sub.t = t
+	sub.t, sub.lab = t, f.lab.ForTest(t)
 	return &sub
 }
 

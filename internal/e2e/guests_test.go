@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -44,9 +45,13 @@ func (f *fleet) hears(s *labtest.Serial, pattern string) string {
 // ticks waits for each guest's next counter value, which also shows that the guest has booted.
 func (f *fleet) ticks(addresses ...string) map[string]labtest.Tick {
 	f.t.Helper()
-	ticks := map[string]labtest.Tick{}
+	serials := map[string]*labtest.Serial{}
 	for _, a := range addresses {
-		tick, err := f.serial(a).WaitTick(within(f.t))
+		serials[a] = f.serial(a) // all are followed first, so that the waits overlap
+	}
+	ticks := map[string]labtest.Tick{}
+	for a, serial := range serials {
+		tick, err := serial.WaitTick(within(f.t))
 		if err != nil {
 			f.t.Fatalf("%s: %v", a, err)
 		}
@@ -58,8 +63,8 @@ func (f *fleet) ticks(addresses ...string) map[string]labtest.Tick {
 // ranOn fails the test if a guest's counter has restarted since before.
 func (f *fleet) ranOn(before map[string]labtest.Tick) {
 	f.t.Helper()
-	for address, b := range before {
-		a := f.ticks(address)[address]
+	for address, a := range f.ticks(slices.Collect(maps.Keys(before))...) {
+		b := before[address]
 		if a.Boots != b.Boots || a.Count <= b.Count {
 			f.t.Errorf("%s was interrupted: boot %d count %d, then boot %d count %d\n%s",
 				address, b.Boots, b.Count, a.Boots, a.Count, f.lastWords(address))

@@ -13,9 +13,9 @@ import (
 )
 
 // quickstart copies examples/quickstart for the lab's hosts.
-func quickstart(t *testing.T) *fleet {
+func quickstart(t *testing.T, options ...labtest.Option) *fleet {
 	t.Helper()
-	f := &fleet{t: t, lab: labtest.Up(t, 3), dir: t.TempDir(), config: t.TempDir()}
+	f := &fleet{t: t, lab: labtest.Up(t, 3, options...), dir: t.TempDir(), config: t.TempDir()}
 	const example = "../../examples/quickstart"
 	names, err := filepath.Glob(example + "/*.np.hcl")
 	if err != nil || len(names) == 0 {
@@ -30,13 +30,16 @@ func quickstart(t *testing.T) *fleet {
 	}
 	f.edit("fleet.np.hcl", `subnet = "10.77.0"`, fmt.Sprintf("subnet = %q", f.subnet()))
 	f.edit("fleet.np.hcl", "/var/tmp/novaplan-lab/guest/guest.qcow2", f.lab.GuestImage())
+	for i, host := range f.lab.Hosts {
+		f.edit("fleet.np.hcl", fmt.Sprintf("qemu+tcp://${local.subnet}.%d/system", 11+i), host.URI)
+	}
 	return f
 }
 
 // TestQuickstart is the main job: build a fleet that boots, empty a host by editing one word, and bring it back.
 func TestQuickstart(t *testing.T) {
 	t.Parallel()
-	f := quickstart(t)
+	f := quickstart(t, labtest.KVMIfUsable())
 	five := []string{
 		"instance.web[0]", "instance.web[1]", "instance.web[2]", `instance.db["primary"]`, `instance.db["standby"]`,
 	}

@@ -27,6 +27,16 @@ func (l *Lab) Cut(host string) { l.t.Helper(); l.mustDo("cut", host) }
 // Join undoes Cut.
 func (l *Lab) Join(host string) { l.t.Helper(); l.mustDo("join", host) }
 
+// CutMigrationNet disconnects the host from the migration network only.
+func (l *Lab) CutMigrationNet(host string) { l.t.Helper(); l.mustDo("cut", host, "-migration-net") }
+
+// JoinMigrationNet undoes CutMigrationNet.
+func (l *Lab) JoinMigrationNet(host string) { l.t.Helper(); l.mustDo("join", host, "-migration-net") }
+
+// Stale imitates the restart of a modular daemon on a host with the trait proxy. The driver is storage or secret.
+// Connections that are open now fail all further calls to that driver; new connections work.
+func (l *Lab) Stale(host, driver string) { l.t.Helper(); l.mustDo("stale", host, driver) }
+
 // Heal undoes every fault, so that all hosts are connected and their libvirtds answer. Guests and storage are left as
 // they are.
 func (l *Lab) Heal() {

@@ -118,7 +118,7 @@ var domainTemplate = template.Must(template.New("domain").Parse(`<domain type='q
   <vcpu>1</vcpu>
   <os><type arch='x86_64' machine='q35'>hvm</type></os>
   <features><acpi/></features>
-  <cpu mode='maximum'/>
+  <cpu mode='custom' check='none'><model>qemu64</model></cpu>
   <devices>
     <disk type='file' device='disk'>
       <driver name='qemu' type='qcow2'/><source file='{{.Folder}}/{{.Name}}.qcow2'/><target dev='vda' bus='virtio'/>

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -35,6 +36,9 @@ type Host struct {
 	UUID    string // libvirt's host_uuid
 	Local   Dir    // local storage, at the same path on each host
 	Logs    Dir    // QEMU's logs and the serial logs
+
+	MigrationAddress string // IPv4 in Lab.MigrationSubnet; empty without MigrationNet
+	Config           Dir    // /etc/libvirt; qemu.local.conf and libvirtd.local.conf count from libvirtd's next start
 }
 
 // UnixURI returns the libvirt URI of the host's socket.
@@ -51,6 +55,9 @@ type Lab struct {
 	Subnet  string // IPv4 prefix; .100 to .199 are free for guests
 	Shared  Dir    // storage all hosts share
 
+	MigrationSubnet string // IPv4 prefix; empty without MigrationNet
+	VirtType        string // the domain type with which guests boot: qemu, or kvm; see KVMIfUsable
+
 	t testing.TB
 }
 
@@ -62,7 +69,7 @@ var labCount atomic.Int64
 
 // Up starts a lab with 1 to 80 hosts and stops it when the test ends. If the test is killed, a watchdog process stops
 // the lab.
-func Up(t testing.TB, hosts int) *Lab {
+func Up(t testing.TB, hosts int, options ...Option) *Lab {
 	t.Helper()
 	name := newName()
 	t.Cleanup(func() {
@@ -70,7 +77,7 @@ func Up(t testing.TB, hosts int) *Lab {
 			t.Error(err)
 		}
 	})
-	lab, err := up(t.Context(), name, hosts)
+	lab, err := up(t.Context(), name, hosts, options)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,9 +89,11 @@ func newName() string {
 	return fmt.Sprintf("t%d-%d", os.Getpid(), labCount.Add(1))
 }
 
-func up(ctx context.Context, name string, hosts int) (*Lab, error) {
-	out, err := runScript(ctx, "up", "-name", name, "-n", strconv.Itoa(hosts), "-owner", strconv.Itoa(os.Getpid()),
-		"-json")
+func up(ctx context.Context, name string, hosts int, options []Option) (*Lab, error) {
+	args := []string{
+		"-name", name, "-n", strconv.Itoa(hosts), "-owner", strconv.Itoa(os.Getpid()), "-virt-type", "qemu", "-json",
+	}
+	out, err := runScript(ctx, "up", append(args, slices.Concat(options...)...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +124,13 @@ type status struct {
 		UUID    string `json:"uuid"`
 		Local   string `json:"local"`
 		Log     string `json:"log"`
+		Folder  string `json:"folder"`
+
+		MigrationAddress string `json:"migration_address"`
 	} `json:"hosts"`
+
+	MigrationSubnet string `json:"migration_subnet"`
+	VirtType        string `json:"virt_type"`
 }
 
 func parseStatus(out string) (*Lab, error) {
@@ -123,13 +138,17 @@ func parseStatus(out string) (*Lab, error) {
 	if err := json.Unmarshal([]byte(out), &s); err != nil {
 		return nil, fmt.Errorf("lab status: %w in %q", err, out)
 	}
-	lab := &Lab{Name: s.Name, Gateway: s.Gateway, Subnet: s.Subnet, Shared: s.Shared}
+	lab := &Lab{
+		Name: s.Name, Gateway: s.Gateway, Subnet: s.Subnet, Shared: s.Shared,
+		MigrationSubnet: s.MigrationSubnet, VirtType: s.VirtType,
+	}
 	for _, h := range s.Hosts {
 		lab.Hosts = append(lab.Hosts, Host{
 			Name: h.Name, URI: h.URI, SSHName: h.Name + "." + s.Name, Socket: h.Socket, Address: h.Address,
-			Netns: h.Netns, UUID: h.UUID,
-			Local: Dir{Inside: s.Local.Inside, Outside: h.Local},
-			Logs:  Dir{Inside: "/var/log/libvirt/qemu", Outside: filepath.Join(h.Log, "qemu")},
+			Netns: h.Netns, UUID: h.UUID, MigrationAddress: h.MigrationAddress,
+			Config: Dir{Inside: "/etc/libvirt", Outside: filepath.Join(h.Folder, "etc")},
+			Local:  Dir{Inside: s.Local.Inside, Outside: h.Local},
+			Logs:   Dir{Inside: "/var/log/libvirt/qemu", Outside: filepath.Join(h.Log, "qemu")},
 		})
 	}
 	return lab, nil
@@ -185,6 +204,23 @@ func (l *Lab) SSHPath() string {
 // its standard error.
 func (l *Lab) Do(ctx context.Context, command string, args ...string) (string, error) {
 	return runScript(ctx, command, append([]string{"-name", l.Name}, args...)...)
+}
+
+// Exec runs a command inside a host and returns its standard output. A failure ends the test.
+func (l *Lab) Exec(host string, command ...string) string {
+	l.t.Helper()
+	out, err := l.Do(l.t.Context(), "exec", append([]string{host}, command...)...)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	return out
+}
+
+// ForTest returns the same lab, bound to a subtest.
+func (l *Lab) ForTest(t testing.TB) *Lab {
+	bound := *l
+	bound.t = t
+	return &bound
 }
 
 func (l *Lab) mustDo(command string, args ...string) {

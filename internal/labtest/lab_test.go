@@ -35,7 +35,7 @@ func TestHostsAreApart(t *testing.T) {
 	if len(uuids) != 3 {
 		t.Errorf("hosts share a uuid: %v", uuids)
 	}
-	if out := inside(t, lab, "kvm1", "ls", "/dev"); strings.Contains(out, "kvm") {
+	if out := lab.Exec("kvm1", "ls", "/dev"); strings.Contains(out, "kvm") {
 		t.Errorf("kvm1 has /dev/kvm: %q", out)
 	}
 }
@@ -71,7 +71,7 @@ func TestStorageIsSharedAndLocal(t *testing.T) {
 		}
 	}
 	for host, want := range map[string]string{"kvm1": "allone", "kvm2": "alltwo"} {
-		got := inside(t, lab, host, "cat", filepath.Join(lab.Shared.Inside, "all"),
+		got := lab.Exec(host, "cat", filepath.Join(lab.Shared.Inside, "all"),
 			filepath.Join(lab.Host(host).Local.Inside, "mine"))
 		if got != want {
 			t.Errorf("%s reads %q, want %q", host, got, want)
@@ -250,16 +250,6 @@ func dial(t *testing.T, address string) {
 		t.Fatal(err)
 	}
 	conn.Close()
-}
-
-// inside runs a command in a host and returns what it prints.
-func inside(t *testing.T, lab *Lab, host string, args ...string) string {
-	t.Helper()
-	out, err := lab.Do(t.Context(), "exec", append([]string{host}, args...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
 }
 
 // state is what `lab status` says of a host.

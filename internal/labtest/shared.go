@@ -19,7 +19,8 @@ import (
 // What tests leave on the hosts (domains, files, secrets) stays there for the next; tests that can't live with
 // that use Up.
 type Shared struct {
-	Hosts int // number of hosts, 1 to 80
+	Hosts   int // number of hosts, 1 to 80
+	Options []Option
 
 	mu  sync.Mutex
 	lab *Lab
@@ -45,10 +46,9 @@ func (s *Shared) Get(t testing.TB) *Lab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bound := *lab
-	bound.t = t
+	bound := lab.ForTest(t)
 	bound.Heal()
-	return &bound
+	return bound
 }
 
 func (s *Shared) up(ctx context.Context) (*Lab, error) {
@@ -58,7 +58,7 @@ func (s *Shared) up(ctx context.Context) (*Lab, error) {
 		return s.lab, nil
 	}
 	name := newName()
-	lab, err := up(ctx, name, s.Hosts)
+	lab, err := up(ctx, name, s.Hosts, s.Options)
 	if err != nil {
 		return nil, fmt.Errorf("%w (down: %v)", err, down(name))
 	}

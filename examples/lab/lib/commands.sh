@@ -5,28 +5,32 @@ command_up() {
   need_root
   need_debian
   need_packages
+  [ $# -eq 0 ] || die "up takes only options, not '$1'; traits go after -host, joined by commas"
+  provide_traits # before the lock, because a release takes long
   lab_lock
   if [ ! -d "$LAB_DIR" ] && [ -n "$(lab_namespaces)" ]; then
     die "lab $LAB_NAME runs already, kept in another folder; name the folder with -root, or 'lab down -name $LAB_NAME' first"
   fi
+  choose_virt_type
   mkdir -p "$LAB_DIR/shared"
+  watch_owner
+  [ -s "$LAB_DIR/virt-type" ] || echo "$LAB_VIRT_TYPE" >"$LAB_DIR/virt-type"
+  [ -z "$LAB_MIGRATION_NET" ] || touch "$LAB_DIR/migration-net"
   grow_count
+  store_traits
   net_up_switch
   write_name_table
-  # On a new machine, the first host probes QEMU's capabilities for all hosts.
-  if [ ! -d "$(capabilities_cache)" ]; then
-    start_hosts kvm1
-    keep_capabilities
-  fi
+  probe_capabilities
   # shellcheck disable=SC2046 # a list of hosts
   start_hosts $(lab_hosts)
-  watch_owner
   report_up
 }
 
+wanted_count() { echo "${LAB_COUNT:-$((LAB_HAS > 0 ? LAB_HAS : 3))}"; }
+
 # grow_count: `up` again with a larger -n adds hosts; it never takes any away.
 grow_count() {
-  LAB_COUNT=${LAB_COUNT:-$((LAB_HAS > 0 ? LAB_HAS : 3))}
+  LAB_COUNT=$(wanted_count)
   [ "$LAB_COUNT" -ge "$LAB_HAS" ] || die "lab $LAB_NAME has $LAB_HAS hosts; to have fewer, 'lab down' first"
   LAB_HAS=$LAB_COUNT
   echo "$LAB_HAS" >"$LAB_DIR/count"
@@ -45,11 +49,10 @@ start_hosts() {
 # watch_owner: with -owner, a small process takes the lab down when the owner
 # dies, however it dies.
 watch_owner() {
-  local file pid
-  file=$LAB_DIR/reaper.pid
+  local file=$LAB_DIR/reaper.pid
   [ -n "$LAB_OWNER" ] || return 0
   process_start "$LAB_OWNER" || die "-owner $LAB_OWNER: no such process"
-  if pid=$(recall "$file"); then end_process "$pid" KILL; fi
+  end_remembered "$file"
   setsid "$LAB_SELF" reap -name "$LAB_NAME" -root "$LAB_ROOT" -owner "$LAB_OWNER" \
     </dev/null >>"$LAB_DIR/reaper.log" 2>&1 9>&- &
   remember "$file" "$!"
@@ -117,6 +120,7 @@ command_start_host() {
     rm "$LAB_DIR/$1/dead"
     net_link "$1" up
   fi
+  host_pid "$1" >/dev/null || host_configure "$1"
   host_launch "$1"
   host_wait "$1"
 }
@@ -136,6 +140,11 @@ command_kill_host() {
 # comes back up.
 command_link() {
   need_host "${@:2}"
+  if [ -n "$LAB_MIGRATION_NET" ]; then
+    has_migration_net || die "lab $LAB_NAME has no migration network (lab up -migration-net)"
+    net_migration_link "$2" "$1"
+    return
+  fi
   net_link "$2" "$1"
   if [ "$1" = up ] && [ "$(host_state "$2")" = up ]; then host_wait "$2"; fi
 }
@@ -148,10 +157,24 @@ command_signal() {
   kill "-$1" "$pid"
 }
 
+# command_stale HOST [DRIVER]: the proxy looks at the file before each call.
+command_stale() {
+  need_host "$@"
+  local driver=${2:-storage}
+  [[ $driver =~ ^(storage|secret)$ ]] || die "stale: '$driver' can't restart; name storage or secret"
+  read_traits "$LAB_DIR/$1"
+  has_trait proxy || die "$1 has no proxy (lab up -host $1:proxy)"
+  echo >>"$LAB_DIR/$1/restarts.$driver"
+}
+
 command_exec() {
   need_host "$@"
   [ $# -gt 1 ] || set -- "$1" /bin/bash
-  local enter
+  local enter pid
+  # Joining libvirtd is quicker than mounting everything again.
+  if pid=$(host_pid "$1") && [ "$(cat "/proc/$pid/comm" 2>/dev/null)" = libvirtd ]; then
+    exec nsenter --target "$pid" --mount --uts --net "${@:2}"
+  fi
   enter_host "$1"
   exec "${enter[@]}" "${@:2}"
 }

@@ -4,41 +4,114 @@
 # last process that sees them.
 set -euo pipefail
 
+# shellcheck source=traits.sh
+source "${BASH_SOURCE[0]%/*}/traits.sh"
+
 lab=$1 host=$2
 dir=$lab/$host
+libraries=/usr/lib/x86_64-linux-gnu
 shift 2
 
-hostname "$host"
+main() {
+  read_traits "$dir"
+  hostname "$host"
+  ! has_trait var || mount_small_disk
+  ! has_trait release || mount_release
+  mount_libvirt_folders
+  ! has_trait pool || mount --bind -o ro /var/lib/libvirt/images /var/lib/libvirt/images
+  ! has_trait names || mount --bind "$dir/hosts" /etc/hosts
+  ! has_trait without || hide_drivers
+  # libvirt would otherwise find the machine's systemd, polkit and firewalld.
+  if [ -d /run/dbus ]; then mount -t tmpfs none /run/dbus; fi
+  mount_devices
+  mount_shared # last, because it may hide the lab's own directory
+  cd /
+  [ "$1" != libvirtd ] || set_daemon_environment
+  exec "$@"
+}
 
-# Each host has its own libvirt directories.
-mkdir -p /run/lock # consoles are locked here; minimal systems lack it
-mkdir -p /run/libvirt /var/cache/libvirt /var/log/libvirt /var/lib/libvirt /etc/libvirt
-mount --bind "$dir/etc" /etc/libvirt
-mount --bind "$dir/lib" /var/lib/libvirt
-mount --bind "$dir/cache" /var/cache/libvirt
-mount --bind "$dir/log" /var/log/libvirt
-mount --bind "$dir/run" /run/libvirt
-mount --bind "$lab/hosts" /etc/hosts
-mount --bind "$dir/hostname" /etc/hostname
+# mount reuses the file's loop device, so all of a host's processes see one file system.
+mount_small_disk() {
+  mount -o loop "$dir/disk" "$dir/lib"
+  mkdir -p "$dir/lib/images"
+}
 
-# libvirt would otherwise find the machine's systemd, polkit and firewalld.
-if [ -d /run/dbus ]; then mount -t tmpfs none /run/dbus; fi
+mount_release() {
+  mount --bind -o ro "$dir/release/usr" /usr
+  mount --bind -o ro "$dir/release/etc" /etc
+  hash -r
+}
 
-# A /dev without kvm: guests are emulated, on any machine alike. A /dev/kvm that
-# is there and fails makes libvirt start guests that can't run.
-mount -t tmpfs -o mode=755 none "$dir/dev"
-mkdir "$dir"/dev/{net,pts,shm,mapper}
-cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} "$dir/dev/"
-mknod -m 666 "$dir/dev/ptmx" c 5 2
-mknod -m 666 "$dir/dev/net/tun" c 10 200
-mount --bind /dev/pts "$dir/dev/pts"
-mount --bind /dev/shm "$dir/dev/shm"
-mount --rbind "$dir/dev" /dev
+mount_libvirt_folders() {
+  # Consoles are locked in /run/lock, which minimal systems lack.
+  mkdir -p /run/lock /run/libvirt /var/cache/libvirt /var/log/libvirt /var/lib/libvirt /etc/libvirt
+  mount --bind "$dir/etc" /etc/libvirt
+  mount --bind "$dir/lib" /var/lib/libvirt
+  mount --bind "$dir/cache" /var/cache/libvirt
+  mount --bind "$dir/log" /var/log/libvirt
+  mount --bind "$dir/run" /run/libvirt
+  mount --bind "$lab/hosts" /etc/hosts
+  mount --bind "$dir/hostname" /etc/hostname
+}
 
-# Mount the shared storage at the same path in every lab. This comes last, because
-# it may hide the lab's own directory.
-mount --bind "$lab/shared" "$dir/srv/shared"
-mount --rbind "$dir/srv" /srv
+# The remaining drivers are links. Copies would have new dates, which make libvirt probe
+# QEMU again.
+hide_drivers() {
+  local drivers=$libraries/libvirt/connection-driver driver
+  mkdir -p /run/libvirt/all-drivers
+  mount --bind $drivers /run/libvirt/all-drivers
+  mount -t tmpfs -o mode=755 none $drivers
+  ln -s /run/libvirt/all-drivers/* $drivers/
+  for driver in ${TRAIT[without]//+/ }; do rm -f "$drivers/libvirt_driver_$driver.so"; done
+}
 
-cd /
-exec "$@"
+# A host has /dev/kvm only when told to, because one that is there and fails makes
+# libvirt start guests that can't run.
+mount_devices() {
+  mount -t tmpfs -o mode=755 none "$dir/dev"
+  mkdir "$dir"/dev/{net,pts,shm,mapper}
+  cp -a /dev/{null,zero,full,random,urandom,tty,fd,stdin,stdout,stderr} "$dir/dev/"
+  mknod -m 666 "$dir/dev/ptmx" c 5 2
+  mknod -m 666 "$dir/dev/net/tun" c 10 200
+  if has_trait kvm || grep -qsx kvm "$lab/virt-type"; then
+    mknod -m 660 "$dir/dev/kvm" c 10 232
+    chgrp kvm "$dir/dev/kvm"
+  fi
+  ! has_trait shared || mknod -m 666 "$dir/dev/fuse" c 10 229
+  ! has_trait userfaultfd ||
+    mknod -m 666 "$dir/dev/userfaultfd" c 10 "$(awk '$2 == "userfaultfd" { print $1 }' /proc/misc)"
+  mount --bind /dev/pts "$dir/dev/pts"
+  mount --bind /dev/shm "$dir/dev/shm"
+  mount --rbind "$dir/dev" /dev
+}
+
+# The shared storage has the same path in every lab.
+mount_shared() {
+  ! has_trait shared || mount --bind "$dir/fuse.conf" /etc/fuse.conf
+  mount --bind "$lab/shared" "$dir/srv/shared"
+  mount --rbind "$dir/srv" /srv
+  case ${TRAIT[shared]:-} in
+    squash) export_as nobody nogroup -o default_permissions,allow_other ;;
+    refuse) export_as libvirt-qemu libvirt-qemu --no-allow-other ;;
+  esac
+}
+
+# export_as USER GROUP OPTIONS... passes all access to the shared storage through a
+# process of that user, as an NFS server does that doesn't trust its clients' root.
+export_as() {
+  cd /srv/shared
+  setpriv --reuid="$1" --regid="$2" --clear-groups \
+    bindfs --multithreaded -o attr_timeout=0,entry_timeout=0 "${@:3}" . /srv/shared
+}
+
+set_daemon_environment() {
+  export LC_ALL=C.UTF-8 LANGUAGE=${TRAIT[lang]:-}
+  # Debian 13 translates only in a real locale, which this machine may not have.
+  if has_trait lang && has_trait release; then export LC_ALL=de_DE.UTF-8; fi
+  if has_trait clock; then
+    export LD_PRELOAD=$libraries/faketime/libfaketimeMT.so.1 FAKETIME=${TRAIT[clock]%s}
+    export FAKETIME_DONT_FAKE_MONOTONIC=1 NO_FAKE_STAT=1
+  fi
+}
+
+main "$@"

@@ -9,10 +9,45 @@ host_prepare() {
   mkdir -p "$dir"/{etc,lib/images,run,cache,log/qemu,dev,srv/shared}
   [ -s "$dir/uuid" ] || cat /proc/sys/kernel/random/uuid >"$dir/uuid"
   [ -d "$dir/etc/nwfilter" ] || cp -a /etc/libvirt/nwfilter "$dir/etc/" 2>/dev/null || true
-  [ -e "$dir/cache/qemu" ] || cp -a "$(capabilities_cache)/." "$dir/cache/" 2>/dev/null || true
+  [ -e "$dir/cache/qemu" ] || cp -a "$(capabilities_cache "$host")/qemu" "$dir/cache/" 2>/dev/null || true
   echo "$host" >"$dir/hostname"
-  host_config_libvirtd "$(cat "$dir/uuid")" >"$dir/etc/libvirtd.conf"
-  host_config_qemu "$(host_address "$host")" >"$dir/etc/qemu.conf"
+  host_prepare_traits "$host"
+  host_configure "$host"
+}
+
+# host_prepare_traits HOST creates the files that enter.sh mounts for the host's traits.
+host_prepare_traits() {
+  local dir=$LAB_DIR/$1
+  read_traits "$dir"
+  ! has_trait release || ln -sfn "$(release_dir "${TRAIT[release]}")" "$dir/release"
+  ! has_trait names || printf '127.0.0.1 localhost\n127.0.1.1 %s.example.org %s\n' "$1" "$1" >"$dir/hosts"
+  # There is no virtlogd, so under an old libvirt QEMU opens its serial log itself.
+  ! has_trait user || chown "${TRAIT[user]}" "$dir/log/qemu"
+  if has_trait shared; then
+    echo user_allow_other >"$dir/fuse.conf"
+    chmod 777 "$LAB_DIR/shared"
+  fi
+  if has_trait var && [ ! -e "$dir/disk" ]; then
+    truncate -s "${TRAIT[var]}" "$dir/disk.new"
+    mkfs.ext4 -qF -m 0 -O ^has_journal "$dir/disk.new"
+    mv "$dir/disk.new" "$dir/disk"
+  fi
+}
+
+host_configure() {
+  local dir=$LAB_DIR/$1
+  read_traits "$dir"
+  write_config "$dir/etc/libvirtd" host_config_libvirtd "$(<"$dir/uuid")"
+  write_config "$dir/etc/qemu" host_config_qemu "$1"
+}
+
+# write_config NAME CMD... writes NAME.conf. The user's NAME.local.conf comes before the
+# command's output, because libvirt takes a setting's first value.
+write_config() {
+  {
+    [ ! -e "$1.local.conf" ] || printf '%s\n' "$(<"$1.local.conf")"
+    "${@:2}"
+  } >"$1.conf"
 }
 
 host_config_libvirtd() {
@@ -28,35 +63,54 @@ CONF
 }
 
 host_config_qemu() {
+  local remember_owner=0
+  ! has_trait user || remember_owner=1
   cat <<CONF
-user = "root"
-group = "root"
+user = "${TRAIT[user]:-root}"
+group = "${TRAIT[user]:-root}"
 dynamic_ownership = 1
-remember_owner = 0
+remember_owner = $remember_owner
 security_driver = "none"
 cgroup_controllers = [ ]
 namespaces = [ ]
 stdio_handler = "file"
 vnc_listen = "127.0.0.1"
-# Without it the source asks the resolver for the destination's host name.
-migration_host = "$1"
 migration_address = "0.0.0.0"
 CONF
+  # Without it the source asks the resolver for the destination's host name.
+  has_trait names || echo "migration_host = \"$(host_address "$1")\""
 }
 
-# capabilities_cache prints where libvirt's probe of this QEMU is cached. Probing
-# takes each host five seconds of CPU time.
+# capabilities_cache HOST prints where libvirt's probe of the host's QEMU is cached.
+# Probing takes five seconds of CPU time. The name covers what makes libvirt probe again.
 capabilities_cache() {
-  echo "$LAB_ROOT/cache/$(stat -L -c %n:%Z "$(command -v libvirtd)" /usr/bin/qemu-system-* 2>/dev/null | md5sum | cut -c1-12)"
+  local usr=/usr kvm='' sum
+  read_traits "$LAB_DIR/$1"
+  ! has_trait release || usr=$(release_dir "${TRAIT[release]}")/usr
+  if has_trait kvm || [ "$LAB_VIRT_TYPE" = kvm ]; then kvm=$(</proc/sys/kernel/random/boot_id); fi
+  sum=$(stat -L -c "%n:%Z:$kvm" "$usr"/{sbin/libvirtd,bin/qemu-system-*,lib/*/qemu} 2>/dev/null | md5sum) || true
+  echo "$LAB_ROOT/cache/${sum:0:12}"
 }
 
-# keep_capabilities caches kvm1's probe results for the other hosts.
+# probe_capabilities starts one host for each QEMU that is new to this machine, so that
+# the other hosts needn't probe it.
+probe_capabilities() {
+  local host cache
+  local -A first=()
+  for host in $(lab_hosts); do
+    cache=$(capabilities_cache "$host")
+    [ -d "$cache" ] || [ "$(host_state "$host")" != stopped ] || first[$cache]=${first[$cache]:-$host}
+  done
+  start_hosts "${first[@]}"
+  for cache in "${!first[@]}"; do keep_capabilities "${first[$cache]}" "$cache"; done
+}
+
+# keep_capabilities HOST CACHE
 keep_capabilities() {
-  local cache new
-  cache=$(capabilities_cache)
+  local cache=$2 new
   mkdir -p "$LAB_ROOT/cache"
   new=$(mktemp -d "$LAB_ROOT/cache/new.XXXXXX") # other labs may do this concurrently
-  cp -a "$LAB_DIR/kvm1/cache/qemu" "$new/"
+  cp -a "$LAB_DIR/$1/cache/qemu" "$new/"
   mv -T "$new" "$cache" 2>/dev/null || rm -rf "$new" # another lab was faster
 }
 
@@ -84,6 +138,8 @@ host_launch() {
   local host=$1 dir pid
   dir=$LAB_DIR/$host
   [ ! -e "$dir/dead" ] || return 0
+  read_traits "$dir"
+  ! has_trait proxy || proxy_launch "$host"
   ! host_pid "$host" >/dev/null || return 0
   rm -f "$dir/run/libvirtd.pid" "$dir"/run/libvirt-*sock*
   local enter
@@ -92,11 +148,26 @@ host_launch() {
     </dev/null >>"$dir/log/libvirtd.out" 2>&1 9>&- &
   pid=$!
   remember "$dir/libvirtd.pid" "$pid" || die "libvirtd of $host ended at once; see $dir/log/libvirtd.out"
+  ! has_trait var || ln -sfn "/proc/$pid/root/var/lib/libvirt" "$dir/mounted"
+}
+
+PROXY_PORT=16510
+
+proxy_launch() {
+  local dir=$LAB_DIR/$1
+  ! recall "$dir/proxy.pid" >/dev/null || return 0
+  setsid ip netns exec "$LAB_NET.$1" /usr/bin/python3 "$LAB_SOURCES/lib/proxy.py" $PROXY_PORT "$dir" \
+    </dev/null >>"$dir/log/proxy.out" 2>&1 9>&- &
+  remember "$dir/proxy.pid" "$!" || die "the proxy of $1 ended at once; see $dir/log/proxy.out"
 }
 
 host_socket() { echo "$LAB_DIR/$1/run/libvirt-sock"; }
 host_unix_uri() { echo "qemu+unix:///system?socket=$(host_socket "$1")"; }
-host_tcp_uri() { echo "qemu+tcp://$(host_address "$1")/system"; }
+
+host_tcp_uri() {
+  read_traits "$LAB_DIR/$1"
+  echo "qemu+tcp://$(host_address "$1")${TRAIT[proxy]:+:$PROXY_PORT}/system"
+}
 
 # host_wait HOST: until its libvirtd answers on the network (or, cut off, on
 # its socket).

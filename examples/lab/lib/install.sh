@@ -2,7 +2,8 @@
 # The Debian packages a lab needs, and the ones that build its guest.
 
 LAB_PACKAGES=(libvirt-daemon-system libvirt-clients qemu-system-x86 ovmf qemu-utils iproute2 openssh-client
-  util-linux busybox-static cpio dosfstools gzip mtools syslinux xz-utils)
+  util-linux busybox-static cpio dosfstools gzip mtools syslinux xz-utils
+  mmdebstrap debian-archive-keyring libvirt-l10n libfaketime bindfs fuse3 e2fsprogs python3)
 
 # Debian 12 has SPICE in QEMU's common package; later releases have a package for it.
 spice_package() {
@@ -12,12 +13,13 @@ spice_package() {
 missing_packages() {
   local package
   for package in "${LAB_PACKAGES[@]}" $(spice_package); do
-    case $(dpkg-query -W -f '${Status}' "$package" 2>/dev/null) in
-      'install ok installed') ;;
-      *) echo "$package" ;;
-    esac
+    is_installed "$package" || echo "$package"
   done
 }
+
+is_installed() { [[ $(dpkg-query -W -f '${Status}' "$1" 2>/dev/null) == *'ok installed'* ]]; }
+
+need_package() { is_installed "$1" || die "the package $1 is missing; run '$LAB_SELF install'"; }
 
 command_install() {
   need_debian

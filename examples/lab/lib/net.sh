@@ -80,6 +80,22 @@ link set eth0 up
 link set br0 up
 addr replace $(host_address "$host")/24 dev br0
 BATCH
+  ! has_migration_net || net_up_migration "$host"
+}
+
+# net_up_migration HOST connects the host's eth1 to a second bridge of the switch, on
+# which this machine has no port.
+net_up_migration() {
+  local netns=$LAB_NET.$1 switch=$LAB_NET.switch
+  if ! ip -n "$switch" link show migration >/dev/null 2>&1; then
+    ip -n "$switch" link add migration up type bridge forward_delay 0
+  fi
+  if ! ip -n "$netns" link show eth1 >/dev/null 2>&1; then
+    ip -n "$switch" link del "$1-mig" 2>/dev/null || true
+    ip -n "$switch" link add "$1-mig" up master migration type veth peer name eth1 netns "$netns"
+  fi
+  ip -n "$netns" addr replace "$(host_migration_address "$1")/24" dev eth1
+  ip -n "$netns" link set eth1 up
 }
 
 # net_reattach HOST restores the name of a host's namespace if it was deleted while
@@ -94,8 +110,13 @@ net_reattach() {
   fi
 }
 
-# net_link HOST up|down: the host's cable, at the switch's end.
-net_link() { ip -n "$LAB_NET.switch" link set "$1" "$2"; }
+# net_link HOST up|down: the host's cables, at the switch's end.
+net_link() {
+  ip -n "$LAB_NET.switch" link set "$1" "$2"
+  ! has_migration_net || net_migration_link "$1" "$2"
+}
+
+net_migration_link() { ip -n "$LAB_NET.switch" link set "$1-mig" "$2"; }
 
 # net_link_state HOST: up or down
 net_link_state() {

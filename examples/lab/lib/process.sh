@@ -55,6 +55,12 @@ end_process() {
   wait_for 10 process_gone "$1" || die "process $1 doesn't end"
 }
 
+# end_remembered FILE kills the process, if it still lives.
+end_remembered() {
+  local pid
+  if pid=$(recall "$1"); then end_process "$pid" KILL; fi
+}
+
 # end_namespace NETNS: kills everything that runs in it. The namespace is how a
 # lab remembers QEMU processes: they stay in it when their libvirtd is gone.
 end_namespace() {

@@ -2,12 +2,13 @@
 # What a lab remembers, and where. A lab is a folder; each fact is one small
 # file in it, so that a script killed at any point leaves nothing half-written.
 #
-#   $LAB_ROOT/labs/NAME/        subnet, count, reaper.pid, hosts (name table)
+#   $LAB_ROOT/labs/NAME/        subnet, count, virt-type, migration-net, reaper.pid, hosts (name table)
 #     shared/                   /srv/shared inside every host
-#     kvm1/                     uuid, libvirtd.pid
+#     kvm1/                     uuid, traits, libvirtd.pid, proxy.pid
 #       etc lib run cache log   /etc/libvirt, /var/lib/libvirt, ... inside kvm1
 #   $LAB_ROOT/guest/            guest images, by the hash of their sources
-#   $LAB_ROOT/cache/            QEMU's capabilities, found out once for all hosts
+#   $LAB_ROOT/cache/            QEMU's capabilities and whether KVM works, found out once
+#   $LAB_ROOT/release/          other Debian releases
 
 die() {
   echo "lab: $*" >&2
@@ -25,6 +26,9 @@ check_options() {
   [[ ${LAB_OWNER:-1} =~ ^[1-9][0-9]*$ ]] || die "-owner $LAB_OWNER: not a pid"
   [[ ${LAB_SUBNET:-0} =~ ^[0-9]{1,3}$ && ${LAB_SUBNET:-0} -le 255 ]] ||
     die "-subnet $LAB_SUBNET: 10.77.X.0/24 has X from 0 to 255"
+  [[ $LAB_VIRT_WANTED =~ ^(auto|kvm|qemu)$ ]] || die "-virt-type $LAB_VIRT_WANTED: use auto, kvm or qemu"
+  [[ ${NOVAPLAN_LAB_VIRT_TYPE:-auto} =~ ^(auto|kvm|qemu)$ ]] ||
+    die "NOVAPLAN_LAB_VIRT_TYPE=$NOVAPLAN_LAB_VIRT_TYPE: use auto, kvm or qemu"
 }
 
 need_root() {
@@ -64,11 +68,15 @@ know_lab() {
   LAB_NET=npl.$LAB_NAME            # a host's network namespace is $LAB_NET.HOST
   LAB_X=''                         # its network is 10.77.$LAB_X.0/24, this machine's interface in it npl$LAB_X
   LAB_HAS=0                        # how many hosts it has
+  LAB_VIRT_TYPE=''                 # kvm or qemu
+  [ ! -s "$LAB_DIR/virt-type" ] || read -r LAB_VIRT_TYPE <"$LAB_DIR/virt-type"
   [ ! -e "$LAB_DIR/subnet" ] || read -r LAB_X <"$LAB_DIR/subnet"
   [ ! -e "$LAB_DIR/count" ] || read -r LAB_HAS <"$LAB_DIR/count"
 }
 
 host_address() { echo "10.77.$LAB_X.$((10 + ${1#kvm}))"; }
+host_migration_address() { echo "10.78.$LAB_X.$((10 + ${1#kvm}))"; }
+has_migration_net() { [ -e "$LAB_DIR/migration-net" ]; }
 
 lab_hosts() {
   local i

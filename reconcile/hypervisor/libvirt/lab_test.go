@@ -28,14 +28,16 @@ var shared = labtest.Shared{Hosts: 2}
 
 func TestMain(m *testing.M) { os.Exit(shared.Main(m)) }
 
-func TestConformance(t *testing.T) {
-	lab := shared.Get(t)
+func TestConformance(t *testing.T) { conformance.Run(t, conformanceFixture(t, shared.Get(t))) }
+
+func conformanceFixture(t *testing.T, lab *labtest.Lab) func(*testing.T) conformance.Fixture {
 	pool := "/conformance"
-	if err := os.MkdirAll(lab.Shared.Outside+pool, 0o755); err != nil {
+	dir := lab.Shared.Outside + pool // a squashed root must be able to write there
+	if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o777)); err != nil {
 		t.Fatal(err)
 	}
 	kvm1, kvm2 := lab.Hosts[0], lab.Hosts[1]
-	conformance.Run(t, func(t *testing.T) conformance.Fixture {
+	return func(t *testing.T) conformance.Fixture {
 		return conformance.Fixture{
 			Driver: libvirt.New(libvirt.Options{}),
 			Hosts: [2]hypervisor.Target{
@@ -68,7 +70,7 @@ func TestConformance(t *testing.T) {
 				}
 			},
 		}
-	})
+	}
 }
 
 // openHost opens a host of the lab by one of its URIs.
