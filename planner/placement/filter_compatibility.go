@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,12 +17,18 @@ type Built struct {
 	CPU      string // see hypervisor.Definition
 }
 
-// compatibility passes hosts that can run an instance as it was built, and serve its display. An unknown property does
+// compatibility passes hosts that can run an instance as it was built, and have its hardware. An unknown property does
 // not reject a host: the host itself refuses a guest that it cannot run, and the guest stays where it was.
 func compatibility() Filter {
 	lack := func(f *Fleet, r *Request, i int) string {
 		if r.SPICE && f.Hosts[i].LacksSPICE() {
 			return "wants a SPICE display, the host's QEMU has no SPICE"
+		}
+		if reason := f.Hosts[i].MissingHardware(r.Hardware); reason != "" {
+			return reason
+		}
+		if types := f.Hosts[i].machineTypes(); types.Lacks(r.Machine) {
+			return fmt.Sprintf("wants the machine type %s, %s", r.Machine, types.Alternatives(r.Machine))
 		}
 		if r.Built == nil {
 			return ""
@@ -37,6 +44,25 @@ func compatibility() Filter {
 
 // LacksSPICE reports whether the host's QEMU is known to have no SPICE, like that of RHEL 9.
 func (h *Host) LacksSPICE() bool { return h.Capabilities[spec.CapabilitySPICE] == "false" }
+
+// MissingHardware describes a device or firmware that the host is known to lack, or returns "".
+func (h *Host) MissingHardware(wanted compat.Hardware) string {
+	if missing := wanted.Missing(h.Arch, h.Capabilities[compat.CapabilityUnsupported]); missing != "" {
+		return "needs " + missing + ", which the host's QEMU doesn't offer"
+	}
+	return ""
+}
+
+func (h *Host) machineTypes() compat.MachineTypes {
+	return compat.MachineTypes(h.Capabilities[compat.CapabilityMachineTypes])
+}
+
+// lacksMaximumCPU reports whether the host's libvirt is too old for the CPU of an emulated guest that has none of its
+// own.
+func (h *Host) lacksMaximumCPU() bool {
+	version, known := compat.ParseVersion(h.Capabilities["libvirt_version"])
+	return known && version < 7_001_000
+}
 
 // Runs reports whether every host can run b. A request can then leave Built nil, and share a class with others.
 func (f *Fleet) Runs(b *Built) bool {
@@ -54,27 +80,40 @@ func (h *Host) incompatibility(b *Built) string {
 	if reason := h.unsupportedMachine(b.Machine); reason != "" {
 		return reason
 	}
+	if b.VirtType == "qemu" && b.CPU == "" && b.Arch == "x86_64" && h.lacksMaximumCPU() {
+		return "has the emulated CPU \"maximum\", which needs libvirt 7.1"
+	}
 	if lacks := h.LacksCPU[b.CPU]; lacks != "" {
 		return "has a CPU that the host can't give it: it lacks " + lacks
 	}
 	return ""
 }
 
-// unsupportedMachine describes a machine type that is too new for the host, or returns "". Each QEMU release adds the
-// types of its own version and keeps older ones for years, so that guests can move between releases in both directions.
-// A distribution's types carry the distribution's version.
+// unsupportedMachine describes a machine type that the host doesn't know, or returns "".
 func (h *Host) unsupportedMachine(machine string) string {
+	switch types := h.machineTypes(); {
+	case types == "":
+		return h.tooNewMachine(machine)
+	case types.Lacks(machine):
+		return fmt.Sprintf("is a machine of type %s, %s", machine, types.Alternatives(machine))
+	}
+	return ""
+}
+
+// tooNewMachine is unsupportedMachine for a host whose list of types is unknown. Each QEMU release adds the types of
+// its own version, and a distribution's types carry the distribution's version.
+func (h *Host) tooNewMachine(machine string) string {
 	if machine == h.Machine {
 		return ""
 	}
-	maker, wants, ok := releaseOf(machine)
+	maker, wants, ok := compat.ReleaseOf(machine)
 	if !ok {
 		return ""
 	}
-	newest, known := parseVersion(h.Capabilities["hypervisor_version"])
+	newest, known := compat.ParseVersion(h.Capabilities["hypervisor_version"])
 	if maker != "" {
 		var by string
-		if by, newest, known = releaseOf(h.Machine); by != maker {
+		if by, newest, known = compat.ReleaseOf(h.Machine); by != maker {
 			return ""
 		}
 	}
@@ -83,16 +122,4 @@ func (h *Host) unsupportedMachine(machine string) string {
 	}
 	return fmt.Sprintf("is a machine of type %s, the host knows those up to %s%d.%d",
 		machine, maker, newest/1_000_000, newest/1_000%1_000)
-}
-
-// releaseOf returns the release that introduced a machine type: QEMU's own 7.2 for pc-q35-7.2, and 9.2.0 of "rhel" for
-// pc-q35-rhel9.2.0.
-func releaseOf(machine string) (maker string, version int, ok bool) {
-	release := machine[strings.LastIndexByte(machine, '-')+1:]
-	number := strings.TrimLeft(release, "abcdefghijklmnopqrstuvwxyz")
-	if !strings.Contains(number, ".") {
-		return "", 0, false
-	}
-	version, ok = parseVersion(number)
-	return strings.TrimSuffix(release, number), version, ok
 }

@@ -3,9 +3,9 @@ package placement
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -87,13 +87,13 @@ func hypervisors(h *Host) []string {
 
 // versionSatisfies checks have (7002000 or 7.2.0) against comma-separated predicates: ">=6.0, <8".
 func versionSatisfies(have, predicates string) bool {
-	version, ok := parseVersion(have)
+	version, ok := compat.ParseVersion(have)
 	if !ok {
 		return false
 	}
 	for _, p := range splitList(predicates) {
 		op := p[:len(p)-len(strings.TrimLeft(p, "<>=!"))]
-		wanted, ok := parseVersion(strings.TrimSpace(p[len(op):]))
+		wanted, ok := compat.ParseVersion(strings.TrimSpace(p[len(op):]))
 		if !ok || !versionCompares(op, version-wanted) {
 			return false
 		}
@@ -117,24 +117,4 @@ func versionCompares(op string, difference int) bool {
 		return difference < 0
 	}
 	return false
-}
-
-// parseVersion returns major*1e6 + minor*1e3 + micro of "7.2.0", "7.2", "7", or of that number itself.
-func parseVersion(s string) (int, bool) {
-	parts := strings.SplitN(s, ".", 4)
-	version := 0
-	for i, scale := range []int{1_000_000, 1_000, 1} {
-		if i == len(parts) {
-			break
-		}
-		n, err := strconv.Atoi(parts[i])
-		if err != nil || n < 0 {
-			return 0, false
-		}
-		if len(parts) == 1 && n >= 1_000_000 {
-			return n, true
-		}
-		version += n * scale
-	}
-	return version, true
 }

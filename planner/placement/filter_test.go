@@ -39,6 +39,10 @@ func imageWith(key, value string) *Request {
 
 func asMachine(machine string) *Request { return &Request{Built: &Built{Machine: machine}} }
 
+func withCapability(name, value string) func(*Host, *Fleet) {
+	return func(h *Host, _ *Fleet) { h.Capabilities[name] = value }
+}
+
 func newest(machine string) func(*Host, *Fleet) {
 	return func(h *Host, _ *Fleet) { h.Machine = machine }
 }
@@ -173,6 +177,11 @@ func TestFilters(t *testing.T) {
 			"is a machine of type pc-q35-8.0, the host knows those up to 7.2"},
 		{"compatibility", asMachine("pc-i440fx-2.11"), nil, ""},
 		{"compatibility", asMachine("q35"), nil, ""},
+		{"compatibility", asMachine("q35"), withCapability("machine_types", "pc-q35-9.0,q35=pc-q35-9.0"), ""},
+		{"compatibility", asMachine("pc-q35-2.4"), withCapability("machine_types", "pc-q35-10.1,pc-q35-4.2"),
+			"is a machine of type pc-q35-2.4, the host knows pc-q35-4.2 to pc-q35-10.1"},
+		{"compatibility", &Request{Built: &Built{VirtType: "qemu", Arch: "x86_64"}},
+			withCapability("libvirt_version", "7000000"), `has the emulated CPU "maximum", which needs libvirt 7.1`},
 		{"compatibility", asMachine("pc-q35-jammy"), nil, ""},
 		{"compatibility", asMachine("pc-q35-8.0"), func(h *Host, _ *Fleet) { h.Capabilities = nil }, ""},
 		{"compatibility", asMachine("pc-q35-rhel9.4.0"), nil, ""},

@@ -2,6 +2,7 @@ package placement
 
 import (
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -36,7 +37,7 @@ type Host struct {
 }
 
 // DefaultZone is the zone of a host that is in none, as in Nova.
-const DefaultZone = "nova"
+const DefaultZone = compat.DefaultZone
 
 // Used returns the resources in use on the host.
 func (h *Host) Used() state.Usage { return h.used }

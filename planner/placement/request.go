@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -25,6 +26,9 @@ type Request struct {
 	Moves    bool   // it exists and is leaving its host
 	SPICE    bool   // it needs a QEMU that has SPICE
 	Built    *Built // nil if it is new or every host can run it; equal values share one pointer
+
+	Hardware compat.Hardware // the devices and firmware that it asks for
+	Machine  string          // the machine type that a new instance asks for; "" for any
 
 	SameHost      []spec.Address // instances
 	DifferentHost []spec.Address
@@ -55,12 +59,14 @@ type facts struct {
 	volumes  string
 	built    *Built
 	spice    bool
+	hardware compat.Hardware
+	machine  string
 }
 
 func (r *Request) facts() facts {
 	f := facts{
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
-		spice: r.SPICE, filtered: r.Filtered,
+		spice: r.SPICE, filtered: r.Filtered, hardware: r.Hardware, machine: r.Machine,
 	}
 	switch len(r.Networks) {
 	case 0:

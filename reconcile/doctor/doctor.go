@@ -48,7 +48,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	}
 	checks := slices.Concat(perHost...)
 	checks = append(checks, c.checkDuplicateUUIDs()...)
-	checks = append(checks, c.checkCPUBaselines(ctx)...)
+	checks = append(checks, c.checkPlatforms(ctx)...)
 	return append(checks, perPair...), nil
 }
 

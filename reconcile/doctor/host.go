@@ -42,7 +42,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 		newCheck(s, "reachable", planner.CheckOK, s.URI, ""),
 		newCheck(s, "libvirt", planner.CheckOK, fmt.Sprintf("libvirt %s, %s %s",
 			formatVersion(info.LibvirtVersion), info.HypervisorType, formatVersion(info.HypervisorVersion)), ""),
-		checkVirtualisation(s, info), checkLockManager(s, info, c.Spec.Pools), c.checkClaim(ctx, s, h),
+		checkVirtualisation(ctx, s, h, info), checkLockManager(s, info, c.Spec.Pools), c.checkClaim(ctx, s, h),
 	}
 	for i := range c.Spec.Pools {
 		if idle := c.idlePool(s, c.Spec.Pools[i].Path); idle == nil {

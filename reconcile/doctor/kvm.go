@@ -1,27 +1,43 @@
 package doctor
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
-func checkVirtualisation(s *spec.Host, info hypervisor.HostInfo) planner.Check {
-	const name = "virtualisation"
-	usable := strings.Join(info.VirtTypes, ", ")
+// checkVirtualisation checks that the host can run guests. A /dev/kvm that opens doesn't prove that, least of all in a
+// virtual machine, so a test guest has to run with it.
+func checkVirtualisation(ctx context.Context, s *spec.Host, h hypervisor.Host, info hypervisor.HostInfo) planner.Check {
+	const name, validate = "virtualisation", "virt-host-validate qemu"
+	usable, hasKVM := strings.Join(info.VirtTypes, ", "), slices.Contains(info.VirtTypes, "kvm")
 	switch {
+	case s.VirtType == "kvm" && !hasKVM:
+		return newCheck(s, name, planner.CheckFailed, `virt_type = "kvm", but libvirt offers no kvm`, validate)
 	case len(info.VirtTypes) == 0:
 		return newCheck(s, name, planner.CheckFailed, "neither kvm nor qemu is usable",
-			"apt-get install qemu-system-x86")
-	case s.VirtType != "" && !slices.Contains(info.VirtTypes, s.VirtType):
-		return newCheck(s, name, planner.CheckFailed, fmt.Sprintf("virt_type = %q, usable: %s", s.VirtType, usable),
-			"virt-host-validate qemu")
-	case !slices.Contains(info.VirtTypes, "kvm"):
-		return newCheck(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly", "virt-host-validate qemu")
+			distro.Of(info).Install(distro.Emulator))
+	case s.VirtType == "qemu":
+		return newCheck(s, name, planner.CheckOK, "qemu, as virt_type says: guests are emulated, slowly", "")
+	case !hasKVM:
+		return newCheck(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly", validate)
+	}
+	switch fault, err := h.ProbeKVM(ctx); {
+	case errors.Is(err, hypervisor.ErrUnsupported):
+	case err != nil:
+		return newCheck(s, name, planner.CheckWarning, fmt.Sprintf("kvm could not be tested: %v", err), validate)
+	case fault != "":
+		return newCheck(s, name, planner.CheckFailed, "kvm is there, but can't run guests: "+fault,
+			validate+"; dmesg | grep -i kvm\n"+
+				"if the host is a virtual machine, switch on nested virtualisation for it\n"+
+				`or set virt_type = "qemu" in the host block: guests created from then on are emulated, slowly`)
 	}
 	return newCheck(s, name, planner.CheckOK, usable, "")
 }

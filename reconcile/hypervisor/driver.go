@@ -50,8 +50,15 @@ type Facts interface {
 	// Networks lists bridges and libvirt networks that NICs could be plugged into.
 	Networks(ctx context.Context) ([]Network, error)
 	// BaselineCPU returns the richest CPU definition that every one of cpus (HostInfo.CPU values)
-	// can run, in the same opaque form.
+	// can run, in the same opaque form. It ignores the empty values of hosts that emulate. It returns ErrRefused for
+	// CPUs of different vendors, and for models and features that the host doesn't know.
 	BaselineCPU(ctx context.Context, cpus []string) (string, error)
+	// ExpandCPU returns cpu as a list of features without a model. BaselineCPU accepts that form on every host, and
+	// drops the features that it doesn't know.
+	ExpandCPU(ctx context.Context, cpu string) (string, error)
+	// ProbeKVM briefly runs a test guest without disks or network. It returns the reason why the host's KVM can't run
+	// guests, or "" if it can. An error means that the test was inconclusive.
+	ProbeKVM(ctx context.Context) (fault string, err error)
 	// CompareCPU returns the features that the host lacks to give a guest this CPU (a Definition.CPU), or "" if it
 	// lacks none. It returns ErrUnsupported if the host can't compare CPUs.
 	CompareCPU(ctx context.Context, cpu string) (lacks string, err error)

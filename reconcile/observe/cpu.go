@@ -9,14 +9,23 @@ import (
 )
 
 // compareCPUs finds the instance CPU models that the host can't provide. Earlier results are reused while the host and
-// its software stay the same. A host that only emulates CPUs is skipped, because no instance that needs a particular
-// model is placed there.
-func (ob Observer) compareCPUs(ctx context.Context, h hypervisor.Host, before, now *planner.HostObservation) error {
-	if now.Inventory.CPU == "" || len(ob.CPUs) == 0 {
+// its software stay the same. A host without KVM is not asked, because no instance that needs its processor is placed
+// there.
+func (ob Observer) compareCPUs(
+	ctx context.Context, h hypervisor.Host, qemu int, before, now *planner.HostObservation,
+) error {
+	if len(ob.CPUs) == 0 {
 		return nil
 	}
 	now.LacksCPU = make(map[string]string, len(ob.CPUs))
 	for _, cpu := range ob.CPUs {
+		if lacks, emulated := hypervisor.CompareEmulatedCPU(cpu, qemu); emulated {
+			now.LacksCPU[cpu] = lacks
+			continue
+		}
+		if now.Inventory.CPU == "" {
+			continue
+		}
 		if before != nil && hasSameCPUs(before, now) {
 			if lacks, known := before.LacksCPU[cpu]; known {
 				now.LacksCPU[cpu] = lacks

@@ -146,7 +146,9 @@ func (ob Observer) observeHost(
 		func() error { return ob.readClaim(ctx, conn, o) },
 		func() error { return ob.readDomains(ctx, conn, o) },
 		func() error { return ob.readInventory(ctx, h, conn, info, o) },
-		func() error { return ob.compareCPUs(ctx, conn, ob.lastObservation(h.Address), o) },
+		func() error {
+			return ob.compareCPUs(ctx, conn, info.HypervisorVersion, ob.lastObservation(h.Address), o)
+		},
 		func() (err error) {
 			if !ob.Brief {
 				pools, err = ob.readPools(ctx, h, conn, o)

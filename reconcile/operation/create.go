@@ -20,7 +20,7 @@ func createSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
 			Is: checkNotForeign, Do: doNothing},
-		{Name: "fit", Does: "Choose a virtualisation type, machine type and CPU that the whole fleet can run.",
+		{Name: "fit", Does: "Choose a virtualisation type, machine type and CPU with which the guest can move.",
 			Do: choosePlatformOnce},
 		{Name: "image", Does: "Upload the image to the host's pool, unless it is cached there.", Is: wasDefined,
 			Do: ensureImage},

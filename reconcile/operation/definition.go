@@ -2,10 +2,8 @@ package operation
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -160,71 +158,4 @@ func NetworkSource(n *spec.Network, host *spec.Host) (hypervisor.NetworkKind, st
 			n.Name, host.Name, n.PhysicalNetwork)
 	}
 	return hypervisor.NetworkBridge, bridge, nil
-}
-
-// choosePlatform fills in the settings that depend on the host, unless they are set: virtualisation type, architecture,
-// machine type and CPU.
-func (r *Runner) choosePlatform(ctx context.Context) error {
-	h, err := r.host(ctx, r.inst.Host)
-	if err != nil {
-		return err
-	}
-	info, err := h.HostInfo(ctx)
-	if err != nil {
-		return err
-	}
-	inst := r.inst
-	if inst.VirtType == "" {
-		inst.VirtType, err = r.virtType(info)
-		if err != nil {
-			return err
-		}
-	}
-	if inst.Arch == "" {
-		inst.Arch = info.Arch
-	}
-	if inst.Machine == "" {
-		inst.Machine = cmp.Or(r.imageProperties(inst)["hw_machine_type"], info.Machine)
-	}
-	if inst.CPU == "" && inst.VirtType == "kvm" {
-		inst.CPU, err = r.baselineCPU(ctx, h, info)
-	}
-	return err
-}
-
-// virtType returns the virtualisation type that the host's block sets, or else the best one that the host supports.
-func (r *Runner) virtType(info hypervisor.HostInfo) (string, error) {
-	if h := r.desired.Index.Hosts[r.inst.Host]; h != nil && h.VirtType != "" {
-		return h.VirtType, nil
-	}
-	if len(info.VirtTypes) == 0 {
-		return "", fmt.Errorf("%s can run no guests: neither kvm nor qemu is usable", r.hostName(r.inst.Host))
-	}
-	return info.VirtTypes[0], nil
-}
-
-// baselineCPU returns the CPU that every host of the fleet with this architecture and kvm can run, so
-// that the guest can move to any of them.
-func (r *Runner) baselineCPU(ctx context.Context, h hypervisor.Host, info hypervisor.HostInfo) (string, error) {
-	return r.env.baselines.get(baselineKey{info.Arch, info.CPU, r.env.Record.State().Revision},
-		func() (string, error) {
-			return r.computeBaseline(ctx, h, info)
-		})
-}
-
-func (r *Runner) computeBaseline(ctx context.Context, h hypervisor.Host, info hypervisor.HostInfo) (string, error) {
-	cpus := []string{info.CPU}
-	for address, host := range r.env.Record.State().Hosts.All() {
-		i := host.Inventory
-		if r.desired.Index.Hosts[spec.Address(address)] == nil || i.Arch != info.Arch || i.CPU == "" {
-			continue
-		}
-		if slices.Contains(i.VirtTypes, "kvm") && !slices.Contains(cpus, i.CPU) {
-			cpus = append(cpus, i.CPU)
-		}
-	}
-	if len(cpus) == 1 {
-		return info.CPU, nil
-	}
-	return h.BaselineCPU(ctx, cpus)
 }

@@ -68,6 +68,18 @@ func (t timedHost) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 	return callWithin(ctx, t, "Networks", t.call, t.Host.Networks)
 }
 
+func (t timedHost) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
+	return callWithin(ctx, t, "BaselineCPU", t.call, func(ctx context.Context) (string, error) {
+		return t.Host.BaselineCPU(ctx, cpus)
+	})
+}
+
+func (t timedHost) ExpandCPU(ctx context.Context, cpu string) (string, error) {
+	return callWithin(ctx, t, "ExpandCPU", t.call, func(ctx context.Context) (string, error) {
+		return t.Host.ExpandCPU(ctx, cpu)
+	})
+}
+
 func (t timedHost) CompareCPU(ctx context.Context, cpu string) (string, error) {
 	return callWithin(ctx, t, "CompareCPU", t.call, func(ctx context.Context) (string, error) {
 		return t.Host.CompareCPU(ctx, cpu)

@@ -1,7 +1,6 @@
 package create
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -33,7 +32,7 @@ func (c *Creator) buildInstance(
 		Address: in.Address, Stack: c.given.Spec.Stack, Incarnation: life + 1, Generation: 1, Phase: state.Building,
 		Name: in.Name, Host: h.Address(), Size: q.Size, Flavor: in.Flavor, Pool: q.Pool, NICs: nics, Disks: disks,
 		VirtType: virtType(h), Arch: h.Inventory().Arch,
-		Machine:  cmp.Or(q.Image.Properties["hw_machine_type"], h.Inventory().Machine),
+		Machine:  c.chooseMachine(in, h, q.Machine),
 		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,
 		TrashRetention: in.TrashRetention, ShutdownTimeout: in.ShutdownTimeout,
 	}

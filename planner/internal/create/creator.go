@@ -32,6 +32,7 @@ type Creator struct {
 
 	// rejected caches the explanations for requests that fit nowhere. Creating only takes room, so they stay valid.
 	rejected placement.Rejected
+	machines map[machineKey]string // the results of chooseMachine
 }
 
 // New returns a creator that adds its jobs to out and puts their instances into future.
@@ -42,7 +43,7 @@ func New(
 	return &Creator{
 		given: given, holds: holds, hosts: hosts, locator: locator, picker: picker, future: future,
 		volumes: volumes, draft: out,
-		ports: port.NewAllocator(given, out),
+		ports: port.NewAllocator(given, out), machines: map[machineKey]string{},
 	}
 }
 
@@ -124,7 +125,7 @@ func orderByHints(creates []*spec.Instance) []*spec.Instance {
 }
 
 func (c *Creator) placeNew(in *spec.Instance) {
-	q := c.picker.Request(in)
+	q := c.picker.CreateRequest(in)
 	q.Tried = c.given.Failures(in.Address, state.Create).Tried
 	at := c.picker.Choose(q)
 	if at < 0 {

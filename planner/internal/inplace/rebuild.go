@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/draft"
 	"github.com/novaplan/novaplan/planner/internal/edits"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
@@ -101,7 +102,8 @@ func (u *Updater) rebuiltInstance(inst *fleet.Instance) (*state.Instance, bool) 
 	if u.given.Index.Flavors[want.Flavor] != nil && !guard.CheckFlavor(u.given, u.draft, &want) {
 		return nil, false
 	}
-	if lack := placement.Unsupported(u.future.Hosts[inst.Host.Ordinal], image); lack != "" {
+	host, hardware := u.future.Hosts[inst.Host.Ordinal], compat.HardwareOf(image.Properties, want.NICs)
+	if lack := cmp.Or(placement.Unsupported(host, image), host.MissingHardware(hardware)); lack != "" {
 		u.draft.Fail(plan.Message{Code: plan.CodeNoValidHost, Address: inst.Address(), Source: inst.Source(),
 			Summary: fmt.Sprintf("%s can't be rebuilt on %s: %s", inst.Address(), inst.Host.Name(), lack)})
 		return nil, false

@@ -102,6 +102,8 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 		}
 	case op.Kind != "" && op.Build != nil: // The instance returns as it was built.
 		q.Built = pk.BuiltAs(op.Build)
+	default:
+		q.Machine = pk.CreateRequest(want).Machine
 	}
 	// The future fleet counts the operation's own instance, which must not compete with itself.
 	o := placement.Occupant{Instance: op.Instance, Group: want.Group, Size: op.Size, Pool: q.Pool}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/compat"
 	"github.com/novaplan/novaplan/planner/internal/fleet"
 	"github.com/novaplan/novaplan/planner/internal/port"
 	"github.com/novaplan/novaplan/planner/placement"
@@ -29,22 +30,37 @@ func (pk *Picker) Request(in *spec.Instance) *placement.Request {
 		if z := pk.given.Index.Zones[in.Zone]; z != nil {
 			proto.Zone = z.Name
 		}
-		var properties map[string]string
-		if proto.Image != nil {
-			properties = proto.Image.Properties
-		}
-		proto.SPICE = pk.given.State.WantsSPICE(in.Display, properties)
+		properties := propertiesOf(proto.Image)
+		proto.SPICE, proto.Hardware = pk.given.State.WantsSPICE(in.Display, properties),
+			compat.HardwareOf(properties, nil)
 		pk.templates[key] = proto
 	}
 	r := *proto
 	r.Instance, r.SameHost, r.DifferentHost = in.Address, in.SameHost, in.DifferentHost
 	r.Volumes, r.Filtered = pk.volumes.Needs(in), pk.given.SupportsSecurity() && port.WantsFilters(in, nil)
 	for _, n := range in.NICs {
+		if properties := propertiesOf(r.Image); n.Model != "" || properties["hw_vif_model"] != "" {
+			r.Hardware = compat.HardwareOf(properties, in.NICs)
+		}
 		if network := pk.given.Index.Networks[n.Network]; network != nil {
 			r.Networks = append(r.Networks, network)
 		}
 	}
 	return &r
+}
+
+// CreateRequest returns the request of a new instance. Only such an instance takes its machine type from its image.
+func (pk *Picker) CreateRequest(in *spec.Instance) *placement.Request {
+	q := pk.Request(in)
+	q.Machine = propertiesOf(q.Image)["hw_machine_type"]
+	return q
+}
+
+func propertiesOf(image *spec.Image) map[string]string {
+	if image == nil {
+		return nil
+	}
+	return image.Properties
 }
 
 // MoveRequest returns the request of an existing instance, with the size and pool that it was built with.

@@ -42,7 +42,11 @@ func (h *host) DefineDomain(ctx context.Context, def hypervisor.Definition) erro
 	case !isNotFound(err):
 		return h.failRead(action, err)
 	}
-	text, err := domainxml.Encode(def)
+	platform, err := h.readPlatform(ctx)
+	if err != nil {
+		return h.failRead(action, err)
+	}
+	text, err := domainxml.Encode(def, *platform)
 	if err != nil {
 		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}

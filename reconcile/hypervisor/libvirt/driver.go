@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
@@ -73,7 +75,8 @@ type host struct {
 	jobQueries pendingJobQueries
 	addresses  addressCache
 	cpuMeter   cpuMeter
-	bindingsMu sync.Mutex // held while deleting stale filter bindings
+	bindingsMu sync.Mutex                       // held while deleting stale filter bindings
+	platform   atomic.Pointer[capsxml.Platform] // as of the last HostInfo
 
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex

@@ -20,6 +20,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
@@ -171,8 +172,8 @@ func TestBaselineCPU(t *testing.T) {
 	def.CPU = cpu
 	must(t, host.DefineDomain(t.Context(), def))
 	must(t, host.StartDomain(t.Context(), def.UUID))
-	if none, err := host.BaselineCPU(t.Context(), []string{rich, ""}); err != nil || none != "" {
-		t.Errorf("with an emulated one: %q, %v", none, err)
+	if same, err := host.BaselineCPU(t.Context(), []string{rich, "", poor}); err != nil || same != cpu {
+		t.Errorf("with an emulated one: %q, %v", same, err)
 	}
 }
 
@@ -409,7 +410,7 @@ func BenchmarkListDomains(b *testing.B) {
 func BenchmarkEncode(b *testing.B) {
 	def := hypervisor.Definition{UUID: uuid.NewString(), Name: "x", VirtType: "qemu", VCPUs: 1, MemoryMiB: 64}
 	for b.Loop() {
-		if _, err := domainxml.Encode(def); err != nil {
+		if _, err := domainxml.Encode(def, capsxml.Platform{}); err != nil {
 			b.Fatal(err)
 		}
 	}

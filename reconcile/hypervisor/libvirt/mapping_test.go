@@ -154,24 +154,6 @@ func TestPeerMustMeanTheSameElsewhere(t *testing.T) {
 	}
 }
 
-func TestHostModelBecomesAGuestsCPU(t *testing.T) {
-	caps := domainCapabilities{}
-	caps.CPU.Modes = []cpuMode{
-		{Name: "maximum", Supported: "yes"},
-		{Name: "host-model", Supported: "yes",
-			Inner: "\n      <model fallback='forbid'>EPYC</model>\n      <feature policy='require' name='acpi'/>\n"},
-	}
-	const want = `<cpu mode="custom" match="exact"><model fallback='forbid'>EPYC</model>` +
-		`<feature policy='require' name='acpi'/></cpu>`
-	if got := caps.hostModel(); got != want {
-		t.Errorf("got %s", got)
-	}
-	caps.CPU.Modes[1].Supported = "no"
-	if got := caps.hostModel(); got != "" {
-		t.Errorf("a host without a model gives %s", got)
-	}
-}
-
 func TestJobOf(t *testing.T) {
 	param := func(name string, value any) golibvirt.TypedParam {
 		return golibvirt.TypedParam{Field: name, Value: golibvirt.TypedParamValue{I: value}}

@@ -6,6 +6,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 )
 
 const (
@@ -38,6 +39,7 @@ func TestRefusedGuestLeavesNoFilter(t *testing.T) {
 			c.reply(call, append(append(xdrInts(1), filter...), xdrInts(1)...))
 		})
 		f.handle(procFilterUndefine, func(c *fakeClient, call packet) { f.set(func() { left-- }); c.reply(call, nil) })
+		h.platform.Store(&capsxml.Platform{})
 		err := h.DefineDomain(t.Context(),
 			hypervisor.Definition{UUID: guestID, Name: "g", VirtType: "kvm", VCPUs: 1, MemoryMiB: 64,
 				NICs: []hypervisor.NIC{

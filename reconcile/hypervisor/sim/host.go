@@ -84,16 +84,19 @@ func (h *host) info() hypervisor.HostInfo {
 		}
 		return fallback
 	}
-	model := capability("cpu_model", defaultCPU)
+	virtTypes, cpu := h.virtTypes(), ""
+	if virtTypes[0] == "kvm" {
+		cpu = h.cpu()
+	}
 	return hypervisor.HostInfo{
 		Hostname: h.name, UUID: hostUUID(h.name), Arch: capability("arch", "x86_64"),
 		CPUs: h.target.VCPUs, MemoryMiB: h.target.MemoryMiB,
-		CPUModel: model, CPU: model,
-		VirtTypes:         []string{"kvm", "qemu"},
+		CPUModel: capability("cpu_model", defaultCPU), CPU: cpu,
+		VirtTypes:         virtTypes,
 		HypervisorType:    capability("hypervisor_type", "QEMU"),
-		HypervisorVersion: parseVersion(capability("hypervisor_version", ""), 7_002_000),
+		HypervisorVersion: h.qemuVersion(),
 		LibvirtVersion:    parseVersion(capability("libvirt_version", ""), 9_000_000),
-		Machine:           capability("machine", "pc-q35-7.2"),
+		Machine:           h.defaultMachine(),
 		Capabilities:      maps.Clone(caps),
 	}
 }
@@ -173,60 +176,6 @@ func (c *conn) Networks(ctx context.Context) ([]hypervisor.Network, error) {
 
 // isUnplugged reports whether a network was removed from the host.
 func (h *host) isUnplugged(n hypervisor.Network) bool { return slices.Contains(h.Unplugged, n.Name) }
-
-// Only the x86-64 levels are ordered CPU models. Their names are cpuLevels followed by a digit.
-const (
-	defaultCPU = "x86-64-v3"
-	cpuLevels  = "x86-64-v"
-)
-
-// cpuLevel returns the level of a CPU model, and whether it has one.
-func cpuLevel(model string) (int, bool) {
-	digits, ok := strings.CutPrefix(model, cpuLevels)
-	n, err := strconv.Atoi(digits)
-	return n, ok && err == nil
-}
-
-// BaselineCPU returns the lowest x86-64 level among cpus. Other models only match themselves.
-func (c *conn) BaselineCPU(ctx context.Context, cpus []string) (string, error) {
-	cpus = slices.Clone(cpus)
-	return call(ctx, c, "BaselineCPU", func(*txn) (string, error) {
-		if len(cpus) == 0 {
-			return "", fmt.Errorf("%w: no CPUs to compare", hypervisor.ErrRefused)
-		}
-		base := cpus[0]
-		for _, cpu := range cpus[1:] {
-			a, comparable := cpuLevel(base)
-			b, alsoComparable := cpuLevel(cpu)
-			switch {
-			case base == cpu:
-			case !comparable || !alsoComparable:
-				return "", fmt.Errorf("%w: CPUs %s and %s have nothing in common", hypervisor.ErrRefused, base, cpu)
-			case b < a:
-				base = cpu
-			}
-		}
-		return base, nil
-	})
-}
-
-// CompareCPU returns "" if the host can provide cpu, and otherwise a text that names both models.
-func (c *conn) CompareCPU(ctx context.Context, cpu string) (string, error) {
-	return call(ctx, c, "CompareCPU", func(*txn) (string, error) {
-		if c.host.supportsCPU(cpu) {
-			return "", nil
-		}
-		return fmt.Sprintf("%s, it has %s", cpu, c.host.info().CPU), nil
-	})
-}
-
-// supportsCPU reports whether a guest with that CPU definition can run on the host.
-func (h *host) supportsCPU(cpu string) bool {
-	own := h.info().CPU
-	want, ok := cpuLevel(cpu)
-	have, comparable := cpuLevel(own)
-	return cpu == "" || cpu == own || ok && comparable && want <= have
-}
 
 // CheckPeer tests that the peer is a simulated host with power and a live libvirtd.
 func (c *conn) CheckPeer(ctx context.Context, peerURI string) error {

@@ -156,8 +156,9 @@ func (w *World) checkDestination(h, dest *host, d *domain, req hypervisor.Migrat
 	case there != nil && there.Def.Name != def.Name,
 		there == nil && dest.names[def.Name] != "":
 		return 0, fmt.Errorf("%w: another domain of that name or UUID is on %s", hypervisor.ErrRefused, dest.name)
-	case !dest.supportsCPU(def.CPU):
-		return 0, fmt.Errorf("%w: CPU of %s can't run %s", hypervisor.ErrRefused, dest.name, def.CPU)
+	}
+	if err := dest.checkPlatform(def); err != nil {
+		return 0, err
 	}
 	if err := w.checkMigrateRequest(def, req); err != nil {
 		return 0, err

@@ -75,8 +75,8 @@ func (w *World) checkBootable(t *txn, h *host, def *hypervisor.Definition) error
 			})
 		}
 	}
-	if !h.supportsCPU(def.CPU) {
-		return fmt.Errorf("%w: CPU %s can't run %s", hypervisor.ErrRefused, h.info().CPU, def.CPU)
+	if err := h.checkPlatform(def); err != nil {
+		return err
 	}
 	return w.checkNetworks(def.NICs)
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 )
 
 // serialLogDir is the directory of the serial logs on a host. It is libvirt's own log directory, so virtlogd may write
@@ -18,12 +19,12 @@ const serialLogDir = "/var/log/libvirt/qemu"
 // SerialLog returns the path on the host of the log of a domain's serial port.
 func SerialLog(name string) string { return path.Join(serialLogDir, name+"-serial0.log") }
 
-// Encode returns the domain XML of a definition, or an error that names the part that can't be expressed. See
-// properties.go for the supported image properties, which are Nova's.
+// Encode returns the domain XML of a definition for a host, or an error that names the part that can't be expressed.
+// See properties.go for the supported image properties, which are Nova's.
 //
 // The config drive is a read-only virtio disk unless the spec asks for a CD-ROM, because cloud kernels often lack SATA.
 // libvirt doesn't copy read-only disks in a migration, so the file must already exist at the destination.
-func Encode(def hypervisor.Definition) (string, error) {
+func Encode(def hypervisor.Definition, host capsxml.Platform) (string, error) {
 	if err := validateDefinition(def); err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
@@ -31,7 +32,7 @@ func Encode(def hypervisor.Definition) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
-	cpu, err := cpuElement(def)
+	cpu, err := cpuElement(def, host)
 	if err != nil {
 		return "", fmt.Errorf("domain %s: %w", def.Name, err)
 	}
@@ -44,14 +45,14 @@ func Encode(def hypervisor.Definition) (string, error) {
 		MaxMemory:  limits.maxMemoryElement(),
 		Memory:     quantity{Unit: "MiB", Value: def.MemoryMiB},
 		VCPU:       limits.vcpuElement(def.VCPUs),
-		OS:         osElement(def),
-		Features:   featuresElement(def),
+		OS:         osElement(def, host),
+		Features:   featuresElement(def, host),
 		CPU:        cpu,
-		Clock:      clockElement(def),
+		Clock:      clockElement(def, host),
 		OnPoweroff: "destroy",
 		OnReboot:   "restart",
 		OnCrash:    "destroy",
-		Devices:    devicesElement(def),
+		Devices:    devicesElement(def, host),
 	}
 	text, err := xml.MarshalIndent(doc, "", "  ")
 	if err != nil {
@@ -100,11 +101,11 @@ func validateDefinition(def hypervisor.Definition) error {
 
 func isX86(arch string) bool { return arch == "" || arch == "x86_64" || arch == "i686" }
 
-func osElement(def hypervisor.Definition) osBoot {
+func osElement(def hypervisor.Definition, host capsxml.Platform) osBoot {
 	boot := osBoot{Type: osType{Arch: def.Arch, Machine: def.Machine, Kind: "hvm"}}
 	p := imageProperties(def.Properties)
 	if p.is("hw_firmware_type", "uefi") || def.Arch == "aarch64" {
-		boot.Firmware, boot.Features = "efi", p.secureBoot()
+		boot.selectUEFI(p.getOr("os_secure_boot", "disabled"), host)
 	}
 	if p.is("hw_boot_menu", "true") {
 		boot.Menu = &bootMenu{Enable: "yes"}
@@ -112,47 +113,15 @@ func osElement(def hypervisor.Definition) osBoot {
 	return boot
 }
 
-func featuresElement(def hypervisor.Definition) features {
-	f := features{ACPI: &empty{}, HyperV: imageProperties(def.Properties).hyperV(def)}
+func featuresElement(def hypervisor.Definition, host capsxml.Platform) features {
+	f := features{ACPI: &empty{}, HyperV: imageProperties(def.Properties).hyperV(def, host)}
 	if isX86(def.Arch) {
 		f.APIC = &empty{}
 	}
 	return f
 }
 
-// cpuElement returns def.CPU, or else the richest CPU that can still migrate. With KVM that is host-model, which omits
-// features that can't be migrated. Without KVM it is "maximum", which is everything that this QEMU emulates.
-func cpuElement(def hypervisor.Definition) (*rawXML, error) {
-	topology := hotplugLimitsFor(def).numaXML(def)
-	if t := def.Topology; t != (hypervisor.Topology{}) {
-		topology += fmt.Sprintf(`<topology sockets="%d" cores="%d" threads="%d"/>`, t.Sockets, t.Cores, t.Threads)
-	}
-	if def.CPU == "" {
-		mode := "host-model"
-		if def.VirtType == "qemu" {
-			mode = "maximum"
-		}
-		attrs := []xml.Attr{{Name: xml.Name{Local: "mode"}, Value: mode}}
-		if mode == "host-model" {
-			attrs = append(attrs, xml.Attr{Name: xml.Name{Local: "check"}, Value: "partial"})
-		}
-		return &rawXML{Attrs: attrs, Inner: topology}, nil
-	}
-	var cpu struct {
-		XMLName xml.Name
-		rawXML
-	}
-	if err := xml.Unmarshal([]byte(def.CPU), &cpu); err != nil {
-		return nil, fmt.Errorf("cpu definition: %w", err)
-	}
-	if cpu.XMLName.Local != "cpu" {
-		return nil, fmt.Errorf("cpu definition: element <%s>, want <cpu>", cpu.XMLName.Local)
-	}
-	cpu.Inner += topology
-	return &cpu.rawXML, nil
-}
-
-func clockElement(def hypervisor.Definition) clock {
+func clockElement(def hypervisor.Definition, host capsxml.Platform) clock {
 	if !isX86(def.Arch) {
 		return clock{Offset: "utc"}
 	}
@@ -171,21 +140,21 @@ func clockElement(def hypervisor.Definition) clock {
 	if p.isWindows() {
 		c.Offset = "localtime"
 	}
-	if p.hyperV(def) != nil {
+	if p.hyperV(def, host) != nil {
 		c.Timers = append(c.Timers, timer{Name: "hypervclock", Present: "yes"})
 	}
 	return c
 }
 
-func devicesElement(def hypervisor.Definition) devices {
+func devicesElement(def hypervisor.Definition, host capsxml.Platform) devices {
 	p := imageProperties(def.Properties)
 	d := devices{
 		Serial:   serial{Type: "pty", Log: &serialLog{File: SerialLog(def.Name), Append: "on"}},
 		Console:  console{Type: "pty", Target: consoleTarget{Type: "serial"}},
 		Channels: []channel{virtioChannel("unix", "org.qemu.guest_agent.0")},
-		Input:    &input{Type: "tablet", Bus: p.getOr("hw_input_bus", "usb")},
+		Inputs:   []input{{Type: "tablet", Bus: p.getOr("hw_input_bus", "usb")}},
 		Graphics: []graphics{loopbackGraphics("vnc")},
-		Video:    video{Model: typed{Type: p.getOr("hw_video_model", defaultVideoModel(def.Arch))}},
+		Video:    video{Model: typed{Type: p.getOr("hw_video_model", defaultVideoModel(def.Arch, host))}},
 		Balloon:  balloon{Model: "virtio", Stats: balloonStats{Period: 10}},
 		RNG:      rng{Model: "virtio", Backend: rngBackend{Model: "random", File: "/dev/urandom"}},
 		Watchdog: p.watchdog(),
@@ -196,6 +165,9 @@ func devicesElement(def hypervisor.Definition) devices {
 	}
 	if isX86(def.Arch) { // other architectures have a PCI model, which Debian 12's libvirt doesn't support
 		d.Panic = &panicDevice{Model: "isa"}
+	}
+	if def.Arch == "aarch64" { // The machine has no keyboard of its own.
+		d.Inputs = append(d.Inputs, input{Type: "keyboard", Bus: "usb"})
 	}
 	d.Controllers = append(append([]controller{{Type: "usb", Model: "qemu-xhci"}}, p.controllers(def)...),
 		pciePorts(def)...)
@@ -217,11 +189,18 @@ func virtioChannel(kind, name string) channel {
 	return channel{Type: kind, Target: channelTarget{Type: "virtio", Name: name}}
 }
 
-func defaultVideoModel(arch string) string {
+// defaultVideoModel returns the best video card that the host has. Some distributions package the cards separately.
+func defaultVideoModel(arch string, host capsxml.Platform) string {
+	models := []string{"virtio", "ramfb"}
 	if isX86(arch) {
-		return "vga"
+		models = []string{"vga", "virtio", "bochs"}
 	}
-	return "virtio"
+	for _, model := range models {
+		if !capsxml.Lacks(host.Video, model) {
+			return model
+		}
+	}
+	return "none"
 }
 
 // diskElement returns the element for a disk. The device name follows from the disk's position in the list. The serial

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
@@ -107,7 +108,7 @@ func TestEncodeGolden(t *testing.T) {
 		"cdrom-scsi": disc("pc-q35-7.2", "virtio", "linux"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			got, err := domainxml.Encode(def)
+			got, err := domainxml.Encode(def, capsxml.Platform{})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -160,7 +161,7 @@ func TestEncodeRefuses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			def := full()
 			c.spoil(&def)
-			_, err := domainxml.Encode(def)
+			_, err := domainxml.Encode(def, capsxml.Platform{})
 			if err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got error %v, want one with %q", err, c.want)
 			}
@@ -170,7 +171,7 @@ func TestEncodeRefuses(t *testing.T) {
 
 func TestDecodeWhatEncodeWrote(t *testing.T) {
 	def := full()
-	text, err := domainxml.Encode(def)
+	text, err := domainxml.Encode(def, capsxml.Platform{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -36,8 +36,7 @@ const spareSlots = 12
 // pciePorts returns the PCI Express ports of a guest that has volumes. Each hot-plugged disk needs a port, and ports
 // can't be added to a running guest. For other guests, and for machines with a plain PCI bus, libvirt's defaults apply.
 func pciePorts(def hypervisor.Definition) []controller {
-	machine := osElement(def).Type.Machine
-	express := strings.Contains(machine, "q35") || strings.HasPrefix(machine, "virt")
+	express := strings.Contains(def.Machine, "q35") || strings.HasPrefix(def.Machine, "virt")
 	if !express || !slices.ContainsFunc(def.Disks, func(d hypervisor.Disk) bool {
 		return d.Role == hypervisor.DiskVolume
 	}) {

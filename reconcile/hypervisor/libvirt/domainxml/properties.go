@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 )
 
 // imageProperties holds the properties of an image that shape the virtual hardware. The names are Nova's, and
@@ -28,17 +29,24 @@ var hyperVFeatures = []string{
 	"relaxed", "vapic", "spinlocks", "vpindex", "runtime", "synic", "stimer", "frequencies", "tlbflush", "ipi",
 }
 
-func (p imageProperties) hyperV(def hypervisor.Definition) *hyperV {
+// hyperV returns the enlightenments for a Windows guest, without those that the host is known to lack, or nil.
+func (p imageProperties) hyperV(def hypervisor.Definition, host capsxml.Platform) *hyperV {
 	if !p.isWindows() || def.VirtType != "kvm" || !isX86(def.Arch) {
 		return nil
 	}
 	all := &hyperV{}
 	for _, name := range hyperVFeatures {
+		if capsxml.Lacks(host.HyperV, name) {
+			continue
+		}
 		f := hyperVFeature{XMLName: xml.Name{Local: name}, State: "on"}
 		if name == "spinlocks" {
 			f.Retries = 8191
 		}
 		all.Features = append(all.Features, f)
+	}
+	if len(all.Features) == 0 {
+		return nil
 	}
 	return all
 }
@@ -51,18 +59,6 @@ func (p imageProperties) controllers(def hypervisor.Definition) []controller {
 	return []controller{{Type: "scsi", Index: "0", Model: p.getOr("hw_scsi_model", "virtio-scsi")}}
 }
 
-// secureBoot selects among the host's UEFI firmwares. By default libvirt would pick one that boots only software signed
-// by Microsoft.
-func (p imageProperties) secureBoot() *firmwareFeatures {
-	switch p.getOr("os_secure_boot", "disabled") {
-	case "required":
-		return &firmwareFeatures{[]firmwareFeature{{"yes", "secure-boot"}, {"yes", "enrolled-keys"}}}
-	case "optional": // whatever the host has
-		return nil
-	}
-	return &firmwareFeatures{[]firmwareFeature{{"no", "secure-boot"}}}
-}
-
 func (p imageProperties) watchdog() *watchdog {
 	if action := p.getOr("hw_watchdog_action", "disabled"); action != "disabled" {
 		return &watchdog{Model: "i6300esb", Action: action}
@@ -71,11 +67,11 @@ func (p imageProperties) watchdog() *watchdog {
 }
 
 // queues gives a virtio NIC one queue per vCPU if the image enables multiqueue. With a single queue, one vCPU handles
-// all packets.
+// all packets. No backend is named: libvirt uses vhost where it can, and would fail elsewhere if it were asked for.
 func (p imageProperties) queues(model string, vcpus int) *ifaceQueue {
 	if model != "virtio" || vcpus < 2 || !p.is("hw_vif_multiqueue_enabled", "true") {
 		return nil
 	}
 	const maxQueues = 256 // a tap device has no more queues
-	return &ifaceQueue{Name: "vhost", Queues: min(vcpus, maxQueues)}
+	return &ifaceQueue{Queues: min(vcpus, maxQueues)}
 }

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
@@ -127,7 +128,7 @@ func TestRetargetRefuses(t *testing.T) {
 
 // TestRetargetChangesOnlyTheStamp: whatever the stamp, the domain reads the same but for it.
 func TestRetargetChangesOnlyTheStamp(t *testing.T) {
-	text, err := domainxml.Encode(full())
+	text, err := domainxml.Encode(full(), capsxml.Platform{})
 	if err != nil {
 		t.Fatal(err)
 	}

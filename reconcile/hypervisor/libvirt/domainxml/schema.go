@@ -58,7 +58,20 @@ type osBoot struct {
 	Firmware string            `xml:"firmware,attr,omitempty"`
 	Type     osType            `xml:"type"`
 	Features *firmwareFeatures `xml:"firmware"`
+	Loader   *loader           `xml:"loader"`
+	NVRAM    *nvram            `xml:"nvram"`
 	Menu     *bootMenu         `xml:"bootmenu"`
+}
+
+type loader struct {
+	ReadOnly string `xml:"readonly,attr,omitempty"`
+	Secure   string `xml:"secure,attr,omitempty"`
+	Type     string `xml:"type,attr,omitempty"`
+	Path     string `xml:",chardata"`
+}
+
+type nvram struct {
+	Template string `xml:"template,attr"`
 }
 
 type firmwareFeatures struct {
@@ -114,7 +127,7 @@ type devices struct {
 	Serial      serial       `xml:"serial"`
 	Console     console      `xml:"console"`
 	Channels    []channel    `xml:"channel"`
-	Input       *input       `xml:"input"`
+	Inputs      []input      `xml:"input"`
 	Graphics    []graphics   `xml:"graphics"`
 	Video       video        `xml:"video"`
 	Balloon     balloon      `xml:"memballoon"`
@@ -180,8 +193,7 @@ type filterRef struct {
 }
 
 type ifaceQueue struct {
-	Name   string `xml:"name,attr"`
-	Queues int    `xml:"queues,attr"`
+	Queues int `xml:"queues,attr"`
 }
 
 type address struct {

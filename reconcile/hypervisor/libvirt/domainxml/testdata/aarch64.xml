@@ -13,7 +13,7 @@
   <features>
     <acpi></acpi>
   </features>
-  <cpu mode="host-model" check="partial"></cpu>
+  <cpu mode="host-passthrough"></cpu>
   <clock offset="utc"></clock>
   <on_poweroff>destroy</on_poweroff>
   <on_reboot>restart</on_reboot>
@@ -30,6 +30,7 @@
       <target type="virtio" name="org.qemu.guest_agent.0"></target>
     </channel>
     <input type="tablet" bus="usb"></input>
+    <input type="keyboard" bus="usb"></input>
     <graphics type="vnc" autoport="yes">
       <listen type="address" address="127.0.0.1"></listen>
     </graphics>

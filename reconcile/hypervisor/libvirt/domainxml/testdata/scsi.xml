@@ -62,7 +62,7 @@
       <mac address="02:4e:50:00:00:01"></mac>
       <source bridge="br0"></source>
       <model type="virtio"></model>
-      <driver name="vhost" queues="4"></driver>
+      <driver queues="4"></driver>
       <mtu size="9000"></mtu>
     </interface>
     <interface type="network">

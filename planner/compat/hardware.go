@@ -1,0 +1,59 @@
+package compat
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// CapabilityUnsupported names the capability that lists the image properties whose hardware a host lacks:
+// "hw_firmware_type=uefi,hw_video_model=qxl".
+const CapabilityUnsupported = "unsupported_properties"
+
+// UEFI is the entry of Hardware for a guest that boots by UEFI.
+const UEFI = "hw_firmware_type=uefi"
+
+// Hardware lists the devices and firmware that a guest asks for, in the form of CapabilityUnsupported. It is empty for
+// a guest that takes the defaults.
+type Hardware string
+
+// HardwareOf returns what a guest with these image properties and NICs asks for.
+func HardwareOf(properties map[string]string, nics []spec.NIC) Hardware {
+	var entries []string
+	add := func(name, value string) {
+		if value != "" {
+			entries = append(entries, name+"="+strings.ToLower(value))
+		}
+	}
+	for _, name := range []string{"hw_firmware_type", "os_secure_boot", "hw_video_model", "hw_disk_bus"} {
+		add(name, properties[name])
+	}
+	if strings.EqualFold(properties["hw_disk_bus"], "scsi") {
+		add("hw_scsi_model", properties["hw_scsi_model"])
+	}
+	for i := range nics {
+		if model := cmp.Or(nics[i].Model, properties["hw_vif_model"]); model != "virtio" {
+			add("hw_vif_model", model)
+		}
+	}
+	return Hardware(strings.Join(entries, ","))
+}
+
+// Missing returns the first entry that a host with this architecture and CapabilityUnsupported lacks, or "".
+func (h Hardware) Missing(arch, unsupported string) string {
+	if arch == "aarch64" { // It has no other firmware.
+		h += "," + UEFI
+	}
+	if h == "" || unsupported == "" {
+		return ""
+	}
+	wanted := strings.Split(string(h), ",")
+	for entry := range strings.SplitSeq(unsupported, ",") {
+		if entry = strings.TrimSpace(entry); entry != "" && slices.Contains(wanted, entry) {
+			return entry
+		}
+	}
+	return ""
+}

@@ -1,0 +1,55 @@
+package domainxml
+
+import (
+	"cmp"
+	"encoding/xml"
+	"fmt"
+	"strings"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
+)
+
+// cpuElement returns def.CPU or the host's default, with the guest's topology.
+func cpuElement(def hypervisor.Definition, host capsxml.Platform) (*rawXML, error) {
+	var cpu struct {
+		XMLName xml.Name
+		rawXML
+	}
+	if err := xml.Unmarshal([]byte(cmp.Or(def.CPU, defaultCPU(def, host))), &cpu); err != nil {
+		return nil, fmt.Errorf("cpu definition: %w", err)
+	}
+	if cpu.XMLName.Local != "cpu" {
+		return nil, fmt.Errorf("cpu definition: element <%s>, want <cpu>", cpu.XMLName.Local)
+	}
+	for _, attr := range cpu.Attrs {
+		if attr.Name.Local == "mode" && attr.Value == cpuxml.Passthrough {
+			cpu.Inner = "" // The model only tells placement which hosts are alike.
+		}
+	}
+	// Earlier versions recorded the host's model as libvirt prints it, with a feature that prevents migration.
+	cpu.Inner = strings.Replace(cpu.Inner, "<feature policy='require' name='"+cpuxml.InvariantTSC+"'/>", "", 1)
+	cpu.Inner += hotplugLimitsFor(def).numaXML(def)
+	if t := def.Topology; t != (hypervisor.Topology{}) {
+		cpu.Inner += fmt.Sprintf(`<topology sockets="%d" cores="%d" threads="%d"/>`, t.Sockets, t.Cores, t.Threads)
+	}
+	return &cpu.rawXML, nil
+}
+
+// defaultCPU returns the richest CPU with which a guest can migrate between hosts that are alike.
+func defaultCPU(def hypervisor.Definition, host capsxml.Platform) string {
+	switch {
+	case def.VirtType == "kvm" && def.Arch == "aarch64":
+		return cpuxml.CPU{Mode: cpuxml.Passthrough}.String()
+	case def.VirtType == "kvm":
+		return `<cpu mode="host-model" check="partial"/>`
+	case !host.IsLibvirtBefore(hypervisor.MaximumCPUSince):
+		return `<cpu mode="maximum"/>`
+	case isX86(def.Arch):
+		return hypervisor.EmulatedCPU(host.QEMU)
+	case def.Arch == "aarch64": // QEMU's default has only 32 bits.
+		return cpuxml.CPU{Model: "cortex-a57"}.String()
+	}
+	return `<cpu/>`
+}

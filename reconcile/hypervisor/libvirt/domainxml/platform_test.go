@@ -1,0 +1,53 @@
+package domainxml_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+func TestEncodeSuitsTheHost(t *testing.T) {
+	for name, c := range map[string]struct {
+		libvirt                 int
+		offers                  capsxml.Domain
+		virtType, cpu, property string
+		has, hasNo              string
+	}{
+		"no mode maximum": {libvirt: 7_000_000, virtType: "qemu", has: "qemu64", hasNo: "maximum"},
+		"passthrough": {
+			virtType: "kvm", cpu: "<cpu mode='host-passthrough'><model>Neoverse-N1</model></cpu>",
+			has: "host-passthrough", hasNo: "Neoverse",
+		},
+		"a recorded CPU that can't migrate": {
+			virtType: "kvm", cpu: "<cpu><model>EPYC</model><feature policy='require' name='invtsc'/></cpu>",
+			has: "EPYC", hasNo: "invtsc",
+		},
+		"no VGA": {offers: capsxml.Domain{Video: []string{"bochs"}}, virtType: "kvm", has: "bochs", hasNo: "vga"},
+		"few enlightenments": {
+			offers: capsxml.Domain{HyperV: []string{"relaxed"}}, virtType: "kvm", property: "os_type=windows",
+			has: "<relaxed", hasNo: "<stimer",
+		},
+		"no enlightenments": {
+			offers: capsxml.Domain{HyperV: []string{}}, virtType: "kvm", property: "os_type=windows",
+			has: "localtime", hasNo: "hyperv",
+		},
+		"no firmware features": {
+			libvirt: 7_000_000, offers: capsxml.Domain{Loaders: []string{"/f/OVMF_CODE.ms.fd", "/f/OVMF_CODE.fd"}},
+			virtType: "kvm", property: "hw_firmware_type=uefi", has: `template="/f/OVMF_VARS.fd"`, hasNo: "firmware",
+		},
+		"only firmware with Secure Boot": {
+			offers:   capsxml.Domain{Loaders: []string{"/f/OVMF_CODE.secboot.fd", "/f/OVMF.amdsev.fd"}},
+			virtType: "kvm", property: "hw_firmware_type=uefi", has: `"no" name="enrolled-keys"`, hasNo: "secure-boot",
+		},
+	} {
+		def := minimal()
+		property, value, _ := strings.Cut(c.property, "=")
+		def.VirtType, def.CPU, def.Properties = c.virtType, c.cpu, map[string]string{property: value}
+		text, err := domainxml.Encode(def, capsxml.Platform{Domain: c.offers, Libvirt: c.libvirt})
+		if err != nil || !strings.Contains(text, c.has) || strings.Contains(text, c.hasNo) {
+			t.Errorf("%s: want %s and no %s: %v\n%s", name, c.has, c.hasNo, err, text)
+		}
+	}
+}
