@@ -148,8 +148,54 @@ func (c ConfigDrive) userData() []byte {
 	return append(out, keys...)
 }
 
-// networkConfig is the file network-config, version 2.
+// networkConfig is the file network-config, which says the same twice. cloud-init 22.2 and later read only Network,
+// find each NIC by its MAC, and leave its name alone. Earlier releases would take the keys of version 2 for the names
+// of existing devices. They ignore Network if it has siblings, and read version 1, which makes them rename the NICs.
+//
+// set-name would rename NICs with every release, even in an existing guest whose drive is written again: cloud-init
+// applies names at each boot, but writes the configuration only at the first.
 type networkConfig struct {
+	Version int        `json:"version"`
+	Config  []physical `json:"config"`
+	Network networkV2  `json:"network"`
+}
+
+// physical is a NIC in version 1.
+type physical struct {
+	Type    string   `json:"type"`
+	Name    string   `json:"name"`
+	MAC     string   `json:"mac_address"`
+	MTU     int      `json:"mtu,omitempty"`
+	Subnets []subnet `json:"subnets"`
+}
+
+type subnet struct {
+	Type    string   `json:"type"`
+	Address string   `json:"address,omitempty"`
+	Gateway string   `json:"gateway,omitempty"`
+	DNS     []string `json:"dns_nameservers,omitempty"`
+	Metric  int      `json:"metric,omitempty"`
+}
+
+// physical translates e into version 1.
+func (e ethernet) physical(name string) physical {
+	s := subnet{Type: "dhcp4"}
+	if !e.DHCP4 {
+		s.Type, s.Address = "static", e.Addresses[0]
+	}
+	if len(e.Routes) > 0 {
+		s.Gateway = e.Routes[0].Via
+	}
+	if e.Nameservers != nil {
+		s.DNS = e.Nameservers.Addresses
+	}
+	if e.Overrides != nil {
+		s.Metric = e.Overrides.RouteMetric
+	}
+	return physical{Type: "physical", Name: name, MAC: e.Match.MAC, MTU: e.MTU, Subnets: []subnet{s}}
+}
+
+type networkV2 struct {
 	Version   int                 `json:"version"`
 	Ethernets map[string]ethernet `json:"ethernets"`
 }
@@ -185,7 +231,9 @@ type nameservers struct {
 var interfaceName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,14}$`)
 
 func (c ConfigDrive) networkConfig() (networkConfig, error) {
-	out := networkConfig{Version: 2, Ethernets: map[string]ethernet{}}
+	out := networkConfig{
+		Version: 1, Config: []physical{}, Network: networkV2{Version: 2, Ethernets: map[string]ethernet{}},
+	}
 	names, err := c.interfaceNames()
 	if err != nil {
 		return out, err
@@ -206,7 +254,8 @@ func (c ConfigDrive) networkConfig() (networkConfig, error) {
 			}
 			metric = max(metric, dhcpMetric) + dhcpMetric
 		}
-		out.Ethernets[names[i]] = e
+		out.Network.Ethernets[names[i]] = e
+		out.Config = append(out.Config, e.physical(names[i]))
 	}
 	return out, nil
 }

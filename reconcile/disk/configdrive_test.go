@@ -12,8 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/novaplan/novaplan/spec"
 	"pgregory.net/rapid"
+
+	"github.com/novaplan/novaplan/spec"
 )
 
 func fullDrive() ConfigDrive {
@@ -50,37 +51,70 @@ func TestConfigDrive(t *testing.T) {
 }
 `,
 		"network-config": `{
-  "version": 2,
-  "ethernets": {
-    "nic0": {
-      "match": {
-        "macaddress": "52:54:00:aa:bb:01"
-      },
-      "dhcp4": false,
-      "addresses": [
-        "10.20.1.5/16"
-      ],
-      "routes": [
+  "version": 1,
+  "config": [
+    {
+      "type": "physical",
+      "name": "nic0",
+      "mac_address": "52:54:00:aa:bb:01",
+      "mtu": 1400,
+      "subnets": [
         {
-          "to": "0.0.0.0/0",
-          "via": "10.20.0.1"
+          "type": "static",
+          "address": "10.20.1.5/16",
+          "gateway": "10.20.0.1",
+          "dns_nameservers": [
+            "10.20.0.2",
+            "10.20.0.3"
+          ]
         }
-      ],
-      "nameservers": {
-        "addresses": [
-          "10.20.0.2",
-          "10.20.0.3"
-        ]
-      },
-      "mtu": 1400
+      ]
     },
-    "nic1": {
-      "match": {
-        "macaddress": "52:54:00:aa:bb:02"
+    {
+      "type": "physical",
+      "name": "nic1",
+      "mac_address": "52:54:00:aa:bb:02",
+      "subnets": [
+        {
+          "type": "dhcp4",
+          "metric": 100
+        }
+      ]
+    }
+  ],
+  "network": {
+    "version": 2,
+    "ethernets": {
+      "nic0": {
+        "match": {
+          "macaddress": "52:54:00:aa:bb:01"
+        },
+        "dhcp4": false,
+        "addresses": [
+          "10.20.1.5/16"
+        ],
+        "routes": [
+          {
+            "to": "0.0.0.0/0",
+            "via": "10.20.0.1"
+          }
+        ],
+        "nameservers": {
+          "addresses": [
+            "10.20.0.2",
+            "10.20.0.3"
+          ]
+        },
+        "mtu": 1400
       },
-      "dhcp4": true,
-      "dhcp4-overrides": {
-        "route-metric": 100
+      "nic1": {
+        "match": {
+          "macaddress": "52:54:00:aa:bb:02"
+        },
+        "dhcp4": true,
+        "dhcp4-overrides": {
+          "route-metric": 100
+        }
       }
     }
   }

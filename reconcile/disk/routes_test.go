@@ -52,7 +52,7 @@ func noCloudRoutes(t *testing.T, drive ConfigDrive) []string {
 	var config networkConfig
 	readJSON(t, drive, noCloudLabel, "network-config", &config)
 	var found []string
-	for name, e := range config.Ethernets {
+	for name, e := range config.Network.Ethernets {
 		for _, r := range e.Routes {
 			found = append(found, fmt.Sprintf("%s %s 0", name, r.Via))
 		}

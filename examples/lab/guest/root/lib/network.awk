@@ -54,6 +54,7 @@ function finish(    i, a) {
     a = addresses[i]
     if (a ~ /:/ || mac == "") continue
     if (a !~ /\//) a = a "/" prefix(netmask)
+    if (printed[mac " " a]++) continue # a file may have both versions
     print mac, a, (gateway == "" ? "-" : gateway)
   }
   n = 0
