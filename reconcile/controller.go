@@ -33,6 +33,8 @@ type Controller struct {
 	abortOnce     sync.Once
 	aborted       chan struct{}
 
+	orphans orphanedImages
+
 	approving chanMutex // serialises approvals and the work that must not overlap with one
 	// frozen is read-locked by each worker on a frozen instance, and write-locked by a takeover.
 	frozen      sync.RWMutex

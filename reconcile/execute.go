@@ -119,7 +119,11 @@ func (c *Controller) runOnce(ctx context.Context, op *state.Operation, run opera
 	if op.Phase == state.Revoking {
 		return runner.Revoke(ctx, errors.New(op.Error))
 	}
-	return runner.Run(ctx)
+	outcome := runner.Run(ctx)
+	if image := runner.UploadedImage(); image != nil && outcome.End != operation.Complete {
+		c.orphans.add(image)
+	}
+	return outcome
 }
 
 // commitOutcome commits the outcome of a run. again is true if the operation is to run again on another host.

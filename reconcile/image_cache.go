@@ -50,6 +50,7 @@ func (c *Controller) recordImageUse(ctx context.Context) error {
 			used = append(used, *known)
 		}
 	}
+	used = append(used, c.orphans.unrecorded(st)...)
 	commands := imageUseCommands(used)
 	if gone := scan.missingPrecached(); len(gone) > 0 {
 		commands = append(commands, state.Command{NoteImages: &state.NoteImages{Gone: gone}})
@@ -75,11 +76,12 @@ func imageUseCommands(used []state.CachedImage) []state.Command {
 // need them. Any overlay keeps its image, whether the overlay is ours or not.
 func (c *Controller) evictImages(ctx context.Context) error {
 	st := c.rec.State()
-	if st.Images.Len() == 0 || !isSurveyed(st) || len(st.IdleImages()) == 0 && !hasCacheLimit(st) {
+	orphans := c.orphans.take(st)
+	if st.Images.Len() == 0 || !isSurveyed(st) || len(st.IdleImages())+len(orphans) == 0 && !hasCacheLimit(st) {
 		return nil
 	}
 	scan, err := c.scanImages(ctx, st)
-	idle := scan.evictable(st)
+	idle := scan.evictable(st, orphans)
 	users := c.findImageUsers(ctx, st, idle)
 	errs := []error{err, c.reportUnreachableUsers(ctx, st, users)}
 	for _, image := range idle {
@@ -229,10 +231,10 @@ func (s *imageScan) missingPrecached() (gone []string) {
 	return gone
 }
 
-// evictable returns the unused images that are too old or exceed their pool's limit.
-func (s *imageScan) evictable(st state.State) []*state.CachedImage {
+// evictable returns the unused images that are too old, exceed their pool's limit or are orphans.
+func (s *imageScan) evictable(st state.State, orphans []*state.CachedImage) []*state.CachedImage {
 	idle := slices.DeleteFunc(slices.Clone(st.IdleImages()), s.inUse)
-	for _, image := range st.CrowdingImages(s.bytes, s.inUse) {
+	for _, image := range append(slices.DeleteFunc(orphans, s.inUse), st.CrowdingImages(s.bytes, s.inUse)...) {
 		if !slices.Contains(idle, image) {
 			idle = append(idle, image)
 		}

@@ -166,7 +166,7 @@ func (c *Cache) ensure(
 	if err != nil {
 		return Image{}, err
 	}
-	uploads := 0
+	uploads, filled := 0, -1 // filled is the slot into which this call has uploaded
 	for n := 0; ; {
 		s := newSlot(host, pool, file.Digest, file.Format, n)
 		state, v, err := s.observe(ctx)
@@ -174,7 +174,9 @@ func (c *Cache) ensure(
 		case err != nil:
 			return Image{}, err
 		case state == slotComplete:
-			return s.image(v), s.checkVolume(v, file)
+			image := s.image(v)
+			image.Uploaded = n == filled
+			return image, s.checkVolume(v, file)
 		case state == slotEmptied:
 			n++
 			continue
@@ -202,7 +204,9 @@ func (c *Cache) ensure(
 		if uploads++; uploads > maxUploads {
 			return Image{}, fmt.Errorf("volume %s: others keep changing it: %w", s.volume, hypervisor.ErrExists)
 		}
-		if err := s.upload(ctx, file, progress); err != nil && !errors.Is(err, hypervisor.ErrExists) {
+		if err := s.upload(ctx, file, progress); err == nil {
+			filled = n
+		} else if !errors.Is(err, hypervisor.ErrExists) {
 			return Image{}, err
 		}
 	}
@@ -250,7 +254,7 @@ func (c *Cache) awaitUpload(ctx context.Context, s slot) error {
 func (s slot) upload(ctx context.Context, file File, progress Progress) error {
 	spec := hypervisor.VolumeSpec{Name: s.volume, Format: file.Format, Bytes: file.VirtualSize}
 	if _, err := s.host.CreateVolume(ctx, s.pool, spec); err != nil {
-		if errors.Is(err, hypervisor.ErrNoSpace) {
+		if errors.Is(err, hypervisor.ErrNoSpace) || isRefusal(err) && s.hasUnmarkedVolume(ctx) {
 			s.abandonUpload(ctx)
 		}
 		return err
@@ -263,7 +267,20 @@ func (s slot) upload(ctx context.Context, file File, progress Progress) error {
 		s.abandonUpload(ctx)
 		return err
 	}
-	return s.createMarker(ctx, markerComplete)
+	if err = s.createMarker(ctx, markerComplete); isRefusal(err) || err != nil && ctx.Err() != nil {
+		s.abandonUpload(ctx)
+	}
+	return err
+}
+
+// isRefusal reports whether the host has answered that it can't write a file.
+func isRefusal(err error) bool {
+	return errors.Is(err, hypervisor.ErrNoSpace) || errors.Is(err, hypervisor.ErrRefused)
+}
+
+func (s slot) hasUnmarkedVolume(ctx context.Context) bool {
+	state, _, err := s.observe(ctx)
+	return err == nil && state == slotUploading
 }
 
 func (s slot) fillVolume(ctx context.Context, file File, progress Progress) error {
@@ -318,12 +335,12 @@ func (s slot) deleteVolume(ctx context.Context) error {
 const abandonTimeout = 10 * time.Second
 
 // abandonUpload retires the slot after this process's upload has failed. If that fails too, the missing marker still
-// shows that the volume is incomplete. If the pool has no space for the marker, the volume is deleted first, which is
+// shows that the volume is incomplete. If the pool does not take the marker, the volume is deleted first, which is
 // safe because no other process deletes an unmarked volume.
 func (s slot) abandonUpload(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
-	if err := s.createMarker(ctx, markerRetired); errors.Is(err, hypervisor.ErrNoSpace) {
+	if err := s.createMarker(ctx, markerRetired); isRefusal(err) && s.hasUnmarkedVolume(ctx) {
 		_ = s.deleteVolume(ctx)
 		_ = s.createMarker(ctx, markerRetired)
 	}

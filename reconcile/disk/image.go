@@ -104,6 +104,8 @@ type Image struct {
 	Format string // "qcow2" or "raw"
 	Bytes  int64  // virtual size
 	Digest string // "sha256:<hex>" of its content
+	// Uploaded is set if the pool lacked the image until this call, or one that it waited for.
+	Uploaded bool
 }
 
 // Images brings images from a source into pools.

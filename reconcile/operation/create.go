@@ -15,7 +15,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// createSteps build an instance and start it. A failure leaves nothing behind but the cached image.
+// createSteps build an instance and start it. A failure leaves nothing behind but the image; see UploadedImage.
 func createSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check the host's claim, and that no other domain has the instance's UUID.",
@@ -100,6 +100,9 @@ func ensureImage(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
+	if got.Uploaded {
+		r.uploaded = &state.CachedImage{Host: r.inst.Host, Pool: r.inst.Pool, Volume: path.Base(got.Path)}
+	}
 	r.inst.ImageDigest = got.Digest
 	root := r.inst.Size.DiskMiB * mib
 	if root == 0 { // The disk is as large as the image, whose size is only known now.
@@ -122,6 +125,10 @@ func ensureImage(ctx context.Context, r *Runner) error {
 	r.backing = hypervisor.VolumeSpec{BackingPath: got.Path, BackingFormat: got.Format}
 	return nil
 }
+
+// UploadedImage returns the image that a create had to upload, or nil. An undo doesn't delete it, because other
+// operations may be about to use it.
+func (r *Runner) UploadedImage() *state.CachedImage { return r.uploaded }
 
 func createDisks(ctx context.Context, r *Runner) error {
 	for _, d := range r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {

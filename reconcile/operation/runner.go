@@ -41,6 +41,7 @@ type Runner struct {
 	snapshot *state.DiskSnapshot   // the verified snapshot of the root disk
 	images   []state.DiskImage     // the verified images of a shelved instance's disks
 	cached   *state.CachedImage    // the image that was precached
+	uploaded *state.CachedImage    // the image that a create had to upload
 	backing  hypervisor.VolumeSpec // the backing file for a new root disk
 }
 

@@ -1,0 +1,50 @@
+package reconcile
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/novaplan/novaplan/cluster/state"
+)
+
+// orphanedImages holds the images that were uploaded for creates that failed. Housekeeping records them as ours, and
+// makes one attempt to evict them at once. Any that it has to keep are ordinary cached images from then on.
+type orphanedImages struct {
+	mu    sync.Mutex
+	byKey map[string]*state.CachedImage
+}
+
+func (o *orphanedImages) add(image *state.CachedImage) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.byKey == nil {
+		o.byKey = map[string]*state.CachedImage{}
+	}
+	o.byKey[image.Key()] = image
+}
+
+// unrecorded returns the orphans that the record doesn't have yet.
+func (o *orphanedImages) unrecorded(st state.State) (images []state.CachedImage) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for key, image := range o.byKey {
+		if _, ok := st.Images.Get(key); !ok {
+			images = append(images, *image)
+		}
+	}
+	return images
+}
+
+// take removes and returns the orphans that the record allows to be evicted now.
+func (o *orphanedImages) take(st state.State) (images []*state.CachedImage) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(o.byKey)) {
+		if image, ok := st.Images.Get(key); ok && st.Evictable(image) {
+			images = append(images, image)
+			delete(o.byKey, key)
+		}
+	}
+	return images
+}

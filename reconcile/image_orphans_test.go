@@ -1,0 +1,47 @@
+package reconcile_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+)
+
+// TestFailedCreateLeavesNoImage: the image goes with the creates that it was uploaded for, unless one has succeeded.
+func TestFailedCreateLeavesNoImage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		hosts  int
+		shared bool
+		fault  sim.Fault
+		want   int
+	}{
+		"on each host tried":    {2, false, sim.Fault{Method: "StartDomain"}, 0},
+		"in a shared pool":      {2, true, sim.Fault{Method: "DefineDomain"}, 0},
+		"on one host":           {2, false, sim.Fault{Method: "StartDomain", Host: "kvm1"}, 1},
+		"used by another host":  {2, true, sim.Fault{Method: "StartDomain", Host: "kvm1"}, 1},
+		"used by another guest": {1, false, sim.Fault{Method: "StartDomain", Times: 1}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newLab(t, tc.hosts, tc.shared)
+				l.startController()
+				defer l.kill()
+				tc.fault.Kind = sim.Fail
+				mend := l.world.Inject(tc.fault)
+				l.wantInstances(2)
+				l.approve()
+				time.Sleep(10 * time.Minute)
+				if err := l.c.Housekeeping(t.Context()); err != nil || len(l.images()) != tc.want {
+					t.Errorf("images %v, want %d (%v)", l.images(), tc.want, err)
+				}
+				mend()
+				l.apply()
+				l.checkInvariants()
+				if l.runningTotal() != 2 {
+					t.Errorf("the creates can't be repeated\n%s", l.dump())
+				}
+			})
+		})
+	}
+}
