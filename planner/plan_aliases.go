@@ -220,6 +220,7 @@ const (
 	CodeOutsideCIDR     = plan.CodeOutsideCIDR
 	CodeNextStart       = plan.CodeNextStart
 	CodePoolIdle        = plan.CodePoolIdle
+	CodePoolUsers       = plan.CodePoolUsers
 	CodeUnapplied       = plan.CodeUnapplied
 	CodeNoInstance      = plan.CodeNoInstance
 )

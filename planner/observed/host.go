@@ -49,6 +49,8 @@ type Host struct {
 	LacksCPU map[string]string
 	// Idle lists the pools that are not started or whose storage may be missing, in order of path.
 	Idle []IdlePool
+	// QEMUUser is the number of the user that guests run as, or "" if it is unknown.
+	QEMUUser string
 	// Images lists the complete images in the pools of a claimed host.
 	Images []CachedImage
 	// Load is only shown to users. It is never recorded, and no decision may depend on it.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// IdlePool is a pool that is not started, or whose storage may be missing.
+// IdlePool is a pool that is not started, or whose storage may be missing or is unusable.
 type IdlePool struct {
 	Path string
 	Name string // its name in libvirt; "" if it is started or not defined
@@ -14,6 +14,8 @@ type IdlePool struct {
 	Why string
 	// Lost means that recorded files are missing, together with the storage that they were on.
 	Lost bool
+	// Cure is set if the storage is there but unusable, for the reason in Why. It tells the operator what to do.
+	Cure string
 }
 
 // Clause describes the problem, to follow the pool's name: "pool /srv/vms CLAUSE".
@@ -30,6 +32,9 @@ func (p *IdlePool) Clause() string {
 // Fix returns the command that makes the pool usable on the host with that URI. The operator has to judge whether
 // something must be mounted first.
 func (p *IdlePool) Fix(uri string) string {
+	if p.Cure != "" {
+		return p.Cure
+	}
 	if p.Name == "" || p.Lost {
 		return "mount " + p.Path
 	}

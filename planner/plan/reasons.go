@@ -117,7 +117,8 @@ const (
 	CodeNetworkMissing  = "network-missing"   // a host lacks a bridge or libvirt network of its guests
 	CodeOutsideCIDR     = "outside-cidr"      // an IP address is no longer within its network
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
-	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing
+	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing or is unusable
+	CodePoolUsers       = "pool-users"        // a guest with shared disks moves to a host whose QEMU is another user
 	CodeUnapplied       = "unapplied"         // an instance to reboot or migrate has unapplied edits
 	CodeNoInstance      = "no-instance"       // a command names an instance that doesn't exist
 )

@@ -47,6 +47,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 		return nil, err
 	}
 	checks := slices.Concat(perHost...)
+	checks = append(checks, c.checkPoolUsers()...)
 	checks = append(checks, c.checkDuplicateUUIDs()...)
 	checks = append(checks, c.checkPlatforms(ctx)...)
 	return append(checks, perPair...), nil

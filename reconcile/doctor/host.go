@@ -49,6 +49,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 			checks = append(checks, c.checkPool(ctx, s, h, &c.Spec.Pools[i]))
 		}
 	}
+	checks = append(checks, c.checkPoolAccess(ctx, s)...)
 	checks = append(checks, c.checkObservation(s)...)
 	checks = append(checks, drivers...)
 	return append(checks, c.checkNetworks(ctx, s, h)...)

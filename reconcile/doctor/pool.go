@@ -7,6 +7,7 @@ import (
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/observe"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -17,12 +18,12 @@ func (c *checker) checkPool(ctx context.Context, s *spec.Host, h hypervisor.Host
 	switch {
 	case errors.Is(err, hypervisor.ErrNotFound) && p.Shared:
 		return newCheck(s, name, planner.CheckFailed, "the directory is missing: is the share mounted?",
-			"mount "+p.Path)
+			"mount "+distro.Quote(p.Path))
 	case err != nil:
-		return newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+p.Path)
+		return newCheck(s, name, planner.CheckFailed, err.Error(), "ls -ld "+distro.Quote(p.Path))
 	case info.Available < info.Capacity/20:
 		return newCheck(s, name, planner.CheckWarning,
-			fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "df -h "+p.Path)
+			fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30), "df -h "+distro.Quote(p.Path))
 	}
 	return newCheck(s, name, planner.CheckOK, fmt.Sprintf("%d of %d GiB free", info.Available>>30, info.Capacity>>30),
 		"")

@@ -212,6 +212,8 @@ type Pool struct {
 type PoolInfo struct {
 	Capacity  int64 `json:"capacity"`
 	Available int64 `json:"available"`
+	// ReadOnly is set if the pool was only inspected, and is known to be mounted read-only.
+	ReadOnly bool `json:"read_only,omitempty"`
 	// Idle is set if the pool was only inspected, and the host has an inactive pool for its path. The sizes are then
 	// those of the file system that currently holds the directory, or 0 if the directory doesn't exist.
 	Idle *InactivePool `json:"idle,omitempty"`

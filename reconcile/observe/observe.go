@@ -7,12 +7,14 @@ import (
 	"maps"
 	"runtime"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -141,6 +143,9 @@ func (ob Observer) observeHost(
 		return unreachable(err)
 	}
 	o := &planner.HostObservation{Reachable: true, LastSeen: now, Revision: ob.Revision}
+	if user := info.System.QEMUUser; user != nil {
+		o.QEMUUser = strconv.Itoa(user.UID)
+	}
 	var pools []observedPool
 	for _, part := range []func() error{
 		func() error { return ob.readClaim(ctx, conn, o) },
@@ -151,7 +156,7 @@ func (ob Observer) observeHost(
 		},
 		func() (err error) {
 			if !ob.Brief {
-				pools, err = ob.readPools(ctx, h, conn, o)
+				pools, err = ob.readPools(ctx, h, conn, distro.Of(info), o)
 			}
 			if hypervisor.FailedSubdriver(err) == hypervisor.SubdriverStorage {
 				ob.noteMissingStorage(h.Address, o)

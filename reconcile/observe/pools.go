@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -29,7 +30,7 @@ type observedPool struct {
 	files         poolFiles
 	listed        bool
 	idle          *planner.IdlePool // nil if the pool is active or doesn't exist yet
-	doubt         string            // why its storage may be missing; empty if it is present
+	doubt         string            // why its storage may be missing or is unusable; empty if all is well
 }
 
 // poolFiles summarizes the files of a pool. A shared pool is summarized once, not for each host.
@@ -83,12 +84,16 @@ func (s *sharedListings) finish(path string, files poolFiles, err error) {
 // readPools returns the pools of the spec that the host has or can create, sorted by path. It lists their files only
 // where the fleet may own some: on a claimed host, or in a pool with recorded files.
 func (ob Observer) readPools(
-	ctx context.Context, h *spec.Host, conn hypervisor.Host, o *planner.HostObservation,
+	ctx context.Context, h *spec.Host, conn hypervisor.Host, advice distro.Host, o *planner.HostObservation,
 ) ([]observedPool, error) {
 	var pools []observedPool
 	for i := range ob.Pools {
 		p := &ob.Pools[i]
 		info, err := PeekPool(ctx, conn, hypervisor.Pool{Path: p.Path, Shared: p.Shared})
+		if refusal, ok := errors.AsType[*hypervisor.PoolError](err); ok {
+			pools = append(pools, faultyPool(p, refusal.Fault, advice))
+			continue
+		}
 		switch {
 		case isUnresponsive(err):
 			return nil, err
@@ -106,6 +111,9 @@ func (ob Observer) readPools(
 		if err := ob.checkPoolMounted(ctx, h.Address, conn, &seen); err != nil {
 			return nil, err
 		}
+		if seen.doubt == "" && info.ReadOnly {
+			seen = faultyPool(p, hypervisor.PoolReadOnly, advice)
+		}
 		if seen.doubt == "" && (o.Claimed || len(seen.recordedFiles) > 0) {
 			if err := ob.listFiles(ctx, conn, &seen); err != nil {
 				return nil, err
@@ -115,6 +123,12 @@ func (ob Observer) readPools(
 	}
 	slices.SortStableFunc(pools, func(a, b observedPool) int { return strings.Compare(a.pool.Path, b.pool.Path) })
 	return slices.CompactFunc(pools, func(a, b observedPool) bool { return a.pool.Path == b.pool.Path }), nil
+}
+
+// faultyPool describes a pool that is there and takes no disks.
+func faultyPool(p *spec.Pool, fault hypervisor.PoolFault, advice distro.Host) observedPool {
+	idle := &planner.IdlePool{Path: p.Path, Why: string(fault), Cure: advice.MendPool(p.Path, fault)}
+	return observedPool{pool: p, idle: idle, doubt: idle.Why}
 }
 
 // listFiles fills in the files of a pool, unless another host lists it. It fails only if the host doesn't respond.

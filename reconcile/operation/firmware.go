@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"path"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -28,6 +29,9 @@ func isFirmwareCopied(ctx context.Context, r *Runner) (bool, error) {
 	return err == nil && (d == nil || d.NVRAM == ""), err
 }
 
+// qcow2Magic begins an NVRAM file where the firmware is packaged as qcow2. libvirt names such a file accordingly.
+const qcow2Magic = "QFI\xfb"
+
 func copyFirmware(ctx context.Context, r *Runner) error {
 	nvram, err := r.readFirmware(ctx, r.op.From, r.inst.Generation)
 	if err != nil || nvram == nil { // A guest that was never started has no NVRAM file.
@@ -36,6 +40,12 @@ func copyFirmware(ctx context.Context, r *Runner) error {
 	d, err := r.findDomain(ctx, r.op.To, r.inst.Generation+1)
 	if err != nil || d == nil || d.NVRAM == "" { // There is no NVRAM if the image now asks for BIOS.
 		return err
+	}
+	if bytes.HasPrefix(nvram, []byte(qcow2Magic)) != (path.Ext(d.NVRAM) == ".qcow2") {
+		return fmt.Errorf(
+			"%s and %s keep UEFI variables in different formats (raw and qcow2), so the guest would lose "+
+				"its boot entries: move it to a host of the same distribution", r.hostName(r.op.From),
+			r.hostName(r.op.To))
 	}
 	pool, name := splitPoolPath(d.NVRAM)
 	// An earlier stay on this host may have left a file.

@@ -24,9 +24,12 @@ func warnIdlePools(out *draft.Draft, h *fleet.Host) {
 			Code: plan.CodePoolIdle, Address: h.Address(), Source: h.Spec.Source,
 			Summary: fmt.Sprintf("pool %s of %s %s", p.Path, h.Name(), p.Clause()),
 		}
-		if p.Why == "" {
+		switch {
+		case p.Cure != "":
+			m.Detail = []string{"Nothing is put there. To mend it, " + p.Cure}
+		case p.Why == "":
 			m.Detail = []string{"Its storage is there: it is started when something needs it."}
-		} else {
+		default:
 			m.Detail = []string{
 				"Nothing is put there, so that no disk lands beside the storage that it belongs to.",
 				"Once that is mounted, or when nothing has to be: " + p.Fix(h.Spec.URI),

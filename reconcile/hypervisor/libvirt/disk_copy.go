@@ -2,7 +2,6 @@ package libvirt
 
 import (
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"time"
@@ -12,6 +11,8 @@ import (
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
 // quiesceTimeout limits how long a guest agent may take to quiesce or thaw its file systems.
@@ -45,21 +46,43 @@ func (h *host) CopyDisk(
 	if dev == "" {
 		return false, h.failAs(action, hypervisor.ErrNotFound, "it has no such disk")
 	}
-	if !state.isActive() {
-		return false, h.failChange(action, h.copyStoppedDisk(ctx, id, disk, to, progress))
+	if state.isActive() {
+		quiesced, err = h.copyActiveDisk(ctx, dom, dev, to, progress)
+		return quiesced, h.failChange(action, err)
 	}
-	quiesced = h.quiesceGuest(ctx, dom)
-	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return beginBackup(rpc, dom, dev, to) })
-	if quiesced {
-		err = errors.Join(err, h.thawGuest(ctx, dom))
+	return false, h.failChange(action, h.withCopier(ctx, copierID(id), disk, func(copier golibvirt.Domain) error {
+		_, err := h.copyActiveDisk(ctx, copier, domainxml.CopierDisk, to, progress)
+		return err
+	}))
+}
+
+func (h *host) copyActiveDisk(
+	ctx context.Context, dom golibvirt.Domain, dev, to string, progress func(hypervisor.JobProgress),
+) (quiesced bool, err error) {
+	quiesced, err = h.whileQuiesced(ctx, dom, func(rpc *golibvirt.Libvirt) error {
+		return rpc.DomainBackupBegin(dom, storagexml.EncodeBackup(dev, to), nil,
+			golibvirt.DomainBackupBeginReuseExternal)
+	})
+	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
+		return h.mirrorDisk(ctx, dom, dev, to, progress)
 	}
 	if err != nil {
-		return false, h.failChange(action, err)
+		return false, err
 	}
-	poll := func(ctx context.Context) (bool, error) {
-		return query(ctx, h, func(rpc *golibvirt.Libvirt) (bool, error) { return pollBackup(rpc, dom, progress) })
+	return quiesced, h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		return pollBackup(rpc, dom, progress)
+	})
+}
+
+// whileQuiesced makes a call with the guest's file systems quiesced if it has an agent, and reports whether they were.
+func (h *host) whileQuiesced(
+	ctx context.Context, dom golibvirt.Domain, call func(*golibvirt.Libvirt) error,
+) (bool, error) {
+	if !h.quiesceGuest(ctx, dom) {
+		return false, h.do(ctx, call)
 	}
-	return quiesced, h.failChange(action, awaitBackup(ctx, poll))
+	err := h.do(ctx, call)
+	return true, errors.Join(h.thawGuest(ctx, dom), err)
 }
 
 // readDomainXML reads and decodes the domain's current XML.
@@ -93,9 +116,9 @@ func (h *host) thawGuest(ctx context.Context, dom golibvirt.Domain) error {
 	})
 }
 
-// copyStoppedDisk copies a disk of a stopped domain through a temporary QEMU. QEMU's lock on the file keeps the guest
-// from starting meanwhile.
-func (h *host) copyStoppedDisk(ctx context.Context, id, disk, to string, progress func(hypervisor.JobProgress)) error {
+// withCopier calls fn with a temporary, paused domain that has a qcow2 file as its disk. QEMU's lock on the file keeps
+// its guest from starting meanwhile.
+func (h *host) withCopier(ctx context.Context, id uuid.UUID, disk string, fn func(golibvirt.Domain) error) error {
 	info, err := h.HostInfo(ctx)
 	if err != nil {
 		return err
@@ -103,15 +126,13 @@ func (h *host) copyStoppedDisk(ctx context.Context, id, disk, to string, progres
 	if len(info.VirtTypes) == 0 {
 		return fmt.Errorf("%w: the host has no QEMU that works", hypervisor.ErrUnsupported)
 	}
-	text := domainxml.CopierXML(info.VirtTypes[0], copierID(id).String(), disk)
+	text := domainxml.CopierXML(info.VirtTypes[0], id.String(), disk)
 	return h.withOwnSession(ctx, closeOnCancel, func(s *session) error {
 		dom, err := s.rpc.DomainCreateXML(text, golibvirt.DomainStartPaused|golibvirt.DomainStartAutodestroy)
 		if err != nil {
 			return err
 		}
-		if err = beginBackup(s.rpc, dom, domainxml.CopierDisk, to); err == nil {
-			err = awaitBackup(ctx, func(context.Context) (bool, error) { return pollBackup(s.rpc, dom, progress) })
-		}
+		err = fn(dom)
 		// QEMU writes the tables of a qcow2 file when it closes the file, which may be after the job has ended. It must
 		// therefore be stopped gracefully, never killed.
 		return errors.Join(err, s.rpc.DomainDestroyFlags(dom, golibvirt.DomainDestroyGraceful))
@@ -124,41 +145,14 @@ func copierID(id string) uuid.UUID {
 	return uuid.NewSHA1(poolNamespace, []byte("copy of "+id))
 }
 
-type backupXML struct {
-	XMLName xml.Name   `xml:"domainbackup"`
-	Mode    string     `xml:"mode,attr"`
-	Disk    backupDisk `xml:"disks>disk"`
-}
+var errCopyEnded = fmt.Errorf("%w: it ended before it was whole", hypervisor.ErrAborted)
 
-type backupDisk struct {
-	Name   string       `xml:"name,attr"`
-	Backup string       `xml:"backup,attr"`
-	Type   string       `xml:"type,attr"`
-	Driver volumeFormat `xml:"driver"`
-	Target backupTarget `xml:"target"`
-}
-
-type backupTarget struct {
-	File string `xml:"file,attr"`
-}
-
-// beginBackup starts copying one disk into an existing qcow2 file.
-func beginBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, dev, to string) error {
-	text, err := xml.Marshal(backupXML{Mode: "push", Disk: backupDisk{
-		Name: dev, Backup: "yes", Type: "file", Driver: volumeFormat{"qcow2"}, Target: backupTarget{to},
-	}})
-	if err != nil {
-		return err
-	}
-	return rpc.DomainBackupBegin(dom, string(text), nil, golibvirt.DomainBackupBeginReuseExternal)
-}
-
-// awaitBackup polls until a backup has ended. If ctx ends first, the backup keeps running.
-func awaitBackup(ctx context.Context, ended func(context.Context) (bool, error)) error {
+// awaitCopy polls until a copy is complete. If ctx ends first, the copy keeps running.
+func (h *host) awaitCopy(ctx context.Context, poll func(*golibvirt.Libvirt) (bool, error)) error {
 	ticker := time.NewTicker(progressInterval / 5)
 	defer ticker.Stop()
 	for {
-		if done, err := ended(ctx); done || err != nil {
+		if done, err := query(ctx, h, poll); done || err != nil {
 			return err
 		}
 		select {
@@ -191,7 +185,11 @@ func pollBackup(rpc *golibvirt.Libvirt, dom golibvirt.Domain, progress func(hype
 	}
 	reason := typedParams(params).text(golibvirt.DomainJobErrmsg)
 	if reason == "" {
-		reason = "it ended before it was whole"
+		return false, errCopyEnded
+	}
+	failure := reply.Error{Code: golibvirt.ErrOperationFailed, Message: reason} // The reason is QEMU's.
+	if errors.Is(failure.Sentinel(), hypervisor.ErrNoSpace) {
+		return false, fmt.Errorf("%w: %s", hypervisor.ErrNoSpace, reason)
 	}
 	return false, fmt.Errorf("%w: %s", hypervisor.ErrAborted, reason)
 }
@@ -223,8 +221,10 @@ func (h *host) EndCopy(ctx context.Context, id string) error {
 			return h.failChange(action, err)
 		}
 	}
+	mirrorErr := h.endMirrors(ctx, dom)
 	if err := h.thawGuest(ctx, dom); errors.As(err, new(*lostError)) {
 		return h.failChange(action, err)
 	}
-	return nil // any other answer: there is no agent, or nothing was frozen
+	// Any other answer to the thaw means that there is no agent, or that nothing was frozen.
+	return h.failChange(action, mirrorErr)
 }

@@ -49,6 +49,7 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 		opts:     d.opts,
 		poolLock: make(chan struct{}, 1),
 		pools:    map[string]golibvirt.StoragePool{},
+		access:   map[string]poolAccess{},
 		vouched:  map[string]bool{},
 	}
 	h.opts.Logger = h.opts.Logger.With("host", target.Name)
@@ -81,6 +82,7 @@ type host struct {
 	poolLock chan struct{} // a semaphore held while finding or defining a pool
 	poolMu   sync.Mutex
 	pools    map[string]golibvirt.StoragePool // known pools by path
+	access   map[string]poolAccess            // by path
 	vouched  map[string]bool                  // paths passed to VouchPool
 }
 

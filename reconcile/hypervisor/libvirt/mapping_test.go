@@ -68,26 +68,8 @@ func TestSecretMadeByHandStillIsAClaim(t *testing.T) {
 	}
 }
 
-func TestVolumeDefinitionRefuses(t *testing.T) {
-	for want, spec := range map[string]hypervisor.VolumeSpec{
-		"want qcow2 or raw":   {Format: "vmdk"},
-		"-1 bytes":            {Format: "raw", Bytes: -1},
-		"only a qcow2 volume": {Format: "raw", BackingPath: "/a", BackingFormat: "raw"},
-		"format is not given": {Format: "qcow2", BackingPath: "/a"},
-	} {
-		if _, err := volumeDefinition(spec); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%+v: got error %v, want one with %q", spec, err, want)
-		}
-	}
-}
-
 func TestPoolDefinitionFollowsFromThePath(t *testing.T) {
-	one, err := poolDefinition("/srv/a & b")
-	if err != nil {
-		t.Fatal(err)
-	}
-	again, _ := poolDefinition("/srv/a & b")
-	other, _ := poolDefinition("/srv/c")
+	one, again, other := poolDefinition("/srv/a & b"), poolDefinition("/srv/a & b"), poolDefinition("/srv/c")
 	if one != again || one == other {
 		t.Errorf("%s\n%s\n%s", one, again, other)
 	}

@@ -2,8 +2,6 @@ package libvirt
 
 import (
 	"context"
-	"encoding/xml"
-	"errors"
 	"fmt"
 	"path"
 	"time"
@@ -12,31 +10,18 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
 // poolNamespace is the UUID namespace of the pools that the driver defines. A path has the same UUID on every host.
 var poolNamespace = uuid.MustParse("6f8f5d2e-6d8e-5a53-9b1c-6b1f0a3c7f10")
 
-type poolXML struct {
-	XMLName xml.Name   `xml:"pool"`
-	Type    string     `xml:"type,attr"`
-	Name    string     `xml:"name"`
-	UUID    string     `xml:"uuid"`
-	Target  poolTarget `xml:"target"`
-}
-
-type poolTarget struct {
-	Path string `xml:"path"`
-}
-
 // poolDefinition returns the XML of a new pool for dir.
-func poolDefinition(dir string) (string, error) {
+func poolDefinition(dir string) string {
 	id := uuid.NewSHA1(poolNamespace, []byte(dir))
-	text, err := xml.Marshal(poolXML{
-		Type: "dir", Name: "np-" + id.String()[:8], UUID: id.String(), Target: poolTarget{Path: dir},
-	})
-	return string(text), err
+	return storagexml.EncodePool("np-"+id.String()[:8], id, dir)
 }
 
 // EnsurePool implements hypervisor.Storage. It uses any libvirt pool that has the path. Otherwise it defines one, named
@@ -52,19 +37,31 @@ func (h *host) EnsurePool(ctx context.Context, pool hypervisor.Pool) (hypervisor
 		h.forgetPool(pool)
 		return hypervisor.PoolInfo{}, h.failRead(action, mapPoolError(err))
 	}
-	info, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (hypervisor.PoolInfo, error) {
-		_, capacity, _, available, err := rpc.StoragePoolGetInfo(ref)
-		return hypervisor.PoolInfo{Capacity: int64(capacity), Available: int64(available)}, err
-	})
+	info, err := h.readPoolSize(ctx, ref)
 	return info, h.failRead(action, err)
 }
 
-// mapPoolError wraps libvirt's error for a missing directory in ErrNotFound.
-func mapPoolError(err error) error {
-	if hasErrorText(err, "No such file or directory") {
-		return fmt.Errorf("%w: %w", hypervisor.ErrNotFound, err)
+func (h *host) readPoolSize(ctx context.Context, ref golibvirt.StoragePool) (hypervisor.PoolInfo, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (hypervisor.PoolInfo, error) {
+		_, capacity, _, available, err := rpc.StoragePoolGetInfo(ref)
+		return hypervisor.PoolInfo{Capacity: int64(capacity), Available: int64(available)}, err
+	})
+}
+
+func (h *host) readPoolXML(ctx context.Context, ref golibvirt.StoragePool) (storagexml.Pool, error) {
+	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+		return rpc.StoragePoolGetXMLDesc(ref, 0)
+	})
+	if err != nil {
+		return storagexml.Pool{}, err
 	}
-	return err
+	return storagexml.DecodePool(text)
+}
+
+func (h *host) findActivePool(ctx context.Context, dir string) (golibvirt.StoragePool, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+		return rpc.StoragePoolLookupByTargetPath(dir)
+	})
 }
 
 // lookupPool returns the libvirt pool for a path, and starts it if necessary. Unlike openPool, it never defines one.
@@ -136,9 +133,7 @@ func (h *host) forgetPool(pool hypervisor.Pool) {
 // findPool returns the active pool with the given path. Failing that, it starts an inactive one if its storage is
 // present.
 func (h *host) findPool(ctx context.Context, dir string) (golibvirt.StoragePool, error) {
-	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
-		return rpc.StoragePoolLookupByTargetPath(dir)
-	})
+	ref, err := h.findActivePool(ctx, dir)
 	if err == nil || !isNotFound(err) {
 		return ref, err
 	}
@@ -155,12 +150,8 @@ func (h *host) findPool(ctx context.Context, dir string) (golibvirt.StoragePool,
 // createPool defines and starts a pool, creating the directory of a local one. If libvirt refuses the start, the
 // definition is removed again.
 func (h *host) createPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.StoragePool, error) {
-	text, err := poolDefinition(path.Clean(pool.Path))
-	if err != nil {
-		return golibvirt.StoragePool{}, err
-	}
 	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
-		return rpc.StoragePoolDefineXML(text, 0)
+		return rpc.StoragePoolDefineXML(poolDefinition(path.Clean(pool.Path)), 0)
 	})
 	if err != nil {
 		return ref, err
@@ -170,7 +161,7 @@ func (h *host) createPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 		flags = golibvirt.StoragePoolCreateNormal
 	}
 	err = h.startPool(ctx, ref, flags)
-	if libvirtErr := new(golibvirt.Error); errors.As(err, libvirtErr) {
+	if reply.Is(err) {
 		// The error to report is that of the start.
 		_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolUndefine(ref) })
 	}
@@ -180,7 +171,7 @@ func (h *host) createPool(ctx context.Context, pool hypervisor.Pool) (golibvirt.
 // startPool starts a pool unless it is already active.
 func (h *host) startPool(ctx context.Context, ref golibvirt.StoragePool, flags golibvirt.StoragePoolCreateFlags) error {
 	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolCreate(ref, flags) })
-	if hasErrorCode(err, golibvirt.ErrOperationInvalid) {
+	if reply.HasCode(err, golibvirt.ErrOperationInvalid) {
 		return nil // another client has just started it
 	}
 	return err
@@ -198,7 +189,9 @@ func (h *host) refreshPool(ctx context.Context, ref golibvirt.StoragePool) error
 	deadline := time.Now().Add(busyTimeout)
 	for {
 		err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolRefresh(ref, 0) })
-		if !hasErrorText(err, "asynchronous jobs running") {
+		// This is the answer while a volume is being created or opened. A scan that has failed with the same code has
+		// stopped the pool, which ends the loop too.
+		if !reply.Matches(err, golibvirt.ErrInternalError, reply.FromStorage) {
 			return err
 		}
 		if time.Now().After(deadline) {

@@ -2,20 +2,19 @@ package libvirt
 
 import (
 	"context"
-	"encoding/xml"
-	"errors"
 	"fmt"
 	"path"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
 // inactivePool is a pool that is defined and not started.
 type inactivePool struct {
 	ref golibvirt.StoragePool
-	doc poolXML
+	doc storagexml.Pool
 }
 
 // mountsStorage reports whether starting the pool mounts its storage, and so fails if the storage is missing.
@@ -35,17 +34,14 @@ func (h *host) findInactivePool(ctx context.Context, dir string) (*inactivePool,
 		return nil, err
 	}
 	for _, ref := range inactive {
-		text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
-			return rpc.StoragePoolGetXMLDesc(ref, 0)
-		})
+		doc, err := h.readPoolXML(ctx, ref)
 		if isNotFound(err) {
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		var doc poolXML
-		if err := xml.Unmarshal([]byte(text), &doc); err == nil && path.Clean(doc.Target.Path) == dir {
+		if path.Clean(doc.Path) == dir {
 			return &inactivePool{ref, doc}, nil
 		}
 	}
@@ -70,11 +66,8 @@ func (h *host) isVouched(dir string) bool {
 func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir string) error {
 	if !p.mountsStorage() && !h.isVouched(dir) {
 		files := 0
-		err := h.withTransientPool(ctx, aliasPath(dir), func(ref golibvirt.StoragePool) error {
-			volumes, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
-				volumes, _, err := rpc.StoragePoolListAllVolumes(ref, 1, 0)
-				return volumes, err
-			})
+		err := h.withTransientPool(ctx, dir, func(ref golibvirt.StoragePool) error {
+			volumes, err := h.listVolumeRefs(ctx, ref)
 			files = len(volumes)
 			return err
 		})
@@ -93,12 +86,7 @@ func (h *host) startInactivePool(ctx context.Context, p *inactivePool, dir strin
 	return h.startPool(ctx, p.ref, golibvirt.StoragePoolCreateNormal)
 }
 
-// aliasPath returns another spelling of a directory's path. libvirt refuses a second pool with the same path, even a
-// transient one.
-func aliasPath(dir string) string { return path.Clean(dir) + "/." }
-
-// withTransientPool calls fn with a transient pool on dir, and destroys the pool afterwards. The caller must hold
-// poolLock.
+// withTransientPool calls fn with a transient pool on dir, and destroys the pool afterwards.
 func (h *host) withTransientPool(ctx context.Context, dir string, fn func(golibvirt.StoragePool) error) error {
 	ref, err := h.createTransientPool(ctx, dir)
 	if err != nil {
@@ -115,11 +103,12 @@ func (h *host) peekInactivePool(ctx context.Context, p *inactivePool, dir string
 	if p.mountsStorage() {
 		return info, nil
 	}
-	seen, err := h.measureDirectory(ctx, aliasPath(dir))
-	if errors.Is(mapPoolError(err), hypervisor.ErrNotFound) {
+	seen, err := h.measureDirectory(ctx, dir)
+	if isNotFound(err) {
 		return info, nil
 	}
 	info.Capacity, info.Available = seen.Capacity, seen.Available
+	info.ReadOnly = err == nil && h.isReadOnly(ctx, dir)
 	return info, err
 }
 
@@ -136,7 +125,7 @@ func (h *host) peekInactiveVolumes(ctx context.Context, dir string) (volumes []h
 		return nil, err
 	}
 	defer func() { <-h.poolLock }()
-	err = h.withTransientPool(ctx, aliasPath(dir), func(ref golibvirt.StoragePool) (err error) {
+	err = h.withTransientPool(ctx, dir, func(ref golibvirt.StoragePool) (err error) {
 		volumes, err = h.describeVolumes(ctx, ref)
 		return err
 	})

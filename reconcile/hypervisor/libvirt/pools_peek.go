@@ -2,14 +2,17 @@ package libvirt
 
 import (
 	"context"
-	"encoding/xml"
 	"fmt"
 	"path"
+	"strings"
+	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
 
 // PeekPool returns the size of a pool without defining or starting it, so that planning makes no lasting change to a
@@ -23,12 +26,12 @@ func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 			fmt.Errorf("%w: want an absolute path", hypervisor.ErrRefused))
 	}
 	dir := path.Clean(pool.Path)
-	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
-		return rpc.StoragePoolLookupByTargetPath(dir)
-	})
+	ref, err := h.findActivePool(ctx, dir)
 	if err == nil {
 		h.rememberPool(dir, ref)
-		return h.EnsurePool(ctx, pool)
+		info, err := h.EnsurePool(ctx, pool)
+		info.ReadOnly = err == nil && h.isReadOnly(ctx, dir)
+		return info, err
 	}
 	if !isNotFound(err) {
 		return hypervisor.PoolInfo{}, h.failRead(action, err)
@@ -42,19 +45,18 @@ func (h *host) PeekPool(ctx context.Context, pool hypervisor.Pool) (hypervisor.P
 		return info, h.failRead(action, err)
 	}
 	info, err := h.measureDirectory(ctx, dir)
-	for ; isNotFound(mapPoolError(err)) && !pool.Shared && dir != "/"; info, err = h.measureDirectory(ctx, dir) {
+	for ; isNotFound(err) && !pool.Shared && dir != "/"; info, err = h.measureDirectory(ctx, dir) {
 		dir = path.Dir(dir)
 	}
-	return info, h.failRead(action, mapPoolError(err))
+	info.ReadOnly = err == nil && h.isReadOnly(ctx, dir)
+	return info, h.failRead(action, err)
 }
 
 // PeekVolumes returns the volumes of a pool as PeekPool last scanned them, without defining or starting the pool. It
 // returns ErrNotFound if no pool has the path or its directory is missing.
 func (h *host) PeekVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervisor.Volume, error) {
 	action, dir := "look at volumes of "+pool.Path, path.Clean(pool.Path)
-	ref, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
-		return rpc.StoragePoolLookupByTargetPath(dir)
-	})
+	ref, err := h.findActivePool(ctx, dir)
 	if isNotFound(err) {
 		volumes, err := h.peekInactiveVolumes(ctx, dir)
 		return volumes, h.failRead(action, mapPoolError(err))
@@ -74,29 +76,40 @@ func (h *host) measureDirectory(ctx context.Context, dir string) (hypervisor.Poo
 	defer func() { <-h.poolLock }()
 	var info hypervisor.PoolInfo
 	err := h.withTransientPool(ctx, dir, func(ref golibvirt.StoragePool) (err error) {
-		info, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (hypervisor.PoolInfo, error) {
-			_, capacity, _, available, err := rpc.StoragePoolGetInfo(ref)
-			return hypervisor.PoolInfo{Capacity: int64(capacity), Available: int64(available)}, err
-		})
+		info, err = h.readPoolSize(ctx, ref)
 		return err
 	})
 	return info, err
 }
 
-// createTransientPool starts a transient pool on dir. The pool disappears when it is destroyed or libvirtd stops.
-func (h *host) createTransientPool(ctx context.Context, dir string) (golibvirt.StoragePool, error) {
-	id := uuid.New() // two controllers may do this at the same time
-	text, err := xml.Marshal(poolXML{
-		Type: "dir", Name: "np-look-" + id.String()[:8], UUID: id.String(), Target: poolTarget{Path: dir},
-	})
-	if err != nil {
-		return golibvirt.StoragePool{}, err
+// maxTransientPools is how many transient pools can look at one directory at once.
+const maxTransientPools = 32
+
+// createTransientPool starts a transient pool on dir, which disappears when it is destroyed or libvirtd stops. libvirt
+// refuses a second pool with the same path, so each spells it differently: dir/., dir/./. and so on. The plain path
+// stays free, so that nobody takes this pool for a lasting one.
+func (h *host) createTransientPool(ctx context.Context, dir string) (ref golibvirt.StoragePool, err error) {
+	for n := 1; n <= maxTransientPools; n++ {
+		alias := strings.TrimSuffix(path.Clean(dir), "/") + strings.Repeat("/.", n)
+		text := storagexml.EncodePool(storagexml.TemporaryName(time.Now()), uuid.New(), alias)
+		ref, err = query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
+			return rpc.StoragePoolCreateXML(text, 0)
+		})
+		if !reply.HasCode(err, golibvirt.ErrOperationFailed) {
+			break
+		}
+		if other, err := h.findActivePool(ctx, alias); err == nil && storagexml.IsAbandoned(other.Name, time.Now()) {
+			h.destroyTransientPool(ctx, other)
+		}
 	}
-	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StoragePool, error) {
-		return rpc.StoragePoolCreateXML(string(text), 0)
-	})
+	return ref, mapPoolError(err)
 }
 
+// cleanupTimeout bounds the removal of a temporary pool or file, which goes on after the caller's context has ended.
+const cleanupTimeout = 10 * time.Second
+
 func (h *host) destroyTransientPool(ctx context.Context, ref golibvirt.StoragePool) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
 	_ = h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StoragePoolDestroy(ref) })
 }

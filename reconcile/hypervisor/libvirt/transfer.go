@@ -38,7 +38,7 @@ func (h *host) UploadVolume(
 	if localErr := source.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
-	return h.failChange(action, err)
+	return h.failChange(action, mapWriteError(err))
 }
 
 // DownloadVolume implements hypervisor.Storage.

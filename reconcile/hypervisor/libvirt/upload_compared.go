@@ -14,6 +14,7 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // UploadCompared sends a volume in parts. Each part is as large as all earlier parts together, within these limits in
@@ -52,7 +53,7 @@ func (h *host) UploadCompared(
 	if localErr := u.source.failure(); localErr != nil {
 		err = localErr
 	} else if !errors.Is(err, errReadBackDiffers) {
-		return h.failChange(action, err)
+		return h.failChange(action, mapWriteError(err))
 	}
 	return fmt.Errorf("host %s: %s: %w", h.name, action, err)
 }
@@ -137,7 +138,7 @@ func (u *comparedUpload) sendPart(ctx context.Context, s *session, p uploadPart,
 		err := s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.StorageVolUpload(u.ref, content, uint64(p.offset), uint64(p.size), 0)
 		})
-		if !hasErrorText(err, "still in use") || time.Since(began) > busyTimeout {
+		if !reply.HasCode(err, golibvirt.ErrOperationInvalid) || time.Since(began) > busyTimeout {
 			return cmp.Or(err, u.source.failure())
 		}
 		select {

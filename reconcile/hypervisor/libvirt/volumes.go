@@ -3,7 +3,6 @@ package libvirt
 import (
 	"cmp"
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"path"
@@ -13,90 +12,9 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/storagexml"
 )
-
-type volumeXML struct {
-	XMLName    xml.Name       `xml:"volume"`
-	Type       string         `xml:"type,attr,omitempty"`
-	Name       string         `xml:"name"`
-	Capacity   volumeSize     `xml:"capacity"`
-	Allocation volumeSize     `xml:"allocation"`
-	Physical   *volumeSize    `xml:"physical"` // the length of the file
-	Target     volumeTarget   `xml:"target"`
-	Backing    *volumeBacking `xml:"backingStore"`
-}
-
-type volumeSize struct {
-	Unit  string `xml:"unit,attr"`
-	Bytes int64  `xml:",chardata"`
-}
-
-type volumeTarget struct {
-	Path   string       `xml:"path,omitempty"`
-	Format volumeFormat `xml:"format"`
-}
-
-// diskFormat returns the format as domain XML names it. libvirt probes the content of volumes, and reports a raw file
-// with a CD-ROM file system as "iso".
-func (f volumeFormat) diskFormat() string {
-	if f.Type == "iso" {
-		return "raw"
-	}
-	return f.Type
-}
-
-type volumeFormat struct {
-	Type string `xml:"type,attr"`
-}
-
-type volumeBacking struct {
-	Path   string       `xml:"path"`
-	Format volumeFormat `xml:"format"`
-}
-
-// volumeDefinition returns the XML of a new volume, which is sparse in either format.
-func volumeDefinition(spec hypervisor.VolumeSpec) (string, error) {
-	switch {
-	case spec.Format != "qcow2" && spec.Format != "raw":
-		return "", fmt.Errorf("format %q: want qcow2 or raw", spec.Format)
-	case spec.Bytes < 0:
-		return "", fmt.Errorf("%d bytes", spec.Bytes)
-	case spec.BackingPath != "" && spec.Format != "qcow2":
-		return "", errors.New("only a qcow2 volume can have a backing file")
-	case spec.BackingPath != "" && spec.BackingFormat == "":
-		return "", errors.New("the backing file's format is not given; guessing it would let a guest choose it")
-	}
-	doc := volumeXML{
-		Type:       "file",
-		Name:       spec.Name,
-		Capacity:   volumeSize{"bytes", spec.Bytes},
-		Allocation: volumeSize{"bytes", 0},
-		Target:     volumeTarget{Format: volumeFormat{spec.Format}},
-	}
-	if spec.BackingPath != "" {
-		doc.Backing = &volumeBacking{Path: spec.BackingPath, Format: volumeFormat{spec.BackingFormat}}
-	}
-	text, err := xml.Marshal(doc)
-	return string(text), err
-}
-
-func parseVolume(text string) (hypervisor.Volume, error) {
-	var doc volumeXML
-	if err := xml.Unmarshal([]byte(text), &doc); err != nil {
-		return hypervisor.Volume{}, fmt.Errorf("volume XML: %w", err)
-	}
-	volume := hypervisor.Volume{
-		Name: doc.Name, Path: doc.Target.Path, Format: doc.Target.Format.diskFormat(),
-		Bytes: doc.Capacity.Bytes, Allocated: doc.Allocation.Bytes,
-	}
-	if doc.Physical != nil {
-		volume.FileBytes = doc.Physical.Bytes
-	}
-	if doc.Backing != nil {
-		volume.BackingPath = doc.Backing.Path
-	}
-	return volume, nil
-}
 
 // checkVolumeName refuses names that would escape the pool's directory.
 func checkVolumeName(name string) error {
@@ -150,10 +68,7 @@ func (h *host) ListVolumes(ctx context.Context, pool hypervisor.Pool) ([]hypervi
 
 // describeVolumes describes the volumes of a pool as they were when it was last scanned, in order of name.
 func (h *host) describeVolumes(ctx context.Context, ref golibvirt.StoragePool) ([]hypervisor.Volume, error) {
-	refs, err := query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
-		volumes, _, err := rpc.StoragePoolListAllVolumes(ref, 1, 0)
-		return volumes, err
-	})
+	refs, err := h.listVolumeRefs(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +78,7 @@ func (h *host) describeVolumes(ctx context.Context, ref golibvirt.StoragePool) (
 		switch {
 		case err == nil:
 			found[i] = &volume
-		case isNotFound(err), hasErrorText(err, "No such file or directory"):
+		case isNotFound(err), reply.HasErrno(err, reply.ENOENT):
 			return nil // gone since it was listed
 		}
 		return err
@@ -182,11 +97,22 @@ func (h *host) describeVolumes(ctx context.Context, ref golibvirt.StoragePool) (
 }
 
 func (h *host) describeVolume(ctx context.Context, ref golibvirt.StorageVol) (hypervisor.Volume, error) {
-	text, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
+	text, err := h.readVolumeXML(ctx, ref)
 	if err != nil {
 		return hypervisor.Volume{}, err
 	}
-	return parseVolume(text)
+	return storagexml.DecodeVolume(text)
+}
+
+func (h *host) listVolumeRefs(ctx context.Context, ref golibvirt.StoragePool) ([]golibvirt.StorageVol, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) ([]golibvirt.StorageVol, error) {
+		volumes, _, err := rpc.StoragePoolListAllVolumes(ref, 1, 0)
+		return volumes, err
+	})
+}
+
+func (h *host) readVolumeXML(ctx context.Context, ref golibvirt.StorageVol) (string, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) { return rpc.StorageVolGetXMLDesc(ref, 0) })
 }
 
 // GetVolume implements hypervisor.Storage.
@@ -209,30 +135,51 @@ func (h *host) CreateVolume(
 	if err := checkVolumeName(spec.Name); err != nil {
 		return hypervisor.Volume{}, h.failChange(action, err)
 	}
-	text, err := volumeDefinition(spec)
-	if err != nil {
+	if err := storagexml.CheckVolume(spec); err != nil {
 		return hypervisor.Volume{}, h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	ref, err := h.rescanPool(ctx, pool)
 	if err != nil {
 		return hypervisor.Volume{}, h.failRead(action, err)
 	}
-	created, err := query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
-		return rpc.StorageVolCreateXML(ref, text, 0)
-	})
+	permissions, err := h.filePermissions(ctx, ref, pool.Path)
 	if err != nil {
-		return hypervisor.Volume{}, h.failChange(action, mapCreateError(err))
+		return hypervisor.Volume{}, h.failRead(action, err)
+	}
+	created, err := h.createVolumeXML(ctx, ref, storagexml.EncodeVolume(spec, permissions))
+	if err != nil {
+		return hypervisor.Volume{}, h.failChange(action, h.explainCreateError(ctx, ref, pool, spec.Name, err))
 	}
 	volume, err := h.describeVolume(ctx, created)
 	return volume, h.failChange(action, err)
 }
 
-// mapCreateError wraps libvirt's error for an existing file that it hadn't scanned in ErrExists.
-func mapCreateError(err error) error {
-	if hasErrorText(err, "File exists") {
+func (h *host) createVolumeXML(
+	ctx context.Context, ref golibvirt.StoragePool, text string,
+) (golibvirt.StorageVol, error) {
+	return query(ctx, h, func(rpc *golibvirt.Libvirt) (golibvirt.StorageVol, error) {
+		return rpc.StorageVolCreateXML(ref, text, 0)
+	})
+}
+
+// explainCreateError finds out why a volume wasn't created, where libvirt's code doesn't tell.
+func (h *host) explainCreateError(
+	ctx context.Context, ref golibvirt.StoragePool, pool hypervisor.Pool, name string, err error,
+) error {
+	switch {
+	case reply.HasErrno(err, reply.EEXIST):
 		return fmt.Errorf("%w: %w", hypervisor.ErrExists, err)
+	case reply.HasCode(err, golibvirt.ErrOperationInvalid): // Another host may have created it since the scan.
+		if _, readErr := h.lookupVolume(ctx, pool, name); readErr == nil {
+			return fmt.Errorf("%w: %w", hypervisor.ErrExists, err)
+		}
+	case errors.Is(sentinelFor(err, changeCall), hypervisor.ErrRefused): // A failure of qemu-img has no errno.
+		h.rememberAccess(pool.Path, poolAccess{})
+		if _, fault := h.filePermissions(ctx, ref, pool.Path); errors.As(fault, new(*hypervisor.PoolError)) {
+			return fault
+		}
 	}
-	return err
+	return mapWriteError(err)
 }
 
 // ResizeVolume implements hypervisor.Storage.
@@ -254,5 +201,9 @@ func (h *host) DeleteVolume(ctx context.Context, pool hypervisor.Pool, name stri
 	if err != nil {
 		return h.failRead(action, err)
 	}
-	return h.failChange(action, h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) }))
+	return h.failChange(action, h.deleteVolumeRef(ctx, ref))
+}
+
+func (h *host) deleteVolumeRef(ctx context.Context, ref golibvirt.StorageVol) error {
+	return mapWriteError(h.do(ctx, func(rpc *golibvirt.Libvirt) error { return rpc.StorageVolDelete(ref, 0) }))
 }

@@ -1,0 +1,26 @@
+package storagexml
+
+import (
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"time"
+)
+
+const temporaryFormat = "np-look-%d-%s"
+
+// temporaryLifetime is far longer than any use of a temporary object, and allows for controllers' clocks to differ.
+const temporaryLifetime = 10 * time.Minute
+
+// TemporaryName returns a unique name for a pool or file that exists only for a moment.
+func TemporaryName(now time.Time) string {
+	return fmt.Sprintf(temporaryFormat, now.Unix(), strings.ToLower(rand.Text()[:8]))
+}
+
+// IsAbandoned reports whether name is a TemporaryName so old that its user must have crashed.
+func IsAbandoned(name string, now time.Time) bool {
+	var created int64
+	var token string
+	_, err := fmt.Sscanf(name, temporaryFormat, &created, &token)
+	return err == nil && len(token) == 8 && now.Sub(time.Unix(created, 0)) > temporaryLifetime
+}
