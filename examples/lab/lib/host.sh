@@ -82,7 +82,7 @@ CONF
 }
 
 # capabilities_cache HOST prints where libvirt's probe of the host's QEMU is cached.
-# Probing takes five seconds of CPU time. The name covers what makes libvirt probe again.
+# Probing takes seconds. The name covers what makes libvirt probe again.
 capabilities_cache() {
   local usr=/usr kvm='' sum
   read_traits "$LAB_DIR/$1"
@@ -144,9 +144,12 @@ host_launch() {
   rm -f "$dir/run/libvirtd.pid" "$dir"/run/libvirt-*sock*
   local enter
   enter_host "$host"
-  setsid "${enter[@]}" libvirtd --listen --pid-file /run/libvirt/libvirtd.pid \
-    </dev/null >>"$dir/log/libvirtd.out" 2>&1 9>&- &
-  pid=$!
+  # libvirt waits until a stopped QEMU has been reaped. In some containers and VMs,
+  # process 1 takes seconds to do that, so tini adopts the host's processes.
+  # shellcheck disable=SC2016 # the inner shell prints its pid and becomes libvirtd
+  read -r pid < <(exec setsid tini -s -- sh -c 'echo $$; exec "$@" >&2' sh \
+    "${enter[@]}" libvirtd --listen --pid-file /run/libvirt/libvirtd.pid \
+    </dev/null 2>>"$dir/log/libvirtd.out" 9>&-) || pid=none
   remember "$dir/libvirtd.pid" "$pid" || die "libvirtd of $host ended at once; see $dir/log/libvirtd.out"
   ! has_trait var || ln -sfn "/proc/$pid/root/var/lib/libvirt" "$dir/mounted"
 }

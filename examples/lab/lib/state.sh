@@ -43,7 +43,7 @@ need_debian() {
 
 need_packages() {
   local program
-  for program in libvirtd virsh qemu-img ip unshare flock; do
+  for program in libvirtd virsh qemu-img ip unshare flock tini; do
     command -v "$program" >/dev/null || die "$program is missing; run '$LAB_SELF install'"
   done
 }
