@@ -101,7 +101,7 @@ mount_shared() {
 export_as() {
   cd /srv/shared
   setpriv --reuid="$1" --regid="$2" --clear-groups \
-    bindfs --multithreaded -o attr_timeout=0,entry_timeout=0 "${@:3}" . /srv/shared
+    bindfs --multithreaded --xattr-none -o attr_timeout=0,entry_timeout=0 "${@:3}" . /srv/shared
 }
 
 set_daemon_environment() {

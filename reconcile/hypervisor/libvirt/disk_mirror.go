@@ -48,10 +48,9 @@ func (h *host) mirrorDisk(
 	if err != nil && !errors.Is(err, errCopyEnded) {
 		return false, err
 	}
-	// libvirt doesn't say why a mirror has failed, nor whether its last writes have. It counts as free the twentieth
-	// of a file system that only root may use.
+	// libvirt doesn't say why a mirror has failed, nor whether its last writes have.
 	pool, readErr := h.EnsurePool(ctx, hypervisor.Pool{Path: path.Dir(to)})
-	if readErr == nil && (pool.Available < 1<<20 || err != nil && pool.Available < pool.Capacity/16) {
+	if readErr == nil && (pool.Available < 1<<20 || err != nil && mayBeFull(pool)) {
 		return false, fmt.Errorf("%w: the copy ended with %d MiB free", hypervisor.ErrNoSpace, pool.Available>>20)
 	}
 	return quiesced, cmp.Or(err, readErr)

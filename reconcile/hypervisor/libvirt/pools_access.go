@@ -49,7 +49,7 @@ func (h *host) isReadOnly(ctx context.Context, dir string) bool {
 	defer func() { <-h.poolLock }()
 	id := uuid.NewSHA1(poolNamespace, []byte("absent from "+dir))
 	name := "np-absent-" + id.String()
-	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { // One function, so that it also ends if ctx does.
+	err := h.do(ctx, func(rpc *golibvirt.Libvirt) error { // One function, so that the pool goes even if ctx ends.
 		ref, err := rpc.StoragePoolDefineXML(storagexml.EncodePool(name, id, path.Join(dir, name)), 0)
 		if err != nil {
 			return nil // That concerns libvirt's own files, and says nothing about dir.
@@ -73,15 +73,32 @@ func (h *host) filePermissions(
 	if known := h.knownAccess(dir); time.Since(known.probedAt) < accessLifetime {
 		return known.permissions, nil
 	}
-	var permissions *storagexml.Permissions
-	_, err := h.createVolumeXML(ctx, ref, storagexml.EncodeImpossibleVolume(storagexml.TemporaryName(time.Now())))
-	switch {
-	case reply.HasErrno(err, reply.EPERM, reply.EACCES):
+	pool, err := h.readPoolXML(ctx, ref)
+	if err != nil {
+		return nil, err
+	}
+	if !pool.IsRootsAlone() { // Otherwise a squashed root could create no file, whatever its permissions.
+		return h.probePermissions(ctx, ref, dir)
+	}
+	h.rememberAccess(dir, poolAccess{writableAt: h.knownAccess(dir).writableAt, probedAt: time.Now()})
+	return nil, nil
+}
+
+// probePermissions is filePermissions by trial. libvirt insists that a raw file belongs to root, and removes it if not.
+func (h *host) probePermissions(
+	ctx context.Context, ref golibvirt.StoragePool, dir string,
+) (permissions *storagexml.Permissions, err error) {
+	h.rememberAccess(dir, poolAccess{})
+	spec := hypervisor.VolumeSpec{Name: storagexml.TemporaryName(time.Now()), Format: "raw"}
+	err = h.do(ctx, func(rpc *golibvirt.Libvirt) error { // One function, so that the file goes even if ctx ends.
+		file, err := rpc.StorageVolCreateXML(ref, storagexml.EncodeVolume(spec, nil), 0)
+		if err != nil {
+			return err
+		}
+		return rpc.StorageVolDelete(file, 0)
+	})
+	if reply.HasErrno(err, reply.EPERM, reply.EACCES) {
 		permissions, err = h.findSquashedPermissions(ctx, ref, err)
-	case reply.HasErrno(err, reply.EINVAL): // Only the size was refused.
-		err = nil
-	case reply.Is(err) && !reply.HasErrno(err, reply.EROFS):
-		return nil, nil // The real file will show whether that matters.
 	}
 	if err == nil {
 		h.rememberAccess(dir, poolAccess{time.Now(), time.Now(), permissions})
@@ -149,9 +166,8 @@ func (h *host) withTestFile(
 
 // CheckPool implements hypervisor.PoolChecker.
 func (h *host) CheckPool(ctx context.Context, pool hypervisor.Pool) (access hypervisor.PoolAccess, err error) {
-	h.rememberAccess(pool.Path, poolAccess{})
 	check := func(ref golibvirt.StoragePool) error {
-		permissions, err := h.filePermissions(ctx, ref, pool.Path)
+		permissions, err := h.probePermissions(ctx, ref, pool.Path)
 		if err != nil {
 			return err
 		}
@@ -214,6 +230,7 @@ func mapPoolError(err error) error {
 // mapWriteError explains the error of changing a file.
 func mapWriteError(err error) error {
 	switch {
+	case errors.Is(err, hypervisor.ErrRefused): // already explained
 	case reply.HasErrno(err, reply.EROFS):
 		return &hypervisor.PoolError{Fault: hypervisor.PoolReadOnly, Err: err}
 	case reply.HasErrno(err, reply.EACCES, reply.EPERM):

@@ -1,6 +1,8 @@
 package libvirt
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,16 +32,31 @@ func (h *host) UploadVolume(
 		err := s.stream(func(rpc *golibvirt.Libvirt) error {
 			return rpc.StorageVolUpload(ref, source, 0, uint64(size), 0)
 		})
-		if err == nil {
-			err = source.failure()
+		if err = cmp.Or(err, source.failure()); err != nil {
+			return err
 		}
-		return err
+		return source.checkTail(s, ref)
 	})
 	if localErr := source.failure(); localErr != nil {
 		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
-	return h.failChange(action, mapWriteError(err))
+	return h.failUpload(ctx, action, pool, err)
 }
+
+// failUpload is failChange for an upload. It looks whether data that didn't arrive has met a full pool.
+func (h *host) failUpload(ctx context.Context, action string, pool hypervisor.Pool, err error) error {
+	if !errors.Is(err, errReadBackDiffers) {
+		return h.failChange(action, mapWriteError(err))
+	}
+	if info, readErr := h.EnsurePool(ctx, pool); readErr == nil && mayBeFull(info) {
+		err = fmt.Errorf("%w: %w", hypervisor.ErrNoSpace, err)
+	}
+	return fmt.Errorf("host %s: %s: %w", h.name, action, err)
+}
+
+// mayBeFull reports whether a lack of space explains a failed write. libvirt counts the part of a file system that is
+// reserved, usually a twentieth, as free.
+func mayBeFull(info hypervisor.PoolInfo) bool { return info.Available < info.Capacity/16 }
 
 // DownloadVolume implements hypervisor.Storage.
 func (h *host) DownloadVolume(
@@ -128,10 +145,36 @@ type uploadReader struct {
 	firstError
 	r    io.Reader
 	size int64
+	// tail holds the last bytes that aren't all zero, which begin at tailAt.
+	tail   []byte
+	tailAt int64
+}
+
+// tailBytes is the longest that uploadReader.tail gets.
+const tailBytes = 512
+
+// checkTail reads the end of an upload back. libvirt stops at the first write that fails, but reports that only in
+// answer to more data: if all had been received by then, the upload seems to succeed.
+func (u *uploadReader) checkTail(s *session, ref golibvirt.StorageVol) error {
+	if len(u.tail) == 0 {
+		return nil
+	}
+	var stored bytes.Buffer
+	err := s.stream(func(rpc *golibvirt.Libvirt) error {
+		return rpc.StorageVolDownload(ref, &stored, uint64(u.tailAt), uint64(len(u.tail)), 0)
+	})
+	if err == nil && !bytes.Equal(stored.Bytes(), u.tail) {
+		err = fmt.Errorf("%w: its end is missing", errReadBackDiffers)
+	}
+	return err
 }
 
 func (u *uploadReader) Read(p []byte) (int, error) {
 	n, err := u.r.Read(p)
+	if end := len(bytes.TrimRight(p[:n], "\x00")); end > 0 {
+		begin := max(0, end-tailBytes)
+		u.tail, u.tailAt = append(u.tail[:0], p[begin:end]...), u.done.Load()+int64(begin)
+	}
 	u.add(n)
 	switch {
 	case err == nil:

@@ -51,11 +51,9 @@ func (h *host) UploadCompared(
 	u := newComparedUpload(h, ref, r, size, progress)
 	err = u.run(ctx)
 	if localErr := u.source.failure(); localErr != nil {
-		err = localErr
-	} else if !errors.Is(err, errReadBackDiffers) {
-		return h.failChange(action, mapWriteError(err))
+		return fmt.Errorf("host %s: %s: %w", h.name, action, localErr)
 	}
-	return fmt.Errorf("host %s: %s: %w", h.name, action, err)
+	return h.failUpload(ctx, action, pool, err)
 }
 
 // comparedUpload is one run of UploadCompared.

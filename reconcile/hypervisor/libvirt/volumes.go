@@ -174,8 +174,7 @@ func (h *host) explainCreateError(
 			return fmt.Errorf("%w: %w", hypervisor.ErrExists, err)
 		}
 	case errors.Is(sentinelFor(err, changeCall), hypervisor.ErrRefused): // A failure of qemu-img has no errno.
-		h.rememberAccess(pool.Path, poolAccess{})
-		if _, fault := h.filePermissions(ctx, ref, pool.Path); errors.As(fault, new(*hypervisor.PoolError)) {
+		if _, fault := h.probePermissions(ctx, ref, pool.Path); errors.As(fault, new(*hypervisor.PoolError)) {
 			return fault
 		}
 	}

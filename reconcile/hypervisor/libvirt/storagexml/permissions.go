@@ -80,3 +80,8 @@ func (p *Permissions) letsWrite(uid, gid int64) bool {
 func (p Pool) Exposes(file *Permissions) bool {
 	return file != nil && file.Mode&0o006 != 0 && p.Folder != nil && p.Folder.Mode&0o001 != 0
 }
+
+// IsRootsAlone reports whether only root may create files in the pool.
+func (p Pool) IsRootsAlone() bool {
+	return p.Folder != nil && p.Folder.Owner == 0 && p.Folder.Mode&0o022 == 0
+}

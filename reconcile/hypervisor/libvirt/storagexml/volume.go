@@ -21,7 +21,7 @@ type volumeXML struct {
 
 type volumeSize struct {
 	Unit  string `xml:"unit,attr"`
-	Bytes uint64 `xml:",chardata"`
+	Bytes int64  `xml:",chardata"`
 }
 
 type volumeTarget struct {
@@ -69,7 +69,7 @@ func EncodeVolume(spec hypervisor.VolumeSpec, permissions *Permissions) string {
 	doc := volumeXML{
 		Type:       "file",
 		Name:       spec.Name,
-		Capacity:   volumeSize{"bytes", uint64(spec.Bytes)},
+		Capacity:   volumeSize{"bytes", spec.Bytes},
 		Allocation: volumeSize{"bytes", 0},
 		Target:     volumeTarget{Format: volumeFormat{spec.Format}, Permissions: permissions},
 	}
@@ -77,15 +77,6 @@ func EncodeVolume(spec hypervisor.VolumeSpec, permissions *Permissions) string {
 		doc.Backing = &volumeBacking{Path: spec.BackingPath, Format: volumeFormat{spec.BackingFormat}}
 	}
 	return encode(doc)
-}
-
-// EncodeImpossibleVolume returns the XML of a raw volume that is larger than any file can be. libvirt creates the file,
-// gives it to root, fails with EINVAL and removes it, all in one call. Any other error tells which step was refused.
-func EncodeImpossibleVolume(name string) string {
-	return encode(volumeXML{
-		Type: "file", Name: name, Capacity: volumeSize{"bytes", 1 << 63}, Allocation: volumeSize{"bytes", 0},
-		Target: volumeTarget{Format: volumeFormat{"raw"}},
-	})
 }
 
 // DecodeVolumePermissions returns the permissions in a volume's XML, or nil if it shows none.
@@ -105,10 +96,10 @@ func DecodeVolume(text string) (hypervisor.Volume, error) {
 	}
 	volume := hypervisor.Volume{
 		Name: doc.Name, Path: doc.Target.Path, Format: doc.Target.Format.diskFormat(),
-		Bytes: int64(doc.Capacity.Bytes), Allocated: int64(doc.Allocation.Bytes),
+		Bytes: doc.Capacity.Bytes, Allocated: doc.Allocation.Bytes,
 	}
 	if doc.Physical != nil {
-		volume.FileBytes = int64(doc.Physical.Bytes)
+		volume.FileBytes = doc.Physical.Bytes
 	}
 	if doc.Backing != nil {
 		volume.BackingPath = doc.Backing.Path
