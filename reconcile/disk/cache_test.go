@@ -393,6 +393,7 @@ func TestKnownImageIsNotFetched(t *testing.T) {
 			t.Fatal(err)
 		}
 		images.Source = nil // would panic
+		first.Uploaded = false
 		again, err := images.EnsureImage(t.Context(), a, local, image, nil)
 		if err != nil || again != first {
 			t.Errorf("%+v, %v; want %+v", again, err, first)
@@ -465,7 +466,7 @@ func TestImageInUseIsNotRubbish(t *testing.T) {
 			t.Fatal(err)
 		}
 		again, err := simulated().EnsureImage(t.Context(), a, local, debian, nil)
-		if err != nil || again != base {
+		if base.Uploaded = false; err != nil || again != base {
 			t.Errorf("the image is %+v, %v; it was %+v", again, err, base)
 		}
 		if *uploads != 1 {
