@@ -19,6 +19,7 @@ import (
 var messageReaders = map[string]string{
 	"reply.refusalByQEMU":          "QEMU has neither error codes nor translations",
 	"hypervisor.UnreachableReason": "it removes our own prefix for display",
+	"reconcile.commitParked":       "it avoids recording the same reason twice",
 	"operation.wrapStepError":      "it avoids repeating our own prefix",
 }
 
@@ -165,8 +166,9 @@ func (a *taint) objectOf(e ast.Expr) types.Object {
 	return nil
 }
 
+// flow notes an assignment. It doesn't follow text into the record, whose steps hold both errors and names of files.
 func (a *taint) flow(to types.Object, from ast.Expr) {
-	if to != nil && a.isMessage(from) {
+	if to != nil && to.Pkg() != nil && a.isMessage(from) && to.Pkg().Path() != module+"cluster/state" {
 		a.holders[to] = true
 	}
 }
@@ -212,7 +214,7 @@ func isText(t types.Type) bool {
 }
 
 func (a *taint) isError(e ast.Expr) bool {
-	return types.AssignableTo(a.TypeOf(e), types.Universe.Lookup("error").Type())
+	return !a.Types[e].IsNil() && types.AssignableTo(a.TypeOf(e), types.Universe.Lookup("error").Type())
 }
 
 func (a *taint) isLibraryField(node ast.Node, name string) bool {
@@ -265,7 +267,9 @@ func (a *taint) inspects(node ast.Node) bool {
 			return true
 		case "fmt":
 			return strings.HasPrefix(a.objectOf(n.Fun).Name(), "Sscan")
-		case "strings", "bytes", "slices", "path", "strconv": // a string that they return is followed further
+		case "slices":
+			return a.TypeOf(n) == types.Typ[types.Bool] || a.TypeOf(n) == types.Typ[types.Int]
+		case "strings", "bytes", "path", "strconv": // a string that they return is followed further
 			return a.TypeOf(n) != types.Typ[types.String] && !strings.HasPrefix(a.objectOf(n.Fun).Name(), "Write")
 		}
 	}
