@@ -7,6 +7,7 @@ import (
 
 	golibvirt "github.com/digitalocean/go-libvirt"
 
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
@@ -17,6 +18,10 @@ func (h *host) ConsoleLog(ctx context.Context, id string, limit int64) ([]byte, 
 	d, err := h.GetDomain(ctx, id)
 	if err != nil {
 		return nil, err
+	}
+	// A read renews a stale session unnoticed, whereas creating the pool would fail once.
+	if err := h.pingSubdriver(ctx, hypervisor.SubdriverStorage); err != nil {
+		return nil, h.failRead(action, err)
 	}
 	log := domainxml.SerialLog(d.Name)
 	pool, err := h.createTransientPool(ctx, path.Dir(log))

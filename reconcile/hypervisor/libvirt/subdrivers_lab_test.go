@@ -43,6 +43,32 @@ func TestGermanModularHosts(t *testing.T) {
 		}
 	})
 
+	t.Run("no PCI slot", func(t *testing.T) {
+		def := smallDefinition(t, kvm1)
+		def.Machine = "q35"
+		must(t, kvm1.DefineDomain(ctx, def))
+		must(t, kvm1.StartDomain(ctx, def.UUID))
+		var err error
+		for slot := 1; err == nil; slot++ {
+			name := fmt.Sprint("/v", slot)
+			must(t, os.WriteFile(lab.Shared.Outside+name, make([]byte, 4096), 0o600))
+			err = kvm1.AttachDisk(ctx, def.UUID, hypervisor.Disk{
+				Path: lab.Shared.Inside + name, Format: "raw", Role: hypervisor.DiskVolume, Slot: slot,
+			})
+		}
+		if !strings.Contains(err.Error(), "no room for another disk") {
+			t.Error(err)
+		}
+	})
+
+	t.Run("console log after a restart", func(t *testing.T) {
+		def := smallDefinition(t, kvm1)
+		must(t, kvm1.DefineDomain(ctx, def))
+		lab.Stale("kvm1", "storage")
+		_, err := kvm1.ConsoleLog(ctx, def.UUID, 100)
+		must(t, err)
+	})
+
 	t.Run("migration through a restart to a host without drivers", func(t *testing.T) {
 		def := smallDefinition(t, kvm2)
 		def.NICs = bridgedNIC(nil)
