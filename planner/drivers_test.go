@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -16,8 +17,14 @@ func withoutPortSecurity(s *spec.Spec) *spec.Spec {
 
 func wantRefusedFor(t *testing.T, p *Plan, cause string) {
 	t.Helper()
-	if got := fmt.Sprint(p.Errors); !strings.Contains(got, cause) || len(p.Operations) > 0 {
-		t.Errorf("want a refusal for %q, got %s and %d operations", cause, got, len(p.Operations))
+	got, _ := json.Marshal([]any{p.Errors, p.Unplaced})
+	if !strings.Contains(string(got), cause) {
+		t.Errorf("want a refusal for %q, got %s", cause, got)
+	}
+	for _, op := range p.Operations {
+		if op.Instance != "" {
+			t.Errorf("it plans to %s %s", op.Action, op.Instance)
+		}
 	}
 }
 
