@@ -5,6 +5,7 @@ package baseline_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,7 +27,7 @@ func TestProcessorsOfThreeReleases(t *testing.T) {
 		kept, lost string // features
 	}{
 		{"Intel", [3]string{"Cascadelake-Server-v4", "Icelake-Server-v6", "SapphireRapids-v2"}, "avx512vnni", "gfni"},
-		{"AMD", [3]string{"EPYC-Rome", "EPYC-Milan", "EPYC-v4"}, "sha-ni", "clwb"},
+		{"AMD", [3]string{"EPYC-Genoa", "EPYC-Milan", "EPYC-Genoa"}, "pku", "avx512f"},
 	} {
 		var fleet []member
 		for i, host := range lab.Hosts {
@@ -37,7 +38,11 @@ func TestProcessorsOfThreeReleases(t *testing.T) {
 			t.Errorf("%s: libvirt 7.0 understands %s, so this proves nothing", c.vendor, newest.facts.CPU)
 		}
 		wantLack(t, oldest, newest.facts.CPU, "know the model")
-		var common string
+		common, err := newest.conn.BaselineCPU(t.Context(), []string{oldest.facts.CPU, fleet[1].facts.CPU})
+		must(t, err)
+		if c.vendor == "AMD" { // The newest libvirt's answer alone won't do.
+			wantLack(t, oldest, common, "know the model EPYC-Milan")
+		}
 		for _, origin := range fleet {
 			got, _ := fit(t, origin, fleet)
 			common = got.CPU
@@ -77,7 +82,9 @@ func wantLack(t *testing.T, m member, cpu, pattern string) {
 // withProcessor makes a lab host's libvirt believe that it has one of QEMU's named processors, by rewriting the host's
 // cache of what QEMU reported. libvirt then describes and compares CPUs as on that hardware, but no guest could run.
 func withProcessor(t *testing.T, lab *labtest.Lab, host labtest.Host, model string) member {
-	properties := expandModel(t, lab, host, model)
+	// The newest QEMU knows the processor, and the host's own sees only those features that it has names for.
+	properties, known := expandModel(t, lab, lab.Hosts[2], model), expandModel(t, lab, host, "max")
+	maps.DeleteFunc(properties, func(name string, _ any) bool { return known[name] == nil })
 	properties["invtsc"] = true // as on every real server
 	var cpu strings.Builder
 	for name, value := range properties {

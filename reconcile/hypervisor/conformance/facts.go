@@ -34,6 +34,11 @@ func testFacts(t *testing.T, s *suite) {
 	if lacks, err := s.a.CompareCPU(ctx, cpu); err != nil || lacks != "" {
 		t.Errorf("a host lacks %q of a baseline with itself: %v", lacks, err)
 	}
+	const avxSince = 7_002_000
+	if lacks, err := s.a.CompareCPU(ctx, hypervisor.EmulatedCPU(avxSince)); err != nil ||
+		(lacks == "") != (info.HypervisorVersion >= avxSince) {
+		t.Errorf("QEMU %d lacks %q of an emulated CPU with AVX: %v", info.HypervisorVersion, lacks, err)
+	}
 	guest := s.newDefinition(t)
 	guest.CPU, guest.Machine = cpu, info.Machine
 	must(t, s.a.DefineDomain(ctx, guest))

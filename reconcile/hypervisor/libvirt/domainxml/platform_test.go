@@ -30,7 +30,7 @@ func TestEncodeSuitsTheHost(t *testing.T) {
 			has: "<relaxed", hasNo: "<stimer",
 		},
 		"no enlightenments": {
-			offers: capsxml.Domain{HyperV: []string{}}, virtType: "kvm", property: "os_type=windows",
+			offers: capsxml.Domain{HyperV: []string{"spinlocks"}}, virtType: "kvm", property: "os_type=windows",
 			has: "localtime", hasNo: "hyperv",
 		},
 		"no firmware features": {

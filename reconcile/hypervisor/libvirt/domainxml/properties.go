@@ -34,6 +34,10 @@ func (p imageProperties) hyperV(def hypervisor.Definition, host capsxml.Platform
 	if !p.isWindows() || def.VirtType != "kvm" || !isX86(def.Arch) {
 		return nil
 	}
+	// A kernel that is built without Hyper-V support lacks even this one, although libvirt still lists spinlocks.
+	if capsxml.Lacks(host.HyperV, "relaxed") {
+		return nil
+	}
 	all := &hyperV{}
 	for _, name := range hyperVFeatures {
 		if capsxml.Lacks(host.HyperV, name) {
@@ -44,9 +48,6 @@ func (p imageProperties) hyperV(def hypervisor.Definition, host capsxml.Platform
 			f.Retries = 8191
 		}
 		all.Features = append(all.Features, f)
-	}
-	if len(all.Features) == 0 {
-		return nil
 	}
 	return all
 }
