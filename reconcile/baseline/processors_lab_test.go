@@ -3,6 +3,7 @@
 package baseline_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 )
 
@@ -26,8 +28,8 @@ func TestProcessorsOfThreeReleases(t *testing.T) {
 		processors [3]string
 		kept, lost string // features
 	}{
-		{"Intel", [3]string{"Cascadelake-Server-v4", "Icelake-Server-v6", "SapphireRapids-v2"}, "avx512vnni", "gfni"},
-		{"AMD", [3]string{"EPYC-Genoa", "EPYC-Milan", "EPYC-Genoa"}, "pku", "avx512f"},
+		{"Intel", [3]string{"SapphireRapids-v2", "Cascadelake-Server-v4", "SapphireRapids-v2"}, "avx512vnni", "gfni"},
+		{"AMD", [3]string{"EPYC-Milan", "EPYC-Genoa", "EPYC-Genoa"}, "pku", "avx512f"},
 	} {
 		var fleet []member
 		for i, host := range lab.Hosts {
@@ -38,12 +40,10 @@ func TestProcessorsOfThreeReleases(t *testing.T) {
 			t.Errorf("%s: libvirt 7.0 understands %s, so this proves nothing", c.vendor, newest.facts.CPU)
 		}
 		wantLack(t, oldest, newest.facts.CPU, "know the model")
-		common, err := newest.conn.BaselineCPU(t.Context(), []string{oldest.facts.CPU, fleet[1].facts.CPU})
-		must(t, err)
-		if c.vendor == "AMD" { // The newest libvirt's answer alone won't do.
-			wantLack(t, oldest, common, "know the model EPYC-Milan")
-		}
-		for _, origin := range fleet {
+		boasting := newest
+		boasting.conn = boastingHost{newest.conn, newest.facts.CPU}
+		var common string
+		for _, origin := range []member{oldest, fleet[1], newest, boasting} {
 			got, _ := fit(t, origin, fleet)
 			common = got.CPU
 			features, err := origin.conn.ExpandCPU(t.Context(), common)
@@ -60,7 +60,6 @@ func TestProcessorsOfThreeReleases(t *testing.T) {
 				wantLack(t, origin, foreign, "a processor by Intel, it has one by AMD")
 			}
 		}
-		t.Log(common)
 		with := func(policy, feature string) string {
 			return strings.Replace(common, "</cpu>", "<feature policy='"+policy+"' name='"+feature+"'/></cpu>", 1)
 		}
@@ -70,6 +69,15 @@ func TestProcessorsOfThreeReleases(t *testing.T) {
 		foreign = common
 	}
 }
+
+// boastingHost names its own CPU as the common one. libvirt 11.3 tends to choose an old model by itself, so this forces
+// the older hosts to drop a model and features that they don't know.
+type boastingHost struct {
+	hypervisor.Host
+	cpu string
+}
+
+func (h boastingHost) BaselineCPU(context.Context, []string) (string, error) { return h.cpu, nil }
 
 func wantLack(t *testing.T, m member, cpu, pattern string) {
 	t.Helper()
@@ -124,10 +132,12 @@ func withProcessor(t *testing.T, lab *labtest.Lab, host labtest.Host, model stri
 	return m
 }
 
-// expandModel asks the host's QEMU for the properties of a named processor.
+// expandModel asks the host's QEMU for the properties of a named processor. Intel's get nested virtualisation,
+// as they do by default, whose many features only a recent libvirt has names for.
 func expandModel(t *testing.T, lab *labtest.Lab, host labtest.Host, model string) map[string]any {
 	commands := `{"execute":"qmp_capabilities"}` +
-		`{"execute":"query-cpu-model-expansion","arguments":{"type":"static","model":{"name":"` + model + `"}}}` +
+		`{"execute":"query-cpu-model-expansion","arguments":{"type":"static","model":{"name":"` + model + `",` +
+		fmt.Sprintf(`"props":{"vmx":%t,"vme":true}}}}`, !strings.HasPrefix(model, "EPYC")) +
 		`{"execute":"quit"}`
 	out := lab.Exec(host.Name, "sh", "-c",
 		`echo "$0" | qemu-system-x86_64 -machine none -nodefaults -display none -qmp stdio`, commands)

@@ -3,6 +3,7 @@ package libvirt
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -142,6 +143,10 @@ func (h *host) findMissingFeatures(ctx context.Context, p *capsxml.Platform, cpu
 		return nil
 	}
 	missing := slices.DeleteFunc(wanted, func(name string) bool { return slices.Contains(own, name) })
+	const mostNamed = 8 // Nested virtualisation alone has some seventy features.
+	if len(missing) > mostNamed {
+		return append(missing[:mostNamed], fmt.Sprintf("and %d more", len(missing)-mostNamed))
+	}
 	if len(missing) > 0 {
 		return missing
 	}
