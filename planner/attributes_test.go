@@ -147,7 +147,9 @@ var attributeEdits = map[string]attributeEdit{
 	"host.labels":   add("host", `labels = { rack = "a" }`).but("free text for people and expressions"),
 	"host.bridge_mappings": add("host", `bridge_mappings = { lan = "br0" }`).but(
 		"it counts with a network that names it"),
-	"host.virt_type":             add("host", `virt_type = "qemu"`).but(atCreate),
+	"host.virt_type": add("host", `virt_type = "qemu"`).but(atCreate),
+	"host.live_migration_inbound_addr": add("host",
+		`live_migration_inbound_addr = "h1.example.org"`).but(later),
 	"host.reserved_host_memory":  add("host", `reserved_host_memory = "1GiB"`).but(later),
 	"host.reserved_host_cpus":    add("host", `reserved_host_cpus = 1`).but(later),
 	"host.reserved_host_disk":    add("host", `reserved_host_disk = "1GiB"`).but(later),

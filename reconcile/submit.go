@@ -21,7 +21,8 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 	if err := planner.CheckNotEmpty(c.rec.State(), s.Spec); err != nil {
 		return "", err
 	}
-	if level := c.rec.State().Level; level < state.LevelContent && (s.Spec.HasLogins() || s.Spec.HasDisplays()) {
+	if level := c.rec.State().Level; level < state.LevelContent &&
+		(s.Spec.HasLogins() || s.Spec.HasDisplays() || s.Spec.HasRoutes()) {
 		return "", levelError{level, state.LevelContent}
 	}
 	manifest, chunks, err := state.EncodeSpec(compatibleSpec(c.rec.State(), s.Spec))

@@ -1,6 +1,12 @@
 package spec
 
-import "time"
+import (
+	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
+	"time"
+)
 
 // Migration limits concurrent migrations and sets the policy for live migrations that don't converge.
 type Migration struct {
@@ -14,6 +20,8 @@ type Migration struct {
 	OnTimeout MigrationEnd  `json:"on_timeout,omitempty"` // "": AbortMigration
 	// NoAutoConverge turns off the throttling of a guest that dirties memory faster than it can be copied.
 	NoAutoConverge bool `json:"no_auto_converge,omitempty"`
+
+	NativeTLS NativeTLS `json:"native_tls,omitempty"` // "": TLSAuto
 
 	Source Source `json:"source,omitzero"`
 }
@@ -34,3 +42,54 @@ const (
 
 // Hard reports whether m sets any option for migrations that don't converge.
 func (m *Migration) Hard() bool { return m.Timeout > 0 || m.OnTimeout != "" || m.NoAutoConverge }
+
+// NativeTLS says which live migrations QEMU encrypts (Nova's live_migration_with_native_tls).
+type NativeTLS string
+
+// The values of NativeTLS.
+const (
+	TLSAuto   NativeTLS = "auto" // those to hosts that their peers reach by qemu+tls
+	TLSAlways NativeTLS = "always"
+	TLSNever  NativeTLS = "never"
+)
+
+// HasRoutes reports whether the spec sets NativeTLS or the InboundAddress of any host.
+func (s *Spec) HasRoutes() bool {
+	for i := range s.Hosts {
+		if s.Hosts[i].InboundAddress != "" {
+			return true
+		}
+	}
+	return s.Migration.NativeTLS != ""
+}
+
+// CheckRoutes returns an error if NativeTLS or an InboundAddress is invalid.
+func (s *Spec) CheckRoutes() error {
+	for i := range s.Hosts {
+		if h := &s.Hosts[i]; h.InboundAddress != "" {
+			if err := CheckInboundAddress(h.InboundAddress); err != nil {
+				return fmt.Errorf("%s: live_migration_inbound_addr: %w", h.Address, err)
+			}
+		}
+	}
+	switch s.Migration.NativeTLS {
+	case "", TLSAuto, TLSAlways, TLSNever:
+		return nil
+	}
+	return fmt.Errorf("migration: native_tls is auto, always or never, not %q", s.Migration.NativeTLS)
+}
+
+var hostnamePattern = regexp.MustCompile(`^\w[\w-]*(\.\w[\w-]*)*\.?$`)
+
+// CheckInboundAddress returns an error unless address is a name or an IP address by which one host can reach another.
+func CheckInboundAddress(address string) error {
+	ip, err := netip.ParseAddr(address)
+	switch {
+	case err != nil && (!hostnamePattern.MatchString(address) || strings.Trim(address, "0123456789.") == ""):
+		return fmt.Errorf("%q isn't a host name or an IP address without scheme, brackets, prefix and port", address)
+	case ip.IsLoopback(), ip.IsUnspecified(), ip.IsMulticast(), ip.Zone() != "",
+		strings.EqualFold(address, "localhost"):
+		return fmt.Errorf("%q doesn't lead other hosts to this one", address)
+	}
+	return nil
+}

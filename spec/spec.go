@@ -70,6 +70,10 @@ type Host struct {
 	Mode    Mode    `json:"mode"`
 	ModeAt  Source  `json:"mode_at,omitzero"` // where Mode was set; cited in plans
 
+	// InboundAddress is the name or IP address to which other hosts send the data of live migrations. If it is empty,
+	// the host's own configuration decides.
+	InboundAddress string `json:"live_migration_inbound_addr,omitempty"`
+
 	Labels         map[string]string `json:"labels,omitempty"`
 	BridgeMappings map[string]string `json:"bridge_mappings,omitempty"` // physical network -> bridge on this host
 	// VirtType is "kvm", "qemu", or "" for the best type that the host supports.

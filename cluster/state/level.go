@@ -36,7 +36,7 @@ func LevelOf(s *spec.Spec, ops []Operation) uint32 {
 			return LevelContent
 		}
 	}
-	if hasShifts(s) || s.HasLogins() || s.HasDisplays() {
+	if hasShifts(s) || s.HasLogins() || s.HasDisplays() || s.HasRoutes() {
 		return LevelContent
 	}
 	// Attachments need no check of their own, because they require volumes.

@@ -101,6 +101,9 @@ const (
 	Hard Kind = "hard" // its power is cut
 )
 
+// StepRoute is the step of a live migration that tests the way of its data. Its progress messages are warnings.
+const StepRoute = "route"
+
 // StepForced is committed by an operation that cut the power of a guest which didn't shut down in time.
 const StepForced = "forced"
 

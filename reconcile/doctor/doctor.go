@@ -40,9 +40,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	c := &checker{Request: req, hosts: hosts, infos: map[spec.Address]hypervisor.HostInfo{}}
 	perHost := make([][]planner.Check, len(req.Spec.Hosts))
 	c.forEach(len(perHost), func(i int) { perHost[i] = c.checkHost(ctx, &req.Spec.Hosts[i]) })
-	pairs := c.migrationPairs()
-	perPair := make([]planner.Check, len(pairs))
-	c.forEach(len(pairs), func(i int) { perPair[i] = c.checkMigration(ctx, pairs[i][0], pairs[i][1]) })
+	perPair := c.checkMigrations(ctx)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}

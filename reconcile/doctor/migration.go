@@ -1,10 +1,15 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net/netip"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -37,20 +42,87 @@ func (c *checker) migrationPairs() [][2]*spec.Host {
 	return pairs
 }
 
-// checkMigration checks that one host can connect and log in to another, as a migration requires.
+// checkMigrations checks the pairs. Each check starts a QEMU process on both hosts, so a source has one at a time.
+func (c *checker) checkMigrations(ctx context.Context) []planner.Check {
+	pairs := c.migrationPairs()
+	checks := make([]planner.Check, len(pairs))
+	c.forEach(len(pairs), func(first int) {
+		from := pairs[first][0]
+		if first > 0 && pairs[first-1][0] == from {
+			return
+		}
+		for i := first; i < len(pairs) && pairs[i][0] == from; i++ {
+			checks[i] = c.checkMigration(ctx, from, pairs[i][1])
+		}
+	})
+	return checks
+}
+
+// checkMigration checks that one host can log in to another and send it a guest, with the settings of the spec.
 func (c *checker) checkMigration(ctx context.Context, from, to *spec.Host) planner.Check {
-	uri := to.PeerURI
-	if uri == "" {
-		uri = to.URI
-	}
-	p := planner.Check{Host: from.Address, Peer: to.Address, Name: "migration", Status: planner.CheckOK, Detail: uri}
+	uri := cmp.Or(to.PeerURI, to.URI)
+	p := planner.Check{Host: from.Address, Peer: to.Address, Name: "migration", Status: planner.CheckWarning}
 	h, err := c.hosts.Connect(ctx, from)
 	if err == nil {
-		err = operation.Timed(h, operation.Times{Call: 2 * c.Timeout}).CheckPeer(ctx, uri)
+		h = operation.Timed(h, operation.Times{})
+		err = h.CheckPeer(ctx, uri)
 	}
 	if err != nil {
-		p.Status, p.Detail = planner.CheckWarning, err.Error()
-		p.Fix = fmt.Sprintf("on %s: virsh -c %s version; set peer_uri where it differs from uri", from.Name, uri)
+		p.Detail = err.Error()
+		p.Fix = fmt.Sprintf("on %s: virsh -c %s version; set peer_uri where it differs from uri",
+			from.Name, distro.Quote(uri))
+		return p
+	}
+	route, err := h.FindRoute(ctx, operation.RouteRequest(&c.Spec.Migration, to))
+	switch failure, proven := errors.AsType[*hypervisor.RouteError](err); {
+	case proven:
+		p.Detail, p.Fix = failure.Error(), c.routeFix(from, to, failure)
+	case err != nil:
+		p.Detail = "the login works, but the way of the data is untested: " + err.Error()
+	case route.NoPostCopy:
+		p.Detail = describeRoute(uri, route) + "; no post-copy, so a guest is paused at the timeout"
+		p.Fix = "on " + to.Name + ": echo vm.unprivileged_userfaultfd=1 > /etc/sysctl.d/60-post-copy.conf && " +
+			"sysctl -p /etc/sysctl.d/60-post-copy.conf"
+	default:
+		p.Status, p.Detail = planner.CheckOK, describeRoute(uri, route)
 	}
 	return p
+}
+
+func describeRoute(uri string, route hypervisor.Route) string {
+	text := uri + ", unencrypted data to " + route.Via
+	if route.Encrypted {
+		text = uri + ", encrypted data to " + route.Via
+	}
+	if route.Bypassed != "" {
+		text += " (" + route.Bypassed + " doesn't work)"
+	}
+	return text
+}
+
+// routeFix returns the advice for a route that doesn't work.
+func (c *checker) routeFix(from, to *spec.Host, failure *hypervisor.RouteError) string {
+	const plain = `or send guests' memory and disks unencrypted: native_tls = "never" in the migration block`
+	switch failure.Fault {
+	case hypervisor.RouteNoCertificate:
+		return c.certificateFix(to) + plain
+	case hypervisor.RouteNoHandshake:
+		return c.certificateFix(from) + fmt.Sprintf("on %s, see that the certificate names %s and is valid: "+
+			"openssl x509 -noout -text -in /etc/pki/qemu/server-cert.pem\n", to.Name, failure.Via) + plain
+	}
+	fix := fmt.Sprintf("on %s: %s\n", to.Name,
+		c.advice(to).OpenPorts(hypervisor.FirstMigrationPort, hypervisor.LastMigrationPort))
+	if _, err := netip.ParseAddr(failure.Via); err != nil {
+		fix += fmt.Sprintf("on %s, see that the name resolves: getent hosts %s\n", from.Name, distro.Quote(failure.Via))
+	}
+	return fix + fmt.Sprintf("or set live_migration_inbound_addr of %s to an address that other hosts reach",
+		to.Address)
+}
+
+// certificateFix returns the commands that give QEMU certificates. They aren't copies of libvirt's, because a guest
+// that breaks into its QEMU could log in to every host with libvirt's client key.
+func (c *checker) certificateFix(s *spec.Host) string {
+	return fmt.Sprintf("on %s, with certificates from a CA that libvirt doesn't trust: "+
+		"install -D -m 600 -t /etc/pki/qemu ca-cert.pem server-cert.pem server-key.pem client-cert.pem client-key.pem"+
+		" && chown -R %s /etc/pki/qemu\n", s.Name, c.advice(s).QEMUOwner())
 }

@@ -171,6 +171,11 @@ type Migration interface {
 	// host. progress may be nil. After ErrAborted or ErrRefused the guest is still here, unchanged. After ErrUnknown
 	// the caller must observe both hosts. Ending ctx does not abort the migration, and results in ErrUnknown.
 	Migrate(ctx context.Context, uuid string, req MigrateRequest, progress func(JobProgress)) error
+	// FindRoute tests the way that a migration's data would take from this host, without touching any guest. Without an
+	// address in the request, it tries the one that the destination advertises. If that is merely its host name and
+	// doesn't work, it tries the host of the peer URI. A *RouteError proves that migrations fail. After any other error
+	// the test was inconclusive, and the route is the best guess.
+	FindRoute(ctx context.Context, req RouteRequest) (Route, error)
 	// AbortMigration asks the running migration to stop. It returns ErrState if none is running.
 	AbortMigration(ctx context.Context, uuid string) error
 	// HurryMigration forces the running migration to finish soon, at a cost to the guest that depends on mode. It

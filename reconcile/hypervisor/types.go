@@ -250,6 +250,8 @@ type Volume struct {
 // MigrateRequest holds the destination and the options of a migration.
 type MigrateRequest struct {
 	Dest           Target
+	Address        string // where the data goes; "" leaves that to the destination
+	Encryption     Encryption
 	Stamp          Stamp        // written into the destination's definition: the next generation
 	CopyDisks      []string     // paths whose overlay is copied; empty files for them must exist there
 	Renames        []DiskRename // disks that have another path at the destination

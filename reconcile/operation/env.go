@@ -74,6 +74,7 @@ type Env struct {
 	Times Times
 
 	baselines baselineCache
+	routes    routeCache
 	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
 }
 

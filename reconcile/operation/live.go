@@ -18,6 +18,7 @@ func liveSteps() []Step {
 	return []Step{
 		{Name: "look", Does: "Check both hosts' claims and read the domain on both.", Is: canMigrate, Do: doNothing},
 		separateStorageStep(),
+		routeStep(),
 		{Name: "prepare", Does: "For a local pool, upload the backing image to the destination, and create empty " +
 			"overlays and the config drive there under new names.",
 			Is: isDestPrepared, Do: prepareDest, Undo: deleteDestFiles},
@@ -165,6 +166,9 @@ func (r *Runner) resumeCall(ctx context.Context) func(hypervisor.Host) error {
 
 // sendMigration starts one migration and waits for its result. An abort is passed on to the hypervisor.
 func (r *Runner) sendMigration(ctx context.Context) error {
+	if err := r.ensureRoute(ctx); err != nil {
+		return err
+	}
 	req, err := r.migrateRequest()
 	if err != nil {
 		return err
@@ -185,6 +189,9 @@ func (r *Runner) sendMigration(ctx context.Context) error {
 		s.update(job)
 		r.reportBytes("migrating", job)
 	})
+	if err != nil {
+		r.env.routes.forget(r.hostPair())
+	}
 	if reason := s.lastReason(); err != nil && reason != "" {
 		return fmt.Errorf("%s: %w", reason, err)
 	}
@@ -230,6 +237,7 @@ func (r *Runner) migrateRequest() (hypervisor.MigrateRequest, error) {
 		Dest: target, Stamp: stamp, SharedStorage: r.inst.Pool.Shared || len(r.inst.AttachedVolumes()) > 0, NICs: nics,
 		BandwidthMiBps: limits.BandwidthMiBps, MaxDowntimeMs: limits.MaxDowntimeMs,
 		NoAutoConverge: limits.NoAutoConverge, PostCopy: r.allowsPostCopy(),
+		Address: r.route.Address, Encryption: encryptionOf(&limits),
 	}
 	if !r.inst.Pool.Shared {
 		for _, d := range r.disks(hypervisor.DiskRoot, hypervisor.DiskEphemeral, hypervisor.DiskSwap) {

@@ -37,6 +37,7 @@ type Runner struct {
 	hosts        map[spec.Address]hypervisor.Host
 
 	observed *hypervisor.Domain    // passed from the check of stampRequestStep to its Do
+	route    *hypervisor.Route     // the route of a live migration, once it is found
 	startErr error                 // the error with which a cold migration's destination refused the start
 	snapshot *state.DiskSnapshot   // the verified snapshot of the root disk
 	images   []state.DiskImage     // the verified images of a shelved instance's disks

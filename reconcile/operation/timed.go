@@ -210,6 +210,13 @@ func (t timedHost) AbortMigration(ctx context.Context, uuid string) error {
 	})
 }
 
+// FindRoute may have to wait out several addresses that don't answer.
+func (t timedHost) FindRoute(ctx context.Context, req hypervisor.RouteRequest) (hypervisor.Route, error) {
+	return callWithin(ctx, t, "FindRoute", 2*t.call, func(ctx context.Context) (hypervisor.Route, error) {
+		return t.Host.FindRoute(ctx, req)
+	})
+}
+
 func (t timedHost) HurryMigration(ctx context.Context, uuid string, mode hypervisor.HurryMode) error {
 	return t.do(ctx, "HurryMigration", t.call, func(ctx context.Context) error {
 		return t.Host.HurryMigration(ctx, uuid, mode)

@@ -109,6 +109,14 @@ var hostTable = (&table[spec.Host]{
 		textField("peer_uri", func(h *spec.Host) *string { return &h.PeerURI }).
 			withDefaultDoc("uri").withDoc("how other hosts reach this one for migrations").
 			withCheck(func(a *arg, h *spec.Host) { a.checkURI(h.PeerURI) }),
+		textField("live_migration_inbound_addr", func(h *spec.Host) *string { return &h.InboundAddress }).
+			withDefaultDoc("found by a test").
+			withDoc("this host's name or IP address on the network that carries live migrations").
+			withCheck(func(a *arg, h *spec.Host) {
+				if err := spec.CheckInboundAddress(h.InboundAddress); err != nil {
+					a.invalid("%v.", err)
+				}
+			}),
 		refField("zone", "zone", func(h *spec.Host) *spec.Address { return &h.Zone }).withDoc("the availability zone"),
 		enumField("mode", []spec.Mode{spec.ModeActive, spec.ModeCordon, spec.ModeDrain, spec.ModeFenced}, nil,
 			func(h *spec.Host) *spec.Mode { return &h.Mode }).

@@ -10,6 +10,7 @@ import (
 	"github.com/charmbracelet/x/term"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/internal/escape"
@@ -67,7 +68,7 @@ func (l *Lines) Reset() {
 // Close does nothing, because lines are not buffered.
 func (l *Lines) Close() {}
 
-// Report writes a line if the event starts or ends an operation.
+// Report writes a line if the event starts or ends an operation, or is a warning.
 func (l *Lines) Report(e wire.Event) error {
 	o := e.Operation
 	switch {
@@ -75,6 +76,9 @@ func (l *Lines) Report(e wire.Event) error {
 		return nil
 	case e.Type == wire.EventFinished:
 		return l.printFinished(o, e.At)
+	case e.Step == state.StepRoute && e.Message != "":
+		_, err := fmt.Fprintf(l.w, "%s: %s %s\n", l.labels.Subject(o), l.paint.Warn("warning:"), escape.Line(e.Message))
+		return err
 	case !l.begun[o.ID] && o.Phase == "running":
 		l.begun[o.ID], l.started[o.ID] = true, e.At
 		_, err := fmt.Fprintf(l.w, "%s: %s ...\n", l.labels.Subject(o), l.labels.action(o))

@@ -79,6 +79,13 @@ func testPeers(t *testing.T, s *suite) {
 	if err := s.a.CheckPeer(ctx, s.Unreachable.URI); err == nil {
 		t.Error("a peer where nothing answers passes the check")
 	}
+	route, err := s.a.FindRoute(ctx, hypervisor.RouteRequest{Dest: s.Hosts[1]})
+	if err != nil || route.Via == "" || route.NoPostCopy {
+		t.Errorf("route %+v: %v", route, err)
+	}
+	if _, err := s.a.FindRoute(ctx, hypervisor.RouteRequest{Dest: s.Unreachable}); err == nil {
+		t.Error("there is a route to a peer where nothing answers")
+	}
 	after, err := s.a.ListDomains(ctx)
 	must(t, err)
 	if len(after) != len(before) {

@@ -3,7 +3,6 @@ package libvirt
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"syscall"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -74,17 +73,8 @@ func sentinelFor(err error, kind callKind) error {
 	return hypervisor.ErrUnknown
 }
 
-// sentinelForReply maps an error reply from libvirt to a sentinel.
-func sentinelForReply(libvirtErr golibvirt.Error) error { return sentinelFor(libvirtErr, changeCall) }
-
 // hasErrorCode reports whether err is a reply from libvirt with the given code.
 func hasErrorCode(err error, code golibvirt.ErrorNumber) bool { return reply.HasCode(err, code) }
-
-// hasErrorText reports whether err is a reply from libvirt whose message contains words.
-func hasErrorText(err error, words string) bool {
-	answer, ok := reply.From(err)
-	return ok && strings.Contains(answer.Message, words)
-}
 
 // abortedError is libvirt's message about an aborted job. It says so itself, and isn't preceded by the sentinel's text.
 type abortedError string

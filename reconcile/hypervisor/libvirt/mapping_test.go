@@ -78,64 +78,6 @@ func TestPoolDefinitionFollowsFromThePath(t *testing.T) {
 	}
 }
 
-func TestMigrateFlags(t *testing.T) {
-	always := golibvirt.MigratePeer2peer | golibvirt.MigrateLive | golibvirt.MigratePersistDest |
-		golibvirt.MigrateUndefineSource | golibvirt.MigrateChangeProtection
-	cases := map[string]struct {
-		req       hypervisor.MigrateRequest
-		tls       bool
-		with, not golibvirt.DomainMigrateFlags
-	}{
-		"plain": {hypervisor.MigrateRequest{}, false, always,
-			golibvirt.MigrateUnsafe | golibvirt.MigrateNonSharedInc | golibvirt.MigrateTLS},
-		"shared": {hypervisor.MigrateRequest{SharedStorage: true}, false, always | golibvirt.MigrateUnsafe,
-			golibvirt.MigrateNonSharedInc},
-		"copy": {hypervisor.MigrateRequest{CopyDisks: []string{"/a"}}, false, always | golibvirt.MigrateNonSharedInc,
-			golibvirt.MigrateUnsafe},
-		"tls": {hypervisor.MigrateRequest{}, true, always | golibvirt.MigrateTLS, golibvirt.MigrateUnsafe},
-	}
-	for name, c := range cases {
-		if got := migrateFlags(c.req, c.tls); got&c.with != c.with || got&c.not != 0 {
-			t.Errorf("%s: flags %#x", name, got)
-		}
-	}
-}
-
-func TestMigrateParams(t *testing.T) {
-	const text = `<domain><metadata/><devices><disk><source file="/a"/><target dev="vda"/></disk>` +
-		`<disk><source file="/b"/><target dev="vdb"/></disk></devices></domain>`
-	params, err := migrateParams(hypervisor.MigrateRequest{
-		Stamp: hypervisor.Stamp{Generation: 8}, CopyDisks: []string{"/b", "/a"}, BandwidthMiBps: 30,
-	}, text, text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, param := range params {
-		value := fmt.Sprint(param.Value.I)
-		if strings.Contains(value, `generation="8"`) {
-			value = "XML with the stamp"
-		}
-		got = append(got, param.Field+"="+value)
-	}
-	want := []string{
-		"destination_xml=XML with the stamp", "persistent_xml=XML with the stamp", "bandwidth=30",
-		"migrate_disks=vdb", "migrate_disks=vda",
-	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("-want +got:\n%s", diff)
-	}
-}
-
-func TestPeerMustMeanTheSameElsewhere(t *testing.T) {
-	if _, err := peerEndpoint("qemu:///system"); err == nil || !strings.Contains(err.Error(), "peer_uri") {
-		t.Errorf("got %v", err)
-	}
-	if _, err := peerEndpoint("qemu+tcp://kvm2/system"); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestJobOf(t *testing.T) {
 	param := func(name string, value any) golibvirt.TypedParam {
 		return golibvirt.TypedParam{Field: name, Value: golibvirt.TypedParamValue{I: value}}

@@ -1,7 +1,6 @@
 package libvirt
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +9,8 @@ import (
 	golibvirt "github.com/digitalocean/go-libvirt"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
-	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/migration"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
 
 // progressInterval is the interval at which a migration's progress is polled.
@@ -61,12 +60,12 @@ type migrationArgs struct {
 func (h *host) prepareMigration(
 	ctx context.Context, dom golibvirt.Domain, req hypervisor.MigrateRequest,
 ) (migrationArgs, error) {
-	args := migrationArgs{peer: cmp.Or(req.Dest.PeerURI, req.Dest.URI)}
-	peer, err := peerEndpoint(args.peer)
+	args := migrationArgs{peer: migration.PeerURI(req.Dest)}
+	peer, err := migration.ParsePeer(args.peer)
 	if err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
-	args.flags = migrateFlags(req, h.opts.MigrateTLS || peer.Transport == dial.TransportTLS)
+	args.flags = migration.Flags(req, peer)
 	live, err := h.migratableXML(ctx, dom, 0)
 	if err != nil {
 		return args, err
@@ -75,7 +74,7 @@ func (h *host) prepareMigration(
 	if err != nil {
 		return args, err
 	}
-	if args.params, err = migrateParams(req, live, persistent); err != nil {
+	if args.params, err = migration.Params(req, live, persistent); err != nil {
 		return args, fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
 	if req.MaxDowntimeMs <= 0 {
@@ -86,107 +85,12 @@ func (h *host) prepareMigration(
 	})
 }
 
-// peerEndpoint parses the URI of a peer. It refuses unix sockets, which another host would resolve to itself.
-func peerEndpoint(uri string) (dial.Endpoint, error) {
-	e, err := dial.ParseURI(uri)
-	if err == nil && e.Transport == dial.TransportUnix {
-		err = fmt.Errorf("%s can't be reached from another host: set the destination's peer_uri", uri)
-	}
-	return e, err
-}
-
-// migrateFlags returns libvirt's flags for a request. Migrations are peer to peer, so that the death of a controller
-// strands no guest. MigrateUnsafe is set only if the spec declares the storage shared, which libvirt can't detect for a
-// plain directory.
-func migrateFlags(req hypervisor.MigrateRequest, tls bool) golibvirt.DomainMigrateFlags {
-	flags := golibvirt.MigratePeer2peer | golibvirt.MigrateLive | golibvirt.MigratePersistDest |
-		golibvirt.MigrateUndefineSource | golibvirt.MigrateChangeProtection | golibvirt.MigrateAbortOnError
-	if !req.NoAutoConverge {
-		flags |= golibvirt.MigrateAutoConverge
-	}
-	if req.PostCopy {
-		flags |= golibvirt.MigratePostcopy
-	}
-	if req.SharedStorage {
-		flags |= golibvirt.MigrateUnsafe
-	}
-	if len(req.CopyDisks) > 0 {
-		flags |= golibvirt.MigrateNonSharedInc
-	}
-	if tls {
-		flags |= golibvirt.MigrateTLS
-	}
-	return flags
-}
-
-// noViewerRelocation is a graphics URI that keeps libvirt from redirecting SPICE viewers, which it does only for the
-// scheme spice (qemuMigrationSrcGraphicsRelocate). It would send them to the destination's listen address, 127.0.0.1.
-// For a tunnelled viewer that is its own machine, where the port may belong to another guest.
-const noViewerRelocation = "vnc://localhost"
-
-func migrateParams(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt.TypedParam, error) {
-	destLive, err := domainxml.Retarget(live, req.Stamp, req.NICs, req.Renames)
-	if err != nil {
-		return nil, err
-	}
-	destPersistent, err := domainxml.Retarget(persistent, req.Stamp, req.NICs, req.Renames)
-	if err != nil {
-		return nil, err
-	}
-	params := []golibvirt.TypedParam{
-		textParam(golibvirt.MigrateParamDestXML, destLive),
-		textParam(golibvirt.MigrateParamPersistXML, destPersistent),
-	}
-	if decoded, err := domainxml.Decode(live); err == nil && decoded.SPICE {
-		params = append(params, textParam(golibvirt.MigrateParamGraphicsURI, noViewerRelocation))
-	}
-	if req.BandwidthMiBps > 0 {
-		params = append(params, golibvirt.TypedParam{
-			Field: golibvirt.MigrateParamBandwidth,
-			Value: *golibvirt.NewTypedParamValueUllong(uint64(req.BandwidthMiBps)),
-		})
-	}
-	if len(req.CopyDisks) == 0 {
-		return params, nil
-	}
-	devices, err := diskDevices(live, req.CopyDisks)
-	for _, dev := range devices {
-		params = append(params, textParam(golibvirt.MigrateParamMigrateDisks, dev))
-	}
-	return params, err
-}
-
-// diskDevices returns the device names, such as vda, of the disks with the given paths.
-func diskDevices(text string, paths []string) ([]string, error) {
-	decoded, err := domainxml.Decode(text)
-	if err != nil {
-		return nil, err
-	}
-	devs := map[string]string{}
-	for _, d := range decoded.Disks {
-		devs[d.Path] = d.Dev
-	}
-	var devices []string
-	for _, path := range paths {
-		dev, ok := devs[path]
-		if !ok {
-			return nil, fmt.Errorf("the domain has no disk %s", path)
-		}
-		devices = append(devices, dev)
-	}
-	return devices, nil
-}
-
 func (h *host) migratableXML(
 	ctx context.Context, dom golibvirt.Domain, extra golibvirt.DomainXMLFlags,
 ) (string, error) {
 	return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
 		return rpc.DomainGetXMLDesc(dom, golibvirt.DomainXMLMigratable|golibvirt.DomainXMLSecure|extra)
 	})
-}
-
-func textParam(name, value string) golibvirt.TypedParam {
-	return golibvirt.TypedParam{Field: name, Value: *golibvirt.NewTypedParamValueString(value)}
 }
 
 // withMigrationProgress runs fn, and meanwhile polls the migration over the shared connection and reports its progress.
@@ -223,18 +127,19 @@ func (h *host) withMigrationProgress(
 // classifyMigrationError chooses the sentinel for a failed migration. libvirt's error may come from either host and any
 // phase, so the failure is definite only if the guest is still on this host in its previous state.
 func (h *host) classifyMigrationError(ctx context.Context, dom golibvirt.Domain, before domainState, err error) error {
-	var libvirtErr golibvirt.Error
-	if err == nil || !errors.As(err, &libvirtErr) {
+	answer, answered := reply.From(err)
+	if !answered {
 		return err
 	}
 	after, readErr := h.readState(ctx, dom)
 	switch {
-	case readErr != nil:
-		return fmt.Errorf("%w: %w (and then: %w)", hypervisor.ErrUnknown, err, readErr)
-	case after.state != before.state:
+	case readErr != nil: // It isn't wrapped, because its sentinel would claim that nothing has changed.
+		return fmt.Errorf("%w: %w (and then: %v)", hypervisor.ErrUnknown, err, readErr)
+	case after.state != before.state, after.state == golibvirt.DomainPaused && after.reason != before.reason:
+		// A guest that was paused all along shows only by the reason that a migration has left it half-way.
 		return fmt.Errorf("%w: %w", hypervisor.ErrUnknown, err)
 	}
-	switch sentinel := sentinelForReply(libvirtErr); {
+	switch sentinel := answer.Sentinel(); {
 	case errors.Is(sentinel, hypervisor.ErrAborted), errors.Is(sentinel, hypervisor.ErrState),
 		errors.Is(sentinel, hypervisor.ErrNoSpace):
 		return fmt.Errorf("%w: %w", sentinel, err)

@@ -22,10 +22,6 @@ type Options struct {
 	BackoffMin        time.Duration // pause after the first failed dial; 0: 200 ms
 	BackoffMax        time.Duration // longest pause between dials; 0: 15 s
 
-	// MigrateTLS makes QEMU encrypt every migration. By default only migrations to qemu+tls:// hosts are encrypted,
-	// because only those hosts are known to have certificates.
-	MigrateTLS bool
-
 	// Dial replaces the driver's own dialling; for tests.
 	Dial func(ctx context.Context, endpoint dial.Endpoint) (net.Conn, error)
 }

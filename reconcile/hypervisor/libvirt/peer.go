@@ -9,7 +9,9 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/migration"
 )
 
 // CheckPeer implements hypervisor.Facts. libvirt has no call that only logs in to a peer, so this starts a migration
@@ -18,15 +20,15 @@ import (
 // sent that could define or start a domain on the peer.
 //
 // This checks name resolution, port, host key or certificate, and login as this host's libvirtd performs them. It
-// doesn't check QEMU's migration ports (49152-49215). A probe left behind by a crash is hidden from ListDomains and
+// leaves the way of the data to FindRoute. A probe left behind by a crash is hidden from ListDomains and
 // removed by the next check of the same peer.
 func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 	action := "log in to " + peerURI
-	if _, err := peerEndpoint(peerURI); err != nil {
+	if _, err := migration.ParsePeer(peerURI); err != nil {
 		return h.failAs(action, hypervisor.ErrRefused, "%v", err)
 	}
 	id := uuid.NewSHA1(poolNamespace, []byte("probe "+peerURI))
-	dom := golibvirt.Domain{Name: "np-probe-" + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
+	dom := golibvirt.Domain{Name: migration.ProbePrefix + id.String()[:8], UUID: golibvirt.UUID(id), ID: -1}
 	if err := h.defineXML(ctx, domainxml.ProbeXML(dom.Name, id.String())); err != nil {
 		return h.failRead(action, err)
 	}
@@ -45,10 +47,10 @@ func (h *host) CheckPeer(ctx context.Context, peerURI string) error {
 func migrateProbe(s *session, dom golibvirt.Domain, peerURI string) error {
 	another := domainxml.ProbeXML(dom.Name, uuid.NewSHA1(uuid.UUID(dom.UUID), []byte("another")).String())
 	_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{peerURI},
-		[]golibvirt.TypedParam{textParam(golibvirt.MigrateParamDestXML, another)}, nil,
+		[]golibvirt.TypedParam{migration.TextParam(golibvirt.MigrateParamDestXML, another)}, nil,
 		golibvirt.MigratePeer2peer|golibvirt.MigrateOffline|golibvirt.MigratePersistDest)
 	switch {
-	case hasErrorText(err, "does not match source"):
+	case hasErrorCode(err, golibvirt.ErrConfigUnsupported):
 		return nil
 	case err == nil:
 		return errors.New("the probe was migrated, which should be impossible")
@@ -56,4 +58,32 @@ func migrateProbe(s *session, dom golibvirt.Domain, peerURI string) error {
 		return fmt.Errorf("%w: %w", hypervisor.ErrRefused, err)
 	}
 	return err
+}
+
+// FindRoute implements hypervisor.Migration. It uses a dedicated connection to each host. If ctx ends, that to
+// the source stays open until its probe is removed.
+func (h *host) FindRoute(ctx context.Context, req hypervisor.RouteRequest) (hypervisor.Route, error) {
+	action, untested := "test the route to "+req.Dest.Name, hypervisor.Route{Address: req.Address}
+	endpoint, err := dial.ParseURI(req.Dest.URI)
+	if err != nil {
+		return untested, h.failAs(action, hypervisor.ErrRefused, "%v", err)
+	}
+	dest, err := openSession(ctx, endpoint, h.opts)
+	if err != nil {
+		return untested, h.failRead(action, err)
+	}
+	defer dest.close(errClosed)
+	found := make(chan hypervisor.Route, 1)
+	err = h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
+		ends := migration.Ends{Source: s.rpc, Dest: dest.rpc, Patience: h.opts.DialTimeout}
+		route, err := migration.FindRoute(ends, req)
+		found <- route
+		return err
+	})
+	select {
+	case route := <-found:
+		return route, h.failRead(action, err)
+	default:
+		return untested, h.failRead(action, err)
+	}
 }

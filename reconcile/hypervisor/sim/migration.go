@@ -153,6 +153,8 @@ func (w *World) checkDestination(h, dest *host, d *domain, req hypervisor.Migrat
 	switch {
 	case there != nil && there.Power.Active():
 		return 0, fmt.Errorf("%w: it is %s on %s", hypervisor.ErrRefused, there.Power, dest.name)
+	case req.PostCopy && dest.refusesPostCopy():
+		return 0, fmt.Errorf("%w: %s doesn't support post-copy", hypervisor.ErrRefused, dest.name)
 	case there != nil && there.Def.Name != def.Name,
 		there == nil && dest.names[def.Name] != "":
 		return 0, fmt.Errorf("%w: another domain of that name or UUID is on %s", hypervisor.ErrRefused, dest.name)

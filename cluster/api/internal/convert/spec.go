@@ -45,6 +45,9 @@ func DecodeSpec(w *wire.Spec) (*spec.Spec, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.CheckRoutes(); err != nil {
+		return nil, err
+	}
 	return s, checkAddresses(s)
 }
 

@@ -7,3 +7,24 @@ func ProbeXML(name, uuid string) string {
 		`<metadata><` + Prefix + `:probe xmlns:` + Prefix + `="` + Namespace + `"/></metadata>` +
 		`<memory unit="MiB">1</memory><vcpu>1</vcpu><os><type>hvm</type></os></domain>`
 }
+
+// MovingProbeXML returns the XML of a temporary domain that is started and sent to another host, to test the way
+// that a migration takes. It is emulated, so the hosts' CPUs don't matter. Decode sets Probe for it too.
+func MovingProbeXML(name, uuid, arch, machine string) string {
+	bios, cpu := "", ""
+	if ProbeExpires(arch) {
+		bios = `<bios rebootTimeout="60000"/>`
+	}
+	if arch == "aarch64" { // The default is a 32-bit CPU, which some builds of QEMU lack.
+		cpu = `<cpu mode="custom"><model>cortex-a57</model></cpu>`
+	}
+	return `<domain type="qemu"><name>` + escape(name) + `</name><uuid>` + escape(uuid) + `</uuid>` +
+		`<metadata><` + Prefix + `:probe xmlns:` + Prefix + `="` + Namespace + `"/></metadata>` +
+		`<memory unit="MiB">4</memory><vcpu>1</vcpu>` + cpu +
+		`<os><type arch="` + escape(arch) + `" machine="` + escape(machine) + `">hvm</type>` + bios + `</os>` +
+		`<on_reboot>destroy</on_reboot>` +
+		`<devices><controller type="usb" model="none"/><memballoon model="none"/></devices></domain>`
+}
+
+// ProbeExpires reports whether a running domain of MovingProbeXML ends after a minute, when its BIOS gives up booting.
+func ProbeExpires(arch string) bool { return isX86(arch) }

@@ -1,0 +1,131 @@
+package migration
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"strings"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+)
+
+// PeerURI returns the URI by which other hosts log in to a host.
+func PeerURI(dest hypervisor.Target) string { return cmp.Or(dest.PeerURI, dest.URI) }
+
+// ParsePeer parses the URI of a peer. It refuses unix sockets, which another host would resolve to itself.
+func ParsePeer(uri string) (dial.Endpoint, error) {
+	e, err := dial.ParseURI(uri)
+	if err == nil && e.Transport == dial.TransportUnix {
+		err = fmt.Errorf("%s can't be reached from another host: set the destination's peer_uri", uri)
+	}
+	return e, err
+}
+
+// Flags returns libvirt's flags for a request. Migrations are peer to peer, so that the death of a controller
+// strands no guest. MigrateUnsafe is set only if the spec declares the storage shared, which libvirt can't detect for a
+// plain directory.
+func Flags(req hypervisor.MigrateRequest, peer dial.Endpoint) golibvirt.DomainMigrateFlags {
+	flags := golibvirt.MigratePeer2peer | golibvirt.MigrateLive | golibvirt.MigratePersistDest |
+		golibvirt.MigrateUndefineSource | golibvirt.MigrateChangeProtection | golibvirt.MigrateAbortOnError
+	if !req.NoAutoConverge {
+		flags |= golibvirt.MigrateAutoConverge
+	}
+	if req.PostCopy {
+		flags |= golibvirt.MigratePostcopy
+	}
+	if req.SharedStorage {
+		flags |= golibvirt.MigrateUnsafe
+	}
+	if len(req.CopyDisks) > 0 {
+		flags |= golibvirt.MigrateNonSharedInc
+	}
+	return flags | tlsFlag(req.Encryption, peer)
+}
+
+// tlsFlag returns MigrateTLS or 0.
+func tlsFlag(choice hypervisor.Encryption, peer dial.Endpoint) golibvirt.DomainMigrateFlags {
+	if choice == hypervisor.EncryptAlways ||
+		choice == hypervisor.EncryptLikeLogin && peer.Transport == dial.TransportTLS {
+		return golibvirt.MigrateTLS
+	}
+	return 0
+}
+
+// uriParam directs both memory and disks to an address. It has no port, so the destination picks free ones.
+func uriParam(address string) golibvirt.TypedParam {
+	if strings.Contains(address, ":") {
+		address = "[" + address + "]"
+	}
+	return TextParam(golibvirt.MigrateParamURI, (&url.URL{Scheme: "tcp", Host: address}).String())
+}
+
+// noViewerRelocation is a graphics URI that keeps libvirt from redirecting SPICE viewers, which it does only for the
+// scheme spice (qemuMigrationSrcGraphicsRelocate). It would send them to the destination's listen address, 127.0.0.1.
+// For a tunnelled viewer that is its own machine, where the port may belong to another guest.
+const noViewerRelocation = "vnc://localhost"
+
+// Params returns libvirt's parameters for a request, given the domain's live and persistent XML.
+func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt.TypedParam, error) {
+	destLive, err := domainxml.Retarget(live, req.Stamp, req.NICs, req.Renames)
+	if err != nil {
+		return nil, err
+	}
+	destPersistent, err := domainxml.Retarget(persistent, req.Stamp, req.NICs, req.Renames)
+	if err != nil {
+		return nil, err
+	}
+	params := []golibvirt.TypedParam{
+		TextParam(golibvirt.MigrateParamDestXML, destLive),
+		TextParam(golibvirt.MigrateParamPersistXML, destPersistent),
+	}
+	if decoded, err := domainxml.Decode(live); err == nil && decoded.SPICE {
+		params = append(params, TextParam(golibvirt.MigrateParamGraphicsURI, noViewerRelocation))
+	}
+	if req.Address != "" {
+		params = append(params, uriParam(req.Address))
+	}
+	if req.BandwidthMiBps > 0 {
+		params = append(params, golibvirt.TypedParam{
+			Field: golibvirt.MigrateParamBandwidth,
+			Value: *golibvirt.NewTypedParamValueUllong(uint64(req.BandwidthMiBps)),
+		})
+	}
+	if len(req.CopyDisks) == 0 {
+		return params, nil
+	}
+	devices, err := diskDevices(live, req.CopyDisks)
+	for _, dev := range devices {
+		params = append(params, TextParam(golibvirt.MigrateParamMigrateDisks, dev))
+	}
+	return params, err
+}
+
+// diskDevices returns the device names, such as vda, of the disks with the given paths.
+func diskDevices(text string, paths []string) ([]string, error) {
+	decoded, err := domainxml.Decode(text)
+	if err != nil {
+		return nil, err
+	}
+	devs := map[string]string{}
+	for _, d := range decoded.Disks {
+		devs[d.Path] = d.Dev
+	}
+	var devices []string
+	for _, path := range paths {
+		dev, ok := devs[path]
+		if !ok {
+			return nil, fmt.Errorf("the domain has no disk %s", path)
+		}
+		devices = append(devices, dev)
+	}
+	return devices, nil
+}
+
+// TextParam returns a parameter of type string.
+func TextParam(name, value string) golibvirt.TypedParam {
+	return golibvirt.TypedParam{Field: name, Value: *golibvirt.NewTypedParamValueString(value)}
+}

@@ -1,0 +1,73 @@
+package migration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+)
+
+func TestMigrateFlags(t *testing.T) {
+	always := golibvirt.MigratePeer2peer | golibvirt.MigrateLive | golibvirt.MigratePersistDest |
+		golibvirt.MigrateUndefineSource | golibvirt.MigrateChangeProtection
+	cases := map[string]struct {
+		req       hypervisor.MigrateRequest
+		login     dial.Transport
+		with, not golibvirt.DomainMigrateFlags
+	}{
+		"plain": {hypervisor.MigrateRequest{}, "ssh", always,
+			golibvirt.MigrateUnsafe | golibvirt.MigrateNonSharedInc | golibvirt.MigrateTLS},
+		"shared": {hypervisor.MigrateRequest{SharedStorage: true}, "ssh", always | golibvirt.MigrateUnsafe,
+			golibvirt.MigrateNonSharedInc},
+		"copy": {hypervisor.MigrateRequest{CopyDisks: []string{"/a"}}, "ssh", always | golibvirt.MigrateNonSharedInc,
+			golibvirt.MigrateUnsafe},
+		"always": {hypervisor.MigrateRequest{Encryption: hypervisor.EncryptAlways}, "ssh", golibvirt.MigrateTLS, 0},
+		"never":  {hypervisor.MigrateRequest{Encryption: hypervisor.EncryptNever}, "tls", always, golibvirt.MigrateTLS},
+		"tls":    {hypervisor.MigrateRequest{}, "tls", always | golibvirt.MigrateTLS, golibvirt.MigrateUnsafe},
+	}
+	for name, c := range cases {
+		if got := Flags(c.req, dial.Endpoint{Transport: c.login}); got&c.with != c.with || got&c.not != 0 {
+			t.Errorf("%s: flags %#x", name, got)
+		}
+	}
+}
+
+func TestMigrateParams(t *testing.T) {
+	const text = `<domain><metadata/><devices><disk><source file="/a"/><target dev="vda"/></disk>` +
+		`<disk><source file="/b"/><target dev="vdb"/></disk></devices></domain>`
+	params, err := Params(hypervisor.MigrateRequest{
+		Stamp: hypervisor.Stamp{Generation: 8}, CopyDisks: []string{"/b", "/a"}, BandwidthMiBps: 30, Address: "fd00::2",
+	}, text, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, param := range params {
+		value := fmt.Sprint(param.Value.I)
+		if strings.Contains(value, `generation="8"`) {
+			value = "XML with the stamp"
+		}
+		got = append(got, param.Field+"="+value)
+	}
+	want := []string{
+		"destination_xml=XML with the stamp", "persistent_xml=XML with the stamp", "migrate_uri=tcp://[fd00::2]",
+		"bandwidth=30", "migrate_disks=vdb", "migrate_disks=vda",
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+}
+
+func TestPeerMustMeanTheSameElsewhere(t *testing.T) {
+	if _, err := ParsePeer("qemu:///system"); err == nil || !strings.Contains(err.Error(), "peer_uri") {
+		t.Errorf("got %v", err)
+	}
+	if _, err := ParsePeer("qemu+tcp://kvm2/system"); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,0 +1,170 @@
+package migration
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	golibvirt "github.com/digitalocean/go-libvirt"
+	"github.com/google/uuid"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
+)
+
+// Ends are the connections to a migration's source and destination.
+type Ends struct {
+	Source, Dest *golibvirt.Libvirt
+	Patience     time.Duration // how long the source may take to connect
+}
+
+// These errors say how far a probe got.
+var (
+	errNotAccepted = errors.New("receive a probe")
+	errNotSent     = errors.New("send a probe")
+	errSilence     = errors.New("no answer, as if a firewall dropped the packets")
+)
+
+// ProbePrefix begins the name of every probe.
+const ProbePrefix = "np-probe-"
+
+// prober migrates probes: tiny domains without devices. It calls the phases of libvirt's migration protocol one by one,
+// as libvirt's own client does. That shows the address that the destination advertises, and which end fails, in any
+// language. No phase may be skipped: a destination that gets no cookie from Begin crashes.
+//
+// If this process dies, the destination destroys its probe at once. The source can't be told to, because libvirt
+// refuses to migrate such a domain. Its probe switches itself off, or else is found by destroyOrphans.
+type prober struct {
+	Ends
+	hostname      string // the destination's
+	arch, machine string
+	name          string // stays the same for a pair of hosts, because libvirt keeps a log file for each name
+}
+
+func newProber(ends Ends) (*prober, error) {
+	source, err := readPlatform(ends.Source)
+	if err != nil {
+		return nil, err
+	}
+	dest, err := readPlatform(ends.Dest)
+	if err != nil {
+		return nil, err
+	}
+	pair := uuid.NewSHA1(uuid.Nil, []byte(source.UUID+dest.UUID))
+	p := &prober{Ends: ends, arch: source.Arch, name: ProbePrefix + pair.String()[:8]}
+	if p.machine, err = commonMachine(source, dest); err != nil {
+		return nil, err
+	}
+	p.hostname, err = ends.Dest.ConnectGetHostname()
+	return p, err
+}
+
+// maxProbes limits the probes that different processes have between the same hosts at once.
+const maxProbes = 8
+
+// start starts a probe at the source, under the first free name.
+func (p *prober) start() (dom golibvirt.Domain, err error) {
+	flags := golibvirt.DomainStartPaused
+	if domainxml.ProbeExpires(p.arch) {
+		flags = 0
+	}
+	for slot := range maxProbes {
+		text := domainxml.MovingProbeXML(fmt.Sprintf("%s-%d", p.name, slot), uuid.NewString(), p.arch, p.machine)
+		dom, err = p.Source.DomainCreateXML(text, flags)
+		if err == nil {
+			return dom, nil
+		}
+		if !reply.HasCode(err, golibvirt.ErrOperationFailed) { // This is the code for a name that is taken.
+			break
+		}
+	}
+	return dom, fmt.Errorf("start a probe: %w", err)
+}
+
+// transfer is a migration of a probe for which the destination is listening.
+type transfer struct {
+	dom    golibvirt.Domain
+	uri    string
+	cookie []byte
+	flags  golibvirt.DomainMigrateFlags
+}
+
+// sourceFlags make one job of all phases at the source.
+func (t transfer) sourceFlags() golibvirt.DomainMigrateFlags {
+	return t.flags | golibvirt.MigrateChangeProtection
+}
+
+// cancelled tells the last two phases to give a migration up.
+const cancelled = 1
+
+// offer tests only whether the destination would receive a probe. It returns the address that the probe would go to.
+func (p *prober) offer(address string, flags golibvirt.DomainMigrateFlags) (via string, err error) {
+	return p.withTransfer(address, flags, func(transfer) error { return nil })
+}
+
+// send copies a probe to the destination, and returns the address that it went to.
+func (p *prober) send(address string, flags golibvirt.DomainMigrateFlags) (via string, err error) {
+	return p.withTransfer(address, flags, p.perform)
+}
+
+// withTransfer runs fn between the preparation of a transfer and its cancellation.
+func (p *prober) withTransfer(
+	address string, flags golibvirt.DomainMigrateFlags, fn func(transfer) error,
+) (via string, err error) {
+	dom, err := p.start()
+	if err != nil {
+		return address, err
+	}
+	defer func() { _ = p.Source.DomainDestroy(dom) }() // destroyOrphans makes up for a failure.
+	t := transfer{dom: dom, flags: flags | golibvirt.MigrateLive}
+	cookie, text, err := p.Source.DomainMigrateBegin3Params(dom, nil, uint32(t.sourceFlags()))
+	if err != nil {
+		return address, fmt.Errorf("begin to migrate a probe: %w", err)
+	}
+	defer func() { _ = p.Source.DomainMigrateConfirm3Params(dom, nil, nil, uint32(t.sourceFlags()), cancelled) }()
+	params := []golibvirt.TypedParam{TextParam(golibvirt.MigrateParamDestXML, text)}
+	if address != "" {
+		params = append(params, uriParam(address))
+	}
+	cookie, uri, err := p.Dest.DomainMigratePrepare3Params(params, cookie, uint32(t.flags))
+	if reply.Is(err) {
+		err = fmt.Errorf("%w: %w", errNotAccepted, err)
+	}
+	if err != nil {
+		return address, err
+	}
+	defer p.cancel(t)
+	t.cookie, t.uri = cookie, strings.Join(uri, "")
+	return hostOf(t.uri), fn(t)
+}
+
+// cancel makes the destination discard its probe. libvirt answers with an error even if it did.
+func (p *prober) cancel(t transfer) {
+	name := []golibvirt.TypedParam{TextParam(golibvirt.MigrateParamDestName, t.dom.Name)}
+	_, _, _ = p.Dest.DomainMigrateFinish3Params(name, nil, uint32(t.flags), cancelled)
+}
+
+// perform sends the probe's memory.
+func (p *prober) perform(t transfer) error {
+	timeout := time.AfterFunc(p.Patience, func() { _ = p.Source.DomainDestroy(t.dom) })
+	params := []golibvirt.TypedParam{TextParam(golibvirt.MigrateParamURI, t.uri)}
+	_, err := p.Source.DomainMigratePerform3Params(t.dom, nil, params, t.cookie, t.sourceFlags())
+	switch inTime := timeout.Stop(); {
+	case !reply.Is(err):
+		return err
+	case !inTime:
+		return errSilence
+	}
+	return fmt.Errorf("%w: %w", errNotSent, err)
+}
+
+// hostOf returns the host in a migration URI, which libvirt writes as tcp:HOST:PORT or tcp://HOST:PORT.
+func hostOf(uri string) string {
+	host, _, err := net.SplitHostPort(strings.Trim(strings.TrimPrefix(uri, "tcp:"), "/"))
+	if err != nil {
+		return uri
+	}
+	return host
+}

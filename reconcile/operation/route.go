@@ -1,0 +1,144 @@
+package operation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// stepNoPostCopy is committed before a migration starts without the post-copy that the spec asks for. It tells a later
+// run to hurry that migration in another way.
+const stepNoPostCopy = "no post-copy"
+
+// routeStep fails a migration that can't work before any image is uploaded for it. A resumed run may find the guest on
+// its way, so it looks for the route only if it has to send the guest.
+func routeStep() Step {
+	return Step{
+		Name: state.StepRoute,
+		Does: "Unless that was done recently, send a tiny probe to the destination to test its address, port, " +
+			"certificates and support for post-copy.",
+		Is: func(_ context.Context, r *Runner) (bool, error) { return r.resumed, nil },
+		Do: func(ctx context.Context, r *Runner) error { return r.ensureRoute(ctx) },
+	}
+}
+
+// RouteRequest returns what the spec demands of migrations to a host.
+func RouteRequest(settings *spec.Migration, to *spec.Host) hypervisor.RouteRequest {
+	return hypervisor.RouteRequest{
+		Dest:    hypervisor.Target{Name: to.Name, URI: to.URI, PeerURI: to.PeerURI},
+		Address: to.InboundAddress, Encryption: encryptionOf(settings), PostCopy: settings.OnTimeout == spec.PostCopy,
+	}
+}
+
+func encryptionOf(settings *spec.Migration) hypervisor.Encryption {
+	switch settings.NativeTLS {
+	case spec.TLSAlways:
+		return hypervisor.EncryptAlways
+	case spec.TLSNever:
+		return hypervisor.EncryptNever
+	}
+	return hypervisor.EncryptLikeLogin
+}
+
+// ensureRoute sets r.route, and tells the user where it differs from what they would expect.
+func (r *Runner) ensureRoute(ctx context.Context) error {
+	if r.route != nil {
+		return nil
+	}
+	route, err := r.findRoute(ctx)
+	if err != nil {
+		return err
+	}
+	if route.Bypassed != "" {
+		r.warnOfRoute(fmt.Sprintf("its data goes to %s, because the host name %s doesn't work from %s",
+			route.Via, route.Bypassed, r.hostName(r.op.From)))
+	}
+	if route.NoPostCopy && r.allowsPostCopy() {
+		if err := r.commitStep(ctx, stepNoPostCopy); err != nil {
+			return err
+		}
+		r.warnOfRoute(fmt.Sprintf("%s doesn't accept post-copy, so at a timeout the guest is paused instead; "+
+			"novaplan doctor says how to mend that", r.hostName(r.op.To)))
+	}
+	r.route = &route
+	return nil
+}
+
+func (r *Runner) warnOfRoute(message string) {
+	r.log.Warn("the migration deviates from its settings", "how", message)
+	r.report(planner.Progress{Step: state.StepRoute, Message: message})
+}
+
+// findRoute returns a recent route, or has the source find one. Only a proven fault stops the migration: a guest may
+// well move between hosts that can't run the probe.
+func (r *Runner) findRoute(ctx context.Context) (hypervisor.Route, error) {
+	to := r.desired.Index.Hosts[r.op.To]
+	if to == nil {
+		return hypervisor.Route{}, fmt.Errorf("%s is no longer in the spec", r.hostName(r.op.To))
+	}
+	if route, ok := r.env.routes.get(r.desired, r.hostPair()); ok {
+		return route, nil
+	}
+	h, err := r.host(ctx, r.op.From)
+	if err != nil {
+		return hypervisor.Route{}, err
+	}
+	route, err := h.FindRoute(ctx, RouteRequest(&r.desired.Spec.Migration, to))
+	switch _, proven := errors.AsType[*hypervisor.RouteError](err); {
+	case proven:
+		return route, fmt.Errorf("%w; novaplan doctor says how to mend that", err)
+	case err != nil:
+		r.log.Warn("the migration's route is untested", "error", err)
+	default:
+		r.env.routes.put(r.desired, r.hostPair(), route)
+	}
+	return route, ctx.Err()
+}
+
+type hostPair struct{ from, to spec.Address }
+
+func (r *Runner) hostPair() hostPair { return hostPair{r.op.From, r.op.To} }
+
+// routeLifetime is the longest that a route is trusted, so that a server notices hosts that were mended.
+const routeLifetime = 10 * time.Minute
+
+// routeCache holds the routes that were found recently under one revision of the spec.
+type routeCache struct {
+	mu      sync.Mutex
+	desired *state.Desired
+	since   time.Time
+	routes  map[hostPair]hypervisor.Route
+}
+
+func (c *routeCache) isCurrent(desired *state.Desired) bool {
+	return c.desired == desired && time.Since(c.since) < routeLifetime
+}
+
+func (c *routeCache) get(desired *state.Desired, pair hostPair) (hypervisor.Route, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	route, ok := c.routes[pair]
+	return route, ok && c.isCurrent(desired)
+}
+
+func (c *routeCache) put(desired *state.Desired, pair hostPair, route hypervisor.Route) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.isCurrent(desired) {
+		c.desired, c.since, c.routes = desired, time.Now(), map[hostPair]hypervisor.Route{}
+	}
+	c.routes[pair] = route
+}
+
+func (c *routeCache) forget(pair hostPair) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.routes, pair)
+}

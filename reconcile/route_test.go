@@ -1,0 +1,54 @@
+package reconcile_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/sim"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// TestOnlyAProvenFaultStopsAMigration: hosts that can't run the probe may still move guests.
+func TestOnlyAProvenFaultStopsAMigration(t *testing.T) {
+	for fault, left := range map[error]int{hypervisor.ErrRefused: 0, &hypervisor.RouteError{Via: "kvm2"}: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, true)
+			l.startController()
+			defer l.kill()
+			l.wantInstances(2)
+			l.apply()
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "FindRoute", Err: fault})
+			l.setMode(1, spec.ModeDrain)
+			if err := l.c.AwaitOperations(t.Context(), l.approve()); err != nil || l.runningByHost()["kvm1"] != left {
+				t.Errorf("after %v: %v\n%s", fault, err, l.dump())
+			}
+			l.checkInvariants()
+		})
+	}
+}
+
+// TestPauseReplacesRefusedPostCopy, even for a controller that didn't start the migration.
+func TestPauseReplacesRefusedPostCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.spec.Migration.Timeout, l.spec.Migration.OnTimeout = time.Minute, spec.PostCopy
+		l.spec.Hosts[1].Capabilities = map[string]string{"post_copy": "false"}
+		l.startController()
+		l.wantInstances(2)
+		l.apply()
+		l.world.Inject(sim.Fault{Kind: sim.Stick, Host: "kvm1", Method: "Migrate"})
+		l.setMode(1, spec.ModeDrain)
+		ids, began := l.approve(), time.Now()
+		time.Sleep(30 * time.Second)
+		l.kill()
+		l.startController()
+		defer l.kill()
+		err := l.c.AwaitOperations(t.Context(), ids)
+		if err != nil || l.runningByHost()["kvm1"] != 0 || time.Since(began) > 3*time.Minute {
+			t.Errorf("%v after %s\n%s", err, time.Since(began), l.dump())
+		}
+		l.checkInvariants()
+	})
+}
