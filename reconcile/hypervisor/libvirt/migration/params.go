@@ -70,6 +70,10 @@ const noViewerRelocation = "vnc://localhost"
 
 // Params returns libvirt's parameters for a request, given the domain's live and persistent XML.
 func Params(req hypervisor.MigrateRequest, live, persistent string) ([]golibvirt.TypedParam, error) {
+	live, err := domainxml.DropGeneratedLabels(live, persistent)
+	if err != nil {
+		return nil, err
+	}
 	destLive, err := domainxml.Retarget(live, req.Stamp, req.NICs, req.Renames)
 	if err != nil {
 		return nil, err

@@ -124,6 +124,9 @@ func (p *prober) withTransfer(
 		return address, fmt.Errorf("begin to migrate a probe: %w", err)
 	}
 	defer func() { _ = p.Source.DomainMigrateConfirm3Params(dom, nil, nil, uint32(t.sourceFlags()), cancelled) }()
+	if text, err = domainxml.DropGeneratedLabels(text, ""); err != nil {
+		return address, err
+	}
 	params := []golibvirt.TypedParam{TextParam(golibvirt.MigrateParamDestXML, text)}
 	if address != "" {
 		params = append(params, uriParam(address))
