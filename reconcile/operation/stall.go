@@ -25,7 +25,8 @@ type stallDetector struct {
 	since   time.Time
 	hurried bool
 	reason  string
-	elapsed time.Duration // measured by the hypervisor, so that it survives a change of leader
+	began   time.Time     // by this machine's clock; zero until the hypervisor has reported a duration
+	elapsed time.Duration // at the last report
 }
 
 func (r *Runner) newStallDetector() *stallDetector {
@@ -46,7 +47,14 @@ func (s *stallDetector) checkInterval() time.Duration {
 func (s *stallDetector) update(job hypervisor.JobProgress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.elapsed = time.Duration(job.ElapsedMs) * time.Millisecond
+	// The hypervisor's figure survives a change of leader, but jumps when the host's clock is set. Only its first
+	// counts.
+	if s.began.IsZero() && job.ElapsedMs > 0 {
+		s.began = time.Now().Add(-time.Duration(job.ElapsedMs) * time.Millisecond)
+	}
+	if !s.began.IsZero() {
+		s.elapsed = time.Since(s.began)
+	}
 	if s.lowest < 0 || job.BytesRemaining < s.lowest {
 		s.lowest, s.since = job.BytesRemaining, time.Now()
 	}

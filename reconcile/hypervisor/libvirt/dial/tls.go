@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // certificateFiles are the files that libvirt's clients use for TLS.
@@ -97,24 +98,57 @@ func dialTLS(ctx context.Context, e Endpoint) (net.Conn, error) {
 	var verdict [1]byte
 	if _, err := conn.Read(verdict[:]); err != nil || verdict[0] != 1 {
 		conn.Close()
-		return nil, fmt.Errorf("libvirtd at %s refused our certificate: it must be signed by the host's CA and "+
-			"allowed by tls_allowed_dn_list (%v)", e.address(), err)
+		return nil, fmt.Errorf("libvirt at %s refused our certificate: %s (%v)",
+			e.address(), explainRefusal(config), err)
 	}
 	return conn, nil
 }
+
+// explainRefusal lists why a host may have refused the client certificate. libvirt tells only its own log.
+func explainRefusal(config *tls.Config) string {
+	if len(config.Certificates) == 0 {
+		return "there is no clientcert.pem with its clientkey.pem"
+	}
+	cert := config.Certificates[0].Leaf
+	if now := time.Now(); now.Before(cert.NotBefore) || now.After(cert.NotAfter) {
+		return "it " + explainValidity(cert)
+	}
+	return fmt.Sprintf("it must be signed by the host's CA and allowed by tls_allowed_dn_list, and the host's clock "+
+		"(date -u) must be between %s and %s", formatUTC(cert.NotBefore), formatUTC(cert.NotAfter))
+}
+
+// explainValidity describes a certificate that isn't valid by this machine's clock.
+func explainValidity(cert *x509.Certificate) string {
+	now := time.Now()
+	if now.Before(cert.NotBefore) {
+		return fmt.Sprintf("is valid only from %s, and it is %s here: this machine's clock is behind, or that of the "+
+			"machine that signed it was ahead", formatUTC(cert.NotBefore), formatUTC(now))
+	}
+	return fmt.Sprintf("expired at %s, and it is %s here: renew it, unless this machine's clock is ahead",
+		formatUTC(cert.NotAfter), formatUTC(now))
+}
+
+func formatUTC(t time.Time) string { return t.UTC().Format(time.DateTime + " MST") }
 
 func explainTLS(err error, e Endpoint) error {
 	var unknown x509.UnknownAuthorityError
 	var name x509.HostnameError
 	var plain tls.RecordHeaderError
+	var invalid x509.CertificateInvalidError
 	switch {
+	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
+		owner := e.Host
+		if invalid.Cert.IsCA {
+			owner = "the CA of " + e.Host
+		}
+		return &Error{"the certificate of " + owner + " " + explainValidity(invalid.Cert), err}
 	case errors.As(err, &unknown):
 		return fmt.Errorf("the certificate of %s is not signed by our CA (%w)", e.Host, err)
 	case errors.As(err, &name):
 		return fmt.Errorf("the certificate of %s is for another name (%w)", e.Host, err)
 	case errors.As(err, &plain):
 		return &Error{
-			e.address() + " doesn't speak TLS: is that libvirtd-tcp? Then the uri begins with qemu+tcp", err,
+			e.address() + " doesn't speak TLS: is that libvirt's TCP port? Then the uri begins with qemu+tcp", err,
 		}
 	}
 	return explainTCP(err, e)

@@ -19,8 +19,9 @@ import (
 
 // authority signs the certificates of a test.
 type authority struct {
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	cert  *x509.Certificate
+	key   *ecdsa.PrivateKey
+	ahead time.Duration // how wrong its clock is when it signs
 }
 
 func newAuthority(t *testing.T) authority {
@@ -34,7 +35,7 @@ func newAuthority(t *testing.T) authority {
 	check(t, err)
 	cert, err := x509.ParseCertificate(der)
 	check(t, err)
-	return authority{cert, key}
+	return authority{cert: cert, key: key}
 }
 
 func newKey(t *testing.T) *ecdsa.PrivateKey {
@@ -57,7 +58,7 @@ func (a authority) issue(t *testing.T, dir, ip string) tls.Certificate {
 	key := newKey(t)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "test"}, IPAddresses: []net.IP{net.ParseIP(ip)},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+		NotBefore: time.Now().Add(a.ahead - time.Hour), NotAfter: time.Now().Add(a.ahead + time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
@@ -107,6 +108,9 @@ func TestTLSLogin(t *testing.T) {
 	server := ca.issue(t, trusted, "127.0.0.1")
 	other.issue(t, foreign, "127.0.0.1")
 	elsewhere := ca.issue(t, t.TempDir(), "127.0.0.2")
+	early, late := t.TempDir(), t.TempDir()
+	future := authority{ca.cert, ca.key, 2 * time.Hour}.issue(t, early, "127.0.0.1")
+	past := authority{ca.cert, ca.key, -2 * time.Hour}.issue(t, late, "127.0.0.1")
 	cases := map[string]struct {
 		server  tls.Certificate
 		verdict string
@@ -114,13 +118,18 @@ func TestTLSLogin(t *testing.T) {
 		noCheck bool
 		want    string // "": a connection
 	}{
-		"accepted":              {server, "\x01", trusted, false, ""},
-		"rejected":              {server, "\x00", trusted, false, "refused our certificate"},
-		"thrown out":            {server, "", trusted, false, "refused our certificate"},
-		"server of another":     {server, "\x01", foreign, false, "not signed by our CA"},
-		"wrong name":            {elsewhere, "\x01", trusted, false, "for another name"},
-		"wrong name, no_verify": {elsewhere, "\x01", trusted, true, ""},
-		"no certificates":       {server, "\x01", filepath.Join(trusted, "none"), false, "?pkipath="},
+		"accepted":               {server, "\x01", trusted, false, ""},
+		"rejected":               {server, "\x00", trusted, false, "refused our certificate"},
+		"thrown out":             {server, "", trusted, false, "refused our certificate"},
+		"server of another":      {server, "\x01", foreign, false, "not signed by our CA"},
+		"host's clock":           {server, "", trusted, false, "the host's clock (date -u) must be between"},
+		"server's not yet valid": {future, "\x01", trusted, false, "127.0.0.1 is valid only from"},
+		"server's expired":       {past, "\x01", trusted, false, "127.0.0.1 expired at"},
+		"ours not yet valid":     {server, "\x01", early, false, "our certificate: it is valid only from"},
+		"ours expired":           {server, "\x01", late, false, "our certificate: it expired at"},
+		"wrong name":             {elsewhere, "\x01", trusted, false, "for another name"},
+		"wrong name, no_verify":  {elsewhere, "\x01", trusted, true, ""},
+		"no certificates":        {server, "\x01", filepath.Join(trusted, "none"), false, "?pkipath="},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
