@@ -13,13 +13,15 @@ import (
 
 func newDoctor(c *cli.Context) *cobra.Command {
 	var flags planning.Source
-	var asJSON bool
+	var asJSON, all bool
 	cmd := &cobra.Command{
 		Use:   "doctor [DIR]",
 		Short: "Check the hosts, and say how to mend what is wrong",
-		Long: `Doctor checks every host: whether it answers, versions, virtualisation, pools, networks, lock manager, CPU
-baseline, claim; and between each two hosts the login and ports of a migration. For each failure it
-shows the command that mends it. Nothing is changed.`,
+		Long: `Doctor checks every host: whether it answers, libvirt's drivers, KVM, CPU, clock, pools, SELinux or
+AppArmor, networks, lock manager and claim; and between hosts the login and ports of a migration. For
+each problem it shows the command that mends it on that host's distribution.
+
+It makes small test files and domains, and removes them again. Your guests and disks are not touched.`,
 		Example: "  novaplan doctor\n  novaplan doctor -json",
 		Args:    cli.MaxArgs(1, "one folder"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -36,10 +38,13 @@ shows the command that mends it. Nothing is changed.`,
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			switch options := (render.Options{Palette: c.Palette(c.Out)}); {
+			case asJSON:
 				err = render.WriteJSON(c.Out, r)
-			} else {
-				err = render.Doctor(c.Out, r, names, render.Options{Palette: c.Palette(c.Out)})
+			case all:
+				err = render.Doctor(c.Out, r, names, options)
+			default:
+				err = render.DoctorSummary(c.Out, r, names, options)
 			}
 			if err == nil && r.Failed() > 0 {
 				return cli.ExitCode(cli.ExitFailure)
@@ -49,6 +54,7 @@ shows the command that mends it. Nothing is changed.`,
 	}
 	addSourceFlags(cmd, &flags)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "as one JSON document")
+	cmd.Flags().BoolVar(&all, "all", false, "list every host, also in a fleet of more than 12")
 	return cmd
 }
 

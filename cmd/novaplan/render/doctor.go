@@ -13,20 +13,23 @@ import (
 // Doctor writes a table of checks, followed by the command that fixes each failure.
 func Doctor(w io.Writer, r *wire.Report, names map[string]string, o Options) error {
 	var b strings.Builder
-	var t Table
-	t.Row("HOST", "CHECK", "STATUS", "DETAIL")
-	for _, c := range foldPairs(r.Checks, names) {
-		t.Cells(Cell{Text: c.subject}, Cell{Text: c.Name}, Cell{c.Status, o.Palette.status(c.Status)},
-			Cell{Text: c.Detail})
-	}
-	b.WriteString(t.String())
+	b.WriteString(checkTable(foldPairs(r.Checks, names), o))
 	for _, m := range groupRemedies(r.Checks, names) {
-		fmt.Fprintf(&b, "\n%s: %s\n  %s\n",
-			strings.Join(m.hosts, ", "), m.name, strings.ReplaceAll(m.fix, "\n", "\n  "))
+		m.write(&b, strings.Join(m.hosts, ", "))
 	}
 	b.WriteString("\n" + tally(r.Checks) + ".\n")
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+func checkTable(rows []checkRow, o Options) string {
+	var t Table
+	t.Row("HOST", "CHECK", "STATUS", "DETAIL")
+	for _, c := range rows {
+		t.Cells(Cell{Text: c.subject}, Cell{Text: c.Name}, Cell{c.Status, o.Palette.status(c.Status)},
+			Cell{Text: strings.Join(strings.Fields(c.Detail), " ")}) // QEMU's errors have several lines.
+	}
+	return t.String()
 }
 
 // maxPairs limits the checks of host pairs that are listed individually, since their number grows quadratically.
@@ -71,6 +74,10 @@ func foldPairs(checks []wire.Check, names map[string]string) []checkRow {
 type remedy struct {
 	hosts     []string
 	name, fix string
+}
+
+func (m *remedy) write(b *strings.Builder, hosts string) {
+	fmt.Fprintf(b, "\n%s: %s\n  %s\n", hosts, m.name, strings.ReplaceAll(m.fix, "\n", "\n  "))
 }
 
 func groupRemedies(checks []wire.Check, names map[string]string) []*remedy {
