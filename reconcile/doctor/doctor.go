@@ -1,5 +1,5 @@
 // Package doctor checks that hosts are set up to run and migrate guests, and suggests a fix for each problem. It
-// changes nothing.
+// leaves nothing changed: test files and domains are removed again.
 //
 // Start with [Run]. Each subject has its own file, and host.go lists the checks of a single host.
 package doctor
@@ -47,6 +47,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	checks := slices.Concat(perHost...)
 	checks = append(checks, c.checkPoolUsers()...)
 	checks = append(checks, c.checkDuplicateUUIDs()...)
+	checks = append(checks, c.checkConfinement()...)
 	checks = append(checks, c.checkPlatforms(ctx)...)
 	return append(checks, perPair...), nil
 }

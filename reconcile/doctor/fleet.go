@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -16,7 +17,8 @@ func (c *checker) checkDuplicateUUIDs() []planner.Check {
 		uuid := c.infos[s.Address].UUID
 		if other := first[uuid]; uuid != "" && other != nil {
 			p := newCheck(s, "host uuid", planner.CheckFailed, fmt.Sprintf("the same as %s: %s", other.Name, uuid),
-				"set host_uuid in /etc/libvirt/libvirtd.conf")
+				"if they are two machines, set host_uuid to the output of uuidgen in "+
+					c.advice(s).Config(distro.QEMU)+", then "+c.advice(s).Restart(distro.QEMU))
 			p.Peer = other.Address
 			checks = append(checks, p)
 		} else if uuid != "" {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -28,8 +29,11 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	if err != nil {
 		return []planner.Check{
 			newCheck(s, "reachable", planner.CheckFailed, hypervisor.UnreachableReason(err),
-				"virsh -c "+s.URI+" version"),
+				"virsh -c "+distro.Quote(s.URI)+" version"),
 		}
+	}
+	if daemons, err := inspect(ctx, c, s, hypervisor.Inspector.ReadDaemons); err == nil {
+		info.System.Daemons = daemons
 	}
 	c.mu.Lock()
 	c.infos[s.Address] = info
@@ -40,8 +44,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	}
 	checks := []planner.Check{
 		newCheck(s, "reachable", planner.CheckOK, s.URI, ""),
-		newCheck(s, "libvirt", planner.CheckOK, fmt.Sprintf("libvirt %s, %s %s",
-			formatVersion(info.LibvirtVersion), info.HypervisorType, formatVersion(info.HypervisorVersion)), ""),
+		newCheck(s, "libvirt", planner.CheckOK, describeSystem(info), ""),
 		checkVirtualisation(ctx, s, h, info), checkLockManager(s, info, c.Spec.Pools), c.checkClaim(ctx, s, h),
 	}
 	for i := range c.Spec.Pools {
@@ -51,6 +54,8 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	}
 	checks = append(checks, c.checkPoolAccess(ctx, s)...)
 	checks = append(checks, c.checkObservation(s)...)
+	checks = append(checks, c.checkPolicies(ctx, s, checks)...)
+	checks = append(checks, c.checkClock(ctx, s)...)
 	checks = append(checks, drivers...)
 	return append(checks, c.checkNetworks(ctx, s, h)...)
 }
@@ -69,9 +74,11 @@ func checkLockManager(s *spec.Host, info hypervisor.HostInfo, pools []spec.Pool)
 	case !shared:
 		return newCheck(s, "lock manager", planner.CheckOK, "none; no pool is shared", "")
 	}
+	advice := distro.Of(info)
 	return newCheck(s, "lock manager", planner.CheckWarning,
-		"none: on shared pools only QEMU's image locks stand between two guests and one disk",
-		`set lock_manager = "lockd" in /etc/libvirt/qemu.conf and start virtlockd`)
+		"libvirt doesn't show it; without one, only QEMU's image locks keep two guests off one shared disk",
+		advice.Install(distro.LockDaemon)+" && systemctl enable --now virtlockd.socket\n"+
+			advice.SetQEMU(`lock_manager = "lockd"`))
 }
 
 func (c *checker) checkClaim(ctx context.Context, s *spec.Host, h hypervisor.Host) planner.Check {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/planner"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/distro"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -27,7 +28,8 @@ func (c *checker) checkObservation(s *spec.Host) []planner.Check {
 	}
 	if names := planner.ForeignDomains(c.State, seen); len(names) > 0 && s.Mode == spec.ModeDrain {
 		checks = append(checks, newCheck(s, "drain", planner.CheckWarning,
-			"guests that aren't novaplan's stay: "+strings.Join(names, ", "), "virsh -c "+s.URI+" list --all"))
+			"guests that aren't novaplan's stay: "+strings.Join(names, ", "),
+			"virsh -c "+distro.Quote(s.URI)+" list --all"))
 	}
 	return append(checks, c.checkMisplacedGuests(s, seen)...)
 }

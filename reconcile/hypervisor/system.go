@@ -1,5 +1,10 @@
 package hypervisor
 
+import (
+	"context"
+	"time"
+)
+
 // System describes how a host's distribution has set up libvirt. The zero value of a field means that it is unknown.
 // Package distro turns it into advice.
 type System struct {
@@ -46,4 +51,21 @@ const (
 type User struct {
 	UID int `json:"uid"`
 	GID int `json:"gid"`
+}
+
+// Inspector is implemented by hosts that can find out more about their system than HostInfo does. The calls are too
+// costly for every observation.
+type Inspector interface {
+	// ReadDaemons returns the layout of the daemons that run.
+	ReadDaemons(ctx context.Context) (Daemons, error)
+	// ReadClock compares the host's clock with this machine's.
+	ReadClock(ctx context.Context) (ClockReading, error)
+	// ReadLabel returns the SELinux context of a directory or else of its nearest parent, or "" if it has none.
+	ReadLabel(ctx context.Context, dir string) (string, error)
+}
+
+// ClockReading is the difference between two clocks.
+type ClockReading struct {
+	Ahead       time.Duration // negative if the host's clock is behind
+	Uncertainty time.Duration // the most by which Ahead can be wrong
 }

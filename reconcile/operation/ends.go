@@ -40,8 +40,9 @@ func (r *Runner) observeEnd(
 // describeHeldLock explains to the operator why a domain accepts no calls.
 func describeHeldLock(domain, host string) string {
 	return fmt.Sprintf("something on %s has the lock of domain %s: a QEMU process that hangs, or, "+
-		"when there is none, a libvirtd that "+
-		"was killed while it started it (then: rm /run/libvirt/qemu/%s.xml there, and restart libvirtd)", host,
+		"when there is none, a daemon that "+
+		"was killed while it started it (then: rm /run/libvirt/qemu/%s.xml there, and restart libvirtd or virtqemud)",
+		host,
 		domain, domain)
 }
 

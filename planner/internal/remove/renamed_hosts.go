@@ -54,7 +54,7 @@ func refuseRenamed(hosts *fleet.Hosts, out *draft.Draft, renamed renames) {
 			Summary: fmt.Sprintf("%s is gone and %s %s: was it renamed?", from, to, is),
 			Detail: []string{
 				"If so, add:", "", "moved {", fmt.Sprintf("  from = %s", from), fmt.Sprintf("  to   = %s", to), "}", "",
-				"If they are two machines, give one its own host_uuid in libvirtd.conf.",
+				"If they are two machines, give one its own host_uuid in libvirtd.conf or virtqemud.conf.",
 			}})
 	}
 }

@@ -78,7 +78,7 @@ func assessHost(
 				Summary: fmt.Sprintf("%s and %s have the same host UUID %s", other.Name(), h.Name(), uuid),
 				Detail: []string{
 					"Two addresses of one machine would run its guests twice. Remove one block, or give",
-					"one of the hosts its own host_uuid in libvirtd.conf.",
+					"one of the hosts its own host_uuid in libvirtd.conf or virtqemud.conf.",
 				}})
 			return
 		}

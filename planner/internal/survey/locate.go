@@ -84,13 +84,13 @@ func (l *Locator) refuseHeld(inst *fleet.Instance) bool {
 		report = l.draft.Warn
 	}
 	report(plan.Message{Code: plan.CodeHeld, Address: inst.Address(), Source: inst.Source(),
-		Summary: fmt.Sprintf("libvirtd on %s doesn't let anything be done to %s: "+
+		Summary: fmt.Sprintf("libvirt on %s doesn't let anything be done to %s: "+
 			"something has the lock of its domain %s", inst.Host.Name(), inst.Address(), name),
 		Detail: []string{
 			"It is left alone. If this lasts, look there for a QEMU process that hangs (`pgrep -af guest=" + name +
 				"`). When there",
-			"is none, libvirtd was killed while it started it: `rm /run/libvirt/qemu/" + name +
-				".xml`, then restart libvirtd.",
+			"is none, the daemon was killed while it started it: `rm /run/libvirt/qemu/" + name +
+				".xml`, then restart libvirtd or virtqemud.",
 		}})
 	return true
 }

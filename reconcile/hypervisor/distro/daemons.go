@@ -13,7 +13,6 @@ const (
 	Interface Driver = "interface"
 	NWFilter  Driver = "nwfilter"
 	Secret    Driver = "secret"
-	Proxy     Driver = "proxy" // accepts connections over TCP and TLS
 )
 
 func (d Driver) modularDaemon() string { return "virt" + string(d) + "d" }

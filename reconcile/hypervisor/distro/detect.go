@@ -46,7 +46,7 @@ func textOf(xml, element string) string {
 	return text
 }
 
-// detectFamily goes by the machine types that a distribution adds to QEMU, by QEMU's user, and by where the firmware is.
+// detectFamily goes by the machine types that a distribution adds to QEMU, by QEMU's user, and by firmware paths.
 func detectFamily(capabilities, domainCapabilities string, user *hypervisor.User) hypervisor.Family {
 	hasFirmware := func(prefix string) bool { return strings.Contains(domainCapabilities, ">/usr/share/"+prefix) }
 	switch {

@@ -55,6 +55,17 @@ func (h Host) OpenPorts(first, last int) string {
 	return either(firewalld, ufw)
 }
 
+// SyncClock returns the command that keeps the host's clock right. timedatectl starts whichever time service is
+// installed, and there may be none.
+func (h Host) SyncClock() string {
+	const start = "timedatectl set-ntp true"
+	if h.system.Family == "" {
+		return start
+	}
+	return start + " || { " + h.install(packages{"chrony", "chrony", "chrony", "chrony", "chrony"}) +
+		" && " + start + "; }"
+}
+
 // either joins alternatives, of which only one applies to a host.
 func either(first string, others ...string) string {
 	if len(others) == 0 {

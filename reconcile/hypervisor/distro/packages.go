@@ -9,7 +9,6 @@ type Component int
 const (
 	Emulator   Component = iota // QEMU for the host's architecture
 	UEFI                        // firmware for guests
-	TPM                         // swtpm
 	LockDaemon                  // virtlockd and its plugin
 )
 
@@ -26,12 +25,8 @@ func (h Host) Install(c Component) string { return h.install(h.packagesOf(c)) }
 func (h Host) InstallDriver(d Driver) string {
 	name := "libvirt-daemon-driver-" + string(d)
 	p := packages{name, name, name, name, "libvirt"}
-	switch d {
-	case Storage:
+	if d == Storage {
 		p.rhel, p.fedora, p.suse = name+"-core", name+"-core", name+"-core"
-	case Proxy:
-		name = "libvirt-daemon-proxy"
-		p = packages{"libvirt-daemon", name, name, name, "libvirt"}
 	}
 	if d != QEMU && h.predatesDebianSplit() {
 		p.debian = "--reinstall libvirt-daemon"
@@ -52,8 +47,6 @@ func (h Host) packagesOf(c Component) packages {
 		return packages{"qemu-efi-aarch64", "edk2-aarch64", "edk2-aarch64", "qemu-uefi-aarch64", "edk2-aarch64"}
 	case c == UEFI:
 		return packages{"ovmf", "edk2-ovmf", "edk2-ovmf", "qemu-ovmf-x86_64", "edk2-ovmf"}
-	case c == TPM:
-		return packages{"swtpm-tools", "swtpm-tools", "swtpm-tools", "swtpm", "swtpm"}
 	}
 	const lockd = "libvirt-daemon-lock libvirt-daemon-plugin-lockd"
 	if h.predatesDebianSplit() {

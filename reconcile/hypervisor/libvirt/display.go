@@ -30,7 +30,7 @@ func (h *host) OpenDisplay(
 	conn, err := dial.Loopback(ctx, h.endpoint, port)
 	if errors.Is(err, dial.ErrNoLoopback) {
 		return h.failAs(action, hypervisor.ErrUnsupported,
-			"%s listens on the host's loopback, and %s leads only to its libvirtd: use a qemu+ssh URI",
+			"%s listens on the host's loopback, and %s leads only to libvirt: use a qemu+ssh URI",
 			protocol, h.endpoint.Transport)
 	}
 	if err != nil {

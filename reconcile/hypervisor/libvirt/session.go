@@ -68,7 +68,7 @@ func logIn(ctx context.Context, e dial.Endpoint, opts Options) (*session, error)
 	select {
 	case err = <-login:
 	case <-ctx.Done():
-		conn.CloseWithError(fmt.Errorf("no answer from libvirtd: %w", ctx.Err()))
+		conn.CloseWithError(fmt.Errorf("no answer from libvirt: %w", ctx.Err()))
 		err = <-login // closing the connection ends the login
 	}
 	conn.EndLogin()
@@ -98,7 +98,7 @@ func explainLoginError(e dial.Endpoint, conn *rpcconn.Conn, err error) error {
 		return fmt.Errorf("polkit doesn't let this user manage libvirt; on the host: usermod -aG libvirt USER (%w)",
 			err)
 	case reply.HasCode(err, golibvirt.ErrAuthFailed, golibvirt.ErrRPC):
-		return fmt.Errorf("libvirtd wants an authentication that is not supported here (SASL); "+
+		return fmt.Errorf("libvirt wants an authentication that is not supported here (SASL); "+
 			"use qemu+ssh or qemu+tls (%w)", err)
 	case answer.Code == golibvirt.ErrNoConnect, answer.IsSocketDead(), answer.IsConnectionBroken():
 		return &hypervisor.SubdriverError{

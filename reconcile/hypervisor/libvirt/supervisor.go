@@ -89,7 +89,7 @@ func (s *supervisor) session(ctx context.Context) (*session, error) {
 		case <-changed:
 		case <-ctx.Done():
 			return nil, &rpcconn.NotSentError{Err: &dial.Error{
-				Message: "no answer yet: the host is down, a firewall swallows the connection, or libvirtd hangs",
+				Message: "no answer yet: the host is down, a firewall swallows the connection, or libvirt hangs",
 				Err:     ctx.Err(),
 			}}
 		case <-s.ctx.Done():
@@ -177,7 +177,7 @@ func (s *supervisor) keepAlive(live *session) *session {
 		case hypervisor.FailedSubdriver(err) != "": // virtproxyd has lost virtqemud, and with it all calls and events
 			live.close(err)
 		case errors.As(err, &lost) && s.ctx.Err() == nil:
-			live.close(fmt.Errorf("libvirtd doesn't answer: %w", err))
+			live.close(fmt.Errorf("libvirt doesn't answer: %w", err))
 		}
 	}
 }

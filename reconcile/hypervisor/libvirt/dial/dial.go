@@ -64,11 +64,11 @@ func dialUnix(ctx context.Context, sockets []string) (net.Conn, error) {
 func explainUnix(err error, path string) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("no libvirtd listens on %s: is it installed and started? (%w)", path, err)
+		return fmt.Errorf("neither libvirtd nor virtqemud listens on %s: is it installed and started? (%w)", path, err)
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("not allowed to use %s: add yourself to the group libvirt and log in again (%w)", path, err)
 	case platform.IsErrno(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%s is left over from a libvirtd that ended: start it (%w)", path, err)
+		return fmt.Errorf("%s is left over from a daemon that ended: start libvirtd or virtqemud (%w)", path, err)
 	}
 	return err
 }

@@ -78,7 +78,7 @@ func sshInstallAdvice() string {
 	case "darwin":
 		return "macOS has it in /usr/bin, which must be in PATH"
 	}
-	return "apt install openssh-client"
+	return "apt install openssh-client; dnf and zypper call it openssh-clients, and pacman openssh"
 }
 
 // processConn is a process whose standard input and output are the two directions of a connection.

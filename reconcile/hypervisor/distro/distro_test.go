@@ -1,0 +1,35 @@
+package distro
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
+)
+
+// Detection and most advice are tested through doctor, on replayed hosts.
+
+func TestQuoteSurvivesAShell(t *testing.T) {
+	for _, text := range []string{"", "/srv/vms", "my vms", "it's", "$HOME", "a*b", "~", "a\nb", `a\b`, "x?a=1&b=2"} {
+		out, err := exec.Command("sh", "-c", "printf '<%s>' "+Quote(text)).Output()
+		if err != nil || string(out) != "<"+text+">" {
+			t.Errorf("%q arrives as %s: %v", text, out, err)
+		}
+	}
+}
+
+func TestAdvice(t *testing.T) {
+	host := func(family hypervisor.Family, arch string) Host {
+		return Of(hypervisor.HostInfo{System: hypervisor.System{Family: family}, Arch: arch})
+	}
+	for _, c := range [][2]string{
+		{Host{}.Config(QEMU), "/etc/libvirt/libvirtd.conf (or virtqemud.conf)"},
+		{host(hypervisor.FamilyRHEL, "").Restart(Storage), "systemctl restart virtstoraged (or libvirtd)"},
+		{host(hypervisor.FamilyUbuntu, "").OpenPorts(49152, 49215), "ufw allow 49152:49215/tcp"},
+		{host(hypervisor.FamilyDebian, "aarch64").Install(Emulator), "apt-get install qemu-system-arm"},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("got %q, want %q", c[0], c[1])
+		}
+	}
+}
