@@ -34,20 +34,21 @@ best_virt_type() (
   elif guest_boots_with_kvm "$image"; then
     echo kvm | tee "$answer"
   else
-    echo "lab: no guest boots with this machine's /dev/kvm within $KVM_BOOT_SECONDS s, so guests are emulated" >&2
+    echo "lab: no guest boots with this machine's /dev/kvm, so guests are emulated; see ${answer%.*}.log" >&2
     echo qemu | tee "$answer"
   fi
 )
 
 # guest_boots_with_kvm IMAGE: timeout ends QEMU even if this script is killed.
 guest_boots_with_kvm() {
-  local serial pid status=0
+  local serial pid log=$LAB_ROOT/cache/virt-type.log
   exec {serial}< <(exec timeout -k 1 $KVM_BOOT_SECONDS qemu-system-x86_64 -accel kvm -machine q35 -cpu host \
     -m 128 -nodefaults -display none -no-reboot -serial stdio -drive "file=$1,format=qcow2,if=virtio,snapshot=on" \
-    </dev/null 2>"$LAB_ROOT/cache/virt-type.log" 8>&- 9>&-)
+    </dev/null 2>&1 8>&- 9>&-)
   pid=$!
-  grep -qa 'novaplan-guest: ready' <&"$serial" || status=1
+  # After an error of KVM, QEMU only pauses the guest.
+  sed -E '/novaplan-guest: ready|KVM internal error|KVM: entry failed/q' <&"$serial" >"$log"
   end_process "$pid"
   exec {serial}<&-
-  return $status
+  grep -qa 'novaplan-guest: ready' "$log"
 }
