@@ -24,11 +24,12 @@ func TestConformanceOfHostsThatDiffer(t *testing.T) {
 		{name: "Debian11", first: "release=bullseye," + shipped, second: "proxy," + shipped},
 		{
 			name:   "Debian12",
-			first:  "clock=+10m,var=1G,without=interface+network+nodedev," + shipped,
-			second: "release=trixie," + shipped,
+			first:  "clock=+10m,var=1G,without=network+nodedev," + shipped,
+			second: "release=trixie,without=interface," + shipped,
 		},
 		{name: "Debian13", first: "release=trixie," + shipped, second: "release=trixie-backports," + shipped},
-		{name: "Backports", first: "release=trixie-backports," + shipped, second: "release=trixie-backports," + shipped},
+		{name: "Backports", first: "release=trixie-backports," + shipped,
+			second: "release=trixie-backports," + shipped},
 		{
 			name: "RootSquashed", first: "shared=squash", second: "shared=squash",
 			only: []string{"Storage", "Define", "MigrateShared"},
