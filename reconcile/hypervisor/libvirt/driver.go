@@ -72,6 +72,8 @@ type host struct {
 	// background ends with Close. Work that outlives the call that started it runs under this context.
 	background context.Context
 	stop       context.CancelFunc
+	// ownSessions has the sessions of withOwnSession as its keys.
+	ownSessions sync.Map
 
 	jobQueries pendingJobQueries
 	addresses  addressCache
@@ -91,6 +93,9 @@ var _ hypervisor.Host = (*host)(nil)
 // Close implements hypervisor.Host.
 func (h *host) Close() error {
 	h.stop()
+	for own := range h.ownSessions.Range {
+		own.(*session).close(errClosed) // the program may exit next, and must not cut a stream off
+	}
 	h.supervisor.close()
 	h.events.close()
 	return nil
@@ -154,11 +159,13 @@ func (h *host) withOwnSession(ctx context.Context, onCancel cancelPolicy, fn fun
 		return &rpcconn.NotSentError{Err: err}
 	}
 	done := make(chan error, 1)
+	h.ownSessions.Store(own, nil)
 	stop := context.AfterFunc(h.background, func() { own.close(errClosed) })
 	go func() {
 		err := own.classify(fn(own))
 		stop()
 		own.close(errClosed)
+		h.ownSessions.Delete(own)
 		done <- err
 	}()
 	select {

@@ -102,6 +102,8 @@ func (f *fakeLibvirtd) serve(c *fakeClient) {
 		f.mu.Unlock()
 		switch {
 		case silent:
+		case call.kind == typeStream && call.status == statusError:
+			go c.send(call.proc, typeStream, call.serial, statusOK, nil) // confirms the abort
 		case call.kind == typeStream && streamed != nil:
 			streamed(c, call)
 		case handler == nil:

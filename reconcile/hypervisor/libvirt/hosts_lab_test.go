@@ -3,11 +3,13 @@
 package libvirt_test
 
 import (
+	"context"
 	"path"
 	"slices"
 	"testing"
 
 	"github.com/novaplan/novaplan/internal/labtest"
+	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/conformance"
 )
 
@@ -49,5 +51,32 @@ func TestConformanceOfHostsThatDiffer(t *testing.T) {
 				return open(t)
 			})
 		})
+	}
+}
+
+// cancellingStream has endless data, and cancels its context at the first use.
+type cancellingStream struct{ cancel context.CancelFunc }
+
+func (s cancellingStream) Read(p []byte) (int, error)  { s.cancel(); return min(len(p), 64), nil }
+func (s cancellingStream) Write(p []byte) (int, error) { s.cancel(); return len(p), nil }
+
+// TestCancelledStreamsLeaveLibvirtdAlive: Debian 13's libvirtd hangs for good if a busy stream's connection just ends.
+func TestCancelledStreamsLeaveLibvirtdAlive(t *testing.T) {
+	kvm1 := labtest.Up(t, 1, labtest.Traits("kvm1", "release=trixie")).Hosts[0]
+	host, pool := openHost(t, kvm1.Name, kvm1.URI), hypervisor.Pool{Path: kvm1.Local.Inside}
+	volume := hypervisor.VolumeSpec{Name: "data.raw", Format: "raw", Bytes: 1 << 30}
+	_, err := host.EnsurePool(t.Context(), pool)
+	must(t, err)
+	_, err = host.CreateVolume(t.Context(), pool, volume)
+	must(t, err)
+	for range 10 {
+		ctx, cancel := context.WithCancel(t.Context())
+		wantError(t, "download", host.DownloadVolume(ctx, pool, volume.Name, cancellingStream{cancel}, nil),
+			context.Canceled)
+		ctx, cancel = context.WithCancel(t.Context())
+		wantError(t, "upload", host.UploadVolume(ctx, pool, volume.Name, cancellingStream{cancel}, volume.Bytes, nil),
+			context.Canceled)
+		_, err = host.ListDomains(t.Context())
+		must(t, err)
 	}
 }

@@ -116,6 +116,7 @@ func explainLoginError(e dial.Endpoint, conn *rpcconn.Conn, err error) error {
 // close ends the session. Its pending calls fail with cause.
 func (s *session) close(cause error) {
 	s.conn.AwaitStreamOpen()
+	s.conn.AbortStream()
 	s.conn.CloseWithError(cause)
 }
 

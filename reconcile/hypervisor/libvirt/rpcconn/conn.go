@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,6 +12,10 @@ import (
 type Conn struct {
 	net.Conn
 	packets *replyFirstReader // the source of Read
+
+	reading, writing chan struct{} // locks on the two directions, which AbortStream takes for good
+	written          frameGuard    // the position in the packet that is being sent
+	aborting         atomic.Bool
 
 	// loginDone is closed when the login has ended. At the end of a login the RPC library writes a field without a
 	// lock, and it reads that field when the connection ends. To avoid the race, Read withholds its error until then.
@@ -27,6 +32,7 @@ type Conn struct {
 func New(conn net.Conn) *Conn {
 	checked := bufio.NewReaderSize(&frameReader{r: conn}, readBufferSize)
 	c := &Conn{Conn: conn, loginDone: make(chan struct{}), done: make(chan struct{})}
+	c.reading, c.writing = make(chan struct{}, 1), make(chan struct{}, 1)
 	c.packets = newReplyFirstReader(checked, c.EndStreamOpen)
 	return c
 }
@@ -46,7 +52,7 @@ func (e *NotSentError) Unwrap() error { return e.Err }
 
 // Read returns checked and ordered packets. An error closes the connection.
 func (c *Conn) Read(p []byte) (int, error) {
-	n, err := c.packets.Read(p)
+	n, err := c.readUnlessAborting(p)
 	if err != nil {
 		c.CloseWithError(err)
 		c.awaitLogin()
@@ -73,7 +79,7 @@ func (c *Conn) awaitLogin() {
 
 // Write sends p. An error closes the connection and is a *NotSentError.
 func (c *Conn) Write(p []byte) (int, error) {
-	n, err := c.Conn.Write(p)
+	n, err := c.writeUnlessAborting(p)
 	if err != nil {
 		c.CloseWithError(err)
 		return n, &NotSentError{err}

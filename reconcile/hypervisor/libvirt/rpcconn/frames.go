@@ -58,3 +58,5 @@ func (g *frameGuard) check(p []byte) error {
 	}
 	return nil
 }
+
+func (g *frameGuard) isBetweenPackets() bool { return g.have == 0 && g.left == 0 }

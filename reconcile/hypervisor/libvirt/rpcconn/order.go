@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/reply"
 )
@@ -19,10 +20,11 @@ const (
 
 // These are the packet types that matter here, and the statuses.
 const (
-	packetReply  = 1
-	packetStream = 3
-	statusOK     = 0
-	statusError  = 1
+	packetReply    = 1
+	packetStream   = 3
+	statusOK       = 0
+	statusError    = 1
+	statusContinue = 2
 )
 
 // streamProcedures are the numbers of the driver's calls that open a stream: console, upload and download.
@@ -46,6 +48,9 @@ type replyFirstReader struct {
 	replied map[uint32]bool   // streams, by serial, whose call was answered
 	held    map[uint32][]byte // stream packets that wait for their call's reply, by serial
 	onReply func()            // called for each reply to a call that opens a stream
+
+	stream    atomic.Pointer[openStream] // nil if none is open
+	lastEnded uint32                     // serial of the last stream that ended without being open
 }
 
 func newReplyFirstReader(r io.Reader, opened func()) *replyFirstReader {
@@ -78,6 +83,7 @@ func (o *replyFirstReader) advance() error {
 	if _, err := io.ReadFull(o.r, header); err != nil {
 		return err
 	}
+	o.trackStream(header)
 	size := int(binary.BigEndian.Uint32(header)) // checked by frameGuard
 	serial := binary.BigEndian.Uint32(header[offsetSerial:])
 	switch binary.BigEndian.Uint32(header[offsetType:]) {

@@ -15,12 +15,11 @@ import (
 
 // These values are from libvirt's RPC protocol.
 const (
-	remoteProgram  = 0x20008086
-	procDownload   = 209
-	procLifecycle  = 318
-	procDefine     = 350
-	typeMessage    = 2
-	statusContinue = 2 // of a stream's packet
+	remoteProgram = 0x20008086
+	procDownload  = 209
+	procLifecycle = 318
+	procDefine    = 350
+	typeMessage   = 2
 )
 
 func xdrInts(values ...uint32) (out []byte) {
