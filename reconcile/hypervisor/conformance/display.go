@@ -62,7 +62,7 @@ func testDisplays(t *testing.T, s *suite) {
 		connectViewer(t, a, def.UUID, hypervisor.SPICE),
 		connectViewer(t, a, def.UUID, hypervisor.SPICE),
 	}
-	must(t, s.a.Migrate(ctx, def.UUID, s.migrateRequest(def), nil))
+	must(t, s.a.Migrate(ctx, def.UUID, s.migrateRequest(t, def), nil))
 	for i, viewer := range viewers {
 		if _, err := io.Copy(io.Discard, viewer); err != nil {
 			t.Errorf("connection %d isn't closed after the guest left: %v", i, err)

@@ -47,7 +47,7 @@ func testFilters(t *testing.T, s *suite) {
 	must(t, s.a.DefineDomain(ctx, def))
 	wantErr(t, "drop the filters of what is there", s.a.DropFilters(ctx, def.UUID), hypervisor.ErrState)
 
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	req.SharedStorage = true
 	wantErr(t, "migrate to a host without the filters", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 	s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)
@@ -59,7 +59,7 @@ func testFilters(t *testing.T, s *suite) {
 	must(t, s.a.DropFilters(ctx, def.UUID))
 	must(t, s.a.DropFilters(ctx, def.UUID))
 	back := req
-	back.Dest = s.Hosts[0]
+	back.Dest, back.Address = s.Hosts[0], ""
 	wantErr(t, "migrate to where the filters were dropped", s.b.Migrate(ctx, def.UUID, back, nil),
 		hypervisor.ErrRefused)
 

@@ -38,7 +38,7 @@ func testFirmware(t *testing.T, s *suite) {
 		t.Errorf("it is at %s, and was to be at %s", now, file)
 	}
 	kept("started", s.a)
-	must(t, s.a.Migrate(ctx, def.UUID, s.migrateRequest(def), nil))
+	must(t, s.a.Migrate(ctx, def.UUID, s.migrateRequest(t, def), nil))
 	if now := s.wantPower(t, s.b, def.UUID, hypervisor.PowerRunning).NVRAM; now != file {
 		t.Errorf("at the destination it is at %s, and not at %s", now, file)
 	}

@@ -13,11 +13,19 @@ import (
 )
 
 // migrateRequest returns a request that moves a guest to host b with the next generation.
-func (s *suite) migrateRequest(def hypervisor.Definition) hypervisor.MigrateRequest {
+func (s *suite) migrateRequest(t *testing.T, def hypervisor.Definition) hypervisor.MigrateRequest {
+	t.Helper()
+	route, known := s.routes[s.Hosts[1].URI]
+	if !known {
+		var err error
+		route, err = s.a.FindRoute(t.Context(), hypervisor.RouteRequest{Dest: s.Hosts[1]})
+		must(t, err)
+		s.routes[s.Hosts[1].URI] = route
+	}
 	stamp := def.Stamp
 	stamp.Generation++
 	stamp.Record = "line one\nline two"
-	return hypervisor.MigrateRequest{Dest: s.Hosts[1], Stamp: stamp}
+	return hypervisor.MigrateRequest{Dest: s.Hosts[1], Address: route.Address, Stamp: stamp}
 }
 
 // wantMoved checks that a guest is on host b as it was on a, and only there.
@@ -45,13 +53,13 @@ func testMigrateShared(t *testing.T, s *suite) {
 		def.NICs = []hypervisor.NIC{{MAC: "02:4e:50:00:00:02", Kind: hypervisor.NetworkBridge, Source: s.Bridge}}
 	}
 	must(t, s.a.DefineDomain(ctx, def))
-	wantErr(t, "migrate what is off", s.a.Migrate(ctx, def.UUID, s.migrateRequest(def), nil), hypervisor.ErrState)
+	wantErr(t, "migrate what is off", s.a.Migrate(ctx, def.UUID, s.migrateRequest(t, def), nil), hypervisor.ErrState)
 	must(t, s.a.StartDomain(ctx, def.UUID))
 	wantErr(t, "abort nothing", s.a.AbortMigration(ctx, def.UUID), hypervisor.ErrState)
 	_, err := s.a.GetJob(ctx, def.UUID)
 	wantErr(t, "job of a guest without one", err, hypervisor.ErrNotFound)
 
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	req.SharedStorage, req.MaxDowntimeMs, req.NICs = true, 500, def.NICs
 	must(t, s.a.Migrate(ctx, def.UUID, req, func(hypervisor.JobProgress) {}))
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
@@ -83,7 +91,7 @@ func testMigrateCopy(t *testing.T, s *suite) {
 func (s *suite) checkCopyRaw(t *testing.T) {
 	ctx := t.Context()
 	def, root, data := s.startLocalGuest(t, 4*mib)
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	req.CopyDisks = []string{root.Path}
 	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
@@ -114,7 +122,7 @@ func (s *suite) checkCopyOverlay(t *testing.T) {
 		}
 	}
 	def := s.startGuest(t, disks...)
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	req.CopyDisks = []string{disks[0].Path}
 	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
 	s.wantMoved(t, def.UUID, hypervisor.PowerRunning, req.Stamp)
@@ -144,7 +152,7 @@ func (s *suite) prepareRenamingMove(t *testing.T) (hypervisor.Definition, hyperv
 	}
 	here, there := createDisks(s.a), createDisks(s.b)
 	def := s.startGuest(t, here...)
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	req.CopyDisks = []string{here[0].Path}
 	for i := range here {
 		req.Renames = append(req.Renames, hypervisor.DiskRename{From: here[i].Path, To: there[i].Path})
@@ -199,7 +207,7 @@ func testMigratePaused(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def := s.startGuest(t)
 	must(t, s.a.PauseDomain(ctx, def.UUID))
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	must(t, s.a.Migrate(ctx, def.UUID, req, nil))
 	s.wantMoved(t, def.UUID, hypervisor.PowerPaused, req.Stamp)
 	must(t, s.b.ResumeDomain(ctx, def.UUID))
@@ -235,7 +243,7 @@ func testMigrateHurried(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def, root, _ := s.startLocalGuest(t, 2*mib)
 	wantErr(t, "hurry nothing", s.a.HurryMigration(ctx, def.UUID, hypervisor.HurryPause), hypervisor.ErrState)
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	req.CopyDisks, req.BandwidthMiBps, req.NoAutoConverge = []string{root.Path}, 1, true
 	done := s.startMigration(t, def, req)
 	wantErr(t, "post-copy that wasn't asked for", s.a.HurryMigration(ctx, def.UUID, hypervisor.HurryPostCopy),
@@ -270,7 +278,7 @@ func (s *suite) hurryMigration(t *testing.T, id string) {
 func testMigrateAbort(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def, root, _ := s.startLocalGuest(t, 64*mib)
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	req.CopyDisks, req.BandwidthMiBps = []string{root.Path}, 1
 	done := s.startMigration(t, def, req)
 	if domain := s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning); !domain.Migrating {
@@ -297,16 +305,16 @@ func testMigrateAbort(t *testing.T, s *suite) {
 func testMigrateRefused(t *testing.T, s *suite) {
 	ctx := t.Context()
 	def := s.startGuest(t)
-	req := s.migrateRequest(def)
+	req := s.migrateRequest(t, def)
 	req.CopyDisks = []string{"/no/such/disk.qcow2"}
 	wantErr(t, "copy a disk it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
-	req = s.migrateRequest(def)
+	req = s.migrateRequest(t, def)
 	req.NICs = []hypervisor.NIC{{MAC: "02:00:00:00:00:99", Kind: hypervisor.NetworkBridge, Source: "br0"}}
 	wantErr(t, "plug in a NIC it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
-	req = s.migrateRequest(def)
+	req = s.migrateRequest(t, def)
 	req.Renames = []hypervisor.DiskRename{{From: "/no/such/disk.qcow2", To: "/no/such/other.qcow2"}}
 	wantErr(t, "rename a disk it doesn't have", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
-	req = s.migrateRequest(def)
+	req = s.migrateRequest(t, def)
 	req.Dest = s.Unreachable
 	wantErr(t, "migrate to nobody", s.a.Migrate(ctx, def.UUID, req, nil), hypervisor.ErrRefused)
 	s.wantPower(t, s.a, def.UUID, hypervisor.PowerRunning)

@@ -72,8 +72,9 @@ func Run(t *testing.T, open func(t *testing.T) Fixture) {
 		{"MigrateAbort", testMigrateAbort},
 		{"MigrateRefused", testMigrateRefused},
 	}
+	routes := map[string]hypervisor.Route{}
 	for _, group := range groups {
-		t.Run(group.name, func(t *testing.T) { group.run(t, newSuite(t, open(t))) })
+		t.Run(group.name, func(t *testing.T) { group.run(t, newSuite(t, open(t), routes)) })
 	}
 }
 
@@ -83,12 +84,13 @@ const waitTimeout = 60 * time.Second
 // suite holds the fixture and both open hosts for one group of checks.
 type suite struct {
 	Fixture
-	a, b hypervisor.Host
+	a, b   hypervisor.Host
+	routes map[string]hypervisor.Route // by the URI of host b; the groups share it, because probing is slow
 }
 
-func newSuite(t *testing.T, f Fixture) *suite {
+func newSuite(t *testing.T, f Fixture, routes map[string]hypervisor.Route) *suite {
 	t.Helper()
-	s := &suite{Fixture: f}
+	s := &suite{Fixture: f, routes: routes}
 	s.a = s.open(t, f.Hosts[0])
 	s.b = s.open(t, f.Hosts[1])
 	return s

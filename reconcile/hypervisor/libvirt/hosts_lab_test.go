@@ -17,7 +17,7 @@ import (
 const shipped = "user=libvirt-qemu,lang=de,names=none"
 
 // TestConformanceOfHostsThatDiffer runs the suite on each kind of host. The suite examines its first host and migrates
-// to the second, which has the next release where there is one.
+// to the second, which has the next release where that can work: QEMU 11.1 refuses the guests of Debian 13's.
 func TestConformanceOfHostsThatDiffer(t *testing.T) {
 	for _, kind := range []struct {
 		name, first, second string
@@ -29,7 +29,7 @@ func TestConformanceOfHostsThatDiffer(t *testing.T) {
 			first:  "clock=+10m,var=1G,without=network+nodedev," + shipped,
 			second: "release=trixie,without=interface," + shipped,
 		},
-		{name: "Debian13", first: "release=trixie," + shipped, second: "release=trixie-backports," + shipped},
+		{name: "Debian13", first: "release=trixie," + shipped, second: "release=trixie," + shipped},
 		{name: "Backports", first: "release=trixie-backports," + shipped,
 			second: "release=trixie-backports," + shipped},
 		{
