@@ -30,6 +30,9 @@ func compatibility() Filter {
 		if types := f.Hosts[i].machineTypes(); types.Lacks(r.Machine) {
 			return fmt.Sprintf("wants the machine type %s, %s", r.Machine, types.Alternatives(r.Machine))
 		}
+		if r.LargeQueues && f.Hosts[i].refusesLargeQueues() {
+			return "runs with larger virtio queues than QEMU 11.1 and later can load; use novaplan migrate -cold"
+		}
 		if r.Built == nil {
 			return ""
 		}

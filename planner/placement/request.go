@@ -30,6 +30,8 @@ type Request struct {
 	Hardware compat.Hardware // the devices and firmware that it asks for
 	Machine  string          // the machine type that a new instance asks for; "" for any
 
+	LargeQueues bool // it moves live from a host that HasLargeQueues
+
 	SameHost      []spec.Address // instances
 	DifferentHost []spec.Address
 	Tried         []spec.Address // hosts that failed for this placement
@@ -59,6 +61,7 @@ type facts struct {
 	volumes  string
 	built    *Built
 	spice    bool
+	queues   bool
 	hardware compat.Hardware
 	machine  string
 }
@@ -66,7 +69,7 @@ type facts struct {
 func (r *Request) facts() facts {
 	f := facts{
 		size: r.Size, flavor: r.Flavor, image: r.Image, zone: r.Zone, host: r.Host, pool: r.Pool, built: r.Built,
-		spice: r.SPICE, filtered: r.Filtered, hardware: r.Hardware, machine: r.Machine,
+		spice: r.SPICE, queues: r.LargeQueues, filtered: r.Filtered, hardware: r.Hardware, machine: r.Machine,
 	}
 	switch len(r.Networks) {
 	case 0:

@@ -38,6 +38,7 @@ func (s *simulation) chooseHopHost(j *draft.Job) int {
 	}
 	q := s.picker.MoveRequest(&fleet.Instance{Have: in, Want: want})
 	q.Host, q.Zone = "", ""
+	q.LargeQueues = j.Op.Kind == state.Live && s.picker.HasLargeQueues(j.Op.From)
 	q.Tried = append(q.Tried, j.Op.From, j.Op.To)
 	s.current.Remove(j.From, j.Occupant)
 	p := s.given.Scheduler.Best(s.current, q)

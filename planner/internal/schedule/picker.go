@@ -97,6 +97,7 @@ func (pk *Picker) NextHost(op *state.Operation) (spec.Address, *placement.Placem
 	switch {
 	case op.Action == state.Migrate:
 		q.Tried = append(q.Tried, op.From)
+		q.LargeQueues = op.Kind == state.Live && pk.HasLargeQueues(op.From)
 		if recorded {
 			q.Built = pk.BuiltAs(have)
 		}

@@ -71,6 +71,9 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 		q.SPICE = true
 	}
 	q.Filtered = port.IsFiltered(inst.Have) || port.WantsFilters(inst.Want, inst.Have)
+	if d := inst.Domain; d != nil && d.Power.Active() && (inst.MoveAsk == nil || !inst.MoveAsk.Cold) {
+		q.LargeQueues = pk.HasLargeQueues(inst.Have.Host)
+	}
 	if inst.Resize != nil { // It will be resized on the new host.
 		q.Size = q.Size.Union(inst.Resize.Size)
 	}
@@ -78,6 +81,12 @@ func (pk *Picker) MoveRequest(inst *fleet.Instance) *placement.Request {
 		q.Host, q.Tried = cmp.Or(inst.MoveAsk.Host, q.Host), []spec.Address{inst.Have.Host}
 	}
 	return q
+}
+
+// HasLargeQueues returns the value of [placement.Request.LargeQueues] for a live migration from a host.
+func (pk *Picker) HasLargeQueues(host spec.Address) bool {
+	i := pk.future.Find(host)
+	return i >= 0 && pk.future.Hosts[i].HasLargeQueues()
 }
 
 // BuiltAs returns the machine that an instance was built as, or nil if every host can run it.
