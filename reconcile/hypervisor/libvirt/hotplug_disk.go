@@ -59,6 +59,9 @@ func (h *host) ResizeDisk(ctx context.Context, id, file string, bytes int64) err
 		return h.failAs(action, hypervisor.ErrNotFound, "it has no such disk")
 	}
 	return h.changeDomain(ctx, "resize "+file+" of", id, func(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+		if err := activateDisks(rpc, dom); err != nil {
+			return err
+		}
 		return rpc.DomainBlockResize(dom, dev, uint64(bytes), golibvirt.DomainBlockResizeBytes)
 	})
 }

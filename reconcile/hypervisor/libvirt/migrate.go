@@ -42,6 +42,9 @@ func (h *host) Migrate(
 	}
 	err = h.withMigrationProgress(ctx, dom, progress, func() error {
 		return h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
+			if err := activateDisks(s.rpc, dom); err != nil {
+				return err
+			}
 			_, err := s.rpc.DomainMigratePerform3Params(dom, golibvirt.OptString{args.peer}, args.params,
 				nil, args.flags)
 			return err

@@ -107,3 +107,29 @@ func TestMigrationWhoseDestinationCrashes(t *testing.T) {
 	lab.StartLibvirtd("kvm2")
 	wantRunningOnlyAt(t, def.UUID, a, b)
 }
+
+// TestGuestSurvivesAfterMigratingPaused covers the calls that abort a QEMU whose disks are still inactive.
+func TestGuestSurvivesAfterMigratingPaused(t *testing.T) {
+	lab, ctx := shared.Get(t), t.Context()
+	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
+	def, pool := smallDefinition(t, b), hypervisor.Pool{Path: lab.Shared.Inside, Shared: true}
+	_, err := a.EnsurePool(ctx, pool)
+	must(t, err)
+	disk, err := a.CreateVolume(ctx, pool, hypervisor.VolumeSpec{Name: def.Name, Format: "qcow2", Bytes: 1 << 20})
+	must(t, err)
+	def.Disks = []hypervisor.Disk{{Path: disk.Path, Format: "qcow2", Role: hypervisor.DiskRoot, Shared: true}}
+	must(t, a.DefineDomain(ctx, def))
+	must(t, a.StartDomain(ctx, def.UUID))
+	must(t, a.PauseDomain(ctx, def.UUID))
+	to := func(i int) hypervisor.MigrateRequest {
+		return hypervisor.MigrateRequest{Dest: hypervisor.Target{URI: lab.Hosts[i].URI}, SharedStorage: true}
+	}
+	must(t, a.Migrate(ctx, def.UUID, to(1), nil))
+	must(t, b.Migrate(ctx, def.UUID, to(0), nil))
+	must(t, a.ResizeDisk(ctx, def.UUID, disk.Path, 2<<20))
+	must(t, a.Migrate(ctx, def.UUID, to(1), nil))
+	if domain, err := b.GetDomain(ctx, def.UUID); err != nil || domain.Power != hypervisor.PowerPaused {
+		t.Errorf("got %+v, %v", domain, err)
+	}
+	must(t, b.SaveDomain(ctx, def.UUID))
+}

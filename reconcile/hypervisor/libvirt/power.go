@@ -144,6 +144,21 @@ func (h *host) refuseIfInState(ctx context.Context, verb, id string, already gol
 	return nil
 }
 
+// activateDisks lets a guest that a user has paused run for an instant. If it was migrated while paused, its disks stay
+// inactive until it runs, and QEMU 7.2 aborts when it is to migrate, save or resize them. libvirt reveals neither that
+// state nor the version of a running QEMU, so every paused guest is treated alike.
+func activateDisks(rpc *golibvirt.Libvirt, dom golibvirt.Domain) error {
+	state, reason, err := rpc.DomainGetState(dom, 0)
+	if err != nil || golibvirt.DomainState(state) != golibvirt.DomainPaused ||
+		golibvirt.DomainPausedReason(reason) != golibvirt.DomainPausedUser {
+		return err
+	}
+	if err := rpc.DomainResume(dom); err != nil {
+		return err
+	}
+	return rpc.DomainSuspend(dom)
+}
+
 // SaveDomain implements hypervisor.Domains. Writing the memory can take long, so the call uses a dedicated connection
 // and is limited only by ctx.
 func (h *host) SaveDomain(ctx context.Context, id string) error {
@@ -153,6 +168,9 @@ func (h *host) SaveDomain(ctx context.Context, id string) error {
 		return h.failChange(action, err)
 	}
 	return h.failChange(action, h.withOwnSession(ctx, continueOnCancel, func(s *session) error {
+		if err := activateDisks(s.rpc, dom); err != nil {
+			return err
+		}
 		return s.rpc.DomainManagedSave(dom, 0)
 	}))
 }
