@@ -52,3 +52,30 @@ func TestPauseReplacesRefusedPostCopy(t *testing.T) {
 		l.checkInvariants()
 	})
 }
+
+// TestRecentMigrationSparesTheProbe, even in another process, unless it went to an address of its own.
+func TestRecentMigrationSparesTheProbe(t *testing.T) {
+	for address, left := range map[string]int{"": 0, "kvm2.example.org": 1} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t, 2, true)
+			l.spec.Hosts[1].InboundAddress = address
+			l.startController()
+			l.wantInstances(1)
+			l.apply()
+			for host := 1; host <= 2; host++ {
+				l.setMode(host, spec.ModeDrain)
+				l.apply()
+				l.setMode(host, spec.ModeActive)
+			}
+			l.kill()
+			l.startController()
+			defer l.kill()
+			l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "FindRoute", Err: &hypervisor.RouteError{}})
+			l.spec.Hosts[1].InboundAddress = ""
+			l.setMode(1, spec.ModeDrain)
+			if err := l.c.AwaitOperations(t.Context(), l.approve()); err != nil || l.runningByHost()["kvm1"] != left {
+				t.Errorf("address %q: %v\n%s", address, err, l.dump())
+			}
+		})
+	}
+}

@@ -36,12 +36,10 @@ func TestMigrationRoutes(t *testing.T) {
 		moved.says("kvm2 doesn't accept post-copy")
 		report.says("vm.unprivileged_userfaultfd=1")
 	}
-	t.Log(moved.stderr, report.stdout)
-	lab.Exec("kvm1", strings.Fields("iptables -D"+rule)...)
-	f.run("migrate", onShared).ok()
 
-	f.moveByHand(lab.Hosts[0], lab.Hosts[1])
+	f.moveByHand(lab.Hosts[1], lab.Hosts[0])
 	f.run("takeover", "-auto-approve").ok()
+	lab.Exec("kvm2", strings.Fields("iptables -A"+strings.Replace(rule, "eth1", "br0", 1))...)
 	f.run("migrate", onShared).ok()
 	f.settled()
 }
@@ -58,6 +56,5 @@ func (f *fleet) moveByHand(from, to labtest.Host) {
 	if err == nil || !strings.Contains(err.Error(), "np-") {
 		f.t.Fatalf("without its filters: %v", err)
 	}
-	f.t.Log(err)
 	f.lab.Exec(from.Name, "sh", "-ec", variables+string(recipe[1])+string(recipe[2]))
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +18,9 @@ import (
 // stepNoPostCopy is committed before a migration starts without the post-copy that the spec asks for. It tells a later
 // run to hurry that migration in another way.
 const stepNoPostCopy = "no post-copy"
+
+// stepAddressed is committed before a migration goes to another address than the destination advertises.
+const stepAddressed = "addressed"
 
 // routeStep fails a migration that can't work before any image is uploaded for it. A resumed run may find the guest on
 // its way, so it looks for the route only if it has to send the guest.
@@ -56,6 +61,11 @@ func (r *Runner) ensureRoute(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if route.Address != "" && !r.isCommitted(stepAddressed) {
+		if err := r.commitStep(ctx, stepAddressed); err != nil {
+			return err
+		}
+	}
 	if route.Bypassed != "" {
 		r.warnOfRoute(fmt.Sprintf("its data goes to %s, because the host name %s doesn't work from %s",
 			route.Via, route.Bypassed, r.hostName(r.op.From)))
@@ -83,7 +93,7 @@ func (r *Runner) findRoute(ctx context.Context) (hypervisor.Route, error) {
 	if to == nil {
 		return hypervisor.Route{}, fmt.Errorf("%s is no longer in the spec", r.hostName(r.op.To))
 	}
-	if route, ok := r.env.routes.get(r.desired, r.hostPair()); ok {
+	if route, ok := r.env.routes.get(r.env.Record.State(), r.desired, r.hostPair()); ok {
 		return route, nil
 	}
 	h, err := r.host(ctx, r.op.From)
@@ -117,28 +127,46 @@ type routeCache struct {
 	routes  map[hostPair]hypervisor.Route
 }
 
-func (c *routeCache) isCurrent(desired *state.Desired) bool {
-	return c.desired == desired && time.Since(c.since) < routeLifetime
-}
-
-func (c *routeCache) get(desired *state.Desired, pair hostPair) (hypervisor.Route, bool) {
+func (c *routeCache) get(st state.State, desired *state.Desired, pair hostPair) (hypervisor.Route, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.desired != st.Desired || time.Since(c.since) >= routeLifetime {
+		c.desired, c.since, c.routes = st.Desired, time.Now(), travelledRoutes(st)
+	}
 	route, ok := c.routes[pair]
-	return route, ok && c.isCurrent(desired)
+	return route, ok && c.desired == desired
 }
 
 func (c *routeCache) put(desired *state.Desired, pair hostPair, route hypervisor.Route) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.isCurrent(desired) {
-		c.desired, c.since, c.routes = desired, time.Now(), map[hostPair]hypervisor.Route{}
+	if c.desired == desired {
+		c.routes[pair] = route
 	}
-	c.routes[pair] = route
 }
 
 func (c *routeCache) forget(pair hostPair) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.routes, pair)
+}
+
+// travelledRoutes returns the pairs of hosts between which all recent migrations have succeeded with libvirt's own
+// choice of address. That spares a series of commands a probe each. It proves nothing about the spec's settings.
+func travelledRoutes(st state.State) map[hostPair]hypervisor.Route {
+	routes, doubted := map[hostPair]hypervisor.Route{}, map[hostPair]bool{}
+	if s := st.Desired.Spec; s.HasRoutes() || s.Migration.OnTimeout == spec.PostCopy {
+		return routes
+	}
+	for _, op := range st.Operations.All() {
+		if op.Action != state.Migrate || op.Kind != state.Live || !op.Phase.Final() ||
+			time.Since(op.Ended) >= routeLifetime {
+			continue
+		}
+		pair := hostPair{op.From, op.To}
+		routes[pair] = hypervisor.Route{}
+		doubted[pair] = doubted[pair] || op.Phase != state.Done || slices.Contains(op.Steps, stepAddressed)
+	}
+	maps.DeleteFunc(routes, func(pair hostPair, _ hypervisor.Route) bool { return doubted[pair] })
+	return routes
 }

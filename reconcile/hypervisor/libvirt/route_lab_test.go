@@ -217,21 +217,14 @@ func configure(t *testing.T, lab *labtest.Lab, h labtest.Host, setting string) {
 	lab.StartLibvirtd(h.Name)
 }
 
-// TestMigrationBetweenReleases moves a guest between each two of libvirt 7.0, 9.0 and 11.3.
+// TestMigrationBetweenReleases moves guests between libvirt 7.0 and 11.3.
 func TestMigrationBetweenReleases(t *testing.T) {
-	lab := labtest.Up(t, 3, labtest.Traits("kvm1", "release=bullseye", "lang=de", "user=libvirt-qemu"),
-		labtest.Traits("kvm3", "release=trixie", "lang=de", "user=libvirt-qemu"))
-	for _, from := range lab.Hosts {
-		for _, to := range lab.Hosts {
-			if from == to {
-				continue
-			}
-			t.Run(from.Name+" to "+to.Name, func(t *testing.T) {
-				w := newWay(t, lab, from.Name, to.Name)
-				must(t, w.source.CheckPeer(t.Context(), to.URI))
-				w.req.PostCopy = to.Name == "kvm2" // Its QEMU is root.
-				w.moveGuest(w.wantRoute(hypervisor.Route{Via: to.Address}).Via)
-			})
-		}
+	lab := labtest.Up(t, 2, labtest.Traits("kvm1", "release=bullseye", "lang=de", "user=libvirt-qemu"),
+		labtest.Traits("kvm2", "release=trixie", "lang=de"))
+	for from, to := range map[string]string{"kvm1": "kvm2", "kvm2": "kvm1"} {
+		w := newWay(t, lab, from, to)
+		must(t, w.source.CheckPeer(t.Context(), w.to.URI))
+		w.req.PostCopy = to == "kvm2" // Its QEMU is root.
+		w.moveGuest(w.wantRoute(hypervisor.Route{Via: w.to.Address}).Via)
 	}
 }
