@@ -77,7 +77,7 @@ func checkLockManager(s *spec.Host, info hypervisor.HostInfo, pools []spec.Pool)
 	advice := distro.Of(info)
 	return newCheck(s, "lock manager", planner.CheckWarning,
 		"libvirt doesn't show it; without one, only QEMU's image locks keep two guests off one shared disk",
-		advice.Install(distro.LockDaemon)+" && systemctl enable --now virtlockd.socket\n"+
+		advice.Install(distro.LockDaemon)+" && systemctl enable --now virtlockd.socket\non all hosts alike, "+
 			advice.SetQEMU(`lock_manager = "lockd"`))
 }
 
