@@ -52,6 +52,7 @@ func (f *fleet) moveByHand(from, to labtest.Host) {
 		f.t.Fatalf("the manual has no recipe: %v", err)
 	}
 	variables := "domain=$(virsh list --name) dest=" + to.URI + " address=" + to.Address + "\n"
+	f.lab.Exec(from.Name, "sh", "-ec", variables+"virsh resume $domain; virsh suspend $domain")
 	_, err = f.lab.Do(f.t.Context(), "exec", from.Name, "sh", "-ec", variables+string(recipe[2]))
 	if err == nil || !strings.Contains(err.Error(), "np-") {
 		f.t.Fatalf("without its filters: %v", err)
