@@ -71,6 +71,11 @@ test-lab: build ## tests on real libvirt hosts with guests that boot; needs root
 	@$(MAKE) --no-print-directory install-releases
 	.ci/retest -tags lab -count 1 -p 2 -parallel 3 -vet=off -timeout 45m -- $$(grep -rl --include='*_test.go' '^//go:build lab' . | xargs -n1 dirname | sort -u)
 
+.PHONY: test-hosts
+test-hosts: install-releases ## conformance and mixed fleets on every kind of lab host, Debian's backports too; needs root
+	NOVAPLAN_TEST_BACKPORTS=1 go test -tags lab -count 1 -p 1 -parallel 1 -vet=off -timeout 45m \
+	  -run 'HostsThatDiffer|MixedFleet' ./reconcile/hypervisor/libvirt ./internal/e2e
+
 check: vet lint check-web ## format, vet, staticcheck; types and lint of the page's scripts
 
 vet:
@@ -106,7 +111,7 @@ install-lab:
 
 .PHONY: install-releases
 install-releases: install-lab
-	@examples/lab/lab release
+	@examples/lab/lab release bullseye trixie
 
 # The race detector needs a C compiler, the benchmarks GNU time, a script that asks a server without our client curl, the test of
 # config drives cloud-init, those of alert rules and the dashboard Prometheus, that of SPICE a real client.

@@ -31,6 +31,7 @@ func TestMixedFleet(t *testing.T) {
 	} {
 		t.Run(mix.name, func(t *testing.T) {
 			t.Parallel()
+			labtest.SkipBackports(t, mix.traits[:]...)
 			f := quickstart(t, labtest.Traits("kvm1", mix.traits[0]), labtest.Traits("kvm2", mix.traits[1]),
 				labtest.Traits("kvm3", mix.traits[2]))
 			f.run("doctor").ok()

@@ -2,7 +2,11 @@
 
 package labtest
 
-import "strings"
+import (
+	"os"
+	"strings"
+	"testing"
+)
 
 // Option makes a lab differ from the default one. It holds arguments of `lab up`.
 type Option []string
@@ -36,6 +40,15 @@ func MigrationNet() Option { return Option{"-migration-net"} }
 // KVMIfUsable gives every host /dev/kvm if a guest boots with it on this machine; see Lab.VirtType. Other labs of tests
 // emulate, so that they behave alike on all machines.
 func KVMIfUsable() Option { return Option{"-virt-type", "auto"} }
+
+// SkipBackports skips a test whose traits name Debian's backports, unless `make test-hosts` runs it. Their versions
+// change at any time, so they must not decide whether a commit passes.
+func SkipBackports(t testing.TB, traits ...string) {
+	t.Helper()
+	if os.Getenv("NOVAPLAN_TEST_BACKPORTS") == "" && strings.Contains(strings.Join(traits, ","), "-backports") {
+		t.Skip("make test-hosts runs this")
+	}
+}
 
 // SetTraits replaces the traits of a host and restarts its libvirtd. Running guests keep what they had. Without traits,
 // the host becomes a default one. The trait var can't be changed.

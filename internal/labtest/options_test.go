@@ -24,7 +24,7 @@ func TestTraits(t *testing.T) {
 		Traits("kvm1", "lang=de", "user=libvirt-qemu", "clock=+800d", "var=64M", "shared=squash"),
 		Traits("kvm2", "release=bullseye", "lang=de", "names=none", "pool=ro"),
 		Traits("kvm3", "release=trixie", "lang=de", "without=nwfilter+secret", "shared=refuse"),
-		Traits("kvm4", "release=trixie-backports", "shared=squash"))
+		Traits("kvm4", "release=trixie", "shared=squash"))
 	lab.Boot("kvm1", Guest{Name: "web"})
 	year := time.Now().Year()
 	for _, c := range []struct{ host, command, want string }{
@@ -41,7 +41,6 @@ func TestTraits(t *testing.T) {
 		{"kvm3", "virsh pool-info none", "nicht gefunden"},
 		{"kvm3", "virsh nwfilter-list || virsh secret-list || echo neither", "neither"},
 		{"kvm3", "ls /srv/shared", "Permission denied"},
-		{"kvm4", "qemu-system-x86_64 --version", "bpo13"},
 		{"kvm4", "cat /srv/shared/f", "^seen"},
 	} {
 		got := lab.Exec(c.host, "env", "LC_ALL=C", "sh", "-c", "exec 2>&1; "+c.command+"; true")

@@ -42,6 +42,7 @@ func TestConformanceOfHostsThatDiffer(t *testing.T) {
 		},
 	} {
 		t.Run(kind.name, func(t *testing.T) {
+			labtest.SkipBackports(t, kind.first, kind.second)
 			lab := labtest.Up(t, 2, labtest.Traits("kvm1", kind.first), labtest.Traits("kvm2", kind.second))
 			open := conformanceFixture(t, lab)
 			conformance.Run(t, func(t *testing.T) conformance.Fixture {
