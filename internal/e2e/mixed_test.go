@@ -148,10 +148,12 @@ func (f *fleet) operatesOnEachHost(pool string) {
 	f.ranOn(before)
 
 	f.edit("instances.np.hcl", `disk  = "128MiB"`, `disk  = "256MiB"`)
-	f.edit("instances.np.hcl", "vcpus = 1", "vcpus = 2")
+	f.edit("instances.np.hcl", `ram   = "128MiB"`, `ram   = "256MiB"`)
 	f.apply()
 	f.ticks(all...)
-	f.answer(all, "echo $(nproc) $(cat /sys/block/vda/size /data/boots) $(head -c 4 "+volume+")", `2 524288 2 kept`)
+	const memoryBlocks = "$(cat /sys/devices/system/memory/memory*/state | wc -l)" // of 128 MiB each
+	f.answer(all, "echo "+memoryBlocks+" $(cat /sys/block/vda/size /data/boots) $(head -c 4 "+volume+")",
+		`2 524288 2 kept`)
 	f.settled()
 }
 
