@@ -48,7 +48,7 @@ func (st State) HostAtWork(next *spec.Spec) spec.Address {
 
 // HostNames maps the current addresses of hosts in lists to their addresses in next, where these differ.
 func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
-	if st.Level < LevelContent || st.Desired == nil || next == nil || next == st.Desired.Spec {
+	if st.Level < LevelContent || st.Desired == nil || next == nil || next == st.Desired.Spec || st.hasSameHosts(next) {
 		return nil
 	}
 	machines, at := map[string]*spec.Host{}, map[spec.Address]*spec.Host{}
@@ -78,6 +78,26 @@ func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
 		}
 	}
 	return names
+}
+
+// hasSameHosts reports whether next has the same machines at the same addresses, as it does after most edits, and the
+// record has no others.
+func (st State) hasSameHosts(next *spec.Spec) bool {
+	have := st.Desired.Spec.Hosts
+	if len(have) != len(next.Hosts) {
+		return false
+	}
+	for i := range have {
+		if a, b := &have[i], &next.Hosts[i]; a.Address != b.Address || a.URI != b.URI || a.Name != b.Name {
+			return false
+		}
+	}
+	for _, h := range st.Hosts.All() {
+		if h.Left != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // listedHosts returns the hosts that are list elements, including those that left the spec but are still recorded.

@@ -29,8 +29,10 @@ func RecordedDisks(st state.State) func(spec.Address, spec.Pool) map[string]bool
 		if pool.Shared {
 			return shared()[key]
 		}
-		names := fileNames{key: maps.Clone(volumes()[key])}
-		for _, a := range st.Residents(host) {
+		residents := st.Residents(host)
+		names := fileNames{key: make(map[string]bool, 2*len(residents))} // a root disk and a config drive each
+		maps.Copy(names[key], volumes()[key])
+		for _, a := range residents {
 			if in, ok := st.Instances.Get(string(a)); ok && !in.Pool.Shared {
 				names.addDisks(host, in)
 			}
@@ -65,8 +67,15 @@ func (f fileNames) inPool(host spec.Address, pool state.Pool) map[string]bool {
 // addDisks adds the files of an instance as they are, or will be, on a host.
 func (f fileNames) addDisks(host spec.Address, in *state.Instance) {
 	names := f.inPool(host, in.Pool)
-	for _, d := range in.Files() {
-		names[path.Base(d.Path)] = true
+	if in.Kept != nil {
+		for _, d := range in.Kept.Disks {
+			names[path.Base(d.Path)] = true
+		}
+	}
+	for i := range in.Disks { // Files would copy the disks of the whole fleet for each plan.
+		if d := &in.Disks[i]; !d.IsVolume() {
+			names[path.Base(d.Path)] = true
+		}
 	}
 }
 

@@ -40,11 +40,18 @@ const (
 	largeHeapGarbage = 544 << 20
 )
 
-// garbagePercent returns the GOGC for a heap with the given live bytes. Garbage may reach allowed, or two thirds of the
-// heap up to largeHeapGarbage. It may always reach a third, because collecting would otherwise take most of the time.
-func garbagePercent(live, allowed uint64) int {
-	garbage := max(allowed, min(live/3*2, largeHeapGarbage))
-	return int(min(400, max(33, 100*garbage/max(live, 1))))
+// garbagePolicy chooses the GOGC after each collection.
+type garbagePolicy struct {
+	allowed uint64 // bytes of garbage that are always allowed
+	peak    uint64 // the largest heap that was allowed so far
+}
+
+// percent returns the GOGC for a heap with the given live bytes. Garbage may reach allowed, or two thirds of the heap
+// up to largeHeapGarbage. It may always reach a third, because collecting would otherwise take most of the time. A heap
+// that has shrunk may fill up to its earlier peak, since the process has taken that memory already.
+func (p *garbagePolicy) percent(live uint64) int {
+	p.peak = max(p.peak, live+max(p.allowed, min(live/3*2, largeHeapGarbage)))
+	return int(min(400, max(33, 100*(p.peak-live)/max(live, 1))))
 }
 
 // LimitGarbage adjusts GOGC after each collection, until stop is called. It is for commands that run long enough to
@@ -54,6 +61,7 @@ func LimitGarbage(allowed uint64) (stop func()) {
 	if os.Getenv("GOGC") != "" || platform.AddressSpaceLimited() {
 		return func() {}
 	}
+	policy := garbagePolicy{allowed: allowed}
 	var stopped atomic.Bool
 	var adjust func(struct{})
 	adjust = func(struct{}) {
@@ -62,7 +70,7 @@ func LimitGarbage(allowed uint64) (stop func()) {
 		}
 		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(live)
-		debug.SetGCPercent(garbagePercent(live[0].Value.Uint64(), allowed))
+		debug.SetGCPercent(policy.percent(live[0].Value.Uint64()))
 		runtime.AddCleanup(new(*byte), adjust, struct{}{}) // This runs after the next collection.
 	}
 	adjust(struct{}{})

@@ -54,8 +54,9 @@ func (c *conn) upload(
 	if err != nil {
 		return 0, fmt.Errorf("volume %s: %w", name, err)
 	}
+	content := in.finish() // Deflating under the world's lock would hold up all hosts.
 	_, err = call(ctx, c.withoutFaults(), method, func(t *txn) (none, error) {
-		into.finish(t, size, in)
+		into.finish(t, size, in.head, content)
 		return none{}, nil
 	})
 	if err == nil && admitted.lost {
@@ -165,13 +166,13 @@ func (o *openVolume) write(t *txn, n int64) error {
 }
 
 // finish marks the content as complete. A qcow2 volume takes its virtual size from its header.
-func (o *openVolume) finish(t *txn, size int64, in *contentBuffer) {
+func (o *openVolume) finish(t *txn, size int64, head, content []byte) {
 	v := o.file
-	v.Incomplete, v.Size, v.Content = false, size, in.finish()
+	v.Incomplete, v.Size, v.Content = false, size, content
 	if v.Format == "raw" {
 		v.Bytes = max(v.Bytes, size)
 	} else {
-		v.readHeader(in.head)
+		v.readHeader(head)
 	}
 	if o.isLinked() {
 		t.logVolume(o.pool, o.name)
