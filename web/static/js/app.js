@@ -1,23 +1,15 @@
 // The page begins here: it logs in, follows the fleet, and draws the view that the address names.
 
 import { Problem } from './api.js';
-import { blockView } from './block.js';
 import { h, render } from './dom.js';
 import { fleetView } from './fleet.js';
 import { frame } from './frame.js';
-import { historyView } from './history.js';
-import { hostView } from './host.js';
-import { hostsView } from './hosts.js';
-import { instanceView } from './instance.js';
 import { handleKey } from './keyboard.js';
-import { followFleet } from './live.js';
 import { here } from './location.js';
-import { findSession, loginView, redeemLink } from './login.js';
-import { operationsView } from './operations.js';
-import { pendingView, plansView } from './plans.js';
-import { differenceView, rollbackView, specView } from './spec.js';
+import { loginView } from './login.js';
+import { firstSession, followSession, linkRefusal } from './session.js';
 import { clearStore, onRedraw, redraw, redrawNow, store } from './store.js';
-import { emptyPage, problemNotice, skeleton } from './widgets.js';
+import { button, emptyPage, problemNotice, skeleton } from './widgets.js';
 
 /**
  * A view lives as long as its address is shown, and keeps its state in its closure.
@@ -28,24 +20,27 @@ import { emptyPage, problemNotice, skeleton } from './widgets.js';
  * @property {(key: string) => void} [onKey]
  */
 
-/** @returns {View} */
-function route() {
-  const { kind, name, parameters } = here();
-  switch (kind) {
-    case '': return fleetView();
-    case 'hosts': return hostsView();
-    case 'host': return hostView(name, parameters);
-    case 'instance': return instanceView(name.replace(/^instance\./, ''), parameters);
-    case 'block': return blockView(name, parameters);
-    case 'operations': return operationsView(name);
-    case 'plans': return name ? pendingView(name) : plansView();
-    case 'history': return name ? differenceView(name, parameters) : historyView(parameters);
-    case 'spec': return specView(name, parameters);
-    case 'rollback': return rollbackView(name);
-  }
-  const title = 'No such view';
-  return { title, render: () => emptyPage(title, h('a.button', { href: '#/' }, 'Go to the fleet')) };
+/** @type {(() => View) | undefined} */
+let routeOthers;
+/** @type {Promise<void> | undefined} */
+let loadingOthers;
+
+/** @type {View} */
+const missingView = {
+  title: 'Not loaded',
+  render: () => emptyPage('This view could not be loaded', button('Load the page again', () => location.reload())),
+};
+
+/** Loads the other views. They are more than a third of the scripts, so the fleet is shown without them. */
+function loadOthers() {
+  loadingOthers ??= import('./routes.js').catch(() => ({ route: () => missingView })).then((routes) => {
+    routeOthers = routes.route;
+    redraw();
+  });
 }
+
+/** @returns {View} */
+const route = () => (here().kind ? routeOthers?.() ?? loadingView : fleetView());
 
 /** @type {View} */
 const loadingView = {
@@ -67,8 +62,9 @@ function draw() {
   if (view === loadingView && store.loaded) view = route();
   const title = [view.title, store.summary.fleet, 'novaplan'].filter(Boolean).join(' · ');
   if (document.title !== title) document.title = title;
-  const page = h('div.page', { key: `${visits} ${store.loaded}` }, problemNotice(linkProblem), view.render());
+  const page = h('div.page', { key: `${visits} ${view === loadingView}` }, problemNotice(linkProblem), view.render());
   render(document.body, frame(view.section, page));
+  if (!loadingOthers && (store.loaded || here().kind)) setTimeout(loadOthers); // after this frame is painted
 }
 
 /** @param {View} next */
@@ -101,15 +97,10 @@ function navigate() {
 }
 
 async function run() {
-  let problem = await redeemLink();
+  let problem = await linkRefusal;
   linkProblem = problem;
-  entry = markEntry();
-  for (;;) {
-    store.session = await findSession();
-    if (store.session) {
-      await followFleet();
-      problem = new Problem(401, { title: 'Your session has ended.' });
-    }
+  for (let session = firstSession; ; session = followSession()) {
+    if (await session) problem = new Problem(401, { title: 'Your session has ended.' });
     clearStore();
     await new Promise((resolve) => show(loginView(() => resolve(undefined), problem)));
     problem = new Problem(401, { title: 'The browser didn’t keep the session. Allow cookies for this site.' });

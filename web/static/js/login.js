@@ -1,41 +1,9 @@
 // Logging in and out. The session is a cookie that scripts can't read; a token is sent once and kept nowhere.
 
-import { asProblem, call, post } from './api.js';
+import { call, post } from './api.js';
 import { h } from './dom.js';
-import { backOff } from './live.js';
-import { here } from './location.js';
 import { Command } from './request.js';
-import { redraw, store } from './store.js';
 import { bind, button, emptyPage, focus, problemNotice, submit } from './widgets.js';
-
-/** Redeems the login link in the address, if there is one, and returns its refusal. */
-export async function redeemLink() {
-  const { kind, name: link } = here();
-  if (kind !== 'login') return undefined;
-  history.replaceState(null, '', '#/');
-  return link ? post('session', { link, for: 'login' }).then(() => undefined, asProblem) : undefined;
-}
-
-/** Asks until the server says whether there is a session. @returns {Promise<wire.Session | undefined>} */
-export async function findSession() {
-  for (let failures = 0; ; await backOff(failures++)) {
-    try {
-      const session = await call('GET', 'session').catch((error) => {
-        if (asProblem(error).status !== 503) throw error;
-        return call('GET', 'session', { query: { stale: true } });
-      });
-      store.connection = 'connecting';
-      // A certificate alone is no session. Otherwise its owner could neither log out nor use a token.
-      return session.id ? session : undefined;
-    } catch (error) {
-      const { temporary, code, message } = asProblem(error);
-      store.connection = temporary ? 'lost' : 'connecting';
-      store.complaint = code === 'unreachable' ? '' : message;
-      if (!temporary) return undefined;
-      redraw();
-    }
-  }
-}
 
 /** Ends the session. Loading the page again leaves nothing of the fleet in memory. */
 export async function logOut() {

@@ -28,23 +28,33 @@ async function scrollFrames() {
   return { median: times[60], p95: times[114], elements };
 }
 
+/** Opens a login link in a new profile, whose cache is empty, and notes the milliseconds to the first row. */
+async function firstVisit(browser, server, times) {
+  const user = await User.open(browser, server);
+  await user.page.addInitScript(noteFirstView);
+  await user.page.goto(await server.run('web'));
+  const drawn = await user.page.waitForFunction(() => performance.getEntriesByName('view')[0]?.startTime);
+  times.push(Math.round(await drawn.jsonValue()));
+  return user;
+}
+
 test('500 hosts and 10,000 instances', async (t) => {
   const server = await Server.create(t);
   server.configure();
   server.spec = readFileSync(new URL('../../../examples/fleet-1000/fleet.np.hcl', import.meta.url));
   await server.start();
   await server.run('apply', '-auto-approve', '-var', 'hosts=500', 'spec');
-  const user = await User.open(await launch(t), server);
+  const browser = await launch(t);
+  const times = [];
+  while (times.length < 4) await (await firstVisit(browser, server, times)).page.close();
+  const user = await firstVisit(browser, server, times);
   const { page } = user;
-  await page.addInitScript(noteFirstView);
-  await page.goto(await server.run('web'));
   await user.sees('10,000 instances on 500 hosts');
   await page.waitForFunction(() => performance.getEntries().some(({ name }) => name.includes('v1/operations')));
 
   const bytes = await user.bytesLoaded();
   const { median, p95, elements } = await page.evaluate(scrollFrames);
-  const firstView = await page.evaluate(() => Math.round(performance.getEntriesByName('view')[0].startTime));
-  t.diagnostic(`first view with login and an empty cache: ${firstView} ms, ${bytes} bytes`);
+  t.diagnostic(`first views with login and an empty cache: ${times.join(', ')} ms; ${bytes} bytes`);
   t.diagnostic(`frames while scrolling: median ${median} ms, 95th percentile ${p95} ms; ${elements} elements`);
   assert.ok(bytes > 50_000 && bytes < 300_000, `${bytes} bytes`);
   assert.ok(elements < 2000, `${elements} elements`);

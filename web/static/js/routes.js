@@ -1,0 +1,31 @@
+// All views but the fleet's, by their addresses.
+
+import { blockView } from './block.js';
+import { h } from './dom.js';
+import { historyView } from './history.js';
+import { hostView } from './host.js';
+import { hostsView } from './hosts.js';
+import { instanceView } from './instance.js';
+import { here } from './location.js';
+import { operationsView } from './operations.js';
+import { pendingView, plansView } from './plans.js';
+import { differenceView, rollbackView, specView } from './spec.js';
+import { emptyPage } from './widgets.js';
+
+/** @returns {import('./app.js').View} */
+export function route() {
+  const { kind, name, parameters } = here();
+  switch (kind) {
+    case 'hosts': return hostsView();
+    case 'host': return hostView(name, parameters);
+    case 'instance': return instanceView(name.replace(/^instance\./, ''), parameters);
+    case 'block': return blockView(name, parameters);
+    case 'operations': return operationsView(name);
+    case 'plans': return name ? pendingView(name) : plansView();
+    case 'history': return name ? differenceView(name, parameters) : historyView(parameters);
+    case 'spec': return specView(name, parameters);
+    case 'rollback': return rollbackView(name);
+  }
+  const title = 'No such view';
+  return { title, render: () => emptyPage(title, h('a.button', { href: '#/' }, 'Go to the fleet')) };
+}
