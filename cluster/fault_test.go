@@ -283,8 +283,8 @@ func TestAdviceForDamage(t *testing.T) {
 	}
 }
 
-// TestCompactionBesideWrites is for the race detector: raft drops old entries while it writes new ones.
-func TestCompactionBesideWrites(t *testing.T) {
+// TestCompactionDuringWrites is for the race detector: raft drops old entries while it writes new ones.
+func TestCompactionDuringWrites(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "wal")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)

@@ -298,9 +298,9 @@ func TestLeaderRemovesItselfByHandingOver(t *testing.T) {
 	<-leader.Down()
 }
 
-// TestSomebodyElseIsToBeAsked distinguishes errors worth retrying on another member from those that every member would
+// TestRefersToAnotherMember distinguishes errors worth retrying on another member from those that every member would
 // return.
-func TestSomebodyElseIsToBeAsked(t *testing.T) {
+func TestRefersToAnotherMember(t *testing.T) {
 	for want, err := range map[bool]error{
 		true:  fmt.Errorf("remove: %w: b at 10.0.0.2", ErrNotLeader),
 		false: fmt.Errorf("verify: %w", &noLeaderError{reason: "1 of 3"}),

@@ -126,7 +126,7 @@ func TestMACStaysWithItsMachine(t *testing.T) {
 }
 
 // Objects without data are renamed implicitly, and a block that becomes a list is matched to its element.
-func TestMovesThatNobodyWrites(t *testing.T) {
+func TestMovesWithoutBlocks(t *testing.T) {
 	base := namedList("ann")
 	base.Instances[0].Address = "instance.vm"
 	base.Instances[0].Attach = []spec.Attach{{Volume: "volume.home"}}

@@ -289,7 +289,7 @@ func TestRestartsWhatRefusedToGrow(t *testing.T) {
 }
 
 // Changing NIC rules or detaching a volume doesn't turn a live resize into a restart.
-func TestGrowsBesideOtherWork(t *testing.T) {
+func TestGrowsDuringOtherWork(t *testing.T) {
 	for name, change := range map[string]func(*spec.Spec){
 		"a security group": func(s *spec.Spec) {
 			s.SecurityGroups = []spec.SecurityGroup{{Address: "security_group.web"}}

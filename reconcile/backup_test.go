@@ -138,7 +138,7 @@ func TestApplyMakesBackups(t *testing.T) {
 }
 
 // An apply neither shows nor waits for a running backup. Only operations on the same instance are ordered after it.
-func TestApplyBesideBackups(t *testing.T) {
+func TestApplyDuringBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, false)
 		l.startController()

@@ -174,8 +174,8 @@ func TestImagesBesideAFencedHost(t *testing.T) {
 	}
 }
 
-// TestImagesBesideWhatNobodyHasRead: images are kept, because they may back guests that an old record doesn't know.
-func TestImagesBesideWhatNobodyHasRead(t *testing.T) {
+// TestImagesWithUnreadHosts: images are kept, because they may back guests that an old record doesn't know.
+func TestImagesWithUnreadHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 1, true)
 		l.startController()

@@ -250,7 +250,7 @@ func TestOfferResealed(t *testing.T) {
 
 // Of several saves in a row only the last counts, and a drift controller takes it up while an earlier one is carried
 // out.
-func TestOffersAreOneQueue(t *testing.T) {
+func TestSpecQueueKeepsTheLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.startController()

@@ -169,9 +169,9 @@ func TestOldCopyWithWorkUnderWay(t *testing.T) {
 	})
 }
 
-// TestEpochsBesideMembersOfBefore: the record works as before while old members prevent raising its level. Once raised,
+// TestEpochsWithOlderMembers: the record works as before while old members prevent raising its level. Once raised,
 // it accounts for earlier epochs, and a copy that is raised later is still detected.
-func TestEpochsBesideMembersOfBefore(t *testing.T) {
+func TestEpochsWithOlderMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 2, true)
 		l.rec = cluster.NewMemoryFrom(state.State{}, time.Now)

@@ -70,7 +70,7 @@ func TestBytesArriveInOrderAndLate(t *testing.T) {
 	})
 }
 
-func TestWhatIsCutArrivesWhenMended(t *testing.T) {
+func TestDeliveryAfterPartitionHeals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New()
 		near, far, a, _ := connected(t, n)

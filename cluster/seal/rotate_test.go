@@ -95,8 +95,8 @@ func TestChangesInTurn(t *testing.T) {
 	}
 }
 
-// TestComparingAnew: the old key can no longer be used to test guesses, and every secret appears changed once.
-func TestComparingAnew(t *testing.T) {
+// TestNewHMACKey: the old key can no longer be used to test guesses, and every secret appears changed once.
+func TestNewHMACKey(t *testing.T) {
 	first := NewKey()
 	added := must(t)(first.WithIndependentNext())
 	if !added.NextChangesComparison() || !bytes.Equal(added.Seal("s").HMAC, first.Seal("s").HMAC) {

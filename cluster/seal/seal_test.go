@@ -100,8 +100,8 @@ func TestKeyFile(t *testing.T) {
 	}
 }
 
-// TestApart: sealing a copy leaves the original spec unchanged, so that another key can seal it later.
-func TestApart(t *testing.T) {
+// TestSealCopy: sealing a copy leaves the original spec unchanged, so that another key can seal it later.
+func TestSealCopy(t *testing.T) {
 	fence := &spec.Fence{Agent: "f", Options: map[string]spec.Secret{"password": spec.NewSecret("p")}}
 	plain := &spec.Spec{
 		Hosts:     []spec.Host{{Address: "host.a", Fence: fence}, {Address: "host.b", Fence: fence}},

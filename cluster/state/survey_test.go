@@ -87,9 +87,9 @@ func TestGoneHolds(t *testing.T) {
 	}
 }
 
-// TestGoneIsLetGo: a claimed host that is gone and not in the spec is forgotten, but only after its operations have
+// TestGoneHost: a claimed host that is gone and not in the spec is forgotten, but only after its operations have
 // ended.
-func TestGoneIsLetGo(t *testing.T) {
+func TestGoneHost(t *testing.T) {
 	m := machineWithSpec(t, fleet(2, 0))
 	m.must(Command{RaiseLevel: &RaiseLevel{Level: LevelEpochs}})
 	h, _ := m.st.Hosts.Get(string(h1))

@@ -20,21 +20,21 @@ func writeTemp(t *testing.T, dir, text string) *os.File {
 	return f
 }
 
-func TestSettle(t *testing.T) {
+func TestInstall(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "file")
 	for _, step := range []struct {
-		settle func(*os.File, string) error
-		text   string
-		want   string
-		err    error
+		install func(*os.File, string) error
+		text    string
+		want    string
+		err     error
 	}{
 		{InstallNew, "one", "one", nil},
 		{InstallNew, "two", "one", fs.ErrExist},
 		{Install, "three", "three", nil},
 	} {
 		f := writeTemp(t, dir, step.text)
-		if err := step.settle(f, path); !errors.Is(err, step.err) {
+		if err := step.install(f, path); !errors.Is(err, step.err) {
 			t.Errorf("%s: %v, want %v", step.text, err, step.err)
 		}
 		if got, err := os.ReadFile(path); err != nil || string(got) != step.want {

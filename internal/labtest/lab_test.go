@@ -153,7 +153,7 @@ func TestKillHost(t *testing.T) {
 	}
 }
 
-func TestCutAndMend(t *testing.T) {
+func TestCutAndJoin(t *testing.T) {
 	lab := Up(t, 1)
 	lab.Cut("kvm1")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

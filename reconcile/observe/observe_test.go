@@ -181,8 +181,8 @@ func TestWhatTakesThePool(t *testing.T) {
 	})
 }
 
-// TestAPoolThatCannotBeLookedAtIsStillThere: a pool leaves the record only if the host reports that it doesn't exist.
-func TestAPoolThatCannotBeLookedAtIsStillThere(t *testing.T) {
+// TestUnreadablePoolIsKept: a pool leaves the record only if the host reports that it doesn't exist.
+func TestUnreadablePoolIsKept(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := sim.New(sim.Options{})
 		l := newObserver(w, 1)

@@ -108,7 +108,7 @@ func TestATokenOnItsWayIsWaitedFor(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoTokenLetsNobodyIn(t *testing.T) {
+func TestMalformedTokenIsRefused(t *testing.T) {
 	d := newFixture(t)
 	_, stranger, _ := NewToken()
 	other := d.good[:len(d.good)-1] + "x"
@@ -192,8 +192,8 @@ func TestManyAddressesFillNoHistory(t *testing.T) {
 	}
 }
 
-// TestNobodysKeyIsTheirAddress: a caller who proves nothing has no bucket for each port.
-func TestNobodysKeyIsTheirAddress(t *testing.T) {
+// TestAnonymousKeyIsTheAddress: a caller who proves nothing has no bucket for each port.
+func TestAnonymousKeyIsTheAddress(t *testing.T) {
 	a, b := Caller{Kind: Nobody, From: "192.0.2.7:1000"}, Caller{Kind: Nobody, From: "192.0.2.7:2000"}
 	if a.Key() != b.Key() || a.Key() == (Caller{Kind: Nobody, From: "192.0.2.8:1000"}).Key() {
 		t.Errorf("keys %q and %q", a.Key(), b.Key())
@@ -226,7 +226,7 @@ func TestCertificates(t *testing.T) {
 	}
 }
 
-func TestNobodyMayNothing(t *testing.T) {
+func TestAnonymousIsDenied(t *testing.T) {
 	d := newFixture(t)
 	c, err := d.Authenticate(request(""))
 	if err != nil || c.Kind != Nobody || c.Role.Includes(state.Viewer) {

@@ -356,7 +356,7 @@ func TestRequestsOfARevokedCertificate(t *testing.T) {
 	s.tls("ca create")
 	s.tls("cert create -server alpha")
 	s.tls("cert create -client mallory -role viewer")
-	keeper, err := pki.Open(pki.Files{CA: s.file("ca.pem"), Cert: s.file("server-alpha.pem"),
+	reloader, err := pki.Open(pki.Files{CA: s.file("ca.pem"), Cert: s.file("server-alpha.pem"),
 		Key: s.file("server-alpha-key.pem")}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -367,8 +367,8 @@ func TestRequestsOfARevokedCertificate(t *testing.T) {
 	}
 	connection := tls.ConnectionState{PeerCertificates: certs, VerifiedChains: [][]*x509.Certificate{certs}}
 	revoked := false
-	keeper.SetRevocationCheck(func(serial string) bool { return revoked && serial == pki.Serial(certs[0]) })
-	member := &server{certs: keeper}
+	reloader.SetRevocationCheck(func(serial string) bool { return revoked && serial == pki.Serial(certs[0]) })
+	member := &server{certs: reloader}
 	want := auth.Holder{Name: "mallory", Role: "viewer", Serial: pki.Serial(certs[0]), Expires: certs[0].NotAfter}
 	if got, ok := member.certificateOf(connection); !ok || got != want {
 		t.Errorf("before: %+v, %t", got, ok)

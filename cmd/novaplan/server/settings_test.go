@@ -30,7 +30,7 @@ func (r *unavailableRecord) Propose(ctx context.Context, c state.Command) (state
 }
 
 // No automatic action may run until the configured settings are in a fresh record, however long that takes.
-func TestSettingsComeBeforeAnythingIsMended(t *testing.T) {
+func TestSettingsPrecedeRepairs(t *testing.T) {
 	want := &state.Settings{
 		AutoApply: state.ApplyNone, Drift: map[string]state.DriftPolicy{"stopped": state.DriftReport},
 	}

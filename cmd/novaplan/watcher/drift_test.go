@@ -44,7 +44,7 @@ func (b *harness) expectLog(text string) {
 }
 
 // The watcher repairs drift as the record's policies and the auto-apply policy allow, even before its first approval.
-func TestWatchMendsWhatWasStoppedByHand(t *testing.T) {
+func TestWatchRepairsAManualStop(t *testing.T) {
 	t.Parallel()
 	s := loadFleet(t, true)
 	for _, test := range []struct {
@@ -91,7 +91,7 @@ func TestWatchMendsWhatWasStoppedByHand(t *testing.T) {
 }
 
 // A save at any point during a repair lets both complete. A plan that becomes stale as a result is not an error.
-func TestSavesWhileTheFleetIsMended(t *testing.T) {
+func TestSavesDuringRepair(t *testing.T) {
 	t.Parallel()
 	s := loadFleet(t, true)
 	for _, after := range []time.Duration{
@@ -123,7 +123,7 @@ func TestSavesWhileTheFleetIsMended(t *testing.T) {
 }
 
 // Ctrl-C while the drift controller starts a guest lets that end, and begins nothing else.
-func TestWatchEndsWhileTheFleetIsMended(t *testing.T) {
+func TestWatchEndsDuringRepair(t *testing.T) {
 	t.Parallel()
 	s := loadFleet(t, true)
 	synctest.Test(t, func(t *testing.T) {

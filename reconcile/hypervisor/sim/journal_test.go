@@ -91,7 +91,7 @@ func TestWhatAHostHasNoMoreStaysGone(t *testing.T) {
 	want(t, fmt.Sprintf("claim %+v after a restart", claim), err, hypervisor.ErrNotFound)
 }
 
-func TestWorkGoesOnWhileNobodyLooks(t *testing.T) {
+func TestWorkGoesOnUnobserved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		opts := Options{Shutdown: time.Minute, MigrationSpeed: 16 << 20, UploadSpeed: 1}
 		w := openDir(t, t.TempDir(), opts)
@@ -147,8 +147,8 @@ func TestTornLastLineIsDropped(t *testing.T) {
 	}
 }
 
-// TestLookWritesNothing: others may have the folder open, and it may be read-only.
-func TestLookWritesNothing(t *testing.T) {
+// TestReadsWriteNothing: others may have the folder open, and it may be read-only.
+func TestReadsWriteNothing(t *testing.T) {
 	dir := t.TempDir()
 	w, err := Open(dir, Options{})
 	if err != nil {
