@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -85,10 +86,9 @@ func TestTCPFailuresSayWhatToDo(t *testing.T) {
 		host string
 		want string
 	}{
-		"refused":  {t.Context(), "127.0.0.1", "nothing listens on 127.0.0.1:" + port + ": start libvirtd-tcp.socket"},
-		"no name":  {t.Context(), "kvm1..invalid", "the name kvm1..invalid can't be resolved"},
-		"no route": {t.Context(), "255.255.255.255", "is the host up, and on this network?"},
-		"silent":   {ended, "127.0.0.1", "127.0.0.1:" + port + " is silent"},
+		"refused": {t.Context(), "127.0.0.1", "nothing listens on 127.0.0.1:" + port + ": start libvirtd-tcp.socket"},
+		"no name": {t.Context(), "kvm1..invalid", "the name kvm1..invalid can't be resolved"},
+		"silent":  {ended, "127.0.0.1", "127.0.0.1:" + port + " is silent"},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -158,6 +158,17 @@ func TestNetcatCommand(t *testing.T) {
 		if got := strings.ReplaceAll(string(out), dir+"/modular", "SOCKET"); got != c.want ||
 			(exitCode(err) == exitNotFound) != (c.want == "") {
 			t.Errorf("%+v: got %q, %v", c, got, err)
+		}
+	}
+}
+
+// Loopback always has a route, so the kernel's answers are written out here.
+func TestNoRouteSaysWhatToDo(t *testing.T) {
+	for _, errno := range []syscall.Errno{syscall.EHOSTUNREACH, syscall.ENETUNREACH} {
+		cause := &net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", errno)}
+		err := explainTCP(cause, Endpoint{Transport: TransportTCP, Host: "kvm1", Port: "16509"})
+		if want := "no way to kvm1:16509: is the host up, and on this network?"; err.Error() != want {
+			t.Errorf("%v: got %q, want %q", errno, err, want)
 		}
 	}
 }
