@@ -59,10 +59,11 @@ func (h *host) CopyDisk(
 func (h *host) copyActiveDisk(
 	ctx context.Context, dom golibvirt.Domain, dev, to string, progress func(hypervisor.JobProgress),
 ) (quiesced bool, err error) {
-	quiesced, err = h.whileQuiesced(ctx, dom, func(rpc *golibvirt.Libvirt) error {
+	begin := func(rpc *golibvirt.Libvirt) error {
 		return rpc.DomainBackupBegin(dom, storagexml.EncodeBackup(dev, to), nil,
 			golibvirt.DomainBackupBeginReuseExternal)
-	})
+	}
+	quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.do(ctx, begin) })
 	if reply.HasCode(err, golibvirt.ErrOperationUnsupported) {
 		return h.mirrorDisk(ctx, dom, dev, to, progress)
 	}
@@ -75,13 +76,11 @@ func (h *host) copyActiveDisk(
 }
 
 // whileQuiesced makes a call with the guest's file systems quiesced if it has an agent, and reports whether they were.
-func (h *host) whileQuiesced(
-	ctx context.Context, dom golibvirt.Domain, call func(*golibvirt.Libvirt) error,
-) (bool, error) {
+func (h *host) whileQuiesced(ctx context.Context, dom golibvirt.Domain, call func() error) (bool, error) {
 	if !h.quiesceGuest(ctx, dom) {
-		return false, h.do(ctx, call)
+		return false, call()
 	}
-	err := h.do(ctx, call)
+	err := call()
 	return true, errors.Join(h.thawGuest(ctx, dom), err)
 }
 

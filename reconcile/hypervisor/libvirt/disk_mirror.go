@@ -38,14 +38,12 @@ func (h *host) mirrorDisk(
 		return total > 0 && done == total, err // libvirt keeps them apart until the mirror is in step.
 	})
 	if err == nil {
-		quiesced, err = h.whileQuiesced(ctx, dom, func(rpc *golibvirt.Libvirt) error {
-			return rpc.DomainBlockJobAbort(dom, dev, 0)
-		})
+		quiesced, err = h.whileQuiesced(ctx, dom, func() error { return h.finishMirror(ctx, dom, dev) })
 	}
 	if err != nil && ctx.Err() != nil {
 		return false, &lostError{ctx.Err()} // The mirror goes on.
 	}
-	if err != nil && !errors.Is(err, errCopyEnded) {
+	if err != nil && !errors.Is(err, hypervisor.ErrAborted) {
 		return false, err
 	}
 	// libvirt doesn't say why a mirror has failed, nor whether its last writes have.
@@ -54,6 +52,22 @@ func (h *host) mirrorDisk(
 		return false, fmt.Errorf("%w: the copy ended with %d MiB free", hypervisor.ErrNoSpace, pool.Available>>20)
 	}
 	return quiesced, cmp.Or(err, readErr)
+}
+
+// finishMirror waits until a mirror has received the guest's last writes and has ended.
+func (h *host) finishMirror(ctx context.Context, dom golibvirt.Domain, dev string) error {
+	monitor := storagexml.Monitor(func(command string) (string, error) {
+		return query(ctx, h, func(rpc *golibvirt.Libvirt) (string, error) {
+			return rpc.QEMUDomainMonitorCommand(dom, command, 0)
+		})
+	})
+	if err := monitor.FinishMirror(dev); err != nil {
+		return err
+	}
+	return h.awaitCopy(ctx, func(rpc *golibvirt.Libvirt) (bool, error) {
+		found, _, _, _, _, err := rpc.DomainGetBlockJobInfo(dom, dev, 0)
+		return found == 0, err
+	})
 }
 
 // endMirrors ends the copies of mirrorDisk, which never end by themselves.

@@ -1,5 +1,5 @@
 // Package storagexml writes and reads libvirt's XML for pools, volumes and disk copies, and chooses the permissions of
-// new volumes. It does no I/O.
+// new volumes. It also words the one request to QEMU that a copy needs. It does no I/O.
 //
 // Start with [EncodeVolume], and with [SquashedPermissions] for NFS.
 package storagexml
