@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/reconcile/disk"
 )
 
 // orphanedImages holds the images that were uploaded for creates that failed. Housekeeping records them as ours, and
@@ -36,13 +37,16 @@ func (o *orphanedImages) unrecorded(st state.State) (images []state.CachedImage)
 	return images
 }
 
-// take removes and returns the orphans that the record allows to be evicted now.
+// take removes the orphans that the record allows to be evicted now, and returns those that are first uploads. The
+// others stay cached, or else each retry of a failing create would upload the image again and leave one more marker.
 func (o *orphanedImages) take(st state.State) (images []*state.CachedImage) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, key := range slices.Sorted(maps.Keys(o.byKey)) {
 		if image, ok := st.Images.Get(key); ok && st.Evictable(image) {
-			images = append(images, image)
+			if disk.IsFirstUpload(image.Volume) {
+				images = append(images, image)
+			}
 			delete(o.byKey, key)
 		}
 	}

@@ -45,3 +45,25 @@ func TestFailedCreateLeavesNoImage(t *testing.T) {
 		})
 	}
 }
+
+// TestRetriedCreateKeepsItsImage: a create that keeps failing uploads its image twice, and no more.
+func TestRetriedCreateKeepsItsImage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 1, false)
+		l.startController()
+		defer l.kill()
+		l.world.Inject(sim.Fault{Method: "StartDomain", Kind: sim.Fail})
+		l.wantInstances(1)
+		for attempt, want := range []int{0, 1, 1} {
+			l.approve()
+			time.Sleep(10 * time.Minute)
+			if err := l.c.Housekeeping(t.Context()); err != nil || len(l.images()) != want {
+				t.Errorf("attempt %d: images %v, want %d (%v)", attempt+1, l.images(), want, err)
+			}
+		}
+		l.passDays(2)
+		if left := l.images(); len(left) != 0 {
+			t.Errorf("images %v outlast their retention", left)
+		}
+	})
+}

@@ -79,6 +79,11 @@ func slotNames(digest, format string, n int) (volume, marker string) {
 	return base + "." + format, base + ".ok"
 }
 
+// IsFirstUpload reports whether the volume of a cached image is the first that its pool has had of that image.
+func IsFirstUpload(volume string) bool {
+	return !strings.Contains(strings.TrimPrefix(volume, "np-image-"), "-")
+}
+
 func newSlot(host hypervisor.Host, pool hypervisor.Pool, digest, format string, n int) slot {
 	s := slot{host: host, pool: pool, digest: digest}
 	s.volume, s.marker = slotNames(digest, format, n)
