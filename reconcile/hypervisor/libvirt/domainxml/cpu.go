@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"fmt"
+	"math/bits"
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -30,11 +31,29 @@ func cpuElement(def hypervisor.Definition, host capsxml.Platform) (*rawXML, erro
 	}
 	// Earlier versions recorded the host's model as libvirt prints it, with a feature that prevents migration.
 	cpu.Inner = strings.Replace(cpu.Inner, "<feature policy='require' name='"+cpuxml.InvariantTSC+"'/>", "", 1)
+	if !strings.Contains(cpu.Inner, "<maxphysaddr") { // They recorded its address width too.
+		cpu.Inner += addressWidthXML(def, host)
+	}
 	cpu.Inner += hotplugLimitsFor(def).numaXML(def)
 	if t := def.Topology; t != (hypervisor.Topology{}) {
 		cpu.Inner += fmt.Sprintf(`<topology sockets="%d" cores="%d" threads="%d"/>`, t.Sockets, t.Cores, t.Threads)
 	}
 	return &cpu.rawXML, nil
+}
+
+// addressWidthSince is the first version of libvirt that can set the width of a guest's physical addresses.
+const addressWidthSince = 8_007_000
+
+// addressWidthXML widens the physical addresses of a KVM guest that QEMU would refuse with its default of 40 bits. The
+// width follows from the guest's memory and not from its host, so that it stays the same in a migration.
+func addressWidthXML(def hypervisor.Definition, host capsxml.Platform) string {
+	const tebibyte, reserved = 1 << 40, 64 << 30 // PCI devices and memory slots need addresses too.
+	needed := uint64(max(def.MemoryMiB, def.Most.MemoryMiB))<<20 + reserved
+	if needed <= tebibyte || def.VirtType != "kvm" || !isX86(def.Arch) || host.IsLibvirtBefore(addressWidthSince) {
+		return ""
+	}
+	// With AMD's processors, the memory of such a guest begins at 1 TiB.
+	return fmt.Sprintf(`<maxphysaddr mode="emulate" bits="%d"/>`, bits.Len64(tebibyte+needed))
 }
 
 // defaultCPU returns the richest CPU with which a guest can migrate between hosts that are alike.

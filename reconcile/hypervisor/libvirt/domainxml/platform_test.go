@@ -51,3 +51,25 @@ func TestEncodeSuitsTheHost(t *testing.T) {
 		}
 	}
 }
+
+func TestHugeGuestsCanAddressTheirMemory(t *testing.T) {
+	for _, c := range []struct {
+		gib, mostGiB int64
+		libvirt      int
+		cpu, want    string
+	}{
+		{gib: 960},
+		{gib: 1024, want: ` mode="emulate" bits="42"`},
+		{gib: 4, mostGiB: 4096, want: ` mode="emulate" bits="43"`},
+		{gib: 1024, libvirt: 8_000_000},
+		{gib: 1024, cpu: "<cpu><maxphysaddr mode='passthrough'/></cpu>", want: " mode='passthrough'"},
+	} {
+		def := minimal()
+		def.VirtType, def.CPU, def.MemoryMiB, def.Most.MemoryMiB = "kvm", c.cpu, c.gib<<10, c.mostGiB<<10
+		text, err := domainxml.Encode(def, capsxml.Platform{Libvirt: c.libvirt})
+		_, rest, _ := strings.Cut(text, "<maxphysaddr")
+		if got, _, _ := strings.Cut(rest, "/>"); err != nil || got != c.want || strings.Contains(rest, "maxphysaddr") {
+			t.Errorf("%+v: %v\n%s", c, err, text)
+		}
+	}
+}
