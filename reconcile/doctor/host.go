@@ -45,7 +45,7 @@ func (c *checker) checkHost(ctx context.Context, s *spec.Host) []planner.Check {
 	checks := []planner.Check{
 		newCheck(s, "reachable", planner.CheckOK, s.URI, ""),
 		newCheck(s, "libvirt", planner.CheckOK, describeSystem(info), ""),
-		checkVirtualisation(ctx, s, h, info), checkLockManager(s, info, c.Spec.Pools), c.checkClaim(ctx, s, h),
+		c.checkVirtualisation(ctx, s, h, info), checkLockManager(s, info, c.Spec.Pools), c.checkClaim(ctx, s, h),
 	}
 	for i := range c.Spec.Pools {
 		if idle := c.idlePool(s, c.Spec.Pools[i].Path); idle == nil {

@@ -15,7 +15,9 @@ import (
 
 // checkVirtualisation checks that the host can run guests. A /dev/kvm that opens doesn't prove that, least of all in a
 // virtual machine, so a test guest has to run with it.
-func checkVirtualisation(ctx context.Context, s *spec.Host, h hypervisor.Host, info hypervisor.HostInfo) planner.Check {
+func (c *checker) checkVirtualisation(
+	ctx context.Context, s *spec.Host, h hypervisor.Host, info hypervisor.HostInfo,
+) planner.Check {
 	const name, validate = "virtualisation", "virt-host-validate qemu"
 	usable, hasKVM := strings.Join(info.VirtTypes, ", "), slices.Contains(info.VirtTypes, "kvm")
 	switch {
@@ -28,6 +30,8 @@ func checkVirtualisation(ctx context.Context, s *spec.Host, h hypervisor.Host, i
 		return newCheck(s, name, planner.CheckOK, "qemu, as virt_type says: guests are emulated, slowly", "")
 	case !hasKVM:
 		return newCheck(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly", validate)
+	case c.isClaimedByOther(s):
+		return newCheck(s, name, planner.CheckOK, usable+"; not tested on another cluster's host", "")
 	}
 	switch fault, err := h.ProbeKVM(ctx); {
 	case errors.Is(err, hypervisor.ErrUnsupported):

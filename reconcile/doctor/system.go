@@ -44,14 +44,20 @@ func describeSystem(info hypervisor.HostInfo) string {
 	return text
 }
 
+// isClaimedByOther reports whether a host is another cluster's, so that no test domain may be created there.
+func (c *checker) isClaimedByOther(s *spec.Host) bool {
+	seen := c.Observed.Hosts[s.Address]
+	return seen != nil && seen.Inventory.Owner != "" && !seen.Claimed
+}
+
 // clockTolerance is far more than clocks differ by if any time service runs.
 const clockTolerance = 5 * time.Second
 
 // checkClock compares a host's clock with this machine's.
 func (c *checker) checkClock(ctx context.Context, s *spec.Host) []planner.Check {
 	const name = "clock"
-	if seen := c.Observed.Hosts[s.Address]; seen != nil && seen.Inventory.Owner != "" && !seen.Claimed {
-		return nil // It takes a test domain, and the host is another cluster's.
+	if c.isClaimedByOther(s) {
+		return nil
 	}
 	clock, err := inspect(ctx, c, s, hypervisor.Inspector.ReadClock)
 	switch {
