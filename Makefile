@@ -102,7 +102,8 @@ install-browser: web/node_modules/.package-lock.json
 	  apt-get install -qy --no-install-recommends chromium fonts-dejavu-core libnss3-tools openssl; }
 
 install: # one after the other: there is one lock on the machine's packages
-	@$(MAKE) --no-print-directory install-releases
+	@$(MAKE) --no-print-directory install-lab
+	@$(MAKE) --no-print-directory install-releases || echo "make test-lab will try the other Debian releases again" >&2
 	@$(MAKE) --no-print-directory install-tools
 	@$(MAKE) --no-print-directory install-browser
 
