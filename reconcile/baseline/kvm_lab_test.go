@@ -63,6 +63,9 @@ func TestKVM(t *testing.T) {
 		})
 	}
 	t.Run("the probe agrees with a real boot", func(t *testing.T) {
+		if forced := os.Getenv("NOVAPLAN_LAB_VIRT_TYPE"); forced != "" && forced != "auto" {
+			t.Skip("the lab was told its type, so it has tried no boot")
+		}
 		fault, err := fleet[1].conn.ProbeKVM(t.Context())
 		must(t, err)
 		if boots := lab.VirtType == "kvm"; boots != (fault == "") {
