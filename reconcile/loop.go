@@ -30,6 +30,7 @@ type loop struct {
 // began come first, and are finished or revoked. When ctx ends, running operations are left as a crash would leave
 // them; use Halt and AwaitOperations for an orderly stop.
 func (c *Controller) Run(ctx context.Context) error {
+	defer c.loop.set(loopState{ended: true})
 	if err := c.checkLeader(); err != nil {
 		return err
 	}
@@ -39,7 +40,6 @@ func (c *Controller) Run(ctx context.Context) error {
 	defer close(l.idle)
 	retry := time.NewTicker(c.opts.Retry)
 	defer retry.Stop()
-	defer func() { c.loop.set(loopState{}) }()
 	for changed := true; ; {
 		changes := c.rec.Changes()
 		changed = changed || c.rec.State().Index != l.scanned
@@ -174,7 +174,7 @@ func (l *loop) withdraw(ctx context.Context, id, reason string) {
 // publishStatus publishes the loop's state for AwaitOperations.
 func (l *loop) publishStatus() {
 	idle := l.queue.running == 0 && (l.queue.ready.Len() == 0 || l.c.isHalted())
-	l.c.loop.set(loopState{running: true, idle: idle, scanned: l.scanned})
+	l.c.loop.set(loopState{idle: idle, scanned: l.scanned})
 }
 
 // handleResult updates the queue with a worker's result.

@@ -8,9 +8,7 @@ type loopStatus struct {
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced at each change
-	running bool          // Run is active
-	idle    bool          // no operation is running or can be started
-	scanned uint64        // index of the state that the loop scanned last
+	state   loopState
 }
 
 func newLoopStatus() *loopStatus {
@@ -25,17 +23,18 @@ func (p *loopStatus) wake() {
 	}
 }
 
-// loopState is a snapshot of a loopStatus.
+// loopState is a snapshot of a loopStatus. It is zero before the loop begins.
 type loopState struct {
-	running, idle bool
-	scanned       uint64
+	ended   bool   // Run has returned
+	idle    bool   // Run is active, and no operation is running or can be started
+	scanned uint64 // index of the state that the loop scanned last
 }
 
 // set publishes the loop's state.
 func (p *loopStatus) set(s loopState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.running, p.idle, p.scanned = s.running, s.idle, s.scanned
+	p.state = s
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
@@ -44,5 +43,5 @@ func (p *loopStatus) set(s loopState) {
 func (p *loopStatus) get() (loopState, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return loopState{p.running, p.idle, p.scanned}, p.changed
+	return p.state, p.changed
 }

@@ -6,21 +6,19 @@ import (
 )
 
 // AwaitOperations blocks until none of the operations can make progress: each has ended, is parked, or can't start. It
-// fails if ctx or the loop ends first.
+// fails if ctx ends first, or if the loop has ended. It waits for a loop that has not begun yet.
 func (c *Controller) AwaitOperations(ctx context.Context, ids []string) error {
 	asked := c.rec.State().Index
-	ran := false
 	c.loop.wake()
 	for {
 		now, changed := c.loop.get()
-		ran = ran || now.running
 		ids = c.skipFinished(ids)
 		switch {
 		case len(ids) == 0:
 			return nil
-		case now.running && now.idle && now.scanned >= asked:
+		case now.idle && now.scanned >= asked:
 			return nil
-		case ran && !now.running:
+		case now.ended:
 			return fmt.Errorf("%w: the loop ended with %d operations open", ErrNotLeader, len(ids))
 		}
 		select {
