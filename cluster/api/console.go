@@ -54,6 +54,12 @@ func (h *Handler) openConsole(ctx context.Context, req *consoleInput) (*huma.Str
 	if err != nil {
 		return nil, err
 	}
+	if req.Kind == kindSerial {
+		// After the upgrade a silent host looks like a silent guest, so the host must first answer any question.
+		if _, err := h.Consoles.HasSPICE(ctx, instance.Address); err != nil {
+			return nil, fmt.Errorf("console of %s: %w", instance.Address, err)
+		}
+	}
 	console := presence.Console{Address: string(instance.Address), Kind: req.Kind}
 	visitor := visitorOf(ctx, "")
 	if req.Kind != kindSPICE || h.viewers.Announce(console, visitor) { // SPICE connects once for each channel

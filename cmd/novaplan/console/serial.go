@@ -8,11 +8,13 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"time"
 
 	"github.com/charmbracelet/x/term"
 
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
+	"github.com/novaplan/novaplan/cmd/novaplan/render"
 	"github.com/novaplan/novaplan/internal/escape"
 	"github.com/novaplan/novaplan/internal/platform"
 )
@@ -25,7 +27,7 @@ func PrintOutput(
 	defer stop.Stop()
 	end := context.AfterFunc(ctx, func() { port.Close() })
 	defer end()
-	written, err := io.Copy(escape.Raw(c.Out), port)
+	written, err := copyOutput(escape.Raw(c.Out), port)
 	if err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) &&
 		!errors.Is(err, os.ErrClosed) {
 		return fmt.Errorf("console: %w", err)
@@ -50,7 +52,7 @@ func Attach(c *cli.Context, address string, port io.ReadWriteCloser) error {
 		keys = platform.Keys(in)
 	}
 	done := make(chan error, 2)
-	go func() { _, err := io.Copy(escape.Raw(c.Out), port); done <- err }()
+	go func() { _, err := copyOutput(escape.Raw(c.Out), port); done <- err }()
 	go func() { done <- copyInput(port, keys) }()
 	err := <-done
 	port.Close()
@@ -58,6 +60,30 @@ func Attach(c *cli.Context, address string, port io.ReadWriteCloser) error {
 		return nil
 	}
 	return fmt.Errorf("console: %w", err)
+}
+
+// failureLine matches the line with which the controller ends the stream of a console that has failed.
+var failureLine = regexp.MustCompile(`\r\nnovaplan: ([^\r]+)\r\n$`)
+
+// copyOutput copies the port's output until it ends. If it ends with a failureLine, that is the error.
+func copyOutput(out io.Writer, port io.Reader) (int64, error) {
+	var last tail
+	written, err := io.Copy(io.MultiWriter(out, &last), port)
+	if match := failureLine.FindSubmatch(last); err == nil && match != nil {
+		err = errors.New(render.Printable(string(match[1])))
+	}
+	return written, err
+}
+
+// tail keeps the last tailSize bytes that were written to it.
+type tail []byte
+
+const tailSize = 4096
+
+func (t *tail) Write(p []byte) (int, error) {
+	all := append(*t, p...)
+	*t = all[max(0, len(all)-tailSize):]
+	return len(p), nil
 }
 
 var errDetached = errors.New("left")

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 	"time"
 
@@ -35,6 +36,24 @@ func TestListenSaysThatNothingCame(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestCopyOutputReturnsTheFailure(t *testing.T) {
+	for end, want := range map[string]string{
+		"login: ":                               "",
+		"\r\nnovaplan: connection lost\r\n":     "connection lost",
+		"\r\nnovaplan: command not found\r\n$ ": "",
+	} {
+		said := strings.Repeat("x", 2*tailSize) + end
+		var out bytes.Buffer
+		got := ""
+		if _, err := copyOutput(&out, iotest.OneByteReader(strings.NewReader(said))); err != nil {
+			got = err.Error()
+		}
+		if got != want || out.String() != said {
+			t.Errorf("%q: error %q after %d bytes, want %q after %d", end, got, out.Len(), want, len(said))
+		}
 	}
 }
 
