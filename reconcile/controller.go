@@ -33,7 +33,8 @@ type Controller struct {
 	abortOnce     sync.Once
 	aborted       chan struct{}
 
-	orphans orphanedImages
+	orphans      orphanedImages
+	parkedCauses sync.Map // the error with which each open operation was last parked, by its ID
 
 	approving chanMutex // serialises approvals and the work that must not overlap with one
 	// frozen is read-locked by each worker on a frozen instance, and write-locked by a takeover.

@@ -203,6 +203,7 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 		l.queue.park(e.item)
 		if op, ok := st.Operations.Get(e.item.op.ID); ok {
 			e.item.op = op
+			l.c.parkedCauses.Store(op.ID, e.err)
 			l.c.feed.send(planner.Progress{
 				At: time.Now(), Operation: *op, Step: "waiting for its host", Message: e.err.Error(),
 			})
@@ -218,6 +219,7 @@ func (l *loop) handleResult(ctx context.Context, e workerResult) error {
 }
 
 func (l *loop) reportEnd(op *state.Operation) {
+	l.c.parkedCauses.Delete(op.ID)
 	l.c.feed.send(planner.Progress{At: time.Now(), Operation: *op, Message: op.Error})
 }
 

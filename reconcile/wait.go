@@ -29,6 +29,13 @@ func (c *Controller) AwaitOperations(ctx context.Context, ids []string) error {
 	}
 }
 
+// ParkedCause returns the error with which an open operation was last parked, or nil.
+func (c *Controller) ParkedCause(id string) error {
+	stored, _ := c.parkedCauses.Load(id)
+	cause, _ := stored.(error)
+	return cause
+}
+
 // skipFinished drops finished operations from the front of ids, so that repeated calls examine each ID about once.
 func (c *Controller) skipFinished(ids []string) []string {
 	st := c.rec.State()

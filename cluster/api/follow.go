@@ -120,13 +120,24 @@ func (h *Handler) sendResult(s *sse.Stream, ids []string) {
 		case state.Failed, state.Revoked:
 			result.Failed = append(result.Failed, o)
 		default:
-			result.Left = append(result.Left, o)
+			result.Left = append(result.Left, h.withParkedCause(o))
 		}
 		if state.Phase(o.Phase).Final() {
 			s.PutFinished(&wire.Event{Operation: &o})
 		}
 	}
 	s.Send(wire.Event{Type: wire.EventSettled, Result: &result})
+}
+
+// withParkedCause gives a parked operation its cause as the error. The record doesn't have it, and the progress that
+// carries it may have been dropped, sent before the client came, or still be on its way.
+func (h *Handler) withParkedCause(o wire.Operation) wire.Operation {
+	if parker, ok := h.Executor.(Parker); ok && !state.Phase(o.Phase).Final() {
+		if cause := parker.ParkedCause(o.ID); cause != nil {
+			o.Error = cause.Error()
+		}
+	}
+	return o
 }
 
 // maxCachedRequests limits the size of requestOperations.

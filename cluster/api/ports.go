@@ -170,6 +170,12 @@ type Executor interface {
 	Abort()
 }
 
+// Parker is an optional interface of an Executor that sets operations aside to retry them later.
+type Parker interface {
+	// ParkedCause returns the error with which an open operation was last set aside, or nil.
+	ParkedCause(id string) error
+}
+
 // Inspector checks hosts and rebuilds a lost record.
 type Inspector interface {
 	Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error)

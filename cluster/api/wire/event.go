@@ -52,7 +52,7 @@ type Event struct {
 type Result struct {
 	Done      int         `json:"done"`
 	Failed    []Operation `json:"failed"`
-	Left      []Operation `json:"left"` // not done, because a prerequisite failed or work was stopped
+	Left      []Operation `json:"left"` // not done: a prerequisite failed, work was stopped, or as Error says
 	Cancelled bool        `json:"cancelled,omitempty"`
 }
 

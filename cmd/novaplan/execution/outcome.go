@@ -26,10 +26,12 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 	if plan.Empty() && o.Result.Done+len(failed)+len(left) == 0 {
 		return
 	}
-	paint := c.Palette(c.Err)
-	for _, line := range progress.NewLabels(plan).Failures(
-		append(slices.Clip(failed), cancelledWithCause(o.Result)...)) {
+	paint, labels := c.Palette(c.Err), progress.NewLabels(plan)
+	for _, line := range labels.Failures(append(slices.Clip(failed), cancelledWithCause(o.Result)...)) {
 		c.Notef("%s %s", paint.Bad("Error:"), line)
+	}
+	for _, line := range labels.Failures(parked(left)) {
+		c.Notef("%s %s", paint.Warn("Unfinished:"), line)
 	}
 	if o.Result.Done+len(failed)+len(left) == 0 {
 		c.Notef("\nThe record is up to date; nothing had to be done on a host.")
@@ -49,6 +51,13 @@ func (o Outcome) Summarize(c *cli.Context, s *connect.Session, plan *wire.Plan) 
 	case len(failed)+len(left) > 0:
 		c.Notef("novaplan plan shows what is left.")
 	}
+}
+
+// parked returns the operations that have begun and are held up by an error.
+func parked(left []wire.Operation) []wire.Operation {
+	return slices.DeleteFunc(slices.Clone(left), func(o wire.Operation) bool {
+		return o.Error == "" || o.Phase != string(state.Running) && o.Phase != string(state.Revoking)
+	})
 }
 
 // cancelledWithCause returns the operations that were cancelled for their own reason, rather than by a user or because

@@ -1,9 +1,11 @@
 package execution
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api/wire"
+	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
 // TestCancelledWithCause: a cancelled operation is reported with its cause and nothing else.
@@ -23,5 +25,20 @@ func TestCancelledWithCause(t *testing.T) {
 	})
 	if len(got) != 1 || got[0].ID != "3" {
 		t.Errorf("told are %+v, want 3 alone", got)
+	}
+}
+
+func TestSummarizeSaysWhyAnOperationIsParked(t *testing.T) {
+	var notes strings.Builder
+	c := &cli.Context{Err: &notes, NoColor: true}
+	outcome := Outcome{Result: &wire.Result{Left: []wire.Operation{
+		{ID: "1", Instance: "instance.a", Action: "migrate", Phase: "running", Error: "the pool is read-only"},
+		{ID: "2", Instance: "instance.b", Action: "migrate", Phase: "pending"},
+		{ID: "3", Instance: "instance.c", Action: "migrate", Phase: "cancelled", Error: "cancelled by alice"},
+	}}}
+	outcome.Summarize(c, nil, &wire.Plan{})
+	want := "Unfinished: instance.a: migrate: the pool is read-only\n\n0 operations done, 3 not done.\n"
+	if !strings.HasPrefix(notes.String(), want) {
+		t.Errorf("got %q, want it to begin with %q", notes.String(), want)
 	}
 }

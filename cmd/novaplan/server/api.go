@@ -151,6 +151,14 @@ func (b *apiBackend) AwaitOperations(ctx context.Context, ids []string) error {
 	})
 }
 
+// ParkedCause implements api.Parker.
+func (b *apiBackend) ParkedCause(id string) error {
+	if active := b.controllers.leading(); active != nil {
+		return active.ParkedCause(id)
+	}
+	return nil
+}
+
 // Follow delivers the progress of operations, across changes of leadership.
 func (b *apiBackend) Follow(ctx context.Context) <-chan planner.Progress {
 	out := make(chan planner.Progress, 16)
