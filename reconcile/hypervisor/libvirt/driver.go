@@ -13,6 +13,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/capsxml"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/dial"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/eventhub"
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/rpcconn"
 )
 
@@ -54,7 +55,7 @@ func (d *Driver) Open(_ context.Context, target hypervisor.Target) (hypervisor.H
 	}
 	h.opts.Logger = h.opts.Logger.With("host", target.Name)
 	h.background, h.stop = context.WithCancel(context.Background())
-	h.events = newEventHub()
+	h.events = eventhub.New()
 	h.supervisor = startSupervisor(endpoint, h.opts, h.onSession)
 	return h, nil
 }
@@ -67,7 +68,7 @@ type host struct {
 	opts     Options
 
 	supervisor *supervisor
-	events     *eventHub
+	events     *eventhub.Hub
 
 	// background ends with Close. Work that outlives the call that started it runs under this context.
 	background context.Context
@@ -97,7 +98,7 @@ func (h *host) Close() error {
 		own.(*session).close(errClosed) // the program may exit next, and must not cut a stream off
 	}
 	h.supervisor.close()
-	h.events.close()
+	h.events.Close()
 	return nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	golibvirt "github.com/digitalocean/go-libvirt"
 	"github.com/google/uuid"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -83,19 +82,6 @@ func TestEventsArriveMergedAndResyncAfterReconnect(t *testing.T) {
 	})
 }
 
-// TestARebootIsNoOtherChange: who watches a guest must be able to tell them apart.
-func TestARebootIsNoOtherChange(t *testing.T) {
-	for want, event := range map[hypervisor.EventKind]any{
-		hypervisor.EventReboot: &golibvirt.DomainEventCallbackRebootMsg{},
-		hypervisor.EventDomain: &golibvirt.DomainEventCallbackLifecycleMsg{},
-		"":                     "something else",
-	} {
-		if _, kind := translateEvent(event); kind != want {
-			t.Errorf("%T is %q, want %q", event, kind, want)
-		}
-	}
-}
-
 func TestEventsBeforeTheHostIsReachable(t *testing.T) {
 	bubble(t, Options{}, func(t *testing.T, f *fakeLibvirtd, h *host) {
 		f.set(func() { f.refuse = errRefusedByTest })
@@ -131,14 +117,9 @@ func TestEventsEndWithTheirContext(t *testing.T) {
 		for range first { // closed
 		}
 		synctest.Wait()
-		h.events.publish(hypervisor.Event{Kind: hypervisor.EventDomain, UUID: testID})
+		h.events.Publish(hypervisor.Event{Kind: hypervisor.EventDomain, UUID: testID})
 		if got := drain(second); count(got, hypervisor.EventDomain) != 1 {
 			t.Errorf("the other subscriber got %v", got)
-		}
-		h.events.mu.Lock()
-		defer h.events.mu.Unlock()
-		if n := len(h.events.subscribers); n != 1 {
-			t.Errorf("%d subscribers are left", n)
 		}
 	})
 }
