@@ -101,6 +101,10 @@ func (cr *corrector) correctCharacters(tokens hclsyntax.Tokens) bool {
 			quotes[line] = true
 		case hclsyntax.TokenInvalid:
 			r, _ := utf8.DecodeRune(t.Bytes)
+			if to > len(cr.corrected[line]) { // The lexer gave up, and the token is the rest of the file.
+				changed = cr.correctCarriageReturns(line) || changed
+				continue
+			}
 			if strings.ContainsRune(typographicQuotes, r) {
 				quotes[line] = true
 				continue
@@ -120,6 +124,18 @@ func (cr *corrector) correctCharacters(tokens hclsyntax.Tokens) bool {
 		changed = quotes[line] && (cr.correctCodeFence(line) || cr.correctQuotes(line)) || changed
 	}
 	return changed
+}
+
+// correctCarriageReturns reports a carriage return within a line, which the lexer can't read in a heredoc. It is part
+// of the user's text, so it must not vanish silently.
+func (cr *corrector) correctCarriageReturns(line int) bool {
+	at := bytes.IndexByte(cr.corrected[line], '\r')
+	if at < 0 || at == len(cr.corrected[line])-1 {
+		return false
+	}
+	cr.correct(line, at, at+1, bytes.ReplaceAll(cr.corrected[line], []byte("\r"), []byte(" ")), "Invalid character",
+		`A heredoc can't hold a carriage return within a line: remove it, or write ${"\r"}.`)
+	return true
 }
 
 // replaceInvisible returns the line with the invisible character r removed or replaced by a space. It returns false if

@@ -252,6 +252,16 @@ func TestDurations(t *testing.T) {
 	}
 }
 
+func TestCarriageReturnInHeredoc(t *testing.T) {
+	for _, text := range []string{"\ra", "a\rb\rc", "a\r\r"} {
+		src := []byte("a = <<EOT\n" + text + "\nEOT\n")
+		m := correctSyntax("a", src, nil, hcl.Diagnostics{{Severity: hcl.DiagError}}, Limits{}.withDefaults())
+		if len(m.diags) != 1 || !strings.Contains(m.diags[0].Detail, "carriage return") {
+			t.Errorf("%q: got %v", text, m.diags)
+		}
+	}
+}
+
 // However broken a source is, correction ends, and its diagnostics lie in the text that is shown.
 func TestCorrectingArbitraryInput(t *testing.T) {
 	pieces := []string{
