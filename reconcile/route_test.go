@@ -79,3 +79,19 @@ func TestRecentMigrationSparesTheProbe(t *testing.T) {
 		})
 	}
 }
+
+func TestDrainSharesOneProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		defer l.kill()
+		l.wantInstances(4)
+		l.apply()
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "FindRoute", After: 5 * time.Second})
+		l.setMode(1, spec.ModeDrain)
+		l.apply()
+		if probes := l.world.TriggeredFaults()[sim.Delay]; probes != 1 {
+			t.Errorf("got %d probes, want 1\n%s", probes, l.dump())
+		}
+	})
+}

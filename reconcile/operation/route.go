@@ -93,6 +93,7 @@ func (r *Runner) findRoute(ctx context.Context) (hypervisor.Route, error) {
 	if to == nil {
 		return hypervisor.Route{}, fmt.Errorf("%s is no longer in the spec", r.hostName(r.op.To))
 	}
+	defer r.env.routes.awaitTurn(ctx, r.hostPair())()
 	if route, ok := r.env.routes.get(r.env.Record.State(), r.desired, r.hostPair()); ok {
 		return route, nil
 	}
@@ -125,6 +126,22 @@ type routeCache struct {
 	desired *state.Desired
 	since   time.Time
 	routes  map[hostPair]hypervisor.Route
+	finding sync.Map // by hostPair, a channel that is closed when the search in progress has ended
+}
+
+// awaitTurn waits for the pair's search in progress, so that the migrations of a drain share one probe. If that fails,
+// all who waited search at once, because a queue would add up their timeouts.
+func (c *routeCache) awaitTurn(ctx context.Context, pair hostPair) (done func()) {
+	ended := make(chan struct{})
+	other, busy := c.finding.LoadOrStore(pair, ended)
+	if !busy {
+		return func() { c.finding.Delete(pair); close(ended) }
+	}
+	select {
+	case <-other.(chan struct{}):
+	case <-ctx.Done():
+	}
+	return func() {}
 }
 
 func (c *routeCache) get(st state.State, desired *state.Desired, pair hostPair) (hypervisor.Route, bool) {
