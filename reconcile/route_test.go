@@ -95,3 +95,28 @@ func TestDrainSharesOneProbe(t *testing.T) {
 		}
 	})
 }
+
+// TestAbortDuringAResumedProbe: a resumed run probes inside the step that sends the guest.
+func TestAbortDuringAResumedProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 2, true)
+		l.startController()
+		l.wantInstances(2)
+		l.apply()
+		l.world.Inject(sim.Fault{Kind: sim.Delay, Method: "FindRoute", After: 20 * time.Second})
+		l.world.Inject(sim.Fault{Kind: sim.Fail, Method: "Migrate"})
+		l.setMode(1, spec.ModeDrain)
+		ids := l.approve()
+		time.Sleep(5 * time.Second)
+		l.kill()
+		l.startController()
+		defer l.kill()
+		time.Sleep(5 * time.Second)
+		l.c.Abort()
+		err := l.c.AwaitOperations(t.Context(), ids)
+		if calls := l.world.TriggeredFaults(); err != nil || calls[sim.Delay] != 2 || calls[sim.Fail] != 0 {
+			t.Errorf("got %d probes and %d migrations, want 2 and 0: %v", calls[sim.Delay], calls[sim.Fail], err)
+		}
+		l.checkInvariants()
+	})
+}

@@ -169,6 +169,9 @@ func (r *Runner) sendMigration(ctx context.Context) error {
 	if err := r.ensureRoute(ctx); err != nil {
 		return err
 	}
+	if r.isAborted() { // The hypervisor would ignore an abort that precedes the migration.
+		return ErrAborted
+	}
 	req, err := r.migrateRequest()
 	if err != nil {
 		return err
