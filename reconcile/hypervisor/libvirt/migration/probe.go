@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -25,6 +27,7 @@ var (
 	errNotAccepted = errors.New("receive a probe")
 	errNotSent     = errors.New("send a probe")
 	errSilence     = errors.New("no answer, as if a firewall dropped the packets")
+	errStalled     = errors.New("a probe connected, but didn't arrive in time")
 )
 
 // ProbePrefix begins the name of every probe.
@@ -151,16 +154,29 @@ func (p *prober) cancel(t transfer) {
 
 // perform sends the probe's memory.
 func (p *prober) perform(t transfer) error {
+	var connected atomic.Bool // The query has its own timer, because a hanging QEMU blocks it.
+	defer time.AfterFunc(p.Patience*3/4, func() { connected.Store(p.isCopying(t)) }).Stop()
 	timeout := time.AfterFunc(p.Patience, func() { _ = p.Source.DomainDestroy(t.dom) })
 	params := []golibvirt.TypedParam{TextParam(golibvirt.MigrateParamURI, t.uri)}
 	_, err := p.Source.DomainMigratePerform3Params(t.dom, nil, params, t.cookie, t.sourceFlags())
 	switch inTime := timeout.Stop(); {
 	case !reply.Is(err):
 		return err
+	case !inTime && connected.Load():
+		return errStalled
 	case !inTime:
 		return errSilence
 	}
 	return fmt.Errorf("%w: %w", errNotSent, err)
+}
+
+// isCopying reports whether the source has begun to send the probe's memory.
+func (p *prober) isCopying(t transfer) bool {
+	_, stats, _ := p.Source.DomainGetJobStats(t.dom, 0)
+	return slices.ContainsFunc(stats, func(param golibvirt.TypedParam) bool {
+		sent, _ := param.Value.I.(uint64)
+		return param.Field == golibvirt.DomainJobMemoryProcessed && sent > 0
+	})
 }
 
 // hostOf returns the host in a migration URI, which libvirt writes as tcp:HOST:PORT or tcp://HOST:PORT.

@@ -74,7 +74,8 @@ func (p *prober) reach(address string, flags golibvirt.DomainMigrateFlags) (via 
 	if reply.Is(err) {
 		via, err = p.send(address, flags)
 	}
-	if errors.Is(err, errSilence) || errors.Is(err, errNotSent) && reply.HasCode(err, golibvirt.ErrSystemError) {
+	notConnected := reply.Matches(err, golibvirt.ErrSystemError, reply.FromRPC) // A dying QEMU has this code too.
+	if errors.Is(err, errSilence) || errors.Is(err, errNotSent) && notConnected {
 		return via, &hypervisor.RouteError{Fault: hypervisor.RouteUnreachable, Via: via, Cause: err}
 	}
 	return via, err
