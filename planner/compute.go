@@ -81,6 +81,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	// Order the jobs and complete the plan.
 	order.Jobs(given, hosts, picker, out)
 	relocate.WarnQEMUUsers(given, hosts, out)
+	relocate.WarnPaused(out, found)
 	images.ShowUploads(given, hosts, out)
 	edits.Stack(given, out)
 	return finish.Plan(given, hosts, out), picker

@@ -256,3 +256,31 @@ func TestTargetBringsTheOnlyPool(t *testing.T) {
 		t.Errorf("%+v", in.Pool)
 	}
 }
+
+func TestPlanSaysThatPausedGuestRuns(t *testing.T) {
+	for _, power := range []spec.Power{spec.Running, spec.Paused} {
+		s := fleetSpec(2, inst("a", "small"))
+		s.Pools[0].Shared = true
+		s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 10, Pool: "pool.p"}}
+		s.Instances[0].Attach = []spec.Attach{{Volume: "volume.v"}}
+		w := newTestFleet(t, s)
+		w.converge(s)
+		s = edit(s, func(s *spec.Spec) { s.Instances[0].State = power })
+		w.converge(s)
+		grown := edit(s, func(s *spec.Spec) {
+			s.Volumes = []spec.Volume{{Address: "volume.v", Name: "v", Size: 20, Pool: "pool.p"}}
+		})
+		a, _ := w.st.Instances.Get("instance.a")
+		for name, p := range map[string]*Plan{
+			"nothing": w.plan(s, Options{}),
+			"grow":    w.plan(grown, Options{}),
+			"drain":   w.plan(drain(s, a.Host.Label(), spec.ModeDrain), Options{}),
+			"migrate": w.plan(s, Options{Asks: []Ask{{Action: AskMigrate, Instance: a.Address}}}),
+		} {
+			warned := strings.Contains(messageText(p.Warnings, CodePausedRuns), "instance.a")
+			if warned != (power == spec.Paused && name != "nothing") {
+				t.Errorf("%s, %s: warnings %+v", power, name, p.Warnings)
+			}
+		}
+	}
+}

@@ -218,6 +218,7 @@ const (
 	CodeForeignGuests   = plan.CodeForeignGuests
 	CodeNetworkMissing  = plan.CodeNetworkMissing
 	CodeOutsideCIDR     = plan.CodeOutsideCIDR
+	CodePausedRuns      = plan.CodePausedRuns
 	CodeNextStart       = plan.CodeNextStart
 	CodePoolIdle        = plan.CodePoolIdle
 	CodePoolUsers       = plan.CodePoolUsers

@@ -116,6 +116,7 @@ const (
 	CodeForeignGuests   = "foreign-guests"    // a draining host has guests that aren't ours
 	CodeNetworkMissing  = "network-missing"   // a host lacks a bridge or libvirt network of its guests
 	CodeOutsideCIDR     = "outside-cidr"      // an IP address is no longer within its network
+	CodePausedRuns      = "paused-runs"       // a paused guest runs for an instant
 	CodeNextStart       = "next-start"        // a change takes effect at the guest's next start
 	CodePoolIdle        = "pool-idle"         // a pool isn't started, or its storage may be missing or is unusable
 	CodePoolUsers       = "pool-users"        // a guest with shared disks moves to a host whose QEMU is another user

@@ -1,0 +1,40 @@
+package relocate
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/diff"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/observed"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+)
+
+// WarnPaused announces the paused guests that the driver lets run for an instant, as it does before a live migration
+// and before a volume grows. The jobs must be in order.
+func WarnPaused(out *draft.Draft, found *diff.Result) {
+	paused := map[spec.Address]bool{}
+	for _, list := range [][]*fleet.Instance{found.Kept, found.Moves} { // A requested move is only in Moves.
+		for _, inst := range list {
+			d := inst.Domain
+			if d != nil && d.Power == observed.PowerPaused && d.PauseReason != observed.PausedByIOError {
+				paused[inst.Address()] = true
+			}
+		}
+	}
+	for _, j := range out.Jobs {
+		switch op := &j.Op; {
+		case j.Dropped:
+		case op.Action == state.Pause, op.Action == state.Resume:
+			paused[op.Instance] = op.Action == state.Pause
+		case j.Approved, !paused[op.Instance]:
+		case op.Action == state.GrowVolume, op.Action == state.Migrate && op.Kind == state.Live:
+			delete(paused, op.Instance) // One warning per guest is enough.
+			out.Warn(plan.Message{Code: plan.CodePausedRuns, Address: op.Instance,
+				Summary: fmt.Sprintf("%s is paused, but will run for an instant", op.Instance),
+				Detail:  []string{"QEMU could otherwise crash when it moves the guest or grows its volume."}})
+		}
+	}
+}
