@@ -108,7 +108,8 @@ func TestMigrationWhoseDestinationCrashes(t *testing.T) {
 	wantRunningOnlyAt(t, def.UUID, a, b)
 }
 
-// TestGuestSurvivesAfterMigratingPaused covers the calls that abort a QEMU whose disks are still inactive.
+// TestGuestSurvivesAfterMigratingPaused covers the calls that abort a QEMU whose disks are still inactive, and
+// those that are made without activating them.
 func TestGuestSurvivesAfterMigratingPaused(t *testing.T) {
 	lab, ctx := shared.Get(t), t.Context()
 	a, b := openHost(t, "kvm1", lab.Hosts[0].UnixURI()), openHost(t, "kvm2", lab.Hosts[1].UnixURI())
@@ -126,6 +127,16 @@ func TestGuestSurvivesAfterMigratingPaused(t *testing.T) {
 	}
 	must(t, a.Migrate(ctx, def.UUID, to(1), nil))
 	must(t, b.Migrate(ctx, def.UUID, to(0), nil))
+	blank := hypervisor.VolumeSpec{Format: "qcow2", Bytes: 1 << 20}
+	target, err := createTemporary(t, a, pool, blank)
+	must(t, err)
+	_, err = a.CopyDisk(ctx, def.UUID, disk.Path, target.Path, nil)
+	must(t, err)
+	data, err := createTemporary(t, a, pool, blank)
+	must(t, err)
+	must(t, a.AttachDisk(ctx, def.UUID, hypervisor.Disk{
+		Path: data.Path, Format: "qcow2", Role: hypervisor.DiskVolume, Slot: 4, Serial: "data", Shared: true,
+	}))
 	must(t, a.ResizeDisk(ctx, def.UUID, disk.Path, 2<<20))
 	must(t, a.Migrate(ctx, def.UUID, to(1), nil))
 	if domain, err := b.GetDomain(ctx, def.UUID); err != nil || domain.Power != hypervisor.PowerPaused {
