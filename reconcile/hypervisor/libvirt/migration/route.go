@@ -3,6 +3,7 @@ package migration
 import (
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 
 	golibvirt "github.com/digitalocean/go-libvirt"
@@ -24,7 +25,7 @@ func FindRoute(ends Ends, req hypervisor.RouteRequest) (hypervisor.Route, error)
 	}
 	tls := tlsFlag(req.Encryption, peer)
 	route, err := p.testRoute(req.Address, tls)
-	if req.Address == "" && route.Via != peer.Host && p.isHostnameAtFault(err) {
+	if req.Address == "" && route.Via != peer.Host && !isLoopback(peer.Host) && p.isHostnameAtFault(err) {
 		route, err = p.testRoute(peer.Host, tls)
 		route.Bypassed = p.hostname
 	}
@@ -33,6 +34,20 @@ func FindRoute(ends Ends, req hypervisor.RouteRequest) (hypervisor.Route, error)
 		route.NoPostCopy = errors.Is(refusal, errNotAccepted)
 	}
 	return route, err
+}
+
+// isLoopback reports whether a host name or address means the machine that uses it. A login to such a peer goes through
+// a tunnel, which doesn't carry the data.
+func isLoopback(host string) bool {
+	if ip := net.ParseIP(host); ip != nil {
+		return ip.IsLoopback() || ip.IsUnspecified()
+	}
+	name := strings.TrimSuffix(strings.ToLower(host), ".")
+	switch first, _, _ := strings.Cut(name, "."); first {
+	case "localhost", "localhost4", "localhost6", "ip6-localhost", "ip6-loopback":
+		return true
+	}
+	return strings.HasSuffix(name, ".localhost")
 }
 
 // isHostnameAtFault reports whether a route failed that libvirt had derived from the destination's host name. Any other
