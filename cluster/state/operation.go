@@ -104,6 +104,9 @@ const (
 // StepRoute is the step of a live migration that tests the way of its data. Its progress messages are warnings.
 const StepRoute = "route"
 
+// StepWarning marks a progress message as a warning. It is never committed.
+const StepWarning = "warning"
+
 // StepForced is committed by an operation that cut the power of a guest which didn't shut down in time.
 const StepForced = "forced"
 

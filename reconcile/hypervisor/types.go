@@ -245,6 +245,8 @@ type Volume struct {
 	Allocated   int64  `json:"allocated"`            // on disk
 	FileBytes   int64  `json:"file_bytes,omitempty"` // length of the file, as DownloadVolume copies it
 	BackingPath string `json:"backing_path,omitempty"`
+	// Exposed is set if every user of the host can open the file; see PoolAccess. Only CreateVolume sets it.
+	Exposed bool `json:"-"`
 }
 
 // MigrateRequest holds the destination and the options of a migration.

@@ -76,6 +76,7 @@ type Env struct {
 	baselines baselineCache
 	routes    routeCache
 	pools     sync.Map // set of poolKey values for which EnsurePool has succeeded
+	exposed   sync.Map // by pool path, the revision in which warnIfExposed last warned
 }
 
 // TracePoint says whether Env.Trace is called before or after a step.

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/disk"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -68,7 +69,8 @@ func (r *Runner) ensureVolume(ctx context.Context, address spec.Address, v hyper
 		Name: v.Name, Format: v.Format, Bytes: v.Bytes,
 		Backing: disk.Image{Path: v.BackingPath, Format: v.BackingFormat},
 	}
-	_, err = disk.EnsureVolume(ctx, h, r.pool(), want)
+	made, err := disk.EnsureVolume(ctx, h, r.pool(), want)
+	r.warnIfExposed(made)
 	if !errors.Is(err, hypervisor.ErrExists) || r.resumed {
 		return err
 	}
@@ -78,6 +80,21 @@ func (r *Runner) ensureVolume(ctx context.Context, address spec.Address, v hyper
 	}
 	_, err = disk.EnsureVolume(ctx, h, r.pool(), want)
 	return err
+}
+
+// warnIfExposed warns of a new file that every user of its host can open, once per pool and revision.
+func (r *Runner) warnIfExposed(v hypervisor.Volume) {
+	if !v.Exposed {
+		return
+	}
+	dir := path.Dir(v.Path)
+	if last, _ := r.env.exposed.Swap(dir, r.op.Revision); last == r.op.Revision {
+		return
+	}
+	r.log.Warn("every user of a host can read and write the pool's disks", "pool", dir)
+	r.report(planner.Progress{Step: state.StepWarning, Message: "root is squashed in " + dir + ", so disks, and " +
+		"config drives with their secrets, get mode 666: every user of a host can read and write them; " +
+		"novaplan doctor says how to mend that"})
 }
 
 // deleteVolume deletes a volume of the instance's pool and verifies that it is gone. It refuses while the instance's

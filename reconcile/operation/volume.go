@@ -91,8 +91,9 @@ func createVolume(ctx context.Context, r *Runner) error {
 	if err != nil {
 		return err
 	}
-	_, err = disk.EnsureVolume(ctx, h, hypervisorPool(v.Pool),
+	made, err := disk.EnsureVolume(ctx, h, hypervisorPool(v.Pool),
 		disk.Volume{Name: path.Base(v.Path), Format: v.Format, Bytes: v.Bytes})
+	r.warnIfExposed(made)
 	return err
 }
 

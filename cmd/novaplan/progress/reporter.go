@@ -76,7 +76,7 @@ func (l *Lines) Report(e wire.Event) error {
 		return nil
 	case e.Type == wire.EventFinished:
 		return l.printFinished(o, e.At)
-	case e.Step == state.StepRoute && e.Message != "":
+	case (e.Step == state.StepRoute || e.Step == state.StepWarning) && e.Message != "":
 		_, err := fmt.Fprintf(l.w, "%s: %s %s\n", l.labels.Subject(o), l.paint.Warn("warning:"), escape.Line(e.Message))
 		return err
 	case !l.begun[o.ID] && o.Phase == "running":

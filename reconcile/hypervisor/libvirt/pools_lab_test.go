@@ -177,6 +177,9 @@ func checkSquashedPool(t *testing.T, lab *labtest.Lab, host storageHost) {
 		t.Errorf("the checks have left %v (%v)", left, err)
 	}
 	def := defineWithData(t, host, pool, 1<<20)
+	if !createDisk(t, host, pool, "").Exposed {
+		t.Error("a disk in an open export isn't reported as exposed")
+	}
 	must(t, host.StartDomain(ctx, def.UUID))
 	_, err = host.CopyDisk(ctx, def.UUID, def.Disks[0].Path, createDisk(t, host, pool, "").Path, nil)
 	must(t, err)

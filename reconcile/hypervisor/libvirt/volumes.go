@@ -151,6 +151,10 @@ func (h *host) CreateVolume(
 		return hypervisor.Volume{}, h.failChange(action, h.explainCreateError(ctx, ref, pool, spec.Name, err))
 	}
 	volume, err := h.describeVolume(ctx, created)
+	if permissions != nil {
+		doc, readErr := h.readPoolXML(ctx, ref)
+		volume.Exposed = readErr == nil && doc.Exposes(permissions)
+	}
 	return volume, h.failChange(action, err)
 }
 
