@@ -68,6 +68,15 @@ func (c *checker) info(s *spec.Host) hypervisor.HostInfo {
 	return c.infos[s.Address]
 }
 
+// isForeign reports whether another cluster has claimed a host. No test file or domain may be made there.
+func (c *checker) isForeign(s *spec.Host) bool {
+	if c.Observed == nil {
+		return false
+	}
+	seen := c.Observed.Hosts[s.Address]
+	return seen != nil && seen.Inventory.Owner != "" && !seen.Claimed
+}
+
 // advice returns the wording of fixes for a host.
 func (c *checker) advice(s *spec.Host) distro.Host { return distro.Of(c.info(s)) }
 

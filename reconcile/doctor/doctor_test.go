@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
 	"github.com/novaplan/novaplan/spec"
@@ -34,6 +35,18 @@ func TestMigrationPairs(t *testing.T) {
 				t.Errorf("%d hosts: unexpected pair %s, %s", answered, p[0].Name, p[1].Name)
 			}
 		}
+	}
+}
+
+func TestMigrationPairsSpareForeignHosts(t *testing.T) {
+	c := newChecker(3)
+	c.Observed = &planner.Observed{Hosts: map[spec.Address]*planner.HostObservation{
+		"host.kvm1": {Inventory: state.Inventory{Owner: "theirs"}},
+		"host.kvm2": {Inventory: state.Inventory{Owner: "ours"}, Claimed: true},
+		"host.kvm3": {},
+	}}
+	if pairs := c.migrationPairs(); len(pairs) != 2 || pairs[0][0].Name != "kvm2" || pairs[0][1].Name != "kvm3" {
+		t.Errorf("got %v, want only kvm2 and kvm3", pairs)
 	}
 }
 

@@ -21,11 +21,11 @@ const (
 	neighbours  = 3
 )
 
-// migrationPairs returns the sources and destinations to check, among the hosts that answered.
+// migrationPairs returns the sources and destinations to check, among the hosts that answered and aren't foreign.
 func (c *checker) migrationPairs() [][2]*spec.Host {
 	var up []*spec.Host
 	for i := range c.Spec.Hosts {
-		if _, ok := c.infos[c.Spec.Hosts[i].Address]; ok {
+		if _, ok := c.infos[c.Spec.Hosts[i].Address]; ok && !c.isForeign(&c.Spec.Hosts[i]) {
 			up = append(up, &c.Spec.Hosts[i])
 		}
 	}

@@ -18,7 +18,7 @@ func (c *checker) checkPoolAccess(ctx context.Context, s *spec.Host) []planner.C
 	h, err := c.hosts.Connect(ctx, s)
 	writer, ok := h.(hypervisor.PoolChecker)
 	seen := c.Observed.Hosts[s.Address]
-	if err != nil || !ok || seen == nil || seen.Inventory.Verdict != "" || seen.Inventory.Owner != "" && !seen.Claimed {
+	if err != nil || !ok || seen == nil || seen.Inventory.Verdict != "" || c.isForeign(s) {
 		return nil
 	}
 	var checks []planner.Check

@@ -50,7 +50,7 @@ const clockTolerance = 5 * time.Second
 // checkClock compares a host's clock with this machine's.
 func (c *checker) checkClock(ctx context.Context, s *spec.Host) []planner.Check {
 	const name = "clock"
-	if seen := c.Observed.Hosts[s.Address]; seen != nil && seen.Inventory.Owner != "" && !seen.Claimed {
+	if c.isForeign(s) {
 		return nil // It takes a test domain, and the host is another cluster's.
 	}
 	clock, err := inspect(ctx, c, s, hypervisor.Inspector.ReadClock)
