@@ -78,6 +78,8 @@ type Domain struct {
 	Stamp       *Stamp        `json:"stamp,omitempty"`     // nil if novaplan doesn't manage the domain
 	Migrating   bool          `json:"migrating,omitempty"` // an outgoing migration is running
 	SPICE       bool          `json:"spice,omitempty"`     // it serves SPICE, or will once it is started
+	// InvariantTSC is set if its CPU has the feature invtsc, which prevents live migration.
+	InvariantTSC bool `json:"invariant_tsc,omitempty"`
 	// Held is set when a call on the host holds the domain's lock and doesn't release it. The domain can't be changed
 	// then, Migrating is unknown, and Power is the last state that the host knew.
 	Held bool `json:"held,omitempty"`

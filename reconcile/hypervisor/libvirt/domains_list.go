@@ -164,6 +164,8 @@ func (h *host) describeDomain(
 		NVRAM:      decoded.NVRAM,
 		SPICE:      decoded.SPICE,
 		Stamp:      decoded.Stamp,
+
+		InvariantTSC: decoded.InvariantTSC,
 	}
 	domain.Power, domain.PauseReason = state.power(flags.managedSave[dom.UUID])
 	if !state.isActive() {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
+	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/cpuxml"
 )
 
 // Decoded holds the parts of an existing domain's XML that novaplan uses.
@@ -24,6 +25,8 @@ type Decoded struct {
 	Stamp     *hypervisor.Stamp      // nil if novaplan doesn't manage the domain
 	SPICE     bool                   // it has a SPICE server
 	Probe     bool                   // see ProbeXML
+
+	InvariantTSC bool // its CPU requires cpuxml.InvariantTSC
 }
 
 // DiskTarget is a disk's file and the name the guest's controller gives it.
@@ -57,7 +60,8 @@ type decodedDomain struct {
 		Current int `xml:"current,attr"`
 		Count   int `xml:",chardata"`
 	} `xml:"vcpu"`
-	Devices struct {
+	Features []cpuxml.Feature `xml:"cpu>feature"`
+	Devices  struct {
 		Disks []struct {
 			Source struct {
 				File string `xml:"file,attr"`
@@ -100,6 +104,7 @@ func Decode(text string) (Decoded, error) {
 		SPICE:     slices.Contains(doc.Devices.Graphics, typed{Type: "spice"}),
 		Probe:     doc.Metadata.Probe != nil,
 	}
+	out.InvariantTSC = slices.Contains(doc.Features, cpuxml.Feature{Policy: "require", Name: cpuxml.InvariantTSC})
 	if now := doc.VCPU.Current; now > 0 {
 		out.VCPUs, out.Most.VCPUs = now, doc.VCPU.Count
 	}

@@ -8,6 +8,15 @@ import (
 	"github.com/novaplan/novaplan/reconcile/hypervisor/libvirt/domainxml"
 )
 
+func TestDecodeInvariantTSC(t *testing.T) {
+	for policy, want := range map[string]bool{"require": true, "disable": false} {
+		got, err := domainxml.Decode("<domain><cpu><feature policy='" + policy + "' name='invtsc'/></cpu></domain>")
+		if err != nil || got.InvariantTSC != want {
+			t.Errorf("%s: got %+v, %v", policy, got, err)
+		}
+	}
+}
+
 func TestEncodeSuitsTheHost(t *testing.T) {
 	for name, c := range map[string]struct {
 		libvirt                 int
