@@ -49,6 +49,7 @@ func Run(ctx context.Context, hosts Hosts, req Request) ([]planner.Check, error)
 	checks = append(checks, c.checkDuplicateUUIDs()...)
 	checks = append(checks, c.checkConfinement()...)
 	checks = append(checks, c.checkPlatforms(ctx)...)
+	checks = append(checks, c.checkGuestCPUs(ctx)...)
 	return append(checks, perPair...), nil
 }
 
@@ -66,6 +67,15 @@ func (c *checker) info(s *spec.Host) hypervisor.HostInfo {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.infos[s.Address]
+}
+
+// isForeign reports whether another cluster has claimed a host. No test file or domain may be made there.
+func (c *checker) isForeign(s *spec.Host) bool {
+	if c.Observed == nil {
+		return false
+	}
+	seen := c.Observed.Hosts[s.Address]
+	return seen != nil && seen.Inventory.Owner != "" && !seen.Claimed
 }
 
 // advice returns the wording of fixes for a host.

@@ -30,7 +30,7 @@ func (c *checker) checkVirtualisation(
 		return newCheck(s, name, planner.CheckOK, "qemu, as virt_type says: guests are emulated, slowly", "")
 	case !hasKVM:
 		return newCheck(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly", validate)
-	case c.isClaimedByOther(s):
+	case c.isForeign(s):
 		return newCheck(s, name, planner.CheckOK, usable+"; not tested on another cluster's host", "")
 	}
 	switch fault, err := h.ProbeKVM(ctx); {
