@@ -7,10 +7,13 @@ import test from 'node:test';
 import { launch, User } from './browser.js';
 import { Server } from './server.js';
 
-/** Runs in the page, and notes when the first row is drawn. */
+/** Runs in the page, and logs the time at which the frame with the first rows is done. Polling would delay it. */
 function noteFirstView() {
-  const check = () => (document.querySelector('.tbody .tr') ? performance.mark('view') : requestAnimationFrame(check));
-  check();
+  new MutationObserver((_, observer) => {
+    if (!document.querySelector('.tbody .tr')) return;
+    observer.disconnect();
+    requestAnimationFrame(() => console.debug(performance.now()));
+  }).observe(document, { childList: true, subtree: true });
 }
 
 /** Runs in the page, and scrolls by three rows in each frame. */
@@ -32,9 +35,9 @@ async function scrollFrames() {
 async function firstVisit(browser, server, times) {
   const user = await User.open(browser, server);
   await user.page.addInitScript(noteFirstView);
+  const drawn = user.page.waitForEvent('console', (message) => message.type() === 'debug');
   await user.page.goto(await server.run('web'));
-  const drawn = await user.page.waitForFunction(() => performance.getEntriesByName('view')[0]?.startTime);
-  times.push(Math.round(await drawn.jsonValue()));
+  times.push(Math.round(Number((await drawn).text())));
   return user;
 }
 
