@@ -204,7 +204,7 @@ func shown(d time.Duration) string {
 	return fmt.Sprintf("%.1f s", d.Seconds())
 }
 
-// print writes a table as docs/performance.md has it.
+// print writes a table in Markdown.
 func (f *figures) print(head string, cells func(*row) string) {
 	f.t.Helper()
 	load, err := os.ReadFile("/proc/loadavg")

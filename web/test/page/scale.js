@@ -46,18 +46,23 @@ test('500 hosts and 10,000 instances', async (t) => {
   server.configure();
   server.spec = readFileSync(new URL('../../../examples/fleet-1000/fleet.np.hcl', import.meta.url));
   await server.start();
-  await server.run('apply', '-auto-approve', '-var', 'hosts=500', 'spec');
   const browser = await launch(t);
-  const times = [];
-  while (times.length < 4) await (await firstVisit(browser, server, times)).page.close();
-  const user = await firstVisit(browser, server, times);
+  let user;
+  for (const hosts of [50, 500]) {
+    await user?.page.close();
+    await server.run('apply', '-auto-approve', '-var', `hosts=${hosts}`, '-var', `instances=${20 * hosts}`, 'spec');
+    const times = [];
+    while (times.length < 4) await (await firstVisit(browser, server, times)).page.close();
+    user = await firstVisit(browser, server, times);
+    t.diagnostic(`first views of ${20 * hosts} instances, with login and an empty cache: ${times.join(', ')} ms`);
+  }
   const { page } = user;
   await user.sees('10,000 instances on 500 hosts');
   await page.waitForFunction(() => performance.getEntries().some(({ name }) => name.includes('v1/operations')));
 
   const bytes = await user.bytesLoaded();
   const { median, p95, elements } = await page.evaluate(scrollFrames);
-  t.diagnostic(`first views with login and an empty cache: ${times.join(', ')} ms; ${bytes} bytes`);
+  t.diagnostic(`loaded: ${bytes} bytes`);
   t.diagnostic(`frames while scrolling: median ${median} ms, 95th percentile ${p95} ms; ${elements} elements`);
   assert.ok(bytes > 50_000 && bytes < 300_000, `${bytes} bytes`);
   assert.ok(elements < 2000, `${elements} elements`);
