@@ -109,6 +109,9 @@ func (c *Controller) evictImage(ctx context.Context, st state.State, image *stat
 		if o := seen.Hosts[address]; o == nil || !o.Reachable {
 			continue
 		}
+		if h, ok := st.Hosts.Get(string(address)); !ok || !h.Claimed { // A released host is no longer ours to change.
+			continue
+		}
 		if last = c.evictImageThrough(ctx, address, image); last == nil || errors.Is(last, disk.ErrInUse) {
 			return nil
 		}
