@@ -29,7 +29,8 @@ func (c *checker) checkVirtualisation(
 	case s.VirtType == "qemu":
 		return newCheck(s, name, planner.CheckOK, "qemu, as virt_type says: guests are emulated, slowly", "")
 	case !hasKVM:
-		return newCheck(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly", validate)
+		return newCheck(s, name, planner.CheckWarning, "no kvm: guests are emulated, slowly",
+			validate+"\nor accept that with virt_type = \"qemu\" in the host block")
 	case c.isForeign(s):
 		return newCheck(s, name, planner.CheckOK, usable+"; not tested on another cluster's host", "")
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"strings"
 
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/hypervisor"
@@ -114,6 +115,10 @@ func (c *checker) routeFix(from, to *spec.Host, failure *hypervisor.RouteError) 
 		c.advice(to).OpenPorts(hypervisor.FirstMigrationPort, hypervisor.LastMigrationPort))
 	if _, err := netip.ParseAddr(failure.Via); err != nil {
 		fix += fmt.Sprintf("on %s, see that the name resolves: getent hosts %s\n", from.Name, distro.Quote(failure.Via))
+	}
+	if to.InboundAddress != "" {
+		return fmt.Sprintf("see that live_migration_inbound_addr = %q is an address of %s: ip -brief address\n%s",
+			to.InboundAddress, to.Name, strings.TrimSuffix(fix, "\n"))
 	}
 	return fix + fmt.Sprintf("or set live_migration_inbound_addr of %s to an address that other hosts reach",
 		to.Address)
