@@ -340,7 +340,7 @@ func TestConsoleTypesAndShows(t *testing.T) {
 	lab := shared.Get(t)
 	host := openHost(t, "kvm1", lab.Hosts[0].UnixURI())
 	def := bootableDefinition(t, lab, host, hypervisor.Pool{Path: lab.Hosts[0].Local.Inside + "/console"})
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute) // The guest boots beside those of other tests.
 	defer cancel()
 	must(t, host.DefineDomain(ctx, def))
 	must(t, host.StartDomain(ctx, def.UUID))
