@@ -103,6 +103,9 @@ func (r *Runner) findRoute(ctx context.Context) (hypervisor.Route, error) {
 	}
 	route, err := h.FindRoute(ctx, RouteRequest(&r.desired.Spec.Migration, to))
 	switch _, proven := errors.AsType[*hypervisor.RouteError](err); {
+	case proven && to.InboundAddress != "":
+		return route, fmt.Errorf("%w; check live_migration_inbound_addr of %s, then run novaplan doctor",
+			err, to.Address)
 	case proven:
 		return route, fmt.Errorf("%w; novaplan doctor says how to mend that", err)
 	case err != nil:
