@@ -2,6 +2,7 @@ package api
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,7 +163,7 @@ func (h *Handler) writeScrollback(ctx context.Context, w io.Writer, address spec
 }
 
 // upgradeConnection takes over the connection, answers 101 with the extra header lines, and runs serve. If serve
-// returns an error, it is written to the client as text.
+// fails while the client is still there, the reason is written to the client as text.
 func (h *Handler) upgradeConnection(
 	ctx context.Context, w http.ResponseWriter, serve func(context.Context, *consoleStream) error, header string,
 ) {
@@ -182,9 +183,12 @@ func (h *Handler) upgradeConnection(
 	ctx, cancel := h.watchCredentials(context.WithoutCancel(ctx))
 	defer cancel()
 	stream := &consoleStream{Conn: conn, buffered: buffered.Reader, cancel: cancel}
-	if err := serve(ctx, stream); err != nil {
-		_, _ = fmt.Fprintf(conn, "\r\nnovaplan: %v\r\n", err)
+	err = serve(ctx, stream)
+	// A client that has left may still be reading: TLS announces the end before it closes the socket.
+	if err == nil || stream.left.Load() {
+		return
 	}
+	_, _ = fmt.Fprintf(conn, "\r\nnovaplan: %v\r\n", cmp.Or(context.Cause(ctx), err))
 }
 
 // consoleStream ends the console when the client goes away.
@@ -193,7 +197,8 @@ type consoleStream struct {
 	buffered *bufio.Reader
 	cancel   context.CancelFunc
 	wrote    atomic.Bool
-	onInput  func() // called when the client has sent data; may be nil
+	left     atomic.Bool // the client has ended its side
+	onInput  func()      // called when the client has sent data; may be nil
 }
 
 func (c *consoleStream) Write(p []byte) (int, error) {
@@ -204,6 +209,7 @@ func (c *consoleStream) Write(p []byte) (int, error) {
 func (c *consoleStream) Read(p []byte) (int, error) {
 	n, err := c.buffered.Read(p)
 	if err != nil {
+		c.left.Store(true)
 		c.cancel()
 	}
 	if n > 0 && c.onInput != nil {

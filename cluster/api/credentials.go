@@ -34,20 +34,22 @@ func checkCredentials(caller auth.Caller, st state.State) error {
 	return nil
 }
 
-// watchCredentials returns a context that is cancelled when the caller's credentials become invalid, or by end.
+// watchCredentials returns a context that is cancelled by end, or when the caller's credentials become invalid. Its
+// cause then says why they are.
 func (h *Handler) watchCredentials(ctx context.Context) (during context.Context, end context.CancelFunc) {
-	during, end = context.WithCancel(ctx)
+	during, cancel := context.WithCancelCause(ctx)
+	end = func() { cancel(nil) }
 	caller := callOf(ctx).caller
 	if !caller.Revocable() {
 		return during, end
 	}
 	go func() {
-		defer end()
 		beat := time.NewTicker(sse.KeepAlive)
 		defer beat.Stop()
 		for {
 			changes := h.recordChanges() // before State, so that no change is missed
-			if checkCredentials(caller, h.Planner.State()) != nil {
+			if err := checkCredentials(caller, h.Planner.State()); err != nil {
+				cancel(err)
 				return
 			}
 			select {

@@ -100,7 +100,7 @@ func TestRevokedTokensAreToldNoMore(t *testing.T) {
 			}
 			begun()
 			said, err := io.ReadAll(port)
-			if err != nil || !strings.Contains(string(said), "login:") {
+			if err != nil || !strings.Contains(string(said), "novaplan: this token doesn't let anybody in") {
 				return errors.Join(errors.New(string(said)), err)
 			}
 			return &wire.Error{Code: api.CodeUnauthorized} // a serial port has no other end than that

@@ -23,13 +23,12 @@ import (
 func PrintOutput(
 	ctx context.Context, c *cli.Context, address string, port io.ReadWriteCloser, wait time.Duration,
 ) error {
-	stop := time.AfterFunc(wait, func() { port.Close() })
-	defer stop.Stop()
-	end := context.AfterFunc(ctx, func() { port.Close() })
-	defer end()
+	listening, stop := context.WithTimeout(ctx, wait)
+	defer stop()
+	defer context.AfterFunc(listening, func() { port.Close() })()
 	written, err := copyOutput(escape.Raw(c.Out), port)
-	if err != nil && !errors.Is(err, net.ErrClosed) && !errors.Is(err, io.ErrClosedPipe) &&
-		!errors.Is(err, os.ErrClosed) {
+	// Whatever follows our own Close is its effect, even a failure that an older server reports.
+	if err != nil && listening.Err() == nil {
 		return fmt.Errorf("console: %w", err)
 	}
 	if written == 0 && ctx.Err() == nil {

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"io"
 	"net"
 	"strings"
 	"testing"
@@ -85,4 +86,26 @@ func TestEscapesOfTheConsole(t *testing.T) {
 			t.Errorf("typed %q: sent %q, left %v; want %q, %v", typed, sent.String(), left, want.sent, want.left)
 		}
 	}
+}
+
+// lingeringPort still delivers the other side's answer to Close, as a TLS connection can.
+type lingeringPort struct {
+	io.Reader
+	io.Writer
+	answer *io.PipeWriter
+}
+
+func (p lingeringPort) Close() error {
+	_, _ = io.WriteString(p.answer, "\r\nnovaplan: context canceled\r\n")
+	return p.answer.Close()
+}
+
+func TestEndOfListeningIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, w := io.Pipe()
+		c := &cli.Context{Out: io.Discard, Err: io.Discard}
+		if err := PrintOutput(t.Context(), c, "instance.web", lingeringPort{r, io.Discard, w}, time.Second); err != nil {
+			t.Fatal(err)
+		}
+	})
 }

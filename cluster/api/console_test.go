@@ -1,12 +1,19 @@
 package api_test
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/novaplan/novaplan/cluster/api"
+	"github.com/novaplan/novaplan/cluster/api/auth"
 	"github.com/novaplan/novaplan/cluster/api/wire"
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
@@ -49,5 +56,39 @@ func TestResultHasTheParkedCause(t *testing.T) {
 	})
 	if err != nil || len(left) != 1 || left[0].Error != errSilentHost.Error() {
 		t.Errorf("left are %+v, %v", left, err)
+	}
+}
+
+// patientHost is a controller whose console lasts until its context ends, and then fails as a driver does.
+type patientHost struct{ *fake }
+
+func (patientHost) Console(ctx context.Context, _ spec.Address, rw io.ReadWriter, _ bool) error {
+	_, _ = io.Copy(io.Discard, rw)
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestClientThatLeavesAConsoleIsToldNoFailure(t *testing.T) {
+	f := &fake{}
+	f.st.Instances = f.st.Instances.With("instance.web", &state.Instance{Address: "instance.web"})
+	server := httptest.NewUnstartedServer(api.New(api.Ports{Planner: f, Consoles: patientHost{f}}))
+	server.Config.ConnContext = auth.InProcess
+	server.Start()
+	defer server.Close()
+	conn, err := net.DialTCP("tcp", nil, server.Listener.Addr().(*net.TCPAddr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "POST /v1/console?address=instance.web HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	stream := bufio.NewReader(conn)
+	if resp, err := http.ReadResponse(stream, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
+		t.Fatal(resp, err)
+	}
+	if err := conn.CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	if said, err := io.ReadAll(stream); err != nil || len(said) > 0 {
+		t.Errorf("got %q, %v after leaving", said, err)
 	}
 }
