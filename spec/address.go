@@ -10,7 +10,8 @@ import (
 // `flavor["m1.small"]`. It is the identity of what it names: it never depends on a host.
 //
 // The canonical form writes a label that is not an identifier as an index (`flavor["m1.small"]`),
-// a count as [n] and a for_each key as ["key"].
+// a count as [n] and a for_each key as ["key"]. The blocks of a tenant stack have its name as a
+// prefix: "shop/instance.web[2]".
 type Address string
 
 // NewAddress returns the canonical address of block kind.label without a key.
@@ -19,6 +20,35 @@ func NewAddress(kind, label string) Address {
 		return Address(kind + "." + label)
 	}
 	return Address(kind + "[" + strconv.Quote(label) + "]")
+}
+
+// Tenant returns the name of the tenant stack that the address belongs to, or "" if it belongs to the host stack.
+func (a Address) Tenant() string {
+	for i := range len(a) {
+		switch a[i] {
+		case '/':
+			return string(a[:i])
+		case '.', '[':
+			return ""
+		}
+	}
+	return ""
+}
+
+// Local returns the address as its own folder writes it, without a prefix.
+func (a Address) Local() Address {
+	if tenant := a.Tenant(); tenant != "" {
+		return a[len(tenant)+1:]
+	}
+	return a
+}
+
+// In returns the address with a tenant's prefix, unless it is empty or has a prefix already.
+func (a Address) In(tenant string) Address {
+	if a == "" || tenant == "" || a.Tenant() != "" {
+		return a
+	}
+	return Address(tenant) + "/" + a
 }
 
 // Index returns the address of element n of a block with count.
@@ -33,6 +63,7 @@ func (a Address) Key(key string) Address {
 
 // Kind returns the block type: "instance", "host", ...
 func (a Address) Kind() string {
+	a = a.Local()
 	if i := strings.IndexAny(string(a), ".["); i >= 0 {
 		return string(a[:i])
 	}
@@ -48,7 +79,7 @@ func (a Address) Block() Address {
 	if err != nil {
 		return a
 	}
-	return NewAddress(p.kind, p.label)
+	return p.block()
 }
 
 // Label returns the block's label: "web" for instance.web[2].
@@ -79,24 +110,26 @@ func ParseAddress(s string) (Address, error) {
 	if err != nil {
 		return "", err
 	}
-	return Address(string(NewAddress(p.kind, p.label)) + p.key), nil
+	return p.block() + Address(p.key), nil
 }
 
 type addressParts struct {
-	kind, label, key string // key is in its canonical brackets, or empty
+	tenant, kind, label, key string // key is in its canonical brackets, or empty
 }
+
+func (p addressParts) block() Address { return NewAddress(p.kind, p.label).In(p.tenant) }
 
 func (a Address) parse() (addressParts, error) {
 	bad := func() (addressParts, error) {
 		return addressParts{}, fmt.Errorf("%q is not an address: want kind.label, kind.label[n] or kind.label[\"key\"]",
 			string(a))
 	}
-	s := string(a)
+	s, tenant := string(a.Local()), a.Tenant()
 	end := strings.IndexAny(s, ".[")
-	if end <= 0 || !isIdentifier(s[:end]) {
+	if end <= 0 || !isIdentifier(s[:end]) || tenant != "" && CheckTenantName(tenant) != nil {
 		return bad()
 	}
-	p := addressParts{kind: s[:end]}
+	p := addressParts{tenant: tenant, kind: s[:end]}
 	s = s[end:]
 	if s[0] == '.' {
 		s = s[1:]

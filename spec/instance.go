@@ -140,6 +140,22 @@ type Lifecycle struct {
 	IgnoreChanges  []string `json:"ignore_changes,omitempty"`
 }
 
+// References returns pointers to the fields in which an instance refers to blocks that it needs; unset ones are "". An
+// attribute that holds a reference must be listed here, so that renames, -target and the checks between stacks see it.
+func (in *Instance) References() []*Address {
+	list := []*Address{&in.Flavor, &in.Image, &in.Pool, &in.Zone, &in.Host, &in.Group, &in.Keypair, &in.RescueImage}
+	for i := range in.SecurityGroups {
+		list = append(list, &in.SecurityGroups[i])
+	}
+	for i := range in.NICs {
+		list = append(list, &in.NICs[i].Network)
+	}
+	for i := range in.Attach {
+		list = append(list, &in.Attach[i].Volume)
+	}
+	return list
+}
+
 // Ignores reports whether lifecycle.ignore_changes names the attribute, or all.
 func (in *Instance) Ignores(name string) bool {
 	return slices.Contains(in.Lifecycle.IgnoreChanges, name) || slices.Contains(in.Lifecycle.IgnoreChanges, "all")

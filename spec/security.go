@@ -17,6 +17,7 @@ type SecurityGroup struct {
 	Source      Source         `json:"source,omitzero"`
 	Description string         `json:"description,omitempty"`
 	Rules       []SecurityRule `json:"rules,omitempty"`
+	Sharing     Sharing        `json:"sharing,omitempty"`
 }
 
 // Direction is the direction of traffic, seen from the instance.

@@ -14,6 +14,8 @@ type Spec struct {
 	// Stack is the owner of these blocks within the fleet. It defaults to "default".
 	Stack           string `json:"stack,omitempty"`
 	RequiredVersion string `json:"required_version,omitempty"` // a go-version constraint on the binary
+	// Tenant is set if the stack uses the hosts of another. The addresses of its blocks then have its name as a prefix.
+	Tenant bool `json:"tenant,omitempty"`
 
 	Zones          []Zone          `json:"zones,omitempty"`
 	Hosts          []Host          `json:"hosts,omitempty"`
@@ -30,6 +32,7 @@ type Spec struct {
 	Instances      []Instance      `json:"instances,omitempty"`
 	Moved          []Moved         `json:"moved,omitempty"`
 	Removed        []Removed       `json:"removed,omitempty"`
+	Quotas         []Quota         `json:"quotas,omitempty"`
 	Scheduler      Scheduler       `json:"scheduler"`
 	Migration      Migration       `json:"migration"`
 }
@@ -45,6 +48,7 @@ type Zone struct {
 	Address Address `json:"address"`
 	Name    string  `json:"name"`
 	Source  Source  `json:"source,omitzero"`
+	Sharing Sharing `json:"sharing,omitempty"`
 }
 
 // Mode says what a host may be used for.
@@ -87,6 +91,7 @@ type Host struct {
 	Capacity     *Capacity         `json:"capacity,omitempty"`     // overrides what the host reports
 	Capabilities map[string]string `json:"capabilities,omitempty"` // overrides and adds to what the host reports
 	Fence        *Fence            `json:"fence,omitempty"`
+	Sharing      Sharing           `json:"sharing,omitempty"`
 }
 
 // Capacity overrides what a host reports. A zero field is not overridden.
@@ -158,6 +163,7 @@ type Flavor struct {
 	MaxVCPUs   int               `json:"max_vcpus,omitempty"`
 	MaxRAM     MiB               `json:"max_ram,omitempty"`
 	ExtraSpecs map[string]string `json:"extra_specs,omitempty"`
+	Sharing    Sharing           `json:"sharing,omitempty"`
 }
 
 // Image is a disk image that backs the root disks of instances.
@@ -179,6 +185,7 @@ type Image struct {
 	Properties map[string]string `json:"properties,omitempty"` // Nova's image properties (hw_architecture, ...)
 	// Precache is nil if the image is copied to a host only when an instance is built from it there.
 	Precache *Precache `json:"precache,omitempty"`
+	Sharing  Sharing   `json:"sharing,omitempty"`
 }
 
 // Network is a network to which NICs connect. Exactly one of Bridge, PhysicalNetwork and LibvirtNetwork is set.
@@ -195,6 +202,7 @@ type Network struct {
 	PoolLast        string   `json:"allocation_pool_last,omitempty"`
 	DNS             []string `json:"dns,omitempty"`
 	MTU             int      `json:"mtu,omitempty"`
+	Sharing         Sharing  `json:"sharing,omitempty"`
 }
 
 // Policy is the placement rule of a server group. The values are Nova's.
@@ -219,6 +227,7 @@ type ServerGroup struct {
 	// group with a running instance can't be moved.
 	SplitWhileMoving bool    `json:"split_while_moving,omitempty"`
 	Update           *Update `json:"update,omitempty"`
+	Sharing          Sharing `json:"sharing,omitempty"`
 }
 
 // Keypair is a public key for the guest's first user.
@@ -227,6 +236,7 @@ type Keypair struct {
 	Name      string  `json:"name"`
 	Source    Source  `json:"source,omitzero"`
 	PublicKey string  `json:"public_key"`
+	Sharing   Sharing `json:"sharing,omitempty"`
 }
 
 // Moved says that a block instance, or a whole block, has a new address.

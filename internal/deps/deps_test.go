@@ -30,6 +30,7 @@ var rooms = map[string][]string{
 	"spec":       {},
 	"spec/lang":  {"spec", "internal/escape", "internal/textfile"},
 	"spec/watch": {},
+	"spec/stack": {"spec"},
 
 	"web": {},
 
@@ -287,7 +288,7 @@ var clocks = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "T
 
 // isPure reports whether a room belongs to the pure core.
 func isPure(room string) bool {
-	return room == "spec" || room == "cluster/state" || under(room, "planner")
+	return room == "spec" || room == "spec/stack" || room == "cluster/state" || under(room, "planner")
 }
 
 func TestImportPolicy(t *testing.T) {

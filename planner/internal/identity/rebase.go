@@ -68,7 +68,7 @@ func renameSpec(s *spec.Spec, now func(spec.Address) spec.Address, next *spec.In
 		}
 		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs),
 			slices.Clone(in.Attach)
-		for _, a := range refs.Fields(in) {
+		for _, a := range in.References() {
 			*a = now(*a)
 		}
 	}

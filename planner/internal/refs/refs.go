@@ -17,28 +17,10 @@ func Declared(s *spec.Spec) map[spec.Address]bool {
 	return known
 }
 
-// Fields returns pointers to the fields in which an instance refers to other blocks. An attribute that holds a
-// reference must be listed here, so that renames and -target follow it.
-func Fields(in *spec.Instance) []*spec.Address {
-	list := []*spec.Address{
-		&in.Flavor, &in.Image, &in.Pool, &in.Zone, &in.Host, &in.Group, &in.Keypair, &in.RescueImage,
-	}
-	for i := range in.SecurityGroups {
-		list = append(list, &in.SecurityGroups[i])
-	}
-	for i := range in.NICs {
-		list = append(list, &in.NICs[i].Network)
-	}
-	for i := range in.Attach {
-		list = append(list, &in.Attach[i].Volume)
-	}
-	return list
-}
-
 // Of returns the addresses of the blocks that an instance needs. Unset references are "".
 func Of(in *spec.Instance) []spec.Address {
 	var list []spec.Address
-	for _, a := range Fields(in) {
+	for _, a := range in.References() {
 		list = append(list, *a)
 	}
 	return list

@@ -3,7 +3,6 @@ package target
 import (
 	"slices"
 
-	"github.com/novaplan/novaplan/planner/internal/refs"
 	"github.com/novaplan/novaplan/spec"
 )
 
@@ -75,7 +74,7 @@ func followMoves(instances []spec.Instance, moves []spec.Moved) []spec.Instance 
 		in := &out[i]
 		in.SecurityGroups, in.NICs, in.Attach = slices.Clone(in.SecurityGroups), slices.Clone(in.NICs),
 			slices.Clone(in.Attach)
-		for _, a := range refs.Fields(in) {
+		for _, a := range in.References() {
 			for _, m := range moves {
 				if m.Shift == "" {
 					*a = m.Now(*a)

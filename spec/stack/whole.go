@@ -1,0 +1,128 @@
+package stack
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// Replace returns whole with the blocks of part's stack replaced by those of part. It ignores blocks in part that
+// belong to other stacks. whole may be nil. In a fleet without tenants the result is part itself.
+func Replace(whole, part *spec.Spec) *spec.Spec {
+	if whole == nil {
+		whole = &spec.Spec{}
+	}
+	if part.Tenant {
+		return splice(*whole, whole, part, part.Stack)
+	}
+	if !HasTenants(whole) && !HasTenants(part) {
+		return part
+	}
+	return splice(*part, whole, part, "")
+}
+
+// Part returns the spec of one stack. In a fleet without tenants, the host stack's is whole itself.
+func Part(whole *spec.Spec, tenant string) *spec.Spec {
+	if tenant != "" {
+		return splice(spec.Spec{Fleet: whole.Fleet, Stack: tenant, Tenant: true}, &spec.Spec{}, whole, tenant)
+	}
+	if !HasTenants(whole) {
+		return whole
+	}
+	return splice(*whole, &spec.Spec{}, whole, "")
+}
+
+// HasTenants reports whether a spec has any block of a tenant.
+func HasTenants(s *spec.Spec) bool {
+	for a := range addresses(s) {
+		if a.Tenant() != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// WithoutOtherMoves returns whole with only one stack's moved and removed blocks, or whole itself if it has no others.
+func WithoutOtherMoves(whole *spec.Spec, tenant string) *spec.Spec {
+	s := *whole
+	s.Moved = spliceList(nil, whole.Moved, tenant, movedAddress)
+	s.Removed = spliceList(nil, whole.Removed, tenant, removedAddress)
+	if len(s.Moved) == len(whole.Moved) && len(s.Removed) == len(whole.Removed) {
+		return whole
+	}
+	return &s
+}
+
+// splice returns settings with one stack's blocks from own, and all other blocks from others.
+func splice(settings spec.Spec, others, own *spec.Spec, tenant string) *spec.Spec {
+	s := &settings
+	s.Zones = spliceBlocks(others.Zones, own.Zones, tenant)
+	s.Hosts = spliceBlocks(others.Hosts, own.Hosts, tenant)
+	s.Aggregates = spliceBlocks(others.Aggregates, own.Aggregates, tenant)
+	s.Pools = spliceBlocks(others.Pools, own.Pools, tenant)
+	s.Flavors = spliceBlocks(others.Flavors, own.Flavors, tenant)
+	s.Images = spliceBlocks(others.Images, own.Images, tenant)
+	s.Networks = spliceBlocks(others.Networks, own.Networks, tenant)
+	s.Groups = spliceBlocks(others.Groups, own.Groups, tenant)
+	s.Keypairs = spliceBlocks(others.Keypairs, own.Keypairs, tenant)
+	s.SecurityGroups = spliceBlocks(others.SecurityGroups, own.SecurityGroups, tenant)
+	s.Snapshots = spliceBlocks(others.Snapshots, own.Snapshots, tenant)
+	s.Volumes = spliceBlocks(others.Volumes, own.Volumes, tenant)
+	s.Instances = spliceBlocks(others.Instances, own.Instances, tenant)
+	s.Moved = spliceList(others.Moved, own.Moved, tenant, movedAddress)
+	s.Removed = spliceList(others.Removed, own.Removed, tenant, removedAddress)
+	return s
+}
+
+func movedAddress(m *spec.Moved) spec.Address     { return m.From }
+func removedAddress(r *spec.Removed) spec.Address { return r.From }
+
+func spliceBlocks[T any, B spec.Block[T]](others, own []T, tenant string) []T {
+	return spliceList(others, own, tenant, func(b *T) spec.Address { return B(b).Head().Address })
+}
+
+// spliceList puts the tenant's elements of own between the elements of others that sort before and after that tenant.
+func spliceList[T any](others, own []T, tenant string, address func(*T) spec.Address) []T {
+	first, end := 0, len(others)
+	for first < end && address(&others[first]).Tenant() < tenant {
+		first++
+	}
+	for end > first && address(&others[end-1]).Tenant() > tenant {
+		end--
+	}
+	n := 0
+	for i := range own {
+		if address(&own[i]).Tenant() == tenant {
+			n++
+		}
+	}
+	list := append(slices.Grow([]T(nil), first+n+len(others)-end), others[:first]...)
+	for i := range own {
+		if address(&own[i]).Tenant() == tenant {
+			list = append(list, own[i])
+		}
+	}
+	return append(list, others[end:]...)
+}
+
+// addresses yields the addresses of all blocks, and those that moved and removed blocks name.
+func addresses(s *spec.Spec) iter.Seq[spec.Address] {
+	return func(yield func(spec.Address) bool) {
+		for head := range s.Heads() {
+			if !yield(head.Address) {
+				return
+			}
+		}
+		for _, m := range s.Moved {
+			if !yield(m.From) || !yield(m.To) {
+				return
+			}
+		}
+		for _, r := range s.Removed {
+			if !yield(r.From) || r.Parked != "" && !yield(r.Parked) {
+				return
+			}
+		}
+	}
+}
