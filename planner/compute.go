@@ -22,6 +22,7 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/schedule"
 	"github.com/novaplan/novaplan/planner/internal/snapshot"
 	"github.com/novaplan/novaplan/planner/internal/survey"
+	"github.com/novaplan/novaplan/planner/internal/tenancy"
 	"github.com/novaplan/novaplan/planner/internal/volume"
 	"github.com/novaplan/novaplan/spec"
 )
@@ -29,7 +30,13 @@ import (
 // Compute decides what has to be done so that the fleet matches st.Desired. It is pure: equal arguments give equal
 // plans, byte for byte. obs may be nil; then nothing was observed, and nothing is decided about existing instances.
 func Compute(st state.State, obs *Observed, now time.Time, o Options) *Plan {
-	p, _ := runPhases(input.New(st, obs, now, o))
+	given := input.New(st, obs, now, o)
+	if refusals := tenancy.Refusals(given); len(refusals) > 0 {
+		out := draft.New(given)
+		out.Errors = refusals
+		return finish.Plan(given, fleet.ListHosts(given), out)
+	}
+	p, _ := runPhases(given)
 	return p
 }
 
@@ -42,6 +49,7 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 
 	// Establish what exists and what is already decided.
 	hosts := survey.Hosts(given, out)
+	tenancy.RestateHostProblems(given, hosts, out)
 	future := fleet.Current(given, hosts)
 	backingUp := pending.Resume(given, holds, hosts, future, out)
 	survey.ClaimHosts(given, holds, hosts, out)
@@ -84,13 +92,16 @@ func runPhases(given *input.Given) (*Plan, *schedule.Picker) {
 	relocate.WarnPaused(out, found)
 	images.ShowUploads(given, hosts, out)
 	edits.Stack(given, out)
+	tenancy.WarnShared(given, out)
+	tenancy.CheckSnapshots(given, out)
+	tenancy.DropForeignMessages(given, out)
 	return finish.Plan(given, hosts, out), picker
 }
 
 // NextHost returns the best host for a create or migration that failed, for use in state.Retarget. It leaves out every
 // host that the operation has tried. If none is left, it returns "" and the placement explains why.
 func NextHost(st state.State, obs *Observed, now time.Time, op *state.Operation) (spec.Address, *Placement) {
-	given := input.New(st, obs, now, Options{})
+	given := input.New(st, obs, now, Options{Unasked: true})
 	out, holds := draft.New(given), input.NewHolds(given)
 	hosts := survey.Hosts(given, out)
 	future := fleet.Current(given, hosts)

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 
@@ -21,6 +22,9 @@ type Approval struct {
 	Origin  string // where the request came from
 	Pending string // id of the pending plan that this approves
 }
+
+// Tenant returns the stack that the approval is for, or "" for the host stack.
+func (a Approval) Tenant() string { return cmp.Or(a.Options.Tenant, a.Spec.TenantName()) }
 
 // Submitted is a plan that waits for manual approval.
 type Submitted struct {

@@ -25,6 +25,7 @@ type Explanation struct {
 // Explain computes the plan and returns everything in it about one instance. It returns nil if neither the spec nor the
 // record has the address.
 func Explain(st state.State, obs *Observed, now time.Time, o Options, address spec.Address) *Explanation {
+	o.Tenant = address.Tenant()
 	given := input.New(st, obs, now, o).Explaining(address)
 	have, recorded := st.Instances.Get(string(address))
 	shelved, isShelved := st.Shelved.Get(string(address))

@@ -203,6 +203,9 @@ const (
 	CodeSmallerDisk     = plan.CodeSmallerDisk
 	CodeFirstBoot       = plan.CodeFirstBoot
 	CodePoolShared      = plan.CodePoolShared
+	CodeStackConflict   = plan.CodeStackConflict
+	CodeQuota           = plan.CodeQuota
+	CodeSharedChanged   = plan.CodeSharedChanged
 	CodeOtherStack      = plan.CodeOtherStack
 	CodeEmptyFleet      = plan.CodeEmptyFleet
 	CodeNotInTrash      = plan.CodeNotInTrash

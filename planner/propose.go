@@ -8,22 +8,44 @@ import (
 	"github.com/novaplan/novaplan/planner/internal/identity"
 	"github.com/novaplan/novaplan/planner/internal/target"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Propose returns st as if proposed were approved. Compute previews that state, and the leader computes it again before
-// it commits. The spec to approve is Desired.Spec of the result rather than proposed, because it includes the effect of
-// the options and the implied moves.
+// it commits. proposed is the spec of one stack, and the result has the blocks of all. The spec to approve is that
+// stack's Part of the result rather than proposed, because it includes the effect of the options and the implied moves.
 func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
+	o = o.Within(cmp.Or(o.Tenant, proposed.TenantName()))
+	proposal := &state.Proposal{Tenant: o.Tenant, Conflicts: checkProposed(proposed, o)}
+	if len(proposal.Conflicts) > 0 {
+		proposed, o = st.Part(o.Tenant), Options{Tenant: o.Tenant}
+	}
+	next := proposeWhole(withoutOtherMoves(st, o.Tenant), proposed, o)
+	proposal.Conflicts = append(proposal.Conflicts, stack.CheckChange(st.Whole(), next.Part(o.Tenant))...)
+	if len(next.Whole().Quotas) > 0 {
+		proposal.Before = st.QuotaUsage(nil)
+	}
+	next.Desired.Proposal = proposal
+	return next
+}
+
+// proposeWhole is Propose without the checks between stacks.
+func proposeWhole(st state.State, proposed *spec.Spec, o Options) state.State {
 	st = withRenumberedHosts(st, proposed, o)
 	base := st.Desired
 	if base == nil {
 		base = state.NewDesired(&spec.Spec{})
 	}
 	files := proposed
+	if !o.Destroy {
+		proposed = stack.Replace(base.Spec, withNamedPool(st, proposed))
+	}
 	var ambiguous map[spec.Address]string
 	switch {
+	case o.Destroy && o.Tenant != "" && len(o.Target)+len(o.Exclude) == 0:
+		proposed = stack.Replace(base.Spec, &spec.Spec{Stack: o.Tenant, Tenant: true})
 	case o.Destroy:
-		proposed = target.Destroy(base.Spec, o.Target, o.Exclude)
+		proposed = stack.Replace(base.Spec, target.Destroy(st.Part(o.Tenant), o.Target, o.Exclude))
 	case len(o.Target) > 0 || len(o.Exclude) > 0:
 		proposed = identity.MarkMoves(st, base.Spec, identity.WithImpliedMoves(st, base.Spec, proposed))
 		expand := identity.ShuffleExpander(st, base.Spec, proposed)
@@ -38,7 +60,7 @@ func Propose(st state.State, proposed *spec.Spec, o Options) state.State {
 	proposed = identity.WithShuffles(st, base.Spec,
 		identity.WithImpliedMoves(st, base.Spec, canonicalize(st, proposed)))
 	proposed = withKnownDigests(st, withIgnoredChanges(st, proposed))
-	st = st.Propose(proposed)
+	st = st.Propose(stack.Part(proposed, o.Tenant))
 	st.Desired.Base = withUnappliedProtection(identity.RenameBase(base, st.Desired), files, st.Desired.Index)
 	st.Desired.Unclear = ambiguous
 	return st

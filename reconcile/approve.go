@@ -42,7 +42,7 @@ func (c *Controller) Approve(ctx context.Context, a planner.Approval) (planner.A
 	c.approving.Lock()
 	defer c.approving.Unlock()
 	before := c.rec.State()
-	if first, ok := before.RequestByID(a.Request); ok && first.Digest == a.Digest {
+	if first, ok := before.RequestByID(a.Request); ok && first.Digest == a.Digest && first.Tenant == a.Tenant() {
 		c.loop.wake()
 		return planner.Approved{
 			Repeated: true, Revision: first.Revision, Operations: before.OperationsOf(a.Request),
@@ -60,7 +60,7 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 	if err != nil {
 		return planner.Approved{}, err
 	}
-	stale := planner.Approved{Plan: plan, Stale: true, Revision: c.rec.State().Revision}
+	stale := planner.Approved{Plan: plan, Stale: true, Revision: plan.Base}
 	if plan.Base != a.Base || plan.Digest != a.Digest {
 		return stale, nil
 	}
@@ -70,7 +70,7 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 	if proposed.Desired == nil { // The record was rebuilt from its hosts.
 		return planner.Approved{}, fmt.Errorf("%w: nothing was applied yet", ErrBlocked)
 	}
-	if level := state.LevelOf(proposed.Desired.Spec, plan.Operations); level > before.Level {
+	if level := state.LevelOf(proposed.Part(a.Tenant()), plan.Operations); level > before.Level {
 		return planner.Approved{}, levelError{before.Level, level}
 	}
 	if err := c.recordInventory(ctx, seen, proposed); err != nil {
@@ -97,7 +97,9 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 	}
 	c.loop.wake()
 	c.log.Info("approved", "request", a.Request, "operations", len(plan.Operations), "by", a.By)
-	return planner.Approved{Plan: plan, Revision: c.rec.State().Revision, Operations: c.operationsToFollow(plan)}, nil
+	return planner.Approved{
+		Plan: plan, Revision: c.rec.State().Head(a.Tenant()), Operations: c.operationsToFollow(plan),
+	}, nil
 }
 
 // prepareApproval builds the Approve command and stores the chunks that it refers to. It returns nil if there is
@@ -105,14 +107,15 @@ func (c *Controller) approveLocked(ctx context.Context, a planner.Approval, befo
 func (c *Controller) prepareApproval(
 	ctx context.Context, a planner.Approval, plan *planner.Plan, proposed state.State,
 ) (*state.Approve, error) {
+	part := proposed.Part(a.Tenant())
 	command := &state.Approve{
 		Base: a.Base, PlanDigest: plan.Digest, Cancel: plan.Cancel, Discard: plan.Discard, By: a.By, Request: a.Request,
-		Stack: proposed.Desired.Spec.Stack,
+		Stack: part.Stack, Tenant: part.Tenant,
 	}
 	if c.rec.State().Level >= state.LevelServed {
 		command.From, command.Plan = a.Origin, a.Pending
 	}
-	manifest, err := c.storeSpec(ctx, a, proposed.Desired.Spec)
+	manifest, err := c.storeSpec(ctx, a, part)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +148,7 @@ func (c *Controller) storeSpec(ctx context.Context, a planner.Approval, proposed
 		return nil, fmt.Errorf("approve: %w", err)
 	}
 	st := c.rec.State()
-	if current, ok := st.RevisionByNumber(st.Revision); ok && current.Digest == manifest.Digest {
+	if current, ok := st.RevisionByNumber(st.Head(a.Tenant())); ok && current.Digest == manifest.Digest {
 		return nil, nil
 	}
 	manifest.Message, manifest.Commit, manifest.By = a.Message, a.Commit, a.By
@@ -239,24 +242,28 @@ func isUntouched(before, now state.State, address spec.Address) bool {
 	return then == inst && before.Busy(address) == nil && now.Busy(address) == nil
 }
 
-// operationsToFollow lists the operations that the caller should wait for: the plan's and those already open. While the
-// drift controller runs, it omits backups and precaching, which take long.
+// operationsToFollow lists the operations that the caller should wait for: the plan's, and the open ones that it
+// shows. While the drift controller runs, it omits backups and precaching, which take long.
 func (c *Controller) operationsToFollow(plan *planner.Plan) []string {
 	var ids []string
 	_, driftRunning := c.DriftStatus()
-	known := map[string]bool{}
 	for i := range plan.Operations {
-		known[plan.Operations[i].ID] = true
 		if !driftRunning || !plan.Operations[i].Background() {
 			ids = append(ids, plan.Operations[i].ID)
 		}
 	}
-	for id, op := range c.rec.State().Operations.All() {
-		if !op.Phase.Final() && !known[id] && !(driftRunning && op.Background()) {
-			ids = append(ids, id)
+	st := c.rec.State()
+	var open []string
+	for i := range plan.Changes {
+		if ch := &plan.Changes[i]; ch.Action == planner.ActContinue {
+			if op, ok := st.Operations.Get(ch.Operations[0]); ok && !op.Phase.Final() &&
+				!(driftRunning && op.Background()) {
+				open = append(open, op.ID)
+			}
 		}
 	}
-	return ids
+	slices.Sort(open)
+	return append(ids, open...)
 }
 
 // withoutOutdatedHosts omits the hosts whose pools were observed under an older revision. Such an observation lacks the

@@ -144,19 +144,16 @@ func (h *connections) findBlock(address spec.Address) (*spec.Host, error) {
 // findPastBlock returns the newest block of a host that left the spec. It decodes each revision only once, for all
 // hosts.
 func (h *connections) findPastBlock(st state.State, address spec.Address) (*spec.Host, error) {
-	for n := st.Revision; n > 0 && h.past[address] == nil; n-- {
-		rev, ok := st.RevisionByNumber(n)
-		if !ok {
-			break
-		}
-		if h.read[n] {
+	rev, ok := st.RevisionByNumber(st.Head(""))
+	for ; ok && h.past[address] == nil; rev, ok = st.RevisionByNumber(rev.Base) {
+		if h.read[rev.Number] {
 			continue
 		}
 		old, err := st.SpecOf(rev)
 		if err != nil {
 			return nil, err
 		}
-		h.read[n] = true
+		h.read[rev.Number] = true
 		for i := range old.Hosts {
 			if a := old.Hosts[i].Address; h.past[a] == nil {
 				h.past[a] = &old.Hosts[i]

@@ -14,6 +14,7 @@ import (
 	"github.com/novaplan/novaplan/reconcile/operation"
 	"github.com/novaplan/novaplan/reconcile/recovery"
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Controller observes hosts, computes and approves plans, and executes their operations. It is safe for concurrent use.
@@ -104,6 +105,15 @@ func (c *Controller) specOrCurrent(given *spec.Spec) *spec.Spec {
 		return st.Desired.Spec
 	}
 	return &spec.Spec{}
+}
+
+// wholeWith returns the blocks of all stacks, with those of part's stack taken from part, which may be nil.
+func (c *Controller) wholeWith(part *spec.Spec) *spec.Spec {
+	whole := c.rec.State().Whole()
+	if part == nil || len(stack.CheckPart(part)) > 0 {
+		return whole
+	}
+	return stack.Replace(whole, part)
 }
 
 // hostName returns the host's name for messages.

@@ -17,7 +17,7 @@ import (
 // Doctor checks the hosts of desired, or of the spec in force if desired is nil. It changes nothing. See [doctor.Run].
 func (c *Controller) Doctor(ctx context.Context, desired *spec.Spec) ([]planner.Check, error) {
 	defer c.hosts.hold()()
-	s := c.specOrCurrent(desired)
+	s := c.wholeWith(desired)
 	st := c.rec.State().HostsAs(s)
 	seen, err := c.Observe(ctx, s)
 	if err != nil {
@@ -40,7 +40,7 @@ func (c *Controller) Takeover(ctx context.Context, desired *spec.Spec, gone []sp
 		Record: c.rec, Hosts: hostsAdapter{c}, Frozen: &c.frozen,
 		Endpoint: c.opts.Endpoint, Times: c.opts.Times, Log: c.log,
 	}
-	return takeover.Run(ctx, env, takeover.Request{Spec: c.specOrCurrent(desired), Gone: gone, By: by})
+	return takeover.Run(ctx, env, takeover.Request{Spec: c.wholeWith(desired), Gone: gone, By: by})
 }
 
 // RunDriftController reports and repairs drift until ctx ends or this process no longer leads. [Controller.Run] must

@@ -18,7 +18,7 @@ func (c *Controller) startSizeLookups(
 	var mu sync.Mutex
 	seen := map[spec.Address]planner.ImageSeen{}
 	if c.opts.Sizes != nil && !opts.Destroy {
-		for _, image := range imagesToUpload(c.rec.State(), c.specOrCurrent(desired)) {
+		for _, image := range imagesToUpload(c.rec.State(), c.wholeWith(desired)) {
 			asking.Go(func() {
 				size, err := c.opts.Sizes.SizeOf(ctx, *image)
 				if err != nil {

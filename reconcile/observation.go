@@ -13,10 +13,14 @@ import (
 )
 
 // Observe reads the hosts of the spec in force and of desired, which may be nil. It changes nothing on them, and fails
-// only if ctx ends.
+// only if ctx ends. A tenant's spec adds no hosts or pools, whatever it claims to have.
 func (c *Controller) Observe(ctx context.Context, desired *spec.Spec) (*planner.Observed, error) {
 	defer c.hosts.hold()()
 	record := c.rec.State()
+	if desired.TenantName() != "" {
+		c.simulateNetworks(desired)
+		desired = nil
+	}
 	st := record.HostsAs(desired)
 	request := c.newObserveRequest(st, desired)
 	request.Hosts, request.Disks, request.CPUs = c.hostsToObserve(st, desired), observe.RecordedDisks(st),

@@ -81,13 +81,19 @@ type plannedOffer struct {
 	plan     *planner.Plan
 }
 
+// head returns the revision of the offer's stack when planning began.
+func (p *plannedOffer) head() uint64 { return p.before.Head(p.Spec.TenantName()) }
+
+// part returns the spec that an approval of the offer would put in force.
+func (p *plannedOffer) part() *spec.Spec { return p.proposed.Part(p.Spec.TenantName()) }
+
 // decide plans an offer and decides about it. again is true if it has to be planned again, because the plan became
 // stale or a part of it was approved.
 func (d offerDecider) decide(
 	ctx context.Context, o driftcontrol.Offer, scope offerScope,
 ) (out driftcontrol.Decision, again bool, err error) {
 	p, err := d.planOffer(ctx, o)
-	out = driftcontrol.Decision{Plan: p.plan, Revision: p.before.Revision}
+	out = driftcontrol.Decision{Plan: p.plan, Revision: p.head()}
 	var nothing planner.NothingLeftError
 	if errors.As(err, &nothing) { // A refusal shows in the folder's status, whereas an error would be retried forever.
 		out.Refused = []planner.Message{{Code: planner.CodeEmptyFleet, Summary: nothing.Error(), Blocks: true}}
@@ -99,11 +105,11 @@ func (d offerDecider) decide(
 	if o.Check != nil {
 		p.plan.Errors = append(p.plan.Errors, o.Check(p.plan)...)
 	}
-	same, err := isInForce(p.before, p.proposed.Desired.Spec)
+	same, err := isInForce(p.before, p.part())
 	switch {
 	case err != nil:
 		return driftcontrol.Decision{}, false, err
-	case same:
+	case same && len(p.proposed.Desired.Proposal.Conflicts) == 0:
 		out.Same = true
 		return out, false, d.c.dropSuperseded(ctx, o)
 	case p.plan.Blocked() != nil || len(p.plan.Errors) > 0 && p.plan.Empty():
@@ -157,7 +163,7 @@ func (d offerDecider) approveOrSubmit(
 			return driftcontrol.Decision{}, tried, err
 		}
 	}
-	out = driftcontrol.Decision{Plan: p.plan, Revision: p.before.Revision, WaitReasons: reasons}
+	out = driftcontrol.Decision{Plan: p.plan, Revision: p.head(), WaitReasons: reasons}
 	id, err := planID(p.before, a)
 	if err != nil {
 		return out, false, err
@@ -175,7 +181,7 @@ func (d offerDecider) approveOrSubmit(
 // reasonsToHoldAll returns the reasons why no part of the offer may be approved automatically, whatever the policy.
 func (d offerDecider) reasonsToHoldAll(p *plannedOffer) (reasons []string) {
 	outdated := describeOutdated(p.before, p.Offer)
-	if outdated != "" && !isOnlyResealed(p.before, p.proposed.Desired.Spec) {
+	if outdated != "" && !isOnlyResealed(p.before, p.part()) {
 		reasons = append(reasons, outdated)
 	}
 	if d.cutOff != "" {
@@ -190,7 +196,7 @@ func isInForce(st state.State, s *spec.Spec) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("offer: %w", err)
 	}
-	current, ok := st.RevisionByNumber(st.Revision)
+	current, ok := st.RevisionByNumber(st.Head(s.TenantName()))
 	return ok && current.Digest == manifest.Digest, nil
 }
 
@@ -201,7 +207,7 @@ func isOnlyResealed(st state.State, s *spec.Spec) bool {
 		return false
 	}
 	one, _, err := state.EncodeSpec(withoutCiphertext(compatibleSpec(st, s)))
-	other, _, otherErr := state.EncodeSpec(withoutCiphertext(st.Desired.Spec))
+	other, _, otherErr := state.EncodeSpec(withoutCiphertext(st.Part(s.TenantName())))
 	return err == nil && otherErr == nil && one.Digest == other.Digest
 }
 
@@ -231,7 +237,7 @@ func withoutCiphertext(s *spec.Spec) *spec.Spec {
 // describeOutdated returns an explanation if another spec was applied after the offer's folder was saved, and ""
 // otherwise. A member whose copy of the folder lags behind must not revert the spec in force.
 func describeOutdated(st state.State, o driftcontrol.Offer) string {
-	current, ok := st.RevisionByNumber(st.Revision)
+	current, ok := st.RevisionByNumber(st.Head(o.Spec.TenantName()))
 	if !ok || o.Saved.IsZero() || !o.Saved.Before(current.At) {
 		return ""
 	}

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -24,6 +25,7 @@ func (c *Controller) Plan(
 func (c *Controller) computePlan(
 	ctx context.Context, desired *spec.Spec, opts planner.Options,
 ) (*planner.Plan, *planner.Observed, state.State, error) {
+	opts.Tenant = cmp.Or(opts.Tenant, desired.TenantName())
 	sizes := c.startSizeLookups(ctx, desired, opts)
 	seen, err := c.Observe(ctx, desired)
 	images := sizes()
@@ -39,7 +41,7 @@ func (c *Controller) computePlan(
 		return planner.Compute(st, seen, seen.At, opts), seen, st, nil
 	}
 	proposed := planner.Propose(st, c.specOrCurrent(desired), opts)
-	if err := planner.CheckNotEmpty(st, proposed.Desired.Spec); err != nil && !opts.Destroy {
+	if err := planner.CheckNotEmpty(st, proposed.Part(opts.Tenant)); err != nil && !opts.Destroy {
 		return nil, nil, proposed, err
 	}
 	plan := planner.Compute(proposed, seen, seen.At, opts)

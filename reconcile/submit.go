@@ -9,6 +9,7 @@ import (
 	"github.com/novaplan/novaplan/cluster/state"
 	"github.com/novaplan/novaplan/planner"
 	"github.com/novaplan/novaplan/reconcile/internal/commit"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Submit stores a pending plan in the record until it is approved or dropped, and returns its ID. It replaces the
@@ -25,6 +26,12 @@ func (c *Controller) Submit(ctx context.Context, s planner.Submitted) (string, e
 		(s.Spec.HasLogins() || s.Spec.HasDisplays() || s.Spec.HasRoutes()) {
 		return "", levelError{level, state.LevelContent}
 	}
+	if level := c.rec.State().Level; level < state.LevelStacks && stack.UsesStacks(s.Spec) {
+		return "", levelError{level, state.LevelStacks}
+	}
+	// An approval drops the chunks that nothing refers to yet.
+	c.approving.Lock()
+	defer c.approving.Unlock()
 	manifest, chunks, err := state.EncodeSpec(compatibleSpec(c.rec.State(), s.Spec))
 	if err != nil {
 		return "", fmt.Errorf("submit: %w", err)

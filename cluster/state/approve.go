@@ -30,9 +30,13 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if t.original, refused = t.findOriginalRequest(c); refused != nil || t.original != nil {
 		return refused
 	}
-	if c.Base != t.Revision {
-		return refuse(Stale, "the plan was made for revision %d, revision %d is in force", c.Base, t.Revision)
+	if c.Tenant && t.Level < LevelStacks {
+		return t.requireLevel(LevelStacks)
 	}
+	if head := t.Head(c.TenantName()); c.Base != head {
+		return refuse(Stale, "the plan was made for revision %d, revision %d is in force", c.Base, head)
+	}
+	before := t.State
 	ops, refused := t.collectOperations(c)
 	if refused != nil {
 		return refused
@@ -57,10 +61,14 @@ func (t *transition) approve(c *Approve) (refused *Refusal) {
 	if refused := t.addPending(c, ops); refused != nil {
 		return refused
 	}
+	if refused := t.checkQuotas(before); refused != nil {
+		return refused
+	}
 	t.pruneChunks(c)
 	t.rememberRequest(c)
-	t.addEvent(Event{Kind: "revision", By: c.By, Request: c.Request, From: c.From,
-		Message: fmt.Sprintf("revision %d, %d operations approved, %d withdrawn", t.Revision, len(ops), len(c.Cancel))})
+	t.addEvent(Event{Kind: "revision", By: c.By, Request: c.Request, From: c.From, Tenant: c.TenantName(),
+		Message: fmt.Sprintf("revision %d, %d operations approved, %d withdrawn",
+			t.Head(c.TenantName()), len(ops), len(c.Cancel))})
 	return nil
 }
 
@@ -117,6 +125,9 @@ func (t *transition) adoptRevision(c *Approve) *Refusal {
 	if err != nil {
 		return refuse(Invalid, "revision %d: %v", t.Revision+1, err)
 	}
+	if refused := t.checkStack(c, wanted); refused != nil {
+		return refused
+	}
 	if refused := t.checkShifts(wanted); refused != nil {
 		return refused
 	}
@@ -125,13 +136,11 @@ func (t *transition) adoptRevision(c *Approve) *Refusal {
 	}
 	rev := *c.Manifest
 	rev.Number, rev.Base, rev.Stack, rev.At = t.Revision+1, c.Base, c.Stack, t.Time
-	rev.By = cmp.Or(rev.By, c.By)
+	rev.By, rev.Tenant = cmp.Or(rev.By, c.By), c.Tenant
 	t.Revision = rev.Number
 	t.Revisions = t.Revisions.With(revisionKey(rev.Number), &rev)
-	if rev.Number > MaxRevisions {
-		t.Revisions = t.Revisions.Without(revisionKey(rev.Number - MaxRevisions))
-	}
-	if wanted.Fleet != "" {
+	t.pruneRevisions(c.TenantName())
+	if wanted.Fleet != "" && !wanted.Tenant {
 		t.Fleet = wanted.Fleet
 	}
 	t.State = t.Propose(wanted)

@@ -60,15 +60,17 @@ func (st *State) dropReachedTimes(at time.Time) bool {
 	return true
 }
 
-// restartAllRetention restarts every retention period and sets the time of the revision in force to now, because a
+// restartAllRetention restarts every retention period and sets the time of the revisions in force to now, because a
 // clock that was behind has backdated them.
 func (t *transition) restartAllRetention() {
 	t.restartRetention(func(*time.Time) bool { return true })
-	if old, ok := t.RevisionByNumber(t.Revision); ok {
-		rev := *old
-		rev.At = t.Time
-		t.Revisions = t.Revisions.With(revisionKey(rev.Number), &rev)
-	}
+	heads := t.Heads()
+	t.Revisions = rebuildMap(t.Revisions, func(rev *Revision) string {
+		if rev.Number == heads[rev.TenantName()] {
+			rev.At = t.Time
+		}
+		return revisionKey(rev.Number)
+	})
 }
 
 // clampFutureTimes resets to now every timestamp that decisions depend on and that lies in the future.

@@ -73,7 +73,7 @@ type PutChunk struct {
 }
 
 // Approve makes a new revision the desired one and commits its operations as pending. It is refused
-// as stale when Base is not the revision in force.
+// as stale when Base is not the stack's revision in force.
 type Approve struct {
 	Stack      string    `json:"stack"`
 	Base       uint64    `json:"base"`
@@ -92,6 +92,8 @@ type Approve struct {
 	Plan string `json:"plan,omitempty"`
 	// Discard lists snapshots and shelved instances to move to the trash. It needs LevelLifecycle.
 	Discard []spec.Address `json:"discard,omitempty"`
+	// Tenant is set if Stack is a tenant. It needs LevelStacks.
+	Tenant bool `json:"tenant,omitempty"`
 }
 
 // SetInventory records the changed inventory of a host.
@@ -226,6 +228,7 @@ const (
 	NoCapacity   RefusalCode = "no-capacity"  // the operation would overcommit the host
 	GroupPolicy  RefusalCode = "group-policy" // the operation would violate its server group's policy
 	LimitReached RefusalCode = "limit"        // a limit per host, per block or in total is reached
+	OverQuota    RefusalCode = "quota"        // the approval would take a stack beyond its quota
 	WrongPhase   RefusalCode = "wrong-phase"  // the current phase does not allow the command
 	Unknown      RefusalCode = "unknown"      // no such operation, chunk, ...
 	Invalid      RefusalCode = "invalid"      // malformed; a bug of the proposer

@@ -4,9 +4,10 @@ import (
 	"time"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
-// Desired is a decoded revision: the spec in force, with the indexes that decisions need.
+// Desired is the spec in force, with the indexes that decisions need. It has the blocks of all stacks.
 type Desired struct {
 	Spec  *spec.Spec
 	Index *spec.Index
@@ -14,11 +15,20 @@ type Desired struct {
 	Base *Desired
 	// Unclear holds, for a proposal, the requested instances whose addresses are ambiguous, each with the reason.
 	Unclear map[spec.Address]string
+	// Proposal says, for a proposal, whose it is and how it compares with the record.
+	Proposal *Proposal
 
 	policies      map[spec.Address]Effective      // by host, where they differ from the fleet's
 	interruptions map[spec.Address]int            // interruptions allowed at once, by block or group
 	healthyTimes  map[spec.Address]time.Duration  // see HealthyTime
 	members       map[spec.Address][]spec.Address // by server group, in spec order
+}
+
+// Proposal describes the new spec of one stack.
+type Proposal struct {
+	Tenant    string
+	Conflicts []stack.Conflict
+	Before    QuotaUsage // without the proposal; nil if there are no quotas
 }
 
 // NewDesired indexes s, which must not change afterwards.
@@ -42,6 +52,23 @@ func NewDesired(s *spec.Spec) *Desired {
 		}
 	}
 	return d
+}
+
+// SizeOf returns the resources that an instance of the spec needs. If the flavor sets no disk size, the image's
+// min_disk counts: nothing more is known before the image is fetched.
+func (d *Desired) SizeOf(in *spec.Instance) Size {
+	f := d.Index.Flavors[in.Flavor]
+	if f == nil {
+		return Size{}
+	}
+	s := Size{
+		VCPUs: f.VCPUs, MemoryMiB: int64(f.RAM), DiskMiB: int64(f.Disk),
+		EphemeralMiB: int64(f.Ephemeral), SwapMiB: int64(f.Swap),
+	}
+	if image := d.Index.Images[in.Image]; s.DiskMiB == 0 && image != nil {
+		s.DiskMiB = int64(image.MinDisk)
+	}
+	return s
 }
 
 // Interruptions returns how many instances of a block or group may be interrupted at once.

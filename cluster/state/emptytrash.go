@@ -60,6 +60,7 @@ func (t *transition) emptyTrash(c *EmptyTrash) *Refusal {
 		t.Trash = t.Trash.With(id, &trash)
 	}
 	t.addEvent(Event{Kind: "trash", By: c.By, Request: c.Request, From: c.From,
+		Tenant:  commonOwner(c.Trash, func(id string) string { in, _ := t.Trash.Get(id); return in.Instance.Tenant() }),
 		Message: fmt.Sprintf("%s deleted now, confirmed by typing %q", t.describeTrash(c.Trash), c.Confirmed)})
 	return nil
 }
@@ -73,7 +74,7 @@ func (t *transition) describeTrash(ids []string) string {
 	return fmt.Sprintf("what the trash has of %s is", trash.Instance)
 }
 
-// confirmationCovers reports whether name identifies a trash entry, its block, its host or the fleet.
+// confirmationCovers reports whether name identifies a trash entry, its block, its host, its tenant or the fleet.
 func (t *transition) confirmationCovers(name string, trash *Trash) bool {
 	if name == "" {
 		return false
@@ -81,8 +82,10 @@ func (t *transition) confirmationCovers(name string, trash *Trash) bool {
 	if h, ok := t.Hosts.Get(string(trash.Host)); ok && h.Name == name {
 		return true
 	}
-	return name == t.Fleet || name == string(trash.Host) || name == string(trash.Instance) ||
-		spec.Address(name) == trash.Instance.Block()
+	tenant := trash.Instance.Tenant()
+	named := spec.Address(name).In(tenant)
+	return name == t.Fleet || name == tenant || name == string(trash.Host) || named == trash.Instance ||
+		named == trash.Instance.Block()
 }
 
 // deletionEvent returns the event that records the deletion of a trash entry.

@@ -48,7 +48,8 @@ func (st State) HostAtWork(next *spec.Spec) spec.Address {
 
 // HostNames maps the current addresses of hosts in lists to their addresses in next, where these differ.
 func (st State) HostNames(next *spec.Spec) map[spec.Address]spec.Address {
-	if st.Level < LevelContent || st.Desired == nil || next == nil || next == st.Desired.Spec || st.hasSameHosts(next) {
+	if st.Level < LevelContent || st.Desired == nil || next == nil || next.Tenant || next == st.Desired.Spec ||
+		st.hasSameHosts(next) {
 		return nil
 	}
 	machines, at := map[string]*spec.Host{}, map[spec.Address]*spec.Host{}

@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // Level is the highest feature level that this binary supports. Every change to Apply's behaviour is gated by
 // State.Level, which a command raises once all members support it. A proposer must not use a feature above the level in
 // force, because older members would halt.
-const Level uint32 = 5
+const Level uint32 = 6
 
 // The levels.
 const (
@@ -26,11 +27,16 @@ const (
 	// LevelContent adds features that preserve disks through ordinary edits: images identified by content, disks
 	// restored from the trash, and EmptyTrash. It also adds token use, sessions and the lifetime of new tokens.
 	LevelContent uint32 = 5
+	// LevelStacks adds tenant stacks with revisions of their own, shared blocks, quotas, and credentials of a tenant.
+	LevelStacks uint32 = 6
 )
 
 // LevelOf returns the level that a record needs to accept a spec and operations. Proposers must check it first, because
 // an older member would halt or misinterpret them.
 func LevelOf(s *spec.Spec, ops []Operation) uint32 {
+	if stack.UsesStacks(s) {
+		return LevelStacks
+	}
 	for i := range ops {
 		if ops[i].Kind == Rebuilt {
 			return LevelContent

@@ -4,15 +4,17 @@ import (
 	"slices"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
-// Propose returns st as it would be if sp were approved, with sp as the desired spec and its moved blocks applied.
-// Revision is unchanged, and nothing is committed.
+// Propose returns st as it would be if sp were approved, with sp as the desired spec of its stack and its moved blocks
+// applied. Revision is unchanged, and nothing is committed.
 func (st State) Propose(sp *spec.Spec) State {
+	whole := stack.Replace(st.Whole(), sp)
 	st = st.HostsAs(sp)
 	t := transition{State: st, previousSpec: st.Desired}
-	t.preserveRemovedImages(sp)
-	t.Desired = NewDesired(sp)
+	t.preserveRemovedImages(whole)
+	t.Desired = NewDesired(whole)
 	for _, m := range sp.Moved {
 		if m.Shift == "" {
 			t.applyMoved(m)
@@ -25,7 +27,7 @@ func (st State) Propose(sp *spec.Spec) State {
 		t.unparkTrash(sp)
 	}
 	if t.previousSpec != nil {
-		t.networkRenames = NetworkNames(t.previousSpec.Spec, sp)
+		t.networkRenames = NetworkNames(t.previousSpec.Spec, whole)
 	}
 	t.syncWithSpec()
 	t.rememberDepartedHosts()

@@ -42,6 +42,9 @@ func (t *transition) submitPlan(c *SubmitPlan) *Refusal {
 		return refused
 	}
 	plan := c.Plan
+	if plan.Manifest.Tenant && t.Level < LevelStacks {
+		return t.requireLevel(LevelStacks)
+	}
 	switch _, taken := t.Plans.Get(plan.ID); {
 	case plan.ID == "" || len(plan.Manifest.Chunks) == 0:
 		return refuse(Invalid, "pending plan %q with %d chunks", plan.ID, len(plan.Manifest.Chunks))
@@ -57,7 +60,7 @@ func (t *transition) submitPlan(c *SubmitPlan) *Refusal {
 	}
 	plan.At, plan.Manifest.Number = t.Time, 0
 	t.Plans = t.Plans.With(plan.ID, &plan)
-	t.addEvent(Event{Kind: "plan", By: plan.By, Request: c.Request, From: plan.From,
+	t.addEvent(Event{Kind: "plan", By: plan.By, Request: c.Request, From: plan.From, Tenant: plan.Manifest.TenantName(),
 		Message: fmt.Sprintf("plan %s waits for approval: %s", plan.ID, plan.Summary)})
 	return nil
 }
@@ -66,7 +69,8 @@ func (t *transition) dropPlan(c *DropPlan) *Refusal {
 	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
-	if _, ok := t.Plans.Get(c.ID); !ok {
+	plan, ok := t.Plans.Get(c.ID)
+	if !ok {
 		return refuse(Unknown, "no plan %s waits", c.ID)
 	}
 	t.Plans = t.Plans.Without(c.ID)
@@ -74,21 +78,21 @@ func (t *transition) dropPlan(c *DropPlan) *Refusal {
 	if c.Reason != "" {
 		message += ": " + c.Reason
 	}
-	t.addEvent(Event{Kind: "plan", By: c.By, Request: c.Request, From: c.From, Message: message})
+	t.addEvent(Event{
+		Kind: "plan", By: c.By, Request: c.Request, From: c.From, Message: message, Tenant: plan.Manifest.TenantName(),
+	})
 	return nil
 }
 
 // supersedePlans drops the pending plans of a stack. by names their replacement in the event.
 func (t *transition) supersedePlans(stack, by string) {
-	var old []string
 	for id, p := range t.Plans.All() {
 		if p.Manifest.Stack == stack {
-			old = append(old, id)
+			t.Plans = t.Plans.Without(id)
+			t.addEvent(Event{
+				Kind: "plan", Message: "plan " + id + " superseded by " + by, Tenant: p.Manifest.TenantName(),
+			})
 		}
-	}
-	for _, id := range old {
-		t.Plans = t.Plans.Without(id)
-		t.addEvent(Event{Kind: "plan", Message: "plan " + id + " superseded by " + by})
 	}
 }
 
@@ -100,7 +104,7 @@ func (t *transition) consumePendingPlan(c *Approve) *Refusal {
 	if refused := t.requireServed(); refused != nil {
 		return refused
 	}
-	if _, ok := t.Plans.Get(c.Plan); !ok {
+	if p, ok := t.Plans.Get(c.Plan); !ok || p.Manifest.TenantName() != c.TenantName() {
 		return refuse(Stale, "plan %s doesn't wait any more: a newer one took its place", c.Plan)
 	}
 	t.Plans = t.Plans.Without(c.Plan)

@@ -17,16 +17,16 @@ type Rename struct {
 // revisions appears once. Readers of the history need them, because events keep their original addresses.
 func (st State) Renames() []Rename {
 	var found []Rename
-	var before []spec.Moved
+	before := map[string][]spec.Moved{} // by tenant
 	for _, rev := range st.Revisions.All() {
 		moved := st.movedBlocks(rev)
 		for _, m := range moved {
 			same := func(b spec.Moved) bool { return b.From == m.From && b.To == m.To }
-			if !slices.ContainsFunc(before, same) {
+			if !slices.ContainsFunc(before[rev.TenantName()], same) {
 				found = append(found, Rename{At: rev.At, From: m.From, To: m.To})
 			}
 		}
-		before = moved
+		before[rev.TenantName()] = moved
 	}
 	return found
 }

@@ -18,6 +18,7 @@ type Request struct {
 	At       time.Time `json:"at"`
 	Index    uint64    `json:"index"`
 	Revision uint64    `json:"revision"` // in force then
+	Tenant   string    `json:"tenant,omitempty"`
 }
 
 // RequestByID returns a request that took effect lately.
@@ -49,7 +50,7 @@ func (t *transition) findOriginalRequest(c *Approve) (*Request, *Refusal) {
 	if !ok {
 		return nil, nil
 	}
-	if first.Digest != c.PlanDigest {
+	if first.Digest != c.PlanDigest || first.Tenant != c.TenantName() {
 		return nil, refuse(Invalid,
 			"request %s approved another plan before; a new approval needs a request id of its own", c.Request)
 	}
@@ -61,7 +62,10 @@ func (t *transition) rememberRequest(c *Approve) {
 	if t.Level < LevelServed || c.Request == "" {
 		return
 	}
-	t.setRequest(&Request{ID: c.Request, Digest: c.PlanDigest, At: t.Time, Index: t.Index, Revision: t.Revision})
+	t.setRequest(&Request{
+		ID: c.Request, Digest: c.PlanDigest, At: t.Time, Index: t.Index, Revision: t.Head(c.TenantName()),
+		Tenant: c.TenantName(),
+	})
 	before := t.Time.Add(-keepRequests)
 	for t.Requests.Len() > 0 {
 		key, oldest := t.Requests.first()

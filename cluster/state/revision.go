@@ -46,7 +46,7 @@ func EncodeSpec(s *spec.Spec) (*Revision, []Chunk, error) {
 	w.flush()
 	names := digests(w.chunks)
 	digest := digestOf([]byte(strings.Join(names, "\n")))
-	return &Revision{Stack: s.Stack, Digest: digest, Chunks: names}, distinctChunks(w.chunks), nil
+	return &Revision{Stack: s.Stack, Tenant: s.Tenant, Digest: digest, Chunks: names}, distinctChunks(w.chunks), nil
 }
 
 type specEncoder struct {

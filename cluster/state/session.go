@@ -34,6 +34,7 @@ type Credential struct {
 	Token   string    `json:"token,omitempty"`  // the id of a token
 	Serial  string    `json:"serial,omitempty"` // the serial number of a certificate
 	Expires time.Time `json:"expires,omitzero"` // no session lasts longer; zero means no limit
+	Tenant  string    `json:"tenant,omitempty"` // see Token.Tenant
 }
 
 // ConsoleScope names one console of one instance.
@@ -106,6 +107,9 @@ func (t *transition) createSession(c *CreateSession) *Refusal {
 	}
 	if _, taken := t.Sessions.Get(s.ID); taken || s.ID == "" || len(s.Hash) != sha256.Size || s.Owner.Role.rank() == 0 {
 		return refuse(Invalid, "session %q: role %q, a hash of %d bytes", s.ID, s.Owner.Role, len(s.Hash))
+	}
+	if refused := t.checkTenantCredential(s.Owner.Tenant, s.Owner.Role); refused != nil {
+		return refused
 	}
 	s.Owner.Serial, s.Owner.Expires = SerialForm(s.Owner.Serial), s.Owner.Expires.UTC()
 	s.Expires = t.Time.Add(c.Lifetime)

@@ -109,6 +109,7 @@ type Note struct {
 	By      string       `json:"by,omitempty"`
 	Request string       `json:"request,omitempty"`
 	From    string       `json:"from,omitempty"`
+	Tenant  string       `json:"tenant,omitempty"` // see Event.Tenant; needs LevelStacks
 }
 
 func (t *transition) setSettings(c *SetSettings) *Refusal {
@@ -160,6 +161,8 @@ func (t *transition) note(c *Note) *Refusal {
 	if c.Kind == "" || len(c.Kind)+len(c.Message)+len(c.Address)+len(c.By)+len(c.Request)+len(c.From) > maxNote {
 		return refuse(Invalid, "a note of kind %.20q with %d bytes", c.Kind, len(c.Message))
 	}
-	t.addEvent(Event{Kind: c.Kind, Address: c.Address, By: c.By, Request: c.Request, From: c.From, Message: c.Message})
+	t.addEvent(Event{
+		Kind: c.Kind, Address: c.Address, By: c.By, Request: c.Request, From: c.From, Message: c.Message, Tenant: c.Tenant,
+	})
 	return nil
 }

@@ -249,11 +249,10 @@ func checkEnd(value []byte, sum hash.Hash) error {
 // rebuildDerived rebuilds the data that a snapshot omits: the desired spec and the lookup tables.
 func (st State) rebuildDerived() (State, error) {
 	if st.Revision > 0 {
-		rev, ok := st.RevisionByNumber(st.Revision)
-		if !ok {
+		if _, ok := st.RevisionByNumber(st.Revision); !ok {
 			return State{}, fmt.Errorf("revision %d is missing: %w", st.Revision, ErrCorrupt)
 		}
-		wanted, err := st.SpecOf(rev)
+		wanted, err := st.decodeHeads()
 		if err != nil {
 			return State{}, err
 		}

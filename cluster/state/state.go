@@ -31,7 +31,7 @@ type State struct {
 	Approvals  uint64 // number of approvals so far; see OperationID
 	LastEvent  uint64 // sequence number of the newest event
 
-	Revision   uint64 // the desired revision in force; 0: none yet
+	Revision   uint64 // the newest revision of any stack; 0: none yet; see Head
 	Revisions  Map[*Revision]
 	Chunks     Map[*Chunk]        // by digest
 	Hosts      Map[*Host]         // by host address, including hosts that left the spec
@@ -56,7 +56,7 @@ type State struct {
 	// Incomplete is set if the record was restored from an archive and no takeover has seen all hosts since. Hosts may
 	// then be missing from it, so an unknown host that does not answer counts as unread.
 	Incomplete bool
-	Desired    *Desired // the revision in force, decoded; never nil after the first
+	Desired    *Desired // the revisions in force, decoded and merged; never nil after the first
 
 	index lookupTables // maintained by Apply, rebuilt by Reindex, never stored
 }
@@ -65,9 +65,10 @@ type State struct {
 type Revision struct {
 	Number  uint64    `json:"number"`
 	Stack   string    `json:"stack"`
-	Base    uint64    `json:"base"`
-	Digest  string    `json:"digest"` // of the manifest
-	Chunks  []string  `json:"chunks"` // digests, in order
+	Tenant  bool      `json:"tenant,omitempty"` // see spec.Spec.Tenant
+	Base    uint64    `json:"base"`             // the stack's revision before this one
+	Digest  string    `json:"digest"`           // of the manifest
+	Chunks  []string  `json:"chunks"`           // digests, in order
 	At      time.Time `json:"at"`
 	By      string    `json:"by,omitempty"`      // the approver
 	Message string    `json:"message,omitempty"` // the reason for the change
@@ -290,5 +291,6 @@ type Event struct {
 	Message string       `json:"message"`
 	By      string       `json:"by,omitempty"`
 	Request string       `json:"request,omitempty"`
-	From    string       `json:"from,omitempty"` // origin of the request: an address, a socket or a folder
+	From    string       `json:"from,omitempty"`   // origin of the request: an address, a socket or a folder
+	Tenant  string       `json:"tenant,omitempty"` // whom an event without an address concerns; see Owner
 }

@@ -55,6 +55,8 @@ type Token struct {
 	// Used is the last recorded use, from LevelContent on. For an older token, Tracked is when recording began.
 	Used    time.Time `json:"used,omitzero"`
 	Tracked time.Time `json:"tracked,omitzero"`
+	// Tenant is the only stack that the token may see and change. Without it, the token is for the whole fleet.
+	Tenant string `json:"tenant,omitempty"`
 }
 
 // Live reports whether the token is valid at the later of the replicated time and the caller's time, now.
@@ -77,6 +79,7 @@ type CreateToken struct {
 	By        string    `json:"by,omitempty"`
 	Request   string    `json:"request,omitempty"`
 	From      string    `json:"from,omitempty"`
+	Tenant    string    `json:"tenant,omitempty"` // needs LevelStacks
 }
 
 // RevokeToken invalidates a token immediately.
@@ -95,13 +98,16 @@ func (t *transition) createToken(c *CreateToken) *Refusal {
 	if t.Tokens.Len() >= maxTokens {
 		return refuse(LimitReached, "there are %d tokens, revoke some", t.Tokens.Len())
 	}
-	token := &Token{ID: c.ID, Name: c.Name, Role: c.Role, Hash: c.Hash, Created: t.Time, By: c.By}
+	token := &Token{ID: c.ID, Name: c.Name, Role: c.Role, Hash: c.Hash, Created: t.Time, By: c.By, Tenant: c.Tenant}
 	if !c.Expires.IsZero() {
 		token.Expires = c.Expires.UTC().Round(0)
 	}
 	t.Tokens = t.Tokens.With(c.ID, token)
 	t.TokensBegun = true
 	message := "token " + c.ID + " for " + string(c.Role) + " " + c.Name + " created"
+	if c.Tenant != "" {
+		message += ", of stack " + c.Tenant
+	}
 	if c.Bootstrap {
 		message = "the first token, " + c.ID + ", created"
 	}
@@ -127,7 +133,7 @@ func (t *transition) checkToken(c *CreateToken) *Refusal {
 	case !c.Expires.IsZero() && !c.Expires.After(t.Time):
 		return refuse(Invalid, "token %s would have expired already", c.ID)
 	}
-	return nil
+	return t.checkTenantCredential(c.Tenant, c.Role)
 }
 
 func (t *transition) revokeToken(c *RevokeToken) *Refusal {

@@ -35,6 +35,7 @@ func (t *transition) cancel(c *Cancel) *Refusal {
 	if n > 0 {
 		t.addEvent(Event{
 			Kind: "cancel", By: c.By, Request: c.Request, From: c.From,
+			Tenant:  commonOwner(ids, func(id string) string { op, _ := t.Operations.Get(id); return op.Owner() }),
 			Message: fmt.Sprintf("%d pending operations withdrawn: %s", n, c.Reason),
 		})
 	}

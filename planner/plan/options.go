@@ -1,6 +1,10 @@
 package plan
 
-import "github.com/novaplan/novaplan/spec"
+import (
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+)
 
 // Options shape one plan. They are part of what is approved.
 type Options struct {
@@ -21,6 +25,26 @@ type Options struct {
 	NoBackup []spec.Address
 	// Asks lists one-off commands. If there are any, nothing else is decided.
 	Asks []Ask
+	// Tenant is the stack that the plan is for, or "" for the host stack. A proposed spec implies it. Addresses in the
+	// other options may leave out its prefix.
+	Tenant string
+}
+
+// Within returns the options for a tenant, with its prefix on the addresses that have none.
+func (o Options) Within(tenant string) Options {
+	if o.Tenant = tenant; tenant == "" {
+		return o
+	}
+	o.Target, o.Exclude, o.Asks = slices.Clone(o.Target), slices.Clone(o.Exclude), slices.Clone(o.Asks)
+	for _, list := range [][]spec.Address{o.Target, o.Exclude} {
+		for i := range list {
+			list[i] = list[i].In(tenant)
+		}
+	}
+	for i := range o.Asks {
+		o.Asks[i].Instance = o.Asks[i].Instance.In(tenant)
+	}
+	return o
 }
 
 // Ask is a one-off command for an instance, such as a reboot. It is not part of the spec, and leaves a trace only in

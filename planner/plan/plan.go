@@ -8,7 +8,7 @@ import (
 
 // Plan describes what would be done, and why. Equal inputs give equal plans, byte for byte.
 type Plan struct {
-	Base    uint64 // the desired revision it starts from
+	Base    uint64 // the stack's revision that it starts from
 	Changes []Change
 	// Unplaced are instances that fit nowhere, or that a refused drain leaves where they are.
 	Unplaced []Unplaced

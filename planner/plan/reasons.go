@@ -101,6 +101,9 @@ const (
 	CodeSmallerDisk     = "smaller-disk"      // the flavor would shrink a disk
 	CodeFirstBoot       = "first-boot"        // a change that a guest reads at its first boot only
 	CodePoolShared      = "pool-shared"       // the shared attribute of a pool with disks was edited
+	CodeStackConflict   = "stack-conflict"    // the spec would harm another stack, or uses what isn't shared
+	CodeQuota           = "quota"             // the stack would exceed its quota
+	CodeSharedChanged   = "shared-changed"    // an edit reaches the guests of other stacks
 	CodeOtherStack      = "other-stack"       // a folder of another stack would destroy this one's instances
 	CodeEmptyFleet      = "empty-fleet"       // instances, but no host
 	CodeNotInTrash      = "not-in-trash"      // nothing is left of an instance that should come back

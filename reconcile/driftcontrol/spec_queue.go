@@ -122,7 +122,7 @@ func (q *SpecQueue) requeueSubmitted(offer Offer, as submission) {
 // because that revision may come from another source.
 func (q *SpecQueue) checkSubmission(st state.State, policy planner.Policy) {
 	if offer, plan := q.updateSubmission(st, policy); plan != "" && offer.Done != nil {
-		offer.Done(Decision{Revision: st.Revision, Dropped: DescribeDrop(st, plan)}, nil)
+		offer.Done(Decision{Revision: st.Head(offer.Spec.TenantName()), Dropped: DescribeDrop(st, plan)}, nil)
 	}
 }
 
@@ -140,7 +140,7 @@ func (q *SpecQueue) updateSubmission(st state.State, policy planner.Policy) (off
 		return Offer{}, ""
 	}
 	q.submitted = nil
-	if waits || st.Revision != was.revision {
+	if waits || st.Head(q.next.Spec.TenantName()) != was.revision {
 		return Offer{}, ""
 	}
 	offer, q.next = *q.next, nil

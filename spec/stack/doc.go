@@ -2,7 +2,8 @@
 //
 // A *part* is the spec of one stack. The *whole* has the settings of the host stack and the blocks of all: those of the
 // host stack first, then those of the tenants by name. Since every address says which stack it belongs to, [Replace]
-// and [Part] convert between the two. [Catalog] lists what stacks share, and [Conflicts] judges a change of one part.
+// and [Part] convert between the two. [Catalog] lists what stacks share, and [CheckPart] and [CheckChange] judge a
+// new part.
 //
 // Functions take a stack as its tenant name, which is "" for the host stack. The package is pure.
 package stack

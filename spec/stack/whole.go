@@ -22,6 +22,24 @@ func Replace(whole, part *spec.Spec) *spec.Spec {
 	return splice(*part, whole, part, "")
 }
 
+// Merge returns the whole of one or more parts, which must be sorted by tenant name. It equals the result of calling
+// Replace for each, without copying the whole every time.
+func Merge(parts []*spec.Spec) *spec.Spec {
+	if len(parts) == 1 {
+		return Replace(nil, parts[0])
+	}
+	half := len(parts) / 2
+	first, second := Merge(parts[:half]), Merge(parts[half:])
+	s := *first
+	s.Flavors, s.Images = slices.Concat(s.Flavors, second.Flavors), slices.Concat(s.Images, second.Images)
+	s.Networks, s.Groups = slices.Concat(s.Networks, second.Networks), slices.Concat(s.Groups, second.Groups)
+	s.Keypairs, s.Volumes = slices.Concat(s.Keypairs, second.Keypairs), slices.Concat(s.Volumes, second.Volumes)
+	s.SecurityGroups = slices.Concat(s.SecurityGroups, second.SecurityGroups)
+	s.Snapshots, s.Instances = slices.Concat(s.Snapshots, second.Snapshots), slices.Concat(s.Instances, second.Instances)
+	s.Moved, s.Removed = slices.Concat(s.Moved, second.Moved), slices.Concat(s.Removed, second.Removed)
+	return &s
+}
+
 // Part returns the spec of one stack. In a fleet without tenants, the host stack's is whole itself.
 func Part(whole *spec.Spec, tenant string) *spec.Spec {
 	if tenant != "" {

@@ -29,8 +29,9 @@ func (c *Creator) buildInstance(
 	after = append(after, volumes...)
 	life, _ := c.given.State.Lives.Get(string(in.Address))
 	b := &state.Instance{
-		Address: in.Address, Stack: c.given.Spec.Stack, Incarnation: life + 1, Generation: 1, Phase: state.Building,
-		Name: in.Name, Host: h.Address(), Size: q.Size, Flavor: in.Flavor, Pool: q.Pool, NICs: nics, Disks: disks,
+		Address: in.Address, Stack: c.given.StackOf(in.Address), Incarnation: life + 1, Generation: 1,
+		Phase: state.Building,
+		Name:  in.Name, Host: h.Address(), Size: q.Size, Flavor: in.Flavor, Pool: q.Pool, NICs: nics, Disks: disks,
 		VirtType: virtType(h), Arch: h.Inventory().Arch,
 		Machine:  c.chooseMachine(in, h, q.Machine),
 		UserData: in.UserData.HMAC, Stopped: in.State == spec.Stopped,

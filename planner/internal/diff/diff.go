@@ -74,7 +74,7 @@ func (c *comparison) sortAll() {
 			if in.Group != "" {
 				c.result.Grouped = append(c.result.Grouped, inst)
 			}
-		} else if len(c.draft.JobsOf(in.Address)) == 0 {
+		} else if c.given.Owns(in.Address) && len(c.draft.JobsOf(in.Address)) == 0 {
 			c.sortHostless(in)
 		}
 	}
@@ -84,9 +84,12 @@ func (c *comparison) sortAll() {
 		return
 	}
 	for _, inst := range removed {
-		if inst.IsLostWithHost() {
+		switch {
+		case !c.given.Owns(inst.Address()):
+			c.reportUnmovable(inst)
+		case inst.IsLostWithHost():
 			c.result.stranded[inst.Host.Ordinal] = append(c.result.stranded[inst.Host.Ordinal], inst)
-		} else {
+		default:
 			c.result.Removed = append(c.result.Removed, inst)
 		}
 	}
@@ -131,6 +134,10 @@ func (c *comparison) refuseFailedMove(inst *fleet.Instance) {
 
 // sortExisting decides what happens to an instance of the spec that has a host.
 func (c *comparison) sortExisting(inst *fleet.Instance) {
+	if !c.given.Owns(inst.Address()) {
+		c.sortForeign(inst)
+		return
+	}
 	if inst.IsLostWithHost() {
 		c.sortFenced(inst)
 		return
@@ -172,7 +179,7 @@ func (c *comparison) sortExisting(inst *fleet.Instance) {
 // keep puts an instance into Kept, and also into Drains or Moves if it must leave its host.
 func (c *comparison) keep(inst *fleet.Instance) {
 	c.result.Kept = append(c.result.Kept, inst)
-	if c.hosts.IsDraining(inst.Have.Host) {
+	if c.hosts.IsDraining(inst.Have.Host) && !c.given.IsTenant() {
 		c.result.Drains[inst.Host.Ordinal] = append(c.result.Drains[inst.Host.Ordinal], inst)
 	} else if reason, misplaced := c.picker.Misplaced(inst); misplaced {
 		inst.MoveReason = reason

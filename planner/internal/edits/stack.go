@@ -13,8 +13,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// Stack blocks a proposal of one stack that would destroy the instances or volumes of another. Renaming a stack is
-// allowed on its own. The error is put before all others, so this phase runs after those that add errors.
+// Stack blocks a second folder with hosts if it would destroy the instances or volumes of the host stack. Renaming that
+// stack is allowed on its own. The error is put before all others, so this phase runs after those that add errors.
 func Stack(given *input.Given, out *draft.Draft) {
 	if given.Desired.Base == nil || given.Options.Destroy || given.State.Revision == 0 {
 		return
@@ -25,7 +25,7 @@ func Stack(given *input.Given, out *draft.Draft) {
 	}
 	var of []spec.Address
 	left := func(a spec.Address, exists bool) {
-		if !exists && !refs.IsMoved(given.Spec, a) {
+		if !exists && given.Owns(a) && !refs.IsMoved(given.Spec, a) {
 			of = append(of, a)
 		}
 	}
@@ -45,8 +45,8 @@ func Stack(given *input.Given, out *draft.Draft) {
 		Summary: fmt.Sprintf("this folder is stack %s, and would end what belongs to stack %s: %s",
 			now, was, phrase.Addresses(of)),
 		Detail: []string{
-			"A fleet has one stack at a time. Put these blocks into its folder, or give this one a `fleet` and hosts " +
-				"of its own.",
+			"One stack of a fleet has the hosts. To use them as a tenant, remove this folder's hosts and set " +
+				"NOVAPLAN_ADDR; or give it a `fleet` of its own.",
 			"To give the stack another name, apply that by itself first.",
 		}}
 	out.Errors = slices.Insert(out.Errors, 0, m) // The other errors are consequences of this one.

@@ -1,10 +1,12 @@
 package finish
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
 	"hash"
+	"slices"
 	"strconv"
 
 	"github.com/novaplan/novaplan/cluster/state"
@@ -30,6 +32,37 @@ func digest(p *plan.Plan) string {
 		w.text(string(a))
 	}
 	return "sha256:" + hex.EncodeToString(w.sum.Sum(nil))
+}
+
+// withoutPlacement returns the effect of a plan without what other stacks influence: operations' IDs and order, hosts,
+// assigned IP addresses, and the live moves that only make room. Its digest stays the same when another stack applies,
+// as long as everything still fits.
+func withoutPlacement(p *plan.Plan) *plan.Plan {
+	bare := &plan.Plan{Discard: p.Discard}
+	for _, op := range p.Operations {
+		if op.Kind == state.Live && (op.Reason.Code == plan.ReasonHop || op.Reason.Code == plan.ReasonResize) {
+			continue
+		}
+		op.ID, op.From, op.To, op.After = "", "", "", nil
+		if op.Build != nil {
+			in := *op.Build
+			in.Host, in.Generation, in.VirtType, in.Arch, in.Machine, in.CPU = "", 0, "", "", "", ""
+			in.NICs = slices.Clone(in.NICs)
+			for i := range in.NICs {
+				in.NICs[i].IP = ""
+			}
+			op.Build = &in
+		}
+		if op.Volume != nil {
+			op.Volume = new(*op.Volume)
+			op.Volume.Host = ""
+		}
+		bare.Operations = append(bare.Operations, op)
+	}
+	slices.SortStableFunc(bare.Operations, func(a, b state.Operation) int {
+		return cmp.Compare(a.Subject(), b.Subject())
+	})
+	return bare
 }
 
 // hasher hashes values together with their lengths, so that different sequences never yield the same bytes.

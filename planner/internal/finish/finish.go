@@ -15,8 +15,8 @@ import (
 // Plan returns the finished plan. The draft must not be used afterwards.
 func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 	p := &plan.Plan{
-		Base: given.State.Revision, Unplaced: out.Unplaced, Errors: out.Errors, Warnings: out.Warnings,
-		Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze,
+		Base: given.State.Head(given.Options.Tenant), Unplaced: out.Unplaced, Errors: out.Errors,
+		Warnings: out.Warnings, Cancel: out.Cancel, Discard: out.Discard, Freeze: out.Freeze,
 	}
 	p.Summary.Unseen = hosts.Unseen
 	p.Summary.Bytes, p.Summary.Seconds = estimate.Total(given, hosts, out)
@@ -40,7 +40,11 @@ func Plan(given *input.Given, hosts *fleet.Hosts, out *draft.Draft) *plan.Plan {
 	}
 	p.Changes = sortedLines(out)
 	summarize(given, p)
-	p.Digest = digest(p)
+	if given.HasTenants() && !given.IsForAllStacks() {
+		p.Digest = digest(withoutPlacement(p))
+	} else {
+		p.Digest = digest(p)
+	}
 	return p
 }
 
@@ -86,6 +90,9 @@ func summarize(given *input.Given, p *plan.Plan) {
 	s := &p.Summary
 	s.Hosts, s.Instances, s.Unplaced = len(given.Spec.Hosts), len(given.Spec.Instances), len(p.Unplaced)
 	s.Existing = given.State.Instances.Len()
+	if !given.IsForAllStacks() {
+		s.Instances, s.Existing = countOwn(given)
+	}
 	interrupted := map[spec.Address]bool{} // A guest with several interruptions counts once.
 	for i := range p.Changes {
 		ch := &p.Changes[i]
@@ -118,6 +125,21 @@ func summarize(given *input.Given, p *plan.Plan) {
 		}
 	}
 	s.Interrupt = len(interrupted)
+}
+
+// countOwn counts the instances of the plan's stack in the spec and in the record.
+func countOwn(given *input.Given) (wanted, existing int) {
+	for i := range given.Spec.Instances {
+		if given.Spec.Instances[i].Address.Tenant() == given.Options.Tenant {
+			wanted++
+		}
+	}
+	for a := range given.State.Instances.All() {
+		if spec.Address(a).Tenant() == given.Options.Tenant {
+			existing++
+		}
+	}
+	return wanted, existing
 }
 
 // countLostDisks counts the disks that a change replaces or moves to the trash.

@@ -33,7 +33,7 @@ func Precache(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *dr
 	}
 	for i := range given.Spec.Images {
 		image := &given.Spec.Images[i]
-		if image.Precache == nil {
+		if image.Precache == nil || !given.Owns(image.Address) {
 			continue
 		}
 		var jobs []*draft.Job

@@ -38,6 +38,7 @@ type cache struct {
 	rules         map[string][]string           // by the list of security groups
 	imageContents map[spec.Address]string
 	snapshotNames map[string][]string // instances, by the snapshot name that is requested for them
+	heads         map[string]uint64   // see state.State.Heads
 }
 
 // New returns the input of a planning run. obs may be nil.
@@ -50,8 +51,12 @@ func New(st state.State, obs *observed.Fleet, now time.Time, o plan.Options) *Gi
 	if obs == nil {
 		obs = &observed.Fleet{}
 	}
+	if desired.Proposal != nil {
+		o.Tenant = desired.Proposal.Tenant
+	}
 	return &Given{
-		State: st, Desired: desired, Spec: desired.Spec, Index: desired.Index, Observed: obs, Now: now, Options: o,
+		State: st, Desired: desired, Spec: desired.Spec, Index: desired.Index, Observed: obs, Now: now,
+		Options:   o.Within(o.Tenant),
 		Scheduler: placement.New(desired.Spec.Scheduler), SharedPools: sharedPools(desired.Spec),
 		cache: cache{rules: map[string][]string{}},
 	}

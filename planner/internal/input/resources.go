@@ -9,22 +9,8 @@ import (
 	"github.com/novaplan/novaplan/spec"
 )
 
-// SizeOf returns the resources that an instance of the spec needs. If the flavor sets no disk size, the image's
-// min_disk counts: nothing more is known before the image is fetched.
-func (g *Given) SizeOf(in *spec.Instance) state.Size {
-	f := g.Index.Flavors[in.Flavor]
-	if f == nil {
-		return state.Size{}
-	}
-	s := state.Size{
-		VCPUs: f.VCPUs, MemoryMiB: int64(f.RAM), DiskMiB: int64(f.Disk),
-		EphemeralMiB: int64(f.Ephemeral), SwapMiB: int64(f.Swap),
-	}
-	if image := g.Index.Images[in.Image]; s.DiskMiB == 0 && image != nil {
-		s.DiskMiB = int64(image.MinDisk)
-	}
-	return s
-}
+// SizeOf returns the resources that an instance of the spec needs.
+func (g *Given) SizeOf(in *spec.Instance) state.Size { return g.Desired.SizeOf(in) }
 
 // PoolOf returns the pool for an instance's disks: the named one, else the only one in the spec, else the zero Pool,
 // which is the host's default directory.

@@ -73,7 +73,9 @@ func resumeOperation(
 		out.Claims[h] = j
 	}
 	j.Change = change
-	out.AddChange(change)
+	if given.Owns(address) || op.Action == state.Migrate && given.Evicts(address) {
+		out.AddChange(change)
+	}
 	out.Jobs = append(out.Jobs, j)
 	out.Track(address, j)
 	applyOutcome(given, future, out, j, address)

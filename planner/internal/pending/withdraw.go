@@ -16,13 +16,13 @@ import (
 func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, open []*state.Operation) map[string]bool {
 	withdrawn := map[string]bool{}
 	for _, op := range open {
-		withdrawn[op.ID] = op.Phase == state.Pending && isObsolete(given, holds, hosts, op)
+		withdrawn[op.ID] = isWithdrawable(given, op) && isObsolete(given, holds, hosts, op)
 	}
 	for changed := true; changed; {
 		changed = false
 		for _, op := range open {
 			waits := func(id string) bool { return withdrawn[id] || endedUnsuccessfully(given, id) }
-			if op.Phase == state.Pending && !withdrawn[op.ID] &&
+			if isWithdrawable(given, op) && !withdrawn[op.ID] &&
 				(slices.ContainsFunc(op.After, waits) || isGroupMoveBroken(given, op, open, withdrawn)) {
 				withdrawn[op.ID], changed = true, true
 			}
@@ -32,6 +32,11 @@ func findWithdrawn(given *input.Given, holds input.Holds, hosts *fleet.Hosts, op
 		}
 	}
 	return withdrawn
+}
+
+// isWithdrawable reports whether the plan may withdraw an operation. A tenant withdraws only its own.
+func isWithdrawable(given *input.Given, op *state.Operation) bool {
+	return op.Phase == state.Pending && (!given.IsTenant() || op.Owner() == given.Options.Tenant)
 }
 
 // markInfeasible withdraws the pending arrivals and resizes that do not fit even after all remaining departures, and
@@ -64,12 +69,12 @@ func markInfeasible(given *input.Given, hosts *fleet.Hosts, open []*state.Operat
 	found := false
 	for _, op := range open {
 		if op.Action == state.Resize && op.Phase == state.Pending && !withdrawn[op.ID] &&
-			!fleet.ApplyResize(given, f, op) {
+			!fleet.ApplyResize(given, f, op) && isWithdrawable(given, op) {
 			withdrawn[op.ID], found = true, true
 		}
 	}
 	for _, j := range arrivals {
-		if !draft.Fits(given, f, j.To, j) {
+		if !draft.Fits(given, f, j.To, j) && isWithdrawable(given, &j.Op) {
 			withdrawn[j.Op.ID], found = true, true
 			continue
 		}

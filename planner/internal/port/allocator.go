@@ -32,6 +32,11 @@ func (al *Allocator) Assign(in *spec.Instance) (nics []state.NIC, after []*draft
 		nic := state.NIC{Name: Name(n, i), Network: n.Network, MAC: n.MAC, Model: n.Model}
 		if nic.MAC == "" {
 			nic.MAC = al.deriveMAC(in.Address, nic.Name)
+		} else if holder := al.holderOfMAC(nic.MAC); holder != "" && holder.Tenant() != in.Address.Tenant() {
+			al.draft.Fail(plan.Message{Code: plan.CodeAddressTaken, Address: in.Address, Source: in.Source,
+				Summary: fmt.Sprintf("%s can't have MAC %s: it belongs to %s",
+					in.Address, nic.MAC, al.given.Describe(holder))})
+			return nil, nil, false
 		}
 		network := al.given.Index.Networks[n.Network]
 		if network == nil {
@@ -87,6 +92,15 @@ func (al *Allocator) Reassign(in *spec.Instance, b *state.Instance) bool {
 // deriveMAC returns an unused MAC address for a new NIC. The first candidate can be taken: a renamed instance keeps the
 // MAC that was derived from its former address.
 func (al *Allocator) deriveMAC(a spec.Address, nic string) string {
+	mac := state.MAC(al.given.ClusterID(), a, nic)
+	for n := 2; al.holderOfMAC(mac) != "" && al.holderOfMAC(mac) != a; n++ {
+		mac = state.MAC(al.given.ClusterID(), spec.Address(fmt.Sprintf("%s#%d", a, n)), nic)
+	}
+	return mac
+}
+
+// holderOfMAC returns the recorded instance that has a MAC address, or "".
+func (al *Allocator) holderOfMAC(mac string) spec.Address {
 	if al.macs == nil {
 		al.macs = make(map[string]spec.Address, al.given.State.Instances.Len())
 		note := func(in *state.Instance) {
@@ -101,11 +115,7 @@ func (al *Allocator) deriveMAC(a spec.Address, nic string) string {
 			note(&s.Instance)
 		}
 	}
-	mac := state.MAC(al.given.ClusterID(), a, nic)
-	for n := 2; al.macs[mac] != "" && al.macs[mac] != a; n++ {
-		mac = state.MAC(al.given.ClusterID(), spec.Address(fmt.Sprintf("%s#%d", a, n)), nic)
-	}
-	return mac
+	return al.macs[mac]
 }
 
 // Reasons for which a fixed_ip cannot be assigned.
@@ -138,7 +148,7 @@ func (al *Allocator) assignIP(in *spec.Instance, n spec.NIC, network *spec.Netwo
 			return "", nil, fmt.Errorf("%w: fixed_ip %s is the gateway's, or not in %s",
 				errTaken, n.FixedIP, network.CIDR)
 		}
-		return "", nil, fmt.Errorf("%w: fixed_ip %s belongs to %s", errTaken, n.FixedIP, holder)
+		return "", nil, fmt.Errorf("%w: fixed_ip %s belongs to %s", errTaken, n.FixedIP, al.given.Describe(holder))
 	case a.pool == nil:
 		return "", nil, nil
 	}

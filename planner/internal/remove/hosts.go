@@ -17,7 +17,7 @@ import (
 // Hosts releases the hosts that left the spec, and refuses to while they hold instances. The draft must already hold
 // the terminations.
 func Hosts(given *input.Given, holds input.Holds, hosts *fleet.Hosts, volumes *volume.Ledger, out *draft.Draft) {
-	if len(given.Options.Asks) > 0 || len(hosts.All) == len(given.Spec.Hosts) {
+	if len(given.Options.Asks) > 0 || given.IsTenant() || len(hosts.All) == len(given.Spec.Hosts) {
 		return
 	}
 	contentsOf := listContents(given, hosts, volumes, out)

@@ -76,7 +76,7 @@ func dueBackups(given *input.Given, out *draft.Draft, kept []*fleet.Instance) []
 	last := lastBackups(given.State)
 	for i := range given.Spec.Instances {
 		in := &given.Spec.Instances[i]
-		if in.Backup == nil || slices.Contains(given.Options.NoBackup, in.Address) {
+		if in.Backup == nil || !given.Owns(in.Address) || slices.Contains(given.Options.NoBackup, in.Address) {
 			continue
 		}
 		have, placed := given.State.Instances.Get(string(in.Address))
@@ -147,9 +147,9 @@ func planBackup(given *input.Given, out *draft.Draft, b *backup, address spec.Ad
 func backupName(given *input.Given, in *spec.Instance, taken map[spec.Address]bool) spec.Address {
 	name := in.Name + "-backup-" + given.Now.UTC().Format("20060102T150405Z")
 	for n := 1; ; n++ {
-		address := spec.NewAddress("snapshot", name)
+		address := spec.NewAddress("snapshot", name).In(in.Address.Tenant())
 		if n > 1 {
-			address = spec.NewAddress("snapshot", name+"-"+strconv.Itoa(n))
+			address = spec.NewAddress("snapshot", name+"-"+strconv.Itoa(n)).In(in.Address.Tenant())
 		}
 		if _, made := given.State.Snapshots.Get(string(address)); !made && !taken[address] &&
 			given.Index.Images[address] == nil {

@@ -17,18 +17,18 @@ import (
 
 // TakeOnRequest plans the snapshot that a one-off command requests.
 func TakeOnRequest(given *input.Given, out *draft.Draft, inst *fleet.Instance, ask *plan.Ask) {
-	name := ask.Name
+	name, tenant := ask.Name, inst.Address().Tenant()
 	if name != "" && len(given.SnapshotSources(name)) > 1 {
 		return // RefuseSharedNames reports this.
 	}
 	for n := 1; name == ""; n++ {
-		free := spec.NewAddress("snapshot", inst.Want.Name+"-"+strconv.Itoa(n))
+		free := spec.NewAddress("snapshot", inst.Want.Name+"-"+strconv.Itoa(n)).In(tenant)
 		if _, taken := given.State.Snapshots.Get(string(free)); !taken && given.Index.Images[free] == nil &&
 			out.SnapshotJob(free) == nil {
 			name = free.Label()
 		}
 	}
-	address := spec.NewAddress("snapshot", name)
+	address := spec.NewAddress("snapshot", name).In(tenant)
 	if _, taken := given.State.Snapshots.Get(string(address)); taken || given.Index.Images[address] != nil ||
 		out.SnapshotJob(address) != nil {
 		out.Fail(plan.Message{

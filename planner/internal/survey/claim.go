@@ -8,11 +8,12 @@ import (
 	"github.com/novaplan/novaplan/planner/plan"
 )
 
-// ClaimHosts plans to claim each reachable host that has no owner, unless a claim is already under way.
+// ClaimHosts plans to claim each reachable host that has no owner, unless a claim is already under way. A tenant claims
+// nothing, and so can't use such a host.
 func ClaimHosts(given *input.Given, holds input.Holds, hosts *fleet.Hosts, out *draft.Draft) {
 	for _, h := range hosts.All {
 		if h.Spec != nil && h.Reachable && !h.Observed.Claimed && out.Claims[h] == nil &&
-			len(given.Options.Asks) == 0 &&
+			len(given.Options.Asks) == 0 && !given.IsTenant() &&
 			!holds.Has(h.Address()) && !given.Leaves(claimReason(h).Code) {
 			planClaim(out, h)
 		}

@@ -107,6 +107,9 @@ func assessUsability(given *input.Given, out *draft.Draft, h *fleet.Host) {
 	case spec.ModeFenced:
 		h.Refusal = "is fenced"
 	}
+	if given.IsTenant() && !h.Observed.Claimed && h.Refusal == "" {
+		h.Refusal = "is not claimed yet"
+	}
 	if h.Gaps().NoStorage {
 		refuseMissingStorage(out, h)
 	}

@@ -52,7 +52,7 @@ func (l *Ledger) create(v *entry, h *fleet.Host) {
 	id := state.InstanceUUID(l.given.ClusterID(), address, lives+1)
 	pool := l.declaredPool(v.want)
 	v.have = &state.Volume{
-		Address: address, Stack: l.given.Spec.Stack, UUID: id, Incarnation: lives + 1,
+		Address: address, Stack: l.given.StackOf(address), UUID: id, Incarnation: lives + 1,
 		Serial: state.VolumeSerial(v.want.Name, id),
 		Host:   h.Address(), Pool: pool, Path: path.Join(pool.Dir(), "np-"+id+"-volume.qcow2"), Format: "qcow2",
 		Bytes: int64(v.want.Size) << 20, TrashRetention: v.want.TrashRetention,

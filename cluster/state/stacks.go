@@ -1,0 +1,149 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
+)
+
+// Revisions are numbered across the fleet, and each belongs to one stack. Functions take a stack as its tenant name,
+// which is "" for the host stack.
+
+// maxTenants bounds the number of tenant stacks.
+const maxTenants = 1000
+
+// TenantName returns the tenant that the revision belongs to, or "".
+func (r *Revision) TenantName() string { return tenantName(r.Stack, r.Tenant) }
+
+// TenantName returns the tenant that approves, or "".
+func (c *Approve) TenantName() string { return tenantName(c.Stack, c.Tenant) }
+
+func tenantName(stack string, isTenant bool) string {
+	if !isTenant {
+		return ""
+	}
+	return stack
+}
+
+// Owner returns the tenant that an event concerns, or "" for the host stack and the fleet.
+func (e *Event) Owner() string { return cmp.Or(e.Tenant, e.Address.Tenant()) }
+
+// Owner returns the tenant whose instance, volume or image an operation works on, or "".
+func (o *Operation) Owner() string { return cmp.Or(o.Subject().Tenant(), o.Image.Tenant()) }
+
+// Head returns the number of a stack's revision in force, or 0 if it has none.
+func (st State) Head(tenant string) uint64 {
+	if newest, ok := st.RevisionByNumber(st.Revision); !ok && tenant == "" || ok && newest.TenantName() == tenant {
+		return st.Revision
+	}
+	return st.Heads()[tenant]
+}
+
+// Heads returns Head for every stack that has a revision.
+func (st State) Heads() map[string]uint64 {
+	heads := map[string]uint64{}
+	for _, rev := range st.Revisions.All() {
+		heads[rev.TenantName()] = rev.Number
+	}
+	return heads
+}
+
+// Tenants returns the sorted names of the tenants that have a revision.
+func (st State) Tenants() []string {
+	heads := st.Heads()
+	delete(heads, "")
+	return slices.Sorted(maps.Keys(heads))
+}
+
+// Whole returns the blocks of all stacks that are in force, or an empty spec.
+func (st State) Whole() *spec.Spec {
+	if st.Desired == nil {
+		return &spec.Spec{}
+	}
+	return st.Desired.Spec
+}
+
+// Part returns the spec that is in force for one stack.
+func (st State) Part(tenant string) *spec.Spec { return stack.Part(st.Whole(), tenant) }
+
+// decodeHeads decodes the revisions in force and merges them.
+func (st State) decodeHeads() (whole *spec.Spec, err error) {
+	heads := st.Heads()
+	var parts []*spec.Spec
+	for _, tenant := range slices.Sorted(maps.Keys(heads)) {
+		rev, _ := st.RevisionByNumber(heads[tenant])
+		part, err := st.SpecOf(rev)
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, part)
+	}
+	return stack.Merge(parts), nil
+}
+
+// checkStack refuses a spec that is not the approving stack's, or that would harm another stack.
+func (t *transition) checkStack(c *Approve, part *spec.Spec) *Refusal {
+	if t.Level < LevelStacks {
+		if stack.UsesStacks(part) {
+			return t.requireLevel(LevelStacks)
+		}
+		return nil
+	}
+	if part.TenantName() != c.TenantName() {
+		return refuse(Invalid, "stack %s approves a spec of stack %s", c.Stack, part.Stack)
+	}
+	if found := append(stack.CheckPart(part), stack.CheckChange(t.Whole(), part)...); len(found) > 0 {
+		return refuse(Invalid, "%s", found[0].Summary)
+	}
+	if part.Tenant && t.Head(part.Stack) == 0 && len(t.Tenants()) >= maxTenants {
+		return refuse(LimitReached, "a fleet has %d stacks at most", maxTenants)
+	}
+	return nil
+}
+
+// pruneRevisions keeps the newest MaxRevisions of a stack.
+func (t *transition) pruneRevisions(tenant string) {
+	var own []string
+	for key, rev := range t.Revisions.All() {
+		if rev.TenantName() == tenant {
+			own = append(own, key)
+		}
+	}
+	for _, key := range own[:max(0, len(own)-MaxRevisions)] {
+		t.Revisions = t.Revisions.Without(key)
+	}
+}
+
+// commonOwner returns the tenant that all items belong to, or "" if they belong to several stacks.
+func commonOwner[T any](items []T, owner func(T) string) string {
+	if len(items) == 0 || slices.ContainsFunc(items, func(item T) bool { return owner(item) != owner(items[0]) }) {
+		return ""
+	}
+	return owner(items[0])
+}
+
+// checkTenantCredential refuses a token or session of a tenant that is malformed or could administer the fleet.
+func (t *transition) checkTenantCredential(tenant string, role Role) *Refusal {
+	if tenant == "" {
+		return nil
+	}
+	if refused := t.requireLevel(LevelStacks); refused != nil {
+		return refused
+	}
+	if err := CheckTenantRole(tenant, role); err != nil {
+		return refuse(Invalid, "%v", err)
+	}
+	return nil
+}
+
+// CheckTenantRole returns an error unless a credential can be limited to that tenant and have that role.
+func CheckTenantRole(tenant string, role Role) error {
+	if role == Admin {
+		return fmt.Errorf("an admin administers the whole fleet, so its credentials can't be of stack %s", tenant)
+	}
+	return spec.CheckTenantName(tenant)
+}

@@ -1,0 +1,33 @@
+package diff
+
+import (
+	"fmt"
+
+	"github.com/novaplan/novaplan/planner/internal/fleet"
+	"github.com/novaplan/novaplan/planner/internal/guard"
+	"github.com/novaplan/novaplan/planner/plan"
+)
+
+// sortForeign sorts an instance of another stack. All that may happen to it is a move off a draining or fenced host.
+func (c *comparison) sortForeign(inst *fleet.Instance) {
+	switch {
+	case !c.given.Evicts(inst.Address()):
+	case inst.IsLostWithHost():
+		c.sortFenced(inst)
+	case guard.CheckDecidable(c.given, c.holds, c.hosts, c.draft, inst) && c.locator.Locate(inst):
+		inst.Decidable = true
+		c.result.Drains[inst.Host.Ordinal] = append(c.result.Drains[inst.Host.Ordinal], inst)
+	}
+}
+
+// reportUnmovable reports an instance of another stack that has to leave its host but has no block. Nothing says where
+// it may go.
+func (c *comparison) reportUnmovable(inst *fleet.Instance) {
+	a := inst.Address()
+	if inst.Shelved != nil || !c.given.Evicts(a) || len(c.draft.JobsOf(a)) > 0 {
+		return
+	}
+	c.draft.Fail(plan.Message{Code: plan.CodeNotInSpec, Address: a,
+		Summary: fmt.Sprintf("%s stays on %s: the spec of stack %s doesn't have it", a, inst.Host.Name(), a.Tenant()),
+		Detail:  []string{"Have that stack's folder applied, then apply this one again."}})
+}

@@ -1,0 +1,69 @@
+package input
+
+import (
+	"cmp"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// A plan is for one stack, and decides only about what that stack owns. There are two exceptions: the host stack moves
+// everybody's guests off draining and fenced hosts, and the drift controller repairs all stacks at once.
+
+// IsTenant reports whether the plan is for a tenant, which decides nothing about hosts.
+func (g *Given) IsTenant() bool { return g.Options.Tenant != "" }
+
+// IsForAllStacks reports whether the plan is the drift controller's, for the specs in force.
+func (g *Given) IsForAllStacks() bool {
+	return g.Options.Unasked && g.Desired.Base == nil && !g.IsTenant()
+}
+
+// HasTenants reports whether the fleet has several stacks, or is about to.
+func (g *Given) HasTenants() bool {
+	n := len(g.heads())
+	return g.IsTenant() || n > 1 || n == 1 && g.heads()[""] == 0
+}
+
+func (g *Given) heads() map[string]uint64 {
+	if g.cache.heads == nil {
+		g.cache.heads = g.State.Heads()
+	}
+	return g.cache.heads
+}
+
+// Owns reports whether the plan decides about an address. The fleet's operators may give one-off commands to any guest.
+func (g *Given) Owns(a spec.Address) bool {
+	switch tenant := a.Tenant(); {
+	case tenant == g.Options.Tenant:
+		return true
+	case g.IsTenant():
+		return false
+	case g.IsForAllStacks():
+		// After a takeover a stack has guests but no spec. That must not read as a wish to terminate them.
+		return g.heads()[tenant] != 0
+	}
+	return g.AskFor(a) != nil
+}
+
+// Evicts reports whether the plan moves an instance because of its host's mode, whichever stack it belongs to.
+func (g *Given) Evicts(a spec.Address) bool {
+	if g.IsTenant() {
+		return false
+	}
+	in, ok := g.State.Instances.Get(string(a))
+	if !ok {
+		return false
+	}
+	h := g.Index.Hosts[in.Host]
+	return h != nil && (h.Mode == spec.ModeDrain || h.Mode == spec.ModeFenced)
+}
+
+// StackOf returns the name of the stack that an address belongs to.
+func (g *Given) StackOf(a spec.Address) string { return cmp.Or(a.Tenant(), g.Spec.Stack) }
+
+// Describe names an instance in a message about another. A tenant doesn't learn what other stacks call their guests.
+func (g *Given) Describe(a spec.Address) string {
+	if g.IsTenant() && !g.Owns(a) {
+		return "a guest of another stack"
+	}
+	return string(a)
+}

@@ -1,0 +1,110 @@
+package tenancy
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/novaplan/novaplan/cluster/state"
+	"github.com/novaplan/novaplan/planner/internal/draft"
+	"github.com/novaplan/novaplan/planner/internal/input"
+	"github.com/novaplan/novaplan/planner/internal/phrase"
+	"github.com/novaplan/novaplan/planner/plan"
+	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
+)
+
+// Refusals returns the errors that make planning pointless: conflicts with other stacks, commands for their guests, and
+// a spec beyond its quota.
+func Refusals(given *input.Given) (all []plan.Message) {
+	for _, ask := range given.Options.Asks {
+		if given.IsTenant() && !given.Owns(ask.Instance) {
+			all = append(all, plan.Message{Code: plan.CodeNoInstance, Address: ask.Instance, Blocks: true,
+				Summary: fmt.Sprintf("%s is not of stack %s", ask.Instance, given.Options.Tenant)})
+		}
+	}
+	proposal := given.Desired.Proposal
+	if proposal == nil {
+		return all
+	}
+	for _, c := range proposal.Conflicts {
+		m := plan.Message{
+			Code: plan.CodeStackConflict, Address: c.Address, Source: c.Source, Summary: c.Summary, Blocks: true,
+		}
+		if c.Advice != "" {
+			m.Detail = []string{c.Advice}
+		}
+		all = append(all, m)
+	}
+	if proposal.Before != nil {
+		all = append(describeExcess(state.Exceeded(given.Spec, proposal.Before, given.State.QuotaUsage(nil))), all...)
+	}
+	return all
+}
+
+// CheckSnapshots blocks one-off snapshots beyond a quota. They are the only use that is not in the spec.
+func CheckSnapshots(given *input.Given, out *draft.Draft) {
+	if len(given.Spec.Quotas) == 0 || len(given.Options.Asks) == 0 {
+		return
+	}
+	var planned []state.Operation
+	for _, j := range out.Jobs {
+		planned = append(planned, j.Op)
+	}
+	over := state.Exceeded(given.Spec, given.State.QuotaUsage(nil), given.State.QuotaUsage(planned))
+	out.Errors = append(describeExcess(over), out.Errors...)
+}
+
+// describeExcess returns one error for each stack, with a line for each resource.
+func describeExcess(over []state.Excess) (all []plan.Message) {
+	for i, e := range over {
+		if i == 0 || over[i-1].Quota != e.Quota {
+			all = append(all, plan.Message{
+				Code: plan.CodeQuota, Blocks: true, Summary: fmt.Sprintf("stack %s would exceed its quota", e.Quota.Stack),
+			})
+		}
+		m := &all[len(all)-1]
+		m.Detail = append(m.Detail, fmt.Sprintf("%s: %s wanted, %s allowed, %s in use",
+			e.Resource, amount(e.Resource, e.Wanted), amount(e.Resource, e.Limit), amount(e.Resource, e.Used)))
+	}
+	for i := range all {
+		all[i].Detail = append(all[i].Detail, "What is to go or shrink counts until it has: apply that first. "+
+			"Quotas are set in the folder that has the hosts.")
+	}
+	return all
+}
+
+func amount(r spec.Resource, n int64) string {
+	switch {
+	case r != spec.QuotaRAM && r != spec.QuotaDisk:
+		return fmt.Sprint(n)
+	case n%1024 == 0:
+		return fmt.Sprintf("%d GiB", n/1024)
+	}
+	return fmt.Sprintf("%d MiB", n)
+}
+
+// WarnShared names the users of shared blocks whose edits will reach them. The plan itself leaves their guests alone.
+func WarnShared(given *input.Given, out *draft.Draft) {
+	if given.Desired.Base == nil || !given.HasTenants() {
+		return
+	}
+	users, was, is := stack.Users(given.Spec, given.Options.Tenant), given.Desired.Base.Index, given.Index
+	for _, a := range slices.Sorted(maps.Keys(users)) {
+		if isEdited(was.SecurityGroups[a], is.SecurityGroups[a], func(g *spec.SecurityGroup) any { return g.Rules }) ||
+			isEdited(was.Groups[a], is.Groups[a], func(g *spec.ServerGroup) any {
+				return []any{g.Policy, g.MaxServerPerHost}
+			}) {
+			out.Warn(plan.Message{Code: plan.CodeSharedChanged, Address: a,
+				Summary: fmt.Sprintf("%s is also used by %s", a,
+					stack.DescribeUsers(users[a], given.Options.Tenant, given.Spec.Stack)),
+				Detail: []string{fmt.Sprintf("The edit reaches %s when the servers repair drift, or with their next apply.",
+					phrase.Plural(len(users[a]), "it", "them"))}})
+		}
+	}
+}
+
+func isEdited[T any](was, is *T, effect func(*T) any) bool {
+	return was != nil && is != nil && !reflect.DeepEqual(effect(was), effect(is))
+}

@@ -1,0 +1,285 @@
+package stack
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/novaplan/novaplan/spec"
+)
+
+// CheckChange returns the reasons why part can't replace its stack's blocks in before, which may be nil.
+func CheckChange(before, part *spec.Spec) []Conflict {
+	if before == nil {
+		before = &spec.Spec{}
+	}
+	if !part.Tenant && !HasTenants(before) {
+		return nil
+	}
+	after := Replace(before, part)
+	ch := change{
+		tenant: part.TenantName(), part: part, before: before, after: after, shared: map[spec.Address]bool{},
+	}
+	for a, sharing := range sharings(after) {
+		ch.shared[a] = sharing.Shares(a)
+	}
+	ch.checkHostStack()
+	ch.checkReferences()
+	ch.checkBlocksInUse()
+	ch.checkSharedNames()
+	ch.checkSegments()
+	ch.checkMACs()
+	return ch.conflicts
+}
+
+// change is one run of CheckChange.
+type change struct {
+	conflicts
+	tenant              string
+	part, before, after *spec.Spec
+	shared              map[spec.Address]bool // for each block of after that can be shared, whether it is
+}
+
+func (ch *change) owns(a spec.Address) bool { return a.Tenant() == ch.tenant }
+
+// ownerOf returns the name of the stack that an address belongs to.
+func (ch *change) ownerOf(a spec.Address) string {
+	return cmp.Or(a.Tenant(), ch.after.Stack, spec.DefaultStack)
+}
+
+// checkHostStack makes sure that tenants have hosts, and that no tenant has the host stack's name.
+func (ch *change) checkHostStack() {
+	var guests []string
+	for head := range (&spec.Spec{Instances: ch.after.Instances, Volumes: ch.after.Volumes}).Heads() {
+		if tenant := head.Address.Tenant(); tenant != "" {
+			guests = append(guests, tenant)
+		}
+	}
+	guests = slices.Compact(slices.Sorted(slices.Values(guests)))
+	switch hostless := len(ch.after.Hosts) == 0; {
+	case ch.tenant != "" && ch.tenant == ch.after.Stack, slices.Contains(guests, ch.after.Stack):
+		ch.add("", spec.Source{}, "Give this one another name.", "the fleet has a stack %s already", ch.after.Stack)
+	case hostless && slices.Contains(guests, ch.tenant):
+		ch.add("", spec.Source{}, "Apply the folder that has the hosts first.", "the fleet has no hosts")
+	case hostless && ch.tenant == "" && len(guests) > 0:
+		ch.add("", spec.Source{}, "Run novaplan destroy in their folders first.",
+			"the hosts can't go while other stacks have instances or volumes: %s", list(guests))
+	}
+}
+
+// checkReferences allows the part to refer to blocks of others only if they are shared. It doesn't tell whether a block
+// that isn't shared exists.
+func (ch *change) checkReferences() {
+	reported := map[spec.Address]bool{}
+	refuse := func(user spec.Address, at spec.Source, to spec.Address) {
+		if to != "" && !ch.owns(to) && !ch.shared[to] && !reported[to] {
+			reported[to] = true
+			ch.add(user, at, "Declare it in this folder, or have its owner share it.",
+				"%s refers to %s, which no stack shares", user, to)
+		}
+	}
+	for i := range ch.part.Instances {
+		in := &ch.part.Instances[i]
+		for _, to := range in.References() {
+			refuse(in.Address, in.Source, *to)
+		}
+		for _, to := range slices.Concat(in.SameHost, in.DifferentHost, in.DependsOn) {
+			refuse(in.Address, in.Source, to)
+		}
+	}
+	for _, v := range ch.part.Volumes {
+		refuse(v.Address, v.Source, v.Pool)
+	}
+	for _, s := range ch.part.Snapshots {
+		refuse(s.Address, s.Source, s.Instance)
+	}
+}
+
+// checkBlocksInUse refuses to take away, or to turn into something else, a block that other stacks use.
+func (ch *change) checkBlocksInUse() {
+	users := Users(ch.after, ch.tenant)
+	if len(users) == 0 {
+		return
+	}
+	was, is := indexShareable(ch.before), indexShareable(ch.after)
+	for _, a := range slices.Sorted(maps.Keys(users)) {
+		by := DescribeUsers(users[a], ch.tenant, ch.after.Stack)
+		switch shared, exists := ch.shared[a]; {
+		case !exists:
+			ch.add(a, spec.Source{}, "Keep it until they use another.", "%s can't go: it is used by %s", a, by)
+		case !shared:
+			ch.add(a, spec.Source{}, "Share it until they use another.", "%s must stay shared: it is used by %s", a, by)
+		case !staysTheSame(a, was, is):
+			ch.add(a, spec.Source{}, "Add a new block instead, so that each stack decides when its guests change.",
+				"%s can't be changed like this: it is used by %s", a, by)
+		}
+	}
+}
+
+// Users returns, for each block of a stack that other stacks refer to, the instances and volumes that do.
+func Users(whole *spec.Spec, tenant string) map[spec.Address][]spec.Address {
+	users := map[spec.Address][]spec.Address{}
+	note := func(user, to spec.Address) {
+		if all := users[to]; to != "" && to.Tenant() == tenant && (len(all) == 0 || all[len(all)-1] != user) {
+			users[to] = append(all, user)
+		}
+	}
+	for i := range whole.Instances {
+		if in := &whole.Instances[i]; in.Address.Tenant() != tenant {
+			for _, to := range in.References() {
+				note(in.Address, *to)
+			}
+		}
+	}
+	for i := range whole.Volumes {
+		if v := &whole.Volumes[i]; v.Address.Tenant() != tenant {
+			note(v.Address, v.Pool)
+		}
+	}
+	return users
+}
+
+// DescribeUsers names the users of a block to its owner. A tenant learns only the names of their stacks.
+func DescribeUsers(users []spec.Address, owner, hostStack string) string {
+	names := make([]string, len(users))
+	for i, a := range users {
+		if names[i] = string(a); owner != "" {
+			names[i] = "stack " + cmp.Or(a.Tenant(), hostStack, spec.DefaultStack)
+		}
+	}
+	return list(slices.Compact(names))
+}
+
+// indexShareable indexes the blocks that can be shared, which are few compared with the instances.
+func indexShareable(s *spec.Spec) *spec.Index {
+	shareable := *s
+	shareable.Instances, shareable.Volumes, shareable.Snapshots = nil, nil, nil
+	return spec.NewIndex(&shareable)
+}
+
+// staysTheSame reports whether an address still means the same thing to guests. Flavors and images are immutable while
+// others use them, as in Nova: a change would resize or rebuild their guests.
+func staysTheSame(a spec.Address, was, is *spec.Index) bool {
+	switch a.Kind() {
+	case "zone":
+		return bothAre(was.Zones[a], is.Zones[a], func(x, y *spec.Zone) bool { return x.Name == y.Name })
+	case "host":
+		return bothAre(was.Hosts[a], is.Hosts[a], func(x, y *spec.Host) bool {
+			return x.URI == y.URI || x.Name == y.Name && a.Block() == a // The names in a list may follow its indexes.
+		})
+	case "pool":
+		return bothAre(was.Pools[a], is.Pools[a], func(x, y *spec.Pool) bool { return x.Path == y.Path })
+	case "network":
+		return bothAre(was.Networks[a], is.Networks[a], (*spec.Network).SameNet)
+	case "flavor":
+		return bothAre(was.Flavors[a], is.Flavors[a], func(x, y *spec.Flavor) bool {
+			return x.VCPUs == y.VCPUs && x.RAM == y.RAM && x.Disk == y.Disk && x.Ephemeral == y.Ephemeral &&
+				x.Swap == y.Swap && maps.Equal(x.ExtraSpecs, y.ExtraSpecs)
+		})
+	case "image":
+		return bothAre(was.Images[a], is.Images[a], func(x, y *spec.Image) bool {
+			return (x.SameContent(y) || spec.SameWording(x.Wording(), y.Wording())) && x.Format == y.Format &&
+				x.MinDisk == y.MinDisk && maps.Equal(x.Properties, y.Properties)
+		})
+	}
+	return true
+}
+
+func bothAre[T any](was, is *T, same func(x, y *T) bool) bool {
+	return was == nil || is == nil || same(was, is)
+}
+
+// checkSharedNames keeps a tenant from sharing a block under a name that another stack shares. The host stack may,
+// since no tenant may stop its work; see Catalog.
+func (ch *change) checkSharedNames() {
+	if ch.tenant == "" {
+		return
+	}
+	taken, before := map[spec.Address]spec.Address{}, map[spec.Address]bool{}
+	for a, sharing := range sharings(ch.before) {
+		if block := a.Block(); sharing.Shares(a) && ch.owns(a) {
+			before[block] = true
+		} else if sharing.Shares(a) {
+			taken[block.Local()] = block
+		}
+	}
+	for a, sharing := range sharings(ch.part) {
+		if other := taken[a.Block().Local()]; sharing.Shares(a) && other != "" && !before[a.Block()] {
+			before[a.Block()] = true // One conflict for a block is enough.
+			ch.add(a.Block(), spec.Source{}, "Give it another name, or remove shared = true.",
+				"%s can't be shared: stack %s shares a %s", a.Block(), ch.ownerOf(other), other.Local())
+		}
+	}
+}
+
+// checkSegments gives each bridge and libvirt network to one stack. Addresses are assigned by network, so two networks
+// on one segment would hand out the same ones, and each stack's guests could read the other's traffic.
+func (ch *change) checkSegments() {
+	owners := map[string]spec.Address{}
+	for i := range ch.after.Networks {
+		if n := &ch.after.Networks[i]; !ch.owns(n.Address) {
+			for _, s := range segmentsOf(n, ch.after.Hosts) {
+				owners[s] = n.Address
+			}
+		}
+	}
+	for i := range ch.part.Networks {
+		n := &ch.part.Networks[i]
+		for _, s := range segmentsOf(n, ch.after.Hosts) {
+			if other := owners[s]; other != "" {
+				ch.add(n.Address, n.Source, "Use that stack's network, if it shares it, or another bridge.",
+					"%s can't be on %s: stack %s has a network there", n.Address, s, ch.ownerOf(other))
+				break
+			}
+		}
+	}
+}
+
+// segmentsOf names what a network is attached to, on any host.
+func segmentsOf(n *spec.Network, hosts []spec.Host) []string {
+	switch {
+	case n.Bridge != "":
+		return []string{"bridge " + n.Bridge}
+	case n.LibvirtNetwork != "":
+		return []string{"libvirt network " + n.LibvirtNetwork}
+	}
+	segments := []string{"physical network " + n.PhysicalNetwork}
+	for i := range hosts {
+		if bridge := hosts[i].BridgeMappings[n.PhysicalNetwork]; bridge != "" {
+			segments = append(segments, "bridge "+bridge)
+		}
+	}
+	return slices.Compact(segments)
+}
+
+// checkMACs refuses hardware addresses that another stack has written.
+func (ch *change) checkMACs() {
+	taken := map[string]bool{}
+	for i := range ch.after.Instances {
+		if in := &ch.after.Instances[i]; !ch.owns(in.Address) {
+			for _, n := range in.NICs {
+				taken[strings.ToLower(n.MAC)] = n.MAC != ""
+			}
+		}
+	}
+	for i := range ch.part.Instances {
+		in := &ch.part.Instances[i]
+		for _, n := range in.NICs {
+			if taken[strings.ToLower(n.MAC)] {
+				ch.add(in.Address, in.Source, "Choose another, or remove mac.",
+					"%s can't have MAC %s: a guest of another stack has it", in.Address, n.MAC)
+			}
+		}
+	}
+}
+
+// list joins the first few names.
+func list(names []string) string {
+	const most = 6
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
+}
