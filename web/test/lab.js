@@ -148,7 +148,9 @@ const steps = {
     }
     const history = await novaplan('history', '-all', '-json');
     assert.equal(history.match(/console opened in a browser \(spice\)/g)?.length, 1, history);
-    if (SCREENSHOTS) await vnc.paste('paint 0\nuname -sr; uptime\nip -4 addr show eth0\nfree -m\ndf -h /data\nlsmod | grep virtio\n');
+    if (SCREENSHOTS) {
+      await vnc.paste('paint 0\nuname -sr; uptime\nip -4 addr show eth0\nfree -m\ndf -h /data\nlsmod | grep virtio\n');
+    }
     await picture(vnc.page, 'web-console');
   },
 

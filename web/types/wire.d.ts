@@ -74,7 +74,9 @@ declare namespace wire {
     address: string; action: string; from?: string; to?: string; interrupts: boolean;
     reason: Reason; details?: string[]; attributes?: Attribute[];
   }
-  interface Message { code: string; address?: string; summary: string; detail?: string[]; source?: Source; blocks?: boolean }
+  interface Message {
+    code: string; address?: string; summary: string; detail?: string[]; source?: Source; blocks?: boolean;
+  }
   interface RankedHost {
     host: string; weight: number; parts?: { weigher: string; normalized: number; multiplier: number }[];
   }

@@ -74,7 +74,8 @@ export function fleetView() {
     if (!hosts.size && !instances.size) return [attention(folds), firstSteps()];
     return [
       h('div.title', h('h1', `${count(instances.size, 'instance')} on ${count(hosts.size, 'host')}`),
-        cachedVerdict(table.rows(), summary.unapplied || summary.folder?.problem ? 'All as applied last' : 'All as wanted')),
+        cachedVerdict(table.rows(),
+          summary.unapplied || summary.folder?.problem ? 'All as applied last' : 'All as wanted')),
       attention(folds),
       cachedZones(hosts),
       table.render(),

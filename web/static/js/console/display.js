@@ -35,7 +35,9 @@ export class DisplayView {
     this.#dial = dial;
     parent.append(this.#still, this.#screen, this.#keyboard.input);
     this.#screen.addEventListener('mousedown', (event) => event.preventDefault()); // it would take the focus away
-    for (const type of ['pointerdown', 'pointerup', 'focusin']) this.#screen.addEventListener(type, () => this.focus(), true);
+    for (const type of ['pointerdown', 'pointerup', 'focusin']) {
+      this.#screen.addEventListener(type, () => this.focus(), true);
+    }
   }
 
   /** @param {string} url @param {import('./connection.js').Events} events */

@@ -51,15 +51,20 @@ export class Keyboard {
     for (const code of [...chord].reverse()) this.#send(0, code, false);
   }
 
-  /** Types a text, or nothing if the layout lacks one of its characters. @param {string} text @param {AbortSignal} signal */
+  /**
+   * Types a text, or nothing if the layout lacks one of its characters.
+   * @param {string} text @param {AbortSignal} signal
+   */
   async paste(text, signal) {
     const layout = this.layout.value || 'us', characters = [...text.normalize()];
     if (characters.length > MAX_PASTE) {
-      throw new Error(`Nothing was typed: a display takes ${MAX_PASTE} characters at a time. The serial console takes more.`);
+      throw new Error(
+        `Nothing was typed: a display takes ${MAX_PASTE} characters at a time. The serial console takes more.`);
     }
     const missing = characters.find((c) => chordsFor(c, layout).length === 0);
     if (missing) {
-      throw new Error(`Nothing was typed: ${layouts[layout].name} has no key for “${missing}”. Choose the guest’s layout below.`);
+      throw new Error(
+        `Nothing was typed: ${layouts[layout].name} has no key for “${missing}”. Choose the guest’s layout below.`);
     }
     for (const chord of characters.flatMap((c) => chordsFor(c, layout))) {
       signal.throwIfAborted();
@@ -78,7 +83,8 @@ export class Keyboard {
     if (event.key === 'Unidentified' || event.isComposing) return true; // a phone's keyboard
     const alt = event.altKey && !navigator.platform.startsWith('Mac'); // Option produces characters
     const shortcut = (event.ctrlKey || event.metaKey || alt) && !event.getModifierState('AltGraph');
-    return this.layout.value !== '' && !shortcut && (event.key.length === 1 || ['Dead', 'CapsLock'].includes(event.key));
+    return this.layout.value !== '' && !shortcut &&
+      (event.key.length === 1 || ['Dead', 'CapsLock'].includes(event.key));
   }
 
   /** @type {(...key: Key) => void} */

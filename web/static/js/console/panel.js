@@ -89,7 +89,8 @@ class Panel {
     this.#consoles = (await request(locate('v1/console', query))).consoles;
     const offered = this.#consoles.map((c) => c.kind);
     if (!offered.includes(this.#kind)) this.#kind = offered[0];
-    this.#kinds.replaceChildren(...offered.map((kind) => button(kinds[kind].label, () => this.#choose(kind), {value: kind})));
+    this.#kinds.replaceChildren(
+      ...offered.map((kind) => button(kinds[kind].label, () => this.#choose(kind), {value: kind})));
   }
 
   /** @param {string} kind */
@@ -166,7 +167,8 @@ class Panel {
       idle: this.#failure, connecting: 'Connecting…', connected: '', reconnecting: `Reconnecting… ${reason}`,
       busy: `${reason}. Taking over disconnects them.`, ended: reason || 'The console doesn’t answer.',
     }[state]);
-    setText(this.#status, state !== 'connected' ? 'Not connected.' : connection?.host ? `Connected, on ${connection.host}.` : 'Connected.');
+    const connected = connection?.host ? `Connected, on ${connection.host}.` : 'Connected.';
+    setText(this.#status, state === 'connected' ? connected : 'Not connected.');
     setText(this.#others, others.length ? `${others.join(', ')} ${others.length > 1 ? 'have' : 'has'} it open.` : '');
   }
 

@@ -4,7 +4,8 @@ import {loadLibrary, loadStyles} from './server.js';
 import {openWithoutInlineStyles} from './xterm-styles.js';
 
 const [{Terminal}, {FitAddon}] = await Promise.all([
-  loadLibrary('xterm/lib/xterm.mjs'), loadLibrary('xterm-fit/lib/addon-fit.mjs'), loadStyles('vendor/xterm/css/xterm.css'),
+  loadLibrary('xterm/lib/xterm.mjs'), loadLibrary('xterm-fit/lib/addon-fit.mjs'),
+  loadStyles('vendor/xterm/css/xterm.css'),
 ]);
 
 /** How much of the guest's earlier output is fetched. */
@@ -33,7 +34,8 @@ export default class SerialView {
   constructor(parent) {
     const terminal = this.#terminal, fit = new FitAddon();
     terminal.loadAddon(fit);
-    this.#removeStyles = openWithoutInlineStyles(terminal, parent.appendChild(element('div', {class: 'console-terminal'})));
+    const container = parent.appendChild(element('div', {class: 'console-terminal'}));
+    this.#removeStyles = openWithoutInlineStyles(terminal, container);
     terminal.textarea.ariaLabel = 'Serial console. Control and right bracket leaves it.';
     terminal.onData((/** @type {string} */ text) => this.#send(new TextEncoder().encode(text)));
     terminal.onBinary((/** @type {string} */ bytes) => this.#send(Uint8Array.from(bytes, (c) => c.charCodeAt(0))));

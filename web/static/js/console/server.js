@@ -28,7 +28,8 @@ export async function request(url, options) {
   }
   const problem = await response.json().catch(() => ({}));
   const text = [problem.title ?? `The server answers ${response.status}.`, ...problem.details ?? []].join('\n');
-  throw response.status < 500 && response.status !== 429 ? new Refusal(text, {cause: response.status}) : new Error(text);
+  const refused = response.status < 500 && response.status !== 429;
+  throw refused ? new Refusal(text, {cause: response.status}) : new Error(text);
 }
 
 /** Imports a module of a library. The type checker doesn't follow. @param {string} path @returns {Promise<any>} */

@@ -3,7 +3,9 @@ import {element} from './controls.js';
 import {DisplayView} from './display.js';
 import {loadLibrary} from './server.js';
 
-const [{SpiceMainConn}, {SpiceConn}, {SpiceMiniData, SpiceMsgcKeyDown}, {Constants}, {default: scancodes}] = await Promise.all([
+const [
+  {SpiceMainConn}, {SpiceConn}, {SpiceMiniData, SpiceMsgcKeyDown}, {Constants}, {default: scancodes},
+] = await Promise.all([
   'spice-html5/main.js', 'spice-html5/spiceconn.js', 'spice-html5/spicemsg.js', 'spice-html5/enums.js',
   'novnc/core/input/xtscancodes.js',
 ].map(loadLibrary));
@@ -29,7 +31,8 @@ function dial(screen, uri, {ready, closed}) {
   const resizes = new ResizeObserver(() => fit(surface, screen));
   resizes.observe(surface);
   resizes.observe(screen);
-  new MutationObserver(() => surface.querySelector('canvas')?.removeAttribute('tabindex')).observe(surface, {childList: true});
+  new MutationObserver(() => surface.querySelector('canvas')?.removeAttribute('tabindex'))
+    .observe(surface, {childList: true});
   return {
     sendKey: (_, code, down) => sendScancode(main.inputs, scancodes[code], down),
     disconnect() {
@@ -49,7 +52,8 @@ function dial(screen, uri, {ready, closed}) {
  */
 function fit(surface, screen) {
   if (!surface.offsetWidth) return;
-  surface.style.scale = String(Math.min(screen.clientWidth / surface.offsetWidth, screen.clientHeight / surface.offsetHeight));
+  surface.style.scale = String(
+    Math.min(screen.clientWidth / surface.offsetWidth, screen.clientHeight / surface.offsetHeight));
 }
 
 /** @param {any} inputs the channel @param {number | undefined} scancode such as 0x1e or 0xe053 @param {boolean} down */

@@ -3,7 +3,9 @@ import {button, disclosure, element} from './controls.js';
 import {messageOf} from './server.js';
 
 export class Tools {
-  #text = element('textarea', {rows: '3', spellcheck: 'false', 'aria-label': 'Text for the guest', placeholder: 'Paste here'});
+  #text = element('textarea', {
+    rows: '3', spellcheck: 'false', 'aria-label': 'Text for the guest', placeholder: 'Paste here',
+  });
   #note = element('p', {role: 'status'});
   #type = button('Type into the guest', () => this.#typing ? this.#stopTyping() : this.#paste());
   /** @type {AbortController | undefined} */

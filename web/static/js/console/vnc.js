@@ -14,7 +14,8 @@ function dial(screen, url, {ready, closed}) {
   rfb.addEventListener('connect', ready);
   rfb.addEventListener('disconnect', () => { ended = true; });
   rfb.addEventListener('credentialsrequired', () => closed({
-    reason: 'The display asks for a password. Remove vnc_password from the host’s qemu.conf, or use novaplan console -vnc.',
+    reason: 'The display asks for a password. Remove vnc_password from the host’s qemu.conf, ' +
+      'or use novaplan console -vnc.',
   }));
   return {
     // Unlike rfb.sendKey, this also keeps the guest's Caps Lock and Num Lock in step with the user's.

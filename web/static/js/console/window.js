@@ -38,7 +38,8 @@ async function resumeLink(link) {
 
 /** @returns {Promise<{address: string, kind: string}>} */
 async function findConsole() {
-  const fragment = location.hash.slice(1), {address, kind = 'serial'} = Object.fromEntries(new URLSearchParams(fragment));
+  const fragment = location.hash.slice(1);
+  const {address, kind = 'serial'} = Object.fromEntries(new URLSearchParams(fragment));
   if (address) return {address, kind};
   const advice = 'novaplan console -web ADDRESS prints a link to a console.';
   if (!fragment) throw new Error(`This address lacks its end, after “#”.\n${advice}`);
