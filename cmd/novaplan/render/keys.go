@@ -1,6 +1,8 @@
 package render
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,6 +18,24 @@ func fewKeys(rows []*wire.Change) string {
 		return ""
 	}
 	return keyRanges(rows)
+}
+
+// sortedKeyRanges is like keyRanges, but puts numbers in their order. Terminations come in the order of their
+// addresses, where [10] precedes [2].
+func sortedKeyRanges(rows []*wire.Change) string {
+	sorted := slices.Clone(rows)
+	slices.SortStableFunc(sorted, func(a, b *wire.Change) int {
+		return cmp.Compare(sortIndex(a), sortIndex(b))
+	})
+	return keyRanges(sorted)
+}
+
+// sortIndex returns the number of a row's element, or -1 if its key is a name.
+func sortIndex(c *wire.Change) int {
+	if n, ok := indexOf(c); ok {
+		return n
+	}
+	return -1
 }
 
 // keyRanges names the elements of a block that rows are about, such as "[3]-[5]" or "a, b". It returns "" for a single

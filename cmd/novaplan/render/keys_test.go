@@ -33,14 +33,16 @@ func TestKeyRanges(t *testing.T) {
 		"many":                     {rows(many...), false, ""},
 		"many are destroyed":       {rows(many...), true, "[0]-[9]"},
 		"many, and no run of them": {rows(scattered...), true, ""},
-		"downwards is not a run": {rows("instance.web[5]", "instance.web[4]", "instance.web[3]"), true,
+		"downwards is not a run": {rows("instance.web[5]", "instance.web[4]", "instance.web[3]"), false,
 			"[5], [4], [3]"},
+		"destroyed, in the order of addresses": {rows("instance.web[10]", "instance.web[11]", "instance.web[9]"), true,
+			"[9]-[11]"},
 		"a block without elements":  {rows("instance.a"), true, ""},
 		"numbers with a gap of two": {rows("instance.web[1]", "instance.web[3]"), true, "[1], [3]"},
 	} {
 		keys := fewKeys
 		if c.destroys {
-			keys = keyRanges
+			keys = sortedKeyRanges
 		}
 		if got := keys(c.rows); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)

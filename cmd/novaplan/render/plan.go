@@ -107,7 +107,7 @@ func (t *planText) groupText(g *group) string {
 	}
 	keys := fewKeys
 	if first.Action == "terminate" {
-		keys = keyRanges
+		keys = sortedKeyRanges
 	}
 	if names := keys(g.rows); names != "" && first.Action != "create" {
 		parts = append(parts, names)

@@ -56,7 +56,16 @@ func (t *planText) writeSummary() {
 		text += " " + t.o.Palette.Bad("DESTROYS "+Count(s.LostDisks, "disk")) + ": what is on " + pronoun(s.LostDisks) +
 			" goes to the trash."
 	}
-	t.line("%s%s", text, t.estimate())
+	t.line("%s%s%s", text, t.withdrawals(), t.estimate())
+}
+
+// withdrawals counts the approved operations that the plan withdraws, because they have no rows. The summary of a plan
+// without any row counts them already.
+func (t *planText) withdrawals() string {
+	if len(t.p.Cancel) == 0 || len(t.p.Changes) == 0 {
+		return ""
+	}
+	return " " + t.o.Palette.Warn("WITHDRAWS "+Count(len(t.p.Cancel), "operation")) + " approved earlier."
 }
 
 // countRenames counts instances that only get another address.
