@@ -20,13 +20,13 @@ func newApply(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply [DIR|PLANFILE]",
 		Short: "Do what plan shows, after asking",
-		Long: `Apply plans, shows the plan, asks, and carries it out. With a saved plan it does exactly that, or nothing when the
-fleet is not any more as the plan saw it. When somebody else applies to the same server meanwhile, it plans again; with
--auto-approve it stops rather than take back what the other one just made.
+		Long: `Apply plans, shows the plan, asks, and carries it out. With a saved plan it does exactly that, or nothing
+when the fleet is not any more as the plan saw it. When somebody else applies to the same server meanwhile, it plans
+again; with -auto-approve it stops rather than take back what the other one just made.
 
-The first Ctrl-C lets running operations finish and starts none; the second one aborts them. Where a server or novaplan watch
-does the work, the first one withdraws what hasn't begun, and the second one only leaves: what runs goes on. Whatever was cut off, also by
-kill -9, is finished or undone by the next apply.`,
+The first Ctrl-C lets running operations finish and starts none; the second one aborts them. Where a server or novaplan
+watch does the work, the first one withdraws what hasn't begun, and the second one only leaves: what runs goes on.
+Whatever was cut off, also by kill -9, is finished or undone by the next apply.`,
 		Example: `  novaplan apply
   novaplan apply -auto-approve -json > events.ndjson
   novaplan apply fleet.plan`,

@@ -21,8 +21,8 @@ func newApprove(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "approve [ID] [DIR]",
 		Short: "Carry out a plan that waits for approval, after showing it",
-		Long: `Approve shows a plan that waits, as it is now, and carries it out after asking. Plans wait when a watched folder wants
-more than may be done unasked: see auto_apply. Without an ID it lists what waits.`,
+		Long: `Approve shows a plan that waits, as it is now, and carries it out after asking. Plans wait when a watched
+folder wants more than may be done unasked: see auto_apply. Without an ID it lists what waits.`,
 		Example: `  novaplan approve
   novaplan approve 3f9a1c2b
   novaplan approve -drop 3f9a1c2b -message "ann still needs it"`,

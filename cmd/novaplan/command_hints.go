@@ -40,7 +40,8 @@ func commandHint(name string) string {
 	case "live-migration", "move", "mv":
 		return "novaplan migrate moves an instance to another host; a moved block gives it another name"
 	case "start", "stop", "pause", "suspend", "resume", "shutdown":
-		return `write state = "running", "stopped", "paused" or "suspended" in the block of the instance, then novaplan apply`
+		return `write state = "running", "stopped", "paused" or "suspended" in the block of the instance, ` +
+			"then novaplan apply"
 	case "create", "boot", "run", "delete", "rm", "up", "down":
 		return "what is in the spec is created and what isn't is terminated, by novaplan apply"
 	case "rescue", "unrescue":

@@ -19,8 +19,8 @@ func newCompletion(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "completion SHELL",
 		Short: "Write a script that completes commands and flags",
-		Long: `Completion writes a script for bash, zsh, fish or powershell to standard output. The one for bash needs the package
-bash-completion.`,
+		Long: `Completion writes a script for bash, zsh, fish or powershell to standard output. The one for bash needs
+the package bash-completion.`,
 		Example: `  novaplan completion bash > /etc/bash_completion.d/novaplan
   novaplan completion zsh > "${fpath[1]}/_novaplan"
   novaplan completion fish > ~/.config/fish/completions/novaplan.fish

@@ -12,13 +12,14 @@ func newDestroy(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "destroy [DIR]",
 		Short: "Terminate everything that was applied from here, after asking",
-		Long: `Destroy terminates all instances of the spec in force, and deletes its volumes and the snapshots that its blocks keep.
-All of it stays in the trash first: disks and volumes for their trash_retention, snapshots for a day. Nothing is done when one of
-them has prevent_destroy, or an instance is locked.
+		Long: `Destroy terminates all instances of the spec in force, and deletes its volumes and the snapshots that its
+blocks keep. All of it stays in the trash first: disks and volumes for their trash_retention, snapshots for a day.
+Nothing is done when one of them has prevent_destroy, or an instance is locked.
 
 Hosts stay claimed as long as the trash has disks on them: a destroy after that deletes these, and the one after it
-gives the hosts back. With -purge all of that is done at once, for a fleet that was a trial: nothing is kept in the trash, all snapshots
-and backups go too, and the hosts are given back. Type the fleet's name to confirm it; -confirm says it for scripts.`,
+gives the hosts back. With -purge all of that is done at once, for a fleet that was a trial: nothing is kept in the
+trash, all snapshots and backups go too, and the hosts are given back. Type the fleet's name to confirm it; -confirm
+says it for scripts.`,
 		Example: `  novaplan destroy
   novaplan destroy -target 'instance.web[0]'
   novaplan destroy -purge`,

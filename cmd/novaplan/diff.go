@@ -16,8 +16,8 @@ func newDiff(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "diff REVISION REVISION [DIR]",
 		Short: "Show what two revisions of the spec say differently",
-		Long: `Diff compares two kept revisions block by block and attribute by attribute. Of a secret it only says that it
-changed.`,
+		Long: `Diff compares two kept revisions block by block and attribute by attribute. Of a secret it only says that
+it changed.`,
 		Example: "  novaplan diff 11 12",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < 2 {

@@ -33,11 +33,12 @@ func newEvents(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "events [ADDRESS] [DIR]",
 		Short: "Show what happened, and with -f what happens",
-		Long: `Events lists what happened, a line each, the newest last: revisions, operations, hosts, logins. With -f it then shows
-new events until Ctrl-C; that needs a server, or an apply or watch that is running on the folder. With an address it shows only what is about that
-instance or host.
+		Long: `Events lists what happened, a line each, the newest last: revisions, operations, hosts, logins. With -f
+it then shows new events until Ctrl-C; that needs a server, or an apply or watch that is running on the folder. With an
+address it shows only what is about that instance or host.
 
-Each event has a number. With -after it goes on where somebody stopped, without a gap or a repetition, also when the leader changes.`,
+Each event has a number. With -after it goes on where somebody stopped, without a gap or a repetition, also when the
+leader changes.`,
 		Example: `  novaplan events
   novaplan events -f 'instance.web[0]'
   novaplan events -after 812 -json`,

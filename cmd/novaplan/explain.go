@@ -18,8 +18,8 @@ func newExplain(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain ADDRESS [DIR]",
 		Short: "Say why an instance is where it is, or where it would go",
-		Long: `Explain shows what put an instance where it is, what the plan does to it, which filter removed which hosts and
-why, which host came closest, and how the others were weighed.`,
+		Long: `Explain shows what put an instance where it is, what the plan does to it, which filter removed which
+hosts and why, which host came closest, and how the others were weighed.`,
 		Example: `  novaplan explain 'instance.web[2]'
   novaplan explain 'instance.db["standby"]' -o wide`,
 		Args: func(cmd *cobra.Command, args []string) error {

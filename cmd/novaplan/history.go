@@ -14,9 +14,9 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/specdir"
 )
 
-const historyLong = `History lists the revisions of the spec that are kept, the newest last; with -all every event: operations, hosts,
-logins, tokens. With the address of an instance or host it shows what happened to that: what was done, why, how long it
-took, and who approved it.`
+const historyLong = `History lists the revisions of the spec that are kept, the newest last; with -all every event:
+operations, hosts, logins, tokens. With the address of an instance or host it shows what happened to that: what was
+done, why, how long it took, and who approved it.`
 
 func newHistory(c *cli.Context) *cobra.Command {
 	var simulate, all, asJSON bool

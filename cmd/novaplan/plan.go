@@ -9,8 +9,8 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/tuning"
 )
 
-const planLong = `Plan loads the spec, looks at the hosts, and shows what apply would do, in which order of urgency: what is
-blocked, terminations, interruptions, moves, creations. Nothing is changed.
+const planLong = `Plan loads the spec, looks at the hosts, and shows what apply would do, in which order of urgency:
+what is blocked, terminations, interruptions, moves, creations. Nothing is changed.
 
 Signs:
   +     create: an instance, a volume, a snapshot; or claim a host

@@ -12,8 +12,8 @@ func newReboot(c *cli.Context) *cobra.Command {
 	cmd := newOneOff(c, "reboot ADDRESS...", "Restart guests", func(ask *wire.Ask) {
 		ask.Hard = hard
 	})
-	cmd.Long = `Reboot shuts guests down and boots them again, on the same disks and with their definitions rebuilt. A guest that doesn't
-shut down within its shutdown_timeout has its power cut, and the history says so.
+	cmd.Long = `Reboot shuts guests down and boots them again, on the same disks and with their definitions rebuilt. A
+guest that doesn't shut down within its shutdown_timeout has its power cut, and the history says so.
 
 An address may be that of a whole block. Of a block no more are rebooted at once than its update block allows.`
 	cmd.Example = `  novaplan reboot 'instance.web[0]'

@@ -15,12 +15,13 @@ func newRevert(c *cli.Context) *cobra.Command {
 		})
 	cmd.Long = `Revert brings back what there was before the last change of an instance's disks:
 
-- before a rebuild: the guest boots from its former root disk again, as long as the trash has that (novaplan trash says until when). What it has now
-  goes to the trash instead, so reverting once more undoes it. -disk names an older one.
+- before a rebuild: the guest boots from its former root disk again, as long as the trash has that (novaplan trash
+  says until when). What it has now goes to the trash instead, so reverting once more undoes it. -disk names an
+  older one.
 - before a resize that nobody has confirmed: the former size, and the disks as they were then.
 
-What was written since goes to the trash, so this is always asked about. Volumes aren't part of it: they stay as they are. Then write the
-former image or flavor into the block again: the next plan says so as long as it isn't.`
+What was written since goes to the trash, so this is always asked about. Volumes aren't part of it: they stay as they
+are. Then write the former image or flavor into the block again: the next plan says so as long as it isn't.`
 	cmd.Example = `  novaplan revert instance.db
   novaplan trash                          # which disks there are
   novaplan revert -disk 12-3 instance.db`

@@ -13,9 +13,10 @@ func newRollback(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rollback REVISION [DIR]",
 		Short: "Plan and apply an older revision of the spec, after asking",
-		Long: `Rollback makes a new plan from a revision that is kept, and carries it out after asking. It becomes a revision of its
-own: nothing is taken out of the history. What can't be undone is marked: a terminated instance comes back with empty
-disks. The files stay as they are, so change them too: the next apply of the folder would undo the rollback.`,
+		Long: `Rollback makes a new plan from a revision that is kept, and carries it out after asking. It becomes a
+revision of its own: nothing is taken out of the history. What can't be undone is marked: a terminated instance comes
+back with empty disks. The files stay as they are, so change them too: the next apply of the folder would undo the
+rollback.`,
 		Example: `  novaplan history
   novaplan diff 12 11
   novaplan rollback 11`,

@@ -15,8 +15,9 @@ import (
 	"github.com/novaplan/novaplan/spec/lang"
 )
 
-const serverLong = `Server runs the controller as a service: alone, or as one of several members that keep the record together, any
-minority of which may be lost. Commands reach it with -addr or NOVAPLAN_ADDR, on the same machine through its socket.
+const serverLong = `Server runs the controller as a service: alone, or as one of several members that keep the record
+together, any minority of which may be lost. Commands reach it with -addr or NOVAPLAN_ADDR, on the same machine through
+its socket.
 
 Its configuration is a file; an empty one makes a single server on loopback. SIGHUP reads certificates and the log level
 again; SIGTERM hands over to another member, lets what is under way end for a while, and stops.`

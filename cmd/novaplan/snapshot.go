@@ -19,11 +19,12 @@ func newSnapshot(c *cli.Context) *cobra.Command {
 		func(ask *wire.Ask) {
 			ask.Name = name
 		})
-	cmd.Long = `Snapshot copies the root disk of an instance into an image. The guest isn't stopped: with an agent in it, its file systems
-are frozen for a moment; without one the copy is what a power cut would leave.
+	cmd.Long = `Snapshot copies the root disk of an instance into an image. The guest isn't stopped: with an agent in
+it, its file systems are frozen for a moment; without one the copy is what a power cut would leave.
 
-An instance boots from it by image = snapshot.NAME, with a block snapshot "NAME" in the spec, which also keeps it from then on. A
-snapshot that no block keeps stays until -discard. The backups that backup blocks of instances want are snapshots too.`
+An instance boots from it by image = snapshot.NAME, with a block snapshot "NAME" in the spec, which also keeps it from
+then on. A snapshot that no block keeps stays until -discard. The backups that backup blocks of instances want are
+snapshots too.`
 	cmd.Example = `  novaplan snapshot -name before_pg17 'instance.db["primary"]'
   novaplan snapshot -list
   novaplan snapshot -discard before_pg17`

@@ -22,8 +22,8 @@ func newStatus(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status [DIR]",
 		Short: "Show hosts, instances, and what is pending",
-		Long: `Status looks at the hosts and shows what is there: hosts with what is used of what may be promised at their
-ratios, instances with host, state and address, operations that are not finished, and the trash. While another
+		Long: `Status looks at the hosts and shows what is there: hosts with what is used of what may be promised at
+their ratios, instances with host, state and address, operations that are not finished, and the trash. While another
 command works here, it says so, and what each instance is going through. With a server, no spec is needed here: the one
 in force counts. When none of its members leads, one of them tells what it knows.`,
 		Example: `  novaplan status

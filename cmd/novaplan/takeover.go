@@ -25,9 +25,10 @@ func newTakeover(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "takeover [DIR]",
 		Short: "Rebuild a lost record from what runs on the hosts",
-		Long: `Takeover makes the hosts of the spec this folder's, whoever claimed them before, and rebuilds the record from what
-is stamped on their guests, and written in pools beside snapshots, volumes and the images of shelved instances. It is for a lost or
-outdated .novaplan folder. Guests run on untouched. Files that nothing explains are left alone, and named.
+		Long: `Takeover makes the hosts of the spec this folder's, whoever claimed them before, and rebuilds the record
+from what is stamped on their guests, and written in pools beside snapshots, volumes and the images of shelved
+instances. It is for a lost or outdated .novaplan folder. Guests run on untouched. Files that nothing explains are left
+alone, and named.
 
 A host that doesn't answer may hold guests that nobody knows of then. Until a later takeover has seen it nothing new is
 created, so that no guest exists twice and no address is given away twice. Name it with -host-gone when it is off for

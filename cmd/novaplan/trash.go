@@ -23,8 +23,8 @@ func newTrash(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trash",
 		Short: "List what is in the trash and how to bring it back, or delete it now",
-		Long: `Trash lists disks of instances that were terminated or got others, deleted volumes and discarded snapshots: what their files take, where
-they are, until when they are kept, and the command that brings each back.
+		Long: `Trash lists disks of instances that were terminated or got others, deleted volumes and discarded
+snapshots: what their files take, where they are, until when they are kept, and the command that brings each back.
 
 novaplan trash purge deletes them before their time.`,
 		Example: `  novaplan trash
@@ -68,8 +68,9 @@ func newPurge(c *cli.Context, simulate *bool, host *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "purge [ADDRESS|NAME]",
 		Short: "Delete what is in the trash now, after asking for its name",
-		Long: `Purge deletes what the trash has of one address, one thing in it by its name in novaplan trash, all that is on one host, or everything. Nothing
-brings it back. To confirm that, type the name of what goes: the address, the host, or the fleet. The history keeps who did.
+		Long: `Purge deletes what the trash has of one address, one thing in it by its name in novaplan trash, all that
+is on one host, or everything. Nothing brings it back. To confirm that, type the name of what goes: the address, the
+host, or the fleet. The history keeps who did.
 
 What something still stands on is kept. What is on a host that doesn't answer is deleted as soon as it does.`,
 		Example: `  novaplan trash purge instance.db

@@ -15,9 +15,9 @@ func newUndelete(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "undelete ADDRESS...",
 		Short: "Bring terminated instances and deleted volumes back, with what their disks hold",
-		Long: `Undelete brings instances back whose disks are still in the trash: with the same disks, hardware addresses and, when nobody else
-has them by now, IP addresses. Volumes that were deleted with them come along, and are attached by the next apply; a volume also comes
-back alone. novaplan trash lists what there is, and until when.
+		Long: `Undelete brings instances back whose disks are still in the trash: with the same disks, hardware
+addresses and, when nobody else has them by now, IP addresses. Volumes that were deleted with them come along, and are
+attached by the next apply; a volume also comes back alone. novaplan trash lists what there is, and until when.
 
 What an instance or a volume is, the spec says: put its block back first. Without it, undelete shows what to write.`,
 		Example: `  novaplan undelete instance.db

@@ -21,15 +21,15 @@ func newWatch(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "watch [DIR]",
 		Short: "Apply the spec whenever it is saved",
-		Long: `Watch applies the spec in a folder whenever it is saved and settled: editors may rename, git may check out hundreds
-of files, a mount may come and go. A spec with mistakes changes nothing: the last good one stays in force. So does
-an empty folder; only novaplan destroy ends what was applied.
+		Long: `Watch applies the spec in a folder whenever it is saved and settled: editors may rename, git may check
+out hundreds of files, a mount may come and go. A spec with mistakes changes nothing: the last good one stays in force.
+So does an empty folder; only novaplan destroy ends what was applied.
 
 What goes without a question is set by -auto-apply: safe (the default) is everything but what terminates, rebuilds,
-restarts or interrupts a guest, detaches or deletes a volume, or discards a snapshot; all is everything; none is nothing but backups,
-images to be kept ready, and the end of resizes that nobody confirmed. More than -max-changes or -max-percent of the
-instances, whichever is more, are never changed without a question, whatever the setting; creations and drains don't
-count. What waits for an answer is shown: type yes to do it, or save something else.
+restarts or interrupts a guest, detaches or deletes a volume, or discards a snapshot; all is everything; none is nothing
+but backups, images to be kept ready, and the end of resizes that nobody confirmed. More than -max-changes or
+-max-percent of the instances, whichever is more, are never changed without a question, whatever the setting; creations
+and drains don't count. What waits for an answer is shown: type yes to do it, or save something else.
 
 A save while an earlier one is being carried out takes its place: what was not begun is withdrawn, what runs is
 finished. Ctrl-C ends it as it ends apply.

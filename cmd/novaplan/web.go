@@ -18,9 +18,9 @@ func newWeb(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "web",
 		Short: "Print a link that logs a browser in to the server's page",
-		Long: `Web prints the address of the server's page with a login that works once, within ten minutes (console_ttl in
-server.hcl). The browser gets your name and role. Its session ends after twelve hours (session_lifetime), or
-earlier with your token or certificate.`,
+		Long: `Web prints the address of the server's page with a login that works once, within ten minutes (console_ttl
+in server.hcl). The browser gets your name and role. Its session ends after twelve hours (session_lifetime), or earlier
+with your token or certificate.`,
 		Example: `  novaplan web
   novaplan web -addr https://alpha.example.org:8440`,
 		Args: cli.MaxArgs(0, "no arguments"),
@@ -79,8 +79,8 @@ func newWebRevoke(c *cli.Context) *cobra.Command {
 	return &cobra.Command{
 		Use:   "revoke ID",
 		Short: "End a browser's session or an unused link at once; for admins",
-		Long: `Revoke ends a session, with its open consoles and the console links made in it, or an unused link, which may
-also be given whole. The token or certificate behind it stays valid.`,
+		Long: `Revoke ends a session, with its open consoles and the console links made in it, or an unused link, which
+may also be given whole. The token or certificate behind it stays valid.`,
 		Example: "  novaplan web revoke 3f9a1c2b7d10",
 		Args:    cli.OneArg("the id of a session or link; novaplan web list shows them"),
 		RunE: func(cmd *cobra.Command, args []string) error {

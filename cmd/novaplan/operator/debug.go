@@ -27,10 +27,10 @@ func newDebug(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "debug",
 		Short: "Collect what helps to find out what is wrong, without secrets",
-		Long: `Debug asks a server for all that may explain its behaviour and writes one file: members, status, operations, history,
-settings, metrics, and on the server's own machine its goroutines and memory. Secrets aren't in it, not even sealed; names and
-addresses of hosts and instances are. What a server can't answer is noted in the bundle; when nobody leads, one member tells
-what it knows.`,
+		Long: `Debug asks a server for all that may explain its behaviour and writes one file: members, status,
+operations, history, settings, metrics, and on the server's own machine its goroutines and memory. Secrets aren't in it,
+not even sealed; names and addresses of hosts and instances are. What a server can't answer is noted in the bundle; when
+nobody leads, one member tells what it knows.`,
 		Example: "  novaplan operator debug -out debug.tar.gz",
 		Args:    cli.MaxArgs(0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -33,9 +33,9 @@ func newMove(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "move [DIR] -to ADDRESS -out FILE",
 		Short: "Move the record of a folder to servers",
-		Long: `Move saves the record that is kept beside a spec, and closes it for good: commands there name the servers afterwards
-instead of changing anything. Start the first server with novaplan server -restore FILE; guests run on untouched. The key of the
-folder's secrets, if it has any, becomes the servers' secrets_key.
+		Long: `Move saves the record that is kept beside a spec, and closes it for good: commands there name the servers
+afterwards instead of changing anything. Start the first server with novaplan server -restore FILE; guests run on
+untouched. The key of the folder's secrets, if it has any, becomes the servers' secrets_key.
 
 To take it back before a server was started, remove the file "moved" in .novaplan.`,
 		Example: "  novaplan operator move -to https://alpha.example.org:8440 -out fleet.snapshot",

@@ -79,9 +79,9 @@ func newRemovePeer(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove-peer -id MEMBER",
 		Short: "Take a member out for good",
-		Long: `Remove-peer takes a member out of the cluster. Dead members are taken out by themselves after a while as long as three are
-left; this is for one that won't come back, or that is to be taken away. It never votes again under its data folder: to
-bring the machine back, empty that and start the server.`,
+		Long: `Remove-peer takes a member out of the cluster. Dead members are taken out by themselves after a while as
+long as three are left; this is for one that won't come back, or that is to be taken away. It never votes again under
+its data folder: to bring the machine back, empty that and start the server.`,
 		Example: "  novaplan operator raft remove-peer -id gamma",
 		Args:    cli.MaxArgs(0, "no arguments: the member is -id"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -22,8 +22,9 @@ func newSettings(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "settings",
 		Short: "What the servers do without asking",
-		Long: `Settings are how the servers behave: what of a watched folder (spec_dir) is applied unasked, how much at once, and what
-becomes of drift. They are in the record, so they are alike on all members and hold at once. novaplan watch has flags of its own.`,
+		Long: `Settings are how the servers behave: what of a watched folder (spec_dir) is applied unasked, how much at
+once, and what becomes of drift. They are in the record, so they are alike on all members and hold at once. novaplan
+watch has flags of its own.`,
 		Args: cli.NoSubcommand,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}

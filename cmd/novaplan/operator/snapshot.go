@@ -22,8 +22,8 @@ func newSnapshotSave(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "save FILE",
 		Short: "Save the record",
-		Long: `Save writes the whole record to a file that sha256sum -c understands when it is unpacked. Secrets are in it sealed only:
-keep secrets_key elsewhere.`,
+		Long: `Save writes the whole record to a file that sha256sum -c understands when it is unpacked. Secrets are in
+it sealed only: keep secrets_key elsewhere.`,
 		Example: "  novaplan operator snapshot save fleet.snapshot",
 		Args:    cli.OneArg("the file to write"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -59,9 +59,9 @@ func newSnapshotRestore(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Put a saved record in the present one's place",
-		Long: `Restore replaces the record on all servers. What was applied since it was saved is forgotten, not undone: guests that
-came since run on, and the next plan shows them. Run novaplan takeover afterwards: until then nothing in the trash is deleted or can be
-undeleted. To begin new servers with a saved record, use novaplan server -restore.`,
+		Long: `Restore replaces the record on all servers. What was applied since it was saved is forgotten, not undone:
+guests that came since run on, and the next plan shows them. Run novaplan takeover afterwards: until then nothing in the
+trash is deleted or can be undeleted. To begin new servers with a saved record, use novaplan server -restore.`,
 		Example: "  novaplan operator snapshot restore fleet.snapshot",
 		Args:    cli.OneArg("the file to read"),
 		RunE: func(cmd *cobra.Command, args []string) error {

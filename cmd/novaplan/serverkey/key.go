@@ -16,8 +16,9 @@ func NewCommand(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "key -out FILE",
 		Short: "Make the key that the servers' secrets are sealed with",
-		Long: `Key makes a random key for secrets_key. All members get the same file, mode 0600, and nobody else: whoever has it and the
-record can read the secrets in specs. A single server makes its own. To change it later, see rotate.`,
+		Long: `Key makes a random key for secrets_key. All members get the same file, mode 0600, and nobody else:
+whoever has it and the record can read the secrets in specs. A single server makes its own. To change it later, see
+rotate.`,
 		Example: "  novaplan server key -out secrets.key",
 		Args:    cli.MaxArgs(0, "no arguments: the file is -out"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -10,21 +10,24 @@ import (
 	"github.com/novaplan/novaplan/cmd/novaplan/cli"
 )
 
-const rotateLong = `Rotate changes the key of secrets, in steps, so that every server can open what another one sealed at any moment:
+const rotateLong = `Rotate changes the key of secrets, in steps, so that every server can open what another one sealed
+at any moment:
 
   1. rotate -add adds a new key that only opens. Copy the file to all servers.
-  2. When all have it, rotate -use lets it seal; the old one opens only. Copy the file to all servers, then novaplan apply
-     seals every secret of the spec anew.
-  3. rotate -drop removes the old keys, as soon as nothing in force and no pending plan needs them, and no server in contact
-     seals with one: the record is asked, a server's (-addr, NOVAPLAN_ADDR) or that of a folder (-dir). FILE.dropped keeps what was there. Copy the file to all servers.
+  2. When all have it, rotate -use lets it seal; the old one opens only. Copy the file to all servers, then
+     novaplan apply seals every secret of the spec anew.
+  3. rotate -drop removes the old keys, as soon as nothing in force and no pending plan needs them, and no server in
+     contact seals with one: the record is asked, a server's (-addr, NOVAPLAN_ADDR) or that of a folder (-dir).
+     FILE.dropped keeps what was there. Copy the file to all servers.
 
 A copy counts when the server has read it: at once where secrets_key names a file in place, after a restart where it is
-a credential of systemd's (${credentials}), which are copied when the service starts. A single server takes -add -use at once.
+a credential of systemd's (${credentials}), which are copied when the service starts. A single server takes -add -use at
+once.
 
 Without -compare no secret looks changed, because they are compared by the old key's HMAC still: whoever has the old key
-can go on testing guesses of a secret against the record, also after -drop. If the old key was stolen, use -add -compare:
-all secrets look changed once. Guests are left alone; a plan shows their user data as changed and warns that they read it at
-first boot only. A stolen key opened all that it had sealed: change those secrets too.`
+can go on testing guesses of a secret against the record, also after -drop. If the old key was stolen, use -add
+-compare: all secrets look changed once. Guests are left alone; a plan shows their user data as changed and warns that
+they read it at first boot only. A stolen key opened all that it had sealed: change those secrets too.`
 
 // rotateFlags are the flags of rotate.
 type rotateFlags struct {

@@ -14,8 +14,8 @@ func newShow(c *cli.Context) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show FILE",
 		Short: "List the keys in a file, and what each is for",
-		Long: `Show lists the keys in a file by names that give nothing away of them: the one that seals; one that waits until it is used,
-and opens; older ones, which open what they sealed. It tells whether two servers have the same file.`,
+		Long: `Show lists the keys in a file by names that give nothing away of them: the one that seals; one that waits
+until it is used, and opens; older ones, which open what they sealed. It tells whether two servers have the same file.`,
 		Args: cli.OneArg("the file of the key"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			key, err := seal.LoadFile(args[0])

@@ -21,8 +21,8 @@ func newCABrowser(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "browser",
 		Short: "Write the authority's certificate in a form that browsers accept: " + caBrowserFile,
-		Long: `Browser writes ca-browser.crt, which people import as an authority so that their browser trusts the servers.
-Browsers don't understand how ca.pem is tied to its fleet, and reject the servers if it is imported instead.
+		Long: `Browser writes ca-browser.crt, which people import as an authority so that their browser trusts the
+servers. Browsers don't understand how ca.pem is tied to its fleet, and reject the servers if it is imported instead.
 Servers and their certificates stay as they are.
 
 The file is valid for TLS only. If domains limit it, here or in ca.pem, it covers no IP addresses but loopback and

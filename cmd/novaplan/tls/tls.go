@@ -18,9 +18,9 @@ func NewCommand(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tls",
 		Short: "Certificates for servers and for who calls them",
-		Long: `TLS makes the certificates of a fleet's servers. One authority signs them all: keep ca-key.pem where only you
-can read it, not on the servers. Each server gets ca.pem, its own certificate and its own key; people and
-programs get ca.pem and a token, or a certificate with a role.`,
+		Long: `TLS makes the certificates of a fleet's servers. One authority signs them all: keep ca-key.pem where only
+you can read it, not on the servers. Each server gets ca.pem, its own certificate and its own key; people and programs
+get ca.pem and a token, or a certificate with a role.`,
 		Example: `  novaplan tls ca create                                  # once per fleet: ca.pem, ca-key.pem
   novaplan tls cert create -server alpha -dns alpha.example.org -ip 10.0.0.1
   novaplan tls cert create -client alice -role operator

@@ -19,8 +19,9 @@ func NewCommand(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "token",
 		Short: "Make, list and revoke the tokens of a server",
-		Long: `Tokens let programs and people use a server: NOVAPLAN_TOKEN holds one. A viewer reads everything, plans included;
-an operator changes the fleet; an admin makes tokens and keeps the servers. The server has only a hash of each.`,
+		Long: `Tokens let programs and people use a server: NOVAPLAN_TOKEN holds one. A viewer reads everything, plans
+included; an operator changes the fleet; an admin makes tokens and keeps the servers. The server has only a hash of
+each.`,
 		Args: cli.MaxArgs(0, "a subcommand"),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -33,8 +34,8 @@ func newBootstrap(c *cli.Context) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bootstrap",
 		Short: "Make the first token, an admin's; once",
-		Long: `Bootstrap makes the first token. It works once, for root or the server's user on its machine, through its socket, or
-with an admin's certificate.`,
+		Long: `Bootstrap makes the first token. It works once, for root or the server's user on its machine, through its
+socket, or with an admin's certificate.`,
 		Example: "  novaplan token bootstrap -addr /var/lib/novaplan/sock",
 		Args:    cli.MaxArgs(0, "no argument"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
