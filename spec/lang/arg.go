@@ -71,7 +71,12 @@ func (a *arg) evaluate() (cty.Value, bool) {
 	if a.ev.cancelled() {
 		return cty.DynamicVal, false
 	}
+	budget := a.ev.budget
 	v, diags := a.ev.evaluate(a.expr, a.context())
+	for diags.HasErrors() && a.ev.widen(diags) {
+		a.ctx, a.ev.budget = a.ev.borrow(a.context(), a.refs), budget
+		v, diags = a.ev.evaluate(a.expr, a.ctx)
+	}
 	if diags.HasErrors() {
 		a.failed = true
 		a.report(diags)
@@ -86,6 +91,10 @@ func (a *arg) report(diags hcl.Diagnostics) {
 	secret := a.sensitiveRefs()
 	reported := map[string]bool{}
 	for _, d := range diags {
+		if k, _ := a.ev.indexedKind(d); k != nil && a.ev.catalog.silent {
+			a.ev.errors++
+			continue
+		}
 		if d.Subject != nil {
 			key := d.Subject.String() + d.Summary
 			if reported[key] {
@@ -323,7 +332,7 @@ func (a *arg) directReference(t hcl.Traversal, kind string) (addr spec.Address, 
 	if !isName {
 		return "", false, false
 	}
-	b := a.ev.kinds[kind].byLabel[label]
+	b := a.ev.kinds[kind].find(label)
 	if b == nil {
 		return "", false, false
 	}
@@ -375,13 +384,13 @@ func (a *arg) referenceValue(v cty.Value, kind string) (spec.Address, bool) {
 
 // referenceHint suggests the reference that the user probably meant by the string s.
 func (a *arg) referenceHint(k *kindBlocks, s string) string {
-	if k.byLabel[s] != nil {
+	if k.find(s) != nil {
 		return a.unquoteHint(spec.NewAddress(k.kind.name(), s))
 	}
 	if addr, err := spec.ParseAddress(s); err == nil && addr.Kind() == k.kind.name() {
 		return a.unquoteHint(addr)
 	}
-	for _, b := range k.list {
+	for _, b := range k.visible() {
 		if b.repeat == byKey {
 			if _, ok := slices.BinarySearch(b.keys, s); ok {
 				return a.unquoteHint(b.address.Key(s))
@@ -394,6 +403,7 @@ func (a *arg) referenceHint(k *kindBlocks, s string) string {
 // unquoteHint shows how to write addr as a reference instead of a string. JSON needs an interpolation, since it quotes
 // everything.
 func (a *arg) unquoteHint(addr spec.Address) string {
+	addr = addr.Local()
 	if strings.HasSuffix(a.expr.Range().Filename, ".json") {
 		return fmt.Sprintf(" Write \"${%s}\".", addr)
 	}

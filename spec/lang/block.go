@@ -48,6 +48,8 @@ type block struct {
 	count    int         // byCount
 	elements any         // the decoded elements, a []T
 	cached   *cty.Value
+	// addresses holds the addresses of the elements, for a block of the catalog only.
+	addresses []spec.Address
 }
 
 // size returns how many elements the block has.
@@ -62,6 +64,9 @@ func (b *block) size() int {
 }
 
 func (b *block) elementAddress(i int) spec.Address {
+	if b.isShared() {
+		return b.addresses[i]
+	}
 	switch b.repeat {
 	case byCount:
 		return b.address.Index(i)
@@ -71,13 +76,13 @@ func (b *block) elementAddress(i int) spec.Address {
 	return b.address
 }
 
-// elementName returns the default name of element i: the label followed by the index or key. A host made with for_each
-// is named by its key alone.
+// elementName returns the default name of element i: the label followed by the index or key. A host or quota made with
+// for_each is named by its key alone.
 func (b *block) elementName(i int) string {
 	switch {
 	case b.repeat == byCount:
 		return b.label + "-" + strconv.Itoa(i)
-	case b.repeat == byKey && b.kind.name() == "host":
+	case b.repeat == byKey && (b.kind.name() == "host" || b.kind.name() == "quota"):
 		return b.keys[i]
 	case b.repeat == byKey:
 		return b.label + "-" + b.keys[i]
@@ -91,8 +96,8 @@ func sourceOf(r hcl.Range) spec.Source {
 	return spec.Source{File: r.Filename, Line: r.Start.Line}
 }
 
-// title returns the block's name for messages.
-func (b *block) title() string { return string(b.address) }
+// title returns the block's name for messages, as the folder writes it.
+func (b *block) title() string { return string(b.address.Local()) }
 
 // value returns what a reference to the whole block evaluates to.
 func (b *block) value(ev *evaluator) cty.Value {

@@ -92,7 +92,14 @@ func lookupElement[T any](ev *evaluator, addr spec.Address) *T {
 		return nil
 	}
 	k := ev.kinds[addr.Kind()]
-	if b := k.byLabel[addr.Label()]; b != nil && !b.failed {
+	if k == nil {
+		return nil
+	}
+	blocks := k.byLabel
+	if addr.Tenant() != ev.tenant {
+		blocks = k.shared
+	}
+	if b := blocks[addr.Label()]; b != nil && !b.failed {
 		list, _ := b.elements.([]T)
 		if b.repeat == once && len(list) == 1 {
 			return &list[0]

@@ -121,11 +121,12 @@ func (c *checker) checkFixedIP(i *spec.Instance, nic *spec.NIC, ip string) {
 	}
 	rng := c.fixedIPRange(i, nic)
 	reserved := network.Reserved(addr)
+	cidr, _ := netip.ParsePrefix(network.CIDR) // An invalid one, from a damaged catalog, contains nothing.
 	switch {
 	case network.CIDR == "":
 		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
 			fmt.Sprintf("%s has no cidr, so that %s can't have the address %s in it.", network.Address, i.Address, ip))
-	case !netip.MustParsePrefix(network.CIDR).Contains(addr):
+	case !cidr.Contains(addr):
 		c.ev.errorOnce(rng, "Invalid value for fixed_ip",
 			fmt.Sprintf("%s of %s isn't in %s of %s.", ip, i.Address, network.CIDR, network.Address))
 	case ip == network.Gateway:

@@ -29,14 +29,15 @@ func (ev *evaluator) checkPools(s *spec.Spec) {
 const libvirtImageDir = "/var/lib/libvirt/images"
 
 // describePools returns the parts of a "Missing pool" message: all pools, the first pool, and advice for disks that
-// predate the pool blocks. The advice is empty if a pool covers libvirt's default directory.
+// predate the pool blocks. The advice is empty if a pool covers libvirt's default directory, and for a
+// tenant.
 func describePools(s *spec.Spec) (all, first, before string) {
 	names := make([]string, len(s.Pools))
 	before = fmt.Sprintf(" Disks that were made while there was no pool block are in libvirt's own directory and "+
 		"stay there with pool \"libvirt\" { path = %q } and pool = pool.libvirt.", libvirtImageDir)
 	for i := range s.Pools {
 		names[i] = string(s.Pools[i].Address)
-		if spec.CanonicalPath(s.Pools[i].Path) == libvirtImageDir {
+		if spec.CanonicalPath(s.Pools[i].Path) == libvirtImageDir || s.Tenant {
 			before = ""
 		}
 	}

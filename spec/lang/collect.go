@@ -13,6 +13,7 @@ import (
 type topLevelBlocks struct {
 	novaplan, scheduler, migration     []*block
 	variables, outputs, moved, removed []*block
+	quotas                             []*block
 }
 
 // allKinds returns the kinds of blocks that have addresses, in evaluation order: a kind comes before the kinds that
@@ -49,7 +50,7 @@ func topSchema() *hcl.BodySchema {
 	for _, k := range allKinds() {
 		s.Blocks = append(s.Blocks, hcl.BlockHeaderSchema{Type: k.name(), LabelNames: []string{"label"}})
 	}
-	for _, name := range []string{"variable", "output"} {
+	for _, name := range []string{"variable", "output", "quota"} {
 		s.Blocks = append(s.Blocks, hcl.BlockHeaderSchema{Type: name, LabelNames: []string{"name"}})
 	}
 	for _, name := range sortedKeys(unlabelledBlocks) {
@@ -117,7 +118,7 @@ func (c *topLevelBlocks) collectBlock(
 	b := &block{def: def}
 	noLabel := unlabelledBlocks[typ]
 	_, isKind := ev.kinds[typ]
-	if !noLabel && !isKind && typ != "variable" && typ != "output" {
+	if !noLabel && !isKind && typ != "variable" && typ != "output" && typ != "quota" {
 		ev.errorf(typeRng, "Unsupported block", "There is no block of type %q.%s", typ, didYouMean(typ, blockNames()))
 		return
 	}
@@ -162,6 +163,9 @@ func (c *topLevelBlocks) addBlock(ev *evaluator, typ string, b *block, body hcl.
 	case "output":
 		read(outputTable.sch)
 		c.outputs = append(c.outputs, b)
+	case "quota":
+		read(quotaTable.sch)
+		c.quotas = append(c.quotas, b)
 	case "locals":
 		ev.collectLocals(body)
 	default:

@@ -15,4 +15,7 @@
 // A reference to a block evaluates to an object that carries the block's address (objects.go), so references can be
 // indexed dynamically and passed through locals. Attributes that only name a block, such as depends_on and those of
 // moved, are read as addresses and never evaluated.
+//
+// A folder can refer to the blocks that other stacks share (catalog.go). One that uses another stack's hosts is a
+// tenant, and its addresses get a prefix (tenant.go).
 package lang

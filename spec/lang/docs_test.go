@@ -26,6 +26,7 @@ func documented() map[string]struct {
 		"novaplan": {settingsTable.doc, settingsTable.sch}, "variable": {variableTable.doc, variableTable.sch},
 		"output": {outputTable.doc, outputTable.sch}, "scheduler": {schedulerTable.doc, schedulerTable.sch},
 		"migration": {migrationTable.doc, migrationTable.sch},
+		"quota":     {quotaTable.doc, quotaTable.sch},
 		"moved":     {"", movedTable.sch}, "removed": {"", removedTable.sch},
 		"zone": {zoneTable.doc, zoneTable.sch}, "host": {hostTable.doc, hostTable.sch},
 		"aggregate": {aggregateTable.doc, aggregateTable.sch},

@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -39,10 +40,13 @@ type evaluator struct {
 	locals    map[string]*local
 	localList []*local
 	outputs   []*output
+	quotas    []*block
 	kinds     map[string]*kindBlocks
 	path      []pathNode // the nodes being evaluated, outermost first
 	// currentField is the block attribute whose references are being resolved, or nil. Hints use its type.
 	currentField *fieldInfo
+	tenant       string // the prefix of the folder's addresses; "" for the host stack
+	catalog      catalogState
 	files        map[string]*hcl.File // the sources, for inspecting how a value is spelled; see Folder.Files
 }
 
@@ -51,7 +55,8 @@ type kindBlocks struct {
 	kind    kind
 	list    []*block // spec order
 	byLabel map[string]*block
-	pending int // number of blocks not yet evaluated
+	shared  map[string]*block // the blocks of other stacks by label, once the catalog is adopted
+	pending int               // number of blocks not yet evaluated
 }
 
 // local is one local value.
@@ -221,10 +226,11 @@ func (ev *evaluator) context(refs []hcl.Traversal) *hcl.EvalContext {
 			partial.Variables[root] = v
 		}
 	}
-	if partial != nil {
-		return partial
+	ctx := cmp.Or(partial, ev.base)
+	if ev.catalog.adopted && ev.tenant == "" {
+		return ev.borrow(ctx, refs)
 	}
-	return ev.base
+	return ctx
 }
 
 // rootValue returns the value of a root name such as "flavor". If some of its blocks aren't evaluated yet, complete is
@@ -239,7 +245,7 @@ func (ev *evaluator) rootValue(root string, refs []hcl.Traversal) (v cty.Value, 
 	}
 	attrs := map[string]cty.Value{}
 	if k.pending == 0 {
-		for _, b := range k.list {
+		for _, b := range ev.blocksOfKind(k) {
 			attrs[b.label] = b.value(ev)
 		}
 		return cty.ObjectVal(attrs), true, true
@@ -249,12 +255,20 @@ func (ev *evaluator) rootValue(root string, refs []hcl.Traversal) (v cty.Value, 
 			continue
 		}
 		if label, ok := stepName(t, 1); ok {
-			if b := k.byLabel[label]; b != nil {
+			if b := k.find(label); b != nil {
 				attrs[label] = b.value(ev)
 			}
 		}
 	}
 	return cty.ObjectVal(attrs), false, true
+}
+
+// blocksOfKind returns the blocks that a reference to a whole kind stands for.
+func (ev *evaluator) blocksOfKind(k *kindBlocks) []*block {
+	if ev.tenant == "" {
+		return k.list
+	}
+	return k.visible()
 }
 
 func (ev *evaluator) localRoot(refs []hcl.Traversal) (v cty.Value, complete, known bool) {

@@ -1,6 +1,7 @@
 package lang
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,11 @@ func (ev *evaluator) evalFolder(c *topLevelBlocks, in *inputs, version string, s
 		}
 		return a.rng.Start.Byte - b.rng.Start.Byte
 	})
+	mayBeTenant := ev.catalog.fetch != nil && !ev.hasHosts()
+	if mayBeTenant {
+		ev.decodeIdentity(c, version, s)
+		ev.decideTenant(c, s)
+	}
 	for _, l := range ev.localList {
 		ev.evalLocal(l)
 	}
@@ -35,12 +41,21 @@ func (ev *evaluator) evalFolder(c *topLevelBlocks, in *inputs, version string, s
 		}
 	}
 	ev.assembleSpec(s)
-	ev.decodeSettings(c, version, s)
+	if !mayBeTenant {
+		ev.decodeIdentity(c, version, s)
+	}
+	if s.Fleet == "" && s.Tenant {
+		s.Fleet = ev.catalog.spec.Fleet
+	}
+	s.Fleet = cmp.Or(s.Fleet, "default")
+	ev.decodeSettings(c, s)
+	s.Quotas = ev.evalQuotas(c.quotas)
 	ev.declareOutputs(c.outputs)
 	s.Moved = ev.evalMoved(c.moved)
 	s.Removed = ev.evalRemoved(c.removed, s.Moved)
 	ev.checkOutputs(s)
 	ev.checkFolder(s)
+	ev.checkStack(c, s)
 }
 
 // assembleSpec puts the evaluated blocks into spec order.
@@ -84,9 +99,9 @@ func gatherElements[T any](ev *evaluator, kind string) []T {
 	return all
 }
 
-// decodeSettings decodes the blocks that a folder has once.
-func (ev *evaluator) decodeSettings(c *topLevelBlocks, version string, s *spec.Spec) {
-	s.Fleet, s.Stack = "default", "default"
+// decodeIdentity decodes the novaplan block. It leaves an unset fleet empty.
+func (ev *evaluator) decodeIdentity(c *topLevelBlocks, version string, s *spec.Spec) {
+	s.Stack = spec.DefaultStack
 	if b := ev.singleBlock(c.novaplan, "novaplan"); b != nil {
 		decodeOne(ev, b, settingsTable, s)
 		if item := b.content.attr(settingsTable.sch, "required_version"); item != nil && s.RequiredVersion != "" {
@@ -94,6 +109,10 @@ func (ev *evaluator) decodeSettings(c *topLevelBlocks, version string, s *spec.S
 			a.checkVersion(s.RequiredVersion, version)
 		}
 	}
+}
+
+// decodeSettings decodes the other blocks that a folder has once.
+func (ev *evaluator) decodeSettings(c *topLevelBlocks, s *spec.Spec) {
 	if b := ev.singleBlock(c.scheduler, "scheduler"); b != nil {
 		s.Scheduler.Source = b.source()
 		decodeOne(ev, b, schedulerTable, &s.Scheduler)
@@ -117,10 +136,11 @@ func (ev *evaluator) checkFolder(s *spec.Spec) {
 	ev.checkHosts(s)
 	ev.checkAddresses(s)
 	ev.warnSharedAddresses(s)
-	ev.checkPools(s)
-	ev.checkVolumes(s)
-	ev.checkSecurity(s)
-	ev.checkImages(s)
+	all := ev.withCatalog(s)
+	ev.checkPools(all)
+	ev.checkVolumes(all)
+	ev.checkSecurity(all)
+	ev.checkImages(all)
 	ev.checkDependencies(s)
 	ev.warnDrainByFlag(s)
 }

@@ -15,7 +15,8 @@ type Graph struct {
 	Edges []GraphEdge
 }
 
-// GraphNode is a block, a variable, a local value or an output.
+// GraphNode is a block, a variable, a local value or an output. Names are those that the folder writes, without a
+// tenant's prefix. A block that another stack shares has no Source.
 type GraphNode struct {
 	Name   string // "instance.web", "local.hosts", "var.drain"
 	Source spec.Source
@@ -27,7 +28,7 @@ type GraphEdge struct{ From, To string }
 // Graph returns the references of the folder, nodes in spec order. A reference to a whole kind
 // (zone[each.value]) is an edge to each of its blocks.
 func (f *Folder) Graph() Graph {
-	g := graphBuilder{ev: f.ev, seen: map[GraphEdge]bool{}}
+	g := graphBuilder{ev: f.ev, seen: map[GraphEdge]bool{}, shared: map[*block]bool{}}
 	for _, name := range sortedKeys(f.ev.variables) {
 		g.addNode("var."+name, f.ev.variables[name].rng)
 	}
@@ -41,6 +42,10 @@ func (f *Folder) Graph() Graph {
 			g.addContent(b.title(), b.content, k.schema())
 		}
 	}
+	for _, b := range f.ev.quotas {
+		g.addNode(b.title(), b.def)
+		g.addContent(b.title(), b.content, quotaTable.sch)
+	}
 	for _, o := range f.ev.outputs {
 		g.addNode("output."+o.name, o.rng)
 		g.addRefs("output."+o.name, o.value.refs)
@@ -50,8 +55,9 @@ func (f *Folder) Graph() Graph {
 
 type graphBuilder struct {
 	Graph
-	ev   *evaluator
-	seen map[GraphEdge]bool
+	ev     *evaluator
+	seen   map[GraphEdge]bool
+	shared map[*block]bool
 }
 
 func (g *graphBuilder) addNode(name string, rng hcl.Range) {
@@ -84,11 +90,21 @@ func (g *graphBuilder) addRefs(from string, refs []hcl.Traversal) {
 			}
 		case isKind && named:
 			g.addEdge(from, string(spec.NewAddress(root, name)))
+			g.addShared(k.find(name))
 		case isKind:
-			for _, b := range k.list {
+			for _, b := range g.ev.blocksOfKind(k) {
 				g.addEdge(from, b.title())
+				g.addShared(b)
 			}
 		}
+	}
+}
+
+// addShared adds a node for b, once, if it is a block of another stack.
+func (g *graphBuilder) addShared(b *block) {
+	if b != nil && b.isShared() && !g.shared[b] {
+		g.shared[b] = true
+		g.Nodes = append(g.Nodes, GraphNode{Name: b.title()})
 	}
 }
 

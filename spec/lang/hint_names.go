@@ -79,13 +79,13 @@ func (ev *evaluator) valueHint(word string) string {
 
 func (ev *evaluator) blockHint(k *kindBlocks, word string) string {
 	kind := k.kind.name()
-	if k.byLabel[word] != nil {
+	if k.find(word) != nil {
 		return fmt.Sprintf(" Write %s.", spec.NewAddress(kind, word))
 	}
 	var labels []string
-	for _, b := range k.list {
+	for _, b := range k.visible() {
 		if b.repeat == byKey && slices.Contains(b.keys, word) {
-			return fmt.Sprintf(" Write %s.", b.address.Key(word))
+			return fmt.Sprintf(" Write %s.", b.address.Local().Key(word))
 		}
 		labels = append(labels, b.label)
 	}

@@ -39,6 +39,7 @@ func (a *arg) readImageSource(i *spec.Image) {
 	case strings.Contains(s, "://"):
 		a.invalid("The source of an image is an http or https URL or the path of a file, this is %q.", s)
 	}
+	a.checkTenantImage(s)
 	i.Location, i.Written = filepath.Clean(s), filepath.Clean(s)
 	if !platform.Rooted(s) {
 		i.Location = filepath.Join(a.ev.dir, s)

@@ -39,6 +39,7 @@ var flavorTable = (&table[spec.Flavor]{
 		textMapField("extra_specs", func(f *spec.Flavor) *map[string]string { return &f.ExtraSpecs }).
 			withDoc("requirements on the host, with Nova's keys and operators").
 			withCheck(func(a *arg, f *spec.Flavor) { a.checkExtraSpecs(f.ExtraSpecs) }),
+		sharedField(func(f *spec.Flavor) *spec.Sharing { return &f.Sharing }),
 	},
 	newValue:    func(b *block) spec.Flavor { return spec.Flavor{Source: b.source()} },
 	setIdentity: func(f *spec.Flavor, a spec.Address, name string) { f.Address, f.Name = a, orDefault(f.Name, name) },
@@ -68,6 +69,7 @@ var imageTable = (&table[spec.Image]{
 		textMapField("properties", func(i *spec.Image) *map[string]string { return &i.Properties }).
 			withDoc("Nova's image properties, which select virtual hardware and suitable hosts").
 			withCheck(func(a *arg, i *spec.Image) { a.checkImageProperties(i) }),
+		sharedField(func(i *spec.Image) *spec.Sharing { return &i.Sharing }),
 	},
 	nested: []nestedBlock[spec.Image]{
 		nestBlock(blockInfo{name: "precache", max: 1,
@@ -106,6 +108,7 @@ var networkTable = (&table[spec.Network]{
 			withDoc("name servers for the guests; these addresses are never assigned automatically"),
 		intField("mtu", 68, 65535, func(n *spec.Network) *int { return &n.MTU }).
 			withDefaultDoc("the bridge's").withDoc("maximum packet size"),
+		sharedField(func(n *spec.Network) *spec.Sharing { return &n.Sharing }),
 	},
 	newValue:    func(b *block) spec.Network { return spec.Network{Source: b.source()} },
 	setIdentity: func(n *spec.Network, a spec.Address, name string) { n.Address, n.Name = a, orDefault(n.Name, name) },
@@ -181,6 +184,7 @@ var groupTable = (&table[spec.ServerGroup]{
 		boolField("split_while_moving", func(g *spec.ServerGroup) *bool { return &g.SplitWhileMoving }).
 			withDefaultDoc("false").
 			withDoc("with affinity: lets the group span two hosts while it moves"),
+		sharedField(func(g *spec.ServerGroup) *spec.Sharing { return &g.Sharing }),
 	},
 	nested: []nestedBlock[spec.ServerGroup]{
 		nestBlock(blockInfo{name: "update", max: 1, doc: "limits rolling updates of the group"},
@@ -205,6 +209,7 @@ var keypairTable = (&table[spec.Keypair]{
 		textField("public_key", func(k *spec.Keypair) *string { return &k.PublicKey }).
 			mandatory().withDoc("a line in OpenSSH's format, often file(\"ops.pub\")").
 			withCheck(func(a *arg, k *spec.Keypair) { k.PublicKey = a.publicKey(k.PublicKey) }),
+		sharedField(func(k *spec.Keypair) *spec.Sharing { return &k.Sharing }),
 	},
 	newValue:    func(b *block) spec.Keypair { return spec.Keypair{Source: b.source()} },
 	setIdentity: func(k *spec.Keypair, a spec.Address, name string) { k.Address, k.Name = a, orDefault(k.Name, name) },

@@ -24,9 +24,12 @@ func nameField[T any](at func(*T) *string) field[T] {
 const unshownNameDoc = "name for readers of the spec and for expressions"
 
 var zoneTable = (&table[spec.Zone]{
-	kindName:    "zone",
-	doc:         "An availability zone. Hosts in no zone are in the zone named nova.",
-	fields:      []field[spec.Zone]{nameField(func(z *spec.Zone) *string { return &z.Name })},
+	kindName: "zone",
+	doc:      "An availability zone. Hosts in no zone are in the zone named nova.",
+	fields: []field[spec.Zone]{
+		nameField(func(z *spec.Zone) *string { return &z.Name }),
+		sharedField(func(z *spec.Zone) *spec.Sharing { return &z.Sharing }),
+	},
 	newValue:    func(b *block) spec.Zone { return spec.Zone{Source: b.source()} },
 	setIdentity: func(z *spec.Zone, a spec.Address, name string) { z.Address, z.Name = a, orDefault(z.Name, name) },
 	typ:         zoneType,
@@ -139,6 +142,7 @@ var hostTable = (&table[spec.Host]{
 			withDefaultDoc("0").withDoc("space reserved for the host itself in each local pool"),
 		textMapField("capabilities", func(h *spec.Host) *map[string]string { return &h.Capabilities }).
 			withDoc("overrides and adds to what the host reports: arch, hypervisor_type, ..."),
+		sharedField(func(h *spec.Host) *spec.Sharing { return &h.Sharing }),
 	}, ratioFields(func(h *spec.Host) *spec.Ratios { return &h.Ratios })...),
 	nested: []nestedBlock[spec.Host]{
 		nestBlock(blockInfo{name: "capacity", max: 1, doc: "overrides what the host reports"},

@@ -22,6 +22,7 @@ var securityGroupTable = (&table[spec.SecurityGroup]{
 		nameField(func(g *spec.SecurityGroup) *string { return &g.Name }).withDoc(unshownNameDoc),
 		textField("description", func(g *spec.SecurityGroup) *string { return &g.Description }).
 			withDoc("description for readers of the spec"),
+		sharedField(func(g *spec.SecurityGroup) *spec.Sharing { return &g.Sharing }),
 	},
 	nested: []nestedBlock[spec.SecurityGroup]{
 		ruleBlocks(spec.Ingress, "allows incoming connections; without this block none are allowed"),

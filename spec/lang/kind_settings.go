@@ -21,19 +21,22 @@ var settingsTable = (&table[spec.Spec]{
 	single:   true,
 	fields: []field[spec.Spec]{
 		textField("fleet", func(s *spec.Spec) *string { return &s.Fleet }).
-			withDefaultDoc(`"default"`).
+			withDefaultDoc(`"default"; in a tenant, the fleet's`).
 			withDoc("name under which hosts are claimed, so that no other fleet can change them").
 			withCheck(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Fleet) }),
 		textField("stack", func(s *spec.Spec) *string { return &s.Stack }).
-			withDefaultDoc(`"default"`).withDoc("owner of these blocks; a folder of another stack cannot remove them").
+			withDefaultDoc(`"default"`).withDoc("name of the stack that owns these blocks").
 			withCheck(func(a *arg, s *spec.Spec) { a.checkSettingName(s.Stack) }),
 		textField("required_version", func(s *spec.Spec) *string { return &s.RequiredVersion }).
 			withDoc("versions of novaplan that may read the spec, such as \">= 0.1\""),
 	},
 }).build("novaplan block")
 
+// isSettingName reports whether s can name a fleet or a stack.
+func isSettingName(s string) bool { return isWord(s) && len(s) <= 63 }
+
 func (a *arg) checkSettingName(s string) {
-	if !isWord(s) || len(s) > 63 {
+	if !isSettingName(s) {
 		a.invalid("%s has letters, digits, -, _ and ., at most 63, this is %q.", a.name, s)
 	}
 }

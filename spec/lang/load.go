@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/hashicorp/hcl/v2"
@@ -39,6 +40,10 @@ type Options struct {
 	Confined bool // refuse paths and links that lead out of the folder, except VarFiles
 	// Overlay replaces the content of spec and variable files that are in the folder, by name.
 	Overlay map[string][]byte
+	// Catalog returns what the fleet's stacks share, as made by stack.Catalog. It may be nil, or return nil, if that
+	// isn't known. Load calls it at most once, and only for a folder that names its stack and has no hosts, or that
+	// refers to a block that it doesn't declare. Load doesn't modify the result.
+	Catalog func() (*spec.Spec, error)
 
 	extraVarFile string // a misnamed file in the folder to read as an automatic variable file
 }
@@ -78,6 +83,9 @@ type loader struct {
 // error that Folder is only good for showing diagnostics and the graph. Cancelling ctx makes Load return promptly with
 // an error.
 func Load(ctx context.Context, dir string, opts Options) (*Folder, hcl.Diagnostics) {
+	if opts.Catalog != nil {
+		opts.Catalog = sync.OnceValues(opts.Catalog) // A folder may be evaluated several times.
+	}
 	ld := newLoader(ctx, dir, opts)
 	ld.bodies = equalBodies{}
 	f, diags := ld.loadFolder(dir)
@@ -139,6 +147,7 @@ func newEvaluator(ctx context.Context, dir string, opts Options) *evaluator {
 		variables: map[string]*variable{},
 		locals:    map[string]*local{},
 		kinds:     map[string]*kindBlocks{},
+		catalog:   catalogState{fetch: opts.Catalog, widened: map[hcl.Range]bool{}},
 	}
 	ev.budget = ev.lim.Iterations
 	for _, k := range allKinds() {

@@ -7,10 +7,11 @@ import (
 )
 
 // Locate returns the range of a block's attribute, or of the block's header if the attribute is omitted, so that later
-// stages can point to the source. It returns nil if the folder has no such block.
+// stages can point to the source. The address is that in the Spec, with a tenant's prefix. Locate returns nil if the
+// folder has no such block.
 func (f *Folder) Locate(address spec.Address, attribute string) *hcl.Range {
 	kind := f.ev.kinds[address.Kind()]
-	if kind == nil {
+	if kind == nil || address.Tenant() != f.ev.tenant {
 		return nil
 	}
 	b := kind.byLabel[address.Label()]

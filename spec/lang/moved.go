@@ -77,7 +77,7 @@ func (ev *evaluator) literalAddress(expr hcl.Expression, attribute string) (spec
 			fmt.Sprintf("There is no kind of block called %s.%s", kind, didYouMean(kind, sortedKeys(ev.kinds))))
 		return "", false
 	}
-	addr := spec.NewAddress(kind, label)
+	addr := spec.NewAddress(kind, label).In(ev.tenant)
 	if len(t) == 2 {
 		return addr, true
 	}
@@ -236,9 +236,9 @@ func isElement(a spec.Address) bool {
 func (ev *evaluator) suggestAddress(a spec.Address) string {
 	var addresses []string
 	for _, b := range ev.kinds[a.Kind()].list {
-		addresses = append(addresses, string(b.address))
+		addresses = append(addresses, b.title())
 	}
-	return didYouMean(string(a.Block()), addresses)
+	return didYouMean(string(a.Block().Local()), addresses)
 }
 
 // evalRemoved checks the removed blocks and returns them.
@@ -247,7 +247,11 @@ func (ev *evaluator) evalRemoved(blocks []*block, moves []spec.Moved) []spec.Rem
 	seen := map[spec.Address]hcl.Range{}
 	for _, b := range blocks {
 		var r removedBlock
+		before := ev.errors
 		removedTable.fill(ev, b.content, scope{block: b}, &r, allItems)
+		if ev.errors == before {
+			ev.checkTenantRemoval(b, r)
+		}
 		removedTable.checkRequired(ev, b.content, "a removed block")
 		if r.from == nil {
 			continue

@@ -70,7 +70,7 @@ func describeReference(v cty.Value) (string, bool) {
 		if t.Equals(typ) {
 			if !v.IsNull() && v.IsKnown() {
 				a, _ := v.GetAttr("address").Unmark()
-				return name + " " + a.AsString(), true
+				return name + " " + string(spec.Address(a.AsString()).Local()), true
 			}
 			return name, true
 		}

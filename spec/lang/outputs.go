@@ -137,7 +137,8 @@ func (ev *evaluator) checkOutputs(s *spec.Spec) {
 			}
 			if instances == cty.NilVal {
 				m := objectBuilder{
-					ev: ev, index: spec.NewIndex(s), cache: map[spec.Address]cty.Value{}, undecided: true,
+					ev: ev, index: spec.NewIndex(ev.withCatalog(s)), cache: map[spec.Address]cty.Value{},
+					undecided: true,
 				}
 				instances = m.buildBlocks()
 			}
@@ -183,21 +184,14 @@ func (f *Folder) Outputs(decided map[spec.Address]Decided) ([]OutputValue, hcl.D
 	kept, errors := ev.diags, ev.errors
 	ev.diags = nil
 	defer func() { ev.diags, ev.errors = kept, errors }()
-	ctx := ev.base.NewChild()
-	ctx.Variables = map[string]cty.Value{}
+	instances := map[string]cty.Value{}
 	var out []OutputValue
 	for _, o := range ev.outputs {
-		for _, t := range o.value.refs {
-			if t.RootName() == "instance" && ctx.Variables["instance"] == cty.NilVal {
-				ctx.Variables["instance"] = f.instancesValue(decided)
-			}
+		if len(instances) == 0 && usesInstances(o.value.refs) {
+			instances["instance"] = f.instancesValue(decided)
 		}
-		parent := ev.context(o.value.refs)
-		for name, v := range parent.Variables {
-			if _, ok := ctx.Variables[name]; !ok {
-				ctx.Variables[name] = v
-			}
-		}
+		ctx := ev.context(o.value.refs).NewChild()
+		ctx.Variables = instances
 		a := arg{ev: ev, expr: o.value.expr, rng: o.value.rng, name: "output." + o.name, refs: o.value.refs, ctx: ctx}
 		if v, ok := o.evaluate(&a); ok {
 			out = append(out, v)
@@ -232,8 +226,26 @@ func (o *output) evaluate(a *arg) (OutputValue, bool) {
 
 // instancesValue returns the value of the root name "instance" in outputs.
 func (f *Folder) instancesValue(decided map[spec.Address]Decided) cty.Value {
-	m := objectBuilder{ev: f.ev, index: spec.NewIndex(f.Spec), decided: decided, cache: map[spec.Address]cty.Value{}}
+	index := spec.NewIndex(f.ev.withCatalog(f.Spec))
+	for _, d := range decided {
+		if f.ev.tenant != "" && d.Host != "" && index.Hosts[d.Host] == nil {
+			index.Hosts[d.Host] = privateHost(d.Host)
+		}
+	}
+	m := objectBuilder{ev: f.ev, index: index, decided: decided, cache: map[spec.Address]cty.Value{}}
 	return m.buildBlocks()
+}
+
+// privateHost returns what a tenant knows of a host that isn't shared: its address, and the default name for that.
+func privateHost(a spec.Address) *spec.Host {
+	h := &spec.Host{Address: a, Name: a.Label(), Mode: spec.ModeActive}
+	switch key, repeat := elementKey(a); repeat {
+	case byKey:
+		h.Name = key
+	case byCount:
+		h.Name += "-" + key
+	}
+	return h
 }
 
 // buildBlocks returns an object that holds the instance blocks by label.

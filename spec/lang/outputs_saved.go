@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -22,6 +23,9 @@ type SavedOutputs struct {
 	Outputs []savedOutput              `json:"outputs,omitempty"`
 	Roots   map[string]json.RawMessage `json:"roots,omitempty"` // typed values of var, local, host, ...
 	Blocks  []savedBlock               `json:"blocks,omitempty"`
+	Tenant  string                     `json:"tenant,omitempty"` // the prefix of the blocks' addresses
+	// Shared holds the blocks of other stacks that outputs can reach through instances.
+	Shared *spec.Spec `json:"shared,omitempty"`
 }
 
 type savedOutput struct {
@@ -46,7 +50,7 @@ var restorableKinds = []string{"instance", "zone"}
 // SaveOutputs captures the outputs for RestoreOutputs. An output that depends on a sensitive value is restored as
 // sensitive, even if it isn't declared so.
 func (f *Folder) SaveOutputs() SavedOutputs {
-	var s SavedOutputs
+	s := SavedOutputs{Tenant: f.ev.tenant, Shared: f.sharedForOutputs()}
 	roots := map[string]map[string]cty.Value{}
 	for _, o := range f.ev.outputs {
 		saved := savedOutput{
@@ -71,6 +75,31 @@ func (f *Folder) SaveOutputs() SavedOutputs {
 		}
 	}
 	return s
+}
+
+// sharedForOutputs returns the catalog's blocks that instance objects can hold, or nil if outputs need none.
+func (f *Folder) sharedForOutputs() *spec.Spec {
+	c := f.ev.catalog.spec
+	if !f.ev.catalog.adopted ||
+		!slices.ContainsFunc(f.ev.outputs, func(o *output) bool { return usesInstances(o.value.refs) }) {
+		return nil
+	}
+	used := map[spec.Address]bool{}
+	for i := range f.Spec.Instances {
+		for _, a := range f.Spec.Instances[i].References() {
+			used[*a] = true
+		}
+	}
+	s := &spec.Spec{Flavors: keepUsed(c.Flavors, used), Images: keepUsed(c.Images, used)}
+	s.Networks = keepUsed(c.Networks, used)
+	if f.ev.tenant != "" {
+		s.Zones, s.Hosts = c.Zones, c.Hosts
+	}
+	return s
+}
+
+func keepUsed[T any, B spec.Block[T]](blocks []T, used map[spec.Address]bool) []T {
+	return slices.DeleteFunc(slices.Clone(blocks), func(b T) bool { return !used[B(&b).Head().Address] })
 }
 
 // outputSource returns the source text of an output: the whole value attribute, or only its expression in JSON.
@@ -141,6 +170,8 @@ func firstAttribute(t hcl.Traversal) (string, bool) {
 func RestoreOutputs(ctx context.Context, dir string, s *spec.Spec, saved SavedOutputs) (*Folder, error) {
 	ev := newEvaluator(ctx, dir, Options{})
 	f := &Folder{Dir: dir, Spec: s, Files: map[string]*hcl.File{}, ev: ev}
+	ev.tenant, ev.catalog.spec = saved.Tenant, saved.Shared
+	ev.adoptCatalog()
 	for name, raw := range saved.Roots {
 		v, err := ctyjson.Unmarshal(raw, cty.DynamicPseudoType)
 		if err != nil {
@@ -153,7 +184,7 @@ func RestoreOutputs(ctx context.Context, dir string, s *spec.Spec, saved SavedOu
 		if kind == nil {
 			return nil, fmt.Errorf("saved outputs: no block is a %s", b.Kind)
 		}
-		restored := &block{kind: kind.kind, label: b.Label, address: spec.Address(b.Kind + "." + b.Label),
+		restored := &block{kind: kind.kind, label: b.Label, address: spec.NewAddress(b.Kind, b.Label).In(ev.tenant),
 			repeat: b.Repeat, keys: b.Keys, count: b.Count, state: finished, expanded: true}
 		switch b.Kind {
 		case "instance":

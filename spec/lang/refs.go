@@ -205,6 +205,9 @@ func (ev *evaluator) findBlock(t hcl.Traversal, k *kindBlocks) (*block, bool) {
 	}
 	b := k.byLabel[label]
 	if b == nil {
+		b = ev.findShared(k, label)
+	}
+	if b == nil {
 		ev.reportUnknownBlock(t.SourceRange(), k, label)
 		return nil, false
 	}
@@ -213,15 +216,22 @@ func (ev *evaluator) findBlock(t hcl.Traversal, k *kindBlocks) (*block, bool) {
 
 func (ev *evaluator) reportUnknownBlock(rng hcl.Range, k *kindBlocks, label string) {
 	name := k.kind.name()
+	if ev.catalog.silent && slices.Contains(sharedKinds, name) {
+		ev.errors++
+		return
+	}
 	var hint string
-	if len(k.list) < 5000 {
+	if len(k.list)+len(k.shared) < 5000 {
 		var addresses []string
-		for _, b := range k.list {
-			addresses = append(addresses, string(b.address))
+		for _, b := range k.visible() {
+			addresses = append(addresses, b.title())
 		}
 		hint = didYouMean(string(spec.NewAddress(name, label)), addresses)
 	}
-	if len(k.list) == 0 {
+	switch {
+	case hint == "" && ev.tenant != "" && slices.Contains(sharedKinds, name):
+		hint = " The folder doesn't declare it, and no other stack shares it."
+	case hint == "" && len(k.list) == 0:
 		hint = fmt.Sprintf(" The folder has no %s block.", name)
 	}
 	ev.reportMissing(rng, "Unknown "+name, fmt.Sprintf("There is no block %s %q.%s", name, label, hint))
@@ -238,6 +248,9 @@ func (ev *evaluator) requireElement(b *block, key cty.Value, rng hcl.Range) (int
 
 // findElement returns the index of the element that key names, or why there is none.
 func (b *block) findElement(key cty.Value) (i int, reason string) {
+	if b.isShared() && b.repeat != once {
+		return b.findSharedElement(key)
+	}
 	switch b.repeat {
 	case byCount:
 		if key.Type() == cty.Number {
@@ -281,7 +294,7 @@ func (ev *evaluator) explainIndexErrors(expr hcl.Expression, diags hcl.Diagnosti
 			}
 			idx, isIndex := t[2].(hcl.TraverseIndex)
 			label, named := stepName(t, 1)
-			b := k.byLabel[label]
+			b := k.find(label)
 			if !isIndex || !named || b == nil || b.failed {
 				continue
 			}

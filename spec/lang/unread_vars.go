@@ -60,7 +60,7 @@ func (ld *loader) compareWithVars(f *Folder, b *Beside) {
 			b.Blocks = append(b.Blocks, h.Address)
 		}
 	}
-	now, then := spec.NewIndex(f.Spec), spec.NewIndex(with.Spec)
+	now, then := spec.NewIndex(f.ev.withCatalog(f.Spec)), spec.NewIndex(with.ev.withCatalog(with.Spec))
 	for _, i := range with.Spec.Instances {
 		if old := now.Instances[i.Address]; old != nil && !sameImage(now.Images[old.Image], then.Images[i.Image]) {
 			b.Rebuilt = append(b.Rebuilt, i.Address)
