@@ -84,6 +84,8 @@ func irregularItems(block reflect.Value, name string, value any) (items []item, 
 	}
 	switch v := value.(type) {
 	case spec.Source:
+	case spec.Sharing:
+		items = []item{{name: "shared", value: strconv.FormatBool(v == spec.Shared)}}
 	case spec.PortSecurity:
 		items = []item{{name: name, value: strconv.FormatBool(v == spec.PortSecurityOn)}}
 	case spec.Ratios:
@@ -138,7 +140,7 @@ func ruleBlocks(rules []spec.SecurityRule) (blocks []item) {
 func formatValue(v reflect.Value) string {
 	switch value := v.Interface().(type) {
 	case spec.Address:
-		return strings.Map(printableOrSpace, string(value))
+		return strings.Map(printableOrSpace, string(value.Local()))
 	case time.Duration:
 		return Quote(strings.Replace(strings.Replace(value.String(), "m0s", "m", 1), "h0m", "h", 1))
 	case spec.MiB:

@@ -3,13 +3,16 @@
 package hcltext
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/novaplan/novaplan/spec"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 // The expressions for the key of an element in a repeated block.
@@ -33,8 +36,44 @@ func KeyOf(a spec.Address) (iterator, key string) {
 }
 
 // Write passes the text of s to emit, line by line. If only isn't empty, it selects one block or one element.
+//
+// A stack is written as its folder would have it, without prefixes. If s has several stacks, they follow each other,
+// and a comment above each block names its stack.
 func Write(s *spec.Spec, only spec.Address, emit func(line string)) {
 	w := &writer{emit: emit}
+	if s.Tenant || !stack.HasTenants(s) {
+		w.writeStack(s, only.In(s.TenantName()))
+		return
+	}
+	tenants := []string{only.Tenant()}
+	if only == "" {
+		tenants = tenantsOf(s)
+		w.emit("# These blocks belong to several stacks, each of which has a folder of its own.")
+		w.begun = true
+	}
+	for _, tenant := range tenants {
+		part := stack.Part(s, tenant)
+		w.owner = "stack " + Quote(cmp.Or(part.Stack, spec.DefaultStack))
+		w.writeStack(part, only)
+	}
+}
+
+// tenantsOf returns "" for the host stack, and the names of the tenants in order.
+func tenantsOf(s *spec.Spec) []string {
+	names := map[string]bool{"": true}
+	for head := range s.Heads() {
+		names[head.Address.Tenant()] = true
+	}
+	for _, m := range s.Moved {
+		names[m.From.Tenant()] = true
+	}
+	for _, r := range s.Removed {
+		names[r.From.Tenant()] = true
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+func (w *writer) writeStack(s *spec.Spec, only spec.Address) {
 	if only == "" {
 		settings := spec.Spec{Fleet: s.Fleet, Stack: s.Stack, RequiredVersion: s.RequiredVersion}
 		w.writeUnlabelled("novaplan", reflect.ValueOf(settings))
@@ -46,6 +85,8 @@ func Write(s *spec.Spec, only spec.Address, emit func(line string)) {
 		case list.Kind() != reflect.Slice || list.Len() == 0:
 		case list.Index(0).FieldByName("Address").IsValid():
 			w.writeKind(list, only)
+		case only == "" && field.Name == "Quotas":
+			w.writeQuotas(s.Quotas)
 		case only == "":
 			for _, block := range list.Seq2() {
 				w.writeUnlabelled(strings.ToLower(field.Name), block)
@@ -57,6 +98,7 @@ func Write(s *spec.Spec, only spec.Address, emit func(line string)) {
 type writer struct {
 	emit  func(string)
 	begun bool
+	owner string // names the stack that is being written, if there are several
 }
 
 // element is one instance of a block.
@@ -70,6 +112,30 @@ func (w *writer) writeUnlabelled(kind string, v reflect.Value) {
 	if body := bodyOf(v); len(body) > 0 {
 		w.writeBlock("", item{name: kind, body: body})
 	}
+}
+
+func (w *writer) writeQuotas(quotas []spec.Quota) {
+	for _, q := range quotas {
+		block := item{name: "quota " + Quote(q.Stack)}
+		for _, r := range spec.Resources {
+			limit, set := q.Limits[r]
+			value := reflect.ValueOf(limit)
+			if r == spec.QuotaRAM || r == spec.QuotaDisk {
+				value = reflect.ValueOf(spec.MiB(limit))
+			}
+			if set {
+				block.body = append(block.body, item{name: string(r), value: formatValue(value)})
+			}
+		}
+		w.writeBlock(positionOf(q.Source), block)
+	}
+}
+
+func positionOf(source spec.Source) string {
+	if source.File == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d", strings.Trim(Quote(source.File), `"`), source.Line)
 }
 
 // writeKind writes the blocks of one kind. The elements of a block are adjacent in a spec.
@@ -102,10 +168,7 @@ func (w *writer) writeElements(elements []element, only spec.Address) {
 			elements[i].body = slices.Insert(e.body, 0, item{name: "name", value: formatText(e.Name)})
 		}
 	}
-	header, position := first.Address.Kind()+" "+Quote(first.Address.Label()), ""
-	if first.source.File != "" {
-		position = fmt.Sprintf("%s:%d", strings.Trim(Quote(first.source.File), `"`), first.source.Line)
-	}
+	header, position := first.Address.Kind()+" "+Quote(first.Address.Label()), positionOf(first.source)
 	if first.Address == first.Address.Block() {
 		w.writeBlock(position, item{name: header, body: elements[0].body})
 		return
@@ -115,7 +178,7 @@ func (w *writer) writeElements(elements []element, only spec.Address) {
 		return
 	}
 	for _, e := range elements {
-		w.writeBlock(strings.TrimSpace(position+" "+string(e.Address)), item{name: header, body: e.body})
+		w.writeBlock(strings.TrimSpace(position+" "+string(e.Address.Local())), item{name: header, body: e.body})
 	}
 }
 
@@ -137,6 +200,9 @@ func (w *writer) writeBlock(comment string, block item) {
 		w.emit("")
 	}
 	w.begun = true
+	if w.owner != "" {
+		comment = strings.TrimSuffix(w.owner+", "+comment, ", ")
+	}
 	if comment != "" {
 		w.emit("# " + comment)
 	}

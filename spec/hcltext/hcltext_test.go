@@ -12,6 +12,7 @@ import (
 	"github.com/novaplan/novaplan/spec"
 	"github.com/novaplan/novaplan/spec/hcltext"
 	"github.com/novaplan/novaplan/spec/lang"
+	"github.com/novaplan/novaplan/spec/stack"
 )
 
 func textOf(s *spec.Spec, only spec.Address) string {
@@ -52,6 +53,38 @@ func TestUnlikeElementsAreWrittenOneByOne(t *testing.T) {
 	for only, want := range map[spec.Address]string{"host.h": first + "\n" + second, `host.h["b"]`: second} {
 		if got := textOf(s, only); got != want {
 			t.Errorf("%s:\n%s", only, got)
+		}
+	}
+}
+
+func TestStacksAreWrittenAsTheirFolders(t *testing.T) {
+	base := &spec.Spec{Stack: "base", Flavors: []spec.Flavor{{Address: "flavor.s", Name: "s", VCPUs: 1}}}
+	shop := &spec.Spec{Stack: "shop", Tenant: true, Instances: []spec.Instance{{
+		Address: "shop/instance.web", Name: "web", Flavor: "flavor.s", Image: "lab/image.i",
+		DependsOn: []spec.Address{"shop/instance.db"}, Source: spec.Source{File: "f.np.hcl", Line: 3},
+		ShutdownTimeout: spec.DefaultShutdownTimeout, TrashRetention: spec.DefaultTrashRetention,
+	}}}
+	whole := stack.Replace(base, shop)
+	settings := "novaplan {\n  stack = \"shop\"\n}\n\n"
+	web := "f.np.hcl:3\ninstance \"web\" {\n  flavor     = flavor.s\n  image      = image.i\n" +
+		"  depends_on = [instance.db]\n}\n"
+	for _, tc := range []struct {
+		s    *spec.Spec
+		only spec.Address
+		want string
+	}{
+		{shop, "", settings + "# " + web},
+		{shop, "instance.web", "# " + web},
+		{shop, "shop/instance.web", "# " + web},
+		{whole, "instance.web", ""},
+		{whole, "shop/instance.web", "# stack \"shop\", " + web},
+		{whole, "", "# These blocks belong to several stacks, each of which has a folder of its own.\n\n" +
+			"# stack \"base\"\nnovaplan {\n  stack = \"base\"\n}\n\n" +
+			"# stack \"base\"\nflavor \"s\" {\n  vcpus = 1\n}\n\n" +
+			"# stack \"shop\"\n" + settings + "# stack \"shop\", " + web},
+	} {
+		if diff := cmp.Diff(tc.want, textOf(tc.s, tc.only)); diff != "" {
+			t.Errorf("%s of %s (-want +got):\n%s", tc.only, tc.s.Stack, diff)
 		}
 	}
 }

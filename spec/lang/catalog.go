@@ -18,7 +18,7 @@ import (
 // The blocks that other stacks share are held as blocks that are already evaluated, next to the folder's own.
 //
 // For a tenant, a whole kind such as flavor includes them. For the host stack it doesn't, because its folder must
-// evaluate alike whether or not the catalog was fetched. It borrows a block only where a reference would otherwise fail.
+// evaluate alike whether or not the catalog was fetched. It borrows a block only where a reference would fail.
 
 // catalogState holds what an evaluation knows of Options.Catalog.
 type catalogState struct {
@@ -202,7 +202,9 @@ func (ev *evaluator) consultCatalog(k *kindBlocks) bool {
 	if !slices.Contains(sharedKinds, name) || ev.hasHosts() && slices.Contains(hostStackKinds, name) {
 		return false
 	}
-	ev.adoptCatalog()
+	if !ev.partial { // Otherwise the missing block is probably in the file that didn't parse.
+		ev.adoptCatalog()
+	}
 	return true
 }
 
@@ -253,7 +255,6 @@ func (ev *evaluator) borrow(ctx *hcl.EvalContext, refs []hcl.Traversal) *hcl.Eva
 	}
 	child := ctx.NewChild()
 	child.Variables = map[string]cty.Value{}
-	maps.Copy(child.Variables, ctx.Variables) // saveRoots doesn't look into parents.
 	for root, attrs := range roots {
 		child.Variables[root] = cty.ObjectVal(attrs)
 	}
@@ -308,8 +309,10 @@ func (ev *evaluator) withCatalog(s *spec.Spec) *spec.Spec {
 
 // addOthers returns the shared blocks that belong to other stacks, followed by own.
 func addOthers[T any, B spec.Block[T]](ev *evaluator, own, shared []T) []T {
-	others := slices.DeleteFunc(slices.Clone(shared), func(b T) bool {
-		return B(&b).Head().Address.Tenant() == ev.tenant
-	})
-	return append(others, own...)
+	return append(keepBlocks[T, B](shared, func(a spec.Address) bool { return a.Tenant() != ev.tenant }), own...)
+}
+
+// keepBlocks returns a new list of the blocks whose addresses pass a test.
+func keepBlocks[T any, B spec.Block[T]](blocks []T, keep func(spec.Address) bool) []T {
+	return slices.DeleteFunc(slices.Clone(blocks), func(b T) bool { return !keep(B(&b).Head().Address) })
 }

@@ -207,6 +207,14 @@ func (ev *evaluator) evalBlock(b *block) {
 
 // context returns a context in which refs can be evaluated. The caller must have passed refs to require.
 func (ev *evaluator) context(refs []hcl.Traversal) *hcl.EvalContext {
+	if ev.catalog.adopted && ev.tenant == "" {
+		return ev.borrow(ev.rootContext(refs), refs)
+	}
+	return ev.rootContext(refs)
+}
+
+// rootContext is context without the blocks that the host stack borrows.
+func (ev *evaluator) rootContext(refs []hcl.Traversal) *hcl.EvalContext {
 	var partial *hcl.EvalContext
 	for _, t := range refs {
 		root := t.RootName()
@@ -226,11 +234,7 @@ func (ev *evaluator) context(refs []hcl.Traversal) *hcl.EvalContext {
 			partial.Variables[root] = v
 		}
 	}
-	ctx := cmp.Or(partial, ev.base)
-	if ev.catalog.adopted && ev.tenant == "" {
-		return ev.borrow(ctx, refs)
-	}
-	return ctx
+	return cmp.Or(partial, ev.base)
 }
 
 // rootValue returns the value of a root name such as "flavor". If some of its blocks aren't evaluated yet, complete is

@@ -27,7 +27,10 @@ func seeds(f *testing.F) []string {
 			" bridge = \"b\"\n}",
 		"locals { a = jsondecode(\"" + strings.Repeat("[", 9000) + "\") }",
 	}
-	for _, pattern := range []string{"testdata/bad/*.hcl", "testdata/good/*.hcl", "testdata/reference/*.hcl"} {
+	for _, pattern := range []string{
+		"testdata/bad/*.hcl", "testdata/good/*.hcl", "testdata/reference/*.hcl",
+		"testdata/stacks/*.hcl",
+	} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
 			f.Fatal(pattern, err)
@@ -51,6 +54,8 @@ func FuzzLoad(f *testing.F) {
 	}
 	f.Add(`{"zone": {"a": {"name": "${[for a in [1] : a][0]}"}}, "locals": {"x": [1, "${local.x}"]}}`, true)
 	f.Add(`{"instance": {"a": {"dynamic": {"nic": {"for_each": [1], "content": {"network": "${network.a}"}}}}}}`, true)
+	f.Add(tenantJSON, true)
+	catalog := fleetCatalog(f)
 	f.Fuzz(func(t *testing.T, src string, isJSON bool) {
 		name := "a" + SpecSuffix
 		if isJSON {
@@ -59,7 +64,7 @@ func FuzzLoad(f *testing.F) {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()
 		folder, diags := Load(ctx, writeFolder(t, map[string]string{name: src}),
-			Options{Limits: fuzzLimits, Confined: true})
+			Options{Limits: fuzzLimits, Confined: true, Catalog: catalog.get})
 		diagnosticsText(folder, diags)
 		ToJSON(diags, folder.Files)
 		folder.Graph().DOT()

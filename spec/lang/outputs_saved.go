@@ -24,7 +24,7 @@ type SavedOutputs struct {
 	Roots   map[string]json.RawMessage `json:"roots,omitempty"` // typed values of var, local, host, ...
 	Blocks  []savedBlock               `json:"blocks,omitempty"`
 	Tenant  string                     `json:"tenant,omitempty"` // the prefix of the blocks' addresses
-	// Shared holds the blocks of other stacks that outputs can reach through instances.
+	// Shared holds the blocks of other stacks that outputs can reach other than through Roots.
 	Shared *spec.Spec `json:"shared,omitempty"`
 }
 
@@ -77,11 +77,21 @@ func (f *Folder) SaveOutputs() SavedOutputs {
 	return s
 }
 
-// sharedForOutputs returns the catalog's blocks that instance objects can hold, or nil if outputs need none.
+// sharedForOutputs returns the part of the catalog that restored outputs may need, or nil.
 func (f *Folder) sharedForOutputs() *spec.Spec {
-	c := f.ev.catalog.spec
-	if !f.ev.catalog.adopted ||
-		!slices.ContainsFunc(f.ev.outputs, func(o *output) bool { return usesInstances(o.value.refs) }) {
+	ev, c := f.ev, f.ev.catalog.spec
+	if !ev.catalog.adopted || len(ev.outputs) == 0 {
+		return nil
+	}
+	if ev.tenant == "" { // The saved roots lack what the host stack borrows.
+		keep := func(a spec.Address) bool { return a.Tenant() != "" && !ev.declares(a) }
+		return &spec.Spec{
+			Flavors: keepBlocks(c.Flavors, keep), Images: keepBlocks(c.Images, keep),
+			Networks: keepBlocks(c.Networks, keep), Groups: keepBlocks(c.Groups, keep),
+			Keypairs: keepBlocks(c.Keypairs, keep), SecurityGroups: keepBlocks(c.SecurityGroups, keep),
+		}
+	}
+	if !slices.ContainsFunc(ev.outputs, func(o *output) bool { return usesInstances(o.value.refs) }) {
 		return nil
 	}
 	used := map[spec.Address]bool{}
@@ -90,16 +100,17 @@ func (f *Folder) sharedForOutputs() *spec.Spec {
 			used[*a] = true
 		}
 	}
-	s := &spec.Spec{Flavors: keepUsed(c.Flavors, used), Images: keepUsed(c.Images, used)}
-	s.Networks = keepUsed(c.Networks, used)
-	if f.ev.tenant != "" {
-		s.Zones, s.Hosts = c.Zones, c.Hosts
+	keep := func(a spec.Address) bool { return used[a] }
+	return &spec.Spec{
+		Zones: c.Zones, Hosts: c.Hosts, Flavors: keepBlocks(c.Flavors, keep),
+		Images: keepBlocks(c.Images, keep), Networks: keepBlocks(c.Networks, keep),
 	}
-	return s
 }
 
-func keepUsed[T any, B spec.Block[T]](blocks []T, used map[spec.Address]bool) []T {
-	return slices.DeleteFunc(slices.Clone(blocks), func(b T) bool { return !used[B(&b).Head().Address] })
+// declares reports whether the folder has a block with the kind and label of a.
+func (ev *evaluator) declares(a spec.Address) bool {
+	k := ev.kinds[a.Kind()]
+	return k != nil && k.byLabel[a.Label()] != nil
 }
 
 // outputSource returns the source text of an output: the whole value attribute, or only its expression in JSON.
@@ -118,7 +129,7 @@ func (f *Folder) outputSource(o *output) string {
 // saveRoots adds the values that an output depends on to roots. It returns false if any of them is sensitive or
 // unknown.
 func (f *Folder) saveRoots(o *output, roots map[string]map[string]cty.Value) bool {
-	ctx := f.ev.context(o.value.refs)
+	ctx := f.ev.rootContext(o.value.refs)
 	found := map[string]map[string]cty.Value{}
 	for _, t := range o.value.refs {
 		name := t.RootName()

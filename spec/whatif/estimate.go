@@ -77,10 +77,14 @@ func editInBlock(at spec.Source, block spec.Address, name, value string) Edit {
 		}
 		text = strconv.Quote(name) + ": " + value
 	}
+	file := at.File
+	if tenant := block.Tenant(); tenant != "" {
+		file += " of the stack " + tenant
+	}
 	return Edit{
 		File: at.File, Line: at.Line, Text: text,
 		Instruction: fmt.Sprintf("In %s, in the block %s at line %d, write this in place of any %s that it has:",
-			at.File, block, at.Line, name),
+			file, block.Local(), at.Line, name),
 	}
 }
 

@@ -89,7 +89,7 @@ func (e *editor) addAttribute(line string) splice {
 	opening, closing := e.block.OpenBraceRange, e.block.CloseBraceRange
 	s := splice{
 		at: between(closing.Filename, closing.Start, closing.Start), text: "\n  " + line + "\n",
-		verb: "add this line to the block " + string(e.change.Address.Block()), shown: line,
+		verb: "add this line to the block " + string(e.change.Address.Block().Local()), shown: line,
 	}
 	if opening.Start.Line == closing.Start.Line { // A block on one line can hold only one attribute.
 		s.at.Start = opening.End

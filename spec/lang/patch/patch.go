@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/hashicorp/hcl/v2"
 
@@ -20,7 +21,8 @@ import (
 const maxCandidates = 5
 
 // Find returns the outcome of a change of base, a folder that was loaded with opts and has no errors. An error says why
-// the files can't be edited; it doesn't quote them.
+// the files can't be edited; it doesn't quote them. For a tenant, the change's address has the prefix, and the
+// outcome's spec is the tenant's part.
 func Find(ctx context.Context, base *lang.Folder, opts lang.Options, c whatif.Change) (*whatif.Outcome, error) {
 	e, err := newEditor(base, c)
 	if err != nil {
@@ -31,6 +33,11 @@ func Find(ctx context.Context, base *lang.Folder, opts lang.Options, c whatif.Ch
 			Certainty: whatif.Exact, Spec: base.Spec, Notes: []string{"The files say so already. " +
 				"If that is not in force, approve the plan that waits, or run novaplan apply in the folder."},
 		}, nil
+	}
+	if catalog := base.Catalog(); catalog != nil { // What is shared meanwhile must not take part.
+		opts.Catalog = func() (*spec.Spec, error) { return catalog, nil }
+	} else if opts.Catalog != nil {
+		opts.Catalog = sync.OnceValues(opts.Catalog)
 	}
 	var best *whatif.Outcome
 	for _, s := range e.candidates() {

@@ -156,3 +156,29 @@ func TestChangesWithoutAPlainPatch(t *testing.T) {
 		}
 	}
 }
+
+func TestCountOfATenant(t *testing.T) {
+	shared, calls := writeFolder(t, t.TempDir(), map[string]string{"f.np.hcl": catalog + one}).Spec, 0
+	opts := lang.Options{Catalog: func() (*spec.Spec, error) { calls++; return shared, nil }}
+	dir, text := t.TempDir(), "novaplan { stack = \"shop\" }\n"+instance("web", "count = 2")
+	if err := os.WriteFile(filepath.Join(dir, "f.np.hcl"), []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	base, diags := lang.Load(t.Context(), dir, opts)
+	if diags.HasErrors() {
+		t.Fatal(diags)
+	}
+	change := whatif.Change{Address: "shop/instance.web", Count: 5}
+	out, err := patch.Find(t.Context(), base, opts, change)
+	if err != nil || !strings.Contains(out.Patch.Text, "+  count = 5") || !change.IsMetBy(out.Spec) || calls != 1 {
+		t.Fatalf("%+v, %v, after %d calls", out, err, calls)
+	}
+	estimate, err := whatif.Estimate(base.Spec, change)
+	if err != nil || !reflect.DeepEqual(estimate.Spec, out.Spec) ||
+		!strings.Contains(estimate.Edits[0].Instruction, "f.np.hcl of the stack shop, in the block instance.web ") {
+		t.Errorf("the estimate: %+v, %v", estimate, err)
+	}
+	if _, err := patch.Find(t.Context(), base, opts, five); err == nil {
+		t.Error("the tenant's folder was edited for the host stack's block")
+	}
+}

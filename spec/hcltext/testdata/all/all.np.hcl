@@ -7,7 +7,15 @@ migration {
   auto_converge = false
   timeout       = "1h30m"
 }
+quota "shop" {
+  instances = 0
+  ram       = "1500MiB"
+  disk      = 20
+}
+quota "lab" {}
+zone "z" { shared = true }
 host "a" {
+  shared = false
   uri    = "sim://a"
   labels = { "odd key" = "\"$${x} %%{y} \\ \n\t ü" }
   capacity { ram = 1500 }
